@@ -18,66 +18,66 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// maxDelay is the longest time between two attempts, unless RetryDelay is longer.
-const maxDelay = time.Minute
+// maxRetryDelay is the longest time between two attempts, unless RetryDelay is longer.
+const maxRetryDelay = time.Minute
 
-// checkLetterTopic fails if the dead-letter topic is missing, and warns if it is closed. The first
+// checkDeadLetterTopic fails if the dead-letter topic is missing, and warns if it is closed. The first
 // letter may come months after the start, and its refusal ends the run.
-func (j *job) checkLetterTopic(ctx context.Context) error {
-	t, err := j.client.Topic(ctx, j.DeadLetterTopic)
+func (cfg *runConfig) checkDeadLetterTopic(ctx context.Context) error {
+	t, err := cfg.client.Topic(ctx, cfg.DeadLetterTopic)
 	if err != nil {
 		return fmt.Errorf("the dead-letter topic: %w", err)
 	}
-	if j.letterPartitions = t.Partitions; t.ClosedAt != "" {
+	if cfg.deadLetterPartitions = t.Partitions; t.ClosedAt != "" {
 		slog.Default().WarnContext(ctx, "oncelog: this worker will stop at its first dead letter, because the topic for them is closed",
-			slog.String("topic", j.DeadLetterTopic))
+			slog.String("topic", cfg.DeadLetterTopic))
 	}
 	return nil
 }
 
-// interrupted reports whether an error of the handler only says that its lease or its run has ended.
-func (w *worker) interrupted(l *lease, err error) bool {
-	return l.ended || errors.Is(err, l.calling.Err()) || w.retries && l.calling.Err() != nil
+// wasHandlerInterrupted reports whether an error of the handler only says that its lease or its run has ended.
+func (w *worker) wasHandlerInterrupted(l *partitionLease, err error) bool {
+	return l.ended || errors.Is(err, l.handlerCtx.Err()) || w.retriesEnabled && l.handlerCtx.Err() != nil
 }
 
-// countFailure logs a failed attempt. It returns the delay before the next one, and whether there should be none.
-func (w *worker) countFailure(l *lease, offset int64, attempt int, err error) (delay time.Duration, last bool) {
+// logFailureAndPlanRetry logs a failed attempt. It returns the delay before the next one, and whether there should be none.
+func (w *worker) logFailureAndPlanRetry(l *partitionLease, offset int64, attempt int, err error) (delay time.Duration, last bool) {
 	w.callbacks = append(w.callbacks, func() {
-		slog.Default().WarnContext(w.calling, "oncelog: the handler has failed",
-			slog.String("record", w.origin(l, offset)), slog.String("consumer", w.Name), slog.Int("attempt", attempt), slog.Any("error", err))
+		slog.Default().WarnContext(w.callerCtx, "oncelog: the handler has failed",
+			slog.String("record", w.formatRecordLocation(l, offset)), slog.String("consumer", w.Name), slog.Int("attempt", attempt), slog.Any("error", err))
 	})
-	seconds := min(w.RetryDelay.Seconds()*float64(int(1)<<min(attempt-1, 30)), max(maxDelay, w.RetryDelay).Seconds())
+	seconds := min(w.RetryDelay.Seconds()*float64(int(1)<<min(attempt-1, 30)), max(maxRetryDelay, w.RetryDelay).Seconds())
 	jitter := 0.8 + 0.4*mathrand.Float64()
 	return time.Duration(seconds * jitter * float64(time.Second)), w.DeadLetterTopic != "" && attempt >= w.MaxAttempts
 }
 
-func (j *job) origin(l *lease, offset int64) string {
-	return fmt.Sprintf("%s/%d/%d", j.Topic, l.partition, offset)
+func (cfg *runConfig) formatRecordLocation(l *partitionLease, offset int64) string {
+	return fmt.Sprintf("%s/%d/%d", cfg.Topic, l.partition, offset)
 }
 
-// letter is what is stored in place of a record that is given up.
-type letter struct {
+// deadLetter is what is stored in place of a record that is given up.
+type deadLetter struct {
 	offset    int64
 	partition int // in the dead-letter topic
 	bytes     int
-	// forms are tried in order. The first is a copy of the record. One that barely fits leaves no room for the letter's
+	// variants are tried in order. The first is a copy of the record. One that barely fits leaves no room for the letter's
 	// headers, and would block its key for ever. So the second has only those and the record key, and the third is as
 	// short as can be.
-	forms []openapi.AppendRecord
+	variants []openapi.AppendRecord
 }
 
-func (j *job) newLetter(l *lease, r *producer.Stored, failure error) letter {
-	headers := func(longest int) []openapi.Header {
+func (cfg *runConfig) newDeadLetter(l *partitionLease, r *producer.Stored, failure error) deadLetter {
+	headers := func(maxReasonBytes int) []openapi.Header {
 		reason := failure.Error()
 		return []openapi.Header{
-			{Name: "oncelog-origin", Value: j.origin(l, r.Offset)},
-			{Name: "oncelog-error", Value: strings.ToValidUTF8(reason[:min(len(reason), longest)], "?")},
-			{Name: "oncelog-consumer", Value: j.Name},
+			{Name: "oncelog-origin", Value: cfg.formatRecordLocation(l, r.Offset)},
+			{Name: "oncelog-error", Value: strings.ToValidUTF8(reason[:min(len(reason), maxReasonBytes)], "?")},
+			{Name: "oncelog-consumer", Value: cfg.Name},
 		}
 	}
 	added, omitted := headers(1000), openapi.Header{Name: "oncelog-omitted", Value: "true"}
 	short := openapi.AppendRecord{Key: r.JSON.Key, KeyBase64: r.JSON.KeyBase64, ValueBase64: new("")}
-	whole := withValue(short, &r.Record)
+	whole := withCopiedValue(short, &r.Record)
 	for _, h := range r.Headers {
 		if !slices.ContainsFunc(added, func(own openapi.Header) bool { return own.Name == h.Name }) {
 			whole.Headers = append(whole.Headers, openapi.Header(h))
@@ -86,18 +86,18 @@ func (j *job) newLetter(l *lease, r *producer.Stored, failure error) letter {
 	whole.Headers, short.Headers = append(whole.Headers, added...), append(added, omitted)
 	shortest := openapi.AppendRecord{ValueBase64: new(""), Headers: append(headers(100), omitted)}
 
-	partition := l.partition % j.letterPartitions
+	partition := l.partition % cfg.deadLetterPartitions
 	if r.Key != nil {
-		partition = batch.KeyPartition(r.Key, j.letterPartitions)
+		partition = batch.KeyPartition(r.Key, cfg.deadLetterPartitions)
 	}
-	return letter{
-		offset: r.Offset, partition: partition, bytes: sizeOf(&r.Record) + len(added[0].Value) + len(added[1].Value),
-		forms: []openapi.AppendRecord{whole, short, shortest},
+	return deadLetter{
+		offset: r.Offset, partition: partition, bytes: recordSize(&r.Record) + len(added[0].Value) + len(added[1].Value),
+		variants: []openapi.AppendRecord{whole, short, shortest},
 	}
 }
 
-// withValue returns a record with the very bytes of another's value, in the same form.
-func withValue(to openapi.AppendRecord, r *producer.Record) openapi.AppendRecord {
+// withCopiedValue returns a record with the very bytes of another's value, in the same form.
+func withCopiedValue(to openapi.AppendRecord, r *producer.Record) openapi.AppendRecord {
 	to.ValueBase64 = nil
 	switch {
 	case r.Value == nil:
@@ -115,38 +115,38 @@ func withValue(to openapi.AppendRecord, r *producer.Record) openapi.AppendRecord
 	return to
 }
 
-// storeLetters stores letters in one transaction with a commit that passes their records. The server refuses that if one is
+// commitDeadLetters stores letters in one transaction with a commit that passes their records. The server refuses that if one is
 // passed already, so no record gets two letters. Only a single letter is also tried in its shorter forms.
-func (w *worker) storeLetters(letters []letter, c openapi.TransactionCommit) (err error) {
-	for form := range letters[0].forms {
+func (w *worker) commitDeadLetters(letters []deadLetter, c openapi.TransactionCommit) (err error) {
+	for variant := range letters[0].variants {
 		q, key := openapi.TransactionRequest{Commits: []openapi.TransactionCommit{c}}, rand.Text()
 		for _, l := range letters {
 			i := slices.IndexFunc(q.Appends, func(a openapi.TransactionAppend) bool { return a.Partition == int64(l.partition) })
 			if i < 0 {
 				i, q.Appends = len(q.Appends), append(q.Appends, openapi.TransactionAppend{Topic: w.DeadLetterTopic, Partition: int64(l.partition)})
 			}
-			q.Appends[i].Records = append(q.Appends[i].Records, l.forms[form])
+			q.Appends[i].Records = append(q.Appends[i].Records, l.variants[variant])
 		}
-		err = w.Retry(w.writing, func() error {
-			_, err := w.client.Transaction(w.writing, key, q)
+		err = w.Retry(w.writeCtx, func() error {
+			_, err := w.client.Transaction(w.writeCtx, key, q)
 			return err
 		})
-		if len(letters) > 1 || !blamesContent(err) {
+		if len(letters) > 1 || !isInvalidOrTooLarge(err) {
 			break
 		}
 	}
 	return err
 }
 
-// failAtLetter ends the run because a letter could not be stored.
-func (w *worker) failAtLetter(l *lease, offset int64, err error) {
+// stopOnDeadLetterError ends the run because a letter could not be stored.
+func (w *worker) stopOnDeadLetterError(l *partitionLease, offset int64, err error) {
 	if !errors.Is(err, context.Canceled) { // the record is just tried again by the next run
-		w.fail(&w.commitErr, fmt.Errorf("the dead letter for %s cannot be stored: %w", w.origin(l, offset), err))
+		w.stopWithError(&w.commitErr, fmt.Errorf("the dead letter for %s cannot be stored: %w", w.formatRecordLocation(l, offset), err))
 	}
 }
 
-// blamesContent reports whether the server or a proxy has refused a transaction as malformed or too large.
-func blamesContent(err error) bool {
+// isInvalidOrTooLarge reports whether the server or a proxy has refused a transaction as malformed or too large.
+func isInvalidOrTooLarge(err error) bool {
 	e, ok := errors.AsType[*producer.Error](err)
 	return ok && (e.Code == producer.CodeInvalidArgument || e.Status == http.StatusBadRequest || e.Status == http.StatusRequestEntityTooLarge)
 }

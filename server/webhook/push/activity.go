@@ -14,43 +14,43 @@ type Activity struct {
 	Braked bool
 }
 
-// situation is what the advice about a failure depends on. The zero value is that of a serial push without dead letters.
-type situation struct {
-	name       Name
-	concurrent bool
-	full       bool // the window
-	braked     bool
-	behindOpen bool // an earlier record is open, which a seek would skip too
-	giveUpAt   int  // the counted failures that make a dead letter; 0: there is no dead-letter topic
+// failureContext is what the advice about a failure depends on. The zero value is that of a serial push without dead letters.
+type failureContext struct {
+	name              Name
+	concurrent        bool
+	windowFull        bool // the window
+	breakerOpen       bool
+	earlierUnfinished bool // an earlier record is open, which a seek would skip too
+	deadLetterAfter   int  // the counted failures that make a dead letter; 0: there is no dead-letter topic
 }
 
 // Activity returns the partitions in which the worker has requests under way or failing records.
 func (w *Worker) Activity() map[int]Activity {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	around := situation{name: w.o.Name, concurrent: !w.plan.inOrder}
-	if t := w.plan.target; t != nil && t.DeadLetterTopic != "" {
-		around.giveUpAt = t.MaxAttempts
+	fc := failureContext{name: w.opts.Name, concurrent: !w.config.inOrder}
+	if t := w.config.target; t != nil && t.DeadLetterTopic != "" {
+		fc.deadLetterAfter = t.MaxAttempts
 	}
 	all := map[int]Activity{}
 	for partition, failed := range w.failures {
-		a := Activity{Failing: len(failed.byOffset), Lowest: w.expand(partition, failed.byOffset[0])}
-		a.Lowest.around, a.MostFailures = around, a.Lowest.Times
-		if failed.worst != nil {
-			a.MostFailures = max(a.MostFailures, int(failed.worst.times))
+		a := Activity{Failing: len(failed.byOffset), Lowest: w.toPublicFailure(partition, failed.byOffset[0])}
+		a.Lowest.context, a.MostFailures = fc, a.Lowest.Times
+		if failed.mostFailed != nil {
+			a.MostFailures = max(a.MostFailures, int(failed.mostFailed.times))
 		}
-		if l := w.lanes[partition]; l != nil && !l.inOrder {
-			around := &a.Lowest.around
-			a.Braked = l.isBraked()
-			around.full, around.braked, around.behindOpen = l.isFull(), a.Braked, l.window.Position() < a.Lowest.Offset
+		if pp := w.pushers[partition]; pp != nil && !pp.inOrder {
+			fc := &a.Lowest.context
+			a.Braked = pp.isBreakerOpen()
+			fc.windowFull, fc.breakerOpen, fc.earlierUnfinished = pp.isBlockedByFullWindow(), a.Braked, pp.window.Position() < a.Lowest.Offset
 		}
 		all[partition] = a
 	}
-	for _, l := range w.members {
-		if l.underWay > 0 {
-			a := all[l.Partition]
-			a.UnderWay += l.underWay
-			all[l.Partition] = a
+	for _, pp := range w.members {
+		if pp.inFlight > 0 {
+			a := all[pp.Partition]
+			a.UnderWay += pp.inFlight
+			all[pp.Partition] = a
 		}
 	}
 	return all
@@ -70,12 +70,12 @@ func (w *Worker) Failures() map[int]Failure {
 // WillGiveUp reports whether the record becomes a dead letter if it goes on failing like this while the target accepts
 // other records. It is known only for [Activity.Lowest].
 func (f *Failure) WillGiveUp() bool {
-	return f.around.giveUpAt > 0 && !f.LetterRefused() && (f.Last.Counts() || f.around.concurrent && f.Last.mayBeSingledOut())
+	return f.context.deadLetterAfter > 0 && !f.LetterRefused() && (f.Last.Counts() || f.context.concurrent && f.Last.mayBeRecordSpecific())
 }
 
 // BehindOpen reports whether an earlier record is open, which a seek past this one would skip too. It is known only for
 // [Activity.Lowest].
-func (f *Failure) BehindOpen() bool { return f.around.behindOpen }
+func (f *Failure) BehindOpen() bool { return f.context.earlierUnfinished }
 
 // LetterRefused reports whether the record should have become a dead letter, which could not be stored.
-func (f *Failure) LetterRefused() bool { return strings.HasPrefix(f.Last.Error, letterRefused) }
+func (f *Failure) LetterRefused() bool { return strings.HasPrefix(f.Last.Error, deadLetterErrorPrefix) }

@@ -8,52 +8,52 @@ import (
 
 // Advice says what the failure holds up, and what to do about it. It mentions a dead-letter topic only if the last
 // attempt has counted, because other failures, such as a 503, never make a dead letter.
-func (f *Failure) Advice() string { return f.holdsUp() + " " + f.remedy() }
+func (f *Failure) Advice() string { return f.describeImpact() + " " + f.describeRemedy() }
 
-func (f *Failure) holdsUp() string {
+func (f *Failure) describeImpact() string {
 	const braked = " Ten records in a row have failed, so it sends only one a second until one succeeds."
 	var text string
 	switch {
-	case !f.around.concurrent:
+	case !f.context.concurrent:
 		return "The push keeps trying, and the later records of the partition wait."
-	case f.around.full:
+	case f.context.windowFull:
 		text = "The push keeps trying, but its window is full, so all later records of the partition wait."
 	default:
 		text = "The push keeps trying, and only later records with the same key wait."
 	}
-	if f.around.braked {
+	if f.context.breakerOpen {
 		text += braked
 	}
 	return text
 }
 
-func (f *Failure) remedy() string {
+func (f *Failure) describeRemedy() string {
 	const resume = "oncelog push resume then retries at once."
 	counts := f.Last.Counts()
 	switch {
 	case f.LetterRefused():
-		return "Check that the dead-letter topic exists and takes records; " + resume + f.seek()
-	case f.Last.unanswered == causeClosed && f.around.giveUpAt > 0 && f.counted >= f.around.giveUpAt:
-		return "Closed connections make no more dead letters until the target answers. Get the target working again; " + resume + f.seek()
-	case counts && f.around.giveUpAt > 0:
-		return fmt.Sprintf("Fix the target; %s After %d such failures, the record becomes a dead letter.", resume, f.around.giveUpAt) + f.seek()
+		return "Check that the dead-letter topic exists and takes records; " + resume + f.describeSkipCommand()
+	case f.Last.noResponseCause == causeClosed && f.context.deadLetterAfter > 0 && f.counted >= f.context.deadLetterAfter:
+		return "Closed connections make no more dead letters until the target answers. Get the target working again; " + resume + f.describeSkipCommand()
+	case counts && f.context.deadLetterAfter > 0:
+		return fmt.Sprintf("Fix the target; %s After %d such failures, the record becomes a dead letter.", resume, f.context.deadLetterAfter) + f.describeSkipCommand()
 	case counts:
-		return "Fix the target, or give the push a dead-letter topic, which takes such records." + f.seek()
-	case f.Last.mayBeSingledOut() && f.around.concurrent:
+		return "Fix the target, or give the push a dead-letter topic, which takes such records." + f.describeSkipCommand()
+	case f.Last.mayBeRecordSpecific() && f.context.concurrent:
 		return "The target has accepted nothing since the record failed, and until it does, the push gives nothing up. " +
-			"Check the URL and the secrets; " + resume + f.seek()
-	case f.Last.refused():
+			"Check the URL and the secrets; " + resume + f.describeSkipCommand()
+	case f.Last.isClientErrorStatus():
 		return "The push never gives a record up for this status. Check the URL and the secrets; " + resume +
-			" If the target refuses only some keys, set the push with --concurrency, so that the others go on." + f.seek()
+			" If the target refuses only some keys, set the push with --concurrency, so that the others go on." + f.describeSkipCommand()
 	}
 	return "A failure of this kind is not the record's fault, so the push never gives the record up. Get the target working again; " + resume
 }
 
-// seek returns a sentence with the command that skips the record, unless that would skip others too.
-func (f *Failure) seek() string {
-	if f.around.behindOpen {
+// describeSkipCommand returns a sentence with the command that skips the record, unless that would skip others too.
+func (f *Failure) describeSkipCommand() string {
+	if f.context.earlierUnfinished {
 		return ""
 	}
 	flags := fmt.Sprintf("--partition %d --to %d", f.Last.Partition, f.Offset+1)
-	return fmt.Sprintf(" To skip the record, run %s.", status.Command("consumers seek", flags, f.around.name.Topic, f.around.name.Consumer))
+	return fmt.Sprintf(" To skip the record, run %s.", status.Command("consumers seek", flags, f.context.name.Topic, f.context.name.Consumer))
 }

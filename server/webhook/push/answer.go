@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	// answerBytes is how much is kept of the answer to a failed attempt.
-	answerBytes = 200
-	// minSecret is the length from which a piece of a secret is hidden. Shorter ones are words such as Bearer.
-	minSecret = 8
-	hidden    = "…"
+	// maxExcerptBytes is how much is kept of the answer to a failed attempt.
+	maxExcerptBytes = 200
+	// minSecretLength is the length from which a piece of a secret is hidden. Shorter ones are words such as Bearer.
+	minSecretLength = 8
+	redactionMark   = "…"
 )
 
-// secretPieces returns the texts that must not be shown if the target quotes a request, as error pages often do.
+// secretsToRedact returns the texts that must not be shown if the target quotes a request, as error pages often do.
 // They are sorted by falling length.
-func (t *Target) secretPieces(signed http.Header) (pieces []string) {
+func (t *Target) secretsToRedact(signed http.Header) (pieces []string) {
 	u := t.url
 	password, _ := u.User.Password()
 	query, _ := url.QueryUnescape(u.RawQuery)
@@ -36,7 +36,7 @@ func (t *Target) secretPieces(signed http.Header) (pieces []string) {
 	}
 	for _, text := range texts {
 		for piece := range strings.FieldsFuncSeq(text, func(c rune) bool { return strings.ContainsRune("/?&=:,@ \t", c) }) {
-			if len(piece) >= minSecret {
+			if len(piece) >= minSecretLength {
 				pieces = append(pieces, piece)
 			}
 		}
@@ -45,11 +45,11 @@ func (t *Target) secretPieces(signed http.Header) (pieces []string) {
 	return slices.Compact(pieces)
 }
 
-// excerpt returns the beginning of an answer's body as one line of valid UTF-8, without the secrets. whole says
+// redactedExcerpt returns the beginning of an answer's body as one line of valid UTF-8, without the secrets. whole says
 // that the body was read to its end.
-func excerpt(body string, whole bool, secrets []string) string {
+func redactedExcerpt(body string, whole bool, secrets []string) string {
 	for _, secret := range secrets {
-		body = strings.ReplaceAll(body, secret, hidden)
+		body = strings.ReplaceAll(body, secret, redactionMark)
 	}
 	if !whole {
 		body = trimPartialSecret(body, secrets)
@@ -59,7 +59,7 @@ func excerpt(body string, whole bool, secrets []string) string {
 		if unicode.IsControl(c) {
 			c = ' '
 		}
-		if out.Len()+len(string(c)) > answerBytes {
+		if out.Len()+len(string(c)) > maxExcerptBytes {
 			break
 		}
 		out.WriteRune(c)
@@ -70,9 +70,9 @@ func excerpt(body string, whole bool, secrets []string) string {
 // trimPartialSecret hides the beginning of a secret at the end of a body that has broken off.
 func trimPartialSecret(body string, secrets []string) string {
 	for _, secret := range secrets {
-		for n := min(len(secret), len(body)); n >= minSecret; n-- {
+		for n := min(len(secret), len(body)); n >= minSecretLength; n-- {
 			if rest, found := strings.CutSuffix(body, secret[:n]); found {
-				return rest + hidden
+				return rest + redactionMark
 			}
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 func TestExcerptHidesASecretThatBreaksOff(t *testing.T) {
 	t.Parallel()
-	if got := excerpt("token: 0123456789a", false, []string{"0123456789abcdef"}); got != "token: …" {
+	if got := redactedExcerpt("token: 0123456789a", false, []string{"0123456789abcdef"}); got != "token: …" {
 		t.Errorf("%q", got)
 	}
 }
@@ -19,8 +19,8 @@ func FuzzExcerpt(f *testing.F) {
 	f.Add("a\r\n\xff\x1b", strings.Repeat("ü", 100), true)
 	f.Add(strings.Repeat("x", 190), "", false)
 	f.Fuzz(func(t *testing.T, before, after string, whole bool) {
-		got := excerpt(before+secret+after, whole, []string{secret})
-		if len(got) > answerBytes || !utf8.ValidString(got) || strings.ContainsFunc(got, unicode.IsControl) || strings.Contains(got, secret) {
+		got := redactedExcerpt(before+secret+after, whole, []string{secret})
+		if len(got) > maxExcerptBytes || !utf8.ValidString(got) || strings.ContainsFunc(got, unicode.IsControl) || strings.Contains(got, secret) {
 			t.Errorf("%q", got)
 		}
 	})

@@ -27,16 +27,16 @@ type Attempt struct {
 	// OthersFailing says that the worker is retrying other records.
 	OthersFailing bool
 
-	request    int64 // its number; see limit
-	retryAfter time.Duration
-	outcome
+	requestNumber int64 // its number; see limit
+	retryAfter    time.Duration
+	failureClassification
 }
 
-// outcome is what the rules need to know of a failure, besides its status.
-type outcome struct {
-	unanswered string // causeTimeout after the whole request was sent, or causeClosed after any part of it
-	timedOut   bool   // whether or not it was sent
-	singledOut bool   // the target has shown that it accepts other records; see [Failure]
+// failureClassification is what the rules need to know of a failure, besides its status.
+type failureClassification struct {
+	noResponseCause string // causeTimeout after the whole request was sent, or causeClosed after any part of it
+	timedOut        bool   // whether or not it was sent
+	recordSpecific  bool   // the target has shown that it accepts other records; see [Failure]
 }
 
 // Why a request has no answer, as a dead letter says it.
@@ -54,11 +54,11 @@ func (a *Attempt) Result() string {
 	if a.Status == 0 {
 		return a.Error
 	}
-	answer := strings.TrimSpace(strconv.Itoa(a.Status) + " " + http.StatusText(a.Status))
+	status := strings.TrimSpace(strconv.Itoa(a.Status) + " " + http.StatusText(a.Status))
 	if a.Error != "" {
-		return answer + "; " + a.Error
+		return status + "; " + a.Error
 	}
-	return answer
+	return status
 }
 
 // Counts reports whether a failure may be the record's fault. Other failures would hit any record, so giving
@@ -69,32 +69,34 @@ func (a *Attempt) Counts() bool {
 		http.StatusUnprocessableEntity, http.StatusRequestHeaderFieldsTooLarge, http.StatusInternalServerError:
 		return true
 	}
-	return a.unanswered != "" || a.singledOut
+	return a.noResponseCause != "" || a.recordSpecific
 }
 
-// busy reports whether the target says that it has too much to do.
-func (a *Attempt) busy() bool {
+// isOverloadStatus reports whether the target says that it has too much to do.
+func (a *Attempt) isOverloadStatus() bool {
 	return a.Status == http.StatusTooManyRequests || a.Status == http.StatusServiceUnavailable
 }
 
-// asksForTime reports whether the target wants the same request again later. That never makes a dead letter.
-func (a *Attempt) asksForTime() bool { return a.busy() || a.Status == http.StatusRequestTimeout }
+// isRetryLaterStatus reports whether the target wants the same request again later. That never makes a dead letter.
+func (a *Attempt) isRetryLaterStatus() bool {
+	return a.isOverloadStatus() || a.Status == http.StatusRequestTimeout
+}
 
-// refused reports whether the status blames the request. That may be about this record, as with a 404 for an unknown
+// isClientErrorStatus reports whether the status blames the request. That may be about this record, as with a 404 for an unknown
 // customer, or about all records, as with a 404 for a wrong URL.
-func (a *Attempt) refused() bool { return a.Status/100 == 4 && !a.asksForTime() }
+func (a *Attempt) isClientErrorStatus() bool { return a.Status/100 == 4 && !a.isRetryLaterStatus() }
 
-// mayBeSingledOut reports whether a failure could be the record's own, as the 502 of a function that throws is.
-func (a *Attempt) mayBeSingledOut() bool { return a.Status != 0 && !a.asksForTime() }
+// mayBeRecordSpecific reports whether a failure could be the record's own, as the 502 of a function that throws is.
+func (a *Attempt) mayBeRecordSpecific() bool { return a.Status != 0 && !a.isRetryLaterStatus() }
 
-// cause describes a failure for a dead letter.
-func (a *Attempt) cause() string {
+// failureCause describes a failure for a dead letter.
+func (a *Attempt) failureCause() string {
 	switch {
 	case a.Status != 0:
 		return strconv.Itoa(a.Status)
 	case a.timedOut:
 		return causeTimeout
-	case a.unanswered != "":
+	case a.noResponseCause != "":
 		return causeClosed
 	}
 	return causeUnreachable

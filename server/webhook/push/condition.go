@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// tallySeconds is how far back the rates of a [Condition] reach.
-	tallySeconds = 20
-	// busiestKeys is how many keys a [PartitionCondition] lists.
-	busiestKeys = 5
+	// statsWindowSeconds is how far back the rates of a [Condition] reach.
+	statsWindowSeconds = 20
+	// maxBusiestKeys is how many keys a [PartitionCondition] lists.
+	maxBusiestKeys = 5
 )
 
 // Condition is how a push is doing. It has what is needed to tell a failing target from a failing or a busy key.
@@ -47,51 +47,51 @@ type PartitionCondition struct {
 	Busiest, BusiestFailing []window.Key
 }
 
-// history is what a worker remembers of its recent attempts.
-type history struct {
+// attemptHistory is what a worker remembers of its recent attempts.
+type attemptHistory struct {
 	since   time.Time // of the settings
-	seconds [tallySeconds]tally
+	seconds [statsWindowSeconds]attemptCounts
 
-	newestThen                int64 // the number of the newest request when one was last accepted
-	failedSince               int
+	newestAtLastSuccess       int64 // the number of the newest request when one was last accepted
+	failedSinceSuccess        int
 	lastFailure, lastOverload Attempt
 }
 
-// tally counts the attempts that have ended in one second.
-type tally struct {
+// attemptCounts counts the attempts that have ended in one second.
+type attemptCounts struct {
 	second            int64 // after history.since
 	accepted, refused int
 }
 
-// learn takes in the result of an attempt. past has the record's earlier failures, or is nil. The caller holds mu.
-func (w *Worker) learn(a *Attempt, past *failure, retry bool) {
+// recordAttempt takes in the result of an attempt. past has the record's earlier failures, or is nil. The caller holds mu.
+func (w *Worker) recordAttempt(a *Attempt, previous *failingRecord, retry bool) {
 	now, h := time.Now(), &w.history
 	if a.Status != 0 {
 		w.gaveUpOnClosed = false
 	}
 	second := int64(now.Sub(h.since) / time.Second)
-	t := &h.seconds[second%tallySeconds]
+	t := &h.seconds[second%statsWindowSeconds]
 	if t.second != second {
-		*t = tally{second: second}
+		*t = attemptCounts{second: second}
 	}
 	switch {
 	case a.Delivered():
 		t.accepted++
-		h.newestThen, h.failedSince = w.limit.newest, 0
-	case a.busy(), a.timedOut:
+		h.newestAtLastSuccess, h.failedSinceSuccess = w.limiter.newestRequest, 0
+	case a.isOverloadStatus(), a.timedOut:
 		t.refused++
 	}
 	if !a.Delivered() {
 		h.lastFailure = *a
 		h.lastFailure.Answer = "" // it may quote a record that is erased later
-		if past == nil || past.lastFailed <= h.newestThen {
-			h.failedSince++
+		if previous == nil || previous.newestAtLastFailure <= h.newestAtLastSuccess {
+			h.failedSinceSuccess++
 		}
 	}
 	if !retry {
-		past = nil // its failures were under an earlier lease, and the target may have changed since
+		previous = nil // its failures were under an earlier lease, and the target may have changed since
 	}
-	if overloaded := w.limit.learn(now, a, past); overloaded {
+	if overloaded := w.limiter.recordAttempt(now, a, previous); overloaded {
 		h.lastOverload = h.lastFailure
 	}
 }
@@ -101,14 +101,14 @@ func (w *Worker) learn(a *Attempt, past *failure, retry bool) {
 func (w *Worker) Limit() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.shownLimit()
+	return w.reportedConcurrencyLimit()
 }
 
-func (w *Worker) shownLimit() int {
-	if !w.limit.follows {
+func (w *Worker) reportedConcurrencyLimit() int {
+	if !w.limiter.adaptsConcurrency {
 		return 1
 	}
-	return w.limit.places()
+	return w.limiter.permits()
 }
 
 // Condition returns how the push is doing. It looks at all keys that have open records.
@@ -116,33 +116,33 @@ func (w *Worker) Condition() Condition {
 	w.mu.Lock()
 	now, h := time.Now(), &w.history
 	c := Condition{
-		Limit: w.shownLimit(), LastAccepted: w.limit.lastAccepted, FailedSince: h.failedSince, LastFailure: h.lastFailure,
-		LastOverload: h.lastOverload, Overloaded: now.Sub(h.lastOverload.At.Add(h.lastOverload.Duration)) < tallySeconds*time.Second,
+		Limit: w.reportedConcurrencyLimit(), LastAccepted: w.limiter.lastAccepted, FailedSince: h.failedSinceSuccess, LastFailure: h.lastFailure,
+		LastOverload: h.lastOverload, Overloaded: now.Sub(h.lastOverload.At.Add(h.lastOverload.Duration)) < statsWindowSeconds*time.Second,
 		Partitions: map[int]PartitionCondition{},
 	}
-	c.Accepted, c.Refused = h.rates(now)
-	hasPlace, _ := w.limit.hasPlace()
-	var lanes []*lane
+	c.Accepted, c.Refused = h.requestsPerSecond(now)
+	hasPermit, _ := w.limiter.hasPermit()
+	var pushers []*partitionPusher
 	ready := false
-	for _, l := range w.lanes {
-		lanes, ready = append(lanes, l), ready || l.window.Ready()
+	for _, pp := range w.pushers {
+		pushers, ready = append(pushers, pp), ready || pp.window.Ready()
 	}
-	if waitsForSpacing := ready && hasPlace && now.Before(w.limit.nextStart); waitsForSpacing {
-		c.AtRate = w.limit.interval > 0 && w.limit.interval >= w.limit.gap
+	if waitsForSpacing := ready && hasPermit && now.Before(w.limiter.nextStart); waitsForSpacing {
+		c.AtRate = w.limiter.rateInterval > 0 && w.limiter.rateInterval >= w.limiter.gap
 		c.Overloaded = c.Overloaded || !c.AtRate
 	}
-	c.Starved = !ready && w.limit.taken < w.limit.most
+	c.Starved = !ready && w.limiter.permitsInUse < w.limiter.maxPermits
 	w.mu.Unlock()
-	for _, l := range lanes {
-		c.Partitions[l.Partition] = l.condition() // with the lock for each, so that requests go on in between
+	for _, pp := range pushers {
+		c.Partitions[pp.Partition] = pp.currentCondition() // with the lock for each, so that requests go on in between
 	}
 	return c
 }
 
-// rates returns the attempts a second.
-func (h *history) rates(now time.Time) (accepted, refused float64) {
+// requestsPerSecond returns the attempts a second.
+func (h *attemptHistory) requestsPerSecond(now time.Time) (accepted, refused float64) {
 	elapsed := now.Sub(h.since)
-	first := max(0, int64(elapsed/time.Second)-tallySeconds+1)
+	first := max(0, int64(elapsed/time.Second)-statsWindowSeconds+1)
 	span := max(1, elapsed.Seconds()-float64(first))
 	for _, t := range h.seconds {
 		if t.second >= first {
@@ -153,33 +153,33 @@ func (h *history) rates(now time.Time) (accepted, refused float64) {
 	return accepted, refused
 }
 
-func (l *lane) condition() PartitionCondition {
-	l.w.mu.Lock()
-	defer l.w.mu.Unlock()
-	c := PartitionCondition{Open: l.window.Len(), Failing: l.w.failingIn(l.Partition), Full: l.isFull(), Braked: l.isBraked()}
-	for k := range l.window.Keys() {
-		c.Busiest = rank(c.Busiest, k)
+func (pp *partitionPusher) currentCondition() PartitionCondition {
+	pp.w.mu.Lock()
+	defer pp.w.mu.Unlock()
+	c := PartitionCondition{Open: pp.window.Len(), Failing: pp.w.countFailingRecords(pp.Partition), Full: pp.isBlockedByFullWindow(), Braked: pp.isBreakerOpen()}
+	for k := range pp.window.Keys() {
+		c.Busiest = insertIntoTopKeys(c.Busiest, k)
 		if k.Failures > 0 {
-			c.BusiestFailing = rank(c.BusiestFailing, k)
+			c.BusiestFailing = insertIntoTopKeys(c.BusiestFailing, k)
 		}
 	}
 	return c
 }
 
-// isFull reports whether the window holds later records up. Any backlog of few keys fills it, but that holds nobody up
+// isBlockedByFullWindow reports whether the window holds later records up. Any backlog of few keys fills it, but that holds nobody up
 // as long as untried records are ready and get through. The caller holds Worker.mu.
-func (l *lane) isFull() bool {
-	return !l.inOrder && l.window.Room() == 0 && (l.isBraked() || !l.window.CanTake(false))
+func (pp *partitionPusher) isBlockedByFullWindow() bool {
+	return !pp.inOrder && pp.window.Room() == 0 && (pp.isBreakerOpen() || !pp.window.CanTake(false))
 }
 
-// rank puts a key into a list of those with the most records, if it belongs there.
-func rank(top []window.Key, k window.Key) []window.Key {
+// insertIntoTopKeys puts a key into a list of those with the most records, if it belongs there.
+func insertIntoTopKeys(top []window.Key, k window.Key) []window.Key {
 	i, _ := slices.BinarySearchFunc(top, k, func(a, b window.Key) int {
 		return cmp.Or(cmp.Compare(b.Records, a.Records), cmp.Compare(a.First, b.First))
 	})
-	if i == busiestKeys {
+	if i == maxBusiestKeys {
 		return top
 	}
 	top = slices.Insert(top, i, k)
-	return top[:min(len(top), busiestKeys)]
+	return top[:min(len(top), maxBusiestKeys)]
 }

@@ -2,27 +2,27 @@ package push
 
 import "context"
 
-// inOrderPlaces is how many partitions of a push may have a request under way at concurrency 1.
-const inOrderPlaces = 8
+// inOrderPermits is how many partitions of a push may have a request under way at concurrency 1.
+const inOrderPermits = 8
 
-// plan is what a worker does until the next call of Set.
-type plan struct {
+// pushConfig is what a worker does until the next call of Set.
+type pushConfig struct {
 	target  *Target         // nil: paused
 	inOrder bool            // each partition has one open record at a time
-	places  int             // the most requests under way
+	permits int             // the most requests under way
 	ctx     context.Context //nolint:containedctx // ends when the plan is replaced
-	end     context.CancelFunc
+	cancel  context.CancelFunc
 }
 
-func newPlan(o *Options, t *Target) *plan {
-	p := &plan{target: t, inOrder: true, places: inOrderPlaces}
+func newPushConfig(o *Options, t *Target) *pushConfig {
+	cfg := &pushConfig{target: t, inOrder: true, permits: inOrderPermits}
 	_, hasRanges := o.Log.(RangeLog)
 	switch {
 	case o.Serial:
-		p.places = 1
+		cfg.permits = 1
 	case hasRanges && t != nil && t.Concurrency > 1:
-		p.inOrder, p.places = false, t.Concurrency
+		cfg.inOrder, cfg.permits = false, t.Concurrency
 	}
-	p.ctx, p.end = context.WithCancel(context.Background())
-	return p
+	cfg.ctx, cfg.cancel = context.WithCancel(context.Background())
+	return cfg
 }

@@ -9,22 +9,22 @@ import (
 	"github.com/oncelog/oncelog/server/internal/match"
 )
 
-// filter selects the records that a push sends.
-type filter struct{ conditions match.Filter }
+// recordFilter selects the records that a push sends.
+type recordFilter struct{ conditions match.Filter }
 
 // parseFilter parses the texts of a push's filter, which are listed by their place.
-func parseFilter(texts map[string][]string) (f filter, err error) {
-	for _, name := range slices.Sorted(maps.Keys(texts)) {
-		if len(texts[name]) == 0 {
-			return filter{}, errors.New("has a place without texts, which no record would match")
+func parseFilter(valuesBySelector map[string][]string) (f recordFilter, err error) {
+	for _, name := range slices.Sorted(maps.Keys(valuesBySelector)) {
+		if len(valuesBySelector[name]) == 0 {
+			return recordFilter{}, errors.New("has a place without texts, which no record would match")
 		}
-		for _, text := range texts[name] {
+		for _, text := range valuesBySelector[name] {
 			if err := f.conditions.Where(name, text); err != nil {
-				return filter{}, fmt.Errorf("has the place %.100q; %w", name, err)
+				return recordFilter{}, fmt.Errorf("has the place %.100q; %w", name, err)
 			}
 		}
 	}
 	return f, nil
 }
 
-func (f *filter) matches(r *Record) bool { return f.conditions.Matches(&r.Record) }
+func (f *recordFilter) matches(r *Record) bool { return f.conditions.Matches(&r.Record) }

@@ -28,7 +28,7 @@ func (e *RefusedError) Error() string {
 	return e.host + " " + e.reason + "; the server's flag --push-allow can allow it"
 }
 
-func prefixes(all ...string) (out []netip.Prefix) {
+func mustParsePrefixes(all ...string) (out []netip.Prefix) {
 	for _, p := range all {
 		out = append(out, netip.MustParsePrefix(p))
 	}
@@ -36,8 +36,8 @@ func prefixes(all ...string) (out []netip.Prefix) {
 }
 
 var (
-	// special are the ranges in IANA's registries of special-purpose addresses, with multicast and the reserved rest.
-	special = prefixes(
+	// specialPurposeRanges are the ranges in IANA's registries of special-purpose addresses, with multicast and the reserved rest.
+	specialPurposeRanges = mustParsePrefixes(
 		"0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12", "192.0.0.0/24",
 		"192.0.2.0/24", "192.88.99.0/24", "192.168.0.0/16", "198.18.0.0/15", "198.51.100.0/24", "203.0.113.0/24", "224.0.0.0/3",
 		"2001::/23", "2001:db8::/32", "3fff::/20",
@@ -47,8 +47,8 @@ var (
 	sixToFour  = netip.MustParsePrefix("2002::/16")
 )
 
-// destination returns the IPv4 address that an IPv6 address leads to, or else the address itself.
-func destination(a netip.Addr) netip.Addr {
+// unwrapEmbeddedIPv4 returns the IPv4 address that an IPv6 address leads to, or else the address itself.
+func unwrapEmbeddedIPv4(a netip.Addr) netip.Addr {
 	switch b := a.As16(); {
 	case nat64.Contains(a):
 		return netip.AddrFrom4([4]byte(b[12:]))
@@ -58,16 +58,16 @@ func destination(a netip.Addr) netip.Addr {
 	return a.Unmap()
 }
 
-func within(networks []netip.Prefix, a netip.Addr) bool {
+func containsAddress(networks []netip.Prefix, a netip.Addr) bool {
 	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-func (g *Guard) check(a netip.Addr, secure bool) error {
+func (g *Guard) checkAddress(a netip.Addr, secure bool) error {
 	a = a.WithZone("") // no prefix contains an address with a zone
-	switch to := destination(a); {
-	case within(g.Allow, a) || within(g.Allow, to):
+	switch to := unwrapEmbeddedIPv4(a); {
+	case containsAddress(g.Allow, a) || containsAddress(g.Allow, to):
 		return nil
-	case within(special, to) || !to.Is4() && !globalIPv6.Contains(to):
+	case containsAddress(specialPurposeRanges, to) || !to.Is4() && !globalIPv6.Contains(to):
 		return &RefusedError{a.Unmap().String(), "is not a public address"}
 	case !secure:
 		return &RefusedError{a.Unmap().String(), "may be reached only over https"}
@@ -75,23 +75,23 @@ func (g *Guard) check(a netip.Addr, secure bool) error {
 	return nil
 }
 
-// numeric matches hosts such as 127.1 or 0x7f000001, which some resolvers take for addresses.
-var numeric = regexp.MustCompile(`(?i)(^|\.)(\d+|0x[0-9a-f]*)\.?$`)
+// numericHostPattern matches hosts such as 127.1 or 0x7f000001, which some resolvers take for addresses.
+var numericHostPattern = regexp.MustCompile(`(?i)(^|\.)(\d+|0x[0-9a-f]*)\.?$`)
 
 // checkURL refuses a URL with a literal address that is not allowed. Names are checked when they are dialed.
 func (g *Guard) checkURL(u *url.URL) error {
 	host := u.Hostname()
 	if a, err := netip.ParseAddr(host); err == nil {
-		return g.check(a, u.Scheme == "https")
+		return g.checkAddress(a, u.Scheme == "https")
 	}
-	if numeric.MatchString(host) {
+	if numericHostPattern.MatchString(host) {
 		return &RefusedError{host, "must be written as four decimal numbers, and be public"}
 	}
 	return nil
 }
 
-// tryNextAfter is how long an address may take to accept a connection if the host has another one.
-const tryNextAfter = 3 * time.Second
+// perAddressDialTimeout is how long an address may take to accept a connection if the host has another one.
+const perAddressDialTimeout = 3 * time.Second
 
 // dial connects to an allowed address of a host. It dials the very address that it has checked, so a name
 // that changes in between gains nothing.
@@ -100,7 +100,7 @@ func (g *Guard) dial(ctx context.Context, network, address string, secure bool) 
 	if err != nil {
 		return nil, err
 	}
-	allowed, err := g.addresses(ctx, host, secure)
+	allowed, err := g.resolveAllowedAddresses(ctx, host, secure)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (g *Guard) dial(ctx context.Context, network, address string, secure bool) 
 	}
 	var first error
 	for i, a := range allowed {
-		limit := tryNextAfter
+		limit := perAddressDialTimeout
 		if i == len(allowed)-1 {
 			limit = connectTimeout
 		}
@@ -125,8 +125,8 @@ func (g *Guard) dial(ctx context.Context, network, address string, secure bool) 
 	return nil, first
 }
 
-// addresses returns the allowed addresses of a host. It fails if there are none.
-func (g *Guard) addresses(ctx context.Context, host string, secure bool) (allowed []netip.Addr, err error) {
+// resolveAllowedAddresses returns the allowed addresses of a host. It fails if there are none.
+func (g *Guard) resolveAllowedAddresses(ctx context.Context, host string, secure bool) (allowed []netip.Addr, err error) {
 	a, err := netip.ParseAddr(host)
 	all := []netip.Addr{a}
 	switch {
@@ -140,7 +140,7 @@ func (g *Guard) addresses(ctx context.Context, host string, secure bool) (allowe
 		return nil, err
 	}
 	for _, a := range all {
-		if refused := g.check(a, secure); refused != nil {
+		if refused := g.checkAddress(a, secure); refused != nil {
 			err = cmp.Or(err, refused)
 		} else {
 			allowed = append(allowed, a)

@@ -27,7 +27,7 @@ func target(t *testing.T, url string) *Target {
 // TestGuardJudgesLiteralAddresses only compares addresses; nothing is dialed.
 func TestGuardJudgesLiteralAddresses(t *testing.T) {
 	t.Parallel()
-	client := NewClient(&Guard{Allow: prefixes("10.1.0.0/16", "fd00:1::/32")})
+	client := NewClient(&Guard{Allow: mustParsePrefixes("10.1.0.0/16", "fd00:1::/32")})
 	for allowed, urls := range map[bool]string{
 		true: `https://11.0.0.1 https://172.32.0.1 https://100.128.0.1 https://[2a00::1] https://[64:ff9b::b00:1] https://[::ffff:11.0.0.1]
 			http://10.1.2.3:81 http://[::ffff:10.1.2.3] http://[fd00:1::1] https://shop.test http://shop.test`,
@@ -57,7 +57,7 @@ func TestDialerChecksEachAddressAgain(t *testing.T) {
 	} {
 		var dialed []string
 		client := NewClient(&Guard{
-			Allow: prefixes("10.1.0.0/16"),
+			Allow: mustParsePrefixes("10.1.0.0/16"),
 			Resolve: func(context.Context, string) (all []netip.Addr, _ error) {
 				for a := range strings.FieldsSeq(c.resolved) {
 					all = append(all, netip.MustParseAddr(a))
@@ -84,7 +84,7 @@ func TestErrorsShowNoSecret(t *testing.T) {
 		conn.Write([]byte(r.RequestURI + "\r\n\r\n"))
 	}))
 	defer echo.Close()
-	client := NewClient(&Guard{Allow: prefixes("127.0.0.1/32")})
+	client := NewClient(&Guard{Allow: mustParsePrefixes("127.0.0.1/32")})
 	if a := client.post(t.Context(), target(t, echo.URL+"/hidden"), &Name{}, &Record{}, ""); a.Error == "" || strings.Contains(a.Error, "hidden") {
 		t.Errorf("%+v", a)
 	}
@@ -95,7 +95,7 @@ func FuzzRetryAfter(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, value string) {
-		if d := retryAfter(value, time.Now()); d < 0 || d > time.Hour {
+		if d := parseRetryAfter(value, time.Now()); d < 0 || d > time.Hour {
 			t.Errorf("%q: %v", value, d)
 		}
 	})

@@ -38,15 +38,15 @@ type RangeLog interface {
 	CommitDone(ctx context.Context, l store.Lease, next int64, done offsets.Set, d *DeadLetter) error
 }
 
-// bulkLog is a [RangeLog] that may store more than [offsets.MaxRanges] ranges, and takes several dead letters at once.
-type bulkLog interface {
+// bulkCommitLog is a [RangeLog] that may store more than [offsets.MaxRanges] ranges, and takes several dead letters at once.
+type bulkCommitLog interface {
 	MaxDoneRanges() int
 	// CommitLetters is like CommitDone. All letters are for one topic, and the first has the idempotency key of all.
 	CommitLetters(ctx context.Context, l store.Lease, next int64, done offsets.Set, letters []DeadLetter) error
 }
 
-// skippingLog is a [Log] that can tell a record that [Target.Skip] has passed from a delivered one.
-type skippingLog interface {
+// recordSkipper is a [Log] that can tell a record that [Target.Skip] has passed from a delivered one.
+type recordSkipper interface {
 	// Skip seeks past the record at the position, which ends the lease.
 	Skip(ctx context.Context, l store.Lease, offset int64) error
 }

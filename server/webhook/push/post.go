@@ -18,10 +18,10 @@ import (
 
 const (
 	// The body of a success is read only to reuse the connection, so little time and few bytes are spent on it.
-	drainTime  = 100 * time.Millisecond
-	drainBytes = 64 << 10
-	// answerTime is how long the body of a failure may take, which people want to read.
-	answerTime = time.Second
+	drainTimeout     = 100 * time.Millisecond
+	maxResponseBytes = 64 << 10
+	// errorBodyTimeout is how long the body of a failure may take, which people want to read.
+	errorBodyTimeout = time.Second
 	// maxRetryAfter limits how long a target can make a push wait.
 	maxRetryAfter = time.Hour
 )
@@ -33,7 +33,7 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
 	var connected, sent atomic.Bool
-	traced := httptrace.WithClientTrace(context.WithValue(ctx, secureKey{}, t.url.Scheme == "https"), &httptrace.ClientTrace{
+	traced := httptrace.WithClientTrace(context.WithValue(ctx, usesTLSContextKey{}, t.url.Scheme == "https"), &httptrace.ClientTrace{
 		GetConn: func(string) { // roundTrip replaces a connection that has gone stale
 			connected.Store(false)
 			sent.Store(false)
@@ -46,32 +46,32 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 		a.Error = "the URL is not valid"
 		return a
 	}
-	if req.Header = t.header(n, r, a.ID, a.At); req.Header["User-Agent"] == nil {
+	if req.Header = t.requestHeaders(n, r, a.ID, a.At); req.Header["User-Agent"] == nil {
 		req.Header["User-Agent"] = []string{"oncelog"}
 	}
 	resp, err := roundTrip(c.transport(a.At), req)
 	a.timedOut = err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)
 	switch {
 	case err == nil:
-		a.Status, a.retryAfter = resp.StatusCode, retryAfter(resp.Header.Get("Retry-After"), time.Now())
+		a.Status, a.retryAfter = resp.StatusCode, parseRetryAfter(resp.Header.Get("Retry-After"), time.Now())
 		defer resp.Body.Close()
 		if a.Delivered() {
-			readBody(io.Discard, resp, drainTime, cancel)
+			readBody(io.Discard, resp, drainTimeout, cancel)
 		} else {
 			var body strings.Builder
-			whole := readBody(&body, resp, answerTime, cancel)
-			a.Answer = excerpt(body.String(), whole, t.secretPieces(req.Header))
+			whole := readBody(&body, resp, errorBodyTimeout, cancel)
+			a.Answer = redactedExcerpt(body.String(), whole, t.secretsToRedact(req.Header))
 		}
 	case a.timedOut && sent.Load():
-		a.unanswered, a.Error = causeTimeout, fmt.Sprintf("timeout: no answer within %v", t.Timeout)
+		a.noResponseCause, a.Error = causeTimeout, fmt.Sprintf("timeout: no answer within %v", t.Timeout)
 	case a.timedOut:
 		a.Error = fmt.Sprintf("timeout: the request could not be sent within %v", t.Timeout)
-	case connected.Load() && ctx.Err() == nil && closedByPeer(err):
+	case connected.Load() && ctx.Err() == nil && isClosedByPeer(err):
 		// This was a new connection, or an answer had begun. If an old one was closed as idle just then,
 		// roundTrip has sent the request again.
-		a.unanswered, a.Error = causeClosed, closedText
+		a.noResponseCause, a.Error = causeClosed, connectionClosedMessage
 	default:
-		a.Error = explain(err)
+		a.Error = describeRequestError(err)
 	}
 	return a
 }
@@ -83,27 +83,27 @@ func readBody(to io.Writer, resp *http.Response, limit time.Duration, abort func
 	}
 	timer := time.AfterFunc(limit, abort)
 	defer timer.Stop()
-	_, err := io.CopyN(to, resp.Body, drainBytes)
+	_, err := io.CopyN(to, resp.Body, maxResponseBytes)
 	return errors.Is(err, io.EOF)
 }
 
 const (
-	closedText  = "the target closed the connection without an answer"
-	stoppedText = "the push was stopped"
+	connectionClosedMessage = "the target closed the connection without an answer"
+	pushStoppedMessage      = "the push was stopped"
 )
 
-// closedByPeer reports whether the other side has closed or reset the connection. During the upload of a large body, that
+// isClosedByPeer reports whether the other side has closed or reset the connection. During the upload of a large body, that
 // fails the write instead of the read, with "broken pipe" or "use of closed network connection".
-func closedByPeer(err error) bool {
+func isClosedByPeer(err error) bool {
 	if e, isNetwork := errors.AsType[*net.OpError](err); isNetwork {
 		return (e.Op == "read" || e.Op == "write" || e.Op == "readfrom") && !e.Timeout()
 	}
 	return errors.Is(err, net.ErrClosed) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// explain says why a request failed. It passes on only errors of known kinds: others may quote what the target
+// describeRequestError says why a request failed. It passes on only errors of known kinds: others may quote what the target
 // has sent, and that may be an echo of the request with its secrets.
-func explain(err error) string {
+func describeRequestError(err error) string {
 	if e, ok := errors.AsType[*RefusedError](err); ok {
 		return e.Error()
 	}
@@ -119,19 +119,19 @@ func explain(err error) string {
 	timeout, _ := errors.AsType[net.Error](err)
 	switch {
 	case errors.Is(err, context.Canceled):
-		return stoppedText
+		return pushStoppedMessage
 	case timeout != nil && timeout.Timeout():
 		return "timeout: no connection could be made"
 	case errors.As(err, new(tls.RecordHeaderError)):
 		return "the target does not speak TLS; is its URL http?"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return closedText
+		return connectionClosedMessage
 	}
 	return "the connection ended without a valid HTTP answer"
 }
 
-// retryAfter parses the header Retry-After, which has seconds or a date. Anything else is 0.
-func retryAfter(value string, now time.Time) time.Duration {
+// parseRetryAfter parses the header Retry-After, which has seconds or a date. Anything else is 0.
+func parseRetryAfter(value string, now time.Time) time.Duration {
 	if value == "" {
 		return 0
 	}

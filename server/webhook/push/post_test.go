@@ -29,12 +29,12 @@ func TestResetDuringTheUploadMayBeTheRecordsFault(t *testing.T) {
 	defer client.Close()
 	large := &Record{Record: batch.Record{Value: make([]byte, 6<<20)}}
 	for range 30 { // the error depends on whether the transport's reader or its writer notices first
-		if a := client.post(t.Context(), target, &Name{}, large, "id"); !a.Counts() || a.cause() != causeClosed {
+		if a := client.post(t.Context(), target, &Name{}, large, "id"); !a.Counts() || a.failureCause() != causeClosed {
 			t.Fatalf("after a reset: %+v", a)
 		}
 	}
 	_ = socket.Close()
-	if a := client.post(t.Context(), target, &Name{}, large, "id"); a.Counts() || a.cause() != causeUnreachable {
+	if a := client.post(t.Context(), target, &Name{}, large, "id"); a.Counts() || a.failureCause() != causeUnreachable {
 		t.Errorf("without a connection: %+v", a)
 	}
 }

@@ -8,236 +8,236 @@ import (
 )
 
 const (
-	// turnTime is how long a turn may keep starting requests before it lets others have its place.
-	turnTime = 250 * time.Millisecond
-	// brakeTime is the time between two requests of a lane whose window is braked.
-	brakeTime = time.Second
+	// timeSlice is how long a turn may keep starting requests before it lets others have its place.
+	timeSlice = 250 * time.Millisecond
+	// breakerRequestInterval is the time between two requests of a lane whose window is braked.
+	breakerRequestInterval = time.Second
 )
 
-// task is a record that has a place.
-type task struct {
-	takenPlace
-	stint  *stint
+// sendTask is a record that has a place.
+type sendTask struct {
+	permit
+	config *activeConfig
 	offset int64
 }
 
-// isBraked reports whether the lane starts only one request a second. The caller holds Worker.mu.
-func (l *lane) isBraked() bool { return !l.inOrder && l.window.Braked() }
+// isBreakerOpen reports whether the lane starts only one request a second. The caller holds Worker.mu.
+func (pp *partitionPusher) isBreakerOpen() bool { return !pp.inOrder && pp.window.Braked() }
 
-// wantsPlace reports whether the lane has a record that could start. Whatever makes it return false calls refresh when
+// wantsPermit reports whether the lane has a record that could start. Whatever makes it return false calls refresh when
 // it ends. The caller holds Worker.mu.
-func (l *lane) wantsPlace(now time.Time) bool {
-	switch brakeEnds := l.lastStart.Add(brakeTime); {
-	case !l.isLive(), !l.window.Ready(), len(l.due) >= maxDue:
-	case l.doubtful():
-		signal(l.moved)
-	case l.isBraked() && now.Before(brakeEnds):
-		l.alarm.set(brakeEnds)
+func (pp *partitionPusher) wantsPermit(now time.Time) bool {
+	switch nextProbeAt := pp.lastStart.Add(breakerRequestInterval); {
+	case !pp.isActive(), !pp.window.Ready(), len(pp.pendingDeadLetters) >= maxPendingDeadLetters:
+	case pp.mayHaveExpired():
+		signal(pp.progressMade)
+	case pp.isBreakerOpen() && now.Before(nextProbeAt):
+		pp.wakeup.fireNoLaterThan(nextProbeAt)
 	default:
 		return true
 	}
 	return false
 }
 
-func (l *lane) staysInLine(now time.Time) bool {
-	l.inLine = l.wantsPlace(now)
-	return l.inLine
+func (pp *partitionPusher) staysInRunQueue(now time.Time) bool {
+	pp.inRunQueue = pp.wantsPermit(now)
+	return pp.inRunQueue
 }
 
-func (l *lane) start(now time.Time, mayRetry bool) bool {
-	t, ok := l.next(now, mayRetry)
+func (pp *partitionPusher) tryStart(now time.Time, mayRetry bool) bool {
+	t, ok := pp.takeNextTask(now, mayRetry)
 	if ok {
-		l.turns++
-		l.running.Go(func() { l.turn(t) })
+		pp.sendLoops++
+		pp.running.Go(func() { pp.sendLoop(t) })
 	}
 	return ok
 }
 
-// next takes a record from the window, and a place for it. The caller holds Worker.mu.
-func (l *lane) next(now time.Time, mayRetry bool) (_ task, ok bool) {
-	for l.wantsPlace(now) && l.w.isFree(l.Partition) {
-		offset, retry, ok := l.window.Take(mayRetry)
+// takeNextTask takes a record from the window, and a place for it. The caller holds Worker.mu.
+func (pp *partitionPusher) takeNextTask(now time.Time, mayRetry bool) (_ sendTask, ok bool) {
+	for pp.wantsPermit(now) && pp.w.partitionAllowsRequest(pp.Partition) {
+		offset, retry, ok := pp.window.Take(mayRetry)
 		if !ok {
 			break
 		}
-		gone := offset < l.earliest // it is found out only now, because a record that is under way may yet be accepted
+		gone := offset < pp.earliestOffset // it is found out only now, because a record that is under way may yet be accepted
 		if gone {
-			l.trimmed++
-			l.finish(offset, false)
-			l.fill()
+			pp.unreportedTrimmed++
+			pp.finishRecord(offset, false)
+			pp.fillWindow()
 		}
-		if l.need() != needsNothing {
-			signal(l.hungry)
+		if pp.currentReadDemand() != needsNoRecords {
+			signal(pp.wakeReader)
 		}
 		if !gone {
-			l.lastStart = now
-			return task{l.w.take(now, l.Partition, retry), l.stint, offset}, true
+			pp.lastStart = now
+			return sendTask{pp.w.acquirePermit(now, pp.Partition, retry), pp.config, offset}, true
 		}
 	}
-	return task{}, false
+	return sendTask{}, false
 }
 
-// turn sends one record after another. If each request went back to the end of the worker's line, a push with many
+// sendLoop sends one record after another. If each request went back to the end of the worker's line, a push with many
 // partitions would have to read a page for each record.
-func (l *lane) turn(t task) {
+func (pp *partitionPusher) sendLoop(t sendTask) {
 	began := time.Now()
-	pass, err := l.w.enterGate(t.stint.live)
+	pass, err := pp.w.acquireGlobalPermit(t.config.activeCtx)
 	defer pass.Leave()
 	if err != nil {
-		l.postpone(t.offset, began)
-		l.endTask(t, false, false)
+		pp.postponeRecord(t.offset, began)
+		pp.finishTaskAndTakeNext(t, false, false)
 		return
 	}
 	for more := true; more; {
-		sent := l.attempt(t)
-		t, more = l.endTask(t, sent, time.Since(began) < turnTime)
+		sent := pp.attemptDelivery(t)
+		t, more = pp.finishTaskAndTakeNext(t, sent, time.Since(began) < timeSlice)
 	}
 }
 
-// enterGate waits for a place among the requests of all pushes.
-func (w *Worker) enterGate(ctx context.Context) (fair.Pass, error) {
-	if w.o.Gate == nil {
+// acquireGlobalPermit waits for a place among the requests of all pushes.
+func (w *Worker) acquireGlobalPermit(ctx context.Context) (fair.Pass, error) {
+	if w.opts.Gate == nil {
 		return fair.Pass{}, nil
 	}
-	return w.o.Gate.Enter(ctx, w.o.TopicID+"/"+w.o.Consumer, 1)
+	return w.opts.Gate.Enter(ctx, w.opts.TopicID+"/"+w.opts.Consumer, 1)
 }
 
-// endTask gives a task's place back. If the turn may go on, it returns the next task.
-func (l *lane) endTask(t task, sent, goOn bool) (next task, ok bool) {
-	w := l.w
+// finishTaskAndTakeNext gives a task's place back. If the turn may go on, it returns the next task.
+func (pp *partitionPusher) finishTaskAndTakeNext(t sendTask, sent, mayContinue bool) (next sendTask, ok bool) {
+	w := pp.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.leave(t.takenPlace, sent)
-	if !sent && l.lastStart.Equal(t.takenAt) {
-		l.lastStart = time.Time{} // the brake limits only requests
+	w.releasePermit(t.permit, sent)
+	if !sent && pp.lastStart.Equal(t.acquiredAt) {
+		pp.lastStart = time.Time{} // the brake limits only requests
 	}
-	l.refresh()
-	if now := time.Now(); goOn && l.inLine {
-		if mayRetry, admitted := w.admits(now); admitted {
-			next, ok = l.next(now, mayRetry)
+	pp.onStateChanged()
+	if now := time.Now(); mayContinue && pp.inRunQueue {
+		if mayRetry, admitted := w.mayStartRequest(now); admitted {
+			next, ok = pp.takeNextTask(now, mayRetry)
 		}
 	}
 	w.schedule()
 	if !ok {
-		l.turns--
+		pp.sendLoops--
 	}
-	if l.turns == 0 {
-		l.pages.clear()
+	if pp.sendLoops == 0 {
+		pp.pages.clear()
 	}
 	return next, ok
 }
 
-// attempt reads a task's record and sends it, unless it is gone or has to wait. It reports whether it has sent a request.
-func (l *lane) attempt(t task) (sent bool) {
-	r, release := l.content(t)
+// attemptDelivery reads a task's record and sends it, unless it is gone or has to wait. It reports whether it has sent a request.
+func (pp *partitionPusher) attemptDelivery(t sendTask) (sent bool) {
+	r, release := pp.loadRecord(t)
 	if r == nil {
 		return false
 	}
-	request, ok := l.beginRequest(t)
+	request, ok := pp.beginRequest(t)
 	if !ok {
 		release()
 		return false
 	}
-	w := l.w
-	a := w.o.Client.post(w.sending, t.stint.target, &w.o.Name, r, w.o.id(r))
-	a.request = request
-	if becomesLetter := l.endRequest(t, r, &a, release); !becomesLetter {
+	w := pp.w
+	a := w.opts.Client.post(w.requestCtx, t.config.target, &w.opts.Name, r, w.opts.webhookID(r))
+	a.requestNumber = request
+	if deadLetterQueued := pp.endRequest(t, r, &a, release); !deadLetterQueued {
 		release()
-		w.tell(&a)
+		w.reportAttempt(&a)
 	}
 	return true
 }
 
-// content returns a task's record, which must be released. If there is none to send, it tells the window why, and
+// loadRecord returns a task's record, which must be released. If there is none to send, it tells the window why, and
 // returns nil.
-func (l *lane) content(t task) (_ *Record, release func()) {
-	s := t.stint
-	p, err := l.pages.at(s.live, s.target, t.offset, l.inOrder)
+func (pp *partitionPusher) loadRecord(t sendTask) (_ *Record, release func()) {
+	active := t.config
+	p, err := pp.pages.getPage(active.activeCtx, active.target, t.offset, pp.inOrder)
 	if err != nil {
-		if earliest, isTrimmed := trimmedUpTo(err); isTrimmed {
-			l.w.mu.Lock()
-			l.earliest = max(l.earliest, earliest)
-			l.w.mu.Unlock()
+		if earliest, isTrimmed := earliestOffsetFromTrimError(err); isTrimmed {
+			pp.w.mu.Lock()
+			pp.earliestOffset = max(pp.earliestOffset, earliest)
+			pp.w.mu.Unlock()
 		} else {
-			l.readFailed(s, err)
+			pp.onReadError(active, err)
 		}
-		l.postpone(t.offset, time.Now())
+		pp.postponeRecord(t.offset, time.Now())
 		return nil, nil
 	}
 	switch r := p.find(t.offset); {
 	case p.end <= t.offset: // a broker that lags behind does not show that the record is erased
-		l.postpone(t.offset, time.Now().Add(afterError))
-	case r == nil, !s.target.filter.matches(r): // erased, or the filter has changed
-		l.w.mu.Lock()
-		l.finish(t.offset, false)
-		l.w.mu.Unlock()
+		pp.postponeRecord(t.offset, time.Now().Add(errorRetryDelay))
+	case r == nil, !active.target.filter.matches(r): // erased, or the filter has changed
+		pp.w.mu.Lock()
+		pp.finishRecord(t.offset, false)
+		pp.w.mu.Unlock()
 	default:
-		return p.lend(r)
+		return p.borrowRecord(r)
 	}
 	p.release()
 	return nil, nil
 }
 
-// postpone delays a record for which no request was sent.
-func (l *lane) postpone(offset int64, until time.Time) {
-	l.w.mu.Lock()
-	defer l.w.mu.Unlock()
-	l.window.Postpone(offset)
-	l.wakeAt(offset, until)
+// postponeRecord delays a record for which no request was sent.
+func (pp *partitionPusher) postponeRecord(offset int64, until time.Time) {
+	pp.w.mu.Lock()
+	defer pp.w.mu.Unlock()
+	pp.window.Postpone(offset)
+	pp.scheduleRetry(offset, until)
 }
 
 // beginRequest counts a task's request as under way, and returns its number. If the request may not be sent after all,
 // it postpones the record.
-func (l *lane) beginRequest(t task) (request int64, ok bool) {
-	w := l.w
+func (pp *partitionPusher) beginRequest(t sendTask) (request int64, ok bool) {
+	w := pp.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
 	until := now
-	if f := w.failureAt(l.Partition, t.offset); f != nil { // it may have failed under an earlier lease
-		until = later(now, w.timeOf(f.retryAt))
+	if f := w.findFailure(pp.Partition, t.offset); f != nil { // it may have failed under an earlier lease
+		until = later(now, w.toAbsoluteTime(f.retryAt))
 	}
-	if !until.After(now) && t.stint == l.stint && l.isLive() && !l.doubtful() {
-		request, ok = w.limit.send(now, t.takenAt)
+	if !until.After(now) && t.config == pp.config && pp.isActive() && !pp.mayHaveExpired() {
+		request, ok = w.limiter.admitRequest(now, t.acquiredAt)
 	}
 	if ok {
-		l.underWay++
+		pp.inFlight++
 	} else {
-		l.window.Postpone(t.offset)
-		l.wakeAt(t.offset, until)
+		pp.window.Postpone(t.offset)
+		pp.scheduleRetry(t.offset, until)
 	}
 	return request, ok
 }
 
 // endRequest finishes a record after an attempt, or delays it, or makes its dead letter due. The letter then has to
 // release the record and to tell of the attempt.
-func (l *lane) endRequest(t task, r *Record, a *Attempt, release func()) (becomesLetter bool) {
-	w, target := l.w, t.stint.target
+func (pp *partitionPusher) endRequest(t sendTask, r *Record, a *Attempt, release func()) (deadLetterQueued bool) {
+	w, target := pp.w, t.config.target
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	l.underWay--
-	if a.Status == 0 && w.sending.Err() != nil { // cut off by a stop, which says nothing about the record or the target
-		l.window.Postpone(t.offset)
+	pp.inFlight--
+	if a.Status == 0 && w.requestCtx.Err() != nil { // cut off by a stop, which says nothing about the record or the target
+		pp.window.Postpone(t.offset)
 		a.RetryAt = time.Now()
 		return false
 	}
-	w.learn(a, w.failureAt(l.Partition, t.offset), t.retry)
+	w.recordAttempt(a, w.findFailure(pp.Partition, t.offset), t.retry)
 	if a.Delivered() {
-		l.finish(t.offset, true)
+		pp.finishRecord(t.offset, true)
 		return false
 	}
 
-	l.window.Fail(t.offset)
-	f := w.addFailure(t.stint.plan, r, a)
-	_, logSkips := w.o.Log.(skippingLog)
+	pp.window.Fail(t.offset)
+	f := w.addFailure(t.config.pushConfig, r, a)
+	_, logSkips := w.opts.Log.(recordSkipper)
 	switch {
-	case !l.givesUp(target, f, a):
-		l.wakeAt(t.offset, a.RetryAt)
-	case target.Skip && !(logSkips && l.inOrder):
-		l.giveUp(a)
+	case !pp.decideToGiveUp(target, f, a):
+		pp.scheduleRetry(t.offset, a.RetryAt)
+	case target.Skip && !(logSkips && pp.inOrder):
+		pp.markRecordGivenUp(a)
 	default:
-		l.due = append(l.due, &letter{topic: target.DeadLetterTopic, record: r, release: release, last: *a})
-		signal(l.lettersDue)
+		pp.pendingDeadLetters = append(pp.pendingDeadLetters, &pendingDeadLetter{topic: target.DeadLetterTopic, record: r, release: release, last: *a})
+		signal(pp.deadLettersQueued)
 		return true
 	}
 	return false

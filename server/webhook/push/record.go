@@ -38,16 +38,16 @@ func (r *Record) clone() *Record {
 	return &c
 }
 
-// idPrefix begins each webhook-id, and 32 hex digits follow.
-const idPrefix = "msg_"
+// webhookIDPrefix begins each webhook-id, and 32 hex digits follow.
+const webhookIDPrefix = "msg_"
 
 // Name identifies a push.
 type Name struct{ Topic, TopicID, Consumer string }
 
-// id returns the webhook-id that every attempt at a record has, from every server. For an event that a source has stored,
+// webhookID returns the webhook-id that every attempt at a record has, from every server. For an event that a source has stored,
 // it depends only on the names of the topic and the consumer, and on the event id. After a restore, senders redeliver
 // events that the target has handled already; these get new offsets, and must not get new ids too.
-func (n *Name) id(r *Record) string {
+func (n *Name) webhookID(r *Record) string {
 	digest, ok := event.NewMarker(n.Topic).Find(r.Headers)
 	if !ok {
 		return n.recordID(r)
@@ -62,7 +62,7 @@ func (n *Name) recordID(r *Record) string {
 	fmt.Fprintf(h, "%q %q %d %d %d %d %d\n", n.TopicID, n.Consumer, r.Partition, r.Offset, r.Timestamp, len(r.Key), len(r.Value))
 	h.Write(r.Key)
 	h.Write(r.Value)
-	return idPrefix + hex.EncodeToString(h.Sum(nil)[:16])
+	return webhookIDPrefix + hex.EncodeToString(h.Sum(nil)[:16])
 }
 
 func (r *Record) contentType() string {
@@ -85,11 +85,11 @@ func NewRecord(stored batch.Record, partition int, offset int64, appendedAt time
 	return &Record{Record: stored, Partition: partition, Offset: offset}
 }
 
-// deadLetter returns the record as it is stored in a dead-letter topic after its last attempt.
-func (n *Name) deadLetter(r *Record, last *Attempt) batch.Record {
+// newDeadLetterRecord returns the record as it is stored in a dead-letter topic after its last attempt.
+func (n *Name) newDeadLetterRecord(r *Record, last *Attempt) batch.Record {
 	headers := letters.Headers{
 		Topic: n.Topic, Original: letters.Position{Partition: r.Partition, Offset: r.Offset}, Consumer: n.Consumer,
-		Error: last.cause(), ID: last.ID, Answer: last.Answer,
+		Error: last.failureCause(), ID: last.ID, Answer: last.Answer,
 	}
 	return headers.Wrap(r.Record)
 }

@@ -11,8 +11,8 @@ import (
 // errReplayRefused means that a request failed on a reused connection, and that net/http was about to send it again.
 var errReplayRefused = errors.New("the request failed on a reused connection")
 
-// startedKey is the context key of a flag that is set once the transport has begun to send the request.
-type startedKey struct{}
+// requestStartedContextKey is the context key of a flag that is set once the transport has begun to send the request.
+type requestStartedContextKey struct{}
 
 // roundTrip sends a request, and replays it at most once, on a new connection.
 //
@@ -20,7 +20,7 @@ type startedKey struct{}
 // request with an Idempotency-Key on one idle connection after another, so a record that crashes its handler would crash
 // it once for each connection in the pool.
 func roundTrip(pooled *http.Transport, req *http.Request) (*http.Response, error) {
-	resp, err := pooled.RoundTrip(req.WithContext(context.WithValue(req.Context(), startedKey{}, new(atomic.Bool))))
+	resp, err := pooled.RoundTrip(req.WithContext(context.WithValue(req.Context(), requestStartedContextKey{}, new(atomic.Bool))))
 	if !errors.Is(err, errReplayRefused) {
 		return resp, err
 	}
@@ -33,11 +33,11 @@ func roundTrip(pooled *http.Transport, req *http.Request) (*http.Response, error
 	return singleUse.RoundTrip(replay)
 }
 
-// refuseReplay is an [http.Transport.Proxy] function that selects no proxy, and fails when it is called for the same
+// blockTransportRetry is an [http.Transport.Proxy] function that selects no proxy, and fails when it is called for the same
 // request again. The transport has no option to turn replays off, but it calls this function before each one. Clearing
 // GetBody would not be enough, because a request with an empty body is replayed without it.
-func refuseReplay(req *http.Request) (proxy *url.URL, err error) {
-	if started, ok := req.Context().Value(startedKey{}).(*atomic.Bool); ok && started.Swap(true) {
+func blockTransportRetry(req *http.Request) (proxy *url.URL, err error) {
+	if started, ok := req.Context().Value(requestStartedContextKey{}).(*atomic.Bool); ok && started.Swap(true) {
 		err = errReplayRefused
 	}
 	return nil, err

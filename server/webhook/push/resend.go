@@ -9,24 +9,24 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// resend stands in a worker's line until it gets a place.
-type resend struct {
+// queuedResend stands in a worker's line until it gets a place.
+type queuedResend struct {
 	w         *Worker
 	partition int
-	granted   chan takenPlace // has room for one
-	waits     bool
+	granted   chan permit // has room for one
+	waiting   bool
 }
 
-func (r *resend) start(now time.Time, _ bool) bool {
-	if !r.w.isFree(r.partition) {
+func (r *queuedResend) tryStart(now time.Time, _ bool) bool {
+	if !r.w.partitionAllowsRequest(r.partition) {
 		return false
 	}
-	r.granted <- r.w.take(now, r.partition, false)
-	r.waits = false
+	r.granted <- r.w.acquirePermit(now, r.partition, false)
+	r.waiting = false
 	return true
 }
 
-func (r *resend) staysInLine(time.Time) bool { return r.waits }
+func (r *queuedResend) staysInRunQueue(time.Time) bool { return r.waiting }
 
 // Resend makes one attempt to send a record, out of order and without moving a position. It first waits until the
 // concurrency and the rate allow another request. An empty id stands for the one that the record has in every attempt.
@@ -34,7 +34,7 @@ func (r *resend) staysInLine(time.Time) bool { return r.waits }
 func (w *Worker) Resend(ctx context.Context, t *Target, r *Record, id string) Attempt {
 	a, err := w.resend(ctx, t, r.Partition, func(*Target) (*Record, string, error) { return r, id, nil })
 	if err != nil {
-		return Attempt{At: time.Now(), ID: cmp.Or(id, w.o.id(r)), Partition: r.Partition, Offset: r.Offset, Error: stoppedText}
+		return Attempt{At: time.Now(), ID: cmp.Or(id, w.opts.webhookID(r)), Partition: r.Partition, Offset: r.Offset, Error: pushStoppedMessage}
 	}
 	return *a
 }
@@ -50,14 +50,14 @@ func (w *Worker) ResendFound(ctx context.Context, partition int, find func(*Targ
 func (w *Worker) resend(ctx context.Context, t *Target, partition int, find func(*Target) (*Record, string, error)) (a *Attempt, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stop := context.AfterFunc(w.sending, cancel) //nolint:contextcheck // closing the worker ends it too
+	stop := context.AfterFunc(w.requestCtx, cancel) //nolint:contextcheck // closing the worker ends it too
 	defer stop()
-	p, current, err := w.awaitPlace(ctx, partition, t == nil)
+	p, current, err := w.awaitPermit(ctx, partition, t == nil)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { w.endResend(p, a) }()
-	pass, err := w.enterGate(ctx)
+	defer func() { w.finishResend(p, a) }()
+	pass, err := w.acquireGlobalPermit(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -68,59 +68,59 @@ func (w *Worker) resend(ctx context.Context, t *Target, partition int, find func
 		return nil, err
 	}
 	w.mu.Lock()
-	request, _ := w.limit.send(time.Now(), time.Now())
+	request, _ := w.limiter.admitRequest(time.Now(), time.Now())
 	w.mu.Unlock()
-	a = new(w.o.Client.post(ctx, t, &w.o.Name, r, cmp.Or(id, w.o.id(r))))
-	a.request = request
+	a = new(w.opts.Client.post(ctx, t, &w.opts.Name, r, cmp.Or(id, w.opts.webhookID(r))))
+	a.requestNumber = request
 	return a, nil
 }
 
-// awaitPlace waits in the line, and returns a place and the worker's target. With needsTarget, a pause ends the wait.
-func (w *Worker) awaitPlace(ctx context.Context, partition int, needsTarget bool) (takenPlace, *Target, error) {
+// awaitPermit waits in the line, and returns a place and the worker's target. With needsTarget, a pause ends the wait.
+func (w *Worker) awaitPermit(ctx context.Context, partition int, needsTarget bool) (permit, *Target, error) {
 	for ctx.Err() == nil {
-		r := &resend{w: w, partition: partition, granted: make(chan takenPlace, 1), waits: true}
+		r := &queuedResend{w: w, partition: partition, granted: make(chan permit, 1), waiting: true}
 		w.mu.Lock()
-		p, closed := w.plan, w.closed
-		if closed || needsTarget && p.target == nil {
+		cfg, closed := w.config, w.closed
+		if closed || needsTarget && cfg.target == nil {
 			w.mu.Unlock()
-			return takenPlace{}, nil, store.Errorf(store.CodePushPaused, "the push %q of topic %q has been paused or stopped", w.o.Consumer, w.o.Topic)
+			return permit{}, nil, store.Errorf(store.CodePushPaused, "the push %q of topic %q has been paused or stopped", w.opts.Consumer, w.opts.Topic)
 		}
-		w.line = append(w.line, r)
+		w.runQueue = append(w.runQueue, r)
 		w.schedule()
 		w.mu.Unlock()
 		select {
 		case granted := <-r.granted:
-			return granted, p.target, nil
+			return granted, cfg.target, nil
 		case <-ctx.Done():
-		case <-p.ctx.Done():
+		case <-cfg.ctx.Done():
 		}
-		w.leaveLine(r)
+		w.cancelQueuedResend(r)
 	}
-	return takenPlace{}, nil, ctx.Err()
+	return permit{}, nil, ctx.Err()
 }
 
-// leaveLine takes a resend out of the line, or gives back the place that it has just got.
-func (w *Worker) leaveLine(r *resend) {
+// cancelQueuedResend takes a resend out of the line, or gives back the place that it has just got.
+func (w *Worker) cancelQueuedResend(r *queuedResend) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if r.waits {
-		w.line = slices.DeleteFunc(w.line, func(s starter) bool { return s == r })
+	if r.waiting {
+		w.runQueue = slices.DeleteFunc(w.runQueue, func(s runnable) bool { return s == r })
 	} else {
-		w.leave(<-r.granted, false)
+		w.releasePermit(<-r.granted, false)
 		w.schedule()
 	}
 }
 
-// endResend takes in a resend's attempt, which may be nil, and gives its place back.
-func (w *Worker) endResend(p takenPlace, a *Attempt) {
+// finishResend takes in a resend's attempt, which may be nil, and gives its place back.
+func (w *Worker) finishResend(p permit, a *Attempt) {
 	if a != nil {
-		w.tell(a)
+		w.reportAttempt(a)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if a != nil {
-		w.learn(a, nil, false)
+		w.recordAttempt(a, nil, false)
 	}
-	w.leave(p, a != nil)
+	w.releasePermit(p, a != nil)
 	w.schedule()
 }

@@ -4,31 +4,31 @@ import (
 	"time"
 )
 
-// sharesAgain is how soon a push asks again after other pushes have left it no place.
-const sharesAgain = 100 * time.Millisecond
+// sharedPermitPollInterval is how soon a push asks again after other pushes have left it no place.
+const sharedPermitPollInterval = 100 * time.Millisecond
 
-// starter is what stands in a worker's line: a lane or a resend. Its methods are called with Worker.mu.
-type starter interface {
-	// start takes a place if it can use one now, and reports whether it has.
-	start(now time.Time, mayRetry bool) bool
-	// staysInLine reports whether it still wants a place. If not, it has left the line.
-	staysInLine(now time.Time) bool
+// runnable is what stands in a worker's line: a lane or a resend. Its methods are called with Worker.mu.
+type runnable interface {
+	// tryStart takes a place if it can use one now, and reports whether it has.
+	tryStart(now time.Time, mayRetry bool) bool
+	// staysInRunQueue reports whether it still wants a place. If not, it has left the line.
+	staysInRunQueue(now time.Time) bool
 }
 
 // schedule gives the free places to those in the line, to each in turn. The caller holds mu.
 func (w *Worker) schedule() {
 	now := time.Now()
-	for declined := 0; declined < len(w.line); {
-		mayRetry, ok := w.admits(now)
+	for declined := 0; declined < len(w.runQueue); {
+		mayRetry, ok := w.mayStartRequest(now)
 		if !ok {
 			return
 		}
-		s := w.line[0]
-		w.line[0], w.line = nil, w.line[1:]
-		started := s.start(now, mayRetry)
-		stays := s.staysInLine(now)
+		s := w.runQueue[0]
+		w.runQueue[0], w.runQueue = nil, w.runQueue[1:]
+		started := s.tryStart(now, mayRetry)
+		stays := s.staysInRunQueue(now)
 		if stays {
-			w.line = append(w.line, s)
+			w.runQueue = append(w.runQueue, s)
 		}
 		if started {
 			declined = 0
@@ -38,69 +38,71 @@ func (w *Worker) schedule() {
 	}
 }
 
-// admits reports whether a request may start, and whether it may be a retry. If only time can change a refusal, it sets
+// mayStartRequest reports whether a request may start, and whether it may be a retry. If only time can change a refusal, it sets
 // the alarm. The caller holds mu.
-func (w *Worker) admits(now time.Time) (mayRetry, ok bool) {
-	first, retry := w.limit.hasPlace()
-	switch at := w.limit.notBefore(); {
+func (w *Worker) mayStartRequest(now time.Time) (mayRetry, ok bool) {
+	first, retry := w.limiter.hasPermit()
+	switch at := w.limiter.earliestNextRequest(); {
 	case !first:
 	case now.Before(at):
-		w.alarm.set(at)
-	case !w.o.Client.shares.hasPlace(w.limit.taken):
-		w.alarm.set(now.Add(sharesAgain))
+		w.wakeup.fireNoLaterThan(at)
+	case !w.opts.Client.limits.hasPermit(w.limiter.permitsInUse):
+		w.wakeup.fireNoLaterThan(now.Add(sharedPermitPollInterval))
 	default:
 		return retry, true
 	}
 	return false, false
 }
 
-// takenPlace is the right to have one request under way.
-type takenPlace struct {
-	partition int
-	retry     bool
-	takenAt   time.Time
+// permit is the right to have one request under way.
+type permit struct {
+	partition  int
+	retry      bool
+	acquiredAt time.Time
 }
 
-// take takes a place that admits has allowed. The caller holds mu.
-func (w *Worker) take(now time.Time, partition int, retry bool) takenPlace {
-	w.limit.take(now, retry)
-	w.o.Client.shares.places.Add(1)
-	w.placesIn[partition]++
-	return takenPlace{partition, retry, now}
+// acquirePermit takes a place that admits has allowed. The caller holds mu.
+func (w *Worker) acquirePermit(now time.Time, partition int, retry bool) permit {
+	w.limiter.acquirePermit(now, retry)
+	w.opts.Client.limits.permits.Add(1)
+	w.permitsByPartition[partition]++
+	return permit{partition, retry, now}
 }
 
-// leave gives a place back. The caller holds mu, and then calls schedule.
-func (w *Worker) leave(p takenPlace, sent bool) {
-	w.limit.leave(p.retry, sent)
-	w.o.Client.shares.places.Add(-1)
-	w.placesIn[p.partition]--
+// releasePermit gives a place back. The caller holds mu, and then calls schedule.
+func (w *Worker) releasePermit(p permit, sent bool) {
+	w.limiter.releasePermit(p.retry, sent)
+	w.opts.Client.limits.permits.Add(-1)
+	w.permitsByPartition[p.partition]--
 }
 
-// isFree reports whether another request may start in a partition. The caller holds mu.
-func (w *Worker) isFree(partition int) bool { return !w.plan.inOrder || w.placesIn[partition] == 0 }
+// partitionAllowsRequest reports whether another request may start in a partition. The caller holds mu.
+func (w *Worker) partitionAllowsRequest(partition int) bool {
+	return !w.config.inOrder || w.permitsByPartition[partition] == 0
+}
 
-// alarm is a timer that calls ring with Worker.mu. Its methods are called with that lock too.
-type alarm struct {
+// wakeupTimer is a timer that calls ring with Worker.mu. Its methods are called with that lock too.
+type wakeupTimer struct {
 	timer *time.Timer
 	at    time.Time // zero: it is not set
 }
 
-func (w *Worker) newAlarm(ring func()) *alarm {
-	a := &alarm{}
-	a.timer = time.AfterFunc(time.Hour, func() {
+func (w *Worker) newWakeupTimer(onFire func()) *wakeupTimer {
+	t := &wakeupTimer{}
+	t.timer = time.AfterFunc(time.Hour, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		a.at = time.Time{}
-		ring()
+		t.at = time.Time{}
+		onFire()
 	})
-	a.timer.Stop()
-	return a
+	t.timer.Stop()
+	return t
 }
 
-// set makes the alarm ring at a time, unless it rings earlier anyway.
-func (a *alarm) set(at time.Time) {
-	if a.at.IsZero() || at.Before(a.at) {
-		a.at = at
-		a.timer.Reset(time.Until(at))
+// fireNoLaterThan makes the alarm ring at a time, unless it rings earlier anyway.
+func (t *wakeupTimer) fireNoLaterThan(at time.Time) {
+	if t.at.IsZero() || at.Before(t.at) {
+		t.at = at
+		t.timer.Reset(time.Until(at))
 	}
 }

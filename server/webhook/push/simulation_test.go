@@ -23,7 +23,7 @@ type arrival struct {
 	odd bool // it belongs to the customer or the type of event that has the bad day
 
 	done time.Duration // 0: not yet
-	past *failure
+	past *failingRecord
 }
 
 // answerer is a simulated target. It returns a status, and how long that takes.
@@ -40,7 +40,7 @@ type simulation struct {
 	events                 events
 	alarms                 map[time.Duration]bool
 	window                 *window.Window
-	limit                  limit
+	limit                  adaptiveLimiter
 	statuses               map[int]int // 0 stands for a timeout
 	letters                int
 }
@@ -78,7 +78,7 @@ func simulate(r *rand.Rand, records []arrival, target answerer, length time.Dura
 		records: records, target: target, rand: r, length: length, lastStart: -time.Hour, alarms: map[time.Duration]bool{},
 		window: window.OfRuns(0, offsets.Set{}, offsets.MaxStoredRanges), statuses: map[int]int{},
 	}
-	s.limit.set(&plan{target: &Target{Timeout: simTimeout, Rate: rate}, places: 16})
+	s.limit.applyConfig(&pushConfig{target: &Target{Timeout: simTimeout, Rate: rate}, permits: 16})
 	for s.alarm(0); s.events.Len() > 0 && s.now < length; {
 		e := heap.Pop(&s.events).(simEvent)
 		s.now = e.at
@@ -116,13 +116,13 @@ func (s *simulation) read() {
 
 func (s *simulation) start() {
 	for {
-		first, mayRetry := s.limit.hasPlace()
+		first, mayRetry := s.limit.hasPermit()
 		if !first || !s.window.CanTake(mayRetry) {
 			return
 		}
-		at := later(dawn, s.limit.notBefore()).Sub(dawn)
+		at := later(dawn, s.limit.earliestNextRequest()).Sub(dawn)
 		if s.window.Braked() {
-			at = max(at, s.lastStart+brakeTime)
+			at = max(at, s.lastStart+breakerRequestInterval)
 		}
 		if at > s.now {
 			s.alarm(at)
@@ -135,11 +135,11 @@ func (s *simulation) start() {
 
 func (s *simulation) send(offset int64, retry bool) {
 	now, a := dawn.Add(s.now), &Attempt{Offset: offset}
-	s.limit.take(now, retry)
-	a.request, _ = s.limit.send(now, now)
+	s.limit.acquirePermit(now, retry)
+	a.requestNumber, _ = s.limit.admitRequest(now, now)
 	a.Status, a.Duration = s.target(s.now, &s.records[offset])
 	if a.Duration >= simTimeout {
-		a.Status, a.Duration, a.outcome = 0, simTimeout, outcome{timedOut: true, unanswered: causeTimeout}
+		a.Status, a.Duration, a.failureClassification = 0, simTimeout, failureClassification{timedOut: true, noResponseCause: causeTimeout}
 	}
 	s.lastStart = s.now
 	s.at(s.now+a.Duration, func() { s.end(a, retry) })
@@ -148,22 +148,22 @@ func (s *simulation) send(offset int64, retry bool) {
 func (s *simulation) end(a *Attempt, retry bool) {
 	r := &s.records[a.Offset]
 	s.statuses[a.Status]++
-	s.limit.learn(dawn.Add(s.now), a, r.past)
-	s.limit.leave(retry, true)
+	s.limit.recordAttempt(dawn.Add(s.now), a, r.past)
+	s.limit.releasePermit(retry, true)
 	if a.Delivered() {
 		r.done = s.now
 		s.window.Finish(a.Offset, true)
 		return
 	}
 	s.window.Fail(a.Offset)
-	r.past = cmp.Or(r.past, &failure{})
-	r.past.add(a, &s.limit, false)
-	if r.past.isLast(a, simAttempts, s.window.Sheds(a.Offset)) {
+	r.past = cmp.Or(r.past, &failingRecord{})
+	r.past.addFailedAttempt(a, &s.limit, false)
+	if r.past.isLastAttempt(a, simAttempts, s.window.Sheds(a.Offset)) {
 		s.letters++
 		s.window.GiveUp(a.Offset)
 		return
 	}
-	s.at(s.now+delay(int(r.past.times), firstDelay, 5*time.Minute, s.rand.Float64()), func() { s.window.Wake(a.Offset) })
+	s.at(s.now+backoffDelay(int(r.past.times), initialBackoff, 5*time.Minute, s.rand.Float64()), func() { s.window.Wake(a.Offset) })
 }
 
 // waits returns how long the records that are not odd have waited since their arrival or a time, in ascending order.

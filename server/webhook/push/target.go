@@ -34,12 +34,12 @@ type Target struct {
 	// Rate is the most requests that start in a second, evenly spaced; retries and resends count too. 0: there is no limit.
 	Rate float64
 
-	url     *url.URL
-	scheme  *signature.Scheme
-	secrets []string
-	headers http.Header
-	forward []string // in lower case
-	filter  filter
+	url            *url.URL
+	scheme         *signature.Scheme
+	secrets        []string
+	headers        http.Header
+	forwardHeaders []string // in lower case
+	filter         recordFilter
 }
 
 // WithDefaults returns the settings with all absent members filled in that have a default.
@@ -58,7 +58,7 @@ func NewTarget(p openapi.PushRequest) (t *Target, err error) {
 	p = WithDefaults(p)
 	t = &Target{
 		Timeout: time.Duration(*p.TimeoutMs) * time.Millisecond, MaxDelay: time.Duration(*p.MaxDelayMs) * time.Millisecond,
-		MaxAttempts: *p.MaxAttempts, DeadLetterTopic: p.DeadLetterTopic, forward: signature.KeptHeaders(), secrets: p.Secrets,
+		MaxAttempts: *p.MaxAttempts, DeadLetterTopic: p.DeadLetterTopic, forwardHeaders: signature.KeptHeaders(), secrets: p.Secrets,
 		Concurrency: *p.Concurrency, Rate: p.Rate,
 	}
 	if t.url, err = parseURL(p.URL); err != nil {
@@ -74,7 +74,7 @@ func NewTarget(p openapi.PushRequest) (t *Target, err error) {
 		if !signature.ValidHeaderName(name) || strings.Contains(name, "*") {
 			return nil, &signature.SettingError{Member: "forwardHeaders/" + strconv.Itoa(i), Detail: "must be the whole name of an HTTP header"}
 		}
-		t.forward = append(t.forward, strings.ToLower(name))
+		t.forwardHeaders = append(t.forwardHeaders, strings.ToLower(name))
 	}
 	if t.filter, err = parseFilter(p.Filter); err != nil {
 		return nil, &signature.SettingError{Member: "filter", Detail: err.Error()}
@@ -104,14 +104,14 @@ func (t *Target) setHeaders(given map[string]string) error {
 	if len(given) > maxHeaders {
 		return fmt.Errorf("must be at most %d", maxHeaders)
 	}
-	own := t.header(&Name{}, &Record{}, "", time.Time{})
+	own := t.requestHeaders(&Name{}, &Record{}, "", time.Time{})
 	t.headers = http.Header{}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		switch canonical := http.CanonicalHeaderKey(name); {
 		case !signature.ValidHeaderName(name):
 			// It may be a whole line with its value, so it is not quoted.
 			return errors.New("has a name that HTTP does not allow")
-		case own[canonical] != nil || canonical == headerKey || framing(name):
+		case own[canonical] != nil || canonical == recordKeyHeader || isTransportHeader(name):
 			return fmt.Errorf("must not have %s, which the push sets itself", name)
 		case t.headers[canonical] != nil:
 			return fmt.Errorf("has %s twice", name)
@@ -128,8 +128,8 @@ func (t *Target) setHeaders(given map[string]string) error {
 	return nil
 }
 
-// framing reports whether a header says how a request travels, which only the HTTP client may do.
-func framing(name string) bool {
+// isTransportHeader reports whether a header says how a request travels, which only the HTTP client may do.
+func isTransportHeader(name string) bool {
 	return slices.Contains([]string{
 		"connection", "content-length", "expect", "host", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade",
 	}, strings.ToLower(name))
@@ -139,14 +139,14 @@ func validHeaderValue(v string) bool {
 	return !strings.ContainsFunc(v, func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f })
 }
 
-const headerKey = "Oncelog-Key"
+const recordKeyHeader = "Oncelog-Key"
 
-// maxKeyHeader is the length above which the record key is left out. A key may have 32 KiB, and many servers
+// maxKeyHeaderBytes is the length above which the record key is left out. A key may have 32 KiB, and many servers
 // refuse a request with more than 8 or 16 KiB of headers.
-const maxKeyHeader = 1 << 10
+const maxKeyHeaderBytes = 1 << 10
 
-// header returns the headers of an attempt.
-func (t *Target) header(n *Name, r *Record, id string, now time.Time) http.Header {
+// requestHeaders returns the headers of an attempt.
+func (t *Target) requestHeaders(n *Name, r *Record, id string, now time.Time) http.Header {
 	h := http.Header{
 		"Content-Type":      {r.contentType()},
 		"Webhook-Id":        {id},
@@ -155,24 +155,24 @@ func (t *Target) header(n *Name, r *Record, id string, now time.Time) http.Heade
 		"Oncelog-Partition": {strconv.Itoa(r.Partition)},
 		"Oncelog-Offset":    {strconv.FormatInt(r.Offset, 10)},
 	}
-	if key := strings.ReplaceAll(url.QueryEscape(string(r.Key)), "+", "%20"); r.Key != nil && len(key) <= maxKeyHeader {
-		h[headerKey] = []string{key}
+	if key := strings.ReplaceAll(url.QueryEscape(string(r.Key)), "+", "%20"); r.Key != nil && len(key) <= maxKeyHeaderBytes {
+		h[recordKeyHeader] = []string{key}
 	}
 	t.scheme.Sign(h, id, r.Value, now)
 	maps.Copy(h, t.headers)
-	maps.Copy(h, t.forwarded(r, h))
+	maps.Copy(h, t.forwardedHeaders(r, h))
 	if name := t.scheme.IDHeader; name != "" && id != "" && h.Values(name) == nil {
 		h.Set(name, id) // the sender's handlers expect one
 	}
 	return h
 }
 
-// forwarded returns the headers of a record that go along with those that are set already.
-func (t *Target) forwarded(r *Record, set http.Header) http.Header {
+// forwardedHeaders returns the headers of a record that go along with those that are set already.
+func (t *Target) forwardedHeaders(r *Record, set http.Header) http.Header {
 	out := http.Header{}
 	for _, h := range r.Headers {
-		if slices.Contains(t.forward, strings.ToLower(h.Name)) && signature.ValidHeaderName(h.Name) && validHeaderValue(h.Value) &&
-			!framing(h.Name) && set.Values(h.Name) == nil && !strings.EqualFold(h.Name, headerKey) {
+		if slices.Contains(t.forwardHeaders, strings.ToLower(h.Name)) && signature.ValidHeaderName(h.Name) && validHeaderValue(h.Value) &&
+			!isTransportHeader(h.Name) && set.Values(h.Name) == nil && !strings.EqualFold(h.Name, recordKeyHeader) {
 			out.Add(h.Name, h.Value)
 		}
 	}
