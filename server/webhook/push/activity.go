@@ -2,29 +2,31 @@ package push
 
 import "strings"
 
-// Activity is what a worker is doing in a partition.
+// Activity summarises a worker's in-flight requests and failing records in one partition.
 type Activity struct {
-	UnderWay int // requests
-	Failing  int // records
+	UnderWay int // number of requests in flight
+	Failing  int // number of records that have failed and are being retried
 	// Lowest describes the failing record with the lowest offset, if there is one.
 	Lowest Failure
-	// MostFailures is the highest number of failures of any of the records.
+	// MostFailures is the highest number of failed attempts for any one record in the partition.
 	MostFailures int
-	// Braked says that the worker has slowed down, because the last attempts have all failed.
+	// Braked is true if the partition's circuit breaker is open: recent attempts have all failed, so the worker
+	// sends only one request per second.
 	Braked bool
 }
 
-// failureContext is what the advice about a failure depends on. The zero value is that of a serial push without dead letters.
+// failureContext holds the settings and partition state that [Failure.Advice] needs to explain a delivery
+// failure. The zero value describes a push with concurrency 1 and no dead-letter topic.
 type failureContext struct {
 	name              Name
 	concurrent        bool
-	windowFull        bool // the window
+	windowFull        bool // the in-flight window is full, which blocks all later records
 	breakerOpen       bool
-	earlierUnfinished bool // an earlier record is open, which a seek would skip too
-	deadLetterAfter   int  // the counted failures that make a dead letter; 0: there is no dead-letter topic
+	earlierUnfinished bool // an earlier record is undelivered, so seeking past the failing one would skip it too
+	deadLetterAfter   int  // counted failures after which a record is dead-lettered; 0 without a dead-letter topic
 }
 
-// Activity returns the partitions in which the worker has requests under way or failing records.
+// Activity returns a summary for each partition that has requests in flight or failing records.
 func (w *Worker) Activity() map[int]Activity {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -67,15 +69,16 @@ func (w *Worker) Failures() map[int]Failure {
 	return lowest
 }
 
-// WillGiveUp reports whether the record becomes a dead letter if it goes on failing like this while the target accepts
-// other records. It is known only for [Activity.Lowest].
+// WillGiveUp reports whether the record will be dead-lettered if it keeps failing in the same way while the
+// target accepts other records. The result is valid only for [Activity.Lowest].
 func (f *Failure) WillGiveUp() bool {
 	return f.context.deadLetterAfter > 0 && !f.LetterRefused() && (f.Last.Counts() || f.context.concurrent && f.Last.mayBeRecordSpecific())
 }
 
-// BehindOpen reports whether an earlier record is open, which a seek past this one would skip too. It is known only for
-// [Activity.Lowest].
+// BehindOpen reports whether an earlier record in the partition is still undelivered, so that seeking past this
+// record would skip that one too. The result is valid only for [Activity.Lowest].
 func (f *Failure) BehindOpen() bool { return f.context.earlierUnfinished }
 
-// LetterRefused reports whether the record should have become a dead letter, which could not be stored.
+// LetterRefused reports whether the worker tried to move the record to the dead-letter topic, but the write
+// failed.
 func (f *Failure) LetterRefused() bool { return strings.HasPrefix(f.Last.Error, deadLetterErrorPrefix) }

@@ -11,17 +11,20 @@ import (
 	"time"
 )
 
-// Guard restricts pushes to public addresses, so that whoever administers a topic cannot reach the server's
-// own network. The zero value allows only those, over https.
+// Guard prevents server-side request forgery (SSRF). It restricts pushes to public IP addresses, so that a
+// topic's administrator cannot reach the server's private network. The zero value allows only public addresses,
+// and only over https.
 type Guard struct {
-	// Allow lists further networks. Only they may use http.
+	// Allow lists additional networks that pushes may connect to. Plain http is permitted only for these
+	// networks.
 	Allow []netip.Prefix
-	// Resolve looks up a host name, and Dial connects to an IP address and a port. Nil: those of package net.
+	// Resolve looks up a host name, and Dial connects to an IP address and port. If nil, they default to the
+	// resolver and dialer of package net.
 	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// RefusedError is an address that a [Guard] does not allow.
+// RefusedError is the error for a target address that a [Guard] does not allow.
 type RefusedError struct{ host, reason string }
 
 func (e *RefusedError) Error() string {
@@ -36,7 +39,8 @@ func mustParsePrefixes(all ...string) (out []netip.Prefix) {
 }
 
 var (
-	// specialPurposeRanges are the ranges in IANA's registries of special-purpose addresses, with multicast and the reserved rest.
+	// specialPurposeRanges lists the non-public ranges from IANA's special-purpose address registries, plus the
+	// multicast and reserved IPv4 ranges.
 	specialPurposeRanges = mustParsePrefixes(
 		"0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12", "192.0.0.0/24",
 		"192.0.2.0/24", "192.88.99.0/24", "192.168.0.0/16", "198.18.0.0/15", "198.51.100.0/24", "203.0.113.0/24", "224.0.0.0/3",
@@ -47,7 +51,8 @@ var (
 	sixToFour  = netip.MustParsePrefix("2002::/16")
 )
 
-// unwrapEmbeddedIPv4 returns the IPv4 address that an IPv6 address leads to, or else the address itself.
+// unwrapEmbeddedIPv4 returns the IPv4 address inside a NAT64, 6to4 or IPv4-mapped address. It returns any other
+// address unchanged.
 func unwrapEmbeddedIPv4(a netip.Addr) netip.Addr {
 	switch b := a.As16(); {
 	case nat64.Contains(a):
@@ -63,7 +68,7 @@ func containsAddress(networks []netip.Prefix, a netip.Addr) bool {
 }
 
 func (g *Guard) checkAddress(a netip.Addr, secure bool) error {
-	a = a.WithZone("") // no prefix contains an address with a zone
+	a = a.WithZone("") // netip.Prefix.Contains never matches an address that has an IPv6 zone
 	switch to := unwrapEmbeddedIPv4(a); {
 	case containsAddress(g.Allow, a) || containsAddress(g.Allow, to):
 		return nil
@@ -75,10 +80,11 @@ func (g *Guard) checkAddress(a netip.Addr, secure bool) error {
 	return nil
 }
 
-// numericHostPattern matches hosts such as 127.1 or 0x7f000001, which some resolvers take for addresses.
+// numericHostPattern matches hosts such as 127.1 or 0x7f000001, which some resolvers interpret as IP addresses.
 var numericHostPattern = regexp.MustCompile(`(?i)(^|\.)(\d+|0x[0-9a-f]*)\.?$`)
 
-// checkURL refuses a URL with a literal address that is not allowed. Names are checked when they are dialed.
+// checkURL rejects a URL whose host is a literal IP address that is not allowed. Host names are checked later,
+// when they are dialed.
 func (g *Guard) checkURL(u *url.URL) error {
 	host := u.Hostname()
 	if a, err := netip.ParseAddr(host); err == nil {
@@ -90,11 +96,12 @@ func (g *Guard) checkURL(u *url.URL) error {
 	return nil
 }
 
-// perAddressDialTimeout is how long an address may take to accept a connection if the host has another one.
+// perAddressDialTimeout is how long to wait for a connection to one of a host's IP addresses before trying the
+// next.
 const perAddressDialTimeout = 3 * time.Second
 
-// dial connects to an allowed address of a host. It dials the very address that it has checked, so a name
-// that changes in between gains nothing.
+// dial resolves a host, and connects to one of its allowed addresses. It dials the IP address that it has
+// checked instead of the name, which defeats DNS rebinding.
 func (g *Guard) dial(ctx context.Context, network, address string, secure bool) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -125,7 +132,8 @@ func (g *Guard) dial(ctx context.Context, network, address string, secure bool) 
 	return nil, first
 }
 
-// resolveAllowedAddresses returns the allowed addresses of a host. It fails if there are none.
+// resolveAllowedAddresses returns the IP addresses of host that the guard allows, or an error if there are
+// none.
 func (g *Guard) resolveAllowedAddresses(ctx context.Context, host string, secure bool) (allowed []netip.Addr, err error) {
 	a, err := netip.ParseAddr(host)
 	all := []netip.Addr{a}

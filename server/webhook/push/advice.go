@@ -6,8 +6,9 @@ import (
 	"github.com/oncelog/oncelog/server/internal/status"
 )
 
-// Advice says what the failure holds up, and what to do about it. It mentions a dead-letter topic only if the last
-// attempt has counted, because other failures, such as a 503, never make a dead letter.
+// Advice returns a message for operators that says which records the failure blocks, and how to fix it. It
+// suggests a dead-letter topic only if the last failure counts towards dead-lettering (see [Attempt.Counts]),
+// which a 503, for example, never does.
 func (f *Failure) Advice() string { return f.describeImpact() + " " + f.describeRemedy() }
 
 func (f *Failure) describeImpact() string {
@@ -49,7 +50,8 @@ func (f *Failure) describeRemedy() string {
 	return "A failure of this kind is not the record's fault, so the push never gives the record up. Get the target working again; " + resume
 }
 
-// describeSkipCommand returns a sentence with the command that skips the record, unless that would skip others too.
+// describeSkipCommand returns a sentence with the CLI command that skips the failing record. It returns "" if
+// the command would also skip earlier undelivered records.
 func (f *Failure) describeSkipCommand() string {
 	if f.context.earlierUnfinished {
 		return ""

@@ -7,49 +7,52 @@ import (
 	"time"
 )
 
-// Attempt is one request and what came of it.
+// Attempt describes one HTTP request to deliver a record, and its result.
 type Attempt struct {
 	At        time.Time
 	Duration  time.Duration
 	ID        string
 	Partition int
 	Offset    int64
-	Status    int // 0: there was no answer
-	// Error says why there was no answer, or why the record could not be stored as a dead letter. It contains
-	// no secret.
+	Status    int // the HTTP status code, or 0 if there was no response
+	// Error explains why there was no response, or why the record could not be written to the dead-letter
+	// topic. It never contains secrets.
 	Error string
-	// Answer is the beginning of the body of a failure, without the push's secrets.
+	// Answer is the start of the response body of a failed attempt, with the push's secrets redacted.
 	Answer string
-	// GivenUp says that the record has become a dead letter, or was skipped.
+	// GivenUp is true if the record was dead-lettered or skipped after this attempt.
 	GivenUp bool
-	// RetryAt is when the record is sent again; zero if it is done.
+	// RetryAt is when the record will be retried. It is zero if there will be no retry.
 	RetryAt time.Time
-	// OthersFailing says that the worker is retrying other records.
+	// OthersFailing is true if the worker is also retrying other records.
 	OthersFailing bool
 
-	requestNumber int64 // its number; see limit
+	requestNumber int64 // the request's sequence number within the push, assigned by adaptiveLimiter
 	retryAfter    time.Duration
 	failureClassification
 }
 
-// failureClassification is what the rules need to know of a failure, besides its status.
+// failureClassification holds the facts about a failed attempt, other than its status code, that rate limiting
+// and dead-lettering depend on.
 type failureClassification struct {
-	noResponseCause string // causeTimeout after the whole request was sent, or causeClosed after any part of it
-	timedOut        bool   // whether or not it was sent
-	recordSpecific  bool   // the target has shown that it accepts other records; see [Failure]
+	// noResponseCause is causeTimeout if the request was fully sent and then timed out, or causeClosed if the
+	// target closed the connection without responding. Otherwise it is empty.
+	noResponseCause string
+	timedOut        bool // the attempt timed out, whether or not the request had been sent
+	recordSpecific  bool // the target has accepted other records meanwhile, so this record is probably at fault
 }
 
-// Why a request has no answer, as a dead letter says it.
+// These are the reasons why a request got no response, as written in a dead letter's error header.
 const (
 	causeTimeout     = "timeout"
 	causeClosed      = "closed"
 	causeUnreachable = "unreachable"
 )
 
-// Delivered reports whether the target has accepted the record.
+// Delivered reports whether the target accepted the record with a 2xx status.
 func (a *Attempt) Delivered() bool { return a.Status/100 == 2 }
 
-// Result says for people what came of the attempt, such as "503 Service Unavailable".
+// Result returns a human-readable outcome of the attempt, such as "503 Service Unavailable".
 func (a *Attempt) Result() string {
 	if a.Status == 0 {
 		return a.Error
@@ -61,8 +64,8 @@ func (a *Attempt) Result() string {
 	return status
 }
 
-// Counts reports whether a failure may be the record's fault. Other failures would hit any record, so giving
-// this one up would not help.
+// Counts reports whether a failure counts towards [Target.MaxAttempts], which it does if the record itself may
+// have caused it. Other failures would affect any record, so dead-lettering this one would not help.
 func (a *Attempt) Counts() bool {
 	switch a.Status {
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType,
@@ -72,24 +75,27 @@ func (a *Attempt) Counts() bool {
 	return a.noResponseCause != "" || a.recordSpecific
 }
 
-// isOverloadStatus reports whether the target says that it has too much to do.
+// isOverloadStatus reports whether the target responded with 429 or 503.
 func (a *Attempt) isOverloadStatus() bool {
 	return a.Status == http.StatusTooManyRequests || a.Status == http.StatusServiceUnavailable
 }
 
-// isRetryLaterStatus reports whether the target wants the same request again later. That never makes a dead letter.
+// isRetryLaterStatus reports whether the target responded with 408, 429 or 503. These statuses never cause a
+// record to be dead-lettered.
 func (a *Attempt) isRetryLaterStatus() bool {
 	return a.isOverloadStatus() || a.Status == http.StatusRequestTimeout
 }
 
-// isClientErrorStatus reports whether the status blames the request. That may be about this record, as with a 404 for an unknown
-// customer, or about all records, as with a 404 for a wrong URL.
+// isClientErrorStatus reports whether the status is a 4xx other than 408 and 429. Such an error may affect one
+// record, like a 404 for an unknown customer, or all records, like a 404 for a wrong URL.
 func (a *Attempt) isClientErrorStatus() bool { return a.Status/100 == 4 && !a.isRetryLaterStatus() }
 
-// mayBeRecordSpecific reports whether a failure could be the record's own, as the 502 of a function that throws is.
+// mayBeRecordSpecific reports whether an error status could have been caused by this particular record. Even a
+// 502 qualifies, because a serverless function that throws an exception produces one.
 func (a *Attempt) mayBeRecordSpecific() bool { return a.Status != 0 && !a.isRetryLaterStatus() }
 
-// failureCause describes a failure for a dead letter.
+// failureCause returns the value for a dead letter's error header: the status code, or the reason why there was
+// no response.
 func (a *Attempt) failureCause() string {
 	switch {
 	case a.Status != 0:

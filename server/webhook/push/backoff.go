@@ -7,31 +7,32 @@ import (
 
 const (
 	initialBackoff = time.Second
-	// initialOverloadBackoff replaces firstDelay after a 429 or 503 at concurrency 1. There the whole partition waits for the
-	// retry, so a full second for each refusal would keep the push far below the rate that a rate limiter allows. The
-	// delay still doubles, so a target that is down gets only three more requests.
+	// initialOverloadBackoff replaces initialBackoff after a 429 or 503 at concurrency 1. There the whole
+	// partition waits for the retry, so a full second per rejection would keep the push far below the rate that
+	// a rate limiter allows. The delay still doubles, so a target that is down gets only three more requests.
 	initialOverloadBackoff = initialBackoff / 8
 )
 
-// backoffDelay returns the wait after a number of failures in a row. The jitter, from 0 to 1, keeps records from retrying in step.
+// backoffDelay returns the exponential backoff after the given number of consecutive failures. jitter is a
+// random number from 0 to 1, which varies the result by up to 20% so that records do not all retry at once.
 func backoffDelay(failures int, first, longest time.Duration, jitter float64) time.Duration {
 	d := min(first<<min(failures-1, 20), longest)
 	return time.Duration(float64(d) * (0.8 + 0.4*jitter))
 }
 
-// delayedRecord is a record that waits until a time.
+// delayedRecord is the offset of a record in backoff, and the time at which it may be retried.
 type delayedRecord struct {
 	until  time.Time
 	offset int64
 }
 
-// retryHeap is a heap of a lane's delayed records, with the earliest first.
+// retryHeap is a min-heap of a partition's records in backoff, ordered by retry time.
 type retryHeap []delayedRecord
 
 func (d *retryHeap) Len() int           { return len(*d) }
 func (d *retryHeap) Less(i, j int) bool { return (*d)[i].until.Before((*d)[j].until) }
 func (d *retryHeap) Swap(i, j int)      { (*d)[i], (*d)[j] = (*d)[j], (*d)[i] }
-func (d *retryHeap) Push(x any)         { *d = append(*d, x.(delayedRecord)) } //nolint:forcetypeassert,errcheck // only wakeAt pushes
+func (d *retryHeap) Push(x any)         { *d = append(*d, x.(delayedRecord)) } //nolint:forcetypeassert,errcheck // only scheduleRetry pushes, and it passes a delayedRecord
 
 func (d *retryHeap) Pop() any {
 	last := (*d)[len(*d)-1]
@@ -39,12 +40,14 @@ func (d *retryHeap) Pop() any {
 	return last
 }
 
-// scheduleRetry ends the delay of a record at a time. The caller holds Worker.mu, and then calls refresh.
+// scheduleRetry makes a delayed record ready to send again at the given time. The caller must hold Worker.mu,
+// and call onStateChanged afterwards.
 func (pp *partitionPusher) scheduleRetry(offset int64, until time.Time) {
 	heap.Push(&pp.retries, delayedRecord{until, offset})
 }
 
-// wakeDueRetries ends the delays that are over, and sets the alarm for the next. The caller holds Worker.mu.
+// wakeDueRetries marks the records whose backoff has elapsed as ready to send, and sets the timer for the next
+// one. The caller must hold Worker.mu.
 func (pp *partitionPusher) wakeDueRetries(now time.Time) {
 	for len(pp.retries) > 0 {
 		first := pp.retries[0]
@@ -57,7 +60,7 @@ func (pp *partitionPusher) wakeDueRetries(now time.Time) {
 	}
 }
 
-// wakeAllRetries ends all delays. The caller holds Worker.mu.
+// wakeAllRetries ends the backoff of all the partition's records immediately. The caller must hold Worker.mu.
 func (pp *partitionPusher) wakeAllRetries() {
 	for _, d := range pp.retries {
 		pp.window.Wake(d.offset)

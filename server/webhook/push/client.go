@@ -12,44 +12,50 @@ import (
 
 const (
 	connectTimeout = 10 * time.Second
-	// maxConnectionAge is how long connections are used. A busy one would otherwise stay with an address for ever, and the
-	// push would not notice a change in DNS or of a load balancer.
+	// maxConnectionAge is how long connections are reused. Without a limit, a busy connection would stay with
+	// one IP address forever, and would miss DNS or load balancer changes.
 	maxConnectionAge = time.Minute
-	// defaultMaxMemory is how many bytes the windows and failures of a client's pushes may take.
+	// defaultMaxMemory is the default number of bytes that all pushes of a client may use to track unfinished
+	// and failing records.
 	defaultMaxMemory = 128 << 20
 )
 
-// Client posts records. It follows no redirect and uses no proxy. All pushes of a server share one.
+// Client is the HTTP client that delivers records. It neither follows redirects nor uses a proxy. All pushes of
+// a server share one Client.
 type Client struct {
 	guard  *Guard
-	tls    *tls.Config // nil: the default
+	tls    *tls.Config // nil selects Go's default TLS configuration
 	limits sharedLimits
 
 	mu                 sync.Mutex
-	current            *http.Transport // nil: the next request gets a new one
+	current            *http.Transport // if nil, the next request creates a new transport
 	transportCreatedAt time.Time
 }
 
-// usesTLSContextKey is the key of a request's context that tells the guard whether the request uses TLS.
+// usesTLSContextKey is the context key for a bool that tells the dialer whether the request uses https, which
+// affects the addresses that it may connect to.
 type usesTLSContextKey struct{}
 
-// NewClient returns a client that connects only to what the guard allows. Nil: to any address.
+// NewClient returns a client that connects only to addresses that g allows. A nil g allows all addresses.
 func NewClient(g *Guard) *Client {
 	return &Client{guard: g, limits: sharedLimits{maxPermits: MaxRequests, maxMemory: defaultMaxMemory}}
 }
 
-// Limit sets what the client's pushes share: the requests under way, and the bytes of their windows and failures. It keeps
-// as many idle connections as requests. Call it before the client is used.
+// Limit sets the limits shared by all pushes of the client: the number of requests in flight, and the bytes
+// used to track unfinished and failing records. requests is also the maximum number of idle connections. Call
+// Limit before the client is used.
 func (c *Client) Limit(requests int, memory int64) {
 	c.limits.maxPermits, c.limits.maxMemory = int64(requests), memory
 }
 
-// Trust makes the client trust these authorities in place of the machine's. Call it before the client is used.
+// Trust replaces the system's root certificate authorities with the given ones. Call it before the client is
+// used.
 func (c *Client) Trust(authorities *x509.CertPool) {
 	c.tls = &tls.Config{RootCAs: authorities, MinVersion: tls.VersionTLS12}
 }
 
-// Check fails with a [*RefusedError] if the target has a literal address that the guard does not allow.
+// Check returns a [*RefusedError] if the target's URL contains a literal IP address that the client's [Guard]
+// does not allow.
 func (c *Client) Check(t *Target) error {
 	if c.guard == nil {
 		return nil
@@ -57,23 +63,27 @@ func (c *Client) Check(t *Target) error {
 	return c.guard.checkURL(t.url)
 }
 
-// Close closes the idle connections, and the others when their requests end. Later requests open new ones.
+// Close closes idle connections now, and active connections when their requests finish. The client remains
+// usable, and later requests open new connections.
 func (c *Client) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.discardTransport()
 }
 
-// discardTransport gives up the current transport. The caller holds mu.
+// discardTransport stops using the current transport, and closes its idle connections. The caller must hold
+// c.mu.
 func (c *Client) discardTransport() {
 	if c.current != nil {
-		go c.current.CloseIdleConnections() // closing a TLS connection writes to it, which can take seconds
+		// Close the connections in the background, because closing a TLS connection writes to it, which can
+		// block for seconds.
+		go c.current.CloseIdleConnections()
 		c.current = nil
 	}
 }
 
-// transport returns the transport for a request. net/http cannot limit the age of a connection, so the whole transport
-// is replaced.
+// transport returns the transport to use for a request. net/http cannot limit the age of a connection, so the
+// whole transport is replaced after maxConnectionAge.
 func (c *Client) transport(now time.Time) *http.Transport {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,61 +9,69 @@ import (
 )
 
 const (
-	// statsWindowSeconds is how far back the rates of a [Condition] reach.
+	// statsWindowSeconds is the length of the sliding window over which request rates are averaged.
 	statsWindowSeconds = 20
-	// maxBusiestKeys is how many keys a [PartitionCondition] lists.
+	// maxBusiestKeys is how many record keys each top list in a [PartitionCondition] holds.
 	maxBusiestKeys = 5
 )
 
-// Condition is how a push is doing. It has what is needed to tell a failing target from a failing or a busy key.
+// Condition is a snapshot of a push's health. It provides the data to tell whether delivery is slow because the
+// whole target is failing, or because one record key is failing or has a large backlog.
 type Condition struct {
-	Limit int // see [Worker.Limit]
-	// Requests a second over the last 20 seconds: those that were accepted, and those that got 429 or 503 or timed out.
+	Limit int // the current concurrency limit, as returned by [Worker.Limit]
+	// Accepted and Refused are requests per second over the last 20 seconds. Accepted counts successes, and
+	// Refused counts 429s, 503s and timeouts.
 	Accepted, Refused float64
-	// Overloaded says that the target has slowed the push down within that time, or that records still wait because it
-	// did so earlier. LastOverload is the attempt.
+	// Overloaded is true if the push throttled itself within the last 20 seconds because the target was
+	// overloaded, or if earlier throttling still delays records. LastOverload is the latest attempt that
+	// indicated overload.
 	Overloaded   bool
 	LastOverload Attempt
-	// AtRate says that records are ready, and wait only for the push's own rate.
+	// AtRate is true if records are ready to send, and only the configured rate limit holds them back.
 	AtRate bool
-	// Starved says that places are free, but no record is ready, so more concurrency would not help.
+	// Starved is true if the push is below its concurrency limit but has no record ready to send, so raising
+	// the limit would not help.
 	Starved bool
 	// LastAccepted is when the target last accepted a request; zero if it never has.
 	LastAccepted time.Time
-	// FailedSince is how many different records have failed since then, and LastFailure the newest failure of all.
+	// FailedSince is the number of distinct records that have failed since the last successful request.
+	// LastFailure is the most recent failed attempt.
 	FailedSince int
 	LastFailure Attempt
-	// Partitions has those that the worker holds.
+	// Partitions has an entry for each partition that the worker currently leases.
 	Partitions map[int]PartitionCondition
 }
 
-// PartitionCondition is the part of a [Condition] that concerns one partition.
+// PartitionCondition is a snapshot of a push's health in one partition.
 type PartitionCondition struct {
-	Open, Failing int // records
-	// Full says that later records wait, because the window has no room and none of its untried records is ready.
+	Open, Failing int // the number of records read but not yet delivered, and the number being retried
+	// Full is true if later records are blocked because the in-flight window is full, and either no record in
+	// it is ready for a first attempt or the circuit breaker is open.
 	Full   bool
 	Braked bool
-	// The keys with the most open records, of all keys and of those whose first record has failed. The most come first.
+	// Busiest lists the record keys with the most undelivered records, in descending order. BusiestFailing does
+	// the same for only the keys whose first record has failed.
 	Busiest, BusiestFailing []window.Key
 }
 
-// attemptHistory is what a worker remembers of its recent attempts.
+// attemptHistory holds statistics on a worker's recent delivery attempts.
 type attemptHistory struct {
-	since   time.Time // of the settings
+	since   time.Time // when the statistics were last reset by a change of settings
 	seconds [statsWindowSeconds]attemptCounts
 
-	newestAtLastSuccess       int64 // the number of the newest request when one was last accepted
+	newestAtLastSuccess       int64 // the highest request number issued at the time of the last successful delivery
 	failedSinceSuccess        int
 	lastFailure, lastOverload Attempt
 }
 
-// attemptCounts counts the attempts that have ended in one second.
+// attemptCounts counts the delivery attempts that finished within one second.
 type attemptCounts struct {
-	second            int64 // after history.since
+	second            int64 // the second that these counts cover, measured from attemptHistory.since
 	accepted, refused int
 }
 
-// recordAttempt takes in the result of an attempt. past has the record's earlier failures, or is nil. The caller holds mu.
+// recordAttempt updates the worker's statistics and its adaptive limiter with the result of a delivery attempt.
+// previous holds the record's earlier failures, or is nil. The caller must hold w.mu.
 func (w *Worker) recordAttempt(a *Attempt, previous *failingRecord, retry bool) {
 	now, h := time.Now(), &w.history
 	if a.Status != 0 {
@@ -83,21 +91,23 @@ func (w *Worker) recordAttempt(a *Attempt, previous *failingRecord, retry bool) 
 	}
 	if !a.Delivered() {
 		h.lastFailure = *a
-		h.lastFailure.Answer = "" // it may quote a record that is erased later
+		h.lastFailure.Answer = "" // do not retain the response body, which may quote a record that is later erased
 		if previous == nil || previous.newestAtLastFailure <= h.newestAtLastSuccess {
 			h.failedSinceSuccess++
 		}
 	}
 	if !retry {
-		previous = nil // its failures were under an earlier lease, and the target may have changed since
+		// Treat this as a first attempt. Any earlier failures happened under a previous lease, and the target
+		// may have changed since.
+		previous = nil
 	}
 	if overloaded := w.limiter.recordAttempt(now, a, previous); overloaded {
 		h.lastOverload = h.lastFailure
 	}
 }
 
-// Limit returns how many requests the worker lets be under way now. That is less than the target's concurrency after
-// timeouts.
+// Limit returns the worker's current limit on requests in flight. After timeouts it is lower than the
+// configured [Target.Concurrency].
 func (w *Worker) Limit() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -111,7 +121,8 @@ func (w *Worker) reportedConcurrencyLimit() int {
 	return w.limiter.permits()
 }
 
-// Condition returns how the push is doing. It looks at all keys that have open records.
+// Condition returns a snapshot of the push's health. It takes time proportional to the number of record keys
+// with undelivered records.
 func (w *Worker) Condition() Condition {
 	w.mu.Lock()
 	now, h := time.Now(), &w.history
@@ -134,12 +145,14 @@ func (w *Worker) Condition() Condition {
 	c.Starved = !ready && w.limiter.permitsInUse < w.limiter.maxPermits
 	w.mu.Unlock()
 	for _, pp := range pushers {
-		c.Partitions[pp.Partition] = pp.currentCondition() // with the lock for each, so that requests go on in between
+		// Lock separately for each partition, so that deliveries can continue in between.
+		c.Partitions[pp.Partition] = pp.currentCondition()
 	}
 	return c
 }
 
-// requestsPerSecond returns the attempts a second.
+// requestsPerSecond returns the average rates of successful requests, and of throttled or timed-out requests,
+// over the last statsWindowSeconds.
 func (h *attemptHistory) requestsPerSecond(now time.Time) (accepted, refused float64) {
 	elapsed := now.Sub(h.since)
 	first := max(0, int64(elapsed/time.Second)-statsWindowSeconds+1)
@@ -166,13 +179,15 @@ func (pp *partitionPusher) currentCondition() PartitionCondition {
 	return c
 }
 
-// isBlockedByFullWindow reports whether the window holds later records up. Any backlog of few keys fills it, but that holds nobody up
-// as long as untried records are ready and get through. The caller holds Worker.mu.
+// isBlockedByFullWindow reports whether a full in-flight window is holding up later records. A full window
+// alone is normal during a backlog. It counts as blocking only if no record is ready for a first attempt, or
+// the circuit breaker is open. The caller must hold Worker.mu.
 func (pp *partitionPusher) isBlockedByFullWindow() bool {
 	return !pp.inOrder && pp.window.Room() == 0 && (pp.isBreakerOpen() || !pp.window.CanTake(false))
 }
 
-// insertIntoTopKeys puts a key into a list of those with the most records, if it belongs there.
+// insertIntoTopKeys inserts k into a list of record keys sorted by descending record count, and keeps only the
+// first maxBusiestKeys.
 func insertIntoTopKeys(top []window.Key, k window.Key) []window.Key {
 	i, _ := slices.BinarySearchFunc(top, k, func(a, b window.Key) int {
 		return cmp.Or(cmp.Compare(b.Records, a.Records), cmp.Compare(a.First, b.First))

@@ -2,15 +2,15 @@ package push
 
 import "context"
 
-// inOrderPermits is how many partitions of a push may have a request under way at concurrency 1.
+// inOrderPermits is how many partitions may each have one request in flight when a push's concurrency is 1.
 const inOrderPermits = 8
 
-// pushConfig is what a worker does until the next call of Set.
+// pushConfig is an immutable version of a worker's settings. Each call to [Worker.Set] replaces it.
 type pushConfig struct {
-	target  *Target         // nil: paused
-	inOrder bool            // each partition has one open record at a time
-	permits int             // the most requests under way
-	ctx     context.Context //nolint:containedctx // ends when the plan is replaced
+	target  *Target         // nil while the push is paused
+	inOrder bool            // whether each partition delivers strictly in order, one record at a time
+	permits int             // maximum number of requests in flight across all partitions
+	ctx     context.Context //nolint:containedctx // the context is cancelled when these settings are replaced
 	cancel  context.CancelFunc
 }
 

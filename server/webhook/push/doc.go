@@ -1,44 +1,53 @@
-// Package push sends a consumer's records to a URL, at least once. With a concurrency of 1 it keeps the order of each
-// partition. With a higher one it keeps the order of each record key, and a failing record holds up only its own key.
+// Package push delivers a consumer's records to a URL as webhooks, at least once. With a concurrency of 1, it
+// preserves the order of each partition. With a higher concurrency, it preserves the order per record key, and
+// a failing record blocks only its own key.
 //
-// A [Worker] is one more member of the consumer. It claims partitions from a [Log], which is the engine for a server and
-// the HTTP API for oncelog forward, and posts their records to a [Target]. A [Guard] keeps a server's requests away from
-// its own network.
+// A [Worker] is a member of the consumer, like a member of a Kafka consumer group. It leases partitions from a
+// [Log], and posts their records to a [Target]. The Log is the storage engine in a server, and the HTTP API in
+// oncelog forward. A [Guard] keeps a server's requests from reaching its private network. Start reading at
+// worker.go, followed by pusher.go.
 //
-// # Who decides
+// # Scheduling
 //
-// Two types without goroutines or a clock decide what starts next. Each partition's window (package window) chooses the
-// record, and the push's limit (limit.go) says whether there is a place for it. Whatever has a record ready stands in the
-// worker's line, and Worker.schedule (schedule.go) serves that line after every change. It never waits.
+// Two types without goroutines or a clock decide what is sent next. Each partition's in-flight window (package
+// window) chooses the record, and the push's adaptiveLimiter (limiter.go) decides whether a concurrency permit
+// is available. Partitions with a record ready wait in the worker's run queue. Worker.schedule (schedule.go)
+// serves that queue after every state change, and never blocks.
 //
 // # Goroutines
 //
-// The worker's own goroutine claims one partition after another, and starts a lane for each lease. At concurrency 1 a
-// lane opens only one record at a time, and is otherwise the same. It has these goroutines:
+// The worker's goroutine claims partitions one at a time, and starts a partitionPusher for each lease. At
+// concurrency 1, the same code runs with only one record in the window. A partitionPusher has these goroutines:
 //
-//   - The reader (lane.go, read.go) fills the window, and waits at the end of the partition. It also ends the lane.
-//   - A turn (turn.go) has one place. It reads its record, sends it, and goes on with the next for a quarter of a second.
-//   - The committer (lease.go) commits soon after any progress, and regularly to renew the lease. It also stores the dead
-//     letters that are due (giveup.go).
+//   - The reader (pusher.go, pusher_read.go) fills the window, and waits for new records at the end of the
+//     partition. It also shuts the pusher down.
+//   - Each send loop (pusher_send.go) holds one permit. It loads and sends one record after another for 250 ms.
+//   - The committer (pusher_lease.go) commits soon after any progress, and periodically to renew the lease. It
+//     also writes pending dead letters (pusher_dead_letters.go).
 //
-// A record that waits for its retry has no goroutine and no timer of its own (delays.go). The worker remembers its
-// failures (failures.go), so they outlast a pause.
+// A record in backoff has no goroutine or timer of its own (backoff.go). Its failure history belongs to the
+// worker (failures.go), and so survives a pause.
 //
 // # Locks
 //
-// No lock is held during a request, a call to the log, or a callback of [Options]. They are taken in this order:
+// No lock is held during an HTTP request, a call to the Log, or a callback in [Options]. Locks are acquired in
+// this order:
 //
-//  1. Worker.mu, which guards the limit, the line, the failures, and the window of every lane.
-//  2. pageCache.mu, or Client.mu.
-//  3. The lock of the log's memory, when a page is released.
+//   - First Worker.mu, which guards the limiter, the run queue, the failure history and every partition's
+//     window.
+//   - Then pageCache.mu or Client.mu.
+//   - Last the lock of the Log's memory budget, when a page is released.
 //
-// # Rules
+// # Invariants
 //
-//   - No request starts after a pause, or while another worker may have the lease. A lane that ends waits for its
-//     requests, commits, and only then gives the lease back. The partition's next lane waits for that.
-//   - A waiting record keeps no content. It is sent from a page that is at most a quarter of a second old (page.go), so
-//     an erasure also stops records that the lane has already seen.
-//   - Commits go one at a time. Dead letters are stored in the same commit that makes their records done.
-//   - A failure counts towards a dead letter only if the record may have caused it; see [Failure].
-//   - No push can take all of what the pushes of a server share (shares.go).
+//   - No request starts after a pause, or while another worker may hold the lease. A pusher that shuts down
+//     waits for its requests, commits, and only then releases the lease. The partition's next pusher waits for
+//     that.
+//   - A queued record does not keep its content in memory. It is sent from a page that was read at most 250 ms
+//     ago (page_cache.go), so erasing a record stops its delivery even if it is already queued.
+//   - Each partition has at most one commit in flight. Dead letters are written atomically with the commit of
+//     their records' offsets.
+//   - A failure counts towards dead-lettering only if the record may have caused it; see [Failure].
+//   - No push can use up the request permits or the memory that all pushes of a server share
+//     (shared_limits.go).
 package push

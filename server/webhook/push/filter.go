@@ -9,10 +9,11 @@ import (
 	"github.com/oncelog/oncelog/server/internal/match"
 )
 
-// recordFilter selects the records that a push sends.
+// recordFilter selects which records a push delivers.
 type recordFilter struct{ conditions match.Filter }
 
-// parseFilter parses the texts of a push's filter, which are listed by their place.
+// parseFilter parses a push's filter setting, which maps each selector, such as "header:X-Type" or
+// "body:/type", to the values that it should match.
 func parseFilter(valuesBySelector map[string][]string) (f recordFilter, err error) {
 	for _, name := range slices.Sorted(maps.Keys(valuesBySelector)) {
 		if len(valuesBySelector[name]) == 0 {

@@ -9,62 +9,71 @@ import (
 )
 
 const (
-	// Each success divides the gap between starts by gapStep, and below smallestGap there is none. A refusal widens it
-	// from at least firstGap.
+	// These constants control the adaptive gap between requests. Each success divides the gap by gapFactor, and
+	// a gap below minGap becomes zero. A 429 or 503 multiplies the gap, starting from at least initialGap.
 	gapFactor  = 1.02
 	minGap     = time.Millisecond
 	initialGap = 2 * time.Millisecond
-	// The push rests for the Retry-After of the restAfter-th refusal in a row, up to longestRest. A timeout on its last
-	// place makes it rest for shortestRest.
+	// A cooldown suspends all requests of a push. After rejectionsBeforeCooldown consecutive 429 or 503
+	// responses to first attempts, it lasts for the Retry-After time, up to maxCooldown. After a timeout with
+	// the concurrency limit already down to 1, it lasts for minCooldown.
 	rejectionsBeforeCooldown = 3
 	minCooldown              = time.Second
 	maxCooldown              = 10 * time.Second
-	// A Retry-After above ownWait, from a target that has just accepted another record, is one customer's. Its retries
-	// come too late to show that, and each of its records would make all other customers rest.
+	// perKeyRetryAfterThreshold is the Retry-After above which throttling is assumed to affect only one record
+	// key (customer), if the target has just accepted another record. Retries would come too late to reveal
+	// that, and meanwhile each of that customer's records would pause delivery for everyone.
 	perKeyRetryAfterThreshold = time.Minute
-	// perKeyRejectionThreshold is how many retries must be refused again, while the target accepts other records, before 429 and
-	// 503 are taken to concern only some customers.
+	// perKeyRejectionThreshold is how many retries must get a 429 or 503, while the target accepts other
+	// records, before the limiter concludes that only some record keys are throttled, and stops slowing down
+	// the whole push.
 	perKeyRejectionThreshold = 3
-	// overloadRejectionThreshold is how many first attempts must be refused in a row to undo that. A target that is always full
-	// refuses every retry too, and the push would otherwise never slow down again.
+	// overloadRejectionThreshold is how many consecutive first attempts must get a 429 or 503 for the limiter
+	// to drop its assumption that only some record keys are throttled. A saturated target also rejects retries,
+	// so without this reset the push would never slow down again.
 	overloadRejectionThreshold = 5
-	// Requests that begin within sameBurst reach the target in any order. So if it has accepted the last of them, it may
-	// still be too slow for all the others.
+	// burstWindow is the interval within which requests may reach the target in any order. If one request times
+	// out, the success of another from the same burst does not prove that the target is keeping up.
 	burstWindow = 250 * time.Millisecond
-	// timerSlack is how late a timer may fire. At a high rate, the limit makes up for that much.
+	// timerSlack is how late a timer is expected to fire. At high request rates, the limiter catches up on this
+	// much delay to sustain the rate.
 	timerSlack = 2 * time.Millisecond
-	// sendDelayTolerance is how long reading a record may take without disturbing the spacing of requests.
+	// sendDelayTolerance is how long may pass between acquiring a permit and sending the request before the
+	// limiter checks the spacing of requests again.
 	sendDelayTolerance = 10 * timerSlack
 )
 
-// adaptiveLimiter says when a push may start a request, in all partitions together. It follows the target in two ways:
+// adaptiveLimiter limits the concurrency and request rate of one push, across all partitions. Worker.mu guards
+// it. It adapts to the target in two ways:
 //
-//   - Timeouts take places away, and quick successes give them back. Otherwise a slow target would get ever more
-//     requests that it can only answer too late.
-//   - 429 and 503 widen the gap between starts, and successes narrow it. Fewer places would not help against a rate
-//     limiter, which refuses a request that closely follows another even if only one is under way.
+//   - Timeouts lower the concurrency limit, and fast successes raise it again. Otherwise a slow target would
+//     build up a queue of requests that all time out.
+//   - 429 and 503 responses widen the gap between requests, and successes narrow it. Lower concurrency would
+//     not help against a rate limiter, which rejects closely spaced requests even if only one is in flight.
 type adaptiveLimiter struct {
-	maxPermits            int           // places
-	adaptsConcurrency     bool          // false: there are always that many, and retries may take them all
-	quickSuccessThreshold time.Duration // a success within this time gives a tenth of a place back
-	rateInterval          time.Duration // between two starts, by the rate
+	maxPermits            int           // the configured maximum number of requests in flight
+	adaptsConcurrency     bool          // if false, the concurrency limit is fixed, and retries may use all of it
+	quickSuccessThreshold time.Duration // a success faster than this raises the concurrency limit by 0.1
+	rateInterval          time.Duration // minimum time between requests under the configured rate limit, or 0
 
-	gap                   time.Duration // between two starts, by the refusals
-	permitTenths          int           // of the places that it uses now
-	permitsInUse          int           // places
-	retriesInFlight       int           // those of them that retries have
-	rejectedRetries       int           // retries in a row; see singledOutAfter
-	rejectedFirstAttempts int           // first attempts in a row; see crowdedAfter
+	gap                   time.Duration // minimum time between requests, adapted to 429 and 503 responses
+	permitTenths          int           // the current concurrency limit, multiplied by ten
+	permitsInUse          int
+	retriesInFlight       int // number of permits held by retries of failed records
+	rejectedRetries       int // retries that got a 429 or 503 while other records succeeded
+	rejectedFirstAttempts int // consecutive first attempts that got a 429 or 503
 
 	nextStart, cooldownUntil, lastSent, lastAccepted time.Time
-	latestAcceptedStart                              time.Time // the latest start of an accepted request
+	latestAcceptedStart                              time.Time // the latest start time of any successful request
 
-	// Requests are numbered, to tell whether the target refuses one record or all of them.
+	// newestRequest is the number of the latest request. Requests are numbered in sending order, to tell
+	// whether the target has accepted other records since one failed.
 	newestRequest  int64
-	newestAccepted int64 // the highest number of an accepted request
+	newestAccepted int64 // the highest request number that has succeeded
 }
 
-// applyConfig starts afresh with new settings. The places that are taken stay so, or their requests would come on top.
+// applyConfig resets the adaptive limits for new settings. Permits in use remain counted, so that old and new
+// requests together stay within the limit.
 func (l *adaptiveLimiter) applyConfig(cfg *pushConfig) {
 	l.maxPermits, l.adaptsConcurrency, l.quickSuccessThreshold, l.rateInterval = cfg.permits, !cfg.inOrder, cfg.target.Timeout/2, 0
 	if cfg.target.Rate > 0 {
@@ -74,11 +83,12 @@ func (l *adaptiveLimiter) applyConfig(cfg *pushConfig) {
 	l.nextStart, l.cooldownUntil = l.lastSent.Add(l.rateInterval), time.Time{}
 }
 
-// permits returns how many places the push uses now.
+// permits returns the current limit on requests in flight.
 func (l *adaptiveLimiter) permits() int { return l.permitTenths / 10 }
 
-// hasPermit reports whether there is a place for a first attempt, and for a retry. One first attempt may always be under
-// way, because retries that hang would otherwise stop the push.
+// hasPermit reports whether a permit is available for a first attempt, and whether one is available for a
+// retry. If retries hold all permits, one first attempt may exceed the adaptive limit, because hanging retries
+// would otherwise stall the push.
 func (l *adaptiveLimiter) hasPermit() (first, retry bool) {
 	free := l.permitsInUse < l.permits()
 	if !l.adaptsConcurrency {
@@ -87,13 +97,14 @@ func (l *adaptiveLimiter) hasPermit() (first, retry bool) {
 	return free || l.permitsInUse == l.retriesInFlight && l.permitsInUse < l.maxPermits, free && window.MayRetry(l.retriesInFlight, l.permits())
 }
 
-// minRequestInterval returns the least time between two starts.
+// minRequestInterval returns the minimum time between the starts of two requests.
 func (l *adaptiveLimiter) minRequestInterval() time.Duration { return max(l.rateInterval, l.gap) }
 
-// earliestNextRequest returns the earliest time for the next start.
+// earliestNextRequest returns the earliest time at which rate limiting and any cooldown allow another request.
 func (l *adaptiveLimiter) earliestNextRequest() time.Time { return later(l.nextStart, l.cooldownUntil) }
 
-// acquirePermit takes a place.
+// acquirePermit counts a permit as in use, and advances the earliest time for the next request. The caller must
+// have checked hasPermit.
 func (l *adaptiveLimiter) acquirePermit(now time.Time, retry bool) {
 	l.permitsInUse++
 	if retry {
@@ -106,7 +117,8 @@ func (l *adaptiveLimiter) acquirePermit(now time.Time, retry bool) {
 	l.nextStart = now.Add(spacing)
 }
 
-// releasePermit gives a place back. If nothing was sent from it, as for an erased record, the next start need not wait.
+// releasePermit frees a permit. If no request was sent with it, for example because the record was erased, it
+// does not count against the rate limit.
 func (l *adaptiveLimiter) releasePermit(retry, sent bool) {
 	l.permitsInUse--
 	if retry {
@@ -117,8 +129,9 @@ func (l *adaptiveLimiter) releasePermit(retry, sent bool) {
 	}
 }
 
-// admitRequest returns the number of a request that is about to be sent from a place. It refuses a request that was held up
-// since its place was taken, if another has just been sent: after a stall, all would otherwise go at once.
+// admitRequest assigns a number to a request that is about to be sent. It returns false if the request has been
+// delayed since its permit was acquired, and would now follow another request too closely. Otherwise, after a
+// stall, all delayed requests would go out in one burst.
 func (l *adaptiveLimiter) admitRequest(now, acquiredAt time.Time) (request int64, ok bool) {
 	if now.Sub(acquiredAt) > sendDelayTolerance && now.Sub(l.lastSent) < l.minRequestInterval() {
 		return 0, false
@@ -128,8 +141,8 @@ func (l *adaptiveLimiter) admitRequest(now, acquiredAt time.Time) (request int64
 	return l.newestRequest, true
 }
 
-// recordAttempt takes in the result of an attempt, and reports whether it shows that the target is overloaded. past has the
-// record's earlier failures, and is nil for a first attempt.
+// recordAttempt adjusts the limits to the result of a delivery attempt, and reports whether the result
+// indicates an overloaded target. previous holds the record's earlier failures, and is nil for a first attempt.
 func (l *adaptiveLimiter) recordAttempt(now time.Time, a *Attempt, previous *failingRecord) (overloaded bool) {
 	began := now.Add(-a.Duration)
 	if previous == nil {
@@ -156,7 +169,9 @@ func (l *adaptiveLimiter) recordAttempt(now time.Time, a *Attempt, previous *fai
 			l.cooldownUntil = later(l.cooldownUntil, now.Add(min(a.retryAfter, maxCooldown)))
 		}
 		return l.adaptsConcurrency
-	case l.adaptsConcurrency && a.timedOut && l.latestAcceptedStart.Sub(began) < burstWindow: // otherwise only this record hangs
+	case l.adaptsConcurrency && a.timedOut && l.latestAcceptedStart.Sub(began) < burstWindow:
+		// The request timed out, and no clearly later request has succeeded. Assume that the whole target is
+		// slow, not just this record, and lower the concurrency.
 		if l.permits() < 2 {
 			l.cooldownUntil = later(l.cooldownUntil, now.Add(minCooldown))
 		}
@@ -166,13 +181,15 @@ func (l *adaptiveLimiter) recordAttempt(now time.Time, a *Attempt, previous *fai
 	return false
 }
 
-// isPerKeyThrottling reports whether a 429 or 503 is about its record's key, and so must not slow the other keys down.
+// isPerKeyThrottling reports whether a 429 or 503 appears to apply only to the record's key, such as one
+// customer. Such a response must not slow down the other keys.
 func (l *adaptiveLimiter) isPerKeyThrottling(now time.Time, a *Attempt) bool {
 	return l.rejectedRetries >= perKeyRejectionThreshold || a.retryAfter > perKeyRetryAfterThreshold && now.Sub(l.lastAccepted) < minCooldown
 }
 
-// widenRequestGap undoes ten successes for a 429, but only two for a 503. A 503 also comes at any rate from a broken instance
-// behind a balancer, and the gap stays small as long as fewer than a third of the requests go there.
+// widenRequestGap increases the time between requests. A 429 undoes the speedup from ten successes, and a 503
+// from only two. One broken instance behind a load balancer returns 503 at any request rate, and the smaller
+// step keeps the push fast while fewer than a third of the requests go there.
 func (l *adaptiveLimiter) widenRequestGap(status int) {
 	successes, widest := 2.0, 250*time.Millisecond
 	if status == http.StatusTooManyRequests {

@@ -8,61 +8,70 @@ import (
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-// Log is a consumer of a topic, as a [Worker] needs it. Its errors have the codes of package store.
+// Log is the interface through which a [Worker] leases partitions, reads records and commits offsets for one
+// consumer of one topic. Its errors carry the codes of package store.
 type Log interface {
-	// Claim releases what the member holds. It then waits until ctx ends for one partition with records.
+	// Claim releases any partition leased to member, and then leases one partition that has unconsumed records.
+	// It waits for such a partition until ctx is done.
 	Claim(ctx context.Context, member string) ([]store.Lease, error)
-	// Release releases what the member holds.
+	// Release releases any partition leased to member.
 	Release(ctx context.Context, member string) error
-	// Positions describes the consumer in each partition.
+	// Positions returns the consumer's position in each partition, indexed by partition.
 	Positions(ctx context.Context) ([]Position, error)
-	// Read returns some batches from an offset on, or none at the end of the partition.
+	// Read returns record batches starting at offset. The result is empty at the end of the partition.
 	Read(ctx context.Context, partition int, offset int64) (store.Records, error)
-	// Wait returns when there is a record at the offset.
+	// Wait blocks until the partition has a record at offset.
 	Wait(ctx context.Context, partition int, offset int64) error
-	// Commit commits a position, and renews the lease. With a dead letter, it stores that in the same step.
+	// Commit commits offset next, and renews the lease. If d is not nil, the dead letter is written atomically
+	// with the commit.
 	Commit(ctx context.Context, l store.Lease, next int64, d *DeadLetter) error
 }
 
-// CountingLog is a [Log] that limits the memory of the records that are being sent.
+// CountingLog is a [Log] that enforces a memory budget on the records that are read for delivery.
 type CountingLog interface {
 	Log
-	// ReadCounted is like Read, but waits for memory. The records count for the target's URL until release is called.
+	// ReadCounted returns record batches starting at offset, and blocks until the memory budget allows the
+	// read. The memory is charged to the target's URL until release is called.
 	ReadCounted(ctx context.Context, url string, partition int, offset int64) (page store.Records, release func(), err error)
 }
 
-// RangeLog is a [Log] that stores which offsets after a position are done. With any other, the concurrency is 1.
+// RangeLog is a [Log] that can also commit offsets that were completed out of order. With any other Log, a
+// worker's concurrency is 1.
 type RangeLog interface {
 	Log
-	// CommitDone is like Commit, and adds offsets to those that are done.
+	// CommitDone commits offset next and an optional dead letter, as [Log.Commit] does. It also marks the later
+	// offsets in done as complete.
 	CommitDone(ctx context.Context, l store.Lease, next int64, done offsets.Set, d *DeadLetter) error
 }
 
-// bulkCommitLog is a [RangeLog] that may store more than [offsets.MaxRanges] ranges, and takes several dead letters at once.
+// bulkCommitLog is an optional extension of [RangeLog] that can write several dead letters in one commit, and
+// may store more than [offsets.MaxRanges] ranges of completed offsets.
 type bulkCommitLog interface {
 	MaxDoneRanges() int
-	// CommitLetters is like CommitDone. All letters are for one topic, and the first has the idempotency key of all.
+	// CommitLetters atomically commits offsets and writes several dead letters. They must all go to the same
+	// topic, and the first one's idempotency key covers the whole batch.
 	CommitLetters(ctx context.Context, l store.Lease, next int64, done offsets.Set, letters []DeadLetter) error
 }
 
-// recordSkipper is a [Log] that can tell a record that [Target.Skip] has passed from a delivered one.
+// recordSkipper is an optional extension of [Log] that moves past a failed record without counting it as
+// delivered. It is used when [Target.Skip] is set.
 type recordSkipper interface {
-	// Skip seeks past the record at the position, which ends the lease.
+	// Skip seeks past the record at offset, which is the consumer's current position. The seek ends the lease.
 	Skip(ctx context.Context, l store.Lease, offset int64) error
 }
 
-// Position is where a consumer is in a partition.
+// Position describes a consumer's committed offset and lease in one partition.
 type Position struct {
-	Next     int64 // committed
-	Earliest int64 // of the partition
+	Next     int64 // the committed offset
+	Earliest int64 // the partition's earliest retained offset
 	Holder   string
-	// Done has the offsets from Next on that are done.
+	// Done holds the offsets at or after Next that were completed out of order.
 	Done offsets.Set
-	// Generation is that of the newest lease; 0 if it is not known.
+	// Generation is the fencing token of the partition's newest lease, or 0 if unknown.
 	Generation int64
 }
 
-// DeadLetter is a record for another topic.
+// DeadLetter is a copy of an undeliverable record, to be appended to a dead-letter topic.
 type DeadLetter struct {
 	Topic          string
 	IdempotencyKey string

@@ -13,38 +13,43 @@ import (
 )
 
 const (
-	// maxPageAge is how long after a read its records may be sent. A record that is erased is not sent any later.
+	// maxPageAge is how long after a read its records may still be sent from the cache. It bounds how long an
+	// erased record can still be delivered.
 	maxPageAge = 250 * time.Millisecond
-	// The most pages that a lane keeps above concurrency 1, and their bytes before it reads another. Its keys move at
-	// different speeds, so with one page it would read back and forth for every record.
+	// maxCachedPages and maxCachedBytes limit a partition's page cache, and are enforced before each read.
+	// Above concurrency 1, record keys progress at different speeds, so a cache of one page would need a new
+	// read for almost every record.
 	maxCachedPages = 128
 	maxCachedBytes = 2 << 20
-	// recordOverheadBytes is the memory of a [Record] in a page, besides its content.
+	// recordOverheadBytes is the approximate memory of a decoded [Record], excluding its content.
 	recordOverheadBytes = 128
-	// maxPageRecords limits the records that are decoded from one read, whose first batch may have any number.
+	// maxPageRecords limits how many records are decoded from one read, because a single stored batch can
+	// contain any number.
 	maxPageRecords = 1024
-	// minPageRecords takes its place for a start that is far from all others, such as a retry. The number doubles
-	// each time the lane uses up a page while that is fresh.
+	// minPageRecords is how many records are read for a random access, such as a retry. The number doubles each
+	// time delivery continues past the end of a page that is still cached.
 	minPageRecords = 32
-	// maxCopiedRecordBytes is the size of the largest record that a request copies out of its page. The page then need not wait for
-	// the answer, so targets that hang cannot take the memory for pages with a few small records.
+	// maxCopiedRecordBytes is the size up to which a record is copied out of its page before it is sent. The
+	// page can then be freed without waiting for the response, so a hanging target cannot pin whole pages with
+	// a few small records.
 	maxCopiedRecordBytes = 16 << 10
 )
 
-// recordPage has the records at the offsets from first to end, without end. It does not change, so requests can share it.
+// recordPage holds the records from one read, covering the offsets [first, end). It is immutable and
+// reference-counted, so concurrent requests can share it.
 type recordPage struct {
 	first, end  int64
 	records     []Record
-	bytes       int64 // of the batches that they are in
-	recordLimit int   // the records that its read has asked for
+	bytes       int64 // size of the stored batches that the page's records point into
+	recordLimit int   // maximum number of records that the read requested
 	readAt      time.Time
 	expiry      *time.Timer
 
-	refs atomic.Int32 // the cache is one of them
-	free func()       // gives its memory back
+	refs atomic.Int32 // reference count; the cache holds one reference
+	free func()       // returns the page's memory to the shared budget
 }
 
-// release ends one use of the page.
+// release drops one reference to the page, and frees its memory after the last one.
 func (p *recordPage) release() {
 	if p.refs.Add(-1) == 0 {
 		p.free()
@@ -55,7 +60,7 @@ func (p *recordPage) estimateBytes() int64 {
 	return p.bytes + int64(cap(p.records))*recordOverheadBytes
 }
 
-// recordsFrom returns the records from an offset on.
+// recordsFrom returns the page's records at or after offset.
 func (p *recordPage) recordsFrom(offset int64) []Record {
 	i, _ := slices.BinarySearchFunc(p.records, offset, func(r Record, offset int64) int { return cmp.Compare(r.Offset, offset) })
 	return p.records[i:]
@@ -69,7 +74,8 @@ func (p *recordPage) find(offset int64) *Record {
 	return nil
 }
 
-// borrowRecord hands the caller's use of the page on to one of its records, which must be released.
+// borrowRecord exchanges the caller's reference to the page for one of its records, which is valid until
+// release is called. A small record is copied, so that the page can be released immediately.
 func (p *recordPage) borrowRecord(r *Record) (_ *Record, release func()) {
 	if r.size() > maxCopiedRecordBytes {
 		return r, p.release
@@ -79,25 +85,27 @@ func (p *recordPage) borrowRecord(r *Record) (_ *Record, release func()) {
 	return r, func() {}
 }
 
-// pageCache reads the pages of one partition, and keeps the last few while they are fresh.
+// pageCache reads pages of records from one partition, and caches them for up to maxPageAge.
 type pageCache struct {
 	opts      *Options
 	partition int
-	inOrder   bool // the lane never goes back, so it needs no page but the last
+	inOrder   bool // delivery is strictly sequential, so only the latest page is worth caching
 
 	mu    sync.Mutex
-	pages []*recordPage // oldest first
+	pages []*recordPage // cached pages, oldest first
 	reads []*inflightRead
 }
 
-// inflightRead is a read that is under way. It will probably bring the records from first to end, without end.
+// inflightRead is a read in progress, which other goroutines can wait for instead of repeating it. It is
+// expected to return the offsets [first, end).
 type inflightRead struct {
 	first, end int64
 	done       chan struct{}
 }
 
-// getPage returns a fresh page that has the offset, or that ends there if the partition does. The caller must release it.
-// Unless whole is set, it may read only a few records. It waits for no other read but one of the same records.
+// getPage returns a page that covers offset, from the cache or from a new read. At the end of the partition the
+// page is empty. The caller must release the page. Unless fullPage is set, a read may fetch only a few records.
+// Concurrent calls wait for each other only if they need the same records.
 func (c *pageCache) getPage(ctx context.Context, t *Target, offset int64, fullPage bool) (*recordPage, error) {
 	for {
 		p, r, mustRead := c.findPageOrRegisterRead(offset, fullPage)
@@ -117,7 +125,9 @@ func (c *pageCache) getPage(ctx context.Context, t *Target, offset int64, fullPa
 	}
 }
 
-// findPageOrRegisterRead returns a fresh page with the offset, or else a read for it. If that read is new, the caller has to make it.
+// findPageOrRegisterRead returns a cached page that covers offset, or else a read in progress that will
+// probably cover it. If neither exists, it registers a new read and sets mustRead, and the caller must perform
+// that read.
 func (c *pageCache) findPageOrRegisterRead(offset int64, fullPage bool) (_ *recordPage, _ *inflightRead, mustRead bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -145,7 +155,8 @@ func (c *pageCache) findPageOrRegisterRead(offset int64, fullPage bool) (_ *reco
 	return nil, r, true
 }
 
-// evictOldPages drops old pages, whose memory the next read may need. The caller holds mu.
+// evictOldPages evicts the oldest pages until the cache is within its limits, because the next read may need
+// their memory. The caller must hold c.mu.
 func (c *pageCache) evictOldPages() {
 	var bytes int64
 	for _, p := range c.pages {
@@ -164,7 +175,8 @@ func (c *pageCache) finishRead(r *inflightRead) {
 	close(r.done)
 }
 
-// add adds a page. It leaves by itself when it is stale, because the next read may be waiting for its memory.
+// add caches a page, and sets a timer to evict it after maxPageAge. Eviction cannot be left to the next read,
+// because that read may be blocked waiting for this page's memory.
 func (c *pageCache) add(p *recordPage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -177,7 +189,7 @@ func (c *pageCache) add(p *recordPage) {
 	})
 }
 
-// remove takes a page out, if it is still there. The caller holds mu.
+// remove evicts a page if it is still cached. The caller must hold c.mu.
 func (c *pageCache) remove(p *recordPage) {
 	if i := slices.Index(c.pages, p); i >= 0 {
 		c.pages = slices.Delete(c.pages, i, i+1)
@@ -194,7 +206,8 @@ func (c *pageCache) clear() {
 	}
 }
 
-// readPage reads a page with at most some records, within the log's memory if that is limited, and keeps it.
+// readPage reads up to the given number of records starting at offset, and caches the page unless it covers no
+// offsets. If the [Log] has a memory budget, the read waits for memory.
 func (c *pageCache) readPage(ctx context.Context, t *Target, offset int64, records int) (*recordPage, error) {
 	var (
 		stored store.Records
@@ -223,10 +236,10 @@ func (c *pageCache) readPage(ctx context.Context, t *Target, offset int64, recor
 	return p, nil
 }
 
-// decode fills a page with the records of a read.
+// decode decodes stored batches into p.records, up to the page's record limit.
 func (c *pageCache) decode(stored *store.Records, p *recordPage) error {
 	if id := stored.Bounds.TopicID; id != "" && id != c.opts.TopicID {
-		return store.UnknownTopic(c.opts.Topic) // it was deleted, and another one has its name
+		return store.UnknownTopic(c.opts.Topic) // the topic was deleted and recreated under the same name
 	}
 	p.readAt, p.end, p.bytes = time.Now(), stored.End(p.first), pages.Size(stored)
 	p.records = make([]Record, 0, min(p.end-p.first, int64(p.recordLimit)))
@@ -236,7 +249,7 @@ func (c *pageCache) decode(stored *store.Records, p *recordPage) error {
 			return false
 		}
 		r := NewRecord(s.Record, c.partition, s.Offset, s.AppendedAt)
-		r.Headers = slices.Clone(r.Headers) // the next record reuses them
+		r.Headers = slices.Clone(r.Headers) // the iterator reuses the header slice for the next record
 		p.records = append(p.records, *r)
 		return true
 	})

@@ -17,16 +17,17 @@ import (
 )
 
 const (
-	// The body of a success is read only to reuse the connection, so little time and few bytes are spent on it.
+	// The body of a successful response is drained only so that the connection can be reused, so the time and
+	// bytes spent on it are limited.
 	drainTimeout     = 100 * time.Millisecond
 	maxResponseBytes = 64 << 10
-	// errorBodyTimeout is how long the body of a failure may take, which people want to read.
+	// errorBodyTimeout is how long to wait for the body of an error response, which is shown to operators.
 	errorBodyTimeout = time.Second
-	// maxRetryAfter limits how long a target can make a push wait.
+	// maxRetryAfter caps the delay that a target can request with a Retry-After header.
 	maxRetryAfter = time.Hour
 )
 
-// post makes one attempt to send a record under an id.
+// post makes one attempt to deliver a record to the target by HTTP POST, with id as its webhook ID.
 func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id string) (a Attempt) {
 	a = Attempt{At: time.Now(), ID: id, Partition: r.Partition, Offset: r.Offset}
 	defer func() { a.Duration = time.Since(a.At) }()
@@ -34,7 +35,9 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 	defer cancel()
 	var connected, sent atomic.Bool
 	traced := httptrace.WithClientTrace(context.WithValue(ctx, usesTLSContextKey{}, t.url.Scheme == "https"), &httptrace.ClientTrace{
-		GetConn: func(string) { // roundTrip replaces a connection that has gone stale
+		// Reset the flags for each connection, because roundTrip may resend the request after finding a stale
+		// one.
+		GetConn: func(string) {
 			connected.Store(false)
 			sent.Store(false)
 		},
@@ -67,8 +70,8 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 	case a.timedOut:
 		a.Error = fmt.Sprintf("timeout: the request could not be sent within %v", t.Timeout)
 	case connected.Load() && ctx.Err() == nil && isClosedByPeer(err):
-		// This was a new connection, or an answer had begun. If an old one was closed as idle just then,
-		// roundTrip has sent the request again.
+		// The target closed a new connection, or closed one partway through its response. This cannot be a race
+		// with the idle timeout of a pooled connection, because roundTrip resends the request in that case.
 		a.noResponseCause, a.Error = causeClosed, connectionClosedMessage
 	default:
 		a.Error = describeRequestError(err)
@@ -76,7 +79,8 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 	return a
 }
 
-// readBody copies the beginning of an answer's body, and reports whether that was all of it.
+// readBody copies up to maxResponseBytes of the response body, and reports whether it reached the end. It calls
+// abort if reading takes longer than limit.
 func readBody(to io.Writer, resp *http.Response, limit time.Duration, abort func()) (whole bool) {
 	if resp.ContentLength == 0 || resp.StatusCode < http.StatusOK {
 		return true
@@ -92,8 +96,9 @@ const (
 	pushStoppedMessage      = "the push was stopped"
 )
 
-// isClosedByPeer reports whether the other side has closed or reset the connection. During the upload of a large body, that
-// fails the write instead of the read, with "broken pipe" or "use of closed network connection".
+// isClosedByPeer reports whether the other side closed or reset the connection. During the upload of a large
+// body, this shows up as a write error, such as "broken pipe" or "use of closed network connection", instead of
+// a read error.
 func isClosedByPeer(err error) bool {
 	if e, isNetwork := errors.AsType[*net.OpError](err); isNetwork {
 		return (e.Op == "read" || e.Op == "write" || e.Op == "readfrom") && !e.Timeout()
@@ -101,8 +106,9 @@ func isClosedByPeer(err error) bool {
 	return errors.Is(err, net.ErrClosed) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// describeRequestError says why a request failed. It passes on only errors of known kinds: others may quote what the target
-// has sent, and that may be an echo of the request with its secrets.
+// describeRequestError returns a description of a failed request that is safe to display. It includes the
+// error's text only for known error types, because other errors may quote the target's response, which may echo
+// the request's secrets.
 func describeRequestError(err error) string {
 	if e, ok := errors.AsType[*RefusedError](err); ok {
 		return e.Error()
@@ -130,7 +136,8 @@ func describeRequestError(err error) string {
 	return "the connection ended without a valid HTTP answer"
 }
 
-// parseRetryAfter parses the header Retry-After, which has seconds or a date. Anything else is 0.
+// parseRetryAfter parses a Retry-After header, given in seconds or as an HTTP date, and caps it at
+// maxRetryAfter. It returns 0 for an invalid value.
 func parseRetryAfter(value string, now time.Time) time.Duration {
 	if value == "" {
 		return 0

@@ -12,29 +12,37 @@ import (
 )
 
 const (
-	// deadLetterErrorPrefix begins the error of an attempt after which the record should have become a dead letter.
+	// deadLetterErrorPrefix is the prefix of [Attempt.Error] when a record could not be written to the
+	// dead-letter topic.
 	deadLetterErrorPrefix = "the dead letter was not stored: "
-	// The most letters in one transaction, which may have 100 appends, and the size of their records.
+	// maxDeadLetters and maxDeadLetterBytes limit one transaction of dead letters. A transaction may contain at
+	// most 100 appends.
 	maxDeadLetters     = 100
 	maxDeadLetterBytes = 512 << 10
-	// maxPendingDeadLetters is how many letters may wait for the log before a lane starts no more requests. Each keeps its record.
+	// maxPendingDeadLetters is how many dead letters may be waiting to be written before the partition stops
+	// sending requests. The limit bounds memory, because each one holds its full record.
 	maxPendingDeadLetters = 2 * maxDeadLetters
 )
 
-// pendingDeadLetter is a record that is due to become a dead letter. It is delayed in the window meanwhile, so its key waits.
+// pendingDeadLetter is a failed record that is waiting to be written to the dead-letter topic. Until then the
+// record stays unfinished, and blocks later records with the same key.
 type pendingDeadLetter struct {
-	topic   string // "": the record is only skipped, through a [skippingLog]
+	topic   string // the dead-letter topic, or "" if the record is only to be skipped
 	record  *Record
 	release func()
 	last    Attempt
 }
 
-// isLastAttempt reports whether an attempt that has just failed should be a record's last. shed is the result of [window.Window.Sheds].
+// isLastAttempt reports whether the record should get no more retries after the failed attempt a. shed requests
+// giving up early, because the record's key keeps failing and the in-flight window is full; see
+// [window.Window.Sheds].
 func (f *failingRecord) isLastAttempt(a *Attempt, maxAttempts int, shed bool) bool {
 	return a.Counts() && int(f.counted) >= maxAttempts || shed && !a.isRetryLaterStatus()
 }
 
-// decideToGiveUp decides whether a record that has just failed gets no more attempts. The caller holds Worker.mu.
+// decideToGiveUp reports whether a record that has just failed should be dead-lettered or skipped instead of
+// retried. It gives up only one record for a closed connection until the target responds again. The caller must
+// hold Worker.mu.
 func (pp *partitionPusher) decideToGiveUp(t *Target, f *failingRecord, a *Attempt) bool {
 	closed := a.noResponseCause == causeClosed
 	if !f.isLastAttempt(a, t.MaxAttempts, !pp.inOrder && pp.window.Sheds(f.offset)) || !t.Skip && t.DeadLetterTopic == "" || closed && pp.w.gaveUpOnClosed {
@@ -46,14 +54,16 @@ func (pp *partitionPusher) decideToGiveUp(t *Target, f *failingRecord, a *Attemp
 	return true
 }
 
-// markRecordGivenUp finishes the record of an attempt, which is skipped or has become a dead letter. The caller holds Worker.mu.
+// markRecordGivenUp completes a record that has been dead-lettered or skipped, and sets GivenUp on its last
+// attempt. The caller must hold Worker.mu.
 func (pp *partitionPusher) markRecordGivenUp(last *Attempt) {
 	pp.window.GiveUp(last.Offset)
 	pp.finishRecord(last.Offset, false)
 	last.GivenUp, last.RetryAt = true, time.Time{}
 }
 
-// flushDeadLetters stores the letters that are due. Those that become due meanwhile go together in the next call.
+// flushDeadLetters writes the pending dead letters in batches. Dead letters that are queued while it runs are
+// left for the next call.
 func (pp *partitionPusher) flushDeadLetters() {
 	pp.w.mu.Lock()
 	due := pp.pendingDeadLetters
@@ -76,7 +86,7 @@ func (pp *partitionPusher) flushDeadLetters() {
 	}
 }
 
-// deadLetterBatchSize returns how many of the first letters fit into one transaction.
+// deadLetterBatchSize returns how many dead letters from the front of the queue fit into one transaction.
 func (pp *partitionPusher) deadLetterBatchSize(due []*pendingDeadLetter) int {
 	if _, takesSeveral := pp.w.opts.Log.(bulkCommitLog); !takesSeveral {
 		return 1
@@ -91,10 +101,13 @@ func (pp *partitionPusher) deadLetterBatchSize(due []*pendingDeadLetter) int {
 	return n
 }
 
-// storeDeadLetterBatch stores some dead letters and finishes their records. A record whose letter is not stored goes on waiting for its retry.
+// storeDeadLetterBatch writes a batch of dead letters, and completes their records. If only some of them may be
+// at fault for a rejection, it tries them one by one. A record whose dead letter cannot be written goes back to
+// being retried.
 //
-// An engine takes letters only with a commit whose offsets are all new, so each record gets one. The progress therefore
-// goes first, in a commit of its own: if an earlier commit of it had lost its answer, the letters would be refused.
+// To prevent duplicates, the storage engine accepts dead letters only with a commit whose offsets are all
+// uncommitted. Ordinary progress is therefore committed separately first. An earlier commit whose response was
+// lost may already have stored that progress, and including it would get the dead letters rejected.
 func (pp *partitionPusher) storeDeadLetterBatch(batch []*pendingDeadLetter) {
 	if pp.collectProgress() != pp.committed || pp.mayHaveExpired() {
 		if err := pp.commitProgress(); err != nil {
@@ -112,11 +125,12 @@ func (pp *partitionPusher) storeDeadLetterBatch(batch []*pendingDeadLetter) {
 	pp.onDeadLetterResult(missing, cmp.Or(err, pp.leaseCtx.Err()))
 }
 
-// tryStoreDeadLetters writes some letters in one transaction. It finishes the records that have a letter then, and returns the
-// other letters with the transaction's error.
+// tryStoreDeadLetters writes dead letters in one transaction, and completes the records whose dead letters are
+// stored. It returns the remaining dead letters and the transaction's error.
 //
-// An error does not tell which are stored. A transaction can land after its timeout, and its records then fail again
-// together with others. The engine refuses that second transaction, in which only some records have a letter.
+// After an error it checks the committed offsets, because some of the dead letters may exist already. That
+// happens when an earlier transaction succeeded after its timeout, and its records then failed again and joined
+// this batch. The storage engine rejects such a batch as a whole.
 func (pp *partitionPusher) tryStoreDeadLetters(batch []*pendingDeadLetter) (missing []*pendingDeadLetter, err error) {
 	var stored partitionProgress
 	if err = pp.commitDeadLetters(batch); err != nil {
@@ -132,28 +146,30 @@ func (pp *partitionPusher) tryStoreDeadLetters(batch []*pendingDeadLetter) (miss
 	return missing, err
 }
 
-// skipRecord moves the position past a record without counting it as handled, which ends the lease. A seek is not fenced, so
-// a commit first shows that the lane still has the partition.
+// skipRecord seeks past a failed record, so that the server does not count it as delivered. The seek ends the
+// lease. Seeks are not fenced, so skipRecord first commits to verify that it still holds the partition.
 func (pp *partitionPusher) skipRecord(log recordSkipper, d *pendingDeadLetter) {
 	ctx, cancel := pp.w.newLogCallContext()
 	defer cancel()
 	if pp.commitProgress() == nil && log.Skip(ctx, pp.Lease, d.record.Offset) == nil {
-		pp.markLeaseLost() // first, or the next record would start, and be sent again under the next lease
+		// Drop the lease before completing the record. Otherwise the next record would be sent now, and again
+		// under the next lease.
+		pp.markLeaseLost()
 		pp.updateAndSchedule(func() { pp.markRecordGivenUp(&d.last) })
 		return
 	}
-	pp.markLeaseUncertain() // the seek may have landed
+	pp.markLeaseUncertain() // the seek may have taken effect despite the error, which would have ended the lease
 	pp.updateAndSchedule(func() { pp.requeueForRetry(&d.last) })
 }
 
-// mayAffectOnlySomeDeadLetters reports whether a transaction may have been refused for only some of its letters, such as one whose
-// record has just been erased, or has a letter already.
+// mayAffectOnlySomeDeadLetters reports whether a transaction may have been rejected because of only some of its
+// dead letters, such as one whose record has just been erased or is already dead-lettered.
 func mayAffectOnlySomeDeadLetters(err error) bool {
 	code := store.CodeOf(err)
 	return code == store.CodeConsumerFenced || code == store.CodeOffsetBehind || code == store.CodeTooLarge || code == store.CodeInvalidArgument
 }
 
-// commitDeadLetters commits letters together with their records.
+// commitDeadLetters atomically writes dead letters and commits the offsets of their original records.
 func (pp *partitionPusher) commitDeadLetters(batch []*pendingDeadLetter) error {
 	o, first := &pp.w.opts, batch[0].record
 	letters, ranges := make([]DeadLetter, len(batch)), make([]offsets.Range, len(batch))
@@ -165,16 +181,20 @@ func (pp *partitionPusher) commitDeadLetters(batch []*pendingDeadLetter) error {
 	if pp.inOrder {
 		position = partitionProgress{next: first.Offset + 1}
 	}
-	// With the generation, a record that is replayed and fails again is not taken for a retry. The webhook-id would
-	// not do: two records of one event share it, and the second would get no letter.
+	// The idempotency key includes the lease generation, so that a record that is replayed after a seek and
+	// fails again gets a new dead letter. It uses the record ID instead of the webhook ID, because two records
+	// of the same event share a webhook ID, and the second dead letter would be dropped as a duplicate.
 	letters[0].IdempotencyKey = fmt.Sprintf("%s.%d", o.recordID(first), pp.Generation)
-	if len(batch) > 1 { // another set of letters must not be taken for a retry either
+	// Add a hash of the batch's offsets to the idempotency key, so that a different batch with the same first
+	// record is not mistaken for a retry.
+	if len(batch) > 1 {
 		letters[0].IdempotencyKey += fmt.Sprintf(".%.8x", sha256.Sum256(position.done.Append(nil)))
 	}
 	return pp.sendCommit(position, letters)
 }
 
-// onDeadLetterResult finishes the records of some letters, or else notes why they were not stored.
+// onDeadLetterResult completes the batch's records if their dead letters were written (refusal is nil).
+// Otherwise it records the error, and requeues the records for delivery.
 func (pp *partitionPusher) onDeadLetterResult(batch []*pendingDeadLetter, refusal error) {
 	w := pp.w
 	w.mu.Lock()
@@ -196,13 +216,15 @@ func (pp *partitionPusher) onDeadLetterResult(batch []*pendingDeadLetter, refusa
 	}
 }
 
-// requeueForRetry takes a record back that could not be given up. The caller holds Worker.mu.
+// requeueForRetry schedules another delivery attempt for a record that could not be dead-lettered or skipped.
+// The caller must hold Worker.mu.
 func (pp *partitionPusher) requeueForRetry(last *Attempt) {
 	if last.noResponseCause == causeClosed {
 		pp.w.gaveUpOnClosed = false
 	}
-	// The letter of a record that has just been erased is refused too, and a new page shows that at once. If the
-	// record is still there, beginRequest makes it wait for its retry.
+	// The dead letter may have been rejected because its record was just erased. Clear the cache and wake the
+	// record now, so that a fresh read finds out. If the record still exists, beginRequest enforces the rest of
+	// its backoff.
 	pp.pages.clear()
 	pp.scheduleRetry(last.Offset, time.Now())
 }

@@ -11,32 +11,37 @@ import (
 )
 
 const (
-	// idleTimeout is how long a lane waits at the end of its partition. A record that comes meanwhile needs no claim.
+	// idleTimeout is how long a pusher keeps its lease after catching up with the partition. A record that
+	// arrives within this time is delivered without claiming the partition again.
 	idleTimeout = 2 * time.Second
-	// readAheadBytesPerSecond is how many bytes a second a lane reads while it has untried records, only to find newer ones.
+	// readAheadBytesPerSecond limits how fast a partition with recent failures reads ahead to find newer
+	// records to try.
 	readAheadBytesPerSecond = 16 << 20
 )
 
-// errUnreadable ends a stint in which a read has failed.
+// errUnreadable is the cancellation cause that stops a partition's delivery after a failed read.
 var errUnreadable = errors.New("the partition cannot be read")
 
-// readAheadBuffer is what the reader has read, and the window has had no room for yet. It has no content, so it can wait for any time.
+// readAheadBuffer lists records that have been read, but do not fit into the in-flight window yet. It holds
+// only offsets and key hashes, so unlike a cached page it never needs to expire.
 type readAheadBuffer struct {
-	records []recordRef // those that pass the filter
+	records []recordRef // only the records that match the push's filter
 	end     int64
 }
 
-// recordRef is a record that the reader has seen.
+// recordRef identifies a record by its offset and key hash, without holding its content.
 type recordRef struct {
 	offset  int64
-	keyHash [8]byte // a hash
+	keyHash [8]byte
 	hasKey  bool
 }
 
-// keyHashSeed is random, so that no sender can choose keys that wait for another's.
+// keyHashSeed is random, so that a sender cannot craft record keys that collide with another sender's keys and
+// block them.
 var keyHashSeed = maphash.MakeSeed()
 
-// listMatchingRecords returns the records of a page that a target gets, from an offset on.
+// listMatchingRecords returns references to the page's records at or after offset that match the target's
+// filter.
 func listMatchingRecords(t *Target, p *recordPage, offset int64) readAheadBuffer {
 	records := p.recordsFrom(offset)
 	u := readAheadBuffer{records: make([]recordRef, 0, len(records)), end: p.end}
@@ -50,12 +55,14 @@ func listMatchingRecords(t *Target, p *recordPage, offset int64) readAheadBuffer
 	return u
 }
 
-// windowHasCapacity reports whether the lane may open another record. The caller holds Worker.mu.
+// windowHasCapacity reports whether another record may enter the in-flight window. In strict-order mode, the
+// window holds only one record. The caller must hold Worker.mu.
 func (pp *partitionPusher) windowHasCapacity() bool {
 	return pp.window.Room() > 0 && (!pp.inOrder || pp.window.Len() == 0)
 }
 
-// fillWindow opens the records that the reader has seen, as long as there is room. The caller holds Worker.mu.
+// fillWindow moves records from the read-ahead buffer into the in-flight window while there is capacity. The
+// caller must hold Worker.mu.
 func (pp *partitionPusher) fillWindow() {
 	u := &pp.readAhead
 	from, open := pp.window.Next(), pp.window.Len()
@@ -65,7 +72,7 @@ func (pp *partitionPusher) fillWindow() {
 		if r.hasKey {
 			key = r.keyHash[:]
 		}
-		pp.window.Pass(r.offset) // not every offset has a record
+		pp.window.Pass(r.offset) // skip any erased or filtered offsets before this record
 		if !pp.window.Add(r.offset, key) {
 			break
 		}
@@ -80,16 +87,17 @@ func (pp *partitionPusher) fillWindow() {
 	}
 }
 
-// readDemand is why a lane wants to read on.
+// readDemand says whether, and why, more records should be read from a partition.
 type readDemand int
 
 const (
 	needsNoRecords    readDemand = iota
-	needsNewerRecords            // records have failed, so it looks for new ones, which are more likely to succeed
-	needsAnyRecords              // no untried record is ready
+	needsNewerRecords            // recent records have failed, so read ahead for newer ones that may succeed
+	needsAnyRecords              // no record is ready for a first attempt, so read immediately
 )
 
-// currentReadDemand says why the lane wants to read on. The caller holds Worker.mu.
+// currentReadDemand returns whether, and why, the partition needs more records to be read. The caller must hold
+// Worker.mu.
 func (pp *partitionPusher) currentReadDemand() readDemand {
 	switch {
 	case !pp.windowHasCapacity() || len(pp.readAhead.records) > 0:
@@ -102,16 +110,18 @@ func (pp *partitionPusher) currentReadDemand() readDemand {
 	return needsNoRecords
 }
 
-// readLoop is the reader. It returns when the stint ends, or when the lane has had nothing to do for a while.
+// readLoop reads the partition's records into the in-flight window as they are needed. It returns when the
+// configuration is deactivated, or when the partition has been idle for idleTimeout.
 func (pp *partitionPusher) readLoop(active *activeConfig) {
-	var nextReadAheadAt time.Time // when aheadRate allows the next read
+	var nextReadAheadAt time.Time // when the read-ahead rate limit allows the next read
 	for active.activeCtx.Err() == nil {
 		pp.w.mu.Lock()
 		need, offset := pp.currentReadDemand(), pp.window.Next()
 		pp.w.mu.Unlock()
 		switch wait := time.Until(nextReadAheadAt); {
 		case need == needsNoRecords:
-			pp.waitForReaderWakeup(active.activeCtx, claimWait) // any time would do, because every change wakes it
+			// The timeout is arbitrary, because the reader is woken whenever more records are needed.
+			pp.waitForReaderWakeup(active.activeCtx, claimWait)
 		case need == needsNewerRecords && wait > 0:
 			pp.waitForReaderWakeup(active.activeCtx, wait)
 		default:
@@ -134,7 +144,8 @@ func (pp *partitionPusher) waitForReaderWakeup(ctx context.Context, limit time.D
 	}
 }
 
-// readPage offers the window the records from an offset on, and returns the size of their page.
+// readPage reads the page at offset, and queues its matching records for delivery. It returns the page's size,
+// and whether offset is the end of the partition.
 func (pp *partitionPusher) readPage(active *activeConfig, offset int64) (bytes int64, atEnd bool) {
 	p, err := pp.pages.getPage(active.activeCtx, active.target, offset, true)
 	if earliest, isTrimmed := earliestOffsetFromTrimError(err); isTrimmed {
@@ -157,12 +168,14 @@ func (pp *partitionPusher) readPage(active *activeConfig, offset int64) (bytes i
 	pp.w.mu.Lock()
 	defer pp.w.mu.Unlock()
 	if pp.sendLoops == 0 {
-		pp.pages.clear() // it waits for a place, and the lanes that have one may need the memory
+		// This partition is not sending at the moment, so free its pages for the partitions that are.
+		pp.pages.clear()
 	}
 	return p.bytes, false
 }
 
-// awaitRecordUntilIdle waits for a record at the end of the partition. It returns false if the lane has been idle for too long.
+// awaitRecordUntilIdle waits for a new record at the end of the partition. It returns false once the pusher has
+// had nothing to do for idleTimeout.
 func (pp *partitionPusher) awaitRecordUntilIdle(ctx context.Context, offset int64) bool {
 	for ctx.Err() == nil {
 		pp.w.mu.Lock()
@@ -181,22 +194,24 @@ func (pp *partitionPusher) awaitRecordUntilIdle(ctx context.Context, offset int6
 	return true
 }
 
-// waitForRecord waits for a limited time, and reports whether the lane should read again.
+// waitForRecord waits up to limit for a record at offset, and reports whether the caller should read again.
 func (pp *partitionPusher) waitForRecord(ctx context.Context, offset int64, limit time.Duration) bool {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	switch err := pp.w.opts.Log.Wait(limited, pp.Partition, offset); {
 	case err == nil:
 		return true
-	case limited.Err() != nil, store.CodeOf(err) == store.CodeTopicClosed: // reading again would find nothing
+	case limited.Err() != nil, store.CodeOf(err) == store.CodeTopicClosed:
+		// The wait timed out or the topic is closed, so another read would find nothing.
 		<-limited.Done()
 		return false
 	}
-	sleep(ctx, errorRetryDelay) // the next read finds the same error, and reports it
+	sleep(ctx, errorRetryDelay) // the next read will hit the same error, and report it
 	return true
 }
 
-// earliestOffsetFromTrimError returns the partition's earliest offset if an error says that a read has begun before it.
+// earliestOffsetFromTrimError returns the partition's earliest retained offset if err says that the requested
+// records have been trimmed.
 func earliestOffsetFromTrimError(err error) (earliest int64, ok bool) {
 	if e, is := errors.AsType[*store.Error](err); is && e.Code == store.CodeRecordsTrimmed && e.Bounds != nil {
 		return e.Bounds.Earliest, true
@@ -204,7 +219,8 @@ func earliestOffsetFromTrimError(err error) (earliest int64, ok bool) {
 	return 0, false
 }
 
-// onReadError ends the lane, unless the read was only cut off by the end of its stint.
+// onReadError reports a failed read, and stops the partition's pusher. It ignores the error if the read's
+// context has already been cancelled.
 func (pp *partitionPusher) onReadError(active *activeConfig, err error) {
 	if active.activeCtx.Err() == nil {
 		pp.w.reportLogHealth(err)

@@ -8,24 +8,28 @@ import (
 )
 
 const (
-	// timeSlice is how long a turn may keep starting requests before it lets others have its place.
+	// timeSlice is how long a send loop may keep starting requests before it yields its concurrency permit to
+	// other partitions.
 	timeSlice = 250 * time.Millisecond
-	// breakerRequestInterval is the time between two requests of a lane whose window is braked.
+	// breakerRequestInterval is the minimum time between a partition's requests while its circuit breaker is
+	// open.
 	breakerRequestInterval = time.Second
 )
 
-// sendTask is a record that has a place.
+// sendTask identifies a record that has been chosen for delivery, and holds the concurrency permit for its
+// request.
 type sendTask struct {
 	permit
 	config *activeConfig
 	offset int64
 }
 
-// isBreakerOpen reports whether the lane starts only one request a second. The caller holds Worker.mu.
+// isBreakerOpen reports whether the partition's circuit breaker is open, which limits it to one request per
+// second. The caller must hold Worker.mu.
 func (pp *partitionPusher) isBreakerOpen() bool { return !pp.inOrder && pp.window.Braked() }
 
-// wantsPermit reports whether the lane has a record that could start. Whatever makes it return false calls refresh when
-// it ends. The caller holds Worker.mu.
+// wantsPermit reports whether the partition has a record that could be sent now. Callers need not poll, because
+// onStateChanged runs whenever a blocking condition clears. The caller must hold Worker.mu.
 func (pp *partitionPusher) wantsPermit(now time.Time) bool {
 	switch nextProbeAt := pp.lastStart.Add(breakerRequestInterval); {
 	case !pp.isActive(), !pp.window.Ready(), len(pp.pendingDeadLetters) >= maxPendingDeadLetters:
@@ -53,14 +57,17 @@ func (pp *partitionPusher) tryStart(now time.Time, mayRetry bool) bool {
 	return ok
 }
 
-// takeNextTask takes a record from the window, and a place for it. The caller holds Worker.mu.
+// takeNextTask picks the partition's next record to send, and acquires a permit for it. The caller must hold
+// Worker.mu, and must have checked Worker.mayStartRequest.
 func (pp *partitionPusher) takeNextTask(now time.Time, mayRetry bool) (_ sendTask, ok bool) {
 	for pp.wantsPermit(now) && pp.w.partitionAllowsRequest(pp.Partition) {
 		offset, retry, ok := pp.window.Take(mayRetry)
 		if !ok {
 			break
 		}
-		gone := offset < pp.earliestOffset // it is found out only now, because a record that is under way may yet be accepted
+		// A trimmed record is dropped only here, when it is about to be sent. Dropping it as soon as the trim
+		// is noticed would count an in-flight record as lost, although the target may still accept it.
+		gone := offset < pp.earliestOffset
 		if gone {
 			pp.unreportedTrimmed++
 			pp.finishRecord(offset, false)
@@ -77,8 +84,9 @@ func (pp *partitionPusher) takeNextTask(now time.Time, mayRetry bool) (_ sendTas
 	return sendTask{}, false
 }
 
-// sendLoop sends one record after another. If each request went back to the end of the worker's line, a push with many
-// partitions would have to read a page for each record.
+// sendLoop sends the partition's records one after another for up to timeSlice. If the partition went to the
+// back of the run queue after every request, a push with many partitions would have to read a new page for each
+// record.
 func (pp *partitionPusher) sendLoop(t sendTask) {
 	began := time.Now()
 	pass, err := pp.w.acquireGlobalPermit(t.config.activeCtx)
@@ -94,7 +102,7 @@ func (pp *partitionPusher) sendLoop(t sendTask) {
 	}
 }
 
-// acquireGlobalPermit waits for a place among the requests of all pushes.
+// acquireGlobalPermit waits at [Options.Gate], the semaphore that limits requests in flight across all pushes.
 func (w *Worker) acquireGlobalPermit(ctx context.Context) (fair.Pass, error) {
 	if w.opts.Gate == nil {
 		return fair.Pass{}, nil
@@ -102,14 +110,15 @@ func (w *Worker) acquireGlobalPermit(ctx context.Context) (fair.Pass, error) {
 	return w.opts.Gate.Enter(ctx, w.opts.TopicID+"/"+w.opts.Consumer, 1)
 }
 
-// finishTaskAndTakeNext gives a task's place back. If the turn may go on, it returns the next task.
+// finishTaskAndTakeNext releases the permit of a finished task. If mayContinue is set and the limits allow
+// another request, it returns the send loop's next task.
 func (pp *partitionPusher) finishTaskAndTakeNext(t sendTask, sent, mayContinue bool) (next sendTask, ok bool) {
 	w := pp.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.releasePermit(t.permit, sent)
 	if !sent && pp.lastStart.Equal(t.acquiredAt) {
-		pp.lastStart = time.Time{} // the brake limits only requests
+		pp.lastStart = time.Time{} // no request was sent, so the circuit breaker need not delay the next one
 	}
 	pp.onStateChanged()
 	if now := time.Now(); mayContinue && pp.inRunQueue {
@@ -127,7 +136,8 @@ func (pp *partitionPusher) finishTaskAndTakeNext(t sendTask, sent, mayContinue b
 	return next, ok
 }
 
-// attemptDelivery reads a task's record and sends it, unless it is gone or has to wait. It reports whether it has sent a request.
+// attemptDelivery loads a task's record and posts it to the target, unless the record was deleted or must be
+// postponed. It reports whether a request was sent.
 func (pp *partitionPusher) attemptDelivery(t sendTask) (sent bool) {
 	r, release := pp.loadRecord(t)
 	if r == nil {
@@ -148,8 +158,8 @@ func (pp *partitionPusher) attemptDelivery(t sendTask) (sent bool) {
 	return true
 }
 
-// loadRecord returns a task's record, which must be released. If there is none to send, it tells the window why, and
-// returns nil.
+// loadRecord returns a task's record, and a function that the caller must call to release it. If the record
+// cannot be sent, loadRecord postpones or completes it, and returns nil.
 func (pp *partitionPusher) loadRecord(t sendTask) (_ *Record, release func()) {
 	active := t.config
 	p, err := pp.pages.getPage(active.activeCtx, active.target, t.offset, pp.inOrder)
@@ -165,9 +175,11 @@ func (pp *partitionPusher) loadRecord(t sendTask) (_ *Record, release func()) {
 		return nil, nil
 	}
 	switch r := p.find(t.offset); {
-	case p.end <= t.offset: // a broker that lags behind does not show that the record is erased
+	case p.end <= t.offset:
+		// The read ended before this offset, as can happen on a lagging Kafka broker. That does not prove that
+		// the record was erased, so try again later.
 		pp.postponeRecord(t.offset, time.Now().Add(errorRetryDelay))
-	case r == nil, !active.target.filter.matches(r): // erased, or the filter has changed
+	case r == nil, !active.target.filter.matches(r): // the record was erased, or a changed filter now excludes it
 		pp.w.mu.Lock()
 		pp.finishRecord(t.offset, false)
 		pp.w.mu.Unlock()
@@ -178,7 +190,7 @@ func (pp *partitionPusher) loadRecord(t sendTask) (_ *Record, release func()) {
 	return nil, nil
 }
 
-// postponeRecord delays a record for which no request was sent.
+// postponeRecord reschedules a record for which no request was sent, without counting a failure.
 func (pp *partitionPusher) postponeRecord(offset int64, until time.Time) {
 	pp.w.mu.Lock()
 	defer pp.w.mu.Unlock()
@@ -186,15 +198,17 @@ func (pp *partitionPusher) postponeRecord(offset int64, until time.Time) {
 	pp.scheduleRetry(offset, until)
 }
 
-// beginRequest counts a task's request as under way, and returns its number. If the request may not be sent after all,
-// it postpones the record.
+// beginRequest makes the final checks before sending, counts the request as in flight, and returns its number.
+// If the backoff, settings, lease or rate limit no longer allow the request, it postpones the record and
+// returns false.
 func (pp *partitionPusher) beginRequest(t sendTask) (request int64, ok bool) {
 	w := pp.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
 	until := now
-	if f := w.findFailure(pp.Partition, t.offset); f != nil { // it may have failed under an earlier lease
+	// The record may still be in backoff from a failure under an earlier lease.
+	if f := w.findFailure(pp.Partition, t.offset); f != nil {
 		until = later(now, w.toAbsoluteTime(f.retryAt))
 	}
 	if !until.After(now) && t.config == pp.config && pp.isActive() && !pp.mayHaveExpired() {
@@ -209,14 +223,16 @@ func (pp *partitionPusher) beginRequest(t sendTask) (request int64, ok bool) {
 	return request, ok
 }
 
-// endRequest finishes a record after an attempt, or delays it, or makes its dead letter due. The letter then has to
-// release the record and to tell of the attempt.
+// endRequest handles the result of an attempt: it completes the record, schedules a retry, or queues a dead
+// letter. If it returns true, flushDeadLetters will release the record and report the attempt. Otherwise the
+// caller must do both.
 func (pp *partitionPusher) endRequest(t sendTask, r *Record, a *Attempt, release func()) (deadLetterQueued bool) {
 	w, target := pp.w, t.config.target
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	pp.inFlight--
-	if a.Status == 0 && w.requestCtx.Err() != nil { // cut off by a stop, which says nothing about the record or the target
+	// A request that was aborted by shutdown does not count as a failure of the record or the target.
+	if a.Status == 0 && w.requestCtx.Err() != nil {
 		pp.window.Postpone(t.offset)
 		a.RetryAt = time.Now()
 		return false

@@ -16,17 +16,18 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// Record is a stored record. Its Timestamp is never absent: it is the time of arrival if the producer set none.
+// Record is a stored record with its partition and offset. Its Timestamp is always set, and defaults to the
+// append time if the producer provided none.
 type Record struct {
 	batch.Record
 	Partition int
 	Offset    int64
 }
 
-// size returns about how many bytes the record has.
+// size returns the approximate size of the record in bytes.
 func (r *Record) size() int { return pages.RecordSize(&r.Record) }
 
-// clone returns a record that shares no memory with this one's page.
+// clone returns a deep copy of the record, which stays valid after its page is freed.
 func (r *Record) clone() *Record {
 	c := *r
 	c.Key, c.Value, c.ContentType = bytes.Clone(r.Key), bytes.Clone(r.Value), strings.Clone(r.ContentType)
@@ -38,15 +39,17 @@ func (r *Record) clone() *Record {
 	return &c
 }
 
-// webhookIDPrefix begins each webhook-id, and 32 hex digits follow.
+// webhookIDPrefix starts every generated webhook ID, and is followed by 32 hex digits.
 const webhookIDPrefix = "msg_"
 
-// Name identifies a push.
+// Name identifies a push by its topic and consumer.
 type Name struct{ Topic, TopicID, Consumer string }
 
-// webhookID returns the webhook-id that every attempt at a record has, from every server. For an event that a source has stored,
-// it depends only on the names of the topic and the consumer, and on the event id. After a restore, senders redeliver
-// events that the target has handled already; these get new offsets, and must not get new ids too.
+// webhookID returns the value of a record's webhook-id header, which is the same for every attempt and on every
+// server. For an event that arrived through a source (inbound webhook), it depends only on the topic name, the
+// consumer name and the event ID. After a restore, senders redeliver events that the target has already
+// handled. Those events get new offsets, but must keep their webhook IDs so that the target can deduplicate
+// them.
 func (n *Name) webhookID(r *Record) string {
 	digest, ok := event.NewMarker(n.Topic).Find(r.Headers)
 	if !ok {
@@ -55,8 +58,8 @@ func (n *Name) webhookID(r *Record) string {
 	return event.PushID(n.Topic, n.Consumer, digest)
 }
 
-// recordID returns an id that no other record has. It covers the content, because a restore gives an offset to
-// another record.
+// recordID returns an ID that is unique to the record. It hashes the content as well as the position, because
+// an offset can be reused for a different record after a restore.
 func (n *Name) recordID(r *Record) string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%q %q %d %d %d %d %d\n", n.TopicID, n.Consumer, r.Partition, r.Offset, r.Timestamp, len(r.Key), len(r.Value))
@@ -77,7 +80,8 @@ func (r *Record) contentType() string {
 	return place.MediaBytes
 }
 
-// NewRecord returns a stored record as a push sees it.
+// NewRecord builds a [Record] from a stored record and its position. It uses appendedAt as the timestamp if the
+// record has none.
 func NewRecord(stored batch.Record, partition int, offset int64, appendedAt time.Time) *Record {
 	if stored.Timestamp == batch.NoTimestamp {
 		stored.Timestamp = appendedAt.UnixMilli()
@@ -85,7 +89,8 @@ func NewRecord(stored batch.Record, partition int, offset int64, appendedAt time
 	return &Record{Record: stored, Partition: partition, Offset: offset}
 }
 
-// newDeadLetterRecord returns the record as it is stored in a dead-letter topic after its last attempt.
+// newDeadLetterRecord returns the record to write to the dead-letter topic: the original, with headers that
+// describe its origin and its last failed attempt.
 func (n *Name) newDeadLetterRecord(r *Record, last *Attempt) batch.Record {
 	headers := letters.Headers{
 		Topic: n.Topic, Original: letters.Position{Partition: r.Partition, Offset: r.Offset}, Consumer: n.Consumer,

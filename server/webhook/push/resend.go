@@ -9,11 +9,11 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// queuedResend stands in a worker's line until it gets a place.
+// queuedResend is a manual redelivery that is waiting in the worker's run queue for a concurrency permit.
 type queuedResend struct {
 	w         *Worker
 	partition int
-	granted   chan permit // has room for one
+	granted   chan permit // receives the permit; buffered so that the scheduler never blocks
 	waiting   bool
 }
 
@@ -28,9 +28,9 @@ func (r *queuedResend) tryStart(now time.Time, _ bool) bool {
 
 func (r *queuedResend) staysInRunQueue(time.Time) bool { return r.waiting }
 
-// Resend makes one attempt to send a record, out of order and without moving a position. It first waits until the
-// concurrency and the rate allow another request. An empty id stands for the one that the record has in every attempt.
-// OnAttempt is told of it too.
+// Resend makes one attempt to deliver a record, outside the normal order and without changing the consumer's
+// position. It first waits until the concurrency and rate limits allow another request. An empty id selects the
+// record's usual webhook ID. The attempt is also reported to [Options.OnAttempt].
 func (w *Worker) Resend(ctx context.Context, t *Target, r *Record, id string) Attempt {
 	a, err := w.resend(ctx, t, r.Partition, func(*Target) (*Record, string, error) { return r, id, nil })
 	if err != nil {
@@ -39,18 +39,19 @@ func (w *Worker) Resend(ctx context.Context, t *Target, r *Record, id string) At
 	return *a
 }
 
-// ResendFound is like [Worker.Resend], for a record of a partition that find reads once the wait is over. So a record
-// that is erased meanwhile is not sent. The target is the one that the worker has then. If find returns no record, there
-// is no attempt.
+// ResendFound redelivers one record to the worker's current target. Unlike [Worker.Resend], it calls find to
+// load the record only after waiting for the concurrency and rate limits, so a record that is erased during the
+// wait is not sent. If find returns no record, nothing is sent and the attempt is nil.
 func (w *Worker) ResendFound(ctx context.Context, partition int, find func(*Target) (r *Record, id string, err error)) (*Attempt, error) {
 	return w.resend(ctx, nil, partition, find)
 }
 
-// resend sends to the worker's own target if t is nil.
+// resend waits for a permit, loads a record with find, and makes one attempt to deliver it. A nil t selects the
+// worker's current target.
 func (w *Worker) resend(ctx context.Context, t *Target, partition int, find func(*Target) (*Record, string, error)) (a *Attempt, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stop := context.AfterFunc(w.requestCtx, cancel) //nolint:contextcheck // closing the worker ends it too
+	stop := context.AfterFunc(w.requestCtx, cancel) //nolint:contextcheck // closing the worker must also cancel the resend
 	defer stop()
 	p, current, err := w.awaitPermit(ctx, partition, t == nil)
 	if err != nil {
@@ -75,7 +76,8 @@ func (w *Worker) resend(ctx context.Context, t *Target, partition int, find func
 	return a, nil
 }
 
-// awaitPermit waits in the line, and returns a place and the worker's target. With needsTarget, a pause ends the wait.
+// awaitPermit waits in the run queue for a concurrency permit, and returns it with the worker's current target.
+// It fails if the worker is closed, or if needsTarget is set and the push is paused.
 func (w *Worker) awaitPermit(ctx context.Context, partition int, needsTarget bool) (permit, *Target, error) {
 	for ctx.Err() == nil {
 		r := &queuedResend{w: w, partition: partition, granted: make(chan permit, 1), waiting: true}
@@ -99,7 +101,7 @@ func (w *Worker) awaitPermit(ctx context.Context, partition int, needsTarget boo
 	return permit{}, nil, ctx.Err()
 }
 
-// cancelQueuedResend takes a resend out of the line, or gives back the place that it has just got.
+// cancelQueuedResend removes a resend from the run queue, or releases its permit if one has just been granted.
 func (w *Worker) cancelQueuedResend(r *queuedResend) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -111,7 +113,8 @@ func (w *Worker) cancelQueuedResend(r *queuedResend) {
 	}
 }
 
-// finishResend takes in a resend's attempt, which may be nil, and gives its place back.
+// finishResend reports the result of a manual redelivery, and releases its permit. The attempt is nil if no
+// request was sent.
 func (w *Worker) finishResend(p permit, a *Attempt) {
 	if a != nil {
 		w.reportAttempt(a)

@@ -10,20 +10,21 @@ import (
 )
 
 const (
-	// maxExcerptBytes is how much is kept of the answer to a failed attempt.
+	// maxExcerptBytes is how much of an error response's body is kept for display.
 	maxExcerptBytes = 200
-	// minSecretLength is the length from which a piece of a secret is hidden. Shorter ones are words such as Bearer.
+	// minSecretLength is the length of the shortest secret fragment that is redacted. Shorter fragments tend to
+	// be ordinary words, such as Bearer.
 	minSecretLength = 8
 	redactionMark   = "…"
 )
 
-// secretsToRedact returns the texts that must not be shown if the target quotes a request, as error pages often do.
-// They are sorted by falling length.
+// secretsToRedact returns the fragments of the URL, secrets, custom headers and signatures that must be removed
+// from a response body, longest first. Error pages often echo the request.
 func (t *Target) secretsToRedact(signed http.Header) (pieces []string) {
 	u := t.url
 	password, _ := u.User.Password()
 	query, _ := url.QueryUnescape(u.RawQuery)
-	// The target may quote the URL as it was sent, or decoded.
+	// The response may echo the URL in either encoded or decoded form, so both are redacted.
 	texts := []string{u.User.String(), u.User.Username(), password, u.EscapedPath(), u.Path, u.RawQuery, query, u.Fragment}
 	texts = append(texts, t.secrets...)
 	for _, values := range t.headers {
@@ -45,8 +46,8 @@ func (t *Target) secretsToRedact(signed http.Header) (pieces []string) {
 	return slices.Compact(pieces)
 }
 
-// redactedExcerpt returns the beginning of an answer's body as one line of valid UTF-8, without the secrets. whole says
-// that the body was read to its end.
+// redactedExcerpt returns the start of a response body as one line of valid UTF-8, with the secrets redacted.
+// whole is true if the body was read to its end.
 func redactedExcerpt(body string, whole bool, secrets []string) string {
 	for _, secret := range secrets {
 		body = strings.ReplaceAll(body, secret, redactionMark)
@@ -67,7 +68,7 @@ func redactedExcerpt(body string, whole bool, secrets []string) string {
 	return out.String()
 }
 
-// trimPartialSecret hides the beginning of a secret at the end of a body that has broken off.
+// trimPartialSecret redacts a secret that is cut off at the end of a truncated response body.
 func trimPartialSecret(body string, secrets []string) string {
 	for _, secret := range secrets {
 		for n := min(len(secret), len(body)); n >= minSecretLength; n-- {

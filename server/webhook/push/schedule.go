@@ -4,18 +4,21 @@ import (
 	"time"
 )
 
-// sharedPermitPollInterval is how soon a push asks again after other pushes have left it no place.
+// sharedPermitPollInterval is how soon a push checks again when the server-wide request limit has denied it a
+// permit.
 const sharedPermitPollInterval = 100 * time.Millisecond
 
-// runnable is what stands in a worker's line: a lane or a resend. Its methods are called with Worker.mu.
+// runnable is an entry in a worker's run queue: a partition with records to send, or a manual resend. Its
+// methods are called with Worker.mu held.
 type runnable interface {
-	// tryStart takes a place if it can use one now, and reports whether it has.
+	// tryStart acquires a permit and starts a request if the entry can send now. It reports whether it did.
 	tryStart(now time.Time, mayRetry bool) bool
-	// staysInRunQueue reports whether it still wants a place. If not, it has left the line.
+	// staysInRunQueue reports whether the entry still wants a permit. The caller must enqueue the entry if, and
+	// only if, the result is true.
 	staysInRunQueue(now time.Time) bool
 }
 
-// schedule gives the free places to those in the line, to each in turn. The caller holds mu.
+// schedule hands out free permits round-robin to the entries in the run queue. The caller must hold w.mu.
 func (w *Worker) schedule() {
 	now := time.Now()
 	for declined := 0; declined < len(w.runQueue); {
@@ -38,8 +41,9 @@ func (w *Worker) schedule() {
 	}
 }
 
-// mayStartRequest reports whether a request may start, and whether it may be a retry. If only time can change a refusal, it sets
-// the alarm. The caller holds mu.
+// mayStartRequest reports whether the concurrency and rate limits allow a request now, and whether that request
+// may be a retry. If the rate limit, a cooldown or the server-wide limit is the obstacle, it sets a timer to
+// run the scheduler again. The caller must hold w.mu.
 func (w *Worker) mayStartRequest(now time.Time) (mayRetry, ok bool) {
 	first, retry := w.limiter.hasPermit()
 	switch at := w.limiter.earliestNextRequest(); {
@@ -54,14 +58,15 @@ func (w *Worker) mayStartRequest(now time.Time) (mayRetry, ok bool) {
 	return false, false
 }
 
-// permit is the right to have one request under way.
+// permit is the right to have one request in flight.
 type permit struct {
 	partition  int
 	retry      bool
 	acquiredAt time.Time
 }
 
-// acquirePermit takes a place that admits has allowed. The caller holds mu.
+// acquirePermit takes a permit, and counts it against the limits of the push, the server and the partition. The
+// caller must hold w.mu, and must have checked mayStartRequest.
 func (w *Worker) acquirePermit(now time.Time, partition int, retry bool) permit {
 	w.limiter.acquirePermit(now, retry)
 	w.opts.Client.limits.permits.Add(1)
@@ -69,22 +74,24 @@ func (w *Worker) acquirePermit(now time.Time, partition int, retry bool) permit 
 	return permit{partition, retry, now}
 }
 
-// releasePermit gives a place back. The caller holds mu, and then calls schedule.
+// releasePermit frees a permit. sent says whether it was used for a request. The caller must hold w.mu, and
+// call schedule afterwards.
 func (w *Worker) releasePermit(p permit, sent bool) {
 	w.limiter.releasePermit(p.retry, sent)
 	w.opts.Client.limits.permits.Add(-1)
 	w.permitsByPartition[p.partition]--
 }
 
-// partitionAllowsRequest reports whether another request may start in a partition. The caller holds mu.
+// partitionAllowsRequest reports whether another request may start for a partition. Strict-order mode allows
+// only one at a time. The caller must hold w.mu.
 func (w *Worker) partitionAllowsRequest(partition int) bool {
 	return !w.config.inOrder || w.permitsByPartition[partition] == 0
 }
 
-// wakeupTimer is a timer that calls ring with Worker.mu. Its methods are called with that lock too.
+// wakeupTimer is a reusable timer whose callback runs with Worker.mu held. Its methods require that lock too.
 type wakeupTimer struct {
 	timer *time.Timer
-	at    time.Time // zero: it is not set
+	at    time.Time // when the timer will fire; zero if it is not set
 }
 
 func (w *Worker) newWakeupTimer(onFire func()) *wakeupTimer {
@@ -99,7 +106,7 @@ func (w *Worker) newWakeupTimer(onFire func()) *wakeupTimer {
 	return t
 }
 
-// fireNoLaterThan makes the alarm ring at a time, unless it rings earlier anyway.
+// fireNoLaterThan sets the timer to fire at the given time, unless it is already set to fire earlier.
 func (t *wakeupTimer) fireNoLaterThan(at time.Time) {
 	if t.at.IsZero() || at.Before(t.at) {
 		t.at = at

@@ -6,32 +6,35 @@ import (
 	"github.com/oncelog/oncelog/store/fair"
 )
 
-// MaxRequests is how many requests the pushes of one server may have under way.
+// MaxRequests is the default limit on requests in flight across all pushes of one server.
 const MaxRequests = 1024
 
 const (
-	// modestPermits is how many places a push may have for it to get more while they are short.
+	// modestPermits is the number of requests in flight below which a push may still start more when
+	// server-wide permits are scarce.
 	modestPermits = 8
-	// The memory of a run in a window, and of a failing record with a usual key.
+	// These are memory estimates in bytes for one entry in the in-flight window, and for one failing record
+	// with a typical key.
 	windowEntryBytes = 160
 	failureBytes     = 200
 )
 
-// sharedLimits counts what all pushes of a client have together.
+// sharedLimits tracks the request permits and memory used by all pushes that share a [Client].
 type sharedLimits struct {
 	maxPermits, maxMemory int64
 	permits, memory       atomic.Int64
 }
 
-// hasPermit reports whether a push that has some places may take another. Targets that hang keep their places until the
-// timeout, so the last quarter is for pushes that have few, and the last eighth for those that have none. Such a push
-// is never refused here, but may have to wait its turn at [Options.Gate].
+// hasPermit reports whether a push that holds heldByPush permits may take another. Hanging targets keep their
+// permits until the timeout, so the last quarter of all permits is reserved for pushes that hold few, and the
+// last eighth for pushes that hold none. A push with no permits is never denied here, but may still have to
+// wait at [Options.Gate].
 func (s *sharedLimits) hasPermit(heldByPush int) bool {
 	left := s.maxPermits - s.permits.Load()
 	return heldByPush == 0 || left > s.maxPermits/4 || heldByPush < modestPermits && left > s.maxPermits/8
 }
 
-// hasMemory reports whether the windows of a push that has some memory may grow.
+// hasMemory reports whether a push that already uses usedByPush bytes may grow its in-flight windows.
 func (s *sharedLimits) hasMemory(usedByPush int64) bool {
 	return fair.HasRoom(s.maxMemory, s.memory.Load(), usedByPush)
 }

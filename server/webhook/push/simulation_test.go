@@ -29,7 +29,7 @@ type arrival struct {
 // answerer is a simulated target. It returns a status, and how long that takes.
 type answerer func(now time.Duration, r *arrival) (status int, takes time.Duration)
 
-// simulation runs one partition at concurrency 16 in virtual time, with the real window, limit and rules for failures. It
+// simulation runs one partition at concurrency 16 in virtual time, with the real window, limiter and rules for failures. It
 // has no leases, pages or commits.
 type simulation struct {
 	records []arrival

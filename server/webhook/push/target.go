@@ -20,29 +20,32 @@ import (
 
 const maxHeaders = 16
 
-// Target says where and how a push sends records. It does not change once a [Worker] has it.
+// Target configures where and how a push delivers records. It must not be modified after it has been passed to
+// a [Worker].
 type Target struct {
-	Timeout  time.Duration // of an attempt
-	MaxDelay time.Duration // before a retry
-	// MaxAttempts is the number of counted failures after which a record is given up, if DeadLetterTopic or Skip is set.
+	Timeout  time.Duration // time limit for one delivery attempt
+	MaxDelay time.Duration // cap on the exponential backoff between retries
+	// MaxAttempts is the number of failures after which a record is dead-lettered or skipped, if
+	// DeadLetterTopic or Skip is set. Only failures that the record may have caused count; see [Failure].
 	MaxAttempts     int
 	DeadLetterTopic string
-	Skip            bool // drop such a record instead
-	// Concurrency, if it is above 1, limits the requests under way in all partitions together. Otherwise each partition
-	// has one at a time.
+	Skip            bool // drop a record after MaxAttempts failures instead of dead-lettering it
+	// Concurrency, if above 1, is the maximum number of requests in flight across all partitions. Otherwise
+	// each partition sends one request at a time.
 	Concurrency int
-	// Rate is the most requests that start in a second, evenly spaced; retries and resends count too. 0: there is no limit.
+	// Rate is the maximum number of requests per second, including retries and resends. Requests are spaced
+	// evenly. Zero means no limit.
 	Rate float64
 
 	url            *url.URL
 	scheme         *signature.Scheme
 	secrets        []string
 	headers        http.Header
-	forwardHeaders []string // in lower case
+	forwardHeaders []string // lower-case names of the record headers that are sent as HTTP headers
 	filter         recordFilter
 }
 
-// WithDefaults returns the settings with all absent members filled in that have a default.
+// WithDefaults returns the push settings with default values filled in for unset fields.
 func WithDefaults(p openapi.PushRequest) openapi.PushRequest {
 	p.Preset = cmp.Or(p.Preset, "standard")
 	p.TimeoutMs = cmp.Or(p.TimeoutMs, new(int64(15_000)))
@@ -52,8 +55,8 @@ func WithDefaults(p openapi.PushRequest) openapi.PushRequest {
 	return p
 }
 
-// NewTarget checks the settings of a push, except for the ranges of numbers. The error is a
-// [*signature.SettingError].
+// NewTarget validates a push's settings, and builds a [Target] from them. It does not check that numbers are in
+// range. Any error is a [*signature.SettingError].
 func NewTarget(p openapi.PushRequest) (t *Target, err error) {
 	p = WithDefaults(p)
 	t = &Target{
@@ -82,7 +85,7 @@ func NewTarget(p openapi.PushRequest) (t *Target, err error) {
 	return t, nil
 }
 
-// parseURL parses the URL of a target. It is a secret, so the error does not quote it.
+// parseURL parses and validates a target's URL. The URL may contain secrets, so errors never quote it.
 func parseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.Contains(u.RawQuery, " ") {
@@ -94,7 +97,7 @@ func parseURL(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// Origin returns the part of the URL that may be shown: scheme, host and port.
+// Origin returns the part of the target's URL that is safe to display: the scheme, host and port.
 func (t *Target) Origin() string { return t.url.Scheme + "://" + t.url.Host }
 
 // Matches reports whether the target's filter lets a record through.
@@ -109,7 +112,8 @@ func (t *Target) setHeaders(given map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		switch canonical := http.CanonicalHeaderKey(name); {
 		case !signature.ValidHeaderName(name):
-			// It may be a whole line with its value, so it is not quoted.
+			// The error does not quote the invalid name, because it may be a whole header line with a secret
+			// value.
 			return errors.New("has a name that HTTP does not allow")
 		case own[canonical] != nil || canonical == recordKeyHeader || isTransportHeader(name):
 			return fmt.Errorf("must not have %s, which the push sets itself", name)
@@ -128,7 +132,8 @@ func (t *Target) setHeaders(given map[string]string) error {
 	return nil
 }
 
-// isTransportHeader reports whether a header says how a request travels, which only the HTTP client may do.
+// isTransportHeader reports whether a header controls the connection or the message framing. Only the HTTP
+// client may set such headers.
 func isTransportHeader(name string) bool {
 	return slices.Contains([]string{
 		"connection", "content-length", "expect", "host", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade",
@@ -141,11 +146,11 @@ func validHeaderValue(v string) bool {
 
 const recordKeyHeader = "Oncelog-Key"
 
-// maxKeyHeaderBytes is the length above which the record key is left out. A key may have 32 KiB, and many servers
-// refuse a request with more than 8 or 16 KiB of headers.
+// maxKeyHeaderBytes is the encoded key length above which the Oncelog-Key header is omitted. A record key can
+// be 32 KiB long, but many servers reject requests with more than 8 or 16 KiB of headers.
 const maxKeyHeaderBytes = 1 << 10
 
-// requestHeaders returns the headers of an attempt.
+// requestHeaders returns the HTTP headers for one delivery attempt, including its signature.
 func (t *Target) requestHeaders(n *Name, r *Record, id string, now time.Time) http.Header {
 	h := http.Header{
 		"Content-Type":      {r.contentType()},
@@ -162,12 +167,13 @@ func (t *Target) requestHeaders(n *Name, r *Record, id string, now time.Time) ht
 	maps.Copy(h, t.headers)
 	maps.Copy(h, t.forwardedHeaders(r, h))
 	if name := t.scheme.IDHeader; name != "" && id != "" && h.Values(name) == nil {
-		h.Set(name, id) // the sender's handlers expect one
+		h.Set(name, id) // receivers written for this provider's signature scheme expect its delivery ID header
 	}
 	return h
 }
 
-// forwardedHeaders returns the headers of a record that go along with those that are set already.
+// forwardedHeaders returns the record headers that should be sent as HTTP headers. It omits those that are
+// invalid, reserved, or already present in set.
 func (t *Target) forwardedHeaders(r *Record, set http.Header) http.Header {
 	out := http.Header{}
 	for _, h := range r.Headers {
