@@ -35,9 +35,11 @@ func (f *Failure) describeRemedy() string {
 	case f.LetterRefused():
 		return "Check that the dead-letter topic exists and takes records; " + resume + f.describeSkipCommand()
 	case f.Last.noResponseCause == causeClosed && f.context.deadLetterAfter > 0 && f.counted >= f.context.deadLetterAfter:
-		return "Closed connections make no more dead letters until the target answers. Get the target working again; " + resume + f.describeSkipCommand()
+		return "Closed connections make no more dead letters until the target answers. Get the target working again; " +
+			resume + f.describeSkipCommand()
 	case counts && f.context.deadLetterAfter > 0:
-		return fmt.Sprintf("Fix the target; %s After %d such failures, the record becomes a dead letter.", resume, f.context.deadLetterAfter) + f.describeSkipCommand()
+		return fmt.Sprintf("Fix the target; %s After %d such failures, the record becomes a dead letter.", resume, f.context.deadLetterAfter) +
+			f.describeSkipCommand()
 	case counts:
 		return "Fix the target, or give the push a dead-letter topic, which takes such records." + f.describeSkipCommand()
 	case f.Last.mayBeRecordSpecific() && f.context.concurrent:

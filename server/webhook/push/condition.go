@@ -169,7 +169,10 @@ func (h *attemptHistory) requestsPerSecond(now time.Time) (accepted, refused flo
 func (pp *partitionPusher) currentCondition() PartitionCondition {
 	pp.w.mu.Lock()
 	defer pp.w.mu.Unlock()
-	c := PartitionCondition{Open: pp.window.Len(), Failing: pp.w.countFailingRecords(pp.Partition), Full: pp.isBlockedByFullWindow(), Braked: pp.isBreakerOpen()}
+	c := PartitionCondition{
+		Open: pp.window.Len(), Failing: pp.w.countFailingRecords(pp.Partition),
+		Full: pp.isBlockedByFullWindow(), Braked: pp.isBreakerOpen(),
+	}
 	for k := range pp.window.Keys() {
 		c.Busiest = insertIntoTopKeys(c.Busiest, k)
 		if k.Failures > 0 {

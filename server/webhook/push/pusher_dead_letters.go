@@ -45,7 +45,8 @@ func (f *failingRecord) isLastAttempt(a *Attempt, maxAttempts int, shed bool) bo
 // hold Worker.mu.
 func (pp *partitionPusher) decideToGiveUp(t *Target, f *failingRecord, a *Attempt) bool {
 	closed := a.noResponseCause == causeClosed
-	if !f.isLastAttempt(a, t.MaxAttempts, !pp.inOrder && pp.window.Sheds(f.offset)) || !t.Skip && t.DeadLetterTopic == "" || closed && pp.w.gaveUpOnClosed {
+	if !f.isLastAttempt(a, t.MaxAttempts, !pp.inOrder && pp.window.Sheds(f.offset)) ||
+		!t.Skip && t.DeadLetterTopic == "" || closed && pp.w.gaveUpOnClosed {
 		return false
 	}
 	if closed {
