@@ -58,34 +58,34 @@ type Stats struct {
 // Deprecated: Count the events of [WithHook].
 func (p *Producer) Stats() Stats {
 	// Outcomes are read first, so that none is counted without its record.
-	c := &p.counts
+	c := &p.stats
 	s := Stats{
 		Duplicates: c.duplicates.Load(), Acked: c.acked.Load(), Failed: c.failed.Load(),
 		Retries: c.retries.Load(), BufferedBytes: -c.released.Load(),
 	}
-	for _, w := range p.everyPartition() {
-		w.mu.Lock()
-		s.Sent += w.taken
-		s.BufferedBytes += w.buffered
-		w.mu.Unlock()
+	for _, sender := range p.allSenders() {
+		sender.mu.Lock()
+		s.Sent += sender.acceptedRecords
+		s.BufferedBytes += sender.acceptedBytes
+		sender.mu.Unlock()
 	}
 	return s
 }
 
-// counts are the outcomes behind [Stats].
-type counts struct {
+// statsCounters are the outcomes behind [Stats].
+type statsCounters struct {
 	acked, duplicates, failed, retries atomic.Int64
 	released                           atomic.Int64 // bytes of the buffer
 }
 
-func (c *counts) attempted(number int) {
+func (c *statsCounters) countAttempt(number int) {
 	if number > 1 {
 		c.retries.Add(1)
 	}
 }
 
-func (c *counts) finished(b *outBatch, r result) {
-	c.released.Add(held(int(b.Count), b.PayloadBytes))
+func (c *statsCounters) countOutcome(b *pendingBatch, r batchResult) {
+	c.released.Add(bufferBytesFor(int(b.Count), b.PayloadBytes))
 	if r.err != nil {
 		c.failed.Add(int64(b.Count))
 		return
@@ -201,9 +201,11 @@ func (c *Client) trustCAFile() error {
 // WithMaxRequests limits the requests at a time over all partitions. Default: 128.
 //
 // Deprecated: Use [WithMaxInFlight], or limit the connections in the transport of [WithTransport].
-func WithMaxRequests(n int) Option { return option(func(c *config) { c.maxRequests = n }) }
+func WithMaxRequests(n int) Option { return optionFunc(func(c *config) { c.maxRequests = n }) }
 
 // WithMetadataAge sets how often a topic's number of partitions is asked for again. Default: 5 min.
 //
 // Deprecated: The default suits, because partitions are only ever added.
-func WithMetadataAge(d time.Duration) Option { return option(func(c *config) { c.topicAge = d }) }
+func WithMetadataAge(d time.Duration) Option {
+	return optionFunc(func(c *config) { c.metadataMaxAge = d })
+}

@@ -11,8 +11,8 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// durableRoot begins the path of each Durable Stream.
-const durableRoot = "/v1/stream/"
+// durableStreamPrefix begins the path of each Durable Stream.
+const durableStreamPrefix = "/v1/stream/"
 
 // escapedByBrowsers matches the characters that a browser escapes in a path. A ticket opens one spelling of a path,
 // so it would not work in a browser if anything else, such as a colon, were escaped too.
@@ -21,10 +21,10 @@ var escapedByBrowsers = regexp.MustCompile(`[^\w.~/%!$&'()*+,;=:@\[\]-]+`)
 // DurableTicket is like [Client.Ticket], but for a Durable Stream. stream is what follows /v1/stream/ in the
 // stream's URL, such as "chat/17".
 func (c *Client) DurableTicket(ctx context.Context, stream string, ttl time.Duration) (openapi.Ticket, error) {
-	escaped := escapedByBrowsers.ReplaceAllStringFunc(strings.TrimPrefix(stream, durableRoot), url.PathEscape)
-	r := openapi.TicketRequest{Path: durableRoot + escaped}
+	escaped := escapedByBrowsers.ReplaceAllStringFunc(strings.TrimPrefix(stream, durableStreamPrefix), url.PathEscape)
+	r := openapi.TicketRequest{Path: durableStreamPrefix + escaped}
 	if ttl != 0 {
 		r.TTLMs = new(ttl.Milliseconds())
 	}
-	return send[openapi.Ticket](ctx, c, http.MethodPost, path("tickets"), r)
+	return sendJSON[openapi.Ticket](ctx, c, http.MethodPost, escapedPath("tickets"), r)
 }

@@ -52,24 +52,24 @@ type EachRequest struct {
 // The values of one partition are stored as one batch. With RecordKeyFrom there may be several partitions, so a failure
 // may leave some of them stored. Its outcome is then unknown, and sending the request again completes it.
 func (c *Client) AppendEach(ctx context.Context, topic string, e EachRequest) (out openapi.AppendRecordResponse, err error) {
-	r := call{method: http.MethodPost, path: path("topics", topic, "records"), query: e.query()}
-	records, err := e.encode(&r)
+	r := apiRequest{method: http.MethodPost, path: escapedPath("topics", topic, "records"), query: e.query()}
+	records, err := e.encodeBody(&r)
 	if err != nil {
-		return out, r.unsent(err)
+		return out, r.newNotSentError(err)
 	}
 	if e.RecordKeyFrom != "" {
-		if err := c.needKeyFrom(ctx, &r); err != nil {
+		if err := c.requireKeyFromCapability(ctx, &r); err != nil {
 			return out, err
 		}
 	}
-	c.compress(&r)
-	r.fits = func() error {
+	c.compressBody(&r)
+	r.validate = func() error {
 		if out.Topic != topic || out.Duplicates == nil || out.Count+*out.Duplicates != int64(records) {
 			return errors.New("it does not match the request; a proxy or a cache may have mixed up answers")
 		}
 		return nil
 	}
-	err = c.upload(ctx, r, &out)
+	err = c.doUpload(ctx, r, &out)
 	return out, err
 }
 
@@ -90,8 +90,8 @@ func (e *EachRequest) query() url.Values {
 	return query
 }
 
-// encode checks the request, gives r its body, and returns the number of records in it.
-func (e *EachRequest) encode(r *call) (records int, err error) {
+// encodeBody checks the request, gives r its body, and returns the number of records in it.
+func (e *EachRequest) encodeBody(r *apiRequest) (records int, err error) {
 	switch from := cmp.Or(e.IdempotencyKeyFrom, e.KeyFrom); {
 	case e.KeyFrom != "" && e.KeyFrom != from:
 		return 0, errors.New("KeyFrom differs from IdempotencyKeyFrom, for which it is another name; for the record key, use RecordKeyFrom")
@@ -123,9 +123,9 @@ func (e *EachRequest) encode(r *call) (records int, err error) {
 	return records, nil
 }
 
-// needKeyFrom fails unless the server knows the parameter keyFrom. An older server would ignore it, and store the
+// requireKeyFromCapability fails unless the server knows the parameter keyFrom. An older server would ignore it, and store the
 // records without keys and in the wrong partitions. Only a yes is remembered, because the server may be upgraded.
-func (c *Client) needKeyFrom(ctx context.Context, r *call) error {
+func (c *Client) requireKeyFromCapability(ctx context.Context, r *apiRequest) error {
 	if c.hasKeyFrom.Load() {
 		return nil
 	}
@@ -135,7 +135,7 @@ func (c *Client) needKeyFrom(ctx context.Context, r *call) error {
 	}
 	if !slices.Contains(limits.Capabilities, "key-from") {
 		return &Error{
-			Code: CodeUnsupported, Op: r.op(), Outcome: openapi.NotApplied,
+			Code: CodeUnsupported, Op: r.methodAndPath(), Outcome: openapi.NotApplied,
 			Detail: "the server lacks the capability key-from, so it would store the records without their keys; it needs release 0.5 or later",
 		}
 	}

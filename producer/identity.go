@@ -8,64 +8,64 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// identities holds the producer id and epoch that the partitions send under. It only ever goes on to
+// producerIDState holds the producer id and epoch that the partitions send under. It only ever goes on to
 // newer ones, so that an identity that differs from the current one is older. Partitions follow
 // lazily, each when nothing of it is undecided.
-type identities struct {
+type producerIDState struct {
 	mu         sync.Mutex // guards what follows
 	cur        openapi.ProducerID
-	have       bool
+	hasID      bool
 	allocating bool // somebody asks for an id
 }
 
 // current is what new sequences begin under. It reports false if an id has to be allocated first.
-func (s *identities) current() (openapi.ProducerID, bool) {
+func (s *producerIDState) current() (openapi.ProducerID, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.cur, s.have
+	return s.cur, s.hasID
 }
 
-// after gives an identity newer than id: an epoch that is higher, and above the given one, by no
+// bumpEpoch gives an identity newer than id: an epoch that is higher, and above the given one, by no
 // more than the decision to use it (KIP-360). If the epochs are used up, or another id is wanted,
 // that has to be allocated first, which it reports by false.
-func (s *identities) after(id openapi.ProducerID, above int64, newID bool) (openapi.ProducerID, bool) {
+func (s *producerIDState) bumpEpoch(id openapi.ProducerID, epochFloor int64, needNewID bool) (openapi.ProducerID, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	above = max(s.cur.Epoch, above)
+	epochFloor = max(s.cur.Epoch, epochFloor)
 	switch {
-	case newID && s.cur.PID != id.PID, !newID && s.cur != id: // another partition was first
-	case newID || above >= sequence.Max:
-		s.have = false
-	case s.have:
-		s.cur.Epoch = above + 1
+	case needNewID && s.cur.PID != id.PID, !needNewID && s.cur != id: // another partition was first
+	case needNewID || epochFloor >= sequence.Max:
+		s.hasID = false
+	case s.hasID:
+		s.cur.Epoch = epochFloor + 1
 	}
-	return s.cur, s.have
+	return s.cur, s.hasID
 }
 
-func (s *identities) set(id openapi.ProducerID) {
+func (s *producerIDState) set(id openapi.ProducerID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.cur, s.have, s.allocating = id, true, false
+	s.cur, s.hasID, s.allocating = id, true, false
 }
 
-// missing reports whether the caller has to allocate an id. It does so only once.
-func (s *identities) missing() bool {
+// tryBeginAllocation reports whether the caller has to allocate an id. It does so only once.
+func (s *producerIDState) tryBeginAllocation() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.have || s.allocating {
+	if s.hasID || s.allocating {
 		return false
 	}
 	s.allocating = true
 	return true
 }
 
-// allocate gets a producer id, unless that is under way, and wakes every partition. An id whose
+// startIDAllocation gets a producer id, unless that is under way, and wakes every partition. An id whose
 // answer is lost is never used.
-func (p *Producer) allocate() {
-	if !p.ids.missing() {
+func (p *Producer) startIDAllocation() {
+	if !p.identity.tryBeginAllocation() {
 		return
 	}
-	p.running.Go(func() {
+	p.goroutines.Go(func() {
 		var id openapi.ProducerID
 		err := retry(p.ctx, p.cfg.backoff, func() (err error) {
 			id, err = p.client.AllocateProducer(p.ctx)
@@ -75,44 +75,44 @@ func (p *Producer) allocate() {
 			p.cancel(err)
 			return
 		}
-		p.ids.set(id)
-		for _, w := range p.everyPartition() {
-			w.nudge()
+		p.identity.set(id)
+		for _, sender := range p.allSenders() {
+			sender.wake()
 		}
 	})
 }
 
-// start is where a named producer goes on in a partition.
-type start struct {
-	seq   int64 // of the first record
-	known int64 // the server has everything below this
-	last  int64 // where the last batch that it remembers begins
+// resumeSequences is where a named producer goes on in a partition.
+type resumeSequences struct {
+	firstSeq      int64 // of the first record
+	serverNextSeq int64 // the server has everything below this
+	lastBatchSeq  int64 // where the last batch that it remembers begins
 }
 
-// claim makes the producer the holder of its name.
-func (p *Producer) claim() error {
+// claimProducerName makes the producer the holder of its name.
+func (p *Producer) claimProducerName() error {
 	ctx, cancel := context.WithTimeout(p.ctx, p.cfg.maxBlock)
 	defer cancel()
-	var it openapi.Producer
+	var claimed openapi.Producer
 	if err := retry(ctx, p.cfg.backoff, func() (err error) {
-		it, err = p.client.ClaimProducer(ctx, p.cfg.name)
+		claimed, err = p.client.ClaimProducer(ctx, p.cfg.name)
 		return err
 	}); err != nil {
 		return err
 	}
-	if it.Epoch == nil {
+	if claimed.Epoch == nil {
 		return &Error{Code: CodeForeignAnswer, Outcome: openapi.Unknown, Detail: "the server's answer for the producer's name has no epoch"}
 	}
-	p.ids.set(openapi.ProducerID{PID: it.PID, Epoch: *it.Epoch})
-	for _, in := range it.Partitions {
+	p.identity.set(openapi.ProducerID{PID: claimed.PID, Epoch: *claimed.Epoch})
+	for _, in := range claimed.Partitions {
 		if in.NextSeq == nil {
 			continue
 		}
-		s := start{seq: *in.NextSeq, known: *in.NextSeq, last: *in.NextSeq}
+		s := resumeSequences{firstSeq: *in.NextSeq, serverNextSeq: *in.NextSeq, lastBatchSeq: *in.NextSeq}
 		if n := len(in.Recent); n > 0 {
-			s.last = in.Recent[n-1].BaseSeq
+			s.lastBatchSeq = in.Recent[n-1].BaseSeq
 		}
-		p.starts[place{in.Topic, in.Partition}] = s
+		p.resumePoints[topicPartition{in.Topic, in.Partition}] = s
 	}
 	return nil
 }
@@ -130,19 +130,19 @@ func (p *Producer) claim() error {
 //
 // A program that never calls Next adds to what is stored.
 func (p *Producer) Next(topic string, partition int) int64 {
-	at := place{topic, partition}
+	at := topicPartition{topic, partition}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.sources[topic] = partition
-	s, ok := p.starts[at]
-	if w := p.partitions[at]; w != nil {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		return s.seq + w.taken
+	p.pinnedPartitions[topic] = partition
+	resume, ok := p.resumePoints[at]
+	if sender := p.senders[at]; sender != nil {
+		sender.mu.Lock()
+		defer sender.mu.Unlock()
+		return resume.firstSeq + sender.acceptedRecords
 	}
 	if ok {
-		s.seq = s.last
-		p.starts[at] = s
+		resume.firstSeq = resume.lastBatchSeq
+		p.resumePoints[at] = resume
 	}
-	return s.seq
+	return resume.firstSeq
 }

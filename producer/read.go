@@ -12,11 +12,11 @@ import (
 	"github.com/oncelog/oncelog/producer/internal/page"
 )
 
-// emptyPause is how long Read waits after an empty response that came at once.
-const emptyPause = 200 * time.Millisecond
+// emptyPollDelay is how long Read waits after an empty response that came at once.
+const emptyPollDelay = 200 * time.Millisecond
 
 // The pages of Read begin with firstPage records, which is the server's default, and grow by pageGrowth.
-const firstPage, pageGrowth = 100, 4
+const firstPageRecords, pageGrowthFactor = 100, 4
 
 // backlogPages is how many pages in a row must end before the high watermark until Read switches to stored batches.
 // The server cannot cut a stored batch to a small limit, so a loop that wants few records is better served by JSON.
@@ -51,8 +51,8 @@ func (c *Client) Scan(ctx context.Context, topic string, partition int, r Read) 
 	}
 }
 
-// allowsBatches reports whether whole stored batches can serve the read. The server neither cuts, filters nor converts them.
-func (r Read) allowsBatches() bool {
+// canUseStoredBatches reports whether whole stored batches can serve the read. The server neither cuts, filters nor converts them.
+func (r Read) canUseStoredBatches() bool {
 	return r.Limit == 0 && r.MaxBytes == 0 && !r.Base64 && !r.Exact && r.Where == Conditions{} && r.Contains == ""
 }
 
@@ -92,14 +92,14 @@ func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) boo
 	for from := int64(0); ; { // from is where the previous page ended.
 		started := time.Now()
 		var p recordPage
-		if err := Retry(ctx, func() (err error) { p, err = r.fetch(ctx); return err }); err != nil {
+		if err := Retry(ctx, func() (err error) { p, err = r.fetchNextPage(ctx); return err }); err != nil {
 			yield(Stored{}, cmp.Or(ctx.Err(), err))
 			return
 		}
 		// A response that came at once and got no further has not waited for records: the server is draining,
 		// or no long poll gets through.
 		stalled := p.NextOffset <= from && (r.options.Wait == 0 || time.Since(started) < r.request.Wait/2)
-		r.advance(&p)
+		r.advancePastPage(&p)
 		if len(p.batches) > 0 && !p.caughtUp() && !stalled {
 			r.batches.prefetch(ctx, r.request)
 		}
@@ -107,19 +107,19 @@ func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) boo
 			return
 		}
 		from = p.NextOffset
-		if stalled && !sleep(ctx, emptyPause) {
+		if stalled && !sleep(ctx, emptyPollDelay) {
 			yield(Stored{}, ctx.Err())
 			return
 		}
 	}
 }
 
-// advance moves the next request past a page.
-func (r *partitionReader) advance(p *recordPage) {
+// advancePastPage moves the next request past a page.
+func (r *partitionReader) advancePastPage(p *recordPage) {
 	q := &r.request
 	q.Offset, q.Cursor, q.Wait = strconv.FormatInt(p.NextOffset, 10), p.Cursor, r.options.Wait
-	if limit := cmp.Or(q.Limit, firstPage); r.options.Limit == 0 && p.count >= int64(limit) {
-		q.Limit = min(limit*pageGrowth, page.MaxRecords)
+	if limit := cmp.Or(q.Limit, firstPageRecords); r.options.Limit == 0 && p.count >= int64(limit) {
+		q.Limit = min(limit*pageGrowthFactor, page.MaxRecords)
 	}
 	r.pagesBehind++
 	if p.caughtUp() { // A follower may now wait for days, and should not hold the memory of large pages meanwhile.
@@ -128,13 +128,13 @@ func (r *partitionReader) advance(p *recordPage) {
 	}
 }
 
-// fetch makes one attempt to get the next page.
+// fetchNextPage makes one attempt to get the next page.
 //
 // Stored batches are only an optimization, so after any failure the read continues in JSON, which either succeeds or
 // reports the error. Each failure doubles the number of pages until the next attempt. A proxy that never lets batches
 // through therefore costs only a few requests.
-func (r *partitionReader) fetch(ctx context.Context) (recordPage, error) {
-	if r.options.allowsBatches() && r.pagesBehind>>r.batchFailures >= backlogPages {
+func (r *partitionReader) fetchNextPage(ctx context.Context) (recordPage, error) {
+	if r.options.canUseStoredBatches() && r.pagesBehind>>r.batchFailures >= backlogPages {
 		r.decoder = page.Decoder{}
 		p, err := r.batches.next(ctx, r.request)
 		if err == nil {
@@ -162,7 +162,7 @@ func (r *partitionReader) restartWithSmallPages() {
 
 // fetchJSON requests the next page as JSON. A follower that has read nothing yet waits for its topic to be created.
 func (r *partitionReader) fetchJSON(ctx context.Context) (openapi.RecordList, error) {
-	list, err := r.client.records(ctx, r.topic, r.partition, r.request, &r.decoder)
+	list, err := r.client.fetchRecords(ctx, r.topic, r.partition, r.request, &r.decoder)
 	if r.options.Wait == 0 || r.request.Cursor != "" || !errors.Is(err, CodeUnknownTopic) {
 		return list, err
 	}
@@ -172,7 +172,7 @@ func (r *partitionReader) fetchJSON(ctx context.Context) (openapi.RecordList, er
 	if _, err := r.client.AwaitTopic(ctx, r.topic); err != nil {
 		return list, err
 	}
-	return r.client.records(ctx, r.topic, r.partition, r.request, &r.decoder)
+	return r.client.fetchRecords(ctx, r.topic, r.partition, r.request, &r.decoder)
 }
 
 // yieldPage yields the records of a page that was requested from an offset. It reports whether the loop continues.

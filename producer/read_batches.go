@@ -29,7 +29,7 @@ type fetchResult struct {
 // prefetch starts a request in the background. The following call of next returns its result.
 func (f *batchFetcher) prefetch(ctx context.Context, request Read) {
 	ctx, cancel := context.WithCancel(ctx)
-	body, result := f.takeBuffer(), make(chan fetchResult, 1)
+	body, result := f.nextBuffer(), make(chan fetchResult, 1)
 	f.prefetched, f.cancel = result, cancel
 	go func() {
 		defer cancel()
@@ -44,7 +44,7 @@ func (f *batchFetcher) next(ctx context.Context, request Read) (recordPage, erro
 		return recordPage{}, err
 	}
 	if f.prefetched == nil {
-		return f.fetch(ctx, request, f.takeBuffer())
+		return f.fetch(ctx, request, f.nextBuffer())
 	}
 	result := <-f.prefetched
 	f.prefetched = nil
@@ -60,8 +60,8 @@ func (f *batchFetcher) release() {
 	f.prefetched, f.buffers = nil, [2]*bytes.Buffer{}
 }
 
-// takeBuffer returns the memory for a page. It is never that of the previous page, which the loop may still be handling.
-func (f *batchFetcher) takeBuffer() *bytes.Buffer {
+// nextBuffer returns the memory for a page. It is never that of the previous page, which the loop may still be handling.
+func (f *batchFetcher) nextBuffer() *bytes.Buffer {
 	if !f.reuseBuffers {
 		return new(bytes.Buffer)
 	}
@@ -74,8 +74,8 @@ func (f *batchFetcher) takeBuffer() *bytes.Buffer {
 
 // fetch reads one page into body and verifies its checksums, so no record of a damaged page is yielded.
 func (f *batchFetcher) fetch(ctx context.Context, request Read, body *bytes.Buffer) (p recordPage, err error) {
-	p.RecordList, err = f.client.readAs(ctx, f.topic, f.partition, request, batch.ContentType, body, func() (arrived, error) {
-		batches, got, err := splitStored(body.Bytes())
+	p.RecordList, err = f.client.readAsMediaType(ctx, f.topic, f.partition, request, batch.ContentType, body, func() (pageSummary, error) {
+		batches, got, err := parseStoredBatches(body.Bytes())
 		if err != nil {
 			return got, err
 		}

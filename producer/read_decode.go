@@ -44,7 +44,7 @@ func (d *batchDecoder) yieldRecords(batches []StoredBatch, from int64, yield fun
 			out.Key, out.KeyFormat = record.Key, formatOf(record.Key, record.KeyForm)
 			out.Value, out.ValueFormat = record.Value, formatOf(record.Value, record.ValueForm)
 			if record.ValueForm == batch.FormRaw {
-				out.Value, out.ValueFormat = d.rawValue(&record)
+				out.Value, out.ValueFormat = d.decodeRawValue(&record)
 			}
 			out.Headers = append([]Header(nil), record.Headers...)
 			out.ContentType, out.Timestamp = record.ContentType, b.AppendedAt
@@ -81,8 +81,8 @@ func formatOf(content []byte, form batch.Form) Format {
 	return FormatBytes
 }
 
-// rawValue returns the value of a record that was stored as a raw body, and the format that its media type gives it.
-func (d *batchDecoder) rawValue(r *batch.Record) ([]byte, Format) {
+// decodeRawValue returns the value of a record that was stored as a raw body, and the format that its media type gives it.
+func (d *batchDecoder) decodeRawValue(r *batch.Record) ([]byte, Format) {
 	if r.ContentType != d.contentType {
 		d.contentType = r.ContentType
 		d.mediaType, _ = batch.ParseMediaType(r.ContentType) // A body with a malformed type is read as bytes.

@@ -10,39 +10,39 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// verdict is what an answer means for the batch that was sent.
-type verdict uint8
+// errorClass is what an answer means for the batch that was sent.
+type errorClass uint8
 
 const (
 	// stored: now or before.
-	stored verdict = iota
+	stored errorClass = iota
 	// unknown: it may be stored. Only the same again finds out.
 	unknown
-	// unsentYet: the request did not leave this machine.
-	unsentYet
-	// later: refused, and the same may be taken in a moment.
-	later
-	// ahead: refused because an earlier sequence is missing.
-	ahead
-	// splittable: refused as too large.
-	splittable
-	// refused: for good, by what it is.
-	refused
-	// expired: refused because the server has let the producer's state go, and has
+	// notSent: the request did not leave this machine.
+	notSent
+	// retryable: refused, and the same may be taken in a moment.
+	retryable
+	// outOfOrder: refused because an earlier sequence is missing.
+	outOfOrder
+	// batchTooLarge: refused as too large.
+	batchTooLarge
+	// rejected: for good, by what it is.
+	rejected
+	// producerExpired: refused because the server has let the producer's state go, and has
 	// said what it had stored.
-	expired
-	// neverIssued: the server does not know the producer id.
-	neverIssued
-	// collided: the sequences are taken by another payload or other boundaries.
-	collided
+	producerExpired
+	// unknownProducerID: the server does not know the producer id.
+	unknownProducerID
+	// sequenceConflict: the sequences are taken by another payload or other boundaries.
+	sequenceConflict
 	// fatal: nothing that this producer sends will be taken any more.
 	fatal
 )
 
-// judge is the retry table. Statuses that a proxy may have sent, or that a server may send after the
+// classify is the retry table. Statuses that a proxy may have sent, or that a server may send after the
 // commit, all mean unknown, whatever their text: a request that was doubled on its way has two
 // outcomes and one answer. Neither is a proxy's 4xx a proof that nothing was stored, and it may pass.
-func judge(e *Error) verdict {
+func classify(e *Error) errorClass {
 	switch {
 	case e == nil:
 		return stored
@@ -51,41 +51,41 @@ func judge(e *Error) verdict {
 	case e.Status == http.StatusRequestTimeout, e.Status == http.StatusTooManyRequests, e.Status >= 500:
 		return unknown
 	case e.Status == 0 && e.Code == CodeInvalidArgument:
-		return refused
+		return rejected
 	case e.Status == 0 && e.Outcome == openapi.NotApplied:
-		return unsentYet
+		return notSent
 	case e.Status == http.StatusRequestEntityTooLarge && e.Err == nil:
-		return splittable // of an answer that was cut off, the status alone proves nothing
+		return batchTooLarge // of an answer that was cut off, the status alone proves nothing
 	case !e.FromServer, e.Outcome != openapi.NotApplied:
 		return unknown
 	}
 	switch e.Code {
 	case CodeOutOfOrderSequence:
-		return ahead
+		return outOfOrder
 	case CodeProducerExpired:
-		return expired
+		return producerExpired
 	case CodeUnknownProducerID:
-		return neverIssued
+		return unknownProducerID
 	case CodeSequenceReused, CodeSequenceOverlap:
-		return collided
+		return sequenceConflict
 	default:
 		switch {
 		case e.Retryable:
-			return later
+			return retryable
 		case e.Code == CodeUnauthenticated:
 			return fatal
 		}
-		return refused
+		return rejected
 	}
 }
 
-// isRetryableRefusal reports whether e is a response that refuses a request only for the moment. A proxy may have
+// isRetryableRejection reports whether e is a response that refuses a request only for the moment. A proxy may have
 // duplicated that request, and the server may accept the copy even after the client has given up.
-func isRetryableRefusal(e *Error) bool { return e != nil && e.Status != 0 && e.Retryable }
+func isRetryableRejection(e *Error) bool { return e != nil && e.Status != 0 && e.Retryable }
 
-// rulesOutCopies reports whether e is a final refusal that a copy of an earlier attempt would have got too. A refusal
+// rejectionAppliesToAllAttempts reports whether e is a final refusal that a copy of an earlier attempt would have got too. A refusal
 // of the credentials is not, because they may have been valid when the copy arrived.
-func rulesOutCopies(e *Error) bool {
+func rejectionAppliesToAllAttempts(e *Error) bool {
 	return !e.Retryable && e.Status != 0 && e.Status != http.StatusUnauthorized && e.Status != http.StatusForbidden
 }
 

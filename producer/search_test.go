@@ -12,7 +12,7 @@ func FuzzLines(f *testing.F) {
 	f.Add([]byte("{\"offset\":3,\"value\":1}\n{\"offset\":4,\"value\":{}"))
 	f.Add([]byte("<html>\n"))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		lines, err := appendLines(nil, body)
+		lines, err := appendNDJSONLines(nil, body)
 		if err != nil {
 			return
 		}

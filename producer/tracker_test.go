@@ -15,53 +15,53 @@ import (
 // server, or only by chance.
 type laneTest struct {
 	*testing.T
-	lane     *sequenced
-	ids      *identities
+	lane     *idempotentTracker
+	ids      *producerIDState
 	now      time.Time
-	outcomes map[*outBatch]result
+	outcomes map[*pendingBatch]batchResult
 	resets   []Reset
 	stopped  error
 }
 
 func newLaneTest(t *testing.T) *laneTest {
-	l := &laneTest{T: t, ids: &identities{}, now: time.Unix(1000, 0), outcomes: map[*outBatch]result{}}
+	l := &laneTest{T: t, ids: &producerIDState{}, now: time.Unix(1000, 0), outcomes: map[*pendingBatch]batchResult{}}
 	l.ids.set(openapi.ProducerID{PID: 7, Epoch: 1})
-	l.lane = &sequenced{ids: l.ids, flight: flight{
-		place: place{topic: "t"}, config: &config{
+	l.lane = &idempotentTracker{identity: l.ids, inflightBatches: inflightBatches{
+		topicPartition: topicPartition{topic: "t"}, config: &config{
 			log:         defaultConfig().log,
 			maxInFlight: 5, retries: unset, deliveryTimeout: time.Minute, backoff: defaultBackoff,
 			hook: func(e any) { l.resets = append(l.resets, e.(Reset)) },
 		},
-		finish: func(b *outBatch, r result) { l.outcomes[b] = r },
-		stop:   func(err error) { l.stopped = err },
+		completeBatch: func(b *pendingBatch, r batchResult) { l.outcomes[b] = r },
+		stopProducer:  func(err error) { l.stopped = err },
 	}}
 	return l
 }
 
 // admit lets batches of so many records go out.
-func (l *laneTest) admit(counts ...int) (out []*outBatch) {
+func (l *laneTest) admit(counts ...int) (out []*pendingBatch) {
 	l.Helper()
 	l.plan()
 	for _, n := range counts {
-		if !l.lane.room() {
+		if !l.lane.canAdmitBatch() {
 			l.Fatalf("no room for batch %d", len(out))
 		}
 		var b batch.Builder
 		for range n {
 			b.Add(&batch.Record{Value: []byte("v"), Timestamp: batch.NoTimestamp})
 		}
-		x := &outBatch{delivery: &delivery{done: make(chan struct{})}, created: l.now, Batch: b.Build(), calls: make([]func(Ack, error), n)}
-		l.lane.admit(x)
+		x := &pendingBatch{future: &batchFuture{done: make(chan struct{})}, created: l.now, Batch: b.Build(), callbacks: make([]func(Ack, error), n)}
+		l.lane.admitBatch(x)
 		out = append(out, x)
 	}
 	return out
 }
 
-func (l *laneTest) plan() plan { return l.lane.plan(l.now) }
+func (l *laneTest) plan() nextAction { return l.lane.planNextAction(l.now) }
 
 // answer gives an answer with a code of the server, "" for success.
-func (l *laneTest) answer(b *outBatch, code Code, change ...func(*Error)) {
-	r := result{Ack: Ack{Offset: 100 + b.seq.BaseSeq}}
+func (l *laneTest) answer(b *pendingBatch, code Code, change ...func(*Error)) {
+	r := batchResult{Ack: Ack{Offset: 100 + b.seq.BaseSeq}}
 	if code != "" {
 		t, _ := openapi.LookupProblemType(string(code))
 		r.err = &Error{Code: code, Status: t.Status, Retryable: t.Retryable, Outcome: t.Outcome, FromServer: true}
@@ -69,15 +69,15 @@ func (l *laneTest) answer(b *outBatch, code Code, change ...func(*Error)) {
 			f(r.err)
 		}
 	}
-	l.lane.answered(b, r, l.now)
+	l.lane.onResponse(b, r, l.now)
 }
 
-func (l *laneTest) lose(b *outBatch) {
-	l.lane.answered(b, result{err: &Error{Code: CodeUnreachable, Retryable: true, Outcome: openapi.Unknown}}, l.now)
+func (l *laneTest) lose(b *pendingBatch) {
+	l.lane.onResponse(b, batchResult{err: &Error{Code: CodeUnreachable, Retryable: true, Outcome: openapi.Unknown}}, l.now)
 }
 
 // outcome is what was reported of b: "stored", a code with its outcome, or "".
-func (l *laneTest) outcome(b *outBatch) string {
+func (l *laneTest) outcome(b *pendingBatch) string {
 	r, ok := l.outcomes[b]
 	switch {
 	case !ok:
@@ -88,7 +88,7 @@ func (l *laneTest) outcome(b *outBatch) string {
 	return string(r.err.Code) + " " + string(r.err.Outcome)
 }
 
-func (l *laneTest) wantOutcome(b *outBatch, want string) {
+func (l *laneTest) wantOutcome(b *pendingBatch, want string) {
 	l.Helper()
 	if got := l.outcome(b); got != want {
 		l.Errorf("the batch at %d: %q, want %q", b.seq.BaseSeq, got, want)
@@ -100,9 +100,9 @@ func (l *laneTest) wantOutcome(b *outBatch, want string) {
 func TestC30C31SequencesExhausted(t *testing.T) {
 	l := newLaneTest(t)
 	l.admit()
-	l.lane.next = lastStart
+	l.lane.nextSeq = maxBaseSeq
 	a := l.admit(3)[0]
-	if a.seq.BaseSeq != lastStart || a.lastSeq() > sequence.Max || l.lane.room() {
+	if a.seq.BaseSeq != maxBaseSeq || a.lastSeq() > sequence.Max || l.lane.canAdmitBatch() {
 		t.Fatalf("sent at %d", a.seq.BaseSeq)
 	}
 	l.answer(a, "")
@@ -125,7 +125,7 @@ func TestCollisionWaitsForEarlierBatches(t *testing.T) {
 		l.answer(bs[2], CodeOutOfOrderSequence)
 		l.wantOutcome(bs[1], string(code)+" not-applied")
 		l.now = l.now.Add(time.Second)
-		if p := l.plan(); p.send != bs[0] || p.needID {
+		if p := l.plan(); p.resend != bs[0] || p.needID {
 			t.Fatalf("%s: planned %+v, want the first batch to be sent again", code, p)
 		}
 		if bs[0].seq != (Sequence{PID: 7, Epoch: 1, BaseSeq: 0}) {
@@ -136,7 +136,7 @@ func TestCollisionWaitsForEarlierBatches(t *testing.T) {
 			t.Fatalf("%s: planned %+v, want another id", code, p)
 		}
 		l.ids.set(openapi.ProducerID{PID: 8})
-		if p := l.plan(); p.send != bs[2] || (bs[2].seq != Sequence{PID: 8}) {
+		if p := l.plan(); p.resend != bs[2] || (bs[2].seq != Sequence{PID: 8}) {
 			t.Errorf("%s: planned %+v at %+v", code, p, bs[2].seq)
 		}
 	}
@@ -161,10 +161,10 @@ func TestOverlapAfterALostAnswer(t *testing.T) {
 			l.plan()
 			l.answer(b, CodeSequenceOverlap)
 			l.wantOutcome(b, "")
-			if p := l.plan(); p.ask != b {
+			if p := l.plan(); p.probe != b {
 				t.Fatalf("planned %+v, want to ask", p)
 			}
-			l.lane.found(b, tt.found, nil, l.now)
+			l.lane.onProbeResponse(b, tt.found, nil, l.now)
 			l.plan()
 			l.wantOutcome(b, tt.want)
 		})
@@ -177,25 +177,25 @@ func TestAskingFails(t *testing.T) {
 	b := l.admit(1)[0]
 	l.lose(b)
 	l.now = l.now.Add(2 * time.Minute)
-	if p := l.plan(); p.ask != b {
+	if p := l.plan(); p.probe != b {
 		t.Fatalf("planned %+v, want to ask", p)
 	}
 	l.wantOutcome(b, "delivery-timeout unknown")
-	l.lane.found(b, openapi.PartitionProducer{}, &Error{Code: CodeUnreachable, Retryable: true}, l.now)
-	if p := l.plan(); p.ask != nil || p.send != nil || l.lane.idle(l.now) > 2*time.Second {
+	l.lane.onProbeResponse(b, openapi.PartitionProducer{}, &Error{Code: CodeUnreachable, Retryable: true}, l.now)
+	if p := l.plan(); p.probe != nil || p.resend != nil || l.lane.timeUntilNextDeadline(l.now) > 2*time.Second {
 		t.Errorf("planned %+v, want a pause", p)
 	}
 	l.now = l.now.Add(2 * time.Second)
-	if p := l.plan(); p.ask != b {
+	if p := l.plan(); p.probe != b {
 		t.Fatalf("planned %+v, want to ask", p)
 	}
-	l.lane.found(b, openapi.PartitionProducer{}, &Error{Code: CodeForbidden, Status: 403, FromServer: true, Outcome: openapi.NotApplied}, l.now)
-	if p := l.plan(); p.send != b {
+	l.lane.onProbeResponse(b, openapi.PartitionProducer{}, &Error{Code: CodeForbidden, Status: 403, FromServer: true, Outcome: openapi.NotApplied}, l.now)
+	if p := l.plan(); p.resend != b {
 		t.Errorf("planned %+v, want to send again", p)
 	}
 	l.answer(b, "")
 	l.plan()
-	if !l.lane.room() || l.lane.next != 1 {
+	if !l.lane.canAdmitBatch() || l.lane.nextSeq != 1 {
 		t.Errorf("the partition does not go on")
 	}
 }
@@ -207,11 +207,11 @@ func TestGapIsJudgedByWhatWasKnownWhenSent(t *testing.T) {
 	l.answer(bs[0], "")
 	l.plan() // bs[1] is the lowest now, but was not
 	l.answer(bs[1], CodeOutOfOrderSequence)
-	if p := l.plan(); p.send != bs[1] || bs[1].seq.Epoch != 1 {
+	if p := l.plan(); p.resend != bs[1] || bs[1].seq.Epoch != 1 {
 		t.Fatalf("planned %+v, epoch %d", p, bs[1].seq.Epoch)
 	}
 	l.answer(bs[1], CodeOutOfOrderSequence)
-	if p := l.plan(); p.send != bs[1] || (bs[1].seq != Sequence{PID: 7, Epoch: 2}) {
+	if p := l.plan(); p.resend != bs[1] || (bs[1].seq != Sequence{PID: 7, Epoch: 2}) {
 		t.Errorf("planned %+v at %+v, want the next epoch", p, bs[1].seq)
 	}
 }
@@ -223,8 +223,8 @@ func TestResetsBackOff(t *testing.T) {
 	start := l.now
 	for range 10 {
 		l.answer(b, CodeProducerExpired)
-		for p := l.plan(); p.send == nil; p = l.plan() {
-			l.now = l.now.Add(l.lane.idle(l.now))
+		for p := l.plan(); p.resend == nil; p = l.plan() {
+			l.now = l.now.Add(l.lane.timeUntilNextDeadline(l.now))
 		}
 	}
 	if d := l.now.Sub(start); d < 3*time.Second {
@@ -242,11 +242,11 @@ func TestSplitInTheMiddle(t *testing.T) {
 	var sent []int64
 	for range 3 {
 		p := l.plan()
-		sent = append(sent, p.send.seq.BaseSeq)
-		l.answer(p.send, "")
+		sent = append(sent, p.resend.seq.BaseSeq)
+		l.answer(p.resend, "")
 	}
-	if l.plan(); !slices.Equal(sent, []int64{1, 3, 5}) || len(l.lane.batches) != 0 || l.lane.next != 7 {
-		t.Errorf("sent %v, next %d", sent, l.lane.next)
+	if l.plan(); !slices.Equal(sent, []int64{1, 3, 5}) || len(l.lane.batches) != 0 || l.lane.nextSeq != 7 {
+		t.Errorf("sent %v, next %d", sent, l.lane.nextSeq)
 	}
 	// After a lost answer the batch may be stored: it is asked for, and not split.
 	l = newLaneTest(t)
@@ -255,21 +255,21 @@ func TestSplitInTheMiddle(t *testing.T) {
 	l.now = l.now.Add(time.Second)
 	l.plan()
 	l.answer(b, CodeTooLarge)
-	if p := l.plan(); p.ask != b {
+	if p := l.plan(); p.probe != b {
 		t.Fatalf("planned %+v, want to ask", p)
 	}
-	l.lane.found(b, openapi.PartitionProducer{}, &Error{Code: CodeUnknownProducerID, FromServer: true, Status: 404}, l.now)
-	first := l.plan().send
+	l.lane.onProbeResponse(b, openapi.PartitionProducer{}, &Error{Code: CodeUnknownProducerID, FromServer: true, Status: 404}, l.now)
+	first := l.plan().resend
 	if first == nil || first.Count != 2 {
 		t.Fatalf("planned %+v, want the first half", first)
 	}
 	// The first request was still on its way, and has stored all of it.
 	second := l.lane.batches[1]
 	l.answer(first, CodeSequenceOverlap)
-	if p := l.plan(); p.ask != first {
+	if p := l.plan(); p.probe != first {
 		t.Fatalf("planned %+v, want to ask", p)
 	}
-	l.lane.found(first, openapi.PartitionProducer{Epoch: 1, LastSeq: 3, Recent: []openapi.RememberedBatch{{LastSeq: 3}}}, nil, l.now)
+	l.lane.onProbeResponse(first, openapi.PartitionProducer{Epoch: 1, LastSeq: 3, Recent: []openapi.RememberedBatch{{LastSeq: 3}}}, nil, l.now)
 	l.wantOutcome(first, "sequence-overlap unknown")
 	l.wantOutcome(second, "undecided unknown")
 }
@@ -293,11 +293,11 @@ func TestGivenUpBatchesAreNotRenumbered(t *testing.T) {
 	l.lose(bs[0])
 	l.lose(bs[1])
 	l.now = l.now.Add(time.Hour)
-	if p := l.plan(); p.ask != bs[0] {
+	if p := l.plan(); p.probe != bs[0] {
 		t.Fatalf("planned %+v, want to ask", p)
 	}
-	l.lane.found(bs[0], openapi.PartitionProducer{}, &Error{Code: CodeUnknownProducerID, FromServer: true, Status: 404}, l.now)
-	if p := l.plan(); p.send != nil || p.ask != nil || len(l.lane.batches) != 0 {
+	l.lane.onProbeResponse(bs[0], openapi.PartitionProducer{}, &Error{Code: CodeUnknownProducerID, FromServer: true, Status: 404}, l.now)
+	if p := l.plan(); p.resend != nil || p.probe != nil || len(l.lane.batches) != 0 {
 		t.Errorf("planned %+v, %d in flight; want none", p, len(l.lane.batches))
 	}
 	l.wantOutcome(bs[1], "delivery-timeout unknown")
@@ -328,7 +328,7 @@ func TestFatalAfterALostAnswer(t *testing.T) {
 		l.now = l.now.Add(time.Second)
 		l.plan()
 		l.answer(bs[0], c.code, c.change)
-		l.lane.abandon(&Error{Code: c.code})
+		l.lane.failAllBatches(&Error{Code: c.code})
 		l.wantOutcome(bs[0], c.want)
 		l.wantOutcome(bs[1], string(c.code)+" unknown")
 	}
@@ -338,7 +338,7 @@ func TestFatalAfterALostAnswer(t *testing.T) {
 func TestNeverReached(t *testing.T) {
 	l := newLaneTest(t)
 	b := l.admit(1)[0]
-	l.lane.answered(b, result{err: &Error{Code: CodeUnreachable, Retryable: true, Outcome: openapi.NotApplied}}, l.now)
+	l.lane.onResponse(b, batchResult{err: &Error{Code: CodeUnreachable, Retryable: true, Outcome: openapi.NotApplied}}, l.now)
 	l.now = l.now.Add(time.Hour)
 	l.plan()
 	l.wantOutcome(b, "delivery-timeout not-applied")
@@ -348,11 +348,11 @@ func TestNeverReached(t *testing.T) {
 }
 
 func TestJudge(t *testing.T) {
-	want := map[string]verdict{
-		"out-of-order-sequence": ahead, "too-large": splittable, "producer-expired": expired,
-		"unknown-producer-id": neverIssued, "sequence-reused": collided, "sequence-overlap": collided,
+	want := map[string]errorClass{
+		"out-of-order-sequence": outOfOrder, "too-large": batchTooLarge, "producer-expired": producerExpired,
+		"unknown-producer-id": unknownProducerID, "sequence-reused": sequenceConflict, "sequence-overlap": sequenceConflict,
 		"producer-fenced": fatal, "unauthenticated": fatal, "producers-exhausted": fatal,
-		"topic-deleting": later,
+		"topic-deleting": retryable,
 	}
 	for _, p := range openapi.ProblemTypes() {
 		v, ok := want[p.Code]
@@ -361,30 +361,30 @@ func TestJudge(t *testing.T) {
 		case p.Status >= 500 || p.Status == 429 || p.Outcome != openapi.NotApplied:
 			v = unknown
 		default:
-			v = refused
+			v = rejected
 		}
 		e := &Error{Code: Code(p.Code), Status: p.Status, Retryable: p.Retryable, Outcome: p.Outcome, FromServer: true}
-		if got := judge(e); got != v {
+		if got := classify(e); got != v {
 			t.Errorf("%s is judged %d, want %d", p.Code, got, v)
 		}
 	}
-	if got := judge(&Error{Code: "future", Status: 408, Outcome: openapi.NotApplied, FromServer: true}); got != unknown {
+	if got := classify(&Error{Code: "future", Status: 408, Outcome: openapi.NotApplied, FromServer: true}); got != unknown {
 		t.Errorf("a server's 408 is judged %d, want unknown", got)
 	}
 	for _, status := range []int{302, 400, 401, 403, 404, 408, 409, 422, 429, 500, 502, 503, 504} {
-		if got := judge(&Error{Code: CodeForeignAnswer, Status: status, Outcome: openapi.Unknown}); got != unknown {
+		if got := classify(&Error{Code: CodeForeignAnswer, Status: status, Outcome: openapi.Unknown}); got != unknown {
 			t.Errorf("a proxy's %d is judged %d, want unknown", status, got)
 		}
 	}
-	if got := judge(&Error{Code: CodeForeignAnswer, Status: 413, Outcome: openapi.Unknown}); got != splittable {
+	if got := classify(&Error{Code: CodeForeignAnswer, Status: 413, Outcome: openapi.Unknown}); got != batchTooLarge {
 		t.Errorf("a proxy's 413 is judged %d", got)
 	}
 	replaced := &Error{Code: CodeUnauthenticated, Status: 401, Outcome: openapi.NotApplied, FromServer: true, Retryable: true}
-	if got := judge(replaced); got != later {
+	if got := classify(replaced); got != retryable {
 		t.Errorf("after a new token was installed, the answer to the old one is judged %d, want later", got)
 	}
 	cut := &Error{Code: CodeForeignAnswer, Status: 413, Outcome: openapi.Unknown, Err: io.ErrUnexpectedEOF}
-	if got := judge(cut); got != unknown {
+	if got := classify(cut); got != unknown {
 		t.Errorf("a 413 that was cut off: %v, want unknown", got)
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// stream is one direction of a connection. Its buffer has no limit. With [net.Pipe], which has no buffer, a server
+// bufferedPipe is one direction of a connection. Its buffer has no limit. With [net.Pipe], which has no buffer, a server
 // that answers before it has read the whole request would wait for the client, and the client for the server.
-type stream struct {
+type bufferedPipe struct {
 	mu       sync.Mutex
 	changed  sync.Cond
 	unread   bytes.Buffer
@@ -21,61 +21,61 @@ type stream struct {
 	readerClosed, writerClosed bool
 }
 
-func newStream() *stream {
-	s := &stream{}
-	s.changed.L = &s.mu
-	return s
+func newBufferedPipe() *bufferedPipe {
+	p := &bufferedPipe{}
+	p.changed.L = &p.mu
+	return p
 }
 
-// change calls f under the lock, and wakes the reader.
-func (s *stream) change(f func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// updateAndBroadcast calls f under the lock, and wakes the reader.
+func (p *bufferedPipe) updateAndBroadcast(f func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	f()
-	s.changed.Broadcast()
+	p.changed.Broadcast()
 }
 
-// wait returns after the next change, or at the deadline. The caller holds mu.
-func (s *stream) wait() {
-	if !s.deadline.IsZero() {
-		timer := time.AfterFunc(time.Until(s.deadline), func() { s.change(func() {}) })
+// waitForChange returns after the next change, or at the deadline. The caller holds mu.
+func (p *bufferedPipe) waitForChange() {
+	if !p.deadline.IsZero() {
+		timer := time.AfterFunc(time.Until(p.deadline), func() { p.updateAndBroadcast(func() {}) })
 		defer timer.Stop()
 	}
-	s.changed.Wait()
+	p.changed.Wait()
 }
 
 // conn is one end of a connection.
-type conn struct{ in, out *stream }
+type conn struct{ in, out *bufferedPipe }
 
 func (c *conn) Read(b []byte) (int, error) {
-	s := c.in
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	p := c.in
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	for {
 		switch {
-		case s.readerClosed:
+		case p.readerClosed:
 			return 0, net.ErrClosed
-		case !s.deadline.IsZero() && time.Until(s.deadline) <= 0:
+		case !p.deadline.IsZero() && time.Until(p.deadline) <= 0:
 			return 0, os.ErrDeadlineExceeded
-		case s.unread.Len() > 0:
-			return s.unread.Read(b)
-		case s.writerClosed:
+		case p.unread.Len() > 0:
+			return p.unread.Read(b)
+		case p.writerClosed:
 			return 0, io.EOF
 		}
-		s.wait()
+		p.waitForChange()
 	}
 }
 
 func (c *conn) Write(b []byte) (n int, err error) {
-	s := c.out
-	s.change(func() {
+	p := c.out
+	p.updateAndBroadcast(func() {
 		switch {
-		case s.writerClosed:
+		case p.writerClosed:
 			err = net.ErrClosed
-		case s.readerClosed:
+		case p.readerClosed:
 			err = &net.OpError{Op: "write", Net: "tcp", Addr: address, Err: syscall.EPIPE}
 		default:
-			n, err = s.unread.Write(b)
+			n, err = p.unread.Write(b)
 		}
 	})
 	return n, err
@@ -83,13 +83,13 @@ func (c *conn) Write(b []byte) (n int, err error) {
 
 // Close lets the other end read what has been written.
 func (c *conn) Close() error {
-	c.in.change(func() { c.in.readerClosed = true })
-	c.out.change(func() { c.out.writerClosed = true })
+	c.in.updateAndBroadcast(func() { c.in.readerClosed = true })
+	c.out.updateAndBroadcast(func() { c.out.writerClosed = true })
 	return nil
 }
 
 func (c *conn) SetReadDeadline(t time.Time) error {
-	c.in.change(func() { c.in.deadline = t })
+	c.in.updateAndBroadcast(func() { c.in.deadline = t })
 	return nil
 }
 

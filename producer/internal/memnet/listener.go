@@ -46,7 +46,7 @@ func (*Listener) Addr() net.Addr { return address }
 
 // Dial connects to the listener, whatever the network and the address are.
 func (l *Listener) Dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	up, down := newStream(), newStream()
+	up, down := newBufferedPipe(), newBufferedPipe()
 	select {
 	case l.conns <- &conn{in: up, out: down}:
 		return &conn{in: down, out: up}, nil

@@ -34,9 +34,9 @@ func (d *Decoder) Decode(r io.Reader, out any) error {
 	body := &d.body
 	body.Reset()
 	// The first try keeps up with the answer as it arrives, so client and server work at the same time.
-	s := scanner{from: r, arrived: body, spare: d.records}
-	if s.decode(out) {
-		d.records = s.spare
+	s := scanner{source: r, received: body, recordBuf: d.records}
+	if s.decodeFastPath(out) {
+		d.records = s.recordBuf
 		return nil
 	}
 	if s.readErr == nil {
@@ -46,14 +46,14 @@ func (d *Decoder) Decode(r io.Reader, out any) error {
 		return s.readErr
 	}
 	// The first try also fails for a record that is larger than what it has read ahead.
-	if s = wholeScanner(body.Bytes()); s.decode(out) {
+	if s = newBytesScanner(body.Bytes()); s.decodeFastPath(out) {
 		return nil
 	}
-	return decodeAny(body.Bytes(), out)
+	return decodeSlowPath(body.Bytes(), out)
 }
 
-// decodeAny is the general decoder.
-func decodeAny(body []byte, out any) error {
+// decodeSlowPath is the general decoder.
+func decodeSlowPath(body []byte, out any) error {
 	whole := json.UnmarshalFromFunc(func(d *jsontext.Decoder, to *jsonv1.RawMessage) error {
 		v, err := d.ReadValue()
 		if end := int(d.InputOffset()); err == nil && v.Kind() != 'n' {
@@ -66,17 +66,17 @@ func decodeAny(body []byte, out any) error {
 	return json.Unmarshal(body, out, json.WithUnmarshalers(whole))
 }
 
-// decode is the fast path. If it reports false, it has not changed out.
-func (s *scanner) decode(out any) bool {
+// decodeFastPath is the fast path. If it reports false, it has not changed out.
+func (s *scanner) decodeFastPath(out any) bool {
 	s.readAhead()
 	switch out := out.(type) {
 	case *openapi.RecordList:
-		if list := s.list(); s.ended() {
+		if list := s.readRecordList(); s.parsedAllInput() {
 			*out = list
 			return true
 		}
 	case *openapi.ClaimResponse:
-		if claims := s.claims(); s.ended() {
+		if claims := s.readClaimResponse(); s.parsedAllInput() {
 			*out = claims
 			return true
 		}
@@ -84,86 +84,86 @@ func (s *scanner) decode(out any) bool {
 	return false
 }
 
-func (s *scanner) list() (l openapi.RecordList) {
-	l.Records = s.want(`{"records":[`).records(s.spare)
-	s.spare = l.Records
-	l.NextOffset = s.want(`,"nextOffset":`).number()
-	l.HighWatermark = s.want(`,"highWatermark":`).number()
-	l.EarliestOffset = s.want(`,"earliestOffset":`).number()
-	l.Closed = s.skip(`,"closed":true`)
-	s.want("}")
+func (s *scanner) readRecordList() (l openapi.RecordList) {
+	l.Records = s.expect(`{"records":[`).readRecords(s.recordBuf)
+	s.recordBuf = l.Records
+	l.NextOffset = s.expect(`,"nextOffset":`).readInt()
+	l.HighWatermark = s.expect(`,"highWatermark":`).readInt()
+	l.EarliestOffset = s.expect(`,"earliestOffset":`).readInt()
+	l.Closed = s.accept(`,"closed":true`)
+	s.expect("}")
 	return l
 }
 
-func (s *scanner) claims() openapi.ClaimResponse {
+func (s *scanner) readClaimResponse() openapi.ClaimResponse {
 	r := openapi.ClaimResponse{Claims: []openapi.ConsumerClaim{}}
-	for s.want(`{"claims":[`); s.element(len(r.Claims)); {
+	for s.expect(`{"claims":[`); s.nextArrayElement(len(r.Claims)); {
 		var c openapi.ConsumerClaim
-		c.Partition = int(s.want(`{"partition":`).number())
-		c.Generation = s.want(`,"generation":`).number()
-		c.Records = s.want(`,"records":[`).records(nil)
-		c.NextOffset = s.want(`,"nextOffset":`).number()
-		c.Trimmed = s.want(`,"trimmed":`).number()
-		c.ExpiresAt = string(s.want(`,"expiresAt":`).text())
-		if s.skip(`,"done":`) {
-			c.Done = string(s.text())
+		c.Partition = int(s.expect(`{"partition":`).readInt())
+		c.Generation = s.expect(`,"generation":`).readInt()
+		c.Records = s.expect(`,"records":[`).readRecords(nil)
+		c.NextOffset = s.expect(`,"nextOffset":`).readInt()
+		c.Trimmed = s.expect(`,"trimmed":`).readInt()
+		c.ExpiresAt = string(s.expect(`,"expiresAt":`).readString())
+		if s.accept(`,"done":`) {
+			c.Done = string(s.readString())
 		}
-		if s.skip(`,"cursor":`) {
-			c.Cursor = string(s.text())
+		if s.accept(`,"cursor":`) {
+			c.Cursor = string(s.readString())
 		}
-		s.want("}")
+		s.expect("}")
 		r.Claims = append(r.Claims, c)
 	}
-	r.Finished = s.skip(`,"finished":true`)
-	s.want("}")
+	r.Finished = s.accept(`,"finished":true`)
+	s.expect("}")
 	return r
 }
 
-// records reads the elements of an array into the memory of list, and then the closing bracket.
-func (s *scanner) records(list []openapi.StoredRecord) []openapi.StoredRecord {
+// readRecords reads the elements of an array into the memory of list, and then the closing bracket.
+func (s *scanner) readRecords(list []openapi.StoredRecord) []openapi.StoredRecord {
 	if list = list[:0]; list == nil {
 		list = []openapi.StoredRecord{}
 	}
-	for s.element(len(list)) {
+	for s.nextArrayElement(len(list)) {
 		if len(list) == cap(list) { // append grows a long list by only a quarter, and would copy it many times
 			list = slices.Grow(list, 3*len(list))
 		}
 		list = append(list, openapi.StoredRecord{})
-		s.record(&list[len(list)-1])
+		s.readRecord(&list[len(list)-1])
 		s.readAhead()
 	}
 	return list
 }
 
-// record reads a record. Its members get memory of their own, so a program that keeps one does not keep the whole page.
-func (s *scanner) record(r *openapi.StoredRecord) {
-	r.Offset = s.want(`{"offset":`).number()
-	if stamp := s.want(`,"timestamp":`).text(); string(stamp) != s.stamp {
-		s.stamp = string(stamp)
+// readRecord reads a record. Its members get memory of their own, so a program that keeps one does not keep the whole page.
+func (s *scanner) readRecord(r *openapi.StoredRecord) {
+	r.Offset = s.expect(`{"offset":`).readInt()
+	if stamp := s.expect(`,"timestamp":`).readString(); string(stamp) != s.lastTimestamp {
+		s.lastTimestamp = string(stamp)
 	}
-	r.Timestamp = s.stamp
-	r.Key = s.optional(`,"key":`)
-	r.KeyBase64 = s.optional(`,"keyBase64":`)
-	if s.skip(`,"value":`) {
-		r.Value = bytes.Clone(s.value())
+	r.Timestamp = s.lastTimestamp
+	r.Key = s.readOptionalString(`,"key":`)
+	r.KeyBase64 = s.readOptionalString(`,"keyBase64":`)
+	if s.accept(`,"value":`) {
+		r.Value = bytes.Clone(s.readRawValue())
 	}
-	r.ValueText = s.optional(`,"valueText":`)
-	r.ValueBase64 = s.optional(`,"valueBase64":`)
-	r.ContentType = s.optional(`,"contentType":`)
+	r.ValueText = s.readOptionalString(`,"valueText":`)
+	r.ValueBase64 = s.readOptionalString(`,"valueBase64":`)
+	r.ContentType = s.readOptionalString(`,"contentType":`)
 	r.Headers = []openapi.Header{}
-	for s.want(`,"headers":[`); s.element(len(r.Headers)); {
-		name := string(s.want(`{"name":`).text())
-		value := string(s.want(`,"value":`).text())
-		s.want("}")
+	for s.expect(`,"headers":[`); s.nextArrayElement(len(r.Headers)); {
+		name := string(s.expect(`{"name":`).readString())
+		value := string(s.expect(`,"value":`).readString())
+		s.expect("}")
 		r.Headers = append(r.Headers, openapi.Header{Name: name, Value: value})
 	}
-	s.want("}")
+	s.expect("}")
 }
 
-// optional reads a member whose value is a string, or returns nil if it does not come next.
-func (s *scanner) optional(name string) *string {
-	if !s.skip(name) {
+// readOptionalString reads a member whose value is a string, or returns nil if it does not come next.
+func (s *scanner) readOptionalString(name string) *string {
+	if !s.accept(name) {
 		return nil
 	}
-	return new(string(s.text()))
+	return new(string(s.readString()))
 }

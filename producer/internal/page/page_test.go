@@ -23,14 +23,14 @@ func agree[T any](t *testing.T, body []byte) bool {
 	t.Helper()
 	var fast, general, untouched T
 	own := bytes.Clone(body)
-	if s := wholeScanner(own); !s.decode(&fast) {
+	if s := newBytesScanner(own); !s.decodeFastPath(&fast) {
 		if !bytes.Equal(own, body) || !reflect.DeepEqual(fast, untouched) {
 			t.Fatalf("the fast path has declined %.300q, but has changed something", body)
 		}
 		return false
 	}
 	clear(own) // the client uses this memory for the next answer
-	if err := decodeAny(body, &general); err != nil || !reflect.DeepEqual(fast, general) {
+	if err := decodeSlowPath(body, &general); err != nil || !reflect.DeepEqual(fast, general) {
 		t.Fatalf("the decoders differ, and the general one says %v, for %.2000q", err, body)
 	}
 	return true
@@ -155,13 +155,13 @@ func TestAnswerArrivesInPieces(t *testing.T) {
 		return `{"records":[` + strings.Join(records, ",") + `],"nextOffset":12,"highWatermark":12,"earliestOffset":0}`
 	}
 	small := list(slices.Repeat([]int{1, 300}, 500)...)
-	if s := (scanner{from: strings.NewReader(small), arrived: new(bytes.Buffer)}); !s.decode(new(openapi.RecordList)) {
+	if s := (scanner{source: strings.NewReader(small), received: new(bytes.Buffer)}); !s.decodeFastPath(new(openapi.RecordList)) {
 		t.Error("small records are not decoded as they arrive")
 	}
 	var used Decoder
-	for _, body := range []string{small, list(1, 10*aheadBytes, 1), small + strings.Repeat(" ", 4*aheadBytes) + "x", small[:len(small)-1]} {
+	for _, body := range []string{small, list(1, 10*readAheadBytes, 1), small + strings.Repeat(" ", 4*readAheadBytes) + "x", small[:len(small)-1]} {
 		var want openapi.RecordList
-		errWant := decodeAny([]byte(body), &want)
+		errWant := decodeSlowPath([]byte(body), &want)
 		for _, pieces := range []func(io.Reader) io.Reader{iotest.OneByteReader, iotest.HalfReader, iotest.DataErrReader} {
 			var got openapi.RecordList
 			if err := used.Decode(pieces(strings.NewReader(body)), &got); (err == nil) != (errWant == nil) || !reflect.DeepEqual(got, want) {

@@ -20,22 +20,22 @@ import (
 // client is a product's client, with a new topic.
 type client interface {
 	// store sends a record that a retry would not store twice, and waits for the answer.
-	store(ctx context.Context, value []byte) error
+	produceSync(ctx context.Context, value []byte) error
 	// remove deletes the topic and closes the client.
-	remove(ctx context.Context) error
+	deleteTopicAndClose(ctx context.Context) error
 }
 
 // logClient is a client that also takes part in the loads without waiting callers.
 type logClient interface {
 	client
 	// flood sends n records, and then waits for all of them. It returns how many are stored.
-	flood(ctx context.Context, n int, value func(n int) []byte) (int64, error)
+	produceAsync(ctx context.Context, n int, value func(n int) []byte) (int64, error)
 	// read passes on the records of partition 0 until more returns false.
-	read(ctx context.Context, more func(offset int64, value []byte) bool) error
+	readRecords(ctx context.Context, yield func(offset int64, value []byte) bool) error
 	// scan is like read, with the client's fastest loop over records.
-	scan(ctx context.Context, more func(offset int64, value []byte) bool) error
+	scanRecords(ctx context.Context, yield func(offset int64, value []byte) bool) error
 	// work takes up to a hundred records and commits them, until more returns false.
-	work(ctx context.Context, more func(records int) bool) error
+	consumeAndCommit(ctx context.Context, yield func(records int) bool) error
 }
 
 var clients = map[string]func(ctx context.Context, address string, partitions int) (client, error){
@@ -55,12 +55,12 @@ func connectOncelog(ctx context.Context, url string, partitions int) (client, er
 	return oncelogClient{p}, err
 }
 
-func (c oncelogClient) store(ctx context.Context, value []byte) error {
+func (c oncelogClient) produceSync(ctx context.Context, value []byte) error {
 	_, err := c.Send(ctx, producer.Record{Topic: topic, Value: value}).Wait(ctx)
 	return err
 }
 
-func (c oncelogClient) flood(ctx context.Context, n int, value func(int) []byte) (int64, error) {
+func (c oncelogClient) produceAsync(ctx context.Context, n int, value func(int) []byte) (int64, error) {
 	var stored atomic.Int64
 	done := func(_ producer.Ack, err error) {
 		if err == nil {
@@ -74,34 +74,34 @@ func (c oncelogClient) flood(ctx context.Context, n int, value func(int) []byte)
 	return stored.Load(), err
 }
 
-func (c oncelogClient) read(ctx context.Context, more func(int64, []byte) bool) error {
-	return forEachRecord(c.Client().Read(ctx, topic, 0, producer.Read{}), more)
+func (c oncelogClient) readRecords(ctx context.Context, yield func(int64, []byte) bool) error {
+	return forEachRecord(c.Client().Read(ctx, topic, 0, producer.Read{}), yield)
 }
 
 // scan falls back to Read if this program is built with the client of a release that has no Scan.
-func (c oncelogClient) scan(ctx context.Context, more func(int64, []byte) bool) error {
+func (c oncelogClient) scanRecords(ctx context.Context, yield func(int64, []byte) bool) error {
 	scanner, ok := any(c.Client()).(interface {
 		Scan(context.Context, string, int, producer.Read) iter.Seq2[producer.Stored, error]
 	})
 	if !ok {
-		return c.read(ctx, more)
+		return c.readRecords(ctx, yield)
 	}
-	return forEachRecord(scanner.Scan(ctx, topic, 0, producer.Read{}), more)
+	return forEachRecord(scanner.Scan(ctx, topic, 0, producer.Read{}), yield)
 }
 
-func forEachRecord(records iter.Seq2[producer.Stored, error], more func(int64, []byte) bool) error {
+func forEachRecord(records iter.Seq2[producer.Stored, error], yield func(int64, []byte) bool) error {
 	for r, err := range records {
-		if err != nil || !more(r.Offset, r.Value) {
+		if err != nil || !yield(r.Offset, r.Value) {
 			return err
 		}
 	}
 	return errors.New("records are missing")
 }
 
-func (c oncelogClient) work(ctx context.Context, more func(int) bool) error {
+func (c oncelogClient) consumeAndCommit(ctx context.Context, yield func(int) bool) error {
 	enough := errors.New("enough")
 	err := consumer.Consumer{Topic: topic, Name: "worker"}.Run(ctx, c.Client(), func(_ context.Context, records []producer.Stored) error {
-		if more(len(records)) {
+		if yield(len(records)) {
 			return nil
 		}
 		return enough
@@ -112,7 +112,7 @@ func (c oncelogClient) work(ctx context.Context, more func(int) bool) error {
 	return err
 }
 
-func (c oncelogClient) remove(ctx context.Context) error {
+func (c oncelogClient) deleteTopicAndClose(ctx context.Context) error {
 	return errors.Join(c.Client().DeleteTopic(ctx, topic), c.Close(ctx))
 }
 
@@ -130,11 +130,11 @@ func connectKafka(ctx context.Context, address string, partitions int) (client, 
 	return kafkaClient{c, seed}, err
 }
 
-func (c kafkaClient) store(ctx context.Context, value []byte) error {
+func (c kafkaClient) produceSync(ctx context.Context, value []byte) error {
 	return c.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: value}).FirstErr()
 }
 
-func (c kafkaClient) flood(ctx context.Context, n int, value func(int) []byte) (int64, error) {
+func (c kafkaClient) produceAsync(ctx context.Context, n int, value func(int) []byte) (int64, error) {
 	var stored atomic.Int64
 	done := func(_ *kgo.Record, err error) {
 		if err == nil {
@@ -148,7 +148,7 @@ func (c kafkaClient) flood(ctx context.Context, n int, value func(int) []byte) (
 	return stored.Load(), err
 }
 
-func (c kafkaClient) read(ctx context.Context, more func(int64, []byte) bool) error {
+func (c kafkaClient) readRecords(ctx context.Context, yield func(int64, []byte) bool) error {
 	reader, err := kgo.NewClient(c.seed, kgo.ConsumeTopics(topic))
 	if err != nil {
 		return err
@@ -160,7 +160,7 @@ func (c kafkaClient) read(ctx context.Context, more func(int64, []byte) bool) er
 			return err
 		}
 		for r := range fetches.RecordsAll() {
-			if !more(r.Offset, r.Value) {
+			if !yield(r.Offset, r.Value) {
 				return nil
 			}
 		}
@@ -168,11 +168,11 @@ func (c kafkaClient) read(ctx context.Context, more func(int64, []byte) bool) er
 }
 
 // scan is the same as read, because the records of franz-go always share the memory of their batch.
-func (c kafkaClient) scan(ctx context.Context, more func(int64, []byte) bool) error {
-	return c.read(ctx, more)
+func (c kafkaClient) scanRecords(ctx context.Context, yield func(int64, []byte) bool) error {
+	return c.readRecords(ctx, yield)
 }
 
-func (c kafkaClient) work(ctx context.Context, more func(int) bool) error {
+func (c kafkaClient) consumeAndCommit(ctx context.Context, yield func(int) bool) error {
 	worker, err := kgo.NewClient(c.seed, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic), kgo.DisableAutoCommit())
 	if err != nil {
 		return err
@@ -180,7 +180,7 @@ func (c kafkaClient) work(ctx context.Context, more func(int) bool) error {
 	defer worker.Close()
 	for {
 		fetches := worker.PollRecords(ctx, 100)
-		if err := fetches.Err(); err != nil || !more(fetches.NumRecords()) {
+		if err := fetches.Err(); err != nil || !yield(fetches.NumRecords()) {
 			return err
 		}
 		if err := worker.CommitUncommittedOffsets(ctx); err != nil {
@@ -189,7 +189,7 @@ func (c kafkaClient) work(ctx context.Context, more func(int) bool) error {
 	}
 }
 
-func (c kafkaClient) remove(ctx context.Context) error {
+func (c kafkaClient) deleteTopicAndClose(ctx context.Context) error {
 	defer c.Close()
 	_, err := kadm.NewClient(c.Client).DeleteTopic(ctx, topic)
 	return err
@@ -205,12 +205,12 @@ func connectRedis(_ context.Context, address string, _ int) (client, error) {
 	return redisClient{c, new(atomic.Int64)}, err
 }
 
-func (c redisClient) store(ctx context.Context, value []byte) error {
+func (c redisClient) produceSync(ctx context.Context, value []byte) error {
 	add := c.B().Xadd().Key(topic).Idmp().Pid("p").Iid(strconv.FormatInt(c.ids.Add(1), 10))
 	return c.Do(ctx, add.Id("*").FieldValue().FieldValue("v", rueidis.BinaryString(value)).Build()).Error()
 }
 
-func (c redisClient) remove(ctx context.Context) error {
+func (c redisClient) deleteTopicAndClose(ctx context.Context) error {
 	defer c.Close()
 	return c.Do(ctx, c.B().Del().Key(topic).Build()).Error()
 }

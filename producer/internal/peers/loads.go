@@ -14,68 +14,68 @@ import (
 
 // The loads.
 const (
-	oneCaller    = "1 caller waits for each record"
-	eightCallers = "8 callers"
-	manyCallers  = "64 callers"
-	flooding     = "Nobody waits"
-	spreading    = "Nobody waits, 8 partitions"
-	reading      = "Reading"
-	scanning     = "Reading with Scan"
-	working      = "A worker that commits after each hundred"
-	withBucket   = "64 callers, with a bucket"
+	oneCaller               = "1 caller waits for each record"
+	eightCallers            = "8 callers"
+	manyCallers             = "64 callers"
+	asyncProduce            = "Nobody waits"
+	asyncProducePartitioned = "Nobody waits, 8 partitions"
+	reading                 = "Reading"
+	scanning                = "Reading with Scan"
+	working                 = "A worker that commits after each hundred"
+	withBucket              = "64 callers, with a bucket"
 )
 
-var loads = []string{oneCaller, eightCallers, manyCallers, flooding, spreading, reading, scanning, working, withBucket}
+var loads = []string{oneCaller, eightCallers, manyCallers, asyncProduce, asyncProducePartitioned, reading, scanning, working, withBucket}
 
 const (
 	largeBytes   = 1024 // of a record for which a caller waits
 	smallBytes   = 100  // of the others
-	floodRecords = 2_000_000
-	loadTime     = 1200 * time.Millisecond
+	asyncRecords = 2_000_000
+	loadDuration = 1200 * time.Millisecond
 )
 
 // scenario is what one process does with one new topic.
 type scenario struct {
 	name       string
 	partitions int
-	run        func(ctx context.Context, c client, measured rates) error
+	run        func(ctx context.Context, c client, measured ratesByLoad) error
 }
 
 var scenarios = []scenario{
-	{"waiting", 1, func(ctx context.Context, c client, measured rates) error {
+	{"waiting", 1, func(ctx context.Context, c client, measured ratesByLoad) error {
 		var errs [3]error
-		measured[oneCaller], errs[0] = wait(ctx, c, 1, loadTime)
-		measured[eightCallers], errs[1] = wait(ctx, c, 8, loadTime)
-		measured[manyCallers], errs[2] = wait(ctx, c, 64, loadTime)
+		measured[oneCaller], errs[0] = measureSyncProduce(ctx, c, 1, loadDuration)
+		measured[eightCallers], errs[1] = measureSyncProduce(ctx, c, 8, loadDuration)
+		measured[manyCallers], errs[2] = measureSyncProduce(ctx, c, 64, loadDuration)
 		return errors.Join(errs[:]...)
 	}},
-	{"bulk", 1, func(ctx context.Context, c client, measured rates) (err error) {
-		if measured[flooding], err = flood(ctx, c); err != nil {
+	{"bulk", 1, func(ctx context.Context, c client, measured ratesByLoad) (err error) {
+		if measured[asyncProduce], err = measureAsyncProduce(ctx, c); err != nil {
 			return err
 		}
 		l, _ := c.(logClient)
-		if measured[reading], err = read(ctx, l.read); err != nil {
+		if measured[reading], err = measureReadRate(ctx, l.readRecords); err != nil {
 			return err
 		}
-		if measured[scanning], err = read(ctx, l.scan); err != nil {
+		if measured[scanning], err = measureReadRate(ctx, l.scanRecords); err != nil {
 			return err
 		}
-		measured[working], err = work(ctx, l)
+		measured[working], err = measureWorkerRate(ctx, l)
 		return err
 	}},
-	{"spread", 8, func(ctx context.Context, c client, measured rates) (err error) {
-		measured[spreading], err = flood(ctx, c)
+	{"spread", 8, func(ctx context.Context, c client, measured ratesByLoad) (err error) {
+		measured[asyncProducePartitioned], err = measureAsyncProduce(ctx, c)
 		return err
 	}},
-	{"bucket", 1, func(ctx context.Context, c client, measured rates) (err error) {
-		measured[withBucket], err = wait(ctx, c, 64, 2*loadTime)
+	{"bucket", 1, func(ctx context.Context, c client, measured ratesByLoad) (err error) {
+		measured[withBucket], err = measureSyncProduce(ctx, c, 64, 2*loadDuration)
 		return err
 	}},
 }
 
 // values returns different JSON texts of a size. About half of each is random, so that compression gains about as much
 // as it does with real events.
-func values(size int) [][]byte {
+func generateJSONValues(size int) [][]byte {
 	all := make([][]byte, 4096)
 	for i := range all {
 		var note strings.Builder
@@ -89,8 +89,8 @@ func values(size int) [][]byte {
 }
 
 // wait has some callers each send a record, wait until it is stored, and send the next one.
-func wait(ctx context.Context, c client, callers int, d time.Duration) (float64, error) {
-	all := values(largeBytes)
+func measureSyncProduce(ctx context.Context, c client, callers int, d time.Duration) (float64, error) {
+	all := generateJSONValues(largeBytes)
 	var stored atomic.Int64
 	run := func(d time.Duration) (float64, error) {
 		var group errgroup.Group
@@ -98,7 +98,7 @@ func wait(ctx context.Context, c client, callers int, d time.Duration) (float64,
 		for caller := range callers {
 			group.Go(func() (err error) {
 				for n := caller; err == nil && time.Since(start) < d; n += callers {
-					err = c.store(ctx, all[n%len(all)])
+					err = c.produceSync(ctx, all[n%len(all)])
 					stored.Add(1)
 				}
 				return err
@@ -114,25 +114,25 @@ func wait(ctx context.Context, c client, callers int, d time.Duration) (float64,
 }
 
 // flood sends records without waiting. Its time ends when the last one is stored.
-func flood(ctx context.Context, c client) (float64, error) {
+func measureAsyncProduce(ctx context.Context, c client) (float64, error) {
 	l, ok := c.(logClient)
 	if !ok {
 		return 0, errors.New("this client can only wait for each record")
 	}
-	all := values(smallBytes)
-	if err := c.store(ctx, all[0]); err != nil { // which opens a connection
+	all := generateJSONValues(smallBytes)
+	if err := c.produceSync(ctx, all[0]); err != nil { // which opens a connection
 		return 0, err
 	}
 	start := time.Now()
-	stored, err := l.flood(ctx, floodRecords, func(n int) []byte { return all[n%len(all)] })
-	if err == nil && stored != floodRecords {
-		err = fmt.Errorf("%d of %d records were stored", stored, floodRecords)
+	stored, err := l.produceAsync(ctx, asyncRecords, func(n int) []byte { return all[n%len(all)] })
+	if err == nil && stored != asyncRecords {
+		err = fmt.Errorf("%d of %d records were stored", stored, asyncRecords)
 	}
-	return floodRecords / time.Since(start).Seconds(), err
+	return asyncRecords / time.Since(start).Seconds(), err
 }
 
 // read reads the records of flood, until their end or until the time is over.
-func read(ctx context.Context, loop func(context.Context, func(int64, []byte) bool) error) (float64, error) {
+func measureReadRate(ctx context.Context, loop func(context.Context, func(int64, []byte) bool) error) (float64, error) {
 	var n int64
 	var wrong error
 	start := time.Now()
@@ -141,23 +141,23 @@ func read(ctx context.Context, loop func(context.Context, func(int64, []byte) bo
 			wrong = fmt.Errorf("record %d has the offset %d and the value %q", n, offset, value)
 		}
 		n++
-		return wrong == nil && n < floodRecords && (n%1024 != 0 || time.Since(start) < 2*loadTime)
+		return wrong == nil && n < asyncRecords && (n%1024 != 0 || time.Since(start) < 2*loadDuration)
 	})
 	return float64(n) / time.Since(start).Seconds(), errors.Join(err, wrong)
 }
 
 // work runs one worker. Its time begins with the first records, because joining a group of Kafka takes long.
-func work(ctx context.Context, c logClient) (rate float64, err error) {
+func measureWorkerRate(ctx context.Context, c logClient) (rate float64, err error) {
 	var start time.Time
 	done := 0
-	err = c.work(ctx, func(records int) bool {
+	err = c.consumeAndCommit(ctx, func(records int) bool {
 		if start.IsZero() {
 			start = time.Now()
 		} else {
 			rate = float64(done) / time.Since(start).Seconds()
 		}
 		done += records
-		return done < floodRecords && time.Since(start) < loadTime
+		return done < asyncRecords && time.Since(start) < loadDuration
 	})
 	return rate, err
 }

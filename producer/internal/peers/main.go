@@ -28,23 +28,23 @@ var (
 	release = flag.String("release", "", "this program, built with the client of an earlier release")
 	kafka   = flag.String("kafka", "", "the address of a Kafka broker")
 	dir     = flag.String("dir", "", "an empty directory for the servers' data")
-	turn    = flag.Bool("turn", false, "be the process of one turn; the arguments are SCENARIO CLIENT ADDRESS")
+	isChild = flag.Bool("turn", false, "be the process of one turn; the arguments are SCENARIO CLIENT ADDRESS")
 )
 
 // racer is a client with its server.
-type racer struct {
+type benchmarkTarget struct {
 	name, program, client, address string
 }
 
 // rates has records a second by the name of the load.
-type rates map[string]float64
+type ratesByLoad map[string]float64
 
 func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	run := compare
-	if *turn {
-		run = takeTurn
+	run := compareClients
+	if *isChild {
+		run = runChildProcess
 	}
 	err := run(ctx)
 	stop()
@@ -54,22 +54,22 @@ func main() {
 }
 
 // compare gives each racer one turn in each scenario of each round, and prints a table.
-func compare(ctx context.Context) error {
+func compareClients(ctx context.Context) error {
 	wanted, err := regexp.Compile(*only)
 	if err != nil {
 		return err
 	}
-	running := newServers(ctx, *dir)
+	running := newServerProcesses(ctx, *dir)
 	defer running.stop()
-	racers, err := running.racers()
+	targets, err := running.startBenchmarkTargets()
 	if err != nil {
 		return err
 	}
 	results := map[string]map[string][]float64{} // by load and racer, a rate for each round
 	for round := 0; round <= *rounds; round++ {
 		for _, s := range scenarios {
-			for i := range racers[s.name] {
-				r := racers[s.name][(round+i)%len(racers[s.name])] // so that nobody is always the first
+			for i := range targets[s.name] {
+				r := targets[s.name][(round+i)%len(targets[s.name])] // so that nobody is always the first
 				if !wanted.MatchString(s.name + "/" + r.name) {
 					continue
 				}
@@ -77,7 +77,7 @@ func compare(ctx context.Context) error {
 				if err != nil {
 					return fmt.Errorf("%s/%s: %w", s.name, r.name, err)
 				}
-				log.Printf("round %d, %s: %.0f", round, r.name, asList(measured))
+				log.Printf("round %d, %s: %.0f", round, r.name, ratesInTableOrder(measured))
 				for load, rate := range measured {
 					if results[load] == nil {
 						results[load] = map[string][]float64{}
@@ -94,7 +94,7 @@ func compare(ctx context.Context) error {
 }
 
 // asList returns the rates in the order of the table.
-func asList(measured rates) (list []float64) {
+func ratesInTableOrder(measured ratesByLoad) (list []float64) {
 	for _, load := range loads {
 		if rate, ok := measured[load]; ok {
 			list = append(list, rate)
@@ -104,7 +104,7 @@ func asList(measured rates) (list []float64) {
 }
 
 // run runs one turn in a process of its own, so that no client inherits another's heap.
-func (r racer) run(ctx context.Context, scenario string) (measured rates, err error) {
+func (r benchmarkTarget) run(ctx context.Context, scenario string) (measured ratesByLoad, err error) {
 	syscall.Sync() // or this turn's syncs would wait for what Kafka has left unwritten
 	args := []string{"-turn"}
 	if *profile != "" {
@@ -120,7 +120,7 @@ func (r racer) run(ctx context.Context, scenario string) (measured rates, err er
 }
 
 // takeTurn is the process of one turn. It prints the rates as JSON.
-func takeTurn(ctx context.Context) error {
+func runChildProcess(ctx context.Context) error {
 	i := slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == flag.Arg(0) })
 	connect := clients[flag.Arg(1)]
 	if i < 0 || connect == nil {
@@ -141,11 +141,11 @@ func takeTurn(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	measured := rates{}
+	measured := ratesByLoad{}
 	if err := scenarios[i].run(ctx, c, measured); err != nil {
 		return err
 	}
-	if err := c.remove(ctx); err != nil {
+	if err := c.deleteTopicAndClose(ctx); err != nil {
 		return err
 	}
 	return json.NewEncoder(os.Stdout).Encode(measured)

@@ -18,10 +18,10 @@ import (
 )
 
 // putTime is how long a write to the bucket takes, on top of MinIO's own time.
-const putTime = 50 * time.Millisecond
+const bucketPutDelay = 50 * time.Millisecond
 
 // servers are the processes that the comparison has started.
-type servers struct {
+type serverProcesses struct {
 	ctx       context.Context //nolint:containedctx // their lifetime
 	cancel    context.CancelFunc
 	dir       string
@@ -29,13 +29,13 @@ type servers struct {
 	processes []*exec.Cmd
 }
 
-func newServers(ctx context.Context, dir string) *servers {
-	s := &servers{dir: dir, env: os.Environ()}
+func newServerProcesses(ctx context.Context, dir string) *serverProcesses {
+	s := &serverProcesses{dir: dir, env: os.Environ()}
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	return s
 }
 
-func (s *servers) stop() {
+func (s *serverProcesses) stop() {
 	s.cancel()
 	for _, p := range s.processes {
 		_ = p.Wait() // it was killed
@@ -43,27 +43,27 @@ func (s *servers) stop() {
 }
 
 // racers starts the servers, and returns who takes part in each scenario.
-func (s *servers) racers() (map[string][]racer, error) {
+func (s *serverProcesses) startBenchmarkTargets() (map[string][]benchmarkTarget, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
 	var errs [3]error
 	var plain, copied, redis string
-	plain, errs[0] = s.oncelog("plain")
-	copied, errs[1] = s.oncelogWithBucket()
+	plain, errs[0] = s.startOncelog("plain")
+	copied, errs[1] = s.startOncelogWithBucket()
 	redis, errs[2] = s.start("redis", "redis-server", func(host, port string) []string {
 		return []string{
 			"--bind", host, "--port", port, "--dir", s.dir,
 			"--save", "", "--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0",
 		}
 	})
-	ours := func(url string) []racer {
-		return []racer{{"oncelog", self, "oncelog", url}, {"release", *release, "oncelog", url}}
+	ours := func(url string) []benchmarkTarget {
+		return []benchmarkTarget{{"oncelog", self, "oncelog", url}, {"release", *release, "oncelog", url}}
 	}
-	franz := racer{"franz-go", self, "franz-go", *kafka}
-	return map[string][]racer{
-		"waiting": append(ours(plain), franz, racer{"rueidis", self, "rueidis", redis}),
+	franz := benchmarkTarget{"franz-go", self, "franz-go", *kafka}
+	return map[string][]benchmarkTarget{
+		"waiting": append(ours(plain), franz, benchmarkTarget{"rueidis", self, "rueidis", redis}),
 		"bulk":    append(ours(plain), franz),
 		"spread":  append(ours(plain), franz),
 		"bucket":  ours(copied),
@@ -71,13 +71,13 @@ func (s *servers) racers() (map[string][]racer, error) {
 }
 
 // oncelog starts a server and returns its URL. The clients' first request does not retry, so it waits until the server is ready.
-func (s *servers) oncelog(name string, flags ...string) (string, error) {
+func (s *serverProcesses) startOncelog(name string, flags ...string) (string, error) {
 	ready := filepath.Join(s.dir, name+".url")
 	address, err := s.start(name, *program, func(host, port string) []string {
 		return append([]string{"serve", "--data", filepath.Join(s.dir, name), "--listen", host + ":" + port, "--listen-file", ready}, flags...)
 	})
 	if err == nil {
-		err = s.await(name, func() error {
+		err = s.awaitReady(name, func() error {
 			_, err := os.Stat(ready)
 			return err
 		})
@@ -86,7 +86,7 @@ func (s *servers) oncelog(name string, flags ...string) (string, error) {
 }
 
 // oncelogWithBucket starts a server whose second copy is in the MinIO of .ci/minio, behind a proxy that delays each PUT.
-func (s *servers) oncelogWithBucket() (string, error) {
+func (s *serverProcesses) startOncelogWithBucket() (string, error) {
 	minio, err := url.Parse(os.Getenv("ONCELOG_TEST_MINIO"))
 	if err != nil {
 		return "", err
@@ -96,7 +96,7 @@ func (s *servers) oncelogWithBucket() (string, error) {
 	proxy.ErrorLog = log.New(io.Discard, "", 0) // MinIO hangs up on the writes that a server's first checks expect to fail
 	distant := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
-			time.Sleep(putTime)
+			time.Sleep(bucketPutDelay)
 		}
 		proxy.ServeHTTP(w, r)
 	}))
@@ -113,11 +113,11 @@ func (s *servers) oncelogWithBucket() (string, error) {
 			return "", fmt.Errorf("%s: %w: %s", step[0], err, out)
 		}
 	}
-	return s.oncelog("copied", "--bucket", bucket)
+	return s.startOncelog("copied", "--bucket", bucket)
 }
 
 // start starts a server on a free port, and returns its address when it listens.
-func (s *servers) start(name, program string, args func(host, port string) []string) (string, error) {
+func (s *serverProcesses) start(name, program string, args func(host, port string) []string) (string, error) {
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
@@ -138,7 +138,7 @@ func (s *servers) start(name, program string, args func(host, port string) []str
 		return "", err
 	}
 	s.processes = append(s.processes, cmd)
-	return address, s.await(name, func() error {
+	return address, s.awaitReady(name, func() error {
 		conn, err := net.Dial("tcp", address)
 		if err != nil {
 			return err
@@ -148,7 +148,7 @@ func (s *servers) start(name, program string, args func(host, port string) []str
 }
 
 // await waits until a server is ready. If that takes a minute, it fails with the server's output.
-func (s *servers) await(name string, ready func() error) error {
+func (s *serverProcesses) awaitReady(name string, ready func() error) error {
 	for start := time.Now(); ; time.Sleep(20 * time.Millisecond) {
 		err := ready()
 		if err == nil {
