@@ -16,9 +16,9 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// This file keeps programs working that were written for the first release. New programs need none of it.
+// This file keeps programs that were written for the first release working. New programs need none of it.
 
-// Follow yields records from r.Offset on, and waits for new ones until ctx ends.
+// Follow yields records starting at r.Offset, and waits for new ones until ctx ends.
 //
 // Deprecated: Use [Client.Read] with r.Wait.
 func (c *Client) Follow(ctx context.Context, topic string, partition int, r Read) iter.Seq2[openapi.StoredRecord, error] {
@@ -41,23 +41,24 @@ func (c *Client) Follow(ctx context.Context, topic string, partition int, r Read
 // Deprecated: Use [batch.KeyPartition].
 func KeyPartition(key []byte, partitions int) int { return batch.KeyPartition(key, partitions) }
 
-// Stats are a producer's counts since it was made.
+// Stats holds a producer's counters since it was created.
 //
 // Deprecated: Count the events of [WithHook].
 type Stats struct {
-	Sent          int64 // records taken by Send
-	Acked         int64 // records stored
-	Duplicates    int64 // stored records whose acknowledged request was a repeat
-	Failed        int64 // records that failed
-	Retries       int64 // requests after the first of each batch
-	BufferedBytes int64 // held by records without an outcome
+	Sent          int64 // records accepted by Send
+	Acked         int64 // records acknowledged by the server
+	Duplicates    int64 // acknowledged records that an earlier attempt had already stored
+	Failed        int64 // accepted records that later failed
+	Retries       int64 // append requests other than each batch's first
+	BufferedBytes int64 // buffer space used by records that have no outcome yet
 }
 
-// Stats returns the producer's counts.
+// Stats returns a snapshot of the producer's counters.
 //
 // Deprecated: Count the events of [WithHook].
 func (p *Producer) Stats() Stats {
-	// Outcomes are read first, so that none is counted without its record.
+	// Read the outcome counters before the number of accepted records, so that Acked plus Failed never exceeds
+	// Sent.
 	c := &p.stats
 	s := Stats{
 		Duplicates: c.duplicates.Load(), Acked: c.acked.Load(), Failed: c.failed.Load(),
@@ -72,10 +73,10 @@ func (p *Producer) Stats() Stats {
 	return s
 }
 
-// statsCounters are the outcomes behind [Stats].
+// statsCounters holds the counters from which [Producer.Stats] is computed.
 type statsCounters struct {
 	acked, duplicates, failed, retries atomic.Int64
-	released                           atomic.Int64 // bytes of the buffer
+	released                           atomic.Int64 // total bytes of buffer space that completed batches have released
 }
 
 func (c *statsCounters) countAttempt(number int) {
@@ -98,7 +99,7 @@ func (c *statsCounters) countOutcome(b *pendingBatch, r batchResult) {
 
 // Hook has a method for each event of a [Producer].
 //
-// Deprecated: [WithHook] takes a function. [HookFunc] makes one of a Hook.
+// Deprecated: [WithHook] takes a function. [HookFunc] converts a Hook to such a function.
 type Hook interface {
 	OnAttempt(a Attempt)
 	OnBatch(b BatchOutcome)
@@ -119,7 +120,7 @@ func (NoHook) OnBatch(BatchOutcome) {}
 // OnReset does nothing.
 func (NoHook) OnReset(Reset) {}
 
-// HookFunc returns a function for [WithHook] that passes each event to its method of h.
+// HookFunc returns a function for [WithHook] that passes each event to the matching method of h.
 func HookFunc(h Hook) func(event any) {
 	return func(event any) {
 		switch e := event.(type) {
@@ -133,12 +134,12 @@ func HookFunc(h Hook) func(event any) {
 	}
 }
 
-// Encoding is a content coding of a request's body.
+// Encoding is the Content-Encoding of a request's body.
 //
 // Deprecated: [WithCompression] takes no argument, and always uses Zstandard.
 type Encoding string
 
-// The codings that a server takes.
+// These are the content encodings that the server accepts.
 //
 // Deprecated: [WithCompression] takes no argument, and always uses Zstandard.
 const (
@@ -152,7 +153,7 @@ const (
 // Deprecated: Set Protocols in the transport of [WithTransport].
 type Protocol int
 
-// The protocols.
+// These are the choices of HTTP version for [WithProtocol].
 //
 // Deprecated: Set Protocols in the transport of [WithTransport].
 const (
@@ -181,7 +182,8 @@ func WithProtocol(p Protocol) ClientOption {
 // Deprecated: Set RootCAs in [WithTLSConfig].
 func WithCAFile(path string) ClientOption { return func(c *Client) { c.caFile = path } }
 
-// trustCAFile puts the authorities of [WithCAFile] into a copy of the client's TLS configuration.
+// trustCAFile loads the root CAs from the file given to [WithCAFile] into a copy of the client's TLS
+// configuration.
 func (c *Client) trustCAFile() error {
 	if c.caFile == "" {
 		return nil
@@ -198,14 +200,14 @@ func (c *Client) trustCAFile() error {
 	return nil
 }
 
-// WithMaxRequests limits the requests at a time over all partitions. Default: 128.
+// WithMaxRequests limits the number of concurrent requests across all partitions. The default is 128.
 //
 // Deprecated: Use [WithMaxInFlight], or limit the connections in the transport of [WithTransport].
 func WithMaxRequests(n int) Option { return optionFunc(func(c *config) { c.maxRequests = n }) }
 
-// WithMetadataAge sets how often a topic's number of partitions is asked for again. Default: 5 min.
+// WithMetadataAge sets how long a topic's partition count is cached. The default is 5 minutes.
 //
-// Deprecated: The default suits, because partitions are only ever added.
+// Deprecated: The default is always safe, because partitions are never removed.
 func WithMetadataAge(d time.Duration) Option {
 	return optionFunc(func(c *config) { c.metadataMaxAge = d })
 }

@@ -12,26 +12,32 @@ import (
 	"github.com/oncelog/oncelog/producer/internal/page"
 )
 
-// emptyPollDelay is how long Read waits after an empty response that came at once.
+// emptyPollDelay is how long a reader pauses after a poll that returned early without records. It prevents a
+// busy loop.
 const emptyPollDelay = 200 * time.Millisecond
 
-// The pages of Read begin with firstPage records, which is the server's default, and grow by pageGrowth.
+// Read first requests firstPageRecords records, which is the server's default, and multiplies the limit by
+// pageGrowthFactor after each full page.
 const firstPageRecords, pageGrowthFactor = 100, 4
 
-// backlogPages is how many pages in a row must end before the high watermark until Read switches to stored batches.
-// The server cannot cut a stored batch to a small limit, so a loop that wants few records is better served by JSON.
+// backlogPages is how many consecutive pages must end before the high watermark for Read to switch from JSON to
+// binary batches. The server returns only whole batches, so JSON is cheaper for a caller that wants few
+// records.
 const backlogPages = 3
 
-// Read yields the records from r.Offset up to the end of a partition. With r.Wait it follows the
-// partition until the topic is closed, and waits for a missing topic as [Client.AwaitTopic] does. Temporary
-// failures are retried until ctx ends. Any other error, such as [CodePositionLost], is yielded
-// once and ends the sequence, as does the end of ctx.
+// Read returns an iterator over a partition's records, from r.Offset to the end. If r.Wait is set, it keeps
+// waiting for new records until the topic is closed, and waits for a missing topic as [Client.AwaitTopic] does.
 //
-// Unless r.Limit is set, Read asks for more records each time that a response is full. So it catches up quickly, and a
-// loop that stops early has fetched only a few times as many records as it has used. r.MaxBytes bounds each response.
+// Temporary failures are retried until ctx ends. Any other error, such as [CodePositionLost] or ctx's error, is
+// yielded once and ends the iteration.
 //
-// Read fetches a long backlog as stored batches, and requests the next page while the loop handles the current one.
-// The records are the same either way. Setting Limit, MaxBytes, Base64, Exact, Where or Contains turns this off.
+// Unless r.Limit is set, Read requests a larger page after each full one. It therefore catches up quickly,
+// while a loop that stops early fetches only a few times as many records as it uses. r.MaxBytes limits the size
+// of each response.
+//
+// Read fetches a long backlog as binary batches, and prefetches the next page while the loop handles the
+// current one. The records are the same either way. Setting Limit, MaxBytes, Base64, Exact, Where or Contains
+// turns this optimization off.
 func (c *Client) Read(ctx context.Context, topic string, partition int, r Read) iter.Seq2[Stored, error] {
 	return func(yield func(Stored, error) bool) {
 		reader := partitionReader{client: c, topic: topic, partition: partition, options: r}
@@ -51,7 +57,8 @@ func (c *Client) Scan(ctx context.Context, topic string, partition int, r Read) 
 	}
 }
 
-// canUseStoredBatches reports whether whole stored batches can serve the read. The server neither cuts, filters nor converts them.
+// canUseStoredBatches reports whether the read can be served with binary batches as they are stored. That rules
+// out limits, filters and value conversions, which the server does not apply to stored batches.
 func (r Read) canUseStoredBatches() bool {
 	return r.Limit == 0 && r.MaxBytes == 0 && !r.Base64 && !r.Exact && r.Where == Conditions{} && r.Contains == ""
 }
@@ -61,10 +68,10 @@ type partitionReader struct {
 	client    *Client
 	topic     string
 	partition int
-	options   Read // as the caller gave them
-	scan      bool // records have no JSON, and may point into their page
+	options   Read // the caller's original options
+	scan      bool // set by Scan: Stored.JSON is nil, and records may share the response's buffer
 
-	request       Read // for the next page
+	request       Read // parameters of the request for the next page
 	pagesBehind   int  // consecutive pages that ended before the high watermark
 	batchFailures int  // consecutive requests for stored batches that failed
 
@@ -72,32 +79,35 @@ type partitionReader struct {
 	batches batchFetcher
 }
 
-// A recordPage is one response to a read. Its records are either in Records or in batches.
+// A recordPage is one response to a read. Its records are in Records for a JSON response, and in batches for a
+// binary one.
 type recordPage struct {
 	openapi.RecordList
 	batches []StoredBatch
-	count   int64 // of the records
+	count   int64 // number of records in the page
 }
 
 func (p *recordPage) caughtUp() bool { return p.NextOffset >= p.HighWatermark }
 
-// run yields page after page. When it returns, no request is in flight.
+// run fetches pages and yields their records until the iteration ends. When it returns, no request is in
+// flight.
 func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) bool) {
 	r.batches = batchFetcher{client: r.client, topic: r.topic, partition: r.partition, reuseBuffers: !r.scan}
 	defer r.batches.release()
 	r.request = r.options
 	r.request.UntilClosed = true
-	// The first request does not wait. If its response were lost after a long wait, a retry from Latest would skip records.
+	// The first request is not a long poll. If its response were lost after a long wait, a retry from Latest
+	// would skip the records that arrived during the wait.
 	r.request.Wait = 0
-	for from := int64(0); ; { // from is where the previous page ended.
+	for from := int64(0); ; { // from is the offset at which the previous page ended.
 		started := time.Now()
 		var p recordPage
 		if err := Retry(ctx, func() (err error) { p, err = r.fetchNextPage(ctx); return err }); err != nil {
 			yield(Stored{}, cmp.Or(ctx.Err(), err))
 			return
 		}
-		// A response that came at once and got no further has not waited for records: the server is draining,
-		// or no long poll gets through.
+		// Detect a response that returned early without progress, which happens when the server is shutting
+		// down or a proxy breaks long polls. The next request is then delayed to avoid a busy loop.
 		stalled := p.NextOffset <= from && (r.options.Wait == 0 || time.Since(started) < r.request.Wait/2)
 		r.advancePastPage(&p)
 		if len(p.batches) > 0 && !p.caughtUp() && !stalled {
@@ -114,7 +124,7 @@ func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) boo
 	}
 }
 
-// advancePastPage moves the next request past a page.
+// advancePastPage sets up the request for the page after p, and raises the page size if p was full.
 func (r *partitionReader) advancePastPage(p *recordPage) {
 	q := &r.request
 	q.Offset, q.Cursor, q.Wait = strconv.FormatInt(p.NextOffset, 10), p.Cursor, r.options.Wait
@@ -122,7 +132,8 @@ func (r *partitionReader) advancePastPage(p *recordPage) {
 		q.Limit = min(limit*pageGrowthFactor, page.MaxRecords)
 	}
 	r.pagesBehind++
-	if p.caughtUp() { // A follower may now wait for days, and should not hold the memory of large pages meanwhile.
+	// A reader that has caught up may wait for days, so free the buffers that large pages needed.
+	if p.caughtUp() {
 		r.pagesBehind, r.decoder = 0, page.Decoder{}
 		r.batches.release()
 	}
@@ -130,9 +141,9 @@ func (r *partitionReader) advancePastPage(p *recordPage) {
 
 // fetchNextPage makes one attempt to get the next page.
 //
-// Stored batches are only an optimization, so after any failure the read continues in JSON, which either succeeds or
-// reports the error. Each failure doubles the number of pages until the next attempt. A proxy that never lets batches
-// through therefore costs only a few requests.
+// Binary batches are only an optimization, so after any failure the read continues in JSON, which either
+// succeeds or reports the error. Each failure doubles the number of pages until batches are tried again. A
+// proxy that never lets batches through therefore costs only a few requests.
 func (r *partitionReader) fetchNextPage(ctx context.Context) (recordPage, error) {
 	if r.options.canUseStoredBatches() && r.pagesBehind>>r.batchFailures >= backlogPages {
 		r.decoder = page.Decoder{}
@@ -144,7 +155,9 @@ func (r *partitionReader) fetchNextPage(ctx context.Context) (recordPage, error)
 		r.batchFailures++
 		r.restartWithSmallPages()
 		if e, ok := errors.AsType[*Error](err); !ok || e.Retryable {
-			return recordPage{}, err // The caller backs off first, which honors Retry-After.
+			// Return the error, so that the retry loop backs off and honors Retry-After before the read falls
+			// back to JSON.
+			return recordPage{}, err
 		}
 	}
 	list, err := r.fetchJSON(ctx)
@@ -154,20 +167,24 @@ func (r *partitionReader) fetchNextPage(ctx context.Context) (recordPage, error)
 	return recordPage{RecordList: list, count: int64(len(list.Records))}, err
 }
 
-// restartWithSmallPages is called after a failure. Over a link that often breaks, a large page might never arrive whole.
+// restartWithSmallPages resets the page size after a failure. Over a link that often breaks, a large page might
+// never arrive whole.
 func (r *partitionReader) restartWithSmallPages() {
 	r.request.Limit, r.pagesBehind = r.options.Limit, 0
 	r.batches.release()
 }
 
-// fetchJSON requests the next page as JSON. A follower that has read nothing yet waits for its topic to be created.
+// fetchJSON requests the next page as JSON. If the read has Wait set and has not received a page yet, it also
+// waits for a missing topic to be created.
 func (r *partitionReader) fetchJSON(ctx context.Context) (openapi.RecordList, error) {
 	list, err := r.client.fetchRecords(ctx, r.topic, r.partition, r.request, &r.decoder)
 	if r.options.Wait == 0 || r.request.Cursor != "" || !errors.Is(err, CodeUnknownTopic) {
 		return list, err
 	}
 	if n, err := strconv.ParseInt(r.request.Offset, 10, 64); err != nil || n < 0 {
-		r.request.Offset = Earliest // All the topic's records arrive after this read began.
+		// The topic does not exist yet, so all of its records will be newer than this read. Starting at Latest
+		// would skip the first ones.
+		r.request.Offset = Earliest
 	}
 	if _, err := r.client.AwaitTopic(ctx, r.topic); err != nil {
 		return list, err
@@ -175,7 +192,8 @@ func (r *partitionReader) fetchJSON(ctx context.Context) (openapi.RecordList, er
 	return r.client.fetchRecords(ctx, r.topic, r.partition, r.request, &r.decoder)
 }
 
-// yieldPage yields the records of a page that was requested from an offset. It reports whether the loop continues.
+// yieldPage yields the records of p, which was requested at offset from. It returns false if the iteration must
+// stop.
 func (r *partitionReader) yieldPage(p *recordPage, from int64, yield func(Stored, error) bool) bool {
 	if len(p.batches) > 0 {
 		d := batchDecoder{topic: r.topic, partition: r.partition, scan: r.scan}
@@ -186,7 +204,8 @@ func (r *partitionReader) yieldPage(p *recordPage, from int64, yield func(Stored
 		if r.scan {
 			record.JSON = nil
 		} else {
-			record.JSON = new(p.Records[i]) // This is a copy, because the next page overwrites the list.
+			// Copy the record, because decoding the next page overwrites p.Records.
+			record.JSON = new(p.Records[i])
 		}
 		if !yield(record, err) || err != nil {
 			return false

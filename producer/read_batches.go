@@ -8,16 +8,17 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// A batchFetcher fetches the pages of a backlog as stored batches. It holds at most two: the page that the loop is
-// handling, and the one after it. Only the loop's goroutine calls its methods, except for fetch.
+// A batchFetcher fetches and prefetches pages of binary batches for a reader that is catching up. It holds at
+// most two pages: the one being yielded, and the next. Only the reader's goroutine calls its methods, except
+// for fetch.
 type batchFetcher struct {
 	client       *Client
 	topic        string
 	partition    int
-	reuseBuffers bool // no record points into its page, so the page after the next may overwrite it
+	reuseBuffers bool // records are copied out of each page, so its buffer can be reused
 
 	buffers    [2]*bytes.Buffer
-	prefetched chan fetchResult   // gets the result of the prefetch; nil if there is none
+	prefetched chan fetchResult   // receives the result of the prefetch; nil if none was started
 	cancel     context.CancelFunc // cancels the prefetch
 }
 
@@ -40,7 +41,8 @@ func (f *batchFetcher) prefetch(ctx context.Context, request Read) {
 
 // next returns the prefetched page, or sends the request if there is no prefetch.
 func (f *batchFetcher) next(ctx context.Context, request Read) (recordPage, error) {
-	if err := ctx.Err(); err != nil { // A canceled loop gets no further page, even if one has arrived.
+	// After cancellation, return no further page, even if one has been prefetched.
+	if err := ctx.Err(); err != nil {
 		return recordPage{}, err
 	}
 	if f.prefetched == nil {
@@ -60,7 +62,8 @@ func (f *batchFetcher) release() {
 	f.prefetched, f.buffers = nil, [2]*bytes.Buffer{}
 }
 
-// nextBuffer returns the memory for a page. It is never that of the previous page, which the loop may still be handling.
+// nextBuffer returns a buffer for the next page. It never returns the previous page's buffer, whose records may
+// still be in use.
 func (f *batchFetcher) nextBuffer() *bytes.Buffer {
 	if !f.reuseBuffers {
 		return new(bytes.Buffer)
@@ -72,7 +75,7 @@ func (f *batchFetcher) nextBuffer() *bytes.Buffer {
 	return f.buffers[0]
 }
 
-// fetch reads one page into body and verifies its checksums, so no record of a damaged page is yielded.
+// fetch reads one page into body and verifies its checksums, so that no record of a corrupt page is yielded.
 func (f *batchFetcher) fetch(ctx context.Context, request Read, body *bytes.Buffer) (p recordPage, err error) {
 	p.RecordList, err = f.client.readAsMediaType(ctx, f.topic, f.partition, request, batch.ContentType, body, func() (pageSummary, error) {
 		batches, got, err := parseStoredBatches(body.Bytes())

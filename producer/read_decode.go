@@ -9,14 +9,15 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// timestampLayout is how the server writes the time of a record in JSON.
+// timestampLayout is the format of record timestamps in the server's JSON.
 const timestampLayout = "2006-01-02T15:04:05.000Z"
 
-// A batchDecoder turns the stored batches of one page into the records that [ParseRecord] would make of the server's JSON.
+// A batchDecoder decodes the binary batches of one page. Its records are identical to those that [ParseRecord]
+// returns for a JSON response.
 type batchDecoder struct {
 	topic     string
 	partition int
-	scan      bool // records have no JSON, and point into their page
+	scan      bool // set by Scan: Stored.JSON is nil, and keys and values share the response's buffer
 
 	// Consecutive records usually have the same media type and time, so the last conversion of each is cached.
 	contentType   string
@@ -24,7 +25,7 @@ type batchDecoder struct {
 	timestamp     time.Time
 	timestampText string
 
-	scratch []byte // for encoding base64
+	scratch []byte // reusable buffer for base64 encoding
 }
 
 // yieldRecords yields the records of verified batches, and reports whether the loop continues. It skips the records
@@ -68,7 +69,7 @@ func (d *batchDecoder) yieldRecords(batches []StoredBatch, from int64, yield fun
 	return true
 }
 
-// formatOf returns the format of a key or value. A missing one has FormatAuto.
+// formatOf returns the [Format] of a stored key or value, or FormatAuto if the key or value is nil.
 func formatOf(content []byte, form batch.Form) Format {
 	switch {
 	case content == nil:
@@ -81,7 +82,8 @@ func formatOf(content []byte, form batch.Form) Format {
 	return FormatBytes
 }
 
-// decodeRawValue returns the value of a record that was stored as a raw body, and the format that its media type gives it.
+// decodeRawValue returns the value of a record that was stored as a raw HTTP body, and the [Format] that its
+// Content-Type implies.
 func (d *batchDecoder) decodeRawValue(r *batch.Record) ([]byte, Format) {
 	if r.ContentType != d.contentType {
 		d.contentType = r.ContentType
@@ -101,12 +103,14 @@ func copyBytes(b []byte) []byte {
 	return copied
 }
 
-// toJSON returns what the server would have sent for a record, and a copy of the partition number for that record.
+// toJSON builds the JSON representation that the server would have sent for r. It also returns a new pointer to
+// the partition number, for r.Partition.
 func (d *batchDecoder) toJSON(r *Stored) (_ *openapi.StoredRecord, partition *int) {
 	if !r.Timestamp.Equal(d.timestamp) {
 		d.timestamp, d.timestampText = r.Timestamp, r.Timestamp.Format(timestampLayout)
 	}
-	// Read spends most of its time allocating, so the targets of three pointers share one allocation.
+	// Read spends most of its time allocating, so the JSON record, its value string and its partition number
+	// share one allocation.
 	fields := new(struct {
 		json      openapi.StoredRecord
 		value     string

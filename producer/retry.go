@@ -10,44 +10,55 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// errorClass is what an answer means for the batch that was sent.
+// An errorClass says what the result of an append request means for its batch, and so whether the batch is
+// retried, split or failed.
 type errorClass uint8
 
 const (
-	// stored: now or before.
+	// stored means that the server has the batch, from this request or from an earlier attempt.
 	stored errorClass = iota
-	// unknown: it may be stored. Only the same again finds out.
+	// unknown means that the server may have stored the batch. Resending it with the same sequence is safe, and
+	// resolves the outcome.
 	unknown
-	// notSent: the request did not leave this machine.
+	// notSent means that the request never left this machine, for example because no connection could be made.
 	notSent
-	// retryable: refused, and the same may be taken in a moment.
+	// retryable means that the server rejected the batch for a temporary reason, and may accept it after a
+	// backoff.
 	retryable
-	// outOfOrder: refused because an earlier sequence is missing.
+	// outOfOrder means that the server rejected the batch because an earlier sequence number is missing.
 	outOfOrder
-	// batchTooLarge: refused as too large.
+	// batchTooLarge means that the server or a proxy rejected the batch for its size. Smaller parts of it may
+	// be accepted.
 	batchTooLarge
-	// rejected: for good, by what it is.
+	// rejected means that the batch was rejected permanently, so a retry would fail too.
 	rejected
-	// producerExpired: refused because the server has let the producer's state go, and has
-	// said what it had stored.
+	// producerExpired means that the server rejected the batch because the producer's state has expired. The
+	// response contains the last stored sequence, if the server still knows it.
 	producerExpired
-	// unknownProducerID: the server does not know the producer id.
+	// unknownProducerID means that the server does not know the producer ID, so a new one must be allocated.
 	unknownProducerID
-	// sequenceConflict: the sequences are taken by another payload or other boundaries.
+	// sequenceConflict means that the server has already stored the batch's sequence numbers, but with a
+	// different payload or different batch boundaries.
 	sequenceConflict
-	// fatal: nothing that this producer sends will be taken any more.
+	// fatal means that the server will accept nothing more from this producer, for example because it has been
+	// fenced.
 	fatal
 )
 
-// classify is the retry table. Statuses that a proxy may have sent, or that a server may send after the
-// commit, all mean unknown, whatever their text: a request that was doubled on its way has two
-// outcomes and one answer. Neither is a proxy's 4xx a proof that nothing was stored, and it may pass.
+// classify maps the error of a request to the class that decides how its batch is retried. A nil error means
+// that the batch is stored.
+//
+// The statuses 408, 429 and 5xx mean an unknown outcome, even if the body says not-applied. A proxy may have
+// sent them, the server may have sent them after committing, or the request may have been duplicated in
+// transit, so that the response describes only one of two copies. A proxy's 4xx other than 413 is unknown too:
+// it does not prove that nothing was stored, and its cause may be temporary.
 func classify(e *Error) errorClass {
 	switch {
 	case e == nil:
 		return stored
 	case e.Code == CodeProducerFenced, e.Code == CodeProducersExhausted:
-		return fatal // whatever became of the batch
+		// These errors stop the producer whether or not the batch was stored.
+		return fatal
 	case e.Status == http.StatusRequestTimeout, e.Status == http.StatusTooManyRequests, e.Status >= 500:
 		return unknown
 	case e.Status == 0 && e.Code == CodeInvalidArgument:
@@ -55,7 +66,8 @@ func classify(e *Error) errorClass {
 	case e.Status == 0 && e.Outcome == openapi.NotApplied:
 		return notSent
 	case e.Status == http.StatusRequestEntityTooLarge && e.Err == nil:
-		return batchTooLarge // of an answer that was cut off, the status alone proves nothing
+		// A 413 counts only if the whole response arrived. The status of a truncated response proves nothing.
+		return batchTooLarge
 	case !e.FromServer, e.Outcome != openapi.NotApplied:
 		return unknown
 	}
@@ -79,27 +91,28 @@ func classify(e *Error) errorClass {
 	}
 }
 
-// isRetryableRejection reports whether e is a response that refuses a request only for the moment. A proxy may have
-// duplicated that request, and the server may accept the copy even after the client has given up.
+// isRetryableRejection reports whether e is an HTTP response that rejects a request only temporarily. A proxy
+// may have duplicated that request, and the server may accept the copy even after the client has given up.
 func isRetryableRejection(e *Error) bool { return e != nil && e.Status != 0 && e.Retryable }
 
-// rejectionAppliesToAllAttempts reports whether e is a final refusal that a copy of an earlier attempt would have got too. A refusal
-// of the credentials is not, because they may have been valid when the copy arrived.
+// rejectionAppliesToAllAttempts reports whether e is a permanent rejection that the server would also have
+// given to a duplicate of any earlier attempt. A 401 or 403 does not qualify, because the credentials may have
+// been valid when the duplicate arrived.
 func rejectionAppliesToAllAttempts(e *Error) bool {
 	return !e.Retryable && e.Status != 0 && e.Status != http.StatusUnauthorized && e.Status != http.StatusForbidden
 }
 
-// backoff is how long to wait before trying again: base, doubled per failure up to
-// max, plus or minus a fifth, so that many clients do not come back as one (Kafka's
-// retry.backoff.ms, KIP-580).
+// A backoff is an exponential backoff policy. The delay starts at base and doubles with each failure, up to
+// max. It has 20% jitter, so that clients do not all retry at once (like Kafka's retry.backoff.ms; see
+// KIP-580).
 type backoff struct {
 	base, max time.Duration
 }
 
 var defaultBackoff = backoff{base: 100 * time.Millisecond, max: time.Second}
 
-// delay is the wait after a number of failures in a row, or what the server asks for if that
-// is longer.
+// delay returns the wait before the next attempt. failures is the number of consecutive failures before the
+// latest one. The server's Retry-After takes precedence if it is longer.
 func (b backoff) delay(failures int, retryAfter time.Duration) time.Duration {
 	d := b.max
 	if failures < 30 && b.base<<failures < b.max {
@@ -109,9 +122,12 @@ func (b backoff) delay(failures int, retryAfter time.Duration) time.Duration {
 	return max(d, retryAfter)
 }
 
-// Retry calls try until it succeeds, fails for good, or ctx ends, with growing pauses. It then
-// returns the last error. Fit for requests that may be repeated: reads, claims, commits, and
-// appends with a sequence or a key.
+// Retry calls try until it succeeds, until it returns anything but a retryable [*Error], or until ctx ends. It
+// returns the error of the last call. Between calls it backs off exponentially from 100 ms to 1 s, or for as
+// long as the server's Retry-After header asks.
+//
+// Use Retry only for requests that are safe to repeat: reads, claims, commits, and appends with a [Sequence] or
+// an idempotency key.
 func Retry(ctx context.Context, try func() error) error { return retry(ctx, defaultBackoff, try) }
 
 func retry(ctx context.Context, b backoff, try func() error) error {
@@ -124,7 +140,7 @@ func retry(ctx context.Context, b backoff, try func() error) error {
 	}
 }
 
-// sleep waits for d and reports whether ctx outlived it.
+// sleep waits for d and returns true, or returns false as soon as ctx ends.
 func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -11,8 +11,8 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// laneTest drives a sequenced lane by hand: what cannot be brought about through a
-// server, or only by chance.
+// laneTest drives an idempotentTracker directly, to reach states that a real server
+// produces only by chance, or never.
 type laneTest struct {
 	*testing.T
 	lane     *idempotentTracker

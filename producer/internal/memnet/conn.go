@@ -10,13 +10,14 @@ import (
 	"time"
 )
 
-// bufferedPipe is one direction of a connection. Its buffer has no limit. With [net.Pipe], which has no buffer, a server
-// that answers before it has read the whole request would wait for the client, and the client for the server.
+// A bufferedPipe is one direction of a connection, with an unbounded buffer. The unbuffered [net.Pipe] would
+// deadlock when a server responds before it has read the whole request, because both sides would block in a
+// write.
 type bufferedPipe struct {
 	mu       sync.Mutex
 	changed  sync.Cond
 	unread   bytes.Buffer
-	deadline time.Time // of reads
+	deadline time.Time // read deadline; zero means none
 
 	readerClosed, writerClosed bool
 }
@@ -27,7 +28,7 @@ func newBufferedPipe() *bufferedPipe {
 	return p
 }
 
-// updateAndBroadcast calls f under the lock, and wakes the reader.
+// updateAndBroadcast calls f with p.mu held, and then wakes any blocked reader.
 func (p *bufferedPipe) updateAndBroadcast(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -35,7 +36,7 @@ func (p *bufferedPipe) updateAndBroadcast(f func()) {
 	p.changed.Broadcast()
 }
 
-// waitForChange returns after the next change, or at the deadline. The caller holds mu.
+// waitForChange blocks until the pipe's state changes or the read deadline passes. The caller must hold p.mu.
 func (p *bufferedPipe) waitForChange() {
 	if !p.deadline.IsZero() {
 		timer := time.AfterFunc(time.Until(p.deadline), func() { p.updateAndBroadcast(func() {}) })
@@ -44,7 +45,7 @@ func (p *bufferedPipe) waitForChange() {
 	p.changed.Wait()
 }
 
-// conn is one end of a connection.
+// A conn is one end of an in-memory connection. It implements [net.Conn].
 type conn struct{ in, out *bufferedPipe }
 
 func (c *conn) Read(b []byte) (int, error) {
@@ -81,7 +82,7 @@ func (c *conn) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// Close lets the other end read what has been written.
+// Close closes both directions. The peer can still read the data that was already written.
 func (c *conn) Close() error {
 	c.in.updateAndBroadcast(func() { c.in.readerClosed = true })
 	c.out.updateAndBroadcast(func() { c.out.writerClosed = true })

@@ -1,5 +1,6 @@
-// Package memnet connects HTTP clients and servers in memory, so that tests can run both in a bubble of
-// [testing/synctest]. The clock of a bubble stands still while a goroutine waits for a real socket.
+// Package memnet connects HTTP clients and servers in memory, so that tests can run both in a
+// [testing/synctest] bubble. Real sockets do not work there, because the fake clock does not advance while a
+// goroutine waits for one. Start with [Listen], in listener.go.
 package memnet
 
 import (
@@ -13,14 +14,14 @@ import (
 // address is the address of every listener and connection.
 var address = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 80}
 
-// Listener is a [net.Listener] that only its own Dial method reaches.
+// A Listener is an in-memory [net.Listener]. Clients connect to it with [Listener.Dial].
 type Listener struct {
 	conns  chan net.Conn
 	closed chan struct{}
 	once   sync.Once
 }
 
-// Listen returns a new listener. Call it inside the bubble that uses the listener.
+// Listen returns a new listener. Call it inside the synctest bubble that uses the listener.
 func Listen() *Listener {
 	return &Listener{conns: make(chan net.Conn), closed: make(chan struct{})}
 }
@@ -35,7 +36,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close refuses new connections, and leaves the others open.
+// Close stops accepting connections. Existing connections stay open.
 func (l *Listener) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	return nil
@@ -44,7 +45,7 @@ func (l *Listener) Close() error {
 // Addr implements [net.Listener].
 func (*Listener) Addr() net.Addr { return address }
 
-// Dial connects to the listener, whatever the network and the address are.
+// Dial connects to the listener. It ignores its network and address arguments.
 func (l *Listener) Dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	up, down := newBufferedPipe(), newBufferedPipe()
 	select {

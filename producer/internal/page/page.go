@@ -1,8 +1,10 @@
-// Package page decodes the answers that hold records.
+// Package page decodes the JSON responses that contain records. Start with [Decoder.Decode] in page.go; scan.go
+// has the tokenizer.
 //
-// Readers spend most of their time here, so lists and claims have a fast path. It takes only the exact layout in which
-// the server writes them. Anything else goes to the general decoder: another order of members, a member of a later
-// release, and every fault. So the fast path changes no result and no error.
+// Readers spend most of their time here, so record lists and claim responses have a fast path, which accepts
+// only the exact layout that the server writes. Anything else falls back to the standard JSON decoder: a
+// different field order, a field from a later release, or malformed input. The fast path therefore never
+// changes a result or an error.
 package page
 
 import (
@@ -17,23 +19,25 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// MaxRecords is the most records that a server puts into one answer.
+// MaxRecords is the maximum number of records in one response from the server.
 const MaxRecords = 10_000
 
-// Decoder decodes one answer after the other in the same memory. The zero value is ready for use.
+// A Decoder decodes successive responses, and reuses its buffers between them. The zero value is ready for use.
 type Decoder struct {
 	body    bytes.Buffer
 	records []openapi.StoredRecord
 }
 
-// Decode reads an answer to its end, and decodes it into out. The server writes a JSON value as it was sent and adds
-// no whitespace of its own, so the whitespace around a value belongs to it. A signature may cover it.
+// Decode reads a response body to its end, and decodes it into out. It preserves the whitespace around each
+// record's JSON value: the server adds none of its own, so that whitespace is part of the value, and a
+// webhook's signature may cover it.
 //
 // The next call may overwrite the elements of a list's Records, but nothing that they point to.
 func (d *Decoder) Decode(r io.Reader, out any) error {
 	body := &d.body
 	body.Reset()
-	// The first try keeps up with the answer as it arrives, so client and server work at the same time.
+	// First try to decode the response while it is arriving, so that the client and the server work in
+	// parallel.
 	s := scanner{source: r, received: body, recordBuf: d.records}
 	if s.decodeFastPath(out) {
 		d.records = s.recordBuf
@@ -42,17 +46,18 @@ func (d *Decoder) Decode(r io.Reader, out any) error {
 	if s.readErr == nil {
 		_, s.readErr = body.ReadFrom(r)
 	}
-	if s.readErr != nil && s.readErr != io.EOF { //nolint:errorlint // an error that wraps it is a failure
+	if s.readErr != nil && s.readErr != io.EOF { //nolint:errorlint // a wrapped io.EOF is a read failure
 		return s.readErr
 	}
-	// The first try also fails for a record that is larger than what it has read ahead.
+	// Streaming also fails if a record is larger than the read-ahead buffer, so retry the fast path on the
+	// complete body.
 	if s = newBytesScanner(body.Bytes()); s.decodeFastPath(out) {
 		return nil
 	}
 	return decodeSlowPath(body.Bytes(), out)
 }
 
-// decodeSlowPath is the general decoder.
+// decodeSlowPath decodes body with the standard JSON decoder, but keeps the whitespace around raw values.
 func decodeSlowPath(body []byte, out any) error {
 	whole := json.UnmarshalFromFunc(func(d *jsontext.Decoder, to *jsonv1.RawMessage) error {
 		v, err := d.ReadValue()
@@ -66,7 +71,8 @@ func decodeSlowPath(body []byte, out any) error {
 	return json.Unmarshal(body, out, json.WithUnmarshalers(whole))
 }
 
-// decodeFastPath is the fast path. If it reports false, it has not changed out.
+// decodeFastPath decodes a record list or claim response in the server's exact layout. For any other input, it
+// returns false and leaves out unchanged.
 func (s *scanner) decodeFastPath(out any) bool {
 	s.readAhead()
 	switch out := out.(type) {
@@ -119,13 +125,15 @@ func (s *scanner) readClaimResponse() openapi.ClaimResponse {
 	return r
 }
 
-// readRecords reads the elements of an array into the memory of list, and then the closing bracket.
+// readRecords reads an array's records and its closing bracket. It reuses the capacity of list.
 func (s *scanner) readRecords(list []openapi.StoredRecord) []openapi.StoredRecord {
 	if list = list[:0]; list == nil {
 		list = []openapi.StoredRecord{}
 	}
 	for s.nextArrayElement(len(list)) {
-		if len(list) == cap(list) { // append grows a long list by only a quarter, and would copy it many times
+		// Quadruple the capacity, because append grows a long slice by only a quarter and would copy it many
+		// times.
+		if len(list) == cap(list) {
 			list = slices.Grow(list, 3*len(list))
 		}
 		list = append(list, openapi.StoredRecord{})
@@ -135,7 +143,8 @@ func (s *scanner) readRecords(list []openapi.StoredRecord) []openapi.StoredRecor
 	return list
 }
 
-// readRecord reads a record. Its members get memory of their own, so a program that keeps one does not keep the whole page.
+// readRecord reads one record into r. The fields are copied out of the response, so a program that keeps one
+// record does not keep the whole page in memory.
 func (s *scanner) readRecord(r *openapi.StoredRecord) {
 	r.Offset = s.expect(`{"offset":`).readInt()
 	if stamp := s.expect(`,"timestamp":`).readString(); string(stamp) != s.lastTimestamp {
@@ -160,7 +169,8 @@ func (s *scanner) readRecord(r *openapi.StoredRecord) {
 	s.expect("}")
 }
 
-// readOptionalString reads a member whose value is a string, or returns nil if it does not come next.
+// readOptionalString reads a string field if the input continues with name, which includes the comma, quotes
+// and colon. Otherwise it returns nil.
 func (s *scanner) readOptionalString(name string) *string {
 	if !s.accept(name) {
 		return nil

@@ -14,34 +14,36 @@ import (
 
 const whitespace = " \t\r\n"
 
-// scanner reads JSON whose layout is known. After anything unexpected it has failed, and its results mean nothing.
+// A scanner reads JSON whose exact layout is known. On unexpected input it sets failed, after which its results
+// must be discarded.
 type scanner struct {
-	rest   []byte // the end of what has arrived
+	rest   []byte // input that has been received but not yet parsed
 	failed bool
 
 	source   io.Reader
 	received *bytes.Buffer
-	readErr  error // of from; io.EOF: all has arrived
+	readErr  error // last error from source; io.EOF once all input has been received
 
-	lastTimestamp string // of the previous record: the records of a batch mostly have the same timestamp
-	stringBuf     []byte // of the last text
+	lastTimestamp string // the previous record's timestamp, reused because a batch's records usually share it
+	stringBuf     []byte // holds the result of the last readString call
 	values        *jsonValueReader
-	recordBuf     []openapi.StoredRecord // memory for the records of a list
+	recordBuf     []openapi.StoredRecord // reusable slice for the decoded records
 }
 
-// jsonValueReader finds the end of a record's JSON value, and checks it.
+// A jsonValueReader validates a record's JSON value and finds its end.
 type jsonValueReader struct {
 	source  bytes.Buffer
 	decoder jsontext.Decoder
 }
 
-// newBytesScanner returns a scanner for input that has arrived already.
+// newBytesScanner returns a scanner for a body that is already in memory.
 func newBytesScanner(body []byte) scanner { return scanner{rest: body, readErr: io.EOF} }
 
 const (
-	// readAheadBytes is how much input the scanner has before it begins a record, unless the input ends sooner.
+	// readAheadBytes is how much input the scanner buffers before it parses a record, unless the input ends
+	// sooner.
 	readAheadBytes = 32 << 10
-	// minReadBytes is the least room in bytes for one read.
+	// minReadBytes is the smallest buffer that the scanner passes to Read.
 	minReadBytes = 2 << 10
 )
 
@@ -51,19 +53,21 @@ func (s *scanner) readAhead() {
 		free := s.received.AvailableBuffer()[:s.received.Available()]
 		var n int
 		n, s.readErr = s.source.Read(free)
-		s.received.Write(free[:n]) // which is there already
+		// Read has already put the bytes into the buffer's spare capacity, so this Write only extends its
+		// length.
+		s.received.Write(free[:n])
 		s.rest = s.received.Bytes()[s.received.Len()-n-len(s.rest):]
 	}
 }
 
 func (s *scanner) fail() { s.rest, s.failed = nil, true }
 
-// parsedAllInput reports whether all of the input was as expected.
+// parsedAllInput reports whether the scanner reached the end of the input without a failure.
 func (s *scanner) parsedAllInput() bool {
-	return !s.failed && s.readErr == io.EOF && len(bytes.TrimLeft(s.rest, whitespace)) == 0 //nolint:errorlint // an error that wraps it is a failure
+	return !s.failed && s.readErr == io.EOF && len(bytes.TrimLeft(s.rest, whitespace)) == 0 //nolint:errorlint // a wrapped io.EOF is a read failure
 }
 
-// accept reads a literal if it comes next.
+// accept consumes literal if the input continues with it, and reports whether it did.
 func (s *scanner) accept(literal string) bool {
 	if len(s.rest) < len(literal) || string(s.rest[:len(literal)]) != literal {
 		return false
@@ -72,7 +76,8 @@ func (s *scanner) accept(literal string) bool {
 	return true
 }
 
-// expect reads a literal that must come next.
+// expect consumes literal, or marks the scanner as failed if the input continues with something else. It
+// returns s for chaining.
 func (s *scanner) expect(literal string) *scanner {
 	if !s.accept(literal) {
 		s.fail()
@@ -80,7 +85,8 @@ func (s *scanner) expect(literal string) *scanner {
 	return s
 }
 
-// nextArrayElement reports whether an array goes on after n elements. It reads the comma or the closing bracket.
+// nextArrayElement reports whether an array has another element after the n that were read. It consumes the
+// comma or the closing bracket.
 func (s *scanner) nextArrayElement(n int) bool {
 	if s.accept("]") {
 		return false
@@ -91,9 +97,9 @@ func (s *scanner) nextArrayElement(n int) bool {
 	return !s.failed
 }
 
-// readInt reads an integer that is not negative.
+// readInt reads a non-negative integer.
 func (s *scanner) readInt() (n int64) {
-	const maxDigits = 18 // so that it cannot overflow
+	const maxDigits = 18 // 18 digits cannot overflow an int64
 	i := 0
 	for ; i < len(s.rest) && s.rest[i]-'0' <= 9; i++ {
 		n = n*10 + int64(s.rest[i]-'0')
@@ -106,16 +112,18 @@ func (s *scanner) readInt() (n int64) {
 	return n
 }
 
-// shortEscapes has the byte that a backslash and a second byte stand for, or 0.
+// shortEscapes maps the character after a backslash to the byte that the JSON escape stands for, or to 0 if it
+// is not a two-character escape.
 var shortEscapes = [256]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t'}
 
-// readString reads a string, and returns its content. That is valid until the next call.
+// readString reads a JSON string and returns its unescaped content, which is valid until the next call.
 //
-// It copies eight bytes at a time, and keeps those before the first one that is special.
+// For speed, it copies eight bytes at a time, and keeps those before the first quote, backslash or control
+// character.
 func (s *scanner) readString() []byte {
 	quoted := s.rest
 	in, out := s.expect(`"`).rest, s.stringBuf[:0]
-	var seenBits uint64 // the bits of all words
+	var seenBits uint64 // OR of all words read; UTF-8 is validated only if a byte's high bit is set
 	for hasOtherEscapes := false; ; {
 		word := loadPaddedUint64(in)
 		out, seenBits = binary.LittleEndian.AppendUint64(out, word), seenBits|word
@@ -146,7 +154,7 @@ func (s *scanner) readString() []byte {
 	return nil
 }
 
-// unquote is for the rare strings with escapes such as \u001b.
+// unquote is the slow path for the rare strings with escapes such as \u001b.
 func (s *scanner) unquote(quoted []byte) []byte {
 	var err error
 	if s.stringBuf, err = jsontext.AppendUnquote(s.stringBuf[:0], quoted); err != nil {
@@ -155,7 +163,8 @@ func (s *scanner) unquote(quoted []byte) []byte {
 	return s.stringBuf
 }
 
-// loadPaddedUint64 returns the first eight bytes. If there are fewer, it adds zeros, which are special.
+// loadPaddedUint64 returns the first eight bytes of b in little-endian order. Shorter input is padded with
+// zeros, which count as control characters and so end the scan of a string.
 func loadPaddedUint64(b []byte) uint64 {
 	if len(b) >= 8 {
 		return binary.LittleEndian.Uint64(b)
@@ -165,17 +174,19 @@ func loadPaddedUint64(b []byte) uint64 {
 	return binary.LittleEndian.Uint64(padded[:])
 }
 
-// The lowest and the top bit of each byte in a word.
+// lowBits and highBits are masks for the lowest and the highest bit of each byte in a 64-bit word.
 const lowBits, highBits = 0x0101010101010101, 0x8080808080808080
 
-// quoteEscapeOrControlMask sets the top bit of the first byte in a word that is a quotation mark, a backslash or a control character. Each
-// subtraction borrows at the bytes that it looks for, so the bits above the first one may be wrong.
+// quoteEscapeOrControlMask returns a mask whose lowest set bit marks the first quote, backslash or control
+// character among word's eight bytes, or 0 if there is none. The subtractions borrow across bytes, so any
+// higher bits may be wrong.
 func quoteEscapeOrControlMask(word uint64) uint64 {
 	control, quote, backslash := word-lowBits*' ', (word^lowBits*'"')-lowBits, (word^lowBits*'\\')-lowBits
 	return (control | quote | backslash) &^ word & highBits
 }
 
-// readRawValue reads any JSON value, and returns it with the whitespace around it. A null is returned without.
+// readRawValue reads any JSON value, and returns it with the surrounding whitespace. A null is returned without
+// whitespace.
 func (s *scanner) readRawValue() []byte {
 	if s.values == nil {
 		s.values = new(jsonValueReader)

@@ -17,24 +17,24 @@ import (
 	"github.com/oncelog/oncelog/producer/consumer"
 )
 
-// client is a product's client, with a new topic.
+// A client is one of the client libraries being benchmarked, connected to a newly created topic.
 type client interface {
-	// store sends a record that a retry would not store twice, and waits for the answer.
+	// produceSync sends one record idempotently, and waits for its acknowledgement.
 	produceSync(ctx context.Context, value []byte) error
-	// remove deletes the topic and closes the client.
 	deleteTopicAndClose(ctx context.Context) error
 }
 
-// logClient is a client that also takes part in the loads without waiting callers.
+// A logClient is a client that also supports the asynchronous produce, read and consumer benchmarks.
 type logClient interface {
 	client
-	// flood sends n records, and then waits for all of them. It returns how many are stored.
+	// produceAsync sends n records without waiting, and then flushes. It returns how many were stored.
 	produceAsync(ctx context.Context, n int, value func(n int) []byte) (int64, error)
-	// read passes on the records of partition 0 until more returns false.
+	// readRecords calls yield for each record of partition 0, until yield returns false.
 	readRecords(ctx context.Context, yield func(offset int64, value []byte) bool) error
-	// scan is like read, with the client's fastest loop over records.
+	// scanRecords is like readRecords, but uses the library's fastest way to iterate over records.
 	scanRecords(ctx context.Context, yield func(offset int64, value []byte) bool) error
-	// work takes up to a hundred records and commits them, until more returns false.
+	// consumeAndCommit repeatedly fetches up to 100 records and commits their offsets, until yield returns
+	// false.
 	consumeAndCommit(ctx context.Context, yield func(records int) bool) error
 }
 
@@ -42,7 +42,7 @@ var clients = map[string]func(ctx context.Context, address string, partitions in
 	"oncelog": connectOncelog, "franz-go": connectKafka, "rueidis": connectRedis,
 }
 
-// topic is the name of this turn's topic.
+// topic is the random name of the topic that this benchmark process creates.
 var topic = "t" + rand.Text()
 
 type oncelogClient struct{ *producer.Producer }
@@ -78,7 +78,7 @@ func (c oncelogClient) readRecords(ctx context.Context, yield func(int64, []byte
 	return forEachRecord(c.Client().Read(ctx, topic, 0, producer.Read{}), yield)
 }
 
-// scan falls back to Read if this program is built with the client of a release that has no Scan.
+// scanRecords falls back to Client.Read if this program is built against a release that has no Client.Scan.
 func (c oncelogClient) scanRecords(ctx context.Context, yield func(int64, []byte) bool) error {
 	scanner, ok := any(c.Client()).(interface {
 		Scan(context.Context, string, int, producer.Read) iter.Seq2[producer.Stored, error]
@@ -167,7 +167,7 @@ func (c kafkaClient) readRecords(ctx context.Context, yield func(int64, []byte) 
 	}
 }
 
-// scan is the same as read, because the records of franz-go always share the memory of their batch.
+// scanRecords is the same as readRecords, because franz-go's records always share the memory of their batch.
 func (c kafkaClient) scanRecords(ctx context.Context, yield func(int64, []byte) bool) error {
 	return c.readRecords(ctx, yield)
 }

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// The loads.
+// These are the names of the workloads, which label the rows of the result table.
 const (
 	oneCaller               = "1 caller waits for each record"
 	eightCallers            = "8 callers"
@@ -28,13 +28,13 @@ const (
 var loads = []string{oneCaller, eightCallers, manyCallers, asyncProduce, asyncProducePartitioned, reading, scanning, working, withBucket}
 
 const (
-	largeBytes   = 1024 // of a record for which a caller waits
-	smallBytes   = 100  // of the others
+	largeBytes   = 1024 // record size in the workloads that wait for each acknowledgement
+	smallBytes   = 100  // record size in the asynchronous and read workloads
 	asyncRecords = 2_000_000
 	loadDuration = 1200 * time.Millisecond
 )
 
-// scenario is what one process does with one new topic.
+// A scenario is a series of workloads that one child process runs against one new topic.
 type scenario struct {
 	name       string
 	partitions int
@@ -73,8 +73,8 @@ var scenarios = []scenario{
 	}},
 }
 
-// values returns different JSON texts of a size. About half of each is random, so that compression gains about as much
-// as it does with real events.
+// generateJSONValues returns distinct JSON values of size bytes. About half of each is random, so that it
+// compresses about as well as a real event.
 func generateJSONValues(size int) [][]byte {
 	all := make([][]byte, 4096)
 	for i := range all {
@@ -88,7 +88,8 @@ func generateJSONValues(size int) [][]byte {
 	return all
 }
 
-// wait has some callers each send a record, wait until it is stored, and send the next one.
+// measureSyncProduce returns the records per second of concurrent callers that each wait for a record's
+// acknowledgement before sending the next.
 func measureSyncProduce(ctx context.Context, c client, callers int, d time.Duration) (float64, error) {
 	all := generateJSONValues(largeBytes)
 	var stored atomic.Int64
@@ -107,20 +108,23 @@ func measureSyncProduce(ctx context.Context, c client, callers int, d time.Durat
 		err := group.Wait()
 		return float64(stored.Load()-before) / time.Since(start).Seconds(), err
 	}
-	if _, err := run(d / 10); err != nil { // which opens the connections
+	// A short warm-up run opens the connections.
+	if _, err := run(d / 10); err != nil {
 		return 0, err
 	}
 	return run(d)
 }
 
-// flood sends records without waiting. Its time ends when the last one is stored.
+// measureAsyncProduce returns the records per second of a caller that does not wait for acknowledgements. The
+// timing ends when the last record is stored.
 func measureAsyncProduce(ctx context.Context, c client) (float64, error) {
 	l, ok := c.(logClient)
 	if !ok {
 		return 0, errors.New("this client can only wait for each record")
 	}
 	all := generateJSONValues(smallBytes)
-	if err := c.produceSync(ctx, all[0]); err != nil { // which opens a connection
+	// One record is sent before the timing starts, to open a connection.
+	if err := c.produceSync(ctx, all[0]); err != nil {
 		return 0, err
 	}
 	start := time.Now()
@@ -131,7 +135,8 @@ func measureAsyncProduce(ctx context.Context, c client) (float64, error) {
 	return asyncRecords / time.Since(start).Seconds(), err
 }
 
-// read reads the records of flood, until their end or until the time is over.
+// measureReadRate reads the records that measureAsyncProduce wrote, until their end or a time limit, and
+// returns the records per second.
 func measureReadRate(ctx context.Context, loop func(context.Context, func(int64, []byte) bool) error) (float64, error) {
 	var n int64
 	var wrong error
@@ -146,7 +151,8 @@ func measureReadRate(ctx context.Context, loop func(context.Context, func(int64,
 	return float64(n) / time.Since(start).Seconds(), errors.Join(err, wrong)
 }
 
-// work runs one worker. Its time begins with the first records, because joining a group of Kafka takes long.
+// measureWorkerRate returns the records per second of one consumer that commits its offsets. The timing starts
+// with the first records, because joining a Kafka consumer group is slow.
 func measureWorkerRate(ctx context.Context, c logClient) (rate float64, err error) {
 	var start time.Time
 	done := 0

@@ -1,7 +1,8 @@
-// Command peers compares the Go client with franz-go and Kafka, with rueidis and Redis, and with the client of an earlier
-// release. Each client has its default options. .ci/peers builds and runs it.
+// Command peers benchmarks the Go client against franz-go with Kafka, rueidis with Redis, and the client of an
+// earlier release. Each client uses its default options. The script .ci/peers builds and runs it, and loads.go
+// defines the workloads.
 //
-// It is a module of its own, so that oncelog's module does not depend on rueidis.
+// It is a separate module, so that oncelog's module does not depend on rueidis.
 package main
 
 import (
@@ -31,12 +32,12 @@ var (
 	isChild = flag.Bool("turn", false, "be the process of one turn; the arguments are SCENARIO CLIENT ADDRESS")
 )
 
-// racer is a client with its server.
+// A benchmarkTarget is a client library together with the server that it is measured against.
 type benchmarkTarget struct {
 	name, program, client, address string
 }
 
-// rates has records a second by the name of the load.
+// ratesByLoad maps a workload's name to its throughput in records per second.
 type ratesByLoad map[string]float64
 
 func main() {
@@ -53,7 +54,8 @@ func main() {
 	}
 }
 
-// compare gives each racer one turn in each scenario of each round, and prints a table.
+// compareClients runs every scenario once per client in each round, and prints a table of the results. Round 0
+// only warms up the servers.
 func compareClients(ctx context.Context) error {
 	wanted, err := regexp.Compile(*only)
 	if err != nil {
@@ -65,11 +67,13 @@ func compareClients(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	results := map[string]map[string][]float64{} // by load and racer, a rate for each round
+	// results holds one rate per round, keyed by workload and then by client.
+	results := map[string]map[string][]float64{}
 	for round := 0; round <= *rounds; round++ {
 		for _, s := range scenarios {
 			for i := range targets[s.name] {
-				r := targets[s.name][(round+i)%len(targets[s.name])] // so that nobody is always the first
+				// Rotate the order in each round, so that no client always runs first.
+				r := targets[s.name][(round+i)%len(targets[s.name])]
 				if !wanted.MatchString(s.name + "/" + r.name) {
 					continue
 				}
@@ -93,7 +97,7 @@ func compareClients(ctx context.Context) error {
 	return nil
 }
 
-// asList returns the rates in the order of the table.
+// ratesInTableOrder returns the measured rates in the order of the result table's rows.
 func ratesInTableOrder(measured ratesByLoad) (list []float64) {
 	for _, load := range loads {
 		if rate, ok := measured[load]; ok {
@@ -103,9 +107,11 @@ func ratesInTableOrder(measured ratesByLoad) (list []float64) {
 	return list
 }
 
-// run runs one turn in a process of its own, so that no client inherits another's heap.
+// run runs one scenario in a child process, so that no client inherits another's heap.
 func (r benchmarkTarget) run(ctx context.Context, scenario string) (measured ratesByLoad, err error) {
-	syscall.Sync() // or this turn's syncs would wait for what Kafka has left unwritten
+	// Flush the page cache first. Otherwise this run's fsyncs would wait for data that Kafka has left
+	// unwritten.
+	syscall.Sync()
 	args := []string{"-turn"}
 	if *profile != "" {
 		args = append(args, "-profile", *profile+"-"+scenario+"-"+r.name)
@@ -119,7 +125,8 @@ func (r benchmarkTarget) run(ctx context.Context, scenario string) (measured rat
 	return measured, err
 }
 
-// takeTurn is the process of one turn. It prints the rates as JSON.
+// runChildProcess is the main function of a child process. It runs one scenario with one client, and prints the
+// rates as JSON.
 func runChildProcess(ctx context.Context) error {
 	i := slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == flag.Arg(0) })
 	connect := clients[flag.Arg(1)]
@@ -151,8 +158,8 @@ func runChildProcess(ctx context.Context) error {
 	return json.NewEncoder(os.Stdout).Encode(measured)
 }
 
-// printTable prints the median rates. Beside a peer's, it prints how many times as fast oncelog was in the same round:
-// the median and the range.
+// printTable prints the median rates as a Markdown table. For each other client, it adds the median and range
+// of oncelog's speedup over that client within a round.
 func printTable(results map[string]map[string][]float64) {
 	names := []string{"oncelog", "franz-go", "rueidis", "release"}
 	fmt.Printf("| Load | %s |\n|---%s|\n", strings.Join(names, " | "), strings.Repeat("|---", len(names)))

@@ -17,12 +17,12 @@ import (
 	"time"
 )
 
-// putTime is how long a write to the bucket takes, on top of MinIO's own time.
+// bucketPutDelay is the latency that is added to each PUT to MinIO, to simulate a remote object store.
 const bucketPutDelay = 50 * time.Millisecond
 
-// servers are the processes that the comparison has started.
+// serverProcesses tracks the servers that the benchmark has started, so that it can stop them.
 type serverProcesses struct {
-	ctx       context.Context //nolint:containedctx // their lifetime
+	ctx       context.Context //nolint:containedctx // canceling it kills the server processes
 	cancel    context.CancelFunc
 	dir       string
 	env       []string
@@ -38,11 +38,12 @@ func newServerProcesses(ctx context.Context, dir string) *serverProcesses {
 func (s *serverProcesses) stop() {
 	s.cancel()
 	for _, p := range s.processes {
-		_ = p.Wait() // it was killed
+		_ = p.Wait() // Wait returns an error because the process was killed.
 	}
 }
 
-// racers starts the servers, and returns who takes part in each scenario.
+// startBenchmarkTargets starts the servers, and returns the pairs of client and server to measure, keyed by
+// scenario name.
 func (s *serverProcesses) startBenchmarkTargets() (map[string][]benchmarkTarget, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -70,7 +71,8 @@ func (s *serverProcesses) startBenchmarkTargets() (map[string][]benchmarkTarget,
 	}, errors.Join(errs[:]...)
 }
 
-// oncelog starts a server and returns its URL. The clients' first request does not retry, so it waits until the server is ready.
+// startOncelog starts a server and returns its URL. It waits until the server is ready, because the clients do
+// not retry their first request.
 func (s *serverProcesses) startOncelog(name string, flags ...string) (string, error) {
 	ready := filepath.Join(s.dir, name+".url")
 	address, err := s.start(name, *program, func(host, port string) []string {
@@ -85,7 +87,8 @@ func (s *serverProcesses) startOncelog(name string, flags ...string) (string, er
 	return "http://" + address, err
 }
 
-// oncelogWithBucket starts a server whose second copy is in the MinIO of .ci/minio, behind a proxy that delays each PUT.
+// startOncelogWithBucket starts a server that replicates to the MinIO of .ci/minio, through a proxy that delays
+// each PUT.
 func (s *serverProcesses) startOncelogWithBucket() (string, error) {
 	minio, err := url.Parse(os.Getenv("ONCELOG_TEST_MINIO"))
 	if err != nil {
@@ -93,7 +96,9 @@ func (s *serverProcesses) startOncelogWithBucket() (string, error) {
 	}
 	user, password := os.Getenv("ONCELOG_TEST_MINIO_USER"), os.Getenv("ONCELOG_TEST_MINIO_PASSWORD")
 	proxy := httputil.NewSingleHostReverseProxy(minio)
-	proxy.ErrorLog = log.New(io.Discard, "", 0) // MinIO hangs up on the writes that a server's first checks expect to fail
+	// Silence the proxy's log. At startup, oncelog tests the bucket with writes that are meant to fail, and
+	// MinIO closes those connections.
+	proxy.ErrorLog = log.New(io.Discard, "", 0)
 	distant := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
 			time.Sleep(bucketPutDelay)
@@ -147,7 +152,8 @@ func (s *serverProcesses) start(name, program string, args func(host, port strin
 	})
 }
 
-// await waits until a server is ready. If that takes a minute, it fails with the server's output.
+// awaitReady polls ready until it succeeds. After a minute, it fails with an error that includes the server's
+// output.
 func (s *serverProcesses) awaitReady(name string, ready func() error) error {
 	for start := time.Now(); ; time.Sleep(20 * time.Millisecond) {
 		err := ready()

@@ -9,11 +9,13 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// BubbleURL is a URL for the clients of [InBubble]. Any other http URL works too.
+// BubbleURL is a placeholder server URL for clients that use the in-memory transport of [InBubble]. Any other
+// http URL works too.
 const BubbleURL = "http://oncelog.test"
 
-// InBubble serves an engine without sockets until the test ends, and returns the transport that reaches the server.
-// Call it inside a bubble of [testing/synctest]. It closes the engine at the end.
+// InBubble runs a server for a storage engine over in-memory connections, and returns the transport that
+// reaches it. Call it inside a [testing/synctest] bubble. When the test ends, the server stops and the engine
+// is closed.
 func InBubble(tb testing.TB, st store.Engine, o server.Options) *http.Transport {
 	tb.Helper()
 	s, err := server.New(o)
@@ -23,7 +25,7 @@ func InBubble(tb testing.TB, st store.Engine, o server.Options) *http.Transport 
 	s.Serve(st)
 	listener := memnet.Listen()
 	web := &http.Server{Handler: s, ConnContext: s.ConnContext} //nolint:gosec // only the test can connect
-	go web.Serve(listener)                                      //nolint:errcheck // it ends with Close
+	go web.Serve(listener)                                      //nolint:errcheck // Serve returns only when the cleanup closes the server
 	tb.Cleanup(func() {
 		s.Drain()
 		_ = web.Close() // closing the listener cannot fail

@@ -1,4 +1,5 @@
-// Package served serves the embedded engine to tests of clients.
+// Package served starts a real oncelog server for the tests of clients. [Topics] serves over a local socket,
+// and [InBubble] over in-memory connections for tests with a fake clock.
 package served
 
 import (
@@ -12,8 +13,9 @@ import (
 	"github.com/oncelog/oncelog/store/bolt"
 )
 
-// Topics makes topics of some partitions in a new directory, and serves them by HTTP/1.1 and
-// HTTP/2 until the test ends. The server has the stream prefix "chat.".
+// Topics starts a server in a temporary directory, creates the named topics, and returns the server's URL. The
+// server speaks HTTP/1.1 and HTTP/2 until the test ends. It has the stream prefix "chat.", so topics with that
+// prefix are created by their first append.
 func Topics(tb testing.TB, partitions int, names ...string) (url string) {
 	tb.Helper()
 	st, err := bolt.Open(tb.TempDir(), bolt.Options{DiskReserve: -1})

@@ -1,33 +1,37 @@
-// Package simulation tests that nothing is lost or stuck when calls are slow, late or lost. It has only tests.
+// Package simulation is a randomized fault-injection test. It checks that no record is lost or stuck when calls
+// are slow, delayed or dropped. The package contains only tests; start with simulation_test.go.
 //
-// One run has the real server on the real engine, a push, the Go producer, each kind of Go worker, and loops over
-// Client.Read and Client.Scan. They share a bubble of [testing/synctest], in which minutes pass in a fraction of a second.
-// Faults strike at the places marked ×:
+// Each run includes the real server and storage engine, a push (webhook delivery), the Go producer, each kind
+// of Go worker, and readers that loop over Client.Read and Client.Scan. They share a [testing/synctest] bubble,
+// in which minutes pass in a fraction of a second. Faults are injected at the points marked ×:
 //
 //	producer ──×──┐
 //	workers ───×──┼──► server ──×──► engine ◄──×── push ──► target
-//	loops ─────×──┤
+//	readers ───×──┤
 //	operator ─────┘
 //
-// The operator is the test itself. Its calls meet no faults, so it knows exactly what a trim or a seek has skipped.
+// The operator is the test itself. No faults are injected into its calls, so it knows exactly which records a
+// trim or a seek has skipped.
 //
-// # A run
+// # Phases of a run
 //
-// A seed chooses the settings (settings_test.go) and the steps of a run, which has these parts:
+// A seed determines the settings (settings_test.go) and the steps of a run, which has these phases:
 //
-//  1. The storm (storm_test.go) mixes records with faults, restarts, and what an operator does. Nothing has to move
-//     meanwhile, but once it is over, all work must be done within a stated time. Some of its steps aim a burst of
+//   - storm_test.go mixes records with random faults, restarts and operator actions. No progress is required
+//     during this phase, but afterwards all work must finish within a time limit. Some steps aim a burst of
 //     different faults at one batch or lease (bursts_test.go).
-//  2. A trial (trials_test.go) is one hardship that does not end, such as slow writes. Work must go on in spite of it.
-//  3. With some seeds, the server goes back to an earlier copy of its directory (rollback_test.go).
-//  4. The checks (checks_test.go) compare what is stored with what the producer, the handlers and the target have seen.
+//   - trials_test.go applies one persistent fault, such as slow writes, and requires progress despite it.
+//   - With some seeds, rollback_test.go restarts the server from an earlier copy of its data directory.
+//   - checks_test.go compares the stored records with what the producer, the handlers and the push's target
+//     have seen.
 //
-// # Running it
+// # Running the simulation
 //
 //	go test ./producer/internal/simulation                            # the first few seeds
 //	go test ./producer/internal/simulation -seed 1000 -seeds 500      # seeds 1000 to 1499
-//	go test ./producer/internal/simulation -seed 17 -count 20 -calls  # one seed, with every call among its steps
+//	go test ./producer/internal/simulation -seed 17 -count 20 -calls  # one seed, logging every call as a step
 //
-// A failure prints its seed and its steps. A seed fixes neither the order of goroutines nor the jitter of retries, so
-// it may take several runs to fail again. The checks hold for every order: a rare failure is a rare bug.
+// A failure prints its seed and its steps. A seed fixes neither goroutine scheduling nor retry jitter, so a
+// failure may take several runs to reproduce. The checks must hold for every schedule, so even a rare failure
+// is a real bug.
 package simulation
