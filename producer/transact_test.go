@@ -165,3 +165,24 @@ func TestTransactRefusedAfterALostAnswer(t *testing.T) {
 		t.Errorf("%d bytes are stored", len(got))
 	}
 }
+
+// A caller may reuse its buffer between calls to Tx.Send, as a bufio.Scanner does.
+func TestTxSendCopiesTheValue(t *testing.T) {
+	url := served.Topics(t, 1, "t")
+	err := newProducer(t, url).Transact(t.Context(), func(tx *producer.Tx) error {
+		buffer := []byte("1")
+		for _, format := range []producer.Format{producer.FormatJSON, producer.FormatText, producer.FormatBytes} {
+			if err := tx.Send(producer.Record{Topic: "t", Value: buffer, ValueFormat: format}); err != nil {
+				return err
+			}
+			buffer[0]++
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := values(t, url, 0), ":1 :2 :3"; got != want {
+		t.Errorf("stored %q, want %q", got, want)
+	}
+}
