@@ -186,3 +186,27 @@ func TestTxSendCopiesTheValue(t *testing.T) {
 		t.Errorf("stored %q, want %q", got, want)
 	}
 }
+
+func TestTxSendKeepsTheContentType(t *testing.T) {
+	p := newProducer(t, served.Topics(t, 1, "t"))
+	err := p.Transact(t.Context(), func(tx *producer.Tx) error {
+		return errors.Join(
+			tx.Send(producer.Record{Topic: "t", Value: []byte("a,b"), ContentType: "text/csv"}),
+			tx.Send(producer.Record{Topic: "t", Value: []byte("none")}),
+			tx.Send(producer.Record{Topic: "t", Value: []byte("malformed"), ContentType: "not a type"}),
+		)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var stored []string
+	for r, err := range p.Client().Read(t.Context(), "t", 0, producer.Read{}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		stored = append(stored, string(r.Value)+"="+r.ContentType)
+	}
+	if got, want := strings.Join(stored, " "), "a,b=text/csv none= malformed="; got != want {
+		t.Errorf("stored %q, want %q", got, want)
+	}
+}
