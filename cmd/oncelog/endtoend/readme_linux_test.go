@@ -18,14 +18,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // TestREADME runs the commands of the README as written and in its order. Only their
-// environment is special: git and go find the project in this folder, curl finds
-// localhost:8080 at the port of this test, shop.example is on this machine, and go says what it would build instead of building.
+// environment is special: curl finds localhost:8080 at the port of this test, and go test and
+// go install only print what they would do.
 func TestREADME(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -38,12 +37,10 @@ func TestREADME(t *testing.T) {
 		switch commands := block[2]; {
 		case block[1] == "console":
 			r.prove(commands)
-		case strings.HasPrefix(commands, "git clone "):
-			r.run(commands)
 		case strings.HasPrefix(commands, "go run "):
 			r.serve(commands)
 		case strings.HasPrefix(commands, "go "):
-			r.run(commands, "GOFLAGS=-n -modcacherw", "GOMODCACHE="+moduleCache(t))
+			r.run(commands, "GOFLAGS=-n -buildvcs=false")
 		default:
 			// Not in the project's folder, because some commands write files.
 			if out := r.run("cd " + r.dir + "\n" + commands); strings.Contains(out, `"/problems/`) {
@@ -55,7 +52,7 @@ func TestREADME(t *testing.T) {
 }
 
 // TestExamplesInREADME: the code is that of the examples, which have tests of their own.
-// openapi/clients/run installs the clients.
+// .ci/install-clients runs the README's commands for installing the clients.
 func TestExamplesInREADME(t *testing.T) {
 	text, err := os.ReadFile("../../../README.md")
 	if err != nil {
@@ -74,9 +71,6 @@ func TestExamplesInREADME(t *testing.T) {
 		if !bytes.Contains(text, source) {
 			t.Errorf("the README does not have the code of %s", file)
 		}
-	}
-	for _, install := range regexp.MustCompile("`((?:pip|npm) .*?)`").FindAllStringSubmatch(string(text), -1) {
-		testkit.NamesFiles(t, install[1])
 	}
 }
 
@@ -118,7 +112,7 @@ type reader struct {
 
 func newReader(t *testing.T) *reader {
 	t.Helper()
-	for _, program := range []string{"bash", "curl", "git", "go"} {
+	for _, program := range []string{"bash", "curl", "go"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skip(err)
 		}
@@ -127,46 +121,13 @@ func newReader(t *testing.T) *reader {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(filepath.Join(root, ".git")); err != nil {
-		t.Skip("this is no clone: ", err)
-	}
 	dir := t.TempDir()
 	shop := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(shop.Close)
 	return &reader{t: t, root: root, dir: dir, shop: shop.URL, env: append(os.Environ(),
-		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+root+".insteadOf",
-		"GIT_CONFIG_VALUE_0=https://github.com/oncelog/oncelog",
-		"GOPROXY=off", "GONOPROXY=github.com/oncelog", "GOSUMDB=off", "GOTOOLCHAIN=local",
+		"GOPROXY=off", "GOTOOLCHAIN=local",
 		"CURL_HOME="+dir, "ONCELOG_DATA="+filepath.Join(dir, "data"), "ONCELOG_PUSH_ALLOW=127.0.0.0/8",
 	)}
-}
-
-// moduleCache has all modules of this machine's cache but this one, so that go fetches it.
-func moduleCache(t *testing.T) string {
-	t.Helper()
-	out, err := exec.CommandContext(t.Context(), "go", "env", "GOMODCACHE").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	from, to := strings.TrimSpace(string(out)), t.TempDir()
-	for _, dir := range []string{"", "github.com", "cache/download", "cache/download/github.com"} {
-		entries, err := os.ReadDir(filepath.Join(from, dir))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := os.MkdirAll(filepath.Join(to, dir), 0o700); err != nil {
-			t.Fatal(err)
-		}
-		for _, e := range entries {
-			if slices.Contains([]string{"cache", "github.com", "oncelog"}, e.Name()) {
-				continue
-			}
-			if err := os.Symlink(filepath.Join(from, dir, e.Name()), filepath.Join(to, dir, e.Name())); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	return to
 }
 
 // run runs a block, and returns what it wrote.
@@ -186,9 +147,6 @@ func (r *reader) command(commands string, env ...string) *exec.Cmd {
 	script := strings.ReplaceAll(r.variables+commands, "https://shop.example", r.shop)
 	cmd := exec.CommandContext(r.t.Context(), "bash", "-euc", script)
 	cmd.Dir, cmd.Env = r.root, append(slices.Clone(r.env), env...)
-	if strings.HasPrefix(commands, "git clone ") {
-		cmd.Dir = r.t.TempDir()
-	}
 	return cmd
 }
 
