@@ -1,8 +1,10 @@
 package docs_test
 
 import (
+	"errors"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
 	"regexp"
 	"strings"
@@ -42,6 +44,24 @@ func TestScenariosAreListed(t *testing.T) {
 		if m := scenario.FindStringSubmatch(test); m != nil && !strings.Contains(faults, "`"+m[1]+"`") {
 			t.Errorf("FAULTS.md lacks %s", m[1])
 		}
+	}
+}
+
+// TestNoLinksToUnpublishedRepository checks that no tracked file uses the Go module's path as an address to
+// visit or install from. The project is not published there, so a user would find nothing, or a stranger's code.
+func TestNoLinksToUnpublishedRepository(t *testing.T) {
+	if err := exec.CommandContext(t.Context(), "git", "ls-files", "--error-unmatch", "README.md").Run(); err != nil {
+		t.Skip("this test needs git and a clone of the repository: ", err)
+	}
+	// Import paths have none of these prefixes.
+	const address = `((://|www\.|git@|pkg\.go\.dev/|go (get|install) (-u )?)github\.com[/:]|github:)oncelog/`
+	matches, err := exec.CommandContext(t.Context(), "git", "-C", "..", "grep", "-InoE", address).CombinedOutput()
+	if err == nil {
+		t.Fatalf("use a relative link or a path in the checkout instead of:\n%s", matches)
+	}
+	// git grep exits with 1 if nothing matches.
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 1 {
+		t.Fatalf("git grep: %v\n%s", err, matches)
 	}
 }
 
