@@ -24,7 +24,9 @@ func TestMinIOGuideToTheBucket(t *testing.T) {
 	w := bucketWalkthrough(newPrefix(t), "bucket")
 	w.follow("Set it up")
 	w.real = append(w.real, "127.0.0.1:8081", ownAddress(t))
+	w.page = "failover"
 	w.follow("A standby")
+	w.page = "bucket"
 	w.atThisMoment()
 	w.follow("Go back in time")
 }
