@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bytes"
-	"encoding/base64"
 	"fmt"
 	"io"
 	"os"
@@ -12,10 +10,6 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/term"
-
-	"github.com/oncelog/oncelog/cmd/oncelog/internal/input"
-	"github.com/oncelog/oncelog/openapi"
-	"github.com/oncelog/oncelog/producer"
 )
 
 // stdio holds a command's standard input, output and error. Both writers escape terminal control characters
@@ -110,15 +104,4 @@ func isTerminal(w any) bool {
 	}
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
-}
-
-// toJSONOutputRecord returns a record in the form that "consume --output json" prints. That output strips the
-// white space from a JSON value, so a value that contains some also gets a valueBase64 field with its exact
-// bytes. Servers from release 0.5 on add that field themselves.
-func toJSONOutputRecord(r *producer.Stored) openapi.TopicRecord {
-	out := openapi.TopicRecord{Partition: *r.Partition, StoredRecord: *r.JSON}
-	if out.ValueBase64 == nil && r.ValueFormat == producer.FormatJSON && bytes.ContainsAny(r.Value, " \t\r\n") && len(input.Compact(r.Value)) != len(r.Value) {
-		out.ValueBase64 = new(base64.StdEncoding.EncodeToString(r.Value))
-	}
-	return out
 }
