@@ -20,14 +20,16 @@ import (
 const checksumFileSuffix = ".sha256"
 
 type backupCmd struct {
-	File string `arg:"" help:"The file to write, which must not exist. - is standard output."`
+	File string `arg:"" help:"The backup file to create, or - for standard output. The file must not exist."`
 	connectionFlags
 }
 
 func (backupCmd) Help() string {
-	return `Writes a copy of the whole store to a file, as it is at one moment. The server keeps working meanwhile. It first makes the copy in its data directory, so that much space must be free there.
+	return `Writes a consistent, point-in-time copy of the whole store to a file while the server keeps running. The server first builds the copy in its data directory, so that disk needs enough free space for it. Requires the admin scope for all topics.
 
-The checksum of the copy is written to FILE.sha256, which sha256sum -c can read. If the disk has damaged records, the copy has the damage, too: oncelog verify finds it. You need the scope admin for all topics. The backup has neither the access tokens nor the secret key. Keep copies of access.json and secret.key from the data directory as well.`
+A backup contains neither the access tokens nor the secret key. Back up access.json and secret.key from the data directory separately.
+
+The backup's checksum is written to FILE.sha256, which you can check with sha256sum -c. Records that are already damaged on the server's disk are also damaged in the backup. Use oncelog verify to find them.`
 }
 
 // Run downloads a backup from the server. The file gets its final name only when it is complete, so an

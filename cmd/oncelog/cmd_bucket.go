@@ -21,11 +21,11 @@ import (
 // objectStoreFlags configure the endpoint, region and credentials for an S3, Google Cloud Storage or Azure
 // bucket.
 type objectStoreFlags struct {
-	BucketEndpoint        string `env:"ONCELOG_BUCKET_ENDPOINT" placeholder:"URL" help:"Address of the object store, such as http://127.0.0.1:9000 for MinIO. The bucket's name goes into the path. Default for s3://: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or else Amazon S3. For gs://: https://storage.googleapis.com. For az://: https://ACCOUNT.blob.core.windows.net, with the account in AZURE_STORAGE_ACCOUNT."`
-	BucketInHost          bool   `env:"ONCELOG_BUCKET_IN_HOST" help:"Only for s3://. Put the bucket's name into the host name instead, as is always done for Amazon S3."`
-	BucketRegion          string `env:"ONCELOG_BUCKET_REGION" placeholder:"REGION" help:"Only for s3://. Default: the region in an Amazon endpoint, AWS_REGION, AWS_DEFAULT_REGION, or else us-east-1."`
-	BucketCredentialsFile string `env:"ONCELOG_BUCKET_CREDENTIALS_FILE" placeholder:"FILE" help:"For s3://, a file with credentials in AWS's format; AWS_PROFILE picks the profile, and changes take effect without a restart. Default: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN. For gs://, the JSON key of a service account. Default: GOOGLE_APPLICATION_CREDENTIALS. az:// takes no file, but AZURE_STORAGE_SAS_TOKEN or else AZURE_STORAGE_KEY."`
-	BucketRole            bool   `env:"ONCELOG_BUCKET_ROLE" help:"Use the role, service account or managed identity of this machine or pod. Without this flag, no metadata service is asked."`
+	BucketEndpoint        string `env:"ONCELOG_BUCKET_ENDPOINT" placeholder:"URL" help:"Address of the object store, such as http://127.0.0.1:9000 for MinIO. Requests have the bucket name in the URL path. Default for s3://: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or else Amazon S3. For gs://: https://storage.googleapis.com. For az://: https://ACCOUNT.blob.core.windows.net, with the account in AZURE_STORAGE_ACCOUNT."`
+	BucketInHost          bool   `env:"ONCELOG_BUCKET_IN_HOST" help:"For s3:// only: put the bucket name in the host name instead of the URL path. This is always done for Amazon S3."`
+	BucketRegion          string `env:"ONCELOG_BUCKET_REGION" placeholder:"REGION" help:"For s3:// only: the bucket's region. Default: the region in an Amazon endpoint, AWS_REGION, AWS_DEFAULT_REGION, or else us-east-1."`
+	BucketCredentialsFile string `env:"ONCELOG_BUCKET_CREDENTIALS_FILE" placeholder:"FILE" help:"File with the bucket's credentials. For s3://, an AWS credentials file, which is reloaded when it changes; AWS_PROFILE selects the profile (default: use AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN). For gs://, a service account's JSON key (default: GOOGLE_APPLICATION_CREDENTIALS). For az://, set AZURE_STORAGE_SAS_TOKEN or, failing that, AZURE_STORAGE_KEY instead."`
+	BucketRole            bool   `env:"ONCELOG_BUCKET_ROLE" help:"Use the role, service account or managed identity of this machine or pod. Without this flag, oncelog never contacts a cloud metadata service."`
 }
 
 // openBucket loads the credentials and returns a client for the bucket, without sending a request. Call it
@@ -54,25 +54,29 @@ func withBucketExitCode(err error) error {
 }
 
 type bucketCmd struct {
-	Init  bucketInitCmd  `cmd:"" help:"Make a store in a bucket, empty or from a data directory."`
-	Leave bucketLeaveCmd `cmd:"" help:"Detach a data directory from its bucket, so that it can be served alone."`
+	Init  bucketInitCmd  `cmd:"" help:"Create a store in a bucket, either empty or from an existing data directory."`
+	Leave bucketLeaveCmd `cmd:"" help:"Detach a data directory from its bucket, so that it can be served without --bucket."`
 }
 
 func (bucketCmd) Help() string {
-	return `With oncelog serve --bucket, whatever the server acknowledges is also in a bucket of Amazon S3 or a compatible object store (s3://), Google Cloud Storage (gs://) or Azure Blob Storage (az://). A server with an empty data directory restores itself from there, and a second server waits and takes over. oncelog restore makes a data directory of the store as it was at a given time.`
+	return `With oncelog serve --bucket, the server replicates every write to a bucket before it acknowledges the write. The bucket can be in Amazon S3 or a compatible object store (s3://), Google Cloud Storage (gs://) or Azure Blob Storage (az://).
+
+A server that starts with an empty data directory restores its data from the bucket. A second server with the same bucket runs as a standby, and takes over if the first one fails. To recover the data as it was at an earlier time, use oncelog restore.`
 }
 
 type bucketInitCmd struct {
-	URL              string `arg:"" help:"Where the store goes: s3://bucket/prefix, gs://bucket/prefix or az://container/prefix. The bucket must exist, and the prefix must be empty."`
-	From             string `placeholder:"DIR" help:"Upload the store and the tokens of this stopped server. Its directory can then only be served with --bucket. Default: an empty store."`
-	IfNotExists      bool   `help:"Succeed, and change nothing, if the prefix already has a store. For a step that runs before each start. Anything else in the prefix is still an error."`
+	URL              string `arg:"" help:"Where to create the store: s3://bucket/prefix, gs://bucket/prefix or az://container/prefix. The bucket must exist, and the prefix must be empty."`
+	From             string `placeholder:"DIR" help:"Upload the data and access tokens from this data directory, whose server must be stopped. Afterwards, the directory can only be served with --bucket. Default: create an empty store."`
+	IfNotExists      bool   `help:"Succeed without changes if the prefix already holds a store, so that the command can run before every startup. Other content under the prefix is still an error."`
 	objectStoreFlags `group:"Bucket:"`
 }
 
 func (bucketInitCmd) Help() string {
-	return `Run this once; oncelog serve --bucket never makes a store, so a mistyped prefix cannot start a new one. The command first tests that the bucket honours conditional writes, and refuses a bucket that does not, because two servers could then write at once. It also refuses a bucket with a retention policy or a hold, which erased records could not leave.
+	return `Run this command once, before you first start oncelog serve --bucket. The server never creates a store in a bucket itself, so a mistyped prefix cannot start a new, empty one.
 
-Exit codes: 0 done; 1 failed, the prefix is in use, or the bucket is unsafe, locked or unreachable; 2 bad flags, or no credentials; 3 the store in DIR is damaged; 5 there is no such bucket.`
+The command tests the bucket first. It rejects a bucket that does not enforce conditional writes, because two servers could then write at the same time. It also rejects a bucket that is locked by a retention policy or a hold, because erased records could not be deleted from it.
+
+Exit codes: 0 success; 1 the prefix is in use, the bucket is unsafe, locked or unreachable, or another failure; 2 bad flags or missing credentials; 3 the store in DIR is damaged; 5 the bucket does not exist.`
 }
 
 // Validate rejects incompatible flags, and a bucket URL with query options such as ?region=, which other tools
@@ -156,11 +160,11 @@ type bucketLeaveCmd struct {
 }
 
 func (bucketLeaveCmd) Help() string {
-	return `Detaches the directory from its bucket, so that you can serve it without --bucket. Stop all servers first. Use the directory of the last writer, because a standby's directory may lack the latest records. The command does not contact the bucket, so it also works if the bucket is gone.
+	return `Stop all servers that use the bucket first. Run the command on the data directory of the last active server (the writer), because a standby's directory may lack the latest records. The command does not contact the bucket, so it works even if the bucket no longer exists.
 
-This counts as a restore: pushes are paused until you resume them, and named producers must claim their names again.
+Leaving a bucket has the same side effects as a restore: pushes are paused until you resume them, and named producers must claim their names again.
 
-Exit codes: 0 done; 1 failed, in use by a server, or the directory has no bucket; 2 bad flags; 3 the directory is damaged.`
+Exit codes: 0 success; 1 the directory is in use by a server or has no bucket, or another failure; 2 bad flags; 3 the directory is damaged.`
 }
 
 func (c *bucketLeaveCmd) Run(std *stdio) error {

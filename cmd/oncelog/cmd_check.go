@@ -23,9 +23,11 @@ type checkCmd struct {
 }
 
 func (checkCmd) Help() string {
-	return `Reads the whole store and checks the pages of the file, the checksums of the records, that no offset or sequence is missing, that the snapshots match the log, and that every erased record has left the file or is going to. It changes nothing. Stop the server first, or check a copy. To check a server while it runs, use oncelog verify, which sees the records but not the file.
+	return `Reads the whole store without changing it, and checks the pages of the database file and the checksums of the records. The command also checks that no offset or sequence number is missing, that the producer snapshots match the log, and that every erased record has been removed from the file or is scheduled for removal.
 
-Exit codes: 0 no problems; 1 failed; 2 bad flags; 3 damaged, with one line for each problem; 4 in use by a server; 5 there is no store in the directory.`
+Stop the server first, or check a copy of its data directory. To check a running server, use oncelog verify, which checks the records but not the structure of the database file.
+
+Exit codes: 0 no problems; 1 the check could not run; 2 bad flags; 3 damaged, with one line printed per problem; 4 in use by a server; 5 there is no store in the directory.`
 }
 
 func (c *checkCmd) Run(std *stdio) error {
@@ -107,9 +109,11 @@ type compactCmd struct {
 }
 
 func (compactCmd) Help() string {
-	return `The file of a store never gets shorter by itself, although a running server gives its free pages back to the file system where it can. This command writes a shorter copy next to the file, verifies the copy, and then replaces the file with it. The disk must have room for both. Stop the server first. To remove deleted records and free their space while the server runs, use oncelog tidy.
+	return `Writes a compacted copy next to the database file, verifies the copy, and then replaces the original with it. Stop the server first, and make sure that the disk has space for both files.
 
-Exit codes: 0 done; 1 failed, and the file is unchanged; 2 bad flags; 4 in use by a server; 5 there is no store in the directory.`
+A running server returns free pages to the file system where it can, but it never reduces the length of the database file. To remove deleted records and free their disk space without stopping the server, use oncelog tidy.
+
+Exit codes: 0 success; 1 failure, and the file is unchanged; 2 bad flags; 4 in use by a server; 5 there is no store in the directory.`
 }
 
 func (c *compactCmd) Run(ctx context.Context, std *stdio) error {

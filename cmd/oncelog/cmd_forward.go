@@ -27,18 +27,20 @@ const forwardMemberPrefix = "forward"
 
 type forwardCmd struct {
 	Topic    string `arg:"" help:"The topic."`
-	Target   string `arg:"" help:"The URL to post each record to, such as localhost:3000/events. Without a scheme it is http."`
-	Consumer string `placeholder:"NAME" help:"The consumer that remembers the position. Default forward-USER-HOST."`
-	From     string `default:"latest" placeholder:"POSITION" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or a time of arrival. Default ${default}."`
+	Target   string `arg:"" help:"The URL to post each record to, such as localhost:3000/events. The scheme defaults to http."`
+	Consumer string `placeholder:"NAME" help:"The consumer name under which the server saves the position. Default forward-USER-HOST."`
+	From     string `default:"latest" placeholder:"POSITION" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or an arrival time. Default ${default}."`
 	webhookDeliveryFlags
-	SkipAfter *int `placeholder:"N" help:"Skip a record after N failures that the record itself may have caused: the status 400, 413, 415, 422, 431 or 500, or no answer. Default: never."`
+	SkipAfter *int `placeholder:"N" help:"Skip a record after N failures that the record itself may have caused: status 400, 413, 415, 422, 431 or 500, or no response. Default: never."`
 	connectionFlags
 }
 
 func (forwardCmd) Help() string {
-	return `The command sends the same requests as a push, one at a time, but from this computer, so the target can be a program that you are developing. It needs only the scope consume. The server remembers the position, so records that arrive while this computer sleeps are sent later.
+	return `Use this command to deliver records to an application that you are developing locally. It sends the same requests as a push (see oncelog push), one at a time, but from this computer instead of the server. Requires only the consume scope.
 
-It prints a line for each attempt, and runs until you stop it. The certificate authorities in --ca-file are trusted for the target as well as for the server.`
+The command prints a line for each attempt, and runs until you stop it. The server saves the position, so records that arrive while this computer is asleep are sent later.
+
+The certificate authorities in --ca-file are trusted for both the target URL and the oncelog server.`
 }
 
 func (c *forwardCmd) Validate() error {

@@ -18,26 +18,26 @@ import (
 
 type produceCmd struct {
 	Topic              string        `arg:"" help:"The topic."`
-	Input              string        `short:"i" default:"lines" enum:"lines,values,json" placeholder:"FORMAT" help:"lines: each line is a record; a line of JSON is stored as JSON. values: each JSON value is a record, however many lines it has, and so is each element of an outer array. json: each line is a whole record with its key and headers, as consume --output json prints it. Default ${default}."`
-	KeySeparator       string        `short:"k" placeholder:"S" help:"Each line is a record key, S, and a value. The line is cut at the first S, even if that is in quotes."`
-	KeyFrom            string        `placeholder:"PLACE" help:"Take each record's key from its JSON value: body: and a JSON pointer, such as body:/customer. Records with the same key go to the same partition, in order. A record that has nothing or null there gets no key. Numbers count as they are written, so 17 and 17.0 are different keys."`
-	Raw                bool          `help:"Keep the bytes of each line as they are. Default: read the input as text, which unpacks gzip, decodes UTF-16, and drops byte order marks and the CR of CRLF."`
-	Partition          *int          `placeholder:"P" help:"The partition. Default: chosen by the record key. Records without a key go to any partition, so their order may change. With --name, the default is 0."`
-	Name               string        `placeholder:"NAME" help:"Continue where the last run with this name stopped, so that no line is stored twice. The input must be the same, except that it may have grown. A last line without a line feed is not stored yet. All lines go to one partition."`
-	IdempotencyKeyFrom string        `placeholder:"PLACE" help:"Give each record an idempotency key, and leave out records whose key the topic already has. each:/id takes the key from that JSON pointer, and each:digest from the record's bytes. The records must be JSON. Between runs, you may add, remove or reorder them."`
-	MissingKey         string        `default:"refuse" enum:"refuse,store" placeholder:"WHAT" help:"What --idempotency-key-from does with a line that has no usable idempotency key or is not JSON. refuse: stop with an error. store: store it too; a later run may store it again. Default ${default}."`
-	BatchBytes         *byteSize     `placeholder:"BYTES" help:"Largest batch to send. Default 256KiB, or 768KiB with --idempotency-key-from."`
-	GiveUpAfter        time.Duration `default:"2m" placeholder:"TIME" help:"How long to retry if the server does not answer. Default ${default}."`
+	Input              string        `short:"i" default:"lines" enum:"lines,values,json" placeholder:"FORMAT" help:"Input format. With 'lines', each line is a record, and a line of valid JSON is stored as JSON. With 'values', each JSON value or element of a top-level array is a record, and may span lines. With 'json', each line is a whole record with its key and headers, as consume --output json prints it. Default ${default}."`
+	KeySeparator       string        `short:"k" placeholder:"S" help:"Split each line into a record key and a value at the first occurrence of S, even if it is inside quotes."`
+	KeyFrom            string        `placeholder:"PLACE" help:"Take the record key from a field of the JSON value, given as body:/POINTER, such as body:/customer. Records with the same key go to the same partition, in order. If the field is missing or null, the record has no key. Numbers are not normalized, so 17 and 17.0 are different keys."`
+	Raw                bool          `help:"Store each line byte for byte. By default, the command decompresses gzip, decodes UTF-16, and strips byte order marks and the CR of CRLF."`
+	Partition          *int          `placeholder:"P" help:"The partition to append to. Default: chosen by the record key. Records without a key go to any partition, so their order may change. With --name, the default is 0."`
+	Name               string        `placeholder:"NAME" help:"Resume where the last run with this producer name stopped, so that no line is stored twice. The input must be unchanged, apart from lines added at its end. A final line is stored only once it ends in a newline. All lines go to one partition."`
+	IdempotencyKeyFrom string        `placeholder:"PLACE" help:"Give each record an idempotency key, and skip records whose key the topic already has. each:/POINTER reads the key from a field, as in each:/id, and each:digest hashes the record. The records must be JSON. You may add, remove or reorder them between runs."`
+	MissingKey         string        `default:"refuse" enum:"refuse,store" placeholder:"WHAT" help:"What --idempotency-key-from does with a line that has no usable idempotency key or is not JSON. 'refuse' stops with an error. 'store' stores the line anyway, so a later run may duplicate it. Default ${default}."`
+	BatchBytes         *byteSize     `placeholder:"BYTES" help:"Maximum size of a batch. Default 256KiB, or 768KiB with --idempotency-key-from."`
+	GiveUpAfter        time.Duration `default:"2m" placeholder:"TIME" help:"How long to keep retrying if the server does not respond. Default ${default}."`
 	connectionFlags
 	legacyProduceFlags
 }
 
 func (produceCmd) Help() string {
-	return `Retries within one run store nothing twice. To make a second run safe too, use --name or --idempotency-key-from.
+	return `Retries within one run never create duplicates. To also avoid duplicates when you run the command again on the same input, use --name or --idempotency-key-from.
 
-With --idempotency-key-from each:/POINTER, input that begins with indented JSON or an array of records is read as with --input values.
+With --idempotency-key-from each:/POINTER, the command switches to --input values if the input begins with pretty-printed JSON or an array of records.
 
-An empty line of plain text is a record. Blank lines are skipped with --input json, with --key-separator, and in JSON Lines, where all other lines are objects or arrays.`
+In plain text input, an empty line is stored as a record. Blank lines are skipped with --input json, --key-separator or --idempotency-key-from. They are also skipped in JSON Lines input, meaning that all other lines are JSON objects or arrays.`
 }
 
 // maxClientBatchBytes is the largest batch that the Go client builds. A larger record is sent in a batch of its

@@ -15,24 +15,24 @@ import (
 )
 
 type pushCmd struct {
-	Set    pushSetCmd    `cmd:"" help:"Make the server post a consumer's records to a URL."`
+	Set    pushSetCmd    `cmd:"" help:"Create or replace a push: a consumer that the server runs, posting each record to a URL."`
 	Update pushUpdateCmd `cmd:"" help:"Change some settings of a push, and keep the others."`
-	List   pushListCmd   `cmd:"" help:"List the pushes of all topics or of one."`
-	Show   pushShowCmd   `cmd:"" help:"Show a push, its progress and its last attempts."`
+	List   pushListCmd   `cmd:"" help:"List the pushes of all topics or of one topic."`
+	Show   pushShowCmd   `cmd:"" help:"Show a push's settings, progress and recent delivery attempts."`
 	Pause  pushPauseCmd  `cmd:"" help:"Pause a push, so that it starts no more requests."`
-	Resume pushResumeCmd `cmd:"" help:"Continue a paused push, or make a failing one retry at once."`
+	Resume pushResumeCmd `cmd:"" help:"Resume a paused push, or make a failing push retry immediately."`
 	Resend pushResendCmd `cmd:"" help:"Send one record or all open dead letters again."`
-	Delete pushDeleteCmd `cmd:"" help:"End a push. The consumer keeps its positions."`
+	Delete pushDeleteCmd `cmd:"" help:"Delete a push. Its consumer keeps its saved positions."`
 }
 
 // webhookDeliveryFlags are the flags for outgoing webhook requests that "push set" and "forward" share.
 type webhookDeliveryFlags struct {
-	SecretFile     string         `placeholder:"FILE" help:"File with the secret to sign with, or with two lines while you change it. - is standard input. Default: requests are not signed."`
-	Preset         string         `default:"standard" enum:"standard,stripe,github,shopify,slack" placeholder:"SENDER" help:"How to sign the requests: one of ${enum}. Default ${default}."`
-	HeaderFile     string         `placeholder:"FILE" help:"File with headers for each request, one on each line, such as Authorization: Bearer abc."`
-	ForwardHeaders []string       `placeholder:"NAME" help:"Headers of the record to send along. Those that a source's preset keeps are always sent."`
-	Filter         []string       `sep:"none" placeholder:"PLACE=TEXT" help:"Send only records that have TEXT in PLACE, which is key, header:NAME or body:/POINTER. A TEXT that ends in * matches as a prefix. If you repeat the flag for one place, any of its texts may match; different places must all match. Only = exists, not != or >=."`
-	Timeout        *time.Duration `placeholder:"TIME" help:"How long to wait for an answer. Default 15s."`
+	SecretFile     string         `placeholder:"FILE" help:"File with the signing secret, or - for standard input. To rotate the secret, put both secrets in the file, one per line. Default: requests are not signed."`
+	Preset         string         `default:"standard" enum:"standard,stripe,github,shopify,slack" placeholder:"SENDER" help:"Signature format of the requests: one of ${enum}. Default ${default}."`
+	HeaderFile     string         `placeholder:"FILE" help:"File with headers to add to every request, one per line, such as Authorization: Bearer abc."`
+	ForwardHeaders []string       `placeholder:"NAME" help:"Record headers to forward as HTTP headers. The headers that a webhook source's preset stores are always forwarded."`
+	Filter         []string       `sep:"none" placeholder:"PLACE=TEXT" help:"Send only records in which PLACE equals TEXT. PLACE is key, header:NAME or body:/POINTER. End TEXT with * to match a prefix. Can be repeated: conditions on the same PLACE are combined with OR, and different places with AND. Operators such as != and >= are not supported."`
+	Timeout        *time.Duration `placeholder:"TIME" help:"How long to wait for the target's response. Default 15s."`
 }
 
 // buildPushRequest converts the flags into the settings of a push (webhook delivery) to url. It reads the
@@ -89,18 +89,22 @@ type pushSetCmd struct {
 	topicConsumerArgs
 	Target string `arg:"" help:"The URL to post each record to."`
 	webhookDeliveryFlags
-	From            string             `placeholder:"POSITION" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or a time of arrival. Default earliest."`
-	MaxDelay        *time.Duration     `placeholder:"TIME" help:"The longest wait before a retry. Default 5m."`
-	DeadLetterTopic string             `placeholder:"TOPIC" help:"The topic that takes a copy of each record that keeps failing, so that the push can go on. Default: such a record is retried for ever."`
-	MaxAttempts     *int               `placeholder:"N" help:"How many failures make a record a dead letter. 400, 413, 415, 422, 431, 500 and a missing answer count. With --concurrency, so does any other answer but 408, 429 and 503, once the target has accepted another record. Default 10."`
-	Concurrency     *int               `placeholder:"N" help:"How many requests may be under way at once, from 1 to 64. Above 1, only records with the same record key keep their order, and a failing record holds up only its key. Default 1: one after the other in each partition."`
-	Rate            *requestsPerSecond `placeholder:"N[/UNIT]" help:"The most requests that start in a second, such as 20, or in another time, such as 100/m or 5000/h. They are evenly spaced, and include retries and resends. Default: no limit."`
+	From            string             `placeholder:"POSITION" help:"Where a new consumer starts: earliest, latest, -N for the last N records, or an arrival time. Default earliest."`
+	MaxDelay        *time.Duration     `placeholder:"TIME" help:"Maximum backoff between retries. Default 5m."`
+	DeadLetterTopic string             `placeholder:"TOPIC" help:"Copy a record that keeps failing to this topic, and continue with the next record. Default: retry the record forever."`
+	MaxAttempts     *int               `placeholder:"N" help:"Number of failed attempts after which a record becomes a dead letter. An attempt counts if it gets no response, or status 400, 413, 415, 422, 431 or 500. With --concurrency, other failures except 408, 429 and 503 also count once the target has accepted another record. Default 10."`
+	Concurrency     *int               `placeholder:"N" help:"Maximum number of requests in flight, from 1 to 64. Above 1, only records with the same record key stay in order, and a failing record blocks only records with its key. Default 1: one request at a time per partition."`
+	Rate            *requestsPerSecond `placeholder:"N[/UNIT]" help:"Rate limit in requests per second, such as 20, or per another period, such as 100/m or 5000/h. Requests are evenly spaced, and retries and resends count toward the limit. Default: no limit."`
 	outputFlags
 	connectionFlags
 }
 
 func (pushSetCmd) Help() string {
-	return `The command replaces all settings of the push, and warns of each that it drops. To change only some, use oncelog push update. Records are sent at least once, and in order within each partition, or with --concurrency within each record key. The target must be a public https address, unless the server allows it with --push-allow. For a program on your own computer, use oncelog forward.`
+	return `A push delivers each record at least once. Records are delivered in order within each partition. With --concurrency, only records with the same record key stay in order.
+
+If the push already exists, this command replaces all of its settings, and prints a warning for each setting that it removes. To change individual settings, use oncelog push update.
+
+The target must be a public https URL, unless the server's --push-allow flag permits its network. To deliver to an application on your own computer, use oncelog forward.`
 }
 
 func (c *pushSetCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) error {

@@ -24,11 +24,13 @@ type pushResendCmd struct {
 }
 
 func (pushResendCmd) Help() string {
-	return `Makes one attempt to send each record, under its original id, and prints a line with the result. If the target accepts a record, its dead letter is closed. The consumer's positions do not move. If another record is at a letter's offset, as after oncelog copy, nothing is sent, and the letter stays open.
+	return `Makes one attempt to deliver each selected record with its original id, and prints the result. If the target accepts a record, its dead letter is marked as resolved. The consumer's positions do not change.
 
-It resends as many records at once as the push's concurrency and rate allow, and those with the same key in order.
+Records are resent in parallel, within the push's concurrency and rate limits. Records with the same key are resent in order.
 
-The command exits with 1 unless all records were accepted. You can safely run it again.`
+The command exits with 1 unless all records were accepted. You can safely run it again.
+
+A dead letter refers to the original record by its offset. If that offset now holds a different record, which can happen after oncelog copy, nothing is sent and the dead letter stays open.`
 }
 
 func (c *pushResendCmd) Validate() error { return c.validateSelection() }

@@ -14,7 +14,9 @@ import (
 type pushShowCmd struct{ pushCommandArgs }
 
 func (pushShowCmd) Help() string {
-	return `LIMIT is how much of its CONCURRENCY the push uses now; it is lower after timeouts. OLDEST_WAITING is how long ago the oldest record arrived that the push has yet to deliver. In each partition, DONE_AHEAD counts the records after NEXT_OFFSET that are done already, and FAILING those that are being retried. FAILURES, RETRY_AT and the last failure are those of the failing record with the lowest offset.`
+	return `In the output, LIMIT is the number of requests that the push currently allows in flight. It drops below the configured CONCURRENCY after timeouts. OLDEST_WAITING is the time since the oldest undelivered record arrived.
+
+For each partition, DONE_AHEAD is the number of records after NEXT_OFFSET that have already finished out of order, and FAILING is the number of records that are being retried. FAILURES, RETRY_AT and the last failure describe the failing record with the lowest offset.`
 }
 
 // pushShowJSON is the JSON output of "push show": the push, plus the arrival time of its oldest undelivered

@@ -18,26 +18,26 @@ import (
 type pushUpdateCmd struct {
 	topicConsumerArgs
 	Target          *string            `arg:"" optional:"" help:"A new URL to post each record to."`
-	SecretFile      string             `placeholder:"FILE" help:"File with the secret to sign with, or with two lines while you change it. - is standard input."`
-	Preset          *string            `enum:"standard,stripe,github,shopify,slack" placeholder:"SENDER" help:"How to sign the requests: one of ${enum}."`
-	HeaderFile      string             `placeholder:"FILE" help:"File with headers to add or replace, one on each line. Other headers stay, unless you add --clear headers."`
-	ForwardHeaders  []string           `placeholder:"NAME" help:"Headers of the record to send along, instead of those named so far."`
-	Filter          []string           `sep:"none" placeholder:"PLACE=TEXT" help:"Send only records that have TEXT in PLACE. The flags together replace the whole filter."`
-	Timeout         *time.Duration     `placeholder:"TIME" help:"How long to wait for an answer."`
-	MaxDelay        *time.Duration     `placeholder:"TIME" help:"The longest wait before a retry."`
-	DeadLetterTopic *string            `placeholder:"TOPIC" help:"The topic that takes a copy of each record that keeps failing."`
-	MaxAttempts     *int               `placeholder:"N" help:"How many failures make a record a dead letter."`
-	Concurrency     *int               `placeholder:"N" help:"How many requests may be under way at once, from 1 to 64."`
-	Rate            *requestsPerSecond `placeholder:"N[/UNIT]" help:"The most requests that start in a second, such as 20, or in another time, such as 100/m."`
+	SecretFile      string             `placeholder:"FILE" help:"File with the signing secret, or - for standard input. To rotate the secret, put both secrets in the file, one per line."`
+	Preset          *string            `enum:"standard,stripe,github,shopify,slack" placeholder:"SENDER" help:"Signature format of the requests: one of ${enum}."`
+	HeaderFile      string             `placeholder:"FILE" help:"File with request headers to add or replace, one per line. Other headers are kept, unless you also pass --clear headers."`
+	ForwardHeaders  []string           `placeholder:"NAME" help:"Record headers to forward as HTTP headers. Replaces the current list."`
+	Filter          []string           `sep:"none" placeholder:"PLACE=TEXT" help:"Send only records in which PLACE equals TEXT. Can be repeated. Replaces the whole current filter."`
+	Timeout         *time.Duration     `placeholder:"TIME" help:"How long to wait for the target's response."`
+	MaxDelay        *time.Duration     `placeholder:"TIME" help:"Maximum backoff between retries."`
+	DeadLetterTopic *string            `placeholder:"TOPIC" help:"Copy a record that keeps failing to this topic, and continue with the next record."`
+	MaxAttempts     *int               `placeholder:"N" help:"Number of failed attempts after which a record becomes a dead letter."`
+	Concurrency     *int               `placeholder:"N" help:"Maximum number of requests in flight, from 1 to 64."`
+	Rate            *requestsPerSecond `placeholder:"N[/UNIT]" help:"Rate limit in requests per second, such as 20, or per another period, such as 100/m."`
 	Clear           []string           `placeholder:"SETTING" help:"Settings to remove, or to reset to their defaults: secret, headers, or the name of a flag, such as rate or dead-letter-topic."`
 	outputFlags
 	connectionFlags
 }
 
 func (pushUpdateCmd) Help() string {
-	return `Changes only what you give, and keeps all other settings. oncelog push set --help explains them.
+	return `Only the settings that you pass are changed. See oncelog push set --help for a full description of each setting.
 
-The stored headers never follow the push to a URL with another scheme, host or port. Give them again with --header-file, or add --clear headers. A token with topic prefixes must do the same for the signing secret.`
+The push's stored headers may contain credentials, so they are never carried over to a URL with a different scheme, host or port. When you make such a change, pass the headers again with --header-file, or remove them with --clear headers. If your token is restricted to topic prefixes, you must also pass the signing secret again or clear it.`
 }
 
 // pushFieldsByFlag maps each flag that "push update --clear" accepts to its JSON field in the API.

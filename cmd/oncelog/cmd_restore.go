@@ -24,27 +24,27 @@ import (
 )
 
 type restoreCmd struct {
-	File string `arg:"" help:"The backup, - for standard input, a data directory, or a store in a bucket: s3://bucket/prefix, gs://bucket/prefix or az://container/prefix."`
-	Dir  string `arg:"" help:"The data directory to create. It may exist if there is no store in it."`
+	File string `arg:"" help:"What to restore from: a backup file, - for standard input, a data directory, or a bucket URL (s3://bucket/prefix, gs://bucket/prefix or az://container/prefix)."`
+	Dir  string `arg:"" help:"The data directory to create. It may already exist, but must not contain a store."`
 
-	Damaged bool `help:"Restore the backup although some of it is damaged. Reads of damaged records fail; the rest works."`
+	Damaged bool `help:"Restore the backup even if parts of it are damaged. Reading a damaged record fails, but all other data is usable."`
 
-	At               timestampFlag `group:"From a bucket:" placeholder:"TIME" help:"Restore the store as it was at this time, such as 2026-01-02T03:04:05Z. Default: with all that the bucket has."`
+	At               timestampFlag `group:"From a bucket:" placeholder:"TIME" help:"Restore the store as it was at this time, such as 2026-01-02T03:04:05Z. Default: the latest state in the bucket."`
 	objectStoreFlags `group:"From a bucket:"`
 }
 
 func (restoreCmd) Help() string {
-	return `Creates a data directory from a backup, or from the store file of a stopped server. If there is a FILE.sha256, the checksum must match. The data is checked like with oncelog check, and a damaged backup is restored only with --damaged. A backup of an earlier release is upgraded. An existing store in DIR is never touched.
+	return `Creates the data directory DIR from a backup, or from the database file of a stopped server. An existing store in DIR is never changed. A backup from an earlier release is upgraded. Run the command as the user that runs the server, or as root if DIR exists and belongs to that user.
 
-From a data directory, such as a snapshot of a running server's disk, it also takes the journal, the access tokens and the secret key. It leaves that directory unchanged.
+The backup goes through the same checks as in oncelog check, and a damaged backup is restored only with --damaged. If FILE.sha256 exists, the backup must match that checksum.
 
-From a bucket, it restores the store as it was at --at, with its access tokens. It only reads the bucket, so the servers can keep running. The new directory does not belong to that bucket: serve it without --bucket, or upload it to a new prefix with oncelog bucket init --from.
+When you restore from a data directory, such as a disk snapshot of a running server, the command also restores the write-ahead log, the access tokens and the secret key. The original directory is not changed.
 
-The restored store lacks everything that happened after the backup. Newer records are missing, so have webhook senders redeliver them. Records that you erased since then have come back, so erase them again with oncelog erase. All pushes are paused until you run oncelog push resume. Producers that have sent more since then are told where to continue.
+When you restore from a bucket, you get the store as it was at the time given by --at, with its access tokens. The command only reads the bucket, so the servers that use it can keep running. The new directory is not attached to the bucket: serve it without --bucket, or upload it to a new prefix with oncelog bucket init --from.
 
-Run this as the user of the server, or as root if DIR exists and belongs to that user.
+A restored store lacks all changes made after the backup. Newer records are missing, so ask webhook senders to redeliver them. Records that you erased after the backup are present again, so repeat those erasures with oncelog erase. All pushes are paused until you run oncelog push resume. If a producer has sent more records since the backup, the server tells it where to continue.
 
-Exit codes: 0 restored; 1 failed; 2 bad flags; 3 the backup is damaged, with one line for each problem, or the bucket has a gap or damage; 4 a server is using the directory to restore from; 5 there is no store at the prefix.`
+Exit codes: 0 success; 1 failure; 2 bad flags; 3 the backup is damaged (one line is printed per problem), or data in the bucket is missing or damaged; 4 a server is using the directory to restore from; 5 there is no store at the bucket prefix.`
 }
 
 // timestampFlag is a flag value that holds a time in RFC 3339 format.
@@ -55,7 +55,7 @@ func (f *timestampFlag) UnmarshalText(text []byte) error {
 	// Accept a space in place of the "T", because "date --rfc-3339" prints times that way.
 	t, err := time.Parse(time.RFC3339, strings.ToUpper(strings.Replace(string(text), " ", "T", 1)))
 	if err != nil {
-		return fmt.Errorf("%q is no time with a zone; write one such as 2026-01-02T03:04:05Z or 2026-01-02T04:04:05+01:00", text)
+		return fmt.Errorf("%q is not a time with a time zone; write one such as 2026-01-02T03:04:05Z or 2026-01-02T04:04:05+01:00", text)
 	}
 	if t.IsZero() {
 		t = t.Add(1) // avoid the zero time, which replica.Restore takes to mean "restore everything"
@@ -160,7 +160,7 @@ func printPostRestoreReminders(std *stdio, mayBeStale bool) error {
 		// copy keeps.
 		fmt.Fprintln(std.err, "oncelog: later erasures do not reach this copy; if you go on with it, repeat them with oncelog erase")
 	}
-	_, err := fmt.Fprintln(std.err, "oncelog: all pushes are paused until you run oncelog push resume; the steps after a restore are at "+manualURL+"recovery.md")
+	_, err := fmt.Fprintln(std.err, "oncelog: all pushes are paused until you run oncelog push resume; see docs/recovery.md for the steps after a restore")
 	return err
 }
 

@@ -19,16 +19,16 @@ import (
 type sourceCmd struct {
 	Set    sourceSetCmd    `cmd:"" help:"Accept a sender's signed webhooks at /hooks/TOPIC. Creates the topic if necessary."`
 	Update sourceUpdateCmd `cmd:"" help:"Change some settings of a source, and keep the others."`
-	List   sourceListCmd   `cmd:"" help:"List the sources of all topics or of one."`
-	Show   sourceShowCmd   `cmd:"" help:"Show a topic's source, the last requests that it refused, and the periods that the sender should redeliver."`
-	Find   sourceFindCmd   `cmd:"" help:"Tell whether an event has arrived."`
-	Delete sourceDeleteCmd `cmd:"" help:"Stop accepting webhooks for a topic. The stored events stay."`
+	List   sourceListCmd   `cmd:"" help:"List the sources of all topics or of one topic."`
+	Show   sourceShowCmd   `cmd:"" help:"Show a topic's source, its recently rejected requests, and the time ranges for which the sender should redeliver events."`
+	Find   sourceFindCmd   `cmd:"" help:"Check whether a webhook event has been stored."`
+	Delete sourceDeleteCmd `cmd:"" help:"Stop accepting webhooks for a topic. Stored events are kept."`
 }
 
 type sourceSetCmd struct {
 	Topic      string `arg:"" help:"The topic."`
-	Preset     string `required:"" enum:"standard,stripe,github,shopify,slack,twilio,hmac,token" placeholder:"SENDER" help:"One of ${enum}."`
-	SecretFile string `required:"" placeholder:"FILE" help:"File with the sender's secret; - reads standard input."`
+	Preset     string `required:"" enum:"standard,stripe,github,shopify,slack,twilio,hmac,token" placeholder:"SENDER" help:"The sender or signature format: one of ${enum}."`
+	SecretFile string `required:"" placeholder:"FILE" help:"File with the sender's secret, or - for standard input."`
 	webhookSourceFlags
 	outputFlags
 	connectionFlags
@@ -37,24 +37,24 @@ type sourceSetCmd struct {
 // webhookSourceFlags are the optional settings of a source (inbound webhook), shared by "source set" and
 // "source update".
 type webhookSourceFlags struct {
-	IdempotencyKeyFrom string   `placeholder:"PLACE" help:"Where the event id is, such as header:X-Event-Id or body:/id. Use each:/id if a request has several events. Default: where the preset has it."`
-	KeyFrom            string   `placeholder:"PLACE" help:"Where the record key is, such as body:/customer. Events with the same record key go to the same partition, and stay in order. Default: the event id is the record key."`
-	MissingKey         string   `placeholder:"refuse|store" help:"What to do with an event that has no usable id: refuse its whole request, or store the event. Default refuse."`
-	KeepHeaders        []string `placeholder:"NAME" help:"Request headers to store with each record, besides those that the preset keeps."`
-	PublicURL          string   `name:"public-url" placeholder:"URL" help:"For twilio: the URL that Twilio calls, without a query."`
-	Header             string   `placeholder:"NAME" help:"For hmac: the header with the signature. For token: the header with the secret itself."`
-	Prefix             string   `placeholder:"TEXT" help:"For hmac: the text before the signature, such as sha256=."`
-	Encoding           string   `placeholder:"NAME" help:"For hmac: hex or base64. Default hex."`
-	Hash               string   `placeholder:"NAME" help:"For hmac: sha256, sha1 or sha512. Default sha256."`
-	Signed             string   `placeholder:"TEXT" help:"For hmac: the text that is signed, with {body} once and {timestamp} at most once. Default: the body alone."`
-	TimestampFrom      string   `placeholder:"PLACE" help:"For hmac: where the value of {timestamp} is: header:NAME, or part:NAME if it is written as NAME=… in the signature's header."`
-	VerifyToken        string   `placeholder:"TEXT" help:"For hmac: the hub.verify_token with which the sender tests the URL, as Meta does."`
+	IdempotencyKeyFrom string   `placeholder:"PLACE" help:"Where to find the event id, such as header:X-Event-Id or body:/id. Use each:/id if a request contains several events. Default: set by the preset."`
+	KeyFrom            string   `placeholder:"PLACE" help:"Where to find the record key, such as body:/customer. Events with the same record key go to the same partition, and stay in order. Default: the event id is the record key."`
+	MissingKey         string   `placeholder:"refuse|store" help:"What to do with an event that has no usable id. 'refuse' rejects the whole request, and 'store' stores the event anyway. Default refuse."`
+	KeepHeaders        []string `placeholder:"NAME" help:"Request headers to store with each record, in addition to those that the preset stores."`
+	PublicURL          string   `name:"public-url" placeholder:"URL" help:"For the twilio preset: the URL that Twilio calls, without a query string."`
+	Header             string   `placeholder:"NAME" help:"The header that contains the signature (hmac preset) or the secret itself (token preset)."`
+	Prefix             string   `placeholder:"TEXT" help:"For the hmac preset: the text before the signature, such as sha256=."`
+	Encoding           string   `placeholder:"NAME" help:"For the hmac preset: the signature's encoding, hex or base64. Default hex."`
+	Hash               string   `placeholder:"NAME" help:"For the hmac preset: the hash function, which is sha256, sha1 or sha512. Default sha256."`
+	Signed             string   `placeholder:"TEXT" help:"For the hmac preset: a template of the signed string. It must contain {body} once, and may contain {timestamp} once. Default: the body alone."`
+	TimestampFrom      string   `placeholder:"PLACE" help:"For the hmac preset: where to find {timestamp}. Use header:NAME, or part:NAME if the signature header contains it as NAME=VALUE."`
+	VerifyToken        string   `placeholder:"TEXT" help:"For the hmac preset: the hub.verify_token that a sender such as Meta uses to verify the URL."`
 }
 
 func (sourceSetCmd) Help() string {
-	return `The server checks the signature of each request, and stores each event once, however often it is sent.
+	return `The server verifies the signature of each request, and stores each event once, no matter how often it is sent.
 
-This command replaces all settings of the source, and warns of each that it drops. To change only some, such as the secret, use oncelog source update.`
+If the topic already has a source, this command replaces all of its settings, and prints a warning for each setting that it removes. To change individual settings, such as the secret, use oncelog source update.`
 }
 
 // checkSelectors validates the flags that select a value from a request, such as --key-from body:/id. It is
@@ -193,13 +193,13 @@ func writeSubtable[T any](std *stdio, o outputFlags, title string, items []T, co
 
 type sourceFindCmd struct {
 	Topic string `arg:"" help:"The topic."`
-	ID    string `arg:"" help:"The sender's id of the event."`
+	ID    string `arg:"" help:"The event id that the webhook's sender assigned."`
 	outputFlags
 	connectionFlags
 }
 
 func (sourceFindCmd) Help() string {
-	return `It exits with 0 if the event is stored, and with 1 if it is not or if the server cannot tell.`
+	return `Exit codes: 0 the event is stored; 1 it is not stored, or the server cannot determine whether it is.`
 }
 
 func (c *sourceFindCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {

@@ -12,16 +12,16 @@ import (
 
 type sourceUpdateCmd struct {
 	Topic      string  `arg:"" help:"The topic."`
-	Preset     *string `enum:"standard,stripe,github,shopify,slack,twilio,hmac,token" placeholder:"SENDER" help:"One of ${enum}."`
-	SecretFile string  `placeholder:"FILE" help:"File with the sender's secret; - reads standard input. To change the secret, put the new and the old one in the file, each on a line."`
+	Preset     *string `enum:"standard,stripe,github,shopify,slack,twilio,hmac,token" placeholder:"SENDER" help:"The sender or signature format: one of ${enum}."`
+	SecretFile string  `placeholder:"FILE" help:"File with the sender's secret, or - for standard input. To rotate the secret, put the new and the old secret in the file, one per line."`
 	webhookSourceFlags
-	Clear []string `placeholder:"SETTING" help:"Settings to remove, or to reset to their defaults, by the names of their flags, such as key-from."`
+	Clear []string `placeholder:"SETTING" help:"Settings to remove or reset to their defaults. Use the flag's name, such as key-from."`
 	outputFlags
 	connectionFlags
 }
 
 func (sourceUpdateCmd) Help() string {
-	return `Changes only what you give, and keeps all other settings. A default applies only after --clear.`
+	return `Only the settings that you pass are changed. If you omit a flag, its setting keeps its current value. To reset a setting to its default, use --clear.`
 }
 
 // sourceFieldsByFlag maps each flag that "source update --clear" accepts to its JSON field in the API.

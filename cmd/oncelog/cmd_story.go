@@ -14,18 +14,18 @@ import (
 // and what each consumer has done with it.
 type deliveryStoryCmd struct {
 	Topic          string `arg:"" help:"The topic."`
-	ID             string `arg:"" optional:"" help:"The event id that a webhook's sender gave it."`
-	IdempotencyKey string `placeholder:"KEY" help:"An idempotency key that you have used. The key of a batch finds the batch's first record."`
-	Owner          string `placeholder:"NAME" help:"The caller who used the idempotency key, if that was not you. Needs the scope admin."`
+	ID             string `arg:"" optional:"" help:"The event id that the webhook's sender assigned."`
+	IdempotencyKey string `placeholder:"KEY" help:"The idempotency key that the record was appended with. A batch's key selects the first record of the batch."`
+	Owner          string `placeholder:"NAME" help:"The name of the caller that used the idempotency key, if it was not you. Requires the admin scope."`
 	partitionOffsetFlags
 	outputFlags
 	connectionFlags
 }
 
 func (deliveryStoryCmd) Help() string {
-	return `Shows when a record arrived, and what each consumer has done with it. Name the record in exactly one way: by the sender's event id, by --idempotency-key, or by --partition and --offset. The command exits with 1 if there is no such record.
+	return `Shows when a record arrived, and what each consumer has done with it. Identify the record in exactly one way: by the sender's event id, by --idempotency-key, or by --partition and --offset. The command exits with 1 if there is no such record.
 
-A record that a consumer has passed is delivered (by a push), handled (by a worker), skipped, filtered, or unknown if the server cannot tell. With -o json, that word is the member outcome, beside the state passed.`
+Once a consumer has moved past the record, the command shows one of these outcomes: delivered (by a push), handled (by a worker), skipped, filtered, or unknown if the server cannot determine what happened. With -o json, the "state" field is then "passed", and the outcome is in the "outcome" field.`
 }
 
 func (c *deliveryStoryCmd) Validate() error {

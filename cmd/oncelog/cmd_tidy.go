@@ -20,11 +20,11 @@ type tidyCmd struct {
 }
 
 func (tidyCmd) Help() string {
-	return `Makes a running server tidy its files now, and waits until it is done. After that, no file of its data directory has a record that was erased, trimmed or deleted before, and free space has been given back to the disk. The server also compresses old records for up to ten seconds.
+	return `Tidying is online compaction: the server removes erased, trimmed and deleted records from all files in its data directory, and returns the free space to the file system. The server tidies automatically, at most once a minute.
 
-The server does all this by itself, at most once a minute. You need the scope admin for all topics.
+This command starts tidying immediately, and waits until every record that was deleted before the command has been removed. The server also spends up to ten seconds compressing old records. Requires the admin scope for all topics.
 
-The file of the store keeps its length, although it takes up less of the disk. To make it shorter, stop the server and use oncelog compact.`
+Tidying reduces the disk space that the database file occupies, but not the file's length. To shrink the file itself, stop the server and use oncelog compact.`
 }
 
 func (c *tidyCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {

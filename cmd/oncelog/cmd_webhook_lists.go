@@ -11,13 +11,13 @@ import (
 
 // webhookListArgs are the arguments and flags that "source list" and "push list" share.
 type webhookListArgs struct {
-	Topic string `arg:"" optional:"" help:"Only this topic."`
+	Topic string `arg:"" optional:"" help:"Limit the command to this topic."`
 	outputFlags
 	connectionFlags
 }
 
 func (webhookListArgs) Help() string {
-	return `You need the scope admin. If your token has topic prefixes, the list covers only those topics, and the command says so.`
+	return `Requires the admin scope. If your token is restricted to topic prefixes, the list covers only the matching topics, and the command prints a note about that.`
 }
 
 // listAcrossTopics calls find with the given topic, or with all topics if topic is empty, and returns the

@@ -23,7 +23,7 @@ import (
 // connectionFlags specify the server's URL and the credentials to use. A command that embeds them can take a
 // *producer.Client as a parameter of its Run method.
 type connectionFlags struct {
-	URL string `group:"Connection:" env:"ONCELOG_URL" default:"http://127.0.0.1:8080" placeholder:"URL" help:"The server. Default ${default}."`
+	URL string `group:"Connection:" env:"ONCELOG_URL" default:"http://127.0.0.1:8080" placeholder:"URL" help:"The server's URL. Default ${default}."`
 	credentialFlags
 }
 
@@ -33,7 +33,7 @@ type credentialFlags struct {
 	TokenFile  string `group:"Connection:" env:"ONCELOG_TOKEN_FILE" placeholder:"FILE" help:"File with the access token. Default: the token in the environment variable ONCELOG_TOKEN."`
 	CAFile     string `group:"Connection:" name:"ca-file" env:"ONCELOG_CA_FILE" placeholder:"FILE" help:"PEM file with the certificate authorities to trust. Default: those of this machine."`
 	ClientCert string `group:"Connection:" env:"ONCELOG_CLIENT_CERT" placeholder:"FILE" help:"PEM file with a client certificate."`
-	ClientKey  string `group:"Connection:" env:"ONCELOG_CLIENT_KEY" placeholder:"FILE" help:"PEM file with the certificate's key."`
+	ClientKey  string `group:"Connection:" env:"ONCELOG_CLIENT_KEY" placeholder:"FILE" help:"PEM file with the certificate's private key."`
 }
 
 // AfterApply creates the API client and makes it available to the command's Run method. kong calls it after
@@ -159,7 +159,7 @@ func errorMessageWithHint(err error) string {
 // retryFlags provide --give-up-after and a retry loop, for commands that keep trying while the server is
 // unavailable.
 type retryFlags struct {
-	GiveUpAfter time.Duration `default:"1m" placeholder:"TIME" help:"How long to retry if the server does not answer. Default ${default}."`
+	GiveUpAfter time.Duration `default:"1m" placeholder:"TIME" help:"How long to keep retrying if the server does not respond. Default ${default}."`
 
 	outage *outageReporter
 }

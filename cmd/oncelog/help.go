@@ -8,11 +8,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// manualURL is the base URL of the online manual, which is not embedded in the binary.
-const manualURL = "https://github.com/oncelog/oncelog/blob/main/docs/"
-
 // manualPages maps a command to the manual page that explains it and its subcommands. The help of unlisted
-// commands links to reference.md.
+// commands refers to reference.md.
 var manualPages = map[string]string{
 	"demo":         "tutorial.md",
 	"serve":        "operation.md",
@@ -74,7 +71,7 @@ func manualPageForCommand(command *kong.Node) string {
 	return manualPageForCommand(command.Parent)
 }
 
-// addHelpExamplesAndLinks appends examples and a link to the manual to the help of every command below parent.
+// addHelpExamplesAndLinks appends examples and the path of a manual page to the help of every command below parent.
 func addHelpExamplesAndLinks(parent *kong.Node) {
 	for _, command := range parent.Children {
 		// Give subcommands a plain "Commands:" heading. They would otherwise inherit the heading of their
@@ -89,7 +86,7 @@ func addHelpExamplesAndLinks(parent *kong.Node) {
 		if page == "" {
 			page = "reference.md#" + strings.ReplaceAll(command.Path(), " ", "-")
 		}
-		command.Detail = strings.TrimSpace(command.Detail + "\n\nManual: " + manualURL + page)
+		command.Detail = strings.TrimSpace(command.Detail + "\n\nManual: docs/" + page + " in oncelog's source code")
 		addHelpExamplesAndLinks(command)
 	}
 }

@@ -20,7 +20,7 @@ const outputJSON = "json"
 // outputFlags select a command's output format: a table for people, or JSON with one line per item and the
 // field names of the HTTP API.
 type outputFlags struct {
-	Output string `short:"o" default:"text" enum:"text,json" placeholder:"FORMAT" help:"text or json. Default ${default}."`
+	Output string `short:"o" default:"text" enum:"text,json" placeholder:"FORMAT" help:"Output format: text or json. Default ${default}."`
 }
 
 // writeItems prints items as a table or as JSON lines. columns lists the table's columns as space-separated

@@ -45,7 +45,7 @@ func writeReference(t *testing.T, root *kong.Node) string {
 	t.Helper()
 	r := &reference{explained: map[string]string{}}
 	fmt.Fprintf(r, "# Reference of commands\n\n<!-- Generated from the help. To renew it: %s -->\n\n", renewReference)
-	r.WriteString("This page has all commands and flags, as `oncelog help COMMAND` prints them, and [the settings of a topic](#topic-settings).\n\n")
+	r.WriteString("This page lists all commands and flags, as `oncelog help COMMAND` prints them, and [the settings of a topic](#topic-settings).\n\n")
 	r.contents(root)
 	general, _, _ := strings.Cut(root.Detail, "\n\noncelog help")
 	r.paragraphs(general)
@@ -54,8 +54,10 @@ func writeReference(t *testing.T, root *kong.Node) string {
 	flagsOf := func(path string) []*kong.Flag {
 		return commands[slices.IndexFunc(commands, func(c *kong.Node) bool { return c.Path() == path })].Flags
 	}
-	r.WriteString("## Shared flags\n\nEvery command takes the general flags. Those that talk to a server take the flags for the connection, " +
-		"and those with `[-o json]` take `--output`. A flag with a variable can also be set in the file of `--config`.\n\n")
+	r.WriteString("## Shared flags\n\nEvery command takes the general flags. Commands that connect to a server also take the connection flags, " +
+		"and commands shown with `[-o json]` take `--output`.\n\n" +
+		"If a flag's description ends with an environment variable in parentheses, " +
+		"you can also set the flag through that variable or in the `--config` file.\n\n")
 	r.flags("Shared flags", slices.Concat(root.Flags, flagsOf("topic list")))
 	r.topicSettings(t, flagsOf("topic create"))
 	for _, command := range commands {
@@ -86,8 +88,8 @@ func (r *reference) contents(root *kong.Node) {
 // topicSettings writes the table of a topic's settings. It checks that the help gives each default as the store has it.
 func (r *reference) topicSettings(t *testing.T, flags []*kong.Flag) {
 	t.Helper()
-	r.WriteString("## Topic settings\n\nSet them with `topic create` and `topic update`, or as members of a topic in the HTTP API. " +
-		"In JSON, times are in milliseconds, sizes are in bytes, and `unlimited` is -1.\n\n| JSON name | Flag | Default | Meaning |\n|---|---|---|---|\n")
+	r.WriteString("## Topic settings\n\nConfigure a topic with these flags of `topic create` and `topic update`, or with the JSON fields of a topic in the HTTP API. " +
+		"In JSON, durations are in milliseconds, sizes are in bytes, and `unlimited` is -1.\n\n| JSON name | Flag | Default | Meaning |\n|---|---|---|---|\n")
 	for member, value := range reflect.ValueOf(openapi.TopicSettings(store.DefaultConfig())).Fields() {
 		field, _ := reflect.TypeFor[topicFlags]().FieldByName(member.Name)
 		f := flags[slices.IndexFunc(flags, func(f *kong.Flag) bool { return f.Name == field.Tag.Get("name") })]
