@@ -79,8 +79,8 @@ type statsCounters struct {
 	released                           atomic.Int64 // total bytes of buffer space that completed batches have released
 }
 
-func (c *statsCounters) countAttempt(number int) {
-	if number > 1 {
+func (c *statsCounters) countIfRetry(attempt int) {
+	if attempt > 1 {
 		c.retries.Add(1)
 	}
 }

@@ -57,9 +57,9 @@ func (c *Client) Scan(ctx context.Context, topic string, partition int, r Read) 
 	}
 }
 
-// canUseStoredBatches reports whether the read can be served with binary batches as they are stored. That rules
+// canFetchBinaryBatches reports whether the read can be served with binary batches as they are stored. That rules
 // out limits, filters and value conversions, which the server does not apply to stored batches.
-func (r Read) canUseStoredBatches() bool {
+func (r Read) canFetchBinaryBatches() bool {
 	return r.Limit == 0 && r.MaxBytes == 0 && !r.Base64 && !r.Exact && r.Where == Conditions{} && r.Contains == ""
 }
 
@@ -93,7 +93,7 @@ func (p *recordPage) caughtUp() bool { return p.NextOffset >= p.HighWatermark }
 // flight.
 func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) bool) {
 	r.batches = batchFetcher{client: r.client, topic: r.topic, partition: r.partition, reuseBuffers: !r.scan}
-	defer r.batches.release()
+	defer r.batches.cancelAndFreeBuffers()
 	r.request = r.options
 	r.request.UntilClosed = true
 	// The first request is not a long poll. If its response were lost after a long wait, a retry from Latest
@@ -109,11 +109,11 @@ func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) boo
 		// Detect a response that returned early without progress, which happens when the server is shutting
 		// down or a proxy breaks long polls. The next request is then delayed to avoid a busy loop.
 		stalled := p.NextOffset <= from && (r.options.Wait == 0 || time.Since(started) < r.request.Wait/2)
-		r.advancePastPage(&p)
+		r.prepareNextPageRequest(&p)
 		if len(p.batches) > 0 && !p.caughtUp() && !stalled {
 			r.batches.prefetch(ctx, r.request)
 		}
-		if !r.yieldPage(&p, from, yield) || p.Closed || r.options.Wait == 0 && p.caughtUp() {
+		if !r.yieldPageRecords(&p, from, yield) || p.Closed || r.options.Wait == 0 && p.caughtUp() {
 			return
 		}
 		from = p.NextOffset
@@ -124,8 +124,8 @@ func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) boo
 	}
 }
 
-// advancePastPage sets up the request for the page after p, and raises the page size if p was full.
-func (r *partitionReader) advancePastPage(p *recordPage) {
+// prepareNextPageRequest sets up the request for the page after p, and raises the page size if p was full.
+func (r *partitionReader) prepareNextPageRequest(p *recordPage) {
 	q := &r.request
 	q.Offset, q.Cursor, q.Wait = strconv.FormatInt(p.NextOffset, 10), p.Cursor, r.options.Wait
 	if limit := cmp.Or(q.Limit, firstPageRecords); r.options.Limit == 0 && p.count >= int64(limit) {
@@ -135,7 +135,7 @@ func (r *partitionReader) advancePastPage(p *recordPage) {
 	// A reader that has caught up may wait for days, so free the buffers that large pages needed.
 	if p.caughtUp() {
 		r.pagesBehind, r.decoder = 0, page.Decoder{}
-		r.batches.release()
+		r.batches.cancelAndFreeBuffers()
 	}
 }
 
@@ -145,15 +145,15 @@ func (r *partitionReader) advancePastPage(p *recordPage) {
 // succeeds or reports the error. Each failure doubles the number of pages until batches are tried again. A
 // proxy that never lets batches through therefore costs only a few requests.
 func (r *partitionReader) fetchNextPage(ctx context.Context) (recordPage, error) {
-	if r.options.canUseStoredBatches() && r.pagesBehind>>r.batchFailures >= backlogPages {
+	if r.options.canFetchBinaryBatches() && r.pagesBehind>>r.batchFailures >= backlogPages {
 		r.decoder = page.Decoder{}
-		p, err := r.batches.next(ctx, r.request)
+		p, err := r.batches.nextPage(ctx, r.request)
 		if err == nil {
 			r.batchFailures = 0
 			return p, nil
 		}
 		r.batchFailures++
-		r.restartWithSmallPages()
+		r.resetPageSize()
 		if e, ok := errors.AsType[*Error](err); !ok || e.Retryable {
 			// Return the error, so that the retry loop backs off and honors Retry-After before the read falls
 			// back to JSON.
@@ -162,16 +162,16 @@ func (r *partitionReader) fetchNextPage(ctx context.Context) (recordPage, error)
 	}
 	list, err := r.fetchJSON(ctx)
 	if err != nil {
-		r.restartWithSmallPages()
+		r.resetPageSize()
 	}
 	return recordPage{RecordList: list, count: int64(len(list.Records))}, err
 }
 
-// restartWithSmallPages resets the page size after a failure. Over a link that often breaks, a large page might
+// resetPageSize resets the page size after a failure. Over a link that often breaks, a large page might
 // never arrive whole.
-func (r *partitionReader) restartWithSmallPages() {
+func (r *partitionReader) resetPageSize() {
 	r.request.Limit, r.pagesBehind = r.options.Limit, 0
-	r.batches.release()
+	r.batches.cancelAndFreeBuffers()
 }
 
 // fetchJSON requests the next page as JSON. If the read has Wait set and has not received a page yet, it also
@@ -192,9 +192,9 @@ func (r *partitionReader) fetchJSON(ctx context.Context) (openapi.RecordList, er
 	return r.client.fetchRecords(ctx, r.topic, r.partition, r.request, &r.decoder)
 }
 
-// yieldPage yields the records of p, which was requested at offset from. It returns false if the iteration must
+// yieldPageRecords yields the records of p, which was requested at offset from. It returns false if the iteration must
 // stop.
-func (r *partitionReader) yieldPage(p *recordPage, from int64, yield func(Stored, error) bool) bool {
+func (r *partitionReader) yieldPageRecords(p *recordPage, from int64, yield func(Stored, error) bool) bool {
 	if len(p.batches) > 0 {
 		d := batchDecoder{topic: r.topic, partition: r.partition, scan: r.scan}
 		return d.yieldRecords(p.batches, from, yield)

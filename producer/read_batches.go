@@ -30,31 +30,31 @@ type fetchResult struct {
 // prefetch starts a request in the background. The following call of next returns its result.
 func (f *batchFetcher) prefetch(ctx context.Context, request Read) {
 	ctx, cancel := context.WithCancel(ctx)
-	body, result := f.nextBuffer(), make(chan fetchResult, 1)
+	body, result := f.bufferForNextPage(), make(chan fetchResult, 1)
 	f.prefetched, f.cancel = result, cancel
 	go func() {
 		defer cancel()
-		p, err := f.fetch(ctx, request, body)
+		p, err := f.fetchPage(ctx, request, body)
 		result <- fetchResult{p, err}
 	}()
 }
 
-// next returns the prefetched page, or sends the request if there is no prefetch.
-func (f *batchFetcher) next(ctx context.Context, request Read) (recordPage, error) {
+// nextPage returns the prefetched page, or sends the request if there is no prefetch.
+func (f *batchFetcher) nextPage(ctx context.Context, request Read) (recordPage, error) {
 	// After cancellation, return no further page, even if one has been prefetched.
 	if err := ctx.Err(); err != nil {
 		return recordPage{}, err
 	}
 	if f.prefetched == nil {
-		return f.fetch(ctx, request, f.nextBuffer())
+		return f.fetchPage(ctx, request, f.bufferForNextPage())
 	}
 	result := <-f.prefetched
 	f.prefetched = nil
 	return result.page, result.err
 }
 
-// release cancels any prefetch, waits for it to end, and drops the buffers. The fetcher can be used again afterwards.
-func (f *batchFetcher) release() {
+// cancelAndFreeBuffers cancels any prefetch, waits for it to end, and drops the buffers. The fetcher can be used again afterwards.
+func (f *batchFetcher) cancelAndFreeBuffers() {
 	if f.prefetched != nil {
 		f.cancel()
 		<-f.prefetched
@@ -62,9 +62,9 @@ func (f *batchFetcher) release() {
 	f.prefetched, f.buffers = nil, [2]*bytes.Buffer{}
 }
 
-// nextBuffer returns a buffer for the next page. It never returns the previous page's buffer, whose records may
+// bufferForNextPage returns a buffer for the next page. It never returns the previous page's buffer, whose records may
 // still be in use.
-func (f *batchFetcher) nextBuffer() *bytes.Buffer {
+func (f *batchFetcher) bufferForNextPage() *bytes.Buffer {
 	if !f.reuseBuffers {
 		return new(bytes.Buffer)
 	}
@@ -75,9 +75,9 @@ func (f *batchFetcher) nextBuffer() *bytes.Buffer {
 	return f.buffers[0]
 }
 
-// fetch reads one page into body and verifies its checksums, so that no record of a corrupt page is yielded.
-func (f *batchFetcher) fetch(ctx context.Context, request Read, body *bytes.Buffer) (p recordPage, err error) {
-	p.RecordList, err = f.client.readAsMediaType(ctx, f.topic, f.partition, request, batch.ContentType, body, func() (pageSummary, error) {
+// fetchPage reads one page into body and verifies its checksums, so that no record of a corrupt page is yielded.
+func (f *batchFetcher) fetchPage(ctx context.Context, request Read, body *bytes.Buffer) (p recordPage, err error) {
+	p.RecordList, err = f.client.fetchRawPage(ctx, f.topic, f.partition, request, batch.ContentType, body, func() (pageSummary, error) {
 		batches, got, err := parseStoredBatches(body.Bytes())
 		if err != nil {
 			return got, err

@@ -42,8 +42,8 @@ func (d *batchDecoder) yieldRecords(batches []StoredBatch, from int64, yield fun
 				continue
 			}
 			// The fields are set here and not through a pointer, because writes to a local variable need no write barrier.
-			out.Key, out.KeyFormat = record.Key, formatOf(record.Key, record.KeyForm)
-			out.Value, out.ValueFormat = record.Value, formatOf(record.Value, record.ValueForm)
+			out.Key, out.KeyFormat = record.Key, toClientFormat(record.Key, record.KeyForm)
+			out.Value, out.ValueFormat = record.Value, toClientFormat(record.Value, record.ValueForm)
 			if record.ValueForm == batch.FormRaw {
 				out.Value, out.ValueFormat = d.decodeRawValue(&record)
 			}
@@ -54,7 +54,7 @@ func (d *batchDecoder) yieldRecords(batches []StoredBatch, from int64, yield fun
 			}
 			if !d.scan {
 				out.Key, out.Value = copyBytes(out.Key), copyBytes(out.Value)
-				out.JSON, out.Partition = d.toJSON(&out)
+				out.JSON, out.Partition = d.buildJSONRecord(&out)
 			}
 			if !yield(out, nil) {
 				return false
@@ -69,8 +69,8 @@ func (d *batchDecoder) yieldRecords(batches []StoredBatch, from int64, yield fun
 	return true
 }
 
-// formatOf returns the [Format] of a stored key or value, or FormatAuto if the key or value is nil.
-func formatOf(content []byte, form batch.Form) Format {
+// toClientFormat returns the [Format] of a stored key or value, or FormatAuto if the key or value is nil.
+func toClientFormat(content []byte, form batch.Form) Format {
 	switch {
 	case content == nil:
 		return FormatAuto
@@ -90,7 +90,7 @@ func (d *batchDecoder) decodeRawValue(r *batch.Record) ([]byte, Format) {
 		d.mediaType, _ = batch.ParseMediaType(r.ContentType) // A body with a malformed type is read as bytes.
 	}
 	form, value := d.mediaType.ReadForm(r.Value, ValidJSON)
-	return value, formatOf(value, form)
+	return value, toClientFormat(value, form)
 }
 
 // copyBytes is like bytes.Clone, which is slower for short slices because it goes through append.
@@ -103,9 +103,9 @@ func copyBytes(b []byte) []byte {
 	return copied
 }
 
-// toJSON builds the JSON representation that the server would have sent for r. It also returns a new pointer to
+// buildJSONRecord builds the JSON representation that the server would have sent for r. It also returns a new pointer to
 // the partition number, for r.Partition.
-func (d *batchDecoder) toJSON(r *Stored) (_ *openapi.StoredRecord, partition *int) {
+func (d *batchDecoder) buildJSONRecord(r *Stored) (_ *openapi.StoredRecord, partition *int) {
 	if !r.Timestamp.Equal(d.timestamp) {
 		d.timestamp, d.timestampText = r.Timestamp, r.Timestamp.Format(timestampLayout)
 	}

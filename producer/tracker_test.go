@@ -43,7 +43,7 @@ func (l *laneTest) admit(counts ...int) (out []*pendingBatch) {
 	l.Helper()
 	l.plan()
 	for _, n := range counts {
-		if !l.lane.canAdmitBatch() {
+		if !l.lane.canSendNewBatch() {
 			l.Fatalf("no room for batch %d", len(out))
 		}
 		var b batch.Builder
@@ -51,7 +51,7 @@ func (l *laneTest) admit(counts ...int) (out []*pendingBatch) {
 			b.Add(&batch.Record{Value: []byte("v"), Timestamp: batch.NoTimestamp})
 		}
 		x := &pendingBatch{future: &batchFuture{done: make(chan struct{})}, created: l.now, Batch: b.Build(), callbacks: make([]func(Ack, error), n)}
-		l.lane.admitBatch(x)
+		l.lane.trackNewBatch(x)
 		out = append(out, x)
 	}
 	return out
@@ -102,7 +102,7 @@ func TestC30C31SequencesExhausted(t *testing.T) {
 	l.admit()
 	l.lane.nextSeq = maxBaseSeq
 	a := l.admit(3)[0]
-	if a.seq.BaseSeq != maxBaseSeq || a.lastSeq() > sequence.Max || l.lane.canAdmitBatch() {
+	if a.seq.BaseSeq != maxBaseSeq || a.lastSeq() > sequence.Max || l.lane.canSendNewBatch() {
 		t.Fatalf("sent at %d", a.seq.BaseSeq)
 	}
 	l.answer(a, "")
@@ -195,7 +195,7 @@ func TestAskingFails(t *testing.T) {
 	}
 	l.answer(b, "")
 	l.plan()
-	if !l.lane.canAdmitBatch() || l.lane.nextSeq != 1 {
+	if !l.lane.canSendNewBatch() || l.lane.nextSeq != 1 {
 		t.Errorf("the partition does not go on")
 	}
 }

@@ -7,9 +7,9 @@ func (s Set) ChangedSince(earlier Set) Set {
 	known := rangeCursor{rest: earlier.binary}
 	var b setBuilder
 	for r := range s.Ranges() {
-		known.skipBelow(r.First)
+		known.skipRangesBelow(r.First)
 		if known.rest == "" || r.First < known.peek().First || r.Last > known.peek().Last {
-			b.add(r)
+			b.addRange(r)
 		}
 	}
 	return b.build()

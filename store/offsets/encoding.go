@@ -36,7 +36,7 @@ func ParseAtMost(text string, ranges int) (Set, error) {
 		if count > ranges {
 			return Set{}, fmt.Errorf("there are more than %d ranges", ranges)
 		}
-		b.add(r)
+		b.addRange(r)
 		last = r.Last
 	}
 	return b.build(), nil
@@ -127,8 +127,8 @@ type rangeCursor struct {
 }
 
 func (c *rangeCursor) next() Range {
-	gap, rest := cutVarint(c.rest)
-	more, rest := cutVarint(rest)
+	gap, rest := consumeVarint(c.rest)
+	more, rest := consumeVarint(rest)
 	r := Range{c.after + gap, c.after + gap + more}
 	c.rest, c.after = rest, r.Last+1
 	return r
@@ -139,17 +139,17 @@ func (c *rangeCursor) peek() Range {
 	return ahead.next()
 }
 
-// skipBelow advances past the ranges that end below offset, and returns their encoded bytes. This loop
+// skipRangesBelow advances past the ranges that end below offset, and returns their encoded bytes. This loop
 // dominates the cost of committing offsets to a large set, so it has a fast path for the common case of a range
 // encoded in two bytes.
-func (c *rangeCursor) skipBelow(offset int64) string {
+func (c *rangeCursor) skipRangesBelow(offset int64) string {
 	all, size, after := c.rest, 0, c.after
 	for size < len(all) {
 		gap, more, next := int64(all[size]), int64(all[size+1]), size+2
 		if gap|more >= 0x80 {
 			var rest string
-			gap, rest = cutVarint(all[size:])
-			more, rest = cutVarint(rest)
+			gap, rest = consumeVarint(all[size:])
+			more, rest = consumeVarint(rest)
 			next = len(all) - len(rest)
 		}
 		if after+gap+more >= offset {
@@ -161,8 +161,8 @@ func (c *rangeCursor) skipBelow(offset int64) string {
 	return all[:size]
 }
 
-// cutVarint decodes the varint at the start of s, which must be valid, and returns it with the rest of s.
-func cutVarint(s string) (n int64, rest string) {
+// consumeVarint decodes the varint at the start of s, which must be valid, and returns it with the rest of s.
+func consumeVarint(s string) (n int64, rest string) {
 	for i := 0; ; i++ {
 		n |= int64(s[i]&0x7f) << (7 * i)
 		if s[i] < 0x80 {
@@ -180,18 +180,18 @@ type setBuilder struct {
 	hasPending bool
 }
 
-func (b *setBuilder) add(r Range) {
+func (b *setBuilder) addRange(r Range) {
 	switch {
 	case r.Last < r.First:
 	case b.hasPending && r.First <= b.pending.Last+1:
 		b.pending.Last = max(b.pending.Last, r.Last)
 	default:
-		b.flush()
+		b.encodePendingRange()
 		b.pending, b.hasPending = r, true
 	}
 }
 
-func (b *setBuilder) flush() {
+func (b *setBuilder) encodePendingRange() {
 	if b.hasPending {
 		b.binary = binary.AppendUvarint(b.binary, uint64(b.pending.First-b.after))
 		b.binary = binary.AppendUvarint(b.binary, uint64(b.pending.Last-b.pending.First))
@@ -200,17 +200,17 @@ func (b *setBuilder) flush() {
 }
 
 func (b *setBuilder) build() Set {
-	b.flush()
+	b.encodePendingRange()
 	return Set{string(b.binary)}
 }
 
-// buildWithRemainingRanges adds the cursor's remaining ranges, and returns the finished set. Ranges are
+// addRemainingAndBuild adds the cursor's remaining ranges, and returns the finished set. Ranges are
 // delta-encoded, so once the builder ends at the same offset as the cursor's last range, the remaining bytes
 // are copied without decoding.
-func (b *setBuilder) buildWithRemainingRanges(c rangeCursor) Set {
+func (b *setBuilder) addRemainingAndBuild(c rangeCursor) Set {
 	for c.rest != "" && (!b.hasPending || b.pending.Last+1 != c.after) {
-		b.add(c.next())
+		b.addRange(c.next())
 	}
-	b.flush()
+	b.encodePendingRange()
 	return Set{string(b.binary) + c.rest}
 }

@@ -46,7 +46,7 @@ func Of(ranges ...Range) Set {
 	slices.SortFunc(ranges, func(a, b Range) int { return cmp.Compare(a.First, b.First) })
 	var b setBuilder
 	for _, r := range ranges {
-		b.add(Range{max(r.First, 0), min(r.Last, maxOffset)})
+		b.addRange(Range{max(r.First, 0), min(r.Last, maxOffset)})
 	}
 	return b.build()
 }
@@ -117,18 +117,18 @@ func (s Set) Union(other Set) Set {
 	if high.peek().First < low.peek().First {
 		low, high = high, low
 	}
-	before := low.skipBelow(high.peek().First - 1)
+	before := low.skipRangesBelow(high.peek().First - 1)
 	b := setBuilder{binary: append(make([]byte, 0, s.Size()+other.Size()), before...), after: low.after}
 	for low.rest != "" && high.rest != "" {
 		if high.peek().First < low.peek().First {
 			low, high = high, low
 		}
-		b.add(low.next())
+		b.addRange(low.next())
 	}
 	if low.rest == "" {
-		return b.buildWithRemainingRanges(high)
+		return b.addRemainingAndBuild(high)
 	}
-	return b.buildWithRemainingRanges(low)
+	return b.addRemainingAndBuild(low)
 }
 
 // From returns the set without the offsets below the given one.
@@ -137,24 +137,24 @@ func (s Set) From(offset int64) Set {
 	if s.Empty() || offset <= c.peek().First {
 		return s
 	}
-	if c.skipBelow(offset); c.rest == "" {
+	if c.skipRangesBelow(offset); c.rest == "" {
 		return Set{}
 	}
 	var b setBuilder
 	r := c.next()
-	b.add(Range{max(r.First, offset), r.Last})
-	return b.buildWithRemainingRanges(c)
+	b.addRange(Range{max(r.First, offset), r.Last})
+	return b.addRemainingAndBuild(c)
 }
 
 // Below returns the set without the given offset and those above it.
 func (s Set) Below(offset int64) Set {
 	c := rangeCursor{rest: s.binary}
-	before := c.skipBelow(offset)
+	before := c.skipRangesBelow(offset)
 	if c.rest == "" {
 		return s
 	}
 	b := setBuilder{binary: []byte(before), after: c.after}
-	b.add(Range{c.peek().First, max(offset, 0) - 1})
+	b.addRange(Range{c.peek().First, max(offset, 0) - 1})
 	return b.build()
 }
 
@@ -166,14 +166,14 @@ func (s Set) Without(other Set) Set {
 	var b setBuilder
 	cuts := rangeCursor{rest: other.binary}
 	for r := range s.Ranges() {
-		for cuts.skipBelow(r.First); cuts.rest != "" && cuts.peek().First <= r.Last; cuts.next() {
+		for cuts.skipRangesBelow(r.First); cuts.rest != "" && cuts.peek().First <= r.Last; cuts.next() {
 			cut := cuts.peek()
-			b.add(Range{r.First, cut.First - 1})
+			b.addRange(Range{r.First, cut.First - 1})
 			if r.First = cut.Last + 1; cut.Last > r.Last {
 				break // do not advance: the subtracted range may also overlap the next range of s
 			}
 		}
-		b.add(r)
+		b.addRange(r)
 	}
 	return b.build()
 }

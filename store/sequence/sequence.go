@@ -110,14 +110,14 @@ const (
 func Check(s *State, a Attempt) Verdict {
 	switch {
 	case a.Named && a.Epoch != a.Claimed:
-		return s.fencedVerdict(a)
+		return s.rejectFencedBatch(a)
 	case !s.Exists():
 		return checkBaseSequence(a, 0)
 	case a.Named:
 	case s.expired && a.Epoch <= s.epoch:
 		return Verdict{Kind: Expired}
 	case a.Epoch < s.epoch:
-		return s.fencedVerdict(a)
+		return s.rejectFencedBatch(a)
 	case a.Epoch > s.epoch:
 		return checkBaseSequence(a, 0)
 	}
@@ -169,19 +169,19 @@ func (s *State) firstSeqOfEpoch(a Attempt) int64 {
 // findRecentBatch searches the producer's recent batches at indexes [from, to) for one with the same sequence
 // range as a. Base sequences are not stored, so they are computed backwards from next, the sequence that
 // follows batch to-1. The result first is the base sequence of the oldest batch searched.
-func (s *State) findRecentBatch(from, to int, next int64, a Attempt) (b Remembered, found bool, first int64) {
-	for i := to - 1; i >= from; i-- {
-		next -= int64(s.recordCounts[i])
-		if next == a.BaseSeq && s.recordCounts[i] == a.Count {
-			b, found = s.recentBatchAt(i, next), true
+func (s *State) findRecentBatch(fromIndex, toIndex int, nextSeq int64, a Attempt) (b Remembered, found bool, oldestSeq int64) {
+	for i := toIndex - 1; i >= fromIndex; i-- {
+		nextSeq -= int64(s.recordCounts[i])
+		if nextSeq == a.BaseSeq && s.recordCounts[i] == a.Count {
+			b, found = s.recentBatchAt(i, nextSeq), true
 		}
 	}
-	return b, found, next
+	return b, found, nextSeq
 }
 
-// fencedVerdict builds the rejection for a batch whose epoch has been replaced. The verdict's Outcome tells the
+// rejectFencedBatch builds the rejection for a batch whose epoch has been replaced. The verdict's Outcome tells the
 // producer whether the batch was stored before it was fenced.
-func (s *State) fencedVerdict(a Attempt) Verdict {
+func (s *State) rejectFencedBatch(a Attempt) Verdict {
 	v := Verdict{Kind: Fenced}
 	if !s.exists {
 		return v

@@ -5,11 +5,11 @@ import (
 	"iter"
 )
 
-// recordKeyQueue lists the unfinished records that have one record key, in offset order. The window deletes the
+// perKeyQueue lists the unfinished records that have one record key, in offset order. The window deletes the
 // queue when its last record finishes.
-type recordKeyQueue struct {
+type perKeyQueue struct {
 	hash        uint64 // hash of the record key; a collision only makes two keys wait for each other
-	first, last *sameKeyRun
+	first, last *sameKeyRecordRun
 	openRecords int // number of unfinished records with this key
 	// failingSinceAttempt is 0 unless a record with this key has been dead-lettered since the key's last
 	// success. It then holds the value of the window's attempt counter when the first such record first failed.
@@ -18,13 +18,13 @@ type recordKeyQueue struct {
 
 // appendToKeyQueue adds a new run of records to the queue of its record key. It reports whether the run may
 // start right away, because it is first in the queue or has no key.
-func (w *Window) appendToKeyQueue(r *sameKeyRun, keyHash uint64) (isFirst bool) {
+func (w *Window) appendToKeyQueue(r *sameKeyRecordRun, keyHash uint64) (isFirst bool) {
 	if keyHash == 0 {
 		return true
 	}
 	k := w.keys[keyHash]
 	if k == nil {
-		k = &recordKeyQueue{hash: keyHash, first: r}
+		k = &perKeyQueue{hash: keyHash, first: r}
 		w.keys[keyHash] = k
 	} else {
 		k.last.nextOfKey = r
@@ -37,7 +37,7 @@ func (w *Window) appendToKeyQueue(r *sameKeyRun, keyHash uint64) (isFirst bool) 
 // advanceKeyQueue updates a record key's queue after a record of r has finished. It returns the run with the
 // key's first unfinished record, or nil. A run that becomes empty in the middle of the queue is removed only
 // when it reaches the head, which avoids a search.
-func (w *Window) advanceKeyQueue(r *sameKeyRun) *sameKeyRun {
+func (w *Window) advanceKeyQueue(r *sameKeyRecordRun) *sameKeyRecordRun {
 	k := r.key
 	if k == nil {
 		return nil

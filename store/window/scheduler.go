@@ -14,9 +14,9 @@ const (
 	successesToRecover = 10
 )
 
-// scheduler holds the queues of records that are ready to start, and the failure statistics that decide which
+// recordScheduler holds the queues of records that are ready to start, and the failure statistics that decide which
 // record starts next.
-type scheduler struct {
+type recordScheduler struct {
 	untried, retries readyQueue
 
 	attempts              int64 // number of attempts started so far, which also serves to number them
@@ -28,16 +28,16 @@ type scheduler struct {
 
 // readyQueue holds the runs of records whose first record may start now, sorted by number of failures and then
 // by offset.
-type readyQueue []*sameKeyRun
+type readyQueue []*sameKeyRecordRun
 
-func (q *readyQueue) sortedIndex(r *sameKeyRun) int {
-	i, _ := slices.BinarySearchFunc(*q, r, func(a, b *sameKeyRun) int {
+func (q *readyQueue) sortedIndex(r *sameKeyRecordRun) int {
+	i, _ := slices.BinarySearchFunc(*q, r, func(a, b *sameKeyRecordRun) int {
 		return cmp.Or(cmp.Compare(a.failures, b.failures), cmp.Compare(a.first, b.first))
 	})
 	return i
 }
 
-func (q *readyQueue) removeAt(i int) *sameKeyRun {
+func (q *readyQueue) removeAt(i int) *sameKeyRecordRun {
 	r := (*q)[i]
 	if i == 0 { // removing the head is the common case, and needs no copying
 		(*q)[0] = nil
@@ -48,20 +48,20 @@ func (q *readyQueue) removeAt(i int) *sameKeyRun {
 	return r
 }
 
-func (w *Window) readyQueueFor(r *sameKeyRun) *readyQueue {
+func (w *Window) readyQueueFor(r *sameKeyRecordRun) *readyQueue {
 	if r.failures == 0 {
 		return &w.untried
 	}
 	return &w.retries
 }
 
-func (w *Window) addToReadyQueue(r *sameKeyRun) {
+func (w *Window) addToReadyQueue(r *sameKeyRecordRun) {
 	q := w.readyQueueFor(r)
 	*q = slices.Insert(*q, q.sortedIndex(r), r)
 	r.state = ready
 }
 
-func (w *Window) removeFromReadyQueue(r *sameKeyRun) {
+func (w *Window) removeFromReadyQueue(r *sameKeyRecordRun) {
 	if q := w.readyQueueFor(r); r.state == ready {
 		q.removeAt(q.sortedIndex(r))
 	}
@@ -85,7 +85,7 @@ func (w *Window) CanTake(mayRetry bool) bool {
 // ones and old records do not starve. While the circuit breaker is open, the newest untried record goes before
 // all others, because it is the most likely to succeed.
 func (w *Window) Take(mayRetry bool) (offset int64, retry, ok bool) {
-	var r *sameKeyRun
+	var r *sameKeyRecordRun
 	switch {
 	case mayRetry && len(w.retries) > 0 && (!w.Braked() || len(w.untried) == 0):
 		r = w.retries.removeAt(0)
@@ -148,7 +148,7 @@ func (w *Window) Wake(offset int64) {
 	}
 }
 
-func (w *Window) recordSuccess(r *sameKeyRun) {
+func (w *Window) onRecordSucceeded(r *sameKeyRecordRun) {
 	w.newestAcceptedAttempt, w.failedFirstAttempts = max(w.newestAcceptedAttempt, r.lastAttempt), 0
 	if r.failures == 0 {
 		w.successesNeeded = max(0, w.successesNeeded-1)

@@ -38,7 +38,7 @@ func (d *Decoder) Decode(r io.Reader, out any) error {
 	body.Reset()
 	// First try to decode the response while it is arriving, so that the client and the server work in
 	// parallel.
-	s := scanner{source: r, received: body, recordBuf: d.records}
+	s := jsonScanner{source: r, received: body, recordBuf: d.records}
 	if s.decodeFastPath(out) {
 		d.records = s.recordBuf
 		return nil
@@ -73,7 +73,7 @@ func decodeSlowPath(body []byte, out any) error {
 
 // decodeFastPath decodes a record list or claim response in the server's exact layout. For any other input, it
 // returns false and leaves out unchanged.
-func (s *scanner) decodeFastPath(out any) bool {
+func (s *jsonScanner) decodeFastPath(out any) bool {
 	s.readAhead()
 	switch out := out.(type) {
 	case *openapi.RecordList:
@@ -90,18 +90,18 @@ func (s *scanner) decodeFastPath(out any) bool {
 	return false
 }
 
-func (s *scanner) readRecordList() (l openapi.RecordList) {
+func (s *jsonScanner) readRecordList() (l openapi.RecordList) {
 	l.Records = s.expect(`{"records":[`).readRecords(s.recordBuf)
 	s.recordBuf = l.Records
 	l.NextOffset = s.expect(`,"nextOffset":`).readInt()
 	l.HighWatermark = s.expect(`,"highWatermark":`).readInt()
 	l.EarliestOffset = s.expect(`,"earliestOffset":`).readInt()
-	l.Closed = s.accept(`,"closed":true`)
+	l.Closed = s.consumeIfPresent(`,"closed":true`)
 	s.expect("}")
 	return l
 }
 
-func (s *scanner) readClaimResponse() openapi.ClaimResponse {
+func (s *jsonScanner) readClaimResponse() openapi.ClaimResponse {
 	r := openapi.ClaimResponse{Claims: []openapi.ConsumerClaim{}}
 	for s.expect(`{"claims":[`); s.nextArrayElement(len(r.Claims)); {
 		var c openapi.ConsumerClaim
@@ -111,22 +111,22 @@ func (s *scanner) readClaimResponse() openapi.ClaimResponse {
 		c.NextOffset = s.expect(`,"nextOffset":`).readInt()
 		c.Trimmed = s.expect(`,"trimmed":`).readInt()
 		c.ExpiresAt = string(s.expect(`,"expiresAt":`).readString())
-		if s.accept(`,"done":`) {
+		if s.consumeIfPresent(`,"done":`) {
 			c.Done = string(s.readString())
 		}
-		if s.accept(`,"cursor":`) {
+		if s.consumeIfPresent(`,"cursor":`) {
 			c.Cursor = string(s.readString())
 		}
 		s.expect("}")
 		r.Claims = append(r.Claims, c)
 	}
-	r.Finished = s.accept(`,"finished":true`)
+	r.Finished = s.consumeIfPresent(`,"finished":true`)
 	s.expect("}")
 	return r
 }
 
 // readRecords reads an array's records and its closing bracket. It reuses the capacity of list.
-func (s *scanner) readRecords(list []openapi.StoredRecord) []openapi.StoredRecord {
+func (s *jsonScanner) readRecords(list []openapi.StoredRecord) []openapi.StoredRecord {
 	if list = list[:0]; list == nil {
 		list = []openapi.StoredRecord{}
 	}
@@ -145,7 +145,7 @@ func (s *scanner) readRecords(list []openapi.StoredRecord) []openapi.StoredRecor
 
 // readRecord reads one record into r. The fields are copied out of the response, so a program that keeps one
 // record does not keep the whole page in memory.
-func (s *scanner) readRecord(r *openapi.StoredRecord) {
+func (s *jsonScanner) readRecord(r *openapi.StoredRecord) {
 	r.Offset = s.expect(`{"offset":`).readInt()
 	if stamp := s.expect(`,"timestamp":`).readString(); string(stamp) != s.lastTimestamp {
 		s.lastTimestamp = string(stamp)
@@ -153,7 +153,7 @@ func (s *scanner) readRecord(r *openapi.StoredRecord) {
 	r.Timestamp = s.lastTimestamp
 	r.Key = s.readOptionalString(`,"key":`)
 	r.KeyBase64 = s.readOptionalString(`,"keyBase64":`)
-	if s.accept(`,"value":`) {
+	if s.consumeIfPresent(`,"value":`) {
 		r.Value = bytes.Clone(s.readRawValue())
 	}
 	r.ValueText = s.readOptionalString(`,"valueText":`)
@@ -171,8 +171,8 @@ func (s *scanner) readRecord(r *openapi.StoredRecord) {
 
 // readOptionalString reads a string field if the input continues with name, which includes the comma, quotes
 // and colon. Otherwise it returns nil.
-func (s *scanner) readOptionalString(name string) *string {
-	if !s.accept(name) {
+func (s *jsonScanner) readOptionalString(fieldPrefix string) *string {
+	if !s.consumeIfPresent(fieldPrefix) {
 		return nil
 	}
 	return new(string(s.readString()))

@@ -155,7 +155,7 @@ func TestAnswerArrivesInPieces(t *testing.T) {
 		return `{"records":[` + strings.Join(records, ",") + `],"nextOffset":12,"highWatermark":12,"earliestOffset":0}`
 	}
 	small := list(slices.Repeat([]int{1, 300}, 500)...)
-	if s := (scanner{source: strings.NewReader(small), received: new(bytes.Buffer)}); !s.decodeFastPath(new(openapi.RecordList)) {
+	if s := (jsonScanner{source: strings.NewReader(small), received: new(bytes.Buffer)}); !s.decodeFastPath(new(openapi.RecordList)) {
 		t.Error("small records are not decoded as they arrive")
 	}
 	var used Decoder

@@ -14,9 +14,9 @@ import (
 
 const whitespace = " \t\r\n"
 
-// A scanner reads JSON whose exact layout is known. On unexpected input it sets failed, after which its results
+// A jsonScanner reads JSON whose exact layout is known. On unexpected input it sets failed, after which its results
 // must be discarded.
-type scanner struct {
+type jsonScanner struct {
 	rest   []byte // input that has been received but not yet parsed
 	failed bool
 
@@ -37,7 +37,7 @@ type jsonValueReader struct {
 }
 
 // newBytesScanner returns a scanner for a body that is already in memory.
-func newBytesScanner(body []byte) scanner { return scanner{rest: body, readErr: io.EOF} }
+func newBytesScanner(body []byte) jsonScanner { return jsonScanner{rest: body, readErr: io.EOF} }
 
 const (
 	// readAheadBytes is how much input the scanner buffers before it parses a record, unless the input ends
@@ -47,7 +47,7 @@ const (
 	minReadBytes = 2 << 10
 )
 
-func (s *scanner) readAhead() {
+func (s *jsonScanner) readAhead() {
 	for len(s.rest) < readAheadBytes && s.readErr == nil && !s.failed {
 		s.received.Grow(minReadBytes)
 		free := s.received.AvailableBuffer()[:s.received.Available()]
@@ -60,15 +60,15 @@ func (s *scanner) readAhead() {
 	}
 }
 
-func (s *scanner) fail() { s.rest, s.failed = nil, true }
+func (s *jsonScanner) markFailed() { s.rest, s.failed = nil, true }
 
 // parsedAllInput reports whether the scanner reached the end of the input without a failure.
-func (s *scanner) parsedAllInput() bool {
+func (s *jsonScanner) parsedAllInput() bool {
 	return !s.failed && s.readErr == io.EOF && len(bytes.TrimLeft(s.rest, whitespace)) == 0 //nolint:errorlint // a wrapped io.EOF is a read failure
 }
 
-// accept consumes literal if the input continues with it, and reports whether it did.
-func (s *scanner) accept(literal string) bool {
+// consumeIfPresent consumes literal if the input continues with it, and reports whether it did.
+func (s *jsonScanner) consumeIfPresent(literal string) bool {
 	if len(s.rest) < len(literal) || string(s.rest[:len(literal)]) != literal {
 		return false
 	}
@@ -78,34 +78,34 @@ func (s *scanner) accept(literal string) bool {
 
 // expect consumes literal, or marks the scanner as failed if the input continues with something else. It
 // returns s for chaining.
-func (s *scanner) expect(literal string) *scanner {
-	if !s.accept(literal) {
-		s.fail()
+func (s *jsonScanner) expect(literal string) *jsonScanner {
+	if !s.consumeIfPresent(literal) {
+		s.markFailed()
 	}
 	return s
 }
 
 // nextArrayElement reports whether an array has another element after the n that were read. It consumes the
 // comma or the closing bracket.
-func (s *scanner) nextArrayElement(n int) bool {
-	if s.accept("]") {
+func (s *jsonScanner) nextArrayElement(elementsRead int) bool {
+	if s.consumeIfPresent("]") {
 		return false
 	}
-	if n > 0 {
+	if elementsRead > 0 {
 		s.expect(",")
 	}
 	return !s.failed
 }
 
 // readInt reads a non-negative integer.
-func (s *scanner) readInt() (n int64) {
+func (s *jsonScanner) readInt() (n int64) {
 	const maxDigits = 18 // 18 digits cannot overflow an int64
 	i := 0
 	for ; i < len(s.rest) && s.rest[i]-'0' <= 9; i++ {
 		n = n*10 + int64(s.rest[i]-'0')
 	}
 	if i == 0 || i > maxDigits || i > 1 && s.rest[0] == '0' {
-		s.fail()
+		s.markFailed()
 		return 0
 	}
 	s.rest = s.rest[i:]
@@ -120,14 +120,14 @@ var shortEscapes = [256]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f
 //
 // For speed, it copies eight bytes at a time, and keeps those before the first quote, backslash or control
 // character.
-func (s *scanner) readString() []byte {
+func (s *jsonScanner) readString() []byte {
 	quoted := s.rest
 	in, out := s.expect(`"`).rest, s.stringBuf[:0]
 	var seenBits uint64 // OR of all words read; UTF-8 is validated only if a byte's high bit is set
 	for hasOtherEscapes := false; ; {
 		word := loadPaddedUint64(in)
 		out, seenBits = binary.LittleEndian.AppendUint64(out, word), seenBits|word
-		found := quoteEscapeOrControlMask(word)
+		found := maskJSONSpecialBytes(word)
 		if found == 0 {
 			in = in[8:]
 			continue
@@ -150,15 +150,15 @@ func (s *scanner) readString() []byte {
 		c := shortEscapes[in[1]]
 		in, out, hasOtherEscapes = in[2:], append(out, c), hasOtherEscapes || c == 0
 	}
-	s.fail()
+	s.markFailed()
 	return nil
 }
 
 // unquote is the slow path for the rare strings with escapes such as \u001b.
-func (s *scanner) unquote(quoted []byte) []byte {
+func (s *jsonScanner) unquote(quoted []byte) []byte {
 	var err error
 	if s.stringBuf, err = jsontext.AppendUnquote(s.stringBuf[:0], quoted); err != nil {
-		s.fail()
+		s.markFailed()
 	}
 	return s.stringBuf
 }
@@ -177,17 +177,17 @@ func loadPaddedUint64(b []byte) uint64 {
 // lowBits and highBits are masks for the lowest and the highest bit of each byte in a 64-bit word.
 const lowBits, highBits = 0x0101010101010101, 0x8080808080808080
 
-// quoteEscapeOrControlMask returns a mask whose lowest set bit marks the first quote, backslash or control
+// maskJSONSpecialBytes returns a mask whose lowest set bit marks the first quote, backslash or control
 // character among word's eight bytes, or 0 if there is none. The subtractions borrow across bytes, so any
 // higher bits may be wrong.
-func quoteEscapeOrControlMask(word uint64) uint64 {
+func maskJSONSpecialBytes(word uint64) uint64 {
 	control, quote, backslash := word-lowBits*' ', (word^lowBits*'"')-lowBits, (word^lowBits*'\\')-lowBits
 	return (control | quote | backslash) &^ word & highBits
 }
 
 // readRawValue reads any JSON value, and returns it with the surrounding whitespace. A null is returned without
 // whitespace.
-func (s *scanner) readRawValue() []byte {
+func (s *jsonScanner) readRawValue() []byte {
 	if s.values == nil {
 		s.values = new(jsonValueReader)
 	}
@@ -196,7 +196,7 @@ func (s *scanner) readRawValue() []byte {
 	r.decoder.Reset(&r.source)
 	v, err := r.decoder.ReadValue()
 	if err != nil {
-		s.fail()
+		s.markFailed()
 		return nil
 	}
 	s.rest = bytes.TrimLeft(all[r.decoder.InputOffset():], whitespace)
