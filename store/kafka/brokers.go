@@ -92,13 +92,13 @@ func (s *Store) liveBrokers(ctx context.Context) brokerAddresses {
 			responses <- listed
 		}()
 	}
-	return awaitMajorityBrokerList(responses, len(known))
+	return pickBrokerListByMajority(responses, len(known))
 }
 
-// awaitMajorityBrokerList receives up to n broker lists, and counts each as one vote. A list of k brokers wins,
+// pickBrokerListByMajority receives up to n broker lists, and counts each as one vote. A list of k brokers wins,
 // and is returned, as soon as it has more than k/2 votes. The result is nil if no list wins within
 // responseTimeout.
-func awaitMajorityBrokerList(responses <-chan brokerAddresses, n int) brokerAddresses {
+func pickBrokerListByMajority(responses <-chan brokerAddresses, n int) brokerAddresses {
 	votes, timeout := map[string]int{}, time.After(responseTimeout)
 	for range n {
 		select {

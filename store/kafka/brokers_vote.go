@@ -28,7 +28,7 @@ func (l partitionLeader) confirmLeadership(ctx context.Context) error {
 
 // confirmCoordinator fails unless a majority of the polled brokers name broker as the group's coordinator.
 func (s *Store) confirmCoordinator(ctx context.Context, broker int32, group string) error {
-	return s.requireMajority(ctx, s.pickVotingBrokers(), func(ctx context.Context, b kmsg.Requestor) bool {
+	return s.requireMajority(ctx, s.pickBrokersForQuorumCheck(), func(ctx context.Context, b kmsg.Requestor) bool {
 		resp, err := (&kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{group}}).RequestWith(ctx, b)
 		return err == nil && len(resp.Coordinators) == 1 && resp.Coordinators[0].NodeID == broker
 	})
@@ -38,15 +38,15 @@ func (s *Store) confirmCoordinator(ctx context.Context, broker int32, group stri
 // topic. Both are zero for a topic that does not exist. A stale count could send a retry with an idempotency
 // key to another partition, where it would be stored again.
 func (s *Store) confirmTopicMetadata(ctx context.Context, name string, id [16]byte, partitions int) error {
-	return s.requireMajority(ctx, s.pickVotingBrokers(), func(ctx context.Context, b kmsg.Requestor) bool {
+	return s.requireMajority(ctx, s.pickBrokersForQuorumCheck(), func(ctx context.Context, b kmsg.Requestor) bool {
 		resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).RequestWith(ctx, b)
 		return err == nil && len(resp.Topics) == 1 && resp.Topics[0].TopicID == id && len(resp.Topics[0].Partitions) == partitions
 	})
 }
 
-// pickVotingBrokers returns up to five live brokers, so that the cost of a majority check does not grow with
+// pickBrokersForQuorumCheck returns up to five live brokers, so that the cost of a majority check does not grow with
 // the cluster.
-func (s *Store) pickVotingBrokers() []int32 {
+func (s *Store) pickBrokersForQuorumCheck() []int32 {
 	all := slices.Collect(maps.Keys(s.lastPing.Load().live))
 	return all[:min(len(all), 5)]
 }
@@ -55,7 +55,7 @@ func (s *Store) pickVotingBrokers() []int32 {
 // of them agree within responseTimeout.
 func (s *Store) requireMajority(ctx context.Context, voters []int32, agrees func(context.Context, kmsg.Requestor) bool) error {
 	// Limit concurrent majority checks, or so many requests could queue at a broker that all of them time out.
-	permit, err := acquireCallerPermit(ctx, s.voteGate)
+	permit, err := acquireRequestPermit(ctx, s.voteGate)
 	if err != nil {
 		return err
 	}

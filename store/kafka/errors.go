@@ -73,7 +73,7 @@ func toStoreError(err error, message string) error {
 		return err
 	}
 	if errors.Is(err, kgo.ErrClientClosed) {
-		return newDrainingError()
+		return newShuttingDownError()
 	}
 	e := &store.Error{Code: store.CodeInternal, Err: fmt.Errorf("%w %s", err, message)}
 	if isRetriable(err) {
@@ -98,11 +98,13 @@ func toStoreError(err error, message string) error {
 // Such a request is not retried.
 var errPermissionRevoked = errors.New("denied")
 
-func recheckPermission(u *store.Unit) error {
+func checkCallerStillAuthorized(u *store.Unit) error {
 	if err := u.StillMay(); err != nil {
 		return fmt.Errorf("%w: %w", errPermissionRevoked, err)
 	}
 	return nil
 }
 
-func newDrainingError() error { return store.Errorf(store.CodeDraining, "the server is shutting down") }
+func newShuttingDownError() error {
+	return store.Errorf(store.CodeDraining, "the server is shutting down")
+}

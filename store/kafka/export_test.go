@@ -22,7 +22,7 @@ func (s *Store) Admin() *kadm.Client { return s.admin }
 
 // SaveName saves the state of a named producer in a partition, in a transaction, after a change of its epoch.
 func (s *Store) SaveName(ctx context.Context, id, epoch int64, p store.Partition) error {
-	return s.runTransaction(ctx, &store.Unit{}, namedProducerGroup(id), func(ctx context.Context, t *transaction) error {
+	return s.runTransaction(ctx, &store.Unit{}, groupIDForNamedProducer(id), func(ctx context.Context, t *transaction) error {
 		n, err := s.loadNamedProducer(ctx, id)
 		n.Epoch, n.states[p] = epoch, new(sequence.State).Apply(sequence.Attempt{Epoch: epoch, Count: 1}, 0, 1)
 		return cmp.Or(err, t.saveNamedProducer(ctx, &n, p))
@@ -60,7 +60,7 @@ func (s *Store) Dial(dial func(ctx context.Context, network, address string) (ne
 	return err
 }
 
-var Majority = awaitMajorityBrokerList
+var Majority = pickBrokerListByMajority
 
 type Brokers = brokerAddresses
 
@@ -89,7 +89,7 @@ func (s *Store) JustLoaded(name string) {
 // Votes returns the results of votes on the leader, id and size of a topic and on a coordinator, after adding off to each.
 func (s *Store) Votes(ctx context.Context, name string, off int32) ([]error, error) {
 	t, errTopic := s.lookupTopic(ctx, name, 0)
-	v, err := s.fetchOffsetsSnapshot(ctx, name, "", false)
+	v, err := s.fetchGroupOffsetsSnapshot(ctx, name, "", false)
 	if err := errors.Join(errTopic, err); err != nil {
 		return nil, err
 	}

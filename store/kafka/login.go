@@ -62,7 +62,7 @@ func (o *Options) negotiateSASL(ctx context.Context, options []kgo.Opt) (kgo.Opt
 	}
 	var reasons []string
 	for _, m := range mechanisms {
-		switch err := probeSeedBrokers(ctx, append(slices.Clone(options), kgo.SASL(m))); {
+		switch err := tryLoginAtSeedBrokers(ctx, append(slices.Clone(options), kgo.SASL(m))); {
 		case err == nil:
 			o.Logger.InfoContext(ctx, "logged in to the cluster", slog.String("mechanism", m.Name()))
 			return kgo.SASL(m), nil
@@ -82,9 +82,9 @@ func (o *Options) negotiateSASL(ctx context.Context, options []kgo.Opt) (kgo.Opt
 	return nil, store.Errorf(store.CodeForbidden, "the cluster rejects the login (%s)", strings.Join(reasons, "; "))
 }
 
-// probeSeedBrokers tests a login by sending a request to each seed broker until one accepts or rejects it. It
+// tryLoginAtSeedBrokers tests a login by sending a request to each seed broker until one accepts or rejects it. It
 // returns the error of the last request.
-func probeSeedBrokers(ctx context.Context, options []kgo.Opt) error {
+func tryLoginAtSeedBrokers(ctx context.Context, options []kgo.Opt) error {
 	c, err := kgo.NewClient(options...)
 	if err != nil {
 		return store.Errorf(store.CodeInvalidArgument, "%v", err)

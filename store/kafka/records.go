@@ -84,7 +84,7 @@ func toKafkaRecord(dst *kmsg.Record, r *batch.Record) {
 	add := func(name, value string) {
 		dst.Headers = append(dst.Headers, kmsg.Header{Key: name, Value: []byte(value)})
 	}
-	media := requiredContentType(r)
+	media := contentTypeHeaderFor(r)
 	if media != "" || slices.ContainsFunc(r.Headers, func(h batch.Header) bool { return h.Name == headerContentType }) {
 		// Reads take the first content-type header as oncelog's own, so it must precede a user's header with
 		// that name.
@@ -98,9 +98,9 @@ func toKafkaRecord(dst *kmsg.Record, r *batch.Record) {
 	}
 }
 
-// requiredContentType returns the content-type header that a record needs for reads to return its value in the
+// contentTypeHeaderFor returns the content-type header that a record needs for reads to return its value in the
 // original form (JSON, text, bytes or raw). It returns "" if the form can be inferred from the value.
-func requiredContentType(r *batch.Record) string {
+func contentTypeHeaderFor(r *batch.Record) string {
 	switch {
 	case r.Value == nil:
 		return ""
@@ -145,23 +145,23 @@ func fromKafkaRecord(dst *batch.Record, r *kgo.Record, appended time.Time) {
 	if dst.Timestamp < 0 || dst.Timestamp > batch.MaxTimestamp || dst.Timestamp == appended.UnixMilli() {
 		dst.Timestamp = batch.NoTimestamp
 	}
-	dst.ValueForm = detectValueForm(r.Value, media)
+	dst.ValueForm = detectValueFormat(r.Value, media)
 	if dst.ValueForm == batch.FormRaw {
 		dst.ContentType = media
 	}
 }
 
-// detectValueForm infers whether a value is JSON, text, bytes or a raw HTTP body, from its content and its
+// detectValueFormat infers whether a value is JSON, text, bytes or a raw HTTP body, from its content and its
 // content-type header (media). A content type that this package would not have added itself marks a raw body.
-func detectValueForm(value []byte, media string) batch.Form {
+func detectValueFormat(value []byte, contentType string) batch.Form {
 	switch {
 	case value == nil:
 		return batch.FormJSON
-	case (media == "" && looksLikeJSON(value) || media == mediaJSON) && jsontext.Value(value).IsValid() && !store.TooDeep(value):
+	case (contentType == "" && looksLikeJSON(value) || contentType == mediaJSON) && jsontext.Value(value).IsValid() && !store.TooDeep(value):
 		return batch.FormJSON
-	case (media == "" || media == mediaText && looksLikeJSON(value)) && utf8.Valid(value):
+	case (contentType == "" || contentType == mediaText && looksLikeJSON(value)) && utf8.Valid(value):
 		return batch.FormText
-	case media == "" || media == mediaBytes && utf8.Valid(value):
+	case contentType == "" || contentType == mediaBytes && utf8.Valid(value):
 		return batch.FormBytes
 	}
 	return batch.FormRaw

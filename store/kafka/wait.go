@@ -26,7 +26,7 @@ type recordWaiters struct {
 // partition p.Number+i.
 func (s *Store) Wait(ctx context.Context, p store.Partition, offsets ...int64) error {
 	last := store.Partition{Topic: p.Topic, Number: p.Number + len(offsets) - 1}
-	if _, err := s.lookupPartitionTopic(ctx, last, time.Second); err != nil {
+	if _, err := s.lookupTopicOfPartition(ctx, last, time.Second); err != nil {
 		return err
 	}
 	result := make(chan error, 1)
@@ -38,7 +38,7 @@ func (s *Store) Wait(ctx context.Context, p store.Partition, offsets ...int64) e
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-s.closed:
-		return newDrainingError()
+		return newShuttingDownError()
 	}
 }
 
@@ -91,7 +91,7 @@ func (s *Store) pollEndOffsets(ctx context.Context) {
 	for _, p := range partitions {
 		if end, ok := ends[p]; ok {
 			s.waiters.wake(p, end, nil)
-		} else if _, err := s.lookupPartitionTopic(ctx, p, time.Second); store.CodeOf(err) == store.CodeUnknownTopic {
+		} else if _, err := s.lookupTopicOfPartition(ctx, p, time.Second); store.CodeOf(err) == store.CodeUnknownTopic {
 			s.waiters.wake(p, 0, err)
 		}
 	}

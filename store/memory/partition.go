@@ -12,18 +12,18 @@ import (
 // A partition is one log. It holds contiguous segments of batches, and each producer's sequence state as of the
 // last batch.
 type partition struct {
-	topic          *topic
-	name           store.Partition
-	number         int64 // the creation order among all partitions of the store, not the index in the topic
-	earliest       int64 // the log start offset, which may lie inside a batch
-	next           int64 // the high watermark
-	segments       []*segment
-	producers      map[int64]sequence.State // sequence state by producer ID, including tombstones of expired producers
-	tombstoneFloor tombstoneFloor           // summarises the producer tombstones dropped to stay within MaxTombstones
-	snapshots      []*producerSnapshot      // sorted by offset
-	expiries       int64                    // the number of producers expired and tombstones dropped since the last snapshot
-	erased         map[int64]bool           // the set of offsets whose records have been erased
-	writers        *streamWriterState       // producer state for the Durable Streams protocol, or nil if there is none yet
+	topic             *topic
+	name              store.Partition
+	creationOrder     int64 // the creation order among all partitions of the store, not the index in the topic
+	earliest          int64 // the log start offset, which may lie inside a batch
+	next              int64 // the high watermark
+	segments          []*segment
+	producers         map[int64]sequence.State // sequence state by producer ID, including tombstones of expired producers
+	droppedTombstones droppedTombstoneSummary  // summarises the producer tombstones dropped to stay within MaxTombstones
+	snapshots         []*producerSnapshot      // sorted by offset
+	expiries          int64                    // the number of producers expired and tombstones dropped since the last snapshot
+	erased            map[int64]bool           // the set of offsets whose records have been erased
+	writers           *streamWriterState       // producer state for the Durable Streams protocol, or nil if there is none yet
 }
 
 type segment struct {
@@ -33,13 +33,13 @@ type segment struct {
 	batches   []store.StoredBatch
 }
 
-func newPartition(t *topic, i int, number, at int64) *partition {
+func newPartition(t *topic, index int, creationOrder, nowMs int64) *partition {
 	return &partition{
-		topic:     t,
-		name:      store.Partition{Topic: t.Name, Number: i},
-		number:    number,
-		segments:  []*segment{{createdAt: at}},
-		producers: map[int64]sequence.State{},
+		topic:         t,
+		name:          store.Partition{Topic: t.Name, Number: index},
+		creationOrder: creationOrder,
+		segments:      []*segment{{createdAt: nowMs}},
+		producers:     map[int64]sequence.State{},
 	}
 }
 
@@ -82,7 +82,7 @@ func (p *partition) batchesFrom(offset int64) iter.Seq[store.StoredBatch] {
 }
 
 func (p *partition) bounds() store.Bounds {
-	return store.Bounds{Earliest: p.earliest, HighWatermark: p.next, TopicID: p.topic.ID, Holes: p.countErased(p.earliest, p.next) > 0, Closed: p.topic.isClosed()}
+	return store.Bounds{Earliest: p.earliest, HighWatermark: p.next, TopicID: p.topic.ID, Holes: p.countErasedRecords(p.earliest, p.next) > 0, Closed: p.topic.isClosed()}
 }
 
 // Read returns batches, starting with the one that contains r.Offset, until r.MaxRecords or r.MaxBytes is

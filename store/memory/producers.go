@@ -42,7 +42,7 @@ func (s *Store) expireAndEvictProducers(p *partition) {
 	for s.countEvictableProducers(p) > p.topic.Config.MaxProducers {
 		s.evictLongestIdleProducer(p)
 	}
-	s.dropExcessTombstones(p)
+	s.dropExcessProducerTombstones(p)
 }
 
 func (p *partition) expireProducer(id, at int64) {
@@ -62,13 +62,13 @@ func (p *partition) countLiveProducers() int {
 	return n
 }
 
-// pageProducerStates returns up to limit unexpired producers from states whose IDs are greater than after,
+// paginateProducerStates returns up to limit unexpired producers from states whose IDs are greater than after,
 // sorted by ID.
-func (s *Store) pageProducerStates(p *partition, states map[int64]sequence.State, after int64, limit int) []store.ProducerState {
+func (s *Store) paginateProducerStates(p *partition, states map[int64]sequence.State, afterID int64, limit int) []store.ProducerState {
 	var out []store.ProducerState
 	for _, id := range slices.Sorted(maps.Keys(states)) {
 		state := states[id]
-		if !state.Live() || id <= after || len(out) == limit {
+		if !state.Live() || id <= afterID || len(out) == limit {
 			continue
 		}
 		var expires time.Time
@@ -84,7 +84,7 @@ func (s *Store) pageProducerStates(p *partition, states map[int64]sequence.State
 // remaining producers.
 func (s *Store) liveProducerStates(p *partition) []store.ProducerState {
 	s.expireAndEvictProducers(p)
-	return s.pageProducerStates(p, p.producers, -1, math.MaxInt)
+	return s.paginateProducerStates(p, p.producers, -1, math.MaxInt)
 }
 
 // Producers summarises each producer across the partitions of a topic, or of all topics if topic is "". It
@@ -177,7 +177,7 @@ func (s *Store) producerOwner(id int64) (string, error) {
 func (s *Store) PartitionProducers(ctx context.Context, name store.Partition, after int64, limit int) (out []store.ProducerState, err error) {
 	err = s.withPartition(ctx, name, func(p *partition) error {
 		s.expireAndEvictProducers(p)
-		out = s.pageProducerStates(p, p.producers, after, limit)
+		out = s.paginateProducerStates(p, p.producers, after, limit)
 		return nil
 	})
 	return out, err

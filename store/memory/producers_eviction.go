@@ -11,20 +11,20 @@ import (
 // have been dropped to save space is treated as expired, with the highest epoch of all dropped tombstones.
 func (p *partition) producerState(id int64) sequence.State {
 	state := p.producers[id]
-	if !state.Exists() && id < p.tombstoneFloor.belowID {
-		return sequence.Tombstone(p.tombstoneFloor.epoch, 0, p.tombstoneFloor.droppedAt)
+	if !state.Exists() && id < p.droppedTombstones.belowID {
+		return sequence.Tombstone(p.droppedTombstones.epoch, 0, p.droppedTombstones.droppedAt)
 	}
 	return state
 }
 
-// A tombstoneFloor summarises the tombstones of expired producers that a partition has dropped to save space.
+// A droppedTombstoneSummary summarises the tombstones of expired producers that a partition has dropped to save space.
 // Every unknown producer ID below belowID counts as expired. epoch is the highest dropped epoch, and droppedAt
 // is in Unix milliseconds.
-type tombstoneFloor struct{ belowID, epoch, droppedAt int64 }
+type droppedTombstoneSummary struct{ belowID, epoch, droppedAt int64 }
 
-// dropExcessTombstones drops the tombstones of expired producers, lowest producer ID first, until the partition
+// dropExcessProducerTombstones drops the tombstones of expired producers, lowest producer ID first, until the partition
 // has at most Options.MaxTombstones.
-func (s *Store) dropExcessTombstones(p *partition) {
+func (s *Store) dropExcessProducerTombstones(p *partition) {
 	limit := s.options.MaxTombstones
 	if limit == 0 {
 		return
@@ -37,9 +37,9 @@ func (s *Store) dropExcessTombstones(p *partition) {
 	}
 	for _, id := range tombs[:max(0, len(tombs)-limit)] {
 		state := p.producers[id]
-		p.tombstoneFloor.belowID = max(p.tombstoneFloor.belowID, id+1)
-		p.tombstoneFloor.epoch = max(p.tombstoneFloor.epoch, state.Epoch())
-		p.tombstoneFloor.droppedAt = s.clock
+		p.droppedTombstones.belowID = max(p.droppedTombstones.belowID, id+1)
+		p.droppedTombstones.epoch = max(p.droppedTombstones.epoch, state.Epoch())
+		p.droppedTombstones.droppedAt = s.clock
 		delete(p.producers, id)
 		p.expiries++
 		s.stats.CutOffProducers++
@@ -68,7 +68,7 @@ func (s *Store) evictLongestIdleProducer(partitions ...*partition) {
 	var victimLastBatch [3]int64 // the sort key for eviction: arrival time, partition creation order, offset
 	for _, p := range partitions {
 		for id, state := range p.producers {
-			lastBatch := [3]int64{state.LastTimestamp(), p.number, state.LastOffset()}
+			lastBatch := [3]int64{state.LastTimestamp(), p.creationOrder, state.LastOffset()}
 			if state.Live() && s.namedProducerByID(id) == nil && (victimPartition == nil || slices.Compare(lastBatch[:], victimLastBatch[:]) < 0) {
 				victimPartition, victimID, victimLastBatch = p, id, lastBatch
 			}

@@ -32,7 +32,7 @@ func (s *Store) describePartition(p *partition) store.PartitionInfo {
 // that offset, and the producer snapshots that precede the first remaining segment.
 func (p *partition) trimBefore(earliest int64) {
 	if earliest > p.earliest {
-		p.updateWriterStateFromRecords()
+		p.rebuildStreamWriterState()
 		p.earliest = earliest
 	}
 	for len(p.segments) > 1 && p.segmentEndOffset(0) <= p.earliest {

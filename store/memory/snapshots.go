@@ -110,7 +110,7 @@ func (s *Store) Snapshot(ctx context.Context, name store.Partition, offset, afte
 	err = s.withPartition(ctx, name, func(p *partition) error {
 		i, err := p.findSnapshotIndex(offset)
 		if err == nil {
-			out, states = p.snapshots[i].Snapshot, s.pageProducerStates(p, p.snapshots[i].states, after, limit)
+			out, states = p.snapshots[i].Snapshot, s.paginateProducerStates(p, p.snapshots[i].states, after, limit)
 		}
 		return err
 	})

@@ -34,12 +34,12 @@ func testBatchSizeLimit(e *testEnv) {
 		Key: []byte("12345"), Value: []byte(strings.Repeat("x", 90)), ValueForm: batch.FormText,
 		Headers: []batch.Header{{Name: "ab", Value: "cde"}}, Timestamp: batch.NoTimestamp,
 	}
-	e.expectStored(sequencedBatchAppend(p, pid, 0, 0, Records(record)), 0)
+	e.expectStored(idempotentBatchAppend(p, pid, 0, 0, Records(record)), 0)
 	record.Headers[0].Value = "cdef"
-	e.expectTooLarge(sequencedBatchAppend(p, pid, 0, 1, Records(record)), 100, 101)
+	e.expectTooLarge(idempotentBatchAppend(p, pid, 0, 1, Records(record)), 100, 101)
 	e.expectTooLarge(plainAppend(p, strings.Repeat("y", 60), strings.Repeat("z", 41)), 100, 101)
 	e.expectStored(plainAppend(p, strings.Repeat("y", 60), strings.Repeat("z", 40)), 1)
-	e.expectStored(sequencedAppend(p, pid, 0, 1, 1), 3) // the rejected batch did not use up sequence 1
+	e.expectStored(idempotentAppend(p, pid, 0, 1, 1), 3) // the rejected batch did not use up sequence 1
 	e.expectBounds(p, 0, 4)
 }
 
@@ -66,7 +66,7 @@ func testTopicRequiresIdempotence(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.RequireIdempotence = true })
 	e.expectRejected(plainAppend(p, "x"), store.CodeIdempotenceRequired)
 	e.expectBounds(p, 0, 0)
-	e.expectStored(sequencedAppend(p, e.newProducerID(), 0, 0, 1), 0)
+	e.expectStored(idempotentAppend(p, e.newProducerID(), 0, 0, 1), 0)
 	_, err := e.UpdateTopic(e.ctx, p.Topic, func(t store.Topic) (store.Topic, error) {
 		t.Config.RequireIdempotence = false
 		return t, nil
@@ -83,13 +83,13 @@ func testTopicRequiresIdempotence(e *testEnv) {
 func testAppendValidationOrder(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.MaxBatchBytes, c.RequireIdempotence = 10, true })
 	large, unissued := Texts("more than ten bytes"), int64(sequence.Max)
-	e.expectRejected(sequencedBatchAppend(store.Partition{Topic: "none"}, unissued, 0, 1, large), store.CodeUnknownTopic)
-	e.expectRejected(sequencedBatchAppend(store.Partition{Topic: p.Topic, Number: 1}, unissued, 0, 1, large), store.CodeUnknownPartition)
+	e.expectRejected(idempotentBatchAppend(store.Partition{Topic: "none"}, unissued, 0, 1, large), store.CodeUnknownTopic)
+	e.expectRejected(idempotentBatchAppend(store.Partition{Topic: p.Topic, Number: 1}, unissued, 0, 1, large), store.CodeUnknownPartition)
 	e.expectRejected(store.Append{Partition: p, Batch: large}, store.CodeIdempotenceRequired)
-	e.expectRejected(sequencedBatchAppend(p, unissued, 0, 1, large), store.CodeTooLarge)
-	e.expectRejected(sequencedBatchAppend(p, unissued, 0, 1, Texts("small")), store.CodeUnknownProducerID)
+	e.expectRejected(idempotentBatchAppend(p, unissued, 0, 1, large), store.CodeTooLarge)
+	e.expectRejected(idempotentBatchAppend(p, unissued, 0, 1, Texts("small")), store.CodeUnknownProducerID)
 	pid := e.newProducerID()
-	e.expectStored(sequencedBatchAppend(p, pid, 3, 0, Texts("small")), 0)
+	e.expectStored(idempotentBatchAppend(p, pid, 3, 0, Texts("small")), 0)
 	// The size error takes precedence over the stale epoch.
-	e.expectRejected(sequencedBatchAppend(p, pid, 0, 0, large), store.CodeTooLarge)
+	e.expectRejected(idempotentBatchAppend(p, pid, 0, 0, large), store.CodeTooLarge)
 }

@@ -60,13 +60,13 @@ func testConditionalAppend(e *testEnv) {
 			e.t.Errorf("bounds %+v, want the end at %d", err.Bounds, end)
 		}
 	}
-	mismatch(withExpectedOffset(1, sequencedAppend(p, pid, 0, 0, 2)), 0)
-	e.expectStored(withExpectedOffset(0, sequencedAppend(p, pid, 0, 0, 2)), 0)
-	e.expectDuplicate(withExpectedOffset(0, sequencedAppend(p, pid, 0, 0, 2)), 0)
-	mismatch(withExpectedOffset(0, sequencedAppend(p, pid, 0, 2, 1)), 2)
+	mismatch(withExpectedOffset(1, idempotentAppend(p, pid, 0, 0, 2)), 0)
+	e.expectStored(withExpectedOffset(0, idempotentAppend(p, pid, 0, 0, 2)), 0)
+	e.expectDuplicate(withExpectedOffset(0, idempotentAppend(p, pid, 0, 0, 2)), 0)
+	mismatch(withExpectedOffset(0, idempotentAppend(p, pid, 0, 2, 1)), 2)
 	mismatch(withExpectedOffset(3, plainAppend(p, "x")), 2)
-	e.expectOutOfOrder(withExpectedOffset(0, sequencedAppend(p, pid, 0, 3, 1)), 2, new(int64(1)), new(int64(0)))
-	e.expectStored(withExpectedOffset(2, sequencedAppend(p, pid, 0, 2, 1)), 2)
+	e.expectOutOfOrder(withExpectedOffset(0, idempotentAppend(p, pid, 0, 3, 1)), 2, new(int64(1)), new(int64(0)))
+	e.expectStored(withExpectedOffset(2, idempotentAppend(p, pid, 0, 2, 1)), 2)
 	e.expectStored(withExpectedOffset(3, plainAppend(p, "x")), 3)
 	e.expectBounds(p, 0, 4)
 }
@@ -79,7 +79,7 @@ func testAtomicWriteAcrossPartitions(e *testEnv) {
 	q := store.Partition{Topic: "two", Number: 1}
 	pid := e.newProducerID()
 	e.expectStored(plainAppend(q, "x"), 0)
-	appends := []store.Append{sequencedAppend(q, pid, 0, 0, 2), sequencedAppend(p, pid, 0, 0, 1), plainAppend(other, "y", "z")}
+	appends := []store.Append{idempotentAppend(q, pid, 0, 0, 2), idempotentAppend(p, pid, 0, 0, 1), plainAppend(other, "y", "z")}
 	acks, err := e.appendAtomically(appends...)
 	if err != nil || len(acks) != 3 {
 		e.t.Fatalf("%+v, %v", acks, err)
@@ -115,7 +115,7 @@ func testAtomicWriteAcrossPartitions(e *testEnv) {
 		e.restartEngine(true)
 		check()
 	}
-	_, err = e.appendAtomically(sequencedAppend(p, pid, 0, 1, 1), sequencedAppend(q, pid, 0, 2, 1), sequencedAppend(p, pid, 0, 2, 1))
+	_, err = e.appendAtomically(idempotentAppend(p, pid, 0, 1, 1), idempotentAppend(q, pid, 0, 2, 1), idempotentAppend(p, pid, 0, 2, 1))
 	if got := e.expectErrorCode("two appends to one partition", err, store.CodeInvalidArgument); got.Pointer != "/appends/2" {
 		e.t.Errorf("pointer %q", got.Pointer)
 	}
@@ -127,24 +127,24 @@ func testInvalidAppendRejectsWholeWrite(e *testEnv) {
 	e.skipUnlessSupported("transactions", "conditions")
 	p, q, strict := e.createTopic(), e.createTopic(), e.createTopic(func(c *store.Config) { c.RequireIdempotence, c.MaxBatchBytes = true, 100 })
 	pid, other := e.newProducerID(), e.asPrincipal("alice").newProducerIDForOwner("alice")
-	e.expectStored(sequencedAppend(p, pid, 1, 0, 2), 0)
-	e.expectStored(sequencedAppend(q, pid, 1, 0, 2), 0)
+	e.expectStored(idempotentAppend(p, pid, 1, 0, 2), 0)
+	e.expectStored(idempotentAppend(q, pid, 1, 0, 2), 0)
 	for _, c := range []struct {
 		bad  store.Append
 		code store.Code
 	}{
-		{sequencedAppend(store.Partition{Topic: "none"}, pid, 1, 2, 1), store.CodeUnknownTopic},
-		{sequencedAppend(store.Partition{Topic: q.Topic, Number: 1}, pid, 1, 2, 1), store.CodeUnknownPartition},
+		{idempotentAppend(store.Partition{Topic: "none"}, pid, 1, 2, 1), store.CodeUnknownTopic},
+		{idempotentAppend(store.Partition{Topic: q.Topic, Number: 1}, pid, 1, 2, 1), store.CodeUnknownPartition},
 		{plainAppend(strict, "x"), store.CodeIdempotenceRequired},
-		{sequencedAppend(strict, pid, 1, 0, 100), store.CodeTooLarge},
-		{sequencedAppend(q, other, 0, 0, 1), e.wrongOwnerCode()},
-		{sequencedAppend(q, pid, 1, 3, 1), store.CodeOutOfOrderSequence},
-		{sequencedAppend(q, pid, 1, 1, 1), store.CodeSequenceOverlap},
-		{sequencedBatchAppend(q, pid, 1, 0, Batch("other", 2)), store.CodeSequenceReused},
-		{sequencedAppend(q, pid, 0, 2, 1), store.CodeProducerFenced},
-		{withExpectedOffset(9, sequencedAppend(q, pid, 1, 2, 1)), store.CodeOffsetMismatch},
+		{idempotentAppend(strict, pid, 1, 0, 100), store.CodeTooLarge},
+		{idempotentAppend(q, other, 0, 0, 1), e.wrongOwnerErrorCode()},
+		{idempotentAppend(q, pid, 1, 3, 1), store.CodeOutOfOrderSequence},
+		{idempotentAppend(q, pid, 1, 1, 1), store.CodeSequenceOverlap},
+		{idempotentBatchAppend(q, pid, 1, 0, Batch("other", 2)), store.CodeSequenceReused},
+		{idempotentAppend(q, pid, 0, 2, 1), store.CodeProducerFenced},
+		{withExpectedOffset(9, idempotentAppend(q, pid, 1, 2, 1)), store.CodeOffsetMismatch},
 	} {
-		good := sequencedAppend(p, pid, 1, 2, 1)
+		good := idempotentAppend(p, pid, 1, 2, 1)
 		for i, appends := range [][]store.Append{{c.bad, good}, {good, c.bad}} {
 			e.expectStateUnchanged(p, pid, func() {
 				_, err := e.appendAtomically(appends...)
@@ -154,10 +154,10 @@ func testInvalidAppendRejectsWholeWrite(e *testEnv) {
 			})
 		}
 	}
-	_, err := e.appendAtomically(sequencedAppend(strict, pid, 1, 0, 100), sequencedAppend(store.Partition{Topic: "none"}, pid, 1, 2, 1))
+	_, err := e.appendAtomically(idempotentAppend(strict, pid, 1, 0, 100), idempotentAppend(store.Partition{Topic: "none"}, pid, 1, 2, 1))
 	e.expectErrorCode("the size comes after all topics", err, store.CodeUnknownTopic)
 	e.expectBounds(q, 0, 2)
-	e.expectStored(sequencedAppend(p, pid, 1, 2, 1), 2)
+	e.expectStored(idempotentAppend(p, pid, 1, 2, 1), 2)
 }
 
 // testPartlyDuplicateWriteRejected checks that an atomic write is rejected if it combines a new batch with one
@@ -166,8 +166,8 @@ func testPartlyDuplicateWriteRejected(e *testEnv) {
 	e.skipUnlessSupported("transactions")
 	p, q := e.createTopic(), e.createTopic()
 	pid := e.newProducerID()
-	e.expectStored(sequencedAppend(p, pid, 0, 0, 1), 0)
-	_, err := e.appendAtomically(sequencedAppend(q, pid, 0, 0, 1), sequencedAppend(p, pid, 0, 0, 1))
+	e.expectStored(idempotentAppend(p, pid, 0, 0, 1), 0)
+	_, err := e.appendAtomically(idempotentAppend(q, pid, 0, 0, 1), idempotentAppend(p, pid, 0, 0, 1))
 	if got := e.expectErrorCode("torn", err, store.CodeSequenceOverlap); got.Pointer != "/appends/1" {
 		e.t.Errorf("pointer %q", got.Pointer)
 	}

@@ -18,7 +18,7 @@ func testConsumerPositions(t *testing.T, f Factory) {
 		"with-appends": testOffsetCommitAtomicWithAppends,
 		"repeat":       testRetryOfAppendWithOffsetCommit,
 		"refused":      testMultipleOffsetCommitsAreAtomic,
-		"concurrent":   testConcurrentCommitsStoreResultsOnce,
+		"concurrent":   testConcurrentCommitsStoreOutputOnce,
 		"owners":       testConsumerOwnership,
 		"limit":        testConsumersPerTopicLimit,
 		"greedy":       testConsumersPerPrincipalLimit,
@@ -93,7 +93,7 @@ func (e *testEnv) createTopicWithRecords(partitions, records int) store.Partitio
 // passes the end of the log.
 func testOffsetCommitRules(e *testEnv) {
 	p := e.createTopicWithRecords(1, 10)
-	l := e.expectLeasedOffsets(newClaim(p, "c", "m"), 0)
+	l := e.expectLeaseStartOffsets(newLeaseRequest(p, "c", "m"), 0)
 	if at := e.expectCommittedOffset(p, "c", 0); !at.CommittedAt.IsZero() {
 		e.t.Errorf("nothing has been committed: %+v", at)
 	}
@@ -130,14 +130,14 @@ func testManualCommitRevokesLease(e *testEnv) {
 	e.expectCommittedOffset(p, "c", 5)
 	// In a partition without a commit, the new consumer starts at the earliest offset.
 	e.expectCommittedOffset(store.Partition{Topic: p.Topic, Number: 1}, "c", 3)
-	l := e.expectLeasedOffsets(newClaim(p, "c", "m"), 5, 3)
+	l := e.expectLeaseStartOffsets(newLeaseRequest(p, "c", "m"), 5, 3)
 	e.expectCommitRejected(offsetCommit(p, "c", 4, 0), store.CodeOffsetBehind, 5)
 	e.mustCommitOffsets(offsetCommit(p, "c", 8, 0))
 	if at := e.expectCommittedOffset(p, "c", 8); at.Holder != "" || !at.ExpiresAt.IsZero() {
 		e.t.Errorf("somebody still holds it: %+v", at)
 	}
 	e.expectCommitRejected(offsetCommit(p, "c", 9, l.Generation), store.CodeConsumerFenced, 8)
-	if next := e.expectLeasedOffsets(newClaim(p, "c", "other"), 8); next.Generation <= l.Generation {
+	if next := e.expectLeaseStartOffsets(newLeaseRequest(p, "c", "other"), 8); next.Generation <= l.Generation {
 		e.t.Errorf("generation %d after %d", next.Generation, l.Generation)
 	}
 }
@@ -146,13 +146,13 @@ func testManualCommitRevokesLease(e *testEnv) {
 // together or not at all.
 func testOffsetCommitAtomicWithAppends(e *testEnv) {
 	p, out := e.createTopicWithRecords(1, 10), e.createTopic()
-	l := e.expectLeasedOffsets(newClaim(p, "c", "m"), 0)
+	l := e.expectLeaseStartOffsets(newLeaseRequest(p, "c", "m"), 0)
 	pid := e.newProducerID()
 	put := func(a store.Append, c store.PositionCommit) error {
 		_, err := e.Commit(e.ctx, store.Unit{Appends: []store.Append{a}, Positions: []store.PositionCommit{c}})
 		return err
 	}
-	if err := put(sequencedAppend(out, pid, 0, 0, 1), offsetCommit(p, "c", 4, l.Generation)); err != nil {
+	if err := put(idempotentAppend(out, pid, 0, 0, 1), offsetCommit(p, "c", 4, l.Generation)); err != nil {
 		e.t.Fatal(err)
 	}
 	e.expectCommittedOffset(p, "c", 4)
@@ -170,16 +170,16 @@ func testOffsetCommitAtomicWithAppends(e *testEnv) {
 		{offsetCommit(store.Partition{Topic: "none"}, "c", 5, l.Generation), store.CodeUnknownTopic, "/commits/0"},
 		{offsetCommit(p, "c", 5, 0), store.CodeInvalidArgument, "/commits/0/generation"},
 	} {
-		if err := e.expectErrorCode(fmt.Sprintf("%+v", c.commit), put(sequencedAppend(out, pid, 0, 1, 1), c.commit), c.code); err.Pointer != c.pointer {
+		if err := e.expectErrorCode(fmt.Sprintf("%+v", c.commit), put(idempotentAppend(out, pid, 0, 1, 1), c.commit), c.code); err.Pointer != c.pointer {
 			e.t.Errorf("%+v: pointer %q", c.commit, err.Pointer)
 		}
 	}
-	if err := e.expectErrorCode("append", put(sequencedAppend(out, pid, 0, 2, 1), offsetCommit(p, "c", 5, l.Generation)), store.CodeOutOfOrderSequence); err.Pointer != "/appends/0" {
+	if err := e.expectErrorCode("append", put(idempotentAppend(out, pid, 0, 2, 1), offsetCommit(p, "c", 5, l.Generation)), store.CodeOutOfOrderSequence); err.Pointer != "/appends/0" {
 		e.t.Errorf("pointer %q", err.Pointer)
 	}
 	e.expectCommittedOffset(p, "c", 4)
 	e.expectBounds(out, 0, 1)
-	e.expectStored(sequencedAppend(out, pid, 0, 1, 1), 1)
+	e.expectStored(idempotentAppend(out, pid, 0, 1, 1), 1)
 }
 
 // testRetryOfAppendWithOffsetCommit checks that the retry of an atomic write neither validates nor applies its
@@ -187,10 +187,10 @@ func testOffsetCommitAtomicWithAppends(e *testEnv) {
 // rejected.
 func testRetryOfAppendWithOffsetCommit(e *testEnv) {
 	p, out := e.createTopicWithRecords(1, 10), e.createTopic()
-	l := e.expectLeasedOffsets(newClaim(p, "c", "m"), 0)
+	l := e.expectLeaseStartOffsets(newLeaseRequest(p, "c", "m"), 0)
 	pid := e.newProducerID()
 	units := []store.Unit{
-		{Appends: []store.Append{sequencedAppend(out, pid, 0, 0, 1)}, Positions: []store.PositionCommit{offsetCommit(p, "c", 4, l.Generation)}},
+		{Appends: []store.Append{idempotentAppend(out, pid, 0, 0, 1)}, Positions: []store.PositionCommit{offsetCommit(p, "c", 4, l.Generation)}},
 		{Key: &store.Key{Text: "c-4"}, Appends: []store.Append{plainAppend(out, "x")}, Positions: []store.PositionCommit{offsetCommit(p, "c", 8, l.Generation)}},
 	}
 	var firsts []store.Ack
@@ -202,7 +202,7 @@ func testRetryOfAppendWithOffsetCommit(e *testEnv) {
 		firsts = append(firsts, acks[0])
 	}
 	e.mustCommitOffsets(store.PositionCommit{Partition: p, Consumer: "c", NextOffset: 1, Rewind: true})
-	e.expectLeasedOffsets(newClaim(p, "c", "other"), 1)
+	e.expectLeaseStartOffsets(newLeaseRequest(p, "c", "other"), 1)
 	check := func() {
 		e.t.Helper()
 		for i, u := range units {
@@ -262,11 +262,11 @@ func testMultipleOffsetCommitsAreAtomic(e *testEnv) {
 	}
 }
 
-// testConcurrentCommitsStoreResultsOnce checks that when several workers commit output for the same input
+// testConcurrentCommitsStoreOutputOnce checks that when several workers commit output for the same input
 // records concurrently, exactly one succeeds.
-func testConcurrentCommitsStoreResultsOnce(e *testEnv) {
+func testConcurrentCommitsStoreOutputOnce(e *testEnv) {
 	p, out := e.createTopicWithRecords(1, 10), e.createTopic()
-	l := e.expectLeasedOffsets(newClaim(p, "c", "m"), 0)
+	l := e.expectLeaseStartOffsets(newLeaseRequest(p, "c", "m"), 0)
 	for round := range int64(10) {
 		var wg sync.WaitGroup
 		var stored atomic.Int32
@@ -304,13 +304,13 @@ func testConsumerOwnership(e *testEnv) {
 	refused := func(who *testEnv, consumer string) {
 		e.t.Helper()
 		e.expectErrorCode("commit", who.tryCommitOffsets(offsetCommit(p, consumer, 9, 0)), store.CodeForbidden)
-		_, err := who.claimWithoutWaiting(newClaim(p, consumer, "m"))
+		_, err := who.tryLeasePartitions(newLeaseRequest(p, consumer, "m"))
 		e.expectErrorCode("claim", err, store.CodeForbidden)
 	}
-	alice.expectLeasedOffsets(newClaim(p, "hers", "m"), 0, 0, 0)
-	e.expectLeasedOffsets(newClaim(p, "old", "m"), 0, 0, 0)
-	e.expectLeasedOffsets(newClaim(p, "older", "m"), 0, 0, 0)
-	bob.expectLeasedOffsets(newClaim(p, "old", "m"), 0, 0, 0)
+	alice.expectLeaseStartOffsets(newLeaseRequest(p, "hers", "m"), 0, 0, 0)
+	e.expectLeaseStartOffsets(newLeaseRequest(p, "old", "m"), 0, 0, 0)
+	e.expectLeaseStartOffsets(newLeaseRequest(p, "older", "m"), 0, 0, 0)
+	bob.expectLeaseStartOffsets(newLeaseRequest(p, "old", "m"), 0, 0, 0)
 	e.clock.Add(time.Second)
 	bob.mustCommitOffsets(offsetCommit(store.Partition{Topic: p.Topic, Number: 1}, "older", 4, 0))
 	for range 2 {
@@ -348,7 +348,7 @@ func testConsumersPerTopicLimit(e *testEnv) {
 	e.expectErrorCode("too many", e.tryCommitOffsets(append(all, offsetCommit(p, "more", 0, 0))...), store.CodeInvalidArgument)
 	e.mustCommitOffsets(all...)
 	e.expectErrorCode("one too many", e.tryCommitOffsets(offsetCommit(p, "more", 0, 0)), store.CodeInvalidArgument)
-	_, err := e.claimWithoutWaiting(newClaim(p, "more", "m"))
+	_, err := e.tryLeasePartitions(newLeaseRequest(p, "more", "m"))
 	e.expectErrorCode("one too many", err, store.CodeInvalidArgument)
 	if err := e.DeleteConsumer(e.ctx, p.Topic, "c7", ""); err != nil {
 		e.t.Fatal(err)
@@ -378,9 +378,9 @@ func testConsumersPerPrincipalLimit(e *testEnv) {
 	if n := created.Load(); n != store.MaxConsumers/8*7 {
 		e.t.Errorf("one principal has created %d consumers", n)
 	}
-	_, err := mallory.claimWithoutWaiting(newClaim(p, "more", "m"))
+	_, err := mallory.tryLeasePartitions(newLeaseRequest(p, "more", "m"))
 	e.expectErrorCode("one more", err, store.CodeInvalidArgument)
-	if _, err := alice.claimWithoutWaiting(newClaim(p, "hers", "m")); err != nil {
+	if _, err := alice.tryLeasePartitions(newLeaseRequest(p, "hers", "m")); err != nil {
 		e.t.Errorf("somebody else: %v", err)
 	}
 	alice.mustCommitOffsets(offsetCommit(p, "also-hers", 0, 0))

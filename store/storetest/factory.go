@@ -103,10 +103,10 @@ func Run(t *testing.T, f Factory) {
 		{"RecordKeys", testPerRecordIdempotencyKeys},
 		{"Names", testNamedProducers},
 		{"Positions", testConsumerPositions},
-		{"Claims", testClaims},
+		{"Claims", testPartitionLeases},
 		{"Done", testOutOfOrderCompletion},
-		{"KeepAndAfter", testKeptLeasesAndCommitPreconditions},
-		{"Past", testHandledOffsetHistory},
+		{"KeepAndAfter", testLeaseExclusionAndConditionalCommits},
+		{"Past", testProcessedOffsetHistory},
 		{"Settings", testSettings},
 		{"Streams", testTopicClosingAndExpiry},
 		{"Writers", testDurableStreamWriters},
@@ -137,7 +137,7 @@ func Run(t *testing.T, f Factory) {
 		}
 		Cases(t, func(t testing.TB, topic string) CaseTarget {
 			t.Helper()
-			return newEngineCaseTarget(newTestEnv(t, f), topic)
+			return newEngineCaseAdapter(newTestEnv(t, f), topic)
 		})
 	})
 }

@@ -13,7 +13,7 @@ func testIdempotencyKeys(t *testing.T, f Factory) {
 		"repeat":      testIdempotencyKeyDetectsRetry,
 		"scope":       testKeyScopedToPrincipalAndTopic,
 		"refusal":     testRejectedAppendDoesNotConsumeKey,
-		"any-payload": testKeyAllowingChangedPayload,
+		"any-payload": testIdempotencyKeyCanIgnorePayload,
 		"units":       testIdempotencyKeyOfTransaction,
 		"concurrent":  testConcurrentAppendsWithSameKey,
 		"expiry":      testIdempotencyKeyExpiry,
@@ -28,29 +28,29 @@ func testIdempotencyKeys(t *testing.T, f Factory) {
 	}
 }
 
-// appendWithKey commits appends with an idempotency key.
-func (e *testEnv) appendWithKey(key string, appends ...store.Append) ([]store.Ack, error) {
+// appendWithIdempotencyKey commits appends with an idempotency key.
+func (e *testEnv) appendWithIdempotencyKey(key string, appends ...store.Append) ([]store.Ack, error) {
 	return e.Commit(e.ctx, store.Unit{Principal: e.principal, Key: &store.Key{Text: key}, Appends: appends})
 }
 
 // expectStoredWithKey sends an append with an idempotency key, and expects it to be stored as a new batch that
 // starts at offset.
-func (e *testEnv) expectStoredWithKey(key string, a store.Append, offset int64) store.Ack {
+func (e *testEnv) expectStoredWithKey(idempotencyKey string, a store.Append, offset int64) store.Ack {
 	e.t.Helper()
-	acks, err := e.appendWithKey(key, a)
+	acks, err := e.appendWithIdempotencyKey(idempotencyKey, a)
 	if err != nil || len(acks) != 1 || acks[0].Duplicate || acks[0].BaseOffset != offset || acks[0].NextSeq != -1 {
-		e.t.Fatalf("key %s: %+v, %v; want it stored at %d", key, acks, err, offset)
+		e.t.Fatalf("key %s: %+v, %v; want it stored at %d", idempotencyKey, acks, err, offset)
 	}
 	return acks[0]
 }
 
 // expectDuplicateWithKey retries an append with an idempotency key, and expects the original acknowledgement
 // (first), marked as a duplicate.
-func (e *testEnv) expectDuplicateWithKey(key string, a store.Append, first store.Ack) {
+func (e *testEnv) expectDuplicateWithKey(idempotencyKey string, a store.Append, first store.Ack) {
 	e.t.Helper()
-	acks, err := e.appendWithKey(key, a)
+	acks, err := e.appendWithIdempotencyKey(idempotencyKey, a)
 	if err != nil || len(acks) != 1 || !isDuplicateAckOf(acks[0], first) {
-		e.t.Fatalf("key %s again: %+v, %v; want a duplicate of %+v", key, acks, err, first)
+		e.t.Fatalf("key %s again: %+v, %v; want a duplicate of %+v", idempotencyKey, acks, err, first)
 	}
 }
 
@@ -65,15 +65,15 @@ func isDuplicateAckOf(retry, first store.Ack) bool {
 // expects CodeKeyReused, with p and offset as the location of the original batch.
 func (e *testEnv) expectKeyReuseRejected(key string, p store.Partition, offset int64, appends ...store.Append) {
 	e.t.Helper()
-	_, err := e.appendWithKey(key, appends...)
+	_, err := e.appendWithIdempotencyKey(key, appends...)
 	if got := e.expectErrorCode("key "+key, err, store.CodeKeyReused); got.Original == nil || *got.Original != (store.Position{Partition: p, Offset: offset}) {
 		e.t.Fatalf("key %s: the original is at %+v, want %v at %d", key, got.Original, p, offset)
 	}
 }
 
-// expectKeyLookup looks up an idempotency key, and expects the partition and acknowledgement of the original
+// expectIdempotencyKeyFound looks up an idempotency key, and expects the partition and acknowledgement of the original
 // append.
-func (e *testEnv) expectKeyLookup(key string, p store.Partition, first store.Ack) {
+func (e *testEnv) expectIdempotencyKeyFound(key string, p store.Partition, first store.Ack) {
 	e.t.Helper()
 	at, ack, err := e.Key(e.ctx, e.principal, p.Topic, key)
 	if err != nil || at != p || !isDuplicateAckOf(ack, first) {
@@ -81,7 +81,7 @@ func (e *testEnv) expectKeyLookup(key string, p store.Partition, first store.Ack
 	}
 }
 
-func (e *testEnv) expectUnknownKey(key, topic string) {
+func (e *testEnv) expectIdempotencyKeyUnknown(key, topic string) {
 	e.t.Helper()
 	_, _, err := e.Key(e.ctx, e.principal, topic, key)
 	e.expectErrorCode("look at key "+key, err, store.CodeUnknownKey)
@@ -102,7 +102,7 @@ func (e *testEnv) setPartitionCount(topic string, partitions int) {
 // the original records have been trimmed.
 func testIdempotencyKeyDetectsRetry(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.RequireIdempotence = true })
-	e.expectUnknownKey("a", p.Topic)
+	e.expectIdempotencyKeyUnknown("a", p.Topic)
 	first := e.expectStoredWithKey("a", plainAppend(p, "x", "y"), 0)
 	if want := first.AppendedAt.Add(7 * 24 * time.Hour); !sameTime(first.KeyExpiresAt, want) {
 		e.t.Errorf("expires at %v, want %v", first.KeyExpiresAt, want)
@@ -117,17 +117,17 @@ func testIdempotencyKeyDetectsRetry(e *testEnv) {
 		e.expectDuplicateWithKey("b", plainAppend(q, "x", "y"), second)
 		e.expectKeyReuseRejected("a", p, 0, plainAppend(p, "x"))
 		e.expectKeyReuseRejected("b", p, 2, plainAppend(q, "x", "z"))
-		e.expectKeyLookup("a", p, first)
-		e.expectKeyLookup("b", p, second)
+		e.expectIdempotencyKeyFound("a", p, first)
+		e.expectIdempotencyKeyFound("b", p, second)
 	}
 	e.expectBounds(p, 4, 4)
 	e.expectBounds(q, 0, 0)
-	if acks, err := e.appendWithKey("a", plainAppend(q, "x", "y")); err != nil || acks[0].Partition == nil || *acks[0].Partition != p.Number {
+	if acks, err := e.appendWithIdempotencyKey("a", plainAppend(q, "x", "y")); err != nil || acks[0].Partition == nil || *acks[0].Partition != p.Number {
 		e.t.Errorf("a repeat that names another partition: %+v, %v; want partition %d", acks, err, p.Number)
 	}
 	third := e.expectStoredWithKey("c", plainAppend(q, "x"), 0)
 	e.expectDuplicateWithKey("c", plainAppend(p, "x"), third)
-	e.expectKeyLookup("c", q, third)
+	e.expectIdempotencyKeyFound("c", q, third)
 }
 
 // testKeyScopedToPrincipalAndTopic checks that each principal has its own idempotency keys in each topic, and
@@ -137,28 +137,28 @@ func testKeyScopedToPrincipalAndTopic(e *testEnv) {
 	first := e.expectStoredWithKey("k", plainAppend(p, "x"), 0)
 	e.expectStoredWithKey("k", plainAppend(q, "y"), 0)
 	alice := e.asPrincipal("alice")
-	alice.expectUnknownKey("k", "one")
+	alice.expectIdempotencyKeyUnknown("k", "one")
 	hers := alice.expectStoredWithKey("k", plainAppend(p, "y"), 1)
-	alice.expectKeyLookup("k", p, hers)
-	e.expectKeyLookup("k", p, first)
+	alice.expectIdempotencyKeyFound("k", p, hers)
+	e.expectIdempotencyKeyFound("k", p, first)
 	if err := e.DeleteTopic(e.ctx, "one"); err != nil {
 		e.t.Fatal(err)
 	}
 	_, _, err := e.Key(e.ctx, "", "one", "k")
 	e.expectErrorCode("key of a deleted topic", err, store.CodeUnknownTopic)
 	e.createNamedTopic("one", 1)
-	e.expectUnknownKey("k", "one")
+	e.expectIdempotencyKeyUnknown("k", "one")
 	e.expectStoredWithKey("k", plainAppend(p, "z"), 0)
 }
 
 // testRejectedAppendDoesNotConsumeKey checks that the idempotency key of a rejected append can be used again.
 func testRejectedAppendDoesNotConsumeKey(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.MaxBatchBytes = 10 })
-	_, err := e.appendWithKey("k", withExpectedOffset(1, plainAppend(p, "x")))
+	_, err := e.appendWithIdempotencyKey("k", withExpectedOffset(1, plainAppend(p, "x")))
 	e.expectErrorCode("condition", err, store.CodeOffsetMismatch)
-	_, err = e.appendWithKey("k", plainAppend(p, "longer than that"))
+	_, err = e.appendWithIdempotencyKey("k", plainAppend(p, "longer than that"))
 	e.expectErrorCode("size", err, store.CodeTooLarge)
-	e.expectUnknownKey("k", p.Topic)
+	e.expectIdempotencyKeyUnknown("k", p.Topic)
 	first := e.expectStoredWithKey("k", withExpectedOffset(0, plainAppend(p, "y")), 0)
 	// The retry is acknowledged as a duplicate, although its expected offset no longer matches the end of the
 	// log.
@@ -166,9 +166,9 @@ func testRejectedAppendDoesNotConsumeKey(e *testEnv) {
 	e.expectBounds(p, 0, 1)
 }
 
-// testKeyAllowingChangedPayload checks that with [store.Key.AnyPayload], a retry is a duplicate even if the
+// testIdempotencyKeyCanIgnorePayload checks that with [store.Key.AnyPayload], a retry is a duplicate even if the
 // sender has changed the payload between attempts.
-func testKeyAllowingChangedPayload(e *testEnv) {
+func testIdempotencyKeyCanIgnorePayload(e *testEnv) {
 	p := e.createTopic()
 	u := store.Unit{Key: &store.Key{Text: "k", AnyPayload: true}, Appends: []store.Append{plainAppend(p, "try 1")}}
 	first, err := e.Commit(e.ctx, u)
@@ -190,11 +190,11 @@ func testIdempotencyKeyOfTransaction(e *testEnv) {
 	p1 := store.Partition{Topic: "two", Number: 1}
 	e.expectStored(plainAppend(p, "before"), 0)
 	appends := []store.Append{plainAppend(q, "a"), plainAppend(p, "b"), plainAppend(p1, "c")}
-	first, err := e.appendWithKey("k", appends...)
+	first, err := e.appendWithIdempotencyKey("k", appends...)
 	if err != nil || len(first) != 3 {
 		e.t.Fatalf("%+v, %v", first, err)
 	}
-	again, err := e.appendWithKey("k", appends...)
+	again, err := e.appendWithIdempotencyKey("k", appends...)
 	if err != nil || len(again) != 3 {
 		e.t.Fatalf("again: %+v, %v", again, err)
 	}
@@ -203,8 +203,8 @@ func testIdempotencyKeyOfTransaction(e *testEnv) {
 			e.t.Errorf("append %d: %+v, want a duplicate of %+v", i, again[i], first[i])
 		}
 	}
-	e.expectKeyLookup("k", p, first[1])
-	e.expectKeyLookup("k", q, first[0])
+	e.expectIdempotencyKeyFound("k", p, first[1])
+	e.expectIdempotencyKeyFound("k", q, first[0])
 	e.expectKeyReuseRejected("k", q, 0, plainAppend(q, "a"))
 	e.expectKeyReuseRejected("k", p, 1, plainAppend(p, "b"))
 	e.expectKeyReuseRejected("k", p, 1, plainAppend(p, "b"), plainAppend(p1, "c"))
@@ -232,7 +232,7 @@ func testConcurrentAppendsWithSameKey(e *testEnv) {
 	var wg sync.WaitGroup
 	for i := range clients {
 		wg.Go(func() {
-			got, err := e.appendWithKey("k", plainAppend(store.Partition{Topic: p.Topic, Number: i % 3}, "x"))
+			got, err := e.appendWithIdempotencyKey("k", plainAppend(store.Partition{Topic: p.Topic, Number: i % 3}, "x"))
 			if err != nil || len(got) != 1 {
 				e.t.Errorf("%+v, %v", got, err)
 				return
@@ -280,9 +280,9 @@ func testIdempotencyKeyExpiry(e *testEnv) {
 	}
 	e.clock.Add(5*time.Second - time.Millisecond)
 	e.expectDuplicateWithKey("k", plainAppend(p, "x"), first)
-	e.expectKeyLookup("k", p, first)
+	e.expectIdempotencyKeyFound("k", p, first)
 	e.clock.Add(time.Millisecond)
-	e.expectUnknownKey("k", p.Topic)
+	e.expectIdempotencyKeyUnknown("k", p.Topic)
 	second := e.expectStoredWithKey("k", plainAppend(p, "y"), 1)
 	e.clock.Add(999 * time.Millisecond)
 	e.expectDuplicateWithKey("k", plainAppend(p, "y"), second)
@@ -309,7 +309,7 @@ func testIdempotencyKeysSurviveRestart(e *testEnv) {
 		e.restartEngine(round%2 == 0)
 		for key, first := range firsts {
 			e.expectDuplicateWithKey(key, plainAppend(p, key), first)
-			e.expectKeyLookup(key, p, first)
+			e.expectIdempotencyKeyFound(key, p, first)
 		}
 		e.expectKeyReuseRejected("aa", p, 0, plainAppend(p, "ab"))
 	}
@@ -333,8 +333,8 @@ func testIdempotencyKeyMinimumLifetime(e *testEnv) {
 	commit("short", time.Second, 10*time.Second)
 	long := commit("long", time.Minute, time.Minute)
 	e.clock.Add(59 * time.Second)
-	e.expectUnknownKey("short", p.Topic)
-	e.expectKeyLookup("long", p, long)
+	e.expectIdempotencyKeyUnknown("short", p.Topic)
+	e.expectIdempotencyKeyFound("long", p, long)
 	e.clock.Add(time.Second)
-	e.expectUnknownKey("long", p.Topic)
+	e.expectIdempotencyKeyUnknown("long", p.Topic)
 }

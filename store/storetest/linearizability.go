@@ -180,7 +180,7 @@ func (e *testEnv) recordConcurrentHistory(p store.Partition) []porcupine.Operati
 	}
 	e.expectStored(plainAppend(p, "first"), 0)
 	if run.useKeysAndConsumers {
-		run.generation = e.expectLeasedOffsets(newClaim(p, "c", "m"), 0).Generation
+		run.generation = e.expectLeaseStartOffsets(newLeaseRequest(p, "c", "m"), 0).Generation
 	}
 	var mu sync.Mutex
 	var history []porcupine.Operation
@@ -229,7 +229,7 @@ func (r *linearizabilityRun) randomOperation(random *rand.Rand) (operationInput,
 	in.values, _ = Values(b.Bytes) // decoding a freshly encoded batch cannot fail
 	u := store.Unit{Appends: []store.Append{{Partition: r.p, Batch: b}}}
 	if !in.keyed {
-		u.Appends[0] = sequencedBatchAppend(r.p, r.pids[in.index], epoch, base, b)
+		u.Appends[0] = idempotentBatchAppend(r.p, r.pids[in.index], epoch, base, b)
 		in.attempt = u.Appends[0].Attempt()
 		return in, u
 	}

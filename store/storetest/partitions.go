@@ -29,7 +29,7 @@ func testBatchHeaderFields(e *testEnv) {
 	if h := e.readBatchHeaders(p, 0, 10); len(h) != 0 {
 		e.t.Errorf("headers of nothing: %+v", h)
 	}
-	first := sequencedAppend(p, pid, 3, 0, 4)
+	first := idempotentAppend(p, pid, 3, 0, 4)
 	ack := e.expectStored(first, 0)
 	e.clock.Add(time.Second)
 	second := plainAppend(p, "x")
@@ -190,7 +190,7 @@ func testSegmentRollBySize(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })
 	pid := e.newProducerID()
 	for i := range int64(40) {
-		e.expectStored(sequencedAppend(p, pid, 0, 2*i, 2), 2*i)
+		e.expectStored(idempotentAppend(p, pid, 0, 2*i, 2), 2*i)
 	}
 	e.expectStored(plainAppend(p, string(make([]byte, 3000))), 80) // this batch alone exceeds SegmentBytes
 	e.expectStored(plainAppend(p, "x"), 81)
@@ -317,13 +317,13 @@ func testRetentionKeepsProducerState(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.RetentionBytes = 0 })
 	pid := e.newProducerID()
 	for i := range int64(6) {
-		e.expectStored(sequencedAppend(p, pid, 0, i, 1), i)
+		e.expectStored(idempotentAppend(p, pid, 0, i, 1), i)
 		e.rollSegment(p)
 	}
 	e.applyRetention()
 	e.expectBounds(p, 6, 6)
-	e.expectDuplicateWithoutOffsets(sequencedAppend(p, pid, 0, 0, 1))
-	e.expectDuplicate(sequencedAppend(p, pid, 0, 1, 1), 1)
-	e.expectStored(sequencedAppend(p, pid, 0, 6, 1), 6)
+	e.expectDuplicateWithoutOffsets(idempotentAppend(p, pid, 0, 0, 1))
+	e.expectDuplicate(idempotentAppend(p, pid, 0, 1, 1), 1)
+	e.expectStored(idempotentAppend(p, pid, 0, 6, 1), 6)
 	e.verifySnapshots(p)
 }

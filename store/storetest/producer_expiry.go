@@ -37,48 +37,48 @@ func (e *testEnv) expectNoProducerState(p store.Partition, pid int64) {
 func testManualProducerExpiry(e *testEnv) {
 	p := e.createTopic()
 	pid := e.newProducerID()
-	e.expectStored(sequencedAppend(p, pid, 0, 0, 3), 0)
+	e.expectStored(idempotentAppend(p, pid, 0, 0, 3), 0)
 	e.expireProducer(p, pid)
 	e.expectNoProducerState(p, pid)
 	e.expectErrorCode("expire again", e.ExpireProducer(e.ctx, p, pid), store.CodeUnknownProducerID)
-	at := e.expectProducerExpired(sequencedAppend(p, pid, 0, 3, 1), 2, 0)
+	at := e.expectProducerExpired(idempotentAppend(p, pid, 0, 3, 1), 2, 0)
 	e.clock.Add(time.Hour)
-	if again := e.expectProducerExpired(sequencedAppend(p, pid, 0, 0, 3), 2, 0); !sameTime(again, at) {
+	if again := e.expectProducerExpired(idempotentAppend(p, pid, 0, 0, 3), 2, 0); !sameTime(again, at) {
 		e.t.Errorf("expired at %v, then at %v", at, again)
 	}
 	if states, err := e.Producer(e.ctx, pid); err != nil || len(states) != 0 {
 		e.t.Errorf("producer: %+v, %v", states, err)
 	}
-	e.expectStored(sequencedAppend(p, pid, 1, 0, 1), 3)
+	e.expectStored(idempotentAppend(p, pid, 1, 0, 1), 3)
 	if s := e.producerState(p, pid); s.Epoch != 1 || s.NextSeq != 1 {
 		e.t.Errorf("state %+v", s)
 	}
 	e.expireProducer(p, pid)
-	e.expectProducerExpired(sequencedAppend(p, pid, 1, 1, 1), 0, 1)
-	e.expectProducerExpired(sequencedAppend(p, pid, 0, 3, 1), 0, 1)
-	e.expectStored(sequencedAppend(p, pid, 2, 0, 1), 4)
+	e.expectProducerExpired(idempotentAppend(p, pid, 1, 1, 1), 0, 1)
+	e.expectProducerExpired(idempotentAppend(p, pid, 0, 3, 1), 0, 1)
+	e.expectStored(idempotentAppend(p, pid, 2, 0, 1), 4)
 }
 
 func testIdleProducerExpires(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.ProducerExpiryMs = 10 * msPerSecond })
 	pid := e.newProducerID()
-	last := e.expectStored(sequencedAppend(p, pid, 0, 0, 2), 0)
+	last := e.expectStored(idempotentAppend(p, pid, 0, 0, 2), 0)
 	e.clock.Add(10*time.Second - time.Millisecond)
 	if s := e.producerState(p, pid); !sameTime(s.ExpiresAt, last.AppendedAt.Add(10*time.Second)) {
 		e.t.Errorf("expires at %v", s.ExpiresAt)
 	}
-	e.expectDuplicate(sequencedAppend(p, pid, 0, 0, 2), 0)
+	e.expectDuplicate(idempotentAppend(p, pid, 0, 0, 2), 0)
 	e.clock.Add(time.Millisecond)
 	e.expectNoProducerState(p, pid)
 	e.clock.Add(time.Hour)
-	if at := e.expectProducerExpired(sequencedAppend(p, pid, 0, 0, 2), 1, 0); !sameTime(at, last.AppendedAt.Add(10*time.Second)) {
+	if at := e.expectProducerExpired(idempotentAppend(p, pid, 0, 0, 2), 1, 0); !sameTime(at, last.AppendedAt.Add(10*time.Second)) {
 		e.t.Errorf("expired at %v, the last batch came at %v", at, last.AppendedAt)
 	}
-	e.expectStored(sequencedAppend(p, pid, 1, 0, 1), 2)
+	e.expectStored(idempotentAppend(p, pid, 1, 0, 1), 2)
 
 	// An append must detect the producer's expiry even if no query has noticed it first.
 	e.clock.Add(time.Hour)
-	e.expectProducerExpired(sequencedAppend(p, pid, 1, 1, 1), 0, 1)
+	e.expectProducerExpired(idempotentAppend(p, pid, 1, 1, 1), 0, 1)
 	e.expectNoProducerState(p, pid)
 }
 
@@ -88,13 +88,13 @@ func testOnlyStoredBatchesPostponeExpiry(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.ProducerExpiryMs = 10 * msPerSecond })
 	pid := e.newProducerID()
 	for i := range int64(3) {
-		e.expectStored(sequencedAppend(p, pid, 0, i, 1), i)
+		e.expectStored(idempotentAppend(p, pid, 0, i, 1), i)
 		e.clock.Add(9 * time.Second)
 	}
-	e.expectDuplicate(sequencedAppend(p, pid, 0, 2, 1), 2)
-	e.expectRejected(sequencedAppend(p, pid, 0, 9, 1), store.CodeOutOfOrderSequence)
+	e.expectDuplicate(idempotentAppend(p, pid, 0, 2, 1), 2)
+	e.expectRejected(idempotentAppend(p, pid, 0, 9, 1), store.CodeOutOfOrderSequence)
 	e.clock.Add(time.Second)
-	e.expectProducerExpired(sequencedAppend(p, pid, 0, 3, 1), 2, 0)
+	e.expectProducerExpired(idempotentAppend(p, pid, 0, 3, 1), 2, 0)
 }
 
 // testExpiryWithClockSetBack checks that when the clock moves backwards, append times do not decrease and
@@ -102,9 +102,9 @@ func testOnlyStoredBatchesPostponeExpiry(e *testEnv) {
 func testExpiryWithClockSetBack(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.ProducerExpiryMs = 10 * msPerSecond })
 	pid, other := e.newProducerID(), e.newProducerID()
-	first := e.expectStored(sequencedAppend(p, pid, 0, 0, 1), 0)
+	first := e.expectStored(idempotentAppend(p, pid, 0, 0, 1), 0)
 	e.clock.Add(-time.Hour)
-	if next := e.expectStored(sequencedAppend(p, pid, 0, 1, 1), 1); next.AppendedAt.Before(first.AppendedAt) {
+	if next := e.expectStored(idempotentAppend(p, pid, 0, 1, 1), 1); next.AppendedAt.Before(first.AppendedAt) {
 		e.t.Errorf("appended at %v, after %v", next.AppendedAt, first.AppendedAt)
 	}
 	e.producerState(p, pid)
@@ -112,8 +112,8 @@ func testExpiryWithClockSetBack(e *testEnv) {
 	e.expectNoProducerState(p, pid)
 	e.clock.Add(-time.Hour)
 	e.expectNoProducerState(p, pid)
-	e.expectProducerExpired(sequencedAppend(p, pid, 0, 2, 1), 1, 0)
-	e.expectStored(sequencedAppend(p, other, 0, 0, 1), 2)
+	e.expectProducerExpired(idempotentAppend(p, pid, 0, 2, 1), 1, 0)
+	e.expectStored(idempotentAppend(p, other, 0, 0, 1), 2)
 	e.producerState(p, other)
 }
 
@@ -122,10 +122,10 @@ func testExpiryWithClockSetBack(e *testEnv) {
 func testProducerExpiryConfigChange(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.ProducerExpiryMs = 10 * msPerSecond })
 	pid, other := e.newProducerID(), e.newProducerID()
-	e.expectStored(sequencedAppend(p, pid, 0, 0, 1), 0)
+	e.expectStored(idempotentAppend(p, pid, 0, 0, 1), 0)
 	e.clock.Add(10 * time.Second)
 	e.expectNoProducerState(p, pid)
-	last := e.expectStored(sequencedAppend(p, other, 0, 0, 1), 1)
+	last := e.expectStored(idempotentAppend(p, other, 0, 0, 1), 1)
 	set := func(ms int64) {
 		e.t.Helper()
 		_, err := e.UpdateTopic(e.ctx, p.Topic, func(t store.Topic) (store.Topic, error) {
@@ -137,14 +137,14 @@ func testProducerExpiryConfigChange(e *testEnv) {
 		}
 	}
 	set(100 * msPerSecond)
-	e.expectProducerExpired(sequencedAppend(p, pid, 0, 1, 1), 0, 0)
+	e.expectProducerExpired(idempotentAppend(p, pid, 0, 1, 1), 0, 0)
 	e.clock.Add(50 * time.Second)
 	if s := e.producerState(p, other); !sameTime(s.ExpiresAt, last.AppendedAt.Add(100*time.Second)) {
 		e.t.Errorf("expires at %v", s.ExpiresAt)
 	}
 	set(20 * msPerSecond)
 	e.expectNoProducerState(p, other)
-	e.expectProducerExpired(sequencedAppend(p, other, 0, 1, 1), 0, 0)
+	e.expectProducerExpired(idempotentAppend(p, other, 0, 1, 1), 0, 0)
 }
 
 // testLeastRecentProducerEvicted checks that a partition with more than MaxProducers producers evicts the one
@@ -152,23 +152,23 @@ func testProducerExpiryConfigChange(e *testEnv) {
 func testLeastRecentProducerEvicted(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.MaxProducers = 2 })
 	a, b, c := e.newProducerID(), e.newProducerID(), e.newProducerID()
-	e.expectStored(sequencedAppend(p, a, 0, 0, 1), 0)
+	e.expectStored(idempotentAppend(p, a, 0, 0, 1), 0)
 	e.clock.Add(time.Second)
-	e.expectStored(sequencedAppend(p, b, 0, 0, 1), 1)
+	e.expectStored(idempotentAppend(p, b, 0, 0, 1), 1)
 	e.clock.Add(time.Second)
-	e.expectStored(sequencedAppend(p, a, 0, 1, 1), 2)
+	e.expectStored(idempotentAppend(p, a, 0, 1, 1), 2)
 	e.clock.Add(time.Second)
-	e.expectStored(sequencedAppend(p, c, 0, 0, 1), 3)
+	e.expectStored(idempotentAppend(p, c, 0, 0, 1), 3)
 	// Producer b still has its state, because producers are evicted by the retention pass, not by appends.
-	e.expectDuplicate(sequencedAppend(p, b, 0, 0, 1), 1)
+	e.expectDuplicate(idempotentAppend(p, b, 0, 0, 1), 1)
 	e.applyRetention()
-	e.expectProducerExpired(sequencedAppend(p, b, 0, 1, 1), 0, 0)
-	e.expectStored(sequencedAppend(p, a, 0, 2, 1), 4)
-	e.expectStored(sequencedAppend(p, c, 0, 1, 1), 5)
+	e.expectProducerExpired(idempotentAppend(p, b, 0, 1, 1), 0, 0)
+	e.expectStored(idempotentAppend(p, a, 0, 2, 1), 4)
+	e.expectStored(idempotentAppend(p, c, 0, 1, 1), 5)
 	if i := e.partitionInfo(p); i.Producers != 2 {
 		e.t.Errorf("%d producers, want 2", i.Producers)
 	}
-	e.expectStored(sequencedAppend(p, b, 1, 0, 1), 6)
+	e.expectStored(idempotentAppend(p, b, 1, 0, 1), 6)
 	e.applyRetention()
-	e.expectProducerExpired(sequencedAppend(p, a, 0, 3, 1), 2, 0)
+	e.expectProducerExpired(idempotentAppend(p, a, 0, 3, 1), 2, 0)
 }

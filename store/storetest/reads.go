@@ -35,7 +35,7 @@ func (e *testEnv) appendMixedSizeBatches(p store.Partition) []string {
 	var values []string
 	next := int64(0)
 	for _, n := range []int{1, 3, 1, 5, 2} {
-		e.expectStored(sequencedAppend(p, pid, 0, next, n), next)
+		e.expectStored(idempotentAppend(p, pid, 0, next, n), next)
 		for i := range n {
 			values = append(values, fmt.Sprintf("0.%d-%d", next, i))
 		}
@@ -68,7 +68,7 @@ func testReadOutOfRange(e *testEnv) {
 		if code == store.CodeRecordsTrimmed {
 			want = fmt.Sprintf(" from %d", earliest)
 		}
-		if got := formatErrorBounds(&se); got != want {
+		if got := formatOffsetBoundOfError(&se); got != want {
 			e.t.Errorf("read from %d: bounds%s, want%s", offset, got, want)
 		}
 	}
@@ -139,7 +139,7 @@ func testWaitForRecords(t *testing.T, f Factory) {
 		e := newTestEnv(t, f)
 		p := e.createTopic()
 		e.expectStored(plainAppend(p, "a"), 0)
-		err := e.runDuringWaitForRecords(p, 1, func() {
+		err := e.runWhileReaderWaits(p, 1, func() {
 			if err := e.DeleteTopic(e.ctx, p.Topic); err != nil {
 				e.t.Error(err)
 			}
@@ -152,7 +152,7 @@ func testWaitForRecords(t *testing.T, f Factory) {
 		}
 		e := newTestEnv(t, f)
 		p := e.createTopic()
-		err := e.runDuringWaitForRecords(p, 0, func() {
+		err := e.runWhileReaderWaits(p, 0, func() {
 			if err := e.Close(); err != nil {
 				e.t.Error(err)
 			}
@@ -161,9 +161,9 @@ func testWaitForRecords(t *testing.T, f Factory) {
 	})
 }
 
-// runDuringWaitForRecords starts the engine's Wait at offset in a goroutine, runs action while Wait is blocked,
+// runWhileReaderWaits starts the engine's Wait at offset in a goroutine, runs action while Wait is blocked,
 // and returns Wait's result.
-func (e *testEnv) runDuringWaitForRecords(p store.Partition, offset int64, action func()) error {
+func (e *testEnv) runWhileReaderWaits(p store.Partition, offset int64, action func()) error {
 	e.t.Helper()
 	done := make(chan error, 1)
 	go func() { done <- e.Wait(e.ctx, p, offset) }()
@@ -186,7 +186,7 @@ func (e *testEnv) runDuringWaitForRecords(p store.Partition, offset int64, actio
 func testWaitReturnsOnAppend(e *testEnv) {
 	p, other := e.createTopic(), e.createTopic()
 	e.expectStored(plainAppend(p, "a"), 0)
-	err := e.runDuringWaitForRecords(p, 1, func() {
+	err := e.runWhileReaderWaits(p, 1, func() {
 		e.expectStored(plainAppend(other, "x"), 0)
 		e.expectStored(plainAppend(p, "b"), 1)
 	})
@@ -201,7 +201,7 @@ func testWaitReturnsOnCancel(e *testEnv) {
 	ctx, cancel := context.WithCancel(e.ctx)
 	outer := e.ctx
 	e.ctx = ctx
-	err := e.runDuringWaitForRecords(p, 0, cancel)
+	err := e.runWhileReaderWaits(p, 0, cancel)
 	e.ctx = outer
 	if !errors.Is(err, context.Canceled) {
 		e.t.Errorf("wait: %v, want %v", err, context.Canceled)

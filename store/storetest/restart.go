@@ -102,19 +102,19 @@ func (e *testEnv) populateForRestartTest() (check func()) {
 	p := e.createNamedTopic("filled", 3, func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })
 	q := store.Partition{Topic: "filled", Number: 2}
 	quiet, busy, gone, back := e.newProducerID(), e.newProducerID(), e.newProducerID(), e.newProducerID()
-	e.expectStored(sequencedAppend(p, quiet, 3, 0, 2), 0)
-	e.expectStored(sequencedAppend(p, gone, 5, 0, 1), 2)
-	e.expectStored(sequencedAppend(p, back, 0, 0, 1), 3)
+	e.expectStored(idempotentAppend(p, quiet, 3, 0, 2), 0)
+	e.expectStored(idempotentAppend(p, gone, 5, 0, 1), 2)
+	e.expectStored(idempotentAppend(p, back, 0, 0, 1), 3)
 	e.expireProducer(p, back)
 	for i := range int64(30) {
 		e.clock.Add(time.Second)
-		e.expectStored(sequencedAppend(p, busy, 0, i, 1), 4+i)
+		e.expectStored(idempotentAppend(p, busy, 0, i, 1), 4+i)
 	}
 	e.takeSnapshot(p)
 	e.expireProducer(p, gone)
-	e.expectStored(sequencedAppend(p, back, 1, 0, 2), 34)
+	e.expectStored(idempotentAppend(p, back, 1, 0, 2), 34)
 	e.expectStored(plainAppend(p, "plain"), 36)
-	e.expectStored(sequencedAppend(q, busy, 9, 0, 3), 0)
+	e.expectStored(idempotentAppend(q, busy, 9, 0, 3), 0)
 	e.mustTrim(q, 3, 3)
 	e.mustTrim(p, 7, 7)
 	e.createTopic()
@@ -131,28 +131,28 @@ func (e *testEnv) populateForRestartTest() (check func()) {
 	if err := e.DeleteTopic(e.ctx, deleted.Topic); err != nil {
 		e.t.Fatal(err)
 	}
-	first := e.expectDuplicate(sequencedAppend(p, quiet, 3, 0, 2), 0)
-	expiredAt := e.expectProducerExpired(sequencedAppend(p, gone, 5, 1, 1), 0, 5)
+	first := e.expectDuplicate(idempotentAppend(p, quiet, 3, 0, 2), 0)
+	expiredAt := e.expectProducerExpired(idempotentAppend(p, gone, 5, 1, 1), 0, 5)
 	return func() {
 		e.t.Helper()
-		if again := e.expectDuplicate(sequencedAppend(p, quiet, 3, 0, 2), 0); !sameTime(again.AppendedAt, first.AppendedAt) {
+		if again := e.expectDuplicate(idempotentAppend(p, quiet, 3, 0, 2), 0); !sameTime(again.AppendedAt, first.AppendedAt) {
 			e.t.Errorf("appended at %v, before at %v", again.AppendedAt, first.AppendedAt)
 		}
-		if at := e.expectProducerExpired(sequencedAppend(p, gone, 5, 1, 1), 0, 5); !sameTime(at, expiredAt) {
+		if at := e.expectProducerExpired(idempotentAppend(p, gone, 5, 1, 1), 0, 5); !sameTime(at, expiredAt) {
 			e.t.Errorf("expired at %v, before at %v", at, expiredAt)
 		}
-		e.expectFenced(sequencedAppend(p, quiet, 2, 2, 1), 3)
-		e.expectSequenceReused(sequencedBatchAppend(p, quiet, 3, 0, Batch("other", 2)), 0)
-		e.expectDuplicateWithoutOffsets(sequencedAppend(p, busy, 0, 24, 1))
+		e.expectFenced(idempotentAppend(p, quiet, 2, 2, 1), 3)
+		e.expectSequenceReused(idempotentBatchAppend(p, quiet, 3, 0, Batch("other", 2)), 0)
+		e.expectDuplicateWithoutOffsets(idempotentAppend(p, busy, 0, 24, 1))
 		for i := range int64(5) {
-			e.expectDuplicate(sequencedAppend(p, busy, 0, 25+i, 1), 29+i)
+			e.expectDuplicate(idempotentAppend(p, busy, 0, 25+i, 1), 29+i)
 		}
-		e.expectFenced(sequencedAppend(p, back, 0, 1, 1), 1)
-		e.expectDuplicate(sequencedAppend(p, back, 1, 0, 2), 34)
-		e.expectDuplicate(sequencedAppend(q, busy, 9, 0, 3), 0)
-		e.expectOutOfOrder(sequencedAppend(q, busy, 9, 4, 1), 3, new(int64(2)), new(int64(9)))
+		e.expectFenced(idempotentAppend(p, back, 0, 1, 1), 1)
+		e.expectDuplicate(idempotentAppend(p, back, 1, 0, 2), 34)
+		e.expectDuplicate(idempotentAppend(q, busy, 9, 0, 3), 0)
+		e.expectOutOfOrder(idempotentAppend(q, busy, 9, 4, 1), 3, new(int64(2)), new(int64(9)))
 		e.expectAllPartitionCallsFail(deleted, store.CodeUnknownTopic)
-		e.expectRejected(sequencedAppend(p, sequence.Max, 0, 0, 1), store.CodeUnknownProducerID)
+		e.expectRejected(idempotentAppend(p, sequence.Max, 0, 0, 1), store.CodeUnknownProducerID)
 	}
 }
 
@@ -198,7 +198,7 @@ func testProducerIDsNotReusedAfterRestart(e *testEnv, kill bool) {
 			last = pid
 		}
 		e.restartEngine(kill)
-		e.expectStored(sequencedAppend(p, last, 0, 0, 1), i)
+		e.expectStored(idempotentAppend(p, last, 0, 0, 1), i)
 		if _, err := e.Producer(e.ctx, last); err != nil {
 			e.t.Errorf("producer %d: %v", last, err)
 		}
@@ -227,15 +227,15 @@ func testRepeatedRestarts(e *testEnv, kill bool) {
 	var want []string
 	for i := range int64(10) {
 		for j := range int64(4) {
-			e.expectStored(sequencedAppend(p, pid, 0, 4*i+j, 1), 4*i+j)
+			e.expectStored(idempotentAppend(p, pid, 0, 4*i+j, 1), 4*i+j)
 			want = append(want, fmt.Sprintf("0.%d-0", 4*i+j))
 		}
 		if i == 5 {
 			e.mustTrim(p, 11, 11)
 		}
 		e.restartEngine(kill)
-		e.expectDuplicate(sequencedAppend(p, pid, 0, 4*i+3, 1), 4*i+3)
-		e.expectDuplicate(sequencedAppend(p, pid, 0, 4*i, 1), 4*i)
+		e.expectDuplicate(idempotentAppend(p, pid, 0, 4*i+3, 1), 4*i+3)
+		e.expectDuplicate(idempotentAppend(p, pid, 0, 4*i, 1), 4*i)
 	}
 	e.expectValues(p, 11, want[11:]...)
 	e.verifySnapshots(p)

@@ -62,8 +62,8 @@ func sameSnapshot(a, b store.Snapshot) bool {
 func testTakeSnapshot(e *testEnv) {
 	p := e.createTopic()
 	pid, other := e.newProducerID(), e.newProducerID()
-	e.expectStored(sequencedAppend(p, pid, 0, 0, 3), 0)
-	e.expectStored(sequencedAppend(p, other, 0, 0, 1), 3)
+	e.expectStored(idempotentAppend(p, pid, 0, 0, 3), 0)
+	e.expectStored(idempotentAppend(p, other, 0, 0, 1), 3)
 	first := e.takeSnapshot(p)
 	if first.Partition != p || first.Offset != 4 || first.Reason != store.SnapshotRequest || first.Producers != 2 || first.Bytes <= 0 {
 		e.t.Errorf("snapshot %+v", first)
@@ -77,7 +77,7 @@ func testTakeSnapshot(e *testEnv) {
 	if second.Offset != 4 || second.Producers != 1 {
 		e.t.Errorf("snapshot %+v", second)
 	}
-	e.expectStored(sequencedAppend(p, pid, 0, 3, 1), 4)
+	e.expectStored(idempotentAppend(p, pid, 0, 3, 1), 4)
 	third := e.takeSnapshot(p)
 	all := e.listSnapshots(store.SnapshotFilter{})
 	if len(all) != 2 || !sameSnapshot(all[0], second) || !sameSnapshot(all[1], third) {
@@ -133,12 +133,12 @@ func testSnapshotProducerStates(e *testEnv) {
 	p := e.createTopic()
 	a, b, c := e.newProducerID(), e.newProducerID(), e.newProducerID()
 	for i, pid := range []int64{c, a, b} {
-		e.expectStored(sequencedAppend(p, pid, int64(i), 0, 1), int64(i))
+		e.expectStored(idempotentAppend(p, pid, int64(i), 0, 1), int64(i))
 	}
 	e.expireProducer(p, b)
 	wantA, wantC := e.producerState(p, a), e.producerState(p, c)
 	s := e.takeSnapshot(p)
-	e.expectStored(sequencedAppend(p, a, 1, 1, 1), 3)
+	e.expectStored(idempotentAppend(p, a, 1, 1, 1), 3)
 	e.expireProducer(p, c)
 
 	got, states, err := e.Snapshot(e.ctx, p, 3, -1, 10)
@@ -164,9 +164,9 @@ func testSnapshotProducerStates(e *testEnv) {
 func testDeleteSnapshot(e *testEnv) {
 	p := e.createTopic()
 	pid := e.newProducerID()
-	e.expectStored(sequencedAppend(p, pid, 0, 0, 1), 0)
+	e.expectStored(idempotentAppend(p, pid, 0, 0, 1), 0)
 	e.takeSnapshot(p)
-	e.expectStored(sequencedAppend(p, pid, 0, 1, 1), 1)
+	e.expectStored(idempotentAppend(p, pid, 0, 1, 1), 1)
 	e.takeSnapshot(p)
 	if err := e.DeleteSnapshot(e.ctx, p, 1); err != nil {
 		e.t.Fatal(err)
@@ -179,7 +179,7 @@ func testDeleteSnapshot(e *testEnv) {
 	if all := e.listSnapshots(store.SnapshotFilter{}); len(all) != 1 || all[0].Offset != 2 {
 		e.t.Errorf("snapshots %+v", all)
 	}
-	e.expectDuplicate(sequencedAppend(p, pid, 0, 0, 1), 0)
+	e.expectDuplicate(idempotentAppend(p, pid, 0, 0, 1), 0)
 }
 
 // testSnapshotsMatchLog checks that each snapshot equals the producer state rebuilt from the log, after
@@ -196,7 +196,7 @@ func testSnapshotsMatchLog(e *testEnv) {
 	for i := range 60 {
 		pid := pids[(i*i)%len(pids)]
 		n := 1 + i%3
-		e.expectStored(sequencedAppend(p, pid, epochs[pid], next[pid], n), offset)
+		e.expectStored(idempotentAppend(p, pid, epochs[pid], next[pid], n), offset)
 		offset += int64(n)
 		next[pid] += int64(n)
 		switch i % 15 {
@@ -235,8 +235,8 @@ func testSnapshotsMatchLog(e *testEnv) {
 func testSnapshotValidAfterExpiryAndTrim(e *testEnv) {
 	p := e.createTopic()
 	gone, quiet := e.newProducerID(), e.newProducerID()
-	e.expectStored(sequencedAppend(p, gone, 0, 0, 1), 0)
-	e.expectStored(sequencedAppend(p, quiet, 0, 0, 1), 1)
+	e.expectStored(idempotentAppend(p, gone, 0, 0, 1), 0)
+	e.expectStored(idempotentAppend(p, quiet, 0, 0, 1), 1)
 	e.rollSegment(p)
 	e.expireProducer(p, gone)
 	e.mustTrim(p, 2, 2)
@@ -251,6 +251,6 @@ func testSnapshotValidAfterExpiryAndTrim(e *testEnv) {
 		e.restartEngine(true)
 		e.verifySnapshots(p)
 	}
-	e.expectProducerExpired(sequencedAppend(p, gone, 0, 1, 1), 0, 0)
-	e.expectDuplicate(sequencedAppend(p, quiet, 0, 0, 1), 1)
+	e.expectProducerExpired(idempotentAppend(p, gone, 0, 1, 1), 0, 0)
+	e.expectDuplicate(idempotentAppend(p, quiet, 0, 0, 1), 1)
 }

@@ -85,7 +85,7 @@ func (d *Disk) Cut(dir string, r *rand.Rand) error {
 	}
 	for i := range d.pending {
 		if w := &d.pending[i]; files[w.file] != nil {
-			files[w.file].applyDropOrTearWrite(&w.Event, r)
+			files[w.file].simulatePowerLossDuringWrite(&w.Event, r)
 		}
 	}
 	var err error
@@ -97,9 +97,9 @@ func (d *Disk) Cut(dir string, r *rand.Rand) error {
 	return err
 }
 
-// applyDropOrTearWrite simulates the effect of a power loss on an unsynced write: it randomly applies all of
+// simulatePowerLossDuringWrite simulates the effect of a power loss on an unsynced write: it randomly applies all of
 // the write, none of it, or only some sectors.
-func (f *fileContents) applyDropOrTearWrite(e *Event, r *rand.Rand) {
+func (f *fileContents) simulatePowerLossDuringWrite(e *Event, r *rand.Rand) {
 	switch r.IntN(4) {
 	case 0:
 	case 1:

@@ -59,7 +59,7 @@ type Event struct {
 
 // triggerFault returns the injected fault that matches an operation, if any, after waiting for the fault's
 // delay.
-func (s *serverState) triggerFault(k Kind, path string, from, to int64) (f Fault, ok bool) {
+func (s *fuseServerState) triggerFault(k Kind, path string, from, to int64) (f Fault, ok bool) {
 	f, replaced, ok := s.consumeMatchingFault(k, path, from, to)
 	if f.Delay > 0 {
 		select {
@@ -72,7 +72,7 @@ func (s *serverState) triggerFault(k Kind, path string, from, to int64) (f Fault
 
 // consumeMatchingFault returns the first injected fault that applies to an operation, and counts down the
 // faults' After and Times. The channel replaced is closed when the test injects new faults.
-func (s *serverState) consumeMatchingFault(k Kind, path string, from, to int64) (f Fault, replaced <-chan struct{}, ok bool) {
+func (s *fuseServerState) consumeMatchingFault(k Kind, path string, from, to int64) (f Fault, replaced <-chan struct{}, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range s.faults {

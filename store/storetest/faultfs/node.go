@@ -17,7 +17,7 @@ import (
 // recording.
 type fuseNode struct {
 	fs.LoopbackNode
-	state *serverState
+	state *fuseServerState
 }
 
 var (
@@ -113,7 +113,7 @@ func (n *fuseNode) OpendirHandle(context.Context, uint32) (fs.FileHandle, uint32
 
 // dirHandle is the FUSE handle of an open directory.
 type dirHandle struct {
-	state *serverState
+	state *fuseServerState
 	path  string
 	list  fs.DirStream
 }
@@ -137,7 +137,7 @@ func (d *dirHandle) Fsyncdir(context.Context, uint32) syscall.Errno {
 
 // fileHandle is the FUSE handle of an open file.
 type fileHandle struct {
-	state *serverState
+	state *fuseServerState
 	path  string
 	f     *os.File
 }
@@ -231,7 +231,7 @@ func (f *fileHandle) Flush(context.Context) syscall.Errno { return fs.OK }
 func (f *fileHandle) Release(context.Context) syscall.Errno { return fs.ToErrno(f.f.Close()) }
 
 // simulateFsync records an fsync of a file or directory, unless an injected fault makes it fail.
-func (s *serverState) simulateFsync(k Kind, path string) syscall.Errno {
+func (s *fuseServerState) simulateFsync(k Kind, path string) syscall.Errno {
 	if f, ok := s.triggerFault(k, path, 0, 0); ok {
 		if f.Errno != 0 {
 			return f.Errno

@@ -39,7 +39,7 @@ func Serve() {
 
 // serve mounts the file system, and handles the test's RPC calls until standard input is closed.
 func serve(backingDir, mountPoint string) error {
-	s := &serverState{replaced: make(chan struct{})}
+	s := &fuseServerState{replaced: make(chan struct{})}
 	var st syscall.Stat_t
 	if err := syscall.Stat(backingDir, &st); err != nil {
 		return err
@@ -84,8 +84,8 @@ func (stdioConn) Read(p []byte) (int, error)  { return os.Stdin.Read(p) }
 func (stdioConn) Write(p []byte) (int, error) { return os.Stdout.Write(p) }
 func (stdioConn) Close() error                { return os.Stdin.Close() }
 
-// serverState holds the FUSE server's injected faults and its event recording.
-type serverState struct {
+// fuseServerState holds the FUSE server's injected faults and its event recording.
+type fuseServerState struct {
 	// writeOrderMu is held while a backing file is changed and the event is recorded, so that events are
 	// recorded in the order in which they took effect.
 	writeOrderMu sync.Mutex
@@ -102,7 +102,7 @@ type serverState struct {
 }
 
 // recordEvent appends e to the event log if recording is on.
-func (s *serverState) recordEvent(e *Event) {
+func (s *fuseServerState) recordEvent(e *Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.enc == nil {
@@ -113,7 +113,7 @@ func (s *serverState) recordEvent(e *Event) {
 }
 
 // stopRecording flushes and closes the event log, and returns any errors from writing it.
-func (s *serverState) stopRecording() error {
+func (s *fuseServerState) stopRecording() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.enc == nil {
@@ -125,7 +125,7 @@ func (s *serverState) stopRecording() error {
 }
 
 // Calls is the net/rpc service through which a test controls the FUSE server process.
-type Calls struct{ s *serverState }
+type Calls struct{ s *fuseServerState }
 
 // Inject replaces the active faults.
 func (c *Calls) Inject(faults []Fault, _ *struct{}) error {
@@ -135,7 +135,7 @@ func (c *Calls) Inject(faults []Fault, _ *struct{}) error {
 
 // replaceFaults activates a new list of faults, and unblocks the operations that the previous faults are
 // delaying.
-func (s *serverState) replaceFaults(faults []Fault) {
+func (s *fuseServerState) replaceFaults(faults []Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.replaced)
