@@ -2,15 +2,17 @@ package store
 
 import "context"
 
-type confirmLaterKey struct{}
+type deferReplicationWaitContextKey struct{}
 
 // ConfirmLater returns a context in which a [Replicated] engine's PutSetting returns as soon as the setting is
 // on the local disk, without waiting for replication to the bucket. The caller must call [Confirm] before it
 // reports success. It can release its locks in between, so that many changes to one setting share a single
 // write to the bucket. Other engine methods are not affected.
 func ConfirmLater(ctx context.Context) context.Context {
-	return context.WithValue(ctx, confirmLaterKey{}, true)
+	return context.WithValue(ctx, deferReplicationWaitContextKey{}, true)
 }
 
 // ConfirmsLater reports whether ctx comes from [ConfirmLater].
-func ConfirmsLater(ctx context.Context) bool { return ctx.Value(confirmLaterKey{}) != nil }
+func ConfirmsLater(ctx context.Context) bool {
+	return ctx.Value(deferReplicationWaitContextKey{}) != nil
+}

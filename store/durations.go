@@ -24,15 +24,15 @@ func DurationBucket(d time.Duration) int {
 	return min(i, len(Durations{})-1)
 }
 
-func bucketUpperBoundNanos(i int) float64 {
-	return float64(firstBucketUpperBound) * math.Exp2(float64(i)/bucketsPerOctave)
+func histogramUpperBoundNanos(bucketIndex int) float64 {
+	return float64(firstBucketUpperBound) * math.Exp2(float64(bucketIndex)/bucketsPerOctave)
 }
 
 // DurationBound returns the upper bound of bucket i of the [Durations] histogram. octave reports whether the
 // bound is 50 µs times a power of two. The last bucket is unbounded, so ignore the limit returned for it.
 func DurationBound(i int) (limit time.Duration, octave bool) {
 	last := len(Durations{}) - 1
-	return time.Duration(bucketUpperBoundNanos(i)), i < last && i%bucketsPerOctave == 0
+	return time.Duration(histogramUpperBoundNanos(i)), i < last && i%bucketsPerOctave == 0
 }
 
 // Since returns the histogram of the durations recorded since before, an earlier copy of d.
@@ -62,9 +62,9 @@ func (d *Durations) Quantile(q float64) time.Duration {
 		}
 		low := 0.0
 		if i > 0 {
-			low = bucketUpperBoundNanos(i - 1)
+			low = histogramUpperBoundNanos(i - 1)
 		}
-		return time.Duration(low + (bucketUpperBoundNanos(i)-low)*(rank-below)/float64(n))
+		return time.Duration(low + (histogramUpperBoundNanos(i)-low)*(rank-below)/float64(n))
 	}
-	return time.Duration(bucketUpperBoundNanos(len(d) - 1))
+	return time.Duration(histogramUpperBoundNanos(len(d) - 1))
 }

@@ -2,7 +2,7 @@ package store
 
 import "context"
 
-type randomIDKey struct{}
+type randomProducerIDContextKey struct{}
 
 // RandomID returns a context in which InitProducer and ClaimName issue a producer ID that another store is
 // unlikely to issue. Engines may ignore this hint.
@@ -11,8 +11,8 @@ type randomIDKey struct{}
 // that is still running could then share its ID with a new producer, and identical records from the two would
 // be mistaken for retries.
 func RandomID(ctx context.Context) context.Context {
-	return context.WithValue(ctx, randomIDKey{}, true)
+	return context.WithValue(ctx, randomProducerIDContextKey{}, true)
 }
 
 // WantsRandomID reports whether ctx comes from [RandomID].
-func WantsRandomID(ctx context.Context) bool { return ctx.Value(randomIDKey{}) != nil }
+func WantsRandomID(ctx context.Context) bool { return ctx.Value(randomProducerIDContextKey{}) != nil }

@@ -18,25 +18,25 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // frameSize returns the size in bytes of the frame for a payload of the given length: header plus payload,
 // rounded up to whole pages.
-func frameSize(payload int) int64 { return roundUp(headerSize+int64(payload), pageSize) }
+func frameSize(payloadLen int) int64 { return roundUp(headerSize+int64(payloadLen), pageSize) }
 
 func roundUp(n, unit int64) int64 { return (n + unit - 1) / unit * unit }
 
-// finishFrame fills in a frame's header (store ID, commit group number, payload length and checksum), and pads
+// fillHeaderAndPadFrame fills in a frame's header (store ID, commit group number, payload length and checksum), and pads
 // the frame with zeros to a page boundary.
-func (j *Journal) finishFrame(frame []byte, group uint64) []byte {
-	payload := len(frame) - headerSize
-	frame = append(frame, zeros[:frameSize(payload)-int64(len(frame))]...)
+func (j *Journal) fillHeaderAndPadFrame(frame []byte, group uint64) []byte {
+	payloadLen := len(frame) - headerSize
+	frame = append(frame, zeros[:frameSize(payloadLen)-int64(len(frame))]...)
 	copy(frame, j.id[:])
 	binary.BigEndian.PutUint64(frame[16:], group)
-	binary.BigEndian.PutUint32(frame[24:], uint32(payload))
-	binary.BigEndian.PutUint32(frame[28:], frameChecksum(frame, payload))
+	binary.BigEndian.PutUint32(frame[24:], uint32(payloadLen))
+	binary.BigEndian.PutUint32(frame[28:], frameChecksum(frame, payloadLen))
 	j.buf = frame
 	return frame
 }
 
-func frameChecksum(frame []byte, payload int) uint32 {
-	return crc32.Update(crc32.Checksum(frame[:28], castagnoli), castagnoli, frame[headerSize:headerSize+payload])
+func frameChecksum(frame []byte, payloadLen int) uint32 {
+	return crc32.Update(crc32.Checksum(frame[:28], castagnoli), castagnoli, frame[headerSize:headerSize+payloadLen])
 }
 
 // A frameLocation says in which log file and at which offset the frame of a commit group is stored.

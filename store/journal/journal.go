@@ -213,7 +213,7 @@ func (j *Journal) Write(frame []byte) (group uint64, err error) {
 		return 0, err
 	}
 	f := j.files[j.activeFile]
-	frame = j.finishFrame(frame, j.lastGroup+1)
+	frame = j.fillHeaderAndPadFrame(frame, j.lastGroup+1)
 	if err := f.writeAndSync(frame, j.writeOffset); err != nil {
 		if !errors.Is(err, ErrNoSpace) {
 			j.writeErr = err

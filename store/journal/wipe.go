@@ -43,7 +43,7 @@ func (j *Journal) Wiper() func() error {
 	}
 	return func() error {
 		for _, f := range obsolete {
-			if err := f.wipe(); err != nil {
+			if err := f.overwriteWithZeros(); err != nil {
 				return err
 			}
 		}
@@ -51,9 +51,9 @@ func (j *Journal) Wiper() func() error {
 	}
 }
 
-// wipe overwrites the file with zeros, except for the first page with the store ID. It syncs after each MiB, so
+// overwriteWithZeros overwrites the file with zeros, except for the first page with the store ID. It syncs after each MiB, so
 // that a concurrent commit's sync never waits behind a large amount of dirty data.
-func (f *logFile) wipe() error {
+func (f *logFile) overwriteWithZeros() error {
 	for off, size := int64(pageSize), f.size.Load(); off < size; off += growthStep {
 		_, err := f.WriteAt(zeros[:min(growthStep, size-off)], off)
 		if IsFull(err) {

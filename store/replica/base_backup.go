@@ -20,21 +20,23 @@ const basePrefix = "base/"
 // A baseBackup identifies a full backup of the store in the bucket. slot is the position in the replication log
 // from which replay continues. The timestamp of that log object serves as the backup's time.
 type baseBackup struct {
-	slot uint64
-	sum  [sha256.Size]byte
-	size int64
+	objectNumber uint64
+	sum          [sha256.Size]byte
+	size         int64
 }
 
-func (b *baseBackup) objectName() string { return fmt.Sprintf("%s%020d-%x", basePrefix, b.slot, b.sum) }
+func (b *baseBackup) objectName() string {
+	return fmt.Sprintf("%s%020d-%x", basePrefix, b.objectNumber, b.sum)
+}
 
 // parseBaseBackupEntry parses an entry of a bucket listing whose name has the form base/<slot>-<sha256>. It
 // returns false for any other name.
 func parseBaseBackupEntry(e bucket.Entry) (baseBackup, bool) {
 	b := baseBackup{size: e.Size}
-	slot, sum, _ := strings.Cut(strings.TrimPrefix(e.Name, basePrefix), "-")
+	objectNumber, sum, _ := strings.Cut(strings.TrimPrefix(e.Name, basePrefix), "-")
 	// Parse errors can be ignored, because the result is validated by formatting it again and comparing it with
 	// e.Name.
-	b.slot, _ = strconv.ParseUint(slot, 10, 64)
+	b.objectNumber, _ = strconv.ParseUint(objectNumber, 10, 64)
 	raw, _ := hex.DecodeString(sum)
 	copy(b.sum[:], raw)
 	return b, b.objectName() == e.Name
@@ -72,7 +74,7 @@ var errNoBase = fmt.Errorf("%w: the bucket has no base (full copy) to start from
 func (c *bucketClient) findNewestBackupAsOf(ctx context.Context, all []baseBackup, at time.Time) (int, error) {
 	var failure error
 	n := sort.Search(len(all), func(i int) bool {
-		o, err := c.readLogObject(ctx, all[i].slot, noSizeLimit)
+		o, err := c.readLogObject(ctx, all[i].objectNumber, noSizeLimit)
 		if err != nil && !errors.Is(err, bucket.ErrMissing) {
 			failure = err
 		}
@@ -83,8 +85,8 @@ func (c *bucketClient) findNewestBackupAsOf(ctx context.Context, all []baseBacku
 
 // uploadBaseBackup makes one attempt to upload a full backup of the store that was taken at the given position
 // in the replication log.
-func (c *bucketClient) uploadBaseBackup(ctx context.Context, slot uint64, from *bolt.Base, progress *progressReporter) error {
-	b := baseBackup{slot: slot, sum: from.SHA256}
+func (c *bucketClient) uploadBaseBackup(ctx context.Context, objectNumber uint64, from *bolt.Base, progress *progressReporter) error {
+	b := baseBackup{objectNumber: objectNumber, sum: from.SHA256}
 	err := c.recordRequestOutcome(ctx, "upload", c.bucket.Upload(ctx, b.objectName(), progress.wrapReader(ctx, stepUpload, from.Content, from.Size), from.Size))
 	if err != nil {
 		return fmt.Errorf("upload the base: %w", err)

@@ -113,7 +113,7 @@ func TestBaseOfFormat3IsReplaced(t *testing.T) {
 	check(t, err)
 	_, err = storetest.Append(t.Context(), st, "", store.Append{Partition: events, Batch: storetest.Texts("a")})
 	check(t, err)
-	u, later := &maintenance{Server: &Server{}, store: st}, logObjectHeader{Time: time.Now().Add(time.Hour).UnixNano()}
+	u, later := &maintenanceRunner{Server: &Server{}, store: st}, logObjectHeader{Time: time.Now().Add(time.Hour).UnixNano()}
 	old, current := &newestBackupInfo{header: later, format: 3}, &newestBackupInfo{header: later, format: currentFormat}
 	if u.mayContainErasedRecords(old) {
 		t.Error("a base is due, although nothing was ever erased")

@@ -305,7 +305,7 @@ func TestProbeRacesMoreThanOnce(t *testing.T) {
 func TestWriterNoticesThatAnotherHasWonToo(t *testing.T) {
 	t.Parallel()
 	rival := func(w *world, slot uint64) *logObject {
-		o, content := w.object(slot-1).newSuccessor(kindFence, writerIdentity{"rival", "rival"}, nil)
+		o, content := w.object(slot-1).buildNextLogObject(kindFence, writerIdentity{"rival", "rival"}, nil)
 		w.replace(logObjectName(slot), content)
 		return o
 	}
@@ -318,7 +318,7 @@ func TestWriterNoticesThatAnotherHasWonToo(t *testing.T) {
 		"the fence, much later": func(w *world, _ *node) { rival(w, 1) },
 		"the rival goes on first": func(w *world, n *node) {
 			n.add("b")
-			next, content := rival(w, n.ReplicaStatus().Slot).newSuccessor(kindData, writerIdentity{}, nil)
+			next, content := rival(w, n.ReplicaStatus().Slot).buildNextLogObject(kindData, writerIdentity{}, nil)
 			w.replace(logObjectName(next.Slot), content)
 			n.beginAdd("c")
 		},
@@ -338,7 +338,7 @@ func TestWriterNoticesThatAnotherHasWonToo(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		check(t, w.writer().Close())
 		lostFence := func(context.Context, bucket.Request, func() error) error {
-			next, content := w.object(uint64(len(w.names(logPrefix))-1)).newSuccessor(kindFence, writerIdentity{}, nil)
+			next, content := w.object(uint64(len(w.names(logPrefix))-1)).buildNextLogObject(kindFence, writerIdentity{}, nil)
 			w.replace(logObjectName(next.Slot), content)
 			return nil
 		}

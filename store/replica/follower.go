@@ -26,7 +26,7 @@ type follower struct {
 	*bucketClient
 	dir      string
 	engine   bolt.Options
-	tokens   tokenFile
+	tokens   accessTokenFile
 	progress *progressReporter
 	until    time.Time // target time of a point-in-time restore; zero means to replay the whole log
 
@@ -75,16 +75,16 @@ func (f *follower) loadStoreID(ctx context.Context) error {
 	return nil
 }
 
-func treatMissingAsCorrupt(slot uint64, err error) error {
+func treatMissingAsCorrupt(objectNumber uint64, err error) error {
 	if errors.Is(err, bucket.ErrMissing) {
-		return newCorruptObjectError(slot, errors.New("it is missing"))
+		return newCorruptObjectError(objectNumber, errors.New("it is missing"))
 	}
 	return err
 }
 
-// readBucketAttachment returns the metadata that links the data directory to a replication log, or nil if the
+// readLocalReplicationState returns the metadata that links the data directory to a replication log, or nil if the
 // directory is empty. It returns an error if the directory belongs to a different store than the bucket.
-func (f *follower) readBucketAttachment() (*bolt.Attachment, error) {
+func (f *follower) readLocalReplicationState() (*bolt.Attachment, error) {
 	at, err := bolt.Attached(f.dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -116,12 +116,12 @@ func (f *follower) openDataDir(ctx context.Context, at *bolt.Attachment) error {
 	if err := f.ensureJournalReplicated(ctx, at); err != nil || f.loadedBase {
 		return err
 	}
-	return f.openStoreAndApply(o)
+	return f.openStoreAtLogObject(o)
 }
 
-// openStoreAndApply opens the local store and applies o, the log object at which the store ends. o is applied
+// openStoreAtLogObject opens the local store and applies o, the log object at which the store ends. o is applied
 // again because the store may contain only some of its commit groups.
-func (f *follower) openStoreAndApply(o *logObject) (err error) {
+func (f *follower) openStoreAtLogObject(o *logObject) (err error) {
 	if f.local, err = bolt.OpenFollower(f.dir, f.engine); err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (f *follower) chooseBaseBackup(ctx context.Context) (baseBackup, error) {
 	if i >= 0 {
 		return all[i], nil
 	}
-	oldest, err := f.readLogObject(ctx, all[0].slot, noSizeLimit)
+	oldest, err := f.readLogObject(ctx, all[0].objectNumber, noSizeLimit)
 	if err != nil {
 		return baseBackup{}, errors.Join(ErrTooEarly, err)
 	}
@@ -170,18 +170,18 @@ func (f *follower) loadNewestBaseBackup(ctx context.Context) error {
 		}
 		err = f.loadBaseBackup(ctx, &b)
 		if !errors.Is(err, bucket.ErrMissing) || b.objectName() == tried {
-			return treatMissingAsCorrupt(b.slot, err)
+			return treatMissingAsCorrupt(b.objectNumber, err)
 		}
 		tried = b.objectName()
 	}
 }
 
 func (f *follower) loadBaseBackup(ctx context.Context, b *baseBackup) error {
-	o, err := f.readLogObject(ctx, b.slot, noSizeLimit)
+	o, err := f.readLogObject(ctx, b.objectNumber, noSizeLimit)
 	if err != nil {
 		return err
 	}
-	f.log.InfoContext(ctx, "loading a base from the bucket", slog.Uint64("slot", b.slot), slog.Int64("bytes", b.size))
+	f.log.InfoContext(ctx, "loading a base from the bucket", slog.Uint64("slot", b.objectNumber), slog.Int64("bytes", b.size))
 	options := bolt.LoadOptions{Store: f.storeID, Place: o.logPosition(), SHA256: b.sum, SaveTokens: f.tokens.write}
 	d, err := f.openDownload(ctx, b.objectName(), wholeObject)
 	if err == nil {
@@ -193,20 +193,20 @@ func (f *follower) loadBaseBackup(ctx context.Context, b *baseBackup) error {
 		return fmt.Errorf("load %s: %w", b.objectName(), err)
 	}
 	f.loadedBase = true
-	return f.openStoreAndApply(o)
+	return f.openStoreAtLogObject(o)
 }
 
 // recoverFromLaterBackup gets past a missing or corrupt log object by loading a base backup taken at or after
 // that position in the log. It returns failure unchanged if there is no such backup, or if failure is not
 // [ErrDamaged].
-func (f *follower) recoverFromLaterBackup(ctx context.Context, slot uint64, failure error) error {
+func (f *follower) recoverFromLaterBackup(ctx context.Context, objectNumber uint64, failure error) error {
 	if !errors.Is(failure, ErrDamaged) {
 		return failure
 	}
 	switch b, err := f.chooseBaseBackup(ctx); {
 	case err != nil:
 		return err
-	case b.slot < slot:
+	case b.objectNumber < objectNumber:
 		return failure
 	}
 	return f.loadNewestBaseBackup(ctx)
@@ -244,9 +244,9 @@ func (f *follower) wasWrittenLocally(o *logObject) bool {
 
 // catchUp replays the log until the next object is missing. That can be the end of the log or a gap, and
 // resolveMissingLogObject tells which. If step is not nil, it is called after each object.
-func (f *follower) catchUp(ctx context.Context, step func()) error {
+func (f *follower) catchUp(ctx context.Context, afterEachObject func()) error {
 	for {
-		err := f.replayLog(ctx, step)
+		err := f.replayLog(ctx, afterEachObject)
 		if errors.Is(err, bucket.ErrMissing) {
 			return nil
 		}
@@ -258,7 +258,7 @@ func (f *follower) catchUp(ctx context.Context, step func()) error {
 
 // replayLog applies log objects in order until an error occurs, which at the end of the log is
 // [bucket.ErrMissing]. It prefetches more objects concurrently the longer it keeps finding new ones.
-func (f *follower) replayLog(ctx context.Context, step func()) error {
+func (f *follower) replayLog(ctx context.Context, afterEachObject func()) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type fetchResult struct {
@@ -268,10 +268,10 @@ func (f *follower) replayLog(ctx context.Context, step func()) error {
 	var prefetches []chan fetchResult
 	for width := 1; ; {
 		for len(prefetches) < width {
-			slot, maxBytes, result := f.last.Slot+1+uint64(len(prefetches)), int64(maxPrefetchBytes/width), make(chan fetchResult, 1)
+			objectNumber, maxBytes, result := f.last.Slot+1+uint64(len(prefetches)), int64(maxPrefetchBytes/width), make(chan fetchResult, 1)
 			prefetches = append(prefetches, result)
 			go func() {
-				o, err := f.readLogObject(ctx, slot, maxBytes)
+				o, err := f.readLogObject(ctx, objectNumber, maxBytes)
 				result <- fetchResult{o, err}
 			}()
 		}
@@ -292,8 +292,8 @@ func (f *follower) replayLog(ctx context.Context, step func()) error {
 		if err := f.apply(next.logObject); err != nil {
 			return err
 		}
-		if step != nil {
-			step()
+		if afterEachObject != nil {
+			afterEachObject()
 		}
 	}
 }
@@ -310,10 +310,10 @@ const (
 // resolveMissingLogObject determines why the next log object was not found. At a gap in the log it loads a
 // later base backup, or returns [ErrDamaged] if there is none.
 func (f *follower) resolveMissingLogObject(ctx context.Context) (missReason, error) {
-	slot := f.last.Slot + 1
-	reason, err := f.classifyMissingLogObject(ctx, slot)
+	objectNumber := f.last.Slot + 1
+	reason, err := f.classifyMissingLogObject(ctx, objectNumber)
 	if err != nil {
-		return missSkippedToBase, f.recoverFromLaterBackup(ctx, slot, err)
+		return missSkippedToBase, f.recoverFromLaterBackup(ctx, objectNumber, err)
 	}
 	return reason, nil
 }
@@ -321,12 +321,12 @@ func (f *follower) resolveMissingLogObject(ctx context.Context) (missReason, err
 // classifyMissingLogObject checks whether a log object that was not found marks the end of the log, and returns
 // [ErrDamaged] if it is a gap. It lists later objects first, and then reads the missing one again. In the
 // opposite order, the primary could write both in between, which would look like a gap.
-func (f *follower) classifyMissingLogObject(ctx context.Context, slot uint64) (missReason, error) {
-	later, err := f.list(ctx, logPrefix, logObjectName(slot), 1)
+func (f *follower) classifyMissingLogObject(ctx context.Context, objectNumber uint64) (missReason, error) {
+	later, err := f.list(ctx, logPrefix, logObjectName(objectNumber), 1)
 	if err != nil {
 		return 0, err
 	}
-	switch _, err := f.readLogObject(ctx, slot, 0); {
+	switch _, err := f.readLogObject(ctx, objectNumber, 0); {
 	case errors.Is(err, errTooLarge), err == nil, errors.Is(err, ErrDamaged):
 		if len(later) == 0 {
 			return missAtEndOfLog, nil
@@ -339,10 +339,10 @@ func (f *follower) classifyMissingLogObject(ctx context.Context, slot uint64) (m
 	if err != nil {
 		return 0, err
 	}
-	if all[len(all)-1].slot < slot && len(later) == 0 {
+	if all[len(all)-1].objectNumber < objectNumber && len(later) == 0 {
 		return missAtEndOfLog, nil
 	}
-	return 0, newCorruptObjectError(slot, errors.New("this object is missing, although later ones exist"))
+	return 0, newCorruptObjectError(objectNumber, errors.New("this object is missing, although later ones exist"))
 }
 
 // replayToEndOfLog replays at least the log objects that existed when it was called, or up to f.until for a

@@ -53,21 +53,21 @@ func (f *follower) ensureJournalReplicated(ctx context.Context, at *bolt.Attachm
 // readOrWriteNextLogObject returns the log object that follows f.last. If the log ends at f.last, it first
 // tries to create that object from as many of the commit groups as fit.
 func (f *follower) readOrWriteNextLogObject(ctx context.Context, groups []bolt.Group) (*logObject, error) {
-	slot := f.last.Slot + 1
-	next, err := f.readLogObject(ctx, slot, noSizeLimit)
+	objectNumber := f.last.Slot + 1
+	next, err := f.readLogObject(ctx, objectNumber, noSizeLimit)
 	if errors.Is(err, bucket.ErrMissing) {
-		if _, err := f.classifyMissingLogObject(ctx, slot); err != nil {
+		if _, err := f.classifyMissingLogObject(ctx, objectNumber); err != nil {
 			return nil, err
 		}
-		f.log.InfoContext(ctx, "copying the rest of the journal to the bucket", slog.Uint64("slot", slot))
-		_, content := f.last.newSuccessor(kindData, f.last.author, groups[:countGroupsThatFit(groups, initialSlotBytes)])
-		if _, err := f.writeLogObject(ctx, slot, content); err != nil && !errors.Is(err, errSlotTaken) {
+		f.log.InfoContext(ctx, "copying the rest of the journal to the bucket", slog.Uint64("slot", objectNumber))
+		_, content := f.last.buildNextLogObject(kindData, f.last.author, groups[:countCommitGroupsThatFit(groups, initialPayloadLimit)])
+		if _, err := f.writeLogObject(ctx, objectNumber, content); err != nil && !errors.Is(err, errLogObjectConflict) {
 			return nil, err
 		}
-		next, err = f.readLogObject(ctx, slot, noSizeLimit)
+		next, err = f.readLogObject(ctx, objectNumber, noSizeLimit)
 	}
 	if err == nil && next.Previous != f.last.hash {
-		err = newCorruptObjectError(slot, errBrokenChain)
+		err = newCorruptObjectError(objectNumber, errBrokenChain)
 	}
-	return next, treatMissingAsCorrupt(slot, err)
+	return next, treatMissingAsCorrupt(objectNumber, err)
 }

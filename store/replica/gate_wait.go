@@ -19,10 +19,10 @@ type readBarrier struct {
 	lastMetadataGroup uint64
 }
 
-// admitCall checks that the primary can accept an engine call, and returns a snapshot of the replication
+// admitEngineCall checks that the primary can accept an engine call, and returns a snapshot of the replication
 // progress at the call's start. Only this check may reject the call with CodeNotReady, because that code
 // promises the client that nothing was executed.
-func (u *uploader) admitCall() (readBarrier, error) {
+func (u *uploader) admitEngineCall() (readBarrier, error) {
 	u.mu.RLock()
 	defer u.mu.RUnlock()
 	if u.ctx.Err() != nil && errors.Is(context.Cause(u.ctx), errClosed) {

@@ -33,7 +33,7 @@ func Init(ctx context.Context, b bucket.Bucket, from string, o Options) error {
 		}
 		defer os.RemoveAll(dir) //nolint:errcheck // a leftover temporary directory is harmless
 		from, o.Engine.DiskReserve = dir, -1
-	} else if err := checkHasStandaloneStore(from); err != nil {
+	} else if err := checkHasUnreplicatedStore(from); err != nil {
 		return err
 	}
 	if err := initFromDataDir(ctx, newBucketClient(b, o.logger()), from, &o); err != nil {
@@ -42,9 +42,9 @@ func Init(ctx context.Context, b bucket.Bucket, from string, o Options) error {
 	return nil
 }
 
-// checkHasStandaloneStore returns an error unless dir contains a store that is not yet replicated to any
+// checkHasUnreplicatedStore returns an error unless dir contains a store that is not yet replicated to any
 // bucket.
-func checkHasStandaloneStore(dir string) error {
+func checkHasUnreplicatedStore(dir string) error {
 	switch _, err := bolt.Attached(dir); {
 	case err == nil:
 		return fmt.Errorf("data directory %s: %w", dir, bolt.ErrAttached)
@@ -70,7 +70,7 @@ func initFromDataDir(ctx context.Context, c *bucketClient, dir string, o *Option
 			return fmt.Errorf("%w: it has %q", ErrUsed, e.Name)
 		}
 	}
-	tokens, err := tokenFile(o.TokenFile).read()
+	tokens, err := accessTokenFile(o.TokenFile).read()
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func initFromDataDir(ctx context.Context, c *bucketClient, dir string, o *Option
 	return bolt.Attach(ctx, dir, o.Engine, id, tokens, func(b *bolt.Base) (bolt.Place, error) {
 		fence, content := newFirstLogObject(id, writerIdentity{name: o.Name})
 		switch _, err := c.writeLogObject(ctx, 0, content); {
-		case errors.Is(err, errSlotTaken):
+		case errors.Is(err, errLogObjectConflict):
 			return bolt.Place{}, fmt.Errorf("%w: somebody else has just made a store there", ErrUsed)
 		case err != nil:
 			return bolt.Place{}, err

@@ -82,14 +82,14 @@ func (o *logObject) logPosition() bolt.Place { return bolt.Place{Slot: o.Slot, H
 func (h *logObjectHeader) time() time.Time { return time.Unix(0, h.Time).UTC() }
 
 // newFirstLogObject builds object 0 of a new replication log, and returns it with its encoding.
-func newFirstLogObject(store string, by writerIdentity) (*logObject, []byte) {
-	o := &logObject{logObjectHeader: logObjectHeader{Kind: kindFence, Time: time.Now().UnixNano()}, storeID: store, author: by}
+func newFirstLogObject(storeID string, author writerIdentity) (*logObject, []byte) {
+	o := &logObject{logObjectHeader: logObjectHeader{Kind: kindFence, Time: time.Now().UnixNano()}, storeID: storeID, author: author}
 	return o, o.encode(nil)
 }
 
-// newSuccessor builds the log object that follows o and contains the given commit groups, and returns it with
+// buildNextLogObject builds the log object that follows o and contains the given commit groups, and returns it with
 // its encoding.
-func (o *logObject) newSuccessor(k logObjectKind, by writerIdentity, groups []bolt.Group) (*logObject, []byte) {
+func (o *logObject) buildNextLogObject(k logObjectKind, author writerIdentity, groups []bolt.Group) (*logObject, []byte) {
 	size := 0
 	for i := range groups {
 		size += 2*binary.MaxVarintLen64 + len(groups[i].Payload)
@@ -99,7 +99,7 @@ func (o *logObject) newSuccessor(k logObjectKind, by writerIdentity, groups []bo
 		plain = binary.AppendUvarint(plain, groups[i].Number)
 		plain = append(binary.AppendUvarint(plain, uint64(len(groups[i].Payload))), groups[i].Payload...)
 	}
-	n := &logObject{storeID: o.storeID, author: by, logObjectHeader: logObjectHeader{
+	n := &logObject{storeID: o.storeID, author: author, logObjectHeader: logObjectHeader{
 		Kind: k, Slot: o.Slot + 1, Time: max(o.Time, time.Now().UnixNano()),
 		LogSize: o.LogSize + int64(len(plain)) + objectOverheadBytes, Previous: o.hash,
 	}}
@@ -129,35 +129,35 @@ var errMalformed = errors.New("it is not an object of the log")
 
 // parseLogObject verifies and decodes the log object with the given number. It returns [ErrDamaged] if the
 // object is corrupt, and [bolt.ErrNewer] if its format is too new for this release.
-func parseLogObject(slot uint64, b []byte) (*logObject, error) {
+func parseLogObject(objectNumber uint64, b []byte) (*logObject, error) {
 	end := len(b) - sha256.Size
 	if end < len(magic)+2 || !bytes.HasPrefix(b, []byte(magic)) {
-		return nil, newCorruptObjectError(slot, errMalformed)
+		return nil, newCorruptObjectError(objectNumber, errMalformed)
 	}
 	o := &logObject{hash: sha256.Sum256(b[:end])}
 	if !bytes.Equal(o.hash[:], b[end:]) {
-		return nil, newCorruptObjectError(slot, errors.New("its checksum is wrong"))
+		return nil, newCorruptObjectError(objectNumber, errors.New("its checksum is wrong"))
 	}
 	if o.format = binary.BigEndian.Uint16(b[len(magic):]); o.format > currentFormat {
-		return nil, fmt.Errorf("%s has format %d, and this program reads up to %d: %w", logObjectName(slot), o.format, currentFormat, bolt.ErrNewer)
+		return nil, fmt.Errorf("%s has format %d, and this program reads up to %d: %w", logObjectName(objectNumber), o.format, currentFormat, bolt.ErrNewer)
 	}
 	b = b[len(magic)+2 : end]
 	n, err := binary.Decode(b, binary.BigEndian, &o.logObjectHeader)
 	if err != nil {
-		return nil, newCorruptObjectError(slot, errMalformed)
+		return nil, newCorruptObjectError(objectNumber, errMalformed)
 	}
 	b = b[n:]
 	for _, text := range []*string{&o.storeID, &o.author.directory, &o.author.name} {
 		if len(b) == 0 || len(b) <= int(b[0]) {
-			return nil, newCorruptObjectError(slot, errMalformed)
+			return nil, newCorruptObjectError(objectNumber, errMalformed)
 		}
 		*text, b = string(b[1:1+int(b[0])]), b[1+int(b[0]):]
 	}
 	switch {
 	case !slices.Contains([]logObjectKind{kindData, kindClosed, kindFence}, o.Kind), o.Kind != kindData && len(b) > 0:
-		return nil, newCorruptObjectError(slot, errMalformed)
-	case o.Slot != slot:
-		return nil, newCorruptObjectError(slot, fmt.Errorf("it belongs in slot %d", o.Slot))
+		return nil, newCorruptObjectError(objectNumber, errMalformed)
+	case o.Slot != objectNumber:
+		return nil, newCorruptObjectError(objectNumber, fmt.Errorf("it belongs in slot %d", o.Slot))
 	}
 	o.compressedGroups = b
 	return o, nil
@@ -188,6 +188,6 @@ func (o *logObject) decodeCommitGroups() (groups []bolt.Group, err error) {
 	return groups, nil
 }
 
-func newCorruptObjectError(slot uint64, why error) error {
-	return fmt.Errorf("%w: %s: %w", ErrDamaged, logObjectName(slot), why)
+func newCorruptObjectError(objectNumber uint64, why error) error {
+	return fmt.Errorf("%w: %s: %w", ErrDamaged, logObjectName(objectNumber), why)
 }

@@ -23,7 +23,7 @@ func TestObjectRoundTrip(t *testing.T) {
 		t.Errorf("clean-up would take a fence of %d bytes for data", len(bare))
 	}
 	fence.Time += 1e18 // its writer's clock was ahead
-	made, content := fence.newSuccessor(kindData, writerIdentity{"directory", "name"}, someGroups)
+	made, content := fence.buildNextLogObject(kindData, writerIdentity{"directory", "name"}, someGroups)
 	o, err := parseLogObject(1, content)
 	check(t, err)
 	groups, err := o.decodeCommitGroups()
@@ -45,7 +45,7 @@ func TestObjectRoundTrip(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	fence, _ := newFirstLogObject("store", writerIdentity{})
 	for k, groups := range map[logObjectKind][]bolt.Group{kindData: someGroups, kindClosed: nil, kindFence: nil} {
-		_, content := fence.newSuccessor(k, writerIdentity{"directory", "name"}, groups)
+		_, content := fence.buildNextLogObject(k, writerIdentity{"directory", "name"}, groups)
 		f.Add(content[:len(content)-sha256.Size])
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
@@ -64,7 +64,7 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		_, content := o.newSuccessor(kindData, o.author, groups)
+		_, content := o.buildNextLogObject(kindData, o.author, groups)
 		again, err := parseLogObject(2, content)
 		check(t, err)
 		if same, err := again.decodeCommitGroups(); err != nil || !reflect.DeepEqual(same, groups) {

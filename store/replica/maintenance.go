@@ -21,11 +21,11 @@ const (
 	hungDiskTimeout = 30 * time.Second
 )
 
-// maintenance runs the primary's background tasks. It replicates the access tokens and watches the disk,
+// maintenanceRunner runs the primary's background tasks. It replicates the access tokens and watches the disk,
 // uploads base backups (maintenance_backup.go), deletes expired objects (maintenance_cleanup.go), and reads log
 // objects back (verify.go). Each of the four has its own goroutine, so that a slow task cannot block the
 // others.
-type maintenance struct {
+type maintenanceRunner struct {
 	*Server
 	*bucketClient // shadows the Server's client with one that eventually stops retrying
 	uploader      *uploader
@@ -46,23 +46,23 @@ type maintenance struct {
 	baseFailure, cleanUpFailure error
 }
 
-func newMaintenance(s *Server, u *uploader, st *bolt.Store) *maintenance {
-	return &maintenance{Server: s, bucketClient: s.withRetryPolicy(maintenancePolicy), uploader: u, store: st, baseUploaded: make(chan struct{}, 1)}
+func newMaintenanceRunner(s *Server, u *uploader, st *bolt.Store) *maintenanceRunner {
+	return &maintenanceRunner{Server: s, bucketClient: s.withRetryPolicy(maintenancePolicy), uploader: u, store: st, baseUploaded: make(chan struct{}, 1)}
 }
 
-func (m *maintenance) start(ctx context.Context) {
+func (m *maintenanceRunner) start(ctx context.Context) {
 	ctx, m.stop = context.WithCancel(ctx)
 	context.AfterFunc(m.uploader.ctx, m.stop) //nolint:contextcheck // maintenance must stop when the uploader does
 	m.replicateAccessTokens(ctx)
-	for _, work := range []func(context.Context){m.watchDiskAndTokens, m.baseBackupLoop, m.cleanUpLoop, m.verifyWritesLoop} {
+	for _, work := range []func(context.Context){m.watchDiskAndAccessTokens, m.baseBackupLoop, m.cleanUpLoop, m.verifyWritesLoop} {
 		m.running.Go(func() { work(ctx) })
 	}
 }
 
-// watchDiskAndTokens runs once a second to replicate changed access tokens, refresh the status, and stop the
+// watchDiskAndAccessTokens runs once a second to replicate changed access tokens, refresh the status, and stop the
 // uploader if the local disk has failed. A full disk does not count as a failure, because the server must
 // remain the primary for an operator to free space by trimming topics.
-func (m *maintenance) watchDiskAndTokens(ctx context.Context) {
+func (m *maintenanceRunner) watchDiskAndAccessTokens(ctx context.Context) {
 	for lastHealthy := time.Now(); sleep(ctx, maintenanceInterval) == nil; m.replicateAccessTokens(ctx) {
 		m.updateBackupStatus()
 		failure, _ := errors.AsType[*store.Error](m.store.Ready())
@@ -77,7 +77,7 @@ func (m *maintenance) watchDiskAndTokens(ctx context.Context) {
 	}
 }
 
-func (m *maintenance) replicateAccessTokens(ctx context.Context) {
+func (m *maintenanceRunner) replicateAccessTokens(ctx context.Context) {
 	content, err := m.tokens.read()
 	if err == nil && content != nil && !bytes.Equal(content, m.replicatedTokens) {
 		soon, cancel := context.WithTimeout(ctx, maintenanceInterval)
@@ -108,7 +108,7 @@ func (b *backoff) nextDelay(err error) time.Duration {
 
 // recordTaskResult stores the error of a base backup or a cleanup in *result, logs it if it is not nil, and
 // refreshes the server's status.
-func (m *maintenance) recordTaskResult(ctx context.Context, result *error, err error) {
+func (m *maintenanceRunner) recordTaskResult(ctx context.Context, result *error, err error) {
 	if ctx.Err() != nil {
 		return // errors caused by the server shutting down are not reported
 	}
@@ -121,7 +121,7 @@ func (m *maintenance) recordTaskResult(ctx context.Context, result *error, err e
 
 // updateBackupStatus refreshes the time of the newest base backup, and any backup or cleanup error, in the
 // server's status. It does not wait for those tasks, so it can report a backup that hangs.
-func (m *maintenance) updateBackupStatus() {
+func (m *maintenanceRunner) updateBackupStatus() {
 	due := m.isBaseBackupDue()
 	m.withLock(func() {
 		if m.status.BaseError = ""; m.newest != nil && m.newest.exists() {
@@ -133,7 +133,7 @@ func (m *maintenance) updateBackupStatus() {
 	})
 }
 
-func (m *maintenance) lastLogObject() *logObject {
+func (m *maintenanceRunner) lastLogObject() *logObject {
 	m.uploader.mu.RLock()
 	defer m.uploader.mu.RUnlock()
 	return m.uploader.last

@@ -45,13 +45,13 @@ type newestBackupInfo struct {
 func (b *newestBackupInfo) exists() bool { return b.header.Time != 0 }
 
 // baseBackupLoop uploads a new base backup whenever one is due, until ctx ends.
-func (m *maintenance) baseBackupLoop(ctx context.Context) {
+func (m *maintenanceRunner) baseBackupLoop(ctx context.Context) {
 	var listed time.Time
 	var retry backoff
 	for wait := time.Duration(0); sleep(ctx, wait) == nil; {
 		var err error
 		if time.Since(listed) >= listBasesInterval {
-			if err = m.refreshNewestBackup(ctx); err == nil {
+			if err = m.refreshNewestBackupInfo(ctx); err == nil {
 				listed = time.Now()
 			}
 		}
@@ -67,20 +67,20 @@ func (m *maintenance) baseBackupLoop(ctx context.Context) {
 	}
 }
 
-func (m *maintenance) setBaseBackupStep(step string) { m.withLock(func() { m.baseStep = step }) }
+func (m *maintenanceRunner) setBaseBackupStep(step string) { m.withLock(func() { m.baseStep = step }) }
 
-// refreshNewestBackup looks up the newest base backup in the bucket and stores it in m.newest. If the log after
+// refreshNewestBackupInfo looks up the newest base backup in the bucket and stores it in m.newest. If the log after
 // that backup has a gap, it records that there is no usable backup, which makes a new one due.
-func (m *maintenance) refreshNewestBackup(ctx context.Context) error {
+func (m *maintenanceRunner) refreshNewestBackupInfo(ctx context.Context) error {
 	m.setBaseBackupStep("the bucket has not yet listed its bases")
 	var newest newestBackupInfo
 	all, err := m.listBaseBackups(ctx)
 	if err == nil {
 		b := all[len(all)-1]
 		var o *logObject
-		o, err = m.readLogObject(ctx, b.slot, noSizeLimit)
-		if err = treatMissingAsCorrupt(b.slot, err); err == nil {
-			err = m.checkLogHasNoGap(ctx, b.slot, m.lastLogObject().Slot)
+		o, err = m.readLogObject(ctx, b.objectNumber, noSizeLimit)
+		if err = treatMissingAsCorrupt(b.objectNumber, err); err == nil {
+			err = m.checkLogHasNoGap(ctx, b.objectNumber, m.lastLogObject().Slot)
 		}
 		if err == nil {
 			newest = newestBackupInfo{b.size, o.logObjectHeader, o.format}
@@ -95,7 +95,7 @@ func (m *maintenance) refreshNewestBackup(ctx context.Context) error {
 	return nil
 }
 
-func (m *maintenance) isBaseBackupDue() bool {
+func (m *maintenanceRunner) isBaseBackupDue() bool {
 	var b *newestBackupInfo
 	m.withLock(func() { b = m.newest })
 	if b == nil || !b.exists() {
@@ -109,24 +109,24 @@ func (m *maintenance) isBaseBackupDue() bool {
 
 // mayContainErasedRecords reports whether a base backup may still contain records that have since been erased
 // from the store.
-func (m *maintenance) mayContainErasedRecords(b *newestBackupInfo) bool {
+func (m *maintenanceRunner) mayContainErasedRecords(b *newestBackupInfo) bool {
 	// Release 0.4, which wrote format 3, could leave erased records in base backups taken after the erasure.
 	const leakyFormat = 3
-	return !b.header.time().After(m.safeTimeAfterLastErasure()) || b.format == leakyFormat && !m.store.ErasedAt().IsZero()
+	return !b.header.time().After(m.earliestBackupTimeAfterErasure()) || b.format == leakyFormat && !m.store.ErasedAt().IsZero()
 }
 
-// safeTimeAfterLastErasure returns a time such that any log object with a later timestamp comes after the
+// earliestBackupTimeAfterErasure returns a time such that any log object with a later timestamp comes after the
 // object that recorded the last erasure. A base backup must be taken at such a later object. Cleanup keeps the
 // log object at which a backup was taken, and the object with the erasure may also contain the erased records.
-func (m *maintenance) safeTimeAfterLastErasure() time.Time {
+func (m *maintenanceRunner) earliestBackupTimeAfterErasure() time.Time {
 	return m.store.ErasedAt().Add(m.opts.Every + time.Second)
 }
 
-// awaitLogObjectAfterErasure waits until the log has advanced far enough past the last erasure that a new base
+// awaitLogPastLastErasure waits until the log has advanced far enough past the last erasure that a new base
 // backup counts as free of erased records. That normally takes about one heartbeat. The wait has a timeout,
 // because the clock may have been set back.
-func (m *maintenance) awaitLogObjectAfterErasure(ctx context.Context) {
-	past := m.safeTimeAfterLastErasure()
+func (m *maintenanceRunner) awaitLogPastLastErasure(ctx context.Context) {
+	past := m.earliestBackupTimeAfterErasure()
 	ctx, cancel := context.WithTimeout(ctx, 2*(m.opts.Every+heartbeatInterval))
 	defer cancel()
 	m.uploader.awaitCondition(ctx, func() bool { return m.uploader.last.time().After(past) }) //nolint:errcheck // a timeout only costs an extra backup
@@ -134,7 +134,7 @@ func (m *maintenance) awaitLogObjectAfterErasure(ctx context.Context) {
 
 // checkBackupOverdue tracks how long a base backup has been due, and returns an error if that is too long. The
 // caller must hold Server.mu.
-func (m *maintenance) checkBackupOverdue(due bool) error {
+func (m *maintenanceRunner) checkBackupOverdue(due bool) error {
 	if !due {
 		m.dueSince = time.Time{}
 		return nil
@@ -150,9 +150,9 @@ func (m *maintenance) checkBackupOverdue(due bool) error {
 	return nil
 }
 
-func (m *maintenance) takeAndUploadBaseBackup(ctx context.Context) error {
+func (m *maintenanceRunner) takeAndUploadBaseBackup(ctx context.Context) error {
 	m.setBaseBackupStep("the store is still being copied")
-	m.awaitLogObjectAfterErasure(ctx)
+	m.awaitLogPastLastErasure(ctx)
 	start := time.Now()
 	b, err := m.store.Base(ctx)
 	if err != nil {
@@ -168,7 +168,7 @@ func (m *maintenance) takeAndUploadBaseBackup(ctx context.Context) error {
 	case m.baseUploaded <- struct{}{}:
 	default:
 	}
-	if err := m.refreshNewestBackup(ctx); err != nil {
+	if err := m.refreshNewestBackupInfo(ctx); err != nil {
 		return err
 	}
 	m.withLock(func() { m.dueSince = time.Time{} })

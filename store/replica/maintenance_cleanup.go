@@ -21,7 +21,7 @@ const (
 
 // cleanUpLoop deletes expired objects from the bucket after each new base backup, and at least hourly. Once an
 // hour it also checks whether a retention policy prevents deletes.
-func (m *maintenance) cleanUpLoop(ctx context.Context) {
+func (m *maintenanceRunner) cleanUpLoop(ctx context.Context) {
 	var retry backoff
 	lastLockCheck := time.Now()
 	for {
@@ -52,7 +52,7 @@ func (m *maintenance) cleanUpLoop(ctx context.Context) {
 // within Options.Keep, and aborts abandoned uploads. It returns the number of remaining backups. It is safe to
 // run even after this server has been fenced. Backups are deleted first, so that an interruption leaves no
 // backup without its log.
-func (m *maintenance) deleteExpiredObjects(ctx context.Context) (int, error) {
+func (m *maintenanceRunner) deleteExpiredObjects(ctx context.Context) (int, error) {
 	all, err := m.listBaseBackups(ctx)
 	if err != nil {
 		return 0, err
@@ -62,15 +62,15 @@ func (m *maintenance) deleteExpiredObjects(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	keep = max(keep, 0)
-	oldest, err := m.readLogObject(ctx, all[keep].slot, noSizeLimit)
+	oldest, err := m.readLogObject(ctx, all[keep].objectNumber, noSizeLimit)
 	// Skip base backups whose log object is missing, because they cannot be restored. A fenced primary can
 	// finish uploading such a backup after cleanup has deleted that part of the log.
 	for errors.Is(err, bucket.ErrMissing) && keep < len(all)-1 {
 		keep++
-		oldest, err = m.readLogObject(ctx, all[keep].slot, noSizeLimit)
+		oldest, err = m.readLogObject(ctx, all[keep].objectNumber, noSizeLimit)
 	}
 	if err != nil {
-		return 0, treatMissingAsCorrupt(all[keep].slot, err)
+		return 0, treatMissingAsCorrupt(all[keep].objectNumber, err)
 	}
 	m.withLock(func() { m.status.RestoreFrom = oldest.time() })
 	for i := range keep {
@@ -91,7 +91,7 @@ func (m *maintenance) deleteExpiredObjects(ctx context.Context) (int, error) {
 // deleteLogObjectsBefore deletes the log objects with numbers below before, except for the fence objects that
 // mark takeovers. A paused former primary may resume at any time, and its next conditional write must still
 // collide with the fence.
-func (m *maintenance) deleteLogObjectsBefore(ctx context.Context, before uint64) error {
+func (m *maintenanceRunner) deleteLogObjectsBefore(ctx context.Context, before uint64) error {
 	for {
 		page, err := m.list(ctx, logPrefix, m.cleanedTo, listPageSize)
 		if err != nil {
@@ -102,7 +102,7 @@ func (m *maintenance) deleteLogObjectsBefore(ctx context.Context, before uint64)
 		n := 0
 		for ; n < len(page) && page[n].Name < logObjectName(before); n++ {
 			e := page[n]
-			deleting.Go(func() error { return m.deleteUnlessFenceObject(running, e) })
+			deleting.Go(func() error { return m.deleteUnlessFailoverMarker(running, e) })
 		}
 		if err := deleting.Wait(); err != nil || n == 0 {
 			return err
@@ -113,15 +113,15 @@ func (m *maintenance) deleteLogObjectsBefore(ctx context.Context, before uint64)
 	}
 }
 
-func (m *maintenance) deleteUnlessFenceObject(ctx context.Context, e bucket.Entry) error {
-	slot, ok := parseLogObjectName(e.Name)
+func (m *maintenanceRunner) deleteUnlessFailoverMarker(ctx context.Context, e bucket.Entry) error {
+	objectNumber, ok := parseLogObjectName(e.Name)
 	if !ok {
 		return nil
 	}
 	// Only a small object can be a fence (a takeover marker), which must be kept. A larger one contains data,
 	// and is deleted without being read.
 	if e.Size <= maxEmptyObjectBytes {
-		switch o, err := m.readLogObject(ctx, slot, noSizeLimit); {
+		switch o, err := m.readLogObject(ctx, objectNumber, noSizeLimit); {
 		case errors.Is(err, bucket.ErrMissing), errors.Is(err, ErrDamaged), err == nil && o.Kind == kindFence:
 			return nil
 		case err != nil:

@@ -44,7 +44,7 @@ type bucketProber struct {
 // some object stores accept a write condition and then ignore it. If the bucket fails the test, err wraps
 // [bucket.ErrUnsafe]. The test objects are deleted afterwards. If a retention policy prevents that, locked
 // wraps [bucket.ErrLocked].
-func (c *bucketClient) probeConditionalWrites(ctx context.Context) (locked, err error) {
+func (c *bucketClient) probeConditionalWrites(ctx context.Context) (retentionLockErr, err error) {
 	c.log.InfoContext(ctx, "testing the bucket's conditional writes")
 	warning := time.AfterFunc(slowProbeWarningDelay, func() {
 		c.log.WarnContext(ctx, "still testing the bucket; with some object stores this takes more than a minute")
@@ -61,14 +61,14 @@ func (c *bucketClient) probeConditionalWrites(ctx context.Context) (locked, err 
 		defer cancel()
 	}
 	if refused := p.cleanUp(cleaning); errors.Is(refused, bucket.ErrLocked) {
-		locked = refused
+		retentionLockErr = refused
 	} else {
 		err = cmp.Or(err, refused)
 	}
 	if errors.Is(err, bucket.ErrDenied) {
 		err = fmt.Errorf("%w; the credentials must allow reading, writing, listing and deleting", err)
 	}
-	return locked, err
+	return retentionLockErr, err
 }
 
 func (p *bucketProber) run(ctx context.Context) error {
@@ -126,7 +126,7 @@ func (p *bucketProber) checkOverwriteIsRejected(ctx context.Context) error {
 		// that the bucket refused the write with an ambiguous status. Reading the object tells which.
 		_, err := p.get(ctx, name, maxEmptyObjectBytes)
 		if errors.Is(err, bucket.ErrMissing) {
-			return p.newExistsButMissingError(ctx, exists)
+			return p.newConflictWithoutObjectError(ctx, exists)
 		}
 		return err
 	})

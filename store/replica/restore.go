@@ -33,7 +33,7 @@ func Restore(ctx context.Context, b bucket.Bucket, dir string, at time.Time, o O
 	}
 	before, errBefore := os.ReadDir(dir)
 	f := &follower{bucketClient: newBucketClient(b, o.logger()), dir: dir, engine: o.Engine, progress: o.newProgressReporter(), until: at}
-	err := f.restore(ctx, tokenFile(o.TokenFile))
+	err := f.restore(ctx, accessTokenFile(o.TokenFile))
 	if err == nil {
 		return Restored{f.last.Slot, f.last.time()}, nil
 	}
@@ -47,7 +47,7 @@ func Restore(ctx context.Context, b bucket.Bucket, dir string, at time.Time, o O
 	return Restored{}, fmt.Errorf("%s: %w", b, err)
 }
 
-func (f *follower) restore(ctx context.Context, tokens tokenFile) error {
+func (f *follower) restore(ctx context.Context, tokens accessTokenFile) error {
 	if err := f.loadStoreID(ctx); err != nil {
 		return err
 	}

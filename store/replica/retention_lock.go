@@ -50,7 +50,7 @@ func (c *bucketClient) checkObjectLockConfig(ctx context.Context) error {
 
 // probeRetentionLock detects a retention policy by writing a test object and deleting it. The regular cleanup
 // is not enough for that, because it often has nothing to delete.
-func (m *maintenance) probeRetentionLock(ctx context.Context) {
+func (m *maintenanceRunner) probeRetentionLock(ctx context.Context) {
 	name := probePrefix + rand.Text()
 	if m.createIfAbsent(ctx, stallTimeout, name, []byte("lock")) == nil {
 		m.recordRetentionLockStatus(ctx, cmp.Or(m.delete(ctx, name), m.checkObjectLockConfig(ctx)))

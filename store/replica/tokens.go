@@ -14,12 +14,12 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// A tokenFile is the path of the file with the access tokens. An empty path disables the replication of tokens.
-type tokenFile string
+// A accessTokenFile is the path of the file with the access tokens. An empty path disables the replication of tokens.
+type accessTokenFile string
 
 // read returns the contents of the token file, or nil if there is no file. It rejects invalid JSON, because
 // replicating a half-written file would overwrite the valid tokens on all other servers.
-func (f tokenFile) read() ([]byte, error) {
+func (f accessTokenFile) read() ([]byte, error) {
 	if f == "" {
 		return nil, nil
 	}
@@ -35,7 +35,7 @@ func (f tokenFile) read() ([]byte, error) {
 
 // write replaces the token file atomically and durably. It ignores empty content, because losing the file would
 // turn authentication off.
-func (f tokenFile) write(content []byte) error {
+func (f accessTokenFile) write(content []byte) error {
 	if f == "" || len(content) == 0 {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (f tokenFile) write(content []byte) error {
 }
 
 // writeIfMissing creates the token file, but leaves an existing one unchanged.
-func (f tokenFile) writeIfMissing(content []byte) error {
+func (f accessTokenFile) writeIfMissing(content []byte) error {
 	if _, err := os.Stat(string(f)); !errors.Is(err, fs.ErrNotExist) {
 		return nil // the file exists, or has a problem that is reported when it is read
 	}

@@ -28,14 +28,14 @@ const (
 
 var errObjectLost = errors.New("the bucket has confirmed this object, and no longer has it; keep this server's data directory, which has all records")
 
-func newSplitBrainError(slot uint64) error {
+func newSplitBrainError(objectNumber uint64) error {
 	return fmt.Errorf("the bucket is unsafe: it has let two servers write slot %d, and may lack acknowledged records; "+
-		"stop all servers and keep their directories, because %w", slot, bucket.ErrUnsafe)
+		"stop all servers and keep their directories, because %w", objectNumber, bucket.ErrUnsafe)
 }
 
 // verifyWritesLoop reads back the log objects that this primary has written. It stops the uploader if one is
 // missing or has been replaced by another server's object.
-func (m *maintenance) verifyWritesLoop(ctx context.Context) {
+func (m *maintenanceRunner) verifyWritesLoop(ctx context.Context) {
 	fence, fenceVerified := m.Server.last.logObjectHeader, time.Time{}
 	// Each log object is verified one iteration after it is taken from the queue. The delay gives a competing
 	// write from another server time to become visible.
@@ -72,7 +72,7 @@ func (c *bucketClient) verifyWritten(ctx context.Context, written *logObjectHead
 	// A missing or different log object is harmless if a later base backup exists, because replay no longer
 	// needs the object. Cleanup may have deleted it, and a delayed write may then have recreated its name.
 	switch all, err := c.listBaseBackups(ctx); {
-	case err != nil || all[len(all)-1].slot > written.Slot:
+	case err != nil || all[len(all)-1].objectNumber > written.Slot:
 		return err
 	case missing:
 		return newCorruptObjectError(written.Slot, errObjectLost)
@@ -80,33 +80,33 @@ func (c *bucketClient) verifyWritten(ctx context.Context, written *logObjectHead
 	return newSplitBrainError(written.Slot)
 }
 
-// writeGapMarkerIfObjectLost appends an empty log object if the uploader stopped because the bucket lost one.
+// markLogGapAfterDataLoss appends an empty log object if the uploader stopped because the bucket lost one.
 // This makes the loss visible as a gap. If the lost object was the newest, a standby would otherwise see a
 // normal end of the log, and take over without the lost records.
-func (u *uploader) writeGapMarkerIfObjectLost() {
+func (u *uploader) markLogGapAfterDataLoss() {
 	if !errors.Is(context.Cause(u.ctx), errObjectLost) {
 		return
 	}
 	ctx := context.WithoutCancel(u.ctx)
-	next, content := u.last.newSuccessor(kindData, u.author, nil)
+	next, content := u.last.buildNextLogObject(kindData, u.author, nil)
 	_ = u.client.createIfAbsent(ctx, stallTimeout, logObjectName(next.Slot), content) // best effort; the lost object is reported either way
 }
 
 // checkLogHasNoGap returns [ErrDamaged] unless the bucket contains all log objects numbered from slot+1 to
 // last.
-func (c *bucketClient) checkLogHasNoGap(ctx context.Context, slot, last uint64) error {
-	for after := logObjectName(slot); slot < last; {
+func (c *bucketClient) checkLogHasNoGap(ctx context.Context, objectNumber, last uint64) error {
+	for after := logObjectName(objectNumber); objectNumber < last; {
 		page, err := c.list(ctx, logPrefix, after, listPageSize)
 		if err != nil {
 			return err
 		}
 		for _, e := range page {
-			if after = e.Name; after == logObjectName(slot+1) {
-				slot++
+			if after = e.Name; after == logObjectName(objectNumber+1) {
+				objectNumber++
 			}
 		}
-		if slot < last && (len(page) < listPageSize || after > logObjectName(slot+1)) {
-			return treatMissingAsCorrupt(slot+1, bucket.ErrMissing)
+		if objectNumber < last && (len(page) < listPageSize || after > logObjectName(objectNumber+1)) {
+			return treatMissingAsCorrupt(objectNumber+1, bucket.ErrMissing)
 		}
 	}
 	return nil
@@ -114,9 +114,9 @@ func (c *bucketClient) checkLogHasNoGap(ctx context.Context, slot, last uint64) 
 
 // readLogObjectHeader downloads only the header of a log object, without verifying the checksum. It returns the
 // zero header if the object is too short.
-func (c *bucketClient) readLogObjectHeader(ctx context.Context, slot uint64) (h logObjectHeader, err error) {
+func (c *bucketClient) readLogObjectHeader(ctx context.Context, objectNumber uint64) (h logObjectHeader, err error) {
 	const start = len(magic) + 2 // the header follows the magic string and the 2-byte format version
-	d, err := c.openDownload(ctx, logObjectName(slot), int64(start+binary.Size(&h)))
+	d, err := c.openDownload(ctx, logObjectName(objectNumber), int64(start+binary.Size(&h)))
 	if err != nil {
 		return h, err
 	}

@@ -28,7 +28,7 @@ func Open(path string, o *bbolt.Options) (*bbolt.DB, error) {
 	if err := rejectFatalCorruption(path, o); err != nil {
 		return nil, err
 	}
-	db, _, err := openWithLengthCheck(path, o)
+	db, _, err := openUnlessTruncated(path, o)
 	return db, err
 }
 
@@ -36,14 +36,14 @@ func Open(path string, o *bbolt.Options) (*bbolt.DB, error) {
 // open it. The file must have passed [Check]. Unlike [Open], Lock accepts a file without a freelist, and does
 // not write one.
 func Lock(path string, timeout time.Duration) (*bbolt.DB, error) {
-	db, _, err := openWithLengthCheck(path, &bbolt.Options{Timeout: timeout, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType})
+	db, _, err := openUnlessTruncated(path, &bbolt.Options{Timeout: timeout, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType})
 	return db, err
 }
 
-// openWithLengthCheck calls bbolt.Open after checking that the file is not truncated, and also returns the
+// openUnlessTruncated calls bbolt.Open after checking that the file is not truncated, and also returns the
 // underlying file. If the file is replaced during the wait for the file lock, for example by a compaction, the
 // replacement is opened instead.
-func openWithLengthCheck(path string, o *bbolt.Options) (db *bbolt.DB, file *os.File, err error) {
+func openUnlessTruncated(path string, o *bbolt.Options) (db *bbolt.DB, file *os.File, err error) {
 	watched := *o
 	watched.OpenFile = func(name string, flag int, mode os.FileMode) (*os.File, error) {
 		if file, err = os.OpenFile(name, flag, mode); err == nil {
@@ -69,7 +69,7 @@ func openWithLengthCheck(path string, o *bbolt.Options) (db *bbolt.DB, file *os.
 
 // openForPageCheck opens a bbolt file read-only, and returns it with a walker for checking its pages.
 func openForPageCheck(path string, o *bbolt.Options) (*bbolt.DB, *pageWalker, error) {
-	db, file, err := openWithLengthCheck(path, &bbolt.Options{ReadOnly: true, Timeout: o.Timeout})
+	db, file, err := openUnlessTruncated(path, &bbolt.Options{ReadOnly: true, Timeout: o.Timeout})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -115,8 +115,8 @@ func Check(path string, o *bbolt.Options) (db *bbolt.DB, problems []string, err 
 	return db, w.problems, nil
 }
 
-// readPanicToError converts the value of a panic during a bbolt read into an error that matches ErrUnreadable.
-func readPanicToError(v any) error {
+// errorFromReadPanic converts the value of a panic during a bbolt read into an error that matches ErrUnreadable.
+func errorFromReadPanic(v any) error {
 	// A memory fault gets its own error type, because the runtime's message misleadingly talks about nil
 	// pointers.
 	if fault, ok := v.(interface{ Addr() uintptr }); ok {
@@ -143,7 +143,7 @@ func Read(fn func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if v := recover(); v != nil {
-			err = readPanicToError(v)
+			err = errorFromReadPanic(v)
 		}
 	}()
 	return fn()

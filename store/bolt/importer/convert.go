@@ -18,11 +18,11 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// converter copies the contents of a legacy database file into a new file in format 1, skipping data that was
+// legacyFileConverter copies the contents of a legacy database file into a new file in format 1, skipping data that was
 // pending deletion. It keeps only one transaction's rows and one partition's producer state in memory.
-type converter struct {
+type legacyFileConverter struct {
 	old oldFileReader
-	out *newFileWriter
+	out *convertedFileWriter
 
 	latestTime     int64 // the later of the current time and the newest timestamp in the store (Unix ms)
 	corruptBatches int   // number of corrupt batches that were copied unchanged
@@ -31,10 +31,10 @@ type converter struct {
 // convertFile converts the legacy database into a new file at path. It returns the number of corrupt batches,
 // which it copies unchanged.
 func convertFile(ctx context.Context, old *bbolt.DB, path string, now time.Time, progress func(done, total int64)) (corruptBatches int, err error) {
-	var c converter
+	var c legacyFileConverter
 	err = boltfile.Read(func() error {
 		return old.View(func(tx *bbolt.Tx) error {
-			out, err := createFile(path, func(written int64) error {
+			out, err := createConvertedFile(path, func(written int64) error {
 				boltfile.Release(tx)
 				if progress != nil {
 					progress(min(written, tx.Size()), tx.Size())
@@ -45,7 +45,7 @@ func convertFile(ctx context.Context, old *bbolt.DB, path string, now time.Time,
 				return err
 			}
 			defer out.db.Close() //nolint:errcheck // cleanup after a failure; on success, finish has closed the file
-			c = converter{old: oldFileReader{tx}, out: out, latestTime: now.UnixMilli()}
+			c = legacyFileConverter{old: oldFileReader{tx}, out: out, latestTime: now.UnixMilli()}
 			for _, step := range []func() error{c.convertTopics, c.convertProducerIDBlocks, c.writeMetaRows, out.finish} {
 				if err := step(); err != nil {
 					return err
@@ -60,7 +60,7 @@ func convertFile(ctx context.Context, old *bbolt.DB, path string, now time.Time,
 	return c.corruptBatches, err
 }
 
-func (c *converter) convertTopics() error {
+func (c *legacyFileConverter) convertTopics() error {
 	names := map[int64]string{} // partition names for error messages, by partition UID
 	for name, v := range c.old.rows("topics", nil, nil) {
 		t := topicRow{Config: store.DefaultConfig()}
@@ -77,13 +77,13 @@ func (c *converter) convertTopics() error {
 			return newCorruptionError("the topic of partition uid %d is missing", int64At(k, 0))
 		}
 	}
-	tail, err := c.old.readLogTail()
+	staged, err := c.old.readStagedBatches()
 	if err != nil {
 		return err
 	}
 	for _, uid := range slices.Sorted(maps.Keys(names)) {
-		p := partitionConverter{converter: c, uid: uid}
-		err := p.convert(tail[uid])
+		p := partitionConverter{legacyFileConverter: c, uid: uid}
+		err := p.convert(staged[uid])
 		if c.out.err != nil {
 			return c.out.err
 		}
@@ -96,7 +96,7 @@ func (c *converter) convertTopics() error {
 
 // convertProducerIDBlocks writes producer ID blocks that cover every ID that may have been issued. The legacy
 // file has rows only for blocks that a principal owns, so the gaps between them become blocks without an owner.
-func (c *converter) convertProducerIDBlocks() error {
+func (c *legacyFileConverter) convertProducerIDBlocks() error {
 	const unusableOwner = "\x00" // no principal can have this name
 	issued, err := c.old.readCounter("pidMark")
 	if err != nil {
@@ -130,7 +130,7 @@ func (c *converter) convertProducerIDBlocks() error {
 	return nil
 }
 
-func (c *converter) writeMetaRows() error {
+func (c *legacyFileConverter) writeMetaRows() error {
 	lastUID, err := c.old.readCounter("nextUID")
 	if err != nil {
 		return err

@@ -86,9 +86,9 @@ func (ps *producerTable) state(id int64) sequence.State {
 
 func (ps *producerTable) set(id int64, st sequence.State) { ps.states.Set(id, &st) }
 
-// newFileWriter buffers rows for the converted file, and writes them in transactions of limited size. After the
+// convertedFileWriter buffers rows for the converted file, and writes them in transactions of limited size. After the
 // first error it writes nothing more.
-type newFileWriter struct {
+type convertedFileWriter struct {
 	db       *bbolt.DB
 	rows     []pendingRow
 	size     int
@@ -102,14 +102,14 @@ type pendingRow struct {
 	key, value []byte
 }
 
-// createFile creates the new bbolt file and its buckets. Syncing is deferred until the file is complete,
+// createConvertedFile creates the new bbolt file and its buckets. Syncing is deferred until the file is complete,
 // because an incomplete file is never used.
-func createFile(path string, progress func(written int64) error) (*newFileWriter, error) {
+func createConvertedFile(path string, progress func(written int64) error) (*convertedFileWriter, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{PageSize: boltfile.PageSize, FreelistType: bbolt.FreelistMapType, NoSync: true, NoGrowSync: true})
 	if err != nil {
 		return nil, err
 	}
-	f := &newFileWriter{db: db, progress: progress}
+	f := &convertedFileWriter{db: db, progress: progress}
 	f.err = db.Update(func(tx *bbolt.Tx) (err error) {
 		for _, name := range newBuckets {
 			_, errCreate := tx.CreateBucket([]byte(name))
@@ -120,7 +120,7 @@ func createFile(path string, progress func(written int64) error) (*newFileWriter
 	return f, nil
 }
 
-func (f *newFileWriter) put(bucket string, k, v []byte) {
+func (f *convertedFileWriter) put(bucket string, k, v []byte) {
 	f.rows = append(f.rows, pendingRow{bucket, k, v})
 	f.written += int64(len(k) + len(v))
 	if f.size += len(k) + len(v) + rowOverheadBytes; f.size >= maxTxBytes {
@@ -128,7 +128,7 @@ func (f *newFileWriter) put(bucket string, k, v []byte) {
 	}
 }
 
-func (f *newFileWriter) flush() {
+func (f *convertedFileWriter) flush() {
 	if f.err == nil {
 		f.err = f.db.Update(func(tx *bbolt.Tx) error {
 			for _, r := range f.rows {
@@ -147,7 +147,7 @@ func (f *newFileWriter) flush() {
 }
 
 // finish writes the remaining buffered rows, and closes and syncs the file.
-func (f *newFileWriter) finish() error {
+func (f *convertedFileWriter) finish() error {
 	f.flush()
 	// Commit a second time, so that both of bbolt's alternating meta pages refer to the complete data.
 	f.flush()
@@ -163,11 +163,11 @@ func (f *newFileWriter) finish() error {
 	return errors.Join(f.db.Close(), file.Sync(), file.Close())
 }
 
-func (f *newFileWriter) putWithChecksum(bucket string, k, v []byte) {
+func (f *convertedFileWriter) putWithChecksum(bucket string, k, v []byte) {
 	f.put(bucket, k, binary.BigEndian.AppendUint32(v, rowChecksum(k, v)))
 }
 
-func (f *newFileWriter) putJSON(bucket string, k []byte, row any) {
+func (f *convertedFileWriter) putJSON(bucket string, k []byte, row any) {
 	v, err := json.Marshal(row)
 	if err != nil {
 		f.err = err
@@ -175,7 +175,7 @@ func (f *newFileWriter) putJSON(bucket string, k []byte, row any) {
 	f.putWithChecksum(bucket, k, v)
 }
 
-func (f *newFileWriter) putBatch(uid, offset int64, b []byte) {
+func (f *convertedFileWriter) putBatch(uid, offset int64, b []byte) {
 	n := uint32(0)
 	for piece := range slices.Chunk(b, pieceLen) {
 		k := encodeKey(uid, offset)
@@ -187,9 +187,9 @@ func (f *newFileWriter) putBatch(uid, offset int64, b []byte) {
 	}
 }
 
-// putSnapshot writes a snapshot of the producer state just before the history event with the given number. If
+// putProducerSnapshot writes a snapshot of the producer state just before the history event with the given number. If
 // sn.Reason is empty, the snapshot is used for recovery but not listed to users.
-func (f *newFileWriter) putSnapshot(uid, event int64, sn *oldSnapshot, ps *producerTable) {
+func (f *convertedFileWriter) putProducerSnapshot(uid, event int64, sn *oldProducerSnapshot, ps *producerTable) {
 	var chunk []byte
 	var first, size, live int64
 	var crc uint32
@@ -233,7 +233,7 @@ func encodeBatchEvent(h *batchHeader) []byte {
 	return b
 }
 
-func encodeExpiryEvent(m *expiryMark) []byte {
+func encodeProducerExpiryEvent(m *producerExpiryEntry) []byte {
 	const kind = 2
 	return appendUvarints(nil, kind, m.at, m.pid)
 }

@@ -181,15 +181,15 @@ func decodeBatchHeader(k, v []byte) (h batchHeader, ok bool) {
 	return h, f.isFullyConsumed()
 }
 
-// expiryMark is an entry in the legacy "marks" bucket. It records either that a producer expired, or that the
+// producerExpiryEntry is an entry in the legacy "marks" bucket. It records either that a producer expired, or that the
 // tombstones of expired producers were dropped.
-type expiryMark struct {
+type producerExpiryEntry struct {
 	offset, number  int64
 	expiresProducer bool
 	pid, at         int64
 }
 
-func decodeExpiryMark(k, v []byte) (m expiryMark, ok bool) {
+func decodeProducerExpiry(k, v []byte) (m producerExpiryEntry, ok bool) {
 	const kindExpiry, kindCutoff = 1, 2
 	f := fieldReader{rest: verifyAndStripChecksum(k, v)}
 	m.offset, m.number = int64At(k, 8), int64At(k, 16)
@@ -208,9 +208,9 @@ func (f *fieldReader) readTombstoneFloor() tombstoneFloor {
 	return tombstoneFloor{Below: f.readUvarint(sequence.Max + 1), Epoch: f.readUvarint(sequence.Max), At: f.readUvarint(sequence.Max)}
 }
 
-// oldSnapshot describes a producer state snapshot in the legacy file. The snapshot reflects all records below
+// oldProducerSnapshot describes a producer state snapshot in the legacy file. The snapshot reflects all records below
 // its offset, and all producer expiry entries numbered below Marks.
-type oldSnapshot struct {
+type oldProducerSnapshot struct {
 	key    []byte
 	offset int64
 
@@ -230,10 +230,10 @@ const (
 
 // listSnapshots returns the metadata of a partition's snapshots of one kind, in offset order. It skips corrupt
 // rows.
-func (f oldFileReader) listSnapshots(uid int64, kind byte) (all []oldSnapshot) {
+func (f oldFileReader) listSnapshots(uid int64, kind byte) (all []oldProducerSnapshot) {
 	prefix := append(encodeKey(uid), kind)
 	for k, v := range f.rows("snapshots", prefix, prefix) {
-		if sn := (oldSnapshot{key: k, offset: int64At(k, len(prefix))}); decodeJSONRow(k, v, &sn) {
+		if sn := (oldProducerSnapshot{key: k, offset: int64At(k, len(prefix))}); decodeJSONRow(k, v, &sn) {
 			all = append(all, sn)
 		}
 	}
@@ -241,7 +241,7 @@ func (f oldFileReader) listSnapshots(uid int64, kind byte) (all []oldSnapshot) {
 }
 
 // loadSnapshot returns the producer state in a snapshot, or nil if the snapshot is corrupt.
-func (f oldFileReader) loadSnapshot(sn *oldSnapshot) *producerTable {
+func (f oldFileReader) loadSnapshot(sn *oldProducerSnapshot) *producerTable {
 	var b []byte
 	for n := range sn.Chunks {
 		chunk := f.get("chunks", binary.BigEndian.AppendUint32(bytes.Clone(sn.key), n))

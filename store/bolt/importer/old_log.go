@@ -7,15 +7,15 @@ import (
 	"math"
 )
 
-// logTailRow is a batch in the legacy "tail" bucket, where the legacy engine staged the newest batches before
+// stagedBatchRow is a batch in the legacy "tail" bucket, where the legacy engine staged the newest batches before
 // moving them to the main buckets.
-type logTailRow struct{ key, header, batch []byte }
+type stagedBatchRow struct{ key, header, batch []byte }
 
-// readLogTail returns the recent batches staged in the legacy "tail" bucket, by partition UID. The bucket holds
+// readStagedBatches returns the recent batches staged in the legacy "tail" bucket, by partition UID. The bucket holds
 // at most 1,024 rows.
-func (f oldFileReader) readLogTail() (map[int64][]logTailRow, error) {
+func (f oldFileReader) readStagedBatches() (map[int64][]stagedBatchRow, error) {
 	const keyLen, numberOffset, batchKeyOffset = 32, 8, 12
-	all, rows := map[int64][]logTailRow{}, uint32(0)
+	all, rows := map[int64][]stagedBatchRow{}, uint32(0)
 	for k, v := range f.rows("tail", nil, nil) {
 		rows++
 		value := fieldReader{rest: v}
@@ -24,7 +24,7 @@ func (f oldFileReader) readLogTail() (map[int64][]logTailRow, error) {
 			return nil, newCorruptionError("row %d of the tail", rows)
 		}
 		uid := int64At(k, batchKeyOffset)
-		all[uid] = append(all[uid], logTailRow{k[batchKeyOffset : keyLen-checksumLen], value.rest[:n], value.rest[n:]})
+		all[uid] = append(all[uid], stagedBatchRow{k[batchKeyOffset : keyLen-checksumLen], value.rest[:n], value.rest[n:]})
 	}
 	if b := f.tx.Bucket([]byte("tail")); b != nil && b.Sequence() != uint64(rows) {
 		return nil, newCorruptionError("the tail has %d rows and should have %d", rows, b.Sequence())
@@ -35,7 +35,7 @@ func (f oldFileReader) readLogTail() (map[int64][]logTailRow, error) {
 // iterateBatches iterates over a partition's batches, starting at offset from and ending with the staged
 // batches in tail. It yields each header with a function that reads the batch. A corrupt header is yielded as
 // nil.
-func (f oldFileReader) iterateBatches(uid, from int64, tail []logTailRow) iter.Seq2[*batchHeader, func() []byte] {
+func (f oldFileReader) iterateBatches(uid, from int64, staged []stagedBatchRow) iter.Seq2[*batchHeader, func() []byte] {
 	decode := func(k, v []byte) *batchHeader {
 		if h, ok := decodeBatchHeader(k, v); ok {
 			return &h
@@ -48,7 +48,7 @@ func (f oldFileReader) iterateBatches(uid, from int64, tail []logTailRow) iter.S
 				return
 			}
 		}
-		for _, r := range tail {
+		for _, r := range staged {
 			if int64At(r.key, 8) >= from && !yield(decode(r.key, r.header), func() []byte { return r.batch }) {
 				return
 			}

@@ -15,16 +15,16 @@ import (
 // into a single history of numbered events. It also replays those events to rebuild the snapshots, because the
 // current engine keeps more state per producer than legacy snapshots contain.
 type partitionConverter struct {
-	*converter
+	*legacyFileConverter
 	uid           int64
 	segments      []segment
 	activeSegment int // index of the segment that the replay has reached
 
 	producers        *producerTable
-	nextOffset       int64         // base offset of the next batch to convert
-	nextEventNumber  int64         // number of the next history event to write
-	nextMarkNumber   int64         // expected number of the next legacy expiryMark
-	pendingSnapshots []oldSnapshot // snapshots still to be written, in offset order
+	nextOffset       int64                 // base offset of the next batch to convert
+	nextEventNumber  int64                 // number of the next history event to write
+	nextExpiryNumber int64                 // expected number of the next legacy expiryMark
+	pendingSnapshots []oldProducerSnapshot // snapshots still to be written, in offset order
 }
 
 type segment struct {
@@ -32,7 +32,7 @@ type segment struct {
 	segmentRow
 }
 
-func (p *partitionConverter) convert(tail []logTailRow) error {
+func (p *partitionConverter) convert(staged []stagedBatchRow) error {
 	var row partitionRow
 	if !decodeJSONRow(encodeKey(p.uid), p.old.get("partitions", encodeKey(p.uid)), &row) {
 		return errors.New("its row")
@@ -50,7 +50,7 @@ func (p *partitionConverter) convert(tail []logTailRow) error {
 		return errors.New("it has no segment")
 	}
 	p.loadInitialSnapshot()
-	if err := p.replayLog(tail); err != nil {
+	if err := p.replayLog(staged); err != nil {
 		return err
 	}
 	for range p.old.rows("batches", encodeKey(p.uid), encodeKey(p.uid, p.nextOffset)) {
@@ -79,14 +79,14 @@ func (p *partitionConverter) loadInitialSnapshot() {
 			if found := p.old.loadSnapshot(&sn); found != nil {
 				// Number the history events from 1. The engine assumes that a history starting with event 0 is
 				// complete, but this one lacks everything before the snapshot.
-				p.producers, p.nextOffset, p.nextMarkNumber, p.nextEventNumber = found, sn.offset, sn.Marks, 1
+				p.producers, p.nextOffset, p.nextExpiryNumber, p.nextEventNumber = found, sn.offset, sn.Marks, 1
 				sn.Reason = ""
-				p.pendingSnapshots = []oldSnapshot{sn}
+				p.pendingSnapshots = []oldProducerSnapshot{sn}
 			}
 		}
 	}
 	for _, sn := range listed {
-		if sn.offset == p.nextOffset && sn.Marks >= p.nextMarkNumber {
+		if sn.offset == p.nextOffset && sn.Marks >= p.nextExpiryNumber {
 			// A partition can have only one snapshot per offset, so this user-visible snapshot replaces the
 			// initial one.
 			p.pendingSnapshots = nil
@@ -104,25 +104,25 @@ func (p *partitionConverter) loadInitialSnapshot() {
 }
 
 // replayLog converts the partition's batches and producer expiry entries in their original order.
-func (p *partitionConverter) replayLog(tail []logTailRow) error {
-	nextMark, stop := iter.Pull2(p.old.rows("marks", encodeKey(p.uid), encodeKey(p.uid, p.nextOffset, p.nextMarkNumber)))
+func (p *partitionConverter) replayLog(staged []stagedBatchRow) error {
+	nextExpiry, stop := iter.Pull2(p.old.rows("marks", encodeKey(p.uid), encodeKey(p.uid, p.nextOffset, p.nextExpiryNumber)))
 	defer stop()
-	k, v, more := nextMark()
+	k, v, more := nextExpiry()
 	// catchUp converts the producer expiry entries and snapshots that lie between the previous batch and the
 	// next.
 	catchUp := func() error {
-		for p.writeSnapshotIfDue(false); more && int64At(k, 8) <= p.nextOffset; k, v, more = nextMark() {
-			m, ok := decodeExpiryMark(k, v)
-			if !ok || m.number != p.nextMarkNumber || m.offset != p.nextOffset {
-				return fmt.Errorf("mark %d", p.nextMarkNumber)
+		for p.writeSnapshotIfDue(false); more && int64At(k, 8) <= p.nextOffset; k, v, more = nextExpiry() {
+			m, ok := decodeProducerExpiry(k, v)
+			if !ok || m.number != p.nextExpiryNumber || m.offset != p.nextOffset {
+				return fmt.Errorf("mark %d", p.nextExpiryNumber)
 			}
-			p.convertExpiryMark(&m)
+			p.convertProducerExpiry(&m)
 			p.writeSnapshotIfDue(false)
 		}
 		p.writeSnapshotIfDue(true)
 		return p.out.err
 	}
-	for h, read := range p.old.iterateBatches(p.uid, p.nextOffset, tail) {
+	for h, read := range p.old.iterateBatches(p.uid, p.nextOffset, staged) {
 		if err := catchUp(); err != nil {
 			return err
 		}
@@ -143,27 +143,27 @@ func (p *partitionConverter) replayLog(tail []logTailRow) error {
 // writeSnapshotIfDue writes the next pending snapshot if the replay has reached its offset and applied all
 // producer expiry entries that it covers. noMoreMarks waives the second condition, because no more entries
 // follow at this offset.
-func (p *partitionConverter) writeSnapshotIfDue(noMoreMarks bool) {
-	if len(p.pendingSnapshots) > 0 && p.pendingSnapshots[0].offset == p.nextOffset && (noMoreMarks || p.pendingSnapshots[0].Marks <= p.nextMarkNumber) {
-		p.out.putSnapshot(p.uid, p.nextEventNumber, &p.pendingSnapshots[0], p.producers)
+func (p *partitionConverter) writeSnapshotIfDue(noMoreExpiries bool) {
+	if len(p.pendingSnapshots) > 0 && p.pendingSnapshots[0].offset == p.nextOffset && (noMoreExpiries || p.pendingSnapshots[0].Marks <= p.nextExpiryNumber) {
+		p.out.putProducerSnapshot(p.uid, p.nextEventNumber, &p.pendingSnapshots[0], p.producers)
 		p.pendingSnapshots = p.pendingSnapshots[1:]
 	}
 }
 
-// convertExpiryMark converts a legacy producer expiry into a history event.
+// convertProducerExpiry converts a legacy producer expiry into a history event.
 //
 // An entry that dropped tombstones produces no event, because the current engine would drop different
 // tombstones than the legacy engine did. Keeping them rejects the same retries, and the engine drops them later
 // by its own rule.
-func (p *partitionConverter) convertExpiryMark(m *expiryMark) {
-	p.nextMarkNumber++
+func (p *partitionConverter) convertProducerExpiry(m *producerExpiryEntry) {
+	p.nextExpiryNumber++
 	if !m.expiresProducer {
 		return
 	}
 	if st := p.producers.state(m.pid); st.Live() {
 		p.producers.set(m.pid, st.Expire(m.at))
 	}
-	p.writeHistoryEvent(m.at, encodeExpiryEvent(m))
+	p.writeHistoryEvent(m.at, encodeProducerExpiryEvent(m))
 }
 
 // convertBatch writes a batch and its history event. If the batch's segment was deleted, only the event is
@@ -190,11 +190,11 @@ func (p *partitionConverter) convertBatch(h *batchHeader, read func() []byte) {
 
 // writeHistoryEvent appends an encoded event to the partition's history at the current offset, first advancing
 // to the segment that contains the offset.
-func (p *partitionConverter) writeHistoryEvent(at int64, encoded []byte) {
+func (p *partitionConverter) writeHistoryEvent(timestampMs int64, encoded []byte) {
 	for ; p.activeSegment+1 < len(p.segments) && p.segments[p.activeSegment+1].base <= p.nextOffset; p.activeSegment++ {
 		p.segments[p.activeSegment].Events = p.nextEventNumber
 	}
 	p.out.putWithChecksum("history", encodeKey(p.uid, p.nextOffset, p.nextEventNumber), encoded)
 	p.nextEventNumber++
-	p.latestTime = max(p.latestTime, at)
+	p.latestTime = max(p.latestTime, timestampMs)
 }

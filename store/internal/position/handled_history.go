@@ -40,7 +40,7 @@ func (p Past) After(at Position, c *store.PositionCommit, earliest int64, maxRan
 	if !p.Kept {
 		p = Past{Kept: true, From: at.Next}
 	}
-	p.Handled.Set = p.Handled.Union(at.offsetsToRecordAsHandled(c, earliest))
+	p.Handled.Set = p.Handled.Union(at.offsetsToRecordAsProcessed(c, earliest))
 	if extra := p.Handled.Len() - maxRanges; extra > 0 {
 		for r := range p.Handled.Ranges() {
 			if extra--; extra == 0 {
@@ -52,10 +52,10 @@ func (p Past) After(at Position, c *store.PositionCommit, earliest int64, maxRan
 	return p
 }
 
-// offsetsToRecordAsHandled returns the processed offsets that commit c moves past or clears from p.Done, and
+// offsetsToRecordAsProcessed returns the processed offsets that commit c moves past or clears from p.Done, and
 // that the handled-offset history must therefore remember. Offsets that a seek merely skips are not included.
-func (p Position) offsetsToRecordAsHandled(c *store.PositionCommit, earliest int64) offsets.Set {
-	if p.commitClearsDoneOffsets(c) {
+func (p Position) offsetsToRecordAsProcessed(c *store.PositionCommit, earliest int64) offsets.Set {
+	if p.commitClearsCompletedOffsets(c) {
 		return p.Done
 	}
 	done := p.Done.Below(c.NextOffset).Union(c.Done.From(p.Next).Below(c.NextOffset))

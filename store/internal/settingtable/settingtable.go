@@ -139,10 +139,10 @@ func (t *Table) changesSince(version uint64) store.SettingsUpdate {
 		u.Settings, u.Whole = t.listAll(), true
 		return u
 	}
-	type key struct{ topicID, name string }
-	seen := map[key]bool{}
+	type settingKey struct{ topicID, name string }
+	seen := map[settingKey]bool{}
 	for _, s := range t.history[len(t.history)-int(missed):] {
-		if k := (key{s.TopicID, s.Name}); !seen[k] {
+		if k := (settingKey{s.TopicID, s.Name}); !seen[k] {
 			seen[k], s.Value = true, t.topics[s.TopicID][s.Name].Value
 			u.Settings = append(u.Settings, s)
 		}

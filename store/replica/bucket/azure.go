@@ -28,9 +28,9 @@ type azureContainer struct {
 	bucketLocation
 	client *container.Client
 	sas    sharedAccessSignature // nil unless requests are authorized with a shared access signature
-	// awaitsIdentity is true while a managed identity is configured but has not yet obtained its first access
+	// awaitsFirstToken is true while a managed identity is configured but has not yet obtained its first access
 	// token.
-	awaitsIdentity atomic.Bool
+	awaitsFirstToken atomic.Bool
 }
 
 // identityRetryTimeout is how long to retry while waiting for a managed identity's first token. It exceeds the
@@ -40,7 +40,7 @@ const identityRetryTimeout = 80 * time.Second
 // Patience returns the minimum time for which the caller should retry failed requests. It is 0 except while a
 // managed identity is waiting for its first token.
 func (a *azureContainer) Patience() time.Duration {
-	if a.awaitsIdentity.Load() {
+	if a.awaitsFirstToken.Load() {
 		return identityRetryTimeout
 	}
 	return 0
@@ -97,7 +97,7 @@ func (a *azureContainer) Upload(ctx context.Context, name string, content io.Rea
 // download opens a byte range of a blob, or the whole blob if part is the zero range.
 func (a *azureContainer) download(ctx context.Context, name string, part blob.HTTPRange) (blob.DownloadStreamResponse, error) {
 	response, err := a.blobClient(name).DownloadStream(ctx, &blob.DownloadStreamOptions{Range: part})
-	if err == nil && (response.ETag == nil || isWebPage(valueOr(response.ContentType, ""))) {
+	if err == nil && (response.ETag == nil || isHTML(valueOr(response.ContentType, ""))) {
 		response.Body.Close()
 		return response, newUnexpectedResponseError(providerAzure, 200)
 	}
@@ -128,7 +128,7 @@ func (a *azureContainer) List(ctx context.Context, prefix, after string, limit i
 	return a.listPages(prefix, after, limit, func(q listPageQuery) ([]Entry, string, error) {
 		page, err := a.client.NewListBlobsFlatPager(&container.ListBlobsFlatOptions{
 			Prefix: nilIfEmpty(q.prefix), Marker: nilIfEmpty(q.token), MaxResults: new(int32(q.maxResults)),
-		}).NextPage(context.WithValue(ctx, listStartContextKey{}, q.from))
+		}).NextPage(context.WithValue(ctx, listStartNameContextKey{}, q.from))
 		if err != nil {
 			return nil, "", a.translateError(err)
 		}

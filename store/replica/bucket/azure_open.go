@@ -24,8 +24,8 @@ import (
 // the account's region.
 const azureVersion = "2026-02-06"
 
-// listStartContextKey is the context key for the blob name at which a listing should start.
-type listStartContextKey struct{}
+// listStartNameContextKey is the context key for the blob name at which a listing should start.
+type listStartNameContextKey struct{}
 
 // azureRequestPolicy is an SDK pipeline policy that pins the API version and adds the startFrom parameter to
 // list requests. It runs before a request is signed.
@@ -38,7 +38,7 @@ type azureRequestPolicy struct{}
 func (azureRequestPolicy) Do(r *policy.Request) (*http.Response, error) {
 	raw := r.Raw()
 	raw.Header["x-ms-version"] = []string{azureVersion} // Header.Set would not replace the SDK's lower-case key
-	if from, _ := raw.Context().Value(listStartContextKey{}).(string); from != "" {
+	if from, _ := raw.Context().Value(listStartNameContextKey{}).(string); from != "" {
 		raw.URL.RawQuery += "&startFrom=" + strings.ReplaceAll(url.QueryEscape(from), "+", "%20")
 	}
 	return r.Next()
@@ -76,8 +76,8 @@ func openAzure(address string, o *Options) (Bucket, error) {
 			return nil, fmt.Errorf("--bucket-role: %w", err)
 		}
 		_, managed := identity.(*azidentity.ManagedIdentityCredential)
-		a.awaitsIdentity.Store(managed)
-		a.client, err = container.NewClient(containerURL, errorTranslatingCredential{identity, &a.awaitsIdentity}, options)
+		a.awaitsFirstToken.Store(managed)
+		a.client, err = container.NewClient(containerURL, errorTranslatingCredential{identity, &a.awaitsFirstToken}, options)
 	case token != "":
 		if a.sas, err = parseSAS(token); err != nil {
 			return nil, err

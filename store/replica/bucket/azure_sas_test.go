@@ -43,7 +43,7 @@ func TestOnlyTheFirstTokenOfAManagedIdentityIsWaitedFor(t *testing.T) {
 		}
 		a := b.(*azureContainer)
 		after := func(answer error) time.Duration {
-			_, _ = errorTranslatingCredential{identityFunc(func() error { return answer }), &a.awaitsIdentity}.GetToken(t.Context(), policy.TokenRequestOptions{})
+			_, _ = errorTranslatingCredential{identityFunc(func() error { return answer }), &a.awaitsFirstToken}.GetToken(t.Context(), policy.TokenRequestOptions{})
 			return a.Patience()
 		}
 		if away, back := after(errors.New("connection refused")), after(nil); away != want || back != 0 {

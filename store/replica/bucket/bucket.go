@@ -55,12 +55,12 @@ var (
 	// missing permissions or the wrong region.
 	ErrRefused = errors.New("the request was refused")
 	// ErrDenied means that the credentials are wrong or lack a permission. It wraps [ErrRefused].
-	ErrDenied error = refusedError("the bucket has refused the credentials")
+	ErrDenied error = requestRefusedError("the bucket has refused the credentials")
 	// ErrExpired means that temporary credentials have expired. It wraps [ErrRefused].
-	ErrExpired error = refusedError("the credentials for the bucket have expired")
+	ErrExpired error = requestRefusedError("the credentials for the bucket have expired")
 	// ErrLocked means that a retention policy or a legal hold protects an object from deletion. It wraps
 	// [ErrRefused].
-	ErrLocked error = refusedError("a retention policy or a hold keeps the bucket's objects from being deleted")
+	ErrLocked error = requestRefusedError("a retention policy or a hold keeps the bucket's objects from being deleted")
 	// ErrUnsafe means that an object store lacks the conditional writes or the consistent reads that [Bucket]
 	// requires.
 	ErrUnsafe = errors.New("two servers could overwrite each other's records there")

@@ -146,8 +146,8 @@ func (c *credentialCache) recordRenewal(keys credentials.Value, err error) {
 	c.renewAt = time.Now().Add(wait)
 }
 
-// hasValidKeys reports whether the cache holds credentials that have not expired. The caller must hold c.mu.
-func (c *credentialCache) hasValidKeys() bool {
+// hasValidCredentials reports whether the cache holds credentials that have not expired. The caller must hold c.mu.
+func (c *credentialCache) hasValidCredentials() bool {
 	return c.keys.AccessKeyID != "" && (c.keys.Expiration.IsZero() || time.Now().Before(c.keys.Expiration))
 }
 
@@ -156,7 +156,7 @@ func (c *credentialCache) hasValidKeys() bool {
 func (c *credentialCache) IsExpired() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.fetch != nil && c.hasValidKeys() && !c.renewing && !time.Now().Before(c.renewAt) {
+	if c.fetch != nil && c.hasValidCredentials() && !c.renewing && !time.Now().Before(c.renewAt) {
 		c.renewing = true
 		go func() {
 			keys, err := c.fetch()
@@ -166,14 +166,14 @@ func (c *credentialCache) IsExpired() bool {
 			c.renewing = false
 		}()
 	}
-	return c.changed || !c.hasValidKeys()
+	return c.changed || !c.hasValidCredentials()
 }
 
 // Retrieve returns the cached credentials. It blocks to fetch new ones only if they are missing or expired.
 func (c *credentialCache) Retrieve() (credentials.Value, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.hasValidKeys() {
+	if !c.hasValidCredentials() {
 		if c.recordRenewal(c.fetch()); c.failure != nil && c.keys.AccessKeyID != "" {
 			return credentials.Value{}, fmt.Errorf("%w, and there are no new ones: %w", ErrExpired, c.failure)
 		} else if c.failure != nil {
@@ -199,9 +199,9 @@ func (c *credentialCache) renewSoon() {
 	}
 }
 
-// addRenewalFailure extends an error about rejected credentials with the reason why their last renewal failed,
+// wrapWithRenewalError extends an error about rejected credentials with the reason why their last renewal failed,
 // if it did.
-func (c *credentialCache) addRenewalFailure(refusal error) error {
+func (c *credentialCache) wrapWithRenewalError(refusal error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.failure == nil {

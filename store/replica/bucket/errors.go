@@ -66,9 +66,9 @@ func (s *S3) translateError(err error) error {
 	case code == "RequestTimeTooSkewed":
 		return fmt.Errorf("%w with %s; check this machine's clock", ErrRefused, text)
 	case slices.Contains(expiredCodes, code):
-		return s.keys.addRenewalFailure(fmt.Errorf("%w (%s)", ErrExpired, text))
+		return s.keys.wrapWithRenewalError(fmt.Errorf("%w (%s)", ErrExpired, text))
 	case status == 401 || status == 403 || slices.Contains(deniedCodes, code):
-		return s.keys.addRenewalFailure(fmt.Errorf("%w (%s)", ErrDenied, text))
+		return s.keys.wrapWithRenewalError(fmt.Errorf("%w (%s)", ErrDenied, text))
 	}
 	return errors.New(text)
 }
@@ -108,24 +108,24 @@ func redactError(err error, secrets ...string) error {
 
 func newRetentionLockError(text string) error { return fmt.Errorf("%w (%s)", ErrLocked, text) }
 
-// A maybeExistsError wraps [ErrExists] for an ambiguous response to a conditional write: either the object
+// A objectMayExistError wraps [ErrExists] for an ambiguous response to a conditional write: either the object
 // exists, or the write was refused. The caller must read the object to find out which.
-type maybeExistsError struct{ text string }
+type objectMayExistError struct{ text string }
 
-func (maybeExistsError) Error() string { return ErrExists.Error() }
+func (objectMayExistError) Error() string { return ErrExists.Error() }
 
-func (maybeExistsError) Unwrap() error { return ErrExists }
+func (objectMayExistError) Unwrap() error { return ErrExists }
 
 // IfMissing returns the error to report if the object turns out not to exist, which means that the write was
 // refused.
-func (e maybeExistsError) IfMissing() error { return fmt.Errorf("%w (%s)", ErrRefused, e.text) }
+func (e objectMayExistError) IfMissing() error { return fmt.Errorf("%w (%s)", ErrRefused, e.text) }
 
 // translateCreateError turns [ErrLocked] from a conditional write into an error that says the object may
 // already exist. A bucket with a retention policy may report the lock on an existing object before it evaluates
 // the write's condition.
 func translateCreateError(err error) error {
 	if errors.Is(err, ErrLocked) {
-		return maybeExistsError{err.Error()}
+		return objectMayExistError{err.Error()}
 	}
 	return err
 }
@@ -152,9 +152,9 @@ func parseTokenErrorResponse(status int, body []byte) error {
 	return newTokenFetchError(text)
 }
 
-// A refusedError has its own message, but matches [ErrRefused] in errors.Is.
-type refusedError string
+// A requestRefusedError has its own message, but matches [ErrRefused] in errors.Is.
+type requestRefusedError string
 
-func (r refusedError) Error() string { return string(r) }
+func (r requestRefusedError) Error() string { return string(r) }
 
-func (refusedError) Unwrap() error { return ErrRefused }
+func (requestRefusedError) Unwrap() error { return ErrRefused }

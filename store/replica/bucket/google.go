@@ -63,12 +63,12 @@ type googleRequest struct {
 	notFound error
 }
 
-// objectsPath returns the URL path of the bucket's object collection. Writes use the same path with the prefix
+// objectCollectionPath returns the URL path of the bucket's object collection. Writes use the same path with the prefix
 // /upload.
-func (g *googleStorage) objectsPath() string { return "/storage/v1/b/" + g.bucket + "/o" }
+func (g *googleStorage) objectCollectionPath() string { return "/storage/v1/b/" + g.bucket + "/o" }
 
 func (g *googleStorage) objectPath(name string) string {
-	return g.objectsPath() + "/" + url.PathEscape(g.prefix+name)
+	return g.objectCollectionPath() + "/" + url.PathEscape(g.prefix+name)
 }
 
 // do sends one request with the current access token. It returns the response if the status is 2xx, or 308 for
@@ -111,7 +111,7 @@ type googleObject struct {
 // readCreatedObject parses the object metadata in the response to a write. It returns an error unless the
 // response describes an object with the given name.
 func (g *googleStorage) readCreatedObject(response *http.Response, name string) (created googleObject, err error) {
-	if json.Unmarshal(readShortBody(response), &created) != nil || created.Name != g.prefix+name {
+	if json.Unmarshal(readLimitedBody(response), &created) != nil || created.Name != g.prefix+name {
 		return created, newUnexpectedResponseError(providerGoogle, response.StatusCode)
 	}
 	return created, nil
@@ -127,7 +127,7 @@ func (g *googleStorage) parseErrorResponse(r *googleRequest, response *http.Resp
 			Errors  []struct{ Reason string }
 		}
 	}
-	status, body := response.StatusCode, readShortBody(response)
+	status, body := response.StatusCode, readLimitedBody(response)
 	inJSON := json.Unmarshal(body, &errorBody) == nil && errorBody.Error.Code != 0
 	message, reason := errorBody.Error.Message, ""
 	if len(errorBody.Error.Errors) > 0 {
@@ -146,7 +146,7 @@ func (g *googleStorage) parseErrorResponse(r *googleRequest, response *http.Resp
 	case status == 412 && r.query.Has(ifGenerationMatch):
 		// A 412 does not prove that the object exists. Google sends the same reason if a policy forbids the
 		// write, or if the caller's identity requires uniform bucket-level access.
-		return maybeExistsError{text}
+		return objectMayExistError{text}
 	case (status == 404 || status == 410) && r.query.Has(uploadIDParam):
 		return fmt.Errorf("%w (%s)", errUploadGone, text)
 	case !inJSON && !inText:
@@ -165,7 +165,7 @@ func (g *googleStorage) parseErrorResponse(r *googleRequest, response *http.Resp
 		return fmt.Errorf("%w (%s); none were sent: set GOOGLE_APPLICATION_CREDENTIALS", ErrDenied, text)
 	case status == 401:
 		g.tokens.keys.renewSoon()
-		return g.tokens.keys.addRenewalFailure(fmt.Errorf("%w (%s)", ErrDenied, text))
+		return g.tokens.keys.wrapWithRenewalError(fmt.Errorf("%w (%s)", ErrDenied, text))
 	case status == 403 && !strings.HasSuffix(reason, "LimitExceeded"):
 		return fmt.Errorf("%w (%s)", ErrDenied, text)
 	}
@@ -187,7 +187,7 @@ const ifGenerationMatch = "ifGenerationMatch"
 func (g *googleStorage) Create(ctx context.Context, name string, content []byte) error {
 	sum := md5Sum(content)
 	response, err := g.do(ctx, &googleRequest{
-		method: http.MethodPost, path: "/upload" + g.objectsPath(), body: content, notFound: ErrNoBucket,
+		method: http.MethodPost, path: "/upload" + g.objectCollectionPath(), body: content, notFound: ErrNoBucket,
 		query: url.Values{"uploadType": {"media"}, "name": {g.prefix + name}, ifGenerationMatch: {"0"}},
 		header: http.Header{
 			"Content-Type": {binaryContentType},
@@ -212,7 +212,7 @@ func (g *googleStorage) download(ctx context.Context, name string, header http.H
 	if err != nil {
 		return nil, err
 	}
-	if h := response.Header; cmp.Or(h.Get("X-Goog-Generation"), h.Get("Etag")) == "" || isWebPage(h.Get("Content-Type")) {
+	if h := response.Header; cmp.Or(h.Get("X-Goog-Generation"), h.Get("Etag")) == "" || isHTML(h.Get("Content-Type")) {
 		response.Body.Close()
 		return nil, newUnexpectedResponseError(providerGoogle, response.StatusCode)
 	}
@@ -231,7 +231,7 @@ func (g *googleStorage) Get(ctx context.Context, name string) (io.ReadCloser, in
 // GetRange opens length bytes of an object, starting at offset. The reader may return more if the server
 // ignores the range.
 func (g *googleStorage) GetRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
-	response, err := g.download(ctx, name, http.Header{"Range": {byteRange(offset, length)}}) //nolint:bodyclose // the caller closes the body
+	response, err := g.download(ctx, name, http.Header{"Range": {formatRangeHeader(offset, length)}}) //nolint:bodyclose // the caller closes the body
 	if err != nil {
 		return nil, err
 	}
@@ -246,7 +246,7 @@ func (g *googleStorage) List(ctx context.Context, prefix, after string, limit in
 			"fields": {"kind,nextPageToken,items(name,size)"},
 		}
 		maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
-		response, err := g.do(ctx, &googleRequest{method: http.MethodGet, path: g.objectsPath(), query: query, notFound: ErrNoBucket})
+		response, err := g.do(ctx, &googleRequest{method: http.MethodGet, path: g.objectCollectionPath(), query: query, notFound: ErrNoBucket})
 		if err != nil {
 			return nil, "", err
 		}
@@ -279,7 +279,7 @@ func (g *googleStorage) Delete(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	readShortBody(response) // drain the body, so that the connection can be reused
+	readLimitedBody(response) // drain the body, so that the connection can be reused
 	if response.Body.Close(); response.StatusCode == http.StatusNoContent {
 		return nil
 	}

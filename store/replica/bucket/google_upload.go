@@ -35,10 +35,10 @@ type googleUpload struct {
 
 // Upload implements [Bucket]. It retries each request a few times, and begins a new upload if Google drops one.
 func (g *googleStorage) Upload(ctx context.Context, name string, content io.Reader, size int64) error {
-	return restartUploadIfDropped(content, size, func(content io.Reader) error { return g.uploadOnce(ctx, name, content, size) })
+	return restartUploadIfDropped(content, size, func(content io.Reader) error { return g.attemptUpload(ctx, name, content, size) })
 }
 
-func (g *googleStorage) uploadOnce(ctx context.Context, name string, content io.Reader, size int64) error {
+func (g *googleStorage) attemptUpload(ctx context.Context, name string, content io.Reader, size int64) error {
 	u := &googleUpload{bucket: g, object: Entry{name, size}}
 	if err := retryUploadRequest(ctx, partStallTimeout, u.start); err != nil {
 		return err
@@ -62,7 +62,7 @@ func (g *googleStorage) uploadOnce(ctx context.Context, name string, content io.
 func (u *googleUpload) start(ctx context.Context) error {
 	g := u.bucket
 	response, err := g.do(ctx, &googleRequest{
-		method: http.MethodPost, path: "/upload" + g.objectsPath(), notFound: ErrNoBucket,
+		method: http.MethodPost, path: "/upload" + g.objectCollectionPath(), notFound: ErrNoBucket,
 		query:  url.Values{"uploadType": {"resumable"}, "name": {g.prefix + u.object.Name}},
 		header: http.Header{"X-Upload-Content-Type": {binaryContentType}, "X-Upload-Content-Length": {strconv.FormatInt(u.object.Size, 10)}},
 	})
@@ -87,7 +87,7 @@ func (u *googleUpload) sendPart(ctx context.Context, offset int64, part, checksu
 	for !u.done && (last || u.stored < end) {
 		r := &googleRequest{
 			method: http.MethodPut, path: u.session.EscapedPath(), query: u.session.Query(), body: part[u.stored-offset:],
-			header: http.Header{"Content-Type": {binaryContentType}, "Content-Range": {contentRange(u.stored, end, u.object.Size)}},
+			header: http.Header{"Content-Type": {binaryContentType}, "Content-Range": {formatContentRange(u.stored, end, u.object.Size)}},
 		}
 		if last { // the last part carries the checksum, and Google creates the object only if it matches
 			r.header.Set("X-Goog-Hash", "crc32c="+base64.StdEncoding.EncodeToString(checksum))
@@ -113,7 +113,7 @@ func (u *googleUpload) sendPart(ctx context.Context, offset int64, part, checksu
 	return nil
 }
 
-func contentRange(from, to, size int64) string {
+func formatContentRange(from, to, size int64) string {
 	if from == to {
 		return fmt.Sprintf("bytes */%d", size)
 	}
@@ -123,7 +123,7 @@ func contentRange(from, to, size int64) string {
 // recordConfirmedBytes updates u.stored from the Range header of a 308 response. It returns an error if Google
 // confirms no new bytes, or bytes beyond end, which were never sent.
 func (u *googleUpload) recordConfirmedBytes(response *http.Response, end int64) error {
-	readShortBody(response)
+	readLimitedBody(response)
 	lastByte, err := strconv.ParseInt(strings.TrimPrefix(response.Header.Get("Range"), "bytes=0-"), 10, 64)
 	if err != nil || lastByte < u.stored || lastByte >= end {
 		return fmt.Errorf("the upload does not get past byte %d", u.stored)

@@ -41,7 +41,7 @@ func NewMemory() *Memory {
 // Via returns a view of the same objects whose calls all pass through the fault injection hook n.
 func (m *Memory) Via(n Network) *Memory { return &Memory{objects: m.objects, via: n} }
 
-func (m *Memory) callViaNetwork(ctx context.Context, method, name string, do func() error) error {
+func (m *Memory) callWithFaultInjection(ctx context.Context, method, name string, do func() error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (m *Memory) callViaNetwork(ctx context.Context, method, name string, do fun
 // Create implements [Bucket].
 func (m *Memory) Create(ctx context.Context, name string, content []byte) error {
 	content = bytes.Clone(content)
-	return m.callViaNetwork(ctx, "Create", name, func() error {
+	return m.callWithFaultInjection(ctx, "Create", name, func() error {
 		if _, taken := m.objects.Get(name); taken {
 			return ErrExists
 		}
@@ -70,7 +70,7 @@ func (m *Memory) Upload(ctx context.Context, name string, content io.Reader, siz
 	if _, err := io.ReadFull(content, all); err != nil {
 		return err
 	}
-	return m.callViaNetwork(ctx, "Upload", name, func() error {
+	return m.callWithFaultInjection(ctx, "Upload", name, func() error {
 		m.objects.Set(name, all)
 		return nil
 	})
@@ -79,7 +79,7 @@ func (m *Memory) Upload(ctx context.Context, name string, content io.Reader, siz
 // Get implements [Bucket].
 func (m *Memory) Get(ctx context.Context, name string) (io.ReadCloser, int64, error) {
 	var content []byte
-	err := m.callViaNetwork(ctx, "Get", name, func() error {
+	err := m.callWithFaultInjection(ctx, "Get", name, func() error {
 		var found bool
 		if content, found = m.objects.Get(name); !found {
 			return ErrMissing
@@ -94,7 +94,7 @@ func (m *Memory) Get(ctx context.Context, name string) (io.ReadCloser, int64, er
 
 // List implements [Bucket].
 func (m *Memory) List(ctx context.Context, prefix, after string, limit int) (found []Entry, err error) {
-	err = m.callViaNetwork(ctx, "List", prefix, func() error {
+	err = m.callWithFaultInjection(ctx, "List", prefix, func() error {
 		found = nil
 		m.objects.Ascend(max(prefix, after+"\x00"), func(name string, content []byte) bool {
 			more := len(found) < limit && strings.HasPrefix(name, prefix)
@@ -110,7 +110,7 @@ func (m *Memory) List(ctx context.Context, prefix, after string, limit int) (fou
 
 // Delete implements [Bucket].
 func (m *Memory) Delete(ctx context.Context, name string) error {
-	return m.callViaNetwork(ctx, "Delete", name, func() error {
+	return m.callWithFaultInjection(ctx, "Delete", name, func() error {
 		m.objects.Delete(name)
 		return nil
 	})
@@ -118,7 +118,7 @@ func (m *Memory) Delete(ctx context.Context, name string) error {
 
 // AbortUploads implements [Bucket]. It has nothing to remove, because in-memory uploads have no parts.
 func (m *Memory) AbortUploads(ctx context.Context, prefix string, _ time.Time) error {
-	return m.callViaNetwork(ctx, "AbortUploads", prefix, func() error { return nil })
+	return m.callWithFaultInjection(ctx, "AbortUploads", prefix, func() error { return nil })
 }
 
 // String implements [Bucket].

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// byteRange formats the HTTP Range header for length bytes starting at offset.
-func byteRange(offset, length int64) string {
+// formatRangeHeader formats the HTTP Range header for length bytes starting at offset.
+func formatRangeHeader(offset, length int64) string {
 	return fmt.Sprintf("bytes=%d-%d", offset, offset+length-1)
 }
 

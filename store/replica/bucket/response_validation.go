@@ -28,9 +28,9 @@ func newUnexpectedResponseError(provider string, status int) error {
 	return fmt.Errorf("the endpoint answered with status %d, and not as %s does", status, provider)
 }
 
-// isWebPage reports whether a response is HTML. An ETag alone does not identify a stored object, because a web
+// isHTML reports whether a response is HTML. An ETag alone does not identify a stored object, because a web
 // server's page can have one too.
-func isWebPage(contentType string) bool { return strings.HasPrefix(contentType, "text/html") }
+func isHTML(contentType string) bool { return strings.HasPrefix(contentType, "text/html") }
 
 // s3ValidatingTransport turns a 2xx response into an error if it lacks the headers or body that S3 would send.
 // The check is in the transport because the MinIO client does not expose raw responses.
@@ -68,7 +68,7 @@ func isGenuineS3Response(request *http.Request, response *http.Response) bool {
 	case query.Has("uploadId"), query.Has("object-lock"):
 		return true // the MinIO client validates these XML responses itself
 	}
-	return tag != "" && !isWebPage(response.Header.Get("Content-Type"))
+	return tag != "" && !isHTML(response.Header.Get("Content-Type"))
 }
 
 // hasEmptyBody consumes the response body, and reports whether it was read without error and contains only
@@ -99,9 +99,9 @@ func hasXMLRoot(response *http.Response, names ...string) bool {
 // confirmation of a write.
 const maxShortBodyBytes = 64 << 10
 
-// readShortBody reads up to maxShortBodyBytes of a response body. After a read error, it returns the bytes
+// readLimitedBody reads up to maxShortBodyBytes of a response body. After a read error, it returns the bytes
 // received so far.
-func readShortBody(response *http.Response) []byte {
+func readLimitedBody(response *http.Response) []byte {
 	body, _ := io.ReadAll(io.LimitReader(response.Body, maxShortBodyBytes))
 	return body
 }

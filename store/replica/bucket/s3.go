@@ -52,10 +52,10 @@ func contentMD5(content []byte) string { return base64.StdEncoding.EncodeToStrin
 
 // Upload implements [Bucket]. It retries each request a few times, and begins a new upload if S3 drops one.
 func (s *S3) Upload(ctx context.Context, name string, content io.Reader, size int64) error {
-	return restartUploadIfDropped(content, size, func(content io.Reader) error { return s.uploadOnce(ctx, name, content, size) })
+	return restartUploadIfDropped(content, size, func(content io.Reader) error { return s.attemptUpload(ctx, name, content, size) })
 }
 
-func (s *S3) uploadOnce(ctx context.Context, name string, content io.Reader, size int64) error {
+func (s *S3) attemptUpload(ctx context.Context, name string, content io.Reader, size int64) error {
 	key := s.prefix + name
 	var id string
 	err := s.retryUploadRequest(ctx, partStallTimeout, func(ctx context.Context) (err error) {
@@ -112,8 +112,8 @@ func (s *S3) uploadParts(ctx context.Context, name, id string, content io.Reader
 	})
 }
 
-func (s *S3) retryUploadRequest(ctx context.Context, limit time.Duration, request func(context.Context) error) error {
-	return retryUploadRequest(ctx, limit, func(ctx context.Context) error {
+func (s *S3) retryUploadRequest(ctx context.Context, stallLimit time.Duration, request func(context.Context) error) error {
+	return retryUploadRequest(ctx, stallLimit, func(ctx context.Context) error {
 		err := request(ctx)
 		// After ConditionalRequestConflict, Amazon rejects every further attempt to complete the same multipart
 		// upload, so the upload must start over.
@@ -134,7 +134,7 @@ func (s *S3) Get(ctx context.Context, name string) (io.ReadCloser, int64, error)
 // ignores the range.
 func (s *S3) GetRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
 	var o minio.GetObjectOptions
-	o.Set("Range", byteRange(offset, length))
+	o.Set("Range", formatRangeHeader(offset, length))
 	content, _, header, err := s.core.GetObject(ctx, s.bucket, s.prefix+name, o)
 	if err != nil {
 		return nil, s.translateError(err)

@@ -59,7 +59,7 @@ func OpenS3(address string, o S3Options) (*S3, error) {
 		// which Amazon's TLS certificate does not cover.
 		options.BucketLookup = minio.BucketLookupAuto
 	}
-	if err := s.checkAmazonHost(endpoint.Host, given != "", *options); err != nil {
+	if err := s.checkHostMatchesRegion(endpoint.Host, given != "", *options); err != nil {
 		return nil, err
 	}
 	if s.core, err = s.newClient(endpoint.Host, given != "", options); err != nil {
@@ -69,25 +69,25 @@ func OpenS3(address string, o S3Options) (*S3, error) {
 }
 
 // newClient returns a MinIO client for host. given is true if the user configured the endpoint explicitly.
-func (s *S3) newClient(host string, given bool, options *minio.Options) (*minio.Core, error) {
+func (s *S3) newClient(host string, explicitEndpoint bool, options *minio.Options) (*minio.Core, error) {
 	core, err := minio.NewCore(host, options)
 	if err != nil {
 		return nil, fmt.Errorf("the bucket's endpoint: %w", err)
 	}
-	s.pinAmazonHost(core, host, given)
+	s.pinAmazonHost(core, host, explicitEndpoint)
 	return core, nil
 }
 
-// checkAmazonHost returns an error if the MinIO client would send requests for another region to us-east-1, its
+// checkHostMatchesRegion returns an error if the MinIO client would send requests for another region to us-east-1, its
 // fallback for regions missing from its built-in table. The client reveals its chosen host only in a presigned
 // URL, so the check presigns one with dummy keys, which sends no request.
-func (s *S3) checkAmazonHost(host string, given bool, options minio.Options) error {
+func (s *S3) checkHostMatchesRegion(host string, explicitEndpoint bool, options minio.Options) error {
 	const fallback = ".us-east-1.amazonaws.com"
 	if s.region == "us-east-1" || strings.HasSuffix(host, fallback) {
 		return nil
 	}
 	options.Creds = credentials.NewStaticV4("unused", "unused", "")
-	core, err := s.newClient(host, given, &options)
+	core, err := s.newClient(host, explicitEndpoint, &options)
 	if err != nil {
 		return err
 	}
@@ -107,13 +107,13 @@ var ordinaryRegion = regexp.MustCompile(`^[a-z]{2}-[a-z]+-\d+$`)
 // pinAmazonHost stops the MinIO client from replacing an Amazon host name with one from its built-in region
 // table. The replacement would be a dual-stack name, which a VPC's private DNS may not cover, or the host of
 // us-east-1 for a region missing from the table. It has no effect on other object stores.
-func (s *S3) pinAmazonHost(core *minio.Core, host string, given bool) {
-	core.SetS3EnableDualstack(!given || strings.Contains(host, ".dualstack."))
+func (s *S3) pinAmazonHost(core *minio.Core, host string, explicitEndpoint bool) {
+	core.SetS3EnableDualstack(!explicitEndpoint || strings.Contains(host, ".dualstack."))
 	switch {
 	case host != amazonHost:
 	case !ordinaryRegion.MatchString(s.region) || strings.HasPrefix(s.region, "cn-"):
 		return
-	case given:
+	case explicitEndpoint:
 		host = "s3." + s.region + ".amazonaws.com"
 	default:
 		host = "s3.dualstack." + s.region + ".amazonaws.com"

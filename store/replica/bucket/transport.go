@@ -36,7 +36,7 @@ func (t progressTransport) RoundTrip(request *http.Request) (*http.Response, err
 	ctx := request.Context()
 	if request.Body != nil && request.Body != http.NoBody { // a wrapped http.NoBody would be sent without a Content-Length
 		request = request.WithContext(ctx) // makes a copy, because a RoundTripper must not modify the caller's request
-		request.Body = progressBody{request.Body, func(n int) { stall.Sent(ctx, n) }}
+		request.Body = progressReportingBody{request.Body, func(n int) { stall.Sent(ctx, n) }}
 	}
 	response, err := t.next.RoundTrip(request)
 	// Reset the stall timers even if the request failed, because none of its bytes are waiting in network
@@ -45,18 +45,18 @@ func (t progressTransport) RoundTrip(request *http.Request) (*http.Response, err
 		stall.Received(ctx)
 	}
 	if err == nil {
-		response.Body = progressBody{response.Body, func(int) { stall.Received(ctx) }}
+		response.Body = progressReportingBody{response.Body, func(int) { stall.Received(ctx) }}
 	}
 	return response, err
 }
 
-// progressBody wraps a request or response body, and calls report with the number of bytes of each read.
-type progressBody struct {
+// progressReportingBody wraps a request or response body, and calls report with the number of bytes of each read.
+type progressReportingBody struct {
 	io.ReadCloser
 	report func(n int)
 }
 
-func (b progressBody) Read(p []byte) (int, error) {
+func (b progressReportingBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if n > 0 {
 		b.report(n)

@@ -81,9 +81,9 @@ func restartUploadIfDropped(content io.Reader, size int64, upload func(io.Reader
 
 // retryUploadRequest tries one request of a multipart upload up to maxPartAttempts times, so that a transient
 // failure does not waste the parts already uploaded.
-func retryUploadRequest(ctx context.Context, limit time.Duration, request func(context.Context) error) error {
+func retryUploadRequest(ctx context.Context, stallLimit time.Duration, request func(context.Context) error) error {
 	for attempt := 1; ; attempt++ {
-		step, cancel := stall.Limit(ctx, time.Duration(attempt)*limit)
+		step, cancel := stall.Limit(ctx, time.Duration(attempt)*stallLimit)
 		err := request(step)
 		cancel()
 		if err == nil || attempt == maxPartAttempts || errors.Is(err, ErrRefused) || errors.Is(err, errUploadGone) {

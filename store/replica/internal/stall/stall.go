@@ -30,10 +30,10 @@ type Timer struct {
 	deadline time.Time
 }
 
-type timerKey struct{}
+type timerContextKey struct{}
 
 func timerFromContext(ctx context.Context) *Timer {
-	t, _ := ctx.Value(timerKey{}).(*Timer)
+	t, _ := ctx.Value(timerContextKey{}).(*Timer)
 	return t
 }
 
@@ -41,7 +41,7 @@ func timerFromContext(ctx context.Context) *Timer {
 // returned context extends this timer and any timers that ctx already carries.
 func Watch(ctx context.Context, limit time.Duration, stalled func()) (context.Context, *Timer) {
 	t := &Timer{limit: limit, parent: timerFromContext(ctx), timer: time.AfterFunc(limit, stalled), deadline: time.Now().Add(limit)}
-	return context.WithValue(ctx, timerKey{}, t), t
+	return context.WithValue(ctx, timerContextKey{}, t), t
 }
 
 // Limit returns a context that is canceled once no progress has been reported on it for the duration limit.
@@ -57,7 +57,7 @@ func Limit(ctx context.Context, limit time.Duration) (context.Context, context.C
 // Detach returns a context whose progress reports do not reach the timers in ctx. Retries use it, because
 // resending the same bytes is not progress for the overall operation.
 func Detach(ctx context.Context) context.Context {
-	return context.WithValue(ctx, timerKey{}, (*Timer)(nil))
+	return context.WithValue(ctx, timerContextKey{}, (*Timer)(nil))
 }
 
 // Stop suspends the timer until [Timer.Restart] is called.
