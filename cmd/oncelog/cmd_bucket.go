@@ -41,9 +41,9 @@ func (f *objectStoreFlags) openBucket(url string) (bucket.Bucket, error) {
 	return b, nil
 }
 
-// withBucketExitCode attaches a specific exit code to errors that report corrupt data, a missing bucket, or a
+// attachBucketExitCode attaches a specific exit code to errors that report corrupt data, a missing bucket, or a
 // bucket prefix without a store. It returns other errors unchanged.
-func withBucketExitCode(err error) error {
+func attachBucketExitCode(err error) error {
 	switch {
 	case errors.Is(err, replica.ErrDamaged):
 		return &exitError{exitDamaged, err}
@@ -54,8 +54,8 @@ func withBucketExitCode(err error) error {
 }
 
 type bucketCmd struct {
-	Init  bucketInitCmd  `cmd:"" help:"Create a store in a bucket, either empty or from an existing data directory."`
-	Leave bucketLeaveCmd `cmd:"" help:"Detach a data directory from its bucket, so that it can be served without --bucket."`
+	Init  bucketInitCmd       `cmd:"" help:"Create a store in a bucket, either empty or from an existing data directory."`
+	Leave detachFromBucketCmd `cmd:"" help:"Detach a data directory from its bucket, so that it can be served without --bucket."`
 }
 
 func (bucketCmd) Help() string {
@@ -96,7 +96,7 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 	if err != nil {
 		return err
 	}
-	steps := &transferProgress{std: std}
+	steps := &bucketTransferProgress{std: std}
 	o, dir := replica.Options{Name: "oncelog bucket init", Progress: steps.update}, ""
 	log, flush := newLogger(std, slog.LevelWarn, "text")
 	defer flush()
@@ -106,7 +106,7 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 			return err
 		}
 		if err := upgradeLegacyStore(ctx, std, dir); err != nil {
-			return withBucketExitCode(err)
+			return attachBucketExitCode(err)
 		}
 		o.TokenFile = filepath.Join(dir, access.FileName)
 	}
@@ -116,7 +116,7 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 		return c.checkExistingStore(ctx, std, b, err)
 	}
 	if err != nil {
-		return withBucketExitCode(err)
+		return attachBucketExitCode(err)
 	}
 	what, data := "an empty store", ""
 	if c.From != "" {
@@ -129,12 +129,12 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 // checkExistingStore implements --if-not-exists for a bucket prefix that is not empty: it succeeds only if the
 // prefix holds a store. If unrelated objects or the remains of a failed init were accepted, the command would
 // succeed and every server would then fail to start.
-func (c *bucketInitCmd) checkExistingStore(ctx context.Context, std *stdio, b bucket.Bucket, inUse error) error {
+func (c *bucketInitCmd) checkExistingStore(ctx context.Context, std *stdio, b bucket.Bucket, errNotEmpty error) error {
 	switch err := replica.Find(ctx, b); {
 	case errors.Is(err, replica.ErrNoStore):
-		return fmt.Errorf("%w, but %w", inUse, err)
+		return fmt.Errorf("%w, but %w", errNotEmpty, err)
 	case err != nil:
-		return withBucketExitCode(fmt.Errorf("%s: %w", c.URL, err))
+		return attachBucketExitCode(fmt.Errorf("%s: %w", c.URL, err))
 	}
 	_, err := fmt.Fprintf(std.err, "oncelog: %s already has a store; nothing was changed\n", c.URL)
 	return err
@@ -155,11 +155,11 @@ func upgradeLegacyStore(ctx context.Context, std *stdio, dir string) error {
 	return st.Close()
 }
 
-type bucketLeaveCmd struct {
+type detachFromBucketCmd struct {
 	Dir string `arg:"" help:"The data directory."`
 }
 
-func (bucketLeaveCmd) Help() string {
+func (detachFromBucketCmd) Help() string {
 	return `Stop all servers that use the bucket first. Run the command on the data directory of the last active server (the writer), because a standby's directory may lack the latest records. The command does not contact the bucket, so it works even if the bucket no longer exists.
 
 Leaving a bucket has the same side effects as a restore: pushes are paused until you resume them, and named producers must claim their names again.
@@ -167,7 +167,7 @@ Leaving a bucket has the same side effects as a restore: pushes are paused until
 Exit codes: 0 success; 1 the directory is in use by a server or has no bucket, or another failure; 2 bad flags; 3 the directory is damaged.`
 }
 
-func (c *bucketLeaveCmd) Run(std *stdio) error {
+func (c *detachFromBucketCmd) Run(std *stdio) error {
 	dir, err := host.AsOwner(c.Dir)
 	if err != nil {
 		return err
@@ -178,7 +178,7 @@ func (c *bucketLeaveCmd) Run(std *stdio) error {
 	case errors.Is(err, os.ErrNotExist):
 		return fmt.Errorf("there is no store in %s", c.Dir)
 	case err != nil:
-		return withBucketExitCode(fmt.Errorf("leave the bucket with %s: %w", c.Dir, err))
+		return attachBucketExitCode(fmt.Errorf("leave the bucket with %s: %w", c.Dir, err))
 	}
 	_, err = fmt.Fprintf(std.err, "oncelog: %s has left its bucket; serve it without --bucket, and resume its pushes\n", c.Dir)
 	return err
@@ -188,9 +188,9 @@ func (c *bucketLeaveCmd) Run(std *stdio) error {
 // terminal.
 const progressLogInterval = 5 * time.Second
 
-// transferProgress shows the progress of an upload to a bucket or a restore from one. It draws a bar for each
+// bucketTransferProgress shows the progress of an upload to a bucket or a restore from one. It draws a bar for each
 // step on a terminal, and otherwise prints a line periodically.
-type transferProgress struct {
+type bucketTransferProgress struct {
 	std        *stdio
 	step       string
 	bar        *progressBar
@@ -198,15 +198,15 @@ type transferProgress struct {
 }
 
 // update reports the progress of the named step. It is passed as the [replica.Progress] callback.
-func (t *transferProgress) update(step string, done, total int64) {
+func (t *bucketTransferProgress) update(step string, done, total int64) {
 	// Steps that work on the replication log count log objects (slots). All other steps count bytes.
-	slots := strings.HasSuffix(step, "the log")
+	countsObjects := strings.HasSuffix(step, "the log")
 	if t.step == "" {
 		t.lastReport = time.Now()
 	}
 	if step != t.step {
 		t.finish()
-		if t.step = step; slots {
+		if t.step = step; countsObjects {
 			t.bar = newCountProgressBar(t.std, step)
 		} else {
 			t.bar = newByteProgressBar(t.std, step, total)
@@ -216,14 +216,14 @@ func (t *transferProgress) update(step string, done, total int64) {
 		return
 	}
 	t.lastReport = time.Now()
-	if slots {
+	if countsObjects {
 		fmt.Fprintf(t.std.err, "oncelog: %s: %d of %d slots\n", step, done, total)
 	} else {
 		fmt.Fprintf(t.std.err, "oncelog: %s: %d of %d MiB\n", step, done>>20, total>>20)
 	}
 }
 
-func (t *transferProgress) finish() {
+func (t *bucketTransferProgress) finish() {
 	t.bar.finish()
 	t.bar = nil
 }

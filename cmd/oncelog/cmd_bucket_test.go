@@ -9,7 +9,7 @@ import (
 func TestLongTransfersReportWithoutATerminal(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	steps := &transferProgress{std: &stdio{err: &out}}
+	steps := &bucketTransferProgress{std: &stdio{err: &out}}
 	for _, step := range []string{"loading the base", "replaying the log"} {
 		steps.update(step, 1, 3<<20) // too soon for a line
 		steps.lastReport = time.Now().Add(-progressLogInterval)

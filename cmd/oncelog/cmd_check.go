@@ -35,7 +35,7 @@ func (c *checkCmd) Run(std *stdio) error {
 	report, err := bolt.Check(c.Data, bar.set)
 	bar.finish()
 	if err != nil {
-		return withDataDirExitCode(fmt.Errorf("check %s: %w", c.Data, importer.Explain(c.Data, err)))
+		return attachDataDirExitCode(fmt.Errorf("check %s: %w", c.Data, importer.Explain(c.Data, err)))
 	}
 	if err := writeCheckReport(std, c.Output, report); err != nil {
 		return err
@@ -52,9 +52,9 @@ func errorIfProblemsFound(prefix string, n int) error {
 	return &exitError{exitDamaged, fmt.Errorf("%s%s found", prefix, pluralize(n, "problem", "problems"))}
 }
 
-// withDataDirExitCode attaches a specific exit code to errors that report a data directory that is in use or
+// attachDataDirExitCode attaches a specific exit code to errors that report a data directory that is in use or
 // missing.
-func withDataDirExitCode(err error) error {
+func attachDataDirExitCode(err error) error {
 	switch {
 	case errors.Is(err, bolt.ErrInUse):
 		return &exitError{exitInUse, err}
@@ -64,8 +64,8 @@ func withDataDirExitCode(err error) error {
 	return err
 }
 
-// checkReport is the JSON output of "oncelog check".
-type checkReport struct {
+// integrityCheckReport is the JSON output of "oncelog check".
+type integrityCheckReport struct {
 	Problems   []string `json:"problems"`
 	Topics     int64    `json:"topics"`
 	Partitions int64    `json:"partitions"`
@@ -78,7 +78,7 @@ type checkReport struct {
 
 func writeCheckReport(std *stdio, format string, r *bolt.Report) error {
 	if format == outputJSON {
-		out := checkReport{r.Problems, r.Topics, r.Partitions, r.Segments, r.Batches, r.Records, r.Snapshots, r.Notes}
+		out := integrityCheckReport{r.Problems, r.Topics, r.Partitions, r.Segments, r.Batches, r.Records, r.Snapshots, r.Notes}
 		if out.Problems == nil {
 			out.Problems = []string{}
 		}
@@ -125,7 +125,7 @@ func (c *compactCmd) Run(ctx context.Context, std *stdio) error {
 	before, after, err := bolt.Compact(ctx, path, bar.set)
 	bar.finish()
 	if err != nil {
-		return withDataDirExitCode(fmt.Errorf("compact %s: %w", c.Data, importer.Explain(path, err)))
+		return attachDataDirExitCode(fmt.Errorf("compact %s: %w", c.Data, importer.Explain(path, err)))
 	}
 	_, err = fmt.Fprintf(std.out, "%s: %d bytes before, %d after\n", c.Data, before, after)
 	return err

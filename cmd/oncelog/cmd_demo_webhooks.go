@@ -21,17 +21,17 @@ import (
 )
 
 const (
-	// demoTarget is the IP address on which the demo's webhook receiver listens.
-	demoTarget = "127.0.0.1"
+	// demoReceiverIP is the IP address on which the demo's webhook receiver listens.
+	demoReceiverIP = "127.0.0.1"
 	// The demo's webhook receiver simulates an outage from downFrom to downUntil in each period of length
 	// downEvery.
 	downFrom, downUntil, downEvery = 90 * time.Second, 115 * time.Second, 4 * time.Minute
 	// The demo's webhook receiver rejects one in every refuseEvery invoices demoAttempts times, which takes
 	// about 40 seconds. Meanwhile, that customer's later invoices wait, and other customers' invoices are
 	// delivered.
-	refuseEvery, demoAttempts = 240, 8
-	// refusedEvent is the event ID of the first invoice that the demo's webhook receiver rejects.
-	refusedEvent = "evt_0"
+	rejectEvery, demoAttempts = 240, 8
+	// rejectedEventID is the event ID of the first invoice that the demo's webhook receiver rejects.
+	rejectedEventID = "evt_0"
 	// Invoices are numbered from firstInvoice, and assigned round-robin to demoCustomers customers.
 	firstInvoice, demoCustomers = 1000, 7
 )
@@ -52,7 +52,7 @@ func startDemoWebhookTraffic(ctx context.Context, group *errgroup.Group, client 
 	if _, err := client.PutSource(ctx, "invoices", openapi.SourceRequest{SourceSettings: source, Secrets: secrets}); err != nil {
 		return err
 	}
-	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(demoTarget, "0"))
+	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(demoReceiverIP, "0"))
 	if err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (d *demoWebhookReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) 
 		w.WriteHeader(http.StatusUnauthorized)
 	case json.Unmarshal(body, &event) != nil:
 		w.WriteHeader(http.StatusBadRequest)
-	case (event.Data.Invoice-firstInvoice)%refuseEvery == 0:
+	case (event.Data.Invoice-firstInvoice)%rejectEvery == 0:
 		if d.shouldRejectInvoice(event.Data.Invoice) {
 			http.Error(w, fmt.Sprintf("invoice %d is not in the books yet", event.Data.Invoice), http.StatusUnprocessableEntity)
 		}

@@ -25,7 +25,7 @@ import (
 // forwardMemberPrefix is the prefix of the consumer member IDs under which "oncelog forward" leases partitions.
 const forwardMemberPrefix = "forward"
 
-type forwardCmd struct {
+type webhookForwardCmd struct {
 	Topic    string `arg:"" help:"The topic."`
 	Target   string `arg:"" help:"The URL to post each record to, such as localhost:3000/events. The scheme defaults to http."`
 	Consumer string `placeholder:"NAME" help:"The consumer name under which the server saves the position. Default forward-USER-HOST."`
@@ -35,7 +35,7 @@ type forwardCmd struct {
 	connectionFlags
 }
 
-func (forwardCmd) Help() string {
+func (webhookForwardCmd) Help() string {
 	return `Use this command to deliver records to an application that you are developing locally. It sends the same requests as a push (see oncelog push), one at a time, but from this computer instead of the server. Requires only the consume scope.
 
 The command prints a line for each attempt, and runs until you stop it. The server saves the position, so records that arrive while this computer is asleep are sent later.
@@ -43,7 +43,7 @@ The command prints a line for each attempt, and runs until you stop it. The serv
 The certificate authorities in --ca-file are trusted for both the target URL and the oncelog server.`
 }
 
-func (c *forwardCmd) Validate() error {
+func (c *webhookForwardCmd) Validate() error {
 	switch {
 	case c.SkipAfter != nil && *c.SkipAfter < 1:
 		return errors.New("--skip-after must be at least 1")
@@ -67,7 +67,7 @@ func normalizeTargetURL(url string) string {
 
 // newTargetClient returns the HTTP client that posts to the target URL. It trusts the system's certificate
 // authorities and those in --ca-file.
-func (c *forwardCmd) newTargetClient() (*push.Client, error) {
+func (c *webhookForwardCmd) newTargetClient() (*push.Client, error) {
 	client := push.NewClient(nil)
 	if c.CAFile == "" {
 		return client, nil
@@ -85,7 +85,7 @@ func (c *forwardCmd) newTargetClient() (*push.Client, error) {
 	return client, nil
 }
 
-func (c *forwardCmd) newPushTarget(std *stdio) (*push.Target, error) {
+func (c *webhookForwardCmd) newWebhookTarget(std *stdio) (*push.Target, error) {
 	r, err := c.buildPushRequest(std, normalizeTargetURL(c.Target))
 	if errors.As(err, new(*invalidSelectorError)) {
 		return nil, &usageError{err}
@@ -105,8 +105,8 @@ func (c *forwardCmd) newPushTarget(std *stdio) (*push.Target, error) {
 	return t, nil
 }
 
-func (c *forwardCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
-	target, err := c.newPushTarget(std)
+func (c *webhookForwardCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+	target, err := c.newWebhookTarget(std)
 	if err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func runForwardWorker(ctx context.Context, log *remotelog.Log, sender *push.Clie
 	for running.Err() == nil {
 		// Forwarding runs only occasionally, so a new consumer is marked as scheduled, which suppresses lag
 		// alerts.
-		err := createScheduledConsumer(running, log.Client, log.Topic, log.Consumer, log.From)
+		err := createPeriodicConsumer(running, log.Client, log.Topic, log.Consumer, log.From)
 		if err == nil {
 			err = log.Join(running, member)
 		}
@@ -165,7 +165,7 @@ func runForwardWorker(ctx context.Context, log *remotelog.Log, sender *push.Clie
 		out.reportStarted(log.Name, target)
 		w := push.Start(push.Options{
 			Name: log.Name, Log: log, Client: sender, Gate: fair.NewGate(fair.Limits{}), Member: member, Serial: true, Evict: isOwn,
-			OnAttempt: out.reportAttempt, OnError: onError, OnTrimmed: out.reportTrimmed,
+			OnAttempt: out.reportDeliveryAttempt, OnError: onError, OnTrimmed: out.reportTrimmedRecords,
 		}, target)
 		<-running.Done()
 		<-w.Close(time.Second)

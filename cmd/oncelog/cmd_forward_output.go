@@ -32,8 +32,8 @@ func (p *forwardStatusPrinter) reportStarted(name push.Name, target *push.Target
 	fmt.Fprintf(p.std.err, "oncelog: forwarding %s to %s as consumer %s\n", name.Topic, target.Origin(), name.Consumer)
 }
 
-func (p *forwardStatusPrinter) reportAttempt(a *push.Attempt) {
-	result, then := appendResponseBody(a.Result(), &a.Answer), ""
+func (p *forwardStatusPrinter) reportDeliveryAttempt(a *push.Attempt) {
+	result, then := formatStatusWithBody(a.Result(), &a.Answer), ""
 	if strings.Contains(a.Error, "unknown authority") {
 		result += "; give the authority to trust with --ca-file"
 	}
@@ -48,7 +48,7 @@ func (p *forwardStatusPrinter) reportAttempt(a *push.Attempt) {
 		a.At.Format(time.TimeOnly), a.Partition, a.Offset, a.ID, result, a.Duration.Milliseconds(), then)
 }
 
-func (p *forwardStatusPrinter) reportTrimmed(partition int, records int64) {
+func (p *forwardStatusPrinter) reportTrimmedRecords(partition int, records int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	fmt.Fprintf(p.std.err, "oncelog: partition %d: %s deleted before being sent\n", partition, pluralize(records, "record was", "records were"))

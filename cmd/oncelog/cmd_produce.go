@@ -77,7 +77,7 @@ func (c *produceCmd) Validate() error {
 
 // validateKeyFromFlag checks the syntax of --key-from, and rejects flags that conflict with it.
 func (c *produceCmd) validateKeyFromFlag() error {
-	switch mistake := checkSelector("--key-from", c.KeyFrom, bodySelector); {
+	switch mistake := validateFieldSelector("--key-from", c.KeyFrom, bodySelector); {
 	case c.KeyFrom == "":
 	case mistake != nil:
 		return mistake
@@ -129,7 +129,7 @@ func (c *produceCmd) produceWithSequenceNumbers(ctx context.Context, std *stdio,
 	}
 	var keys input.KeyTally
 	var tombstones int64
-	err = c.startInputReader(std.in, maxBatchBytes, skip).feedSink(ctx, std, recordSink{failed: sender.ctx.Done(), onIdle: sender.flushOnIdleInput, onRecord: func(l *input.Record) error {
+	err = c.startInputReader(std.in, maxBatchBytes, skip).forwardRecordsToSink(ctx, std, recordSink{failed: sender.ctx.Done(), onIdle: sender.flushOnIdleInput, onRecord: func(l *input.Record) error {
 		if keys.Add(l); l.Value == nil {
 			tombstones++
 		}

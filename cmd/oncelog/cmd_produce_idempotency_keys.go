@@ -45,12 +45,12 @@ func (c *produceCmd) validateIdempotencyKeyFlags() error {
 }
 
 func (c *produceCmd) checkIdempotencyKeySelector() error {
-	return checkSelector("--idempotency-key-from", c.IdempotencyKeyFrom, eachSelector, eachDigestSelector)
+	return validateFieldSelector("--idempotency-key-from", c.IdempotencyKeyFrom, eachSelector, eachDigestSelector)
 }
 
-// An idempotencyKeyImporter produces input lines that each carry an idempotency key, by which the server drops
+// An deduplicatingImporter produces input lines that each carry an idempotency key, by which the server drops
 // duplicates. It keeps at most one batch per partition in flight, which preserves the order of the lines.
-type idempotencyKeyImporter struct {
+type deduplicatingImporter struct {
 	client  *producer.Client
 	topic   string
 	retrier retryFlags
@@ -77,7 +77,7 @@ type idempotencyKeyImporter struct {
 // those whose idempotency keys are new to the topic.
 func (c *produceCmd) produceWithIdempotencyKeys(ctx context.Context, std *stdio, client *producer.Client, topic *openapi.Topic) error {
 	maxBatchBytes := int(topic.MaxBatchBytes)
-	m := &idempotencyKeyImporter{
+	m := &deduplicatingImporter{
 		client: client, topic: c.Topic, retrier: retryFlags{c.GiveUpAfter, &outageReporter{out: std.err}}, maxBatchBytes: min(c.batchBytes(), maxBatchBytes),
 		request: producer.EachRequest{IdempotencyKeyFrom: c.IdempotencyKeyFrom, RecordKeyFrom: c.KeyFrom, Partition: c.Partition},
 	}
@@ -95,8 +95,8 @@ func (c *produceCmd) produceWithIdempotencyKeys(ctx context.Context, std *stdio,
 	}
 	start := time.Now()
 	delivering := context.WithoutCancel(ctx) // lines that were already read are still sent after an interrupt
-	err := c.startInputReader(std.in, maxBatchBytes, 0).feedSink(ctx, std, recordSink{
-		onRecord: func(l *input.Record) error { return m.add(delivering, l) },
+	err := c.startInputReader(std.in, maxBatchBytes, 0).forwardRecordsToSink(ctx, std, recordSink{
+		onRecord: func(l *input.Record) error { return m.bufferRecord(delivering, l) },
 		onIdle:   func() error { return m.flush(delivering) },
 	})
 	if rest := m.flush(delivering); rest != nil {
@@ -113,45 +113,45 @@ func (c *produceCmd) produceWithIdempotencyKeys(ctx context.Context, std *stdio,
 	return fmt.Errorf("not all lines are stored, and it is safe to run this again: %w", err)
 }
 
-// add buffers an input line, unless it is blank. If the line does not fit, add first flushes the buffer.
-func (m *idempotencyKeyImporter) add(ctx context.Context, l *input.Record) error {
+// bufferRecord buffers an input line, unless it is blank. If the line does not fit, add first flushes the buffer.
+func (m *deduplicatingImporter) bufferRecord(ctx context.Context, l *input.Record) error {
 	if len(bytes.TrimSpace(l.Value)) == 0 {
 		return nil
 	}
 	size := m.size + len(l.Value)
-	if len(m.lines) == store.MaxBatchRecords || !(size <= maxSplitBytes && m.tryAddToSplitter(l)) && size > m.maxBatchBytes {
+	if len(m.lines) == store.MaxBatchRecords || !(size <= maxSplitBytes && m.tryAddToParallelBatch(l)) && size > m.maxBatchBytes {
 		if err := m.flush(ctx); err != nil {
 			return err
 		}
-		m.tryAddToSplitter(l)
+		m.tryAddToParallelBatch(l)
 	}
 	m.lines = append(m.lines, *l)
 	m.size += len(l.Value)
 	return nil
 }
 
-// tryAddToSplitter assigns a line to one of the parallel batches, and reports whether it succeeded. It fails if
+// tryAddToParallelBatch assigns a line to one of the parallel batches, and reports whether it succeeded. It fails if
 // there is no splitter, or if the splitter rejects this line or has missed an earlier buffered line.
-func (m *idempotencyKeyImporter) tryAddToSplitter(l *input.Record) bool {
+func (m *deduplicatingImporter) tryAddToParallelBatch(l *input.Record) bool {
 	return m.splitter != nil && m.splitter.lines == len(m.lines) && m.splitter.tryAdd(l, m.maxBatchBytes)
 }
 
 // flush sends the buffered lines, as one batch if they fit and otherwise as several parallel batches. The
 // buffer is empty afterwards, even on error.
-func (m *idempotencyKeyImporter) flush(ctx context.Context) error {
+func (m *deduplicatingImporter) flush(ctx context.Context) error {
 	lines, fit := m.lines, m.size <= m.maxBatchBytes || len(m.lines) == 1
 	m.lines, m.size = m.lines[:0], 0
 	if m.splitter != nil {
 		if parts := m.splitter.takeBatches(); !fit {
-			return fanout.Each(ctx, parts, func(part []input.Record) error { return m.send(ctx, part) })
+			return fanout.Each(ctx, parts, func(part []input.Record) error { return m.sendBatch(ctx, part) })
 		}
 	}
-	return m.send(ctx, lines)
+	return m.sendBatch(ctx, lines)
 }
 
-// send appends lines as one batch. If the server or a proxy responds with 413, it splits the batch in half and
+// sendBatch appends lines as one batch. If the server or a proxy responds with 413, it splits the batch in half and
 // sends each half.
-func (m *idempotencyKeyImporter) send(ctx context.Context, lines []input.Record) error {
+func (m *deduplicatingImporter) sendBatch(ctx context.Context, lines []input.Record) error {
 	if len(lines) == 0 {
 		return nil
 	}
@@ -161,7 +161,7 @@ func (m *idempotencyKeyImporter) send(ctx context.Context, lines []input.Record)
 		request.Values, size = append(request.Values, lines[i].Value), size+len(lines[i].Value)
 	}
 	if request.MissingKey == missingKeyStore {
-		request.Values = append(request.Values, encodePositionAsWhitespace(lines[0].At))
+		request.Values = append(request.Values, uniqueBlankLine(lines[0].At))
 	}
 	var response openapi.AppendRecordResponse
 	err := m.retrier.retry(ctx, func() (err error) {
@@ -174,12 +174,12 @@ func (m *idempotencyKeyImporter) send(ctx context.Context, lines []input.Record)
 		m.mu.Lock()
 		m.maxBatchBytes = min(m.maxBatchBytes, size/2)
 		m.mu.Unlock()
-		if err := m.send(ctx, lines[:half]); err != nil {
+		if err := m.sendBatch(ctx, lines[:half]); err != nil {
 			return err
 		}
-		return m.send(ctx, lines[half:])
+		return m.sendBatch(ctx, lines[half:])
 	case errors.Is(err, producer.CodeInvalidArgument) && !refusal.FromServer:
-		return m.sendUntilInvalidJSON(ctx, lines, err)
+		return m.sendLeadingValidLines(ctx, lines, err)
 	case refused && refusal.Status == http.StatusBadRequest:
 		return withInputLineNumber(refusal, lines)
 	case err != nil:
@@ -189,7 +189,7 @@ func (m *idempotencyKeyImporter) send(ctx context.Context, lines []input.Record)
 	return nil
 }
 
-func (m *idempotencyKeyImporter) addToTotals(lines []input.Record, response *openapi.AppendRecordResponse) {
+func (m *deduplicatingImporter) addToTotals(lines []input.Record, response *openapi.AppendRecordResponse) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for i := range lines {
@@ -207,22 +207,22 @@ func (m *idempotencyKeyImporter) addToTotals(lines []input.Record, response *ope
 	m.batches += min(response.Count, 1)
 }
 
-// encodePositionAsWhitespace returns a blank line that encodes an input position in binary, as spaces and tabs.
+// uniqueBlankLine returns a blank line that encodes an input position in binary, as spaces and tabs.
 // Appending it makes each batch unique, which matters because the server treats an identical request as a
 // retry. Without it, two equal lines that have no idempotency key, each alone in its batch, would be stored
 // only once.
-func encodePositionAsWhitespace(at input.Position) []byte {
+func uniqueBlankLine(at input.Position) []byte {
 	return []byte(strings.NewReplacer("0", " ", "1", "\t").Replace(fmt.Sprintf("%b%032b", at.Line, at.Element)))
 }
 
-// sendUntilInvalidJSON handles a batch that failed the client library's validation. It sends the lines before
+// sendLeadingValidLines handles a batch that failed the client library's validation. It sends the lines before
 // the first one that is not valid JSON, and returns an error that describes that line.
-func (m *idempotencyKeyImporter) sendUntilInvalidJSON(ctx context.Context, lines []input.Record, refusal error) error {
+func (m *deduplicatingImporter) sendLeadingValidLines(ctx context.Context, lines []input.Record, validationErr error) error {
 	i := slices.IndexFunc(lines, func(l input.Record) bool { return input.SyntaxFault(l.Value) != nil })
 	if i < 0 || m.request.MissingKey == missingKeyStore {
-		return refusal
+		return validationErr
 	}
-	if err := m.send(ctx, lines[:i]); err != nil {
+	if err := m.sendBatch(ctx, lines[:i]); err != nil {
 		return err
 	}
 	return fmt.Errorf("%v %w%s", lines[i].At, input.NotJSON("--idempotency-key-from", lines[i].Value), missingKeyHint)
@@ -230,22 +230,22 @@ func (m *idempotencyKeyImporter) sendUntilInvalidJSON(ctx context.Context, lines
 
 // withInputLineNumber rewrites the server's rejection of a record so that it gives the line number in the
 // input. The server only knows the record's index within the batch.
-func withInputLineNumber(refusal *producer.Error, lines []input.Record) error {
-	if refusal.Problem == nil || len(refusal.Problem.Errors) == 0 {
-		return refusal
+func withInputLineNumber(rejection *producer.Error, lines []input.Record) error {
+	if rejection.Problem == nil || len(rejection.Problem.Errors) == 0 {
+		return rejection
 	}
-	fault := refusal.Problem.Errors[0]
+	fault := rejection.Problem.Errors[0]
 	if strings.HasPrefix(fault.Detail, "has no idempotency key") {
 		fault.Detail += missingKeyHint
 	}
 	if i, err := strconv.Atoi(strings.TrimPrefix(fault.Pointer, "/records/")); err == nil && i >= 0 && i < len(lines) {
 		return fmt.Errorf("%v %s", lines[i].At, fault.Detail)
 	}
-	return refusal
+	return rejection
 }
 
 // printSummary prints the throughput, and how many records were stored or skipped as duplicates.
-func (m *idempotencyKeyImporter) printSummary(w io.Writer, took time.Duration) {
+func (m *deduplicatingImporter) printSummary(w io.Writer, took time.Duration) {
 	fmt.Fprintf(w, "%s stored in %s, %s left out; %s at %s/s\n",
 		pluralize(m.stored, "record", "records"), pluralize(m.batches, "batch", "batches"), pluralize(m.duplicates, "duplicate", "duplicates"),
 		took.Round(time.Millisecond), byteSize(float64(m.bytes)/max(took.Seconds(), 0.001)))

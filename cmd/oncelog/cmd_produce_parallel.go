@@ -31,9 +31,9 @@ type parallelBatchSplitter struct {
 	lines  int
 }
 
-func newParallelBatchSplitter(pointer string, partitions int) *parallelBatchSplitter {
+func newParallelBatchSplitter(idempotencyKeyPointer string, partitions int) *parallelBatchSplitter {
 	parts := min(partitions, maxParts)
-	return &parallelBatchSplitter{pointer: pointer, partitions: partitions, parts: make([][]input.Record, parts), sizes: make([]int, parts), partOf: map[string]int{}}
+	return &parallelBatchSplitter{pointer: idempotencyKeyPointer, partitions: partitions, parts: make([][]input.Record, parts), sizes: make([]int, parts), partOf: map[string]int{}}
 }
 
 // tryAdd adds a line to the batch for its partition. It returns false if that batch would exceed maxBytes, or
@@ -50,7 +50,7 @@ func (s *parallelBatchSplitter) tryAdd(l *input.Record, maxBytes int) bool {
 	// An idempotency key must not appear in two parallel batches. Keys that are content hashes need no check,
 	// because identical lines have the same record key and so share a batch.
 	if s.pointer != input.Digest {
-		id := literalIdempotencyKey(l.Value, s.pointer)
+		id := extractPlainIdempotencyKey(l.Value, s.pointer)
 		if other, seen := s.partOf[id]; id == "" || seen && other != part {
 			return false
 		}
@@ -70,10 +70,10 @@ func (s *parallelBatchSplitter) takeBatches() [][]input.Record {
 	return parts
 }
 
-// literalIdempotencyKey returns the idempotency key at a JSON pointer if it is a string without escapes or an
+// extractPlainIdempotencyKey returns the idempotency key at a JSON pointer if it is a string without escapes or an
 // unsigned integer, which the server uses exactly as written. For any other value it returns "".
-func literalIdempotencyKey(value []byte, pointer string) string {
-	id, _ := batch.ValueAt(value, pointer)
+func extractPlainIdempotencyKey(value []byte, jsonPointer string) string {
+	id, _ := batch.ValueAt(value, jsonPointer)
 	if text, quoted := bytes.CutPrefix(id, []byte(`"`)); quoted && utf8.Valid(text) && !bytes.Contains(text, []byte(`\`)) {
 		return string(text[:len(text)-1])
 	}

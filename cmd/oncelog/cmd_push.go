@@ -14,15 +14,15 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-type pushCmd struct {
-	Set    pushSetCmd    `cmd:"" help:"Create or replace a push: a consumer that the server runs, posting each record to a URL."`
-	Update pushUpdateCmd `cmd:"" help:"Change some settings of a push, and keep the others."`
-	List   pushListCmd   `cmd:"" help:"List the pushes of all topics or of one topic."`
-	Show   pushShowCmd   `cmd:"" help:"Show a push's settings, progress and recent delivery attempts."`
-	Pause  pushPauseCmd  `cmd:"" help:"Pause a push, so that it starts no more requests."`
-	Resume pushResumeCmd `cmd:"" help:"Resume a paused push, or make a failing push retry immediately."`
-	Resend pushResendCmd `cmd:"" help:"Send one record or all open dead letters again."`
-	Delete pushDeleteCmd `cmd:"" help:"Delete a push. Its consumer keeps its saved positions."`
+type webhookPushCmd struct {
+	Set    webhookPushSetCmd    `cmd:"" help:"Create or replace a push: a consumer that the server runs, posting each record to a URL."`
+	Update webhookPushUpdateCmd `cmd:"" help:"Change some settings of a push, and keep the others."`
+	List   webhookPushListCmd   `cmd:"" help:"List the pushes of all topics or of one topic."`
+	Show   webhookPushShowCmd   `cmd:"" help:"Show a push's settings, progress and recent delivery attempts."`
+	Pause  webhookPushPauseCmd  `cmd:"" help:"Pause a push, so that it starts no more requests."`
+	Resume webhookPushResumeCmd `cmd:"" help:"Resume a paused push, or make a failing push retry immediately."`
+	Resend webhookPushResendCmd `cmd:"" help:"Send one record or all open dead letters again."`
+	Delete webhookPushDeleteCmd `cmd:"" help:"Delete a push. Its consumer keeps its saved positions."`
 }
 
 // webhookDeliveryFlags are the flags for outgoing webhook requests that "push set" and "forward" share.
@@ -60,7 +60,7 @@ func (f *webhookDeliveryFlags) buildPushRequest(std *stdio, url string) (r opena
 // that matches nothing would make webhook delivery skip every record, while showing a lag of 0.
 func checkFilter(std *stdio, c filterCondition) error {
 	const flag = "--filter"
-	err := c.check(flag)
+	err := c.validate(flag)
 	switch operator, isDefinite := c.findUnsupportedOperator(); {
 	case !strings.Contains(string(c), "="):
 		return &usageError{err}
@@ -85,7 +85,7 @@ func optionalMilliseconds(d *time.Duration) *int64 {
 	return new(d.Milliseconds())
 }
 
-type pushSetCmd struct {
+type webhookPushSetCmd struct {
 	topicConsumerArgs
 	Target string `arg:"" help:"The URL to post each record to."`
 	webhookDeliveryFlags
@@ -99,7 +99,7 @@ type pushSetCmd struct {
 	connectionFlags
 }
 
-func (pushSetCmd) Help() string {
+func (webhookPushSetCmd) Help() string {
 	return `A push delivers each record at least once. Records are delivered in order within each partition. With --concurrency, only records with the same record key stay in order.
 
 If the push already exists, this command replaces all of its settings, and prints a warning for each setting that it removes. To change individual settings, use oncelog push update.
@@ -107,7 +107,7 @@ If the push already exists, this command replaces all of its settings, and print
 The target must be a public https URL, unless the server's --push-allow flag permits its network. To deliver to an application on your own computer, use oncelog forward.`
 }
 
-func (c *pushSetCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) error {
+func (c *webhookPushSetCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) error {
 	r, err := c.buildPushRequest(std, c.Target)
 	if err != nil {
 		return err
@@ -125,11 +125,11 @@ func (c *pushSetCmd) Run(ctx context.Context, std *stdio, command *kong.Context,
 		return err
 	}
 	if errBefore == nil {
-		warnAboutDroppedSettings(std, "push", append(findDroppedSettings(command, pushSettingsByFlag(&before), pushSettingsByFlag(&p)), findDroppedHeaders(before.HeaderNames, p.HeaderNames)...))
+		warnAboutRemovedSettings(std, "push", append(findRemovedSettings(command, webhookPushFlagValues(&before), webhookPushFlagValues(&p)), findRemovedHeaders(before.HeaderNames, p.HeaderNames)...))
 	}
 	warnIfDeliveryUnordered(ctx, std, client, &p)
 	warnIfPaused(std, &p)
-	return c.writePush(std, &p, nil)
+	return c.printWebhookPush(std, &p, nil)
 }
 
 // warnIfDeliveryUnordered warns if concurrent webhook delivery would preserve no order at all. Concurrency
@@ -151,20 +151,20 @@ func warnIfPaused(std *stdio, p *openapi.Push) {
 	}
 }
 
-// writePush prints a summary of a push's settings. If err is not nil, it prints nothing and returns err.
-func (o outputFlags) writePush(std *stdio, p *openapi.Push, err error) error {
+// printWebhookPush prints a summary of a push's settings. If err is not nil, it prints nothing and returns err.
+func (o outputFlags) printWebhookPush(std *stdio, p *openapi.Push, err error) error {
 	if err != nil {
 		return err
 	}
 	if o.Output == outputJSON {
 		return writeJSON(std.out, p)
 	}
-	return writeItems(std, o, []pushTableRow{newPushTableRow(p)}, pushColumns(p))
+	return writeItems(std, o, []webhookPushTableRow{newWebhookPushTableRow(p)}, webhookPushColumns(p))
 }
 
-// pushColumns returns the table columns for a push (webhook delivery), omitting the settings that it does not
+// webhookPushColumns returns the table columns for a push (webhook delivery), omitting the settings that it does not
 // use.
-func pushColumns(p *openapi.Push) string {
+func webhookPushColumns(p *openapi.Push) string {
 	columns := "topic consumer target preset secretCount paused"
 	if p.Paused {
 		columns += " pausedBecause"
@@ -181,32 +181,32 @@ func pushColumns(p *openapi.Push) string {
 	return columns
 }
 
-// pushCommandArgs are the arguments and flags that "push show", "push pause" and "push resume" share.
-type pushCommandArgs struct {
+// webhookPushArgs are the arguments and flags that "push show", "push pause" and "push resume" share.
+type webhookPushArgs struct {
 	topicConsumerArgs
 	outputFlags
 	connectionFlags
 }
 
-type pushPauseCmd struct{ pushCommandArgs }
+type webhookPushPauseCmd struct{ webhookPushArgs }
 
-func (c *pushPauseCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+func (c *webhookPushPauseCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	p, err := client.PausePush(ctx, c.Topic, c.Consumer)
-	return c.writePush(std, &p, err)
+	return c.printWebhookPush(std, &p, err)
 }
 
-type pushResumeCmd struct{ pushCommandArgs }
+type webhookPushResumeCmd struct{ webhookPushArgs }
 
-func (c *pushResumeCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+func (c *webhookPushResumeCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	p, err := client.ResumePush(ctx, c.Topic, c.Consumer)
-	return c.writePush(std, &p, err)
+	return c.printWebhookPush(std, &p, err)
 }
 
-type pushDeleteCmd struct {
+type webhookPushDeleteCmd struct {
 	topicConsumerArgs
 	connectionFlags
 }
 
-func (c *pushDeleteCmd) Run(ctx context.Context, client *producer.Client) error {
+func (c *webhookPushDeleteCmd) Run(ctx context.Context, client *producer.Client) error {
 	return client.DeletePush(ctx, c.Topic, c.Consumer)
 }

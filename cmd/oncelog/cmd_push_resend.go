@@ -16,14 +16,14 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-type pushResendCmd struct {
+type webhookPushResendCmd struct {
 	topicConsumerArgs
 	deadLetterSelectionFlags
 	outputFlags
 	connectionFlags
 }
 
-func (pushResendCmd) Help() string {
+func (webhookPushResendCmd) Help() string {
 	return `Makes one attempt to deliver each selected record with its original id, and prints the result. If the target accepts a record, its dead letter is marked as resolved. The consumer's positions do not change.
 
 Records are resent in parallel, within the push's concurrency and rate limits. Records with the same key are resent in order.
@@ -33,9 +33,9 @@ The command exits with 1 unless all records were accepted. You can safely run it
 A dead letter refers to the original record by its offset. If that offset now holds a different record, which can happen after oncelog copy, nothing is sent and the dead letter stays open.`
 }
 
-func (c *pushResendCmd) Validate() error { return c.validateSelection() }
+func (c *webhookPushResendCmd) Validate() error { return c.validateSelection() }
 
-func (c *pushResendCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+func (c *webhookPushResendCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	pages, err := c.fetchSelectedDeadLetters(ctx, client)
 	if err != nil {
 		return err
@@ -61,7 +61,7 @@ func (c *pushResendCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 
 // fetchSelectedDeadLetters returns the dead letters that the flags select. It does not merge the pages, because
 // the server groups dead letters into ordered resend queues whose numbers are valid only within one page.
-func (c *pushResendCmd) fetchSelectedDeadLetters(ctx context.Context, client *producer.Client) ([]openapi.DeadLetterList, error) {
+func (c *webhookPushResendCmd) fetchSelectedDeadLetters(ctx context.Context, client *producer.Client) ([]openapi.DeadLetterList, error) {
 	if !c.selectsMultiple() {
 		return []openapi.DeadLetterList{{Complete: true, Items: []openapi.DeadLetter{{Partition: *c.Partition, Offset: *c.Offset}}}}, nil
 	}
@@ -79,7 +79,7 @@ func (c *pushResendCmd) fetchSelectedDeadLetters(ctx context.Context, client *pr
 
 // A deadLetterResender resends one page of dead letters concurrently, and prints the results in page order.
 type deadLetterResender struct {
-	cmd         *pushResendCmd
+	cmd         *webhookPushResendCmd
 	std         *stdio
 	client      *producer.Client
 	deadLetters []openapi.DeadLetter
@@ -181,7 +181,7 @@ type resendOutputLine struct {
 	openapi.ResendResponse
 }
 
-func (c *pushResendCmd) writeResult(std *stdio, line resendOutputLine) error {
+func (c *webhookPushResendCmd) writeResult(std *stdio, line resendOutputLine) error {
 	if c.Output == outputJSON {
 		return writeJSON(std.out, line)
 	}
@@ -203,12 +203,12 @@ func formatAttemptResult(a *openapi.PushAttempt) string {
 	if a.Status == nil {
 		return stringOrEmpty(a.Error)
 	}
-	return appendResponseBody(strings.TrimSpace(fmt.Sprint(*a.Status, " ", http.StatusText(*a.Status))), a.Answer)
+	return formatStatusWithBody(strings.TrimSpace(fmt.Sprint(*a.Status, " ", http.StatusText(*a.Status))), a.Answer)
 }
 
-func appendResponseBody(result string, body *string) string {
+func formatStatusWithBody(status string, body *string) string {
 	if text := strings.TrimSpace(stringOrEmpty(body)); text != "" {
-		return result + ": " + text
+		return status + ": " + text
 	}
-	return result
+	return status
 }

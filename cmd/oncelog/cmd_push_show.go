@@ -11,46 +11,46 @@ import (
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-type pushShowCmd struct{ pushCommandArgs }
+type webhookPushShowCmd struct{ webhookPushArgs }
 
-func (pushShowCmd) Help() string {
+func (webhookPushShowCmd) Help() string {
 	return `In the output, LIMIT is the number of requests that the push currently allows in flight. It drops below the configured CONCURRENCY after timeouts. OLDEST_WAITING is the time since the oldest undelivered record arrived.
 
 For each partition, DONE_AHEAD is the number of records after NEXT_OFFSET that have already finished out of order, and FAILING is the number of records that are being retried. FAILURES, RETRY_AT and the last failure describe the failing record with the lowest offset.`
 }
 
-// pushShowJSON is the JSON output of "push show": the push, plus the arrival time of its oldest undelivered
+// webhookPushJSONOutput is the JSON output of "push show": the push, plus the arrival time of its oldest undelivered
 // record.
-type pushShowJSON struct {
+type webhookPushJSONOutput struct {
 	*openapi.Push
 	OldestWaitingAt *string `json:"oldestWaitingAt,omitzero"`
 }
 
-// A pushTableRow holds the settings of a push (webhook delivery), formatted for table output.
-type pushTableRow struct {
+// A webhookPushTableRow holds the settings of a push (webhook delivery), formatted for table output.
+type webhookPushTableRow struct {
 	*openapi.Push
 	Rate          string `json:"rate"`
 	Limit         int    `json:"limit"`
 	OldestWaiting string `json:"oldestWaiting"`
 }
 
-func newPushTableRow(p *openapi.Push) pushTableRow {
+func newWebhookPushTableRow(p *openapi.Push) webhookPushTableRow {
 	// An older server does not report a current in-flight limit, because it always uses the full configured
 	// concurrency.
-	row := pushTableRow{Push: p, Limit: cmp.Or(p.Limit, p.Concurrency, 1)}
+	row := webhookPushTableRow{Push: p, Limit: cmp.Or(p.Limit, p.Concurrency, 1)}
 	if p.Rate > 0 {
 		row.Rate = requestsPerSecond(p.Rate).String()
 	}
 	return row
 }
 
-// A pushPartitionTableRow is one row of the partition table that "push show" prints.
-type pushPartitionTableRow struct {
+// A deliveryProgressTableRow is one row of the partition table that "push show" prints.
+type deliveryProgressTableRow struct {
 	openapi.PushPartition
 	DoneAhead int64 `json:"doneAhead"`
 }
 
-func (c *pushShowCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+func (c *webhookPushShowCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	p, err := client.Push(ctx, c.Topic, c.Consumer)
 	if err != nil {
 		return err
@@ -61,13 +61,13 @@ func (c *pushShowCmd) Run(ctx context.Context, std *stdio, client *producer.Clie
 		return err
 	}
 	if c.Output == outputJSON {
-		return writeJSON(std.out, pushShowJSON{&p, consumer.OldestWaitingAt})
+		return writeJSON(std.out, webhookPushJSONOutput{&p, consumer.OldestWaitingAt})
 	}
-	columns := strings.Replace(pushColumns(&p), "concurrency", "concurrency limit", 1) + " oldestWaiting"
-	summary := newPushTableRow(&p)
+	columns := strings.Replace(webhookPushColumns(&p), "concurrency", "concurrency limit", 1) + " oldestWaiting"
+	summary := newWebhookPushTableRow(&p)
 	summary.OldestWaiting = formatOldestPendingAge(&consumer.ConsumerSummary)
 	var (
-		partitions []pushPartitionTableRow
+		partitions []deliveryProgressTableRow
 		failures   []*openapi.PushAttempt
 	)
 	for _, partition := range p.Partitions {
@@ -75,13 +75,13 @@ func (c *pushShowCmd) Run(ctx context.Context, std *stdio, client *producer.Clie
 		if err != nil {
 			return err
 		}
-		partitions = append(partitions, pushPartitionTableRow{partition, done.Count()})
+		partitions = append(partitions, deliveryProgressTableRow{partition, done.Count()})
 		if partition.LastFailure != nil {
 			failures = append(failures, partition.LastFailure)
 		}
 	}
 	return errors.Join(
-		writeItems(std, c.outputFlags, []pushTableRow{summary}, columns),
+		writeItems(std, c.outputFlags, []webhookPushTableRow{summary}, columns),
 		writeSubtable(std, c.outputFlags, "Partitions", partitions, "partition nextOffset lag doneAhead underWay failing failures retryAt"),
 		writeSubtable(std, c.outputFlags, "Last failure", failures, "at partition offset key status error"),
 		writeSubtable(std, c.outputFlags, "Last attempts", p.Attempts, "at partition offset status durationMs error answer"),

@@ -15,7 +15,7 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-type pushUpdateCmd struct {
+type webhookPushUpdateCmd struct {
 	topicConsumerArgs
 	Target          *string            `arg:"" optional:"" help:"A new URL to post each record to."`
 	SecretFile      string             `placeholder:"FILE" help:"File with the signing secret, or - for standard input. To rotate the secret, put both secrets in the file, one per line."`
@@ -34,7 +34,7 @@ type pushUpdateCmd struct {
 	connectionFlags
 }
 
-func (pushUpdateCmd) Help() string {
+func (webhookPushUpdateCmd) Help() string {
 	return `Only the settings that you pass are changed. See oncelog push set --help for a full description of each setting.
 
 The push's stored headers may contain credentials, so they are never carried over to a URL with a different scheme, host or port. When you make such a change, pass the headers again with --header-file, or remove them with --clear headers. If your token is restricted to topic prefixes, you must also pass the signing secret again or clear it.`
@@ -47,7 +47,7 @@ var pushFieldsByFlag = map[string]string{
 	"concurrency": "concurrency", "rate": "rate",
 }
 
-func (c *pushUpdateCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) error {
+func (c *webhookPushUpdateCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) error {
 	cleared, err := resolveFieldsToClear(command, c.Clear, pushFieldsByFlag)
 	if err != nil {
 		return err
@@ -79,12 +79,12 @@ func (c *pushUpdateCmd) Run(ctx context.Context, std *stdio, command *kong.Conte
 		warnIfDeliveryUnordered(ctx, std, client, &p)
 	}
 	warnIfPaused(std, &p)
-	return c.writePush(std, &p, nil)
+	return c.printWebhookPush(std, &p, nil)
 }
 
 // buildUpdateRequest returns a request that changes only the settings whose flags are set. before holds the
 // current settings.
-func (c *pushUpdateCmd) buildUpdateRequest(std *stdio, before *openapi.Push) (openapi.UpdatePushRequest, error) {
+func (c *webhookPushUpdateCmd) buildUpdateRequest(std *stdio, before *openapi.Push) (openapi.UpdatePushRequest, error) {
 	files := webhookDeliveryFlags{SecretFile: c.SecretFile, Preset: before.Preset, HeaderFile: c.HeaderFile, Filter: c.Filter}
 	if c.Preset != nil {
 		files.Preset = *c.Preset
@@ -133,8 +133,8 @@ func markOmittedKeysForDeletion[V any](patch map[string]*V, stored []string) {
 var errNoChange = &usageError{errors.New("nothing to change; give the flag of a setting, or --clear with its name")}
 
 // isAnyFlagSet reports whether the command line contains any flag whose name is a key of fields.
-func isAnyFlagSet(command *kong.Context, fields map[string]string) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Keys(fields)), func(flag string) bool { return isFlagSet(command, flag) })
+func isAnyFlagSet(command *kong.Context, fieldsByFlag map[string]string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(fieldsByFlag)), func(flag string) bool { return isFlagSet(command, flag) })
 }
 
 // resolveFieldsToClear translates the names given to --clear into JSON field names, using fields, which is

@@ -95,7 +95,7 @@ func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
 		return err
 	}
 	bar := newByteProgressBar(std, "restoring", 0)
-	report, err := importer.Restore(ctx, dir, from.store, bolt.RestoreOptions{SHA256: from.sha256, Journal: from.journal, Damaged: c.Damaged, Progress: bar.set})
+	report, err := importer.Restore(ctx, dir, from.store, bolt.RestoreOptions{SHA256: from.sha256, Journal: from.walFiles, Damaged: c.Damaged, Progress: bar.set})
 	bar.finish()
 	if err != nil {
 		err = fmt.Errorf("restore %s: %w", c.File, err)
@@ -125,11 +125,11 @@ func (c *restoreCmd) restoreFromBucket(ctx context.Context, std *stdio) error {
 	if err != nil {
 		return err
 	}
-	steps := &transferProgress{std: std}
+	steps := &bucketTransferProgress{std: std}
 	last, err := replica.Restore(ctx, b, dir, time.Time(c.At), replica.Options{TokenFile: filepath.Join(dir, access.FileName), Progress: steps.update})
 	steps.finish()
 	if err != nil {
-		return withBucketExitCode(err)
+		return attachBucketExitCode(err)
 	}
 	_, err = fmt.Fprintf(std.err, "oncelog: restored to %s, up to slot %d, which was written at %s\n", c.Dir, last.Slot, last.At.UTC().Format(time.RFC3339Nano))
 	if err != nil {
@@ -171,10 +171,10 @@ type restoreSource struct {
 	store  io.Reader
 	sha256 *[sha256.Size]byte // the backup's expected checksum; nil if there is no checksum file
 
-	// journal holds the write-ahead log files by name. It and secrets are set only when restoring from a data
+	// walFiles holds the write-ahead log files by name. It and secrets are set only when restoring from a data
 	// directory.
-	journal map[string]io.Reader
-	secrets map[string]io.Reader // the access token file and the secret key file, by name
+	walFiles map[string]io.Reader
+	secrets  map[string]io.Reader // the access token file and the secret key file, by name
 
 	opened []*os.File
 }
@@ -236,7 +236,7 @@ func (s *restoreSource) openDirectory(dir string) error {
 		return &exitError{exitInUse, fmt.Errorf("data directory %s: %w, %s", dir, bolt.ErrInUse, why)}
 	}
 	s.store = f
-	if s.journal, err = s.openExistingFiles(dir, journal.Files[:]...); err != nil {
+	if s.walFiles, err = s.openExistingFiles(dir, journal.Files[:]...); err != nil {
 		return err
 	}
 	s.secrets, err = s.openExistingFiles(dir, access.FileName, webhook.KeyFile)

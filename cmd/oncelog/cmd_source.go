@@ -16,16 +16,16 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-type sourceCmd struct {
-	Set    sourceSetCmd    `cmd:"" help:"Accept a sender's signed webhooks at /hooks/TOPIC. Creates the topic if necessary."`
-	Update sourceUpdateCmd `cmd:"" help:"Change some settings of a source, and keep the others."`
-	List   sourceListCmd   `cmd:"" help:"List the sources of all topics or of one topic."`
-	Show   sourceShowCmd   `cmd:"" help:"Show a topic's source, its recently rejected requests, and the time ranges for which the sender should redeliver events."`
-	Find   sourceFindCmd   `cmd:"" help:"Check whether a webhook event has been stored."`
-	Delete sourceDeleteCmd `cmd:"" help:"Stop accepting webhooks for a topic. Stored events are kept."`
+type webhookSourceCmd struct {
+	Set    webhookSourceSetCmd    `cmd:"" help:"Accept a sender's signed webhooks at /hooks/TOPIC. Creates the topic if necessary."`
+	Update webhookSourceUpdateCmd `cmd:"" help:"Change some settings of a source, and keep the others."`
+	List   webhookSourceListCmd   `cmd:"" help:"List the sources of all topics or of one topic."`
+	Show   webhookSourceShowCmd   `cmd:"" help:"Show a topic's source, its recently rejected requests, and the time ranges for which the sender should redeliver events."`
+	Find   webhookSourceFindCmd   `cmd:"" help:"Check whether a webhook event has been stored."`
+	Delete webhookSourceDeleteCmd `cmd:"" help:"Stop accepting webhooks for a topic. Stored events are kept."`
 }
 
-type sourceSetCmd struct {
+type webhookSourceSetCmd struct {
 	Topic      string `arg:"" help:"The topic."`
 	Preset     string `required:"" enum:"standard,stripe,github,shopify,slack,twilio,hmac,token" placeholder:"SENDER" help:"The sender or signature format: one of ${enum}."`
 	SecretFile string `required:"" placeholder:"FILE" help:"File with the sender's secret, or - for standard input."`
@@ -51,22 +51,22 @@ type webhookSourceFlags struct {
 	VerifyToken        string   `placeholder:"TEXT" help:"For the hmac preset: the hub.verify_token that a sender such as Meta uses to verify the URL."`
 }
 
-func (sourceSetCmd) Help() string {
+func (webhookSourceSetCmd) Help() string {
 	return `The server verifies the signature of each request, and stores each event once, no matter how often it is sent.
 
 If the topic already has a source, this command replaces all of its settings, and prints a warning for each setting that it removes. To change individual settings, such as the secret, use oncelog source update.`
 }
 
-// checkSelectors validates the flags that select a value from a request, such as --key-from body:/id. It is
+// validateFieldSelectors validates the flags that select a value from a request, such as --key-from body:/id. It is
 // called from Run and not from Validate, because scripts expect exit code 1, as when the server rejects the
 // value.
-func (c *webhookSourceFlags) checkSelectors() error {
+func (c *webhookSourceFlags) validateFieldSelectors() error {
 	inRequest := []string{headerSelector, bodySelector, formSelector, digestSelector, eachSelector, eachDigestSelector}
 	check := func(flag, place string, forms ...string) error {
 		if place == "" {
 			return nil
 		}
-		return checkSelector(flag, place, forms...)
+		return validateFieldSelector(flag, place, forms...)
 	}
 	return cmp.Or(
 		check("--idempotency-key-from", c.IdempotencyKeyFrom, inRequest...),
@@ -87,8 +87,8 @@ func replaceFieldNamesWithFlags(err error) error {
 	return err
 }
 
-func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) (err error) {
-	if err := c.checkSelectors(); err != nil {
+func (c *webhookSourceSetCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) (err error) {
+	if err := c.validateFieldSelectors(); err != nil {
 		return err
 	}
 	request := openapi.SourceRequest{SourceSettings: openapi.SourceSettings{
@@ -118,7 +118,7 @@ func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, command *kong.Contex
 	if err != nil {
 		return replaceFieldNamesWithFlags(err)
 	}
-	warnAboutDroppedSettings(std, "source", findDroppedSettings(command, sourceSettingsByFlag(&before), sourceSettingsByFlag(&source)))
+	warnAboutRemovedSettings(std, "source", findRemovedSettings(command, webhookSourceFlagValues(&before), webhookSourceFlagValues(&source)))
 	fmt.Fprintf(std.err, "oncelog: give the sender this server's public address with the path /hooks/%s\n", c.Topic)
 	const githubBytes = 25 << 20
 	if c.Preset == "github" && source.MaxBytes < githubBytes {
@@ -131,18 +131,18 @@ func (c *sourceSetCmd) Run(ctx context.Context, std *stdio, command *kong.Contex
 
 const sourceColumns = "topic preset secretCount maxBytes"
 
-type sourceShowCmd struct {
+type webhookSourceShowCmd struct {
 	Topic string `arg:"" help:"The topic."`
 	outputFlags
 	connectionFlags
 }
 
-func (c *sourceShowCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+func (c *webhookSourceShowCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	source, err := client.Source(ctx, c.Topic)
 	if err != nil {
 		return err
 	}
-	if err := c.writeSource(std, &source); err != nil {
+	if err := c.printWebhookSource(std, &source); err != nil {
 		return err
 	}
 	if c.Output != outputJSON && source.Outages != nil && len(*source.Outages) > 0 {
@@ -156,9 +156,9 @@ func (c *sourceShowCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 	return writeSubtable(std, c.outputFlags, "Last refusals", source.Refusals, "at code detail")
 }
 
-// writeSource prints the settings of a source (inbound webhook). The table omits optional settings that are
+// printWebhookSource prints the settings of a source (inbound webhook). The table omits optional settings that are
 // empty.
-func (o outputFlags) writeSource(std *stdio, source *openapi.Source) error {
+func (o outputFlags) printWebhookSource(std *stdio, source *openapi.Source) error {
 	columns := []string{sourceColumns, "eventIdsKeptMs"}
 	for _, optional := range [][2]string{
 		{"idempotencyKeyFrom", source.IdempotencyKeyFrom},
@@ -191,18 +191,18 @@ func writeSubtable[T any](std *stdio, o outputFlags, title string, items []T, co
 	return writeItems(std, o, items, columns)
 }
 
-type sourceFindCmd struct {
+type webhookSourceFindCmd struct {
 	Topic string `arg:"" help:"The topic."`
 	ID    string `arg:"" help:"The event id that the webhook's sender assigned."`
 	outputFlags
 	connectionFlags
 }
 
-func (sourceFindCmd) Help() string {
+func (webhookSourceFindCmd) Help() string {
 	return `Exit codes: 0 the event is stored; 1 it is not stored, or the server cannot determine whether it is.`
 }
 
-func (c *sourceFindCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+func (c *webhookSourceFindCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	found, err := client.SourceEvent(ctx, c.Topic, c.ID)
 	if err != nil {
 		return err
@@ -210,11 +210,11 @@ func (c *sourceFindCmd) Run(ctx context.Context, std *stdio, client *producer.Cl
 	return writeItems(std, c.outputFlags, []openapi.KeyResponse{found}, "topic partition offset appendedAt")
 }
 
-type sourceDeleteCmd struct {
+type webhookSourceDeleteCmd struct {
 	Topic string `arg:"" help:"The topic."`
 	connectionFlags
 }
 
-func (c *sourceDeleteCmd) Run(ctx context.Context, client *producer.Client) error {
+func (c *webhookSourceDeleteCmd) Run(ctx context.Context, client *producer.Client) error {
 	return client.DeleteSource(ctx, c.Topic)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-type sourceUpdateCmd struct {
+type webhookSourceUpdateCmd struct {
 	Topic      string  `arg:"" help:"The topic."`
 	Preset     *string `enum:"standard,stripe,github,shopify,slack,twilio,hmac,token" placeholder:"SENDER" help:"The sender or signature format: one of ${enum}."`
 	SecretFile string  `placeholder:"FILE" help:"File with the sender's secret, or - for standard input. To rotate the secret, put the new and the old secret in the file, one per line."`
@@ -20,7 +20,7 @@ type sourceUpdateCmd struct {
 	connectionFlags
 }
 
-func (sourceUpdateCmd) Help() string {
+func (webhookSourceUpdateCmd) Help() string {
 	return `Only the settings that you pass are changed. If you omit a flag, its setting keeps its current value. To reset a setting to its default, use --clear.`
 }
 
@@ -31,9 +31,9 @@ var sourceFieldsByFlag = map[string]string{
 	"timestamp-from": "timestampFrom", "verify-token": "verifyToken",
 }
 
-func (c *sourceUpdateCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) error {
+func (c *webhookSourceUpdateCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) error {
 	cleared, err := resolveFieldsToClear(command, c.Clear, sourceFieldsByFlag)
-	if err = cmp.Or(err, c.checkSelectors()); err != nil {
+	if err = cmp.Or(err, c.validateFieldSelectors()); err != nil {
 		return err
 	}
 	if c.Preset == nil && c.SecretFile == "" && len(cleared) == 0 && !isAnyFlagSet(command, sourceFieldsByFlag) {
@@ -59,7 +59,7 @@ func (c *sourceUpdateCmd) Run(ctx context.Context, std *stdio, command *kong.Con
 	if err != nil {
 		return replaceFieldNamesWithFlags(err)
 	}
-	return c.writeSource(std, &source)
+	return c.printWebhookSource(std, &source)
 }
 
 func nilIfEmpty(value string) *string {

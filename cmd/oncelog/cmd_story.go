@@ -10,9 +10,9 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// deliveryStoryCmd implements "oncelog story", which prints a record's delivery trace: when the record arrived,
+// deliveryTraceCmd implements "oncelog story", which prints a record's delivery trace: when the record arrived,
 // and what each consumer has done with it.
-type deliveryStoryCmd struct {
+type deliveryTraceCmd struct {
 	Topic          string `arg:"" help:"The topic."`
 	ID             string `arg:"" optional:"" help:"The event id that the webhook's sender assigned."`
 	IdempotencyKey string `placeholder:"KEY" help:"The idempotency key that the record was appended with. A batch's key selects the first record of the batch."`
@@ -22,13 +22,13 @@ type deliveryStoryCmd struct {
 	connectionFlags
 }
 
-func (deliveryStoryCmd) Help() string {
+func (deliveryTraceCmd) Help() string {
 	return `Shows when a record arrived, and what each consumer has done with it. Identify the record in exactly one way: by the sender's event id, by --idempotency-key, or by --partition and --offset. The command exits with 1 if there is no such record.
 
 Once a consumer has moved past the record, the command shows one of these outcomes: delivered (by a push), handled (by a worker), skipped, filtered, or unknown if the server cannot determine what happened. With -o json, the "state" field is then "passed", and the outcome is in the "outcome" field.`
 }
 
-func (c *deliveryStoryCmd) Validate() error {
+func (c *deliveryTraceCmd) Validate() error {
 	byPosition, err := c.hasPartitionAndOffset()
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (c *deliveryStoryCmd) Validate() error {
 	return nil
 }
 
-func (c *deliveryStoryCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+func (c *deliveryTraceCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	record := producer.StoryOf{EventID: c.ID, IdempotencyKey: c.IdempotencyKey, Owner: c.Owner}
 	if c.Partition != nil {
 		record.Partition, record.Offset = *c.Partition, *c.Offset
@@ -66,15 +66,15 @@ func (c *deliveryStoryCmd) Run(ctx context.Context, std *stdio, client *producer
 	if err := writeItems(std, c.outputFlags, []openapi.Story{story}, "topic partition offset appendedAt stored"); err != nil {
 		return err
 	}
-	type row struct {
+	type deliveryStatusRow struct {
 		Consumer string `json:"consumer"`
 		State    string `json:"state"`
 		Details  string `json:"details"`
 	}
-	var rows []row
+	var rows []deliveryStatusRow
 	for i := range story.Consumers {
 		consumer := &story.Consumers[i]
-		rows = append(rows, row{consumer.Name, formatDeliveryState(consumer), formatDeliveryDetails(consumer, story.Erased)})
+		rows = append(rows, deliveryStatusRow{consumer.Name, formatDeliveryState(consumer), formatDeliveryDetails(consumer, story.Erased)})
 	}
 	return writeSubtable(std, c.outputFlags, "Consumers", rows, "consumer state details")
 }
@@ -108,7 +108,7 @@ func formatDeliveryDetails(c *openapi.StoryConsumer, erased bool) string {
 		details = append(details, "the filter excludes it")
 	}
 	if l := c.Letter; l != nil {
-		details = append(details, fmt.Sprintf("given up at %s: %s", l.At, appendResponseBody(l.Error, l.Answer)))
+		details = append(details, fmt.Sprintf("given up at %s: %s", l.At, formatStatusWithBody(l.Error, l.Answer)))
 	}
 	switch a := c.Attempt; {
 	case a == nil:

@@ -13,13 +13,13 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// tidyCmd implements "oncelog tidy", which makes a running server compact its files and waits until it has
+// onlineCompactionCmd implements "oncelog tidy", which makes a running server compact its files and waits until it has
 // finished.
-type tidyCmd struct {
+type onlineCompactionCmd struct {
 	connectionFlags
 }
 
-func (tidyCmd) Help() string {
+func (onlineCompactionCmd) Help() string {
 	return `Tidying is online compaction: the server removes erased, trimmed and deleted records from all files in its data directory, and returns the free space to the file system. The server tidies automatically, at most once a minute.
 
 This command starts tidying immediately, and waits until every record that was deleted before the command has been removed. The server also spends up to ten seconds compressing old records. Requires the admin scope for all topics.
@@ -27,7 +27,7 @@ This command starts tidying immediately, and waits until every record that was d
 Tidying reduces the disk space that the database file occupies, but not the file's length. To shrink the file itself, stop the server and use oncelog compact.`
 }
 
-func (c *tidyCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+func (c *onlineCompactionCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	return compactOnlineWithProgress(ctx, std, client)
 }
 

@@ -44,11 +44,11 @@ func listAcrossTopics[T any](ctx context.Context, std *stdio, client *producer.C
 	return found, err
 }
 
-type sourceListCmd struct{ webhookListArgs }
+type webhookSourceListCmd struct{ webhookListArgs }
 
-// A sourceListRow is the subset of [openapi.Source] that "source list" prints. It omits settings that may hold
+// A webhookSourceListRow is the subset of [openapi.Source] that "source list" prints. It omits settings that may hold
 // a password, such as verifyToken.
-type sourceListRow struct {
+type webhookSourceListRow struct {
 	Topic              string `json:"topic"`
 	Preset             string `json:"preset"`
 	SecretCount        int    `json:"secretCount"`
@@ -57,22 +57,22 @@ type sourceListRow struct {
 	KeyFrom            string `json:"keyFrom,omitzero"`
 }
 
-func (c *sourceListCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+func (c *webhookSourceListCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	sources, err := listAcrossTopics(ctx, std, client, c.Topic, inventory.Sources)
 	if err != nil {
 		return err
 	}
-	rows := make([]sourceListRow, len(sources))
+	rows := make([]webhookSourceListRow, len(sources))
 	for i, s := range sources {
-		rows[i] = sourceListRow{s.Topic, s.Preset, s.SecretCount, s.MaxBytes, s.IdempotencyKeyFrom, s.KeyFrom}
+		rows[i] = webhookSourceListRow{s.Topic, s.Preset, s.SecretCount, s.MaxBytes, s.IdempotencyKeyFrom, s.KeyFrom}
 	}
 	return writeItems(std, c.outputFlags, rows, sourceColumns+" idempotencyKeyFrom keyFrom")
 }
 
-type pushListCmd struct{ webhookListArgs }
+type webhookPushListCmd struct{ webhookListArgs }
 
-// A pushListRow is the subset of [openapi.Push] that "push list" prints, plus the total lag of all partitions.
-type pushListRow struct {
+// A webhookPushListRow is the subset of [openapi.Push] that "push list" prints, plus the total lag of all partitions.
+type webhookPushListRow struct {
 	Topic           string  `json:"topic"`
 	Consumer        string  `json:"consumer"`
 	Target          string  `json:"target"`
@@ -82,15 +82,15 @@ type pushListRow struct {
 	Concurrency     int     `json:"concurrency"`
 }
 
-func (c *pushListCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+func (c *webhookPushListCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	pushes, err := listAcrossTopics(ctx, std, client, c.Topic, inventory.Pushes)
 	if err != nil {
 		return err
 	}
-	rows := make([]pushListRow, len(pushes))
+	rows := make([]webhookPushListRow, len(pushes))
 	for i, p := range pushes {
 		// An older server does not report a concurrency, which is then shown as 1.
-		rows[i] = pushListRow{p.Topic, p.Consumer, p.Target, p.Paused, totalLag(p.Partitions), p.DeadLetterTopic, max(p.Concurrency, 1)}
+		rows[i] = webhookPushListRow{p.Topic, p.Consumer, p.Target, p.Paused, totalLag(p.Partitions), p.DeadLetterTopic, max(p.Concurrency, 1)}
 	}
 	return writeItems(std, c.outputFlags, rows, "topic consumer target paused lag deadLetterTopic concurrency")
 }

@@ -16,14 +16,14 @@ import (
 // "push set" and "source set" replace all settings, so omitting a flag drops its stored setting. This file
 // finds the dropped settings and warns about each.
 
-// settingsByFlag maps a flag name to the printable value of its setting. An unused setting is absent or empty.
-type settingsByFlag map[string]string
+// flagValuesByName maps a flag name to the printable value of its setting. An unused setting is absent or empty.
+type flagValuesByName map[string]string
 
 // redactedValue is the placeholder for a secret value, which must not be printed.
 const redactedValue = "…"
 
-func pushSettingsByFlag(p *openapi.Push) settingsByFlag {
-	v := settingsByFlag{
+func webhookPushFlagValues(p *openapi.Push) flagValuesByName {
+	v := flagValuesByName{
 		"preset": p.Preset, "forward-headers": strings.Join(p.ForwardHeaders, ","), "dead-letter-topic": stringOrEmpty(p.DeadLetterTopic),
 		"timeout":      formatDuration(time.Duration(p.TimeoutMs) * time.Millisecond),
 		"max-delay":    formatDuration(time.Duration(p.MaxDelayMs) * time.Millisecond),
@@ -47,8 +47,8 @@ func pushSettingsByFlag(p *openapi.Push) settingsByFlag {
 	return v
 }
 
-func sourceSettingsByFlag(s *openapi.Source) settingsByFlag {
-	v := settingsByFlag{
+func webhookSourceFlagValues(s *openapi.Source) flagValuesByName {
+	v := flagValuesByName{
 		"idempotency-key-from": s.IdempotencyKeyFrom, "key-from": s.KeyFrom, "missing-key": s.MissingKey,
 		"keep-headers": strings.Join(s.KeepHeaders, ","), "public-url": s.PublicURL, "header": s.Header, "prefix": s.Prefix,
 		"encoding": s.Encoding, "hash": s.Hash, "signed": s.Signed, "timestamp-from": s.TimestampFrom,
@@ -64,9 +64,9 @@ func sourceSettingsByFlag(s *openapi.Source) settingsByFlag {
 	return v
 }
 
-// findDroppedSettings returns the previous settings that were removed or reset because the command line omitted
+// findRemovedSettings returns the previous settings that were removed or reset because the command line omitted
 // their flags.
-func findDroppedSettings(command *kong.Context, before, now settingsByFlag) (settings []string) {
+func findRemovedSettings(command *kong.Context, before, now flagValuesByName) (settings []string) {
 	for _, flag := range slices.Sorted(maps.Keys(before)) {
 		if before[flag] == "" || before[flag] == now[flag] || isFlagSet(command, flag) {
 			continue
@@ -80,15 +80,15 @@ func findDroppedSettings(command *kong.Context, before, now settingsByFlag) (set
 	return settings
 }
 
-// findDroppedHeaders describes the custom webhook headers that were configured before but are now gone. That
+// findRemovedHeaders describes the custom webhook headers that were configured before but are now gone. That
 // can happen even when --header-file is given, since the file replaces all headers.
-func findDroppedHeaders(before, now []string) (settings []string) {
-	for _, name := range before {
-		if !slices.ContainsFunc(now, func(kept string) bool { return strings.EqualFold(kept, name) }) {
-			settings = append(settings, "the header "+name+" (--header-file)")
+func findRemovedHeaders(oldNames, newNames []string) (descriptions []string) {
+	for _, name := range oldNames {
+		if !slices.ContainsFunc(newNames, func(kept string) bool { return strings.EqualFold(kept, name) }) {
+			descriptions = append(descriptions, "the header "+name+" (--header-file)")
 		}
 	}
-	return settings
+	return descriptions
 }
 
 // isFlagSet reports whether the named flag appears on the command line.
@@ -96,9 +96,9 @@ func isFlagSet(command *kong.Context, flag string) bool {
 	return slices.ContainsFunc(command.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == flag })
 }
 
-// warnAboutDroppedSettings prints a warning for each setting that "push set" or "source set" has dropped. kind
+// warnAboutRemovedSettings prints a warning for each setting that "push set" or "source set" has dropped. kind
 // is "push" or "source".
-func warnAboutDroppedSettings(std *stdio, kind string, settings []string) {
+func warnAboutRemovedSettings(std *stdio, kind string, settings []string) {
 	for _, setting := range settings {
 		fmt.Fprintf(std.err, "oncelog: warning: the %s had %s, which is now dropped\n", kind, sanitizeLine(setting))
 	}

@@ -26,10 +26,10 @@ const (
 	partSelector       = "part:NAME"
 )
 
-// checkSelector returns an error unless a selector, such as body:/id, matches one of the allowed forms. The
+// validateFieldSelector returns an error unless a selector, such as body:/id, matches one of the allowed forms. The
 // error names the flag and the mistake.
-func checkSelector(flag, selector string, forms ...string) error {
-	if mistake := describeSelectorError(selector, forms); mistake != "" {
+func validateFieldSelector(flag, selector string, allowedForms ...string) error {
+	if mistake := describeSelectorError(selector, allowedForms); mistake != "" {
 		return fmt.Errorf("%s %q: %s", flag, selector, mistake)
 	}
 	return nil
@@ -69,8 +69,8 @@ type filterCondition string
 
 const onlyEqualsHint = "only = exists, as in body:/type=invoice.*"
 
-// check validates a filter condition such as body:/status=paid. The error names the flag and the mistake.
-func (c filterCondition) check(flag string) error {
+// validate validates a filter condition such as body:/status=paid. The error names the flag and the mistake.
+func (c filterCondition) validate(flag string) error {
 	selector, _, hasText := strings.Cut(string(c), "=")
 	mistake := describeSelectorError(selector, []string{keySelector, headerSelector, bodySelector})
 	if !hasText {

@@ -47,11 +47,11 @@ func FuzzPlaces(f *testing.F) {
 	f.Fuzz(func(t *testing.T, place string) {
 		settings := openapi.SourceSettings{Preset: "github", IdempotencyKeyFrom: place}
 		server := webhook.CheckSource(&openapi.SourceRequest{SourceSettings: settings, Secrets: []string{"secret"}})
-		if err := (&webhookSourceFlags{IdempotencyKeyFrom: place}).checkSelectors(); err != nil && server == nil {
+		if err := (&webhookSourceFlags{IdempotencyKeyFrom: place}).validateFieldSelectors(); err != nil && server == nil {
 			t.Errorf("a source may have it: %v", err)
 		}
 		_, server = push.NewTarget(openapi.PushRequest{URL: "https://example.org", Filter: map[string][]string{place: {"a"}}})
-		if err := filterCondition(place + "=a").check("--filter"); err != nil && server == nil && !strings.Contains(place, "=") {
+		if err := filterCondition(place + "=a").validate("--filter"); err != nil && server == nil && !strings.Contains(place, "=") {
 			t.Errorf("a push may have it: %v", err)
 		}
 	})

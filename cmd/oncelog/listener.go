@@ -18,14 +18,14 @@ type listener struct {
 
 // listen opens the server's main TCP socket. file is the path of --listen-file, and secure selects the URL
 // scheme https.
-func listen(ctx context.Context, address, file string, secure bool) (*listener, error) {
+func listen(ctx context.Context, address, urlFile string, useTLS bool) (*listener, error) {
 	var config net.ListenConfig
 	socket, err := config.Listen(ctx, "tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("%w (--listen or ONCELOG_LISTEN)", err)
 	}
-	l := &listener{Listener: socket, scheme: "http", urlFile: file}
-	if secure {
+	l := &listener{Listener: socket, scheme: "http", urlFile: urlFile}
+	if useTLS {
 		l.scheme = "https"
 	}
 	return l, nil

@@ -67,22 +67,22 @@ type producerConn struct {
 	headerSuffix   string // the part of the HTTP request head that follows the sequence number
 	body           []byte
 
-	nextSeq      int64          // sequence number of the next record to send
-	lastOffset   int64          // highest offset that the server has acknowledged, or -1
-	resendCredit float64        // grows by Load.Retries per batch; when it reaches 1, a batch is resent
-	acked        offsetChecksum // checksum of all acknowledged offsets, including the warm-up
-	stats        requestStats   // latencies and totals; only its count of rejections includes the warm-up
+	nextSeq      int64             // sequence number of the next record to send
+	lastOffset   int64             // highest offset that the server has acknowledged, or -1
+	resendCredit float64           // grows by Load.Retries per batch; when it reaches 1, a batch is resent
+	acked        offsetSetChecksum // checksum of all acknowledged offsets, including the warm-up
+	stats        requestStats      // latencies and totals; only its count of rejections includes the warm-up
 }
 
-// offsetChecksum summarizes a set of offsets in one partition by their count and their sum. Comparing the
+// offsetSetChecksum summarizes a set of offsets in one partition by their count and their sum. Comparing the
 // checksum of the acknowledged offsets with that of the stored range detects offsets that were skipped or
 // assigned twice.
-type offsetChecksum struct {
+type offsetSetChecksum struct {
 	records   int64
 	offsetSum uint64 // sum of the offsets, modulo 2^64
 }
 
-func (s *offsetChecksum) addRange(from, to int64) {
+func (s *offsetSetChecksum) addRange(from, to int64) {
 	s.records += to - from
 	for ; from < to; from++ {
 		s.offsetSum += uint64(from)
@@ -91,7 +91,7 @@ func (s *offsetChecksum) addRange(from, to int64) {
 
 // measureAppends runs the append workload for load.Duration, or until ctx is canceled. Besides the
 // measurements, it returns a checksum of the acknowledged offsets for each partition.
-func (t *Target) measureAppends(ctx context.Context, load *Load) (*Result, []offsetChecksum, error) {
+func (t *Target) measureAppends(ctx context.Context, load *Load) (*Result, []offsetSetChecksum, error) {
 	connections, err := t.connectProducers(ctx, load)
 	defer func() {
 		for _, c := range connections {
@@ -108,7 +108,7 @@ func (t *Target) measureAppends(ctx context.Context, load *Load) (*Result, []off
 	}
 	err = group.Wait()
 	took := max(min(time.Since(begin), load.Duration), 1)
-	stats, all := make([]requestStats, len(connections)), make([]offsetChecksum, t.Partitions)
+	stats, all := make([]requestStats, len(connections)), make([]offsetSetChecksum, t.Partitions)
 	for i, c := range connections {
 		stats[i] = c.stats
 		all[c.partition].records += c.acked.records
@@ -150,7 +150,7 @@ func (t *Target) connectProducers(ctx context.Context, load *Load) (all []*produ
 
 // requestBody returns the body that every append request sends, and its media type. The body is the raw value
 // if a batch holds one record, and a binary batch otherwise.
-func (l *Load) requestBody() (content []byte, media string) {
+func (l *Load) requestBody() (content []byte, contentType string) {
 	value := make([]byte, l.RecordBytes)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // ChaCha8.Read never returns an error
 	if l.BatchRecords == 1 {
@@ -241,8 +241,8 @@ func (c *producerConn) checkAppendResponse(response []byte, sentBefore bool) err
 
 // resendAsDuplicate resends an acknowledged batch, like a client that never received the response. The server
 // must return the original response, except with "duplicate":true.
-func (c *producerConn) resendAsDuplicate(response []byte) error {
-	want := bytes.Replace(response, []byte(`"duplicate":false`), []byte(`"duplicate":true`), 1)
+func (c *producerConn) resendAsDuplicate(firstResponse []byte) error {
+	want := bytes.Replace(firstResponse, []byte(`"duplicate":false`), []byte(`"duplicate":true`), 1)
 	got, _, err := c.sendWithRetry(time.Now())
 	if err == nil && c.checkResponses && !bytes.Equal(got, want) {
 		err = fmt.Errorf("%w to a batch that was sent again: %.500s; it should be %.500s", errWrongResponse, got, want)

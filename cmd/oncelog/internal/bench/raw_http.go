@@ -30,12 +30,12 @@ type rawHTTPConn struct {
 
 // dial opens a TCP or TLS connection to the target server. media is the Content-Type of all requests on the
 // connection.
-func dial(ctx context.Context, t *Target, media string) (*rawHTTPConn, error) {
+func dial(ctx context.Context, t *Target, contentType string) (*rawHTTPConn, error) {
 	u, err := url.Parse(t.URL)
 	if err != nil {
 		return nil, err
 	}
-	c := &rawHTTPConn{pathPrefix: strings.TrimRight(u.EscapedPath(), "/"), commonHeaders: "Host: " + u.Host + "\r\nContent-Type: " + media + "\r\n"}
+	c := &rawHTTPConn{pathPrefix: strings.TrimRight(u.EscapedPath(), "/"), commonHeaders: "Host: " + u.Host + "\r\nContent-Type: " + contentType + "\r\n"}
 	if t.Token != "" {
 		c.commonHeaders += "Authorization: Bearer " + t.Token + "\r\n"
 	}

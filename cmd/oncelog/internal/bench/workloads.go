@@ -14,10 +14,10 @@ import (
 // errNoMoreWork is returned by a benchmark step to stop its connection's loop without failing the benchmark.
 var errNoMoreWork = errors.New("nothing is left to do")
 
-// measureRepeatedly opens the given number of connections, and calls step in a loop on each of them,
+// runBenchmarkLoop opens the given number of connections, and calls step in a loop on each of them,
 // concurrently. A loop stops when duration has elapsed, ctx is canceled, or step returns errNoMoreWork. Each
 // step is measured as one request with one record.
-func (t *Target) measureRepeatedly(ctx context.Context, connections int, duration time.Duration, step func(conn *rawHTTPConn, n int) error) (*Result, error) {
+func (t *Target) runBenchmarkLoop(ctx context.Context, connections int, duration time.Duration, step func(conn *rawHTTPConn, n int) error) (*Result, error) {
 	conns, stats := make([]*rawHTTPConn, connections), make([]requestStats, connections)
 	for n := range conns {
 		conn, err := dial(ctx, t, "application/json")
@@ -50,10 +50,10 @@ func (t *Target) measureRepeatedly(ctx context.Context, connections int, duratio
 
 // sendJSON sends a request with a JSON body and returns the response body. It returns an error if the status
 // code differs from want.
-func (conn *rawHTTPConn) sendJSON(method, path string, body []byte, want int) ([]byte, error) {
+func (conn *rawHTTPConn) sendJSON(method, path string, body []byte, wantStatus int) ([]byte, error) {
 	head := fmt.Appendf(nil, "%s %s%s HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n", method, conn.pathPrefix, path, conn.commonHeaders, len(body))
 	status, response, err := conn.roundTrip(head, body)
-	if err == nil && status != want {
+	if err == nil && status != wantStatus {
 		err = fmt.Errorf("%s %s was refused: status %d: %.500s", method, path, status, response)
 	}
 	return response, err
@@ -65,7 +65,7 @@ func (conn *rawHTTPConn) sendJSON(method, path string, body []byte, want int) ([
 func (t *Target) ClaimAndCommit(ctx context.Context, consumer string, load *Load) (*Result, error) {
 	path := "/topics/" + t.Topic + "/consumers/" + consumer
 	committed := make([]atomic.Int64, t.Partitions)
-	return t.measureRepeatedly(ctx, load.Connections, load.Duration, func(conn *rawHTTPConn, n int) error {
+	return t.runBenchmarkLoop(ctx, load.Connections, load.Duration, func(conn *rawHTTPConn, n int) error {
 		response, err := conn.sendJSON(http.MethodPost, path+"/claim", fmt.Appendf(nil, `{"member":"w%d","limit":1}`, n), http.StatusOK)
 		if err != nil {
 			return err
@@ -96,7 +96,7 @@ func (s *Topics) topicName(n int64) string { return fmt.Sprintf("%s%06d", s.Pref
 // creating maxTopics topics.
 func (t *Target) CreateTopics(ctx context.Context, s *Topics, maxTopics int64, load *Load) (*Result, error) {
 	defer func() { s.created.Store(min(s.created.Load(), maxTopics)) }()
-	return t.measureRepeatedly(ctx, load.Connections, load.Duration, func(conn *rawHTTPConn, _ int) error {
+	return t.runBenchmarkLoop(ctx, load.Connections, load.Duration, func(conn *rawHTTPConn, _ int) error {
 		n := s.created.Add(1)
 		if n > maxTopics {
 			return errNoMoreWork
@@ -109,7 +109,7 @@ func (t *Target) CreateTopics(ctx context.Context, s *Topics, maxTopics int64, l
 // DeleteTopics deletes the topics that CreateTopics has created.
 func (t *Target) DeleteTopics(ctx context.Context, s *Topics) error {
 	const connections, long = 4, 24 * time.Hour
-	_, err := t.measureRepeatedly(ctx, connections, long, func(conn *rawHTTPConn, _ int) error {
+	_, err := t.runBenchmarkLoop(ctx, connections, long, func(conn *rawHTTPConn, _ int) error {
 		n := s.created.Add(-1) + 1
 		if n <= 0 {
 			return errNoMoreWork

@@ -86,7 +86,7 @@ func (c *matchClassifier) bestMatch(r *producer.Stored) (search.Match, Ruling) {
 	for _, field := range fields {
 		for _, text := range c.searchTerms {
 			for m := range text.Matches(field) {
-				if best = c.classifyNextMatch(best, &m); best == Matching {
+				if best = c.updateClassification(best, &m); best == Matching {
 					return m, best
 				}
 			}
@@ -95,13 +95,13 @@ func (c *matchClassifier) bestMatch(r *producer.Stored) (search.Match, Ruling) {
 	return search.Match{}, best
 }
 
-// classifyNextMatch updates a record's classification so far, earlier, with one more match. A record can have a
+// updateClassification updates a record's classification so far, earlier, with one more match. A record can have a
 // match at every byte, so the function skips the checks that cannot change the result.
-func (c *matchClassifier) classifyNextMatch(earlier Ruling, m *search.Match) Ruling {
+func (c *matchClassifier) updateClassification(bestSoFar Ruling, m *search.Match) Ruling {
 	switch {
 	case c.whereOnly, c.partial && !m.Accented(), !c.partial && !m.Partial():
 		return Matching
-	case c.partial, earlier < Adjoining && m.Accented():
+	case c.partial, bestSoFar < Adjoining && m.Accented():
 		return Accented
 	}
 	return Adjoining
@@ -153,8 +153,8 @@ func (t *Tally) merge(next *Tally) {
 	t.Samples = append(t.Samples, next.Samples[:min(len(next.Samples), maxSamples-len(t.Samples))]...)
 }
 
-// addPage classifies and counts one page of search results, and returns the records that should be erased.
-func (t *Tally) addPage(classifier *matchClassifier, partition int, page *openapi.RecordList) (toErase []openapi.StoredRecord, err error) {
+// countSearchResults classifies and counts one page of search results, and returns the records that should be erased.
+func (t *Tally) countSearchResults(classifier *matchClassifier, partition int, page *openapi.RecordList) (toErase []openapi.StoredRecord, err error) {
 	t.Searched += page.Searched
 	for i := range page.Records {
 		r := &page.Records[i]

@@ -42,10 +42,10 @@ func (e *Eraser) startProgress(title string, total int64) (end func()) {
 }
 
 // advanceProgress adds a number of searched offsets to the progress bar.
-func (e *Eraser) advanceProgress(offsets int64) {
+func (e *Eraser) advanceProgress(offsetsSearched int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.searched += offsets
+	e.searched += offsetsSearched
 	e.showProgress(e.searched, e.total)
 }
 

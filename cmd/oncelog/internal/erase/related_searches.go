@@ -63,8 +63,8 @@ func localeCaseVariants(text string) (spellings []string) {
 }
 
 // matchesWholeString reports whether the search term t matches spelling from start to end.
-func matchesWholeString(t *search.Text, spelling string) bool {
-	for m := range t.Matches([]byte(spelling)) {
+func matchesWholeString(term *search.Text, text string) bool {
+	for m := range term.Matches([]byte(text)) {
 		if len(m.Before)+len(m.After) == 0 {
 			return true
 		}
@@ -73,25 +73,25 @@ func matchesWholeString(t *search.Text, spelling string) bool {
 }
 
 // countMatches returns how many of the records match the related search l and have an offset less than before.
-func (l *Lead) countMatches(records []openapi.StoredRecord, before int64) (n int64, err error) {
+func (l *Lead) countMatches(records []openapi.StoredRecord, endOffset int64) (n int64, err error) {
 	classifier := newMatchClassifier(l.Search)
 	for i := range records {
 		matches, err := classifier.shouldErase(&records[i])
 		if err != nil {
 			return 0, err
 		}
-		if matches && records[i].Offset < before {
+		if matches && records[i].Offset < endOffset {
 			n++
 		}
 	}
 	return n, nil
 }
 
-// countRelatedMatches runs the related search l on a partition, and counts the matching records below
+// countSuggestedSearchMatches runs the related search l on a partition, and counts the matching records below
 // p.NextOffset.
-func (r *Run) countRelatedMatches(ctx context.Context, l *Lead, p *openapi.Partition) (found int64, err error) {
-	err = r.searchPartition(ctx, r.newPageFetcher(l.Search), p, &searchPosition{}, func(page *openapi.RecordList) error {
-		n, err := l.countMatches(page.Records, p.NextOffset)
+func (r *Run) countSuggestedSearchMatches(ctx context.Context, suggestion *Lead, p *openapi.Partition) (found int64, err error) {
+	err = r.searchPartition(ctx, r.newSearchPageFetcher(suggestion.Search), p, &searchPosition{}, func(page *openapi.RecordList) error {
+		n, err := suggestion.countMatches(page.Records, p.NextOffset)
 		found += n
 		return err
 	})

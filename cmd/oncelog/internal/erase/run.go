@@ -29,10 +29,10 @@ type Search struct {
 // of a topic.
 type Run struct {
 	*Eraser
-	criteria   Search
-	find       pageFetcher // fetches a page of the records that match the user's search
-	topicNames []string    // the topics to search, or nil for all topics
-	leads      []*Lead
+	criteria        Search
+	find            searchPageFetcher // fetches a page of the records that match the user's search
+	topicNames      []string          // the topics to search, or nil for all topics
+	relatedSearches []*Lead
 
 	affectedTopics    map[string]bool                // names of the topics that contain matching records
 	resumeAt          map[partitionID]searchPosition // where the next search pass starts in each partition
@@ -46,9 +46,9 @@ type partitionID struct {
 	number  int
 }
 
-// partitionSearch is the state of one search pass over one partition. The pass ends at the partition's
+// partitionSearchState is the state of one search pass over one partition. The pass ends at the partition's
 // NextOffset as of the start of the pass.
-type partitionSearch struct {
+type partitionSearchState struct {
 	openapi.Partition
 	id    partitionID
 	at    searchPosition // where this search pass starts; after the pass, where the next one starts
@@ -58,12 +58,12 @@ type partitionSearch struct {
 // NewRun prepares to search the given topics for records to erase. If topics is empty, all topics are searched.
 func (e *Eraser) NewRun(s Search, topics []string) *Run {
 	return &Run{
-		Eraser: e, find: e.newPageFetcher(s), criteria: s, topicNames: slices.Compact(slices.Sorted(slices.Values(topics))),
+		Eraser: e, find: e.newSearchPageFetcher(s), criteria: s, topicNames: slices.Compact(slices.Sorted(slices.Values(topics))),
 		affectedTopics: map[string]bool{}, resumeAt: map[partitionID]searchPosition{}, corruptPartitions: map[string]bool{},
 	}
 }
 
-func (e *Eraser) newPageFetcher(s Search) pageFetcher {
+func (e *Eraser) newSearchPageFetcher(s Search) searchPageFetcher {
 	return func(ctx context.Context, p *openapi.Partition, read producer.Read) (openapi.RecordList, error) {
 		read.Where, read.Contains = producer.Where(s.Where...), s.Contains
 		// Request base64 to get the exact stored bytes, so that the client rechecks the same data that the
@@ -83,14 +83,14 @@ func (r *Run) Preview(ctx context.Context, leads []*Lead) (tallies []*Tally, err
 	if err != nil {
 		return nil, err
 	}
-	r.leads = leads
+	r.relatedSearches = leads
 	byTopic := map[string]*Tally{}
 	for i := range topics {
 		t := &Tally{Topic: topics[i].Name}
 		tallies, byTopic[t.Topic] = append(tallies, t), t
 	}
-	partitions, err := r.forEachPartition(ctx, "searching", topics, 1+len(leads), func(t *partitionSearch) error {
-		return r.previewPartition(ctx, &t.Partition, &t.at, &t.tally)
+	partitions, err := r.forEachPartition(ctx, "searching", topics, 1+len(leads), func(t *partitionSearchState) error {
+		return r.countMatchesInPartition(ctx, &t.Partition, &t.at, &t.tally)
 	})
 	for _, t := range partitions {
 		byTopic[t.Topic].merge(&t.tally)
@@ -98,28 +98,28 @@ func (r *Run) Preview(ctx context.Context, leads []*Lead) (tallies []*Tally, err
 	return tallies, err
 }
 
-// previewPartition counts the matches of the user's search and of the related searches in one partition. If
+// countMatchesInPartition counts the matches of the user's search and of the related searches in one partition. If
 // there is a match, it leaves *at at the start of the first page that contains one, so that the erase pass can
 // skip the earlier pages.
-func (r *Run) previewPartition(ctx context.Context, p *openapi.Partition, at *searchPosition, t *Tally) error {
-	others := make([]int64, len(r.leads))
-	for i, l := range r.leads {
+func (r *Run) countMatchesInPartition(ctx context.Context, p *openapi.Partition, at *searchPosition, t *Tally) error {
+	others := make([]int64, len(r.relatedSearches))
+	for i, l := range r.relatedSearches {
 		var err error
 		// Corrupt records are ignored here, because the main search of this partition reports them.
-		if others[i], err = r.countRelatedMatches(ctx, l, p); err != nil && !errors.Is(err, producer.CodeRecordsDamaged) {
+		if others[i], err = r.countSuggestedSearchMatches(ctx, l, p); err != nil && !errors.Is(err, producer.CodeRecordsDamaged) {
 			return err
 		}
 	}
 	var firstMatch *searchPosition
 	classifier := newMatchClassifier(r.criteria)
 	err := r.searchPartition(ctx, r.find, p, at, func(page *openapi.RecordList) error {
-		toErase, err := t.addPage(classifier, p.Partition, page)
+		toErase, err := t.countSearchResults(classifier, p.Partition, page)
 		if len(toErase) > 0 && firstMatch == nil {
 			firstMatch = new(*at)
 		}
 		// A related search should count only additional records. The read API cannot exclude the main search's
 		// matches, so subtract the records that both searches find.
-		for i, l := range r.leads {
+		for i, l := range r.relatedSearches {
 			if others[i] > 0 && err == nil {
 				var shared int64
 				shared, err = l.countMatches(toErase, p.NextOffset)
@@ -133,7 +133,7 @@ func (r *Run) previewPartition(ctx context.Context, p *openapi.Partition, at *se
 	if firstMatch != nil {
 		*at, r.affectedTopics[p.Topic] = *firstMatch, true
 	}
-	for i, l := range r.leads {
+	for i, l := range r.relatedSearches {
 		l.Others += max(others[i], 0)
 	}
 	return err
@@ -145,7 +145,7 @@ func (r *Run) EraseAll(ctx context.Context) error {
 	for _, title := range []string{"erasing", "erasing new records"} {
 		topics, err := r.topicsToSearch(ctx, false)
 		if err == nil {
-			_, err = r.forEachPartition(ctx, title, topics, 1, func(t *partitionSearch) error {
+			_, err = r.forEachPartition(ctx, title, topics, 1, func(t *partitionSearchState) error {
 				erased, err := r.searchAndErase(ctx, r.find, &t.Partition, &t.at, newMatchClassifier(r.criteria).shouldErase)
 				r.mu.Lock()
 				defer r.mu.Unlock()
@@ -204,8 +204,8 @@ func (r *Run) checkAdminPermission(ctx context.Context, topics []openapi.Topic) 
 // order. Each partition resumes where the previous call left it. passes is the number of times that work scans
 // a partition, and only scales the progress bar.
 func (r *Run) forEachPartition(
-	ctx context.Context, title string, topics []openapi.Topic, passes int, work func(*partitionSearch) error,
-) ([]*partitionSearch, error) {
+	ctx context.Context, title string, topics []openapi.Topic, passes int, work func(*partitionSearchState) error,
+) ([]*partitionSearchState, error) {
 	partitions, err := r.describePartitions(ctx, topics)
 	if err != nil {
 		return nil, err
@@ -217,7 +217,7 @@ func (r *Run) forEachPartition(
 	}
 	end := r.startProgress(title, total)
 	defer end()
-	err = fanout.Each(ctx, partitions, func(t *partitionSearch) error { return r.handlePartitionError(t.Topic, t.id.number, work(t)) })
+	err = fanout.Each(ctx, partitions, func(t *partitionSearchState) error { return r.handlePartitionError(t.Topic, t.id.number, work(t)) })
 	for _, t := range partitions {
 		r.resumeAt[t.id] = t.at
 	}
@@ -226,13 +226,13 @@ func (r *Run) forEachPartition(
 
 // describePartitions fetches the current offsets of all partitions of the topics. It omits partitions that have
 // been deleted or are unavailable because of corruption.
-func (r *Run) describePartitions(ctx context.Context, topics []openapi.Topic) (all []*partitionSearch, err error) {
+func (r *Run) describePartitions(ctx context.Context, topics []openapi.Topic) (all []*partitionSearchState, err error) {
 	for i := range topics {
 		for number := range topics[i].Partitions {
-			all = append(all, &partitionSearch{Partition: openapi.Partition{Topic: topics[i].Name}, id: partitionID{topics[i].ID, number}})
+			all = append(all, &partitionSearchState{Partition: openapi.Partition{Topic: topics[i].Name}, id: partitionID{topics[i].ID, number}})
 		}
 	}
-	all, err = fanout.Map(ctx, all, func(t *partitionSearch) (*partitionSearch, error) {
+	all, err = fanout.Map(ctx, all, func(t *partitionSearchState) (*partitionSearchState, error) {
 		topic := t.Topic
 		if err := r.Retry(ctx, func() (err error) {
 			t.Partition, err = r.Client.Partition(ctx, topic, t.id.number)
@@ -243,7 +243,7 @@ func (r *Run) describePartitions(ctx context.Context, topics []openapi.Topic) (a
 		t.Segments = nil // drop the unused segment list, which takes much memory for a large partition
 		return t, nil
 	})
-	return slices.DeleteFunc(all, func(t *partitionSearch) bool { return t == nil }), err
+	return slices.DeleteFunc(all, func(t *partitionSearchState) bool { return t == nil }), err
 }
 
 // handlePartitionError returns err, with the partition's name added, if the error should abort the command. It

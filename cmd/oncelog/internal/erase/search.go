@@ -9,8 +9,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// pageFetcher fetches one page of search results from a partition.
-type pageFetcher func(ctx context.Context, p *openapi.Partition, read producer.Read) (openapi.RecordList, error)
+// searchPageFetcher fetches one page of search results from a partition.
+type searchPageFetcher func(ctx context.Context, p *openapi.Partition, read producer.Read) (openapi.RecordList, error)
 
 // searchPosition is the point at which the search of a partition continues. The zero value is the start of the
 // partition.
@@ -27,7 +27,7 @@ func (pos searchPosition) remainingOffsets(p *openapi.Partition) int64 {
 // searchPartition calls visit for each page of search results from the position *at up to p.NextOffset. It
 // advances *at past a page only after visit has returned. The last page may include records beyond
 // p.NextOffset.
-func (e *Eraser) searchPartition(ctx context.Context, find pageFetcher, p *openapi.Partition, at *searchPosition, visit func(*openapi.RecordList) error) error {
+func (e *Eraser) searchPartition(ctx context.Context, find searchPageFetcher, p *openapi.Partition, at *searchPosition, visit func(*openapi.RecordList) error) error {
 	for at.remainingOffsets(p) > 0 {
 		var page openapi.RecordList
 		err := e.Retry(ctx, func() (err error) {
@@ -59,7 +59,7 @@ func (e *Eraser) searchPartition(ctx context.Context, find pageFetcher, p *opena
 // many it erased. It batches the offsets from many pages into one erase request, because each request costs the
 // server a disk write.
 func (e *Eraser) searchAndErase(
-	ctx context.Context, find pageFetcher, p *openapi.Partition, at *searchPosition, shouldErase func(*openapi.StoredRecord) (bool, error),
+	ctx context.Context, find searchPageFetcher, p *openapi.Partition, at *searchPosition, shouldErase func(*openapi.StoredRecord) (bool, error),
 ) (erased int, err error) {
 	var found openapi.EraseRequest
 	flush := func() error {

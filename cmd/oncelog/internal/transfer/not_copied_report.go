@@ -41,12 +41,12 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 	var hidden []string
 	var looking sync.WaitGroup
 	if c.allTopics {
-		looking.Go(func() { hidden = c.hiddenTopicsWarning(ctx) })
+		looking.Go(func() { hidden = c.inaccessibleTopicsWarning(ctx) })
 	}
-	topics, err := fanout.Map(ctx, c.topics, func(t topicPair) (topicComparer, error) {
+	topics, err := fanout.Map(ctx, c.topics, func(t sourceAndTargetTopic) (topicComparer, error) {
 		s := topicComparer{source: c.Source, target: c.Target, capabilities: limits.Capabilities}
 		s.compareSettings(&t)
-		isAdmin := s.reportWebhookSource(ctx, t.from.Name)
+		isAdmin := s.reportUncopiedWebhook(ctx, t.from.Name)
 		s.compareConsumers(ctx, &t, isAdmin)
 		s.forbidden = !isAdmin
 		return s, s.rateLimitErr
@@ -70,9 +70,9 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 	return s
 }
 
-// hiddenTopicsWarning returns a warning line if the token may be unable to see some of the source's topics, and
+// inaccessibleTopicsWarning returns a warning line if the token may be unable to see some of the source's topics, and
 // nil if it sees them all.
-func (c *Copier) hiddenTopicsWarning(ctx context.Context) []string {
+func (c *Copier) inaccessibleTopicsWarning(ctx context.Context) []string {
 	var all bool
 	ask := func() (err error) { all, err = inventory.SeesAllTopics(ctx, c.Source); return err }
 	// The single request goes through fanout.All to get its retries, because the other checks may have
@@ -108,7 +108,7 @@ func (tc *topicComparer) reportCheckFailed(topic, what string, err error) {
 }
 
 // compareSettings reports the settings that differ between a source topic and its copy.
-func (tc *topicComparer) compareSettings(t *topicPair) {
+func (tc *topicComparer) compareSettings(t *sourceAndTargetTopic) {
 	from, to := t.from.TopicSettings, t.to.TopicSettings
 	if from.MaxProducers == store.DefaultConfig().MaxProducers && to.MaxProducers > from.MaxProducers {
 		// Kafka does not limit the number of producers. A higher limit on the target is not worth reporting if
@@ -129,9 +129,9 @@ func (tc *topicComparer) compareSettings(t *topicPair) {
 	}
 }
 
-// reportWebhookSource reports the topic's inbound webhook, if it has one, as not copied. It returns false if
+// reportUncopiedWebhook reports the topic's inbound webhook, if it has one, as not copied. It returns false if
 // the request was rejected because the token lacks the admin scope, and true otherwise.
-func (tc *topicComparer) reportWebhookSource(ctx context.Context, topic string) (isAdmin bool) {
+func (tc *topicComparer) reportUncopiedWebhook(ctx context.Context, topic string) (authorized bool) {
 	if !slices.Contains(tc.capabilities, "hooks") {
 		return true
 	}
@@ -150,7 +150,7 @@ func (tc *topicComparer) reportWebhookSource(ctx context.Context, topic string) 
 // compareConsumers reports a topic's pushes (outbound webhooks), and the consumers that are missing on the
 // target, have lag, or have unresolved dead letters. A missing consumer is reported even if it has caught up,
 // because its workers would receive all records again from the target.
-func (tc *topicComparer) compareConsumers(ctx context.Context, t *topicPair, isAdmin bool) {
+func (tc *topicComparer) compareConsumers(ctx context.Context, t *sourceAndTargetTopic, isAdmin bool) {
 	topic := t.from.Name
 	var onTarget []openapi.ConsumerSummary
 	var targetErr error
@@ -165,7 +165,7 @@ func (tc *topicComparer) compareConsumers(ctx context.Context, t *topicPair, isA
 	}
 	for i := range all {
 		c := &all[i]
-		if c.Name == copyConsumerName(t.from, t.to) {
+		if c.Name == progressConsumerName(t.from, t.to) {
 			if c.Lag > 0 {
 				tc.reportNotCopied(topic, "records that arrived during this run; run the command again")
 			}
@@ -180,13 +180,13 @@ func (tc *topicComparer) compareConsumers(ctx context.Context, t *topicPair, isA
 			tc.reportNotCopied(topic, "the consumer %s has a lag of %d", c.Name, c.Lag)
 		}
 		if isAdmin && slices.Contains(tc.capabilities, "dead-letters") {
-			tc.reportOpenDeadLetters(ctx, topic, c.Name)
+			tc.reportUnresolvedDeadLetters(ctx, topic, c.Name)
 		}
 	}
 }
 
-// reportOpenDeadLetters adds a line to the report if the consumer has unresolved dead letters on the source.
-func (tc *topicComparer) reportOpenDeadLetters(ctx context.Context, topic, consumer string) {
+// reportUnresolvedDeadLetters adds a line to the report if the consumer has unresolved dead letters on the source.
+func (tc *topicComparer) reportUnresolvedDeadLetters(ctx context.Context, topic, consumer string) {
 	list, err := tc.source.DeadLetters(ctx, topic, consumer, producer.Page{Limit: 1})
 	if err == nil && !list.Complete {
 		err = errors.New("the server has not read all of them")
