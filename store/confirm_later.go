@@ -12,7 +12,8 @@ func ConfirmLater(ctx context.Context) context.Context {
 	return context.WithValue(ctx, deferReplicationWaitContextKey{}, true)
 }
 
-// ConfirmsLater reports whether ctx comes from [ConfirmLater].
+// ConfirmsLater reports whether ctx comes from [ConfirmLater], which lets PutSetting return before the setting
+// is replicated.
 func ConfirmsLater(ctx context.Context) bool {
 	return ctx.Value(deferReplicationWaitContextKey{}) != nil
 }

@@ -2,17 +2,18 @@ package store
 
 import "github.com/oncelog/oncelog/store/offsets"
 
-// Past is a consumer's history of handled offsets in a partition. The committed offset alone cannot distinguish
-// a record that was processed from one that a seek skipped. The zero value means that no history is available.
+// Past records which offsets of a partition a consumer has actually processed. The committed offset alone
+// cannot distinguish a record that was processed from one that a seek skipped. The zero value means that no
+// history is available.
 type Past struct {
-	// Kept reports whether the history of handled offsets is available. It is false if the engine does not
-	// track it, or has not started to because an older release wrote this position.
+	// Kept reports whether the engine has recorded which offsets the consumer processed. It is false if the
+	// engine lacks that feature, or if the consumer's position was last written by an older release.
 	Kept bool
 	// Handled holds the offsets that the consumer has processed, even if it was rewound afterwards. Offsets
 	// that are in [ConsumerPosition.Done] may be omitted.
 	Handled offsets.Set
-	// From is the lowest offset for which Handled is complete. It increases when the engine drops the oldest
-	// ranges to keep Handled small.
+	// From is the offset from which the history of processed offsets (Handled) is complete. It increases when
+	// the engine drops the oldest ranges to keep the history small.
 	From int64
 }
 

@@ -14,5 +14,6 @@ func RandomID(ctx context.Context) context.Context {
 	return context.WithValue(ctx, randomProducerIDContextKey{}, true)
 }
 
-// WantsRandomID reports whether ctx comes from [RandomID].
+// WantsRandomID reports whether ctx comes from [RandomID], which asks for a random producer ID instead of the
+// next consecutive one.
 func WantsRandomID(ctx context.Context) bool { return ctx.Value(randomProducerIDContextKey{}) != nil }

@@ -55,13 +55,15 @@ type BatchHeader struct {
 	Producer   *ProducerSeq
 	AppendedAt time.Time
 	CRC        uint32 // CRC32C of the encoded batch
-	// Digest is the payload hash that the duplicate check compared for an idempotent batch, or zero if it is
-	// unknown. It also covers offset commits in the same write; see [Unit.Committed].
+	// Digest is the payload hash of an idempotent batch, which tells a true retry from different records with
+	// the same sequence numbers. It is zero if unknown. The hash includes any offset commits in the same write;
+	// see [Unit.Committed].
 	Digest sequence.Digest
-	// Erased is the number of erased records in the batch. [Partitions.Headers] lists a partly erased batch as
-	// it was appended, but without its CRC. [Engine.Read] returns each contiguous run of remaining records as a
-	// separate batch; see [BatchHeader.Part]. If a trim ends inside a batch, an [Eraser] counts the trimmed
-	// records as erased.
+	// Erased is the number of the batch's records that were deleted individually; see [Eraser]. In engines that
+	// can erase, it includes records removed by a trim that ended inside the batch.
+	//
+	// [Partitions.Headers] lists a partly erased batch as it was appended, but without its CRC. [Engine.Read]
+	// returns each contiguous run of remaining records as a separate batch; see [BatchHeader.Part].
 	Erased int32
 }
 
@@ -87,9 +89,11 @@ type Bounds struct {
 	// OpenedMs is when the engine was opened, on the same clock. Both are in Unix milliseconds, and are 0 if
 	// the engine does not report them.
 	LastArrivalMs, OpenedMs int64
-	// FirstArrivalSinceOpenMs is the arrival time of the first record that the topic has received since the engine was
-	// opened. It is 0 if there is none, or if the engine does not say. A cursor with a time between this and LastArrivalMs
-	// was issued after the last startup, so the server need not check it for a rollback of the disk.
+	// FirstArrivalSinceOpenMs is the arrival time of the topic's first record since the engine was opened, or 0
+	// if there is none or it is unknown.
+	//
+	// The server uses it to skip a check for disk rollbacks. A reader's cursor (resume token) with a timestamp
+	// between this time and LastArrivalMs was issued since startup, so no rollback can have invalidated it.
 	FirstArrivalSinceOpenMs int64
 }
 
@@ -103,8 +107,9 @@ type EndedHistory struct {
 	End int64 // first offset that was lost in the restore
 }
 
-// Continues reports whether a reader that reached offset on the timeline identified by history can safely
-// resume. That is the case if no restore from a backup since then has lost any record before offset.
+// Continues reports whether a reader can safely resume at offset, which is the case unless a restore from a
+// backup has since lost records before that offset. history is the value that [Bounds.History] had when the
+// reader got the offset.
 func (b *Bounds) Continues(history uint32, offset int64) bool {
 	for i := len(b.Ended) - 1; i >= 0 && history != b.History; i-- {
 		if offset > b.Ended[i].End {
@@ -114,7 +119,7 @@ func (b *Bounds) Continues(history uint32, offset int64) bool {
 			return true
 		}
 	}
-	return history == b.History || offset == 0 // offset 0 is always valid, as no record precedes it
+	return history == b.History || offset == 0 // a reader at offset 0 has read nothing that a restore could lose
 }
 
 // PartitionInfo describes a partition.

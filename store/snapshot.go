@@ -21,7 +21,7 @@ type Snapshot struct {
 	CreatedAt time.Time
 	Reason    SnapshotReason
 	Producers int    // number of live producers
-	Bytes     int64  // stored size
+	Bytes     int64  // size of the stored snapshot
 	CRC       uint32 // CRC32C of the stored bytes
 }
 

@@ -8,7 +8,7 @@ type Stats struct {
 	CommitNanos int64 // total time of the commits
 	CommitTimes Durations
 	StoreBytes  int64 // size of the store on disk
-	FreeBytes   int64 // part of StoreBytes that new data can use
+	FreeBytes   int64 // unused space inside the store's files, which new data can reuse
 	DiskFree    int64 // free space on the store's file system in bytes, or −1 if unknown
 
 	// AllocatedBytes is the disk space that the files actually occupy. It is less than StoreBytes once free
@@ -16,8 +16,8 @@ type Stats struct {
 	// are 0 if unknown.
 	AllocatedBytes int64
 	RecordBytes    int64
-	// ReturnedBytes is the part of FreeBytes that has been released to the file system, and is therefore also
-	// counted in DiskFree.
+	// ReturnedBytes is the unused space inside the store's files that has been released to the file system by
+	// hole punching. Both FreeBytes and DiskFree include it.
 	ReturnedBytes int64
 
 	// OutOfService is the number of partitions that are offline because their stored data is corrupt. A topic

@@ -13,7 +13,7 @@ import (
 //
 // Deprecated: Use [github.com/oncelog/oncelog/store/fair.Gate], which also enforces a limit across all keys.
 type Turns[K comparable] struct {
-	semaphores sync.Map // K → weak.Pointer[semaphore.Weighted]
+	semaphores sync.Map // maps each key to a weak pointer to its semaphore.Weighted
 }
 
 // Of returns the semaphore for key, creating it if necessary. size must be the same in every call for one key.

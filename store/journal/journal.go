@@ -60,8 +60,9 @@ type Journal struct {
 	activeFile  int    // index of the file that receives the next write
 	writeOffset int64  // byte offset of the next write in the active file
 
-	// checkpointGroups holds the newest commit group number at the start of each of the last two checkpoints,
-	// older first. It determines when a log file may be overwritten.
+	// checkpointGroups holds the log's position (the value of lastGroup) at the start of each of the last two
+	// checkpoints, older first. A log file may be overwritten only when both checkpoints include all of its
+	// entries.
 	checkpointGroups [2]uint64
 }
 
@@ -158,8 +159,9 @@ func (j *Journal) replay(after uint64, fn func(group uint64, payload []byte) err
 		return after, readErr
 	}
 	newest := frames[len(frames)-1]
-	// The log may end one commit group before the database does. Its last frame may be corrupt, which is
-	// harmless if the database already contains that group.
+	// A write-ahead log that ends before the database's last commit group is out of date. Tolerate a difference
+	// of one group: the log's last frame may just be corrupt, which is harmless because the database contains
+	// that group.
 	if newest.group+1 < after {
 		return after, fmt.Errorf("%w: it ends with group %d, but the database goes up to group %d", ErrDamaged, newest.group, after)
 	}
@@ -191,8 +193,8 @@ func (j *Journal) replay(after uint64, fn func(group uint64, payload []byte) err
 	if _, err := j.readPayload(newest); err != nil {
 		return j.lastGroup, err
 	}
-	// Rewrite the last frame directly. writeAndSync would invalidate the frame on a full disk, and so destroy a
-	// commit that may have been acknowledged.
+	// Write the last frame again, in case its original sync failed. Avoid writeAndSync here: on a full disk it
+	// zeroes the frame, which would destroy a commit that may have been acknowledged.
 	if _, err := j.files[newest.file].WriteAt(j.buf[:frameSize(newest.payloadLen)], newest.off); err != nil {
 		return j.lastGroup, err
 	}
@@ -254,8 +256,8 @@ func (j *Journal) Claim(n int) error {
 // Turn rotates the write-ahead log to its next file. Call it once at the start of each checkpoint, after the
 // previous checkpoint has completed. Do not call it again when a checkpoint is retried.
 //
-// Turn skips the rotation if the next file still holds commit groups that the second-newest checkpoint does not
-// cover, which can happen after startup.
+// Turn skips the rotation if nothing has been written since the last one. It also skips it if the next file is
+// still needed to recover from the second-newest checkpoint, which can happen after startup.
 func (j *Journal) Turn() error {
 	if j.writeErr != nil {
 		return j.writeErr

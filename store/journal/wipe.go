@@ -26,8 +26,9 @@ func (j *Journal) Wiping() bool {
 	return false
 }
 
-// Wiper returns a function that zeroes the log files that StartWiping has marked and that the current
-// checkpoint makes obsolete.
+// Wiper returns a function that zeroes obsolete write-ahead log files, so that deleted records do not linger in
+// them. It covers the files that [Journal.StartWiping] has marked and that recovery will not need after the
+// current checkpoint.
 //
 // Call Wiper at the start of a checkpoint, after [Journal.Turn] has rotated the log. Call the returned function
 // after the checkpoint has completed and before the next Turn. It may run concurrently with Write. If it
@@ -35,8 +36,8 @@ func (j *Journal) Wiping() bool {
 func (j *Journal) Wiper() func() error {
 	var obsolete []*logFile
 	for i, f := range j.files {
-		// Never wipe the file with the newest frame, even if a checkpoint covers it. Recovery would find only
-		// stale frames in the active file, and report that the log ends before the database does.
+		// Never zero the file with the newest log entry, even if that entry is checkpointed. Recovery would
+		// find only older entries, and would reject the write-ahead log as older than the database.
 		if f.needsWipe.Load() && i != j.activeFile && f.lastGroup <= j.checkpointGroups[0] && f.lastGroup < j.lastGroup {
 			obsolete = append(obsolete, f)
 		}

@@ -17,8 +17,8 @@ import (
 
 const basePrefix = "base/"
 
-// A baseBackup identifies a full backup of the store in the bucket. slot is the position in the replication log
-// from which replay continues. The timestamp of that log object serves as the backup's time.
+// A baseBackup identifies a full backup of the store in the bucket. objectNumber is the replication log object
+// from which replay continues after the backup is loaded. That object's timestamp serves as the backup's time.
 type baseBackup struct {
 	objectNumber uint64
 	sum          [sha256.Size]byte
@@ -29,7 +29,7 @@ func (b *baseBackup) objectName() string {
 	return fmt.Sprintf("%s%020d-%x", basePrefix, b.objectNumber, b.sum)
 }
 
-// parseBaseBackupEntry parses an entry of a bucket listing whose name has the form base/<slot>-<sha256>. It
+// parseBaseBackupEntry parses an entry of a bucket listing whose name has the form base/<number>-<sha256>. It
 // returns false for any other name.
 func parseBaseBackupEntry(e bucket.Entry) (baseBackup, bool) {
 	b := baseBackup{size: e.Size}
@@ -69,8 +69,8 @@ func (c *bucketClient) listBaseBackups(ctx context.Context) (all []baseBackup, e
 var errNoBase = fmt.Errorf("%w: the bucket has no base (full copy) to start from", ErrDamaged)
 
 // findNewestBackupAsOf returns the index of the newest base backup taken at or before the given time, or -1. A
-// backup's time comes from its log object. If that object is missing, the backup counts as old enough, because
-// cleanup deletes the oldest log objects first.
+// backup is dated by the replication log object at which it was taken. If that object is missing, the backup is
+// assumed to precede the given time, because the log is deleted oldest first.
 func (c *bucketClient) findNewestBackupAsOf(ctx context.Context, all []baseBackup, at time.Time) (int, error) {
 	var failure error
 	n := sort.Search(len(all), func(i int) bool {

@@ -60,8 +60,8 @@ func (f *follower) loadStoreID(ctx context.Context) error {
 	case o == nil && none:
 		return fmt.Errorf("%w; check the prefix, or create a store with oncelog bucket init", ErrNoStore)
 	case o == nil:
-		// A base backup exists, but log object 0 was not found. Init may have created both between the two
-		// requests, so read the object again before reporting corruption.
+		// The bucket has a base backup, but the first log object was not found a moment ago. A concurrent Init
+		// may have just created both, so read the object again before reporting corruption.
 		if o, err = f.readLogObject(ctx, 0, noSizeLimit); err != nil {
 			return treatMissingAsCorrupt(0, err)
 		}
@@ -82,8 +82,9 @@ func treatMissingAsCorrupt(objectNumber uint64, err error) error {
 	return err
 }
 
-// readLocalReplicationState returns the metadata that links the data directory to a replication log, or nil if the
-// directory is empty. It returns an error if the directory belongs to a different store than the bucket.
+// readLocalReplicationState returns the data directory's store ID and its position in the replication log, or
+// nil if the directory is empty. It returns an error if the directory belongs to a different store than the
+// bucket.
 func (f *follower) readLocalReplicationState() (*bolt.Attachment, error) {
 	at, err := bolt.Attached(f.dir)
 	switch {
@@ -95,12 +96,14 @@ func (f *follower) readLocalReplicationState() (*bolt.Attachment, error) {
 	return &at, err
 }
 
-// openDataDir opens the data directory for replay, or fills it from a base backup if it is empty (at is nil).
+// openDataDir prepares the data directory for replaying the replication log. An empty directory (at is nil) is
+// filled from a base backup.
 //
-// Opening discards the local write-ahead log, so two checks come first. The bucket must contain the exact log
-// object at which the bbolt file ends, and the write-ahead log must no longer be needed
-// (ensureJournalReplicated). If a check fails, the directory stays untouched unless a newer base backup can
-// replace it.
+// Opening an existing directory discards its write-ahead log, so two checks come first:
+//   - The bucket still contains, unchanged, the last log object that the local database has applied.
+//   - The write-ahead log is no longer needed; see ensureJournalReplicated.
+//
+// If a check fails, the directory stays untouched unless a newer base backup can replace it.
 func (f *follower) openDataDir(ctx context.Context, at *bolt.Attachment) error {
 	if at == nil {
 		return f.loadNewestBaseBackup(ctx)
@@ -119,8 +122,8 @@ func (f *follower) openDataDir(ctx context.Context, at *bolt.Attachment) error {
 	return f.openStoreAtLogObject(o)
 }
 
-// openStoreAtLogObject opens the local store and applies o, the log object at which the store ends. o is applied
-// again because the store may contain only some of its commit groups.
+// openStoreAtLogObject opens the local store, whose position in the replication log is the object o. It applies
+// o again, because the store may contain only some of that object's commits.
 func (f *follower) openStoreAtLogObject(o *logObject) (err error) {
 	if f.local, err = bolt.OpenFollower(f.dir, f.engine); err != nil {
 		return err
@@ -242,8 +245,8 @@ func (f *follower) wasWrittenLocally(o *logObject) bool {
 	return o.author.directory == f.local.Attachment().Directory
 }
 
-// catchUp replays the log until the next object is missing. That can be the end of the log or a gap, and
-// resolveMissingLogObject tells which. If step is not nil, it is called after each object.
+// catchUp replays the replication log until the next object is not found. The caller can use
+// resolveMissingLogObject to tell whether that is the end of the log or a gap. afterEachObject may be nil.
 func (f *follower) catchUp(ctx context.Context, afterEachObject func()) error {
 	for {
 		err := f.replayLog(ctx, afterEachObject)
@@ -257,7 +260,8 @@ func (f *follower) catchUp(ctx context.Context, afterEachObject func()) error {
 }
 
 // replayLog applies log objects in order until an error occurs, which at the end of the log is
-// [bucket.ErrMissing]. It prefetches more objects concurrently the longer it keeps finding new ones.
+// [bucket.ErrMissing]. The number of concurrent prefetches starts at one, and grows with each object that is
+// found.
 func (f *follower) replayLog(ctx context.Context, afterEachObject func()) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -302,8 +306,8 @@ func (f *follower) replayLog(ctx context.Context, afterEachObject func()) error 
 type missReason int
 
 const (
-	missAtEndOfLog    missReason = iota // no later log object existed, so the follower had reached the end and not a gap
-	missLogHasGrown                     // the missing log object and later ones exist by now, and have not been checked for gaps
+	missAtEndOfLog    missReason = iota // the follower had reached the end of the replication log
+	missLogHasGrown                     // the primary has since written the missing log object and later ones
 	missSkippedToBase                   // the log object was deleted, and the follower has loaded a later base backup instead
 )
 
@@ -319,8 +323,8 @@ func (f *follower) resolveMissingLogObject(ctx context.Context) (missReason, err
 }
 
 // classifyMissingLogObject checks whether a log object that was not found marks the end of the log, and returns
-// [ErrDamaged] if it is a gap. It lists later objects first, and then reads the missing one again. In the
-// opposite order, the primary could write both in between, which would look like a gap.
+// [ErrDamaged] if it is a gap. It first lists later objects, and then rereads the missing one. In the opposite
+// order, objects that the primary appends between the two requests would look like a gap.
 func (f *follower) classifyMissingLogObject(ctx context.Context, objectNumber uint64) (missReason, error) {
 	later, err := f.list(ctx, logPrefix, logObjectName(objectNumber), 1)
 	if err != nil {
@@ -377,8 +381,8 @@ func (f *follower) replayToEndOfLog(ctx context.Context) error {
 	}
 }
 
-// estimateEndOfLog estimates the number of the last log object with a few list requests. The distance to the
-// end can be off by an eighth, so the result is only suitable for showing progress.
+// estimateEndOfLog estimates the number of the last log object with a few list requests. It may overestimate
+// the remaining objects by an eighth, so the result is only suitable for showing progress.
 func (f *follower) estimateEndOfLog(ctx context.Context) (uint64, error) {
 	from := f.last.Slot
 	end := from

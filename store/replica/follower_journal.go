@@ -10,15 +10,14 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-// After a primary crashes, its newest commit groups are in its local write-ahead log (the journal), which is
-// discarded when the server restarts as a follower. If the bucket has lost a log object, the journal is the
-// last copy of acknowledged records. It does not record which groups were acknowledged, so this file treats all
-// of them as acknowledged.
+// This file protects the local write-ahead log (the journal) of a crashed primary. The server restarts as a
+// follower, which discards the journal. But if the bucket has lost an object, the journal is the last copy of
+// acknowledged records. The journal does not say which commits were acknowledged, so all of them are replicated
+// before it is discarded.
 
-// ensureJournalReplicated returns once the local write-ahead log can be discarded: either the bucket contains
-// all its commit groups, or another primary has taken over without them. If the bucket's log ends earlier, it
-// uploads the remaining groups, as the crashed primary would have. On entry, f.last must be the log object at
-// which the bbolt file ends.
+// ensureJournalReplicated uploads the commits that a crashed primary left in its local write-ahead log but not
+// in the bucket, so that the write-ahead log can be discarded. It uploads nothing if another primary has
+// already taken over. On entry, f.last must be the last log object that the local database has applied.
 //
 // At a gap in the bucket's log, it loads a later base backup if there is one. Otherwise it returns [ErrDamaged]
 // and leaves the data directory unchanged.
@@ -50,8 +49,8 @@ func (f *follower) ensureJournalReplicated(ctx context.Context, at *bolt.Attachm
 	return nil
 }
 
-// readOrWriteNextLogObject returns the log object that follows f.last. If the log ends at f.last, it first
-// tries to create that object from as many of the commit groups as fit.
+// readOrWriteNextLogObject returns the next object of the replication log, the one after f.last. If that object
+// does not exist yet, it first tries to create it from as many of the given unreplicated commit groups as fit.
 func (f *follower) readOrWriteNextLogObject(ctx context.Context, groups []bolt.Group) (*logObject, error) {
 	objectNumber := f.last.Slot + 1
 	next, err := f.readLogObject(ctx, objectNumber, noSizeLimit)

@@ -15,7 +15,7 @@ import (
 // A readBarrier is a snapshot of the uploader's counters at the start of an engine call. It determines how far
 // replication must advance before the call's result may be returned.
 type readBarrier struct {
-	lastStartedRound  uint64 // number of the last replication round that started before the engine call
+	lastStartedRound  uint64 // number of the last upload or fencing check that started before the engine call
 	lastMetadataGroup uint64
 }
 
@@ -67,12 +67,11 @@ func (u *uploader) awaitCondition(ctx context.Context, condition func() bool) er
 	}
 }
 
-// awaitReplication blocks until the result of an engine call that has just returned err is safe to show to a
-// client. It returns err, or its own error if the wait fails. It waits for two things:
-//   - All commit groups so far are in the bucket, because the result may depend on any of them.
-//   - A replication round that started after the call did has succeeded, which proves that this server was
-//     still the primary. Otherwise, a fenced primary could report that something does not exist although its
-//     successor has stored it.
+// awaitReplication blocks until the result of an engine call is safe to show to a client. err is the call's
+// error, which is returned unless the wait itself fails. It waits for two things:
+//   - All local commits so far are in the bucket, because the result may depend on any of them.
+//   - An upload or fencing check that started after the call began has succeeded, which proves that this server
+//     was still the primary. Otherwise, a fenced primary could return stale results.
 func (u *uploader) awaitReplication(ctx context.Context, barrier readBarrier, err error) error {
 	if isCanceledOrDraining(err) {
 		return err
@@ -111,12 +110,12 @@ func isCanceledOrDraining(err error) bool {
 const noOffsetLimit = 1<<63 - 1
 
 // awaitVisibleEndOffset returns the offset at which the result of a read must be truncated to hide unreplicated
-// records. A successful read normally returns at once, because replicated records stay valid whichever server
-// is the primary. A failed read (err is not nil) goes through awaitReplication.
+// records. It normally returns at once, because replicated records stay valid even after a failover.
 //
-// Truncation cannot hide an unreplicated topic change, trim or erasure, and cannot serve a read that starts
-// beyond the replicated offset. In those cases, the method waits until everything that the read can have seen
-// is in the bucket.
+// It waits for replication in the cases that truncation cannot handle:
+//   - The read has failed (err is not nil).
+//   - The read may have seen an unreplicated topic change, trim or erasure.
+//   - The read starts beyond the replicated offset.
 func (u *uploader) awaitVisibleEndOffset(ctx context.Context, barrier readBarrier, p store.Partition, offset int64, err error) (int64, error) {
 	if err != nil {
 		return 0, u.awaitReplication(ctx, barrier, err)
@@ -134,8 +133,9 @@ func (u *uploader) awaitVisibleEndOffset(ctx context.Context, barrier readBarrie
 	return noOffsetLimit, nil
 }
 
-// isMetadataReplicated reports whether all topic changes, trims and erasures are in the bucket, and none was
-// committed since barrier was taken. The caller must hold u.mu.
+// isMetadataReplicated reports whether a read can have seen only replicated metadata. That is so if all topic
+// changes and record deletions are in the bucket, and none was committed since the read began (barrier). The
+// caller must hold u.mu.
 func (u *uploader) isMetadataReplicated(barrier readBarrier) bool {
 	return u.lastMetadataGroup == barrier.lastMetadataGroup && u.lastMetadataGroup <= u.lastReplicatedGroup
 }

@@ -27,9 +27,9 @@ import (
 // tell a newer format from corruption.
 const (
 	magic = "oncelog\n"
-	// currentFormat is the format version written to new log objects. It follows the storage engine's disk
-	// format, which defines the contents of the commit groups. Add 1 for each change to the layout of the log
-	// objects themselves.
+	// currentFormat is the format version written to new replication log objects. It equals the storage
+	// engine's disk format version, because the objects contain the engine's write-ahead log entries. If the
+	// layout of the objects themselves changes, add 1 here.
 	currentFormat = uint16(bolt.Format)
 
 	maxStringBytes = 255
@@ -39,8 +39,9 @@ const (
 	// maxGroupBytes limits the uncompressed size of the commit groups in one log object. It is far more than
 	// the storage engine ever queues for one upload.
 	maxGroupBytes = 1 << 30
-	// objectOverheadBytes is added to the accounted log size for each object, to represent the cost of the
-	// request that fetches it during replay.
+	// objectOverheadBytes is how much each object adds to the replication log's nominal size, on top of its
+	// payload. Replay needs one request per object, so many small objects should also trigger a new base
+	// backup.
 	objectOverheadBytes = 16 << 10
 )
 
@@ -73,7 +74,7 @@ type logObject struct {
 	format           uint16
 	storeID          string
 	author           writerIdentity
-	compressedGroups []byte // the commit groups as an S2 block; set by parseLogObject, and released once applied
+	compressedGroups []byte // the S2-compressed payload; set by parseLogObject, and nil once a follower has applied it
 	hash             [sha256.Size]byte
 }
 

@@ -27,7 +27,7 @@ const (
 // others.
 type maintenanceRunner struct {
 	*Server
-	*bucketClient // shadows the Server's client with one that eventually stops retrying
+	*bucketClient // overrides the Server's bucket client, which retries forever, with one that gives up eventually
 	uploader      *uploader
 	store         *bolt.Store
 	stop          context.CancelFunc
@@ -37,7 +37,7 @@ type maintenanceRunner struct {
 	lastTokenError   string
 
 	baseUploaded chan struct{} // wakes cleanUpLoop after a new base backup has been uploaded
-	cleanedTo    string        // name of the last log object that cleanup has processed; its next listing starts after it
+	cleanedTo    string        // name of the last expired log object that cleanup has visited; the next cleanup resumes after it
 
 	// The following fields are guarded by Server.mu.
 	newest                      *newestBackupInfo // the newest base backup; nil until the bucket has been listed
@@ -70,8 +70,8 @@ func (m *maintenanceRunner) watchDiskAndAccessTokens(ctx context.Context) {
 		case failure == nil || failure.Code != store.CodeStorageFailed:
 			lastHealthy = time.Now()
 		case failure.Err != nil || time.Since(lastHealthy) >= hungDiskTimeout:
-			// An I/O error stops the primary immediately. A failure without an underlying error means only that
-			// a disk write is slow, which is tolerated for hungDiskTimeout.
+			// Step down as primary: immediately after an I/O error (failure.Err is set), or once a disk write
+			// has been stuck for hungDiskTimeout.
 			m.uploader.stop(fmt.Errorf("this server stops writing, because its disk has failed: %w", failure))
 		}
 	}

@@ -18,9 +18,10 @@ const (
 	minLogBytesPerBase = 64 << 20
 	maxBaseAge         = 30 * 24 * time.Hour
 
-	// After records are erased, a new base backup is due once the newest one is older than both
-	// minBaseAgeAfterErasure and Options.Keep. Erased records thus leave the bucket within twice that time, and
-	// many erasures share one backup.
+	// minBaseAgeAfterErasure limits how often erasing records triggers a new base backup, which is needed to
+	// remove them from the bucket. The newest backup must first be older than both this and the retention
+	// period (Options.Keep). Erased records thus leave the bucket within about twice the longer of those two
+	// times.
 	minBaseAgeAfterErasure = 30 * time.Second
 
 	// A base backup is reported as overdue once it has been due for overdueAfter plus the time that its upload
@@ -37,7 +38,8 @@ const (
 // is no usable backup.
 type newestBackupInfo struct {
 	size int64
-	// header and format are copied from the log object at which the backup was taken.
+	// header and format describe the replication log object at which the backup was taken, and so give the
+	// backup's time and format version.
 	header logObjectHeader
 	format uint16
 }
@@ -115,16 +117,18 @@ func (m *maintenanceRunner) mayContainErasedRecords(b *newestBackupInfo) bool {
 	return !b.header.time().After(m.earliestBackupTimeAfterErasure()) || b.format == leakyFormat && !m.store.ErasedAt().IsZero()
 }
 
-// earliestBackupTimeAfterErasure returns a time such that any log object with a later timestamp comes after the
-// object that recorded the last erasure. A base backup must be taken at such a later object. Cleanup keeps the
-// log object at which a backup was taken, and the object with the erasure may also contain the erased records.
+// earliestBackupTimeAfterErasure returns the time after which a base backup must be taken for the most recently
+// erased records to leave the bucket.
+//
+// It adds a margin to the time of the erasure, to get past the log object that replicated the erasure. That
+// object may also contain the records themselves, and a backup taken at it would keep it from being deleted.
 func (m *maintenanceRunner) earliestBackupTimeAfterErasure() time.Time {
 	return m.store.ErasedAt().Add(m.opts.Every + time.Second)
 }
 
-// awaitLogPastLastErasure waits until the log has advanced far enough past the last erasure that a new base
-// backup counts as free of erased records. That normally takes about one heartbeat. The wait has a timeout,
-// because the clock may have been set back.
+// awaitLogPastLastErasure delays a base backup until the replication log has moved past the last erasure of
+// records, so that the backup does not keep those records in the bucket. That normally takes about one
+// heartbeat. The wait has a timeout, because the clock may have been set back.
 func (m *maintenanceRunner) awaitLogPastLastErasure(ctx context.Context) {
 	past := m.earliestBackupTimeAfterErasure()
 	ctx, cancel := context.WithTimeout(ctx, 2*(m.opts.Every+heartbeatInterval))

@@ -63,8 +63,8 @@ func (m *maintenanceRunner) deleteExpiredObjects(ctx context.Context) (int, erro
 	}
 	keep = max(keep, 0)
 	oldest, err := m.readLogObject(ctx, all[keep].objectNumber, noSizeLimit)
-	// Skip base backups whose log object is missing, because they cannot be restored. A fenced primary can
-	// finish uploading such a backup after cleanup has deleted that part of the log.
+	// Skip base backups that cannot be restored because the log object from which their replay starts is gone.
+	// That happens if a former primary finishes a slow upload after that part of the log was deleted.
 	for errors.Is(err, bucket.ErrMissing) && keep < len(all)-1 {
 		keep++
 		oldest, err = m.readLogObject(ctx, all[keep].objectNumber, noSizeLimit)
@@ -88,9 +88,9 @@ func (m *maintenanceRunner) deleteExpiredObjects(ctx context.Context) (int, erro
 	})
 }
 
-// deleteLogObjectsBefore deletes the log objects with numbers below before, except for the fence objects that
-// mark takeovers. A paused former primary may resume at any time, and its next conditional write must still
-// collide with the fence.
+// deleteLogObjectsBefore deletes the replication log up to, but not including, the given object number. It
+// keeps the fence objects that new primaries wrote at failovers. A paused former primary may resume at any
+// time, and its next conditional write must still fail because the fence object has that name.
 func (m *maintenanceRunner) deleteLogObjectsBefore(ctx context.Context, before uint64) error {
 	for {
 		page, err := m.list(ctx, logPrefix, m.cleanedTo, listPageSize)
@@ -118,8 +118,8 @@ func (m *maintenanceRunner) deleteUnlessFailoverMarker(ctx context.Context, e bu
 	if !ok {
 		return nil
 	}
-	// Only a small object can be a fence (a takeover marker), which must be kept. A larger one contains data,
-	// and is deleted without being read.
+	// Fence objects, which lock out a former primary after a failover, must be kept. They have no payload, so
+	// only small objects need to be read and checked before deletion.
 	if e.Size <= maxEmptyObjectBytes {
 		switch o, err := m.readLogObject(ctx, objectNumber, noSizeLimit); {
 		case errors.Is(err, bucket.ErrMissing), errors.Is(err, ErrDamaged), err == nil && o.Kind == kindFence:

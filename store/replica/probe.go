@@ -18,9 +18,10 @@ import (
 
 const (
 	probePrefix = "probe/"
-	// The bucket probe races writersPerRace conditional writes for one object name, and repeats that raceCount
-	// times. One race is not enough: MinIO with two storage pools checks the condition only in the pool that it
-	// picks for a write, and still passes a single race about one time in three.
+	// To test the bucket, the probe sends writersPerRace concurrent conditional writes to one object name, of
+	// which only one may succeed. It repeats that race raceCount times, because an unsafe bucket can pass by
+	// luck. MinIO with two storage pools does so about one time in three, as it checks the condition in only
+	// one pool.
 	writersPerRace     = 8
 	raceCount          = 20
 	maxConcurrentRaces = 2
@@ -42,8 +43,8 @@ type bucketProber struct {
 
 // probeConditionalWrites tests the conditional writes and consistent reads that fencing depends on, because
 // some object stores accept a write condition and then ignore it. If the bucket fails the test, err wraps
-// [bucket.ErrUnsafe]. The test objects are deleted afterwards. If a retention policy prevents that, locked
-// wraps [bucket.ErrLocked].
+// [bucket.ErrUnsafe]. The test objects are deleted afterwards. If a retention policy prevents that,
+// retentionLockErr wraps [bucket.ErrLocked].
 func (c *bucketClient) probeConditionalWrites(ctx context.Context) (retentionLockErr, err error) {
 	c.log.InfoContext(ctx, "testing the bucket's conditional writes")
 	warning := time.AfterFunc(slowProbeWarningDelay, func() {
@@ -112,9 +113,9 @@ func newUnsafeBucketError(what string) error {
 	return fmt.Errorf("the bucket is unsafe and cannot be used: %s, so %w", what, bucket.ErrUnsafe)
 }
 
-// checkOverwriteIsRejected creates an object and verifies that a second conditional write to it fails. Retries
-// keep the same object name, because some object stores allow only one write per second to a name, and starting
-// over with a new name would hit that limit every time.
+// checkOverwriteIsRejected creates an object and verifies that a second conditional write to it fails. Each
+// write is retried on its own. Some object stores allow only one write per second to a name, so restarting the
+// whole check would get the second write throttled every time.
 func (p *bucketProber) checkOverwriteIsRejected(ctx context.Context) error {
 	name := p.newObjectName()
 	err := p.retry(ctx, func(ctx context.Context) error {

@@ -65,8 +65,8 @@ func (s *Server) recordRetentionLockStatus(ctx context.Context, err error) {
 	if errors.Is(err, bucket.ErrLocked) {
 		cause = err.Error()
 	} else if err != nil && !errors.Is(err, bucket.ErrDenied) {
-		// The check for a retention lock was inconclusive, so keep the previous status. ErrDenied instead
-		// counts as "not locked", because credentials without the permission will never get a better result.
+		// The check for a retention lock failed, perhaps temporarily, so keep the previous status. A missing
+		// permission (ErrDenied) is permanent, and is therefore reported as "not locked" instead.
 		return
 	}
 	s.withLock(func() { before, s.status.Locked = s.status.Locked, cause })

@@ -14,7 +14,8 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// A accessTokenFile is the path of the file with the access tokens. An empty path disables the replication of tokens.
+// An accessTokenFile is the path of the file with the access tokens. An empty path disables the replication of
+// tokens.
 type accessTokenFile string
 
 // read returns the contents of the token file, or nil if there is no file. It rejects invalid JSON, because
@@ -50,7 +51,7 @@ func (f accessTokenFile) write(content []byte) error {
 	defer os.Remove(next.Name()) //nolint:errcheck // the temporary file no longer exists after a successful rename
 	_, err = next.Write(content)
 	if err = errors.Join(err, next.Sync(), next.Close()); err == nil {
-		err = robustio.Rename(next.Name(), path) // Windows refuses a rename while the server is reading the file.
+		err = robustio.Rename(next.Name(), path) // retries, because Windows refuses a rename while the file is being read
 	}
 	if err != nil {
 		return fmt.Errorf("save the tokens: %w", err)

@@ -37,8 +37,8 @@ func newSplitBrainError(objectNumber uint64) error {
 // missing or has been replaced by another server's object.
 func (m *maintenanceRunner) verifyWritesLoop(ctx context.Context) {
 	fence, fenceVerified := m.Server.last.logObjectHeader, time.Time{}
-	// Each log object is verified one iteration after it is taken from the queue. The delay gives a competing
-	// write from another server time to become visible.
+	// Each uploaded log object waits for one more pass of this loop before it is read back. If another server
+	// has overwritten the object, the delay gives that write time to become visible.
 	for due := []logObjectHeader(nil); sleep(ctx, maintenanceInterval) == nil; {
 		if time.Since(fenceVerified) >= heartbeatInterval {
 			due, fenceVerified = append(due, fence), time.Now()
@@ -69,8 +69,9 @@ func (c *bucketClient) verifyWritten(ctx context.Context, written *logObjectHead
 	if !missing && (err != nil || found == *written) {
 		return err
 	}
-	// A missing or different log object is harmless if a later base backup exists, because replay no longer
-	// needs the object. Cleanup may have deleted it, and a delayed write may then have recreated its name.
+	// The object that this server wrote is missing or has been replaced. That is harmless if a later base
+	// backup exists, because no restore of the latest state needs the object. It may simply have expired, and a
+	// stale server's delayed write may then have reused its name.
 	switch all, err := c.listBaseBackups(ctx); {
 	case err != nil || all[len(all)-1].objectNumber > written.Slot:
 		return err
@@ -80,20 +81,21 @@ func (c *bucketClient) verifyWritten(ctx context.Context, written *logObjectHead
 	return newSplitBrainError(written.Slot)
 }
 
-// markLogGapAfterDataLoss appends an empty log object if the uploader stopped because the bucket lost one.
-// This makes the loss visible as a gap. If the lost object was the newest, a standby would otherwise see a
-// normal end of the log, and take over without the lost records.
+// markLogGapAfterDataLoss appends an empty object to the replication log if the uploader stopped because the
+// bucket lost an object. Standbys then see the loss as a gap in the numbering. Otherwise, losing the newest
+// object would look like the normal end of the log, and a standby would take over without its records.
 func (u *uploader) markLogGapAfterDataLoss() {
 	if !errors.Is(context.Cause(u.ctx), errObjectLost) {
 		return
 	}
 	ctx := context.WithoutCancel(u.ctx)
 	next, content := u.last.buildNextLogObject(kindData, u.author, nil)
-	_ = u.client.createIfAbsent(ctx, stallTimeout, logObjectName(next.Slot), content) // best effort; the lost object is reported either way
+	// This write is best effort. The uploader reports the data loss even if it fails.
+	_ = u.client.createIfAbsent(ctx, stallTimeout, logObjectName(next.Slot), content)
 }
 
-// checkLogHasNoGap returns [ErrDamaged] unless the bucket contains all log objects numbered from slot+1 to
-// last.
+// checkLogHasNoGap returns [ErrDamaged] unless the bucket contains all log objects numbered from objectNumber+1
+// to last.
 func (c *bucketClient) checkLogHasNoGap(ctx context.Context, objectNumber, last uint64) error {
 	for after := logObjectName(objectNumber); objectNumber < last; {
 		page, err := c.list(ctx, logPrefix, after, listPageSize)

@@ -86,12 +86,13 @@ func rejectFatalCorruption(path string, o *bbolt.Options) error {
 	}
 	w.maxPagesPerTree = maxStartupPagesPerTree
 	w.checkTree(listOfBuckets, w.root, true)
-	// Non-fatal problems in the trees are ignored here. They surface later as read errors.
+	// Discard the non-fatal problems found in the B+ trees. They do not prevent startup, and surface later as
+	// read errors.
 	if w.problems = nil; w.fatalProblem != "" {
 		w.problems = []string{w.fatalProblem}
 	}
-	// Any problem in the freelist is fatal: bbolt allocates memory for the length that the list claims, and
-	// overwrites the pages that it names.
+	// Any corruption in the freelist is fatal. A wrong length could make bbolt exhaust memory, and a wrong page
+	// ID could make it overwrite live data.
 	w.checkFreelist()
 	if len(w.problems) > 0 {
 		err = fmt.Errorf("%w: %s; oncelog check tells more", ErrUnreadable, w.problems[0])
@@ -117,8 +118,8 @@ func Check(path string, o *bbolt.Options) (db *bbolt.DB, problems []string, err 
 
 // errorFromReadPanic converts the value of a panic during a bbolt read into an error that matches ErrUnreadable.
 func errorFromReadPanic(v any) error {
-	// A memory fault gets its own error type, because the runtime's message misleadingly talks about nil
-	// pointers.
+	// Report a fault in the memory-mapped file as a FaultError. The Go runtime's own message would misleadingly
+	// blame a nil pointer.
 	if fault, ok := v.(interface{ Addr() uintptr }); ok {
 		return &FaultError{Addr: fault.Addr()}
 	}

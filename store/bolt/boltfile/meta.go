@@ -45,7 +45,8 @@ func checkNotTruncated(f *os.File) error {
 		return fmt.Errorf("%w: %w", ErrUnreadable, err)
 	}
 	newest, _ := readNewestMetaPage(f)
-	// Get the size after reading the meta page, because a running server may be growing the file.
+	// Get the file size only after reading the meta page. A running server may be growing the file, and an
+	// older size compared with a newer meta page would look like truncation.
 	info, err := f.Stat()
 	if err != nil {
 		return err

@@ -119,7 +119,7 @@ func (w *pageWalker) markPagesInUse(page, overflow uint64, tree string) bool {
 // pageToCheck is a page that the walker has yet to visit, with the key range that its parent page allows.
 type pageToCheck struct {
 	page           uint64
-	minKey, maxKey []byte // nil means unbounded; maxKey is exclusive
+	minKey, maxKey []byte // range of keys that the page may contain; maxKey is exclusive, and nil means unbounded
 }
 
 // checkTree checks the B+ tree under a root page. If isRootBucket is true, the tree's entries are buckets, and
@@ -132,8 +132,8 @@ func (w *pageWalker) checkTree(name string, root uint64, isRootBucket bool) {
 		if w.maxPagesPerTree == 0 || isRootBucket {
 			next = next[:len(next)-1]
 		} else if at, next = next[0], next[1:]; n == w.maxPagesPerTree {
-			// A check with a page limit goes breadth first to cover the upper levels, and stops here at the
-			// limit.
+			// A check that is limited to maxPagesPerTree pages goes breadth first, so that it covers the tree's
+			// upper levels. That limit is now reached.
 			return
 		}
 		p, ok := w.readPage(at.page, name)
@@ -211,7 +211,7 @@ func (w *pageWalker) readPageBytes(p *page, from, n int64) ([]byte, error) {
 type pageElement struct {
 	key                    []byte
 	child                  uint64 // child page ID; branch pages only
-	flags                  uint32 // leaf pages only
+	flags                  uint32 // bbolt's element flags, which mark a nested bucket; set only for leaf pages
 	valueOffset, valueSize int64  // location of the value within the page; leaf pages only
 }
 

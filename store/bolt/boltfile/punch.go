@@ -42,8 +42,8 @@ func (p *Puncher) Sync() error { return p.file.Sync() }
 // Close closes the file.
 func (p *Puncher) Close() error { return p.file.Close() }
 
-// Find scans the file for allocated ranges, so that [Puncher.Punch] can skip pages that are already holes.
-// Punch ignores holes that are filled after the scan.
+// Find scans the file for the byte ranges that occupy disk space, so that [Puncher.Punch] can skip pages that
+// are already holes. Space that is allocated after the scan is left for the next Puncher.
 //
 // Do not block transactions while Find runs. It can be slow: on OpenZFS, each search for holes in a modified
 // file waits until the pool has synced.
@@ -92,8 +92,9 @@ func (p *Puncher) Punch(maxBytes int64) (done bool, err error) {
 	return true, nil
 }
 
-// popFreeExtent returns the next run of free pages, up to about maxBytes, within the first unprocessed extent
-// of the file, and advances past that run. The result is empty if the extent contains no free page.
+// popFreeExtent returns the next byte range to punch: consecutive free pages of up to about maxBytes. It
+// searches only the first range in p.dataExtents, and removes the part that it has searched. The result is
+// empty if that range contains no free page.
 func (p *Puncher) popFreeExtent(maxBytes int64) extent {
 	data, pageSize := &p.dataExtents[0], p.metas[0].pageSize
 	from := data.from - data.from%pageSize
@@ -133,8 +134,8 @@ func (p *Puncher) loadFreelists() error {
 		if len(w.problems) > 0 {
 			return fmt.Errorf("%w: %s", ErrUnreadable, w.problems[0])
 		}
-		// The walker also marked the pages that store the freelist itself. Unmark them, because they are not
-		// free.
+		// w.seen now marks the free pages, but also the pages that store the freelist itself. Unmark the
+		// latter, because they are in use.
 		for page := freelist.id; page <= freelist.id+freelist.overflow; page++ {
 			w.seen[page/64] &^= 1 << (page % 64)
 		}

@@ -94,8 +94,9 @@ func (c *legacyFileConverter) convertTopics() error {
 	return nil
 }
 
-// convertProducerIDBlocks writes producer ID blocks that cover every ID that may have been issued. The legacy
-// file has rows only for blocks that a principal owns, so the gaps between them become blocks without an owner.
+// convertProducerIDBlocks writes the rows that record who owns each block of issued producer IDs. The new
+// format needs a row for every ID range. The legacy file has rows only for blocks that belong to an
+// authenticated principal, so the ranges between them become blocks without an owner.
 func (c *legacyFileConverter) convertProducerIDBlocks() error {
 	const unusableOwner = "\x00" // no principal can have this name
 	issued, err := c.old.readCounter("pidMark")
@@ -109,13 +110,13 @@ func (c *legacyFileConverter) convertProducerIDBlocks() error {
 			next = end
 		}
 	}
-	gapOwner := "" // owner given to the producer IDs in the gap before the next block
+	gapOwner := "" // owner for the producer IDs that lie between two legacy blocks; "" means no owner
 	for k, v := range c.old.rows("owners", nil, nil) {
 		f := fieldReader{rest: verifyAndStripChecksum(k, v)}
 		f.failUnless(f.readUvarint(1) == 1) // the encoding version must be 1
 		end := f.readUvarint(sequence.Max + 1)
-		// The block's first unused ID is read and discarded, because the engine skips the rest of each block at
-		// startup.
+		// Skip the field with the block's next unused producer ID. The current engine does not need it, because
+		// after a startup it issues IDs only from new blocks.
 		if f.readUvarint(sequence.Max + 1); f.failed {
 			// The row is corrupt, so the owner of its producer IDs is unknown. Make them unusable: if they had
 			// no owner, any unauthenticated client could use them.
@@ -139,8 +140,9 @@ func (c *legacyFileConverter) writeMetaRows() error {
 	rand.Read(ids)
 	c.out.putJSON("meta", []byte("store"), jsonObject{"format": 1, "history": binary.BigEndian.Uint32(ids), "journal": ids[4:], "open": false})
 	c.out.putJSON("meta", []byte("nextUID"), lastUID+1)
-	// Save a clock value that is no earlier than now. With an older value, the engine would treat the time
-	// since then as a wall clock jump, and would not count it towards retention and expiry.
+	// Initialise the engine's persisted clock to at least the current time. If it were older, the engine would
+	// mistake the difference for a jump of the system clock, and would postpone retention and expiry by that
+	// long.
 	c.out.putJSON("meta", []byte("clock"), jsonObject{"last": c.latestTime})
 	return nil
 }

@@ -93,7 +93,8 @@ func Explain(dir string, err error) error {
 }
 
 // mayBeOldFormatError reports whether err is one of the errors that package bolt returns for a legacy database
-// file. ErrUnreadable is among them, because a legacy file may have no freelist.
+// file. That includes ErrUnreadable, because a legacy file may have no bbolt freelist, which looks like
+// corruption.
 func mayBeOldFormatError(err error) bool {
 	return errors.Is(err, bolt.ErrForeign) || errors.Is(err, boltfile.ErrUnreadable)
 }

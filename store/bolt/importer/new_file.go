@@ -64,16 +64,16 @@ type producerTable struct {
 	floor  tombstoneFloor
 }
 
-// tombstoneFloor summarises the dropped tombstones of expired producers. An unknown producer whose ID is less
-// than Below counts as expired, with an epoch of at most Epoch.
+// A tombstoneFloor replaces the individual tombstones of long-expired producers, to save space. Every unknown
+// producer whose ID is less than Below counts as expired, with an epoch of at most Epoch.
 type tombstoneFloor struct {
 	Below int64 `json:"below"`
 	Epoch int64 `json:"epoch"`
 	At    int64 `json:"at"`
 }
 
-// state returns a producer's state by the same rule as package bolt: an unknown producer ID below the floor of
-// dropped tombstones counts as expired.
+// state returns the state of the producer with the given ID. As in package bolt, an unknown ID that is less
+// than ps.floor.Below counts as expired, because its tombstone may have been dropped to save space.
 func (ps *producerTable) state(id int64) sequence.State {
 	if st, ok := ps.states.Get(id); ok {
 		return *st
@@ -187,8 +187,9 @@ func (f *convertedFileWriter) putBatch(uid, offset int64, b []byte) {
 	}
 }
 
-// putProducerSnapshot writes a snapshot of the producer state just before the history event with the given number. If
-// sn.Reason is empty, the snapshot is used for recovery but not listed to users.
+// putProducerSnapshot writes a snapshot of a partition's producer state. event is the number of the first event
+// (an append or a producer expiry) that the snapshot does not include. If sn.Reason is empty, the snapshot is
+// used for recovery but not listed to users.
 func (f *convertedFileWriter) putProducerSnapshot(uid, event int64, sn *oldProducerSnapshot, ps *producerTable) {
 	var chunk []byte
 	var first, size, live int64

@@ -181,8 +181,8 @@ func decodeBatchHeader(k, v []byte) (h batchHeader, ok bool) {
 	return h, f.isFullyConsumed()
 }
 
-// producerExpiryEntry is an entry in the legacy "marks" bucket. It records either that a producer expired, or that the
-// tombstones of expired producers were dropped.
+// A producerExpiryEntry is a row of the legacy file's log of producer expiries, the bbolt bucket "marks". It
+// records either that a producer expired, or that the tombstones of expired producers were dropped.
 type producerExpiryEntry struct {
 	offset, number  int64
 	expiresProducer bool
@@ -208,8 +208,8 @@ func (f *fieldReader) readTombstoneFloor() tombstoneFloor {
 	return tombstoneFloor{Below: f.readUvarint(sequence.Max + 1), Epoch: f.readUvarint(sequence.Max), At: f.readUvarint(sequence.Max)}
 }
 
-// oldProducerSnapshot describes a producer state snapshot in the legacy file. The snapshot reflects all records below
-// its offset, and all producer expiry entries numbered below Marks.
+// oldProducerSnapshot describes a producer state snapshot in the legacy file. The snapshot reflects all records
+// below its offset. The field Marks is the number of the first [producerExpiryEntry] that it does not reflect.
 type oldProducerSnapshot struct {
 	key    []byte
 	offset int64
@@ -224,7 +224,7 @@ type oldProducerSnapshot struct {
 // The legacy file has two kinds of producer state snapshots: internal base snapshots, and snapshots that are
 // listed to users.
 const (
-	snapshotKindBase   = 0 // the producer state before the oldest batch header that is still stored
+	snapshotKindBase   = 0 // internal snapshot of the producer state at the start of the retained log
 	snapshotKindListed = 1
 )
 
@@ -291,8 +291,9 @@ func (f *fieldReader) readProducerState() *sequence.State {
 		next -= int64(h.Count)
 	}
 	f.failUnless(len(window) > 0 && next >= 0)
-	// The legacy state does not say what earlier epochs stored. Starting from a tombstone makes the engine
-	// report an unknown outcome for a late batch of an earlier epoch, since that batch may have been stored.
+	// The legacy state does not record which batches the producer stored in earlier epochs. Mark the previous
+	// epoch as expired, so that a late retry from it is told "outcome unknown" instead of a possibly wrong "not
+	// stored".
 	if epoch > 0 {
 		st = sequence.Tombstone(epoch-1, 0, 0)
 	}

@@ -11,9 +11,10 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// partitionConverter converts one partition. It merges the legacy batch headers and producer expiry entries
-// into a single history of numbered events. It also replays those events to rebuild the snapshots, because the
-// current engine keeps more state per producer than legacy snapshots contain.
+// partitionConverter converts one partition. The legacy file keeps batch headers and producer expiries
+// separately, and the new format merges them into one event log, the partition's history. The converter also
+// replays that log to rebuild the producer snapshots, because legacy snapshots lack state that the current
+// engine needs.
 type partitionConverter struct {
 	*legacyFileConverter
 	uid           int64
@@ -22,8 +23,8 @@ type partitionConverter struct {
 
 	producers        *producerTable
 	nextOffset       int64                 // base offset of the next batch to convert
-	nextEventNumber  int64                 // number of the next history event to write
-	nextExpiryNumber int64                 // expected number of the next legacy expiryMark
+	nextEventNumber  int64                 // number of the next event (an append or a producer expiry) to write to the new file
+	nextExpiryNumber int64                 // number that the next producer expiry entry in the legacy file must have
 	pendingSnapshots []oldProducerSnapshot // snapshots still to be written, in offset order
 }
 
@@ -68,8 +69,9 @@ func (p *partitionConverter) convert(staged []stagedBatchRow) error {
 	return nil
 }
 
-// loadInitialSnapshot loads the newest intact snapshot at or before the start of the first segment, and queues
-// the snapshots that the replay must write. If there is no such snapshot, the replay starts at offset 0.
+// loadInitialSnapshot chooses where the conversion of the partition starts: at the newest intact producer
+// snapshot that is not after the start of the first segment, or else at offset 0. It also fills
+// p.pendingSnapshots with the snapshots to write to the new file.
 func (p *partitionConverter) loadInitialSnapshot() {
 	first := p.segments[0].base
 	listed := p.old.listSnapshots(p.uid, snapshotKindListed)
@@ -77,8 +79,8 @@ func (p *partitionConverter) loadInitialSnapshot() {
 	for _, sn := range slices.Backward(append(p.old.listSnapshots(p.uid, snapshotKindBase), listed...)) {
 		if sn.offset <= first && sn.offset > p.nextOffset {
 			if found := p.old.loadSnapshot(&sn); found != nil {
-				// Number the history events from 1. The engine assumes that a history starting with event 0 is
-				// complete, but this one lacks everything before the snapshot.
+				// Number the partition's event log from 1 instead of 0. That tells the engine that the log is
+				// incomplete, because the events before this snapshot are not converted.
 				p.producers, p.nextOffset, p.nextExpiryNumber, p.nextEventNumber = found, sn.offset, sn.Marks, 1
 				sn.Reason = ""
 				p.pendingSnapshots = []oldProducerSnapshot{sn}
@@ -87,8 +89,8 @@ func (p *partitionConverter) loadInitialSnapshot() {
 	}
 	for _, sn := range listed {
 		if sn.offset == p.nextOffset && sn.Marks >= p.nextExpiryNumber {
-			// A partition can have only one snapshot per offset, so this user-visible snapshot replaces the
-			// initial one.
+			// This user-visible snapshot has the offset at which the conversion starts. Drop any snapshot
+			// already queued for that offset, because a partition can have only one per offset.
 			p.pendingSnapshots = nil
 		} else if sn.offset <= p.nextOffset || sn.offset < first {
 			continue
@@ -140,9 +142,9 @@ func (p *partitionConverter) replayLog(staged []stagedBatchRow) error {
 	return nil
 }
 
-// writeSnapshotIfDue writes the next pending snapshot if the replay has reached its offset and applied all
-// producer expiry entries that it covers. noMoreMarks waives the second condition, because no more entries
-// follow at this offset.
+// writeSnapshotIfDue writes the next pending producer snapshot once the conversion has reached the point at
+// which the snapshot was taken. The offset must match, and the producer expiries that preceded the snapshot
+// must have been applied. noMoreExpiries means that all expiries at the current offset have been.
 func (p *partitionConverter) writeSnapshotIfDue(noMoreExpiries bool) {
 	if len(p.pendingSnapshots) > 0 && p.pendingSnapshots[0].offset == p.nextOffset && (noMoreExpiries || p.pendingSnapshots[0].Marks <= p.nextExpiryNumber) {
 		p.out.putProducerSnapshot(p.uid, p.nextEventNumber, &p.pendingSnapshots[0], p.producers)
@@ -150,11 +152,11 @@ func (p *partitionConverter) writeSnapshotIfDue(noMoreExpiries bool) {
 	}
 }
 
-// convertProducerExpiry converts a legacy producer expiry into a history event.
+// convertProducerExpiry applies a legacy producer expiry, and writes it to the partition's event log.
 //
-// An entry that dropped tombstones produces no event, because the current engine would drop different
-// tombstones than the legacy engine did. Keeping them rejects the same retries, and the engine drops them later
-// by its own rule.
+// It skips legacy entries that only dropped the tombstones of expired producers, because the current engine
+// would choose different tombstones to drop. Keeping the tombstones is safe: the same retries are rejected, and
+// the engine drops them later.
 func (p *partitionConverter) convertProducerExpiry(m *producerExpiryEntry) {
 	p.nextExpiryNumber++
 	if !m.expiresProducer {
@@ -166,9 +168,10 @@ func (p *partitionConverter) convertProducerExpiry(m *producerExpiryEntry) {
 	p.writeHistoryEvent(m.at, encodeProducerExpiryEvent(m))
 }
 
-// convertBatch writes a batch and its history event. If the batch's segment was deleted, only the event is
-// written. A corrupt batch is copied unchanged, so that one flipped bit does not prevent the upgrade; reading
-// that batch still fails afterwards.
+// convertBatch copies a batch to the new file, and adds its header to the partition's event log, from which
+// producer state is recovered. If the batch's segment was deleted, only the header is written. A corrupt batch
+// is copied unchanged, so that one flipped bit does not prevent the upgrade; reading that batch still fails
+// afterwards.
 func (p *partitionConverter) convertBatch(h *batchHeader, read func() []byte) {
 	if h.idempotent {
 		st := p.producers.state(h.pid)
@@ -188,8 +191,8 @@ func (p *partitionConverter) convertBatch(h *batchHeader, read func() []byte) {
 	p.out.putBatch(p.uid, h.offset, b)
 }
 
-// writeHistoryEvent appends an encoded event to the partition's history at the current offset, first advancing
-// to the segment that contains the offset.
+// writeHistoryEvent adds an encoded event (an append or a producer expiry) to the partition's event log at the
+// current offset. It first advances p.activeSegment to the segment that contains the offset.
 func (p *partitionConverter) writeHistoryEvent(timestampMs int64, encoded []byte) {
 	for ; p.activeSegment+1 < len(p.segments) && p.segments[p.activeSegment+1].base <= p.nextOffset; p.activeSegment++ {
 		p.segments[p.activeSegment].Events = p.nextEventNumber

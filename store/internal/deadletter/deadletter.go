@@ -17,14 +17,15 @@ import (
 )
 
 // originHeader is the record header that identifies a dead letter's original record, as TOPIC/PARTITION/OFFSET.
-// Webhook pushes and workers of all releases write it.
+// Both the server's webhook delivery and the client libraries' consumers set it, in every release.
 const originHeader = "oncelog-origin"
 
-// Check rejects an atomic write that contains a dead letter for an erased record, if commit c moves the
-// consumer just past that record or marks it as done. committed is the consumer's current committed offset.
-// erased reports whether all records in [from, to) are erased.
+// Check rejects the atomic write u if it would copy an erased record to a dead-letter topic. It considers the
+// records that the offset commit c gives up on: those directly before c.NextOffset, and those in c.Done.
+// committed is the consumer's current committed offset. erased reports whether all records in [from, to) are
+// erased.
 //
-// The error has CodeConsumerFenced, which makes workers claim the partition again and skip the erased record.
+// The error has CodeConsumerFenced, which makes workers lease the partition again and skip the erased record.
 // Most other codes would make them exit.
 func Check(u *store.Unit, c *store.PositionCommit, committed int64, erased func(from, to int64) bool) error {
 	if len(u.Appends) == 0 || c.Done.Empty() && !erased(c.NextOffset-1, c.NextOffset) {

@@ -1,6 +1,6 @@
-// Package deletions lets a storage engine notify a wrapper around it when a topic is deleted; see [Listen]. No
-// call passes through the wrapper when a topic expires, so without notifications it would leak state for every
-// short-lived topic.
+// Package deletions lets a storage engine tell a decorator that wraps it when a topic is deleted; see [Listen].
+// The engine deletes expired topics by itself, without a DeleteTopic call that the decorator could see. Without
+// a notification, the decorator would leak its state for each of those topics.
 package deletions
 
 import (

@@ -5,37 +5,38 @@ import (
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-// These constants limit the number of offset ranges in a consumer's handled-offset history ([Past]), because
-// every commit rewrites all of the ranges.
+// A consumer's history of processed offsets ([Past]) is stored as offset ranges. These constants limit the
+// number of ranges, because every commit rewrites all of them.
 const (
-	// PastRanges is the default limit on the number of ranges in a consumer's handled-offset history.
+	// PastRanges is the default limit on the number of ranges in a consumer's history of processed offsets.
 	PastRanges = 1000
-	// FewPastRanges is a reduced limit on the ranges in a consumer's handled-offset history. It applies when
-	// memory is low, and on Kafka, whose small offset metadata must also hold the offsets completed out of
-	// order.
+	// FewPastRanges is a reduced limit on the number of ranges in a consumer's history of processed offsets.
+	// The embedded engine uses it when memory is low. The Kafka engine always does, because the history must
+	// share the small metadata field of a Kafka offset commit with other data.
 	FewPastRanges = 10
 )
 
-// Past is a consumer's handled-offset history, which tells processed offsets from skipped ones. It is the
-// stored JSON form of [store.Past]. Older releases did not write it, so the zero value means that no history is
-// known.
+// Past records which offsets a consumer has processed, as opposed to skipped by a seek. It is the stored JSON
+// form of [store.Past]. Older releases did not write it, so the zero value means that no history is known.
 type Past struct {
 	Kept    bool   `json:"kept"`
 	Handled Stored `json:"handled,omitzero"`
 	From    int64  `json:"from,omitzero"`
 }
 
-// NewPast returns the empty handled-offset history of a new consumer. All records before the consumer's start
-// offset count as skipped.
+// NewPast returns the history of a new consumer, which has processed no offsets yet. All records before the
+// consumer's start offset count as skipped.
 func NewPast() Past { return Past{Kept: true} }
 
-// Shown converts the stored history to the [store.Past] that engines return to callers.
+// Shown converts the history of processed offsets from its stored form to the [store.Past] that engines return
+// to callers.
 func (p Past) Shown() store.Past {
 	return store.Past{Kept: p.Kept, Handled: p.Handled.Set, From: p.From}
 }
 
-// After returns the handled-offset history after commit c is applied to the position at. If the history exceeds
-// maxRanges ranges, the lowest are dropped. earliest is the partition's log start offset.
+// After returns the history of processed offsets, updated for the offset commit c. at is the consumer's
+// position before the commit, and earliest is the partition's log start offset. If the history exceeds
+// maxRanges ranges, the lowest are dropped.
 func (p Past) After(at Position, c *store.PositionCommit, earliest int64, maxRanges int) Past {
 	if !p.Kept {
 		p = Past{Kept: true, From: at.Next}
@@ -52,8 +53,9 @@ func (p Past) After(at Position, c *store.PositionCommit, earliest int64, maxRan
 	return p
 }
 
-// offsetsToRecordAsProcessed returns the processed offsets that commit c moves past or clears from p.Done, and
-// that the handled-offset history must therefore remember. Offsets that a seek merely skips are not included.
+// offsetsToRecordAsProcessed returns the offsets that commit c adds to the consumer's history of processed
+// offsets. Those are the offsets that the commit advances past, except any that a seek merely skips. A rewind
+// instead adds the offsets completed out of order (p.Done), because the position is about to forget them.
 func (p Position) offsetsToRecordAsProcessed(c *store.PositionCommit, earliest int64) offsets.Set {
 	if p.commitClearsCompletedOffsets(c) {
 		return p.Done

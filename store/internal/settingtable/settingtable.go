@@ -24,9 +24,9 @@ type Table struct {
 	count      int
 	cachedList []store.Setting // all settings; built on demand, and reset to nil by every change
 
-	// history lists the most recently changed settings, oldest first and without their values. It is at least
-	// as long as the table, so for a reader that has fallen further behind, reloading the whole table is
-	// cheaper than replaying the changes would be.
+	// history is the change log for incremental readers: the most recently changed settings, oldest first and
+	// without their values. It keeps about as many changes as the table has settings, or more. A reader that is
+	// further behind reloads the whole table instead.
 	history []store.Setting
 	version uint64 // incremented by every change
 
@@ -77,7 +77,8 @@ func (t *Table) put(s store.Setting) {
 		ofTopic = map[string]store.Setting{}
 		t.topics[s.TopicID] = ofTopic
 	}
-	// Keep the known topic name if s has none. A deletion that comes from Kafka carries only the topic ID.
+	// Keep the topic name that is already stored if s has none. When the Kafka engine reports a deleted
+	// setting, it knows only the topic's ID.
 	s.Topic = cmp.Or(s.Topic, ofTopic[s.Name].Topic)
 	t.count -= len(ofTopic)
 	if len(s.Value) > 0 {

@@ -89,7 +89,7 @@ func (a *azureContainer) Upload(ctx context.Context, name string, content io.Rea
 		return err
 	}
 	return retryUploadRequest(ctx, completeStallTimeout, func(ctx context.Context) error {
-		created, err := to.CommitBlockList(ctx, ids, nil) // safe to retry, because Azure also looks up the IDs among committed blocks
+		created, err := to.CommitBlockList(ctx, ids, nil) // safe to retry, because Azure also accepts block IDs that are already committed
 		return a.checkWriteResponse(created.ETag, err)
 	})
 }

@@ -64,8 +64,8 @@ func (s sharedAccessSignature) expired() bool {
 	return !end.IsZero() && time.Now().After(end)
 }
 
-// sasTransport adds the SAS to each request's URL just before it is sent. The HTTP client and the SDK quote
-// URLs in their errors, and this way they never see the secret.
+// sasTransport adds the shared access signature (SAS) to each request's URL just before it is sent. Adding it
+// this late keeps the secret out of the errors of the HTTP client and the SDK, which quote URLs.
 type sasTransport struct {
 	sas  sharedAccessSignature
 	next http.RoundTripper

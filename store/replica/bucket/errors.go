@@ -108,7 +108,7 @@ func redactError(err error, secrets ...string) error {
 
 func newRetentionLockError(text string) error { return fmt.Errorf("%w (%s)", ErrLocked, text) }
 
-// A objectMayExistError wraps [ErrExists] for an ambiguous response to a conditional write: either the object
+// An objectMayExistError wraps [ErrExists] for an ambiguous response to a conditional write: either the object
 // exists, or the write was refused. The caller must read the object to find out which.
 type objectMayExistError struct{ text string }
 
@@ -116,8 +116,8 @@ func (objectMayExistError) Error() string { return ErrExists.Error() }
 
 func (objectMayExistError) Unwrap() error { return ErrExists }
 
-// IfMissing returns the error to report if the object turns out not to exist, which means that the write was
-// refused.
+// IfMissing returns the error to report if a follow-up read finds no object. The conditional write then failed
+// because the bucket refused it, and not because the name was taken.
 func (e objectMayExistError) IfMissing() error { return fmt.Errorf("%w (%s)", ErrRefused, e.text) }
 
 // translateCreateError turns [ErrLocked] from a conditional write into an error that says the object may

@@ -144,8 +144,9 @@ func (g *googleStorage) parseErrorResponse(r *googleRequest, response *http.Resp
 	case status == 412 && reason == "orgPolicyConstraintFailed":
 		return fmt.Errorf("%w by a policy of the organization (%s)", ErrRefused, text)
 	case status == 412 && r.query.Has(ifGenerationMatch):
-		// A 412 does not prove that the object exists. Google sends the same reason if a policy forbids the
-		// write, or if the caller's identity requires uniform bucket-level access.
+		// Status 412 for a conditional write usually means that the object exists, but not always. Google also
+		// sends it if a policy forbids the write, or if the caller's identity requires uniform bucket-level
+		// access.
 		return objectMayExistError{text}
 	case (status == 404 || status == 410) && r.query.Has(uploadIDParam):
 		return fmt.Errorf("%w (%s)", errUploadGone, text)
@@ -205,8 +206,8 @@ func (g *googleStorage) Create(ctx context.Context, name string, content []byte)
 	return err
 }
 
-// download requests an object's content. It uses the /download path, for which Google documents no redirect,
-// because the HTTP client does not follow redirects.
+// download requests an object's content. The HTTP client follows no redirects, so the request goes directly to
+// Google's /download path, which is not documented to redirect.
 func (g *googleStorage) download(ctx context.Context, name string, header http.Header) (*http.Response, error) {
 	response, err := g.do(ctx, &googleRequest{method: http.MethodGet, path: "/download" + g.objectPath(name), query: url.Values{"alt": {"media"}}, header: header})
 	if err != nil {

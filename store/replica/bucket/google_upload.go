@@ -132,9 +132,9 @@ func (u *googleUpload) recordConfirmedBytes(response *http.Response, end int64) 
 	return nil
 }
 
-// checkFinalResponse verifies the object that a finished upload has created. An object of the wrong size is
-// deleted, because servers would otherwise use it as the newest base backup. An emulator creates such an object
-// when a part is retried.
+// checkFinalResponse verifies the name and size of the object that a finished upload has created. A storage
+// emulator can produce the wrong size when a part is retried. Such an object is deleted, because servers would
+// otherwise try to load it as the newest backup.
 func (u *googleUpload) checkFinalResponse(ctx context.Context, response *http.Response, last bool) error {
 	created, err := u.bucket.readCreatedObject(response, u.object.Name)
 	if err != nil {

@@ -29,8 +29,8 @@ type Request struct {
 }
 
 // Network is a hook that simulates network faults between a caller and a [Memory] bucket. It executes the
-// request by calling do, which it may delay, repeat or skip. The error that it returns goes to the caller. Only
-// for Create and Delete may it call do after it has returned.
+// request by calling do, which it may delay, repeat or skip. The error that it returns goes to the caller. For
+// Create and Delete only, it may also call do after returning, to simulate a request that arrives late.
 type Network func(ctx context.Context, r Request, do func() error) error
 
 // NewMemory returns an empty bucket.

@@ -35,10 +35,11 @@ type listPageQuery struct {
 	maxResults int
 }
 
-// listPages implements [Bucket.List] for Google and Azure, and calls get for each page. It filters out the
-// names up to and including after, because both providers treat the start name as inclusive, and an emulator
-// may ignore it. Only an empty continuation token ends the listing, because a short or empty page may be
-// followed by more.
+// listPages implements the pagination of [Bucket.List] for Google and Azure. It calls get until it has limit
+// entries or the continuation token is empty; a short page does not end the listing.
+//
+// It drops names <= after itself, because both providers include the start name in a listing, and an emulator
+// may ignore the start name altogether.
 func (l bucketLocation) listPages(prefix, after string, limit int, get func(listPageQuery) (page []Entry, next string, err error)) (found []Entry, err error) {
 	q := listPageQuery{prefix: l.prefix + prefix, maxResults: min(limit, maxEntries-1) + 1}
 	if after != "" {

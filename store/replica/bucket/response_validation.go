@@ -28,8 +28,8 @@ func newUnexpectedResponseError(provider string, status int) error {
 	return fmt.Errorf("the endpoint answered with status %d, and not as %s does", status, provider)
 }
 
-// isHTML reports whether a response is HTML. An ETag alone does not identify a stored object, because a web
-// server's page can have one too.
+// isHTML reports whether a Content-Type is HTML. Callers use it to detect a misconfigured endpoint that returns
+// a web page instead of the requested object, since such a page can have an ETag too.
 func isHTML(contentType string) bool { return strings.HasPrefix(contentType, "text/html") }
 
 // s3ValidatingTransport turns a 2xx response into an error if it lacks the headers or body that S3 would send.

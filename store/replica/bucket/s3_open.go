@@ -47,8 +47,8 @@ func OpenS3(address string, o S3Options) (*S3, error) {
 	options := &minio.Options{
 		Creds: credentials.New(s.keys), Region: s.region, Secure: endpoint.Scheme == "https", Transport: s3ValidatingTransport{transport},
 		BucketLookup: minio.BucketLookupPath,
-		// MaxRetries counts attempts, so 1 disables the MinIO client's retries. The caller retries instead, and
-		// must know about every attempt.
+		// MaxRetries counts attempts, so 1 disables the MinIO client's retries. The caller retries instead,
+		// because it must handle failed writes that may have taken effect.
 		MaxRetries: 1,
 	}
 	switch {
@@ -68,7 +68,7 @@ func OpenS3(address string, o S3Options) (*S3, error) {
 	return s, nil
 }
 
-// newClient returns a MinIO client for host. given is true if the user configured the endpoint explicitly.
+// newClient returns a MinIO client for host. explicitEndpoint is true if the user configured the endpoint.
 func (s *S3) newClient(host string, explicitEndpoint bool, options *minio.Options) (*minio.Core, error) {
 	core, err := minio.NewCore(host, options)
 	if err != nil {
@@ -78,9 +78,9 @@ func (s *S3) newClient(host string, explicitEndpoint bool, options *minio.Option
 	return core, nil
 }
 
-// checkHostMatchesRegion returns an error if the MinIO client would send requests for another region to us-east-1, its
-// fallback for regions missing from its built-in table. The client reveals its chosen host only in a presigned
-// URL, so the check presigns one with dummy keys, which sends no request.
+// checkHostMatchesRegion returns an error if the MinIO client would send requests to the wrong AWS region. The
+// client silently falls back to us-east-1 for regions that it does not know. To see which host it has chosen,
+// the check presigns a URL with dummy keys, which sends no request.
 func (s *S3) checkHostMatchesRegion(host string, explicitEndpoint bool, options minio.Options) error {
 	const fallback = ".us-east-1.amazonaws.com"
 	if s.region == "us-east-1" || strings.HasSuffix(host, fallback) {
@@ -104,9 +104,9 @@ func (s *S3) checkHostMatchesRegion(host string, explicitEndpoint bool, options 
 // the domain amazonaws.com, except those in China.
 var ordinaryRegion = regexp.MustCompile(`^[a-z]{2}-[a-z]+-\d+$`)
 
-// pinAmazonHost stops the MinIO client from replacing an Amazon host name with one from its built-in region
-// table. The replacement would be a dual-stack name, which a VPC's private DNS may not cover, or the host of
-// us-east-1 for a region missing from the table. It has no effect on other object stores.
+// pinAmazonHost makes the MinIO client use the intended Amazon S3 host. By default, the client substitutes a
+// host from its built-in region table, which can fail in two ways: a VPC's private DNS may not cover that
+// dual-stack name, and unknown regions are mapped to us-east-1. Other object stores are not affected.
 func (s *S3) pinAmazonHost(core *minio.Core, host string, explicitEndpoint bool) {
 	core.SetS3EnableDualstack(!explicitEndpoint || strings.Contains(host, ".dualstack."))
 	switch {

@@ -10,7 +10,8 @@ import (
 	"github.com/oncelog/oncelog/store/replica/internal/stall"
 )
 
-// progressTransport reports the progress of each request to the [stall] timers in its context.
+// progressTransport reports the bytes that a request sends and receives to the idle timers in its context
+// (package [stall]), so that a slow transfer does not time out while it makes progress.
 type progressTransport struct{ next http.RoundTripper }
 
 func newTransport(secure bool) (progressTransport, error) {
@@ -39,8 +40,8 @@ func (t progressTransport) RoundTrip(request *http.Request) (*http.Response, err
 		request.Body = progressReportingBody{request.Body, func(n int) { stall.Sent(ctx, n) }}
 	}
 	response, err := t.next.RoundTrip(request)
-	// Reset the stall timers even if the request failed, because none of its bytes are waiting in network
-	// buffers any more.
+	// Sending the body extended the idle timeouts to let network buffers drain. The round trip is over, so
+	// reset them to their normal length, even if the request failed.
 	if ctx.Err() == nil {
 		stall.Received(ctx)
 	}

@@ -84,8 +84,8 @@ func Sent(ctx context.Context, bytes int) {
 	}
 }
 
-// Received reports that part of a response has arrived. It resets the timers in ctx to their normal timeout,
-// because the request's bytes are no longer waiting in network buffers.
+// Received reports that part of a response has arrived. It restarts the idle timers in ctx with their normal
+// timeout, dropping the extra time that [Sent] allowed for network buffers to drain.
 func Received(ctx context.Context) {
 	for t := timerFromContext(ctx); t != nil; t = t.parent {
 		t.adjustDeadline(func(time.Duration) time.Duration { return t.limit })
