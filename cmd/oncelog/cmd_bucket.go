@@ -79,8 +79,9 @@ The command tests the bucket first. It rejects a bucket that does not enforce co
 Exit codes: 0 success; 1 the prefix is in use, the bucket is unsafe, locked or unreachable, or another failure; 2 bad flags or missing credentials; 3 the store in DIR is damaged; 5 the bucket does not exist.`
 }
 
-// Validate rejects incompatible flags, and a bucket URL with query options such as ?region=, which other tools
-// accept. Only "bucket init" rejects such URLs, because an existing store may have a "?" in its prefix.
+// Validate rejects incompatible flags, and a bucket URL with query options such as ?region=, which would become
+// part of the key prefix. The other commands allow a "?", so that they can still open a store that was created
+// under such a prefix.
 func (c *bucketInitCmd) Validate() error {
 	if strings.Contains(c.URL, "?") {
 		return errors.New("the URL of a bucket takes no options after a ?; give them as flags, such as --bucket-region and --bucket-endpoint, and a SAS in AZURE_STORAGE_SAS_TOKEN")
@@ -199,7 +200,8 @@ type bucketTransferProgress struct {
 
 // update reports the progress of the named step. It is passed as the [replica.Progress] callback.
 func (t *bucketTransferProgress) update(step string, done, total int64) {
-	// Steps that work on the replication log count log objects (slots). All other steps count bytes.
+	// A step that processes the replication log reports its progress as a number of objects. All other steps
+	// report bytes.
 	countsObjects := strings.HasSuffix(step, "the log")
 	if t.step == "" {
 		t.lastReport = time.Now()

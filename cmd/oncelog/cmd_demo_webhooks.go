@@ -26,9 +26,9 @@ const (
 	// The demo's webhook receiver simulates an outage from downFrom to downUntil in each period of length
 	// downEvery.
 	downFrom, downUntil, downEvery = 90 * time.Second, 115 * time.Second, 4 * time.Minute
-	// The demo's webhook receiver rejects one in every refuseEvery invoices demoAttempts times, which takes
-	// about 40 seconds. Meanwhile, that customer's later invoices wait, and other customers' invoices are
-	// delivered.
+	// The demo's webhook receiver picks one invoice in every rejectEvery, and rejects its first demoAttempts
+	// deliveries, which span about 40 seconds. This shows that a failing record blocks only the same customer's
+	// later invoices.
 	rejectEvery, demoAttempts = 240, 8
 	// rejectedEventID is the event ID of the first invoice that the demo's webhook receiver rejects.
 	rejectedEventID = "evt_0"
@@ -120,7 +120,8 @@ func (d *demoWebhookReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) 
 }
 
 // shouldRejectInvoice counts a delivery attempt, and returns true for an invoice's first demoAttempts attempts.
-// The invoice has then become a dead letter, and a manual resend succeeds.
+// After that many failures, the server moves the invoice to the dead-letter topic, so the user's manual resend
+// is the first attempt to succeed.
 func (d *demoWebhookReceiver) shouldRejectInvoice(invoice int) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -58,8 +58,8 @@ func (c *eraseCmd) searchTerms() []string {
 	texts := slices.Clone(c.Contains)
 	for _, condition := range c.Where {
 		_, text, _ := strings.Cut(condition, "=")
-		// Strip the wildcard, unless a space precedes it. A prefix such as "Anna *" may end in a space on
-		// purpose, and must not be rejected for trailing white space.
+		// Strip a trailing "*" wildcard, which is not part of the term. The exception is a pattern such as
+		// "Anna *": without its "*", validation would reject the intentional trailing space.
 		if !strings.HasSuffix(text, " *") {
 			text = strings.TrimSuffix(text, "*")
 		}

@@ -131,9 +131,9 @@ func (c *webhookForwardCmd) Run(ctx context.Context, std *stdio, client *produce
 	}
 }
 
-// runForwardWorker runs one delivery worker until ctx is done, a permanent error occurs, or the topic is
-// replaced. After a replacement, the caller starts a fresh worker, so that the old topic's ID, failures and
-// deleted records do not carry over.
+// runForwardWorker posts the topic's records to the target URL until ctx is done, a permanent error occurs, or
+// the topic is recreated or restored from a backup. In the last case, the caller starts a fresh worker, so that
+// no state from the old topic carries over.
 func runForwardWorker(ctx context.Context, log *remotelog.Log, sender *push.Client, target *push.Target, out *forwardStatusPrinter) error {
 	running, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -142,13 +142,12 @@ func runForwardWorker(ctx context.Context, log *remotelog.Log, sender *push.Clie
 			fail(fatal)
 		}
 	}
-	// The member ID must be unique. A claim ends all earlier leases of the same member, so two processes with
-	// one ID would keep revoking each other's partitions.
+	// The consumer group member ID must be unique. When a member requests partitions, the server revokes those
+	// that it already holds, so two processes with one ID would keep revoking each other's partitions.
 	member := forwardMemberPrefix + "." + rand.Text()[:8]
 	isOwn := func(holder string) bool { return strings.HasPrefix(holder, member) }
 	for running.Err() == nil {
-		// Forwarding runs only occasionally, so a new consumer is marked as scheduled, which suppresses lag
-		// alerts.
+		// "oncelog forward" runs only occasionally, so create its consumer with lag alerts turned off.
 		err := createPeriodicConsumer(running, log.Client, log.Topic, log.Consumer, log.From)
 		if err == nil {
 			err = log.Join(running, member)
@@ -174,8 +173,8 @@ func runForwardWorker(ctx context.Context, log *remotelog.Log, sender *push.Clie
 }
 
 // releasePreviousLeases releases the partition leases of earlier "oncelog forward" processes, so that a restart
-// after a kill need not wait for them to expire. A process that is still running claims again, and the two then
-// share the partitions.
+// after a kill need not wait for them to expire. If such a process is still running, it requests new leases and
+// shares the partitions with this one.
 func releasePreviousLeases(ctx context.Context, log *remotelog.Log) error {
 	positions, err := log.Positions(ctx)
 	if err != nil {

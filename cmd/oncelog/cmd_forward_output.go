@@ -76,8 +76,8 @@ func (p *forwardStatusPrinter) handleServerError(err error) (fatal error) {
 		return err
 	case e.Code == producer.CodeCanceled:
 	case e.Code == producer.CodeRecordsTrimmed, e.Code == producer.CodeOffsetOutOfRange, e.Code == producer.CodeUnknownPartition:
-		// The partition was trimmed or replaced while the worker held its lease. That is not fatal, because the
-		// worker's next claim returns the current state.
+		// Out-of-range errors are not fatal. They mean that old records were deleted or the topic was
+		// recreated, and the worker gets valid offsets with its next partition lease.
 	case p.joined && (e.Code == producer.CodeUnknownTopic || e.Code == producer.CodeTopicDeleting):
 		if p.missingSince.IsZero() {
 			p.missingSince = time.Now()

@@ -33,8 +33,9 @@ func (c *produceCmd) validateIdempotencyKeyFlags() error {
 		return errors.New("--missing-key store needs " + flag + "; without that flag, every line is stored anyway")
 	case c.IdempotencyKeyFrom == "":
 	case !ok || pointer != "" && pointer != input.Digest && pointer[0] != '/':
-		// A value of the wrong form is a usage error (exit code 2). Errors inside the JSON pointer are left to
-		// Run, because scripts expect exit code 1 for those.
+		// A flag value that is not of the form each:/POINTER or each:digest is a usage error (exit code 2). The
+		// JSON pointer's own syntax is checked later, in Run, because scripts expect exit code 1 for a bad
+		// pointer.
 		return c.checkIdempotencyKeySelector()
 	case c.Name != "":
 		return errors.New(flag + " does not go with --name: either the keys or the positions of the lines tell which are stored")
@@ -48,18 +49,18 @@ func (c *produceCmd) checkIdempotencyKeySelector() error {
 	return validateFieldSelector("--idempotency-key-from", c.IdempotencyKeyFrom, eachSelector, eachDigestSelector)
 }
 
-// An deduplicatingImporter produces input lines that each carry an idempotency key, by which the server drops
+// A deduplicatingImporter produces input lines that each carry an idempotency key, by which the server drops
 // duplicates. It keeps at most one batch per partition in flight, which preserves the order of the lines.
 type deduplicatingImporter struct {
 	client  *producer.Client
 	topic   string
 	retrier retryFlags
-	request producer.EachRequest // template for every request; send fills in the values
+	request producer.EachRequest // template for every append request; sendBatch fills in the record values
 
 	lines []input.Record // input lines that are buffered for the next flush
 	size  int            // total bytes of the buffered lines' values
-	// splitter divides the buffered lines into batches that can be sent in parallel. It may hold only the first
-	// few of them. If it is nil, each flush sends a single batch.
+	// splitter divides the buffered lines into batches that can be sent in parallel. Once it has rejected a
+	// line, it gets no more lines until the next flush. If splitter is nil, each flush sends a single batch.
 	splitter *parallelBatchSplitter
 
 	mu            sync.Mutex // guards the fields below while several batches are in flight
@@ -68,8 +69,8 @@ type deduplicatingImporter struct {
 	keys input.KeyTally
 
 	stored, duplicates, withoutKey, batches, bytes int64
-	// nulls counts the lines that are JSON null, and so become tombstones, in batches that stored at least one
-	// record.
+	// nulls counts the input lines that are JSON null, to warn that they are stored as tombstones. Batches that
+	// consist entirely of duplicates are not counted.
 	nulls int64
 }
 
@@ -113,7 +114,7 @@ func (c *produceCmd) produceWithIdempotencyKeys(ctx context.Context, std *stdio,
 	return fmt.Errorf("not all lines are stored, and it is safe to run this again: %w", err)
 }
 
-// bufferRecord buffers an input line, unless it is blank. If the line does not fit, add first flushes the buffer.
+// bufferRecord buffers an input line, unless it is blank. If the line does not fit, it first flushes the buffer.
 func (m *deduplicatingImporter) bufferRecord(ctx context.Context, l *input.Record) error {
 	if len(bytes.TrimSpace(l.Value)) == 0 {
 		return nil
@@ -130,8 +131,8 @@ func (m *deduplicatingImporter) bufferRecord(ctx context.Context, l *input.Recor
 	return nil
 }
 
-// tryAddToParallelBatch assigns a line to one of the parallel batches, and reports whether it succeeded. It fails if
-// there is no splitter, or if the splitter rejects this line or has missed an earlier buffered line.
+// tryAddToParallelBatch assigns a line to one of the batches that are sent in parallel. It returns false if
+// parallel sending is off, or if this line or an earlier buffered line could not be assigned.
 func (m *deduplicatingImporter) tryAddToParallelBatch(l *input.Record) bool {
 	return m.splitter != nil && m.splitter.lines == len(m.lines) && m.splitter.tryAdd(l, m.maxBatchBytes)
 }
@@ -207,10 +208,10 @@ func (m *deduplicatingImporter) addToTotals(lines []input.Record, response *open
 	m.batches += min(response.Count, 1)
 }
 
-// uniqueBlankLine returns a blank line that encodes an input position in binary, as spaces and tabs.
-// Appending it makes each batch unique, which matters because the server treats an identical request as a
-// retry. Without it, two equal lines that have no idempotency key, each alone in its batch, would be stored
-// only once.
+// uniqueBlankLine returns a line of spaces and tabs that encodes an input position in binary. Adding it to a
+// request makes the body unique without adding a record. The server treats an identical request as a retry, so
+// it would otherwise drop a batch whose lines have no idempotency keys and happen to equal those of an earlier
+// batch.
 func uniqueBlankLine(at input.Position) []byte {
 	return []byte(strings.NewReplacer("0", " ", "1", "\t").Replace(fmt.Sprintf("%b%032b", at.Line, at.Element)))
 }

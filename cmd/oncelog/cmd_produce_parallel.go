@@ -15,12 +15,13 @@ const (
 	maxSplitBytes = 4 << 20
 )
 
-// A parallelBatchSplitter divides input lines by partition into batches (parts) that can be sent concurrently.
-// The server limits the size of a request, so one request at a time would store little in each round trip.
+// A parallelBatchSplitter groups input lines by partition into batches that can be sent concurrently. This
+// raises throughput, because the server limits the size of each request. All lines with one record key go into
+// the same batch, which preserves their order.
 //
-// All lines with one record key go into the same batch, which preserves their order. The splitter rejects any
-// line for which the arrival order of the batches could matter: the import must stop at an invalid line, and of
-// two lines with the same idempotency key, the first must win.
+// Concurrent batches can arrive in any order, so the splitter rejects lines for which that matters. One case is
+// invalid JSON, after which no later line may be stored. Another is an idempotency key that is already in a
+// different batch, because the first line with that key must win.
 type parallelBatchSplitter struct {
 	pointer    string // JSON pointer to each line's idempotency key, or [input.Digest] to use a hash of the line
 	partitions int
@@ -70,8 +71,9 @@ func (s *parallelBatchSplitter) takeBatches() [][]input.Record {
 	return parts
 }
 
-// extractPlainIdempotencyKey returns the idempotency key at a JSON pointer if it is a string without escapes or an
-// unsigned integer, which the server uses exactly as written. For any other value it returns "".
+// extractPlainIdempotencyKey returns the idempotency key at a JSON pointer, provided that it is an unsigned
+// integer or a string without escapes. Such keys can be compared byte for byte. For any other value it returns
+// "", because the server may normalize it.
 func extractPlainIdempotencyKey(value []byte, jsonPointer string) string {
 	id, _ := batch.ValueAt(value, jsonPointer)
 	if text, quoted := bytes.CutPrefix(id, []byte(`"`)); quoted && utf8.Valid(text) && !bytes.Contains(text, []byte(`\`)) {

@@ -74,8 +74,9 @@ func checkFilter(std *stdio, c filterCondition) error {
 	return nil
 }
 
-// An invalidSelectorError reports that the part of a --filter before the "=" is invalid. "push set" exits with
-// code 1 for this error, and "forward" with code 2.
+// An invalidSelectorError reports that the field selector in a --filter, such as body:/type in body:/type=paid,
+// is invalid. It has its own type because "push set" exits with code 1 for this error, and "forward" with code
+// 2.
 type invalidSelectorError struct{ error }
 
 func optionalMilliseconds(d *time.Duration) *int64 {
@@ -117,8 +118,8 @@ func (c *webhookPushSetCmd) Run(ctx context.Context, std *stdio, command *kong.C
 	if c.Rate != nil {
 		r.Rate = float64(*c.Rate)
 	}
-	// The previous settings are needed only to warn about dropped ones. The lookup fails harmlessly if the push
-	// is new.
+	// Fetch the webhook's current settings, to warn about any that this command removes. The lookup fails
+	// harmlessly if the webhook is new.
 	before, errBefore := client.Push(ctx, c.Topic, c.Consumer)
 	p, err := client.PutPush(ctx, c.Topic, c.Consumer, r)
 	if err != nil {
@@ -132,9 +133,9 @@ func (c *webhookPushSetCmd) Run(ctx context.Context, std *stdio, command *kong.C
 	return c.printWebhookPush(std, &p, nil)
 }
 
-// warnIfDeliveryUnordered warns if concurrent webhook delivery would preserve no order at all. Concurrency
-// keeps order only per record key, and inbound webhooks each get a unique key unless their source has
-// --key-from.
+// warnIfDeliveryUnordered warns if concurrent webhook delivery would preserve no order at all. Concurrent
+// delivery keeps only records with the same key in order. If the topic is fed by an inbound webhook without
+// --key-from, every record has a different key.
 func warnIfDeliveryUnordered(ctx context.Context, std *stdio, client *producer.Client, p *openapi.Push) {
 	if p.Concurrency <= 1 {
 		return
@@ -151,7 +152,8 @@ func warnIfPaused(std *stdio, p *openapi.Push) {
 	}
 }
 
-// printWebhookPush prints a summary of a push's settings. If err is not nil, it prints nothing and returns err.
+// printWebhookPush prints the settings of a push (outbound webhook). If err is not nil, it prints nothing and
+// returns err.
 func (o outputFlags) printWebhookPush(std *stdio, p *openapi.Push, err error) error {
 	if err != nil {
 		return err

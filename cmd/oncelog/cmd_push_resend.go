@@ -59,8 +59,9 @@ func (c *webhookPushResendCmd) Run(ctx context.Context, std *stdio, client *prod
 	return nil
 }
 
-// fetchSelectedDeadLetters returns the dead letters that the flags select. It does not merge the pages, because
-// the server groups dead letters into ordered resend queues whose numbers are valid only within one page.
+// fetchSelectedDeadLetters returns the dead letters that the flags select, page by page. Dead letters that must
+// be resent in order carry the same queue number. The server numbers the queues separately for each page, so
+// the pages must not be merged.
 func (c *webhookPushResendCmd) fetchSelectedDeadLetters(ctx context.Context, client *producer.Client) ([]openapi.DeadLetterList, error) {
 	if !c.selectsMultiple() {
 		return []openapi.DeadLetterList{{Complete: true, Items: []openapi.DeadLetter{{Partition: *c.Partition, Offset: *c.Offset}}}}, nil
@@ -118,8 +119,8 @@ func (r *deadLetterResender) run(ctx context.Context) error {
 		}
 		return nil
 	})
-	// After an error, some dead letters have no result. Print the later results that were held back waiting for
-	// them.
+	// Results are printed in order, so a resend that was aborted by an error holds back all later results.
+	// Print those now.
 	for ; r.printed < len(r.results); r.printed++ {
 		r.printResult(r.printed)
 	}

@@ -19,8 +19,8 @@ func (webhookPushShowCmd) Help() string {
 For each partition, DONE_AHEAD is the number of records after NEXT_OFFSET that have already finished out of order, and FAILING is the number of records that are being retried. FAILURES, RETRY_AT and the last failure describe the failing record with the lowest offset.`
 }
 
-// webhookPushJSONOutput is the JSON output of "push show": the push, plus the arrival time of its oldest undelivered
-// record.
+// webhookPushJSONOutput is the JSON output of "push show": an outbound webhook's settings and state, plus the
+// arrival time of its oldest undelivered record.
 type webhookPushJSONOutput struct {
 	*openapi.Push
 	OldestWaitingAt *string `json:"oldestWaitingAt,omitzero"`

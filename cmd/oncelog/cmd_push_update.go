@@ -137,8 +137,9 @@ func isAnyFlagSet(command *kong.Context, fieldsByFlag map[string]string) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(fieldsByFlag)), func(flag string) bool { return isFlagSet(command, flag) })
 }
 
-// resolveFieldsToClear translates the names given to --clear into JSON field names, using fields, which is
-// keyed by flag name. It rejects unknown names, and settings other than headers that are both set and cleared.
+// resolveFieldsToClear translates the flag names given to --clear into the API's JSON field names, using the
+// map fields. It rejects unknown names. It also rejects setting and clearing the same field, except for
+// headers, where that means replacing them all.
 func resolveFieldsToClear(command *kong.Context, names []string, fields map[string]string) (cleared []string, err error) {
 	shortNames := map[string]string{"secret": "secret-file", "secrets": "secret-file", "headers": "header-file"}
 	for _, name := range names {

@@ -156,8 +156,8 @@ func printPostRestoreReminders(std *stdio, mayBeStale bool) error {
 	if mayBeStale {
 		fmt.Fprintln(std.err, "oncelog: records that were erased after this copy was made have come back; erase them again with oncelog erase")
 	} else {
-		// The copy is current, but the original servers may still be running, and may erase records that the
-		// copy keeps.
+		// The restored data is up to date, but the original servers may still be running. Records that are
+		// erased there from now on will remain in the restored directory.
 		fmt.Fprintln(std.err, "oncelog: later erasures do not reach this copy; if you go on with it, repeat them with oncelog erase")
 	}
 	_, err := fmt.Fprintln(std.err, "oncelog: all pushes are paused until you run oncelog push resume; see docs/recovery.md for the steps after a restore")

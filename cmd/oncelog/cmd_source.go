@@ -99,8 +99,8 @@ func (c *webhookSourceSetCmd) Run(ctx context.Context, std *stdio, command *kong
 	if request.Secrets, err = readSecrets(std, c.SecretFile, c.Preset); err != nil {
 		return err
 	}
-	// The previous settings are needed only to warn about dropped ones. The lookup fails harmlessly if the
-	// source is new.
+	// Fetch the inbound webhook's current settings, to warn about any that this command removes. The lookup
+	// fails harmlessly if the webhook is new.
 	before, _ := client.Source(ctx, c.Topic)
 	source, err := client.PutSource(ctx, c.Topic, request)
 	if errors.Is(err, producer.CodeUnknownTopic) {

@@ -13,8 +13,8 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// "push set" and "source set" replace all settings, so omitting a flag drops its stored setting. This file
-// finds the dropped settings and warns about each.
+// The webhook commands "push set" and "source set" replace the whole configuration, so omitting a flag removes
+// its stored setting. This file finds the removed settings and warns about each.
 
 // flagValuesByName maps a flag name to the printable value of its setting. An unused setting is absent or empty.
 type flagValuesByName map[string]string
@@ -96,8 +96,8 @@ func isFlagSet(command *kong.Context, flag string) bool {
 	return slices.ContainsFunc(command.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == flag })
 }
 
-// warnAboutRemovedSettings prints a warning for each setting that "push set" or "source set" has dropped. kind
-// is "push" or "source".
+// warnAboutRemovedSettings prints a warning for each setting that was lost when a webhook's configuration was
+// replaced. kind is "push" for an outbound webhook, or "source" for an inbound one.
 func warnAboutRemovedSettings(std *stdio, kind string, settings []string) {
 	for _, setting := range settings {
 		fmt.Fprintf(std.err, "oncelog: warning: the %s had %s, which is now dropped\n", kind, sanitizeLine(setting))

@@ -9,12 +9,12 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// This file validates selectors ("places" in the manual): flag values such as header:X-Id or body:/id that say
-// where to find a string in a record or a request. The server validates them too, but its errors cannot name
-// the flag, and do not quote the selector, which could be a private search term passed by mistake.
+// This file validates field selectors ("places" in the manual): flag values such as header:X-Id or body:/id
+// that pick a value from a record or a request. Checking them on the client gives better error messages. The
+// server does not know the flag's name, and never echoes a selector, in case it contains personal data.
 
-// These are the forms of a selector, which picks a value from a record or a request, as error messages show
-// them.
+// These constants give the syntax of each kind of field selector, such as header:NAME, for validation and error
+// messages.
 const (
 	keySelector        = "key"
 	headerSelector     = "header:NAME"
@@ -43,8 +43,8 @@ func describeSelectorError(selector string, forms []string) string {
 	switch isPointer := kind == "body" || kind == "each"; {
 	case slices.Contains(forms, selector):
 	case !known || !named && kind != "body":
-		// "body" is allowed without a colon, because the server reads it as "body:", which selects the whole
-		// value.
+		// The selector matches none of the allowed forms, so list them in the message. A bare "body" without a
+		// colon is valid, and selects the whole value.
 		if last := len(forms) - 1; last > 0 {
 			return "the place must be " + strings.Join(forms[:last], ", ") + " or " + forms[last]
 		}

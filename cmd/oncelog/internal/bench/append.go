@@ -71,7 +71,7 @@ type producerConn struct {
 	lastOffset   int64             // highest offset that the server has acknowledged, or -1
 	resendCredit float64           // grows by Load.Retries per batch; when it reaches 1, a batch is resent
 	acked        offsetSetChecksum // checksum of all acknowledged offsets, including the warm-up
-	stats        requestStats      // latencies and totals; only its count of rejections includes the warm-up
+	stats        requestStats      // latencies and totals, excluding the warm-up; rejected requests are always counted
 }
 
 // offsetSetChecksum summarizes a set of offsets in one partition by their count and their sum. Comparing the
@@ -227,8 +227,8 @@ func (c *producerConn) checkAppendResponse(response []byte, sentBefore bool) err
 	base, last, next := jsonIntField(response, `"baseOffset":`), jsonIntField(response, `"lastOffset":`), jsonIntField(response, `"nextSeq":`)
 	duplicate := bytes.Contains(response, []byte(`"duplicate":true`))
 	if c.load.Keys {
-		// An append with an idempotency key returns no nextSeq, so next should be -1. Shift -1 to the
-		// value that the sequence check expects.
+		// With idempotency keys, the response must have no nextSeq field, so next should be -1. Add a shift
+		// that turns -1 into the expected sequence number, so that one check covers both modes.
 		next += c.nextSeq + n + 1
 	}
 	if base <= c.lastOffset || last != base+n-1 || next != c.nextSeq+n || duplicate && !sentBefore {

@@ -59,9 +59,9 @@ func (conn *rawHTTPConn) sendJSON(method, path string, body []byte, wantStatus i
 	return response, err
 }
 
-// ClaimAndCommit benchmarks a new consumer, with one worker per connection. Each worker repeatedly claims one
-// record and commits its offset, and stops early if no records are left. The benchmark fails unless each record
-// is delivered exactly once and in order.
+// ClaimAndCommit benchmarks a new consumer group, with one worker per connection. Each worker repeatedly leases
+// a partition, receives one record and commits its offset, and stops early if no records are left. The
+// benchmark fails unless each record is delivered exactly once and in order.
 func (t *Target) ClaimAndCommit(ctx context.Context, consumer string, load *Load) (*Result, error) {
 	path := "/topics/" + t.Topic + "/consumers/" + consumer
 	committed := make([]atomic.Int64, t.Partitions)

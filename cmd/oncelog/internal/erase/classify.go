@@ -75,8 +75,9 @@ func (c *matchClassifier) classifyRecord(stored *openapi.StoredRecord, show func
 	return v, err
 }
 
-// bestMatch searches a record's value, key and headers, and returns the strongest classification of any match.
-// If that is Matching, it also returns the first true match, which is valid until the next call.
+// bestMatch looks for the search terms in a record's value, key and headers. It returns the first occurrence
+// that justifies erasing the record, which is valid until the next call. If there is none, the Ruling describes
+// the closest near miss, such as a match inside a longer word.
 func (c *matchClassifier) bestMatch(r *producer.Stored) (search.Match, Ruling) {
 	fields := [][]byte{r.Value, r.Key}
 	for _, h := range r.Headers {
@@ -95,8 +96,9 @@ func (c *matchClassifier) bestMatch(r *producer.Stored) (search.Match, Ruling) {
 	return search.Match{}, best
 }
 
-// updateClassification updates a record's classification so far, earlier, with one more match. A record can have a
-// match at every byte, so the function skips the checks that cannot change the result.
+// updateClassification classifies one occurrence m of the search term, and returns that classification or
+// bestSoFar, whichever is the stronger match. It skips checks that cannot change the result, because a record
+// may contain an occurrence at every byte.
 func (c *matchClassifier) updateClassification(bestSoFar Ruling, m *search.Match) Ruling {
 	switch {
 	case c.whereOnly, c.partial && !m.Accented(), !c.partial && !m.Partial():
@@ -134,7 +136,7 @@ func runeStart(text string, i int) int {
 type Tally struct {
 	Topic    string
 	Searched int64
-	Rulings  [Matching + 1]int64 // number of records in each match class, indexed by Ruling
+	Rulings  [Matching + 1]int64 // number of search results of each kind, such as true matches and matches inside a longer word
 	Samples  []string
 }
 

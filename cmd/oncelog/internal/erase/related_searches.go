@@ -18,7 +18,7 @@ import (
 // command that would erase them.
 type Lead struct {
 	Search
-	Spelling bool  // true if the search term is another spelling of --contains, false if it is the value from --where
+	Spelling bool  // true if this search tries another spelling, false if it looks for the --where value in all fields
 	Others   int64 // number of records that this related search finds and the user's own search does not
 }
 
@@ -72,7 +72,7 @@ func matchesWholeString(term *search.Text, text string) bool {
 	return false
 }
 
-// countMatches returns how many of the records match the related search l and have an offset less than before.
+// countMatches returns how many of the given records match this search and lie below endOffset.
 func (l *Lead) countMatches(records []openapi.StoredRecord, endOffset int64) (n int64, err error) {
 	classifier := newMatchClassifier(l.Search)
 	for i := range records {
@@ -87,8 +87,8 @@ func (l *Lead) countMatches(records []openapi.StoredRecord, endOffset int64) (n 
 	return n, nil
 }
 
-// countSuggestedSearchMatches runs the related search l on a partition, and counts the matching records below
-// p.NextOffset.
+// countSuggestedSearchMatches counts the records in a partition, below p.NextOffset, that match a search to be
+// suggested to the user, such as another spelling of a name.
 func (r *Run) countSuggestedSearchMatches(ctx context.Context, suggestion *Lead, p *openapi.Partition) (found int64, err error) {
 	err = r.searchPartition(ctx, r.newSearchPageFetcher(suggestion.Search), p, &searchPosition{}, func(page *openapi.RecordList) error {
 		n, err := suggestion.countMatches(page.Records, p.NextOffset)

@@ -73,8 +73,9 @@ func (e *Eraser) newSearchPageFetcher(s Search) searchPageFetcher {
 	}
 }
 
-// Preview counts the matching records in each topic without erasing anything. It also runs the related searches
-// in leads, and stores the number of additional records that each one finds in [Lead.Others].
+// Preview counts the matching records in each topic without erasing anything. leads are further searches to
+// suggest to the user, such as other spellings of a name. For each of them, Preview sets [Lead.Others] to the
+// number of additional records that it finds.
 func (r *Run) Preview(ctx context.Context, leads []*Lead) (tallies []*Tally, err error) {
 	topics, err := r.topicsToSearch(ctx, true)
 	if err == nil {
@@ -98,9 +99,9 @@ func (r *Run) Preview(ctx context.Context, leads []*Lead) (tallies []*Tally, err
 	return tallies, err
 }
 
-// countMatchesInPartition counts the matches of the user's search and of the related searches in one partition. If
-// there is a match, it leaves *at at the start of the first page that contains one, so that the erase pass can
-// skip the earlier pages.
+// countMatchesInPartition counts the records in one partition that match the user's search, and those that
+// match each suggested search, such as another spelling. It moves the search position to the first page with a
+// record to erase, so that the erase pass can skip the earlier pages.
 func (r *Run) countMatchesInPartition(ctx context.Context, p *openapi.Partition, at *searchPosition, t *Tally) error {
 	others := make([]int64, len(r.relatedSearches))
 	for i, l := range r.relatedSearches {
@@ -117,8 +118,8 @@ func (r *Run) countMatchesInPartition(ctx context.Context, p *openapi.Partition,
 		if len(toErase) > 0 && firstMatch == nil {
 			firstMatch = new(*at)
 		}
-		// A related search should count only additional records. The read API cannot exclude the main search's
-		// matches, so subtract the records that both searches find.
+		// For each suggested search, count only the records that the user's own search misses. The read API has
+		// no NOT filter, so subtract the records that both searches find.
 		for i, l := range r.relatedSearches {
 			if others[i] > 0 && err == nil {
 				var shared int64
@@ -184,9 +185,9 @@ func (r *Run) topicsToSearch(ctx context.Context, mustExist bool) (all []openapi
 	})
 }
 
-// checkAdminPermission returns an error unless the token has the admin scope for the topics. A token has the
-// same scopes for every topic that it can see, so probing one topic is enough. The probe reads the topic's
-// webhook source, because that request requires the admin scope and has no side effects.
+// checkAdminPermission returns an error unless the token has the admin scope for the topics. It probes by
+// reading a topic's inbound webhook settings, an admin-only request without side effects. One topic is enough,
+// because a token has the same scopes for all topics that it can see.
 func (r *Run) checkAdminPermission(ctx context.Context, topics []openapi.Topic) error {
 	if len(topics) == 0 {
 		return errors.New("there is no topic that your token administers; check --url and the token")
@@ -200,9 +201,9 @@ func (r *Run) checkAdminPermission(ctx context.Context, topics []openapi.Topic) 
 	})
 }
 
-// forEachPartition calls work concurrently for each partition of the topics, and returns the partitions in
-// order. Each partition resumes where the previous call left it. passes is the number of times that work scans
-// a partition, and only scales the progress bar.
+// forEachPartition calls work concurrently for each partition of the topics, and returns their search states in
+// order. Each partition's search position is saved for the next call. passes is the number of times that work
+// scans a partition, and is used only to size the progress bar.
 func (r *Run) forEachPartition(
 	ctx context.Context, title string, topics []openapi.Topic, passes int, work func(*partitionSearchState) error,
 ) ([]*partitionSearchState, error) {

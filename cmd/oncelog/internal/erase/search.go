@@ -72,10 +72,11 @@ func (e *Eraser) searchAndErase(
 		return err
 	}
 	err = e.searchPartition(ctx, find, p, at, func(page *openapi.RecordList) error {
-		// Flush if the erase request would get too large, or if this page was read without a cursor, as happens
-		// after a trim. Such a page may come from a recreated topic with the same name. The offsets collected
-		// so far must be sent with their own cursor, which ties them to the old topic, or they could erase
-		// unrelated records in the new one.
+		// Send the pending erase request if this page would make it too large.
+		//
+		// Also send it if the search had to restart without a read cursor, because the topic may have been
+		// recreated in the meantime. The request's cursor identifies the topic, so old offsets sent with a new
+		// cursor could erase unrelated records.
 		if at.cursor == "" || len(found.Offsets)+len(page.Records) > store.MaxErasedAtOnce {
 			if err := flush(); err != nil {
 				return err

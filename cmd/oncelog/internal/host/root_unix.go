@@ -28,8 +28,8 @@ func AsOwner(dir string) (string, error) {
 	if os.Geteuid() != 0 {
 		return dir, nil
 	}
-	// filepath.Join cleans the paths of the files in dir, so clean dir too, to check the directory that those
-	// paths will refer to.
+	// Clean the path first. Callers open files in dir through filepath.Join, which removes ".." lexically, and
+	// the ownership check must apply to the same directory.
 	dir = filepath.Clean(dir)
 	d, err := OpenInside(dir)
 	if errors.Is(err, fs.ErrNotExist) && dir != "." {
@@ -70,8 +70,8 @@ func switchToParentDirOwner(given string) (string, error) {
 	if err != nil || os.Geteuid() != 0 {
 		return dir, err
 	}
-	// The path could not be opened a moment ago, so it must not exist now. If it does, it is a dangling
-	// symlink, or its owner moved it away briefly to make the process keep root privileges.
+	// Opening the directory has just failed with "not found". If Lstat finds it now, it is either a dangling
+	// symlink, or an attacker moved it away briefly so that the process would keep root privileges.
 	if _, err := os.Lstat(dir); err == nil {
 		return "", fmt.Errorf("%s is a link to a missing directory, or has just been moved; create the directory and try again", given)
 	}
@@ -163,8 +163,8 @@ func splitAtUntrustedDir(path string) (dir, rest string, err error) {
 		if err != nil && info.Mode()&stickyWorldWritable == stickyWorldWritable {
 			return "", "", err
 		}
-		// Elsewhere, let the caller's open report a missing entry. The open may even succeed, as when
-		// /dev/stdin links to a pipe.
+		// A path component is missing from a directory that only root can write to. That is safe, so leave any
+		// error to the caller's open. The open may even succeed, as when /dev/stdin links to a pipe.
 		if err != nil {
 			break
 		}
@@ -189,8 +189,8 @@ func splitAtUntrustedDir(path string) (dir, rest string, err error) {
 	return "", "", nil //nolint:nilerr // the caller gets the error when it opens the path
 }
 
-// Absolute returns path as an absolute path. Unlike [filepath.Abs], it does not clean the path or use $PWD,
-// because removing ".." lexically gives the wrong directory if a symlink precedes it.
+// Absolute returns path as an absolute path. Unlike [filepath.Abs], it resolves only leading ".." elements and
+// does not use $PWD, because removing ".." lexically gives the wrong directory if a symlink precedes it.
 func Absolute(path string) (string, error) {
 	if filepath.IsAbs(path) {
 		return path, nil

@@ -24,8 +24,7 @@ type Survey struct {
 	// Unseen lists what could not be checked, for example because a request failed or the token lacks
 	// permission.
 	Unseen []string
-	// Consumers is true if any source topic has a consumer other than the copy's own, even if Left does not
-	// list it.
+	// Consumers is true if any source topic has a consumer, apart from the one that tracks the copy's progress.
 	Consumers bool
 }
 
@@ -75,8 +74,8 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 func (c *Copier) inaccessibleTopicsWarning(ctx context.Context) []string {
 	var all bool
 	ask := func() (err error) { all, err = inventory.SeesAllTopics(ctx, c.Source); return err }
-	// The single request goes through fanout.All to get its retries, because the other checks may have
-	// exhausted the token's rate limit.
+	// fanout.All is used for this single request because it retries rate-limit errors, which the concurrent
+	// checks of the topics may cause.
 	switch err := fanout.All(ctx, ask); {
 	case err != nil:
 		return []string{fmt.Sprintf("whether the token sees all topics: %v", err)}
@@ -111,8 +110,8 @@ func (tc *topicComparer) reportCheckFailed(topic, what string, err error) {
 func (tc *topicComparer) compareSettings(t *sourceAndTargetTopic) {
 	from, to := t.from.TopicSettings, t.to.TopicSettings
 	if from.MaxProducers == store.DefaultConfig().MaxProducers && to.MaxProducers > from.MaxProducers {
-		// Kafka does not limit the number of producers. A higher limit on the target is not worth reporting if
-		// the source only had the default.
+		// Ignore a higher producer limit on the target if the source only had the default. A Kafka-backed
+		// target has no such limit, so every topic would otherwise be reported as different.
 		to.MaxProducers = from.MaxProducers
 	}
 	for f, v := range reflect.ValueOf(from).Fields() {

@@ -12,13 +12,12 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// resumeOffsetAfterTrim returns the source offset at which to resume if a crashed run appended a batch without
-// committing it, and the source has since trimmed that batch's first records. last is the batch's header on the
-// target.
+// resumeOffsetAfterTrim returns the source offset that follows the last batch copied to the target, whose
+// header is last. It is needed when a run crashed before committing that batch, and retention on the source has
+// since deleted the batch's first records.
 //
-// Offset arithmetic gives the number of the batch's records that remain in the source, but only if every
-// trimmed offset held a record. Some may have been erased, which can no longer be determined, so the result is
-// confirmed by comparing record digests on both servers.
+// The offset is computed from the batch's record count. That gives a wrong result if the deleted range had gaps
+// in its offsets, so it is confirmed by comparing record hashes on both servers.
 func (c *Copier) resumeOffsetAfterTrim(ctx context.Context, p *Partition, last *openapi.BatchHeader) (next int64, err error) {
 	from, err := c.Source.Version(ctx)
 	if err != nil {
