@@ -20,9 +20,9 @@ const emptyPollDelay = 200 * time.Millisecond
 // pageGrowthFactor after each full page.
 const firstPageRecords, pageGrowthFactor = 100, 4
 
-// backlogPages is how many consecutive pages must end before the high watermark for Read to switch from JSON to
-// binary batches. The server returns only whole batches, so JSON is cheaper for a caller that wants few
-// records.
+// backlogPages is how many pages in a row Read must fetch without catching up before it switches from JSON to
+// the faster binary format. It starts with JSON because binary responses contain whole batches, which is
+// wasteful for a caller that wants only a few records.
 const backlogPages = 3
 
 // Read returns an iterator over a partition's records, from r.Offset to the end. If r.Wait is set, it keeps
@@ -69,11 +69,11 @@ type partitionReader struct {
 	topic     string
 	partition int
 	options   Read // the caller's original options
-	scan      bool // set by Scan: Stored.JSON is nil, and records may share the response's buffer
+	scan      bool // true for Client.Scan, which omits Stored.JSON and avoids copying keys and values
 
 	request       Read // parameters of the request for the next page
 	pagesBehind   int  // consecutive pages that ended before the high watermark
-	batchFailures int  // consecutive requests for stored batches that failed
+	batchFailures int  // consecutive failed requests for the binary batch format
 
 	decoder page.Decoder
 	batches batchFetcher

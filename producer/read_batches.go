@@ -10,7 +10,7 @@ import (
 
 // A batchFetcher fetches and prefetches pages of binary batches for a reader that is catching up. It holds at
 // most two pages: the one being yielded, and the next. Only the reader's goroutine calls its methods, except
-// for fetch.
+// for fetchPage.
 type batchFetcher struct {
 	client       *Client
 	topic        string
@@ -27,7 +27,7 @@ type fetchResult struct {
 	err  error
 }
 
-// prefetch starts a request in the background. The following call of next returns its result.
+// prefetch starts fetching a page in the background. The following call of nextPage returns the result.
 func (f *batchFetcher) prefetch(ctx context.Context, request Read) {
 	ctx, cancel := context.WithCancel(ctx)
 	body, result := f.bufferForNextPage(), make(chan fetchResult, 1)

@@ -17,7 +17,7 @@ const timestampLayout = "2006-01-02T15:04:05.000Z"
 type batchDecoder struct {
 	topic     string
 	partition int
-	scan      bool // set by Scan: Stored.JSON is nil, and keys and values share the response's buffer
+	scan      bool // true for Client.Scan, which omits Stored.JSON and avoids copying keys and values
 
 	// Consecutive records usually have the same media type and time, so the last conversion of each is cached.
 	contentType   string
@@ -41,7 +41,8 @@ func (d *batchDecoder) yieldRecords(batches []StoredBatch, from int64, yield fun
 			if _, err = reader.Next(&record); err != nil || out.Offset < from {
 				continue
 			}
-			// The fields are set here and not through a pointer, because writes to a local variable need no write barrier.
+			// For speed, the fields are set inline instead of in a helper. Writing through a pointer would
+			// incur the garbage collector's write barrier, which a local variable avoids.
 			out.Key, out.KeyFormat = record.Key, toClientFormat(record.Key, record.KeyForm)
 			out.Value, out.ValueFormat = record.Value, toClientFormat(record.Value, record.ValueForm)
 			if record.ValueForm == batch.FormRaw {

@@ -91,13 +91,14 @@ func classify(e *Error) errorClass {
 	}
 }
 
-// isRetryableRejection reports whether e is an HTTP response that rejects a request only temporarily. A proxy
-// may have duplicated that request, and the server may accept the copy even after the client has given up.
+// isRetryableRejection reports whether e is an HTTP response that rejects a request only temporarily. Such a
+// response does not prove that nothing will be stored: if a proxy duplicated the request, the server may still
+// accept the copy.
 func isRetryableRejection(e *Error) bool { return e != nil && e.Status != 0 && e.Retryable }
 
-// rejectionAppliesToAllAttempts reports whether e is a permanent rejection that the server would also have
-// given to a duplicate of any earlier attempt. A 401 or 403 does not qualify, because the credentials may have
-// been valid when the duplicate arrived.
+// rejectionAppliesToAllAttempts reports whether e is a permanent rejection that every copy of the request must
+// also have received, so that none was applied. A 401 or 403 does not qualify, because the credentials may have
+// been valid when another copy arrived.
 func rejectionAppliesToAllAttempts(e *Error) bool {
 	return !e.Retryable && e.Status != 0 && e.Status != http.StatusUnauthorized && e.Status != http.StatusForbidden
 }

@@ -15,7 +15,7 @@ const (
 	mediaBytes  = "application/octet-stream"
 )
 
-// MediaType is a parsed Content-Type, such as that of a value with [FormRaw]. The zero value means that there is none.
+// MediaType is a parsed Content-Type header. The zero value means that there was none.
 type MediaType struct {
 	Field    string // the Content-Type header value as it was sent
 	Media    string // lower-case type/subtype; all NDJSON aliases become application/x-ndjson
@@ -56,14 +56,15 @@ func (t MediaType) IsText() bool {
 	return false
 }
 
-// ReadForm returns the form and the bytes with which a read returns a raw body of this type. The server and the Go
-// client both call it, so a record is the same whether it was fetched as JSON or in a stored batch.
+// ReadForm decides whether a stored HTTP body of this media type is presented to readers as JSON, text or
+// binary data, and returns the bytes to present. The server and the Go client both call it, so a record is the
+// same whether it was fetched as JSON or in a binary batch.
 //
-// JSON that was stored as a raw body because it starts with a byte order mark is returned as [FormJSON], without the
-// mark. Any other body is returned unchanged, as [FormText] or [FormBytes].
+// JSON that starts with a byte order mark is returned as [FormJSON], without the mark. Any other body is
+// returned unchanged, as [FormText] or [FormBytes].
 //
-// validJSON reports whether a text could be stored as [FormJSON]. Clients pass producer.ValidJSON. The server has an
-// equivalent check that needs less memory for hostile input.
+// validJSON reports whether data could be stored as [FormJSON]. Clients pass producer.ValidJSON. The server has
+// an equivalent check that needs less memory for hostile input.
 func (t MediaType) ReadForm(body []byte, validJSON func([]byte) bool) (Form, []byte) {
 	text, hasMark := bytes.CutPrefix(body, []byte("\ufeff"))
 	switch {

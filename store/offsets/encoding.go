@@ -204,9 +204,9 @@ func (b *setBuilder) build() Set {
 	return Set{string(b.binary)}
 }
 
-// addRemainingAndBuild adds the cursor's remaining ranges, and returns the finished set. Ranges are
-// delta-encoded, so once the builder ends at the same offset as the cursor's last range, the remaining bytes
-// are copied without decoding.
+// addRemainingAndBuild adds the cursor's remaining ranges, and returns the finished set. Each range is encoded
+// relative to the end of the previous one. So once the builder and the cursor have reached the same offset, the
+// remaining bytes are copied without decoding.
 func (b *setBuilder) addRemainingAndBuild(c rangeCursor) Set {
 	for c.rest != "" && (!b.hasPending || b.pending.Last+1 != c.after) {
 		b.addRange(c.next())

@@ -13,8 +13,8 @@ import (
 	"slices"
 )
 
-// These limits apply to the offsets completed out of order that are stored with a consumer's committed offset.
-// A [Set] itself has no limits.
+// Along with its committed offset, a consumer can store the later offsets that it has completed out of order.
+// These limits apply to such commits; a [Set] itself has no limits.
 const (
 	// MaxRanges is the number of completed offset ranges that every storage engine accepts in a commit. That
 	// many ranges fit in the metadata that Kafka stores with a committed offset.
@@ -131,7 +131,7 @@ func (s Set) Union(other Set) Set {
 	return b.addRemainingAndBuild(low)
 }
 
-// From returns the set without the offsets below the given one.
+// From returns the subset of offsets that are greater than or equal to offset.
 func (s Set) From(offset int64) Set {
 	c := rangeCursor{rest: s.binary}
 	if s.Empty() || offset <= c.peek().First {
@@ -146,7 +146,7 @@ func (s Set) From(offset int64) Set {
 	return b.addRemainingAndBuild(c)
 }
 
-// Below returns the set without the given offset and those above it.
+// Below returns the subset of offsets that are less than offset.
 func (s Set) Below(offset int64) Set {
 	c := rangeCursor{rest: s.binary}
 	before := c.skipRangesBelow(offset)

@@ -82,9 +82,9 @@ func (k Kind) String() string {
 // Verdict is the result of running the sequence check, [Check], on an incoming batch.
 type Verdict struct {
 	Kind Kind
-	// Expected is the base sequence that the partition would accept from the batch's epoch: 0 if that epoch
-	// starts its own numbering, and otherwise the producer's next sequence. It is set for Append, OutOfOrder
-	// and Overlap.
+	// Expected is the base sequence that the partition would have accepted: the producer's next sequence, or 0
+	// if the batch starts a new epoch in which numbering restarts. It is set for Append, OutOfOrder and
+	// Overlap.
 	Expected int64
 	// Original is the stored batch that has the same sequence range as the incoming one. It is set for
 	// Duplicate and Reused, and for Fenced if Outcome is Applied.
@@ -154,8 +154,8 @@ func (s *State) checkDuplicate(a Attempt) Verdict {
 	return Verdict{Kind: Overlap, Expected: s.nextSeq}
 }
 
-// firstSeqOfEpoch returns the sequence number at which the batch's epoch started writing. That is 0 except for
-// a named producer, whose sequences continue across epochs.
+// firstSeqOfEpoch returns the sequence number at which the batch's epoch started writing. That is 0 unless the
+// producer has a persistent name, in which case its sequences continue across epochs.
 func (s *State) firstSeqOfEpoch(a Attempt) int64 {
 	switch {
 	case !a.Named:
@@ -166,9 +166,11 @@ func (s *State) firstSeqOfEpoch(a Attempt) int64 {
 	return s.prevEpochNextSeq
 }
 
-// findRecentBatch searches the producer's recent batches at indexes [from, to) for one with the same sequence
-// range as a. Base sequences are not stored, so they are computed backwards from next, the sequence that
-// follows batch to-1. The result first is the base sequence of the oldest batch searched.
+// findRecentBatch searches the producer's recent batches in [fromIndex, toIndex) for one with the same sequence
+// range as a. oldestSeq is the base sequence of the oldest batch searched.
+//
+// The state stores only record counts, so base sequences are computed backwards from nextSeq, the sequence that
+// follows the newest batch searched.
 func (s *State) findRecentBatch(fromIndex, toIndex int, nextSeq int64, a Attempt) (b Remembered, found bool, oldestSeq int64) {
 	for i := toIndex - 1; i >= fromIndex; i-- {
 		nextSeq -= int64(s.recordCounts[i])
@@ -194,7 +196,7 @@ func (s *State) rejectFencedBatch(a Attempt) Verdict {
 	case !a.Named && a.Epoch == s.prevEpoch:
 		to, next = int(s.numPrevEpochBatches), s.prevEpochNextSeq
 	case a.Named && (a.Epoch >= s.epoch || a.Epoch >= s.prevEpoch && a.LastSeq() < s.prevEpochNextSeq):
-		to, next = int(s.numBatches), s.nextSeq // a named producer's recent batches are contiguous across epochs
+		to, next = int(s.numBatches), s.nextSeq // with a persistent name, sequences continue across epochs, so search all batches
 	}
 	if b, found, _ := s.findRecentBatch(0, to, next, a); found && b.Digest == a.Digest {
 		v.Outcome, v.Original = Applied, b
@@ -204,14 +206,13 @@ func (s *State) rejectFencedBatch(a Attempt) Verdict {
 	return v
 }
 
-// nextSeqOfFencedEpoch returns the next sequence that the batch's epoch had when it was fenced, so no sequence
-// at or above the result was stored in that epoch. If the exact value is no longer known, it returns an upper
-// bound.
+// nextSeqOfFencedEpoch returns how far the batch's epoch got before it was fenced: all sequence numbers that it
+// stored are below the result. If the exact value is no longer known, it returns an upper bound.
 func (s *State) nextSeqOfFencedEpoch(a Attempt) int64 {
 	switch {
 	case a.Epoch == s.epoch:
-		// A newer epoch has claimed the producer's name but has not written to this partition yet, so the state
-		// still describes the fenced epoch.
+		// A newer producer instance has fenced this epoch but has not written to this partition yet, so the
+		// state still describes the fenced epoch.
 		return s.nextSeq
 	case a.Epoch > s.prevEpoch:
 		return 0 // the fenced epoch never wrote to this partition

@@ -8,16 +8,20 @@ package sequence
 // Structs would add padding, and a slice would need its own allocation. Base sequences are not stored:
 // sequences are contiguous, so they can be computed from the next sequence and the record counts.
 type State struct {
-	epoch               int64
-	nextSeq             int64          // base sequence expected of the producer's next batch
-	prevEpoch           int64          // the producer's previous epoch, or −1 if there was none
-	prevEpochNextSeq    int64          // next expected sequence of prevEpoch when it was replaced; Max+1 if unknown
-	baseOffsets         [Window]int64  // log offset of each recent batch's first record
-	timestamps          [Window]int64  // arrival of each recent batch in Unix ms; a tombstone keeps its expiry time at index 0
-	digests             [Window]Digest // payload digest of each recent batch
-	recordCounts        [Window]int32  // number of records in each recent batch
-	numBatches          uint8          // number of recent batches stored in the arrays, at most Window
-	numPrevEpochBatches uint8          // how many of the oldest recent batches belong to prevEpoch; 0 for a named producer
+	epoch            int64
+	nextSeq          int64         // base sequence expected of the producer's next batch
+	prevEpoch        int64         // the producer's previous epoch, or −1 if there was none
+	prevEpochNextSeq int64         // next expected sequence of prevEpoch when it was replaced; Max+1 if unknown
+	baseOffsets      [Window]int64 // log offset of each recent batch's first record
+	// timestamps holds each recent batch's arrival time in Unix milliseconds. For an expired producer, index 0
+	// holds the expiry time instead.
+	timestamps   [Window]int64
+	digests      [Window]Digest // payload digest of each recent batch
+	recordCounts [Window]int32  // number of records in each recent batch
+	numBatches   uint8          // number of recent batches stored in the arrays, at most Window
+	// numPrevEpochBatches is how many of the recent batches, counted from the oldest, belong to the previous
+	// epoch. It is 0 for a producer with a persistent name, whose sequences continue across epochs.
+	numPrevEpochBatches uint8
 	exists              bool
 	expired             bool // marks an expired producer's tombstone, which keeps only epoch, nextSeq and the expiry time
 }
@@ -119,7 +123,7 @@ func (s *State) LargestBatch() int32 {
 }
 
 // Recent returns the producer's last batches, at most five and oldest first. Batches from an earlier epoch are
-// included only for a named producer, whose sequences continue across epochs.
+// included only if the producer has a persistent name, because its sequences then continue across epochs.
 func (s *State) Recent() []Remembered {
 	out := make([]Remembered, s.numBatches-s.numPrevEpochBatches)
 	base := s.nextSeq
@@ -158,15 +162,18 @@ func (s *State) Apply(a Attempt, baseOffset, at int64) State {
 }
 
 // startNewEpoch switches the state to the epoch of batch a. The outgoing epoch's recent batches are kept, so
-// that a fenced producer that retries one of them learns that it was stored. A named producer's sequences
-// continue across epochs, so its batches are not marked as belonging to the previous epoch.
+// that a fenced producer that retries one of them learns that it was stored.
+//
+// If the producer has a persistent name, its sequences continue across epochs, so those batches also remain in
+// use for deduplication in the new epoch.
 func (s *State) startNewEpoch(a Attempt) {
 	s.prevEpoch, s.prevEpochNextSeq, s.epoch = s.epoch, s.nextSeq, a.Epoch
 	s.expired = false
 	switch {
 	case !a.Named:
-		// A next sequence of 0 marks a tombstone that is shared by many expired producers. It does not record
-		// how far this producer got, so assume that any sequence may have been stored.
+		// A next sequence of 0 means that the producer expired, and its state was merged with that of other
+		// expired producers. Its last sequence is no longer known, so assume that any sequence may have been
+		// stored.
 		if s.nextSeq == 0 {
 			s.prevEpochNextSeq = Max + 1
 		}

@@ -11,13 +11,13 @@ type perKeyQueue struct {
 	hash        uint64 // hash of the record key; a collision only makes two keys wait for each other
 	first, last *sameKeyRecordRun
 	openRecords int // number of unfinished records with this key
-	// failingSinceAttempt is 0 unless a record with this key has been dead-lettered since the key's last
-	// success. It then holds the value of the window's attempt counter when the first such record first failed.
+	// failingSinceAttempt says when this key began to fail, as a value of the partition-wide attempt counter.
+	// It is set when one of the key's records is dead-lettered, and reset to 0 by the key's next success.
 	failingSinceAttempt int64
 }
 
-// appendToKeyQueue adds a new run of records to the queue of its record key. It reports whether the run may
-// start right away, because it is first in the queue or has no key.
+// appendToKeyQueue adds a new run of consecutive records to the queue for their record key. It reports whether
+// processing may start right away, because no earlier record with that key is unfinished, or there is no key.
 func (w *Window) appendToKeyQueue(r *sameKeyRecordRun, keyHash uint64) (isFirst bool) {
 	if keyHash == 0 {
 		return true
@@ -34,9 +34,9 @@ func (w *Window) appendToKeyQueue(r *sameKeyRecordRun, keyHash uint64) (isFirst 
 	return k.first == r
 }
 
-// advanceKeyQueue updates a record key's queue after a record of r has finished. It returns the run with the
-// key's first unfinished record, or nil. A run that becomes empty in the middle of the queue is removed only
-// when it reaches the head, which avoids a search.
+// advanceKeyQueue updates a record key's queue after one of the records in r has finished. It returns the queue
+// entry that holds the key's oldest unfinished record, or nil. Empty entries are removed lazily, when they
+// reach the head of the queue, which avoids a search.
 func (w *Window) advanceKeyQueue(r *sameKeyRecordRun) *sameKeyRecordRun {
 	k := r.key
 	if k == nil {
@@ -53,8 +53,8 @@ func (w *Window) advanceKeyQueue(r *sameKeyRecordRun) *sameKeyRecordRun {
 	return k.first
 }
 
-// GiveUp finishes a record that has been dead-lettered, and ignores the same offsets as [Window.Finish]. Later
-// records with the same key may then be dead-lettered without retries; see [Window.Sheds].
+// GiveUp marks a dead-lettered record as complete, as [Window.Finish] does. It also marks the record's key as
+// failing, so later records with that key may be dead-lettered without retries; see [Window.Sheds].
 func (w *Window) GiveUp(offset int64) {
 	if r := w.runs[offset]; r != nil && r.key != nil && r.failures > 0 && r.key.failingSinceAttempt == 0 {
 		r.key.failingSinceAttempt = r.firstFailedAtAttempt
@@ -62,13 +62,12 @@ func (w *Window) GiveUp(offset int64) {
 	w.Finish(offset, false)
 }
 
-// Sheds reports whether a record that has just failed should be dead-lettered without further attempts. This
-// load shedding applies while the window is full and the record's key keeps failing, because all other keys
-// would otherwise wait for hours.
-//
-// A key counts as failing from the time one of its records is dead-lettered until its next success. In
-// addition, some attempt that began after that record's first failure must have succeeded, so that a general
-// outage does not cause shedding.
+// Sheds reports whether a record that has just failed should be dead-lettered without retries. This load
+// shedding keeps one failing record key from blocking all other keys for hours. It applies if all of these
+// hold:
+//   - The in-flight window is full.
+//   - A record with the same key has been dead-lettered, and none has succeeded since.
+//   - An attempt that began after the key started failing has succeeded, which rules out a general outage.
 func (w *Window) Sheds(offset int64) bool {
 	r := w.runs[offset]
 	return r != nil && r.key != nil && r.key.failingSinceAttempt > 0 && w.newestAcceptedAttempt > r.key.failingSinceAttempt && w.Room() == 0

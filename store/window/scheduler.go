@@ -9,8 +9,8 @@ const (
 	// breakerThreshold is how many records must fail their first attempt, with no success in between, to open
 	// the circuit breaker.
 	breakerThreshold = 10
-	// successesToRecover is how many records in a row must succeed on their first attempt, after a failure,
-	// before the window returns to starting records oldest first.
+	// successesToRecover is how many records in a row must succeed on their first attempt before scheduling
+	// returns to oldest-first order. After a failure, it alternates between the oldest and the newest records.
 	successesToRecover = 10
 )
 
@@ -22,12 +22,12 @@ type recordScheduler struct {
 	attempts              int64 // number of attempts started so far, which also serves to number them
 	newestAcceptedAttempt int64 // the highest attempt number that has succeeded
 	failedFirstAttempts   int   // number of records that failed their first attempt since the last success
-	successesNeeded       int   // first-attempt successes still needed to return to oldest-first order
-	tookNewestLast        bool  // whether the last first attempt went to the newest ready record instead of the oldest
+	successesNeeded       int   // new records that must still succeed after a failure before oldest-first scheduling resumes
+	tookNewestLast        bool  // used to alternate between the newest and the oldest untried record after a failure
 }
 
-// readyQueue holds the runs of records whose first record may start now, sorted by number of failures and then
-// by offset.
+// readyQueue holds the records that are ready to be processed, sorted by number of failures and then by offset.
+// Each is the first of a run of consecutive records with the same key.
 type readyQueue []*sameKeyRecordRun
 
 func (q *readyQueue) sortedIndex(r *sameKeyRecordRun) int {
@@ -67,9 +67,9 @@ func (w *Window) removeFromReadyQueue(r *sameKeyRecordRun) {
 	}
 }
 
-// MayRetry reports whether another retry may start. Retries may use half of the concurrency permits, or one
-// permit if that is more, so that failing records leave capacity for the others. retrying is the number of
-// retries in flight across all partitions.
+// MayRetry reports whether another retry may start. permits is the concurrency limit, and retrying is the
+// number of retries in flight across all partitions. Retries may use half of the limit, but at least 1, so that
+// failing records leave capacity for the others.
 func MayRetry(retrying, permits int) bool { return retrying < max(1, permits/2) }
 
 // CanTake reports whether [Window.Take] would return a record.
@@ -101,20 +101,20 @@ func (w *Window) Take(mayRetry bool) (offset int64, retry, ok bool) {
 	return r.first, r.failures > 0, true
 }
 
-// Ready reports whether any record is ready to start. It is [Window.CanTake] for a caller that does not limit
-// concurrent retries.
+// Ready reports whether any record is ready to be attempted, including retries. To limit concurrent retries,
+// use [Window.CanTake] instead.
 func (w *Window) Ready() bool { return w.CanTake(true) }
 
-// Start returns the next record to attempt, and marks it as in flight. It is [Window.Take] for a caller that
-// does not limit concurrent retries.
+// Start returns the next record to attempt, and marks it as in flight. To limit concurrent retries, use
+// [Window.Take] instead.
 func (w *Window) Start() (offset int64, ok bool) {
 	offset, _, ok = w.Take(true)
 	return offset, ok
 }
 
-// Wary reports whether any of the last ten first attempts has failed. If so, the caller should keep reading the
-// partition even while untried records are ready, so that [Window.Take] can try recent records instead of only
-// those in a failing burst. Reading at 16 MiB per second is enough for that.
+// Wary reports whether any of the last ten new records failed on its first attempt. Bad records often come in
+// bursts, so the caller should then keep reading ahead, which lets [Window.Take] try newer records beyond the
+// burst. Reading at 16 MiB per second is enough for that.
 func (w *Window) Wary() bool { return w.successesNeeded > 0 }
 
 // Fail records a failed attempt, and delays the record until [Window.Wake] is called. It ignores a record that

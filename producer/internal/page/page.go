@@ -1,10 +1,10 @@
 // Package page decodes the JSON responses that contain records. Start with [Decoder.Decode] in page.go; scan.go
 // has the tokenizer.
 //
-// Readers spend most of their time here, so record lists and claim responses have a fast path, which accepts
-// only the exact layout that the server writes. Anything else falls back to the standard JSON decoder: a
-// different field order, a field from a later release, or malformed input. The fast path therefore never
-// changes a result or an error.
+// Readers spend most of their time here, so the responses to reads and to partition lease requests (claims)
+// have a fast path, which accepts only the exact layout that the server writes. Anything else falls back to the
+// standard JSON decoder: a different field order, a field from a later release, or malformed input. The fast
+// path therefore never changes a result or an error.
 package page
 
 import (
@@ -49,8 +49,8 @@ func (d *Decoder) Decode(r io.Reader, out any) error {
 	if s.readErr != nil && s.readErr != io.EOF { //nolint:errorlint // a wrapped io.EOF is a read failure
 		return s.readErr
 	}
-	// Streaming also fails if a record is larger than the read-ahead buffer, so retry the fast path on the
-	// complete body.
+	// Decoding while streaming may have failed only because a record was larger than the read-ahead buffer, so
+	// retry the fast path on the complete body.
 	if s = newBytesScanner(body.Bytes()); s.decodeFastPath(out) {
 		return nil
 	}
@@ -71,8 +71,8 @@ func decodeSlowPath(body []byte, out any) error {
 	return json.Unmarshal(body, out, json.WithUnmarshalers(whole))
 }
 
-// decodeFastPath decodes a record list or claim response in the server's exact layout. For any other input, it
-// returns false and leaves out unchanged.
+// decodeFastPath decodes the response to a read or a partition lease request, provided that its JSON has
+// exactly the layout that the server writes. For any other input, it returns false and leaves out unchanged.
 func (s *jsonScanner) decodeFastPath(out any) bool {
 	s.readAhead()
 	switch out := out.(type) {
@@ -169,8 +169,8 @@ func (s *jsonScanner) readRecord(r *openapi.StoredRecord) {
 	s.expect("}")
 }
 
-// readOptionalString reads a string field if the input continues with name, which includes the comma, quotes
-// and colon. Otherwise it returns nil.
+// readOptionalString reads a JSON string field if the input continues with fieldPrefix, such as `,"key":`.
+// Otherwise it returns nil.
 func (s *jsonScanner) readOptionalString(fieldPrefix string) *string {
 	if !s.consumeIfPresent(fieldPrefix) {
 		return nil

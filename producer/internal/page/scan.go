@@ -85,8 +85,8 @@ func (s *jsonScanner) expect(literal string) *jsonScanner {
 	return s
 }
 
-// nextArrayElement reports whether an array has another element after the n that were read. It consumes the
-// comma or the closing bracket.
+// nextArrayElement reports whether a JSON array has another element. It consumes the comma or the closing
+// bracket.
 func (s *jsonScanner) nextArrayElement(elementsRead int) bool {
 	if s.consumeIfPresent("]") {
 		return false
@@ -123,7 +123,9 @@ var shortEscapes = [256]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f
 func (s *jsonScanner) readString() []byte {
 	quoted := s.rest
 	in, out := s.expect(`"`).rest, s.stringBuf[:0]
-	var seenBits uint64 // OR of all words read; UTF-8 is validated only if a byte's high bit is set
+	// seenBits is the bitwise OR of all input read. If no byte has its high bit set, the string is ASCII and
+	// needs no UTF-8 validation.
+	var seenBits uint64
 	for hasOtherEscapes := false; ; {
 		word := loadPaddedUint64(in)
 		out, seenBits = binary.LittleEndian.AppendUint64(out, word), seenBits|word

@@ -167,7 +167,8 @@ func (c kafkaClient) readRecords(ctx context.Context, yield func(int64, []byte) 
 	}
 }
 
-// scanRecords is the same as readRecords, because franz-go's records always share the memory of their batch.
+// scanRecords just calls readRecords, because franz-go has no faster mode: it never copies records out of their
+// batch.
 func (c kafkaClient) scanRecords(ctx context.Context, yield func(int64, []byte) bool) error {
 	return c.readRecords(ctx, yield)
 }
