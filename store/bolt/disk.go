@@ -28,9 +28,9 @@ func limitFileGrowth(tx *bbolt.Tx) {
 // growthMargin is more than a write transaction normally adds to the bbolt file.
 const growthMargin = 2 * maxPendingBytes
 
-// nextWriteMayRemap reports whether the next write transaction may outgrow bbolt's memory map. That happens only on Windows,
+// nextWriteMayResizeMmap reports whether the next write transaction may outgrow bbolt's memory map. That happens only on Windows,
 // where the map is as large as the file; other systems map initialMmap.
-func (s *Store) nextWriteMayRemap() bool {
+func (s *Store) nextWriteMayResizeMmap() bool {
 	if runtime.GOOS != "windows" {
 		return false
 	}
@@ -38,10 +38,10 @@ func (s *Store) nextWriteMayRemap() bool {
 	return err == nil && info.Size()-s.stats.fileBytes.Load() < growthMargin
 }
 
-// lockRemap waits until no backup is copying the bbolt file, and returns with s.remapMu locked. To remap the file, bbolt
+// lockForMmapResize waits until no backup is copying the bbolt file, and returns with s.remapMu locked. To remap the file, bbolt
 // waits for all read transactions and blocks new ones. If a write waited for a backup there instead of here, it would
 // stop all reads until the copy is complete.
-func (s *Store) lockRemap() {
+func (s *Store) lockForMmapResize() {
 	if s.remapMu.TryLock() {
 		return
 	}
@@ -53,9 +53,9 @@ func (s *Store) lockRemap() {
 	}
 }
 
-// viewForBackup runs a backup's long read transaction while holding s.remapMu, so that no write tries to remap
+// runBackupReadTx runs a backup's long read transaction while holding s.remapMu, so that no write tries to remap
 // the bbolt file in the meantime.
-func (s *Store) viewForBackup(fn func(tx *bbolt.Tx) error) error {
+func (s *Store) runBackupReadTx(fn func(tx *bbolt.Tx) error) error {
 	s.remapMu.Lock()
 	defer s.remapMu.Unlock()
 	return s.view(fn)

@@ -27,7 +27,7 @@ func TestGrowthDuringBackupBlocksNoReads(t *testing.T) {
 		return b.Put([]byte("key"), make([]byte, 4<<20))
 	}
 	var write errgroup.Group
-	err = s.viewForBackup(func(*bbolt.Tx) error {
+	err = s.runBackupReadTx(func(*bbolt.Tx) error {
 		write.Go(func() error { return s.update(grow) })
 		for start := time.Now(); s.stats.fileBytes.Load() == sizeBefore; time.Sleep(time.Millisecond) {
 			if s.waitingForBackup.Load() {

@@ -61,15 +61,15 @@ func (e *partitionEvent) offsetRange() records.Span {
 	return records.Span{From: e.offset, To: e.nextOffset()}
 }
 
-func (e *partitionEvent) toSequenceAttempt() sequence.Attempt {
+func (e *partitionEvent) sequenceCheckInput() sequence.Attempt {
 	return sequence.Attempt{
 		Epoch: e.producer.Epoch, BaseSeq: e.producer.BaseSeq, Count: e.count, Digest: e.digest,
 		Named: e.named, Claimed: e.producer.Epoch,
 	}
 }
 
-// expectedBatch returns the offsets, length and CRC against which the stored batch is validated.
-func (e *partitionEvent) expectedBatch() records.Batch {
+// batchMetadata returns the offsets, length and CRC against which the stored batch is validated.
+func (e *partitionEvent) batchMetadata() records.Batch {
 	return records.Batch{Span: e.offsetRange(), Length: e.length, CRC: e.crc}
 }
 

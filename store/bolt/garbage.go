@@ -12,21 +12,21 @@ import (
 
 // scheduleRowDeletion marks a range of rows as garbage. Checkpoints delete them when free pages are needed, and
 // online compaction deletes the rest.
-func (s *Store) scheduleRowDeletion(rows garbageRow) {
-	s.garbage = append(s.garbage, garbageRange{number: s.nextGarbage, garbageRow: rows})
+func (s *Store) scheduleRowDeletion(rows pendingDeletionRow) {
+	s.garbage = append(s.garbage, obsoleteRowRange{number: s.nextGarbage, pendingDeletionRow: rows})
 	s.pending.setRow(row.InGarbage, row.UIDKey(s.nextGarbage), row.Encode(rows))
 	s.nextGarbage++
 }
 
-// A garbageRange is a range of obsolete bbolt rows that await deletion.
-type garbageRange struct {
+// A obsoleteRowRange is a range of obsolete bbolt rows that await deletion.
+type obsoleteRowRange struct {
 	number uint64
-	garbageRow
+	pendingDeletionRow
 }
 
 // collectGarbage deletes about budget bytes of obsolete rows at most, and returns the ranges that remain. The
 // freed pages become available to the next transaction.
-func (s *Store) collectGarbage(tx *bbolt.Tx, all []garbageRange, budget int64) ([]garbageRange, error) {
+func (s *Store) collectGarbage(tx *bbolt.Tx, all []obsoleteRowRange, budget int64) ([]obsoleteRowRange, error) {
 	for i := range all {
 		g := all[i] // work on a copy, because the transaction may be rolled back
 		if err := g.deleteRows(tx, &budget); err != nil {
@@ -36,7 +36,7 @@ func (s *Store) collectGarbage(tx *bbolt.Tx, all []garbageRange, budget int64) (
 		if len(g.Buckets) > 0 {
 			left := slices.Clone(all[i:])
 			left[0] = g
-			return left, row.InGarbage.Of(tx).Put(key, row.Seal(key, row.Encode(g.garbageRow)))
+			return left, row.InGarbage.Of(tx).Put(key, row.Seal(key, row.Encode(g.pendingDeletionRow)))
 		}
 		if err := row.InGarbage.Of(tx).Delete(key); err != nil {
 			return nil, err
@@ -48,7 +48,7 @@ func (s *Store) collectGarbage(tx *bbolt.Tx, all []garbageRange, budget int64) (
 // deleteRows deletes rows from the start of the range until the byte budget is spent, and subtracts their cost
 // from it. It removes each finished bucket from g.Buckets, so an empty list means that the whole range is
 // deleted.
-func (g *garbageRange) deleteRows(tx *bbolt.Tx, budget *int64) error {
+func (g *obsoleteRowRange) deleteRows(tx *bbolt.Tx, budget *int64) error {
 	for ; len(g.Buckets) > 0; g.Buckets = g.Buckets[1:] {
 		b := g.Buckets[0].Of(tx)
 		var keys [][]byte
@@ -90,7 +90,7 @@ func (s *Store) freeSpaceForCheckpoint(c *checkpoint) bool {
 
 // collectGarbageOnFullDisk deletes some obsolete rows and returns the ranges that remain. In bbolt even a
 // deletion needs free pages, so it tries smaller and smaller transactions until one fits.
-func (s *Store) collectGarbageOnFullDisk(all []garbageRange) (left []garbageRange, err error) {
+func (s *Store) collectGarbageOnFullDisk(all []obsoleteRowRange) (left []obsoleteRowRange, err error) {
 	for budget := int64(garbageBudgetBytes); budget > 0; budget /= 16 {
 		err = s.update(func(tx *bbolt.Tx) (err error) {
 			left, err = s.collectGarbage(tx, all, budget)

@@ -117,7 +117,7 @@ func (pt *producerTable) apply(e *partitionEvent) (before, after *sequence.State
 	case e.producer != nil:
 		id := e.producer.ID
 		state := pt.state(id)
-		state = state.Apply(e.toSequenceAttempt(), e.offset, e.at)
+		state = state.Apply(e.sequenceCheckInput(), e.offset, e.at)
 		after = &state
 		if before, _ = pt.live.Set(id, after); before == nil {
 			pt.tombstones.Delete(id)
@@ -164,8 +164,8 @@ func (pt *producerTable) limitTombstones(limit int, at int64) {
 	}
 }
 
-// listLiveAfter returns up to limit live producers with IDs in the range (id, last], in ascending order.
-func (pt *producerTable) listLiveAfter(id, last int64, limit int) []producerEntry {
+// listLiveProducers returns up to limit live producers with IDs in the range (id, last], in ascending order.
+func (pt *producerTable) listLiveProducers(id, last int64, limit int) []producerEntry {
 	var out []producerEntry
 	pt.live.Ascend(id+1, func(id int64, st *sequence.State) bool {
 		if len(out) == limit || id > last {
@@ -214,8 +214,8 @@ func (pt *producerTable) loadSnapshotChunks(chunks [][]producerEntry, c tombston
 	bulkLoadTree(pt.live, len(live), func(i int) (int64, *sequence.State) { return live[i].id, live[i].state })
 }
 
-// withLRU returns the producer table together with a newly built LRU list of its unnamed producers.
-func (pt *producerTable) withLRU(isNamed func(id int64) bool) partitionProducers {
+// buildLRU returns the producer table together with a newly built LRU list of its unnamed producers.
+func (pt *producerTable) buildLRU(isNamed func(id int64) bool) partitionProducers {
 	idle := make([]lruEntry, 0, pt.live.Len())
 	pt.live.Scan(func(id int64, st *sequence.State) bool {
 		if !isNamed(id) {

@@ -26,83 +26,83 @@ import (
 const (
 	// A scan step ends after finding maxWritersPerStep producers or reading maxBytesPerStep bytes. The first
 	// limit makes the step's rows fit in the write-ahead log's reserved space.
-	maxWritersPerStep = 2048
-	maxBytesPerStep   = 64 << 20
-	// maxConcurrentWriterScans limits how many streams are scanned at once, because each scan holds a batch in
+	maxProducersPerStep = 2048
+	maxBytesPerStep     = 64 << 20
+	// maxConcurrentProducerRebuilds limits how many streams are scanned at once, because each scan holds a batch in
 	// memory.
-	maxConcurrentWriterScans = 2
+	maxConcurrentProducerRebuilds = 2
 )
 
-// errWriterScanNeeded means that records of a Durable Stream cannot be removed yet, because its producer state
+// errProducerRebuildNeeded means that records of a Durable Stream cannot be removed yet, because its producer state
 // must first be rebuilt from their headers.
-var errWriterScanNeeded = errors.New("the writers of the stream have not been read")
+var errProducerRebuildNeeded = errors.New("the writers of the stream have not been read")
 
-// needsWriterScan reports whether the partition is a Durable Stream with records below the given offset that
+// needsProducerStateRebuild reports whether the partition is a Durable Stream with records below the given offset that
 // have not been scanned for producer state. The caller must hold s.mu or be the commit loop.
-func (p *partition) needsWriterScan(before int64) bool {
-	stream := p.streamRow()
-	return !stream.complete && stream.readTo < before && store.IsDurable(p.topic.name, len(p.topic.partitions))
+func (p *partition) needsProducerStateRebuild(belowOffset int64) bool {
+	stream := p.streamState()
+	return !stream.complete && stream.readTo < belowOffset && store.IsDurable(p.topic.name, len(p.topic.partitions))
 }
 
-// retryAfterWriterScan calls remove, which removes records from a topic. If that fails with
+// retryAfterRebuildingProducers calls remove, which removes records from a topic. If that fails with
 // errWriterScanNeeded, it rebuilds the Durable Stream's producer state and retries.
-func (s *Store) retryAfterWriterScan(ctx context.Context, topic string, remove func() error) error {
+func (s *Store) retryAfterRebuildingProducers(ctx context.Context, topic string, removeRecords func() error) error {
 	for {
-		if err := remove(); !errors.Is(err, errWriterScanNeeded) {
+		if err := removeRecords(); !errors.Is(err, errProducerRebuildNeeded) {
 			return err
 		}
-		if err := s.scanStreamWriters(ctx, topic, forRemoval); err != nil {
+		if err := s.rebuildStreamProducers(ctx, topic, forRemoval); err != nil {
 			return err
 		}
 	}
 }
 
-// A writerScanPurpose says why a Durable Stream's producer state is being rebuilt from its records.
-type writerScanPurpose int
+// A producerRebuildReason says why a Durable Stream's producer state is being rebuilt from its records.
+type producerRebuildReason int
 
 const (
 	// forWrite is a scan before a write, which marks the producer state as complete. It fails on corrupt
 	// records, because missing a producer could let a retry be stored twice.
-	forWrite writerScanPurpose = iota
+	forWrite producerRebuildReason = iota
 	// forRemoval is a scan before a trim or erasure, which leaves the producer state incomplete. It skips
 	// corrupt records, because trimming is how an operator gets rid of them.
 	forRemoval
 )
 
-// scanStreamWriters rebuilds a Durable Stream's producer state from its record headers, up to the current end
+// rebuildStreamProducers rebuilds a Durable Stream's producer state from its record headers, up to the current end
 // offset. It does nothing if the state is already complete.
-func (s *Store) scanStreamWriters(ctx context.Context, topic string, purpose writerScanPurpose) error {
+func (s *Store) rebuildStreamProducers(ctx context.Context, topic string, purpose producerRebuildReason) error {
 	first, _, err := s.findStream(topic)
 	for err == nil {
-		step := writerScanStep{topic: topic, end: first.next, purpose: purpose, writers: map[writerKey][]byte{}}
-		if step.partition, step.stream, err = s.findStream(topic); err != nil || step.isDone() || step.partition.uid != first.uid {
+		step := producerRebuildStep{topic: topic, end: first.next, purpose: purpose, producers: map[streamProducerKey][]byte{}}
+		if step.partition, step.stream, err = s.findStream(topic); err != nil || step.isRebuildFinished() || step.partition.uid != first.uid {
 			break
 		}
-		if err = s.writerScanSem.Acquire(ctx, 1); err == nil {
-			err = step.run(ctx, s)
-			s.writerScanSem.Release(1)
+		if err = s.producerRebuildSem.Acquire(ctx, 1); err == nil {
+			err = step.scanAndCommit(ctx, s)
+			s.producerRebuildSem.Release(1)
 		}
 	}
 	return err
 }
 
-// A writerScanStep scans a bounded part of a Durable Stream for producer state, and commits what it finds.
-type writerScanStep struct {
+// A producerRebuildStep scans a bounded part of a Durable Stream for producer state, and commits what it finds.
+type producerRebuildStep struct {
 	topic     string
-	partition streamPartition
+	partition streamPartitionInfo
 	end       int64 // the offset at which the whole scan ends
-	purpose   writerScanPurpose
+	purpose   producerRebuildReason
 
-	stream  streamRow            // the stream state to commit, with its revision not yet incremented
-	writers map[writerKey][]byte // the latest encoded state of each producer found
+	stream    streamStateRow               // the stream state to commit, with its revision not yet incremented
+	producers map[streamProducerKey][]byte // the latest encoded state of each producer found
 }
 
-// isDone reports whether earlier steps have already finished the scan.
-func (w *writerScanStep) isDone() bool {
+// isRebuildFinished reports whether earlier steps have already finished the scan.
+func (w *producerRebuildStep) isRebuildFinished() bool {
 	return w.stream.complete || w.purpose == forRemoval && w.stream.readTo >= w.end
 }
 
-func (w *writerScanStep) run(ctx context.Context, s *Store) error {
+func (w *producerRebuildStep) scanAndCommit(ctx context.Context, s *Store) error {
 	w.stream.readTo = max(w.stream.readTo, w.partition.earliest)
 	err := w.scanRecords(ctx, s)
 	if err == nil {
@@ -119,26 +119,26 @@ func (w *writerScanStep) run(ctx context.Context, s *Store) error {
 	w.stream.complete = w.purpose == forWrite && w.stream.readTo >= w.end
 	return s.submitExclusive(ctx, func(g *commitGroup) error {
 		p := s.partitions[w.partition.uid]
-		if p == nil || p.streamRow().revision != w.stream.revision {
+		if p == nil || p.streamState().revision != w.stream.revision {
 			return nil
 		}
-		for key, value := range w.writers {
+		for key, value := range w.producers {
 			g.putRawRow(row.InWriters, key[:], value)
 		}
-		g.putStream(p, &w.stream)
+		g.stageStreamState(p, &w.stream)
 		return nil
 	})
 }
 
-func (w *writerScanStep) isFull() bool {
-	return len(w.writers) >= maxWritersPerStep || w.stream.readTo >= w.end
+func (w *producerRebuildStep) reachedLimit() bool {
+	return len(w.producers) >= maxProducersPerStep || w.stream.readTo >= w.end
 }
 
 // scanRecords reads records and collects producer state from their headers, until the step reaches one of its
 // limits.
-func (w *writerScanStep) scanRecords(ctx context.Context, s *Store) error {
+func (w *producerRebuildStep) scanRecords(ctx context.Context, s *Store) error {
 	r := store.Read{Partition: store.Partition{Topic: w.topic}, MaxRecords: store.MaxReadRecords, MaxBytes: 1 << 20}
-	for bytes := 0; bytes < maxBytesPerStep && !w.isFull() && ctx.Err() == nil; {
+	for bytes := 0; bytes < maxBytesPerStep && !w.reachedLimit() && ctx.Err() == nil; {
 		r.Offset = w.stream.readTo
 		page, err := s.Read(ctx, r)
 		if store.CodeOf(err) == store.CodeRecordsDamaged && w.purpose == forRemoval {
@@ -154,7 +154,7 @@ func (w *writerScanStep) scanRecords(ctx context.Context, s *Store) error {
 		if err != nil {
 			return err
 		}
-		if !w.isFull() {
+		if !w.reachedLimit() {
 			w.stream.readTo = page.End(r.Offset)
 		}
 		bytes, r.Buffer = bytes+len(page.Buffer), page.Buffer
@@ -164,11 +164,11 @@ func (w *writerScanStep) scanRecords(ctx context.Context, s *Store) error {
 
 // scanBatch collects producer state from the record headers of one batch, until the step reaches one of its
 // limits.
-func (w *writerScanStep) scanBatch(b *store.StoredBatch) error {
+func (w *producerRebuildStep) scanBatch(b *store.StoredBatch) error {
 	var reader batch.Reader
 	var rec batch.Record
 	err := reader.ResetVerified(b.Bytes)
-	for offset := b.BaseOffset; err == nil && offset <= b.LastOffset && !w.isFull(); offset++ {
+	for offset := b.BaseOffset; err == nil && offset <= b.LastOffset && !w.reachedLimit(); offset++ {
 		if _, err = reader.Next(&rec); err != nil || offset < w.stream.readTo {
 			continue
 		}
@@ -177,7 +177,7 @@ func (w *writerScanStep) scanBatch(b *store.StoredBatch) error {
 			w.stream.streamSeq = strings.Clone(write.StreamSeq)
 		}
 		if write.Producer != "" {
-			w.writers[newWriterKey(w.partition.uid, write.Producer)] = encodeWriter(&write)
+			w.producers[newStreamProducerKey(w.partition.uid, write.Producer)] = encodeEpochAndSequence(&write)
 		}
 		w.stream.readTo = offset + 1
 	}
@@ -186,7 +186,7 @@ func (w *writerScanStep) scanBatch(b *store.StoredBatch) error {
 
 // skipCorruptBatch advances the scan past a corrupt batch. If the batch's last offset is unknown, it skips the
 // rest of the stream.
-func (w *writerScanStep) skipCorruptBatch(ctx context.Context, s *Store, cause error) {
+func (w *producerRebuildStep) skipCorruptBatch(ctx context.Context, s *Store, cause error) {
 	s.log.WarnContext(ctx, "a Durable Stream may not know the last writes of its producers, because some of its records are damaged", slog.Any("error", cause))
 	headers, err := s.Headers(ctx, store.Partition{Topic: w.topic}, w.stream.readTo, 1)
 	if w.stream.readTo = w.end; err == nil && len(headers) == 1 {
@@ -195,11 +195,11 @@ func (w *writerScanStep) skipCorruptBatch(ctx context.Context, s *Store, cause e
 }
 
 // countNewProducers adds the producers that no earlier scan step has found to the stream's producer count.
-func (w *writerScanStep) countNewProducers(s *Store) error {
-	for key := range w.writers {
-		value, err := s.findWriter(key)
+func (w *producerRebuildStep) countNewProducers(s *Store) error {
+	for key := range w.producers {
+		value, err := s.findStreamProducerState(key)
 		if err != nil && !errors.Is(err, row.ErrDamaged) { // a corrupt row is harmless, because this step overwrites it
-			return wrapWriterReadError(w.topic, err)
+			return wrapProducerReadError(w.topic, err)
 		}
 		if value == nil && err == nil {
 			w.stream.producers++

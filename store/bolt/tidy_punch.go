@@ -24,9 +24,9 @@ import (
 // run.
 const maxPunchBytes = 16 << 20
 
-// punchFreePages returns bbolt's free pages to the file system by hole punching. If the file system does not
+// holePunchFreePages returns bbolt's free pages to the file system by hole punching. If the file system does not
 // support that, and removed says that the pages may contain deleted records, it overwrites them instead.
-func (s *Store) punchFreePages(ctx context.Context, removed bool) (err error) {
+func (s *Store) holePunchFreePages(ctx context.Context, recordsRemoved bool) (err error) {
 	// Commit one more transaction, so that both of bbolt's meta pages list the pages that this compaction pass
 	// has freed.
 	errCommit := s.checkpointAndWait(ctx)
@@ -34,7 +34,7 @@ func (s *Store) punchFreePages(ctx context.Context, removed bool) (err error) {
 		return errCommit
 	}
 	punched := s.readers.lastCommittedTxID()
-	puncher, err := boltfile.NewPuncher(s.db.Path(), removed, s.opts.noHolePunching)
+	puncher, err := boltfile.NewPuncher(s.db.Path(), recordsRemoved, s.opts.noHolePunching)
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (s *Store) punchFreePages(ctx context.Context, removed bool) (err error) {
 	}
 	for done := false; !done; {
 		var waits bool
-		if done, waits, err = s.punchNextPages(puncher); err == nil && waits {
+		if done, waits, err = s.holePunchNextPages(puncher); err == nil && waits {
 			time.Sleep(10 * time.Millisecond)
 		}
 		if err := cmp.Or(err, ctx.Err()); err != nil {
@@ -61,9 +61,9 @@ func (s *Store) punchFreePages(ctx context.Context, removed bool) (err error) {
 	return errCommit
 }
 
-// punchNextPages hole-punches up to maxPunchBytes of free pages. If an old read transaction may still use them,
+// holePunchNextPages hole-punches up to maxPunchBytes of free pages. If an old read transaction may still use them,
 // it does nothing and sets waits.
-func (s *Store) punchNextPages(puncher *boltfile.Puncher) (done, waits bool, err error) {
+func (s *Store) holePunchNextPages(puncher *boltfile.Puncher) (done, blockedByReader bool, err error) {
 	s.writeTxMu.Lock()
 	defer s.writeTxMu.Unlock()
 	if err := s.fatalError(); err != nil {
@@ -76,7 +76,7 @@ func (s *Store) punchNextPages(puncher *boltfile.Puncher) (done, waits bool, err
 	case err == nil, errors.Is(err, boltfile.ErrUnreadable):
 		return done, false, err
 	case journal.IsFull(err):
-		return false, false, newTidyNoSpaceError(err)
+		return false, false, newCompactionNoSpaceError(err)
 	}
 	return false, false, s.handleWriteError(err)
 }

@@ -74,7 +74,7 @@ func (c *Clock) Start(saved Row) {
 	c.lastMonotonic = c.monotonic()
 	c.last, c.jumps = max(latest, c.wall().UnixMilli()), jumps
 	if downtime := c.last - latest; latest > 0 && downtime > maxCountedDowntimeMs {
-		c.recordJump(Jump{At: c.last, Excess: downtime - maxCountedDowntimeMs})
+		c.recordWallClockJump(Jump{At: c.last, Excess: downtime - maxCountedDowntimeMs})
 	}
 	c.anchor, c.monotonicAnchor = c.last, c.lastMonotonic.Milliseconds()
 }
@@ -93,7 +93,7 @@ func (c *Clock) Now() int64 {
 	defer c.mu.Unlock()
 	passed := max(c.monotonic(), c.lastMonotonic)
 	monotonic := passed.Milliseconds()
-	minAdvance := c.minAdvance(passed)
+	minAdvance := c.minTimestampAdvance(passed)
 	if now := c.wall().UnixMilli(); now >= c.last+minAdvance.Milliseconds() {
 		c.last, c.lastMonotonic = now, passed
 	} else {
@@ -104,7 +104,7 @@ func (c *Clock) Now() int64 {
 	}
 	switch ahead := c.last - c.anchor - (monotonic - c.monotonicAnchor); {
 	case ahead > jumpThresholdMs:
-		c.recordJump(Jump{At: c.last, Excess: ahead})
+		c.recordWallClockJump(Jump{At: c.last, Excess: ahead})
 		fallthrough
 	case ahead < 0:
 		c.anchor, c.monotonicAnchor = c.last, monotonic
@@ -112,9 +112,9 @@ func (c *Clock) Now() int64 {
 	return c.last
 }
 
-// minAdvance returns how far the timestamp must advance even if the wall clock is behind: 90% of the monotonic
+// minTimestampAdvance returns how far the timestamp must advance even if the wall clock is behind: 90% of the monotonic
 // time since the last timestamp, in whole milliseconds. The caller must hold c.mu.
-func (c *Clock) minAdvance(monotonic time.Duration) time.Duration {
+func (c *Clock) minTimestampAdvance(monotonic time.Duration) time.Duration {
 	return (max(monotonic-c.lastMonotonic, 0) * 9 / 10).Truncate(time.Millisecond)
 }
 
@@ -124,14 +124,14 @@ func (c *Clock) minAdvance(monotonic time.Duration) time.Duration {
 func (c *Clock) Ahead() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	arrival := time.UnixMilli(c.last).Add(c.minAdvance(c.monotonic()))
+	arrival := time.UnixMilli(c.last).Add(c.minTimestampAdvance(c.monotonic()))
 	if ahead := arrival.Sub(c.wall()); ahead > jumpThresholdMs*time.Millisecond {
 		return ahead
 	}
 	return 0
 }
 
-func (c *Clock) recordJump(j Jump) {
+func (c *Clock) recordWallClockJump(j Jump) {
 	jumps := append(slices.Clip(c.jumps), j)
 	if len(jumps) > maxJumps {
 		jumps[1].Excess += jumps[0].Excess

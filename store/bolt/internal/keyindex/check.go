@@ -13,21 +13,21 @@ import (
 // would miss, and each entry that checkEntry rejects. The index must have been loaded from the same state of
 // the bbolt file that tx sees.
 func (ix *Index) Check(tx *bbolt.Tx, checkEntry func(entry []byte) error, problem func(format string, args ...any)) {
-	byRows := map[string]*sortedSlice{}
-	for _, sl := range ix.trie.Load().all {
-		byRows[string(sl.keyRowPrefix())] = sl
+	byRows := map[string]*sortedRun{}
+	for _, run := range ix.trie.Load().all {
+		byRows[string(run.dataRowPrefix())] = run
 	}
-	var checker sliceKeyChecker
+	var checker sortedRunChecker
 	cursor := row.InKeys.Of(tx).Cursor()
 	for key, v := cursor.First(); key != nil; key, v = cursor.Next() {
 		if ix.env.Discarded(key) {
 			continue
 		}
 		keys, err := row.Unseal(key, v)
-		sl := byRows[string(key[:max(len(key)-HashLen, 0)])]
-		if err == nil && (sl != nil || key[0] == rowKindRecent) {
+		run := byRows[string(key[:max(len(key)-HashLen, 0)])]
+		if err == nil && (run != nil || key[0] == rowKindRecent) {
 			err = forEachKeyInRow(keys, func(h Hash, entry []byte) {
-				if err := errors.Join(checkEntry(entry), checker.checkNextKey(sl, &h)); err != nil {
+				if err := errors.Join(checkEntry(entry), checker.checkNextKey(run, &h)); err != nil {
 					problem("idempotency key %x: %v", h, err)
 				}
 			})
@@ -38,28 +38,28 @@ func (ix *Index) Check(tx *bbolt.Tx, checkEntry func(entry []byte) error, proble
 	}
 }
 
-// sliceKeyChecker validates stored keys during a scan of the index's sorted runs. It remembers the previous key
+// sortedRunChecker validates stored keys during a scan of the index's sorted runs. It remembers the previous key
 // in order to check the sort order.
-type sliceKeyChecker struct {
-	slice *sortedSlice
-	last  Hash
+type sortedRunChecker struct {
+	run  *sortedRun
+	last Hash
 }
 
 // checkNextKey returns an error if a lookup would miss hash h in the sorted run sl, because h is out of order,
 // has the wrong prefix, or is absent from the Bloom filter. sl is nil for a key that has not been flushed,
 // which always passes.
-func (o *sliceKeyChecker) checkNextKey(sl *sortedSlice, h *Hash) error {
-	if sl == nil {
+func (o *sortedRunChecker) checkNextKey(run *sortedRun, h *Hash) error {
+	if run == nil {
 		return nil
 	}
-	inOrder := o.slice != sl || bytes.Compare(o.last[:], h[:]) < 0
-	o.slice, o.last = sl, *h
+	inOrder := o.run != run || bytes.Compare(o.last[:], h[:]) < 0
+	o.run, o.last = run, *h
 	switch {
 	case !inOrder:
 		return errors.New("it is out of order")
-	case hashPrefixAtDepth(h, sl.prefix.depth) != sl.prefix:
+	case hashPrefixAtDepth(h, run.prefix.depth) != run.prefix:
 		return errors.New("its slice is for other hashes")
-	case sl.legacyFilter == nil && !sl.filter.blockForHash(h).mayContain(h), sl.legacyFilter != nil && !sl.legacyFilter.mayContain(h):
+	case run.legacyFilter == nil && !run.filter.blockForHash(h).mayContain(h), run.legacyFilter != nil && !run.legacyFilter.mayContain(h):
 		return errors.New("the filter of its slice does not have it")
 	}
 	return nil
@@ -76,24 +76,24 @@ type Stats struct {
 // Stats returns the index's statistics. It must not run concurrently with Add, TakeRows or Release.
 func (ix *Index) Stats() Stats {
 	trie := ix.trie.Load()
-	st := Stats{InMemory: len(ix.recent.keys), Count: len(trie.all), MostFilters: trie.root.maxFiltersPerLookup()}
+	st := Stats{InMemory: len(ix.memtable.keys), Count: len(trie.all), MostFilters: trie.root.maxBloomFiltersPerLookup()}
 	if ix.flushing != nil {
 		st.InMemory += len(ix.flushing.keys.keys)
 	}
-	for _, sl := range trie.all {
-		st.Depth = max(st.Depth, sl.prefix.depth)
-		if sl.legacyFilter != nil {
+	for _, run := range trie.all {
+		st.Depth = max(st.Depth, run.prefix.depth)
+		if run.legacyFilter != nil {
 			st.Old++
 		}
 	}
 	return st
 }
 
-func (n *trieNode) maxFiltersPerLookup() (below int) {
+func (n *trieNode) maxBloomFiltersPerLookup() (below int) {
 	if n.children != nil {
 		for i := range n.children {
-			below = max(below, n.children[i].maxFiltersPerLookup())
+			below = max(below, n.children[i].maxBloomFiltersPerLookup())
 		}
 	}
-	return len(n.slices) + below
+	return len(n.runs) + below
 }

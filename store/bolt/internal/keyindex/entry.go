@@ -24,18 +24,18 @@ type Scope []byte
 
 // NewScope returns the prefix for hashing a principal's idempotency keys in a topic.
 func NewScope(principal, topicID string) Scope {
-	return appendHashScope(make([]byte, 0, scopeCapacity), principal, topicID)
+	return appendPrincipalAndTopic(make([]byte, 0, scopeCapacity), principal, topicID)
 }
 
 // HashOne returns the hash of a single idempotency key. It avoids the heap allocation of [NewScope].
 func HashOne(principal, topicID, key string) Hash {
-	return appendHashScope(make([]byte, 0, scopeCapacity), principal, topicID).Hash(key)
+	return appendPrincipalAndTopic(make([]byte, 0, scopeCapacity), principal, topicID).Hash(key)
 }
 
 // scopeCapacity is a buffer size in bytes that fits a typical principal, topic ID and idempotency key.
 const scopeCapacity = 128
 
-func appendHashScope(b []byte, principal, topicID string) Scope {
+func appendPrincipalAndTopic(b []byte, principal, topicID string) Scope {
 	b = strconv.AppendInt(b, int64(len(principal)), 10)
 	b = append(append(append(b, ':'), principal...), topicID...)
 	return append(b, ':')
@@ -98,9 +98,9 @@ func (e *Entry) Append(b []byte) []byte {
 	return b
 }
 
-// decodeTimes decodes only the leading fields of an entry (At, TTL and OfRecord), which are enough to decide
+// decodeTimestampAndTTL decodes only the leading fields of an entry (At, TTL and OfRecord), which are enough to decide
 // whether it has expired.
-func (e *Entry) decodeTimes(b *row.Reader) {
+func (e *Entry) decodeTimestampAndTTL(b *row.Reader) {
 	e.At, e.TTL = b.Number(sequence.Max), b.Number(sequence.Max)
 	if e.OfRecord = e.TTL == perRecordMarker; e.OfRecord {
 		e.TTL = b.Number(sequence.Max)
@@ -112,7 +112,7 @@ func (e *Entry) Decode(v []byte) error {
 	const maxUID = 1<<63 - 1
 	b := row.Reader{Rest: v}
 	*e = Entry{Ranges: e.Ranges[:0]}
-	if e.decodeTimes(&b); e.OfRecord {
+	if e.decodeTimestampAndTTL(&b); e.OfRecord {
 		e.Ranges = append(e.Ranges, Range{uint64(b.Number(maxUID)), b.Number(sequence.Max), 1})
 		e.Following = b.Bytes(len(b.Rest) / HashLen * HashLen)
 	} else {
@@ -134,7 +134,7 @@ func Alive(entry []byte, c *clock.Clock, now int64) bool {
 		return false
 	}
 	var e Entry
-	e.decodeTimes(&row.Reader{Rest: entry})
+	e.decodeTimestampAndTTL(&row.Reader{Rest: entry})
 	return !e.isExpired(c, now)
 }
 
@@ -145,8 +145,8 @@ func (e *Entry) isExpired(c *clock.Clock, now int64) bool {
 	return now-e.At >= e.TTL && c.Age(e.At, now) >= e.TTL
 }
 
-// appendKey appends a key's hash and its length-prefixed entry to the row value b.
-func appendKey(b []byte, h Hash, entry []byte) []byte {
+// appendHashAndEntry appends a key's hash and its length-prefixed entry to the row value b.
+func appendHashAndEntry(b []byte, h Hash, entry []byte) []byte {
 	return row.AppendText(append(b, h[:]...), entry)
 }
 

@@ -17,36 +17,36 @@ import (
 // Load rebuilds the memtable and loads the Bloom filters from the bbolt file. If a row is corrupt, it marks the
 // index as corrupt and returns an error.
 func (ix *Index) Load(tx *bbolt.Tx) error {
-	errRecent := ix.loadRecentKeys(tx)
-	old, errOld := ix.loadLegacySlices(tx)
-	current, err := ix.loadSlices(tx)
-	ix.trie.Store(new(sliceTrie).withFlushedSlices(slices.Concat(old, current)))
+	errRecent := ix.loadMemtable(tx)
+	old, errOld := ix.loadLegacySortedRuns(tx)
+	current, err := ix.loadSortedRuns(tx)
+	ix.trie.Store(new(sortedRunTrie).withFlushedRuns(slices.Concat(old, current)))
 	err = errors.Join(errRecent, errOld, err)
 	ix.corrupt = err != nil
 	return err
 }
 
-func (ix *Index) loadRecentKeys(tx *bbolt.Tx) error {
+func (ix *Index) loadMemtable(tx *bbolt.Tx) error {
 	c := row.InKeys.Of(tx).Cursor()
 	for key, v := c.First(); key != nil && key[0] == rowKindRecent; key, v = c.Next() {
 		row, err := row.Unseal(key, v)
 		if err == nil {
-			err = forEachKeyInRow(row, ix.recent.Add)
+			err = forEachKeyInRow(row, ix.memtable.Add)
 		}
 		if err != nil {
 			return err
 		}
 		if ix.nextRecentRow == 0 {
-			ix.firstRecentRow = decodeRowKeyNumber(key)
+			ix.firstRecentRow = serialNumberFromRowKey(key)
 		}
-		ix.nextRecentRow = decodeRowKeyNumber(key) + 1
+		ix.nextRecentRow = serialNumberFromRowKey(key) + 1
 	}
 	return nil
 }
 
-// loadLegacySlices loads the sorted runs written in disk formats 1 and 2. Lookups use them unchanged until a
+// loadLegacySortedRuns loads the sorted runs written in disk formats 1 and 2. Lookups use them unchanged until a
 // merge converts them.
-func (ix *Index) loadLegacySlices(tx *bbolt.Tx) (all []*sortedSlice, err error) {
+func (ix *Index) loadLegacySortedRuns(tx *bbolt.Tx) (all []*sortedRun, err error) {
 	const typicalKeyBytes = 50 // used to estimate the size of a sorted run, which old formats did not store
 	c := row.InKeys.Of(tx).Cursor()
 	for key, v := c.Seek([]byte{rowKindLegacyFilter}); key != nil && key[0] == rowKindLegacyFilter; key, v = c.Next() {
@@ -58,29 +58,29 @@ func (ix *Index) loadLegacySlices(tx *bbolt.Tx) (all []*sortedSlice, err error) 
 			return nil, err
 		}
 		b := row.Reader{Rest: value}
-		sl := &sortedSlice{number: decodeRowKeyNumber(key), newestKeyTime: b.Number(sequence.Max), maxTTL: b.Number(sequence.Max)}
+		run := &sortedRun{number: serialNumberFromRowKey(key), newestKeyTime: b.Number(sequence.Max), maxTTL: b.Number(sequence.Max)}
 		if len(b.Rest) == 0 {
 			return nil, row.ErrDamaged
 		}
-		sl.legacyFilter, sl.bytes = bytes.Clone(b.Rest), int64(len(b.Rest))*8/legacyFilterBitsPerKey*typicalKeyBytes
-		all = append(all, sl)
+		run.legacyFilter, run.bytes = bytes.Clone(b.Rest), int64(len(b.Rest))*8/legacyFilterBitsPerKey*typicalKeyBytes
+		all = append(all, run)
 	}
 	return all, nil
 }
 
-// loadSlices loads the header and Bloom filter of each sorted run in the current disk format. It loads several
+// loadSortedRuns loads the header and Bloom filter of each sorted run in the current disk format. It loads several
 // in parallel, because after a reboot every page has to be read from disk.
-func (ix *Index) loadSlices(tx *bbolt.Tx) ([]*sortedSlice, error) {
+func (ix *Index) loadSortedRuns(tx *bbolt.Tx) ([]*sortedRun, error) {
 	const maxLoaders = 16
-	all, err := listSlices(tx)
+	all, err := listSortedRuns(tx)
 	if err != nil {
 		return nil, err
 	}
 	var loaders errgroup.Group
 	loaders.SetLimit(maxLoaders)
-	for _, sl := range all {
-		ix.lastSliceNumber.Store(sl.number)
-		loaders.Go(func() error { return ix.env.View(sl.loadHeaderAndFilter) })
+	for _, run := range all {
+		ix.lastRunNumber.Store(run.number)
+		loaders.Go(func() error { return ix.env.View(run.loadHeaderAndBloomFilter) })
 	}
 	if err := loaders.Wait(); err != nil {
 		return nil, err
@@ -88,46 +88,46 @@ func (ix *Index) loadSlices(tx *bbolt.Tx) ([]*sortedSlice, error) {
 	return all, nil
 }
 
-// listSlices lists the stored sorted runs in the current disk format. Only the number field of each result is
+// listSortedRuns lists the stored sorted runs in the current disk format. Only the number field of each result is
 // set.
-func listSlices(tx *bbolt.Tx) (all []*sortedSlice, err error) {
-	c, from := row.InKeys.Of(tx).Cursor(), encodeRowKey(rowKindSlice, 0)
+func listSortedRuns(tx *bbolt.Tx) (all []*sortedRun, err error) {
+	c, from := row.InKeys.Of(tx).Cursor(), encodeRowKey(rowKindRun, 0)
 	for key, _ := c.Seek(from); key != nil; key, _ = c.Seek(from) {
 		// A malformed or out-of-order row key means that the file is corrupt. Without this check, the loop
 		// might never end.
-		if len(key) < len(from) || key[0] != rowKindSlice || bytes.Compare(key, from) < 0 || decodeRowKeyNumber(key) == math.MaxUint64 {
+		if len(key) < len(from) || key[0] != rowKindRun || bytes.Compare(key, from) < 0 || serialNumberFromRowKey(key) == math.MaxUint64 {
 			return nil, row.ErrDamaged
 		}
-		all = append(all, &sortedSlice{number: decodeRowKeyNumber(key)})
-		from = encodeRowKey(rowKindSlice, decodeRowKeyNumber(key)+1)
+		all = append(all, &sortedRun{number: serialNumberFromRowKey(key)})
+		from = encodeRowKey(rowKindRun, serialNumberFromRowKey(key)+1)
 	}
 	return all, nil
 }
 
-// loadHeaderAndFilter reads the sorted run's metadata and Bloom filter from the bbolt file.
-func (sl *sortedSlice) loadHeaderAndFilter(tx *bbolt.Tx) error {
+// loadHeaderAndBloomFilter reads the sorted run's metadata and Bloom filter from the bbolt file.
+func (run *sortedRun) loadHeaderAndBloomFilter(tx *bbolt.Tx) error {
 	const maxBlocks = 1 << 24
-	c, key := row.InKeys.Of(tx).Cursor(), encodeRowKey(rowKindSlice, sl.number, sliceHeader)
+	c, key := row.InKeys.Of(tx).Cursor(), encodeRowKey(rowKindRun, run.number, runRowHeader)
 	found, v := c.Seek(key)
 	header, err := row.Unseal(key, v)
 	if err != nil || !bytes.Equal(found, key) {
 		return row.ErrDamaged
 	}
 	b := row.Reader{Rest: header}
-	sl.newestKeyTime, sl.maxTTL, sl.bytes = b.Number(sequence.Max), b.Number(sequence.Max), b.Number(sequence.Max)
-	sl.prefix.depth = int(b.Number(maxDepth))
-	sl.prefix.bits = int(b.Number(1<<(sl.prefix.depth*fanOutBits) - 1))
+	run.newestKeyTime, run.maxTTL, run.bytes = b.Number(sequence.Max), b.Number(sequence.Max), b.Number(sequence.Max)
+	run.prefix.depth = int(b.Number(maxDepth))
+	run.prefix.bits = int(b.Number(1<<(run.prefix.depth*fanOutBits) - 1))
 	length := int(b.Number(maxBlocks)) * blockLen
 	if b.Failed || length == 0 {
 		return row.ErrDamaged
 	}
-	for sl.filter = make(bloomFilter, 0, length); len(sl.filter) < length; {
+	for run.filter = make(bloomFilter, 0, length); len(run.filter) < length; {
 		_, v := c.Next()
-		piece, err := row.Unseal(sl.filterRowKey(len(sl.filter)), v)
-		if err != nil || len(piece) == 0 || len(sl.filter)+len(piece) > length {
+		piece, err := row.Unseal(run.bloomFilterChunkKey(len(run.filter)), v)
+		if err != nil || len(piece) == 0 || len(run.filter)+len(piece) > length {
 			return row.ErrDamaged
 		}
-		sl.filter = append(sl.filter, piece...)
+		run.filter = append(run.filter, piece...)
 	}
 	return nil
 }
@@ -153,28 +153,28 @@ func Mend(db *bbolt.DB) error {
 		return err
 	}
 	return db.Update(func(tx *bbolt.Tx) error {
-		all, err := listSlices(tx)
+		all, err := listSortedRuns(tx)
 		if len(all) == 0 {
 			return err
 		}
 		// This temporary index's time is 0, so rewriting drops no key as expired.
 		index := New(Env{Clock: &clock.Clock{}})
-		index.lastSliceNumber.Store(all[len(all)-1].number)
-		for _, sl := range all {
-			if sl.loadHeaderAndFilter(tx) != nil {
-				err = errors.Join(err, sl.rewrite(tx, index.newSliceWriter(0)))
+		index.lastRunNumber.Store(all[len(all)-1].number)
+		for _, run := range all {
+			if run.loadHeaderAndBloomFilter(tx) != nil {
+				err = errors.Join(err, run.rebuildFromStoredKeys(tx, index.newSortedRunWriter(0)))
 			}
 		}
 		return err
 	})
 }
 
-// rewrite copies the sorted run's keys into new runs through w, and deletes the original.
-func (sl *sortedSlice) rewrite(tx *bbolt.Tx, w *sliceWriter) error {
-	m := mergePlan{inputs: []*sortedSlice{sl}}
+// rebuildFromStoredKeys copies the sorted run's keys into new runs through w, and deletes the original.
+func (run *sortedRun) rebuildFromStoredKeys(tx *bbolt.Tx, w *sortedRunWriter) error {
+	m := mergePlan{inputs: []*sortedRun{run}}
 	if _, err := m.mergeInputsInto(tx, new(Hash), w, math.MaxInt64); err != nil {
 		return err
 	}
 	_, rows := w.finish()
-	return errors.Join(sl.deleteRows(tx), row.Put(tx, rows))
+	return errors.Join(run.deleteRows(tx), row.Put(tx, rows))
 }

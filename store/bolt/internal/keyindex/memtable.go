@@ -23,8 +23,8 @@ type Table struct {
 	scratch Entry
 }
 
-// newTable returns a table with an initial capacity for the given number of keys. The table grows as needed.
-func newTable(capacity int) Table {
+// newMemtable returns a table with an initial capacity for the given number of keys. The table grows as needed.
+func newMemtable(capacity int) Table {
 	return Table{set: NewSet(capacity), keys: make([]entryLocation, 0, capacity)}
 }
 
@@ -58,11 +58,11 @@ func (t *Table) Add(h Hash, entry []byte) {
 	t.bytes += int(key.offsetDelta+1) * (HashLen + len(entry))
 }
 
-func (t *Table) put(h *Hash, key entryLocation) {
+func (t *Table) put(h *Hash, location entryLocation) {
 	if number, added := t.set.Add(h); added {
-		t.keys = append(t.keys, key)
+		t.keys = append(t.keys, location)
 	} else {
-		t.keys[number] = key
+		t.keys[number] = location
 	}
 }
 
@@ -81,14 +81,14 @@ func (t *Table) Get(h Hash) []byte {
 	if number < 0 {
 		return nil
 	}
-	return t.appendEntry(nil, t.keys[number])
+	return t.appendEncodedEntry(nil, t.keys[number])
 }
 
-// appendEntry appends a key's encoded entry to b. If several records share the stored entry, the copy gets the
+// appendEncodedEntry appends a key's encoded entry to b. If several records share the stored entry, the copy gets the
 // offset of this key's own record.
-func (t *Table) appendEntry(b []byte, key entryLocation) []byte {
-	entry := (&row.Reader{Rest: t.entries[key.start:]}).Text()
-	if key.offsetDelta == 0 {
+func (t *Table) appendEncodedEntry(b []byte, location entryLocation) []byte {
+	entry := (&row.Reader{Rest: t.entries[location.start:]}).Text()
+	if location.offsetDelta == 0 {
 		return append(b, entry...)
 	}
 	// Scan backwards to the start of the entry's last varint, which is the record offset.
@@ -97,13 +97,13 @@ func (t *Table) appendEntry(b []byte, key entryLocation) []byte {
 		last--
 	}
 	offset, _ := binary.Uvarint(entry[last:])
-	return binary.AppendUvarint(append(b, entry[:last]...), offset+uint64(key.offsetDelta))
+	return binary.AppendUvarint(append(b, entry[:last]...), offset+uint64(location.offsetDelta))
 }
 
 // sortedByHash iterates over the keys and their entries in hash order. Each entry is valid only until the next
 // iteration.
 func (t *Table) sortedByHash() iter.Seq2[Hash, []byte] {
-	type item struct {
+	type hashAndLocation struct {
 		hash Hash
 		key  entryLocation
 	}
@@ -112,7 +112,7 @@ func (t *Table) sortedByHash() iter.Seq2[Hash, []byte] {
 	shift := 32 - bits.Len(uint(len(t.keys)/4))
 	bucket := func(h *Hash) uint32 { return binary.BigEndian.Uint32(h[:]) >> shift }
 	return func(yield func(Hash, []byte) bool) {
-		items, next := make([]item, len(t.keys)), make([]int32, 1<<(32-shift)+1)
+		items, next := make([]hashAndLocation, len(t.keys)), make([]int32, 1<<(32-shift)+1)
 		for _, h := range t.set.hashes {
 			next[bucket(&h)+1]++
 		}
@@ -120,15 +120,15 @@ func (t *Table) sortedByHash() iter.Seq2[Hash, []byte] {
 			next[i] += next[i-1]
 		}
 		for number, h := range t.set.hashes {
-			items[next[bucket(&h)]] = item{h, t.keys[number]}
+			items[next[bucket(&h)]] = hashAndLocation{h, t.keys[number]}
 			next[bucket(&h)]++
 		}
 		var entry []byte
 		var start int32
 		for _, end := range next[:len(next)-1] {
-			slices.SortFunc(items[start:end], func(a, b item) int { return compareHashes(&a.hash, &b.hash) })
+			slices.SortFunc(items[start:end], func(a, b hashAndLocation) int { return compareHashes(&a.hash, &b.hash) })
 			for ; start < end; start++ {
-				if entry = t.appendEntry(entry[:0], items[start].key); !yield(items[start].hash, entry) {
+				if entry = t.appendEncodedEntry(entry[:0], items[start].key); !yield(items[start].hash, entry) {
 					return
 				}
 			}

@@ -13,9 +13,9 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
-// sortedSlice describes a slice of the index: an immutable run of keys in the bbolt file, sorted by hash like
+// sortedRun describes a slice of the index: an immutable run of keys in the bbolt file, sorted by hash like
 // an SSTable. Each slice is written atomically and deleted atomically.
-type sortedSlice struct {
+type sortedRun struct {
 	newestFlush  uint64 // number of the latest memtable flush whose keys this run contains
 	filter       bloomFilter
 	legacyFilter legacyBloomFilter // used instead of filter if the run is in disk format 1 or 2
@@ -33,31 +33,31 @@ type sortedSlice struct {
 // A sorted run is stored as three kinds of bbolt rows. The kind is the byte after the run's number in the row
 // key.
 const (
-	sliceHeader = 0 // the row that holds the sorted run's metadata
-	sliceFilter = 1 // a chunk of the Bloom filter, keyed by its 4-byte offset in the filter
-	sliceKeys   = 2 // a row of sorted idempotency keys, keyed by the first hash in the row
+	runRowHeader = 0 // the row that holds the sorted run's metadata
+	runRowFilter = 1 // a chunk of the Bloom filter, keyed by its 4-byte offset in the filter
+	runRowKeys   = 2 // a row of sorted idempotency keys, keyed by the first hash in the row
 
-	sliceRowKeyLen = 1 + 8 + 1 + HashLen // length of the longest row key: kind, run number, sub-kind and hash
+	runRowKeyLen = 1 + 8 + 1 + HashLen // length of the longest row key: kind, run number, sub-kind and hash
 )
 
-// keyRowPrefix returns the common bbolt key prefix of the rows that hold this sorted run's idempotency keys.
-func (sl *sortedSlice) keyRowPrefix() []byte {
-	if sl.legacyFilter != nil {
-		return encodeRowKey(rowKindLegacySlice, sl.number)
+// dataRowPrefix returns the common bbolt key prefix of the rows that hold this sorted run's idempotency keys.
+func (run *sortedRun) dataRowPrefix() []byte {
+	if run.legacyFilter != nil {
+		return encodeRowKey(rowKindLegacyRun, run.number)
 	}
-	return encodeRowKey(rowKindSlice, sl.number, sliceKeys)
+	return encodeRowKey(rowKindRun, run.number, runRowKeys)
 }
 
 // deleteRows deletes all rows of the sorted run from the bbolt file.
-func (sl *sortedSlice) deleteRows(tx *bbolt.Tx) error {
-	kinds := []byte{rowKindSlice}
-	if sl.legacyFilter != nil {
-		kinds = []byte{rowKindLegacySlice, rowKindLegacyFilter}
+func (run *sortedRun) deleteRows(tx *bbolt.Tx) error {
+	kinds := []byte{rowKindRun}
+	if run.legacyFilter != nil {
+		kinds = []byte{rowKindLegacyRun, rowKindLegacyFilter}
 	}
 	rows := row.InKeys.Of(tx)
 	var rowKeys [][]byte
 	for _, kind := range kinds {
-		c, prefix := rows.Cursor(), encodeRowKey(kind, sl.number)
+		c, prefix := rows.Cursor(), encodeRowKey(kind, run.number)
 		for k, _ := c.Seek(prefix); bytes.HasPrefix(k, prefix); k, _ = c.Next() {
 			rowKeys = append(rowKeys, k)
 		}
@@ -75,45 +75,45 @@ func (sl *sortedSlice) deleteRows(tx *bbolt.Tx) error {
 // TTL.
 func ttlClass(ttl int64) int { return bits.Len64(uint64(ttl) >> 19) }
 
-// sliceWriter encodes sorted keys as bbolt rows, producing one sorted run per TTL class. It drops expired keys.
-type sliceWriter struct {
+// sortedRunWriter encodes sorted keys as bbolt rows, producing one sorted run per TTL class. It drops expired keys.
+type sortedRunWriter struct {
 	index *Index
 	now   int64
 
 	prefix  hashPrefix // the hash prefix that all added keys must share, taken from the first key
 	bytes   int        // total size of the keys added so far
-	byClass [64]*unfinishedSlice
+	byClass [64]*unfinishedSortedRun
 }
 
-// unfinishedSlice is a sorted run to which a sliceWriter is still adding keys.
-type unfinishedSlice struct {
-	*sortedSlice
+// unfinishedSortedRun is a sorted run to which a sliceWriter is still adding keys.
+type unfinishedSortedRun struct {
+	*sortedRun
 	count int // number of keys added so far
 	rows  []row.Row
 }
 
-// newSliceWriter returns a writer that builds sorted runs for the given trie depth.
-func (ix *Index) newSliceWriter(depth int) *sliceWriter {
-	return &sliceWriter{index: ix, now: ix.now.Load(), prefix: hashPrefix{depth: depth}}
+// newSortedRunWriter returns a writer that builds sorted runs for the given trie depth.
+func (ix *Index) newSortedRunWriter(depth int) *sortedRunWriter {
+	return &sortedRunWriter{index: ix, now: ix.now.Load(), prefix: hashPrefix{depth: depth}}
 }
 
 // add appends a key unless it has expired. Keys must be added in ascending hash order.
-func (w *sliceWriter) add(h *Hash, entry []byte) {
+func (w *sortedRunWriter) add(h *Hash, entry []byte) {
 	var e Entry
-	if e.decodeTimes(&row.Reader{Rest: entry}); e.isExpired(w.index.env.Clock, w.now) {
+	if e.decodeTimestampAndTTL(&row.Reader{Rest: entry}); e.isExpired(w.index.env.Clock, w.now) {
 		return
 	}
 	d := w.byClass[ttlClass(e.TTL)]
 	if d == nil {
 		w.prefix = hashPrefixAtDepth(h, w.prefix.depth)
-		d = &unfinishedSlice{sortedSlice: &sortedSlice{number: w.index.lastSliceNumber.Add(1), prefix: w.prefix}}
+		d = &unfinishedSortedRun{sortedRun: &sortedRun{number: w.index.lastRunNumber.Add(1), prefix: w.prefix}}
 		w.byClass[ttlClass(e.TTL)] = d
 	}
 	if n := len(d.rows); n == 0 || !entryFitsInRow(d.rows[n-1].Value, entry) {
-		d.rows = append(d.rows, row.Row{Bucket: row.InKeys, Key: append(d.keyRowPrefix(), h[:]...), Value: make([]byte, 0, maxKeyRowLen+row.SumLen)})
+		d.rows = append(d.rows, row.Row{Bucket: row.InKeys, Key: append(d.dataRowPrefix(), h[:]...), Value: make([]byte, 0, maxKeyRowLen+row.SumLen)})
 	}
 	last := &d.rows[len(d.rows)-1]
-	last.Value = appendKey(last.Value, *h, entry)
+	last.Value = appendHashAndEntry(last.Value, *h, entry)
 	d.count++
 	d.newestKeyTime, d.maxTTL = max(d.newestKeyTime, e.At), max(d.maxTTL, e.TTL)
 	d.bytes += int64(HashLen + len(entry))
@@ -121,7 +121,7 @@ func (w *sliceWriter) add(h *Hash, entry []byte) {
 }
 
 // finish builds the Bloom filters, and returns the completed sorted runs with the bbolt rows to write for them.
-func (w *sliceWriter) finish() (made []*sortedSlice, rows []row.Row) {
+func (w *sortedRunWriter) finish() (runs []*sortedRun, rows []row.Row) {
 	for _, d := range w.byClass {
 		if d == nil {
 			continue
@@ -131,34 +131,34 @@ func (w *sliceWriter) finish() (made []*sortedSlice, rows []row.Row) {
 			// Decoding cannot fail, because this writer encoded the row itself.
 			_ = forEachKeyInRow(r.Value, func(h Hash, _ []byte) { d.filter.blockForHash(&h).add(&h) })
 		}
-		made, rows = append(made, d.sortedSlice), slices.Concat(rows, d.encodeHeaderAndFilter(), d.rows)
+		runs, rows = append(runs, d.sortedRun), slices.Concat(rows, d.encodeHeaderAndBloomFilter(), d.rows)
 	}
-	return made, rows
+	return runs, rows
 }
 
-// encodeHeaderAndFilter returns the rows that hold the sorted run's metadata and Bloom filter, which are loaded
+// encodeHeaderAndBloomFilter returns the rows that hold the sorted run's metadata and Bloom filter, which are loaded
 // at startup.
-func (sl *sortedSlice) encodeHeaderAndFilter() []row.Row {
+func (run *sortedRun) encodeHeaderAndBloomFilter() []row.Row {
 	var header []byte
-	for _, n := range []int64{sl.newestKeyTime, sl.maxTTL, sl.bytes, int64(sl.prefix.depth), int64(sl.prefix.bits), int64(len(sl.filter) / blockLen)} {
+	for _, n := range []int64{run.newestKeyTime, run.maxTTL, run.bytes, int64(run.prefix.depth), int64(run.prefix.bits), int64(len(run.filter) / blockLen)} {
 		header = binary.AppendUvarint(header, uint64(n))
 	}
-	rows := []row.Row{{Bucket: row.InKeys, Key: encodeRowKey(rowKindSlice, sl.number, sliceHeader), Value: header}}
+	rows := []row.Row{{Bucket: row.InKeys, Key: encodeRowKey(rowKindRun, run.number, runRowHeader), Value: header}}
 	at := 0
-	for piece := range slices.Chunk(sl.filter, maxKeyRowLen) {
-		rows = append(rows, row.Row{Bucket: row.InKeys, Key: sl.filterRowKey(at), Value: piece})
+	for piece := range slices.Chunk(run.filter, maxKeyRowLen) {
+		rows = append(rows, row.Row{Bucket: row.InKeys, Key: run.bloomFilterChunkKey(at), Value: piece})
 		at += len(piece)
 	}
 	return rows
 }
 
-func (sl *sortedSlice) filterRowKey(byteOffset int) []byte {
-	return binary.BigEndian.AppendUint32(encodeRowKey(rowKindSlice, sl.number, sliceFilter), uint32(byteOffset))
+func (run *sortedRun) bloomFilterChunkKey(byteOffset int) []byte {
+	return binary.BigEndian.AppendUint32(encodeRowKey(rowKindRun, run.number, runRowFilter), uint32(byteOffset))
 }
 
-// sliceCursor iterates over the keys of a sorted run in hash order. Its hash and entry are valid until the
+// sortedRunCursor iterates over the keys of a sorted run in hash order. Its hash and entry are valid until the
 // bbolt transaction ends.
-type sliceCursor struct {
+type sortedRunCursor struct {
 	hash    *Hash
 	entry   []byte // the current key's encoded entry, or nil when the cursor is exhausted
 	sortKey uint64 // the first 8 bytes of the current hash, or MaxUint64 when the cursor is exhausted
@@ -169,8 +169,8 @@ type sliceCursor struct {
 }
 
 // seek moves the cursor to the first key in sl whose hash is at least h.
-func (c *sliceCursor) seek(sl *sortedSlice, h *Hash) error {
-	c.prefix = sl.keyRowPrefix()
+func (c *sortedRunCursor) seek(run *sortedRun, h *Hash) error {
+	c.prefix = run.dataRowPrefix()
 	k, v := row.SeekBefore(c.rows, slices.Concat(c.prefix, h[:], []byte{0}))
 	if !bytes.HasPrefix(k, c.prefix) { // h sorts before all keys of the run, so start at its first row
 		k, v = c.rows.Seek(c.prefix)
@@ -184,7 +184,7 @@ func (c *sliceCursor) seek(sl *sortedSlice, h *Hash) error {
 
 // startReadingRow moves the cursor to the first key in the bbolt row (k, v). If the row is not part of the
 // sorted run, the cursor is exhausted.
-func (c *sliceCursor) startReadingRow(k, v []byte) error {
+func (c *sortedRunCursor) startReadingRow(k, v []byte) error {
 	c.entry, c.sortKey = nil, math.MaxUint64
 	if !bytes.HasPrefix(k, c.prefix) {
 		return nil
@@ -197,7 +197,7 @@ func (c *sliceCursor) startReadingRow(k, v []byte) error {
 	return c.next()
 }
 
-func (c *sliceCursor) next() error {
+func (c *sortedRunCursor) next() error {
 	if len(c.rest.Rest) == 0 {
 		return c.startReadingRow(c.rows.Next())
 	}

@@ -24,60 +24,60 @@ func hashPrefixAtDepth(h *Hash, depth int) hashPrefix {
 	return hashPrefix{depth, int(binary.BigEndian.Uint16(h[:])) >> (16 - depth*fanOutBits)}
 }
 
-// sliceTrie arranges all sorted runs by hash prefix. It is immutable, and each update creates a new trie, so
+// sortedRunTrie arranges all sorted runs by hash prefix. It is immutable, and each update creates a new trie, so
 // lookups need no lock.
-type sliceTrie struct {
-	all     []*sortedSlice
+type sortedRunTrie struct {
+	all     []*sortedRun
 	root    trieNode
 	flushes uint64 // number of memtable flushes so far; loading at startup counts as the first
 }
 
 type trieNode struct {
-	slices   []*sortedSlice
+	runs     []*sortedRun
 	children *[fanOut]trieNode
 }
 
-func newSliceTrie(all []*sortedSlice, flushes uint64) *sliceTrie {
-	t := &sliceTrie{all: all, flushes: flushes}
-	for _, sl := range all {
+func newSortedRunTrie(all []*sortedRun, flushes uint64) *sortedRunTrie {
+	t := &sortedRunTrie{all: all, flushes: flushes}
+	for _, run := range all {
 		node := &t.root
-		for below := sl.prefix.depth - 1; below >= 0; below-- {
+		for below := run.prefix.depth - 1; below >= 0; below-- {
 			if node.children == nil {
 				node.children = new([fanOut]trieNode)
 			}
-			node = &node.children[sl.prefix.bits>>(below*fanOutBits)%fanOut]
+			node = &node.children[run.prefix.bits>>(below*fanOutBits)%fanOut]
 		}
-		node.slices = append(node.slices, sl)
+		node.runs = append(node.runs, run)
 	}
 	return t
 }
 
-// withFlushedSlices returns a new trie that also contains the sorted runs from a memtable flush.
-func (t *sliceTrie) withFlushedSlices(fresh []*sortedSlice) *sliceTrie {
-	for _, sl := range fresh {
-		sl.newestFlush = t.flushes + 1
+// withFlushedRuns returns a new trie that also contains the sorted runs from a memtable flush.
+func (t *sortedRunTrie) withFlushedRuns(fresh []*sortedRun) *sortedRunTrie {
+	for _, run := range fresh {
+		run.newestFlush = t.flushes + 1
 	}
-	return newSliceTrie(slices.Concat(t.all, fresh), t.flushes+1)
+	return newSortedRunTrie(slices.Concat(t.all, fresh), t.flushes+1)
 }
 
-// withReplacedSlices returns a new trie in which the fresh sorted runs replace the old ones. The fresh runs
+// withReplacedRuns returns a new trie in which the fresh sorted runs replace the old ones. The fresh runs
 // must contain all unexpired keys of the old ones.
-func (t *sliceTrie) withReplacedSlices(old, fresh []*sortedSlice) *sliceTrie {
+func (t *sortedRunTrie) withReplacedRuns(old, fresh []*sortedRun) *sortedRunTrie {
 	var newest uint64
-	gone := make(map[*sortedSlice]bool, len(old))
-	for _, sl := range old {
-		gone[sl], newest = true, max(newest, sl.newestFlush)
+	gone := make(map[*sortedRun]bool, len(old))
+	for _, run := range old {
+		gone[run], newest = true, max(newest, run.newestFlush)
 	}
-	for _, sl := range fresh {
-		sl.newestFlush = newest
+	for _, run := range fresh {
+		run.newestFlush = newest
 	}
-	return newSliceTrie(slices.DeleteFunc(slices.Concat(t.all, fresh), func(sl *sortedSlice) bool { return gone[sl] }), t.flushes)
+	return newSortedRunTrie(slices.DeleteFunc(slices.Concat(t.all, fresh), func(run *sortedRun) bool { return gone[run] }), t.flushes)
 }
 
 // bloomMatch pairs a key with a sorted run that may contain it according to the run's Bloom filter.
 type bloomMatch struct {
 	hashIndex int // index into the list of hashes being looked up
-	slice     *sortedSlice
+	run       *sortedRun
 }
 
 // findBloomMatches tests each hash against the Bloom filters on its path through the trie. It skips sorted runs
@@ -85,7 +85,7 @@ type bloomMatch struct {
 //
 // The filters are too large for the CPU caches. The function therefore collects the filter blocks for many keys
 // and prefetches them together, which takes little longer than a single cache miss.
-func (t *sliceTrie) findBloomMatches(hashes []Hash, afterFlush uint64) (out []bloomMatch) {
+func (t *sortedRunTrie) findBloomMatches(hashes []Hash, afterFlush uint64) (out []bloomMatch) {
 	if afterFlush >= t.flushes {
 		return nil
 	}
@@ -94,13 +94,13 @@ func (t *sliceTrie) findBloomMatches(hashes []Hash, afterFlush uint64) (out []bl
 	for i := range hashes {
 		h := &hashes[i]
 		for node, depth := &t.root, 1; node != nil; node, depth = node.child(h, depth), depth+1 {
-			for _, sl := range node.slices {
+			for _, run := range node.runs {
 				switch {
-				case sl.newestFlush <= afterFlush:
-				case sl.legacyFilter == nil:
-					candidates, blocks = append(candidates, bloomMatch{i, sl}), append(blocks, sl.filter.blockForHash(h))
-				case sl.legacyFilter.mayContain(h):
-					out = append(out, bloomMatch{i, sl})
+				case run.newestFlush <= afterFlush:
+				case run.legacyFilter == nil:
+					candidates, blocks = append(candidates, bloomMatch{i, run}), append(blocks, run.filter.blockForHash(h))
+				case run.legacyFilter.mayContain(h):
+					out = append(out, bloomMatch{i, run})
 				}
 			}
 		}

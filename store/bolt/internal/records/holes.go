@@ -97,14 +97,14 @@ func (h Holes) NextHole(offset int64) int64 {
 	return next
 }
 
-// liveRanges iterates over the contiguous ranges of offsets within all that are not erased. It makes a single
+// unerasedRanges iterates over the contiguous ranges of offsets within all that are not erased. It makes a single
 // pass over the B-tree, because a separate search for each range would take ten times as long.
-func (h Holes) liveRanges(all Span) iter.Seq[Span] {
+func (h Holes) unerasedRanges(within Span) iter.Seq[Span] {
 	return func(yield func(Span) bool) {
-		from, more := h.NextRecord(all.From), true
+		from, more := h.NextRecord(within.From), true
 		if h.ranges != nil {
 			h.ranges.Ascend(from, func(hole, end int64) bool {
-				if hole >= all.To {
+				if hole >= within.To {
 					return false
 				}
 				more = hole == from || yield(Span{from, hole})
@@ -112,8 +112,8 @@ func (h Holes) liveRanges(all Span) iter.Seq[Span] {
 				return more
 			})
 		}
-		if more && from < all.To {
-			yield(Span{from, all.To})
+		if more && from < within.To {
+			yield(Span{from, within.To})
 		}
 	}
 }
@@ -133,7 +133,7 @@ func (h Holes) Page(whole Span, offset int64, count int) Span {
 		})
 	}
 	missing := int64(count)
-	for r := range h.liveRanges(Span{max(page.From, offset), whole.To}) {
+	for r := range h.unerasedRanges(Span{max(page.From, offset), whole.To}) {
 		if missing -= r.To - r.From; missing <= 0 {
 			return Span{page.From, r.To}
 		}
@@ -143,7 +143,7 @@ func (h Holes) Page(whole Span, offset int64, count int) Span {
 
 // Count returns how many offsets in a range are not erased.
 func (h Holes) Count(all Span) (n int64) {
-	for r := range h.liveRanges(all) {
+	for r := range h.unerasedRanges(all) {
 		n += r.To - r.From
 	}
 	return n
@@ -171,7 +171,7 @@ func (h Holes) Cut(parts []Part) ([]Part, error) { return h.CutPage(parts, Span{
 // CutPage removes the erased records from parts, and returns only what lies in the offset range page, which
 // comes from [Holes.Page].
 func (h Holes) CutPage(parts []Part, page Span) (left []Part, err error) {
-	if parts = partsOverlapping(parts, page); len(parts) == 0 || h.NextHole(parts[0].From) >= parts[len(parts)-1].To {
+	if parts = batchPartsOverlapping(parts, page); len(parts) == 0 || h.NextHole(parts[0].From) >= parts[len(parts)-1].To {
 		return parts, nil
 	}
 	for _, p := range parts {
@@ -179,7 +179,7 @@ func (h Holes) CutPage(parts []Part, page Span) (left []Part, err error) {
 		case h.NextHole(p.From) >= p.To:
 			left = append(left, p)
 		case h.NextRecord(p.From) < p.To:
-			if left, err = h.splitAroundHoles(left, p, Span{max(p.From, page.From), min(p.To, page.To)}); err != nil {
+			if left, err = h.splitAroundErasedRecords(left, p, Span{max(p.From, page.From), min(p.To, page.To)}); err != nil {
 				return nil, err
 			}
 		}
@@ -187,17 +187,17 @@ func (h Holes) CutPage(parts []Part, page Span) (left []Part, err error) {
 	return left, nil
 }
 
-// partsOverlapping returns the subslice of parts that overlaps the offset range r. parts must be sorted by
+// batchPartsOverlapping returns the subslice of parts that overlaps the offset range r. parts must be sorted by
 // offset.
-func partsOverlapping(parts []Part, r Span) []Part {
-	parts = parts[sort.Search(len(parts), func(i int) bool { return parts[i].To > r.From }):]
-	return parts[:sort.Search(len(parts), func(i int) bool { return parts[i].From >= r.To })]
+func batchPartsOverlapping(parts []Part, offsets Span) []Part {
+	parts = parts[sort.Search(len(parts), func(i int) bool { return parts[i].To > offsets.From }):]
+	return parts[:sort.Search(len(parts), func(i int) bool { return parts[i].From >= offsets.To })]
 }
 
-// splitAroundHoles re-encodes each contiguous range of p's unerased records within wanted as a separate batch,
+// splitAroundErasedRecords re-encodes each contiguous range of p's unerased records within wanted as a separate batch,
 // and appends those to left. It verifies p's checksum first, because re-encoding would give corrupt records a
 // valid checksum.
-func (h Holes) splitAroundHoles(left []Part, p Part, wanted Span) ([]Part, error) {
+func (h Holes) splitAroundErasedRecords(dst []Part, p Part, wanted Span) ([]Part, error) {
 	if err := batch.Verify(p.Bytes, int32(p.To-p.From)); err != nil {
 		return nil, err
 	}
@@ -210,7 +210,7 @@ func (h Holes) splitAroundHoles(left []Part, p Part, wanted Span) ([]Part, error
 		return nil, err
 	}
 	offset := p.From
-	for kept := range h.liveRanges(wanted) {
+	for kept := range h.unerasedRanges(wanted) {
 		builder.Reset()
 		for ; offset < kept.To; offset++ {
 			if _, err := records.Next(&record); err != nil {
@@ -220,7 +220,7 @@ func (h Holes) splitAroundHoles(left []Part, p Part, wanted Span) ([]Part, error
 				builder.Add(&record)
 			}
 		}
-		left = append(left, Part{kept, builder.Encode().Bytes})
+		dst = append(dst, Part{kept, builder.Encode().Bytes})
 	}
-	return left, nil
+	return dst, nil
 }

@@ -119,13 +119,13 @@ func decompressPack(uid uint64, offset int64, value []byte) (*Pack, error) {
 	return p, nil
 }
 
-// partsStartingIn returns the pack's batches, or parts of batches, whose first offset lies in r.
-func (p *Pack) partsStartingIn(r Span) []Part {
-	parts := p.Parts[sort.Search(len(p.Parts), func(i int) bool { return p.Parts[i].From >= r.From }):]
-	if len(parts) > 0 && parts[0].Span == r { // fast path for the common case of a batch without erased records
+// batchPartsStartingIn returns the pack's batches, or parts of batches, whose first offset lies in r.
+func (p *Pack) batchPartsStartingIn(offsets Span) []Part {
+	parts := p.Parts[sort.Search(len(p.Parts), func(i int) bool { return p.Parts[i].From >= offsets.From }):]
+	if len(parts) > 0 && parts[0].Span == offsets { // fast path for the common case of a batch without erased records
 		return parts[:1]
 	}
-	return parts[:sort.Search(len(parts), func(i int) bool { return parts[i].From >= r.To })]
+	return parts[:sort.Search(len(parts), func(i int) bool { return parts[i].From >= offsets.To })]
 }
 
 // memoryBytes returns the approximate memory use of the decompressed pack.
@@ -136,6 +136,6 @@ func (p *Pack) memoryBytes() int {
 
 // overlaps reports whether the pack belongs to partition uid and overlaps the offset range r. It returns false
 // for a nil pack.
-func (p *Pack) overlaps(uid uint64, r Span) bool {
-	return p != nil && p.uid == uid && p.From < r.To && r.From < p.To
+func (p *Pack) overlaps(partitionUID uint64, offsets Span) bool {
+	return p != nil && p.uid == partitionUID && p.From < offsets.To && offsets.From < p.To
 }

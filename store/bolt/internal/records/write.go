@@ -12,23 +12,23 @@ import (
 )
 
 const (
-	// pieceLen is the size of the chunks into which a large batch is split, chosen so that four chunks fill a
+	// chunkLen is the size of the chunks into which a large batch is split, chosen so that four chunks fill a
 	// page. An unsplit batch would need many contiguous bbolt pages, which few other batches could reuse once
 	// they are freed.
-	pieceLen    = (boltfile.PageSize-16)/4 - 16 - pieceKeyLen
-	pieceKeyLen = row.OffsetKeyLen + 4
+	chunkLen    = (boltfile.PageSize-16)/4 - 16 - chunkKeyLen
+	chunkKeyLen = row.OffsetKeyLen + 4
 )
 
 // Put stores a batch or a compressed pack. A large value is split into chunks: the first is stored under key,
 // and the others under key followed by the chunk number.
 func Put(batches *bbolt.Bucket, key, b []byte) error {
-	if err := batches.Put(key, b[:min(len(b), pieceLen)]); err != nil {
+	if err := batches.Put(key, b[:min(len(b), chunkLen)]); err != nil {
 		return err
 	}
-	for n := uint32(1); len(b) > pieceLen; n++ {
-		b = b[pieceLen:]
-		pieceKey := binary.BigEndian.AppendUint32(key[:row.OffsetKeyLen:row.OffsetKeyLen], n)
-		if err := batches.Put(pieceKey, b[:min(len(b), pieceLen)]); err != nil {
+	for n := uint32(1); len(b) > chunkLen; n++ {
+		b = b[chunkLen:]
+		chunkKey := binary.BigEndian.AppendUint32(key[:row.OffsetKeyLen:row.OffsetKeyLen], n)
+		if err := batches.Put(chunkKey, b[:min(len(b), chunkLen)]); err != nil {
 			return err
 		}
 	}
