@@ -25,11 +25,12 @@ func limitFileGrowth(tx *bbolt.Tx) {
 	}
 }
 
-// growthMargin is more than a write transaction normally adds to the bbolt file.
+// growthMargin is a generous estimate of how many bytes one write transaction can add to the bbolt file.
 const growthMargin = 2 * maxPendingBytes
 
-// nextWriteMayResizeMmap reports whether the next write transaction may outgrow bbolt's memory map. That happens only on Windows,
-// where the map is as large as the file; other systems map initialMmap.
+// nextWriteMayResizeMmap reports whether the next write transaction may outgrow bbolt's memory map. It checks
+// only on Windows, where the map is just as large as the file. Other 64-bit systems reserve a huge map at
+// startup.
 func (s *Store) nextWriteMayResizeMmap() bool {
 	if runtime.GOOS != "windows" {
 		return false
@@ -38,9 +39,9 @@ func (s *Store) nextWriteMayResizeMmap() bool {
 	return err == nil && info.Size()-s.stats.fileBytes.Load() < growthMargin
 }
 
-// lockForMmapResize waits until no backup is copying the bbolt file, and returns with s.remapMu locked. To remap the file, bbolt
-// waits for all read transactions and blocks new ones. If a write waited for a backup there instead of here, it would
-// stop all reads until the copy is complete.
+// lockForMmapResize waits until no backup is copying the bbolt file, and returns with s.remapMu locked. To
+// resize its memory map, bbolt blocks new read transactions until the open ones have ended. A resize during a
+// backup's long transaction would therefore stall all reads.
 func (s *Store) lockForMmapResize() {
 	if s.remapMu.TryLock() {
 		return
@@ -48,7 +49,7 @@ func (s *Store) lockForMmapResize() {
 	s.waitingForBackup.Store(true)
 	defer s.waitingForBackup.Store(false)
 	s.remapMu.Lock()
-	if since := s.checkpointWriteStart.Load(); since != 0 { // Ready must not mistake the wait for a slow disk.
+	if since := s.checkpointWriteStart.Load(); since != 0 { // restart the slow-disk timer, which must not count the wait for the backup
 		s.checkpointWriteStart.CompareAndSwap(since, time.Now().UnixNano())
 	}
 }

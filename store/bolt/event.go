@@ -23,7 +23,7 @@ type partitionEvent struct {
 
 	// The following fields are set only for an appended batch (eventBatch).
 	count    int32
-	named    bool // whether the batch is from a named producer
+	named    bool // whether the batch's producer has a name, like a Kafka transactional ID
 	crc      uint32
 	length   int64              // size of the encoded batch in bytes
 	producer *store.ProducerSeq // nil if the batch was sent without a producer ID
@@ -42,8 +42,8 @@ const (
 	eventTombstoneLimit eventKind = 3 // producer tombstones in excess of a limit were dropped
 )
 
-// These flags in an encoded batch event say whether the batch has a producer ID, and whether that producer is
-// named.
+// These flags in an encoded append event say whether the batch has a producer ID, and whether that producer has
+// a name (like a Kafka transactional ID).
 const (
 	flagProducer = 1 << iota
 	flagNamed

@@ -18,7 +18,7 @@ func (s *Store) scheduleRowDeletion(rows pendingDeletionRow) {
 	s.nextGarbage++
 }
 
-// A obsoleteRowRange is a range of obsolete bbolt rows that await deletion.
+// An obsoleteRowRange is a range of bbolt rows that await deletion.
 type obsoleteRowRange struct {
 	number uint64
 	pendingDeletionRow

@@ -24,7 +24,8 @@ type diskHealth struct {
 	// These fields hold the start times of the write-ahead log write and the checkpoint write that are in
 	// progress, in Unix nanoseconds, or 0 if there is none.
 	journalWriteStart, checkpointWriteStart atomic.Int64
-	// waitingForBackup is set while the write to the bbolt file is waiting for a backup, and not for the disk.
+	// waitingForBackup is set while a write to the bbolt file is blocked by a running backup, so that Ready
+	// does not report a slow disk.
 	waitingForBackup atomic.Bool
 }
 
@@ -36,7 +37,8 @@ const (
 	slowDiskThreshold = 5 * time.Second
 )
 
-// Ready returns nil while appends are accepted.
+// Ready is the store's readiness check. It returns an error if the store is closing or full, or if its disk has
+// failed or is slow.
 func (s *Store) Ready() error {
 	if err := s.checkNotClosing(); err != nil {
 		return err
@@ -94,9 +96,9 @@ func (s *Store) handleWriteError(err error) error {
 	return s.fatalError()
 }
 
-// isDiskFullError reports whether a bbolt transaction ran out of space without changing the store, while
-// growing the file or writing a free page. A full disk reported by fsync does not count, because it leaves the
-// file in an unknown state. Such an error has no file path, or has the operation "sync".
+// isDiskFullError reports whether a bbolt transaction ran out of disk space and left the store unchanged. An
+// out-of-space error from fsync does not count, because the file's state is then unknown. An fsync error is
+// recognized by having no file path, or the operation "sync".
 func isDiskFullError(err error) bool {
 	if errors.Is(err, berrors.ErrMaxSizeReached) || strings.HasPrefix(err.Error(), "file resize error") {
 		return true // bbolt does not wrap resize errors, so they can only be matched by their text

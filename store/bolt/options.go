@@ -50,8 +50,8 @@ type Options struct {
 	// maxTotalTombstones limits the tombstones of expired producers across all partitions. If it is zero, the
 	// limit is derived from MaxProducers.
 	maxTotalTombstones int64
-	// maxPositions limits the per-partition positions of all consumers together. If it is zero, the limit is
-	// derived from MaxProducers.
+	// maxPositions limits the memory of all consumers together, counted in (consumer, partition) pairs. If it
+	// is zero, the limit is derived from MaxProducers.
 	maxPositions int
 	// tidyInterval is the time between automatic passes of online compaction. Zero selects the default.
 	tidyInterval time.Duration

@@ -14,8 +14,8 @@ import (
 // garbage collector to follow.
 type partitionProducers struct {
 	producerTable
-	// lru lists the live producers, longest idle first. It omits named producers, which are never expired or
-	// evicted.
+	// lru lists the live producers, longest idle first. It omits producers that have a name (like a Kafka
+	// transactional ID), which are never expired or evicted.
 	lru producerLRU
 }
 
@@ -130,14 +130,15 @@ const (
 	// When the tombstones exceed their limit, an extra 1/extraDropDivisor of the limit is dropped, so that the
 	// next expiry does not trigger another cleanup.
 	extraDropDivisor = 16
-	// maxPlausibleEpoch is higher than any epoch that a client reaches by counting up. Tombstones with a higher
-	// epoch are kept unless they make up more than half of the limit. Dropping one would raise the
-	// tombstoneFloor to its epoch, and so fence every unknown producer with a lower ID.
+	// maxPlausibleEpoch is higher than any epoch that a client reaches by counting up. Dropping an expired
+	// producer's tombstone fences all unknown producers with a lower ID up to that tombstone's epoch, so one
+	// huge epoch would lock them all out. Tombstones above maxPlausibleEpoch are therefore kept, unless they
+	// fill more than half of the tombstone limit.
 	maxPlausibleEpoch = 1_000_000
 )
 
-// limitTombstones drops the tombstones with the lowest producer IDs if there are more than limit, and raises
-// the tombstoneFloor to cover them.
+// limitTombstones drops the tombstones with the lowest producer IDs if there are more than limit. It raises the
+// tombstoneFloor above their IDs, so that those producers still count as expired.
 func (pt *producerTable) limitTombstones(limit int, at int64) {
 	drop := pt.tombstones.Len() - limit
 	if drop <= 0 {
@@ -214,7 +215,8 @@ func (pt *producerTable) loadSnapshotChunks(chunks [][]producerEntry, c tombston
 	bulkLoadTree(pt.live, len(live), func(i int) (int64, *sequence.State) { return live[i].id, live[i].state })
 }
 
-// buildLRU returns the producer table together with a newly built LRU list of its unnamed producers.
+// buildLRU returns the producer table together with a new LRU list for eviction. The list omits producers that
+// have a name, which are never evicted.
 func (pt *producerTable) buildLRU(isNamed func(id int64) bool) partitionProducers {
 	idle := make([]lruEntry, 0, pt.live.Len())
 	pt.live.Scan(func(id int64, st *sequence.State) bool {

@@ -11,21 +11,22 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
-// This file rebuilds the producer state of a Durable Stream by scanning its record headers. A stream needs this
-// if it was written by release 0.4 or copied from another topic. The scan must happen before records are
-// removed. Otherwise a producer whose records are gone would have its next write rejected, and a retry could
-// bring back an erased record.
+// This file rebuilds a topic's producer state for the Durable Streams protocol, by scanning its record headers.
+// The state is missing if the records were written by release 0.4 or copied from another topic. The scan must
+// happen before records are removed. Otherwise a producer whose records are gone would have its next write
+// rejected, and a retry could bring back an erased record.
 //
-// Only a write with a sequence number marks the state as complete. A scan before a removal leaves it
-// incomplete, because a later run of the copy may add more records. If their producers were missed, a retry
-// would be stored twice.
+// The state is marked as complete only when a client writes with a sequence number. Until then, more records
+// may be copied into the topic, and must be scanned too. If their producers were missed, a retry would be
+// stored twice.
 //
 // The scan proceeds in steps, each of which commits its progress. Memory use is therefore independent of the
 // stream's size, and after a cancellation or a crash the next scan resumes where the last one stopped.
 
 const (
-	// A scan step ends after finding maxWritersPerStep producers or reading maxBytesPerStep bytes. The first
-	// limit makes the step's rows fit in the write-ahead log's reserved space.
+	// Producer state is rebuilt in steps, each of which ends after finding maxProducersPerStep producers or
+	// reading maxBytesPerStep bytes. The producer limit keeps a step's commit small enough to succeed on a full
+	// disk.
 	maxProducersPerStep = 2048
 	maxBytesPerStep     = 64 << 20
 	// maxConcurrentProducerRebuilds limits how many streams are scanned at once, because each scan holds a batch in
@@ -33,19 +34,19 @@ const (
 	maxConcurrentProducerRebuilds = 2
 )
 
-// errProducerRebuildNeeded means that records of a Durable Stream cannot be removed yet, because its producer state
-// must first be rebuilt from their headers.
+// errProducerRebuildNeeded means that a stream's records cannot be removed yet, because its producer state must
+// first be rebuilt from their headers.
 var errProducerRebuildNeeded = errors.New("the writers of the stream have not been read")
 
-// needsProducerStateRebuild reports whether the partition is a Durable Stream with records below the given offset that
-// have not been scanned for producer state. The caller must hold s.mu or be the commit loop.
+// needsProducerStateRebuild reports whether records below the given offset must still be scanned to rebuild the
+// producer state of the Durable Streams protocol. The caller must hold s.mu or be the commit loop.
 func (p *partition) needsProducerStateRebuild(belowOffset int64) bool {
 	stream := p.streamState()
 	return !stream.complete && stream.readTo < belowOffset && store.IsDurable(p.topic.name, len(p.topic.partitions))
 }
 
-// retryAfterRebuildingProducers calls remove, which removes records from a topic. If that fails with
-// errWriterScanNeeded, it rebuilds the Durable Stream's producer state and retries.
+// retryAfterRebuildingProducers calls removeRecords. If that fails because the stream's producer state has yet
+// to be rebuilt from those records, it rebuilds the state and retries.
 func (s *Store) retryAfterRebuildingProducers(ctx context.Context, topic string, removeRecords func() error) error {
 	for {
 		if err := removeRecords(); !errors.Is(err, errProducerRebuildNeeded) {
@@ -57,20 +58,20 @@ func (s *Store) retryAfterRebuildingProducers(ctx context.Context, topic string,
 	}
 }
 
-// A producerRebuildReason says why a Durable Stream's producer state is being rebuilt from its records.
+// A producerRebuildReason says why a stream's producer state is being rebuilt from its records.
 type producerRebuildReason int
 
 const (
-	// forWrite is a scan before a write, which marks the producer state as complete. It fails on corrupt
-	// records, because missing a producer could let a retry be stored twice.
+	// forWrite rebuilds the producer state to validate a write, and marks the state as complete. It fails on
+	// corrupt records, because missing a producer could let a retry be stored twice.
 	forWrite producerRebuildReason = iota
-	// forRemoval is a scan before a trim or erasure, which leaves the producer state incomplete. It skips
-	// corrupt records, because trimming is how an operator gets rid of them.
+	// forRemoval saves the producer state from records that are about to be trimmed or erased. A later scan
+	// continues where it stops. It skips corrupt records, because trimming is how an operator gets rid of them.
 	forRemoval
 )
 
-// rebuildStreamProducers rebuilds a Durable Stream's producer state from its record headers, up to the current end
-// offset. It does nothing if the state is already complete.
+// rebuildStreamProducers rebuilds a topic's producer state for the Durable Streams protocol from its record
+// headers, up to the current end offset. It does nothing if the state is already complete.
 func (s *Store) rebuildStreamProducers(ctx context.Context, topic string, purpose producerRebuildReason) error {
 	first, _, err := s.findStream(topic)
 	for err == nil {
@@ -86,7 +87,8 @@ func (s *Store) rebuildStreamProducers(ctx context.Context, topic string, purpos
 	return err
 }
 
-// A producerRebuildStep scans a bounded part of a Durable Stream for producer state, and commits what it finds.
+// A producerRebuildStep scans a bounded number of a stream's records for producer epochs and sequences, and
+// commits what it finds.
 type producerRebuildStep struct {
 	topic     string
 	partition streamPartitionInfo
@@ -97,7 +99,7 @@ type producerRebuildStep struct {
 	producers map[streamProducerKey][]byte // the latest encoded state of each producer found
 }
 
-// isRebuildFinished reports whether earlier steps have already finished the scan.
+// isRebuildFinished reports whether the stream's producer state needs no further scanning.
 func (w *producerRebuildStep) isRebuildFinished() bool {
 	return w.stream.complete || w.purpose == forRemoval && w.stream.readTo >= w.end
 }
@@ -109,8 +111,8 @@ func (w *producerRebuildStep) scanAndCommit(ctx context.Context, s *Store) error
 		err = w.countNewProducers(s)
 	}
 	if _, now, errLook := s.findStream(w.topic); errLook == nil && now.revision != w.stream.revision {
-		// A concurrent scan has already committed this step. Ignore any read error, because that caller may
-		// have trimmed the records since.
+		// Another goroutine has scanned the same records and committed its result first. Ignore any read error,
+		// because that goroutine may have trimmed the records since.
 		return nil
 	}
 	if err != nil {
@@ -194,7 +196,8 @@ func (w *producerRebuildStep) skipCorruptBatch(ctx context.Context, s *Store, ca
 	}
 }
 
-// countNewProducers adds the producers that no earlier scan step has found to the stream's producer count.
+// countNewProducers increases the stream's producer count by the scanned producers that have no stored state
+// yet.
 func (w *producerRebuildStep) countNewProducers(s *Store) error {
 	for key := range w.producers {
 		value, err := s.findStreamProducerState(key)

@@ -24,8 +24,8 @@ import (
 // run.
 const maxPunchBytes = 16 << 20
 
-// holePunchFreePages returns bbolt's free pages to the file system by hole punching. If the file system does not
-// support that, and removed says that the pages may contain deleted records, it overwrites them instead.
+// holePunchFreePages returns bbolt's free pages to the file system. If the file system does not support hole
+// punching and recordsRemoved is set, it overwrites the pages instead, to destroy the deleted records in them.
 func (s *Store) holePunchFreePages(ctx context.Context, recordsRemoved bool) (err error) {
 	// Commit one more transaction, so that both of bbolt's meta pages list the pages that this compaction pass
 	// has freed.
@@ -61,8 +61,8 @@ func (s *Store) holePunchFreePages(ctx context.Context, recordsRemoved bool) (er
 	return errCommit
 }
 
-// holePunchNextPages hole-punches up to maxPunchBytes of free pages. If an old read transaction may still use them,
-// it does nothing and sets waits.
+// holePunchNextPages hole-punches up to maxPunchBytes of free pages. If an old read transaction may still use
+// them, it does nothing and sets blockedByReader.
 func (s *Store) holePunchNextPages(puncher *boltfile.Puncher) (done, blockedByReader bool, err error) {
 	s.writeTxMu.Lock()
 	defer s.writeTxMu.Unlock()
@@ -86,7 +86,7 @@ func (s *Store) holePunchNextPages(puncher *boltfile.Puncher) (done, blockedByRe
 type readTxTracker struct {
 	mu        sync.Mutex
 	committed int64         // ID of the last committed write transaction
-	open      map[int64]int // number of open readers, by the last transaction committed before they began
+	open      map[int64]int // number of open readers, keyed by the transaction ID that was current when they began
 }
 
 // recordCommit records the ID of a write transaction that has just committed.
@@ -96,9 +96,9 @@ func (r *readTxTracker) recordCommit(id int) {
 	r.committed = int64(id)
 }
 
-// beginRead registers a reader, and returns the ID of the oldest transaction that it may see. Call it before
-// opening the read transaction. Otherwise two commits and a compaction pass could run in between, and punch out
-// pages that the reader needs.
+// beginRead registers a reader, and returns the current transaction ID to pass to endRead. Call it before
+// opening the read transaction. Otherwise compaction could hole-punch pages that the still unregistered reader
+// needs.
 func (r *readTxTracker) beginRead() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()

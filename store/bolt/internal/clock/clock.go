@@ -26,8 +26,7 @@ type Clock struct {
 	last          int64         // the newest timestamp issued (Unix ms)
 	lastMonotonic time.Duration // the monotonic clock reading that corresponds to the newest timestamp
 	// anchor and monotonicAnchor are a timestamp and a monotonic clock reading from the same moment, both in
-	// milliseconds. They are the baseline for detecting wall clock jumps: since that moment, timestamps have
-	// gained at most jumpThresholdMs on the monotonic clock.
+	// milliseconds. A wall clock jump is detected by comparing how far the two clocks have advanced since then.
 	anchor, monotonicAnchor int64
 	jumps                   []Jump // copy-on-write, because readers use the slice after unlocking
 }
@@ -46,8 +45,8 @@ type Row struct {
 }
 
 const (
-	// jumpThresholdMs is how far timestamps may gain on the monotonic clock before the gain counts as a wall
-	// clock jump. Gradual adjustments of the wall clock stay below it.
+	// jumpThresholdMs is how much further the wall clock may advance than the monotonic clock before the
+	// difference counts as a jump. Gradual adjustments of the wall clock stay below it.
 	jumpThresholdMs = 2000
 	// maxCountedDowntimeMs caps how much of the time between a shutdown and the next startup counts towards the
 	// age of data, because the wall clock may have been wrong at either moment.
@@ -98,8 +97,8 @@ func (c *Clock) Now() int64 {
 		c.last, c.lastMonotonic = now, passed
 	} else {
 		c.last += minAdvance.Milliseconds()
-		// Consume only the monotonic time that was converted into whole milliseconds (at 90% speed). The
-		// remainder carries over to the next call.
+		// While the wall clock is behind, timestamps advance at 90% of real time. Convert this advance back to
+		// real time, so that the fraction of a millisecond that was rounded off carries over to the next call.
 		c.lastMonotonic += minAdvance * 10 / 9
 	}
 	switch ahead := c.last - c.anchor - (monotonic - c.monotonicAnchor); {

@@ -19,8 +19,8 @@ func newBloomFilter(keys int) bloomFilter {
 	return make(bloomFilter, (keys*filterBitsPerKey/8/blockLen+1)*blockLen)
 }
 
-// blockForHash returns the filter block for a key's hash. The first two bytes of the hash choose neither the
-// block nor the bits in it, because all keys of a sorted run share a prefix of those bytes.
+// blockForHash returns the Bloom filter block for a key's hash. The filter ignores the first two bytes of the
+// hash: keys are grouped into sorted runs by those bytes, so within one run they are not random.
 func (f bloomFilter) blockForHash(h *Hash) *bloomBlock {
 	n := uint64(binary.BigEndian.Uint32(h[8:])) * uint64(len(f)/blockLen) >> 32
 	return (*bloomBlock)(f[n*blockLen:])

@@ -45,9 +45,9 @@ type sortedRunChecker struct {
 	last Hash
 }
 
-// checkNextKey returns an error if a lookup would miss hash h in the sorted run sl, because h is out of order,
-// has the wrong prefix, or is absent from the Bloom filter. sl is nil for a key that has not been flushed,
-// which always passes.
+// checkNextKey returns an error if a lookup would miss hash h in the sorted run, because h is out of order, has
+// the wrong prefix, or is absent from the Bloom filter. run is nil for a key that has not been flushed, which
+// always passes.
 func (o *sortedRunChecker) checkNextKey(run *sortedRun, h *Hash) error {
 	if run == nil {
 		return nil

@@ -58,8 +58,9 @@ type Entry struct {
 	// OfRecord is true if the idempotency key identifies a single record instead of a whole request. Such an
 	// entry has no digest.
 	OfRecord bool
-	// Following holds the concatenated key hashes of the records at the next offsets. Those records share this
-	// entry in the write-ahead log and until they are flushed, which halves the bytes written per key.
+	// Following lets consecutive records, each with its own idempotency key, share one entry. It holds the
+	// concatenated key hashes of the second and later records. Sharing halves the bytes per key in the
+	// write-ahead log; a memtable flush gives each key its own entry.
 	Following []byte
 }
 
@@ -140,8 +141,8 @@ func Alive(entry []byte, c *clock.Clock, now int64) bool {
 
 // isExpired reports whether the entry's TTL has elapsed at the time now, not counting wall clock jumps.
 func (e *Entry) isExpired(c *clock.Clock, now int64) bool {
-	// The subtraction is a cheap first test. Its result is never less than Age, which also deducts wall clock
-	// jumps.
+	// Try a plain subtraction first, because it is cheap and rules out most keys. Age then confirms the expiry
+	// with wall clock jumps deducted.
 	return now-e.At >= e.TTL && c.Age(e.At, now) >= e.TTL
 }
 

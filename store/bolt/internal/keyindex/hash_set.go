@@ -8,7 +8,7 @@ import (
 
 // Set is an open-addressing hash set that numbers key hashes in insertion order. The zero value is empty.
 //
-// A Go map of this size causes a CPU cache miss for each key, which would dominate the committer goroutine's
+// A Go map as large as a memtable causes a CPU cache miss for each key, which would dominate the commit loop's
 // time. Inserting into a Set touches only the compact slot array and the end of the list of hashes.
 type Set struct {
 	hashes []Hash

@@ -157,7 +157,8 @@ func Mend(db *bbolt.DB) error {
 		if len(all) == 0 {
 			return err
 		}
-		// This temporary index's time is 0, so rewriting drops no key as expired.
+		// The temporary index's current time stays 0, so that no key counts as expired while sorted runs are
+		// rebuilt.
 		index := New(Env{Clock: &clock.Clock{}})
 		index.lastRunNumber.Store(all[len(all)-1].number)
 		for _, run := range all {

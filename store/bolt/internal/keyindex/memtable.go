@@ -16,7 +16,7 @@ import (
 type Table struct {
 	set         Set
 	keys        []entryLocation // where each key's entry is, indexed by the key's insertion order in set
-	entries     []byte          // concatenated, length-prefixed encoded entries, without Entry.Following
+	entries     []byte          // the encoded entries of all keys, each prefixed with its length
 	bytes       int             // approximate size of the keys once they are flushed to disk
 	firstExpiry int64           // no key in the table expires before this time (Unix ms)
 
@@ -34,11 +34,11 @@ const tableKeyBytes = 40
 // entryLocation locates a key's entry in a Table. The keys of consecutive records may share one entry.
 type entryLocation struct {
 	start       uint32 // byte offset in Table.entries
-	offsetDelta uint32 // offset of this key's record, relative to the first record that shares the entry
+	offsetDelta uint32 // if consecutive records share the entry, the index of this key's record among them
 }
 
-// Add inserts a key, together with any further keys that share its entry. It ignores a malformed entry, which
-// [Index.Check] reports.
+// Add inserts a key, along with the keys of subsequent records that the entry lists in [Entry.Following]. It
+// ignores a malformed entry, which [Index.Check] reports.
 func (t *Table) Add(h Hash, entry []byte) {
 	e := &t.scratch
 	if e.Decode(entry) != nil {
@@ -66,7 +66,7 @@ func (t *Table) put(h *Hash, location entryLocation) {
 	}
 }
 
-// Reset empties the table and keeps its memory.
+// Reset empties the table for reuse.
 func (t *Table) Reset() {
 	t.set.reset()
 	t.keys, t.entries, t.bytes = t.keys[:0], t.entries[:0], 0
@@ -84,8 +84,8 @@ func (t *Table) Get(h Hash) []byte {
 	return t.appendEncodedEntry(nil, t.keys[number])
 }
 
-// appendEncodedEntry appends a key's encoded entry to b. If several records share the stored entry, the copy gets the
-// offset of this key's own record.
+// appendEncodedEntry appends a key's entry to b. Consecutive records may share one stored entry, which holds
+// the first record's offset, so the offset in the copy is adjusted to this key's record.
 func (t *Table) appendEncodedEntry(b []byte, location entryLocation) []byte {
 	entry := (&row.Reader{Rest: t.entries[location.start:]}).Text()
 	if location.offsetDelta == 0 {

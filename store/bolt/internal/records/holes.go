@@ -97,8 +97,8 @@ func (h Holes) NextHole(offset int64) int64 {
 	return next
 }
 
-// unerasedRanges iterates over the contiguous ranges of offsets within all that are not erased. It makes a single
-// pass over the B-tree, because a separate search for each range would take ten times as long.
+// unerasedRanges iterates over the contiguous ranges of offsets that are not erased, within the given range. It
+// makes a single pass over the B-tree, because a separate search for each range would take ten times as long.
 func (h Holes) unerasedRanges(within Span) iter.Seq[Span] {
 	return func(yield func(Span) bool) {
 		from, more := h.NextRecord(within.From), true
@@ -118,9 +118,9 @@ func (h Holes) unerasedRanges(within Span) iter.Seq[Span] {
 	}
 }
 
-// Page narrows a batch's offset range, whole, to what is needed to read count records starting at offset. Both
-// ends of the result extend to the nearest erased range or batch boundary. Without this narrowing, each small
-// read from a large batch with scattered erasures would re-encode the entire batch.
+// Page returns the part of a batch's offset range (whole) that is needed to read count records starting at
+// offset. A batch with erased records is re-encoded when it is read, and this saves a small read from
+// re-encoding all of it. The result is rounded outwards to the nearest erased offset or batch boundary.
 func (h Holes) Page(whole Span, offset int64, count int) Span {
 	if h.NextHole(whole.From) >= whole.To {
 		return whole
@@ -168,8 +168,8 @@ func Count(parts []Part) (n int64) {
 // slice.
 func (h Holes) Cut(parts []Part) ([]Part, error) { return h.CutPage(parts, Span{0, math.MaxInt64}) }
 
-// CutPage removes the erased records from parts, and returns only what lies in the offset range page, which
-// comes from [Holes.Page].
+// CutPage returns the given batches without their erased records, and without the records outside the offset
+// range page. Use [Holes.Page] to compute that range.
 func (h Holes) CutPage(parts []Part, page Span) (left []Part, err error) {
 	if parts = batchPartsOverlapping(parts, page); len(parts) == 0 || h.NextHole(parts[0].From) >= parts[len(parts)-1].To {
 		return parts, nil
@@ -187,16 +187,16 @@ func (h Holes) CutPage(parts []Part, page Span) (left []Part, err error) {
 	return left, nil
 }
 
-// batchPartsOverlapping returns the subslice of parts that overlaps the offset range r. parts must be sorted by
-// offset.
+// batchPartsOverlapping returns the batches, or parts of batches, that overlap the given offsets. parts must be
+// sorted by offset.
 func batchPartsOverlapping(parts []Part, offsets Span) []Part {
 	parts = parts[sort.Search(len(parts), func(i int) bool { return parts[i].To > offsets.From }):]
 	return parts[:sort.Search(len(parts), func(i int) bool { return parts[i].From >= offsets.To })]
 }
 
-// splitAroundErasedRecords re-encodes each contiguous range of p's unerased records within wanted as a separate batch,
-// and appends those to left. It verifies p's checksum first, because re-encoding would give corrupt records a
-// valid checksum.
+// splitAroundErasedRecords splits the batch p at its erased records, and appends the pieces that lie in the
+// offset range wanted to dst, each encoded as its own batch. It verifies p's checksum first, because
+// re-encoding would give corrupt records a valid checksum.
 func (h Holes) splitAroundErasedRecords(dst []Part, p Part, wanted Span) ([]Part, error) {
 	if err := batch.Verify(p.Bytes, int32(p.To-p.From)); err != nil {
 		return nil, err

@@ -52,7 +52,7 @@ type Run struct {
 	contents []byte
 }
 
-// Reset empties the run, and keeps its memory.
+// Reset discards the accumulated batches, and keeps the buffer for reuse.
 func (r *Run) Reset() { r.contents = r.contents[:0] }
 
 // Add appends copies of the given batches, or parts of batches, to the data to be compressed.
@@ -119,7 +119,7 @@ func decompressPack(uid uint64, offset int64, value []byte) (*Pack, error) {
 	return p, nil
 }
 
-// batchPartsStartingIn returns the pack's batches, or parts of batches, whose first offset lies in r.
+// batchPartsStartingIn returns the pack's batches, or parts of batches, that start in the given offset range.
 func (p *Pack) batchPartsStartingIn(offsets Span) []Part {
 	parts := p.Parts[sort.Search(len(p.Parts), func(i int) bool { return p.Parts[i].From >= offsets.From }):]
 	if len(parts) > 0 && parts[0].Span == offsets { // fast path for the common case of a batch without erased records
@@ -134,8 +134,8 @@ func (p *Pack) memoryBytes() int {
 	return p.size + partBytes*len(p.Parts)
 }
 
-// overlaps reports whether the pack belongs to partition uid and overlaps the offset range r. It returns false
-// for a nil pack.
+// overlaps reports whether the pack of batches belongs to the given partition and overlaps the given offsets.
+// It returns false for a nil pack.
 func (p *Pack) overlaps(partitionUID uint64, offsets Span) bool {
 	return p != nil && p.uid == partitionUID && p.From < offsets.To && offsets.From < p.To
 }

@@ -20,9 +20,9 @@ type Row struct {
 	Key, Value []byte
 }
 
-// bbolt's data pages have no checksums, so each row ends with the CRC32C of its key and value. The checksum
-// covers the key, because a flipped bit in the key would otherwise produce a valid-looking row for a different
-// object.
+// bbolt's data pages have no checksums, so each row ends with the CRC32C of its key and value. Only the rows of
+// record batches do not, because batches have their own checksums. The CRC covers the key, because a flipped
+// bit in the key would otherwise produce a valid-looking row for a different object.
 
 // SumLen is the length of a row's checksum in bytes.
 const SumLen = 4
