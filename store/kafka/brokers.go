@@ -45,7 +45,8 @@ func (s *Store) pingBrokers(ctx context.Context) {
 	if live != nil {
 		s.lastPing.Store(&pingResult{start, live})
 	} else {
-		// No majority was reached, possibly because the cluster has brokers that this client does not know yet.
+		// No majority of brokers agreed on which brokers are alive. Refresh the client's broker list, in case
+		// the cluster has brokers that were not asked.
 		go refreshBrokerList(ctx, s.voteClient)
 		if s.checkMajorityReachable() == nil {
 			return
@@ -58,8 +59,8 @@ func (s *Store) pingBrokers(ctx context.Context) {
 		if changed {
 			_ = c.UpdateSeedBrokers(seeds...) // UpdateSeedBrokers fails only for invalid addresses
 		}
-		// Refresh a client's broker list if the seeds have changed, or if the list has the wrong length, which
-		// happens when the previous refresh got stale metadata.
+		// Refresh a client's broker list if the seed brokers have changed. Also refresh it if its length
+		// differs from the number of live brokers, which happens when the previous refresh got stale metadata.
 		if changed || live != nil && len(c.DiscoveredBrokers()) != len(live) {
 			go refreshBrokerList(ctx, c)
 		}
@@ -95,9 +96,9 @@ func (s *Store) liveBrokers(ctx context.Context) brokerAddresses {
 	return pickBrokerListByMajority(responses, len(known))
 }
 
-// pickBrokerListByMajority receives up to n broker lists, and counts each as one vote. A list of k brokers wins,
-// and is returned, as soon as it has more than k/2 votes. The result is nil if no list wins within
-// responseTimeout.
+// pickBrokerListByMajority receives up to n responses, each with one broker's list of the live brokers. It
+// returns the first list that enough brokers have reported, namely more than half as many as the list contains.
+// It returns nil if that does not happen within responseTimeout.
 func pickBrokerListByMajority(responses <-chan brokerAddresses, n int) brokerAddresses {
 	votes, timeout := map[string]int{}, time.After(responseTimeout)
 	for range n {

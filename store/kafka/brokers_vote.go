@@ -15,12 +15,13 @@ import (
 // engine relies on such a response, it uses the functions in this file to get confirmation from a majority of
 // brokers.
 
-// confirmLeadership fails unless a majority of the in-sync replicas confirm the leader's epoch. Provided that
-// min.insync.replicas is a majority, a newer leader cannot have stored anything without those replicas.
+// confirmLeadership detects a partition leader that has been replaced without knowing it. It fails unless a
+// majority of the in-sync replicas still have this leader's epoch. If min.insync.replicas is a majority, a
+// newer leader cannot have stored records without one of those replicas learning of its epoch.
 func (l partitionLeader) confirmLeadership(ctx context.Context) error {
 	return l.requireMajority(ctx, l.inSync, func(ctx context.Context, b kmsg.Requestor) bool {
-		// Ask for the log end offset, because followers serve that query too. Only its check of the leader
-		// epoch matters here.
+		// The offset is discarded: this request only tests whether the replica has the expected leader epoch.
+		// It asks for the log end offset because followers respond to that query too.
 		_, err := logEndOffset.listOffsetsAtEpoch(ctx, b, l.epoch, l.partition)
 		return err == nil
 	})
@@ -35,8 +36,8 @@ func (s *Store) confirmCoordinator(ctx context.Context, broker int32, group stri
 }
 
 // confirmTopicMetadata fails unless a majority of the polled brokers report this ID and partition count for the
-// topic. Both are zero for a topic that does not exist. A stale count could send a retry with an idempotency
-// key to another partition, where it would be stored again.
+// topic. Both are zero for a topic that does not exist. The check matters because a stale partition count could
+// route a retried append to another partition, where Kafka would not recognise it as a duplicate.
 func (s *Store) confirmTopicMetadata(ctx context.Context, name string, id [16]byte, partitions int) error {
 	return s.requireMajority(ctx, s.pickBrokersForQuorumCheck(), func(ctx context.Context, b kmsg.Requestor) bool {
 		resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).RequestWith(ctx, b)
@@ -54,7 +55,8 @@ func (s *Store) pickBrokersForQuorumCheck() []int32 {
 // requireMajority calls agrees for all voters in parallel. It returns a retriable error unless more than half
 // of them agree within responseTimeout.
 func (s *Store) requireMajority(ctx context.Context, voters []int32, agrees func(context.Context, kmsg.Requestor) bool) error {
-	// Limit concurrent majority checks, or so many requests could queue at a broker that all of them time out.
+	// Limit how many majority checks run at once. Otherwise their requests could pile up at a broker until all
+	// of them time out.
 	permit, err := acquireRequestPermit(ctx, s.voteGate)
 	if err != nil {
 		return err

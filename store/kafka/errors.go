@@ -66,8 +66,8 @@ func mayHaveBeenStored(err error) bool {
 }
 
 // toStoreError converts a Kafka or network error to a [store.Error], with CodeNotReady if a retry can succeed.
-// message is the broker's error message, if any. Errors that are already converted, nil, cancellation and this
-// package's sentinel errors are returned unchanged.
+// message is the broker's error message, if any. It returns err unchanged if err is nil, already a store.Error,
+// a context cancellation or one of this package's sentinel errors.
 func toStoreError(err error, message string) error {
 	if _, ok := errors.AsType[*store.Error](err); ok || errors.Is(err, errPermissionRevoked) || err == nil || errors.Is(err, context.Canceled) || errors.Is(err, errTopicChanged) {
 		return err

@@ -86,8 +86,8 @@ func toKafkaRecord(dst *kmsg.Record, r *batch.Record) {
 	}
 	media := contentTypeHeaderFor(r)
 	if media != "" || slices.ContainsFunc(r.Headers, func(h batch.Header) bool { return h.Name == headerContentType }) {
-		// Reads take the first content-type header as oncelog's own, so it must precede a user's header with
-		// that name.
+		// A read treats the first content-type header as oncelog's own, and removes it. Add that header first,
+		// even if it is empty, so that a user's header with the same name survives.
 		add(headerContentType, media)
 	}
 	for _, h := range r.Headers {
@@ -98,8 +98,9 @@ func toKafkaRecord(dst *kmsg.Record, r *batch.Record) {
 	}
 }
 
-// contentTypeHeaderFor returns the content-type header that a record needs for reads to return its value in the
-// original form (JSON, text, bytes or raw). It returns "" if the form can be inferred from the value.
+// contentTypeHeaderFor returns the content-type header to store with a record, so that a read can tell whether
+// the value was sent as JSON, text, bytes or a raw HTTP body. It returns "" if that can be inferred from the
+// value.
 func contentTypeHeaderFor(r *batch.Record) string {
 	switch {
 	case r.Value == nil:
@@ -152,7 +153,8 @@ func fromKafkaRecord(dst *batch.Record, r *kgo.Record, appended time.Time) {
 }
 
 // detectValueFormat infers whether a value is JSON, text, bytes or a raw HTTP body, from its content and its
-// content-type header (media). A content type that this package would not have added itself marks a raw body.
+// content-type header. A value counts as a raw body if its content type does not match one of the first three
+// formats.
 func detectValueFormat(value []byte, contentType string) batch.Form {
 	switch {
 	case value == nil:
@@ -183,7 +185,7 @@ func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 		if ok, err := r.Next(&mine); !ok || err != nil {
 			return err == nil
 		}
-		// Skip a record whose original was deleted by compaction.
+		// Compaction has deleted the stored record at this offset, so there is nothing to compare with.
 		if stored[0].Offset != offset {
 			continue
 		}
@@ -193,7 +195,8 @@ func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 		if !sameBytes(mine.Key, theirs.Key) ||
 			!sameBytes(mine.Value, theirs.Value) && !(bothJSON && repeat.SameJSON(mine.Value, theirs.Value)) ||
 			mine.Timestamp != batch.NoTimestamp && mine.Timestamp != theirs.Timestamp ||
-			// Headers count as payload only if the caller's digest covers the whole batch.
+			// Compare record headers only if the batch's payload hash (Digest) includes them. The server leaves
+			// headers out of that hash if they may differ between retries.
 			whole.Digest == b.Digest && !slices.Equal(userHeaders(mine.Headers), userHeaders(theirs.Headers)) {
 			return false
 		}

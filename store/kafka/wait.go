@@ -17,8 +17,8 @@ const pollInterval = 20 * time.Millisecond
 // all their partitions, because long-polling fetches would block other reads on the same connection.
 type recordWaiters struct {
 	mu sync.Mutex
-	// byPartition maps each waiter's result channel to the offset that the partition's end must exceed. A
-	// waiter receives only one result.
+	// byPartition holds the waiting readers of each partition. The inner map goes from a reader's result
+	// channel to the offset of the record that it is waiting for. Each reader receives only one result.
 	byPartition map[store.Partition]map[chan error]int64
 }
 
@@ -82,9 +82,9 @@ func (s *Store) pollEndOffsets(ctx context.Context) {
 	if len(partitions) == 0 {
 		return
 	}
-	// The poll avoids s.client, because a timeout closes the connection and would fail other callers' requests.
-	// Its error is ignored: if one broker does not respond, the offsets from the other brokers are still
-	// returned.
+	// Poll on a client other than s.client, because a timeout closes the connection and would fail other
+	// callers' requests. Errors are ignored, so that one unresponsive broker does not hide the offsets that the
+	// others return.
 	timeoutCtx, cancel := context.WithTimeout(ctx, time.Second)
 	ends, _ := lastStableOffset.listOffsets(timeoutCtx, s.clients[1], partitions...)
 	cancel()

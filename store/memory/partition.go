@@ -14,14 +14,14 @@ import (
 type partition struct {
 	topic             *topic
 	name              store.Partition
-	creationOrder     int64 // the creation order among all partitions of the store, not the index in the topic
+	creationOrder     int64 // the rank by creation time among all partitions of the store
 	earliest          int64 // the log start offset, which may lie inside a batch
 	next              int64 // the high watermark
 	segments          []*segment
 	producers         map[int64]sequence.State // sequence state by producer ID, including tombstones of expired producers
-	droppedTombstones droppedTombstoneSummary  // summarises the producer tombstones dropped to stay within MaxTombstones
+	droppedTombstones droppedTombstoneSummary  // summarises the expired producers that were forgotten to stay within MaxTombstones
 	snapshots         []*producerSnapshot      // sorted by offset
-	expiries          int64                    // the number of producers expired and tombstones dropped since the last snapshot
+	expiries          int64                    // how often a producer has expired or been forgotten since the last producer snapshot
 	erased            map[int64]bool           // the set of offsets whose records have been erased
 	writers           *streamWriterState       // producer state for the Durable Streams protocol, or nil if there is none yet
 }

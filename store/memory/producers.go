@@ -11,7 +11,7 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// neverExpires is the special expiry time of named producers, which do not expire.
+// neverExpires is the special expiry time of producers with a persistent name, which do not expire.
 const neverExpires = -1
 
 // producerExpiryTime returns when a live producer expires unless it appends again, in Unix milliseconds. It
@@ -34,9 +34,9 @@ func (s *Store) expireIdleProducers(p *partition) {
 	}
 }
 
-// expireAndEvictProducers expires a partition's idle producers, and then enforces its limits on producers and
-// tombstones. The producers that have been idle longest are evicted first. The append path does not enforce
-// these limits.
+// expireAndEvictProducers expires a partition's idle producers. It then evicts the longest-idle producers
+// beyond the topic's MaxProducers, and forgets expired producers beyond MaxTombstones. Appends do not call it,
+// so a partition can exceed these limits temporarily.
 func (s *Store) expireAndEvictProducers(p *partition) {
 	s.expireIdleProducers(p)
 	for s.countEvictableProducers(p) > p.topic.Config.MaxProducers {
@@ -200,7 +200,7 @@ func (s *Store) liveProducerState(p *partition, id int64) (store.ProducerState, 
 }
 
 // ExpireProducer expires a producer in a partition immediately, replacing its state with a tombstone. It fails
-// for a named producer.
+// for a producer with a persistent name, which never expires.
 func (s *Store) ExpireProducer(ctx context.Context, name store.Partition, id int64) error {
 	return s.withPartition(ctx, name, func(p *partition) error {
 		if _, err := s.liveProducerState(p, id); err != nil {

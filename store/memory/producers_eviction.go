@@ -7,8 +7,9 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// producerState returns a producer's sequence state in the partition. An unknown producer whose tombstone may
-// have been dropped to save space is treated as expired, with the highest epoch of all dropped tombstones.
+// producerState returns a producer's sequence state in the partition. To save space, a partition eventually
+// forgets expired producers. An unknown ID that could be one of them is reported as expired, with the highest
+// epoch that any of them used, so that an old retry cannot be stored twice.
 func (p *partition) producerState(id int64) sequence.State {
 	state := p.producers[id]
 	if !state.Exists() && id < p.droppedTombstones.belowID {
@@ -17,9 +18,9 @@ func (p *partition) producerState(id int64) sequence.State {
 	return state
 }
 
-// A droppedTombstoneSummary summarises the tombstones of expired producers that a partition has dropped to save space.
-// Every unknown producer ID below belowID counts as expired. epoch is the highest dropped epoch, and droppedAt
-// is in Unix milliseconds.
+// A droppedTombstoneSummary stands in for the expired producers that a partition has forgotten to save space.
+// Every unknown producer ID below belowID counts as expired. epoch is the highest epoch that any forgotten
+// producer used, and droppedAt is when the last one was forgotten, in Unix milliseconds.
 type droppedTombstoneSummary struct{ belowID, epoch, droppedAt int64 }
 
 // dropExcessProducerTombstones drops the tombstones of expired producers, lowest producer ID first, until the partition
@@ -60,8 +61,8 @@ func (s *Store) countEvictableProducers(partitions ...*partition) int64 {
 	return n
 }
 
-// evictLongestIdleProducer expires the unnamed producer whose last batch is the oldest in the given partitions.
-// There must be at least one such producer.
+// evictLongestIdleProducer expires the producer whose last batch is the oldest in the given partitions.
+// Producers with a persistent name are exempt, and there must be at least one other live producer.
 func (s *Store) evictLongestIdleProducer(partitions ...*partition) {
 	var victimPartition *partition
 	var victimID int64

@@ -161,7 +161,8 @@ func testOffsetCommitAtomicWithAppends(e *testEnv) {
 		code    store.Code
 		pointer string
 	}{
-		// An offset commit that accompanies an append must make progress.
+		// An offset commit that is written atomically with an append must advance the consumer. Otherwise
+		// output for the same input records could be stored twice.
 		{offsetCommit(p, "c", 4, l.Generation), store.CodeOffsetBehind, "/commits/0"},
 		{store.PositionCommit{Partition: p, Consumer: "c", NextOffset: 3, Generation: l.Generation, Rewind: true}, store.CodeOffsetBehind, "/commits/0"},
 		{offsetCommit(p, "c", 11, l.Generation), store.CodeOffsetOutOfRange, "/commits/0"},

@@ -78,9 +78,9 @@ func testLastFiveBatchesRemembered(e *testEnv, p store.Partition, pid int64) {
 	e.expectDuplicate(sent[1], 1)
 }
 
-// testDuplicateOlderThanLastFiveBatches checks that a batch that starts before the five remembered batches, and
-// contains no new sequence, is acknowledged as a duplicate. Its payload and boundaries are not compared; see
-// [sequence.Forgotten].
+// testDuplicateOlderThanLastFiveBatches checks that a retry older than the producer's last five batches is
+// acknowledged as a duplicate, unless it extends into new sequence numbers. The engine no longer remembers the
+// original batch, so it compares neither payload nor boundaries; see [sequence.Forgotten].
 func testDuplicateOlderThanLastFiveBatches(e *testEnv, p store.Partition, pid int64) {
 	for i := range int64(8) {
 		e.expectStored(idempotentAppend(p, pid, 0, 2*i, 2), 2*i)

@@ -51,7 +51,9 @@ type Traits struct {
 	Ranges bool
 	// Gaps means that a transaction uses up offsets that hold no record, as Kafka's transaction markers do.
 	Gaps bool
-	// SealedIDs means that the engine reports another principal's producer ID as unknown instead of forbidden.
+	// SealedIDs means that the engine verifies a producer ID by a hash of its owner that is embedded in the ID.
+	// Another principal's ID is then reported as unknown instead of forbidden, and an owner's IDs need not
+	// increase.
 	SealedIDs bool
 	// NoClose means that Close closes only the client, and leaves the engine behind it running.
 	NoClose bool

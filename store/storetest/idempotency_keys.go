@@ -211,8 +211,8 @@ func testIdempotencyKeyOfTransaction(e *testEnv) {
 	e.expectKeyReuseRejected("k", q, 0, plainAppend(q, "a"), plainAppend(p, "b"))
 	e.expectKeyReuseRejected("k", p, 1, plainAppend(e.createNamedTopic("third", 1), "a"), plainAppend(p, "b"), plainAppend(p1, "c"))
 
-	// After one of the two topics is recreated, only the other still knows the idempotency key. The retry is
-	// then partly new, and must be rejected.
+	// The atomic write went to two topics. After one is recreated, only the other still knows the idempotency
+	// key. A retry is then a duplicate in one topic and new in the other, so it must be rejected.
 	if err := e.DeleteTopic(e.ctx, "other"); err != nil {
 		e.t.Fatal(err)
 	}

@@ -7,9 +7,9 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// testLeaseExclusionAndConditionalCommits tests the two features of the capability "positions". [store.Claim.Keep]
-// stops a claim from taking over the listed leases, and [store.PositionCommit.After] makes a commit conditional
-// on an offset having been completed.
+// testLeaseExclusionAndConditionalCommits tests two optional consumer features. A request for partition leases
+// can list existing leases that it must not take over, even if they have expired ([store.Claim.Keep]). An
+// offset commit can require that a given record has already been completed ([store.PositionCommit.After]).
 func testLeaseExclusionAndConditionalCommits(t *testing.T, f Factory) {
 	for name, test := range map[string]func(*testEnv){
 		"keep-expired":       testExcludedLeaseIsNotTakenOver,
@@ -25,8 +25,8 @@ func testLeaseExclusionAndConditionalCommits(t *testing.T, f Factory) {
 	}
 }
 
-// newLeaseRequestExcluding returns a claim for the consumer "c" that must not take over the lease with the given
-// generation.
+// newLeaseRequestExcluding returns a request for partition leases for the consumer "c". The request leaves the
+// existing lease with the given generation alone, even if that lease has expired.
 func newLeaseRequestExcluding(p store.Partition, member string, excludedGeneration int64) store.Claim {
 	c := newLeaseRequest(p, "c", member)
 	c.Keep = []int64{excludedGeneration}
@@ -43,16 +43,17 @@ func testExcludedLeaseIsNotTakenOver(e *testEnv) {
 	e.expectLeasedPartitions(newLeaseRequestExcluding(p, "b", kept.Generation), 1)
 	e.mustCommitOffsets(offsetCommit(p, "c", 3, kept.Generation))
 
-	// Listing a lease in Claim.Keep does not renew it, so another worker can still take it over after it
-	// expires.
+	// Excluding a lease from one worker's requests (Claim.Keep) does not renew it, so another worker can still
+	// take it over after it expires.
 	e.clock.Add(time.Minute)
 	e.expectLeasedPartitions(newLeaseRequestExcluding(p, "b", kept.Generation), 1)
 	e.expectLeasedPartitions(newLeaseRequest(p, "c", "other"), 0)
 	e.expectCommitRejected(offsetCommit(p, "c", 4, kept.Generation), store.CodeConsumerFenced, 3)
 }
 
-// testExcludingEndedLeaseHasNoEffect checks that listing a lease in Claim.Keep does not block its partition once
-// the lease has been ended by a seek, a release, or a new claim of its own member.
+// testExcludingEndedLeaseHasNoEffect checks that a request that excludes a lease from takeover (Claim.Keep)
+// still gets the partition if that lease has ended. The test ends leases by a seek, by a release, and by a new
+// request from the holder.
 func testExcludingEndedLeaseHasNoEffect(e *testEnv) {
 	w := e.newConsumerFixture(10)
 	w.seek(2)
@@ -71,8 +72,8 @@ func testCommitRequiresPrerequisiteOffset(e *testEnv) {
 	w := e.newConsumerFixture(10)
 	e.expectCommitRejected(withPrerequisiteOffset(w.newOffsetCommit(1, ""), 0), store.CodeConsumerFenced, 0)
 	e.mustCommitOffsets(w.newOffsetCommit(2, "4-5"))
-	// The prerequisite offset must have been completed by an earlier commit. It is not enough that this commit
-	// would complete it.
+	// A conditional commit is rejected unless an earlier commit has completed the offset that it depends on. It
+	// is not enough that this commit would complete that offset.
 	for _, unfinished := range []int64{2, 3, 6, 8, 1000} {
 		e.expectCommitRejected(withPrerequisiteOffset(w.newOffsetCommit(7, "8"), unfinished), store.CodeConsumerFenced, 2)
 	}

@@ -35,7 +35,7 @@ type partitionModel struct {
 	producers [linearizabilityProducers]sequence.State
 	keys      [linearizabilityKeys]idempotencyKeyEntry
 	committed int64 // the consumer's committed offset
-	ranges    bool  // whether the engine ignores batch boundaries in retries; see Traits.Ranges
+	ranges    bool  // whether a retry with different batch boundaries counts as a duplicate; see Traits.Ranges
 }
 
 // idempotencyKeyEntry holds the payload and offset of the append that first used an idempotency key.
@@ -48,7 +48,7 @@ type idempotencyKeyEntry struct {
 // append if values is set, and otherwise a read of the whole log.
 type operationInput struct {
 	values        []string
-	keyed         bool // whether the field index selects an idempotency key instead of a producer
+	keyed         bool // whether the append is deduplicated by an idempotency key instead of a producer ID
 	index         int
 	attempt       sequence.Attempt
 	position      int64 // consumer offset to commit with the append, or 0 for none

@@ -59,8 +59,8 @@ func decodeValuesFromOffset(r store.Records, offset int64, traits Traits) ([]str
 	return out, offset, nil
 }
 
-// checkBatch verifies a batch against the record count, size and checksum in its header. With [Traits.Records],
-// size and checksum are not compared.
+// checkBatch verifies a batch against the record count, size and checksum in its header. Size and checksum are
+// not compared if the engine's reads do not preserve the original batches ([Traits.Records]).
 func checkBatch(b store.StoredBatch, traits Traits) error {
 	if err := batch.Verify(b.Bytes, b.Count()); err != nil {
 		return fmt.Errorf("batch at %d: %w", b.BaseOffset, err)

@@ -95,8 +95,8 @@ func sameProducerState(a, b *store.ProducerState) bool {
 }
 
 // populateForRestartTest fills the engine with varied state, such as live and expired producers, snapshots,
-// trimmed records and a deleted topic. The returned function checks that retries and invalid appends still get
-// the responses that this state requires.
+// trimmed records and a deleted topic. Call the returned function after a restart, to check that retries are
+// still detected and invalid appends are still rejected.
 func (e *testEnv) populateForRestartTest() (check func()) {
 	e.t.Helper()
 	p := e.createNamedTopic("filled", 3, func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })

@@ -94,9 +94,9 @@ func testSequenceOverlapRejected(e *testEnv, p store.Partition, pid int64) {
 	e.expectStored(idempotentAppend(p, pid, 0, 6, 1), 6)
 	e.expectStateUnchanged(p, pid, func() {
 		for _, r := range [][2]int64{
-			{6, 2}, {0, 8}, {5, 3}, // ranges with both stored and new sequences
-			{0, 1}, {1, 1}, {2, 3}, {3, 3}, // ranges that cover only part of a stored batch
-			{0, 6}, {2, 5}, {0, 7}, {1, 2}, // ranges that span several stored batches
+			{6, 2}, {0, 8}, {5, 3}, // {first sequence, count} of batches with both stored and new sequences
+			{0, 1}, {1, 1}, {2, 3}, {3, 3}, // sequence ranges that cover only part of a stored batch
+			{0, 6}, {2, 5}, {0, 7}, {1, 2}, // sequence ranges that span several stored batches
 		} {
 			e.expectSequenceOverlap(idempotentAppend(p, pid, 0, r[0], int(r[1])), 7)
 		}

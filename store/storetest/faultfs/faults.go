@@ -70,8 +70,9 @@ func (s *fuseServerState) triggerFault(k Kind, path string, from, to int64) (f F
 	return f, ok
 }
 
-// consumeMatchingFault returns the first injected fault that applies to an operation, and counts down the
-// faults' After and Times. The channel replaced is closed when the test injects new faults.
+// consumeMatchingFault returns the first injected fault that applies to an operation. It updates the counters
+// that delay a fault (Fault.After) and limit its repetitions (Fault.Times). The returned channel is closed when
+// the test injects new faults.
 func (s *fuseServerState) consumeMatchingFault(k Kind, path string, from, to int64) (f Fault, replaced <-chan struct{}, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
