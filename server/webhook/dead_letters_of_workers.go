@@ -21,7 +21,7 @@ func (s *Service) NoteDeadLetter(ctx context.Context, u *store.Unit) error {
 		return nil
 	}
 	commit := &u.Positions[0]
-	err := s.registerWorkerDeadLetterTopic(ctx, u.Principal, commit, originals, u.Appends[0].Partition.Topic)
+	err := s.registerClientDeadLetterTopic(ctx, u.Principal, commit, originals, u.Appends[0].Partition.Topic)
 	switch store.CodeOf(err) { //nolint:exhaustive // only these codes mean that u is invalid, which the commit will report
 	case store.CodeUnknownTopic, store.CodeTopicDeleting, store.CodeUnknownConsumer, store.CodeOffsetOutOfRange, store.CodeRecordsTrimmed:
 		return nil
@@ -59,40 +59,40 @@ func deadLetteredOffsets(u *store.Unit) (originals offsets.Set, ok bool) {
 	return originals, originals.Count() == int64(len(found))
 }
 
-func (s *Service) registerWorkerDeadLetterTopic(ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set, name string) error {
+func (s *Service) registerClientDeadLetterTopic(ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set, name string) error {
 	t, cache, err := s.findTopicAndSettings(ctx, commit.Partition.Topic)
 	if err != nil {
 		return err
 	}
 	dead, err := s.engine.Topic(ctx, name)
-	before := cache.deadLetterMarks(consumerID{t.ID, commit.Consumer})
-	hadLetters := before != nil && before.Worker
+	before := cache.deadLetterStates(consumerID{t.ID, commit.Consumer})
+	hadLetters := before != nil && before.WrittenByClient
 	if err != nil || hadLetters && before.TopicID == dead.ID {
 		return err
 	}
-	if passes, err := s.commitCompletesOnlyOffsets(ctx, principal, commit, originals); err != nil || !passes {
+	if passes, err := s.isValidDeadLetterCommit(ctx, principal, commit, originals); err != nil || !passes {
 		return err
 	}
 	if hadLetters {
-		if err := s.archiveDeadLetterTopic(ctx, &t, commit.Consumer, before.Topic); err != nil {
+		if err := s.recordFormerDeadLetterTopic(ctx, &t, commit.Consumer, before.Topic); err != nil {
 			return err
 		}
 	}
 	defer s.applySettingsNow(ctx) // starts the dead-letter watcher if it is not running yet
-	return s.updateDeadLetterMarks(ctx, &t, commit.Consumer, func(cache *settingsCache, id consumerID) *letters.Marks {
-		marks := letters.Marks{Topic: dead.Name, TopicID: dead.ID, Worker: true}
-		if old := cache.deadLetterMarks(id); old != nil && old.TopicID == dead.ID {
-			marks.Runs, marks.Erased = old.Runs, old.Erased
+	return s.updateDeadLetterStates(ctx, &t, commit.Consumer, func(cache *settingsCache, id consumerID) *letters.States {
+		states := letters.States{Topic: dead.Name, TopicID: dead.ID, WrittenByClient: true}
+		if old := cache.deadLetterStates(id); old != nil && old.TopicID == dead.ID {
+			states.Resolved, states.Erased = old.Resolved, old.Erased
 		}
-		return &marks
+		return &states
 	})
 }
 
-// commitCompletesOnlyOffsets reports whether an offset commit is the kind that a worker makes when it
+// isValidDeadLetterCommit reports whether an offset commit is the kind that a worker makes when it
 // dead-letters the records in originals. The principal must be allowed to use the consumer, and the commit must
 // not be fenced. In addition, originals must either equal the offsets that the commit completes out of order,
 // or be the single record just before the committed offset.
-func (s *Service) commitCompletesOnlyOffsets(ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set) (bool, error) {
+func (s *Service) isValidDeadLetterCommit(ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set) (bool, error) {
 	c, err := s.consumers.Consumer(store.Peek(ctx), commit.Partition.Topic, commit.Consumer)
 	if err != nil || c.Owner != "" && c.Owner != principal || commit.Partition.Number >= len(c.Partitions) {
 		return false, err

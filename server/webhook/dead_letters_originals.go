@@ -17,13 +17,13 @@ const compareOriginalsTimeout = 5 * time.Second
 // findMismatchedDeadLetters reports, for each dead letter, whether its original offset in t fails to hold the
 // record that it was created from. That can happen after topics are copied between servers. The dead letters
 // must be sorted by original position. A record that cannot be read is treated as trimmed.
-func (s *Service) findMismatchedDeadLetters(ctx context.Context, t *store.Topic, sorted []*letters.Letter) map[*letters.Letter]bool {
+func (s *Service) findMismatchedDeadLetters(ctx context.Context, t *store.Topic, sorted []*letters.DeadLetter) map[*letters.DeadLetter]bool {
 	ctx, cancel := context.WithTimeout(ctx, compareOriginalsTimeout)
 	defer cancel()
-	differing := map[*letters.Letter]bool{}
+	differing := map[*letters.DeadLetter]bool{}
 	bounds := map[int]store.Bounds{}
 	for i, l := range sorted {
-		if at := l.Original; l.Remembered(t.ID) == nil && ctx.Err() == nil {
+		if at := l.Original; l.CachedMatch(t.ID) == nil && ctx.Err() == nil {
 			b, known := bounds[at.Partition]
 			if !known {
 				var err error
@@ -33,37 +33,37 @@ func (s *Service) findMismatchedDeadLetters(ctx context.Context, t *store.Topic,
 				bounds[at.Partition] = b
 			}
 			if differing[l] = at.Offset >= b.HighWatermark; !differing[l] && at.Offset >= b.Earliest {
-				s.compareWithPageOfOriginals(ctx, t, sorted[i:])
+				s.compareDeadLettersWithOriginals(ctx, t, sorted[i:])
 			}
 		}
-		if verdict := l.Remembered(t.ID); verdict != nil {
-			differing[l] = !verdict.StandsFor
-		} else if !l.StandsFor(nil) {
+		if result := l.CachedMatch(t.ID); result != nil {
+			differing[l] = !result.MatchesRecord
+		} else if !l.MatchesRecord(nil) {
 			differing[l] = true
 		}
 	}
 	return differing
 }
 
-// compareWithPageOfOriginals reads one page of t, starting at the first dead letter's original offset. For each
+// compareDeadLettersWithOriginals reads one page of t, starting at the first dead letter's original offset. For each
 // dead letter whose original offset falls in that page, it caches whether the dead letter matches the record
 // there.
-func (s *Service) compareWithPageOfOriginals(ctx context.Context, t *store.Topic, sorted []*letters.Letter) {
+func (s *Service) compareDeadLettersWithOriginals(ctx context.Context, t *store.Topic, sorted []*letters.DeadLetter) {
 	from := sorted[0].Original
 	page, release, err := s.pages.Read(ctx, t.Name, store.Partition{Topic: t.Name, Number: from.Partition}, from.Offset)
 	if err != nil {
 		return
 	}
 	defer release()
-	verdicts := map[bool]*letters.Verdict{false: {TopicID: t.ID}, true: {TopicID: t.ID, StandsFor: true}}
+	results := map[bool]*letters.MatchResult{false: {TopicID: t.ID}, true: {TopicID: t.ID, MatchesRecord: true}}
 	// compareUpTo caches a result for each remaining dead letter whose original offset is below before. Dead
 	// letters that refer to r's offset are compared with r. The others refer to offsets that hold no record.
 	compareUpTo := func(before int64, r *pages.Record) {
 		for ; len(sorted) > 0 && sorted[0].Original.Partition == from.Partition && sorted[0].Original.Offset < before; sorted = sorted[1:] {
 			if l := sorted[0]; r != nil && r.Offset == l.Original.Offset {
-				l.Remember(verdicts[l.StandsFor(&r.Record)])
+				l.CacheMatch(results[l.MatchesRecord(&r.Record)])
 			} else {
-				l.Remember(verdicts[l.StandsFor(nil)])
+				l.CacheMatch(results[l.MatchesRecord(nil)])
 			}
 		}
 	}

@@ -31,41 +31,41 @@ const (
 // A deadLetterWatcher keeps an in-memory index of each dead-letter topic, and counts the open dead letters of
 // each consumer.
 type deadLetterWatcher struct {
-	source *letters.Source
-	wake   chan struct{} // asks the polling goroutine to poll early
+	indexFactory *letters.IndexFactory
+	wake         chan struct{} // asks the polling goroutine to poll early
 
 	mu        sync.Mutex
 	running   bool
 	indexes   map[string]*letters.Index // keyed by the name of the dead-letter topic
-	consumers map[consumerID]*watchedConsumer
+	consumers map[consumerID]*consumerDeadLetterCount
 }
 
-// A watchedConsumer caches the number of open dead letters of one consumer. It is guarded by
+// A consumerDeadLetterCount caches the number of open dead letters of one consumer. It is guarded by
 // deadLetterWatcher.mu.
-type watchedConsumer struct {
+type consumerDeadLetterCount struct {
 	owner letters.Owner
-	// countedMailbox is the view of the consumer's dead letters from which the cached count was computed.
+	// countedView is the view of the consumer's dead letters from which the cached count was computed.
 	// Counting many dead letters takes milliseconds, so it is repeated only when the view changes.
-	countedMailbox letters.Mailbox
-	open           int
-	oldestOpenMs   int64
+	countedView        letters.ConsumerView
+	unresolved         int
+	oldestUnresolvedMs int64
 }
 
-func (c *watchedConsumer) refreshDeadLetterCount(box letters.Mailbox) {
-	if box != c.countedMailbox {
-		c.countedMailbox = box
-		c.open, c.oldestOpenMs = box.Count()
+func (c *consumerDeadLetterCount) refreshDeadLetterCount(view letters.ConsumerView) {
+	if view != c.countedView {
+		c.countedView = view
+		c.unresolved, c.oldestUnresolvedMs = view.Count()
 	}
 }
 
 func newDeadLetterWatcher(engine store.Engine, memory int64) *deadLetterWatcher {
 	return &deadLetterWatcher{
-		source: letters.NewSource(engine, memory), wake: make(chan struct{}, 1), indexes: map[string]*letters.Index{},
+		indexFactory: letters.NewIndexFactory(engine, memory), wake: make(chan struct{}, 1), indexes: map[string]*letters.Index{},
 	}
 }
 
-// existingIndex returns the in-memory index of a dead-letter topic, or nil if none has been created yet.
-func (w *deadLetterWatcher) existingIndex(topic string) *letters.Index {
+// getDeadLetterIndex returns the in-memory index of a dead-letter topic, or nil if none has been created yet.
+func (w *deadLetterWatcher) getDeadLetterIndex(topic string) *letters.Index {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.indexes[topic]
@@ -75,26 +75,26 @@ func (w *deadLetterWatcher) existingIndex(topic string) *letters.Index {
 // index is charged to the consumer's owner, not to the client that happens to request the dead letters first.
 func (s *Service) getOrCreateDeadLetterIndex(ctx context.Context, topic, consumer, deadLetterTopic string) *letters.Index {
 	w := s.deadLetters
-	if index := w.existingIndex(deadLetterTopic); index != nil {
+	if index := w.getDeadLetterIndex(deadLetterTopic); index != nil {
 		return index
 	}
 	c, _ := s.consumers.Consumer(store.Peek(ctx), topic, consumer) // if the lookup fails, the index is charged to the empty owner
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.indexes[deadLetterTopic] == nil {
-		w.indexes[deadLetterTopic] = w.source.NewIndex(deadLetterTopic, c.Owner)
+		w.indexes[deadLetterTopic] = w.indexFactory.NewIndex(deadLetterTopic, c.Owner)
 	}
 	return w.indexes[deadLetterTopic]
 }
 
-// countOpenDeadLetters returns how many of a consumer's dead letters are neither resent nor dismissed. The
+// countUnresolvedDeadLetters returns how many of a consumer's dead letters are neither resent nor dismissed. The
 // count is cached, so that paging through the list does not recount for each page.
-func (w *deadLetterWatcher) countOpenDeadLetters(id consumerID, box letters.Mailbox) int {
+func (w *deadLetterWatcher) countUnresolvedDeadLetters(id consumerID, view letters.ConsumerView) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	c := cmp.Or(w.consumers[id], &watchedConsumer{})
-	c.refreshDeadLetterCount(box)
-	return c.open
+	c := cmp.Or(w.consumers[id], &consumerDeadLetterCount{})
+	c.refreshDeadLetterCount(view)
+	return c.unresolved
 }
 
 func (w *deadLetterWatcher) requestEarlyPoll() {
@@ -107,7 +107,7 @@ func (w *deadLetterWatcher) requestEarlyPoll() {
 func (c *settingsCache) mayHaveDeadLetters() bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return len(c.pushes)+len(c.marks) > 0
+	return len(c.pushes)+len(c.deadLetterSettings) > 0
 }
 
 // startDeadLetterWatcher starts the goroutine that polls the dead-letter topics, unless it is already running
@@ -148,7 +148,7 @@ func (s *Service) pollDeadLetterTopics(ctx context.Context) bool {
 	s.refreshWatchedConsumers(ctx, consumers)
 	for dead, id := range needed {
 		pollCtx, cancel := context.WithTimeout(ctx, deadLetterPollTimeout)
-		if _, why := s.getOrCreateDeadLetterIndex(pollCtx, consumers[id], id.consumer, dead).CatchUp(pollCtx).Unread(); errors.Is(why, context.DeadlineExceeded) {
+		if _, why := s.getOrCreateDeadLetterIndex(pollCtx, consumers[id], id.consumer, dead).CatchUp(pollCtx).Incomplete(); errors.Is(why, context.DeadlineExceeded) {
 			s.deadLetters.requestEarlyPoll()
 		}
 		cancel()
@@ -165,7 +165,7 @@ func (c *settingsCache) consumersWithDeadLetterTopics() (consumers map[consumerI
 	for id, p := range c.pushes {
 		consumers[id] = p.stored.Topic
 	}
-	for id, setting := range c.marks {
+	for id, setting := range c.deadLetterSettings {
 		consumers[id] = setting.topic
 	}
 	c.mu.RUnlock()
@@ -211,7 +211,7 @@ func (s *Service) refreshWatchedConsumers(ctx context.Context, consumers map[con
 	s.deadLetters.mu.Lock()
 	before := s.deadLetters.consumers
 	s.deadLetters.mu.Unlock()
-	now := map[consumerID]*watchedConsumer{}
+	now := map[consumerID]*consumerDeadLetterCount{}
 	for id, topic := range consumers {
 		t, _, err := s.findConsumer(ctx, topic, id.consumer)
 		switch code := store.CodeOf(err); {
@@ -221,7 +221,7 @@ func (s *Service) refreshWatchedConsumers(ctx context.Context, consumers map[con
 			// unreachable.
 			now[id] = before[id]
 		case err == nil:
-			now[id] = &watchedConsumer{owner: deadLetterOwner(&t, id.consumer)}
+			now[id] = &consumerDeadLetterCount{owner: deadLetterOwner(&t, id.consumer)}
 		}
 	}
 	s.deadLetters.mu.Lock()
@@ -253,8 +253,8 @@ func (s *Service) OpenLetters(ctx context.Context) (all []OpenLetters) {
 			continue
 		}
 		snapshot := index.Snapshot()
-		c.refreshDeadLetterCount(snapshot.Mailbox(c.owner, cache.deadLetterMarks(id)))
-		all = append(all, OpenLetters{Topic: c.owner.Topic, Consumer: c.owner.Consumer, Open: c.open, Finding: c.deadLetterFinding(snapshot, cache.getPush(id) != nil)})
+		c.refreshDeadLetterCount(snapshot.ConsumerView(c.owner, cache.deadLetterStates(id)))
+		all = append(all, OpenLetters{Topic: c.owner.Topic, Consumer: c.owner.Consumer, Open: c.unresolved, Finding: c.deadLetterAlert(snapshot, cache.getPush(id) != nil)})
 	}
 	slices.SortFunc(all, func(a, b OpenLetters) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Consumer, b.Consumer))
@@ -262,21 +262,21 @@ func (s *Service) OpenLetters(ctx context.Context) (all []OpenLetters) {
 	return all
 }
 
-// deadLetterFinding returns a status-page alert if the consumer has open dead letters, or if its dead-letter
+// deadLetterAlert returns a status-page alert if the consumer has open dead letters, or if its dead-letter
 // topic could not be read completely. Otherwise it returns nil. pushed says whether the consumer is a push.
-func (c *watchedConsumer) deadLetterFinding(snapshot *letters.Snapshot, pushed bool) *openapi.Finding {
-	topic, consumer, dead := c.owner.Topic, c.owner.Consumer, c.countedMailbox.Topic()
-	f := openapi.Finding{Level: status.LevelAttention, Code: status.CodeDeadLetters, Topic: topic, Consumer: consumer, Times: int64(c.open)}
-	since, why := snapshot.Unread()
+func (c *consumerDeadLetterCount) deadLetterAlert(snapshot *letters.Snapshot, isPush bool) *openapi.Finding {
+	topic, consumer, dead := c.owner.Topic, c.owner.Consumer, c.countedView.Topic()
+	f := openapi.Finding{Level: status.LevelAttention, Code: status.CodeDeadLetters, Topic: topic, Consumer: consumer, Times: int64(c.unresolved)}
+	since, why := snapshot.Incomplete()
 	full := errors.Is(why, letters.ErrTooMany) || errors.Is(why, letters.ErrNoMemory)
 	incomplete := full || why != nil && time.Since(since) >= incompleteIndexGracePeriod
 	switch {
-	case c.open > 0:
-		since = time.UnixMilli(c.oldestOpenMs)
-		f.Sentence = fmt.Sprintf("The consumer %s of %s has %s.", consumer, topic, pluralize(int64(c.open), "open dead letter", "open dead letters"))
+	case c.unresolved > 0:
+		since = time.UnixMilli(c.oldestUnresolvedMs)
+		f.Sentence = fmt.Sprintf("The consumer %s of %s has %s.", consumer, topic, pluralize(int64(c.unresolved), "open dead letter", "open dead letters"))
 		then := fmt.Sprintf("and retry the letters with the lines that the status page shows for this consumer. "+
 			"Do not simply run the handler on %s, which may have the letters of other consumers too", dead)
-		if pushed {
+		if isPush {
 			then = "and run " + status.Command("push resend", "--all", topic, consumer)
 		}
 		f.Advice = fmt.Sprintf("%s shows why. Fix the handler, %s.", status.Command("dead-letters list", "", topic, consumer), then)
@@ -291,7 +291,7 @@ func (c *watchedConsumer) deadLetterFinding(snapshot *letters.Snapshot, pushed b
 	}
 	if full {
 		f.Advice = fmt.Sprintf("The server keeps the first %d letters of a topic, or as many as fit into this consumer's share of its memory. "+
-			"Resend or dismiss those, and then trim them from %s with oncelog topic trim.", letters.MaxLetters, dead)
+			"Resend or dismiss those, and then trim them from %s with oncelog topic trim.", letters.MaxDeadLetters, dead)
 	}
 	f.Since = formatTime(since)
 	return &f

@@ -30,7 +30,7 @@ const (
 func (s *Service) redactResponsesOfDeletedRecords(ctx context.Context, topic string, attempts []openapi.PushAttempt) {
 	records := s.pages.Lookup(topic)
 	for i := range attempts {
-		if a := &attempts[i]; a.Answer != nil && records.Of(ctx, a.Partition, a.Offset) != pages.Stored {
+		if a := &attempts[i]; a.Answer != nil && records.Presence(ctx, a.Partition, a.Offset) != pages.Stored {
 			a.Answer = nil
 		}
 	}
@@ -39,7 +39,7 @@ func (s *Service) redactResponsesOfDeletedRecords(ctx context.Context, topic str
 // recordKeyIfStillStored returns the key of a record whose delivery is failing. It returns "" if the record has
 // been erased or trimmed, so that deleted data is not shown.
 func recordKeyIfStillStored(ctx context.Context, records *pages.Lookup, f *push.Failure) string {
-	if f.Key == "" || records.Of(ctx, f.Last.Partition, f.Offset) != pages.Stored {
+	if f.Key == "" || records.Presence(ctx, f.Last.Partition, f.Offset) != pages.Stored {
 		return ""
 	}
 	return f.Key
@@ -67,8 +67,8 @@ func (s *Service) ForgetErased(ctx context.Context, e *store.Erasure) {
 	for i, offset := range e.Offsets {
 		erased[i] = letters.Position{Partition: e.Partition.Number, Offset: offset}
 	}
-	if index := s.deadLetters.existingIndex(e.Partition.Topic); index != nil {
-		index.Forget(erased)
+	if index := s.deadLetters.getDeadLetterIndex(e.Partition.Topic); index != nil {
+		index.RemoveErased(erased)
 		s.deadLetters.requestEarlyPoll()
 	}
 	// Writing the settings can fail, for example when the store is full. Such errors are only logged, because
@@ -99,7 +99,7 @@ func (s *Service) markDeadLettersOfErasedRecords(ctx context.Context, topic stri
 	for id := range consumers {
 		if id.topicID == t.ID {
 			snapshot := s.readDeadLetters(ctx, cache, &t, id.consumer)
-			err = errors.Join(err, s.markDeadLetters(ctx, &t, id.consumer, snapshot, func(box letters.Mailbox) *letters.Marks { return box.NoteErased(erased) }))
+			err = errors.Join(err, s.updateDeadLettersInSnapshot(ctx, &t, id.consumer, snapshot, func(view letters.ConsumerView) *letters.States { return view.FlagErased(erased) }))
 		}
 	}
 	return err
@@ -109,8 +109,8 @@ func (s *Service) markDeadLettersOfErasedRecords(ctx context.Context, topic stri
 // it after an erasure whose outcome is unknown. After a successful erasure, [Service.ForgetErased] is much
 // cheaper.
 func (s *Service) Erased(ctx context.Context, topic string) {
-	if index := s.deadLetters.existingIndex(topic); index != nil {
+	if index := s.deadLetters.getDeadLetterIndex(topic); index != nil {
 		index.Invalidate()
-		catchUpWithTimeout(ctx, index)
+		refreshIndexWithTimeout(ctx, index)
 	}
 }

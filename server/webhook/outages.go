@@ -28,13 +28,13 @@ const (
 	// shortOutageThreshold is the outage length below which senders that retry automatically are assumed to
 	// lose no webhooks.
 	shortOutageThreshold = 5 * time.Minute
-	// outageFindingRetention is how long the status page shows an outage after it has ended.
-	outageFindingRetention = 24 * time.Hour
+	// outageAlertRetention is how long the status page shows an outage after it has ended.
+	outageAlertRetention = 24 * time.Hour
 )
 
-// heartbeatSetting is the stored heartbeat: the last time a server was ready to accept webhooks, and the recent
+// storedHeartbeat is the stored heartbeat: the last time a server was ready to accept webhooks, and the recent
 // outages. Times are Unix milliseconds.
-type heartbeatSetting struct {
+type storedHeartbeat struct {
 	At      int64    `json:"at"`
 	Outages []outage `json:"outages,omitempty"` // recent outages, newest first
 }
@@ -62,7 +62,7 @@ func prependOutage(list []outage, newest outage) []outage {
 	if len(list) <= maxOutages {
 		return list
 	}
-	if newest.To-list[maxOutages].To > outageFindingRetention.Milliseconds() {
+	if newest.To-list[maxOutages].To > outageAlertRetention.Milliseconds() {
 		return list[:maxOutages]
 	}
 	// Merge the two consecutive outages that are closest in time. Avoid merging a short outage with a long one,
@@ -71,7 +71,7 @@ func prependOutage(list []outage, newest outage) []outage {
 	cost := func(i int) int64 {
 		between := list[i].From - list[i+1].To
 		if list[i].isShort() != list[i+1].isShort() {
-			return between + outageFindingRetention.Milliseconds()
+			return between + outageAlertRetention.Milliseconds()
 		}
 		return between
 	}
@@ -94,15 +94,15 @@ type outageTracker struct {
 	wasDown atomic.Bool
 	// durable is the latest heartbeat that is known to be stored. A heartbeat whose write returned an error may
 	// be stored too, but does not prove that the server was ready at that time.
-	durable             atomic.Pointer[heartbeatSetting]
+	durable             atomic.Pointer[storedHeartbeat]
 	topicID             string // the topic in whose settings the heartbeat was last stored
 	writesStarted       atomic.Int64
 	lastSuccessfulWrite int64 // sequence number, from writesStarted, of the latest successful heartbeat write
 }
 
-// senderRetries reports whether the source's sender is known to retry failed webhooks for at least
+// senderRetriesAutomatically reports whether the source's sender is known to retry failed webhooks for at least
 // shortOutageThreshold.
-func (src *Source) senderRetries() bool {
+func (src *Source) senderRetriesAutomatically() bool {
 	return slices.Contains([]string{"stripe", "shopify", "slack"}, src.public.Preset)
 }
 
@@ -173,7 +173,7 @@ func (s *Service) writeHeartbeatLocked(ctx context.Context, force bool) error {
 	last, now := t.durable.Load(), s.opts.Now().UnixMilli()
 	// Record the sources that cannot be decrypted before overwriting the heartbeat. The previous heartbeat is
 	// the only evidence of when they last worked.
-	if err := s.persistSourceLockouts(ctx, cache, last.At, now); err != nil {
+	if err := s.persistDecryptionOutages(ctx, cache, last.At, now); err != nil {
 		return err
 	}
 	first, wasDown := cache.firstSourceByTopicName(), t.wasDown.Swap(false)
@@ -185,7 +185,7 @@ func (s *Service) writeHeartbeatLocked(ctx context.Context, force bool) error {
 	if !force && !wasDown && first.stored.TopicID == t.topicID && age < heartbeatInterval-2*readinessCheckInterval {
 		return nil
 	}
-	next := heartbeatSetting{At: now, Outages: last.Outages}
+	next := storedHeartbeat{At: now, Outages: last.Outages}
 	if wasDown && last.At != 0 {
 		next.Outages = prependOutage(last.Outages, outage{From: min(last.At, now), To: now})
 	}
@@ -203,9 +203,9 @@ func (s *Service) writeHeartbeatLocked(ctx context.Context, force bool) error {
 	return nil
 }
 
-// listSourceOutages returns the recent outages for the API description of a topic's source. It returns nil on
+// listInboundWebhookOutages returns the recent outages for the API description of a topic's source. It returns nil on
 // Kafka, where outages are not tracked.
-func (s *Service) listSourceOutages(ctx context.Context, topicID string) *[]openapi.HookOutage {
+func (s *Service) listInboundWebhookOutages(ctx context.Context, topicID string) *[]openapi.HookOutage {
 	if s.clustered {
 		return nil
 	}
@@ -214,7 +214,7 @@ func (s *Service) listSourceOutages(ctx context.Context, topicID string) *[]open
 	s.writeHeartbeat(ctx, false)
 	list := []openapi.HookOutage{}
 	if a := s.outages.durable.Load(); a != nil {
-		for _, o := range s.cache.sourceOutages(topicID, a.Outages, s.opts.Now().UnixMilli()) {
+		for _, o := range s.cache.inboundWebhookOutages(topicID, a.Outages, s.opts.Now().UnixMilli()) {
 			list = append(list, openapi.HookOutage{From: formatMillis(o.From), To: formatMillis(o.To)})
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// maxTopicsInOutageFinding is how many topics an outage alert lists by name. Further topics are only counted.
-const maxTopicsInOutageFinding = 20
+// maxTopicsInOutageAlert is how many topics an outage alert lists by name. Further topics are only counted.
+const maxTopicsInOutageAlert = 20
 
 // A redeliveryPeriod is the time range for which a sender should be asked to redeliver its webhooks. It spans
 // all outages that the sender's own retries did not cover. Times are Unix milliseconds.
@@ -30,9 +30,9 @@ func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.F
 	if heartbeat == nil {
 		return nil
 	}
-	since := now.Add(-outageFindingRetention)
+	since := now.Add(-outageAlertRetention)
 	listed := outagesEndedAfter(heartbeat.Outages, since)
-	if len(listed) == 0 && !s.cache.anyLockoutEndedAfter(since) {
+	if len(listed) == 0 && !s.cache.hasDecryptionOutageSince(since) {
 		return nil
 	}
 	sources := s.cache.allSources()
@@ -51,14 +51,14 @@ func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.F
 		// If the lookup fails, the topic's creation time is zero, so the topic counts as affected by every
 		// outage.
 		topic, _ := s.engine.Topic(store.Peek(ctx), src.stored.Topic)
-		all := outagesEndedAfter(s.cache.sourceOutages(src.stored.TopicID, heartbeat.Outages, now.UnixMilli()), since)
+		all := outagesEndedAfter(s.cache.inboundWebhookOutages(src.stored.TopicID, heartbeat.Outages, now.UnixMilli()), since)
 		all = slices.DeleteFunc(slices.Clone(all), inFuture)
 		created := topic.CreatedAt.Add(-clockAhead)
 		recentCount := len(outagesEndedAfter(all, now.Add(-incidentAttentionPeriod)))
-		recent.add(src, computeRedeliveryPeriod(src, created, all[:recentCount]))
-		older.add(src, computeRedeliveryPeriod(src, created, all[recentCount:]))
+		recent.addTopic(src, computeRedeliveryPeriod(src, created, all[:recentCount]))
+		older.addTopic(src, computeRedeliveryPeriod(src, created, all[recentCount:]))
 	}
-	findings := slices.Concat(recent.toFindings(status.LevelAttention), older.toFindings(status.LevelOver))
+	findings := slices.Concat(recent.toAlerts(status.LevelAttention), older.toAlerts(status.LevelOver))
 	if len(findings) > 0 || len(listed) == 0 || len(sources) == 0 || slices.ContainsFunc(sources, (*Source).isUndecryptable) {
 		return findings
 	}
@@ -84,7 +84,7 @@ type topicsByRedeliveryPeriod struct {
 	topics  map[redeliveryPeriod][]string
 }
 
-func (r *topicsByRedeliveryPeriod) add(src *Source, period redeliveryPeriod) {
+func (r *topicsByRedeliveryPeriod) addTopic(src *Source, period redeliveryPeriod) {
 	if period == (redeliveryPeriod{}) {
 		return
 	}
@@ -97,10 +97,10 @@ func (r *topicsByRedeliveryPeriod) add(src *Source, period redeliveryPeriod) {
 	r.topics[period] = append(r.topics[period], src.stored.Topic)
 }
 
-// toFindings returns one status-page alert for each redelivery period, which names the affected topics.
-func (r *topicsByRedeliveryPeriod) toFindings(level string) (findings []openapi.Finding) {
+// toAlerts returns one status-page alert for each redelivery period, which names the affected topics.
+func (r *topicsByRedeliveryPeriod) toAlerts(level string) (findings []openapi.Finding) {
 	for _, period := range r.periods {
-		findings = append(findings, period.toFinding(level, r.topics[period]))
+		findings = append(findings, period.toAlert(level, r.topics[period]))
 	}
 	return findings
 }
@@ -110,7 +110,7 @@ func (r *topicsByRedeliveryPeriod) toFindings(level string) (findings []openapi.
 // automatically. outages must be ordered newest first.
 func computeRedeliveryPeriod(src *Source, topicCreated time.Time, outages []outage) (period redeliveryPeriod) {
 	for _, o := range outages {
-		if src.senderRetries() && o.isShort() || topicCreated.UnixMilli() >= o.To {
+		if src.senderRetriesAutomatically() && o.isShort() || topicCreated.UnixMilli() >= o.To {
 			continue
 		}
 		period = redeliveryPeriod{from: o.From, to: max(period.to, o.To), multipleOutages: period.to != 0 || o.Merged}
@@ -118,9 +118,9 @@ func computeRedeliveryPeriod(src *Source, topicCreated time.Time, outages []outa
 	return period
 }
 
-func (period redeliveryPeriod) toFinding(level string, topics []string) openapi.Finding {
-	names := strings.Join(topics[:min(len(topics), maxTopicsInOutageFinding)], ", ")
-	if more := len(topics) - maxTopicsInOutageFinding; more > 0 {
+func (period redeliveryPeriod) toAlert(level string, topics []string) openapi.Finding {
+	names := strings.Join(topics[:min(len(topics), maxTopicsInOutageAlert)], ", ")
+	if more := len(topics) - maxTopicsInOutageAlert; more > 0 {
 		names += " and " + pluralize(int64(more), "more topic", "more topics")
 	}
 	when := "from %s to %s"

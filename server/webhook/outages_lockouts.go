@@ -15,9 +15,9 @@ import (
 // starts with the right key. Lockouts end at different times for different sources, so each topic stores its
 // own.
 
-// sourceLockoutSetting is the stored history of the periods in which a topic's source rejected webhooks because
+// decryptionOutageHistory is the stored history of the periods in which a topic's source rejected webhooks because
 // its secrets could not be decrypted. Times are Unix milliseconds.
-type sourceLockoutSetting struct {
+type decryptionOutageHistory struct {
 	// Since is the start of the ongoing lockout, which is the last time the source is known to have been able
 	// to accept webhooks. It is 0 if the source works again.
 	Since int64    `json:"since,omitempty"`
@@ -26,23 +26,23 @@ type sourceLockoutSetting struct {
 
 // outagePeriods returns the periods in which the source's secrets could not be decrypted, newest first. An
 // ongoing period is reported as ending now.
-func (l sourceLockoutSetting) outagePeriods(now int64) []outage {
+func (l decryptionOutageHistory) outagePeriods(now int64) []outage {
 	if l.Since == 0 {
 		return l.Ended
 	}
 	return prependOutage(l.Ended, outage{From: min(l.Since, now), To: now})
 }
 
-// persistSourceLockouts stores the start of a lockout for each source whose secrets can no longer be decrypted,
+// persistDecryptionOutages stores the start of a lockout for each source whose secrets can no longer be decrypted,
 // and the end for each source that works again. A new lockout is dated from the last heartbeat.
-func (s *Service) persistSourceLockouts(ctx context.Context, cache *settingsCache, lastHeartbeat, now int64) error {
-	changes := cache.sourceLockoutUpdates(cmp.Or(lastHeartbeat, now), now)
+func (s *Service) persistDecryptionOutages(ctx context.Context, cache *settingsCache, lastHeartbeat, now int64) error {
+	changes := cache.decryptionOutageUpdates(cmp.Or(lastHeartbeat, now), now)
 	for src, l := range changes {
 		value, err := json.Marshal(l)
 		if err != nil {
 			return err
 		}
-		if err := s.settings.PutSetting(ctx, store.Setting{Topic: src.stored.Topic, TopicID: src.stored.TopicID, Name: lockoutSettingName, Value: value}); err != nil {
+		if err := s.settings.PutSetting(ctx, store.Setting{Topic: src.stored.Topic, TopicID: src.stored.TopicID, Name: decryptionOutageSettingName, Value: value}); err != nil {
 			return err
 		}
 	}
@@ -50,29 +50,29 @@ func (s *Service) persistSourceLockouts(ctx context.Context, cache *settingsCach
 	return err
 }
 
-// sourceLockoutUpdates returns the new lockout setting for each source whose secrets have become undecryptable,
+// decryptionOutageUpdates returns the new lockout setting for each source whose secrets have become undecryptable,
 // or decryptable again, since the setting was stored.
-func (c *settingsCache) sourceLockoutUpdates(lastHeartbeat, now int64) map[*Source]sourceLockoutSetting {
+func (c *settingsCache) decryptionOutageUpdates(lastHeartbeat, now int64) map[*Source]decryptionOutageHistory {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	changes := map[*Source]sourceLockoutSetting{}
+	changes := map[*Source]decryptionOutageHistory{}
 	for id := range c.undecryptable {
-		if l := c.lockouts[id.topicID]; id.name == sourceSettingName && l.Since == 0 {
-			changes[c.sources.byTopicID[id.topicID]] = sourceLockoutSetting{Since: lastHeartbeat, Ended: l.Ended}
+		if l := c.decryptionOutages[id.topicID]; id.name == sourceSettingName && l.Since == 0 {
+			changes[c.sources.byTopicID[id.topicID]] = decryptionOutageHistory{Since: lastHeartbeat, Ended: l.Ended}
 		}
 	}
-	for topicID, l := range c.lockouts {
+	for topicID, l := range c.decryptionOutages {
 		if src := c.sources.byTopicID[topicID]; l.Since != 0 && src != nil && !src.isUndecryptable() {
-			changes[src] = sourceLockoutSetting{Ended: l.outagePeriods(now)}
+			changes[src] = decryptionOutageHistory{Ended: l.outagePeriods(now)}
 		}
 	}
 	return changes
 }
 
-func (c *settingsCache) anyLockoutEndedAfter(t time.Time) bool {
+func (c *settingsCache) hasDecryptionOutageSince(t time.Time) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	for _, l := range c.lockouts {
+	for _, l := range c.decryptionOutages {
 		if len(outagesEndedAfter(l.Ended, t)) > 0 {
 			return true
 		}
@@ -80,12 +80,12 @@ func (c *settingsCache) anyLockoutEndedAfter(t time.Time) bool {
 	return false
 }
 
-// sourceOutages returns all periods in which a topic could not accept webhooks: the server's outages, and the
+// inboundWebhookOutages returns all periods in which a topic could not accept webhooks: the server's outages, and the
 // times when the source's secrets could not be decrypted. Overlapping periods are merged. serverOutages and the
 // result are ordered newest first.
-func (c *settingsCache) sourceOutages(topicID string, serverOutages []outage, now int64) []outage {
+func (c *settingsCache) inboundWebhookOutages(topicID string, serverOutages []outage, now int64) []outage {
 	c.mu.RLock()
-	own := c.lockouts[topicID].outagePeriods(now)
+	own := c.decryptionOutages[topicID].outagePeriods(now)
 	c.mu.RUnlock()
 	if len(own) == 0 {
 		return serverOutages

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	maxKeysInFinding = 3
-	// maxKeyBytesInFinding is the length to which record keys are truncated in a finding (status-page alert).
+	maxKeysInAlert = 3
+	// maxKeyBytesInAlert is the length to which record keys are truncated in a finding (status-page alert).
 	// Package push uses the same limit for the keys of failing records.
-	maxKeyBytesInFinding = 200
+	maxKeyBytesInAlert = 200
 	// A push target's throughput is measured over the delivery attempts within the last throughputWindow. The
 	// rate is trusted once the attempts span at least minThroughputSpan, or fill the attempt history.
 	throughputWindow  = 20 * time.Second
@@ -59,19 +59,19 @@ func (s *Service) collectDiagnosisInput(ctx context.Context, w *pushWorker, sett
 	p := &diagnosis.Push{
 		Topic: w.name.Topic, Consumer: w.name.Consumer, Concurrency: *set.Concurrency, Limit: c.Limit, Rate: set.Rate,
 		LastAccepted: c.LastAccepted, LastFailure: attemptToDiagnosisFailure(&c.LastFailure), LastOverload: attemptToDiagnosisFailure(&c.LastOverload),
-		Overloaded: c.Overloaded, AtRate: c.AtRate, Starved: c.Starved, FailedSince: c.FailedSince,
+		Overloaded: c.Overloaded, AtRateLimit: c.AtRate, Starved: c.Starved, FailedSince: c.FailedSince,
 		Busiest: keys(numbers, all), BusiestFailing: keys(numbers, func(p push.PartitionCondition) []window.Key { return p.BusiestFailing }),
 	}
 	if set.DeadLetterTopic != "" {
 		p.MaxAttempts = *set.MaxAttempts
 	}
 	measured := measureThroughput(w.attempts.newestFirst(), time.Now())
-	if p.Accepts, p.Takes = measured.acceptedPerSecond, measured.meanLatency; !measured.rateKnown {
-		p.Accepts = c.Accepted
+	if p.AcceptedPerSecond, p.MeanLatency = measured.acceptedPerSecond, measured.meanLatency; !measured.rateKnown {
+		p.AcceptedPerSecond = c.Accepted
 	}
 	for _, n := range numbers {
 		part := c.Partitions[n]
-		p.Failing, p.Braked = p.Failing+part.Failing, p.Braked || part.Braked
+		p.Failing, p.CircuitBreakerOpen = p.Failing+part.Failing, p.CircuitBreakerOpen || part.Braked
 		if part.Full && p.Full == nil {
 			p.Full = &diagnosis.Window{Partition: n, Records: part.Open, Busiest: keys([]int{n}, all)}
 		}
@@ -82,7 +82,7 @@ func (s *Service) collectDiagnosisInput(ctx context.Context, w *pushWorker, sett
 		p.Failing = max(p.Failing, 1)
 		p.Record = &diagnosis.Record{
 			Partition: f.Last.Partition, Offset: f.Offset, Key: recordKeyIfStillStored(ctx, s.pages.Lookup(p.Topic), f), Times: f.Times, Since: f.Since,
-			Last: attemptToDiagnosisFailure(&f.Last), WillGiveUp: f.WillGiveUp(), LetterRefused: f.LetterRefused(), BehindOpen: f.BehindOpen(),
+			Last: attemptToDiagnosisFailure(&f.Last), WillDeadLetter: f.WillGiveUp(), DeadLetterWriteFailed: f.LetterRefused(), HasEarlierUndelivered: f.BehindOpen(),
 		}
 	}
 	return p
@@ -95,18 +95,18 @@ func attemptToDiagnosisFailure(a *push.Attempt) diagnosis.Failure {
 // keysWithLargestBacklog returns up to maxKeysInFinding record keys that have the most undelivered records in
 // the given partitions. It omits a key whose record has been deleted or cannot be read.
 func (s *Service) keysWithLargestBacklog(ctx context.Context, w *pushWorker, c *push.Condition, partitions []int, selectKeys func(push.PartitionCondition) []window.Key) (keys []diagnosis.Key) {
-	type candidate struct {
+	type keyBacklog struct {
 		window.Key
 		partition int
 	}
-	var all []candidate
+	var all []keyBacklog
 	for _, n := range partitions {
 		for _, k := range selectKeys(c.Partitions[n]) {
-			all = append(all, candidate{k, n})
+			all = append(all, keyBacklog{k, n})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Compare(b.Records, a.Records) })
-	for _, k := range all[:min(len(all), maxKeysInFinding)] {
+	slices.SortStableFunc(all, func(a, b keyBacklog) int { return cmp.Compare(b.Records, a.Records) })
+	for _, k := range all[:min(len(all), maxKeysInAlert)] {
 		if text := s.readRecordKeyPrefix(ctx, w, k.partition, k.First); text != "" {
 			keys = append(keys, diagnosis.Key{Text: text, Records: k.Records})
 		}
@@ -129,7 +129,7 @@ func (s *Service) readRecordKeyPrefix(ctx context.Context, w *pushWorker, partit
 	if err != nil || r == nil {
 		return ""
 	}
-	return strings.ToValidUTF8(string(r.Key[:min(len(r.Key), maxKeyBytesInFinding)]), "\uFFFD")
+	return strings.ToValidUTF8(string(r.Key[:min(len(r.Key), maxKeyBytesInAlert)]), "\uFFFD")
 }
 
 // targetThroughput is the measured request rate and latency of a push's target URL.

@@ -60,9 +60,9 @@ func (s *Service) reconcileWorkers(ctx context.Context) (*settingsCache, error) 
 		return cache, err
 	}
 	s.startDeadLetterWatcher(cache)
-	for id := range cache.takeDirtyPushes() {
+	for id := range cache.takePushesToReconcile() {
 		if failed := s.reconcileWorker(ctx, cache, id); failed != nil {
-			cache.markPushDirty(id)
+			cache.queuePushForReconcile(id)
 			err = cmp.Or(err, failed)
 		}
 	}

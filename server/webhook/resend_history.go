@@ -18,22 +18,22 @@ const resentPrefix = "resent/"
 // maxResentRanges limits how many ranges of manually resent offsets are stored for one consumer.
 const maxResentRanges = 1000
 
-// resentRecords holds, by partition, the offsets of records that were resent manually and have no dead letter.
+// resentOffsetsByPartition holds, by partition, the offsets of records that were resent manually and have no dead letter.
 // A resend commits no offset, so without this set the delivery trace of a skipped record would still say
 // "skipped" after a successful resend.
-type resentRecords map[int]offsets.Set
+type resentOffsetsByPartition map[int]offsets.Set
 
-func (c *settingsCache) resentRecords(id consumerID) resentRecords {
-	all := resentRecords{}
+func (c *settingsCache) resentOffsets(id consumerID) resentOffsetsByPartition {
+	all := resentOffsetsByPartition{}
 	if value := c.rawValue(settingID{id.topicID, resentPrefix + id.consumer}); value != nil && json.Unmarshal(value, &all) != nil {
-		return resentRecords{}
+		return resentOffsetsByPartition{}
 	}
 	return all
 }
 
-// add inserts a record's offset. If the set already holds maxResentRanges ranges, it first evicts the lowest
+// addOffset inserts a record's offset. If the set already holds maxResentRanges ranges, it first evicts the lowest
 // range of the partition that has the most.
-func (all resentRecords) add(record letters.Position) {
+func (all resentOffsetsByPartition) addOffset(record letters.Position) {
 	total := 0
 	for _, set := range all {
 		total += set.Len()
@@ -60,11 +60,11 @@ func (s *Service) persistResentOffset(ctx context.Context, t *store.Topic, consu
 	if err != nil {
 		return
 	}
-	all := cache.resentRecords(consumerID{t.ID, consumer})
+	all := cache.resentOffsets(consumerID{t.ID, consumer})
 	if all[record.Partition].Contains(record.Offset) {
 		return
 	}
-	all.add(record)
+	all.addOffset(record)
 	if value, err := json.Marshal(all); err == nil {
 		_ = s.settings.PutSetting(ctx, store.Setting{Topic: t.Name, TopicID: t.ID, Name: resentPrefix + consumer, Value: value})
 	}

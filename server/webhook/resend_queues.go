@@ -31,7 +31,7 @@ func newResendQueueAssigner(p *pushSetting) *resendQueueAssigner {
 
 // assignQueue returns the 1-based number of the resend queue for a dead letter: the queue that already holds
 // its record key, or else the shortest queue. It returns 0 if there are no queues.
-func (q *resendQueueAssigner) assignQueue(l *letters.Letter) int {
+func (q *resendQueueAssigner) assignQueue(l *letters.DeadLetter) int {
 	if len(q.lengths) == 0 {
 		return 0
 	}

@@ -21,14 +21,14 @@ type settingsCache struct {
 	version uint64
 	changed <-chan struct{} // closed when the engine has newer settings; nil before the first update
 
-	stored     map[settingID]store.Setting
-	sources    sourceSet
-	pushes     map[consumerID]*pushSetting
-	pauses     map[consumerID]pauseState
-	marks      map[consumerID]deadLetterMarksSetting
-	heartbeats map[string]heartbeatSetting // keyed by topic ID
+	stored             map[settingID]store.Setting
+	sources            webhookSourceSet
+	pushes             map[consumerID]*pushSetting
+	pauses             map[consumerID]pauseState
+	deadLetterSettings map[consumerID]deadLetterStatesSetting
+	heartbeats         map[string]storedHeartbeat // keyed by topic ID
 
-	lockouts map[string]sourceLockoutSetting // keyed by topic ID
+	decryptionOutages map[string]decryptionOutageHistory // keyed by topic ID
 
 	undecryptable   map[settingID]store.Setting // sources and pushes whose secrets the server's key cannot decrypt
 	keyHasDecrypted bool                        // whether the server's key has decrypted at least one setting
@@ -48,8 +48,8 @@ func newSettingID(s *store.Setting) settingID { return settingID{s.TopicID, s.Na
 func newSettingsCache() *settingsCache {
 	return &settingsCache{
 		stored: map[settingID]store.Setting{}, undecryptable: map[settingID]store.Setting{},
-		sources: sourceSet{byTopicID: map[string]*Source{}}, heartbeats: map[string]heartbeatSetting{}, lockouts: map[string]sourceLockoutSetting{},
-		pushes: map[consumerID]*pushSetting{}, pauses: map[consumerID]pauseState{}, marks: map[consumerID]deadLetterMarksSetting{},
+		sources: webhookSourceSet{byTopicID: map[string]*Source{}}, heartbeats: map[string]storedHeartbeat{}, decryptionOutages: map[string]decryptionOutageHistory{},
+		pushes: map[consumerID]*pushSetting{}, pauses: map[consumerID]pauseState{}, deadLetterSettings: map[consumerID]deadLetterStatesSetting{},
 		reserved: map[consumerID]bool{}, dirtyPushes: map[consumerID]bool{}, updated: make(chan struct{}, 1),
 	}
 }
@@ -126,13 +126,13 @@ func (c *settingsCache) applySetting(s *Service, setting store.Setting) {
 		c.recordDecryptResult(&setting, exists && !src.isUndecryptable())
 		s.endHookIncidents(setting.Topic, exists)
 	case setting.Name == heartbeatSettingName:
-		var a heartbeatSetting
+		var a storedHeartbeat
 		valid := json.Unmarshal(setting.Value, &a) == nil
 		putOrDelete(c.heartbeats, setting.TopicID, a, valid)
-	case setting.Name == lockoutSettingName:
-		var l sourceLockoutSetting
+	case setting.Name == decryptionOutageSettingName:
+		var l decryptionOutageHistory
 		valid := json.Unmarshal(setting.Value, &l) == nil
-		putOrDelete(c.lockouts, setting.TopicID, l, valid)
+		putOrDelete(c.decryptionOutages, setting.TopicID, l, valid)
 	case kind+"/" == pushPrefix:
 		var p *pushSetting
 		if exists {
@@ -144,8 +144,8 @@ func (c *settingsCache) applySetting(s *Service, setting store.Setting) {
 		c.recordDecryptResult(&setting, exists && p.target != nil)
 		delete(c.reserved, id)
 		c.dirtyPushes[id] = true
-	case kind+"/" == deadLetterMarksPrefix:
-		putOrDelete(c.marks, id, parseDeadLetterMarksSetting(&setting), exists)
+	case kind+"/" == deadLetterStatesPrefix:
+		putOrDelete(c.deadLetterSettings, id, parseDeadLetterStatesSetting(&setting), exists)
 	case kind+"/" == pausePrefix:
 		var p pauseState
 		if json.Unmarshal(setting.Value, &p) != nil {
@@ -169,15 +169,15 @@ func putOrDelete[K comparable, V any](m map[K]V, key K, value V, put bool) {
 	}
 }
 
-// changeSignal returns a channel that is closed when the engine has newer settings than the cache.
-func (c *settingsCache) changeSignal() <-chan struct{} {
+// changeNotification returns a channel that is closed when the engine has newer settings than the cache.
+func (c *settingsCache) changeNotification() <-chan struct{} {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.changed
 }
 
 func (c *settingsCache) isUpToDate() bool {
-	changed := c.changeSignal()
+	changed := c.changeNotification()
 	select {
 	case <-changed:
 		return false
@@ -235,8 +235,8 @@ func (c *settingsCache) releasePushQuota(id consumerID) {
 	delete(c.reserved, id)
 }
 
-// takeDirtyPushes returns and clears the set of pushes whose workers need to be reconciled with their settings.
-func (c *settingsCache) takeDirtyPushes() map[consumerID]bool {
+// takePushesToReconcile returns and clears the set of pushes whose workers need to be reconciled with their settings.
+func (c *settingsCache) takePushesToReconcile() map[consumerID]bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	ids := c.dirtyPushes
@@ -244,28 +244,28 @@ func (c *settingsCache) takeDirtyPushes() map[consumerID]bool {
 	return ids
 }
 
-func (c *settingsCache) markPushDirty(id consumerID) {
+func (c *settingsCache) queuePushForReconcile(id consumerID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.dirtyPushes[id] = true
 }
 
-// needsWorkers reports whether any push exists, or a deleted push may still have a worker that must be stopped.
-func (c *settingsCache) needsWorkers() bool {
+// mayHavePushWorkers reports whether any push exists, or a deleted push may still have a worker that must be stopped.
+func (c *settingsCache) mayHavePushWorkers() bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return len(c.pushes)+len(c.dirtyPushes) > 0
 }
 
-// sourceSet holds the inbound webhook configurations of all topics. It caches the source whose topic name sorts
+// webhookSourceSet holds the inbound webhook configurations of all topics. It caches the source whose topic name sorts
 // first, because that topic stores the server's heartbeat.
-type sourceSet struct {
+type webhookSourceSet struct {
 	byTopicID map[string]*Source
 	first     *Source // the source whose topic name sorts first; nil if it must be recomputed
 }
 
 // put sets the source of a topic, or deletes it if src is nil.
-func (set *sourceSet) put(topicID string, src *Source) {
+func (set *webhookSourceSet) put(topicID string, src *Source) {
 	old := set.byTopicID[topicID]
 	if first := set.first; first != nil && (first == old || src != nil && src.stored.Topic < first.stored.Topic) {
 		set.first = src
@@ -300,7 +300,7 @@ func (c *settingsCache) allSources() []*Source {
 
 // latestHeartbeat returns the most recent server heartbeat stored in any topic, or the zero value if there is
 // none.
-func (c *settingsCache) latestHeartbeat() (newest heartbeatSetting) {
+func (c *settingsCache) latestHeartbeat() (newest storedHeartbeat) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	for _, a := range c.heartbeats {

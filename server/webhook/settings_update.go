@@ -99,7 +99,7 @@ func (s *Service) tryUpdatePush(ctx context.Context, topic, consumer string, cha
 	if err != nil {
 		return err
 	}
-	if err := s.archivePushRules(ctx, &t, consumer, in); err != nil {
+	if err := s.archiveDeliveryRules(ctx, &t, consumer, in); err != nil {
 		return err
 	}
 	defer s.applySettingsNow(ctx)
@@ -113,21 +113,21 @@ func (s *Service) tryUpdatePush(ctx context.Context, topic, consumer string, cha
 	if err := s.compareAndSwapSetting(ctx, setting, p.stored.Value); err != nil {
 		return err
 	}
-	s.finalizeArchivedRules(ctx, &t, consumer)
+	s.setArchivedRulesEndTime(ctx, &t, consumer)
 	return nil
 }
 
 // mergePushUpdate returns the complete settings that result from applying a partial update to a push, and which
 // stored secrets they retain. It stores nothing.
-func (s *Service) mergePushUpdate(p *pushSetting, change *openapi.UpdatePushRequest, cleared []string) (*openapi.PushRequest, retainedSecrets, error) {
+func (s *Service) mergePushUpdate(p *pushSetting, change *openapi.UpdatePushRequest, cleared []string) (*openapi.PushRequest, secretsKeptByUpdate, error) {
 	in, decrypted := s.decodePushSetting(&p.stored, new(publicPushSettings)) // decode a fresh copy, because other goroutines share p
 	if !decrypted {
-		return nil, retainedSecrets{}, newUndecryptableError("push")
+		return nil, secretsKeptByUpdate{}, newUndecryptableError("push")
 	}
 	rest := *change
 	rest.Headers, rest.Filter = nil, nil // these maps are merged separately, because a null value deletes an entry
 	if err := applyMergePatch(&in, &rest, cleared); err != nil {
-		return nil, retainedSecrets{}, err
+		return nil, secretsKeptByUpdate{}, err
 	}
 	for given := range change.Headers {
 		maps.DeleteFunc(in.Headers, func(name, _ string) bool { return strings.EqualFold(name, given) })
@@ -139,13 +139,13 @@ func (s *Service) mergePushUpdate(p *pushSetting, change *openapi.UpdatePushRequ
 			maps.DeleteFunc(in.Filter, func(place string, _ []string) bool { return strings.EqualFold(place, given) })
 		}
 	}
-	kept := retainedSecrets{headers: slices.Sorted(maps.Keys(in.Headers)), signing: len(in.Secrets) > 0 && change.Secrets == nil}
+	kept := secretsKeptByUpdate{headers: slices.Sorted(maps.Keys(in.Headers)), signing: len(in.Secrets) > 0 && change.Secrets == nil}
 	in.Headers, in.Filter = applyMapPatch(in.Headers, change.Headers), applyMapPatch(in.Filter, change.Filter)
 	return &in, kept, nil
 }
 
-// retainedSecrets describes the stored secrets of a push that an update has neither replaced nor cleared.
-type retainedSecrets struct {
+// secretsKeptByUpdate describes the stored secrets of a push that an update has neither replaced nor cleared.
+type secretsKeptByUpdate struct {
 	headers []string // names of the custom request headers whose stored values are kept
 	signing bool
 }
@@ -156,7 +156,7 @@ type retainedSecrets struct {
 // The signing secret does not carry over if the caller's token is limited to topic prefixes. The new host would
 // not learn that secret, but would get valid signatures for arbitrary records. The caller could use them to
 // forge webhooks for another topic whose source has the same secret.
-func (r retainedSecrets) checkHostChangeAllowed(by *access.Caller) error {
+func (r secretsKeptByUpdate) checkHostChangeAllowed(by *access.Caller) error {
 	const moved = "has another scheme, host or port, so "
 	switch {
 	case len(r.headers) > 0:

@@ -29,12 +29,12 @@ type blockingRecordSearch struct {
 	readsLeft int
 }
 
-// fillBlockingOffsets sets Behind for each consumer in shown that has yet to process the traced record. Behind
+// findBlockingRecords sets Behind for each consumer in shown that has yet to process the traced record. Behind
 // is the offset of the earliest record with the same key that the consumer must finish first. It is only a
 // hint, so it stays unset if a read fails.
 //
 // The reads reuse the buffer that holds trace.record, so the caller must not use that record afterwards.
-func (s *Service) fillBlockingOffsets(ctx context.Context, in *StoryRequest, trace *deliveryTrace, consumers []tracedConsumer, shown []openapi.StoryConsumer) {
+func (s *Service) findBlockingRecords(ctx context.Context, in *StoryRequest, trace *deliveryTrace, consumers []tracedConsumer, shown []openapi.StoryConsumer) {
 	var waiting []int
 	for i := range shown {
 		if shown[i].State == openapi.StoryWaiting && !shown[i].Filtered {

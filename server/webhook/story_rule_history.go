@@ -42,37 +42,37 @@ const (
 	gatewayPropagationDelay = 5 * time.Second
 )
 
-// pushRuleHistory is the stored list of a consumer's former filters and dead-letter topics. Times are Unix
+// deliveryRuleHistory is the stored list of a consumer's former filters and dead-letter topics. Times are Unix
 // milliseconds.
-type pushRuleHistory struct {
+type deliveryRuleHistory struct {
 	// ForgottenUntil is the end time of the newest entry that was dropped from the history, or 0 if none was
 	// dropped.
-	ForgottenUntil int64       `json:"forgottenUntil,omitzero"`
-	Pushes         []pushRules `json:"pushes"` // former filters and dead-letter topics, oldest first
+	ForgottenUntil int64           `json:"forgottenUntil,omitzero"`
+	Pushes         []deliveryRules `json:"pushes"` // former filters and dead-letter topics, oldest first
 }
 
-// pushRules holds the two settings that let a push commit a record without delivering it: the filter and the
+// deliveryRules holds the two settings that let a push commit a record without delivering it: the filter and the
 // dead-letter topic.
-type pushRules struct {
+type deliveryRules struct {
 	Until           int64               `json:"until"` // when these rules were replaced, in Unix milliseconds; 0 for the current rules
 	Filter          map[string][]string `json:"filter,omitzero"`
 	DeadLetterTopic string              `json:"deadLetterTopic,omitzero"`
 }
 
 // dropOldest removes the n oldest entries, and records in ForgottenUntil up to when the history is now unknown.
-func (h *pushRuleHistory) dropOldest(n int) {
+func (h *deliveryRuleHistory) dropOldest(n int) {
 	for _, r := range h.Pushes[:n] {
 		h.ForgottenUntil = max(h.ForgottenUntil, r.Until)
 	}
 	h.Pushes = h.Pushes[n:]
 }
 
-func pushRulesFromSettings(p *openapi.PushRequest) pushRules {
-	return pushRules{Filter: p.Filter, DeadLetterTopic: p.DeadLetterTopic}
+func deliveryRulesFromSettings(p *openapi.PushRequest) deliveryRules {
+	return deliveryRules{Filter: p.Filter, DeadLetterTopic: p.DeadLetterTopic}
 }
 
 // matchesFilter reports whether the push's filter selects the record for delivery.
-func (r *pushRules) matchesFilter(record *batch.Record) bool {
+func (r *deliveryRules) matchesFilter(record *batch.Record) bool {
 	var filter match.Filter
 	for place, texts := range r.Filter {
 		for _, text := range texts {
@@ -89,13 +89,13 @@ func (c *settingsCache) rawValue(id settingID) []byte {
 	return c.stored[id].Value
 }
 
-func (c *settingsCache) ruleHistory(id consumerID) pushRuleHistory {
+func (c *settingsCache) getDeliveryRuleHistory(id consumerID) deliveryRuleHistory {
 	return parseRuleHistory(c.rawValue(settingID{id.topicID, ruleHistoryPrefix + id.consumer}))
 }
 
-func parseRuleHistory(value []byte) (history pushRuleHistory) {
+func parseRuleHistory(value []byte) (history deliveryRuleHistory) {
 	if value != nil && json.Unmarshal(value, &history) != nil {
-		return pushRuleHistory{ForgottenUntil: time.Now().UnixMilli()}
+		return deliveryRuleHistory{ForgottenUntil: time.Now().UnixMilli()}
 	}
 	return history
 }
@@ -107,10 +107,10 @@ func (s *Service) storeClockNow() time.Time {
 	return time.Now().Add(ahead)
 }
 
-// updateRuleHistory does a read-modify-write of a consumer's history of filters and dead-letter topics. change
+// updateDeliveryRuleHistory does a read-modify-write of a consumer's history of filters and dead-letter topics. change
 // modifies the history and reports whether to store it. It is called again if another gateway wrote
 // concurrently.
-func (s *Service) updateRuleHistory(ctx context.Context, t *store.Topic, consumer string, change func(*settingsCache, *pushRuleHistory) bool) error {
+func (s *Service) updateDeliveryRuleHistory(ctx context.Context, t *store.Topic, consumer string, change func(*settingsCache, *deliveryRuleHistory) bool) error {
 	unlock, err := s.lockSetting(ctx, t.Name, ruleHistoryPrefix+consumer)
 	if err != nil {
 		return err
@@ -135,7 +135,7 @@ func (s *Service) updateRuleHistory(ctx context.Context, t *store.Topic, consume
 }
 
 // encode returns the history as JSON, after dropping the oldest entries that exceed the count and size limits.
-func (h *pushRuleHistory) encode() ([]byte, error) {
+func (h *deliveryRuleHistory) encode() ([]byte, error) {
 	for {
 		value, err := json.Marshal(h)
 		if err != nil || len(h.Pushes) <= maxRuleHistoryEntries && len(value) <= maxRuleHistoryBytes {
@@ -145,28 +145,28 @@ func (h *pushRuleHistory) encode() ([]byte, error) {
 	}
 }
 
-// archivePushRules adds a consumer's current filter and dead-letter topic to its history if the new settings in
+// archiveDeliveryRules adds a consumer's current filter and dead-letter topic to its history if the new settings in
 // next differ from them. next is nil if the push is being deleted. The caller must hold the push's setting
 // lock, call archivePushRules before it stores the change, and call finalizeArchivedRules afterwards.
-func (s *Service) archivePushRules(ctx context.Context, t *store.Topic, consumer string, next *openapi.PushRequest) error {
-	return s.updateRuleHistory(ctx, t, consumer, func(cache *settingsCache, history *pushRuleHistory) bool {
-		var old pushRules
+func (s *Service) archiveDeliveryRules(ctx context.Context, t *store.Topic, consumer string, next *openapi.PushRequest) error {
+	return s.updateDeliveryRuleHistory(ctx, t, consumer, func(cache *settingsCache, history *deliveryRuleHistory) bool {
+		var old deliveryRules
 		id := consumerID{t.ID, consumer}
 		if p := cache.getPush(id); p != nil {
-			old = pushRulesFromSettings(&p.public.Settings)
+			old = deliveryRulesFromSettings(&p.public.Settings)
 			old.Until = s.storeClockNow().Add(provisionalRuleLifetime).UnixMilli()
 		} else if next != nil {
-			old = pushRules{Until: s.storeClockNow().UnixMilli(), Filter: next.Filter, DeadLetterTopic: cache.deadLetterTopic(id)}
+			old = deliveryRules{Until: s.storeClockNow().UnixMilli(), Filter: next.Filter, DeadLetterTopic: cache.deadLetterTopic(id)}
 		}
 		history.Pushes = append(history.Pushes, old)
 		return next == nil || !maps.EqualFunc(old.Filter, next.Filter, slices.Equal) || old.DeadLetterTopic != next.DeadLetterTopic
 	})
 }
 
-// finalizeArchivedRules applies a stored settings change to the running push, and then replaces the provisional
+// setArchivedRulesEndTime applies a stored settings change to the running push, and then replaces the provisional
 // end times in the push's rule history with the current time. The caller must hold the push's setting lock.
 // Errors are ignored, because they only make more delivery traces report an unknown outcome.
-func (s *Service) finalizeArchivedRules(ctx context.Context, t *store.Topic, consumer string) {
+func (s *Service) setArchivedRulesEndTime(ctx context.Context, t *store.Topic, consumer string) {
 	if _, err := s.reconcileWorkers(ctx); err != nil {
 		return
 	}
@@ -174,7 +174,7 @@ func (s *Service) finalizeArchivedRules(ctx context.Context, t *store.Topic, con
 	if s.clustered {
 		end += gatewayPropagationDelay.Milliseconds()
 	}
-	_ = s.updateRuleHistory(ctx, t, consumer, func(_ *settingsCache, history *pushRuleHistory) (changed bool) {
+	_ = s.updateDeliveryRuleHistory(ctx, t, consumer, func(_ *settingsCache, history *deliveryRuleHistory) (changed bool) {
 		if history.ForgottenUntil > end {
 			history.ForgottenUntil, changed = end, true
 		}
@@ -187,11 +187,11 @@ func (s *Service) finalizeArchivedRules(ctx context.Context, t *store.Topic, con
 	})
 }
 
-// archiveDeadLetterTopic adds a dead-letter topic that a client worker no longer uses to the consumer's
+// recordFormerDeadLetterTopic adds a dead-letter topic that a client worker no longer uses to the consumer's
 // history.
-func (s *Service) archiveDeadLetterTopic(ctx context.Context, t *store.Topic, consumer, deadLetterTopic string) error {
-	return s.updateRuleHistory(ctx, t, consumer, func(_ *settingsCache, history *pushRuleHistory) bool {
-		history.Pushes = append(history.Pushes, pushRules{Until: s.storeClockNow().UnixMilli(), DeadLetterTopic: deadLetterTopic})
+func (s *Service) recordFormerDeadLetterTopic(ctx context.Context, t *store.Topic, consumer, deadLetterTopic string) error {
+	return s.updateDeliveryRuleHistory(ctx, t, consumer, func(_ *settingsCache, history *deliveryRuleHistory) bool {
+		history.Pushes = append(history.Pushes, deliveryRules{Until: s.storeClockNow().UnixMilli(), DeadLetterTopic: deadLetterTopic})
 		return true
 	})
 }
@@ -208,7 +208,7 @@ func (s *Service) purgeOldFilterValues(ctx context.Context, topic string) error 
 		return err
 	}
 	for _, consumer := range cache.consumersWithRuleHistory(t.ID) {
-		err = errors.Join(err, s.updateRuleHistory(ctx, &t, consumer, func(cache *settingsCache, history *pushRuleHistory) bool {
+		err = errors.Join(err, s.updateDeliveryRuleHistory(ctx, &t, consumer, func(cache *settingsCache, history *deliveryRuleHistory) bool {
 			var present map[string][]string
 			if p := cache.getPush(consumerID{t.ID, consumer}); p != nil {
 				present = p.public.Settings.Filter
@@ -226,7 +226,7 @@ func (s *Service) purgeOldFilterValues(ctx context.Context, topic string) error 
 }
 
 // hasFilterValuesNotIn reports whether r's filter contains a value that the other filter does not.
-func (r *pushRules) hasFilterValuesNotIn(other map[string][]string) bool {
+func (r *deliveryRules) hasFilterValuesNotIn(other map[string][]string) bool {
 	for place, texts := range r.Filter {
 		if slices.ContainsFunc(texts, func(text string) bool { return !slices.Contains(other[place], text) }) {
 			return true

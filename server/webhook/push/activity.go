@@ -15,9 +15,9 @@ type Activity struct {
 	Braked bool
 }
 
-// failureContext holds the settings and partition state that [Failure.Advice] needs to explain a delivery
+// failureAdviceInput holds the settings and partition state that [Failure.Advice] needs to explain a delivery
 // failure. The zero value describes a push with concurrency 1 and no dead-letter topic.
-type failureContext struct {
+type failureAdviceInput struct {
 	name              Name
 	concurrent        bool
 	windowFull        bool // the in-flight window is full, which blocks all later records
@@ -30,7 +30,7 @@ type failureContext struct {
 func (w *Worker) Activity() map[int]Activity {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	fc := failureContext{name: w.opts.Name, concurrent: !w.config.inOrder}
+	fc := failureAdviceInput{name: w.opts.Name, concurrent: !w.config.inOrder}
 	if t := w.config.target; t != nil && t.DeadLetterTopic != "" {
 		fc.deadLetterAfter = t.MaxAttempts
 	}
@@ -43,8 +43,8 @@ func (w *Worker) Activity() map[int]Activity {
 		}
 		if pp := w.pushers[partition]; pp != nil && !pp.inOrder {
 			fc := &a.Lowest.context
-			a.Braked = pp.isBreakerOpen()
-			fc.windowFull, fc.breakerOpen, fc.earlierUnfinished = pp.isBlockedByFullWindow(), a.Braked, pp.window.Position() < a.Lowest.Offset
+			a.Braked = pp.isCircuitBreakerOpen()
+			fc.windowFull, fc.breakerOpen, fc.earlierUnfinished = pp.isBlockedByInFlightLimit(), a.Braked, pp.window.Position() < a.Lowest.Offset
 		}
 		all[partition] = a
 	}
@@ -72,7 +72,7 @@ func (w *Worker) Failures() map[int]Failure {
 // WillGiveUp reports whether the record will be dead-lettered if it keeps failing in the same way while the
 // target accepts other records. The result is valid only for [Activity.Lowest].
 func (f *Failure) WillGiveUp() bool {
-	return f.context.deadLetterAfter > 0 && !f.LetterRefused() && (f.Last.Counts() || f.context.concurrent && f.Last.mayBeRecordSpecific())
+	return f.context.deadLetterAfter > 0 && !f.LetterRefused() && (f.Last.Counts() || f.context.concurrent && f.Last.mayBeCausedByRecord())
 }
 
 // BehindOpen reports whether an earlier record in the partition is still undelivered, so that seeking past this

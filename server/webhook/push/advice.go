@@ -42,7 +42,7 @@ func (f *Failure) describeRemedy() string {
 			f.describeSkipCommand()
 	case counts:
 		return "Fix the target, or give the push a dead-letter topic, which takes such records." + f.describeSkipCommand()
-	case f.Last.mayBeRecordSpecific() && f.context.concurrent:
+	case f.Last.mayBeCausedByRecord() && f.context.concurrent:
 		return "The target has accepted nothing since the record failed, and until it does, the push gives nothing up. " +
 			"Check the URL and the secrets; " + resume + f.describeSkipCommand()
 	case f.Last.isClientErrorStatus():

@@ -90,9 +90,9 @@ func (a *Attempt) isRetryLaterStatus() bool {
 // record, like a 404 for an unknown customer, or all records, like a 404 for a wrong URL.
 func (a *Attempt) isClientErrorStatus() bool { return a.Status/100 == 4 && !a.isRetryLaterStatus() }
 
-// mayBeRecordSpecific reports whether an error status could have been caused by this particular record. Even a
+// mayBeCausedByRecord reports whether an error status could have been caused by this particular record. Even a
 // 502 qualifies, because a serverless function that throws an exception produces one.
-func (a *Attempt) mayBeRecordSpecific() bool { return a.Status != 0 && !a.isRetryLaterStatus() }
+func (a *Attempt) mayBeCausedByRecord() bool { return a.Status != 0 && !a.isRetryLaterStatus() }
 
 // failureCause returns the value for a dead letter's error header: the status code, or the reason why there was
 // no response.

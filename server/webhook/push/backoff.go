@@ -20,19 +20,19 @@ func backoffDelay(failures int, first, longest time.Duration, jitter float64) ti
 	return time.Duration(float64(d) * (0.8 + 0.4*jitter))
 }
 
-// delayedRecord is the offset of a record in backoff, and the time at which it may be retried.
-type delayedRecord struct {
+// scheduledRetry is the offset of a record in backoff, and the time at which it may be retried.
+type scheduledRetry struct {
 	until  time.Time
 	offset int64
 }
 
 // retryHeap is a min-heap of a partition's records in backoff, ordered by retry time.
-type retryHeap []delayedRecord
+type retryHeap []scheduledRetry
 
 func (d *retryHeap) Len() int           { return len(*d) }
 func (d *retryHeap) Less(i, j int) bool { return (*d)[i].until.Before((*d)[j].until) }
 func (d *retryHeap) Swap(i, j int)      { (*d)[i], (*d)[j] = (*d)[j], (*d)[i] }
-func (d *retryHeap) Push(x any)         { *d = append(*d, x.(delayedRecord)) } //nolint:forcetypeassert,errcheck // only scheduleRetry pushes, and it passes a delayedRecord
+func (d *retryHeap) Push(x any)         { *d = append(*d, x.(scheduledRetry)) } //nolint:forcetypeassert,errcheck // only scheduleRetry pushes, and it passes a delayedRecord
 
 func (d *retryHeap) Pop() any {
 	last := (*d)[len(*d)-1]
@@ -43,7 +43,7 @@ func (d *retryHeap) Pop() any {
 // scheduleRetry makes a delayed record ready to send again at the given time. The caller must hold Worker.mu,
 // and call onStateChanged afterwards.
 func (pp *partitionPusher) scheduleRetry(offset int64, until time.Time) {
-	heap.Push(&pp.retries, delayedRecord{until, offset})
+	heap.Push(&pp.retries, scheduledRetry{until, offset})
 }
 
 // wakeDueRetries marks the records whose backoff has elapsed as ready to send, and sets the timer for the next
@@ -60,8 +60,8 @@ func (pp *partitionPusher) wakeDueRetries(now time.Time) {
 	}
 }
 
-// wakeAllRetries ends the backoff of all the partition's records immediately. The caller must hold Worker.mu.
-func (pp *partitionPusher) wakeAllRetries() {
+// retryAllNow ends the backoff of all the partition's records immediately. The caller must hold Worker.mu.
+func (pp *partitionPusher) retryAllNow() {
 	for _, d := range pp.retries {
 		pp.window.Wake(d.offset)
 	}

@@ -25,7 +25,7 @@ const (
 type Client struct {
 	guard  *Guard
 	tls    *tls.Config // nil selects Go's default TLS configuration
-	limits sharedLimits
+	limits serverWideLimits
 
 	mu                 sync.Mutex
 	current            *http.Transport // if nil, the next request creates a new transport
@@ -38,7 +38,7 @@ type usesTLSContextKey struct{}
 
 // NewClient returns a client that connects only to addresses that g allows. A nil g allows all addresses.
 func NewClient(g *Guard) *Client {
-	return &Client{guard: g, limits: sharedLimits{maxPermits: MaxRequests, maxMemory: defaultMaxMemory}}
+	return &Client{guard: g, limits: serverWideLimits{maxPermits: MaxRequests, maxMemory: defaultMaxMemory}}
 }
 
 // Limit sets the limits shared by all pushes of the client: the number of requests in flight, and the bytes

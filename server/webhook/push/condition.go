@@ -146,7 +146,7 @@ func (w *Worker) Condition() Condition {
 	w.mu.Unlock()
 	for _, pp := range pushers {
 		// Lock separately for each partition, so that deliveries can continue in between.
-		c.Partitions[pp.Partition] = pp.currentCondition()
+		c.Partitions[pp.Partition] = pp.healthSnapshot()
 	}
 	return c
 }
@@ -166,32 +166,32 @@ func (h *attemptHistory) requestsPerSecond(now time.Time) (accepted, refused flo
 	return accepted, refused
 }
 
-func (pp *partitionPusher) currentCondition() PartitionCondition {
+func (pp *partitionPusher) healthSnapshot() PartitionCondition {
 	pp.w.mu.Lock()
 	defer pp.w.mu.Unlock()
 	c := PartitionCondition{
 		Open: pp.window.Len(), Failing: pp.w.countFailingRecords(pp.Partition),
-		Full: pp.isBlockedByFullWindow(), Braked: pp.isBreakerOpen(),
+		Full: pp.isBlockedByInFlightLimit(), Braked: pp.isCircuitBreakerOpen(),
 	}
 	for k := range pp.window.Keys() {
-		c.Busiest = insertIntoTopKeys(c.Busiest, k)
+		c.Busiest = insertIntoBusiestKeys(c.Busiest, k)
 		if k.Failures > 0 {
-			c.BusiestFailing = insertIntoTopKeys(c.BusiestFailing, k)
+			c.BusiestFailing = insertIntoBusiestKeys(c.BusiestFailing, k)
 		}
 	}
 	return c
 }
 
-// isBlockedByFullWindow reports whether a full in-flight window is holding up later records. A full window
+// isBlockedByInFlightLimit reports whether a full in-flight window is holding up later records. A full window
 // alone is normal during a backlog. It counts as blocking only if no record is ready for a first attempt, or
 // the circuit breaker is open. The caller must hold Worker.mu.
-func (pp *partitionPusher) isBlockedByFullWindow() bool {
-	return !pp.inOrder && pp.window.Room() == 0 && (pp.isBreakerOpen() || !pp.window.CanTake(false))
+func (pp *partitionPusher) isBlockedByInFlightLimit() bool {
+	return !pp.inOrder && pp.window.Room() == 0 && (pp.isCircuitBreakerOpen() || !pp.window.CanTake(false))
 }
 
-// insertIntoTopKeys inserts k into a list of record keys sorted by descending record count, and keeps only the
+// insertIntoBusiestKeys inserts k into a list of record keys sorted by descending record count, and keeps only the
 // first maxBusiestKeys.
-func insertIntoTopKeys(top []window.Key, k window.Key) []window.Key {
+func insertIntoBusiestKeys(top []window.Key, k window.Key) []window.Key {
 	i, _ := slices.BinarySearchFunc(top, k, func(a, b window.Key) int {
 		return cmp.Or(cmp.Compare(b.Records, a.Records), cmp.Compare(a.First, b.First))
 	})

@@ -89,7 +89,7 @@ func (l *adaptiveLimiter) permits() int { return l.permitTenths / 10 }
 // hasPermit reports whether a permit is available for a first attempt, and whether one is available for a
 // retry. If retries hold all permits, one first attempt may exceed the adaptive limit, because hanging retries
 // would otherwise stall the push.
-func (l *adaptiveLimiter) hasPermit() (first, retry bool) {
+func (l *adaptiveLimiter) hasPermit() (forFirstAttempt, forRetry bool) {
 	free := l.permitsInUse < l.permits()
 	if !l.adaptsConcurrency {
 		return free, free
@@ -103,9 +103,9 @@ func (l *adaptiveLimiter) minRequestInterval() time.Duration { return max(l.rate
 // earliestNextRequest returns the earliest time at which rate limiting and any cooldown allow another request.
 func (l *adaptiveLimiter) earliestNextRequest() time.Time { return later(l.nextStart, l.cooldownUntil) }
 
-// acquirePermit counts a permit as in use, and advances the earliest time for the next request. The caller must
+// acquireRequestPermit counts a permit as in use, and advances the earliest time for the next request. The caller must
 // have checked hasPermit.
-func (l *adaptiveLimiter) acquirePermit(now time.Time, retry bool) {
+func (l *adaptiveLimiter) acquireRequestPermit(now time.Time, retry bool) {
 	l.permitsInUse++
 	if retry {
 		l.retriesInFlight++
@@ -117,9 +117,9 @@ func (l *adaptiveLimiter) acquirePermit(now time.Time, retry bool) {
 	l.nextStart = now.Add(spacing)
 }
 
-// releasePermit frees a permit. If no request was sent with it, for example because the record was erased, it
+// releaseRequestPermit frees a permit. If no request was sent with it, for example because the record was erased, it
 // does not count against the rate limit.
-func (l *adaptiveLimiter) releasePermit(retry, sent bool) {
+func (l *adaptiveLimiter) releaseRequestPermit(retry, sent bool) {
 	l.permitsInUse--
 	if retry {
 		l.retriesInFlight--
@@ -132,7 +132,7 @@ func (l *adaptiveLimiter) releasePermit(retry, sent bool) {
 // admitRequest assigns a number to a request that is about to be sent. It returns false if the request has been
 // delayed since its permit was acquired, and would now follow another request too closely. Otherwise, after a
 // stall, all delayed requests would go out in one burst.
-func (l *adaptiveLimiter) admitRequest(now, acquiredAt time.Time) (request int64, ok bool) {
+func (l *adaptiveLimiter) admitRequest(now, acquiredAt time.Time) (requestNumber int64, ok bool) {
 	if now.Sub(acquiredAt) > sendDelayTolerance && now.Sub(l.lastSent) < l.minRequestInterval() {
 		return 0, false
 	}
@@ -146,13 +146,13 @@ func (l *adaptiveLimiter) admitRequest(now, acquiredAt time.Time) (request int64
 func (l *adaptiveLimiter) recordAttempt(now time.Time, a *Attempt, previous *failingRecord) (overloaded bool) {
 	began := now.Add(-a.Duration)
 	if previous == nil {
-		l.countFirstAttempt(a)
+		l.trackConsecutiveRejections(a)
 	}
 	switch {
 	case a.Delivered():
 		l.newestAccepted, l.lastAccepted = max(l.newestAccepted, a.requestNumber), now
 		l.latestAcceptedStart = later(l.latestAcceptedStart, began)
-		l.narrowRequestGap()
+		l.decreaseRequestDelay()
 		if a.Duration < l.quickSuccessThreshold {
 			l.permitTenths = min(10*l.maxPermits, l.permitTenths+1)
 		}
@@ -164,7 +164,7 @@ func (l *adaptiveLimiter) recordAttempt(now time.Time, a *Attempt, previous *fai
 			l.rejectedRetries++
 		}
 	case a.isOverloadStatus() && !l.isPerKeyThrottling(now, a):
-		l.widenRequestGap(a.Status)
+		l.increaseRequestDelay(a.Status)
 		if l.adaptsConcurrency && l.rejectedFirstAttempts >= rejectionsBeforeCooldown {
 			l.cooldownUntil = later(l.cooldownUntil, now.Add(min(a.retryAfter, maxCooldown)))
 		}
@@ -187,10 +187,10 @@ func (l *adaptiveLimiter) isPerKeyThrottling(now time.Time, a *Attempt) bool {
 	return l.rejectedRetries >= perKeyRejectionThreshold || a.retryAfter > perKeyRetryAfterThreshold && now.Sub(l.lastAccepted) < minCooldown
 }
 
-// widenRequestGap increases the time between requests. A 429 undoes the speedup from ten successes, and a 503
+// increaseRequestDelay increases the time between requests. A 429 undoes the speedup from ten successes, and a 503
 // from only two. One broken instance behind a load balancer returns 503 at any request rate, and the smaller
 // step keeps the push fast while fewer than a third of the requests go there.
-func (l *adaptiveLimiter) widenRequestGap(status int) {
+func (l *adaptiveLimiter) increaseRequestDelay(status int) {
 	successes, widest := 2.0, 250*time.Millisecond
 	if status == http.StatusTooManyRequests {
 		successes, widest = 10, time.Second
@@ -199,14 +199,14 @@ func (l *adaptiveLimiter) widenRequestGap(status int) {
 	l.gap = max(l.gap, min(wider, widest))
 }
 
-func (l *adaptiveLimiter) narrowRequestGap() {
+func (l *adaptiveLimiter) decreaseRequestDelay() {
 	l.gap = time.Duration(float64(l.gap) / gapFactor)
 	if l.gap < minGap {
 		l.gap = 0
 	}
 }
 
-func (l *adaptiveLimiter) countFirstAttempt(a *Attempt) {
+func (l *adaptiveLimiter) trackConsecutiveRejections(a *Attempt) {
 	if !a.isOverloadStatus() {
 		l.rejectedFirstAttempts = 0
 		return

@@ -44,9 +44,9 @@ type RangeLog interface {
 	CommitDone(ctx context.Context, l store.Lease, next int64, done offsets.Set, d *DeadLetter) error
 }
 
-// bulkCommitLog is an optional extension of [RangeLog] that can write several dead letters in one commit, and
+// deadLetterBatchCommitter is an optional extension of [RangeLog] that can write several dead letters in one commit, and
 // may store more than [offsets.MaxRanges] ranges of completed offsets.
-type bulkCommitLog interface {
+type deadLetterBatchCommitter interface {
 	MaxDoneRanges() int
 	// CommitLetters atomically commits offsets and writes several dead letters. They must all go to the same
 	// topic, and the first one's idempotency key covers the whole batch.

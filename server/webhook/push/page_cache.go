@@ -66,8 +66,8 @@ func (p *recordPage) recordsFrom(offset int64) []Record {
 	return p.records[i:]
 }
 
-// find returns the record at an offset, or nil.
-func (p *recordPage) find(offset int64) *Record {
+// recordAt returns the record at an offset, or nil.
+func (p *recordPage) recordAt(offset int64) *Record {
 	if rest := p.recordsFrom(offset); len(rest) > 0 && rest[0].Offset == offset {
 		return &rest[0]
 	}
@@ -93,12 +93,12 @@ type pageCache struct {
 
 	mu    sync.Mutex
 	pages []*recordPage // cached pages, oldest first
-	reads []*inflightRead
+	reads []*inflightFetch
 }
 
-// inflightRead is a read in progress, which other goroutines can wait for instead of repeating it. It is
+// inflightFetch is a read in progress, which other goroutines can wait for instead of repeating it. It is
 // expected to return the offsets [first, end).
-type inflightRead struct {
+type inflightFetch struct {
 	first, end int64
 	done       chan struct{}
 }
@@ -108,13 +108,13 @@ type inflightRead struct {
 // Concurrent calls wait for each other only if they need the same records.
 func (c *pageCache) getPage(ctx context.Context, t *Target, offset int64, fullPage bool) (*recordPage, error) {
 	for {
-		p, r, mustRead := c.findPageOrRegisterRead(offset, fullPage)
+		p, r, mustRead := c.getCachedOrStartFetch(offset, fullPage)
 		switch {
 		case p != nil:
 			return p, nil
 		case mustRead:
 			p, err := c.readPage(ctx, t, offset, int(r.end-r.first))
-			c.finishRead(r)
+			c.finishFetch(r)
 			return p, err
 		}
 		select {
@@ -125,10 +125,10 @@ func (c *pageCache) getPage(ctx context.Context, t *Target, offset int64, fullPa
 	}
 }
 
-// findPageOrRegisterRead returns a cached page that covers offset, or else a read in progress that will
+// getCachedOrStartFetch returns a cached page that covers offset, or else a read in progress that will
 // probably cover it. If neither exists, it registers a new read and sets mustRead, and the caller must perform
 // that read.
-func (c *pageCache) findPageOrRegisterRead(offset int64, fullPage bool) (_ *recordPage, _ *inflightRead, mustRead bool) {
+func (c *pageCache) getCachedOrStartFetch(offset int64, fullPage bool) (_ *recordPage, _ *inflightFetch, mustRead bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	records := minPageRecords
@@ -150,7 +150,7 @@ func (c *pageCache) findPageOrRegisterRead(offset int64, fullPage bool) (_ *reco
 		}
 	}
 	c.evictOldPages()
-	r := &inflightRead{first: offset, end: offset + int64(records), done: make(chan struct{})}
+	r := &inflightFetch{first: offset, end: offset + int64(records), done: make(chan struct{})}
 	c.reads = append(c.reads, r)
 	return nil, r, true
 }
@@ -164,20 +164,20 @@ func (c *pageCache) evictOldPages() {
 	}
 	for len(c.pages) > 0 && (c.inOrder || len(c.pages) >= maxCachedPages || bytes > maxCachedBytes) {
 		bytes -= c.pages[0].estimateBytes()
-		c.remove(c.pages[0])
+		c.evictPage(c.pages[0])
 	}
 }
 
-func (c *pageCache) finishRead(r *inflightRead) {
+func (c *pageCache) finishFetch(r *inflightFetch) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.reads = slices.DeleteFunc(c.reads, func(other *inflightRead) bool { return other == r })
+	c.reads = slices.DeleteFunc(c.reads, func(other *inflightFetch) bool { return other == r })
 	close(r.done)
 }
 
-// add caches a page, and sets a timer to evict it after maxPageAge. Eviction cannot be left to the next read,
+// addPage caches a page, and sets a timer to evict it after maxPageAge. Eviction cannot be left to the next read,
 // because that read may be blocked waiting for this page's memory.
-func (c *pageCache) add(p *recordPage) {
+func (c *pageCache) addPage(p *recordPage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p.refs.Add(1)
@@ -185,12 +185,12 @@ func (c *pageCache) add(p *recordPage) {
 	p.expiry = time.AfterFunc(maxPageAge, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.remove(p)
+		c.evictPage(p)
 	})
 }
 
-// remove evicts a page if it is still cached. The caller must hold c.mu.
-func (c *pageCache) remove(p *recordPage) {
+// evictPage evicts a page if it is still cached. The caller must hold c.mu.
+func (c *pageCache) evictPage(p *recordPage) {
 	if i := slices.Index(c.pages, p); i >= 0 {
 		c.pages = slices.Delete(c.pages, i, i+1)
 		p.expiry.Stop()
@@ -202,7 +202,7 @@ func (c *pageCache) clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.pages) > 0 {
-		c.remove(c.pages[0])
+		c.evictPage(c.pages[0])
 	}
 }
 
@@ -215,7 +215,7 @@ func (c *pageCache) readPage(ctx context.Context, t *Target, offset int64, recor
 	)
 	p := &recordPage{first: offset, recordLimit: records, free: func() {}}
 	if records < maxPageRecords {
-		ctx = pages.AtMost(ctx, records)
+		ctx = pages.WithMaxRecords(ctx, records)
 	}
 	if log, counts := c.opts.Log.(CountingLog); counts {
 		stored, p.free, err = log.ReadCounted(ctx, t.url.String(), c.partition, offset)
@@ -225,19 +225,19 @@ func (c *pageCache) readPage(ctx context.Context, t *Target, offset int64, recor
 	if err != nil {
 		return nil, err
 	}
-	if err := c.decode(&stored, p); err != nil {
+	if err := c.decodeIntoPage(&stored, p); err != nil {
 		p.free()
 		return nil, err
 	}
 	p.refs.Store(1)
 	if p.end > offset {
-		c.add(p)
+		c.addPage(p)
 	}
 	return p, nil
 }
 
-// decode decodes stored batches into p.records, up to the page's record limit.
-func (c *pageCache) decode(stored *store.Records, p *recordPage) error {
+// decodeIntoPage decodes stored batches into p.records, up to the page's record limit.
+func (c *pageCache) decodeIntoPage(stored *store.Records, p *recordPage) error {
 	if id := stored.Bounds.TopicID; id != "" && id != c.opts.TopicID {
 		return store.UnknownTopic(c.opts.Topic) // the topic was deleted and recreated under the same name
 	}

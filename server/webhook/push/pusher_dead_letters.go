@@ -36,14 +36,14 @@ type pendingDeadLetter struct {
 // isLastAttempt reports whether the record should get no more retries after the failed attempt a. shed requests
 // giving up early, because the record's key keeps failing and the in-flight window is full; see
 // [window.Window.Sheds].
-func (f *failingRecord) isLastAttempt(a *Attempt, maxAttempts int, shed bool) bool {
-	return a.Counts() && int(f.counted) >= maxAttempts || shed && !a.isRetryLaterStatus()
+func (f *failingRecord) isLastAttempt(a *Attempt, maxAttempts int, giveUpEarly bool) bool {
+	return a.Counts() && int(f.counted) >= maxAttempts || giveUpEarly && !a.isRetryLaterStatus()
 }
 
-// decideToGiveUp reports whether a record that has just failed should be dead-lettered or skipped instead of
+// decideToStopRetrying reports whether a record that has just failed should be dead-lettered or skipped instead of
 // retried. It gives up only one record for a closed connection until the target responds again. The caller must
 // hold Worker.mu.
-func (pp *partitionPusher) decideToGiveUp(t *Target, f *failingRecord, a *Attempt) bool {
+func (pp *partitionPusher) decideToStopRetrying(t *Target, f *failingRecord, a *Attempt) bool {
 	closed := a.noResponseCause == causeClosed
 	if !f.isLastAttempt(a, t.MaxAttempts, !pp.inOrder && pp.window.Sheds(f.offset)) ||
 		!t.Skip && t.DeadLetterTopic == "" || closed && pp.w.gaveUpOnClosed {
@@ -55,9 +55,9 @@ func (pp *partitionPusher) decideToGiveUp(t *Target, f *failingRecord, a *Attemp
 	return true
 }
 
-// markRecordGivenUp completes a record that has been dead-lettered or skipped, and sets GivenUp on its last
+// finishUndeliverableRecord completes a record that has been dead-lettered or skipped, and sets GivenUp on its last
 // attempt. The caller must hold Worker.mu.
-func (pp *partitionPusher) markRecordGivenUp(last *Attempt) {
+func (pp *partitionPusher) finishUndeliverableRecord(last *Attempt) {
 	pp.window.GiveUp(last.Offset)
 	pp.finishRecord(last.Offset, false)
 	last.GivenUp, last.RetryAt = true, time.Time{}
@@ -77,7 +77,7 @@ func (pp *partitionPusher) flushDeadLetters() {
 			pp.storeDeadLetterBatch(batch)
 		}
 		due = due[len(batch):]
-		pp.updateAndSchedule(func() {
+		pp.updateStateAndScheduleRequests(func() {
 			pp.pendingDeadLetters = append([]*pendingDeadLetter(nil), pp.pendingDeadLetters[len(batch):]...)
 		})
 		for _, d := range batch {
@@ -89,7 +89,7 @@ func (pp *partitionPusher) flushDeadLetters() {
 
 // deadLetterBatchSize returns how many dead letters from the front of the queue fit into one transaction.
 func (pp *partitionPusher) deadLetterBatchSize(due []*pendingDeadLetter) int {
-	if _, takesSeveral := pp.w.opts.Log.(bulkCommitLog); !takesSeveral {
+	if _, takesSeveral := pp.w.opts.Log.(deadLetterBatchCommitter); !takesSeveral {
 		return 1
 	}
 	n, bytes := 1, due[0].record.size()
@@ -110,20 +110,20 @@ func (pp *partitionPusher) deadLetterBatchSize(due []*pendingDeadLetter) int {
 // uncommitted. Ordinary progress is therefore committed separately first. An earlier commit whose response was
 // lost may already have stored that progress, and including it would get the dead letters rejected.
 func (pp *partitionPusher) storeDeadLetterBatch(batch []*pendingDeadLetter) {
-	if pp.collectProgress() != pp.committed || pp.mayHaveExpired() {
+	if pp.collectCommittableOffsets() != pp.committed || pp.mayHaveExpired() {
 		if err := pp.commitProgress(); err != nil {
-			pp.onDeadLetterResult(batch, err)
+			pp.onDeadLetterWriteResult(batch, err)
 			return
 		}
 	}
 	missing, err := pp.tryStoreDeadLetters(batch)
-	for len(batch) > 1 && len(missing) > 0 && pp.leaseCtx.Err() == nil && (err == nil || mayAffectOnlySomeDeadLetters(err)) {
+	for len(batch) > 1 && len(missing) > 0 && pp.leaseCtx.Err() == nil && (err == nil || shouldRetryDeadLettersIndividually(err)) {
 		var refused []*pendingDeadLetter
 		refused, err = pp.tryStoreDeadLetters(missing[:1])
-		pp.onDeadLetterResult(refused, err)
+		pp.onDeadLetterWriteResult(refused, err)
 		missing = missing[1:]
 	}
-	pp.onDeadLetterResult(missing, cmp.Or(err, pp.leaseCtx.Err()))
+	pp.onDeadLetterWriteResult(missing, cmp.Or(err, pp.leaseCtx.Err()))
 }
 
 // tryStoreDeadLetters writes dead letters in one transaction, and completes the records whose dead letters are
@@ -132,40 +132,40 @@ func (pp *partitionPusher) storeDeadLetterBatch(batch []*pendingDeadLetter) {
 // After an error it checks the committed offsets, because some of the dead letters may exist already. That
 // happens when an earlier transaction succeeded after its timeout, and its records then failed again and joined
 // this batch. The storage engine rejects such a batch as a whole.
-func (pp *partitionPusher) tryStoreDeadLetters(batch []*pendingDeadLetter) (missing []*pendingDeadLetter, err error) {
+func (pp *partitionPusher) tryStoreDeadLetters(batch []*pendingDeadLetter) (unstored []*pendingDeadLetter, err error) {
 	var stored partitionProgress
 	if err = pp.commitDeadLetters(batch); err != nil {
-		stored = pp.checkLease()
+		stored = pp.verifyLeaseStillHeld()
 	}
 	for i, d := range batch {
 		if err == nil || stored.isDone(d.record.Offset) {
-			pp.onDeadLetterResult(batch[i:i+1], nil)
+			pp.onDeadLetterWriteResult(batch[i:i+1], nil)
 		} else {
-			missing = append(missing, d)
+			unstored = append(unstored, d)
 		}
 	}
-	return missing, err
+	return unstored, err
 }
 
 // skipRecord seeks past a failed record, so that the server does not count it as delivered. The seek ends the
 // lease. Seeks are not fenced, so skipRecord first commits to verify that it still holds the partition.
 func (pp *partitionPusher) skipRecord(log recordSkipper, d *pendingDeadLetter) {
-	ctx, cancel := pp.w.newLogCallContext()
+	ctx, cancel := pp.w.newStorageCallContext()
 	defer cancel()
 	if pp.commitProgress() == nil && log.Skip(ctx, pp.Lease, d.record.Offset) == nil {
 		// Drop the lease before completing the record. Otherwise the next record would be sent now, and again
 		// under the next lease.
 		pp.markLeaseLost()
-		pp.updateAndSchedule(func() { pp.markRecordGivenUp(&d.last) })
+		pp.updateStateAndScheduleRequests(func() { pp.finishUndeliverableRecord(&d.last) })
 		return
 	}
 	pp.markLeaseUncertain() // the seek may have taken effect despite the error, which would have ended the lease
-	pp.updateAndSchedule(func() { pp.requeueForRetry(&d.last) })
+	pp.updateStateAndScheduleRequests(func() { pp.requeueForRetry(&d.last) })
 }
 
-// mayAffectOnlySomeDeadLetters reports whether a transaction may have been rejected because of only some of its
+// shouldRetryDeadLettersIndividually reports whether a transaction may have been rejected because of only some of its
 // dead letters, such as one whose record has just been erased or is already dead-lettered.
-func mayAffectOnlySomeDeadLetters(err error) bool {
+func shouldRetryDeadLettersIndividually(err error) bool {
 	code := store.CodeOf(err)
 	return code == store.CodeConsumerFenced || code == store.CodeOffsetBehind || code == store.CodeTooLarge || code == store.CodeInvalidArgument
 }
@@ -173,9 +173,9 @@ func mayAffectOnlySomeDeadLetters(err error) bool {
 // commitDeadLetters atomically writes dead letters and commits the offsets of their original records.
 func (pp *partitionPusher) commitDeadLetters(batch []*pendingDeadLetter) error {
 	o, first := &pp.w.opts, batch[0].record
-	letters, ranges := make([]DeadLetter, len(batch)), make([]offsets.Range, len(batch))
+	deadLetters, ranges := make([]DeadLetter, len(batch)), make([]offsets.Range, len(batch))
 	for i, d := range batch {
-		letters[i] = DeadLetter{Topic: d.topic, Record: o.newDeadLetterRecord(d.record, &d.last)}
+		deadLetters[i] = DeadLetter{Topic: d.topic, Record: o.newDeadLetterRecord(d.record, &d.last)}
 		ranges[i] = offsets.Range{First: d.record.Offset, Last: d.record.Offset}
 	}
 	position := partitionProgress{pp.committed.next, offsets.Of(ranges...)}
@@ -185,32 +185,32 @@ func (pp *partitionPusher) commitDeadLetters(batch []*pendingDeadLetter) error {
 	// The idempotency key includes the lease generation, so that a record that is replayed after a seek and
 	// fails again gets a new dead letter. It uses the record ID instead of the webhook ID, because two records
 	// of the same event share a webhook ID, and the second dead letter would be dropped as a duplicate.
-	letters[0].IdempotencyKey = fmt.Sprintf("%s.%d", o.recordID(first), pp.Generation)
+	deadLetters[0].IdempotencyKey = fmt.Sprintf("%s.%d", o.recordID(first), pp.Generation)
 	// Add a hash of the batch's offsets to the idempotency key, so that a different batch with the same first
 	// record is not mistaken for a retry.
 	if len(batch) > 1 {
-		letters[0].IdempotencyKey += fmt.Sprintf(".%.8x", sha256.Sum256(position.done.Append(nil)))
+		deadLetters[0].IdempotencyKey += fmt.Sprintf(".%.8x", sha256.Sum256(position.done.Append(nil)))
 	}
-	return pp.sendCommit(position, letters)
+	return pp.sendOffsetCommit(position, deadLetters)
 }
 
-// onDeadLetterResult completes the batch's records if their dead letters were written (refusal is nil).
+// onDeadLetterWriteResult completes the batch's records if their dead letters were written (refusal is nil).
 // Otherwise it records the error, and requeues the records for delivery.
-func (pp *partitionPusher) onDeadLetterResult(batch []*pendingDeadLetter, refusal error) {
+func (pp *partitionPusher) onDeadLetterWriteResult(batch []*pendingDeadLetter, writeErr error) {
 	w := pp.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, d := range batch {
 		a := &d.last
-		if refusal == nil {
-			pp.markRecordGivenUp(a)
+		if writeErr == nil {
+			pp.finishUndeliverableRecord(a)
 			continue
 		}
-		a.Error = deadLetterErrorPrefix + string(store.CodeOf(refusal))
-		if e, ok := errors.AsType[*store.Error](refusal); ok {
+		a.Error = deadLetterErrorPrefix + string(store.CodeOf(writeErr))
+		if e, ok := errors.AsType[*store.Error](writeErr); ok {
 			a.Error += ": " + e.Detail
 		}
-		if f := w.findFailure(pp.Partition, a.Offset); f != nil {
+		if f := w.findFailingRecord(pp.Partition, a.Offset); f != nil {
 			f.setLastResult(a)
 		}
 		pp.requeueForRetry(a)

@@ -55,18 +55,18 @@ func listMatchingRecords(t *Target, p *recordPage, offset int64) readAheadBuffer
 	return u
 }
 
-// windowHasCapacity reports whether another record may enter the in-flight window. In strict-order mode, the
+// inFlightWindowHasCapacity reports whether another record may enter the in-flight window. In strict-order mode, the
 // window holds only one record. The caller must hold Worker.mu.
-func (pp *partitionPusher) windowHasCapacity() bool {
+func (pp *partitionPusher) inFlightWindowHasCapacity() bool {
 	return pp.window.Room() > 0 && (!pp.inOrder || pp.window.Len() == 0)
 }
 
-// fillWindow moves records from the read-ahead buffer into the in-flight window while there is capacity. The
+// fillInFlightWindow moves records from the read-ahead buffer into the in-flight window while there is capacity. The
 // caller must hold Worker.mu.
-func (pp *partitionPusher) fillWindow() {
+func (pp *partitionPusher) fillInFlightWindow() {
 	u := &pp.readAhead
 	from, open := pp.window.Next(), pp.window.Len()
-	for len(u.records) > 0 && pp.windowHasCapacity() {
+	for len(u.records) > 0 && pp.inFlightWindowHasCapacity() {
 		r := &u.records[0]
 		var key []byte
 		if r.hasKey {
@@ -78,29 +78,29 @@ func (pp *partitionPusher) fillWindow() {
 		}
 		u.records = u.records[1:]
 	}
-	if len(u.records) == 0 && pp.windowHasCapacity() {
+	if len(u.records) == 0 && pp.inFlightWindowHasCapacity() {
 		pp.window.Pass(u.end)
 		*u = readAheadBuffer{}
 	}
 	if passed := pp.window.Next() - from; passed > int64(pp.window.Len()-open) {
-		signal(pp.progressMade)
+		notifyNonBlocking(pp.progressMade)
 	}
 }
 
-// readDemand says whether, and why, more records should be read from a partition.
-type readDemand int
+// fetchUrgency says whether, and why, more records should be read from a partition.
+type fetchUrgency int
 
 const (
-	needsNoRecords    readDemand = iota
-	needsNewerRecords            // recent records have failed, so read ahead for newer ones that may succeed
-	needsAnyRecords              // no record is ready for a first attempt, so read immediately
+	needsNoRecords    fetchUrgency = iota
+	needsNewerRecords              // recent records have failed, so read ahead for newer ones that may succeed
+	needsAnyRecords                // no record is ready for a first attempt, so read immediately
 )
 
-// currentReadDemand returns whether, and why, the partition needs more records to be read. The caller must hold
+// currentFetchUrgency returns whether, and why, the partition needs more records to be read. The caller must hold
 // Worker.mu.
-func (pp *partitionPusher) currentReadDemand() readDemand {
+func (pp *partitionPusher) currentFetchUrgency() fetchUrgency {
 	switch {
-	case !pp.windowHasCapacity() || len(pp.readAhead.records) > 0:
+	case !pp.inFlightWindowHasCapacity() || len(pp.readAhead.records) > 0:
 		return needsNoRecords
 	case !pp.window.CanTake(false):
 		return needsAnyRecords
@@ -116,7 +116,7 @@ func (pp *partitionPusher) readLoop(active *activeConfig) {
 	var nextReadAheadAt time.Time // when the read-ahead rate limit allows the next read
 	for active.activeCtx.Err() == nil {
 		pp.w.mu.Lock()
-		need, offset := pp.currentReadDemand(), pp.window.Next()
+		need, offset := pp.currentFetchUrgency(), pp.window.Next()
 		pp.w.mu.Unlock()
 		switch wait := time.Until(nextReadAheadAt); {
 		case need == needsNoRecords:
@@ -125,9 +125,9 @@ func (pp *partitionPusher) readLoop(active *activeConfig) {
 		case need == needsNewerRecords && wait > 0:
 			pp.waitForReaderWakeup(active.activeCtx, wait)
 		default:
-			bytes, atEnd := pp.readPage(active, offset)
+			bytes, atEnd := pp.fetchAndQueueRecords(active, offset)
 			nextReadAheadAt = time.Now().Add(time.Duration(bytes) * time.Second / readAheadBytesPerSecond)
-			if atEnd && !pp.awaitRecordUntilIdle(active.activeCtx, offset) {
+			if atEnd && !pp.waitForRecordOrIdleTimeout(active.activeCtx, offset) {
 				return
 			}
 		}
@@ -144,14 +144,14 @@ func (pp *partitionPusher) waitForReaderWakeup(ctx context.Context, limit time.D
 	}
 }
 
-// readPage reads the page at offset, and queues its matching records for delivery. It returns the page's size,
+// fetchAndQueueRecords reads the page at offset, and queues its matching records for delivery. It returns the page's size,
 // and whether offset is the end of the partition.
-func (pp *partitionPusher) readPage(active *activeConfig, offset int64) (bytes int64, atEnd bool) {
+func (pp *partitionPusher) fetchAndQueueRecords(active *activeConfig, offset int64) (bytes int64, atEnd bool) {
 	p, err := pp.pages.getPage(active.activeCtx, active.target, offset, true)
 	if earliest, isTrimmed := earliestOffsetFromTrimError(err); isTrimmed {
-		pp.updateAndSchedule(func() { pp.window.Pass(earliest) })
-		signal(pp.progressMade)
-		pp.w.reportTrimmedRecords(pp.Partition, pp.w.countNewlyTrimmed(pp.Partition, offset, earliest, pp.Done))
+		pp.updateStateAndScheduleRequests(func() { pp.window.Pass(earliest) })
+		notifyNonBlocking(pp.progressMade)
+		pp.w.reportTrimmedRecords(pp.Partition, pp.w.countRecordsLostToRetention(pp.Partition, offset, earliest, pp.Done))
 		return 0, false
 	}
 	if err != nil {
@@ -163,7 +163,7 @@ func (pp *partitionPusher) readPage(active *activeConfig, offset int64) (bytes i
 		return 0, true
 	}
 	seen := listMatchingRecords(active.target, p, offset)
-	pp.updateAndSchedule(func() { pp.readAhead, pp.lastActiveAt = seen, time.Now() })
+	pp.updateStateAndScheduleRequests(func() { pp.readAhead, pp.lastActiveAt = seen, time.Now() })
 
 	pp.w.mu.Lock()
 	defer pp.w.mu.Unlock()
@@ -174,9 +174,9 @@ func (pp *partitionPusher) readPage(active *activeConfig, offset int64) (bytes i
 	return p.bytes, false
 }
 
-// awaitRecordUntilIdle waits for a new record at the end of the partition. It returns false once the pusher has
+// waitForRecordOrIdleTimeout waits for a new record at the end of the partition. It returns false once the pusher has
 // had nothing to do for idleTimeout.
-func (pp *partitionPusher) awaitRecordUntilIdle(ctx context.Context, offset int64) bool {
+func (pp *partitionPusher) waitForRecordOrIdleTimeout(ctx context.Context, offset int64) bool {
 	for ctx.Err() == nil {
 		pp.w.mu.Lock()
 		wait := idleTimeout
@@ -223,7 +223,7 @@ func earliestOffsetFromTrimError(err error) (earliest int64, ok bool) {
 // context has already been cancelled.
 func (pp *partitionPusher) onReadError(active *activeConfig, err error) {
 	if active.activeCtx.Err() == nil {
-		pp.w.reportLogHealth(err)
+		pp.w.reportStorageHealth(err)
 		active.deactivate(errUnreadable)
 	}
 }

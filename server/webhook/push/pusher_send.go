@@ -24,9 +24,9 @@ type sendTask struct {
 	offset int64
 }
 
-// isBreakerOpen reports whether the partition's circuit breaker is open, which limits it to one request per
+// isCircuitBreakerOpen reports whether the partition's circuit breaker is open, which limits it to one request per
 // second. The caller must hold Worker.mu.
-func (pp *partitionPusher) isBreakerOpen() bool { return !pp.inOrder && pp.window.Braked() }
+func (pp *partitionPusher) isCircuitBreakerOpen() bool { return !pp.inOrder && pp.window.Braked() }
 
 // wantsPermit reports whether the partition has a record that could be sent now. Callers need not poll, because
 // onStateChanged runs whenever a blocking condition clears. The caller must hold Worker.mu.
@@ -34,8 +34,8 @@ func (pp *partitionPusher) wantsPermit(now time.Time) bool {
 	switch nextProbeAt := pp.lastStart.Add(breakerRequestInterval); {
 	case !pp.isActive(), !pp.window.Ready(), len(pp.pendingDeadLetters) >= maxPendingDeadLetters:
 	case pp.mayHaveExpired():
-		signal(pp.progressMade)
-	case pp.isBreakerOpen() && now.Before(nextProbeAt):
+		notifyNonBlocking(pp.progressMade)
+	case pp.isCircuitBreakerOpen() && now.Before(nextProbeAt):
 		pp.wakeup.fireNoLaterThan(nextProbeAt)
 	default:
 		return true
@@ -43,13 +43,13 @@ func (pp *partitionPusher) wantsPermit(now time.Time) bool {
 	return false
 }
 
-func (pp *partitionPusher) staysInRunQueue(now time.Time) bool {
+func (pp *partitionPusher) shouldRequeue(now time.Time) bool {
 	pp.inRunQueue = pp.wantsPermit(now)
 	return pp.inRunQueue
 }
 
-func (pp *partitionPusher) tryStart(now time.Time, mayRetry bool) bool {
-	t, ok := pp.takeNextTask(now, mayRetry)
+func (pp *partitionPusher) tryStartRequest(now time.Time, mayRetry bool) bool {
+	t, ok := pp.takeNextSendTask(now, mayRetry)
 	if ok {
 		pp.sendLoops++
 		pp.running.Go(func() { pp.sendLoop(t) })
@@ -57,9 +57,9 @@ func (pp *partitionPusher) tryStart(now time.Time, mayRetry bool) bool {
 	return ok
 }
 
-// takeNextTask picks the partition's next record to send, and acquires a permit for it. The caller must hold
+// takeNextSendTask picks the partition's next record to send, and acquires a permit for it. The caller must hold
 // Worker.mu, and must have checked Worker.mayStartRequest.
-func (pp *partitionPusher) takeNextTask(now time.Time, mayRetry bool) (_ sendTask, ok bool) {
+func (pp *partitionPusher) takeNextSendTask(now time.Time, mayRetry bool) (_ sendTask, ok bool) {
 	for pp.wantsPermit(now) && pp.w.partitionAllowsRequest(pp.Partition) {
 		offset, retry, ok := pp.window.Take(mayRetry)
 		if !ok {
@@ -71,14 +71,14 @@ func (pp *partitionPusher) takeNextTask(now time.Time, mayRetry bool) (_ sendTas
 		if gone {
 			pp.unreportedTrimmed++
 			pp.finishRecord(offset, false)
-			pp.fillWindow()
+			pp.fillInFlightWindow()
 		}
-		if pp.currentReadDemand() != needsNoRecords {
-			signal(pp.wakeReader)
+		if pp.currentFetchUrgency() != needsNoRecords {
+			notifyNonBlocking(pp.wakeReader)
 		}
 		if !gone {
 			pp.lastStart = now
-			return sendTask{pp.w.acquirePermit(now, pp.Partition, retry), pp.config, offset}, true
+			return sendTask{pp.w.acquireRequestPermit(now, pp.Partition, retry), pp.config, offset}, true
 		}
 	}
 	return sendTask{}, false
@@ -89,44 +89,44 @@ func (pp *partitionPusher) takeNextTask(now time.Time, mayRetry bool) (_ sendTas
 // record.
 func (pp *partitionPusher) sendLoop(t sendTask) {
 	began := time.Now()
-	pass, err := pp.w.acquireGlobalPermit(t.config.activeCtx)
+	pass, err := pp.w.acquireGlobalRequestPermit(t.config.activeCtx)
 	defer pass.Leave()
 	if err != nil {
 		pp.postponeRecord(t.offset, began)
-		pp.finishTaskAndTakeNext(t, false, false)
+		pp.finishSendAndTakeNext(t, false, false)
 		return
 	}
 	for more := true; more; {
 		sent := pp.attemptDelivery(t)
-		t, more = pp.finishTaskAndTakeNext(t, sent, time.Since(began) < timeSlice)
+		t, more = pp.finishSendAndTakeNext(t, sent, time.Since(began) < timeSlice)
 	}
 }
 
-// acquireGlobalPermit waits at [Options.Gate], the semaphore that limits requests in flight across all pushes.
-func (w *Worker) acquireGlobalPermit(ctx context.Context) (fair.Pass, error) {
+// acquireGlobalRequestPermit waits at [Options.Gate], the semaphore that limits requests in flight across all pushes.
+func (w *Worker) acquireGlobalRequestPermit(ctx context.Context) (fair.Pass, error) {
 	if w.opts.Gate == nil {
 		return fair.Pass{}, nil
 	}
 	return w.opts.Gate.Enter(ctx, w.opts.TopicID+"/"+w.opts.Consumer, 1)
 }
 
-// finishTaskAndTakeNext releases the permit of a finished task. If mayContinue is set and the limits allow
+// finishSendAndTakeNext releases the permit of a finished task. If mayContinue is set and the limits allow
 // another request, it returns the send loop's next task.
-func (pp *partitionPusher) finishTaskAndTakeNext(t sendTask, sent, mayContinue bool) (next sendTask, ok bool) {
+func (pp *partitionPusher) finishSendAndTakeNext(t sendTask, sent, mayContinue bool) (next sendTask, ok bool) {
 	w := pp.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.releasePermit(t.permit, sent)
+	w.releaseRequestPermit(t.permit, sent)
 	if !sent && pp.lastStart.Equal(t.acquiredAt) {
 		pp.lastStart = time.Time{} // no request was sent, so the circuit breaker need not delay the next one
 	}
 	pp.onStateChanged()
 	if now := time.Now(); mayContinue && pp.inRunQueue {
 		if mayRetry, admitted := w.mayStartRequest(now); admitted {
-			next, ok = pp.takeNextTask(now, mayRetry)
+			next, ok = pp.takeNextSendTask(now, mayRetry)
 		}
 	}
-	w.schedule()
+	w.scheduleRequests()
 	if !ok {
 		pp.sendLoops--
 	}
@@ -143,7 +143,7 @@ func (pp *partitionPusher) attemptDelivery(t sendTask) (sent bool) {
 	if r == nil {
 		return false
 	}
-	request, ok := pp.beginRequest(t)
+	request, ok := pp.tryBeginRequest(t)
 	if !ok {
 		release()
 		return false
@@ -151,7 +151,7 @@ func (pp *partitionPusher) attemptDelivery(t sendTask) (sent bool) {
 	w := pp.w
 	a := w.opts.Client.post(w.requestCtx, t.config.target, &w.opts.Name, r, w.opts.webhookID(r))
 	a.requestNumber = request
-	if deadLetterQueued := pp.endRequest(t, r, &a, release); !deadLetterQueued {
+	if deadLetterQueued := pp.handleDeliveryResult(t, r, &a, release); !deadLetterQueued {
 		release()
 		w.reportAttempt(&a)
 	}
@@ -174,7 +174,7 @@ func (pp *partitionPusher) loadRecord(t sendTask) (_ *Record, release func()) {
 		pp.postponeRecord(t.offset, time.Now())
 		return nil, nil
 	}
-	switch r := p.find(t.offset); {
+	switch r := p.recordAt(t.offset); {
 	case p.end <= t.offset:
 		// The read ended before this offset, as can happen on a lagging Kafka broker. That does not prove that
 		// the record was erased, so try again later.
@@ -198,21 +198,21 @@ func (pp *partitionPusher) postponeRecord(offset int64, until time.Time) {
 	pp.scheduleRetry(offset, until)
 }
 
-// beginRequest makes the final checks before sending, counts the request as in flight, and returns its number.
+// tryBeginRequest makes the final checks before sending, counts the request as in flight, and returns its number.
 // If the backoff, settings, lease or rate limit no longer allow the request, it postpones the record and
 // returns false.
-func (pp *partitionPusher) beginRequest(t sendTask) (request int64, ok bool) {
+func (pp *partitionPusher) tryBeginRequest(t sendTask) (requestNumber int64, ok bool) {
 	w := pp.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
 	until := now
 	// The record may still be in backoff from a failure under an earlier lease.
-	if f := w.findFailure(pp.Partition, t.offset); f != nil {
+	if f := w.findFailingRecord(pp.Partition, t.offset); f != nil {
 		until = later(now, w.toAbsoluteTime(f.retryAt))
 	}
 	if !until.After(now) && t.config == pp.config && pp.isActive() && !pp.mayHaveExpired() {
-		request, ok = w.limiter.admitRequest(now, t.acquiredAt)
+		requestNumber, ok = w.limiter.admitRequest(now, t.acquiredAt)
 	}
 	if ok {
 		pp.inFlight++
@@ -220,13 +220,13 @@ func (pp *partitionPusher) beginRequest(t sendTask) (request int64, ok bool) {
 		pp.window.Postpone(t.offset)
 		pp.scheduleRetry(t.offset, until)
 	}
-	return request, ok
+	return requestNumber, ok
 }
 
-// endRequest handles the result of an attempt: it completes the record, schedules a retry, or queues a dead
+// handleDeliveryResult handles the result of an attempt: it completes the record, schedules a retry, or queues a dead
 // letter. If it returns true, flushDeadLetters will release the record and report the attempt. Otherwise the
 // caller must do both.
-func (pp *partitionPusher) endRequest(t sendTask, r *Record, a *Attempt, release func()) (deadLetterQueued bool) {
+func (pp *partitionPusher) handleDeliveryResult(t sendTask, r *Record, a *Attempt, release func()) (deadLetterQueued bool) {
 	w, target := pp.w, t.config.target
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -237,23 +237,23 @@ func (pp *partitionPusher) endRequest(t sendTask, r *Record, a *Attempt, release
 		a.RetryAt = time.Now()
 		return false
 	}
-	w.recordAttempt(a, w.findFailure(pp.Partition, t.offset), t.retry)
+	w.recordAttempt(a, w.findFailingRecord(pp.Partition, t.offset), t.retry)
 	if a.Delivered() {
 		pp.finishRecord(t.offset, true)
 		return false
 	}
 
 	pp.window.Fail(t.offset)
-	f := w.addFailure(t.config.pushConfig, r, a)
+	f := w.recordDeliveryFailure(t.config.pushConfig, r, a)
 	_, logSkips := w.opts.Log.(recordSkipper)
 	switch {
-	case !pp.decideToGiveUp(target, f, a):
+	case !pp.decideToStopRetrying(target, f, a):
 		pp.scheduleRetry(t.offset, a.RetryAt)
 	case target.Skip && !(logSkips && pp.inOrder):
-		pp.markRecordGivenUp(a)
+		pp.finishUndeliverableRecord(a)
 	default:
 		pp.pendingDeadLetters = append(pp.pendingDeadLetters, &pendingDeadLetter{topic: target.DeadLetterTopic, record: r, release: release, last: *a})
-		signal(pp.deadLettersQueued)
+		notifyNonBlocking(pp.deadLettersQueued)
 		return true
 	}
 	return false

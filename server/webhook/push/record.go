@@ -94,7 +94,7 @@ func NewRecord(stored batch.Record, partition int, offset int64, appendedAt time
 func (n *Name) newDeadLetterRecord(r *Record, last *Attempt) batch.Record {
 	headers := letters.Headers{
 		Topic: n.Topic, Original: letters.Position{Partition: r.Partition, Offset: r.Offset}, Consumer: n.Consumer,
-		Error: last.failureCause(), ID: last.ID, Answer: last.Answer,
+		Error: last.failureCause(), ID: last.ID, ResponseBody: last.Answer,
 	}
 	return headers.Wrap(r.Record)
 }

@@ -17,16 +17,16 @@ type queuedResend struct {
 	waiting   bool
 }
 
-func (r *queuedResend) tryStart(now time.Time, _ bool) bool {
+func (r *queuedResend) tryStartRequest(now time.Time, _ bool) bool {
 	if !r.w.partitionAllowsRequest(r.partition) {
 		return false
 	}
-	r.granted <- r.w.acquirePermit(now, r.partition, false)
+	r.granted <- r.w.acquireRequestPermit(now, r.partition, false)
 	r.waiting = false
 	return true
 }
 
-func (r *queuedResend) staysInRunQueue(time.Time) bool { return r.waiting }
+func (r *queuedResend) shouldRequeue(time.Time) bool { return r.waiting }
 
 // Resend makes one attempt to deliver a record, outside the normal order and without changing the consumer's
 // position. It first waits until the concurrency and rate limits allow another request. An empty id selects the
@@ -58,7 +58,7 @@ func (w *Worker) resend(ctx context.Context, t *Target, partition int, find func
 		return nil, err
 	}
 	defer func() { w.finishResend(p, a) }()
-	pass, err := w.acquireGlobalPermit(ctx)
+	pass, err := w.acquireGlobalRequestPermit(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (w *Worker) awaitPermit(ctx context.Context, partition int, needsTarget boo
 			return permit{}, nil, store.Errorf(store.CodePushPaused, "the push %q of topic %q has been paused or stopped", w.opts.Consumer, w.opts.Topic)
 		}
 		w.runQueue = append(w.runQueue, r)
-		w.schedule()
+		w.scheduleRequests()
 		w.mu.Unlock()
 		select {
 		case granted := <-r.granted:
@@ -108,8 +108,8 @@ func (w *Worker) cancelQueuedResend(r *queuedResend) {
 	if r.waiting {
 		w.runQueue = slices.DeleteFunc(w.runQueue, func(s runnable) bool { return s == r })
 	} else {
-		w.releasePermit(<-r.granted, false)
-		w.schedule()
+		w.releaseRequestPermit(<-r.granted, false)
+		w.scheduleRequests()
 	}
 }
 
@@ -124,6 +124,6 @@ func (w *Worker) finishResend(p permit, a *Attempt) {
 	if a != nil {
 		w.recordAttempt(a, nil, false)
 	}
-	w.releasePermit(p, a != nil)
-	w.schedule()
+	w.releaseRequestPermit(p, a != nil)
+	w.scheduleRequests()
 }

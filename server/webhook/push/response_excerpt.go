@@ -53,7 +53,7 @@ func redactedExcerpt(body string, whole bool, secrets []string) string {
 		body = strings.ReplaceAll(body, secret, redactionMark)
 	}
 	if !whole {
-		body = trimPartialSecret(body, secrets)
+		body = redactTruncatedSecret(body, secrets)
 	}
 	var out strings.Builder
 	for _, c := range body {
@@ -68,8 +68,8 @@ func redactedExcerpt(body string, whole bool, secrets []string) string {
 	return out.String()
 }
 
-// trimPartialSecret redacts a secret that is cut off at the end of a truncated response body.
-func trimPartialSecret(body string, secrets []string) string {
+// redactTruncatedSecret redacts a secret that is cut off at the end of a truncated response body.
+func redactTruncatedSecret(body string, secrets []string) string {
 	for _, secret := range secrets {
 		for n := min(len(secret), len(body)); n >= minSecretLength; n-- {
 			if rest, found := strings.CutSuffix(body, secret[:n]); found {

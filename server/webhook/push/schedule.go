@@ -11,15 +11,15 @@ const sharedPermitPollInterval = 100 * time.Millisecond
 // runnable is an entry in a worker's run queue: a partition with records to send, or a manual resend. Its
 // methods are called with Worker.mu held.
 type runnable interface {
-	// tryStart acquires a permit and starts a request if the entry can send now. It reports whether it did.
-	tryStart(now time.Time, mayRetry bool) bool
-	// staysInRunQueue reports whether the entry still wants a permit. The caller must enqueue the entry if, and
+	// tryStartRequest acquires a permit and starts a request if the entry can send now. It reports whether it did.
+	tryStartRequest(now time.Time, mayRetry bool) bool
+	// shouldRequeue reports whether the entry still wants a permit. The caller must enqueue the entry if, and
 	// only if, the result is true.
-	staysInRunQueue(now time.Time) bool
+	shouldRequeue(now time.Time) bool
 }
 
-// schedule hands out free permits round-robin to the entries in the run queue. The caller must hold w.mu.
-func (w *Worker) schedule() {
+// scheduleRequests hands out free permits round-robin to the entries in the run queue. The caller must hold w.mu.
+func (w *Worker) scheduleRequests() {
 	now := time.Now()
 	for declined := 0; declined < len(w.runQueue); {
 		mayRetry, ok := w.mayStartRequest(now)
@@ -28,8 +28,8 @@ func (w *Worker) schedule() {
 		}
 		s := w.runQueue[0]
 		w.runQueue[0], w.runQueue = nil, w.runQueue[1:]
-		started := s.tryStart(now, mayRetry)
-		stays := s.staysInRunQueue(now)
+		started := s.tryStartRequest(now, mayRetry)
+		stays := s.shouldRequeue(now)
 		if stays {
 			w.runQueue = append(w.runQueue, s)
 		}
@@ -65,19 +65,19 @@ type permit struct {
 	acquiredAt time.Time
 }
 
-// acquirePermit takes a permit, and counts it against the limits of the push, the server and the partition. The
+// acquireRequestPermit takes a permit, and counts it against the limits of the push, the server and the partition. The
 // caller must hold w.mu, and must have checked mayStartRequest.
-func (w *Worker) acquirePermit(now time.Time, partition int, retry bool) permit {
-	w.limiter.acquirePermit(now, retry)
+func (w *Worker) acquireRequestPermit(now time.Time, partition int, retry bool) permit {
+	w.limiter.acquireRequestPermit(now, retry)
 	w.opts.Client.limits.permits.Add(1)
 	w.permitsByPartition[partition]++
 	return permit{partition, retry, now}
 }
 
-// releasePermit frees a permit. sent says whether it was used for a request. The caller must hold w.mu, and
+// releaseRequestPermit frees a permit. sent says whether it was used for a request. The caller must hold w.mu, and
 // call schedule afterwards.
-func (w *Worker) releasePermit(p permit, sent bool) {
-	w.limiter.releasePermit(p.retry, sent)
+func (w *Worker) releaseRequestPermit(p permit, sent bool) {
+	w.limiter.releaseRequestPermit(p.retry, sent)
 	w.opts.Client.limits.permits.Add(-1)
 	w.permitsByPartition[p.partition]--
 }

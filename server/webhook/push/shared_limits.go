@@ -19,8 +19,8 @@ const (
 	failureBytes     = 200
 )
 
-// sharedLimits tracks the request permits and memory used by all pushes that share a [Client].
-type sharedLimits struct {
+// serverWideLimits tracks the request permits and memory used by all pushes that share a [Client].
+type serverWideLimits struct {
 	maxPermits, maxMemory int64
 	permits, memory       atomic.Int64
 }
@@ -29,12 +29,12 @@ type sharedLimits struct {
 // permits until the timeout, so the last quarter of all permits is reserved for pushes that hold few, and the
 // last eighth for pushes that hold none. A push with no permits is never denied here, but may still have to
 // wait at [Options.Gate].
-func (s *sharedLimits) hasPermit(heldByPush int) bool {
+func (s *serverWideLimits) hasPermit(heldByPush int) bool {
 	left := s.maxPermits - s.permits.Load()
 	return heldByPush == 0 || left > s.maxPermits/4 || heldByPush < modestPermits && left > s.maxPermits/8
 }
 
-// hasMemory reports whether a push that already uses usedByPush bytes may grow its in-flight windows.
-func (s *sharedLimits) hasMemory(usedByPush int64) bool {
+// hasFreeMemory reports whether a push that already uses usedByPush bytes may grow its in-flight windows.
+func (s *serverWideLimits) hasFreeMemory(usedByPush int64) bool {
 	return fair.HasRoom(s.maxMemory, s.memory.Load(), usedByPush)
 }

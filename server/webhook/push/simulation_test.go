@@ -135,7 +135,7 @@ func (s *simulation) start() {
 
 func (s *simulation) send(offset int64, retry bool) {
 	now, a := dawn.Add(s.now), &Attempt{Offset: offset}
-	s.limit.acquirePermit(now, retry)
+	s.limit.acquireRequestPermit(now, retry)
 	a.requestNumber, _ = s.limit.admitRequest(now, now)
 	a.Status, a.Duration = s.target(s.now, &s.records[offset])
 	if a.Duration >= simTimeout {
@@ -149,7 +149,7 @@ func (s *simulation) end(a *Attempt, retry bool) {
 	r := &s.records[a.Offset]
 	s.statuses[a.Status]++
 	s.limit.recordAttempt(dawn.Add(s.now), a, r.past)
-	s.limit.releasePermit(retry, true)
+	s.limit.releaseRequestPermit(retry, true)
 	if a.Delivered() {
 		r.done = s.now
 		s.window.Finish(a.Offset, true)

@@ -24,7 +24,7 @@ const (
 var custom = &Preset{
 	Name: "hmac",
 	configure: func(p *Preset, o Options) error {
-		c := customHMAC{
+		c := customHMACConfig{
 			header: o.Header, prefix: o.Prefix,
 			encoding: map[string]signatureEncoding{"": hexEncoding, "hex": hexEncoding, "base64": base64Encoding}[o.Encoding],
 			hash:     map[string]func() hash.Hash{"": sha256.New, "sha256": sha256.New, "sha1": sha1.New, "sha512": sha512.New}[o.Hash],
@@ -45,9 +45,9 @@ var custom = &Preset{
 	},
 }
 
-// customHMAC is the parsed configuration of the generic "hmac" preset: which header holds the signature, and
+// customHMACConfig is the parsed configuration of the generic "hmac" preset: which header holds the signature, and
 // how the signature is computed.
-type customHMAC struct {
+type customHMACConfig struct {
 	header, prefix string
 	encoding       signatureEncoding
 	hash           func() hash.Hash
@@ -57,7 +57,7 @@ type customHMAC struct {
 	timeHeader, timePart string
 }
 
-func (c *customHMAC) parsePayloadTemplate(signed, timestampFrom string) error {
+func (c *customHMACConfig) parsePayloadTemplate(signed, timestampFrom string) error {
 	timed := strings.Contains(signed, timestampPlaceholder)
 	kind, name, _ := strings.Cut(timestampFrom, ":")
 	switch {
@@ -77,7 +77,7 @@ func (c *customHMAC) parsePayloadTemplate(signed, timestampFrom string) error {
 	return nil
 }
 
-func (c *customHMAC) parseSignatures(r *Request) (p requestSignatures, err error) {
+func (c *customHMACConfig) parseSignatures(r *Request) (p requestSignatures, err error) {
 	p = requestSignatures{hash: c.hash, flexibleTimeFormat: true}
 	fields := r.Header.Values(c.header)
 	switch {
@@ -93,7 +93,7 @@ func (c *customHMAC) parseSignatures(r *Request) (p requestSignatures, err error
 	return p, err
 }
 
-func (c *customHMAC) findTimestamp(fields []string) (string, error) {
+func (c *customHMACConfig) findTimestamp(fields []string) (string, error) {
 	for _, field := range fields {
 		if at, ok := strings.CutPrefix(strings.TrimSpace(field), c.timePart+"="); ok && at != "" {
 			return at, nil

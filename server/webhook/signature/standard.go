@@ -19,20 +19,20 @@ var standard = &Preset{
 		"Svix-Id": "Webhook-Id", "Svix-Timestamp": "Webhook-Timestamp", "Svix-Signature": "Webhook-Signature",
 		"Svix-Challenge": "Webhook-Challenge",
 	},
-	decodeSecret: decodeStandardSecret,
+	decodeSecret: decodeStandardWebhookSecret,
 	parseSignatures: func(r *Request) (requestSignatures, error) {
 		id, noID := requireSingleHeader(r.Header, "webhook-id")
 		seconds, noTime := requireSingleHeader(r.Header, "webhook-timestamp")
 		fields := strings.Fields(strings.Join(r.Header["Webhook-Signature"], " "))
 		return requestSignatures{
 			hash: sha256.New, signatures: decodeSignatures(fields, "v1,", base64.StdEncoding.DecodeString),
-			payloads: []signedPayload{standardSignedPayload(id, seconds, r.Body)}, signedAt: seconds,
+			payloads: []signedPayload{standardWebhookPayload(id, seconds, r.Body)}, signedAt: seconds,
 		}, cmp.Or(noID, noTime)
 	},
 	sign: func(h http.Header, keys [][]byte, id, seconds string, body []byte) {
 		var signatures []string
 		for _, key := range keys {
-			signatures = append(signatures, computeStandardSignature(standardSignedPayload(id, seconds, body), key))
+			signatures = append(signatures, signStandardWebhook(standardWebhookPayload(id, seconds, body), key))
 		}
 		h.Set("Webhook-Id", id)
 		h.Set("Webhook-Timestamp", seconds)
@@ -48,14 +48,14 @@ var standard = &Preset{
 		derived := signedPayload{head: "wev-v1"}.computeHMAC(sha256.New, key)
 		return &Reply{
 			Status: http.StatusNoContent,
-			Header: http.Header{"Webhook-Challenge-Response": {computeStandardSignature(signedPayload{head: challenge}, derived)}},
+			Header: http.Header{"Webhook-Challenge-Response": {signStandardWebhook(signedPayload{head: challenge}, derived)}},
 		}
 	},
 }
 
-// decodeStandardSecret decodes a base64 Standard Webhooks secret into the HMAC key. The "whsec_" prefix is
+// decodeStandardWebhookSecret decodes a base64 Standard Webhooks secret into the HMAC key. The "whsec_" prefix is
 // optional, as in the reference libraries. A leading "v1,", which Supabase displays, is ignored.
-func decodeStandardSecret(secret string) ([]byte, error) {
+func decodeStandardWebhookSecret(secret string) ([]byte, error) {
 	const minKeyBytes = 24 // the minimum key length in the Standard Webhooks specification
 	encoded, prefixed := strings.CutPrefix(strings.TrimPrefix(secret, "v1,"), "whsec_")
 	key, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "="))
@@ -68,10 +68,10 @@ func decodeStandardSecret(secret string) ([]byte, error) {
 	return key, nil
 }
 
-func standardSignedPayload(id, seconds string, body []byte) signedPayload {
+func standardWebhookPayload(id, seconds string, body []byte) signedPayload {
 	return signedPayload{head: id + "." + seconds + ".", body: body}
 }
 
-func computeStandardSignature(t signedPayload, key []byte) string {
+func signStandardWebhook(t signedPayload, key []byte) string {
 	return "v1," + base64.StdEncoding.EncodeToString(t.computeHMAC(sha256.New, key))
 }

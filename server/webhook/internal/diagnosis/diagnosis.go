@@ -21,18 +21,18 @@ type Push struct {
 	Rate               float64 // configured limit in requests per second; 0 means unlimited
 	MaxAttempts        int     // failures before a record is dead-lettered; 0 if there is no dead-letter topic
 
-	// Accepts is the number of requests per second that the target accepts, and Takes is their mean latency.
+	// AcceptedPerSecond is the number of requests per second that the target accepts, and MeanLatency is their mean latency.
 	// Zero means unknown.
-	Accepts      float64
-	Takes        time.Duration
-	LastAccepted time.Time // zero if the target has accepted no request since the server started
-	LastFailure  Failure
-	LastOverload Failure // the latest failed attempt that made the push slow down
+	AcceptedPerSecond float64
+	MeanLatency       time.Duration
+	LastAccepted      time.Time // zero if the target has accepted no request since the server started
+	LastFailure       Failure
+	LastOverload      Failure // the latest failed attempt that made the push slow down
 
-	Overloaded bool // the push recently slowed down because the target rejected requests
-	AtRate     bool // records are ready to send, and only the configured rate limit delays them
-	Starved    bool // there is spare concurrency, but every pending record waits for an earlier one with its key
-	Braked     bool
+	Overloaded         bool // the push recently slowed down because the target rejected requests
+	AtRateLimit        bool // records are ready to send, and only the configured rate limit delays them
+	Starved            bool // there is spare concurrency, but every pending record waits for an earlier one with its key
+	CircuitBreakerOpen bool
 
 	Failing     int     // number of records that are waiting for a retry
 	FailedSince int     // number of distinct records that have failed since LastAccepted
@@ -60,9 +60,9 @@ type Record struct {
 	Since     time.Time
 	Last      Failure
 
-	WillGiveUp    bool // the record will be dead-lettered if it keeps failing in the same way
-	LetterRefused bool
-	BehindOpen    bool // an earlier record is still undelivered, so seeking past this record would skip both
+	WillDeadLetter        bool // the record will be dead-lettered if it keeps failing in the same way
+	DeadLetterWriteFailed bool
+	HasEarlierUndelivered bool // an earlier record is still undelivered, so seeking past this record would skip both
 }
 
 // Window describes a partition whose in-flight window is full, so the push cannot start on later records.
@@ -90,8 +90,8 @@ type Verdict struct {
 // first.
 func (p *Push) Diagnose() Verdict {
 	switch {
-	case p.Record != nil && p.Record.LetterRefused:
-		return p.explainRejectedDeadLetter()
+	case p.Record != nil && p.Record.DeadLetterWriteFailed:
+		return p.explainDeadLetterWriteFailure()
 	case p.targetFailsAllRecords() && p.LastFailure.Status == http.StatusTooManyRequests:
 		return p.explainOverloadedTarget(p.LastFailure)
 	case p.targetFailsAllRecords():
@@ -101,12 +101,12 @@ func (p *Push) Diagnose() Verdict {
 	case p.isSerial() && p.Record != nil && p.Record.Last.Status == http.StatusTooManyRequests:
 		return p.explainOverloadedTarget(p.Record.Last)
 	case p.Full != nil && (p.Starved || p.Record != nil):
-		return p.explainFullWindow()
+		return p.explainFullInFlightWindow()
 	case p.Record != nil:
 		return p.explainFailingRecords()
 	case p.Limit < p.Concurrency:
 		return p.explainOverloadedTarget(p.LastOverload)
-	case p.AtRate:
+	case p.AtRateLimit:
 		return p.explainRateLimitReached()
 	}
 	if p.Starved && !p.isSerial() {
@@ -143,7 +143,7 @@ func (p *Push) targetFailsAllRecords() bool {
 			return true
 		}
 	}
-	return several && (p.Braked || !p.targetAcceptsOtherRecords())
+	return several && (p.CircuitBreakerOpen || !p.targetAcceptsOtherRecords())
 }
 
 // newVerdict builds a Verdict from a cause, a reason and sentences of advice. Its Key is the first of keys, if

@@ -23,7 +23,7 @@ func (p *Push) explainFailingTarget() Verdict {
 	return newVerdict(openapi.CauseTargetFails, nil,
 		fmt.Sprintf("Its target has accepted nothing %s. The last attempt failed at %s: %s.", since, codec.FormatTime(p.LastFailure.At), p.LastFailure.Result),
 		"Get the target working again, and check the push's URL and secrets. The push keeps trying, and goes on by itself.",
-		textIf(p.Braked, "Until an attempt succeeds, it makes only one a second."),
+		textIf(p.CircuitBreakerOpen, "Until an attempt succeeds, it makes only one a second."),
 		textIf(p.Full != nil, "Its window is full, so it tries no later records."),
 		fmt.Sprintf("To retry at once, run %s.", p.formatCLICommand("push resume")),
 		textIf(p.MaxAttempts > 0 && p.LastFailure.Counts, fmt.Sprintf("Meanwhile, each record that fails %s becomes a dead letter, unless you run %s.",
@@ -35,8 +35,8 @@ func (p *Push) explainFailingTarget() Verdict {
 // the real limit, because the push slows down after each rejection.
 func (p *Push) explainOverloadedTarget(last Failure) Verdict {
 	reason, start := "Its target is overloaded or limits the rate, and accepts nothing at the moment.", ""
-	if p.Accepts > 0 {
-		words, flag := formatRate(p.Accepts)
+	if p.AcceptedPerSecond > 0 {
+		words, flag := formatRate(p.AcceptedPerSecond)
 		reason = fmt.Sprintf("Its target is overloaded or limits the rate: at the moment it accepts about %s.", words)
 		start = fmt.Sprintf("If you do not know it, start with %s, and raise that while nothing is refused.", p.formatCLICommand("push update", "--rate", flag))
 	}
@@ -47,7 +47,7 @@ func (p *Push) explainOverloadedTarget(last Failure) Verdict {
 		"Give the push the target's limit as its --rate, so that it spaces its requests evenly.", start, "A higher --concurrency will not help.")
 }
 
-func (p *Push) explainFullWindow() Verdict {
+func (p *Push) explainFullInFlightWindow() Verdict {
 	keys := p.Full.Busiest()
 	reason := fmt.Sprintf("Its window for partition %d is full, with %s.", p.Full.Partition, pluralize(p.Full.Records, "waiting record"))
 	if len(keys) > 0 {
@@ -90,7 +90,7 @@ const (
 		"or, if their order does not matter, let the sender give them finer keys."
 )
 
-func (p *Push) explainRejectedDeadLetter() Verdict {
+func (p *Push) explainDeadLetterWriteFailure() Verdict {
 	return Verdict{Reason: p.Record.describeFailures(), Advice: fmt.Sprintf("Check that the dead-letter topic exists and takes records. Then run %s to retry at once.", p.formatCLICommand("push resume"))}
 }
 
@@ -101,16 +101,16 @@ func (p *Push) failingRecordAdvice() string {
 	fix := fmt.Sprintf("Fix the target, and run %s to retry at once.", p.formatCLICommand("push resume"))
 	failures := pluralize(p.MaxAttempts, "such failure")
 	switch {
-	case r.WillGiveUp && r.Last.Counts:
+	case r.WillDeadLetter && r.Last.Counts:
 		return joinSentences(fix, fmt.Sprintf("Otherwise the record becomes a dead letter after %s, and you can resend it later.", failures))
-	case r.WillGiveUp:
+	case r.WillDeadLetter:
 		return joinSentences(fix, fmt.Sprintf("The push puts the record aside only after %s with other records accepted in between.", failures))
 	}
 	letters := "The push never puts a record aside for such a failure."
 	if p.MaxAttempts == 0 {
 		letters = textIf(r.Last.Counts, fmt.Sprintf("Or let the push put such records aside in a dead-letter topic, with %s.", p.formatCLICommand("push update", "--dead-letter-topic TOPIC")))
 	}
-	return joinSentences(fix, letters, textIf(!r.BehindOpen, fmt.Sprintf(
+	return joinSentences(fix, letters, textIf(!r.HasEarlierUndelivered, fmt.Sprintf(
 		"As a last resort, skip the record with %s. That leaves no copy to resend later.",
 		p.formatCLICommand("consumers seek", fmt.Sprintf("--partition %d --to %d", r.Partition, r.Offset+1)))))
 }
@@ -139,7 +139,7 @@ func (p *Push) explainLowThroughput() Verdict {
 }
 
 func (p *Push) describeTargetLatency() string {
-	return textIf(p.Takes > 0, fmt.Sprintf("The target takes about %s ms for each record.", status.Grouped(max(1, int64(p.Takes/time.Millisecond)))))
+	return textIf(p.MeanLatency > 0, fmt.Sprintf("The target takes about %s ms for each record.", status.Grouped(max(1, int64(p.MeanLatency/time.Millisecond)))))
 }
 
 func (p *Push) formatCLICommand(name string, flags ...string) string {

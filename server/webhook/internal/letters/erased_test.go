@@ -5,25 +5,25 @@ import "testing"
 func TestNotesOfErasuresAreExactUntilTheyAreTooMany(t *testing.T) {
 	t.Parallel()
 	d := newDeadTopic(t, 1)
-	d.add(0, "c", 0, 2*maxErasedRuns+2)
+	d.add(0, "c", 0, 2*maxErasedRanges+2)
 	var even []Position
-	for n := range int64(maxErasedRuns + 1) {
+	for n := range int64(maxErasedRanges + 1) {
 		even = append(even, Position{Offset: 2 * n})
 	}
-	erased := func(marks *Marks, offset int64) bool {
-		box := d.mailbox(marks)
-		l, _ := box.Find(Position{Offset: offset})
-		return box.RecordErased(l)
+	erased := func(states *States, offset int64) bool {
+		view := d.consumerView(states)
+		l, _ := view.Find(Position{Offset: offset})
+		return view.RecordErased(l)
 	}
-	marks := d.mailbox(nil).NoteErased(even[1:])
-	if erased(marks, 0) || !erased(marks, 2) || erased(marks, 3) {
-		t.Errorf("the first runs are %v", marks.Erased[0][:2])
+	states := d.consumerView(nil).FlagErased(even[1:])
+	if erased(states, 0) || !erased(states, 2) || erased(states, 3) {
+		t.Errorf("the first runs are %v", states.Erased[0][:2])
 	}
-	if again := d.mailbox(marks).NoteErased([]Position{{Offset: 2}, {Partition: 7}}); again != nil {
+	if again := d.consumerView(states).FlagErased([]Position{{Offset: 2}, {Partition: 7}}); again != nil {
 		t.Error("the marks would be written again, although nothing is new")
 	}
-	marks = d.mailbox(marks).NoteErased(even[:1])
-	if len(marks.Erased[0]) != 1 || !erased(marks, 0) || !erased(marks, 2*maxErasedRuns) || erased(marks, 2*maxErasedRuns+1) {
-		t.Errorf("%d runs, the first is %v", len(marks.Erased[0]), marks.Erased[0][0])
+	states = d.consumerView(states).FlagErased(even[:1])
+	if len(states.Erased[0]) != 1 || !erased(states, 0) || !erased(states, 2*maxErasedRanges) || erased(states, 2*maxErasedRanges+1) {
+		t.Errorf("%d runs, the first is %v", len(states.Erased[0]), states.Erased[0][0])
 	}
 }

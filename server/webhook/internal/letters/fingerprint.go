@@ -30,13 +30,13 @@ func fingerprintRecord(r *batch.Record) recordFingerprint {
 	return recordFingerprint{keyHash: maphash.Bytes(fingerprintSeed, r.Key), valueHash: maphash.Bytes(fingerprintSeed, r.Value), copied: r.Timestamp != batch.NoTimestamp}
 }
 
-// StandsFor reports whether the dead letter was created from r, the record that is now stored at the dead
+// MatchesRecord reports whether the dead letter was created from r, the record that is now stored at the dead
 // letter's original offset.
 //
-// r is nil if that offset has been erased or trimmed. StandsFor then returns true unless the dead letter was
+// r is nil if that offset has been erased or trimmed. MatchesRecord then returns true unless the dead letter was
 // copied from another server. Its record may have been erased on that server, and this server would have no way
 // to know.
-func (l *Letter) StandsFor(r *batch.Record) bool {
+func (l *DeadLetter) MatchesRecord(r *batch.Record) bool {
 	return newOriginalRecordMatcher(l.Topic, r).matchesDeadLetter(l)
 }
 
@@ -59,7 +59,7 @@ func newOriginalRecordMatcher(topic string, r *batch.Record) *originalRecordMatc
 	return c
 }
 
-func (m *originalRecordMatcher) matchesDeadLetter(l *Letter) bool {
+func (m *originalRecordMatcher) matchesDeadLetter(l *DeadLetter) bool {
 	switch {
 	case !m.stored:
 		return !l.fingerprint.copied
@@ -77,7 +77,7 @@ func (m *originalRecordMatcher) matchesDeadLetter(l *Letter) bool {
 
 // matchesFingerprint reports whether a record's key and value match the copy in the dead letter. Parts that
 // were omitted from the dead letter are not compared.
-func (l *Letter) matchesFingerprint(f recordFingerprint) bool {
+func (l *DeadLetter) matchesFingerprint(f recordFingerprint) bool {
 	if !l.Omitted {
 		return l.fingerprint.keyHash == f.keyHash && l.fingerprint.valueHash == f.valueHash
 	}
@@ -88,37 +88,37 @@ func (l *Letter) matchesFingerprint(f recordFingerprint) bool {
 
 // matchesKeyFilter reports whether the dead letter has the given record key. An empty key matches every dead
 // letter.
-func (l *Letter) matchesKeyFilter(key string) bool {
+func (l *DeadLetter) matchesKeyFilter(key string) bool {
 	return key == "" || l.fingerprint.keyHash == maphash.String(fingerprintSeed, key)
 }
 
 // KeyHash returns a hash of the dead letter's record key, and whether there is a key at all. The hash is stable
 // only within one process.
-func (l *Letter) KeyHash() (hash uint64, hasKey bool) {
+func (l *DeadLetter) KeyHash() (hash uint64, hasKey bool) {
 	return l.fingerprint.keyHash, l.fingerprint.keyHash != emptyKeyHash
 }
 
-// mayHaveSameOriginal reports whether two dead letters that refer to the same offset also have matching
+// mayBeFromSameRecord reports whether two dead letters that refer to the same offset also have matching
 // content, and so may have been created from the same record.
-func (l *Letter) mayHaveSameOriginal(other *Letter) bool {
+func (l *DeadLetter) mayBeFromSameRecord(other *DeadLetter) bool {
 	return l.matchesFingerprint(other.fingerprint) || other.matchesFingerprint(l.fingerprint)
 }
 
-// Verdict is a cached result of [Letter.StandsFor]: whether a dead letter matches the record at its original
+// MatchResult is a cached result of [DeadLetter.MatchesRecord]: whether a dead letter matches the record at its original
 // offset. It stays valid for as long as the record's topic exists.
-type Verdict struct {
-	TopicID   string
-	StandsFor bool
+type MatchResult struct {
+	TopicID       string
+	MatchesRecord bool
 }
 
-// Remember caches whether the dead letter matches its original record, so that listing dead letters does not
+// CacheMatch caches whether the dead letter matches its original record, so that listing dead letters does not
 // have to read the original records every time.
-func (l *Letter) Remember(v *Verdict) { l.cachedVerdict.Store(v) }
+func (l *DeadLetter) CacheMatch(v *MatchResult) { l.cachedMatch.Store(v) }
 
-// Remembered returns the comparison result that [Letter.Remember] cached for the given topic ID, or nil if
+// CachedMatch returns the comparison result that [DeadLetter.CacheMatch] cached for the given topic ID, or nil if
 // there is none.
-func (l *Letter) Remembered(topicID string) *Verdict {
-	if v := l.cachedVerdict.Load(); v != nil && v.TopicID == topicID {
+func (l *DeadLetter) CachedMatch(topicID string) *MatchResult {
+	if v := l.cachedMatch.Load(); v != nil && v.TopicID == topicID {
 		return v
 	}
 	return nil

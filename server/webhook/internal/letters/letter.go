@@ -2,8 +2,8 @@
 // nor dismissed.
 //
 // A dead letter is an ordinary record whose headers refer to the original record that a consumer gave up on. An
-// [Index] keeps those headers in memory for one dead-letter topic. [Marks] record which dead letters a consumer
-// has closed, and are the only state that is stored besides the dead letters. A [Mailbox] combines the index
+// [Index] keeps those headers in memory for one dead-letter topic. [States] record which dead letters a consumer
+// has closed, and are the only state that is stored besides the dead letters. A [ConsumerView] combines the index
 // and the marks into one consumer's view.
 //
 // Start reading at letter.go for the format, and then mailbox.go.
@@ -56,9 +56,9 @@ type Headers struct {
 	Original Position // partition and offset of the original record
 	Error    string
 	// Consumer is the consumer that gave up on the record. It is empty in older dead letters, such as those of
-	// release 0.3. ID is the webhook-id that a push sent, and Answer is the start of the target's response
+	// release 0.3. ID is the webhook-id that a push sent, and ResponseBody is the start of the target's response
 	// body. Client workers and release 0.3 set neither of the two.
-	Consumer, ID, Answer string
+	Consumer, ID, ResponseBody string
 	// Omitted is true if the record's value and headers were left out because the dead letter would have been
 	// too large.
 	Omitted bool
@@ -73,8 +73,8 @@ func (h *Headers) Wrap(r batch.Record) batch.Record {
 		{Name: headerConsumer, Value: h.Consumer},
 		{Name: headerID, Value: h.ID},
 	}
-	if h.Answer != "" {
-		added = append(added, batch.Header{Name: headerAnswer, Value: h.Answer})
+	if h.ResponseBody != "" {
+		added = append(added, batch.Header{Name: headerAnswer, Value: h.ResponseBody})
 	}
 	own := Unwrap(r).Headers // strip old dead-letter headers, in case r is itself a dead letter
 	r.Headers = append(own[:min(len(own), store.MaxHeaders-len(added))], added...)
@@ -112,7 +112,7 @@ func Parse(headers []batch.Header) (h Headers, ok bool) {
 		case headerID:
 			h.ID = header.Value
 		case headerAnswer:
-			h.Answer = header.Value
+			h.ResponseBody = header.Value
 		case headerOmitted:
 			h.Omitted = header.Value == "true"
 		}
@@ -132,20 +132,20 @@ func parseOriginHeader(text string) (topic string, p Position, ok bool) {
 	return topic, Position{Partition: int(partition), Offset: int64(offset)}, true
 }
 
-// Letter is the index entry for a stored dead letter, and holds its metadata but not its value. It is
+// DeadLetter is the index entry for a stored dead letter, and holds its metadata but not its value. It is
 // immutable, except for the cached result of comparing it with the original record.
-type Letter struct {
+type DeadLetter struct {
 	Headers
 	Stored Position // partition and offset in the dead-letter topic
 	AtMs   int64    // append time of the dead letter, in Unix milliseconds
 
-	fingerprint   recordFingerprint
-	cachedVerdict atomic.Pointer[Verdict]
+	fingerprint recordFingerprint
+	cachedMatch atomic.Pointer[MatchResult]
 }
 
-// compareLetters orders dead letters by the partition and offset of their original records, and then newest
+// compareDeadLetters orders dead letters by the partition and offset of their original records, and then newest
 // first.
-func compareLetters(a, b *Letter) int {
+func compareDeadLetters(a, b *DeadLetter) int {
 	if order := a.Original.Compare(b.Original); order != 0 {
 		return order
 	}

@@ -15,10 +15,10 @@ import (
 
 // deadTopic is the topic dead in an engine of its own, with an index.
 type deadTopic struct {
-	t      *testing.T
-	engine *memory.Store
-	source *Source
-	index  *Index
+	t       *testing.T
+	engine  *memory.Store
+	factory *IndexFactory
+	index   *Index
 }
 
 const testMemory = 64 << 20
@@ -31,8 +31,8 @@ func newDeadTopic(t *testing.T, partitions int) *deadTopic {
 	if _, err := engine.CreateTopic(t.Context(), "dead", partitions, config); err != nil {
 		t.Fatal(err)
 	}
-	source := NewSource(engine, testMemory)
-	return &deadTopic{t: t, engine: engine, source: source, index: source.NewIndex("dead", "anna")}
+	factory := NewIndexFactory(engine, testMemory)
+	return &deadTopic{t: t, engine: engine, factory: factory, index: factory.NewIndex("dead", "anna")}
 }
 
 // add stores a consumer's letters for some records of the topic t, and returns the offset of the last letter.
@@ -57,23 +57,23 @@ func (d *deadTopic) trim(partition int, before int64) {
 	}
 }
 
-func (d *deadTopic) mailbox(marks *Marks) Mailbox {
-	return d.index.CatchUp(d.t.Context()).Mailbox(Owner{Topic: "t", Consumer: "c"}, marks)
+func (d *deadTopic) consumerView(states *States) ConsumerView {
+	return d.index.CatchUp(d.t.Context()).ConsumerView(Owner{Topic: "t", Consumer: "c"}, states)
 }
 
-func (d *deadTopic) close(marks *Marks, record int64, mark Mark) *Marks {
-	box := d.mailbox(marks)
-	l, _ := box.Find(Position{Offset: record})
-	return box.Close(l, mark)
+func (d *deadTopic) close(states *States, record int64, state State) *States {
+	view := d.consumerView(states)
+	l, _ := view.Find(Position{Offset: record})
+	return view.Resolve(l, state)
 }
 
-func storedAndParsed(t *testing.T, m *Marks) *Marks {
+func storedAndParsed(t *testing.T, m *States) *States {
 	t.Helper()
 	text, err := json.Marshal(m)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return ParseMarks(text)
+	return ParseStates(text)
 }
 
 // TestMailboxAgainstAModel adds, marks and trims letters at random, and compares with a map of each record's newest letter.
@@ -82,11 +82,11 @@ func TestMailboxAgainstAModel(t *testing.T) {
 	const records, partitions = 30, 2
 	type newest struct {
 		offset int64
-		mark   Mark
+		state  State
 	}
 	for seed := range uint64(20) {
 		r, d := rand.New(rand.NewPCG(seed, 0)), newDeadTopic(t, partitions)
-		model, marks := map[int64]newest{}, &Marks{}
+		model, states := map[int64]newest{}, &States{}
 		for step := range 200 {
 			record := r.Int64N(records)
 			partition := int(record % partitions)
@@ -98,8 +98,8 @@ func TestMailboxAgainstAModel(t *testing.T) {
 				d.add(partition, "other", record, 1)
 			case !exists:
 			case action < 19:
-				letter.mark = []Mark{Resent, Dismissed}[action%2]
-				model[record], marks = letter, storedAndParsed(t, d.close(marks, record, letter.mark))
+				letter.state = []State{Resent, Dismissed}[action%2]
+				model[record], states = letter, storedAndParsed(t, d.close(states, record, letter.state))
 			default:
 				d.trim(partition, letter.offset)
 				for other, l := range model {
@@ -108,41 +108,41 @@ func TestMailboxAgainstAModel(t *testing.T) {
 					}
 				}
 			}
-			box := d.mailbox(marks)
-			var open []*Letter
+			view := d.consumerView(states)
+			var open []*DeadLetter
 			for record := range int64(records) {
-				l, mark := box.Find(Position{Offset: record})
-				if want, exists := model[record]; (l != nil) != exists || exists && (newest{l.Stored.Offset, mark}) != want {
-					t.Fatalf("seed %d, step %d: record %d has %+v with the mark %d, want %+v", seed, step, record, l, mark, want)
+				l, state := view.Find(Position{Offset: record})
+				if want, exists := model[record]; (l != nil) != exists || exists && (newest{l.Stored.Offset, state}) != want {
+					t.Fatalf("seed %d, step %d: record %d has %+v with the mark %d, want %+v", seed, step, record, l, state, want)
 				}
-				if l != nil && mark == Open {
+				if l != nil && state == Unresolved {
 					open = append(open, l)
 				}
 			}
-			if got := slices.Collect(box.Open(Position{})); !slices.Equal(got, open) {
+			if got := slices.Collect(view.Unresolved(Position{})); !slices.Equal(got, open) {
 				t.Fatalf("seed %d, step %d: %d letters are listed, and %d are open", seed, step, len(got), len(open))
 			}
 		}
-		if d.index.Close(); d.source.memory.used != 0 || len(d.source.memory.callers) > 0 {
-			t.Fatalf("seed %d: %d bytes were not given back", seed, d.source.memory.used)
+		if d.index.Close(); d.factory.memory.used != 0 || len(d.factory.memory.usageByPrincipal) > 0 {
+			t.Fatalf("seed %d: %d bytes were not given back", seed, d.factory.memory.used)
 		}
 	}
 }
 
 func TestRunsReachAcrossTheLettersOfOthers(t *testing.T) {
 	t.Parallel()
-	d, marks := newDeadTopic(t, 1), &Marks{}
+	d, states := newDeadTopic(t, 1), &States{}
 	for record := range int64(10) {
 		d.add(0, "c", record, 1)
 		d.add(0, "other", record, 1)
-		marks = d.close(marks, record, Resent)
+		states = d.close(states, record, Resent)
 	}
 	d.add(0, "c", 10, 1)
-	if got := fmt.Sprint(marks.Runs); got != "map[0:[{0 18 1}]]" {
+	if got := fmt.Sprint(states.Resolved); got != "map[0:[{0 18 1}]]" {
 		t.Errorf("runs %s", got)
 	}
 	d.trim(0, 19)
-	if got := fmt.Sprint(d.close(marks, 10, Dismissed).Runs); got != "map[0:[{20 20 2}]]" {
+	if got := fmt.Sprint(d.close(states, 10, Dismissed).Resolved); got != "map[0:[{20 20 2}]]" {
 		t.Errorf("after a trim: runs %s", got)
 	}
 }
@@ -150,19 +150,19 @@ func TestRunsReachAcrossTheLettersOfOthers(t *testing.T) {
 func TestIndexKeepsTheFirstLetters(t *testing.T) {
 	t.Parallel()
 	d := newDeadTopic(t, 1)
-	d.add(0, "c", 0, MaxLetters/2)
-	d.add(0, "c", MaxLetters/2, MaxLetters/2)
-	if box := d.mailbox(nil); !box.Complete() {
+	d.add(0, "c", 0, MaxDeadLetters/2)
+	d.add(0, "c", MaxDeadLetters/2, MaxDeadLetters/2)
+	if view := d.consumerView(nil); !view.Complete() {
 		t.Error("the list is incomplete at the limit")
 	}
-	d.add(0, "c", MaxLetters, 1)
-	full := d.mailbox(nil)
-	if _, why := full.snapshot.Unread(); !errors.Is(why, ErrTooMany) || d.mailbox(nil) != full {
+	d.add(0, "c", MaxDeadLetters, 1)
+	full := d.consumerView(nil)
+	if _, why := full.snapshot.Incomplete(); !errors.Is(why, ErrTooMany) || d.consumerView(nil) != full {
 		t.Errorf("beyond the limit: %v", why)
 	}
 	d.trim(0, 1)
-	box := d.mailbox(nil)
-	if open, _ := box.Count(); !box.Complete() || open != MaxLetters {
+	view := d.consumerView(nil)
+	if open, _ := view.Count(); !view.Complete() || open != MaxDeadLetters {
 		t.Errorf("after a trim, %d letters are open", open)
 	}
 }

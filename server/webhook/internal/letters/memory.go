@@ -16,46 +16,46 @@ import (
 type memoryBudget struct {
 	limit int64
 
-	mu      sync.Mutex
-	used    int64
-	callers map[string]callerMemoryUsage
+	mu               sync.Mutex
+	used             int64
+	usageByPrincipal map[string]principalMemoryUsage
 }
 
-// callerMemoryUsage is the number of bytes used by the dead-letter indexes of one principal.
-type callerMemoryUsage struct {
+// principalMemoryUsage is the number of bytes used by the dead-letter indexes of one principal.
+type principalMemoryUsage struct {
 	total       int64
 	cappedTotal int64 // sum of the index sizes, each capped at smallIndexThreshold
 }
 
-func (b *memoryBudget) smallIndexThreshold() int64 { return b.limit / 64 }
+func (b *memoryBudget) maxSmallIndexBytes() int64 { return b.limit / 64 }
 
 // tryReserve reserves more bytes for an index that currently uses indexBytes. It returns false if that would
 // exceed the total limit or the caller's fair share.
-func (b *memoryBudget) tryReserve(caller string, indexBytes, more int64) bool {
+func (b *memoryBudget) tryReserve(principal string, indexBytes, extraBytes int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	own := b.callers[caller]
-	isFair := fair.HasRoom(b.limit, b.used, own.total) || indexBytes < b.smallIndexThreshold() && fair.HasRoom(b.limit, b.used, own.cappedTotal)
-	if !isFair || b.used+more > b.limit {
+	own := b.usageByPrincipal[principal]
+	isFair := fair.HasRoom(b.limit, b.used, own.total) || indexBytes < b.maxSmallIndexBytes() && fair.HasRoom(b.limit, b.used, own.cappedTotal)
+	if !isFair || b.used+extraBytes > b.limit {
 		return false
 	}
-	b.updateUsageLocked(caller, indexBytes, indexBytes+more)
+	b.updateUsageLocked(principal, indexBytes, indexBytes+extraBytes)
 	return true
 }
 
 // release returns freed bytes to the budget, from an index that used indexBytes until now.
-func (b *memoryBudget) release(caller string, indexBytes, freed int64) {
+func (b *memoryBudget) release(principal string, indexBytes, freed int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.updateUsageLocked(caller, indexBytes, indexBytes-freed)
+	b.updateUsageLocked(principal, indexBytes, indexBytes-freed)
 }
 
-func (b *memoryBudget) updateUsageLocked(caller string, from, to int64) {
-	own := b.callers[caller]
-	b.used += to - from
-	own.total += to - from
-	own.cappedTotal += min(to, b.smallIndexThreshold()) - min(from, b.smallIndexThreshold())
-	if b.callers[caller] = own; own.total == 0 {
-		delete(b.callers, caller)
+func (b *memoryBudget) updateUsageLocked(principal string, oldBytes, newBytes int64) {
+	own := b.usageByPrincipal[principal]
+	b.used += newBytes - oldBytes
+	own.total += newBytes - oldBytes
+	own.cappedTotal += min(newBytes, b.maxSmallIndexBytes()) - min(oldBytes, b.maxSmallIndexBytes())
+	if b.usageByPrincipal[principal] = own; own.total == 0 {
+		delete(b.usageByPrincipal, principal)
 	}
 }

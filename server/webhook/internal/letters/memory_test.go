@@ -26,7 +26,7 @@ func TestFloodsLeaveMemoryForOtherIndexes(t *testing.T) {
 		"topics of the same caller":     {"admin", "admin", "admin"},
 		"both":                          append([]string{"admin"}, many...),
 	} {
-		b := &memoryBudget{limit: limit, callers: map[string]callerMemoryUsage{}}
+		b := &memoryBudget{limit: limit, usageByPrincipal: map[string]principalMemoryUsage{}}
 		for _, caller := range floods {
 			flood(b, caller)
 		}
@@ -51,20 +51,20 @@ func TestErasedLettersAreForgottenWithoutReading(t *testing.T) {
 	t.Parallel()
 	d := newDeadTopic(t, 2)
 	engine := &countingEngine{Engine: d.engine}
-	d.source = NewSource(engine, testMemory)
-	d.index = d.source.NewIndex("dead", "anna")
+	d.factory = NewIndexFactory(engine, testMemory)
+	d.index = d.factory.NewIndex("dead", "anna")
 	d.add(0, "c", 0, 3)
 	d.add(1, "c", 3, 3)
-	before, reads, used := d.mailbox(nil), engine.reads, d.source.memory.used
+	before, reads, used := d.consumerView(nil), engine.reads, d.factory.memory.used
 
-	d.index.Forget([]Position{{0, 1}, {0, 1}, {0, 99}})
-	d.index.Forget([]Position{{1, 0}, {7, 0}})
+	d.index.RemoveErased([]Position{{0, 1}, {0, 1}, {0, 99}})
+	d.index.RemoveErased([]Position{{1, 0}, {7, 0}})
 	var open []int64
-	for l := range d.mailbox(nil).Open(Position{}) {
+	for l := range d.consumerView(nil).Unresolved(Position{}) {
 		open = append(open, l.Original.Offset)
 	}
-	if !slices.Equal(open, []int64{0, 2, 4, 5}) || engine.reads != reads || d.source.memory.used != used/6*4 {
-		t.Errorf("%v are open after %d more reads, with %d of %d bytes", open, engine.reads-reads, d.source.memory.used, used)
+	if !slices.Equal(open, []int64{0, 2, 4, 5}) || engine.reads != reads || d.factory.memory.used != used/6*4 {
+		t.Errorf("%v are open after %d more reads, with %d of %d bytes", open, engine.reads-reads, d.factory.memory.used, used)
 	}
 	if open, _ := before.Count(); open != 6 {
 		t.Errorf("the earlier snapshot has changed to %d letters", open)

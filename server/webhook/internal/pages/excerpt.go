@@ -9,15 +9,15 @@ import (
 // batch.
 const excerptBytesPerRecord = 512
 
-// copyBatchExcerpt copies up to the given number of records out of a page's first batch, starting at offset
+// copyRecordsFromBatch copies up to the given number of records out of a page's first batch, starting at offset
 // from, so that the large batch can be freed. It returns the page unchanged if copying would save little
 // memory.
 //
 // A push that works through several bulk imports at once needs a few records from a large batch of each import.
 // It lacks the memory to cache all those batches, so without excerpts it would read a whole batch for every
 // record.
-func copyBatchExcerpt(page *store.Records, from int64, records int) store.Records {
-	bytesLeft := records * excerptBytesPerRecord
+func copyRecordsFromBatch(page *store.Records, from int64, limit int) store.Records {
+	bytesLeft := limit * excerptBytesPerRecord
 	if len(page.Batches) == 0 || len(page.Batches[0].Bytes) < 4*bytesLeft {
 		return *page
 	}
@@ -32,7 +32,7 @@ func copyBatchExcerpt(page *store.Records, from int64, records int) store.Record
 		}
 		builder.Add(&r.Record)
 		end++
-		return end-begin < int64(records)
+		return end-begin < int64(limit)
 	})
 	// Fall back to the whole page if no record fits or the batch is corrupt. The caller gets the decoding error
 	// when it reads the page.

@@ -14,7 +14,7 @@ const lookupReadTimeout = time.Second
 // Presence says whether a record is still stored in the log.
 type Presence int
 
-// These are the possible results of [Lookup.Of].
+// These are the possible results of [Lookup.Presence].
 const (
 	Stored  Presence = iota
 	Erased           // the record was erased, which left a gap at its offset
@@ -40,13 +40,13 @@ func (r offsetRange) contains(offset int64) bool { return r.first <= offset && o
 // Lookup returns a [Lookup] that checks whether records of the topic are still stored.
 func (r *Reader) Lookup(topic string) *Lookup { return &Lookup{reader: r, topic: topic} }
 
-// Of reports whether the record at a partition and offset is stored, erased or missing. Kafka does not support
+// Presence reports whether the record at a partition and offset is stored, erased or missing. Kafka does not support
 // erasure, so on Kafka every record is reported as stored.
-func (l *Lookup) Of(ctx context.Context, partition int, offset int64) Presence {
+func (l *Lookup) Presence(ctx context.Context, partition int, offset int64) Presence {
 	if l.reader.headers == nil {
 		return Stored
 	}
-	if (partition != l.partition || !l.covered.contains(offset)) && !l.loadStoredRanges(ctx, partition, offset) {
+	if (partition != l.partition || !l.covered.contains(offset)) && !l.cacheStoredOffsetRanges(ctx, partition, offset) {
 		return Missing
 	}
 	if slices.ContainsFunc(l.stored, func(s offsetRange) bool { return s.contains(offset) }) {
@@ -55,9 +55,9 @@ func (l *Lookup) Of(ctx context.Context, partition int, offset int64) Presence {
 	return Erased
 }
 
-// loadStoredRanges caches which records are still stored in the batch that contains offset. It returns false if
+// cacheStoredOffsetRanges caches which records are still stored in the batch that contains offset. It returns false if
 // it cannot find such a batch. It reads only the batch header, unless some of the batch's records are erased.
-func (l *Lookup) loadStoredRanges(ctx context.Context, partition int, offset int64) bool {
+func (l *Lookup) cacheStoredOffsetRanges(ctx context.Context, partition int, offset int64) bool {
 	p := store.Partition{Topic: l.topic, Number: partition}
 	headers, err := l.reader.headers.Headers(ctx, p, offset, 1)
 	if err != nil || len(headers) == 0 {
