@@ -11,10 +11,11 @@ import (
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-// NoteDeadLetter detects whether an atomic write from a client worker stores dead letters, and if so records
-// their topic as the consumer's dead-letter topic. Call it before committing u, so that a crash cannot leave
-// dead letters in a topic that the server does not watch. If u is invalid, the error is left for the commit to
-// report.
+// NoteDeadLetter lets the server learn which dead-letter topic a consumer client uses. If the client's atomic
+// write u contains dead letters, their topic is stored as the consumer's dead-letter topic.
+//
+// Call it before committing u, so that a crash cannot leave dead letters in a topic that the server does not
+// watch. If u is invalid, the error is left for the commit to report.
 func (s *Service) NoteDeadLetter(ctx context.Context, u *store.Unit) error {
 	originals, ok := deadLetteredOffsets(u)
 	if !ok || s.settings == nil || s.consumers == nil {
@@ -88,10 +89,10 @@ func (s *Service) registerClientDeadLetterTopic(ctx context.Context, principal s
 	})
 }
 
-// isValidDeadLetterCommit reports whether an offset commit is the kind that a worker makes when it
-// dead-letters the records in originals. The principal must be allowed to use the consumer, and the commit must
-// not be fenced. In addition, originals must either equal the offsets that the commit completes out of order,
-// or be the single record just before the committed offset.
+// isValidDeadLetterCommit reports whether an offset commit acknowledges the dead-lettered records at the
+// offsets in originals. It must either list exactly those offsets as completed out of order, or advance to just
+// past a single such record. The commit must also come from a principal that may use the consumer, and must not
+// be fenced.
 func (s *Service) isValidDeadLetterCommit(ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set) (bool, error) {
 	c, err := s.consumers.Consumer(store.Peek(ctx), commit.Partition.Topic, commit.Consumer)
 	if err != nil || c.Owner != "" && c.Owner != principal || commit.Partition.Number >= len(c.Partitions) {
@@ -110,8 +111,8 @@ func (s *Service) isValidDeadLetterCommit(ctx context.Context, principal string,
 	if offset+1 == commit.NextOffset {
 		return true, nil
 	}
-	// A worker commits the offset of its next record, which is greater than offset+1 if erasures or Kafka
-	// transaction markers have left a gap. Check that no record lies in between.
+	// A consumer client commits the offset of its next record, which is greater than offset+1 if erasures or
+	// Kafka transaction markers have left a gap. Check that no record lies in between.
 	page, release, err := s.pages.Read(ctx, principal, commit.Partition, offset+1)
 	if err != nil {
 		return false, err

@@ -14,8 +14,8 @@ import (
 // records for comparison.
 const compareOriginalsTimeout = 5 * time.Second
 
-// findMismatchedDeadLetters reports, for each dead letter, whether its original offset in t fails to hold the
-// record that it was created from. That can happen after topics are copied between servers. The dead letters
+// findMismatchedDeadLetters finds the dead letters that no longer point to the record that they were created
+// from. That can happen when a topic is copied between servers, which may change its offsets. The dead letters
 // must be sorted by original position. A record that cannot be read is treated as trimmed.
 func (s *Service) findMismatchedDeadLetters(ctx context.Context, t *store.Topic, sorted []*letters.DeadLetter) map[*letters.DeadLetter]bool {
 	ctx, cancel := context.WithTimeout(ctx, compareOriginalsTimeout)
@@ -56,8 +56,9 @@ func (s *Service) compareDeadLettersWithOriginals(ctx context.Context, t *store.
 	}
 	defer release()
 	results := map[bool]*letters.MatchResult{false: {TopicID: t.ID}, true: {TopicID: t.ID, MatchesRecord: true}}
-	// compareUpTo caches a result for each remaining dead letter whose original offset is below before. Dead
-	// letters that refer to r's offset are compared with r. The others refer to offsets that hold no record.
+	// compareUpTo processes the dead letters whose original offsets are less than before, and caches whether
+	// each matches its original record. That record is r if the offsets are equal, and has been deleted
+	// otherwise.
 	compareUpTo := func(before int64, r *pages.Record) {
 		for ; len(sorted) > 0 && sorted[0].Original.Partition == from.Partition && sorted[0].Original.Offset < before; sorted = sorted[1:] {
 			if l := sorted[0]; r != nil && r.Offset == l.Original.Offset {

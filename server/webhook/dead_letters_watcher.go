@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// deadLetterPollInterval is how often the dead-letter topics are polled for new records. When a push writes
-	// a dead letter, the next poll comes early, but at least minDeadLetterPollInterval after the previous one.
+	// deadLetterPollInterval is how often the dead-letter topics are polled for new records. When a push
+	// subscription writes a dead letter, the next poll comes early, but at least minDeadLetterPollInterval
+	// after the previous one.
 	deadLetterPollInterval    = 5 * time.Second
 	minDeadLetterPollInterval = 500 * time.Millisecond
 	// deadLetterPollTimeout limits how long one poll reads a single topic, because API requests for that
@@ -28,8 +29,8 @@ const (
 	incompleteIndexGracePeriod = 30 * time.Second
 )
 
-// A deadLetterWatcher keeps an in-memory index of each dead-letter topic, and counts the open dead letters of
-// each consumer.
+// A deadLetterWatcher keeps an in-memory index of each dead-letter topic, and counts the unresolved dead
+// letters of each consumer.
 type deadLetterWatcher struct {
 	indexFactory *letters.IndexFactory
 	wake         chan struct{} // asks the polling goroutine to poll early
@@ -40,7 +41,7 @@ type deadLetterWatcher struct {
 	consumers map[consumerID]*consumerDeadLetterCount
 }
 
-// A consumerDeadLetterCount caches the number of open dead letters of one consumer. It is guarded by
+// A consumerDeadLetterCount caches the number of unresolved dead letters of one consumer. It is guarded by
 // deadLetterWatcher.mu.
 type consumerDeadLetterCount struct {
 	owner letters.Owner
@@ -78,7 +79,7 @@ func (s *Service) getOrCreateDeadLetterIndex(ctx context.Context, topic, consume
 	if index := w.getDeadLetterIndex(deadLetterTopic); index != nil {
 		return index
 	}
-	c, _ := s.consumers.Consumer(store.Peek(ctx), topic, consumer) // if the lookup fails, the index is charged to the empty owner
+	c, _ := s.consumers.Consumer(store.Peek(ctx), topic, consumer) // if the lookup fails, the index's memory is charged to the principal ""
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.indexes[deadLetterTopic] == nil {
@@ -203,8 +204,8 @@ func (w *deadLetterWatcher) closeUnusedIndexes(cache *settingsCache) (keepRunnin
 	return keepRunning
 }
 
-// refreshWatchedConsumers replaces the set of consumers whose dead letters are counted with those of the given
-// consumers that still exist.
+// refreshWatchedConsumers sets the consumers whose dead letters are counted for the status page. It leaves out
+// any that have been deleted.
 func (s *Service) refreshWatchedConsumers(ctx context.Context, consumers map[consumerID]string) {
 	ctx, cancel := context.WithTimeout(store.Peek(ctx), indexCatchUpTimeout)
 	defer cancel()
@@ -229,7 +230,7 @@ func (s *Service) refreshWatchedConsumers(ctx context.Context, consumers map[con
 	s.deadLetters.consumers = now
 }
 
-// OpenLetters summarizes one consumer's open dead letters, meaning those that were neither resent nor
+// OpenLetters summarizes one consumer's unresolved dead letters, meaning those that were neither resent nor
 // dismissed.
 type OpenLetters struct {
 	Topic, Consumer string
@@ -238,8 +239,8 @@ type OpenLetters struct {
 	Finding *openapi.Finding
 }
 
-// OpenLetters returns the number of open dead letters for each consumer that has a dead-letter topic, sorted by
-// topic and consumer name. It is fast enough to be called every second.
+// OpenLetters returns the number of unresolved dead letters for each consumer that has a dead-letter topic,
+// sorted by topic and consumer name. It is fast enough to be called every second.
 func (s *Service) OpenLetters(ctx context.Context) (all []OpenLetters) {
 	if s.settings != nil {
 		_, _ = s.currentSettings(ctx) // if the refresh fails, the previously cached settings are used
@@ -262,8 +263,9 @@ func (s *Service) OpenLetters(ctx context.Context) (all []OpenLetters) {
 	return all
 }
 
-// deadLetterAlert returns a status-page alert if the consumer has open dead letters, or if its dead-letter
-// topic could not be read completely. Otherwise it returns nil. pushed says whether the consumer is a push.
+// deadLetterAlert returns a status-page alert if the consumer has unresolved dead letters, or if its
+// dead-letter topic could not be read completely. Otherwise it returns nil. isPush selects the advice for a
+// push subscription instead of a consumer client.
 func (c *consumerDeadLetterCount) deadLetterAlert(snapshot *letters.Snapshot, isPush bool) *openapi.Finding {
 	topic, consumer, dead := c.owner.Topic, c.owner.Consumer, c.countedView.Topic()
 	f := openapi.Finding{Level: status.LevelAttention, Code: status.CodeDeadLetters, Topic: topic, Consumer: consumer, Times: int64(c.unresolved)}

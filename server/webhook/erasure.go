@@ -12,21 +12,21 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// A push target's response or a worker's error message often quotes the record, as in "no customer
+// A push target's response or a consumer client's error message often quotes the record, as in "no customer
 // anna@example.org". Such text must no longer be shown once the record is erased, so the server checks that the
 // record still exists each time it shows the text. Deleting the text at erase time would not be enough: it
 // would miss the response to a request in flight, and the response stored in the record's dead letter.
 
-// These placeholders replace a worker's error message in the API description of a dead letter, when the message
-// might quote an erased record.
+// These placeholders replace a consumer client's error message in the API description of a dead letter, when
+// the message might quote an erased record.
 const (
 	erasedErrorPlaceholder   = "not shown, because the record was erased"
 	mismatchErrorPlaceholder = "not shown, because the record may have been erased on another server"
 )
 
 // redactResponsesOfDeletedRecords removes the target's response body from each delivery attempt whose record is
-// no longer stored, because the body may quote personal data. Trimmed records are included: a later erasure can
-// find their data only in the dead-letter topic, and leaves no trace in the original topic.
+// no longer stored, because the body may quote personal data. That includes records deleted by retention,
+// because the topic cannot show whether their data was later meant to be erased.
 func (s *Service) redactResponsesOfDeletedRecords(ctx context.Context, topic string, attempts []openapi.PushAttempt) {
 	records := s.pages.Lookup(topic)
 	for i := range attempts {
@@ -46,11 +46,11 @@ func recordKeyIfStillStored(ctx context.Context, records *pages.Lookup, f *push.
 }
 
 // redactDeadLetter removes the fields that may quote the original record from the API description of a dead
-// letter: the target's response body and a worker's error message.
+// letter: the target's response body and a consumer client's error message.
 func redactDeadLetter(l *openapi.DeadLetter, placeholder string) {
 	l.Answer = nil
-	// A dead letter without a webhook ID was written by a client worker, whose error message may quote the
-	// record. A push's error is only a status, which is safe to show.
+	// A dead letter without a webhook ID was written by a consumer client, whose error message may quote the
+	// record. The error of a webhook delivery is only a status, which is safe to show.
 	if l.ID == nil {
 		l.Error = placeholder
 	}
@@ -61,7 +61,7 @@ func redactDeadLetter(l *openapi.DeadLetter, placeholder string) {
 //
 //   - If the records were dead letters, it removes them from the in-memory index.
 //   - It marks the dead letters of the erased records, so that text that may quote those records stays hidden.
-//   - It deletes the former filter values of the topic's pushes, which may contain personal data.
+//   - It deletes the former filter values of the topic's push subscriptions, which may contain personal data.
 func (s *Service) ForgetErased(ctx context.Context, e *store.Erasure) {
 	erased := make([]letters.Position, len(e.Offsets))
 	for i, offset := range e.Offsets {
@@ -83,10 +83,9 @@ func (s *Service) ForgetErased(ctx context.Context, e *store.Erasure) {
 	}
 }
 
-// markDeadLettersOfErasedRecords durably flags the dead letters whose original records were erased. Once an
-// offset is trimmed, the log no longer shows that its record was erased. Without the flag, the dead letter
-// would then expose the target's response again, and a resend would deliver the dead letter's copy of the
-// erased record.
+// markDeadLettersOfErasedRecords durably flags the dead letters whose original records were erased, so that
+// their copies of the data are never shown or resent. A stored flag is needed because the log itself shows an
+// erasure only until retention removes that offset.
 func (s *Service) markDeadLettersOfErasedRecords(ctx context.Context, topic string, erased []letters.Position) error {
 	if s.settings == nil {
 		return nil

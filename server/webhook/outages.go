@@ -56,7 +56,7 @@ func (o outage) isShort() bool {
 
 // prependOutage returns a copy of list with a new outage at the front. If the list is full, it drops the oldest
 // outage only if the status page no longer shows it, and otherwise merges two outages. This way, a
-// crash-looping server cannot push an outage out of the list before an operator has seen it.
+// crash-looping server cannot force an outage out of the list before an operator has seen it.
 func prependOutage(list []outage, newest outage) []outage {
 	list = slices.Concat([]outage{newest}, list)
 	if len(list) <= maxOutages {
@@ -65,9 +65,9 @@ func prependOutage(list []outage, newest outage) []outage {
 	if newest.To-list[maxOutages].To > outageAlertRetention.Milliseconds() {
 		return list[:maxOutages]
 	}
-	// Merge the two consecutive outages that are closest in time. Avoid merging a short outage with a long one,
-	// because that would extend the period to redeliver for senders whose retries already covered the short
-	// outage.
+	// Merge the two consecutive outages that are closest in time, but avoid merging a short outage with a long
+	// one. Senders' automatic retries cover a short outage, and merging would needlessly add it to the period
+	// that must be redelivered by hand.
 	cost := func(i int) int64 {
 		between := list[i].From - list[i+1].To
 		if list[i].isShort() != list[i+1].isShort() {
@@ -92,8 +92,8 @@ type outageTracker struct {
 	tracking atomic.Bool
 	// wasDown is true if there has been a time since the last heartbeat when no server was ready.
 	wasDown atomic.Bool
-	// durable is the latest heartbeat that is known to be stored. A heartbeat whose write returned an error may
-	// be stored too, but does not prove that the server was ready at that time.
+	// durable is the latest heartbeat whose write succeeded. A failed write may have been stored too, but is
+	// ignored, because the server may have been unable to store webhooks at that time.
 	durable             atomic.Pointer[storedHeartbeat]
 	topicID             string // the topic in whose settings the heartbeat was last stored
 	writesStarted       atomic.Int64
@@ -126,7 +126,7 @@ func (s *Service) BeginOutage() {
 }
 
 // heartbeatTick writes the heartbeat if it is due, and schedules the next tick. It uses a timer instead of a
-// long-running goroutine, because callers are not required to close a Service that has no pushes.
+// long-running goroutine, because callers are not required to close a Service that has no push subscriptions.
 func (s *Service) heartbeatTick() {
 	if s.lifetime.Err() != nil || !s.outages.tracking.Load() || store.CodeOf(s.engine.Ready()) == store.CodeDraining {
 		return
@@ -154,8 +154,8 @@ func (s *Service) writeHeartbeat(ctx context.Context, force bool) {
 		return
 	}
 	defer unlock()
-	// Coalesce forced heartbeats when many sources are set concurrently: any successful write that started
-	// after this call began makes another one unnecessary.
+	// Skip a forced heartbeat if another goroutine has started and completed one while this call waited for the
+	// lock.
 	if err := s.writeHeartbeatLocked(ctx, force && t.lastSuccessfulWrite <= before); err != nil && t.tracking.Load() {
 		s.opts.Logger.DebugContext(ctx, "the time from which an outage would count cannot be written", slog.Any("error", err))
 	}
@@ -171,8 +171,9 @@ func (s *Service) writeHeartbeatLocked(ctx context.Context, force bool) error {
 		t.durable.Store(new(cache.latestHeartbeat()))
 	}
 	last, now := t.durable.Load(), s.opts.Now().UnixMilli()
-	// Record the sources that cannot be decrypted before overwriting the heartbeat. The previous heartbeat is
-	// the only evidence of when they last worked.
+	// Before overwriting the heartbeat, record an outage for each topic whose webhook secrets cannot be
+	// decrypted. Such an outage starts at the previous heartbeat, the last time that the topic is known to have
+	// accepted webhooks.
 	if err := s.persistDecryptionOutages(ctx, cache, last.At, now); err != nil {
 		return err
 	}
@@ -203,8 +204,8 @@ func (s *Service) writeHeartbeatLocked(ctx context.Context, force bool) error {
 	return nil
 }
 
-// listInboundWebhookOutages returns the recent outages for the API description of a topic's source. It returns nil on
-// Kafka, where outages are not tracked.
+// listInboundWebhookOutages returns the recent outages for the API description of a topic's webhook source. It
+// returns nil on Kafka, where outages are not tracked.
 func (s *Service) listInboundWebhookOutages(ctx context.Context, topicID string) *[]openapi.HookOutage {
 	if s.clustered {
 		return nil

@@ -22,9 +22,9 @@ type redeliveryPeriod struct {
 	multipleOutages bool
 }
 
-// outageFindings returns status-page alerts that say which outages of the last day each webhook sender should
-// redeliver. Sources that missed the same period share one alert. All outages are considered, not just the
-// latest, because a quick restart must not hide a long outage before it.
+// outageFindings returns status-page alerts that tell the operator when webhooks may have been missed during the
+// last day, so that the senders can redeliver them. Topics that missed the same period share one alert. All
+// outages are considered, because a quick restart must not hide a long outage before it.
 func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.Finding {
 	heartbeat := s.outages.durable.Load()
 	if heartbeat == nil {
@@ -43,8 +43,8 @@ func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.F
 	listed = slices.DeleteFunc(slices.Clone(listed), inFuture)
 	var recent, older topicsByRedeliveryPeriod
 	for _, src := range sources {
-		// Skip a source whose secrets cannot be decrypted. Its outage has not ended, and the alert about the
-		// secret key already says what to do.
+		// Skip a webhook source whose secrets cannot be decrypted. Its outage has not ended, and the alert
+		// about the secret key already says what to do.
 		if src.isUndecryptable() {
 			continue
 		}

@@ -10,22 +10,22 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// A lockout is a period in which a source rejects all webhooks because the server's key cannot decrypt its
-// secrets, although the server itself is ready. It lasts until the source is set again, or until a server
-// starts with the right key. Lockouts end at different times for different sources, so each topic stores its
-// own.
+// A decryption outage is a period in which a topic rejects all webhooks because the server's key cannot decrypt
+// the secrets that verify them. It lasts until the topic's webhook source is configured again, or until a
+// server starts with the right key. Such outages end at different times for different topics, so each topic
+// stores its own.
 
 // decryptionOutageHistory is the stored history of the periods in which a topic's source rejected webhooks because
 // its secrets could not be decrypted. Times are Unix milliseconds.
 type decryptionOutageHistory struct {
-	// Since is the start of the ongoing lockout, which is the last time the source is known to have been able
-	// to accept webhooks. It is 0 if the source works again.
+	// Since is the start of the ongoing outage, which is the last time the topic is known to have been able to
+	// accept webhooks. It is 0 if there is no ongoing outage.
 	Since int64    `json:"since,omitempty"`
-	Ended []outage `json:"ended,omitempty"` // past lockout periods, newest first
+	Ended []outage `json:"ended,omitempty"` // outages that have ended, newest first
 }
 
-// outagePeriods returns the periods in which the source's secrets could not be decrypted, newest first. An
-// ongoing period is reported as ending now.
+// outagePeriods returns the periods in which the webhook source's secrets could not be decrypted, newest first.
+// An ongoing period is reported as ending now.
 func (l decryptionOutageHistory) outagePeriods(now int64) []outage {
 	if l.Since == 0 {
 		return l.Ended
@@ -33,8 +33,8 @@ func (l decryptionOutageHistory) outagePeriods(now int64) []outage {
 	return prependOutage(l.Ended, outage{From: min(l.Since, now), To: now})
 }
 
-// persistDecryptionOutages stores the start of a lockout for each source whose secrets can no longer be decrypted,
-// and the end for each source that works again. A new lockout is dated from the last heartbeat.
+// persistDecryptionOutages stores the start of an outage for each topic whose webhook secrets can no longer be
+// decrypted, and the end for each topic that works again. A new outage starts at the server's last heartbeat.
 func (s *Service) persistDecryptionOutages(ctx context.Context, cache *settingsCache, lastHeartbeat, now int64) error {
 	changes := cache.decryptionOutageUpdates(cmp.Or(lastHeartbeat, now), now)
 	for src, l := range changes {
@@ -50,8 +50,8 @@ func (s *Service) persistDecryptionOutages(ctx context.Context, cache *settingsC
 	return err
 }
 
-// decryptionOutageUpdates returns the new lockout setting for each source whose secrets have become undecryptable,
-// or decryptable again, since the setting was stored.
+// decryptionOutageUpdates returns the updated outage history of each webhook source whose secrets have become
+// undecryptable, or decryptable again, since its history was stored.
 func (c *settingsCache) decryptionOutageUpdates(lastHeartbeat, now int64) map[*Source]decryptionOutageHistory {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

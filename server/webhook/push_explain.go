@@ -18,8 +18,8 @@ import (
 
 const (
 	maxKeysInAlert = 3
-	// maxKeyBytesInAlert is the length to which record keys are truncated in a finding (status-page alert).
-	// Package push uses the same limit for the keys of failing records.
+	// maxKeyBytesInAlert is the length to which record keys are truncated in a status-page alert. Package push
+	// uses the same limit for the keys of failing records.
 	maxKeyBytesInAlert = 200
 	// A push target's throughput is measured over the delivery attempts within the last throughputWindow. The
 	// rate is trusted once the attempts span at least minThroughputSpan, or fill the attempt history.
@@ -27,9 +27,9 @@ const (
 	minThroughputSpan = 3 * time.Second
 )
 
-// ExplainPush diagnoses why a push does not deliver faster. It sets only the fields Cause, Key, Advice and
-// Sentence of the finding, and any of them may be empty. It returns the zero value if this server is not
-// delivering the push's records.
+// ExplainPush diagnoses why a push subscription does not deliver faster. The result is a partial status-page
+// alert, with at most Cause, Key, Advice and Sentence set. It is the zero value if this server is not
+// delivering the subscription's records.
 func (s *Service) ExplainPush(ctx context.Context, topic, consumer string) openapi.Finding {
 	t, setting, err := s.findPush(ctx, topic, consumer)
 	if err != nil {
@@ -49,7 +49,7 @@ func (s *Service) ExplainPush(ctx context.Context, topic, consumer string) opena
 }
 
 // collectDiagnosisInput gathers the settings and runtime state from which package diagnosis determines why a
-// push is slow or blocked. oldest is the record that has been failing the longest, or nil.
+// push subscription is slow or blocked. oldest is the record that has been failing the longest, or nil.
 func (s *Service) collectDiagnosisInput(ctx context.Context, w *pushWorker, setting *pushSetting, c *push.Condition, oldest *push.Failure) *diagnosis.Push {
 	set, numbers := &setting.public.Settings, slices.Sorted(maps.Keys(c.Partitions))
 	keys := func(in []int, of func(push.PartitionCondition) []window.Key) func() []diagnosis.Key {
@@ -92,8 +92,8 @@ func attemptToDiagnosisFailure(a *push.Attempt) diagnosis.Failure {
 	return diagnosis.Failure{At: a.At.Add(a.Duration), Status: a.Status, Result: a.Result(), Counts: a.Counts()}
 }
 
-// keysWithLargestBacklog returns up to maxKeysInFinding record keys that have the most undelivered records in
-// the given partitions. It omits a key whose record has been deleted or cannot be read.
+// keysWithLargestBacklog returns up to maxKeysInAlert record keys that have the most undelivered records in the
+// given partitions. It omits a key whose record has been deleted or cannot be read.
 func (s *Service) keysWithLargestBacklog(ctx context.Context, w *pushWorker, c *push.Condition, partitions []int, selectKeys func(push.PartitionCondition) []window.Key) (keys []diagnosis.Key) {
 	type keyBacklog struct {
 		window.Key
@@ -132,7 +132,7 @@ func (s *Service) readRecordKeyPrefix(ctx context.Context, w *pushWorker, partit
 	return strings.ToValidUTF8(string(r.Key[:min(len(r.Key), maxKeyBytesInAlert)]), "\uFFFD")
 }
 
-// targetThroughput is the measured request rate and latency of a push's target URL.
+// targetThroughput is the measured request rate and latency of a push subscription's target URL.
 type targetThroughput struct {
 	rateKnown         bool // whether there were enough attempts to compute acceptedPerSecond
 	acceptedPerSecond float64

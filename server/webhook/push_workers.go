@@ -13,11 +13,12 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// memberPrefix is the prefix of the consumer member name under which a server claims partitions for its pushes.
+// memberPrefix is the prefix of the consumer member name under which a server claims partitions for its push
+// subscriptions.
 const memberPrefix = "push"
 
-// Each push keeps its last maxAttemptsKept delivery attempts in memory for delivery traces. DescribePush
-// returns the last maxAttemptsShown of them.
+// Each push subscription keeps its last maxAttemptsKept delivery attempts in memory for delivery traces.
+// DescribePush returns the last maxAttemptsShown of them.
 const (
 	maxAttemptsKept  = 200
 	maxAttemptsShown = 20
@@ -39,8 +40,8 @@ type pushWorker struct {
 	pause   pauseState
 
 	mu          sync.Mutex
-	pauseReason string // empty if the push is not paused
-	failing     bool   // a delivery attempt has failed, and the push has not recovered since
+	pauseReason string // empty if the push subscription is not paused
+	failing     bool   // a delivery attempt has failed, and the push subscription has not recovered since
 }
 
 func (s *Service) getWorker(id consumerID) *pushWorker {
@@ -69,11 +70,12 @@ func (s *Service) reconcileWorkers(ctx context.Context) (*settingsCache, error) 
 	return cache, err
 }
 
-// reconcileWorker starts, updates or stops the worker of one push to match its settings. The caller must hold
-// s.reconcileMu.
+// reconcileWorker starts, updates or stops the worker of one push subscription to match its settings. The
+// caller must hold s.reconcileMu.
 func (s *Service) reconcileWorker(ctx context.Context, cache *settingsCache, id consumerID) error {
-	// Read the pause state before the push. DeletePush removes the pause state last, so in the other order a
-	// paused push could appear unpaused and run while it is being deleted.
+	// Read the pause state before the subscription's settings, because DeletePush deletes them in the opposite
+	// order. Otherwise this code could see the settings without the pause state, and resume a paused
+	// subscription that is being deleted.
 	paused := cache.getPauseState(id)
 	p, w := cache.getPush(id), s.workers[id]
 	if p == nil {
@@ -85,8 +87,8 @@ func (s *Service) reconcileWorker(ctx context.Context, cache *settingsCache, id 
 	}
 	t, err := s.engine.Topic(ctx, p.stored.Topic)
 	if err == nil && t.ID != id.topicID {
-		// The topic IDs differ, so the topic was recreated through another gateway. Either the push or this
-		// gateway's topic metadata belongs to the deleted topic.
+		// The topic was deleted and recreated through another server, so either the cached subscription or the
+		// cached topic metadata is stale.
 		err = store.UnknownTopic(t.Name)
 	}
 	if err == nil {
@@ -97,8 +99,8 @@ func (s *Service) reconcileWorker(ctx context.Context, cache *settingsCache, id 
 	return err
 }
 
-// stopWorker begins to shut down the worker of a push, if there is one, and does not wait for it. In-flight
-// requests get up to grace to finish. The caller must hold s.reconcileMu.
+// stopWorker begins to shut down the worker of a push subscription, if there is one, and does not wait for it.
+// In-flight requests get up to grace to finish. The caller must hold s.reconcileMu.
 func (s *Service) stopWorker(id consumerID, grace time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,8 +111,8 @@ func (s *Service) stopWorker(id consumerID, grace time.Duration) {
 	}
 }
 
-// startOrUpdateWorker applies a push's settings and pause state to its worker, and starts the worker if there
-// is none. The caller must hold s.reconcileMu.
+// startOrUpdateWorker applies a push subscription's settings and pause state to its worker, and starts the
+// worker if there is none. The caller must hold s.reconcileMu.
 func (s *Service) startOrUpdateWorker(id consumerID, p *pushSetting, paused pauseState, t *store.Topic) {
 	target, pauseReason := p.target, paused.reason(t)
 	if pauseReason != "" {
@@ -138,9 +140,9 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 	log.owner.Store(&owner)
 	w.Worker = push.Start(push.Options{
 		Name: name, Log: log, Client: s.client, Gate: s.requestGate, Member: s.member,
-		// Take over any partition lease except one held by another gateway's push. Clients can no longer commit
-		// for a consumer that has a push, and on a single server a lease under the push's own name is left over
-		// from a crash.
+		// Revoke other members' partition leases, unless they belong to the push worker of another Kafka
+		// gateway. Any other lease is useless: it is either left over from a crash, or held by a client, which
+		// may no longer commit for this consumer.
 		Evict: func(holder string) bool { return !s.clustered || !strings.HasPrefix(holder, memberPrefix+"-") },
 		OnAttempt: func(a *push.Attempt) {
 			if w.recordAttempt(a); a.GivenUp {
@@ -164,7 +166,7 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 }
 
 // recordAttempt adds a delivery attempt to the metrics and the attempt history. It logs only when the push
-// starts failing and when it has fully recovered.
+// subscription starts failing and when it has fully recovered.
 func (w *pushWorker) recordAttempt(a *push.Attempt) {
 	w.metrics.recordAttempt(a)
 	w.attempts.add(attemptToAPI(a))

@@ -12,15 +12,15 @@ import (
 )
 
 // resentPrefix, followed by a consumer name, is the name of the topic setting that stores the offsets that were
-// resent manually (see [resentRecords]).
+// resent manually (see [resentOffsetsByPartition]).
 const resentPrefix = "resent/"
 
 // maxResentRanges limits how many ranges of manually resent offsets are stored for one consumer.
 const maxResentRanges = 1000
 
-// resentOffsetsByPartition holds, by partition, the offsets of records that were resent manually and have no dead letter.
-// A resend commits no offset, so without this set the delivery trace of a skipped record would still say
-// "skipped" after a successful resend.
+// resentOffsetsByPartition holds, by partition, the offsets of records that were resent manually and have no
+// dead letter. A resend commits no offset, so without this set the delivery trace of a skipped record would
+// still say "skipped" after a successful resend.
 type resentOffsetsByPartition map[int]offsets.Set
 
 func (c *settingsCache) resentOffsets(id consumerID) resentOffsetsByPartition {
@@ -45,9 +45,9 @@ func (all resentOffsetsByPartition) addOffset(record letters.Position) {
 	all[record.Partition] = all[record.Partition].Union(offsets.Of(offsets.Range{First: record.Offset, Last: record.Offset}))
 }
 
-// persistResentOffset records that a resend delivered a record that has no dead letter. Errors are ignored,
-// because the delivery itself succeeded. After an error, the delivery trace shows the resend only while the
-// attempt is still in the worker's in-memory history.
+// persistResentOffset stores the offset of a manually resent record that has no dead letter, so that the
+// record's delivery trace shows it as delivered. Errors are ignored, because the delivery itself succeeded. The
+// trace then shows the resend only while the attempt is still in memory.
 func (s *Service) persistResentOffset(ctx context.Context, t *store.Topic, consumer string, record letters.Position) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), markResentTimeout)
 	defer cancel()

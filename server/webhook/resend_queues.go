@@ -7,17 +7,17 @@ import (
 	"github.com/oncelog/oncelog/server/webhook/internal/letters"
 )
 
-// A resendQueueAssigner distributes one page of listed dead letters among numbered queues that a client can
-// resend in parallel. Dead letters with the same record key go into the same queue, which preserves their
-// order. The server has to do this because the list omits record keys, which may have been erased.
+// A resendQueueAssigner groups listed dead letters into numbered queues that a client can resend in parallel.
+// Dead letters with the same record key go into the same queue, which preserves their order. Clients cannot
+// group them on their own, because the list omits record keys to avoid revealing erased data.
 type resendQueueAssigner struct {
 	lengths        []int
 	queueByKeyHash map[uint64]int
 }
 
-// newResendQueueAssigner creates as many resend queues as the push's concurrency and rate limit can serve in
-// parallel. More parallel resends would only wait, and at a low rate they would exceed the client's timeout. If
-// p is nil, there are no queues.
+// newResendQueueAssigner creates as many resend queues as the push subscription's concurrency and rate limit
+// can serve in parallel. More parallel resends would only wait, and at a low rate they would exceed the
+// client's timeout. If p is nil, there are no queues.
 func newResendQueueAssigner(p *pushSetting) *resendQueueAssigner {
 	if p == nil {
 		return &resendQueueAssigner{}

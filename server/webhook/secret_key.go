@@ -26,8 +26,8 @@ const KeyFile = "secret.key"
 
 const minKeyBytes = 32
 
-// Key is the server's secret key. It encrypts the secrets of sources and pushes with AES-256-GCM. With a nil
-// Key, encryption and decryption always fail.
+// Key is the server's secret key. It encrypts the secrets of webhook sources and push subscriptions with
+// AES-256-GCM. With a nil Key, encryption and decryption always fail.
 type Key struct {
 	fileToCreate string // path of the key file to generate on first use; empty if the key was already loaded
 
@@ -75,10 +75,9 @@ func ReadKey(file string) (*Key, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Release 0.3 uses the file's exact bytes as the key, so encrypt with those bytes where possible to let it
-	// share a store with this release. That is safe only if the bytes are one of the common variants, which a
-	// server with a differently saved copy of the file also tries. Otherwise, encrypt with the canonical
-	// variant.
+	// Choose the bytes to encrypt with. Prefer the file's exact bytes, because release 0.3 can decrypt only
+	// with those. If the file has unusual formatting, such as comments, use the normalized key instead, so that
+	// servers with a differently formatted copy of the file can still decrypt.
 	material, variants := exact, keyFileVariants(extractKeyText(exact))
 	if len(variants) > 0 && !slices.ContainsFunc(variants, func(saved []byte) bool { return bytes.Equal(saved, exact) }) {
 		material = variants[0]
@@ -90,9 +89,9 @@ func ReadKey(file string) (*Key, error) {
 	return k, nil
 }
 
-// extractKeyText returns the key from a key file, without line endings, comments, or the NAME= wrapper of a
-// .env file. Comments and the wrapper are kept if removing them would leave too short a key, so a key that
-// merely looks like them keeps its strength. It returns "" if the text is too short even then.
+// extractKeyText returns the key from a key file, without line endings, comments, or the NAME= prefix of a .env
+// file. If that leaves too short a key, the apparent comment or prefix is taken to be part of the key, and is
+// kept. It returns "" if the text is too short even then.
 func extractKeyText(file []byte) string {
 	text, err := textfile.Clean(file)
 	lines := textfile.Lines(string(text))

@@ -30,11 +30,11 @@ type settingsCache struct {
 
 	decryptionOutages map[string]decryptionOutageHistory // keyed by topic ID
 
-	undecryptable   map[settingID]store.Setting // sources and pushes whose secrets the server's key cannot decrypt
+	undecryptable   map[settingID]store.Setting // webhook sources and push subscriptions whose secrets the server's key cannot decrypt
 	keyHasDecrypted bool                        // whether the server's key has decrypted at least one setting
 
-	reserved    map[consumerID]bool // pushes that are being created, and already count towards MaxPushes
-	dirtyPushes map[consumerID]bool // pushes whose settings have changed since their workers were last reconciled
+	reserved    map[consumerID]bool // push subscriptions that are being created, and already count towards MaxPushes
+	dirtyPushes map[consumerID]bool // push subscriptions whose settings have changed since their workers were last reconciled
 	updated     chan struct{}       // wakes watchSettings after any goroutine has refreshed the cache
 }
 
@@ -66,8 +66,9 @@ func (s *Service) currentSettings(ctx context.Context) (*settingsCache, error) {
 	if cache.isUpToDate() {
 		return cache, nil
 	}
-	// Use Peek to read the settings without waiting for replication to the bucket. That is safe because acting
-	// on a setting takes a claim or a commit, and those do wait for replication.
+	// Use Peek to read the settings without waiting until they are replicated to object storage. That is safe
+	// because a worker must lease a partition or commit an offset to act on a setting, and those writes do wait
+	// for replication.
 	u, err := store.SettingsSince(store.Peek(ctx), s.settings, cache.version)
 	if err != nil {
 		return nil, err
@@ -99,8 +100,9 @@ func (c *settingsCache) applyUpdate(s *Service, u *store.SettingsUpdate) {
 			c.applySetting(s, setting)
 		}
 	}
-	// When the key works for the first time, retry the settings that could not be decrypted. A key file that
-	// was missing at startup is loaded only when it is first needed for encryption.
+	// The secret key has just decrypted a setting for the first time, so retry the settings that failed
+	// earlier. They may have failed only because the key file was missing at startup, and has been loaded
+	// since.
 	if c.keyHasDecrypted && !decrypted {
 		for _, setting := range maps.Clone(c.undecryptable) {
 			c.applySetting(s, setting)
@@ -193,7 +195,7 @@ func (c *settingsCache) getSource(topicID string) *Source {
 	return c.sources.byTopicID[topicID]
 }
 
-// getPush returns the configuration of a consumer's push, or nil if it has none.
+// getPush returns the configuration of a consumer's push subscription, or nil if it has none.
 func (c *settingsCache) getPush(id consumerID) *pushSetting {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -218,9 +220,9 @@ func (c *settingsCache) undecryptableSettings() []store.Setting {
 	return slices.Collect(maps.Values(c.undecryptable))
 }
 
-// reservePushQuota counts a push that is about to be created towards MaxPushes, so that concurrent creations
-// cannot exceed the limit. It returns false if the limit is reached. Call releasePushQuota once the push is in
-// the cache or its creation has failed.
+// reservePushQuota counts a push subscription that is about to be created towards MaxPushes, so that concurrent
+// creations cannot exceed the limit. It returns false if the limit is reached. Call releasePushQuota once the
+// push is in the cache or its creation has failed.
 func (c *settingsCache) reservePushQuota(id consumerID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -235,7 +237,8 @@ func (c *settingsCache) releasePushQuota(id consumerID) {
 	delete(c.reserved, id)
 }
 
-// takePushesToReconcile returns and clears the set of pushes whose workers need to be reconciled with their settings.
+// takePushesToReconcile returns and clears the set of push subscriptions whose workers need to be reconciled
+// with their settings.
 func (c *settingsCache) takePushesToReconcile() map[consumerID]bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -250,7 +253,8 @@ func (c *settingsCache) queuePushForReconcile(id consumerID) {
 	c.dirtyPushes[id] = true
 }
 
-// mayHavePushWorkers reports whether any push exists, or a deleted push may still have a worker that must be stopped.
+// mayHavePushWorkers reports whether any push subscription exists, or a deleted push may still have a worker
+// that must be stopped.
 func (c *settingsCache) mayHavePushWorkers() bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -261,10 +265,10 @@ func (c *settingsCache) mayHavePushWorkers() bool {
 // first, because that topic stores the server's heartbeat.
 type webhookSourceSet struct {
 	byTopicID map[string]*Source
-	first     *Source // the source whose topic name sorts first; nil if it must be recomputed
+	first     *Source // the webhook source whose topic name sorts first; nil if it must be recomputed
 }
 
-// put sets the source of a topic, or deletes it if src is nil.
+// put sets the webhook source of a topic, or deletes it if src is nil.
 func (set *webhookSourceSet) put(topicID string, src *Source) {
 	old := set.byTopicID[topicID]
 	if first := set.first; first != nil && (first == old || src != nil && src.stored.Topic < first.stored.Topic) {
@@ -273,8 +277,8 @@ func (set *webhookSourceSet) put(topicID string, src *Source) {
 	putOrDelete(set.byTopicID, topicID, src, src != nil)
 }
 
-// firstSourceByTopicName returns the source whose topic name sorts first, or nil if there are no sources. The
-// server's heartbeat is stored in that topic's settings.
+// firstSourceByTopicName returns the webhook source whose topic name sorts first, or nil if there are no
+// sources. The server's heartbeat is stored in that topic's settings.
 func (c *settingsCache) firstSourceByTopicName() *Source {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -289,7 +293,7 @@ func (c *settingsCache) firstSourceByTopicName() *Source {
 	return set.first
 }
 
-// allSources returns the sources, sorted by the name of their topic.
+// allSources returns the webhook sources, sorted by the name of their topic.
 func (c *settingsCache) allSources() []*Source {
 	c.mu.RLock()
 	all := slices.Collect(maps.Values(c.sources.byTopicID))

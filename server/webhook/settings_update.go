@@ -14,8 +14,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// UpdateSource applies a partial update to a topic's source. It sets the fields that are present in change, and
-// resets the fields whose JSON names are listed in cleared.
+// UpdateSource applies a partial update to a topic's webhook source. It sets the fields that are present in
+// change, and resets the fields whose JSON names are listed in cleared.
 func (s *Service) UpdateSource(ctx context.Context, topic string, change *openapi.UpdateSourceRequest, cleared []string) error {
 	return retryOnConflict(ctx, func() error { return s.tryUpdateSource(ctx, topic, change, cleared) })
 }
@@ -48,12 +48,12 @@ func (s *Service) tryUpdateSource(ctx context.Context, topic string, change *ope
 	return nil
 }
 
-// UpdatePush applies a partial update to a push. It sets the fields that are present in change, and resets the
-// fields whose JSON names are listed in cleared. The caller must have validated the ranges of numeric fields,
-// and checked that the client, by, may administer the topic.
+// UpdatePush applies a partial update to a push subscription. It sets the fields that are present in change,
+// and resets the fields whose JSON names are listed in cleared. The caller must have validated the ranges of
+// numeric fields, and checked that the client, by, may administer the topic.
 func (s *Service) UpdatePush(ctx context.Context, topic, consumer string, change *openapi.UpdatePushRequest, cleared []string, by *access.Caller) error {
-	// An update that only pauses or resumes skips decryption and validation, so that a broken push can always
-	// be stopped.
+	// An update that only pauses or resumes skips decryption and validation, so that a broken push subscription
+	// can always be stopped.
 	if onlyPause := len(cleared) == 0 && reflect.DeepEqual(*change, openapi.UpdatePushRequest{Paused: change.Paused}); !onlyPause {
 		if err := retryOnConflict(ctx, func() error { return s.tryUpdatePush(ctx, topic, consumer, change, cleared, by) }); err != nil {
 			return err
@@ -80,7 +80,7 @@ func (s *Service) tryUpdatePush(ctx context.Context, topic, consumer string, cha
 		return err
 	}
 	// Require admin permission on the dead-letter topic even if the update does not change that topic, because
-	// the push's other settings determine what is written to it.
+	// the push subscription's other settings determine what is written to it.
 	if in.DeadLetterTopic != "" {
 		if err := by.MayTopic(access.Admin, in.DeadLetterTopic); err != nil {
 			return err
@@ -103,8 +103,8 @@ func (s *Service) tryUpdatePush(ctx context.Context, topic, consumer string, cha
 		return err
 	}
 	defer s.applySettingsNow(ctx)
-	// If the update also pauses the push, store the pause first, so that no record is sent with the new
-	// settings.
+	// If the update also pauses the push subscription, store the pause first, so that no record is sent with
+	// the new settings.
 	if change.Paused != nil && *change.Paused {
 		if err := s.persistPauseState(ctx, &t, consumer, true); err != nil {
 			return err
@@ -117,8 +117,8 @@ func (s *Service) tryUpdatePush(ctx context.Context, topic, consumer string, cha
 	return nil
 }
 
-// mergePushUpdate returns the complete settings that result from applying a partial update to a push, and which
-// stored secrets they retain. It stores nothing.
+// mergePushUpdate returns the complete settings that result from applying a partial update to a push
+// subscription, and which stored secrets they retain. It stores nothing.
 func (s *Service) mergePushUpdate(p *pushSetting, change *openapi.UpdatePushRequest, cleared []string) (*openapi.PushRequest, secretsKeptByUpdate, error) {
 	in, decrypted := s.decodePushSetting(&p.stored, new(publicPushSettings)) // decode a fresh copy, because other goroutines share p
 	if !decrypted {
@@ -144,13 +144,15 @@ func (s *Service) mergePushUpdate(p *pushSetting, change *openapi.UpdatePushRequ
 	return &in, kept, nil
 }
 
-// secretsKeptByUpdate describes the stored secrets of a push that an update has neither replaced nor cleared.
+// secretsKeptByUpdate describes the stored secrets of a push subscription that an update has neither replaced
+// nor cleared.
 type secretsKeptByUpdate struct {
 	headers []string // names of the custom request headers whose stored values are kept
 	signing bool
 }
 
-// checkHostChangeAllowed rejects an update that would carry a push's stored secrets over to another host.
+// checkHostChangeAllowed rejects an update that would carry a push subscription's stored secrets over to
+// another host.
 //
 // Stored headers never carry over, because the new host would see values that the API promises never to reveal.
 // The signing secret does not carry over if the caller's token is limited to topic prefixes. The new host would
@@ -202,9 +204,8 @@ func applyMapPatch[V any](entries map[string]V, change map[string]*V) map[string
 }
 
 // lockAndRefreshSetting locks a setting for a read-modify-write, and makes sure that the next read sees its
-// latest value. A gateway sees the changes of other gateways only after a delay, and could otherwise undo them.
-// Any write makes a gateway catch up with all earlier changes, so on Kafka this function deletes a setting that
-// never exists.
+// latest value. On Kafka, a server sees other servers' changes only after a delay, or once it has written
+// something itself. This function therefore makes a no-op write there: it deletes a setting that never exists.
 func (s *Service) lockAndRefreshSetting(ctx context.Context, topic, name string) (unlock func(), err error) {
 	if unlock, err = s.lockSetting(ctx, topic, name); err != nil || !s.clustered {
 		return unlock, err
@@ -219,7 +220,7 @@ func (s *Service) lockAndRefreshSetting(ctx context.Context, topic, name string)
 	return unlock, err
 }
 
-// unusedSettingName is a setting name that is never stored. Deleting it is a harmless write that makes a
+// unusedSettingName is a setting name that is never stored. Deleting it is a harmless write that makes a Kafka
 // gateway catch up with the latest settings.
 const unusedSettingName = "none"
 

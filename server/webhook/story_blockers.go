@@ -29,9 +29,9 @@ type blockingRecordSearch struct {
 	readsLeft int
 }
 
-// findBlockingRecords sets Behind for each consumer in shown that has yet to process the traced record. Behind
-// is the offset of the earliest record with the same key that the consumer must finish first. It is only a
-// hint, so it stays unset if a read fails.
+// findBlockingRecords explains why consumers have not processed the traced record yet. For each waiting
+// consumer, it sets the Behind field to the offset of the earliest unprocessed record with the same key. The
+// field is only a hint, so it stays unset if a read fails.
 //
 // The reads reuse the buffer that holds trace.record, so the caller must not use that record afterwards.
 func (s *Service) findBlockingRecords(ctx context.Context, in *StoryRequest, trace *deliveryTrace, consumers []tracedConsumer, shown []openapi.StoryConsumer) {
@@ -61,7 +61,7 @@ func (s *Service) findBlockingRecords(ctx context.Context, in *StoryRequest, tra
 
 // firstUnprocessedOffsetOfKey returns the offset of the earliest record that has the searched key, precedes the
 // traced record, and has not been processed by the consumer. It returns nil if it finds none within the read
-// budget. If the consumer has a push p, records that the push filters out are ignored.
+// budget. If the consumer has a push subscription p, records that the push filters out are ignored.
 func (s *blockingRecordSearch) firstUnprocessedOffsetOfKey(at *store.ConsumerPosition, p *pushSetting) (found *int64) {
 	before := offsets.Of(offsets.Range{First: max(at.NextOffset, s.earliest), Last: s.request.Offset - 1})
 	for open := before.Without(at.Done); found == nil && !open.Empty() && s.readsLeft > 0; s.readsLeft-- {

@@ -16,11 +16,11 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// A push commits an offset in the same way whether it delivered, filtered or dead-lettered the record. A
-// delivery trace tells these cases apart from the push's rules, meaning its filter and its dead-letter topic.
-// When either changes, the old rules are therefore kept in a history setting. Otherwise, a record that an
-// earlier filter excluded would be reported as delivered. The history also covers the time before the push
-// existed, and a client worker's former dead-letter topics.
+// A push subscription commits an offset in the same way whether it delivered, filtered or dead-lettered the
+// record. A delivery trace tells these cases apart from the push's rules, meaning its filter and its
+// dead-letter topic. When either changes, the old rules are therefore kept in a history setting. Otherwise, a
+// record that an earlier filter excluded would be reported as delivered. The history also covers the time
+// before the push existed, and a consumer client's former dead-letter topics.
 
 // ruleHistoryPrefix, followed by a consumer name, is the name of the topic setting that stores the consumer's
 // former filters and dead-letter topics.
@@ -33,10 +33,10 @@ const (
 	maxRuleHistoryBytes   = 32 << 10
 )
 
-// A push's old filter and dead-letter topic are added to the history before the new settings are stored, and
-// the push keeps using them until it sees the change. Their end time is therefore first set
-// provisionalRuleLifetime into the future, which also covers a crash or a delayed write, and is corrected
-// afterwards. Other gateways are assumed to see a stored change within gatewayPropagationDelay.
+// These constants estimate until when a replaced filter or dead-letter topic stayed in use. Its history entry
+// is written before the change takes effect, so the entry's end time is first set provisionalRuleLifetime into
+// the future, which is safe even after a crash. Once the change is applied, the end time is corrected to the
+// current time, plus gatewayPropagationDelay if other servers must see the change too.
 const (
 	provisionalRuleLifetime = time.Hour
 	gatewayPropagationDelay = 5 * time.Second
@@ -51,15 +51,16 @@ type deliveryRuleHistory struct {
 	Pushes         []deliveryRules `json:"pushes"` // former filters and dead-letter topics, oldest first
 }
 
-// deliveryRules holds the two settings that let a push commit a record without delivering it: the filter and the
-// dead-letter topic.
+// deliveryRules holds the two settings that let a push subscription commit a record without delivering it: the
+// filter and the dead-letter topic.
 type deliveryRules struct {
 	Until           int64               `json:"until"` // when these rules were replaced, in Unix milliseconds; 0 for the current rules
 	Filter          map[string][]string `json:"filter,omitzero"`
 	DeadLetterTopic string              `json:"deadLetterTopic,omitzero"`
 }
 
-// dropOldest removes the n oldest entries, and records in ForgottenUntil up to when the history is now unknown.
+// dropOldest removes the n oldest entries from the history, and advances ForgottenUntil to the end of the
+// period that they covered.
 func (h *deliveryRuleHistory) dropOldest(n int) {
 	for _, r := range h.Pushes[:n] {
 		h.ForgottenUntil = max(h.ForgottenUntil, r.Until)
@@ -71,7 +72,7 @@ func deliveryRulesFromSettings(p *openapi.PushRequest) deliveryRules {
 	return deliveryRules{Filter: p.Filter, DeadLetterTopic: p.DeadLetterTopic}
 }
 
-// matchesFilter reports whether the push's filter selects the record for delivery.
+// matchesFilter reports whether the push subscription's filter selects the record for delivery.
 func (r *deliveryRules) matchesFilter(record *batch.Record) bool {
 	var filter match.Filter
 	for place, texts := range r.Filter {
@@ -107,9 +108,9 @@ func (s *Service) storeClockNow() time.Time {
 	return time.Now().Add(ahead)
 }
 
-// updateDeliveryRuleHistory does a read-modify-write of a consumer's history of filters and dead-letter topics. change
-// modifies the history and reports whether to store it. It is called again if another gateway wrote
-// concurrently.
+// updateDeliveryRuleHistory does a read-modify-write of a consumer's history of filters and dead-letter topics.
+// change modifies the history and reports whether to store it. It is called again if another Kafka gateway
+// wrote concurrently.
 func (s *Service) updateDeliveryRuleHistory(ctx context.Context, t *store.Topic, consumer string, change func(*settingsCache, *deliveryRuleHistory) bool) error {
 	unlock, err := s.lockSetting(ctx, t.Name, ruleHistoryPrefix+consumer)
 	if err != nil {
@@ -145,9 +146,10 @@ func (h *deliveryRuleHistory) encode() ([]byte, error) {
 	}
 }
 
-// archiveDeliveryRules adds a consumer's current filter and dead-letter topic to its history if the new settings in
-// next differ from them. next is nil if the push is being deleted. The caller must hold the push's setting
-// lock, call archivePushRules before it stores the change, and call finalizeArchivedRules afterwards.
+// archiveDeliveryRules adds a consumer's current filter and dead-letter topic to its history if the new
+// settings in next differ from them. next is nil if the push subscription is being deleted. The caller must
+// hold the push's setting lock, call archiveDeliveryRules before it stores the change, and call
+// setArchivedRulesEndTime afterwards.
 func (s *Service) archiveDeliveryRules(ctx context.Context, t *store.Topic, consumer string, next *openapi.PushRequest) error {
 	return s.updateDeliveryRuleHistory(ctx, t, consumer, func(cache *settingsCache, history *deliveryRuleHistory) bool {
 		var old deliveryRules
@@ -163,9 +165,10 @@ func (s *Service) archiveDeliveryRules(ctx context.Context, t *store.Topic, cons
 	})
 }
 
-// setArchivedRulesEndTime applies a stored settings change to the running push, and then replaces the provisional
-// end times in the push's rule history with the current time. The caller must hold the push's setting lock.
-// Errors are ignored, because they only make more delivery traces report an unknown outcome.
+// setArchivedRulesEndTime records when a push subscription stopped using its previous filter and dead-letter
+// topic. It applies the new settings to the worker, and then replaces the estimated end times in the history
+// with the current time. The caller must hold the subscription's setting lock. Errors are ignored, because they
+// only make more delivery traces report an unknown outcome.
 func (s *Service) setArchivedRulesEndTime(ctx context.Context, t *store.Topic, consumer string) {
 	if _, err := s.reconcileWorkers(ctx); err != nil {
 		return
@@ -187,7 +190,7 @@ func (s *Service) setArchivedRulesEndTime(ctx context.Context, t *store.Topic, c
 	})
 }
 
-// recordFormerDeadLetterTopic adds a dead-letter topic that a client worker no longer uses to the consumer's
+// recordFormerDeadLetterTopic adds a dead-letter topic that a consumer client no longer uses to the consumer's
 // history.
 func (s *Service) recordFormerDeadLetterTopic(ctx context.Context, t *store.Topic, consumer, deadLetterTopic string) error {
 	return s.updateDeliveryRuleHistory(ctx, t, consumer, func(_ *settingsCache, history *deliveryRuleHistory) bool {
@@ -196,9 +199,9 @@ func (s *Service) recordFormerDeadLetterTopic(ctx context.Context, t *store.Topi
 	})
 }
 
-// purgeOldFilterValues drops the history entries of a topic's pushes up to the last one that contains a filter
-// value no longer in use. It runs after an erasure: such a value may identify the person whose data is being
-// erased, and no API route shows or deletes it.
+// purgeOldFilterValues removes filter values that are no longer in use from the settings history of a topic's
+// push subscriptions, along with all older history. It runs after an erasure, because a value such as a
+// customer ID may identify the person whose data is being erased, and no API route can delete it.
 func (s *Service) purgeOldFilterValues(ctx context.Context, topic string) error {
 	if s.settings == nil {
 		return nil

@@ -16,14 +16,14 @@ type Activity struct {
 }
 
 // failureAdviceInput holds the settings and partition state that [Failure.Advice] needs to explain a delivery
-// failure. The zero value describes a push with concurrency 1 and no dead-letter topic.
+// failure. The zero value describes a push subscription with concurrency 1 and no dead-letter topic.
 type failureAdviceInput struct {
 	name              Name
 	concurrent        bool
 	windowFull        bool // the in-flight window is full, which blocks all later records
 	breakerOpen       bool
 	earlierUnfinished bool // an earlier record is undelivered, so seeking past the failing one would skip it too
-	deadLetterAfter   int  // counted failures after which a record is dead-lettered; 0 without a dead-letter topic
+	deadLetterAfter   int  // number of record-specific failures before dead-lettering; 0 without a dead-letter topic
 }
 
 // Activity returns a summary for each partition that has requests in flight or failing records.
@@ -70,13 +70,15 @@ func (w *Worker) Failures() map[int]Failure {
 }
 
 // WillGiveUp reports whether the record will be dead-lettered if it keeps failing in the same way while the
-// target accepts other records. The result is valid only for [Activity.Lowest].
+// target accepts other records. Call it only on a Failure taken from [Activity.Lowest], because others lack the
+// necessary state.
 func (f *Failure) WillGiveUp() bool {
 	return f.context.deadLetterAfter > 0 && !f.LetterRefused() && (f.Last.Counts() || f.context.concurrent && f.Last.mayBeCausedByRecord())
 }
 
-// BehindOpen reports whether an earlier record in the partition is still undelivered, so that seeking past this
-// record would skip that one too. The result is valid only for [Activity.Lowest].
+// BehindOpen reports whether an earlier record in the partition is still undelivered, in which case seeking
+// past the failing record would skip both. Call it only on a Failure taken from [Activity.Lowest], because
+// others lack the necessary state.
 func (f *Failure) BehindOpen() bool { return f.context.earlierUnfinished }
 
 // LetterRefused reports whether the worker tried to move the record to the dead-letter topic, but the write

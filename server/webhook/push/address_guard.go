@@ -11,12 +11,12 @@ import (
 	"time"
 )
 
-// Guard prevents server-side request forgery (SSRF). It restricts pushes to public IP addresses, so that a
-// topic's administrator cannot reach the server's private network. The zero value allows only public addresses,
-// and only over https.
+// Guard prevents server-side request forgery (SSRF). It restricts push subscriptions to public IP addresses, so
+// that a topic's administrator cannot reach the server's private network. The zero value allows only public
+// addresses, and only over https.
 type Guard struct {
-	// Allow lists additional networks that pushes may connect to. Plain http is permitted only for these
-	// networks.
+	// Allow lists additional networks that push subscriptions may connect to. Plain http is permitted only for
+	// these networks.
 	Allow []netip.Prefix
 	// Resolve looks up a host name, and Dial connects to an IP address and port. If nil, they default to the
 	// resolver and dialer of package net.

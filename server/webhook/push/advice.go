@@ -7,8 +7,8 @@ import (
 )
 
 // Advice returns a message for operators that says which records the failure blocks, and how to fix it. It
-// suggests a dead-letter topic only if the last failure counts towards dead-lettering (see [Attempt.Counts]),
-// which a 503, for example, never does.
+// suggests a dead-letter topic only if that would help. A 503, for example, is retried forever and never
+// dead-lettered (see [Attempt.Counts]).
 func (f *Failure) Advice() string { return f.describeImpact() + " " + f.describeRemedy() }
 
 func (f *Failure) describeImpact() string {

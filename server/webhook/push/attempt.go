@@ -18,7 +18,8 @@ type Attempt struct {
 	// Error explains why there was no response, or why the record could not be written to the dead-letter
 	// topic. It never contains secrets.
 	Error string
-	// Answer is the start of the response body of a failed attempt, with the push's secrets redacted.
+	// Answer is the start of the response body of a failed attempt, with the push subscription's secrets
+	// redacted.
 	Answer string
 	// GivenUp is true if the record was dead-lettered or skipped after this attempt.
 	GivenUp bool
@@ -27,7 +28,7 @@ type Attempt struct {
 	// OthersFailing is true if the worker is also retrying other records.
 	OthersFailing bool
 
-	requestNumber int64 // the request's sequence number within the push, assigned by adaptiveLimiter
+	requestNumber int64 // position of this request in the order in which the worker sent its requests
 	retryAfter    time.Duration
 	failureClassification
 }

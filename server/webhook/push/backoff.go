@@ -7,9 +7,9 @@ import (
 
 const (
 	initialBackoff = time.Second
-	// initialOverloadBackoff replaces initialBackoff after a 429 or 503 at concurrency 1. There the whole
-	// partition waits for the retry, so a full second per rejection would keep the push far below the rate that
-	// a rate limiter allows. The delay still doubles, so a target that is down gets only three more requests.
+	// initialOverloadBackoff is the first retry delay after a 429 or 503 when records are sent one at a time.
+	// It is short because the whole partition waits for the retry, and a full second per rejection would keep
+	// delivery far below the target's rate limit. After three doublings it reaches the normal initialBackoff.
 	initialOverloadBackoff = initialBackoff / 8
 )
 

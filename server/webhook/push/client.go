@@ -15,13 +15,13 @@ const (
 	// maxConnectionAge is how long connections are reused. Without a limit, a busy connection would stay with
 	// one IP address forever, and would miss DNS or load balancer changes.
 	maxConnectionAge = time.Minute
-	// defaultMaxMemory is the default number of bytes that all pushes of a client may use to track unfinished
-	// and failing records.
+	// defaultMaxMemory is the default number of bytes that all push subscriptions of a client may use to track
+	// unfinished and failing records.
 	defaultMaxMemory = 128 << 20
 )
 
-// Client is the HTTP client that delivers records. It neither follows redirects nor uses a proxy. All pushes of
-// a server share one Client.
+// Client is the HTTP client that delivers records. It neither follows redirects nor uses a proxy. All push
+// subscriptions of a server share one Client.
 type Client struct {
 	guard  *Guard
 	tls    *tls.Config // nil selects Go's default TLS configuration
@@ -41,9 +41,9 @@ func NewClient(g *Guard) *Client {
 	return &Client{guard: g, limits: serverWideLimits{maxPermits: MaxRequests, maxMemory: defaultMaxMemory}}
 }
 
-// Limit sets the limits shared by all pushes of the client: the number of requests in flight, and the bytes
-// used to track unfinished and failing records. requests is also the maximum number of idle connections. Call
-// Limit before the client is used.
+// Limit sets the limits shared by all push subscriptions of the client: the number of requests in flight, and
+// the bytes used to track unfinished and failing records. requests is also the maximum number of idle
+// connections. Call Limit before the client is used.
 func (c *Client) Limit(requests int, memory int64) {
 	c.limits.maxPermits, c.limits.maxMemory = int64(requests), memory
 }

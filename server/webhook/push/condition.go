@@ -11,26 +11,26 @@ import (
 const (
 	// statsWindowSeconds is the length of the sliding window over which request rates are averaged.
 	statsWindowSeconds = 20
-	// maxBusiestKeys is how many record keys each top list in a [PartitionCondition] holds.
+	// maxBusiestKeys is how many of the record keys with the largest backlog are reported for each partition.
 	maxBusiestKeys = 5
 )
 
-// Condition is a snapshot of a push's health. It provides the data to tell whether delivery is slow because the
-// whole target is failing, or because one record key is failing or has a large backlog.
+// Condition is a snapshot of a push subscription's health. It provides the data to tell whether delivery is
+// slow because the whole target is failing, or because one record key is failing or has a large backlog.
 type Condition struct {
 	Limit int // the current concurrency limit, as returned by [Worker.Limit]
 	// Accepted and Refused are requests per second over the last 20 seconds. Accepted counts successes, and
 	// Refused counts 429s, 503s and timeouts.
 	Accepted, Refused float64
-	// Overloaded is true if the push throttled itself within the last 20 seconds because the target was
-	// overloaded, or if earlier throttling still delays records. LastOverload is the latest attempt that
-	// indicated overload.
+	// Overloaded is true if the push subscription throttled itself within the last 20 seconds because the
+	// target was overloaded, or if earlier throttling still delays records. LastOverload is the latest attempt
+	// that indicated overload.
 	Overloaded   bool
 	LastOverload Attempt
 	// AtRate is true if records are ready to send, and only the configured rate limit holds them back.
 	AtRate bool
-	// Starved is true if the push is below its concurrency limit but has no record ready to send, so raising
-	// the limit would not help.
+	// Starved is true if the push subscription is below its concurrency limit but has no record ready to send,
+	// so raising the limit would not help.
 	Starved bool
 	// LastAccepted is when the target last accepted a request; zero if it never has.
 	LastAccepted time.Time
@@ -42,11 +42,12 @@ type Condition struct {
 	Partitions map[int]PartitionCondition
 }
 
-// PartitionCondition is a snapshot of a push's health in one partition.
+// PartitionCondition is a snapshot of a push subscription's health in one partition.
 type PartitionCondition struct {
 	Open, Failing int // the number of records read but not yet delivered, and the number being retried
-	// Full is true if later records are blocked because the in-flight window is full, and either no record in
-	// it is ready for a first attempt or the circuit breaker is open.
+	// Full is true if delivery is stalled because the partition has reached its limit of unfinished records.
+	// Stalled means that none of those records is ready for a first attempt, or that the circuit breaker is
+	// open.
 	Full   bool
 	Braked bool
 	// Busiest lists the record keys with the most undelivered records, in descending order. BusiestFailing does
@@ -59,7 +60,7 @@ type attemptHistory struct {
 	since   time.Time // when the statistics were last reset by a change of settings
 	seconds [statsWindowSeconds]attemptCounts
 
-	newestAtLastSuccess       int64 // the highest request number issued at the time of the last successful delivery
+	newestAtLastSuccess       int64 // sequence number of the last request sent before the latest success arrived
 	failedSinceSuccess        int
 	lastFailure, lastOverload Attempt
 }
@@ -97,8 +98,8 @@ func (w *Worker) recordAttempt(a *Attempt, previous *failingRecord, retry bool) 
 		}
 	}
 	if !retry {
-		// Treat this as a first attempt. Any earlier failures happened under a previous lease, and the target
-		// may have changed since.
+		// The record has not failed under the current partition lease, so the limiter treats this as a first
+		// attempt. Failures under earlier leases are ignored, because the target may have changed since.
 		previous = nil
 	}
 	if overloaded := w.limiter.recordAttempt(now, a, previous); overloaded {
@@ -121,8 +122,8 @@ func (w *Worker) reportedConcurrencyLimit() int {
 	return w.limiter.permits()
 }
 
-// Condition returns a snapshot of the push's health. It takes time proportional to the number of record keys
-// with undelivered records.
+// Condition returns a snapshot of the push subscription's health. It takes time proportional to the number of
+// record keys with undelivered records.
 func (w *Worker) Condition() Condition {
 	w.mu.Lock()
 	now, h := time.Now(), &w.history
@@ -182,9 +183,9 @@ func (pp *partitionPusher) healthSnapshot() PartitionCondition {
 	return c
 }
 
-// isBlockedByInFlightLimit reports whether a full in-flight window is holding up later records. A full window
-// alone is normal during a backlog. It counts as blocking only if no record is ready for a first attempt, or
-// the circuit breaker is open. The caller must hold Worker.mu.
+// isBlockedByInFlightLimit reports whether delivery is stalled because the partition has reached its limit of
+// unfinished records. Reaching the limit is normal during a backlog, so it counts as a stall only if no record
+// is ready for a first attempt, or the circuit breaker is open. The caller must hold Worker.mu.
 func (pp *partitionPusher) isBlockedByInFlightLimit() bool {
 	return !pp.inOrder && pp.window.Room() == 0 && (pp.isCircuitBreakerOpen() || !pp.window.CanTake(false))
 }

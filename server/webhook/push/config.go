@@ -2,12 +2,13 @@ package push
 
 import "context"
 
-// inOrderPermits is how many partitions may each have one request in flight when a push's concurrency is 1.
+// inOrderPermits limits the requests in flight across all partitions when each partition sends one record at a
+// time.
 const inOrderPermits = 8
 
 // pushConfig is an immutable version of a worker's settings. Each call to [Worker.Set] replaces it.
 type pushConfig struct {
-	target  *Target         // nil while the push is paused
+	target  *Target         // nil while the push subscription is paused
 	inOrder bool            // whether each partition delivers strictly in order, one record at a time
 	permits int             // maximum number of requests in flight across all partitions
 	ctx     context.Context //nolint:containedctx // the context is cancelled when these settings are replaced

@@ -11,7 +11,7 @@
 //
 // Two types without goroutines or a clock decide what is sent next. Each partition's in-flight window (package
 // window) chooses the record, and the push's adaptiveLimiter (limiter.go) decides whether a concurrency permit
-// is available. Partitions with a record ready wait in the worker's run queue. Worker.schedule (schedule.go)
+// is available. Partitions with a record ready wait in the worker's run queue. Worker.scheduleRequests (schedule.go)
 // serves that queue after every state change, and never blocks.
 //
 // # Goroutines

@@ -9,10 +9,10 @@ import (
 	"github.com/oncelog/oncelog/server/internal/match"
 )
 
-// recordFilter selects which records a push delivers.
+// recordFilter selects which records a push subscription delivers.
 type recordFilter struct{ conditions match.Filter }
 
-// parseFilter parses a push's filter setting, which maps each selector, such as "header:X-Type" or
+// parseFilter parses a push subscription's filter setting, which maps each selector, such as "header:X-Type" or
 // "body:/type", to the values that it should match.
 func parseFilter(valuesBySelector map[string][]string) (f recordFilter, err error) {
 	for _, name := range slices.Sorted(maps.Keys(valuesBySelector)) {

@@ -14,37 +14,40 @@ const (
 	gapFactor  = 1.02
 	minGap     = time.Millisecond
 	initialGap = 2 * time.Millisecond
-	// A cooldown suspends all requests of a push. After rejectionsBeforeCooldown consecutive 429 or 503
-	// responses to first attempts, it lasts for the Retry-After time, up to maxCooldown. After a timeout with
-	// the concurrency limit already down to 1, it lasts for minCooldown.
+	// A cooldown pauses all requests to an overloaded target. It starts in two cases:
+	//
+	//   - rejectionsBeforeCooldown new records in a row get a 429 or 503. The pause follows Retry-After, up to
+	//     maxCooldown.
+	//   - A request times out although the concurrency is already down to 1. The pause lasts for minCooldown.
 	rejectionsBeforeCooldown = 3
 	minCooldown              = time.Second
 	maxCooldown              = 10 * time.Second
-	// perKeyRetryAfterThreshold is the Retry-After above which throttling is assumed to affect only one record
-	// key (customer), if the target has just accepted another record. Retries would come too late to reveal
-	// that, and meanwhile each of that customer's records would pause delivery for everyone.
+	// perKeyRetryAfterThreshold helps to detect per-customer rate limits. If a target that has just accepted
+	// another record sends a Retry-After longer than this, it is assumed to throttle only that record's key,
+	// and other keys are not slowed down. Waiting for retries to confirm the assumption would take too long.
 	perKeyRetryAfterThreshold = time.Minute
-	// perKeyRejectionThreshold is how many retries must get a 429 or 503, while the target accepts other
-	// records, before the limiter concludes that only some record keys are throttled, and stops slowing down
-	// the whole push.
+	// perKeyRejectionThreshold helps to detect per-customer rate limits. Once this many retries have got a 429
+	// or 503 while other records succeeded, the target is assumed to throttle only some record keys. Further
+	// rejections then no longer lower the overall request rate.
 	perKeyRejectionThreshold = 3
-	// overloadRejectionThreshold is how many consecutive first attempts must get a 429 or 503 for the limiter
-	// to drop its assumption that only some record keys are throttled. A saturated target also rejects retries,
-	// so without this reset the push would never slow down again.
+	// overloadRejectionThreshold is how many new records in a row must get a 429 or 503 to show that the whole
+	// target is overloaded. The limiter then slows down all requests, even if it had earlier concluded that
+	// only some record keys were throttled.
 	overloadRejectionThreshold = 5
-	// burstWindow is the interval within which requests may reach the target in any order. If one request times
-	// out, the success of another from the same burst does not prove that the target is keeping up.
+	// burstWindow is how close together two requests must start to count as one burst, which may reach the
+	// target in any order. After a timeout, only the success of a request from a later burst shows that the
+	// target is keeping up.
 	burstWindow = 250 * time.Millisecond
-	// timerSlack is how late a timer is expected to fire. At high request rates, the limiter catches up on this
-	// much delay to sustain the rate.
+	// timerSlack is how late a timer is expected to fire. At high request rates, the limiter shortens the next
+	// wait by up to this much, so that late timers do not lower the rate.
 	timerSlack = 2 * time.Millisecond
-	// sendDelayTolerance is how long may pass between acquiring a permit and sending the request before the
-	// limiter checks the spacing of requests again.
+	// sendDelayTolerance is how late a request may be sent after the rate limiter has approved it. A request
+	// that is delayed for longer is checked against the rate limit again.
 	sendDelayTolerance = 10 * timerSlack
 )
 
-// adaptiveLimiter limits the concurrency and request rate of one push, across all partitions. Worker.mu guards
-// it. It adapts to the target in two ways:
+// adaptiveLimiter limits the concurrency and request rate of one push subscription, across all partitions.
+// Worker.mu guards it. It adapts to the target in two ways:
 //
 //   - Timeouts lower the concurrency limit, and fast successes raise it again. Otherwise a slow target would
 //     build up a queue of requests that all time out.
@@ -59,21 +62,21 @@ type adaptiveLimiter struct {
 	gap                   time.Duration // minimum time between requests, adapted to 429 and 503 responses
 	permitTenths          int           // the current concurrency limit, multiplied by ten
 	permitsInUse          int
-	retriesInFlight       int // number of permits held by retries of failed records
+	retriesInFlight       int // number of requests in flight that are retries
 	rejectedRetries       int // retries that got a 429 or 503 while other records succeeded
 	rejectedFirstAttempts int // consecutive first attempts that got a 429 or 503
 
 	nextStart, cooldownUntil, lastSent, lastAccepted time.Time
 	latestAcceptedStart                              time.Time // the latest start time of any successful request
 
-	// newestRequest is the number of the latest request. Requests are numbered in sending order, to tell
-	// whether the target has accepted other records since one failed.
+	// newestRequest is the sequence number of the latest request. Comparing sequence numbers shows whether a
+	// successful request was sent before or after a given failure.
 	newestRequest  int64
-	newestAccepted int64 // the highest request number that has succeeded
+	newestAccepted int64 // the highest sequence number of any successful request
 }
 
-// applyConfig resets the adaptive limits for new settings. Permits in use remain counted, so that old and new
-// requests together stay within the limit.
+// applyConfig resets the adaptive limits for new settings. Requests that are already in flight still count
+// against the new concurrency limit.
 func (l *adaptiveLimiter) applyConfig(cfg *pushConfig) {
 	l.maxPermits, l.adaptsConcurrency, l.quickSuccessThreshold, l.rateInterval = cfg.permits, !cfg.inOrder, cfg.target.Timeout/2, 0
 	if cfg.target.Rate > 0 {
@@ -86,9 +89,9 @@ func (l *adaptiveLimiter) applyConfig(cfg *pushConfig) {
 // permits returns the current limit on requests in flight.
 func (l *adaptiveLimiter) permits() int { return l.permitTenths / 10 }
 
-// hasPermit reports whether a permit is available for a first attempt, and whether one is available for a
-// retry. If retries hold all permits, one first attempt may exceed the adaptive limit, because hanging retries
-// would otherwise stall the push.
+// hasPermit reports whether the concurrency limit allows another request, separately for first attempts and
+// retries. If only retries are in flight, one first attempt may exceed the adaptive limit, so that hanging
+// retries cannot block all new records.
 func (l *adaptiveLimiter) hasPermit() (forFirstAttempt, forRetry bool) {
 	free := l.permitsInUse < l.permits()
 	if !l.adaptsConcurrency {
@@ -103,8 +106,8 @@ func (l *adaptiveLimiter) minRequestInterval() time.Duration { return max(l.rate
 // earliestNextRequest returns the earliest time at which rate limiting and any cooldown allow another request.
 func (l *adaptiveLimiter) earliestNextRequest() time.Time { return later(l.nextStart, l.cooldownUntil) }
 
-// acquireRequestPermit counts a permit as in use, and advances the earliest time for the next request. The caller must
-// have checked hasPermit.
+// acquireRequestPermit counts one more request against the concurrency limit, and advances the earliest time
+// for the next request. The caller must have checked hasPermit.
 func (l *adaptiveLimiter) acquireRequestPermit(now time.Time, retry bool) {
 	l.permitsInUse++
 	if retry {
@@ -117,8 +120,8 @@ func (l *adaptiveLimiter) acquireRequestPermit(now time.Time, retry bool) {
 	l.nextStart = now.Add(spacing)
 }
 
-// releaseRequestPermit frees a permit. If no request was sent with it, for example because the record was erased, it
-// does not count against the rate limit.
+// releaseRequestPermit stops counting a request against the concurrency limit. If the request was never sent,
+// for example because its record was erased, it does not count against the rate limit either.
 func (l *adaptiveLimiter) releaseRequestPermit(retry, sent bool) {
 	l.permitsInUse--
 	if retry {
@@ -129,9 +132,9 @@ func (l *adaptiveLimiter) releaseRequestPermit(retry, sent bool) {
 	}
 }
 
-// admitRequest assigns a number to a request that is about to be sent. It returns false if the request has been
-// delayed since its permit was acquired, and would now follow another request too closely. Otherwise, after a
-// stall, all delayed requests would go out in one burst.
+// admitRequest makes the last rate-limit check before a request is sent, and assigns its sequence number. It
+// rejects a request that was delayed and would now follow the previous one too closely. Without this check, all
+// requests that were held up by a stall would go out in one burst.
 func (l *adaptiveLimiter) admitRequest(now, acquiredAt time.Time) (requestNumber int64, ok bool) {
 	if now.Sub(acquiredAt) > sendDelayTolerance && now.Sub(l.lastSent) < l.minRequestInterval() {
 		return 0, false
@@ -141,8 +144,9 @@ func (l *adaptiveLimiter) admitRequest(now, acquiredAt time.Time) (requestNumber
 	return l.newestRequest, true
 }
 
-// recordAttempt adjusts the limits to the result of a delivery attempt, and reports whether the result
-// indicates an overloaded target. previous holds the record's earlier failures, and is nil for a first attempt.
+// recordAttempt adjusts the limits to the result of a delivery attempt. previous holds the record's earlier
+// failures, and is nil for a first attempt. The result says whether the limiter slowed down for an overloaded
+// target, and is always false if the configured concurrency is 1.
 func (l *adaptiveLimiter) recordAttempt(now time.Time, a *Attempt, previous *failingRecord) (overloaded bool) {
 	began := now.Add(-a.Duration)
 	if previous == nil {
@@ -187,9 +191,10 @@ func (l *adaptiveLimiter) isPerKeyThrottling(now time.Time, a *Attempt) bool {
 	return l.rejectedRetries >= perKeyRejectionThreshold || a.retryAfter > perKeyRetryAfterThreshold && now.Sub(l.lastAccepted) < minCooldown
 }
 
-// increaseRequestDelay increases the time between requests. A 429 undoes the speedup from ten successes, and a 503
-// from only two. One broken instance behind a load balancer returns 503 at any request rate, and the smaller
-// step keeps the push fast while fewer than a third of the requests go there.
+// increaseRequestDelay lengthens the pause between requests, by about 22% after a 429 and 4% after a 503. The
+// step for 503 is small because one broken instance behind a load balancer returns 503 at any request rate.
+// Each success shortens the pause by 2%, so delivery stays fast while fewer than a third of the requests get a
+// 503.
 func (l *adaptiveLimiter) increaseRequestDelay(status int) {
 	successes, widest := 2.0, 250*time.Millisecond
 	if status == http.StatusTooManyRequests {

@@ -44,8 +44,8 @@ type RangeLog interface {
 	CommitDone(ctx context.Context, l store.Lease, next int64, done offsets.Set, d *DeadLetter) error
 }
 
-// deadLetterBatchCommitter is an optional extension of [RangeLog] that can write several dead letters in one commit, and
-// may store more than [offsets.MaxRanges] ranges of completed offsets.
+// deadLetterBatchCommitter is an optional extension of [RangeLog] that can write several dead letters in one
+// offset commit. It also reports how many ranges of offsets completed out of order it can store.
 type deadLetterBatchCommitter interface {
 	MaxDoneRanges() int
 	// CommitLetters atomically commits offsets and writes several dead letters. They must all go to the same

@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	// maxPageAge is how long after a read its records may still be sent from the cache. It bounds how long an
-	// erased record can still be delivered.
+	// maxPageAge is how long fetched records may be sent from the cache. It is short so that a record stops
+	// being delivered soon after it is erased from the log.
 	maxPageAge = 250 * time.Millisecond
-	// maxCachedPages and maxCachedBytes limit a partition's page cache, and are enforced before each read.
-	// Above concurrency 1, record keys progress at different speeds, so a cache of one page would need a new
-	// read for almost every record.
+	// maxCachedPages and maxCachedBytes limit a partition's cache of fetched records, and are enforced before
+	// each read. The cache needs many pages because concurrent delivery jumps between offsets: some record keys
+	// run far ahead of others.
 	maxCachedPages = 128
 	maxCachedBytes = 2 << 20
 	// recordOverheadBytes is the approximate memory of a decoded [Record], excluding its content.
@@ -26,8 +26,8 @@ const (
 	// maxPageRecords limits how many records are decoded from one read, because a single stored batch can
 	// contain any number.
 	maxPageRecords = 1024
-	// minPageRecords is how many records are read for a random access, such as a retry. The number doubles each
-	// time delivery continues past the end of a page that is still cached.
+	// minPageRecords is how many records are fetched for a random access, such as a retry. If the accesses turn
+	// out to be sequential, each further fetch doubles in size.
 	minPageRecords = 32
 	// maxCopiedRecordBytes is the size up to which a record is copied out of its page before it is sent. The
 	// page can then be freed without waiting for the response, so a hanging target cannot pin whole pages with
@@ -74,8 +74,8 @@ func (p *recordPage) recordAt(offset int64) *Record {
 	return nil
 }
 
-// borrowRecord exchanges the caller's reference to the page for one of its records, which is valid until
-// release is called. A small record is copied, so that the page can be released immediately.
+// borrowRecord returns a record of the page that stays valid until release is called. It takes over the
+// caller's reference to the page. A small record is copied, so that the page can be released immediately.
 func (p *recordPage) borrowRecord(r *Record) (_ *Record, release func()) {
 	if r.size() > maxCopiedRecordBytes {
 		return r, p.release
@@ -125,9 +125,9 @@ func (c *pageCache) getPage(ctx context.Context, t *Target, offset int64, fullPa
 	}
 }
 
-// getCachedOrStartFetch returns a cached page that covers offset, or else a read in progress that will
-// probably cover it. If neither exists, it registers a new read and sets mustRead, and the caller must perform
-// that read.
+// getCachedOrStartFetch returns the cached page that contains offset. On a cache miss, it returns a fetch in
+// progress for the caller to wait on. If there is none, it registers a new fetch and sets mustRead, which tells
+// the caller to perform it.
 func (c *pageCache) getCachedOrStartFetch(offset int64, fullPage bool) (_ *recordPage, _ *inflightFetch, mustRead bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -35,8 +35,8 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 	defer cancel()
 	var connected, sent atomic.Bool
 	traced := httptrace.WithClientTrace(context.WithValue(ctx, usesTLSContextKey{}, t.url.Scheme == "https"), &httptrace.ClientTrace{
-		// Reset the flags for each connection, because roundTrip may resend the request after finding a stale
-		// one.
+		// Reset connected and sent whenever a connection is requested, because the request is sent a second
+		// time if the first connection turns out to be stale.
 		GetConn: func(string) {
 			connected.Store(false)
 			sent.Store(false)
@@ -70,8 +70,8 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 	case a.timedOut:
 		a.Error = fmt.Sprintf("timeout: the request could not be sent within %v", t.Timeout)
 	case connected.Load() && ctx.Err() == nil && isClosedByPeer(err):
-		// The target closed a new connection, or closed one partway through its response. This cannot be a race
-		// with the idle timeout of a pooled connection, because roundTrip resends the request in that case.
+		// The target closed the connection while handling this request. A stale keep-alive connection cannot be
+		// the cause, because roundTrip has already retried that case on a new connection.
 		a.noResponseCause, a.Error = causeClosed, connectionClosedMessage
 	default:
 		a.Error = describeRequestError(err)

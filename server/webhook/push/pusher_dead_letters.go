@@ -33,16 +33,16 @@ type pendingDeadLetter struct {
 	last    Attempt
 }
 
-// isLastAttempt reports whether the record should get no more retries after the failed attempt a. shed requests
-// giving up early, because the record's key keeps failing and the in-flight window is full; see
-// [window.Window.Sheds].
+// isLastAttempt reports whether the record should get no more retries after the failed attempt a. giveUpEarly
+// waives maxAttempts. It is set when the records of a failing key pile up and block the other keys (see
+// [window.Window.Sheds]).
 func (f *failingRecord) isLastAttempt(a *Attempt, maxAttempts int, giveUpEarly bool) bool {
 	return a.Counts() && int(f.counted) >= maxAttempts || giveUpEarly && !a.isRetryLaterStatus()
 }
 
-// decideToStopRetrying reports whether a record that has just failed should be dead-lettered or skipped instead of
-// retried. It gives up only one record for a closed connection until the target responds again. The caller must
-// hold Worker.mu.
+// decideToStopRetrying reports whether a record that has just failed should be dead-lettered or skipped instead
+// of retried. A target that closes connections without responding may simply be down, so at most one record is
+// given up for that reason until it responds again. The caller must hold Worker.mu.
 func (pp *partitionPusher) decideToStopRetrying(t *Target, f *failingRecord, a *Attempt) bool {
 	closed := a.noResponseCause == causeClosed
 	if !f.isLastAttempt(a, t.MaxAttempts, !pp.inOrder && pp.window.Sheds(f.offset)) ||
@@ -102,13 +102,13 @@ func (pp *partitionPusher) deadLetterBatchSize(due []*pendingDeadLetter) int {
 	return n
 }
 
-// storeDeadLetterBatch writes a batch of dead letters, and completes their records. If only some of them may be
-// at fault for a rejection, it tries them one by one. A record whose dead letter cannot be written goes back to
-// being retried.
+// storeDeadLetterBatch writes a batch of dead letters, and marks their records as finished. If a single dead
+// letter may have caused the batch to be rejected, it tries them one by one. A record whose dead letter cannot
+// be written goes back to being retried.
 //
-// To prevent duplicates, the storage engine accepts dead letters only with a commit whose offsets are all
-// uncommitted. Ordinary progress is therefore committed separately first. An earlier commit whose response was
-// lost may already have stored that progress, and including it would get the dead letters rejected.
+// The offsets of delivered records are committed first, in a separate write. They may already be stored, if the
+// response to an earlier commit was lost. The storage engine would then take a combined write for a duplicate,
+// and reject its dead letters.
 func (pp *partitionPusher) storeDeadLetterBatch(batch []*pendingDeadLetter) {
 	if pp.collectCommittableOffsets() != pp.committed || pp.mayHaveExpired() {
 		if err := pp.commitProgress(); err != nil {
@@ -126,12 +126,11 @@ func (pp *partitionPusher) storeDeadLetterBatch(batch []*pendingDeadLetter) {
 	pp.onDeadLetterWriteResult(missing, cmp.Or(err, pp.leaseCtx.Err()))
 }
 
-// tryStoreDeadLetters writes dead letters in one transaction, and completes the records whose dead letters are
-// stored. It returns the remaining dead letters and the transaction's error.
+// tryStoreDeadLetters writes dead letters in one transaction, and marks their records as finished. On failure,
+// it returns the dead letters that still need to be written.
 //
-// After an error it checks the committed offsets, because some of the dead letters may exist already. That
-// happens when an earlier transaction succeeded after its timeout, and its records then failed again and joined
-// this batch. The storage engine rejects such a batch as a whole.
+// That may be only part of the batch: an earlier write that timed out may have stored some of them after all,
+// which makes the storage engine reject the whole batch. The committed offsets show which ones are stored.
 func (pp *partitionPusher) tryStoreDeadLetters(batch []*pendingDeadLetter) (unstored []*pendingDeadLetter, err error) {
 	var stored partitionProgress
 	if err = pp.commitDeadLetters(batch); err != nil {
@@ -147,14 +146,15 @@ func (pp *partitionPusher) tryStoreDeadLetters(batch []*pendingDeadLetter) (unst
 	return unstored, err
 }
 
-// skipRecord seeks past a failed record, so that the server does not count it as delivered. The seek ends the
-// lease. Seeks are not fenced, so skipRecord first commits to verify that it still holds the partition.
+// skipRecord moves the consumer past a failed record. It uses a seek, because a commit would record it as
+// delivered. A seek revokes the partition lease regardless of who holds it, so skipRecord first commits its
+// progress to verify that this worker is still the holder.
 func (pp *partitionPusher) skipRecord(log recordSkipper, d *pendingDeadLetter) {
 	ctx, cancel := pp.w.newStorageCallContext()
 	defer cancel()
 	if pp.commitProgress() == nil && log.Skip(ctx, pp.Lease, d.record.Offset) == nil {
-		// Drop the lease before completing the record. Otherwise the next record would be sent now, and again
-		// under the next lease.
+		// The seek has revoked the partition lease, so stop sending before the skipped record unblocks the next
+		// one. That record could not be committed, and would be delivered twice.
 		pp.markLeaseLost()
 		pp.updateStateAndScheduleRequests(func() { pp.finishUndeliverableRecord(&d.last) })
 		return
@@ -182,9 +182,9 @@ func (pp *partitionPusher) commitDeadLetters(batch []*pendingDeadLetter) error {
 	if pp.inOrder {
 		position = partitionProgress{next: first.Offset + 1}
 	}
-	// The idempotency key includes the lease generation, so that a record that is replayed after a seek and
-	// fails again gets a new dead letter. It uses the record ID instead of the webhook ID, because two records
-	// of the same event share a webhook ID, and the second dead letter would be dropped as a duplicate.
+	// Build the idempotency key from the record ID and the lease generation. The generation changes on a seek,
+	// so a record that is replayed and fails again gets a new dead letter. The webhook ID would not work here,
+	// because two records can share one, and the second dead letter would be dropped as a duplicate.
 	deadLetters[0].IdempotencyKey = fmt.Sprintf("%s.%d", o.recordID(first), pp.Generation)
 	// Add a hash of the batch's offsets to the idempotency key, so that a different batch with the same first
 	// record is not mistaken for a retry.
@@ -194,8 +194,8 @@ func (pp *partitionPusher) commitDeadLetters(batch []*pendingDeadLetter) error {
 	return pp.sendOffsetCommit(position, deadLetters)
 }
 
-// onDeadLetterWriteResult completes the batch's records if their dead letters were written (refusal is nil).
-// Otherwise it records the error, and requeues the records for delivery.
+// onDeadLetterWriteResult marks the batch's records as finished if their dead letters were written. If the
+// write failed, it records the error, and requeues the records for delivery.
 func (pp *partitionPusher) onDeadLetterWriteResult(batch []*pendingDeadLetter, writeErr error) {
 	w := pp.w
 	w.mu.Lock()
@@ -223,9 +223,9 @@ func (pp *partitionPusher) requeueForRetry(last *Attempt) {
 	if last.noResponseCause == causeClosed {
 		pp.w.gaveUpOnClosed = false
 	}
-	// The dead letter may have been rejected because its record was just erased. Clear the cache and wake the
-	// record now, so that a fresh read finds out. If the record still exists, beginRequest enforces the rest of
-	// its backoff.
+	// The write may have failed because the record was just erased. Clear the cache and reschedule the record
+	// now, so that it is read again and dropped if it is gone. If it still exists, tryBeginRequest makes it
+	// wait out its backoff.
 	pp.pages.clear()
 	pp.scheduleRetry(last.Offset, time.Now())
 }

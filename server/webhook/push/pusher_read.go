@@ -14,8 +14,8 @@ const (
 	// idleTimeout is how long a pusher keeps its lease after catching up with the partition. A record that
 	// arrives within this time is delivered without claiming the partition again.
 	idleTimeout = 2 * time.Second
-	// readAheadBytesPerSecond limits how fast a partition with recent failures reads ahead to find newer
-	// records to try.
+	// readAheadBytesPerSecond limits the read rate while deliveries are failing and the pusher scans ahead in
+	// the partition for newer records that may succeed.
 	readAheadBytesPerSecond = 16 << 20
 )
 
@@ -25,7 +25,7 @@ var errUnreadable = errors.New("the partition cannot be read")
 // readAheadBuffer lists records that have been read, but do not fit into the in-flight window yet. It holds
 // only offsets and key hashes, so unlike a cached page it never needs to expire.
 type readAheadBuffer struct {
-	records []recordRef // only the records that match the push's filter
+	records []recordRef // only the records that match the push subscription's filter
 	end     int64
 }
 
@@ -87,7 +87,7 @@ func (pp *partitionPusher) fillInFlightWindow() {
 	}
 }
 
-// fetchUrgency says whether, and why, more records should be read from a partition.
+// fetchUrgency says how urgently more records should be read from a partition.
 type fetchUrgency int
 
 const (
@@ -96,8 +96,8 @@ const (
 	needsAnyRecords                // no record is ready for a first attempt, so read immediately
 )
 
-// currentFetchUrgency returns whether, and why, the partition needs more records to be read. The caller must hold
-// Worker.mu.
+// currentFetchUrgency returns how urgently the pusher needs more records from its partition. The caller must
+// hold Worker.mu.
 func (pp *partitionPusher) currentFetchUrgency() fetchUrgency {
 	switch {
 	case !pp.inFlightWindowHasCapacity() || len(pp.readAhead.records) > 0:
@@ -110,8 +110,8 @@ func (pp *partitionPusher) currentFetchUrgency() fetchUrgency {
 	return needsNoRecords
 }
 
-// readLoop reads the partition's records into the in-flight window as they are needed. It returns when the
-// configuration is deactivated, or when the partition has been idle for idleTimeout.
+// readLoop reads the partition's records, and queues them for delivery, as they are needed. It returns when the
+// settings change, the lease is lost, a read fails, or the partition has been idle for idleTimeout.
 func (pp *partitionPusher) readLoop(active *activeConfig) {
 	var nextReadAheadAt time.Time // when the read-ahead rate limit allows the next read
 	for active.activeCtx.Err() == nil {
@@ -144,8 +144,8 @@ func (pp *partitionPusher) waitForReaderWakeup(ctx context.Context, limit time.D
 	}
 }
 
-// fetchAndQueueRecords reads the page at offset, and queues its matching records for delivery. It returns the page's size,
-// and whether offset is the end of the partition.
+// fetchAndQueueRecords reads the page at offset, and queues its matching records for delivery. It returns the
+// page's size, and whether offset is the end of the partition.
 func (pp *partitionPusher) fetchAndQueueRecords(active *activeConfig, offset int64) (bytes int64, atEnd bool) {
 	p, err := pp.pages.getPage(active.activeCtx, active.target, offset, true)
 	if earliest, isTrimmed := earliestOffsetFromTrimError(err); isTrimmed {
@@ -168,7 +168,8 @@ func (pp *partitionPusher) fetchAndQueueRecords(active *activeConfig, offset int
 	pp.w.mu.Lock()
 	defer pp.w.mu.Unlock()
 	if pp.sendLoops == 0 {
-		// This partition is not sending at the moment, so free its pages for the partitions that are.
+		// This partition is not sending at the moment, so drop its cached records to free memory for other
+		// partitions.
 		pp.pages.clear()
 	}
 	return p.bytes, false

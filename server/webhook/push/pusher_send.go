@@ -28,8 +28,9 @@ type sendTask struct {
 // second. The caller must hold Worker.mu.
 func (pp *partitionPusher) isCircuitBreakerOpen() bool { return !pp.inOrder && pp.window.Braked() }
 
-// wantsPermit reports whether the partition has a record that could be sent now. Callers need not poll, because
-// onStateChanged runs whenever a blocking condition clears. The caller must hold Worker.mu.
+// wantsPermit reports whether the partition has a record that is ready to send, and so needs a concurrency
+// permit. The caller must hold Worker.mu. It need not poll, because onStateChanged repeats the check when the
+// result may have changed.
 func (pp *partitionPusher) wantsPermit(now time.Time) bool {
 	switch nextProbeAt := pp.lastStart.Add(breakerRequestInterval); {
 	case !pp.isActive(), !pp.window.Ready(), len(pp.pendingDeadLetters) >= maxPendingDeadLetters:
@@ -57,16 +58,16 @@ func (pp *partitionPusher) tryStartRequest(now time.Time, mayRetry bool) bool {
 	return ok
 }
 
-// takeNextSendTask picks the partition's next record to send, and acquires a permit for it. The caller must hold
-// Worker.mu, and must have checked Worker.mayStartRequest.
+// takeNextSendTask picks the partition's next record to send, and acquires a concurrency permit for it. The
+// caller must hold Worker.mu, and must have checked Worker.mayStartRequest.
 func (pp *partitionPusher) takeNextSendTask(now time.Time, mayRetry bool) (_ sendTask, ok bool) {
 	for pp.wantsPermit(now) && pp.w.partitionAllowsRequest(pp.Partition) {
 		offset, retry, ok := pp.window.Take(mayRetry)
 		if !ok {
 			break
 		}
-		// A trimmed record is dropped only here, when it is about to be sent. Dropping it as soon as the trim
-		// is noticed would count an in-flight record as lost, although the target may still accept it.
+		// Drop the record if retention has deleted it. This is checked just before sending, and not as soon as
+		// the deletion is noticed, so that records already in flight are not wrongly reported as lost.
 		gone := offset < pp.earliestOffset
 		if gone {
 			pp.unreportedTrimmed++
@@ -84,9 +85,9 @@ func (pp *partitionPusher) takeNextSendTask(now time.Time, mayRetry bool) (_ sen
 	return sendTask{}, false
 }
 
-// sendLoop sends the partition's records one after another for up to timeSlice. If the partition went to the
-// back of the run queue after every request, a push with many partitions would have to read a new page for each
-// record.
+// sendLoop sends the partition's records one after another for up to timeSlice, and then yields to other
+// partitions. Yielding after every request would cost one read per record, because a partition drops its cached
+// records when it stops sending.
 func (pp *partitionPusher) sendLoop(t sendTask) {
 	began := time.Now()
 	pass, err := pp.w.acquireGlobalRequestPermit(t.config.activeCtx)
@@ -102,7 +103,8 @@ func (pp *partitionPusher) sendLoop(t sendTask) {
 	}
 }
 
-// acquireGlobalRequestPermit waits at [Options.Gate], the semaphore that limits requests in flight across all pushes.
+// acquireGlobalRequestPermit waits at [Options.Gate], the semaphore that limits requests in flight across all
+// push subscriptions.
 func (w *Worker) acquireGlobalRequestPermit(ctx context.Context) (fair.Pass, error) {
 	if w.opts.Gate == nil {
 		return fair.Pass{}, nil
@@ -110,8 +112,8 @@ func (w *Worker) acquireGlobalRequestPermit(ctx context.Context) (fair.Pass, err
 	return w.opts.Gate.Enter(ctx, w.opts.TopicID+"/"+w.opts.Consumer, 1)
 }
 
-// finishSendAndTakeNext releases the permit of a finished task. If mayContinue is set and the limits allow
-// another request, it returns the send loop's next task.
+// finishSendAndTakeNext releases the concurrency permit of a finished request. If mayContinue is set and the
+// limits allow another request, it returns the next record to send.
 func (pp *partitionPusher) finishSendAndTakeNext(t sendTask, sent, mayContinue bool) (next sendTask, ok bool) {
 	w := pp.w
 	w.mu.Lock()
@@ -158,8 +160,9 @@ func (pp *partitionPusher) attemptDelivery(t sendTask) (sent bool) {
 	return true
 }
 
-// loadRecord returns a task's record, and a function that the caller must call to release it. If the record
-// cannot be sent, loadRecord postpones or completes it, and returns nil.
+// loadRecord returns the record to send, and a function that the caller must call to release it. It returns nil
+// if the record cannot be read now, in which case it is rescheduled, or if it was erased or filtered out, in
+// which case it is skipped.
 func (pp *partitionPusher) loadRecord(t sendTask) (_ *Record, release func()) {
 	active := t.config
 	p, err := pp.pages.getPage(active.activeCtx, active.target, t.offset, pp.inOrder)
@@ -223,9 +226,9 @@ func (pp *partitionPusher) tryBeginRequest(t sendTask) (requestNumber int64, ok 
 	return requestNumber, ok
 }
 
-// handleDeliveryResult handles the result of an attempt: it completes the record, schedules a retry, or queues a dead
-// letter. If it returns true, flushDeadLetters will release the record and report the attempt. Otherwise the
-// caller must do both.
+// handleDeliveryResult marks the record as finished, schedules a retry, or queues a dead letter. The caller
+// must then release the record and report the attempt, unless a dead letter was queued, in which case
+// flushDeadLetters does both later.
 func (pp *partitionPusher) handleDeliveryResult(t sendTask, r *Record, a *Attempt, release func()) (deadLetterQueued bool) {
 	w, target := pp.w, t.config.target
 	w.mu.Lock()

@@ -42,14 +42,15 @@ func (r *Record) clone() *Record {
 // webhookIDPrefix starts every generated webhook ID, and is followed by 32 hex digits.
 const webhookIDPrefix = "msg_"
 
-// Name identifies a push by its topic and consumer.
+// Name identifies a push subscription by its topic and consumer.
 type Name struct{ Topic, TopicID, Consumer string }
 
-// webhookID returns the value of a record's webhook-id header, which is the same for every attempt and on every
-// server. For an event that arrived through a source (inbound webhook), it depends only on the topic name, the
-// consumer name and the event ID. After a restore, senders redeliver events that the target has already
-// handled. Those events get new offsets, but must keep their webhook IDs so that the target can deduplicate
-// them.
+// webhookID returns the value of a record's webhook-id header, which receivers use for deduplication. It is the
+// same for every attempt and on every server.
+//
+// If the record itself arrived as a webhook, the ID is derived from the sender's event ID instead of the
+// offset. An event thus keeps its ID if it is stored again at a new offset, as happens when senders redeliver
+// after a restore from backup.
 func (n *Name) webhookID(r *Record) string {
 	digest, ok := event.NewMarker(n.Topic).Find(r.Headers)
 	if !ok {

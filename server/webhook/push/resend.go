@@ -13,7 +13,7 @@ import (
 type queuedResend struct {
 	w         *Worker
 	partition int
-	granted   chan permit // receives the permit; buffered so that the scheduler never blocks
+	granted   chan permit // receives the concurrency permit; buffered so that the scheduler never blocks
 	waiting   bool
 }
 
@@ -46,8 +46,8 @@ func (w *Worker) ResendFound(ctx context.Context, partition int, find func(*Targ
 	return w.resend(ctx, nil, partition, find)
 }
 
-// resend waits for a permit, loads a record with find, and makes one attempt to deliver it. A nil t selects the
-// worker's current target.
+// resend waits for a concurrency permit, loads a record with find, and makes one attempt to deliver it. A nil t
+// selects the worker's current target.
 func (w *Worker) resend(ctx context.Context, t *Target, partition int, find func(*Target) (*Record, string, error)) (a *Attempt, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -77,7 +77,7 @@ func (w *Worker) resend(ctx context.Context, t *Target, partition int, find func
 }
 
 // awaitPermit waits in the run queue for a concurrency permit, and returns it with the worker's current target.
-// It fails if the worker is closed, or if needsTarget is set and the push is paused.
+// It fails if the worker is closed, or if needsTarget is set and the push subscription is paused.
 func (w *Worker) awaitPermit(ctx context.Context, partition int, needsTarget bool) (permit, *Target, error) {
 	for ctx.Err() == nil {
 		r := &queuedResend{w: w, partition: partition, granted: make(chan permit, 1), waiting: true}
@@ -101,7 +101,8 @@ func (w *Worker) awaitPermit(ctx context.Context, partition int, needsTarget boo
 	return permit{}, nil, ctx.Err()
 }
 
-// cancelQueuedResend removes a resend from the run queue, or releases its permit if one has just been granted.
+// cancelQueuedResend removes a resend from the run queue, or releases its concurrency permit if one has just
+// been granted.
 func (w *Worker) cancelQueuedResend(r *queuedResend) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -113,8 +114,8 @@ func (w *Worker) cancelQueuedResend(r *queuedResend) {
 	}
 }
 
-// finishResend reports the result of a manual redelivery, and releases its permit. The attempt is nil if no
-// request was sent.
+// finishResend reports the result of a manual redelivery, and releases its concurrency permit. The attempt is
+// nil if no request was sent.
 func (w *Worker) finishResend(p permit, a *Attempt) {
 	if a != nil {
 		w.reportAttempt(a)

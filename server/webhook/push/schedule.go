@@ -4,21 +4,23 @@ import (
 	"time"
 )
 
-// sharedPermitPollInterval is how soon a push checks again when the server-wide request limit has denied it a
-// permit.
+// sharedPermitPollInterval is how long a worker waits before it tries again when the server-wide limit on
+// requests in flight is reached.
 const sharedPermitPollInterval = 100 * time.Millisecond
 
 // runnable is an entry in a worker's run queue: a partition with records to send, or a manual resend. Its
 // methods are called with Worker.mu held.
 type runnable interface {
-	// tryStartRequest acquires a permit and starts a request if the entry can send now. It reports whether it did.
+	// tryStartRequest starts an HTTP request if this partition or resend is ready to send, and reports whether
+	// it did.
 	tryStartRequest(now time.Time, mayRetry bool) bool
-	// shouldRequeue reports whether the entry still wants a permit. The caller must enqueue the entry if, and
-	// only if, the result is true.
+	// shouldRequeue reports whether this partition or resend still has something to send. The caller must put
+	// it into the run queue if, and only if, the result is true.
 	shouldRequeue(now time.Time) bool
 }
 
-// scheduleRequests hands out free permits round-robin to the entries in the run queue. The caller must hold w.mu.
+// scheduleRequests starts as many requests as the concurrency and rate limits allow, serving the waiting
+// partitions and manual resends round-robin. The caller must hold w.mu.
 func (w *Worker) scheduleRequests() {
 	now := time.Now()
 	for declined := 0; declined < len(w.runQueue); {
@@ -65,8 +67,8 @@ type permit struct {
 	acquiredAt time.Time
 }
 
-// acquireRequestPermit takes a permit, and counts it against the limits of the push, the server and the partition. The
-// caller must hold w.mu, and must have checked mayStartRequest.
+// acquireRequestPermit counts one more request against the concurrency limits of the worker, the server and the
+// partition. The caller must hold w.mu, and must have checked mayStartRequest.
 func (w *Worker) acquireRequestPermit(now time.Time, partition int, retry bool) permit {
 	w.limiter.acquireRequestPermit(now, retry)
 	w.opts.Client.limits.permits.Add(1)
@@ -74,8 +76,8 @@ func (w *Worker) acquireRequestPermit(now time.Time, partition int, retry bool) 
 	return permit{partition, retry, now}
 }
 
-// releaseRequestPermit frees a permit. sent says whether it was used for a request. The caller must hold w.mu, and
-// call schedule afterwards.
+// releaseRequestPermit stops counting a request against the concurrency limits. sent says whether the request
+// was actually sent. The caller must hold w.mu, and call scheduleRequests afterwards.
 func (w *Worker) releaseRequestPermit(p permit, sent bool) {
 	w.limiter.releaseRequestPermit(p.retry, sent)
 	w.opts.Client.limits.permits.Add(-1)

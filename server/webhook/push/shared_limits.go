@@ -6,12 +6,12 @@ import (
 	"github.com/oncelog/oncelog/store/fair"
 )
 
-// MaxRequests is the default limit on requests in flight across all pushes of one server.
+// MaxRequests is the default limit on requests in flight across all push subscriptions of one server.
 const MaxRequests = 1024
 
 const (
-	// modestPermits is the number of requests in flight below which a push may still start more when
-	// server-wide permits are scarce.
+	// modestPermits defines a light user of the server-wide request limit. A worker with fewer requests in
+	// flight than this may use capacity that is withheld from busier workers.
 	modestPermits = 8
 	// These are memory estimates in bytes for one entry in the in-flight window, and for one failing record
 	// with a typical key.
@@ -19,22 +19,23 @@ const (
 	failureBytes     = 200
 )
 
-// serverWideLimits tracks the request permits and memory used by all pushes that share a [Client].
+// serverWideLimits tracks the request permits and memory used by all push subscriptions that share a [Client].
 type serverWideLimits struct {
 	maxPermits, maxMemory int64
 	permits, memory       atomic.Int64
 }
 
-// hasPermit reports whether a push that holds heldByPush permits may take another. Hanging targets keep their
-// permits until the timeout, so the last quarter of all permits is reserved for pushes that hold few, and the
-// last eighth for pushes that hold none. A push with no permits is never denied here, but may still have to
-// wait at [Options.Gate].
+// hasPermit reports whether the server-wide limit lets a worker with heldByPush requests in flight start
+// another. To keep unresponsive targets from taking all capacity, the last quarter is reserved for workers with
+// few requests in flight, and the last eighth for workers with none. The latter always pass this check, and
+// [Options.Gate] enforces the hard limit.
 func (s *serverWideLimits) hasPermit(heldByPush int) bool {
 	left := s.maxPermits - s.permits.Load()
 	return heldByPush == 0 || left > s.maxPermits/4 || heldByPush < modestPermits && left > s.maxPermits/8
 }
 
-// hasFreeMemory reports whether a push that already uses usedByPush bytes may grow its in-flight windows.
+// hasFreeMemory reports whether the server-wide memory budget lets a worker that already uses usedByPush bytes
+// track more unfinished records.
 func (s *serverWideLimits) hasFreeMemory(usedByPush int64) bool {
 	return fair.HasRoom(s.maxMemory, s.memory.Load(), usedByPush)
 }

@@ -20,8 +20,8 @@ import (
 
 const maxHeaders = 16
 
-// Target configures where and how a push delivers records. It must not be modified after it has been passed to
-// a [Worker].
+// Target configures where and how a push subscription delivers records. It must not be modified after it has
+// been passed to a [Worker].
 type Target struct {
 	Timeout  time.Duration // time limit for one delivery attempt
 	MaxDelay time.Duration // cap on the exponential backoff between retries
@@ -55,8 +55,8 @@ func WithDefaults(p openapi.PushRequest) openapi.PushRequest {
 	return p
 }
 
-// NewTarget validates a push's settings, and builds a [Target] from them. It does not check that numbers are in
-// range. Any error is a [*signature.SettingError].
+// NewTarget validates a push subscription's settings, and builds a [Target] from them. It does not check that
+// numbers are in range. Any error is a [*signature.SettingError].
 func NewTarget(p openapi.PushRequest) (t *Target, err error) {
 	p = WithDefaults(p)
 	t = &Target{
@@ -167,7 +167,9 @@ func (t *Target) requestHeaders(n *Name, r *Record, id string, now time.Time) ht
 	maps.Copy(h, t.headers)
 	maps.Copy(h, t.forwardedHeaders(r, h))
 	if name := t.scheme.IDHeader; name != "" && id != "" && h.Values(name) == nil {
-		h.Set(name, id) // receivers written for this provider's signature scheme expect its delivery ID header
+		// A receiver that expects the signatures of a provider such as GitHub also expects its delivery ID
+		// header.
+		h.Set(name, id)
 	}
 	return h
 }

@@ -28,8 +28,8 @@ type Preset struct {
 	// IDFrom lists selectors for the event ID, such as "body:/id". The first selector that finds a value in the
 	// request is used.
 	IDFrom []string
-	// IDHeader names the header that carries the event ID, if the signature does not cover it. A push that
-	// signs with this preset fills the header in.
+	// IDHeader names the header that carries the event ID, if the signature does not cover it. A push
+	// subscription that signs with this preset fills the header in.
 	IDHeader string
 	// Kept lists the request headers that are stored with each record, in lower case.
 	Kept []string
@@ -49,7 +49,7 @@ type Preset struct {
 	// called only if the signature header is present.
 	parseSignatures func(r *Request) (requestSignatures, error)
 	// sign adds the signature headers to an outgoing request. If it is nil, the preset can only verify, and
-	// pushes cannot use it.
+	// push subscriptions cannot use it.
 	sign func(h http.Header, keys [][]byte, id, seconds string, body []byte)
 	// unsignedHandshake and signedHandshake build the response to a request with which the sender tests the
 	// webhook URL. They return nil for all other requests.
@@ -71,7 +71,7 @@ type Options struct {
 	Signed, TimestampFrom, VerifyToken string // payload template, timestamp location and handshake token; hmac preset only
 }
 
-// SettingError reports an invalid field in the settings of a source or a push.
+// SettingError reports an invalid field in the settings of a webhook source or a push subscription.
 type SettingError struct {
 	Member string // path of the invalid field in the API request, such as "secrets/0"
 	Detail string // what is wrong with the field; never contains a secret

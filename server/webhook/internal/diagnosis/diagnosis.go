@@ -14,24 +14,24 @@ import (
 // diagnosis blames the target as a whole instead of individual records.
 const minRecordsToBlameTarget = 3
 
-// Push is the input of a diagnosis: the settings and runtime state of one push.
+// Push is the input of a diagnosis: the settings and runtime state of one push subscription.
 type Push struct {
 	Topic, Consumer    string
 	Concurrency, Limit int
 	Rate               float64 // configured limit in requests per second; 0 means unlimited
 	MaxAttempts        int     // failures before a record is dead-lettered; 0 if there is no dead-letter topic
 
-	// AcceptedPerSecond is the number of requests per second that the target accepts, and MeanLatency is their mean latency.
-	// Zero means unknown.
+	// AcceptedPerSecond is the number of requests per second that the target accepts, and MeanLatency is their
+	// mean latency. Zero means unknown.
 	AcceptedPerSecond float64
 	MeanLatency       time.Duration
 	LastAccepted      time.Time // zero if the target has accepted no request since the server started
 	LastFailure       Failure
-	LastOverload      Failure // the latest failed attempt that made the push slow down
+	LastOverload      Failure // the latest failed attempt that made the push subscription slow down
 
-	Overloaded         bool // the push recently slowed down because the target rejected requests
+	Overloaded         bool // the push subscription recently slowed down because the target rejected requests
 	AtRateLimit        bool // records are ready to send, and only the configured rate limit delays them
-	Starved            bool // there is spare concurrency, but every pending record waits for an earlier one with its key
+	Starved            bool // concurrency is unused, because all pending records wait behind earlier ones with the same key
 	CircuitBreakerOpen bool
 
 	Failing     int     // number of records that are waiting for a retry
@@ -65,7 +65,8 @@ type Record struct {
 	HasEarlierUndelivered bool // an earlier record is still undelivered, so seeking past this record would skip both
 }
 
-// Window describes a partition whose in-flight window is full, so the push cannot start on later records.
+// Window describes a partition whose in-flight window is full, so the push subscription cannot start on later
+// records.
 type Window struct {
 	Partition int
 	Records   int
@@ -78,16 +79,16 @@ type Key struct {
 	Records int
 }
 
-// Verdict is the result of a diagnosis: why a push is slow or blocked, and what to do about it. Reason and
-// Advice are complete sentences.
+// Verdict is the result of a diagnosis: why a push subscription is slow or blocked, and what to do about it.
+// Reason and Advice are complete sentences.
 type Verdict struct {
 	Cause          string // one of the openapi.Cause constants, or "" if none applies
 	Key            string
 	Reason, Advice string
 }
 
-// Diagnose explains why the push is slow or blocked. If there are several causes, it returns the one to fix
-// first.
+// Diagnose explains why the push subscription is slow or blocked. If there are several causes, it returns the
+// one to fix first.
 func (p *Push) Diagnose() Verdict {
 	switch {
 	case p.Record != nil && p.Record.DeadLetterWriteFailed:
@@ -134,7 +135,8 @@ func (p *Push) targetFailsAllRecords() bool {
 	several := p.FailedSince >= minRecordsToBlameTarget && (p.isSerial() || p.Failing >= minRecordsToBlameTarget)
 	switch p.LastFailure.Status {
 	case 0:
-		// The request could not even be sent, so the record cannot be the cause.
+		// There was no response, for a reason that no particular record can cause, such as a DNS or connection
+		// error.
 		if !p.LastFailure.Counts {
 			return true
 		}
@@ -146,8 +148,8 @@ func (p *Push) targetFailsAllRecords() bool {
 	return several && (p.CircuitBreakerOpen || !p.targetAcceptsOtherRecords())
 }
 
-// newVerdict builds a Verdict from a cause, a reason and sentences of advice. Its Key is the first of keys, if
-// any.
+// newVerdict builds the result of a diagnosis. keys lists the record keys to blame, if any, and the result
+// reports the first of them.
 func newVerdict(cause string, keys []Key, reason string, advice ...string) Verdict {
 	v := Verdict{Cause: cause, Reason: reason, Advice: joinSentences(advice...)}
 	if len(keys) > 0 {

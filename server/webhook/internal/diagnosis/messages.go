@@ -30,9 +30,9 @@ func (p *Push) explainFailingTarget() Verdict {
 			pluralize(p.MaxAttempts, "time"), p.formatCLICommand("push pause"))))
 }
 
-// explainOverloadedTarget returns the diagnosis for a target that is overloaded or rate limited. It recommends
-// the target's own limit as the --rate, and the measured rate only as a fallback. The measured rate is below
-// the real limit, because the push slows down after each rejection.
+// explainOverloadedTarget returns the diagnosis for a webhook target that is overloaded or rate limited. It
+// advises the operator to set --rate to the target's known limit. It offers the measured rate only as a
+// fallback, because delivery slows down after each rejection, so the measurement is too low.
 func (p *Push) explainOverloadedTarget(last Failure) Verdict {
 	reason, start := "Its target is overloaded or limits the rate, and accepts nothing at the moment.", ""
 	if p.AcceptedPerSecond > 0 {
@@ -124,7 +124,7 @@ func (p *Push) explainRateLimitReached() Verdict {
 	return Verdict{Advice: fmt.Sprintf("The push keeps to its rate of %s. If the target can take more, run oncelog push update with a higher --rate.", words)}
 }
 
-// explainLowThroughput advises the operator on how to speed up a push that has no failures.
+// explainLowThroughput advises the operator on how to speed up a push subscription that has no failures.
 func (p *Push) explainLowThroughput() Verdict {
 	advice := fmt.Sprintf("The push sends %d at a time, the highest --concurrency. Make the target answer sooner.", p.Concurrency)
 	switch {

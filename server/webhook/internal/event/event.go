@@ -40,13 +40,12 @@ func (m Marker) Header(id string) batch.Header {
 	return batch.Header{Name: HeaderName, Value: m.prefix + truncatedDigest(id, idChars)}
 }
 
-// Find returns the digest of the event ID if the headers belong to a record that this topic received as a
-// webhook.
+// Find returns the digest of the sender's event ID if the headers belong to a record that this topic received
+// as a webhook.
 //
-// A dead letter copies the headers of its original record, but must not count as the same event: two consumers
-// may each dead-letter the event, and a push of the dead-letter topic must deliver both dead letters. Find
-// therefore ignores the event header if it names another topic, or if other headers follow it, as they do in a
-// dead letter.
+// It ignores an event header that names another topic or is not the last header, because that is a copy, as
+// found in dead letters. Otherwise two dead letters of one event would be forwarded with the same webhook ID,
+// and the receiver would drop the second as a duplicate.
 func (m Marker) Find(headers []batch.Header) (digest string, ok bool) {
 	if len(headers) == 0 || headers[len(headers)-1].Name != HeaderName {
 		return "", false
@@ -54,8 +53,8 @@ func (m Marker) Find(headers []batch.Header) (digest string, ok bool) {
 	return strings.CutPrefix(headers[len(headers)-1].Value, m.prefix)
 }
 
-// PushID returns the webhook-id header that a consumer's push sends with an event. digest is the digest of the
-// event ID, as returned by [Marker.Find].
+// PushID returns the webhook-id header to send when an inbound event is forwarded to a consumer's URL. digest
+// is the digest of the sender's event ID, as returned by [Marker.Find].
 func PushID(topic, consumer, digest string) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "event %q %q %q", topic, consumer, digest))
 	return "msg_" + hex.EncodeToString(sum[:16])

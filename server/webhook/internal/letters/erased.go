@@ -2,19 +2,22 @@ package letters
 
 import "slices"
 
-// maxErasedRanges limits the number of offset ranges in [States.Erased]. The stored setting has a size limit, and
-// must keep space for the ranges of resent and dismissed dead letters.
+// maxErasedRanges limits how many offset ranges are stored to flag dead letters whose original records were
+// erased. They share one size-limited topic setting with the ranges of resent and dismissed dead letters, and
+// must leave space for those.
 const maxErasedRanges = 2048
 
-// RecordErased reports whether [ConsumerView.FlagErased] has flagged the dead letter's original record as erased. It
-// returns false if l is nil.
+// RecordErased reports whether the dead letter is flagged as the copy of a record that has since been erased.
+// It returns false if l is nil. [ConsumerView.FlagErased] sets the flag.
 func (v ConsumerView) RecordErased(l *DeadLetter) bool {
 	return l != nil && deadLetterStateAt(v.states.Erased, l.Stored) == recordErased
 }
 
-// FlagErased returns updated marks that flag the dead letters of the given erased records, or nil if no dead
-// letter needs a new flag. If the flags would take more than maxErasedRuns offset ranges, each partition's
-// ranges are merged into one, which also flags the dead letters in between.
+// FlagErased flags the dead letters whose original records have been erased, so that their content is no longer
+// shown or resent. It returns the new states for the caller to store, or nil if nothing changed.
+//
+// The flags are stored as offset ranges. If there are more than maxErasedRanges, each partition's ranges are
+// merged into one, which errs on the safe side by also flagging the dead letters in between.
 func (v ConsumerView) FlagErased(originals []Position) *States {
 	originals = slices.DeleteFunc(slices.Clone(originals), func(original Position) bool {
 		l, _ := v.Find(original)

@@ -7,17 +7,17 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// A dead letter refers to its original record by offset. Copying a topic to another server closes the offset
-// gaps left by trims and erasures, but does not rewrite the dead letters, so the offset may then point to a
-// different record. A resend that trusted the offset would deliver the wrong record and close the dead letter.
-// A dead letter is therefore matched to a record only if their content is also the same.
+// A dead letter refers to its original record by offset. Copying a topic to another server can renumber its
+// records, so that offset may then point to a different record. A resend that trusted the offset would deliver
+// the wrong record, and mark the dead letter as resent. A dead letter is therefore matched to a record only if
+// their content is also the same.
 
 // A recordFingerprint holds hashes of a record's key and value. It lets the index compare a dead letter with
 // the original record without keeping the payload in memory.
 type recordFingerprint struct {
 	keyHash, valueHash uint64
-	// copied is true if the dead letter was copied from another server. The record timestamp reveals this:
-	// pushes and workers write dead letters without one, and `oncelog copy` sets one on every record.
+	// copied is true if the dead letter was copied from another server. Consumers write dead letters without a
+	// record timestamp, whereas `oncelog copy` sets one on every record, so a timestamp identifies a copy.
 	copied bool
 }
 
@@ -33,9 +33,9 @@ func fingerprintRecord(r *batch.Record) recordFingerprint {
 // MatchesRecord reports whether the dead letter was created from r, the record that is now stored at the dead
 // letter's original offset.
 //
-// r is nil if that offset has been erased or trimmed. MatchesRecord then returns true unless the dead letter was
-// copied from another server. Its record may have been erased on that server, and this server would have no way
-// to know.
+// Pass nil if that record has been deleted. A dead letter that was written on this server is then assumed to
+// match. One that was copied from another server is not, because its record may have been erased there, and
+// erased data must not be shown or resent.
 func (l *DeadLetter) MatchesRecord(r *batch.Record) bool {
 	return newOriginalRecordMatcher(l.Topic, r).matchesDeadLetter(l)
 }
@@ -45,7 +45,7 @@ func (l *DeadLetter) MatchesRecord(r *batch.Record) bool {
 type originalRecordMatcher struct {
 	stored        bool
 	fingerprint   recordFingerprint
-	eventIDDigest string // empty if the record did not arrive as a webhook
+	eventIDDigest string // hash of the sender's event ID; empty if the record did not arrive as a webhook
 }
 
 func newOriginalRecordMatcher(topic string, r *batch.Record) *originalRecordMatcher {
@@ -64,12 +64,13 @@ func (m *originalRecordMatcher) matchesDeadLetter(l *DeadLetter) bool {
 	case !m.stored:
 		return !l.fingerprint.copied
 	case l.Omitted && l.ID != "" && m.eventIDDigest != "" && l.ID != event.PushID(l.Topic, l.Consumer, m.eventIDDigest):
-		// The dead letter has no value to compare, and many events can share a record key. The differing
-		// webhook ID shows that it belongs to another event.
+		// The record's value was too large to include in the dead letter, so compare webhook IDs instead. They
+		// differ, which means that the dead letter belongs to another event, even if the record keys are equal.
 		return false
 	case l.Omitted && l.fingerprint.keyHash == emptyKeyHash && !l.fingerprint.copied:
-		// A push omits even the record key if the dead letter is otherwise too large, which leaves no content to
-		// compare. The original offset can be trusted, because the dead letter was not copied from another server.
+		// The dead letter holds neither a key nor a value to compare, because the record was too large. Assume
+		// a match: offsets shift only when topics are copied between servers, and this dead letter was not
+		// copied.
 		return true
 	}
 	return l.matchesFingerprint(m.fingerprint)
@@ -81,7 +82,8 @@ func (l *DeadLetter) matchesFingerprint(f recordFingerprint) bool {
 	if !l.Omitted {
 		return l.fingerprint.keyHash == f.keyHash && l.fingerprint.valueHash == f.valueHash
 	}
-	// A client worker, whose dead letters have no webhook ID, may omit the record key as well as the value.
+	// Dead letters without a webhook ID come from consumer clients, which may drop the key of an oversized
+	// record along with its value. A missing key is then not a mismatch.
 	keyOmitted := l.ID == "" && l.fingerprint.keyHash == emptyKeyHash
 	return keyOmitted || l.fingerprint.keyHash == f.keyHash
 }
@@ -104,8 +106,8 @@ func (l *DeadLetter) mayBeFromSameRecord(other *DeadLetter) bool {
 	return l.matchesFingerprint(other.fingerprint) || other.matchesFingerprint(l.fingerprint)
 }
 
-// MatchResult is a cached result of [DeadLetter.MatchesRecord]: whether a dead letter matches the record at its original
-// offset. It stays valid for as long as the record's topic exists.
+// MatchResult is the cached result of checking whether a dead letter matches the record at its original offset.
+// It stays valid for as long as the record's topic exists.
 type MatchResult struct {
 	TopicID       string
 	MatchesRecord bool
@@ -115,8 +117,8 @@ type MatchResult struct {
 // have to read the original records every time.
 func (l *DeadLetter) CacheMatch(v *MatchResult) { l.cachedMatch.Store(v) }
 
-// CachedMatch returns the comparison result that [DeadLetter.CacheMatch] cached for the given topic ID, or nil if
-// there is none.
+// CachedMatch returns the cached result of comparing the dead letter with its original record in the given
+// topic, or nil if they have not been compared yet.
 func (l *DeadLetter) CachedMatch(topicID string) *MatchResult {
 	if v := l.cachedMatch.Load(); v != nil && v.TopicID == topicID {
 		return v

@@ -28,9 +28,11 @@ var (
 // Snapshot is an immutable view of the indexed dead letters of one dead-letter topic. The zero value represents
 // an empty topic that has been read completely.
 type Snapshot struct {
-	topic, topicID  string
-	partitions      []partitionIndex
-	byOriginalTopic map[string][]*DeadLetter // keyed by the original record's topic, and sorted by compareLetters
+	topic, topicID string
+	partitions     []partitionIndex
+	// byOriginalTopic groups the dead letters by the topic of the record that failed. Each list is sorted by
+	// that record's partition and offset.
+	byOriginalTopic map[string][]*DeadLetter
 	count           int
 	bytes           int64
 	incompleteErr   error // why the topic has not been read to its end; nil if it has
@@ -41,7 +43,7 @@ type Snapshot struct {
 type partitionIndex struct {
 	earliest, next int64
 	deadLetters    []*DeadLetter // sorted by offset in the dead-letter topic
-	lastGapEnd     int64         // one past the highest offset known to have no record; 0 if there is no gap
+	lastGapEnd     int64         // end (exclusive) of the last gap in the partition's offsets; 0 if there is no gap
 }
 
 // skipOffsetGap advances the read position to offset, and remembers that the skipped offsets hold no records.
@@ -57,14 +59,14 @@ func (p *partitionIndex) deadLettersBetweenOffsets(after, before int64) []*DeadL
 	return rest[:sort.Search(len(rest), func(i int) bool { return rest[i].Stored.Offset >= before })]
 }
 
-// Incomplete reports since when, and why, the index has not read its dead-letter topic to the end. The error is nil
-// if the snapshot is complete.
+// Incomplete returns the error that kept the index from reading its dead-letter topic to the end, and the time
+// at which the index fell behind. The error is nil if the whole topic has been read.
 func (s *Snapshot) Incomplete() (since time.Time, why error) {
 	return s.incompleteSince, s.incompleteErr
 }
 
-// LastGapOffset returns the highest offset in a partition that is known to hold no record, or -1 if there is none. A
-// dead letter may have been erased at that offset.
+// LastGapOffset returns the highest offset that was found to be missing from a partition of the dead-letter
+// topic, or -1 if there are no gaps. A gap may mean that a dead letter was erased.
 func (s *Snapshot) LastGapOffset(partition int) int64 {
 	if partition >= len(s.partitions) {
 		return -1
@@ -80,7 +82,7 @@ type IndexFactory struct {
 	memory memoryBudget
 }
 
-// NewIndexFactory returns a IndexFactory whose dead-letter indexes together use at most memory bytes.
+// NewIndexFactory returns a factory whose dead-letter indexes share a budget of memory bytes.
 func NewIndexFactory(engine store.Engine, memory int64) *IndexFactory {
 	return &IndexFactory{engine: engine, reader: pages.NewReader(engine, memory/4), memory: memoryBudget{limit: memory, usageByPrincipal: map[string]principalMemoryUsage{}}}
 }
@@ -99,8 +101,8 @@ type Index struct {
 	needsRebuild bool       // if true, the next CatchUp rebuilds the index from scratch
 }
 
-// NewIndex returns an empty index of a dead-letter topic. Its memory is charged to the principal named by
-// caller.
+// NewIndex returns an empty index of a dead-letter topic. The index counts against the given principal's share
+// of the memory budget.
 func (f *IndexFactory) NewIndex(topic, principal string) *Index {
 	x := &Index{factory: f, principal: principal, updating: make(chan struct{}, 1)}
 	x.current.Store(&Snapshot{topic: topic, incompleteErr: context.DeadlineExceeded, incompleteSince: time.Now()})
@@ -122,15 +124,15 @@ func (x *Index) Invalidate() {
 func (x *Index) RemoveErased(erased []Position) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	// If more erased positions are queued than the index can hold, rebuild the index instead. That costs no
-	// more, and keeps the queue bounded.
+	// Keep the queue of pending removals bounded. Once it is longer than a full index, rebuilding the index is
+	// just as cheap, so drop the queue and request a rebuild.
 	if x.erased = append(x.erased, erased...); len(x.erased) > MaxDeadLetters {
 		x.erased, x.needsRebuild = nil, true
 	}
 }
 
-// takePendingErasures returns and clears the erased positions queued by RemoveErased and the rebuild flag set by
-// Invalidate.
+// takePendingErasures returns the positions of the erased dead letters that still have to be removed from the
+// index, and whether a full rebuild was requested. It resets both.
 func (x *Index) takePendingErasures() (erased []Position, needsRebuild bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -174,8 +176,8 @@ func (x *Index) CatchUp(ctx context.Context) *Snapshot {
 	}
 	u.incompleteErr = u.syncIndexWithTopic(ctx)
 	if !u.changed && errors.Is(u.incompleteErr, last.incompleteErr) {
-		// Nothing changed. Return the same snapshot pointer, so that counts that callers have cached for it
-		// stay valid.
+		// Nothing changed, so return the previous snapshot. Callers compare snapshot pointers to decide whether
+		// they must count the dead letters again.
 		return last
 	}
 	if u.mergeNewDeadLetters(); last.incompleteErr == nil {
@@ -186,13 +188,13 @@ func (x *Index) CatchUp(ctx context.Context) *Snapshot {
 	return &next
 }
 
-// A indexUpdater builds the next snapshot of a dead-letter index. It copies on write, because readers may
+// An indexUpdater builds the next snapshot of a dead-letter index. It copies on write, because readers may
 // still be using the previous snapshot.
 type indexUpdater struct {
 	Snapshot
 	factory   *IndexFactory
 	principal string
-	added     []*DeadLetter // newly read dead letters that have not been merged into byOrigin yet
+	added     []*DeadLetter // newly read dead letters that are not in the snapshot's sorted lists yet
 	changed   bool
 }
 
@@ -207,15 +209,15 @@ func (u *indexUpdater) syncIndexWithTopic(ctx context.Context) error {
 	if code := store.CodeOf(err); err != nil && code != store.CodeUnknownTopic && code != store.CodeTopicDeleting {
 		return err
 	}
-	// Start over if the topic is new to the index, recreated or deleted. For a deleted topic, t has no ID and
-	// no partitions.
+	// Reset the index if the topic ID has changed. That happens on the first read, and after the topic was
+	// recreated or deleted (t is then the zero value).
 	if t.ID != u.topicID {
 		u.resetIndex(t.ID)
 	}
 	u.partitions = append(u.partitions, make([]partitionIndex, max(0, t.Partitions-len(u.partitions)))...)
 	ends, err := u.removeTrimmedDeadLetters(ctx)
-	// If the index was full and nothing has been removed from it, reading the next page again would be wasted
-	// work.
+	// The index was already full and nothing has been removed from it, so there is no point in reading more
+	// dead letters.
 	if !u.changed && errors.Is(u.incompleteErr, ErrTooMany) {
 		return ErrTooMany
 	}
@@ -227,8 +229,8 @@ func (u *indexUpdater) syncIndexWithTopic(ctx context.Context) error {
 	return err
 }
 
-// removeTrimmedDeadLetters removes trimmed dead letters from the index. It returns each partition's high watermark, or 0 for
-// a partition whose bounds cannot be read.
+// removeTrimmedDeadLetters removes trimmed dead letters from the index. It returns each partition's high
+// watermark, or 0 for a partition whose bounds cannot be read.
 func (u *indexUpdater) removeTrimmedDeadLetters(ctx context.Context) (highWatermarks []int64, err error) {
 	highWatermarks = make([]int64, len(u.partitions))
 	gone := map[*DeadLetter]bool{}
@@ -354,7 +356,7 @@ func (l *DeadLetter) estimatedBytes() int64 {
 	return int64(bytes)
 }
 
-// mergeNewDeadLetters merges the newly read dead letters into the sorted lists in byOrigin.
+// mergeNewDeadLetters merges the newly read dead letters into the snapshot's sorted per-topic lists.
 func (u *indexUpdater) mergeNewDeadLetters() {
 	added := map[string][]*DeadLetter{}
 	for _, l := range u.added {

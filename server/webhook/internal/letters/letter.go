@@ -1,12 +1,12 @@
-// Package letters defines the format of dead letters, and tracks which of them are open, meaning neither resent
-// nor dismissed.
+// Package letters defines the format of dead letters, and tracks which of them are unresolved, meaning that an
+// operator has neither resent nor dismissed them. The HTTP API calls those dead letters "open".
 //
 // A dead letter is an ordinary record whose headers refer to the original record that a consumer gave up on. An
-// [Index] keeps those headers in memory for one dead-letter topic. [States] record which dead letters a consumer
-// has closed, and are the only state that is stored besides the dead letters. A [ConsumerView] combines the index
-// and the marks into one consumer's view.
+// [Index] keeps those headers in memory for one dead-letter topic. [States] records which dead letters have
+// been resolved, and is all that is stored besides the dead letters. A [ConsumerView] combines the two for one
+// consumer.
 //
-// Start reading at letter.go for the format, and then mailbox.go.
+// Start reading at dead_letter.go for the format, and then consumer_view.go.
 package letters
 
 import (
@@ -55,9 +55,9 @@ type Headers struct {
 	Topic    string   // topic of the original record
 	Original Position // partition and offset of the original record
 	Error    string
-	// Consumer is the consumer that gave up on the record. It is empty in older dead letters, such as those of
-	// release 0.3. ID is the webhook-id that a push sent, and ResponseBody is the start of the target's response
-	// body. Client workers and release 0.3 set neither of the two.
+	// Consumer is the consumer that gave up on the record. ID is the webhook-id header of the failed delivery,
+	// and ResponseBody is the start of the response to it. Consumer clients send no webhooks, so they set
+	// neither of these two. Dead letters from release 0.3 lack all three fields.
 	Consumer, ID, ResponseBody string
 	// Omitted is true if the record's value and headers were left out because the dead letter would have been
 	// too large.
@@ -149,8 +149,8 @@ func compareDeadLetters(a, b *DeadLetter) int {
 	if order := a.Original.Compare(b.Original); order != 0 {
 		return order
 	}
-	// Within one partition, offsets show which dead letter is newer more reliably than timestamps, because the
-	// clocks of gateways may differ.
+	// Within one partition, use offsets to tell which dead letter is newer. Timestamps are less reliable,
+	// because they may come from servers with different clocks.
 	if a.Stored.Partition == b.Stored.Partition {
 		return cmp.Compare(b.Stored.Offset, a.Stored.Offset)
 	}

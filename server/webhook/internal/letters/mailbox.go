@@ -8,8 +8,8 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// Owner identifies a consumer, and selects its dead letters from a dead-letter topic that other consumers may
-// share.
+// Owner identifies the consumer to which a dead letter belongs. Several consumers may share one dead-letter
+// topic.
 type Owner struct {
 	Topic, Consumer string
 	// SinceMs is the creation time of the consumer's topic, in Unix milliseconds. Older dead letters belong to
@@ -21,8 +21,8 @@ func (o *Owner) ownsDeadLetter(l *DeadLetter) bool {
 	return l.Topic == o.Topic && l.AtMs >= o.SinceMs && (l.Consumer == o.Consumer || l.Consumer == "")
 }
 
-// ConsumerView is an immutable view of one consumer's dead letters, and of which of them are resent or dismissed.
-// Two mailboxes that are equal under == have the same content, so a ConsumerView can serve as a cache key.
+// ConsumerView is an immutable view of one consumer's dead letters and their states (unresolved, resent or
+// dismissed). Views that are equal under == have the same content, so a view can serve as a cache key.
 type ConsumerView struct {
 	owner     Owner
 	snapshot  *Snapshot
@@ -32,8 +32,8 @@ type ConsumerView struct {
 
 var emptyStates = &States{}
 
-// ConsumerView returns the view of the snapshot that holds only one consumer's dead letters. marks says which of
-// them are resent or dismissed, and may be nil.
+// ConsumerView narrows the snapshot to one consumer's dead letters. states says which of them have been resent
+// or dismissed, and may be nil.
 func (s *Snapshot) ConsumerView(owner Owner, states *States) ConsumerView {
 	if states == nil || states.TopicID != s.topicID {
 		states = emptyStates
@@ -41,11 +41,10 @@ func (s *Snapshot) ConsumerView(owner Owner, states *States) ConsumerView {
 	return ConsumerView{owner: owner, snapshot: s, states: states}
 }
 
-// FilterByKey returns a view that lists, counts and dismisses only the dead letters with the given record key. An
-// empty key selects all of them.
+// FilterByKey returns a view that lists, counts and dismisses only the dead letters with the given record key.
+// An empty key selects all of them.
 //
-// The view still considers the consumer's other dead letters when it merges closed offsets into ranges.
-// Otherwise, closing two dead letters of one key would also close those stored between them.
+// Dead letters with other keys keep their state, even if they are stored between two that are dismissed.
 func (v ConsumerView) FilterByKey(key string) ConsumerView {
 	v.keyFilter = key
 	return v
@@ -64,9 +63,8 @@ func (v ConsumerView) deadLettersStartingAt(original Position) []*DeadLetter {
 	return all[sort.Search(len(all), func(i int) bool { return all[i].Original.Compare(original) >= 0 }):]
 }
 
-// deadLettersForRecord yields the consumer's dead letters that refer to one original partition and offset, newest
-// first. If the topics were copied from another server, offsets may have shifted, so these dead letters may
-// belong to different records.
+// deadLettersForRecord yields the consumer's dead letters for the record at a partition and offset, newest
+// first. It matches by position only, and does not compare content.
 func (v ConsumerView) deadLettersForRecord(original Position) iter.Seq[*DeadLetter] {
 	return func(yield func(*DeadLetter) bool) {
 		for _, l := range v.deadLettersStartingAt(original) {
@@ -77,20 +75,21 @@ func (v ConsumerView) deadLettersForRecord(original Position) iter.Seq[*DeadLett
 	}
 }
 
-// StateOf reports whether one of the consumer's dead letters is open, resent or dismissed.
+// StateOf reports whether one of the consumer's dead letters is unresolved, resent or dismissed.
 func (v ConsumerView) StateOf(l *DeadLetter) State {
 	return deadLetterStateAt(v.states.Resolved, l.Stored)
 }
 
-// Find returns the newest open dead letter for an original partition and offset, together with its state. If
-// none is open, it returns the newest resent or dismissed one. It returns nil if there is no dead letter at
-// all.
+// Find returns the dead letter for the record at a partition and offset, and its state, or nil if there is
+// none. If the record has several, Find prefers unresolved dead letters to resent or dismissed ones, and then
+// picks the newest.
 func (v ConsumerView) Find(original Position) (*DeadLetter, State) {
 	return v.findNewestDeadLetter(original, func(*DeadLetter) bool { return true })
 }
 
-// FindMatching looks up a dead letter as [ConsumerView.Find] does, but considers only those whose content matches record
-// (see [DeadLetter.MatchesRecord]). record is nil if it has been erased or trimmed.
+// FindMatching returns the dead letter for the record at a partition and offset, and its state. Unlike
+// [ConsumerView.Find], it ignores dead letters whose content differs from record. Pass a nil record if it has
+// been deleted.
 func (v ConsumerView) FindMatching(original Position, record *batch.Record) (*DeadLetter, State) {
 	var c *originalRecordMatcher // built lazily and only once, because hashing a large record is expensive
 	return v.findNewestDeadLetter(original, func(l *DeadLetter) bool {
@@ -127,8 +126,8 @@ func (v ConsumerView) unresolvedDeadLetters(from Position) iter.Seq[*DeadLetter]
 	}
 }
 
-// Unresolved yields the newest open (neither resent nor dismissed) dead letter of each original record, ordered by
-// the original record's position and starting at from.
+// Unresolved yields the dead letters that have been neither resent nor dismissed, ordered by the original
+// record's position and starting at from. If a record has several, it yields only the newest.
 func (v ConsumerView) Unresolved(from Position) iter.Seq[*DeadLetter] {
 	return func(yield func(*DeadLetter) bool) {
 		var last *DeadLetter
@@ -143,8 +142,8 @@ func (v ConsumerView) Unresolved(from Position) iter.Seq[*DeadLetter] {
 	}
 }
 
-// Count returns the number of open dead letters, counting one per original record, and the append time of the
-// oldest in Unix milliseconds.
+// Count returns the number of records that have an unresolved dead letter, and the append time of the oldest
+// counted dead letter in Unix milliseconds.
 func (v ConsumerView) Count() (open int, sinceMs int64) {
 	for l := range v.Unresolved(Position{}) {
 		if open++; open == 1 || l.AtMs < sinceMs {
@@ -154,14 +153,15 @@ func (v ConsumerView) Count() (open int, sinceMs int64) {
 	return open, sinceMs
 }
 
-// Close returns updated marks in which a dead letter is resent or dismissed. Other dead letters of the same
-// record are closed too, because one of them would otherwise appear in its place. A dead letter that refers to
-// the same offset but has different content is left unchanged.
+// Resolve marks a dead letter as resent or dismissed, and returns the new states for the caller to store. If
+// the same record (by offset and content) was dead-lettered more than once, all its dead letters are resolved.
+// Otherwise the record would still be listed as failed.
 func (v ConsumerView) Resolve(letter *DeadLetter, state State) *States {
 	return v.resolveDeadLetters(slices.DeleteFunc(slices.Collect(v.deadLettersForRecord(letter.Original)), func(l *DeadLetter) bool { return !l.mayBeFromSameRecord(letter) }), state)
 }
 
-// DismissAll returns updated marks in which all open dead letters are dismissed. The caller stores them.
+// DismissAll marks all unresolved dead letters in the view as dismissed, and returns the new states for the
+// caller to store.
 func (v ConsumerView) DismissAll() *States {
 	return v.resolveDeadLetters(slices.Collect(v.unresolvedDeadLetters(Position{})), Dismissed)
 }
@@ -170,8 +170,9 @@ func (v ConsumerView) resolveDeadLetters(deadLetters []*DeadLetter, state State)
 	return &States{Topic: v.snapshot.topic, TopicID: v.snapshot.topicID, Resolved: v.applyStateToRanges(v.states.Resolved, deadLetters, state), Erased: v.states.Erased}
 }
 
-// applyStateToRanges returns a copy of the per-partition offset ranges in old, with mark applied to the
-// given dead letters. It merges adjacent ranges and drops trimmed ones.
+// applyStateToRanges sets the state of the given dead letters. States are stored as offset ranges per
+// partition, so it returns an updated copy of the ranges in old, with adjacent ranges merged and trimmed ones
+// dropped.
 func (v ConsumerView) applyStateToRanges(old map[int][]offsetRangeState, deadLetters []*DeadLetter, state State) map[int][]offsetRangeState {
 	offsets := map[int][]int64{}
 	for _, l := range deadLetters {
@@ -179,8 +180,8 @@ func (v ConsumerView) applyStateToRanges(old map[int][]offsetRangeState, deadLet
 	}
 	out := map[int][]offsetRangeState{}
 	for number, ranges := range old {
-		// Keep the ranges of partitions that this snapshot does not know yet. Another gateway with newer topic
-		// metadata wrote them.
+		// Another server may already have stored ranges for a newly added partition that this server does not
+		// know yet. Keep those ranges unchanged.
 		if number >= len(v.snapshot.partitions) {
 			out[number] = ranges
 		}
@@ -188,9 +189,9 @@ func (v ConsumerView) applyStateToRanges(old map[int][]offsetRangeState, deadLet
 	for number := range v.snapshot.partitions {
 		p := &v.snapshot.partitions[number]
 		slices.Sort(offsets[number])
-		// A merged range may span offsets that are not this consumer's dead letters. Otherwise, consumers that
-		// share a dead-letter topic would need one range per dead letter. So would every consumer on Kafka,
-		// where transaction markers take up offsets.
+		// To keep the stored list short, merge two ranges whenever none of this consumer's dead letters lies
+		// between them. Its dead letters often have non-consecutive offsets, because other consumers' dead
+		// letters and Kafka's transaction markers take up offsets too.
 		ranges := mergeAdjacentRanges(setStateAtOffsets(old[number], offsets[number], state), p.earliest, func(after, before int64) bool {
 			return before <= p.next && !slices.ContainsFunc(p.deadLettersBetweenOffsets(after, before), v.owner.ownsDeadLetter)
 		})

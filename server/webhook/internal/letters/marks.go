@@ -6,8 +6,8 @@ import (
 	"sort"
 )
 
-// State is the state of a dead letter: open, resent or dismissed. The numeric values are persisted and must not
-// change.
+// State says whether a dead letter is unresolved, resent or dismissed. The numeric values are persisted and
+// must not change.
 type State int64
 
 // These are the states of a dead letter.
@@ -16,18 +16,20 @@ const (
 	Resent     State = 1
 	Dismissed  State = 2
 
-	recordErased State = 3 // the original record was erased; used only in [States.Erased], and does not close the dead letter
+	// recordErased flags a dead letter whose original record was erased. The flag is stored separately, in
+	// [States.Erased], so it does not affect whether the dead letter is resolved.
+	recordErased State = 3
 )
 
 // States records which of one consumer's dead letters have been resent or dismissed. It is stored as JSON in a
 // topic setting. A States value is immutable once it is shared.
 type States struct {
-	// Topic and TopicID identify the dead-letter topic to which the marked offsets refer. The marks are ignored
-	// for any other topic.
+	// Topic and TopicID identify the dead-letter topic to which the stored offsets refer. If the consumer
+	// switches to another dead-letter topic, the offsets are ignored.
 	Topic   string `json:"topic"`
 	TopicID string `json:"topicId"`
-	// WrittenByClient is true if a client worker has written dead letters to Topic. If it is false, Topic counts as the
-	// consumer's dead-letter topic only while a push is configured with it.
+	// WrittenByClient is true if a consumer client has written dead letters to Topic. Clients do not configure
+	// their dead-letter topic on the server, so this flag is how the server knows to keep watching Topic.
 	WrittenByClient bool `json:"worker,omitzero"`
 	// Resolved holds the sorted offset ranges of resent and dismissed dead letters, for each partition of the
 	// dead-letter topic.
@@ -37,20 +39,20 @@ type States struct {
 	Erased map[int][]offsetRangeState `json:"erased,omitempty"`
 }
 
-// A offsetRangeState assigns one state, such as resent or dismissed, to all of a consumer's dead letters in an
+// An offsetRangeState assigns one state, such as resent or dismissed, to all of a consumer's dead letters in an
 // inclusive range of offsets.
 type offsetRangeState struct {
 	first, last int64
 	state       State
 }
 
-// MarshalJSON encodes the range compactly as [first, last, mark], so that many ranges fit within the size limit
-// of a setting.
+// MarshalJSON encodes the range compactly as [first, last, state], because all of a consumer's ranges must fit
+// into one size-limited topic setting.
 func (r offsetRangeState) MarshalJSON() ([]byte, error) {
 	return json.Marshal([3]int64{r.first, r.last, int64(r.state)})
 }
 
-// UnmarshalJSON decodes a range from the array [first, last, mark].
+// UnmarshalJSON decodes a range from the array [first, last, state].
 func (r *offsetRangeState) UnmarshalJSON(text []byte) error {
 	var numbers [3]int64
 	err := json.Unmarshal(text, &numbers)
@@ -58,8 +60,9 @@ func (r *offsetRangeState) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// ParseStates decodes the stored record of resent and dismissed dead letters. Invalid JSON yields empty marks,
-// which is the safe fallback: closed dead letters appear open again, and none is lost.
+// ParseStates decodes the stored JSON that says which dead letters were resent or dismissed. Invalid JSON
+// yields an empty result. That is the safe fallback: every dead letter appears unresolved again, so none is
+// overlooked.
 func ParseStates(stored []byte) *States {
 	var m States
 	if json.Unmarshal(stored, &m) != nil {
@@ -68,8 +71,8 @@ func ParseStates(stored []byte) *States {
 	return &m
 }
 
-// deadLetterStateAt returns the mark of the range that contains a position of the dead-letter topic, or Unresolved if no range
-// contains it.
+// deadLetterStateAt looks up the state of the dead letter stored at p. A dead letter that is in none of the
+// offset ranges is unresolved.
 func deadLetterStateAt(rangesByPartition map[int][]offsetRangeState, p Position) State {
 	ranges := rangesByPartition[p.Partition]
 	if i := sort.Search(len(ranges), func(i int) bool { return ranges[i].last >= p.Offset }); i < len(ranges) && ranges[i].first <= p.Offset {
@@ -78,8 +81,8 @@ func deadLetterStateAt(rangesByPartition map[int][]offsetRangeState, p Position)
 	return Unresolved
 }
 
-// setStateAtOffsets returns a copy of the ranges in which each of the given offsets has the given mark,
-// splitting existing ranges where necessary. offsets must be sorted.
+// setStateAtOffsets returns a copy of the ranges in which the dead letters at the given offsets have the given
+// state, splitting existing ranges where necessary. offsets must be sorted.
 func setStateAtOffsets(ranges []offsetRangeState, offsets []int64, state State) (out []offsetRangeState) {
 	ranges = slices.Clone(ranges)
 	for _, offset := range offsets {
@@ -99,8 +102,8 @@ func setStateAtOffsets(ranges []offsetRangeState, offsets []int64, state State) 
 	return append(out, ranges...)
 }
 
-// mergeAdjacentRanges drops the ranges that end before the earliest offset. It merges consecutive ranges that have
-// the same mark if canJoin approves the gap between them.
+// mergeAdjacentRanges merges neighboring offset ranges that have the same state, if canJoin allows spanning the
+// gap between them. It also drops the ranges that end before the partition's earliest retained offset.
 func mergeAdjacentRanges(ranges []offsetRangeState, earliest int64, canJoin func(after, before int64) bool) (out []offsetRangeState) {
 	for _, r := range ranges {
 		switch last := len(out) - 1; {

@@ -9,10 +9,10 @@ import (
 // A memoryBudget divides memory fairly among the dead-letter indexes, so that one user cannot crowd out other
 // users' dead letters by writing many of their own. It is safe for concurrent use.
 //
-// Each index is charged to a caller (a principal), and [fair.HasRoom] keeps a reserve for callers that use
-// little memory. That alone is not enough: one admin usually owns all pushes, so a flood in one dead-letter
-// topic would deny the reserve to the admin's other topics. A small index may therefore also use the reserve,
-// as long as its caller's cappedTotal is less than the free memory.
+// Each index is charged to a principal, and [fair.HasRoom] keeps a reserve for principals that use little
+// memory. However, one admin often owns all the indexes, so a flood in one dead-letter topic would lock the
+// others out of the reserve. When a small index asks for memory, its owner's large indexes are therefore
+// counted as if they were small too.
 type memoryBudget struct {
 	limit int64
 
@@ -24,13 +24,13 @@ type memoryBudget struct {
 // principalMemoryUsage is the number of bytes used by the dead-letter indexes of one principal.
 type principalMemoryUsage struct {
 	total       int64
-	cappedTotal int64 // sum of the index sizes, each capped at smallIndexThreshold
+	cappedTotal int64 // total bytes, counting at most maxSmallIndexBytes for each index
 }
 
 func (b *memoryBudget) maxSmallIndexBytes() int64 { return b.limit / 64 }
 
-// tryReserve reserves more bytes for an index that currently uses indexBytes. It returns false if that would
-// exceed the total limit or the caller's fair share.
+// tryReserve reserves extraBytes for a dead-letter index that currently uses indexBytes. It returns false if
+// that would exceed the total limit, or if the principal has used up its fair share.
 func (b *memoryBudget) tryReserve(principal string, indexBytes, extraBytes int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -9,13 +9,11 @@ import (
 // batch.
 const excerptBytesPerRecord = 512
 
-// copyRecordsFromBatch copies up to the given number of records out of a page's first batch, starting at offset
-// from, so that the large batch can be freed. It returns the page unchanged if copying would save little
-// memory.
+// copyRecordsFromBatch copies up to limit records out of a page's first batch, starting at offset from, so that
+// the large batch can be freed. It returns the page unchanged if copying would save little memory.
 //
-// A push that works through several bulk imports at once needs a few records from a large batch of each import.
-// It lacks the memory to cache all those batches, so without excerpts it would read a whole batch for every
-// record.
+// Concurrent webhook delivery may alternate between records of several large batches that do not all fit into
+// its cache. Small copies do fit, which avoids reading a whole batch again for every record.
 func copyRecordsFromBatch(page *store.Records, from int64, limit int) store.Records {
 	bytesLeft := limit * excerptBytesPerRecord
 	if len(page.Batches) == 0 || len(page.Batches[0].Bytes) < 4*bytesLeft {

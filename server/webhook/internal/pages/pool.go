@@ -6,9 +6,10 @@ import (
 	"sync"
 )
 
-// A memoryPool is a byte budget that is shared among accounts, such as the target URLs of pushes. A push to a
-// hanging target holds its memory until the request times out. To keep it from starving the others, one account
-// may use at most half of the pool, and the last quarter is reserved for accounts that hold nothing yet.
+// A memoryPool is a byte budget that is shared among accounts, such as one per webhook URL. A delivery to an
+// unresponsive URL holds its memory until the request times out. To keep it from starving the others, one
+// account may use at most half of the pool, and the last quarter is reserved for accounts that hold nothing
+// yet.
 type memoryPool struct {
 	size int64
 
