@@ -26,7 +26,7 @@ func TestCostlyKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		blocked := &blockedKey{end: make(chan struct{})}
 		defer close(blocked.end)
-		key := newThrottledSigner(blocked)
+		key := newConcurrencyLimitedSigner(blocked)
 		var refused atomic.Int32
 		for range maxHandshakes + 3 {
 			go func() {

@@ -23,10 +23,10 @@ type trieNode struct {
 	matchLen       int32 // the length of the longest search pattern that ends at this node, or 0
 }
 
-func newAhoCorasick(spellings [][]byte) ahoCorasick {
+func newAhoCorasick(patterns [][]byte) ahoCorasick {
 	const maxCommonPrefix = 16 // bytes.Index is optimized for patterns up to this length on all common CPUs.
-	a := ahoCorasick{states: make([]trieNode, 1), commonPrefix: spellings[0][:min(len(spellings[0]), maxCommonPrefix)]}
-	for _, spelling := range spellings {
+	a := ahoCorasick{states: make([]trieNode, 1), commonPrefix: patterns[0][:min(len(patterns[0]), maxCommonPrefix)]}
+	for _, spelling := range patterns {
 		for !bytes.HasPrefix(spelling, a.commonPrefix) {
 			a.commonPrefix = a.commonPrefix[:len(a.commonPrefix)-1]
 		}
@@ -56,26 +56,26 @@ func newAhoCorasick(spellings [][]byte) ahoCorasick {
 }
 
 // child returns the child of the given trie node for byte c, or 0 if there is none.
-func (a *ahoCorasick) child(at int32, c byte) int32 {
-	for at = a.states[at].child; at != 0 && a.states[at].lastByte != c; {
-		at = a.states[at].sibling
+func (a *ahoCorasick) child(node int32, c byte) int32 {
+	for node = a.states[node].child; node != 0 && a.states[node].lastByte != c; {
+		node = a.states[node].sibling
 	}
-	return at
+	return node
 }
 
 // nextState returns the automaton's state after it consumes c, following failure links as needed.
-func (a *ahoCorasick) nextState(at int32, c byte) int32 {
-	for ; ; at = a.states[at].fallback {
-		if next := a.child(at, c); next != 0 || at == 0 {
+func (a *ahoCorasick) nextState(state int32, c byte) int32 {
+	for ; ; state = a.states[state].fallback {
+		if next := a.child(state, c); next != 0 || state == 0 {
 			return next
 		}
 	}
 }
 
-// indexCommonPrefix returns the index of a.commonPrefix in data, or -1. For an email address it scans for the
+// findSharedPatternPrefix returns the index of a.commonPrefix in data, or -1. For an email address it scans for the
 // @, which is much rarer than the first letter that [bytes.Index] scans for. It falls back to bytes.Index if
 // data contains many @ signs.
-func (a *ahoCorasick) indexCommonPrefix(data []byte) int {
+func (a *ahoCorasick) findSharedPatternPrefix(data []byte) int {
 	const bytesPerTry = 32
 	from := 0
 	for tries := len(data) / bytesPerTry; a.atSign > 0 && tries > 0 && len(data)-from >= len(a.commonPrefix); tries-- {
@@ -100,7 +100,7 @@ func (a *ahoCorasick) matches(data []byte) iter.Seq2[int, int] {
 		var at int32
 		for read := 0; read < len(data); {
 			if at == 0 && len(a.commonPrefix) > 0 {
-				skipped := a.indexCommonPrefix(data[read:])
+				skipped := a.findSharedPatternPrefix(data[read:])
 				if skipped < 0 {
 					return
 				}

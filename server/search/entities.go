@@ -18,7 +18,7 @@ const maxEntityNameLen = 31
 // there is no valid entity. Unlike a browser, it requires the closing semicolon. Otherwise the &reg in
 // a=1&regina@example.org would be decoded, which would destroy the email address.
 func decodeHTMLEntity(data []byte) (decoded rune, length int) {
-	name := leadingEntityName(data[1:])
+	name := leadingHTMLEntityName(data[1:])
 	end := 1 + len(name)
 	if len(name) < 2 || end == len(data) || data[end] != ';' {
 		return '&', 1
@@ -34,8 +34,8 @@ func decodeHTMLEntity(data []byte) (decoded rune, length int) {
 	return decoded, end + 1
 }
 
-// leadingEntityName returns the longest prefix of data that could be the name or number of an HTML entity.
-func leadingEntityName(data []byte) []byte {
+// leadingHTMLEntityName returns the longest prefix of data that could be the name or number of an HTML entity.
+func leadingHTMLEntityName(data []byte) []byte {
 	data = data[:min(len(data), maxEntityNameLen)]
 	for i, c := range data {
 		if !isEntityNameByte[c] {
@@ -45,8 +45,8 @@ func leadingEntityName(data []byte) []byte {
 	return data
 }
 
-// trailingEntityName returns the longest suffix of data that could be the name or number of an HTML entity.
-func trailingEntityName(data []byte) []byte {
+// trailingHTMLEntityName returns the longest suffix of data that could be the name or number of an HTML entity.
+func trailingHTMLEntityName(data []byte) []byte {
 	start := len(data)
 	for start > max(len(data)-maxEntityNameLen, 0) && isEntityNameByte[data[start-1]] {
 		start--

@@ -30,16 +30,16 @@ func indexEscapeStart(data []byte, at int) int {
 			}
 			at += bits.TrailingZeros64(zeros) / 8
 		}
-		if isEscapeStart(data[at]) && mayBeEscape(data[at:]) {
+		if isEscapeStart(data[at]) && mayStartEscapeSequence(data[at:]) {
 			return at
 		}
 	}
 	return len(data)
 }
 
-// mayBeEscape is a cheap check before [decodeEscape]. It rules out most cases in which the backslash, % or & at
+// mayStartEscapeSequence is a cheap check before [decodeEscape]. It rules out most cases in which the backslash, % or & at
 // data[0] starts no escape sequence.
-func mayBeEscape(data []byte) bool {
+func mayStartEscapeSequence(data []byte) bool {
 	return data[0] == '\\' && shortEscapes[data[1]] != 0 || len(data) > 2 && isEntityNameByte[data[1]] && isEntityNameByte[data[2]]
 }
 

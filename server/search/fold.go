@@ -12,7 +12,7 @@ import (
 // A caseFolder maps all cases and Unicode equivalents of a letter to the same bytes, for one search term. The
 // output is never longer than the input.
 type caseFolder struct {
-	letters *letterVariantTable
+	letters *caseFoldingTable
 	// leadBytes marks the first UTF-8 byte of each variant of the search term's non-ASCII letters. Other
 	// non-ASCII characters cannot be part of a match, so they are not decoded.
 	leadBytes [256]bool
@@ -27,14 +27,14 @@ type caseFolder struct {
 
 // newCaseFolder returns a caseFolder for finding the given spellings of a search term in UTF-8 data.
 func newCaseFolder(spellings []string) *caseFolder {
-	f := &caseFolder{letters: letterVariants()}
+	f := &caseFolder{letters: sharedFoldingTable()}
 	for c := range f.foldedBytes {
 		f.foldedBytes[c] = byte(c)
 	}
 	copy(f.foldedBytes['a':], f.foldedBytes['A':'Z'+1])
 	for _, spelling := range spellings {
 		for _, r := range spelling {
-			for _, form := range f.letters.variantsOf(r) {
+			for _, form := range f.letters.equivalentRunes(r) {
 				f.leadBytes[string(form)[0]] = form >= utf8.RuneSelf
 			}
 		}
@@ -43,18 +43,18 @@ func newCaseFolder(spellings []string) *caseFolder {
 	return f
 }
 
-// forWindows1252 returns a caseFolder for data that is not valid UTF-8, or nil if the search term has no
+// newWindows1252Folder returns a caseFolder for data that is not valid UTF-8, or nil if the search term has no
 // non-ASCII character of Windows-1252 (a superset of Latin-1).
 //
 // The result folds such a character to one byte, whether the data encodes it in Windows-1252 or in UTF-8.
 // Unescaped data can mix the two: from a Latin-1 page, a browser submits Dvořák with an HTML entity for ř and a
 // single byte for á.
-func (f *caseFolder) forWindows1252(spellings []string) *caseFolder {
+func (f *caseFolder) newWindows1252Folder(spellings []string) *caseFolder {
 	const highest = '™' // the highest code point that Windows-1252 can encode
 	l := *f
 	for _, spelling := range spellings {
 		for _, r := range spelling {
-			forms := f.letters.variantsOf(r)
+			forms := f.letters.equivalentRunes(r)
 			for _, form := range forms {
 				b, ok := charmap.Windows1252.EncodeRune(form)
 				if !ok || b < utf8.RuneSelf {
@@ -80,35 +80,35 @@ func (f *caseFolder) forWindows1252(spellings []string) *caseFolder {
 func (f *caseFolder) buildAutomaton(spellings []string) {
 	var all [][]byte
 	for _, spelling := range spellings {
-		var text foldedText
+		var text caseFoldedText
 		f.fold(&text, []byte(spelling))
 		all = append(all, text.bytes)
 	}
 	f.automaton = newAhoCorasick(all)
 }
 
-// foldedText holds case-folded data, and what is needed to map its indexes back to the original data.
-type foldedText struct {
+// caseFoldedText holds case-folded data, and what is needed to map its indexes back to the original data.
+type caseFoldedText struct {
 	bytes []byte
 	// droppedAt records where case folding shortened the data. For each byte that a letter lost, it holds the
 	// index just after that letter in the folded output.
 	droppedAt []int32
 }
 
-// droppedBytesBefore returns how many bytes case folding removed before an index in the folded output. near is
+// bytesRemovedBefore returns how many bytes case folding removed before an index in the folded output. near is
 // the result for a nearby index, and serves as the starting point of the search.
-func (f *foldedText) droppedBytesBefore(index, near int) int {
-	for near < len(f.droppedAt) && int(f.droppedAt[near]) <= index {
-		near++
+func (f *caseFoldedText) bytesRemovedBefore(index, hint int) int {
+	for hint < len(f.droppedAt) && int(f.droppedAt[hint]) <= index {
+		hint++
 	}
-	for near > 0 && int(f.droppedAt[near-1]) > index {
-		near--
+	for hint > 0 && int(f.droppedAt[hint-1]) > index {
+		hint--
 	}
-	return near
+	return hint
 }
 
 // fold case-folds data into *to, reusing its buffers.
-func (f *caseFolder) fold(to *foldedText, data []byte) {
+func (f *caseFolder) fold(to *caseFoldedText, data []byte) {
 	out, droppedAt := slices.Grow(to.bytes[:0], len(data))[:len(data)], to.droppedAt[:0]
 	read, written := 0, 0
 	for read < len(data) {
@@ -135,7 +135,7 @@ func (f *caseFolder) fold(to *foldedText, data []byte) {
 // folding. It returns the numbers of bytes read and written.
 func (f *caseFolder) foldLetter(out, data []byte) (read, written int) {
 	r, n := utf8.DecodeRune(data)
-	lowest, hasVariants := f.letters.canonicalVariant(r)
+	lowest, hasVariants := f.letters.canonicalRune(r)
 	switch {
 	case int(lowest) < len(f.windows1252) && f.windows1252[lowest] != 0:
 		out[0] = f.windows1252[lowest]
@@ -160,15 +160,15 @@ func foldASCII(out, data []byte) (n int) {
 		if (first|second)&tops != 0 {
 			break
 		}
-		binary.LittleEndian.PutUint64(to[:8], upperASCII(first))
-		binary.LittleEndian.PutUint64(to[8:], upperASCII(second))
+		binary.LittleEndian.PutUint64(to[:8], toUpperPackedASCII(first))
+		binary.LittleEndian.PutUint64(to[8:], toUpperPackedASCII(second))
 	}
 	return n
 }
 
-// upperASCII converts eight packed ASCII bytes to upper case. The two additions set the top bit of each byte
+// toUpperPackedASCII converts eight packed ASCII bytes to upper case. The two additions set the top bit of each byte
 // that is >= 'a' and > 'z', respectively, which together identify the lower-case letters.
-func upperASCII(word uint64) uint64 {
+func toUpperPackedASCII(word uint64) uint64 {
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
 	fromA, afterZ := word+ones*(0x80-'a'), word+ones*(0x80-'z'-1)
 	return word ^ (fromA&^afterZ&tops)>>2

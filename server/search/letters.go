@@ -14,10 +14,10 @@ import (
 // maxRuneWithVariants is the highest code point that has another case or a canonical decomposition.
 const maxRuneWithVariants = 0x2fa1d
 
-// A letterVariantTable groups the characters that a search treats as the same letter. A letter's variants are
+// A caseFoldingTable groups the characters that a search treats as the same letter. A letter's variants are
 // its cases and their canonical Unicode equivalents, such as compatibility ideographs. Packages unicode and
 // norm have this data, but are too slow to call for every character of a record.
-type letterVariantTable struct {
+type caseFoldingTable struct {
 	// canonical maps each character to the lowest code point among its cases and Unicode equivalents, which
 	// also has the shortest UTF-8 encoding. The entry is 0 if the character has no other variant.
 	canonical []rune
@@ -31,8 +31,8 @@ type letterVariantTable struct {
 	composing map[[2]rune]bool
 }
 
-var letterVariants = sync.OnceValue(func() *letterVariantTable {
-	l := &letterVariantTable{canonical: make([]rune, maxRuneWithVariants+1), variants: map[rune][]rune{}, composing: map[[2]rune]bool{}}
+var sharedFoldingTable = sync.OnceValue(func() *caseFoldingTable {
+	l := &caseFoldingTable{canonical: make([]rune, maxRuneWithVariants+1), variants: map[rune][]rune{}, composing: map[[2]rune]bool{}}
 	byCase := map[rune][]rune{}
 	var excluded []string
 	var memory [utf8.UTFMax]byte
@@ -43,7 +43,7 @@ var letterVariants = sync.OnceValue(func() *letterVariantTable {
 				excluded = append(excluded, string(r))
 			} else {
 				normal = composed[0]
-				l.addComposingPairs([]rune(string(parts)))
+				l.addNFCCompositionPairs([]rune(string(parts)))
 			}
 		}
 		if key := smallestCaseVariant(normal); key != r {
@@ -57,7 +57,7 @@ var letterVariants = sync.OnceValue(func() *letterVariantTable {
 			l.canonical[form] = forms[0]
 		}
 	}
-	l.precomposer = newPrecomposer(excluded)
+	l.precomposer = newUnicodeComposer(excluded)
 	return l
 })
 
@@ -69,21 +69,21 @@ func smallestCaseVariant(r rune) rune {
 	return lowest
 }
 
-// addComposingPairs adds each adjacent pair of code points in a character's Unicode decomposition to
+// addNFCCompositionPairs adds each adjacent pair of code points in a character's Unicode decomposition to
 // l.composing.
-func (l *letterVariantTable) addComposingPairs(parts []rune) {
-	for i := 1; i < len(parts); i++ {
-		pair := [2]rune{parts[i-1], parts[i]}
-		if norm.NFD.PropertiesString(string(parts[i])).CCC() != 0 {
+func (t *caseFoldingTable) addNFCCompositionPairs(decomposition []rune) {
+	for i := 1; i < len(decomposition); i++ {
+		pair := [2]rune{decomposition[i-1], decomposition[i]}
+		if norm.NFD.PropertiesString(string(decomposition[i])).CCC() != 0 {
 			pair[0] = 0
 		}
-		l.composing[pair] = true
+		t.composing[pair] = true
 	}
 }
 
-// newPrecomposer returns a replacer that turns the decomposed (NFD) form of each given letter back into that
+// newUnicodeComposer returns a replacer that turns the decomposed (NFD) form of each given letter back into that
 // letter. It tries the longest decompositions first.
-func newPrecomposer(composed []string) *strings.Replacer {
+func newUnicodeComposer(composed []string) *strings.Replacer {
 	slices.SortStableFunc(composed, func(a, b string) int { return cmp.Compare(len(norm.NFD.String(b)), len(norm.NFD.String(a))) })
 	var pairs []string
 	for _, letter := range composed {
@@ -92,19 +92,19 @@ func newPrecomposer(composed []string) *strings.Replacer {
 	return strings.NewReplacer(pairs...)
 }
 
-// canonicalVariant returns the lowest code point among r's cases and Unicode equivalents, and reports whether r
+// canonicalRune returns the lowest code point among r's cases and Unicode equivalents, and reports whether r
 // has any variant besides itself.
-func (l *letterVariantTable) canonicalVariant(r rune) (canonical rune, hasVariants bool) {
-	if int(r) < len(l.canonical) && l.canonical[r] != 0 {
-		return l.canonical[r], true
+func (t *caseFoldingTable) canonicalRune(r rune) (canonical rune, hasVariants bool) {
+	if int(r) < len(t.canonical) && t.canonical[r] != 0 {
+		return t.canonical[r], true
 	}
 	return r, false
 }
 
-// variantsOf returns r with all its cases and Unicode equivalents, in ascending order.
-func (l *letterVariantTable) variantsOf(r rune) []rune {
-	if lowest, hasVariants := l.canonicalVariant(r); hasVariants {
-		return l.variants[lowest]
+// equivalentRunes returns r with all its cases and Unicode equivalents, in ascending order.
+func (t *caseFoldingTable) equivalentRunes(r rune) []rune {
+	if lowest, hasVariants := t.canonicalRune(r); hasVariants {
+		return t.variants[lowest]
 	}
 	return []rune{r}
 }

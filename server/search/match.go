@@ -24,7 +24,7 @@ func (m Match) Partial() bool {
 	if len(m.Before) > 0 && isAlphanumeric(m.Before[len(m.Before)-1]) || len(m.After) > 0 && isAlphanumeric(m.After[0]) {
 		return true // Fast path: the match is adjacent to an ASCII letter or digit.
 	}
-	return startsWithWordChar(m.After) || endsWithWordChar(m.Before) || m.beginsInEscape() ||
+	return startsWithWordChar(m.After) || endsWithWordChar(m.Before) || m.startsInsideEscapeSequence() ||
 		splitsUTF8Rune(m.Before, m.Found) || splitsUTF8Rune(m.Found, m.After)
 }
 
@@ -34,9 +34,9 @@ func (m Match) Partial() bool {
 func (m Match) Accented() bool {
 	last, _ := utf8.DecodeLastRune(m.Found)
 	for rest, seen := m.After, 0; len(rest) > 0 && seen < maxLookaround; seen++ {
-		r, n := firstCharacter(rest)
+		r, n := decodeFirstRune(rest)
 		switch kind := classifyRune(r); {
-		case kind == classAccent, kind == classMark && seen == 0 && letterVariants().composing[[2]rune{last, r}]:
+		case kind == classAccent, kind == classMark && seen == 0 && sharedFoldingTable().composing[[2]rune{last, r}]:
 			return true
 		case kind != classMark:
 			return r == deeplyEscaped
@@ -53,9 +53,9 @@ const maxLookaround = 8
 // startsWithWordChar reports whether the first visible character of data may belong to a word.
 func startsWithWordChar(data []byte) bool {
 	for seen := 0; len(data) > 0; seen++ {
-		r, n := firstCharacter(data)
+		r, n := decodeFirstRune(data)
 		if kind := classifyRune(r); kind != classJoiner || seen == maxLookaround {
-			return kind != classSeparator || isUnsupportedLetterEscape(r, data[n:])
+			return kind != classSeparator || startsUnsupportedEscapeSequence(r, data[n:])
 		}
 		data = data[n:]
 	}
@@ -65,7 +65,7 @@ func startsWithWordChar(data []byte) bool {
 // endsWithWordChar reports whether the last visible character of data may belong to a word.
 func endsWithWordChar(data []byte) bool {
 	for seen := 0; len(data) > 0; seen++ {
-		r, n := lastCharacter(data)
+		r, n := decodeLastRune(data)
 		if kind := classifyRune(r); kind != classJoiner || seen == maxLookaround {
 			return kind != classSeparator
 		}
@@ -91,8 +91,8 @@ func splitsUTF8Rune(left, right []byte) bool {
 	return false
 }
 
-// beginsInEscape reports whether the match starts inside a JSON, URL or HTML escape sequence.
-func (m *Match) beginsInEscape() bool {
+// startsInsideEscapeSequence reports whether the match starts inside a JSON, URL or HTML escape sequence.
+func (m *Match) startsInsideEscapeSequence() bool {
 	opening := len(m.Before) - 1
 	if bytes.HasSuffix(m.Before, []byte("&#")) {
 		opening--

@@ -56,7 +56,7 @@ var charClasses = sync.OnceValue(func() []charClass {
 	for r := firstVowelJamo; r <= lastFinalJamo; r++ {
 		all[r] = classAccent
 	}
-	for pair := range letterVariants().composing {
+	for pair := range sharedFoldingTable().composing {
 		if pair[0] == 0 {
 			all[pair[1]] = classAccent
 		}
@@ -64,9 +64,9 @@ var charClasses = sync.OnceValue(func() []charClass {
 	return all
 })
 
-// firstCharacter decodes the first character of data, which may be escaped, and returns the number of bytes
+// decodeFirstRune decodes the first character of data, which may be escaped, and returns the number of bytes
 // that it occupies.
-func firstCharacter(data []byte) (r rune, length int) {
+func decodeFirstRune(data []byte) (r rune, length int) {
 	if !isEscapeStart(data[0]) {
 		return decodeUTF8OrWindows1252(data)
 	}
@@ -117,7 +117,7 @@ func decodeUTF8OrWindows1252(data []byte) (r rune, length int) {
 // An example is &eacute%3B, whose semicolon is percent-encoded.
 func startsWithNestedEscape(data []byte) bool {
 	for range maxEscapeDepth {
-		data = data[1+len(leadingEntityName(data[1:])):]
+		data = data[1+len(leadingHTMLEntityName(data[1:])):]
 		if len(data) == 0 || !isEscapeStart(data[0]) {
 			return false
 		}
@@ -132,13 +132,13 @@ func canBePartOfEscape(r rune) bool {
 	return r < utf8.RuneSelf && (isEntityNameByte[r] || r == ';' || isEscapeStart(r))
 }
 
-// lastCharacter decodes the last character of data, and returns the number of bytes that it occupies. The only
+// decodeLastRune decodes the last character of data, and returns the number of bytes that it occupies. The only
 // escapes that it decodes are HTML entities. Any other escape ends either in a letter or digit, and is then
 // treated as part of a word, or in the very character that it encodes.
-func lastCharacter(data []byte) (r rune, length int) {
+func decodeLastRune(data []byte) (r rune, length int) {
 	last := data[len(data)-1]
 	if last >= utf8.RuneSelf {
-		return lastNonASCIICharacter(data)
+		return decodeLastNonASCIIRune(data)
 	}
 	if last != ';' && last != '#' {
 		return rune(last), 1
@@ -146,7 +146,7 @@ func lastCharacter(data []byte) (r rune, length int) {
 	const maxNestedEntities = 5 // enough for a repeatedly escaped HTML entity such as &amp;amp;amp;amp;eacute;
 	at := len(data) - 1
 	for seen := 0; seen == 0 || at >= 0 && data[at] == ';' && seen < maxNestedEntities; seen++ {
-		at -= len(trailingEntityName(data[:at])) + 1
+		at -= len(trailingHTMLEntityName(data[:at])) + 1
 	}
 	if at >= 0 && isEscapeStart(data[at]) {
 		switch decoded, n := decodeEscape(data[at:]); {
@@ -159,9 +159,9 @@ func lastCharacter(data []byte) (r rune, length int) {
 	return rune(last), 1
 }
 
-// lastNonASCIICharacter decodes the last character of data, whose last byte must not be ASCII. It tries UTF-8,
+// decodeLastNonASCIIRune decodes the last character of data, whose last byte must not be ASCII. It tries UTF-8,
 // and falls back to Windows-1252.
-func lastNonASCIICharacter(data []byte) (r rune, length int) {
+func decodeLastNonASCIIRune(data []byte) (r rune, length int) {
 	if r, length = utf8.DecodeLastRune(data); length > 1 {
 		return r, length
 	}
@@ -176,9 +176,9 @@ func lastNonASCIICharacter(data []byte) (r rune, length int) {
 	return charmap.Windows1252.DecodeByte(data[len(data)-1]), 1
 }
 
-// isUnsupportedLetterEscape reports whether first and rest start an escaped non-ASCII letter in a notation that
+// startsUnsupportedEscapeSequence reports whether first and rest start an escaped non-ASCII letter in a notation that
 // the search does not decode: =C3=A9 in email, or \xC3\xA9, \303\251 and %u00E9 in logs.
-func isUnsupportedLetterEscape(first rune, rest []byte) bool {
+func startsUnsupportedEscapeSequence(first rune, rest []byte) bool {
 	const leadByte = 0xc0 // UTF-8 lead bytes and the accented Latin-1 letters both start at 0xC0.
 	if len(rest) < 2 {
 		return false

@@ -26,16 +26,16 @@ import (
 type Text struct {
 	unescaper                unescaper
 	folder                   *caseFolder
-	windows1252Folder        *caseFolder // used for data that is not valid UTF-8; nil if the term needs no special handling there
-	minMatchLen, maxMatchLen int         // bounds on the length of a match, in bytes
-	folded                   foldedText  // a reusable buffer for the case-folded chunk that is being searched
+	windows1252Folder        *caseFolder    // used for data that is not valid UTF-8; nil if the term needs no special handling there
+	minMatchLen, maxMatchLen int            // bounds on the length of a match, in bytes
+	folded                   caseFoldedText // a reusable buffer for the case-folded chunk that is being searched
 }
 
 // New compiles a search term, which must be valid UTF-8 and not empty.
 func New(text string) *Text {
-	spellings := equivalentSpellings(text)
+	spellings := equivalentUnicodeForms(text)
 	t := &Text{unescaper: newUnescaper(text), folder: newCaseFolder(spellings), minMatchLen: len(text)}
-	t.windows1252Folder = t.folder.forWindows1252(spellings)
+	t.windows1252Folder = t.folder.newWindows1252Folder(spellings)
 	for _, spelling := range spellings {
 		n := utf8.RuneCountInString(spelling)
 		t.minMatchLen, t.maxMatchLen = min(t.minMatchLen, n), max(t.maxMatchLen, n*utf8.UTFMax)
@@ -43,11 +43,11 @@ func New(text string) *Text {
 	return t
 }
 
-// equivalentSpellings returns the equivalent Unicode representations of a search term, such as NFC and NFD.
+// equivalentUnicodeForms returns the equivalent Unicode representations of a search term, such as NFC and NFD.
 // Converting the term once is far cheaper than normalizing every record.
-func equivalentSpellings(text string) []string {
+func equivalentUnicodeForms(text string) []string {
 	decomposed, composed := norm.NFD.String(text), norm.NFC.String(text)
-	spellings := []string{text, decomposed, composed, letterVariants().precomposer.Replace(composed)}
+	spellings := []string{text, decomposed, composed, sharedFoldingTable().precomposer.Replace(composed)}
 	// Some letters have a precomposed form only in lower case (ǰ) or only in upper case (İ), so compose the
 	// term in both cases.
 	for _, toCase := range []func(rune) rune{unicode.ToLower, unicode.ToUpper} {
@@ -74,8 +74,8 @@ func equivalentSpellings(text string) []string {
 // chooseCaseFolder returns the Windows-1252 case folder if there is one and the data is not valid UTF-8, and
 // the UTF-8 case folder otherwise. Windows-1252 bytes also occur inside multi-byte UTF-8 characters, so
 // matching them in valid UTF-8 would find José in Jos金.
-func (t *Text) chooseCaseFolder(version []byte) *caseFolder {
-	if t.windows1252Folder != nil && !utf8.Valid(version) {
+func (t *Text) chooseCaseFolder(data []byte) *caseFolder {
+	if t.windows1252Folder != nil && !utf8.Valid(data) {
 		return t.windows1252Folder
 	}
 	return t.folder
@@ -118,25 +118,25 @@ func (t *Text) eachMatch(done <-chan struct{}, data []byte, yield func(Match) bo
 	if len(data) < t.minMatchLen {
 		return
 	}
-	t.unescaper.eachUnescapedVersion(done, data, func(version []byte) bool { return t.eachMatchWithoutUnescaping(done, version, yield) })
+	t.unescaper.eachUnescapedVersion(done, data, func(version []byte) bool { return t.eachLiteralMatch(done, version, yield) })
 }
 
-// eachMatchWithoutUnescaping calls yield for each match in one version of the data. It returns false if it
+// eachLiteralMatch calls yield for each match in one version of the data. It returns false if it
 // stopped early, because yield returned false or done was closed.
-func (t *Text) eachMatchWithoutUnescaping(done <-chan struct{}, version []byte, yield func(Match) bool) bool {
-	f, indent := t.chooseCaseFolder(version), countLeadingSpaceAndBrackets(version)
-	for from := 0; from < len(version); from += chunkBytes {
-		if isClosed(done) {
+func (t *Text) eachLiteralMatch(done <-chan struct{}, data []byte, yield func(Match) bool) bool {
+	f, indent := t.chooseCaseFolder(data), countLeadingSpaceAndBrackets(data)
+	for from := 0; from < len(data); from += chunkBytes {
+		if isCancelled(done) {
 			return false
 		}
-		f.fold(&t.folded, version[from:min(from+chunkBytes+t.maxMatchLen, len(version))])
+		f.fold(&t.folded, data[from:min(from+chunkBytes+t.maxMatchLen, len(data))])
 		var droppedAtStart, droppedAtEnd int
 		for start, end := range f.automaton.matches(t.folded.bytes) {
-			droppedAtStart, droppedAtEnd = t.folded.droppedBytesBefore(start, droppedAtStart), t.folded.droppedBytesBefore(end, droppedAtEnd)
+			droppedAtStart, droppedAtEnd = t.folded.bytesRemovedBefore(start, droppedAtStart), t.folded.bytesRemovedBefore(end, droppedAtEnd)
 			if start, end = from+start+droppedAtStart, from+end+droppedAtEnd; start >= from+chunkBytes {
 				continue // This match starts in the next chunk, and will be reported there.
 			}
-			if !yield(Match{Before: version[:start], Found: version[start:end], After: version[end:], indent: indent}) {
+			if !yield(Match{Before: data[:start], Found: data[start:end], After: data[end:], indent: indent}) {
 				return false
 			}
 		}

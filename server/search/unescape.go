@@ -37,7 +37,7 @@ func newUnescaper(text string) unescaper {
 		if c >= utf8.RuneSelf {
 			break
 		}
-		u.termPrefix = append(u.termPrefix, upper(c))
+		u.termPrefix = append(u.termPrefix, toUpperASCII(c))
 	}
 	for at, c := range written {
 		if !isEscapeStart(c) {
@@ -48,11 +48,11 @@ func newUnescaper(text string) unescaper {
 		// data, which is an escape.
 		for _, cased := range [][]byte{rest, bytes.ToLower(rest[:min(len(rest), maxEscapeLen)])} {
 			if _, n := decodeEscape(cased); n > 1 {
-				u.termEscapes[string(appendUpper(nil, cased[:n]))] = true
+				u.termEscapes[string(appendUpperASCII(nil, cased[:n]))] = true
 			}
 		}
-		if len(leadingEntityName(rest[1:])) == len(rest)-1 {
-			u.termSuffix = appendUpper(nil, rest)
+		if len(leadingHTMLEntityName(rest[1:])) == len(rest)-1 {
+			u.termSuffix = appendUpperASCII(nil, rest)
 		}
 	}
 	return u
@@ -61,16 +61,16 @@ func newUnescaper(text string) unescaper {
 // maxEscapeLen is the length of the longest escape sequence, which is a named HTML entity.
 const maxEscapeLen = maxEntityNameLen + len("&;")
 
-func upper(c byte) byte {
+func toUpperASCII(c byte) byte {
 	if 'a' <= c && c <= 'z' {
 		return c - 'a' + 'A'
 	}
 	return c
 }
 
-func appendUpper(buffer, data []byte) []byte {
+func appendUpperASCII(buffer, data []byte) []byte {
 	for _, c := range data {
-		buffer = append(buffer, upper(c))
+		buffer = append(buffer, toUpperASCII(c))
 	}
 	return buffer
 }
@@ -87,7 +87,7 @@ func (u *unescaper) eachUnescapedVersion(done <-chan struct{}, data []byte, visi
 		version, unseen := data, false
 		for range maxEscapeDepth {
 			p := u.unescapeOneLevel(version, keepTermEscapes)
-			if isClosed(done) {
+			if isCancelled(done) {
 				return
 			} else if !p.changed {
 				break
@@ -151,7 +151,7 @@ func (u *unescaper) unescapeOneLevel(data []byte, keepTermEscapes bool) (p unesc
 		if at += n; n == 1 {
 			continue
 		}
-		if (keepTermEscapes || !p.overlapsTerm) && u.escapeMayOverlapTerm(data[start:], n) {
+		if (keepTermEscapes || !p.overlapsTerm) && u.escapeMayOverlapMatch(data[start:], n) {
 			if p.overlapsTerm = true; keepTermEscapes {
 				continue
 			}
@@ -175,41 +175,41 @@ func (u *unescaper) unescapeOneLevel(data []byte, keepTermEscapes bool) (p unesc
 	return p
 }
 
-// escapeMayOverlapTerm reports whether the escape sequence in data[:n] may lie inside an occurrence of the
+// escapeMayOverlapMatch reports whether the escape sequence in data[:n] may lie inside an occurrence of the
 // search term, or overlap its start or end.
-func (u *unescaper) escapeMayOverlapTerm(data []byte, n int) bool {
+func (u *unescaper) escapeMayOverlapMatch(data []byte, escapeLen int) bool {
 	if u.searchTermHasEscapes() {
 		var memory [maxEscapeLen]byte
-		escape := appendUpper(memory[:0], data[:n])
+		escape := appendUpperASCII(memory[:0], data[:escapeLen])
 		if len(u.termSuffix) > 0 && bytes.HasPrefix(escape, u.termSuffix) || u.termEscapes[string(escape)] {
 			return true
 		}
 	}
-	for start := 1; start < n && len(u.termPrefix) > 0; start++ {
-		if upper(data[start]) != u.termPrefix[0] {
+	for start := 1; start < escapeLen && len(u.termPrefix) > 0; start++ {
+		if toUpperASCII(data[start]) != u.termPrefix[0] {
 			continue
 		}
-		if common := min(n-start, len(u.termPrefix)); bytes.EqualFold(data[start:start+common], u.termPrefix[:common]) &&
+		if common := min(escapeLen-start, len(u.termPrefix)); bytes.EqualFold(data[start:start+common], u.termPrefix[:common]) &&
 			// Also check the character after the escape. Otherwise the A of every %3A would look like the start
 			// of the search term "anna".
-			(common == len(u.termPrefix) || mayStartWith(data[n:], u.termPrefix[common])) {
+			(common == len(u.termPrefix) || startsWithLiteralOrEscaped(data[escapeLen:], u.termPrefix[common])) {
 			return true
 		}
 	}
 	return false
 }
 
-// mayStartWith reports whether data starts with the ASCII character c, either literally or escaped, ignoring
+// startsWithLiteralOrEscaped reports whether data starts with the ASCII character c, either literally or escaped, ignoring
 // case. c must be in upper case.
-func mayStartWith(data []byte, c byte) bool {
+func startsWithLiteralOrEscaped(data []byte, c byte) bool {
 	if len(data) == 0 {
 		return false
 	}
 	decoded, _ := decodeEscape(data)
-	return decoded < utf8.RuneSelf && upper(byte(decoded)) == c || upper(data[0]) == c
+	return decoded < utf8.RuneSelf && toUpperASCII(byte(decoded)) == c || toUpperASCII(data[0]) == c
 }
 
-func isClosed(done <-chan struct{}) bool {
+func isCancelled(done <-chan struct{}) bool {
 	select {
 	case <-done:
 		return true

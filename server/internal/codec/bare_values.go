@@ -21,7 +21,7 @@ func EachValueLine(body []byte, anyText bool, add func(line []byte, json bool)) 
 	skipValue := func() error { _, err := d.readRawValue(); return err }
 	records := 0
 	for number, line := range Lines(text) {
-		err := checkCanAddRecord(records)
+		err := checkRecordCountLimit(records)
 		if err == nil && !anyText {
 			err = d.readLine(number, line, skipValue)
 		}
@@ -41,7 +41,7 @@ func Elements(text []byte) (elements [][]byte, _ error) {
 	defer d.release()
 	d.resetInput(text)
 	err := d.readArray(func() error {
-		if err := checkCanAddRecord(len(elements)); err != nil {
+		if err := checkRecordCountLimit(len(elements)); err != nil {
 			return err
 		}
 		element, err := d.readRawValue()
@@ -76,6 +76,6 @@ func CheckSyntax(body []byte) error {
 // that supplied the field.
 func CheckRecord(rec *batch.Record) error {
 	var l limitViolations
-	l.checkRecord(rec, rawRequestFieldNamer("key"))
+	l.checkRecord(rec, newErrorFieldNameMapper("key"))
 	return l.err()
 }

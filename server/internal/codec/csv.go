@@ -54,10 +54,10 @@ func (w *Writer) BreakOff(cause store.Code) {
 		w.buf, w.stopErr = w.buf[:0], nil
 	}
 	switch {
-	case w.inRecord && w.media == MediaCSV:
+	case w.endsMidRecord && w.media == MediaCSV:
 		// A partly sent CSV row always ends inside a quoted cell, so close that quote first.
 		w.buf = append(w.buf, "\"\r\n"...)
-	case w.inRecord:
+	case w.endsMidRecord:
 		w.buf = append(w.buf, '\n')
 	}
 	if w.media != MediaCSV {
@@ -70,7 +70,7 @@ func (w *Writer) BreakOff(cause store.Code) {
 // imports as NULL.
 func (w *Writer) writeCSVRow(offset int64, appended time.Time) {
 	r := &w.rec
-	w.cell = cellBudget{remaining: firstCellChars}
+	w.cell = cellLengthBudget{remaining: firstCellChars}
 	b := append(strconv.AppendInt(w.buf, int64(w.partition), 10), ',')
 	b = append(strconv.AppendInt(b, offset, 10), ',')
 	b = append(append(b, bytes.Trim(w.timestampJSON(appended), `"`)...), ',')
@@ -129,7 +129,7 @@ func (w *Writer) needsFormulaEscape(text []byte) bool {
 // appendJSONInCell appends valid JSON to a CSV cell whose opening quote has already been written.
 func (w *Writer) appendJSONInCell(b, v []byte) []byte {
 	if w.escape == EscapeSpreadsheet {
-		return w.appendJSONWithoutCellSeparators(b, v)
+		return w.appendSpreadsheetSafeJSON(b, v)
 	}
 	return w.appendWithDoubledQuotes(b, v)
 }
@@ -141,7 +141,7 @@ func (w *Writer) appendBase64Cell(b, data []byte) []byte {
 		b = append(b, '\'')
 	}
 	if w.escape == EscapeSpreadsheet {
-		data = w.truncateForBase64Cell(data)
+		data = w.truncateToFitBase64Cell(data)
 	}
 	return w.endCell(w.appendBase64InChunks(b, data))
 }

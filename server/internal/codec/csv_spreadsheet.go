@@ -34,9 +34,9 @@ const (
 	truncationMarker = "… (cut off)"
 )
 
-// A cellBudget tracks how many more characters fit into the current CSV cell before it must be truncated for
+// A cellLengthBudget tracks how many more characters fit into the current CSV cell before it must be truncated for
 // Excel.
-type cellBudget struct {
+type cellLengthBudget struct {
 	remaining int // in UTF-16 code units, which is how Excel measures a cell's length
 	truncated bool
 }
@@ -58,9 +58,9 @@ func (w *Writer) appendUpToCellLimit(b, text []byte) []byte {
 	return w.appendWithDoubledQuotes(b, text[:n])
 }
 
-// truncateForBase64Cell returns the prefix of data whose base64 encoding fits into the current CSV cell, and
+// truncateToFitBase64Cell returns the prefix of data whose base64 encoding fits into the current CSV cell, and
 // deducts the encoded length from the cell's budget.
-func (w *Writer) truncateForBase64Cell(data []byte) []byte {
+func (w *Writer) truncateToFitBase64Cell(data []byte) []byte {
 	if most := w.cell.remaining / 4 * 3; len(data) > most {
 		data, w.cell.truncated = data[:most], true
 	}
@@ -74,7 +74,7 @@ func (w *Writer) endCell(b []byte) []byte {
 	if w.cell.truncated {
 		b = append(b, truncationMarker...)
 	}
-	w.cell = cellBudget{remaining: w.cell.remaining + minCellChars}
+	w.cell = cellLengthBudget{remaining: w.cell.remaining + minCellChars}
 	return append(b, '"')
 }
 
@@ -109,10 +109,10 @@ func startsWithFormula(text []byte) (padding []byte, formula bool) {
 	return text[:len(text)-len(rest)], strings.ContainsRune(formulaSigns, sign)
 }
 
-// appendJSONWithoutCellSeparators appends as much of the valid JSON v as fits into the current CSV cell,
+// appendSpreadsheetSafeJSON appends as much of the valid JSON v as fits into the current CSV cell,
 // without the semicolons, tabs and line breaks at which a spreadsheet might split it. It drops the whitespace
 // between tokens and escapes semicolons, which can occur only in strings. Neither changes the JSON's meaning.
-func (w *Writer) appendJSONWithoutCellSeparators(b, v []byte) []byte {
+func (w *Writer) appendSpreadsheetSafeJSON(b, v []byte) []byte {
 	for v = place.TrimBOM(v); len(v) > 0; {
 		n := indexWhitespaceOutsideStrings(v)
 		for tokens, more := v[:n], true; more; {

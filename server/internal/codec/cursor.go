@@ -50,10 +50,10 @@ const maxCursorBytes = 12 * store.MaxPartitions
 // NewCursor returns a cursor at the given offsets. It takes the topic ID, restore history and last arrival time
 // from b.
 func NewCursor(b *store.Bounds, partition int, offsets ...int64) Cursor {
-	return Cursor{topicIDHash: topicHash(b.TopicID), History: b.History, Partition: partition, Offsets: offsets, LastArrivalMs: b.LastArrivalMs}
+	return Cursor{topicIDHash: hashTopicID(b.TopicID), History: b.History, Partition: partition, Offsets: offsets, LastArrivalMs: b.LastArrivalMs}
 }
 
-func topicHash(id string) uint64 {
+func hashTopicID(id string) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(id)) // Writing to a hash never fails.
 	return h.Sum64()
@@ -146,7 +146,7 @@ func (c *Cursor) Offset(partition int) int64 {
 func (c *Cursor) Lost(b *store.Bounds, offset int64) *store.Error {
 	var detail string
 	switch {
-	case c.topicIDHash != topicHash(b.TopicID):
+	case c.topicIDHash != hashTopicID(b.TopicID):
 		detail = "the position is of another topic, or of this one before it was deleted and created again"
 	case !b.Continues(c.History, offset):
 		detail = "the store was restored from a backup that did not have the records before this position"

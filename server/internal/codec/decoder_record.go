@@ -25,14 +25,14 @@ const (
 )
 
 // recordFieldSpecs returns the JSON fields that a record object may have, each with its decoding target.
-func (d *decoder) recordFieldSpecs() []fieldSpec {
+func (d *decoder) recordFieldSpecs() []jsonFieldSpec {
 	r := &d.rec
-	return []fieldSpec{
+	return []jsonFieldSpec{
 		{name: "value", target: d.readValueField, nullable: true},
-		{name: "valueText", target: d.newBytesFieldReader(batch.FormText, &r.ValueForm, &r.Value)},
-		{name: "valueBase64", target: d.newBytesFieldReader(batch.FormBytes, &r.ValueForm, &r.Value)},
-		{name: "key", target: d.newBytesFieldReader(batch.FormText, &r.KeyForm, &r.Key)},
-		{name: "keyBase64", target: d.newBytesFieldReader(batch.FormBytes, &r.KeyForm, &r.Key)},
+		{name: "valueText", target: d.newKeyOrValueReader(batch.FormText, &r.ValueForm, &r.Value)},
+		{name: "valueBase64", target: d.newKeyOrValueReader(batch.FormBytes, &r.ValueForm, &r.Value)},
+		{name: "key", target: d.newKeyOrValueReader(batch.FormText, &r.KeyForm, &r.Key)},
+		{name: "keyBase64", target: d.newKeyOrValueReader(batch.FormBytes, &r.KeyForm, &r.Key)},
 		{name: "contentType", target: &r.ContentType},
 		{name: "headers", target: func() error { return d.readArray(d.readHeader) }},
 		{name: "timestamp", target: d.readTimestamp},
@@ -41,7 +41,7 @@ func (d *decoder) recordFieldSpecs() []fieldSpec {
 
 // readRecord reads one record and adds it to the batch.
 func (d *decoder) readRecord() error {
-	if err := checkCanAddRecord(d.builder.Len()); err != nil {
+	if err := checkRecordCountLimit(d.builder.Len()); err != nil {
 		return err
 	}
 	d.scratch, d.jsonValue = d.scratch[:0], nil
@@ -103,16 +103,16 @@ func (d *decoder) chooseValueEncoding() error {
 	return nil
 }
 
-// newBytesFieldReader returns a function that reads a record key or value from a JSON string, and decodes
+// newKeyOrValueReader returns a function that reads a record key or value from a JSON string, and decodes
 // base64 if form is batch.FormBytes. The function stores the bytes in *to and the form in *as.
-func (d *decoder) newBytesFieldReader(form batch.Form, as *batch.Form, to *[]byte) func() error {
+func (d *decoder) newKeyOrValueReader(form batch.Form, dstForm *batch.Form, dst *[]byte) func() error {
 	read := d.readString
 	if form == batch.FormBytes {
 		read = d.readBase64
 	}
 	return func() (err error) {
-		*as = form
-		*to, err = read()
+		*dstForm = form
+		*dst, err = read()
 		return err
 	}
 }
@@ -123,7 +123,7 @@ func (d *decoder) readHeader() error {
 		return problem.Invalid(strings.TrimSuffix(d.jsonPointer(""), "/"+strconv.Itoa(store.MaxHeaders)), tooManyHeaders)
 	}
 	var h batch.Header
-	given, err := d.readObject([]fieldSpec{{name: "name", target: &h.Name}, {name: "value", target: &h.Value}})
+	given, err := d.readObject([]jsonFieldSpec{{name: "name", target: &h.Name}, {name: "value", target: &h.Value}})
 	if err == nil && given != 0b11 {
 		err = d.newMalformedError("must have name and value")
 	}

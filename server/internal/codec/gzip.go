@@ -68,7 +68,7 @@ func (g *Gzip) Begun() bool { return g.sink.Begun() }
 // Compression takes as long as all the other work of an export, so running it inline would halve the
 // throughput.
 func (g *Gzip) Send(b []byte) error {
-	c := g.prepareForChunk(b)
+	c := g.checksumAndAcquireCompressor(b)
 	c.in = append(c.in[:0], b...)
 	c.sending, c.out = c.out, c.sending[:0]
 	c.busy.Go(func() { _, _ = c.deflate.Write(c.in) })
@@ -77,7 +77,7 @@ func (g *Gzip) Send(b []byte) error {
 
 // Push implements [Sink]. It flushes the compressor, so the client can decompress everything written so far.
 func (g *Gzip) Push(b []byte) error {
-	c := g.prepareForChunk(b)
+	c := g.checksumAndAcquireCompressor(b)
 	_, _ = c.deflate.Write(b)
 	_ = c.deflate.Flush()
 	// Copy the output, so that the compressor can return to the pool before the write to a possibly slow
@@ -94,9 +94,9 @@ func (g *Gzip) End() error {
 	return g.sink.Push(binary.LittleEndian.AppendUint32(end, g.size))
 }
 
-// prepareForChunk adds b to the gzip checksum and size, waits for the previous chunk to be compressed, and
+// checksumAndAcquireCompressor adds b to the gzip checksum and size, waits for the previous chunk to be compressed, and
 // returns the compressor. It takes a compressor from the pool if g has none.
-func (g *Gzip) prepareForChunk(b []byte) *compressor {
+func (g *Gzip) checksumAndAcquireCompressor(chunk []byte) *compressor {
 	if g.compressor == nil {
 		g.compressor = compressorPool.Get().(*compressor) //nolint:errcheck,forcetypeassert // The pool holds only this type.
 		g.compressor.out = g.compressor.out[:0]
@@ -106,7 +106,7 @@ func (g *Gzip) prepareForChunk(b []byte) *compressor {
 		g.compressor.out, g.headerWritten = append(g.compressor.out, gzipHeader...), true
 	}
 	// The size may overflow, because gzip stores it modulo 2³².
-	g.checksum, g.size = crc32.Update(g.checksum, crc32.IEEETable, b), g.size+uint32(len(b))
+	g.checksum, g.size = crc32.Update(g.checksum, crc32.IEEETable, chunk), g.size+uint32(len(chunk))
 	g.compressor.busy.Wait()
 	return g.compressor
 }

@@ -91,11 +91,11 @@ func FuzzCheckNotBatch(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, body string) {
-		err := checkNotBatch([]byte(body))
+		err := rejectIfLooksLikeBatch([]byte(body))
 		if err != nil && (problem.CodeOf(err) != problem.CodeUnsupportedMediaType || !utf8.ValidString(err.Error())) {
 			t.Errorf("the refusal is %q", err)
 		}
-		if wrapped, err := json.Marshal(map[string]string{"message": body}); err == nil && checkNotBatch(wrapped) != nil {
+		if wrapped, err := json.Marshal(map[string]string{"message": body}); err == nil && rejectIfLooksLikeBatch(wrapped) != nil {
 			t.Errorf("%s is refused", wrapped)
 		}
 	})

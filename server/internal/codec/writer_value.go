@@ -132,7 +132,7 @@ func (w *Writer) flushIfFull(b []byte) []byte {
 		return b
 	}
 	fair.GiveWay()
-	_ = w.send(b, true) // If this send fails, the next one fails too and reports the error.
+	_ = w.sendChunk(b, true) // If this send fails, the next one fails too and reports the error.
 	return b[:0]
 }
 
@@ -166,8 +166,8 @@ func appendJSONString[T ~string | ~[]byte](w *Writer, b []byte, text T) []byte {
 func needsNoJSONEscapes(text []byte) bool {
 	for ; len(text) >= 32; text = text[32:] {
 		words := text[:32]
-		if jsonEscapeMask(binary.LittleEndian.Uint64(words))|jsonEscapeMask(binary.LittleEndian.Uint64(words[8:]))|
-			jsonEscapeMask(binary.LittleEndian.Uint64(words[16:]))|jsonEscapeMask(binary.LittleEndian.Uint64(words[24:])) != 0 {
+		if maskBytesNeedingJSONEscape(binary.LittleEndian.Uint64(words))|maskBytesNeedingJSONEscape(binary.LittleEndian.Uint64(words[8:]))|
+			maskBytesNeedingJSONEscape(binary.LittleEndian.Uint64(words[16:]))|maskBytesNeedingJSONEscape(binary.LittleEndian.Uint64(words[24:])) != 0 {
 			return false
 		}
 	}
@@ -179,15 +179,15 @@ func needsNoJSONEscapes(text []byte) bool {
 	return true
 }
 
-// jsonEscapeMask tests the eight bytes of w at once, and returns 0 if they are all printable ASCII that needs
+// maskBytesNeedingJSONEscape tests the eight bytes of w at once, and returns 0 if they are all printable ASCII that needs
 // no JSON escaping. Otherwise it sets the top bit of each offending byte. A borrow or carry can set a false bit
 // only above an offending byte, so the lowest set bit is always correct.
-func jsonEscapeMask(w uint64) uint64 {
+func maskBytesNeedingJSONEscape(word uint64) uint64 {
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
-	control := w - ones*' '             // detects control characters, which are below 0x20
-	high := w | (w + ones)              // detects DEL and non-ASCII bytes
-	quote := (w ^ ones*'"') - ones      // detects quotation marks
-	backslash := (w ^ ones*'\\') - ones // detects backslashes
+	control := word - ones*' '             // detects control characters, which are below 0x20
+	high := word | (word + ones)           // detects DEL and non-ASCII bytes
+	quote := (word ^ ones*'"') - ones      // detects quotation marks
+	backslash := (word ^ ones*'\\') - ones // detects backslashes
 	return (control | high | quote | backslash) & tops
 }
 

@@ -20,19 +20,19 @@ const SocketBuffer = 128 << 10
 // given status and reason.
 type errorResponseWriter = func(w io.Writer, status int, reason, remote string) error
 
-// listener limits the socket buffers of each accepted TCP connection, and wraps it in a [connection].
-type listener struct {
+// bufferLimitingListener limits the socket buffers of each accepted TCP connection, and wraps it in a [connection].
+type bufferLimitingListener struct {
 	net.Listener
 	refuse errorResponseWriter
 }
 
 // Accept implements [net.Listener].
-func (l listener) Accept() (net.Conn, error) {
+func (l bufferLimitingListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		limitSocketBuffers(tcp, SocketBuffer)
 		client := tcp.RemoteAddr().(*net.TCPAddr).AddrPort().Addr() //nolint:errcheck,forcetypeassert // a TCPConn always has a TCPAddr
-		return &connection{TCPConn: tcp, refuse: l.refuse, clientOrigin: clientOrigin{network: clientNetworkPrefix(client)}}, nil
+		return &connection{TCPConn: tcp, refuse: l.refuse, clientGroupKey: clientGroupKey{network: clientNetworkPrefix(client)}}, nil
 	}
 	return conn, err
 }
@@ -51,7 +51,7 @@ type connection struct {
 	hasLargeBuffers   atomic.Bool // the size limit on the kernel's socket buffers has been lifted
 
 	table *connectionTable // table.mu guards the fields below
-	clientOrigin
+	clientGroupKey
 	element  *list.Element // this connection's entry in the list table.order
 	requests int           // number of authenticated requests in flight
 	caller   string        // principal that the connection is charged to while requests > 0
@@ -68,7 +68,7 @@ const (
 // Read implements [net.Conn].
 func (c *connection) Read(b []byte) (int, error) {
 	n, err := c.TCPConn.Read(b)
-	c.maybeGrowBuffers(n)
+	c.maybeGrowSocketBuffers(n)
 	return n, err
 }
 
@@ -79,15 +79,15 @@ func (c *connection) Write(b []byte) (int, error) {
 	if c.writeFailed.Load() || c.closed.Load() {
 		return 0, net.ErrClosed
 	}
-	n, err := c.writeReplacingHTTPErrors(b)
+	n, err := c.writeConvertingErrorsToJSON(b)
 	if err != nil {
 		c.writeFailed.Store(true)
 	}
 	return n, err
 }
 
-func (c *connection) writeReplacingHTTPErrors(b []byte) (int, error) {
-	c.maybeGrowBuffers(len(b))
+func (c *connection) writeConvertingErrorsToJSON(b []byte) (int, error) {
+	c.maybeGrowSocketBuffers(len(b))
 	if c.writeState.Load() != startOfResponse {
 		return c.TCPConn.Write(b)
 	}

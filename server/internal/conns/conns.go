@@ -65,7 +65,7 @@ func Serve(ctx context.Context, socket net.Listener, c Config) error {
 	// responses be sent first.
 	web.RegisterOnShutdown(func() { time.AfterFunc(time.Second, table.closeUnauthenticated) })
 
-	socket = listener{socket, c.Refuse}
+	socket = bufferLimitingListener{socket, c.Refuse}
 	if c.TLS != nil {
 		socket = newTLSListener(socket, &c)
 	}

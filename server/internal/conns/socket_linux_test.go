@@ -12,7 +12,7 @@ import (
 func TestAnswersOverLongDistances(t *testing.T) {
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	l := listener{Listener: socket, refuse: func(io.Writer, int, string, string) error { return nil }}
+	l := bufferLimitingListener{Listener: socket, refuse: func(io.Writer, int, string, string) error { return nil }}
 	defer l.Close()
 	client, err := net.Dial("tcp", l.Addr().String())
 	must(t, err)
@@ -21,7 +21,7 @@ func TestAnswersOverLongDistances(t *testing.T) {
 	must(t, err)
 	defer accepted.Close()
 	conn := accepted.(*connection)
-	newConnectionTable(2, nil).add(conn)
+	newConnectionTable(2, nil).addEvictingIdle(conn)
 	buffer := func() (size int) {
 		go io.CopyN(io.Discard, client, 64<<20) //nolint:errcheck // the write fails if this does
 		_, err := conn.Write(make([]byte, 64<<20))
@@ -46,7 +46,7 @@ func TestFewLargeBuffers(t *testing.T) {
 		for range most {
 			conn := connect()
 			conn.Begin("", false)
-			conn.maybeGrowBuffers(1 << 20)
+			conn.maybeGrowSocketBuffers(1 << 20)
 			open = append(open, conn)
 			withSocketFD(conn.TCPConn, func(socket int) {
 				if lock, err := unix.GetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_BUF_LOCK); err == nil && lock == 0 {

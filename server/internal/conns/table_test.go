@@ -14,7 +14,7 @@ func connecting(t *testing.T, most int) (connect func() *connection, expect func
 	t.Helper()
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	l := listener{Listener: socket, refuse: func(io.Writer, int, string, string) error { return nil }}
+	l := bufferLimitingListener{Listener: socket, refuse: func(io.Writer, int, string, string) error { return nil }}
 	t.Cleanup(func() { l.Close() })
 	c := newConnectionTable(most, func(int) bool { return false })
 	connect = func() *connection {

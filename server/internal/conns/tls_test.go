@@ -14,7 +14,7 @@ func TestWritesOfTLSEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		conn, client := net.Pipe()
 		defer client.Close()
-		w := limitedRawConn{Conn: conn}
+		w := readLimitedTCPConn{Conn: conn}
 		go client.Read(make([]byte, 1)) //nolint:errcheck // the write tells
 		_, err := w.Write([]byte("x"))
 		must(t, err)

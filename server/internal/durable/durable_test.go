@@ -17,11 +17,11 @@ func FuzzTopicName(f *testing.F) {
 	f.Add("chat/a_1", "chat.a_1")
 	f.Add("a_2e", "a.")
 	f.Fuzz(func(t *testing.T, a, b string) {
-		first, err := topicName(a)
+		first, err := topicNameForPath(a)
 		if err != nil {
 			return
 		}
-		if second, _ := topicName(b); !store.ValidTopicName(first) || (a == b) != (first == second) {
+		if second, _ := topicNameForPath(b); !store.ValidTopicName(first) || (a == b) != (first == second) {
 			t.Errorf("the names are %q and %q", first, second)
 		}
 	})
@@ -68,7 +68,7 @@ func FuzzJSONBody(f *testing.F) {
 		stored := store.StoredBatch{BatchHeader: store.BatchHeader{LastOffset: int64(b.Count) - 1}, Bytes: b.Bytes}
 		var out bytes.Buffer
 		p := recordPage{records: store.Records{Batches: []store.StoredBatch{stored}}, end: int64(b.Count)}
-		if err := writePageValues(&out, place.MediaJSON, &p); err != nil {
+		if err := writeRecordValues(&out, place.MediaJSON, &p); err != nil {
 			t.Fatal(err)
 		}
 		var elements []jsontext.Value

@@ -28,11 +28,11 @@ type streamMetadata struct {
 
 // metadataFromTopicLabel parses the stream metadata in a topic's label. If the label holds no such metadata,
 // isStream is false, and the topic is an ordinary one that is served as a JSON stream.
-func metadataFromTopicLabel(text string) (l streamMetadata, isStream bool) {
-	if json.Unmarshal([]byte(text), &l) != nil || l.mediaType() == "" {
+func metadataFromTopicLabel(text string) (meta streamMetadata, isStream bool) {
+	if json.Unmarshal([]byte(text), &meta) != nil || meta.mediaType() == "" {
 		return streamMetadata{ContentType: place.MediaJSON}, false
 	}
-	return l, true
+	return meta, true
 }
 
 // CheckLabel rejects a change to a topic's label that would add, alter or remove the stream metadata stored

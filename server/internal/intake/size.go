@@ -14,16 +14,16 @@ const (
 	// recordOverheadBytes estimates the bookkeeping memory, in this package and the storage engine, for a
 	// record with its own idempotency key. It excludes the payload and the key itself.
 	recordOverheadBytes = 96
-	// maxRepeated limits the total bytes copied from a request's HTTP headers into its records, when
+	// maxCopiedHeaderBytes limits the total bytes copied from a request's HTTP headers into its records, when
 	// [Rules.CountOnlyBody] exempts those bytes from the topic's size limit. Without it, a small request with
 	// many events could expand to gigabytes.
-	maxRepeated = 4 << 20
+	maxCopiedHeaderBytes = 4 << 20
 )
 
-// checkSize fails if the request's records together exceed the topic's batch size limit. The storage engine
+// checkBatchSize fails if the request's records together exceed the topic's batch size limit. The storage engine
 // checks sizes too, but only after all the parsing work, and one partition at a time. For a request with one
 // single-part idempotency key the engine's check is enough, so checkSize skips it.
-func (c *requestConverter) checkSize() error {
+func (c *requestConverter) checkBatchSize() error {
 	if c.CountOnlyBody || !c.keyPerRecord && len(c.IdempotencyKeyFrom) < 2 {
 		return nil
 	}
@@ -33,11 +33,11 @@ func (c *requestConverter) checkSize() error {
 	return nil
 }
 
-// limitCopiedHeaderBytes enforces [maxRepeated], the limit on bytes copied from HTTP headers into records.
+// limitRecordHeaderBytes enforces [maxRepeated], the limit on bytes copied from HTTP headers into records.
 // Above the limit, only the first record gets the headers. If the copies of a record key taken from a header
 // are too large on their own, the request is rejected, because dropping the key would hide the records from a
 // search or erasure by key.
-func (c *requestConverter) limitCopiedHeaderBytes() error {
+func (c *requestConverter) limitRecordHeaderBytes() error {
 	if !c.CountOnlyBody {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (c *requestConverter) limitCopiedHeaderBytes() error {
 		key, _ := from.RecordKey(c.req.Header, nil)
 		keyBytes = len(key) * records
 	}
-	if limit := max(maxRepeated, c.req.Topic.Config.MaxBatchBytes); int64(keyBytes) > limit {
+	if limit := max(maxCopiedHeaderBytes, c.req.Topic.Config.MaxBatchBytes); int64(keyBytes) > limit {
 		return &store.Error{
 			Code: store.CodeTooLarge, Limit: limit, Actual: int64(keyBytes),
 			Detail: fmt.Sprintf("the record key in %s takes %d bytes when each of the %d events gets it, and the limit is %d; "+
@@ -54,7 +54,7 @@ func (c *requestConverter) limitCopiedHeaderBytes() error {
 		}
 	}
 	// Each encoded header takes at least two more bytes, for the lengths of its name and value.
-	if keyBytes+(headerBytes(c.headers...)+2*len(c.headers))*records > maxRepeated {
+	if keyBytes+(headerBytes(c.headers...)+2*len(c.headers))*records > maxCopiedHeaderBytes {
 		c.recordsWithHeaders = 1
 	}
 	return nil
@@ -79,7 +79,7 @@ func (c *requestConverter) estimateMemory() (payload, overhead int) {
 // keyAndHeaderBytes returns the total size of the keys and headers of all records. Record keys that have not
 // been extracted yet count as zero.
 func (c *requestConverter) keyAndHeaderBytes() int {
-	return len(c.RecordKey)*len(c.values) + totalLength(c.routingKeys) + headerBytes(c.headers...)*c.recordsWithHeaders
+	return len(c.RecordKey)*len(c.values) + totalLength(c.recordKeys) + headerBytes(c.headers...)*c.recordsWithHeaders
 }
 
 func headerBytes(headers ...batch.Header) int {

@@ -20,29 +20,29 @@ import (
 // fields, and each record may have its own key. Both multiply the CPU time that a few kilobytes of compressed
 // body can cost.
 const (
-	// maxSearched limits the body's length multiplied by the number of idempotency key parts taken from the
+	// maxKeyScanBytes limits the body's length multiplied by the number of idempotency key parts taken from the
 	// body. The body is parsed only once, but each part may require hashing the whole body or decoding a string
 	// as long as the body.
-	maxSearched = 4 * store.MaxPayloadBytes
-	// maxJoined limits the total size in bytes of a request's multi-part idempotency keys. Single-part keys
+	maxKeyScanBytes = 4 * store.MaxPayloadBytes
+	// maxCompositeKeyBytes limits the total size in bytes of a request's multi-part idempotency keys. Single-part keys
 	// need no limit, because they cannot be longer than the request.
-	maxJoined = store.MaxPayloadBytes
+	maxCompositeKeyBytes = store.MaxPayloadBytes
 )
 
 // KeyFinder finds the idempotency keys of one request.
 type KeyFinder struct {
 	header      http.Header
 	body        []byte
-	parts       []keyPart
+	parts       []idempotencyKeyPart
 	searcher    *multiFieldSearcher // finds all body fields of a key in one pass; nil if there are fewer than two
 	joinedBytes int                 // total size of the multi-part keys built so far, limited by maxJoined
 	joinBuffer  []byte              // scratch buffer reused by joinKeyParts
 	digest      string              // hash of the request, computed lazily by [KeyFinder.Substitute]
 }
 
-// keyPart is one component of an idempotency key: its selector, and the value or error from the most recent
+// idempotencyKeyPart is one component of an idempotency key: its selector, and the value or error from the most recent
 // lookup.
-type keyPart struct {
+type idempotencyKeyPart struct {
 	Place
 	text []byte
 	err  error
@@ -51,7 +51,7 @@ type keyPart struct {
 // NewKeyFinder returns a KeyFinder that builds a request's idempotency keys from the values that places
 // selects. It returns a too-large error if the body size and number of selectors would make that too expensive.
 func NewKeyFinder(places []Place, h http.Header, body []byte) (KeyFinder, error) {
-	f := KeyFinder{header: h, body: body, parts: make([]keyPart, len(places))}
+	f := KeyFinder{header: h, body: body, parts: make([]idempotencyKeyPart, len(places))}
 	searched := 0
 	for i, p := range places {
 		// An HTTP header has the same value for all records, so it is looked up only once.
@@ -61,8 +61,8 @@ func NewKeyFinder(places []Place, h http.Header, body []byte) (KeyFinder, error)
 			searched += len(body)
 		}
 	}
-	if searched > maxSearched {
-		return f, newTooLargeError("the length of the body times the number of parts of the idempotency key is %d bytes", searched, maxSearched)
+	if searched > maxKeyScanBytes {
+		return f, newTooLargeError("the length of the body times the number of parts of the idempotency key is %d bytes", searched, maxKeyScanBytes)
 	}
 	f.searcher = newSearcherIfMultipleFields(places)
 	return f, nil
@@ -77,7 +77,7 @@ func newTooLargeError(format string, actual, limit int) error {
 
 // setResult stores the value that was found for this part of the key, or an error if the value cannot be used
 // in an idempotency key.
-func (p *keyPart) setResult(text []byte, kind jsontext.Kind, err error) {
+func (p *idempotencyKeyPart) setResult(text []byte, kind jsontext.Kind, err error) {
 	if p.Kind == Header {
 		text = Unquote(text)
 	}
@@ -115,8 +115,8 @@ func (f *KeyFinder) Key(record []byte) (string, error) {
 		case len(f.parts) == 1:
 			return Shorten(p.text), nil
 		}
-		if f.joinedBytes += len(p.text); f.joinedBytes > maxJoined {
-			return "", newTooLargeError("the parts of the request's idempotency keys have at least %d bytes together", f.joinedBytes, maxJoined)
+		if f.joinedBytes += len(p.text); f.joinedBytes > maxCompositeKeyBytes {
+			return "", newTooLargeError("the parts of the request's idempotency keys have at least %d bytes together", f.joinedBytes, maxCompositeKeyBytes)
 		}
 	}
 	return f.joinKeyParts(), nil
@@ -133,7 +133,7 @@ func (f *KeyFinder) joinKeyParts() string {
 		list = append(list, '"')
 		for text := f.parts[i].text; len(text) > 0; {
 			n := runeAlignedPrefixLen(text, chunkBytes)
-			list, text = appendEscaped(list, text[:n]), text[n:]
+			list, text = appendASCIIEscaped(list, text[:n]), text[n:]
 			if len(list) > chunkBytes {
 				if hasher == nil {
 					hasher = sha256.New()
@@ -166,15 +166,15 @@ func runeAlignedPrefixLen(text []byte, n int) int {
 	return n // text[n] is invalid UTF-8, so cutting here splits no character
 }
 
-// appendEscaped appends text to list, escaped as by [strconv.QuoteToASCII] but without the quotation marks.
+// appendASCIIEscaped appends text to list, escaped as by [strconv.QuoteToASCII] but without the quotation marks.
 // [strconv.Quote] is unsuitable for stored keys, because its output depends on the Unicode version.
-func appendEscaped(list, text []byte) []byte {
+func appendASCIIEscaped(dst, text []byte) []byte {
 	if !slices.ContainsFunc(text, func(c byte) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }) {
-		return append(list, text...)
+		return append(dst, text...)
 	}
-	start := len(list)
-	list = strconv.AppendQuoteToASCII(list, string(text))
-	return append(list[:start], list[start+1:len(list)-1]...)
+	start := len(dst)
+	dst = strconv.AppendQuoteToASCII(dst, string(text))
+	return append(dst[:start], dst[start+1:len(dst)-1]...)
 }
 
 // Substitute generates an idempotency key for a record that has none, from a hash of the request and the

@@ -13,16 +13,16 @@ import (
 // seconds.
 type multiFieldSearcher struct {
 	reusableDecoder
-	targets    []searchTarget  // one per selector, in the order the selectors were given
-	inBody     []*searchTarget // the targets that select a body field, not a header or digest
-	inJSON     []*searchTarget // the targets that the current search looks up by JSON pointer
-	unresolved int             // number of targets in inJSON that have no result yet
+	lookups    []fieldLookup  // one per selector, in the order the selectors were given
+	inBody     []*fieldLookup // the targets that select a body field, not a header or digest
+	inJSON     []*fieldLookup // the targets that the current search looks up by JSON pointer
+	unresolved int            // number of targets in inJSON that have no result yet
 	form       map[string][]string
 	done       <-chan struct{} // closing this channel cancels the search; may be nil
 }
 
-// searchTarget is a selector for one field, with the result of the most recent search for that field.
-type searchTarget struct {
+// fieldLookup is a selector for one field, with the result of the most recent search for that field.
+type fieldLookup struct {
 	Place
 	path []jsonPointerToken
 
@@ -42,26 +42,26 @@ type jsonPointerToken struct {
 
 // newSearcherIfMultipleFields returns a single-pass searcher if at least two of the selectors refer to body
 // fields, and nil otherwise.
-func newSearcherIfMultipleFields(places []Place) *multiFieldSearcher {
-	if len(places) < 2 {
+func newSearcherIfMultipleFields(selectors []Place) *multiFieldSearcher {
+	if len(selectors) < 2 {
 		return nil
 	}
-	if s := newMultiFieldSearcher(places); len(s.inBody) >= 2 {
+	if s := newMultiFieldSearcher(selectors); len(s.inBody) >= 2 {
 		return s
 	}
 	return nil
 }
 
-func newMultiFieldSearcher(places []Place) *multiFieldSearcher {
-	s := &multiFieldSearcher{targets: make([]searchTarget, len(places))}
-	for i, p := range places {
+func newMultiFieldSearcher(selectors []Place) *multiFieldSearcher {
+	s := &multiFieldSearcher{lookups: make([]fieldLookup, len(selectors))}
+	for i, p := range selectors {
 		if p.Kind == Header || p.IsDigest() {
 			continue
 		}
-		s.targets[i].Place, s.inBody = p, append(s.inBody, &s.targets[i])
+		s.lookups[i].Place, s.inBody = p, append(s.inBody, &s.lookups[i])
 		if p.Kind != Form {
 			for token := range jsontext.Pointer(p.Name).Tokens() {
-				s.targets[i].path = append(s.targets[i].path, jsonPointerToken{token, parseArrayIndex(token)})
+				s.lookups[i].path = append(s.lookups[i].path, jsonPointerToken{token, parseArrayIndex(token)})
 			}
 		}
 	}
@@ -88,10 +88,10 @@ func (s *Set) All(done <-chan struct{}, h http.Header, body []byte, accept func(
 		searcher = newMultiFieldSearcher(s.places)
 	}
 	defer s.searchers.Put(searcher)
-	defer searcher.releaseBody()
+	defer searcher.dropBodyReferences()
 	searcher.done = done
 	searcher.search(h, body)
-	for i := range searcher.targets {
+	for i := range searcher.lookups {
 		if text, _, err := searcher.resultAt(i); err != nil || !accept(i, text) {
 			return false
 		}
@@ -99,13 +99,13 @@ func (s *Set) All(done <-chan struct{}, h http.Header, body []byte, accept func(
 	return true
 }
 
-// releaseBody drops all references to the last body searched. Otherwise a pooled searcher would keep a whole
+// dropBodyReferences drops all references to the last body searched. Otherwise a pooled searcher would keep a whole
 // page of records in memory.
-func (s *multiFieldSearcher) releaseBody() {
+func (s *multiFieldSearcher) dropBodyReferences() {
 	s.source, s.form, s.done = bytes.Buffer{}, nil, nil
 	s.decoder.Reset(&s.source, Lenient)
-	for _, target := range s.inBody {
-		target.value = nil
+	for _, lookup := range s.inBody {
+		lookup.value = nil
 	}
 }
 
@@ -114,12 +114,12 @@ func (s *multiFieldSearcher) releaseBody() {
 func (s *multiFieldSearcher) search(h http.Header, body []byte) {
 	var names []string
 	s.inJSON = s.inJSON[:0]
-	for _, target := range s.inBody {
-		target.resolved, target.value, target.err = false, nil, nil
-		if target.name, target.inForm = target.formFieldName(body); target.inForm {
-			names = append(names, target.name)
+	for _, lookup := range s.inBody {
+		lookup.resolved, lookup.value, lookup.err = false, nil, nil
+		if lookup.name, lookup.inForm = lookup.formFieldName(body); lookup.inForm {
+			names = append(names, lookup.name)
 		} else {
-			s.inJSON = append(s.inJSON, target)
+			s.inJSON = append(s.inJSON, lookup)
 		}
 	}
 	if len(names) > 0 {
@@ -132,25 +132,25 @@ func (s *multiFieldSearcher) search(h http.Header, body []byte) {
 	s.source = *bytes.NewBuffer(text)
 	s.decoder.Reset(&s.source, Lenient)
 	if err := s.walkJSONValue(text, s.inJSON, 0); err != nil {
-		s.resolveTargets(s.inJSON, nil, err)
+		s.setLookupResults(s.inJSON, nil, err)
 	}
 }
 
 // resultAt returns the value and JSON kind that the last search found for the i-th selector, just as
 // [Place.findValue] would.
 func (s *multiFieldSearcher) resultAt(i int) ([]byte, jsontext.Kind, error) {
-	target := &s.targets[i]
-	if target.inForm {
-		return target.requireSingleValue(s.form[target.name])
+	lookup := &s.lookups[i]
+	if lookup.inForm {
+		return lookup.requireSingleValue(s.form[lookup.name])
 	}
-	return target.decodeJSONScalar(target.value, target.err)
+	return lookup.decodeJSONScalar(lookup.value, lookup.err)
 }
 
-// resolveTargets stores value and err as the search result of each target that has no result yet.
-func (s *multiFieldSearcher) resolveTargets(targets []*searchTarget, value jsontext.Value, err error) {
-	for _, target := range targets {
-		if !target.resolved {
-			target.resolved, target.value, target.err = true, value, err
+// setLookupResults stores value and err as the search result of each target that has no result yet.
+func (s *multiFieldSearcher) setLookupResults(lookups []*fieldLookup, value jsontext.Value, err error) {
+	for _, lookup := range lookups {
+		if !lookup.resolved {
+			lookup.resolved, lookup.value, lookup.err = true, value, err
 			s.unresolved--
 		}
 	}
@@ -159,26 +159,26 @@ func (s *multiFieldSearcher) resolveTargets(targets []*searchTarget, value jsont
 // walkJSONValue reads the decoder's next value and recursively finds the targets inside it. The first depth
 // segments of each target's JSON pointer lead to this value. The walk stops once every target of the search has
 // a result, so like [batch.ValueAt] it ignores invalid JSON after that point.
-func (s *multiFieldSearcher) walkJSONValue(text []byte, targets []*searchTarget, depth int) error {
+func (s *multiFieldSearcher) walkJSONValue(text []byte, lookups []*fieldLookup, depth int) error {
 	dec := &s.decoder
-	here, deeper := splitTargets(targets, func(target *searchTarget) bool { return len(target.path) == depth })
+	here, deeper := partitionLookups(lookups, func(lookup *fieldLookup) bool { return len(lookup.path) == depth })
 	kind := dec.PeekKind()
 	if len(deeper) == 0 || kind != '{' && kind != '[' {
-		s.resolveTargets(deeper, nil, nil)
+		s.setLookupResults(deeper, nil, nil)
 		v, err := dec.ReadValue()
 		if err == nil {
 			end := int(dec.InputOffset())
-			s.resolveTargets(here, text[end-len(v):end:end], nil)
+			s.setLookupResults(here, text[end-len(v):end:end], nil)
 		}
 		return err
 	}
 	// An object or array can never be used as a key, so only its opening bracket is stored, to identify its
 	// kind.
-	s.resolveTargets(here, jsontext.Value{byte(kind)}, nil)
+	s.setLookupResults(here, jsontext.Value{byte(kind)}, nil)
 	_, err := dec.ReadToken()
-	for i := 0; err == nil && s.unresolved > 0 && !isClosed(s.done); i++ {
+	for i := 0; err == nil && s.unresolved > 0 && !isCancelled(s.done); i++ {
 		if k := dec.PeekKind(); k == '}' || k == ']' {
-			s.resolveTargets(deeper, nil, nil)
+			s.setLookupResults(deeper, nil, nil)
 			_, err = dec.ReadToken()
 			break
 		}
@@ -191,9 +191,9 @@ func (s *multiFieldSearcher) walkJSONValue(text []byte, targets []*searchTarget,
 		}
 		// Matching targets are removed from deeper, so if a field name occurs twice in an object, the first
 		// occurrence wins.
-		var inside []*searchTarget
-		inside, deeper = splitTargets(deeper, func(target *searchTarget) bool {
-			return kind == '{' && target.path[depth].name == string(name) || kind == '[' && target.path[depth].index == i
+		var inside []*fieldLookup
+		inside, deeper = partitionLookups(deeper, func(lookup *fieldLookup) bool {
+			return kind == '{' && lookup.path[depth].name == string(name) || kind == '[' && lookup.path[depth].index == i
 		})
 		if len(inside) > 0 {
 			err = s.walkJSONValue(text, inside, depth+1)
@@ -204,7 +204,7 @@ func (s *multiFieldSearcher) walkJSONValue(text []byte, targets []*searchTarget,
 	return err
 }
 
-func isClosed(done <-chan struct{}) bool {
+func isCancelled(done <-chan struct{}) bool {
 	select {
 	case <-done:
 		return true
@@ -213,14 +213,14 @@ func isClosed(done <-chan struct{}) bool {
 	}
 }
 
-// splitTargets reorders targets so that those which match come first, and returns both groups.
-func splitTargets(targets []*searchTarget, matches func(*searchTarget) bool) (yes, no []*searchTarget) {
+// partitionLookups reorders targets so that those which match come first, and returns both groups.
+func partitionLookups(lookups []*fieldLookup, matches func(*fieldLookup) bool) (yes, no []*fieldLookup) {
 	n := 0
-	for i, target := range targets {
-		if matches(target) {
-			targets[n], targets[i] = target, targets[n]
+	for i, lookup := range lookups {
+		if matches(lookup) {
+			lookups[n], lookups[i] = lookup, lookups[n]
 			n++
 		}
 	}
-	return targets[:n], targets[n:]
+	return lookups[:n], lookups[n:]
 }

@@ -183,7 +183,7 @@ func readFormFields(done <-chan struct{}, h http.Header, body []byte, names ...s
 	}
 	found := map[string][]string{}
 	for field := range bytes.SplitSeq(bytes.TrimRight(TrimBOM(body), "\r\n"), []byte("&")) {
-		if isClosed(done) {
+		if isCancelled(done) {
 			break
 		}
 		escaped, value, _ := bytes.Cut(field, []byte("="))
@@ -198,7 +198,7 @@ func readMultipartFields(done <-chan struct{}, form *multipart.Reader, names []s
 	found := map[string][]string{}
 	for {
 		part, err := form.NextPart()
-		if err != nil || isClosed(done) {
+		if err != nil || isCancelled(done) {
 			return found
 		}
 		if name := part.FormName(); slices.Contains(names, name) && len(found[name]) < 2 {

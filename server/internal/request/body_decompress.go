@@ -61,8 +61,8 @@ func newDecompressor(limit int64) (*decompressor, error) {
 // gzipMemory is the approximate memory use of a gzip.Reader, in bytes.
 const gzipMemory = 64 << 10
 
-func (d *decompressor) decompressGzip(ctx context.Context, in *requestBody, coded, buf []byte) ([]byte, error) {
-	in.decompressionBytes = gzipMemory + int64(len(coded))
+func (d *decompressor) decompressGzip(ctx context.Context, in *requestBody, compressed, buf []byte) ([]byte, error) {
+	in.decompressionBytes = gzipMemory + int64(len(compressed))
 	if err := in.reserveMemory(ctx, 0); err != nil {
 		return buf, err
 	}
@@ -71,28 +71,28 @@ func (d *decompressor) decompressGzip(ctx context.Context, in *requestBody, code
 		z = new(gzip.Reader)
 	}
 	defer d.gzip.Put(z)
-	if err := z.Reset(bytes.NewReader(coded)); err != nil {
+	if err := z.Reset(bytes.NewReader(compressed)); err != nil {
 		return buf, err
 	}
 	return readAllWithinLimit(ctx, in, z, buf, -1, in.limit)
 }
 
-func (d *decompressor) decompressZstd(ctx context.Context, in *requestBody, coded, buf []byte) ([]byte, error) {
-	if len(coded) == 0 { // empty input is not valid Zstandard, but the decoder would accept it
+func (d *decompressor) decompressZstd(ctx context.Context, in *requestBody, compressed, buf []byte) ([]byte, error) {
+	if len(compressed) == 0 { // empty input is not valid Zstandard, but the decoder would accept it
 		return buf, io.ErrUnexpectedEOF
 	}
 	// The decoder's own limit is at least zstdWindow, because a frame may declare a window larger than its
 	// content.
-	size := int(zstdMaxDecodedSize(coded, max(d.limit, zstdWindow)))
+	size := int(zstdMaxDecodedSize(compressed, max(d.limit, zstdWindow)))
 	decoder := d.zstd
 	if in.unverified != nil {
 		decoder, size = d.zstdCapped, min(size, int(in.limit))
 	}
-	in.decompressionBytes = int64(len(coded))
+	in.decompressionBytes = int64(len(compressed))
 	if err := in.reserveMemory(ctx, size); err != nil {
 		return buf, err
 	}
-	buf, err := decoder.DecodeAll(coded, slices.Grow(buf[:0], size))
+	buf, err := decoder.DecodeAll(compressed, slices.Grow(buf[:0], size))
 	if errors.Is(err, zstd.ErrDecoderSizeExceeded) || int64(len(buf)) > in.limit {
 		err = errOverLimit
 	}
@@ -102,18 +102,18 @@ func (d *decompressor) decompressZstd(ctx context.Context, in *requestBody, code
 // zstdMaxDecodedSize returns an upper bound on the decompressed size of coded, without decompressing it. It
 // uses the sizes that the frames declare, and at most 128 KiB per block (RFC 8878 section 3.1.1). It returns
 // limit if the bound exceeds limit or a frame is invalid.
-func zstdMaxDecodedSize(coded []byte, limit int64) (total int64) {
-	for len(coded) > 0 && total < limit {
+func zstdMaxDecodedSize(compressed []byte, limit int64) (total int64) {
+	for len(compressed) > 0 && total < limit {
 		var h zstd.Header
-		if h.Decode(coded) != nil {
+		if h.Decode(compressed) != nil {
 			return limit
 		}
 		at, size := int64(h.HeaderSize)+int64(h.SkippableSize), int64(0)
 		for last := h.Skippable; !last; size += 128 << 10 {
-			if at+3 > int64(len(coded)) {
+			if at+3 > int64(len(compressed)) {
 				return limit
 			}
-			head := uint32(coded[at]) | uint32(coded[at+1])<<8 | uint32(coded[at+2])<<16
+			head := uint32(compressed[at]) | uint32(compressed[at+1])<<8 | uint32(compressed[at+2])<<16
 			last, at = head&1 == 1, at+3
 			if repeated := head>>1&3 == 1; repeated {
 				at++
@@ -124,14 +124,14 @@ func zstdMaxDecodedSize(coded []byte, limit int64) (total int64) {
 		if h.HasCheckSum {
 			at += 4
 		}
-		if at > int64(len(coded)) {
+		if at > int64(len(compressed)) {
 			return limit
 		}
 		// The declared frame content size can be trusted, because the decoder fails if the frame exceeds it.
 		if h.HasFCS {
 			size = int64(min(uint64(size), h.FrameContentSize))
 		}
-		total, coded = total+size, coded[at:]
+		total, compressed = total+size, compressed[at:]
 	}
 	return min(total, limit)
 }

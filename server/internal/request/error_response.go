@@ -35,7 +35,7 @@ func (x *Exchange) respondWithError(err error) {
 	interrupted := problem.IsContext(err) && r.Context().Err() != nil
 	switch {
 	case interrupted && x.status == 0 && errors.Is(context.Cause(r.Context()), access.ErrEnded):
-		err = x.newAccessEndedError(err)
+		err = x.newAccessRevokedError(err)
 	case interrupted || x.status != 0 || errors.Is(err, errClientGone):
 		x.clientGone = interrupted || errors.Is(err, errClientGone)
 		x.truncated, x.cause = !x.clientGone, err
@@ -67,9 +67,9 @@ func (x *Exchange) respondWithError(err error) {
 	}
 }
 
-// newAccessEndedError returns the error to send for a request that was cancelled because its caller's
+// newAccessRevokedError returns the error to send for a request that was cancelled because its caller's
 // credentials were revoked, expired or changed.
-func (x *Exchange) newAccessEndedError(err error) error {
+func (x *Exchange) newAccessRevokedError(err error) error {
 	changes := x.request.Method != http.MethodGet && x.request.Method != http.MethodHead && !x.stream
 	// Without ErrEnded, the write was cancelled inside the storage engine and may still be committed; see
 	// [access.Err].

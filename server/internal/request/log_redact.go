@@ -29,7 +29,7 @@ func (x *Exchange) redactedPath(r *http.Request) (path string, whole bool) {
 	// fails authentication or routing, so long segments are redacted only then. Other requests keep their long
 	// topic names in the log.
 	if x.Caller == nil && x.status >= http.StatusBadRequest {
-		end = lengthBeforeLongSegment(path[:end])
+		end = indexOfOverlongSegment(path[:end])
 	}
 	if end == len(path) {
 		return path, true
@@ -44,9 +44,9 @@ func isUnexpectedPathChar(c rune) bool {
 	return !alphanumeric && !strings.ContainsRune("/._-*", c)
 }
 
-// lengthBeforeLongSegment returns the index at which the first path segment longer than maxLoggedSegmentBytes
+// indexOfOverlongSegment returns the index at which the first path segment longer than maxLoggedSegmentBytes
 // starts, or len(path) if there is none.
-func lengthBeforeLongSegment(path string) int {
+func indexOfOverlongSegment(path string) int {
 	start := 0
 	for segment := range strings.SplitSeq(path, "/") {
 		if len(segment) > maxLoggedSegmentBytes {

@@ -10,7 +10,7 @@ import (
 // TestGreedyCallersCutOffOnlyThemselves: also when several look for room at once, and while they wait for it.
 func TestGreedyCallersCutOffOnlyThemselves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newPool(100, 0, time.Millisecond, "full")
+		m := newMemoryPool(100, 0, time.Millisecond, "full")
 		hold := func(caller *atomic.Int64, n int64) *Exchange {
 			x := &Exchange{}
 			x.responseMemory.pool = m
@@ -23,7 +23,7 @@ func TestGreedyCallersCutOffOnlyThemselves(t *testing.T) {
 		var fast, slow atomic.Int64
 		hold(&fast, 30)
 		x := hold(&slow, 30)
-		x.responseMemory.markWaitingForClient(x)
+		x.responseMemory.markBlockedOnClientIO(x)
 		time.Sleep(time.Second)
 
 		go func() { _ = m.available.Acquire(t.Context(), 50) }() // later requests wait behind it
@@ -40,7 +40,7 @@ func TestGreedyCallersCutOffOnlyThemselves(t *testing.T) {
 // A large body that waits for memory must not keep small ones from using what is free.
 func TestLargeBodyBlocksNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newPool(100, 0, time.Millisecond, "full")
+		m := newMemoryPool(100, 0, time.Millisecond, "full")
 		slow, large, small := reservation{pool: m}, reservation{pool: m}, reservation{pool: m}
 		slow.tryGrow(20)
 		m.scanResults, m.scanResultsSince = map[*atomic.Int64]bool{nil: true}, time.Now() // as if it had just been cut off
@@ -60,7 +60,7 @@ func TestLargeBodyBlocksNobody(t *testing.T) {
 // Even with the least memory, one caller cannot take all of it with a large compressed body.
 func TestLargestBodyLeavesRoom(t *testing.T) {
 	const maxBody = 16 << 20
-	m := newPool(MinBodyMemory(maxBody), 0, time.Second, "full")
+	m := newMemoryPool(MinBodyMemory(maxBody), 0, time.Second, "full")
 	for _, n := range []int64{m.size / 4, 2 * (maxBody + maxCompressionOverhead), m.size / 9} {
 		if h := (reservation{pool: m}); !h.tryGrow(n) {
 			t.Errorf("no room for %d bytes", n)
@@ -71,7 +71,7 @@ func TestLargestBodyLeavesRoom(t *testing.T) {
 // TestReserveIsForSmallCallers: in the last eighth of a pool, a caller gets more only while it holds less than is left.
 func TestReserveIsForSmallCallers(t *testing.T) {
 	t.Parallel()
-	m := newPool(80, 0, time.Second, "full")
+	m := newMemoryPool(80, 0, time.Second, "full")
 	var large, medium, small atomic.Int64
 	for i, c := range []struct {
 		caller *atomic.Int64

@@ -89,16 +89,16 @@ type Pipeline struct {
 // New returns a Pipeline with the limits in c.
 func New(c Config) (p *Pipeline, err error) {
 	p = &Pipeline{
-		Bodies:         newPool(c.BodyMemory, c.BodyMemory/int64(c.MaxBodies), c.SlowAfter, "too many requests are being received or wait to be written"),
-		Answers:        newPool(c.ReadMemory, 0, c.SlowAfter, "there is no memory for the answer, because too many reads are in progress"),
+		Bodies:         newMemoryPool(c.BodyMemory, c.BodyMemory/int64(c.MaxBodies), c.SlowAfter, "too many requests are being received or wait to be written"),
+		Answers:        newMemoryPool(c.ReadMemory, 0, c.SlowAfter, "there is no memory for the answer, because too many reads are in progress"),
 		config:         c,
 		requestPermits: fair.NewGate(fair.Limits{Each: permitsPerCaller}),
 		searchPermits:  fair.NewGate(fair.Limits{Each: permitsPerCaller, Anonymous: permitsPerCaller}),
-		unverified:     newUnverifiedLimiter(c.BodyMemory),
+		unverified:     newUnverifiedWebhookLimiter(c.BodyMemory),
 		waiting:        waitingRequests{callers: map[string][]*Exchange{}},
 	}
 	p.drainDeadline = sync.OnceValue(func() time.Time { return time.Now().Add(drainGracePeriod) })
-	context.AfterFunc(c.Draining, p.applyDrainDeadlineToAll)
+	context.AfterFunc(c.Draining, p.applyShutdownDeadlineToStreams)
 	lines := rate.Limit(c.SuccessLines)
 	if lines < 0 {
 		lines = rate.Inf
@@ -145,10 +145,10 @@ func (p *Pipeline) Observe(next http.Handler) http.Handler {
 		// Cleanup is deferred so that it also runs when the request is aborted by panicking with
 		// http.ErrAbortHandler.
 		defer func() {
-			x.body.memory.clearWaitingForClient(x)
+			x.body.memory.clearBlockedOnClientIO(x)
 			x.Meter.Used(x.body.quotaBytes)
 			x.Idle()
-			p.reportOutcome(x, r)
+			p.notifyObserverOfOutcome(x, r)
 			p.logAndMeasureRequest(x, r)
 			if x.unbind != nil {
 				x.unbind()
@@ -158,7 +158,7 @@ func (p *Pipeline) Observe(next http.Handler) http.Handler {
 			fair.GiveWay()
 		}()
 		if r.ContentLength != 0 {
-			x.body.attachWithDeadline(p.config.BodyTimeout)
+			x.body.wrapWithReadTimeout(p.config.BodyTimeout)
 			// No handler reads the body of a GET or HEAD request, so discard it up front.
 			if (r.Method == http.MethodGet || r.Method == http.MethodHead) && !x.body.isRemainderUnreadable() {
 				x.discardBodyOrAbort()
@@ -172,8 +172,8 @@ func (p *Pipeline) Observe(next http.Handler) http.Handler {
 	})
 }
 
-// reportOutcome gives the observer what it needs to match a refused request with its successful retry.
-func (p *Pipeline) reportOutcome(x *Exchange, r *http.Request) {
+// notifyObserverOfOutcome gives the observer what it needs to match a refused request with its successful retry.
+func (p *Pipeline) notifyObserverOfOutcome(x *Exchange, r *http.Request) {
 	if x.afterRefusal != nil {
 		x.afterRefusal(x.BodyDigest())
 	} else if x.status >= http.StatusOK && x.status < http.StatusMultipleChoices {

@@ -26,11 +26,11 @@ func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Rea
 	// An event stream that has already sent data is safe to abort, because its client can resume on a new
 	// connection.
 	x.idle.Store(x.status != 0 && !x.neverIdle)
-	if !x.hasPermit() {
-		if err := x.acquirePermit(ctx); err != nil {
+	if !x.hasConcurrencyPermit() {
+		if err := x.acquireConcurrencyPermit(ctx); err != nil {
 			return recs, err
 		}
-		defer x.releasePermit()
+		defer x.releaseConcurrencyPermit()
 	}
 	if !several {
 		if x.buffer == nil {
@@ -65,7 +65,7 @@ func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Rea
 	if err != nil {
 		recs, size = store.Records{}, 0
 	}
-	x.responseMemory.shrinkKeepingMinimum(x.keptBytes + size)
+	x.responseMemory.releaseUnusedMemory(x.keptBytes + size)
 	return recs, err
 }
 
@@ -118,7 +118,7 @@ func (x *Exchange) Idle() {
 	x.idle.Store(!x.neverIdle)
 	x.body.memory.shrinkTo(0)
 	x.releaseRecordMemory()
-	x.responseMemory.clearWaitingForClient(x)
+	x.responseMemory.clearBlockedOnClientIO(x)
 }
 
 // NeverIdle marks a response that the client cannot resume, such as an export. Unlike an event stream, it is

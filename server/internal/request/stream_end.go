@@ -17,21 +17,21 @@ const drainGracePeriod = 2 * time.Second
 // set.
 func (x *Exchange) EndsAtDrain() { x.endsAtDrain.Store(true) }
 
-// applyDrainDeadlineToAll runs when shutdown begins, and shortens the deadline of writes already in progress on
+// applyShutdownDeadlineToStreams runs when shutdown begins, and shortens the deadline of writes already in progress on
 // exports and event streams. extendWriteDeadline does the same for later writes.
-func (p *Pipeline) applyDrainDeadlineToAll() {
+func (p *Pipeline) applyShutdownDeadlineToStreams() {
 	p.waiting.mu.Lock()
 	defer p.waiting.mu.Unlock()
 	for _, requests := range p.waiting.callers {
 		for _, x := range requests {
-			x.applyDrainDeadline()
+			x.applyShutdownDeadline()
 		}
 	}
 }
 
-// applyDrainDeadline sets the write deadline to the end of the shutdown grace period, if the server is shutting
+// applyShutdownDeadline sets the write deadline to the end of the shutdown grace period, if the server is shutting
 // down and the response was marked by EndsAtDrain. Any goroutine may call it.
-func (x *Exchange) applyDrainDeadline() {
+func (x *Exchange) applyShutdownDeadline() {
 	if p := x.pipeline; x.endsAtDrain.Load() && p.config.Draining.Err() != nil {
 		x.setWriteDeadline(p.drainDeadline())
 	}
@@ -65,9 +65,9 @@ func (x *Exchange) underlyingConn() net.Conn {
 	return conn
 }
 
-// tcpConn has the methods needed to close a connection with a TCP reset. Both [net.TCPConn] and its wrapper in
+// resettableTCPConn has the methods needed to close a connection with a TCP reset. Both [net.TCPConn] and its wrapper in
 // package conns implement it.
-type tcpConn interface {
+type resettableTCPConn interface {
 	SetLinger(seconds int) error
 	Close() error
 }
@@ -77,7 +77,7 @@ type tcpConn interface {
 // looks the same. So until end reports a complete response, closing the connection sends a TCP reset. Call end
 // after the last [Exchange.Push].
 func (x *Exchange) ResetUnlessComplete() (end func(complete bool)) {
-	tcp, ok := x.underlyingConn().(tcpConn)
+	tcp, ok := x.underlyingConn().(resettableTCPConn)
 	if !ok || x.request.ProtoAtLeast(1, 1) {
 		return func(bool) {}
 	}

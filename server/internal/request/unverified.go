@@ -23,7 +23,7 @@ import (
 
 // unverifiedLimiter limits the memory and CPU used by inbound webhooks whose signatures are not verified yet.
 type unverifiedLimiter struct {
-	budget unverifiedBodyBudget
+	budget webhookMemoryBudget
 	// verifying limits how many large bodies have their signatures checked concurrently.
 	verifying *fair.Gate
 	// decompressing admits one compressed body at a time, because two kilobytes can expand to the maximum body
@@ -31,9 +31,9 @@ type unverifiedLimiter struct {
 	decompressing *fair.Gate
 }
 
-func newUnverifiedLimiter(bodyMemory int64) *unverifiedLimiter {
+func newUnverifiedWebhookLimiter(bodyMemory int64) *unverifiedLimiter {
 	return &unverifiedLimiter{
-		budget:        unverifiedBodyBudget{size: bodyMemory / 8 * 3, bodies: map[*unverifiedBody]bool{}},
+		budget:        webhookMemoryBudget{size: bodyMemory / 8 * 3, bodies: map[*unverifiedWebhookBody]bool{}},
 		verifying:     fair.NewGate(fair.Limits{Each: permitsPerCaller / 2, All: permitsPerCaller}),
 		decompressing: fair.NewGate(fair.Limits{Each: 1, All: 1}),
 	}
@@ -46,7 +46,7 @@ func (x *Exchange) DecodeUnverified(topic string, limit int64, decode func(body 
 	x.body.limit = min(x.body.limit, limit)
 	// The slash keeps this usage counter separate from that of the topic's verified webhooks, and from any
 	// other principal's.
-	x.body.memory.transferToCaller(&x.pipeline.memoryUsageForCaller(access.HookPrefix + "/" + topic).bodies)
+	x.body.memory.chargeToUsageCounter(&x.pipeline.memoryUsageForCaller(access.HookPrefix + "/" + topic).bodies)
 	x.body.memory.unverified = true
 	if conn, ok := x.request.Context().Value(connContextKey{}).(interface{ CarriesHook(topic string) }); ok {
 		conn.CarriesHook(topic)
@@ -62,9 +62,9 @@ func (x *Exchange) DecodeUnverified(topic string, limit int64, decode func(body 
 	return err
 }
 
-// acquireUnverifiedBodyPermit waits for a concurrency permit to decompress or verify a fully received webhook
+// acquireWebhookDecodePermit waits for a concurrency permit to decompress or verify a fully received webhook
 // body. The caller is not known yet, so permits are shared fairly between topics.
-func (x *Exchange) acquireUnverifiedBodyPermit(ctx context.Context, compressed bool) (err error) {
+func (x *Exchange) acquireWebhookDecodePermit(ctx context.Context, compressed bool) (err error) {
 	gate := x.pipeline.unverified.verifying
 	if compressed {
 		gate = x.pipeline.unverified.decompressing
@@ -76,7 +76,7 @@ func (x *Exchange) acquireUnverifiedBodyPermit(ctx context.Context, compressed b
 // Verified charges a webhook's memory and connection to principal, once its signature has been verified. The
 // connection is then protected from eviction until end is called, which should be after the response is sent.
 func (x *Exchange) Verified(principal string) (end func()) {
-	x.body.memory.transferToCaller(&x.pipeline.memoryUsageForCaller(principal).bodies)
+	x.body.memory.chargeToUsageCounter(&x.pipeline.memoryUsageForCaller(principal).bodies)
 	x.body.memory.unverified, x.body.unverified = false, nil
 	// If the principal is over its share of connections, the webhook proceeds without protection from eviction,
 	// because rejecting it could lose the event.

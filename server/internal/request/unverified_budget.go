@@ -2,21 +2,21 @@ package request
 
 import "sync"
 
-// unverifiedBodyBudget limits the total memory used to receive webhook bodies whose signatures are not verified
+// webhookMemoryBudget limits the total memory used to receive webhook bodies whose signatures are not verified
 // yet. The largest body is exempt, so that a body of any allowed size can be received. The budget is larger
 // than one topic's share, so flooding a single topic does not affect the others.
-type unverifiedBodyBudget struct {
+type webhookMemoryBudget struct {
 	size int64 // capacity of the budget in bytes
 
 	mu         sync.Mutex
 	held       int64
-	bodies     map[*unverifiedBody]bool
+	bodies     map[*unverifiedWebhookBody]bool
 	lastSerial int64 // serial number of the most recently registered body
 }
 
-// unverifiedBody tracks the memory of one webhook body whose signature is not verified yet.
+// unverifiedWebhookBody tracks the memory of one webhook body whose signature is not verified yet.
 // unverifiedBodyBudget.mu guards the held and evicted fields.
-type unverifiedBody struct {
+type unverifiedWebhookBody struct {
 	topic  string
 	serial int64  // registration order; older bodies have lower numbers
 	abort  func() // aborts the request when its body is evicted
@@ -27,24 +27,24 @@ type unverifiedBody struct {
 
 // register starts tracking a webhook body, with no memory reserved yet. abort is called if the body is evicted,
 // but never after unregister has returned.
-func (u *unverifiedBodyBudget) register(topic string, abort func()) *unverifiedBody {
+func (u *webhookMemoryBudget) register(topic string, abort func()) *unverifiedWebhookBody {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.lastSerial++
-	b := &unverifiedBody{topic: topic, serial: u.lastSerial, abort: abort}
+	b := &unverifiedWebhookBody{topic: topic, serial: u.lastSerial, abort: abort}
 	u.bodies[b] = true
 	return b
 }
 
 // unregister stops tracking a body, and reports whether it was evicted to free memory for another request.
-func (u *unverifiedBodyBudget) unregister(b *unverifiedBody) (evicted bool) {
+func (u *webhookMemoryBudget) unregister(b *unverifiedWebhookBody) (evicted bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.removeLocked(b)
 	return b.evicted
 }
 
-func (u *unverifiedBodyBudget) removeLocked(b *unverifiedBody) {
+func (u *webhookMemoryBudget) removeLocked(b *unverifiedWebhookBody) {
 	u.held -= b.held
 	b.held = 0
 	delete(u.bodies, b)
@@ -54,7 +54,7 @@ func (u *unverifiedBodyBudget) removeLocked(b *unverifiedBody) {
 // the topic that uses the most memory. It does not wait for those requests to count as slow, because an
 // attacker could replace them sooner than that. It returns false if b's own topic uses the most, or if b was
 // already evicted.
-func (u *unverifiedBodyBudget) reserveOrEvict(b *unverifiedBody, n int64) bool {
+func (u *webhookMemoryBudget) reserveOrEvict(b *unverifiedWebhookBody, n int64) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if b.evicted {
@@ -79,7 +79,7 @@ func (u *unverifiedBodyBudget) reserveOrEvict(b *unverifiedBody, n int64) bool {
 }
 
 // largestBody returns the body with the most memory reserved, preferring b in a tie. u.mu must be held.
-func (u *unverifiedBodyBudget) largestBody(b *unverifiedBody) *unverifiedBody {
+func (u *webhookMemoryBudget) largestBody(b *unverifiedWebhookBody) *unverifiedWebhookBody {
 	for other := range u.bodies {
 		if other.held > b.held {
 			b = other
@@ -90,14 +90,14 @@ func (u *unverifiedBodyBudget) largestBody(b *unverifiedBody) *unverifiedBody {
 
 // chooseEvictionVictim returns the oldest body of the topic that uses the most memory, or nil if that is the
 // requester's own topic. The spared body is neither counted nor chosen. u.mu must be held.
-func (u *unverifiedBodyBudget) chooseEvictionVictim(own string, spared *unverifiedBody) *unverifiedBody {
-	type share struct {
+func (u *webhookMemoryBudget) chooseEvictionVictim(requestingTopic string, exempt *unverifiedWebhookBody) *unverifiedWebhookBody {
+	type topicMemoryUsage struct {
 		held   int64
-		oldest *unverifiedBody
+		oldest *unverifiedWebhookBody
 	}
-	shares := map[string]share{}
+	shares := map[string]topicMemoryUsage{}
 	for b := range u.bodies {
-		if b == spared || b.held == 0 {
+		if b == exempt || b.held == 0 {
 			continue
 		}
 		s := shares[b.topic]
@@ -106,9 +106,9 @@ func (u *unverifiedBodyBudget) chooseEvictionVictim(own string, spared *unverifi
 		}
 		shares[b.topic] = s
 	}
-	most := share{held: shares[own].held}
+	most := topicMemoryUsage{held: shares[requestingTopic].held}
 	for topic, s := range shares {
-		if topic != own && s.held >= most.held {
+		if topic != requestingTopic && s.held >= most.held {
 			most = s
 		}
 	}

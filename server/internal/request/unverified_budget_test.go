@@ -8,9 +8,9 @@ import (
 
 func TestArrivalsTakeRoomFromTheTopicWithTheMost(t *testing.T) {
 	t.Parallel()
-	a := unverifiedBodyBudget{size: 100, bodies: map[*unverifiedBody]bool{}}
+	a := webhookMemoryBudget{size: 100, bodies: map[*unverifiedWebhookBody]bool{}}
 	var cut []string
-	named := map[string]*unverifiedBody{}
+	named := map[string]*unverifiedWebhookBody{}
 	for _, step := range []struct {
 		body string // its first letter is the topic
 		size int64
