@@ -5,15 +5,15 @@ import (
 	"iter"
 )
 
-// ahoCorasick is an Aho-Corasick automaton that finds all case-folded spellings of the search term in one pass.
-// Its running time depends on neither their number nor their length. With [bytes.Index], crafted data could
-// force most of a long term to be compared at every byte.
+// ahoCorasick is an Aho-Corasick automaton that finds all Unicode forms of a case-folded search term in one
+// pass. Its running time is linear in the data, whatever the term. With [bytes.Index], crafted data could force
+// most of a long term to be compared at every byte.
 type ahoCorasick struct {
 	// states holds the trie, with one node for each prefix of a search pattern. Node 0 is the root. The first
 	// pattern is inserted first, so its prefix of length n is node n.
 	states       []trieNode
 	commonPrefix []byte // a prefix that all search patterns share, used to skip ahead quickly
-	atSign       int    // the index of the first @ in commonPrefix, or -1
+	atSign       int    // the index of the first @ in commonPrefix, or -1; speeds up searches for email addresses
 }
 
 type trieNode struct {

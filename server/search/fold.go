@@ -13,16 +13,16 @@ import (
 // output is never longer than the input.
 type caseFolder struct {
 	letters *caseFoldingTable
-	// leadBytes marks the first UTF-8 byte of each variant of the search term's non-ASCII letters. Other
-	// non-ASCII characters cannot be part of a match, so they are not decoded.
+	// leadBytes marks the UTF-8 lead bytes that can start one of the search term's non-ASCII letters, in any
+	// case. Other non-ASCII characters cannot be part of a match, so they are not decoded.
 	leadBytes [256]bool
 	// foldedBytes maps each single byte to its case-folded value.
 	foldedBytes [256]byte
-	// windows1252 maps a letter's canonical code point to the Windows-1252 byte that it folds to, or to 0. It
-	// is nil when folding valid UTF-8.
+	// windows1252 maps a case-folded code point to its Windows-1252 byte, or to 0 if the search term does not
+	// need it. It is nil when searching valid UTF-8.
 	windows1252 []byte
 
-	automaton ahoCorasick // matches the case-folded spellings of the search term
+	automaton ahoCorasick // matches all case-folded Unicode forms of the search term
 }
 
 // newCaseFolder returns a caseFolder for finding the given spellings of a search term in UTF-8 data.
@@ -43,12 +43,13 @@ func newCaseFolder(spellings []string) *caseFolder {
 	return f
 }
 
-// newWindows1252Folder returns a caseFolder for data that is not valid UTF-8, or nil if the search term has no
-// non-ASCII character of Windows-1252 (a superset of Latin-1).
+// newWindows1252Folder returns a caseFolder for searching data that is not valid UTF-8, and so may be
+// Windows-1252 or Latin-1. It returns nil if the search term has no non-ASCII character that Windows-1252 can
+// encode.
 //
-// The result folds such a character to one byte, whether the data encodes it in Windows-1252 or in UTF-8.
-// Unescaped data can mix the two: from a Latin-1 page, a browser submits Dvořák with an HTML entity for ř and a
-// single byte for á.
+// The folder matches such characters in UTF-8 too, because unescaped data can mix both encodings. For example,
+// a Latin-1 web form submits Dvořák with a single byte for á, and an HTML entity for ř that is decoded to
+// UTF-8.
 func (f *caseFolder) newWindows1252Folder(spellings []string) *caseFolder {
 	const highest = '™' // the highest code point that Windows-1252 can encode
 	l := *f
@@ -90,13 +91,14 @@ func (f *caseFolder) buildAutomaton(spellings []string) {
 // caseFoldedText holds case-folded data, and what is needed to map its indexes back to the original data.
 type caseFoldedText struct {
 	bytes []byte
-	// droppedAt records where case folding shortened the data. For each byte that a letter lost, it holds the
-	// index just after that letter in the folded output.
+	// droppedAt maps indexes back to the original data when case folding gives a letter a shorter encoding. It
+	// has one entry per removed byte: the output index just after the shortened letter.
 	droppedAt []int32
 }
 
-// bytesRemovedBefore returns how many bytes case folding removed before an index in the folded output. near is
-// the result for a nearby index, and serves as the starting point of the search.
+// bytesRemovedBefore returns how many bytes case folding removed before an index in its output. Adding the
+// result to index gives the position in the original data. hint is an earlier result for a nearby index, which
+// speeds up the lookup.
 func (f *caseFoldedText) bytesRemovedBefore(index, hint int) int {
 	for hint < len(f.droppedAt) && int(f.droppedAt[hint]) <= index {
 		hint++
@@ -166,8 +168,9 @@ func foldASCII(out, data []byte) (n int) {
 	return n
 }
 
-// toUpperPackedASCII converts eight packed ASCII bytes to upper case. The two additions set the top bit of each byte
-// that is >= 'a' and > 'z', respectively, which together identify the lower-case letters.
+// toUpperPackedASCII converts eight ASCII bytes, packed into a uint64, to upper case without branching. One
+// addition flags the bytes >= 'a', and another the bytes > 'z'. Bytes with only the first flag are lower-case
+// letters.
 func toUpperPackedASCII(word uint64) uint64 {
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
 	fromA, afterZ := word+ones*(0x80-'a'), word+ones*(0x80-'z'-1)

@@ -23,11 +23,11 @@ type caseFoldingTable struct {
 	canonical []rune
 	// variants lists all cases and Unicode equivalents of a letter in ascending order, keyed by the lowest.
 	variants map[rune][]rune
-	// precomposer rewrites NFC text to use the precomposed letters that keyboards produce but NFC excludes,
-	// such as U+09DF.
+	// precomposer composes the letters that Unicode NFC normalization leaves decomposed, but that keyboards
+	// produce as one code point, such as the Bengali U+09DF.
 	precomposer *strings.Replacer
-	// composing holds the pairs of characters that NFC combines into one. For a combining accent, the first
-	// element is 0, which stands for any base letter.
+	// composing is the set of character pairs that Unicode NFC normalization merges into one character. A
+	// combining accent is stored as {0, accent}, where 0 stands for any base letter.
 	composing map[[2]rune]bool
 }
 
@@ -69,8 +69,8 @@ func smallestCaseVariant(r rune) rune {
 	return lowest
 }
 
-// addNFCCompositionPairs adds each adjacent pair of code points in a character's Unicode decomposition to
-// l.composing.
+// addNFCCompositionPairs takes the Unicode decomposition of one character, and records each adjacent pair of
+// its code points as a pair that NFC normalization merges.
 func (t *caseFoldingTable) addNFCCompositionPairs(decomposition []rune) {
 	for i := 1; i < len(decomposition); i++ {
 		pair := [2]rune{decomposition[i-1], decomposition[i]}

@@ -8,13 +8,14 @@ import (
 // Match is one occurrence of the search term, with the data before and after it. The slices may refer to an
 // unescaped copy of the data, and are valid only until the next match. They need not be valid UTF-8.
 //
-// A record can have a match at every byte, so the methods inspect only the nearest characters, and decode only
-// one level of escaping. If an adjacent character is escaped more deeply, they return true, so that a record is
-// never erased on a guess. The search then yields the same occurrence again from a further unescaped copy.
+// [Match.Partial] and [Match.Accented] detect false positives, so that the wrong record is not erased. A record
+// can have a match at every byte, so for speed they decode only one level of escaping in the adjacent
+// characters, and return true when in doubt. The search then yields the same occurrence again with more levels
+// decoded.
 type Match struct {
 	Before, Found, After []byte
 
-	indent int // the number of leading bytes of the data known to be whitespace or "[", cached to avoid rescanning
+	indent int // cached length of the data's leading whitespace and "[", which JSON detection skips
 }
 
 // Partial reports whether the match may be only part of a longer token. That is the case if it is adjacent to a
@@ -29,8 +30,8 @@ func (m Match) Partial() bool {
 }
 
 // Accented reports whether the match may be followed by a combining character that changes its last letter. For
-// example, Rene matches a decomposed (NFD) René, and 하나 matches a decomposed 하난, although the composed forms of
-// these names do not contain the search term.
+// example, a search for "Rene" also matches "René" if the é is stored as e plus a combining accent (NFD).
+// Decomposed Korean syllables have the same problem.
 func (m Match) Accented() bool {
 	last, _ := utf8.DecodeLastRune(m.Found)
 	for rest, seen := m.After, 0; len(rest) > 0 && seen < maxLookaround; seen++ {
@@ -74,8 +75,8 @@ func endsWithWordChar(data []byte) bool {
 	return false
 }
 
-// splitsUTF8Rune reports whether a UTF-8 character starts in left and ends in right. A Windows-1252 match can
-// start or end inside such a character when binary data also contains UTF-8.
+// splitsUTF8Rune reports whether a multi-byte UTF-8 character starts in left and ends in right. That reveals a
+// false match in which part of the character was read as a Windows-1252 letter.
 func splitsUTF8Rune(left, right []byte) bool {
 	if len(right) == 0 || utf8.RuneStart(right[0]) {
 		return false
@@ -107,15 +108,16 @@ func (m *Match) startsInsideEscapeSequence() bool {
 	decoded, n := decodeEscape(memory[:length])
 	switch m.Before[opening] {
 	case '%':
-		// For example, the match 22123 starts inside an escape in %22123%22. Only escapes of ASCII from the
-		// space upwards count, because many names start with two hex digits, as in LIKE '%david%'.
+		// The match follows a percent sign. In %22123%22 (a URL-encoded "123"), a match of 22123 is false,
+		// because it starts inside the escape %22. Only %20 to %7F count as escapes here, so that david still
+		// matches in LIKE '%david%'.
 		return n > 1 && ' ' <= decoded && decoded < utf8.RuneSelf
 	case '&':
 		return n > 1 || startsWithNestedEscape(memory[:length])
 	}
-	// The match follows a backslash. For example, the match nanna starts inside the escape \n in "Dear\nanna".
-	// The escapes \" and \/ do not count, because they decode to the character that was matched. Outside JSON,
-	// a backslash before a name is probably literal, as in CORP\tom.
+	// The match follows a backslash. In the JSON string "Dear\nanna", a match of nanna is false, because its n
+	// belongs to the escape \n. A match that starts inside \" or \/ is real, because those decode to the
+	// matched character. So is one outside JSON, where a backslash is probably literal, as in CORP\tom.
 	return n > 1 && isAlphanumeric(memory[1]) && (len(m.Before)-len(bytes.TrimRight(m.Before, `\`)))%2 == 1 && m.dataLooksLikeJSON()
 }
 

@@ -24,8 +24,8 @@ const (
 	// classJoiner is an invisible character that does not end a word, such as a soft hyphen or the zero-width
 	// joiners in Persian names.
 	classJoiner
-	// classLetter is a letter or digit. It includes unknown characters that might be letters: deeplyEscaped and
-	// the replacement character U+FFFD.
+	// classLetter is a letter or digit. Characters that could not be decoded also get this class, because they
+	// might be letters.
 	classLetter
 	// classMark is a combining mark, which belongs to the preceding letter.
 	classMark
@@ -132,9 +132,10 @@ func canBePartOfEscape(r rune) bool {
 	return r < utf8.RuneSelf && (isEntityNameByte[r] || r == ';' || isEscapeStart(r))
 }
 
-// decodeLastRune decodes the last character of data, and returns the number of bytes that it occupies. The only
-// escapes that it decodes are HTML entities. Any other escape ends either in a letter or digit, and is then
-// treated as part of a word, or in the very character that it encodes.
+// decodeLastRune decodes the last character of data, which may be an HTML entity, and returns its length in
+// bytes. JSON and URL escapes are not decoded, because their last byte is a safe stand-in when checking for a
+// word boundary: it is either the escaped character itself, as in \", or alphanumeric, as in %20, which rules a
+// boundary out.
 func decodeLastRune(data []byte) (r rune, length int) {
 	last := data[len(data)-1]
 	if last >= utf8.RuneSelf {
@@ -167,8 +168,8 @@ func decodeLastNonASCIIRune(data []byte) (r rune, length int) {
 	}
 	for stray := 1; stray < utf8.UTFMax && stray+percentEscapeLen <= len(data); stray++ {
 		at := len(data) - stray - percentEscapeLen
-		// A percent escape just before the trailing bytes may encode an earlier byte of the same UTF-8
-		// character.
+		// Give up on a UTF-8 character that may be only partly percent-encoded, such as %C3 followed by the raw
+		// byte 0xA9.
 		if b, ok := parseHexByte(data[at+1:]); data[at] == '%' && ok && b >= utf8.RuneSelf {
 			return deeplyEscaped, 1
 		}
@@ -176,8 +177,9 @@ func decodeLastNonASCIIRune(data []byte) (r rune, length int) {
 	return charmap.Windows1252.DecodeByte(data[len(data)-1]), 1
 }
 
-// startsUnsupportedEscapeSequence reports whether first and rest start an escaped non-ASCII letter in a notation that
-// the search does not decode: =C3=A9 in email, or \xC3\xA9, \303\251 and %u00E9 in logs.
+// startsUnsupportedEscapeSequence reports whether the character first, followed by rest, encodes a non-ASCII
+// letter in a notation that the search does not decode. Examples for é are =C3=A9 in email, and \xC3\xA9,
+// \303\251 or %u00E9 in logs.
 func startsUnsupportedEscapeSequence(first rune, rest []byte) bool {
 	const leadByte = 0xc0 // UTF-8 lead bytes and the accented Latin-1 letters both start at 0xC0.
 	if len(rest) < 2 {

@@ -26,7 +26,7 @@ import (
 type Text struct {
 	unescaper                unescaper
 	folder                   *caseFolder
-	windows1252Folder        *caseFolder    // used for data that is not valid UTF-8; nil if the term needs no special handling there
+	windows1252Folder        *caseFolder    // searches data that is not valid UTF-8; nil if not needed, as for an ASCII term
 	minMatchLen, maxMatchLen int            // bounds on the length of a match, in bytes
 	folded                   caseFoldedText // a reusable buffer for the case-folded chunk that is being searched
 }
@@ -48,20 +48,20 @@ func New(text string) *Text {
 func equivalentUnicodeForms(text string) []string {
 	decomposed, composed := norm.NFD.String(text), norm.NFC.String(text)
 	spellings := []string{text, decomposed, composed, sharedFoldingTable().precomposer.Replace(composed)}
-	// Some letters have a precomposed form only in lower case (ǰ) or only in upper case (İ), so compose the
-	// term in both cases.
+	// Add the Unicode NFC form of the search term in both lower and upper case, because some accented letters
+	// exist as a single code point in only one case, such as ǰ and İ.
 	for _, toCase := range []func(rune) rune{unicode.ToLower, unicode.ToUpper} {
 		spellings = append(spellings, norm.NFC.String(strings.Map(func(r rune) rune {
-			// Leave letters without case folding unchanged. The Turkish ı would otherwise become I, and wrongly
-			// match i.
+			// Do not change the case of a letter that Unicode case folding leaves alone. The Turkish dotless ı
+			// would otherwise become I, and wrongly match i.
 			if unicode.SimpleFold(r) == r {
 				return r
 			}
 			return toCase(r)
 		}, decomposed)))
 	}
-	// URL-encoded forms write a space as +. If the search term contains a literal +, the unescaper cannot tell
-	// the two apart and leaves every + alone, so also search for the term with + in place of its spaces.
+	// URL-encoded forms write a space as +. The search normally decodes + to a space, but cannot if the search
+	// term itself contains a +. In that case, also search for the term with its spaces written as +.
 	if strings.Contains(text, "+") {
 		for _, spelling := range spellings {
 			spellings = append(spellings, strings.ReplaceAll(spelling, " ", "+"))
@@ -71,9 +71,9 @@ func equivalentUnicodeForms(text string) []string {
 	return slices.Compact(spellings)
 }
 
-// chooseCaseFolder returns the Windows-1252 case folder if there is one and the data is not valid UTF-8, and
-// the UTF-8 case folder otherwise. Windows-1252 bytes also occur inside multi-byte UTF-8 characters, so
-// matching them in valid UTF-8 would find José in Jos金.
+// chooseCaseFolder decides whether data is searched as UTF-8 or as Windows-1252. Valid UTF-8 is never searched
+// as Windows-1252, because that would cause false matches: the Windows-1252 byte for é is also the first UTF-8
+// byte of 金.
 func (t *Text) chooseCaseFolder(data []byte) *caseFolder {
 	if t.windows1252Folder != nil && !utf8.Valid(data) {
 		return t.windows1252Folder
@@ -121,8 +121,8 @@ func (t *Text) eachMatch(done <-chan struct{}, data []byte, yield func(Match) bo
 	t.unescaper.eachUnescapedVersion(done, data, func(version []byte) bool { return t.eachLiteralMatch(done, version, yield) })
 }
 
-// eachLiteralMatch calls yield for each match in one version of the data. It returns false if it
-// stopped early, because yield returned false or done was closed.
+// eachLiteralMatch calls yield for each case-insensitive match in data, without decoding escapes. It returns
+// false if it stopped early, because yield returned false or done was closed.
 func (t *Text) eachLiteralMatch(done <-chan struct{}, data []byte, yield func(Match) bool) bool {
 	f, indent := t.chooseCaseFolder(data), countLeadingSpaceAndBrackets(data)
 	for from := 0; from < len(data); from += chunkBytes {

@@ -17,14 +17,14 @@ const maxEscapeDepth = 3
 // JSON, URL and HTML escapes together, because trying the three kinds in every order could cost dozens of
 // passes per record.
 //
-// Unescaping can also destroy a match if part of the search term only looks like an escape, such as the %20 in
-// a URL that is searched for, or the %da in LIKE '%david%'. For such data, the unescaper produces one more
-// version that leaves those escapes intact.
+// Unescaping can also destroy a match: decoding the %da in LIKE '%david%' would hide the search term "david".
+// For such data, the unescaper produces one more version, in which escapes that may overlap a match stay
+// intact.
 type unescaper struct {
-	plusIsSpace bool            // whether to decode + as a space, as in a URL-encoded form; see [equivalentSpellings]
+	plusIsSpace bool            // whether to decode + as a space, as in a URL-encoded form; see [equivalentUnicodeForms]
 	termPrefix  []byte          // the leading ASCII characters of the search term, in upper case
 	termEscapes map[string]bool // the escape sequences that occur in the search term, in upper case
-	termSuffix  []byte          // the end of the search term in upper case, if it could be the start of an escape sequence
+	termSuffix  []byte          // an incomplete escape sequence, such as "%2", that ends the search term; in upper case
 
 	buffer []byte
 	passes int // the number of unescaping passes so far, which tests check
@@ -44,8 +44,8 @@ func newUnescaper(text string) unescaper {
 			continue
 		}
 		rest := written[at:]
-		// Also try the search term in lower case. The search ignores case, so \N in the term matches \n in the
-		// data, which is an escape.
+		// Look for escape sequences in the lower-cased search term too. The search ignores case, so although \N
+		// is not an escape, it matches the escape \n in the data.
 		for _, cased := range [][]byte{rest, bytes.ToLower(rest[:min(len(rest), maxEscapeLen)])} {
 			if _, n := decodeEscape(cased); n > 1 {
 				u.termEscapes[string(appendUpperASCII(nil, cased[:n]))] = true
@@ -93,8 +93,9 @@ func (u *unescaper) eachUnescapedVersion(done <-chan struct{}, data []byte, visi
 				break
 			}
 			version, unseen, overlapsTerm = p.result, true, overlapsTerm || p.overlapsTerm
-			// Most search terms survive unescaping, so only the fully unescaped data needs another search. A
-			// term that itself contains escapes may be intact at only one level, so every level is searched.
+			// If the search term itself contains an escape, such as %20, search after every unescaping pass,
+			// because the next pass could destroy the match. Other terms are searched for only after the last
+			// pass.
 			if !keepTermEscapes && u.searchTermHasEscapes() {
 				if unseen = false; !visit(version) {
 					return
@@ -128,7 +129,7 @@ func (u *unescaper) dropLargeBuffer() {
 type unescapeResult struct {
 	result       []byte
 	changed      bool
-	overlapsTerm bool // whether one of the escapes may have overlapped an occurrence of the search term
+	overlapsTerm bool // whether decoding an escape sequence could destroy a match of the search term
 }
 
 // unescapeOneLevel decodes one level of escapes in data. If keepTermEscapes is set, it skips escapes that may
@@ -175,8 +176,8 @@ func (u *unescaper) unescapeOneLevel(data []byte, keepTermEscapes bool) (p unesc
 	return p
 }
 
-// escapeMayOverlapMatch reports whether the escape sequence in data[:n] may lie inside an occurrence of the
-// search term, or overlap its start or end.
+// escapeMayOverlapMatch reports whether the escape sequence at the start of data may overlap an occurrence of
+// the search term, so that decoding it would destroy the match.
 func (u *unescaper) escapeMayOverlapMatch(data []byte, escapeLen int) bool {
 	if u.searchTermHasEscapes() {
 		var memory [maxEscapeLen]byte
@@ -190,8 +191,8 @@ func (u *unescaper) escapeMayOverlapMatch(data []byte, escapeLen int) bool {
 			continue
 		}
 		if common := min(escapeLen-start, len(u.termPrefix)); bytes.EqualFold(data[start:start+common], u.termPrefix[:common]) &&
-			// Also check the character after the escape. Otherwise the A of every %3A would look like the start
-			// of the search term "anna".
+			// The search term must also continue after the escape sequence. Otherwise a search for "anna" would
+			// treat the A of every %3A as the start of a match.
 			(common == len(u.termPrefix) || startsWithLiteralOrEscaped(data[escapeLen:], u.termPrefix[common])) {
 			return true
 		}

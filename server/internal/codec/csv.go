@@ -32,9 +32,10 @@ const (
 	EscapeSpreadsheet Escape = "spreadsheet"
 )
 
-// BeginExport starts an export, and writes the byte order mark and CSV header row where they apply. The writer
-// calls stop before it sends each chunk. Once stop returns an error, the writer sends no more record data, even
-// in the middle of a large record, so that a slow client promptly receives the error line from
+// BeginExport starts an export, and writes the byte order mark and CSV header row where they apply.
+//
+// The writer calls stop before it sends each chunk, and aborts the export if stop returns an error. It aborts
+// even in the middle of a large record, so that a slow client promptly receives the final error line from
 // [Writer.BreakOff].
 func (w *Writer) BeginExport(escape Escape, stop func() error) {
 	w.stop = stop
@@ -168,8 +169,8 @@ func (w *Writer) appendWithDoubledQuotes(b, text []byte) []byte {
 	for chunk := range slices.Chunk(text, FlushAt/2) {
 		b = slices.Grow(w.flushIfFull(b), 2*len(chunk))
 		out, n := b[len(b):cap(b)], 0
-		// Write a quote after every byte, and keep it only if the byte was itself a quote. JSON contains so
-		// many quotes that searching for them would be slower.
+		// Double each quote without searching for it, which would be slow in quote-heavy JSON. The loop writes
+		// a quote after every byte, and the next byte overwrites that quote unless it is needed.
 		for _, c := range chunk {
 			out[n], out[n+1] = c, '"'
 			if n++; c == '"' {

@@ -22,14 +22,15 @@ const (
 	formulaSigns   = "=+-@＝＋－＠"
 )
 
-// Rows are truncated to fit Excel's limit of 32,767 characters per cell. Excel moves any excess into new rows
-// and ignores quoting, so a formula could start at any character. The limit applies to a whole row, because a
-// spreadsheet that splits at semicolons reads the row as one cell.
+// These constants keep each CSV row within Excel's limit of 32,767 characters per cell. Excel spills longer
+// text into new rows and ignores its quoting, which would allow formula injection. The whole row must fit,
+// because a spreadsheet that splits at semicolons instead of commas reads the row as one cell.
 const (
-	// minCellChars is the number of characters reserved for each of the value, content type and headers cells.
+	// minCellChars is the space that is guaranteed to each of the value, content type and headers cells when a
+	// CSV row is truncated for Excel.
 	minCellChars = 1000
-	// firstCellChars is the character limit of a row's first variable-length cell, normally the record key.
-	// Unused characters carry over to the next cell.
+	// firstCellChars is the length at which a CSV row's first variable-length cell, normally the record key, is
+	// truncated for Excel. Any space that it leaves goes to the next cell.
 	firstCellChars   = 32000 - 3*minCellChars
 	truncationMarker = "… (cut off)"
 )
@@ -93,8 +94,8 @@ func (w *Writer) appendWithFormulasEscaped(b, text []byte) []byte {
 			b = w.appendUpToCellLimit(b, padding)
 			continue
 		}
-		// A spreadsheet may start a new cell after any tab before the formula, so each tab needs its own
-		// apostrophe.
+		// Put an apostrophe, which disables a formula, after every tab that precedes the formula, because a
+		// spreadsheet may start a new cell at any of them.
 		for part := range bytes.SplitAfterSeq(padding, []byte("\t")) {
 			b = w.appendUpToCellLimit(w.appendUpToCellLimit(b, []byte("'")), part)
 		}

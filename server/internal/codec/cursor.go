@@ -17,27 +17,31 @@ import (
 // therefore detect that the topic was recreated, or restored from a backup, since the cursor was issued.
 type Cursor struct {
 	topicIDHash uint64
-	// History changes when the store is restored from a backup. All partitions of a topic share the value.
+	// History identifies the log's timeline, which changes when the store is restored from a backup. All
+	// partitions of a topic share the value.
 	History uint32
-	// Partition is the partition to read next or, in a single-partition cursor, the partition that the offset
-	// belongs to.
+	// Partition is the partition that the cursor refers to. In a cursor for a whole topic, it is the partition
+	// to read next.
 	Partition int
 	// Offsets holds the next offset to read in each partition. A single-partition cursor has one element.
 	Offsets []int64
-	// Beyond holds the next offsets of newly added Kafka partitions that another server already knows about,
-	// but this server does not.
+	// Beyond preserves the offsets of newly added Kafka partitions that this server has not discovered yet. A
+	// cursor issued by another server may already include them.
 	Beyond []int64
-	// LastArrivalMs is an upper bound, in Unix milliseconds, on the arrival time of the records before Offsets.
-	// It is used to detect a rolled-back disk, and is 0 if unknown. Take it from partition bounds that were
-	// read no earlier than the offsets, or a concurrent append would make a valid cursor look invalid.
+	// LastArrivalMs is a time, in Unix milliseconds, by which all records before the cursor had been appended,
+	// or 0 if unknown. A record before the cursor with a later append time shows that the disk was rolled back
+	// and the offsets were reused.
+	//
+	// Obtain this time together with the offsets or after them. Otherwise a concurrent append would look like a
+	// rollback.
 	LastArrivalMs int64
 }
 
 // The first byte of an encoded cursor is its format version. That byte also ensures that a cursor's text is
 // never all digits, so it cannot be mistaken for an offset.
 const (
-	// cursorVersionUntimed omits LastArrivalMs. Kafka gateways issue only this version, so that gateways of
-	// older releases can parse their cursors.
+	// cursorVersionUntimed is the cursor format without the LastArrivalMs timestamp. Servers in front of Kafka
+	// issue only this format, so that servers of older releases can parse their cursors.
 	cursorVersionUntimed = 1
 	// cursorVersionTimed encodes LastArrivalMs after the partition number.
 	cursorVersionTimed = 2
@@ -47,8 +51,8 @@ const (
 // request body would decode to many times its size in memory.
 const maxCursorBytes = 12 * store.MaxPartitions
 
-// NewCursor returns a cursor at the given offsets. It takes the topic ID, restore history and last arrival time
-// from b.
+// NewCursor returns a cursor at the given offsets. It also records the topic's identity and state from b, so
+// that a later read can detect that the topic was recreated, restored or rolled back.
 func NewCursor(b *store.Bounds, partition int, offsets ...int64) Cursor {
 	return Cursor{topicIDHash: hashTopicID(b.TopicID), History: b.History, Partition: partition, Offsets: offsets, LastArrivalMs: b.LastArrivalMs}
 }

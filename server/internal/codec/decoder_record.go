@@ -103,8 +103,8 @@ func (d *decoder) chooseValueEncoding() error {
 	return nil
 }
 
-// newKeyOrValueReader returns a function that reads a record key or value from a JSON string, and decodes
-// base64 if form is batch.FormBytes. The function stores the bytes in *to and the form in *as.
+// newKeyOrValueReader returns a function that reads a record's key or value from a JSON string into *dst, and
+// sets *dstForm to form. Binary data (batch.FormBytes) is decoded from base64.
 func (d *decoder) newKeyOrValueReader(form batch.Form, dstForm *batch.Form, dst *[]byte) func() error {
 	read := d.readString
 	if form == batch.FormBytes {

@@ -12,8 +12,7 @@ import (
 // MediaGzip is the media type of a compressed export.
 const MediaGzip = "application/gzip"
 
-// GzipMemory is the number of bytes of memory that a [Gzip] holds from a call to Send until the next call to
-// Push.
+// GzipMemory is the memory, in bytes, that a [Gzip] uses while it has unflushed data.
 const GzipMemory = 1536 << 10
 
 // gzipHeader is a gzip file header without a file name or modification time (RFC 1952).
@@ -46,13 +45,15 @@ var compressorPool = sync.Pool{New: func() any {
 
 // Gzip is a [Sink] that compresses a streaming response into a gzip file.
 //
-// It writes the gzip header and trailer itself, because a gzip.Writer would hold its memory while an export is
-// queued or rate limited. Instead, each Push returns the compressor to a pool, and the next Send continues the
-// same deflate stream with another compressor. The file is a single gzip member. With one member per page of
-// records, a file truncated between two pages would look complete.
+// It does not use gzip.Writer, which would hold its large buffers while an export is queued or rate limited.
+// Instead, each flush (Push) returns the compressor to a pool, and the next write continues the same deflate
+// stream with another compressor.
+//
+// Concatenating one gzip stream per flush would be simpler, but a file truncated between two streams would look
+// complete.
 type Gzip struct {
 	sink           Sink
-	compressor     *compressor // nil until data is written, and again after each Push
+	compressor     *compressor // borrowed from the pool on write; nil after a flush has returned it
 	headerWritten  bool
 	checksum, size uint32 // CRC-32 and length of the uncompressed data, for the gzip trailer
 }

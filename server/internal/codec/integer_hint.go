@@ -4,18 +4,18 @@ import "regexp"
 
 var (
 	quotedNumber       = regexp.MustCompile(`^["']\s*-?\d[\d.]*\s*["']$`)
-	numberWithExponent = regexp.MustCompile(`^-?\d+(\.\d*)?[eE][-+ ]?\d+$`) // In a query, a plus sign becomes a space.
+	numberWithExponent = regexp.MustCompile(`^-?\d+(\.\d*)?[eE][-+ ]?\d+$`) // URL decoding turns 1e+9 into "1e 9".
 	numberWithPoint    = regexp.MustCompile(`^-?\d+\.\d*$`)
 )
 
 // maxHintedLength bounds the text that [IntegerHint] examines. No program prints a number that long.
 const maxHintedLength = 64
 
-// IntegerHint explains why [ParseInteger] rejected input that the client probably considers an integer. The
-// result continues a sentence such as "must be an integer", and is "" if there is nothing to add.
+// IntegerHint returns advice to append to a "must be an integer" error, for a number that has quotes, an
+// exponent or a decimal point. It returns "" for other input.
 //
-// An exponent is rejected even if the number is whole: awk prints 4599490001 as 4.59949e+09, which may be the
-// ID of another producer.
+// [ParseInteger] rejects exponents because they often indicate rounding. For example, awk prints the producer
+// ID 4599490001 as 4.59949e+09, which may be the ID of another producer.
 func IntegerHint[T ~string | ~[]byte](text T) string {
 	switch {
 	case len(text) > maxHintedLength:

@@ -66,8 +66,8 @@ func readInteger[T int | int64](dec *jsontext.Decoder, to *T) error {
 	}
 	digits, negative := bytes.CutPrefix(v, []byte("-"))
 	n, ok := ParseInteger(digits)
-	// Only the retention settings may be negative, because −1 means unlimited retention. Other negative values
-	// are rejected later, when the settings are validated.
+	// Allow a negative number only for the retention settings, where −1 means unlimited. Retention values below
+	// −1 are rejected later, when the settings are validated.
 	if name := dec.StackPointer(); negative {
 		n, ok = -n, ok && n > 0 && (name == "/retentionMs" || name == "/retentionBytes")
 	}

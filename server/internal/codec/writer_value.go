@@ -13,8 +13,8 @@ import (
 	"github.com/oncelog/oncelog/store/fair"
 )
 
-// ValueStyle is the "values" parameter of a read or claim request, which selects how record values are encoded
-// in the response. The empty style returns each value in the form in which it was stored.
+// ValueStyle is the "values" parameter of a request that fetches records. It selects how record values are
+// encoded in the response. The empty style returns each value as it was stored: as JSON, text or base64.
 type ValueStyle string
 
 const (
@@ -61,8 +61,8 @@ func (w *Writer) chooseValueFormat() valueFormat {
 
 var formatByStoredForm = [...]valueFormat{batch.FormBytes: formatBase64, batch.FormText: formatText, batch.FormJSON: formatJSON}
 
-// appendValue appends the value of w.rec as the JSON field value, valueText or valueBase64. Some value styles
-// add valueBase64 to one of the other two.
+// appendValue appends the current record's value as the JSON field "value", "valueText" or "valueBase64". If
+// the client asked for values=both or values=exact, it may add "valueBase64" as a second field.
 func (w *Writer) appendValue(b []byte) []byte {
 	value, encoded := w.rec.Value, w.values == valuesBoth
 	switch w.chooseValueFormat() {
@@ -179,9 +179,9 @@ func needsNoJSONEscapes(text []byte) bool {
 	return true
 }
 
-// maskBytesNeedingJSONEscape tests the eight bytes of w at once, and returns 0 if they are all printable ASCII that needs
-// no JSON escaping. Otherwise it sets the top bit of each offending byte. A borrow or carry can set a false bit
-// only above an offending byte, so the lowest set bit is always correct.
+// maskBytesNeedingJSONEscape tests eight packed bytes at once, and sets the top bit of each byte that is a
+// quote, a backslash or not printable ASCII. It returns 0 if there is none. Only the lowest set bit is
+// reliable, because a carry or borrow from that byte can flag higher bytes too.
 func maskBytesNeedingJSONEscape(word uint64) uint64 {
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
 	control := word - ones*' '             // detects control characters, which are below 0x20
@@ -208,7 +208,7 @@ func (w *Writer) appendBase64InChunks(b, data []byte) []byte {
 // parseContentType parses the media type of a raw body. It caches the result, because consecutive records often have the same type.
 func (w *Writer) parseContentType(contentType string) place.Type {
 	if contentType != w.rawType.Field {
-		w.rawType, _ = place.ParseType(contentType) // A body with a malformed type is shown as bytes.
+		w.rawType, _ = place.ParseType(contentType) // A value with an invalid Content-Type is returned in base64.
 		w.rawType.Field = contentType
 	}
 	return w.rawType

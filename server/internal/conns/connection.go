@@ -10,10 +10,9 @@ import (
 	"time"
 )
 
-// SocketBuffer is the initial size, in bytes, of each connection's kernel send and receive buffers. The kernel
-// uses twice that much memory, and in a container charges it to the server. The kernel's default allows several
-// MiB, because small buffers limit throughput on high-latency links; maybeGrowBuffers restores that default for
-// a few connections.
+// SocketBuffer is the initial size, in bytes, of each connection's kernel send and receive buffers. By default
+// they could grow to several MiB, and twice their size counts towards a container's memory limit. Small buffers
+// reduce throughput on high-latency links, so maybeGrowSocketBuffers lifts the limit for a few connections.
 const SocketBuffer = 128 << 10
 
 // errorResponseWriter writes a replacement for a plain-text error response that net/http generated with the
@@ -43,7 +42,7 @@ func (l bufferLimitingListener) Accept() (net.Conn, error) {
 type connection struct {
 	*net.TCPConn
 	refuse            errorResponseWriter
-	writeState        atomic.Uint32 // classifies the next write: startOfResponse, restOfResponse or otherProtocol
+	writeState        atomic.Uint32 // tracks whether the next write starts an HTTP/1.1 response
 	closed            atomic.Bool
 	writeFailed       atomic.Bool
 	resetOnClose      atomic.Bool // set by SetLinger(0), which makes Close send a TCP reset
@@ -62,7 +61,7 @@ type connection struct {
 const (
 	startOfResponse = iota
 	restOfResponse
-	otherProtocol // the bytes are not plain HTTP/1.1, so no later write is inspected
+	otherProtocol // the connection carries TLS or another protocol, so its writes pass through unchanged
 )
 
 // Read implements [net.Conn].
@@ -72,9 +71,9 @@ func (c *connection) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write implements [net.Conn]. It fails immediately after an earlier write error or after Close. Otherwise
-// crypto/tls would spend five seconds trying to send close_notify to a client that has stopped reading, or that
-// alert would make a truncated response look complete.
+// Write implements [net.Conn]. After a write error or Close, it fails immediately, to suppress the close_notify
+// alert of crypto/tls. That alert would make a truncated response look complete, or block for five seconds if
+// the client has stopped reading.
 func (c *connection) Write(b []byte) (int, error) {
 	if c.writeFailed.Load() || c.closed.Load() {
 		return 0, net.ErrClosed
@@ -116,10 +115,11 @@ func (c *connection) SetLinger(seconds int) error {
 	return c.TCPConn.SetLinger(seconds)
 }
 
-// DeliverRest helps the last few bytes of a response reach the client during shutdown. It enlarges the send
-// buffer so that writing them does not block, and makes [Serve] wait for their delivery as long as the client
-// keeps reading. After Serve returns, the kernel keeps sending, unless the connection must end with a reset or
-// the server's container is gone.
+// DeliverRest helps the last bytes of a response reach a slow client during shutdown. It enlarges the send
+// buffer so that writing them does not block, and makes [Serve] wait as long as the client keeps reading.
+//
+// The wait is needed because the kernel discards unsent data if the connection is reset or the server's
+// container is removed.
 func (c *connection) DeliverRest() {
 	c.deliverOnShutdown.Store(true)
 	growSendBuffer(c.TCPConn, 2*SocketBuffer)

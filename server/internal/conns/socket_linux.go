@@ -34,7 +34,7 @@ func enableBufferAutotuning(conn *net.TCPConn) {
 	withSocketFD(conn, func(socket int) { _ = unix.SetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_BUF_LOCK, 0) })
 }
 
-// growSendBuffer lets the socket buffer at least the given number of unsent bytes, if the kernel allows it.
+// growSendBuffer enlarges the socket's send buffer to at least the given size, if the kernel allows it.
 func growSendBuffer(conn *net.TCPConn, bytes int) {
 	withSocketFD(conn, func(socket int) {
 		// Linux reports twice the SO_SNDBUF value that was set.

@@ -17,17 +17,18 @@ type streamMetadata struct {
 	ContentType string    `json:"contentType"`
 	TTL         *int64    `json:"ttl,omitzero"` // in seconds
 	ExpiresAt   time.Time `json:"expiresAt,omitzero"`
-	// Life is the ExpireAfterMs that the topic was given to implement ExpiresAt. A different value in the topic
-	// shows that an admin has overridden the deadline. Life is 0 for streams created by release 0.4.
+	// Life is the topic's original ExpireAfterMs setting, for a stream with a fixed deadline. If the current
+	// setting differs, an admin has changed it, and the deadline no longer applies. Life is 0 for streams
+	// created by release 0.4.
 	Life int64 `json:"life,omitzero"`
-	// Filled is true if the PUT that created the stream also had initial records, or closed the stream. That
-	// needs a second write after the topic is created, and the server may crash in between. The stream is
-	// treated as nonexistent until the second write is done.
+	// Filled is true if creating the stream takes a second write after creating its topic, to store initial
+	// records or to close the stream. The server may crash in between, so the stream is treated as nonexistent
+	// until that write is done.
 	Filled bool `json:"filled,omitzero"`
 }
 
-// metadataFromTopicLabel parses the stream metadata in a topic's label. If the label holds no such metadata,
-// isStream is false, and the topic is an ordinary one that is served as a JSON stream.
+// metadataFromTopicLabel parses the stream metadata that is stored as JSON in a topic's free-text label. For an
+// ordinary topic without such metadata, it returns the content type application/json and false.
 func metadataFromTopicLabel(text string) (meta streamMetadata, isStream bool) {
 	if json.Unmarshal([]byte(text), &meta) != nil || meta.mediaType() == "" {
 		return streamMetadata{ContentType: place.MediaJSON}, false

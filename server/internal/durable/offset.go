@@ -41,8 +41,8 @@ func parseOffset(text string) (streamOffset, error) {
 	return streamOffset{record: record, topicID: parts[2], history: uint32(history)}, nil
 }
 
-// checkResumable returns a position-lost error if the offset belongs to another topic, or if the partition with
-// bounds b has lost records before it, as after a restore.
+// checkResumable returns a position-lost error if a client cannot continue reading at o. That happens if o
+// belongs to another topic, or if records before o were lost, as in a restore from backup.
 func (o streamOffset) checkResumable(b *store.Bounds) error {
 	switch {
 	case o.topicID != b.TopicID:

@@ -15,8 +15,8 @@ import (
 type requestBody struct {
 	empty bool        // whether the request body has zero length
 	batch batch.Batch // holds no records if the body is empty, an empty JSON array, or invalid
-	// err says why the body cannot be stored. A POST checks it last, because a duplicate of a stored append
-	// must succeed regardless of its body.
+	// err says why the body cannot be stored. An append reports it only after the duplicate check, because a
+	// retry of a stored append must succeed regardless of its body.
 	err error
 }
 
@@ -31,8 +31,8 @@ func (c *streamRequest) decodeBody(t place.Type, headers []batch.Header) (out re
 	return out
 }
 
-// bodyToBatch converts a non-empty request body into a batch. A JSON array becomes one record per element, and
-// any other body becomes a single record.
+// bodyToBatch converts a non-empty request body into a batch. An array sent as application/json becomes one
+// record per element, and any other body becomes a single record.
 func bodyToBatch(body []byte, t place.Type, headers []batch.Header) (batch.Batch, error) {
 	values := [][]byte{body}
 	if t.Media == place.MediaJSON {

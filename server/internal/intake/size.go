@@ -14,15 +14,15 @@ const (
 	// recordOverheadBytes estimates the bookkeeping memory, in this package and the storage engine, for a
 	// record with its own idempotency key. It excludes the payload and the key itself.
 	recordOverheadBytes = 96
-	// maxCopiedHeaderBytes limits the total bytes copied from a request's HTTP headers into its records, when
-	// [Rules.CountOnlyBody] exempts those bytes from the topic's size limit. Without it, a small request with
-	// many events could expand to gigabytes.
+	// maxCopiedHeaderBytes limits the total bytes copied from a webhook's HTTP headers into its records. The
+	// topic's size limit does not count those bytes (see [Rules.CountOnlyBody]), so a small request with many
+	// events could otherwise expand to gigabytes.
 	maxCopiedHeaderBytes = 4 << 20
 )
 
-// checkBatchSize fails if the request's records together exceed the topic's batch size limit. The storage engine
-// checks sizes too, but only after all the parsing work, and one partition at a time. For a request with one
-// single-part idempotency key the engine's check is enough, so checkSize skips it.
+// checkBatchSize rejects a request early if its records together exceed the topic's batch size limit. The
+// storage engine checks only after key extraction, and one partition at a time. The early check applies only to
+// per-record or composite idempotency keys, which are expensive to extract, and not with [Rules.CountOnlyBody].
 func (c *requestConverter) checkBatchSize() error {
 	if c.CountOnlyBody || !c.keyPerRecord && len(c.IdempotencyKeyFrom) < 2 {
 		return nil
@@ -33,10 +33,11 @@ func (c *requestConverter) checkBatchSize() error {
 	return nil
 }
 
-// limitRecordHeaderBytes enforces [maxRepeated], the limit on bytes copied from HTTP headers into records.
-// Above the limit, only the first record gets the headers. If the copies of a record key taken from a header
-// are too large on their own, the request is rejected, because dropping the key would hide the records from a
-// search or erasure by key.
+// limitRecordHeaderBytes limits the bytes that are copied from a webhook's HTTP headers into its records. Above
+// [maxCopiedHeaderBytes], only the first record gets the headers.
+//
+// A record key that comes from a header is never dropped, because searching and erasing by key depend on it. If
+// its copies alone are too large, the request is rejected.
 func (c *requestConverter) limitRecordHeaderBytes() error {
 	if !c.CountOnlyBody {
 		return nil

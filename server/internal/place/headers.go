@@ -40,8 +40,8 @@ func CheckPattern(pattern string) error {
 }
 
 // Headers converts the HTTP headers that match the patterns to record headers, including each header only once.
-// An exact match keeps the spelling of its pattern. Wildcard matches are sorted and lowercased, and exclude
-// names that suggest credentials.
+// A header that is listed by its full name is capitalized as in the list. Headers that match a wildcard are
+// sorted and lowercased, and are skipped if their name suggests a credential.
 func Headers(patterns []string, h http.Header) (kept []batch.Header) {
 	if len(patterns) == 0 {
 		return nil

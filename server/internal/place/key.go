@@ -16,13 +16,12 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// These constants limit the work of extracting one request's idempotency keys. A key may combine several
-// fields, and each record may have its own key. Both multiply the CPU time that a few kilobytes of compressed
-// body can cost.
+// These constants limit the CPU time spent on extracting one request's idempotency keys. A few kilobytes of
+// compressed body can hold very many records, each with a key that combines several fields.
 const (
-	// maxKeyScanBytes limits the body's length multiplied by the number of idempotency key parts taken from the
-	// body. The body is parsed only once, but each part may require hashing the whole body or decoding a string
-	// as long as the body.
+	// maxKeyScanBytes limits the worst-case cost of extracting a composite idempotency key, measured as the
+	// body size times the number of key parts that come from the body. Each such part may require hashing or
+	// decoding the whole body.
 	maxKeyScanBytes = 4 * store.MaxPayloadBytes
 	// maxCompositeKeyBytes limits the total size in bytes of a request's multi-part idempotency keys. Single-part keys
 	// need no limit, because they cannot be longer than the request.
@@ -35,7 +34,7 @@ type KeyFinder struct {
 	body        []byte
 	parts       []idempotencyKeyPart
 	searcher    *multiFieldSearcher // finds all body fields of a key in one pass; nil if there are fewer than two
-	joinedBytes int                 // total size of the multi-part keys built so far, limited by maxJoined
+	joinedBytes int                 // total size of the multi-part keys built so far, limited by maxCompositeKeyBytes
 	joinBuffer  []byte              // scratch buffer reused by joinKeyParts
 	digest      string              // hash of the request, computed lazily by [KeyFinder.Substitute]
 }
@@ -48,8 +47,8 @@ type idempotencyKeyPart struct {
 	err  error
 }
 
-// NewKeyFinder returns a KeyFinder that builds a request's idempotency keys from the values that places
-// selects. It returns a too-large error if the body size and number of selectors would make that too expensive.
+// NewKeyFinder returns a KeyFinder that builds a request's idempotency keys from the given headers and body
+// fields. It returns a too-large error if the body size and the number of fields would make that too expensive.
 func NewKeyFinder(places []Place, h http.Header, body []byte) (KeyFinder, error) {
 	f := KeyFinder{header: h, body: body, parts: make([]idempotencyKeyPart, len(places))}
 	searched := 0
@@ -92,10 +91,9 @@ func (p *idempotencyKeyPart) setResult(text []byte, kind jsontext.Kind, err erro
 	}
 }
 
-// Key returns the idempotency key of record, which is one record of the body or the whole body. A multi-part
-// key is a list of quoted values, such as ["/shop","17"], so that different parts never produce the same key.
-// The error is an [*Error] if the record has no usable key, or a too-large error if the request's keys are too
-// long in total.
+// Key returns the idempotency key of a record, or of a whole request body. A composite key is formatted as a
+// list, such as ["/shop","17"], so that different combinations of values never collide. The error is an
+// [*Error] if the record has no usable key, or a too-large error if the request's keys are too long in total.
 func (f *KeyFinder) Key(record []byte) (string, error) {
 	if f.searcher != nil {
 		f.searcher.search(f.header, record)
@@ -166,8 +164,8 @@ func runeAlignedPrefixLen(text []byte, n int) int {
 	return n // text[n] is invalid UTF-8, so cutting here splits no character
 }
 
-// appendASCIIEscaped appends text to list, escaped as by [strconv.QuoteToASCII] but without the quotation marks.
-// [strconv.Quote] is unsuitable for stored keys, because its output depends on the Unicode version.
+// appendASCIIEscaped appends text to dst, escaped as by [strconv.QuoteToASCII] but without the quotation marks.
+// [strconv.Quote] is unsuitable for stored idempotency keys, because its output depends on the Unicode version.
 func appendASCIIEscaped(dst, text []byte) []byte {
 	if !slices.ContainsFunc(text, func(c byte) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }) {
 		return append(dst, text...)
@@ -177,10 +175,10 @@ func appendASCIIEscaped(dst, text []byte) []byte {
 	return append(dst[:start], dst[start+1:len(dst)-1]...)
 }
 
-// Substitute generates an idempotency key for a record that has none, from a hash of the request and the
-// record's position in it. An identical request is thus treated as a retry, while equal records within one
-// request are all stored. Headers that are part of the key are hashed too, because they distinguish senders
-// that may send the same body.
+// Substitute generates an idempotency key for a record that has none, from a hash of the request body and the
+// record's position in it. A resent request is thus deduplicated, but equal records within one request are all
+// stored. The hash also covers any HTTP headers configured as key parts, to distinguish senders that send the
+// same body.
 func (f *KeyFinder) Substitute(position int) string {
 	if f.digest == "" {
 		h := sha256.New()

@@ -23,10 +23,12 @@ type Type = batch.MediaType
 // ParseType parses a Content-Type; see [batch.ParseMediaType].
 func ParseType(field string) (Type, error) { return batch.ParseMediaType(field) }
 
-// SetValue sets rec's value to body, byte for byte, and chooses the value's format from the Content-Type. An
-// application/json body is stored as JSON if it is [Portable], in which case null is a tombstone. If the type
-// is missing or is curl's default, the format (JSON, text or bytes) is detected from the content. Any other
-// body is stored with its Content-Type.
+// SetValue sets rec's value to body, byte for byte, and chooses its storage format from the Content-Type:
+//
+//   - application/json is stored as JSON if it is strictly valid (see [Portable]). A JSON null is a tombstone.
+//   - With no type, or the form type that curl sends by default, the content decides between JSON, text and
+//     bytes.
+//   - Any other body is stored as raw bytes, together with its Content-Type.
 func SetValue(rec *batch.Record, t Type, body []byte) {
 	if body == nil {
 		body = []byte{} // nil would be a tombstone
@@ -61,7 +63,8 @@ const bom = "\xef\xbb\xbf"
 // TrimBOM removes the byte order mark that some editors and .NET put before UTF-8.
 func TrimBOM(text []byte) []byte { return bytes.TrimPrefix(text, []byte(bom)) }
 
-// MarkedJSON reports whether a body is a byte order mark followed by [Portable] JSON other than null.
+// MarkedJSON reports whether a body is a byte order mark followed by strictly valid JSON (see [Portable]) other
+// than null.
 func MarkedJSON(body []byte) bool {
 	text := TrimBOM(body)
 	return len(text) < len(body) && Unchanged(text)

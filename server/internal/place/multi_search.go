@@ -13,10 +13,10 @@ import (
 // seconds.
 type multiFieldSearcher struct {
 	reusableDecoder
-	lookups    []fieldLookup  // one per selector, in the order the selectors were given
-	inBody     []*fieldLookup // the targets that select a body field, not a header or digest
-	inJSON     []*fieldLookup // the targets that the current search looks up by JSON pointer
-	unresolved int            // number of targets in inJSON that have no result yet
+	lookups    []fieldLookup  // one per requested field, in the order the fields were given
+	inBody     []*fieldLookup // the lookups for fields of the body, as opposed to HTTP headers or the body's hash
+	inJSON     []*fieldLookup // the lookups for JSON fields of the current body, as opposed to form fields
+	unresolved int            // number of JSON fields that the search is still looking for
 	form       map[string][]string
 	done       <-chan struct{} // closing this channel cancels the search; may be nil
 }
@@ -28,7 +28,7 @@ type fieldLookup struct {
 
 	name     string // name of the form field, if inForm is true
 	inForm   bool
-	resolved bool // the current search has set the final value and err
+	resolved bool // the search for this field has finished, so value and err are final
 	value    jsontext.Value
 	err      error
 }
@@ -79,9 +79,9 @@ type Set struct {
 // added.
 func (s *Set) Add(p Place) { s.places = append(s.places, p) }
 
-// All reports whether every selector in the set finds a value in body, and accept returns true for each. accept
-// receives the selector's index and the value as [Place.Text] would return it. If done is closed, the search
-// stops early and the result is meaningless.
+// All reports whether body contains every field in the set, and accept returns true for each. accept receives
+// the field's index and its value as unquoted text. If done is closed, the search stops early and the result is
+// meaningless.
 func (s *Set) All(done <-chan struct{}, h http.Header, body []byte, accept func(number int, text []byte) bool) bool {
 	searcher, _ := s.searchers.Get().(*multiFieldSearcher)
 	if searcher == nil {
@@ -136,8 +136,7 @@ func (s *multiFieldSearcher) search(h http.Header, body []byte) {
 	}
 }
 
-// resultAt returns the value and JSON kind that the last search found for the i-th selector, just as
-// [Place.findValue] would.
+// resultAt returns the value and JSON kind that the last search found for the i-th requested field.
 func (s *multiFieldSearcher) resultAt(i int) ([]byte, jsontext.Kind, error) {
 	lookup := &s.lookups[i]
 	if lookup.inForm {
@@ -146,7 +145,7 @@ func (s *multiFieldSearcher) resultAt(i int) ([]byte, jsontext.Kind, error) {
 	return lookup.decodeJSONScalar(lookup.value, lookup.err)
 }
 
-// setLookupResults stores value and err as the search result of each target that has no result yet.
+// setLookupResults stores value and err as the result of each field lookup that has no result yet.
 func (s *multiFieldSearcher) setLookupResults(lookups []*fieldLookup, value jsontext.Value, err error) {
 	for _, lookup := range lookups {
 		if !lookup.resolved {
@@ -156,9 +155,9 @@ func (s *multiFieldSearcher) setLookupResults(lookups []*fieldLookup, value json
 	}
 }
 
-// walkJSONValue reads the decoder's next value and recursively finds the targets inside it. The first depth
-// segments of each target's JSON pointer lead to this value. The walk stops once every target of the search has
-// a result, so like [batch.ValueAt] it ignores invalid JSON after that point.
+// walkJSONValue reads the next JSON value, at the given nesting depth, and recursively searches it for the
+// fields in lookups. The walk stops once all requested fields have a result, so like [batch.ValueAt] it ignores
+// invalid JSON after that point.
 func (s *multiFieldSearcher) walkJSONValue(text []byte, lookups []*fieldLookup, depth int) error {
 	dec := &s.decoder
 	here, deeper := partitionLookups(lookups, func(lookup *fieldLookup) bool { return len(lookup.path) == depth })
@@ -172,8 +171,8 @@ func (s *multiFieldSearcher) walkJSONValue(text []byte, lookups []*fieldLookup, 
 		}
 		return err
 	}
-	// An object or array can never be used as a key, so only its opening bracket is stored, to identify its
-	// kind.
+	// A selected field that is an object or array is rejected later. Storing only its opening bracket is enough
+	// to identify its type.
 	s.setLookupResults(here, jsontext.Value{byte(kind)}, nil)
 	_, err := dec.ReadToken()
 	for i := 0; err == nil && s.unresolved > 0 && !isCancelled(s.done); i++ {
@@ -189,8 +188,8 @@ func (s *multiFieldSearcher) walkJSONValue(text []byte, lookups []*fieldLookup, 
 			}
 			name, _ = unquoteJSONString(name)
 		}
-		// Matching targets are removed from deeper, so if a field name occurs twice in an object, the first
-		// occurrence wins.
+		// Take the lookups that lead into this field or element off the pending list. If an object repeats a
+		// field name, the first occurrence therefore wins.
 		var inside []*fieldLookup
 		inside, deeper = partitionLookups(deeper, func(lookup *fieldLookup) bool {
 			return kind == '{' && lookup.path[depth].name == string(name) || kind == '[' && lookup.path[depth].index == i
@@ -213,7 +212,8 @@ func isCancelled(done <-chan struct{}) bool {
 	}
 }
 
-// partitionLookups reorders targets so that those which match come first, and returns both groups.
+// partitionLookups reorders lookups in place so that those which satisfy matches come first, and returns both
+// groups.
 func partitionLookups(lookups []*fieldLookup, matches func(*fieldLookup) bool) (yes, no []*fieldLookup) {
 	n := 0
 	for i, lookup := range lookups {

@@ -42,8 +42,8 @@ type Place struct {
 	Name string // a header name, form field name or JSON pointer, depending on Kind
 }
 
-// Parse parses a selector such as "header:X-Event-Id". The error message is worded to follow the name of the
-// setting that held the selector.
+// Parse parses a selector such as "header:X-Event-Id". Its error messages start with "must", so callers should
+// prefix them with the setting's name.
 func Parse(text string) (Place, error) {
 	kind, name, named := strings.Cut(text, ":")
 	p := Place{Kind(kind), name}
@@ -69,7 +69,7 @@ func (p Place) String() string {
 // Error describes why a selector found no usable value in a request.
 type Error struct {
 	Place Place
-	Cause string // the message that follows the selector, such as "is missing"
+	Cause string // what is wrong with the selected value, such as "is missing"
 }
 
 func (e *Error) Error() string { return e.Place.String() + " " + e.Cause }

@@ -26,9 +26,9 @@ const (
 	zstdWindow = 8 << 20
 )
 
-// MinBodyMemory returns the minimum size of the request body memory pool. The largest allowed body must fit
-// both compressed and decompressed, in addition to one caller's share (a quarter of the pool) and the fairness
-// reserve (an eighth).
+// MinBodyMemory returns the minimum size of the memory pool for request bodies. The largest allowed body must
+// fit twice, compressed and decompressed, into 5/8 of the pool. The rest allows for another caller's requests
+// (1/4) and the memory set aside for light users (1/8).
 func MinBodyMemory(maxBodyBytes int64) int64 {
 	return 2 * (max(maxBodyBytes, zstdWindow) + maxCompressionOverhead) * 8 / 5
 }
@@ -39,8 +39,8 @@ type decompressor struct {
 	limit int64
 	gzip  sync.Pool // reuses *gzip.Reader values
 	zstd  *zstd.Decoder
-	// zstdCapped never decodes beyond the capacity of its output buffer. It is used for webhooks that are not
-	// verified yet, whose topic may have a much lower size limit than the server.
+	// zstdCapped never decodes beyond the capacity of its output buffer. It enforces a topic's size limit,
+	// which may be far below the server's, on webhooks whose signature is not verified yet.
 	zstdCapped *zstd.Decoder
 }
 
@@ -81,8 +81,8 @@ func (d *decompressor) decompressZstd(ctx context.Context, in *requestBody, comp
 	if len(compressed) == 0 { // empty input is not valid Zstandard, but the decoder would accept it
 		return buf, io.ErrUnexpectedEOF
 	}
-	// The decoder's own limit is at least zstdWindow, because a frame may declare a window larger than its
-	// content.
+	// Compute the most output that the zstd decoder can produce. That can exceed the body size limit, because
+	// the decoder must allow a full zstdWindow, which even a small frame may declare.
 	size := int(zstdMaxDecodedSize(compressed, max(d.limit, zstdWindow)))
 	decoder := d.zstd
 	if in.unverified != nil {
@@ -99,9 +99,9 @@ func (d *decompressor) decompressZstd(ctx context.Context, in *requestBody, comp
 	return buf, err
 }
 
-// zstdMaxDecodedSize returns an upper bound on the decompressed size of coded, without decompressing it. It
-// uses the sizes that the frames declare, and at most 128 KiB per block (RFC 8878 section 3.1.1). It returns
-// limit if the bound exceeds limit or a frame is invalid.
+// zstdMaxDecodedSize returns an upper bound on the decompressed size of Zstandard data, without decompressing
+// it. It uses the sizes that the frames declare, and at most 128 KiB per block (RFC 8878 section 3.1.1). It
+// returns limit if the bound exceeds limit or a frame is invalid.
 func zstdMaxDecodedSize(compressed []byte, limit int64) (total int64) {
 	for len(compressed) > 0 && total < limit {
 		var h zstd.Header

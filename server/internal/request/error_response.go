@@ -45,7 +45,7 @@ func (x *Exchange) respondWithError(err error) {
 	}
 	h := x.Header()
 	for _, k := range [...]string{"Etag", "Content-Encoding", "Content-Length", "Location"} {
-		h.Del(k) // the handler set this header for a successful response
+		h.Del(k) // drop headers that the handler had set for a successful response
 	}
 	body := problem.Answer(problemFromAccessError(err), h)
 	x.code = body.Code
@@ -71,8 +71,8 @@ func (x *Exchange) respondWithError(err error) {
 // credentials were revoked, expired or changed.
 func (x *Exchange) newAccessRevokedError(err error) error {
 	changes := x.request.Method != http.MethodGet && x.request.Method != http.MethodHead && !x.stream
-	// Without ErrEnded, the write was cancelled inside the storage engine and may still be committed; see
-	// [access.Err].
+	// Report an unknown outcome if access was revoked while the storage engine was handling the write, because
+	// it may still be committed. Only [access.ErrEnded] guarantees that nothing was written.
 	if changes && !errors.Is(err, access.ErrEnded) {
 		return problem.New(store.CodeCommitTimeout, "the caller's rights changed before the commit was confirmed")
 	}

@@ -84,8 +84,8 @@ func (p *Pipeline) logAndMeasureRequest(x *Exchange, r *http.Request) {
 }
 
 // chooseLogLimiter returns the rate limiter for a request's log line, or nil if the line must always be logged.
-// Rejected requests are rate-limited too, so that an attacker cannot use them to fill the log or bury other
-// lines.
+// Lines about rejected requests have their own limits, so that an attacker can neither fill the log nor crowd
+// out other lines.
 func (p *Pipeline) chooseLogLimiter(x *Exchange, status int) *logRateLimiter {
 	switch {
 	case x.truncated, x.code == string(store.CodeInternal):

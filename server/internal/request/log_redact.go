@@ -25,9 +25,9 @@ func (x *Exchange) redactedPath(r *http.Request) (path string, whole bool) {
 	if strings.HasSuffix(r.Pattern, "/{key}") {
 		end = min(end, strings.LastIndexByte(strings.TrimSuffix(path, "/"), '/')+1)
 	}
-	// A ticket (a URL credential) looks like a long topic name. A request with a ticket misplaced in its path
-	// fails authentication or routing, so long segments are redacted only then. Other requests keep their long
-	// topic names in the log.
+	// Redact long path segments, which may be credentials put into the path by mistake. Such a request always
+	// fails authentication or routing, so other requests are exempt, and their long topic names stay in the
+	// log.
 	if x.Caller == nil && x.status >= http.StatusBadRequest {
 		end = indexOfOverlongSegment(path[:end])
 	}

@@ -54,8 +54,8 @@ type Observer interface {
 	// BasicAuthenticated is called for a request that has a valid token as the password of HTTP Basic.
 	BasicAuthenticated(r *http.Request)
 	// RequestRefused is called before an error response is sent. caller is nil if the request had no valid
-	// credentials. The body may not have been read yet, so the returned function, if not nil, receives
-	// [Exchange.BodyDigest] when the request ends.
+	// credentials. It may return a callback, which receives the body's checksum when the request ends, because
+	// the body may not have been read yet.
 	RequestRefused(r *http.Request, caller *access.Caller, p *openapi.Problem) func(bodyDigest uint64)
 	// RequestSucceeded is called after a 2xx response.
 	RequestSucceeded(r *http.Request, caller *access.Caller, bodyDigest uint64)
@@ -81,8 +81,8 @@ type Pipeline struct {
 	// requests without valid credentials.
 	successes, refusals, unauthenticated logRateLimiter
 
-	// drainDeadline returns the write deadline for streams during shutdown. The first call fixes it at
-	// drainGracePeriod from then.
+	// drainDeadline returns the write deadline for streaming responses during shutdown, which is
+	// drainGracePeriod after the first call.
 	drainDeadline func() time.Time
 }
 
@@ -172,7 +172,8 @@ func (p *Pipeline) Observe(next http.Handler) http.Handler {
 	})
 }
 
-// notifyObserverOfOutcome gives the observer what it needs to match a refused request with its successful retry.
+// notifyObserverOfOutcome passes a finished request's body checksum to the [Observer], which uses it to
+// recognise when a rejected request is later retried successfully.
 func (p *Pipeline) notifyObserverOfOutcome(x *Exchange, r *http.Request) {
 	if x.afterRefusal != nil {
 		x.afterRefusal(x.BodyDigest())

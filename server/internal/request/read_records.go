@@ -20,8 +20,10 @@ var readBuffers = sync.Pool{New: func() any { return new([]byte) }}
 const maxReadBuffer = 4 << 20
 
 // ReadRecords reads records from the storage engine and charges them to the response memory pool. If memory is
-// short, it limits the read to [SmallRead] bytes and may block. The next call overwrites the returned records,
-// unless several is set because the response combines several reads; see [Exchange.Keep].
+// short, it limits the read to [SmallRead] bytes and may block.
+//
+// By default, the next call reuses the buffer and overwrites the returned records. To combine multiple reads in
+// one response, pass several=true and call [Exchange.Keep].
 func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Read, several bool) (recs store.Records, err error) {
 	// An event stream that has already sent data is safe to abort, because its client can resume on a new
 	// connection.
@@ -58,8 +60,8 @@ func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Rea
 	}
 	if err == nil {
 		size += x.extraBytes
-		// Adjust the reservation to the actual size. A batch may be larger than estimated, and even larger than
-		// the whole pool.
+		// Adjust the memory reservation to the size actually read, which may exceed the estimate. Cap it at the
+		// pool's size, so that even a larger batch can be served.
 		err = x.responseMemory.grow(ctx, x.keptBytes+min(size, x.responseMemory.pool.size), x.keptBytes == 0)
 	}
 	if err != nil {
@@ -83,11 +85,12 @@ func (x *Exchange) reserveReadMemory(ctx context.Context, st store.Engine, r *st
 	case left > 0 && !pool.Scarce() && x.responseMemory.tryGrow(int64(r.MaxBytes)+overhead):
 		return nil
 	case x.keptBytes >= SmallRead:
-		// Earlier reads have collected enough records for a response, so do not wait for more memory.
+		// Memory is short, but earlier reads have collected enough records. Fail this read instead of waiting,
+		// so that the handler responds with those records.
 		return problem.Overloaded(pool.fullMessage)
 	}
-	// Memory is short, so fall back to a small read. With large reads, slow clients would keep evicting each
-	// other, and none would receive a complete response.
+	// Memory is short, so fall back to a small read. Large reads would keep disconnecting other slow clients to
+	// free memory, and none of them would receive a complete response.
 	r.MaxBytes = min(r.MaxBytes, SmallRead)
 	return x.responseMemory.grow(ctx, int64(r.MaxBytes)+overhead, x.keptBytes == 0)
 }
@@ -129,8 +132,8 @@ func (x *Exchange) NeverIdle() { x.neverIdle = true }
 // until the caller's byte quota allows more.
 func (x *Exchange) NextPage(ctx context.Context) {
 	x.Idle()
-	// Reset the write deadline for each page. A search may find nothing to send for minutes, which must not be
-	// mistaken for a client that has stopped reading.
+	// Clear the write deadline, and restart it for the next page. A filtered read may find nothing to send for
+	// minutes, which must not be mistaken for a client that has stopped reading.
 	x.setWriteDeadline(time.Time{})
 	x.Meter.Pace(ctx)
 	x.extendWriteDeadline()

@@ -29,17 +29,18 @@ func (p *Pipeline) applyShutdownDeadlineToStreams() {
 	}
 }
 
-// applyShutdownDeadline sets the write deadline to the end of the shutdown grace period, if the server is shutting
-// down and the response was marked by EndsAtDrain. Any goroutine may call it.
+// applyShutdownDeadline shortens a streaming response's write deadline to the end of the grace period, if the
+// server is shutting down. It affects only responses marked by [Exchange.EndsAtDrain]. Any goroutine may call
+// it.
 func (x *Exchange) applyShutdownDeadline() {
 	if p := x.pipeline; x.endsAtDrain.Load() && p.config.Draining.Err() != nil {
 		x.setWriteDeadline(p.drainDeadline())
 	}
 }
 
-// HasLastLine marks a streaming response that ends with a warning line if shutdown interrupts it. The
-// connection then buffers and delivers that line even to a client too slow to read it within drainGracePeriod.
-// Call ended after the last [Exchange.Push].
+// HasLastLine declares that a streaming response ends with an error line if shutdown interrupts it. At
+// shutdown, the socket's send buffer is then enlarged, so that even a slow client receives that line. Call the
+// returned function after the last write.
 func (x *Exchange) HasLastLine() (ended func()) {
 	conn, ok := x.underlyingConn().(interface{ DeliverRest() })
 	if !ok {
@@ -48,7 +49,8 @@ func (x *Exchange) HasLastLine() (ended func()) {
 	draining := x.pipeline.config.Draining
 	stop := context.AfterFunc(draining, conn.DeliverRest)
 	return func() {
-		// The response may finish before the AfterFunc callback has run, so call DeliverRest here as well.
+		// If shutdown has begun, tell the connection to deliver its buffered data now, because the asynchronous
+		// shutdown callback may not have run yet.
 		if stop(); draining.Err() != nil {
 			conn.DeliverRest()
 		}
@@ -72,10 +74,9 @@ type resettableTCPConn interface {
 	Close() error
 }
 
-// ResetUnlessComplete lets an HTTP/1.0 client detect that a response without a Content-Length was truncated.
-// HTTP/1.0, which nginx uses by default, ends such a response by closing the connection, and a server crash
-// looks the same. So until end reports a complete response, closing the connection sends a TCP reset. Call end
-// after the last [Exchange.Push].
+// ResetUnlessComplete makes the connection end with a TCP reset if a streaming HTTP/1.0 response is truncated.
+// HTTP/1.0, which nginx uses by default, ends such a response by closing the connection, so a server crash
+// would otherwise look like success. After the last write, call end to say whether the response is complete.
 func (x *Exchange) ResetUnlessComplete() (end func(complete bool)) {
 	tcp, ok := x.underlyingConn().(resettableTCPConn)
 	if !ok || x.request.ProtoAtLeast(1, 1) {
@@ -83,12 +84,12 @@ func (x *Exchange) ResetUnlessComplete() (end func(complete bool)) {
 	}
 	_ = tcp.SetLinger(0) // fails only if the connection is closed
 	return func(complete bool) {
-		// If nothing has been written yet, an error response with a Content-Length follows, which needs no
-		// reset.
+		// Close the connection normally if the response is complete or has not started. In the latter case, an
+		// ordinary error response with a Content-Length follows.
 		if complete || !x.Begun() {
 			_ = tcp.SetLinger(-1) // close normally, because a TCP reset would discard data that the client has not read
 		} else {
-			_ = tcp.Close() // bypass TLS, whose close_notify would make the response look complete
+			_ = tcp.Close() // close the TCP socket directly, because a TLS close_notify would make the response look complete
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 //
 //   - The unverified bodies of a topic count as one caller, which may use a quarter of the body memory, or
 //     enough for one body.
-//   - While clients are uploading, all topics share one [unverifiedBodyBudget]. When it is full, a request of
+//   - While clients are uploading, all topics share one [webhookMemoryBudget]. When it is full, a request of
 //     the topic that uses the most memory is aborted.
 //   - Once bodies have arrived, decompression and verification are scheduled fairly across topics; see
 //     [unverifiedLimiter].
@@ -44,8 +44,8 @@ func newUnverifiedWebhookLimiter(bodyMemory int64) *unverifiedLimiter {
 // stricter, per-topic resource limits. The topic must exist.
 func (x *Exchange) DecodeUnverified(topic string, limit int64, decode func(body []byte) error) error {
 	x.body.limit = min(x.body.limit, limit)
-	// The slash keeps this usage counter separate from that of the topic's verified webhooks, and from any
-	// other principal's.
+	// Charge the memory to a separate counter for this topic's unverified webhooks. Topic names cannot contain
+	// a slash, so the counter's name cannot collide with a real principal's.
 	x.body.memory.chargeToUsageCounter(&x.pipeline.memoryUsageForCaller(access.HookPrefix + "/" + topic).bodies)
 	x.body.memory.unverified = true
 	if conn, ok := x.request.Context().Value(connContextKey{}).(interface{ CarriesHook(topic string) }); ok {
@@ -78,8 +78,8 @@ func (x *Exchange) acquireWebhookDecodePermit(ctx context.Context, compressed bo
 func (x *Exchange) Verified(principal string) (end func()) {
 	x.body.memory.chargeToUsageCounter(&x.pipeline.memoryUsageForCaller(principal).bodies)
 	x.body.memory.unverified, x.body.unverified = false, nil
-	// If the principal is over its share of connections, the webhook proceeds without protection from eviction,
-	// because rejecting it could lose the event.
+	// Try to protect the connection from eviction. If the principal has too many connections, continue
+	// unprotected, because rejecting a webhook could lose its event.
 	if conn, ok := x.request.Context().Value(connContextKey{}).(Connection); ok && conn.Begin(principal, false) {
 		return conn.End
 	}

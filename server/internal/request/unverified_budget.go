@@ -3,8 +3,8 @@ package request
 import "sync"
 
 // webhookMemoryBudget limits the total memory used to receive webhook bodies whose signatures are not verified
-// yet. The largest body is exempt, so that a body of any allowed size can be received. The budget is larger
-// than one topic's share, so flooding a single topic does not affect the others.
+// yet. The largest body does not count, so that a body of any allowed size can be received. The budget exceeds
+// the per-topic limit, so flooding a single topic does not affect the others.
 type webhookMemoryBudget struct {
 	size int64 // capacity of the budget in bytes
 
@@ -15,7 +15,7 @@ type webhookMemoryBudget struct {
 }
 
 // unverifiedWebhookBody tracks the memory of one webhook body whose signature is not verified yet.
-// unverifiedBodyBudget.mu guards the held and evicted fields.
+// webhookMemoryBudget.mu guards the held and evicted fields.
 type unverifiedWebhookBody struct {
 	topic  string
 	serial int64  // registration order; older bodies have lower numbers
@@ -50,10 +50,11 @@ func (u *webhookMemoryBudget) removeLocked(b *unverifiedWebhookBody) {
 	delete(u.bodies, b)
 }
 
-// reserveOrEvict sets b's reservation to n bytes. While the budget is exceeded, it aborts the oldest request of
-// the topic that uses the most memory. It does not wait for those requests to count as slow, because an
-// attacker could replace them sooner than that. It returns false if b's own topic uses the most, or if b was
-// already evicted.
+// reserveOrEvict reserves a total of n bytes for the webhook body b. While the budget is exceeded, it aborts
+// the oldest request of the topic that uses the most memory. It returns false if that topic is b's own, or if b
+// was already evicted.
+//
+// Even recent requests are aborted, because an attacker could evade a slow-client timeout by reconnecting.
 func (u *webhookMemoryBudget) reserveOrEvict(b *unverifiedWebhookBody, n int64) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -88,8 +89,8 @@ func (u *webhookMemoryBudget) largestBody(b *unverifiedWebhookBody) *unverifiedW
 	return b
 }
 
-// chooseEvictionVictim returns the oldest body of the topic that uses the most memory, or nil if that is the
-// requester's own topic. The spared body is neither counted nor chosen. u.mu must be held.
+// chooseEvictionVictim returns the oldest webhook body of the topic that uses the most memory, or nil if that
+// topic is requestingTopic. It ignores the body passed as exempt. u.mu must be held.
 func (u *webhookMemoryBudget) chooseEvictionVictim(requestingTopic string, exempt *unverifiedWebhookBody) *unverifiedWebhookBody {
 	type topicMemoryUsage struct {
 		held   int64
