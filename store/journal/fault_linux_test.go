@@ -63,6 +63,40 @@ func TestNoSpace(t *testing.T) {
 	}
 }
 
+// TestNoSpaceWithoutInvalidation fills the disk during a write, so that the frame cannot be zeroed either. Write
+// must return ErrNoSpace, which promises that nothing was stored, exactly if recovery does not find the frame.
+func TestNoSpaceWithoutInvalidation(t *testing.T) {
+	for name, c := range map[string]struct {
+		lastByte byte
+		replayed uint64
+	}{
+		"data is missing":        {lastByte: 1, replayed: 0},
+		"only zeros are missing": {lastByte: 0, replayed: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			disk := faultfs.New(t)
+			j := open(t, disk.Dir, 0, 0)
+			disk.Inject(
+				faultfs.Fault{Kind: faultfs.Write, Times: 1, Short: 4096},
+				faultfs.Fault{Kind: faultfs.Write, Errno: syscall.ENOSPC},
+			)
+			frame := append(j.Begin(), make([]byte, 8192)...)
+			_, err := j.Write(append(frame, c.lastByte))
+			if err == nil || errors.Is(err, journal.ErrNoSpace) != (c.replayed == 0) {
+				t.Errorf("write: %v", err)
+			}
+			j.Close()
+			if j, err = journal.View(disk.Dir, id); err != nil {
+				t.Fatal(err)
+			}
+			defer j.Close()
+			if last, err := j.Replay(0, func(uint64, []byte) error { return nil }); err != nil || last != c.replayed {
+				t.Errorf("replayed %d groups, want %d: %v", last, c.replayed, err)
+			}
+		})
+	}
+}
+
 // TestFailure: after a failed write or sync, the journal accepts no more writes until it is opened
 // again. It then writes the last frame again.
 func TestFailure(t *testing.T) {
