@@ -1,11 +1,11 @@
-# Alert rules for Prometheus. page: look now. ticket: look today.
-# summary says what is wrong, description what to do. alerts_test.yaml shows when each
-# of them fires; try it with: promtool test rules docs/deploy/alerts_test.yaml
+# Alert rules for Prometheus. The severity "page" needs attention now, and "ticket" within the day.
+# The summary says what is wrong, and the description says what to do. alerts_test.yaml shows when each
+# alert fires. Run it with: promtool test rules docs/deploy/alerts_test.yaml
 groups:
   - name: oncelog
     rules:
       - alert: OncelogGone
-        # One that was there in the last week and does not answer, or none at all.
+        # Fires if a server that was seen in the last week stops responding, or if no server reports metrics.
         expr: >-
           up == 0 and on (job, instance) max_over_time(oncelog_build_info[1w])
           or on () absent(oncelog_build_info)
@@ -13,21 +13,21 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ or $labels.instance \"all servers\" }}: Prometheus gets no metrics."
-          description: Check that the server runs and that Prometheus may read /metrics. With access control on, it needs a token with the scope consume. Clients keep their records and send them when the server is back.
+          description: Check that the server is running and that Prometheus can read /metrics. With access control on, it needs a token with the consume scope. Clients keep their records and send them when the server is back.
 
       - alert: OncelogStorageFailed
         expr: oncelog_unready{code="storage-failed"} == 1
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }}: a write to disk failed. The server refuses appends until it is restarted."
-          description: Look at the log and at the disk, then restart the server. Nothing that was acknowledged is lost meanwhile. After the restart, run oncelog verify.
+          description: Check the log and the disk, then restart the server. No acknowledged records are lost. After the restart, run oncelog verify.
 
       - alert: OncelogStorageFull
         expr: oncelog_unready{code="storage-full"} == 1
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }}: the disk is full. The server refuses appends; reading works."
-          description: Trim or delete topics, or free space on the disk. Appends then work again by themselves. A standby does not take over from a full writer; docs/recovery.md shows how to hand over.
+          summary: "{{ $labels.instance }}: the disk is full. The server refuses appends, but reads still work."
+          description: Trim or delete topics, or free space on the disk. Appends then resume automatically. A standby does not take over from a writer whose disk is full; docs/recovery.md shows how to hand over.
 
       - alert: OncelogNotReady
         # A standby is never ready, and outages of the bucket and of Kafka have alerts of their own.
@@ -38,8 +38,8 @@ groups:
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }}: it has been starting or stopping for five minutes."
-          description: "Do not kill it: then it has to begin again. /readyz says whether it is starting or stopping. After a crash, or on a slow disk, a start takes longer; the log shows its progress. A gateway does not finish its start until it reaches Kafka."
+          summary: "{{ $labels.instance }}: the server has been starting or stopping for five minutes."
+          description: "Do not kill the server, or it will have to start over. /readyz says whether it is starting or stopping. After a crash, or on a slow disk, startup takes longer; the log shows its progress. A gateway does not finish starting until it reaches Kafka."
 
       - alert: OncelogKafkaUnreachable
         # Only a gateway has oncelog_cluster_info.
@@ -47,15 +47,15 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }}: it cannot use its Kafka cluster, so it refuses appends and reads."
-          description: /readyz and the log have the cause. Check the brokers, the network and the login. The gateway resumes by itself; a restart does not help.
+          summary: "{{ $labels.instance }}: the gateway cannot use its Kafka cluster, so it refuses appends and reads."
+          description: /readyz and the log show the cause. Check the brokers, the network and the credentials. The gateway resumes automatically; a restart does not help.
 
       - alert: OncelogRestarts
         expr: changes(process_start_time_seconds[15m]) > 2 and on (instance) oncelog_build_info
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }}: it started more than twice in 15 minutes."
-          description: The last log lines before each start say why it ended. If there are none, the system killed it, most often because memory ran out.
+          summary: "{{ $labels.instance }}: the server started more than twice in 15 minutes."
+          description: The last log lines before each start say why the server exited. If there are none, the system killed it, most often because memory ran out.
 
       - alert: OncelogOutOfService
         expr: oncelog_partitions_out_of_service > 0
@@ -68,26 +68,26 @@ groups:
         expr: increase(oncelog_gaps_lasting_total[15m]) > 0
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }}: a producer left a gap: records are missing."
-          description: The log line "a producer has left a gap" names the producer, the partition and the sequences that are missing. Its program must send them. If it no longer has them, they are lost, and it can go on with a higher epoch.
+          summary: "{{ $labels.instance }}: a producer left a gap in its sequence numbers, so records are missing."
+          description: The log line "a producer has left a gap" names the producer, the partition and the sequences that are missing. The producer must send those records. If it no longer has them, they are lost, and it can continue with a higher epoch.
 
       - alert: OncelogSequenceReused
         expr: increase(oncelog_batches_reused_total[15m]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: a producer used a sequence again for another record, which was not stored."
-          description: Two programs share a producer id, or one started to count from 0 again without a new epoch. The status page names the producer.
+          summary: "{{ $labels.instance }}: a producer reused a sequence number for a different record, which was not stored."
+          description: Two programs share a producer id, or one restarted its sequence at 0 without a new epoch. The status page names the producer.
 
       - alert: OncelogAppendsRefused
-        # Without the codes that pass by themselves or have alerts of their own. Strangers are not in this metric.
-        # The finding ends when the refused appends have been sent again, as wget does after every Basic challenge.
+        # Excludes codes that are transient or have their own alerts. The metric does not count requests from scanners.
+        # The finding is resolved when the refused appends are retried successfully, as wget does after every Basic challenge.
         expr: >-
           increase(oncelog_appends_refused_total{code!~"rate-limited|overloaded|not-ready|draining|storage-full|storage-failed"}[15m]) > 0
           and on (instance, code) oncelog_findings_open > 0
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: appends were refused with {{ $labels.code }}."
-          description: The status page names the topic and says what to do. A webhook sender or log shipper may not try again, so send its events again once the cause is gone.
+          description: The status page names the topic and says what to do. A webhook sender or log shipper might not retry, so resend its events after you fix the cause.
 
       - alert: OncelogAppendByGET
         expr: oncelog_findings_open{code="append-by-get"} > 0
@@ -97,21 +97,21 @@ groups:
           description: The status page names the topic. Configure the sender to use POST.
 
       - alert: OncelogWebhooksRefused
-        # Scanners are not in this metric. A server that is not ready has alerts of its own.
+        # The metric does not count requests from scanners. A server that is not ready has alerts of its own.
         expr: >-
           increase(oncelog_hooks_refused_total[15m]) > 0
           unless on (instance) (oncelog_unready == 1 or oncelog_findings_open{code="secret-key"} > 0)
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: signed webhooks were refused."
-          description: The status page names the topic, and oncelog source show lists the reasons. Fix the cause, then have the sender resend the events. GitHub never does so by itself.
+          description: The status page names the topic, and oncelog source show lists the reasons. Fix the cause, then have the sender resend the events. GitHub never resends them automatically.
 
       - alert: OncelogSourceLocked
         expr: oncelog_findings_open{code="secret-key"} > 0
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }}: its secret key does not open some sources or pushes. They refuse webhooks and wait, on a standby after its takeover."
-          description: The status page names them. Restart it with the right --secret-key-file or secret.key, or set the sources and pushes again.
+          summary: "{{ $labels.instance }}: the server's secret key cannot decrypt some sources or pushes. Those sources refuse webhooks, and those pushes send nothing. A standby is affected once it takes over."
+          description: The status page names them. Restart the server with the right --secret-key-file or secret.key, or set the sources and pushes again.
 
       - alert: OncelogEventIDsReused
         expr: oncelog_findings_open{code="hook-id-reused"} > 0
@@ -138,34 +138,34 @@ groups:
         expr: oncelog_findings_open{code="hook-outage"} > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: webhooks may have been turned away while no server was ready."
-          description: The status page names the topics and the period. Have their senders redeliver it; GitHub allows that for three days.
+          summary: "{{ $labels.instance }}: webhooks may have been missed while no server was ready."
+          description: The status page names the topics and the period. Have the senders redeliver the events from that period; GitHub allows that for three days.
 
       - alert: OncelogPushBlocked
-        # A failure now and then is normal, and makes no finding.
+        # An occasional failure is normal, and does not raise a finding.
         expr: oncelog_findings_open{code="push-blocked"} > 0
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: a push has been failing for 15 minutes, and later records wait."
-          description: The status page names the push and the cause, and says what to do. oncelog push show lists the target's answers. Retention does not wait for a push.
+          summary: "{{ $labels.instance }}: a push has been failing for 15 minutes, and later records are waiting."
+          description: The status page names the push and the cause, and says what to do. oncelog push show lists the target's responses. Retention can delete records that the push has not delivered yet.
 
       - alert: OncelogDeadLetters
         expr: oncelog_dead_letters_open > 0
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: the consumer {{ $labels.consumer }} of {{ $labels.topic }} has {{ $value }} open dead letters."
-          description: oncelog dead-letters list shows them, with the handler's answers. Fix the handler and run oncelog push resend --all, or dismiss them.
+          description: oncelog dead-letters list shows them, with the handler's responses. Fix the handler and run oncelog push resend --all, or dismiss them.
 
       - alert: OncelogConsumerStuck
         expr: oncelog_findings_open{code="consumer-stuck"} > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: the workers of a consumer take a partition, but get no further in it."
+          summary: "{{ $labels.instance }}: a consumer's workers claim a partition, but make no progress in it."
           description: The status page names the consumer and the record. Fix the handler, or give its workers a dead-letter topic.
 
       - alert: OncelogConsumerBehind
-        # resets counts how often it fell. If it never does, nobody commits, perhaps in a topic with few records.
+        # resets counts how often the lag fell. It detects a consumer that never commits, even if the topic gets no new records.
         expr: >-
           min_over_time(oncelog_consumer_lag_records[15m]) > 0
           and (delta(oncelog_consumer_lag_records[15m]) > 0 or resets(oncelog_consumer_lag_records[15m]) == 0)
@@ -173,11 +173,11 @@ groups:
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: the consumer {{ $labels.consumer }} of {{ $labels.topic }} does not keep up: at least {{ $value }} records wait for it."
-          description: The overview of the status page says whether its workers are gone. If they are at work, raise their concurrency or start more of them. If the consumer is no longer needed, delete it (oncelog consumers delete).
+          summary: "{{ $labels.instance }}: the consumer {{ $labels.consumer }} of {{ $labels.topic }} is not keeping up: at least {{ $value }} records are waiting."
+          description: The overview of the status page says whether its workers have stopped. If they are running, raise their concurrency or start more of them. If the consumer is no longer needed, delete it (oncelog consumers delete).
 
       - alert: OncelogRecordsWaiting
-        # Unlike the lag, the age also tells of a consumer that catches up too slowly.
+        # Unlike the lag, the age of the oldest record also reveals a consumer that catches up too slowly.
         expr: oncelog_consumer_oldest_waiting_seconds > 1800 unless on (instance, topic, consumer) oncelog_consumer_scheduled
         for: 5m
         labels: {severity: ticket}
@@ -193,19 +193,19 @@ groups:
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }}: delivery of {{ $labels.topic }} to {{ $labels.consumer }} stands still. Its oldest record has waited {{ $value | humanizeDuration }}."
-          description: oncelog findings and the status page say why, such as a target that is down, a paused push or workers that are gone. Retention does not wait for a consumer.
+          summary: "{{ $labels.instance }}: delivery of {{ $labels.topic }} to {{ $labels.consumer }} has stalled. Its oldest record has waited {{ $value | humanizeDuration }}."
+          description: oncelog findings and the status page say why, such as a target that is down, a paused push or stopped workers. Retention can delete records that the consumer has not processed yet.
 
       - alert: OncelogTrouble
         expr: max_over_time(oncelog_findings{level="trouble"}[1m]) > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: the status page says that the server is in trouble."
-          description: Open the page. It says what is wrong and what to do.
+          summary: "{{ $labels.instance }}: the status page reports a serious problem with the server."
+          description: Open the status page. It says what is wrong and what to do.
 
       - alert: OncelogServerErrors
-        # /findings?check=true answers 503 for any finding, even a single dead letter.
+        # /findings?check=true returns 503 for any finding, even a single dead letter.
         expr: >-
           sum by (instance) (rate(oncelog_http_requests_total{code=~"5..",route!="/findings"}[5m]))
           > 0.01 * sum by (instance) (rate(oncelog_http_requests_total[5m]))
@@ -214,7 +214,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }}: more than 1 % of the requests fail because of the server."
-          description: Each failure has a log line with its problem.code. overloaded means that the disk cannot keep up, commit-timeout that it hangs. Please report internal as a bug. storage-full and storage-failed have alerts of their own.
+          description: Each failure has a log line with its problem.code. overloaded means that the disk cannot keep up, and commit-timeout means that it hangs. Please report the code internal as a bug. storage-full and storage-failed have alerts of their own.
 
       - alert: OncelogCommitsSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(oncelog_commit_duration_seconds_bucket[5m]))) > 1
@@ -225,7 +225,7 @@ groups:
           description: Every append waits for the disk. Find out what else writes to it, and whether it is failing.
 
       - alert: OncelogDiskLow
-        # What is free in the file counts, unless it has been given back to the disk.
+        # Free space inside the store's file counts too, unless it was already returned to the file system.
         expr: >-
           oncelog_disk_free_bytes >= 0 and oncelog_disk_free_bytes
           + clamp_min(oncelog_store_free_bytes - (oncelog_store_size_bytes - oncelog_store_allocated_bytes), 0) < 1073741824
@@ -240,8 +240,8 @@ groups:
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: if it goes on like the last six hours, the disk is full within a day."
-          description: Find out which topics grow (oncelog topic list) and limit their retention, or use a larger disk.
+          summary: "{{ $labels.instance }}: at the growth rate of the last six hours, the disk will be full within a day."
+          description: Find out which topics are growing (oncelog topic list) and limit their retention, or use a larger disk.
 
       - alert: OncelogFilesLow
         expr: process_open_fds > 0.8 * process_max_fds and on (instance) oncelog_build_info
@@ -249,7 +249,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: {{ $value }} files and connections are open, more than 80 % of the limit."
-          description: Raise LimitNOFILE in the service, or find out who opens so many connections. At the limit, new connections fail.
+          description: Raise LimitNOFILE in the service, or find out which client opens so many connections. At the limit, new connections fail.
 
       - alert: OncelogNearMaxProducers
         expr: >-
@@ -257,15 +257,15 @@ groups:
           or (oncelog_producers > 0.9 * oncelog_producers_max and oncelog_producers_max > 0)
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: it nearly remembers as many producers as it may. At the limit it forgets those that have been idle for longest."
-          description: Raise maxProducers of the topic or --max-producers, or find out who takes a new producer id for each request.
+          summary: "{{ $labels.instance }}: the number of producers is close to the limit. At the limit, the server evicts those that have been idle the longest."
+          description: Raise the topic's maxProducers or --max-producers, or find out which client allocates a new producer id for each request.
 
       - alert: OncelogProducersEvicted
         expr: increase(oncelog_producers_evicted_total[15m]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: it forgets producers early, to make room for others."
-          description: If a forgotten producer comes back, it gets producer-expired, learns what is stored, and goes on with a higher epoch. Raise maxProducers of the topic or --max-producers, or find out who takes a new producer id for each request.
+          summary: "{{ $labels.instance }}: the server is evicting producers before they expire, because it has reached a producer limit."
+          description: If an evicted producer comes back, it gets producer-expired, learns what is stored, and continues with a higher epoch. Raise the topic's maxProducers or --max-producers, or find out which client allocates a new producer id for each request.
 
       - alert: OncelogProducersCutOff
         expr: increase(oncelog_producers_cut_off_total[1h]) > 0
@@ -279,50 +279,50 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: the space of deleted records cannot be used again, because a read does not end."
-          description: Check whether a backup is stuck. If there is none, this is a bug; please report it. A restart helps.
+          summary: "{{ $labels.instance }}: the space of deleted records cannot be reused, because a read transaction is staying open."
+          description: Check whether a backup is stuck. If no backup is running, this is a bug; please report it. A restart helps.
 
       - alert: OncelogCertificateExpires
         expr: oncelog_tls_certificate_not_after_timestamp_seconds - time() < 14 * 86400
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: the certificate expires in {{ $value | humanizeDuration }}."
-          description: Replace the certificate and key files. The server reads them by itself, or at once on SIGHUP.
+          description: Replace the certificate and key files. The server reloads them automatically, or immediately on SIGHUP.
 
       - alert: OncelogBackupOld
-        # Only a server without a bucket or a cluster has this metric. It is 0 after a restart, so this looks
-        # back. A new server gets two days, too.
+        # Only a server without a bucket or a cluster has this metric. It is 0 after a restart, so the rule uses
+        # its maximum over two days. The alert does not fire during a new server's first two days.
         expr: >-
           time() - max_over_time(oncelog_last_backup_timestamp_seconds[2d]) > 2 * 86400
           and oncelog_last_backup_timestamp_seconds
           and max_over_time(oncelog_last_backup_timestamp_seconds[1w] offset 2d)
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: its records are on one disk, and nobody has taken a backup for two days."
-          description: Run oncelog backup each day and keep the file on another machine, or give the server a second copy with --bucket.
+          summary: "{{ $labels.instance }}: the records are on a single disk, and no backup has been taken for two days."
+          description: Run oncelog backup each day and keep the file on another machine, or replicate the data with --bucket.
 
       - alert: OncelogBucketOutage
         expr: oncelog_bucket_outage == 1
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }}: it cannot use its bucket. A writer refuses appends and reads, and a standby cannot take over."
-          description: The status page and the log have the cause. Check the network, the credentials and the provider. The server resumes by itself, and nothing that was acknowledged is lost.
+          summary: "{{ $labels.instance }}: the server cannot use its bucket. A writer refuses appends and reads, and a standby cannot take over."
+          description: The status page and the log show the cause. Check the network, the credentials and the provider. The server resumes automatically, and no acknowledged records are lost.
 
       - alert: OncelogNoWriter
         expr: max by (bucket) (oncelog_bucket_role{role="writer"}) == 0
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.bucket }}: no server writes to it, so nobody takes appends."
-          description: Look at the status pages of its servers. One that is starting may still be restoring the store. A standby with --take-over-after never waits for you; restart it with 0s.
+          summary: "{{ $labels.bucket }}: this bucket has no writer, so no server accepts appends."
+          description: Check the status pages of the bucket's servers. A server that is starting may still be restoring the store. A standby with --take-over-after=never does not take over automatically; restart it with --take-over-after=0s.
 
       - alert: OncelogBucketSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(oncelog_bucket_wait_duration_seconds_bucket[5m]))) > 2
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: answers wait up to {{ $value | humanizeDuration }} for the bucket."
+          summary: "{{ $labels.instance }}: responses wait up to {{ $value | humanizeDuration }} for the bucket."
           description: Every append waits for a write to the bucket, and after five seconds it fails. Check --bucket-every, the bandwidth, and whether the bucket is in the same region.
 
       - alert: OncelogStandbyFull
@@ -330,7 +330,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: this standby has no room for records. If it takes over, it refuses every append."
+          summary: "{{ $labels.instance }}: this standby has no space left for records. If it takes over, it will refuse every append."
           description: Free space on its disk, or trim topics on the writer.
 
       - alert: OncelogBaseFailed
@@ -338,12 +338,12 @@ groups:
         for: 2h
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: it cannot upload a base, or cannot clean up its bucket."
-          description: The status page has the cause. Nothing is lost, but the bucket grows and a restore takes longer. A base needs as much free disk space as a backup, and the clean-up needs the right to delete.
+          summary: "{{ $labels.instance }}: the server cannot upload a base (a full copy of the store), or cannot delete old objects from its bucket."
+          description: The status page shows the cause. Nothing is lost, but the bucket grows and a restore takes longer. A base needs as much free disk space as a backup, and the clean-up needs permission to delete objects.
 
       - alert: OncelogBucketLocked
         expr: oncelog_findings_open{code="bucket-locked"} > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: a retention policy or a hold keeps its bucket from deleting."
-          description: Nothing is lost, but the bucket grows, and erased records cannot leave it. The status page has the cause. Remove the policy or the hold, or move the store to another bucket.
+          summary: "{{ $labels.instance }}: a retention policy or a hold prevents the server from deleting objects in its bucket."
+          description: Nothing is lost, but the bucket grows, and erased records cannot be removed from it. The status page shows the cause. Remove the policy or the hold, or move the store to another bucket.

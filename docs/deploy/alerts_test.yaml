@@ -1,4 +1,4 @@
-# When each alert fires, and that none does on a healthy server.
+# These tests show when each alert fires, and that none fires on a healthy server. Run them with:
 #   promtool test rules docs/deploy/alerts_test.yaml
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
@@ -57,7 +57,7 @@ tests:
       - {eval_time: 1m, expr: &firing 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
       - {eval_time: 2m, expr: *firing, exp_samples: [{labels: '{alertname="OncelogGone"}', value: 1}]}
 
-  - name: one of two servers is gone, and another program that is gone is none of ours
+  - name: one of two servers is down, and an unrelated program that is down is ignored
     interval: 1m
     input_series:
       - {series: 'up{job="oncelog",instance="a"}', values: '1 1 0x20'}
@@ -84,7 +84,7 @@ tests:
         exp_samples: [{labels: '{alertname="OncelogAppendsRefused", code="unauthenticated"}', value: 1}]
       - {eval_time: 20m, expr: *firing, exp_samples: []}
 
-  - name: it takes no appends
+  - name: the server refuses appends
     interval: 1m
     input_series:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x20'}
@@ -123,7 +123,7 @@ tests:
           - {labels: '{alertname="OncelogNotReady", instance="c"}', value: 1}
       - {eval_time: 13m, expr: *firing, exp_samples: []}
 
-  - name: it does not stay up, and another process that does not either is none of ours
+  - name: the server keeps restarting, and an unrelated process that restarts is ignored
     interval: 1m
     input_series:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x20'}
@@ -138,7 +138,7 @@ tests:
         expr: *firing
         exp_samples: [{labels: '{alertname="OncelogRestarts"}', value: 1}, {labels: '{alertname="OncelogFilesLow"}', value: 1}]
 
-  - name: something is wrong with what is sent or stored
+  - name: producers send bad sequences, or stored data is damaged
     interval: 1m
     input_series:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x20'}
@@ -156,7 +156,7 @@ tests:
           - {labels: '{alertname="OncelogSequenceReused"}', value: 1}
           - {labels: '{alertname="OncelogTrouble"}', value: 1}
 
-  - name: it fails or is slow
+  - name: the server fails or is slow
     interval: 1m
     input_series:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x20'}
@@ -175,7 +175,7 @@ tests:
         expr: *firing
         exp_samples: [{labels: '{alertname="OncelogServerErrors"}', value: 1}, {labels: '{alertname="OncelogCommitsSlow"}', value: 1}]
 
-  - name: the disk is low, unless the file has room or nobody knows
+  - name: disk space is low, unless the store's file has free space or the disk's free space is unknown
     interval: 1m
     input_series:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x20'}
@@ -259,7 +259,7 @@ tests:
           - {labels: '{alertname="OncelogRecordsWaiting", consumer="slow"}', value: 1}
       - {eval_time: 55m, expr: *firing, exp_samples: []}
 
-  - name: delivery stands still for two consumers, while one is slow, one works through an import, and one is scheduled
+  - name: delivery has stalled for two consumers, while one is slow, one works through an import, and one is scheduled
     interval: 1m
     input_series:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x60'}
@@ -398,7 +398,7 @@ tests:
       - {eval_time: 2m, expr: *firing, exp_samples: []}
       - {eval_time: 30m, expr: 'ALERTS', exp_samples: []}
 
-  - name: one bucket is out, one has no writer, and one is slow and gets no base
+  - name: one bucket is unreachable, one has no writer, and one is slow and gets no base
     interval: 1m
     input_series:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x130'}
