@@ -127,7 +127,7 @@ func (s *Service) reportTrimmedBeforeDelivery(name push.Name, records int64) (fi
 			}
 			return fmt.Sprintf("%s deleted from %s before %s had sent them.", pluralize(times, "record was", "records were"), topicNameOrPlaceholder(topic), who)
 		},
-		Advice: "The target will never get them. Retention does not wait for a push, so make it longer than the target can be away.",
+		Advice: "The target will never get them. Retention also deletes undelivered records, so set it longer than the target's longest outage.",
 	})
 }
 

@@ -40,11 +40,11 @@ func NewMetrics() *Metrics {
 	m := &Metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "oncelog_hook_requests_total",
-			Help: "Requests at /hooks/, by outcome: stored, duplicate, handshake, or the code of the problem.",
+			Help: "Requests at /hooks/, by outcome: stored, duplicate, handshake, or a problem code.",
 		}, []string{"outcome"}),
 		attempts: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "oncelog_push_attempts_total",
-			Help: "Requests of pushes, by outcome: delivered, failed, or dead-letter for the last failure of a record that is given up.",
+			Help: "Delivery attempts of pushes, by outcome: delivered, failed, or dead-letter for the failure that makes a record a dead letter.",
 		}, []string{"outcome"}),
 	}
 	// Create the common series at 0 up front. A Prometheus alert on increase() misses the first increment of a

@@ -48,8 +48,8 @@ test("conditions and times", () => {
 
 test("mistakes are named", () => {
   for (const [text, mistake] of [
-    ["key!=a", /cannot compare/], ["body:/amount < 9", /cannot compare/], ["body:/amount<9", /cannot compare/], ["from>=12:30", /cannot compare/],
-    ["from=yesterday", /give a time/], ["from=17", /page of a partition/], ["from=12:30 from=12:31", /only once/],
+    ["key!=a", /not supported/], ["body:/amount < 9", /not supported/], ["body:/amount<9", /not supported/], ["from>=12:30", /not supported/],
+    ["from=yesterday", /enter a time/], ["from=17", /partition's page/], ["from=12:30 from=12:31", /only once/],
   ]) {
     assert.match(parseSearch(text, true).mistake, mistake, text);
   }

@@ -5,21 +5,21 @@ import { outlook, summary } from "../static/status/delivery.js";
 const says = (consumer, findings = []) => Object.values(outlook({ state: "active", lag: 4200, ...consumer }, findings)).join(": ");
 
 test("the outlook follows the lag", () => {
-  assert.equal(says({ lagPerSecond: 12 }), "falling behind: The lag grows by 12 a second.");
-  assert.equal(says({ lagPerSecond: 0.1 }), "falling behind: The lag grows by 6 a minute.");
+  assert.equal(says({ lagPerSecond: 12 }), "falling behind: The lag is growing by 12 per second.");
+  assert.equal(says({ lagPerSecond: 0.1 }), "falling behind: The lag is growing by 6 per minute.");
   assert.match(says({ lagPerSecond: 0 }), /^not catching up/);
   assert.match(says({}), /Measuring/);
 });
 
 test("only the server gives an estimate", () => {
   assert.equal(says({ lagPerSecond: -5, doneInMs: 840_000 }), "catching up: Done in about 14 min.");
-  assert.equal(says({ lagPerSecond: -12 }), "at work: The lag falls by 12 a second, but the longest wait does not.");
+  assert.equal(says({ lagPerSecond: -12 }), "running: The lag is falling by 12 per second, but the longest wait is not.");
 });
 
 test("the outlook names what holds a consumer up", () => {
   const falling = { push: true, lagPerSecond: -5, doneInMs: 840_000 };
-  assert.equal(says(falling, [{ code: "push-blocked" }]), "blocked: A record does not get through.");
-  assert.equal(says(falling, [{ code: "push-blocked", cause: "target-fails" }]), "target fails: No record gets through.");
+  assert.equal(says(falling, [{ code: "push-blocked" }]), "blocked: One record is holding up later ones.");
+  assert.equal(says(falling, [{ code: "push-blocked", cause: "target-fails" }]), "target failing: No records are being delivered.");
   assert.equal(says(falling, [{ code: "push-behind", cause: "key-busy" }]), "busy key: Done in about 14 min.");
   assert.match(says({ ...falling, state: "paused" }), /^paused/);
   assert.match(says({ state: "unattended" }), /^no worker/);
@@ -28,6 +28,6 @@ test("the outlook names what holds a consumer up", () => {
 
 test("a server that could not look never says that all is delivered", () => {
   assert.equal(summary({ consumers: 3, behind: 0, complete: true }), "All 3 consumers are up to date.");
-  assert.equal(summary({ consumers: 3, behind: 0, complete: false }), "The server could not look at all consumers.");
+  assert.equal(summary({ consumers: 3, behind: 0, complete: false }), "The server could not check all consumers.");
   assert.match(summary({ consumers: 3, behind: 2, complete: false }), /^2 of 3 consumers are behind\. The server could not/);
 });

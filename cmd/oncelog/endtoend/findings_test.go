@@ -145,11 +145,11 @@ func TestPageShowsAnOutageBesideADeadLetterAndThenAPause(t *testing.T) {
 
 	status.Store(http.StatusBadGateway)
 	arrive(50)
-	p.untilText("#sentence", "A push's target accepts nothing.")
+	p.untilText("#sentence", "A push's target is not accepting any records.")
 	p.looksRight("outage-and-letter")
 
 	g.runWithURL(t, "push pause -- payments -shop")
-	p.untilText("#sentence", "Records wait for a paused push.")
+	p.untilText("#sentence", "Records are waiting for a paused push.")
 	p.untilText(".urgent .inline-command:has(button)", "oncelog push resume -- payments -shop")
 	p.looksRight("left-paused")
 

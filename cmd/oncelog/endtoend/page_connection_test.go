@@ -52,16 +52,16 @@ func TestPageNoticesAFrozenServer(t *testing.T) {
 	g.newSender("orders", 0).stored(0, 0, paid)
 	p := openPage(t, g)
 	p.reloadWith(fastTimers)
-	p.until(`document.body.innerText.includes("Nothing now.")`)
+	p.until(`document.body.innerText.includes("No recent events.")`)
 
 	g.freeze()
 	defer g.thaw()
-	p.untilText("#sentence", "The server does not answer.")
-	p.untilText("#live", "no answer")
-	p.until(`document.title === "✕ oncelog" && !document.body.innerText.includes("Nothing now.")`)
+	p.untilText("#sentence", "The server is not responding.")
+	p.untilText("#live", "no response")
+	p.until(`document.title === "✕ oncelog" && !document.body.innerText.includes("No recent events.")`)
 	p.picture("frozen")
 	p.visit("#/topics", "Topics – oncelog")
-	p.untilText("main .lost", "The server does not answer.")
+	p.untilText("main .lost", "The server is not responding.")
 
 	g.thaw()
 	p.untilText("#live", "live")
@@ -139,14 +139,14 @@ func TestPageShowsNothingBeforeTheFirstResponse(t *testing.T) {
 	p := openPage(t, &serverProcess{url: front.URL})
 	p.refusals.Store(true)
 
-	p.untilText("#sentence", "The server does not answer.")
+	p.untilText("#sentence", "The server is not responding.")
 	p.picture("unreachable")
 	if got := eval[string](p, `document.querySelector("main").innerText.trim()`); got != "Overview" {
 		t.Errorf("without any data, the page shows %q", got)
 	}
 	for _, hash := range []string{"topics", "topics/t", "topics/t/0", "producers", "producers/0", "consumers", "consumers/t/c", "story/t/0/0"} {
 		eval[chromedp.Void](p, `document.querySelector("main").replaceChildren(); location.hash = "#/`+hash+`"`)
-		p.untilText("main .lost", "The server does not answer.")
+		p.untilText("main .lost", "The server is not responding.")
 		if eval[bool](p, `[...document.querySelectorAll("main button")].some((b) => b.checkVisibility() && b.textContent === "")`) {
 			t.Errorf("%s shows an empty button", hash)
 		}

@@ -42,7 +42,7 @@ func TestPageNamesTheRecordsOfLettersAndAttempts(t *testing.T) {
 	}
 	p.until(`!document.querySelector("main").textContent.includes("anna")`)
 	p.click(letters + ` a[href="#/story/payments/0/1"]`)
-	p.untilText(".story-head", "It has been erased since.")
+	p.untilText(".story-head", "It has since been erased.")
 	if text := p.text("main"); strings.Contains(text, "anna") {
 		t.Errorf("the story of the erased record says %q", text)
 	}

@@ -111,13 +111,13 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 		says        []string
 		omits       string
 	}{
-		{"down", down.URL, 16, 200, nil, "A push's target accepts nothing.", []string{"accepted nothing since", "No record gets through"}, "cus_|same key|seek"},
-		{"broken", answeringTarget(t, 0, always(500)), 16, 200, nil, "A push's target accepts nothing.", []string{"500 Internal"}, "cus_|same key|seek"},
-		{"limited", answeringTarget(t, 20*time.Millisecond, limited), 16, 4000, nil, "overloaded or limits the rate.", []string{"it accepts about", "push update limited shop --rate"}, "cus_|seek"},
-		{"refunds", answeringTarget(t, 0, notFoundForCus7), 16, 200, nil, "A push fails for some keys.", []string{`"cus_7" (4 waiting)`, "leaves no copy", "keys fail"}, "Done in"},
-		{"imports", customersTarget(t, 200*time.Millisecond), 16, 2000, func(int) int { return 3 }, "A busy key holds a push up.", []string{`"cus_3"`, "will not help"}, "push update"},
-		{"crowded", answeringTarget(t, 0, notFoundForCus7), 16, 22_000, func(i int) int { return 7 + i%2*(1+i%50) }, "A push's window is full.", []string{`"cus_7"`, "all later records"}, "only later"},
-		{"payments", customersTarget(t, 200*time.Millisecond), 1, 2000, nil, "A push is behind.", []string{"push update payments shop --concurrency 16", "The lag falls"}, "Done in"},
+		{"down", down.URL, 16, 200, nil, "A push's target is not accepting any records.", []string{"accepted nothing since", "No records are being delivered"}, "cus_|same key|seek"},
+		{"broken", answeringTarget(t, 0, always(500)), 16, 200, nil, "A push's target is not accepting any records.", []string{"500 Internal"}, "cus_|same key|seek"},
+		{"limited", answeringTarget(t, 20*time.Millisecond, limited), 16, 4000, nil, "overloaded or rate limiting.", []string{"it accepts about", "push update limited shop --rate"}, "cus_|seek"},
+		{"refunds", answeringTarget(t, 0, notFoundForCus7), 16, 200, nil, "A push is failing for some keys.", []string{`"cus_7" (4 waiting)`, "leaves no copy", "keys failing"}, "Done in"},
+		{"imports", customersTarget(t, 200*time.Millisecond), 16, 2000, func(int) int { return 3 }, "A busy key is slowing down a push.", []string{`"cus_3"`, "will not help"}, "push update"},
+		{"crowded", answeringTarget(t, 0, notFoundForCus7), 16, 22_000, func(i int) int { return 7 + i%2*(1+i%50) }, "A push has too many pending records.", []string{`"cus_7"`, "all later records"}, "only later"},
+		{"payments", customersTarget(t, 200*time.Millisecond), 1, 2000, nil, "A push is behind.", []string{"push update payments shop --concurrency 16", "The lag is falling"}, "Done in"},
 	} {
 		g.createTopic(c.topic, 1, openapi.TopicConfig{})
 		g.putPush(c.topic, "shop", openapi.PushRequest{URL: c.url, Concurrency: &c.concurrency, MaxDelayMs: new(int64(1000))})
@@ -138,9 +138,9 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 		p.looksRight("delivery-" + c.topic)
 		if c.topic == "refunds" {
 			p.click(deliveryRow("refunds", "shop") + " th a")
-			p.untilText("#push-obstacles", `Offset 7 of partition 0 fails. Its key is "cus_7".`)
+			p.untilText("#push-obstacles", `Offset 7 of partition 0 is failing. Its key is "cus_7".`)
 			p.untilText("#push-obstacles", "(404)")
-			p.until(`[...document.querySelectorAll("#push-load dd:not([data-fact='Under way'])")].map((e) => e.textContent).join() === "16,16,1,189"`)
+			p.until(`[...document.querySelectorAll("#push-load dd:not([data-fact='In flight'])")].map((e) => e.textContent).join() === "16,16,1,189"`)
 			p.looksRight("delivery-failing-push")
 			p.visit("#/", "oncelog")
 		}
@@ -150,7 +150,7 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 	}
 	g.oncelog("push", "pause", "payments", "shop")
 	p.untilText(deliveryRow("payments", "shop"), "paused")
-	p.untilText("#sentence", "Records wait for a paused push.")
+	p.untilText("#sentence", "Records are waiting for a paused push.")
 	g.oncelog("consumers", "update", "payments", "shop", "--scheduled")
 	p.untilText(`[data-level="ok"] #sentence`, "Nothing lost")
 }
@@ -170,8 +170,8 @@ func TestPageOverviewTellsHowWorkersDo(t *testing.T) {
 	p.visit("#/consumers", "Consumers – oncelog")
 	p.says("1 idle worker")
 	p.visit("#/consumers/refunds/accounts", "accounts – oncelog")
-	p.says("This server has made no attempt")
-	if text := eval[string](p, `document.querySelector("main").innerText`); strings.Contains(text, "Last attempts") {
+	p.says("This server has made no delivery attempts")
+	if text := eval[string](p, `document.querySelector("main").innerText`); strings.Contains(text, "Recent attempts") {
 		t.Errorf("a heading without attempts:\n%s", text)
 	}
 	p.visit("#/", "oncelog")
@@ -180,16 +180,16 @@ func TestPageOverviewTellsHowWorkersDo(t *testing.T) {
 	g.appendEvents("orders", 300)
 	p.untilText("#sentence", "A consumer has no worker.")
 	p.untilText(".urgent summary", "300 records wait")
-	p.untilText(deliveryRow("orders", "ledger"), "None has asked since")
+	p.untilText(deliveryRow("orders", "ledger"), "No worker has polled since")
 	p.looksRight("delivery-dead")
 	p.click(".urgent .links > button")
 	p.untilText(`[data-level="ok"] #sentence`, "Nothing lost")
 	p.untilText(deliveryRow("orders", "ledger"), "scheduled")
 	p.visit("#/consumers", "Consumers – oncelog")
-	p.says("last worker")
+	p.says("worker last seen")
 	p.looksRight("delivery-consumers")
 	p.visit("#/consumers/orders/ledger", "ledger – oncelog")
-	p.untilText("#consumer-schedule", "It is marked as scheduled")
+	p.untilText("#consumer-schedule", "This consumer is marked as scheduled")
 	p.looksRight("delivery-scheduled")
 	g.oncelog("consumers", "update", "orders", "ledger", "--no-scheduled")
 	p.visit("#/", "oncelog")

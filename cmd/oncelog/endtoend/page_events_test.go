@@ -31,9 +31,9 @@ func TestPageCombinesConditions(t *testing.T) {
 		{"body:/name=Bert  body:/name=Anna S*", "body:/name is Bert or begins with Anna S.", "3 matches", []int{0, 1, 2}},
 		{"key = cus_17 body:/first name=Anna", "key is cus_17, and body:/first name is Anna.", "1 match", []int{1}},
 		{"body:/note=a>=b", "body:/note is a>=b.", "1 match", []int{2}},
-		{"monkey=1", "the text monkey=1 is anywhere.", "No record contains", nil},
-		{"key=cus_17 from=2999-01-02 12:30", "arrival is 2999-01-02 12:30:00 or later.", "No match in 4 records.", nil},
-		{"anna smith from=2020-01-02 12:30 body:/type=charge.*", "the text anna smith is anywhere, and body:/type begins with charge., and the time", "1 match", []int{0}},
+		{"monkey=1", "the text monkey=1 appears anywhere.", "No record contains", nil},
+		{"key=cus_17 from=2999-01-02 12:30", "arrival time is 2999-01-02 12:30:00 or later.", "No match in 4 records.", nil},
+		{"anna smith from=2020-01-02 12:30 body:/type=charge.*", "the text anna smith appears anywhere, and body:/type begins with charge., and the arrival time", "1 match", []int{0}},
 	} {
 		p.search(c.text)
 		p.untilText("#search-understood", c.understood)
@@ -49,15 +49,15 @@ func TestPageCombinesConditions(t *testing.T) {
 	}
 	p.looksRight("conditions")
 	p.search("msg=miss key=cus_17")
-	p.untilText("#search-understood", "the text msg=miss is anywhere")
+	p.untilText("#search-understood", "the text msg=miss appears anywhere")
 	p.click("#search-as-text button")
-	p.untilText("#search-understood", "the text msg=miss key=cus_17 is anywhere.")
+	p.untilText("#search-understood", "the text msg=miss key=cus_17 appears anywhere.")
 	for text, note := range map[string]string{
-		"key!=cus_17":                "In key!=cus_17, the search cannot compare that way. Only = exists",
-		"key=cus_17 body:/amount>=5": "In body:/amount>=5, the search cannot",
-		"body:/amount < 9 key=a":     "In body:/amount < 9, the search cannot",
-		"key=cus_17 from=yesterday":  "In from=yesterday, give a time",
-		"from=17":                    "An offset works on the page of a partition",
+		"key!=cus_17":                "In key!=cus_17, the operator is not supported. Use =",
+		"key=cus_17 body:/amount>=5": "In body:/amount>=5, the operator is not supported",
+		"body:/amount < 9 key=a":     "In body:/amount < 9, the operator is not supported",
+		"key=cus_17 from=yesterday":  "In from=yesterday, enter a time",
+		"from=17":                    "To start at an offset, search on a partition's page",
 	} {
 		p.search(text)
 		p.says(note)

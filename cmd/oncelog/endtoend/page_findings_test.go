@@ -30,7 +30,7 @@ func TestPageShowsRefusals(t *testing.T) {
 		t.Errorf("a stranger's text is offered as a command: %s", commands)
 	}
 	p.untilText(`[data-total="refused"]`, "42")
-	p.untilText(`[aria-label="Out of the ordinary"]`, "One request of a stranger")
+	p.untilText(`[aria-label="Recent events"]`, "One request from an unknown client")
 	eval[chromedp.Void](p, axe(t))
 	for _, width := range []int64{1440, 390} {
 		for _, theme := range []string{"light", "dark"} {
@@ -59,7 +59,7 @@ func TestPageSearchesAllTopics(t *testing.T) {
 	all.Wait()
 	p := openPage(t, g)
 	p.visit("#/topics", "Topics – oncelog")
-	p.untilText("main", "The first 100.")
+	p.untilText("main", "Showing the first 100.")
 	search := chromedp.CSS(`[aria-label="Search topics"]`)
 	p.do(chromedp.SendKeys(search, "R-49-20"))
 	p.until(`document.querySelector("tbody").rows.length === 1 && document.querySelector("tbody th").textContent === "customer-49-20"`)

@@ -71,7 +71,7 @@ func TestPageShowsWhatHappens(t *testing.T) {
 	}
 	g.client = direct
 	p.untilText(`[data-total="duplicates"]`, "1")
-	p.untilText("main", "1 batch came in again. Only the first copy is stored.")
+	p.untilText("main", "1 batch arrived more than once. Only the first copy is stored.")
 	p.untilText("#sentence", "Nothing lost, nothing doubled.")
 
 	// An overtaking request is held, and committed when its predecessor comes.
@@ -166,7 +166,7 @@ func TestPageComesBack(t *testing.T) {
 	s.stored(0, 0, `1`)
 	p.untilText(`[data-total="duplicates"]`, "1")
 	g.kill()
-	p.untilText("#sentence", "The server does not answer.")
+	p.untilText("#sentence", "The server is not responding.")
 	p.until(`document.title === "✕ oncelog"`)
 	g.start()
 	p.untilText("#live", "live")
@@ -220,7 +220,7 @@ func TestPageBehindAProxy(t *testing.T) {
 	p.visit("#/topics", "Topics – oncelog")
 	p.untilText("main", "orders")
 	setAway(true)
-	p.untilText("main .lost", "The server does not answer.")
+	p.untilText("main .lost", "The server is not responding.")
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	setAway(false)
 	p.untilText("main", "payments")
@@ -277,14 +277,14 @@ func TestPageWithToken(t *testing.T) {
 	token := g.token("--scope", "consume", "--name", "screen")
 	p := openPage(t, g)
 	p.refusals.Store(true)
-	p.untilText("#sentence", "This server wants a token.")
+	p.untilText("#sentence", "This server requires a token.")
 	eval[string](p, `document.querySelector("#token").value = "nonsense…"`)
 	p.click("main form button")
-	p.untilText("#sentence", "The server does not take this token.")
+	p.untilText("#sentence", "The server does not accept this token.")
 	eval[string](p, `document.querySelector("#token").value = "`+token+`"`)
 	p.click("main form button")
 	p.untilText("#live", "live")
 	p.untilText("#sentence", "Ready.")
 	p.visit("#/topics", "Topics – oncelog")
-	p.untilText("main", "There is no topic yet.")
+	p.untilText("main", "There are no topics yet.")
 }

@@ -176,7 +176,7 @@ func TestPageLook(t *testing.T) {
 		{"consumers", "#/consumers", "Consumers – oncelog", `document.querySelectorAll("tbody tr").length >= 2`},
 		{"consumer", "#/consumers/orders/billing", "billing – oncelog", `document.querySelectorAll("tbody tr").length === 2`},
 		{"try", "#/try", "Try it – oncelog", `(window.tried ??= document.querySelector("#try-fence").click() ?? true) && document.querySelector("#outcome").textContent.includes("deleted")`},
-		{"nowhere", "#/nowhere", "There is nothing here – oncelog", `true`},
+		{"nowhere", "#/nowhere", "Page not found – oncelog", `true`},
 	}
 	p.refusals.Store(true) // of what is tried
 	for _, width := range []int64{1440, 390} {

@@ -109,7 +109,7 @@ func TestPagesBelowAPrefix(t *testing.T) {
 			p.untilText(".is-open .live-responses-table", "201")
 
 			p.do(chromedp.Navigate(p.url + "/no/such/page"))
-			p.untilText("h1", "There is nothing here")
+			p.untilText("h1", "Page not found")
 			p.click("main a")
 			p.until(`location.pathname === "/log/" && document.body.dataset.view === "overview"`)
 		})

@@ -134,7 +134,7 @@ func TestPageSearchesAMillionRecords(t *testing.T) {
 	}
 	p.fits("stopped search")
 	p.picture("search-stopped-390")
-	p.press("main", "Go on")
+	p.press("main", "Continue")
 	p.finds("40 matches in 1,000,000 records.", want...)
 
 	p.search("example.org") // every record matches, so the search pauses

@@ -24,7 +24,7 @@ func (p *page) says(words string) {
 }
 
 // denials are the sentences with which the page says that there is nothing.
-var denials = regexp.MustCompile(`There (is|are) no.*|Nobody reads.*|No (match|producer|push or consumer).*|It has no position.*|.*has refused none.*`)
+var denials = regexp.MustCompile(`There (is|are) no.*|No (match|producer|push or consumer).*|.*has no position.*|.*has refused no .*`)
 
 // deniesNothing fails if the view says that there is nothing, or shows a table without rows.
 func (p *page) deniesNothing() {
@@ -49,13 +49,13 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 	p.do(chromedp.Reload())
 	p.useToken(g.token("--scope", "consume", "--name", "ben"))
 
-	const needsAdmin = "needs a token with the scope admin. Use another token"
+	const needsAdmin = "needs a token with the admin scope. Use another token"
 	for _, v := range []struct{ name, hash, title, words string }{
 		{"consumers", "#/consumers", "Consumers", "all consumers and pushes, the page "},
 		{"topic", "#/topics/payments", "payments", "all consumers and pushes, the page "},
 		{"push", "#/consumers/payments/shop", "shop", "its positions, push and dead letters, the page "},
 		{"worker", "#/consumers/orders/billing", "billing", "its positions, push and dead letters, the page "},
-		{"story", "#/story/orders/0/0", "order-0", "and the buttons, the page "},
+		{"story", "#/story/orders/0/0", "order-0", "Erase buttons, the page "},
 	} {
 		p.visit(v.hash, v.title+" – oncelog")
 		p.says(v.words + needsAdmin)
@@ -80,24 +80,24 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 	_, err = g.client.ClaimProducer(t.Context(), "importer")
 	must(t, err)
 	p.visit("#/producers/importer", "Producer importer – oncelog")
-	p.says("belongs to somebody else. This needs a token with the scope admin.")
+	p.says("belongs to somebody else. This needs a token with the admin scope.")
 	p.deniesNothing()
 
 	p.press("main", "Use another token")
-	p.untilText("#sentence", "This server wants a token.")
+	p.untilText("#sentence", "This server requires a token.")
 	for i, rights := range [][]string{{"--scope", "produce"}, {"--scope", "admin", "--topic-prefix", "orders"}} {
 		eval[string](p, fmt.Sprintf(`sessionStorage.setItem("oncelog.token", %q), ""`, g.token(append(rights, "--name", fmt.Sprint("limited", i))...)))
 		p.do(chromedp.Reload())
-		p.untilText("#sentence", "This token may not see the whole server.")
+		p.untilText("#sentence", "This token lacks permission to view the status page.")
 		for _, hash := range []string{"#/", "#/topics", "#/topics/payments", "#/producers", "#/consumers", "#/story/orders/0/0"} {
 			p.visit(hash, "Use another token – oncelog")
-			p.says("the scope consume or admin, and without a topic prefix")
+			p.says("the consume or admin scope, and without a topic prefix")
 			p.deniesNothing()
 		}
 	}
 	p.looksRight("token")
 	eval[string](p, fmt.Sprintf(`document.querySelector("#token").value = %q`, g.token("--scope", "admin", "--name", "carl")))
-	p.press("main", "Use it")
+	p.press("main", "Sign in")
 	p.until(`document.querySelector('[data-consumer="billing"]') && document.querySelector(".needs-admin").hidden`)
 }
 
@@ -156,7 +156,7 @@ func TestPageSaysWhenItCouldNotLook(t *testing.T) {
 
 	// What the view has said before must not stand once it can no longer look.
 	p.visit("#/consumers", "Consumers – oncelog")
-	p.says("There is no consumer yet.")
+	p.says("There are no consumers yet.")
 	refuse(`^/(topics|producers)`, http.StatusInternalServerError, "internal")
 	for _, v := range []struct{ hash, title string }{
 		{"#/consumers", "Consumers"}, {"#/topics", "Topics"}, {"#/topics/orders/0", "orders/0"}, {"#/producers", "Producers"}, {"#/producers/0", "Producer 0"},
@@ -185,6 +185,6 @@ func TestPageTellsOfARestore(t *testing.T) {
 	p.untilText("#zone", "Asia/")
 	local := eval[string](p, fmt.Sprintf(`new Date(Date.parse(%q) + 5.5 * 3600_000).toISOString()`, topic.RestoredAt))
 	p.says("restored from a backup at " + strings.Replace(local[:19], "T", " ", 1) + ".")
-	p.untilText(`a[href$="recovery.md#after-a-restore"]`, `"After a restore" in docs/recovery.md`)
+	p.says(`"After a restore" in docs/recovery.md`)
 	p.looksRight("restored")
 }

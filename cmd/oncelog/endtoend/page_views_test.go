@@ -109,7 +109,7 @@ func TestPageViews(t *testing.T) {
 	p.untilText(`td[data-column="committed"]`, "never")
 	p.click(`th[data-column="name"] a`)
 	p.until(`document.title === "billing – oncelog"`)
-	p.until(`[...document.querySelectorAll('td[data-column="holder"]')].map((e) => e.textContent).sort().join(" ") === "nobody nobody worker-1"`)
+	p.until(`[...document.querySelectorAll('td[data-column="holder"]')].map((e) => e.textContent).sort().join() === "no worker,no worker,worker-1"`)
 
 	list, err := g.client.Producers(t.Context(), producer.Page{Limit: 100})
 	if err != nil {
@@ -188,7 +188,7 @@ func TestPageRecords(t *testing.T) {
 	p.search("from=7")
 	p.until(`[...document.querySelectorAll(".record-place")].map((e) => e.textContent).join(" ").startsWith("7 8 9 ")`)
 	p.search("")
-	p.press("main", "Show older ones")
+	p.press("main", "Show older records")
 	p.until(`document.querySelectorAll(".records li").length === 40`)
 }
 
@@ -218,7 +218,7 @@ func TestPageSnapshots(t *testing.T) {
 	p.click("details.panel p button")
 	p.untilText(`[aria-label="snapshots"] [data-column="offset"]`, "2")
 	p.click(`[aria-label="snapshots"] tbody button`)
-	p.untilText(`[aria-label="snapshots"] tbody`, "The same")
+	p.untilText(`[aria-label="snapshots"] tbody`, "Matches")
 }
 
 // TestPageFirstRun: a server without topics offers the commands of a first append, and no empty
@@ -263,7 +263,7 @@ func TestPageTryIt(t *testing.T) {
 		{"fence", "stored stored refused", `"code": "producer-fenced"`},
 	} {
 		p.click("#try-" + try.id)
-		p.untilText("#outcome", "it is deleted again")
+		p.untilText("#outcome", "is now deleted")
 		p.until(`!document.querySelector("#try-` + try.id + `").disabled`)
 		if got := strings.Join(p.texts(".answer .tag"), " "); got != try.verdicts || !strings.Contains(p.text(".answer:last-child"), try.answer) {
 			t.Errorf("%s: %s: %s", try.id, got, p.text(".answer:last-child"))
@@ -282,9 +282,9 @@ func TestPageOfNowhere(t *testing.T) {
 	g := newPageServer(t)
 	p := openPage(t, g)
 	p.refusals.Store(true)
-	p.visit("#/nowhere", "There is nothing here – oncelog")
+	p.visit("#/nowhere", "Page not found – oncelog")
 	p.do(chromedp.Navigate(p.url + "/topcis"))
-	p.untilText("h1", "There is nothing here")
+	p.untilText("h1", "Page not found")
 	p.click("main a")
 	p.until(`location.pathname === "/" && document.querySelector("#sentence").textContent === "Ready."`)
 }
@@ -363,7 +363,7 @@ func TestPageOfMany(t *testing.T) {
 	eval[chromedp.Void](p, `(() => { const f = document.querySelector("#filter-producer"); f.value = "shop"; f.dispatchEvent(new Event("input", { bubbles: true })); })()`)
 	p.until(first + ` === "shop" && document.querySelectorAll("tbody tr").length === 1`)
 	eval[chromedp.Void](p, `(() => { const s = document.querySelector("#filter-state"); s.value = "refused"; s.dispatchEvent(new Event("input", { bubbles: true })); })()`)
-	p.untilText("main", "There are none.")
+	p.untilText("main", "There are no producers to show.")
 	if n := eval[int](p, `document.querySelectorAll("*").length`); n > 3000 {
 		t.Errorf("%d elements on the page", n)
 	}

@@ -105,7 +105,7 @@ func TestPageShowsAPush(t *testing.T) {
 	p.untilText(".urgent .inline-command:has(button) code", "oncelog push resume payments shop")
 	p.click(`.urgent a[href="#/consumers/payments/shop"]`)
 	p.untilText("#push-state", "blocked")
-	p.untilText("#push-obstacles", "Offset 1 blocks partition 0, where 2 records wait.")
+	p.untilText("#push-obstacles", "Offset 1 blocks partition 0, where 2 records are waiting.")
 	p.untilText(`[aria-label="attempts"] tbody tr:first-child`, "500")
 	p.untilText(`[aria-label="attempts"] tbody tr:last-child`, "200")
 	p.untilText(`[aria-label="Push"]`, "key is order-* or "+markup)
@@ -136,8 +136,8 @@ func TestPageShowsAWrongSecretKey(t *testing.T) {
 	}
 	g.start()
 	p := openPage(t, g)
-	p.untilText(`[data-level="attention"] #sentence`, "The secret key does not fit.")
-	p.untilText(".urgent", "does not open the source of payments")
+	p.untilText(`[data-level="attention"] #sentence`, "The secret key does not match.")
+	p.untilText(".urgent", "cannot decrypt the source of payments")
 }
 
 // TestPageFindsEventsWithoutAdmin: the page advises a token with the scope consume, which may not read settings.

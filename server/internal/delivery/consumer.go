@@ -94,7 +94,7 @@ func (w *Watcher) Export(e status.Exporter) {
 		oldest, err := w.Waiting.Since(ctx, st, c)
 		if left -= time.Since(began); err == nil {
 			now := w.config.Now()
-			e.Seconds("consumer_oldest_waiting_seconds", "Time since the oldest record arrived that a consumer has not committed yet; 0 if there is none.",
+			e.Seconds("consumer_oldest_waiting_seconds", "Age of the oldest record that a consumer has not committed yet; 0 if there is none.",
 				max(0, now.Sub(cmp.Or(oldest, now))), labels...)
 		}
 	})

@@ -77,7 +77,7 @@ func (s *consumerStatus) formatCLICommand(name, flags string) string {
 
 func (s *consumerStatus) newPushPausedFinding() openapi.Finding {
 	f := s.newFinding(status.CodePushLeftPaused, "The push %s of %s is paused: %s")
-	f.Advice = fmt.Sprintf("When its target is ready, run %s. Retention does not wait for a push. If you pause it regularly, run %s. "+
+	f.Advice = fmt.Sprintf("When its target is ready, run %s. Retention can delete records while they wait. If you pause the push regularly, run %s. "+
 		"Its pauses then raise no finding.", s.formatCLICommand("push resume", ""), s.formatCLICommand("consumers update", "--scheduled"))
 	return f
 }

@@ -55,7 +55,7 @@ export async function send(method, url, body, signal, fields = {}) {
   }
 }
 
-const noAnswer = () => new Problem({ detail: "The server does not answer" });
+const noAnswer = () => new Problem({ detail: "The server is not responding" });
 
 /** Sends a request and returns the JSON of the answer. Throws a Problem. */
 export async function call(method, url, body, signal) {

@@ -27,13 +27,13 @@ const usualSilenceMs = 7000;
 function standing(b) {
   if (b.role === "standby") {
     const silence = b.silenceMs > usualSilenceMs ? `, which has been silent for ${duration(b.silenceMs)},` : "";
-    return `Standby: follows ${b.writer}${silence} through ${b.url}`;
+    return `Standby: replicating from ${b.writer}${silence} through ${b.url}`;
   }
   if (b.role !== "writer") {
     return `Second copy in ${b.url}: ${b.role === "starting" ? "catching up" : "this server no longer writes to it"}`;
   }
   if (b.uncopiedMs >= 1000) {
-    return `Second copy in ${b.url}: changes have waited for ${duration(b.uncopiedMs)}`;
+    return `Second copy in ${b.url}: replication is behind by ${duration(b.uncopiedMs)}`;
   }
   return `Second copy in ${b.url}: ${b.reachable ? "up to date" : "cannot be reached"}`;
 }
@@ -52,8 +52,8 @@ export function showBucket(event) {
   }
   const parts = [
     standing(b),
-    `slot ${count(b.slot)}`,
-    b.baseAt && `last base ${ago(b.baseAt, Date.parse(event.at))}`,
+    `log slot ${count(b.slot)}`,
+    b.baseAt && `last base (full copy) ${ago(b.baseAt, Date.parse(event.at))}`,
     b.restoreFrom && `can restore back to ${dateTime(b.restoreFrom)}`,
   ];
   setText(line, parts.filter(Boolean).join(" · "));

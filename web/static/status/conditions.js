@@ -60,7 +60,7 @@ export function quote(text) {
 function addCondition(selection, condition, whole) {
   const [, place, space, sign, rest] = comparison.exec(condition) ?? [];
   if (sign !== "=") {
-    return `In ${condition}, the search cannot compare that way. Only = exists, and a * at the end matches any rest.`;
+    return `In ${condition}, the operator is not supported. Use =, and end the value with * to match a prefix.`;
   }
   const text = unquote(space === "" ? rest : rest.trimStart());
   if (place !== "from") {
@@ -68,13 +68,13 @@ function addCondition(selection, condition, whole) {
     return undefined;
   }
   if (selection.from !== undefined) {
-    return "Give from= only once.";
+    return "Use from= only once.";
   }
   const isOffset = !whole && /^\d[\d,]*$/.test(text);
   const from = isOffset ? text.replaceAll(",", "") : parseTime(text);
   selection.from = from;
   return isOffset || /^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(from) ? undefined
-    : `In ${condition}, give a time such as 12:30 or 2026-01-02 12:30${whole ? ". An offset works on the page of a partition" : ", or an offset"}.`;
+    : `In ${condition}, enter a time such as 12:30 or 2026-01-02 12:30${whole ? ". To start at an offset, search on a partition's page" : ", or an offset"}.`;
 }
 
 /**
@@ -100,9 +100,9 @@ export function describeSearch({ contains, where, from }) {
     places.set(place, before === undefined ? [code(place), wanted] : [...before, " or", wanted]);
   }
   const clauses = [
-    contains !== undefined && ["the text ", code(contains), " is anywhere"],
+    contains !== undefined && ["the text ", code(contains), " appears anywhere"],
     ...places.values(),
-    from !== undefined && (/^\d+$/.test(from) ? `the offset is ${from} or higher` : `the time of arrival is ${dateTime(from)} or later`),
+    from !== undefined && (/^\d+$/.test(from) ? `the offset is ${from} or higher` : `the arrival time is ${dateTime(from)} or later`),
   ].filter(Boolean);
   return h("p", { class: "small" }, "Records where ", clauses.map((clause, i) => [i > 0 && ", and ", clause]), ".");
 }

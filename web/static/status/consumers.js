@@ -20,7 +20,7 @@ const shortName = (member) => (member.length > longestName ? `${member.slice(0, 
 // A push or a worker holds a partition only while it has records, so a consumer without holders may be in good health.
 function readBy(c) {
   if (c.push) {
-    return "its push";
+    return "a push";
   }
   if (c.held > 0) {
     const named = c.holders.length <= 2 && c.holders.every((member) => member.length <= longestName);
@@ -30,9 +30,9 @@ function readBy(c) {
     return counted(c.idleWorkers, "idle worker");
   }
   if (c.workerSeenAt === undefined) {
-    return "nobody";
+    return "no worker";
   }
-  return age(c.workerSeenAt) < 3000 ? "a worker" : `last worker ${duration(age(c.workerSeenAt))} ago`;
+  return age(c.workerSeenAt) < 3000 ? "a worker" : `worker last seen ${duration(age(c.workerSeenAt))} ago`;
 }
 
 const waited = (c) => (c.oldestWaitingAt === undefined ? "–" : duration(age(c.oldestWaitingAt)));
@@ -94,7 +94,7 @@ export function consumerTable({ topics, ...options }) {
 export function consumers() {
   const list = consumerTable({
     topics: true, sort: "lag",
-    empty: "There is no consumer yet. One begins with its first claim: oncelog consume TOPIC --consumer NAME.",
+    empty: "There are no consumers yet. A consumer is created when it first claims records: oncelog consume TOPIC --consumer NAME.",
   });
   const v = view({
     title: "Consumers",
@@ -112,7 +112,7 @@ export function consumers() {
         ownOnly: read.length > 0 && !await isAdmin(read[0].name, signal),
         gap: [
           nextPageToken !== null && `This list covers only the first ${count(items.length)} topics. A topic's page lists its own consumers.`,
-          unread.length > 0 && `The page could not read all consumers of ${unread.slice(0, 5).join(", ")}${unread.length > 5 ? " and other topics" : ""}.`,
+          unread.length > 0 && `The page could not load all consumers of ${unread.slice(0, 5).join(", ")}${unread.length > 5 ? " and other topics" : ""}.`,
         ].filter(Boolean).join(" "),
       });
     },
@@ -131,18 +131,18 @@ export function consumer(topic, name) {
     refresh();
   });
   const list = table({
-    name: "partitions", key: (p) => p.partition, empty: "It has no position yet.", cards: true,
+    name: "partitions", key: (p) => p.partition, empty: "This consumer has no position yet.", cards: true,
     columns: [
       { id: "partition", name: "Partition", text: (p) => `${p.partition}`, to: (p) => ["topics", topic, p.partition] },
-      { id: "holder", name: "Leased to", text: (p) => (pushed ? "its push" : shortName(p.holder ?? "nobody")) },
-      { id: "expires", name: "Lease ends", text: (p) => (p.expiresAt === null ? "–" : until(p.expiresAt)), wide: true },
+      { id: "holder", name: "Leased to", text: (p) => (pushed ? "a push" : shortName(p.holder ?? "no worker")) },
+      { id: "expires", name: "Lease expires", text: (p) => (p.expiresAt === null ? "–" : until(p.expiresAt)), wide: true },
       { id: "next", name: "Next offset", by: (p) => p.nextOffset, text: (p) => count(p.nextOffset) },
       { id: "lag", name: "Lag", by: (p) => p.lag, text: (p) => count(p.lag) },
       { id: "committed", name: "Last commit", by: (p) => Date.parse(p.committedAt ?? 0), text: (p) => since(p.committedAt) },
       { id: "move", name: "Position", node: moveButton, fixed: true },
     ],
   });
-  const finished = h("p", { class: "note", hidden: true }, "It has finished: the topic is closed, and every record is committed.");
+  const finished = h("p", { class: "note", hidden: true }, "This consumer has finished: the topic is closed, and every record is committed.");
   const overall = facts(["Lag", "Longest wait", "Read by"], { id: "consumer-facts" });
   const notes = h("div", { class: "part", id: "consumer-findings" });
   const showNotes = keyed(notes, () => obstacleNote(topic));
@@ -175,8 +175,8 @@ export function consumer(topic, name) {
       schedule.hidden = pushed && !about.scheduled;
       mark.hidden = about.scheduled === true;
       unmark.hidden = !mark.hidden;
-      setText(expectation, about.scheduled ? `It is marked as scheduled, so records may wait ${pushed ? "during a pause" : "for it"} without a finding.`
-        : "Records that wait long for a worker are a finding. Does it run only now and then?");
+      setText(expectation, about.scheduled ? `This consumer is marked as scheduled, so records can wait ${pushed ? "during a pause" : "for it"} without raising a warning.`
+        : "The server warns when records wait too long for a worker. If this consumer only runs periodically, mark it as scheduled.");
       setAttribute(list.element, "data-readonly", !admin);
       list.show(about.partitions);
       if (typeof open !== "string") {

@@ -23,11 +23,11 @@ import { table } from "./view.js";
  * @type {Record<string, {tag: string, text?: string}>}
  */
 const byCause = {
-  "target-fails": { tag: "target fails", text: "No record gets through." },
+  "target-fails": { tag: "target failing", text: "No records are being delivered." },
   "target-overloaded": { tag: "overloaded" },
-  "keys-fail": { tag: "keys fail", text: "Some records do not get through." },
+  "keys-fail": { tag: "keys failing", text: "Some records cannot be delivered." },
   "key-busy": { tag: "busy key" },
-  "window-full": { tag: "window full", text: "Later records wait for room." },
+  "window-full": { tag: "window full", text: "Later records are waiting for earlier ones to be delivered." },
 };
 
 /** Whether a finding blames the target of a push, and no single record. */
@@ -44,15 +44,15 @@ export function outlook(c, findings) {
     return { tag: "paused", text: "Records wait until the push is resumed." };
   }
   if (c.state === "unattended" && c.scheduled) {
-    return { tag: "scheduled", text: "Records wait until it runs again." };
+    return { tag: "scheduled", text: "Records wait until the consumer's next run." };
   }
   if (c.state === "unattended") {
-    return { tag: "no worker", text: c.workerSeenAt === undefined ? "None asks for its records." : `None has asked since ${moment(c.workerSeenAt)}.` };
+    return { tag: "no worker", text: c.workerSeenAt === undefined ? "No worker is polling for records." : `No worker has polled since ${moment(c.workerSeenAt)}.` };
   }
   const cause = byCause[findings.find((f) => f.cause !== undefined)?.cause ?? ""];
   const held = findings.find((f) => f.code === "push-blocked" || f.code === "consumer-stuck");
   if (cause === undefined && held !== undefined) {
-    return { tag: held.code === "push-blocked" ? "blocked" : "stuck", text: "A record does not get through." };
+    return { tag: held.code === "push-blocked" ? "blocked" : "stuck", text: "One record is holding up later ones." };
   }
   return { ...trend(c), ...cause };
 }
@@ -64,16 +64,16 @@ export function outlook(c, findings) {
  */
 function trend({ lagPerSecond: growth, doneInMs }) {
   if (growth === undefined) {
-    return { tag: "at work", text: "Measuring its pace…" };
+    return { tag: "running", text: "Measuring progress…" };
   }
   if (doneInMs !== undefined) {
     return { tag: "catching up", text: `Done in about ${nearly(doneInMs)}.` };
   }
-  const change = Math.abs(growth) < 1 ? `${count(Math.round(60 * Math.abs(growth)))} a minute` : `${rate(Math.abs(growth))} a second`;
+  const change = Math.abs(growth) < 1 ? `${count(Math.round(60 * Math.abs(growth)))} per minute` : `${rate(Math.abs(growth))} per second`;
   if (growth < 0) {
-    return { tag: "at work", text: `The lag falls by ${change}, but the longest wait does not.` };
+    return { tag: "running", text: `The lag is falling by ${change}, but the longest wait is not.` };
   }
-  return growth === 0 ? { tag: "not catching up", text: "The lag stays the same." } : { tag: "falling behind", text: `The lag grows by ${change}.` };
+  return growth === 0 ? { tag: "not catching up", text: "The lag is not changing." } : { tag: "falling behind", text: `The lag is growing by ${change}.` };
 }
 
 /**
@@ -86,7 +86,7 @@ function trend({ lagPerSecond: growth, doneInMs }) {
  * @returns {HTMLButtonElement}
  */
 export function scheduleButton(topic, consumer, scheduled, report, done) {
-  return action(scheduled ? "Mark as scheduled" : "Remove the mark", report, async () => {
+  return action(scheduled ? "Mark as scheduled" : "Unmark as scheduled", report, async () => {
     await call("PATCH", path`/topics/${topic}/consumers/${consumer}`, { scheduled });
     replace(report);
     done?.();
@@ -101,7 +101,7 @@ export function scheduleButton(topic, consumer, scheduled, report, done) {
 export function summary({ consumers, behind, complete }) {
   const some = consumers === 1 ? "The consumer is behind." : `${count(behind)} of ${count(consumers)} consumers ${behind === 1 ? "is" : "are"} behind.`;
   if (!complete) {
-    return `${behind > 0 ? `${some} ` : ""}The server could not look at all consumers.`;
+    return `${behind > 0 ? `${some} ` : ""}The server could not check all consumers.`;
   }
   return behind > 0 ? some : consumers === 1 ? "The consumer is up to date." : `All ${counted(consumers, "consumer")} are up to date.`;
 }
@@ -143,7 +143,7 @@ export function deliveryPanel() {
         return { ...c, ...outlook(c, own), waited: age(c.oldestWaitingAt), urgent: own.length > 0 };
       }));
       const more = delivery.behind - delivery.furthest.length;
-      setText(rest, more > 0 ? `${counted(more, "more is", "more are")} behind. The page Consumers lists them all.` : "");
+      setText(rest, more > 0 ? `${counted(more, "more is", "more are")} behind. The Consumers page lists them all.` : "");
     },
   };
 }

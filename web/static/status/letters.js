@@ -52,12 +52,12 @@ export function letters(topic, consumer, refresh) {
 
   // Says where the letters are, and how to retry them.
   function explain(/** @type {string} */ deadLetterTopic) {
-    const advice = pushed ? ["Resend sends a record again, under its original id."] : [
-      "That topic may have the letters of other consumers too, so do not simply run the worker on it. Fix the handler and run the lines below, " +
-      "which retry and dismiss only this consumer's open letters. They skip letters whose value was omitted, or whose record is not at its offset. In them, ",
-      h("code", null, "handle"), " is your handler, and ", h("code", null, "log"), " a client with the scope admin.",
+    const advice = pushed ? ["A resent record keeps its original id."] : [
+      "That topic may also hold other consumers' dead letters, so do not simply run the worker on it. Fix the handler and run the code below, " +
+      "which retries and dismisses only this consumer's open dead letters. It skips those whose value was omitted, or whose record is not at its original offset. In the code, ",
+      h("code", null, "handle"), " is your handler, and ", h("code", null, "log"), " is a client with the admin scope.",
     ];
-    replace(about, "These records were given up, and copied to ", link(deadLetterTopic, "topics", deadLetterTopic), ". ", advice);
+    replace(about, "These records could not be processed, and were copied to ", link(deadLetterTopic, "topics", deadLetterTopic), ". ", advice);
     replace(retry, !pushed && retryLines(topic, consumer, deadLetterTopic));
   }
 
@@ -70,7 +70,7 @@ export function letters(topic, consumer, refresh) {
     const place = position(letter);
     const when = h("span", { class: "faint small", title: dateTime(letter.at) });
     const [name, about, error, answer] = [h("a"), h("span", { class: "record-about" }), h("span"), h("samp")];
-    const elsewhere = h("span", { class: "letter-differs" }, "Its record is not at this offset, as after a copy from another server.");
+    const elsewhere = h("span", { class: "letter-differs" }, "The original record is not at this offset, for example because the topic was copied from another server.");
     const again = action("Resend", report, async () => {
       replace(report, resendNote(letter, await resend(topic, consumer, letter)));
       refresh();
@@ -84,7 +84,7 @@ export function letters(topic, consumer, refresh) {
         elsewhere.hidden = !now.differs;
         error.hidden = !elsewhere.hidden; // the server withholds it
         setText(about, now.about);
-        setText(error, /^\d+$/.test(now.error) ? `Answered ${now.error}` : now.error);
+        setText(error, /^\d+$/.test(now.error) ? `HTTP ${now.error}` : now.error);
         setText(answer, now.answer ?? "");
         setText(when, now.name === place ? ago(now.at) : `${place} · ${ago(now.at)}`);
         again.hidden = !pushed || now.differs === true;
@@ -99,7 +99,7 @@ export function letters(topic, consumer, refresh) {
   }
 
   async function dismissAll() {
-    const consequence = h("p", null, "This closes them without sending them again. Their copies stay in the dead-letter topic.");
+    const consequence = h("p", null, "Dismissing closes these dead letters without resending them. Their copies stay in the dead-letter topic.");
     if (await ask(`Dismiss ${counted(open, "dead letter")} of ${consumer}?`, "Dismiss all", consequence)) {
       await dismiss({ all: true });
     }
@@ -122,7 +122,7 @@ export function letters(topic, consumer, refresh) {
         failures.set(`${resent.result} ${resent.reason}`, resendNote(letter, resent));
       }
       tried++;
-      setText(progress, `Resending: ${count(tried)} of ${count(Math.max(tried, wanted))} tried. Leaving this page stops it.`);
+      setText(progress, `Resending: ${count(tried)} of ${count(Math.max(tried, wanted))} tried. Resending stops if you leave this page.`);
     };
     try {
       for await (const page of everyPage(at)) {
@@ -161,7 +161,7 @@ export function letters(topic, consumer, refresh) {
       }
       rows(now.items, (/** @type {Letter} */ letter) => `${letter.partition} ${letter.offset} ${letter.at}`);
       setText(rest, [
-        open > now.items.length && `The first ${count(now.items.length)} of ${count(open)}.`,
+        open > now.items.length && `Showing the first ${count(now.items.length)} of ${count(open)}.`,
         !now.complete && "The server has not read all of the dead-letter topic, so more may be open.",
       ].filter(Boolean).join(" "));
     },

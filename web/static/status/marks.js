@@ -44,11 +44,11 @@ export function letterMarks(topic, list) {
   const showLines = keyed(lines, (/** @type {Finding} */ { consumer }) => {
     const sentence = h("span");
     return {
-      element: h("p", null, sentence, " ", link("Show the letters", "consumers", topic, consumer)),
+      element: h("p", null, sentence, " ", link("Show dead letters", "consumers", topic, consumer)),
       update: (/** @type {Finding} */ now) => setText(sentence, now.sentence),
     };
   });
-  const unmarked = h("p", { hidden: true }, "Without the scope admin, the letters of other callers' workers are not marked below.");
+  const unmarked = h("p", { hidden: true }, "Without the admin scope, the dead letters of other callers' workers are not marked below.");
   const element = h("div", { class: "note wait small part", id: "records-letters", hidden: true }, lines, unmarked);
 
   /** Fills the mark of one record, and reports whether the topic has consumers. counts are the numbers of open letters. */

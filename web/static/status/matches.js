@@ -45,7 +45,7 @@ export function matches(topic, partition, selection, listed) {
     const done = stretches !== undefined && searched === total;
     setText(words, summary(searched - sum((s) => s.unread), total, done));
     words.ariaBusy = String(running !== null); // so that a screen reader says only the result
-    setText(button, running === null ? "Go on" : "Stop");
+    setText(button, running === null ? "Continue" : "Stop");
     bar.value = total === 0 ? 0 : searched / total;
     bar.hidden = button.hidden = done;
     list.show(found);
@@ -58,7 +58,7 @@ export function matches(topic, partition, selection, listed) {
     }
     if (searched < total) {
       const part = `${sofar} in ${count(searched)} of ${records}.`;
-      return done ? `${part} The others cannot be read yet, as during an open transaction.` : `${running === null ? "Stopped" : "Searching"}: ${part}`;
+      return done ? `${part} The remaining records cannot be read yet, for example because a transaction is open.` : `${running === null ? "Stopped" : "Searching"}: ${part}`;
     }
     if (found.length > 0) {
       return `${sofar} in ${records}.`;

@@ -11,7 +11,7 @@ import { link, panel, producerName, view } from "./view.js";
 
 /** The short names of findings, by code. */
 export const words = {
-  duplicate: "duplicate", held: "reordered", strangers: "strangers",
+  duplicate: "duplicate", held: "reordered", strangers: "unknown client",
   "out-of-order-sequence": "gap", "producer-fenced": "fenced", "sequence-reused": "reused", "sequence-overlap": "overlap", "producer-expired": "expired",
   "hook-refused": "webhook", "push-blocked": "push", "push-trimmed": "push", "secret-key": "secret key",
   "dead-letters": "dead letters", "consumer-stuck": "consumer", "hook-id-reused": "webhook", "hook-outage": "outage",
@@ -22,19 +22,19 @@ export const words = {
 /** The verdicts for findings about webhooks and consumers, by code. Their own sentences are too long for one, and stay in the list. */
 export const headlines = {
   "hook-refused": "Webhooks were refused.", "push-blocked": "A push is blocked.",
-  "push-trimmed": "A push has missed records.", "secret-key": "The secret key does not fit.",
+  "push-trimmed": "A push has missed records.", "secret-key": "The secret key does not match.",
   "dead-letters": "Dead letters are waiting.", "consumer-stuck": "A consumer is stuck.",
   "hook-id-reused": "An event id was reused.", "hook-outage": "Webhooks may have been missed.",
   "append-by-get": "A sender's records are not being stored.", restored: "The store was restored from a backup.",
   "push-behind": "A push is behind.", "consumer-behind": "A consumer is behind.", "workers-stopped": "A consumer has no worker.",
-  "bucket-locked": "The bucket cannot delete.", "push-left-paused": "Records wait for a paused push.",
-  "rolled-back": "The store has gone back in time.", "clock-ahead": "The store's clock is ahead.",
+  "bucket-locked": "Objects in the bucket cannot be deleted.", "push-left-paused": "Records are waiting for a paused push.",
+  "rolled-back": "The store was rolled back to an older copy.", "clock-ahead": "The store's clock is ahead.",
 };
 
 /** The verdicts for what holds a push up, by the cause of its finding. */
 export const causes = {
-  "target-fails": "A push's target accepts nothing.", "target-overloaded": "A push's target is overloaded or limits the rate.",
-  "keys-fail": "A push fails for some keys.", "key-busy": "A busy key holds a push up.", "window-full": "A push's window is full.",
+  "target-fails": "A push's target is not accepting any records.", "target-overloaded": "A push's target is overloaded or rate limiting.",
+  "keys-fail": "A push is failing for some keys.", "key-busy": "A busy key is slowing down a push.", "window-full": "A push has too many pending records.",
 };
 
 // Findings that were marked as seen, in this browser. If the trouble comes back later, it is a new one.
@@ -113,10 +113,10 @@ function list(onSeen, open) {
 // What happens all the time: a line each, with a rate.
 function usual(history) {
   return [
-    { id: "duplicates", code: "duplicate", sentence: "came in again. Only the first copy is stored.", advice: "Clients send a batch again when they get no answer. That is what oncelog is for." },
-    { id: "held", code: "held", sentence: "overtook others and waited for them.", advice: "Requests on different connections can arrive in another order. The server puts them right." },
+    { id: "duplicates", code: "duplicate", sentence: "arrived more than once. Only the first copy is stored.", advice: "Clients retry a batch when they get no response. This is normal, and needs no action." },
+    { id: "held", code: "held", sentence: "arrived out of order and waited for earlier batches.", advice: "Requests on different connections can arrive out of order. The server stores them in the correct order." },
   ].filter(({ id }) => history.sum(id) > 0).map((f) => (
-    { ...f, level: "over", sentence: `${counted(history.sum(f.id), "batch", "batches")} ${f.sentence}`, when: `${rate(history.rate(f.id))} a second` }));
+    { ...f, level: "over", sentence: `${counted(history.sum(f.id), "batch", "batches")} ${f.sentence}`, when: `${rate(history.rate(f.id))} per second` }));
 }
 
 export function overview({ refresh }) {
@@ -131,11 +131,11 @@ export function overview({ refresh }) {
   needed.classList.add("urgent");
   const delivery = deliveryPanel();
   const lanes = chart();
-  const calm = h("p", { class: "muted calm" }, "Nothing now.");
+  const calm = h("p", { class: "muted calm" }, "No recent events.");
   let limit = 12; // findings
   const more = h("button", { type: "button", onclick: () => { limit = Infinity; refresh(); } });
-  const odd = panel("Out of the ordinary", others.element, calm, more);
-  const state = facts(["Records amount to", "Taken on the disk", "Free on the disk", "Early batches", "Open streams", "Running for"]);
+  const odd = panel("Recent events", others.element, calm, more);
+  const state = facts(["Data size", "Disk used", "Disk free", "Batches waiting for reordering", "Open streams", "Uptime"]);
   const first = firstRun();
   const figures = h("section", { class: "panel", "aria-label": "The server" }, state.element);
   needed.hidden = lanes.element.hidden = odd.hidden = figures.hidden = true; // Nothing is known until show is called.
@@ -164,10 +164,10 @@ export function overview({ refresh }) {
       delivery.show(status);
       lanes.show(history);
       state.set({
-        "Records amount to": e.store.recordBytes === undefined ? "unknown" : bytes(e.store.recordBytes),
-        "Taken on the disk": bytes(e.store.allocatedBytes ?? e.store.bytes),
-        "Free on the disk": e.store.diskFreeBytes === undefined ? "unknown" : bytes(e.store.diskFreeBytes),
-        "Early batches": count(e.parked), "Open streams": count(e.streams), "Running for": duration(Date.parse(e.at) - Date.parse(e.startedAt)),
+        "Data size": e.store.recordBytes === undefined ? "unknown" : bytes(e.store.recordBytes),
+        "Disk used": bytes(e.store.allocatedBytes ?? e.store.bytes),
+        "Disk free": e.store.diskFreeBytes === undefined ? "unknown" : bytes(e.store.diskFreeBytes),
+        "Batches waiting for reordering": count(e.parked), "Open streams": count(e.streams), "Uptime": duration(Date.parse(e.at) - Date.parse(e.startedAt)),
       });
     },
   };
@@ -178,9 +178,9 @@ function firstRun() {
   const create = `curl -X PUT ${location.origin}${root}/topics/orders`;
   const append = `curl ${location.origin}${root}/topics/orders/records -H 'Idempotency-Key: order-17' -d '{"order":17}'`;
   const step = (text, command) => h("li", null, text, h("div", { class: "command" }, h("pre", { tabindex: "0" }, command), copy(command)));
-  const element = panel("The first append",
+  const element = panel("Append your first record",
     h("ol", null, step("Create a topic.", create), step("Append a record. Run this twice: the record is stored once.", append)),
-    h("p", { class: "links" }, h("a", { href: "#/try" }, "Try it here"), h("a", { href: `${root}/docs` }, "All of the API")));
+    h("p", { class: "links" }, h("a", { href: "#/try" }, "Try it here"), h("a", { href: `${root}/docs` }, "API reference")));
   element.classList.add("first-run");
   element.hidden = true;
   get("/topics?limit=1").then((page) => {

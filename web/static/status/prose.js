@@ -80,18 +80,6 @@ export function splitAdvice(advice, finding) {
   return parts;
 }
 
-// The findings restored and rolled-back send the reader to this section of the manual.
-const restoreSteps = '"After a restore" in docs/recovery.md';
-const restoreStepsURL = "https://github.com/oncelog/oncelog/blob/main/docs/recovery.md#after-a-restore";
-
-/**
- * @param {string} prose
- * @returns {(string | HTMLElement)[]}
- */
-function withLink(prose) {
-  return prose.split(restoreSteps).flatMap((text, i) => (i === 0 ? [text] : [h("a", { href: restoreStepsURL, rel: "noreferrer" }, restoreSteps), text]));
-}
-
 /** @type {WeakMap<Element, string>} */
 const shown = new WeakMap();
 
@@ -109,7 +97,7 @@ export function setAdvice(element, advice, finding = {}) {
   shown.set(element, advice);
   replace(element, splitAdvice(advice, finding).map((part, i) => {
     if (i % 2 === 0) {
-      return withLink(part);
+      return part;
     }
     return part.startsWith("--") ? h("code", { class: "flag" }, part) : command(part, finding);
   }));

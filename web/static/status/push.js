@@ -40,13 +40,13 @@ export function push(topic, consumer, refresh) {
   const pause = h("button", { type: "button", id: "push-pause", onclick: () => setPaused(!paused) });
   const retry = h("button", { type: "button", id: "push-retry", onclick: () => setPaused(false) }, "Retry now");
   const target = h("code");
-  const about = facts(["Rate", "Signature", "Timeout", "Longest delay", "Dead letters"]);
-  const load = facts(["Concurrency", "Limit now", "Under way", "Failing", "Done ahead"], { id: "push-load" });
+  const about = facts(["Rate", "Signature", "Timeout", "Maximum backoff", "Dead letters"]);
+  const load = facts(["Concurrency", "Current limit", "In flight", "Failing", "Completed out of order"], { id: "push-load" });
   const filter = h("p", { class: "muted small" });
   const notes = h("div", { class: "part", id: "push-obstacles" });
   const showNotes = keyed(notes, () => obstacleNote(topic));
   const attempts = attemptTable(topic);
-  const attemptsHead = h("h3", { hidden: true }, "Last attempts");
+  const attemptsHead = h("h3", { hidden: true }, "Recent attempts");
   const labelled = labeller(topic);
   const hint = needsAdmin("To show a push and dead letters, and to move positions, the page");
   const section = h("section", { class: "panel", "aria-label": "Push" },
@@ -91,18 +91,18 @@ export function push(topic, consumer, refresh) {
       showNotes(obstacles(now, findings), (/** @type {Obstacle} */ o) => o.id);
       setText(target, now.target);
       const places = Object.entries(now.filter ?? {}).map(([place, texts]) => `${place} is ${texts.join(" or ")}`);
-      const skips = places.length === 0 ? "" : `It skips a record unless ${places.join(", and ")}.`;
+      const skips = places.length === 0 ? "" : `The push skips a record unless ${places.join(", and ")}.`;
       if (filter.textContent !== skips) {
         replace(filter, breakable(skips));
       }
       about.set({
-        Rate: rateOf(now.rate ?? 0), Signature: now.secretCount === 0 ? "none" : now.preset, Timeout: duration(now.timeoutMs), "Longest delay": duration(now.maxDelayMs),
+        Rate: rateOf(now.rate ?? 0), Signature: now.secretCount === 0 ? "none" : now.preset, Timeout: duration(now.timeoutMs), "Maximum backoff": duration(now.maxDelayMs),
         "Dead letters": now.deadLetterTopic === null ? "none" : `to ${now.deadLetterTopic} after ${counted(now.maxAttempts, "failure")}`,
       });
       const total = (/** @type {(p: Push["partitions"][number]) => number} */ of) => count(now.partitions.reduce((n, p) => n + of(p), 0));
       load.set({
-        Concurrency: count(now.concurrency), "Limit now": count(now.limit ?? now.concurrency),
-        "Under way": total((p) => p.underWay), Failing: total((p) => p.failing), "Done ahead": total((p) => offsetsIn(p.done)),
+        Concurrency: count(now.concurrency), "Current limit": count(now.limit ?? now.concurrency),
+        "In flight": total((p) => p.underWay), Failing: total((p) => p.failing), "Completed out of order": total((p) => offsetsIn(p.done)),
       });
       // Successes soon fill the last attempts, and the failures matter most.
       const lost = now.partitions.flatMap((p) => p.lastFailure ?? []).filter((f) => !now.attempts.some((a) => attemptKey(a) === attemptKey(f)));
@@ -123,14 +123,14 @@ function attemptTable(topic) {
     { id: "at", name: "Time", by: (a) => Date.parse(a.at), text: (a) => moment(a.at) },
     { id: "record", name: "Record", text: (a) => a.name, to: (a) => ["story", topic, a.partition, a.offset] },
     { id: "event", name: "Type or value", text: (a) => a.about },
-    { id: "answer", name: "Answer", text: (a) => [`${accepted(a) ? "Delivered" : "Failed"} (${outcome(a)})`, a.answer].filter(Boolean).join(" · ") },
+    { id: "answer", name: "Response", text: (a) => [`${accepted(a) ? "Delivered" : "Failed"} (${outcome(a)})`, a.answer].filter(Boolean).join(" · ") },
     { id: "position", name: "Position", text: position, wide: true },
     { id: "id", name: "Id", text: (a) => a.id, wide: true },
-    { id: "took", name: "Took", by: (a) => a.durationMs, text: (a) => `${count(a.durationMs)} ms`, wide: true },
+    { id: "took", name: "Duration", by: (a) => a.durationMs, text: (a) => `${count(a.durationMs)} ms`, wide: true },
   ];
   return table({
     name: "attempts", columns, key: attemptKey, sort: "at", ask: undefined, search: undefined, cards: true,
-    failed: (/** @type {Attempt} */ a) => !accepted(a), empty: "This server has made no attempt since it started.",
+    failed: (/** @type {Attempt} */ a) => !accepted(a), empty: "This server has made no delivery attempts since it started.",
   });
 }
 
@@ -162,7 +162,7 @@ function obstacles(now, findings) {
   const others = findings.filter((f) => f.partition === undefined).map((f) => ({ id: f.code, text: f.sentence, finding: f }));
   if (now.paused) {
     const explained = now.pausedBecause === "restored" || findings.some((f) => f.code === "push-left-paused");
-    return explained ? others : [{ id: "paused", text: "It is paused. Records wait, but retention does not." }, ...others];
+    return explained ? others : [{ id: "paused", text: "The push is paused. Records wait until it is resumed, but retention can still delete them." }, ...others];
   }
   const target = findings.find((f) => aboutTarget(f) && f.partition !== undefined);
   if (target !== undefined) { // naming a record would blame its customer
@@ -175,7 +175,7 @@ function obstacles(now, findings) {
     text: describeFailure(p, now.concurrency), finding: findings.find((f) => f.partition === p.partition),
   }));
   const rest = failing.length - lines.length;
-  return [...lines, ...(rest > 0 ? [{ id: "rest", text: `Records fail in ${counted(rest, "more partition")}.` }] : []), ...others];
+  return [...lines, ...(rest > 0 ? [{ id: "rest", text: `Records are failing in ${counted(rest, "more partition")}.` }] : []), ...others];
 }
 
 /**
@@ -188,11 +188,11 @@ function describeFailure(p, concurrency) {
   const last = p.lastFailure;
   const record = `Offset ${count(last?.offset ?? p.nextOffset)}`;
   return [
-    concurrency > 1 ? `${record} of partition ${p.partition} fails.` : `${record} blocks partition ${p.partition}, where ${counted(p.lag, "record waits", "records wait")}.`,
+    concurrency > 1 ? `${record} of partition ${p.partition} is failing.` : `${record} blocks partition ${p.partition}, where ${counted(p.lag, "record is waiting", "records are waiting")}.`,
     last?.key !== undefined && `Its key is ${JSON.stringify(last.key)}.`,
-    `It has failed ${p.failures === 1 ? "once" : `${count(p.failures)} times`}${last ? `, last at ${moment(last.at)} (${outcome(last)})` : ""}.`,
+    `It has failed ${p.failures === 1 ? "once" : `${count(p.failures)} times`}${last ? `, most recently at ${moment(last.at)} (${outcome(last)})` : ""}.`,
     `Next attempt: ${until(p.retryAt)}.`,
-    p.failing > 1 && `${counted(p.failing - 1, "more record fails", "more records fail")} there.`,
+    p.failing > 1 && `${counted(p.failing - 1, "more record is", "more records are")} failing in this partition.`,
   ].filter(Boolean).join(" ");
 }
 
@@ -203,9 +203,9 @@ function describeFailure(p, concurrency) {
  */
 function rateOf(perSecond) {
   if (perSecond === 0) {
-    return "any";
+    return "unlimited";
   }
-  return perSecond >= 10 || Number.isInteger(perSecond) ? `${count(perSecond)} a second` : `${Number((60 * perSecond).toFixed(2))} a minute`;
+  return perSecond >= 10 || Number.isInteger(perSecond) ? `${count(perSecond)} per second` : `${Number((60 * perSecond).toFixed(2))} per minute`;
 }
 
 /**

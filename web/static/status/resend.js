@@ -75,7 +75,7 @@ export async function inQueues(letters, send, stopped) {
 const notSent = {
   gone: "its record has been deleted",
   filtered: "the push's filter excludes it",
-  waiting: "the push has yet to reach it, and sends it then",
+  waiting: "the push has not reached it yet, and will send it when it does",
 };
 
 /**

@@ -71,8 +71,8 @@ export function recordPanel(topic, partition, refresh) {
       box.focus();
       search();
     };
-    return h("p", { class: "muted small", id: "search-as-text" }, "The search took this for a condition. To find it as a text, put it in quotes. ",
-      quoted !== undefined && h("button", { type: "button", class: "small-button", onclick }, "Find the text"));
+    return h("p", { class: "muted small", id: "search-as-text" }, "Your search was interpreted as a condition. To search for the literal text, put it in quotes. ",
+      quoted !== undefined && h("button", { type: "button", class: "small-button", onclick }, "Search as text"));
   }
 
   function search() {
@@ -116,5 +116,5 @@ function hint(whole) {
   const code = (/** @type {string} */ text) => h("code", null, text);
   return h("p", { class: "muted small", id: "records-hint" }, "To match one field exactly: ", code("key=anna"), ", ", code("header:source=shop"), " or ",
     code("body:/type=invoice.*"), ". To start at a time: ", code("from=12:30"), ...(whole ? [] : [", or at an offset: ", code("from=17")]),
-    ". You can combine them, after any text. What is in quotes is always a text.");
+    ". You can combine conditions, and put free text before them. Anything in quotes is treated as literal text.");
 }

@@ -72,5 +72,5 @@ export async function serverCan(capability) {
  * @returns {HTMLElement}
  */
 export function needsAdmin(what) {
-  return h("p", { class: "muted small needs-admin", hidden: true }, `${what} needs a token with the scope admin. `, anotherToken());
+  return h("p", { class: "muted small needs-admin", hidden: true }, `${what} needs a token with the admin scope. `, anotherToken());
 }

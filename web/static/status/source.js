@@ -20,7 +20,7 @@ import { panel } from "./view.js";
 export function source(topic) {
   /** @type {ReturnType<typeof setting<Source>>} */
   const read = setting(path`/topics/${topic}/source`);
-  const about = facts(["Preset", "Secrets", "Largest body", "Event id", "Event ids are kept", "Record key"]);
+  const about = facts(["Preset", "Secrets", "Maximum body size", "Event id", "Event id retention", "Record key"]);
   const address = h("code");
   const settings = h("div", { class: "part" }, about.element, h("p", { class: "muted small" }, "The sender posts to ", address, "."));
   const refused = refusals();
@@ -39,9 +39,9 @@ export function source(topic) {
         return;
       }
       about.set({
-        Preset: now.preset, Secrets: count(now.secretCount), "Largest body": bytes(now.maxBytes),
-        "Event id": now.idempotencyKeyFrom ?? "the sender's", "Record key": now.keyFrom ?? "the event id",
-        "Event ids are kept": duration(now.eventIdsKeptMs),
+        Preset: now.preset, Secrets: count(now.secretCount), "Maximum body size": bytes(now.maxBytes),
+        "Event id": now.idempotencyKeyFrom ?? "set by the sender", "Record key": now.keyFrom ?? "the event id",
+        "Event id retention": duration(now.eventIdsKeptMs),
       });
       setText(address, now.publicUrl ?? root + path`/hooks/${topic}`);
       away.show(now.outages ?? []);
@@ -56,7 +56,7 @@ export function source(topic) {
  */
 function refusals() {
   const list = h("ol", { class: "findings refusals" });
-  const none = h("p", { class: "muted small none" }, "This server has refused none since it started.");
+  const none = h("p", { class: "muted small none" }, "This server has refused no webhooks for this topic since it started.");
   const rows = keyed(list, (/** @type {Refusal} */ r) => {
     const when = h("span", { class: "faint small when" });
     return {
@@ -65,7 +65,7 @@ function refusals() {
     };
   });
   return {
-    element: h("div", { class: "part" }, h("h3", null, "Last refusals"), list, none),
+    element: h("div", { class: "part" }, h("h3", null, "Recently refused webhooks"), list, none),
     show(newestFirst) {
       /** @type {Map<string, Refusal>} */
       const reasons = new Map();
@@ -91,7 +91,7 @@ function outages() {
       h("span", { class: "faint small" }, duration(Date.parse(o.to) - Date.parse(o.from)))),
   }));
   const element = h("div", { class: "part", hidden: true }, h("h3", null, "Outages"),
-    h("p", { class: "muted small" }, "No server took webhooks in these periods. Have the sender redeliver its events; those that are stored already are not stored again."), list);
+    h("p", { class: "muted small" }, "No server was accepting webhooks during these periods. Have the sender redeliver its events. Events that are already stored will not be duplicated."), list);
   return {
     element,
     show(newestFirst) {

@@ -59,9 +59,9 @@ export function story(topic, position, name, changed) {
   const list = h("ul", { class: "cases", "aria-label": "Consumers of this record" });
   const rows = keyed(list, row);
   const nobody = h("p", { class: "muted none" });
-  const hint = needsAdmin("To show other callers' workers, the targets' answers and the buttons, the page");
+  const hint = needsAdmin("To show other callers' workers, responses from push targets, and the Resend and Erase buttons, the page");
   const foot = h("div", { class: "story-foot" },
-    h("p", { class: "muted small" }, "Erasing removes this record's key, value and headers for good."), action("Erase…", report, erase));
+    h("p", { class: "muted small" }, "Erasing permanently removes this record's key, value and headers."), action("Erase…", report, erase));
   const element = h("section", { class: "part story", "aria-label": "Story", hidden: true },
     h("p", { class: "story-head" }, name, arrival, link(`${topic}/${partition}`, "topics", topic, partition), ". ", deleted),
     list, nobody, report, hint, h("div", { class: "record-table" }, content), foot); // a long payload must not push the buttons out of sight
@@ -84,7 +84,7 @@ export function story(topic, position, name, changed) {
         setText(sentence, says.sentence);
         if (now.behind !== behind) {
           behind = now.behind;
-          replace(blocker, behind !== undefined && [" It waits behind ", link(`offset ${count(behind)}`, "story", topic, partition, behind), ", which has the same key."]);
+          replace(blocker, behind !== undefined && [" It is waiting behind ", link(`offset ${count(behind)}`, "story", topic, partition, behind), ", which has the same key."]);
         }
         setText(answer, (now.attempt !== null && now.stored ? now.attempt.answer : now.letter?.answer) ?? "");
         // The server can send a trimmed record from its dead letter.
@@ -95,14 +95,14 @@ export function story(topic, position, name, changed) {
 
   async function erase() {
     const agreed = await ask(`Erase offset ${count(offset)} of ${topic}/${partition}?`, "Erase",
-      h("p", null, "Nobody can read or resend this record afterwards. This cannot be undone."),
+      h("p", null, "An erased record can no longer be read or resent. This cannot be undone."),
       h("p", { class: hasLetter ? "note wait" : "muted" }, hasLetter
-        ? "Its dead letter has a copy, which stays until you erase it in the dead-letter topic. So do copies in older backups."
-        : "Copies in other topics and in older backups stay."));
+        ? "Its dead letter contains a copy, which remains until you erase it from the dead-letter topic. Copies in older backups also remain."
+        : "Copies in other topics and in older backups are not erased."));
     if (agreed) {
       // With the cursor, the server refuses if the offset has come to mean another record, as after a restore.
       await call("POST", `${at}/erase`, { offsets: [offset], cursor });
-      replace(report, h("p", { class: "note" }, "The record is erased."));
+      replace(report, h("p", { class: "note" }, "The record was erased."));
       changed(true);
     }
   }
@@ -128,7 +128,7 @@ export function story(topic, position, name, changed) {
     }
     foot.hidden = !(admin && now.stored && await serverCan("erase"));
     setText(arrival, `${now.appendedAt === null ? " was stored" : ` arrived on ${dateTime(now.appendedAt)},`} at offset ${count(offset)} of `);
-    setText(deleted, now.stored ? "" : `It has been ${now.erased ? "erased" : "deleted"} since.`);
+    setText(deleted, now.stored ? "" : `It has since been ${now.erased ? "erased" : "deleted"}.`);
     rows(now.consumers.map((c) => ({ ...c, stored: now.stored, erased: now.erased === true })), (/** @type {Reader} */ c) => c.name);
     hasLetter = now.consumers.some((c) => c.letter !== null);
     list.hidden = now.consumers.length === 0;
@@ -152,21 +152,21 @@ export function describe(reader, erased) {
   const { state, push, filtered, attempt, letter } = reader;
   const delivered = attempt !== null && accepted(attempt);
   const last = attempt === null ? "" : ` ${delivered ? "Delivered" : "Last attempt"} on ${dateTime(attempt.at)} (${outcome(attempt)}).`;
-  const givenUp = letter === null ? "" : `Given up on ${dateTime(letter.at)} (${letter.error}).`;
+  const givenUp = letter === null ? "" : `Became a dead letter on ${dateTime(letter.at)} (${letter.error}).`;
   const says = (/** @type {string} */ tone, /** @type {string} */ sentence) => ({ word: word(reader), tone, sentence: sentence.trim() });
   switch (state) {
     case "failing":
-      return says("wait", `The push keeps trying.${last}`);
+      return says("wait", `The push keeps retrying.${last}`);
     case "dead-letter":
       return says("wait", attempt !== null && letter !== null && attempt.at > letter.at ? givenUp + last : givenUp);
     case "waiting":
-      return says("", filtered ? "The push will skip it, because of its filter." : `The ${push ? "push" : "consumer"} has yet to pass it.`);
+      return says("", filtered ? "The push will skip it, because of its filter." : `The ${push ? "push" : "consumer"} has not processed it yet.`);
     case "unknown":
-      return says("", erased ? `The record was erased, and no delivery is known.${last}` : "The server cannot tell. It may not have read all dead letters, or this record's letter may be gone.");
+      return says("", erased ? `The record was erased, and the server does not know whether it was delivered.${last}` : "The outcome is unknown. The server may not have read all dead letters, or this record's dead letter may have been deleted.");
     case "resent":
-      return says("good", givenUp + (last || " The target has accepted it since."));
+      return says("good", givenUp + (last || " The target has since accepted it."));
     case "dismissed":
-      return says("", `${givenUp} Closed without a resend.${delivered ? last : ""}`);
+      return says("", `${givenUp} Dismissed without being resent.${delivered ? last : ""}`);
     default:
       return says(...passed(reader, last));
   }
@@ -185,11 +185,11 @@ function passed({ outcome: how }, last) {
     case "handled":
       return ["good", "A worker has processed and committed it."];
     case "skipped":
-      return ["wait", `A seek passed it, the consumer began after it, or it was trimmed first.${last}`];
+      return ["wait", `The consumer was moved past this record or started after it, or the record was trimmed before it was read.${last}`];
     case "filtered":
       return ["", "The push's filter excluded it."];
     default:
-      return ["", `The consumer has passed it, but the server cannot tell whether it was processed or skipped.${last}`];
+      return ["", `The consumer is past this record, but the server cannot tell whether it was processed or skipped.${last}`];
   }
 }
 

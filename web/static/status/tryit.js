@@ -15,30 +15,30 @@ const batch = (name, epoch, baseSeq, values) => ({
 
 const withKeys = [
   {
-    id: "key", name: "Send a record twice", about: "As if the first answer had been lost. The server knows the idempotency key, names the same offset, and stores nothing.",
+    id: "key", name: "Send a record twice", about: "This simulates a retry after a lost response. The server recognises the idempotency key, returns the same offset, and does not store the record again.",
     steps: ([first]) => [keyed("The record", first), keyed("The same record again", first)],
   },
   {
-    id: "key-reuse", name: "Reuse the idempotency key", about: "Another record under an idempotency key that is taken. To call it a duplicate would lose it, so it is refused.",
-    steps: ([first]) => [keyed("The record", first), keyed("Its idempotency key, another record", `${first} (changed)`)],
+    id: "key-reuse", name: "Reuse the idempotency key", about: "The second request sends a different record with the same idempotency key. Treating it as a duplicate would lose it, so the server refuses it.",
+    steps: ([first]) => [keyed("The record", first), keyed("A different record with the same key", `${first} (changed)`)],
   },
 ];
 
 const withProducers = [
   {
-    id: "again", name: "Send a batch twice", about: "As if the first answer had been lost. The second answer names the same offsets, and nothing is stored twice.",
+    id: "again", name: "Send a batch twice", about: "This simulates a retry after a lost response. The second response has the same offsets, and nothing is stored twice.",
     steps: (some) => [batch("The batch", 0, 0, some), batch("The same batch again", 0, 0, some)],
   },
   {
-    id: "gap", name: "Leave a gap", about: "The second batch skips a sequence. The server waits a moment for the missing one, then refuses the batch and says what is missing.",
-    steps: (some) => [batch("The batch", 0, 0, some), batch("A batch that comes too early", 0, some.length + 1, some)],
+    id: "gap", name: "Leave a gap", about: "The second batch skips a sequence number. The server waits a moment for the missing one, then refuses the batch and says what is missing.",
+    steps: (some) => [batch("The batch", 0, 0, some), batch("A batch after a gap", 0, some.length + 1, some)],
   },
   {
-    id: "reuse", name: "Reuse a sequence", about: "Other records under a sequence that is taken. To call them a duplicate would lose them, so they are refused.",
-    steps: (some) => [batch("The batch", 0, 0, some), batch("Its sequence, other records", 0, 0, some.map((r) => `${r} (changed)`))],
+    id: "reuse", name: "Reuse a sequence", about: "The second batch has different records with the same sequence numbers. Treating them as duplicates would lose them, so the server refuses them.",
+    steps: (some) => [batch("The batch", 0, 0, some), batch("Different records with the same sequence", 0, 0, some.map((r) => `${r} (changed)`))],
   },
   {
-    id: "fence", name: "Fence an old instance", about: "A new instance takes over with a higher epoch. What the old one still sends is refused.",
+    id: "fence", name: "Fence an old instance", about: "A new instance takes over with a higher epoch. The server refuses any further batches from the old instance.",
     steps: (some) => [batch("The old instance", 0, 0, some), batch("The new instance", 1, 0, some), batch("The old instance again", 0, some.length, some)],
   },
 ];
@@ -64,7 +64,7 @@ export function tryIt() {
         answers.append(card(name, sent, await send("POST", `${topic}/${to}`, body(pid), undefined, fields)));
       }
       const log = await get(`${topic}/records${query({ limit: 1000 })}`);
-      setText(status, `${about} The topic holds ${counted(log.records.length, "record")}; it is deleted again.`);
+      setText(status, `${about} The temporary topic ended up with ${counted(log.records.length, "record")}, and is now deleted.`);
     } catch (error) {
       replace(status, failure(error));
     }
@@ -73,11 +73,11 @@ export function tryIt() {
   }
 
   return view({ title: "Try it" },
-    h("section", { class: "panel try" }, h("p", { class: "muted" }, "Sends real requests to a topic that is there for a moment only. Nothing else is touched."),
-      h("label", null, "Records, one a line", records),
-      h("p", null, "A single record carries an ", h("code", null, "Idempotency-Key"), ". These send the first line."),
+    h("section", { class: "panel try" }, h("p", { class: "muted" }, "These examples send real requests to a temporary topic. Your other topics are not affected."),
+      h("label", null, "Records, one per line", records),
+      h("p", null, "A single record carries an ", h("code", null, "Idempotency-Key"), ". These examples send the first line."),
       h("div", { class: "links" }, buttons.slice(0, withKeys.length)),
-      h("p", null, "A stream of records is numbered by its producer. These send all lines as a batch."),
+      h("p", null, "A producer gives each of its records a sequence number. These examples send all lines as a batch."),
       h("div", { class: "links" }, buttons.slice(withKeys.length))),
     status, answers);
 }

@@ -90,7 +90,7 @@ export function failure(error) {
     throw error;
   }
   return h("p", { class: "note lost", role: "alert" }, `${error.message.charAt(0).toUpperCase()}${error.message.slice(1)}. `,
-    error.code === "forbidden" && !error.message.includes("scope") && "This needs a token with the scope admin. ", // it is another caller's
+    error.code === "forbidden" && !error.message.includes("scope") && "This needs a token with the admin scope. ", // it is another caller's
     error.code !== "" && h("a", { href: `${root}/problems/${error.code}` }, "What this means"),
     error.code === "forbidden" && [" ", anotherToken()]);
 }
@@ -227,10 +227,10 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
       return "Searching…";
     }
     if (more && !search && !ask) { // the search here covers only what was loaded
-      return `${shown > 0 ? "" : "Nothing matches here. "}The page has loaded only the first ${count(all.length)}.`;
+      return `${shown > 0 ? "" : "Nothing matches here. "}The page has loaded only the first ${count(all.length)} rows.`;
     }
     if (shown > 0) {
-      return more ? `The first ${count(shown)}. Search ${ask ? "or sort " : ""}to find others.` : "";
+      return more ? `Showing the first ${count(shown)}. Search ${ask ? "or sort " : ""}to find others.` : "";
     }
     return all.length > 0 || loaded !== "" ? "Nothing matches." : empty;
   }
