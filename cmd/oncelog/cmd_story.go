@@ -10,9 +10,9 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// deliveryTraceCmd implements "oncelog story", which prints a record's delivery trace: when the record arrived,
+// deliveryStoryCmd implements "oncelog story", which prints a record's delivery trace: when the record arrived,
 // and what each consumer has done with it.
-type deliveryTraceCmd struct {
+type deliveryStoryCmd struct {
 	Topic          string `arg:"" help:"The topic."`
 	ID             string `arg:"" optional:"" help:"The event id that the webhook's sender assigned."`
 	IdempotencyKey string `placeholder:"KEY" help:"The idempotency key that the record was appended with. A batch's key selects the first record of the batch."`
@@ -22,13 +22,13 @@ type deliveryTraceCmd struct {
 	connectionFlags
 }
 
-func (deliveryTraceCmd) Help() string {
+func (deliveryStoryCmd) Help() string {
 	return `Shows when a record arrived, and what each consumer has done with it. Identify the record in exactly one way: by the sender's event id, by --idempotency-key, or by --partition and --offset. The command exits with 1 if there is no such record.
 
 Once a consumer has moved past the record, the command shows one of these outcomes: delivered (by a push), handled (by a worker), skipped, filtered, or unknown if the server cannot determine what happened. With -o json, the "state" field is then "passed", and the outcome is in the "outcome" field.`
 }
 
-func (c *deliveryTraceCmd) Validate() error {
+func (c *deliveryStoryCmd) Validate() error {
 	byPosition, err := c.hasPartitionAndOffset()
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (c *deliveryTraceCmd) Validate() error {
 	return nil
 }
 
-func (c *deliveryTraceCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+func (c *deliveryStoryCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	record := producer.StoryOf{EventID: c.ID, IdempotencyKey: c.IdempotencyKey, Owner: c.Owner}
 	if c.Partition != nil {
 		record.Partition, record.Offset = *c.Partition, *c.Offset

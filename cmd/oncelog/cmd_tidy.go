@@ -13,13 +13,13 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// onlineCompactionCmd implements "oncelog tidy", which makes a running server compact its files and waits until it has
+// tidyCmd implements "oncelog tidy", which makes a running server compact its files and waits until it has
 // finished.
-type onlineCompactionCmd struct {
+type tidyCmd struct {
 	connectionFlags
 }
 
-func (onlineCompactionCmd) Help() string {
+func (tidyCmd) Help() string {
 	return `Tidying is online compaction: the server removes erased, trimmed and deleted records from all files in its data directory, and returns the free space to the file system. The server tidies automatically, at most once a minute.
 
 This command starts tidying immediately, and waits until every record that was deleted before the command has been removed. The server also spends up to ten seconds compressing old records. Requires the admin scope for all topics.
@@ -27,13 +27,13 @@ This command starts tidying immediately, and waits until every record that was d
 Tidying reduces the disk space that the database file occupies, but not the file's length. To shrink the file itself, stop the server and use oncelog compact.`
 }
 
-func (c *onlineCompactionCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
-	return compactOnlineWithProgress(ctx, std, client)
+func (c *tidyCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+	return tidyWithProgressBar(ctx, std, client)
 }
 
-// compactOnlineWithProgress asks the server for a pass of online compaction (tidy) and waits for it. On a
+// tidyWithProgressBar asks the server for a pass of online compaction (tidy) and waits for it. On a
 // terminal, it shows the disk usage of the server's bbolt file meanwhile.
-func compactOnlineWithProgress(ctx context.Context, std *stdio, client *producer.Client) error {
+func tidyWithProgressBar(ctx context.Context, std *stdio, client *producer.Client) error {
 	if !isTerminal(std.err) {
 		return client.Tidy(ctx)
 	}

@@ -255,7 +255,7 @@ func (s *Service) OpenLetters(ctx context.Context) (all []OpenLetters) {
 		}
 		snapshot := index.Snapshot()
 		c.refreshDeadLetterCount(snapshot.ConsumerView(c.owner, cache.deadLetterStates(id)))
-		all = append(all, OpenLetters{Topic: c.owner.Topic, Consumer: c.owner.Consumer, Open: c.unresolved, Finding: c.deadLetterAlert(snapshot, cache.getPush(id) != nil)})
+		all = append(all, OpenLetters{Topic: c.owner.Topic, Consumer: c.owner.Consumer, Open: c.unresolved, Finding: c.deadLetterFinding(snapshot, cache.getPush(id) != nil)})
 	}
 	slices.SortFunc(all, func(a, b OpenLetters) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Consumer, b.Consumer))
@@ -263,10 +263,10 @@ func (s *Service) OpenLetters(ctx context.Context) (all []OpenLetters) {
 	return all
 }
 
-// deadLetterAlert returns a status-page alert if the consumer has unresolved dead letters, or if its
+// deadLetterFinding returns a status-page alert if the consumer has unresolved dead letters, or if its
 // dead-letter topic could not be read completely. Otherwise it returns nil. isPush selects the advice for a
 // push subscription instead of a consumer client.
-func (c *consumerDeadLetterCount) deadLetterAlert(snapshot *letters.Snapshot, isPush bool) *openapi.Finding {
+func (c *consumerDeadLetterCount) deadLetterFinding(snapshot *letters.Snapshot, isPush bool) *openapi.Finding {
 	topic, consumer, dead := c.owner.Topic, c.owner.Consumer, c.countedView.Topic()
 	f := openapi.Finding{Level: status.LevelAttention, Code: status.CodeDeadLetters, Topic: topic, Consumer: consumer, Times: int64(c.unresolved)}
 	since, why := snapshot.Incomplete()

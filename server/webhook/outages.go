@@ -28,8 +28,8 @@ const (
 	// shortOutageThreshold is the outage length below which senders that retry automatically are assumed to
 	// lose no webhooks.
 	shortOutageThreshold = 5 * time.Minute
-	// outageAlertRetention is how long the status page shows an outage after it has ended.
-	outageAlertRetention = 24 * time.Hour
+	// outageFindingRetention is how long the status page shows an outage after it has ended.
+	outageFindingRetention = 24 * time.Hour
 )
 
 // storedHeartbeat is the stored heartbeat: the last time a server was ready to accept webhooks, and the recent
@@ -62,7 +62,7 @@ func prependOutage(list []outage, newest outage) []outage {
 	if len(list) <= maxOutages {
 		return list
 	}
-	if newest.To-list[maxOutages].To > outageAlertRetention.Milliseconds() {
+	if newest.To-list[maxOutages].To > outageFindingRetention.Milliseconds() {
 		return list[:maxOutages]
 	}
 	// Merge the two consecutive outages that are closest in time, but avoid merging a short outage with a long
@@ -71,7 +71,7 @@ func prependOutage(list []outage, newest outage) []outage {
 	cost := func(i int) int64 {
 		between := list[i].From - list[i+1].To
 		if list[i].isShort() != list[i+1].isShort() {
-			return between + outageAlertRetention.Milliseconds()
+			return between + outageFindingRetention.Milliseconds()
 		}
 		return between
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// maxTopicsInOutageAlert is how many topics an outage alert lists by name. Further topics are only counted.
-const maxTopicsInOutageAlert = 20
+// maxTopicsInOutageFinding is how many topics an outage alert lists by name. Further topics are only counted.
+const maxTopicsInOutageFinding = 20
 
 // A redeliveryPeriod is the time range for which a sender should be asked to redeliver its webhooks. It spans
 // all outages that the sender's own retries did not cover. Times are Unix milliseconds.
@@ -30,7 +30,7 @@ func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.F
 	if heartbeat == nil {
 		return nil
 	}
-	since := now.Add(-outageAlertRetention)
+	since := now.Add(-outageFindingRetention)
 	listed := outagesEndedAfter(heartbeat.Outages, since)
 	if len(listed) == 0 && !s.cache.hasDecryptionOutageSince(since) {
 		return nil
@@ -58,7 +58,7 @@ func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.F
 		recent.addTopic(src, computeRedeliveryPeriod(src, created, all[:recentCount]))
 		older.addTopic(src, computeRedeliveryPeriod(src, created, all[recentCount:]))
 	}
-	findings := slices.Concat(recent.toAlerts(status.LevelAttention), older.toAlerts(status.LevelOver))
+	findings := slices.Concat(recent.toFindings(status.LevelAttention), older.toFindings(status.LevelOver))
 	if len(findings) > 0 || len(listed) == 0 || len(sources) == 0 || slices.ContainsFunc(sources, (*Source).isUndecryptable) {
 		return findings
 	}
@@ -97,10 +97,10 @@ func (r *topicsByRedeliveryPeriod) addTopic(src *Source, period redeliveryPeriod
 	r.topics[period] = append(r.topics[period], src.stored.Topic)
 }
 
-// toAlerts returns one status-page alert for each redelivery period, which names the affected topics.
-func (r *topicsByRedeliveryPeriod) toAlerts(level string) (findings []openapi.Finding) {
+// toFindings returns one status-page alert for each redelivery period, which names the affected topics.
+func (r *topicsByRedeliveryPeriod) toFindings(level string) (findings []openapi.Finding) {
 	for _, period := range r.periods {
-		findings = append(findings, period.toAlert(level, r.topics[period]))
+		findings = append(findings, period.toFinding(level, r.topics[period]))
 	}
 	return findings
 }
@@ -118,9 +118,9 @@ func computeRedeliveryPeriod(src *Source, topicCreated time.Time, outages []outa
 	return period
 }
 
-func (period redeliveryPeriod) toAlert(level string, topics []string) openapi.Finding {
-	names := strings.Join(topics[:min(len(topics), maxTopicsInOutageAlert)], ", ")
-	if more := len(topics) - maxTopicsInOutageAlert; more > 0 {
+func (period redeliveryPeriod) toFinding(level string, topics []string) openapi.Finding {
+	names := strings.Join(topics[:min(len(topics), maxTopicsInOutageFinding)], ", ")
+	if more := len(topics) - maxTopicsInOutageFinding; more > 0 {
 		names += " and " + pluralize(int64(more), "more topic", "more topics")
 	}
 	when := "from %s to %s"

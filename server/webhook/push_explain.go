@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	maxKeysInAlert = 3
-	// maxKeyBytesInAlert is the length to which record keys are truncated in a status-page alert. Package push
+	maxKeysInFinding = 3
+	// maxKeyBytesInFinding is the length to which record keys are truncated in a status-page alert. Package push
 	// uses the same limit for the keys of failing records.
-	maxKeyBytesInAlert = 200
+	maxKeyBytesInFinding = 200
 	// A push target's throughput is measured over the delivery attempts within the last throughputWindow. The
 	// rate is trusted once the attempts span at least minThroughputSpan, or fill the attempt history.
 	throughputWindow  = 20 * time.Second
@@ -92,7 +92,7 @@ func attemptToDiagnosisFailure(a *push.Attempt) diagnosis.Failure {
 	return diagnosis.Failure{At: a.At.Add(a.Duration), Status: a.Status, Result: a.Result(), Counts: a.Counts()}
 }
 
-// keysWithLargestBacklog returns up to maxKeysInAlert record keys that have the most undelivered records in the
+// keysWithLargestBacklog returns up to maxKeysInFinding record keys that have the most undelivered records in the
 // given partitions. It omits a key whose record has been deleted or cannot be read.
 func (s *Service) keysWithLargestBacklog(ctx context.Context, w *pushWorker, c *push.Condition, partitions []int, selectKeys func(push.PartitionCondition) []window.Key) (keys []diagnosis.Key) {
 	type keyBacklog struct {
@@ -106,7 +106,7 @@ func (s *Service) keysWithLargestBacklog(ctx context.Context, w *pushWorker, c *
 		}
 	}
 	slices.SortStableFunc(all, func(a, b keyBacklog) int { return cmp.Compare(b.Records, a.Records) })
-	for _, k := range all[:min(len(all), maxKeysInAlert)] {
+	for _, k := range all[:min(len(all), maxKeysInFinding)] {
 		if text := s.readRecordKeyPrefix(ctx, w, k.partition, k.First); text != "" {
 			keys = append(keys, diagnosis.Key{Text: text, Records: k.Records})
 		}
@@ -129,7 +129,7 @@ func (s *Service) readRecordKeyPrefix(ctx context.Context, w *pushWorker, partit
 	if err != nil || r == nil {
 		return ""
 	}
-	return strings.ToValidUTF8(string(r.Key[:min(len(r.Key), maxKeyBytesInAlert)]), "\uFFFD")
+	return strings.ToValidUTF8(string(r.Key[:min(len(r.Key), maxKeyBytesInFinding)]), "\uFFFD")
 }
 
 // targetThroughput is the measured request rate and latency of a push subscription's target URL.

@@ -34,7 +34,7 @@ type blockingRecordSearch struct {
 // field is only a hint, so it stays unset if a read fails.
 //
 // The reads reuse the buffer that holds trace.record, so the caller must not use that record afterwards.
-func (s *Service) findBlockingRecords(ctx context.Context, in *StoryRequest, trace *deliveryTrace, consumers []tracedConsumer, shown []openapi.StoryConsumer) {
+func (s *Service) findBlockingRecords(ctx context.Context, in *StoryRequest, trace *deliveryStory, consumers []tracedConsumer, shown []openapi.StoryConsumer) {
 	var waiting []int
 	for i := range shown {
 		if shown[i].State == openapi.StoryWaiting && !shown[i].Filtered {

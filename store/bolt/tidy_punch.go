@@ -76,7 +76,7 @@ func (s *Store) holePunchNextPages(puncher *boltfile.Puncher) (done, blockedByRe
 	case err == nil, errors.Is(err, boltfile.ErrUnreadable):
 		return done, false, err
 	case journal.IsFull(err):
-		return false, false, newCompactionNoSpaceError(err)
+		return false, false, newTidyNoSpaceError(err)
 	}
 	return false, false, s.handleWriteError(err)
 }
