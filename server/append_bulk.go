@@ -38,7 +38,7 @@ func (s *Server) commitRemainingPartitions(ctx context.Context, st store.Engine,
 		group.Go(func() error {
 			units[i].Caller = caller
 			one, err := st.Commit(limited, units[i])
-			if failures[i] = s.mapCommitTimeout(ctx, err); err == nil {
+			if failures[i] = s.mapDeadlineToCommitTimeout(ctx, err); err == nil {
 				acks[i] = one[0]
 			}
 			return failures[i]

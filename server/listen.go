@@ -49,7 +49,7 @@ func (s *Server) Listen(ctx context.Context, socket net.Listener, o ListenOption
 		MaxConnections: cmp.Or(o.MaxConnections, 1024), DrainTimeout: cmp.Or(o.DrainTimeout, 30*time.Second),
 		ConnContext: s.ConnContext, MakeRoom: s.MakeRoom, Refuse: s.Refuse,
 	}
-	c.Drain = func() { s.drainAndStopPushes(func(pushes *webhook.Service) { pushes.CloseWithin(c.DrainTimeout) }) }
+	c.Drain = func() { s.drainAndStopWebhooks(func(pushes *webhook.Service) { pushes.CloseWithin(c.DrainTimeout) }) }
 	if o.TLS != nil {
 		c.TLS = o.TLS.Config()
 		c.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {

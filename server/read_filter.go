@@ -53,8 +53,8 @@ func (q *queryParser) parseRecordFilter() *match.Filter {
 	return f
 }
 
-// filterParamName returns the name of one of the filter parameters in the query, for use in an error message.
-func (q *queryParser) filterParamName() string {
+// anyFilterParamName returns the name of one of the filter parameters in the query, for use in an error message.
+func (q *queryParser) anyFilterParamName() string {
 	for _, name := range []string{"contains", "where"} {
 		if _, given := q.findParam(name); given {
 			return name

@@ -126,7 +126,7 @@ func parseExportRequest(x *request.Exchange, r *http.Request, media string) (req
 
 // parseUntilParam sets the end of the export from the "until" parameter, which is either a time or a cursor.
 func (q *exportRequest) parseUntilParam(until string) (err error) {
-	if end, isTime := parseTimePosition(restoreTimeZonePlus(until)); isTime {
+	if end, isTime := parseTimePosition(restorePlusInUTCOffset(until)); isTime {
 		if q.untilTime = &end; end.since.Before(q.from.since) {
 			return problem.Malformed("until", "lies before from")
 		}

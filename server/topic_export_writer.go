@@ -22,8 +22,8 @@ func (s *Server) serveExport(x *request.Exchange, r *http.Request, st store.Engi
 		return err
 	}
 	for _, c := range []*codec.Cursor{q.cursor, q.until} {
-		if err := s.checkCursorForRollback(r.Context(), st, q.partition.Topic, c); err != nil {
-			return stripBoundsFromError(err)
+		if err := s.detectDataRollback(r.Context(), st, q.partition.Topic, c); err != nil {
+			return stripOffsetRangeFromError(err)
 		}
 	}
 	ctx, done := s.withCancelOnDrain(r.Context())
@@ -56,7 +56,7 @@ func (s *Server) serveExport(x *request.Exchange, r *http.Request, st store.Engi
 	if problem.IsContext(err) && r.Context().Err() == nil && s.draining.Err() != nil {
 		err = problem.Draining()
 	}
-	err = e.finishResponse(r, stripBoundsFromError(err))
+	err = e.finishResponse(r, stripOffsetRangeFromError(err))
 	complete = err == nil
 	return err
 }
@@ -146,7 +146,7 @@ func (e *topicExporter) validateEndCursor(partitions int) error {
 	until := e.q.until
 	if beyond := until.Offsets[min(len(until.Offsets), partitions):]; len(beyond) > 0 && slices.Max(beyond) > 0 {
 		if _, clustered := store.As[store.Clustered](e.st); clustered {
-			return newGatewayLaggingError()
+			return newKafkaGatewayBehindError()
 		}
 		return newCursorPastEndError()
 	}
@@ -161,7 +161,7 @@ func (e *topicExporter) validateEndCursor(partitions int) error {
 	return nil
 }
 
-func newGatewayLaggingError() error {
+func newKafkaGatewayBehindError() error {
 	return problem.New(store.CodeNotReady, "this gateway cannot see all records before the end of the export yet; ask again")
 }
 
@@ -206,7 +206,7 @@ func (e *topicExporter) readPage(ctx context.Context, offset int64) (codec.Part,
 		p, err = e.s.longPollPartition(ctx, e.x, e.st, q)
 	}
 	if err == nil && p.End == offset {
-		err = newGatewayLaggingError()
+		err = newKafkaGatewayBehindError()
 	}
 	return p, err
 }
@@ -249,14 +249,14 @@ func (e *topicExporter) finishResponse(r *http.Request, failure error) error {
 		}
 		return e.gzip.End()
 	case e.x.Begun():
-		e.w.BreakOff(exportAbortCode(failure))
+		e.w.BreakOff(errorCodeForAbortedExport(failure))
 		_ = e.w.Push() // a failed flush cannot be reported to the client
 	}
 	return failure
 }
 
-// exportAbortCode returns the error code to write in the last line of an aborted export.
-func exportAbortCode(err error) store.Code {
+// errorCodeForAbortedExport returns the error code to write in the last line of an aborted export.
+func errorCodeForAbortedExport(err error) store.Code {
 	// A cancelled context means that the client disconnected, or that its token was revoked or changed. Only in
 	// the second case can the client still read the error code.
 	if problem.IsContext(err) {

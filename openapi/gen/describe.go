@@ -11,8 +11,8 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// describeSchemas copies the comments of the Go types into the schemas, because swag does not.
-func describeSchemas(all openapi3.Schemas, root string) error {
+// copyDocCommentsToSchemas copies the comments of the Go types into the schemas, because swag does not.
+func copyDocCommentsToSchemas(all openapi3.Schemas, root string) error {
 	files, err := filepath.Glob(filepath.Join(root, "openapi", "*.go"))
 	if err != nil {
 		return err

@@ -32,7 +32,7 @@ func main() {
 }
 
 func run(ctx context.Context, root, out string) error {
-	doc, err := readAnnotations(ctx, root)
+	doc, err := readSwagAnnotations(ctx, root)
 	if err != nil {
 		return err
 	}
@@ -61,16 +61,16 @@ func upgradeToOpenAPI31(doc *openapi3.T, root string) error {
 	doc.Info.Contact = nil // swag adds an empty contact object
 	doc.Servers = openapi3.Servers{{URL: "/", Description: "The server that serves this document"}}
 	doc.Components.SecuritySchemes = securitySchemes()
-	if err := fixSchemas(doc, root); err != nil {
+	if err := postprocessSchemas(doc, root); err != nil {
 		return err
 	}
-	if err := fixOperations(doc); err != nil {
+	if err := postprocessOperations(doc); err != nil {
 		return err
 	}
 	if err := addLinks(doc); err != nil {
 		return err
 	}
-	pruneAndCloseSchemas(doc)
+	pruneSchemasAndSetAdditionalProperties(doc)
 	return nil
 }
 

@@ -16,7 +16,7 @@ import (
 // serviceTag marks the operations that do not need the store.
 const serviceTag = "service"
 
-func fixOperations(doc *openapi3.T) error {
+func postprocessOperations(doc *openapi3.T) error {
 	s, err := server.New(server.Options{})
 	if err != nil {
 		return err
@@ -27,7 +27,7 @@ func fixOperations(doc *openapi3.T) error {
 	for _, path := range slices.Sorted(maps.Keys(doc.Paths.Map())) {
 		for method, op := range doc.Paths.Value(path).Operations() {
 			schemes, scopes := s.Security(method + " " + path)
-			if err := fixOperation(doc, method, path, op, schemes, scopes); err != nil {
+			if err := addSecurityAndResponses(doc, method, path, op, schemes, scopes); err != nil {
 				return fmt.Errorf("%s %s: %w", method, path, err)
 			}
 		}
@@ -35,11 +35,11 @@ func fixOperations(doc *openapi3.T) error {
 	return nil
 }
 
-func fixOperation(doc *openapi3.T, method, path string, op *openapi3.Operation, schemes, scopes []string) error {
+func addSecurityAndResponses(doc *openapi3.T, method, path string, op *openapi3.Operation, schemes, scopes []string) error {
 	setSecurityRequirements(op, schemes, scopes)
-	dropExtensions(op.Extensions)
+	dropSwagExtensions(op.Extensions)
 	if op.RequestBody != nil {
-		dropExtensions(op.RequestBody.Value.Extensions)
+		dropSwagExtensions(op.RequestBody.Value.Extensions)
 		if err := setBodySchemasAndExamples(op.OperationID, op.RequestBody.Value.Content); err != nil {
 			return err
 		}
@@ -93,16 +93,16 @@ func commonHeaders() openapi3.Headers {
 	return headers
 }
 
-// fixParameter adds validation constraints to name and partition parameters. It also moves the example of an
+// addParameterConstraints adds validation constraints to name and partition parameters. It also moves the example of an
 // optional parameter into its schema, because Swagger UI would otherwise prefill the parameter with it.
-func fixParameter(_ string, r *openapi3.ParameterRef) error {
+func addParameterConstraints(_ string, r *openapi3.ParameterRef) error {
 	p, s := r.Value, r.Value.Schema.Value
 	if example := p.Extensions[exampleKey]; p.Required {
 		p.Example = example
 	} else if example != nil {
 		s.Examples = []any{example}
 	}
-	dropExtensions(p.Extensions)
+	dropSwagExtensions(p.Extensions)
 	switch {
 	case p.Name == "topic", p.In == "path" && (p.Name == "producer" || p.Name == "consumer"):
 		s.Pattern, s.MinLength, s.MaxLength = topicNamePattern, 1, new(uint64(249))

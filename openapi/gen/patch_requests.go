@@ -41,9 +41,9 @@ func allowNullProperties(object *openapi3.Schema, except ...string) {
 	}
 }
 
-// addPausePushRequestAlias publishes the UpdatePushRequest schema under its older name too, because existing
+// addLegacySchemaAlias publishes the UpdatePushRequest schema under its older name too, because existing
 // programs use the generated type PausePushRequest.
-func addPausePushRequestAlias(doc *openapi3.T) {
+func addLegacySchemaAlias(doc *openapi3.T) {
 	pause := *doc.Components.Schemas["UpdatePushRequest"].Value
 	pause.Description = "PausePushRequest is the older name of UpdatePushRequest."
 	doc.Components.Schemas["PausePushRequest"] = &openapi3.SchemaRef{Value: &pause}

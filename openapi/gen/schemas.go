@@ -40,29 +40,29 @@ func refName(r *openapi3.SchemaRef) string {
 	return path.Base(r.Ref)
 }
 
-func fixSchemas(doc *openapi3.T, root string) error {
+func postprocessSchemas(doc *openapi3.T, root string) error {
 	all := doc.Components.Schemas
-	if err := describeSchemas(all, root); err != nil {
+	if err := copyDocCommentsToSchemas(all, root); err != nil {
 		return err
 	}
 	completePatchRequestSchemas(all)
-	if err := doc.WalkParameters(fixParameter); err != nil {
+	if err := doc.WalkParameters(addParameterConstraints); err != nil {
 		return err
 	}
-	if err := doc.WalkSchemas(fixSchema); err != nil {
+	if err := doc.WalkSchemas(postprocessSchema); err != nil {
 		return err
 	}
 	if err := addSchemaConstraints(all); err != nil {
 		return err
 	}
-	addPausePushRequestAlias(doc)
+	addLegacySchemaAlias(doc)
 	return extractNamedEnums(doc)
 }
 
-// fixSchema adds what swag leaves out: the range and the format of integers, and null in enums.
-func fixSchema(_ string, r *openapi3.SchemaRef) error {
+// postprocessSchema adds what swag leaves out: the range and the format of integers, and null in enums.
+func postprocessSchema(_ string, r *openapi3.SchemaRef) error {
 	s := r.Value
-	dropExtensions(s.Extensions)
+	dropSwagExtensions(s.Extensions)
 	if s.Type.Includes("integer") {
 		if s.Min == nil {
 			s.Min = new(0.0)
@@ -216,10 +216,10 @@ func extractNamedEnums(doc *openapi3.T) error {
 	return nil
 }
 
-// pruneAndCloseSchemas removes the schemas that no body refers to, namely those of server-sent events, which
+// pruneSchemasAndSetAdditionalProperties removes the schemas that no body refers to, namely those of server-sent events, which
 // were needed only to build examples. It also forbids unknown fields in request schemas, as the server does,
 // and allows them in response schemas.
-func pruneAndCloseSchemas(doc *openapi3.T) {
+func pruneSchemasAndSetAdditionalProperties(doc *openapi3.T) {
 	// Always keep UpdatePushRequest, because existing programs use its generated type; see
 	// addPausePushRequestAlias.
 	sent := map[string]bool{"UpdatePushRequest": true}

@@ -26,9 +26,9 @@ const exampleKey = "x-example"
 // removed, because client generators do not support dots in names.
 var qualifiedNamePattern = regexp.MustCompile(`"(#/definitions/)?openapi\.([A-Z][A-Za-z]*)"`)
 
-// readAnnotations runs swag on the packages server and openapi, and converts the result to
+// readSwagAnnotations runs swag on the packages server and openapi, and converts the result to
 // OpenAPI 3.0.
-func readAnnotations(ctx context.Context, root string) (*openapi3.T, error) {
+func readSwagAnnotations(ctx context.Context, root string) (*openapi3.T, error) {
 	tmp, err := os.MkdirTemp("", "oncelog-openapi-")
 	if err != nil {
 		return nil, err
@@ -122,8 +122,8 @@ func pathParameters(path string) (all openapi2.Parameters) {
 	return all
 }
 
-// dropExtensions removes the extensions that swag and the conversion add.
-func dropExtensions(m map[string]any) {
+// dropSwagExtensions removes the extensions that swag and the conversion add.
+func dropSwagExtensions(m map[string]any) {
 	maps.DeleteFunc(m, func(k string, _ any) bool {
 		return k == "x-originalParamName" || k == "x-formData-name" || k == exampleKey || strings.HasPrefix(k, "x-enum-")
 	})

@@ -9,10 +9,10 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// isResolvedByAppend reports whether the producer error t is resolved once the producer has stored sequence seq
+// isProducerErrorResolved reports whether the producer error t is resolved once the producer has stored sequence seq
 // in the given epoch. A newer epoch always resolves it. Within the same epoch, later records do not resolve a
 // reused sequence, because they may come from another program with the same producer ID.
-func isResolvedByAppend(t *store.Trouble, epoch, seq int64) bool {
+func isProducerErrorResolved(t *store.Trouble, epoch, seq int64) bool {
 	if epoch != t.Producer.Epoch {
 		return epoch > t.Producer.Epoch
 	}
@@ -20,9 +20,9 @@ func isResolvedByAppend(t *store.Trouble, epoch, seq int64) bool {
 		t.Code == store.CodeSequenceOverlap && seq >= max(t.LastSeq(), t.ExpectedSeq)
 }
 
-// saveOpenSequenceGaps writes the unresolved sequence gaps to gapsFile. They must survive a restart, because
+// saveUnresolvedSequenceGaps writes the unresolved sequence gaps to gapsFile. They must survive a restart, because
 // nothing else in the store shows that a producer's records are missing.
-func (e *Engine) saveOpenSequenceGaps(ctx context.Context) {
+func (e *Engine) saveUnresolvedSequenceGaps(ctx context.Context) {
 	if e.gapsFile == "" {
 		return
 	}
@@ -46,9 +46,9 @@ func (e *Engine) saveOpenSequenceGaps(ctx context.Context) {
 	}
 }
 
-// loadOpenSequenceGaps restores the sequence gaps saved in gapsFile, except those that have been resolved since
+// loadUnresolvedSequenceGaps restores the sequence gaps saved in gapsFile, except those that have been resolved since
 // the file was written.
-func (e *Engine) loadOpenSequenceGaps() {
+func (e *Engine) loadUnresolvedSequenceGaps() {
 	var open []store.Trouble
 	data, err := os.ReadFile(e.gapsFile)
 	producers, ok := store.As[store.Producers](e.Engine)
@@ -58,10 +58,10 @@ func (e *Engine) loadOpenSequenceGaps() {
 	for i := range open {
 		t := &open[i]
 		p, err := producers.PartitionProducer(context.Background(), t.Partition, t.Producer.ID)
-		if code := store.CodeOf(err); code != "" && code != store.CodeUnknownProducerID || code == "" && isResolvedByAppend(t, p.Epoch, p.LastSeq()) {
+		if code := store.CodeOf(err); code != "" && code != store.CodeUnknownProducerID || code == "" && isProducerErrorResolved(t, p.Epoch, p.LastSeq()) {
 			continue
 		}
-		*e.getOrCreateTrouble(&t.RefusedAppend) = *t
+		*e.getOrCreateRejectionSummary(&t.RefusedAppend) = *t
 		*e.refusals.getOrCreate(t.Producer.ID) = []store.RefusedAppend{t.RefusedAppend}
 		e.producers.getOrCreate(producerKey{t.Partition, t.Producer.ID}).gap = sequenceGap{epoch: t.Producer.Epoch, end: t.Producer.BaseSeq, lasting: true}
 	}
@@ -69,6 +69,6 @@ func (e *Engine) loadOpenSequenceGaps() {
 
 // Close saves the unresolved sequence gaps, and closes the wrapped engine.
 func (e *Engine) Close() error {
-	e.saveOpenSequenceGaps(context.Background())
+	e.saveUnresolvedSequenceGaps(context.Background())
 	return e.Engine.Close()
 }

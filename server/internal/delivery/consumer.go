@@ -23,12 +23,12 @@ const (
 )
 
 // resolveSettingsKey returns a consumer's key in the settings cache, and refreshes the cache.
-func (w *Watcher) resolveSettingsKey(ctx context.Context, st store.Engine, topic, consumer string) (settingsKey, error) {
+func (w *Watcher) resolveSettingsKey(ctx context.Context, st store.Engine, topic, consumer string) (consumerSettingsKey, error) {
 	t, err := st.Topic(ctx, topic)
 	if err == nil {
 		err = w.settings.refresh(ctx, st)
 	}
-	return settingsKey{consumerName{topic, consumer}, t.ID}, err
+	return consumerSettingsKey{consumerName{topic, consumer}, t.ID}, err
 }
 
 // Describe fills in the IdleWorkers, WorkerSeenAt and Scheduled fields of a consumer's summary.
@@ -39,8 +39,8 @@ func (w *Watcher) Describe(ctx context.Context, c *openapi.ConsumerSummary) {
 		id, _ := w.resolveSettingsKey(ctx, st, c.Topic, c.Name)
 		stored, c.Scheduled = w.settings.get(id)
 	}
-	w.workers.withActivity(consumerName{c.Topic, c.Name}, func(p *workerActivity) {
-		c.IdleWorkers, c.WorkerSeenAt = p.countIdleWorkers(w.config.Now()), codec.TimeOrNil(latest(p.lastSeen, stored.record.Until))
+	w.workers.withWorkerActivity(consumerName{c.Topic, c.Name}, func(p *workerActivity) {
+		c.IdleWorkers, c.WorkerSeenAt = p.countIdleWorkers(w.config.Now()), codec.TimeOrNil(latestTime(p.lastSeen, stored.record.Until))
 	})
 }
 
@@ -52,7 +52,7 @@ func (w *Watcher) SetScheduled(ctx context.Context, st store.Engine, topic, cons
 		return err
 	}
 	defer w.outdated.Store(true)
-	return w.settings.setScheduled(ctx, st, id, scheduled)
+	return w.settings.setScheduledJobFlag(ctx, st, id, scheduled)
 }
 
 // Forget drops all state of a deleted consumer, so that a new consumer with the same name does not inherit its
@@ -78,7 +78,7 @@ func (w *Watcher) Export(e status.Exporter) {
 	left := scrapeReadBudget
 	peek := store.Peek(context.Background())
 	_ = w.settings.refresh(peek, st)
-	_ = forEachConsumer(peek, st, func(id settingsKey, c *store.Consumer) {
+	_ = forEachConsumer(peek, st, func(id consumerSettingsKey, c *store.Consumer) {
 		labels := []string{"topic", c.Topic, "consumer", c.Name}
 		e.Gauge("consumer_lag_records", "Records that a consumer has not committed yet.", totalLag(c), labels...)
 		if _, scheduled := w.settings.get(id); scheduled {

@@ -20,16 +20,16 @@ const (
 	maxWorkerAbsence = time.Minute
 )
 
-// diagnose returns the findings (status-page alerts) for a lagging consumer. When one finding stops applying
+// diagnoseLag returns the findings (status-page alerts) for a lagging consumer. When one finding stops applying
 // while records are still overdue, another replaces it, so the status page does not turn green too early.
-func (s *consumerStatus) diagnose(c *store.Consumer, sc *scan) []openapi.Finding {
+func (s *consumerStatus) diagnoseLag(c *store.Consumer, sc *scan) []openapi.Finding {
 	stuck := s.findStuckPartitions(c, sc)
 	overdue := !s.overdueSince.IsZero()
-	away := s.push == nil && !s.leased && sc.now.Sub(latest(s.activeAt, s.laggingSince)) >= min(maxWorkerAbsence, sc.stuckAfter)
+	away := s.push == nil && !s.leased && sc.now.Sub(latestTime(s.activeAt, s.laggingSince)) >= min(maxWorkerAbsence, sc.stuckAfter)
 	paused := s.push != nil && s.push.Paused
 	switch {
 	case paused && overdue && !s.scheduled:
-		return []openapi.Finding{s.newPushPausedFinding()}
+		return []openapi.Finding{s.newWebhookPausedFinding()}
 	case paused, away && s.scheduled:
 		return nil
 	case away && overdue:
@@ -41,7 +41,7 @@ func (s *consumerStatus) diagnose(c *store.Consumer, sc *scan) []openapi.Finding
 		// report it as behind.
 		return nil
 	case s.push != nil:
-		return []openapi.Finding{s.newPushBehindFinding()}
+		return []openapi.Finding{s.newWebhookLagFinding()}
 	case s.scheduled || sc.now.Sub(s.laggingSince) < sc.stuckAfter:
 		// A scheduled job or a fresh replay is expected to start with old records, so neither is reported as
 		// behind.
@@ -63,7 +63,7 @@ func (s *consumerStatus) newFinding(code, format string) openapi.Finding {
 	}
 }
 
-func (s *consumerStatus) newPushBehindFinding() openapi.Finding {
+func (s *consumerStatus) newWebhookLagFinding() openapi.Finding {
 	f, why := s.newFinding(status.CodePushBehind, "The push %s of %s is behind: %s"), s.push.Explain()
 	f.Cause, f.Key, f.Sentence = why.Cause, why.Key, strings.TrimSpace(f.Sentence+" "+why.Sentence)
 	f.Advice = cmp.Or(why.Advice, "Only the server that sends its records knows why, so on a cluster, look at the other gateways' status pages.")
@@ -75,7 +75,7 @@ func (s *consumerStatus) formatCLICommand(name, flags string) string {
 	return status.Command(name, flags, s.id.topic, s.id.name)
 }
 
-func (s *consumerStatus) newPushPausedFinding() openapi.Finding {
+func (s *consumerStatus) newWebhookPausedFinding() openapi.Finding {
 	f := s.newFinding(status.CodePushLeftPaused, "The push %s of %s is paused: %s")
 	f.Advice = fmt.Sprintf("When its target is ready, run %s. Retention can delete records while they wait. If you pause the push regularly, run %s. "+
 		"Its pauses then raise no finding.", s.formatCLICommand("push resume", ""), s.formatCLICommand("consumers update", "--scheduled"))
@@ -101,7 +101,7 @@ func (s *consumerStatus) newConsumerBehindFinding(c *store.Consumer, sc *scan) o
 	passesOver := slices.ContainsFunc(c.Partitions, func(p store.ConsumerPosition) bool {
 		return !p.Done.Empty() && sc.now.Sub(s.stalls[p.Partition].since) >= min(unattendedAfter, sc.stuckAfter/2)
 	})
-	switch quiet := latest(s.progressedAt, s.laggingSince); {
+	switch quiet := latestTime(s.progressedAt, s.laggingSince); {
 	case passesOver:
 		f.Advice = "Its workers have finished later records, but not the oldest, and the others with its key wait. Look at the workers' log."
 	case sc.now.Sub(quiet) >= min(maxCommitGap, sc.stuckAfter):

@@ -39,7 +39,7 @@ func (s *consumerStatus) findStuckPartitions(c *store.Consumer, sc *scan) (findi
 		stall.update(p, known, sc)
 		lagging[p.Partition] = stall
 		if stall.lastUse.Sub(stall.firstUse) >= sc.stuckAfter && len(findings) < maxStuckFindings {
-			findings = append(findings, s.newStuckFinding(p, stall.firstUse))
+			findings = append(findings, s.newStuckPartitionFinding(p, stall.firstUse))
 		}
 	}
 	s.stalls = lagging
@@ -63,7 +63,7 @@ func (s *stalledPartition) update(p *store.ConsumerPosition, wasLagging bool, sc
 	}
 }
 
-func (s *consumerStatus) newStuckFinding(p *store.ConsumerPosition, since time.Time) openapi.Finding {
+func (s *consumerStatus) newStuckPartitionFinding(p *store.ConsumerPosition, since time.Time) openapi.Finding {
 	// The advice covers several cases, because the server cannot see whether the workers have a dead-letter
 	// topic, or whether the handler fails or hangs.
 	const remedy = " Look at the workers' log, and fix the handler. With a dead-letter topic, workers put a failing record aside by themselves. " +

@@ -45,13 +45,13 @@ type lagSample struct {
 // addSample records the consumer's current lag and progress. leased reports whether a worker holds a lease on
 // any partition. workerActive reports whether, in addition, a worker has committed, or taken or renewed a
 // lease, since the previous sample. The expiry of a lease does not count as activity.
-func (t *lagTracker) addSample(c *store.Consumer, now time.Time, waited time.Duration) (leased, workerActive bool) {
+func (t *lagTracker) addSample(c *store.Consumer, now time.Time, oldestRecordAge time.Duration) (leased, workerActive bool) {
 	var positions, generations int64
 	leasedUntil := t.leasedUntil
 	for i := range c.Partitions {
 		p := &c.Partitions[i]
 		positions, generations = positions+p.NextOffset+p.Done.Count(), generations+p.Generation
-		leasedUntil, leased = latest(leasedUntil, p.ExpiresAt), leased || p.Holder != ""
+		leasedUntil, leased = latestTime(leasedUntil, p.ExpiresAt), leased || p.Holder != ""
 	}
 	if len(t.samples) > 0 {
 		if positions > t.positionSum {
@@ -61,7 +61,7 @@ func (t *lagTracker) addSample(c *store.Consumer, now time.Time, waited time.Dur
 		}
 	}
 	t.positionSum, t.generationSum, t.leasedUntil = positions, generations, leasedUntil
-	t.samples = append(t.samples, lagSample{now, totalLag(c), waited})
+	t.samples = append(t.samples, lagSample{now, totalLag(c), oldestRecordAge})
 	for len(t.samples) > 2 && now.Sub(t.samples[1].at) >= trendWindow {
 		t.samples = t.samples[1:]
 	}
@@ -71,9 +71,9 @@ func (t *lagTracker) addSample(c *store.Consumer, now time.Time, waited time.Dur
 func (t *lagTracker) lastSample() lagSample { return t.samples[len(t.samples)-1] }
 func (t *lagTracker) lag() int64            { return t.lastSample().lag }
 
-// recentBaselineSample returns the newest sample that is at least [maxCommitGap] older than the latest one. If
+// shortTermTrendStart returns the newest sample that is at least [maxCommitGap] older than the latest one. If
 // there is none, it returns the oldest sample.
-func (t *lagTracker) recentBaselineSample() lagSample {
+func (t *lagTracker) shortTermTrendStart() lagSample {
 	for _, s := range slices.Backward(t.samples) {
 		if t.lastSample().at.Sub(s.at) >= maxCommitGap {
 			return s
@@ -85,7 +85,7 @@ func (t *lagTracker) recentBaselineSample() lagSample {
 // lagGrowthPerSecond returns the change of the lag in records per second, or nil if the samples span too little
 // time.
 func (t *lagTracker) lagGrowthPerSecond() *float64 {
-	perSecond, known := t.slope(func(s lagSample) float64 { return float64(s.lag) })
+	perSecond, known := t.rateOfChange(func(s lagSample) float64 { return float64(s.lag) })
 	if !known {
 		return nil
 	}
@@ -96,8 +96,8 @@ func (t *lagTracker) lagGrowthPerSecond() *float64 {
 // and the age of the oldest unprocessed record are falling. The lag alone would mislead, because it also falls
 // quickly while the records of one key are stuck and all others succeed.
 func (t *lagTracker) estimateCatchUpTime() time.Duration {
-	lag, known := t.slope(func(s lagSample) float64 { return float64(s.lag) })
-	wait, _ := t.slope(func(s lagSample) float64 { return s.waited.Seconds() })
+	lag, known := t.rateOfChange(func(s lagSample) float64 { return float64(s.lag) })
+	wait, _ := t.rateOfChange(func(s lagSample) float64 { return s.waited.Seconds() })
 	if !known || lag >= 0 || wait >= 0 {
 		return 0
 	}
@@ -106,13 +106,13 @@ func (t *lagTracker) estimateCatchUpTime() time.Duration {
 	return time.Duration(min(seconds, longest.Seconds())) * time.Second
 }
 
-// slope returns the change per second of a metric, such as the lag, over [trendWindow]. known is false if the
+// rateOfChange returns the change per second of a metric, such as the lag, over [trendWindow]. known is false if the
 // samples span less than [minTrendWindow].
 //
 // If the metric has been falling since a peak, slope measures from that peak, because a past burst says nothing
 // about how fast the backlog drains. If the metric has stopped falling, slope uses only the recent samples.
 // Otherwise a killed worker would appear to be catching up for another minute.
-func (t *lagTracker) slope(metric func(lagSample) float64) (perSecond float64, known bool) {
+func (t *lagTracker) rateOfChange(metric func(lagSample) float64) (perSecond float64, known bool) {
 	peak := len(t.samples) - 1
 	for peak > 0 && metric(t.samples[peak-1]) >= metric(t.samples[peak]) {
 		peak--
@@ -121,7 +121,7 @@ func (t *lagTracker) slope(metric func(lagSample) float64) (perSecond float64, k
 	if p := t.samples[peak]; metric(p) > metric(to) && to.at.Sub(p.at) >= minTrendWindow {
 		from = p
 	}
-	if r := t.recentBaselineSample(); metric(from) > metric(to) && metric(r) <= metric(to) && !r.at.Before(from.at) {
+	if r := t.shortTermTrendStart(); metric(from) > metric(to) && metric(r) <= metric(to) && !r.at.Before(from.at) {
 		from = r
 	}
 	passed := to.at.Sub(from.at)

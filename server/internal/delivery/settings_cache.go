@@ -29,8 +29,8 @@ const maxWritesPerScan = 200
 // alert when they had no worker, so consumers from that release with these names are treated as scheduled jobs.
 var legacyScheduledNames = regexp.MustCompile(`^(forward-|copy-[0-9a-f]{16})`)
 
-// A lastSeenRecord is the JSON value of the topic setting that stores when a consumer last had a worker.
-type lastSeenRecord struct {
+// A workerLastSeenSetting is the JSON value of the topic setting that stores when a consumer last had a worker.
+type workerLastSeenSetting struct {
 	// Until is when a worker was last seen. The stored value is updated once per [Config.StuckAfter].
 	Until time.Time `json:"until,omitzero"`
 	// CreditMs is present only in data written by release 0.7, where a negative value meant that the consumer
@@ -38,9 +38,9 @@ type lastSeenRecord struct {
 	CreditMs *int64 `json:"creditMs,omitzero"`
 }
 
-// A settingsKey identifies a consumer in the settings cache. It includes the topic ID, because a Kafka cluster
+// A consumerSettingsKey identifies a consumer in the settings cache. It includes the topic ID, because a Kafka cluster
 // may still list the settings of a deleted topic with the same name.
-type settingsKey struct {
+type consumerSettingsKey struct {
 	consumerName
 	topicID string
 }
@@ -48,25 +48,25 @@ type settingsKey struct {
 // consumerSettings holds a consumer's stored scheduled flag, and the stored time at which it last had a worker.
 type consumerSettings struct {
 	markedScheduled, hasRecord bool // whether the settings scheduled/NAME and workers/NAME exist, respectively
-	record                     lastSeenRecord
+	record                     workerLastSeenSetting
 }
 
 // hasCurrentFormat reports whether the consumer has a lastSeenRecord written by a release after 0.7, and
 // therefore needs no migration.
 func (e consumerSettings) hasCurrentFormat() bool { return e.hasRecord && e.record.CreditMs == nil }
 
-// A settingsCache is this server's in-memory copy of each consumer's stored scheduled flag and worker last-seen
+// A consumerSettingsCache is this server's in-memory copy of each consumer's stored scheduled flag and worker last-seen
 // time. It is safe for concurrent use.
-type settingsCache struct {
+type consumerSettingsCache struct {
 	now func() time.Time
 
 	mu      sync.Mutex
 	version uint64
 	changed <-chan struct{}
-	entries map[settingsKey]consumerSettings
+	entries map[consumerSettingsKey]consumerSettings
 	// legacyScheduled holds the consumers that existed at startup and match legacyScheduledNames. Those that
 	// date from release 0.7 are migrated to an explicit scheduled flag.
-	legacyScheduled map[settingsKey]bool
+	legacyScheduled map[consumerSettingsKey]bool
 
 	// writeMu serializes read-modify-write updates of the settings, so that a background scan cannot restore a
 	// scheduled flag that a request has just cleared.
@@ -74,7 +74,7 @@ type settingsCache struct {
 }
 
 // refresh loads the settings that have changed in the store since the last refresh.
-func (c *settingsCache) refresh(ctx context.Context, st store.Engine) error {
+func (c *consumerSettingsCache) refresh(ctx context.Context, st store.Engine) error {
 	settings, ok := store.As[store.Settings](st)
 	if !ok {
 		return nil
@@ -103,24 +103,24 @@ func (c *settingsCache) refresh(ctx context.Context, st store.Engine) error {
 // applyUpdate merges changed settings into the cache. after is the value that c.changed had before the update
 // was fetched. If a concurrent refresh has replaced that value, the update may be stale, so applyUpdate
 // discards it and returns false.
-func (c *settingsCache) applyUpdate(after <-chan struct{}, update *store.SettingsUpdate) (applied bool) {
+func (c *consumerSettingsCache) applyUpdate(changedBeforeFetch <-chan struct{}, update *store.SettingsUpdate) (applied bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.changed != after {
+	if c.changed != changedBeforeFetch {
 		return false
 	}
 	if c.version, c.changed = update.Version, update.Changed; update.Whole {
-		c.entries = map[settingsKey]consumerSettings{}
+		c.entries = map[consumerSettingsKey]consumerSettings{}
 	}
 	for _, s := range update.Settings {
 		kind, name, _ := strings.Cut(s.Name, "/")
-		id := settingsKey{consumerName{s.Topic, name}, s.TopicID}
+		id := consumerSettingsKey{consumerName{s.Topic, name}, s.TopicID}
 		e := c.entries[id]
 		switch kind + "/" {
 		case scheduledPrefix:
 			e.markedScheduled = len(s.Value) > 0
 		case workersPrefix:
-			e.record, e.hasRecord = lastSeenRecord{}, len(s.Value) > 0
+			e.record, e.hasRecord = workerLastSeenSetting{}, len(s.Value) > 0
 			_ = json.Unmarshal(s.Value, &e.record) // An unparsable value is treated as empty.
 		default:
 			continue
@@ -135,7 +135,7 @@ func (c *settingsCache) applyUpdate(after <-chan struct{}, update *store.Setting
 
 // get returns a consumer's cached settings, and whether the consumer is a scheduled job. That is the case if
 // its scheduled flag is set, or if release 0.7 treated it as scheduled and it has not been migrated yet.
-func (c *settingsCache) get(id settingsKey) (e consumerSettings, scheduled bool) {
+func (c *consumerSettingsCache) get(id consumerSettingsKey) (e consumerSettings, scheduled bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e = c.entries[id]
@@ -148,30 +148,30 @@ func (c *settingsCache) get(id settingsKey) (e consumerSettings, scheduled bool)
 	return e, e.markedScheduled || inherits
 }
 
-func (c *settingsCache) setLegacyScheduled(id settingsKey, is bool) {
+func (c *consumerSettingsCache) setLegacyScheduledJobFlag(id consumerSettingsKey, scheduled bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.legacyScheduled == nil {
-		c.legacyScheduled = map[settingsKey]bool{}
+		c.legacyScheduled = map[consumerSettingsKey]bool{}
 	}
-	if c.legacyScheduled[id] = true; !is {
+	if c.legacyScheduled[id] = true; !scheduled {
 		delete(c.legacyScheduled, id)
 	}
 }
 
-// shouldWriteLastSeen reports whether a consumer's stored lastSeenRecord needs updating, given when this server
+// shouldSaveWorkerLastSeen reports whether a consumer's stored lastSeenRecord needs updating, given when this server
 // first and last saw its workers. Workers that run for less than stuckAfter cause no write.
 //
 // A record from release 0.7 is always rewritten. A consumer that matches legacyScheduledNames always needs a
 // record, or the next startup would mistake it for a scheduled consumer from release 0.7.
-func (c *settingsCache) shouldWriteLastSeen(id settingsKey, first, last time.Time, stuckAfter time.Duration) bool {
+func (c *consumerSettingsCache) shouldSaveWorkerLastSeen(id consumerSettingsKey, first, last time.Time, stuckAfter time.Duration) bool {
 	e, _ := c.get(id)
-	return last.Sub(latest(first, e.record.Until)) >= stuckAfter || !e.hasCurrentFormat() && (e.hasRecord || legacyScheduledNames.MatchString(id.name))
+	return last.Sub(latestTime(first, e.record.Until)) >= stuckAfter || !e.hasCurrentFormat() && (e.hasRecord || legacyScheduledNames.MatchString(id.name))
 }
 
-// writeLastSeen stores the time at which a consumer last had a worker. If release 0.7 treated the consumer as
+// saveWorkerLastSeen stores the time at which a consumer last had a worker. If release 0.7 treated the consumer as
 // scheduled, writeLastSeen first migrates it by storing the scheduled flag.
-func (c *settingsCache) writeLastSeen(ctx context.Context, st store.Engine, id settingsKey, seen time.Time) error {
+func (c *consumerSettingsCache) saveWorkerLastSeen(ctx context.Context, st store.Engine, id consumerSettingsKey, seen time.Time) error {
 	c.writeMu.Lock()
 	defer c.writeMu.Unlock()
 	if err := c.refresh(ctx, st); err != nil {
@@ -179,17 +179,17 @@ func (c *settingsCache) writeLastSeen(ctx context.Context, st store.Engine, id s
 	}
 	e, scheduled := c.get(id)
 	if scheduled && !e.markedScheduled {
-		if err := putSetting(ctx, st, id, scheduledPrefix, true); err != nil {
+		if err := putConsumerSetting(ctx, st, id, scheduledPrefix, true); err != nil {
 			return err
 		}
 	}
-	return putSetting(ctx, st, id, workersPrefix, lastSeenRecord{Until: latest(seen, e.record.Until)})
+	return putConsumerSetting(ctx, st, id, workersPrefix, workerLastSeenSetting{Until: latestTime(seen, e.record.Until)})
 }
 
-// setScheduled stores or deletes the flag that marks a consumer as a scheduled job.
-func (c *settingsCache) setScheduled(ctx context.Context, st store.Engine, id settingsKey, scheduled bool) error {
+// setScheduledJobFlag stores or deletes the flag that marks a consumer as a scheduled job.
+func (c *consumerSettingsCache) setScheduledJobFlag(ctx context.Context, st store.Engine, id consumerSettingsKey, scheduled bool) error {
 	if scheduled {
-		return putSetting(ctx, st, id, scheduledPrefix, true)
+		return putConsumerSetting(ctx, st, id, scheduledPrefix, true)
 	}
 	c.writeMu.Lock()
 	defer c.writeMu.Unlock()
@@ -199,28 +199,28 @@ func (c *settingsCache) setScheduled(ctx context.Context, st store.Engine, id se
 	// Store a record in the current format first, or the migration from release 0.7 could set the scheduled
 	// flag again.
 	if e, _ := c.get(id); !e.hasCurrentFormat() {
-		if err := putSetting(ctx, st, id, workersPrefix, lastSeenRecord{Until: e.record.Until}); err != nil {
+		if err := putConsumerSetting(ctx, st, id, workersPrefix, workerLastSeenSetting{Until: e.record.Until}); err != nil {
 			return err
 		}
 	}
-	return putSetting(ctx, st, id, scheduledPrefix, nil)
+	return putConsumerSetting(ctx, st, id, scheduledPrefix, nil)
 }
 
 // remove deletes the settings of a consumer that no longer exists.
-func (c *settingsCache) remove(ctx context.Context, st store.Engine, id settingsKey) (err error) {
-	c.setLegacyScheduled(id, false)
+func (c *consumerSettingsCache) remove(ctx context.Context, st store.Engine, id consumerSettingsKey) (err error) {
+	c.setLegacyScheduledJobFlag(id, false)
 	e, _ := c.get(id)
 	if e.markedScheduled {
-		err = putSetting(ctx, st, id, scheduledPrefix, nil)
+		err = putConsumerSetting(ctx, st, id, scheduledPrefix, nil)
 	}
 	if e.hasRecord {
-		err = errors.Join(err, putSetting(ctx, st, id, workersPrefix, nil))
+		err = errors.Join(err, putConsumerSetting(ctx, st, id, workersPrefix, nil))
 	}
 	return err
 }
 
-// orphanedKeys returns up to maxWritesPerScan keys of stored settings whose consumers the scan did not find.
-func (c *settingsCache) orphanedKeys(sc *scan) (ids []settingsKey) {
+// keysOfDeletedConsumers returns up to maxWritesPerScan keys of stored settings whose consumers the scan did not find.
+func (c *consumerSettingsCache) keysOfDeletedConsumers(sc *scan) (ids []consumerSettingsKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id := range c.entries {
@@ -231,8 +231,8 @@ func (c *settingsCache) orphanedKeys(sc *scan) (ids []settingsKey) {
 	return ids
 }
 
-// putSetting stores value as JSON in one of the consumer's topic settings. A nil value deletes the setting.
-func putSetting(ctx context.Context, st store.Engine, id settingsKey, prefix string, value any) (err error) {
+// putConsumerSetting stores value as JSON in one of the consumer's topic settings. A nil value deletes the setting.
+func putConsumerSetting(ctx context.Context, st store.Engine, id consumerSettingsKey, prefix string, value any) (err error) {
 	settings, ok := store.As[store.Settings](st)
 	if !ok {
 		return store.Errorf(store.CodeUnsupported, "the storage engine of this server cannot store settings")

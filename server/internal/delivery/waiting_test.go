@@ -155,7 +155,7 @@ func TestOldestWaitingRecordCostsFewReads(t *testing.T) {
 	if reads := b.expect(0, 2); reads > maxRereads {
 		t.Errorf("%d reads for a busy consumer", reads)
 	}
-	b.clock.Add(boundFreshFor)
+	b.clock.Add(arrivalCacheTTL)
 	b.expect(40, 1)
 	b.seek(45, 0)
 	b.expect(45, 0)
@@ -175,18 +175,18 @@ func TestOldestWaitingRecordReportsWhatCannotBeRead(t *testing.T) {
 
 func TestSightingsAreBounded(t *testing.T) {
 	t.Parallel()
-	w, seen := newWaiting(time.Now), arrivalBoundsByPartition{}
+	w, seen := newWaiting(time.Now), arrivalTimesByPartition{}
 	for n := range 1000 {
-		seen[n] = arrivalTimeBound{}
+		seen[n] = cachedArrivalTime{}
 	}
-	for n := range 2 * maxCachedBounds / len(seen) {
-		w.cacheBounds(consumerName{"t", strconv.Itoa(n)}, seen)
+	for n := range 2 * maxCachedArrivalTimes / len(seen) {
+		w.cacheArrivalTimes(consumerName{"t", strconv.Itoa(n)}, seen)
 	}
-	if w.count != maxCachedBounds || len(w.cache)*len(seen) != maxCachedBounds {
+	if w.count != maxCachedArrivalTimes || len(w.cache)*len(seen) != maxCachedArrivalTimes {
 		t.Errorf("%d sightings of %d consumers", w.count, len(w.cache))
 	}
 	w.forgetConsumer(consumerName{"t", "0"})
-	w.retainConsumers(map[consumerName]bool{{"t", "0"}: true, {"t", "1"}: true})
+	w.evictConsumersExcept(map[consumerName]bool{{"t", "0"}: true, {"t", "1"}: true})
 	if w.count != len(seen) || len(w.cache) != 1 {
 		t.Errorf("%d sightings of %d consumers are left", w.count, len(w.cache))
 	}

@@ -67,11 +67,11 @@ type Watcher struct {
 
 	config   Config
 	workers  workerTracker
-	settings settingsCache
+	settings consumerSettingsCache
 	once     sync.Once
 	watchers atomic.Int64
-	outdated atomic.Bool                // set when a request changes a consumer, to trigger an early scan
-	result   atomic.Pointer[scanResult] // the result of the latest scan, or nil before the first
+	outdated atomic.Bool                        // set when a request changes a consumer, to trigger an early scan
+	result   atomic.Pointer[consumerScanResult] // the result of the latest scan, or nil before the first
 
 	// The remaining fields need no lock, because only scans use them and scans never overlap.
 	lagging          map[consumerName]*lagTracker
@@ -82,7 +82,7 @@ type Watcher struct {
 
 type consumerName struct{ topic, name string }
 
-type scanResult struct {
+type consumerScanResult struct {
 	ended    time.Time
 	delivery openapi.Delivery
 	findings []openapi.Finding
@@ -90,12 +90,12 @@ type scanResult struct {
 
 // New returns a Watcher. It does not scan until [Watcher.Begin] is called.
 func New(c Config) *Watcher {
-	return &Watcher{Waiting: newWaiting(c.Now), config: c, settings: settingsCache{now: c.Now}, lagging: map[consumerName]*lagTracker{}}
+	return &Watcher{Waiting: newWaiting(c.Now), config: c, settings: consumerSettingsCache{now: c.Now}, lagging: map[consumerName]*lagTracker{}}
 }
 
 // Begin starts the periodic consumer scans. Call it as soon as the storage engine is open. Further calls do
 // nothing.
-func (w *Watcher) Begin() { w.once.Do(func() { time.AfterFunc(0, w.tick) }) }
+func (w *Watcher) Begin() { w.once.Do(func() { time.AfterFunc(0, w.scanConsumersIfDue) }) }
 
 // Watch makes the consumer scans more frequent until stop is called. Use it while a client is watching the
 // server's status.
@@ -104,7 +104,7 @@ func (w *Watcher) Watch() (stop func()) {
 	return func() { w.watchers.Add(-1) }
 }
 
-func (w *Watcher) tick() {
+func (w *Watcher) scanConsumersIfDue() {
 	if w.config.Draining.Err() != nil {
 		return
 	}
@@ -123,7 +123,7 @@ func (w *Watcher) tick() {
 		cancel()
 		w.lastScanEnd, w.lastScanDuration = time.Now(), time.Since(began)
 	}
-	time.AfterFunc(check, w.tick)
+	time.AfterFunc(check, w.scanConsumersIfDue)
 }
 
 // Report merges the findings (status-page alerts) of the latest scan with others, and returns them with a
@@ -151,13 +151,13 @@ func (w *Watcher) Report(others []openapi.Finding) status.Report {
 			}
 		}
 	}
-	sortForListing(delayed)
+	sortWorstThenNewest(delayed)
 	listed := min(len(delayed), maxFindings)
 	out.Findings, out.Unlisted = append(out.Findings, delayed[:listed]...), delayed[listed:]
 	if last == nil {
 		return out
 	}
-	complete := last.delivery.Complete && w.isResultFresh(last)
+	complete := last.delivery.Complete && w.isScanResultFresh(last)
 	if complete {
 		out.LookedAt = last.ended
 	}
@@ -168,9 +168,9 @@ func (w *Watcher) Report(others []openapi.Finding) status.Report {
 	return out
 }
 
-// sortForListing puts the most severe finding first, because it may become the status page's headline, and
+// sortWorstThenNewest puts the most severe finding first, because it may become the status page's headline, and
 // sorts the rest from newest to oldest.
-func sortForListing(delayed []openapi.Finding) {
+func sortWorstThenNewest(delayed []openapi.Finding) {
 	slices.SortStableFunc(delayed, func(a, b openapi.Finding) int { return cmp.Compare(b.Since, a.Since) })
 	if len(delayed) > 0 {
 		worst := slices.MinFunc(delayed, status.WorstFirst)
@@ -179,9 +179,9 @@ func sortForListing(delayed []openapi.Finding) {
 	}
 }
 
-// isResultFresh reports whether the latest scan result can still be trusted. While the store is unresponsive, a
+// isScanResultFresh reports whether the latest scan result can still be trusted. While the store is unresponsive, a
 // scan can take minutes, and the previous result must not be presented as current.
-func (w *Watcher) isResultFresh(last *scanResult) bool {
+func (w *Watcher) isScanResultFresh(last *consumerScanResult) bool {
 	_, err := w.config.State()
 	return problem.CodeOf(err) != store.CodeNotReady && time.Since(last.ended) < w.config.StuckAfter/minScansPerStuckAfter+slowScanThreshold
 }

@@ -12,7 +12,7 @@ import (
 
 func watcherWith(findings ...openapi.Finding) *Watcher {
 	w := New(Config{State: func() (store.Engine, error) { return nil, nil }})
-	w.result.Store(&scanResult{findings: findings, delivery: openapi.Delivery{Consumers: 1}})
+	w.result.Store(&consumerScanResult{findings: findings, delivery: openapi.Delivery{Consumers: 1}})
 	return w
 }
 

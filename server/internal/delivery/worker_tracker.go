@@ -28,7 +28,7 @@ func (a *workerActivity) markSeen(t time.Time) {
 	if a.firstSeen.IsZero() {
 		a.firstSeen = t
 	}
-	a.lastSeen = latest(a.lastSeen, t)
+	a.lastSeen = latestTime(a.lastSeen, t)
 }
 
 // countIdleWorkers returns the number of workers that are blocked in a claim request, waiting for records.
@@ -41,10 +41,10 @@ func (a *workerActivity) countIdleWorkers(now time.Time) (n int) {
 	return n
 }
 
-// withActivity calls f with a consumer's activity entry while holding t.mu. It drops the entry if it is empty
+// withWorkerActivity calls f with a consumer's activity entry while holding t.mu. It drops the entry if it is empty
 // afterwards, because rejected requests with arbitrary consumer names would otherwise grow the map without
 // bound.
-func (t *workerTracker) withActivity(id consumerName, f func(*workerActivity)) {
+func (t *workerTracker) withWorkerActivity(id consumerName, f func(*workerActivity)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a := t.byConsumer[id]
@@ -65,14 +65,14 @@ func (t *workerTracker) withActivity(id consumerName, f func(*workerActivity)) {
 // the engine's error when the claim returns. A failed claim does not count as worker activity.
 func (w *Watcher) Claiming(topic, consumer string) (done func(error)) {
 	id, began := consumerName{topic, consumer}, new(w.config.Now())
-	w.workers.withActivity(id, func(a *workerActivity) {
+	w.workers.withWorkerActivity(id, func(a *workerActivity) {
 		if a.claims == nil {
 			a.claims = map[*time.Time]struct{}{}
 		}
 		a.claims[began] = struct{}{}
 	})
 	return func(err error) {
-		w.workers.withActivity(id, func(a *workerActivity) {
+		w.workers.withWorkerActivity(id, func(a *workerActivity) {
 			if delete(a.claims, began); err == nil {
 				a.markSeen(*began)
 				a.markSeen(w.config.Now())
@@ -84,7 +84,7 @@ func (w *Watcher) Claiming(topic, consumer string) (done func(error)) {
 // updateLastSeen marks a consumer's workers as seen now if workerActive is set or a worker is waiting for
 // records. It returns when a worker was first and last seen.
 func (t *workerTracker) updateLastSeen(id consumerName, now time.Time, workerActive bool) (first, last time.Time) {
-	t.withActivity(id, func(a *workerActivity) {
+	t.withWorkerActivity(id, func(a *workerActivity) {
 		if workerActive || a.countIdleWorkers(now) > 0 {
 			a.markSeen(now)
 		}
@@ -94,7 +94,7 @@ func (t *workerTracker) updateLastSeen(id consumerName, now time.Time, workerAct
 }
 
 func (t *workerTracker) forgetConsumer(id consumerName) {
-	t.withActivity(id, func(a *workerActivity) { *a = workerActivity{claims: a.claims} })
+	t.withWorkerActivity(id, func(a *workerActivity) { *a = workerActivity{claims: a.claims} })
 }
 
 // pruneDeletedConsumers drops the worker activity of consumers that sc did not find. sc must have listed all
@@ -109,7 +109,7 @@ func (t *workerTracker) pruneDeletedConsumers(sc *scan) {
 	})
 }
 
-func latest(first time.Time, others ...time.Time) time.Time {
+func latestTime(first time.Time, others ...time.Time) time.Time {
 	for _, t := range others {
 		if t.After(first) {
 			first = t

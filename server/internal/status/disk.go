@@ -16,8 +16,8 @@ const (
 	sparseStoreFreeBytes = 32 << 30
 )
 
-// diskFindings returns status-page alerts if the disk is almost full, or if the store should be compacted.
-func diskFindings(st *store.Stats, ready bool) (out []openapi.Finding) {
+// diskSpaceFindings returns status-page alerts if the disk is almost full, or if the store should be compacted.
+func diskSpaceFindings(st *store.Stats, ready bool) (out []openapi.Finding) {
 	if left := st.DiskFree + st.FreeBytes - st.ReturnedBytes; ready && st.DiskFree >= 0 && left < lowDiskBytes {
 		out = append(out, openapi.Finding{
 			Level: LevelAttention, Code: CodeDiskLow, Sentence: fmt.Sprintf("Only %d MiB are left for records.", left>>20),
@@ -33,8 +33,8 @@ func diskFindings(st *store.Stats, ready bool) (out []openapi.Finding) {
 	return out
 }
 
-// storeSizes returns the store's disk usage for the status page.
-func storeSizes(st *store.Stats) openapi.EventStore {
+// toAPIDiskUsage returns the store's disk usage for the status page.
+func toAPIDiskUsage(st *store.Stats) openapi.EventStore {
 	out := openapi.EventStore{Bytes: st.StoreBytes, FreeBytes: st.FreeBytes, DiskFreeBytes: codec.OffsetOrNil(st.DiskFree)}
 	if st.AllocatedBytes > 0 {
 		out.AllocatedBytes, out.RecordBytes = new(st.AllocatedBytes), new(st.RecordBytes)

@@ -76,7 +76,7 @@ func (l *Incidents) Note(now time.Time, in Incident) (first bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.series[in.key()]
-	if s == nil && in.Topic != "" && !l.evictIfFull(now) {
+	if s == nil && in.Topic != "" && !l.evictResolvedIfFull(now) {
 		in.Topic, in.Consumer = "", ""
 		s = l.series[in.key()]
 	}
@@ -120,8 +120,8 @@ func (l *Incidents) resolveAllInTopic(topic string) {
 	}
 }
 
-// unresolvedKeysWithTopic returns the keys of the unresolved incident series that concern a specific topic.
-func (l *Incidents) unresolvedKeysWithTopic(now time.Time) (keys []incidentKey) {
+// unresolvedTopicIncidents returns the keys of the unresolved incident series that concern a specific topic.
+func (l *Incidents) unresolvedTopicIncidents(now time.Time) (keys []incidentKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for key, s := range l.series {
@@ -142,9 +142,9 @@ func (l *Incidents) setTopicExists(key incidentKey, exists bool) {
 	}
 }
 
-// evictIfFull reports whether another incident series can be added. At the limit, it tries to make space by
+// evictResolvedIfFull reports whether another incident series can be added. At the limit, it tries to make space by
 // evicting a resolved series.
-func (l *Incidents) evictIfFull(now time.Time) bool {
+func (l *Incidents) evictResolvedIfFull(now time.Time) bool {
 	if len(l.series) < maxIncidentSeries {
 		return true
 	}
@@ -160,7 +160,7 @@ func (l *Incidents) evictIfFull(now time.Time) bool {
 // Findings returns one finding (status-page alert) for each series with an incident in the last 24 hours,
 // newest series first.
 func (l *Incidents) Findings(now time.Time) []openapi.Finding {
-	l.Retries.prune(now)
+	l.Retries.pruneRejectedRequests(now)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.series, func(_ incidentKey, s *incidentSeries) bool { return now.Sub(s.last) > findingRetention })

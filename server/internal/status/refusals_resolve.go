@@ -37,17 +37,17 @@ func authChallengeFingerprint(r *http.Request) Fingerprint {
 // upload and raises its own alert if it is rejected.
 func (m *Monitor) BasicAuthenticated(r *http.Request) {
 	if retries := &m.incidents.Retries; !retries.empty() {
-		retries.resolveNewest(authChallengeFingerprint(r), m.config.Now().Add(-challengeTimeout))
+		retries.resolveLatestRejection(authChallengeFingerprint(r), m.config.Now().Add(-challengeTimeout))
 	}
 }
 
-// appendFingerprints holds the hashes by which the retry of a rejected append can be recognised. Matching on
+// appendRequestFingerprints holds the hashes by which the retry of a rejected append can be recognised. Matching on
 // the topic alone would let a healthy sender resolve the alert about another sender that loses all its records.
-type appendFingerprints struct {
+type appendRequestFingerprints struct {
 	callerAndKey, callerAndBody, keyAndBody, body Fingerprint
 }
 
-func fingerprintAppend(r *http.Request, topic string, caller *access.Caller, bodyDigest uint64) (f appendFingerprints) {
+func fingerprintAppend(r *http.Request, topic string, caller *access.Caller, bodyDigest uint64) (f appendRequestFingerprints) {
 	f.body = BodyFingerprint(topic, "", bodyDigest)
 	key := r.Header.Get(headerIdempotencyKey)
 	if key != "" && bodyDigest != 0 {
@@ -63,8 +63,8 @@ func fingerprintAppend(r *http.Request, topic string, caller *access.Caller, bod
 	return f
 }
 
-// expectedForRetry returns the fingerprint that identifies the retry of an append that was rejected with code.
-func (f appendFingerprints) expectedForRetry(code store.Code) Fingerprint {
+// fingerprintToMatchRetry returns the fingerprint that identifies the retry of an append that was rejected with code.
+func (f appendRequestFingerprints) fingerprintToMatchRetry(code store.Code) Fingerprint {
 	switch code { //nolint:exhaustive // most codes need no rule of their own
 	case access.CodeUnauthenticated:
 		// Require the idempotency key as well as the body, because another sender with a valid token may send
@@ -97,14 +97,14 @@ func (m *Monitor) RequestSucceeded(r *http.Request, caller *access.Caller, bodyD
 // TopicDeleted resolves the alerts for all incidents in a deleted topic.
 func (m *Monitor) TopicDeleted(topic string) { m.incidents.resolveAllInTopic(topic) }
 
-// detectDeletedTopics resolves the alerts of topics that disappeared without a call to TopicDeleted, because
+// resolveIncidentsOfDeletedTopics resolves the alerts of topics that disappeared without a call to TopicDeleted, because
 // they expired or were deleted through another Kafka gateway. Alerts about a topic that never existed stay
 // active, since the sender still needs to be corrected.
-func (m *Monitor) detectDeletedTopics(st store.Engine, now time.Time) {
+func (m *Monitor) resolveIncidentsOfDeletedTopics(st store.Engine, now time.Time) {
 	// The timeout keeps an unresponsive Kafka cluster from blocking status updates.
 	ctx, cancel := context.WithTimeout(store.Peek(context.Background()), samplePeriod)
 	defer cancel()
-	for _, series := range m.incidents.unresolvedKeysWithTopic(now) {
+	for _, series := range m.incidents.unresolvedTopicIncidents(now) {
 		if series.code == string(store.CodeUnknownTopic) {
 			continue
 		}

@@ -81,34 +81,34 @@ func (r *Retries) Resolve(fingerprints ...Fingerprint) {
 		for _, refusal := range r.awaited[f] {
 			refusal.resolved.Store(true)
 		}
-		r.setRefusalsLocked(f, nil)
+		r.setRejectedRequestsLocked(f, nil)
 	}
 }
 
-// resolveNewest marks the most recent rejected request with the fingerprint f as resolved, provided that it was
+// resolveLatestRejection marks the most recent rejected request with the fingerprint f as resolved, provided that it was
 // rejected after the given time.
-func (r *Retries) resolveNewest(f Fingerprint, since time.Time) {
+func (r *Retries) resolveLatestRejection(f Fingerprint, since time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	refusals := r.awaited[f]
 	if last := len(refusals) - 1; last >= 0 && refusals[last].At.After(since) {
 		refusals[last].resolved.Store(true)
-		r.setRefusalsLocked(f, refusals[:last])
+		r.setRejectedRequestsLocked(f, refusals[:last])
 	}
 }
 
-// prune drops the rejected requests that are resolved or older than refusalAlertDuration.
-func (r *Retries) prune(now time.Time) {
+// pruneRejectedRequests drops the rejected requests that are resolved or older than refusalAlertDuration.
+func (r *Retries) pruneRejectedRequests(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for f, refusals := range r.awaited {
-		r.setRefusalsLocked(f, dropResolvedAndExpired(refusals, now, refusalAlertDuration))
+		r.setRejectedRequestsLocked(f, dropResolvedAndExpired(refusals, now, refusalAlertDuration))
 	}
 }
 
-// setRefusalsLocked replaces the rejected requests stored under f, and updates r.count. The caller must hold
+// setRejectedRequestsLocked replaces the rejected requests stored under f, and updates r.count. The caller must hold
 // r.mu.
-func (r *Retries) setRefusalsLocked(f Fingerprint, refusals []*Refusal) {
+func (r *Retries) setRejectedRequestsLocked(f Fingerprint, refusals []*Refusal) {
 	r.count.Add(int64(len(refusals) - len(r.awaited[f])))
 	if len(refusals) == 0 {
 		delete(r.awaited, f)

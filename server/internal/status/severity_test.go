@@ -26,7 +26,7 @@ func TestWorstFindingGetsTheHeadline(t *testing.T) {
 	slices.Reverse(reversed)
 	var f engineStats
 	f.DiskFree = -1
-	if got := diagnose(nil, nil, &f, 0, time.Now(), reversed); got.Sentence != "The worst." || !slices.Equal(got.Findings, want) {
+	if got := computeServerStatus(nil, nil, &f, 0, time.Now(), reversed); got.Sentence != "The worst." || !slices.Equal(got.Findings, want) {
 		t.Errorf("%+v", got)
 	}
 }
