@@ -21,9 +21,11 @@ import (
 // thousand partitions would need a thousand such writes.
 const maxParallelCommits = 64
 
-// commitRemainingPartitions concurrently commits units[1:], each of which appends to one partition of the same
-// topic, and returns an acknowledgement for every unit. The caller must have committed units[0] on its own, so
-// that nothing is stored if the topic rejects all appends; first is the result of that commit.
+// commitRemainingPartitions completes an append to several partitions of one topic. units holds one atomic
+// write per partition. It commits units[1:] concurrently, and returns the acknowledgements of all the writes.
+//
+// The caller must commit units[0] beforehand and pass its result as first. That way, nothing is stored if the
+// topic rejects all appends.
 func (s *Server) commitRemainingPartitions(ctx context.Context, st store.Engine, units []store.Unit, first store.Ack) ([]store.Ack, error) {
 	acks := make([]store.Ack, len(units))
 	if acks[0] = first; len(units) == 1 {
@@ -91,7 +93,7 @@ func newBulkAppendResponse(ctx context.Context, st store.Engine, b *codec.Bulk, 
 // findUnitWithFirstNewRecord returns the index in b.Units of the per-partition write that holds the request's
 // first non-duplicate record. It returns 0 if all records were duplicates.
 func findUnitWithFirstNewRecord(ctx context.Context, st store.Engine, b *codec.Bulk, acks []store.Ack) int {
-	// unitOf maps each partition that received new records to its index in b.Units.
+	// unitOf maps each partition that received new records to the index of its atomic write in b.Units.
 	unitOf := map[int]int{}
 	for i := range acks {
 		if !acks[i].Duplicate {
@@ -100,13 +102,15 @@ func findUnitWithFirstNewRecord(ctx context.Context, st store.Engine, b *codec.B
 	}
 	earliest := max(slices.IndexFunc(acks, func(a store.Ack) bool { return !a.Duplicate }), 0)
 	keys, ok := store.As[store.Keys](st)
-	// The per-partition writes are ordered by their first record in the request. No key lookup is needed if the
-	// earliest write with new records had no duplicates, or if no other write stored anything.
+	// b.Units is in request order, so the earliest write that stored anything usually holds the request's first
+	// new record. That is in doubt only if this write also skipped duplicates, and another partition has new
+	// records too.
 	if !ok || len(unitOf) < 2 || acks[earliest].DuplicateRecords == 0 {
 		return earliest
 	}
-	// The engine reports how many duplicates it skipped, but not which. Look up the idempotency keys in request
-	// order until one points to the start of a batch that was just stored.
+	// The engine reports how many duplicates it skipped, but not which. To find the first new record, look up
+	// each record's idempotency key in request order, until one maps to the base offset of a batch that was
+	// just stored.
 	u := &b.Units[0]
 	for _, key := range b.Keys {
 		p, at, err := keys.Key(store.Peek(ctx), u.Principal, u.Appends[0].Partition.Topic, key)

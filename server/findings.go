@@ -22,8 +22,9 @@ func (s *Server) listFindings(x *request.Exchange, r *http.Request) error {
 	q := parseQuery(r.URL.RawQuery)
 	check := q.boolParam("check")
 	for i := range q.params {
-		// With check=true, ignore all unknown parameters. Otherwise ignore only cache busters: if a misspelling
-		// of "check" were accepted, the uptime monitor would always get a 200 and never alert.
+		// Uptime monitors send check=true to get an error status whenever there is a problem, and may add any
+		// other parameters. Without check=true, reject unknown parameters other than cache busters. Otherwise a
+		// monitor that misspells "check" would always get a 200 and never alert.
 		if p := &q.params[i]; check || isCacheBuster(p) {
 			p.consumed = true
 		}

@@ -49,7 +49,8 @@ func (s *Server) streamStatusEvents(x *request.Exchange, r *http.Request, w *cod
 			news.Events = append(news.Events, lastStatus)
 		}
 		for _, e := range news.Events {
-			// Piece writes large data through to the client, so a slow client cannot make the buffer grow.
+			// w.Piece flushes large data to the client instead of accumulating it, so a slow client cannot make
+			// the buffer grow.
 			if err := w.Piece(e); err != nil {
 				return err
 			}

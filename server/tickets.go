@@ -40,8 +40,9 @@ func (s *Server) createTicket(x *request.Exchange, r *http.Request) error {
 	return x.JSON(http.StatusCreated, openapi.Ticket{Ticket: text, ExpiresAt: codec.FormatTime(until)})
 }
 
-// isStreamingPath reports whether path matches a streaming GET route: an event stream, an export or a Durable
-// Stream. Only those routes accept a ticket in place of a token.
+// isStreamingPath reports whether path matches a GET route that streams its response, such as server-sent
+// events or an export. Only those routes accept a ticket (a temporary credential in the URL) in place of a
+// token.
 func (s *Server) isStreamingPath(path string) bool {
 	u, err := url.Parse(path)
 	if err != nil || u.EscapedPath() != path || !strings.HasPrefix(path, "/") {

@@ -38,8 +38,8 @@ func (s *Server) lockAndCreateTopic(ctx context.Context, topics store.Topics, na
 func (s *Server) createTopicLocked(ctx context.Context, topics store.Topics, name string, partitions int, config store.Config) (store.Topic, error) {
 	t, err := topics.CreateTopic(ctx, name, partitions, config)
 	if err == nil {
-		// Forget any earlier deletion of this name, so that appends can auto-create the topic again if the new
-		// one expires.
+		// A recent deletion blocks auto-creation of this name. Lift that block, so that appends can auto-create
+		// the topic again if the new one expires.
 		s.deleted.remove(name)
 	}
 	s.topicWaiters.notify(name)
@@ -57,8 +57,8 @@ func (s *Server) lockAndDeleteTopic(ctx context.Context, topics store.Topics, na
 	if err := check(ctx); err != nil {
 		return err
 	}
-	// Other clients may be waiting for the topic's lock, so the deletion must not queue behind the requesting
-	// client's other work.
+	// fair.ForAll exempts the deletion from the requesting client's own concurrency limit. Other clients may be
+	// waiting for the topic's lock, and must not be delayed by this client's backlog.
 	if err := topics.DeleteTopic(fair.ForAll(ctx), name); err != nil {
 		return err
 	}

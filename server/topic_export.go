@@ -89,7 +89,7 @@ func (s *Server) exportNDJSONGzip(x *request.Exchange, r *http.Request, st store
 type exportRequest struct {
 	readRequest
 	cursor, until *codec.Cursor // start and end of the export; nil if not given
-	untilTime     *readPosition // set instead of until if the "until" parameter is a time
+	untilTime     *readPosition // end of the export, if the client gave a time instead of a cursor
 	escape        codec.Escape
 }
 

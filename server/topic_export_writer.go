@@ -102,8 +102,9 @@ func (e *topicExporter) resolveOffsetRange(ctx context.Context) (err error) {
 	if e.q.until != nil {
 		return e.validateEndCursor(t.Partitions)
 	}
-	// Read the topic's last arrival time only after all end offsets are known. An older time would make the end
-	// cursor wrongly appear to be invalidated by a rollback.
+	// Stamp the end cursor with the topic's last append time, and fetch that time only after all end offsets
+	// are known. If a record before the cursor were newer than the stamp, the server would later mistake that
+	// for a rollback of its data (see rollback.go).
 	b, err := e.st.Bounds(ctx, store.Partition{Topic: t.Name})
 	e.end.LastArrivalMs = b.LastArrivalMs
 	return err
@@ -126,8 +127,8 @@ func (e *topicExporter) resolveEndOffset(ctx context.Context, partition int) (in
 		return 0, err
 	}
 	if e.q.until == nil {
-		// The start offset can exceed the high watermark if the cursor comes from another Kafka gateway that
-		// has seen newer records.
+		// The start offset can exceed the high watermark if the cursor comes from another server that shares
+		// the Kafka cluster and has seen newer records.
 		return max(b.HighWatermark, e.start.Offsets[partition]), nil
 	}
 	offset := e.q.until.Offset(partition)
@@ -190,8 +191,8 @@ func (e *topicExporter) sendRecords(ctx context.Context) error {
 	return nil
 }
 
-// gatewayLagTimeout is how long an export waits for records that another Kafka gateway has already seen, but
-// this one cannot see yet.
+// gatewayLagTimeout is how long an export waits for records that this server cannot see yet, although another
+// server of the same Kafka cluster has seen them.
 const gatewayLagTimeout = 5 * time.Second
 
 // readPage reads the next page of the current partition, starting at offset. It either advances past offset or
@@ -235,9 +236,9 @@ func (e *topicExporter) beginResponse() {
 	e.w.BeginExport(e.q.escape, e.stop)
 }
 
-// finishResponse completes the export's response, or returns failure if that is not nil. If a failed export has
-// already sent data, it first writes a deliberately invalid last line, and the returned error aborts the
-// connection.
+// finishResponse completes the export's response, or returns the given error if the export failed. If data has
+// already been sent, the status code can no longer show the failure. It then writes a deliberately invalid last
+// line, and the returned error aborts the connection.
 func (e *topicExporter) finishResponse(r *http.Request, failure error) error {
 	switch {
 	case failure == nil:

@@ -55,9 +55,9 @@ func (d openAPIDocument) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f := d.staticFile
 	if prefix := Prefix(r); prefix != "" {
 		if at := serverURLPattern.FindSubmatchIndex(f.data); at != nil {
-			// Copy only the start of the document, up to the server URL. The large remainder is shared and sent
-			// uncompressed, because an unauthenticated client could send any number of different prefixes to
-			// waste memory and CPU.
+			// Insert the prefix by copying only the start of the document, and share the large remainder. Do
+			// not compress the result either. Otherwise an unauthenticated client could waste memory and CPU by
+			// sending many different prefixes.
 			f = &staticFile{
 				mediaType: f.mediaType, head: []byte(string(f.data[:at[2]]) + prefix), data: f.data[at[3]:],
 				etag: strings.TrimSuffix(f.etag, `"`) + prefix + `"`, gzipped: func() []byte { return nil },

@@ -27,7 +27,7 @@ var mediaTypes = map[string]string{
 // but revalidate its ETag on every use, so that a page never mixes files from two releases.
 type staticFile struct {
 	mediaType string
-	head      []byte // optional bytes to send before data; allowed only if gzipped returns nil
+	head      []byte // optional bytes to send before data; only for files that are served uncompressed
 	data      []byte
 	etag      string        // ETag of the uncompressed content
 	gzipped   func() []byte // returns data compressed with gzip, or nil if the file is served uncompressed

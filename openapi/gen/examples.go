@@ -7,9 +7,9 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// bodyExample returns the example of a request or response body. Users can send the examples
-// from the API page, in any order and repeatedly, so they must not conflict with each other. The
-// example batch has three records, which the examples of offsets and sequences rely on.
+// bodyExample returns the example of a request or response body. Users can send the examples from Swagger UI,
+// in any order and repeatedly, so they must not conflict with each other. The example batch must keep its three
+// records, because the offsets and sequence numbers in other examples assume that count.
 func bodyExample(s *openapi3.SchemaRef) any {
 	type object = map[string]any
 	switch refName(s) {

@@ -30,8 +30,8 @@ func downgradeSchema(_ string, r *openapi3.SchemaRef) error {
 	setUpperCaseEnumNames(s)
 	s.Not, s.DependentRequired, s.DependentSchemas = nil, nil, nil
 	if s.Type.Is("object") && s.AdditionalProperties.Has == nil {
-		// This schema is a map. Allow values of any type, because existing programs depend on the untyped map
-		// that client generators produce for it.
+		// This schema describes a map. Allow values of any type, so that client generators keep producing the
+		// untyped map that existing programs compile against.
 		s.AdditionalProperties.Has = new(true)
 	}
 	return nil

@@ -7,10 +7,11 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// completePatchRequestSchemas adds the "clear" property to the schemas of PATCH bodies, and makes their
-// properties nullable. Lists and booleans are nullable even if they cannot be cleared. Otherwise generated
-// clients send values that the user never set: Java sends an empty list of secrets, and C# sends
-// "paused":false, which resumes a paused push.
+// completePatchRequestSchemas adds the "clear" property, a list of settings to reset, to the schemas of PATCH
+// bodies. It also makes their properties nullable, including lists and booleans that cannot be reset.
+//
+// For a property that is not nullable, generated clients send a default that the user never set. Java sends an
+// empty list of secrets, and C# sends "paused":false, which would resume a paused webhook delivery.
 func completePatchRequestSchemas(all openapi3.Schemas) {
 	topic, source, push := all["UpdateTopicRequest"].Value, all["UpdateSourceRequest"].Value, all["UpdatePushRequest"].Value
 	for _, change := range []*openapi3.Schema{topic, source, push} {

@@ -23,7 +23,7 @@ const (
 	hex32Pattern     = `^[0-9a-f]{8}$`
 
 	// ticketPathPattern matches the paths for which the server issues tickets (expiring access tokens passed in
-	// the URL): event streams, exports and Durable Streams.
+	// the URL): event streams, topic exports, and the routes of the Durable Streams protocol.
 	ticketPathPattern = `^(/events|/topics/[A-Za-z0-9._-]{1,249}((/partitions/[0-9]{1,4})?/records|/export\.(csv|ndjson)(\.gz)?)|/v1/stream/.+)$`
 )
 
@@ -220,8 +220,8 @@ func extractNamedEnums(doc *openapi3.T) error {
 // were needed only to build examples. It also forbids unknown fields in request schemas, as the server does,
 // and allows them in response schemas.
 func pruneSchemasAndSetAdditionalProperties(doc *openapi3.T) {
-	// Always keep UpdatePushRequest, because existing programs use its generated type; see
-	// addPausePushRequestAlias.
+	// Keep the UpdatePushRequest schema even if request bodies refer only to its legacy alias, because existing
+	// programs use the type generated from it.
 	sent := map[string]bool{"UpdatePushRequest": true}
 	received := map[string]bool{}
 	for _, item := range doc.Paths.Map() {

@@ -6,8 +6,8 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// ticketScheme is the document's name for the server's scheme "ticket". For that name, ogen would generate a
-// type that clashes with the schema Ticket.
+// ticketScheme is the OpenAPI name of the authentication scheme that the server calls "ticket". It is renamed
+// because the client generator ogen would otherwise create a type that clashes with the schema Ticket.
 const ticketScheme = "streamTicket"
 
 // securitySchemes returns the API's authentication schemes. They cannot come from the swag annotations, because

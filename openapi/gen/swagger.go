@@ -122,7 +122,8 @@ func pathParameters(path string) (all openapi2.Parameters) {
 	return all
 }
 
-// dropSwagExtensions removes the extensions that swag and the conversion add.
+// dropSwagExtensions removes the x- vendor extensions that swag and the conversion from Swagger 2.0 leave
+// behind.
 func dropSwagExtensions(m map[string]any) {
 	maps.DeleteFunc(m, func(k string, _ any) bool {
 		return k == "x-originalParamName" || k == "x-formData-name" || k == exampleKey || strings.HasPrefix(k, "x-enum-")

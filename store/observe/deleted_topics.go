@@ -26,7 +26,8 @@ func (e *Engine) onTopicDeleted(topic string) {
 			continue
 		}
 		everywhere := producerKey{id: p.id}
-		// Equal counters mean that the producer wrote to no other partition, so its totals can be dropped too.
+		// If the producer's overall counters equal those for this deleted partition, it wrote nowhere else, so
+		// drop its overall counters too.
 		if all := e.producers.get(everywhere); all != nil && all.Counters == inPartition.Counters {
 			e.producers.delete(everywhere)
 		}

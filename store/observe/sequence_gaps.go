@@ -9,9 +9,9 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// isProducerErrorResolved reports whether the producer error t is resolved once the producer has stored sequence seq
-// in the given epoch. A newer epoch always resolves it. Within the same epoch, later records do not resolve a
-// reused sequence, because they may come from another program with the same producer ID.
+// isProducerErrorResolved reports whether a successful append with the given epoch and last sequence shows that
+// the producer has recovered from the error t. A newer epoch always does. An append in the same epoch never
+// resolves a sequence-reused error, because two programs may still be sharing the producer ID.
 func isProducerErrorResolved(t *store.Trouble, epoch, seq int64) bool {
 	if epoch != t.Producer.Epoch {
 		return epoch > t.Producer.Epoch

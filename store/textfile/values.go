@@ -32,8 +32,8 @@ func Unquote(value string) string {
 	return value
 }
 
-// Unwrap extracts the value from a line that was copied from a .env file. around describes, for use in
-// messages, what was removed: a variable name, quotes or a comment. It is "" if the line is a bare value.
+// Unwrap extracts the value from a line that was copied from a .env file. The second result describes what was
+// removed, for use in messages: a variable name, quotes or a comment. It is "" if the line is a bare value.
 func Unwrap(line string) (value, around string) {
 	var found []string
 	value = strings.TrimSpace(line)

@@ -35,7 +35,7 @@ func (w *Watcher) resolveSettingsKey(ctx context.Context, st store.Engine, topic
 func (w *Watcher) Describe(ctx context.Context, c *openapi.ConsumerSummary) {
 	var stored consumerSettings
 	if st, _ := w.config.State(); st != nil {
-		// If the lookup fails, fall back to what this server has in memory.
+		// If the stored settings cannot be loaded, report only what this server has in memory.
 		id, _ := w.resolveSettingsKey(ctx, st, c.Topic, c.Name)
 		stored, c.Scheduled = w.settings.get(id)
 	}
@@ -55,8 +55,8 @@ func (w *Watcher) SetScheduled(ctx context.Context, st store.Engine, topic, cons
 	return w.settings.setScheduledJobFlag(ctx, st, id, scheduled)
 }
 
-// Forget drops all state of a deleted consumer, so that a new consumer with the same name does not inherit its
-// scheduled flag. If the stored settings cannot be deleted now, the next scan deletes them.
+// Forget drops all state of a deleted consumer, so that a new consumer with the same name is not mistaken for a
+// scheduled job. If the stored settings cannot be deleted now, the next periodic scan deletes them.
 func (w *Watcher) Forget(ctx context.Context, st store.Engine, topic, consumer string) {
 	w.workers.forgetConsumer(consumerName{topic, consumer})
 	w.Waiting.forgetConsumer(consumerName{topic, consumer})
@@ -66,15 +66,15 @@ func (w *Watcher) Forget(ctx context.Context, st store.Engine, topic, consumer s
 	w.outdated.Store(true)
 }
 
-// Export exports the lag metrics of each consumer. It omits a value that it cannot determine, because reporting
-// too short a wait would wrongly resolve an alert.
+// Export exports the lag metrics of each consumer. If it cannot determine the age of the oldest unprocessed
+// record, it omits that metric, because too low a value would wrongly resolve a Prometheus alert.
 func (w *Watcher) Export(e status.Exporter) {
 	st, err := w.config.State()
 	if st == nil || problem.CodeOf(err) == store.CodeNotReady {
 		return // The store is not open yet, or Kafka or the bucket is unreachable.
 	}
-	// Only the search for unprocessed records counts against the budget. Listing the consumers of a Kafka
-	// cluster can by itself take longer than that.
+	// Only the search for unprocessed records counts against the scrape's time budget. Just listing the
+	// consumers of a Kafka cluster can take longer than the whole budget.
 	left := scrapeReadBudget
 	peek := store.Peek(context.Background())
 	_ = w.settings.refresh(peek, st)
@@ -82,8 +82,8 @@ func (w *Watcher) Export(e status.Exporter) {
 		labels := []string{"topic", c.Topic, "consumer", c.Name}
 		e.Gauge("consumer_lag_records", "Records that a consumer has not committed yet.", totalLag(c), labels...)
 		if _, scheduled := w.settings.get(id); scheduled {
-			// A running push (webhook delivery) is always expected to keep up, so its scheduled flag is not
-			// exported.
+			// This gauge lets alert rules ignore the lag of scheduled jobs. Omit it while the server pushes the
+			// consumer's records to a webhook, because that is always expected to keep up.
 			if push, _ := w.config.Push(peek, c.Topic, c.Name); push == nil || push.Paused {
 				e.Gauge("consumer_scheduled", "1 for a consumer that is marked as scheduled and has no running push; absent for others.", 1, labels...)
 			}

@@ -14,14 +14,15 @@ import (
 )
 
 const (
-	// maxWorkerAbsence is how long a consumer with overdue records may have no workers before they are reported
-	// as stopped. It is also the time that workers get to reconnect after a server restart. [Config.StuckAfter]
+	// maxWorkerAbsence is how long a lagging consumer may go without workers before the status page can report
+	// them as stopped. It also gives workers time to reconnect after a server restart. [Config.StuckAfter]
 	// applies instead if it is shorter.
 	maxWorkerAbsence = time.Minute
 )
 
-// diagnoseLag returns the findings (status-page alerts) for a lagging consumer. When one finding stops applying
-// while records are still overdue, another replaces it, so the status page does not turn green too early.
+// diagnoseLag returns the findings (status-page alerts) that explain why a consumer lags. If no specific cause
+// applies but records have waited too long, it falls back to a general "behind" alert, so the status page does
+// not turn green too early.
 func (s *consumerStatus) diagnoseLag(c *store.Consumer, sc *scan) []openapi.Finding {
 	stuck := s.findStuckPartitions(c, sc)
 	overdue := !s.overdueSince.IsZero()
@@ -43,8 +44,8 @@ func (s *consumerStatus) diagnoseLag(c *store.Consumer, sc *scan) []openapi.Find
 	case s.push != nil:
 		return []openapi.Finding{s.newWebhookLagFinding()}
 	case s.scheduled || sc.now.Sub(s.laggingSince) < sc.stuckAfter:
-		// A scheduled job or a fresh replay is expected to start with old records, so neither is reported as
-		// behind.
+		// Old records are no cause for an alert if the consumer is a scheduled job, or has only just begun to
+		// lag, as after a seek to an earlier offset.
 		return nil
 	}
 	return []openapi.Finding{s.newConsumerBehindFinding(c, sc)}
@@ -94,8 +95,8 @@ func (s *consumerStatus) newWorkersStoppedFinding() openapi.Finding {
 }
 
 // newConsumerBehindFinding returns the alert for a consumer that lags although its workers are neither stuck
-// nor stopped. The advice states only what the scans have observed, because a killed worker keeps its lease for
-// a while and so still appears to be running.
+// nor stopped. Its advice does not assume that the workers are alive, because a killed worker keeps its
+// partition lease for a while.
 func (s *consumerStatus) newConsumerBehindFinding(c *store.Consumer, sc *scan) openapi.Finding {
 	f := s.newFinding(status.CodeConsumerBehind, "The consumer %s of %s is behind: %s")
 	passesOver := slices.ContainsFunc(c.Partitions, func(p store.ConsumerPosition) bool {

@@ -20,8 +20,8 @@ const maxStuckFindings = 8
 type stalledPartition struct {
 	offset, generation int64
 	since              time.Time
-	// firstUse and lastUse are the times of the first and the latest scan that saw a worker use the partition
-	// at this offset. They are reset to zero when no worker has used it for [Config.StuckAfter].
+	// firstUse and lastUse are when a worker was first and last seen to lease the partition at the current
+	// committed offset. They are reset to zero when no worker has leased it for [Config.StuckAfter].
 	firstUse, lastUse time.Time
 }
 
@@ -49,8 +49,8 @@ func (s *consumerStatus) findStuckPartitions(c *store.Consumer, sc *scan) (findi
 // update records the partition's current committed offset, and whether a worker is using the partition.
 // wasLagging says whether the partition also lagged in the previous scan.
 func (s *stalledPartition) update(p *store.ConsumerPosition, wasLagging bool, sc *scan) {
-	// A new lease generation counts as use too, because a failing worker may take and release the lease between
-	// two scans.
+	// The partition also counts as in use if it was leased again since the previous scan, which changes its
+	// lease generation. A failing worker may take and release the lease between two scans.
 	inUse := p.Holder != "" || wasLagging && p.Generation != s.generation
 	if !wasLagging || s.offset != p.NextOffset {
 		*s = stalledPartition{offset: p.NextOffset, since: sc.now}

@@ -21,16 +21,16 @@ const (
 type lagTracker struct {
 	laggingSince time.Time
 	samples      []lagSample // oldest first
-	// positionSum and generationSum add up the committed offsets and the lease generations of all partitions.
-	// They serve only to detect a change between two scans. positionSum also counts the offsets completed out
-	// of order.
+	// positionSum and generationSum are sums over all partitions, which serve only to detect activity between
+	// two scans. positionSum grows when offsets are committed, even out of order. generationSum changes when a
+	// partition is leased again.
 	positionSum, generationSum int64
 	leasedUntil                time.Time // the latest expiry of a partition lease that any scan has seen
 	// progressedAt is when a scan last saw the consumer commit progress. changedAt is when a scan last saw
 	// progress, a new lease or a lease renewal. Each is zero until that happens.
 	progressedAt, changedAt time.Time
-	// overdueSince is when scans began to find the oldest unprocessed record older than [Config.StuckAfter]. It
-	// is zero if the latest scan found no such record.
+	// overdueSince is when the age of the consumer's oldest unprocessed record was first seen to reach the
+	// alert threshold, [Config.StuckAfter]. It is zero while the age is below the threshold.
 	overdueSince time.Time
 	stalls       map[int]stalledPartition
 }
@@ -71,8 +71,9 @@ func (t *lagTracker) addSample(c *store.Consumer, now time.Time, oldestRecordAge
 func (t *lagTracker) lastSample() lagSample { return t.samples[len(t.samples)-1] }
 func (t *lagTracker) lag() int64            { return t.lastSample().lag }
 
-// shortTermTrendStart returns the newest sample that is at least [maxCommitGap] older than the latest one. If
-// there is none, it returns the oldest sample.
+// shortTermTrendStart returns the lag sample from which to measure the trend of the last few seconds. That is
+// the newest one that is at least [maxCommitGap] older than the latest, or the oldest sample if there is no
+// such one.
 func (t *lagTracker) shortTermTrendStart() lagSample {
 	for _, s := range slices.Backward(t.samples) {
 		if t.lastSample().at.Sub(s.at) >= maxCommitGap {
@@ -109,8 +110,8 @@ func (t *lagTracker) estimateCatchUpTime() time.Duration {
 // rateOfChange returns the change per second of a metric, such as the lag, over [trendWindow]. known is false if the
 // samples span less than [minTrendWindow].
 //
-// If the metric has been falling since a peak, slope measures from that peak, because a past burst says nothing
-// about how fast the backlog drains. If the metric has stopped falling, slope uses only the recent samples.
+// If the metric has been falling since a peak, the rate is measured from that peak, because a past burst says nothing
+// about how fast the backlog drains. If the metric has stopped falling, only the recent samples are used.
 // Otherwise a killed worker would appear to be catching up for another minute.
 func (t *lagTracker) rateOfChange(metric func(lagSample) float64) (perSecond float64, known bool) {
 	peak := len(t.samples) - 1

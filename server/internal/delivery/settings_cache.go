@@ -13,25 +13,28 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// Per-consumer state is stored in topic settings, named with one of these prefixes and the consumer's name.
-// Settings survive restarts and are shared by all Kafka gateways. There are two separate settings so that one
-// server's update of the last-seen time cannot overwrite a scheduled flag that another server has just set.
+// Two values are stored for each consumer: whether it is a scheduled job, and when it last had a worker. Each
+// is a topic setting, named with one of these prefixes and the consumer's name, so it survives restarts and is
+// shared by all servers of a Kafka cluster. The values are stored separately so that servers that update them
+// concurrently cannot overwrite each other.
 const (
 	scheduledPrefix = "scheduled/" // This setting exists while the consumer is marked as a scheduled job.
-	workersPrefix   = "workers/"   // This setting holds when a worker was last seen, as a lastSeenRecord.
+	workersPrefix   = "workers/"   // This setting holds when a worker was last seen.
 )
 
 // maxWritesPerScan limits the number of consumers whose stored settings one scan updates. Later scans update
 // the rest.
 const maxWritesPerScan = 200
 
-// legacyScheduledNames matches the consumers of `oncelog forward` and `oncelog copy`. Release 0.7 raised no
-// alert when they had no worker, so consumers from that release with these names are treated as scheduled jobs.
+// legacyScheduledNames matches the consumer names that `oncelog forward` and `oncelog copy` use. Release 0.7
+// raised no alert when such a consumer had no worker. To preserve that after an upgrade, existing consumers
+// with these names are marked as scheduled jobs.
 var legacyScheduledNames = regexp.MustCompile(`^(forward-|copy-[0-9a-f]{16})`)
 
 // A workerLastSeenSetting is the JSON value of the topic setting that stores when a consumer last had a worker.
 type workerLastSeenSetting struct {
-	// Until is when a worker was last seen. The stored value is updated once per [Config.StuckAfter].
+	// Until is when a worker was last seen. To limit writes, it is updated only once in each
+	// [Config.StuckAfter] interval.
 	Until time.Time `json:"until,omitzero"`
 	// CreditMs is present only in data written by release 0.7, where a negative value meant that the consumer
 	// is a scheduled job.
@@ -45,18 +48,19 @@ type consumerSettingsKey struct {
 	topicID string
 }
 
-// consumerSettings holds a consumer's stored scheduled flag, and the stored time at which it last had a worker.
+// consumerSettings holds what is stored about a consumer: whether it is a scheduled job, such as a nightly
+// batch run, and when it last had a worker.
 type consumerSettings struct {
-	markedScheduled, hasRecord bool // whether the settings scheduled/NAME and workers/NAME exist, respectively
+	markedScheduled, hasRecord bool // whether the scheduled-job flag and the last-seen time are stored, respectively
 	record                     workerLastSeenSetting
 }
 
-// hasCurrentFormat reports whether the consumer has a lastSeenRecord written by a release after 0.7, and
-// therefore needs no migration.
+// hasCurrentFormat reports whether the consumer's last-seen time was stored by a release after 0.7, in which
+// case its settings need no migration.
 func (e consumerSettings) hasCurrentFormat() bool { return e.hasRecord && e.record.CreditMs == nil }
 
-// A consumerSettingsCache is this server's in-memory copy of each consumer's stored scheduled flag and worker last-seen
-// time. It is safe for concurrent use.
+// A consumerSettingsCache is this server's in-memory copy of each consumer's stored settings: whether it is a
+// scheduled job, and when it last had a worker. It is safe for concurrent use.
 type consumerSettingsCache struct {
 	now func() time.Time
 
@@ -64,12 +68,12 @@ type consumerSettingsCache struct {
 	version uint64
 	changed <-chan struct{}
 	entries map[consumerSettingsKey]consumerSettings
-	// legacyScheduled holds the consumers that existed at startup and match legacyScheduledNames. Those that
-	// date from release 0.7 are migrated to an explicit scheduled flag.
+	// legacyScheduled holds the consumers found at startup that release 0.7 would treat as scheduled jobs
+	// because of their names. If they date from that release, they are migrated by storing an explicit flag.
 	legacyScheduled map[consumerSettingsKey]bool
 
-	// writeMu serializes read-modify-write updates of the settings, so that a background scan cannot restore a
-	// scheduled flag that a request has just cleared.
+	// writeMu serializes read-modify-write updates of the settings. Otherwise a background scan could mark a
+	// consumer as a scheduled job again just after a request has unmarked it.
 	writeMu sync.Mutex
 }
 
@@ -100,9 +104,9 @@ func (c *consumerSettingsCache) refresh(ctx context.Context, st store.Engine) er
 	return nil
 }
 
-// applyUpdate merges changed settings into the cache. after is the value that c.changed had before the update
-// was fetched. If a concurrent refresh has replaced that value, the update may be stale, so applyUpdate
-// discards it and returns false.
+// applyUpdate merges fetched settings into the cache. If another refresh finished during the fetch, the update
+// may be stale, so applyUpdate discards it and returns false. It detects that by comparing c.changed with
+// changedBeforeFetch.
 func (c *consumerSettingsCache) applyUpdate(changedBeforeFetch <-chan struct{}, update *store.SettingsUpdate) (applied bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -159,18 +163,19 @@ func (c *consumerSettingsCache) setLegacyScheduledJobFlag(id consumerSettingsKey
 	}
 }
 
-// shouldSaveWorkerLastSeen reports whether a consumer's stored lastSeenRecord needs updating, given when this server
-// first and last saw its workers. Workers that run for less than stuckAfter cause no write.
+// shouldSaveWorkerLastSeen reports whether to store the time at which a consumer last had a worker. To limit
+// writes, that is due only when the unsaved worker activity spans at least stuckAfter.
 //
-// A record from release 0.7 is always rewritten. A consumer that matches legacyScheduledNames always needs a
-// record, or the next startup would mistake it for a scheduled consumer from release 0.7.
+// The stored value also shows that the consumer needs no migration from release 0.7. A write is therefore
+// always due if the value has the old format, or if it is missing and the consumer's name would trigger the
+// migration at the next startup.
 func (c *consumerSettingsCache) shouldSaveWorkerLastSeen(id consumerSettingsKey, first, last time.Time, stuckAfter time.Duration) bool {
 	e, _ := c.get(id)
 	return last.Sub(latestTime(first, e.record.Until)) >= stuckAfter || !e.hasCurrentFormat() && (e.hasRecord || legacyScheduledNames.MatchString(id.name))
 }
 
-// saveWorkerLastSeen stores the time at which a consumer last had a worker. If release 0.7 treated the consumer as
-// scheduled, writeLastSeen first migrates it by storing the scheduled flag.
+// saveWorkerLastSeen stores the time at which a consumer last had a worker. That overwrites any data from
+// release 0.7, so if that release treated the consumer as a scheduled job, the explicit flag is stored first.
 func (c *consumerSettingsCache) saveWorkerLastSeen(ctx context.Context, st store.Engine, id consumerSettingsKey, seen time.Time) error {
 	c.writeMu.Lock()
 	defer c.writeMu.Unlock()
@@ -196,8 +201,8 @@ func (c *consumerSettingsCache) setScheduledJobFlag(ctx context.Context, st stor
 	if err := c.refresh(ctx, st); err != nil {
 		return err
 	}
-	// Store a record in the current format first, or the migration from release 0.7 could set the scheduled
-	// flag again.
+	// Rewrite the last-seen time in the current format before clearing the scheduled-job flag. Otherwise the
+	// consumer would still appear to date from release 0.7, and the migration could set the flag again.
 	if e, _ := c.get(id); !e.hasCurrentFormat() {
 		if err := putConsumerSetting(ctx, st, id, workersPrefix, workerLastSeenSetting{Until: e.record.Until}); err != nil {
 			return err
@@ -219,7 +224,8 @@ func (c *consumerSettingsCache) remove(ctx context.Context, st store.Engine, id 
 	return err
 }
 
-// keysOfDeletedConsumers returns up to maxWritesPerScan keys of stored settings whose consumers the scan did not find.
+// keysOfDeletedConsumers returns up to maxWritesPerScan consumers that still have stored settings, although the
+// scan did not find them.
 func (c *consumerSettingsCache) keysOfDeletedConsumers(sc *scan) (ids []consumerSettingsKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// minScansPerStuckAfter is the minimum number of times that the consumers are scanned within
-	// [Config.StuckAfter].
+	// minScansPerStuckAfter sets the longest pause between two scans of consumer lag: the alert threshold,
+	// [Config.StuckAfter], divided by this number.
 	minScansPerStuckAfter = 5
 	// watchedScanInterval is the pause between consumer scans while a client is watching the server's status.
 	watchedScanInterval = 2 * time.Second
@@ -126,12 +126,11 @@ func (w *Watcher) scanConsumersIfDue() {
 	time.AfterFunc(check, w.scanConsumersIfDue)
 }
 
-// Report merges the findings (status-page alerts) of the latest scan with others, and returns them with a
-// summary of consumer lag.
+// Report merges the findings (status-page alerts) about consumer lag with those of other components, and adds a
+// summary of the lag. A webhook that is already reported as blocked gets no second alert for its lag.
 //
-// A webhook delivery that others already reports as blocked gets no second finding. At most maxFindings
-// findings about delayed consumers are listed: the most severe one, and then the newest. That keeps
-// long-abandoned consumers from crowding out a worker that has just died.
+// At most maxFindings alerts about delayed consumers are listed: the most severe one, and then the newest. That
+// keeps long-abandoned consumers from crowding out a worker that has just died.
 func (w *Watcher) Report(others []openapi.Finding) status.Report {
 	var out status.Report
 	var delayed []openapi.Finding
@@ -168,7 +167,7 @@ func (w *Watcher) Report(others []openapi.Finding) status.Report {
 	return out
 }
 
-// sortWorstThenNewest puts the most severe finding first, because it may become the status page's headline, and
+// sortWorstThenNewest puts the most severe alert first, because it may become the status page's headline, and
 // sorts the rest from newest to oldest.
 func sortWorstThenNewest(delayed []openapi.Finding) {
 	slices.SortStableFunc(delayed, func(a, b openapi.Finding) int { return cmp.Compare(b.Since, a.Since) })

@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// minIdleClaimAge is how long a claim (a worker's long poll for records) must be in flight to count as an idle
-// worker. The engine reports whether it accepted a claim only when the call returns, but it rejects claims
-// faster than this.
+// minIdleClaimAge is how long a worker's long poll for records (a claim) must have lasted before the worker
+// counts as idle. The delay excludes invalid requests, which the engine rejects sooner than this.
 const minIdleClaimAge = 250 * time.Millisecond
 
 // A workerTracker records when this server last saw a worker of each consumer. The zero value is ready to use,
@@ -21,7 +20,7 @@ type workerTracker struct {
 // workerActivity records when one consumer's workers were active on this server.
 type workerActivity struct {
 	firstSeen, lastSeen time.Time               // when a worker was first and last active, or zero if never
-	claims              map[*time.Time]struct{} // the start times of the claim requests in flight
+	claims              map[*time.Time]struct{} // the start times of the workers' long polls in flight
 }
 
 func (a *workerActivity) markSeen(t time.Time) {
@@ -31,7 +30,7 @@ func (a *workerActivity) markSeen(t time.Time) {
 	a.lastSeen = latestTime(a.lastSeen, t)
 }
 
-// countIdleWorkers returns the number of workers that are blocked in a claim request, waiting for records.
+// countIdleWorkers returns the number of workers that are blocked in a long poll, waiting for records.
 func (a *workerActivity) countIdleWorkers(now time.Time) (n int) {
 	for began := range a.claims {
 		if now.Sub(*began) >= minIdleClaimAge {
@@ -97,8 +96,8 @@ func (t *workerTracker) forgetConsumer(id consumerName) {
 	t.withWorkerActivity(id, func(a *workerActivity) { *a = workerActivity{claims: a.claims} })
 }
 
-// pruneDeletedConsumers drops the worker activity of consumers that sc did not find. sc must have listed all
-// consumers.
+// pruneDeletedConsumers drops the worker activity of consumers that the scan did not find. Call it only after a
+// scan that listed all consumers.
 func (t *workerTracker) pruneDeletedConsumers(sc *scan) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

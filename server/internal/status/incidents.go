@@ -12,8 +12,8 @@ import (
 	"github.com/oncelog/oncelog/server/internal/codec"
 )
 
-// maxIncidentSeries limits the number of per-topic alerts. Once it is reached, further incidents are grouped by
-// their code alone.
+// maxIncidentSeries limits the number of per-topic alerts on the status page. Beyond the limit, problems in
+// further topics share one alert per error code.
 const maxIncidentSeries = 50
 
 // maxRefusalsPerSeries limits how many rejected requests one alert tracks while it waits for their retries.
@@ -23,7 +23,7 @@ const maxRefusalsPerSeries = 1000
 // Incident is a single occurrence of a problem, such as a rejected request. Incidents with the same code, topic
 // and consumer form a series, which is shown as one finding (status-page alert).
 type Incident struct {
-	Code     string // a finding code from codes.go, or an API error code
+	Code     string // the kind of problem: an alert code from codes.go, or an API error code
 	Topic    string // empty if the incident concerns no topic, or several
 	Consumer string // empty if the incident concerns no particular consumer
 	Count    int64  // the number of affected requests or records; 0 is treated as 1
@@ -57,14 +57,14 @@ type incidentSeries struct {
 	Incident
 	first, last      time.Time
 	times            int64
-	ended            bool       // whether the series was resolved explicitly, or its topic was deleted
+	ended            bool       // whether the alert was resolved by End, or by the deletion of its topic
 	topicExisted     bool       // whether the topic existed when it was last checked
 	refusals         []*Refusal // the rejected requests that a successful retry can resolve
-	lastUnresolvable time.Time  // the time of the latest incident that no retry can resolve
+	lastUnresolvable time.Time  // the time of the latest incident that only times out, instead of ending with a retry
 }
 
-// isResolved reports whether the series was ended explicitly, or all its incidents have aged out or been
-// retried successfully.
+// isResolved reports whether the alert for these incidents is over: it was ended explicitly, or each incident
+// has either aged out or been retried successfully.
 func (s *incidentSeries) isResolved(now time.Time) bool {
 	urgent := func(r *Refusal) bool { return r.isRecentAndUnresolved(now, s.Urgent) }
 	return s.ended || now.Sub(s.lastUnresolvable) >= s.Urgent && !slices.ContainsFunc(s.refusals, urgent)
@@ -120,7 +120,7 @@ func (l *Incidents) resolveAllInTopic(topic string) {
 	}
 }
 
-// unresolvedTopicIncidents returns the keys of the unresolved incident series that concern a specific topic.
+// unresolvedTopicIncidents returns the keys of the active alerts that concern a specific topic.
 func (l *Incidents) unresolvedTopicIncidents(now time.Time) (keys []incidentKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -132,8 +132,8 @@ func (l *Incidents) unresolvedTopicIncidents(now time.Time) (keys []incidentKey)
 	return keys
 }
 
-// setTopicExists records whether the topic of an incident series exists. It resolves the series if the topic
-// existed before and is now gone.
+// setTopicExists records whether the topic of an alert exists. It resolves the alert if the topic existed
+// before and is now gone.
 func (l *Incidents) setTopicExists(key incidentKey, exists bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -142,8 +142,8 @@ func (l *Incidents) setTopicExists(key incidentKey, exists bool) {
 	}
 }
 
-// evictResolvedIfFull reports whether another incident series can be added. At the limit, it tries to make space by
-// evicting a resolved series.
+// evictResolvedIfFull reports whether another alert fits within maxIncidentSeries. At the limit, it tries to
+// make space by evicting a resolved alert.
 func (l *Incidents) evictResolvedIfFull(now time.Time) bool {
 	if len(l.series) < maxIncidentSeries {
 		return true
@@ -157,8 +157,8 @@ func (l *Incidents) evictResolvedIfFull(now time.Time) bool {
 	return false
 }
 
-// Findings returns one finding (status-page alert) for each series with an incident in the last 24 hours,
-// newest series first.
+// Findings returns one status-page alert for each combination of code, topic and consumer that had an incident
+// in the last 24 hours, newest first.
 func (l *Incidents) Findings(now time.Time) []openapi.Finding {
 	l.Retries.pruneRejectedRequests(now)
 	l.mu.Lock()

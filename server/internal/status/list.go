@@ -26,7 +26,7 @@ type statusSnapshot struct {
 	openapi.ServerStatus
 	unlisted  []openapi.Finding
 	at        time.Time
-	scannedAt time.Time // when the latest consumer scan ended, or zero if that scan is incomplete or stale
+	scannedAt time.Time // when consumer lag was last checked, or zero if that check is incomplete or stale
 	standby   bool      // whether the server is a standby, which does not scan consumers
 }
 
@@ -50,7 +50,7 @@ func (m *Monitor) List(ctx context.Context) (openapi.FindingList, error) {
 	}
 }
 
-// openFindings returns all unresolved findings, including those that do not fit on the status page.
+// openFindings returns all unresolved alerts, including those that do not fit on the status page.
 func (s *statusSnapshot) openFindings() []openapi.Finding {
 	return slices.DeleteFunc(slices.Concat(s.Findings, s.unlisted), func(f openapi.Finding) bool { return f.Level == LevelOver })
 }
@@ -58,7 +58,7 @@ func (s *statusSnapshot) openFindings() []openapi.Finding {
 func (s *statusSnapshot) toFindingList() openapi.FindingList {
 	open := s.openFindings()
 	out := openapi.FindingList{Open: len(open), Summary: summarizeFindings(open), Findings: append([]openapi.Finding{}, s.Findings...)}
-	// Sort again by severity, because diagnose puts all findings about producers last.
+	// Sort again by severity, because computeServerStatus puts all alerts about producers last.
 	slices.SortStableFunc(out.Findings, WorstFirst)
 	if n := len(s.unlisted); n > 0 {
 		out.Summary += fmt.Sprintf("; the list leaves out %d of them", n)
@@ -77,9 +77,9 @@ func (s *statusSnapshot) toFindingList() openapi.FindingList {
 	return out
 }
 
-// summarizeFindings returns one line with the number of unresolved findings, and the code and topic of the most
-// severe. It omits the finding's message, which may quote a record key: the summary ends up in logs and uptime
-// monitors, where erasing the record would not remove the key.
+// summarizeFindings returns one line with the number of unresolved alerts, and the code and topic of the most
+// severe. It omits that alert's message, which may quote a record key. The summary ends up in logs and uptime
+// monitors, from which sensitive data cannot be erased.
 func summarizeFindings(open []openapi.Finding) string {
 	if len(open) == 0 {
 		return "no finding needs attention"

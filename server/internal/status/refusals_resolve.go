@@ -32,17 +32,18 @@ func authChallengeFingerprint(r *http.Request) Fingerprint {
 	}.fingerprint()
 }
 
-// BasicAuthenticated is called for a request with valid Basic credentials. If the request is the retry after a
-// 401 challenge, it marks that rejection as resolved. It does not wait for the append, which may be a long
-// upload and raises its own alert if it is rejected.
+// BasicAuthenticated is called for a request with valid Basic credentials. If the same request was just
+// rejected with a 401 challenge, that rejection is cleared so that it raises no alert. This happens before the
+// body is read, because the upload may be long. If the append then fails, it raises its own alert.
 func (m *Monitor) BasicAuthenticated(r *http.Request) {
 	if retries := &m.incidents.Retries; !retries.empty() {
 		retries.resolveLatestRejection(authChallengeFingerprint(r), m.config.Now().Add(-challengeTimeout))
 	}
 }
 
-// appendRequestFingerprints holds the hashes by which the retry of a rejected append can be recognised. Matching on
-// the topic alone would let a healthy sender resolve the alert about another sender that loses all its records.
+// appendRequestFingerprints holds several hashes of an append request, which are used to clear the alert about
+// a rejected append once its retry succeeds. Matching by topic alone would not do, because one sender's success
+// would clear the alert about another sender that is still failing.
 type appendRequestFingerprints struct {
 	callerAndKey, callerAndBody, keyAndBody, body Fingerprint
 }
@@ -67,18 +68,20 @@ func fingerprintAppend(r *http.Request, topic string, caller *access.Caller, bod
 func (f appendRequestFingerprints) fingerprintToMatchRetry(code store.Code) Fingerprint {
 	switch code { //nolint:exhaustive // most codes need no rule of their own
 	case access.CodeUnauthenticated:
-		// Require the idempotency key as well as the body, because another sender with a valid token may send
-		// an identical body.
+		// The rejected caller is unknown, so recognise its retry by idempotency key and body. The body alone is
+		// not enough, because another sender may send an identical one.
 		return f.keyAndBody
 	case access.CodeForbidden:
-		// Prefer the fingerprint without the caller, because the retry may use a different token.
+		// If possible, recognise the retry without the caller's identity, because the sender may have switched
+		// to another token.
 		return cmp.Or(f.keyAndBody, f.callerAndKey, f.callerAndBody)
 	case store.CodeKeyReused:
-		// The idempotency key belongs to another record, so a successful retry will have a different key.
+		// Recognise the retry by caller and body. Its idempotency key will differ, because the rejected key
+		// belongs to another record.
 		return f.callerAndBody
 	default:
-		// Fall back to the fingerprints without a caller if the request was rejected before authentication, for
-		// example for a wrong path.
+		// Recognise the retry by its caller if possible. The caller is unknown if the request was rejected
+		// before authentication, for example for a wrong path.
 		return cmp.Or(f.callerAndKey, f.callerAndBody, f.keyAndBody, f.body)
 	}
 }

@@ -17,7 +17,8 @@ type Fingerprint uint64
 
 var fingerprintSeed = maphash.MakeSeed()
 
-// BodyFingerprint identifies a request by its topic, its caller and the digest of its body, which is 0 if unknown.
+// BodyFingerprint identifies a request by its topic, its caller and the digest of its body. It returns 0 if
+// bodyDigest is 0, which means unknown.
 func BodyFingerprint(topic, caller string, bodyDigest uint64) Fingerprint {
 	if bodyDigest == 0 {
 		return 0
@@ -117,12 +118,14 @@ func (r *Retries) setRejectedRequestsLocked(f Fingerprint, refusals []*Refusal) 
 	}
 }
 
-// isRecentAndUnresolved reports whether the refusal is unresolved and younger than maxAge.
+// isRecentAndUnresolved reports whether the request was rejected less than maxAge ago, and has not been retried
+// successfully.
 func (r *Refusal) isRecentAndUnresolved(now time.Time, maxAge time.Duration) bool {
 	return !r.resolved.Load() && now.Sub(r.At) < maxAge
 }
 
-// dropResolvedAndExpired removes, in place, the refusals that are resolved or have reached maxAge.
+// dropResolvedAndExpired removes, in place, the rejected requests that were retried successfully or have
+// reached maxAge.
 func dropResolvedAndExpired(refusals []*Refusal, now time.Time, maxAge time.Duration) []*Refusal {
 	return slices.DeleteFunc(refusals, func(r *Refusal) bool { return !r.isRecentAndUnresolved(now, maxAge) })
 }

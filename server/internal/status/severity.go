@@ -7,7 +7,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// severity ranks the findings (status-page alerts) within [LevelAttention]. Higher values are worse.
+// severity ranks the status-page alerts that have the warning level, [LevelAttention]. Higher values are worse.
 type severity int
 
 const (
@@ -20,8 +20,8 @@ const (
 	severityServerDown                  // The server itself cannot serve requests.
 )
 
-// WorstFirst is a comparison function that sorts findings by level and then by severity, worst first. The first
-// finding becomes the status page's headline, so a single dead letter must not outrank an outage.
+// WorstFirst is a comparison function that sorts alerts by level and then by severity, worst first. The first
+// alert becomes the status page's headline, so a single dead letter must not outrank an outage.
 func WorstFirst(a, b openapi.Finding) int {
 	if a.Level == LevelAttention && b.Level == LevelAttention {
 		return cmp.Compare(findingSeverity(&b), findingSeverity(&a))
@@ -40,8 +40,9 @@ func findingSeverity(f *openapi.Finding) severity {
 	case known:
 		return use.severity
 	case f.Times > 0:
-		// A finding with an API error code and a count reports rejected requests.
+		// An alert that is not in findingCodes but has a count is about rejected requests, whose records may be
+		// lost.
 		return severityLoss
 	}
-	return severityServerDown // Any other finding reports why the server is not ready, as /readyz does.
+	return severityServerDown // The remaining alerts say why the server is not ready.
 }
