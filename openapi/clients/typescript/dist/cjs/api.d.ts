@@ -12,8 +12,8 @@ export interface paths {
         };
         /**
          * Back up the store
-         * @description Returns a consistent copy of the whole store: records, producer state, snapshots and issued producer ids. Appends continue in the meantime. The server first writes the copy to its data directory, which needs as much free space as the store takes, and then sends it. It makes only one backup at a time. A client that receives less than 4 MiB in 30 seconds is disconnected.
-         *     Check that the answer has the length in Content-Length and the digest in Repr-Digest; otherwise it is not a valid backup. `oncelog backup` does this, and `oncelog restore` turns the backup into a data directory. The backup does not contain access tokens.
+         * @description Returns a consistent copy of the whole store: records, producer state, snapshots and issued producer IDs. Appends continue in the meantime. The server first writes the copy to its data directory, which needs as much free space as the store takes, and then sends it. It makes only one backup at a time. A client that receives less than 4 MiB in 30 seconds is disconnected.
+         *     Check that the body matches the Content-Length and Repr-Digest headers; otherwise it is not a valid backup. `oncelog backup` does this check, and `oncelog restore` turns the backup into a data directory. The backup does not contain access tokens.
          *
          *     Scope: `admin`.
          */
@@ -35,7 +35,7 @@ export interface paths {
         };
         /**
          * Follow the server's state
-         * @description The event stream of the status page. Each second it sends a ServerEvent with counts, commit times and sizes, starting with the last minutes. An event named status (ServerStatus) describes the state of the server, first and whenever it changes. With Last-Event-ID the stream continues where it ended; after a restart of the server it starts anew, with another instance in each event. Slow readers are disconnected.
+         * @description Streams the server-sent events that the status page uses. The stream starts with the history of the last minutes, and then sends one ServerEvent per second with counts, commit times and sizes. An event named `status` (ServerStatus) describes the server's state, and is sent at the start and whenever that state changes. Send Last-Event-ID to resume a stream. After a server restart, the stream starts over, and its events have a different `instance`. Slow readers are disconnected.
          *
          *     Scope: `consume`.
          */
@@ -57,7 +57,8 @@ export interface paths {
         };
         /**
          * List findings
-         * @description Lists the findings of the status page, the worst first. The answer can take up to three seconds, while the server looks at its consumers. With check=true, it suits an uptime monitor. Do not use that as a load balancer's health check: one dead letter would take the server out of service.
+         * @description Lists the findings (alerts) of the status page, most severe first. The response can take up to three seconds, while the server checks its consumers. Use `check=true` for an uptime monitor. Do not use it as a load balancer's health check, because a single dead letter would take the server out of service.
+         *     A monitor can send its token as the password in HTTP Basic authentication. With `check=true`, unknown query parameters are ignored. Otherwise only cache-busting parameters are ignored, so that a misspelling of `check` is rejected.
          *
          *     Scope: `consume`.
          */
@@ -79,13 +80,13 @@ export interface paths {
         };
         /**
          * Test a webhook's URL
-         * @description Answers the GET or HEAD with which some senders test a URL. It stores nothing. A GET with the sender's signature is refused, because it is an event that a success would lose. If the source has a verifyToken, a request with that token in the query parameter hub.verify_token gets its hub.challenge back as text/plain.
+         * @description Responds to the GET or HEAD request with which some senders test a URL, and stores nothing. A GET that carries the sender's signature is rejected, because it is a real event, which would be lost if the server reported success. If the source has a `verifyToken` and the query parameter `hub.verify_token` matches it, the server returns the value of `hub.challenge` as text/plain.
          */
         get: operations["testWebhook"];
         put?: never;
         /**
          * Receive a webhook
-         * @description Checks the signature of a request from the topic's source, and stores the body once for each event id. With each: in the source's idempotencyKeyFrom, the body has several events; if the request fails after some of them were stored, the problem has the outcome unknown, and a retry stores the rest. The signature is the only credential. A repeat gets 200 too. Slack gets an empty body instead of the JSON, and Twilio an empty Response in XML. The handshakes of Slack and of Standard Webhooks are answered, and store nothing.
+         * @description Verifies a webhook's signature against the topic's source settings, and stores the body once per event ID. The signature is the only credential. A duplicate also gets a 200. If the source's `idempotencyKeyFrom` uses `each:`, the body contains several events. If such a request fails after some events were stored, the error's `outcome` is `unknown`, and a retry stores the rest. Instead of JSON, Slack gets an empty body, and Twilio gets an empty XML Response element. The server responds to the verification handshakes of Slack and Standard Webhooks without storing anything.
          */
         post: operations["receiveWebhook"];
         delete?: never;
@@ -123,7 +124,7 @@ export interface paths {
         };
         /**
          * Liveness probe
-         * @description Succeeds as long as the process answers requests.
+         * @description Succeeds as long as the process responds to requests.
          */
         get: operations["livez"];
         put?: never;
@@ -165,16 +166,16 @@ export interface paths {
         };
         /**
          * List producers
-         * @description Lists the producers that are live in at least one partition, one item per pid, sorted by pid unless sort says otherwise. If the list is sorted by a value that changes between two requests, a producer may appear on two pages or on none.
+         * @description Lists the producers that have unexpired state in at least one partition, with one item per producer ID. The list is sorted by `pid` unless `sort` is given. If you sort by a value that changes between requests, a producer may appear on two pages or on none.
          *
          *     Scope: `consume`.
          */
         get: operations["listProducers"];
         put?: never;
         /**
-         * Allocate a producer id
-         * @description Allocates a new producer id. No id is ever allocated twice. Its epoch starts at 0, and its sequence starts at 0 in every partition.
-         *     Ids need 64 bits. A new store counts from 0. With the header Prefer: random-id it issues a large id instead, which a server that starts again with an empty directory will not issue to another producer.
+         * Allocate a producer ID
+         * @description Allocates a new producer ID. No ID is ever allocated twice. The producer's epoch starts at 0, and its sequence starts at 0 in every partition.
+         *     Store producer IDs as 64-bit integers. A new store allocates them from 0. With the header `Prefer: random-id`, it allocates a large ID instead, which another producer will not get even if the server restarts with an empty data directory.
          *
          *     Scope: `produce`.
          */
@@ -194,14 +195,14 @@ export interface paths {
         };
         /**
          * Describe a producer
-         * @description Returns the producer's state in each partition that it has written to, sorted by topic and partition, and its last refused appends. Describing a named producer does not claim it.
+         * @description Returns the producer's state in each partition that it has written to, sorted by topic and partition, and its most recently rejected appends. Describing a named producer does not claim it.
          *
          *     Scope: `produce` or `consume`.
          */
         get: operations["describeProducer"];
         /**
          * Claim a named producer
-         * @description Returns the id and the new epoch of the named producer, and its state in each partition. The previous holder of the name is fenced and can no longer write. Continue each partition's sequence at nextSeq, or at 0 if the partition is not listed. If you get no answer, claim again.
+         * @description Returns the named producer's ID, its new epoch, and its state in each partition. The previous holder of the name is fenced and can no longer write. Continue each partition's sequence at `nextSeq`, or at 0 if the partition is not listed. If you get no response, claim the name again.
          *
          *     Scope: `produce`.
          */
@@ -209,7 +210,7 @@ export interface paths {
         post?: never;
         /**
          * Delete a named producer
-         * @description Deletes the name and its state. Its id is never used again; the next claim of the name creates a new producer. You cannot delete producers without a name: they expire.
+         * @description Deletes the name and its state. Its ID is never used again; the next claim of the name creates a new producer. You cannot delete producers without a name: they expire.
          *
          *     Scope: `produce`.
          */
@@ -228,7 +229,7 @@ export interface paths {
         };
         /**
          * Readiness probe
-         * @description Succeeds while the server accepts appends. Otherwise the problem says why: the server is starting, draining or a standby, its bucket cannot be reached, or its storage is full or has failed.
+         * @description Succeeds while the server accepts appends. Otherwise the error says why: the server is starting, draining or a standby, its bucket cannot be reached, or its storage is full or has failed.
          */
         get: operations["readyz"];
         put?: never;
@@ -306,7 +307,7 @@ export interface paths {
         put?: never;
         /**
          * Verify a snapshot
-         * @description Rebuilds the producer state from the log, up to the snapshot's offset, and compares it with the snapshot. The answer describes the difference for each producer that differs.
+         * @description Rebuilds the producer state from the log, up to the snapshot's offset, and compares it with the snapshot. The response describes each producer whose state differs.
          *
          *     Scope: `admin`.
          */
@@ -328,7 +329,7 @@ export interface paths {
         put?: never;
         /**
          * Get a ticket for an event stream
-         * @description Creates a ticket for GET requests to one path: an event stream, an export or a Durable Stream. Browsers need it because their EventSource and their links cannot send an Authorization header, and a token must not be in a URL. Send the ticket as the query parameter ticket. It has the same rights as the caller and can be used repeatedly, so the browser can reconnect. It expires after ttlMs, or when the caller's token is revoked, expires or changes. It survives restarts, and works on all servers with the same secret key and tokens. A server that shares its store and has no --secret-key-file gives tickets for an hour at most, which only it accepts, until it stops.
+         * @description Creates a ticket, which is a temporary credential for GET requests to one path: an event stream, an export or a Durable Stream. Browsers need tickets because EventSource and links cannot send an Authorization header, and a token must not appear in a URL. Send the ticket as the query parameter `ticket`. It has the caller's permissions and can be used repeatedly, so the browser can reconnect. It expires after `ttlMs`, or when the caller's token is revoked, expires or changes. It survives restarts, and works on all servers with the same secret key and tokens. The exception is a server that shares its store with other servers and has no `--secret-key-file`: its tickets last at most an hour, work only on that server, and become invalid when it stops.
          */
         post: operations["createTicket"];
         delete?: never;
@@ -348,8 +349,8 @@ export interface paths {
         put?: never;
         /**
          * Tidy the store
-         * @description Starts a round of tidying at once, and answers when it has ended. Then no file of the data directory has a record that was erased, trimmed or deleted before the request, and free space has been given back to the disk. A round also compresses old records for up to ten seconds.
-         *     Rounds run by themselves, too, at most once a minute. If the client hangs up, the round goes on.
+         * @description Starts a round of tidying (online compaction) immediately, and responds when it has finished. After that, no file in the data directory contains a record that was erased, trimmed or deleted before the request, and free space has been returned to the file system. A round also spends up to ten seconds compressing old records.
+         *     The server also tidies automatically, at most once a minute. If the client disconnects, the round continues.
          *
          *     Scope: `admin`.
          */
@@ -375,7 +376,7 @@ export interface paths {
         put?: never;
         /**
          * Create a topic
-         * @description Creates a topic. Absent members get their default values.
+         * @description Creates a topic. Omitted fields get their default values.
          *
          *     Scope: `admin`.
          */
@@ -395,15 +396,15 @@ export interface paths {
         };
         /**
          * Describe a topic
-         * @description Describes a topic.
+         * @description Returns a topic's settings and its number of partitions.
          *
          *     Scope: `produce` or `consume`.
          */
         get: operations["describeTopic"];
         /**
          * Create or confirm a topic
-         * @description Creates a topic, or confirms that it exists with the same partitions and configuration. Absent members mean their default values. If the topic exists with other settings, the request fails; use PATCH to change them. Without a body, a new topic gets the defaults, and an existing topic is confirmed whatever its settings.
-         *     Under a stream prefix, the scope produce is enough, but it may only shorten expireAfterMs.
+         * @description Creates a topic, or confirms that it exists with the same partitions and configuration. Omitted fields stand for their default values. If the topic exists with other settings, the request fails; use PATCH to change them. Without a body, a new topic gets the defaults, and an existing topic is confirmed whatever its settings.
+         *     If the topic's name has a stream prefix, the `produce` scope is enough. A caller with only that scope may choose a shorter `expireAfterMs`, but must keep all other defaults.
          *
          *     Scope: `admin`.
          */
@@ -411,7 +412,7 @@ export interface paths {
         post?: never;
         /**
          * Delete a topic
-         * @description Deletes a topic with its records, producer state and snapshots. A new topic with the same name starts empty. Under a stream prefix, the scope produce is enough.
+         * @description Deletes a topic with its records, producer state and snapshots. A new topic with the same name starts empty. If the topic's name has a stream prefix, the `produce` scope is enough.
          *
          *     Scope: `admin`.
          */
@@ -420,7 +421,7 @@ export interface paths {
         head?: never;
         /**
          * Change a topic
-         * @description Changes the configuration with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. If the body has the member `clear`, only the settings that it lists are reset. The number of partitions can only grow.
+         * @description Changes the configuration with a merge patch (RFC 7396): omitted fields are unchanged, and null resets a field to its default. If the body has a `clear` field, only the settings listed there are reset. The number of partitions can only grow.
          *
          *     Scope: `admin`.
          */
@@ -438,7 +439,7 @@ export interface paths {
         put?: never;
         /**
          * Close a topic
-         * @description Closes all partitions of a topic for good: it takes no more records, and readers learn when they have reached its end. It can still be read, changed, trimmed and deleted. Closing it again changes nothing. Under a stream prefix, the scope produce is enough, and a missing topic is created first, as by an append.
+         * @description Permanently closes all partitions of a topic. The topic accepts no more records, and readers are told when they reach its end. It can still be read, reconfigured, trimmed and deleted. Closing it again has no effect. If the topic's name has a stream prefix, the `produce` scope is enough, and a missing topic is created first, as it is for an append.
          *
          *     Scope: `admin`.
          */
@@ -458,7 +459,7 @@ export interface paths {
         };
         /**
          * List consumers
-         * @description Lists the consumers of a topic, sorted by name. With the scope admin you see all of them, otherwise only your own.
+         * @description Lists the consumers of a topic, sorted by name. With the `admin` scope you see all of them, and otherwise only your own.
          *
          *     Scope: `consume`.
          */
@@ -480,7 +481,7 @@ export interface paths {
         };
         /**
          * Describe a consumer
-         * @description Returns the consumer's position, lag and holder in each partition.
+         * @description Returns the consumer's position (committed offset), its lag and the current lease holder in each partition.
          *
          *     Scope: `consume`.
          */
@@ -498,7 +499,7 @@ export interface paths {
         head?: never;
         /**
          * Mark a consumer as scheduled
-         * @description Records that have waited for --stuck-after while no worker asks for them, or while their push is paused, are a finding, unless their consumer is marked as scheduled. Mark the consumer of a program that runs only now and then, such as a nightly job. The mark ends with the consumer.
+         * @description Marks a consumer that runs only occasionally, such as a nightly job, so that the status page does not report its waiting records. Without the mark, the server raises a finding (an alert) when records have waited for `--stuck-after` while no worker is asking for them, or while the consumer's push is paused. Deleting the consumer removes the mark.
          *
          *     Scope: `consume`.
          */
@@ -516,7 +517,7 @@ export interface paths {
         put?: never;
         /**
          * Claim partitions
-         * @description Leases partitions that no other member holds, and returns their records from the first one that is not processed yet, up to the next range of done. A claim first releases the partitions that the member still holds, so simply claim again after each piece of work, and after a lost answer. The first claim creates the consumer. Once the topic is closed and the consumer has committed all of its records, the answer says finished.
+         * @description Leases partitions that no other member (worker) of the consumer holds, and returns their records. In each partition, the records start at the first unprocessed offset, and stop before the next range that was committed as `done`. A claim first releases the partitions that the member still holds, so simply claim again after processing the records, or if a response is lost. The first claim creates the consumer. Once the topic is closed and the consumer has committed all of its records, the response has `finished` set to true.
          *
          *     Scope: `consume`.
          */
@@ -536,7 +537,7 @@ export interface paths {
         };
         /**
          * List dead letters
-         * @description Lists the records that a push or a worker has given up, and that nobody has resent or dismissed. Partitions and offsets are those of the original records.
+         * @description Lists the open dead letters: records that a push or a worker has given up on, and that have been neither resent nor dismissed. Partitions and offsets refer to the original records.
          *
          *     Scope: `admin`.
          */
@@ -560,7 +561,7 @@ export interface paths {
         put?: never;
         /**
          * Dismiss dead letters
-         * @description Closes one open letter, those of one record key, or all, without sending anything. The letters stay in their topic. One that is not open counts 0, so a retry is safe.
+         * @description Closes open dead letters without resending them: a single one, all with one record key, or all of them. They remain stored in the dead-letter topic. A dead letter that is not open is ignored and not counted, so a retry is safe.
          *
          *     Scope: `admin`.
          */
@@ -581,8 +582,8 @@ export interface paths {
         get?: never;
         /**
          * Commit a position
-         * @description Says that all records before nextOffset are processed, and renews the lease. Send nextOffset and generation from the answer to the claim, or a lower nextOffset if you have processed only a part of the records. Without generation, the position is set in any case, the member that holds the partition is fenced, and the records in between count as skipped unless handled is true.
-         *     A worker that finishes records out of order also sends done. Those offsets are added to the stored ones, and no claim returns them again. Moving the position back clears them, and so does setting it, without generation, to where it is.
+         * @description Marks all records before `nextOffset` as processed, and renews the lease. Send `nextOffset` and `generation` from the claim's response, or a lower `nextOffset` if you processed only some of the records. Without `generation`, the request is a seek: it sets the position unconditionally, and fences the member that holds the partition. Records that a seek passes over count as skipped, unless `handled` is true.
+         *     A worker that completes records out of order also lists their offsets in `done`. The server adds them to the completed offsets that it has stored, and no claim returns them again. To clear the completed offsets, move the position back, or set it to its current value without `generation`.
          *
          *     Scope: `consume`.
          */
@@ -603,14 +604,14 @@ export interface paths {
         };
         /**
          * Describe a push
-         * @description Returns the settings of the push without its secrets, its progress in each partition, and this server's last attempts.
+         * @description Returns the push's settings (without secrets), its progress in each partition, and this server's most recent delivery attempts.
          *
          *     Scope: `admin`.
          */
         get: operations["describePush"];
         /**
          * Push a consumer's records to a URL
-         * @description Makes the server the consumer's only worker. It posts each record to the URL, at least once, and retries until the answer is 2xx. It keeps the order of each partition, or with a concurrency above 1 that of each record key. It creates the consumer if necessary. It replaces all earlier settings of the push, but keeps a pause. The URL, the secrets and the values of the headers are stored sealed, and are never shown again.
+         * @description Creates or replaces a push, which makes the server the consumer's only worker. The server posts each record to the URL at least once, and retries until it gets a 2xx response. Records are delivered in order per partition or, if `concurrency` is above 1, in order per record key. The consumer is created if necessary. The request replaces all earlier settings of the push, but a paused push stays paused. The URL, the secrets and the header values are stored encrypted, and are never shown again.
          *
          *     Scope: `admin`.
          */
@@ -618,7 +619,7 @@ export interface paths {
         post?: never;
         /**
          * Delete a push
-         * @description Stops sending, commits, and gives the leases back. The consumer keeps its positions, and other workers may claim it again.
+         * @description Stops delivery, commits the push's progress, and releases its leases. The consumer keeps its positions, and other workers may claim its partitions again.
          *
          *     Scope: `admin`.
          */
@@ -627,8 +628,8 @@ export interface paths {
         head?: never;
         /**
          * Change, pause or resume a push
-         * @description Changes the push with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. If the body has the member `clear`, only the settings that it lists are reset.
-         *     After a pause, requests under way finish, and no new one starts. Resuming also ends all waits for retries, even if the push was not paused.
+         * @description Changes the push with a merge patch (RFC 7396): omitted fields are unchanged, and null resets a field to its default. If the body has a `clear` field, only the settings listed there are reset.
+         *     When the push is paused, requests in flight finish and no new ones start. Resuming also cancels every retry backoff, even if the push was not paused.
          *     The media type may also be application/merge-patch+json.
          *
          *     Scope: `admin`.
@@ -647,7 +648,7 @@ export interface paths {
         put?: never;
         /**
          * Resend a record
-         * @description Makes one attempt to send a record again, with the push's present settings and under its original id, and answers when that has ended. If the target accepts it, the record's dead letter is closed. It ignores the order of records, and moves no position.
+         * @description Makes one attempt to deliver a record again, with the push's current settings and the record's original ID, and responds when the attempt has finished. If the target accepts the record, its dead letter is closed. A resend ignores the order of records, and does not move the consumer's position.
          *
          *     Scope: `admin`.
          */
@@ -667,9 +668,9 @@ export interface paths {
         };
         /**
          * Export a topic as CSV
-         * @description Returns all selected records in one answer, partition after partition and each in order. The end is fixed before the first byte, and the header Next-Cursor names it; HEAD gets that header without exporting anything. The same cursor and until give the same rows, except those erased since.
-         *     The columns are partition, offset, timestamp, key, keyBase64, form, value, contentType and headers. form is json, text, base64, or none for a tombstone. A key or value that is not UTF-8 or has a NUL is in base64. What a record does not have is an empty cell without quotes.
-         *     If the export fails after its first byte, it ends with an unfinished line that has an open quote and the byte 0xFF, and the connection is broken off. Programs that parse the export then fail, instead of taking a part for the whole.
+         * @description Returns all matching records in one response, ordered by partition and then by offset. The end of the export is fixed before the response starts, and is returned in the Next-Cursor header. A HEAD request returns that header without exporting anything. Repeating an export with the same `cursor` and `until` returns the same rows, except for records erased in the meantime.
+         *     The columns are `partition`, `offset`, `timestamp`, `key`, `keyBase64`, `form`, `value`, `contentType` and `headers`. `form` is `json`, `text`, `base64`, or `none` for a tombstone. A key or value that is not UTF-8, or that contains a NUL, is encoded in base64. A missing field is an empty cell without quotes.
+         *     If the export fails after the response has started, the server writes an incomplete line with an unclosed quote and the byte 0xFF, and aborts the connection. This makes parsers fail, instead of mistaking a partial export for a complete one.
          *
          *     Scope: `consume`.
          */
@@ -691,7 +692,7 @@ export interface paths {
         };
         /**
          * Export a topic as compressed CSV
-         * @description The export as CSV in a gzip file, without Content-Encoding. The file gets its end only if the export is complete, so gunzip notices a cut behind any proxy.
+         * @description Returns the CSV export as a gzip file, without a Content-Encoding header. The gzip trailer is written only if the export is complete, so gunzip detects a truncated download even if a proxy hides the failure.
          *
          *     Scope: `consume`.
          */
@@ -713,7 +714,7 @@ export interface paths {
         };
         /**
          * Export a topic as NDJSON
-         * @description Like the export as CSV, but with one record in JSON on each line, as in a read of the topic with values=exact. `oncelog produce --input json` restores the exact bytes from these lines.
+         * @description Returns all matching records in one response, as the CSV export does, but with one JSON record per line. Records have the same form as in a read of the topic with `values=exact`. `oncelog produce --input json` restores the exact bytes from these lines.
          *
          *     Scope: `consume`.
          */
@@ -735,7 +736,7 @@ export interface paths {
         };
         /**
          * Export a topic as compressed NDJSON
-         * @description The export as NDJSON in a gzip file, without Content-Encoding. The file gets its end only if the export is complete, so gunzip notices a cut behind any proxy.
+         * @description Returns the NDJSON export as a gzip file, without a Content-Encoding header. The gzip trailer is written only if the export is complete, so gunzip detects a truncated download even if a proxy hides the failure.
          *
          *     Scope: `consume`.
          */
@@ -757,7 +758,7 @@ export interface paths {
         };
         /**
          * Look up an idempotency key
-         * @description Returns the same answer as a retry of the append with this key. If the key is unknown, the append may still be on its way; to be sure, send it again.
+         * @description Returns the response that a retry of the append with this idempotency key would get. If the key is unknown, the append may still be in flight; to be sure that it is stored, send the append again.
          *
          *     Scope: `produce`.
          */
@@ -831,8 +832,8 @@ export interface paths {
         put?: never;
         /**
          * Append a batch
-         * @description Appends one batch atomically: all of its records or none. With pid, epoch and baseSeq the append is idempotent: if you send the same batch again, it is not stored again, and you get the same answer with duplicate set to true. Without them or an Idempotency-Key, a retry may store the batch twice.
-         *     The body is a JSON batch; NDJSON (application/x-ndjson, application/jsonl and the like), with one record object per line; a binary batch (application/vnd.oncelog.batch); or, with any other media type, the value of one record. For the last three, send pid, epoch and baseSeq in the query or in the Producer headers. Bodies may be compressed with gzip or zstd.
+         * @description Appends one batch atomically: either all of its records are stored or none. With `pid`, `epoch` and `baseSeq`, the append is idempotent: a resent batch is not stored again, and gets the original response with `duplicate` set to true. If the request has neither those fields nor an Idempotency-Key, a retry may store the batch twice.
+         *     The body has one of four forms: a JSON batch; NDJSON (application/x-ndjson, application/jsonl or similar) with one record object per line; a binary batch (application/vnd.oncelog.batch); or, with any other media type, the value of one record. Unless the body is a JSON batch, send `pid`, `epoch` and `baseSeq` in the query, or in the Producer-Id, Producer-Epoch and Producer-Seq headers. The body may be compressed with gzip or zstd.
          *
          *     Scope: `produce`.
          */
@@ -854,8 +855,8 @@ export interface paths {
         put?: never;
         /**
          * Erase records
-         * @description Erases single records. No read that begins after the answer returns them. All other records keep their offsets, and a retry of the append is still a duplicate, so nothing brings them back. The bytes leave the disk with the next round of tidying; POST /tidy waits for one.
-         *     An erasure is as durable as an append, and works while the store is full. A request that is refused erases nothing.
+         * @description Erases individual records. No read that starts after the response returns them. All other records keep their offsets. A retry of the original append still counts as a duplicate, so it does not bring the records back. Their bytes are removed from disk by the next round of tidying (online compaction); POST /tidy runs one and waits for it.
+         *     An erasure is as durable as an append, and works even if the store is full. A rejected request erases nothing.
          *
          *     Scope: `admin`.
          */
@@ -875,7 +876,7 @@ export interface paths {
         };
         /**
          * List a partition's producers
-         * @description Lists the producers that are live in the partition, sorted by pid.
+         * @description Lists the producers that have unexpired state in the partition, sorted by `pid`.
          *
          *     Scope: `consume`.
          */
@@ -897,7 +898,7 @@ export interface paths {
         };
         /**
          * Describe a producer in a partition
-         * @description Returns the state with which the partition checks the producer's next batch.
+         * @description Returns the state that the partition uses to check the epoch and sequence of the producer's next batch.
          *
          *     Scope: `produce` or `consume`.
          */
@@ -906,7 +907,7 @@ export interface paths {
         post?: never;
         /**
          * Expire a producer in a partition
-         * @description Expires the producer's state now, as if the producer had been idle for producerExpiryMs. It can continue only with a higher epoch that starts at sequence 0.
+         * @description Expires the producer's state immediately, as if it had been idle for `producerExpiryMs`. To continue, the producer must use a higher epoch and start at sequence 0.
          *
          *     Scope: `admin`.
          */
@@ -925,11 +926,11 @@ export interface paths {
         };
         /**
          * Read records
-         * @description Reads records from an offset on, as a JSON list, as NDJSON (one record per line), or as an event stream. Each value is returned in the form in which it was stored. The value of a raw body is returned as valueText if it is UTF-8 and its media type is text/*, application/json, another +json type or application/x-www-form-urlencoded, and as valueBase64 otherwise; JSON after a byte order mark is returned as value.
-         *     An event stream follows the partition until the topic is closed, and then sends an event named end; limit and maxBytes do not apply. The id of an event is the position after its record, so a client that reconnects with Last-Event-ID continues with the next record.
-         *     The media type application/vnd.oncelog.batch is the fastest: it returns the stored batches without decoding them (docs/BATCH.md, section Reading). This answer contains only whole batches, so it may begin before offset and may exceed limit.
-         *     All answers except event streams have the headers Next-Offset, High-Watermark and Earliest-Offset, with the same meaning as the members of the JSON list. To continue, send the header Next-Cursor back as cursor: unlike an offset, it is refused if the topic was created again or the store has gone back to a time before its records.
-         *     Under a stream prefix, a read or event stream with waitMs and without cursor or Last-Event-ID also waits for a missing topic. It then begins at the first record, unless offset names another by number.
+         * @description Reads records starting at an offset, as a JSON list, as NDJSON (one record per line), or as a stream of server-sent events. Each value is returned in the form in which it was stored. A value that was appended as a raw body is returned as `valueText` if it is UTF-8 and its media type is text/*, application/json, another +json type or application/x-www-form-urlencoded. Other raw values are returned as `valueBase64`. JSON that starts with a byte order mark is returned as `value`.
+         *     An event stream follows the partition until the topic is closed, and then sends an event named `end`. `limit` and `maxBytes` do not apply to it. Each event's ID is the position after its record, so a client that reconnects with Last-Event-ID continues with the next record.
+         *     The media type application/vnd.oncelog.batch is the fastest, because it returns the stored batches without decoding them (docs/BATCH.md, section Reading). Such a response contains only whole batches, so it may begin before `offset` and may exceed `limit`.
+         *     All responses except event streams have the headers Next-Offset, High-Watermark and Earliest-Offset, which mean the same as the corresponding JSON fields. To continue reading, send the Next-Cursor header's value as `cursor`. Unlike an offset, a cursor is rejected if the topic was recreated, or if the store was rolled back and lost records before the cursor.
+         *     If the topic's name has a stream prefix, a read or event stream with `waitMs` also waits for a missing topic to be created, provided that it has neither `cursor` nor Last-Event-ID. It then starts at the first record, unless `offset` is an absolute offset.
          *
          *     Scope: `consume`.
          */
@@ -979,9 +980,9 @@ export interface paths {
         };
         /**
          * Read a topic
-         * @description Reads from all partitions. The records of each partition are in order. To continue, send the cursor of the answer with the next request; endOfTopic says that there are no more records. With NDJSON, the cursor is in the header Next-Cursor. An event stream follows the topic: the data of each event is a JSON answer, and its id is the cursor. At the end of a closed topic, it sends an event named end.
-         *     Under a stream prefix, a read or event stream with waitMs and without cursor or Last-Event-ID also waits for a missing topic. It then begins at the first record.
-         *     With the parameter idempotencyKeyFrom, the request is a webhook sender's test of its URL. It needs only the credentials of an append, and the answer has no records.
+         * @description Reads records from all partitions. The records of each partition are in order. To continue, send the response's `cursor` with the next request. `endOfTopic` is true when there are no more records. With NDJSON, the cursor is in the Next-Cursor header. An event stream follows the topic: each event's data has the form of the JSON response, and its ID is the cursor. At the end of a closed topic, the stream sends an event named `end`.
+         *     If the topic's name has a stream prefix, a read or event stream with `waitMs` also waits for a missing topic to be created, provided that it has neither `cursor` nor Last-Event-ID. It then starts at the first record.
+         *     A request with the `idempotencyKeyFrom` parameter is treated as a webhook sender testing its append URL. It needs only permission to append, and the response contains no records.
          *
          *     Scope: `consume`.
          */
@@ -989,14 +990,14 @@ export interface paths {
         put?: never;
         /**
          * Append one record
-         * @description Appends the body as the value of one record: `curl localhost:8080/topics/orders/records -d '{"order":17}'`. JSON is stored as JSON. If the body has no media type, or the default one of curl, it is stored as JSON if it is valid JSON, else as text if it is UTF-8, else as bytes. Any other media type is stored with the record, and so is application/json for JSON that strict parsers refuse. The bytes never change, and the body may be empty.
-         *     NDJSON (application/x-ndjson, application/jsonl and the like) is stored as one record for each line that is not blank, in one atomic batch under one idempotency key.
-         *     With idempotencyKeyFrom=each:/id or each:digest, each record has an idempotency key of its own. The records are the lines of NDJSON, JSON lines that are labelled application/json, or the elements of a JSON array; any other JSON is one record. Those whose key is known are left out, and the others are stored as one atomic batch for each partition. This needs the capability record-keys.
-         *     With keyFrom, each record gets the record key at that place, and goes to the partition of its key. maxBatchBytes applies to the whole request. If the request fails after the records for some partitions were stored, the problem has the outcome unknown, and a retry stores the rest. Older servers ignore the parameter, so check for the capability key-from.
-         *     With missingKey=store, a record without a usable idempotency key is stored too, and so is a line of NDJSON that is not JSON. Its key is made of the request's digest and its position, so only an identical request counts as a retry.
-         *     With idempotencyKeyFrom, parameters that the sender adds are ignored, and a GET or HEAD of the same URL is answered with 200 and no records.
-         *     The partition is that in the query. If there is none, it is chosen by the record's key, or else by the Idempotency-Key; records with neither are distributed round-robin.
-         *     Clients that cannot set an Authorization header, such as webhooks, can send the token as the password of HTTP Basic.
+         * @description Appends the body as the value of one record: `curl localhost:8080/topics/orders/records -d '{"order":17}'`. JSON is stored as JSON. If the request has no media type, or curl's default one, the server detects the form: valid JSON is stored as JSON, other UTF-8 as text, and anything else as bytes. Any other media type is stored with the record. The type application/json is also stored with the record if strict parsers would reject the JSON. The server never changes the bytes, and the body may be empty.
+         *     An NDJSON body (application/x-ndjson, application/jsonl or similar) is stored as one record per non-blank line. The records form one atomic batch with one idempotency key.
+         *     With `idempotencyKeyFrom=each:/id` or `each:digest`, each record has its own idempotency key. The body may be NDJSON, JSON lines sent as application/json, or a JSON array with one record per element; any other JSON is a single record. Records whose idempotency key is already known are skipped, and the others are stored as one atomic batch per partition. This requires the `record-keys` capability.
+         *     With `keyFrom`, the server extracts each record's key from the given location, and chooses the partition by that key. `maxBatchBytes` applies to the whole request. If the request fails after the records for some partitions were stored, the error's `outcome` is `unknown`, and a retry stores the rest. Older servers ignore `keyFrom`, so check that GET /limits lists the `key-from` capability.
+         *     With `missingKey=store`, the server also stores records without a usable idempotency key, and NDJSON lines that are not valid JSON. The idempotency key of such a record is derived from the request's digest and the record's position in it, so only an identical request counts as a retry.
+         *     With `idempotencyKeyFrom`, unknown query parameters are ignored, because senders may add their own. A GET or HEAD of the same URL returns 200 and no records, so senders can test it.
+         *     The `partition` parameter selects the partition. Without it, the server chooses one by the record key, or else by the Idempotency-Key. Records with neither are distributed round-robin.
+         *     Clients that cannot set an Authorization header, such as webhook senders, can send the token as the password in HTTP Basic authentication.
          *
          *     Scope: `produce`.
          */
@@ -1016,14 +1017,14 @@ export interface paths {
         };
         /**
          * Describe a topic's source
-         * @description Returns the settings of the source without its secrets, the last requests that this server has refused, and the last periods in which no server was ready.
+         * @description Returns the source's settings (without secrets), the webhooks that this server rejected most recently, and recent outages during which no server was ready.
          *
          *     Scope: `admin`.
          */
         get: operations["describeSource"];
         /**
          * Set a topic's source
-         * @description Makes the topic accept the signed webhooks of one sender at /hooks/{topic}. It replaces all earlier settings of the source. The secrets are stored sealed, and are never shown again.
+         * @description Configures the topic to accept signed webhooks from one sender at /hooks/{topic}. The request replaces all earlier settings of the source. The secrets are stored encrypted, and are never shown again.
          *
          *     Scope: `admin`.
          */
@@ -1031,7 +1032,7 @@ export interface paths {
         post?: never;
         /**
          * Delete a topic's source
-         * @description Makes the topic refuse webhooks. Its records stay, and so do the ids of its events: after a new PUT, a repeat is still recognised.
+         * @description Stops the topic from accepting webhooks. Its records and event IDs are kept, so duplicates are still recognised if you configure a source again.
          *
          *     Scope: `admin`.
          */
@@ -1040,7 +1041,7 @@ export interface paths {
         head?: never;
         /**
          * Change a topic's source
-         * @description Changes the source with a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default. If the body has the member `clear`, only the settings that it lists are reset.
+         * @description Changes the source with a merge patch (RFC 7396): omitted fields are unchanged, and null resets a field to its default. If the body has a `clear` field, only the settings listed there are reset.
          *     The media type may also be application/merge-patch+json.
          *
          *     Scope: `admin`.
@@ -1057,7 +1058,7 @@ export interface paths {
         };
         /**
          * Look up an event
-         * @description Tells whether the webhook with an event id has arrived, and where it is stored.
+         * @description Reports whether the webhook with this event ID has arrived, and where it is stored.
          *
          *     Scope: `consume`.
          */
@@ -1078,8 +1079,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Tell the story of a record
-         * @description Says where a record is, and what each consumer has done with it. Name the record in exactly one way: by eventId, by idempotencyKey, or by partition and offset. A gateway supports only the last.
+         * Trace the delivery of a record
+         * @description Returns a record's story (its delivery trace): where it is stored, and what each consumer has done with it. Identify the record in exactly one way: by `eventId`, by `idempotencyKey`, or by `partition` and `offset`. A Kafka gateway supports only `partition` and `offset`.
          *
          *     Scope: `consume`.
          */
@@ -1103,8 +1104,8 @@ export interface paths {
         put?: never;
         /**
          * Commit a transaction
-         * @description Appends to several partitions and commits positions of consumers atomically: either all of it is applied or nothing. One request is the whole transaction, and you can safely retry it.
-         *     Send pid, epoch and a baseSeq for each append, or an Idempotency-Key. If the transaction fails, errors names the part that is wrong.
+         * @description Atomically appends to several partitions and commits consumer positions: either everything is applied or nothing is. The whole transaction is a single request, which you can safely retry.
+         *     Send either `pid`, `epoch` and a `baseSeq` for each append, or an Idempotency-Key. If the transaction fails, the `errors` field identifies the append or commit that caused the failure.
          *
          *     Scope: `produce` or `consume`.
          */
@@ -1139,30 +1140,30 @@ export interface paths {
 export type webhooks = Record<string, never>;
 export interface components {
     schemas: {
-        /** @description AppendRecord is one record of an append. It must have exactly one of value, valueText and valueBase64, and at most one of key and keyBase64. A member that is null counts as absent. */
+        /** @description AppendRecord is one record to append. It must have exactly one of value, valueText and valueBase64, and at most one of key and keyBase64. A null field counts as absent, except that a null value on its own is a tombstone. */
         AppendRecord: {
-            /** @description The media type of the value, which is then stored like a request body of that type. */
+            /** @description The media type of the value. If set, the value is stored as if it had been sent as a raw request body with this Content-Type. */
             contentType?: string;
             /** @description The headers of the record. Their order is kept, and names may repeat. */
             headers?: components["schemas"]["Header"][];
             /**
-             * @description The key as text.
+             * @description The record key as a UTF-8 string.
              * @example order-17
              */
             key?: string;
             /**
              * Format: byte
-             * @description The key as bytes, in base64.
+             * @description The record key as base64-encoded bytes.
              */
             keyBase64?: string;
             /**
              * Format: date-time
-             * @description The time of the record, as in RFC 3339, as databases print it (2026-01-02 03:04:05+00), or as an integer in milliseconds since 1970. A time needs its zone. Default: the time when it arrives.
+             * @description The record's timestamp: an RFC 3339 string, a database-style string such as 2026-01-02 03:04:05+00, or an integer in Unix milliseconds. A string must include a time zone. Defaults to the time at which the server receives the record.
              * @example 2026-01-02T03:04:05.678Z
              */
             timestamp?: string;
             /**
-             * @description The value as JSON, which is stored byte for byte. null is a tombstone, unless valueText or valueBase64 is given. JSON that strict parsers refuse, with half a surrogate pair or the same name twice, is read back as valueText with the contentType application/json.
+             * @description The record value as JSON, which is stored byte for byte. null is a tombstone, unless valueText or valueBase64 is given. JSON that strict parsers reject, because of an unpaired surrogate or a duplicate field name, is read back as valueText with the contentType application/json.
              * @example {
              *       "quantity": 2,
              *       "sku": "A-17"
@@ -1171,10 +1172,10 @@ export interface components {
             value?: unknown;
             /**
              * Format: byte
-             * @description The value as bytes, in base64.
+             * @description The record value as base64-encoded bytes.
              */
             valueBase64?: string;
-            /** @description The value as text. */
+            /** @description The record value as a UTF-8 string. */
             valueText?: string;
         };
         /** @description AppendRecordResponse says where a record is stored. For a duplicate, this is where the record was stored the first time. */
@@ -1187,18 +1188,18 @@ export interface components {
             appendedAt: string | null;
             /**
              * Format: int64
-             * @description The number of records: 1, or for NDJSON the number of lines that are not blank. With an idempotency key for each record, the number of those that were stored now.
+             * @description The number of records: 1, or for NDJSON the number of non-blank lines. With per-record idempotency keys, only newly stored records count.
              * @example 1
              */
             count: number;
             /**
-             * @description Whether the record was already stored. It was not stored again. With an idempotency key for each record: whether there were records, and all were left out.
+             * @description Whether the request was a retry of an earlier append, so nothing was stored again. With per-record idempotency keys, it is true if the request contained records and all of them were duplicates.
              * @example false
              */
             duplicate: boolean;
             /**
              * Format: int64
-             * @description The number of records that were left out because their idempotency keys were known. Only with an idempotency key for each record.
+             * @description The number of records that were skipped because their idempotency keys were already known. Present only with per-record idempotency keys.
              * @example 0
              */
             duplicates?: number;
@@ -1209,24 +1210,24 @@ export interface components {
             keyExpiresAt?: string;
             /**
              * Format: int64
-             * @description The offset of the first record; null if there is none, or if the storage engine no longer knows it. With an idempotency key for each record, that of the first one stored now, or null.
+             * @description The offset of the first record; null if the request had no records, or if the server no longer knows the offset of a duplicate. With per-record idempotency keys, it is the offset of the first newly stored record, or null if all were duplicates.
              * @example 0
              */
             offset: number | null;
             /**
              * Format: int32
-             * @description The partition. If the records go to several, that of the record whose offset is given.
+             * @description The partition in which the record is stored. If the request wrote to several partitions, this is the one that the offset field refers to.
              * @example 0
              */
             partition: number;
             /**
-             * @description The topic.
+             * @description The name of the topic.
              * @example orders
              */
             topic: string;
             /**
              * Format: int64
-             * @description The number of records that had no usable idempotency key, whether they were stored now or before. count and duplicates include them. Only with missingKey=store.
+             * @description The number of records that had no usable idempotency key. Each of them is also included in either count or duplicates. Present only with missingKey=store.
              * @example 0
              */
             withoutKey?: number;
@@ -1235,28 +1236,28 @@ export interface components {
         AppendRequest: {
             /**
              * Format: int64
-             * @description The sequence of the first record. Sequences number the producer's records in this partition. A plain producer starts at 0 in each epoch. A named producer keeps counting across epochs, from the nextSeq that its claim has returned.
+             * @description The sequence number of the first record. A producer numbers its records consecutively in each partition. An unnamed producer starts at 0 in each epoch. A named producer keeps counting across epochs, from the nextSeq that it received when it claimed its name.
              * @example 0
              */
             baseSeq?: number;
             /**
              * Format: int64
-             * @description The producer's epoch. It starts at 0. A plain producer may choose a higher one to start counting again; a named producer uses the one that its claim has returned.
+             * @description The producer's epoch, starting at 0. An unnamed producer may choose a higher epoch to restart its sequence numbers. A named producer must use the epoch that it received when it claimed its name.
              * @example 0
              */
             epoch?: number;
             /**
              * Format: int64
-             * @description Append only if this is the partition's next offset. This needs pid, epoch and baseSeq, or an Idempotency-Key.
+             * @description If set, the batch is appended only if the partition's next offset equals this value. Requires pid, epoch and baseSeq, or an Idempotency-Key header.
              */
             expectedOffset?: number;
             /**
              * Format: int64
-             * @description The producer id, from POST /producers or PUT /producers/{producer}. Send all of pid, epoch and baseSeq, or none; without them, a retry may store the batch twice.
+             * @description The producer ID, from POST /producers or PUT /producers/{producer}. Send all of pid, epoch and baseSeq, or none. Without them or an Idempotency-Key header, a retry may store the batch twice.
              * @example 0
              */
             pid?: number;
-            /** @description The records. They get consecutive offsets. */
+            /** @description The records to append. They get consecutive offsets. */
             records: components["schemas"]["AppendRecord"][];
         };
         /** @description AppendResponse says where a batch is stored. For a duplicate, this is where the batch was stored the first time. */
@@ -1274,7 +1275,7 @@ export interface components {
              */
             baseOffset: number | null;
             /**
-             * @description Whether the batch was already stored. It was not stored again.
+             * @description Whether the batch had already been stored by an earlier request, and so was not stored again.
              * @example false
              */
             duplicate: boolean;
@@ -1291,27 +1292,27 @@ export interface components {
             lastOffset: number | null;
             /**
              * Format: int64
-             * @description The baseSeq of the next batch. Absent if the append had no producer id.
+             * @description The baseSeq for the producer's next batch. Absent if the append had no producer ID.
              * @example 3
              */
             nextSeq?: number;
             /**
              * Format: int32
-             * @description The partition.
+             * @description The partition in which the batch is stored.
              * @example 0
              */
             partition: number;
             /**
-             * @description The topic.
+             * @description The name of the topic.
              * @example orders
              */
             topic: string;
         };
-        /** @description BatchHeader describes a stored batch. pid, epoch and baseSeq are null if the append had no producer id. */
+        /** @description BatchHeader describes a stored batch. pid, epoch and baseSeq are null if the append had no producer ID. */
         BatchHeader: {
             /**
              * Format: date-time
-             * @description When it was stored.
+             * @description When the batch was stored.
              * @example 2026-01-02T03:04:05.678Z
              */
             appendedAt: string;
@@ -1323,7 +1324,7 @@ export interface components {
             baseOffset: number;
             /**
              * Format: int64
-             * @description The sequence of the first record, or null.
+             * @description The sequence number of the first record; null if the batch has no producer ID.
              * @example 0
              */
             baseSeq: number | null;
@@ -1335,24 +1336,24 @@ export interface components {
             bytes: number;
             /**
              * Format: int32
-             * @description The number of records.
+             * @description The number of records in the batch.
              * @example 3
              */
             count: number;
             /**
-             * @description The CRC32C of the encoded batch, as eight hexadecimal digits; 00000000 if records of it have been erased.
+             * @description The CRC32C of the encoded batch, as eight hexadecimal digits; 00000000 if any of its records were erased.
              * @example 1f2e3d4c
              */
             crc: string;
             /**
              * Format: int64
-             * @description The producer's epoch, or null.
+             * @description The producer's epoch; null if the batch has no producer ID.
              * @example 0
              */
             epoch: number | null;
             /**
              * Format: int32
-             * @description How many of its records have been erased; absent if none have.
+             * @description The number of erased records in the batch; absent if there are none.
              * @example 1
              */
             erased?: number;
@@ -1364,7 +1365,7 @@ export interface components {
             lastOffset: number;
             /**
              * Format: int64
-             * @description The producer id, or null.
+             * @description The producer ID; null if the batch was appended without one.
              * @example 0
              */
             pid: number | null;
@@ -1377,39 +1378,39 @@ export interface components {
              * @example 3
              */
             highWatermark: number;
-            /** @description The headers. */
+            /** @description The batch headers. */
             items: components["schemas"]["BatchHeader"][];
             /**
              * Format: int64
-             * @description The offset at which to continue; at the end of the partition, the high watermark.
+             * @description The offset from which to request the next page. At the end of the partition, it equals the high watermark.
              * @example 3
              */
             nextOffset: number;
         };
-        /** @description ClaimRequest claims partitions of a topic and reads records from them. */
+        /** @description ClaimRequest leases partitions of a topic to one worker of a consumer, and reads their next records. */
         ClaimRequest: {
             /**
-             * @description Where a new consumer starts: earliest, latest, -N for N records before the end, or a time. A time goes by arrival, not by the timestamps of records.
+             * @description Where a new consumer starts: earliest, latest, -N for N records before the end, or a time. A time is compared with when records arrived at the server, not with their own timestamps.
              * @default earliest
              */
             from: string;
-            /** @description The generations of the leases that the worker holds under other member names. The claim does not take over these leases, even if they have expired. Generations that are no longer current are ignored. Needs the capability positions. */
+            /** @description The generations of the leases that the same worker holds under other member names. The claim does not take over these leases, even if they have expired. Generations that are no longer current are ignored. Requires the `positions` capability. */
             keep?: number[];
             /**
              * Format: int32
-             * @description The maximum number of records, from all partitions together.
+             * @description The maximum number of records to return, across all claimed partitions.
              * @default 100
              */
             limit: number;
             /**
              * Format: int32
-             * @description The maximum size of keys, values and headers together, in bytes. At least one record is returned.
+             * @description The maximum total size of the returned keys, values and headers, in bytes. The first record is returned even if it is larger.
              * @default 1048576
              */
             maxBytes: number;
             /**
              * Format: int32
-             * @description The maximum number of partitions to claim; 0: only release those that the member holds.
+             * @description The maximum number of partitions to lease. With 0, the request only releases the partitions that this member holds.
              * @default 1
              */
             maxPartitions: number;
@@ -1420,23 +1421,23 @@ export interface components {
             member: string;
             /**
              * Format: int32
-             * @description The duration of the lease in milliseconds. After it, other members may claim the partitions.
+             * @description The duration of the lease in milliseconds. Once it expires, other members may claim the partitions.
              * @default 30000
              */
             ttlMs: number;
             /**
-             * @description Do not wait if the topic is closed and the consumer has committed all of its records.
+             * @description If true, the request returns immediately when the topic is closed and the consumer has committed all of its records.
              * @default false
              */
             untilClosed: boolean;
             /**
-             * @description base64: return every value as valueBase64. both: return valueBase64 beside value or valueText. exact: return JSON without whitespace, and valueBase64 beside it if that has changed its bytes.
+             * @description How to encode record values in the response. `base64` returns every value as valueBase64. `both` returns valueBase64 in addition to value or valueText. `exact` returns JSON values without whitespace, and adds valueBase64 with the original bytes if they differ.
              * @enum {string}
              */
             values?: "base64" | "both" | "exact";
             /**
              * Format: int32
-             * @description How long to wait until a partition with new records is free, in milliseconds.
+             * @description How long to wait for a free partition with unprocessed records, in milliseconds.
              * @default 0
              */
             waitMs: number;
@@ -1448,23 +1449,23 @@ export interface components {
             /** @description True if the topic is closed and the consumer has committed all of its records; otherwise absent. */
             finished?: boolean;
         };
-        /** @description CommitRequest says that a consumer has processed all records before an offset. */
+        /** @description CommitRequest commits a consumer's offset in a partition. It states that the consumer has processed all records before that offset. */
         CommitRequest: {
             /**
              * Format: int64
-             * @description An offset that your last confirmed transaction with appends finished under this lease: its nextOffset - 1, or an offset in its done. Unless that offset is before the stored position or done, the store has lost the transaction, and the commit fails with consumer-fenced. Needs generation, and the capability positions.
+             * @description Detects that the server has lost your previous transaction, for example in a disk rollback. Set it to an offset that your last acknowledged transaction with appends marked as processed under this lease: its nextOffset - 1, or an offset in its done field. If the server does not consider that offset processed, the commit fails with consumer-fenced. Requires generation and the `positions` capability.
              */
             after?: number;
-            /** @description Later offsets that are processed too, as ascending, inclusive ranges. They are added to the stored ones, and together may be maxDoneRanges ranges (see GET /limits), all below nextOffset + 1,000,000. Needs generation, and excludes rewind. */
+            /** @description Later offsets that were processed out of order, as ascending, inclusive ranges such as 5-7,9. They are merged with the ranges already stored. The result may have at most maxDoneRanges ranges (see GET /limits), all below nextOffset + 1,000,000. Requires generation, and cannot be combined with rewind. */
             done?: string;
             /**
              * Format: int64
-             * @description The generation of the claim that returned the records. Without it the position is set even if a member holds the partition, and that member is fenced.
+             * @description The lease generation from the claim that returned the records. If it is omitted, the offset is set even while a member holds the partition, and that member is fenced.
              * @example 1
              */
             generation?: number;
             /**
-             * @description Without generation: the records that the position passes were processed. Otherwise their stories say that they were skipped. Needs the capability handled.
+             * @description Applies to commits without a generation. If true, the records that the commit moves past are recorded as processed. Otherwise their delivery traces (stories) show them as skipped. Requires the `handled` capability.
              * @default false
              */
             handled: boolean;
@@ -1475,18 +1476,18 @@ export interface components {
              */
             nextOffset?: number;
             /**
-             * @description Whether the position may move back.
+             * @description Whether the commit may move the committed offset backwards.
              * @default false
              */
             rewind: boolean;
-            /** @description The cursor of your furthest read in the partition, or else that of the claim. The commit fails with consumer-fenced if the store has lost the records before it. Needs the capability commit-within. */
+            /** @description The cursor from your furthest read in the partition or, if you have not read further, from the claim. The commit fails with consumer-fenced if the server has since lost records before the cursor, for example in a disk rollback. Requires the `commit-within` capability. */
             within?: string;
         };
-        /** @description Consumer is a consumer of a topic with its positions. */
+        /** @description Consumer is a named reader of a topic, with its committed offset in each partition. */
         Consumer: {
             /**
              * Format: date-time
-             * @description When a commit last moved one of its positions, or first set it; null if none has.
+             * @description When a commit last changed or first set the consumer's offset in any partition; null if that has never happened.
              * @example 2026-01-02T03:04:05.678Z
              */
             committedAt: string | null;
@@ -1494,12 +1495,12 @@ export interface components {
             finished?: boolean;
             /**
              * Format: int64
-             * @description The number of partitions that members hold.
+             * @description The number of partitions that are currently leased to members of the consumer.
              * @example 1
              */
             held: number;
             /**
-             * @description The members that hold them, by name.
+             * @description The names of the members that currently hold a lease on a partition.
              * @example [
              *       "worker-1"
              *     ]
@@ -1507,7 +1508,7 @@ export interface components {
             holders: string[];
             /**
              * Format: int64
-             * @description The number of claims that are waiting for records at this server; absent if there are none.
+             * @description The number of claim requests that are long-polling this server for records; absent if there are none.
              * @example 1
              */
             idleWorkers?: number;
@@ -1518,40 +1519,40 @@ export interface components {
              */
             lag: number;
             /**
-             * @description The name.
+             * @description The name of the consumer.
              * @example billing
              */
             name: string;
             /**
              * Format: date-time
-             * @description When the oldest of those records arrived; absent if none waits, or if it cannot be read at the moment.
+             * @description When the oldest unprocessed record arrived; absent if there is none, or if it currently cannot be read.
              * @example 2026-01-02T03:04:05.678Z
              */
             oldestWaitingAt?: string;
-            /** @description Its position in each partition. */
+            /** @description The consumer's committed offset and lease in each partition. */
             partitions: components["schemas"]["ConsumerPosition"][];
-            /** @description True if the server pushes its records, which holds a partition only while there is something to send; otherwise absent. */
+            /** @description True if the consumer is a push, whose records the server delivers to a URL; otherwise absent. A push leases a partition only while it has records to send. */
             push?: boolean;
-            /** @description True if it is marked as scheduled, so that records may wait for it without a finding; otherwise absent. */
+            /** @description True if the consumer is marked as running on a schedule, so that waiting records do not raise a status-page alert; otherwise absent. */
             scheduled?: boolean;
             /**
-             * @description The topic.
+             * @description The topic that the consumer reads.
              * @example orders
              */
             topic: string;
             /**
              * Format: date-time
-             * @description When a worker last asked for records or renewed a lease; absent if the server knows of none. After a restart, and for the workers of other gateways, the server knows only those that ran for --stuck-after, and the time can be early by as much.
+             * @description When a worker last asked for records or renewed a lease; absent if the server knows of no worker. After a restart, and for workers connected to other Kafka gateways, only workers that ran for at least the server's --stuck-after duration are known, and the time may be early by up to that duration.
              * @example 2026-01-02T03:04:05.678Z
              */
             workerSeenAt?: string;
         };
         /** @description ConsumerClaim is a partition that a member has leased, with records to process. */
         ConsumerClaim: {
-            /** @description Names the topic and its history as they are now. If you read on by offset, send it as the parameter within, and from then on the Next-cursor of your furthest read. */
+            /** @description An opaque token with which the server detects that the topic was recreated or rolled back after this claim. If you fetch further records by offset, send it as the `within` parameter of the first read. After that, send the next-cursor response header of your furthest read. */
             cursor?: string;
             /**
-             * @description The offsets from the committed position on that are processed, as ascending, inclusive ranges; absent if there are none. Skip them if you read on by offset.
+             * @description The offsets at or after the committed offset that were already processed out of order, as ascending, inclusive ranges; absent if there are none. Skip them if you fetch further records by offset.
              * @example 5-7,9
              */
             done?: string;
@@ -1563,23 +1564,23 @@ export interface components {
             expiresAt: string;
             /**
              * Format: int64
-             * @description The number of this claim. Send it with the commit.
+             * @description The lease generation, a fencing token that increases with each claim of the partition. Send it with every commit.
              * @example 1
              */
             generation: number;
             /**
              * Format: int64
-             * @description The position to commit when all of the records are processed.
+             * @description The offset to commit after processing all of the returned records.
              * @example 3
              */
             nextOffset: number;
             /**
              * Format: int32
-             * @description The partition.
+             * @description The partition number.
              * @example 0
              */
             partition: number;
-            /** @description The records from the first one that is not processed yet. They end before the next range of done. */
+            /** @description The records to process, starting at the first unprocessed offset. The list stops before the next range of already processed offsets in the done field. */
             records: components["schemas"]["StoredRecord"][];
             /**
              * Format: int64
@@ -1590,21 +1591,21 @@ export interface components {
         };
         /** @description ConsumerList is a page of a topic's consumers, sorted by name. */
         ConsumerList: {
-            /** @description The consumers. */
+            /** @description The consumers on this page. */
             items: components["schemas"]["ConsumerSummary"][];
             /** @description The pageToken of the next page; null on the last page. */
             nextPageToken: string | null;
         };
-        /** @description ConsumerPosition is a consumer's position in a partition. */
+        /** @description ConsumerPosition is a consumer's committed offset and lease in one partition. */
         ConsumerPosition: {
             /**
              * Format: date-time
-             * @description When a commit last moved the position, or first set it; null if none has.
+             * @description When a commit last changed or first set the offset; null if that has never happened.
              * @example 2026-01-02T03:04:05.678Z
              */
             committedAt: string | null;
             /**
-             * @description The offsets from nextOffset on that are processed, as ascending, inclusive ranges; absent if there are none.
+             * @description The offsets at or after nextOffset that were processed out of order, as ascending, inclusive ranges; absent if there are none.
              * @example 5-7,9
              */
             done?: string;
@@ -1616,7 +1617,7 @@ export interface components {
             expiresAt: string | null;
             /**
              * Format: int64
-             * @description The generation of the newest claim; null if there was none.
+             * @description The generation of the partition's most recent lease; null if the partition was never claimed.
              * @example 1
              */
             generation: number | null;
@@ -1633,22 +1634,22 @@ export interface components {
             lag: number;
             /**
              * Format: int64
-             * @description The committed position: all records before it are processed.
+             * @description The committed offset: all records before it are processed.
              * @example 3
              */
             nextOffset: number;
             /**
              * Format: int32
-             * @description The partition.
+             * @description The partition number.
              * @example 0
              */
             partition: number;
         };
-        /** @description ConsumerSummary sums up a consumer over all partitions of its topic. */
+        /** @description ConsumerSummary aggregates a consumer's state over all partitions of its topic. */
         ConsumerSummary: {
             /**
              * Format: date-time
-             * @description When a commit last moved one of its positions, or first set it; null if none has.
+             * @description When a commit last changed or first set the consumer's offset in any partition; null if that has never happened.
              * @example 2026-01-02T03:04:05.678Z
              */
             committedAt: string | null;
@@ -1656,12 +1657,12 @@ export interface components {
             finished?: boolean;
             /**
              * Format: int64
-             * @description The number of partitions that members hold.
+             * @description The number of partitions that are currently leased to members of the consumer.
              * @example 1
              */
             held: number;
             /**
-             * @description The members that hold them, by name.
+             * @description The names of the members that currently hold a lease on a partition.
              * @example [
              *       "worker-1"
              *     ]
@@ -1669,7 +1670,7 @@ export interface components {
             holders: string[];
             /**
              * Format: int64
-             * @description The number of claims that are waiting for records at this server; absent if there are none.
+             * @description The number of claim requests that are long-polling this server for records; absent if there are none.
              * @example 1
              */
             idleWorkers?: number;
@@ -1680,28 +1681,28 @@ export interface components {
              */
             lag: number;
             /**
-             * @description The name.
+             * @description The name of the consumer.
              * @example billing
              */
             name: string;
             /**
              * Format: date-time
-             * @description When the oldest of those records arrived; absent if none waits, or if it cannot be read at the moment.
+             * @description When the oldest unprocessed record arrived; absent if there is none, or if it currently cannot be read.
              * @example 2026-01-02T03:04:05.678Z
              */
             oldestWaitingAt?: string;
-            /** @description True if the server pushes its records, which holds a partition only while there is something to send; otherwise absent. */
+            /** @description True if the consumer is a push, whose records the server delivers to a URL; otherwise absent. A push leases a partition only while it has records to send. */
             push?: boolean;
-            /** @description True if it is marked as scheduled, so that records may wait for it without a finding; otherwise absent. */
+            /** @description True if the consumer is marked as running on a schedule, so that waiting records do not raise a status-page alert; otherwise absent. */
             scheduled?: boolean;
             /**
-             * @description The topic.
+             * @description The topic that the consumer reads.
              * @example orders
              */
             topic: string;
             /**
              * Format: date-time
-             * @description When a worker last asked for records or renewed a lease; absent if the server knows of none. After a restart, and for the workers of other gateways, the server knows only those that ran for --stuck-after, and the time can be early by as much.
+             * @description When a worker last asked for records or renewed a lease; absent if the server knows of no worker. After a restart, and for workers connected to other Kafka gateways, only workers that ran for at least the server's --stuck-after duration are known, and the time may be early by up to that duration.
              * @example 2026-01-02T03:04:05.678Z
              */
             workerSeenAt?: string;
@@ -1710,7 +1711,7 @@ export interface components {
         CreateTopicRequest: {
             /**
              * Format: int64
-             * @description The time after its last append or change at which the topic is deleted, in milliseconds; 0: never. Under a stream prefix, the default is that of the prefix.
+             * @description How long after its last append or update the topic is deleted, in milliseconds; 0 means never. If the topic's name matches one of the server's streamPrefixes (see GET /limits), that prefix determines the default.
              * @example 0
              */
             expireAfterMs?: number;
@@ -1720,11 +1721,11 @@ export interface components {
              * @example 604800000
              */
             idempotencyMs?: number;
-            /** @description Up to 512 bytes of text for your own use. */
+            /** @description A free-form label for your own use, up to 512 bytes. */
             label?: string;
             /**
              * Format: int64
-             * @description The maximum size of the keys, values and headers of a batch together, in bytes.
+             * @description The maximum total size of the keys, values and headers in one batch, in bytes.
              * @example 1048576
              */
             maxBatchBytes?: number;
@@ -1735,7 +1736,7 @@ export interface components {
              */
             maxProducers?: number;
             /**
-             * @description The name: letters, digits, dots, underscores and hyphens, but not just . or ..
+             * @description The topic name, which may contain letters, digits, dots, underscores and hyphens. The names `.` and `..` are not allowed.
              * @example orders
              */
             name: string;
@@ -1752,19 +1753,19 @@ export interface components {
              */
             producerExpiryMs?: number;
             /**
-             * @description Refuse appends without pid, epoch and baseSeq, or an Idempotency-Key.
+             * @description If true, the topic rejects appends that have neither pid, epoch and baseSeq nor an Idempotency-Key header.
              * @example false
              */
             requireIdempotence?: boolean;
             /**
              * Format: int64
-             * @description The maximum size of a partition, in bytes; older records are deleted. −1: no limit.
+             * @description The size in bytes above which a partition's oldest segments are deleted, or -1 for no limit.
              * @example -1
              */
             retentionBytes?: number;
             /**
              * Format: int64
-             * @description The time for which records are kept, in milliseconds; −1: for ever. Only whole segments are deleted.
+             * @description How long records are retained, in milliseconds, or -1 to keep them forever. Only whole segments are deleted.
              * @example -1
              */
             retentionMs?: number;
@@ -1781,31 +1782,31 @@ export interface components {
              */
             segmentMs?: number;
         };
-        /** @description DeadLetter describes a record that a consumer has given up. */
+        /** @description DeadLetter describes a record that a consumer failed to process, and copied to its dead-letter topic. */
         DeadLetter: {
             /**
-             * @description The first 200 bytes of the target's last answer; null if there was none, or if the original record has been erased or differs.
+             * @description The first 200 bytes of the target's last response body; null if there was none, or if the original record was erased or no longer matches the dead letter.
              * @example no such customer
              */
             answer: string | null;
             /**
              * Format: date-time
-             * @description When it was given up.
+             * @description When the consumer gave up on the record.
              * @example 2026-01-02T03:04:05.678Z
              */
             at: string;
             /**
-             * @description true: the letter's record is not at this partition and offset, as after a copy from another server. Another record is there, or the partition is shorter, or the letter is a copy and no record is left to compare it with. Absent otherwise.
+             * @description True if the dead letter does not match the record at this partition and offset, for example after topics were copied from another server; otherwise absent. Either a different record is stored there, or the partition ends before the offset, or the dead letter is a copy and no record is left to compare it with.
              * @example false
              */
             differs?: boolean;
             /**
-             * @description Why. From a push: the status of the last answer, timeout or closed. From a worker: its error, unless the original record has been erased or differs.
+             * @description Why the record failed. For a push (webhook delivery), this is the HTTP status of the last response, `timeout` or `closed`. For a worker, it is the worker's error message, which is withheld if the original record was erased or no longer matches the dead letter.
              * @example 500
              */
             error: string;
             /**
-             * @description The id that the push has sent as webhook-id; null if the letter does not have it.
+             * @description The value of the webhook-id header with which the record was sent; null if the dead letter does not contain it.
              * @example msg_5d41402abc4b2a76b9719d911017c592
              */
             id: string | null;
@@ -1823,39 +1824,39 @@ export interface components {
             partition: number;
             /**
              * Format: int64
-             * @description To resend many letters, send those of one queue one after the other, and several queues at once. Finish a page before you begin the next, whose numbers mean other queues. That keeps each record key's order. Absent without a push.
+             * @description A queue number for resending dead letters in parallel while keeping the order per record key. Resend dead letters with the same number sequentially, and those with different numbers concurrently. The numbers apply only within one page, so finish a page before you start the next. Absent if the consumer is not a push.
              * @example 1
              */
             resendQueue?: number;
         };
-        /** @description DeadLetterList is a page of a consumer's open dead letters, sorted by partition and offset. */
+        /** @description DeadLetterList is a page of a consumer's open dead letters, sorted by partition and offset. A dead letter is open until it is successfully resent or dismissed. */
         DeadLetterList: {
             /**
-             * @description false: the server has not read all of that topic, so more letters may be open.
+             * @description False if the server has not read the whole dead-letter topic, so the list may be missing dead letters.
              * @example true
              */
             complete: boolean;
             /**
-             * @description The topic in which the letters are stored; null if the consumer has none.
+             * @description The topic in which the dead letters are stored; null if the consumer has none.
              * @example payments-failed
              */
             deadLetterTopic: string | null;
-            /** @description The letters. */
+            /** @description The dead letters on this page. */
             items: components["schemas"]["DeadLetter"][];
             /** @description The pageToken of the next page; null on the last page. */
             nextPageToken: string | null;
             /**
              * Format: int64
-             * @description The number of open letters, on all pages. With key, only the letters of that key count.
+             * @description The number of open (unresolved) dead letters across all pages. If the request filters by key, only dead letters with that record key count.
              * @example 1
              */
             open: number;
         };
-        /** @description DismissRequest names the dead letters to close without sending them: give partition and offset, or key, or all. */
+        /** @description DismissRequest selects dead letters to mark as resolved without resending them. Specify either partition and offset, or key, or all. */
         DismissRequest: {
-            /** @description true: all open letters. */
+            /** @description If true, all of the consumer's open dead letters are dismissed. */
             all?: boolean;
-            /** @description A record key: all open letters that have exactly this one. */
+            /** @description Dismisses all open dead letters with exactly this record key. */
             key?: string;
             /**
              * Format: int64
@@ -1870,21 +1871,21 @@ export interface components {
              */
             partition?: number;
         };
-        /** @description DismissResponse says what a dismissal has changed. */
+        /** @description DismissResponse is the result of dismissing dead letters. */
         DismissResponse: {
             /**
              * Format: int64
-             * @description The number of letters that were open, and are now dismissed.
+             * @description The number of open dead letters that this request dismissed.
              * @example 1
              */
             dismissed: number;
         };
         /** @description EraseRequest names the records to erase. */
         EraseRequest: {
-            /** @description The cursor that the read of this partition returned with the records. With it, the request is refused if the topic has been created again since, or a restore has put other records there. */
+            /** @description The cursor that was returned when you read these records from the partition. If it is set, the request is rejected when the offsets may now refer to different records, because the topic was recreated or restored. */
             cursor?: string;
             /**
-             * @description Their offsets, in any order; repeats are allowed. Those below the earliest offset are erased if they are still stored.
+             * @description The offsets of the records to erase, in any order; duplicates are allowed. Records below the partition's earliest offset are erased too if their bytes are still stored.
              * @example [
              *       0,
              *       2
@@ -1892,45 +1893,45 @@ export interface components {
              */
             offsets: number[];
         };
-        /** @description EraseResponse is the answer to an erasure. */
+        /** @description EraseResponse is the result of erasing records. */
         EraseResponse: {
             /**
              * Format: int32
-             * @description How many different records could be read until now. A retry gets 0.
+             * @description The number of distinct records that were readable before this request erased them. A retry returns 0.
              * @example 2
              */
             erased: number;
         };
-        /** @description Finding is a problem of the server, of refused appends or, with a pid, of a producer. */
+        /** @description Finding is an alert on the status page. It describes a problem with the server, with rejected appends, with a consumer or, if pid is set, with a producer. */
         Finding: {
             /**
-             * @description What to do.
+             * @description The recommended action to resolve the problem.
              * @example Send them, then send the refused batches again.
              */
             advice: string;
             /**
-             * @description What holds a push up, for push-blocked and push-behind: the target fails for all records, it is overloaded or limits the rate, some keys fail, one key has most of the waiting records, or the window is full. Absent for other causes.
+             * @description For push-blocked and push-behind findings, why webhook delivery is delayed. `target-fails`: the target fails for all records. `target-overloaded`: the target is overloaded or is rate limiting. `keys-fail`: records with certain keys fail. `key-busy`: most waiting records share one key. `window-full`: the window of unfinished records has reached its limit. Absent for other causes.
              * @example keys-fail
              * @enum {string}
              */
             cause?: "target-fails" | "target-overloaded" | "keys-fail" | "key-busy" | "window-full";
             /**
-             * @description A problem code, or disk-low, store-sparse, commits-slow, producers-many, strangers, append-by-get, consumer-stuck, consumer-behind, workers-stopped, dead-letters, hook-refused, hook-id-reused, hook-outage, push-behind, push-blocked, push-left-paused, push-trimmed, secret-key, bucket-outage, bucket-base, bucket-locked, writer-silent, took-over, restored, rolled-back or clock-ahead.
+             * @description The kind of finding. It is either one of the API's error codes, or one of disk-low, store-sparse, commits-slow, producers-many, strangers, append-by-get, consumer-stuck, consumer-behind, workers-stopped, dead-letters, hook-refused, hook-id-reused, hook-outage, push-behind, push-blocked, push-left-paused, push-trimmed, secret-key, bucket-outage, bucket-base, bucket-locked, writer-silent, took-over, restored, rolled-back or clock-ahead.
              * @example out-of-order-sequence
              */
             code: string;
             /**
-             * @description The consumer.
+             * @description The affected consumer, if any.
              * @example shop
              */
             consumer?: string;
             /**
-             * @description The record key with the most waiting records, for keys-fail, key-busy and window-full. It may be cut short.
+             * @description The record key with the most undelivered records, if cause is `keys-fail`, `key-busy` or `window-full`. It may be truncated.
              * @example cus_7
              */
             key?: string;
             /**
-             * @description How serious it is; over if there is nothing left to do.
+             * @description The severity: `trouble` is the most serious, `attention` is a warning, and `over` means that no further action is needed.
              * @example attention
              * @enum {string}
              */
@@ -1942,83 +1943,83 @@ export interface components {
             name?: string;
             /**
              * Format: int64
-             * @description The offset of the record that holds a consumer up.
+             * @description The offset of the record on which a consumer is stuck.
              * @example 23
              */
             offset?: number;
             /**
              * Format: int32
-             * @description The partition.
+             * @description The affected partition, if any.
              * @example 0
              */
             partition?: number;
             /**
              * Format: int64
-             * @description The producer.
+             * @description The ID of the affected producer, if any.
              * @example 7
              */
             pid?: number;
             /**
-             * @description The problem in one sentence.
+             * @description A one-sentence description of the problem.
              * @example Producer 7 left a gap in orders/0: sequences 3 to 4 are missing.
              */
             sentence: string;
             /**
              * Format: date-time
-             * @description When it started.
+             * @description When the problem started.
              * @example 2026-01-02T03:04:05.678Z
              */
             since?: string;
             /**
              * Format: int64
-             * @description How often it has happened, or how many records it concerns.
+             * @description How often the problem has occurred, or how many records it affects.
              * @example 1
              */
             times?: number;
             /**
-             * @description The topic.
+             * @description The affected topic, if any.
              * @example orders
              */
             topic?: string;
         };
-        /** @description FindingList has the findings of the status page. */
+        /** @description FindingList lists the server's findings, which are the alerts shown on the status page. */
         FindingList: {
             /**
-             * @description false: the server could not look at everything, so more may need attention.
+             * @description False if the server could not complete all of its checks, so there may be more problems than are listed.
              * @example true
              */
             complete: boolean;
-            /** @description Current and recent problems, the worst first. At most 50 are about pushes and consumers that are held up. */
+            /** @description Current and recent problems, the most severe first. The list includes at most 50 about blocked or lagging pushes and consumers. */
             findings: components["schemas"]["Finding"][];
             /**
              * Format: int64
-             * @description How many findings need attention, including those that are not listed.
+             * @description The number of findings (alerts) that need attention, including any that the list omits.
              * @example 1
              */
             open: number;
             /**
-             * @description The result in words.
+             * @description A human-readable summary of the findings.
              * @example 1 finding needs attention: out-of-order-sequence in orders
              */
             summary: string;
         };
-        /** @description Header is a name and a value that belong to a record. */
+        /** @description Header is a record header, a name-value pair stored with a record. */
         Header: {
             /**
-             * @description The name, 1 to 256 bytes.
+             * @description The header name, 1 to 256 bytes.
              * @example trace
              */
             name: string;
             /**
-             * @description The value, at most 8192 bytes.
+             * @description The header value, at most 8192 bytes.
              * @example 4bf92f35
              */
             value: string;
         };
-        /** @description Health is the answer to a successful probe. */
+        /** @description Health is the response to a successful liveness or readiness probe. */
         Health: {
             /**
-             * @description The id of the Kafka cluster that has the records.
+             * @description The ID of the Kafka cluster that stores the records.
              * @example b25jZWxvZy1vbmNlbG9nLQ
              */
             cluster?: string;
@@ -2028,69 +2029,69 @@ export interface components {
              */
             gateway?: string;
             /**
-             * @description Always ok: a probe that fails is answered with a problem.
+             * @description Always `ok`. A failed probe gets an error response instead.
              * @example ok
              * @enum {string}
              */
             status: "ok";
         };
-        /** @description HeldBatch is a batch that waits for its predecessors. */
+        /** @description HeldBatch is a batch that arrived out of order, and is waiting for batches with earlier sequence numbers. */
         HeldBatch: {
             /**
              * Format: int64
-             * @description The sequence of its first record.
+             * @description The sequence number of the batch's first record.
              * @example 5
              */
             baseSeq: number;
             /**
              * Format: int64
-             * @description Its epoch.
+             * @description The producer epoch of the batch.
              * @example 0
              */
             epoch: number;
             /**
              * Format: int64
-             * @description The sequence of its last record.
+             * @description The sequence number of the batch's last record.
              * @example 6
              */
             lastSeq: number;
             /**
              * Format: date-time
-             * @description When it arrived.
+             * @description When the batch arrived.
              * @example 2026-01-02T03:04:05.678Z
              */
             since: string;
         };
-        /** @description HookOutage is a period in which webhooks may have been turned away. */
+        /** @description HookOutage is a period of downtime in which inbound webhooks may have been missed. */
         HookOutage: {
             /**
              * Format: date-time
-             * @description When a server was last known to be ready. It can be a minute early, but is never late.
+             * @description The start of the outage: when a server was last known to be ready. It can be up to a minute before the actual start, but never after it.
              * @example 2026-01-02T03:04:05.678Z
              */
             from: string;
             /**
              * Format: date-time
-             * @description When a server was ready again.
+             * @description The end of the outage: when a server was ready again.
              * @example 2026-01-02T03:05:06.789Z
              */
             to: string;
         };
-        /** @description HookRefusal is a webhook that was not stored. */
+        /** @description HookRefusal describes an inbound webhook that was rejected, and therefore not stored. */
         HookRefusal: {
             /**
              * Format: date-time
-             * @description When it arrived.
+             * @description When the webhook arrived.
              * @example 2026-01-02T03:04:05.678Z
              */
             at: string;
             /**
-             * @description The code of the problem that the sender got.
+             * @description The error code that was returned to the sender.
              * @example bad-signature
              */
             code: string;
             /**
-             * @description The reason.
+             * @description A human-readable explanation of why the webhook was rejected.
              * @example the signature fits none of the source's secrets
              */
             detail: string;
@@ -2110,7 +2111,7 @@ export interface components {
              */
             baseOffset: number | null;
             /**
-             * @description Whether the batch was already stored. It was not stored again.
+             * @description Whether the batch had already been stored by an earlier request, and so was not stored again.
              * @example false
              */
             duplicate: boolean;
@@ -2127,39 +2128,39 @@ export interface components {
             lastOffset: number | null;
             /**
              * Format: int64
-             * @description The baseSeq of the next batch. Absent if the append had no producer id.
+             * @description The baseSeq for the producer's next batch. Absent if the append had no producer ID.
              * @example 3
              */
             nextSeq?: number;
             /**
              * Format: int64
-             * @description The offset, if the append was a single record.
+             * @description The offset of the record. Present only if the append contained a single record.
              * @example 0
              */
             offset?: number;
             /**
              * Format: int32
-             * @description The partition.
+             * @description The partition in which the batch is stored.
              * @example 0
              */
             partition: number;
             /**
-             * @description The topic.
+             * @description The name of the topic.
              * @example orders
              */
             topic: string;
         };
-        /** @description Limits are the limits of a server. */
+        /** @description Limits describes a server's limits and optional features. */
         Limits: {
             /**
              * Format: int64
-             * @description The number of partitions of a topic that its first append creates; 0 if appends create no topics.
+             * @description The number of partitions for topics that are created automatically by their first append; 0 if automatic creation is off.
              * @example 0
              */
             autoCreateTopics: number;
             /**
              * Format: int64
-             * @description How far back a restore from the server's bucket can go, in milliseconds. Erased records leave the bucket within twice that time and an hour. Absent if the server has no bucket.
+             * @description How far back in time a restore from the server's object storage bucket can go, in milliseconds. Erased records are removed from the bucket within twice that time plus one hour. Absent if the server does not replicate to a bucket.
              * @example 86400000
              */
             bucketKeepMs?: number;
@@ -2175,7 +2176,7 @@ export interface components {
             capabilities: string[];
             /**
              * Format: int64
-             * @description Appends create topics only while all topics together have at most this many partitions.
+             * @description Topics are created automatically only while the total number of partitions on the server is at most this value.
              * @example 4096
              */
             maxAutoPartitions: number;
@@ -2199,7 +2200,7 @@ export interface components {
             maxBodyBytes: number;
             /**
              * Format: int64
-             * @description The maximum number of ranges in the done offsets of a position. Servers before 0.8 leave it out, and accept 500.
+             * @description The maximum number of ranges of offsets processed out of order (the done field of a commit) that a consumer can store per partition. Servers before 0.8 omit this field, and accept 500.
              * @example 10000
              */
             maxDoneRanges?: number;
@@ -2223,7 +2224,7 @@ export interface components {
             maxHeaders: number;
             /**
              * Format: int64
-             * @description The maximum size of a key, in bytes.
+             * @description The maximum size of a record key, in bytes.
              * @example 32768
              */
             maxKeyBytes: number;
@@ -2259,7 +2260,7 @@ export interface components {
             maxRecordBytes: number;
             /**
              * Format: int64
-             * @description The highest sequence, offset and producer id.
+             * @description The highest allowed sequence number, offset and producer ID.
              * @example 9007199254740991
              */
             maxSequence: number;
@@ -2277,23 +2278,23 @@ export interface components {
             maxWaitMs: number;
             /**
              * Format: int64
-             * @description The number of a producer's last batches that a partition remembers. A batch only waits for its predecessors if it is at most this number of batches ahead.
+             * @description The number of recent batches that a partition remembers for each producer. An out-of-order batch waits for earlier batches only if it is at most this many batches ahead.
              * @example 5
              */
             producerWindow: number;
             /**
              * Format: int64
-             * @description How long a batch waits for its predecessors before it is refused, in milliseconds.
+             * @description How long an out-of-order batch waits for batches with earlier sequence numbers before it is rejected, in milliseconds.
              * @example 100
              */
             reorderWaitMs: number;
-            /** @description The prefixes of short-lived topics. */
+            /** @description The name prefixes configured for short-lived topics, which are created by their first append. */
             streamPrefixes: components["schemas"]["StreamPrefix"][];
         };
-        /** @description MemberError describes an error in one member of the request. */
+        /** @description MemberError describes an error in one field, query parameter or header of the request. */
         MemberError: {
             /**
-             * @description What is wrong with the member.
+             * @description What is wrong with the field, parameter or header.
              * @example must have exactly one of value, valueText and valueBase64
              */
             detail: string;
@@ -2307,24 +2308,24 @@ export interface components {
         NewestBatch: {
             /**
              * Format: int64
-             * @description The offset of the last record; null in a Kafka cluster, which does not tell it for all producers.
+             * @description The offset of the producer's last record. It is null if the server stores its records in Kafka, which does not report this offset for all producers.
              * @example 2
              */
             lastOffset: number | null;
             /**
              * Format: int64
-             * @description The sequence of the last record.
+             * @description The sequence number of the batch's last record.
              * @example 2
              */
             lastSeq: number;
             /**
              * Format: int32
-             * @description The partition.
+             * @description The partition number.
              * @example 0
              */
             partition: number;
             /**
-             * @description The topic.
+             * @description The name of the topic.
              * @example orders
              */
             topic: string;
@@ -2356,7 +2357,7 @@ export interface components {
             nextOffset: number;
             /**
              * Format: int64
-             * @description The number of batches that are waiting for their predecessors.
+             * @description The number of batches that arrived out of order, and are waiting for batches with earlier sequence numbers.
              * @example 0
              */
             parked: number;
@@ -2368,205 +2369,205 @@ export interface components {
             partition: number;
             /**
              * Format: int64
-             * @description The number of live producers.
+             * @description The number of producers with unexpired state in the partition.
              * @example 1
              */
             producers: number;
             /** @description The segments, oldest first. */
             segments: components["schemas"]["Segment"][];
             /**
-             * @description The topic.
+             * @description The name of the topic.
              * @example orders
              */
             topic: string;
         };
         /** @description PartitionList is a page of a topic's partitions, sorted by number. */
         PartitionList: {
-            /** @description The partitions. */
+            /** @description The partitions on this page. */
             items: components["schemas"]["Partition"][];
             /** @description The pageToken of the next page; null on the last page. */
             nextPageToken: string | null;
         };
         /** @description PartitionProducer is the state of a producer in a partition. */
         PartitionProducer: {
-            /** @description The outcomes of its appends to this partition. */
+            /** @description The producer's appends to this partition, counted by outcome. */
             counters: components["schemas"]["ProducerCounters"];
             /**
              * Format: int64
-             * @description The epoch of the last batch.
+             * @description The epoch of the producer's last batch.
              * @example 0
              */
             epoch: number;
             /**
              * Format: date-time
-             * @description When the producer expires if it stays idle; null for a named producer, which never does.
+             * @description When the producer's state expires if it stays idle; null for a named producer, which never expires.
              * @example 2026-01-09T03:04:05.678Z
              */
             expiresAt: string | null;
             /**
              * Format: int64
-             * @description The first sequence of the oldest remembered batch.
+             * @description The first sequence number of the oldest batch that is remembered for duplicate detection.
              * @example 0
              */
             firstSeq: number;
-            /** @description The batches that are waiting for their predecessors, sorted by baseSeq; absent if there are none. */
+            /** @description The batches that arrived out of order and are waiting for earlier batches, sorted by baseSeq; absent if there are none. */
             held?: components["schemas"]["HeldBatch"][];
             /**
              * Format: int64
-             * @description The offset of the last record; null in a Kafka cluster, which does not tell it for all producers.
+             * @description The offset of the producer's last record. It is null if the server stores its records in Kafka, which does not report this offset for all producers.
              * @example 2
              */
             lastOffset: number | null;
             /**
              * Format: int64
-             * @description The last sequence that was stored.
+             * @description The producer's last stored sequence number.
              * @example 2
              */
             lastSeq: number;
             /**
              * Format: date-time
-             * @description The time of the last batch.
+             * @description When the producer's last batch was stored.
              * @example 2026-01-02T03:04:05.678Z
              */
             lastTimestamp: string;
             /**
-             * @description The name, of a named producer.
+             * @description The producer's name; absent for an unnamed producer.
              * @example importer
              */
             name?: string;
             /**
              * Format: int64
-             * @description The sequence of the next batch, in any epoch; only for named producers.
+             * @description The baseSeq for the next batch. Present only for named producers, whose sequence numbers continue across epochs.
              * @example 3
              */
             nextSeq?: number;
             /**
              * Format: int32
-             * @description The partition.
+             * @description The partition number.
              * @example 0
              */
             partition: number;
             /**
              * Format: int64
-             * @description The producer id.
+             * @description The producer ID.
              * @example 0
              */
             pid: number;
-            /** @description The remembered batches, oldest first. */
+            /** @description The producer's most recent batches, which are remembered for duplicate detection, oldest first. */
             recent: components["schemas"]["RememberedBatch"][];
             /**
-             * @description The topic.
+             * @description The name of the topic.
              * @example orders
              */
             topic: string;
         };
         /** @description PartitionProducerList is a page of a partition's producers, sorted by pid. */
         PartitionProducerList: {
-            /** @description The producers. */
+            /** @description The producers on this page. */
             items: components["schemas"]["PartitionProducer"][];
             /** @description The pageToken of the next page; null on the last page. */
             nextPageToken: string | null;
         };
         /** @description PausePushRequest is the older name of UpdatePushRequest. */
         PausePushRequest: {
-            /** @description The names of the settings to remove, or to reset to their defaults. If this member is present, even as null, a setting that is null counts as absent. */
+            /** @description The names of the settings to remove, or to reset to their defaults. If this field is present, even as null, settings that are null are ignored instead of cleared. */
             clear?: string[] | null;
             /**
              * Format: int32
-             * @description How many requests may be under way at once; 1 means one after the other in each partition.
+             * @description The maximum number of requests in flight. 1 means one request at a time in each partition.
              * @example 16
              */
             concurrency?: number | null;
-            /** @description Another topic, for records that the target keeps refusing. */
+            /** @description A different topic that receives the records that the target keeps rejecting. */
             deadLetterTopic?: string | null;
-            /** @description The places of the filter to set, and with null those to remove. Other places stay. Header names match in any letter case. */
+            /** @description Changes to the record filter, by selector (key, header:{name} or body:{JSON pointer}). A list sets a selector's allowed values, and null removes the selector. Other selectors are kept. Header names are case-insensitive. */
             filter?: {
                 [key: string]: string[] | null;
             } | null;
-            /** @description The headers of the record to send along. The list replaces the stored one. */
+            /** @description The names of the record headers that are forwarded as HTTP headers. The list replaces the stored one. */
             forwardHeaders?: string[] | null;
-            /** @description The headers to set, and with null those to remove. Other headers stay. */
+            /** @description Changes to the HTTP headers that are added to each request. A string sets a header, and null removes it. Any header that is not listed is kept. */
             headers?: {
                 [key: string]: string | null;
             } | null;
             /**
              * Format: int32
-             * @description After how many failures that may be its fault a record goes to deadLetterTopic.
+             * @description The number of failed attempts after which a record goes to deadLetterTopic. Only failures that the record itself may have caused are counted.
              */
             maxAttempts?: number | null;
             /**
              * Format: int32
-             * @description The longest wait before a retry, in milliseconds.
+             * @description The maximum backoff between retries, in milliseconds.
              */
             maxDelayMs?: number | null;
-            /** @description true: start no more requests. false: go on at once, even where a retry is waiting. It cannot be cleared. */
+            /** @description True pauses delivery, so that no new requests start. False resumes it immediately, skipping any pending retry backoff. This setting cannot be cleared. */
             paused?: boolean | null;
             /**
-             * @description Whose way of signing to use.
+             * @description The signature scheme for outgoing requests.
              * @enum {string|null}
              */
             preset?: "standard" | "stripe" | "github" | "shopify" | "slack" | null;
-            /** @description The most requests that start in a second, from 0.001 to 10,000; 0 for no limit. */
+            /** @description The maximum number of requests per second, from 0.001 to 10,000, or 0 for no limit. */
             rate?: number | null;
-            /** @description The secret to sign with, or two while you change it. */
+            /** @description The secret with which requests are signed, or two secrets during a rotation. */
             secrets?: string[] | null;
             /**
              * Format: int32
-             * @description How long to wait for an answer, in milliseconds.
+             * @description How long the server waits for the target's response, in milliseconds.
              */
             timeoutMs?: number | null;
-            /** @description Where to post each record. With another scheme, host or port, each stored header must be given again or cleared. A token with topic prefixes must then also give or clear the secrets. */
+            /** @description The address to which each record is sent with POST. If the scheme, host or port changes, you must supply again or clear each stored header. A token that is limited to topic prefixes must then also supply or clear the secrets. */
             url?: string;
         };
-        /** @description Problem is the body of every error. Only some codes have the members after requestId. */
+        /** @description Problem is the body of every error response (RFC 9457). The optional fields are present only for certain error codes. */
         Problem: {
             /**
-             * @description With producer-expired: what to do.
+             * @description For producer-expired errors, how to recover. `bump-epoch` means to continue with a higher epoch and sequence number 0.
              * @enum {string}
              */
             action?: "bump-epoch";
             /**
              * Format: int64
-             * @description With too-large: what was sent, or how much the server had read when it stopped.
+             * @description For too-large errors, the number of bytes or records that were sent, or how much the server had read when it stopped.
              */
             actual?: number;
             /**
-             * @description What went wrong, for programs. The list of codes is complete.
+             * @description The machine-readable error code. The set of codes is fixed.
              * @example out-of-order-sequence
              */
             code: components["schemas"]["ProblemCode"];
             /**
              * Format: int64
-             * @description With sequence codes: the producer's epoch in the partition; null if the producer is new to the partition.
+             * @description For sequence and fencing errors, the producer's epoch in the partition; null if the producer is new to the partition.
              */
             currentEpoch?: number | null;
-            /** @description With records-trimmed, for a read of a whole topic: the cursor after the deleted records. */
+            /** @description For records-trimmed errors when reading a whole topic, a cursor that resumes after the deleted records. */
             cursor?: string;
             /**
-             * @description What went wrong with this request, for people.
+             * @description A human-readable explanation of what went wrong with this request.
              * @example base sequence 5 is 2 ahead of the expected 3; send what is missing first
              */
             detail: string;
             /**
              * Format: int64
-             * @description With records-trimmed and position-lost: the offset of the oldest record that is still stored.
+             * @description For records-trimmed and position-lost errors, the offset of the oldest record that is still stored.
              */
             earliestOffset?: number;
-            /** @description The wrong members of the request, or the part of a transaction that failed. */
+            /** @description The invalid fields of the request, or the part of a transaction that failed. */
             errors?: components["schemas"]["MemberError"][];
             /**
              * Format: int64
-             * @description With sequence codes: the next new sequence.
+             * @description For sequence errors, the sequence number that the partition expects next from this producer.
              */
             expectedSeq?: number;
             /**
              * Format: date-time
-             * @description With producer-expired, and with unknown-producer-id if the producer has expired: when it expired.
+             * @description When the producer's state expired. Present for producer-expired errors, and for unknown-producer-id errors about an expired producer.
              */
             expiredAt?: string;
             /**
              * Format: int64
-             * @description With out-of-order-sequence: the number of missing sequences.
+             * @description For out-of-order-sequence errors, how many sequence numbers are missing.
              */
             gap?: number;
             /**
@@ -2576,27 +2577,27 @@ export interface components {
             instance: string;
             /**
              * Format: int64
-             * @description With expiredAt: the producer's last epoch.
+             * @description The last epoch of the expired producer. Present together with expiredAt.
              */
             lastEpoch?: number;
             /**
              * Format: int64
-             * @description With sequence codes: the last stored sequence; null if the producer is new to the partition.
+             * @description For sequence errors, the producer's last stored sequence number; null if the producer is new to the partition.
              */
             lastSeq?: number | null;
             /**
              * Format: int64
-             * @description With too-large: the limit, in bytes or records.
+             * @description For too-large errors, the limit that was exceeded, in bytes or records.
              */
             limit?: number;
             /**
              * Format: int64
-             * @description With offset-out-of-range, offset-mismatch and position-lost: the partition's next offset. With consumer-fenced and offset-behind: the committed position.
+             * @description For offset-out-of-range, offset-mismatch and position-lost errors, the partition's next offset. For consumer-fenced and offset-behind errors, the consumer's committed offset.
              */
             nextOffset?: number;
             /**
              * Format: int64
-             * @description With sequence-reused: the offset of the stored batch with these sequences. With key-reused: the offset of the first append with the key. With producer-fenced: the offset of this batch, if it was stored before.
+             * @description The offset of the previously stored data. For sequence-reused errors, that is the batch with the same sequence numbers. For key-reused errors, it is the first append with the idempotency key. For producer-fenced errors, it is this batch, if an earlier attempt stored it.
              */
             originalOffset?: number;
             /**
@@ -2606,16 +2607,16 @@ export interface components {
             outcome: components["schemas"]["Outcome"];
             /**
              * Format: int64
-             * @description With key-reused: the partition of originalOffset.
+             * @description For key-reused errors, the partition of the first append with the idempotency key.
              */
             partition?: number;
             /**
              * Format: int64
-             * @description With sequence codes: the base sequence of the batch.
+             * @description For sequence errors, the baseSeq of the rejected batch.
              */
             receivedSeq?: number;
             /**
-             * @description The id of the request in the server's log, as in the header X-Request-Id.
+             * @description The ID of the request in the server's log, which is also sent in the X-Request-Id header.
              * @example 0b5c1f2e9d7a4c33
              */
             requestId: string;
@@ -2631,19 +2632,19 @@ export interface components {
              */
             status: number;
             /**
-             * @description A short description of the code, the same for each problem with the code.
+             * @description A short summary of the error, which is the same for all errors with this code.
              * @example The batch is ahead of its predecessors
              */
             title: string;
             /**
              * Format: uri-reference
-             * @description The path of a page on this server that explains the code.
+             * @description The path of a page on this server that explains the error code.
              * @example /problems/out-of-order-sequence
              */
             type: string;
         };
         /**
-         * @description ProblemCode says what went wrong. The list is complete, and later releases add nothing to it; /problems explains each code.
+         * @description ProblemCode is a machine-readable error code. Later releases will not add codes. The page /problems explains each one.
          * @enum {string}
          */
         ProblemCode: "bad-signature" | "commit-timeout" | "consumer-fenced" | "consumer-pushed" | "cross-origin" | "draining" | "forbidden" | "headers-too-large" | "idempotence-required" | "internal" | "invalid-argument" | "key-reused" | "malformed-request" | "method-not-allowed" | "not-acceptable" | "not-found" | "not-ready" | "offset-behind" | "offset-mismatch" | "offset-out-of-range" | "out-of-order-sequence" | "overloaded" | "position-lost" | "producer-expired" | "producer-fenced" | "producers-exhausted" | "push-paused" | "rate-limited" | "records-damaged" | "records-trimmed" | "sequence-overlap" | "sequence-reused" | "storage-failed" | "storage-full" | "target-refused" | "too-large" | "topic-closed" | "topic-deleting" | "topic-exists" | "unauthenticated" | "unknown-consumer" | "unknown-key" | "unknown-partition" | "unknown-producer-id" | "unknown-push" | "unknown-snapshot" | "unknown-source" | "unknown-topic" | "unsupported" | "unsupported-media-type" | "version-mismatch";
@@ -2656,247 +2657,247 @@ export interface components {
              */
             epoch?: number;
             /**
-             * @description The name, of a named producer.
+             * @description The producer's name; absent for an unnamed producer.
              * @example importer
              */
             name?: string;
-            /** @description Its state in each partition that it has written to, sorted by topic and partition. */
+            /** @description The producer's state in each partition that it has written to, sorted by topic and partition. */
             partitions: components["schemas"]["PartitionProducer"][];
             /**
              * Format: int64
-             * @description The producer id.
+             * @description The producer ID.
              * @example 0
              */
             pid: number;
-            /** @description Its last refused appends since the server started, newest first. The list may be incomplete. */
+            /** @description The producer's most recent rejected appends since the server started, newest first. The list may be incomplete. */
             rejected: components["schemas"]["Refusal"][];
         };
         /** @description ProducerCounters count the outcomes of a producer's appends since the server started. */
         ProducerCounters: {
             /**
              * Format: int64
-             * @description Batches that were stored.
+             * @description The number of batches that were stored.
              * @example 1
              */
             accepted: number;
             /**
              * Format: int64
-             * @description Batches that were already stored.
+             * @description The number of batches that were recognised as retries, and not stored again.
              * @example 1
              */
             duplicate: number;
             /**
              * Format: int64
-             * @description Batches refused because of an old epoch.
+             * @description The number of batches rejected because their epoch was stale.
              * @example 0
              */
             fenced: number;
             /**
              * Format: int64
-             * @description Batches that were stored after they had been held for their predecessors.
+             * @description The number of batches that arrived out of order, and were stored after waiting for earlier batches.
              * @example 0
              */
             held: number;
             /**
              * Format: int64
-             * @description Gaps. Each counts once, however often the batch after it is sent.
+             * @description The number of sequence gaps. Each gap counts once, however often the out-of-order batch is retried.
              * @example 0
              */
             outOfOrder: number;
             /**
              * Format: int64
-             * @description Batches refused because their sequences were used for another payload.
+             * @description The number of batches rejected because their sequence numbers had already been used for different records.
              * @example 0
              */
             reused: number;
         };
-        /** @description ProducerID is a newly allocated producer. */
+        /** @description ProducerID is a newly allocated producer ID with its initial epoch. */
         ProducerID: {
             /**
              * Format: int64
-             * @description The first epoch.
+             * @description The producer's initial epoch.
              * @example 0
              */
             epoch: number;
             /**
              * Format: int64
-             * @description The producer id. No id is ever allocated twice.
+             * @description The producer ID. No ID is ever allocated twice.
              * @example 0
              */
             pid: number;
         };
         /** @description ProducerList is a page of producers. */
         ProducerList: {
-            /** @description The producers. */
+            /** @description The producers on this page. */
             items: components["schemas"]["ProducerSummary"][];
             /** @description The pageToken of the next page; null on the last page. */
             nextPageToken: string | null;
         };
-        /** @description ProducerSummary sums up a producer over all partitions in which it is live. */
+        /** @description ProducerSummary aggregates a producer's state over all partitions in which it has not expired. */
         ProducerSummary: {
-            /** @description The outcomes of its appends. */
+            /** @description The producer's appends, counted by outcome. */
             counters: components["schemas"]["ProducerCounters"];
             /**
              * Format: int64
-             * @description The highest epoch in any partition.
+             * @description The producer's highest epoch in any partition.
              * @example 0
              */
             epoch: number;
             /**
              * Format: date-time
-             * @description When it expires in its last partition if it stays idle; null for a named producer, which never does.
+             * @description When the producer's state will have expired in all partitions if it stays idle; null for a named producer, which never expires.
              * @example 2026-01-09T03:04:05.678Z
              */
             expiresAt: string | null;
             /**
              * Format: date-time
-             * @description The time of its last batch in any partition.
+             * @description When the producer last stored a batch in any partition.
              * @example 2026-01-02T03:04:05.678Z
              */
             lastTimestamp: string;
             /**
-             * @description The name, of a named producer.
+             * @description The producer's name; absent for an unnamed producer.
              * @example importer
              */
             name?: string;
-            /** @description Its newest batch. */
+            /** @description The producer's most recent batch in any partition. */
             newest: components["schemas"]["NewestBatch"];
             /**
              * Format: int64
-             * @description The number of partitions in which the producer is live.
+             * @description The number of partitions in which the producer has unexpired state.
              * @example 1
              */
             partitions: number;
             /**
              * Format: int64
-             * @description The producer id.
+             * @description The producer ID.
              * @example 0
              */
             pid: number;
         };
-        /** @description Push sends a consumer's records to a URL. */
+        /** @description Push describes the settings and the progress of a push, in which the server delivers a consumer's records to a URL as webhooks. */
         Push: {
-            /** @description The last 20 attempts of this server, newest first. */
+            /** @description The last 20 delivery attempts that this server made, newest first. */
             attempts: components["schemas"]["PushAttempt"][];
             /**
              * Format: int64
-             * @description How many requests may be under way at once; 1 means one after the other in each partition.
+             * @description The configured maximum number of requests in flight. 1 means one request at a time in each partition.
              * @example 16
              */
             concurrency: number;
             /**
-             * @description The consumer.
+             * @description The name of the consumer that tracks the delivery progress.
              * @example shop
              */
             consumer: string;
             /**
-             * @description The topic for records that the target keeps refusing; null if there is none.
+             * @description The topic that receives the records that the target keeps rejecting; null if there is none.
              * @example payments-failed
              */
             deadLetterTopic: string | null;
-            /** @description The filter; null if there is none. */
+            /** @description The filter that selects which records are delivered; null if all are. */
             filter: {
                 [key: string]: string[];
             } | null;
-            /** @description The headers of the record that are sent along, besides those that sources keep by themselves. */
+            /** @description The names of the record headers that are forwarded as HTTP headers. Those that the preset of a source (inbound webhook) stores are always forwarded. */
             forwardHeaders: string[];
-            /** @description The names of the headers that each request gets. */
+            /** @description The names of the custom HTTP headers that are added to each request. */
             headerNames: string[];
             /**
              * Format: int64
-             * @description How many of those places it uses now. It takes fewer while the target is overloaded.
+             * @description The current adaptive limit on requests in flight. It drops below the configured concurrency while the target is overloaded.
              * @example 12
              */
             limit: number;
             /**
              * Format: int64
-             * @description After how many failures that may be its fault a record goes to deadLetterTopic.
+             * @description The number of failed attempts after which a record goes to deadLetterTopic. Only failures that the record itself may have caused are counted.
              * @example 10
              */
             maxAttempts: number;
             /**
              * Format: int64
-             * @description The longest wait before a retry, in milliseconds.
+             * @description The maximum backoff between retries, in milliseconds.
              * @example 300000
              */
             maxDelayMs: number;
-            /** @description Its progress in each partition. */
+            /** @description The delivery progress in each partition. */
             partitions: components["schemas"]["PushPartition"][];
             /**
-             * @description Whether it is paused.
+             * @description Whether delivery is paused.
              * @example false
              */
             paused: boolean;
             /**
-             * @description Why it is paused: request, or restored after oncelog restore; null if it is not.
+             * @description Why delivery is paused: `request` if it was paused through the API, or `restored` after a restore from a backup. It is null if delivery is not paused.
              * @example request
              */
             pausedBecause: string | null;
             /**
-             * @description Whose way of signing it uses.
+             * @description The signature scheme for outgoing requests.
              * @example standard
              * @enum {string}
              */
             preset: "standard" | "stripe" | "github" | "shopify" | "slack";
             /**
-             * @description The most requests that start in a second; 0 if there is no limit.
+             * @description The maximum number of requests per second; 0 if there is no limit.
              * @example 20
              */
             rate: number;
             /**
              * Format: int64
-             * @description The number of secrets.
+             * @description The number of configured signing secrets.
              * @example 1
              */
             secretCount: number;
             /**
-             * @description The scheme, host and port of the URL.
+             * @description The scheme, host and port of the URL to which records are delivered.
              * @example https://shop.example
              */
             target: string;
             /**
              * Format: int64
-             * @description How long it waits for an answer, in milliseconds.
+             * @description How long the server waits for the target's response, in milliseconds.
              * @example 15000
              */
             timeoutMs: number;
             /**
-             * @description The topic.
+             * @description The topic whose records are delivered.
              * @example payments
              */
             topic: string;
         };
-        /** @description PushAttempt is one request of a push. */
+        /** @description PushAttempt describes one HTTP request that tried to deliver a record to a push's target URL. */
         PushAttempt: {
             /**
-             * @description The first 200 bytes of the answer to a failed attempt, without the push's secrets; null if there is none.
+             * @description For a failed attempt, the first 200 bytes of the response body, with the push's secrets redacted; null if there is no such body.
              * @example no such customer
              */
             answer: string | null;
             /**
              * Format: date-time
-             * @description When it began.
+             * @description When the delivery attempt started.
              * @example 2026-01-02T03:04:05.678Z
              */
             at: string;
             /**
              * Format: int64
-             * @description How long it took, in milliseconds.
+             * @description How long the delivery attempt took, in milliseconds.
              * @example 12
              */
             durationMs: number;
             /**
-             * @description Why there was no answer, or why the record could not be stored as a dead letter; otherwise null.
+             * @description Why there was no response, or why the record could not be stored as a dead letter; otherwise null.
              * @example connection refused
              */
             error: string | null;
             /**
-             * @description The record's id, which was sent as webhook-id and as Idempotency-key.
+             * @description The record's unique identifier, which was sent in the webhook-id and idempotency-key headers.
              * @example msg_5d41402abc4b2a76b9719d911017c592
              */
             id: string;
             /**
-             * @description The record key as text, cut off after 200 bytes. Only a lastFailure has it, and only while the record is stored.
+             * @description The record key as a string, truncated to 200 bytes. Present only in a partition's lastFailure, and only while the record is still stored.
              * @example cus_7
              */
             key?: string;
@@ -2914,15 +2915,15 @@ export interface components {
             partition: number;
             /**
              * Format: int64
-             * @description The status of the target's answer; null if there was none.
+             * @description The HTTP status of the target's response; null if there was no response.
              * @example 503
              */
             status: number | null;
         };
-        /** @description PushPartition is the progress of a push in a partition. */
+        /** @description PushPartition is the progress of a push (webhook delivery) in one partition. */
         PushPartition: {
             /**
-             * @description The later offsets that are done already, as ascending ranges. Absent if there are none.
+             * @description The offsets beyond the committed offset that were finished out of order, as ascending, inclusive ranges; absent if there are none.
              * @example 9-40,42
              */
             done?: string;
@@ -2934,47 +2935,47 @@ export interface components {
             failing: number;
             /**
              * Format: int64
-             * @description How often it has failed to deliver the failing record with the lowest offset.
+             * @description The number of failed delivery attempts for the failing record with the lowest offset.
              * @example 3
              */
             failures: number;
             /**
              * Format: int64
-             * @description The number of records that are not done yet.
+             * @description The number of records whose delivery is not finished.
              * @example 2
              */
             lag: number;
-            /** @description The last attempt at that record, with its record key and without the text of the answer; null without failures. */
+            /** @description The last attempt to deliver the failing record with the lowest offset; null if no record is failing. It includes the record key, but not the response body. */
             lastFailure: {
                 /**
-                 * @description The first 200 bytes of the answer to a failed attempt, without the push's secrets; null if there is none.
+                 * @description For a failed attempt, the first 200 bytes of the response body, with the push's secrets redacted; null if there is no such body.
                  * @example no such customer
                  */
                 answer: string | null;
                 /**
                  * Format: date-time
-                 * @description When it began.
+                 * @description When the delivery attempt started.
                  * @example 2026-01-02T03:04:05.678Z
                  */
                 at: string;
                 /**
                  * Format: int64
-                 * @description How long it took, in milliseconds.
+                 * @description How long the delivery attempt took, in milliseconds.
                  * @example 12
                  */
                 durationMs: number;
                 /**
-                 * @description Why there was no answer, or why the record could not be stored as a dead letter; otherwise null.
+                 * @description Why there was no response, or why the record could not be stored as a dead letter; otherwise null.
                  * @example connection refused
                  */
                 error: string | null;
                 /**
-                 * @description The record's id, which was sent as webhook-id and as Idempotency-key.
+                 * @description The record's unique identifier, which was sent in the webhook-id and idempotency-key headers.
                  * @example msg_5d41402abc4b2a76b9719d911017c592
                  */
                 id: string;
                 /**
-                 * @description The record key as text, cut off after 200 bytes. Only a lastFailure has it, and only while the record is stored.
+                 * @description The record key as a string, truncated to 200 bytes. Present only in a partition's lastFailure, and only while the record is still stored.
                  * @example cus_7
                  */
                 key?: string;
@@ -2992,99 +2993,99 @@ export interface components {
                 partition: number;
                 /**
                  * Format: int64
-                 * @description The status of the target's answer; null if there was none.
+                 * @description The HTTP status of the target's response; null if there was no response.
                  * @example 503
                  */
                 status: number | null;
             } | null;
             /**
              * Format: int64
-             * @description The committed position: the offset of the first record that is not done yet.
+             * @description The committed offset, which is that of the first record whose delivery is not finished.
              * @example 7
              */
             nextOffset: number;
             /**
              * Format: int32
-             * @description The partition.
+             * @description The partition number.
              * @example 0
              */
             partition: number;
             /**
              * Format: date-time
-             * @description When it tries that record again; null without failures.
+             * @description When the failing record with the lowest offset will be retried; null if no record is failing.
              * @example 2026-01-02T03:04:09.678Z
              */
             retryAt: string | null;
             /**
              * Format: int64
-             * @description The number of records for which this server is waiting for an answer.
+             * @description The number of records in flight, for which this server is waiting for the target's response.
              * @example 1
              */
             underWay: number;
         };
-        /** @description PushRequest makes the server send a consumer's records to a URL. */
+        /** @description PushRequest configures a push, in which the server delivers a consumer's records to a URL as webhooks. */
         PushRequest: {
             /**
              * Format: int32
-             * @description 1 sends the records of each partition one after the other. A higher value is the number of requests that may be under way at once, in all partitions together. Then only records with the same record key keep their order.
+             * @description With 1, the records of each partition are sent one at a time, in order. A higher value is the maximum number of requests in flight across all partitions, and order is then kept only among records with the same key.
              * @default 1
              */
             concurrency: number;
-            /** @description Another topic, for records that the target keeps refusing. Without it, such a record is retried for ever. */
+            /** @description A different topic that receives the records that the target keeps rejecting. Without it, such records are retried forever. */
             deadLetterTopic?: string;
-            /** @description Send only records that have one of the texts in each place. A place is key, header:{name} or body:{JSON pointer}. A * at the end of a text matches any rest. */
+            /** @description Restricts which records are sent. It maps selectors (key, header:{name} or body:{JSON pointer}) to lists of allowed values, and a record must match one value for every selector. A value that ends in * matches as a prefix. */
             filter?: {
                 [key: string]: string[];
             };
-            /** @description The headers of the record to send along, besides those that sources keep by themselves. */
+            /** @description The names of the record headers that are forwarded as HTTP headers. Those that the preset of a source (inbound webhook) stores are always forwarded. */
             forwardHeaders?: string[];
             /**
-             * @description Where a new consumer starts: earliest, latest, -N for N records before the end, or a time. A time goes by arrival, not by the timestamps of records.
+             * @description Where a new consumer starts: earliest, latest, -N for N records before the end, or a time. A time is compared with when records arrived at the server, not with their own timestamps.
              * @default earliest
              */
             from: string;
-            /** @description Up to 16 headers for each request, such as Authorization. Their values are never shown again. */
+            /** @description Up to 16 HTTP headers to add to each request, such as Authorization. The API never returns their values. */
             headers?: {
                 [key: string]: string;
             };
             /**
              * Format: int32
-             * @description After how many failures that may be its fault a record goes to deadLetterTopic.
+             * @description The number of failed attempts after which a record goes to deadLetterTopic. Only failures that the record itself may have caused are counted.
              * @default 10
              */
             maxAttempts: number;
             /**
              * Format: int32
-             * @description The longest wait before a retry, in milliseconds.
+             * @description The maximum backoff between retries, in milliseconds.
              * @default 300000
              */
             maxDelayMs: number;
             /**
-             * @description Whose way of signing to use. Default: standard.
+             * @description The signature scheme for outgoing requests: Standard Webhooks (`standard`, the default), or the scheme of the named provider.
              * @enum {string}
              */
             preset?: "standard" | "stripe" | "github" | "shopify" | "slack";
-            /** @description The most requests that start in a second, from 0.001 to 10,000. They are evenly spaced, and include retries and resends. Absent or 0: there is no limit. */
+            /** @description The maximum number of requests per second, from 0.001 to 10,000, including retries and resends. Requests are evenly spaced. If this is omitted or 0, there is no limit. */
             rate?: number;
-            /** @description The secret to sign with, or two while you change it. They are never shown again. Without them, requests are not signed. */
+            /** @description The secret with which requests are signed, or two secrets during a rotation. The API never returns them. Without a secret, requests are not signed. */
             secrets?: string[];
             /**
              * Format: int32
-             * @description How long to wait for an answer, in milliseconds.
+             * @description How long the server waits for the target's response, in milliseconds.
              * @default 15000
              */
             timeoutMs: number;
             /**
-             * @description Where to post each record. Only its scheme, host and port are shown again.
+             * @description The address to which each record is sent with POST. The API returns only its scheme, host and port.
              * @example https://shop.example/events
              */
             url: string;
         };
-        /** @description PutTopicRequest holds the settings that a topic must have. */
+        /** @description PutTopicRequest holds the desired settings of a topic that is created if it does not exist. */
         PutTopicRequest: {
             /**
              * Format: int64
-             * @description The time after its last append or change at which the topic is deleted, in milliseconds; 0: never. Under a stream prefix, the default is that of the prefix.
+             * @description How long after its last append or update the topic is deleted, in milliseconds; 0 means never. If the topic's name matches one of the server's streamPrefixes (see GET /limits), that prefix determines the default.
              * @example 0
              */
             expireAfterMs?: number;
@@ -3094,11 +3095,11 @@ export interface components {
              * @example 604800000
              */
             idempotencyMs?: number;
-            /** @description Up to 512 bytes of text for your own use. */
+            /** @description A free-form label for your own use, up to 512 bytes. */
             label?: string;
             /**
              * Format: int64
-             * @description The maximum size of the keys, values and headers of a batch together, in bytes.
+             * @description The maximum total size of the keys, values and headers in one batch, in bytes.
              * @example 1048576
              */
             maxBatchBytes?: number;
@@ -3121,19 +3122,19 @@ export interface components {
              */
             producerExpiryMs?: number;
             /**
-             * @description Refuse appends without pid, epoch and baseSeq, or an Idempotency-Key.
+             * @description If true, the topic rejects appends that have neither pid, epoch and baseSeq nor an Idempotency-Key header.
              * @example false
              */
             requireIdempotence?: boolean;
             /**
              * Format: int64
-             * @description The maximum size of a partition, in bytes; older records are deleted. −1: no limit.
+             * @description The size in bytes above which a partition's oldest segments are deleted, or -1 for no limit.
              * @example -1
              */
             retentionBytes?: number;
             /**
              * Format: int64
-             * @description The time for which records are kept, in milliseconds; −1: for ever. Only whole segments are deleted.
+             * @description How long records are retained, in milliseconds, or -1 to keep them forever. Only whole segments are deleted.
              * @example -1
              */
             retentionMs?: number;
@@ -3152,7 +3153,7 @@ export interface components {
         };
         /** @description RecordList is a list of records of a partition, in order. */
         RecordList: {
-            /** @description True if the topic is closed and this is the end of the partition; otherwise absent. */
+            /** @description True if the topic is closed to appends and the read reached the end of the partition; otherwise absent. */
             closed?: boolean;
             /**
              * Format: int64
@@ -3168,36 +3169,36 @@ export interface components {
             highWatermark: number;
             /**
              * Format: int64
-             * @description The offset at which to continue.
+             * @description The offset at which the next read should start.
              * @example 3
              */
             nextOffset: number;
-            /** @description The records. */
+            /** @description The records that were read. */
             records: components["schemas"]["StoredRecord"][];
         };
-        /** @description Refusal is a refused batch of a producer. */
+        /** @description Refusal describes a batch that was rejected by the producer sequence or epoch check. */
         Refusal: {
             /**
              * Format: date-time
-             * @description When it was refused.
+             * @description When the batch was rejected.
              * @example 2026-01-02T03:04:05.678Z
              */
             at: string;
             /**
              * Format: int64
-             * @description The sequence of its first record.
+             * @description The sequence number of the rejected batch's first record.
              * @example 5
              */
             baseSeq: number;
             /**
-             * @description Why it was refused.
+             * @description The error code with which the batch was rejected.
              * @example out-of-order-sequence
              * @enum {string}
              */
             code: "out-of-order-sequence" | "sequence-overlap" | "sequence-reused" | "producer-fenced" | "producer-expired";
             /**
              * Format: int64
-             * @description The epoch of the producer in the partition, or the last one if it had expired.
+             * @description The producer's epoch in the partition, or its last epoch if its state had expired.
              * @example 0
              */
             currentEpoch?: number;
@@ -3209,79 +3210,79 @@ export interface components {
             epoch: number;
             /**
              * Format: int64
-             * @description The sequence that the partition expected.
+             * @description The sequence number that the partition expected.
              * @example 3
              */
             expectedSeq?: number;
             /**
              * Format: int64
-             * @description The sequence of its last record.
+             * @description The sequence number of the rejected batch's last record.
              * @example 6
              */
             lastSeq: number;
             /**
-             * @description Of an out-of-order-sequence: records are missing. Batches that just overtook others do not explain it.
+             * @description For out-of-order-sequence errors, true if records are really missing, meaning that the gap cannot be explained by concurrent requests arriving out of order.
              * @example true
              */
             lasting?: boolean;
             /**
              * Format: int64
-             * @description The offset of the stored batch with the same sequences.
+             * @description The offset of the stored batch with the same sequence numbers.
              * @example 2
              */
             offset?: number;
             /**
-             * @description Always refused.
+             * @description The outcome of the append, which is always `refused`.
              * @example refused
              * @enum {string}
              */
             outcome: "refused";
             /**
              * Format: int32
-             * @description The partition.
+             * @description The partition number.
              * @example 0
              */
             partition: number;
             /**
              * Format: int64
-             * @description The producer id.
+             * @description The producer ID.
              * @example 0
              */
             pid: number;
             /**
-             * @description The topic.
+             * @description The name of the topic.
              * @example orders
              */
             topic: string;
             /**
              * Format: int64
-             * @description How long it waited for its predecessors.
+             * @description How long the batch waited for batches with earlier sequence numbers before it was rejected, in milliseconds.
              * @example 12
              */
             waitedMs?: number;
         };
-        /** @description RememberedBatch is one of the last batches of a producer in a partition. */
+        /** @description RememberedBatch is one of a producer's most recent batches in a partition, which the server remembers to detect duplicates. */
         RememberedBatch: {
             /**
              * Format: int64
-             * @description The offset of the first record.
+             * @description The offset of the batch's first record.
              * @example 0
              */
             baseOffset: number;
             /**
              * Format: int64
-             * @description The sequence of the first record.
+             * @description The sequence number of the batch's first record.
              * @example 0
              */
             baseSeq: number;
             /**
              * Format: int64
-             * @description The sequence of the last record.
+             * @description The sequence number of the batch's last record.
              * @example 2
              */
             lastSeq: number;
         };
-        /** @description ResendRequest names the record that a push sends again. */
+        /** @description ResendRequest identifies a record that a push should deliver to its target URL again. */
         ResendRequest: {
             /**
              * Format: int64
@@ -3296,39 +3297,39 @@ export interface components {
              */
             partition: number;
         };
-        /** @description ResendResponse says what came of a resend. */
+        /** @description ResendResponse is the result of redelivering a record to a push's target URL. */
         ResendResponse: {
-            /** @description The request; null if nothing was sent. */
+            /** @description The delivery attempt that the resend made; null if no request was sent. */
             attempt: {
                 /**
-                 * @description The first 200 bytes of the answer to a failed attempt, without the push's secrets; null if there is none.
+                 * @description For a failed attempt, the first 200 bytes of the response body, with the push's secrets redacted; null if there is no such body.
                  * @example no such customer
                  */
                 answer: string | null;
                 /**
                  * Format: date-time
-                 * @description When it began.
+                 * @description When the delivery attempt started.
                  * @example 2026-01-02T03:04:05.678Z
                  */
                 at: string;
                 /**
                  * Format: int64
-                 * @description How long it took, in milliseconds.
+                 * @description How long the delivery attempt took, in milliseconds.
                  * @example 12
                  */
                 durationMs: number;
                 /**
-                 * @description Why there was no answer, or why the record could not be stored as a dead letter; otherwise null.
+                 * @description Why there was no response, or why the record could not be stored as a dead letter; otherwise null.
                  * @example connection refused
                  */
                 error: string | null;
                 /**
-                 * @description The record's id, which was sent as webhook-id and as Idempotency-key.
+                 * @description The record's unique identifier, which was sent in the webhook-id and idempotency-key headers.
                  * @example msg_5d41402abc4b2a76b9719d911017c592
                  */
                 id: string;
                 /**
-                 * @description The record key as text, cut off after 200 bytes. Only a lastFailure has it, and only while the record is stored.
+                 * @description The record key as a string, truncated to 200 bytes. Present only in a partition's lastFailure, and only while the record is still stored.
                  * @example cus_7
                  */
                 key?: string;
@@ -3346,34 +3347,34 @@ export interface components {
                 partition: number;
                 /**
                  * Format: int64
-                 * @description The status of the target's answer; null if there was none.
+                 * @description The HTTP status of the target's response; null if there was no response.
                  * @example 503
                  */
                 status: number | null;
             } | null;
             /**
-             * @description Why the result is gone, in words that may change. Absent for other results.
+             * @description A human-readable explanation of why the record is unavailable. Present only if result is `gone`. The wording may change between releases.
              * @example the record has been erased
              */
             reason?: string;
             /**
-             * @description accepted: the target has answered 2xx, and the record's dead letter is closed. failed: it has not, and nothing has changed. The others have sent nothing. gone: the record is deleted, or is not at the offset that its dead letter names. filtered: the push's filter excludes it. waiting: the push has yet to send it.
+             * @description The outcome of the resend. `accepted`: the target responded with 2xx, and the record's dead letter is now closed. `failed`: the target did not accept the record, and nothing has changed. For the remaining values, no request was sent. `gone`: the record was deleted, or is not at the offset given in its dead letter. `filtered`: the push's filter excludes the record. `waiting`: the record is still pending its regular delivery.
              * @example accepted
              * @enum {string}
              */
             result: "gone" | "filtered" | "waiting" | "accepted" | "failed";
         };
-        /** @description Segment is a part of a partition. Retention deletes whole segments. */
+        /** @description Segment is a contiguous range of a partition's log. Retention deletes whole segments. */
         Segment: {
             /**
              * Format: int64
-             * @description The first offset.
+             * @description The first offset in the segment.
              * @example 0
              */
             baseOffset: number;
             /**
              * Format: int64
-             * @description The number of batches.
+             * @description The number of batches in the segment.
              * @example 1
              */
             batches: number;
@@ -3385,13 +3386,13 @@ export interface components {
             bytes: number;
             /**
              * Format: date-time
-             * @description When it was opened.
+             * @description When the segment was created.
              * @example 2026-01-02T03:04:05.678Z
              */
             createdAt: string;
             /**
              * Format: int64
-             * @description The offset after the last record.
+             * @description The offset after the segment's last record.
              * @example 3
              */
             nextOffset: number;
@@ -3411,35 +3412,35 @@ export interface components {
             crc: string;
             /**
              * Format: date-time
-             * @description When it was taken.
+             * @description When the snapshot was taken.
              * @example 2026-01-02T03:04:05.678Z
              */
             createdAt: string;
             /**
              * Format: int64
-             * @description Exclusive: the state after all records below this offset.
+             * @description The offset of the snapshot. The snapshot holds the producer state after all records below this offset.
              * @example 3
              */
             offset: number;
             /**
              * Format: int32
-             * @description The partition.
+             * @description The partition number.
              * @example 0
              */
             partition: number;
             /**
              * Format: int64
-             * @description How many producers are in it.
+             * @description The number of producers in the snapshot.
              * @example 1
              */
             producers: number;
             /**
-             * @description Why it was taken.
+             * @description Why the snapshot was taken.
              * @example request
              */
             reason: components["schemas"]["SnapshotReason"];
             /**
-             * @description The topic.
+             * @description The name of the topic.
              * @example orders
              */
             topic: string;
@@ -3459,7 +3460,7 @@ export interface components {
             crc: string;
             /**
              * Format: date-time
-             * @description When it was taken.
+             * @description When the snapshot was taken.
              * @example 2026-01-02T03:04:05.678Z
              */
             createdAt: string;
@@ -3469,36 +3470,36 @@ export interface components {
             nextPageToken: string | null;
             /**
              * Format: int64
-             * @description Exclusive: the state after all records below this offset.
+             * @description The offset of the snapshot. The snapshot holds the producer state after all records below this offset.
              * @example 3
              */
             offset: number;
             /**
              * Format: int32
-             * @description The partition.
+             * @description The partition number.
              * @example 0
              */
             partition: number;
             /**
              * Format: int64
-             * @description How many producers are in it.
+             * @description The number of producers in the snapshot.
              * @example 1
              */
             producers: number;
             /**
-             * @description Why it was taken.
+             * @description Why the snapshot was taken.
              * @example request
              */
             reason: components["schemas"]["SnapshotReason"];
             /**
-             * @description The topic.
+             * @description The name of the topic.
              * @example orders
              */
             topic: string;
         };
         /** @description SnapshotList is a page of snapshots, sorted by topic, partition and offset. */
         SnapshotList: {
-            /** @description The snapshots. */
+            /** @description The snapshots on this page. */
             items: components["schemas"]["Snapshot"][];
             /** @description The pageToken of the next page; null on the last page. */
             nextPageToken: string | null;
@@ -3507,65 +3508,65 @@ export interface components {
         SnapshotProducer: {
             /**
              * Format: int64
-             * @description The epoch of the last batch.
+             * @description The epoch of the producer's last batch.
              * @example 0
              */
             epoch: number;
             /**
              * Format: int64
-             * @description The first sequence of the oldest remembered batch.
+             * @description The first sequence number of the oldest batch that is remembered for duplicate detection.
              * @example 0
              */
             firstSeq: number;
             /**
              * Format: int64
-             * @description The offset of the last record.
+             * @description The offset of the producer's last record.
              * @example 2
              */
             lastOffset: number;
             /**
              * Format: int64
-             * @description The last sequence that was stored.
+             * @description The producer's last stored sequence number.
              * @example 2
              */
             lastSeq: number;
             /**
              * Format: date-time
-             * @description The time of the last batch.
+             * @description When the producer's last batch was stored.
              * @example 2026-01-02T03:04:05.678Z
              */
             lastTimestamp: string;
             /**
              * Format: int64
-             * @description The producer id.
+             * @description The producer ID.
              * @example 0
              */
             pid: number;
-            /** @description The remembered batches, oldest first. */
+            /** @description The producer's most recent batches, which are remembered for duplicate detection, oldest first. */
             recent: components["schemas"]["RememberedBatch"][];
         };
         /**
-         * @description SnapshotReason says why a snapshot was taken.
+         * @description SnapshotReason says why a producer state snapshot was taken.
          * @enum {string}
          */
         SnapshotReason: "roll" | "shutdown" | "request" | "startup";
-        /** @description SnapshotRequest selects the partitions to take snapshots of; if it is empty, all partitions. */
+        /** @description SnapshotRequest selects the partitions whose producer state is saved in a snapshot. An empty request selects all partitions. */
         SnapshotRequest: {
             /**
              * Format: int32
-             * @description Only this partition of the topic. This needs topic.
+             * @description Limits the snapshots to this partition. Requires the topic field.
              * @example 0
              */
             partition?: number;
             /**
-             * @description Only partitions of this topic.
+             * @description Limits the snapshots to the partitions of this topic.
              * @example orders
              */
             topic?: string;
         };
-        /** @description SnapshotVerification compares a snapshot with the state rebuilt from the log. */
+        /** @description SnapshotVerification is the result of comparing a snapshot with the producer state rebuilt from the log. */
         SnapshotVerification: {
-            /** @description A description of the difference, for each producer that differs. */
+            /** @description One description for each producer whose state in the snapshot does not match the log. */
             differences: string[];
             /**
              * @description Whether the snapshot matches the log.
@@ -3575,34 +3576,34 @@ export interface components {
         };
         /** @description SnapshotsTaken lists the snapshots that a request has taken. */
         SnapshotsTaken: {
-            /** @description The snapshots. */
+            /** @description The snapshots that the request created. */
             items: components["schemas"]["Snapshot"][];
         };
-        /** @description Source is the sender of a topic's webhooks, which it posts to /hooks/{topic}. */
+        /** @description Source describes a topic's inbound webhook endpoint, /hooks/{topic}, which accepts webhooks from one sender. */
         Source: {
             /**
-             * @description For hmac: how the signature is written. Default: hex.
+             * @description For the hmac preset, the encoding of the signature. Defaults to hex.
              * @enum {string}
              */
             encoding?: "hex" | "base64";
             /**
              * Format: int64
-             * @description For how long a repeat of an event is recognised, in milliseconds. It can be longer than the topic's idempotencyMs.
+             * @description How long event IDs are remembered to detect duplicate webhooks, in milliseconds. This can be longer than the topic's idempotencyMs.
              * @example 2678400000
              */
             eventIdsKeptMs: number;
             /**
-             * @description For hmac: the hash function. Default: sha256.
+             * @description For the hmac preset, the hash function. Defaults to sha256.
              * @enum {string}
              */
             hash?: "sha256" | "sha1" | "sha512";
-            /** @description For hmac: the header with the signature. For token: the header with the secret itself. */
+            /** @description The name of the request header that carries the signature (hmac preset) or the secret itself (token preset). */
             header?: string;
-            /** @description Where the event id is: header:{name} or body:{JSON pointer}. With each:{JSON pointer}, a body that is an array becomes a record for each element. Default: that of the preset; hmac and token have none. */
+            /** @description Where to find the event ID that deduplicates webhooks: header:{name} or body:{JSON pointer}. With each:{JSON pointer}, a body that is a JSON array is split into one record per element. The default depends on the preset; the hmac and token presets have none. */
             idempotencyKeyFrom?: string;
-            /** @description More request headers to store with the record. Credentials and signatures are refused. */
+            /** @description Additional request headers to store with the record. Headers that carry credentials or signatures are not allowed. */
             keepHeaders?: string[];
-            /** @description Where the record key is, in the same notation. With each:, it is found in each event, and each event goes to the partition of its key. An event that lacks the place has its event id as its record key, which is also the default. */
+            /** @description Where to find the record key, in the notation of idempotencyKeyFrom. With each:{JSON pointer}, the key is taken from each event, and each event goes to the partition for its key. If this setting is omitted or an event has no such value, the event ID is the record key. */
             keyFrom?: string;
             /**
              * Format: int64
@@ -3611,92 +3612,92 @@ export interface components {
              */
             maxBytes: number;
             /**
-             * @description What becomes of an event without a usable id: refuse refuses its whole request, and store stores the event under an id made of the request's digest and the event's position. Default: refuse.
+             * @description How to handle an event without a usable ID. `refuse`, the default, rejects the whole request. `store` stores the event under an ID derived from a hash of the request and the event's index in it.
              * @enum {string}
              */
             missingKey?: "refuse" | "store";
-            /** @description The last ten periods in which no server was ready, newest first; null on a gateway. Have the sender redeliver them. */
+            /** @description The last ten periods in which no server was ready to receive webhooks, newest first; null on a Kafka gateway. Ask the sender to redeliver the events from these periods. */
             outages: components["schemas"]["HookOutage"][] | null;
-            /** @description For hmac: the text before the signature, such as sha256=. */
+            /** @description For the hmac preset, the string that precedes the signature in the header, such as sha256=. */
             prefix?: string;
             /**
-             * @description The sender, which decides how the signature and the event id are found.
+             * @description The webhook provider or signature scheme. It determines how the signature is verified and where the event ID is found.
              * @example stripe
              * @enum {string}
              */
             preset: "standard" | "stripe" | "github" | "shopify" | "slack" | "twilio" | "hmac" | "token";
-            /** @description For twilio: the URL that Twilio calls, without a query. */
+            /** @description For the twilio preset, the URL that Twilio calls, without a query string. */
             publicUrl?: string;
-            /** @description The last 20 requests that this server has refused, newest first. */
+            /** @description The last 20 webhook requests that this server rejected, newest first. */
             refusals: components["schemas"]["HookRefusal"][];
             /**
              * Format: int64
-             * @description The number of secrets.
+             * @description The number of configured signing secrets.
              * @example 1
              */
             secretCount: number;
-            /** @description For hmac: the text that is signed, with {body} once and {timestamp} at most once. Default: the body alone. */
+            /** @description For the hmac preset, a template of the string that the sender signs. It must contain {body} once, and may contain {timestamp} once. By default, only the body is signed. */
             signed?: string;
-            /** @description For hmac, if signed has {timestamp}: where the time is. header:{name}, or part:{name} for name=… in the header with the signature. It is in seconds, in milliseconds or as in RFC 3339, and may be five minutes off. */
+            /** @description For the hmac preset, where to find the value for {timestamp} in the `signed` template: header:{name}, or part:{name} for a name=value pair in the signature header. The timestamp may be in Unix seconds, Unix milliseconds or RFC 3339, and must be within five minutes of the server's clock. */
             timestampFrom?: string;
             /**
-             * @description The topic.
+             * @description The topic in which the webhooks are stored.
              * @example payments
              */
             topic: string;
-            /** @description For hmac: the hub.verify_token with which the sender tests the URL, as Meta does. */
+            /** @description For the hmac preset, the hub.verify_token value that senders such as Meta use to verify the webhook URL. */
             verifyToken?: string;
         };
-        /** @description SourceRequest sets the sender of a topic's webhooks. */
+        /** @description SourceRequest configures a topic's source, which lets the topic receive signed webhooks from one sender. */
         SourceRequest: {
             /**
-             * @description For hmac: how the signature is written. Default: hex.
+             * @description For the hmac preset, the encoding of the signature. Defaults to hex.
              * @enum {string}
              */
             encoding?: "hex" | "base64";
             /**
-             * @description For hmac: the hash function. Default: sha256.
+             * @description For the hmac preset, the hash function. Defaults to sha256.
              * @enum {string}
              */
             hash?: "sha256" | "sha1" | "sha512";
-            /** @description For hmac: the header with the signature. For token: the header with the secret itself. */
+            /** @description The name of the request header that carries the signature (hmac preset) or the secret itself (token preset). */
             header?: string;
-            /** @description Where the event id is: header:{name} or body:{JSON pointer}. With each:{JSON pointer}, a body that is an array becomes a record for each element. Default: that of the preset; hmac and token have none. */
+            /** @description Where to find the event ID that deduplicates webhooks: header:{name} or body:{JSON pointer}. With each:{JSON pointer}, a body that is a JSON array is split into one record per element. The default depends on the preset; the hmac and token presets have none. */
             idempotencyKeyFrom?: string;
-            /** @description More request headers to store with the record. Credentials and signatures are refused. */
+            /** @description Additional request headers to store with the record. Headers that carry credentials or signatures are not allowed. */
             keepHeaders?: string[];
-            /** @description Where the record key is, in the same notation. With each:, it is found in each event, and each event goes to the partition of its key. An event that lacks the place has its event id as its record key, which is also the default. */
+            /** @description Where to find the record key, in the notation of idempotencyKeyFrom. With each:{JSON pointer}, the key is taken from each event, and each event goes to the partition for its key. If this setting is omitted or an event has no such value, the event ID is the record key. */
             keyFrom?: string;
             /**
-             * @description What becomes of an event without a usable id: refuse refuses its whole request, and store stores the event under an id made of the request's digest and the event's position. Default: refuse.
+             * @description How to handle an event without a usable ID. `refuse`, the default, rejects the whole request. `store` stores the event under an ID derived from a hash of the request and the event's index in it.
              * @enum {string}
              */
             missingKey?: "refuse" | "store";
-            /** @description For hmac: the text before the signature, such as sha256=. */
+            /** @description For the hmac preset, the string that precedes the signature in the header, such as sha256=. */
             prefix?: string;
             /**
-             * @description The sender, which decides how the signature and the event id are found.
+             * @description The webhook provider or signature scheme. It determines how the signature is verified and where the event ID is found.
              * @example stripe
              * @enum {string}
              */
             preset: "standard" | "stripe" | "github" | "shopify" | "slack" | "twilio" | "hmac" | "token";
-            /** @description For twilio: the URL that Twilio calls, without a query. */
+            /** @description For the twilio preset, the URL that Twilio calls, without a query string. */
             publicUrl?: string;
             /**
-             * @description The secret that the sender signs with, or two while you change it. They are never shown again.
+             * @description The secret that the sender signs webhooks with, or two secrets during a rotation. The API never returns them.
              * @example [
              *       "whsec_c2VjcmV0IG9mIGFuIGV4YW1wbGU="
              *     ]
              */
             secrets: string[];
-            /** @description For hmac: the text that is signed, with {body} once and {timestamp} at most once. Default: the body alone. */
+            /** @description For the hmac preset, a template of the string that the sender signs. It must contain {body} once, and may contain {timestamp} once. By default, only the body is signed. */
             signed?: string;
-            /** @description For hmac, if signed has {timestamp}: where the time is. header:{name}, or part:{name} for name=… in the header with the signature. It is in seconds, in milliseconds or as in RFC 3339, and may be five minutes off. */
+            /** @description For the hmac preset, where to find the value for {timestamp} in the `signed` template: header:{name}, or part:{name} for a name=value pair in the signature header. The timestamp may be in Unix seconds, Unix milliseconds or RFC 3339, and must be within five minutes of the server's clock. */
             timestampFrom?: string;
-            /** @description For hmac: the hub.verify_token with which the sender tests the URL, as Meta does. */
+            /** @description For the hmac preset, the hub.verify_token value that senders such as Meta use to verify the webhook URL. */
             verifyToken?: string;
         };
-        /** @description StoredRecord is one record. Its key and value are returned in the form in which they were stored; ?values=base64 forces valueBase64, and ?values=both adds it. */
+        /** @description StoredRecord is a record returned by a read. Its key and value have the representation in which they were appended: JSON, text or base64. With ?values=base64 the value is always returned as valueBase64, and with ?values=both valueBase64 is returned in addition. */
         StoredRecord: {
             /**
              * @description The media type, if the record was appended as a raw body.
@@ -3743,18 +3744,18 @@ export interface components {
             /** @description The value, if it was stored as text. */
             valueText?: string;
         };
-        /** @description Story says what has become of a record. */
+        /** @description Story is the delivery trace of a record: whether it is still stored, and what each consumer has done with it. */
         Story: {
             /**
              * Format: date-time
-             * @description When it was stored; null if that is no longer known.
+             * @description When the record was stored; null if that is no longer known.
              * @example 2026-01-02T03:04:05.678Z
              */
             appendedAt: string | null;
-            /** @description All pushes, and the other consumers that you may see, sorted by name. */
+            /** @description The record's delivery state for every push of the topic, and for the other consumers that you have permission to see, sorted by name. */
             consumers: components["schemas"]["StoryConsumer"][];
             /**
-             * @description true: it has been erased. The member is absent otherwise, and also once the offset has been trimmed.
+             * @description True if the record was erased. Absent otherwise, and also once the partition has been trimmed past this offset.
              * @example false
              */
             erased?: boolean;
@@ -3771,49 +3772,49 @@ export interface components {
              */
             partition: number;
             /**
-             * @description false: it has been trimmed or erased.
+             * @description Whether the record is still stored. False if it was trimmed or erased.
              * @example true
              */
             stored: boolean;
             /**
-             * @description The topic.
+             * @description The record's topic.
              * @example payments
              */
             topic: string;
         };
-        /** @description StoryConsumer says what one consumer has done with a record. */
+        /** @description StoryConsumer is one consumer's entry in a record's delivery trace. */
         StoryConsumer: {
-            /** @description The record's latest attempt among this server's last 200 of the push, or null. Its answer needs the right admin. */
+            /** @description The latest attempt to deliver the record; null if there is none among this server's last 200 attempts for the push. The target's response body (the answer field) is shown only to callers with the admin scope. */
             attempt: {
                 /**
-                 * @description The first 200 bytes of the answer to a failed attempt, without the push's secrets; null if there is none.
+                 * @description For a failed attempt, the first 200 bytes of the response body, with the push's secrets redacted; null if there is no such body.
                  * @example no such customer
                  */
                 answer: string | null;
                 /**
                  * Format: date-time
-                 * @description When it began.
+                 * @description When the delivery attempt started.
                  * @example 2026-01-02T03:04:05.678Z
                  */
                 at: string;
                 /**
                  * Format: int64
-                 * @description How long it took, in milliseconds.
+                 * @description How long the delivery attempt took, in milliseconds.
                  * @example 12
                  */
                 durationMs: number;
                 /**
-                 * @description Why there was no answer, or why the record could not be stored as a dead letter; otherwise null.
+                 * @description Why there was no response, or why the record could not be stored as a dead letter; otherwise null.
                  * @example connection refused
                  */
                 error: string | null;
                 /**
-                 * @description The record's id, which was sent as webhook-id and as Idempotency-key.
+                 * @description The record's unique identifier, which was sent in the webhook-id and idempotency-key headers.
                  * @example msg_5d41402abc4b2a76b9719d911017c592
                  */
                 id: string;
                 /**
-                 * @description The record key as text, cut off after 200 bytes. Only a lastFailure has it, and only while the record is stored.
+                 * @description The record key as a string, truncated to 200 bytes. Present only in a partition's lastFailure, and only while the record is still stored.
                  * @example cus_7
                  */
                 key?: string;
@@ -3831,47 +3832,47 @@ export interface components {
                 partition: number;
                 /**
                  * Format: int64
-                 * @description The status of the target's answer; null if there was none.
+                 * @description The HTTP status of the target's response; null if there was no response.
                  * @example 503
                  */
                 status: number | null;
             } | null;
             /**
              * Format: int64
-             * @description For a waiting record: the offset of the first record of its key that the consumer has not finished. Absent if that is this record, or if the server has not found one among the consumer's next 32,000 records or 16 MiB.
+             * @description If state is `waiting`, the offset of the earliest unfinished record with the same key, which this record is queued behind. Absent if this record is the earliest, or if the server found none within the consumer's next 32,000 records or 16 MiB.
              * @example 17
              */
             behind?: number;
             /**
-             * @description Whether the push's present filter excludes the record.
+             * @description Whether the push's current filter excludes the record.
              * @example false
              */
             filtered: boolean;
-            /** @description The record's newest dead letter, open or closed; null if it has none. Its answer needs the right admin. */
+            /** @description The record's newest dead letter, open or closed; null if it has none. The target's response body (the answer field) is shown only to callers with the admin scope. */
             letter: {
                 /**
-                 * @description The first 200 bytes of the target's last answer; null if there was none, or if the original record has been erased or differs.
+                 * @description The first 200 bytes of the target's last response body; null if there was none, or if the original record was erased or no longer matches the dead letter.
                  * @example no such customer
                  */
                 answer: string | null;
                 /**
                  * Format: date-time
-                 * @description When it was given up.
+                 * @description When the consumer gave up on the record.
                  * @example 2026-01-02T03:04:05.678Z
                  */
                 at: string;
                 /**
-                 * @description true: the letter's record is not at this partition and offset, as after a copy from another server. Another record is there, or the partition is shorter, or the letter is a copy and no record is left to compare it with. Absent otherwise.
+                 * @description True if the dead letter does not match the record at this partition and offset, for example after topics were copied from another server; otherwise absent. Either a different record is stored there, or the partition ends before the offset, or the dead letter is a copy and no record is left to compare it with.
                  * @example false
                  */
                 differs?: boolean;
                 /**
-                 * @description Why. From a push: the status of the last answer, timeout or closed. From a worker: its error, unless the original record has been erased or differs.
+                 * @description Why the record failed. For a push (webhook delivery), this is the HTTP status of the last response, `timeout` or `closed`. For a worker, it is the worker's error message, which is withheld if the original record was erased or no longer matches the dead letter.
                  * @example 500
                  */
                 error: string;
                 /**
-                 * @description The id that the push has sent as webhook-id; null if the letter does not have it.
+                 * @description The value of the webhook-id header with which the record was sent; null if the dead letter does not contain it.
                  * @example msg_5d41402abc4b2a76b9719d911017c592
                  */
                 id: string | null;
@@ -3889,49 +3890,49 @@ export interface components {
                 partition: number;
                 /**
                  * Format: int64
-                 * @description To resend many letters, send those of one queue one after the other, and several queues at once. Finish a page before you begin the next, whose numbers mean other queues. That keeps each record key's order. Absent without a push.
+                 * @description A queue number for resending dead letters in parallel while keeping the order per record key. Resend dead letters with the same number sequentially, and those with different numbers concurrently. The numbers apply only within one page, so finish a page before you start the next. Absent if the consumer is not a push.
                  * @example 1
                  */
                 resendQueue?: number;
             } | null;
             /**
-             * @description The consumer.
+             * @description The name of the consumer.
              * @example shop
              */
             name: string;
             /**
-             * @description What the states passed and resent mean; absent for the others. delivered: the push's target has accepted the record. handled: a worker has committed it. skipped: a seek passed it, the consumer began after it, or it was trimmed first. filtered: the push's filter excluded it. unknown: the server cannot tell, as for records passed before release 0.8.
+             * @description How the consumer finished with the record. Present only if state is `passed` or `resent`. `delivered`: the push's target accepted the record. `handled`: a worker committed it. `skipped`: a seek moved past it, the consumer started after it, or it was trimmed first. `filtered`: the push's filter excluded it. `unknown`: the server cannot tell, for example for records consumed before release 0.8.
              * @example delivered
              * @enum {string}
              */
             outcome?: "delivered" | "handled" | "skipped" | "filtered" | "unknown";
             /**
-             * @description Whether it has a push.
+             * @description Whether the consumer is a push, whose records the server delivers to a URL.
              * @example true
              */
             push: boolean;
             /**
-             * @description The first of these that fits. failing: this server's push is retrying the record. dead-letter: its dead letter is open. waiting: the consumer has yet to pass it. unknown: the server has not read all dead letters, or the record was erased and the server knows of no delivery. resent, dismissed: its dead letter was closed that way. passed: the consumer is beyond it, and outcome says how.
+             * @description The record's delivery state, which is the first of these values that applies. `failing`: this server is retrying the delivery. `dead-letter`: the record has an open dead letter. `waiting`: the consumer has not finished the record yet. `unknown`: the server has not read all dead letters, or the record was erased and no delivery is known. `resent` or `dismissed`: the record's dead letter was resolved in that way. `passed`: the consumer has moved past the record, and the outcome field says how.
              * @example dead-letter
              * @enum {string}
              */
             state: "failing" | "dead-letter" | "waiting" | "unknown" | "resent" | "dismissed" | "passed";
         };
-        /** @description StreamPrefix is the beginning of the names of short-lived topics. Their first append creates them, and the scope produce may create, close and delete them. */
+        /** @description StreamPrefix is a name prefix for short-lived topics. Such a topic is created by its first append, and tokens with the produce scope may create, close and delete it. */
         StreamPrefix: {
             /**
              * Format: int64
-             * @description The default of their expireAfterMs, and the longest that the scope produce may set; 0: never.
+             * @description The default expireAfterMs for topics with this prefix, which is also the maximum that a token with the produce scope may set. 0 means that the topics never expire.
              * @example 86400000
              */
             expireAfterMs: number;
             /**
-             * @description The beginning of the names. The longest prefix that matches counts.
+             * @description The topic name prefix. If several prefixes match a topic, the longest one applies.
              * @example chat.
              */
             prefix: string;
         };
-        /** @description Ticket allows GET requests to one path. */
+        /** @description Ticket is an expiring credential that authorises GET requests to one path. */
         Ticket: {
             /**
              * Format: date-time
@@ -3940,15 +3941,15 @@ export interface components {
              */
             expiresAt: string;
             /**
-             * @description The value of the query parameter ticket.
+             * @description The credential to send in the `ticket` query parameter.
              * @example AAAAAAAAAAIAAAGbSHOmQOZ3-AoqFKPM5VpyYdZ0qIsmhChgUFNYzSX1qHbM8v5Y
              */
             ticket: string;
         };
-        /** @description TicketRequest asks for a ticket. */
+        /** @description TicketRequest asks for a ticket, an expiring credential for one path that is passed in the URL. */
         TicketRequest: {
             /**
-             * @description The path of an event stream, escaped as in a URL and without a query.
+             * @description The path of the event stream, export or Durable Stream that the ticket gives access to, URL-escaped and without a query string.
              * @example /events
              */
             path: string;
@@ -3963,28 +3964,28 @@ export interface components {
         Topic: {
             /**
              * Format: date-time
-             * @description When the topic was closed; absent while it is open.
+             * @description When the topic was closed to appends; absent while it is open.
              */
             closedAt?: string;
             /**
              * Format: date-time
-             * @description When the topic was created. A Kafka cluster does not tell.
+             * @description When the topic was created. Absent for topics stored in Kafka, which does not report it.
              * @example 2026-01-02T03:04:05.678Z
              */
             createdAt?: string;
             /**
              * Format: int64
-             * @description The time after its last append or change at which the topic is deleted, in milliseconds; 0: never.
+             * @description How long after its last append or update the topic is deleted, in milliseconds; 0 means never.
              * @example 0
              */
             expireAfterMs: number;
             /**
              * Format: date-time
-             * @description When the topic is deleted unless it is used again; absent if it does not expire. The ETag does not cover it.
+             * @description When the topic will be deleted unless it is used again; absent if it does not expire. Changes to this field do not change the ETag.
              */
             expiresAt?: string;
             /**
-             * @description The id of the topic. A new topic with the same name gets another one.
+             * @description The unique identifier of the topic. It changes if the topic is deleted and recreated with the same name.
              * @example 6f1d0b2a9c3e4d58
              */
             id: string;
@@ -3994,11 +3995,11 @@ export interface components {
              * @example 604800000
              */
             idempotencyMs: number;
-            /** @description Text for your own use; absent if it is empty. */
+            /** @description A free-form label for your own use; absent if it is empty. */
             label?: string;
             /**
              * Format: int64
-             * @description The maximum size of the keys, values and headers of a batch together, in bytes.
+             * @description The maximum total size of the keys, values and headers in one batch, in bytes.
              * @example 1048576
              */
             maxBatchBytes: number;
@@ -4009,7 +4010,7 @@ export interface components {
              */
             maxProducers: number;
             /**
-             * @description The name.
+             * @description The name of the topic.
              * @example orders
              */
             name: string;
@@ -4026,24 +4027,24 @@ export interface components {
              */
             producerExpiryMs: number;
             /**
-             * @description Refuse appends without pid, epoch and baseSeq, or an Idempotency-Key.
+             * @description If true, the topic rejects appends that have neither pid, epoch and baseSeq nor an Idempotency-Key header.
              * @example false
              */
             requireIdempotence: boolean;
             /**
              * Format: date-time
-             * @description When the topic was last restored from a backup, if ever. Offsets from before may mean other records now.
+             * @description When the topic was last restored from a backup, if ever. Offsets obtained before that time may now refer to different records.
              */
             restoredAt?: string;
             /**
              * Format: int64
-             * @description The maximum size of a partition, in bytes; older records are deleted. −1: no limit.
+             * @description The size in bytes above which a partition's oldest segments are deleted, or -1 for no limit.
              * @example -1
              */
             retentionBytes: number;
             /**
              * Format: int64
-             * @description The time for which records are kept, in milliseconds; −1: for ever. Only whole segments are deleted.
+             * @description How long records are retained, in milliseconds, or -1 to keep them forever. Only whole segments are deleted.
              * @example -1
              */
             retentionMs: number;
@@ -4059,23 +4060,23 @@ export interface components {
              * @example 604800000
              */
             segmentMs: number;
-            /** @description The totals of all partitions; only in a list with totals=true. */
+            /** @description Statistics summed over all partitions. Present only when listing topics with totals=true. */
             totals?: components["schemas"]["TopicTotals"];
             /**
              * Format: int64
-             * @description The version of the settings. It grows with each change and with the closing, and is a part of the ETag.
+             * @description The version of the topic's settings, which is part of the ETag. It increases with each update, and when the topic is closed.
              * @example 1
              */
             version: number;
         };
         /** @description TopicList is a page of topics, sorted by name. */
         TopicList: {
-            /** @description The topics. */
+            /** @description The topics on this page. */
             items: components["schemas"]["Topic"][];
             /** @description The pageToken of the next page; null on the last page. */
             nextPageToken: string | null;
         };
-        /** @description TopicRecord is one record of a topic. */
+        /** @description TopicRecord is a record together with its partition, as returned when reading a whole topic. */
         TopicRecord: {
             /**
              * @description The media type, if the record was appended as a raw body.
@@ -4102,7 +4103,7 @@ export interface components {
             offset: number;
             /**
              * Format: int32
-             * @description The partition.
+             * @description The partition that contains the record.
              * @example 0
              */
             partition: number;
@@ -4130,22 +4131,22 @@ export interface components {
         };
         /** @description TopicRecordList is a list of records of a topic. The records of each partition are in order. */
         TopicRecordList: {
-            /** @description True if the topic is closed and this is its end; otherwise absent. */
+            /** @description True if the topic is closed to appends and the read reached its end; otherwise absent. */
             closed?: boolean;
             /**
-             * @description The cursor of the next request.
+             * @description The cursor to send with the next request to continue reading.
              * @example AXBu0yEvvnpWAAAAAAADw8jRKg
              */
             cursor: string;
             /**
-             * @description Whether there were no more records.
+             * @description Whether the read reached the current end of the topic.
              * @example true
              */
             endOfTopic: boolean;
-            /** @description The records. */
+            /** @description The records that were read. */
             records: components["schemas"]["TopicRecord"][];
         };
-        /** @description TopicTotals sums up the partitions of a topic. */
+        /** @description TopicTotals holds statistics summed over all partitions of a topic. */
         TopicTotals: {
             /**
              * Format: int64
@@ -4161,13 +4162,13 @@ export interface components {
             bytes: number;
             /**
              * Format: int64
-             * @description How many consumers it has.
+             * @description The number of consumers of the topic.
              * @example 0
              */
             consumers: number;
             /**
              * Format: int64
-             * @description The number of batches that are waiting for their predecessors.
+             * @description The number of batches that arrived out of order, and are waiting for batches with earlier sequence numbers.
              * @example 0
              */
             parked: number;
@@ -4178,53 +4179,53 @@ export interface components {
              */
             records: number;
         };
-        /** @description TransactionAppend is a batch for one partition. */
+        /** @description TransactionAppend is a batch that a transaction appends to one partition. */
         TransactionAppend: {
             /**
              * Format: int64
-             * @description The sequence of the first record.
+             * @description The producer's sequence number for the first record of the batch.
              * @example 0
              */
             baseSeq?: number;
             /**
              * Format: int64
-             * @description Commit only if this is the partition's next offset.
+             * @description If set, the transaction is committed only if the partition's next offset equals this value.
              */
             expectedOffset?: number;
             /**
              * Format: int64
-             * @description The partition.
+             * @description The partition to append to.
              * @example 0
              */
             partition: number;
-            /** @description The records. */
+            /** @description The records to append. */
             records: components["schemas"]["AppendRecord"][];
             /**
-             * @description The topic, which must exist.
+             * @description The topic to append to, which must exist.
              * @example orders
              */
             topic: string;
         };
-        /** @description TransactionCommit says that a consumer has processed all records before an offset. */
+        /** @description TransactionCommit is a consumer offset commit within a transaction. It states that the consumer has processed all records before an offset. */
         TransactionCommit: {
             /**
              * Format: int64
-             * @description An offset that your last confirmed transaction with appends finished under this lease: its nextOffset - 1, or an offset in its done. Unless that offset is before the stored position or done, the store has lost the transaction, and the commit fails with consumer-fenced. Needs the capability positions.
+             * @description Detects that the server has lost your previous transaction, for example in a disk rollback. Set it to an offset that your last acknowledged transaction with appends marked as processed under this lease: its nextOffset - 1, or an offset in its done field. If the server does not consider that offset processed, the commit fails with consumer-fenced. Requires the `positions` capability.
              */
             after?: number;
             /**
-             * @description The consumer.
+             * @description The name of the consumer.
              * @example billing
              */
             consumer: string;
             /**
-             * @description Later offsets that are processed too, as ascending, inclusive ranges. With them, a transaction that appends need not move the position, but none of them may be done or passed yet.
+             * @description Later offsets that were processed out of order, as ascending, inclusive ranges. A transaction that appends may add such offsets instead of advancing nextOffset, but none of them may already be marked as processed or be below the committed offset.
              * @example 5-7,9
              */
             done?: string;
             /**
              * Format: int64
-             * @description The generation of the claim that returned the records.
+             * @description The lease generation from the claim that returned the records. The server uses it to fence workers that have lost the partition.
              * @example 1
              */
             generation: number;
@@ -4236,23 +4237,23 @@ export interface components {
             nextOffset: number;
             /**
              * Format: int64
-             * @description The partition.
+             * @description The partition whose offset is committed.
              * @example 0
              */
             partition: number;
             /**
-             * @description The topic.
+             * @description The name of the topic.
              * @example orders
              */
             topic: string;
-            /** @description The cursor of your furthest read in the partition, or else that of the claim. The commit fails with consumer-fenced if the store has lost the records before it. Needs the capability commit-within. */
+            /** @description The cursor from your furthest read in the partition or, if you have not read further, from the claim. The commit fails with consumer-fenced if the server has since lost records before the cursor, for example in a disk rollback. Requires the `commit-within` capability. */
             within?: string;
         };
-        /** @description TransactionRequest is a set of appends and commits that are applied atomically. */
+        /** @description TransactionRequest is a set of appends and consumer offset commits that are applied atomically. */
         TransactionRequest: {
-            /** @description The batches. Each must be for a different partition. */
+            /** @description The batches to append. Each must go to a different partition. */
             appends?: components["schemas"]["TransactionAppend"][];
-            /** @description The positions that consumers commit. */
+            /** @description The consumer offsets to commit atomically with the appends. */
             commits?: components["schemas"]["TransactionCommit"][];
             /**
              * Format: int64
@@ -4262,22 +4263,22 @@ export interface components {
             epoch?: number;
             /**
              * Format: int64
-             * @description The producer id of all appends. With it, send epoch and a baseSeq in each append; without it, the request needs an Idempotency-Key.
+             * @description The producer ID for all appends. If you set it, also send epoch, and a baseSeq in each append. Otherwise the request needs an Idempotency-Key header.
              * @example 0
              */
             pid?: number;
         };
-        /** @description TransactionResponse is the answer to a transaction. */
+        /** @description TransactionResponse is the result of a committed transaction. */
         TransactionResponse: {
             /** @description Where the batches are stored, in the order of the request. */
             appends: components["schemas"]["AppendResponse"][];
             /**
-             * @description Whether the transaction was already committed. It was not applied again.
+             * @description Whether the transaction had already been committed by an earlier request, and so was not applied again.
              * @example false
              */
             duplicate: boolean;
         };
-        /** @description TrimResponse is the answer to a trim. */
+        /** @description TrimResponse is the result of trimming a partition, which deletes its oldest records. */
         TrimResponse: {
             /**
              * Format: int64
@@ -4286,120 +4287,120 @@ export interface components {
              */
             earliestOffset: number;
         };
-        /** @description UpdateConsumerRequest changes a consumer. */
+        /** @description UpdateConsumerRequest changes a consumer's settings. */
         UpdateConsumerRequest: {
             /**
-             * @description Whether its workers or its push run only now and then, so that records may wait for them without a finding.
+             * @description Set to true if the consumer runs only periodically, such as a nightly job. Records may then wait for it without raising a status-page alert.
              * @example true
              */
             scheduled: boolean;
         };
-        /** @description UpdatePushRequest changes some settings of a push. An absent member keeps its setting. null clears it, unless the body has the member clear. */
+        /** @description UpdatePushRequest partially updates a push (webhook delivery). Omitted fields keep their values. A null field clears its setting, unless the body has a `clear` field, in which case nulls are ignored. */
         UpdatePushRequest: {
-            /** @description The names of the settings to remove, or to reset to their defaults. If this member is present, even as null, a setting that is null counts as absent. */
+            /** @description The names of the settings to remove, or to reset to their defaults. If this field is present, even as null, settings that are null are ignored instead of cleared. */
             clear?: string[] | null;
             /**
              * Format: int32
-             * @description How many requests may be under way at once; 1 means one after the other in each partition.
+             * @description The maximum number of requests in flight. 1 means one request at a time in each partition.
              * @example 16
              */
             concurrency?: number | null;
-            /** @description Another topic, for records that the target keeps refusing. */
+            /** @description A different topic that receives the records that the target keeps rejecting. */
             deadLetterTopic?: string | null;
-            /** @description The places of the filter to set, and with null those to remove. Other places stay. Header names match in any letter case. */
+            /** @description Changes to the record filter, by selector (key, header:{name} or body:{JSON pointer}). A list sets a selector's allowed values, and null removes the selector. Other selectors are kept. Header names are case-insensitive. */
             filter?: {
                 [key: string]: string[] | null;
             } | null;
-            /** @description The headers of the record to send along. The list replaces the stored one. */
+            /** @description The names of the record headers that are forwarded as HTTP headers. The list replaces the stored one. */
             forwardHeaders?: string[] | null;
-            /** @description The headers to set, and with null those to remove. Other headers stay. */
+            /** @description Changes to the HTTP headers that are added to each request. A string sets a header, and null removes it. Any header that is not listed is kept. */
             headers?: {
                 [key: string]: string | null;
             } | null;
             /**
              * Format: int32
-             * @description After how many failures that may be its fault a record goes to deadLetterTopic.
+             * @description The number of failed attempts after which a record goes to deadLetterTopic. Only failures that the record itself may have caused are counted.
              */
             maxAttempts?: number | null;
             /**
              * Format: int32
-             * @description The longest wait before a retry, in milliseconds.
+             * @description The maximum backoff between retries, in milliseconds.
              */
             maxDelayMs?: number | null;
-            /** @description true: start no more requests. false: go on at once, even where a retry is waiting. It cannot be cleared. */
+            /** @description True pauses delivery, so that no new requests start. False resumes it immediately, skipping any pending retry backoff. This setting cannot be cleared. */
             paused?: boolean | null;
             /**
-             * @description Whose way of signing to use.
+             * @description The signature scheme for outgoing requests.
              * @enum {string|null}
              */
             preset?: "standard" | "stripe" | "github" | "shopify" | "slack" | null;
-            /** @description The most requests that start in a second, from 0.001 to 10,000; 0 for no limit. */
+            /** @description The maximum number of requests per second, from 0.001 to 10,000, or 0 for no limit. */
             rate?: number | null;
-            /** @description The secret to sign with, or two while you change it. */
+            /** @description The secret with which requests are signed, or two secrets during a rotation. */
             secrets?: string[] | null;
             /**
              * Format: int32
-             * @description How long to wait for an answer, in milliseconds.
+             * @description How long the server waits for the target's response, in milliseconds.
              */
             timeoutMs?: number | null;
-            /** @description Where to post each record. With another scheme, host or port, each stored header must be given again or cleared. A token with topic prefixes must then also give or clear the secrets. */
+            /** @description The address to which each record is sent with POST. If the scheme, host or port changes, you must supply again or clear each stored header. A token that is limited to topic prefixes must then also supply or clear the secrets. */
             url?: string;
         };
-        /** @description UpdateSourceRequest changes some settings of a source. An absent member keeps its setting. null clears it, unless the body has the member clear. */
+        /** @description UpdateSourceRequest partially updates a source (an inbound webhook endpoint). Omitted fields keep their values. A null field clears its setting, unless the body has a `clear` field, in which case nulls are ignored. */
         UpdateSourceRequest: {
-            /** @description The names of the settings to remove, or to reset to their defaults. If this member is present, even as null, a setting that is null counts as absent. */
+            /** @description The names of the settings to remove, or to reset to their defaults. If this field is present, even as null, settings that are null are ignored instead of cleared. */
             clear?: string[] | null;
             /**
-             * @description For hmac: how the signature is written.
+             * @description For the hmac preset, the encoding of the signature.
              * @enum {string|null}
              */
             encoding?: "hex" | "base64" | null;
             /**
-             * @description For hmac: the hash function.
+             * @description For the hmac preset, the hash function.
              * @enum {string|null}
              */
             hash?: "sha256" | "sha1" | "sha512" | null;
-            /** @description For hmac: the header with the signature. For token: the header with the secret itself. */
+            /** @description The name of the request header that carries the signature (hmac preset) or the secret itself (token preset). */
             header?: string | null;
-            /** @description Where the event id is. */
+            /** @description Where to find the event ID that deduplicates webhooks, such as header:{name} or body:{JSON pointer}. */
             idempotencyKeyFrom?: string | null;
-            /** @description More request headers to store with the record. The list replaces the stored one. */
+            /** @description Additional request headers to store with the record. The list replaces the stored one. */
             keepHeaders?: string[] | null;
             /**
-             * @description Where the record key is.
+             * @description Where to find the record key in a webhook, such as header:{name} or body:{JSON pointer}.
              * @example body:/customer
              */
             keyFrom?: string | null;
             /**
-             * @description What becomes of an event without a usable id.
+             * @description How to handle an event without a usable ID. `refuse` rejects the whole request, and `store` stores the event under a derived ID.
              * @enum {string|null}
              */
             missingKey?: "refuse" | "store" | null;
-            /** @description For hmac: the text before the signature. */
+            /** @description For the hmac preset, the string that precedes the signature in the header, such as sha256=. */
             prefix?: string | null;
             /**
-             * @description The sender, which decides how the signature and the event id are found.
+             * @description The webhook provider or signature scheme. It determines how the signature is verified and where the event ID is found.
              * @enum {string}
              */
             preset?: "standard" | "stripe" | "github" | "shopify" | "slack" | "twilio" | "hmac" | "token";
-            /** @description For twilio: the URL that Twilio calls, without a query. */
+            /** @description For the twilio preset, the URL that Twilio calls, without a query string. */
             publicUrl?: string | null;
-            /** @description The secret that the sender signs with, or two while you change it. It cannot be cleared. */
+            /** @description The secret that the sender signs webhooks with, or two secrets during a rotation. This setting cannot be cleared. */
             secrets?: string[] | null;
-            /** @description For hmac: the text that is signed. */
+            /** @description For the hmac preset, a template of the string that the sender signs, with the placeholders {body} and optionally {timestamp}. */
             signed?: string | null;
-            /** @description For hmac, if signed has {timestamp}: where the time is. */
+            /** @description For the hmac preset, where to find the value for {timestamp} in the `signed` template: header:{name}, or part:{name} for a name=value pair in the signature header. */
             timestampFrom?: string | null;
-            /** @description For hmac: the hub.verify_token with which the sender tests the URL. */
+            /** @description For the hmac preset, the hub.verify_token value that the sender uses to verify the webhook URL. */
             verifyToken?: string | null;
         };
-        /** @description UpdateTopicRequest is a merge patch (RFC 7396): absent members stay as they are, and null resets a member to its default, unless the body has the member clear. The number of partitions can only grow. */
+        /** @description UpdateTopicRequest is a JSON merge patch (RFC 7396) for a topic. Omitted fields keep their values. A null field is reset to its default, unless the body has a `clear` field, in which case nulls are ignored. The number of partitions can only grow. */
         UpdateTopicRequest: {
-            /** @description The names of the settings to remove, or to reset to their defaults. If this member is present, even as null, a setting that is null counts as absent. */
+            /** @description The names of the settings to remove, or to reset to their defaults. If this field is present, even as null, settings that are null are ignored instead of cleared. */
             clear?: string[] | null;
             /**
              * Format: int64
-             * @description The time after its last append or change at which the topic is deleted, in milliseconds; 0: never. Under a stream prefix, the default is that of the prefix.
+             * @description How long after its last append or update the topic is deleted, in milliseconds; 0 means never. If the topic's name matches one of the server's streamPrefixes (see GET /limits), that prefix determines the default.
              * @example 0
              */
             expireAfterMs?: number | null;
@@ -4409,11 +4410,11 @@ export interface components {
              * @example 604800000
              */
             idempotencyMs?: number | null;
-            /** @description Up to 512 bytes of text for your own use. */
+            /** @description A free-form label for your own use, up to 512 bytes. */
             label?: string | null;
             /**
              * Format: int64
-             * @description The maximum size of the keys, values and headers of a batch together, in bytes.
+             * @description The maximum total size of the keys, values and headers in one batch, in bytes.
              * @example 1048576
              */
             maxBatchBytes?: number | null;
@@ -4436,19 +4437,19 @@ export interface components {
              */
             producerExpiryMs?: number | null;
             /**
-             * @description Refuse appends without pid, epoch and baseSeq, or an Idempotency-Key.
+             * @description If true, the topic rejects appends that have neither pid, epoch and baseSeq nor an Idempotency-Key header.
              * @example false
              */
             requireIdempotence?: boolean | null;
             /**
              * Format: int64
-             * @description The maximum size of a partition, in bytes; older records are deleted. −1: no limit.
+             * @description The size in bytes above which a partition's oldest segments are deleted, or -1 for no limit.
              * @example -1
              */
             retentionBytes?: number | null;
             /**
              * Format: int64
-             * @description The time for which records are kept, in milliseconds; −1: for ever. Only whole segments are deleted.
+             * @description How long records are retained, in milliseconds, or -1 to keep them forever. Only whole segments are deleted.
              * @example -1
              */
             retentionMs?: number | null;
@@ -4465,15 +4466,15 @@ export interface components {
              */
             segmentMs?: number | null;
         };
-        /** @description Version describes the running program. */
+        /** @description Version describes the build of the running server. */
         Version: {
             /**
-             * @description The version of this api.
+             * @description The version of the server's HTTP interface.
              * @example 1
              */
             api: string;
             /**
-             * @description The id of the Kafka cluster that has the records.
+             * @description The ID of the Kafka cluster that stores the records.
              * @example b25jZWxvZy1vbmNlbG9nLQ
              */
             cluster?: string;
@@ -4483,17 +4484,17 @@ export interface components {
              */
             gateway?: string;
             /**
-             * @description The version of go that built it.
+             * @description The version of the `go` toolchain with which the server was built.
              * @example go1.27.3
              */
             go: string;
             /**
-             * @description The revision of its source.
+             * @description The source code revision from which the server was built.
              * @example 3f2c1a0
              */
             revision: string;
             /**
-             * @description The version of the program.
+             * @description The release version of the server.
              * @example 0.1.0
              */
             version: string;
@@ -4801,7 +4802,7 @@ export interface components {
     headers: {
         /** @description How to authenticate (RFC 9110 section 11.6.1). */
         Challenge: string;
-        /** @description The id of the request in the log and in problems. If the request had a valid one, it is the same. */
+        /** @description The ID of the request in the server's log and in error responses. A valid X-Request-Id in the request is echoed. */
         RequestId: string;
         /** @description Seconds to wait before you send the same request again. */
         RetryAfter: number;
@@ -4819,7 +4820,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description The copy, one file */
+            /** @description The backup, as a single file */
             200: {
                 headers: {
                     /** @description Suggested file name */
@@ -4860,11 +4861,11 @@ export interface operations {
     events: {
         parameters: {
             query?: {
-                /** @description The number of past seconds to start with */
+                /** @description How many seconds of history to send first */
                 history?: number;
             };
             header?: {
-                /** @description The id of the last event that you received */
+                /** @description The ID of the last event that you received */
                 "Last-Event-ID"?: string;
             };
             path?: never;
@@ -4898,7 +4899,7 @@ export interface operations {
     listFindings: {
         parameters: {
             query?: {
-                /** @description Answer 503 not-ready while a finding needs attention, or the server could not look at everything */
+                /** @description If true, respond with 503 `not-ready` while a finding needs attention, or if the server could not complete its checks */
                 check?: boolean;
             };
             header?: never;
@@ -4984,7 +4985,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description The answer to a webhook-challenge */
+            /** @description The response to a `webhook-challenge` handshake */
             204: {
                 headers: {
                     "X-Request-Id": components["headers"]["RequestId"];
@@ -5039,10 +5040,10 @@ export interface operations {
             };
         };
         responses: {
-            /** @description The event is stored, now or before */
+            /** @description The event is stored, by this request or by an earlier attempt */
             200: {
                 headers: {
-                    /** @description true for a repeat */
+                    /** @description true if the event was already stored */
                     "Idempotent-Replayed"?: string;
                     "X-Request-Id": components["headers"]["RequestId"];
                     [name: string]: unknown;
@@ -5063,7 +5064,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppendRecordResponse"];
                 };
             };
-            /** @description The answer to a webhook-challenge */
+            /** @description The response to a `webhook-challenge` handshake */
             204: {
                 headers: {
                     "X-Request-Id": components["headers"]["RequestId"];
@@ -5230,7 +5231,7 @@ export interface operations {
                 limit?: number;
                 /** @description The nextPageToken of the previous page */
                 pageToken?: string;
-                /** @description Member to sort by; lastSeq and lastOffset are those of the producer's newest batch in any partition */
+                /** @description Field to sort by. `lastSeq` and `lastOffset` refer to the producer's newest batch in any partition */
                 sort?: "pid" | "epoch" | "partitions" | "lastSeq" | "lastOffset" | "lastTimestamp" | "expiresAt" | "accepted" | "duplicate" | "outOfOrder" | "fenced" | "reused" | "held";
                 /** @description asc: smallest first; desc: largest first */
                 order?: "asc" | "desc";
@@ -5238,7 +5239,7 @@ export interface operations {
                 topic?: string;
                 /** @description Only this producer */
                 pid?: number;
-                /** @description active: with a batch in the last minute; idle: without one; refused: with refused appends since the server started */
+                /** @description Only producers in this state. `active`: appended a batch in the last minute. `idle`: appended none in the last minute. `refused`: had an append rejected since the server started */
                 state?: "active" | "idle" | "refused";
             };
             header?: never;
@@ -5317,7 +5318,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description The id and its first epoch */
+            /** @description The ID and its first epoch */
             201: {
                 headers: {
                     /** @description Path of the producer */
@@ -5373,7 +5374,7 @@ export interface operations {
             header?: never;
             path: {
                 /**
-                 * @description A producer id, or the name of a named producer
+                 * @description A producer ID, or the name of a named producer
                  * @example 0
                  */
                 producer: string;
@@ -5778,7 +5779,7 @@ export interface operations {
             query?: {
                 /** @description Only snapshots of this topic */
                 topic?: string;
-                /** @description Only snapshots of this partition; needs topic */
+                /** @description Only snapshots of this partition; requires `topic` */
                 partition?: number;
                 /** @description Maximum number of items */
                 limit?: number;
@@ -5856,7 +5857,7 @@ export interface operations {
             path?: never;
             cookie?: never;
         };
-        /** @description Which partitions */
+        /** @description The partitions to take snapshots of */
         requestBody?: {
             content: {
                 /**
@@ -6273,7 +6274,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description The round has ended */
+            /** @description Tidying has finished */
             204: {
                 headers: {
                     "X-Request-Id": components["headers"]["RequestId"];
@@ -6330,9 +6331,9 @@ export interface operations {
                 limit?: number;
                 /** @description The nextPageToken of the previous page */
                 pageToken?: string;
-                /** @description Only topics whose names contain this text, in upper or lower case */
+                /** @description Only topics whose names contain this string, ignoring case */
                 search?: string;
-                /** @description true: include the totals of each topic's partitions */
+                /** @description If true, include the totals of each topic's partitions */
                 totals?: boolean;
             };
             header?: never;
@@ -6426,7 +6427,7 @@ export interface operations {
             /** @description Created */
             201: {
                 headers: {
-                    /** @description For If-Match */
+                    /** @description The topic's current version, for use in If-Match */
                     ETag?: string;
                     /** @description Path of the topic */
                     Location?: string;
@@ -6511,7 +6512,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description The ETag of your copy */
+                /** @description The ETag of your cached copy */
                 "If-None-Match"?: string;
             };
             path: {
@@ -6528,7 +6529,7 @@ export interface operations {
             /** @description The topic */
             200: {
                 headers: {
-                    /** @description For If-Match */
+                    /** @description The topic's current version, for use in If-Match */
                     ETag?: string;
                     "X-Request-Id": components["headers"]["RequestId"];
                     [name: string]: unknown;
@@ -6563,7 +6564,7 @@ export interface operations {
                     "application/json": components["schemas"]["Topic"];
                 };
             };
-            /** @description Your copy is still current */
+            /** @description Your cached copy is still current */
             304: {
                 headers: {
                     "X-Request-Id": components["headers"]["RequestId"];
@@ -6598,7 +6599,7 @@ export interface operations {
             header?: {
                 /** @description Make the change only if the topic has this ETag */
                 "If-Match"?: string;
-                /** @description *: only create the topic; fail with version-mismatch if it exists */
+                /** @description Send * to create the topic only if it does not exist. If it exists, the request fails with `version-mismatch` */
                 "If-None-Match"?: string;
             };
             path: {
@@ -6625,7 +6626,7 @@ export interface operations {
             /** @description The topic existed with these settings */
             200: {
                 headers: {
-                    /** @description For If-Match */
+                    /** @description The topic's current version, for use in If-Match */
                     ETag?: string;
                     "X-Request-Id": components["headers"]["RequestId"];
                     [name: string]: unknown;
@@ -6663,7 +6664,7 @@ export interface operations {
             /** @description Created */
             201: {
                 headers: {
-                    /** @description For If-Match */
+                    /** @description The topic's current version, for use in If-Match */
                     ETag?: string;
                     /** @description Path of the topic */
                     Location?: string;
@@ -6823,7 +6824,7 @@ export interface operations {
             };
             cookie?: never;
         };
-        /** @description The change */
+        /** @description The settings to change */
         requestBody: {
             content: {
                 /**
@@ -6844,7 +6845,7 @@ export interface operations {
             /** @description The topic after the change */
             200: {
                 headers: {
-                    /** @description For If-Match */
+                    /** @description The topic's current version, for use in If-Match */
                     ETag?: string;
                     "X-Request-Id": components["headers"]["RequestId"];
                     [name: string]: unknown;
@@ -6937,7 +6938,7 @@ export interface operations {
             /** @description The closed topic */
             200: {
                 headers: {
-                    /** @description For If-Match */
+                    /** @description The topic's current version, for use in If-Match */
                     ETag?: string;
                     "X-Request-Id": components["headers"]["RequestId"];
                     [name: string]: unknown;
@@ -7257,7 +7258,7 @@ export interface operations {
             };
             cookie?: never;
         };
-        /** @description The mark */
+        /** @description Whether the consumer is scheduled */
         requestBody: {
             content: {
                 /**
@@ -7367,7 +7368,7 @@ export interface operations {
             };
             cookie?: never;
         };
-        /** @description The member, and how much it claims */
+        /** @description The member's name, and the limits of the claim */
         requestBody: {
             content: {
                 /**
@@ -7379,7 +7380,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description The partitions, or none */
+            /** @description The leased partitions with their records; the list may be empty */
             200: {
                 headers: {
                     "X-Request-Id": components["headers"]["RequestId"];
@@ -7478,7 +7479,7 @@ export interface operations {
     listDeadLetters: {
         parameters: {
             query?: {
-                /** @description Only the letters with exactly this record key */
+                /** @description Only dead letters with exactly this record key */
                 key?: string;
                 /** @description Maximum number of items */
                 limit?: number;
@@ -7502,7 +7503,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description A page of open letters */
+            /** @description A page of open dead letters */
             200: {
                 headers: {
                     "X-Request-Id": components["headers"]["RequestId"];
@@ -7581,7 +7582,7 @@ export interface operations {
             };
             cookie?: never;
         };
-        /** @description The original record, a record key, or all */
+        /** @description What to dismiss: the original record's partition and offset, a record key, or all */
         requestBody: {
             content: {
                 /**
@@ -7594,7 +7595,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description The letters are closed */
+            /** @description The number of dead letters that were dismissed */
             200: {
                 headers: {
                     "X-Request-Id": components["headers"]["RequestId"];
@@ -7960,7 +7961,7 @@ export interface operations {
                     "application/json": components["schemas"]["Push"];
                 };
             };
-            /** @description The push is new */
+            /** @description The push was created */
             201: {
                 headers: {
                     "X-Request-Id": components["headers"]["RequestId"];
@@ -8151,7 +8152,7 @@ export interface operations {
             };
             cookie?: never;
         };
-        /** @description The change */
+        /** @description The settings to change */
         requestBody: {
             content: {
                 /**
@@ -8292,7 +8293,7 @@ export interface operations {
             };
             cookie?: never;
         };
-        /** @description The original record */
+        /** @description The partition and offset of the original record */
         requestBody: {
             content: {
                 /**
@@ -8305,7 +8306,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description What came of it */
+            /** @description The result of the attempt */
             200: {
                 headers: {
                     "X-Request-Id": components["headers"]["RequestId"];
@@ -8379,19 +8380,19 @@ export interface operations {
     exportCSV: {
         parameters: {
             query?: {
-                /** @description Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says. Default: earliest */
+                /** @description Where to start: `earliest`, `latest`, -N for N records before the end of each partition, or a time. A time selects the first record that arrived at or after it, regardless of the record's own timestamp. Default: `earliest` */
                 from?: string;
-                /** @description Instead of from: the Next-Cursor of an earlier export, or the cursor of a read of the topic */
+                /** @description Where to start, as an alternative to `from`: the Next-Cursor header of an earlier export, or the cursor from a read of the topic */
                 cursor?: string;
-                /** @description Where to end: a cursor, or a time, which means before the first record that arrived at that time or later. Like from, it goes by arrival. Default: the present end of the topic */
+                /** @description Where to end: a cursor or a time. With a time, the export stops before the first record that arrived at or after it, regardless of the record's own timestamp. Default: the current end of the topic */
                 until?: string;
                 /** @description Only records with this key */
                 key?: string;
-                /** @description PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match */
+                /** @description A filter of the form PLACE=TEXT, which selects records whose value at PLACE equals TEXT. PLACE is `key`, `header:NAME` or `body:/JSON/POINTER`. A trailing * matches any suffix. Filters on the same place are combined with OR, and filters on different places with AND */
                 where?: string[];
-                /** @description Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms */
+                /** @description Only records that contain this string in their key, their value or a header value. The search ignores case, and also finds JSON-escaped and form-encoded occurrences */
                 contains?: string;
-                /** @description By default, a text that a spreadsheet could take for a formula gets an apostrophe in front, and so does a text that begins with one. none turns that off, for databases. spreadsheet is for Excel and the like: it adds a byte order mark, puts JSON on one line with its semicolons escaped, and also guards a formula after a semicolon, a tab or a line break in a text */
+                /** @description How to guard against spreadsheet formulas. By default, an apostrophe is prepended to any string that could be read as a formula, or that already starts with an apostrophe. `none` disables this, for imports into databases. `spreadsheet` is for Excel and similar programs: it adds a byte order mark, writes JSON on one line with its semicolons escaped, and also guards against a formula that follows a semicolon, a tab or a line break within a string */
                 escape?: "none" | "spreadsheet";
             };
             header?: never;
@@ -8465,19 +8466,19 @@ export interface operations {
     exportCSVGzip: {
         parameters: {
             query?: {
-                /** @description Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says. Default: earliest */
+                /** @description Where to start: `earliest`, `latest`, -N for N records before the end of each partition, or a time. A time selects the first record that arrived at or after it, regardless of the record's own timestamp. Default: `earliest` */
                 from?: string;
-                /** @description Instead of from: the Next-Cursor of an earlier export, or the cursor of a read of the topic */
+                /** @description Where to start, as an alternative to `from`: the Next-Cursor header of an earlier export, or the cursor from a read of the topic */
                 cursor?: string;
-                /** @description Where to end: a cursor, or a time, which means before the first record that arrived at that time or later. Like from, it goes by arrival. Default: the present end of the topic */
+                /** @description Where to end: a cursor or a time. With a time, the export stops before the first record that arrived at or after it, regardless of the record's own timestamp. Default: the current end of the topic */
                 until?: string;
                 /** @description Only records with this key */
                 key?: string;
-                /** @description PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match */
+                /** @description A filter of the form PLACE=TEXT, which selects records whose value at PLACE equals TEXT. PLACE is `key`, `header:NAME` or `body:/JSON/POINTER`. A trailing * matches any suffix. Filters on the same place are combined with OR, and filters on different places with AND */
                 where?: string[];
-                /** @description Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms */
+                /** @description Only records that contain this string in their key, their value or a header value. The search ignores case, and also finds JSON-escaped and form-encoded occurrences */
                 contains?: string;
-                /** @description By default, a text that a spreadsheet could take for a formula gets an apostrophe in front, and so does a text that begins with one. none turns that off, for databases. spreadsheet is for Excel and the like: it adds a byte order mark, puts JSON on one line with its semicolons escaped, and also guards a formula after a semicolon, a tab or a line break in a text */
+                /** @description How to guard against spreadsheet formulas. By default, an apostrophe is prepended to any string that could be read as a formula, or that already starts with an apostrophe. `none` disables this, for imports into databases. `spreadsheet` is for Excel and similar programs: it adds a byte order mark, writes JSON on one line with its semicolons escaped, and also guards against a formula that follows a semicolon, a tab or a line break within a string */
                 escape?: "none" | "spreadsheet";
             };
             header?: never;
@@ -8548,17 +8549,17 @@ export interface operations {
     exportNDJSON: {
         parameters: {
             query?: {
-                /** @description Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says. Default: earliest */
+                /** @description Where to start: `earliest`, `latest`, -N for N records before the end of each partition, or a time. A time selects the first record that arrived at or after it, regardless of the record's own timestamp. Default: `earliest` */
                 from?: string;
-                /** @description Instead of from: the Next-Cursor of an earlier export, or the cursor of a read of the topic */
+                /** @description Where to start, as an alternative to `from`: the Next-Cursor header of an earlier export, or the cursor from a read of the topic */
                 cursor?: string;
-                /** @description Where to end: a cursor, or a time, which means before the first record that arrived at that time or later. Like from, it goes by arrival. Default: the present end of the topic */
+                /** @description Where to end: a cursor or a time. With a time, the export stops before the first record that arrived at or after it, regardless of the record's own timestamp. Default: the current end of the topic */
                 until?: string;
                 /** @description Only records with this key */
                 key?: string;
-                /** @description PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match */
+                /** @description A filter of the form PLACE=TEXT, which selects records whose value at PLACE equals TEXT. PLACE is `key`, `header:NAME` or `body:/JSON/POINTER`. A trailing * matches any suffix. Filters on the same place are combined with OR, and filters on different places with AND */
                 where?: string[];
-                /** @description Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms */
+                /** @description Only records that contain this string in their key, their value or a header value. The search ignores case, and also finds JSON-escaped and form-encoded occurrences */
                 contains?: string;
             };
             header?: never;
@@ -8629,17 +8630,17 @@ export interface operations {
     exportNDJSONGzip: {
         parameters: {
             query?: {
-                /** @description Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says. Default: earliest */
+                /** @description Where to start: `earliest`, `latest`, -N for N records before the end of each partition, or a time. A time selects the first record that arrived at or after it, regardless of the record's own timestamp. Default: `earliest` */
                 from?: string;
-                /** @description Instead of from: the Next-Cursor of an earlier export, or the cursor of a read of the topic */
+                /** @description Where to start, as an alternative to `from`: the Next-Cursor header of an earlier export, or the cursor from a read of the topic */
                 cursor?: string;
-                /** @description Where to end: a cursor, or a time, which means before the first record that arrived at that time or later. Like from, it goes by arrival. Default: the present end of the topic */
+                /** @description Where to end: a cursor or a time. With a time, the export stops before the first record that arrived at or after it, regardless of the record's own timestamp. Default: the current end of the topic */
                 until?: string;
                 /** @description Only records with this key */
                 key?: string;
-                /** @description PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match */
+                /** @description A filter of the form PLACE=TEXT, which selects records whose value at PLACE equals TEXT. PLACE is `key`, `header:NAME` or `body:/JSON/POINTER`. A trailing * matches any suffix. Filters on the same place are combined with OR, and filters on different places with AND */
                 where?: string[];
-                /** @description Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms */
+                /** @description Only records that contain this string in their key, their value or a header value. The search ignores case, and also finds JSON-escaped and form-encoded occurrences */
                 contains?: string;
             };
             header?: never;
@@ -8718,7 +8719,7 @@ export interface operations {
                  */
                 topic: string;
                 /**
-                 * @description The idempotency key; for several parts, their JSON array without spaces
+                 * @description The idempotency key. For a key with several parts, a JSON array of the parts without spaces
                  * @example order-17
                  */
                 key: string;
@@ -8953,7 +8954,7 @@ export interface operations {
     listBatches: {
         parameters: {
             query?: {
-                /** @description An offset; -N for N records before the end; or earliest or latest. Default: earliest */
+                /** @description Where to start: an offset, -N for N records before the end, `earliest` or `latest`. Default: `earliest` */
                 offset?: number;
                 /** @description Maximum number of items */
                 limit?: number;
@@ -9050,7 +9051,7 @@ export interface operations {
     appendBatch: {
         parameters: {
             query?: {
-                /** @description Producer id, for bodies that are not JSON */
+                /** @description Producer ID, for bodies that are not JSON */
                 pid?: number;
                 /** @description Producer epoch, for bodies that are not JSON */
                 epoch?: number;
@@ -9058,23 +9059,23 @@ export interface operations {
                 baseSeq?: number;
                 /** @description Append only if this is the partition's next offset; for bodies that are not JSON */
                 expectedOffset?: number;
-                /** @description true: also close the topic, in the same step. This needs the scope admin, except under a stream prefix */
+                /** @description If true, also close the topic, atomically with the append. Requires the `admin` scope, unless the topic's name has a stream prefix */
                 close?: boolean;
-                /** @description true: the body is a binary batch of one record that is copied from another topic. maxBatchBytes and the limit for bodies then apply to its value alone, as they do for a webhook */
+                /** @description Set to true when copying a record from another topic. The body must be a binary batch of one record. Only the record's value then counts towards `maxBatchBytes` and the body size limit, as for a webhook */
                 copied?: boolean;
             };
             header?: {
-                /** @description Like the query parameter pid */
+                /** @description Producer ID; an alternative to the query parameter `pid` */
                 "Producer-Id"?: number;
-                /** @description Like the query parameter epoch */
+                /** @description Producer epoch; an alternative to the query parameter `epoch` */
                 "Producer-Epoch"?: number;
-                /** @description Like the query parameter baseSeq */
+                /** @description Sequence number of the first record; an alternative to the query parameter `baseSeq` */
                 "Producer-Seq"?: number;
-                /** @description Key of the record, if the body is its value */
+                /** @description The record key, if the body is the value of a single record */
                 "Record-Key"?: string;
-                /** @description Makes retries safe without pid, epoch and baseSeq; with them, it is ignored */
+                /** @description Makes retries safe without `pid`, `epoch` and `baseSeq`. Ignored if those are given */
                 "Idempotency-Key"?: string;
-                /** @description wait=0: refuse a batch that arrives before its predecessors at once, instead of waiting for them */
+                /** @description With `wait=0`, an out-of-order batch is rejected immediately, instead of being held while the server waits for the preceding batches */
                 Prefer?: string;
             };
             path: {
@@ -9136,10 +9137,10 @@ export interface operations {
             };
         };
         responses: {
-            /** @description The append is stored, now or before */
+            /** @description The records are stored, by this request or by an earlier attempt */
             200: {
                 headers: {
-                    /** @description true for a duplicate */
+                    /** @description true if the request was a duplicate of an earlier one */
                     "Idempotent-Replayed"?: string;
                     "X-Request-Id": components["headers"]["RequestId"];
                     [name: string]: unknown;
@@ -9265,7 +9266,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description How many were erased */
+            /** @description The number of erased records */
             200: {
                 headers: {
                     "X-Request-Id": components["headers"]["RequestId"];
@@ -9459,7 +9460,7 @@ export interface operations {
                  */
                 partition: number;
                 /**
-                 * @description Producer id
+                 * @description Producer ID
                  * @example 0
                  */
                 pid: number;
@@ -9563,7 +9564,7 @@ export interface operations {
                  */
                 partition: number;
                 /**
-                 * @description Producer id
+                 * @description Producer ID
                  * @example 0
                  */
                 pid: number;
@@ -9627,19 +9628,19 @@ export interface operations {
     readRecords: {
         parameters: {
             query?: {
-                /** @description An offset; -N for N records before the end; or earliest or latest. Default: earliest */
+                /** @description Where to start: an offset, -N for N records before the end, `earliest` or `latest`. Default: `earliest` */
                 offset?: number;
-                /** @description Instead of offset: earliest, latest, -N, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says */
+                /** @description Where to start, as an alternative to `offset`: `earliest`, `latest`, -N for N records before the end, or a time. A time selects the first record that arrived at or after it, regardless of the record's own timestamp */
                 from?: string;
-                /** @description Instead of offset: the header Next-Cursor of the previous answer */
+                /** @description Where to continue, as an alternative to `offset`: the Next-Cursor header of the previous response */
                 cursor?: string;
-                /** @description With offset: the cursor of your furthest read, or else of the claim. The read then fails with position-lost if the topic has been created again since, or the store has lost records that you have read */
+                /** @description A cursor against which to validate `offset`. Send the cursor of your furthest read or, if there is none, of your claim. The read fails with `position-lost` if the topic has since been recreated, or the store has lost records that you have read */
                 within?: string;
-                /** @description Only records with this key. One request searches only a part of the partition, so the list may be empty: continue at nextOffset until it reaches highWatermark */
+                /** @description Only records with this key. Each request searches only part of the partition, so a page may be empty. Continue at `nextOffset` until it reaches `highWatermark` */
                 key?: string;
-                /** @description PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match. As with key, the list may be empty */
+                /** @description A filter of the form PLACE=TEXT, which selects records whose value at PLACE equals TEXT. PLACE is `key`, `header:NAME` or `body:/JSON/POINTER`. A trailing * matches any suffix. Filters on the same place are combined with OR, and filters on different places with AND. Each request searches a limited range, so a page may be empty */
                 where?: string[];
-                /** @description Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms. As with key, the list may be empty */
+                /** @description Only records that contain this string in their key, their value or a header value. The search ignores case, and also finds JSON-escaped and form-encoded occurrences. Each request searches a limited range, so a page may be empty */
                 contains?: string;
                 /** @description Maximum number of records */
                 limit?: number;
@@ -9647,15 +9648,15 @@ export interface operations {
                 maxBytes?: number;
                 /** @description How long to wait for a new record if there is none yet, in milliseconds */
                 waitMs?: number;
-                /** @description true: do not wait at the end of a closed topic */
+                /** @description If true, do not wait at the end of a closed topic */
                 untilClosed?: boolean;
-                /** @description base64: return every value as valueBase64. both: return valueBase64 beside value or valueText. exact: return JSON without whitespace, and valueBase64 beside it if that has changed its bytes */
+                /** @description How to encode values. `base64`: return every value as `valueBase64`. `both`: return `valueBase64` in addition to `value` or `valueText`. `exact`: return JSON without whitespace, and add `valueBase64` if that differs from the stored bytes */
                 values?: "base64" | "both" | "exact";
             };
             header?: {
-                /** @description Event streams only: the id of the last event received, or just the offset of its record; overrides offset and cursor. The id end is answered with 204, which stops an EventSource */
+                /** @description Event streams only: the ID of the last event received, or just the offset of its record; overrides `offset` and `cursor`. The ID `end` gets a 204 response, which stops an EventSource from reconnecting */
                 "Last-Event-ID"?: string;
-                /** @description The ETag of your copy */
+                /** @description The ETag of your cached copy */
                 "If-None-Match"?: string;
             };
             path: {
@@ -9677,7 +9678,7 @@ export interface operations {
             /** @description Records */
             200: {
                 headers: {
-                    /** @description Only if the read ended before the high watermark */
+                    /** @description For use in If-None-Match. Present only if the read ended before the high watermark */
                     ETag?: string;
                     /** @description Offset of the oldest record that is still stored */
                     "Earliest-Offset"?: number;
@@ -9687,9 +9688,9 @@ export interface operations {
                     "Next-Cursor"?: string;
                     /** @description Offset at which to continue */
                     "Next-Offset"?: number;
-                    /** @description How many records the body has. An answer with fewer was cut off on its way, which a proxy may hide */
+                    /** @description The number of records in the body. If you receive fewer, the response was truncated in transit, which a proxy may not report */
                     "Returned-Records"?: number;
-                    /** @description Only with key, where or contains: how many records this request has searched */
+                    /** @description The number of records that this request searched. Present only with `key`, `where` or `contains` */
                     "Searched-Records"?: number;
                     /** @description true if the topic is closed and the read has reached the end */
                     "Topic-Closed"?: string;
@@ -9733,7 +9734,7 @@ export interface operations {
                     "text/event-stream": string;
                 };
             };
-            /** @description Your copy is still current */
+            /** @description Your cached copy is still current */
             304: {
                 headers: {
                     "X-Request-Id": components["headers"]["RequestId"];
@@ -9973,15 +9974,15 @@ export interface operations {
     readTopic: {
         parameters: {
             query?: {
-                /** @description Where to start: earliest, latest, -N for N records before the end of each partition, or a time, which means the first record that arrived at that time or later, whatever its own timestamp says */
+                /** @description Where to start: `earliest`, `latest`, -N for N records before the end of each partition, or a time. A time selects the first record that arrived at or after it, regardless of the record's own timestamp */
                 from?: string;
-                /** @description Instead of from: the cursor of the previous answer */
+                /** @description Where to continue, as an alternative to `from`: the `cursor` of the previous response */
                 cursor?: string;
-                /** @description Only records with this key. One request searches only a part of the topic, so the list may be empty before endOfTopic */
+                /** @description Only records with this key. Each request searches only part of the topic, so a page may be empty. Continue until `endOfTopic` is true */
                 key?: string;
-                /** @description PLACE=TEXT: only records with this text at key, header:NAME or body:/JSON/POINTER. A * at the end matches any rest. Texts for one place are alternatives, and all places must match. As with key, the list may be empty */
+                /** @description A filter of the form PLACE=TEXT, which selects records whose value at PLACE equals TEXT. PLACE is `key`, `header:NAME` or `body:/JSON/POINTER`. A trailing * matches any suffix. Filters on the same place are combined with OR, and filters on different places with AND. Each request searches a limited range, so a page may be empty */
                 where?: string[];
-                /** @description Only records whose key, value or a header's value contains this text, in any letter case, also behind the escapes of JSON and forms. As with key, the list may be empty */
+                /** @description Only records that contain this string in their key, their value or a header value. The search ignores case, and also finds JSON-escaped and form-encoded occurrences. Each request searches a limited range, so a page may be empty */
                 contains?: string;
                 /** @description Maximum number of records */
                 limit?: number;
@@ -9989,13 +9990,13 @@ export interface operations {
                 maxBytes?: number;
                 /** @description How long to wait for a new record if there is none yet, in milliseconds */
                 waitMs?: number;
-                /** @description true: do not wait at the end of a closed topic */
+                /** @description If true, do not wait at the end of a closed topic */
                 untilClosed?: boolean;
-                /** @description base64: return every value as valueBase64. both: return valueBase64 beside value or valueText. exact: return JSON without whitespace, and valueBase64 beside it if that has changed its bytes */
+                /** @description How to encode values. `base64`: return every value as `valueBase64`. `both`: return `valueBase64` in addition to `value` or `valueText`. `exact`: return JSON without whitespace, and add `valueBase64` if that differs from the stored bytes */
                 values?: "base64" | "both" | "exact";
             };
             header?: {
-                /** @description Event streams only: the id of the last event received; overrides from and cursor. The id end is answered with 204, which stops an EventSource */
+                /** @description Event streams only: the ID of the last event received; overrides `from` and `cursor`. The ID `end` gets a 204 response, which stops an EventSource from reconnecting */
                 "Last-Event-ID"?: string;
             };
             path: {
@@ -10012,9 +10013,9 @@ export interface operations {
             /** @description Records */
             200: {
                 headers: {
-                    /** @description With NDJSON: the cursor */
+                    /** @description Cursor at which to continue. Present only with NDJSON */
                     "Next-Cursor"?: string;
-                    /** @description How many records the body has. An answer with fewer was cut off on its way, which a proxy may hide */
+                    /** @description The number of records in the body. If you receive fewer, the response was truncated in transit, which a proxy may not report */
                     "Returned-Records"?: number;
                     /** @description true if the topic is closed and the read has reached the end */
                     "Topic-Closed"?: string;
@@ -10105,19 +10106,19 @@ export interface operations {
                 partition?: number;
                 /** @description The record's key */
                 key?: string;
-                /** @description Where to find the record key, such as body:/customer; with each:, in each record. A record that has nothing or null there gets no key. It cannot be combined with key or partition, and several records need each: */
+                /** @description Where to find the record key, such as `body:/customer`. Use `each:/customer` to look in each record, which is required if the body has several records. If the value is missing or null, the record gets no key. Cannot be combined with `key` or `partition` */
                 keyFrom?: string;
-                /** @description Names of request headers to store with the record, separated by commas. A name that ends in * is a prefix, which never matches credentials */
+                /** @description Comma-separated names of request headers to store with the record. A name that ends in * matches by prefix, but never matches headers that carry credentials */
                 headers?: string;
-                /** @description Where to find the idempotency key: header:{name}, body:{JSON pointer}, form:{field}, or digest, with which two equal bodies are one. For each record: each:{JSON pointer} or each:digest. Repeat it for an idempotency key of several parts */
+                /** @description Where to find the idempotency key: `header:{name}`, `body:{JSON pointer}`, `form:{field}`, or `digest`, which treats identical bodies as duplicates. For a separate key per record, use `each:{JSON pointer}` or `each:digest`. Repeat the parameter to build the key from several parts */
                 idempotencyKeyFrom?: string;
-                /** @description What becomes of a record without a usable idempotency key: refuse refuses the whole request, and store stores the record. It needs idempotencyKeyFrom */
+                /** @description What to do with a record that has no usable idempotency key: `refuse` rejects the whole request, and `store` stores the record anyway. Requires `idempotencyKeyFrom` */
                 missingKey?: "refuse" | "store";
-                /** @description true: also close the topic, in the same step. This needs the scope admin, except under a stream prefix. Ignored beside idempotencyKeyFrom */
+                /** @description If true, also close the topic, atomically with the append. Requires the `admin` scope, unless the topic's name has a stream prefix. Ignored if `idempotencyKeyFrom` is given */
                 close?: boolean;
             };
             header?: {
-                /** @description Any text; makes retries safe */
+                /** @description Any string that identifies this append. A retry with the same key is not stored again */
                 "Idempotency-Key"?: string;
             };
             path: {
@@ -10143,10 +10144,10 @@ export interface operations {
             };
         };
         responses: {
-            /** @description The append is stored, now or before */
+            /** @description The records are stored, by this request or by an earlier attempt */
             200: {
                 headers: {
-                    /** @description true for a duplicate */
+                    /** @description true if the request was a duplicate of an earlier one */
                     "Idempotent-Replayed"?: string;
                     "X-Request-Id": components["headers"]["RequestId"];
                     [name: string]: unknown;
@@ -10367,7 +10368,7 @@ export interface operations {
                     "application/json": components["schemas"]["Source"];
                 };
             };
-            /** @description The source is new */
+            /** @description The source was created */
             201: {
                 headers: {
                     "X-Request-Id": components["headers"]["RequestId"];
@@ -10509,7 +10510,7 @@ export interface operations {
             };
             cookie?: never;
         };
-        /** @description The change */
+        /** @description The settings to change */
         requestBody: {
             content: {
                 /**
@@ -10604,7 +10605,7 @@ export interface operations {
                  */
                 topic: string;
                 /**
-                 * @description The sender's id of the event
+                 * @description The event ID that the sender assigned
                  * @example evt_1
                  */
                 key: string;
@@ -10680,17 +10681,17 @@ export interface operations {
     tellStory: {
         parameters: {
             query?: {
-                /** @description The sender's id of a webhook */
+                /** @description The event ID that the webhook's sender assigned */
                 eventId?: string;
-                /** @description One of your idempotency keys. That of a batch finds its first record. */
+                /** @description An idempotency key that you have used. The key of a batch identifies the batch's first record */
                 idempotencyKey?: string;
-                /** @description Whose idempotency key it is, if not yours; needs the scope admin */
+                /** @description The caller that used the idempotency key, if it was not you. Requires the `admin` scope */
                 owner?: string;
                 /** @description The record's partition */
                 partition?: number;
                 /** @description The record's offset */
                 offset?: number;
-                /** @description Leave out the member behind, which can take long to find */
+                /** @description If true, omit the `behind` field, which can be slow to compute */
                 brief?: boolean;
             };
             header?: never;
@@ -10705,7 +10706,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description The story */
+            /** @description The record's delivery trace */
             200: {
                 headers: {
                     "X-Request-Id": components["headers"]["RequestId"];
@@ -10814,10 +10815,10 @@ export interface operations {
             };
         };
         responses: {
-            /** @description The transaction is committed, now or before */
+            /** @description The transaction is committed, by this request or by an earlier attempt */
             200: {
                 headers: {
-                    /** @description true for a duplicate */
+                    /** @description true if the request was a duplicate of an earlier one */
                     "Idempotent-Replayed"?: string;
                     "X-Request-Id": components["headers"]["RequestId"];
                     [name: string]: unknown;
