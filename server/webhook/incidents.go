@@ -53,7 +53,7 @@ func (s *Service) Refused(h *Hook, topic string, header http.Header, code, detai
 		s.incidents.Retries.Await(h.bodyFingerprint(), incident.Refusal)
 		s.incidents.Note(now, incident)
 	case code == string(store.CodeUnknownSource):
-		s.incidents.Note(now, newMissingSourceIncident(topic))
+		s.incidents.Note(now, newUnconfiguredWebhookIncident(topic))
 	default:
 		return
 	}
@@ -78,10 +78,10 @@ func newRejectedWebhookIncident(topic, detail string) status.Incident {
 	}
 }
 
-// newMissingSourceIncident describes a webhook that was sent to a topic with no source configured. All topic
+// newUnconfiguredWebhookIncident describes a webhook that was sent to a topic with no source configured. All topic
 // names share one incident, because unauthenticated clients choose the name and could otherwise create any
 // number of incidents.
-func newMissingSourceIncident(topic string) status.Incident {
+func newUnconfiguredWebhookIncident(topic string) status.Incident {
 	path := "/hooks/…"
 	if store.ValidTopicName(topic) {
 		path = "/hooks/" + topic
@@ -104,19 +104,19 @@ func topicNameOrPlaceholder(topic string) string {
 	return topic
 }
 
-// endHookIncidents resolves a topic's alerts about rejected webhooks and reused event IDs. It is called when
-// the topic's source is set or deleted, because that is how an operator fixes these problems. If the source was
-// set, the alert about webhooks without a source ends too.
-func (s *Service) endHookIncidents(topic string, set bool) {
+// resolveWebhookIncidents ends a topic's alerts about rejected webhooks and reused event IDs. It is called when
+// the topic's inbound webhook configuration changes, because that is how an operator fixes these problems. If
+// sourceExists is true, it also ends the alert about webhooks sent to unconfigured topics.
+func (s *Service) resolveWebhookIncidents(topic string, sourceExists bool) {
 	s.incidents.End(status.CodeHookRefused, topic, "")
 	s.incidents.End(status.CodeHookIDReused, topic, "")
-	if set {
+	if sourceExists {
 		s.incidents.End(status.CodeHookRefused, "", "")
 	}
 }
 
-// reportTrimmedBeforeDelivery raises a status-page alert because records were trimmed before a push delivered
-// them. It returns true if the alert is new, and false if it added to an existing alert.
+// reportTrimmedBeforeDelivery raises a status-page alert because records were trimmed before a push
+// subscription delivered them. It returns true if the alert is new, and false if it added to an existing alert.
 func (s *Service) reportTrimmedBeforeDelivery(name push.Name, records int64) (first bool) {
 	return s.incidents.Note(s.opts.Now(), status.Incident{
 		Code: status.CodePushTrimmed, Topic: name.Topic, Consumer: name.Consumer, Count: records, Urgent: incidentAttentionPeriod,
@@ -132,8 +132,8 @@ func (s *Service) reportTrimmedBeforeDelivery(name push.Name, records int64) (fi
 }
 
 const (
-	// maxTrackedEventIDs is how many duplicate event IDs are tracked per source to detect IDs that are not
-	// unique.
+	// maxTrackedEventIDs is how many duplicate event IDs are tracked per webhook source to detect IDs that are
+	// not unique.
 	maxTrackedEventIDs = 100
 	// idReuseBodyThreshold is how many different bodies must arrive as duplicates of one event ID before the ID
 	// is reported as not unique. Fewer prove nothing, because some senders change a detail of the body when
@@ -141,9 +141,9 @@ const (
 	idReuseBodyThreshold = 3
 )
 
-// An eventIDReuseDetector notices when a source's configured event ID does not identify a single event, for
-// example because the operator selected the subscription ID by mistake. Every event after the first would then
-// be dropped as a duplicate, while the sender gets success responses.
+// An eventIDReuseDetector notices when a webhook source's configured event ID does not identify a single event,
+// for example because the operator selected the subscription ID by mistake. Every event after the first would
+// then be dropped as a duplicate, while the sender gets success responses.
 type eventIDReuseDetector struct {
 	mu  sync.Mutex
 	ids []duplicateEventID // in LRU order, with the most recently duplicated ID last
@@ -156,9 +156,9 @@ type duplicateEventID struct {
 
 var bodyHashSeed = maphash.MakeSeed()
 
-// recordDuplicate tracks an event that was dropped because its ID was already stored. It returns how many more
-// events are now known to have been dropped wrongly. That number is 0 until the ID has arrived with
-// idReuseBodyThreshold different bodies.
+// recordDuplicate tracks an event that was dropped because its ID was already stored. Once an ID has arrived
+// with idReuseBodyThreshold different bodies, those events are taken to be distinct, and so wrongly dropped.
+// The result is the number of wrongly dropped events that this call has discovered.
 func (d *eventIDReuseDetector) recordDuplicate(id string, bodyHash uint64) (dropped int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -19,15 +19,15 @@ const (
 	Handshake = "handshake"
 )
 
-// These are the values of the outcome label for the delivery attempts of pushes.
+// These are the values of the outcome label for the delivery attempts of push subscriptions.
 const (
 	outcomeDelivered  = "delivered"
 	outcomeFailed     = "failed"
 	outcomeDeadLetter = "dead-letter"
 )
 
-// Metrics holds the Prometheus counters for inbound webhooks and pushes. They have no topic label, which keeps
-// their cardinality low. The status page names the affected topics instead.
+// Metrics holds the Prometheus counters for inbound webhooks and push subscriptions. They have no topic label,
+// which keeps their cardinality low. The status page names the affected topics instead.
 type Metrics struct {
 	requests, attempts *prometheus.CounterVec
 	// These totals are shown on the status page. refused excludes requests without a webhook authentication
@@ -67,7 +67,7 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	m.attempts.Collect(to)
 }
 
-// Totals sets the fields of t that count rejected webhooks and the delivery attempts of pushes.
+// Totals sets the fields of t that count rejected webhooks and the delivery attempts of push subscriptions.
 func (m *Metrics) Totals(t *openapi.EventTotals) {
 	t.Delivered, t.Failed, t.DeadLetters, t.HooksRefused = m.delivered.Load(), m.failed.Load(), m.deadLetters.Load(), m.refused.Load()
 }

@@ -32,7 +32,7 @@ type pushWorker struct {
 	log            *slog.Logger
 	metrics        *Metrics
 	attempts       ringBuffer[openapi.PushAttempt]
-	engineFailures engineFailureStreak
+	engineFailures storageFailureStreak
 
 	// setting and pause are the configuration that was last applied to the worker. They are guarded by
 	// Service.reconcileMu.

@@ -126,7 +126,7 @@ func (c *settingsCache) applySetting(s *Service, setting store.Setting) {
 		}
 		c.sources.put(setting.TopicID, src)
 		c.recordDecryptResult(&setting, exists && !src.isUndecryptable())
-		s.endHookIncidents(setting.Topic, exists)
+		s.resolveWebhookIncidents(setting.Topic, exists)
 	case setting.Name == heartbeatSettingName:
 		var a storedHeartbeat
 		valid := json.Unmarshal(setting.Value, &a) == nil
