@@ -11,7 +11,7 @@ import { link, panel, producerName, view } from "./view.js";
 
 /** The short names of findings, by code. */
 export const words = {
-  duplicate: "duplicate", held: "reordered", strangers: "unknown client",
+  duplicate: "duplicate", held: "reordered", strangers: "anonymous",
   "out-of-order-sequence": "gap", "producer-fenced": "fenced", "sequence-reused": "reused", "sequence-overlap": "overlap", "producer-expired": "expired",
   "hook-refused": "webhook", "push-blocked": "push", "push-trimmed": "push", "secret-key": "secret key",
   "dead-letters": "dead letters", "consumer-stuck": "consumer", "hook-id-reused": "webhook", "hook-outage": "outage",
