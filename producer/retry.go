@@ -96,9 +96,9 @@ func classify(e *Error) errorClass {
 // accept the copy.
 func isRetryableRejection(e *Error) bool { return e != nil && e.Status != 0 && e.Retryable }
 
-// rejectionAppliesToAllAttempts reports whether e is a permanent rejection that every copy of the request must
-// also have received, so that none was applied. A 401 or 403 does not qualify, because the credentials may have
-// been valid when another copy arrived.
+// rejectionAppliesToAllAttempts reports whether e is a non-retryable HTTP error other than 401 or 403. The
+// server would reject every copy of such a request, so none can have been applied. After a 401 or 403, another
+// copy may have arrived while the credentials were still valid.
 func rejectionAppliesToAllAttempts(e *Error) bool {
 	return !e.Retryable && e.Status != 0 && e.Status != http.StatusUnauthorized && e.Status != http.StatusForbidden
 }

@@ -102,9 +102,9 @@ func findUnitWithFirstNewRecord(ctx context.Context, st store.Engine, b *codec.B
 	}
 	earliest := max(slices.IndexFunc(acks, func(a store.Ack) bool { return !a.Duplicate }), 0)
 	keys, ok := store.As[store.Keys](st)
-	// b.Units is in request order, so the earliest write that stored anything usually holds the request's first
-	// new record. That is in doubt only if this write also skipped duplicates, and another partition has new
-	// records too.
+	// The request's first new record is usually in the first partition that stored anything. Search further
+	// only if that partition also skipped duplicates, because another partition's new record may then come
+	// first.
 	if !ok || len(unitOf) < 2 || acks[earliest].DuplicateRecords == 0 {
 		return earliest
 	}

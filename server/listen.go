@@ -83,9 +83,11 @@ type Connection interface {
 	End()
 }
 
-// MakeRoom frees connections, and must be called when the connection limit is reached; connections is the
-// number in use. It disconnects the clients that are slow to send a body or read a response or, if there are
-// none, one client that is waiting for records. It reports whether it disconnected any.
+// MakeRoom disconnects clients, and reports whether it disconnected any. Call it when the connection limit is
+// reached, with the number of connections in use.
+//
+// It disconnects the clients that are slow to send a body or read a response. If none is slow, it disconnects
+// one client that is waiting for records.
 func (s *Server) MakeRoom(connections int) bool { return s.requests.MakeRoom(connections) }
 
 // Refuse writes a problem response for a request that net/http rejected before any handler ran. It replaces the

@@ -34,8 +34,8 @@ func (q *queryParser) parseRecordFilter() *match.Filter {
 		} else if len(text) > maxSearchTextBytes {
 			q.addError("where", tooLong)
 		} else if name == "body" {
-			// Reject the bare selector "body". Filter.Where would compare the string with the whole JSON value,
-			// so a user who expects a substring search would silently get no matches.
+			// Reject where=body=TEXT. It would compare TEXT with the whole JSON value, so a user who expects a
+			// substring search would silently get no matches.
 			q.addError("where", "has a wrong place; "+match.ErrPlace.Error()+"; to search the whole value, use contains")
 		} else if err := f.Where(name, text); err != nil {
 			q.addError("where", "has a wrong place; "+err.Error())

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// roundRobinGenerationSize is the number of topics in each of the two maps of [roundRobinPartitioner]. When the
-// young map is full, it replaces the old one.
+// roundRobinGenerationSize bounds the memory of [roundRobinPartitioner]. When its map of recently used topics
+// reaches this size, it drops the previous map and starts a new one.
 const roundRobinGenerationSize = 4096
 
 // roundRobinPartitioner spreads records without a key over their topic's partitions. It is not notified when a

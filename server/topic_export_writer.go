@@ -102,9 +102,8 @@ func (e *topicExporter) resolveOffsetRange(ctx context.Context) (err error) {
 	if e.q.until != nil {
 		return e.validateEndCursor(t.Partitions)
 	}
-	// Stamp the end cursor with the topic's last append time, and fetch that time only after all end offsets
-	// are known. If a record before the cursor were newer than the stamp, the server would later mistake that
-	// for a rollback of its data (see rollback.go).
+	// Put the topic's last append time into the end cursor. Read it after the end offsets, so that no exported
+	// record is newer. The server would later take a newer record as proof of data loss (see rollback.go).
 	b, err := e.st.Bounds(ctx, store.Partition{Topic: t.Name})
 	e.end.LastArrivalMs = b.LastArrivalMs
 	return err
