@@ -18,11 +18,11 @@ type batchFetcher struct {
 	reuseBuffers bool // records are copied out of each page, so its buffer can be reused
 
 	buffers    [2]*bytes.Buffer
-	prefetched chan fetchResult   // receives the result of the prefetch; nil if none was started
-	cancel     context.CancelFunc // cancels the prefetch
+	prefetched chan prefetchResult // receives the result of the prefetch; nil if none was started
+	cancel     context.CancelFunc  // cancels the prefetch
 }
 
-type fetchResult struct {
+type prefetchResult struct {
 	page recordPage
 	err  error
 }
@@ -30,12 +30,12 @@ type fetchResult struct {
 // prefetch starts fetching a page in the background. The following call of nextPage returns the result.
 func (f *batchFetcher) prefetch(ctx context.Context, request Read) {
 	ctx, cancel := context.WithCancel(ctx)
-	body, result := f.bufferForNextPage(), make(chan fetchResult, 1)
+	body, result := f.bufferForNextPage(), make(chan prefetchResult, 1)
 	f.prefetched, f.cancel = result, cancel
 	go func() {
 		defer cancel()
 		p, err := f.fetchPage(ctx, request, body)
-		result <- fetchResult{p, err}
+		result <- prefetchResult{p, err}
 	}()
 }
 

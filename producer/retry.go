@@ -96,10 +96,10 @@ func classify(e *Error) errorClass {
 // accept the copy.
 func isRetryableRejection(e *Error) bool { return e != nil && e.Status != 0 && e.Retryable }
 
-// rejectionAppliesToAllAttempts reports whether e is a non-retryable HTTP error other than 401 or 403. The
+// isPermanentNonAuthError reports whether e is a non-retryable HTTP error other than 401 or 403. The
 // server would reject every copy of such a request, so none can have been applied. After a 401 or 403, another
 // copy may have arrived while the credentials were still valid.
-func rejectionAppliesToAllAttempts(e *Error) bool {
+func isPermanentNonAuthError(e *Error) bool {
 	return !e.Retryable && e.Status != 0 && e.Status != http.StatusUnauthorized && e.Status != http.StatusForbidden
 }
 

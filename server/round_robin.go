@@ -12,8 +12,9 @@ const roundRobinGenerationSize = 4096
 // roundRobinPartitioner spreads records without a key over their topic's partitions. It is not notified when a
 // topic expires, so it bounds its memory by evicting the least recently used topics.
 type roundRobinPartitioner struct {
-	mu         sync.Mutex
-	young, old map[string]int // next partition of each topic, in two generations that approximate an LRU cache
+	mu    sync.Mutex
+	young map[string]int // next partition of each recently used topic
+	old   map[string]int // next partition of less recently used topics; dropped when young is full
 }
 
 // nextPartition returns the partition for the topic's next record, and advances the topic's counter.

@@ -88,9 +88,10 @@ func (s *Server) exportNDJSONGzip(x *request.Exchange, r *http.Request, st store
 // exportRequest holds the parameters of an export.
 type exportRequest struct {
 	readRequest
-	cursor, until *codec.Cursor // start and end of the export; nil if not given
-	untilTime     *readPosition // end of the export, if the client gave a time instead of a cursor
-	escape        codec.Escape
+	cursor    *codec.Cursor // where the export starts; nil if not given
+	until     *codec.Cursor // where the export ends; nil if not given
+	untilTime *readPosition // end of the export, if the client gave a time instead of a cursor
+	escape    codec.Escape
 }
 
 func parseExportRequest(x *request.Exchange, r *http.Request, media string) (req exportRequest, err error) {

@@ -146,7 +146,7 @@ func (e *topicExporter) validateEndCursor(partitions int) error {
 	until := e.q.until
 	if beyond := until.Offsets[min(len(until.Offsets), partitions):]; len(beyond) > 0 && slices.Max(beyond) > 0 {
 		if _, clustered := store.As[store.Clustered](e.st); clustered {
-			return newKafkaGatewayBehindError()
+			return newRecordsNotVisibleYetError()
 		}
 		return newCursorPastEndError()
 	}
@@ -161,7 +161,7 @@ func (e *topicExporter) validateEndCursor(partitions int) error {
 	return nil
 }
 
-func newKafkaGatewayBehindError() error {
+func newRecordsNotVisibleYetError() error {
 	return problem.New(store.CodeNotReady, "this gateway cannot see all records before the end of the export yet; ask again")
 }
 
@@ -206,7 +206,7 @@ func (e *topicExporter) readPage(ctx context.Context, offset int64) (codec.Part,
 		p, err = e.s.longPollPartition(ctx, e.x, e.st, q)
 	}
 	if err == nil && p.End == offset {
-		err = newKafkaGatewayBehindError()
+		err = newRecordsNotVisibleYetError()
 	}
 	return p, err
 }
