@@ -58,8 +58,8 @@ func (c *eraseCmd) searchTerms() []string {
 	texts := slices.Clone(c.Contains)
 	for _, condition := range c.Where {
 		_, text, _ := strings.Cut(condition, "=")
-		// Strip a trailing "*" wildcard, which is not part of the term. The exception is a pattern such as
-		// "Anna *": without its "*", validation would reject the intentional trailing space.
+		// Strip a trailing "*" wildcard, which is not part of the search term. Keep it after a space, as in
+		// "Anna *", because validation rejects a term that ends with a space.
 		if !strings.HasSuffix(text, " *") {
 			text = strings.TrimSuffix(text, "*")
 		}

@@ -88,8 +88,8 @@ func (c *produceCmd) produceWithIdempotencyKeys(ctx context.Context, std *stdio,
 		m.maxBatchBytes = min(m.maxBatchBytes, maxBatchBytes/2)
 	}
 	if c.MissingKey == missingKeyStore {
-		// For lines without an idempotency key, the server recognizes a retry only if the whole batch is
-		// identical. Lines are therefore not regrouped into parallel batches in this mode.
+		// With --missing-key store, do not regroup lines into parallel batches. Some lines may have no
+		// idempotency key, and the server deduplicates such lines only if the whole batch is resent unchanged.
 		m.request.MissingKey = missingKeyStore
 	} else if c.KeyFrom != "" && topic.Partitions > 1 {
 		m.splitter = newParallelBatchSplitter(*cutPrefixOrNil(c.IdempotencyKeyFrom, "each:"), topic.Partitions)
@@ -208,10 +208,11 @@ func (m *deduplicatingImporter) addToTotals(lines []input.Record, response *open
 	m.batches += min(response.Count, 1)
 }
 
-// uniqueBlankLine returns a line of spaces and tabs that encodes an input position in binary. Adding it to a
-// request makes the body unique without adding a record. The server treats an identical request as a retry, so
-// it would otherwise drop a batch whose lines have no idempotency keys and happen to equal those of an earlier
-// batch.
+// uniqueBlankLine encodes an input position as a line of spaces and tabs. Adding this line makes a request body
+// unique without adding a record.
+//
+// That matters when the input lines have no idempotency keys. If two batches happened to contain the same
+// lines, the server would mistake the second for a retry and drop it.
 func uniqueBlankLine(at input.Position) []byte {
 	return []byte(strings.NewReplacer("0", " ", "1", "\t").Replace(fmt.Sprintf("%b%032b", at.Line, at.Element)))
 }

@@ -48,8 +48,8 @@ func (s *parallelBatchSplitter) tryAdd(l *input.Record, maxBytes int) bool {
 	if s.sizes[part]+len(l.Value) > maxBytes {
 		return false
 	}
-	// An idempotency key must not appear in two parallel batches. Keys that are content hashes need no check,
-	// because identical lines have the same record key and so share a batch.
+	// Reject the line if its idempotency key may already be in another batch, because the two batches would
+	// race. Content hashes need no check: identical lines have the same record key, and so share a batch.
 	if s.pointer != input.Digest {
 		id := extractPlainIdempotencyKey(l.Value, s.pointer)
 		if other, seen := s.partOf[id]; id == "" || seen && other != part {

@@ -133,7 +133,8 @@ func (r *deadLetterResender) hasFailed() bool {
 	return r.failure != nil
 }
 
-// resend resends dead letter i, and then prints every result whose predecessors have all finished.
+// resend resends dead letter i. Results are printed in list order, so this one is printed only after all
+// earlier dead letters have finished.
 func (r *deadLetterResender) resend(ctx context.Context, i int) error {
 	out, err := r.client.Resend(ctx, r.cmd.Topic, r.cmd.Consumer, r.deadLetters[i].Partition, r.deadLetters[i].Offset)
 	if errors.Is(err, producer.CodeRateLimited) {

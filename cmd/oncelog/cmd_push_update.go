@@ -132,7 +132,7 @@ func markOmittedKeysForDeletion[V any](patch map[string]*V, stored []string) {
 
 var errNoChange = &usageError{errors.New("nothing to change; give the flag of a setting, or --clear with its name")}
 
-// isAnyFlagSet reports whether the command line contains any flag whose name is a key of fields.
+// isAnyFlagSet reports whether the command line contains any of the flags listed in fieldsByFlag.
 func isAnyFlagSet(command *kong.Context, fieldsByFlag map[string]string) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(fieldsByFlag)), func(flag string) bool { return isFlagSet(command, flag) })
 }

@@ -43,8 +43,8 @@ func describeSelectorError(selector string, forms []string) string {
 	switch isPointer := kind == "body" || kind == "each"; {
 	case slices.Contains(forms, selector):
 	case !known || !named && kind != "body":
-		// The selector matches none of the allowed forms, so list them in the message. A bare "body" without a
-		// colon is valid, and selects the whole value.
+		// The selector has an unsupported form, so list the allowed ones, such as header:NAME. A plain "body"
+		// needs no colon, because it selects the whole value.
 		if last := len(forms) - 1; last > 0 {
 			return "the place must be " + strings.Join(forms[:last], ", ") + " or " + forms[last]
 		}

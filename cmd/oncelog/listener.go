@@ -16,8 +16,8 @@ type listener struct {
 	urlFileWritten bool   // this process wrote urlFile, and must remove it on close
 }
 
-// listen opens the server's main TCP socket. file is the path of --listen-file, and secure selects the URL
-// scheme https.
+// listen opens the server's main TCP socket. urlFile is the path of --listen-file. useTLS makes the listener's
+// URL begin with https.
 func listen(ctx context.Context, address, urlFile string, useTLS bool) (*listener, error) {
 	var config net.ListenConfig
 	socket, err := config.Listen(ctx, "tcp", address)

@@ -56,7 +56,7 @@ func BenchmarkExport(b *testing.B) {
 	b.Run("memory", func(b *testing.B) {
 		tenth, _ := exportedTopic(b, n/10)
 		// Both servers export equally many records. After one export of the small topic, the server has not yet made
-		// enough garbage for its first collection (see heapFloor), and so would seem to need less.
+		// enough garbage for its first collection (see heapBallastBytes), and so would seem to need less.
 		small, large := tenth.memoryOfExports(b, 10), g.memoryOfExports(b, 1)
 		b.ReportMetric(0, "ns/op")
 		b.ReportMetric(small, "MiB-tenth")

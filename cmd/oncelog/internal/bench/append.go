@@ -227,8 +227,8 @@ func (c *producerConn) checkAppendResponse(response []byte, sentBefore bool) err
 	base, last, next := jsonIntField(response, `"baseOffset":`), jsonIntField(response, `"lastOffset":`), jsonIntField(response, `"nextSeq":`)
 	duplicate := bytes.Contains(response, []byte(`"duplicate":true`))
 	if c.load.Keys {
-		// With idempotency keys, the response must have no nextSeq field, so next should be -1. Add a shift
-		// that turns -1 into the expected sequence number, so that one check covers both modes.
+		// A response to an append with an idempotency key has no nextSeq field, which is parsed as -1. Convert
+		// -1 to the expected sequence number, so that the check below passes only if the field is absent.
 		next += c.nextSeq + n + 1
 	}
 	if base <= c.lastOffset || last != base+n-1 || next != c.nextSeq+n || duplicate && !sentBefore {

@@ -28,8 +28,7 @@ type rawHTTPConn struct {
 	commonHeaders string // preformatted header lines that every request includes
 }
 
-// dial opens a TCP or TLS connection to the target server. media is the Content-Type of all requests on the
-// connection.
+// dial opens a TCP or TLS connection to the target server. All requests on the connection use contentType.
 func dial(ctx context.Context, t *Target, contentType string) (*rawHTTPConn, error) {
 	u, err := url.Parse(t.URL)
 	if err != nil {

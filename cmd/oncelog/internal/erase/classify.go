@@ -96,9 +96,9 @@ func (c *matchClassifier) bestMatch(r *producer.Stored) (search.Match, Ruling) {
 	return search.Match{}, best
 }
 
-// updateClassification classifies one occurrence m of the search term, and returns that classification or
-// bestSoFar, whichever is the stronger match. It skips checks that cannot change the result, because a record
-// may contain an occurrence at every byte.
+// updateClassification classifies one occurrence of the search term, for example as a true match or as part of
+// a longer word. It returns bestSoFar if that is the stronger match. It skips checks that cannot change the
+// result, because a record may contain very many occurrences.
 func (c *matchClassifier) updateClassification(bestSoFar Ruling, m *search.Match) Ruling {
 	switch {
 	case c.whereOnly, c.partial && !m.Accented(), !c.partial && !m.Partial():

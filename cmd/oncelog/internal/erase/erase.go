@@ -28,9 +28,10 @@ type Eraser struct {
 	Erased int
 
 	// mu guards the fields of Eraser and [Run] that concurrent partition searches update.
-	mu              sync.Mutex
-	showProgress    func(done, total int64)
-	searched, total int64 // numbers of offsets searched so far and to search in all, for the progress bar
+	mu           sync.Mutex
+	showProgress func(done, total int64)
+	// The progress bar shows searched out of total. Both count offsets.
+	searched, total int64
 }
 
 // startProgress starts the progress bar for a search through total offsets. The returned function removes the

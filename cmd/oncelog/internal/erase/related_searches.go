@@ -62,7 +62,7 @@ func localeCaseVariants(text string) (spellings []string) {
 	return spellings
 }
 
-// matchesWholeString reports whether the search term t matches spelling from start to end.
+// matchesWholeString reports whether the search term matches all of text, and not just a part of it.
 func matchesWholeString(term *search.Text, text string) bool {
 	for m := range term.Matches([]byte(text)) {
 		if len(m.Before)+len(m.After) == 0 {

@@ -72,11 +72,10 @@ func (e *Eraser) searchAndErase(
 		return err
 	}
 	err = e.searchPartition(ctx, find, p, at, func(page *openapi.RecordList) error {
-		// Send the pending erase request if this page would make it too large.
+		// Erase the offsets collected so far if this page would make the erase request too large.
 		//
-		// Also send it if the search had to restart without a read cursor, because the topic may have been
-		// recreated in the meantime. The request's cursor identifies the topic, so old offsets sent with a new
-		// cursor could erase unrelated records.
+		// Also erase them if the search has restarted without a read cursor. The topic may have been recreated,
+		// and sending the old offsets with the new topic's cursor would erase unrelated records.
 		if at.cursor == "" || len(found.Offsets)+len(page.Records) > store.MaxErasedAtOnce {
 			if err := flush(); err != nil {
 				return err

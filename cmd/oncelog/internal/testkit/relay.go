@@ -61,8 +61,8 @@ func proxyConnection(ctx context.Context, client net.Conn, address string, round
 	responses.Wait()
 }
 
-// copyWithDelay copies one direction of a connection, and delays each chunk by delay. connected is when the
-// simulated handshake completes; for data read earlier, the delay starts then.
+// copyWithDelay copies one direction of a connection, and delivers each chunk after the given delay. To
+// simulate the TCP handshake, no chunk's delay starts before the time connected.
 func copyWithDelay(from, to net.Conn, connected time.Time, delay time.Duration) {
 	type delayedChunk struct {
 		due   time.Time

@@ -12,12 +12,12 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// resumeOffsetAfterTrim returns the source offset that follows the last batch copied to the target, whose
-// header is last. It is needed when a run crashed before committing that batch, and retention on the source has
-// since deleted the batch's first records.
+// resumeOffsetAfterTrim finds the source offset at which to resume after a crash. It handles one case: a batch
+// was copied but its offset was not committed, and retention has since deleted the batch's first records from
+// the source. The parameter last is that batch's header on the target.
 //
-// The offset is computed from the batch's record count. That gives a wrong result if the deleted range had gaps
-// in its offsets, so it is confirmed by comparing record hashes on both servers.
+// The offset is computed from the batch's record count. The result would be wrong if the deleted range had
+// offset gaps, so it is confirmed by comparing record hashes on both servers.
 func (c *Copier) resumeOffsetAfterTrim(ctx context.Context, p *Partition, last *openapi.BatchHeader) (next int64, err error) {
 	from, err := c.Source.Version(ctx)
 	if err != nil {
