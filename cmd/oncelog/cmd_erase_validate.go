@@ -31,7 +31,7 @@ func (c *eraseCmd) Validate() error {
 	switch {
 	case !c.hasSearchFilter():
 		return errors.New("say which records to erase, with --contains or --where")
-	case c.searchSubstring() != "" && !isSearchTermLongEnough(c.searchSubstring()):
+	case c.substringToFind() != "" && !isSearchTermLongEnough(c.substringToFind()):
 		return fmt.Errorf("--contains needs at least %d characters, or it would match the records of many people", minSearchTermLength)
 	case slices.Contains(c.Topic, ""):
 		return errors.New("--topic is empty")

@@ -120,7 +120,7 @@ func (m *deduplicatingImporter) bufferRecord(ctx context.Context, l *input.Recor
 		return nil
 	}
 	size := m.size + len(l.Value)
-	if len(m.lines) == store.MaxBatchRecords || !(size <= maxSplitBytes && m.tryAddToParallelBatch(l)) && size > m.maxBatchBytes {
+	if len(m.lines) == store.MaxBatchRecords || !(size <= maxParallelBytes && m.tryAddToParallelBatch(l)) && size > m.maxBatchBytes {
 		if err := m.flush(ctx); err != nil {
 			return err
 		}

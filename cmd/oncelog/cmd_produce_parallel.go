@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// maxParts is the maximum number of requests that "produce --idempotency-key-from" has in flight.
-	maxParts = 16
-	// maxSplitBytes limits the total size of the record values in all batches that are sent in parallel.
-	maxSplitBytes = 4 << 20
+	// maxParallelBatches is the maximum number of requests that "produce --idempotency-key-from" has in flight.
+	maxParallelBatches = 16
+	// maxParallelBytes limits the total size of the record values in all batches that are sent in parallel.
+	maxParallelBytes = 4 << 20
 )
 
 // A parallelBatchSplitter groups input lines by partition into batches that can be sent concurrently. This
@@ -26,15 +26,15 @@ type parallelBatchSplitter struct {
 	pointer    string // JSON pointer to each line's idempotency key, or [input.Digest] to use a hash of the line
 	partitions int
 
-	parts  [][]input.Record
-	sizes  []int          // total bytes of the record values in each batch
-	partOf map[string]int // maps an idempotency key to the index of the batch that contains it
-	lines  int
+	parts           [][]input.Record
+	sizes           []int          // total bytes of the record values in each batch
+	batchIndexByKey map[string]int // maps an idempotency key to the index of the batch that contains it
+	lines           int
 }
 
 func newParallelBatchSplitter(idempotencyKeyPointer string, partitions int) *parallelBatchSplitter {
-	parts := min(partitions, maxParts)
-	return &parallelBatchSplitter{pointer: idempotencyKeyPointer, partitions: partitions, parts: make([][]input.Record, parts), sizes: make([]int, parts), partOf: map[string]int{}}
+	parts := min(partitions, maxParallelBatches)
+	return &parallelBatchSplitter{pointer: idempotencyKeyPointer, partitions: partitions, parts: make([][]input.Record, parts), sizes: make([]int, parts), batchIndexByKey: map[string]int{}}
 }
 
 // tryAdd adds a line to the batch for its partition. It returns false if that batch would exceed maxBytes, or
@@ -51,11 +51,11 @@ func (s *parallelBatchSplitter) tryAdd(l *input.Record, maxBytes int) bool {
 	// Reject the line if its idempotency key may already be in another batch, because the two batches would
 	// race. Content hashes need no check: identical lines have the same record key, and so share a batch.
 	if s.pointer != input.Digest {
-		id := extractPlainIdempotencyKey(l.Value, s.pointer)
-		if other, seen := s.partOf[id]; id == "" || seen && other != part {
+		id := extractComparableIdempotencyKey(l.Value, s.pointer)
+		if other, seen := s.batchIndexByKey[id]; id == "" || seen && other != part {
 			return false
 		}
-		s.partOf[id] = part
+		s.batchIndexByKey[id] = part
 	}
 	s.parts[part], s.sizes[part] = append(s.parts[part], *l), s.sizes[part]+len(l.Value)
 	s.lines++
@@ -67,14 +67,14 @@ func (s *parallelBatchSplitter) takeBatches() [][]input.Record {
 	parts := s.parts
 	s.parts, s.lines = make([][]input.Record, len(parts)), 0
 	clear(s.sizes)
-	clear(s.partOf)
+	clear(s.batchIndexByKey)
 	return parts
 }
 
-// extractPlainIdempotencyKey returns the idempotency key at a JSON pointer, provided that it is an unsigned
+// extractComparableIdempotencyKey returns the idempotency key at a JSON pointer, provided that it is an unsigned
 // integer or a string without escapes. Such keys can be compared byte for byte. For any other value it returns
 // "", because the server may normalize it.
-func extractPlainIdempotencyKey(value []byte, jsonPointer string) string {
+func extractComparableIdempotencyKey(value []byte, jsonPointer string) string {
 	id, _ := batch.ValueAt(value, jsonPointer)
 	if text, quoted := bytes.CutPrefix(id, []byte(`"`)); quoted && utf8.Valid(text) && !bytes.Contains(text, []byte(`\`)) {
 		return string(text[:len(text)-1])

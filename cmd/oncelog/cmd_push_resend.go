@@ -63,7 +63,7 @@ func (c *webhookPushResendCmd) Run(ctx context.Context, std *stdio, client *prod
 // be resent in order carry the same queue number. The server numbers the queues separately for each page, so
 // the pages must not be merged.
 func (c *webhookPushResendCmd) fetchSelectedDeadLetters(ctx context.Context, client *producer.Client) ([]openapi.DeadLetterList, error) {
-	if !c.selectsMultiple() {
+	if !c.hasAllOrKeyFlag() {
 		return []openapi.DeadLetterList{{Complete: true, Items: []openapi.DeadLetter{{Partition: *c.Partition, Offset: *c.Offset}}}}, nil
 	}
 	pages, err := paging.All(func(p producer.Page) (_ []openapi.DeadLetterList, _ *string, err error) {
@@ -142,7 +142,7 @@ func (r *deadLetterResender) resend(ctx context.Context, i int) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err != nil && !(r.cmd.selectsMultiple() && isPerRecordError(err)) {
+	if err != nil && !(r.cmd.hasAllOrKeyFlag() && isPerRecordError(err)) {
 		r.failure = cmp.Or(r.failure, err)
 		return err
 	}

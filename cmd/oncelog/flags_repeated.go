@@ -22,19 +22,19 @@ var (
 	harmlessFlags = []string{"output", "give-up-after", "dry-run", "yes"}
 )
 
-// A valueRecordingFlagDecoder wraps a flag's decoder and records every value that it decodes: first those from the
+// A repeatedFlagTracker wraps a flag's decoder and records every value that it decodes: first those from the
 // command line, and then the default.
-type valueRecordingFlagDecoder struct {
+type repeatedFlagTracker struct {
 	kong.Mapper
 	isBool bool
 	values []string
 }
 
 // IsBool implements [kong.BoolMapper].
-func (m *valueRecordingFlagDecoder) IsBool() bool { return m.isBool }
+func (m *repeatedFlagTracker) IsBool() bool { return m.isBool }
 
 // Decode implements [kong.Mapper].
-func (m *valueRecordingFlagDecoder) Decode(c *kong.DecodeContext, target reflect.Value) error {
+func (m *repeatedFlagTracker) Decode(c *kong.DecodeContext, target reflect.Value) error {
 	err := m.Mapper.Decode(c, target)
 	m.values = append(m.values, fmt.Sprint(reflect.Indirect(target))) // the decoded value, so that 1KiB and 1024 compare as equal
 	return err
@@ -46,7 +46,7 @@ func (m *valueRecordingFlagDecoder) Decode(c *kong.DecodeContext, target reflect
 func trackRepeatedFlags(k *kong.Kong) error {
 	return kong.Visit(k.Model, func(v kong.Visitable, next kong.Next) error {
 		if f, ok := v.(*kong.Flag); ok && !f.IsCumulative() && len(f.Envs) == 0 {
-			f.Mapper = &valueRecordingFlagDecoder{Mapper: f.Mapper, isBool: f.IsBool()}
+			f.Mapper = &repeatedFlagTracker{Mapper: f.Mapper, isBool: f.IsBool()}
 		}
 		return next(nil)
 	})
@@ -60,7 +60,7 @@ func checkRepeatedFlags(command *kong.Context, warnings io.Writer) error {
 		times[p.Flag]++
 	}
 	for _, f := range command.Flags() {
-		noted, ok := f.Mapper.(*valueRecordingFlagDecoder)
+		noted, ok := f.Mapper.(*repeatedFlagTracker)
 		if !ok || len(slices.Compact(noted.values[:times[f]])) < 2 {
 			continue
 		}

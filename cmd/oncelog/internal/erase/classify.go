@@ -87,7 +87,7 @@ func (c *matchClassifier) bestMatch(r *producer.Stored) (search.Match, Ruling) {
 	for _, field := range fields {
 		for _, text := range c.searchTerms {
 			for m := range text.Matches(field) {
-				if best = c.updateClassification(best, &m); best == Matching {
+				if best = c.classifyOccurrence(best, &m); best == Matching {
 					return m, best
 				}
 			}
@@ -96,10 +96,10 @@ func (c *matchClassifier) bestMatch(r *producer.Stored) (search.Match, Ruling) {
 	return search.Match{}, best
 }
 
-// updateClassification classifies one occurrence of the search term, for example as a true match or as part of
+// classifyOccurrence classifies one occurrence of the search term, for example as a true match or as part of
 // a longer word. It returns bestSoFar if that is the stronger match. It skips checks that cannot change the
 // result, because a record may contain very many occurrences.
-func (c *matchClassifier) updateClassification(bestSoFar Ruling, m *search.Match) Ruling {
+func (c *matchClassifier) classifyOccurrence(bestSoFar Ruling, m *search.Match) Ruling {
 	switch {
 	case c.whereOnly, c.partial && !m.Accented(), !c.partial && !m.Partial():
 		return Matching
