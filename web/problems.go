@@ -93,12 +93,12 @@ func formatSampleResponse(p *openapi.ProblemType) (string, error) {
 // paragraph is a block in the description of an error code: either one line of text (Line) or a bulleted list
 // (Items).
 type paragraph struct {
-	Line  []textSpan
-	Items [][]textSpan
+	Line  []textOrInlineCode
+	Items [][]textOrInlineCode
 }
 
-// textSpan is a part of a line that is rendered either as plain text or as inline code.
-type textSpan struct {
+// textOrInlineCode is a part of a line that is rendered either as plain text or as inline code.
+type textOrInlineCode struct {
 	Text string
 	Code bool
 }
@@ -115,18 +115,18 @@ func parseParagraphs(text string) []paragraph {
 		case n >= 0 && all[n].Items != nil:
 			all[n].Items = append(all[n].Items, splitCodeSpans(item))
 		default:
-			all = append(all, paragraph{Items: [][]textSpan{splitCodeSpans(item)}})
+			all = append(all, paragraph{Items: [][]textOrInlineCode{splitCodeSpans(item)}})
 		}
 	}
 	return all
 }
 
 // splitCodeSpans splits a line at its backquotes into spans of plain text and inline code.
-func splitCodeSpans(line string) []textSpan {
-	var all []textSpan
+func splitCodeSpans(line string) []textOrInlineCode {
+	var all []textOrInlineCode
 	for i, text := range strings.Split(line, "`") {
 		if text != "" {
-			all = append(all, textSpan{Text: text, Code: i%2 == 1})
+			all = append(all, textOrInlineCode{Text: text, Code: i%2 == 1})
 		}
 	}
 	return all

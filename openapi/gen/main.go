@@ -70,7 +70,7 @@ func upgradeToOpenAPI31(doc *openapi3.T, root string) error {
 	if err := addLinks(doc); err != nil {
 		return err
 	}
-	pruneSchemasAndSetAdditionalProperties(doc)
+	finalizeBodySchemas(doc)
 	return nil
 }
 

@@ -216,10 +216,10 @@ func extractNamedEnums(doc *openapi3.T) error {
 	return nil
 }
 
-// pruneSchemasAndSetAdditionalProperties removes the schemas that no body refers to, namely those of server-sent events, which
+// finalizeBodySchemas removes the schemas that no body refers to, namely those of server-sent events, which
 // were needed only to build examples. It also forbids unknown fields in request schemas, as the server does,
 // and allows them in response schemas.
-func pruneSchemasAndSetAdditionalProperties(doc *openapi3.T) {
+func finalizeBodySchemas(doc *openapi3.T) {
 	// Keep the UpdatePushRequest schema even if request bodies refer only to its legacy alias, because existing
 	// programs use the type generated from it.
 	sent := map[string]bool{"UpdatePushRequest": true}

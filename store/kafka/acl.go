@@ -32,10 +32,10 @@ func clusterACL(operation string) aclPermission {
 	return aclPermission{operation, "the cluster", kerr.ClusterAuthorizationFailed}
 }
 
-// explainDenial replaces Kafka's authorization error for this permission with one that names the operation and
+// explainAuthorizationError replaces Kafka's authorization error for this permission with one that names the operation and
 // resource, because brokers report only the resource type. Other errors, including any [store.Error], are
 // returned unchanged.
-func (p aclPermission) explainDenial(err error) error {
+func (p aclPermission) explainAuthorizationError(err error) error {
 	if _, converted := errors.AsType[*store.Error](err); converted || !errors.Is(err, p.deniedErr) {
 		return err
 	}

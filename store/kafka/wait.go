@@ -13,9 +13,9 @@ import (
 // pollInterval is how often the engine polls Kafka for new records while a reader is waiting for them.
 const pollInterval = 20 * time.Millisecond
 
-// recordWaiters tracks the Wait calls that are blocked until new records arrive. One ListOffsets request polls
+// waitingReaders tracks the Wait calls that are blocked until new records arrive. One ListOffsets request polls
 // all their partitions, because long-polling fetches would block other reads on the same connection.
-type recordWaiters struct {
+type waitingReaders struct {
 	mu sync.Mutex
 	// byPartition holds the waiting readers of each partition. The inner map goes from a reader's result
 	// channel to the offset of the record that it is waiting for. Each reader receives only one result.
@@ -44,7 +44,7 @@ func (s *Store) Wait(ctx context.Context, p store.Partition, offsets ...int64) e
 
 // forEachPartition calls do with the waiters of each of n consecutive partitions, starting at p. It holds w.mu,
 // so do may add or remove waiters.
-func (w *recordWaiters) forEachPartition(p store.Partition, n int, do func(i int, waiting map[chan error]int64)) {
+func (w *waitingReaders) forEachPartition(p store.Partition, n int, do func(i int, waiting map[chan error]int64)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i := range n {
@@ -60,7 +60,7 @@ func (w *recordWaiters) forEachPartition(p store.Partition, n int, do func(i int
 
 // wake notifies a partition's waiters whose offset is below end, the new end offset. If err is not nil, it
 // sends err to all the partition's waiters.
-func (w *recordWaiters) wake(p store.Partition, end int64, err error) {
+func (w *waitingReaders) wake(p store.Partition, end int64, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for result, offset := range w.byPartition[p] {

@@ -19,7 +19,7 @@ type partition struct {
 	next              int64 // the high watermark
 	segments          []*segment
 	producers         map[int64]sequence.State // sequence state by producer ID, including tombstones of expired producers
-	droppedTombstones tombstoneFloor           // summarises the expired producers that were forgotten to stay within MaxTombstones
+	droppedTombstones forgottenProducers       // summarises the expired producers that were forgotten to stay within MaxTombstones
 	snapshots         []*producerSnapshot      // sorted by offset
 	expiries          int64                    // how often a producer has expired or been forgotten since the last producer snapshot
 	erased            map[int64]bool           // the set of offsets whose records have been erased

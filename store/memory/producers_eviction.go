@@ -18,10 +18,10 @@ func (p *partition) producerState(id int64) sequence.State {
 	return state
 }
 
-// A tombstoneFloor stands in for the expired producers that a partition has forgotten to save space.
+// A forgottenProducers stands in for the expired producers that a partition has forgotten to save space.
 // Every unknown producer ID below belowID counts as expired. epoch is the highest epoch that any forgotten
 // producer used, and droppedAt is when the last one was forgotten, in Unix milliseconds.
-type tombstoneFloor struct{ belowID, epoch, droppedAt int64 }
+type forgottenProducers struct{ belowID, epoch, droppedAt int64 }
 
 // dropExcessProducerTombstones drops the tombstones of expired producers, lowest producer ID first, until the partition
 // has at most Options.MaxTombstones.

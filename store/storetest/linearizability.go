@@ -44,9 +44,9 @@ type idempotencyKeyEntry struct {
 	offset  int64
 }
 
-// operationInput describes one client operation: a query of the committed offset if readsPosition is set, an
+// clientRequest describes one client operation: a query of the committed offset if readsPosition is set, an
 // append if values is set, and otherwise a read of the whole log.
-type operationInput struct {
+type clientRequest struct {
 	values        []string
 	keyed         bool // whether the append is deduplicated by an idempotency key instead of a producer ID
 	index         int
@@ -55,7 +55,7 @@ type operationInput struct {
 	readsPosition bool
 }
 
-type operationOutput struct {
+type engineResponse struct {
 	code           store.Code
 	duplicate      bool
 	offset         int64
@@ -69,8 +69,8 @@ func newLinearizabilityModel(t Traits) porcupine.Model {
 		Init: func() []any { return []any{partitionModel{next: 1, log: "first ", ranges: t.Ranges}} },
 		Step: func(state, input, output any) []any {
 			s, okS := state.(partitionModel)
-			in, okI := input.(operationInput)
-			out, okO := output.(operationOutput)
+			in, okI := input.(clientRequest)
+			out, okO := output.(engineResponse)
 			if !okS || !okI || !okO {
 				return nil
 			}
@@ -89,32 +89,32 @@ func newLinearizabilityModel(t Traits) porcupine.Model {
 }
 
 // applyOperation returns the response that a correct engine gives to an operation, and the model's next state.
-func (s partitionModel) applyOperation(in operationInput) (operationOutput, partitionModel) {
+func (s partitionModel) applyOperation(in clientRequest) (engineResponse, partitionModel) {
 	switch {
 	case in.readsPosition:
-		return operationOutput{committed: s.committed}, s
+		return engineResponse{committed: s.committed}, s
 	case in.values == nil:
-		return operationOutput{log: s.log}, s
+		return engineResponse{log: s.log}, s
 	}
 	payload := fmt.Sprint(in.values, in.position)
 	if in.keyed {
 		switch k := s.keys[in.index]; k.payload {
 		case "":
 		case payload:
-			return operationOutput{duplicate: true, offset: k.offset}, s
+			return engineResponse{duplicate: true, offset: k.offset}, s
 		default:
-			return operationOutput{code: store.CodeKeyReused}, s
+			return engineResponse{code: store.CodeKeyReused}, s
 		}
 	} else if out, decided := s.checkSequence(in); decided {
 		return out, s
 	}
 	switch {
 	case in.position > s.next:
-		return operationOutput{code: store.CodeOffsetOutOfRange}, s
+		return engineResponse{code: store.CodeOffsetOutOfRange}, s
 	case in.position > 0 && in.position <= s.committed:
-		return operationOutput{code: store.CodeOffsetBehind}, s
+		return engineResponse{code: store.CodeOffsetBehind}, s
 	}
-	out := operationOutput{offset: s.next}
+	out := engineResponse{offset: s.next}
 	if in.keyed {
 		s.keys[in.index] = idempotencyKeyEntry{payload, s.next}
 	} else {
@@ -128,7 +128,7 @@ func (s partitionModel) applyOperation(in operationInput) (operationOutput, part
 
 // checkSequence applies the epoch and sequence checks to an append. For a duplicate or rejected batch, it
 // returns the response and true. It returns false if the batch should be stored.
-func (s partitionModel) checkSequence(in operationInput) (operationOutput, bool) {
+func (s partitionModel) checkSequence(in clientRequest) (engineResponse, bool) {
 	state := s.producers[in.index]
 	v := sequence.Check(&state, in.attempt)
 	if s.ranges && v.Kind == sequence.Overlap && in.attempt.LastSeq() < state.NextSeq() {
@@ -136,11 +136,11 @@ func (s partitionModel) checkSequence(in operationInput) (operationOutput, bool)
 	}
 	switch v.Kind {
 	case sequence.Append:
-		return operationOutput{}, false
+		return engineResponse{}, false
 	case sequence.Duplicate, sequence.Forgotten:
-		return operationOutput{duplicate: true, offset: store.DuplicateAck(v, in.attempt).BaseOffset}, true
+		return engineResponse{duplicate: true, offset: store.DuplicateAck(v, in.attempt).BaseOffset}, true
 	default:
-		return operationOutput{code: store.Refusal(&state, v, in.attempt).Code}, true
+		return engineResponse{code: store.Refusal(&state, v, in.attempt).Code}, true
 	}
 }
 
@@ -206,7 +206,7 @@ func (e *testEnv) recordConcurrentHistory(p store.Partition) []porcupine.Operati
 	wg.Wait()
 	end := int64(time.Since(start))
 	for i := range history {
-		if out, ok := history[i].Output.(operationOutput); ok && out.outcomeUnknown {
+		if out, ok := history[i].Output.(engineResponse); ok && out.outcomeUnknown {
 			history[i].Return = end
 		}
 	}
@@ -215,11 +215,11 @@ func (e *testEnv) recordConcurrentHistory(p store.Partition) []porcupine.Operati
 
 // randomOperation picks a client's next operation. Sequences and offsets come from small ranges, so that
 // successes, duplicates and every kind of rejection occur.
-func (r *linearizabilityRun) randomOperation(random *rand.Rand) (operationInput, store.Unit) {
+func (r *linearizabilityRun) randomOperation(random *rand.Rand) (clientRequest, store.Unit) {
 	if random.IntN(4) == 0 {
-		return operationInput{readsPosition: r.useKeysAndConsumers && random.IntN(2) == 0}, store.Unit{}
+		return clientRequest{readsPosition: r.useKeysAndConsumers && random.IntN(2) == 0}, store.Unit{}
 	}
-	in := operationInput{index: random.IntN(linearizabilityProducers), keyed: r.useKeysAndConsumers && random.IntN(2) == 0}
+	in := clientRequest{index: random.IntN(linearizabilityProducers), keyed: r.useKeysAndConsumers && random.IntN(2) == 0}
 	count := 1 + random.IntN(8)/7
 	epoch, base := int64(random.IntN(12)/11), int64(random.IntN(7))
 	if in.keyed {
@@ -243,24 +243,24 @@ func (r *linearizabilityRun) randomOperation(random *rand.Rand) (operationInput,
 
 // executeOperation runs an operation against the engine. If cancelEarly is set, an append races with the
 // cancellation of its context.
-func (r *linearizabilityRun) executeOperation(in operationInput, u store.Unit, cancelEarly bool) operationOutput {
+func (r *linearizabilityRun) executeOperation(in clientRequest, u store.Unit, cancelEarly bool) engineResponse {
 	switch {
 	case in.readsPosition:
 		c, err := r.Consumer(r.ctx, r.p.Topic, "c")
 		if err != nil {
-			return operationOutput{code: store.CodeOf(err)}
+			return engineResponse{code: store.CodeOf(err)}
 		}
-		return operationOutput{committed: c.Partitions[0].NextOffset}
+		return engineResponse{committed: c.Partitions[0].NextOffset}
 	case in.values == nil:
 		all, err := r.Read(r.ctx, store.Read{Partition: r.p, MaxRecords: 1000, MaxBytes: 1 << 20})
 		if err != nil {
-			return operationOutput{code: store.CodeOf(err)}
+			return engineResponse{code: store.CodeOf(err)}
 		}
 		values, _, err := decodeValuesFromOffset(all, 0, r.factory.Traits)
 		if err != nil {
 			r.t.Errorf("read: %v", err)
 		}
-		return operationOutput{log: strings.Join(values, " ") + " "}
+		return engineResponse{log: strings.Join(values, " ") + " "}
 	}
 	ctx, cancel := context.WithCancel(r.ctx)
 	defer cancel()
@@ -270,9 +270,9 @@ func (r *linearizabilityRun) executeOperation(in operationInput, u store.Unit, c
 	acks, err := r.Commit(ctx, u)
 	switch {
 	case errors.Is(err, context.Canceled):
-		return operationOutput{outcomeUnknown: true}
+		return engineResponse{outcomeUnknown: true}
 	case err != nil:
-		return operationOutput{code: store.CodeOf(err)}
+		return engineResponse{code: store.CodeOf(err)}
 	}
-	return operationOutput{duplicate: acks[0].Duplicate, offset: acks[0].BaseOffset}
+	return engineResponse{duplicate: acks[0].Duplicate, offset: acks[0].BaseOffset}
 }

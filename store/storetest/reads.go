@@ -68,7 +68,7 @@ func testReadOutOfRange(e *testEnv) {
 		if code == store.CodeRecordsTrimmed {
 			want = fmt.Sprintf(" from %d", earliest)
 		}
-		if got := formatOffsetBoundOfError(&se); got != want {
+		if got := formatValidOffsetRange(&se); got != want {
 			e.t.Errorf("read from %d: bounds%s, want%s", offset, got, want)
 		}
 	}
@@ -139,7 +139,7 @@ func testWaitForRecords(t *testing.T, f Factory) {
 		e := newTestEnv(t, f)
 		p := e.createTopic()
 		e.expectStored(plainAppend(p, "a"), 0)
-		err := e.runWhileReaderWaits(p, 1, func() {
+		err := e.runWhileReaderIsBlocked(p, 1, func() {
 			if err := e.DeleteTopic(e.ctx, p.Topic); err != nil {
 				e.t.Error(err)
 			}
@@ -152,7 +152,7 @@ func testWaitForRecords(t *testing.T, f Factory) {
 		}
 		e := newTestEnv(t, f)
 		p := e.createTopic()
-		err := e.runWhileReaderWaits(p, 0, func() {
+		err := e.runWhileReaderIsBlocked(p, 0, func() {
 			if err := e.Close(); err != nil {
 				e.t.Error(err)
 			}
@@ -161,9 +161,9 @@ func testWaitForRecords(t *testing.T, f Factory) {
 	})
 }
 
-// runWhileReaderWaits starts the engine's Wait at offset in a goroutine, runs action while Wait is blocked,
+// runWhileReaderIsBlocked starts the engine's Wait at offset in a goroutine, runs action while Wait is blocked,
 // and returns Wait's result.
-func (e *testEnv) runWhileReaderWaits(p store.Partition, offset int64, action func()) error {
+func (e *testEnv) runWhileReaderIsBlocked(p store.Partition, offset int64, action func()) error {
 	e.t.Helper()
 	done := make(chan error, 1)
 	go func() { done <- e.Wait(e.ctx, p, offset) }()
@@ -186,7 +186,7 @@ func (e *testEnv) runWhileReaderWaits(p store.Partition, offset int64, action fu
 func testWaitReturnsOnAppend(e *testEnv) {
 	p, other := e.createTopic(), e.createTopic()
 	e.expectStored(plainAppend(p, "a"), 0)
-	err := e.runWhileReaderWaits(p, 1, func() {
+	err := e.runWhileReaderIsBlocked(p, 1, func() {
 		e.expectStored(plainAppend(other, "x"), 0)
 		e.expectStored(plainAppend(p, "b"), 1)
 	})
@@ -201,7 +201,7 @@ func testWaitReturnsOnCancel(e *testEnv) {
 	ctx, cancel := context.WithCancel(e.ctx)
 	outer := e.ctx
 	e.ctx = ctx
-	err := e.runWhileReaderWaits(p, 0, cancel)
+	err := e.runWhileReaderIsBlocked(p, 0, cancel)
 	e.ctx = outer
 	if !errors.Is(err, context.Canceled) {
 		e.t.Errorf("wait: %v, want %v", err, context.Canceled)
