@@ -158,8 +158,10 @@ func stringSchema(format, description string) *openapi3.SchemaRef {
 }
 
 // describeStreamingBody sets the schema and the example of an NDJSON or server-sent events body. The body is
-// declared as a string, because OpenAPI has itemSchema only since 3.2. Each streamed item is an element of the
-// annotated schema's "records" array or, if there is no such array, an instance of that schema itself.
+// declared as a string, because OpenAPI before 3.2 cannot describe a stream of items.
+//
+// If the equivalent JSON body has a "records" array, each line or event is one record. Otherwise each is a whole
+// JSON body.
 func describeStreamingBody(mediaType string, m *openapi3.MediaType) error {
 	item := m.Schema
 	if list := item.Value.Properties["records"]; list != nil {

@@ -216,9 +216,9 @@ func extractNamedEnums(doc *openapi3.T) error {
 	return nil
 }
 
-// finalizeBodySchemas removes the schemas that no body refers to, namely those of server-sent events, which
-// were needed only to build examples. It also forbids unknown fields in request schemas, as the server does,
-// and allows them in response schemas.
+// finalizeBodySchemas forbids unknown fields in request bodies, as the server does, and allows them in response
+// bodies. It also removes the schemas that no body uses, which were needed only to build the examples of
+// server-sent events.
 func finalizeBodySchemas(doc *openapi3.T) {
 	// Keep the UpdatePushRequest schema even if request bodies refer only to its legacy alias, because existing
 	// programs use the type generated from it.

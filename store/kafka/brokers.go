@@ -96,9 +96,9 @@ func (s *Store) liveBrokers(ctx context.Context) brokerAddresses {
 	return pickBrokerListByMajority(responses, len(known))
 }
 
-// pickBrokerListByMajority receives up to n responses, each with one broker's list of the live brokers. It
-// returns the first list that enough brokers have reported, namely more than half as many as the list contains.
-// It returns nil if that does not happen within responseTimeout.
+// pickBrokerListByMajority receives up to n responses, each with one broker's list of the live brokers, and
+// returns the first list to win a majority. For example, a list of five brokers must be reported three times. It
+// returns nil if no list wins within responseTimeout.
 func pickBrokerListByMajority(responses <-chan brokerAddresses, n int) brokerAddresses {
 	votes, timeout := map[string]int{}, time.After(responseTimeout)
 	for range n {

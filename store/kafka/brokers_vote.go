@@ -16,8 +16,10 @@ import (
 // brokers.
 
 // confirmLeadership detects a partition leader that has been replaced without knowing it. It fails unless a
-// majority of the in-sync replicas still have this leader's epoch. If min.insync.replicas is a majority, a
-// newer leader cannot have stored records without one of those replicas learning of its epoch.
+// majority of the in-sync replicas still have this leader's epoch.
+//
+// This works if min.insync.replicas is a majority: a new leader's writes then reach at least one replica of any
+// majority, and that replica has the newer epoch.
 func (l partitionLeader) confirmLeadership(ctx context.Context) error {
 	return l.requireMajority(ctx, l.inSync, func(ctx context.Context, b kmsg.Requestor) bool {
 		// The offset is discarded: this request only tests whether the replica has the expected leader epoch.

@@ -121,8 +121,8 @@ func contentTypeHeaderFor(r *batch.Record) string {
 // are read as text unless the record has a content-type header.
 func looksLikeJSON(value []byte) bool { return len(value) > 0 && (value[0] == '{' || value[0] == '[') }
 
-// fromKafkaRecord converts a Kafka record to an oncelog record in dst. appended is the batch's arrival time. A
-// timestamp equal to that time is left unset, since it is the default.
+// fromKafkaRecord converts a Kafka record to an oncelog record in dst. It omits the record's timestamp if it
+// equals appended, the batch's arrival time, because timestamps default to the arrival time.
 func fromKafkaRecord(dst *batch.Record, r *kgo.Record, appended time.Time) {
 	*dst = batch.Record{Key: r.Key, Value: r.Value, Headers: dst.Headers[:0], Timestamp: r.Timestamp.UnixMilli()}
 	if r.Key != nil && utf8.Valid(r.Key) {
@@ -152,9 +152,8 @@ func fromKafkaRecord(dst *batch.Record, r *kgo.Record, appended time.Time) {
 	}
 }
 
-// detectValueFormat infers whether a value is JSON, text, bytes or a raw HTTP body, from its content and its
-// content-type header. A value counts as a raw body if its content type does not match one of the first three
-// formats.
+// detectValueFormat infers whether a record value is JSON, text or bytes, from the value and its content-type
+// header. A value with another content type, such as image/png, is treated as a raw HTTP body.
 func detectValueFormat(value []byte, contentType string) batch.Form {
 	switch {
 	case value == nil:
@@ -195,8 +194,8 @@ func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 		if !sameBytes(mine.Key, theirs.Key) ||
 			!sameBytes(mine.Value, theirs.Value) && !(bothJSON && repeat.SameJSON(mine.Value, theirs.Value)) ||
 			mine.Timestamp != batch.NoTimestamp && mine.Timestamp != theirs.Timestamp ||
-			// Compare record headers only if the batch's payload hash (Digest) includes them. The server leaves
-			// headers out of that hash if they may differ between retries.
+			// Some record headers may change between retries. The server then leaves the headers out of the
+			// batch's hash (b.Digest), and this comparison ignores them too.
 			whole.Digest == b.Digest && !slices.Equal(userHeaders(mine.Headers), userHeaders(theirs.Headers)) {
 			return false
 		}

@@ -14,7 +14,7 @@ import (
 type partition struct {
 	topic             *topic
 	name              store.Partition
-	creationOrder     int64 // the rank by creation time among all partitions of the store
+	creationOrder     int64 // numbers all partitions of the store in the order of their creation
 	earliest          int64 // the log start offset, which may lie inside a batch
 	next              int64 // the high watermark
 	segments          []*segment

@@ -62,8 +62,8 @@ func (p *partition) countLiveProducers() int {
 	return n
 }
 
-// paginateProducerStates returns up to limit unexpired producers from states whose IDs are greater than after,
-// sorted by ID.
+// paginateProducerStates returns one page of states, sorted by producer ID. The page holds up to limit unexpired
+// producers with IDs above afterID.
 func (s *Store) paginateProducerStates(p *partition, states map[int64]sequence.State, afterID int64, limit int) []store.ProducerState {
 	var out []store.ProducerState
 	for _, id := range slices.Sorted(maps.Keys(states)) {

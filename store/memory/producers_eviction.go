@@ -18,9 +18,11 @@ func (p *partition) producerState(id int64) sequence.State {
 	return state
 }
 
-// A forgottenProducers stands in for the expired producers that a partition has forgotten to save space.
-// Every unknown producer ID below belowID counts as expired. epoch is the highest epoch that any forgotten
-// producer used, and droppedAt is when the last one was forgotten, in Unix milliseconds.
+// forgottenProducers summarises the expired producers whose state a partition has dropped to save space:
+//
+//   - belowID: every unknown producer ID below this one counts as expired.
+//   - epoch: the highest epoch that any of these producers used.
+//   - droppedAt: when the last of them was dropped, in Unix milliseconds.
 type forgottenProducers struct{ belowID, epoch, droppedAt int64 }
 
 // dropExcessProducerTombstones drops the tombstones of expired producers, lowest producer ID first, until the partition

@@ -43,17 +43,17 @@ func testExcludedLeaseIsNotTakenOver(e *testEnv) {
 	e.expectLeasedPartitions(newLeaseRequestExcluding(p, "b", kept.Generation), 1)
 	e.mustCommitOffsets(offsetCommit(p, "c", 3, kept.Generation))
 
-	// Excluding a lease from one worker's requests (Claim.Keep) does not renew it, so another worker can still
-	// take it over after it expires.
+	// Member b leaves the expired lease on partition 0 alone, but that does not renew the lease. Another member
+	// can still take the partition.
 	e.clock.Add(time.Minute)
 	e.expectLeasedPartitions(newLeaseRequestExcluding(p, "b", kept.Generation), 1)
 	e.expectLeasedPartitions(newLeaseRequest(p, "c", "other"), 0)
 	e.expectCommitRejected(offsetCommit(p, "c", 4, kept.Generation), store.CodeConsumerFenced, 3)
 }
 
-// testExcludingEndedLeaseHasNoEffect checks that a request that excludes a lease from takeover (Claim.Keep)
-// still gets the partition if that lease has ended. The test ends leases by a seek, by a release, and by a new
-// request from the holder.
+// testExcludingEndedLeaseHasNoEffect tests [store.Claim.Keep], with which a worker asks not to take over a given
+// partition lease. The worker must still get the partition if that lease was already ended by a seek, a release
+// or a new request from its holder.
 func testExcludingEndedLeaseHasNoEffect(e *testEnv) {
 	w := e.newConsumerFixture(10)
 	w.seek(2)
@@ -72,8 +72,8 @@ func testCommitRequiresPrerequisiteOffset(e *testEnv) {
 	w := e.newConsumerFixture(10)
 	e.expectCommitRejected(withPrerequisiteOffset(w.newOffsetCommit(1, ""), 0), store.CodeConsumerFenced, 0)
 	e.mustCommitOffsets(w.newOffsetCommit(2, "4-5"))
-	// A conditional commit is rejected unless an earlier commit has completed the offset that it depends on. It
-	// is not enough that this commit would complete that offset.
+	// Each of these commits requires an offset that the consumer has not finished yet, so each is rejected. That
+	// holds even if the commit itself would mark the offset as finished.
 	for _, unfinished := range []int64{2, 3, 6, 8, 1000} {
 		e.expectCommitRejected(withPrerequisiteOffset(w.newOffsetCommit(7, "8"), unfinished), store.CodeConsumerFenced, 2)
 	}

@@ -25,8 +25,8 @@ func testProducerExpiry(t *testing.T, f Factory) {
 
 func (e *testEnv) expectNoProducerState(p store.Partition, pid int64) {
 	e.t.Helper()
-	// Query the producer count first: it must exclude an expired producer even if no earlier call has made the
-	// engine notice the expiry.
+	// Check the producer count before any other query. An engine may expire producers lazily, so another query
+	// could trigger the expiry and hide a stale count.
 	if i := e.partitionInfo(p); i.Producers != 0 {
 		e.t.Fatalf("%d producers, want none", i.Producers)
 	}
