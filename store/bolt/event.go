@@ -61,7 +61,7 @@ func (e *partitionEvent) offsetRange() records.Span {
 	return records.Span{From: e.offset, To: e.nextOffset()}
 }
 
-func (e *partitionEvent) sequenceCheckInput() sequence.Attempt {
+func (e *partitionEvent) toSequenceAttempt() sequence.Attempt {
 	return sequence.Attempt{
 		Epoch: e.producer.Epoch, BaseSeq: e.producer.BaseSeq, Count: e.count, Digest: e.digest,
 		Named: e.named, Claimed: e.producer.Epoch,

@@ -117,7 +117,7 @@ func (pt *producerTable) apply(e *partitionEvent) (before, after *sequence.State
 	case e.producer != nil:
 		id := e.producer.ID
 		state := pt.state(id)
-		state = state.Apply(e.sequenceCheckInput(), e.offset, e.at)
+		state = state.Apply(e.toSequenceAttempt(), e.offset, e.at)
 		after = &state
 		if before, _ = pt.live.Set(id, after); before == nil {
 			pt.tombstones.Delete(id)

@@ -132,7 +132,7 @@ func (w *producerRebuildStep) scanAndCommit(ctx context.Context, s *Store) error
 	})
 }
 
-func (w *producerRebuildStep) reachedLimit() bool {
+func (w *producerRebuildStep) reachedScanLimit() bool {
 	return len(w.producers) >= maxProducersPerStep || w.stream.readTo >= w.end
 }
 
@@ -140,7 +140,7 @@ func (w *producerRebuildStep) reachedLimit() bool {
 // limits.
 func (w *producerRebuildStep) scanRecords(ctx context.Context, s *Store) error {
 	r := store.Read{Partition: store.Partition{Topic: w.topic}, MaxRecords: store.MaxReadRecords, MaxBytes: 1 << 20}
-	for bytes := 0; bytes < maxBytesPerStep && !w.reachedLimit() && ctx.Err() == nil; {
+	for bytes := 0; bytes < maxBytesPerStep && !w.reachedScanLimit() && ctx.Err() == nil; {
 		r.Offset = w.stream.readTo
 		page, err := s.Read(ctx, r)
 		if store.CodeOf(err) == store.CodeRecordsDamaged && w.purpose == forRemoval {
@@ -156,7 +156,7 @@ func (w *producerRebuildStep) scanRecords(ctx context.Context, s *Store) error {
 		if err != nil {
 			return err
 		}
-		if !w.reachedLimit() {
+		if !w.reachedScanLimit() {
 			w.stream.readTo = page.End(r.Offset)
 		}
 		bytes, r.Buffer = bytes+len(page.Buffer), page.Buffer
@@ -170,7 +170,7 @@ func (w *producerRebuildStep) scanBatch(b *store.StoredBatch) error {
 	var reader batch.Reader
 	var rec batch.Record
 	err := reader.ResetVerified(b.Bytes)
-	for offset := b.BaseOffset; err == nil && offset <= b.LastOffset && !w.reachedLimit(); offset++ {
+	for offset := b.BaseOffset; err == nil && offset <= b.LastOffset && !w.reachedScanLimit(); offset++ {
 		if _, err = reader.Next(&rec); err != nil || offset < w.stream.readTo {
 			continue
 		}

@@ -88,7 +88,7 @@ func (w *pageWalker) checkAllPages() {
 	w.checkFreelist()
 	leaked := uint64(0)
 	for page := uint64(2); page < w.pageCount; page++ {
-		if !w.isSeen(page) {
+		if !w.isPageSeen(page) {
 			leaked++
 		}
 	}
@@ -97,7 +97,7 @@ func (w *pageWalker) checkAllPages() {
 	}
 }
 
-func (w *pageWalker) isSeen(page uint64) bool { return w.seen[page/64]&(1<<(page%64)) != 0 }
+func (w *pageWalker) isPageSeen(page uint64) bool { return w.seen[page/64]&(1<<(page%64)) != 0 }
 
 // markPagesInUse marks a page and its overflow pages as in use. If one of them is outside the file or already
 // marked, it reports a problem and returns false.
@@ -107,7 +107,7 @@ func (w *pageWalker) markPagesInUse(page, overflow uint64, tree string) bool {
 		return false
 	}
 	for i := page; i <= page+overflow; i++ {
-		if w.isSeen(i) {
+		if w.isPageSeen(i) {
 			w.reportFatalProblem(i, tree, "it is reached in two ways")
 			return false
 		}
@@ -353,7 +353,7 @@ func (w *pageWalker) checkFreelistEntries(p page) {
 		switch {
 		case id < 2 || id >= w.pageCount:
 			w.reportProblem(p.id, tree, "it names page %d, the file has %d", id, w.pageCount)
-		case w.isSeen(id):
+		case w.isPageSeen(id):
 			w.reportProblem(p.id, tree, "it names page %d, which is in use", id)
 		default:
 			w.seen[id/64] |= 1 << (id % 64)

@@ -84,7 +84,7 @@ func (p *Puncher) Punch(maxBytes int64) (done bool, err error) {
 			return false, nil
 		}
 		free := p.popFreeExtent(maxBytes)
-		if err := p.punchOrZero(free.from, free.to-free.from); err != nil {
+		if err := p.punchHoleOrWriteZeros(free.from, free.to-free.from); err != nil {
 			return false, err
 		}
 		maxBytes -= free.to - free.from
@@ -148,9 +148,9 @@ func (p *Puncher) loadFreelists() error {
 	return nil
 }
 
-// punchOrZero punches a hole over a byte range of the file. If punching is unavailable and p.overwrite is set,
+// punchHoleOrWriteZeros punches a hole over a byte range of the file. If punching is unavailable and p.overwrite is set,
 // it writes zeros instead.
-func (p *Puncher) punchOrZero(from, length int64) error {
+func (p *Puncher) punchHoleOrWriteZeros(from, length int64) error {
 	if length == 0 {
 		return nil
 	}

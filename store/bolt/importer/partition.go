@@ -51,7 +51,7 @@ func (p *partitionConverter) convert(staged []stagedBatchRow) error {
 		return errors.New("it has no segment")
 	}
 	p.loadInitialSnapshot()
-	if err := p.replayLog(staged); err != nil {
+	if err := p.convertBatchesAndExpiries(staged); err != nil {
 		return err
 	}
 	for range p.old.rows("batches", encodeKey(p.uid), encodeKey(p.uid, p.nextOffset)) {
@@ -105,8 +105,8 @@ func (p *partitionConverter) loadInitialSnapshot() {
 	})
 }
 
-// replayLog converts the partition's batches and producer expiry entries in their original order.
-func (p *partitionConverter) replayLog(staged []stagedBatchRow) error {
+// convertBatchesAndExpiries converts the partition's batches and producer expiry entries in their original order.
+func (p *partitionConverter) convertBatchesAndExpiries(staged []stagedBatchRow) error {
 	nextExpiry, stop := iter.Pull2(p.old.rows("marks", encodeKey(p.uid), encodeKey(p.uid, p.nextOffset, p.nextExpiryNumber)))
 	defer stop()
 	k, v, more := nextExpiry()

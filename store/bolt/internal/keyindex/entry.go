@@ -146,8 +146,8 @@ func (e *Entry) isExpired(c *clock.Clock, now int64) bool {
 	return now-e.At >= e.TTL && c.Age(e.At, now) >= e.TTL
 }
 
-// appendHashAndEntry appends a key's hash and its length-prefixed entry to the row value b.
-func appendHashAndEntry(b []byte, h Hash, entry []byte) []byte {
+// appendKeyToRow appends a key's hash and its length-prefixed entry to the row value b.
+func appendKeyToRow(b []byte, h Hash, entry []byte) []byte {
 	return row.AppendText(append(b, h[:]...), entry)
 }
 
