@@ -19,10 +19,10 @@ import (
 type diskHealth struct {
 	failure           atomic.Pointer[store.Error] // the fatal error that stopped all writes, or nil
 	full              atomic.Bool                 // whether free space is below DiskReserve, or the data exceeds MaxBytes
-	checkpointBlocked atomic.Bool                 // whether a checkpoint larger than maxPendingBytes ran out of disk space
+	checkpointBlocked atomic.Bool                 // true while appends are rejected because a large checkpoint found the disk full
 	lastNoSpaceAt     atomic.Int64                // when a write last failed on a full disk, in Unix ns
-	// These fields hold the start times of the write-ahead log write and the checkpoint write that are in
-	// progress, in Unix nanoseconds, or 0 if there is none.
+	// These fields let Ready detect a slow disk. Each holds the start time of the write in progress, in Unix
+	// nanoseconds, or 0 if there is none.
 	journalWriteStart, checkpointWriteStart atomic.Int64
 	// waitingForBackup is set while a write to the bbolt file is blocked by a running backup, so that Ready
 	// does not report a slow disk.

@@ -18,10 +18,12 @@ type Options struct {
 	DiskReserve int64
 	// RetentionInterval is how often retention and producer expiry are applied. Zero means one second.
 	RetentionInterval time.Duration
-	// QueueLength and QueueBytes limit the number and total size of the requests that are waiting to be
-	// committed. Further requests are rejected as overloaded. Zero means 4096 and 256 MiB, respectively.
+	// QueueLength limits how many requests may wait to be committed. Further requests are rejected as
+	// overloaded. Zero means 4096.
 	QueueLength int
-	QueueBytes  int64
+	// QueueBytes limits the total size of the requests that wait to be committed. Further requests are rejected
+	// as overloaded. Zero means 256 MiB.
+	QueueBytes int64
 	// MaxProducers limits the producers of all partitions together, counting a producer once for each partition
 	// that it writes to. Above the limit, the longest-idle producers expire. It also limits the per-partition
 	// positions of all consumers to half this number, or 100,000 if that is more. Zero means no limit.

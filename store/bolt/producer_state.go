@@ -127,13 +127,14 @@ func (pt *producerTable) apply(e *partitionEvent) (before, after *sequence.State
 }
 
 const (
-	// When the tombstones exceed their limit, an extra 1/extraDropDivisor of the limit is dropped, so that the
-	// next expiry does not trigger another cleanup.
+	// extraDropDivisor makes a cleanup reduce the tombstones to 1/16 below their limit. Otherwise the very next
+	// producer expiry would trigger another cleanup.
 	extraDropDivisor = 16
-	// maxPlausibleEpoch is higher than any epoch that a client reaches by counting up. Dropping an expired
-	// producer's tombstone fences all unknown producers with a lower ID up to that tombstone's epoch, so one
-	// huge epoch would lock them all out. Tombstones above maxPlausibleEpoch are therefore kept, unless they
-	// fill more than half of the tombstone limit.
+	// maxPlausibleEpoch is higher than any epoch that a client reaches by counting up. Tombstones with a higher
+	// epoch are not dropped, unless they fill more than half of the tombstone limit.
+	//
+	// Once a tombstone is dropped, every unknown producer with a lower ID must exceed its epoch to append. A
+	// single huge epoch would therefore lock all of them out.
 	maxPlausibleEpoch = 1_000_000
 )
 

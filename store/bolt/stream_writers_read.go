@@ -24,11 +24,11 @@ import (
 // stream's size, and after a cancellation or a crash the next scan resumes where the last one stopped.
 
 const (
-	// Producer state is rebuilt in steps, each of which ends after finding maxProducersPerStep producers or
-	// reading maxBytesPerStep bytes. The producer limit keeps a step's commit small enough to succeed on a full
-	// disk.
+	// maxProducersPerStep limits how many producers a rebuild collects before it commits its progress. This
+	// keeps the commit small enough to succeed on a full disk.
 	maxProducersPerStep = 2048
-	maxBytesPerStep     = 64 << 20
+	// maxBytesPerStep limits how many bytes a rebuild reads before it commits its progress.
+	maxBytesPerStep = 64 << 20
 	// maxConcurrentProducerRebuilds limits how many streams are scanned at once, because each scan holds a batch in
 	// memory.
 	maxConcurrentProducerRebuilds = 2
@@ -65,8 +65,9 @@ const (
 	// forWrite rebuilds the producer state to validate a write, and marks the state as complete. It fails on
 	// corrupt records, because missing a producer could let a retry be stored twice.
 	forWrite producerRebuildReason = iota
-	// forRemoval saves the producer state from records that are about to be trimmed or erased. A later scan
-	// continues where it stops. It skips corrupt records, because trimming is how an operator gets rid of them.
+	// forRemoval rebuilds the producer state before records are trimmed or erased. It does not mark the state
+	// as complete, so newer records are still scanned later. It skips corrupt records, because failing would
+	// keep an operator from trimming them.
 	forRemoval
 )
 
@@ -95,7 +96,7 @@ type producerRebuildStep struct {
 	end       int64 // the offset at which the whole scan ends
 	purpose   producerRebuildReason
 
-	stream    streamStateRow               // the stream state to commit, with its revision not yet incremented
+	stream    streamStateRow               // the stream's new state, which this step will commit
 	producers map[streamProducerKey][]byte // the latest encoded state of each producer found
 }
 

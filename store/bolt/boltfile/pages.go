@@ -132,8 +132,8 @@ func (w *pageWalker) checkTree(name string, root uint64, isRootBucket bool) {
 		if w.maxPagesPerTree == 0 || isRootBucket {
 			next = next[:len(next)-1]
 		} else if at, next = next[0], next[1:]; n == w.maxPagesPerTree {
-			// A check that is limited to maxPagesPerTree pages goes breadth first, so that it covers the tree's
-			// upper levels. That limit is now reached.
+			// Stop, because maxPagesPerTree pages have been checked. A limited check goes breadth first, so it
+			// has covered the tree's upper levels.
 			return
 		}
 		p, ok := w.readPage(at.page, name)

@@ -27,7 +27,8 @@ type Puncher struct {
 type extent struct{ from, to int64 }
 
 // NewPuncher returns a Puncher for a file that this process has open in bbolt. noHoles disables hole punching.
-// If punching is disabled or unsupported, overwrite decides whether free pages are zeroed or left unchanged.
+// If punching is disabled or unsupported, free pages are filled with zeros if overwrite is true, and are
+// otherwise left unchanged.
 func NewPuncher(path string, overwrite, noHoles bool) (*Puncher, error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -167,8 +168,8 @@ func (p *Puncher) punchHoleOrWriteZeros(from, length int64) error {
 	for end := from + length; from < end; from += PageSize {
 		n := min(PageSize, end-from)
 		if _, err := p.file.ReadAt(page[:n], from); err == nil && bytes.Equal(page[:n], zeros[:n]) {
-			// The page is already zero. Writing it again would wear the disk, and allocate space where the file
-			// is sparse.
+			// Skip a page that is already zero. Writing it again would wear the disk, and allocate space where
+			// the file is sparse.
 			continue
 		}
 		if _, err := p.file.WriteAt(zeros[:n], from); err != nil {

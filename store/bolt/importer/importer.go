@@ -248,7 +248,7 @@ func copyFile(from, tempPath, to string) error {
 // replaceOldFile atomically renames the converted file over the legacy database file.
 func replaceOldFile(old *bbolt.DB, newPath string) error {
 	path := old.Path()
-	if runtime.GOOS == "windows" { // Windows cannot replace an open file
+	if runtime.GOOS == "windows" { // close the file first, because Windows cannot replace an open file
 		if err := old.Close(); err != nil {
 			return err
 		}

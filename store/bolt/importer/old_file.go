@@ -208,8 +208,8 @@ func (f *fieldReader) readTombstoneFloor() tombstoneFloor {
 	return tombstoneFloor{Below: f.readUvarint(sequence.Max + 1), Epoch: f.readUvarint(sequence.Max), At: f.readUvarint(sequence.Max)}
 }
 
-// oldProducerSnapshot describes a producer state snapshot in the legacy file. The snapshot reflects all records
-// below its offset. The field Marks is the number of the first [producerExpiryEntry] that it does not reflect.
+// oldProducerSnapshot describes a producer state snapshot in the legacy file. It covers the records below
+// offset, and the producer expiry entries numbered below Marks.
 type oldProducerSnapshot struct {
 	key    []byte
 	offset int64

@@ -32,9 +32,9 @@ func (f oldFileReader) readStagedBatches() (map[int64][]stagedBatchRow, error) {
 	return all, nil
 }
 
-// iterateBatches iterates over a partition's batches, starting at offset from and ending with the staged
-// batches in tail. It yields each header with a function that reads the batch. A corrupt header is yielded as
-// nil.
+// iterateBatches iterates over a partition's batches from the given offset: first those in the main buckets,
+// then the newer ones in staged. It yields each batch's header, or nil if the header is corrupt, and a function
+// that reads the batch.
 func (f oldFileReader) iterateBatches(uid, from int64, staged []stagedBatchRow) iter.Seq2[*batchHeader, func() []byte] {
 	decode := func(k, v []byte) *batchHeader {
 		if h, ok := decodeBatchHeader(k, v); ok {

@@ -89,8 +89,8 @@ func (p *partitionConverter) loadInitialSnapshot() {
 	}
 	for _, sn := range listed {
 		if sn.offset == p.nextOffset && sn.Marks >= p.nextExpiryNumber {
-			// This user-visible snapshot has the offset at which the conversion starts. Drop any snapshot
-			// already queued for that offset, because a partition can have only one per offset.
+			// A partition can have only one snapshot per offset, so this user-visible snapshot replaces any
+			// that is already queued for the starting offset.
 			p.pendingSnapshots = nil
 		} else if sn.offset <= p.nextOffset || sn.offset < first {
 			continue
@@ -142,9 +142,8 @@ func (p *partitionConverter) convertBatchesAndExpiries(staged []stagedBatchRow) 
 	return nil
 }
 
-// writeSnapshotIfDue writes the next pending producer snapshot once the conversion has reached the point at
-// which the snapshot was taken. The offset must match, and the producer expiries that preceded the snapshot
-// must have been applied. noMoreExpiries means that all expiries at the current offset have been.
+// writeSnapshotIfDue writes the next pending producer snapshot if all batches and producer expiries before it
+// have been converted. noMoreExpiries is true if no expiry is left to convert at the current offset.
 func (p *partitionConverter) writeSnapshotIfDue(noMoreExpiries bool) {
 	if len(p.pendingSnapshots) > 0 && p.pendingSnapshots[0].offset == p.nextOffset && (noMoreExpiries || p.pendingSnapshots[0].Marks <= p.nextExpiryNumber) {
 		p.out.putProducerSnapshot(p.uid, p.nextEventNumber, &p.pendingSnapshots[0], p.producers)

@@ -97,8 +97,8 @@ func (c *Clock) Now() int64 {
 		c.last, c.lastMonotonic = now, passed
 	} else {
 		c.last += minAdvance.Milliseconds()
-		// While the wall clock is behind, timestamps advance at 90% of real time. Convert this advance back to
-		// real time, so that the fraction of a millisecond that was rounded off carries over to the next call.
+		// minAdvance is 90% of the elapsed time, rounded down to milliseconds. Consume only the elapsed time
+		// that it accounts for, so that frequent calls do not lose time to rounding.
 		c.lastMonotonic += minAdvance * 10 / 9
 	}
 	switch ahead := c.last - c.anchor - (monotonic - c.monotonicAnchor); {
@@ -111,8 +111,9 @@ func (c *Clock) Now() int64 {
 	return c.last
 }
 
-// minTimestampAdvance returns how far the timestamp must advance even if the wall clock is behind: 90% of the monotonic
-// time since the last timestamp, in whole milliseconds. The caller must hold c.mu.
+// minTimestampAdvance returns 90% of the real time since the last timestamp, in whole milliseconds. Timestamps
+// advance by at least that much, so that they do not stand still after the wall clock is set back. The caller
+// must hold c.mu.
 func (c *Clock) minTimestampAdvance(monotonic time.Duration) time.Duration {
 	return (max(monotonic-c.lastMonotonic, 0) * 9 / 10).Truncate(time.Millisecond)
 }

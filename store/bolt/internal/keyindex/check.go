@@ -68,7 +68,7 @@ func (o *sortedRunChecker) checkNextKey(run *sortedRun, h *Hash) error {
 // Stats describes the size and structure of an index.
 type Stats struct {
 	InMemory    int // number of keys that have not been flushed to sorted runs
-	Count, Old  int // number of sorted runs: in total, and in legacy disk formats 1 and 2
+	Count, Old  int // Count is the number of sorted runs; Old counts only the runs in disk formats 1 and 2
 	Depth       int // trie depth of the deepest sorted run
 	MostFilters int // maximum number of Bloom filters that one lookup tests
 }

@@ -51,7 +51,7 @@ func (sc Scope) Hash(key string) Hash {
 // Entry is the index's value for an idempotency key. It describes what was stored in the topic under that key:
 // either the appends of one atomic write, or a single record.
 type Entry struct {
-	At, TTL int64           // when the key was stored, and how long it is remembered (ms)
+	At, TTL int64           // At is when the key was stored (Unix ms); TTL is how long it is remembered (ms)
 	Digest  sequence.Digest // payload digest of the whole atomic write
 	Ranges  []Range         // where each append was stored, in request order
 

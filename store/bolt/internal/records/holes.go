@@ -118,9 +118,9 @@ func (h Holes) unerasedRanges(within Span) iter.Seq[Span] {
 	}
 }
 
-// Page returns the part of a batch's offset range (whole) that is needed to read count records starting at
-// offset. A batch with erased records is re-encoded when it is read, and this saves a small read from
-// re-encoding all of it. The result is rounded outwards to the nearest erased offset or batch boundary.
+// Page narrows a batch's offset range (whole) to the part needed to read count records from offset. The result
+// starts and ends at an erased offset or a batch boundary. Reading a partly erased batch requires re-encoding
+// it, so the narrower range keeps small reads cheap.
 func (h Holes) Page(whole Span, offset int64, count int) Span {
 	if h.NextHole(whole.From) >= whole.To {
 		return whole
