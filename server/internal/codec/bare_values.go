@@ -76,6 +76,6 @@ func CheckSyntax(body []byte) error {
 // that supplied the field.
 func CheckRecord(rec *batch.Record) error {
 	var l limitViolations
-	l.checkRecord(rec, newErrorFieldNameMapper("key"))
+	l.checkRecord(rec, httpNamesForRecordFields("key"))
 	return l.err()
 }

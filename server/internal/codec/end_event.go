@@ -14,8 +14,8 @@ func (w *Writer) EndEvent() {
 // Ended reports whether EndEvent has been called.
 func (w *Writer) Ended() bool { return w.ended }
 
-// jsonFieldIfTrue returns `,"name":true` if set is true, and "" otherwise.
-func jsonFieldIfTrue(name string, set bool) string {
+// formatJSONFieldIfTrue returns `,"name":true` if set is true, and "" otherwise.
+func formatJSONFieldIfTrue(name string, set bool) string {
 	if !set {
 		return ""
 	}

@@ -69,7 +69,7 @@ func (g *Gzip) Begun() bool { return g.sink.Begun() }
 // Compression takes as long as all the other work of an export, so running it inline would halve the
 // throughput.
 func (g *Gzip) Send(b []byte) error {
-	c := g.checksumAndAcquireCompressor(b)
+	c := g.prepareToCompress(b)
 	c.in = append(c.in[:0], b...)
 	c.sending, c.out = c.out, c.sending[:0]
 	c.busy.Go(func() { _, _ = c.deflate.Write(c.in) })
@@ -78,7 +78,7 @@ func (g *Gzip) Send(b []byte) error {
 
 // Push implements [Sink]. It flushes the compressor, so the client can decompress everything written so far.
 func (g *Gzip) Push(b []byte) error {
-	c := g.checksumAndAcquireCompressor(b)
+	c := g.prepareToCompress(b)
 	_, _ = c.deflate.Write(b)
 	_ = c.deflate.Flush()
 	// Copy the output, so that the compressor can return to the pool before the write to a possibly slow
@@ -95,9 +95,9 @@ func (g *Gzip) End() error {
 	return g.sink.Push(binary.LittleEndian.AppendUint32(end, g.size))
 }
 
-// checksumAndAcquireCompressor adds b to the gzip checksum and size, waits for the previous chunk to be compressed, and
+// prepareToCompress adds b to the gzip checksum and size, waits for the previous chunk to be compressed, and
 // returns the compressor. It takes a compressor from the pool if g has none.
-func (g *Gzip) checksumAndAcquireCompressor(chunk []byte) *compressor {
+func (g *Gzip) prepareToCompress(chunk []byte) *compressor {
 	if g.compressor == nil {
 		g.compressor = compressorPool.Get().(*compressor) //nolint:errcheck,forcetypeassert // The pool holds only this type.
 		g.compressor.out = g.compressor.out[:0]

@@ -21,7 +21,7 @@ func TestAnswersOverLongDistances(t *testing.T) {
 	must(t, err)
 	defer accepted.Close()
 	conn := accepted.(*connection)
-	newConnectionTable(2, nil).addEvictingIdle(conn)
+	newConnectionTable(2, nil).addAndEvictIdleIfFull(conn)
 	buffer := func() (size int) {
 		go io.CopyN(io.Discard, client, 64<<20) //nolint:errcheck // the write fails if this does
 		_, err := conn.Write(make([]byte, 64<<20))

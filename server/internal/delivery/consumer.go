@@ -40,7 +40,7 @@ func (w *Watcher) Describe(ctx context.Context, c *openapi.ConsumerSummary) {
 		stored, c.Scheduled = w.settings.get(id)
 	}
 	w.workers.withWorkerActivity(consumerName{c.Topic, c.Name}, func(p *workerActivity) {
-		c.IdleWorkers, c.WorkerSeenAt = p.countIdleWorkers(w.config.Now()), codec.TimeOrNil(latestTime(p.lastSeen, stored.record.Until))
+		c.IdleWorkers, c.WorkerSeenAt = p.countIdleWorkers(w.config.Now()), codec.TimeOrNil(latestTime(p.lastSeen, stored.lastSeen.Until))
 	})
 }
 

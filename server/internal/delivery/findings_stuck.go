@@ -36,7 +36,7 @@ func (s *consumerStatus) findStuckPartitions(c *store.Consumer, sc *scan) (findi
 			continue
 		}
 		stall, known := s.stalls[p.Partition]
-		stall.update(p, known, sc)
+		stall.updateFromScan(p, known, sc)
 		lagging[p.Partition] = stall
 		if stall.lastUse.Sub(stall.firstUse) >= sc.stuckAfter && len(findings) < maxStuckFindings {
 			findings = append(findings, s.newStuckPartitionFinding(p, stall.firstUse))
@@ -46,9 +46,9 @@ func (s *consumerStatus) findStuckPartitions(c *store.Consumer, sc *scan) (findi
 	return findings
 }
 
-// update records the partition's current committed offset, and whether a worker is using the partition.
+// updateFromScan records the partition's current committed offset, and whether a worker is using the partition.
 // wasLagging says whether the partition also lagged in the previous scan.
-func (s *stalledPartition) update(p *store.ConsumerPosition, wasLagging bool, sc *scan) {
+func (s *stalledPartition) updateFromScan(p *store.ConsumerPosition, wasLagging bool, sc *scan) {
 	// The partition also counts as in use if it was leased again since the previous scan, which changes its
 	// lease generation. A failing worker may take and release the lease between two scans.
 	inUse := p.Holder != "" || wasLagging && p.Generation != s.generation

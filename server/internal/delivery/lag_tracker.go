@@ -71,10 +71,10 @@ func (t *lagTracker) addSample(c *store.Consumer, now time.Time, oldestRecordAge
 func (t *lagTracker) lastSample() lagSample { return t.samples[len(t.samples)-1] }
 func (t *lagTracker) lag() int64            { return t.lastSample().lag }
 
-// shortTermTrendStart returns the lag sample from which to measure the trend of the last few seconds. That is
+// sampleFromSecondsAgo returns the lag sample from which to measure the trend of the last few seconds. That is
 // the newest one that is at least [maxCommitGap] older than the latest, or the oldest sample if there is no
 // such one.
-func (t *lagTracker) shortTermTrendStart() lagSample {
+func (t *lagTracker) sampleFromSecondsAgo() lagSample {
 	for _, s := range slices.Backward(t.samples) {
 		if t.lastSample().at.Sub(s.at) >= maxCommitGap {
 			return s
@@ -122,7 +122,7 @@ func (t *lagTracker) rateOfChange(metric func(lagSample) float64) (perSecond flo
 	if p := t.samples[peak]; metric(p) > metric(to) && to.at.Sub(p.at) >= minTrendWindow {
 		from = p
 	}
-	if r := t.shortTermTrendStart(); metric(from) > metric(to) && metric(r) <= metric(to) && !r.at.Before(from.at) {
+	if r := t.sampleFromSecondsAgo(); metric(from) > metric(to) && metric(r) <= metric(to) && !r.at.Before(from.at) {
 		from = r
 	}
 	passed := to.at.Sub(from.at)

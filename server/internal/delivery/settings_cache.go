@@ -51,13 +51,13 @@ type consumerSettingsKey struct {
 // consumerSettings holds what is stored about a consumer: whether it is a scheduled job, such as a nightly
 // batch run, and when it last had a worker.
 type consumerSettings struct {
-	markedScheduled, hasRecord bool // whether the scheduled-job flag and the last-seen time are stored, respectively
-	record                     workerLastSeenSetting
+	markedScheduled, hasLastSeen bool // whether the scheduled-job flag and the last-seen time are stored, respectively
+	lastSeen                     workerLastSeenSetting
 }
 
 // hasCurrentFormat reports whether the consumer's last-seen time was stored by a release after 0.7, in which
 // case its settings need no migration.
-func (e consumerSettings) hasCurrentFormat() bool { return e.hasRecord && e.record.CreditMs == nil }
+func (e consumerSettings) hasCurrentFormat() bool { return e.hasLastSeen && e.lastSeen.CreditMs == nil }
 
 // A consumerSettingsCache is this server's in-memory copy of each consumer's stored settings: whether it is a
 // scheduled job, and when it last had a worker. It is safe for concurrent use.
@@ -124,12 +124,12 @@ func (c *consumerSettingsCache) applyUpdate(changedBeforeFetch <-chan struct{}, 
 		case scheduledPrefix:
 			e.markedScheduled = len(s.Value) > 0
 		case workersPrefix:
-			e.record, e.hasRecord = workerLastSeenSetting{}, len(s.Value) > 0
-			_ = json.Unmarshal(s.Value, &e.record) // An unparsable value is treated as empty.
+			e.lastSeen, e.hasLastSeen = workerLastSeenSetting{}, len(s.Value) > 0
+			_ = json.Unmarshal(s.Value, &e.lastSeen) // An unparsable value is treated as empty.
 		default:
 			continue
 		}
-		if c.entries[id] = e; !e.markedScheduled && !e.hasRecord {
+		if c.entries[id] = e; !e.markedScheduled && !e.hasLastSeen {
 			delete(c.entries, id)
 			delete(c.legacyScheduled, id)
 		}
@@ -143,12 +143,12 @@ func (c *consumerSettingsCache) get(id consumerSettingsKey) (e consumerSettings,
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e = c.entries[id]
-	if e.record.Until.Sub(c.now()) > status.ClockTolerance {
+	if e.lastSeen.Until.Sub(c.now()) > status.ClockTolerance {
 		// Ignore a last-seen time in the future, which a wrong clock wrote. Otherwise the workers would count
 		// as present until that time.
-		e.record.Until = time.Time{}
+		e.lastSeen.Until = time.Time{}
 	}
-	inherits := !e.hasCurrentFormat() && (c.legacyScheduled[id] || e.hasRecord && *e.record.CreditMs < 0)
+	inherits := !e.hasCurrentFormat() && (c.legacyScheduled[id] || e.hasLastSeen && *e.lastSeen.CreditMs < 0)
 	return e, e.markedScheduled || inherits
 }
 
@@ -171,7 +171,7 @@ func (c *consumerSettingsCache) setLegacyScheduledJobFlag(id consumerSettingsKey
 // migration at the next startup.
 func (c *consumerSettingsCache) shouldSaveWorkerLastSeen(id consumerSettingsKey, first, last time.Time, stuckAfter time.Duration) bool {
 	e, _ := c.get(id)
-	return last.Sub(latestTime(first, e.record.Until)) >= stuckAfter || !e.hasCurrentFormat() && (e.hasRecord || legacyScheduledNames.MatchString(id.name))
+	return last.Sub(latestTime(first, e.lastSeen.Until)) >= stuckAfter || !e.hasCurrentFormat() && (e.hasLastSeen || legacyScheduledNames.MatchString(id.name))
 }
 
 // saveWorkerLastSeen stores the time at which a consumer last had a worker. That overwrites any data from
@@ -188,7 +188,7 @@ func (c *consumerSettingsCache) saveWorkerLastSeen(ctx context.Context, st store
 			return err
 		}
 	}
-	return putConsumerSetting(ctx, st, id, workersPrefix, workerLastSeenSetting{Until: latestTime(seen, e.record.Until)})
+	return putConsumerSetting(ctx, st, id, workersPrefix, workerLastSeenSetting{Until: latestTime(seen, e.lastSeen.Until)})
 }
 
 // setScheduledJobFlag stores or deletes the flag that marks a consumer as a scheduled job.
@@ -204,7 +204,7 @@ func (c *consumerSettingsCache) setScheduledJobFlag(ctx context.Context, st stor
 	// Rewrite the last-seen time in the current format before clearing the scheduled-job flag. Otherwise the
 	// consumer would still appear to date from release 0.7, and the migration could set the flag again.
 	if e, _ := c.get(id); !e.hasCurrentFormat() {
-		if err := putConsumerSetting(ctx, st, id, workersPrefix, workerLastSeenSetting{Until: e.record.Until}); err != nil {
+		if err := putConsumerSetting(ctx, st, id, workersPrefix, workerLastSeenSetting{Until: e.lastSeen.Until}); err != nil {
 			return err
 		}
 	}
@@ -218,7 +218,7 @@ func (c *consumerSettingsCache) remove(ctx context.Context, st store.Engine, id 
 	if e.markedScheduled {
 		err = putConsumerSetting(ctx, st, id, scheduledPrefix, nil)
 	}
-	if e.hasRecord {
+	if e.hasLastSeen {
 		err = errors.Join(err, putConsumerSetting(ctx, st, id, workersPrefix, nil))
 	}
 	return err

@@ -160,7 +160,7 @@ func (s *multiFieldSearcher) setLookupResults(lookups []*fieldLookup, value json
 // invalid JSON after that point.
 func (s *multiFieldSearcher) walkJSONValue(text []byte, lookups []*fieldLookup, depth int) error {
 	dec := &s.decoder
-	here, deeper := partitionLookups(lookups, func(lookup *fieldLookup) bool { return len(lookup.path) == depth })
+	here, deeper := splitLookupsBy(lookups, func(lookup *fieldLookup) bool { return len(lookup.path) == depth })
 	kind := dec.PeekKind()
 	if len(deeper) == 0 || kind != '{' && kind != '[' {
 		s.setLookupResults(deeper, nil, nil)
@@ -191,7 +191,7 @@ func (s *multiFieldSearcher) walkJSONValue(text []byte, lookups []*fieldLookup, 
 		// Take the lookups that lead into this field or element off the pending list. If an object repeats a
 		// field name, the first occurrence therefore wins.
 		var inside []*fieldLookup
-		inside, deeper = partitionLookups(deeper, func(lookup *fieldLookup) bool {
+		inside, deeper = splitLookupsBy(deeper, func(lookup *fieldLookup) bool {
 			return kind == '{' && lookup.path[depth].name == string(name) || kind == '[' && lookup.path[depth].index == i
 		})
 		if len(inside) > 0 {
@@ -212,9 +212,9 @@ func isCancelled(done <-chan struct{}) bool {
 	}
 }
 
-// partitionLookups reorders lookups in place so that those which satisfy matches come first, and returns both
+// splitLookupsBy reorders lookups in place so that those which satisfy matches come first, and returns both
 // groups.
-func partitionLookups(lookups []*fieldLookup, matches func(*fieldLookup) bool) (yes, no []*fieldLookup) {
+func splitLookupsBy(lookups []*fieldLookup, matches func(*fieldLookup) bool) (yes, no []*fieldLookup) {
 	n := 0
 	for i, lookup := range lookups {
 		if matches(lookup) {

@@ -54,9 +54,9 @@ func (x *Exchange) DecodeUnverified(topic string, limit int64, decode func(body 
 	ctx, cancel := context.WithCancel(x.request.Context())
 	defer cancel()
 	budget := &x.pipeline.unverified.budget
-	x.body.unverified = budget.register(topic, func() { cancel(); x.abortClientIO() })
+	x.body.unverified = budget.startTrackingBody(topic, func() { cancel(); x.abortClientIO() })
 	err := x.decodeWithPooledBuffer(ctx, decode)
-	if evicted := budget.unregister(x.body.unverified); evicted && err != nil {
+	if evicted := budget.stopTrackingBody(x.body.unverified); evicted && err != nil {
 		return problem.Overloaded(x.pipeline.Bodies.fullMessage)
 	}
 	return err

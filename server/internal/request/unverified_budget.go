@@ -25,9 +25,9 @@ type unverifiedWebhookBody struct {
 	evicted bool
 }
 
-// register starts tracking a webhook body, with no memory reserved yet. abort is called if the body is evicted,
-// but never after unregister has returned.
-func (u *webhookMemoryBudget) register(topic string, abort func()) *unverifiedWebhookBody {
+// startTrackingBody starts tracking a webhook body, with no memory reserved yet. abort is called if the body is evicted,
+// but never after stopTrackingBody has returned.
+func (u *webhookMemoryBudget) startTrackingBody(topic string, abort func()) *unverifiedWebhookBody {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.lastSerial++
@@ -36,8 +36,8 @@ func (u *webhookMemoryBudget) register(topic string, abort func()) *unverifiedWe
 	return b
 }
 
-// unregister stops tracking a body, and reports whether it was evicted to free memory for another request.
-func (u *webhookMemoryBudget) unregister(b *unverifiedWebhookBody) (evicted bool) {
+// stopTrackingBody stops tracking a body, and reports whether it was evicted to free memory for another request.
+func (u *webhookMemoryBudget) stopTrackingBody(b *unverifiedWebhookBody) (evicted bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.removeLocked(b)

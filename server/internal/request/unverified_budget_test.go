@@ -28,14 +28,14 @@ func TestArrivalsTakeRoomFromTheTopicWithTheMost(t *testing.T) {
 		{"d1", 500, true, "a1 b1 g"},
 	} {
 		if named[step.body] == nil {
-			named[step.body] = a.register(step.body[:1], func() { cut = append(cut, step.body) })
+			named[step.body] = a.startTrackingBody(step.body[:1], func() { cut = append(cut, step.body) })
 		}
 		if fits := a.reserveOrEvict(named[step.body], step.size); fits != step.fits || strings.Join(cut, " ") != step.cut {
 			t.Fatalf("%+v: it fits: %t; cut off: %v", step, fits, cut)
 		}
 	}
 	for name, b := range named {
-		if a.unregister(b) != slices.Contains(cut, name) {
+		if a.stopTrackingBody(b) != slices.Contains(cut, name) {
 			t.Errorf("%s is wrong about being cut off", name)
 		}
 	}

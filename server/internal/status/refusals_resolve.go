@@ -41,14 +41,14 @@ func (m *Monitor) BasicAuthenticated(r *http.Request) {
 	}
 }
 
-// appendRequestFingerprints holds several hashes of an append request, which are used to clear the alert about
+// requestFingerprints holds several hashes of an append request, which are used to clear the alert about
 // a rejected append once its retry succeeds. Matching by topic alone would not do, because one sender's success
 // would clear the alert about another sender that is still failing.
-type appendRequestFingerprints struct {
+type requestFingerprints struct {
 	callerAndKey, callerAndBody, keyAndBody, body Fingerprint
 }
 
-func fingerprintAppend(r *http.Request, topic string, caller *access.Caller, bodyDigest uint64) (f appendRequestFingerprints) {
+func computeRequestFingerprints(r *http.Request, topic string, caller *access.Caller, bodyDigest uint64) (f requestFingerprints) {
 	f.body = BodyFingerprint(topic, "", bodyDigest)
 	key := r.Header.Get(headerIdempotencyKey)
 	if key != "" && bodyDigest != 0 {
@@ -65,7 +65,7 @@ func fingerprintAppend(r *http.Request, topic string, caller *access.Caller, bod
 }
 
 // fingerprintToMatchRetry returns the fingerprint that identifies the retry of an append that was rejected with code.
-func (f appendRequestFingerprints) fingerprintToMatchRetry(code store.Code) Fingerprint {
+func (f requestFingerprints) fingerprintToMatchRetry(code store.Code) Fingerprint {
 	switch code { //nolint:exhaustive // most codes need no rule of their own
 	case access.CodeUnauthenticated:
 		// The rejected caller is unknown, so recognise its retry by idempotency key and body. The body alone is
@@ -92,7 +92,7 @@ func (m *Monitor) RequestSucceeded(r *http.Request, caller *access.Caller, bodyD
 		return
 	}
 	if topic, appends := m.isAppendAttempt(r, ""); appends {
-		f := fingerprintAppend(r, topic, caller, bodyDigest)
+		f := computeRequestFingerprints(r, topic, caller, bodyDigest)
 		m.incidents.Retries.Resolve(f.callerAndKey, f.callerAndBody, f.keyAndBody, f.body)
 	}
 }
