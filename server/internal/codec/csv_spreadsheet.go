@@ -26,11 +26,11 @@ const (
 // text into new rows and ignores its quoting, which would allow formula injection. The whole row must fit,
 // because a spreadsheet that splits at semicolons instead of commas reads the row as one cell.
 const (
-	// minCellChars is the space that is guaranteed to each of the value, content type and headers cells when a
-	// CSV row is truncated for Excel.
+	// minCellChars is the length below which a CSV cell is never truncated, even if earlier cells have nearly
+	// filled the row.
 	minCellChars = 1000
-	// firstCellChars is the length at which a CSV row's first variable-length cell, normally the record key, is
-	// truncated for Excel. Any space that it leaves goes to the next cell.
+	// firstCellChars limits the first text cell of a CSV row, normally the record key, so that the row fits
+	// Excel's limit. It leaves space for three more cells: the value, the content type and the headers.
 	firstCellChars   = 32000 - 3*minCellChars
 	truncationMarker = "… (cut off)"
 )
@@ -94,8 +94,8 @@ func (w *Writer) appendWithFormulasEscaped(b, text []byte) []byte {
 			b = w.appendUpToCellLimit(b, padding)
 			continue
 		}
-		// Put an apostrophe, which disables a formula, after every tab that precedes the formula, because a
-		// spreadsheet may start a new cell at any of them.
+		// A leading apostrophe stops a spreadsheet from evaluating a formula. Any tab may start a new cell, so
+		// repeat the apostrophe after each tab.
 		for part := range bytes.SplitAfterSeq(padding, []byte("\t")) {
 			b = w.appendUpToCellLimit(w.appendUpToCellLimit(b, []byte("'")), part)
 		}

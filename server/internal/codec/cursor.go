@@ -28,12 +28,11 @@ type Cursor struct {
 	// Beyond preserves the offsets of newly added Kafka partitions that this server has not discovered yet. A
 	// cursor issued by another server may already include them.
 	Beyond []int64
-	// LastArrivalMs is a time, in Unix milliseconds, by which all records before the cursor had been appended,
-	// or 0 if unknown. A record before the cursor with a later append time shows that the disk was rolled back
-	// and the offsets were reused.
+	// LastArrivalMs detects that the disk was rolled back to a snapshot. It is a Unix time in milliseconds, or
+	// 0 if unknown. All records before the cursor were appended by this time, so a newer record there means
+	// that offsets were reused.
 	//
-	// Obtain this time together with the offsets or after them. Otherwise a concurrent append would look like a
-	// rollback.
+	// Do not read this time before the offsets, or a concurrent append would look like a rollback.
 	LastArrivalMs int64
 }
 

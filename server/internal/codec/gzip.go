@@ -95,8 +95,8 @@ func (g *Gzip) End() error {
 	return g.sink.Push(binary.LittleEndian.AppendUint32(end, g.size))
 }
 
-// prepareToCompress adds b to the gzip checksum and size, waits for the previous chunk to be compressed, and
-// returns the compressor. It takes a compressor from the pool if g has none.
+// prepareToCompress adds chunk to the gzip checksum and size. It returns the compressor once the previous chunk
+// is finished, or takes one from the pool if g has none.
 func (g *Gzip) prepareToCompress(chunk []byte) *compressor {
 	if g.compressor == nil {
 		g.compressor = compressorPool.Get().(*compressor) //nolint:errcheck,forcetypeassert // The pool holds only this type.

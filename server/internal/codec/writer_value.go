@@ -42,8 +42,8 @@ const (
 	formatBase64
 )
 
-// chooseValueFormat returns how the value of w.rec is represented in the response. A value with formatJSON may
-// still start with a byte order mark.
+// chooseValueFormat decides whether the current record's value is sent as JSON, text, base64 or a tombstone. A
+// JSON value may still start with a byte order mark.
 func (w *Writer) chooseValueFormat() valueFormat {
 	r := &w.rec
 	switch {

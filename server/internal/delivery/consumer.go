@@ -82,8 +82,8 @@ func (w *Watcher) Export(e status.Exporter) {
 		labels := []string{"topic", c.Topic, "consumer", c.Name}
 		e.Gauge("consumer_lag_records", "Records that a consumer has not committed yet.", totalLag(c), labels...)
 		if _, scheduled := w.settings.get(id); scheduled {
-			// This gauge lets alert rules ignore the lag of scheduled jobs. Omit it while the server pushes the
-			// consumer's records to a webhook, because that is always expected to keep up.
+			// This gauge lets alert rules ignore the lag of scheduled jobs. Omit it for a consumer that is
+			// delivering to a webhook, because webhook delivery runs continuously and should never lag.
 			if push, _ := w.config.Push(peek, c.Topic, c.Name); push == nil || push.Paused {
 				e.Gauge("consumer_scheduled", "1 for a consumer that is marked as scheduled and has no running push; absent for others.", 1, labels...)
 			}

@@ -94,9 +94,8 @@ func (s *consumerStatus) newWorkersStoppedFinding() openapi.Finding {
 	return f
 }
 
-// newConsumerBehindFinding returns the alert for a consumer that lags although its workers are neither stuck
-// nor stopped. Its advice does not assume that the workers are alive, because a killed worker keeps its
-// partition lease for a while.
+// newConsumerBehindFinding returns the general alert for a lagging consumer whose workers seem to be running.
+// They may in fact be dead, because a killed worker keeps its partition lease for a while.
 func (s *consumerStatus) newConsumerBehindFinding(c *store.Consumer, sc *scan) openapi.Finding {
 	f := s.newFinding(status.CodeConsumerBehind, "The consumer %s of %s is behind: %s")
 	passesOver := slices.ContainsFunc(c.Partitions, func(p store.ConsumerPosition) bool {

@@ -49,8 +49,8 @@ func (s *consumerStatus) findStuckPartitions(c *store.Consumer, sc *scan) (findi
 // updateFromScan records the partition's current committed offset, and whether a worker is using the partition.
 // wasLagging says whether the partition also lagged in the previous scan.
 func (s *stalledPartition) updateFromScan(p *store.ConsumerPosition, wasLagging bool, sc *scan) {
-	// The partition also counts as in use if it was leased again since the previous scan, which changes its
-	// lease generation. A failing worker may take and release the lease between two scans.
+	// A failing worker may take and release the partition's lease between two scans. The changed lease
+	// generation reveals that, so it also counts as use.
 	inUse := p.Holder != "" || wasLagging && p.Generation != s.generation
 	if !wasLagging || s.offset != p.NextOffset {
 		*s = stalledPartition{offset: p.NextOffset, since: sc.now}

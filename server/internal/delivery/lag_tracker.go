@@ -42,9 +42,10 @@ type lagSample struct {
 	waited time.Duration // the age of the oldest unprocessed record
 }
 
-// addSample records the consumer's current lag and progress. leased reports whether a worker holds a lease on
-// any partition. workerActive reports whether, in addition, a worker has committed, or taken or renewed a
-// lease, since the previous sample. The expiry of a lease does not count as activity.
+// addSample records the consumer's current lag and progress.
+//
+// leased is true if a worker holds a partition lease. workerActive also requires a sign of life since the
+// previous sample: an offset commit, a new lease or a lease renewal.
 func (t *lagTracker) addSample(c *store.Consumer, now time.Time, oldestRecordAge time.Duration) (leased, workerActive bool) {
 	var positions, generations int64
 	leasedUntil := t.leasedUntil
@@ -71,9 +72,8 @@ func (t *lagTracker) addSample(c *store.Consumer, now time.Time, oldestRecordAge
 func (t *lagTracker) lastSample() lagSample { return t.samples[len(t.samples)-1] }
 func (t *lagTracker) lag() int64            { return t.lastSample().lag }
 
-// sampleFromSecondsAgo returns the lag sample from which to measure the trend of the last few seconds. That is
-// the newest one that is at least [maxCommitGap] older than the latest, or the oldest sample if there is no
-// such one.
+// sampleFromSecondsAgo goes back at least [maxCommitGap] from the latest lag sample, and returns the first
+// sample that it finds. If the history is too short, it returns the oldest sample.
 func (t *lagTracker) sampleFromSecondsAgo() lagSample {
 	for _, s := range slices.Backward(t.samples) {
 		if t.lastSample().at.Sub(s.at) >= maxCommitGap {

@@ -55,8 +55,8 @@ type consumerSettings struct {
 	lastSeen                     workerLastSeenSetting
 }
 
-// hasCurrentFormat reports whether the consumer's last-seen time was stored by a release after 0.7, in which
-// case its settings need no migration.
+// hasCurrentFormat reports whether the consumer's settings were written by a release after 0.7, and so need no
+// migration.
 func (e consumerSettings) hasCurrentFormat() bool { return e.hasLastSeen && e.lastSeen.CreditMs == nil }
 
 // A consumerSettingsCache is this server's in-memory copy of each consumer's stored settings: whether it is a
@@ -68,8 +68,8 @@ type consumerSettingsCache struct {
 	version uint64
 	changed <-chan struct{}
 	entries map[consumerSettingsKey]consumerSettings
-	// legacyScheduled holds the consumers found at startup that release 0.7 would treat as scheduled jobs
-	// because of their names. If they date from that release, they are migrated by storing an explicit flag.
+	// legacyScheduled holds the consumers that existed at startup and have a name such as "forward-x". Release
+	// 0.7 recognised scheduled jobs by such names, so these consumers may need their scheduled flag set.
 	legacyScheduled map[consumerSettingsKey]bool
 
 	// writeMu serializes read-modify-write updates of the settings. Otherwise a background scan could mark a
@@ -163,19 +163,18 @@ func (c *consumerSettingsCache) setLegacyScheduledJobFlag(id consumerSettingsKey
 	}
 }
 
-// shouldSaveWorkerLastSeen reports whether to store the time at which a consumer last had a worker. To limit
-// writes, that is due only when the unsaved worker activity spans at least stuckAfter.
+// shouldSaveWorkerLastSeen reports whether it is time to store when a consumer last had a worker. To limit
+// writes, that normally happens at most once per stuckAfter.
 //
-// The stored value also shows that the consumer needs no migration from release 0.7. A write is therefore
-// always due if the value has the old format, or if it is missing and the consumer's name would trigger the
-// migration at the next startup.
+// A consumer that looks as if release 0.7 created it is saved at once. The write marks it as up to date, so
+// that the next startup does not migrate it.
 func (c *consumerSettingsCache) shouldSaveWorkerLastSeen(id consumerSettingsKey, first, last time.Time, stuckAfter time.Duration) bool {
 	e, _ := c.get(id)
 	return last.Sub(latestTime(first, e.lastSeen.Until)) >= stuckAfter || !e.hasCurrentFormat() && (e.hasLastSeen || legacyScheduledNames.MatchString(id.name))
 }
 
-// saveWorkerLastSeen stores the time at which a consumer last had a worker. That overwrites any data from
-// release 0.7, so if that release treated the consumer as a scheduled job, the explicit flag is stored first.
+// saveWorkerLastSeen stores the time at which a consumer last had a worker. Release 0.7 used the same setting
+// to mark scheduled jobs, so that mark is first copied to its own setting.
 func (c *consumerSettingsCache) saveWorkerLastSeen(ctx context.Context, st store.Engine, id consumerSettingsKey, seen time.Time) error {
 	c.writeMu.Lock()
 	defer c.writeMu.Unlock()

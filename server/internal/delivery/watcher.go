@@ -21,13 +21,13 @@ import (
 )
 
 const (
-	// minScansPerStuckAfter sets the longest pause between two scans of consumer lag: the alert threshold,
-	// [Config.StuckAfter], divided by this number.
+	// minScansPerStuckAfter is how often consumer lag is checked within the alert threshold,
+	// [Config.StuckAfter]. With a threshold of five minutes, it is checked at least once a minute.
 	minScansPerStuckAfter = 5
 	// watchedScanInterval is the pause between consumer scans while a client is watching the server's status.
 	watchedScanInterval = 2 * time.Second
-	// scanPauseFactor limits the cost of the extra scans that clients trigger. Before such a scan, the watcher
-	// pauses for at least this multiple of the previous scan's duration.
+	// scanPauseFactor keeps clients from triggering consumer scans too often. If a scan took 100 ms, a client
+	// cannot trigger another for 5 s.
 	scanPauseFactor = 50
 	// slowScanThreshold is how long a scan may run before the previous scan's result counts as stale.
 	slowScanThreshold = time.Minute
@@ -45,8 +45,8 @@ type Config struct {
 	// Push returns the state of a consumer's webhook delivery, or nil if the consumer has none. It is called
 	// only while the storage engine is open.
 	Push func(ctx context.Context, topic, consumer string) (*Push, error)
-	// StuckAfter is the alert threshold. It limits how long a record may stay unprocessed, and how long workers
-	// may hold a partition without committing progress.
+	// StuckAfter is the alert threshold. An alert is raised if a record stays unprocessed for this long, or if
+	// workers hold a partition for this long without committing.
 	StuckAfter time.Duration
 }
 

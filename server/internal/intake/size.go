@@ -20,9 +20,9 @@ const (
 	maxCopiedHeaderBytes = 4 << 20
 )
 
-// checkBatchSize rejects a request early if its records together exceed the topic's batch size limit. The
-// storage engine checks only after key extraction, and one partition at a time. The early check applies only to
-// per-record or composite idempotency keys, which are expensive to extract, and not with [Rules.CountOnlyBody].
+// checkBatchSize rejects a request that exceeds the topic's batch size limit, before time is spent on
+// extracting its idempotency keys. It checks only requests with per-record or multi-part keys, which are slow
+// to extract. [Rules.CountOnlyBody] disables the check.
 func (c *requestConverter) checkBatchSize() error {
 	if c.CountOnlyBody || !c.keyPerRecord && len(c.IdempotencyKeyFrom) < 2 {
 		return nil

@@ -39,9 +39,9 @@ func CheckPattern(pattern string) error {
 	return nil
 }
 
-// Headers converts the HTTP headers that match the patterns to record headers, including each header only once.
-// A header that is listed by its full name is capitalized as in the list. Headers that match a wildcard are
-// sorted and lowercased, and are skipped if their name suggests a credential.
+// Headers copies the HTTP headers that match patterns into record headers, each only once. An exact pattern
+// such as "X-Event-Id" is also the stored name. Headers that match a wildcard such as "X-*" are sorted and
+// lowercased, and are skipped if their name suggests a credential.
 func Headers(patterns []string, h http.Header) (kept []batch.Header) {
 	if len(patterns) == 0 {
 		return nil

@@ -19,9 +19,8 @@ import (
 // These constants limit the CPU time spent on extracting one request's idempotency keys. A few kilobytes of
 // compressed body can hold very many records, each with a key that combines several fields.
 const (
-	// maxKeyScanBytes limits the worst-case cost of extracting a composite idempotency key, measured as the
-	// body size times the number of key parts that come from the body. Each such part may require hashing or
-	// decoding the whole body.
+	// maxKeyScanBytes limits how many bytes may be scanned to build a multi-part idempotency key. Each part may
+	// need a pass over the whole body, so three JSON fields of a 1 MiB body count as 3 MiB.
 	maxKeyScanBytes = 4 * store.MaxPayloadBytes
 	// maxCompositeKeyBytes limits the total size in bytes of a request's multi-part idempotency keys. Single-part keys
 	// need no limit, because they cannot be longer than the request.

@@ -21,7 +21,7 @@ type multiFieldSearcher struct {
 	done       <-chan struct{} // closing this channel cancels the search; may be nil
 }
 
-// fieldLookup is a selector for one field, with the result of the most recent search for that field.
+// A fieldLookup names one field to find in a request body, such as "body:/data/id", and holds the value found.
 type fieldLookup struct {
 	Place
 	path []jsonPointerToken
@@ -40,8 +40,8 @@ type jsonPointerToken struct {
 	index int
 }
 
-// newSearcherIfMultipleFields returns a single-pass searcher if at least two of the selectors refer to body
-// fields, and nil otherwise.
+// newSearcherIfMultipleFields returns a searcher that finds several JSON or form fields in one pass over a
+// body. It returns nil if fewer than two such fields are wanted.
 func newSearcherIfMultipleFields(selectors []Place) *multiFieldSearcher {
 	if len(selectors) < 2 {
 		return nil
@@ -109,8 +109,8 @@ func (s *multiFieldSearcher) dropBodyReferences() {
 	}
 }
 
-// search evaluates all selectors against body, which is a request body or a single record. Use resultAt to get
-// the results.
+// search finds all requested JSON or form fields in body, which is a request body or a single record. Use
+// resultAt to get their values.
 func (s *multiFieldSearcher) search(h http.Header, body []byte) {
 	var names []string
 	s.inJSON = s.inJSON[:0]
@@ -171,8 +171,8 @@ func (s *multiFieldSearcher) walkJSONValue(text []byte, lookups []*fieldLookup, 
 		}
 		return err
 	}
-	// A selected field that is an object or array is rejected later. Storing only its opening bracket is enough
-	// to identify its type.
+	// If the requested JSON field is an object or array, store only its opening bracket. Only scalars are
+	// usable, and the bracket is enough to report the wrong type.
 	s.setLookupResults(here, jsontext.Value{byte(kind)}, nil)
 	_, err := dec.ReadToken()
 	for i := 0; err == nil && s.unresolved > 0 && !isCancelled(s.done); i++ {
@@ -188,8 +188,8 @@ func (s *multiFieldSearcher) walkJSONValue(text []byte, lookups []*fieldLookup, 
 			}
 			name, _ = unquoteJSONString(name)
 		}
-		// Take the lookups that lead into this field or element off the pending list. If an object repeats a
-		// field name, the first occurrence therefore wins.
+		// Pick out the JSON pointers whose next segment is this field name or array index. They are not tried
+		// again, so if an object repeats a field name, the first occurrence wins.
 		var inside []*fieldLookup
 		inside, deeper = splitLookupsBy(deeper, func(lookup *fieldLookup) bool {
 			return kind == '{' && lookup.path[depth].name == string(name) || kind == '[' && lookup.path[depth].index == i
@@ -212,8 +212,7 @@ func isCancelled(done <-chan struct{}) bool {
 	}
 }
 
-// splitLookupsBy reorders lookups in place so that those which satisfy matches come first, and returns both
-// groups.
+// splitLookupsBy splits the slice in place into the elements for which matches returns true, and the rest.
 func splitLookupsBy(lookups []*fieldLookup, matches func(*fieldLookup) bool) (yes, no []*fieldLookup) {
 	n := 0
 	for i, lookup := range lookups {

@@ -66,7 +66,7 @@ func (p Place) String() string {
 	return string(p.Kind) + ":" + p.Name
 }
 
-// Error describes why a selector found no usable value in a request.
+// Error says why a header or body field of a request is unusable, as in "body:/id is missing".
 type Error struct {
 	Place Place
 	Cause string // what is wrong with the selected value, such as "is missing"

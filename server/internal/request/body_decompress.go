@@ -26,9 +26,9 @@ const (
 	zstdWindow = 8 << 20
 )
 
-// MinBodyMemory returns the minimum size of the memory pool for request bodies. The largest allowed body must
-// fit twice, compressed and decompressed, into 5/8 of the pool. The rest allows for another caller's requests
-// (1/4) and the memory set aside for light users (1/8).
+// MinBodyMemory returns the smallest memory pool that can hold the largest allowed request body twice:
+// compressed and decompressed. It assumes that only 5/8 of the pool is available, because another caller may
+// hold 1/4, and 1/8 is reserved for callers that use little memory.
 func MinBodyMemory(maxBodyBytes int64) int64 {
 	return 2 * (max(maxBodyBytes, zstdWindow) + maxCompressionOverhead) * 8 / 5
 }
@@ -39,8 +39,8 @@ type decompressor struct {
 	limit int64
 	gzip  sync.Pool // reuses *gzip.Reader values
 	zstd  *zstd.Decoder
-	// zstdCapped never decodes beyond the capacity of its output buffer. It enforces a topic's size limit,
-	// which may be far below the server's, on webhooks whose signature is not verified yet.
+	// zstdCapped decompresses webhooks whose signature is not verified yet. It stops when its output buffer is
+	// full, so that an attacker's body cannot expand beyond the topic's size limit.
 	zstdCapped *zstd.Decoder
 }
 
@@ -81,8 +81,8 @@ func (d *decompressor) decompressZstd(ctx context.Context, in *requestBody, comp
 	if len(compressed) == 0 { // empty input is not valid Zstandard, but the decoder would accept it
 		return buf, io.ErrUnexpectedEOF
 	}
-	// Compute the most output that the zstd decoder can produce. That can exceed the body size limit, because
-	// the decoder must allow a full zstdWindow, which even a small frame may declare.
+	// Compute the worst-case decompressed size. The decoder's own limit is never below zstdWindow, because even
+	// a small body may declare a window that large.
 	size := int(zstdMaxDecodedSize(compressed, max(d.limit, zstdWindow)))
 	decoder := d.zstd
 	if in.unverified != nil {

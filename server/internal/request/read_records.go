@@ -89,8 +89,8 @@ func (x *Exchange) reserveReadMemory(ctx context.Context, st store.Engine, r *st
 		// so that the handler responds with those records.
 		return problem.Overloaded(pool.fullMessage)
 	}
-	// Memory is short, so fall back to a small read. Large reads would keep disconnecting other slow clients to
-	// free memory, and none of them would receive a complete response.
+	// Memory is short, so fall back to a small read. With large reads, slow clients would keep evicting each
+	// other, and no response would ever finish.
 	r.MaxBytes = min(r.MaxBytes, SmallRead)
 	return x.responseMemory.grow(ctx, int64(r.MaxBytes)+overhead, x.keptBytes == 0)
 }

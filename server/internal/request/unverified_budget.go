@@ -89,8 +89,9 @@ func (u *webhookMemoryBudget) largestBody(b *unverifiedWebhookBody) *unverifiedW
 	return b
 }
 
-// chooseEvictionVictim returns the oldest webhook body of the topic that uses the most memory, or nil if that
-// topic is requestingTopic. It ignores the body passed as exempt. u.mu must be held.
+// chooseEvictionVictim finds the topic whose webhook bodies use the most memory, and returns its oldest body.
+// It returns nil if requestingTopic itself uses the most. The exempt body is neither counted nor chosen. u.mu
+// must be held.
 func (u *webhookMemoryBudget) chooseEvictionVictim(requestingTopic string, exempt *unverifiedWebhookBody) *unverifiedWebhookBody {
 	type topicMemoryUsage struct {
 		held   int64

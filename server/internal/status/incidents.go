@@ -60,7 +60,7 @@ type incidentSeries struct {
 	ended            bool       // whether the alert was resolved by End, or by the deletion of its topic
 	topicExisted     bool       // whether the topic existed when it was last checked
 	refusals         []*Refusal // the rejected requests that a successful retry can resolve
-	lastUnresolvable time.Time  // the time of the latest incident that only times out, instead of ending with a retry
+	lastUnresolvable time.Time  // when the latest incident occurred that no retry can resolve
 }
 
 // isResolved reports whether the alert for these incidents is over: it was ended explicitly, or each incident
@@ -172,8 +172,8 @@ func (l *Incidents) Findings(now time.Time) []openapi.Finding {
 		level := LevelAttention
 		if s.isResolved(now) {
 			level = LevelOver
-			// The alert is too recent to have timed out, so it was resolved by successful retries of all its
-			// rejected requests.
+			// The alert ended before its timeout, which means that every rejected request was retried
+			// successfully.
 			if !s.ended && now.Sub(s.first) < s.Urgent {
 				s.Advice = "The refused requests were sent again and accepted. There is nothing to do."
 			}

@@ -40,8 +40,7 @@ func findingSeverity(f *openapi.Finding) severity {
 	case known:
 		return use.severity
 	case f.Times > 0:
-		// An alert that is not in findingCodes but has a count is about rejected requests, whose records may be
-		// lost.
+		// This alert has an API error code, and counts rejected requests. Their records may be lost.
 		return severityLoss
 	}
 	return severityServerDown // The remaining alerts say why the server is not ready.
