@@ -21,14 +21,14 @@ const (
 type lagTracker struct {
 	laggingSince time.Time
 	samples      []lagSample // oldest first
-	// positionSum and generationSum are sums over all partitions, which serve only to detect activity between
-	// two scans. positionSum grows when offsets are committed, even out of order. generationSum changes when a
-	// partition is leased again.
-	positionSum, generationSum int64
-	leasedUntil                time.Time // the latest expiry of a partition lease that any scan has seen
-	// progressedAt is when a scan last saw the consumer commit progress. changedAt is when a scan last saw
-	// progress, a new lease or a lease renewal. Each is zero until that happens.
-	progressedAt, changedAt time.Time
+	// positionSum adds up the committed offsets of all partitions, and the number of records finished out of
+	// order. If it grows between two scans, the consumer has made progress.
+	positionSum int64
+	// generationSum adds up the lease generations of all partitions. It changes when a worker takes a new lease.
+	generationSum int64
+	leasedUntil   time.Time // the latest expiry of a partition lease that any scan has seen
+	progressedAt  time.Time // when an offset commit was last seen, or zero if never
+	changedAt     time.Time // when an offset commit, new lease or lease renewal was last seen, or zero if never
 	// overdueSince is when the age of the consumer's oldest unprocessed record was first seen to reach the
 	// alert threshold, [Config.StuckAfter]. It is zero while the age is below the threshold.
 	overdueSince time.Time

@@ -51,8 +51,9 @@ type consumerSettingsKey struct {
 // consumerSettings holds what is stored about a consumer: whether it is a scheduled job, such as a nightly
 // batch run, and when it last had a worker.
 type consumerSettings struct {
-	markedScheduled, hasLastSeen bool // whether the scheduled-job flag and the last-seen time are stored, respectively
-	lastSeen                     workerLastSeenSetting
+	markedScheduled bool // the consumer is marked as a scheduled job
+	hasLastSeen     bool // the store has a setting for when a worker was last seen
+	lastSeen        workerLastSeenSetting
 }
 
 // hasCurrentFormat reports whether the consumer's settings were written by a release after 0.7, and so need no

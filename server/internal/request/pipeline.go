@@ -77,9 +77,10 @@ type Pipeline struct {
 	waiting        waitingRequests
 	decompressor   *decompressor
 	unverified     *unverifiedLimiter
-	// Separate rate limits apply to the log lines of successful requests, of rejected requests, and of rejected
-	// requests without valid credentials.
-	successes, refusals, unauthenticated logRateLimiter
+
+	successes       logRateLimiter // limits log lines about successful requests
+	refusals        logRateLimiter // limits log lines about rejected requests
+	unauthenticated logRateLimiter // limits log lines about rejected requests without valid credentials
 
 	// drainDeadline returns the write deadline for streaming responses during shutdown, which is
 	// drainGracePeriod after the first call.
