@@ -77,9 +77,10 @@ type Bounds struct {
 	HighWatermark int64 // offset of the next record
 	TopicID       string
 	// History identifies the partition's current timeline. A new timeline starts each time the store is
-	// restored from a backup. Ended lists the earlier timelines, oldest first.
+	// restored from a backup.
 	History uint32
-	Ended   []EndedHistory
+	// Ended lists the partition's earlier timelines, oldest first. Each ended with a restore from a backup.
+	Ended []EndedHistory
 	// Holes reports that the log has offset gaps, because some records at or after Earliest were erased; see
 	// [Eraser].
 	Holes bool
@@ -89,11 +90,11 @@ type Bounds struct {
 	// OpenedMs is when the engine was opened, on the same clock. Both are in Unix milliseconds, and are 0 if
 	// the engine does not report them.
 	LastArrivalMs, OpenedMs int64
-	// FirstArrivalSinceOpenMs is the arrival time of the topic's first record since the engine was opened, or 0
-	// if there is none or it is unknown.
+	// FirstArrivalSinceOpenMs is when the topic received its first record after startup, or 0 if there is none
+	// or it is unknown.
 	//
-	// The server uses it to skip a check for disk rollbacks. A reader's cursor (resume token) with a timestamp
-	// between this time and LastArrivalMs was issued since startup, so no rollback can have invalidated it.
+	// The server uses it to recognise read cursors (resume tokens) that it has issued since startup. Only other
+	// cursors can point at records that were lost when the disk was rolled back to a snapshot.
 	FirstArrivalSinceOpenMs int64
 }
 
@@ -107,9 +108,9 @@ type EndedHistory struct {
 	End int64 // first offset that was lost in the restore
 }
 
-// Continues reports whether a reader can safely resume at offset, which is the case unless a restore from a
-// backup has since lost records before that offset. history is the value that [Bounds.History] had when the
-// reader got the offset.
+// Continues reports whether a reader can safely resume at offset. It cannot if the store was restored from a
+// backup that lacks records that the reader has already passed. history is the value that [Bounds.History] had
+// when the reader got the offset.
 func (b *Bounds) Continues(history uint32, offset int64) bool {
 	for i := len(b.Ended) - 1; i >= 0 && history != b.History; i-- {
 		if offset > b.Ended[i].End {

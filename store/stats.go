@@ -11,11 +11,11 @@ type Stats struct {
 	FreeBytes   int64 // unused space inside the store's files, which new data can reuse
 	DiskFree    int64 // free space on the store's file system in bytes, or −1 if unknown
 
-	// AllocatedBytes is the disk space that the files actually occupy. It is less than StoreBytes once free
-	// space has been released to the file system. RecordBytes is the uncompressed size of all segments. Both
-	// are 0 if unknown.
+	// AllocatedBytes is the disk space that the files actually occupy, or 0 if unknown. It is less than
+	// StoreBytes once free space has been released to the file system.
 	AllocatedBytes int64
-	RecordBytes    int64
+	// RecordBytes is the uncompressed size of all segments, or 0 if unknown.
+	RecordBytes int64
 	// ReturnedBytes is the unused space inside the store's files that has been released to the file system by
 	// hole punching. Both FreeBytes and DiskFree include it.
 	ReturnedBytes int64
@@ -24,20 +24,20 @@ type Stats struct {
 	// whose partition count is unknown counts as one.
 	OutOfService int64
 
-	// Producers and Tombstones are the numbers of live and expired producers. A producer is counted once for
-	// each partition in which it has state.
-	Producers  int64
+	// Producers is the number of live producers, counted once for each partition in which they have state.
+	Producers int64
+	// Tombstones is the number of expired producers that are still remembered, counted once per partition.
 	Tombstones int64
 	// MaxProducers is the engine-wide limit on live producers, or 0 if there is no limit.
 	MaxProducers int64
 	// NearMaxProducers counts partitions that are at 90 % of their topic's MaxProducers or above.
 	NearMaxProducers int64
-	// ExpiredProducers counts producers that expired because they were idle. EvictedProducers counts producers
-	// that were expired early because there were too many. CutOffProducers counts tombstones of expired
-	// producers that were dropped because there were too many tombstones.
+	// ExpiredProducers counts producers that expired because they were idle.
 	ExpiredProducers int64
+	// EvictedProducers counts producers that were expired early because there were too many.
 	EvictedProducers int64
-	CutOffProducers  int64
+	// CutOffProducers counts expired producers whose tombstones were dropped because there were too many.
+	CutOffProducers int64
 
 	ProducerIDMark int64 // exclusive upper bound of all issued or reserved producer IDs
 

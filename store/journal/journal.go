@@ -159,9 +159,8 @@ func (j *Journal) replay(after uint64, fn func(group uint64, payload []byte) err
 		return after, readErr
 	}
 	newest := frames[len(frames)-1]
-	// A write-ahead log that ends before the database's last commit group is out of date. Tolerate a difference
-	// of one group: the log's last frame may just be corrupt, which is harmless because the database contains
-	// that group.
+	// Reject a write-ahead log that is older than the database. It may be one entry behind, because its last
+	// entry may be corrupt. That is harmless, as the database already contains the entry.
 	if newest.group+1 < after {
 		return after, fmt.Errorf("%w: it ends with group %d, but the database goes up to group %d", ErrDamaged, newest.group, after)
 	}

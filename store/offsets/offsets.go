@@ -170,7 +170,7 @@ func (s Set) Without(other Set) Set {
 			cut := cuts.peek()
 			b.addRange(Range{r.First, cut.First - 1})
 			if r.First = cut.Last + 1; cut.Last > r.Last {
-				break // do not advance: the subtracted range may also overlap the next range of s
+				break // keep the range that is being subtracted, because it may also overlap the next range of s
 			}
 		}
 		b.addRange(r)

@@ -17,9 +17,9 @@ import (
 
 const basePrefix = "base/"
 
-// A baseBackup identifies a full backup of the store in the bucket. objectNumber is the replication log object
-// from which replay continues after the backup is loaded. That object's timestamp serves as the backup's time.
+// A baseBackup identifies a full backup of the store in the bucket.
 type baseBackup struct {
+	// objectNumber is where replay of the replication log starts after the backup is loaded.
 	objectNumber uint64
 	sum          [sha256.Size]byte
 	size         int64
@@ -68,9 +68,9 @@ func (c *bucketClient) listBaseBackups(ctx context.Context) (all []baseBackup, e
 
 var errNoBase = fmt.Errorf("%w: the bucket has no base (full copy) to start from", ErrDamaged)
 
-// findNewestBackupAsOf returns the index of the newest base backup taken at or before the given time, or -1. A
-// backup is dated by the replication log object at which it was taken. If that object is missing, the backup is
-// assumed to precede the given time, because the log is deleted oldest first.
+// findNewestBackupAsOf returns the index of the newest base backup taken at or before the given time, or -1. It
+// reads each backup's time from the log object with the same number. If that object is gone, the backup counts
+// as old enough, because the log is deleted oldest first.
 func (c *bucketClient) findNewestBackupAsOf(ctx context.Context, all []baseBackup, at time.Time) (int, error) {
 	var failure error
 	n := sort.Search(len(all), func(i int) bool {

@@ -22,8 +22,7 @@ type resumableDownload struct {
 	size    int64 // total number of bytes to read, or wholeObject while that is unknown
 	failure error // the error that ended the download, if retrying did not help
 
-	// content, timer and cancel belong to the request in flight. content is its response body, or nil if no
-	// request is open.
+	// content is the response body of the current request, or nil if no request is open.
 	content io.ReadCloser
 	timer   *stall.Timer
 	cancel  context.CancelFunc

@@ -122,8 +122,8 @@ func (f *follower) openDataDir(ctx context.Context, at *bolt.Attachment) error {
 	return f.openStoreAtLogObject(o)
 }
 
-// openStoreAtLogObject opens the local store, whose position in the replication log is the object o. It applies
-// o again, because the store may contain only some of that object's commits.
+// openStoreAtLogObject opens the local store and replays o, the log object at which the store left off. The
+// store may so far contain only some of the commits in o.
 func (f *follower) openStoreAtLogObject(o *logObject) (err error) {
 	if f.local, err = bolt.OpenFollower(f.dir, f.engine); err != nil {
 		return err

@@ -10,10 +10,9 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-// This file protects the local write-ahead log (the journal) of a crashed primary. The server restarts as a
-// follower, which discards the journal. But if the bucket has lost an object, the journal is the last copy of
-// acknowledged records. The journal does not say which commits were acknowledged, so all of them are replicated
-// before it is discarded.
+// This file uploads what remains in a crashed primary's write-ahead log (the journal), before the server
+// discards that log and restarts as a standby. If the bucket has lost an object, the journal holds the only
+// copy of some acknowledged records. It does not show which commits were acknowledged, so all are replicated.
 
 // ensureJournalReplicated uploads the commits that a crashed primary left in its local write-ahead log but not
 // in the bucket, so that the write-ahead log can be discarded. It uploads nothing if another primary has

@@ -12,10 +12,10 @@ import (
 // This file decides how long an engine call must wait for replication before the Gate may return its result.
 // The decisions are based on the uploader's progress.
 
-// A readBarrier is a snapshot of the uploader's counters at the start of an engine call. It determines how far
-// replication must advance before the call's result may be returned.
+// A readBarrier records how far replication had got when a read or write began. It is used to decide how long
+// the result must wait for replication.
 type readBarrier struct {
-	lastStartedRound  uint64 // number of the last upload or fencing check that started before the engine call
+	lastStartedRound  uint64 // how many replication rounds had started when the read or write began
 	lastMetadataGroup uint64
 }
 
@@ -133,9 +133,8 @@ func (u *uploader) awaitVisibleEndOffset(ctx context.Context, barrier readBarrie
 	return noOffsetLimit, nil
 }
 
-// isMetadataReplicated reports whether a read can have seen only replicated metadata. That is so if all topic
-// changes and record deletions are in the bucket, and none was committed since the read began (barrier). The
-// caller must hold u.mu.
+// isMetadataReplicated reports whether all topic changes and record deletions are in the bucket, and no new one
+// was made since barrier was taken. The caller must hold u.mu.
 func (u *uploader) isMetadataReplicated(barrier readBarrier) bool {
 	return u.lastMetadataGroup == barrier.lastMetadataGroup && u.lastMetadataGroup <= u.lastReplicatedGroup
 }

@@ -18,10 +18,9 @@ const (
 	minLogBytesPerBase = 64 << 20
 	maxBaseAge         = 30 * 24 * time.Hour
 
-	// minBaseAgeAfterErasure limits how often erasing records triggers a new base backup, which is needed to
-	// remove them from the bucket. The newest backup must first be older than both this and the retention
-	// period (Options.Keep). Erased records thus leave the bucket within about twice the longer of those two
-	// times.
+	// minBaseAgeAfterErasure keeps frequent erasures from causing constant backups. Erased records leave the
+	// bucket only after a new base backup, which is taken once the previous one is older than both this and
+	// Options.Keep. Their removal thus takes up to about twice that age.
 	minBaseAgeAfterErasure = 30 * time.Second
 
 	// A base backup is reported as overdue once it has been due for overdueAfter plus the time that its upload
@@ -38,9 +37,10 @@ const (
 // is no usable backup.
 type newestBackupInfo struct {
 	size int64
-	// header and format describe the replication log object at which the backup was taken, and so give the
-	// backup's time and format version.
+	// header belongs to the log object at which replay starts after this backup is loaded. Its timestamp is
+	// used as the backup's time.
 	header logObjectHeader
+	// format is the storage format version that was in use when the backup was taken.
 	format uint16
 }
 
@@ -117,18 +117,18 @@ func (m *maintenanceRunner) mayContainErasedRecords(b *newestBackupInfo) bool {
 	return !b.header.time().After(m.earliestBackupTimeAfterErasure()) || b.format == leakyFormat && !m.store.ErasedAt().IsZero()
 }
 
-// earliestBackupTimeAfterErasure returns the time after which a base backup must be taken for the most recently
-// erased records to leave the bucket.
+// earliestBackupTimeAfterErasure returns the time after which a new base backup no longer keeps erased records
+// in the bucket.
 //
-// It adds a margin to the time of the erasure, to get past the log object that replicated the erasure. That
-// object may also contain the records themselves, and a backup taken at it would keep it from being deleted.
+// That is shortly after the last erasure. One log object may contain both the records and their erasure, and a
+// backup taken immediately would still need that object.
 func (m *maintenanceRunner) earliestBackupTimeAfterErasure() time.Time {
 	return m.store.ErasedAt().Add(m.opts.Every + time.Second)
 }
 
-// awaitLogPastLastErasure delays a base backup until the replication log has moved past the last erasure of
-// records, so that the backup does not keep those records in the bucket. That normally takes about one
-// heartbeat. The wait has a timeout, because the clock may have been set back.
+// awaitLogPastLastErasure waits until the replication log has an object that is newer than the last erasure of
+// records, which takes about one heartbeat. A backup taken sooner could depend on a log object that still
+// contains the erased records. The wait has a timeout, because the clock may have been set back.
 func (m *maintenanceRunner) awaitLogPastLastErasure(ctx context.Context) {
 	past := m.earliestBackupTimeAfterErasure()
 	ctx, cancel := context.WithTimeout(ctx, 2*(m.opts.Every+heartbeatInterval))

@@ -63,8 +63,8 @@ func (m *maintenanceRunner) deleteExpiredObjects(ctx context.Context) (int, erro
 	}
 	keep = max(keep, 0)
 	oldest, err := m.readLogObject(ctx, all[keep].objectNumber, noSizeLimit)
-	// Skip base backups that cannot be restored because the log object from which their replay starts is gone.
-	// That happens if a former primary finishes a slow upload after that part of the log was deleted.
+	// Skip base backups that are unusable because the log that follows them has been deleted. A former primary
+	// can leave such a backup by finishing a slow upload late.
 	for errors.Is(err, bucket.ErrMissing) && keep < len(all)-1 {
 		keep++
 		oldest, err = m.readLogObject(ctx, all[keep].objectNumber, noSizeLimit)

@@ -65,8 +65,8 @@ func (s *Server) recordRetentionLockStatus(ctx context.Context, err error) {
 	if errors.Is(err, bucket.ErrLocked) {
 		cause = err.Error()
 	} else if err != nil && !errors.Is(err, bucket.ErrDenied) {
-		// The check for a retention lock failed, perhaps temporarily, so keep the previous status. A missing
-		// permission (ErrDenied) is permanent, and is therefore reported as "not locked" instead.
+		// The check for a retention lock failed, perhaps temporarily, so keep the previous status. ErrDenied is
+		// not temporary: without permission to check, the server reports no lock.
 		return
 	}
 	s.withLock(func() { before, s.status.Locked = s.status.Locked, cause })

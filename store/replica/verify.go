@@ -70,8 +70,8 @@ func (c *bucketClient) verifyWritten(ctx context.Context, written *logObjectHead
 		return err
 	}
 	// The object that this server wrote is missing or has been replaced. That is harmless if a later base
-	// backup exists, because no restore of the latest state needs the object. It may simply have expired, and a
-	// stale server's delayed write may then have reused its name.
+	// backup exists, because recovery then no longer needs the object, and cleanup may have deleted it. A late
+	// write from an old primary can then reuse its name.
 	switch all, err := c.listBaseBackups(ctx); {
 	case err != nil || all[len(all)-1].objectNumber > written.Slot:
 		return err

@@ -28,9 +28,10 @@ type Attempt struct {
 	BaseSeq int64 // sequence number of the batch's first record, from 0 to Max
 	Count   int32 // number of records in the batch, at least 1
 	Digest  Digest
-	// Named is true if the producer has a persistent name, similar to Kafka's transactional ID. Its sequences
-	// then continue across epochs, and Claimed is the name's current epoch, the only one that may write.
-	Named   bool
+	// Named is true if the producer has a persistent name, similar to Kafka's transactional ID. Its sequence
+	// numbers then continue across epochs.
+	Named bool
+	// Claimed is the current epoch of a named producer. Batches with any other epoch are fenced.
 	Claimed int64
 }
 
@@ -167,10 +168,8 @@ func (s *State) firstSeqOfEpoch(a Attempt) int64 {
 }
 
 // findRecentBatch searches the producer's recent batches in [fromIndex, toIndex) for one with the same sequence
-// range as a. oldestSeq is the base sequence of the oldest batch searched.
-//
-// The state stores only record counts, so base sequences are computed backwards from nextSeq, the sequence that
-// follows the newest batch searched.
+// range as a. The searched batches cover the sequences [oldestSeq, nextSeq). The caller supplies nextSeq,
+// because the state stores only each batch's record count.
 func (s *State) findRecentBatch(fromIndex, toIndex int, nextSeq int64, a Attempt) (b Remembered, found bool, oldestSeq int64) {
 	for i := toIndex - 1; i >= fromIndex; i-- {
 		nextSeq -= int64(s.recordCounts[i])

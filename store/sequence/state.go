@@ -11,7 +11,7 @@ type State struct {
 	epoch            int64
 	nextSeq          int64         // base sequence expected of the producer's next batch
 	prevEpoch        int64         // the producer's previous epoch, or −1 if there was none
-	prevEpochNextSeq int64         // next expected sequence of prevEpoch when it was replaced; Max+1 if unknown
+	prevEpochNextSeq int64         // one past the last sequence stored in the previous epoch; Max+1 if unknown
 	baseOffsets      [Window]int64 // log offset of each recent batch's first record
 	// timestamps holds each recent batch's arrival time in Unix milliseconds. For an expired producer, index 0
 	// holds the expiry time instead.
@@ -171,9 +171,8 @@ func (s *State) startNewEpoch(a Attempt) {
 	s.expired = false
 	switch {
 	case !a.Named:
-		// A next sequence of 0 means that the producer expired, and its state was merged with that of other
-		// expired producers. Its last sequence is no longer known, so assume that any sequence may have been
-		// stored.
+		// nextSeq is 0 if the producer expired so long ago that its last sequence number was forgotten. Assume
+		// that the old epoch may have stored any sequence.
 		if s.nextSeq == 0 {
 			s.prevEpochNextSeq = Max + 1
 		}

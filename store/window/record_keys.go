@@ -11,8 +11,8 @@ type perKeyQueue struct {
 	hash        uint64 // hash of the record key; a collision only makes two keys wait for each other
 	first, last *sameKeyRecordRun
 	openRecords int // number of unfinished records with this key
-	// failingSinceAttempt says when this key began to fail, as a value of the partition-wide attempt counter.
-	// It is set when one of the key's records is dead-lettered, and reset to 0 by the key's next success.
+	// failingSinceAttempt is how many attempts had started in the partition when this key began to fail. It is
+	// 0 until one of the key's records is dead-lettered, and again after the key's next success.
 	failingSinceAttempt int64
 }
 
@@ -34,9 +34,9 @@ func (w *Window) appendToKeyQueue(r *sameKeyRecordRun, keyHash uint64) (isFirst 
 	return k.first == r
 }
 
-// advanceKeyQueue updates a record key's queue after one of the records in r has finished. It returns the queue
-// entry that holds the key's oldest unfinished record, or nil. Empty entries are removed lazily, when they
-// reach the head of the queue, which avoids a search.
+// advanceKeyQueue is called when a record in r has finished. It returns the next unfinished records with the
+// same key, or nil. Finished entries are removed only once they reach the head of the key's queue, which avoids
+// a search.
 func (w *Window) advanceKeyQueue(r *sameKeyRecordRun) *sameKeyRecordRun {
 	k := r.key
 	if k == nil {

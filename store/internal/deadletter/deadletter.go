@@ -20,10 +20,9 @@ import (
 // Both the server's webhook delivery and the client libraries' consumers set it, in every release.
 const originHeader = "oncelog-origin"
 
-// Check rejects the atomic write u if it would copy an erased record to a dead-letter topic. It considers the
-// records that the offset commit c gives up on: those directly before c.NextOffset, and those in c.Done.
-// committed is the consumer's current committed offset. erased reports whether all records in [from, to) are
-// erased.
+// Check rejects the atomic write u if it would copy an erased record to a dead-letter topic. c is the offset
+// commit that moves the consumer past the dead-lettered records, and committed is the consumer's offset before
+// it. erased reports whether all records in [from, to) are erased.
 //
 // The error has CodeConsumerFenced, which makes workers lease the partition again and skip the erased record.
 // Most other codes would make them exit.

@@ -54,8 +54,10 @@ func (p Past) After(at Position, c *store.PositionCommit, earliest int64, maxRan
 }
 
 // offsetsToRecordAsProcessed returns the offsets that commit c adds to the consumer's history of processed
-// offsets. Those are the offsets that the commit advances past, except any that a seek merely skips. A rewind
-// instead adds the offsets completed out of order (p.Done), because the position is about to forget them.
+// offsets:
+//   - A normal commit adds the offsets that it moves past.
+//   - A forward seek adds only the passed offsets that were already completed out of order.
+//   - A rewind adds all offsets completed out of order, because the position is about to forget them.
 func (p Position) offsetsToRecordAsProcessed(c *store.PositionCommit, earliest int64) offsets.Set {
 	if p.commitClearsCompletedOffsets(c) {
 		return p.Done

@@ -86,8 +86,8 @@ func (t *googleTokenCache) currentToken() (string, error) {
 // types, because some of them run programs or contact a metadata service. Its errors quote no secret from the
 // file.
 func readServiceAccountKey(file string) (*jwt.Config, error) {
-	// Detect a key, plain or in Base64, that was given in place of a file name, as other programs allow. Trying
-	// to open it would print the secret key in the error.
+	// Users sometimes pass the key itself, as JSON or Base64, instead of its file name. Reject that here,
+	// because the error from opening such a "file" would print the secret key.
 	if strings.Contains(file, "private_key") || len(file) > 1000 {
 		return nil, errors.New("GOOGLE_APPLICATION_CREDENTIALS and --bucket-credentials-file take the name of a file, not the key itself")
 	}

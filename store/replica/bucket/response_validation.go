@@ -66,7 +66,7 @@ func isGenuineS3Response(request *http.Request, response *http.Response) bool {
 	case query.Has("uploads"):
 		return hasXMLRoot(response, "InitiateMultipartUploadResult", "ListMultipartUploadsResult")
 	case query.Has("uploadId"), query.Has("object-lock"):
-		return true // the MinIO client validates these XML responses itself
+		return true // the MinIO client parses and validates the XML response to this request itself
 	}
 	return tag != "" && !isHTML(response.Header.Get("Content-Type"))
 }
