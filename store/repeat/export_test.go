@@ -10,5 +10,5 @@ func (e *Engine) Searches() int { return len(e.searches) }
 
 // Occupy waits for a principal's turn, and keeps it until free is called.
 func (e *Engine) Occupy(ctx context.Context, principal string) (free func(), err error) {
-	return e.lockDuplicateVerification(ctx, principal)
+	return e.acquireComparisonLock(ctx, principal)
 }

@@ -36,7 +36,7 @@ func (f *follower) ensureJournalReplicated(ctx context.Context, at *bolt.Attachm
 		if len(rest) == 0 {
 			break
 		}
-		next, err := f.readOrWriteNextLogObject(ctx, rest)
+		next, err := f.getOrCreateNextLogObject(ctx, rest)
 		switch {
 		case err != nil:
 			return f.recoverFromLaterBackup(ctx, f.last.Slot+1, err)
@@ -48,9 +48,9 @@ func (f *follower) ensureJournalReplicated(ctx context.Context, at *bolt.Attachm
 	return nil
 }
 
-// readOrWriteNextLogObject returns the next object of the replication log, the one after f.last. If that object
+// getOrCreateNextLogObject returns the next object of the replication log, the one after f.last. If that object
 // does not exist yet, it first tries to create it from as many of the given unreplicated commit groups as fit.
-func (f *follower) readOrWriteNextLogObject(ctx context.Context, groups []bolt.Group) (*logObject, error) {
+func (f *follower) getOrCreateNextLogObject(ctx context.Context, groups []bolt.Group) (*logObject, error) {
 	objectNumber := f.last.Slot + 1
 	next, err := f.readLogObject(ctx, objectNumber, noSizeLimit)
 	if errors.Is(err, bucket.ErrMissing) {

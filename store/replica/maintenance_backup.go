@@ -126,10 +126,10 @@ func (m *maintenanceRunner) earliestBackupTimeAfterErasure() time.Time {
 	return m.store.ErasedAt().Add(m.opts.Every + time.Second)
 }
 
-// awaitLogPastLastErasure waits until the replication log has an object that is newer than the last erasure of
+// delayBackupAfterErasure waits until the replication log has an object that is newer than the last erasure of
 // records, which takes about one heartbeat. A backup taken sooner could depend on a log object that still
 // contains the erased records. The wait has a timeout, because the clock may have been set back.
-func (m *maintenanceRunner) awaitLogPastLastErasure(ctx context.Context) {
+func (m *maintenanceRunner) delayBackupAfterErasure(ctx context.Context) {
 	past := m.earliestBackupTimeAfterErasure()
 	ctx, cancel := context.WithTimeout(ctx, 2*(m.opts.Every+heartbeatInterval))
 	defer cancel()
@@ -156,7 +156,7 @@ func (m *maintenanceRunner) checkBackupOverdue(due bool) error {
 
 func (m *maintenanceRunner) takeAndUploadBaseBackup(ctx context.Context) error {
 	m.setBaseBackupStep("the store is still being copied")
-	m.awaitLogPastLastErasure(ctx)
+	m.delayBackupAfterErasure(ctx)
 	start := time.Now()
 	b, err := m.store.Base(ctx)
 	if err != nil {

@@ -127,7 +127,7 @@ func (p *bucketProber) checkOverwriteIsRejected(ctx context.Context) error {
 		// that the bucket refused the write with an ambiguous status. Reading the object tells which.
 		_, err := p.get(ctx, name, maxEmptyObjectBytes)
 		if errors.Is(err, bucket.ErrMissing) {
-			return p.newConflictWithoutObjectError(ctx, exists)
+			return p.newSpuriousConflictError(ctx, exists)
 		}
 		return err
 	})

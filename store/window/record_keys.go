@@ -9,7 +9,7 @@ import (
 // queue when its last record finishes.
 type perKeyQueue struct {
 	hash        uint64 // hash of the record key; a collision only makes two keys wait for each other
-	first, last *sameKeyRecordRun
+	first, last *sameKeyRange
 	openRecords int // number of unfinished records with this key
 	// failingSinceAttempt is how many attempts had started in the partition when this key began to fail. It is
 	// 0 until one of the key's records is dead-lettered, and again after the key's next success.
@@ -18,7 +18,7 @@ type perKeyQueue struct {
 
 // appendToKeyQueue adds a new run of consecutive records to the queue for their record key. It reports whether
 // processing may start right away, because no earlier record with that key is unfinished, or there is no key.
-func (w *Window) appendToKeyQueue(r *sameKeyRecordRun, keyHash uint64) (isFirst bool) {
+func (w *Window) appendToKeyQueue(r *sameKeyRange, keyHash uint64) (isFirst bool) {
 	if keyHash == 0 {
 		return true
 	}
@@ -37,7 +37,7 @@ func (w *Window) appendToKeyQueue(r *sameKeyRecordRun, keyHash uint64) (isFirst 
 // advanceKeyQueue is called when a record in r has finished. It returns the next unfinished records with the
 // same key, or nil. Finished entries are removed only once they reach the head of the key's queue, which avoids
 // a search.
-func (w *Window) advanceKeyQueue(r *sameKeyRecordRun) *sameKeyRecordRun {
+func (w *Window) advanceKeyQueue(r *sameKeyRange) *sameKeyRange {
 	k := r.key
 	if k == nil {
 		return nil

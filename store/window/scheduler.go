@@ -28,16 +28,16 @@ type recordScheduler struct {
 
 // readyQueue holds the records that are ready to be processed, sorted by number of failures and then by offset.
 // Each is the first of a run of consecutive records with the same key.
-type readyQueue []*sameKeyRecordRun
+type readyQueue []*sameKeyRange
 
-func (q *readyQueue) sortedIndex(r *sameKeyRecordRun) int {
-	i, _ := slices.BinarySearchFunc(*q, r, func(a, b *sameKeyRecordRun) int {
+func (q *readyQueue) sortedIndex(r *sameKeyRange) int {
+	i, _ := slices.BinarySearchFunc(*q, r, func(a, b *sameKeyRange) int {
 		return cmp.Or(cmp.Compare(a.failures, b.failures), cmp.Compare(a.first, b.first))
 	})
 	return i
 }
 
-func (q *readyQueue) removeAt(i int) *sameKeyRecordRun {
+func (q *readyQueue) removeAt(i int) *sameKeyRange {
 	r := (*q)[i]
 	if i == 0 { // removing the head is the common case, and needs no copying
 		(*q)[0] = nil
@@ -48,20 +48,20 @@ func (q *readyQueue) removeAt(i int) *sameKeyRecordRun {
 	return r
 }
 
-func (w *Window) readyQueueFor(r *sameKeyRecordRun) *readyQueue {
+func (w *Window) readyQueueFor(r *sameKeyRange) *readyQueue {
 	if r.failures == 0 {
 		return &w.untried
 	}
 	return &w.retries
 }
 
-func (w *Window) addToReadyQueue(r *sameKeyRecordRun) {
+func (w *Window) addToReadyQueue(r *sameKeyRange) {
 	q := w.readyQueueFor(r)
 	*q = slices.Insert(*q, q.sortedIndex(r), r)
 	r.state = ready
 }
 
-func (w *Window) removeFromReadyQueue(r *sameKeyRecordRun) {
+func (w *Window) removeFromReadyQueue(r *sameKeyRange) {
 	if q := w.readyQueueFor(r); r.state == ready {
 		q.removeAt(q.sortedIndex(r))
 	}
@@ -85,7 +85,7 @@ func (w *Window) CanTake(mayRetry bool) bool {
 // ones and old records do not starve. While the circuit breaker is open, the newest untried record goes before
 // all others, because it is the most likely to succeed.
 func (w *Window) Take(mayRetry bool) (offset int64, retry, ok bool) {
-	var r *sameKeyRecordRun
+	var r *sameKeyRange
 	switch {
 	case mayRetry && len(w.retries) > 0 && (!w.Braked() || len(w.untried) == 0):
 		r = w.retries.removeAt(0)
@@ -148,7 +148,7 @@ func (w *Window) Wake(offset int64) {
 	}
 }
 
-func (w *Window) onRecordSucceeded(r *sameKeyRecordRun) {
+func (w *Window) onRecordSucceeded(r *sameKeyRange) {
 	w.newestAcceptedAttempt, w.failedFirstAttempts = max(w.newestAcceptedAttempt, r.lastAttempt), 0
 	if r.failures == 0 {
 		w.successesNeeded = max(0, w.successesNeeded-1)

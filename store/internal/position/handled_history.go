@@ -41,7 +41,7 @@ func (p Past) After(at Position, c *store.PositionCommit, earliest int64, maxRan
 	if !p.Kept {
 		p = Past{Kept: true, From: at.Next}
 	}
-	p.Handled.Set = p.Handled.Union(at.offsetsToRecordAsProcessed(c, earliest))
+	p.Handled.Set = p.Handled.Union(at.offsetsToAddToHistory(c, earliest))
 	if extra := p.Handled.Len() - maxRanges; extra > 0 {
 		for r := range p.Handled.Ranges() {
 			if extra--; extra == 0 {
@@ -53,13 +53,13 @@ func (p Past) After(at Position, c *store.PositionCommit, earliest int64, maxRan
 	return p
 }
 
-// offsetsToRecordAsProcessed returns the offsets that commit c adds to the consumer's history of processed
+// offsetsToAddToHistory returns the offsets that commit c adds to the consumer's history of processed
 // offsets:
 //   - A normal commit adds the offsets that it moves past.
 //   - A forward seek adds only the passed offsets that were already completed out of order.
 //   - A rewind adds all offsets completed out of order, because the position is about to forget them.
-func (p Position) offsetsToRecordAsProcessed(c *store.PositionCommit, earliest int64) offsets.Set {
-	if p.commitClearsCompletedOffsets(c) {
+func (p Position) offsetsToAddToHistory(c *store.PositionCommit, earliest int64) offsets.Set {
+	if p.isRedeliveryRequest(c) {
 		return p.Done
 	}
 	done := p.Done.Below(c.NextOffset).Union(c.Done.From(p.Next).Below(c.NextOffset))

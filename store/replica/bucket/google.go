@@ -108,9 +108,9 @@ type googleObject struct {
 	MD5Hash []byte // Google may omit the hash for an encrypted object
 }
 
-// readCreatedObject parses the object metadata in the response to a write. It returns an error unless the
+// parseWriteResponse parses the object metadata in the response to a write. It returns an error unless the
 // response describes an object with the given name.
-func (g *googleStorage) readCreatedObject(response *http.Response, name string) (created googleObject, err error) {
+func (g *googleStorage) parseWriteResponse(response *http.Response, name string) (created googleObject, err error) {
 	if json.Unmarshal(readLimitedBody(response), &created) != nil || created.Name != g.prefix+name {
 		return created, newUnexpectedResponseError(providerGoogle, response.StatusCode)
 	}
@@ -199,7 +199,7 @@ func (g *googleStorage) Create(ctx context.Context, name string, content []byte)
 		return translateCreateError(err)
 	}
 	defer response.Body.Close()
-	created, err := g.readCreatedObject(response, name)
+	created, err := g.parseWriteResponse(response, name)
 	if err == nil && (created.Size != int64(len(content)) || len(created.MD5Hash) > 0 && !bytes.Equal(created.MD5Hash, sum)) {
 		return errors.New("the endpoint has confirmed other content than it was sent")
 	}

@@ -136,7 +136,7 @@ func (u *googleUpload) recordConfirmedBytes(response *http.Response, end int64) 
 // emulator can produce the wrong size when a part is retried. Such an object is deleted, because servers would
 // otherwise try to load it as the newest backup.
 func (u *googleUpload) checkFinalResponse(ctx context.Context, response *http.Response, last bool) error {
-	created, err := u.bucket.readCreatedObject(response, u.object.Name)
+	created, err := u.bucket.parseWriteResponse(response, u.object.Name)
 	if err != nil {
 		return err
 	}
