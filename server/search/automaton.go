@@ -72,10 +72,10 @@ func (a *ahoCorasick) nextState(state int32, c byte) int32 {
 	}
 }
 
-// findSharedPatternPrefix returns the index of a.commonPrefix in data, or -1. For an email address it scans for the
+// indexOfCommonPrefix returns the index of a.commonPrefix in data, or -1. For an email address it scans for the
 // @, which is much rarer than the first letter that [bytes.Index] scans for. It falls back to bytes.Index if
 // data contains many @ signs.
-func (a *ahoCorasick) findSharedPatternPrefix(data []byte) int {
+func (a *ahoCorasick) indexOfCommonPrefix(data []byte) int {
 	const bytesPerTry = 32
 	from := 0
 	for tries := len(data) / bytesPerTry; a.atSign > 0 && tries > 0 && len(data)-from >= len(a.commonPrefix); tries-- {
@@ -100,7 +100,7 @@ func (a *ahoCorasick) matches(data []byte) iter.Seq2[int, int] {
 		var at int32
 		for read := 0; read < len(data); {
 			if at == 0 && len(a.commonPrefix) > 0 {
-				skipped := a.findSharedPatternPrefix(data[read:])
+				skipped := a.indexOfCommonPrefix(data[read:])
 				if skipped < 0 {
 					return
 				}

@@ -146,10 +146,10 @@ const (
 // then be dropped as a duplicate, while the sender gets success responses.
 type eventIDReuseDetector struct {
 	mu  sync.Mutex
-	ids []duplicateEventID // in LRU order, with the most recently duplicated ID last
+	ids []repeatedEventID // in LRU order, with the most recently duplicated ID last
 }
 
-type duplicateEventID struct {
+type repeatedEventID struct {
 	id         string
 	bodyHashes []uint64 // hashes of the latest distinct bodies that arrived with this event ID
 }
@@ -162,8 +162,8 @@ var bodyHashSeed = maphash.MakeSeed()
 func (d *eventIDReuseDetector) recordDuplicate(id string, bodyHash uint64) (dropped int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	seen := duplicateEventID{id: id}
-	if at := slices.IndexFunc(d.ids, func(e duplicateEventID) bool { return e.id == id }); at >= 0 {
+	seen := repeatedEventID{id: id}
+	if at := slices.IndexFunc(d.ids, func(e repeatedEventID) bool { return e.id == id }); at >= 0 {
 		seen = d.ids[at]
 		d.ids = slices.Delete(d.ids, at, at+1)
 	} else if len(d.ids) == maxTrackedEventIDs {

@@ -113,7 +113,7 @@ func (s *Service) tryUpdatePush(ctx context.Context, topic, consumer string, cha
 	if err := s.compareAndSwapSetting(ctx, setting, p.stored.Value); err != nil {
 		return err
 	}
-	s.setArchivedRulesEndTime(ctx, &t, consumer)
+	s.markOldDeliveryRulesEnded(ctx, &t, consumer)
 	return nil
 }
 

@@ -55,14 +55,14 @@ func (s *Service) findBlockingRecords(ctx context.Context, in *StoryRequest, tra
 		return cmp.Compare(consumers[b].position.NextOffset, consumers[a].position.NextOffset)
 	})
 	for _, i := range waiting {
-		shown[i].Behind = search.firstUnprocessedOffsetOfKey(&consumers[i].position, trace.settings.getPush(consumerID{trace.topic.ID, consumers[i].name}))
+		shown[i].Behind = search.findBlockingOffset(&consumers[i].position, trace.settings.getPush(consumerID{trace.topic.ID, consumers[i].name}))
 	}
 }
 
-// firstUnprocessedOffsetOfKey returns the offset of the earliest record that has the searched key, precedes the
+// findBlockingOffset returns the offset of the earliest record that has the searched key, precedes the
 // traced record, and has not been processed by the consumer. It returns nil if it finds none within the read
 // budget. If the consumer has a push subscription p, records that the push filters out are ignored.
-func (s *blockingRecordSearch) firstUnprocessedOffsetOfKey(at *store.ConsumerPosition, p *pushSetting) (found *int64) {
+func (s *blockingRecordSearch) findBlockingOffset(at *store.ConsumerPosition, p *pushSetting) (found *int64) {
 	before := offsets.Of(offsets.Range{First: max(at.NextOffset, s.earliest), Last: s.request.Offset - 1})
 	for open := before.Without(at.Done); found == nil && !open.Empty() && s.readsLeft > 0; s.readsLeft-- {
 		_, from := open.Gap(-1) // the lowest unprocessed offset that is left to scan

@@ -101,9 +101,9 @@ func parseRuleHistory(value []byte) (history deliveryRuleHistory) {
 	return history
 }
 
-// storeClockNow returns the current time on the store's clock, which may be ahead of the machine's. Use it for
+// currentStoreTime returns the current time on the store's clock, which may be ahead of the machine's. Use it for
 // times that are compared with the append times of records.
-func (s *Service) storeClockNow() time.Time {
+func (s *Service) currentStoreTime() time.Time {
 	ahead := status.ClockAhead(s.engine)
 	return time.Now().Add(ahead)
 }
@@ -149,31 +149,31 @@ func (h *deliveryRuleHistory) encode() ([]byte, error) {
 // archiveDeliveryRules adds a consumer's current filter and dead-letter topic to its history if the new
 // settings in next differ from them. next is nil if the push subscription is being deleted. The caller must
 // hold the push's setting lock, call archiveDeliveryRules before it stores the change, and call
-// setArchivedRulesEndTime afterwards.
+// markOldDeliveryRulesEnded afterwards.
 func (s *Service) archiveDeliveryRules(ctx context.Context, t *store.Topic, consumer string, next *openapi.PushRequest) error {
 	return s.updateDeliveryRuleHistory(ctx, t, consumer, func(cache *settingsCache, history *deliveryRuleHistory) bool {
 		var old deliveryRules
 		id := consumerID{t.ID, consumer}
 		if p := cache.getPush(id); p != nil {
 			old = deliveryRulesFromSettings(&p.public.Settings)
-			old.Until = s.storeClockNow().Add(provisionalRuleLifetime).UnixMilli()
+			old.Until = s.currentStoreTime().Add(provisionalRuleLifetime).UnixMilli()
 		} else if next != nil {
-			old = deliveryRules{Until: s.storeClockNow().UnixMilli(), Filter: next.Filter, DeadLetterTopic: cache.deadLetterTopic(id)}
+			old = deliveryRules{Until: s.currentStoreTime().UnixMilli(), Filter: next.Filter, DeadLetterTopic: cache.deadLetterTopic(id)}
 		}
 		history.Pushes = append(history.Pushes, old)
 		return next == nil || !maps.EqualFunc(old.Filter, next.Filter, slices.Equal) || old.DeadLetterTopic != next.DeadLetterTopic
 	})
 }
 
-// setArchivedRulesEndTime records when a push subscription stopped using its previous filter and dead-letter
+// markOldDeliveryRulesEnded records when a push subscription stopped using its previous filter and dead-letter
 // topic. It applies the new settings to the worker, and then replaces the estimated end times in the history
 // with the current time. The caller must hold the subscription's setting lock. Errors are ignored, because they
 // only make more delivery traces report an unknown outcome.
-func (s *Service) setArchivedRulesEndTime(ctx context.Context, t *store.Topic, consumer string) {
+func (s *Service) markOldDeliveryRulesEnded(ctx context.Context, t *store.Topic, consumer string) {
 	if _, err := s.reconcileWorkers(ctx); err != nil {
 		return
 	}
-	end := s.storeClockNow().UnixMilli()
+	end := s.currentStoreTime().UnixMilli()
 	if s.clustered {
 		end += gatewayPropagationDelay.Milliseconds()
 	}
@@ -194,7 +194,7 @@ func (s *Service) setArchivedRulesEndTime(ctx context.Context, t *store.Topic, c
 // history.
 func (s *Service) recordFormerDeadLetterTopic(ctx context.Context, t *store.Topic, consumer, deadLetterTopic string) error {
 	return s.updateDeliveryRuleHistory(ctx, t, consumer, func(_ *settingsCache, history *deliveryRuleHistory) bool {
-		history.Pushes = append(history.Pushes, deliveryRules{Until: s.storeClockNow().UnixMilli(), DeadLetterTopic: deadLetterTopic})
+		history.Pushes = append(history.Pushes, deliveryRules{Until: s.currentStoreTime().UnixMilli(), DeadLetterTopic: deadLetterTopic})
 		return true
 	})
 }

@@ -224,7 +224,7 @@ func (pp *partitionPusher) requeueForRetry(last *Attempt) {
 		pp.w.gaveUpOnClosed = false
 	}
 	// The write may have failed because the record was just erased. Clear the cache and reschedule the record
-	// now, so that it is read again and dropped if it is gone. If it still exists, tryBeginRequest makes it
+	// now, so that it is read again and dropped if it is gone. If it still exists, admitRequestOrPostpone makes it
 	// wait out its backoff.
 	pp.pages.clear()
 	pp.scheduleRetry(last.Offset, time.Now())

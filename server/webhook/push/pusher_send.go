@@ -145,7 +145,7 @@ func (pp *partitionPusher) attemptDelivery(t sendTask) (sent bool) {
 	if r == nil {
 		return false
 	}
-	request, ok := pp.tryBeginRequest(t)
+	request, ok := pp.admitRequestOrPostpone(t)
 	if !ok {
 		release()
 		return false
@@ -201,10 +201,10 @@ func (pp *partitionPusher) postponeRecord(offset int64, until time.Time) {
 	pp.scheduleRetry(offset, until)
 }
 
-// tryBeginRequest makes the final checks before sending, counts the request as in flight, and returns its number.
+// admitRequestOrPostpone makes the final checks before sending, counts the request as in flight, and returns its number.
 // If the backoff, settings, lease or rate limit no longer allow the request, it postpones the record and
 // returns false.
-func (pp *partitionPusher) tryBeginRequest(t sendTask) (requestNumber int64, ok bool) {
+func (pp *partitionPusher) admitRequestOrPostpone(t sendTask) (requestNumber int64, ok bool) {
 	w := pp.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
