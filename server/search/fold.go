@@ -91,8 +91,9 @@ func (f *caseFolder) buildAutomaton(spellings []string) {
 // caseFoldedText holds case-folded data, and what is needed to map its indexes back to the original data.
 type caseFoldedText struct {
 	bytes []byte
-	// droppedAt maps indexes back to the original data when case folding gives a letter a shorter encoding. It
-	// has one entry per removed byte: the output index just after the shortened letter.
+	// droppedAt records where case folding shortened the data, as when the two-byte ſ becomes S, so that a
+	// match can be located in the original. For each byte lost, it holds the output index just after that
+	// letter.
 	droppedAt []int32
 }
 

@@ -15,7 +15,7 @@ import (
 type Match struct {
 	Before, Found, After []byte
 
-	indent int // cached length of the data's leading whitespace and "[", which JSON detection skips
+	indent int // number of leading whitespace and "[" bytes in the data, cached for dataLooksLikeJSON
 }
 
 // Partial reports whether the match may be only part of a longer token. That is the case if it is adjacent to a
@@ -115,9 +115,9 @@ func (m *Match) startsInsideEscapeSequence() bool {
 	case '&':
 		return n > 1 || startsWithNestedEscape(memory[:length])
 	}
-	// The match follows a backslash. In the JSON string "Dear\nanna", a match of nanna is false, because its n
-	// belongs to the escape \n. A match that starts inside \" or \/ is real, because those decode to the
-	// matched character. So is one outside JSON, where a backslash is probably literal, as in CORP\tom.
+	// The match follows a backslash. In the JSON string "Dear\nanna", "nanna" is a false match, because its n
+	// belongs to the escape \n. The escapes \" and \/ cause no false match, because they decode to their second
+	// character. Outside JSON, a backslash is probably literal, so "tom" does match in CORP\tom.
 	return n > 1 && isAlphanumeric(memory[1]) && (len(m.Before)-len(bytes.TrimRight(m.Before, `\`)))%2 == 1 && m.dataLooksLikeJSON()
 }
 

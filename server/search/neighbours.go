@@ -133,9 +133,10 @@ func canBePartOfEscape(r rune) bool {
 }
 
 // decodeLastRune decodes the last character of data, which may be an HTML entity, and returns its length in
-// bytes. JSON and URL escapes are not decoded, because their last byte is a safe stand-in when checking for a
-// word boundary: it is either the escaped character itself, as in \", or alphanumeric, as in %20, which rules a
-// boundary out.
+// bytes.
+//
+// For a JSON or URL escape it returns just the last byte, which is safe for finding word boundaries. For \"
+// that byte is the right character. For %20 it is a digit, so at worst a boundary is missed.
 func decodeLastRune(data []byte) (r rune, length int) {
 	last := data[len(data)-1]
 	if last >= utf8.RuneSelf {

@@ -30,9 +30,12 @@ func (s *Service) NoteDeadLetter(ctx context.Context, u *store.Unit) error {
 	return err
 }
 
-// deadLetteredOffsets returns the offsets of the records that the atomic write u dead-letters. ok is true only
-// if u has exactly one offset commit and appends only dead letters to one topic, each for a different record of
-// the committed partition.
+// deadLetteredOffsets returns the original offsets of the dead letters in the atomic write u. ok is true only
+// if:
+//
+//   - u commits an offset for exactly one partition,
+//   - u appends only dead letters, all to the same topic, and
+//   - each dead letter is for a different record of the committed partition.
 func deadLetteredOffsets(u *store.Unit) (originals offsets.Set, ok bool) {
 	if len(u.Positions) != 1 || len(u.Appends) == 0 {
 		return offsets.Set{}, false

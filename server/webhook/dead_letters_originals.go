@@ -56,9 +56,8 @@ func (s *Service) compareDeadLettersWithOriginals(ctx context.Context, t *store.
 	}
 	defer release()
 	results := map[bool]*letters.MatchResult{false: {TopicID: t.ID}, true: {TopicID: t.ID, MatchesRecord: true}}
-	// compareUpTo processes the dead letters whose original offsets are less than before, and caches whether
-	// each matches its original record. That record is r if the offsets are equal, and has been deleted
-	// otherwise.
+	// compareUpTo consumes the dead letters that point to offsets below before, and caches whether each matches
+	// its original record. r is the only record left in that range, so any other original has been deleted.
 	compareUpTo := func(before int64, r *pages.Record) {
 		for ; len(sorted) > 0 && sorted[0].Original.Partition == from.Partition && sorted[0].Original.Offset < before; sorted = sorted[1:] {
 			if l := sorted[0]; r != nil && r.Offset == l.Original.Offset {

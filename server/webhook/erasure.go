@@ -25,8 +25,8 @@ const (
 )
 
 // redactResponsesOfDeletedRecords removes the target's response body from each delivery attempt whose record is
-// no longer stored, because the body may quote personal data. That includes records deleted by retention,
-// because the topic cannot show whether their data was later meant to be erased.
+// no longer stored, because the body may quote personal data. Records deleted by retention count too, because a
+// request to erase that data can no longer find them.
 func (s *Service) redactResponsesOfDeletedRecords(ctx context.Context, topic string, attempts []openapi.PushAttempt) {
 	records := s.pages.Lookup(topic)
 	for i := range attempts {

@@ -156,9 +156,9 @@ type repeatedEventID struct {
 
 var bodyHashSeed = maphash.MakeSeed()
 
-// recordDuplicate tracks an event that was dropped because its ID was already stored. Once an ID has arrived
-// with idReuseBodyThreshold different bodies, those events are taken to be distinct, and so wrongly dropped.
-// The result is the number of wrongly dropped events that this call has discovered.
+// recordDuplicate tracks an event that was dropped as a duplicate, and returns how many more events now appear
+// to have been dropped by mistake. Drops count as mistakes once the same ID has arrived with
+// idReuseBodyThreshold different bodies.
 func (d *eventIDReuseDetector) recordDuplicate(id string, bodyHash uint64) (dropped int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

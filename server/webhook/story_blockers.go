@@ -12,8 +12,8 @@ import (
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-// These constants limit how much a delivery trace reads when it searches for the earlier records that block the
-// traced record. The number of reads is shared by all consumers. The record and byte limits apply to each read.
+// A delivery trace searches for an earlier record with the same key that holds up the traced record. These
+// constants limit that search: the total number of reads for all consumers, and the size of each read.
 const (
 	maxBlockerSearchReads = 32
 	maxBlockerReadRecords = 1000

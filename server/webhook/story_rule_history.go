@@ -33,12 +33,12 @@ const (
 	maxRuleHistoryBytes   = 32 << 10
 )
 
-// These constants estimate until when a replaced filter or dead-letter topic stayed in use. Its history entry
-// is written before the change takes effect, so the entry's end time is first set provisionalRuleLifetime into
-// the future, which is safe even after a crash. Once the change is applied, the end time is corrected to the
-// current time, plus gatewayPropagationDelay if other servers must see the change too.
 const (
+	// provisionalRuleLifetime is how long an old filter or dead-letter topic is assumed to stay in use while it
+	// is being replaced. The history stores this overestimate first, in case the server crashes, and gets the
+	// real end time once the change is applied.
 	provisionalRuleLifetime = time.Hour
+	// gatewayPropagationDelay is how long other Kafka gateways are assumed to keep using replaced settings.
 	gatewayPropagationDelay = 5 * time.Second
 )
 
@@ -146,10 +146,11 @@ func (h *deliveryRuleHistory) encode() ([]byte, error) {
 	}
 }
 
-// archiveDeliveryRules adds a consumer's current filter and dead-letter topic to its history if the new
-// settings in next differ from them. next is nil if the push subscription is being deleted. The caller must
-// hold the push's setting lock, call archiveDeliveryRules before it stores the change, and call
-// markOldDeliveryRulesEnded afterwards.
+// archiveDeliveryRules saves a consumer's filter and dead-letter topic in its history if they are about to
+// change. next holds the new settings, or is nil if the push subscription is being deleted.
+//
+// With the push's setting lock held, call archiveDeliveryRules, store the change, and then call
+// markOldDeliveryRulesEnded.
 func (s *Service) archiveDeliveryRules(ctx context.Context, t *store.Topic, consumer string, next *openapi.PushRequest) error {
 	return s.updateDeliveryRuleHistory(ctx, t, consumer, func(cache *settingsCache, history *deliveryRuleHistory) bool {
 		var old deliveryRules

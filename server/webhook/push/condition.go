@@ -22,10 +22,10 @@ type Condition struct {
 	// Accepted and Refused are requests per second over the last 20 seconds. Accepted counts successes, and
 	// Refused counts 429s, 503s and timeouts.
 	Accepted, Refused float64
-	// Overloaded is true if the push subscription throttled itself within the last 20 seconds because the
-	// target was overloaded, or if earlier throttling still delays records. LastOverload is the latest attempt
-	// that indicated overload.
-	Overloaded   bool
+	// Overloaded is true if delivery slowed down for an overloaded target within the last 20 seconds, or if an
+	// earlier slowdown still delays records.
+	Overloaded bool
+	// LastOverload is the latest attempt that showed the target to be overloaded.
 	LastOverload Attempt
 	// AtRate is true if records are ready to send, and only the configured rate limit holds them back.
 	AtRate bool
@@ -35,8 +35,8 @@ type Condition struct {
 	// LastAccepted is when the target last accepted a request; zero if it never has.
 	LastAccepted time.Time
 	// FailedSince is the number of distinct records that have failed since the last successful request.
-	// LastFailure is the most recent failed attempt.
 	FailedSince int
+	// LastFailure is the most recent failed attempt.
 	LastFailure Attempt
 	// Partitions has an entry for each partition that the worker currently leases.
 	Partitions map[int]PartitionCondition
@@ -44,7 +44,8 @@ type Condition struct {
 
 // PartitionCondition is a snapshot of a push subscription's health in one partition.
 type PartitionCondition struct {
-	Open, Failing int // the number of records read but not yet delivered, and the number being retried
+	// Open counts the records that were read but not yet delivered. Failing counts the records being retried.
+	Open, Failing int
 	// Full is true if delivery is stalled because the partition has reached its limit of unfinished records.
 	// Stalled means that none of those records is ready for a first attempt, or that the circuit breaker is
 	// open.
@@ -60,7 +61,7 @@ type attemptHistory struct {
 	since   time.Time // when the statistics were last reset by a change of settings
 	seconds [statsWindowSeconds]attemptCounts
 
-	newestAtLastSuccess       int64 // sequence number of the last request sent before the latest success arrived
+	newestAtLastSuccess       int64 // how many requests had been sent when the latest successful response arrived
 	failedSinceSuccess        int
 	lastFailure, lastOverload Attempt
 }

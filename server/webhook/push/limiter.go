@@ -34,9 +34,9 @@ const (
 	// target is overloaded. The limiter then slows down all requests, even if it had earlier concluded that
 	// only some record keys were throttled.
 	overloadRejectionThreshold = 5
-	// burstWindow is how close together two requests must start to count as one burst, which may reach the
-	// target in any order. After a timeout, only the success of a request from a later burst shows that the
-	// target is keeping up.
+	// burstWindow allows for requests that overtake each other: two that start within this time may reach the
+	// target in either order. After a timeout, another request's success shows that the target is keeping up
+	// only if that request started at least burstWindow later.
 	burstWindow = 250 * time.Millisecond
 	// timerSlack is how late a timer is expected to fire. At high request rates, the limiter shortens the next
 	// wait by up to this much, so that late timers do not lower the rate.

@@ -45,8 +45,9 @@ type RangeLog interface {
 }
 
 // deadLetterBatchCommitter is an optional extension of [RangeLog] that can write several dead letters in one
-// offset commit. It also reports how many ranges of offsets completed out of order it can store.
+// offset commit.
 type deadLetterBatchCommitter interface {
+	// MaxDoneRanges returns how many offset ranges the log can store for records completed out of order.
 	MaxDoneRanges() int
 	// CommitLetters atomically commits offsets and writes several dead letters. They must all go to the same
 	// topic, and the first one's idempotency key covers the whole batch.

@@ -35,8 +35,8 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 	defer cancel()
 	var connected, sent atomic.Bool
 	traced := httptrace.WithClientTrace(context.WithValue(ctx, usesTLSContextKey{}, t.url.Scheme == "https"), &httptrace.ClientTrace{
-		// Reset connected and sent whenever a connection is requested, because the request is sent a second
-		// time if the first connection turns out to be stale.
+		// Clear both progress flags each time a connection is requested, because the request starts over if the
+		// first connection turns out to be stale.
 		GetConn: func(string) {
 			connected.Store(false)
 			sent.Store(false)

@@ -33,9 +33,9 @@ type pendingDeadLetter struct {
 	last    Attempt
 }
 
-// isLastAttempt reports whether the record should get no more retries after the failed attempt a. giveUpEarly
-// waives maxAttempts. It is set when the records of a failing key pile up and block the other keys (see
-// [window.Window.Sheds]).
+// isLastAttempt reports whether to stop retrying a record after the failed attempt a. With giveUpEarly, retries
+// can stop before maxAttempts. The caller sets it when one failing key has so many waiting records that they
+// block the other keys (see [window.Window.Sheds]).
 func (f *failingRecord) isLastAttempt(a *Attempt, maxAttempts int, giveUpEarly bool) bool {
 	return a.Counts() && int(f.counted) >= maxAttempts || giveUpEarly && !a.isRetryLaterStatus()
 }
@@ -153,8 +153,8 @@ func (pp *partitionPusher) skipRecord(log recordSkipper, d *pendingDeadLetter) {
 	ctx, cancel := pp.w.newStorageCallContext()
 	defer cancel()
 	if pp.commitProgress() == nil && log.Skip(ctx, pp.Lease, d.record.Offset) == nil {
-		// The seek has revoked the partition lease, so stop sending before the skipped record unblocks the next
-		// one. That record could not be committed, and would be delivered twice.
+		// Skipping the record has ended the partition lease, so stop sending now. Otherwise the next record
+		// would be sent but could not be committed, and would be delivered twice.
 		pp.markLeaseLost()
 		pp.updateStateAndScheduleRequests(func() { pp.finishUndeliverableRecord(&d.last) })
 		return

@@ -29,8 +29,7 @@ type sendTask struct {
 func (pp *partitionPusher) isCircuitBreakerOpen() bool { return !pp.inOrder && pp.window.Braked() }
 
 // wantsPermit reports whether the partition has a record that is ready to send, and so needs a concurrency
-// permit. The caller must hold Worker.mu. It need not poll, because onStateChanged repeats the check when the
-// result may have changed.
+// permit. onStateChanged calls it again whenever the result may have changed. The caller must hold Worker.mu.
 func (pp *partitionPusher) wantsPermit(now time.Time) bool {
 	switch nextProbeAt := pp.lastStart.Add(breakerRequestInterval); {
 	case !pp.isActive(), !pp.window.Ready(), len(pp.pendingDeadLetters) >= maxPendingDeadLetters:
@@ -160,9 +159,9 @@ func (pp *partitionPusher) attemptDelivery(t sendTask) (sent bool) {
 	return true
 }
 
-// loadRecord returns the record to send, and a function that the caller must call to release it. It returns nil
-// if the record cannot be read now, in which case it is rescheduled, or if it was erased or filtered out, in
-// which case it is skipped.
+// loadRecord returns the record to send, which the caller must release. If the record cannot be read now,
+// loadRecord reschedules it and returns nil. If it was erased or filtered out, loadRecord skips it and returns
+// nil.
 func (pp *partitionPusher) loadRecord(t sendTask) (_ *Record, release func()) {
 	active := t.config
 	p, err := pp.pages.getPage(active.activeCtx, active.target, t.offset, pp.inOrder)

@@ -10,13 +10,13 @@ import (
 const MaxRequests = 1024
 
 const (
-	// modestPermits defines a light user of the server-wide request limit. A worker with fewer requests in
-	// flight than this may use capacity that is withheld from busier workers.
+	// modestPermits keeps busy workers from starving the others. Once three quarters of the server's request
+	// limit are in use, a worker may start a request only if it has fewer than this many in flight.
 	modestPermits = 8
-	// These are memory estimates in bytes for one entry in the in-flight window, and for one failing record
-	// with a typical key.
+	// windowEntryBytes is the estimated memory needed to track one unfinished record.
 	windowEntryBytes = 160
-	failureBytes     = 200
+	// failureBytes is the estimated memory for the failure history of one record with a typical key.
+	failureBytes = 200
 )
 
 // serverWideLimits tracks the request permits and memory used by all push subscriptions that share a [Client].
@@ -25,9 +25,11 @@ type serverWideLimits struct {
 	permits, memory       atomic.Int64
 }
 
-// hasPermit reports whether the server-wide limit lets a worker with heldByPush requests in flight start
-// another. To keep unresponsive targets from taking all capacity, the last quarter is reserved for workers with
-// few requests in flight, and the last eighth for workers with none. The latter always pass this check, and
+// hasPermit reports whether the server-wide request limit lets a worker start another request. heldByPush is
+// how many the worker already has in flight.
+//
+// To keep unresponsive targets from taking all capacity, the last quarter is reserved for workers with few
+// requests in flight, and the last eighth for idle workers. An idle worker always passes this check, and
 // [Options.Gate] enforces the hard limit.
 func (s *serverWideLimits) hasPermit(heldByPush int) bool {
 	left := s.maxPermits - s.permits.Load()

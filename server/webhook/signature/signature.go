@@ -65,10 +65,20 @@ type Preset struct {
 
 // Options holds the additional settings of the configurable presets: twilio, hmac and token.
 type Options struct {
-	PublicURL                          string // the URL that Twilio calls and signs; twilio preset only
-	Header                             string // the header with the signature or secret; hmac and token presets only
-	Prefix, Encoding, Hash             string // the signature's format and hash algorithm; hmac preset only
-	Signed, TimestampFrom, VerifyToken string // payload template, timestamp location and handshake token; hmac preset only
+	PublicURL string // the URL that Twilio calls and signs; twilio preset only
+	Header    string // the header with the signature or secret; hmac and token presets only
+	// These fields apply only to the hmac preset:
+	//
+	//   - Prefix is the text before the signature, such as "sha256=".
+	//   - Encoding is how the signature is written, such as "hex".
+	//   - Hash is the hash algorithm, such as "sha256".
+	Prefix, Encoding, Hash string
+	// These fields apply only to the hmac preset:
+	//
+	//   - Signed is a template for the signed bytes, such as "{timestamp}.{body}".
+	//   - TimestampFrom says where in the request to find the timestamp.
+	//   - VerifyToken is the token that Meta sends when it verifies the webhook URL.
+	Signed, TimestampFrom, VerifyToken string
 }
 
 // SettingError reports an invalid field in the settings of a webhook source or a push subscription.

@@ -43,7 +43,8 @@ func (b *memoryBudget) tryReserve(principal string, indexBytes, extraBytes int64
 	return true
 }
 
-// release returns freed bytes to the budget, from an index that used indexBytes until now.
+// release returns freed bytes to the budget. indexBytes is the size of the dead-letter index before it freed
+// them.
 func (b *memoryBudget) release(principal string, indexBytes, freed int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
