@@ -66,7 +66,7 @@ func computeRequestFingerprints(r *http.Request, topic string, caller *access.Ca
 
 // fingerprintToMatchRetry returns the fingerprint that identifies the retry of an append that was rejected with code.
 func (f requestFingerprints) fingerprintToMatchRetry(code store.Code) Fingerprint {
-	switch code { //nolint:exhaustive // most codes need no rule of their own
+	switch code {
 	case access.CodeUnauthenticated:
 		// The rejected caller is unknown, so recognise its retry by idempotency key and body. The body alone is
 		// not enough, because another sender may send an identical one.
@@ -80,8 +80,8 @@ func (f requestFingerprints) fingerprintToMatchRetry(code store.Code) Fingerprin
 		// belongs to another record.
 		return f.callerAndBody
 	default:
-		// Recognise the retry by its caller if possible. The caller is unknown if the request was rejected
-		// before authentication, for example for a wrong path.
+		// A later append counts as the retry of this rejected one only if the same principal sends it. If the
+		// rejection came before authentication, as for a wrong path, only the key and the body are compared.
 		return cmp.Or(f.callerAndKey, f.callerAndBody, f.keyAndBody, f.body)
 	}
 }
