@@ -22,9 +22,9 @@ import (
 	"strings"
 )
 
-// longTestMarkers lists the functions that make a test do more work when ONCELOG_TEST_LONG is set. The
-// property-testing library rapid is included because TestMain sets its number of iterations, and storetest.Run
-// because it uses rapid.
+// longTestMarkers lists the function calls by which this script recognises tests that run longer when
+// ONCELOG_TEST_LONG is set. Property tests (rapid, and storetest.Run, which uses rapid) count too, because that
+// variable raises their number of iterations.
 var longTestMarkers = []string{"testrun.Long", "testrun.Size", "rapid.Check", "rapid.MakeCheck", "storetest.Run"}
 
 func main() {

@@ -80,7 +80,9 @@ func outagesEndedAfter(outages []outage, t time.Time) []outage {
 
 // topicsByRedeliveryPeriod groups topics by the period for which their senders should redeliver webhooks.
 type topicsByRedeliveryPeriod struct {
-	periods []redeliveryPeriod // keys of the topics map, in insertion order
+	// periods lists the distinct time ranges for which webhooks should be redelivered, in the order in which
+	// they were added. It allows iterating over the topics map in a stable order.
+	periods []redeliveryPeriod
 	topics  map[redeliveryPeriod][]string
 }
 

@@ -140,9 +140,9 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 	log.owner.Store(&owner)
 	w.Worker = push.Start(push.Options{
 		Name: name, Log: log, Client: s.client, Gate: s.requestGate, Member: s.member,
-		// Revoke other members' partition leases, unless they belong to the push worker of another Kafka
-		// gateway. Any other lease is useless: it is either left over from a crash, or held by a client, which
-		// may no longer commit for this consumer.
+		// Evict reports whether this worker may revoke holder's partition lease. When several servers share a
+		// Kafka cluster, their webhook workers respect each other's leases. Any other holder is a crashed worker
+		// or an API client that may no longer commit for this consumer, and would only delay delivery.
 		Evict: func(holder string) bool { return !s.clustered || !strings.HasPrefix(holder, memberPrefix+"-") },
 		OnAttempt: func(a *push.Attempt) {
 			if w.recordAttempt(a); a.GivenUp {

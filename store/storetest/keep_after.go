@@ -51,9 +51,9 @@ func testExcludedLeaseIsNotTakenOver(e *testEnv) {
 	e.expectCommitRejected(offsetCommit(p, "c", 4, kept.Generation), store.CodeConsumerFenced, 3)
 }
 
-// testExcludingEndedLeaseHasNoEffect tests [store.Claim.Keep], with which a worker asks not to take over a given
-// partition lease. The worker must still get the partition if that lease was already ended by a seek, a release
-// or a new request from its holder.
+// testExcludingEndedLeaseHasNoEffect checks that [store.Claim.Keep], which protects a partition lease from being
+// taken over, is ignored once that lease has ended. The test ends a lease in three ways (a seek, a release, and
+// a new request from its holder), and expects the partition to be leased again each time.
 func testExcludingEndedLeaseHasNoEffect(e *testEnv) {
 	w := e.newConsumerFixture(10)
 	w.seek(2)

@@ -29,8 +29,9 @@ const (
 	// minCellChars is the length below which a CSV cell is never truncated, even if earlier cells have nearly
 	// filled the row.
 	minCellChars = 1000
-	// firstCellChars limits the first text cell of a CSV row, normally the record key, so that the row fits
-	// Excel's limit. It leaves space for three more cells: the value, the content type and the headers.
+	// firstCellChars is the maximum length of a CSV row's first text cell, normally the record key. Excel may
+	// read a whole row as one cell, which holds just over 32,000 characters. Of those, minCellChars each are
+	// reserved for the value, the content type and the headers.
 	firstCellChars   = 32000 - 3*minCellChars
 	truncationMarker = "… (cut off)"
 )

@@ -84,9 +84,9 @@ func (pp *partitionPusher) takeNextSendTask(now time.Time, mayRetry bool) (_ sen
 	return sendTask{}, false
 }
 
-// sendLoop sends the partition's records one after another for up to timeSlice, and then yields to other
-// partitions. Yielding after every request would cost one read per record, because a partition drops its cached
-// records when it stops sending.
+// sendLoop acquires a permit for outgoing requests, and delivers the partition's records one by one. After
+// timeSlice it releases the permit, so that other partitions can send. It does not release the permit after each
+// record, because the partition would lose its prefetched records and have to read them again.
 func (pp *partitionPusher) sendLoop(t sendTask) {
 	began := time.Now()
 	pass, err := pp.w.acquireGlobalRequestPermit(t.config.activeCtx)

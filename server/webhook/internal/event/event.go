@@ -1,6 +1,7 @@
-// Package event defines the record header that identifies the inbound webhook event from which a record was
-// created. A push derives its outgoing webhook-id from this header. An event therefore keeps its webhook-id
-// even if the sender redelivers it and it is stored a second time. Start reading at [Marker].
+// Package event defines the record header oncelog-event, which identifies the inbound webhook event that a
+// record holds. When the server forwards the record as an outgoing webhook, it derives the HTTP header
+// webhook-id from oncelog-event. The receiver can thus recognise a duplicate even if the event was stored twice.
+// Start reading at [Marker].
 //
 // The header value is TOPIC.ID, where both parts are base64 digests. The header is repeated for each event of a
 // request, and digests keep it short however long the topic name and the event ID are. Stored records depend on
