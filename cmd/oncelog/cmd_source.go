@@ -21,7 +21,7 @@ type webhookSourceCmd struct {
 	Update webhookSourceUpdateCmd `cmd:"" help:"Change some settings of a source, and keep the others."`
 	List   webhookSourceListCmd   `cmd:"" help:"List the sources of all topics or of one topic."`
 	Show   webhookSourceShowCmd   `cmd:"" help:"Show a topic's source, its recently rejected requests, and the time ranges for which the sender should redeliver events."`
-	Find   webhookSourceFindCmd   `cmd:"" help:"Check whether a webhook event has been stored."`
+	Find   findReceivedWebhookCmd `cmd:"" help:"Check whether a webhook event has been stored."`
 	Delete webhookSourceDeleteCmd `cmd:"" help:"Stop accepting webhooks for a topic. Stored events are kept."`
 }
 
@@ -191,18 +191,18 @@ func writeSubtable[T any](std *stdio, o outputFlags, title string, items []T, co
 	return writeItems(std, o, items, columns)
 }
 
-type webhookSourceFindCmd struct {
+type findReceivedWebhookCmd struct {
 	Topic string `arg:"" help:"The topic."`
 	ID    string `arg:"" help:"The event id that the webhook's sender assigned."`
 	outputFlags
 	connectionFlags
 }
 
-func (webhookSourceFindCmd) Help() string {
+func (findReceivedWebhookCmd) Help() string {
 	return `Exit codes: 0 the event is stored; 1 it is not stored, or the server cannot determine whether it is.`
 }
 
-func (c *webhookSourceFindCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+func (c *findReceivedWebhookCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	found, err := client.SourceEvent(ctx, c.Topic, c.ID)
 	if err != nil {
 		return err

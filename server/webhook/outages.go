@@ -215,7 +215,7 @@ func (s *Service) listInboundWebhookOutages(ctx context.Context, topicID string)
 	s.writeHeartbeat(ctx, false)
 	list := []openapi.HookOutage{}
 	if a := s.outages.durable.Load(); a != nil {
-		for _, o := range s.cache.inboundWebhookOutages(topicID, a.Outages, s.opts.Now().UnixMilli()) {
+		for _, o := range s.cache.periodsUnableToAcceptWebhooks(topicID, a.Outages, s.opts.Now().UnixMilli()) {
 			list = append(list, openapi.HookOutage{From: formatMillis(o.From), To: formatMillis(o.To)})
 		}
 	}

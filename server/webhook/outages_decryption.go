@@ -80,10 +80,10 @@ func (c *settingsCache) hasDecryptionOutageSince(t time.Time) bool {
 	return false
 }
 
-// inboundWebhookOutages returns all periods in which a topic could not accept webhooks: the server's outages, and the
+// periodsUnableToAcceptWebhooks returns all periods in which a topic could not accept webhooks: the server's outages, and the
 // times when the source's secrets could not be decrypted. Overlapping periods are merged. serverOutages and the
 // result are ordered newest first.
-func (c *settingsCache) inboundWebhookOutages(topicID string, serverOutages []outage, now int64) []outage {
+func (c *settingsCache) periodsUnableToAcceptWebhooks(topicID string, serverOutages []outage, now int64) []outage {
 	c.mu.RLock()
 	own := c.decryptionOutages[topicID].outagePeriods(now)
 	c.mu.RUnlock()

@@ -51,7 +51,7 @@ func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.F
 		// If the lookup fails, the topic's creation time is zero, so the topic counts as affected by every
 		// outage.
 		topic, _ := s.engine.Topic(store.Peek(ctx), src.stored.Topic)
-		all := outagesEndedAfter(s.cache.inboundWebhookOutages(src.stored.TopicID, heartbeat.Outages, now.UnixMilli()), since)
+		all := outagesEndedAfter(s.cache.periodsUnableToAcceptWebhooks(src.stored.TopicID, heartbeat.Outages, now.UnixMilli()), since)
 		all = slices.DeleteFunc(slices.Clone(all), inFuture)
 		created := topic.CreatedAt.Add(-clockAhead)
 		recentCount := len(outagesEndedAfter(all, now.Add(-incidentAttentionPeriod)))

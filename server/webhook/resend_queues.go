@@ -7,31 +7,31 @@ import (
 	"github.com/oncelog/oncelog/server/webhook/internal/letters"
 )
 
-// A resendQueueAssigner groups listed dead letters into numbered queues that a client can resend in parallel.
+// A deadLetterResendBalancer groups listed dead letters into numbered queues that a client can resend in parallel.
 // Dead letters with the same record key go into the same queue, which preserves their order. Clients cannot
 // group them on their own, because the list omits record keys to avoid revealing erased data.
-type resendQueueAssigner struct {
+type deadLetterResendBalancer struct {
 	lengths        []int
 	queueByKeyHash map[uint64]int
 }
 
-// newResendQueueAssigner creates as many resend queues as the push subscription's concurrency and rate limit
+// newDeadLetterResendBalancer creates as many resend queues as the push subscription's concurrency and rate limit
 // can serve in parallel. More parallel resends would only wait, and at a low rate they would exceed the
 // client's timeout. If p is nil, there are no queues.
-func newResendQueueAssigner(p *pushSetting) *resendQueueAssigner {
+func newDeadLetterResendBalancer(p *pushSetting) *deadLetterResendBalancer {
 	if p == nil {
-		return &resendQueueAssigner{}
+		return &deadLetterResendBalancer{}
 	}
 	queues := *p.public.Settings.Concurrency
 	if rate := p.public.Settings.Rate; rate > 0 {
 		queues = min(queues, int(math.Ceil(rate)))
 	}
-	return &resendQueueAssigner{lengths: make([]int, queues), queueByKeyHash: map[uint64]int{}}
+	return &deadLetterResendBalancer{lengths: make([]int, queues), queueByKeyHash: map[uint64]int{}}
 }
 
 // assignQueue returns the 1-based number of the resend queue for a dead letter: the queue that already holds
 // its record key, or else the shortest queue. It returns 0 if there are no queues.
-func (q *resendQueueAssigner) assignQueue(l *letters.DeadLetter) int {
+func (q *deadLetterResendBalancer) assignQueue(l *letters.DeadLetter) int {
 	if len(q.lengths) == 0 {
 		return 0
 	}

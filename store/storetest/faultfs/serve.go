@@ -69,7 +69,7 @@ func serve(backingDir, mountPoint string) error {
 	}
 	calls.ServeConn(stdioConn{})
 	s.replaceFaults(nil)
-	err = errors.Join(s.stopRecording(), server.Unmount())
+	err = errors.Join(s.flushAndCloseEventLog(), server.Unmount())
 	// Unmounting fails while a process has a file open. A lazy unmount completes when the last file is closed.
 	if err != nil {
 		err = syscall.Unmount(mountPoint, syscall.MNT_DETACH)
@@ -112,8 +112,8 @@ func (s *fuseServerState) recordEvent(e *Event) {
 	s.err = errors.Join(s.err, s.enc.Encode(e))
 }
 
-// stopRecording flushes and closes the event log, and returns any errors from writing it.
-func (s *fuseServerState) stopRecording() error {
+// flushAndCloseEventLog flushes and closes the event log, and returns any errors from writing it.
+func (s *fuseServerState) flushAndCloseEventLog() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.enc == nil {
@@ -172,4 +172,4 @@ func (c *Calls) Events(_ struct{}, n *int) error {
 }
 
 // Stop stops recording file system events.
-func (c *Calls) Stop(_ struct{}, _ *struct{}) error { return c.s.stopRecording() }
+func (c *Calls) Stop(_ struct{}, _ *struct{}) error { return c.s.flushAndCloseEventLog() }

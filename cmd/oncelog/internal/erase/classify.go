@@ -70,7 +70,7 @@ func (c *matchClassifier) classifyRecord(stored *openapi.StoredRecord, show func
 		m.After, v = r.Value, Matching
 	}
 	if v == Matching && show != nil {
-		show(matchExcerpt(m))
+		show(formatMatchWithContext(m))
 	}
 	return v, err
 }
@@ -109,8 +109,8 @@ func (c *matchClassifier) classifyOccurrence(bestSoFar Ruling, m *search.Match) 
 	return Adjoining
 }
 
-// matchExcerpt returns the matched text with some context on each side.
-func matchExcerpt(m search.Match) string {
+// formatMatchWithContext returns the matched text with some context on each side.
+func formatMatchWithContext(m search.Match) string {
 	const around = 30 // bytes of context to show on each side of the match
 	before, after := string(m.Before), string(m.After)
 	if cut := len(before) - around; cut > 0 {
