@@ -31,7 +31,7 @@ func TestBucketUsage(t *testing.T) {
 		"no options after a ?":   {"bucket", "init", url + "?region=auto"},
 		"S3 Express":             {"bucket", "init", "s3://logs--use1-az4--x-s3/prefix"},
 		"credentials":            {"restore", url, data},
-		"no time with a zone":    {"restore", url, data, "--at", "2026-01-02 03:04"},
+		"with a time zone":       {"restore", url, data, "--at", "2026-01-02 03:04"},
 		"--at needs":             {"restore", "backup.db", data, "--at", "2026-01-02T03:04:05Z"},
 		"--damaged is for a bac": {"restore", url, data, "--damaged"},
 	} {
