@@ -60,6 +60,7 @@ func TestAlarmsWorkAfterAStartWithTheClockAhead(t *testing.T) {
 
 			p.request(204, "DELETE /topics/t", "")
 			p.request(201, "PUT /topics/t", "")
+			time.Sleep(stuckAfter) // Findings about consumers change only with the next scan.
 			p.expectOpen("clock-ahead")
 		})
 	})
