@@ -154,7 +154,7 @@ func TestMinIOPage(t *testing.T) {
 
 	writer.createTopic("orders", 1, openapi.TopicConfig{})
 	writer.putSource("orders", openapi.SourceSettings{Preset: "standard"})
-	page.untilText("#sentence", "The secret key does not fit.") // the standby has none
+	page.untilText("#sentence", "The secret key does not match.") // the standby has none
 }
 
 func TestMinIOOutage(t *testing.T) {
