@@ -1,0 +1,76 @@
+package producer
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+)
+
+// expireBeforeProbe returns a batch of four records whose first response was lost, and whose retry was rejected with the
+// given code. Before the tracker can ask whether it is stored, the next batch gets a producer-expired error with the
+// given JSON fields. The two responses arrive in either order.
+func (l *laneTest) expireBeforeProbe(rejection Code, expiryFields string, expiryFirst bool) *pendingBatch {
+	l.Helper()
+	batches := l.admit(1, 4, 1)
+	l.answer(batches[0], "")
+	b := batches[1]
+	l.lose(b)
+	l.now = l.now.Add(time.Second)
+	if next := l.plan(); next.resend != b {
+		l.Fatalf("planned %+v, want the retry", next)
+	}
+	if !expiryFirst {
+		l.answer(b, rejection)
+	}
+	l.answer(batches[2], CodeProducerExpired, func(e *Error) {
+		if err := json.Unmarshal([]byte(expiryFields), &e.Problem); err != nil {
+			l.Fatal(err)
+		}
+	})
+	if expiryFirst {
+		l.answer(b, rejection)
+	}
+	return b
+}
+
+// The first attempt may be stored, so the retry's rejection says nothing about the batch. A caller that was told
+// not-applied would send the records again, and one that was told too-large might discard good records.
+func TestRejectedRetryOfAForgottenProducerIsUndecided(t *testing.T) {
+	for _, rejection := range []Code{CodeTooLarge, CodeForbidden, CodeInvalidArgument} {
+		for _, expiryFirst := range []bool{false, true} {
+			l := newLaneTest(t)
+			b := l.expireBeforeProbe(rejection, `{"lastEpoch": 1, "lastSeq": null}`, expiryFirst)
+			if l.plan().needID {
+				id := l.lane.id
+				id.PID++
+				l.ids.set(id)
+				l.plan()
+			}
+			l.wantOutcome(b, "undecided unknown")
+		}
+	}
+}
+
+func TestOversizedRetryOfAnExpiredProducer(t *testing.T) {
+	for _, expiryFirst := range []bool{false, true} {
+		l := newLaneTest(t)
+		b := l.expireBeforeProbe(CodeTooLarge, `{"lastEpoch": 1, "lastSeq": 4}`, expiryFirst)
+		l.wantOutcome(b, "stored")
+
+		// Here the tombstone proves that the batch is missing, so it is split and stored under the next epoch.
+		l = newLaneTest(t)
+		b = l.expireBeforeProbe(CodeTooLarge, `{"lastEpoch": 1, "lastSeq": 0}`, expiryFirst)
+		if next := l.plan(); next.resend != b {
+			t.Fatalf("the batch was not resent; its outcome is %q", l.outcome(b))
+		}
+		l.answer(b, CodeTooLarge)
+		for _, baseSeq := range []int64{0, 2, 4} {
+			part := l.plan().resend
+			if part == nil || part.seq != (Sequence{PID: 7, Epoch: 2, BaseSeq: baseSeq}) {
+				t.Fatalf("sent %+v, want sequence %d of epoch 2", part, baseSeq)
+			}
+			l.answer(part, "")
+			l.wantOutcome(part, "stored")
+		}
+	}
+}
