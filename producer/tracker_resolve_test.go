@@ -8,7 +8,7 @@ import (
 
 // expireBeforeProbe returns a batch of four records whose first response was lost, and whose retry was rejected with the
 // given code. Before the tracker can ask whether it is stored, the next batch gets a producer-expired error with the
-// given JSON fields. The two responses arrive in either order.
+// given JSON fields. If expiryFirst is set, that error arrives before the rejection.
 func (l *laneTest) expireBeforeProbe(rejection Code, expiryFields string, expiryFirst bool) *pendingBatch {
 	l.Helper()
 	batches := l.admit(1, 4, 1)
@@ -40,7 +40,7 @@ func TestRejectedRetryOfAForgottenProducerIsUndecided(t *testing.T) {
 		for _, expiryFirst := range []bool{false, true} {
 			l := newLaneTest(t)
 			b := l.expireBeforeProbe(rejection, `{"lastEpoch": 1, "lastSeq": null}`, expiryFirst)
-			if l.plan().needID {
+			if l.plan().needID { // After a 403, the tracker waits for a new producer ID.
 				id := l.lane.id
 				id.PID++
 				l.ids.set(id)
