@@ -11,6 +11,7 @@ import (
 	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
+	"github.com/oncelog/oncelog/server/internal/traits"
 	"github.com/oncelog/oncelog/store"
 )
 
@@ -134,7 +135,7 @@ func (e *topicExporter) resolveEndOffset(ctx context.Context, partition int) (in
 	if lost := e.q.until.Lost(&b, offset); lost != nil {
 		return 0, lost
 	}
-	if _, clustered := store.As[store.Clustered](e.st); offset > b.HighWatermark && !clustered {
+	if offset > b.HighWatermark && !traits.Of(e.st).SharedByServers {
 		return 0, newCursorPastEndError()
 	}
 	return offset, nil
@@ -145,7 +146,7 @@ func (e *topicExporter) resolveEndOffset(ctx context.Context, partition int) (in
 func (e *topicExporter) validateEndCursor(partitions int) error {
 	until := e.q.until
 	if beyond := until.Offsets[min(len(until.Offsets), partitions):]; len(beyond) > 0 && slices.Max(beyond) > 0 {
-		if _, clustered := store.As[store.Clustered](e.st); clustered {
+		if traits.Of(e.st).SharedByServers {
 			return newRecordsNotVisibleYetError()
 		}
 		return newCursorPastEndError()

@@ -110,7 +110,7 @@ func (src *Source) senderRetriesAutomatically() bool {
 // Call it once, as soon as the server accepts webhooks. It does nothing on Kafka, where other gateways may have
 // been ready in the meantime.
 func (s *Service) TrackOutages() {
-	if s.settings == nil || s.clustered {
+	if s.settings == nil || s.traits.SharedByServers {
 		return
 	}
 	s.outages.wasDown.Store(true)
@@ -207,7 +207,7 @@ func (s *Service) writeHeartbeatLocked(ctx context.Context, force bool) error {
 // listInboundWebhookOutages returns the recent outages for the API description of a topic's webhook source. It
 // returns nil on Kafka, where outages are not tracked.
 func (s *Service) listInboundWebhookOutages(ctx context.Context, topicID string) *[]openapi.HookOutage {
-	if s.clustered {
+	if s.traits.SharedByServers {
 		return nil
 	}
 	// Write any pending heartbeat first, so that a request right after startup sees the outage that has just

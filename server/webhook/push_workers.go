@@ -136,14 +136,16 @@ func (s *Service) startOrUpdateWorker(id consumerID, p *pushSetting, paused paus
 func (s *Service) startWorker(name push.Name, owner string, target *push.Target) *pushWorker {
 	w := &pushWorker{name: name, metrics: s.opts.Metrics, log: s.opts.Logger.With(slog.String("topic", name.Topic), slog.String("consumer", name.Consumer))}
 	w.attempts.capacity = maxAttemptsKept
-	log := &pushEngineAdapter{Name: name, engine: s.engine, consumers: s.consumers, pages: s.pages, clustered: s.clustered}
+	log := &pushEngineAdapter{Name: name, engine: s.engine, consumers: s.consumers, pages: s.pages, traits: s.traits}
 	log.owner.Store(&owner)
 	w.Worker = push.Start(push.Options{
 		Name: name, Log: log, Client: s.client, Gate: s.requestGate, Member: s.member,
 		// Evict reports whether this worker may revoke holder's partition lease. When several servers share a
 		// Kafka cluster, their webhook workers respect each other's leases. Any other holder is a crashed worker
 		// or an API client that may no longer commit for this consumer, and would only delay delivery.
-		Evict: func(holder string) bool { return !s.clustered || !strings.HasPrefix(holder, memberPrefix+"-") },
+		Evict: func(holder string) bool {
+			return !s.traits.SharedByServers || !strings.HasPrefix(holder, memberPrefix+"-")
+		},
 		OnAttempt: func(a *push.Attempt) {
 			if w.recordAttempt(a); a.GivenUp {
 				s.deadLetters.requestEarlyPoll()

@@ -207,7 +207,7 @@ func applyMapPatch[V any](entries map[string]V, change map[string]*V) map[string
 // latest value. On Kafka, a server sees other servers' changes only after a delay, or once it has written
 // something itself. This function therefore makes a no-op write there: it deletes a setting that never exists.
 func (s *Service) lockAndRefreshSetting(ctx context.Context, topic, name string) (unlock func(), err error) {
-	if unlock, err = s.lockSetting(ctx, topic, name); err != nil || !s.clustered {
+	if unlock, err = s.lockSetting(ctx, topic, name); err != nil || !s.traits.SharedByServers {
 		return unlock, err
 	}
 	t, _, err := s.findTopicAndSettings(ctx, topic)

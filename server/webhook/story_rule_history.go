@@ -175,7 +175,7 @@ func (s *Service) markOldDeliveryRulesEnded(ctx context.Context, t *store.Topic,
 		return
 	}
 	end := s.currentStoreTime().UnixMilli()
-	if s.clustered {
+	if s.traits.SharedByServers {
 		end += gatewayPropagationDelay.Milliseconds()
 	}
 	_ = s.updateDeliveryRuleHistory(ctx, t, consumer, func(_ *settingsCache, history *deliveryRuleHistory) (changed bool) {

@@ -1,0 +1,38 @@
+package traits_test
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/oncelog/oncelog/server/internal/traits"
+	"github.com/oncelog/oncelog/store"
+)
+
+type embedded struct{ store.Engine }
+
+type cluster struct {
+	store.Engine
+	store.Clustered
+}
+
+type wrapper struct{ store.Engine }
+
+func (w wrapper) Unwrap() store.Engine { return w.Engine }
+
+func TestEmbeddedEngineHasNoTraits(t *testing.T) {
+	for _, engine := range []store.Engine{embedded{}, wrapper{embedded{}}} {
+		if got := traits.Of(engine); got != (traits.Traits{}) {
+			t.Errorf("%T has the traits %+v", engine, got)
+		}
+	}
+}
+
+func TestClusterHasEveryTraitAlsoBehindAWrapper(t *testing.T) {
+	for _, engine := range []store.Engine{cluster{}, wrapper{cluster{}}} {
+		for field, value := range reflect.ValueOf(traits.Of(engine)).Fields() {
+			if !value.Bool() {
+				t.Errorf("%T lacks %s", engine, field.Name)
+			}
+		}
+	}
+}
