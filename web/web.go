@@ -54,9 +54,17 @@ type Pages struct {
 // servers in the process.
 func Load() (*Pages, error) { return loadOnce() }
 
-var loadOnce = sync.OnceValues(buildPages)
+// LoadDemo is like [Load], but its status page says that the server's traffic and faults are simulated.
+func LoadDemo() (*Pages, error) { return buildPages(statusPageData{Demo: true}) }
 
-func buildPages() (*Pages, error) {
+var loadOnce = sync.OnceValues(func() (*Pages, error) { return buildPages(statusPageData{}) })
+
+// statusPageData is the input of the template status.html.
+type statusPageData struct {
+	Demo bool
+}
+
+func buildPages(status statusPageData) (*Pages, error) {
 	files, err := readStaticFiles(static)
 	if err != nil {
 		return nil, err
@@ -81,7 +89,7 @@ func buildPages() (*Pages, error) {
 		p.pages[path] = withSecurityHeaders(newStaticFile(mediaHTML, makeLinksRelative(b.Bytes(), path)))
 		return nil
 	}
-	return p, errors.Join(render("/", "status.html", nil), render("/docs", "docs.html", nil), renderProblemPages(render))
+	return p, errors.Join(render("/", "status.html", status), render("/docs", "docs.html", nil), renderProblemPages(render))
 }
 
 // findHandler returns the handler for a URL path, or nil. It uses map lookups, because a nested http.ServeMux

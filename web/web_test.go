@@ -58,6 +58,19 @@ func TestPages(t *testing.T) {
 	}
 }
 
+func TestOnlyTheDemoSaysThatItIsSimulated(t *testing.T) {
+	demo, err := web.LoadDemo()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(get(demo, "/").Body.String(), "simulated") {
+		t.Error("the demo's page does not say that its traffic is simulated")
+	}
+	if strings.Contains(get(handler(t), "/").Body.String(), "simulated") {
+		t.Error("a real server's page says that its traffic is simulated")
+	}
+}
+
 // TestPolicies: nothing from elsewhere, nothing within the page.
 func TestPolicies(t *testing.T) {
 	for _, path := range []string{"/", "/docs", "/problems", "/problems/internal"} {
