@@ -9,6 +9,9 @@
 //   - in Windows-1252 or Latin-1, if the data is not valid UTF-8
 //
 // The searched data is untrusted, so the running time is linear in its length even in the worst case.
+//
+// This package is an implementation detail of oncelog. It is public only so that programs which already import it
+// keep working, and it gains no new exported names.
 package search
 
 import (
