@@ -17,10 +17,11 @@ import (
 	"github.com/oncelog/oncelog/producer/consumer"
 )
 
-// A client is one of the client libraries being benchmarked, connected to a newly created topic.
+// A client is a client library or a plain HTTP client, connected to a newly created topic.
 type client interface {
-	// produceSync sends one record idempotently, and waits for its acknowledgement.
-	produceSync(ctx context.Context, value []byte) error
+	// produceSync sends one record idempotently, and waits for its acknowledgement. Concurrent callers have
+	// different numbers, below mostCallers.
+	produceSync(ctx context.Context, caller int, value []byte) error
 	deleteTopicAndClose(ctx context.Context) error
 }
 
@@ -40,6 +41,8 @@ type logClient interface {
 
 var clients = map[string]func(ctx context.Context, address string, partitions int) (client, error){
 	"oncelog": connectOncelog, "franz-go": connectKafka, "rueidis": connectRedis,
+	"keys": withIdempotencyKeys.connect, "batches": withJSONBatches.connect,
+	"own-streams": withOwnStreams.connect, "shared-stream": withSharedStream.connect,
 }
 
 // topic is the random name of the topic that this benchmark process creates.
@@ -55,7 +58,7 @@ func connectOncelog(ctx context.Context, url string, partitions int) (client, er
 	return oncelogClient{p}, err
 }
 
-func (c oncelogClient) produceSync(ctx context.Context, value []byte) error {
+func (c oncelogClient) produceSync(ctx context.Context, _ int, value []byte) error {
 	_, err := c.Send(ctx, producer.Record{Topic: topic, Value: value}).Wait(ctx)
 	return err
 }
@@ -78,15 +81,8 @@ func (c oncelogClient) readRecords(ctx context.Context, yield func(int64, []byte
 	return forEachRecord(c.Client().Read(ctx, topic, 0, producer.Read{}), yield)
 }
 
-// scanRecords falls back to Client.Read if this program is built against a release that has no Client.Scan.
 func (c oncelogClient) scanRecords(ctx context.Context, yield func(int64, []byte) bool) error {
-	scanner, ok := any(c.Client()).(interface {
-		Scan(context.Context, string, int, producer.Read) iter.Seq2[producer.Stored, error]
-	})
-	if !ok {
-		return c.readRecords(ctx, yield)
-	}
-	return forEachRecord(scanner.Scan(ctx, topic, 0, producer.Read{}), yield)
+	return forEachRecord(c.Client().Scan(ctx, topic, 0, producer.Read{}), yield)
 }
 
 func forEachRecord(records iter.Seq2[producer.Stored, error], yield func(int64, []byte) bool) error {
@@ -130,7 +126,7 @@ func connectKafka(ctx context.Context, address string, partitions int) (client, 
 	return kafkaClient{c, seed}, err
 }
 
-func (c kafkaClient) produceSync(ctx context.Context, value []byte) error {
+func (c kafkaClient) produceSync(ctx context.Context, _ int, value []byte) error {
 	return c.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: value}).FirstErr()
 }
 
@@ -206,7 +202,7 @@ func connectRedis(_ context.Context, address string, _ int) (client, error) {
 	return redisClient{c, new(atomic.Int64)}, err
 }
 
-func (c redisClient) produceSync(ctx context.Context, value []byte) error {
+func (c redisClient) produceSync(ctx context.Context, _ int, value []byte) error {
 	add := c.B().Xadd().Key(topic).Idmp().Pid("p").Iid(strconv.FormatInt(c.ids.Add(1), 10))
 	return c.Do(ctx, add.Id("*").FieldValue().FieldValue("v", rueidis.BinaryString(value)).Build()).Error()
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
 )
 
 // These are the names of the workloads, which label the rows of the result table.
@@ -23,15 +24,24 @@ const (
 	scanning                = "Reading with Scan"
 	working                 = "A worker that commits after each hundred"
 	withBucket              = "64 callers, with a bucket"
+
+	oneConnection    = "1 connection"
+	manyConnections  = "64 connections"
+	perProcessorTime = "64 connections, for each second of the server's processor time"
+	sharedPartition  = "64 producers on one partition"
+	sharedStream     = "64 producers on one Durable Stream"
 )
 
-var loads = []string{oneCaller, eightCallers, manyCallers, asyncProduce, asyncProducePartitioned, reading, scanning, working, withBucket}
+var (
+	clientLoads = []string{oneCaller, eightCallers, manyCallers, asyncProduce, asyncProducePartitioned, reading, scanning, working, withBucket}
+	httpLoads   = []string{oneConnection, manyConnections, perProcessorTime, sharedPartition, sharedStream}
+)
 
 const (
 	largeBytes   = 1024 // record size in the workloads that wait for each acknowledgement
 	smallBytes   = 100  // record size in the asynchronous and read workloads
 	asyncRecords = 2_000_000
-	loadDuration = 1200 * time.Millisecond
+	mostCallers  = 64
 )
 
 // A scenario is a series of workloads that one child process runs against one new topic.
@@ -44,9 +54,9 @@ type scenario struct {
 var scenarios = []scenario{
 	{"waiting", 1, func(ctx context.Context, c client, measured ratesByLoad) error {
 		var errs [3]error
-		measured[oneCaller], errs[0] = measureSyncProduce(ctx, c, 1, loadDuration)
-		measured[eightCallers], errs[1] = measureSyncProduce(ctx, c, 8, loadDuration)
-		measured[manyCallers], errs[2] = measureSyncProduce(ctx, c, 64, loadDuration)
+		measured[oneCaller], errs[0] = measureSyncProduce(ctx, c, 1, *loadDuration)
+		measured[eightCallers], errs[1] = measureSyncProduce(ctx, c, 8, *loadDuration)
+		measured[manyCallers], errs[2] = measureSyncProduce(ctx, c, mostCallers, *loadDuration)
 		return errors.Join(errs[:]...)
 	}},
 	{"bulk", 1, func(ctx context.Context, c client, measured ratesByLoad) (err error) {
@@ -68,9 +78,46 @@ var scenarios = []scenario{
 		return err
 	}},
 	{"bucket", 1, func(ctx context.Context, c client, measured ratesByLoad) (err error) {
-		measured[withBucket], err = measureSyncProduce(ctx, c, 64, 2*loadDuration)
+		measured[withBucket], err = measureSyncProduce(ctx, c, mostCallers, *loadDuration*2)
 		return err
 	}},
+	{"http", 1, func(ctx context.Context, c client, measured ratesByLoad) (err error) {
+		if measured[oneConnection], err = measureSyncProduce(ctx, c, 1, *loadDuration); err != nil {
+			return err
+		}
+		busy, err := measureServerLoad(func() (err error) {
+			measured[manyConnections], err = measureSyncProduce(ctx, c, mostCallers, *loadDuration)
+			return err
+		})
+		measured[perProcessorTime] = measured[manyConnections] / busy
+		return err
+	}},
+	{"partition", 1, func(ctx context.Context, c client, measured ratesByLoad) (err error) {
+		measured[sharedPartition], err = measureSyncProduce(ctx, c, mostCallers, *loadDuration)
+		return err
+	}},
+	{"stream", 1, func(ctx context.Context, c client, measured ratesByLoad) (err error) {
+		measured[sharedStream], err = measureSyncProduce(ctx, c, mostCallers, *loadDuration)
+		return err
+	}},
+}
+
+// measureServerLoad returns how many cores the server kept busy, on average, while work ran.
+func measureServerLoad(work func() error) (cores float64, err error) {
+	start := time.Now()
+	before, beforeErr := processorTime(*serverPID)
+	workErr := work()
+	after, afterErr := processorTime(*serverPID)
+	return float64(after-before) / float64(time.Since(start)), errors.Join(beforeErr, workErr, afterErr)
+}
+
+// processorTime returns the processor time that a process has used so far, in user and in kernel mode.
+func processorTime(pid int) (time.Duration, error) {
+	// Linux derives the id of a process's clock from its pid in this way; see clock_getcpuclockid(3).
+	const scheduledTime = 2
+	var t unix.Timespec
+	err := unix.ClockGettime(^int32(pid)<<3|scheduledTime, &t)
+	return time.Duration(t.Nano()), err
 }
 
 // generateJSONValues returns distinct JSON values of size bytes. About half of each is random, so that it
@@ -99,7 +146,7 @@ func measureSyncProduce(ctx context.Context, c client, callers int, d time.Durat
 		for caller := range callers {
 			group.Go(func() (err error) {
 				for n := caller; err == nil && time.Since(start) < d; n += callers {
-					err = c.produceSync(ctx, all[n%len(all)])
+					err = c.produceSync(ctx, caller, all[n%len(all)])
 					stored.Add(1)
 				}
 				return err
@@ -124,7 +171,7 @@ func measureAsyncProduce(ctx context.Context, c client) (float64, error) {
 	}
 	all := generateJSONValues(smallBytes)
 	// One record is sent before the timing starts, to open a connection.
-	if err := c.produceSync(ctx, all[0]); err != nil {
+	if err := c.produceSync(ctx, 0, all[0]); err != nil {
 		return 0, err
 	}
 	start := time.Now()
@@ -146,7 +193,7 @@ func measureReadRate(ctx context.Context, loop func(context.Context, func(int64,
 			wrong = fmt.Errorf("record %d has the offset %d and the value %q", n, offset, value)
 		}
 		n++
-		return wrong == nil && n < asyncRecords && (n%1024 != 0 || time.Since(start) < 2*loadDuration)
+		return wrong == nil && n < asyncRecords && (n%1024 != 0 || time.Since(start) < *loadDuration*2)
 	})
 	return float64(n) / time.Since(start).Seconds(), errors.Join(err, wrong)
 }
@@ -163,7 +210,7 @@ func measureWorkerRate(ctx context.Context, c logClient) (rate float64, err erro
 			rate = float64(done) / time.Since(start).Seconds()
 		}
 		done += records
-		return done < asyncRecords && time.Since(start) < loadDuration
+		return done < asyncRecords && time.Since(start) < *loadDuration
 	})
 	return rate, err
 }

@@ -1,6 +1,7 @@
-// Command peers benchmarks the Go client against franz-go with Kafka, rueidis with Redis, and the client of an
-// earlier release. Each client uses its default options. The script .ci/peers builds and runs it, and loads.go
-// defines the workloads.
+// Command peers benchmarks oncelog against other servers, and against an earlier release. It compares the Go
+// client with franz-go for Kafka and rueidis for Redis, each with its default options. It also compares plain HTTP
+// appends with the Durable Streams server in Rust, and with a minimal Go server. The script .ci/peers builds and
+// runs it, and loads.go defines the workloads.
 //
 // It is a separate module, so that oncelog's module does not depend on rueidis.
 package main
@@ -11,30 +12,43 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"os/signal"
 	"regexp"
 	"runtime/pprof"
 	"slices"
-	"strings"
+	"strconv"
 	"syscall"
+	"time"
 )
 
 var (
-	rounds  = flag.Int("rounds", 5, "number of rounds, besides one that warms the servers up")
-	only    = flag.String("only", "", "run only the turns whose `SCENARIO/RACER` matches this regular expression")
-	profile = flag.String("profile", "", "write a processor profile of each turn's client to `PREFIX`-SCENARIO-RACER")
-	program = flag.String("oncelog", "oncelog", "the server's program")
-	release = flag.String("release", "", "this program, built with the client of an earlier release")
-	kafka   = flag.String("kafka", "", "the address of a Kafka broker")
-	dir     = flag.String("dir", "", "an empty directory for the servers' data")
-	isChild = flag.Bool("turn", false, "be the process of one turn; the arguments are SCENARIO CLIENT ADDRESS")
+	rounds       = flag.Int("rounds", 11, "number of rounds, besides one that warms the servers up")
+	only         = flag.String("only", "", "run only the turns whose `SCENARIO/TARGET` matches this regular expression")
+	loadDuration = flag.Duration("duration", time.Second, "how long each workload runs in a round")
+	profile      = flag.String("profile", "", "write a processor profile of each turn's client to `PREFIX`-SCENARIO-TARGET")
+	// Java compiles code fully only after it has run many thousand times, and each workload runs other code.
+	kafkaWarmUp = flag.Duration("kafka-warm-up", 12*time.Second, "how long each workload runs to warm up a Kafka broker")
+
+	program       = flag.String("oncelog", "oncelog", "the server's program")
+	release       = flag.String("release", "", "this program, built with the client of an earlier release")
+	releaseServer = flag.String("release-oncelog", "", "the server's program of that release")
+	rustServer    = flag.String("rust", "durable-streams-server", "the program of the Durable Streams server in Rust")
+	kafka         = flag.String("kafka", "", "the address of a Kafka broker with default settings")
+	kafkaSynced   = flag.String("kafka-synced", "", "the address of a Kafka broker that syncs before it responds")
+	dir           = flag.String("dir", "", "an empty directory for the servers' data")
+
+	isChild   = flag.Bool("turn", false, "be the process of one turn; the arguments are SCENARIO CLIENT ADDRESS")
+	serverPID = flag.Int("server-pid", 0, "with -turn, the process whose processor time is measured")
+	isMinimal = flag.Bool("minimal", false, "be the minimal server; the arguments are ADDRESS FILE")
 )
 
-// A benchmarkTarget is a client library together with the server that it is measured against.
+// A benchmarkTarget is a client together with the server that it is measured against.
 type benchmarkTarget struct {
-	name, program, client, address string
+	name, program, client string
+	server
 }
 
 // ratesByLoad maps a workload's name to its throughput in records per second.
@@ -43,9 +57,12 @@ type ratesByLoad map[string]float64
 func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	run := compareClients
-	if *isChild {
+	run := compareTargets
+	switch {
+	case *isChild:
 		run = runChildProcess
+	case *isMinimal:
+		run = runMinimalServer
 	}
 	err := run(ctx)
 	stop()
@@ -54,9 +71,9 @@ func main() {
 	}
 }
 
-// compareClients runs every scenario once per client in each round, and prints a table of the results. Round 0
-// only warms up the servers.
-func compareClients(ctx context.Context) error {
+// compareTargets runs every scenario once for each of its targets in each round, and prints tables of the results.
+// Round 0 only warms up the servers.
+func compareTargets(ctx context.Context) error {
 	wanted, err := regexp.Compile(*only)
 	if err != nil {
 		return err
@@ -67,39 +84,39 @@ func compareClients(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// results holds one rate per round, keyed by workload and then by client.
-	results := map[string]map[string][]float64{}
+	all := results{}
 	for round := 0; round <= *rounds; round++ {
 		for _, s := range scenarios {
-			for i := range targets[s.name] {
-				// Rotate the order in each round, so that no client always runs first.
-				r := targets[s.name][(round+i)%len(targets[s.name])]
-				if !wanted.MatchString(s.name + "/" + r.name) {
+			// The order is random, so that no target always runs after the same one, whose server may still be
+			// busy in the background.
+			for _, i := range rand.Perm(len(targets[s.name])) {
+				target := targets[s.name][i]
+				if !wanted.MatchString(s.name + "/" + target.name) {
 					continue
 				}
-				measured, err := r.run(ctx, s.name)
-				if err != nil {
-					return fmt.Errorf("%s/%s: %w", s.name, r.name, err)
+				duration := *loadDuration
+				if round == 0 && target.client == "franz-go" {
+					duration = *kafkaWarmUp
 				}
-				log.Printf("round %d, %s: %.0f", round, r.name, ratesInTableOrder(measured))
-				for load, rate := range measured {
-					if results[load] == nil {
-						results[load] = map[string][]float64{}
-					}
-					if round > 0 {
-						results[load][r.name] = append(results[load][r.name], rate)
-					}
+				measured, err := target.run(ctx, s.name, duration)
+				if err != nil {
+					return fmt.Errorf("%s/%s: %w", s.name, target.name, err)
+				}
+				log.Printf("round %d, %s/%s: %.0f", round, s.name, target.name, ratesInTableOrder(measured))
+				if round > 0 {
+					all.add(target.name, measured)
 				}
 			}
 		}
 	}
-	printTable(results)
+	all.printTable(clientLoads, kafkaSyncedName, kafkaName, redisName, releaseName)
+	all.printTable(httpLoads, rustName, minimalName, releaseName)
 	return nil
 }
 
-// ratesInTableOrder returns the measured rates in the order of the result table's rows.
+// ratesInTableOrder returns the measured rates in the order of the result tables' rows.
 func ratesInTableOrder(measured ratesByLoad) (list []float64) {
-	for _, load := range loads {
+	for _, load := range slices.Concat(clientLoads, httpLoads) {
 		if rate, ok := measured[load]; ok {
 			list = append(list, rate)
 		}
@@ -108,11 +125,11 @@ func ratesInTableOrder(measured ratesByLoad) (list []float64) {
 }
 
 // run runs one scenario in a child process, so that no client inherits another's heap.
-func (r benchmarkTarget) run(ctx context.Context, scenario string) (measured ratesByLoad, err error) {
+func (r benchmarkTarget) run(ctx context.Context, scenario string, duration time.Duration) (measured ratesByLoad, err error) {
 	// Flush the page cache first. Otherwise this run's fsyncs would wait for data that Kafka has left
 	// unwritten.
 	syscall.Sync()
-	args := []string{"-turn"}
+	args := []string{"-turn", "-duration", duration.String(), "-server-pid", strconv.Itoa(r.pid)}
 	if *profile != "" {
 		args = append(args, "-profile", *profile+"-"+scenario+"-"+r.name)
 	}
@@ -157,30 +174,3 @@ func runChildProcess(ctx context.Context) error {
 	}
 	return json.NewEncoder(os.Stdout).Encode(measured)
 }
-
-// printTable prints the median rates as a Markdown table. For each other client, it adds the median and range
-// of oncelog's speedup over that client within a round.
-func printTable(results map[string]map[string][]float64) {
-	names := []string{"oncelog", "franz-go", "rueidis", "release"}
-	fmt.Printf("| Load | %s |\n|---%s|\n", strings.Join(names, " | "), strings.Repeat("|---", len(names)))
-	for _, load := range loads {
-		own := results[load][names[0]]
-		if len(own) == 0 {
-			continue
-		}
-		fmt.Printf("| %s | %.0f |", load, median(own))
-		for _, name := range names[1:] {
-			var ratios []float64
-			for round, rate := range results[load][name] {
-				ratios = append(ratios, own[round]/rate)
-			}
-			if len(ratios) > 0 {
-				fmt.Printf(" %.0f; %.2f × (%.2f to %.2f)", median(results[load][name]), median(ratios), slices.Min(ratios), slices.Max(ratios))
-			}
-			fmt.Print(" |")
-		}
-		fmt.Println()
-	}
-}
-
-func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }

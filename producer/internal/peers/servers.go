@@ -20,6 +20,12 @@ import (
 // bucketPutDelay is the latency that is added to each PUT to MinIO, to simulate a remote object store.
 const bucketPutDelay = 50 * time.Millisecond
 
+// A server is a running server. Its pid is zero if another program has started it.
+type server struct {
+	address string
+	pid     int
+}
+
 // serverProcesses tracks the servers that the benchmark has started, so that it can stop them.
 type serverProcesses struct {
 	ctx       context.Context //nolint:containedctx // canceling it kills the server processes
@@ -49,33 +55,64 @@ func (s *serverProcesses) startBenchmarkTargets() (map[string][]benchmarkTarget,
 	if err != nil {
 		return nil, err
 	}
-	var errs [3]error
-	var plain, copied, redis string
-	plain, errs[0] = s.startOncelog("plain")
-	copied, errs[1] = s.startOncelogWithBucket()
-	redis, errs[2] = s.start("redis", "redis-server", func(host, port string) []string {
+	// startErr collects the errors of all starts.
+	var startErr error
+	started := func(srv server, err error) server {
+		startErr = errors.Join(startErr, err)
+		return srv
+	}
+	current, previous := started(s.startOncelog("plain", *program)), started(s.startOncelog("plain-release", *releaseServer))
+	redis, rust, minimal := started(s.startRedis()), started(s.startRust()), started(s.startMinimal(self))
+	if err := errors.Join(startErr, s.prepareDistantBucket()); err != nil {
+		return nil, err
+	}
+	ours := func(client string, others ...benchmarkTarget) []benchmarkTarget {
+		return append(others, benchmarkTarget{oncelogName, self, client, current}, benchmarkTarget{releaseName, *release, client, previous})
+	}
+	synced := benchmarkTarget{kafkaSyncedName, self, "franz-go", server{address: *kafkaSynced}}
+	unsynced := benchmarkTarget{kafkaName, self, "franz-go", server{address: *kafka}}
+	targets := map[string][]benchmarkTarget{
+		"waiting": ours("oncelog", synced, unsynced, benchmarkTarget{redisName, self, "rueidis", redis}),
+		"bulk":    ours("oncelog", synced, unsynced),
+		"spread":  ours("oncelog", synced, unsynced),
+		"bucket": {
+			{oncelogName, self, "oncelog", started(s.startOncelogWithBucket("copied", *program))},
+			{releaseName, *release, "oncelog", started(s.startOncelogWithBucket("copied-release", *releaseServer))},
+		},
+		// The Rust server has no idempotency keys, so it gets a producer and a stream for each connection.
+		"http":      ours("keys", benchmarkTarget{rustName, self, "own-streams", rust}, benchmarkTarget{minimalName, self, "keys", minimal}),
+		"partition": ours("batches"),
+		"stream":    ours("shared-stream", benchmarkTarget{rustName, self, "shared-stream", rust}),
+	}
+	return targets, startErr
+}
+
+func (s *serverProcesses) startRedis() (server, error) {
+	return s.start("redis", "redis-server", func(host, port string) []string {
 		return []string{
 			"--bind", host, "--port", port, "--dir", s.dir,
 			"--save", "", "--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0",
 		}
 	})
-	ours := func(url string) []benchmarkTarget {
-		return []benchmarkTarget{{"oncelog", self, "oncelog", url}, {"release", *release, "oncelog", url}}
-	}
-	franz := benchmarkTarget{"franz-go", self, "franz-go", *kafka}
-	return map[string][]benchmarkTarget{
-		"waiting": append(ours(plain), franz, benchmarkTarget{"rueidis", self, "rueidis", redis}),
-		"bulk":    append(ours(plain), franz),
-		"spread":  append(ours(plain), franz),
-		"bucket":  ours(copied),
-	}, errors.Join(errs[:]...)
 }
 
-// startOncelog starts a server and returns its URL. It waits until the server is ready, because the clients do
+func (s *serverProcesses) startRust() (server, error) {
+	return s.start("rust", *rustServer, func(host, port string) []string {
+		return []string{"--host", host, "--port", port, "--data-dir", filepath.Join(s.dir, "rust")}
+	})
+}
+
+func (s *serverProcesses) startMinimal(self string) (server, error) {
+	return s.start("minimal", self, func(host, port string) []string {
+		return []string{"-minimal", net.JoinHostPort(host, port), filepath.Join(s.dir, "minimal")}
+	})
+}
+
+// startOncelog starts a server, whose address is a URL. It waits until the server is ready, because the clients do
 // not retry their first request.
-func (s *serverProcesses) startOncelog(name string, flags ...string) (string, error) {
+func (s *serverProcesses) startOncelog(name, program string, flags ...string) (server, error) {
 	ready := filepath.Join(s.dir, name+".url")
-	address, err := s.start(name, *program, func(host, port string) []string {
+	srv, err := s.start(name, program, func(host, port string) []string {
 		return append([]string{"serve", "--data", filepath.Join(s.dir, name), "--listen", host + ":" + port, "--listen-file", ready}, flags...)
 	})
 	if err == nil {
@@ -84,15 +121,16 @@ func (s *serverProcesses) startOncelog(name string, flags ...string) (string, er
 			return err
 		})
 	}
-	return "http://" + address, err
+	srv.address = "http://" + srv.address
+	return srv, err
 }
 
-// startOncelogWithBucket starts a server that replicates to the MinIO of .ci/minio, through a proxy that delays
-// each PUT.
-func (s *serverProcesses) startOncelogWithBucket() (string, error) {
+// prepareDistantBucket creates a bucket in the MinIO of .ci/minio. Servers that start later reach it through a
+// proxy that delays each PUT.
+func (s *serverProcesses) prepareDistantBucket() error {
 	minio, err := url.Parse(os.Getenv("ONCELOG_TEST_MINIO"))
 	if err != nil {
-		return "", err
+		return err
 	}
 	user, password := os.Getenv("ONCELOG_TEST_MINIO_USER"), os.Getenv("ONCELOG_TEST_MINIO_PASSWORD")
 	proxy := httputil.NewSingleHostReverseProxy(minio)
@@ -107,43 +145,50 @@ func (s *serverProcesses) startOncelogWithBucket() (string, error) {
 	}))
 	context.AfterFunc(s.ctx, distant.Close)
 	s.env = append(s.env, "ONCELOG_BUCKET_ENDPOINT="+distant.URL, "AWS_ACCESS_KEY_ID="+user, "AWS_SECRET_ACCESS_KEY="+password)
-	const bucket = "s3://peers/store"
-	for _, step := range [][]string{
-		{"curl", "-fsS", "--noproxy", "*", "-X", "PUT", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", user + ":" + password, minio.String() + "/peers"},
-		{*program, "bucket", "init", bucket},
-	} {
-		cmd := exec.CommandContext(s.ctx, step[0], step[1:]...)
-		cmd.Env = s.env
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return "", fmt.Errorf("%s: %w: %s", step[0], err, out)
-		}
-	}
-	return s.startOncelog("copied", "--bucket", bucket)
+	return s.runToEnd("curl", "-fsS", "--noproxy", "*", "-X", "PUT", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", user+":"+password, minio.String()+"/peers")
 }
 
-// start starts a server on a free port, and returns its address when it listens.
-func (s *serverProcesses) start(name, program string, args func(host, port string) []string) (string, error) {
+// startOncelogWithBucket starts a server that replicates to the bucket of prepareDistantBucket.
+func (s *serverProcesses) startOncelogWithBucket(name, program string) (server, error) {
+	bucket := "s3://peers/" + name
+	if err := s.runToEnd(program, "bucket", "init", bucket); err != nil {
+		return server{}, err
+	}
+	return s.startOncelog(name, program, "--bucket", bucket)
+}
+
+func (s *serverProcesses) runToEnd(program string, args ...string) error {
+	cmd := exec.CommandContext(s.ctx, program, args...)
+	cmd.Env = s.env
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", program, err, out)
+	}
+	return nil
+}
+
+// start starts a server on a free port, and returns when it listens.
+func (s *serverProcesses) start(name, program string, args func(host, port string) []string) (server, error) {
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return "", err
+		return server{}, err
 	}
 	address := free.Addr().String()
 	host, port, err := net.SplitHostPort(address)
 	if err := errors.Join(err, free.Close()); err != nil {
-		return "", err
+		return server{}, err
 	}
 	output, err := os.Create(filepath.Join(s.dir, name+".log"))
 	if err != nil {
-		return "", err
+		return server{}, err
 	}
 	defer output.Close()
 	cmd := exec.CommandContext(s.ctx, program, args(host, port)...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = s.env, output, output
 	if err := cmd.Start(); err != nil {
-		return "", err
+		return server{}, err
 	}
 	s.processes = append(s.processes, cmd)
-	return address, s.awaitReady(name, func() error {
+	return server{address, cmd.Process.Pid}, s.awaitReady(name, func() error {
 		conn, err := net.Dial("tcp", address)
 		if err != nil {
 			return err
