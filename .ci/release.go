@@ -32,6 +32,9 @@ func run(file string) error {
 	if err := checkPackagedFilesExist(&project); err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
+	if !slices.Equal(project.Checksum.ExtraFiles, project.Release.ExtraFiles) {
+		return fmt.Errorf("%s: the checksums do not cover the same extra files as the release", file)
+	}
 	if len(project.Builds) == 0 {
 		return fmt.Errorf("%s builds nothing", file)
 	}

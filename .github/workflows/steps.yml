@@ -16,20 +16,20 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # the checks of compatibility build earlier releases
           persist-credentials: false
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 20
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      - uses: mamba-org/setup-micromamba@v2 # for MinIO, Caddy, actionlint and other versions of Python
+      - uses: mamba-org/setup-micromamba@v3 # for MinIO, Caddy, actionlint and other versions of Python
       - name: Run the steps
         # As root, so that the script can install the Debian packages that are missing.
         run: |

@@ -1,0 +1,50 @@
+# A tag such as v0.11.0 publishes a release on GitHub, once the tagged commit has passed the gate of .ci/run.
+# "Make a release" in docs/internals/design.md has the steps before and after.
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+jobs:
+  quick:
+    uses: ./.github/workflows/steps.yml
+    with:
+      pattern: quick
+
+  publish:
+    needs: quick
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    permissions:
+      contents: write # to create the release
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # Go and GoReleaser take the version from the tags
+          persist-credentials: false
+      - name: Check that the clients have the tag's version
+        # A suffix such as -rc1 marks a prerelease, and is not part of the clients' version.
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          grep -F "__version__ = \"${version%%-*}\"" openapi/clients/python/src/oncelog/__init__.py
+          grep -F "\"version\": \"${version%%-*}\"" openapi/clients/typescript/package.json
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false # a release reuses nothing that another run has built
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 20
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - uses: goreleaser/goreleaser-action@v7
+        with:
+          version: v2.15.1 # as in .ci/release.mod
+          args: release --clean
+        env:
+          GITHUB_TOKEN: ${{ secrets.GITHUB_TOKEN }}
