@@ -85,7 +85,16 @@ func (c *statsCounters) countIfRetry(attempt int) {
 	}
 }
 
+// countSkippedRecord counts a record that [WithResume] has acknowledged without sending it.
+func (c *statsCounters) countSkippedRecord() {
+	c.acked.Add(1)
+	c.duplicates.Add(1)
+}
+
 func (c *statsCounters) countOutcome(b *pendingBatch, r batchResult) {
+	if b.compareOnly {
+		return // its records were counted when they were skipped
+	}
 	c.released.Add(bufferBytesFor(int(b.Count), b.PayloadBytes))
 	if r.err != nil {
 		c.failed.Add(int64(b.Count))

@@ -13,7 +13,8 @@ import (
 // A fault strikes at one of these places, or at the calls of the consumer with that name.
 const (
 	atProducer  = "producer"
-	atNetwork   = "network" // the requests of the producer, all workers and all read loops
+	atImporter  = "importer"
+	atNetwork   = "network" // the requests of the producer, the importer, all workers and all read loops
 	atReadLoops = "read loops"
 	atDisk      = "disk"    // all writes to the engine
 	atLetters   = "letters" // the writes of the push that have dead letters

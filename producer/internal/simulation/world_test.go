@@ -32,6 +32,7 @@ type world struct {
 	server   atomic.Pointer[process]
 	operator *producer.Client
 	outbox   chan outgoing
+	importer *importer
 	push     *reader
 	readers  []*reader      // including the push
 	programs []*program     // of all workers
@@ -75,7 +76,9 @@ func (w *world) open(d dice) {
 	if !w.ProxyLimit {
 		input.MaxBatchBytes, results.MaxBatchBytes = new(int64(sizeLimit)), new(int64(sizeLimit))
 	}
-	topics := []openapi.CreateTopicRequest{input, results}
+	imported := input
+	imported.Name = importTopic
+	topics := []openapi.CreateTopicRequest{input, results, imported}
 	for _, r := range w.readers {
 		topics = append(topics, openapi.CreateTopicRequest{Name: r.letterTopic()})
 	}
@@ -84,6 +87,7 @@ func (w *world) open(d dice) {
 		w.must(err)
 	}
 	w.createPush()
+	w.startImporter(d.fork())
 	w.startSender(d)
 	w.startPrograms()
 }

@@ -1,0 +1,444 @@
+package producer_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// resuming starts a run of the program "importer". Its records linger for a second, so those that are sent together
+// share a batch.
+func (w *world) resuming(opts ...producer.Option) *producer.Producer {
+	w.t.Helper()
+	return w.producer(append([]producer.Option{
+		producer.WithName("importer"), producer.WithResume(), producer.WithLinger(time.Second), producer.WithBatchBytes(1 << 20),
+	}, opts...)...)
+}
+
+// importAll makes a whole run, and returns the error of Close.
+func (w *world) importAll(input []producer.Record, opts ...producer.Option) error {
+	w.t.Helper()
+	p := w.resuming(opts...)
+	for _, r := range input {
+		p.Send(w.t.Context(), r)
+	}
+	return p.Close(w.t.Context())
+}
+
+func (w *world) mustImport(input []producer.Record, opts ...producer.Option) {
+	w.t.Helper()
+	if err := w.importAll(input, opts...); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// keyedInput returns n records whose keys reach all partitions.
+func keyedInput(n int) (input []producer.Record) {
+	for i := range n {
+		input = append(input, producer.Record{Topic: "t", Key: fmt.Append(nil, "k", i%17), Value: fmt.Append(nil, "r", i)})
+	}
+	return input
+}
+
+// keylessInput returns n records that have neither a key nor a partition.
+func keylessInput(n int) []producer.Record {
+	input := keyedInput(n)
+	for i := range input {
+		input[i].Key = nil
+	}
+	return input
+}
+
+// wantInput expects the first three partitions to hold each record of the input once, in order.
+func (w *world) wantInput(input []producer.Record) {
+	w.t.Helper()
+	var want [3][]string
+	for _, r := range input {
+		partition := 0
+		if r.Key != nil {
+			partition = batch.KeyPartition(r.Key, len(want))
+		}
+		want[partition] = append(want[partition], string(r.Value))
+	}
+	for partition, values := range want {
+		w.wantLog(partition, values...)
+	}
+}
+
+func (w *world) updateTopic(change openapi.PutTopicRequest) {
+	w.t.Helper()
+	if _, err := mustClient(w.t, w).UpdateTopic(w.t.Context(), "t", change, nil); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *world) limitBatches(maxBytes int64) {
+	w.t.Helper()
+	w.updateTopic(openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: &maxBytes}})
+}
+
+func wantErrorSaying(t *testing.T, err error, code producer.Code, phrases ...string) {
+	t.Helper()
+	if !errors.Is(err, code) {
+		t.Fatalf("got %v, want %s", err, code)
+	}
+	for _, phrase := range phrases {
+		if !strings.Contains(err.Error(), phrase) {
+			t.Errorf("the error does not say %q: %v", phrase, err)
+		}
+	}
+}
+
+// Each run uses another batch size than the one before it, and the input grows between runs.
+func TestResumeStoresEachRecordOnce(t *testing.T) {
+	for name, afterSend := range map[string]func(context.Context, *producer.Producer, producer.Future) error{
+		"no waiting": func(context.Context, *producer.Producer, producer.Future) error { return nil },
+		"Flush":      func(ctx context.Context, p *producer.Producer, _ producer.Future) error { return p.Flush(ctx) },
+		"Wait": func(ctx context.Context, _ *producer.Producer, f producer.Future) error {
+			_, err := f.Wait(ctx)
+			return err
+		},
+		"pauses longer than the delivery timeout": func(context.Context, *producer.Producer, producer.Future) error {
+			time.Sleep(3 * time.Second)
+			return nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				stored := 60
+				w.mustImport(keyedInput(stored))
+				for i, count := range []int{70, 70, 100} {
+					p := w.resuming(producer.WithBatchBytes(1+100*i), producer.WithRequestTimeout(time.Second), producer.WithDeliveryTimeout(2*time.Second))
+					var futures []producer.Future
+					for _, r := range keyedInput(count) {
+						futures = append(futures, p.Send(t.Context(), r))
+						if err := afterSend(t.Context(), p, futures[len(futures)-1]); err != nil {
+							t.Fatal(err)
+						}
+					}
+					closeProducer(t, p)
+					for n, f := range futures {
+						if ack, err := f.Wait(t.Context()); err != nil || ack.Duplicate != (n < stored) || (ack.Offset < 0) != (n < stored) {
+							t.Errorf("with %d records stored, record %d gets %+v, %v", stored, n, ack, err)
+						}
+					}
+					if !p.HoldsNothing() {
+						t.Error("buffer space is still reserved")
+					}
+					stored = count
+					w.wantInput(keyedInput(count))
+				}
+			})
+		})
+	}
+}
+
+func TestResumeCallsBackInOrder(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.mustImport(keylessInput(2))
+		p := w.resuming()
+		var acks []producer.Ack
+		for _, r := range keylessInput(4) {
+			p.SendFunc(t.Context(), r, func(ack producer.Ack, err error) {
+				if acks = append(acks, ack); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		closeProducer(t, p)
+		skipped := producer.Ack{Topic: "t", Offset: -1, Duplicate: true}
+		if want := []producer.Ack{skipped, skipped, {Topic: "t", Offset: 2}, {Topic: "t", Offset: 3}}; !slices.Equal(acks, want) {
+			t.Errorf("got %+v, want %+v", acks, want)
+		}
+		if got, want := p.Stats(), (producer.Stats{Sent: 4, Acked: 4, Duplicates: 2}); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	})
+}
+
+func TestResumeSendsKeylessRecordsToPartitionZero(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.mustImport(keylessInput(20), producer.WithBatchBytes(1))
+		w.mustImport(keylessInput(40), producer.WithBatchBytes(1), producer.WithPartitioner(func(producer.Record, int) int { return -1 }))
+		w.wantInput(keylessInput(40))
+	})
+}
+
+func TestResumeStopsAtAChangedInput(t *testing.T) {
+	for name, change := range map[string]func(*producer.Record){
+		"value":     func(r *producer.Record) { r.Value = []byte("other") },
+		"timestamp": func(r *producer.Record) { r.Timestamp = time.Now() },
+		"header":    func(r *producer.Record) { r.Headers = []producer.Header{{Name: "a"}} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.mustImport(keylessInput(10))
+				input := keylessInput(30)
+				change(&input[5])
+				// New records must not overtake a comparison that is slow and has to be repeated.
+				w.decide(func(r request) fate {
+					if r.Op == "append" && r.BaseSeq == 0 {
+						return fate{delay: 5 * time.Second, loseAnswer: r.Try == 1}
+					}
+					return fate{}
+				})
+				wantErrorSaying(t, w.importAll(input, producer.WithBatchBytes(1)), producer.CodeSequenceReused,
+					`partition 0 of topic "t"`, "other records", "new timestamps", "more partitions")
+				w.wantInput(keylessInput(10))
+				w.mustImport(keylessInput(30))
+				w.wantInput(keylessInput(30))
+			})
+		})
+	}
+}
+
+// This is the documented limit of the comparison.
+func TestResumeComparesOnlyTheLastBatch(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.mustImport(keylessInput(5))
+		w.mustImport(keylessInput(10))
+		input := keylessInput(12)
+		wantErrorSaying(t, w.importAll(slices.Delete(slices.Clone(input), 2, 3)), producer.CodeSequenceReused)
+		input[2].Value = []byte("other")
+		w.mustImport(input)
+		w.wantInput(keylessInput(12))
+	})
+}
+
+func TestResumeFailsIfTheInputEndsTooEarly(t *testing.T) {
+	input := []producer.Record{recTo(0, "a"), recTo(0, "b"), recTo(0, "c"), recTo(0, "d"), recTo(2, "e")}
+	for count, want := range map[int]string{
+		0: `0 of the 4 records that the producer "importer" has stored in partition 0`,
+		1: "1 of the 4 records", // before the last batch
+		3: "3 of the 4 records", // within it
+		4: `0 of the 1 records that the producer "importer" has stored in partition 2`,
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.mustImport(input[:2])
+			w.mustImport(input)
+			p := w.resuming()
+			for _, r := range input[:count] {
+				p.Send(t.Context(), r)
+			}
+			if err := p.Flush(t.Context()); err != nil {
+				t.Errorf("the input may still go on, but Flush returns %v", err)
+			}
+			wantErrorSaying(t, p.CloseTopic(t.Context(), "t"), producer.CodeSequenceOverlap, "ended too early", want)
+			wantErrorSaying(t, p.Close(t.Context()), producer.CodeSequenceOverlap, "ended too early", want)
+			w.mustImport(append(slices.Clone(input), recTo(0, "f")))
+			w.wantLog(0, "a", "b", "c", "d", "f")
+		})
+	}
+}
+
+func TestResumeAfterPartitionsWereAdded(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		// A running producer keeps the partition count with which it began.
+		p := w.resuming()
+		for i, r := range keyedInput(60) {
+			if i == 20 {
+				w.updateTopic(openapi.PutTopicRequest{Partitions: new(5)})
+			}
+			p.Send(t.Context(), r)
+			time.Sleep(10 * time.Second) // Other producers refresh their metadata after five minutes.
+		}
+		closeProducer(t, p)
+		w.wantInput(keyedInput(60))
+
+		w.mustImport(keyedInput(70), producer.WithPartitioner(func(r producer.Record, _ int) int { return batch.KeyPartition(r.Key, 3) }))
+		w.wantInput(keyedInput(70))
+
+		if err := w.importAll(keyedInput(80)); err == nil || !strings.Contains(err.Error(), "more partitions") {
+			t.Errorf("a run that spreads its keys over five partitions returns %v", err)
+		}
+	})
+}
+
+func TestResumeStopsAtARejectedRecord(t *testing.T) {
+	invalid := producer.Record{Topic: "t", Value: []byte("{"), ValueFormat: producer.FormatJSON}
+	for name, c := range map[string]struct {
+		at, stored int
+		record     producer.Record
+		code       producer.Code
+	}{
+		"among the skipped records": {2, 5, invalid, producer.CodeInvalidArgument},
+		"among the new records":     {7, 7, invalid, producer.CodeInvalidArgument},
+		"for an unknown topic":      {7, 7, producer.Record{Topic: "other", Key: []byte("k")}, producer.CodeUnknownTopic},
+		"by the server":             {7, 7, producer.Record{Topic: "t", Value: make([]byte, 2000)}, producer.CodeTooLarge},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.limitBatches(1000)
+				w.mustImport(keylessInput(5))
+				wantErrorSaying(t, w.importAll(slices.Insert(keylessInput(10), c.at, c.record)), c.code)
+				w.wantInput(keylessInput(c.stored))
+				w.mustImport(keylessInput(10))
+				w.wantInput(keylessInput(10))
+			})
+		})
+	}
+}
+
+func TestResumeStopsAtACanceledSend(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p, input := w.resuming(), keyedInput(2)
+		canceled, cancel := context.WithCancel(t.Context())
+		cancel()
+		wantFailure(t, p.Send(canceled, input[0]), producer.CodeCanceled, openapi.NotApplied) // It has to wait for metadata.
+		wantFailure(t, p.Send(t.Context(), input[1]), producer.CodeCanceled, openapi.NotApplied)
+		wantErrorSaying(t, p.Close(t.Context()), producer.CodeCanceled)
+		w.wantInput(nil)
+	})
+}
+
+func TestResumeWithSizeLimits(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		// The last stored batch is a part of one that was split.
+		w.limitBatches(100)
+		w.mustImport(keylessInput(100))
+		w.mustImport(keylessInput(120))
+
+		// A batch that the server will not compare must not pass as compared, even after a lost response.
+		w.limitBatches(10)
+		for _, loseFirst := range []bool{false, true} {
+			w.decide(func(r request) fate { return fate{loseAnswer: loseFirst && r.Op == "append" && r.Try == 1} })
+			wantErrorSaying(t, w.importAll(keylessInput(130)), producer.CodeTooLarge, "size limit was lowered")
+		}
+		w.wantInput(keylessInput(120))
+
+		// Records that have grown beyond any batch are not collected to the end.
+		input, large := keylessInput(120), make([]byte, 2<<20)
+		for i := range input {
+			input[i].Value, input[i].ValueFormat = large, producer.FormatBytes
+		}
+		wantErrorSaying(t, w.importAll(input), producer.CodeSequenceReused, "other records")
+	})
+}
+
+func TestResumeAfterTheLastBatchWasTrimmed(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.mustImport(keylessInput(5))
+		client := mustClient(t, w)
+		if _, err := client.Trim(t.Context(), "t", 0, 5); err != nil {
+			t.Fatal(err)
+		}
+		w.updateTopic(openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{ProducerExpiryMs: new(int64(10_000))}})
+		time.Sleep(time.Minute) // A producer without a name would expire.
+		wantErrorSaying(t, w.importAll(keylessInput(8)[1:]), producer.CodeSequenceReused)
+		w.mustImport(keylessInput(8))
+		if at, err := client.Partition(t.Context(), "t", 0); err != nil || at.NextOffset != 8 {
+			t.Errorf("the partition ends at %d, want 8: %v", at.NextOffset, err)
+		}
+	})
+}
+
+func TestResumeRunsAgainAfterClosingItsTopic(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		for range 2 {
+			p := w.resuming()
+			for _, r := range keyedInput(20) {
+				p.Send(t.Context(), r)
+			}
+			if err := p.CloseTopic(t.Context(), "t"); err != nil {
+				t.Error(err)
+			}
+			wantFailure(t, p.Send(t.Context(), keylessInput(1)[0]), producer.CodeTopicClosed, openapi.NotApplied)
+			wantErrorSaying(t, p.Close(t.Context()), producer.CodeTopicClosed)
+		}
+		wantErrorSaying(t, w.importAll(keyedInput(21)), producer.CodeTopicClosed)
+		w.wantInput(keyedInput(20))
+	})
+}
+
+// The last batches of all partitions fill at the same time, and together they exceed the buffer.
+func TestResumeNeedsNoBufferSpaceForStoredRecords(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var input []producer.Record
+		for i := range 27 {
+			input = append(input, recTo(i%3, strings.Repeat("x", 100_000)))
+		}
+		w.mustImport(input)
+		w.mustImport(append(input, recTo(0, "new")), producer.WithBufferBytes(1100<<10))
+		if n := len(w.log(0)); n != 10 {
+			t.Errorf("partition 0 has %d records, want 10", n)
+		}
+	})
+}
+
+func TestResumeKeepsNoSkippedRecords(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		const count, size = 400, 20_000
+		input := slices.Repeat([]producer.Record{rec(strings.Repeat("x", size))}, count)
+		w.mustImport(input, producer.WithBatchBytes(10*size))
+		p := w.resuming()
+		defer closeProducer(t, p)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for _, r := range input[1:] {
+			p.Send(t.Context(), r)
+		}
+		runtime.ReadMemStats(&after)
+		p.Send(t.Context(), input[0])
+		if n := after.TotalAlloc - before.TotalAlloc; n > count*size/4 {
+			t.Errorf("skipping %d bytes allocates %d", count*size, n)
+		}
+	})
+}
+
+// A program that uses Next can add WithResume, and the other way round.
+func TestResumeWithNext(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		for i, start := range []func() *producer.Producer{
+			func() *producer.Producer { return w.producer(producer.WithName("importer")) },
+			func() *producer.Producer { return w.resuming() },
+			func() *producer.Producer { return w.producer(producer.WithName("importer")) },
+		} {
+			p, input := start(), keyedInput(10*(i+1))
+			for _, r := range input[p.Next("t", 0):] {
+				p.Send(t.Context(), r)
+			}
+			if n := p.Next("t", 0); n != int64(len(input)) {
+				t.Errorf("after %d records, Next returns %d", len(input), n)
+			}
+			closeProducer(t, p)
+			w.wantInput(keylessInput(len(input)))
+		}
+	})
+}
+
+func TestResumeAllowsOnlyAConsumersTransactions(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.resuming()
+		defer closeProducer(t, p)
+		err := p.Transact(t.Context(), func(tx *producer.Tx) error { return tx.Send(rec("again on every run")) })
+		wantErrorSaying(t, err, producer.CodeInvalidArgument, "WithResume")
+		wantOffset(t, p.Send(t.Context(), recTo(1, "work")), 0, false)
+		claims, err := p.Client().Claim(t.Context(), "t", "worker", openapi.ClaimRequest{Member: "m"})
+		if err != nil || len(claims) != 1 {
+			t.Fatalf("%d claims, %v", len(claims), err)
+		}
+		if err := p.Transact(t.Context(), func(tx *producer.Tx) error {
+			tx.Commit(openapi.TransactionCommit{Topic: "t", Consumer: "worker", Partition: 1, NextOffset: 1, Generation: claims[0].Generation})
+			return tx.Send(rec("result"))
+		}); err != nil {
+			t.Error(err)
+		}
+		w.wantLog(0, "result")
+	})
+}
+
+func TestResumeNeedsAName(t *testing.T) {
+	_, err := producer.New("http://oncelog.test", producer.WithResume())
+	if err == nil || !strings.Contains(err.Error(), "WithName") {
+		t.Errorf("got %v", err)
+	}
+}
