@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/oncelog/oncelog/store/bolt/internal/disk"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
@@ -92,11 +93,11 @@ func (s *Store) freeSpaceForCheckpoint(c *checkpoint) bool {
 // deletion needs free pages, so it tries smaller and smaller transactions until one fits.
 func (s *Store) collectGarbageOnFullDisk(all []obsoleteRowRange) (left []obsoleteRowRange, err error) {
 	for budget := int64(garbageBudgetBytes); budget > 0; budget /= 16 {
-		err = s.update(func(tx *bbolt.Tx) (err error) {
+		err = s.file.Update(func(tx *bbolt.Tx) (err error) {
 			left, err = s.collectGarbage(tx, all, budget)
 			return err
 		})
-		if !errors.Is(err, errNoSpace) {
+		if !errors.Is(err, disk.ErrNoSpace) {
 			break
 		}
 	}
