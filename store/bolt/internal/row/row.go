@@ -1,6 +1,6 @@
 // Package row provides the primitives for reading and writing rows (key-value pairs) of the bbolt file:
-// checksums (row.go), buckets (bucket.go), keys (key.go) and binary fields (reader.go). It does not interpret
-// rows; store/bolt/FORMAT.md describes what they mean.
+// checksums (row.go), buckets (bucket.go), keys (key.go), binary fields (reader.go) and the rows that await a
+// checkpoint (changes.go). It does not interpret rows; store/bolt/FORMAT.md describes what they mean.
 package row
 
 import (

@@ -1,0 +1,128 @@
+package garbage
+
+import (
+	"bytes"
+	"errors"
+	"math"
+	"slices"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
+)
+
+// RowOverheadBytes is added to each row's size in a budget, because even a tiny row takes time to handle.
+const RowOverheadBytes = 1 << 10
+
+// A Range records that the keys in the range [From, To) are to be deleted from the given bbolt buckets.
+type Range struct {
+	Buckets  []row.Bucket `json:"buckets"`
+	From, To []byte
+	Bytes    int64 `json:"bytes"` // approximate size of the batches in the range
+}
+
+// An Entry is a range in the queue. Entries are numbered in the order in which they were added.
+type Entry struct {
+	number uint64
+	Range
+}
+
+// A List is a sequence of entries, oldest first.
+type List []Entry
+
+// Read reads the key ranges that await deletion. If some are corrupt, it returns the others together with an
+// error.
+func Read(tx *bbolt.Tx) (out List, err error) {
+	errEach := row.InGarbage.Of(tx).ForEach(func(k, _ []byte) error {
+		e := Entry{number: row.UIDOf(k)}
+		if _, errRow := row.Read(row.InGarbage.Of(tx), k, &e.Range); errRow != nil {
+			err = errRow
+		} else {
+			out = append(out, e)
+		}
+		return nil
+	})
+	return out, errors.Join(err, errEach)
+}
+
+// Contains reports whether key k of bucket b lies in one of the ranges.
+func (l List) Contains(b row.Bucket, k []byte) bool {
+	return slices.ContainsFunc(l, func(e Entry) bool {
+		return bytes.Compare(k, e.From) >= 0 && bytes.Compare(k, e.To) < 0 && slices.Contains(e.Buckets, b)
+	})
+}
+
+// ByPartition indexes the key ranges that await deletion by partition UID. Recovery checks each leftover row of a
+// deleted topic against these ranges, and a linear search would be slow after very many topics have expired.
+func (l List) ByPartition() map[uint64]List {
+	const uidLen = 8
+	byUID := map[uint64]List{}
+	for _, e := range l {
+		if len(e.From) >= uidLen {
+			byUID[row.UIDOf(e.From)] = append(byUID[row.UIDOf(e.From)], e)
+		}
+	}
+	return byUID
+}
+
+// CountSaved returns how many leading entries are already recorded in the bbolt file, and not just in pending.
+func (l List) CountSaved(pending *row.Changes) int {
+	for i := range l {
+		if _, unsaved := pending.Get(row.InGarbage, row.UIDKey(l[i].number)); unsaved {
+			return i
+		}
+	}
+	return len(l)
+}
+
+// Collect deletes rows from the oldest ranges until it has spent a budget of bytes, and returns the ranges that
+// remain. It does not change the list. The freed pages become available to the next transaction.
+func (l List) Collect(tx *bbolt.Tx, budget int64) (List, error) {
+	for i := range l {
+		e := l[i] // work on a copy, because the transaction may be rolled back
+		if err := e.deleteRows(tx, &budget); err != nil {
+			return nil, err
+		}
+		key := row.UIDKey(e.number)
+		if len(e.Buckets) > 0 {
+			left := slices.Clone(l[i:])
+			left[0] = e
+			return left, row.InGarbage.Of(tx).Put(key, row.Seal(key, row.Encode(e.Range)))
+		}
+		if err := row.InGarbage.Of(tx).Delete(key); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
+// DeleteNow deletes all rows of a range that is not queued.
+func DeleteNow(tx *bbolt.Tx, r Range) error {
+	budget := int64(math.MaxInt64)
+	return r.deleteRows(tx, &budget)
+}
+
+// deleteRows deletes rows from the start of the range until the byte budget is spent, and subtracts their cost
+// from it. It removes each finished bucket from r.Buckets, so an empty list means that the whole range is
+// deleted.
+func (r *Range) deleteRows(tx *bbolt.Tx, budget *int64) error {
+	for ; len(r.Buckets) > 0; r.Buckets = r.Buckets[1:] {
+		b := r.Buckets[0].Of(tx)
+		var keys [][]byte
+		c := b.Cursor()
+		for k, v := c.Seek(r.From); *budget > 0 && k != nil && bytes.Compare(k, r.To) < 0; k, v = c.Next() {
+			keys = append(keys, k)
+			r.Bytes = max(0, r.Bytes-int64(len(v)))
+			*budget -= int64(len(v) + RowOverheadBytes)
+		}
+		for _, k := range keys {
+			if err := b.Delete(k); err != nil {
+				return err
+			}
+		}
+		if *budget <= 0 {
+			return nil
+		}
+	}
+	return nil
+}
