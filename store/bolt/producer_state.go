@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidwall/btree"
 
+	"github.com/oncelog/oncelog/store/bolt/internal/event"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -92,32 +93,32 @@ func (pt *producerTable) state(id int64) sequence.State {
 
 // apply updates the producer table and the LRU order for an event. It reports whether a previously unknown or
 // expired producer has become live.
-func (ps *partitionProducers) apply(e *partitionEvent) (becameLive bool) {
+func (ps *partitionProducers) apply(e *event.Event) (becameLive bool) {
 	before, after := ps.producerTable.apply(e)
-	inLRU := !e.named
+	inLRU := !e.Named
 	if before != nil {
 		inLRU = ps.lru.remove(before.LastOffset())
 	}
 	if after != nil && inLRU {
-		ps.lru.push(lruEntry{after.LastOffset(), e.producer.ID})
+		ps.lru.push(lruEntry{after.LastOffset(), e.Producer.ID})
 	}
 	return before == nil && after != nil
 }
 
 // apply updates the table for an appended batch, a producer expiry or a tombstone cleanup. It returns the
 // affected producer's state before and after the event. Each is nil if the producer was not live at that point.
-func (pt *producerTable) apply(e *partitionEvent) (before, after *sequence.State) {
+func (pt *producerTable) apply(e *event.Event) (before, after *sequence.State) {
 	switch {
-	case e.kind == eventExpiry:
-		if before, _ = pt.live.Delete(e.pid); before != nil {
-			pt.tombstones.Set(e.pid, producerTombstone{epoch: before.Epoch(), next: before.NextSeq(), at: e.at})
+	case e.Kind == event.KindExpiry:
+		if before, _ = pt.live.Delete(e.PID); before != nil {
+			pt.tombstones.Set(e.PID, producerTombstone{epoch: before.Epoch(), next: before.NextSeq(), at: e.At})
 		}
-	case e.kind == eventTombstoneLimit:
-		pt.limitTombstones(int(e.tombstones), e.at)
-	case e.producer != nil:
-		id := e.producer.ID
+	case e.Kind == event.KindTombstoneLimit:
+		pt.limitTombstones(int(e.Tombstones), e.At)
+	case e.Producer != nil:
+		id := e.Producer.ID
 		state := pt.state(id)
-		state = state.Apply(e.toSequenceAttempt(), e.offset, e.at)
+		state = state.Apply(e.Attempt(), e.Offset, e.At)
 		after = &state
 		if before, _ = pt.live.Set(id, after); before == nil {
 			pt.tombstones.Delete(id)

@@ -1,0 +1,92 @@
+package wal
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/event"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
+	"github.com/oncelog/oncelog/store/sequence"
+)
+
+var sixteenBytes = strings.Repeat("0123", 4)
+
+// examples has each kind of entry and of event, with the bytes that FORMAT.md prescribes for it.
+var examples = []struct {
+	name    string
+	entry   Entry
+	encoded string
+}{
+	{
+		"batch",
+		Entry{Type: TypeEvent, UID: 7, Event: event.Event{
+			Kind: event.KindBatch, Offset: 300, Number: 4, At: 9, Count: 2, Length: 3, CRC: 0x0a0b0c0d, Batch: []byte("abc"),
+		}},
+		"\x01\x07\xac\x02\x04" + "\x01\x09\x00\x02\x03\x0a\x0b\x0c\x0d" + "abc",
+	},
+	{
+		"batch of a named producer",
+		Entry{Type: TypeEvent, UID: 7, Event: event.Event{
+			Kind: event.KindBatch, At: 9, Count: 1, Length: 1, Batch: []byte("a"),
+			Named: true, Producer: &store.ProducerSeq{ID: 4, Epoch: 5, BaseSeq: 6}, Digest: sequence.Digest([]byte(sixteenBytes)),
+		}},
+		"\x01\x07\x00\x00" + "\x01\x09\x03\x01\x01\x00\x00\x00\x00" + "\x04\x05\x06" + sixteenBytes + "a",
+	},
+	{
+		"expiry",
+		Entry{Type: TypeEvent, UID: 7, Event: event.Event{Kind: event.KindExpiry, Offset: 3, Number: 4, At: 9, PID: 5}},
+		"\x01\x07\x03\x04" + "\x02\x09\x05",
+	},
+	{
+		"tombstone limit",
+		Entry{Type: TypeEvent, UID: 7, Event: event.Event{Kind: event.KindTombstoneLimit, Offset: 3, Number: 4, At: 9, Tombstones: 6}},
+		"\x01\x07\x03\x04" + "\x03\x09\x06",
+	},
+	{"snapshot", Entry{Type: TypeSnapshot, UID: 7, Event: event.Event{At: 9}, Reason: "roll"}, "\x02\x07\x09\x04roll"},
+	{"put", Entry{Type: TypePut, Bucket: row.InNames, Key: []byte("k"), Value: []byte("{}")}, "\x03\x0a\x01k\x02{}"},
+	{"delete", Entry{Type: TypeDelete, Bucket: row.InNames, Key: []byte("k")}, "\x04\x0a\x01k"},
+	{"idempotency key", Entry{Type: TypeKey, Key: []byte(sixteenBytes), Value: []byte("v")}, "\x05" + sixteenBytes + "\x01v"},
+}
+
+func TestEncodingMatchesTheFormat(t *testing.T) {
+	t.Parallel()
+	for _, c := range examples {
+		if got := c.entry.AppendEncoded(nil); string(got) != c.encoded {
+			t.Errorf("%s: encoded as %q, want %q", c.name, got, c.encoded)
+		}
+		var got Entry
+		input := row.Reader{Rest: []byte(c.encoded + "next")}
+		if err := got.DecodeFrom(&input); err != nil || !reflect.DeepEqual(got, c.entry) || string(input.Rest) != "next" {
+			t.Errorf("%s: decoded as %+v, with the error %v and the rest %q", c.name, got, err, input.Rest)
+		}
+	}
+}
+
+func TestTruncatedEntriesAreCorrupt(t *testing.T) {
+	t.Parallel()
+	for _, c := range examples {
+		for n := range len(c.encoded) {
+			if err := new(Entry).DecodeFrom(&row.Reader{Rest: []byte(c.encoded[:n])}); err == nil {
+				t.Errorf("%s: the first %d bytes decode without an error", c.name, n)
+			}
+		}
+	}
+}
+
+// FuzzEntry checks that whatever decodes without an error survives another round trip.
+func FuzzEntry(f *testing.F) {
+	for _, c := range examples {
+		f.Add([]byte(c.encoded))
+	}
+	f.Fuzz(func(t *testing.T, input []byte) {
+		var first, second Entry
+		if first.DecodeFrom(&row.Reader{Rest: input}) != nil {
+			return
+		}
+		if err := second.DecodeFrom(&row.Reader{Rest: first.AppendEncoded(nil)}); err != nil || !reflect.DeepEqual(first, second) {
+			t.Errorf("%+v became %+v, %v", first, second, err)
+		}
+	})
+}
