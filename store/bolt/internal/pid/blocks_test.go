@@ -1,0 +1,209 @@
+package pid
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"testing"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
+	"github.com/oncelog/oncelog/store/bolt/internal/rowtest"
+	"github.com/oncelog/oncelog/store/sequence"
+)
+
+// A testStore drives a Registry as the store does. Its partitions are plain numbers.
+type testStore struct {
+	t    *testing.T
+	rnd  *rand.Rand
+	disk []row.Row // the block rows that are durable
+	Registry[int]
+}
+
+func newTestStore(t *testing.T, seed uint64) *testStore {
+	t.Helper()
+	s := &testStore{t: t, rnd: rand.New(rand.NewPCG(seed, 0))}
+	s.restart(noCorruptRow)
+	return s
+}
+
+const noCorruptRow = -1
+
+// restart forgets all state in memory, and loads the blocks from the disk, except for the row with the given index.
+func (s *testStore) restart(corruptRow int) {
+	s.Registry = NewRegistry(cmp.Compare[int])
+	s.random = s.rnd.Int64N
+	for i, r := range s.disk {
+		if i == corruptRow {
+			s.ApplyCorruptBlockRow(r.Key)
+		} else {
+			s.apply(r)
+		}
+	}
+	s.MarkAllIssued()
+}
+
+func (s *testStore) apply(rows ...row.Row) {
+	for _, r := range rows {
+		if err := s.ApplyBlockRow(r.Key, r.Value); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+}
+
+func (s *testStore) reserve(owner string, afterGap bool) []row.Row {
+	rows, err := s.Reserve(owner, afterGap)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return rows
+}
+
+func (s *testStore) newID(owner string, afterGap bool) int64 {
+	for range 2 {
+		if id, ok := s.Issue(owner, afterGap); ok {
+			return id
+		}
+		rows := s.reserve(owner, afterGap)
+		s.disk = append(s.disk, rows...)
+		s.apply(rows...)
+	}
+	s.t.Fatal("a new block has no ID")
+	return 0
+}
+
+// No ID may be issued twice, wherever the process stops, and even if a row is corrupt or the disk is rolled back.
+func TestNoIDIsIssuedTwice(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(40) {
+		s := newTestStore(t, seed)
+		// As in the store, a disk that may be rolled back always asks for the gap, and otherwise some clients do.
+		mayBeRolledBack := seed%2 == 0
+		issued, owners := map[int64]bool{}, map[int64]string{}
+		for range 100 {
+			owner, afterGap := []string{"", "anna", "ben"}[s.rnd.IntN(3)], mayBeRolledBack || s.rnd.IntN(8) == 0
+			switch s.rnd.IntN(10) {
+			case 0: // The process stops before a new block is durable.
+				s.reserve(owner, afterGap)
+				s.restart(noCorruptRow)
+			case 1: // The process stops after a new block is durable, but before it is applied.
+				s.disk = append(s.disk, s.reserve(owner, afterGap)...)
+				s.restart(noCorruptRow)
+			case 2: // Any row but the last is corrupt. TestCorruptLastBlockStopsIssuing covers the last.
+				s.restart(s.rnd.IntN(max(len(s.disk), 1)) - 1)
+				clear(owners)
+			case 3:
+				if mayBeRolledBack {
+					s.disk = s.disk[:s.rnd.IntN(len(s.disk)+1)]
+					s.restart(noCorruptRow)
+					clear(owners)
+				}
+			case 4:
+				s.StopIssuingBelow(s.rnd.Int64N(s.FirstUnreserved() + 1))
+			default:
+				for range []int{1, 10, store.ProducerBlockSize + 1}[s.rnd.IntN(3)] {
+					id := s.newID(owner, afterGap)
+					if issued[id] {
+						t.Fatalf("seed %d: ID %d was issued twice", seed, id)
+					}
+					issued[id], owners[id] = true, owner
+				}
+			}
+		}
+		for id, want := range owners {
+			if got, _, err := s.Owner(id); got != want || err != nil {
+				t.Fatalf("seed %d: ID %d belongs to %q (%v), want %q", seed, id, got, err, want)
+			}
+		}
+	}
+}
+
+func TestOnlyIssuedIDsHaveAnOwner(t *testing.T) {
+	t.Parallel()
+	s := newTestStore(t, 1)
+	first, afterGap := s.newID("anna", false), s.newID("anna", true)
+	for id, want := range map[int64]store.Code{
+		-1:           store.CodeUnknownProducerID,
+		first:        store.CodeOf(store.NotOwner(first)),
+		first + 1:    store.CodeUnknownProducerID,
+		afterGap - 1: store.CodeUnknownProducerID,
+		afterGap + 1: store.CodeUnknownProducerID,
+	} {
+		if _, err := s.CheckOwner(id, "ben"); store.CodeOf(err) != want {
+			t.Errorf("ben uses ID %d: got %v, want the code %q", id, err, want)
+		}
+	}
+	if next := s.newID("anna", true); next != afterGap+1 {
+		t.Errorf("ID %d follows %d, although one gap per startup is enough", next, afterGap)
+	}
+}
+
+func TestConcurrentCallersShareOneNewBlock(t *testing.T) {
+	t.Parallel()
+	s := newTestStore(t, 1)
+	s.apply(s.reserve("anna", false)...)
+	if rows := s.reserve("anna", false); len(rows) > 0 {
+		t.Errorf("the second caller reserves %d more rows", len(rows))
+	}
+}
+
+func TestStopIssuingBelow(t *testing.T) {
+	t.Parallel()
+	s := newTestStore(t, 1)
+	s.newID("anna", false)
+	floor := s.newID("ben", false) + 1
+	s.StopIssuingBelow(floor)
+	if id := s.newID("anna", false); id < floor {
+		t.Errorf("anna got ID %d, which is below %d", id, floor)
+	}
+	if id := s.newID("ben", false); id != floor {
+		t.Errorf("ben got ID %d, although his block could still issue %d", id, floor)
+	}
+}
+
+func TestCorruptLastBlockStopsIssuing(t *testing.T) {
+	t.Parallel()
+	s := newTestStore(t, 1)
+	s.newID("anna", false)
+	s.restart(0)
+	if _, err := s.Reserve("anna", true); store.CodeOf(err) != store.CodeProducersExhausted {
+		t.Errorf("got %v, although the end of the last block is unknown", err)
+	}
+}
+
+func TestLastID(t *testing.T) {
+	t.Parallel()
+	s := newTestStore(t, 1)
+	s.apply(encodeBlock(0, sequence.Max, ownerSkipped))
+	if id := s.newID("anna", true); id != sequence.Max {
+		t.Errorf("got ID %d, want the last one", id)
+	}
+	_, ok := s.Issue("anna", true)
+	if _, err := s.Reserve("anna", true); ok || store.CodeOf(err) != store.CodeProducersExhausted {
+		t.Errorf("after the last ID: issued %v, error %v", ok, err)
+	}
+}
+
+// The original store goes on issuing IDs after the backup, also beyond a gap of its own.
+func TestRestoreSkipsTheIDsOfTheOriginal(t *testing.T) {
+	t.Parallel()
+	original, restored, backup := newTestStore(t, 1), newTestStore(t, 2), rowtest.Open(t)
+	before := original.newID("anna", false)
+	rowtest.Update(t, backup, func(tx *bbolt.Tx) error { return row.Put(tx, original.disk) })
+	after := original.newID("ben", true)
+
+	rowtest.Update(t, backup, func(tx *bbolt.Tx) error { return SkipAfterRestore(tx, maxSkippedIDs-1) })
+	rowtest.Load(t, backup, row.InOwners, restored.ApplyBlockRow)
+	restored.MarkAllIssued()
+
+	if id := restored.newID("anna", false); id <= after {
+		t.Errorf("the restored store issues ID %d, and the original has reached %d", id, after)
+	}
+	if _, err := restored.CheckOwner(before, "anna"); err != nil {
+		t.Errorf("an ID from before the backup: %v", err)
+	}
+	if _, err := restored.CheckOwner(after, "ben"); store.CodeOf(err) != store.CodeUnknownProducerID {
+		t.Errorf("an ID from after the backup: %v", err)
+	}
+}

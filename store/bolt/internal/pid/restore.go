@@ -1,0 +1,41 @@
+package pid
+
+import (
+	"math/rand/v2"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
+	"github.com/oncelog/oncelog/store/sequence"
+)
+
+// maxSkippedIDs is an exclusive upper bound on the number of producer IDs that a restore skips.
+const maxSkippedIDs = 1<<32 + 1<<38
+
+// RandomRestoreGap returns how many producer IDs a restored store skips. The store adds the same amount to the
+// epochs of named producers, to lease generations and to topic versions.
+//
+// The original store may have issued more IDs after the backup. Issuing them again would give two producers the
+// same ID, and the batches of one could be mistaken for retries of the other. The fixed part, four billion, is
+// more than a store issues between two backups. The random part avoids collisions with other stores restored from
+// the same backup, and with IDs that the original issued after its own random skips. The ID space allows a chain
+// of 60,000 restores.
+func RandomRestoreGap() int64 { return 1<<32 + rand.Int64N(1<<38) }
+
+// SkipAfterRestore reserves gap IDs after the last block in a restored bbolt file, so that they are never issued.
+// The store must not be open.
+func SkipAfterRestore(tx *bbolt.Tx, gap int64) error {
+	owners := row.InOwners.Of(tx)
+	var last blockRow
+	if k, _ := owners.Cursor().Last(); k != nil {
+		// If the last block is corrupt, its end is unknown. Assume the largest size that a block can have, so
+		// that none of its IDs is issued again.
+		if _, err := row.Read(owners, k, &last); err != nil {
+			last.End = int64(row.UIDOf(k)) + maxSkippedIDs
+		}
+	}
+	if last.End > sequence.Max {
+		return nil
+	}
+	return row.Put(tx, []row.Row{encodeBlock(last.End, last.End+gap, ownerSkipped)})
+}

@@ -1,0 +1,54 @@
+package bolt
+
+import (
+	"context"
+
+	"github.com/oncelog/oncelog/store"
+)
+
+// InitProducer issues a new producer ID to owner; see [store.Engine].
+func (s *Store) InitProducer(ctx context.Context, owner string) (store.ProducerID, error) {
+	if err := store.CheckOwner(owner); err != nil {
+		return store.ProducerID{}, err
+	}
+	id, err := s.newProducerID(ctx, owner)
+	return store.ProducerID{ID: id}, err
+}
+
+// newProducerID returns a producer ID that has never been issued, even if the data directory was rolled back to
+// an older disk snapshot. It involves the commit loop only when the owner needs a new block of IDs.
+func (s *Store) newProducerID(ctx context.Context, owner string) (int64, error) {
+	afterGap := s.mayBeRolledBack || store.WantsRandomID(ctx)
+	for {
+		if err := s.checkNotClosing(); err != nil {
+			return 0, err
+		}
+		s.mu.RLock()
+		id, ok := s.pids.Issue(owner, afterGap)
+		s.mu.RUnlock()
+		if ok {
+			return id, nil
+		}
+		err := s.submitExclusive(ctx, func(g *commitGroup) error {
+			rows, err := s.pids.Reserve(owner, afterGap)
+			for _, r := range rows {
+				g.putRawRow(r.Bucket, r.Key, r.Value)
+			}
+			return err
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+}
+
+// MayUse returns an error unless the producer ID was issued to the principal; see [store.Producers].
+func (s *Store) MayUse(_ context.Context, id int64, principal string) error {
+	if err := s.checkNotClosing(); err != nil {
+		return err
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	_, err := s.pids.CheckOwner(id, principal)
+	return err
+}
