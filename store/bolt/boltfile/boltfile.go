@@ -7,6 +7,9 @@
 //
 // Start with [Open] and [Check] in boltfile.go. The page checks are in pages.go, and hole punching is in
 // punch.go.
+//
+// This package is an implementation detail of oncelog. It is public only so that programs which already import it
+// keep working, and it gains no new exported names.
 package boltfile
 
 import (
