@@ -7,7 +7,7 @@ type FindingList struct {
 	// False if the server could not complete all of its checks, so there may be more problems than are listed.
 	Complete bool `json:"complete" validate:"required" example:"true"`
 	// A human-readable summary of the findings.
-	Summary string `json:"summary" validate:"required" example:"1 finding needs attention: out-of-order-sequence in orders"`
+	Summary string `json:"summary" validate:"required" example:"1 finding needs attention: out-of-order-sequence in topic \"orders\""`
 	// Current and recent problems, the most severe first. The list includes at most 50 about blocked or lagging
 	// pushes and consumers.
 	Findings []Finding `json:"findings" validate:"required"`

@@ -33,8 +33,8 @@ func TestRecordsSentByGETAreNoticed(t *testing.T) {
 		ask(9, http.MethodGet, "&msg=hello")
 		says(t, diagnosis(t, s), "ok")
 		ask(1, http.MethodGet, "&msg=hello")
-		says(t, diagnosis(t, s), "attention", "append-by-get 10 GET requests to logs")
+		says(t, diagnosis(t, s), "attention", `append-by-get 10 GET requests to topic "logs"`)
 		ask(2, http.MethodGet, "&msg=hello")
-		says(t, diagnosis(t, s), "attention", "append-by-get 12 GET requests to logs")
+		says(t, diagnosis(t, s), "attention", `append-by-get 12 GET requests to topic "logs"`)
 	}, skipping)
 }

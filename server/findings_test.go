@@ -41,7 +41,7 @@ func TestFindingsFitTheirDescription(t *testing.T) {
 func TestRecordsBehindAPauseAreAFinding(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
-		const push, paused = "/topics/t/consumers/c/push", "1 finding needs attention: push-left-paused in t"
+		const push, paused = "/topics/t/consumers/c/push", `1 finding needs attention: push-left-paused in topic \"t\"`
 		send(s, http.MethodPut, push, `{"url":"http://127.0.0.1:1"}`) // it is paused before there is anything to send
 		if a := send(s, http.MethodPatch, push, `{"paused":true}`); a.Code != http.StatusOK {
 			t.Fatal(a.Code, a.Body)

@@ -87,7 +87,7 @@ func summarizeFindings(open []openapi.Finding) string {
 	worst := slices.MinFunc(open, WorstFirst)
 	name := worst.Code
 	if worst.Topic != "" {
-		name += " in " + worst.Topic
+		name += fmt.Sprintf(" in topic %q", worst.Topic)
 	}
 	if len(open) == 1 {
 		return "1 finding needs attention: " + name
