@@ -1,6 +1,7 @@
 package endtoend
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/transfer"
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/batch"
 )
 
 // copiedOnce returns two servers after a copy of the offsets 2 to 9, which are 0 to 7 in the target.
@@ -73,7 +75,7 @@ func TestCopyStopsIfItsTargetIsRolledBackDuringTheRun(t *testing.T) {
 		}
 		return false
 	})
-	if said := to.run("copy", from.url, justBeforeTheAppend).wait(exitFailure); !strings.Contains(said, "stored after the gap") {
+	if said := to.run("copy", from.url, justBeforeTheAppend).wait(exitFailure); !strings.Contains(said, "stored after the gap") || strings.Contains(said, "delete") {
 		t.Error(said)
 	}
 	to.run("copy", from.url, to.url).wait(exitFailure) // that batch does not hide the gap
@@ -105,5 +107,83 @@ func TestCopyTakesNoDeletionOrSeekForARollback(t *testing.T) {
 		if said := to.run("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "could not check") != c.warns {
 			t.Errorf("after %s: %s", c.command, said)
 		}
+	}
+}
+
+// manyRecords is more than a copy compares at once.
+const manyRecords = 45_000
+
+// appendNumbered appends count small records to partition 0 of topic t. They are all different.
+func appendNumbered(t *testing.T, g *serverProcess, prefix string, count int) {
+	t.Helper()
+	for from := 0; from < count; from += 15_000 {
+		var b batch.Builder
+		for n := from; n < min(from+15_000, count); n++ {
+			b.Add(&batch.Record{Value: fmt.Append(nil, prefix, n), Timestamp: batch.NoTimestamp})
+		}
+		_, err := g.client.AppendKeyed(t.Context(), "t", 0, fmt.Sprint(prefix, from), b.Encode().Bytes)
+		must(t, err)
+	}
+}
+
+// trimmedSource returns a server whose first offset is higher than any that its copy will have.
+func trimmedSource(t *testing.T) *serverProcess {
+	t.Helper()
+	from := newServerProcess(t)
+	from.createTopic("t", 1, openapi.TopicConfig{})
+	appendNumbered(t, from, "trimmed", 2*manyRecords)
+	appendNumbered(t, from, "kept", 100)
+	from.oncelog("topic", "trim", "t", "--before", "-100")
+	return from
+}
+
+func TestCopyAfterTheMoveClaimsNoLoss(t *testing.T) {
+	t.Parallel()
+	from, to := trimmedSource(t), newServerProcess(t)
+	to.oncelog("copy", from.url, to.url)
+	appendNumbered(t, to, "live", manyRecords)
+	if said := to.run("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "could not check") {
+		t.Errorf("the copied records are still there, but: %s", said)
+	}
+	to.oncelog("topic", "trim", "t", "--before", "200")
+	if said := to.run("copy", from.url, to.url).wait(exitOK); !strings.Contains(said, "could not check") {
+		t.Errorf("the copied records are trimmed, but: %s", said)
+	}
+}
+
+func TestCopyFindsALossFarFromTheEnd(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ kept, lost, live int }{
+		"many are lost":                    {kept: 25_000, lost: manyRecords},
+		"many are written after the loss":  {lost: 5, live: manyRecords},
+		"some are written after many lost": {lost: manyRecords, live: 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			from, to := trimmedSource(t), newServerProcess(t)
+			appendNumbered(t, from, "older", c.kept)
+			to.oncelog("copy", from.url, to.url)
+			rollBack := snapshotOfTarget(t, to)
+			appendNumbered(t, from, "lost", c.lost)
+			to.oncelog("copy", from.url, to.url)
+			rollBack()
+			appendNumbered(t, to, "live", c.live)
+			said := to.run("copy", from.url, to.url).wait(exitFailure)
+			if !strings.Contains(said, fmt.Sprintf("the first of them is at offset %d ", 2*manyRecords+100+c.kept)) || strings.Contains(said, "delete") {
+				t.Error(said)
+			}
+		})
+	}
+}
+
+func TestCopyDoesNotAdviseDeletingOthersRecords(t *testing.T) {
+	t.Parallel()
+	from, to := newServerProcess(t), newServerProcess(t)
+	for _, g := range []*serverProcess{from, to} {
+		g.createTopic("t", 1, openapi.TopicConfig{})
+		appendNumbered(t, g, g.url, 1)
+	}
+	if said := to.run("copy", from.url, to.url).wait(exitFailure); !strings.Contains(said, "consumers seek") || strings.Contains(said, "delete") {
+		t.Error(said)
 	}
 }
