@@ -1,0 +1,66 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/advice"
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store"
+)
+
+// changesSizeLimit reports whether the flags affect retention by size, and the topic has such a limit.
+func (f *topicFlags) changesSizeLimit(t *openapi.Topic) bool {
+	return (f.RetentionBytes != nil || f.SegmentBytes != nil) && t.RetentionBytes != store.Keep
+}
+
+// warnOfRetentionBelowSegment warns if the flags have left the topic with a retention limit below one segment.
+// Retention deletes only whole segments, so the topic then keeps far more than the limit suggests.
+func (f *topicFlags) warnOfRetentionBelowSegment(std *stdio, t *openapi.Topic) {
+	if f.changesSizeLimit(t) && t.RetentionBytes < t.SegmentBytes {
+		fmt.Fprintf(std.err, "oncelog: warning: --retention-bytes %s is below the segment size of %s, and retention deletes only whole segments; "+
+			"to keep each partition near its limit, set --segment-bytes below that limit\n", byteSize(t.RetentionBytes), byteSize(t.SegmentBytes))
+	}
+	if (f.RetentionMs != nil || f.SegmentMs != nil) && t.RetentionMs != store.Keep && t.RetentionMs < t.SegmentMs {
+		fmt.Fprintln(std.err, "oncelog: warning: --retention is below the segment age, and retention deletes only whole segments; "+
+			"to delete records on time while appends continue, set --segment-age below that limit")
+	}
+}
+
+// warnOfOversizedSegments warns if retention will keep an existing segment that exceeds the topic's size limit.
+// A lower --segment-bytes applies only to future appends, so it frees nothing in a full store, which takes none.
+func (c *topicUpdateCmd) warnOfOversizedSegments(ctx context.Context, std *stdio, client *producer.Client, t *openapi.Topic) {
+	if !c.changesSizeLimit(t) {
+		return
+	}
+	all := topicPartitionArgs{Topic: t.Name}
+	partitions, err := all.describePartitionsOfTopic(ctx, client, t)
+	if err != nil {
+		fmt.Fprintf(std.err, "oncelog: warning: the topic was updated, but its segments could not be compared with the size limit: %v\n", err)
+		return
+	}
+	// Even a segment of the right size can exceed it by one batch.
+	oversized := func(p openapi.Partition) bool {
+		return largestRetainedSegment(p.Segments, t.RetentionBytes) > t.RetentionBytes+t.MaxBatchBytes
+	}
+	if i := slices.IndexFunc(partitions, oversized); i >= 0 {
+		flags := fmt.Sprintf("--partition %d --before -N --url %s", partitions[i].Partition, shellQuote(c.URL))
+		fmt.Fprintf(std.err, "oncelog: warning: existing segments keep their size, so at least partition %d stays above the limit until it has %s of newer segments; "+
+			"to delete all but its last N records now, run: %s\n", partitions[i].Partition, byteSize(t.RetentionBytes), advice.Command("topic trim", flags, t.Name))
+	}
+}
+
+// largestRetainedSegment returns the size of the largest segment that a size limit does not delete. Retention
+// keeps the newest segments that together reach the limit.
+func largestRetainedSegment(segments []openapi.Segment, limit int64) (largest int64) {
+	var kept int64
+	for _, segment := range slices.Backward(segments) {
+		largest = max(largest, segment.Bytes)
+		if kept += segment.Bytes; kept >= limit {
+			break
+		}
+	}
+	return largest
+}
