@@ -283,7 +283,10 @@ groups:
           description: Check whether a backup is stuck. If no backup is running, this is a bug; please report it. A restart helps.
 
       - alert: OncelogCertificateExpires
-        expr: oncelog_tls_certificate_not_after_timestamp_seconds - time() < 14 * 86400
+        # The finding decides when renewal is overdue. A fixed number of days would always fire for a short-lived certificate.
+        expr: >-
+          (oncelog_tls_certificate_not_after_timestamp_seconds - time())
+          and ignoring (code) (oncelog_findings_open{code="certificate-expiry"} > 0)
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: the certificate expires in {{ $value | humanizeDuration }}."

@@ -378,6 +378,10 @@ tests:
     input_series:
       - {series: 'oncelog_build_info{instance="a"}', values: '1x5'}
       - {series: 'oncelog_tls_certificate_not_after_timestamp_seconds{instance="a"}', values: '1000000x5'}
+      - {series: 'oncelog_findings_open{instance="a",code="certificate-expiry"}', values: '1x5'}
+      # A short-lived certificate that is not due yet must not count.
+      - {series: 'oncelog_tls_certificate_not_after_timestamp_seconds{instance="b"}', values: '400000x5'}
+      - {series: 'oncelog_findings_open{instance="b",code="certificate-expiry"}', values: '0x5'}
     promql_expr_test:
       - {eval_time: 1m, expr: *firing, exp_samples: [{labels: '{alertname="OncelogCertificateExpires"}', value: 1}]}
 
