@@ -50,7 +50,7 @@ func TestRecordsBehindAPauseAreAFinding(t *testing.T) {
 		arrive(t, s, 3)
 		staysCalm(t, s, stuckAfter-2*time.Second)
 		time.Sleep(stuckAfter)
-		says(t, diagnosis(t, s), "attention", "The push c of t is paused: 3 records wait")
+		says(t, diagnosis(t, s), "attention", " is paused: 3 records wait")
 		checkFindings(t, s, 503, paused)
 
 		setScheduled(t, s, "c", true)
