@@ -85,6 +85,24 @@ func TestOriginsMayReadAndWriteAlike(t *testing.T) {
 	}
 }
 
+func TestAllowedOriginsMaySendAnyHeaderButNoCredentials(t *testing.T) {
+	t.Parallel()
+	const friend, headers = "https://friend.example", "authorization,cache-control,sentry-trace,x-event-id"
+	for _, allowed := range []string{friend, "*"} {
+		e := newEnv(t, func(o *server.Options) { o.CORSOrigins = []string{allowed} }).unchecked()
+		preflight := e.do("OPTIONS", "/topics/t/records", "", "Origin: "+friend, "Access-Control-Request-Method: POST", "Access-Control-Request-Headers: "+headers)
+		// The headers must be listed by name, because a browser does not take "*" to include Authorization.
+		if got := preflight.header.Get("Access-Control-Allow-Headers"); !strings.EqualFold(strings.ReplaceAll(got, " ", ""), headers) {
+			t.Errorf("%s: the preflight allows %q", allowed, got)
+		}
+		for _, response := range []*answer{preflight, e.get("/topics", "Origin: "+friend)} {
+			if response.header.Get("Access-Control-Allow-Credentials") != "" {
+				t.Errorf("%s: credentials are allowed: %v", allowed, response.header)
+			}
+		}
+	}
+}
+
 func TestIfNoneMatchOnChanges(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
