@@ -92,6 +92,36 @@ func TestRefusalsEndWithTheirCause(t *testing.T) {
 			p.expectOpen("malformed-request")
 			p.request(200, postToT, "2", keyA)
 		},
+		"the record key is the same": func(p alarmProbe, _ *memory.Store) {
+			p.request(400, postToT+"?idempotencyKeyFrom=header:X-Id&key=back", "1")
+			p.request(200, postToT+"?idempotencyKeyFrom=header:X-Id&key=front", "1", "X-Id: 1")
+			p.request(200, postToT+"?keyFrom=header:x-door", "1", "X-Door: side")
+			p.request(200, "POST /topics/t/partitions/0/batches", "1", "Content-Type: text/plain", "Record-Key: side")
+			p.request(200, postToT, "1")
+			p.expectOpen("malformed-request")
+			p.request(200, postToT+"?keyFrom=header%3Ax-door", "1", "X-Door: back")
+		},
+		"the record key moves from a header to the URL": func(p alarmProbe, _ *memory.Store) {
+			p.request(400, postToT, "1", "Record-Key: back door")
+			p.request(200, postToT, "1")
+			p.expectOpen("malformed-request")
+			p.request(200, postToT+"?key=back+door", "1")
+		},
+		"the key in a selected header is sent again": func(p alarmProbe, _ *memory.Store) {
+			const byID = postToT + "?idempotencyKeyFrom=header:X-Shop&idempotencyKeyFrom=header:X-Id"
+			p.request(400, byID+"&partition=x", "1", "X-Shop: a", "X-Id: 1")
+			p.request(200, byID, "1", "X-Shop: a", "X-Id: 2")
+			p.request(200, byID, "1", "X-Shop: b", "X-Id: 1")
+			p.expectOpen("malformed-request")
+			p.request(200, byID, "2", "X-Shop: a", "X-Id: 1")
+		},
+		"a header is only a part of the key": func(p alarmProbe, _ *memory.Store) {
+			const byID = postToT + "?idempotencyKeyFrom=header:X-Shop&idempotencyKeyFrom=body:/id"
+			p.request(400, byID+"&partition=x", `{"id":1}`, "X-Shop: a")
+			p.request(200, byID, `{"id":2}`, "X-Shop: a")
+			p.expectOpen("malformed-request")
+			p.request(200, byID, `{"id":1}`, "X-Shop: a")
+		},
 		"a reused key is replaced": func(p alarmProbe, _ *memory.Store) {
 			p.request(200, postToT, "1", keyA)
 			p.request(422, postToT, "2", keyA)

@@ -29,7 +29,7 @@ func TestRefusedAppendsAreSeen(t *testing.T) {
 		time.Sleep(time.Second)
 		send(s, http.MethodPost, "/topics/t/record", "1")
 		d := diagnosis(t, s)
-		says(t, d, "attention", "attention not-found One append to t was refused: 404", "attention unknown-topic 40 appends to typo were refused: 404")
+		says(t, d, "attention", `attention not-found One append to topic "t" was refused: 404`, `attention unknown-topic 40 appends to topic "typo" were refused: 404`)
 		if f := d.Findings[1]; f.Topic != "typo" || f.Times != 40 || !strings.Contains(f.Advice, "Create the topic") || d.Sentence != d.Findings[0].Sentence {
 			t.Errorf("%+v", d)
 		}
@@ -106,7 +106,7 @@ func TestStrangersRaiseNoAlarm(t *testing.T) {
 				t.Errorf("strangers have changed the verdict to %q", d.Sentence)
 			}
 			send(s, http.MethodPost, "/topics/hooks/records", "1")
-			says(t, status(), "attention", "attention unauthenticated One append to hooks was refused: 401", "over strangers 300")
+			says(t, status(), "attention", `attention unauthenticated One append to topic "hooks" was refused: 401`, "over strangers 300")
 		})
 	}
 }

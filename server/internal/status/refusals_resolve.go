@@ -20,15 +20,13 @@ const (
 	challengeTimeout = time.Minute
 )
 
-const headerIdempotencyKey = "Idempotency-Key"
-
 // authChallengeFingerprint matches a request that got a 401 with its authenticated retry. It hashes only what
 // is known before the body is read.
 func authChallengeFingerprint(r *http.Request) Fingerprint {
 	host, _, _ := net.SplitHostPort(r.RemoteAddr) // Ignore the port, because the retry may use a new connection.
 	return requestIdentity{
 		remoteHost: host, userAgent: r.UserAgent(), url: r.URL.RequestURI(), contentLength: r.ContentLength,
-		idempotencyKey: r.Header.Get(headerIdempotencyKey),
+		idempotencyKey: idempotencyKeyInHeaders(r), recordKey: recordKeyOutsideBody(r),
 	}.fingerprint()
 }
 
@@ -44,23 +42,30 @@ func (m *Monitor) BasicAuthenticated(r *http.Request) {
 // requestFingerprints holds several hashes of an append request, which are used to clear the alert about
 // a rejected append once its retry succeeds. Matching by topic alone would not do, because one sender's success
 // would clear the alert about another sender that is still failing.
+//
+// "Key" means the idempotency key. A hash without it covers the record key along with the body, because senders
+// such as sensors send equal bodies and differ only in their record keys.
 type requestFingerprints struct {
 	callerAndKey, callerAndBody, keyAndBody, body Fingerprint
 }
 
 func computeRequestFingerprints(r *http.Request, topic string, caller *access.Caller, bodyDigest uint64) (f requestFingerprints) {
-	f.body = BodyFingerprint(topic, "", bodyDigest)
-	key := r.Header.Get(headerIdempotencyKey)
-	if key != "" && bodyDigest != 0 {
-		f.keyAndBody = requestIdentity{topic: topic, idempotencyKey: key, bodyDigest: bodyDigest}.fingerprint()
+	key := idempotencyKeyInHeaders(r)
+	if key != "" && caller != nil {
+		f.callerAndKey = requestIdentity{topic: topic, idempotencyKey: key, caller: caller.Name}.fingerprint()
 	}
-	if caller == nil {
+	if bodyDigest == 0 {
 		return f
 	}
 	if key != "" {
-		f.callerAndKey = requestIdentity{topic: topic, idempotencyKey: key, caller: caller.Name}.fingerprint()
+		f.keyAndBody = requestIdentity{topic: topic, idempotencyKey: key, bodyDigest: bodyDigest}.fingerprint()
 	}
-	f.callerAndBody = BodyFingerprint(topic, caller.Name, bodyDigest)
+	record := requestIdentity{topic: topic, recordKey: recordKeyOutsideBody(r), bodyDigest: bodyDigest}
+	f.body = record.fingerprint()
+	if caller != nil {
+		record.caller = caller.Name
+		f.callerAndBody = record.fingerprint()
+	}
 	return f
 }
 

@@ -30,6 +30,7 @@ func BodyFingerprint(topic, caller string, bodyDigest uint64) Fingerprint {
 // affect the match are left empty.
 type requestIdentity struct {
 	topic, caller, idempotencyKey string
+	recordKey                     string
 	bodyDigest                    uint64
 	remoteHost, userAgent, url    string
 	contentLength                 int64
