@@ -103,8 +103,9 @@ func badJSON() []badInput {
 		{name: "timestamp after 9999", body: inRecord(`"value":1,"timestamp":253402300800000`), code: invalid, pointers: at("/records/0/timestamp")},
 		{name: "allowed not, malformed later", body: `{"records":[{"value":1,"timestamp":253402300800000},{}]}`, code: malformed, pointers: at("/records/1")},
 		{name: "two not allowed", body: `{"records":[{"value":1,"timestamp":253402300800000},{"value":1,"headers":[{"name":"","value":""}]}]}`, code: invalid, pointers: at("/records/0/timestamp", "/records/1/headers/0/name")},
-		{name: "query with JSON", body: one, query: "?pid=0&epoch=0&baseSeq=0", code: malformed, pointers: at("pid", "epoch", "baseSeq")},
-		{name: "producer header with JSON", body: one, headers: []string{"Producer-Id: 0"}, code: malformed, pointers: at("Producer-Id")},
+		{name: "query differs from JSON", body: oneAt("0", "0", "0"), query: "?pid=0&epoch=0&baseSeq=1", code: malformed, pointers: at("baseSeq")},
+		{name: "header differs from JSON", body: oneAt("0", "0", "0"), headers: []string{"Producer-Id: 1"}, code: malformed, pointers: at("pid")},
+		{name: "header half given with JSON", body: `{"records":[{"value":1}]}`, headers: []string{"Producer-Id: 0"}, code: malformed, pointers: at("epoch", "baseSeq")},
 		{name: "key header with JSON", body: one, headers: []string{"Record-Key: k"}, code: malformed, pointers: at("Record-Key")},
 	}
 }

@@ -23,6 +23,9 @@ func TestDamagedBatchIsStoredOnlyByTheRecordsRoute(t *testing.T) {
 		"pid=0&epoch=0&baseSeq=0&records=value":                    "form-encoded",
 		`'{pid:0,epoch:0,baseSeq:0,records:[{value:a}]}'`:          "cmd.exe",
 		`{"pid":,"epoch":0,"baseSeq":0,"records":[{"value":"a"}]}`: "/pid: is not valid JSON",
+		`{"value":1}` + "\n" + `{"value":2}`:                       "Content-Type: application/x-ndjson",
+		`[{"value":1},{"value":2}]`:                                "Content-Type: application/json",
+		gzipped(t, `{"records":[{"value":1}]}`):                    "Content-Encoding: gzip",
 	}
 	for body, cause := range causes {
 		e.do(http.MethodPost, partition+"/batches", body, form).namesCause("unsupported-media-type", cause)
@@ -62,6 +65,76 @@ func TestRetryWithConsumedBodyLeavesTheKeyFree(t *testing.T) {
 	chunked.do(http.MethodPost, records, "", "Idempotency-Key: text", "Content-Type: text/plain").is(http.StatusOK)
 	if got := len(e.records(partition).Records); got != 4 {
 		t.Errorf("the topic has %d records, want 4", got)
+	}
+}
+
+func TestConsumedBodyTakesNoKeyFromAnySource(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t, withWebhooks).unchecked()
+	partition := e.topic("t")
+	e.json(http.MethodPost, "/producers", "").is(http.StatusCreated)
+	e.json(http.MethodPut, "/topics/t/source", `{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"header:X-Id"}`).is(http.StatusCreated)
+	chunked := e.unchecked()
+	chunked.client.Transport = chunkedTransport{}
+	headers := []string{"Content-Type: application/cloudevents+json", "X-Id: 17", "X-Pass: sesame"}
+	paths := []string{
+		"/topics/t/records?idempotencyKeyFrom=header:X-Id", "/topics/t/records?idempotencyKeyFrom=digest",
+		"/topics/t/records?idempotencyKeyFrom=body:/id&missingKey=store", partition + "/batches?pid=0&epoch=0&baseSeq=0", "/hooks/t",
+	}
+	for _, path := range paths {
+		chunked.do(http.MethodPost, path, "", headers...).namesCause("malformed-request", "already consumed")
+		chunked.do(http.MethodPost, path, `{"id":1}`, headers...).is(http.StatusOK)
+	}
+	if got := len(e.records(partition).Records); got != len(paths) {
+		t.Errorf("the topic has %d records, want %d", got, len(paths))
+	}
+}
+
+func TestLinesThatLostTheirLineBreaksAreRefused(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t).unchecked()
+	partition := e.topic("t")
+	const ndjson, lenient = "Content-Type: application/x-ndjson", "/topics/t/records?idempotencyKeyFrom=each:/id&missingKey=store"
+	for _, path := range []string{lenient, "/topics/t/records?idempotencyKeyFrom=each:/id", "/topics/t/records?idempotencyKeyFrom=digest&missingKey=store"} {
+		for _, body := range []string{`{"id":1}{"id":2}`, `{"id":1} {"id":2} {"id":3}` + "\n", "\ufeff" + `{"id":1}{"id":2}Traceback{"id":3}`} {
+			detail := e.do(http.MethodPost, path, body, ndjson).problem("malformed-request").Detail
+			if !strings.Contains(detail, "--data-binary") || strings.Contains(detail, "missingKey") {
+				t.Errorf("%s: %q is refused with %q", path, body, detail)
+			}
+		}
+	}
+	// The last body has two lines, so its line breaks were not removed.
+	for _, body := range []string{"Traceback", `{"id":1} was sent`, `{"id":1} {"id":2} differ`, "{a}{b}", "17 18", `{"id":1}{"id":2}` + "\n" + `{"id":3}`} {
+		e.do(http.MethodPost, lenient, body, ndjson).is(http.StatusOK)
+	}
+	if got := len(e.records(partition).Records); got != 7 {
+		t.Errorf("the topic has %d records, want 7", got)
+	}
+}
+
+func TestProducerNumbersBesideAJSONBatch(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t).unchecked()
+	partition := e.topic("t")
+	e.json(http.MethodPost, "/producers", "").is(http.StatusCreated)
+	const query, records = "/batches?pid=0&epoch=0&baseSeq=0", `"records":[{"value":1}]}`
+	headers := []string{"Producer-Id: 0", "Producer-Epoch: 0", "Producer-Seq: 0"}
+	for i, response := range []*answer{
+		e.json(http.MethodPost, partition+query+"&expectedOffset=0", "{"+records),
+		e.json(http.MethodPost, partition+"/batches", "{"+records, headers...),
+		e.json(http.MethodPost, partition+query, `{"pid":0,"epoch":0,"baseSeq":0,`+records, headers...),
+		e.json(http.MethodPost, partition+query, `{"pid":null,"epoch":null,"baseSeq":null,`+records),
+		e.json(http.MethodPost, partition+"/batches?baseSeq=0", `{"pid":0,"epoch":0,`+records),
+	} {
+		if duplicate := response.is(http.StatusOK).header.Get("Idempotent-Replayed") != ""; duplicate != (i > 0) {
+			t.Errorf("attempt %d: duplicate is %t", i, duplicate)
+		}
+	}
+	const next = `{"pid":0,"epoch":0,"baseSeq":1,`
+	e.json(http.MethodPost, partition+query, next+records).namesCause("malformed-request", "is 1 in the body, but 0")
+	e.json(http.MethodPost, partition+"/batches?expectedOffset=0", next+records).problem("offset-mismatch")
+	if got := len(e.records(partition).Records); got != 1 {
+		t.Errorf("the topic has %d records, want 1", got)
 	}
 }
 

@@ -27,7 +27,7 @@ func TestExpectedOffset(t *testing.T) {
 	e.do("POST", p+"/batches?expectedOffset=1", "{\"value\":2}\n", "Content-Type: application/x-ndjson", key17).is(200)
 	e.do("POST", p+"/batches?expectedOffset=1", "{\"value\":2}\n", "Content-Type: application/x-ndjson", key17).is(200)
 	e.json("POST", p+"/batches", `{"expectedOffset":2,"records":[{"value":1}]}`).problem("idempotence-required")
-	e.json("POST", p+"/batches?expectedOffset=2", one, key17).problem(malformed)
+	e.json("POST", p+"/batches?expectedOffset=2", `{"expectedOffset":3,"records":[{"value":1}]}`, key17).problem(malformed)
 }
 
 func txAppend(topic string, partition int, rest string) string {

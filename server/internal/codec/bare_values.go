@@ -34,6 +34,28 @@ func EachValueLine(body []byte, anyText bool, add func(line []byte, json bool)) 
 	return nil
 }
 
+// LostLineBreaks reports whether a body is NDJSON whose line breaks were removed, as curl -d does: a single line
+// with several JSON objects in a row. Objects with spaces between them must fill the line, because a sentence
+// can begin that way too.
+func LostLineBreaks(body []byte) bool {
+	if CountLines(body) != 1 {
+		return false
+	}
+	d := newDecoder(body)
+	defer d.release()
+	rest := body
+	for count := 1; ; count++ {
+		adjacent, text := leadingSpaceLen(rest) == 0, trimSpaceAndBOM(rest)
+		d.resetInput(text)
+		if object, err := d.dec.ReadValue(); err != nil || object.Kind() != '{' {
+			return false
+		}
+		if rest = text[d.dec.InputOffset():]; count > 1 && (adjacent || isBlank(rest)) {
+			return true
+		}
+	}
+}
+
 // Elements returns the elements of a JSON array as subslices of text. It fails if there are more elements than
 // a batch can hold.
 func Elements(text []byte) (elements [][]byte, _ error) {

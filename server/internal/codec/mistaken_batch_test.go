@@ -1,13 +1,18 @@
 package codec
 
 import (
+	"bytes"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
 
+	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/internal/problem"
 )
 
@@ -60,7 +65,7 @@ var damagedBatches = map[string][]string{
 func TestDamagedBatchesAreRefused(t *testing.T) {
 	for cause, bodies := range damagedBatches {
 		for _, body := range bodies {
-			if _, err := RawBatch([]byte(body), nil, ""); err == nil || !strings.Contains(err.Error(), cause) {
+			if _, err := RawBatch([]byte(body), nil, place.Type{}); err == nil || !strings.Contains(err.Error(), cause) {
 				t.Errorf("%.80q: got %v, want a refusal with %q", body, err, cause)
 			}
 		}
@@ -75,10 +80,124 @@ func TestOrdinaryValuesAreNotTakenForBatches(t *testing.T) {
 		`{"pid":4711,"epoch":1790000000}`, `{pid:4711,state:running}`, `{name: anna, records: [1, 2]}`,
 		`{"request":` + intactBatch + `}`, `{"request":` + intactBatch + `,}`, `{"pid":1}` + "\n" + `{"pid":2}`,
 		"{user} has 3 records: [a, b, c]", "\x00\x01records\xff",
+		`{"value":17}`, `{"key":"a","value":17}` + "\n", `[]`, `[{}]`, `[1,2]`, `[{"key":"a"},{"key":"b"}]`, `[{"value":1}] was rejected`,
+		`[{"value":1,"unit":"kWh"}]`, `[{"value":1},{"unit":"kWh"}]`, `{"value":1}` + "\n" + `{"id":2}`, `{"value":1} and more`,
+		"OL", "OLD", "\x1f\x8b\x07 is not gzip",
 	} {
-		if b, err := RawBatch([]byte(body), nil, ""); err != nil || b.Count != 1 {
+		if b, err := RawBatch([]byte(body), nil, place.Type{}); err != nil || b.Count != 1 {
 			t.Errorf("%q: got %d records and %v, want one record", body, b.Count, err)
 		}
+	}
+}
+
+func rawBatchError(body, media string) error {
+	_, err := RawBatch([]byte(body), nil, place.Type{Field: media, Media: media})
+	return err
+}
+
+func compress(t testing.TB, coding, text string) string {
+	t.Helper()
+	if coding == "zstd" {
+		w, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(w.EncodeAll([]byte(text), nil))
+	}
+	var out bytes.Buffer
+	w := gzip.NewWriter(&out)
+	w.Write([]byte(text))
+	w.Close()
+	return out.String()
+}
+
+func TestEachRuleIsTheFirstToMatchItsExample(t *testing.T) {
+	d := newDecoder(nil)
+	defer d.release()
+	for i, rule := range mistakenBatchRules {
+		body := d.inspect([]byte(rule.example))
+		if first := slices.IndexFunc(mistakenBatchRules, func(r mistakenBatchRule) bool { return r.matches(body) }); first != i {
+			t.Errorf("%q is the example of rule %d, but the first match is %d", rule.example, i, first)
+		}
+		if err := rawBatchError(rule.example, place.MediaBytes); (err == nil) != rule.onlyUntyped {
+			t.Errorf("%q with a chosen media type: %v", rule.example, err)
+		}
+	}
+}
+
+func TestBatchesWithoutTheirHeadersAreRefused(t *testing.T) {
+	const lines = `{"key":"a","value":{"n":1}}` + "\n" + `{"valueText":"b","headers":[]}` + "\n"
+	binary, err := LinesBatch([]byte(lines))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for header, bodies := range map[string][]string{
+		"Content-Type: application/x-ndjson": {
+			lines, strings.ReplaceAll(lines, "\n", ""), strings.ReplaceAll(lines, "\n", ",\r\n\r\n"), "\ufeff" + lines + `{"val`,
+			"\xff\xfe" + strings.Join(strings.Split(lines, ""), "\x00") + "\x00",
+			`{"valueText":"` + strings.Repeat("x", 5*sniffBytes) + `"}` + "\n" + lines, strings.Repeat(lines, 10_000),
+		},
+		"Content-Type: application/json":              {`[{"value":1}]`, "[\n  {\n    \"value\": 1\n  },\n  {\"value\": null}\n]\n"},
+		"Content-Type: application/vnd.oncelog.batch": {string(binary.Bytes)},
+	} {
+		for _, body := range bodies {
+			for _, media := range []string{"", place.MediaForm, "text/plain"} {
+				if err := rawBatchError(body, media); err == nil || !strings.Contains(err.Error(), header) {
+					t.Errorf("%.80q as %q: got %v, want a refusal with %q", body, media, err, header)
+				}
+			}
+			for _, coding := range []string{"gzip", "zstd"} {
+				err := rawBatchError(compress(t, coding, body), "")
+				if err == nil || !strings.Contains(err.Error(), header) || !strings.Contains(err.Error(), "Content-Encoding: "+coding) {
+					t.Errorf("%.80q in %s: got %v, want a refusal that names both headers", body, coding, err)
+				}
+			}
+			if _, err := RawBatch([]byte(body), []string{"key"}, place.Type{}); err != nil {
+				t.Errorf("%.80q with a Record-Key: %v", body, err)
+			}
+		}
+	}
+}
+
+func TestCompressedBodiesAreJudgedByTheirContents(t *testing.T) {
+	long := `{"records":[` + strings.Repeat(`{"value":1},`, decompressedHeadBytes) + `{"value":1}]}`
+	for _, coding := range []string{"gzip", "zstd"} {
+		for _, body := range []string{intactBatch, long} {
+			err := rawBatchError(compress(t, coding, body), place.MediaForm)
+			if err == nil || !strings.Contains(err.Error(), "Content-Encoding: "+coding) || strings.Contains(err.Error(), "damaged") {
+				t.Errorf("%.40q in %s: got %v, want a refusal for the missing header", body, coding, err)
+			}
+			if err := rawBatchError(compress(t, coding, body), "application/"+coding); err != nil {
+				t.Errorf("%.40q as application/%s: %v", body, coding, err)
+			}
+		}
+		for _, file := range []string{"", "a log file\n", `{"value":17}`, strings.Repeat(`{"id":1}`+"\n", 100_000)} {
+			if err := rawBatchError(compress(t, coding, file), ""); err != nil {
+				t.Errorf("%.40q in %s: %v", file, coding, err)
+			}
+		}
+	}
+	throughCurlD := strings.NewReplacer("\x00", "", "\r", "", "\n", "").Replace(compress(t, "gzip", intactBatch))
+	if err := rawBatchError(throughCurlD, place.MediaForm); err == nil || !strings.Contains(err.Error(), "--data-binary") {
+		t.Errorf("gzip data that curl -d has damaged: %v", err)
+	}
+}
+
+func BenchmarkRawBatch(b *testing.B) {
+	for name, body := range map[string]string{
+		"text":   strings.Repeat("v", 1024),
+		"object": `{"id":1,"text":"` + strings.Repeat("v", 1000) + `"}`,
+		"array":  "[" + strings.Repeat(`{"id":1},`, 110) + "1]",
+	} {
+		b.Run(name, func(b *testing.B) {
+			value := []byte(body)
+			b.ReportAllocs()
+			for b.Loop() {
+				if _, err := RawBatch(value, nil, place.Type{}); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }
 
@@ -90,12 +209,17 @@ func FuzzCheckNotBatch(f *testing.F) {
 			f.Add(body)
 		}
 	}
+	for _, rule := range mistakenBatchRules {
+		f.Add(rule.example)
+		f.Add(compress(f, "gzip", rule.example))
+		f.Add(compress(f, "zstd", rule.example))
+	}
 	f.Fuzz(func(t *testing.T, body string) {
-		err := rejectIfLooksLikeBatch([]byte(body))
+		err := rawBatchError(body, "")
 		if err != nil && (problem.CodeOf(err) != problem.CodeUnsupportedMediaType || !utf8.ValidString(err.Error())) {
 			t.Errorf("the refusal is %q", err)
 		}
-		if wrapped, err := json.Marshal(map[string]string{"message": body}); err == nil && rejectIfLooksLikeBatch(wrapped) != nil {
+		if wrapped, err := json.Marshal(map[string]string{"message": body}); err == nil && rawBatchError(string(wrapped), "") != nil {
 			t.Errorf("%s is refused", wrapped)
 		}
 	})

@@ -1,0 +1,82 @@
+package codec
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"sync"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/oncelog/oncelog/server/internal/place"
+)
+
+const (
+	// decompressedHeadBytes is how much of a compressed body is decompressed to see whether it holds a batch.
+	// It bounds the work for a body that expands greatly.
+	decompressedHeadBytes = 64 << 10
+	// maxZstdWindow is the largest window that the server accepts with Content-Encoding: zstd.
+	maxZstdWindow = 8 << 20
+	// gzipDeflateMagic starts every gzip file. Its third byte, the compression method, makes it unlikely that
+	// other binary data is taken for a damaged gzip file.
+	gzipDeflateMagic = "\x1f\x8b\x08"
+)
+
+// explainCompressedBatch returns why to refuse a body that is a compressed batch without a Content-Encoding. It
+// returns "" for any other body, including a compressed file with other contents.
+func (d *decoder) explainCompressedBatch(body []byte) string {
+	coding := place.Encoding(body)
+	if coding != "zstd" && !bytes.HasPrefix(body, []byte(gzipDeflateMagic)) {
+		return ""
+	}
+	reader := headReaderPool.Get().(*headReader) //nolint:errcheck,forcetypeassert // The pool holds only this type.
+	defer headReaderPool.Put(reader)
+	head, err := reader.decompressHead(coding, body)
+	addEncoding := "add the header Content-Encoding: " + coding
+	if detail := d.explainMistakenBatch(head, true); detail != "" {
+		// A JSON batch that is longer than head would be reported as damaged, because head cuts it off.
+		if len(head) == decompressedHeadBytes && d.inspect(head).outline != "" {
+			detail = "the body looks like a batch; add the Content-Type of its format, such as " + MediaJSON
+		}
+		return "the body is compressed, so " + addEncoding + "; once decompressed, " + detail
+	}
+	if coding == "gzip" && err != nil && (len(head) == 0 || !errors.Is(err, io.ErrUnexpectedEOF)) {
+		return "the body is damaged gzip data (curl -d removes bytes; use --data-binary); for a compressed batch, also " +
+			addEncoding + " and the Content-Type of its format"
+	}
+	return ""
+}
+
+// A headReader decompresses the beginning of a body. Its buffers do not count against the server's memory
+// budget, so it must go back to the pool before any blocking operation.
+type headReader struct {
+	gzip gzip.Reader
+	zstd *zstd.Decoder
+	head bytes.Buffer
+}
+
+var headReaderPool = sync.Pool{New: func() any {
+	// NewReader fails only for invalid options. With a concurrency of 1, it starts no goroutine.
+	z, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxZstdWindow))
+	return &headReader{zstd: z}
+}}
+
+// decompressHead returns up to decompressedHeadBytes of a gzip or zstd body. After an error, it returns what it
+// has decompressed so far. The result is valid until the next call.
+func (r *headReader) decompressHead(coding string, body []byte) ([]byte, error) {
+	compressed := bytes.NewReader(body)
+	defer compressed.Reset(nil) // or the pooled reader would keep the body in memory
+	var decompressed io.Reader
+	var err error
+	if coding == "gzip" {
+		decompressed, err = &r.gzip, r.gzip.Reset(compressed)
+	} else {
+		decompressed, err = r.zstd, r.zstd.Reset(compressed)
+	}
+	r.head.Reset()
+	if err == nil {
+		_, err = r.head.ReadFrom(io.LimitReader(decompressed, decompressedHeadBytes))
+	}
+	return r.head.Bytes(), err
+}
