@@ -46,7 +46,7 @@ package server
 //	@description
 //	@description	**If a batch gets no response**, or an error with `"retryable": true`, resend exactly the same batch, with the same `pid`, `epoch` and `baseSeq`, until you get a final response. If the batch was already stored, you get a 200 with `"duplicate": true` and its original offsets. An error with `"retryable": false` is final: the same request will fail again.
 //	@description
-//	@description	**If an earlier batch is missing**, you get a 409 `out-of-order-sequence`. Send the missing records, starting at `expectedSeq`, and then the batch again.
+//	@description	**If an earlier batch is missing**, you get a 409 `out-of-order-sequence`. Send the missing records, starting at `expectedSeq`, and then the batch again. The error is retryable because the missing batch may still be on its way. If it is not, retrying only the refused batch does not help.
 //	@description
 //	@description	**To continue after a crash, claim a producer name** with `PUT /producers/{producer}`. The response contains a producer ID, a new epoch, and the `nextSeq` of each partition that the producer has written to. A named producer's sequence numbers continue across epochs, so `nextSeq` tells you how many of your records are stored. After the claim, all partitions reject batches from older epochs with `producer-fenced`.
 //	@description
@@ -55,19 +55,19 @@ package server
 //	@description	Every error is a problem document (RFC 9457) with a `code`, and `/problems` has a page for each code. A successful append means that the records are on disk. Integers are at most 2^53 − 1. `GET /limits` lists the server's *capabilities*, which are its optional features, and its *stream prefixes*, which are the name prefixes of short-lived topics that producers may create, close and delete.
 //	@accept			json
 //	@BasePath		/
-//	@tag.name		records
-//	@tag.description	Appending and reading records
-//	@tag.name		topics
-//	@tag.description	Topics and their configuration
-//	@tag.name		webhooks
-//	@tag.description	Receiving signed webhooks into a topic (sources), and delivering its records to a URL (pushes)
-//	@tag.name		consumers
-//	@tag.description	Consumers, whose workers share a topic's partitions, and their committed positions
 //	@tag.name		producers
 //	@tag.description	Producer IDs and the state of producers
-//	@tag.name		partitions
-//	@tag.description	Partitions, their segments and batches
+//	@tag.name		records
+//	@tag.description	Appending batches and single records, and reading them
 //	@tag.name		snapshots
 //	@tag.description	Snapshots of producer state
+//	@tag.name		topics
+//	@tag.description	Topics and their configuration
+//	@tag.name		partitions
+//	@tag.description	Partitions, their segments and batches
+//	@tag.name		consumers
+//	@tag.description	Consumers, whose workers share a topic's partitions, and their committed positions
+//	@tag.name		webhooks
+//	@tag.description	Receiving signed webhooks into a topic (sources), and delivering its records to a URL (pushes)
 //	@tag.name		service
 //	@tag.description	The server itself
