@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer/internal/outage"
 	"github.com/oncelog/oncelog/producer/internal/page"
 )
 
@@ -29,7 +30,11 @@ const backlogPages = 3
 // waiting for new records until the topic is closed, and waits for a missing topic as [Client.AwaitTopic] does.
 //
 // Temporary failures are retried until ctx ends. Any other error, such as [CodePositionLost] or ctx's error, is
-// yielded once and ends the iteration.
+// yielded once and ends the iteration. Once ctx has ended, no further record is yielded. If requests were failing
+// at that time, the error also wraps the last failure.
+//
+// If requests keep failing for three seconds, a warning with the cause is logged to [log/slog.Default], and
+// another line when they succeed again. All loops of one Client share these two lines.
 //
 // Unless r.Limit is set, Read requests a larger page after each full one. It therefore catches up quickly,
 // while a loop that stops early fetches only a few times as many records as it uses. r.MaxBytes limits the size
@@ -71,6 +76,8 @@ type partitionReader struct {
 	options   Read // the caller's original options
 	scan      bool // true for Client.Scan, which omits Stored.JSON and avoids copying keys and values
 
+	attempts *outage.Loop // tracks the failures of this loop's requests
+
 	request       Read // parameters of the request for the next page
 	pagesBehind   int  // consecutive pages that ended before the high watermark
 	batchFailures int  // consecutive failed requests for the binary batch format
@@ -92,6 +99,12 @@ func (p *recordPage) caughtUp() bool { return p.NextOffset >= p.HighWatermark }
 // run fetches pages and yields their records until the iteration ends. When it returns, no request is in
 // flight.
 func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) bool) {
+	ctx, r.attempts = r.client.readOutages.Watch(ctx)
+	defer r.attempts.End(ctx)
+	// ctx.Err is called for every record. On a context of its own, that is one atomic load, however deeply the
+	// caller's context is nested.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	r.batches = batchFetcher{client: r.client, topic: r.topic, partition: r.partition, reuseBuffers: !r.scan}
 	defer r.batches.cancelAndFreeBuffers()
 	r.request = r.options
@@ -101,9 +114,9 @@ func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) boo
 	r.request.Wait = 0
 	for from := int64(0); ; { // from is the offset at which the previous page ended.
 		started := time.Now()
-		var p recordPage
-		if err := Retry(ctx, func() (err error) { p, err = r.fetchNextPage(ctx); return err }); err != nil {
-			yield(Stored{}, cmp.Or(ctx.Err(), err))
+		p, err := r.fetchNextPageWithRetries(ctx)
+		if err != nil {
+			yield(Stored{}, err)
 			return
 		}
 		// Detect a response that returned early without progress, which happens when the server is shutting
@@ -113,7 +126,7 @@ func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) boo
 		if len(p.batches) > 0 && !p.caughtUp() && !stalled {
 			r.batches.prefetch(ctx, r.request)
 		}
-		if !r.yieldPageRecords(&p, from, yield) || p.Closed || r.options.Wait == 0 && p.caughtUp() {
+		if !r.yieldPageRecords(ctx, &p, from, yield) || p.Closed || r.options.Wait == 0 && p.caughtUp() {
 			return
 		}
 		from = p.NextOffset
@@ -137,6 +150,22 @@ func (r *partitionReader) prepareNextPageRequest(p *recordPage) {
 		r.pagesBehind, r.decoder = 0, page.Decoder{}
 		r.batches.cancelAndFreeBuffers()
 	}
+}
+
+// fetchNextPageWithRetries gets the next page, and retries temporary failures until ctx ends.
+func (r *partitionReader) fetchNextPageWithRetries(ctx context.Context) (p recordPage, err error) {
+	err = Retry(ctx, func() (err error) {
+		if p, err = r.fetchNextPage(ctx); err != nil {
+			// A retry is not a long poll, so that it shows at once whether the server is reachable. Otherwise a
+			// proxy that ends every idle long poll with an error would look like an outage.
+			r.request.Wait = 0
+		}
+		return err
+	})
+	if err != nil && ctx.Err() != nil {
+		err = r.attempts.WithLastFailure(ctx.Err())
+	}
+	return p, err
 }
 
 // fetchNextPage makes one attempt to get the next page.
@@ -186,6 +215,7 @@ func (r *partitionReader) fetchJSON(ctx context.Context) (openapi.RecordList, er
 		// would skip the first ones.
 		r.request.Offset = Earliest
 	}
+	r.attempts.Succeeded(ctx) // the server is reachable, however long the wait for the topic takes
 	if _, err := r.client.AwaitTopic(ctx, r.topic); err != nil {
 		return list, err
 	}
@@ -194,12 +224,16 @@ func (r *partitionReader) fetchJSON(ctx context.Context) (openapi.RecordList, er
 
 // yieldPageRecords yields the records of p, which was requested at offset from. It returns false if the iteration must
 // stop.
-func (r *partitionReader) yieldPageRecords(p *recordPage, from int64, yield func(Stored, error) bool) bool {
+func (r *partitionReader) yieldPageRecords(ctx context.Context, p *recordPage, from int64, yield func(Stored, error) bool) bool {
 	if len(p.batches) > 0 {
 		d := batchDecoder{topic: r.topic, partition: r.partition, scan: r.scan}
-		return d.yieldRecords(p.batches, from, yield)
+		return d.yieldRecords(ctx, p.batches, from, yield)
 	}
 	for i := range p.Records {
+		if err := ctx.Err(); err != nil {
+			yield(Stored{}, err)
+			return false
+		}
 		record, err := ParseRecord(r.topic, r.partition, &p.Records[i])
 		if r.scan {
 			record.JSON = nil

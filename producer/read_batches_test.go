@@ -172,8 +172,8 @@ func TestACanceledLoopGetsNoPrefetchedPage(t *testing.T) {
 				cancel()
 			}
 		}
-		if records != 40 || len(errs) != 1 || !errors.Is(errs[0], context.Canceled) {
-			t.Errorf("got %d records and the errors %v, want 40 and the cancellation", records, errs)
+		if records != 35 || len(errs) != 1 || !errors.Is(errs[0], context.Canceled) {
+			t.Errorf("got %d records and the errors %v, want 35 and the cancellation", records, errs)
 		}
 	})
 }

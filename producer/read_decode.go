@@ -1,6 +1,7 @@
 package producer
 
 import (
+	"context"
 	"encoding/base64"
 	"fmt"
 	"time"
@@ -29,8 +30,9 @@ type batchDecoder struct {
 }
 
 // yieldRecords yields the records of verified batches, and reports whether the loop continues. It skips the records
-// before from, because the first batch may begin before the offset that was requested.
-func (d *batchDecoder) yieldRecords(batches []StoredBatch, from int64, yield func(Stored, error) bool) bool {
+// before from, because the first batch may begin before the offset that was requested. Once ctx has ended, it
+// yields ctx's error instead of the next record.
+func (d *batchDecoder) yieldRecords(ctx context.Context, batches []StoredBatch, from int64, yield func(Stored, error) bool) bool {
 	var reader batch.Reader
 	var record batch.Record
 	out := Stored{Record: Record{Topic: d.topic, Partition: new(d.partition)}}
@@ -40,6 +42,10 @@ func (d *batchDecoder) yieldRecords(batches []StoredBatch, from int64, yield fun
 			out.Offset = b.BaseOffset + int64(i)
 			if _, err = reader.Next(&record); err != nil || out.Offset < from {
 				continue
+			}
+			if err := ctx.Err(); err != nil {
+				yield(Stored{}, err)
+				return false
 			}
 			// For speed, the fields are set inline instead of in a helper. Writing through a pointer would
 			// incur the garbage collector's write barrier, which a local variable avoids.

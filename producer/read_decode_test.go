@@ -35,7 +35,7 @@ func TestAllocationsForEachRecordOfABatch(t *testing.T) {
 		for scan, want := range map[bool]int{false: c.read, true: c.scan} {
 			allocations := testing.AllocsPerRun(3, func() {
 				d := batchDecoder{scan: scan}
-				d.yieldRecords(batches, 0, func(Stored, error) bool { return true })
+				d.yieldRecords(t.Context(), batches, 0, func(Stored, error) bool { return true })
 			})
 			if got := int(allocations) / records; got > want {
 				t.Errorf("%s, scan %t: got %d allocations for each record, want at most %d", name, scan, got, want)
@@ -54,7 +54,7 @@ func FuzzBatchDecoder(f *testing.F) {
 		var records int64
 		var failure error
 		d := batchDecoder{scan: scan}
-		complete := d.yieldRecords([]StoredBatch{{Bytes: data, AppendedAt: time.UnixMilli(1)}}, 0, func(r Stored, err error) bool {
+		complete := d.yieldRecords(t.Context(), []StoredBatch{{Bytes: data, AppendedAt: time.UnixMilli(1)}}, 0, func(r Stored, err error) bool {
 			if failure != nil || err == nil && r.Offset != records {
 				t.Fatalf("got offset %d after %d records and the error %v", r.Offset, records, failure)
 			}
@@ -65,4 +65,16 @@ func FuzzBatchDecoder(f *testing.F) {
 			t.Errorf("got %d records and the error %v; complete: %t", records, failure, complete)
 		}
 	})
+}
+
+// BenchmarkScanDecoder measures the client's work for each record of Scan, without the network.
+func BenchmarkScanDecoder(b *testing.B) {
+	const records = 10_000
+	record := batch.Record{Value: make([]byte, 100), Timestamp: batch.NoTimestamp}
+	batches := []StoredBatch{{Bytes: encodeRepeated(&record, records)}}
+	d := batchDecoder{scan: true}
+	for b.Loop() {
+		d.yieldRecords(b.Context(), batches, 0, func(Stored, error) bool { return true })
+	}
+	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*records), "ns/record")
 }

@@ -1,6 +1,7 @@
 package producer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer/internal/outage"
 )
 
 // An errorClass says what the result of an append request means for its batch, and so whether the batch is
@@ -125,21 +127,63 @@ func (b backoff) delay(failures int, retryAfter time.Duration) time.Duration {
 
 // Retry calls try until it succeeds, until it returns anything but a retryable [*Error], or until ctx ends. It
 // returns the error of the last call. Between calls it backs off exponentially from 100 ms to 1 s, or for as
-// long as the server's Retry-After header asks.
+// long as the server's Retry-After header asks. It logs nothing.
+//
+// If ctx ends the retries, the error matches both ctx's error and the last failure with [errors.Is].
 //
 // Use Retry only for requests that are safe to repeat: reads, claims, commits, and appends with a [Sequence] or
 // an idempotency key.
 func Retry(ctx context.Context, try func() error) error { return retry(ctx, defaultBackoff, try) }
 
+// retry implements [Retry] for any backoff policy. If a reader or a worker is watching the loop through ctx,
+// retry reports each attempt to it; see package [outage].
 func retry(ctx context.Context, b backoff, try func() error) error {
+	loop := outage.FromContext(ctx)
+	var lastFailure error
 	for failures := 0; ; failures++ {
+		began := time.Now()
 		err := try()
-		e, ok := errors.AsType[*Error](err)
-		if !ok || !e.Retryable || !sleep(ctx, b.delay(failures, e.RetryAfter)) {
+		e := asError(err)
+		switch {
+		case err == nil && ctx.Err() == nil:
+			loop.Succeeded(ctx)
+			return nil
+		case err == nil:
+			// The loop was cancelled, so try may have returned without sending a request.
+			return nil
+		case errors.Is(err, ctx.Err()) && lastFailure != nil:
+			// The attempt was interrupted, so only the one before it tells why the loop was still running.
+			return extendCause(err, func(cause error) error { return outage.WithLastFailure(cmp.Or(cause, ctx.Err()), lastFailure) })
+		case errors.Is(err, ctx.Err()), e == nil, !e.Retryable:
 			return err
+		}
+		lastFailure = err
+		loop.Failed(ctx, began, err)
+		if !sleep(ctx, b.delay(failures, e.RetryAfter)) {
+			return extendCause(err, func(cause error) error { return lastAttemptError{cmp.Or(cause, ctx.Err()), ctx.Err()} })
 		}
 	}
 }
+
+// extendCause returns extend(err). For an [*Error], it returns a copy with an extended Err field instead, so that
+// callers can still assert the error's type, and get the code and outcome of the last attempt.
+func extendCause(err error, extend func(cause error) error) error {
+	e, ok := err.(*Error) //nolint:errorlint // copying a wrapped *Error would drop its wrappers
+	if !ok {
+		return extend(err)
+	}
+	extended := *e
+	extended.Err = extend(e.Err)
+	return &extended
+}
+
+// A lastAttemptError is a failure that was not retried because the context ended. It has the failure's message,
+// and matches the context's error too.
+type lastAttemptError struct{ failure, contextErr error }
+
+func (e lastAttemptError) Error() string { return e.failure.Error() }
+
+func (e lastAttemptError) Unwrap() []error { return []error{e.failure, e.contextErr} }
 
 // sleep waits for d and returns true, or returns false as soon as ctx ends.
 func sleep(ctx context.Context, d time.Duration) bool {

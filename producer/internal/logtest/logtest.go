@@ -1,0 +1,55 @@
+// Package logtest lets tests check what a client logs to [slog.Default].
+package logtest
+
+import (
+	"log"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// A Log collects lines in the format of [slog.TextHandler].
+type Log struct {
+	tb    testing.TB
+	mu    sync.Mutex
+	lines []string
+}
+
+// Capture replaces the default logger until the test ends. The test must not run in parallel with others.
+func Capture(tb testing.TB) *Log {
+	tb.Helper()
+	l := &Log{tb: tb}
+	logger, writer, flags := slog.Default(), log.Writer(), log.Flags()
+	tb.Cleanup(func() {
+		slog.SetDefault(logger)
+		// SetDefault has also redirected package log, and does not undo that.
+		log.SetOutput(writer)
+		log.SetFlags(flags)
+	})
+	slog.SetDefault(slog.New(slog.NewTextHandler(l, nil)))
+	return l
+}
+
+// Write adds one line.
+func (l *Log) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lines = append(l.lines, string(line))
+	return len(line), nil
+}
+
+// Want checks that one line was logged for each text since the last call, in order, and that it contains the text.
+func (l *Log) Want(texts ...string) {
+	l.tb.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	ok := len(l.lines) == len(texts)
+	for i := 0; ok && i < len(texts); i++ {
+		ok = strings.Contains(l.lines[i], texts[i])
+	}
+	if !ok {
+		l.tb.Errorf("got the log %q, want lines with %q", l.lines, texts)
+	}
+	l.lines = nil
+}
