@@ -170,19 +170,25 @@ func (r *retryFlags) retry(ctx context.Context, try func() error) error {
 	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var last error // the last retryable error before --give-up-after elapsed
+	reported := false
 	err := producer.Retry(limited, func() error {
 		err := try()
 		if e, ok := errors.AsType[*producer.Error](err); ok && e.Retryable && limited.Err() == nil {
 			if last == nil {
-				r.outage.retryStarted(err, r.GiveUpAfter)
 				time.AfterFunc(r.GiveUpAfter, cancel)
+			}
+			// A single 504 is not worth a message, because that is how a proxy ends an idle long poll.
+			if !reported && (last != nil || e.Status != http.StatusGatewayTimeout) {
+				r.outage.retryStarted(err, r.GiveUpAfter)
+				reported = true
 			}
 			last = err
 		}
 		return err
 	})
-	if last != nil {
-		r.outage.retryFinished(err == nil)
+	if reported {
+		// After ctx has ended, try may have returned nil without reaching the server.
+		r.outage.retryFinished(err == nil && ctx.Err() == nil)
 	}
 	switch {
 	case err == nil:
