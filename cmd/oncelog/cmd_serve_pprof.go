@@ -9,11 +9,16 @@ import (
 	"net/http"
 	"net/http/pprof" // Importing it adds routes to http.DefaultServeMux, so only package main may, and nothing serves that mux.
 	"net/netip"
+	"runtime"
 	"strings"
 	"time"
 
 	"github.com/oncelog/oncelog/server/access"
 )
+
+// heapSampleBytes is the average number of allocated bytes between two samples of the heap profile. It is Go's
+// default, which main turns off.
+const heapSampleBytes = 512 << 10
 
 // validateProfileAddress returns an error unless the value of --pprof is empty or a loopback address with a
 // port. Profiles need no token, so other machines must not reach them.
@@ -44,6 +49,7 @@ func serveProfiles(ctx context.Context, address string, log *slog.Logger) (stop 
 		control.Close()
 		return nil, err
 	}
+	runtime.MemProfileRate = heapSampleBytes
 	// There is no write timeout, because the client chooses how long a CPU profile or a trace takes.
 	srv := &http.Server{
 		Handler: newProfileHandler(control), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute,

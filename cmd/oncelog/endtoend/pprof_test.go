@@ -3,8 +3,13 @@ package endtoend
 import (
 	"io"
 	"net/http"
+	"os"
+	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 const profilesLogLine = "serving profiles"
@@ -22,6 +27,7 @@ func TestProfilesAreServedOnTheirOwnAddress(t *testing.T) {
 		{url: line.Address, status: 200, says: "goroutine"},
 		{url: line.Address + "goroutine?debug=1", host: "localhost:6060", site: "same-origin", status: 200, says: "commitLoop"},
 		{url: line.Address + "heap", site: "none", status: 200, says: "\x1f\x8b"},
+		{url: line.Address + "allocs?debug=1", status: 200, says: "oncelog/server"},
 		{url: line.Address + "profile?seconds=1", status: 200, says: "\x1f\x8b"},
 		{url: line.Address + "trace?seconds=0.01", status: 200, says: "trace"},
 		{url: line.Address + "cmdline", status: 404, says: "not served"},
@@ -44,6 +50,27 @@ func TestProfilesAreServedOnTheirOwnAddress(t *testing.T) {
 		if resp.StatusCode != c.status || !strings.Contains(string(body), c.says) || strings.Contains(string(body), g.data) {
 			t.Errorf("%+v: got %d, %.200q", c, resp.StatusCode, body)
 		}
+	}
+}
+
+func TestProfilesRecipe(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	page, err := os.ReadFile("../../../docs/operation.md")
+	must(t, err)
+	recipe := regexp.MustCompile(`(?m)^    go tool pprof .*`).Find(page)
+	g := newServerProcess(t, "--pprof", "127.0.0.1:0")
+	var line struct{ Address string }
+	must(t, g.logs.find(profilesLogLine, &line))
+	const documented = "http://127.0.0.1:6060/debug/pprof/"
+	if !strings.Contains(string(recipe), documented) {
+		t.Fatalf("the recipe is %q", recipe)
+	}
+	words := strings.Fields(strings.NewReplacer(documented, line.Address, "seconds=10", "seconds=1", "'", "").Replace(string(recipe)))
+	cmd := exec.CommandContext(t.Context(), words[0], words[1:]...)
+	cmd.Env = append(cmd.Environ(), "PPROF_TMPDIR="+t.TempDir())
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "Type: cpu") {
+		t.Errorf("%v: %s", err, out)
 	}
 }
 
