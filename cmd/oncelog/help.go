@@ -26,6 +26,7 @@ var manualPages = map[string]string{
 	"dead-letters": "dead-letters.md",
 	"story":        "dead-letters.md",
 	"token":        "access.md",
+	"findings":     "findings.md",
 	"backup":       "backup.md",
 	"restore":      "recovery.md",
 	"bucket":       "bucket.md",
