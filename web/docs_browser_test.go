@@ -248,7 +248,7 @@ func (p *docsPage) tryOut(operation string) answer {
 }
 
 // tour are the operations that the page tells a newcomer to click.
-var tour = []string{"putTopic", "appendOneRecord", "appendOneRecord", "readTopic"}
+var tour = []string{"putTopic", "allocateProducer", "appendBatch", "appendBatch", "readTopic"}
 
 // numbered are those that store numbered records, which the other examples expect.
 var numbered = []string{"createTopic", "allocateProducer", "appendBatch", "appendBatch", "readRecords"}
@@ -381,7 +381,7 @@ func operations(t *testing.T) []string {
 	return all
 }
 
-// TestDocsOnAPhone: appending one record is the first operation, it is on the first two screens, and the tour works.
+// TestDocsOnAPhone: producers, batches and snapshots come first, beginning on the first two screens, and the tour works.
 func TestDocsOnAPhone(t *testing.T) {
 	testrun.Long(t)
 	p := openDocs(t)
@@ -392,10 +392,14 @@ func TestDocsOnAPhone(t *testing.T) {
 		ID     string
 		Bottom float64
 	}](p, `({ID: document.querySelector(".opblock").id, Bottom: document.querySelector(".opblock").getBoundingClientRect().bottom})`)
-	if !strings.HasSuffix(first.ID, "-appendOneRecord") || first.Bottom > 2*height {
+	if !strings.HasSuffix(first.ID, "-allocateProducer") || first.Bottom > 2*height {
 		t.Errorf("the first operation is %+v", first)
 	}
-	for i, want := range []string{`"partitions"`, `"duplicate": false`, `"duplicate": true`, `"order": 17`} {
+	leading := eval[[]string](p, `[...document.querySelectorAll(".opblock-tag-section")].map(section => section.querySelector(".opblock").id.split("-").pop())`)
+	if want := []string{"allocateProducer", "appendBatch", "takeSnapshots"}; !slices.Equal(leading[:3], want) {
+		t.Errorf("the sections begin with %q, want %q first", leading, want)
+	}
+	for i, want := range []string{`"partitions"`, `"pid"`, `"duplicate": false`, `"duplicate": true`, `"offset": 2`} {
 		a := p.tryOut(tour[i])
 		if a.check(t, tour[i]); !strings.Contains(a.Body, want) {
 			t.Errorf("%s lacks %s: %s", tour[i], want, a.Body)

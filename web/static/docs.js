@@ -8,7 +8,7 @@ const root = new URL(".", location.href).pathname.slice(0, -1);
 const methodOrder = ["post", "get", "put", "patch", "delete"];
 
 // These come before all others of their section: they are what a newcomer looks for.
-const mainPath = ["appendOneRecord", "readTopic", "putTopic", "putSource", "receiveWebhook", "putPush"];
+const mainPath = ["allocateProducer", "claimProducer", "appendBatch", "appendOneRecord", "readTopic", "takeSnapshots", "putTopic", "putSource", "receiveWebhook", "putPush"];
 
 function rank(operation) {
   const at = mainPath.indexOf(operation.getIn(["operation", "operationId"]));
