@@ -54,3 +54,19 @@ test("mistakes are named", () => {
     assert.match(parseSearch(text, true).mistake, mistake, text);
   }
 });
+
+test("a time must have one of the documented forms", () => {
+  const from = (text) => parseSearch(`from=${text}`, true).selection?.from;
+  const local = (...parts) => new Date(...parts).toISOString();
+  assert.equal(from("2026-03-05"), local(2026, 2, 5));
+  assert.equal(from("2026-03-05 9:07"), local(2026, 2, 5, 9, 7));
+  assert.equal(from("2026-03-05T09:07:08.5"), local(2026, 2, 5, 9, 7, 8, 500));
+  assert.equal(from("2026-03-05 09:07+01:00"), "2026-03-05T08:07:00.000Z");
+  assert.equal(new Date(from("9:07:08")).toTimeString().slice(0, 8), "09:07:08");
+  for (const text of [
+    "05-03-2026", "05-03-2026 09:00", "05-03", "05-03 09:00", "26-03-05", "5.3.2026", "3/5/2026", "2026-03", "2026-3-5", "1-Mar",
+    "2026-02-30", "2026-13-01", "2026-02-30T00:00:00Z", "24:00", "9:60", "9:5", "9:00 pm", "12:30 EST", "12:30+99:00", "2026-03-05 9", "",
+  ]) {
+    assert.match(parseSearch(`from=${text}`, true).mistake, /year, month, day/, text);
+  }
+});

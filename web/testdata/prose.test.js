@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { commandLine, localTimes, splitAdvice } from "../static/status/prose.js";
+import { commandLine, localTimes, splitAdvice, withURL } from "../static/status/prose.js";
 
 process.env.TZ = "Asia/Kolkata";
 const utc = "2026-01-02T03:04:05.678Z";
@@ -42,4 +42,17 @@ test("a stranger's text is never code", () => {
   const answer = ` The last answer said: oncelog token list ${utc}`;
   assert.deepEqual(splitAdvice(`The key "oncelog token list" waits. Use --key.${answer}`, {}),
     ['The key "oncelog token list" waits. Use ', "--key", `.${answer}`]);
+});
+
+test("a command gets the server's URL, unless that is the default", () => {
+  for (const [line, url, want] of [
+    ["oncelog push show t c", "http://127.0.0.1:8080", "oncelog push show t c"],
+    ["oncelog push show t c", "http://localhost:8080", "oncelog push show t c"],
+    ["oncelog push show t c", "http://localhost:8080/log", "oncelog push show t c --url http://localhost:8080/log"],
+    ["oncelog push resend --all -- -- -c", "https://log.example", "oncelog push resend --all --url https://log.example -- -- -c"],
+    ["oncelog source show t", "http://[::1]:9/$&'", "oncelog source show t --url 'http://[::1]:9/$&'\\'''"],
+    ["oncelog token list", "https://log.example", "oncelog token list"],
+  ]) {
+    assert.equal(withURL(line, url), want);
+  }
 });

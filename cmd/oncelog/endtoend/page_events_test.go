@@ -88,7 +88,7 @@ func TestPageListsEvents(t *testing.T) {
 
 	p := openPage(t, g)
 	p.untilText(".urgent", "2 open dead letters")
-	want := []string{"oncelog dead-letters list payments shop", "oncelog push resend payments shop --all"}
+	want := []string{"oncelog dead-letters list payments shop --url " + g.url, "oncelog push resend payments shop --all --url " + g.url}
 	if got := p.texts(".urgent .inline-command:has(button) code"); !slices.Equal(got, want) {
 		t.Errorf("the commands to copy are %q, want %q", got, want)
 	}

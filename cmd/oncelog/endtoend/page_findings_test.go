@@ -24,7 +24,7 @@ func TestPageShowsRefusals(t *testing.T) {
 		for (let i = 0; i < 40; i++) await fetch("topics/paymnets/records", { method: "POST", body: "x" });
 	})()`)
 	p.untilText("#sentence", "42 appends were refused.")
-	p.untilText(".urgent", "40 appends to paymnets were refused: 404 unknown-topic.")
+	p.untilText(".urgent", `40 appends to topic "paymnets" were refused: 404 unknown-topic.`)
 	p.untilText(".urgent", "<b>bold</b> oncelog topic delete")
 	if commands := strings.Join(p.texts(".inline-command"), " "); strings.Contains(commands, "delete") {
 		t.Errorf("a stranger's text is offered as a command: %s", commands)

@@ -96,10 +96,11 @@ func TestPageShowsWhatHappens(t *testing.T) {
 	for range 3 {
 		s.refused(producer.CodeOutOfOrderSequence, 0, 100_000, `9`)
 	}
-	p.untilText(".urgent", "Producer 0 left a gap in orders/0: sequences 5 to 99,999 are missing.")
+	p.untilText(".urgent", `Producer 0 left a gap in partition 0 of topic "orders": sequences 5 to 99,999 are missing.`)
 	p.untilText("#sentence", "1 producer needs attention.")
 	p.until(`document.title === "(1) oncelog" && document.querySelector("#verdict").dataset.level === "attention"`)
 	p.untilText(`[data-total="gaps"]`, "1")
+	p.untilText(`[data-total="refused"]`, "1") // it includes gaps, as the producer's page does
 	p.click(".urgent .links button")
 	p.until(`document.title === "oncelog" && document.querySelector(".urgent").hidden && document.querySelector("#verdict").dataset.level === "ok"`)
 	p.untilText(`[data-level="seen"]`, "left a gap")
@@ -112,8 +113,9 @@ func TestPageShowsWhatHappens(t *testing.T) {
 	s.stored(1, 0, `10`)
 	s.refused(producer.CodeProducerFenced, 0, 6, `7`)
 	s.refused(producer.CodeSequenceReused, 1, 0, `11`)
-	p.untilText(".urgent", "reused sequence 0 in orders/0")
-	p.untilText(".urgent", "An old instance of producer 0 wrote to orders/0.")
+	p.untilText(".urgent", `reused sequence 0 for other records in partition 0 of topic "orders"`)
+	p.untilText(".urgent", `An old instance of producer 0 wrote to partition 0 of topic "orders".`)
+	p.untilText(`[data-total="refused"]`, "3")
 	p.sameTotals(g)
 }
 
@@ -177,7 +179,7 @@ func TestPageComesBack(t *testing.T) {
 	g.kill()
 	g.start()
 	p.untilText("#live", "live")
-	p.untilText(".urgent", "Producer 0 left a gap in orders/0: sequences 1 to 99,999 are missing.")
+	p.untilText(".urgent", `Producer 0 left a gap in partition 0 of topic "orders": sequences 1 to 99,999 are missing.`)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if last := p.requests[len(p.requests)-1]; last.Headers["Last-Event-ID"] == nil {

@@ -38,7 +38,7 @@ func TestPageShowsWhatAConsumerHasNotFinished(t *testing.T) {
 	p.visit("#/consumers/orders/billing", "billing – oncelog")
 	p.press("main", "Move…")
 	p.untilText("dialog", "2 records are waiting. 2 later records are already processed.")
-	for _, move := range [][2]string{{"1", "billing will receive 2 records again."}, {"3", "This skips 1 record,"}} {
+	for _, move := range [][2]string{{"1", `"billing" will receive 2 records again.`}, {"3", "This skips 1 record,"}} {
 		eval[bool](p, `{ const input = document.querySelector("#move-offset"); input.value = `+move[0]+`; input.dispatchEvent(new Event("input")) }`)
 		p.untilText("#move-consequence", move[1])
 	}

@@ -73,7 +73,6 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 	p.click("#try-key")
 	p.says(refused)
 	p.visit("#/topics/orders/0", "orders/0 – oncelog")
-	p.click("details.panel > summary")
 	p.press("main", "Take a snapshot")
 	p.says(refused)
 
@@ -144,7 +143,13 @@ func TestPageSaysWhenItCouldNotLook(t *testing.T) {
 	p.picture("unsupported")
 	p.visit("#/topics/orders/0", "orders/0 – oncelog")
 	p.says("This server cannot list the producers of a partition.")
+	p.says("is a gateway to a Kafka cluster, so it has no snapshots")
 	p.deniesNothing()
+	for hash, title := range map[string]string{"#/snapshots": "Snapshots", "#/snapshots/orders/0/1": "Snapshot of orders/0 at offset 1"} {
+		p.visit(hash, title+" – oncelog")
+		p.says("is a gateway to a Kafka cluster, so it has no snapshots")
+		p.deniesNothing()
+	}
 
 	refuse(`/story\?`, http.StatusServiceUnavailable, "overloaded")
 	p.visit("#/topics/orders?q=order-17", "orders – oncelog")

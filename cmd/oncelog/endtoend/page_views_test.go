@@ -207,20 +207,6 @@ func TestPageRecordsOfANewTopic(t *testing.T) {
 	p.untilText(".record-value", "new")
 }
 
-// TestPageSnapshots takes a snapshot and compares it with the log.
-func TestPageSnapshots(t *testing.T) {
-	g := newPageServer(t)
-	g.createTopic("orders", 2, openapi.TopicConfig{})
-	g.newSender("orders", 1).stored(0, 0, `1`, `2`)
-	p := openPage(t, g)
-	p.visit("#/topics/orders/1", "orders/1 – oncelog")
-	p.click("details.panel > summary")
-	p.click("details.panel p button")
-	p.untilText(`[aria-label="snapshots"] [data-column="offset"]`, "2")
-	p.click(`[aria-label="snapshots"] tbody button`)
-	p.untilText(`[aria-label="snapshots"] tbody`, "Matches")
-}
-
 // TestPageFirstRun: a server without topics offers the commands of a first append, and no empty
 // charts. The commands work as they stand, the last of them twice.
 func TestPageFirstRun(t *testing.T) {
@@ -264,7 +250,7 @@ func TestPageTryIt(t *testing.T) {
 	} {
 		p.click("#try-" + try.id)
 		p.untilText("#outcome", "is now deleted")
-		p.until(`!document.querySelector("#try-` + try.id + `").disabled`)
+		p.until(`!document.querySelector("#try-` + try.id + `").ariaDisabled`)
 		if got := strings.Join(p.texts(".answer .tag"), " "); got != try.verdicts || !strings.Contains(p.text(".answer:last-child"), try.answer) {
 			t.Errorf("%s: %s: %s", try.id, got, p.text(".answer:last-child"))
 		}

@@ -62,7 +62,7 @@ func TestPageShowsASource(t *testing.T) {
 	p := openPage(t, g)
 	p.refusals.Store(true) // of the event that is not there
 	p.untilText(`[data-level="attention"] #sentence`, "Webhooks were refused.")
-	p.untilText(".urgent", "3 webhooks were refused for payments")
+	p.untilText(".urgent", `3 webhooks were refused for topic "payments"`)
 	p.untilText(".urgent", "/hooks/paymnets")
 	p.looksRight("hook-refused")
 	eval[chromedp.Void](p, `document.querySelectorAll(".urgent details").forEach((d) => { d.open = true })`)
@@ -137,7 +137,7 @@ func TestPageShowsAWrongSecretKey(t *testing.T) {
 	g.start()
 	p := openPage(t, g)
 	p.untilText(`[data-level="attention"] #sentence`, "The secret key does not match.")
-	p.untilText(".urgent", "cannot decrypt the source of payments")
+	p.untilText(".urgent", `cannot decrypt the source of topic "payments"`)
 }
 
 // TestPageFindsEventsWithoutAdmin: the page advises a token with the scope consume, which may not read settings.

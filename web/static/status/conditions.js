@@ -73,8 +73,8 @@ function addCondition(selection, condition, whole) {
   const isOffset = !whole && /^\d[\d,]*$/.test(text);
   const from = isOffset ? text.replaceAll(",", "") : parseTime(text);
   selection.from = from;
-  return isOffset || /^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(from) ? undefined
-    : `In ${condition}, enter a time such as 12:30 or 2026-01-02 12:30${whole ? ". To start at an offset, search on a partition's page" : ", or an offset"}.`;
+  return from !== undefined ? undefined
+    : `In ${condition}, enter a time such as 12:30 or 2026-01-02 12:30 (year, month, day)${whole ? ". To start at an offset, search on a partition's page" : ", or an offset"}.`;
 }
 
 /**

@@ -107,7 +107,7 @@ export function consumers() {
         }
         return null; // one broken topic must not hide the consumers of the others
       })));
-      const unread = read.filter((_, i) => pages[i]?.nextPageToken !== null).map((t) => t.name);
+      const unread = read.filter((_, i) => pages[i]?.nextPageToken !== null).map((t) => `"${t.name}"`);
       list.show(pages.flatMap((p) => p?.items ?? []), {
         ownOnly: read.length > 0 && !await isAdmin(read[0].name, signal),
         gap: [

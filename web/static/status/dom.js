@@ -64,6 +64,12 @@ export function keyed(parent, make) {
       row.update?.(item);
       next.set(key, row);
     }
+    // Remove old rows first. Otherwise all rows after them would be moved, which takes the focus out of a row.
+    for (const [key, { element }] of shown) {
+      if (!next.has(key)) {
+        element.remove();
+      }
+    }
     shown = next;
     let at = 0;
     for (const { element } of next.values()) {

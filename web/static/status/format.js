@@ -13,10 +13,10 @@ export function counted(n, noun, plural = `${noun}s`) {
   return `${count(n)} ${n === 1 ? noun : plural}`;
 }
 
-/** A rate, with tenths if it is small; a dash if it is unknown. */
+/** A rate, with tenths if it is small; null is a rate that is not known yet. */
 export function rate(n) {
   if (n === null) {
-    return "–";
+    return "measuring…";
   }
   return n > 0 && n < 10 && !Number.isInteger(n) ? tenths.format(n) : whole.format(n);
 }
@@ -127,14 +127,19 @@ export function position({ partition, offset }) {
   return `p${partition} #${offset}`;
 }
 
-/** Turns a local time, 12:30 or 2026-01-02 12:30, into one of the API. Other texts stay as they are. */
+const timeOfDay = /^(\d\d?):(\d\d)(?::(\d\d)(\.\d+)?)?(Z|[+-]\d\d:\d\d)?$/;
+
+/**
+ * Turns 12:30, 2026-01-02 or 2026-01-02 12:30 into a time of the API. Seconds and a zone are optional, and without a
+ * zone the time is local. Any other text gives undefined, because Date would guess whether 05-03 is in May or in March.
+ */
 export function parseTime(text) {
-  if (!/^\d+[:-]/.test(text)) {
-    return text;
-  }
-  const day = text.includes("-") ? "" : `${dateTime(Date.now()).slice(0, 11)}`;
-  const time = new Date(`${day}${text}${text.includes(":") ? "" : " 00:00"}`);
-  return isNaN(time) ? text : time.toISOString();
+  const [, day = dateTime(Date.now()).slice(0, 10), time = "0:00"] = /^(\d{4}-\d\d-\d\d)(?:(?:T| +)(.+))?$/.exec(text) ?? [text, undefined, text];
+  const [, hour, minute, second = "00", fraction = "", zone = ""] = timeOfDay.exec(time) ?? [];
+  const written = `${day}T${two(hour)}:${minute}:${second}`;
+  // Date turns February 30 into March 2, so only a date that comes back unchanged exists.
+  const exists = new Date(`${written}Z`).toJSON()?.startsWith(written);
+  return (exists && new Date(`${written}${fraction}${zone}`).toJSON()) || undefined;
 }
 
 /** A range of sequences or offsets: 7, or 7–9. */

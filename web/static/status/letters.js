@@ -57,7 +57,7 @@ export function letters(topic, consumer, refresh) {
       "which retries and dismisses only this consumer's open dead letters. It skips those whose value was omitted, or whose record is not at its original offset. In the code, ",
       h("code", null, "handle"), " is your handler, and ", h("code", null, "log"), " is a client with the admin scope.",
     ];
-    replace(about, "These records could not be processed, and were copied to ", link(deadLetterTopic, "topics", deadLetterTopic), ". ", advice);
+    replace(about, "These records could not be processed, and were copied to ", link(h("code", null, deadLetterTopic), "topics", deadLetterTopic), ". ", advice);
     replace(retry, !pushed && retryLines(topic, consumer, deadLetterTopic));
   }
 
@@ -100,7 +100,7 @@ export function letters(topic, consumer, refresh) {
 
   async function dismissAll() {
     const consequence = h("p", null, "Dismissing closes these dead letters without resending them. Their copies stay in the dead-letter topic.");
-    if (await ask(`Dismiss ${counted(open, "dead letter")} of ${consumer}?`, "Dismiss all", consequence)) {
+    if (await ask(`Dismiss ${counted(open, "dead letter")} of "${consumer}"?`, "Dismiss all", consequence)) {
       await dismiss({ all: true });
     }
   }
@@ -113,6 +113,7 @@ export function letters(topic, consumer, refresh) {
     /** @type {Map<string, HTMLElement>} the last one of each kind */
     const failures = new Map();
     replace(report, progress);
+    report.ariaBusy = "true"; // so that a screen reader says only the result
     stopped = stop.hidden = false;
     const tryOne = async (/** @type {Letter} */ letter) => {
       const resent = await resend(topic, consumer, letter);
@@ -133,6 +134,7 @@ export function letters(topic, consumer, refresh) {
       }
     } finally {
       stop.hidden = true;
+      report.ariaBusy = null;
     }
     const summary = `${count(accepted)} of ${counted(Math.max(tried, wanted), "dead letter")} ${accepted === 1 ? "was" : "were"} delivered.`;
     replace(report, h("p", { class: `note ${failures.size === 0 && !stopped ? "good" : "wait"}` }, summary), [...failures.values()]);

@@ -1,8 +1,9 @@
 // Looks the text of a search up as an event id and as an idempotency key.
 
+import { announce } from "./announce.js";
 import { get, Problem, path, query, token } from "./api.js";
 import { h, replace } from "./dom.js";
-import { commandLine } from "./prose.js";
+import { commandLine, withURL } from "./prose.js";
 import { story } from "./story.js";
 import { failure } from "./view.js";
 
@@ -14,7 +15,8 @@ import { failure } from "./view.js";
  * @returns {{element: HTMLElement, find: (text: string | undefined) => void, load: (signal: AbortSignal) => Promise<void>}}
  */
 export function namedRecord(topic, changed) {
-  const element = h("div", { class: "part", id: "event-found", "aria-live": "polite" });
+  // This is no live region, because a story changes with each delivery attempt.
+  const element = h("div", { class: "part", id: "event-found" });
   let abort = new AbortController();
   /** @type {ReturnType<typeof story> | null} */
   let told = null;
@@ -27,9 +29,11 @@ export function namedRecord(topic, changed) {
       signal.throwIfAborted();
       told = found;
       replace(element, found?.element ?? unknownNote(topic));
+      announce(element.querySelector("p").textContent);
     } catch (error) {
       if (!signal.aborted) {
         replace(element, failedNote(error));
+        announce(element.querySelector("p").textContent);
       }
     }
   }
@@ -78,7 +82,7 @@ async function positionOf(topic, name, signal) {
 function unknownNote(topic) {
   return h("p", { class: "muted small unknown-key" }, token() === "" ? "The server remembers no such event id or idempotency key." : [
     "The server remembers no such event id, and no such idempotency key under your token's name. To look up the key of another sender, an admin can run ",
-    h("code", null, commandLine("story", "--idempotency-key KEY --owner NAME", topic)), ".",
+    h("code", null, withURL(commandLine("story", "--idempotency-key KEY --owner NAME", topic))), ".",
   ]);
 }
 

@@ -26,8 +26,8 @@ export async function move(topic, consumer, partition) {
   function explain() {
     const { skipped, repeated } = effect(at, input.valueAsNumber);
     setText(consequence, !input.validity.valid ? `Enter an offset from ${count(first)} to ${count(end)}.`
-      : skipped > 0 ? `This skips ${counted(skipped, "record")}, which ${consumer} will not receive.`
-        : repeated > 0 ? `${consumer} will receive ${counted(repeated, "record")} again.` : "This neither skips nor repeats a record.");
+      : skipped > 0 ? `This skips ${counted(skipped, "record")}, which "${consumer}" will not receive.`
+        : repeated > 0 ? `The consumer "${consumer}" will receive ${counted(repeated, "record")} again.` : "This neither skips nor repeats a record.");
   }
 
   explain();
@@ -35,7 +35,7 @@ export async function move(topic, consumer, partition) {
   const ahead = end - now - waiting;
   const standing = h("p", null, `The consumer is at offset ${count(now)}, and ${counted(waiting, "record is waiting", "records are waiting")}. `,
     ahead > 0 && `${counted(ahead, "later record is", "later records are")} already processed. `, `The partition begins at offset ${count(first)}.`);
-  if (await ask(`Move ${consumer} in ${topic}/${partition}?`, "Move", standing, h("label", null, "Resume at offset", input), consequence)) {
+  if (await ask(`Move "${consumer}" in partition ${partition} of "${topic}"?`, "Move", standing, h("label", null, "Resume at offset", input), consequence)) {
     const { skipped, repeated } = effect(at, input.valueAsNumber);
     if (skipped + repeated > 0) {
       // Without rewind, the server refuses a skip that the consumer has overtaken meanwhile, so nothing is repeated unasked.

@@ -7,7 +7,7 @@ import { bytes, count, counted, duration, moment, rate } from "./format.js";
 import { chart } from "./lanes.js";
 import { localTimes, setAdvice } from "./prose.js";
 import { storedSet } from "./storage.js";
-import { link, panel, producerName, view } from "./view.js";
+import { link, panel, view } from "./view.js";
 
 /** The short names of findings, by code. */
 export const words = {
@@ -17,7 +17,7 @@ export const words = {
   "dead-letters": "dead letters", "consumer-stuck": "consumer", "hook-id-reused": "webhook", "hook-outage": "outage",
   "append-by-get": "sender", "took-over": "takeover", "writer-silent": "writer", restored: "restore", "rolled-back": "rollback",
   "push-behind": "push", "push-left-paused": "push", "consumer-behind": "consumer", "workers-stopped": "consumer", "clock-ahead": "clock",
-  "records-missed": "consumer",
+  "records-missed": "consumer", "certificate-expiry": "certificate",
 };
 
 /** The verdicts for findings about webhooks and consumers, by code. Their own sentences are too long for one, and stay in the list. */
@@ -30,7 +30,7 @@ export const headlines = {
   "push-behind": "A push is behind.", "consumer-behind": "A consumer is behind.", "workers-stopped": "A consumer has no worker.",
   "bucket-locked": "Objects in the bucket cannot be deleted.", "push-left-paused": "Records are waiting for a paused push.",
   "rolled-back": "The store was rolled back to an older copy.", "clock-ahead": "The store's clock is ahead.",
-  "records-missed": "A consumer has missed records.",
+  "records-missed": "A consumer has missed records.", "certificate-expiry": "The server's certificate must be renewed.",
 };
 
 /** The verdicts for what holds a push up, by the cause of its finding. */
@@ -55,13 +55,13 @@ export function attention(status) {
 // Returns links to what a finding is about.
 function places(f) {
   if (f.pid !== undefined) {
-    return [link(`Producer ${producerName(f)}`, "producers", f.pid), link(`${f.topic}/${f.partition}`, "topics", f.topic, f.partition)];
+    return [link(f.name === undefined ? `Producer ${f.pid}` : `Producer "${f.name}"`, "producers", f.pid), link(`Partition "${f.topic}/${f.partition}"`, "topics", f.topic, f.partition)];
   }
   if (f.consumer !== undefined) {
-    return [link(`${f.code.startsWith("push-") ? "Push" : "Consumer"} ${f.consumer}`, "consumers", f.topic, f.consumer), link(f.topic, "topics", f.topic),
+    return [link(`${f.code.startsWith("push-") ? "Push" : "Consumer"} "${f.consumer}"`, "consumers", f.topic, f.consumer), link(`Topic "${f.topic}"`, "topics", f.topic),
       f.offset !== undefined && !aboutTarget(f) && link(`Offset ${count(f.offset)}`, "story", f.topic, f.partition, f.offset)];
   }
-  return f.topic !== undefined && f.code !== "unknown-topic" && link(f.topic, "topics", f.topic);
+  return f.topic !== undefined && f.code !== "unknown-topic" && link(`Topic "${f.topic}"`, "topics", f.topic);
 }
 
 // Returns the key of a finding's row. Two outages can begin at the same time and differ only in the topics that their
@@ -118,7 +118,7 @@ function usual(history) {
     { id: "duplicates", code: "duplicate", sentence: "arrived more than once. Only the first copy is stored.", advice: "Clients retry a batch when they get no response. This is normal, and needs no action." },
     { id: "held", code: "held", sentence: "arrived out of order and waited for earlier batches.", advice: "Requests on different connections can arrive out of order. The server stores them in the correct order." },
   ].filter(({ id }) => history.sum(id) > 0).map((f) => (
-    { ...f, level: "over", sentence: `${counted(history.sum(f.id), "batch", "batches")} ${f.sentence}`, when: `${rate(history.rate(f.id))} per second` }));
+    { ...f, level: "over", sentence: `${counted(history.sum(f.id), "batch", "batches")} ${f.sentence}`, when: history.rate(f.id) === null ? "" : `${rate(history.rate(f.id))} per second` }));
 }
 
 export function overview({ refresh }) {

@@ -1,5 +1,6 @@
 // Sets the server's sentences for reading: with local times, and with commands that can be copied.
 
+import { root } from "./api.js";
 import { copy, h, replace } from "./dom.js";
 import { dateTime } from "./format.js";
 
@@ -45,6 +46,23 @@ export function commandLine(subcommand, flags, ...names) {
   return ["oncelog", subcommand, ...rest].filter(Boolean).join(" ");
 }
 
+const defaultURLs = ["http://127.0.0.1:8080", "http://localhost:8080"];
+
+/**
+ * Returns a command line with the flag --url, so that it reaches this server and not one at the default address. The
+ * token commands work on the server's files, and have no such flag.
+ * @param {string} line
+ * @param {string} url of the server
+ * @returns {string}
+ */
+export function withURL(line, url = location.origin + root) {
+  if (defaultURLs.includes(url) || line.startsWith("oncelog token ")) {
+    return line;
+  }
+  const word = /^[\w:/.@%-]+$/.test(url) ? url : `'${url.replaceAll("'", "'\\''")}'`;
+  return line.replace(/(?= -- )|$/, () => ` --url ${word}`); // Nothing after "--" is a flag.
+}
+
 // The commands that run as they stand. The advice only names the others, such as oncelog push set.
 const complete = new RegExp(`^oncelog (${[
   "token list", "token create --scope NAME", "source show NAME", "(push (pause|resume|show)|dead-letters list) NAME NAME", "push resend NAME NAME --all",
@@ -60,7 +78,8 @@ const complete = new RegExp(`^oncelog (${[
 function command(named, { topic = "", consumer }) {
   const text = named === "oncelog push resume" && consumer !== undefined ? commandLine("push resume", "", topic, consumer) : named;
   const namesFirst = text.replace(/^(oncelog \S+ \S+)(.*?) --( .*)/, "$1$3$2");
-  return h("span", { class: "inline-command" }, h("code", null, text), complete.test(namesFirst) && copy(text));
+  const runnable = complete.test(namesFirst) ? withURL(text) : undefined;
+  return h("span", { class: "inline-command" }, h("code", null, runnable ?? text), runnable !== undefined && copy(runnable));
 }
 
 /**

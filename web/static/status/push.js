@@ -90,14 +90,14 @@ export function push(topic, consumer, refresh) {
       retry.hidden = paused || !failing;
       showNotes(obstacles(now, findings), (/** @type {Obstacle} */ o) => o.id);
       setText(target, now.target);
-      const places = Object.entries(now.filter ?? {}).map(([place, texts]) => `${place} is ${texts.join(" or ")}`);
+      const places = Object.entries(now.filter ?? {}).map(([place, texts]) => `${place} is ${texts.map((text) => JSON.stringify(text)).join(" or ")}`);
       const skips = places.length === 0 ? "" : `The push skips a record unless ${places.join(", and ")}.`;
       if (filter.textContent !== skips) {
         replace(filter, breakable(skips));
       }
       about.set({
         Rate: rateOf(now.rate ?? 0), Signature: now.secretCount === 0 ? "none" : now.preset, Timeout: duration(now.timeoutMs), "Maximum backoff": duration(now.maxDelayMs),
-        "Dead letters": now.deadLetterTopic === null ? "none" : `to ${now.deadLetterTopic} after ${counted(now.maxAttempts, "failure")}`,
+        "Dead letters": now.deadLetterTopic === null ? "none" : `to "${now.deadLetterTopic}" after ${counted(now.maxAttempts, "failure")}`,
       });
       const total = (/** @type {(p: Push["partitions"][number]) => number} */ of) => count(now.partitions.reduce((n, p) => n + of(p), 0));
       load.set({

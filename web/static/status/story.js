@@ -63,7 +63,7 @@ export function story(topic, position, name, changed) {
   const foot = h("div", { class: "story-foot" },
     h("p", { class: "muted small" }, "Erasing permanently removes this record's key, value and headers."), action("Erase…", report, erase));
   const element = h("section", { class: "part story", "aria-label": "Story", hidden: true },
-    h("p", { class: "story-head" }, name, arrival, link(`${topic}/${partition}`, "topics", topic, partition), ". ", deleted),
+    h("p", { class: "story-head" }, name, arrival, link(h("code", null, `${topic}/${partition}`), "topics", topic, partition), ". ", deleted),
     list, nobody, report, hint, h("div", { class: "record-table" }, content), foot); // a long payload must not push the buttons out of sight
 
   function row(/** @type {Reader} */ { name: consumer }) {
@@ -94,7 +94,7 @@ export function story(topic, position, name, changed) {
   }
 
   async function erase() {
-    const agreed = await ask(`Erase offset ${count(offset)} of ${topic}/${partition}?`, "Erase",
+    const agreed = await ask(`Erase offset ${count(offset)} in partition ${partition} of "${topic}"?`, "Erase",
       h("p", null, "An erased record can no longer be read or resent. This cannot be undone."),
       h("p", { class: hasLetter ? "note wait" : "muted" }, hasLetter
         ? "Its dead letter contains a copy, which remains until you erase it from the dead-letter topic. Copies in older backups also remain."

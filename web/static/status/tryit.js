@@ -50,10 +50,14 @@ export function tryIt() {
   const buttons = [...withKeys, ...withProducers].map((e, i) => h("button", { type: "button", class: i === 0 && "primary", id: `try-${e.id}`, onclick: () => run(e) }, e.name));
 
   async function run(experiment) {
+    // The attribute disabled would take the focus away from the button.
+    if (buttons[0].ariaDisabled === "true") {
+      return;
+    }
     const { about, steps } = experiment;
     const topic = path`/topics/${`try-it-${crypto.getRandomValues(new Uint32Array(1))[0].toString(36)}`}`;
     const some = records.value.split("\n").filter((line) => line !== "");
-    buttons.forEach((b) => { b.disabled = true; });
+    buttons.forEach((b) => { b.ariaDisabled = "true"; });
     replace(answers);
     setText(status, "Sending…");
     try {
@@ -64,12 +68,13 @@ export function tryIt() {
         answers.append(card(name, sent, await send("POST", `${topic}/${to}`, body(pid), undefined, fields)));
       }
       const log = await get(`${topic}/records${query({ limit: 1000 })}`);
+      await call("DELETE", topic);
       setText(status, `${about} The temporary topic ended up with ${counted(log.records.length, "record")}, and is now deleted.`);
     } catch (error) {
       replace(status, failure(error));
+      await call("DELETE", topic).catch(() => {}); // where it could not be created there is none
     }
-    await call("DELETE", topic).catch(() => {}); // where it could not be created there is none
-    buttons.forEach((b) => { b.disabled = false; });
+    buttons.forEach((b) => { b.ariaDisabled = null; });
   }
 
   return view({ title: "Try it" },

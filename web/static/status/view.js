@@ -21,10 +21,7 @@ export function view({ title, above = /** @type {Node[]} */ ([]), load, seconds 
     setAttribute(element, "data-unsure", false);
   }, (error) => {
     setAttribute(element, "data-unsure", true);
-    const note = failure(error);
-    if (note.textContent !== trouble.textContent) { // or its button would lose the focus every few seconds
-      replace(trouble, note);
-    }
+    showFailure(trouble, error);
   });
   return {
     title, element, refresh: poll?.now, close: poll?.close,
@@ -40,6 +37,7 @@ export function panel(title, ...content) {
   return h("section", { class: "panel", "aria-label": title }, h("h2", null, title), content);
 }
 
+const firstSeconds = 1; // a rate needs two loads, so the second comes early
 const restraint = 20; // the pause is this many times the duration of a request
 const longestPause = 15_000; // but one slow answer does not leave old figures on the screen for minutes
 
@@ -47,6 +45,7 @@ const longestPause = 15_000; // but one slow answer does not leave old figures o
 function repeat(seconds, task, fail) {
   let abort = new AbortController();
   let timer = 0;
+  let interval = Math.min(seconds, firstSeconds);
   async function now() {
     clearTimeout(timer);
     abort.abort();
@@ -62,7 +61,8 @@ function repeat(seconds, task, fail) {
       fail(error);
     }
     if (!signal.aborted) {
-      timer = setTimeout(now, Math.max(seconds * 1000, Math.min(longestPause, restraint * (performance.now() - began))));
+      timer = setTimeout(now, Math.max(interval * 1000, Math.min(longestPause, restraint * (performance.now() - began))));
+      interval = seconds;
     }
   }
   now();
@@ -95,6 +95,17 @@ export function failure(error) {
     error.code === "forbidden" && [" ", anotherToken()]);
 }
 
+/**
+ * Shows a problem in an element, unless it is there already. A request that fails every few seconds would otherwise be
+ * read aloud each time, and the note's button would lose the focus.
+ */
+export function showFailure(element, error) {
+  const note = failure(error);
+  if (note.textContent !== element.textContent) {
+    replace(element, note);
+  }
+}
+
 /** Returns the address of a view: address("topics", "orders", 0). */
 export function address(...parts) {
   return `#/${parts.map(encodeURIComponent).join("/")}`;
@@ -124,7 +135,7 @@ export function rates() {
 const pageSize = 100; // rows
 
 /**
- * Returns a table: {element, order, show(rows, more, searched), sayIfEmpty(text)}.
+ * Returns a table: {element, order, show(rows, more, searched), showPage(rows, index), sayIfEmpty(text)}.
  *
  * Each column has an id and a name, and either text(row) or node(row), which is called once per
  * row. Numeric columns have by(row) for sorting. to(row) makes the text a link to a view. wide
@@ -134,7 +145,7 @@ const pageSize = 100; // rows
  *
  * key(row) identifies a row. With ask the server sorts: ask() is called when the order changes, and
  * more tells that there are further rows. With search the server searches: search(text) is called
- * when the text changes.
+ * when the text changes. showPage is for a view that pages through a list itself.
  *
  * While the pointer or the focus is in the table, its texts change but its rows do not move.
  */
@@ -143,6 +154,7 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
   let last = []; // the visible rows
   let limit = pageSize;
   let more = false; // the server has further rows
+  let page = 0;
   let loaded = ""; // the text that the rows were searched for
   const order = { id: sort ?? columns[0].id, descending: sort !== undefined };
   const heads = columns.map((c, i) => h("th", { scope: "col", class: classOf(c, i) },
@@ -243,6 +255,11 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
     show(list, further = false, searched = "") {
       const other = searched !== loaded;
       [all, more, loaded] = [list, further, searched];
+      render(other);
+    },
+    showPage(list, index) {
+      const other = index !== page;
+      [all, page] = [list, index];
       render(other);
     },
   };

@@ -1,0 +1,134 @@
+package endtoend
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+)
+
+const snapshotLinks = `[aria-label="snapshots"] tbody a`
+
+func (g *serverProcess) takeSnapshots() {
+	g.tb.Helper()
+	if _, err := g.client.TakeSnapshots(g.tb.Context(), producer.SnapshotFilter{}); err != nil {
+		g.tb.Fatal(err)
+	}
+}
+
+// TestPageSnapshots takes a snapshot, follows the links to it, and verifies it.
+func TestPageSnapshots(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 2, openapi.TopicConfig{})
+	s := g.newSender("orders", 1)
+	for i := range int64(6) {
+		s.stored(0, 2*i, paid, paid)
+	}
+	claim, err := g.client.ClaimProducer(t.Context(), "importer")
+	must(t, err)
+	(&sender{g: g, topic: "orders", partition: 1, pid: claim.PID}).stored(*claim.Epoch, 0, paid)
+	p := openPage(t, g)
+	p.click(`.page-nav [href$="snapshots"]`)
+	p.says("There are no snapshots yet.")
+	p.press("main", "Take snapshots")
+	p.says("orders/1 at offset 13")
+	p.looksRight("snapshots")
+
+	s.stored(0, 12, paid) // The snapshot must not show this batch.
+	p.click(`[href="#/snapshots/orders/1/13"]`)
+	p.says("importer")
+	p.says(fmt.Sprintf("id %d", claim.PID))
+	want := []string{"2–3offset 2", "4–5offset 4", "6–7offset 6", "8–9offset 8", "10–11offset 10", "12next"}
+	if got := p.texts(".lines > li:first-child .blocks li"); !slices.Equal(got, want) {
+		t.Errorf("the batches of the first producer are %q, want %q", got, want)
+	}
+	p.press("main", "Verify")
+	p.untilText("#verification", "The snapshot matches the log.")
+	p.looksRight("snapshot")
+
+	// A real server has no wrong snapshot to show, so the response is replaced.
+	eval[bool](p, `{ const real = fetch; window.fetch = (url, options) => (url.endsWith("/verify")
+		? Promise.resolve(Response.json({ match: false, differences: ["producer 7 is in the log and not in the snapshot"] })) : real(url, options)); true }`)
+	p.press("main", "Verify")
+	p.untilText("#verification", "does not match the log:producer 7 is in the log")
+
+	p.refusals.Store(true)
+	p.visit("#/snapshots/orders/1/5", "Snapshot of orders/1 at offset 5 – oncelog")
+	p.says("has no snapshot at offset 5")
+	p.deniesNothing()
+}
+
+// TestPageSnapshotsInPages: the list has only the latest snapshot of each partition, and long lists have pages.
+func TestPageSnapshotsInPages(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 60, openapi.TopicConfig{})
+	g.takeSnapshots()
+	for range 51 {
+		g.newSender("orders", 50).stored(0, 0, paid)
+	}
+	g.takeSnapshots()
+	p := openPage(t, g)
+	showsRows := func(selector string, n int, first string) {
+		t.Helper()
+		p.until(fmt.Sprintf(`document.querySelectorAll(%q).length === %d && document.querySelector(%[1]q).textContent === %[3]q`, selector, n, first))
+	}
+	p.visit("#/snapshots", "Snapshots – oncelog")
+	showsRows(snapshotLinks, 50, "orders/0 at offset 0")
+	p.press("main", "Next page")
+	showsRows(snapshotLinks, 10, "orders/50 at offset 51")
+	p.press("main", "Previous page")
+	showsRows(snapshotLinks, 50, "orders/0 at offset 0")
+
+	p.visit("#/snapshots/orders/50/51", "Snapshot of orders/50 at offset 51 – oncelog")
+	showsRows(".lines a", 50, "Producer 0")
+	p.press("main", "Next page")
+	showsRows(".lines a", 1, "Producer 50")
+}
+
+// TestPageDrawsSegments: a partition's page draws each segment, and marks each snapshot at its offset.
+func TestPageDrawsSegments(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{SegmentBytes: new(int64(1024))})
+	p := openPage(t, g)
+	p.visit("#/topics/orders/0", "orders/0 – oncelog")
+	p.untilText("#replay", "No snapshot is listed yet.")
+	s := g.newSender("orders", 0)
+	for i := range int64(40) {
+		s.stored(0, i, paid)
+	}
+	p.press("main", "Take a snapshot")
+	p.untilText("#replay", "a restart would replay no appends")
+	s.stored(0, 40, paid, paid)
+	p.untilText("#replay", "2 records were appended after the latest snapshot.")
+
+	state, err := g.client.Partition(t.Context(), "orders", 0)
+	must(t, err)
+	list, err := g.client.Snapshots(t.Context(), producer.SnapshotFilter{}, producer.Page{})
+	must(t, err)
+	if got := len(p.texts(".strip .segment")); got != len(state.Segments) || got < 3 {
+		t.Fatalf("the strip has %d of %d segments", got, len(state.Segments))
+	}
+	// Each mark's position on the strip, scaled to the 42 offsets of the partition.
+	positions := eval[[]float64](p, `{ const strip = document.querySelector(".strip").getBoundingClientRect();
+		[...document.querySelectorAll(".snapshot-mark")].map((mark) => mark.getBoundingClientRect()).map((r) => 42 * (r.x + r.width / 2 - strip.x) / strip.width) }`)
+	if !slices.EqualFunc(positions, list.Items, func(at float64, s openapi.Snapshot) bool { return int64(at+0.5) == s.Offset }) {
+		t.Errorf("the marks are at %.1f, and the snapshots are %+v", positions, list.Items)
+	}
+	p.looksRight("segments")
+
+	// Once the records before a snapshot are gone, the server has nothing to compare it with.
+	second := state.Segments[1].BaseOffset
+	_, err = g.client.Trim(t.Context(), "orders", 0, second)
+	must(t, err)
+	p.untilText(".strip-ends", fmt.Sprint("offset ", second))
+	p.click(".snapshot-mark")
+	p.untilText("h1", fmt.Sprint("at offset ", second))
+	p.press("main", "Verify")
+	p.untilText("#verification", "cannot be verified")
+	if got := p.text(`.page-nav [aria-current]`); !strings.Contains(got, "Snapshots") {
+		t.Errorf("the current tab is %q", got)
+	}
+}
