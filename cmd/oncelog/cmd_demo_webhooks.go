@@ -25,13 +25,14 @@ const (
 	demoReceiverIP = "127.0.0.1"
 	// The demo's webhook receiver simulates an outage from downFrom to downUntil in each period of length
 	// downEvery.
-	downFrom, downUntil, downEvery = 90 * time.Second, 115 * time.Second, 4 * time.Minute
+	downFrom, downUntil, downEvery = 150 * time.Second, 175 * time.Second, 4 * time.Minute
 	// The demo's webhook receiver picks one invoice in every rejectEvery, and rejects its first demoAttempts
 	// deliveries, which span about 40 seconds. This shows that a failing record blocks only the same customer's
 	// later invoices.
 	rejectEvery, demoAttempts = 240, 8
-	// rejectedEventID is the event ID of the first invoice that the demo's webhook receiver rejects.
-	rejectedEventID = "evt_0"
+	// firstRejected is the index of the first invoice that the demo's webhook receiver rejects. One invoice is
+	// sent per second, so no push fails during the first minute.
+	firstRejected = 70
 	// Invoices are numbered from firstInvoice, and assigned round-robin to demoCustomers customers.
 	firstInvoice, demoCustomers = 1000, 7
 )
@@ -110,7 +111,7 @@ func (d *demoWebhookReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) 
 		w.WriteHeader(http.StatusUnauthorized)
 	case json.Unmarshal(body, &event) != nil:
 		w.WriteHeader(http.StatusBadRequest)
-	case (event.Data.Invoice-firstInvoice)%rejectEvery == 0:
+	case (event.Data.Invoice-firstInvoice)%rejectEvery == firstRejected:
 		if d.shouldRejectInvoice(event.Data.Invoice) {
 			http.Error(w, fmt.Sprintf("invoice %d is not in the books yet", event.Data.Invoice), http.StatusUnprocessableEntity)
 		}

@@ -14,37 +14,76 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestDemo: the demo shows duplicates, held batches, a gap, a fenced producer, transactions, a consumer
-// that lags, a repeated webhook, a push that goes on while one customer fails, and a dead letter that can be resent. It
-// takes another port if its own is taken, and leaves nothing behind.
-func TestDemo(t *testing.T) {
-	testrun.Long(t)
-	g := newServerProcess(t) // has the port
-	cmd := exec.Command("oncelog", "demo", "--listen", g.listen)
-	dir := t.TempDir()
+// startDemo starts the demo with dir as its temporary directory, and waits until it has printed its URL.
+func startDemo(t *testing.T, listen, dir string) (cmd *exec.Cmd, url string, out *said) {
+	t.Helper()
+	cmd, out = exec.Command("oncelog", "demo", "--listen", listen), new(said)
 	cmd.Env = append(os.Environ(), "TMPDIR="+dir, "ONCELOG_KAFKA=not-for-the-demo:9092")
-	var out said
-	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer cmd.Process.Kill() //nolint:errcheck // it has ended, mostly
-	var url string
+	cmd.Stdout, cmd.Stderr = out, out
+	must(t, cmd.Start())
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill() // It may have ended already.
+		_ = cmd.Wait()
+	})
 	soon(t, startTimeout, "the demo prints its address", func() bool {
 		url = regexp.MustCompile(`http://\S+`).FindString(out.String())
 		return url != ""
 	})
+	return cmd, url, out
+}
+
+// TestPageOfTheDemo: from the first look, the page says that all is simulated, and shows what producers and
+// snapshots do, without asking for attention.
+func TestPageOfTheDemo(t *testing.T) {
+	testrun.Long(t)
+	findChromium(t)
+	t.Parallel()
+	_, url, _ := startDemo(t, "127.0.0.1:0", t.TempDir())
+	client, err := producer.NewClient(url)
+	must(t, err)
+	defer client.CloseIdleConnections()
+	list, err := client.Findings(t.Context())
+	must(t, err)
+	for _, f := range list.Findings {
+		if f.Level != "over" && f.Code != "commits-slow" { // A busy machine is not the demo's fault.
+			t.Errorf("the demo begins with the finding %+v", f)
+		}
+	}
+	p := openPage(t, &serverProcess{url: url})
+	p.untilText("#demo", "All traffic and faults are simulated.")
+	for _, event := range []string{"arrived more than once", "now closed", "It is fenced"} {
+		p.untilText(`[aria-label="Recent events"]`, event)
+	}
+	p.untilText(`[data-total="fenced"]`, "1")
+	p.click(`#demo [href$="snapshots"]`)
+	p.says("sensors/0 at offset")
+	p.visit("#/", "oncelog")
+	p.looksRight("demo")
+}
+
+// TestDemo: the demo shows duplicates, held batches, a gap, a fenced producer, transactions, a consumer
+// that lags, a repeated webhook, a push that goes on while one customer fails, and a dead letter that can be resent. It
+// takes another port if its own is taken, and leaves nothing behind. No push fails during its first minute.
+func TestDemo(t *testing.T) {
+	testrun.Long(t)
+	g := newServerProcess(t) // has the port
+	dir := t.TempDir()
+	cmd, url, out := startDemo(t, g.listen, dir)
 	client, err := producer.NewClient(url)
 	if err != nil || url == g.url {
-		t.Fatalf("%v\n%s", err, &out)
+		t.Fatalf("%v\n%s", err, out)
 	}
 	defer client.CloseIdleConnections()
-	passed := watchFailingCustomer(t.Context(), client) // that is over after 40 seconds, maybe before this test's turn
-	t.Parallel()                                        // it takes a minute to show everything, while other tests run
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	began := time.Now()
+	passed := watchFailingCustomer(t.Context(), client) // that lasts 40 seconds, and may be over before this test's turn
+	t.Parallel()                                        // it takes two minutes to show everything, while other tests run
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	select {
-	case <-passed:
+	case at := <-passed:
+		if after := at.Sub(began); after < time.Minute {
+			t.Errorf("a push fails after %s", after)
+		}
 	case <-ctx.Done():
 		t.Fatal("no customer passes the failing one")
 	}
@@ -56,7 +95,7 @@ func TestDemo(t *testing.T) {
 		for {
 			metrics, err := client.Metrics(ctx)
 			if err != nil {
-				t.Fatalf("never %s: %v\n%s", want, err, &out)
+				t.Fatalf("never %s: %v\n%s", want, err, out)
 			}
 			if regexp.MustCompile(want).Match(metrics) {
 				break
@@ -80,16 +119,17 @@ func TestDemo(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := cmd.Wait(); err != nil {
-		t.Errorf("%v\n%s", err, &out)
+		t.Errorf("%v\n%s", err, out)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 }
 
-// watchFailingCustomer returns a channel that is closed once the demo's push has gone on behind a failing record.
-func watchFailingCustomer(ctx context.Context, client *producer.Client) <-chan struct{} {
-	passed := make(chan struct{})
+// watchFailingCustomer returns a channel that gets the time at which the demo's push has gone on behind a failing
+// record.
+func watchFailingCustomer(ctx context.Context, client *producer.Client) <-chan time.Time {
+	passed := make(chan time.Time, 1)
 	go func() {
 		for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 			p, err := client.Push(ctx, "invoices", "accounting")
@@ -97,7 +137,7 @@ func watchFailingCustomer(ctx context.Context, client *producer.Client) <-chan s
 				continue
 			}
 			if at := p.Partitions[0]; at.LastFailure != nil && at.LastFailure.Key == "cus_1" && at.Done != "" {
-				close(passed)
+				passed <- time.Now()
 				return
 			}
 		}
