@@ -56,7 +56,9 @@ func (d *decoder) inspect(body []byte) inspectedBody {
 		b.head = bytes.ReplaceAll(b.head, []byte{0}, nil)
 		text = bytes.TrimPrefix(bytes.TrimPrefix(b.head, []byte("\xff\xfe")), []byte("\xfe\xff"))
 	}
-	b.shape = d.shapeOfRecordList(text)
+	if b.shape = d.shapeOfRecordList(text); b.shape == shapeOther {
+		b.shape = d.shapeOfRecordList(repairNearJSON(text))
+	}
 	if bytes.Contains(b.head, []byte("records")) || bytes.Contains(b.head, []byte("pid")) || bytes.Contains(b.head, []byte("baseSeq")) {
 		b.outline = stripQuotingAndSpace(b.head[len(pastedPreamble.Find(b.head)):])
 	}
@@ -99,6 +101,22 @@ func (d *decoder) shapeOfRecordList(text []byte) jsonShape {
 		return shapeRecordLines
 	}
 	return shapeOther
+}
+
+// repairNearJSON returns the start of text without two common flaws that would hide a list of records: a pasted
+// preamble, and the NaN and Infinity that Python writes. It returns nil if text has neither.
+func repairNearJSON(text []byte) (repaired []byte) {
+	text = trimSpaceAndBOM(text[:min(len(text), sniffBytes)])
+	switch string(text[:min(len(text), 2)]) {
+	case "//", "/*", "``":
+		text = text[len(pastedPreamble.Find(text)):]
+		repaired = text
+	}
+	couldBeList := bytes.HasPrefix(text, []byte("{")) || bytes.HasPrefix(text, []byte("["))
+	if couldBeList && (bytes.Contains(text, []byte("NaN")) || bytes.Contains(text, []byte("Infinity"))) {
+		repaired = bytes.ReplaceAll(bytes.ReplaceAll(text, []byte("NaN"), []byte("0")), []byte("Infinity"), []byte("0"))
+	}
+	return repaired
 }
 
 // cutRecordObject reports whether text starts with a JSON object that has a value and no fields but those of a

@@ -82,7 +82,7 @@ func TestOrdinaryValuesAreNotTakenForBatches(t *testing.T) {
 		"{user} has 3 records: [a, b, c]", "\x00\x01records\xff",
 		`{"value":17}`, `{"key":"a","value":17}` + "\n", `[]`, `[{}]`, `[1,2]`, `[{"key":"a"},{"key":"b"}]`, `[{"value":1}] was rejected`,
 		`[{"value":1,"unit":"kWh"}]`, `[{"value":1},{"unit":"kWh"}]`, `{"value":1}` + "\n" + `{"id":2}`, `{"value":1} and more`,
-		"OL", "OLD", "\x1f\x8b\x07 is not gzip",
+		`{"value":NaN}`, "// " + `{"value":1}{"value":2}`, "OL", "OLD", "\x1f\x8b\x07 is not gzip",
 	} {
 		if b, err := RawBatch([]byte(body), nil, place.Type{}); err != nil || b.Count != 1 {
 			t.Errorf("%q: got %d records and %v, want one record", body, b.Count, err)
@@ -136,6 +136,7 @@ func TestBatchesWithoutTheirHeadersAreRefused(t *testing.T) {
 			lines, strings.ReplaceAll(lines, "\n", ""), strings.ReplaceAll(lines, "\n", ",\r\n\r\n"), "\ufeff" + lines + `{"val`,
 			"\xff\xfe" + strings.Join(strings.Split(lines, ""), "\x00") + "\x00",
 			`{"valueText":"` + strings.Repeat("x", 5*sniffBytes) + `"}` + "\n" + lines, strings.Repeat(lines, 10_000),
+			"// exported today\n" + lines, "```json\n" + lines + "```", `{"value": NaN}` + "\n" + `{"value": [-Infinity]}`,
 		},
 		"Content-Type: application/json":              {`[{"value":1}]`, "[\n  {\n    \"value\": 1\n  },\n  {\"value\": null}\n]\n"},
 		"Content-Type: application/vnd.oncelog.batch": {string(binary.Bytes)},
