@@ -63,7 +63,7 @@ public final class Script {
         Topic created = topics.createTopic(new CreateTopicRequest().name(topic).partitions(1));
         equal("name", created.getName(), topic);
 
-        ProducerID producer = producers.allocateProducer(Map.of("Prefer", "random-id"));
+        ProducerID producer = producers.allocateProducer("random-id");
 
         AppendRequest batch = new AppendRequest()
                 .pid(producer.getPid()).epoch(producer.getEpoch()).baseSeq(0L)

@@ -35,7 +35,7 @@ def run(client: oncelog_api.ApiClient, topic: str) -> None:
     created = topics.create_topic(oncelog_api.CreateTopicRequest(name=topic, partitions=1))
     assert created.name == topic
 
-    producer = producers.allocate_producer()
+    producer = producers.allocate_producer(prefer="random-id")
 
     batch = AppendRequest(
         pid=producer.pid,

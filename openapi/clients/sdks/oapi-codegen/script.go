@@ -88,7 +88,8 @@ func (s *smokeTest) createTopicAndProducer(ctx context.Context) error {
 		return fmt.Errorf("create a topic: %s", topic.Body)
 	}
 	s.expectEqual("name", topic.JSON201.Name, s.topic)
-	producer, err := s.client.AllocateProducerWithResponse(ctx)
+	prefer := "random-id"
+	producer, err := s.client.AllocateProducerWithResponse(ctx, &oncelog.AllocateProducerParams{Prefer: &prefer})
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ const path = { topic, partition: 0 };
 const created = ok(await client.POST("/topics", { body: { name: topic, partitions: 1 } }));
 assert.equal(created.name, topic);
 
-const producer = ok(await client.POST("/producers"));
+const producer = ok(await client.POST("/producers", { params: { header: { Prefer: "random-id" } } }));
 
 const batch: Batch = {
   pid: producer.pid,
