@@ -15,7 +15,7 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-const stopped = "attention workers-stopped No worker of the consumer c asks for records of t: "
+const stopped = `attention workers-stopped No worker of the consumer "c" asks for records of topic "t": `
 
 func withStuckAfter(o *server.Options) { o.StuckAfter = stuckAfter }
 
@@ -236,7 +236,7 @@ func TestSlowWorker(t *testing.T) {
 		time.Sleep(2 * stuckAfter)
 		for _, s := range []*server.Server{s, gateway} {
 			d := diagnosis(t, s)
-			says(t, d, "attention", "consumer-behind The consumer c of t is behind")
+			says(t, d, "attention", `consumer-behind The consumer "c" of topic "t" is behind`)
 			if c := d.Delivery.Furthest[0]; c.State != openapi.DeliveryActive || *c.LagPerSecond < -5.1 || *c.LagPerSecond > -4.9 {
 				t.Errorf("%+v, %v a second", c, *c.LagPerSecond)
 			}

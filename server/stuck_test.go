@@ -51,7 +51,7 @@ func (w failingWorker) holdsFor(d time.Duration, s *server.Server, l store.Lease
 
 func TestStuckConsumer(t *testing.T) {
 	t.Parallel()
-	const stuck = "attention consumer-stuck The consumer c is stuck at offset "
+	const stuck = `attention consumer-stuck The consumer "c" is stuck at offset `
 	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		w := failingWorker{t, st}
 		appendTo(t, s, 1, newPID(t, s), 0, 0, 3, http.StatusOK)
@@ -63,7 +63,7 @@ func TestStuckConsumer(t *testing.T) {
 		says(t, diagnosis(t, s), "attention", "consumer-behind")
 		w.failsFor(stuckAfter / 2)
 		d := diagnosis(t, s)
-		if says(t, d, "attention", stuck+"0 of t/1"); d.Findings[0].Consumer != "c" || *d.Findings[0].Partition != 1 {
+		if says(t, d, "attention", stuck+`0 in partition 1 of topic "t"`); d.Findings[0].Consumer != "c" || *d.Findings[0].Partition != 1 {
 			t.Errorf("%+v", d.Findings)
 		}
 		time.Sleep(stuckAfter / 2)

@@ -275,25 +275,25 @@ func (c *consumerDeadLetterCount) deadLetterFinding(snapshot *letters.Snapshot, 
 	switch {
 	case c.unresolved > 0:
 		since = time.UnixMilli(c.oldestUnresolvedMs)
-		f.Sentence = fmt.Sprintf("The consumer %s of %s has %s.", consumer, topic, pluralize(int64(c.unresolved), "open dead letter", "open dead letters"))
+		f.Sentence = fmt.Sprintf("The consumer %q of topic %q has %s.", consumer, topic, pluralize(int64(c.unresolved), "open dead letter", "open dead letters"))
 		then := fmt.Sprintf("and retry the letters with the lines that the status page shows for this consumer. "+
-			"Do not simply run the handler on %s, which may have the letters of other consumers too", dead)
+			"Do not simply run the handler on topic %q, which may have the letters of other consumers too", dead)
 		if isPush {
 			then = "and run " + status.Command("push resend", "--all", topic, consumer)
 		}
 		f.Advice = fmt.Sprintf("%s shows why. Fix the handler, %s.", status.Command("dead-letters list", "", topic, consumer), then)
 		if incomplete {
-			f.Sentence += fmt.Sprintf(" There may be more, because not all of %s has been read.", dead)
+			f.Sentence += fmt.Sprintf(" There may be more, because not all of topic %q has been read.", dead)
 		}
 	case incomplete:
-		f.Sentence = fmt.Sprintf("The consumer %s of %s may have open dead letters, because not all of %s has been read.", consumer, topic, dead)
+		f.Sentence = fmt.Sprintf("The consumer %q of topic %q may have open dead letters, because not all of topic %q has been read.", consumer, topic, dead)
 		f.Advice = "The server keeps trying. Check that the topic can be read."
 	default:
 		return nil
 	}
 	if full {
 		f.Advice = fmt.Sprintf("The server keeps the first %d letters of a topic, or as many as fit into this consumer's share of its memory. "+
-			"Resend or dismiss those, and then trim them from %s with oncelog topic trim.", letters.MaxDeadLetters, dead)
+			"Resend or dismiss those, and then trim them from topic %q with oncelog topic trim.", letters.MaxDeadLetters, dead)
 	}
 	f.Since = formatTime(since)
 	return &f

@@ -72,7 +72,7 @@ func newRejectedWebhookIncident(topic, detail string) status.Incident {
 	return status.Incident{
 		Code: status.CodeHookRefused, Topic: topic, Urgent: incidentAttentionPeriod,
 		Sentence: func(named string, times int64) string {
-			return fmt.Sprintf("%s refused for %s: %s.", pluralize(times, "webhook was", "webhooks were"), topicNameOrPlaceholder(named), detail)
+			return fmt.Sprintf("%s refused for %s: %s.", pluralize(times, "webhook was", "webhooks were"), describeTopic(named), detail)
 		},
 		Advice: status.Command("source show", "", topic) + " lists the reasons. Fix the cause, and then have the sender resend the events, because not every sender retries by itself.",
 	}
@@ -89,19 +89,19 @@ func newUnconfiguredWebhookIncident(topic string) status.Incident {
 	return status.Incident{
 		Code: status.CodeHookRefused, Urgent: incidentAttentionPeriod,
 		Sentence: func(_ string, times int64) string {
-			return fmt.Sprintf("%s sent to a topic without a source, the last to %s.", pluralize(times, "signed webhook was", "signed webhooks were"), path)
+			return fmt.Sprintf("%s sent to a topic without a source, the last to %q.", pluralize(times, "signed webhook was", "signed webhooks were"), path)
 		},
 		Advice: "Check the URL that the sender has, or create the source with oncelog source set. Then have the sender resend the events.",
 	}
 }
 
-// topicNameOrPlaceholder returns the topic name to use in the text of an alert. topic is empty when so many
-// topics were affected that their incidents were combined into one.
-func topicNameOrPlaceholder(topic string) string {
+// describeTopic returns the words that name a topic in the text of an alert. topic is empty when so many topics
+// were affected that their incidents were combined into one.
+func describeTopic(topic string) string {
 	if topic == "" {
 		return "further topics"
 	}
-	return topic
+	return fmt.Sprintf("topic %q", topic)
 }
 
 // resolveWebhookIncidents ends a topic's alerts about rejected webhooks and reused event IDs. It is called when
@@ -123,9 +123,9 @@ func (s *Service) reportTrimmedBeforeDelivery(name push.Name, records int64) (fi
 		Sentence: func(topic string, times int64) string {
 			who := "their pushes"
 			if topic != "" {
-				who = "the push " + name.Consumer
+				who = fmt.Sprintf("the push %q", name.Consumer)
 			}
-			return fmt.Sprintf("%s deleted from %s before %s had sent them.", pluralize(times, "record was", "records were"), topicNameOrPlaceholder(topic), who)
+			return fmt.Sprintf("%s deleted from %s before %s had sent them.", pluralize(times, "record was", "records were"), describeTopic(topic), who)
 		},
 		Advice: "The target will never get them. Retention also deletes undelivered records, so set it longer than the target's longest outage.",
 	})
@@ -194,7 +194,7 @@ func (h *Hook) checkEventIDReuse(id string, bodyHash uint64) {
 	h.service.incidents.Note(h.service.opts.Now(), status.Incident{
 		Code: status.CodeHookIDReused, Topic: h.topic.Name, Count: dropped, Urgent: incidentAttentionPeriod,
 		Sentence: func(topic string, times int64) string {
-			return fmt.Sprintf("%d different webhooks for %s were dropped as repeats, the last with the event id %.60q.", times, topicNameOrPlaceholder(topic), id)
+			return fmt.Sprintf("%d different webhooks for %s were dropped as repeats, the last with the event id %.60q.", times, describeTopic(topic), id)
 		},
 		Advice: place + " does not seem to tell the sender's events apart. Run oncelog source update with another --idempotency-key-from, " +
 			"then have the sender resend the events.",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -121,10 +122,6 @@ func computeRedeliveryPeriod(src *Source, topicCreated time.Time, outages []outa
 }
 
 func (period redeliveryPeriod) toFinding(level string, topics []string) openapi.Finding {
-	names := strings.Join(topics[:min(len(topics), maxTopicsInOutageFinding)], ", ")
-	if more := len(topics) - maxTopicsInOutageFinding; more > 0 {
-		names += " and " + pluralize(int64(more), "more topic", "more topics")
-	}
 	when := "from %s to %s"
 	if period.multipleOutages {
 		when = "several times between %s and %s"
@@ -132,7 +129,7 @@ func (period redeliveryPeriod) toFinding(level string, topics []string) openapi.
 	when = fmt.Sprintf(when, formatMillis(period.from), formatMillis(period.to))
 	f := openapi.Finding{
 		Code: status.CodeHookOutage, Level: level, Since: formatMillis(period.from),
-		Sentence: fmt.Sprintf("Webhooks for %s may have been turned away %s, because no server was ready.", names, when),
+		Sentence: fmt.Sprintf("Webhooks for %s may have been turned away %s, because no server was ready.", describeTopics(topics), when),
 		Advice: "Have the senders redeliver that period: not all do by themselves. Events that have arrived are not stored again. " +
 			status.Command("source show", "", topics[0]) + " lists the outages.",
 	}
@@ -140,6 +137,22 @@ func (period redeliveryPeriod) toFinding(level string, topics []string) openapi.
 		f.Topic = topics[0]
 	}
 	return f
+}
+
+// describeTopics returns the words that name one or more topics in an alert, such as: topics "a", "b".
+func describeTopics(topics []string) string {
+	if len(topics) == 1 {
+		return fmt.Sprintf("topic %q", topics[0])
+	}
+	quoted := make([]string, min(len(topics), maxTopicsInOutageFinding))
+	for i := range quoted {
+		quoted[i] = strconv.Quote(topics[i])
+	}
+	words := "topics " + strings.Join(quoted, ", ")
+	if more := len(topics) - len(quoted); more > 0 {
+		words += fmt.Sprintf(" and %d more", more)
+	}
+	return words
 }
 
 func formatMillis(ms int64) string { return formatTime(time.UnixMilli(ms)) }

@@ -147,7 +147,7 @@ func TestOutageNamesTheTopicsThatMissedIt(t *testing.T) {
 		w.sourceOf("payments", "stripe")
 		w.sourceOf("commits", "github")
 		w.downFor(10 * time.Minute)
-		if f := w.finds("hook-outage")[0]; !strings.Contains(f.Sentence, "for commits, payments may") {
+		if f := w.finds("hook-outage")[0]; !strings.Contains(f.Sentence, `for topics "commits", "payments" may`) {
 			w.t.Errorf("%+v", f)
 		}
 		w.after(time.Minute)
@@ -156,8 +156,8 @@ func TestOutageNamesTheTopicsThatMissedIt(t *testing.T) {
 		w.sourceOf("newer", "github")
 		list, found := w.outages("commits"), w.finds("hook-outage hook-outage")
 		for i, want := range []string{
-			"for commits may have been turned away several times between " + list[1].From + " and " + list[0].To,
-			"for payments may have been turned away from " + list[1].From + " to " + list[1].To,
+			`for topic "commits" may have been turned away several times between ` + list[1].From + " and " + list[0].To,
+			`for topic "payments" may have been turned away from ` + list[1].From + " to " + list[1].To,
 		} {
 			if !strings.Contains(found[i].Sentence, want) {
 				w.t.Errorf("%q lacks %q", found[i].Sentence, want)

@@ -65,7 +65,7 @@ func (s *consumerStatus) newFinding(code, format string) openapi.Finding {
 }
 
 func (s *consumerStatus) newWebhookLagFinding() openapi.Finding {
-	f, why := s.newFinding(status.CodePushBehind, "The push %s of %s is behind: %s"), s.push.Explain()
+	f, why := s.newFinding(status.CodePushBehind, "The push %q of topic %q is behind: %s"), s.push.Explain()
 	f.Cause, f.Key, f.Sentence = why.Cause, why.Key, strings.TrimSpace(f.Sentence+" "+why.Sentence)
 	f.Advice = cmp.Or(why.Advice, "Only the server that sends its records knows why, so on a cluster, look at the other gateways' status pages.")
 	return f
@@ -77,14 +77,14 @@ func (s *consumerStatus) formatCLICommand(name, flags string) string {
 }
 
 func (s *consumerStatus) newWebhookPausedFinding() openapi.Finding {
-	f := s.newFinding(status.CodePushLeftPaused, "The push %s of %s is paused: %s")
+	f := s.newFinding(status.CodePushLeftPaused, "The push %q of topic %q is paused: %s")
 	f.Advice = fmt.Sprintf("When its target is ready, run %s. Retention can delete records while they wait. If you pause the push regularly, run %s. "+
 		"Its pauses then raise no finding.", s.formatCLICommand("push resume", ""), s.formatCLICommand("consumers update", "--scheduled"))
 	return f
 }
 
 func (s *consumerStatus) newWorkersStoppedFinding() openapi.Finding {
-	f := s.newFinding(status.CodeWorkersStopped, "No worker of the consumer %s asks for records of %s: %s")
+	f := s.newFinding(status.CodeWorkersStopped, "No worker of the consumer %q asks for records of topic %q: %s")
 	f.Since = codec.FormatTime(cmp.Or(s.workerSeenAt, s.oldest))
 	if !s.workerSeenAt.IsZero() {
 		f.Advice = fmt.Sprintf("The last one was seen at %s. ", f.Since)
@@ -97,7 +97,7 @@ func (s *consumerStatus) newWorkersStoppedFinding() openapi.Finding {
 // newConsumerBehindFinding returns the general alert for a lagging consumer whose workers seem to be running.
 // They may in fact be dead, because a killed worker keeps its partition lease for a while.
 func (s *consumerStatus) newConsumerBehindFinding(c *store.Consumer, sc *scan) openapi.Finding {
-	f := s.newFinding(status.CodeConsumerBehind, "The consumer %s of %s is behind: %s")
+	f := s.newFinding(status.CodeConsumerBehind, "The consumer %q of topic %q is behind: %s")
 	passesOver := slices.ContainsFunc(c.Partitions, func(p store.ConsumerPosition) bool {
 		return !p.Done.Empty() && sc.now.Sub(s.stalls[p.Partition].since) >= min(unattendedAfter, sc.stuckAfter/2)
 	})

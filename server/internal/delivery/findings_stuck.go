@@ -82,6 +82,6 @@ func (s *consumerStatus) newStuckPartitionFinding(p *store.ConsumerPosition, sin
 	return openapi.Finding{
 		Level: status.LevelAttention, Code: status.CodeConsumerStuck, Topic: s.id.topic, Consumer: s.id.name, Since: codec.FormatTime(since),
 		Partition: new(p.Partition), Offset: new(p.NextOffset), Advice: advice,
-		Sentence: fmt.Sprintf("The consumer %s is stuck at offset %d of %s/%d.", s.id.name, p.NextOffset, s.id.topic, p.Partition),
+		Sentence: fmt.Sprintf("The consumer %q is stuck at offset %d in partition %d of topic %q.", s.id.name, p.NextOffset, p.Partition, s.id.topic),
 	}
 }
