@@ -1,0 +1,86 @@
+package settings
+
+import (
+	"context"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/fair"
+)
+
+// Put stores a setting whatever its current value, or deletes it if the value is empty. If the new value
+// depends on the old one, use [Lock.Update] instead.
+func (c *Cache) Put(ctx context.Context, s store.Setting) error {
+	engine, ok := store.As[store.Settings](c.engine())
+	if !ok {
+		return store.Errorf(store.CodeUnsupported, "the storage engine of this server cannot store settings")
+	}
+	return engine.PutSetting(ctx, s)
+}
+
+// unusedName is the name of a setting that is never stored.
+const unusedName = "none"
+
+// CatchUp makes the next refresh include the changes that other servers have already acknowledged. A Kafka
+// gateway sees those only after a delay, or once it has written something itself. CatchUp therefore makes a
+// harmless write: it deletes a setting of t that never exists.
+func (c *Cache) CatchUp(ctx context.Context, t *store.Topic) error {
+	return c.Put(ctx, store.Setting{Topic: t.Name, TopicID: t.ID, Name: unusedName})
+}
+
+// A Lock is this server's exclusive right to change one setting.
+type Lock struct {
+	cache       *Cache
+	topic, name string
+	pass        fair.Pass
+}
+
+// Lock locks one setting of a topic on this server, so that it cannot change between the validation of an
+// update and its write. Each setting has its own lock, which lets updates of different settings share a group
+// commit.
+func (c *Cache) Lock(ctx context.Context, topic, name string) (*Lock, error) {
+	pass, err := c.locks.Enter(ctx, topic+"/"+name, 1)
+	if err != nil {
+		return nil, err
+	}
+	return &Lock{cache: c, topic: topic, name: name, pass: pass}, nil
+}
+
+// Unlock releases the lock.
+func (l *Lock) Unlock() { l.pass.Leave() }
+
+// Update does a read-modify-write of the locked setting. It refreshes the Cache and calls change with the
+// current setting, whose value is nil if it does not exist. It then stores the value that change returns,
+// unless that is nil or change fails.
+//
+// The lock does not exclude other Kafka gateways. If one of them has changed the setting in the meantime, Update
+// stores nothing and starts over, until it succeeds or ctx ends. change must therefore be safe to call again.
+func (l *Lock) Update(ctx context.Context, topicID string, change func(old store.Setting) ([]byte, error)) error {
+	for ctx.Err() == nil {
+		if err := l.cache.Refresh(ctx); err != nil {
+			return err
+		}
+		old := store.Setting{Topic: l.topic, TopicID: topicID, Name: l.name}
+		old.Value = l.cache.value(idOf(&old))
+		value, err := change(old)
+		if err != nil || value == nil {
+			return err
+		}
+		next := old
+		next.Value = value
+		if stored, err := l.cache.putIfUnchanged(ctx, next, old.Value); stored || err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// putIfUnchanged stores s unless another server has replaced the value old, and reports whether it did. If old
+// is empty, the write is unconditional.
+func (c *Cache) putIfUnchanged(ctx context.Context, s store.Setting, old []byte) (stored bool, err error) {
+	engine, _ := store.As[store.Settings](c.engine())
+	if shared, ok := engine.(store.SharedSettings); ok && len(old) > 0 {
+		return shared.SwapSetting(ctx, s, old)
+	}
+	err = c.Put(ctx, s)
+	return err == nil, err
+}
