@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/oncelog/oncelog/server/internal/settings"
 	"github.com/oncelog/oncelog/server/webhook/internal/letters"
 	"github.com/oncelog/oncelog/server/webhook/internal/pages"
 	"github.com/oncelog/oncelog/store"
@@ -18,7 +19,7 @@ import (
 // watch. If u is invalid, the error is left for the commit to report.
 func (s *Service) NoteDeadLetter(ctx context.Context, u *store.Unit) error {
 	originals, ok := deadLetteredOffsets(u)
-	if !ok || s.settings == nil || s.consumers == nil {
+	if !ok || !s.settings.Supported() || s.consumers == nil {
 		return nil
 	}
 	commit := &u.Positions[0]
@@ -78,7 +79,7 @@ func (s *Service) registerClientDeadLetterTopic(ctx context.Context, principal s
 		return err
 	}
 	if hadLetters {
-		if err := s.recordFormerDeadLetterTopic(ctx, &t, commit.Consumer, before.Topic); err != nil {
+		if err := s.ruleHistory.AddFormerDeadLetterTopic(ctx, settings.KeyOf(&t, commit.Consumer), before.Topic); err != nil {
 			return err
 		}
 	}

@@ -105,11 +105,7 @@ func (w *deadLetterWatcher) requestEarlyPoll() {
 	}
 }
 
-func (c *settingsCache) mayHaveDeadLetters() bool {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	return len(c.pushes)+len(c.deadLetterSettings) > 0
-}
+func (c *settingsCache) mayHaveDeadLetters() bool { return c.hasPushes() || c.letterStates.Len() > 0 }
 
 // startDeadLetterWatcher starts the goroutine that polls the dead-letter topics, unless it is already running
 // or no consumer can have dead letters.
@@ -166,10 +162,10 @@ func (c *settingsCache) consumersWithDeadLetterTopics() (consumers map[consumerI
 	for id, p := range c.pushes {
 		consumers[id] = p.stored.Topic
 	}
-	for id, setting := range c.deadLetterSettings {
-		consumers[id] = setting.topic
-	}
 	c.mu.RUnlock()
+	for k := range c.letterStates.All() {
+		consumers[consumerID{k.TopicID, k.Consumer}] = k.Topic
+	}
 	for id := range consumers {
 		if dead := c.deadLetterTopic(id); dead != "" {
 			deadLetterTopics[dead] = id
@@ -242,9 +238,7 @@ type OpenLetters struct {
 // OpenLetters returns the number of unresolved dead letters for each consumer that has a dead-letter topic,
 // sorted by topic and consumer name. It is fast enough to be called every second.
 func (s *Service) OpenLetters(ctx context.Context) (all []OpenLetters) {
-	if s.settings != nil {
-		_, _ = s.currentSettings(ctx) // if the refresh fails, the previously cached settings are used
-	}
+	_ = s.settings.Refresh(ctx) // if the refresh fails, the previously cached settings are used
 	cache, w := s.cache, s.deadLetters
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -87,7 +87,7 @@ func prependOutage(list []outage, newest outage) []outage {
 }
 
 // outageTracker holds the heartbeat state with which a Service detects periods in which it could not accept
-// webhooks. The non-atomic fields are guarded by the heartbeat setting's lock (see [Service.lockSetting]).
+// webhooks. The non-atomic fields are guarded by the heartbeat setting's lock (see [settings.Cache.Lock]).
 type outageTracker struct {
 	tracking atomic.Bool
 	// wasDown is true if there has been a time since the last heartbeat when no server was ready.
@@ -110,7 +110,7 @@ func (src *Source) senderRetriesAutomatically() bool {
 // Call it once, as soon as the server accepts webhooks. It does nothing on Kafka, where other gateways may have
 // been ready in the meantime.
 func (s *Service) TrackOutages() {
-	if s.settings == nil || s.traits.SharedByServers {
+	if !s.settings.Supported() || s.traits.SharedByServers {
 		return
 	}
 	s.outages.wasDown.Store(true)
@@ -149,11 +149,11 @@ func (s *Service) writeHeartbeat(ctx context.Context, force bool) {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatWriteTimeout)
 	defer cancel()
 	before := t.writesStarted.Load()
-	unlock, err := s.lockSetting(ctx, "", heartbeatSettingName)
+	lock, err := s.settings.Lock(ctx, "", heartbeatSettingName)
 	if err != nil {
 		return
 	}
-	defer unlock()
+	defer lock.Unlock()
 	// Skip a forced heartbeat if another goroutine has started and completed one while this call waited for the
 	// lock.
 	if err := s.writeHeartbeatLocked(ctx, force && t.lastSuccessfulWrite <= before); err != nil && t.tracking.Load() {
@@ -193,7 +193,7 @@ func (s *Service) writeHeartbeatLocked(ctx context.Context, force bool) error {
 	value, err := json.Marshal(next)
 	write := t.writesStarted.Add(1)
 	if err == nil {
-		err = s.settings.PutSetting(ctx, store.Setting{Topic: first.stored.Topic, TopicID: first.stored.TopicID, Name: heartbeatSettingName, Value: value})
+		err = s.settings.Put(ctx, store.Setting{Topic: first.stored.Topic, TopicID: first.stored.TopicID, Name: heartbeatSettingName, Value: value})
 	}
 	if err != nil {
 		t.wasDown.CompareAndSwap(false, wasDown)

@@ -42,7 +42,7 @@ func (s *Service) persistDecryptionOutages(ctx context.Context, cache *settingsC
 		if err != nil {
 			return err
 		}
-		if err := s.settings.PutSetting(ctx, store.Setting{Topic: src.stored.Topic, TopicID: src.stored.TopicID, Name: decryptionOutageSettingName, Value: value}); err != nil {
+		if err := s.settings.Put(ctx, store.Setting{Topic: src.stored.Topic, TopicID: src.stored.TopicID, Name: decryptionOutageSettingName, Value: value}); err != nil {
 			return err
 		}
 	}

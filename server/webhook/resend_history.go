@@ -23,12 +23,18 @@ const maxResentRanges = 1000
 // still say "skipped" after a successful resend.
 type resentOffsetsByPartition map[int]offsets.Set
 
-func (c *settingsCache) resentOffsets(id consumerID) resentOffsetsByPartition {
-	all := resentOffsetsByPartition{}
-	if value := c.rawValue(settingID{id.topicID, resentPrefix + id.consumer}); value != nil && json.Unmarshal(value, &all) != nil {
-		return resentOffsetsByPartition{}
+// parseResentOffsets decodes the stored offsets. An invalid value counts as empty.
+func parseResentOffsets(value []byte) (all resentOffsetsByPartition) {
+	if json.Unmarshal(value, &all) != nil {
+		return nil
 	}
 	return all
+}
+
+// wasResent reports whether a record without a dead letter was resent manually to a consumer's target.
+func (c *settingsCache) wasResent(id consumerID, record letters.Position) bool {
+	all, _ := c.resent.Get(id.topicID, id.consumer)
+	return all[record.Partition].Contains(record.Offset)
 }
 
 // addOffset inserts a record's offset. If the set already holds maxResentRanges ranges, it first evicts the lowest
@@ -51,21 +57,23 @@ func (all resentOffsetsByPartition) addOffset(record letters.Position) {
 func (s *Service) persistResentOffset(ctx context.Context, t *store.Topic, consumer string, record letters.Position) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), markResentTimeout)
 	defer cancel()
-	unlock, err := s.lockSetting(ctx, t.Name, resentPrefix+consumer)
+	lock, err := s.settings.Lock(ctx, t.Name, resentPrefix+consumer)
 	if err != nil {
 		return
 	}
-	defer unlock()
+	defer lock.Unlock()
 	cache, err := s.currentSettings(ctx)
 	if err != nil {
 		return
 	}
-	all := cache.resentOffsets(consumerID{t.ID, consumer})
+	old, _ := cache.resent.Get(t.ID, consumer)
+	all := resentOffsetsByPartition{}
+	maps.Copy(all, old)
 	if all[record.Partition].Contains(record.Offset) {
 		return
 	}
 	all.addOffset(record)
 	if value, err := json.Marshal(all); err == nil {
-		_ = s.settings.PutSetting(ctx, store.Setting{Topic: t.Name, TopicID: t.ID, Name: resentPrefix + consumer, Value: value})
+		_ = s.settings.Put(ctx, store.Setting{Topic: t.Name, TopicID: t.ID, Name: resentPrefix + consumer, Value: value})
 	}
 }

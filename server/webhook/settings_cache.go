@@ -1,7 +1,6 @@
 package webhook
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"maps"
@@ -9,24 +8,25 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/oncelog/oncelog/server/internal/settings"
 	"github.com/oncelog/oncelog/server/internal/status"
+	"github.com/oncelog/oncelog/server/webhook/internal/letters"
 	"github.com/oncelog/oncelog/store"
 )
 
-// settingsCache is this server's parsed and decrypted copy of all topic settings. It is updated incrementally,
-// so the cost of a change does not depend on the number of settings. It is keyed by topic ID instead of name,
-// because on Kafka the settings of a deleted topic may still be listed.
+// settingsCache holds the parsed form of the settings that configure webhooks. Sources, pushes and pauses are no
+// [settings.Table], because loading them decrypts secrets, ends incidents and marks workers for reconciliation.
+// They are keyed by topic ID instead of name, because on Kafka the settings of a deleted topic may still be
+// listed.
 type settingsCache struct {
-	mu      sync.RWMutex
-	version uint64
-	changed <-chan struct{} // closed when the engine has newer settings; nil before the first update
+	letterStates *settings.Table[*letters.States]
+	resent       *settings.Table[resentOffsetsByPartition]
 
-	stored             map[settingID]store.Setting
-	sources            webhookSourceSet
-	pushes             map[consumerID]*pushSetting
-	pauses             map[consumerID]pauseState
-	deadLetterSettings map[consumerID]deadLetterStatesSetting
-	heartbeats         map[string]storedHeartbeat // keyed by topic ID
+	mu         sync.RWMutex // guards the fields below
+	sources    webhookSourceSet
+	pushes     map[consumerID]*pushSetting
+	pauses     map[consumerID]pauseState
+	heartbeats map[string]storedHeartbeat // keyed by topic ID
 
 	decryptionOutages map[string]decryptionOutageHistory // keyed by topic ID
 
@@ -45,60 +45,37 @@ type (
 
 func newSettingID(s *store.Setting) settingID { return settingID{s.TopicID, s.Name} }
 
-func newSettingsCache() *settingsCache {
+func newSettingsCache(stored *settings.Cache) *settingsCache {
 	return &settingsCache{
-		stored: map[settingID]store.Setting{}, undecryptable: map[settingID]store.Setting{},
-		sources: webhookSourceSet{byTopicID: map[string]*Source{}}, heartbeats: map[string]storedHeartbeat{}, decryptionOutages: map[string]decryptionOutageHistory{},
-		pushes: map[consumerID]*pushSetting{}, pauses: map[consumerID]pauseState{}, deadLetterSettings: map[consumerID]deadLetterStatesSetting{},
+		letterStates:  settings.NewTable(stored, deadLetterStatesPrefix, letters.ParseStates),
+		resent:        settings.NewTable(stored, resentPrefix, parseResentOffsets),
+		undecryptable: map[settingID]store.Setting{},
+		sources:       webhookSourceSet{byTopicID: map[string]*Source{}}, heartbeats: map[string]storedHeartbeat{}, decryptionOutages: map[string]decryptionOutageHistory{},
+		pushes: map[consumerID]*pushSetting{}, pauses: map[consumerID]pauseState{},
 		reserved: map[consumerID]bool{}, dirtyPushes: map[consumerID]bool{}, updated: make(chan struct{}, 1),
 	}
 }
 
 // currentSettings refreshes the settings cache if it is stale, and returns it. The result includes every change
 // that this server has acknowledged.
+//
+// It may also include changes that are not replicated to a bucket yet. That is safe because a worker must lease
+// a partition or commit an offset to act on a setting, and those writes do wait for replication.
 func (s *Service) currentSettings(ctx context.Context) (*settingsCache, error) {
-	cache := s.cache
-	if cache.isUpToDate() {
-		return cache, nil
-	}
-	s.cacheRefreshMu.Lock()
-	defer s.cacheRefreshMu.Unlock()
-	if cache.isUpToDate() {
-		return cache, nil
-	}
-	// Use Peek to read the settings without waiting until they are replicated to object storage. That is safe
-	// because a worker must lease a partition or commit an offset to act on a setting, and those writes do wait
-	// for replication.
-	u, err := store.SettingsSince(store.Peek(ctx), s.settings, cache.version)
-	if err != nil {
+	if err := s.settings.Refresh(ctx); err != nil {
 		return nil, err
 	}
-	cache.applyUpdate(s, &u)
-	select {
-	case cache.updated <- struct{}{}:
-	default:
-	}
-	return cache, nil
+	return s.cache, nil
 }
 
-func (c *settingsCache) applyUpdate(s *Service, u *store.SettingsUpdate) {
+// applyChanges loads the settings that one refresh has found changed, and wakes watchSettings. It holds c.mu for
+// all of them, so that a push subscription and its pause appear together.
+func (c *settingsCache) applyChanges(s *Service, changes []store.Setting) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if u.Whole {
-		gone := maps.Clone(c.stored)
-		for i := range u.Settings {
-			delete(gone, newSettingID(&u.Settings[i]))
-		}
-		for _, setting := range gone {
-			setting.Value = nil
-			c.applySetting(s, setting)
-		}
-	}
 	decrypted := c.keyHasDecrypted
-	for _, setting := range u.Settings {
-		if !bytes.Equal(c.stored[newSettingID(&setting)].Value, setting.Value) {
-			c.applySetting(s, setting)
-		}
+	for _, setting := range changes {
+		c.applySetting(s, setting)
 	}
 	// The secret key has just decrypted a setting for the first time, so retry the settings that failed
 	// earlier. They may have failed only because the key file was missing at startup, and has been loaded
@@ -108,14 +85,16 @@ func (c *settingsCache) applyUpdate(s *Service, u *store.SettingsUpdate) {
 			c.applySetting(s, setting)
 		}
 	}
-	c.version, c.changed = u.Version, u.Changed
+	select {
+	case c.updated <- struct{}{}:
+	default:
+	}
 }
 
 // applySetting parses one changed setting into the cache. An empty value means that the setting was deleted.
 // The caller must hold c.mu.
 func (c *settingsCache) applySetting(s *Service, setting store.Setting) {
 	exists := len(setting.Value) > 0
-	putOrDelete(c.stored, newSettingID(&setting), setting, exists)
 	kind, consumer, _ := strings.Cut(setting.Name, "/")
 	id := consumerID{setting.TopicID, consumer}
 	switch {
@@ -146,8 +125,6 @@ func (c *settingsCache) applySetting(s *Service, setting store.Setting) {
 		c.recordDecryptResult(&setting, exists && p.target != nil)
 		delete(c.reserved, id)
 		c.dirtyPushes[id] = true
-	case kind+"/" == deadLetterStatesPrefix:
-		putOrDelete(c.deadLetterSettings, id, parseDeadLetterStatesSetting(&setting), exists)
 	case kind+"/" == pausePrefix:
 		var p pauseState
 		if json.Unmarshal(setting.Value, &p) != nil {
@@ -168,23 +145,6 @@ func putOrDelete[K comparable, V any](m map[K]V, key K, value V, put bool) {
 		m[key] = value
 	} else {
 		delete(m, key)
-	}
-}
-
-// changeNotification returns a channel that is closed when the engine has newer settings than the cache.
-func (c *settingsCache) changeNotification() <-chan struct{} {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	return c.changed
-}
-
-func (c *settingsCache) isUpToDate() bool {
-	changed := c.changeNotification()
-	select {
-	case <-changed:
-		return false
-	default:
-		return changed != nil
 	}
 }
 

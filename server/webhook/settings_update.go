@@ -11,41 +11,36 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/server/internal/settings"
 	"github.com/oncelog/oncelog/store"
 )
 
 // UpdateSource applies a partial update to a topic's webhook source. It sets the fields that are present in
 // change, and resets the fields whose JSON names are listed in cleared.
 func (s *Service) UpdateSource(ctx context.Context, topic string, change *openapi.UpdateSourceRequest, cleared []string) error {
-	return retryOnConflict(ctx, func() error { return s.tryUpdateSource(ctx, topic, change, cleared) })
-}
-
-func (s *Service) tryUpdateSource(ctx context.Context, topic string, change *openapi.UpdateSourceRequest, cleared []string) error {
-	unlock, err := s.lockAndRefreshSetting(ctx, topic, sourceSettingName)
+	lock, t, err := s.lockLatestSetting(ctx, topic, sourceSettingName)
 	if err != nil {
 		return err
 	}
-	defer unlock()
-	t, src, err := s.findSource(ctx, topic)
-	if err != nil {
-		return err
+	defer lock.Unlock()
+	err = lock.Update(ctx, t.ID, func(old store.Setting) ([]byte, error) {
+		if old.Value == nil {
+			return nil, newUnknownSourceError(topic)
+		}
+		var in openapi.SourceRequest
+		if !s.opts.Key.decryptSetting(&old, &in.SourceSettings, &in.Secrets) {
+			return nil, newUndecryptableError("source")
+		}
+		if err := applyMergePatch(&in, change, cleared); err != nil {
+			return nil, err
+		}
+		setting, err := s.encodeSourceSetting(&t, &in)
+		return setting.Value, err
+	})
+	if err == nil {
+		s.writeHeartbeat(ctx, true)
 	}
-	var in openapi.SourceRequest
-	if !s.opts.Key.decryptSetting(&src.stored, &in.SourceSettings, &in.Secrets) {
-		return newUndecryptableError("source")
-	}
-	if err := applyMergePatch(&in, change, cleared); err != nil {
-		return err
-	}
-	setting, err := s.encodeSourceSetting(&t, &in)
-	if err != nil {
-		return err
-	}
-	if err := s.compareAndSwapSetting(ctx, setting, src.stored.Value); err != nil {
-		return err
-	}
-	s.writeHeartbeat(ctx, true)
-	return nil
+	return err
 }
 
 // UpdatePush applies a partial update to a push subscription. It sets the fields that are present in change,
@@ -55,7 +50,7 @@ func (s *Service) UpdatePush(ctx context.Context, topic, consumer string, change
 	// An update that only pauses or resumes skips decryption and validation, so that a broken push subscription
 	// can always be stopped.
 	if onlyPause := len(cleared) == 0 && reflect.DeepEqual(*change, openapi.UpdatePushRequest{Paused: change.Paused}); !onlyPause {
-		if err := retryOnConflict(ctx, func() error { return s.tryUpdatePush(ctx, topic, consumer, change, cleared, by) }); err != nil {
+		if err := s.updatePushSetting(ctx, topic, consumer, change, cleared, by); err != nil {
 			return err
 		}
 	}
@@ -65,62 +60,62 @@ func (s *Service) UpdatePush(ctx context.Context, topic, consumer string, change
 	return s.PausePush(ctx, topic, consumer, *change.Paused)
 }
 
-func (s *Service) tryUpdatePush(ctx context.Context, topic, consumer string, change *openapi.UpdatePushRequest, cleared []string, by *access.Caller) error {
-	unlock, err := s.lockAndRefreshSetting(ctx, topic, pushPrefix+consumer)
+func (s *Service) updatePushSetting(ctx context.Context, topic, consumer string, change *openapi.UpdatePushRequest, cleared []string, by *access.Caller) error {
+	lock, t, err := s.lockLatestSetting(ctx, topic, pushPrefix+consumer)
 	if err != nil {
 		return err
 	}
-	defer unlock()
-	t, p, err := s.findPush(ctx, topic, consumer)
-	if err != nil {
-		return err
-	}
-	in, kept, err := s.mergePushUpdate(p, change, cleared)
-	if err != nil {
-		return err
-	}
-	// Require admin permission on the dead-letter topic even if the update does not change that topic, because
-	// the push subscription's other settings determine what is written to it.
-	if in.DeadLetterTopic != "" {
-		if err := by.MayTopic(access.Admin, in.DeadLetterTopic); err != nil {
-			return err
-		}
-	}
-	target, err := s.validatePush(ctx, topic, consumer, in)
-	if err != nil {
-		return err
-	}
-	if !strings.EqualFold(target.Origin(), p.public.Target) {
-		if err := kept.checkHostChangeAllowed(by); err != nil {
-			return err
-		}
-	}
-	setting, err := s.encodePushSetting(&t, consumer, in, target, p.public.Owner)
-	if err != nil {
-		return err
-	}
-	if err := s.archiveDeliveryRules(ctx, &t, consumer, in); err != nil {
-		return err
-	}
+	defer lock.Unlock()
 	defer s.applySettingsNow(ctx)
-	// If the update also pauses the push subscription, store the pause first, so that no record is sent with
-	// the new settings.
-	if change.Paused != nil && *change.Paused {
-		if err := s.persistPauseState(ctx, &t, consumer, true); err != nil {
-			return err
+	err = lock.Update(ctx, t.ID, func(old store.Setting) ([]byte, error) {
+		if old.Value == nil {
+			return nil, newUnknownPushError(topic, consumer)
 		}
+		p := s.loadPushSetting(&old)
+		in, kept, err := s.mergePushUpdate(p, change, cleared)
+		if err != nil {
+			return nil, err
+		}
+		// Require admin permission on the dead-letter topic even if the update does not change that topic,
+		// because the push subscription's other settings determine what is written to it.
+		if in.DeadLetterTopic != "" {
+			if err := by.MayTopic(access.Admin, in.DeadLetterTopic); err != nil {
+				return nil, err
+			}
+		}
+		target, err := s.validatePush(ctx, topic, consumer, in)
+		if err != nil {
+			return nil, err
+		}
+		if !strings.EqualFold(target.Origin(), p.public.Target) {
+			if err := kept.checkHostChangeAllowed(by); err != nil {
+				return nil, err
+			}
+		}
+		setting, err := s.encodePushSetting(&t, consumer, in, target, p.public.Owner)
+		if err != nil {
+			return nil, err
+		}
+		if err := s.ruleHistory.BeginChange(ctx, settings.KeyOf(&t, consumer), new(rulesOfPush(in))); err != nil {
+			return nil, err
+		}
+		// If the update also pauses the push subscription, store the pause first, so that no record is sent
+		// with the new settings.
+		if change.Paused != nil && *change.Paused {
+			err = s.persistPauseState(ctx, &t, consumer, true)
+		}
+		return setting.Value, err
+	})
+	if err == nil {
+		s.endRuleChange(ctx, &t, consumer)
 	}
-	if err := s.compareAndSwapSetting(ctx, setting, p.stored.Value); err != nil {
-		return err
-	}
-	s.markOldDeliveryRulesEnded(ctx, &t, consumer)
-	return nil
+	return err
 }
 
 // mergePushUpdate returns the complete settings that result from applying a partial update to a push
 // subscription, and which stored secrets they retain. It stores nothing.
 func (s *Service) mergePushUpdate(p *pushSetting, change *openapi.UpdatePushRequest, cleared []string) (*openapi.PushRequest, secretsKeptByUpdate, error) {
-	in, decrypted := s.decodePushSetting(&p.stored, new(publicPushSettings)) // decode a fresh copy, because other goroutines share p
+	in, decrypted := s.decodePushSetting(&p.stored, new(publicPushSettings)) // decode a fresh copy, so that p stays as it is
 	if !decrypted {
 		return nil, secretsKeptByUpdate{}, newUndecryptableError("push")
 	}
@@ -203,26 +198,24 @@ func applyMapPatch[V any](entries map[string]V, change map[string]*V) map[string
 	return entries
 }
 
-// lockAndRefreshSetting locks a setting for a read-modify-write, and makes sure that the next read sees its
-// latest value. On Kafka, a server sees other servers' changes only after a delay, or once it has written
-// something itself. This function therefore makes a no-op write there: it deletes a setting that never exists.
-func (s *Service) lockAndRefreshSetting(ctx context.Context, topic, name string) (unlock func(), err error) {
-	if unlock, err = s.lockSetting(ctx, topic, name); err != nil || !s.traits.SharedByServers {
-		return unlock, err
+// lockLatestSetting locks a setting for a partial update, and returns its topic. It also catches up with the
+// other Kafka gateways. Otherwise the update could be refused because of a stale value, for example because a
+// push subscription that was just created does not seem to exist.
+func (s *Service) lockLatestSetting(ctx context.Context, topic, name string) (*settings.Lock, store.Topic, error) {
+	lock, err := s.settings.Lock(ctx, topic, name)
+	if err != nil {
+		return nil, store.Topic{}, err
 	}
 	t, _, err := s.findTopicAndSettings(ctx, topic)
-	if err == nil {
-		err = s.deleteSetting(ctx, &t, unusedSettingName)
+	if err == nil && s.traits.SharedByServers {
+		err = s.settings.CatchUp(ctx, &t)
 	}
 	if err != nil {
-		unlock()
+		lock.Unlock()
+		return nil, t, err
 	}
-	return unlock, err
+	return lock, t, nil
 }
-
-// unusedSettingName is a setting name that is never stored. Deleting it is a harmless write that makes a Kafka
-// gateway catch up with the latest settings.
-const unusedSettingName = "none"
 
 func newUndecryptableError(what string) error {
 	return store.Errorf(store.CodeInvalidArgument,
