@@ -17,7 +17,7 @@
 //   - pushes.go configures pushes, and push_workers.go runs them.
 //   - dead_letters.go and resend.go list, dismiss and resend dead letters.
 //   - story.go builds the delivery trace of a record.
-//   - findings.go, incidents.go and outages_findings.go produce the alerts of the status page.
+//   - findings.go, incidents.go and package internal/outages produce the alerts of the status page.
 //
 // Package signature implements the senders' signature schemes, and package push implements delivery.
 package webhook

@@ -22,13 +22,10 @@ type settingsCache struct {
 	letterStates *settings.Table[*letters.States]
 	resent       *settings.Table[resentOffsetsByPartition]
 
-	mu         sync.RWMutex // guards the fields below
-	sources    webhookSourceSet
-	pushes     map[consumerID]*pushSetting
-	pauses     map[consumerID]pauseState
-	heartbeats map[string]storedHeartbeat // keyed by topic ID
-
-	decryptionOutages map[string]decryptionOutageHistory // keyed by topic ID
+	mu      sync.RWMutex // guards the fields below
+	sources webhookSourceSet
+	pushes  map[consumerID]*pushSetting
+	pauses  map[consumerID]pauseState
 
 	undecryptable   map[settingID]store.Setting // webhook sources and push subscriptions whose secrets the server's key cannot decrypt
 	keyHasDecrypted bool                        // whether the server's key has decrypted at least one setting
@@ -50,8 +47,8 @@ func newSettingsCache(stored *settings.Cache) *settingsCache {
 		letterStates:  settings.NewTable(stored, deadLetterStatesPrefix, letters.ParseStates),
 		resent:        settings.NewTable(stored, resentPrefix, parseResentOffsets),
 		undecryptable: map[settingID]store.Setting{},
-		sources:       webhookSourceSet{byTopicID: map[string]*Source{}}, heartbeats: map[string]storedHeartbeat{}, decryptionOutages: map[string]decryptionOutageHistory{},
-		pushes: map[consumerID]*pushSetting{}, pauses: map[consumerID]pauseState{},
+		sources:       webhookSourceSet{byTopicID: map[string]*Source{}},
+		pushes:        map[consumerID]*pushSetting{}, pauses: map[consumerID]pauseState{},
 		reserved: map[consumerID]bool{}, dirtyPushes: map[consumerID]bool{}, updated: make(chan struct{}, 1),
 	}
 }
@@ -106,14 +103,6 @@ func (c *settingsCache) applySetting(s *Service, setting store.Setting) {
 		c.sources.put(setting.TopicID, src)
 		c.recordDecryptResult(&setting, exists && !src.isUndecryptable())
 		s.resolveWebhookIncidents(setting.Topic, exists)
-	case setting.Name == heartbeatSettingName:
-		var a storedHeartbeat
-		valid := json.Unmarshal(setting.Value, &a) == nil
-		putOrDelete(c.heartbeats, setting.TopicID, a, valid)
-	case setting.Name == decryptionOutageSettingName:
-		var l decryptionOutageHistory
-		valid := json.Unmarshal(setting.Value, &l) == nil
-		putOrDelete(c.decryptionOutages, setting.TopicID, l, valid)
 	case kind+"/" == pushPrefix:
 		var p *pushSetting
 		if exists {
@@ -253,24 +242,9 @@ func (c *settingsCache) firstSourceByTopicName() *Source {
 	return set.first
 }
 
-// allSources returns the webhook sources, sorted by the name of their topic.
+// allSources returns the webhook sources, in any order.
 func (c *settingsCache) allSources() []*Source {
 	c.mu.RLock()
-	all := slices.Collect(maps.Values(c.sources.byTopicID))
-	c.mu.RUnlock()
-	slices.SortFunc(all, func(a, b *Source) int { return strings.Compare(a.stored.Topic, b.stored.Topic) })
-	return all
-}
-
-// latestHeartbeat returns the most recent server heartbeat stored in any topic, or the zero value if there is
-// none.
-func (c *settingsCache) latestHeartbeat() (newest storedHeartbeat) {
-	c.mu.RLock()
 	defer c.mu.RUnlock()
-	for _, a := range c.heartbeats {
-		if a.At > newest.At {
-			newest = a
-		}
-	}
-	return newest
+	return slices.Collect(maps.Values(c.sources.byTopicID))
 }

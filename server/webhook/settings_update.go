@@ -38,7 +38,7 @@ func (s *Service) UpdateSource(ctx context.Context, topic string, change *openap
 		return setting.Value, err
 	})
 	if err == nil {
-		s.writeHeartbeat(ctx, true)
+		s.outages.SourceStored(ctx)
 	}
 	return err
 }

@@ -1,4 +1,4 @@
-package webhook
+package outages
 
 import (
 	"cmp"
@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/server/internal/settings"
 )
 
 // A decryption outage is a period in which a topic rejects all webhooks because the server's key cannot decrypt
@@ -35,45 +35,39 @@ func (l decryptionOutageHistory) outagePeriods(now int64) []outage {
 
 // persistDecryptionOutages stores the start of an outage for each topic whose webhook secrets can no longer be
 // decrypted, and the end for each topic that works again. A new outage starts at the server's last heartbeat.
-func (s *Service) persistDecryptionOutages(ctx context.Context, cache *settingsCache, lastHeartbeat, now int64) error {
-	changes := cache.decryptionOutageUpdates(cmp.Or(lastHeartbeat, now), now)
-	for src, l := range changes {
+func (t *Tracker) persistDecryptionOutages(ctx context.Context, lastHeartbeat, now int64) error {
+	for k, l := range t.decryptionOutageUpdates(cmp.Or(lastHeartbeat, now), now) {
 		value, err := json.Marshal(l)
 		if err != nil {
 			return err
 		}
-		if err := s.settings.Put(ctx, store.Setting{Topic: src.stored.Topic, TopicID: src.stored.TopicID, Name: decryptionOutageSettingName, Value: value}); err != nil {
+		if err := t.decryptionOutages.Put(ctx, k, value); err != nil {
 			return err
 		}
 	}
-	_, err := s.currentSettings(ctx) // refresh the cache, so that DescribeSource shows the changes immediately
-	return err
+	return t.config.Settings.Refresh(ctx) // so that List shows the changes immediately
 }
 
 // decryptionOutageUpdates returns the updated outage history of each webhook source whose secrets have become
 // undecryptable, or decryptable again, since its history was stored.
-func (c *settingsCache) decryptionOutageUpdates(lastHeartbeat, now int64) map[*Source]decryptionOutageHistory {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	changes := map[*Source]decryptionOutageHistory{}
-	for id := range c.undecryptable {
-		if l := c.decryptionOutages[id.topicID]; id.name == sourceSettingName && l.Since == 0 {
-			changes[c.sources.byTopicID[id.topicID]] = decryptionOutageHistory{Since: lastHeartbeat, Ended: l.Ended}
+func (t *Tracker) decryptionOutageUpdates(lastHeartbeat, now int64) map[settings.Key]decryptionOutageHistory {
+	changes := map[settings.Key]decryptionOutageHistory{}
+	for _, src := range t.config.Sources.Undecryptable() {
+		if l, _ := t.decryptionOutages.Get(src.TopicID, ""); l.Since == 0 {
+			changes[src.settingKey()] = decryptionOutageHistory{Since: lastHeartbeat, Ended: l.Ended}
 		}
 	}
-	for topicID, l := range c.decryptionOutages {
-		if src := c.sources.byTopicID[topicID]; l.Since != 0 && src != nil && !src.isUndecryptable() {
-			changes[src] = decryptionOutageHistory{Ended: l.outagePeriods(now)}
+	for k, l := range t.decryptionOutages.All() {
+		if src, exists := t.config.Sources.Find(k.TopicID); l.Since != 0 && exists && !src.Undecryptable {
+			changes[k] = decryptionOutageHistory{Ended: l.outagePeriods(now)}
 		}
 	}
 	return changes
 }
 
-func (c *settingsCache) hasDecryptionOutageSince(t time.Time) bool {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	for _, l := range c.decryptionOutages {
-		if len(outagesEndedAfter(l.Ended, t)) > 0 {
+func (t *Tracker) hasDecryptionOutageSince(since time.Time) bool {
+	for _, l := range t.decryptionOutages.All() {
+		if len(outagesEndedAfter(l.Ended, since)) > 0 {
 			return true
 		}
 	}
@@ -83,10 +77,9 @@ func (c *settingsCache) hasDecryptionOutageSince(t time.Time) bool {
 // periodsUnableToAcceptWebhooks returns all periods in which a topic could not accept webhooks: the server's outages, and the
 // times when the source's secrets could not be decrypted. Overlapping periods are merged. serverOutages and the
 // result are ordered newest first.
-func (c *settingsCache) periodsUnableToAcceptWebhooks(topicID string, serverOutages []outage, now int64) []outage {
-	c.mu.RLock()
-	own := c.decryptionOutages[topicID].outagePeriods(now)
-	c.mu.RUnlock()
+func (t *Tracker) periodsUnableToAcceptWebhooks(topicID string, serverOutages []outage, now int64) []outage {
+	history, _ := t.decryptionOutages.Get(topicID, "")
+	own := history.outagePeriods(now)
 	if len(own) == 0 {
 		return serverOutages
 	}

@@ -1,4 +1,4 @@
-package webhook
+package outages
 
 import (
 	"context"
@@ -9,12 +9,16 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/store"
 )
 
 // maxTopicsInOutageFinding is how many topics an outage alert lists by name. Further topics are only counted.
 const maxTopicsInOutageFinding = 20
+
+// attentionPeriod is how long after its end the status page shows an outage as needing attention.
+const attentionPeriod = time.Hour
 
 // A redeliveryPeriod is the time range for which a sender should be asked to redeliver its webhooks. It spans
 // all outages that the sender's own retries did not cover. Times are Unix milliseconds.
@@ -23,21 +27,21 @@ type redeliveryPeriod struct {
 	multipleOutages bool
 }
 
-// outageFindings returns status-page alerts that tell the operator when webhooks may have been missed during the
+// Findings returns status-page alerts that tell the operator when webhooks may have been missed during the
 // last day, so that the senders can redeliver them. Topics that missed the same period share one alert. All
 // outages are considered, because a quick restart must not hide a long outage before it.
-func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.Finding {
-	heartbeat := s.outages.durable.Load()
+func (t *Tracker) Findings(ctx context.Context, now time.Time) []openapi.Finding {
+	heartbeat := t.durable.Load()
 	if heartbeat == nil {
 		return nil
 	}
 	since := now.Add(-outageFindingRetention)
 	listed := outagesEndedAfter(heartbeat.Outages, since)
-	if len(listed) == 0 && !s.cache.hasDecryptionOutageSince(since) {
+	if len(listed) == 0 && !t.hasDecryptionOutageSince(since) {
 		return nil
 	}
-	sources := s.cache.allSources()
-	clockAhead := status.ClockAhead(s.engine)
+	sources := t.config.Sources.All()
+	clockAhead := status.ClockAhead(t.config.Engine)
 	// Ignore outages that end in the future. They are recorded when a server starts with its clock far ahead,
 	// and their alerts would stay active until that time.
 	inFuture := func(o outage) bool { return o.To > now.Add(status.ClockTolerance).UnixMilli() }
@@ -46,21 +50,21 @@ func (s *Service) outageFindings(ctx context.Context, now time.Time) []openapi.F
 	for _, src := range sources {
 		// Skip a webhook source whose secrets cannot be decrypted. Its outage has not ended, and the alert
 		// about the secret key already says what to do.
-		if src.isUndecryptable() {
+		if src.Undecryptable {
 			continue
 		}
 		// If the lookup fails, the topic's creation time is zero, so the topic counts as affected by every
 		// outage.
-		topic, _ := s.engine.Topic(store.Peek(ctx), src.stored.Topic)
-		all := outagesEndedAfter(s.cache.periodsUnableToAcceptWebhooks(src.stored.TopicID, heartbeat.Outages, now.UnixMilli()), since)
+		topic, _ := t.config.Engine.Topic(store.Peek(ctx), src.Topic)
+		all := outagesEndedAfter(t.periodsUnableToAcceptWebhooks(src.TopicID, heartbeat.Outages, now.UnixMilli()), since)
 		all = slices.DeleteFunc(slices.Clone(all), inFuture)
 		created := topic.CreatedAt.Add(-clockAhead)
-		recentCount := len(outagesEndedAfter(all, now.Add(-incidentAttentionPeriod)))
+		recentCount := len(outagesEndedAfter(all, now.Add(-attentionPeriod)))
 		recent.addTopic(src, computeRedeliveryPeriod(src, created, all[:recentCount]))
 		older.addTopic(src, computeRedeliveryPeriod(src, created, all[recentCount:]))
 	}
 	findings := slices.Concat(recent.toFindings(status.LevelAttention), older.toFindings(status.LevelOver))
-	if len(findings) > 0 || len(listed) == 0 || len(sources) == 0 || slices.ContainsFunc(sources, (*Source).isUndecryptable) {
+	if len(findings) > 0 || len(listed) == 0 || len(sources) == 0 || slices.ContainsFunc(sources, func(src Source) bool { return src.Undecryptable }) {
 		return findings
 	}
 	from, to := formatMillis(listed[0].From), formatMillis(listed[0].To)
@@ -87,7 +91,7 @@ type topicsByRedeliveryPeriod struct {
 	topics  map[redeliveryPeriod][]string
 }
 
-func (r *topicsByRedeliveryPeriod) addTopic(src *Source, period redeliveryPeriod) {
+func (r *topicsByRedeliveryPeriod) addTopic(src Source, period redeliveryPeriod) {
 	if period == (redeliveryPeriod{}) {
 		return
 	}
@@ -97,7 +101,7 @@ func (r *topicsByRedeliveryPeriod) addTopic(src *Source, period redeliveryPeriod
 	if r.topics[period] == nil {
 		r.periods = append(r.periods, period)
 	}
-	r.topics[period] = append(r.topics[period], src.stored.Topic)
+	r.topics[period] = append(r.topics[period], src.Topic)
 }
 
 // toFindings returns one status-page alert for each redelivery period, which names the affected topics.
@@ -111,9 +115,9 @@ func (r *topicsByRedeliveryPeriod) toFindings(level string) (findings []openapi.
 // computeRedeliveryPeriod returns the period in which a source may have lost webhooks, or the zero value if
 // there is none. It ignores outages from before the topic was created, and short outages if the sender retries
 // automatically. outages must be ordered newest first.
-func computeRedeliveryPeriod(src *Source, topicCreated time.Time, outages []outage) (period redeliveryPeriod) {
+func computeRedeliveryPeriod(src Source, topicCreated time.Time, outages []outage) (period redeliveryPeriod) {
 	for _, o := range outages {
-		if src.senderRetriesAutomatically() && o.isShort() || topicCreated.UnixMilli() >= o.To {
+		if src.SenderRetries && o.isShort() || topicCreated.UnixMilli() >= o.To {
 			continue
 		}
 		period = redeliveryPeriod{from: o.From, to: max(period.to, o.To), multipleOutages: period.to != 0 || o.Merged}
@@ -155,4 +159,4 @@ func describeTopics(topics []string) string {
 	return words
 }
 
-func formatMillis(ms int64) string { return formatTime(time.UnixMilli(ms)) }
+func formatMillis(ms int64) string { return codec.FormatTime(time.UnixMilli(ms)) }
