@@ -67,9 +67,9 @@ func (s *Service) ForgetErased(ctx context.Context, e *store.Erasure) {
 	for i, offset := range e.Offsets {
 		erased[i] = letters.Position{Partition: e.Partition.Number, Offset: offset}
 	}
-	if index := s.deadLetters.getDeadLetterIndex(e.Partition.Topic); index != nil {
+	if index := s.deadLetters.Index(e.Partition.Topic); index != nil {
 		index.RemoveErased(erased)
-		s.deadLetters.requestEarlyPoll()
+		s.deadLetters.RequestEarlyPoll()
 	}
 	// Writing the settings can fail, for example when the store is full. Such errors are only logged, because
 	// they must not fail an erasure that has already succeeded.
@@ -108,10 +108,10 @@ func (s *Service) markDeadLettersOfErasedRecords(ctx context.Context, topic stri
 		return err
 	}
 	consumers, _ := cache.consumersWithDeadLetterTopics()
-	for id := range consumers {
-		if id.topicID == t.ID {
-			snapshot := s.readDeadLetters(ctx, cache, &t, id.consumer)
-			err = errors.Join(err, s.updateDeadLettersInSnapshot(ctx, &t, id.consumer, snapshot, func(view letters.ConsumerView) *letters.States { return view.FlagErased(erased) }))
+	for _, k := range consumers {
+		if k.TopicID == t.ID {
+			snapshot := s.readDeadLetters(ctx, cache, &t, k.Consumer)
+			err = errors.Join(err, s.updateDeadLettersInSnapshot(ctx, &t, k.Consumer, snapshot, func(view letters.ConsumerView) *letters.States { return view.FlagErased(erased) }))
 		}
 	}
 	return err
@@ -121,7 +121,7 @@ func (s *Service) markDeadLettersOfErasedRecords(ctx context.Context, topic stri
 // it after an erasure whose outcome is unknown. After a successful erasure, [Service.ForgetErased] is much
 // cheaper.
 func (s *Service) Erased(ctx context.Context, topic string) {
-	if index := s.deadLetters.getDeadLetterIndex(topic); index != nil {
+	if index := s.deadLetters.Index(topic); index != nil {
 		index.Invalidate()
 		refreshIndexWithTimeout(ctx, index)
 	}

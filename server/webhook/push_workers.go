@@ -60,7 +60,7 @@ func (s *Service) reconcileWorkers(ctx context.Context) (*settingsCache, error) 
 	if err != nil || s.closed || s.consumers == nil {
 		return cache, err
 	}
-	s.startDeadLetterWatcher(cache)
+	s.startDeadLetterPolling()
 	for id := range cache.takePushesToReconcile() {
 		if failed := s.reconcileWorker(ctx, cache, id); failed != nil {
 			cache.queuePushForReconcile(id)
@@ -148,7 +148,7 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 		},
 		OnAttempt: func(a *push.Attempt) {
 			if w.recordAttempt(a); a.GivenUp {
-				s.deadLetters.requestEarlyPoll()
+				s.deadLetters.RequestEarlyPoll()
 			}
 		},
 		OnError: func(err error) {

@@ -106,20 +106,20 @@ func (l *DeadLetter) mayBeFromSameRecord(other *DeadLetter) bool {
 	return l.matchesFingerprint(other.fingerprint) || other.matchesFingerprint(l.fingerprint)
 }
 
-// MatchResult is the cached result of checking whether a dead letter matches the record at its original offset.
+// matchResult is the cached result of checking whether a dead letter matches the record at its original offset.
 // It stays valid for as long as the record's topic exists.
-type MatchResult struct {
+type matchResult struct {
 	TopicID       string
 	MatchesRecord bool
 }
 
-// CacheMatch caches whether the dead letter matches its original record, so that listing dead letters does not
+// cacheMatch caches whether the dead letter matches its original record, so that listing dead letters does not
 // have to read the original records every time.
-func (l *DeadLetter) CacheMatch(v *MatchResult) { l.cachedMatch.Store(v) }
+func (l *DeadLetter) cacheMatch(v *matchResult) { l.cachedMatch.Store(v) }
 
-// CachedMatch returns the cached result of comparing the dead letter with its original record in the given
+// loadMatch returns the cached result of comparing the dead letter with its original record in the given
 // topic, or nil if they have not been compared yet.
-func (l *DeadLetter) CachedMatch(topicID string) *MatchResult {
+func (l *DeadLetter) loadMatch(topicID string) *matchResult {
 	if v := l.cachedMatch.Load(); v != nil && v.TopicID == topicID {
 		return v
 	}
