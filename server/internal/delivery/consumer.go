@@ -8,6 +8,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/server/internal/settings"
 	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/store"
 )
@@ -23,12 +24,12 @@ const (
 )
 
 // resolveSettingsKey returns a consumer's key in the settings cache, and refreshes the cache.
-func (w *Watcher) resolveSettingsKey(ctx context.Context, st store.Engine, topic, consumer string) (consumerSettingsKey, error) {
+func (w *Watcher) resolveSettingsKey(ctx context.Context, st store.Engine, topic, consumer string) (settings.Key, error) {
 	t, err := st.Topic(ctx, topic)
 	if err == nil {
-		err = w.settings.refresh(ctx, st)
+		err = w.settings.refresh(ctx)
 	}
-	return consumerSettingsKey{consumerName{topic, consumer}, t.ID}, err
+	return settings.Key{Topic: topic, TopicID: t.ID, Consumer: consumer}, err
 }
 
 // Describe fills in the IdleWorkers, WorkerSeenAt and Scheduled fields of a consumer's summary.
@@ -52,7 +53,7 @@ func (w *Watcher) SetScheduled(ctx context.Context, st store.Engine, topic, cons
 		return err
 	}
 	defer w.outdated.Store(true)
-	return w.settings.setScheduledJobFlag(ctx, st, id, scheduled)
+	return w.settings.setScheduledJobFlag(ctx, id, scheduled)
 }
 
 // Forget drops all state of a deleted consumer, so that a new consumer with the same name is not mistaken for a
@@ -61,7 +62,7 @@ func (w *Watcher) Forget(ctx context.Context, st store.Engine, topic, consumer s
 	w.workers.forgetConsumer(consumerName{topic, consumer})
 	w.Waiting.forgetConsumer(consumerName{topic, consumer})
 	if id, err := w.resolveSettingsKey(ctx, st, topic, consumer); err == nil {
-		_ = w.settings.remove(ctx, st, id)
+		_ = w.settings.remove(ctx, id)
 	}
 	w.outdated.Store(true)
 }
@@ -77,8 +78,8 @@ func (w *Watcher) Export(e status.Exporter) {
 	// consumers of a Kafka cluster can take longer than the whole budget.
 	left := scrapeReadBudget
 	peek := store.Peek(context.Background())
-	_ = w.settings.refresh(peek, st)
-	_ = forEachConsumer(peek, st, func(id consumerSettingsKey, c *store.Consumer) {
+	_ = w.settings.refresh(peek)
+	_ = forEachConsumer(peek, st, func(id settings.Key, c *store.Consumer) {
 		labels := []string{"topic", c.Topic, "consumer", c.Name}
 		e.Gauge("consumer_lag_records", "Records that a consumer has not committed yet.", totalLag(c), labels...)
 		if _, scheduled := w.settings.get(id); scheduled {

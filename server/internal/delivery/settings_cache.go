@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oncelog/oncelog/server/internal/settings"
 	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/store"
 )
@@ -41,12 +42,14 @@ type workerLastSeenSetting struct {
 	CreditMs *int64 `json:"creditMs,omitzero"`
 }
 
-// A consumerSettingsKey identifies a consumer in the settings cache. It includes the topic ID, because a Kafka cluster
-// may still list the settings of a deleted topic with the same name.
-type consumerSettingsKey struct {
-	consumerName
-	topicID string
+// parseWorkerLastSeen decodes a stored last-seen setting. An invalid value is treated as empty.
+func parseWorkerLastSeen(value []byte) (s workerLastSeenSetting) {
+	_ = json.Unmarshal(value, &s)
+	return s
 }
+
+// scheduledMark is the value of the setting that marks a consumer as a scheduled job.
+const scheduledMark = "true"
 
 // consumerSettings holds what is stored about a consumer: whether it is a scheduled job, such as a nightly
 // batch run, and when it last had a worker.
@@ -63,102 +66,64 @@ func (e consumerSettings) hasCurrentFormat() bool { return e.hasLastSeen && e.la
 // A consumerSettingsCache is this server's in-memory copy of each consumer's stored settings: whether it is a
 // scheduled job, and when it last had a worker. It is safe for concurrent use.
 type consumerSettingsCache struct {
-	now func() time.Time
+	now       func() time.Time
+	stored    *settings.Cache
+	scheduled *settings.Table[struct{}]
+	lastSeen  *settings.Table[workerLastSeenSetting]
 
-	mu      sync.Mutex
-	version uint64
-	changed <-chan struct{}
-	entries map[consumerSettingsKey]consumerSettings
+	mu sync.Mutex
 	// legacyScheduled holds the consumers that existed at startup and have a name such as "forward-x". Release
 	// 0.7 recognised scheduled jobs by such names, so these consumers may need their scheduled flag set.
-	legacyScheduled map[consumerSettingsKey]bool
+	legacyScheduled map[settings.Key]bool
+}
 
-	// writeMu serializes read-modify-write updates of the settings. Otherwise a background scan could mark a
-	// consumer as a scheduled job again just after a request has unmarked it.
-	writeMu sync.Mutex
+// newConsumerSettingsCache returns an empty cache. engine returns the storage engine, or nil while that is not
+// open.
+func newConsumerSettingsCache(engine func() store.Engine, now func() time.Time) *consumerSettingsCache {
+	c := &consumerSettingsCache{now: now, legacyScheduled: map[settings.Key]bool{}}
+	c.stored = settings.New(engine, c.dropLegacyFlagsOfDeletedConsumers)
+	c.scheduled = settings.NewTable(c.stored, scheduledPrefix, func([]byte) struct{} { return struct{}{} })
+	c.lastSeen = settings.NewTable(c.stored, workersPrefix, parseWorkerLastSeen)
+	return c
 }
 
 // refresh loads the settings that have changed in the store since the last refresh.
-func (c *consumerSettingsCache) refresh(ctx context.Context, st store.Engine) error {
-	settings, ok := store.As[store.Settings](st)
-	if !ok {
-		return nil
-	}
-	c.mu.Lock()
-	version, changed := c.version, c.changed
-	c.mu.Unlock()
-	select {
-	case <-changed:
-	default:
-		if changed != nil {
-			return nil
-		}
-	}
-	// c.mu is not held during this call, because a Kafka cluster may be slow to respond.
-	update, err := store.SettingsSince(store.Peek(ctx), settings, version)
-	if err != nil {
-		return err
-	}
-	if !c.applyUpdate(changed, &update) {
-		return c.refresh(ctx, st)
-	}
-	return nil
-}
+func (c *consumerSettingsCache) refresh(ctx context.Context) error { return c.stored.Refresh(ctx) }
 
-// applyUpdate merges fetched settings into the cache. If another refresh finished during the fetch, the update
-// may be stale, so applyUpdate discards it and returns false. It detects that by comparing c.changed with
-// changedBeforeFetch.
-func (c *consumerSettingsCache) applyUpdate(changedBeforeFetch <-chan struct{}, update *store.SettingsUpdate) (applied bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.changed != changedBeforeFetch {
-		return false
-	}
-	if c.version, c.changed = update.Version, update.Changed; update.Whole {
-		c.entries = map[consumerSettingsKey]consumerSettings{}
-	}
-	for _, s := range update.Settings {
-		kind, name, _ := strings.Cut(s.Name, "/")
-		id := consumerSettingsKey{consumerName{s.Topic, name}, s.TopicID}
-		e := c.entries[id]
-		switch kind + "/" {
-		case scheduledPrefix:
-			e.markedScheduled = len(s.Value) > 0
-		case workersPrefix:
-			e.lastSeen, e.hasLastSeen = workerLastSeenSetting{}, len(s.Value) > 0
-			_ = json.Unmarshal(s.Value, &e.lastSeen) // An unparsable value is treated as empty.
-		default:
-			continue
-		}
-		if c.entries[id] = e; !e.markedScheduled && !e.hasLastSeen {
-			delete(c.entries, id)
-			delete(c.legacyScheduled, id)
+// dropLegacyFlagsOfDeletedConsumers clears the legacy flag of each consumer whose last setting has been deleted,
+// perhaps through another gateway. Otherwise a new consumer with the same name would inherit the flag.
+func (c *consumerSettingsCache) dropLegacyFlagsOfDeletedConsumers(changes []store.Setting) {
+	for _, s := range changes {
+		if kind, name, _ := strings.Cut(s.Name, "/"); kind+"/" == scheduledPrefix || kind+"/" == workersPrefix {
+			id := settings.Key{Topic: s.Topic, TopicID: s.TopicID, Consumer: name}
+			if e, _ := c.get(id); !e.markedScheduled && !e.hasLastSeen {
+				c.setLegacyScheduledJobFlag(id, false)
+			}
 		}
 	}
-	return true
 }
 
 // get returns a consumer's cached settings, and whether the consumer is a scheduled job. That is the case if
 // its scheduled flag is set, or if release 0.7 treated it as scheduled and it has not been migrated yet.
-func (c *consumerSettingsCache) get(id consumerSettingsKey) (e consumerSettings, scheduled bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	e = c.entries[id]
+func (c *consumerSettingsCache) get(id settings.Key) (e consumerSettings, scheduled bool) {
+	// Read the settings in the opposite order to that in which a migration writes them. Otherwise this code could
+	// see the new format without the flag that was stored just before it.
+	e.lastSeen, e.hasLastSeen = c.lastSeen.Get(id.TopicID, id.Consumer)
+	_, e.markedScheduled = c.scheduled.Get(id.TopicID, id.Consumer)
 	if e.lastSeen.Until.Sub(c.now()) > status.ClockTolerance {
 		// Ignore a last-seen time in the future, which a wrong clock wrote. Otherwise the workers would count
 		// as present until that time.
 		e.lastSeen.Until = time.Time{}
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	inherits := !e.hasCurrentFormat() && (c.legacyScheduled[id] || e.hasLastSeen && *e.lastSeen.CreditMs < 0)
 	return e, e.markedScheduled || inherits
 }
 
-func (c *consumerSettingsCache) setLegacyScheduledJobFlag(id consumerSettingsKey, scheduled bool) {
+func (c *consumerSettingsCache) setLegacyScheduledJobFlag(id settings.Key, scheduled bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.legacyScheduled == nil {
-		c.legacyScheduled = map[consumerSettingsKey]bool{}
-	}
 	if c.legacyScheduled[id] = true; !scheduled {
 		delete(c.legacyScheduled, id)
 	}
@@ -169,85 +134,62 @@ func (c *consumerSettingsCache) setLegacyScheduledJobFlag(id consumerSettingsKey
 //
 // A consumer that looks as if release 0.7 created it is saved at once. The write marks it as up to date, so
 // that the next startup does not migrate it.
-func (c *consumerSettingsCache) shouldSaveWorkerLastSeen(id consumerSettingsKey, first, last time.Time, stuckAfter time.Duration) bool {
+func (c *consumerSettingsCache) shouldSaveWorkerLastSeen(id settings.Key, first, last time.Time, stuckAfter time.Duration) bool {
 	e, _ := c.get(id)
-	return last.Sub(latestTime(first, e.lastSeen.Until)) >= stuckAfter || !e.hasCurrentFormat() && (e.hasLastSeen || legacyScheduledNames.MatchString(id.name))
+	return last.Sub(latestTime(first, e.lastSeen.Until)) >= stuckAfter || !e.hasCurrentFormat() && (e.hasLastSeen || legacyScheduledNames.MatchString(id.Consumer))
 }
 
 // saveWorkerLastSeen stores the time at which a consumer last had a worker. Release 0.7 used the same setting
 // to mark scheduled jobs, so that mark is first copied to its own setting.
-func (c *consumerSettingsCache) saveWorkerLastSeen(ctx context.Context, st store.Engine, id consumerSettingsKey, seen time.Time) error {
-	c.writeMu.Lock()
-	defer c.writeMu.Unlock()
-	if err := c.refresh(ctx, st); err != nil {
-		return err
-	}
-	e, scheduled := c.get(id)
-	if scheduled && !e.markedScheduled {
-		if err := putConsumerSetting(ctx, st, id, scheduledPrefix, true); err != nil {
-			return err
+func (c *consumerSettingsCache) saveWorkerLastSeen(ctx context.Context, id settings.Key, seen time.Time) error {
+	return c.lastSeen.Update(ctx, id, func(workerLastSeenSetting) ([]byte, error) {
+		e, scheduled := c.get(id)
+		if scheduled && !e.markedScheduled {
+			if err := c.scheduled.Put(ctx, id, []byte(scheduledMark)); err != nil {
+				return nil, err
+			}
 		}
-	}
-	return putConsumerSetting(ctx, st, id, workersPrefix, workerLastSeenSetting{Until: latestTime(seen, e.lastSeen.Until)})
+		return json.Marshal(workerLastSeenSetting{Until: latestTime(seen, e.lastSeen.Until)})
+	})
 }
 
 // setScheduledJobFlag stores or deletes the flag that marks a consumer as a scheduled job.
-func (c *consumerSettingsCache) setScheduledJobFlag(ctx context.Context, st store.Engine, id consumerSettingsKey, scheduled bool) error {
+func (c *consumerSettingsCache) setScheduledJobFlag(ctx context.Context, id settings.Key, scheduled bool) error {
 	if scheduled {
-		return putConsumerSetting(ctx, st, id, scheduledPrefix, true)
-	}
-	c.writeMu.Lock()
-	defer c.writeMu.Unlock()
-	if err := c.refresh(ctx, st); err != nil {
-		return err
+		return c.scheduled.Put(ctx, id, []byte(scheduledMark))
 	}
 	// Rewrite the last-seen time in the current format before clearing the scheduled-job flag. Otherwise the
-	// consumer would still appear to date from release 0.7, and the migration could set the flag again.
-	if e, _ := c.get(id); !e.hasCurrentFormat() {
-		if err := putConsumerSetting(ctx, st, id, workersPrefix, workerLastSeenSetting{Until: e.lastSeen.Until}); err != nil {
-			return err
+	// consumer would still appear to date from release 0.7, and a scan could set the flag again. A scan that is
+	// doing so right now holds the setting's lock, so this update waits for it.
+	err := c.lastSeen.Update(ctx, id, func(workerLastSeenSetting) ([]byte, error) {
+		if e, _ := c.get(id); !e.hasCurrentFormat() {
+			return json.Marshal(workerLastSeenSetting{Until: e.lastSeen.Until})
 		}
+		return nil, nil
+	})
+	if err != nil {
+		return err
 	}
-	return putConsumerSetting(ctx, st, id, scheduledPrefix, nil)
+	return c.scheduled.Put(ctx, id, nil)
 }
 
 // remove deletes the settings of a consumer that no longer exists.
-func (c *consumerSettingsCache) remove(ctx context.Context, st store.Engine, id consumerSettingsKey) (err error) {
+func (c *consumerSettingsCache) remove(ctx context.Context, id settings.Key) error {
 	c.setLegacyScheduledJobFlag(id, false)
-	e, _ := c.get(id)
-	if e.markedScheduled {
-		err = putConsumerSetting(ctx, st, id, scheduledPrefix, nil)
-	}
-	if e.hasLastSeen {
-		err = errors.Join(err, putConsumerSetting(ctx, st, id, workersPrefix, nil))
-	}
-	return err
+	return errors.Join(c.scheduled.Delete(ctx, id), c.lastSeen.Delete(ctx, id))
 }
 
 // keysOfDeletedConsumers returns up to maxWritesPerScan consumers that still have stored settings, although the
 // scan did not find them.
-func (c *consumerSettingsCache) keysOfDeletedConsumers(sc *scan) (ids []consumerSettingsKey) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for id := range c.entries {
-		if !sc.found[id.consumerName] && len(ids) < maxWritesPerScan {
+func (c *consumerSettingsCache) keysOfDeletedConsumers(sc *scan) (ids []settings.Key) {
+	all := c.scheduled.All()
+	for id := range c.lastSeen.All() {
+		all[id] = struct{}{}
+	}
+	for id := range all {
+		if !sc.found[nameOf(id)] && len(ids) < maxWritesPerScan {
 			ids = append(ids, id)
 		}
 	}
 	return ids
-}
-
-// putConsumerSetting stores value as JSON in one of the consumer's topic settings. A nil value deletes the setting.
-func putConsumerSetting(ctx context.Context, st store.Engine, id consumerSettingsKey, prefix string, value any) (err error) {
-	settings, ok := store.As[store.Settings](st)
-	if !ok {
-		return store.Errorf(store.CodeUnsupported, "the storage engine of this server cannot store settings")
-	}
-	s := store.Setting{Topic: id.topic, TopicID: id.topicID, Name: prefix + id.name}
-	if value != nil {
-		if s.Value, err = json.Marshal(value); err != nil {
-			return err
-		}
-	}
-	return settings.PutSetting(ctx, s)
 }

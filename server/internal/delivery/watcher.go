@@ -16,6 +16,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/server/internal/settings"
 	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/store"
 )
@@ -67,7 +68,7 @@ type Watcher struct {
 
 	config   Config
 	workers  workerTracker
-	settings consumerSettingsCache
+	settings *consumerSettingsCache
 	once     sync.Once
 	watchers atomic.Int64
 	outdated atomic.Bool                        // set when a request changes a consumer, to trigger an early scan
@@ -82,6 +83,8 @@ type Watcher struct {
 
 type consumerName struct{ topic, name string }
 
+func nameOf(id settings.Key) consumerName { return consumerName{id.Topic, id.Consumer} }
+
 type consumerScanResult struct {
 	ended    time.Time
 	delivery openapi.Delivery
@@ -90,7 +93,11 @@ type consumerScanResult struct {
 
 // New returns a Watcher. It does not scan until [Watcher.Begin] is called.
 func New(c Config) *Watcher {
-	return &Watcher{Waiting: newWaiting(c.Now), config: c, settings: consumerSettingsCache{now: c.Now}, lagging: map[consumerName]*lagTracker{}}
+	engine := func() store.Engine {
+		st, _ := c.State()
+		return st
+	}
+	return &Watcher{Waiting: newWaiting(c.Now), config: c, settings: newConsumerSettingsCache(engine, c.Now), lagging: map[consumerName]*lagTracker{}}
 }
 
 // Begin starts the periodic consumer scans. Call it as soon as the storage engine is open. Further calls do
