@@ -2,6 +2,9 @@
 // webhooks. A push is a consumer that the server runs itself, and that posts each record to a target URL. The
 // package works with a [store.Engine] and plain headers and bytes; package server adds the HTTP routes.
 //
+// This package is an implementation detail of oncelog. It is public only so that programs which already import it
+// keep working, and it gains no new exported names.
+//
 // A [Service] stores sources and pushes as settings of their topics ([store.Settings]), with the secrets
 // encrypted by a [Key]. Each server watches the settings, and derives from them which requests it accepts and
 // which push workers it runs. A restarted server, a promoted standby and a second gateway therefore all behave

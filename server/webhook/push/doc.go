@@ -2,6 +2,9 @@
 // preserves the order of each partition. With a higher concurrency, it preserves the order per record key, and
 // a failing record blocks only its own key.
 //
+// This package is an implementation detail of oncelog. It is public only so that programs which already import it
+// keep working, and it gains no new exported names.
+//
 // A [Worker] is a member of the consumer, like a member of a Kafka consumer group. It leases partitions from a
 // [Log], and posts their records to a [Target]. The Log is the storage engine in a server, and the HTTP API in
 // oncelog forward. A [Guard] keeps a server's requests from reaching its private network. Start reading at
