@@ -84,9 +84,9 @@ func (s *Service) registerClientDeadLetterTopic(ctx context.Context, principal s
 		}
 	}
 	defer s.applySettingsNow(ctx) // starts the dead-letter watcher if it is not running yet
-	return s.updateDeadLetterStates(ctx, &t, commit.Consumer, func(cache *settingsCache, id consumerID) *letters.States {
+	return s.updateDeadLetterStates(ctx, &t, commit.Consumer, func(old *letters.States) *letters.States {
 		states := letters.States{Topic: dead.Name, TopicID: dead.ID, WrittenByClient: true}
-		if old := cache.deadLetterStates(id); old != nil && old.TopicID == dead.ID {
+		if old != nil && old.TopicID == dead.ID {
 			states.Resolved, states.Erased = old.Resolved, old.Erased
 		}
 		return &states

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/oncelog/oncelog/server/internal/settings"
 	"github.com/oncelog/oncelog/server/webhook/internal/letters"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/offsets"
@@ -57,23 +58,14 @@ func (all resentOffsetsByPartition) addOffset(record letters.Position) {
 func (s *Service) persistResentOffset(ctx context.Context, t *store.Topic, consumer string, record letters.Position) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), markResentTimeout)
 	defer cancel()
-	lock, err := s.settings.Lock(ctx, t.Name, resentPrefix+consumer)
-	if err != nil {
-		return
-	}
-	defer lock.Unlock()
-	cache, err := s.currentSettings(ctx)
-	if err != nil {
-		return
-	}
-	old, _ := cache.resent.Get(t.ID, consumer)
-	all := resentOffsetsByPartition{}
-	maps.Copy(all, old)
-	if all[record.Partition].Contains(record.Offset) {
-		return
-	}
-	all.addOffset(record)
-	if value, err := json.Marshal(all); err == nil {
-		_ = s.settings.Put(ctx, store.Setting{Topic: t.Name, TopicID: t.ID, Name: resentPrefix + consumer, Value: value})
-	}
+	_ = s.cache.resent.Update(ctx, settings.KeyOf(t, consumer), func(all resentOffsetsByPartition) ([]byte, error) {
+		if all[record.Partition].Contains(record.Offset) {
+			return nil, nil
+		}
+		if all == nil {
+			all = resentOffsetsByPartition{}
+		}
+		all.addOffset(record)
+		return json.Marshal(all)
+	})
 }

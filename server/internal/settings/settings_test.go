@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/kafka"
 	"github.com/oncelog/oncelog/store/memory"
 )
 
@@ -167,11 +168,23 @@ func (e sharedEngine) SwapSetting(ctx context.Context, s store.Setting, old []by
 	return true, e.PutSetting(ctx, s)
 }
 
+func (e sharedEngine) CreateSetting(ctx context.Context, s store.Setting) (bool, error) {
+	all, _, _ := e.Settings(ctx)
+	if slices.ContainsFunc(all, func(now store.Setting) bool { return now.Name == s.Name }) {
+		return false, nil
+	}
+	return true, e.PutSetting(ctx, s)
+}
+
+// If the signatures differed, gateways would silently create settings unconditionally.
+var _ creator = (*kafka.Store)(nil)
+
 func TestUpdateStartsOverAfterAnotherServersChange(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ before, other, want string }{
 		{"a", "b", "bc"},
 		{"a", "", "c"},
+		{"", "b", "bc"},
 	} {
 		engine, k := newEngine(t)
 		table := newTable(sharedEngine{engine})

@@ -74,12 +74,23 @@ func (l *Lock) Update(ctx context.Context, topicID string, change func(old store
 	return ctx.Err()
 }
 
-// putIfUnchanged stores s unless another server has replaced the value old, and reports whether it did. If old
-// is empty, the write is unconditional.
+// creator is implemented by engines that complement [store.SharedSettings] with a conditional write for a
+// setting that does not exist yet. Without it, two servers could both store a first value, and one would be lost.
+type creator interface {
+	// CreateSetting stores s only if the setting does not exist. After a failed creation, the engine already
+	// lists the existing value.
+	CreateSetting(ctx context.Context, s store.Setting) (created bool, err error)
+}
+
+// putIfUnchanged stores s if the setting still has the value old, which is nil if it did not exist, and reports
+// whether it did. An engine without conditional writes has only one server, so the setting's lock is enough.
 func (c *Cache) putIfUnchanged(ctx context.Context, s store.Setting, old []byte) (stored bool, err error) {
 	engine, _ := store.As[store.Settings](c.engine())
-	if shared, ok := engine.(store.SharedSettings); ok && len(old) > 0 {
+	if shared, ok := engine.(store.SharedSettings); ok && old != nil {
 		return shared.SwapSetting(ctx, s, old)
+	}
+	if shared, ok := engine.(creator); ok && old == nil {
+		return shared.CreateSetting(ctx, s)
 	}
 	err = c.Put(ctx, s)
 	return err == nil, err

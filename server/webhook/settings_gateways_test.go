@@ -1,0 +1,70 @@
+package webhook_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/webhook"
+	"github.com/oncelog/oncelog/store"
+)
+
+// CreateSetting stores a setting unless it exists, as the engine for Kafka does.
+func (g overtakenGateway) CreateSetting(ctx context.Context, s store.Setting) (bool, error) {
+	all, _, _ := g.Settings(ctx)
+	if slices.ContainsFunc(all, func(now store.Setting) bool { return now.Name == s.Name }) {
+		return false, g.PutSetting(ctx, store.Setting{Topic: s.Topic, TopicID: s.TopicID, Name: "none"}) // to catch up
+	}
+	return true, g.PutSetting(ctx, s)
+}
+
+// secondGateway starts another service on the same engine. It knows the settings as they are now, and learns of
+// later changes only when it writes a setting itself.
+func (w *world) secondGateway() *world {
+	w.t.Helper()
+	known, _, err := w.engine.Settings(w.t.Context())
+	w.must(err)
+	engine := overtakenGateway{laggingGateway: &laggingGateway{engine: w.engine, known: known, changed: make(chan struct{})}}
+	return &world{t: w.t, engine: w.engine, Service: webhook.Start(engine, w.options)}
+}
+
+func TestTwoGatewaysResolveDeadLetters(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.giveUp("a", "b", "c", "d", "e", "f")
+		other := w.secondGateway()
+		defer other.Close()
+		w.dismiss(0)
+		other.dismiss(1) // it does not know that the setting exists
+		w.open("2 3 4 5")
+		w.resend(2, "accepted")
+		other.resend(3, "accepted") // it knows an older value
+		w.open("4 5")
+
+		w.dismiss(4)
+		if n, err := other.Dismiss(w.t.Context(), "t", "c", openapi.DismissRequest{Partition: new(0), Offset: new(int64(4))}); n != 0 || err != nil {
+			w.t.Errorf("the second dismissal of a dead letter counts %d: %v", n, err)
+		}
+		w.open("5")
+	})
+}
+
+func TestTwoGatewaysResendSkippedRecords(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.append(0, "a", "b", "c", "d", "e")
+		atEnd := webhook.NewConsumer{Start: func() ([]int64, error) { return []int64{5}, nil }}
+		_, err := w.PutPush(w.t.Context(), "t", "c", &openapi.PushRequest{URL: "http://target.test/"}, atEnd)
+		w.must(err)
+		other := w.secondGateway()
+		defer other.Close()
+		for offset, gateway := range []*world{w, other, w, other} {
+			gateway.resend(int64(offset), "accepted")
+		}
+		w.restart() // so that only the setting knows of the resends
+		for offset, want := range []string{"delivered", "delivered", "delivered", "delivered", "skipped"} {
+			if got := w.state(int64(offset), "passed").Outcome; got != want {
+				w.t.Errorf("offset %d was %s, want %s", offset, got, want)
+			}
+		}
+	})
+}

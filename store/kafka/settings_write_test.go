@@ -1,0 +1,42 @@
+package kafka_test
+
+import (
+	"strconv"
+	"sync"
+	"testing"
+
+	"github.com/oncelog/oncelog/store/kafka"
+)
+
+// Each round after the first recreates a deleted setting with the values of the earlier rounds, whose idempotency
+// keys Kafka still remembers.
+func TestOneOfSimultaneousCreationsWins(t *testing.T) {
+	t.Parallel()
+	servers := []*kafka.Store{open(t), open(t), open(t)}
+	setting := source(t, servers[0])
+	for round := range 6 {
+		var racing sync.WaitGroup
+		winners := make(chan string, len(servers))
+		for i, s := range servers {
+			racing.Go(func() {
+				own := setting
+				own.Value = []byte(strconv.Itoa(i))
+				if created, err := s.CreateSetting(t.Context(), own); err != nil {
+					t.Error(err)
+				} else if created {
+					winners <- string(own.Value)
+				}
+			})
+		}
+		if racing.Wait(); len(winners) != 1 {
+			t.Fatalf("in round %d, %d servers have created the setting", round, len(winners))
+		}
+		want := <-winners
+		for _, s := range servers {
+			if got, _ := valueAt(t, s, setting); got != want {
+				t.Fatalf("in round %d, a server lists the value %q, want %q", round, got, want)
+			}
+		}
+		put(t, servers[round%len(servers)], setting, "")
+	}
+}
