@@ -61,6 +61,7 @@ func (w *Watcher) SetScheduled(ctx context.Context, st store.Engine, topic, cons
 func (w *Watcher) Forget(ctx context.Context, st store.Engine, topic, consumer string) {
 	w.workers.forgetConsumer(consumerName{topic, consumer})
 	w.Waiting.forgetConsumer(consumerName{topic, consumer})
+	w.missed.forgetDeletedConsumers(func(id consumerName) bool { return id == consumerName{topic, consumer} })
 	if id, err := w.resolveSettingsKey(ctx, st, topic, consumer); err == nil {
 		_ = w.settings.remove(ctx, id)
 	}

@@ -3,7 +3,7 @@
 // list of lagging consumers.
 //
 // Start with [Watcher] in watcher.go, which periodically runs the scan in scan.go. findings.go decides which
-// alerts to raise.
+// alerts to raise about lag, and missed.go reports records that were deleted before a consumer reached them.
 package delivery
 
 import (
@@ -68,6 +68,7 @@ type Watcher struct {
 
 	config   Config
 	workers  workerTracker
+	missed   missedRecordsTracker
 	settings *consumerSettingsCache
 	once     sync.Once
 	watchers atomic.Int64
@@ -149,6 +150,7 @@ func (w *Watcher) Report(others []openapi.Finding) status.Report {
 			out.Findings = append(out.Findings, f)
 		}
 	}
+	out.Findings = append(out.Findings, w.missed.incidents.Findings(w.config.Now())...)
 	last := w.result.Load()
 	if last != nil {
 		for _, f := range last.findings {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/status"
@@ -11,7 +12,7 @@ import (
 )
 
 func watcherWith(findings ...openapi.Finding) *Watcher {
-	w := New(Config{State: func() (store.Engine, error) { return nil, nil }})
+	w := New(Config{Now: time.Now, State: func() (store.Engine, error) { return nil, nil }})
 	w.result.Store(&consumerScanResult{findings: findings, delivery: openapi.Delivery{Consumers: 1}})
 	return w
 }
