@@ -59,7 +59,8 @@ func TestExample(t *testing.T) {
 	}
 }
 
-// TestGuide runs the code of the guide to the Go client, from top to bottom.
+// TestGuide runs the fragments of the guide to the Go client, from top to bottom. TestGoGuidePrograms in
+// cmd/oncelog/endtoend runs its complete programs.
 func TestGuide(t *testing.T) {
 	var program strings.Builder
 	program.WriteString(`package main
@@ -69,7 +70,9 @@ func main() {
 ctx := context.Background()
 `)
 	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read(t, "../../docs/go.md"), -1) {
-		program.WriteString(block[1])
+		if !strings.HasPrefix(block[1], "package main") {
+			program.WriteString(block[1])
+		}
 	}
 	run(t, program.String()+"}", "stored at 0\n{\"order\":17}\n12 bytes\n2 stored, 0 left out\n0 stored, 2 left out\nmailed Hello\n")
 }

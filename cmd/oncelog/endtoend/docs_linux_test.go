@@ -34,7 +34,8 @@ var guides = map[string]guide{
 
 // ranElsewhere are the pages whose examples need more than a server, and have tests of their own.
 var ranElsewhere = map[string]bool{
-	"bucket": true, "databases": true, "dead-letters": true, "move": true, "producers": true, "sdks": true, "streams": true, "tutorial": true,
+	"bucket": true, "databases": true, "dead-letters": true, "go": true, "move": true, "producers": true, "sdks": true, "streams": true,
+	"tutorial": true, "tutorial-webhooks": true,
 }
 
 var shellBlock = regexp.MustCompile("(?ms)^```sh\n(.*?)^```$")

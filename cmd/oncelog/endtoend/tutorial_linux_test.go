@@ -3,89 +3,78 @@ package endtoend
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestTutorial types the tutorial's commands in their order, and compares what they and the shop print with what the
-// tutorial shows. Only the ports differ. The guide to dead letters goes on from there.
+var codeBlock = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
+
+// TestTutorial types the tutorial's commands into one shell, and expects them to print exactly what the tutorial shows.
+// Only the server's address differs, and the way in which the Go module gets its requirements.
 func TestTutorial(t *testing.T) {
+	testrun.Long(t)
 	t.Parallel()
-	for _, program := range []string{"python3", "openssl"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip(err)
-		}
-	}
-	r := newReader(t)
+	r, address := newReader(t), ownAddress(t)
+	checkout := r.root
 	r.root = t.TempDir()
-	// The tutorial must allow its own pushes.
-	r.env = slices.DeleteFunc(r.env, func(v string) bool { return strings.HasPrefix(v, "ONCELOG_PUSH_ALLOW=") })
-	pages := testkit.Pages(t)
-	_, port, _ := strings.Cut(ownAddress(t), ":")
-	shopLog := filepath.Join(r.dir, "shop")
-	var printed, shownOfShop string // by the last command, and by the shop so far
-	block := regexp.MustCompile("(?ms)([^\n]*)\n\n```(\\w+)\n(.*?)^```$")
-	for _, m := range block.FindAllStringSubmatch(strings.ReplaceAll(pages["tutorial"], "3000", port), -1) {
-		switch sentence, language, text := m[1], m[2], m[3]; {
-		case language == "python":
-			must(t, os.WriteFile(filepath.Join(r.root, "shop.py"), []byte(text), 0o600))
-		case strings.HasPrefix(text, "oncelog serve"):
-			r.serve(text)
-		case strings.Contains(text, "python3 shop.py"):
-			r.leaveRunning(text, shopLog)
-		case language == "sh":
-			printed = r.run(text)
-		case shownOfShop == "" || strings.HasSuffix(sentence, " prints:"):
-			shownOfShop += text
-			eventually(t, func() error {
-				if got, _ := os.ReadFile(shopLog); !sameLines(string(got), shownOfShop) {
-					return fmt.Errorf("the shop prints\n%s\nnot\n%s", got, shownOfShop)
-				}
-				return nil
-			})
-			r.waitForPage(!strings.Contains(text, "refused"))
+	r.env = append(r.env, "ONCELOG_LISTEN="+address, "ONCELOG_URL=http://"+address)
+	must(t, os.WriteFile(filepath.Join(r.dir, ".curlrc"), []byte("silent\nconnect-to = localhost:8080:"+address+"\n"), 0o600))
+
+	page := testkit.Pages(t)["tutorial"]
+	adapted := strings.NewReplacer("127.0.0.1:8080", address, "/path/to/oncelog", checkout, "go mod tidy", offlineTidy(checkout)).Replace(page)
+	var commands []string
+	shown := map[int]string{} // by index in commands
+	for _, m := range codeBlock.FindAllStringSubmatch(adapted, -1) {
+		switch language, text := m[1], m[2]; language {
+		case "go":
+			must(t, os.WriteFile(filepath.Join(r.root, "main.go"), []byte(text), 0o600))
+		case "sh":
+			commands = append(commands, text)
+			// The status page shows the snapshot that the tutorial links to from this route.
+			if strings.Contains(text, "kill $server") {
+				link := regexp.MustCompile(`<http://(localhost:8080/)#/(snapshots/.*?)>`).FindStringSubmatch(page)
+				commands = append(commands[:len(commands)-1], "curl -X POST "+link[1]+link[2]+"/verify\n", text+"wait $server\n")
+				shown[len(commands)-2] = `{"match":true,…}`
+			}
 		default:
-			(&walkthrough{t: t}).compare("the tutorial", text, printed)
+			shown[len(commands)-1] = text
 		}
 	}
-	if n := strings.Count(shownOfShop, "accepted"); n != 3 {
-		t.Errorf("the shop has accepted %d payments:\n%s", n, shownOfShop)
+
+	output := func(i int) string { return filepath.Join(r.dir, fmt.Sprint("output", i)) }
+	script := "set +e\n" // Some commands are meant to fail.
+	for i, text := range commands {
+		script += fmt.Sprintf("{\n%s} > %q 2>&1\n", text, output(i))
 	}
-	if got, _ := os.ReadFile(shopLog); !strings.Contains(string(got), "refused evt_2\naccepted evt_2") {
-		t.Errorf("the second customer has waited for the failing one:\n%s", got)
+	shell := r.command(script)
+	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	must(t, shell.Start())
+	t.Cleanup(func() { _ = syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) }) // in case the server is left running
+	if err := shell.Wait(); err != nil {
+		t.Errorf("the server does not stop cleanly: %v", err)
 	}
-	for _, m := range shellBlock.FindAllStringSubmatch(pages["dead-letters"], -1) {
-		printed = r.run(m[1])
+	for i, want := range shown {
+		printed, err := os.ReadFile(output(i))
+		must(t, err)
+		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(strings.TrimSpace(want)), "…", ".*") + `\s*$`
+		if !regexp.MustCompile(pattern).Match(printed) {
+			t.Errorf("%s\nprints\n%s\nnot\n%s", commands[i], printed, want)
+		}
 	}
-	if !strings.Contains(printed, "resent") {
-		t.Errorf("the story of the resent payment is\n%s", printed)
+	if len(shown) < 10 {
+		t.Errorf("the test has found the output of only %d steps", len(shown))
 	}
 }
 
-// sameLines ignores the order of the lines, because a push sends two customers' events at once.
-func sameLines(a, b string) bool {
-	return slices.Equal(slices.Sorted(strings.Lines(a)), slices.Sorted(strings.Lines(b)))
-}
-
-// leaveRunning starts commands as if in another terminal. They write to a file, and end with the test.
-func (r *reader) leaveRunning(commands, log string) {
-	r.t.Helper()
-	out, err := os.Create(log)
-	must(r.t, err)
-	defer out.Close()
-	cmd := r.command(commands)
-	cmd.Stdout, cmd.Stderr = out, out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	must(r.t, cmd.Start())
-	r.t.Cleanup(func() {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-		_ = cmd.Wait() // it was killed
-	})
+// offlineTidy returns commands that do for a page's module what go mod tidy does, which would need the network. They
+// copy the requirements of the checkout.
+func offlineTidy(checkout string) string {
+	return fmt.Sprintf(`sed -n '/^require (/,/^)/p' %[1]q/go.mod >> go.mod && cp %[1]q/go.sum . && `+
+		`go mod edit -require github.com/oncelog/oncelog@v0.0.0 -go "$(sed -n 's/^go //p' %[1]q/go.mod)"`, checkout)
 }
