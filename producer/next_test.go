@@ -2,31 +2,12 @@ package producer_test
 
 import (
 	"log/slog"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/internal/logtest"
 )
-
-// logText collects a logger's output.
-type logText struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *logText) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
-
-func (l *logText) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
 
 // restartWithNext stores a batch of five records, and starts a second run that must repeat it.
 func (w *world) restartWithNext(opts ...producer.Option) *producer.Producer {
@@ -38,41 +19,33 @@ func (w *world) restartWithNext(opts ...producer.Option) *producer.Producer {
 
 func TestNextExplainsAWaitThatCannotEnd(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		var logged logText
-		p := w.restartWithNext(producer.WithLogger(slog.New(slog.NewTextHandler(&logged, nil))))
+		logged, p := logtest.Capture(t), w.restartWithNext()
 		first := sendAll(p, 0, 2)[0]
 		time.Sleep(5 * time.Second)
-		for _, want := range []string{"level=WARN", "WithResume", "records=2 required=5"} {
-			if !strings.Contains(logged.String(), want) {
-				t.Errorf("the log lacks %q: %s", want, &logged)
-			}
-		}
+		logged.Want(`or use WithResume" topic=t partition=0 records=2 required=5`)
 		_, err := first.Wait(t.Context())
 		wantErrorSaying(t, err, producer.CodeDeliveryTimeout, "after Next", "only 2 of its 5 records", "WithResume")
 		wantErrorSaying(t, p.Close(t.Context()), producer.CodeDeliveryTimeout, "after Next")
-		if n := strings.Count(logged.String(), "level=WARN"); n != 1 {
-			t.Errorf("%d warnings: %s", n, &logged)
-		}
+		logged.Want()
 	})
 }
 
 func TestNextExplainsAnEarlyFlush(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		p := w.restartWithNext()
+		logged, p := logtest.Capture(t), w.restartWithNext(producer.WithLogger(slog.New(slog.DiscardHandler)))
 		sendAll(p, 0, 2)
+		time.Sleep(5 * time.Second)
+		logged.Want() // The program's own logger gets the warning.
 		wantErrorSaying(t, p.Close(t.Context()), producer.CodeSequenceOverlap, "after Next", "only 2 of its 5 records", "Flush")
 	})
 }
 
 func TestNextDoesNotWarnOfACompleteBatch(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		var logged logText
-		p := w.restartWithNext(producer.WithLogger(slog.New(slog.NewTextHandler(&logged, nil))))
+		logged, p := logtest.Capture(t), w.restartWithNext()
 		w.decide(func(request) fate { return fate{late: 10 * time.Second} })
 		wantOffsets(t, sendAll(p, 0, 6), 0)
 		closeProducer(t, p)
-		if logged.String() != "" {
-			t.Errorf("it logs %s", &logged)
-		}
+		logged.Want()
 	})
 }

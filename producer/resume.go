@@ -177,6 +177,20 @@ func (p *Producer) hasRecordsFromEarlierRuns(topic string) bool {
 	return false
 }
 
+// checkInputStored returns an error unless a producer with [WithResume] has stored its whole input. Close calls it
+// after flushing. It repeats the error of a failed record, so that a second call of Close does not report a success.
+func (p *Producer) checkInputStored() error {
+	if !p.cfg.resume {
+		return nil
+	}
+	for _, noted := range p.firstErrors.Range {
+		if failure, ok := noted.(*Error); ok {
+			return failure
+		}
+	}
+	return p.checkInputComplete("")
+}
+
 // checkInputComplete returns an error if a producer with [WithResume] has been given fewer records for a partition
 // than earlier runs have stored there. That includes partitions for which it has been given none. It checks one
 // topic, or all if topic is "".

@@ -295,7 +295,9 @@ func TestResumeStopsAtACanceledSend(t *testing.T) {
 		cancel()
 		wantFailure(t, p.Send(canceled, input[0]), producer.CodeCanceled, openapi.NotApplied) // It has to wait for metadata.
 		wantFailure(t, p.Send(t.Context(), input[1]), producer.CodeCanceled, openapi.NotApplied)
-		wantErrorSaying(t, p.Close(t.Context()), producer.CodeCanceled)
+		for range 2 {
+			wantErrorSaying(t, p.Close(t.Context()), producer.CodeCanceled)
+		}
 		w.wantInput(nil)
 	})
 }

@@ -123,6 +123,7 @@ func (m *importer) finish() {
 	m.stop()
 	<-m.stopped
 	w.faults.end()
+	time.Sleep(time.Second) // The delayed claim of a killed run still has to cross the line, and would fence the last run.
 	m.growInput()
 	if err := m.run(m.chooseRun(never)); err != nil {
 		w.failf("importer: a run without faults has failed: %v", err)
