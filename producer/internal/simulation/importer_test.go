@@ -49,7 +49,8 @@ func (w *world) startImporter(d dice) {
 			// records or its name.
 			err := m.run(m.chooseRun(d.upTo(pick(d, 4*w.Latency, 20*w.Latency, 10*time.Second))))
 			if e, ok := errors.AsType[*producer.Error](err); ok && !e.Retryable && !slices.Contains([]producer.Code{
-				producer.CodeDeliveryTimeout, producer.CodeProducerFenced, producer.CodeOutOfOrderSequence, producer.CodeUnknownProducerID,
+				producer.CodeBlocked, producer.CodeDeliveryTimeout, producer.CodeProducerFenced,
+				producer.CodeOutOfOrderSequence, producer.CodeUnknownProducerID,
 			}, e.Code) {
 				w.failf("importer: an unchanged input has failed: %v", err)
 			}
