@@ -34,8 +34,9 @@ func TestMissingResponsesHoldUpNoOtherPartition(t *testing.T) {
 }
 
 // On a slow link, a smaller batch would overtake the large one ahead of it, be refused, and have to be sent again.
+// Prompt responses to single batches allow only a second one, because they say little about the link's capacity.
 func TestLargeBatchesArePipelinedOnlyAfterPromptResponses(t *testing.T) {
-	for latency, want := range map[time.Duration]int{10 * time.Second: 1, time.Second: 3} {
+	for latency, want := range map[time.Duration]int{10 * time.Second: 1, time.Second: 2} {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.decide(func(request) fate { return fate{late: latency} })
 			p := w.producer()

@@ -1,7 +1,8 @@
 // Limits the bytes that a client uploads at the same time, so that uploads on a slow link do not time each other out.
 //
-// An upload waits, before its timeout begins, while its budget is full. Prompt successes raise a budget, and a timeout
-// resets it. The Go package producer/internal/uplink explains the rule, and has the cases that all clients pass.
+// An upload waits, before its timeout begins, while its budget is full. Prompt successes raise a budget that is in use,
+// and a timeout resets it. The Go package producer/internal/uplink explains the rule, and has the cases that all
+// clients pass.
 import { onAbort } from "./abort.js";
 import { silenceMs } from "./exchange.js";
 /** A link of 20 kB/s carries this within the timeout. */
@@ -10,6 +11,8 @@ const initialBytes = 512 << 10;
 const smallBytes = 64 << 10;
 /** A body up to this size adds little to its headers, and never waits. */
 const exemptBytes = 1 << 10;
+/** A success raises a budget to at most this multiple of the bytes in flight. */
+const maxGrowthFactor = 4;
 /** Bounds the memory for uploads that timed out and were never retried. */
 const maxTimedOut = 1024;
 /** Starts its uploads in order, as far as they fit into its limit. It always allows one upload. */
@@ -73,7 +76,7 @@ export class Uplink {
             this.#timedOut.delete(key);
             if (performance.now() - started < silenceMs / 6) {
                 budget.promptBytes += bytes;
-                budget.limit += 2 * bytes;
+                budget.limit = Math.max(budget.limit, Math.min(budget.limit + 2 * bytes, maxGrowthFactor * budget.inFlight));
             }
             return response;
         }

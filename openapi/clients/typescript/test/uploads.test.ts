@@ -78,6 +78,20 @@ test("uploads share a thin line without timing each other out, and fill a wide o
   assert.ok((await mostUnderWay("wide", Infinity)) > inOneTimeout);
 });
 
+for (const [recordBytes, records] of [[100, 20_000], [300_000, 20]] as const) {
+  test(`a backlog of records of ${recordBytes} bytes gets five batches in flight on a wide line`, async (t) => {
+    stopClock(t);
+    let [underWay, most] = [0, 0];
+    const log = through(async (pass) => {
+      most = Math.max(most, ++underWay);
+      return pass().finally(() => underWay--);
+    });
+    const name = await topic(`backlog-${recordBytes}`);
+    await Promise.all(upTo(records).map(() => log.send(name, "x".repeat(recordBytes))));
+    assert.equal(most, 5);
+  });
+}
+
 test("on a dead line, uploads that wait do not each add a timeout to giveUpAfter", async () => {
   const [name, allSent] = [await topic("dead-line"), gate()];
   let attempts = 0;

@@ -1,7 +1,8 @@
 """Limits the bytes that a client uploads at the same time, so that uploads on a slow link do not time each other out.
 
-An upload waits, before its timeout begins, while its budget is full. Prompt successes raise a budget, and a timeout
-resets it. The Go package producer/internal/uplink explains the rule, and has the cases that all clients pass.
+An upload waits, before its timeout begins, while its budget is full. Prompt successes raise a budget that is in use,
+and a timeout resets it. The Go package producer/internal/uplink explains the rule, and has the cases that all clients
+pass.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from dataclasses import dataclass, field
 _INITIAL_BYTES = 512 << 10  # a link of 20 kB/s carries this within the default timeout
 _SMALL_BYTES = 64 << 10  # the largest body that uses the budget for small bodies
 _EXEMPT_BYTES = 1 << 10  # a body up to this size adds little to its headers, and never waits
+_MAX_GROWTH_FACTOR = 4  # a success raises a budget to at most this multiple of the bytes in flight
 _MAX_TIMED_OUT = 1024  # bounds the memory for uploads that timed out and were never retried
 
 
@@ -80,8 +82,8 @@ class Uplink:
             return
         with self._lock:
             if upload.admitted.is_set():
-                budget.in_flight -= upload.size
                 self._adjust(budget, upload, succeeded)
+                budget.in_flight -= upload.size
             else:
                 budget.waiting.remove(upload)
             budget.admit_waiting()
@@ -100,7 +102,8 @@ class Uplink:
             self._timed_out.discard((upload.path, upload.size))
             if took < self._timeout / 6:
                 budget.prompt_bytes += upload.size
-                budget.limit += 2 * upload.size
+                ceiling = _MAX_GROWTH_FACTOR * budget.in_flight  # which still includes this upload
+                budget.limit = max(budget.limit, min(budget.limit + 2 * upload.size, ceiling))
         elif took >= self._timeout / 2 and budget.prompt_bytes - upload.prompt_bytes_at_start < upload.size:
             if len(self._timed_out) >= _MAX_TIMED_OUT:
                 self._timed_out.clear()
