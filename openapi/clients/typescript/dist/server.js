@@ -3,6 +3,7 @@ import { onAbort } from "./abort.js";
 import { connect } from "./connect.js";
 import { invalid, OncelogError } from "./errors.js";
 import { exchange, unanswered } from "./exchange.js";
+import { http1Options } from "./http1.js";
 import { parse } from "./json.js";
 import { Uplink } from "./uplink.js";
 export function path(...parts) {
@@ -119,8 +120,9 @@ export class Server {
         if (prefer !== undefined)
             headers["Prefer"] = prefer;
         const extraMs = waitMs + (body?.length ?? 0) / 20; // a large body may go at 20 kB/s
+        const init = { method, headers, ...(this.#options.fetch ? {} : http1Options(this.#url)) };
         try {
-            return await exchange(send, this.#url + path, body === undefined ? { method, headers } : { method, headers, body }, { extraMs, signal });
+            return await exchange(send, this.#url + path, body === undefined ? init : { ...init, body }, { extraMs, signal });
         }
         catch (error) {
             throw unanswered(this.#url, error);

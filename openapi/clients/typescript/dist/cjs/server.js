@@ -8,6 +8,7 @@ const abort_js_1 = require("./abort.js");
 const connect_js_1 = require("./connect.js");
 const errors_js_1 = require("./errors.js");
 const exchange_js_1 = require("./exchange.js");
+const http1_js_1 = require("./http1.js");
 const json_js_1 = require("./json.js");
 const uplink_js_1 = require("./uplink.js");
 function path(...parts) {
@@ -124,8 +125,9 @@ class Server {
         if (prefer !== undefined)
             headers["Prefer"] = prefer;
         const extraMs = waitMs + (body?.length ?? 0) / 20; // a large body may go at 20 kB/s
+        const init = { method, headers, ...(this.#options.fetch ? {} : (0, http1_js_1.http1Options)(this.#url)) };
         try {
-            return await (0, exchange_js_1.exchange)(send, this.#url + path, body === undefined ? { method, headers } : { method, headers, body }, { extraMs, signal });
+            return await (0, exchange_js_1.exchange)(send, this.#url + path, body === undefined ? init : { ...init, body }, { extraMs, signal });
         }
         catch (error) {
             throw (0, exchange_js_1.unanswered)(this.#url, error);

@@ -1,0 +1,30 @@
+// Keeps the fetch of Node.js on HTTP/1.1.
+//
+// From Node.js 26 on, fetch uses HTTP/2 over TLS. There, aborting a request ends only its stream, and the connection
+// stays in the pool. If that connection is dead, as after a NAT has dropped it, every retry would time out on it too.
+// With HTTP/1.1, an abort closes the connection.
+const host = globalThis;
+/** Returns undici's global dispatcher for one version of the dispatcher API. Version 2 came with undici 8. */
+const globalDispatcher = (version) => host[Symbol.for(`undici.globalDispatcher.${version}`)];
+/** Passes requests to the global dispatcher, so that the program's proxy, certificates and mocks still apply. */
+const dispatcher = {
+    dispatch(options, handler) {
+        // The program may have replaced the global fetch with that of an older undici, whose handlers have other methods.
+        const target = globalDispatcher("onRequestStart" in handler ? 2 : 1);
+        if (!target)
+            throw new TypeError("undici has no global dispatcher for this fetch; pass it as the client's option fetch");
+        return target.dispatch({ ...options, allowH2: false }, handler);
+    },
+    get isMockActive() {
+        return globalDispatcher(2)?.isMockActive;
+    },
+};
+/** Returns the options that keep the global fetch from using HTTP/2 for `url`. In other runtimes, there are none. */
+export function http1Options(url) {
+    const mayUseHTTP2 = url.startsWith("https:") && Number.parseInt(host.process?.versions?.undici ?? "", 10) >= 8;
+    // Node.js loads undici, which creates the global dispatcher, only when a class such as Request is first accessed.
+    if (!mayUseHTTP2 || typeof Request === "undefined")
+        return {};
+    // A later version of the API might not work with this dispatcher at all.
+    return globalDispatcher(2) && !globalDispatcher(3) ? { dispatcher } : {};
+}
