@@ -5,21 +5,21 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterator
 from contextlib import contextmanager
-from contextvars import ContextVar
 from functools import partial
 from typing import Literal
 
+from ._thread_vars import ThreadVar
 from ._threads import Pool
 
 logger = logging.getLogger("oncelog")
 
 #: True during the client's requests. httpx logs each one: a handler would turn that line into the next request, and
 #: the line has the URL, with any text that was searched for.
-requesting = ContextVar("oncelog_requesting", default=False)
+requesting = ThreadVar("oncelog_requesting", default=False)
 
 Manner = Literal["now", "later", "never"]
 
-_manner: ContextVar[Manner] = ContextVar("oncelog_manner", default="now")
+_manner: ThreadVar[Manner] = ThreadVar("oncelog_manner", default="now")
 _later = Pool("oncelog-log", 1)
 
 for _name in ("httpx", *(f"httpcore.{part}" for part in ("connection", "http11", "http2", "proxy", "socks"))):

@@ -11,7 +11,6 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from concurrent.futures import wait
 from contextlib import contextmanager
-from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import count, islice
@@ -24,6 +23,7 @@ from ._outcome import NO_CONTENT, Outcome, awaiting, resolve, wake_tasks
 from ._record import Ack, encode
 from ._server import Error, Server
 from ._sigterm import GRACE
+from ._thread_vars import ThreadVar
 from ._threads import Pool
 from ._topics import Shape, Topics
 
@@ -34,7 +34,7 @@ _LOOKUP_WAIT = 0.5  # seconds for which send waits to learn whether a topic exis
 _MAX_LOOKUPS, _LOOKUP_TURN = 16, 5.0  # at once, and the seconds for which one waits for its turn
 
 # True in a thread that stores batches. It runs their callbacks, so it must not wait for records.
-_is_worker = ContextVar("oncelog_is_worker", default=False)
+_is_worker = ThreadVar("oncelog_is_worker", default=False)
 
 
 @dataclass(eq=False)

@@ -1,0 +1,49 @@
+"""Variables that describe what the current thread is doing."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from contextvars import ContextVar, Token, copy_context
+from functools import partial
+from typing import Any, Generic, TypeVar
+
+_T = TypeVar("_T")
+
+_variables: list[ThreadVar[Any]] = []
+
+
+class ThreadVar(Generic[_T]):
+    """Like a ContextVar, but a value counts only in the thread that has set it.
+
+    Other threads get copies of a context: with asyncio's `call_soon_threadsafe`, and on free-threaded Python whenever
+    a thread is started. With a plain ContextVar, a thread that a callback has started would for ever be taken for one
+    of the client's own. A `threading.local` does not keep greenlets apart if it was made before gevent patched Python.
+    """
+
+    def __init__(self, name: str, default: _T) -> None:
+        self._entry: ContextVar[tuple[threading.Thread, _T]] = ContextVar(name)
+        self._default = default
+        _variables.append(self)
+
+    def get(self) -> _T:
+        entry = self._entry.get(None)
+        return entry[1] if entry and entry[0] is threading.current_thread() else self._default
+
+    def set(self, value: _T) -> Token[tuple[threading.Thread, _T]]:
+        return self._entry.set((threading.current_thread(), value))
+
+    def reset(self, token: Token[tuple[threading.Thread, _T]]) -> None:
+        self._entry.reset(token)
+
+
+def on_behalf_of_this_thread(call: Callable[[], _T]) -> Callable[[], _T]:
+    """Returns a function with which another thread makes the call, with this thread's context and ThreadVars."""
+    values = [(variable, variable.get()) for variable in _variables]
+
+    def run() -> _T:
+        for variable, value in values:
+            variable.set(value)
+        return call()
+
+    return partial(copy_context().run, run)
