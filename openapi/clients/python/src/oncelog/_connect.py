@@ -16,7 +16,9 @@ from ._proxies import proxy_for
 Token = str | bytes | os.PathLike[str]
 
 # Each reader that follows a topic keeps a connection waiting. With a limit, enough of them would hold up all writes.
-_CONNECTIONS = httpx.Limits(max_connections=None, max_keepalive_connections=100)
+# A limit on idle connections counts the busy ones too (encode/httpcore#1000), so beside enough readers no connection
+# would be reused. Idle connections expire instead. One that is kept for long may be dead, and cost a whole timeout.
+_CONNECTIONS = httpx.Limits(max_connections=None, max_keepalive_connections=None, keepalive_expiry=5)
 
 # A line of a .env file, or its value alone, with a token that the server has made.
 _ENV_LINE = re.compile(r"""(?:(?:export\s+)?\w+\s*=\s*)?(["']?)\s*(oncelog_[\w-]+)\s*\1(?:\s+#.*)?""", re.ASCII)
