@@ -3,9 +3,11 @@
 import signal
 import subprocess
 import sys
+import sysconfig
 import tempfile
 import textwrap
 import time
+import unittest
 from pathlib import Path
 
 from test_calls import Case
@@ -39,6 +41,7 @@ class Program(Case):
         return said
 
 
+@unittest.skipIf(sysconfig.get_config_var("Py_GIL_DISABLED"), "gevent needs the GIL")
 class GeventTest(Program):
     def test_child_takes_no_part_in_what_its_parent_is_sending(self):
         """The forks come while the parent sends a request, while it waits for an answer, and while it is idle."""
