@@ -33,8 +33,8 @@ test("the package has the version of the changelog", () => {
 test("require works where it cannot load ES modules, and without the global crypto", async () => {
   const name = await topic("require");
   const flags = ["--no-experimental-require-module"].filter((flag) => process.allowedNodeEnvironmentFlags.has(flag));
-  const code = `new (require("oncelog").Client)("${server.url}").append("${name}", 1)`;
-  execFileSync(process.execPath, [...flags, "--no-experimental-global-webcrypto", "-e", code]);
+  const code = `delete globalThis.crypto; new (require("oncelog").Client)("${server.url}").append("${name}", 1)`;
+  execFileSync(process.execPath, [...flags, "-e", code]);
   assert.deepEqual(await values(name), [1]);
 });
 
