@@ -833,7 +833,7 @@ export interface paths {
         /**
          * Append a batch
          * @description Appends one batch atomically: either all of its records are stored or none. With `pid`, `epoch` and `baseSeq`, the append is idempotent: a resent batch is not stored again, and gets the original response with `duplicate` set to true. If the request has neither those fields nor an Idempotency-Key, a retry may store the batch twice.
-         *     The body has one of four forms: a JSON batch; NDJSON (application/x-ndjson, application/jsonl or similar) with one record object per line; a binary batch (application/vnd.oncelog.batch); or, with any other media type, the value of one record. Unless the body is a JSON batch, send `pid`, `epoch` and `baseSeq` in the query, or in the Producer-Id, Producer-Epoch and Producer-Seq headers. The body may be compressed with gzip or zstd.
+         *     The body has one of four forms: a JSON batch; NDJSON (application/x-ndjson, application/jsonl or similar) with one record object per line; a binary batch (application/vnd.oncelog.batch); or, with any other media type, the value of one record. Send `pid`, `epoch` and `baseSeq` in the query, in the Producer-Id, Producer-Epoch and Producer-Seq headers, or in the body of a JSON batch. A number that is given in several places must be the same in all. A body that looks like a batch but lacks its Content-Type or Content-Encoding is rejected. The body may be compressed with gzip or zstd.
          *
          *     Scope: `produce`.
          */
@@ -5312,7 +5312,10 @@ export interface operations {
     allocateProducer: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description Send `random-id`. The server then allocates a large random ID, which no other producer will get even if the server loses its data */
+                Prefer?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -5481,7 +5484,10 @@ export interface operations {
     claimProducer: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description Send `random-id`. A new name then gets a large random ID, which no other producer will get even if the server loses its data */
+                Prefer?: string;
+            };
             path: {
                 /**
                  * @description A name, which must not consist only of digits
@@ -9051,13 +9057,13 @@ export interface operations {
     appendBatch: {
         parameters: {
             query?: {
-                /** @description Producer ID, for bodies that are not JSON */
+                /** @description Producer ID. A JSON batch can have it in its body instead */
                 pid?: number;
-                /** @description Producer epoch, for bodies that are not JSON */
+                /** @description Producer epoch. A JSON batch can have it in its body instead */
                 epoch?: number;
-                /** @description Sequence of the first record, for bodies that are not JSON */
+                /** @description Sequence of the first record. A JSON batch can have it in its body instead */
                 baseSeq?: number;
-                /** @description Append only if this is the partition's next offset; for bodies that are not JSON */
+                /** @description Append only if this is the partition's next offset. A JSON batch can have it in its body instead */
                 expectedOffset?: number;
                 /** @description If true, also close the topic, atomically with the append. Requires the `admin` scope, unless the topic's name has a stream prefix */
                 close?: boolean;
