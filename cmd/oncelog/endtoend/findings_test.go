@@ -150,7 +150,7 @@ func TestPageShowsAnOutageBesideADeadLetterAndThenAPause(t *testing.T) {
 
 	g.runWithURL(t, "push pause -- payments -shop")
 	p.untilText("#sentence", "Records are waiting for a paused push.")
-	p.untilText(".urgent .inline-command:has(button)", "oncelog push resume -- payments -shop")
+	p.untilText(".urgent .inline-command:has(button)", "oncelog push resume --url "+g.url+" -- payments -shop")
 	p.looksRight("left-paused")
 
 	// The states must come without the view's regular loads, which can be 15 seconds apart.

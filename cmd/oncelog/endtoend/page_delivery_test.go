@@ -126,7 +126,7 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 		} else {
 			g.appendEventsOf(c.topic, c.events, c.customer)
 		}
-		p.untilText(".urgent summary", "shop of "+c.topic)
+		p.untilText(".urgent summary", `"shop" of topic "`+c.topic+`"`)
 		p.untilText("#sentence", c.headline)
 		p.untilText(deliveryRow(c.topic, "shop"), "shop")
 		for _, text := range c.says {

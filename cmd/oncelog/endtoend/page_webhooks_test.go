@@ -108,7 +108,7 @@ func TestPageShowsAPush(t *testing.T) {
 	p.untilText("#push-obstacles", "Offset 1 blocks partition 0, where 2 records are waiting.")
 	p.untilText(`[aria-label="attempts"] tbody tr:first-child`, "500")
 	p.untilText(`[aria-label="attempts"] tbody tr:last-child`, "200")
-	p.untilText(`[aria-label="Push"]`, "key is order-* or "+markup)
+	p.untilText(`[aria-label="Push"]`, fmt.Sprintf(`key is "order-*" or %q`, markup))
 	if text := p.text("main"); !strings.Contains(text, target.URL) || strings.Contains(text, "a-secret-path") {
 		t.Errorf("the page must show the target's origin, and no more: %s", text)
 	}
