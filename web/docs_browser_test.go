@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -302,6 +303,7 @@ func TestDocsExamplesWork(t *testing.T) {
 	if read := answers[4].Body; !strings.Contains(read, `"nextOffset": 3`) {
 		t.Errorf("read: %s", read)
 	}
+	allocated := regexp.MustCompile(`"pid": [1-9]\d*,`).FindString(answers[1].Body)
 	rest := slices.DeleteFunc(shown, func(operation string) bool {
 		return operation == "events" || slices.Contains(slices.Concat(numbered, hooks, last), operation) ||
 			!*docsAll && !slices.Contains(some, operation)
@@ -325,7 +327,7 @@ func TestDocsExamplesWork(t *testing.T) {
 		} else if a.Status != "401" || !strings.Contains(a.Body, "bad-signature") { // the page cannot sign
 			t.Errorf("%s: %s %s", operation, a.Status, a.Body)
 		}
-		if operation == "listPartitionProducers" && !strings.Contains(a.Body, `"pid": 1,`) {
+		if operation == "listPartitionProducers" && (allocated == "" || !strings.Contains(a.Body, allocated)) {
 			t.Errorf("the examples do not use the producer id that the page has allocated: %s", a.Body)
 		}
 	}
