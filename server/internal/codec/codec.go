@@ -49,7 +49,15 @@ func ParseInteger[T ~string | ~[]byte](v T) (int64, bool) {
 const timeLayout = "2006-01-02T15:04:05.000Z"
 
 // FormatTime formats a time for an API response: RFC 3339 in UTC, with milliseconds.
-func FormatTime(t time.Time) string { return t.UTC().Format(timeLayout) }
+func FormatTime(t time.Time) string { return string(appendTime(make([]byte, 0, len(timeLayout)), t)) }
+
+// appendTime appends t in timeLayout. Package time formats [time.RFC3339] several times faster than any other
+// layout, and the response to an append has up to two times, so the milliseconds are added by hand.
+func appendTime(b []byte, t time.Time) []byte {
+	b = t.UTC().AppendFormat(b, time.RFC3339)
+	ms := t.Nanosecond() / int(time.Millisecond)
+	return append(b[:len(b)-len("Z")], '.', '0'+byte(ms/100), '0'+byte(ms/10%10), '0'+byte(ms%10), 'Z')
+}
 
 // TimeOrNil formats t with [FormatTime]. For the zero time it returns nil, which is encoded as JSON null.
 func TimeOrNil(t time.Time) *string {
@@ -73,6 +81,6 @@ func appendTimeOrNull(b []byte, t time.Time) []byte {
 		return append(b, "null"...)
 	}
 	b = append(b, '"')
-	b = t.UTC().AppendFormat(b, timeLayout)
+	b = appendTime(b, t)
 	return append(b, '"')
 }
