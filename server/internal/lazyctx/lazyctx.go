@@ -22,8 +22,10 @@ type Condition interface {
 	Derive(parent context.Context) (child context.Context, cancel func())
 }
 
-// Context behaves like the context that its [Condition] would derive. The zero value needs [Context.Init], which
-// lets an owner embed the context and so save an allocation.
+// Context behaves like the context that its [Condition] would derive, with one exception: if both the parent
+// and the condition have ended it before anybody asks, it reports the parent's error and cause.
+//
+// The zero value needs [Context.Init], which lets an owner embed the context and so save an allocation.
 type Context struct {
 	parent    context.Context //nolint:containedctx // this type is a context
 	condition Condition
