@@ -82,6 +82,29 @@ func TestDeletingCommittedRecordsIsNoFinding(t *testing.T) {
 	}, withStuckAfter)
 }
 
+func TestSeekToDeletedRecordsIsNoFinding(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+		arrive(t, s, 4)
+		trimBefore(t, st, 4)
+		askConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":0}`)
+		staysCalm(t, s, stuckAfter)
+		arrive(t, s, 1)
+		work(t, s, "c", time.Second, 0, 0)
+
+		// This rewind does not go through the server, like one before a restart or through another gateway.
+		trimBefore(t, st, 5)
+		rewind := store.PositionCommit{Partition: store.Partition{Topic: "t"}, Consumer: "c", NextOffset: 4, Rewind: true}
+		if _, err := st.Commit(t.Context(), store.Unit{Positions: []store.PositionCommit{rewind}}); err != nil {
+			t.Fatal(err)
+		}
+		staysCalm(t, s, stuckAfter)
+		arrive(t, s, 1)
+		work(t, s, "c", time.Second, 0, 0)
+		staysCalm(t, s, stuckAfter)
+	}, withStuckAfter)
+}
+
 func TestPushReportsItsMissedRecordsItself(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {

@@ -14,8 +14,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// settingsCache holds the parsed form of the settings that configure webhooks. Sources, pushes and pauses are no
-// [settings.Table], because loading them decrypts secrets, ends incidents and marks workers for reconciliation.
+// settingsCache holds the parsed form of the settings that configure webhooks. Sources, pushes and pauses are not kept in
+// a [settings.Table], because loading them decrypts secrets, ends incidents and marks workers for reconciliation.
 // They are keyed by topic ID instead of name, because on Kafka the settings of a deleted topic may still be
 // listed.
 type settingsCache struct {

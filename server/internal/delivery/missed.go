@@ -14,7 +14,7 @@ import (
 )
 
 // A consumer misses records when retention or a trim deletes them before it has committed them. The server
-// notices that in two places. A claim knows it exactly, and sees it even if the worker moves on between two scans.
+// notices that in two places. A claim sees it even if the worker moves on between two scans.
 // The scan also covers consumers whose workers have stopped, keep their leases, or never claim. Pushes report
 // their missed records themselves.
 
@@ -47,14 +47,25 @@ func (t *missedRecordsTracker) report(now time.Time, id settings.Key, partition 
 	if records <= 0 {
 		return
 	}
+	t.markCountedLocked(id, partition, end)
+	t.incidents.Note(now, newMissedRecordsIncident(id.Topic, id.Consumer, records))
+}
+
+// ignoreBelow keeps the records below the offset end from being reported.
+func (t *missedRecordsTracker) ignoreBelow(id settings.Key, partition int, end int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.markCountedLocked(id, partition, end)
+}
+
+func (t *missedRecordsTracker) markCountedLocked(id settings.Key, partition int, end int64) {
 	if t.counted == nil {
 		t.counted = map[settings.Key]map[int]int64{}
 	}
 	if t.counted[id] == nil {
 		t.counted[id] = map[int]int64{}
 	}
-	t.counted[id][partition] = end
-	t.incidents.Note(now, newMissedRecordsIncident(id.Topic, id.Consumer, records))
+	t.counted[id][partition] = max(t.counted[id][partition], end)
 }
 
 // forgetDeletedConsumers ends the alerts of the consumers that isDeleted selects, and drops their state.
@@ -93,13 +104,31 @@ func (w *Watcher) Claimed(ctx context.Context, st store.Engine, topic, consumer 
 	if !slices.ContainsFunc(leases, func(l store.Lease) bool { return l.Trimmed > 0 }) {
 		return
 	}
-	t, err := st.Topic(ctx, topic)
-	if err != nil {
+	consumers, _ := store.As[store.Consumers](st)
+	t, topicErr := st.Topic(ctx, topic)
+	c, consumerErr := consumers.Consumer(ctx, topic, consumer)
+	if topicErr != nil || consumerErr != nil {
 		return
 	}
 	id := settings.KeyOf(&t, strings.Clone(consumer)) // the name may be part of the request line, which must not be kept
 	for _, l := range leases {
-		w.missed.report(w.config.Now(), id, l.Partition, l.NextOffset, func(offset int64) int64 { return min(l.Trimmed, l.NextOffset-offset) })
+		if l.Partition < len(c.Partitions) {
+			w.missed.report(w.config.Now(), id, l.Partition, l.NextOffset, func(offset int64) int64 {
+				return min(l.Trimmed, countUncommitted(&c.Partitions[l.Partition], offset, l.NextOffset))
+			})
+		}
+	}
+}
+
+// Sought must be called after a seek. A seek to offset 0 is a common way to say "from the beginning", and the
+// consumer has not missed the records that were already deleted by then.
+func (w *Watcher) Sought(ctx context.Context, st store.Engine, p store.Partition, consumer string, offset int64) {
+	bounds, err := st.Bounds(ctx, p)
+	if err != nil || offset >= bounds.Earliest {
+		return
+	}
+	if t, err := st.Topic(ctx, p.Topic); err == nil {
+		w.missed.ignoreBelow(settings.KeyOf(&t, strings.Clone(consumer)), p.Number, bounds.Earliest)
 	}
 }
 
@@ -165,11 +194,11 @@ func (sc *scan) earliestOffset(ctx context.Context, p store.Partition) int64 {
 	return earliest
 }
 
-// countUncommitted returns how many offsets in [from, end) the consumer has neither committed nor finished out of
-// order.
+// countUncommitted returns how many offsets in [from, end) the consumer has not committed, finished out of order,
+// or handled before it was rewound.
 func countUncommitted(p *store.ConsumerPosition, from, end int64) int64 {
 	if from = max(from, p.NextOffset); from >= end {
 		return 0
 	}
-	return end - from - p.Done.From(from).Below(end).Count()
+	return end - from - p.Done.Union(p.Past.Handled).From(from).Below(end).Count()
 }

@@ -69,7 +69,7 @@ type History struct {
 }
 
 // parseHistory decodes a stored history. An invalid value counts as a history that has forgotten everything up
-// to now, so that delivery traces report an unknown outcome instead of a wrong one.
+// to the time of loading, so that delivery traces report an unknown outcome instead of a wrong one.
 func parseHistory(value []byte) (h History) {
 	if json.Unmarshal(value, &h) != nil {
 		return History{ForgottenUntil: time.Now().UnixMilli()}
