@@ -176,6 +176,21 @@ func TestCopyFindsALossFarFromTheEnd(t *testing.T) {
 	}
 }
 
+func TestCopyFindsALossAfterTheSourceHasTrimmedAllThatSurvived(t *testing.T) {
+	t.Parallel()
+	from, to := trimmedSource(t), newServerProcess(t)
+	appendNumbered(t, from, "older", 25_000)
+	to.oncelog("copy", from.url, to.url)
+	rollBack := snapshotOfTarget(t, to)
+	appendNumbered(t, from, "lost", 10)
+	to.oncelog("copy", from.url, to.url)
+	rollBack()
+	from.oncelog("topic", "trim", "t", "--before", "-5")
+	if said := to.run("copy", from.url, to.url).wait(exitFailure); !strings.Contains(said, "has lost records") {
+		t.Error(said)
+	}
+}
+
 func TestCopyDoesNotAdviseDeletingOthersRecords(t *testing.T) {
 	t.Parallel()
 	from, to := newServerProcess(t), newServerProcess(t)

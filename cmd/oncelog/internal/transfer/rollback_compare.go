@@ -33,6 +33,9 @@ func readDigestRange(ctx context.Context, server *producer.Client, p *Partition,
 	return r, err
 }
 
+// reachesStart reports whether the partition has no record before the range.
+func (r *digestRange) reachesStart() bool { return r.from == 0 }
+
 // countDeleted returns the number of offsets in the range that were trimmed or erased.
 func (r *digestRange) countDeleted() int64 { return r.end - r.from - int64(len(r.digests)) }
 
