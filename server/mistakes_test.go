@@ -85,6 +85,7 @@ func TestConsumedBodyTakesNoKeyFromAnySource(t *testing.T) {
 		chunked.do(http.MethodPost, path, "", headers...).namesCause("malformed-request", "already consumed")
 		chunked.do(http.MethodPost, path, `{"id":1}`, headers...).is(http.StatusOK)
 	}
+	chunked.do(http.MethodPost, paths[0], "", "X-Id: without a media type").namesCause("malformed-request", "already consumed")
 	if got := len(e.records(partition).Records); got != len(paths) {
 		t.Errorf("the topic has %d records, want %d", got, len(paths))
 	}

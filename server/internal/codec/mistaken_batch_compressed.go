@@ -41,11 +41,23 @@ func (d *decoder) explainCompressedBatch(body []byte) string {
 		}
 		return "the body is compressed, so " + addEncoding + "; once decompressed, " + detail
 	}
-	if coding == "gzip" && err != nil && (len(head) == 0 || !errors.Is(err, io.ErrUnexpectedEOF)) {
-		return "the body is damaged gzip data (curl -d removes bytes; use --data-binary); for a compressed batch, also " +
+	if isDamaged(head, err) {
+		return "the body is damaged " + coding + " data (curl -d removes bytes; use --data-binary); for a compressed batch, also " +
 			addEncoding + " and the Content-Type of its format"
 	}
 	return ""
+}
+
+// isDamaged reports whether the result of decompressing shows that bytes are missing or wrong. An intact zstd file
+// can also fail, because it needs a dictionary or more memory than the server allows.
+func isDamaged(head []byte, err error) bool {
+	switch {
+	case err == nil, errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded), errors.Is(err, zstd.ErrUnknownDictionary):
+		return false
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return len(head) == 0 // otherwise it may be the first part of a larger file
+	}
+	return true
 }
 
 // A headReader decompresses the beginning of a body. Its buffers do not count against the server's memory

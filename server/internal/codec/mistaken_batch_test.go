@@ -178,9 +178,11 @@ func TestCompressedBodiesAreJudgedByTheirContents(t *testing.T) {
 			}
 		}
 	}
-	throughCurlD := strings.NewReplacer("\x00", "", "\r", "", "\n", "").Replace(compress(t, "gzip", intactBatch))
-	if err := rawBatchError(throughCurlD, place.MediaForm); err == nil || !strings.Contains(err.Error(), "--data-binary") {
-		t.Errorf("gzip data that curl -d has damaged: %v", err)
+	curlD := strings.NewReplacer("\x00", "", "\r", "", "\n", "")
+	for _, body := range []string{compress(t, "gzip", intactBatch), compress(t, "zstd", intactBatch), "OL\x01\x00\x07"} {
+		if err := rawBatchError(curlD.Replace(body), place.MediaForm); err == nil || !strings.Contains(err.Error(), "--data-binary") {
+			t.Errorf("%q, which curl -d has damaged: %v", body, err)
+		}
 	}
 }
 
