@@ -30,7 +30,7 @@ func (f *topicFlags) warnOfRetentionBelowSegment(std *stdio, t *openapi.Topic) {
 }
 
 // warnOfOversizedSegments warns if retention will keep an existing segment that exceeds the topic's size limit.
-// A lower --segment-bytes applies only to future appends, so it frees nothing in a full store, which takes none.
+// A lower --segment-bytes applies only to future appends, so it frees nothing in a full store, which accepts no appends.
 func (c *topicUpdateCmd) warnOfOversizedSegments(ctx context.Context, std *stdio, client *producer.Client, t *openapi.Topic) {
 	if !c.changesSizeLimit(t) {
 		return

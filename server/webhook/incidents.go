@@ -65,7 +65,7 @@ func (s *Service) Refused(h *Hook, topic string, header http.Header, code, detai
 func (h *Hook) Committed() { h.service.incidents.Retries.Resolve(h.bodyFingerprint()) }
 
 func (h *Hook) bodyFingerprint() status.Fingerprint {
-	return status.BodyFingerprint(h.topic.Name, "", h.BodyDigest)
+	return status.BodyFingerprint(h.topic.Name, h.BodyDigest)
 }
 
 func newRejectedWebhookIncident(topic, detail string) status.Incident {

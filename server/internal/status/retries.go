@@ -17,13 +17,13 @@ type Fingerprint uint64
 
 var fingerprintSeed = maphash.MakeSeed()
 
-// BodyFingerprint identifies a request by its topic, its caller and the digest of its body. It returns 0 if
+// BodyFingerprint identifies a request by its topic and the digest of its body. It returns 0 if
 // bodyDigest is 0, which means unknown.
-func BodyFingerprint(topic, caller string, bodyDigest uint64) Fingerprint {
+func BodyFingerprint(topic string, bodyDigest uint64) Fingerprint {
 	if bodyDigest == 0 {
 		return 0
 	}
-	return requestIdentity{topic: topic, caller: caller, bodyDigest: bodyDigest}.fingerprint()
+	return requestIdentity{topic: topic, bodyDigest: bodyDigest}.fingerprint()
 }
 
 // requestIdentity holds the request properties that are hashed into a [Fingerprint]. Fields that should not
