@@ -60,13 +60,18 @@ func (c *mixedClient) writeStream() {
 	w := c.newWrite()
 	a := c.newAppend(c.stream(), w.Headers()...)
 	a.Write, a.Close = w, c.oneIn(40)
+	if c.oneIn(2) {
+		w.Previous = &store.WriterState{} // checkedBy fills it in
+	}
 	c.send(store.Unit{Appends: []store.Append{a}})
 }
 
-// checkedBy returns a copy of a write with the revision that the stream has on one side.
+// checkedBy returns a copy of a write with the state that the stream has on one side.
 func checkedBy(s *mixedSide, topic string, w store.Write) *store.Write {
 	state, _ := s.WriterState(ctx, topic, w.Producer) // if the topic is missing, so is the revision
-	w.After = state.Revision
+	if w.After = state.Revision; w.Previous != nil {
+		w.Previous = &state
+	}
 	return &w
 }
 

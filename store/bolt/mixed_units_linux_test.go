@@ -25,7 +25,7 @@ type sentUnit struct {
 
 // send commits a unit. It first replaces the indexes in the unit by each side's own ids: that of a producer in
 // ProducerSeq.ID, and that of a lease, counted from 1, in PositionCommit.Generation. A write to a Durable Stream gets
-// the current revision, so a retry of it is refused once the write has been stored.
+// the current state, so a retry of it is refused once the write has changed that state.
 func (c *mixedClient) send(u store.Unit) {
 	u.Principal = c.name
 	sent := sentUnit{what: "commit " + oneLine(show(u, nil)), units: map[*mixedSide]store.Unit{}}

@@ -56,15 +56,15 @@ func (r *rig) flipIn(bucket, text string) {
 	})
 }
 
-// Two writes that were checked against the same state meet in one group.
+// Two writes that depend on the same revision of the stream meet in one group.
 func TestWritesInOneGroup(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
 	p := r.topic("ds.a", nil)
-	a := r.firstWrite(p, "p")
+	a, b := r.firstWrite(p, "p"), r.firstWrite(p, "q")
 	codes := map[store.Code]int{}
 	release := r.Block()
-	group := r.behind(a, a)
+	group := r.behind(a, b)
 	release()
 	for _, done := range group {
 		codes[store.CodeOf(<-done)]++

@@ -68,3 +68,47 @@ func TestExpiryAfterATakeover(t *testing.T) {
 		}
 	})
 }
+
+// TestStreamProducersWaitForTheBucketTogether: no producer's write waits for another's upload before it is stored, none
+// is acknowledged or confirmed before its own, and the next writer knows them all.
+func TestStreamProducersWaitForTheBucketTogether(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, w *world) {
+		ctx, first := t.Context(), w.writer()
+		stream := store.Partition{Topic: "ds.a"}
+		_, err := first.CreateStream(ctx, stream.Topic, store.DefaultConfig())
+		check(t, err)
+		empty, err := first.WriterState(ctx, stream.Topic, "")
+		check(t, err)
+		write := func(e store.Engine, producer string) error {
+			a := store.Append{Partition: stream, Batch: storetest.Texts(producer), Write: &store.Write{Producer: producer, After: empty.Revision, Previous: &empty}}
+			_, err := e.Commit(ctx, store.Unit{Appends: []store.Append{a}})
+			return err
+		}
+		producers := []string{"p", "q", "r"}
+		thaw := first.freeze()
+		var calls []*pending
+		for _, producer := range producers {
+			calls = append(calls, begin(func() error { return write(first, producer) }))
+			if state, err := first.WriterState(store.Peek(ctx), stream.Topic, producer); err != nil || !state.Known {
+				t.Fatalf("producer %s has the state %+v, %v", producer, state, err)
+			}
+		}
+		calls = append(calls, begin(func() error { return first.Confirm(ctx) }))
+		for i, call := range calls {
+			if closed(call.done) {
+				t.Errorf("call %d has returned before the upload: %v", i, call.err)
+			}
+		}
+		thaw()
+		for _, call := range calls {
+			check(t, call.result())
+		}
+		first.kill()
+		second := w.lead()
+		for _, producer := range producers {
+			wantCode(t, write(second, producer), store.CodeVersionMismatch)
+		}
+		check(t, write(second, "new"))
+	})
+}
