@@ -87,7 +87,7 @@ func TestSeekToDeletedRecordsIsNoFinding(t *testing.T) {
 	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		arrive(t, s, 4)
 		trimBefore(t, st, 4)
-		askConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":0}`)
+		askConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":0,"rewind":true}`)
 		staysCalm(t, s, stuckAfter)
 		arrive(t, s, 1)
 		work(t, s, "c", time.Second, 0, 0)
