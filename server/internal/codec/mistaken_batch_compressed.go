@@ -41,19 +41,22 @@ func (d *decoder) explainCompressedBatch(body []byte) string {
 		}
 		return "the body is compressed, so " + addEncoding + "; once decompressed, " + detail
 	}
-	if isDamaged(head, err) {
+	if isDamaged(body, head, err) {
 		return "the body is damaged " + coding + " data (curl -d removes bytes; use --data-binary); for a compressed batch, also " +
 			addEncoding + " and the Content-Type of its format"
 	}
 	return ""
 }
 
-// isDamaged reports whether the result of decompressing shows that bytes are missing or wrong. An intact zstd file
-// can also fail, because it needs a dictionary or more memory than the server allows.
-func isDamaged(head []byte, err error) bool {
+// isDamaged reports whether the result of decompressing a body shows that bytes are missing or wrong.
+func isDamaged(body, head []byte, err error) bool {
 	switch {
-	case err == nil, errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded), errors.Is(err, zstd.ErrUnknownDictionary):
+	case err == nil:
 		return false
+	case errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded), errors.Is(err, zstd.ErrUnknownDictionary):
+		// An intact file can also need a dictionary, or more memory than the server allows. It would contain some
+		// of the bytes that curl -d removes.
+		return !bytes.ContainsAny(body, "\x00\r\n")
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return len(head) == 0 // otherwise it may be the first part of a larger file
 	}
