@@ -1916,7 +1916,7 @@ export interface components {
              */
             cause?: "target-fails" | "target-overloaded" | "keys-fail" | "key-busy" | "window-full";
             /**
-             * @description The kind of finding. It is either one of the API's error codes, or one of disk-low, store-sparse, commits-slow, producers-many, strangers, append-by-get, consumer-stuck, consumer-behind, workers-stopped, dead-letters, hook-refused, hook-id-reused, hook-outage, push-behind, push-blocked, push-left-paused, push-trimmed, secret-key, bucket-outage, bucket-base, bucket-locked, writer-silent, took-over, restored, rolled-back or clock-ahead.
+             * @description The kind of finding. It is either one of the API's error codes, or one of disk-low, store-sparse, commits-slow, producers-many, strangers, append-by-get, consumer-stuck, consumer-behind, workers-stopped, dead-letters, hook-refused, hook-id-reused, hook-outage, push-behind, push-blocked, push-left-paused, push-trimmed, secret-key, bucket-outage, bucket-base, bucket-locked, writer-silent, took-over, restored, rolled-back, clock-ahead, records-missed or certificate-expiry.
              * @example out-of-order-sequence
              */
             code: string;
@@ -1961,7 +1961,7 @@ export interface components {
             pid?: number;
             /**
              * @description A one-sentence description of the problem.
-             * @example Producer 7 left a gap in orders/0: sequences 3 to 4 are missing.
+             * @example Producer 7 left a gap in partition 0 of topic "orders": sequences 3 to 4 are missing.
              */
             sentence: string;
             /**
@@ -1999,7 +1999,7 @@ export interface components {
             open: number;
             /**
              * @description A human-readable summary of the findings.
-             * @example 1 finding needs attention: out-of-order-sequence in orders
+             * @example 1 finding needs attention: out-of-order-sequence in topic "orders"
              */
             summary: string;
         };
@@ -4930,14 +4930,14 @@ export interface operations {
                      *           "offset": 23,
                      *           "partition": 0,
                      *           "pid": 7,
-                     *           "sentence": "Producer 7 left a gap in orders/0: sequences 3 to 4 are missing.",
+                     *           "sentence": "Producer 7 left a gap in partition 0 of topic \"orders\": sequences 3 to 4 are missing.",
                      *           "since": "2026-01-02T03:04:05.678Z",
                      *           "times": 1,
                      *           "topic": "orders"
                      *         }
                      *       ],
                      *       "open": 1,
-                     *       "summary": "1 finding needs attention: out-of-order-sequence in orders"
+                     *       "summary": "1 finding needs attention: out-of-order-sequence in topic \"orders\""
                      *     }
                      */
                     "application/json": components["schemas"]["FindingList"];
