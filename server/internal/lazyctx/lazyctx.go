@@ -27,7 +27,7 @@ type Condition interface {
 //
 // The zero value needs [Context.Init], which lets an owner embed the context and so save an allocation.
 type Context struct {
-	parent    context.Context //nolint:containedctx // this type is a context
+	parent    context.Context
 	condition Condition
 
 	mu       sync.Mutex // serializes deriving and releasing
@@ -43,7 +43,7 @@ type derivedContext struct {
 // Init makes c a child of parent that also ends when the condition is met. Call [Context.Release] when the work
 // has finished.
 func (c *Context) Init(parent context.Context, condition Condition) {
-	c.parent, c.condition = parent, condition //nolint:fatcontext // this runs once for each context
+	c.parent, c.condition = parent, condition
 }
 
 // Release cancels the context and frees its resources, like a [context.CancelFunc].
