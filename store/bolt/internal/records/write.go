@@ -42,9 +42,11 @@ func Delete(batches *bbolt.Bucket, uid uint64, keys Span) error {
 	for k, _ := cursor.Seek(row.OffsetKey(uid, keys.From)); k != nil && bytes.Compare(k, end) < 0; k, _ = cursor.Next() {
 		old = append(old, k)
 	}
-	// Delete in reverse order, so that bbolt does not have to shift the remaining rows of a page each time.
+	// Delete in reverse order, so that bbolt does not have to shift the remaining rows of a page each time. Use one
+	// cursor for all rows, because Bucket.Delete allocates a new one for each.
 	for _, k := range slices.Backward(old) {
-		if err := batches.Delete(k); err != nil {
+		cursor.Seek(k)
+		if err := cursor.Delete(); err != nil {
 			return err
 		}
 	}
