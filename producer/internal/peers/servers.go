@@ -61,7 +61,8 @@ func (s *serverProcesses) startBenchmarkTargets() (map[string][]benchmarkTarget,
 		startErr = errors.Join(startErr, err)
 		return srv
 	}
-	current, previous := started(s.startOncelog("plain", *program)), started(s.startOncelog("plain-release", *releaseServer))
+	current := started(s.startOncelog("plain", *program, "--durable-streams"))
+	previous := started(s.startOncelog("plain-release", *releaseServer, "--durable-streams"))
 	redis, rust, minimal := started(s.startRedis()), started(s.startRust()), started(s.startMinimal(self))
 	if err := errors.Join(startErr, s.prepareDistantBucket()); err != nil {
 		return nil, err
