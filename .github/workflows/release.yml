@@ -48,3 +48,5 @@ jobs:
           args: release --clean
         env:
           GITHUB_TOKEN: ${{ secrets.GITHUB_TOKEN }}
+          # A commit can have the tags of both a prerelease and the release, and GoReleaser would choose the first.
+          GORELEASER_CURRENT_TAG: ${{ github.ref_name }}
