@@ -176,7 +176,14 @@ func TestOtherRefusalsCountOnceAnotherRecordIsAccepted(t *testing.T) {
 				if f := w.finds("push-blocked")[0]; len(w.records("dead")) > 0 || strings.Contains(f.Advice, "dead") {
 					w.t.Fatalf("%d letters, and %+v", len(w.records("dead")), f)
 				}
-				before := w.times("bad")
+				// An attempt while late-2 is in flight would not count yet. The backoff has jitter, so wait for the
+				// next attempt, after which none is due for minutes.
+				before := w.times("bad") + 1
+				for waited := time.Duration(0); w.times("bad") < before; waited += time.Minute {
+					if w.after(time.Minute); waited > time.Hour {
+						w.t.Fatal("the failing record is no longer retried")
+					}
+				}
 				w.appendKeyed(0, "late-2")
 				w.after(time.Hour)
 				if more := w.times("bad") - before; (len(w.records("dead")) == 1) != counts || (more == 3) != counts {
