@@ -61,3 +61,20 @@ func TestLargestRecord(t *testing.T) {
 		t.Errorf("%d records came back, or another value", len(got))
 	}
 }
+
+// The controller accepts a change before the brokers know of it, and any broker may serve the next request. A
+// broker that is still opening a new topic's partitions lags the most.
+func TestUpdatedSettingsApplyAtOnce(t *testing.T) {
+	t.Parallel()
+	s := open(t)
+	const raised = 2 << 20
+	for i := range 10 {
+		got, err := s.UpdateTopic(t.Context(), create(t, s, 4), func(of store.Topic) (store.Topic, error) {
+			of.Config.MaxBatchBytes = raised
+			return of, nil
+		})
+		if err != nil || got.Config.MaxBatchBytes != raised {
+			t.Fatalf("topic %d has the limit %d after the update: %v", i, got.Config.MaxBatchBytes, err)
+		}
+	}
+}
