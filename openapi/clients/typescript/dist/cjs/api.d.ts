@@ -307,7 +307,7 @@ export interface paths {
         put?: never;
         /**
          * Verify a snapshot
-         * @description Rebuilds the producer state from the log, up to the snapshot's offset, and compares it with the snapshot. The response describes each producer whose state differs.
+         * @description Rebuilds the producer state from the log, up to the snapshot's offset, and compares it with the snapshot. The response describes each producer whose state differs. If retention has deleted the log before a partition's oldest snapshot, there is nothing to compare that snapshot with, and the response lists no differences.
          *
          *     Scope: `admin`.
          */
