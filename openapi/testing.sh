@@ -45,6 +45,16 @@ stop_server() {
   server=
 }
 
+# conda_install FOLDER PACKAGE... installs packages from conda-forge into an empty folder.
+conda_install() {
+  if ! command -v micromamba >/dev/null; then
+    echo "cannot install ${*:2}: install micromamba"
+    return 1
+  fi
+  rmdir "$1"
+  micromamba create -q -y -p "$1" --override-channels -c conda-forge "${@:2}"
+}
+
 # cached NAME FILE COMMAND... prints the path of a folder that COMMAND FOLDER has filled. It runs
 # COMMAND again only when FILE has changed.
 cached() {
