@@ -179,10 +179,11 @@ func TestOtherRefusalsCountOnceAnotherRecordIsAccepted(t *testing.T) {
 				// An attempt while late-2 is in flight would not count yet. The backoff has jitter, so wait for the
 				// next attempt, after which none is due for minutes.
 				before := w.times("bad") + 1
-				for waited := time.Duration(0); w.times("bad") < before; waited += time.Minute {
-					if w.after(time.Minute); waited > time.Hour {
+				for deadline := time.Now().Add(time.Hour); w.times("bad") < before; {
+					if time.Now().After(deadline) {
 						w.t.Fatal("the failing record is no longer retried")
 					}
+					w.after(time.Minute)
 				}
 				w.appendKeyed(0, "late-2")
 				w.after(time.Hour)

@@ -14,8 +14,8 @@ import (
 )
 
 // A consumer misses records when retention or a trim deletes them before it has committed them. The server
-// notices that in two places. A claim sees it even if the worker moves on between two scans.
-// The scan also covers consumers whose workers have stopped, keep their leases, or never claim. Pushes report
+// checks for that in each claim, and in the periodic scan. The claim catches a gap that a worker passes between two
+// scans. The scan covers consumers whose workers have stopped, keep their leases, or never claim. Pushes report
 // their missed records themselves.
 
 // missedRecordsAttention is how long the alert stays active after a consumer has last missed a record.
@@ -120,9 +120,10 @@ func (w *Watcher) Claimed(ctx context.Context, st store.Engine, topic, consumer 
 	}
 }
 
-// Sought must be called after a seek. A seek to offset 0 is a common way to say "from the beginning", and the
-// consumer has not missed the records that were already deleted by then.
-func (w *Watcher) Sought(ctx context.Context, st store.Engine, p store.Partition, consumer string, offset int64) {
+// IgnoreRecordsDeletedBeforeSeek keeps a seek to a deleted offset from raising an alert. Call it after every seek.
+// A seek to offset 0 is a common way to say "from the beginning", and the consumer has not missed the records that
+// were already deleted by then.
+func (w *Watcher) IgnoreRecordsDeletedBeforeSeek(ctx context.Context, st store.Engine, p store.Partition, consumer string, offset int64) {
 	bounds, err := st.Bounds(ctx, p)
 	if err != nil || offset >= bounds.Earliest {
 		return
@@ -194,8 +195,8 @@ func (sc *scan) earliestOffset(ctx context.Context, p store.Partition) int64 {
 	return earliest
 }
 
-// countUncommitted returns how many offsets in [from, end) the consumer has not committed, finished out of order,
-// or handled before it was rewound.
+// countUncommitted returns how many offsets in [from, end) are at or after the consumer's position. It leaves out
+// those that the consumer has finished out of order, or had handled before it was rewound.
 func countUncommitted(p *store.ConsumerPosition, from, end int64) int64 {
 	if from = max(from, p.NextOffset); from >= end {
 		return 0
