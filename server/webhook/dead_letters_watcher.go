@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/settings"
 	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/server/webhook/internal/letters"
@@ -173,6 +174,6 @@ func deadLetterFinding(c *letters.Summary, isPush bool) *openapi.Finding {
 		f.Advice = fmt.Sprintf("The server keeps the first %d letters of a topic, or as many as fit into this consumer's share of its memory. "+
 			"Resend or dismiss those, and then trim them from topic %q with oncelog topic trim.", letters.MaxDeadLetters, dead)
 	}
-	f.Since = formatTime(since)
+	f.Since = codec.FormatTime(since)
 	return &f
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/server/webhook/push"
 	"github.com/oncelog/oncelog/server/webhook/signature"
@@ -42,7 +43,7 @@ func (s *Service) Refused(h *Hook, topic string, header http.Header, code, detai
 	now, src := s.opts.Now(), h.source
 	detail = fmt.Sprintf("%.500s", detail)
 	if src != nil {
-		src.refusals.add(openapi.HookRefusal{At: formatTime(now), Code: code, Detail: detail})
+		src.refusals.add(openapi.HookRefusal{At: codec.FormatTime(now), Code: code, Detail: detail})
 	}
 	switch {
 	case !hasWebhookAuthHeader(header, src):

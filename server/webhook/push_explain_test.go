@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/codec"
 )
 
 func TestPaceLeavesOutTheQuietTimeBeforeABurst(t *testing.T) {
@@ -12,7 +13,7 @@ func TestPaceLeavesOutTheQuietTimeBeforeABurst(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	var attempts []openapi.PushAttempt
 	add := func(ago time.Duration, status int) {
-		attempts = append(attempts, openapi.PushAttempt{At: formatTime(now.Add(-ago)), Status: &status, DurationMs: 50})
+		attempts = append(attempts, openapi.PushAttempt{At: codec.FormatTime(now.Add(-ago)), Status: &status, DurationMs: 50})
 	}
 	for n := range 40 { // ten a second
 		add(time.Duration(n)*100*time.Millisecond, 200)

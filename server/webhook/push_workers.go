@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/webhook/push"
 	"github.com/oncelog/oncelog/store"
 )
@@ -187,7 +188,7 @@ func (w *pushWorker) recordAttempt(a *push.Attempt) {
 
 func attemptToAPI(a *push.Attempt) openapi.PushAttempt {
 	return openapi.PushAttempt{
-		At: formatTime(a.At), ID: a.ID, Partition: a.Partition, Offset: a.Offset,
+		At: codec.FormatTime(a.At), ID: a.ID, Partition: a.Partition, Offset: a.Offset,
 		Status: nilIfZero(a.Status), Error: nilIfZero(a.Error), Answer: nilIfZero(a.Answer), DurationMs: a.Duration.Milliseconds(),
 	}
 }
