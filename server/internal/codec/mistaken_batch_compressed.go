@@ -54,8 +54,8 @@ func isDamaged(body, head []byte, err error) bool {
 	case err == nil:
 		return false
 	case errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded), errors.Is(err, zstd.ErrUnknownDictionary):
-		// An intact file can also need a dictionary, or more memory than the server allows. It would contain some
-		// of the bytes that curl -d removes.
+		// An intact file causes these errors too, if it needs a dictionary or more memory than the server allows.
+		// curl -d removes all zero bytes and line breaks, so a body that still has one was not damaged that way.
 		return !bytes.ContainsAny(body, "\x00\r\n")
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return len(head) == 0 // otherwise it may be the first part of a larger file

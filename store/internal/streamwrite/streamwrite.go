@@ -16,5 +16,6 @@ func Check(w *store.Write, now *store.WriterState, producers int64) error {
 	if w.After.TopicID != now.Revision.TopicID || w.Previous.Known != now.Known || w.Previous.Epoch != now.Epoch || w.Previous.Seq != now.Seq {
 		return store.Errorf(store.CodeVersionMismatch, "the producer's state has changed since the write was validated")
 	}
-	return w.Check(w.After, producers, now.Known) // only the limit is left to check
+	// Passing w's own revision skips the comparison of revisions, so that only the producer limit is checked.
+	return w.Check(w.After, producers, now.Known)
 }

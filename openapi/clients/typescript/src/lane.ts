@@ -122,8 +122,8 @@ export class Lane {
     while (this.#waiting.length >= maxBatch || this.#waitingChars > this.#maxChars) {
       if (flight.length === 0 || flight.length >= maxInFlight || flight.some(({ first }) => !first || first.failed)) return;
       // On a thin line, a batch could arrive long before the one ahead of it, be refused, and have to be sent again.
-      // The last batch stands in for the next. The budget follows the sizes that were really sent, so with a higher
-      // estimate there might never be room.
+      // The size of the last batch serves as the estimate for the next one. The upload budget grows with the sizes that
+      // were really sent, so it might never have room for a higher estimate.
       if (!this.#shared.server.uplink.canSpare(flight.at(-1)?.first?.request.body?.length ?? 0)) return;
       if (!this.#shared.ids.isOwn(this.#identity)) return;
       const batch = this.#take();

@@ -16,8 +16,9 @@ from ._proxies import proxy_for
 Token = str | bytes | os.PathLike[str]
 
 # Each reader that follows a topic keeps a connection waiting. With a limit, enough of them would hold up all writes.
-# A limit on idle connections counts the busy ones too (encode/httpcore#1000), so beside enough readers no connection
-# would be reused. Idle connections expire instead. One that is kept for long may be dead, and cost a whole timeout.
+# httpcore counts busy connections against the limit on idle ones (encode/httpcore#1000), so with many readers it would
+# never reuse a connection. Idle connections are therefore limited only by age. They expire soon, because an old one
+# may be dead, and a request on it would wait for the whole timeout.
 _CONNECTIONS = httpx.Limits(max_connections=None, max_keepalive_connections=None, keepalive_expiry=5)
 
 # A line of a .env file, or its value alone, with a token that the server has made.

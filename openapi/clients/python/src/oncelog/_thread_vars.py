@@ -17,8 +17,9 @@ class ThreadVar(Generic[_T]):
     """Like a ContextVar, but a value counts only in the thread that has set it.
 
     Other threads get copies of a context: with asyncio's `call_soon_threadsafe`, and on free-threaded Python whenever
-    a thread is started. With a plain ContextVar, a thread that a callback has started would for ever be taken for one
-    of the client's own. A `threading.local` does not keep greenlets apart if it was made before gevent patched Python.
+    a thread is started. With a plain ContextVar, a thread that a callback has started would be mistaken for one of the
+    client's own threads. A `threading.local` is no alternative, because all greenlets share one that was created before
+    gevent patched Python.
     """
 
     def __init__(self, name: str, default: _T) -> None:
