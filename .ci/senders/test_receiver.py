@@ -4,7 +4,6 @@ import json
 import os
 import re
 import shlex
-import socket
 import sqlite3
 import subprocess
 import sys
@@ -19,6 +18,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "openapi" / "clients" / "python" / "tests"))
 
 from faults import Server  # noqa: E402
+from ports import reserved_port  # noqa: E402
 
 SECRET = "whsec_c2VjcmV0IG9mIGFuIGV4YW1wbGUsIDMyIGJ5dGVzISE="
 BODIES = [
@@ -48,8 +48,7 @@ class Receiver(unittest.TestCase):
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         (self.folder / "app.py").write_text(printed("python"))
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.port = free.getsockname()[1]
+        self.port = self.enterContext(reserved_port())
         self.start()
 
     def start(self):

@@ -8,8 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"net/url"
 	"os"
 	"os/exec"
@@ -64,35 +62,6 @@ func unstarted(tb testing.TB, flags ...string) *serverProcess {
 	g := &serverProcess{tb: tb, data: filepath.Join(tb.TempDir(), "data"), listen: ownAddress(tb), flags: flags}
 	tb.Cleanup(g.finish)
 	return g
-}
-
-// addresses are those that ownAddress has returned. Their servers may be down at the moment.
-var addresses sync.Map
-
-// ownAddress is a free address for a server that ends and starts again. Its port is not one
-// of those that systems give to whoever asks for any, or to connections: such a one could be
-// somebody else's when the server starts again, or clients that wait for it could meet with
-// another server.
-func ownAddress(tb testing.TB) string {
-	tb.Helper()
-	watchSources()
-	const from, to = 10_000, 32_768
-	for range 100 {
-		address := fmt.Sprintf("127.0.0.1:%d", from+rand.IntN(to-from))
-		if _, taken := addresses.LoadOrStore(address, nil); taken {
-			continue
-		}
-		l, err := net.Listen("tcp", address)
-		if err != nil {
-			continue // somebody has it
-		}
-		if err := l.Close(); err != nil {
-			tb.Fatal(err)
-		}
-		return address
-	}
-	tb.Fatal("there is no free port")
-	return ""
 }
 
 // finish ends what still runs and checks what it leaves behind.

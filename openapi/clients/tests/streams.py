@@ -18,7 +18,10 @@ from contextlib import ExitStack, suppress
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).parents[1] / "python" / "tests"))
+
 import httpx
+from ports import reserved_port
 
 GUIDE = Path(__file__).resolve().parents[3] / "docs" / "streams.md"
 
@@ -48,11 +51,6 @@ def until(what, condition):
                 return result
         time.sleep(0.05)
     raise TimeoutError(what)
-
-
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return listener.getsockname()[1]
 
 
 def start(*command, **options):
@@ -256,7 +254,8 @@ if not chromium:
     print("skipped: there is no Chromium")
     sys.exit(1 if os.environ.get("ONCELOG_REQUIRE_BROWSER") else 0)
 
-ports = {"8080": free_port(), "8000": free_port()}
+ends = ExitStack()
+ports = {in_guide: ends.enter_context(reserved_port()) for in_guide in ("8080", "8000")}
 guide = re.sub(r"(?<=127\.0\.0\.1:)80[08]0", lambda port: str(ports[port[0]]), GUIDE.read_text())
 blocks = dict(re.findall(r"^```(\w+)\n(.*?)^```", guide, re.S | re.M))
 oncelog = os.environ["ONCELOG_BINARY"]
@@ -264,7 +263,7 @@ create_token, serve = (shlex.quote(oncelog) + line.removeprefix("oncelog") for l
 serve = [*shlex.split(serve), "--listen", f"127.0.0.1:{ports['8080']}", "--retention-interval=1s", "--log-level=error"]
 site = f"http://127.0.0.1:{ports['8000']}"
 
-with ExitStack() as ends:
+with ends:
     os.chdir(ends.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
     models = ends.enter_context(socket.create_server(("127.0.0.1", 0)))
     models.settimeout(120)

@@ -1,5 +1,6 @@
 """A server to test against, and a line to it that fails as told."""
 
+import contextlib
 import http.client
 import itertools
 import os
@@ -13,6 +14,8 @@ from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
+from ports import reserved_port
+
 
 class Server:
     """The real program, on a directory and an address of its own."""
@@ -23,9 +26,9 @@ class Server:
         self.flags = flags if "--kafka" in flags else data + flags
         create = [os.environ["ONCELOG_BINARY"], "token", "create", *data, "--scope"]
         self.tokens = {s: subprocess.check_output([*create, s], stderr=subprocess.DEVNULL, text=True).strip() for s in scopes}
-        self.listen = "127.0.0.1:0"
+        self.reservation = contextlib.ExitStack()
+        self.listen = f"127.0.0.1:{self.reservation.enter_context(reserved_port())}"
         self.start()
-        self.listen = self.url.removeprefix("http://")
 
     def start(self) -> None:
         file = Path(self.folder.name, "url")
@@ -44,6 +47,7 @@ class Server:
 
     def close(self) -> None:
         self.kill()
+        self.reservation.close()
         self.folder.cleanup()
 
 

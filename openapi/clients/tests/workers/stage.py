@@ -13,11 +13,10 @@ import asyncio
 import contextlib
 import json
 import os
-import random
 import re
 import shutil
 import signal
-import socket
+import sys
 import tempfile
 import time
 from asyncio.subprocess import PIPE
@@ -26,7 +25,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from uuid import uuid4
 
+sys.path.insert(0, str(Path(__file__).parents[2] / "python" / "tests"))
+
 from line import Line
+from ports import reserved_port
 
 # Seconds for what takes a few. A scenario is built so that a wrong worker would take much longer, or for ever.
 PATIENCE = float(os.environ.get("ONCELOG_TEST_PATIENCE", 120))
@@ -226,11 +228,12 @@ class Stage(contextlib.AsyncExitStack):
         file = self.folder / "url"
         file.unlink(missing_ok=True)
         store = ["--kafka", self.brokers] if self.brokers else ["--data", self.folder / "data"]
-        flags = ["--listen", f"127.0.0.1:{self.port or unused_port()}", "--listen-file", file]
+        self.port = self.port or self.enter_context(reserved_port())
+        flags = ["--listen", f"127.0.0.1:{self.port}", "--listen-file", file]
         flags += ["--push-allow", "127.0.0.1/32", "--log-level", "error"]
         self.server = await self.spawn([os.environ["ONCELOG_BINARY"], "serve", *store, *flags], self.new_log("server"))
-        await self.until("the server listens", lambda: file.exists() and file.read_text().strip())
-        self.port = int(file.read_text().rpartition(":")[2])
+        await self.until("the server listens", lambda: file.exists() or self.server.returncode is not None)
+        assert self.server.returncode is None, "the server has not started"
 
     async def kill_server(self):
         async with self.server_in_use:
@@ -392,13 +395,3 @@ def kill(process):
 
 def brief(items):
     return f"{items[0]} to {items[-1]}" if len(items) > 4 else str(list(items))[:200]
-
-
-_ports = iter(random.sample(range(10_000, 32_000), 5000))
-
-
-def unused_port():
-    """It is below the ports that the system hands out, so that no connection takes it while its server restarts."""
-    for port in _ports:
-        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
-            return port

@@ -7,11 +7,13 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { reservePort, type Reservation } from "./ports.js";
 
 /** The real program, on a directory and an address of its own. */
 export class Server {
   url = "";
   #process: ChildProcess | undefined;
+  #reservation: Reservation | undefined;
   readonly #folder = mkdtempSync(join(tmpdir(), "oncelog-"));
   readonly data = join(this.#folder, "data");
   readonly #flags: string[];
@@ -29,7 +31,8 @@ export class Server {
   async start(): Promise<void> {
     const file = join(this.#folder, "url");
     rmSync(file, { force: true });
-    const listen = this.url ? new URL(this.url).host : "127.0.0.1:0";
+    this.#reservation ??= await reservePort();
+    const listen = `127.0.0.1:${this.#reservation.port}`;
     const args = ["serve", "--data", this.data, "--listen", listen, "--listen-file", file, ...this.#flags];
     this.#process = spawn(process.env["ONCELOG_BINARY"] ?? "oncelog", args, { stdio: "ignore" });
     while (!existsSync(file) || !(this.url = readFileSync(file, "utf8").trim())) {
@@ -46,6 +49,7 @@ export class Server {
 
   async close(): Promise<void> {
     await this.kill();
+    this.#reservation?.release();
     rmSync(this.#folder, { recursive: true });
   }
 }
