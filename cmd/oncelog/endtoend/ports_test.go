@@ -32,6 +32,7 @@ func ownAddress(tb testing.TB) string {
 
 // reserve fails if another test has reserved the address, or if some program listens on it.
 func reserve(tb testing.TB, address string) error {
+	tb.Helper()
 	reservation, err := net.ListenPacket("udp", address)
 	if err != nil {
 		return err
