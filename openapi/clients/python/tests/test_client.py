@@ -278,6 +278,7 @@ class ClientTest(unittest.TestCase):
         self.assertEqual((raised.exception.code, raised.exception.outcome), ("out-of-order-sequence", "unknown"))
         self.assertEqual(self.values(topic), [0, 1, 2])
 
+    @mock.patch("oncelog._producer._LOOKUP_WAIT", 600)  # on a busy machine, send would leave the error to close
     def test_failure_is_reported(self) -> None:
         with Client(self.server.url) as log, self.assertRaises(oncelog.Error) as raised:
             log.send("nowhere", 1)
