@@ -137,11 +137,15 @@ class WorkerTest(Case):
 
 class AsyncTest(Case):
     def run_with_client(self, main):
+        unhandled = []
+
         async def run():
+            asyncio.get_running_loop().set_exception_handler(lambda _, context: unhandled.append(context))
             async with AsyncClient(self.server.url) as log:
                 await asyncio.wait_for(main(log), 60)
 
         asyncio.run(run())
+        self.assertEqual(unhandled, [], "asyncio would print these with a traceback")
 
     def test_calls(self):
         async def main(log):

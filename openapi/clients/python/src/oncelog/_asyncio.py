@@ -314,7 +314,9 @@ async def _run(job: Job) -> None:
         raise RuntimeError("the worker needs a thread, but Python cannot start one; use Client instead of AsyncClient")
     running = asyncio.wrap_future(outcome)
     try:
-        await asyncio.shield(running)
+        # Not asyncio.shield: in Python 3.14, it logs a traceback for the exception that a cancelled job ends with.
+        await asyncio.wait([running])
+        running.result()
     except asyncio.CancelledError:
         job.halted = True
         cancelled.set()
