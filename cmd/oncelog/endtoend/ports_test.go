@@ -30,7 +30,7 @@ func ownAddress(tb testing.TB) string {
 	return ""
 }
 
-// reserve fails if another test has reserved the address, or if some program listens on it.
+// reserve reserves an address until the test ends. It fails if another test has reserved it, or a program listens on it.
 func reserve(tb testing.TB, address string) error {
 	tb.Helper()
 	reservation, err := net.ListenPacket("udp", address)

@@ -278,7 +278,8 @@ class ClientTest(unittest.TestCase):
         self.assertEqual((raised.exception.code, raised.exception.outcome), ("out-of-order-sequence", "unknown"))
         self.assertEqual(self.values(topic), [0, 1, 2])
 
-    @mock.patch("oncelog._producer._LOOKUP_WAIT", 600)  # on a busy machine, send would leave the error to close
+    # `send` raises only if the topic lookup ends within this wait, and the default is too short for a busy machine.
+    @mock.patch("oncelog._producer._LOOKUP_WAIT", 600)
     def test_failure_is_reported(self) -> None:
         with Client(self.server.url) as log, self.assertRaises(oncelog.Error) as raised:
             log.send("nowhere", 1)

@@ -314,7 +314,8 @@ async def _run(job: Job) -> None:
         raise RuntimeError("the worker needs a thread, but Python cannot start one; use Client instead of AsyncClient")
     running = asyncio.wrap_future(outcome)
     try:
-        # Not asyncio.shield: in Python 3.14, it logs a traceback for the exception that a cancelled job ends with.
+        # Cancelling this wait does not cancel `running`. asyncio.shield does the same, but on Python 3.14 it logs a
+        # traceback when the job later ends with an exception, as it does if its handler is cancelled.
         await asyncio.wait([running])
         running.result()
     except asyncio.CancelledError:
