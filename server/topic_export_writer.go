@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"path"
@@ -31,7 +32,10 @@ func (s *Server) serveExport(x *request.Exchange, r *http.Request, st store.Engi
 	defer done()
 	x.NeverIdle()
 	x.EndsAtDrain()
-	e := topicExporter{s: s, x: x, st: st, q: &q, stop: ctx.Err, fileName: x.Partition.Topic + strings.TrimPrefix(path.Base(r.URL.Path), "export")}
+	// ctx is cancelled only a moment after shutdown begins. In that moment, the export could fill the space that
+	// HasLastLine adds to the send buffer, and a slow client would not get the last line.
+	stop := func() error { return cmp.Or(ctx.Err(), s.draining.Err()) }
+	e := topicExporter{s: s, x: x, st: st, q: &q, stop: stop, fileName: x.Partition.Topic + strings.TrimPrefix(path.Base(r.URL.Path), "export")}
 	var to codec.Sink = x
 	if compressed {
 		x.NeedsBesideRecords(codec.GzipMemory)
