@@ -136,6 +136,25 @@ type Producer struct {
 	Rejected []Refusal `json:"rejected" validate:"required"`
 }
 
+// Bookmark is the latest text that a named producer has stored with a batch in a partition.
+type Bookmark struct {
+	// The name of the topic.
+	Topic string `json:"topic" validate:"required" example:"orders"`
+	// The partition number.
+	Partition int `json:"partition" validate:"required" maximum:"1023" example:"0"`
+	// The producer's next sequence number after the batch that carried the bookmark. If the producer's current
+	// nextSeq is higher, it has since stored batches without a bookmark.
+	NextSeq int64 `json:"nextSeq" validate:"required" example:"3"`
+	// The text that the producer sent. The server does not interpret it.
+	Bookmark string `json:"bookmark" validate:"required" maxLength:"256" example:"line=3"`
+}
+
+// BookmarkList holds all bookmarks of a producer.
+type BookmarkList struct {
+	// At most one bookmark for each partition, sorted by topic and partition.
+	Items []Bookmark `json:"items" validate:"required"`
+}
+
 // Refusal describes a batch that was rejected by the producer sequence or epoch check.
 type Refusal struct {
 	// When the batch was rejected.
