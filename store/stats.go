@@ -20,6 +20,10 @@ type Stats struct {
 	// hole punching. Both FreeBytes and DiskFree include it.
 	ReturnedBytes int64
 
+	// CheckpointWait is the total time for which appends were held back because checkpoints had fallen behind. It
+	// includes a wait that has not ended yet.
+	CheckpointWait time.Duration
+
 	// OutOfService is the number of partitions that are offline because their stored data is corrupt. A topic
 	// whose partition count is unknown counts as one.
 	OutOfService int64
