@@ -46,6 +46,8 @@ var routeAccess = map[string]string{
 	"PUT /producers/{producer}":    "produce some",
 	"DELETE /producers/{producer}": "produce some",
 
+	"GET /producers/{producer}/bookmarks": "consume all", // of an id that somebody else has
+
 	"POST /topics":           "admin topic",
 	"GET /topics/{topic}":    "produce,consume topic",
 	"PUT /topics/{topic}":    "admin topic",

@@ -19,6 +19,7 @@ type partition struct {
 	next              int64 // the high watermark
 	segments          []*segment
 	producers         map[int64]sequence.State // sequence state by producer ID, including tombstones of expired producers
+	bookmarks         map[int64]store.Bookmark // the latest bookmark of each named producer, by producer ID
 	droppedTombstones forgottenProducers       // summarises the expired producers that were forgotten to stay within MaxTombstones
 	snapshots         []*producerSnapshot      // sorted by offset
 	expiries          int64                    // how often a producer has expired or been forgotten since the last producer snapshot
@@ -40,6 +41,7 @@ func newPartition(t *topic, index int, creationOrder, nowMs int64) *partition {
 		creationOrder: creationOrder,
 		segments:      []*segment{{createdAt: nowMs}},
 		producers:     map[int64]sequence.State{},
+		bookmarks:     map[int64]store.Bookmark{},
 	}
 }
 

@@ -48,6 +48,7 @@ func (s *Store) expireAndEvictProducers(p *partition) {
 func (p *partition) expireProducer(id, at int64) {
 	state := p.producers[id]
 	p.producers[id] = state.Expire(at)
+	delete(p.bookmarks, id)
 	p.expiries++
 }
 
