@@ -92,7 +92,7 @@ func TestSeekToDeletedRecordsIsNoFinding(t *testing.T) {
 		arrive(t, s, 1)
 		work(t, s, "c", time.Second, 0, 0)
 
-		// This rewind does not go through the server, like one before a restart or through another gateway.
+		// This rewind does not go through the server, like one through a gateway of an older release.
 		trimBefore(t, st, 5)
 		rewind := store.PositionCommit{Partition: store.Partition{Topic: "t"}, Consumer: "c", NextOffset: 4, Rewind: true}
 		if _, err := st.Commit(t.Context(), store.Unit{Positions: []store.PositionCommit{rewind}}); err != nil {
@@ -121,4 +121,56 @@ func TestPushReportsItsMissedRecordsItself(t *testing.T) {
 			}
 		}
 	}, withStuckAfter, withWebhooks)
+}
+
+func TestRestartReportsOnlyNewlyMissedRecords(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+		arrive(t, s, 4)
+		askConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":1}`)
+		trimBefore(t, st, 4)
+		time.Sleep(stuckAfter)
+		says(t, diagnosis(t, s), "attention", "attention records-missed 3 records were")
+
+		s.Drain()
+		s = another(t, st)
+		staysCalm(t, s, stuckAfter)
+
+		arrive(t, s, 2)
+		trimBefore(t, st, 6)
+		time.Sleep(stuckAfter)
+		says(t, diagnosis(t, s), "attention", "attention records-missed 2 records were")
+
+		askConsumerC(t, s, http.MethodDelete, "", "")
+		if left, _, err := st.Settings(t.Context()); err != nil || len(left) > 0 {
+			t.Errorf("the deleted consumer leaves the settings %q: %v", left, err)
+		}
+	}, withStuckAfter)
+}
+
+func TestSeekToDeletedRecordsIsNoFindingAfterARestart(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+		arrive(t, s, 4)
+		trimBefore(t, st, 3)
+		askConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":0,"rewind":true}`)
+
+		s.Drain()
+		s = another(t, st)
+		work(t, s, "c", time.Second, 0, 0)
+		staysCalm(t, s, stuckAfter)
+	}, withStuckAfter)
+}
+
+func TestSeekToDeletedRecordsHidesNoLoss(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+		arrive(t, s, 5)
+		askConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":3}`)
+		trimBefore(t, st, 5)
+		askConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":0,"rewind":true}`)
+
+		time.Sleep(stuckAfter)
+		says(t, diagnosis(t, s), "attention", "attention records-missed 2 records were")
+	}, withStuckAfter)
 }

@@ -14,13 +14,13 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// Two values are stored for each consumer: whether it is a scheduled job, and when it last had a worker. Each
-// is a topic setting, named with one of these prefixes and the consumer's name, so it survives restarts and is
-// shared by all servers of a Kafka cluster. The values are stored separately so that servers that update them
-// concurrently cannot overwrite each other.
+// Three values are stored for each consumer. Each is a topic setting, named with one of these prefixes and the
+// consumer's name, so it survives restarts and is shared by all servers of a Kafka cluster. The values are stored
+// separately so that servers that update them concurrently cannot overwrite each other.
 const (
 	scheduledPrefix = "scheduled/" // This setting exists while the consumer is marked as a scheduled job.
 	workersPrefix   = "workers/"   // This setting holds when a worker was last seen.
+	missedPrefix    = "missed/"    // This setting holds how far missed records have been counted.
 )
 
 // maxWritesPerScan limits the number of consumers whose stored settings one scan updates. Later scans update
@@ -63,13 +63,14 @@ type consumerSettings struct {
 // migration.
 func (e consumerSettings) hasCurrentFormat() bool { return e.hasLastSeen && e.lastSeen.CreditMs == nil }
 
-// A consumerSettingsCache is this server's in-memory copy of each consumer's stored settings: whether it is a
-// scheduled job, and when it last had a worker. It is safe for concurrent use.
+// A consumerSettingsCache is this server's in-memory copy of each consumer's stored settings. It is safe for
+// concurrent use.
 type consumerSettingsCache struct {
 	now       func() time.Time
 	stored    *settings.Cache
 	scheduled *settings.Table[struct{}]
 	lastSeen  *settings.Table[workerLastSeenSetting]
+	counted   *settings.Table[countedOffsets]
 
 	mu sync.Mutex
 	// legacyScheduled holds the consumers that existed at startup and have a name such as "forward-x". Release
@@ -84,6 +85,7 @@ func newConsumerSettingsCache(engine func() store.Engine, now func() time.Time) 
 	c.stored = settings.New(engine, c.dropLegacyFlagsOfDeletedConsumers)
 	c.scheduled = settings.NewTable(c.stored, scheduledPrefix, func([]byte) struct{} { return struct{}{} })
 	c.lastSeen = settings.NewTable(c.stored, workersPrefix, parseWorkerLastSeen)
+	c.counted = settings.NewTable(c.stored, missedPrefix, parseCountedOffsets)
 	return c
 }
 
@@ -176,7 +178,7 @@ func (c *consumerSettingsCache) setScheduledJobFlag(ctx context.Context, id sett
 // remove deletes the settings of a consumer that no longer exists.
 func (c *consumerSettingsCache) remove(ctx context.Context, id settings.Key) error {
 	c.setLegacyScheduledJobFlag(id, false)
-	return errors.Join(c.scheduled.Delete(ctx, id), c.lastSeen.Delete(ctx, id))
+	return errors.Join(c.scheduled.Delete(ctx, id), c.lastSeen.Delete(ctx, id), c.counted.Delete(ctx, id))
 }
 
 // keysOfDeletedConsumers returns up to maxWritesPerScan consumers that still have stored settings, although the
@@ -184,6 +186,9 @@ func (c *consumerSettingsCache) remove(ctx context.Context, id settings.Key) err
 func (c *consumerSettingsCache) keysOfDeletedConsumers(sc *scan) (ids []settings.Key) {
 	all := c.scheduled.All()
 	for id := range c.lastSeen.All() {
+		all[id] = struct{}{}
+	}
+	for id := range c.counted.All() {
 		all[id] = struct{}{}
 	}
 	for id := range all {

@@ -68,7 +68,7 @@ type Watcher struct {
 
 	config   Config
 	workers  workerTracker
-	missed   missedRecordsTracker
+	missed   *missedRecordsTracker
 	settings *consumerSettingsCache
 	once     sync.Once
 	watchers atomic.Int64
@@ -98,7 +98,12 @@ func New(c Config) *Watcher {
 		st, _ := c.State()
 		return st
 	}
-	return &Watcher{Waiting: newWaiting(c.Now), config: c, settings: newConsumerSettingsCache(engine, c.Now), lagging: map[consumerName]*lagTracker{}}
+	cache := newConsumerSettingsCache(engine, c.Now)
+
+	return &Watcher{
+		Waiting: newWaiting(c.Now), config: c, settings: cache, missed: newMissedRecordsTracker(cache.counted),
+		lagging: map[consumerName]*lagTracker{},
+	}
 }
 
 // Begin starts the periodic consumer scans. Call it as soon as the storage engine is open. Further calls do
