@@ -22,8 +22,8 @@ const (
 	shortCertificateValidity = 24 * time.Hour
 )
 
-// WatchCertificate returns a Part that raises a finding, and logs a warning, while the server's certificate has
-// expired or is overdue for renewal. current returns the certificate in use, or nil without TLS.
+// WatchCertificate returns a Part that raises a finding, and logs a warning, while the server's certificate is
+// not valid or is overdue for renewal. current returns the certificate in use, or nil without TLS.
 func WatchCertificate(current func() *x509.Certificate, log *slog.Logger) Part {
 	return Part{Findings: (&certificateWatcher{current: current, log: log}).findings}
 }
@@ -45,8 +45,8 @@ func (w *certificateWatcher) findings(now time.Time) []openapi.Finding {
 		return nil
 	}
 	expires := slog.Time("expires", cert.NotAfter)
-	f, overdue := newCertificateFinding(cert, now)
-	if !overdue {
+	f, applies := newCertificateFinding(cert, now)
+	if !applies {
 		if atStartup && cert.NotAfter.Sub(now) <= shortCertificateValidity {
 			w.log.Warn("the server's certificate expires within a day; make sure that it is renewed automatically", expires)
 		}
@@ -54,17 +54,30 @@ func (w *certificateWatcher) findings(now time.Time) []openapi.Finding {
 	}
 	if f.Sentence != w.logged || now.Sub(w.loggedAt) >= certificateLogInterval {
 		w.logged, w.loggedAt = f.Sentence, now
-		if f.Level == LevelTrouble {
+		switch {
+		case now.Before(cert.NotBefore):
+			w.log.Error("the server's certificate is not valid yet; check the clock, or replace the certificate",
+				slog.Time("begins", cert.NotBefore))
+		case f.Level == LevelTrouble:
 			w.log.Error("the server's certificate has expired, so clients refuse to connect; renew it", expires)
-		} else {
+		default:
 			w.log.Warn("the server's certificate expires soon; renew it", expires)
 		}
 	}
 	return []openapi.Finding{f}
 }
 
-// newCertificateFinding returns the finding about a certificate's expiry, and reports whether it applies yet.
-func newCertificateFinding(cert *x509.Certificate, now time.Time) (f openapi.Finding, overdue bool) {
+// newCertificateFinding returns the finding about a certificate's validity, and reports whether it applies.
+func newCertificateFinding(cert *x509.Certificate, now time.Time) (f openapi.Finding, applies bool) {
+	if now.Before(cert.NotBefore) {
+		return openapi.Finding{
+			Level: LevelTrouble, Code: CodeCertificate,
+			Sentence: "The server's certificate is not valid before " + codec.FormatTime(cert.NotBefore) + ".",
+			Advice: "Check this machine's clock. If it is right, clients refuse to connect until then, so put a " +
+				"valid certificate into the files that --tls-cert and --tls-key name. No restart is needed.",
+		}, true
+	}
+
 	since := cert.NotAfter.Add(-min(cert.NotAfter.Sub(cert.NotBefore)/certificateNoticeDivisor, maxCertificateNotice))
 	f = openapi.Finding{
 		Level: LevelAttention, Code: CodeCertificate, Since: codec.FormatTime(since),

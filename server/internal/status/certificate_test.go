@@ -23,6 +23,7 @@ func TestCertificateIsOverdueInTheLastSixthOfItsLifetime(t *testing.T) {
 	} {
 		cert := certificateValidFor(lifetime)
 		for left, want := range map[time.Duration]string{
+			lifetime + time.Second: LevelTrouble, lifetime: "",
 			lifetime / 3: "", notice + time.Second: "", notice: LevelAttention, 0: LevelAttention, -time.Second: LevelTrouble,
 		} {
 			got := ""
@@ -51,6 +52,11 @@ func TestCertificateIsLoggedOnChangesAndDaily(t *testing.T) {
 			{90 * oneDay, 90 * oneDay, 1, "expires soon"},
 			{90*oneDay + time.Second, 90 * oneDay, 1, "has expired"},
 			{91 * oneDay, 180 * oneDay, 0, ""},
+		},
+		"installed too early": {
+			{-2 * time.Hour, 90 * oneDay, 1, "not valid yet"},
+			{-time.Hour, 90 * oneDay, 1, ""},
+			{0, 90 * oneDay, 0, ""},
 		},
 		"valid for one day": {{time.Hour, oneDay, 0, "within a day"}, {16 * time.Hour, oneDay, 0, ""}, {17 * time.Hour, 40 * time.Hour, 0, ""}},
 	} {
