@@ -11,7 +11,7 @@ import (
 // manualPages maps a command to the manual page that explains it and its subcommands. The help of unlisted
 // commands refers to reference.md.
 var manualPages = map[string]string{
-	"demo":         "tutorial.md",
+	"demo":         "tutorial-webhooks.md",
 	"serve":        "operation.md",
 	"topic erase":  "erase.md",
 	"topic close":  "streams.md",

@@ -63,3 +63,12 @@ func TestCommandsAreListedUnderOneHeading(t *testing.T) {
 		}
 	}
 }
+
+func TestDemoLinksToTheTutorialForWebhooks(t *testing.T) {
+	t.Parallel()
+	var help strings.Builder
+	run(t.Context(), []string{"demo", "--help"}, nil, &help, io.Discard)
+	if !strings.Contains(help.String(), "docs/tutorial-webhooks.md") {
+		t.Error(help.String())
+	}
+}
