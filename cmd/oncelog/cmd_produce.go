@@ -67,8 +67,11 @@ func (c *produceCmd) Validate() error {
 		return errors.New("--key-separator does not go with --input json: those records have keys already")
 	case c.Input == outputJSON && c.Raw:
 		return errors.New("--raw does not go with --input json, which keeps the bytes of values anyway")
-	case c.Input == string(input.Values) && (c.KeySeparator != "" || c.Raw || c.AsText):
-		return errors.New("--input values reads the input as JSON, so it does not go with --key-separator, --raw or --as-text")
+	case c.Input == string(input.Values) && (c.KeySeparator != "" || c.Raw):
+		return errors.New("--input values reads the input as JSON, so it does not go with --key-separator or --raw")
+	case c.AsText && (c.Input == string(input.Values) || c.IdempotencyKeyFrom != ""):
+		// The help does not list this flag, so only a user who has typed it gets an error that names it.
+		return errors.New("--as-text does not go with --input values or --idempotency-key-from, which read JSON")
 	case c.Name != "" && c.KeyFrom == "" && c.Partition == nil && (c.KeySeparator != "" || c.Input == outputJSON):
 		return errors.New("--name with keys needs --partition: otherwise keys could move to another partition between runs")
 	}

@@ -39,8 +39,8 @@ func (c *produceCmd) validateIdempotencyKeyFlags() error {
 		return c.checkIdempotencyKeySelector()
 	case c.Name != "":
 		return errors.New(flag + " does not go with --name: either the keys or the positions of the lines tell which are stored")
-	case c.Input == outputJSON || c.KeySeparator != "" || c.AsText:
-		return errors.New(flag + " takes each key from a JSON value, so it does not go with --input json, --key-separator or --as-text")
+	case c.Input == outputJSON || c.KeySeparator != "":
+		return errors.New(flag + " takes each key from a JSON value, so it does not go with --input json or --key-separator")
 	}
 	return nil
 }

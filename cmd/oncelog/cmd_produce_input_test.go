@@ -41,3 +41,12 @@ func TestValuesAreNotHeldBack(t *testing.T) {
 		})
 	}
 }
+
+func TestProduceErrorsNameNoHiddenFlag(t *testing.T) {
+	t.Parallel()
+	for _, flags := range []string{"-i values --raw", "-k , --idempotency-key-from each:/id"} {
+		if _, _, err := parseLine("produce t " + flags); err == nil || strings.Contains(err.Error(), "as-text") {
+			t.Errorf("%s: %v", flags, err)
+		}
+	}
+}
