@@ -1,6 +1,7 @@
 package endtoend
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -48,7 +49,13 @@ func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
 	from.oncelog("consumers", "seek", "hooks", "behind", "--to", "earliest")
 	from.oncelog("consumers", "seek", "hooks", "finished", "--to", "latest")
 	from.oncelog("topic", "create", "other", "--label", "two\nlines")
-	from.oncelog("topic", "close", "other")
+	for _, args := range []string{"produce other", "produce other --name nightly"} {
+		importer := from.run(strings.Fields(args)...)
+		fmt.Fprintln(importer.in, "line")
+		importer.wait(exitOK)
+	}
+	from.oncelog("topic", "create", "closed")
+	from.oncelog("topic", "close", "closed")
 	to.createTopic("other", 2, openapi.TopicConfig{})
 	copySays := func(want ...string) {
 		t.Helper()
@@ -59,13 +66,14 @@ func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
 	}
 	copySays(
 		"Left behind:",
+		"closed: the topic is closed, and the copy is open",
 		"hooks: the source (preset github)",
 		"hooks: the consumer behind, which would get all records again from the copy",
 		"hooks: the consumer behind has a lag of 1",
 		"hooks: the consumer finished, which would get all records again from the copy",
 		`other: the setting label="two\nlines"; the copy has ""`,
 		"other: the setting partitions=1; the copy has 2, so record keys go to other partitions",
-		"other: the topic is closed, and the copy is open",
+		"other: the named producer nightly, which would store its whole input again in the copy",
 		"Positions are not copied, and closed dead letters are open again in the copy; oncelog copy --help has the steps.",
 	)
 	to.oncelog("consumers", "seek", "hooks", "finished", "--to", "latest")

@@ -38,7 +38,9 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 		s.Unseen = append(s.Unseen, fmt.Sprintf("sources, pushes and consumers: %v", err))
 	}
 	var hidden []string
+	var names Survey
 	var looking sync.WaitGroup
+	looking.Go(func() { names = c.surveyNamedProducers(ctx) })
 	if c.allTopics {
 		looking.Go(func() { hidden = c.inaccessibleTopicsWarning(ctx) })
 	}
@@ -65,7 +67,8 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 			"because the token may not look at them; it needs the scope admin")
 	}
 	looking.Wait()
-	s.Unseen = append(s.Unseen, hidden...)
+	s.Left = append(s.Left, names.Left...)
+	s.Unseen = slices.Concat(s.Unseen, names.Unseen, hidden)
 	return s
 }
 
