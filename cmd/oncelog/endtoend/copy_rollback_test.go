@@ -94,18 +94,75 @@ func TestCopyTakesNoDeletionOrSeekForARollback(t *testing.T) {
 	for i, c := range []struct {
 		on      *serverProcess
 		command string
-		warns   bool
 	}{
-		{to, "topic erase t --partition 0 --offset 6,7", false},
-		{from, "topic erase t --partition 0 --offset 13,14", false},
-		{from, "consumers seek t copy-" + topic.ID + " --partition 0 --to 22", false},
-		{to, "topic trim t --before latest", true},
-		{from, "topic trim t --before 30", true},
+		{to, "topic erase t --partition 0 --offset 6,7"},
+		{from, "topic erase t --partition 0 --offset 13,14"},
+		{from, "consumers seek t copy-" + topic.ID + " --partition 0 --to 22"},
+		{to, "topic trim t --before latest"},
+		{from, "topic trim t --before 30"},
 	} {
 		from.appendCustomers(0, 10+5*i, 5)
 		c.on.oncelog(strings.Fields(c.command)...)
-		if said := to.run("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "could not check") != c.warns {
+		if said := to.run("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "could not check") {
 			t.Errorf("after %s: %s", c.command, said)
+		}
+	}
+}
+
+func TestCopyOfAnEmptiedPartitionWarnsOnlyAfterARollback(t *testing.T) {
+	t.Parallel()
+	for name, firstOffset := range map[string]string{"same offsets": "0", "shifted offsets": "2"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			from, to := newServerProcess(t), newServerProcess(t)
+			expectWarning := func(want bool) {
+				t.Helper()
+				said := to.run("copy", from.url, to.url).wait(exitOK)
+				if strings.Contains(said, "rolled back") != want {
+					t.Errorf("want a warning: %v, but copy says: %s", want, said)
+				}
+			}
+			from.createTopic("t", 1, openapi.TopicConfig{})
+			from.appendCustomers(0, 0, 10)
+			from.oncelog("topic", "trim", "t", "--before", firstOffset)
+			expectWarning(false)
+
+			rollBack := snapshotOfTarget(t, to)
+			from.appendCustomers(0, 10, 5)
+			expectWarning(false)
+
+			from.oncelog("topic", "trim", "t", "--before", "latest")
+			expectWarning(false)
+			to.oncelog("topic", "trim", "t", "--before", "latest")
+			expectWarning(false)
+
+			rollBack()
+			expectWarning(true)
+		})
+	}
+}
+
+func TestCopyKeepsOneMarkerForATopic(t *testing.T) {
+	t.Parallel()
+	from, to := copiedOnce(t)
+	markers := make(chan string, 10)
+	proxy := proxyOf(t, to, func(_ http.ResponseWriter, r *http.Request) bool {
+		if r.Method == http.MethodPut && strings.HasPrefix(r.URL.Path, "/producers/copied-") {
+			markers <- r.URL.Path
+		}
+		return false
+	})
+	for i := range 2 {
+		from.appendCustomers(0, 10+i, 1)
+		to.oncelog("copy", from.url, proxy)
+	}
+
+	if len(markers) != 2 {
+		t.Fatalf("two runs wrote %d markers", len(markers))
+	}
+	for _, want := range []string{"404 ", "200 "} {
+		if got := fetchText(to.url + <-markers); !strings.HasPrefix(got, want) {
+			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 }
@@ -146,8 +203,8 @@ func TestCopyAfterTheMoveClaimsNoLoss(t *testing.T) {
 		t.Errorf("the copied records are still there, but: %s", said)
 	}
 	to.oncelog("topic", "trim", "t", "--before", "200")
-	if said := to.run("copy", from.url, to.url).wait(exitOK); !strings.Contains(said, "could not check") {
-		t.Errorf("the copied records are trimmed, but: %s", said)
+	if said := to.run("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "could not check") {
+		t.Errorf("the copied records are only trimmed, but: %s", said)
 	}
 }
 
