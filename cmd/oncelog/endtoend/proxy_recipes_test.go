@@ -173,3 +173,26 @@ func TestNginxLeavesADeadServerAlone(t *testing.T) {
 		t.Errorf("with %q, nginx has tried the dead server %d times", advice, n)
 	}
 }
+
+// The server sends nothing while it copies the store, which can take longer than any other request may.
+func TestNginxWaitsForABackup(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	slow := strings.TrimPrefix(proxyOf(t, g, func(_ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path != "/backup" {
+			<-r.Context().Done()
+			return true
+		}
+		time.Sleep(200 * time.Millisecond)
+		return false
+	}), "http://")
+
+	for recipe, prefix := range []string{"/log", ""} {
+		proxy := runProxyRecipe(t, "nginx", recipe, "proxy_read_timeout 90s", "proxy_read_timeout 20ms",
+			"127.0.0.1:8080", slow, "10.0.0.1:8080", slow, "10.0.0.2:8080", slow) + prefix
+		if answer := fetchText(proxy + "/limits"); !strings.HasPrefix(answer, "504 ") {
+			t.Errorf("another slow request gets %s", answer)
+		}
+		g.oncelog("backup", "-", "--url", proxy)
+	}
+}
