@@ -107,9 +107,3 @@ func writeFileAtomically(dir *os.Root, name string, write func(io.Writer) error)
 	}
 	return dir.Rename(tempName, name)
 }
-
-func downloadBackup(ctx context.Context, std *stdio, client *producer.Client, w io.Writer) (producer.Backup, error) {
-	bar := newByteProgressBar(std, "backing up", 0)
-	defer bar.finish()
-	return client.Backup(ctx, w, bar.set)
-}
