@@ -36,4 +36,6 @@ type SnapshotDiff struct {
 	// Differences contains one human-readable sentence for each producer whose state in the snapshot does not
 	// match the log.
 	Differences []string
+	// Unverifiable reports that nothing was compared, because the log before the snapshot has been deleted.
+	Unverifiable bool
 }
