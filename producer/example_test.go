@@ -183,7 +183,7 @@ func ExampleProducer_Transact() {
 		fmt.Println(err)
 		return
 	}
-	defer p.Close(ctx)
+	defer p.Close(context.WithoutCancel(ctx))
 	for _, topic := range []string{"orders", "invoices"} {
 		if _, _, err := p.Client().PutTopic(ctx, topic, openapi.PutTopicRequest{}); err != nil {
 			fmt.Println(err)

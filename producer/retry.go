@@ -135,7 +135,7 @@ func (b backoff) delay(failures int, retryAfter time.Duration) time.Duration {
 // an idempotency key.
 func Retry(ctx context.Context, try func() error) error { return retry(ctx, defaultBackoff, try) }
 
-// retry implements [Retry] for any backoff policy. If a reader or a worker is watching the loop through ctx,
+// retry implements [Retry] for any backoff policy. If an outage monitor is watching the loop through ctx,
 // retry reports each attempt to it; see package [outage].
 func retry(ctx context.Context, b backoff, try func() error) error {
 	loop := outage.FromContext(ctx)
