@@ -15,8 +15,12 @@ func TestProducersGuide(t *testing.T) {
 	r, g := newReader(t), newServerProcess(t)
 	r.url = g.url
 	r.directCurl()
-	r.run(shellBlock.FindStringSubmatch(page)[1])
-	for _, step := range regexp.MustCompile(`(?m)^\$ .*\n.*\n`).FindAllString(page, -1) {
+	for _, step := range regexp.MustCompile("(?m)^```sh\n[^`]*```\n|^\\$ .*\n.*\n").FindAllString(page, -1) {
+		if block := shellBlock.FindStringSubmatch(step); block != nil {
+			r.run(block[1])
+			r.variables += regexp.MustCompile(`(?m)^pid=.*\n`).FindString(block[1]) // run keeps only constants
+			continue
+		}
 		r.prove(step)
 		g.restart(true)
 	}
