@@ -115,6 +115,7 @@ func addSchemaConstraints(all openapi3.Schemas) error {
 		{"BatchHeader", "crc", hex32Pattern},
 		{"Snapshot", "crc", hex32Pattern},
 		{"SnapshotDetail", "crc", hex32Pattern},
+		{"AppendRequest", "bookmark", "^[ -~]*$"},
 		{"AppendRecord", "value", ""},
 		{"StoredRecord", "value", ""},
 		{"TopicRecord", "value", ""},

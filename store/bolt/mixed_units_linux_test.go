@@ -132,8 +132,13 @@ func (c *mixedClient) appendAndClose(p store.Partition) {
 	c.send(store.Unit{Appends: []store.Append{a}})
 }
 
+// appendNumbered usually gives the named producer's batch a bookmark, and rarely that of another, which is refused.
 func (c *mixedClient) appendNumbered() {
-	c.send(store.Unit{Appends: []store.Append{c.newNumbered(c.partition())}})
+	a := c.newNumbered(c.partition())
+	if a.Producer.ID == namedProducer && !c.oneIn(4) || c.oneIn(30) {
+		a.Bookmark = fmt.Sprint("unit ", len(c.sent))
+	}
+	c.send(store.Unit{Appends: []store.Append{a}})
 }
 
 // newNumbered draws the next append of a producer. Now and then its sequence or its epoch is a little off.

@@ -11,7 +11,7 @@
 //   - A disk snapshot or a backup lacks the newest blocks, so a store that may have come from one skips a large
 //     random number of IDs ([Allocator.Reserve], [SkipAfterRestore]).
 //
-// [Registry] adds the named producers to the [Allocator].
+// [Registry] adds the named producers to the [Allocator]. bookmarks.go defines the rows of their bookmarks.
 //
 // The package takes no locks. Store.mu guards the registry. Only the commit loop changes it, under the write
 // lock, and so may read it without a lock. Any goroutine may call the other methods under the read lock. That
