@@ -413,3 +413,15 @@ func TestView(t *testing.T) {
 		t.Error("turned")
 	}
 }
+
+func TestFramesKeepLargeNumbers(t *testing.T) {
+	const checkpointed = 1<<32 - 2
+	dir := t.TempDir()
+	j := open(t, dir, checkpointed, checkpointed)
+	write(t, j, checkpointed+1, checkpointed+3)
+	if err := j.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	open(t, dir, checkpointed, checkpointed+3)
+}

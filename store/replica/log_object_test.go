@@ -42,6 +42,21 @@ func TestObjectRoundTrip(t *testing.T) {
 	}
 }
 
+func TestObjectsKeepLargeNumbers(t *testing.T) {
+	t.Parallel()
+	previous, _ := newFirstLogObject("store", writerIdentity{})
+	previous.Slot, previous.LogSize = 1<<33, 1<<34
+	want := []bolt.Group{{Number: 1 << 35, Payload: []byte("group")}}
+	written, content := previous.buildNextLogObject(kindData, writerIdentity{}, want)
+
+	read, err := parseLogObject(1<<33+1, content)
+	check(t, err)
+	got, err := read.decodeCommitGroups()
+	if err != nil || !reflect.DeepEqual(got, want) || read.logObjectHeader != written.logObjectHeader {
+		t.Errorf("%+v with %v became %+v with %v, %v", written, want, read, got, err)
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	fence, _ := newFirstLogObject("store", writerIdentity{})
 	for k, groups := range map[logObjectKind][]bolt.Group{kindData: someGroups, kindClosed: nil, kindFence: nil} {

@@ -207,3 +207,21 @@ func TestRestoreSkipsTheIDsOfTheOriginal(t *testing.T) {
 		t.Errorf("an ID from after the backup: %v", err)
 	}
 }
+
+// A client that asks for a random ID must not get one from a block that was reserved before the gap, even if
+// another owner's request made the gap. A store that has lost its data would issue that ID again.
+func TestRandomIDNeverComesFromAnOlderBlock(t *testing.T) {
+	t.Parallel()
+	s := newTestStore(t, 7)
+	owners := []string{"billing", "shop", OwnerNamed}
+	for _, owner := range owners {
+		s.newID(owner, false)
+	}
+
+	predictable := int64(len(owners)) * store.ProducerBlockSize
+	for _, owner := range owners {
+		if id := s.newID(owner, true); id < predictable {
+			t.Errorf("%q got the ID %d, which a new store also issues", owner, id)
+		}
+	}
+}

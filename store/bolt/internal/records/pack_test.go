@@ -4,7 +4,24 @@ import (
 	"testing"
 
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/bolt/internal/rowtest"
 )
+
+func TestPacksKeepLargeNumbers(t *testing.T) {
+	t.Parallel()
+	var b batch.Builder
+	b.Add(&batch.Record{Value: []byte("a"), Timestamp: batch.NoTimestamp})
+
+	for _, n := range rowtest.LargeNumbers() {
+		var run Run
+		run.Add([]Part{{Span{n - 1, n}, b.Encode().Bytes}, {Span{n, n + 1}, b.Encode().Bytes}})
+
+		pack, err := decompressPack(1, run.First, run.Pack())
+		if err != nil || pack.Span != (Span{n - 1, n + 1}) {
+			t.Errorf("the pack around offset %d became %+v, %v", n, pack, err)
+		}
+	}
+}
 
 // FuzzPack gives any contents a valid frame. What is accepted has its parts in order, and can be cut without a panic.
 func FuzzPack(f *testing.F) {

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
+	"github.com/oncelog/oncelog/store/sequence"
 )
 
 // Open returns a temporary bbolt file that has the store's buckets, all empty. It is closed when the test ends.
@@ -55,3 +56,7 @@ func Load(t testing.TB, db *bbolt.DB, b row.Bucket, apply func(key, value []byte
 		})
 	})
 }
+
+// LargeNumbers returns numbers for an encoder's tests: one beyond int32, one beyond uint32, and one close to the
+// highest offset. A test may add up to 100 to each, to tell its fields apart.
+func LargeNumbers() []int64 { return []int64{1 << 31, 1 << 32, sequence.Max - 100} }

@@ -8,6 +8,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/internal/event"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
+	"github.com/oncelog/oncelog/store/bolt/internal/rowtest"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -62,6 +63,38 @@ func TestEncodingMatchesTheFormat(t *testing.T) {
 			t.Errorf("%s: decoded as %+v, with the error %v and the rest %q", c.name, got, err, input.Rest)
 		}
 	}
+}
+
+func TestEntriesKeepLargeNumbers(t *testing.T) {
+	t.Parallel()
+	for _, n := range rowtest.LargeNumbers() {
+		for _, c := range examples {
+			want := withNumbersFrom(n, c.entry)
+
+			var got Entry
+			input := row.Reader{Rest: want.AppendEncoded(nil)}
+			if err := got.DecodeFrom(&input); err != nil || !reflect.DeepEqual(got, want) {
+				t.Errorf("%s: %+v became %+v, %v", c.name, want, got, err)
+			}
+		}
+	}
+}
+
+// withNumbersFrom gives each 64-bit number that the entry stores a different value, starting at n.
+func withNumbersFrom(n int64, e Entry) Entry {
+	if e.Type == TypeEvent || e.Type == TypeSnapshot {
+		e.UID, e.At = uint64(n), n+1
+	}
+	if e.Type == TypeEvent {
+		e.Offset, e.Number = n+2, uint64(n+3)
+	}
+	if e.Kind == event.KindExpiry {
+		e.PID = n + 4
+	}
+	if e.Producer != nil {
+		e.Producer = &store.ProducerSeq{ID: n + 5, Epoch: n + 6, BaseSeq: n + 7}
+	}
+	return e
 }
 
 func TestTruncatedEntriesAreCorrupt(t *testing.T) {
