@@ -52,17 +52,24 @@ func TestRetryWithConsumedBodyLeavesTheKeyFree(t *testing.T) {
 	chunked := e.unchecked()
 	chunked.client.Transport = chunkedTransport{}
 	const records, key = "/topics/t/records", "Idempotency-Key: order-17"
+	mediaTypes := []string{
+		"application/json", "Application/JSON; charset=utf-8", "application/cloudevents+json",
+		"text/csv", "text/plain", "application/octet-stream",
+	}
 	for _, path := range []string{records, partition + "/batches"} {
-		for _, mediaType := range []string{"application/json", "Application/JSON; charset=utf-8", "application/cloudevents+json"} {
+		for _, mediaType := range mediaTypes {
 			chunked.do(http.MethodPost, path, "", key, "Content-Type: "+mediaType).namesCause("malformed-request", "already consumed")
 		}
 	}
 	chunked.json(http.MethodPost, records, `{"order":17}`, key).is(http.StatusOK)
 
-	// An empty body is stored if any one of the three conditions does not hold.
+	// An empty body is stored if it has a length, or no key. Empty NDJSON is accepted, but holds no record.
 	e.json(http.MethodPost, records, "", "Idempotency-Key: with-length").is(http.StatusOK)
 	chunked.json(http.MethodPost, records, "").is(http.StatusOK)
-	chunked.do(http.MethodPost, records, "", "Idempotency-Key: text", "Content-Type: text/plain").is(http.StatusOK)
+	for _, lines := range []string{"", "17\n"} {
+		headers := []string{"Idempotency-Key: lines", "Content-Type: application/jsonl"}
+		chunked.do(http.MethodPost, records, lines, headers...).is(http.StatusOK)
+	}
 	if got := len(e.records(partition).Records); got != 4 {
 		t.Errorf("the topic has %d records, want 4", got)
 	}
@@ -85,6 +92,7 @@ func TestConsumedBodyTakesNoKeyFromAnySource(t *testing.T) {
 		chunked.do(http.MethodPost, path, "", headers...).namesCause("malformed-request", "already consumed")
 		chunked.do(http.MethodPost, path, `{"id":1}`, headers...).is(http.StatusOK)
 	}
+	chunked.do(http.MethodPost, paths[0], "", "X-Id: 18", "Content-Type: text/csv").problem("malformed-request")
 	chunked.do(http.MethodPost, paths[0], "", "X-Id: without a media type").namesCause("malformed-request", "already consumed")
 	if got := len(e.records(partition).Records); got != len(paths) {
 		t.Errorf("the topic has %d records, want %d", got, len(paths))
@@ -97,19 +105,23 @@ func TestLinesThatLostTheirLineBreaksAreRefused(t *testing.T) {
 	partition := e.topic("t")
 	const ndjson, lenient = "Content-Type: application/x-ndjson", "/topics/t/records?idempotencyKeyFrom=each:/id&missingKey=store"
 	for _, path := range []string{lenient, "/topics/t/records?idempotencyKeyFrom=each:/id", "/topics/t/records?idempotencyKeyFrom=digest&missingKey=store"} {
-		for _, body := range []string{`{"id":1}{"id":2}`, `{"id":1} {"id":2} {"id":3}` + "\n", "\ufeff" + `{"id":1}{"id":2}Traceback{"id":3}`} {
+		for _, body := range []string{`{"id":1}{"id":2}`, `{"id":1} {"id":2} {"id":3}`, "\ufeff" + `{"id":1}{"id":2}Traceback{"id":3}`} {
 			detail := e.do(http.MethodPost, path, body, ndjson).problem("malformed-request").Detail
 			if !strings.Contains(detail, "--data-binary") || strings.Contains(detail, "missingKey") {
 				t.Errorf("%s: %q is refused with %q", path, body, detail)
 			}
 		}
 	}
-	// The last body has two lines, so its line breaks were not removed.
-	for _, body := range []string{"Traceback", `{"id":1} was sent`, `{"id":1} {"id":2} differ`, "{a}{b}", "17 18", `{"id":1}{"id":2}` + "\n" + `{"id":3}`} {
+
+	for _, body := range []string{
+		"Traceback", `{"id":1} was sent`, `{"id":1} {"id":2} differ`, "{a}{b}", "17 18",
+		// These have a line break, so nothing has removed any.
+		`{"id":1}{"id":2}` + "\n" + `{"id":3}`, `{"id":1}{"id":2}` + "\r\n", "{}{} is not a valid template\n",
+	} {
 		e.do(http.MethodPost, lenient, body, ndjson).is(http.StatusOK)
 	}
-	if got := len(e.records(partition).Records); got != 7 {
-		t.Errorf("the topic has %d records, want 7", got)
+	if got := len(e.records(partition).Records); got != 9 {
+		t.Errorf("the topic has %d records, want 9", got)
 	}
 }
 
@@ -173,5 +185,20 @@ func TestGuessedAppendPathsNameTheRoutes(t *testing.T) {
 	}
 	if detail := e.json(http.MethodPost, "/topics/t/source", "{}").problem("method-not-allowed").Detail; strings.Contains(detail, "append") {
 		t.Errorf("a request that is not an append gets %q", detail)
+	}
+}
+
+func TestFirstOfARepeatedPreferenceCounts(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t).unchecked()
+	batches := e.topic("t") + "/batches"
+
+	for prefer, want := range map[string]string{
+		"wait=0, wait=5": "wait=0", `return=minimal, Wait = "0"; a=b`: "wait=0", "WAIT=5, wait=0": "",
+	} {
+		response := e.json(http.MethodPost, batches, `{"records":[{"value":1}]}`, "Prefer: "+prefer).is(http.StatusOK)
+		if got := response.header.Get("Preference-Applied"); got != want {
+			t.Errorf("%s: the server applied %q, want %q", prefer, got, want)
+		}
 	}
 }

@@ -1,6 +1,8 @@
 package codec
 
 import (
+	"bytes"
+
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/oncelog/oncelog/server/internal/place"
@@ -34,11 +36,11 @@ func EachValueLine(body []byte, anyText bool, add func(line []byte, json bool)) 
 	return nil
 }
 
-// LostLineBreaks reports whether a body is NDJSON whose line breaks were removed, as curl -d does: a single line
-// with several JSON objects in a row. Objects with spaces between them must fill the line, because a sentence
-// can begin that way too.
+// LostLineBreaks reports whether a body is NDJSON whose line breaks were removed, as curl -d does: several JSON
+// objects in a row, and no line break, not even at the end. Objects with spaces between them must fill the body,
+// because a sentence can begin that way too.
 func LostLineBreaks(body []byte) bool {
-	if CountLines(body) != 1 {
+	if bytes.Contains(body, []byte("\n")) {
 		return false
 	}
 	d := newDecoder(body)

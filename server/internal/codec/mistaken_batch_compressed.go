@@ -82,16 +82,40 @@ var headReaderPool = sync.Pool{New: func() any {
 func (r *headReader) decompressHead(coding string, body []byte) ([]byte, error) {
 	compressed := bytes.NewReader(body)
 	defer compressed.Reset(nil) // or the pooled reader would keep the body in memory
-	var decompressed io.Reader
-	var err error
-	if coding == "gzip" {
-		decompressed, err = &r.gzip, r.gzip.Reset(compressed)
-	} else {
-		decompressed, err = r.zstd, r.zstd.Reset(compressed)
-	}
 	r.head.Reset()
-	if err == nil {
-		_, err = r.head.ReadFrom(io.LimitReader(decompressed, decompressedHeadBytes))
+
+	if coding == "gzip" {
+		err := r.readGzipMembers(compressed, body)
+		return r.head.Bytes(), err
 	}
+
+	if err := r.zstd.Reset(compressed); err != nil {
+		return nil, err
+	}
+	err := r.fillHead(r.zstd)
 	return r.head.Bytes(), err
+}
+
+// readGzipMembers fills the head from compressed, which reads body. It takes one gzip member at a time, because
+// some archivers pad a file with zero bytes. The gzip program accepts those, but a [gzip.Reader] would report them
+// as the damaged header of another member.
+func (r *headReader) readGzipMembers(compressed *bytes.Reader, body []byte) error {
+	padding := len(body) - len(bytes.TrimRight(body, "\x00"))
+	for compressed.Len() > padding && r.head.Len() < decompressedHeadBytes {
+		if err := r.gzip.Reset(compressed); err != nil {
+			return err
+		}
+
+		r.gzip.Multistream(false)
+		if err := r.fillHead(&r.gzip); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+func (r *headReader) fillHead(decompressed io.Reader) error {
+	_, err := r.head.ReadFrom(io.LimitReader(decompressed, int64(decompressedHeadBytes-r.head.Len())))
+	return err
 }

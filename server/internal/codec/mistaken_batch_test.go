@@ -139,7 +139,7 @@ func TestBatchesWithoutTheirHeadersAreRefused(t *testing.T) {
 			"// exported today\n" + lines, "```json\n" + lines + "```", `{"value": NaN}` + "\n" + `{"value": [-Infinity]}`,
 		},
 		"Content-Type: application/json":              {`[{"value":1}]`, "[\n  {\n    \"value\": 1\n  },\n  {\"value\": null}\n]\n"},
-		"Content-Type: application/vnd.oncelog.batch": {string(binary.Bytes)},
+		"Content-Type: application/vnd.oncelog.batch": {string(binary.Bytes[:len(binary.Bytes)-1])},
 	} {
 		for _, body := range bodies {
 			for _, media := range []string{"", place.MediaForm, "text/plain"} {
@@ -182,6 +182,43 @@ func TestCompressedBodiesAreJudgedByTheirContents(t *testing.T) {
 	for _, body := range []string{compress(t, "gzip", intactBatch), compress(t, "zstd", intactBatch), "OL\x01\x00\x07"} {
 		if err := rawBatchError(curlD.Replace(body), place.MediaForm); err == nil || !strings.Contains(err.Error(), "--data-binary") {
 			t.Errorf("%q, which curl -d has damaged: %v", body, err)
+		}
+	}
+}
+
+func TestGzipFileMayBePaddedWithZeros(t *testing.T) {
+	file := compress(t, "gzip", "a log file\n")
+	splitBatch := compress(t, "gzip", `{"value":1}`) + compress(t, "gzip", `{"value":2}`)
+	wrongChecksum := file[:len(file)-8] + "1234" + file[len(file)-4:]
+	refused := map[string]string{splitBatch: "NDJSON", wrongChecksum: "damaged", file + "other data": "damaged"}
+
+	for _, zeros := range []int{0, 1, 10, 10240} {
+		padding := strings.Repeat("\x00", zeros)
+		for _, body := range []string{file, file + file, compress(t, "gzip", "")} {
+			if err := rawBatchError(body+padding, ""); err != nil {
+				t.Errorf("%q and %d zeros: %v", body, zeros, err)
+			}
+		}
+
+		for body, cause := range refused {
+			if err := rawBatchError(body+padding, ""); err == nil || !strings.Contains(err.Error(), cause) {
+				t.Errorf("%q and %d zeros: got %v, want a refusal with %q", body, zeros, err, cause)
+			}
+		}
+	}
+}
+
+func TestBinaryBatchIsRecognisedByItsChecksum(t *testing.T) {
+	intact := exampleBinaryBatch()
+	for _, media := range []string{"", place.MediaBytes, "application/x-binary"} {
+		if err := rawBatchError(intact, media); err == nil || !strings.Contains(err.Error(), "vnd.oncelog.batch") {
+			t.Errorf("as %q: got %v, want a refusal that names the media type", media, err)
+		}
+	}
+
+	for _, similar := range []string{binaryBatchMagic, intact[:len(intact)-1] + "x", intact + "x"} {
+		if err := rawBatchError(similar, place.MediaBytes); err != nil {
+			t.Errorf("%q: %v", similar, err)
 		}
 	}
 }
