@@ -123,6 +123,8 @@ func TestPageDrawsSegments(t *testing.T) {
 	second := state.Segments[1].BaseOffset
 	_, err = g.client.Trim(t.Context(), "orders", 0, second)
 	must(t, err)
+	g.takeSnapshots() // its checkpoint deletes the history of the trimmed records
+	p.refusals.Store(true)
 	p.untilText(".strip-ends", fmt.Sprint("offset ", second))
 	p.click(".snapshot-mark")
 	p.untilText("h1", fmt.Sprint("at offset ", second))

@@ -122,8 +122,7 @@ export function snapshot(topic, partition, offset) {
   const result = h("div", { class: "part", id: "verification", role: "status" });
   const verify = action("Verify", result, async () => {
     replace(result, h("p", { class: "note" }, "Comparing the snapshot with the log…"));
-    const verification = await call("POST", `${at}/verify`);
-    replace(result, verificationNote(verification, Number(offset), await get(partitionAt)));
+    replace(result, await call("POST", `${at}/verify`).then(verificationNote, unverifiableNote));
   });
   const lines = h("ul", { class: "lines" });
   const showLines = keyed(lines, savedProducer);
@@ -188,19 +187,27 @@ function savedProducer(p) {
 /**
  * Says what a verification has found.
  * @param {components["schemas"]["SnapshotVerification"]} verification
- * @param {number} offset of the snapshot
- * @param {components["schemas"]["Partition"]} partition
  * @returns {HTMLElement}
  */
-function verificationNote({ match, differences }, offset, { segments }) {
+function verificationNote({ match, differences }) {
   if (!match) {
     const rest = differences.length - rowsPerPage;
     return h("div", { class: "note lost part" }, h("p", null, "The snapshot does not match the log:"),
       h("ul", null, differences.slice(0, rowsPerPage).map((text) => h("li", null, text))), rest > 0 && h("p", null, `${count(rest)} more differences are not shown.`));
   }
-  // The API also reports a match if it had nothing to compare the snapshot with.
-  if (offset > 0 && segments[0]?.baseOffset >= offset) {
-    return h("p", { class: "note wait" }, "This snapshot cannot be verified, because all records before it have been deleted.");
-  }
   return h("p", { class: "note good" }, "The snapshot matches the log.");
+}
+
+/**
+ * Says that the server had nothing to compare a snapshot with, which is normal under retention.
+ * @param {import("./api.js").Problem} error is thrown again if it has another cause
+ * @returns {HTMLElement}
+ */
+function unverifiableNote(error) {
+  if (error.code !== "records-trimmed") {
+    throw error;
+  }
+
+  const text = "This snapshot cannot be verified, because all records before it have been deleted.";
+  return h("p", { class: "note wait" }, text);
 }
