@@ -224,6 +224,14 @@ groups:
           summary: "{{ $labels.instance }}: commits take {{ $value | humanizeDuration }}; the disk is slow to sync."
           description: Every append waits for the disk. Find out what else writes to it, and whether it is failing.
 
+      - alert: OncelogCheckpointsSlow
+        # The finding counts only long waits. The rate of the waiting time is also high during a healthy bulk import.
+        expr: oncelog_findings_open{code="checkpoints-slow"} > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }}: appends keep waiting several seconds for checkpoints."
+          description: Check whether the disk has reached its limit for reads or writes, and what else uses it.
+
       - alert: OncelogDiskLow
         # Free space inside the store's file counts too, unless it was already returned to the file system.
         expr: >-
@@ -289,7 +297,7 @@ groups:
           and ignoring (code) (oncelog_findings_open{code="certificate-expiry"} > 0)
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: the certificate expires in {{ $value | humanizeDuration }}."
+          summary: "{{ $labels.instance }}: the certificate is overdue for renewal, or not yet valid. It expires in {{ $value | humanizeDuration }}."
           description: Replace the certificate and key files. The server reloads them automatically, or immediately on SIGHUP.
 
       - alert: OncelogBackupOld

@@ -373,6 +373,16 @@ tests:
     promql_expr_test:
       - {eval_time: 25m, expr: *firing, exp_samples: [{labels: '{alertname="OncelogReadPinsPages"}', value: 1}]}
 
+  - name: checkpoints are slow for a while, and then only limit the speed of an import
+    interval: 1m
+    input_series:
+      - {series: 'oncelog_build_info{instance="a"}', values: '1x30'}
+      - {series: 'oncelog_checkpoint_wait_seconds_total{instance="a"}', values: '0+50x30'}
+      - {series: 'oncelog_findings_open{instance="a",code="checkpoints-slow"}', values: '0 1x4 0x24'}
+    promql_expr_test:
+      - {eval_time: 3m, expr: *firing, exp_samples: [{labels: '{alertname="OncelogCheckpointsSlow"}', value: 1}]}
+      - {eval_time: 30m, expr: *firing, exp_samples: []}
+
   - name: the certificate expires
     interval: 1m
     input_series:
