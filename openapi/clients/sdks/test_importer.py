@@ -83,6 +83,15 @@ class ImporterTest(unittest.TestCase):
         self.write_input(LINES[:10])
         self.assertIn("shorter", self.finish(self.start(self.server.url), status=1))
 
+    def test_leaves_an_unfinished_line_for_the_next_run(self):
+        Path("orders.txt").write_bytes("\n".join(LINES[:3]).encode()[:-1])  # ends within a character
+        self.assertIn("no line break", self.finish(self.start(self.server.url)))
+        self.assertEqual(self.stored(), LINES[:2])
+
+        self.write_input(LINES)
+        self.finish(self.start(self.server.url))
+        self.assertEqual(self.stored(), LINES)
+
     def test_stops_at_a_final_error(self):
         self.write_input(["x" * 2_000_000])
         self.assertIn("too-large", self.finish(self.start(self.server.url), status=1))
