@@ -44,10 +44,15 @@ def interrupt(program, code):
     assert program.wait(60) in (0, -signal.SIGINT), code
 
 
-def run(language, code):
+def save(language, code):
     file = Path("readme_example.py" if language == "python" else "readme_example.mjs")
     code = code.replace("http://127.0.0.1:8080", server.url).replace("https://shop.example", server.url)
     file.write_text(code + (USE_APP if "FastAPI" in code else ""))
+    return file
+
+
+def run(language, code):
+    file = save(language, code)
     worker = re.search(r'\)\.(?:work|transform)\("(\w+)", "(\w+)"', code)
     command = [interpreter, *(["-u"] if language == "python" else []), file]
     # A shell starts its background jobs with SIGINT ignored.
@@ -77,6 +82,26 @@ def run(language, code):
     assert not said, code
 
 
+def check_importer(language, code):
+    """Runs the importer on a file that is cut within a character, a line break and a long line, and then replaced."""
+
+    def run_on(content):
+        Path("events.log").write_bytes(content)
+        return subprocess.run([interpreter, save(language, code)], capture_output=True, text=True, timeout=60)
+
+    lines = ["started", "stopped", "Zoë", "", "ü" * 200_000]
+    whole = "".join(line + "\r\n" for line in lines).encode("utf-8-sig")
+    within_character = whole.index("ë".encode()) + 1
+    for end in (within_character, within_character + 2, len(whole) - 100, len(whole)):
+        done = run_on(whole[:end])
+        assert done.returncode == 0 and ("no line break" in done.stderr) == (end < len(whole)), done.stderr
+
+    for other, error in ((b"other\n" * 9, "sequence-reused"), (b"other\n", "sequence-overlap")):
+        done = run_on(other)
+        assert done.returncode != 0 and error in done.stderr, done.stderr
+    assert [record["valueText"] for record in call("GET", "/topics/events/records")["records"]] == lines
+
+
 readme, interpreter = sys.argv[1:]
 text = Path(readme).read_text()
 examples = re.findall(r"^```(python|ts)\n(.*?)^```", text, re.S | re.M)
@@ -89,6 +114,7 @@ try:
         run(*example)
     counts = [len(call("GET", f"/topics/{name}/records")["records"]) for name in ("invoices", "events")]
     assert counts == [6, 2], counts  # the transaction's invoice and one for each of five orders; the lines of the file
+    check_importer(*next(example for example in examples if '"importer"' in example[1]))
 finally:
     server.close()
 print(f"{readme}: {len(examples)} examples")

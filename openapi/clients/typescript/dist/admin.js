@@ -37,6 +37,7 @@ export class Admin {
         const errors = await this.#producer.settle(topic);
         if (errors.length > 0)
             throw errors[0];
+        await this.#producer.checkInputStored(topic);
         return this.#producer.ending(topic, () => this.#call("POST", path("topics", topic, "close"), "partitions"));
     }
     /** Deletes a topic with its records and consumers. */

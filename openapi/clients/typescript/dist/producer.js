@@ -1,12 +1,14 @@
-import { hasCode, stopped } from "./errors.js";
+import { hasAnyCode, hasCode, invalid, OncelogError, stopped } from "./errors.js";
 import { Identities } from "./identities.js";
 import { Lane } from "./lane.js";
 import { encode, route } from "./record.js";
+import { Resumer } from "./resume.js";
 export class Producer {
     #topics;
     #backlog;
     #ids;
     #shared;
+    #resumer;
     /** By topic and partition. */
     #lanes = new Map();
     /** The records that wait for the description of their topic. */
@@ -16,10 +18,16 @@ export class Producer {
     #counted = false;
     /** The error after which no more records are taken. */
     #failure;
-    constructor(server, topics, backlog, name) {
+    #closed = false;
+    constructor(server, topics, backlog, { producer: name, resume = false }) {
+        if (![false, true, "unchecked"].includes(resume))
+            throw invalid('resume must be true, false or "unchecked"');
+        if (resume && !name)
+            throw invalid('resume needs a named producer, as in { producer: "NAME", resume: true }');
         this.#topics = topics;
         this.#backlog = backlog;
         this.#ids = new Identities(server, name);
+        this.#resumer = resume && name ? new Resumer(server, this.#ids, name, resume !== "unchecked") : undefined;
         const onClosed = (lane) => {
             this.#drop(lane);
             return topics.forget(lane.topic);
@@ -27,10 +35,11 @@ export class Producer {
         this.#shared = { server, topics, backlog, ids: this.#ids, onClosed };
     }
     send(topic, value, options) {
+        if (this.#closed)
+            return Promise.reject(invalid("the client is closed, so this record would not be stored"));
         let sent;
         try {
-            if (this.#failure)
-                throw stopped(this.#failure);
+            this.#throwIfStopped();
             sent = this.#backlog.add(encode(topic, value, options));
         }
         catch (error) {
@@ -41,7 +50,7 @@ export class Producer {
             return Promise.reject(error);
         }
         const earlier = this.#unrouted.get(topic);
-        const shape = this.#topics.peek(topic);
+        const shape = (this.#resumer ?? this.#topics).peek(topic);
         if (earlier)
             earlier.push(sent);
         else if (shape)
@@ -49,6 +58,33 @@ export class Producer {
         else
             void this.#routeLater(topic, [sent]);
         return sent.outcome;
+    }
+    #throwIfStopped() {
+        const failure = this.#resumer ? this.#backlog.firstFailure : this.#failure;
+        if (!failure)
+            return;
+        // An error about the whole input keeps its code, whichever record gets it.
+        const concernsInput = this.#resumer && hasAnyCode(failure, ["sequence-reused", "unsupported"]);
+        throw concernsInput ? failure : stopped(failure);
+    }
+    /** Takes no more records, flushes, and checks a resumed input. */
+    async close() {
+        this.#closed = true;
+        try {
+            await this.#backlog.flush();
+            await this.checkInputStored();
+        }
+        finally {
+            this.#resumer?.cancelExitWarning();
+        }
+    }
+    /** Throws unless a resuming producer has stored its whole input, for one topic or for all. */
+    async checkInputStored(topic) {
+        if (!this.#resumer)
+            return;
+        if (this.#backlog.firstFailure)
+            throw this.#backlog.firstFailure;
+        await this.#resumer.checkComplete(topic);
     }
     /** Waits for the records that were sent to a topic so far. Returns errors if any has failed since the last call. */
     settle(topic) {
@@ -59,6 +95,8 @@ export class Producer {
         const before = Array.from(this.#lanes.get(topic)?.values() ?? [], (lane) => ({ lane, place: lane.place }));
         const answer = await end();
         await this.#topics.forget(topic);
+        this.#resumer?.forgetTopic(topic);
+        this.#ids.placesAreStale = true; // also without a lane: the claim may list records of earlier runs
         // A lane that has stored more may have done so in a new topic, so its numbers have to go on.
         for (const { lane, place } of before)
             if (lane.place === place && !lane.work)
@@ -78,6 +116,8 @@ export class Producer {
         this.#unrouted.set(topic, waiting);
         try {
             const shape = await this.#topics.get(topic);
+            if (this.#resumer)
+                await this.#resumer.load();
             for (const sent of waiting)
                 this.#route(sent, shape);
         }
@@ -89,11 +129,22 @@ export class Producer {
         }
         this.#unrouted.delete(topic);
     }
-    /** Puts a record into the lane of its partition. */
+    /** Queues a record, unless an earlier run has stored it, or it shows that the input has changed. */
     #route(sent, shape) {
+        const outcome = this.#resumer?.accept(sent.record, shape);
+        if (!outcome)
+            this.#queue(sent, shape);
+        else if (outcome instanceof OncelogError)
+            this.#backlog.reject(sent, outcome);
+        else
+            this.#backlog.resolve(sent, outcome);
+    }
+    /** Puts a record into the lane of its partition. */
+    #queue(sent, shape) {
         const { record } = sent;
         const { topic } = record;
-        // A named producer stays in one partition, or `place` could not count the records.
+        // A named producer stays in one partition, or `place` could not count the records. If it resumes, the record has
+        // been given its partition already.
         const partition = this.#ids.name === undefined ? route(record, shape.partitions, () => this.#turn++) : (record.partition ?? 0);
         let lane = this.#lanes.get(topic)?.get(partition);
         if (!lane) {
@@ -105,6 +156,9 @@ export class Producer {
     async place(topic, partition) {
         if (this.#ids.name === undefined)
             throw new TypeError("place() needs a named producer; create the client as new Client(url, { producer: NAME })");
+        if (this.#resumer) {
+            throw new TypeError("place() cannot be used with resume, which skips stored records itself; send them all");
+        }
         this.#counted = true;
         await this.#topics.get(topic); // records sent before may be waiting for it too
         const lane = this.#lanes.get(topic)?.get(partition);

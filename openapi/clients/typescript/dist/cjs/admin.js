@@ -40,6 +40,7 @@ class Admin {
         const errors = await this.#producer.settle(topic);
         if (errors.length > 0)
             throw errors[0];
+        await this.#producer.checkInputStored(topic);
         return this.#producer.ending(topic, () => this.#call("POST", (0, server_js_1.path)("topics", topic, "close"), "partitions"));
     }
     /** Deletes a topic with its records and consumers. */

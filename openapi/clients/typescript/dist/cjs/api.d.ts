@@ -210,11 +210,33 @@ export interface paths {
         post?: never;
         /**
          * Delete a named producer
-         * @description Deletes the name and its state. Its ID is never used again; the next claim of the name creates a new producer. You cannot delete producers without a name: they expire.
+         * @description Deletes the name, its state and its bookmarks. Its ID is never used again; the next claim of the name creates a new producer. You cannot delete producers without a name: they expire.
          *
          *     Scope: `produce`.
          */
         delete: operations["deleteProducer"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/producers/{producer}/bookmarks": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List a producer's bookmarks
+         * @description Returns the latest bookmark that a named producer has stored with a batch in each partition. To resume an import, claim the name first, so that an earlier run can no longer change them. Bookmarks outlive retention, and are deleted with the name or the topic. Whoever may describe the producer may list them.
+         *
+         *     Scope: `produce` or `consume`.
+         */
+        get: operations["listBookmarks"];
+        put?: never;
+        post?: never;
+        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -834,6 +856,7 @@ export interface paths {
          * Append a batch
          * @description Appends one batch atomically: either all of its records are stored or none. With `pid`, `epoch` and `baseSeq`, the append is idempotent: a resent batch is not stored again, and gets the original response with `duplicate` set to true. If the request has neither those fields nor an Idempotency-Key, a retry may store the batch twice.
          *     The body has one of four forms: a JSON batch; NDJSON (application/x-ndjson, application/jsonl or similar) with one record object per line; a binary batch (application/vnd.oncelog.batch); or, with any other media type, the value of one record. Send `pid`, `epoch` and `baseSeq` in the query, in the Producer-Id, Producer-Epoch and Producer-Seq headers, or in the body of a JSON batch. A number that is given in several places must be the same in all. A body that looks like a batch but lacks its Content-Type or Content-Encoding is rejected. The body may be compressed with gzip or zstd.
+         *     A named producer can store a bookmark with the batch: up to 256 printable ASCII characters, in the `bookmark` field of a JSON batch, or in the Producer-Bookmark header with any body. A duplicate or rejected batch does not change the stored bookmark.
          *
          *     Scope: `produce`.
          */
@@ -1240,6 +1263,8 @@ export interface components {
              * @example 0
              */
             baseSeq?: number;
+            /** @description Up to 256 printable ASCII characters that a named producer stores atomically with the batch, such as its position in its input. GET /producers/{producer}/bookmarks returns the latest one for each partition. An empty string counts as absent. Requires the `bookmarks` capability. */
+            bookmark?: string;
             /**
              * Format: int64
              * @description The producer's epoch, starting at 0. An unnamed producer may choose a higher epoch to restart its sequence numbers. A named producer must use the epoch that it received when it claimed its name.
@@ -1386,6 +1411,36 @@ export interface components {
              * @example 3
              */
             nextOffset: number;
+        };
+        /** @description Bookmark is the latest text that a named producer has stored with a batch in a partition. */
+        Bookmark: {
+            /**
+             * @description The text that the producer sent. The server does not interpret it.
+             * @example line=3
+             */
+            bookmark: string;
+            /**
+             * Format: int64
+             * @description The producer's next sequence number after the batch that carried the bookmark. If the producer's current nextSeq is higher, it has since stored batches without a bookmark.
+             * @example 3
+             */
+            nextSeq: number;
+            /**
+             * Format: int32
+             * @description The partition number.
+             * @example 0
+             */
+            partition: number;
+            /**
+             * @description The name of the topic.
+             * @example orders
+             */
+            topic: string;
+        };
+        /** @description BookmarkList holds all bookmarks of a producer. */
+        BookmarkList: {
+            /** @description At most one bookmark for each partition, sorted by topic and partition. */
+            items: components["schemas"]["Bookmark"][];
         };
         /** @description ClaimRequest leases partitions of a topic to one worker of a consumer, and reads their next records. */
         ClaimRequest: {
@@ -2165,7 +2220,7 @@ export interface components {
              */
             bucketKeepMs?: number;
             /**
-             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, done, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, search-spellings, export, key-from, handled, commit-within, positions.
+             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, done, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, search-spellings, export, key-from, handled, commit-within, positions, bookmarks.
              * @example [
              *       "roll",
              *       "snapshots",
@@ -5735,6 +5790,74 @@ export interface operations {
             };
             504: components["responses"]["CommitTimeout"];
             507: components["responses"]["StorageFull"];
+        };
+    };
+    listBookmarks: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /**
+                 * @description The name of a named producer, or its ID
+                 * @example importer
+                 */
+                producer: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The bookmarks */
+            200: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /**
+                     * @example {
+                     *       "items": [
+                     *         {
+                     *           "bookmark": "line=3",
+                     *           "nextSeq": 3,
+                     *           "partition": 0,
+                     *           "topic": "orders"
+                     *         }
+                     *       ]
+                     *     }
+                     */
+                    "application/json": components["schemas"]["BookmarkList"];
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            403: components["responses"]["Forbidden"];
+            404: components["responses"]["UnknownProducerId"];
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            /** @description `internal`: An internal error occurred. `records-damaged`: A stored batch fails its checksum. */
+            500: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            501: components["responses"]["Unsupported"];
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
         };
     };
     readyz: {

@@ -11,6 +11,8 @@ const stallTicks = 10;
 const tickMs = 100;
 const sizeOf = (record) => record.json.length + overheadBytes;
 class Backlog {
+    /** The error of the first record that has ever failed. A flush does not clear it. */
+    firstFailure;
     #server;
     #maxBytes;
     /** The number of records, by topic. */
@@ -69,6 +71,7 @@ class Backlog {
     }
     /** Notes an error for the next flush, and for whoever closes the topic. */
     report(topic, error) {
+        this.firstFailure ??= error;
         this.#unreported ??= { error };
         if ((0, errors_js_1.hasCode)(error, "topic-closed"))
             this.#firstErrors.delete(topic);

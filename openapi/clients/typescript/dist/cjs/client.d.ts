@@ -1,13 +1,12 @@
 import { Admin } from "./admin.js";
 import type { Place } from "./identities.js";
+import { type ProducerOptions } from "./producer.js";
 import { type ReadOptions, type ReadTopicOptions, type TopicReader } from "./reader.js";
 import { type Ack, type SendOptions, type StoredRecord } from "./record.js";
 import { type ServerOptions } from "./server.js";
 import type { WorkOptions } from "./subscription.js";
 import { type AppendEachOptions, type AppendOptions, type EachAck, type Transaction } from "./transaction.js";
-export interface ClientOptions extends ServerOptions {
-    /** A name that no other running program uses. `place` then tells you what earlier runs have stored. */
-    producer?: string;
+export interface ClientOptions extends ServerOptions, ProducerOptions {
     /** While the server is not taking records, `send` rejects those that would make more than this wait. Default: 32 MiB. */
     bufferBytes?: number;
 }
@@ -18,14 +17,21 @@ export declare class Client extends Admin {
     /**
      * Sends a record. The promise resolves when it is on disk. It is much faster to send many at the same time.
      * Records with the same record key go to the same partition. Those without one go to each partition in turn. If the
-     * producer has a name, all go to partition 0. The records of each partition are stored in the order of the calls.
+     * producer has a name, they go to partition 0, and without `resume` so do those with a key. The records of each
+     * partition are stored in the order of the calls.
      */
     send(topic: string, value: unknown, options?: SendOptions): Promise<Ack>;
     /** Waits until all records that were sent so far are on disk. Throws the first error of `send` since the last flush. */
     flush(): Promise<void>;
     /**
+     * Flushes, and makes `send` refuse further records. With `resume`, it throws if any record has failed, or if the
+     * input was shorter than in an earlier run. Other clients need not be closed.
+     */
+    close(): Promise<void>;
+    /**
      * Returns the position of the named producer in a partition, after all records sent so far. The client claims the
-     * name with the first call or the first record. Earlier clients with that name can no longer write.
+     * name with the first call or the first record. Earlier clients with that name can no longer write. To continue an
+     * import, prefer the option `resume`, which also notices a changed input.
      */
     place(topic: string, partition?: number): Promise<Place>;
     /**

@@ -16,20 +16,23 @@ export interface Identity {
     /** How often the program may have been copied before that request. */
     copies: number;
 }
+type PartitionPlace = Place & {
+    topic: string;
+    partition: number;
+};
 type Claim = Schemas["ProducerID"] & {
-    partitions?: (Place & {
-        topic: string;
-        partition: number;
-    })[];
+    partitions?: PartitionPlace[];
 };
 export declare class Identities {
     #private;
     readonly name: string | undefined;
-    /** A lane has gone, so the places from the claim may be out of date. */
+    /** A lane or a topic has gone, so the places from the claim may be out of date. */
     placesAreStale: boolean;
     constructor(server: Server, name: string | undefined);
     /** Returns the id that lanes begin with. */
     current(): Promise<Identity>;
+    /** Claims the name, unless that has been done, and returns where it was in each partition at that time. */
+    claimedPlaces(): Promise<PartitionPlace[]>;
     /** Returns where the sequence of a new lane begins. */
     place(topic: string, partition: number): Promise<Place>;
     /**

@@ -9,7 +9,7 @@ const longIdleMs = 300_000;
 const clockJumpMs = 1_000;
 class Identities {
     name;
-    /** A lane has gone, so the places from the claim may be out of date. */
+    /** A lane or a topic has gone, so the places from the claim may be out of date. */
     placesAreStale = false;
     #server;
     #claim;
@@ -25,6 +25,10 @@ class Identities {
         const [claim, copies] = [this.#claimed(), this.#copies];
         const { pid, epoch } = await claim;
         return { pid, epoch, claim, copies };
+    }
+    /** Claims the name, unless that has been done, and returns where it was in each partition at that time. */
+    async claimedPlaces() {
+        return (await this.#claimed()).partitions ?? [];
     }
     /** Returns where the sequence of a new lane begins. */
     async place(topic, partition) {

@@ -3,10 +3,23 @@ import { type Place } from "./identities.js";
 import { type Ack, type SendOptions } from "./record.js";
 import type { Server } from "./server.js";
 import type { Topics } from "./topics.js";
+export interface ProducerOptions {
+    /** A name that no other running program uses. The server remembers what has been stored under it. */
+    producer?: string;
+    /**
+     * Each run of the named producer sends its whole input, in the same order. The client skips the records that earlier
+     * runs have stored, and fails if they differ. Only `close` confirms the input. "unchecked" skips without comparing.
+     */
+    resume?: boolean | "unchecked";
+}
 export declare class Producer {
     #private;
-    constructor(server: Server, topics: Topics, backlog: Backlog, name: string | undefined);
+    constructor(server: Server, topics: Topics, backlog: Backlog, { producer: name, resume }: ProducerOptions);
     send(topic: string, value: unknown, options: SendOptions): Promise<Ack>;
+    /** Takes no more records, flushes, and checks a resumed input. */
+    close(): Promise<void>;
+    /** Throws unless a resuming producer has stored its whole input, for one topic or for all. */
+    checkInputStored(topic?: string): Promise<void>;
     /** Waits for the records that were sent to a topic so far. Returns errors if any has failed since the last call. */
     settle(topic: string): Promise<unknown[]>;
     /** Forgets a topic once `end` has closed or deleted it. */

@@ -5,11 +5,13 @@ const errors_js_1 = require("./errors.js");
 const identities_js_1 = require("./identities.js");
 const lane_js_1 = require("./lane.js");
 const record_js_1 = require("./record.js");
+const resume_js_1 = require("./resume.js");
 class Producer {
     #topics;
     #backlog;
     #ids;
     #shared;
+    #resumer;
     /** By topic and partition. */
     #lanes = new Map();
     /** The records that wait for the description of their topic. */
@@ -19,10 +21,16 @@ class Producer {
     #counted = false;
     /** The error after which no more records are taken. */
     #failure;
-    constructor(server, topics, backlog, name) {
+    #closed = false;
+    constructor(server, topics, backlog, { producer: name, resume = false }) {
+        if (![false, true, "unchecked"].includes(resume))
+            throw (0, errors_js_1.invalid)('resume must be true, false or "unchecked"');
+        if (resume && !name)
+            throw (0, errors_js_1.invalid)('resume needs a named producer, as in { producer: "NAME", resume: true }');
         this.#topics = topics;
         this.#backlog = backlog;
         this.#ids = new identities_js_1.Identities(server, name);
+        this.#resumer = resume && name ? new resume_js_1.Resumer(server, this.#ids, name, resume !== "unchecked") : undefined;
         const onClosed = (lane) => {
             this.#drop(lane);
             return topics.forget(lane.topic);
@@ -30,10 +38,11 @@ class Producer {
         this.#shared = { server, topics, backlog, ids: this.#ids, onClosed };
     }
     send(topic, value, options) {
+        if (this.#closed)
+            return Promise.reject((0, errors_js_1.invalid)("the client is closed, so this record would not be stored"));
         let sent;
         try {
-            if (this.#failure)
-                throw (0, errors_js_1.stopped)(this.#failure);
+            this.#throwIfStopped();
             sent = this.#backlog.add((0, record_js_1.encode)(topic, value, options));
         }
         catch (error) {
@@ -44,7 +53,7 @@ class Producer {
             return Promise.reject(error);
         }
         const earlier = this.#unrouted.get(topic);
-        const shape = this.#topics.peek(topic);
+        const shape = (this.#resumer ?? this.#topics).peek(topic);
         if (earlier)
             earlier.push(sent);
         else if (shape)
@@ -52,6 +61,33 @@ class Producer {
         else
             void this.#routeLater(topic, [sent]);
         return sent.outcome;
+    }
+    #throwIfStopped() {
+        const failure = this.#resumer ? this.#backlog.firstFailure : this.#failure;
+        if (!failure)
+            return;
+        // An error about the whole input keeps its code, whichever record gets it.
+        const concernsInput = this.#resumer && (0, errors_js_1.hasAnyCode)(failure, ["sequence-reused", "unsupported"]);
+        throw concernsInput ? failure : (0, errors_js_1.stopped)(failure);
+    }
+    /** Takes no more records, flushes, and checks a resumed input. */
+    async close() {
+        this.#closed = true;
+        try {
+            await this.#backlog.flush();
+            await this.checkInputStored();
+        }
+        finally {
+            this.#resumer?.cancelExitWarning();
+        }
+    }
+    /** Throws unless a resuming producer has stored its whole input, for one topic or for all. */
+    async checkInputStored(topic) {
+        if (!this.#resumer)
+            return;
+        if (this.#backlog.firstFailure)
+            throw this.#backlog.firstFailure;
+        await this.#resumer.checkComplete(topic);
     }
     /** Waits for the records that were sent to a topic so far. Returns errors if any has failed since the last call. */
     settle(topic) {
@@ -62,6 +98,8 @@ class Producer {
         const before = Array.from(this.#lanes.get(topic)?.values() ?? [], (lane) => ({ lane, place: lane.place }));
         const answer = await end();
         await this.#topics.forget(topic);
+        this.#resumer?.forgetTopic(topic);
+        this.#ids.placesAreStale = true; // also without a lane: the claim may list records of earlier runs
         // A lane that has stored more may have done so in a new topic, so its numbers have to go on.
         for (const { lane, place } of before)
             if (lane.place === place && !lane.work)
@@ -81,6 +119,8 @@ class Producer {
         this.#unrouted.set(topic, waiting);
         try {
             const shape = await this.#topics.get(topic);
+            if (this.#resumer)
+                await this.#resumer.load();
             for (const sent of waiting)
                 this.#route(sent, shape);
         }
@@ -92,11 +132,22 @@ class Producer {
         }
         this.#unrouted.delete(topic);
     }
-    /** Puts a record into the lane of its partition. */
+    /** Queues a record, unless an earlier run has stored it, or it shows that the input has changed. */
     #route(sent, shape) {
+        const outcome = this.#resumer?.accept(sent.record, shape);
+        if (!outcome)
+            this.#queue(sent, shape);
+        else if (outcome instanceof errors_js_1.OncelogError)
+            this.#backlog.reject(sent, outcome);
+        else
+            this.#backlog.resolve(sent, outcome);
+    }
+    /** Puts a record into the lane of its partition. */
+    #queue(sent, shape) {
         const { record } = sent;
         const { topic } = record;
-        // A named producer stays in one partition, or `place` could not count the records.
+        // A named producer stays in one partition, or `place` could not count the records. If it resumes, the record has
+        // been given its partition already.
         const partition = this.#ids.name === undefined ? (0, record_js_1.route)(record, shape.partitions, () => this.#turn++) : (record.partition ?? 0);
         let lane = this.#lanes.get(topic)?.get(partition);
         if (!lane) {
@@ -108,6 +159,9 @@ class Producer {
     async place(topic, partition) {
         if (this.#ids.name === undefined)
             throw new TypeError("place() needs a named producer; create the client as new Client(url, { producer: NAME })");
+        if (this.#resumer) {
+            throw new TypeError("place() cannot be used with resume, which skips stored records itself; send them all");
+        }
         this.#counted = true;
         await this.#topics.get(topic); // records sent before may be waiting for it too
         const lane = this.#lanes.get(topic)?.get(partition);

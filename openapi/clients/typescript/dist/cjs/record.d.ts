@@ -40,6 +40,8 @@ export interface Outgoing {
     json: string;
     /** For a worker's result or letter, the partition of its cause. */
     home?: number;
+    /** For a batch that ends with this record. */
+    bookmark?: string;
 }
 export declare const jsonType = "application/json";
 export declare function encode(topic: string, value: unknown, options: SendOptions): Outgoing;

@@ -24,6 +24,8 @@ export interface Request {
     upload?: boolean;
     /** The value of the header Prefer. */
     prefer?: string;
+    /** Sent as a header, because an older gateway ignores that, but would refuse the field. */
+    bookmark?: string | undefined;
     /** With one character for each byte. */
     idempotencyKey?: string;
     signal?: AbortSignal | undefined;

@@ -115,7 +115,7 @@ class Server {
                 this.#retrying--;
         }
     }
-    async #fetch(method, path, { body, idempotencyKey, prefer, signal, waitMs = 0 }) {
+    async #fetch(method, path, { body, idempotencyKey, prefer, bookmark, signal, waitMs = 0 }) {
         const send = this.#options.fetch ?? globalThis.fetch;
         if (typeof send !== "function")
             throw new TypeError("there is no function fetch here; pass one as the client's option fetch");
@@ -124,6 +124,8 @@ class Server {
             headers["Idempotency-Key"] = `"${idempotencyKey}"`; // the quotes keep spaces at its ends
         if (prefer !== undefined)
             headers["Prefer"] = prefer;
+        if (bookmark !== undefined)
+            headers["Producer-Bookmark"] = bookmark;
         const extraMs = waitMs + (body?.length ?? 0) / 20; // a large body may go at 20 kB/s
         const init = { method, headers, ...(this.#options.fetch ? {} : (0, http1_js_1.http1Options)(this.#url)) };
         try {

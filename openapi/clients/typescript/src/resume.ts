@@ -1,0 +1,252 @@
+// Lets a named producer be given its whole input again, and store only what earlier runs have not.
+//
+// In each partition, the first records of the input are skipped, as many as the server has stored under the name. All
+// records go into a running checksum, which each batch saves in its bookmark. The next run compares that checksum with
+// its own at the last skipped record, so nothing is sent to a partition whose input has changed.
+import { addToChecksum, type Bookmark, formatBookmark, parseBookmark, type Routing } from "./bookmark.js";
+import { hasAnyCode, OncelogError } from "./errors.js";
+import type { Identities } from "./identities.js";
+import { onExit } from "./process.js";
+import { type Ack, type Outgoing, partitionOf } from "./record.js";
+import { path, type Schemas, type Server } from "./server.js";
+import type { Shape } from "./topics.js";
+
+/** How far the input has come in one partition. */
+interface Partition {
+  topic: string;
+  number: number;
+  /** The number of records from earlier runs. */
+  stored: number;
+  /** The bookmark of earlier runs, if this client can read it. */
+  bookmark?: Bookmark | undefined;
+  /** The number of records that this run has been given, and their checksum. */
+  seen: number;
+  checksum: number;
+}
+
+/** A topic that this run has sent to. */
+interface Topic {
+  shape: Shape;
+  routing: Routing;
+  partitions: Map<number, Partition>;
+  hasWarned: boolean;
+}
+
+const unchecked = 'resume: "unchecked"';
+
+/** Routes the records of one run, and decides which of them are stored already. */
+export class Resumer {
+  readonly #server: Server;
+  readonly #ids: Identities;
+  readonly #name: string;
+  readonly #checked: boolean;
+  /** By topic, including those of earlier runs only. */
+  readonly #partitions = new Map<string, Map<number, Partition>>();
+  readonly #topics = new Map<string, Topic>();
+  #loading: Promise<void> | undefined;
+  #serverHasBookmarks = false;
+  #mismatch: OncelogError | undefined;
+  #stopListening = (): void => {};
+
+  constructor(server: Server, ids: Identities, name: string, checked: boolean) {
+    this.#server = server;
+    this.#ids = ids;
+    this.#name = name;
+    this.#checked = checked;
+  }
+
+  /** Learns, once, what earlier runs have stored. Throws "unsupported" if that is to be checked, but cannot be. */
+  load(): Promise<void> {
+    this.#loading ??= this.#load();
+    return this.#loading;
+  }
+
+  /** Returns the shape that a topic had at its first record, or undefined if it has had none. */
+  peek(topic: string): Shape | undefined {
+    return this.#topics.get(topic)?.shape;
+  }
+
+  /** Forgets a topic that the program has closed or deleted. A new one of that name has nothing to skip. */
+  forgetTopic(topic: string): void {
+    this.#topics.delete(topic);
+    this.#partitions.delete(topic);
+  }
+
+  /**
+   * Takes the next record of the input, after `load`. For a new record, it sets the partition and the bookmark, and
+   * returns undefined. Any other record must not be sent, and gets its outcome.
+   */
+  accept(record: Outgoing, shape: Shape): Ack | OncelogError | undefined {
+    if (this.#mismatch) return this.#mismatch;
+
+    const topic = this.#topics.get(record.topic) ?? this.#openTopic(record.topic, shape);
+    const number = this.#choosePartition(topic, record);
+    const partition = topic.partitions.get(number) ?? this.#addPartition(record.topic, number, 0);
+    partition.checksum = addToChecksum(partition.checksum, record.json);
+    partition.seen++;
+
+    if (partition.seen > partition.stored) {
+      record.partition = number;
+      if (this.#serverHasBookmarks) record.bookmark = formatBookmark(topic.routing, partition.checksum);
+      return undefined;
+    }
+
+    const mustCompare = this.#checked && partition.seen === partition.stored;
+    if (mustCompare && partition.checksum !== partition.bookmark?.checksum) {
+      this.cancelExitWarning();
+      this.#mismatch = changedInput(this.#describe(partition));
+      return this.#mismatch;
+    }
+    return { partition: number, offset: null, duplicate: true };
+  }
+
+  /** Throws if the input has ended before the last stored record, in one topic or in any. */
+  async checkComplete(topic?: string): Promise<void> {
+    await this.load(); // after an empty input, nothing has asked the server yet
+    const error = this.#shortInput(topic);
+    if (error) throw error;
+  }
+
+  /** Call it when the program has been told how its import has ended. */
+  cancelExitWarning(): void {
+    this.#stopListening();
+  }
+
+  #shortInput(topic?: string): OncelogError | undefined {
+    for (const [name, partitions] of this.#partitions) {
+      if (topic !== undefined && topic !== name) continue;
+      const short = [...partitions.values()].find(({ seen, stored }) => seen < stored);
+      if (short) return endedEarly(short.seen, this.#describe(short));
+    }
+    return undefined;
+  }
+
+  async #load(): Promise<void> {
+    // The claim comes first: it fences earlier runs, so their bookmarks no longer change.
+    const states = await this.#ids.claimedPlaces();
+    const items = new Map((await this.#fetchBookmarks()).map((item) => [`${item.topic}/${item.partition}`, item]));
+
+    for (const state of states) {
+      const item = items.get(`${state.topic}/${state.partition}`);
+      const partition = this.#addPartition(state.topic, state.partition, state.nextSeq);
+      partition.bookmark = item && parseBookmark(item.bookmark);
+      const reason = this.#checked && whyUncheckable(partition, item);
+      if (reason) throw uncheckable(`${this.#describe(partition)} ${reason}`);
+    }
+
+    // A program that never calls close() would otherwise skip all of a shorter, different input in silence.
+    this.#stopListening = onExit(() => {
+      const error = this.#shortInput();
+      if (error) console.warn(`oncelog: the program has ended without close(), and ${error.message}`);
+    });
+  }
+
+  async #fetchBookmarks(): Promise<Schemas["Bookmark"][]> {
+    const url = path("producers", this.#name, "bookmarks");
+    const request = { member: "items", deadline: this.#server.deadline() };
+    try {
+      const { items } = await this.#server.call<Schemas["BookmarkList"]>("GET", url, request);
+      this.#serverHasBookmarks = true;
+      return items;
+    } catch (error) {
+      if (!hasAnyCode(error, ["not-found", "unsupported"])) throw error;
+      if (this.#checked) throw uncheckable("the server does not store bookmarks, which needs oncelog 0.12 or newer");
+      return [];
+    }
+  }
+
+  #partitionsOf(topic: string): Map<number, Partition> {
+    const partitions = this.#partitions.get(topic) ?? new Map<number, Partition>();
+    this.#partitions.set(topic, partitions);
+    return partitions;
+  }
+
+  #addPartition(topic: string, number: number, stored: number): Partition {
+    const partition = { topic, number, stored, seen: 0, checksum: 0 };
+    this.#partitionsOf(topic).set(number, partition);
+    return partition;
+  }
+
+  /** Fixes a topic's routing for the rest of the run. */
+  #openTopic(name: string, shape: Shape): Topic {
+    const partitions = this.#partitionsOf(name);
+    const routing = this.#chooseRouting([...partitions.values()], shape);
+    const topic = { shape, routing, partitions, hasWarned: false };
+    this.#topics.set(name, topic);
+    return topic;
+  }
+
+  /** Routes as earlier runs did. A record that went to another partition now would be stored a second time. */
+  #chooseRouting(partitions: Partition[], shape: Shape): Routing {
+    const recorded = partitions.flatMap(({ bookmark }) => bookmark?.routing ?? []);
+    const [widest] = recorded.sort((a, b) => b.hashOver - a.hashOver); // if they disagree, hashing wins, as in Go
+    if (widest) return widest;
+
+    // Without a recorded routing, an import that has used only partition 0 stays there, because that is where a
+    // program with `place` sends all keys. So does a new import on a server that cannot record the routing.
+    const used = partitions.filter(({ stored }) => stored > 0);
+    const staysInFirst = used.length > 0 ? used.every(({ number }) => number === 0) : !this.#serverHasBookmarks;
+    return { hashOver: staysInFirst ? 1 : shape.partitions, defaultPartition: 0 };
+  }
+
+  #choosePartition(topic: Topic, record: Outgoing): number {
+    const { hashOver, defaultPartition } = topic.routing;
+    if (record.partition !== undefined) return record.partition;
+    if (record.key === undefined) return defaultPartition;
+
+    if (hashOver < topic.shape.partitions && !topic.hasWarned) {
+      topic.hasWarned = true;
+      console.warn(
+        `${record.topic}: the producer "${this.#name}" sends keys to only ${hashOver} of the ` +
+          `${topic.shape.partitions} partitions, so that all runs route alike`,
+      );
+    }
+    return hashOver > 1 ? partitionOf(record.key, hashOver) : defaultPartition;
+  }
+
+  #describe({ topic, number, stored }: Partition): string {
+    const where = `partition ${number} of topic "${topic}"`;
+    return `the ${stored} records that the producer "${this.#name}" has stored in ${where}`;
+  }
+}
+
+function whyUncheckable({ stored, bookmark }: Partition, item: Schemas["Bookmark"] | undefined): string | undefined {
+  if (stored === 0) return undefined;
+  if (!item) return "have no bookmark, because they were stored without resume, or by oncelog 0.11 or older";
+  if (item.nextSeq !== stored) {
+    return "have a stale bookmark, because the last of them were stored without resume, or by an older client";
+  }
+  if (bookmark?.checksum === undefined) {
+    return `have the bookmark ${JSON.stringify(item.bookmark)}, which another kind of client has written`;
+  }
+  return undefined;
+}
+
+function refusal(code: OncelogError["code"], detail: string): OncelogError {
+  return new OncelogError({ code, detail, outcome: "not-applied", retryable: false });
+}
+
+function uncheckable(reason: string): OncelogError {
+  return refusal(
+    "unsupported",
+    `the input cannot be checked: ${reason}; ` +
+      `if you are sure that each run has the same input, use ${unchecked} to skip stored records by their count`,
+  );
+}
+
+function changedInput(stored: string): OncelogError {
+  return refusal(
+    "sequence-reused",
+    `the input differs from ${stored}; it may be another file, have a changed line or new timestamps, ` +
+      "or come from several concurrent tasks that send to one partition; use a new producer name for a different " +
+      `input, or ${unchecked} for one that was corrected in place`,
+  );
+}
+
+function endedEarly(seen: number, stored: string): OncelogError {
+  return refusal(
+    "sequence-overlap",
+    `the input ended too early: it had ${seen} of ${stored}, so they were skipped without being compared; ` +
+      "send the whole input, or use a new producer name for a different one",
+  );
+}
