@@ -3,8 +3,10 @@
 //
 // Each run includes the real server and storage engine, a push (webhook delivery), the Go producer, each kind
 // of Go worker, and readers that loop over Client.Read and Client.Scan. An importer, which is killed again
-// and again, resumes its input with producer.WithResume. They share a [testing/synctest] bubble, in which minutes
-// pass in a fraction of a second. Faults are injected at the points marked ×:
+// and again, resumes its input with producer.WithResume, while its input changes and its topic grows. They share a
+// [testing/synctest] bubble, in which minutes pass in a fraction of a second.
+//
+// Faults are injected at the points marked ×:
 //
 //	producer ──×──┐
 //	importer ──×──┤

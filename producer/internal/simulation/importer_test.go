@@ -9,20 +9,33 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
 const importTopic = "imported"
 
+var errImportKilled = errors.New("the run was killed")
+
 // importer is a program that uses producer.WithResume. It runs again and again on a growing input, each time with
 // other settings, and most of its runs are killed. It has a topic of its own, because it sends records more than once.
+//
+// Some runs get a changed input, more partitions, or a lower size limit, which splits their batches. Whenever Close
+// returns nil, the topic must hold exactly that run's input.
 type importer struct {
 	w       *world
 	dice    dice
 	input   []producer.Record
 	stop    context.CancelFunc
 	stopped chan struct{}
+
+	partitions int  // of the topic
+	confirmed  int  // how many records of the input the last successful run had
+	rolledBack bool // the importer has taken the server's rollback into account
+	// storedChanges says that a rollback has struck a run with a changed input. That run may have found nothing to
+	// compare with, and stored its records, so later runs may rightly report a difference.
+	storedChanges bool
 }
 
 // importRun is how one run of the importer sends its input.
@@ -36,26 +49,109 @@ type importRun struct {
 
 func (w *world) startImporter(d dice) {
 	ctx, stop := context.WithCancel(w.ctx)
-	m := &importer{w: w, dice: d, stop: stop, stopped: make(chan struct{})}
+	m := &importer{w: w, dice: d, stop: stop, stopped: make(chan struct{}), partitions: w.Partitions}
 	w.importer = m
 	w.background.Go(func() {
 		defer close(m.stopped)
-		for runs := 0; runs < 12 && sleep(ctx, d.upTo(10*time.Second)) == nil; runs++ {
+		for runs := 0; runs < 10 && sleep(ctx, d.upTo(10*time.Second)) == nil; runs++ {
 			m.growInput()
 			if d.percent(50) {
 				w.disturb(d, atImporter, w.Lease, pick(d, lateRequests, lateAnswers, lostRequests, lostAnswers))
 			}
-			// These errors come from the faults. A claim that arrives late fences the run, and a rollback removes its
-			// records or its name.
-			err := m.run(m.chooseRun(d.upTo(pick(d, 4*w.Latency, 20*w.Latency, 10*time.Second))))
-			if e, ok := errors.AsType[*producer.Error](err); ok && !e.Retryable && !slices.Contains([]producer.Code{
-				producer.CodeBlocked, producer.CodeDeliveryTimeout, producer.CodeProducerFenced,
-				producer.CodeOutOfOrderSequence, producer.CodeUnknownProducerID,
-			}, e.Code) {
-				w.failf("importer: an unchanged input has failed: %v", err)
+			settings := m.chooseRun(d.upTo(pick(d, 4*w.Latency, 20*w.Latency, 10*time.Second)))
+			if err := m.runAndCheck(settings, d.percent(25)); err != nil && !faultsExplain(err) {
+				w.failf("importer: a run has failed: %v", err)
 			}
 		}
 	})
+}
+
+// faultsExplain reports whether the injected faults can make a run fail with err. For example, the claim of a killed
+// run can arrive late, and fence the next one.
+func faultsExplain(err error) bool {
+	e, ok := errors.AsType[*producer.Error](err)
+	return !ok || e.Retryable || slices.Contains([]producer.Code{
+		producer.CodeBlocked, producer.CodeDeliveryTimeout, producer.CodeProducerFenced,
+	}, e.Code)
+}
+
+// runAndCheck makes one run, and checks the topic if it succeeds. It returns the run's error, unless a changed input
+// or a rollback explains that.
+func (m *importer) runAndCheck(settings importRun, changeInput bool) error {
+	m.noticeRollback()
+	if err := m.changeTopic(); err != nil {
+		return err
+	}
+	input, changed := m.input, changeInput && m.confirmed > 0
+	if changed {
+		input = m.changedInput()
+	}
+
+	var stored [][]string
+	err := m.run(input, settings)
+	if err == nil {
+		stored, err = m.readTopic()
+	}
+
+	reportsChange := errors.Is(err, producer.CodeSequenceReused) || errors.Is(err, producer.CodeSequenceOverlap)
+	switch {
+	case m.noticeRollback():
+		m.storedChanges = changed
+		return nil
+	case reportsChange && (changed || m.storedChanges):
+		return nil
+	case err != nil:
+		return err
+	}
+
+	m.confirmed = len(input)
+	if !m.holdsExactly(stored, input) {
+		m.w.failf("importer: Close has returned nil for %d records, but the partitions hold %s", len(input), stored)
+	}
+	return nil
+}
+
+// noticeRollback reports whether the server has been rolled back since the last call.
+func (m *importer) noticeRollback() bool {
+	m.w.mu.Lock()
+	defer m.w.mu.Unlock()
+	if m.rolledBack || m.w.logBeforeRollback == nil {
+		return false
+	}
+	m.rolledBack, m.confirmed = true, 0
+	return true
+}
+
+// changeTopic chooses the topic's size limit, and sometimes adds a partition. It fails while the server is down.
+func (m *importer) changeTopic() error {
+	if m.dice.percent(15) {
+		m.partitions++
+	}
+	change := openapi.PutTopicRequest{Partitions: &m.partitions}
+	change.MaxBatchBytes = new(pick[int64](m.dice, 4<<10, 1<<20))
+	m.w.stepf("importer: the topic gets %d partitions and a limit of %d bytes", m.partitions, *change.MaxBatchBytes)
+	_, err := m.w.operator.UpdateTopic(m.w.ctx, importTopic, change, nil)
+	return err
+}
+
+// changedInput returns a copy of the input with a change among the records that are known to be stored. Swapping two
+// records of different partitions changes nothing for the producer, so that run may succeed.
+func (m *importer) changedInput() []producer.Record {
+	input, i, j := slices.Clone(m.input), m.dice.IntN(m.confirmed), m.dice.IntN(m.confirmed)
+	change := pick(m.dice, "edited", "swapped", "removed", "cut off")
+	m.w.stepf("importer: for one run, record %d is %s", i, change)
+
+	switch change {
+	case "edited":
+		input[i].Value = []byte("edited")
+	case "swapped":
+		input[i], input[j] = input[j], input[i]
+	case "removed":
+		input = slices.Delete(input, i, i+1)
+	case "cut off":
+		input = input[:i]
+	}
+	return input
 }
 
 func (m *importer) growInput() {
@@ -77,10 +173,10 @@ func (m *importer) chooseRun(killedAfter time.Duration) importRun {
 	}
 }
 
-// run sends the whole input, and returns the error of Close. It returns nil if the run was killed.
-func (m *importer) run(settings importRun) error {
+// run sends the whole input, and returns the error of Close. It returns errImportKilled if the run was killed.
+func (m *importer) run(input []producer.Record, settings importRun) error {
 	w, d := m.w, m.dice.fork()
-	w.stepf("importer: a run with %d records and %+v", len(m.input), settings)
+	w.stepf("importer: a run with %d records and %+v", len(input), settings)
 	network := &line{w: w, place: atImporter}
 	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
@@ -95,7 +191,7 @@ func (m *importer) run(settings importRun) error {
 		return err
 	}
 	var outcomes sync.WaitGroup
-	for _, r := range m.input {
+	for _, r := range input {
 		if d.percent(settings.WaitPercent) {
 			_, _ = p.Send(ctx, r).Wait(ctx) // Close returns any error, as it does for Flush.
 		} else {
@@ -113,38 +209,55 @@ func (m *importer) run(settings importRun) error {
 	outcomes.Wait()
 	w.stepf("importer: the run ends: %v", err)
 	if ctx.Err() != nil {
-		return nil
+		return errImportKilled
 	}
 	return err
 }
 
-// finish makes a last run without faults, and then expects each record of the input once, in order.
+// finish makes the last runs, which meet no faults and so must succeed, unless their input is changed.
 func (m *importer) finish() {
 	w := m.w
 	m.stop()
 	<-m.stopped
 	w.faults.end()
 	time.Sleep(time.Second) // The delayed claim of a killed run still has to cross the line, and would fence the last run.
-	m.growInput()
-	if err := m.run(m.chooseRun(never)); err != nil {
-		w.failf("importer: a run without faults has failed: %v", err)
-	}
-	want := make([][][]byte, w.Partitions)
-	for _, r := range m.input {
-		partition := 0
-		if r.Key != nil {
-			partition = batch.KeyPartition(r.Key, w.Partitions)
-		}
-		want[partition] = append(want[partition], bytes.TrimSpace(r.Value))
-	}
-	for partition := range want {
-		var got [][]byte
-		for r, err := range w.operator.Read(w.ctx, importTopic, partition, producer.Read{}) {
-			w.must(err)
-			got = append(got, bytes.TrimSpace(r.Value))
-		}
-		if !slices.EqualFunc(got, want[partition], bytes.Equal) {
-			w.failf("importer: partition %d has the records %s instead of %s", partition, got, want[partition])
+	for _, changeInput := range []bool{false, true, false} {
+		m.growInput()
+		if err := m.runAndCheck(m.chooseRun(never), changeInput); err != nil {
+			w.failf("importer: a run without faults has failed: %v", err)
 		}
 	}
+}
+
+// readTopic returns the values in each partition, without their padding.
+func (m *importer) readTopic() ([][]string, error) {
+	stored := make([][]string, m.partitions)
+	for partition := range stored {
+		for r, err := range m.w.operator.Read(m.w.ctx, importTopic, partition, producer.Read{}) {
+			if err != nil {
+				return nil, err
+			}
+			stored[partition] = append(stored[partition], string(bytes.TrimSpace(r.Value)))
+		}
+	}
+	return stored, nil
+}
+
+// holdsExactly reports whether the partitions hold each record of the input once, in order. The keys may be hashed over
+// any number of partitions that the topic has had, because the first run to store a key decides that.
+func (m *importer) holdsExactly(stored [][]string, input []producer.Record) bool {
+	for keyPartitions := m.w.Partitions; keyPartitions <= m.partitions; keyPartitions++ {
+		want := make([][]string, m.partitions)
+		for _, r := range input {
+			partition := 0
+			if r.Key != nil {
+				partition = batch.KeyPartition(r.Key, keyPartitions)
+			}
+			want[partition] = append(want[partition], string(bytes.TrimSpace(r.Value)))
+		}
+		if slices.EqualFunc(stored, want, slices.Equal) {
+			return true
+		}
+	}
+	return false
 }
