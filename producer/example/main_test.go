@@ -76,3 +76,20 @@ ctx := context.Background()
 	}
 	run(t, program.String()+"}", "stored at 0\n{\"order\":17}\n12 bytes\n2 stored, 0 left out\n0 stored, 2 left out\nmailed Hello\n")
 }
+
+// TestGuideClosesAfterASignal ends the context while a record is buffered. The guide's deferred Close must store it.
+func TestGuideClosesAfterASignal(t *testing.T) {
+	deferred := regexp.MustCompile(`(?m)^defer p\.Close.*`).FindString(read(t, "../../docs/go.md"))
+	c := run(t, `package main
+import ("context"; "time"; "github.com/oncelog/oncelog/producer")
+func main() {
+ctx, stop := context.WithCancel(context.Background())
+p, _ := producer.New("http://127.0.0.1:8080", producer.WithLinger(time.Minute))
+`+deferred+`
+p.Send(ctx, producer.Record{Topic: "orders", Value: []byte("last")})
+stop()
+}`, "")
+	if list, err := c.Records(t.Context(), "orders", 0, producer.Read{}); err != nil || len(list.Records) != 1 {
+		t.Errorf("got %+v, %v", list.Records, err)
+	}
+}
