@@ -14,7 +14,11 @@ import (
 	"strings"
 )
 
-const version = "go1"
+const (
+	version = "go1"
+	// jsonVersion marks a bookmark of the Python or TypeScript client. It has the same routing, but another checksum.
+	jsonVersion = "json1"
+)
 
 // Routing says where the records of a topic go that have no explicit partition. The zero value means that no
 // record has needed that decision yet.
@@ -50,9 +54,13 @@ func (b Bookmark) String() string {
 	return text
 }
 
-// Parse reads a text that [Bookmark.String] has returned. For any other text, such as the bookmark of a client in
-// another language, it returns the zero Bookmark.
+// Parse reads a text that [Bookmark.String] has returned, or the routing in a bookmark of the Python or TypeScript
+// client. For any other text, it returns the zero Bookmark.
 func Parse(text string) Bookmark {
+	if fields, ok := strings.CutPrefix(text, jsonVersion); ok {
+		return Bookmark{Routing: Parse(version + fields).Routing}
+	}
+
 	var b Bookmark
 	for field := range strings.FieldsSeq(text) {
 		// Errors need no handling here, because a bad number or version fails the comparison below.
