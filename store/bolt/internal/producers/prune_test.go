@@ -1,0 +1,53 @@
+package producers
+
+import (
+	"testing"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
+	"github.com/oncelog/oncelog/store/bolt/internal/rowtest"
+)
+
+func (p *testPartition) addSegmentOfOneBatch() {
+	p.appendBatch(1, 1, false)
+	p.takeSnapshot(store.SnapshotRoll)
+	p.checkpoint(false, func() {})
+}
+
+func TestHistoryCoversAtMostTwiceTheRetention(t *testing.T) {
+	t.Parallel()
+	for _, retained := range []int{maxListedSnapshots / 2, 3 * maxListedSnapshots} {
+		p := newTestPartition(t)
+		for segment := range 5 * retained {
+			p.firstOffset = int64(max(0, segment+1-retained))
+			p.addSegmentOfOneBatch()
+			if segment%7 == 0 {
+				p.restart()
+			}
+
+			rowtest.View(t, p.db, func(tx *bbolt.Tx) error {
+				if events := row.InHistory.Of(tx).Stats().KeyN; events > 2*retained {
+					t.Fatalf("with %d batches retained, the history has %d events", retained, events)
+				}
+				return nil
+			})
+		}
+		p.expectStateOfFullReplay()
+	}
+}
+
+func TestTheNextBaseIsNotListedAgain(t *testing.T) {
+	t.Parallel()
+	p := newTestPartition(t)
+	for range 2 * maxListedSnapshots {
+		p.addSegmentOfOneBatch()
+	}
+
+	p.snapshots.Hide(p.output(), p.endOffset)
+
+	if listed := p.snapshots.Listed(0); len(listed) != maxListedSnapshots-1 {
+		t.Errorf("after a deletion, %d snapshots are listed, from offset %d", len(listed), listed[0].Offset)
+	}
+}
