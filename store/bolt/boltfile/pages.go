@@ -5,7 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
+	"os"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/page"
 )
 
 // PageSize is the page size of new bbolt files, in bytes. With 1 KiB records, it makes the file 20% smaller
@@ -15,13 +17,7 @@ const PageSize = 32 << 10
 // These constants describe bbolt's page layout, as defined in its package internal/common. Fields are in the
 // machine's native byte order.
 const (
-	pageHeaderLen   = 16 // field sizes in bytes: id 8, flags 2, count 2, overflow 4
-	pageElementLen  = 16 // field sizes in bytes: pos 4, ksize 4, page 8 (branch); flags 4, pos 4, ksize 4, vsize 4 (leaf)
 	bucketHeaderLen = 16 // field sizes in bytes: root page 8, sequence 8; an inline page may follow the header
-
-	pageBranch   = 0x01
-	pageLeaf     = 0x02
-	pageFreelist = 0x10
 
 	bucketElementFlag = 1
 	// freelistCountOverflow in a freelist page's count field means that the real count is stored in the first
@@ -41,7 +37,7 @@ const (
 // pageWalker walks the B+ trees and the freelist of a bbolt file, and collects the problems that it finds.
 type pageWalker struct {
 	metaPage
-	file     io.ReaderAt
+	file     *os.File
 	seen     []uint64
 	problems []string
 	// fatalProblem describes a page that would make bbolt loop forever or exhaust memory. It is empty if no
@@ -73,7 +69,7 @@ func (w *pageWalker) reportFatalProblem(page uint64, tree, format string, args .
 }
 
 // newPageWalker returns a walker that starts from the file's newest meta page.
-func newPageWalker(file io.ReaderAt) *pageWalker {
+func newPageWalker(file *os.File) *pageWalker {
 	// Without an intact meta page the page count is zero, so the walker reports every page as missing.
 	newest, _ := readNewestMetaPage(file)
 	return &pageWalker{metaPage: newest, file: file, seen: make([]uint64, newest.pageCount/64+1)}
@@ -137,65 +133,76 @@ func (w *pageWalker) checkTree(name string, root uint64, isRootBucket bool) {
 			return
 		}
 		p, ok := w.readPage(at.page, name)
-		if !ok || !w.markPagesInUse(at.page, p.overflow, name) {
+		if !ok || !w.markPagesInUse(at.page, p.Overflow, name) {
 			continue
 		}
 		switch {
-		case p.flags == pageBranch:
-			next = append(next, w.checkBranchPage(&p, at, name)...)
-		case p.flags != pageLeaf:
-			w.reportFatalProblem(at.page, name, "it is neither a branch nor a leaf (type %#x)", p.flags)
+		case p.Flags == page.Branch:
+			children := w.checkBranchPage(&p, at, name)
+			w.prefetch(children)
+			next = append(next, children...)
+		case p.Flags != page.Leaf:
+			w.reportFatalProblem(at.page, name, "it is neither a branch nor a leaf (type %#x)", p.Flags)
 		case w.maxPagesPerTree == 0 || isRootBucket:
 			w.checkLeafPage(&p, at, name, isRootBucket)
 		}
 	}
 }
 
-// page is a bbolt page with its header decoded.
-type page struct {
-	id         uint64
+// prefetch requests the pages that a full check is about to read, so that it does not wait for each one in turn.
+func (w *pageWalker) prefetch(pages []pageToCheck) {
+	if w.maxPagesPerTree > 0 {
+		return
+	}
+
+	ids := make([]uint64, len(pages))
+	for i := range pages {
+		ids[i] = pages[i].page
+	}
+	for offset, length := range page.Extents(ids, w.pageSize) {
+		startReading(w.file, offset, length)
+	}
+}
+
+// filePage is a page that has been read from the file.
+type filePage struct {
+	page.Header
 	fileOffset int64
 	length     int64
-	flags      uint16
-	count      int
-	overflow   uint64
 	head       []byte // the page's bytes, excluding any overflow pages
 }
 
 // readPage reads a page, without its overflow pages, and validates the header. On failure it reports a problem
 // and returns false.
-func (w *pageWalker) readPage(id uint64, tree string) (p page, ok bool) {
-	if id < 2 || id >= w.pageCount {
+func (w *pageWalker) readPage(id uint64, tree string) (p filePage, ok bool) {
+	if !page.Exists(id, w.pageCount) {
 		w.reportProblem(id, tree, "there is no such page, the file has %d", w.pageCount)
 		return p, false
 	}
-	p = page{id: id, fileOffset: int64(id) * w.pageSize, head: make([]byte, w.pageSize)}
+	p = filePage{fileOffset: int64(id) * w.pageSize, head: make([]byte, w.pageSize)}
 	if _, err := w.file.ReadAt(p.head, p.fileOffset); err != nil {
 		w.reportProblem(id, tree, "it cannot be read: %v", err)
 		return p, false
 	}
-	if got := binary.NativeEndian.Uint64(p.head); got != id {
-		w.reportProblem(id, tree, "it says that it is page %d", got)
+
+	p.Header = page.DecodeHeader(p.head)
+	if p.ID != id {
+		w.reportProblem(id, tree, "it says that it is page %d", p.ID)
 		return p, false
 	}
-	p.flags = binary.NativeEndian.Uint16(p.head[8:])
-	p.count = int(binary.NativeEndian.Uint16(p.head[10:]))
-	p.overflow = uint64(binary.NativeEndian.Uint32(p.head[12:]))
-	p.length = int64(1+p.overflow) * w.pageSize
-	if p.overflow >= w.pageCount-id {
-		w.reportFatalProblem(id, tree, "it continues for %d pages", p.overflow)
+
+	length, err := p.Length(w.pageSize, w.pageCount)
+	if err != nil {
+		w.reportFatalProblem(id, tree, "%v", err)
 		return p, false
 	}
-	if int64(p.count)*pageElementLen > p.length-pageHeaderLen && p.flags != pageFreelist {
-		w.reportFatalProblem(id, tree, "it has %d elements on %d pages", p.count, 1+p.overflow)
-		return p, false
-	}
+	p.length = length
 	return p, true
 }
 
 // readPageBytes returns n bytes at offset from within a page. It reads from the file if they extend into
 // overflow pages.
-func (w *pageWalker) readPageBytes(p *page, from, n int64) ([]byte, error) {
+func (w *pageWalker) readPageBytes(p *filePage, from, n int64) ([]byte, error) {
 	if from < 0 || n < 0 || from+n > p.length {
 		return nil, fmt.Errorf("%d bytes at %d lie outside", n, from)
 	}
@@ -207,47 +214,46 @@ func (w *pageWalker) readPageBytes(p *page, from, n int64) ([]byte, error) {
 	return b, err
 }
 
-// pageElement is an entry in a branch page or a leaf page.
+// pageElement is an entry in a branch page or a leaf page, with its key.
 type pageElement struct {
-	key                    []byte
-	child                  uint64 // child page ID; branch pages only
-	flags                  uint32 // bbolt's element flags, which mark a nested bucket; set only for leaf pages
-	valueOffset, valueSize int64  // location of the value within the page; leaf pages only
+	page.Element
+	key []byte
+}
+
+func (w *pageWalker) readElement(p *filePage, i int) (pageElement, error) {
+	b, err := w.readPageBytes(p, page.ElementOffset(i), page.ElementLen)
+	if err != nil {
+		return pageElement{}, err
+	}
+	e, err := p.DecodeElement(i, b, p.length)
+	if err != nil {
+		return pageElement{}, err
+	}
+
+	key, err := w.readPageBytes(p, e.KeyOffset, e.ValueOffset-e.KeyOffset)
+	return pageElement{Element: e, key: key}, err
 }
 
 // readElements returns the entries of a page, and checks that their keys are sorted and within the range that
 // the parent page allows.
-func (w *pageWalker) readElements(p *page, at pageToCheck, tree string) (all []pageElement, err error) {
-	for i := range p.count {
-		from := int64(pageHeaderLen + i*pageElementLen)
-		b, err := w.readPageBytes(p, from, pageElementLen)
-		if err != nil {
-			return all, err
-		}
-		field := func(n int) int64 { return int64(binary.NativeEndian.Uint32(b[4*n:])) }
-		e, pos, size := pageElement{child: binary.NativeEndian.Uint64(b[8:])}, field(0), field(1)
-		if p.flags == pageLeaf {
-			e.flags, pos, size, e.valueSize = uint32(field(0)), field(1), field(2), field(3)
-		}
-		e.valueOffset = from + pos + size
-		if e.key, err = w.readPageBytes(p, from+pos, size); err == nil && e.valueOffset+e.valueSize > p.length {
-			err = fmt.Errorf("a value of %d bytes lies outside", e.valueSize)
-		}
+func (w *pageWalker) readElements(p *filePage, at pageToCheck, tree string) (all []pageElement, err error) {
+	for i := range p.Count {
+		e, err := w.readElement(p, i)
 		if err != nil {
 			return all, fmt.Errorf("element %d: %w", i, err)
 		}
 		switch {
-		case size == 0:
+		case len(e.key) == 0:
 			// bbolt can read an empty key, but panics when it rewrites the page.
-			w.reportProblem(p.id, tree, "the key of element %d is empty", i)
+			w.reportProblem(p.ID, tree, "the key of element %d is empty", i)
 		case i > 0 && bytes.Compare(all[i-1].key, e.key) >= 0:
-			w.reportProblem(p.id, tree, "key %x is not above the one before it", e.key)
+			w.reportProblem(p.ID, tree, "key %x is not above the one before it", e.key)
 		case i == 0 && at.minKey != nil && !bytes.Equal(at.minKey, e.key):
 			// A page's first key must equal its key in the parent page. Otherwise bbolt would insert the page
 			// into the parent a second time when it rewrites the page.
-			w.reportProblem(p.id, tree, "its first key is %x, the page above says %x", e.key, at.minKey)
+			w.reportProblem(p.ID, tree, "its first key is %x, the page above says %x", e.key, at.minKey)
 		case at.maxKey != nil && bytes.Compare(e.key, at.maxKey) >= 0:
-			w.reportProblem(p.id, tree, "key %x is not below that of the next page", e.key)
+			w.reportProblem(p.ID, tree, "key %x is not below that of the next page", e.key)
 		}
 		all = append(all, e)
 	}
@@ -255,17 +261,17 @@ func (w *pageWalker) readElements(p *page, at pageToCheck, tree string) (all []p
 }
 
 // checkBranchPage checks a branch page and returns its child pages.
-func (w *pageWalker) checkBranchPage(p *page, at pageToCheck, tree string) []pageToCheck {
+func (w *pageWalker) checkBranchPage(p *filePage, at pageToCheck, tree string) []pageToCheck {
 	all, err := w.readElements(p, at, tree)
 	if err == nil && len(all) == 0 {
 		err = errors.New("it is a branch without elements")
 	}
 	if err != nil {
-		w.reportFatalProblem(p.id, tree, "%v", err)
+		w.reportFatalProblem(p.ID, tree, "%v", err)
 	}
 	below := make([]pageToCheck, len(all))
 	for i, e := range all {
-		below[i] = pageToCheck{page: e.child, minKey: e.key, maxKey: at.maxKey}
+		below[i] = pageToCheck{page: e.Child, minKey: e.key, maxKey: at.maxKey}
 		if i > 0 {
 			below[i-1].maxKey = e.key
 		}
@@ -274,27 +280,27 @@ func (w *pageWalker) checkBranchPage(p *page, at pageToCheck, tree string) []pag
 }
 
 // checkLeafPage checks a leaf page, and the trees of any buckets that it contains.
-func (w *pageWalker) checkLeafPage(p *page, at pageToCheck, tree string, isRootBucket bool) {
+func (w *pageWalker) checkLeafPage(p *filePage, at pageToCheck, tree string, isRootBucket bool) {
 	all, err := w.readElements(p, at, tree)
 	if err != nil {
-		w.reportProblem(p.id, tree, "%v", err)
+		w.reportProblem(p.ID, tree, "%v", err)
 	}
 	for i, e := range all {
 		switch {
-		case (e.flags == bucketElementFlag) != isRootBucket || e.flags > bucketElementFlag:
-			w.reportProblem(p.id, tree, "element %d has flags %#x", i, e.flags)
+		case (e.Flags == bucketElementFlag) != isRootBucket || e.Flags > bucketElementFlag:
+			w.reportProblem(p.ID, tree, "element %d has flags %#x", i, e.Flags)
 		case isRootBucket:
-			w.checkBucket(p, tree, e.key, e.valueOffset, e.valueSize)
+			w.checkBucket(p, tree, e.key, e.ValueOffset, e.ValueSize)
 		}
 	}
 }
 
 // checkBucket checks the tree of the bucket whose header is at offset from in page p. A small bucket has no
 // root page, and stores a single leaf inline after its header.
-func (w *pageWalker) checkBucket(p *page, tree string, key []byte, from, size int64) {
+func (w *pageWalker) checkBucket(p *filePage, tree string, key []byte, from, size int64) {
 	v, err := w.readPageBytes(p, from, size)
 	if err != nil || size < bucketHeaderLen {
-		w.reportProblem(p.id, tree, "bucket %q has %d bytes: %v", key, size, err)
+		w.reportProblem(p.ID, tree, "bucket %q has %d bytes: %v", key, size, err)
 		return
 	}
 	name := fmt.Sprintf("bucket %q", key)
@@ -303,25 +309,23 @@ func (w *pageWalker) checkBucket(p *page, tree string, key []byte, from, size in
 		return
 	}
 	v = v[bucketHeaderLen:]
-	if len(v) < pageHeaderLen {
-		w.reportProblem(p.id, name, "it has no room for a page")
+	if len(v) < page.HeaderLen {
+		w.reportProblem(p.ID, name, "it has no room for a page")
 		return
 	}
-	inline := page{
-		id: p.id, length: int64(len(v)), head: v,
-		flags: binary.NativeEndian.Uint16(v[8:]), count: int(binary.NativeEndian.Uint16(v[10:])),
-	}
-	if inline.flags != pageLeaf {
-		w.reportFatalProblem(p.id, name, "it is not a leaf (type %#x)", inline.flags)
+	inline := filePage{Header: page.DecodeHeader(v), length: int64(len(v)), head: v}
+	inline.ID = p.ID
+	if inline.Flags != page.Leaf {
+		w.reportFatalProblem(p.ID, name, "it is not a leaf (type %#x)", inline.Flags)
 		return
 	}
 	w.checkLeafPage(&inline, pageToCheck{}, name, false)
 }
 
 // checkFreelist checks the freelist, and returns the page that stores it.
-func (w *pageWalker) checkFreelist() page {
+func (w *pageWalker) checkFreelist() filePage {
 	p, ok := w.readPage(w.freelist, listOfFreePages)
-	if ok && w.markPagesInUse(p.id, p.overflow, listOfFreePages) {
+	if ok && w.markPagesInUse(p.ID, p.Overflow, listOfFreePages) {
 		w.checkFreelistEntries(p)
 	}
 	return p
@@ -329,32 +333,32 @@ func (w *pageWalker) checkFreelist() page {
 
 // checkFreelistEntries marks each page named in the freelist as seen. It reports pages that are outside the
 // file or also in use.
-func (w *pageWalker) checkFreelistEntries(p page) {
+func (w *pageWalker) checkFreelistEntries(p filePage) {
 	const tree = listOfFreePages
-	if p.flags != pageFreelist {
-		w.reportProblem(p.id, tree, "it is not a list of free pages (type %#x)", p.flags)
+	if p.Flags != page.Freelist {
+		w.reportProblem(p.ID, tree, "it is not a list of free pages (type %#x)", p.Flags)
 		return
 	}
-	from, count := int64(pageHeaderLen), int64(p.count)
-	if p.count == freelistCountOverflow {
-		count, from = int64(binary.NativeEndian.Uint64(p.head[pageHeaderLen:])), from+8
+	from, count := int64(page.HeaderLen), int64(p.Count)
+	if p.Count == freelistCountOverflow {
+		count, from = int64(binary.NativeEndian.Uint64(p.head[page.HeaderLen:])), from+8
 	}
 	if count < 0 || count > p.length/8 {
-		w.reportProblem(p.id, tree, "it has %d elements", count)
+		w.reportProblem(p.ID, tree, "it has %d elements", count)
 		return
 	}
 	ids, err := w.readPageBytes(&p, from, 8*count)
 	if err != nil {
-		w.reportProblem(p.id, tree, "%v", err)
+		w.reportProblem(p.ID, tree, "%v", err)
 		return
 	}
 	for ; len(ids) > 0; ids = ids[8:] {
 		id := binary.NativeEndian.Uint64(ids)
 		switch {
-		case id < 2 || id >= w.pageCount:
-			w.reportProblem(p.id, tree, "it names page %d, the file has %d", id, w.pageCount)
+		case !page.Exists(id, w.pageCount):
+			w.reportProblem(p.ID, tree, "it names page %d, the file has %d", id, w.pageCount)
 		case w.isPageSeen(id):
-			w.reportProblem(p.id, tree, "it names page %d, which is in use", id)
+			w.reportProblem(p.ID, tree, "it names page %d, which is in use", id)
 		default:
 			w.seen[id/64] |= 1 << (id % 64)
 		}

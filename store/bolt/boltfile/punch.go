@@ -137,7 +137,7 @@ func (p *Puncher) loadFreelists() error {
 		}
 		// w.seen now marks the free pages, but also the pages that store the freelist itself. Unmark the
 		// latter, because they are in use.
-		for page := freelist.id; page <= freelist.id+freelist.overflow; page++ {
+		for page := freelist.ID; page <= freelist.ID+freelist.Overflow; page++ {
 			w.seen[page/64] &^= 1 << (page % 64)
 		}
 		lists[i] = w.seen

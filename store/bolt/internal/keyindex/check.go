@@ -18,7 +18,7 @@ func (ix *Index) Check(tx *bbolt.Tx, checkEntry func(entry []byte) error, proble
 		byRows[string(run.dataRowPrefix())] = run
 	}
 	var checker sortedRunChecker
-	cursor := row.InKeys.Of(tx).Cursor()
+	cursor := row.InKeys.Cursor(tx)
 	for key, v := cursor.First(); key != nil; key, v = cursor.Next() {
 		if ix.env.Discarded(key) {
 			continue

@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncelog/oncelog/store/bolt/internal/clock"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
+	"github.com/oncelog/oncelog/store/bolt/internal/scan"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -27,7 +28,7 @@ func (ix *Index) Load(tx *bbolt.Tx) error {
 }
 
 func (ix *Index) loadMemtable(tx *bbolt.Tx) error {
-	c := row.InKeys.Of(tx).Cursor()
+	c := row.InKeys.Cursor(tx)
 	for key, v := c.First(); key != nil && key[0] == rowKindRecent; key, v = c.Next() {
 		row, err := row.Unseal(key, v)
 		if err == nil {
@@ -48,7 +49,7 @@ func (ix *Index) loadMemtable(tx *bbolt.Tx) error {
 // merge converts them.
 func (ix *Index) loadLegacySortedRuns(tx *bbolt.Tx) (all []*sortedRun, err error) {
 	const typicalKeyBytes = 50 // used to estimate the size of a sorted run, which old formats did not store
-	c := row.InKeys.Of(tx).Cursor()
+	c := row.InKeys.Cursor(tx)
 	for key, v := c.Seek([]byte{rowKindLegacyFilter}); key != nil && key[0] == rowKindLegacyFilter; key, v = c.Next() {
 		if ix.env.Discarded(key) {
 			continue
@@ -91,7 +92,7 @@ func (ix *Index) loadSortedRuns(tx *bbolt.Tx) ([]*sortedRun, error) {
 // listSortedRuns lists the stored sorted runs in the current disk format. Only the number field of each result is
 // set.
 func listSortedRuns(tx *bbolt.Tx) (all []*sortedRun, err error) {
-	c, from := row.InKeys.Of(tx).Cursor(), encodeRowKey(rowKindRun, 0)
+	c, from := row.InKeys.Cursor(tx), encodeRowKey(rowKindRun, 0)
 	for key, _ := c.Seek(from); key != nil; key, _ = c.Seek(from) {
 		// A malformed or out-of-order row key means that the file is corrupt. Without this check, the loop
 		// might never end.
@@ -107,7 +108,8 @@ func listSortedRuns(tx *bbolt.Tx) (all []*sortedRun, err error) {
 // loadHeaderAndBloomFilter reads the sorted run's metadata and Bloom filter from the bbolt file.
 func (run *sortedRun) loadHeaderAndBloomFilter(tx *bbolt.Tx) error {
 	const maxBlocks = 1 << 24
-	c, key := row.InKeys.Of(tx).Cursor(), encodeRowKey(rowKindRun, run.number, runRowHeader)
+	c := scan.NewCursor(row.InKeys.Of(tx), run.dataRowPrefix())
+	key := encodeRowKey(rowKindRun, run.number, runRowHeader)
 	found, v := c.Seek(key)
 	header, err := row.Unseal(key, v)
 	if err != nil || !bytes.Equal(found, key) {
@@ -138,7 +140,7 @@ func (run *sortedRun) loadHeaderAndBloomFilter(tx *bbolt.Tx) error {
 func Mend(db *bbolt.DB) error {
 	err := db.Update(func(tx *bbolt.Tx) error {
 		var damaged [][]byte
-		err := row.InKeys.Of(tx).ForEach(func(k, v []byte) error {
+		err := row.InKeys.Each(tx, func(k, v []byte) error {
 			if _, err := row.Unseal(k, v); err != nil {
 				damaged = append(damaged, k)
 			}

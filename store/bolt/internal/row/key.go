@@ -2,8 +2,6 @@ package row
 
 import (
 	"encoding/binary"
-
-	"go.etcd.io/bbolt"
 )
 
 // OffsetKeyLen is the length of an [OffsetKey].
@@ -47,11 +45,3 @@ func NumberOf(k []byte) uint64 {
 
 // HasUID reports whether k starts with the given partition UID and is long enough to hold an offset.
 func HasUID(k []byte, uid uint64) bool { return len(k) >= OffsetKeyLen && UIDOf(k) == uid }
-
-// SeekBefore finds the last row whose key is below the given one. It returns nil if there is none.
-func SeekBefore(c *bbolt.Cursor, key []byte) (k, v []byte) {
-	if k, _ = c.Seek(key); k == nil {
-		return c.Last()
-	}
-	return c.Prev()
-}

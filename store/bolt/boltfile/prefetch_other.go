@@ -1,0 +1,7 @@
+//go:build !linux
+
+package boltfile
+
+import "os"
+
+func startReading(*os.File, int64, int64) {}
