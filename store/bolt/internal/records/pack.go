@@ -52,8 +52,13 @@ type Run struct {
 	contents []byte
 }
 
-// Reset discards the accumulated batches, and keeps the buffer for reuse.
-func (r *Run) Reset() { r.contents = r.contents[:0] }
+// Reset discards the accumulated batches, and keeps the buffer for reuse unless a very large batch has grown it.
+func (r *Run) Reset() {
+	r.contents = r.contents[:0]
+	if cap(r.contents) > 8*RunBytes {
+		r.contents = nil
+	}
+}
 
 // Add appends copies of the given batches, or parts of batches, to the data to be compressed.
 func (r *Run) Add(parts []Part) {
@@ -79,6 +84,15 @@ type Pack struct {
 	Span
 	Parts []Part // sorted by offset; never empty
 	size  int
+}
+
+// NewPack returns what decompressing a pack of the given batches would yield. It does not copy them.
+func NewPack(uid uint64, batches []Part) *Pack {
+	p := &Pack{uid: uid, Span: Span{batches[0].From, batches[len(batches)-1].To}, Parts: batches}
+	for _, b := range batches {
+		p.size += len(b.Bytes)
+	}
+	return p
 }
 
 var errMalformedPack = errors.New("it is not a pack of these records")
