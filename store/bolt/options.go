@@ -57,6 +57,8 @@ type Options struct {
 	maxPositions int
 	// tidyInterval is the time between automatic passes of online compaction. Zero selects the default.
 	tidyInterval time.Duration
+	// backupBytesPerRead is how much a backup copies in one transaction. Zero selects the default.
+	backupBytesPerRead int64
 	// packing says when checkpoints compress new batches.
 	packing packingPolicy
 	// Tests set noAutoTidy to disable automatic compaction, and noHolePunching to simulate a file system

@@ -5,22 +5,30 @@
 // that points back to itself makes it recurse until the stack overflows and the process dies. This package
 // therefore walks the B+ trees first, using ordinary file reads and checking all bounds.
 //
-// Start with [Open] and [Check] in boltfile.go. The page checks are in pages.go, and hole punching is in
-// punch.go.
+// Start with [Open] and [Check] in boltfile.go. The page checks are in the internal package page, and hole punching
+// is in punch.go.
 //
 // This package is an implementation detail of oncelog. It is public only so that programs which already import it
 // keep working, and it gains no new exported names.
 package boltfile
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/page"
 )
+
+// PageSize is the page size of new bbolt files, in bytes.
+const PageSize = page.DefaultSize
 
 // ErrUnreadable means that pages of a bbolt file are corrupt or cannot be read from disk.
 var ErrUnreadable = errors.New("the store file cannot be read")
@@ -70,35 +78,49 @@ func openUnlessTruncated(path string, o *bbolt.Options) (db *bbolt.DB, file *os.
 	}
 }
 
-// openForPageCheck opens a bbolt file read-only, and returns it with a walker for checking its pages.
-func openForPageCheck(path string, o *bbolt.Options) (*bbolt.DB, *pageWalker, error) {
-	db, file, err := openUnlessTruncated(path, &bbolt.Options{ReadOnly: true, Timeout: o.Timeout})
-	if err != nil {
-		return nil, nil, err
-	}
-	return db, newPageWalker(file), nil
-}
+// errTruncated means that a file is shorter than its meta page says.
+var errTruncated = errors.New("cut off")
 
-// rejectFatalCorruption checks the freelist and the upper pages of each B+ tree, and returns an error for
-// corruption that would crash the process. Other corruption is tolerated, because it only fails the reads that
-// touch it.
-func rejectFatalCorruption(path string, o *bbolt.Options) error {
-	db, w, err := openForPageCheck(path, o)
+// checkNotTruncated returns errTruncated if a file is shorter than its meta page says. bbolt would mmap such a
+// file and read past its end, which kills the process. A non-empty file that is not a bbolt database passes
+// this check, because bbolt reports that case with a better error.
+func checkNotTruncated(f *os.File) error {
+	// Test that both meta pages are readable. bbolt reads them through its memory map, where an I/O error
+	// causes a panic that leaves the file locked.
+	if _, err := f.ReadAt(make([]byte, 2*PageSize), 0); err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("%w: %w", ErrUnreadable, err)
+	}
+	newest, _ := page.ReadNewestMeta(f)
+	// Get the file size only after reading the meta page. A running server may be growing the file, and an
+	// older size compared with a newer meta page would look like truncation.
+	info, err := f.Stat()
 	if err != nil {
 		return err
 	}
-	w.maxPagesPerTree = maxStartupPagesPerTree
-	w.checkTree(listOfBuckets, w.root, true)
-	// Discard the non-fatal problems found in the B+ trees. They do not prevent startup, and surface later as
-	// read errors.
-	if w.problems = nil; w.fatalProblem != "" {
-		w.problems = []string{w.fatalProblem}
+	needs := int64(newest.PageCount) * newest.PageSize
+	// An empty file counts as truncated. Otherwise bbolt would silently initialise it as a new database.
+	if info.Size() == 0 {
+		needs = page.MetaLen
 	}
-	// Any corruption in the freelist is fatal. A wrong length could make bbolt exhaust memory, and a wrong page
-	// ID could make it overwrite live data.
-	w.checkFreelist()
-	if len(w.problems) > 0 {
-		err = fmt.Errorf("%w: %s; oncelog check tells more", ErrUnreadable, w.problems[0])
+	if info.Size() < needs {
+		return fmt.Errorf("%s is %w: it has %d bytes and needs %d", filepath.Base(f.Name()), errTruncated, info.Size(), needs)
+	}
+	return nil
+}
+
+func openForPageCheck(path string, o *bbolt.Options) (*bbolt.DB, *os.File, error) {
+	return openUnlessTruncated(path, &bbolt.Options{ReadOnly: true, Timeout: o.Timeout})
+}
+
+// rejectFatalCorruption returns an error for corruption that would crash the process.
+func rejectFatalCorruption(path string, o *bbolt.Options) error {
+	db, file, err := openForPageCheck(path, o)
+	if err != nil {
+		return err
+	}
+
+	if problems := page.FindFatalProblems(file); len(problems) > 0 {
+		err = fmt.Errorf("%w: %s; oncelog check tells more", ErrUnreadable, problems[0])
 	}
 	return errors.Join(err, db.Close())
 }
@@ -106,17 +128,19 @@ func rejectFatalCorruption(path string, o *bbolt.Options) error {
 // Check verifies every page of a bbolt file that no process has open, and returns one message per problem. If
 // bbolt can safely read the file, Check also returns the database, opened read-only.
 func Check(path string, o *bbolt.Options) (db *bbolt.DB, problems []string, err error) {
-	db, w, err := openForPageCheck(path, o)
+	db, file, err := openForPageCheck(path, o)
 	switch {
 	case errors.Is(err, errTruncated):
 		return nil, []string{err.Error()}, nil
 	case err != nil:
 		return nil, nil, err
 	}
-	if w.checkAllPages(); w.fatalProblem != "" {
-		return nil, append(w.problems, "bbolt cannot read a file with such a page, so its contents were not examined"), db.Close()
+
+	problems, isFatal := page.CheckAll(context.Background(), file)
+	if isFatal {
+		return nil, append(problems, "bbolt cannot read a file with such a page, so its contents were not examined"), db.Close()
 	}
-	return db, w.problems, nil
+	return db, problems, nil
 }
 
 // errorFromReadPanic converts the value of a panic during a bbolt read into an error that matches ErrUnreadable.
@@ -161,11 +185,11 @@ func Rewrite(path string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	newest, ok := readNewestMetaPage(f)
+	newest, ok := page.ReadNewestMeta(f)
 	if !ok {
 		return fmt.Errorf("%w: there is no intact meta page", ErrUnreadable)
 	}
-	if _, err := f.WriteAt(newest.raw, newest.fileOffset); err != nil {
+	if _, err := f.WriteAt(newest.Raw, newest.FileOffset); err != nil {
 		return err
 	}
 	return f.Sync()

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/page"
 )
 
 // Puncher makes one pass over a bbolt file, and returns its free pages to the file system by punching holes.
@@ -19,8 +21,8 @@ type Puncher struct {
 	fileSize    int64    // file size in bytes when Find ran
 	dataExtents []extent // allocated byte ranges that Punch has not processed yet
 
-	metas      [2]metaPage // the meta pages from which freeBitmap was computed
-	freeBitmap []uint64    // one bit per page, set if both meta pages list the page as free
+	metas      [2]page.Meta // the meta pages from which freeBitmap was computed
+	freeBitmap []uint64     // one bit per page, set if both meta pages list the page as free
 }
 
 // extent is the byte range [from, to) of a file.
@@ -97,7 +99,7 @@ func (p *Puncher) Punch(maxBytes int64) (done bool, err error) {
 // searches only the first range in p.dataExtents, and removes the part that it has searched. The result is
 // empty if that range contains no free page.
 func (p *Puncher) popFreeExtent(maxBytes int64) extent {
-	data, pageSize := &p.dataExtents[0], p.metas[0].pageSize
+	data, pageSize := &p.dataExtents[0], p.metas[0].PageSize
 	from := data.from - data.from%pageSize
 	for from < data.to && !p.isFree(from/pageSize) {
 		from += pageSize
@@ -113,34 +115,28 @@ func (p *Puncher) popFreeExtent(maxBytes int64) extent {
 }
 
 func (p *Puncher) isFree(page int64) bool {
-	return uint64(page) >= max(p.metas[0].pageCount, p.metas[1].pageCount) || p.freeBitmap[page/64]&(1<<(page%64)) != 0
+	return uint64(page) >= max(p.metas[0].PageCount, p.metas[1].PageCount) || p.freeBitmap[page/64]&(1<<(page%64)) != 0
 }
 
 // loadFreelists sets freeBitmap to the intersection of both meta pages' freelists. It keeps the existing bitmap
 // if nothing has been committed since the last call.
 func (p *Puncher) loadFreelists() error {
-	first, okFirst := readMetaPage(p.file, 0)
-	second, okSecond := readMetaPage(p.file, first.pageSize)
+	first, okFirst := page.ReadMeta(p.file, 0)
+	second, okSecond := page.ReadMeta(p.file, first.PageSize)
 	if !okFirst || !okSecond {
 		return fmt.Errorf("%w: a meta page is damaged", ErrUnreadable)
 	}
-	if p.freeBitmap != nil && first.txID == p.metas[0].txID && second.txID == p.metas[1].txID {
+	if p.freeBitmap != nil && first.TxID == p.metas[0].TxID && second.TxID == p.metas[1].TxID {
 		return nil
 	}
-	p.metas, p.freeBitmap = [2]metaPage{first, second}, nil
+	p.metas, p.freeBitmap = [2]page.Meta{first, second}, nil
 	var lists [2][]uint64
 	for i, m := range p.metas {
-		w := pageWalker{metaPage: m, file: p.file, seen: make([]uint64, max(first.pageCount, second.pageCount)/64+1)}
-		freelist := w.checkFreelist()
-		if len(w.problems) > 0 {
-			return fmt.Errorf("%w: %s", ErrUnreadable, w.problems[0])
+		bitmap, problems := page.ReadFreelist(p.file, m, max(first.PageCount, second.PageCount))
+		if len(problems) > 0 {
+			return fmt.Errorf("%w: %s", ErrUnreadable, problems[0])
 		}
-		// w.seen now marks the free pages, but also the pages that store the freelist itself. Unmark the
-		// latter, because they are in use.
-		for page := freelist.ID; page <= freelist.ID+freelist.Overflow; page++ {
-			w.seen[page/64] &^= 1 << (page % 64)
-		}
-		lists[i] = w.seen
+		lists[i] = bitmap
 	}
 	for i := range lists[0] {
 		lists[0][i] &= lists[1][i]

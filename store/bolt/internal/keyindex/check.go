@@ -11,15 +11,20 @@ import (
 
 // Check verifies the stored index. It calls problem for each corrupt row, each idempotency key that a lookup
 // would miss, and each entry that checkEntry rejects. The index must have been loaded from the same state of
-// the bbolt file that tx sees.
-func (ix *Index) Check(tx *bbolt.Tx, checkEntry func(entry []byte) error, problem func(format string, args ...any)) {
+// the bbolt file that tx sees. Check stops as soon as interrupted returns an error.
+func (ix *Index) Check(
+	tx *bbolt.Tx,
+	interrupted func() error,
+	checkEntry func(entry []byte) error,
+	problem func(format string, args ...any),
+) {
 	byRows := map[string]*sortedRun{}
 	for _, run := range ix.trie.Load().all {
 		byRows[string(run.dataRowPrefix())] = run
 	}
 	var checker sortedRunChecker
 	cursor := row.InKeys.Cursor(tx)
-	for key, v := cursor.First(); key != nil; key, v = cursor.Next() {
+	for key, v := cursor.First(); key != nil && interrupted() == nil; key, v = cursor.Next() {
 		if ix.env.Discarded(key) {
 			continue
 		}

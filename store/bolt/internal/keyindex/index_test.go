@@ -115,7 +115,7 @@ func (b *bench) expect(first int) {
 		}
 	}
 	check(b.t, b.db.View(func(tx *bbolt.Tx) error {
-		b.Check(tx, func([]byte) error { return nil }, b.t.Errorf)
+		b.Check(tx, func() error { return nil }, func([]byte) error { return nil }, b.t.Errorf)
 		return nil
 	}))
 }

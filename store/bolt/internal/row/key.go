@@ -4,6 +4,9 @@ import (
 	"encoding/binary"
 )
 
+// UIDKeyLen is the length of a [UIDKey].
+const UIDKeyLen = 8
+
 // OffsetKeyLen is the length of an [OffsetKey].
 const OffsetKeyLen = 16
 

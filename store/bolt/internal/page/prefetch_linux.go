@@ -1,4 +1,4 @@
-package boltfile
+package page
 
 import (
 	"os"

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package boltfile
+package page
 
 import "os"
 

@@ -1,21 +1,15 @@
-package boltfile
+package page
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
-
-	"github.com/oncelog/oncelog/store/bolt/internal/page"
 )
 
-// PageSize is the page size of new bbolt files, in bytes. With 1 KiB records, it makes the file 20% smaller
-// than bbolt's default of 4 KiB does, and the server uses 10% less CPU time.
-const PageSize = 32 << 10
-
-// These constants describe bbolt's page layout, as defined in its package internal/common. Fields are in the
-// machine's native byte order.
+// These constants describe how bbolt stores buckets and its freelist.
 const (
 	bucketHeaderLen = 16 // field sizes in bytes: root page 8, sequence 8; an inline page may follow the header
 
@@ -34,9 +28,52 @@ const (
 	maxStartupPagesPerTree = 512
 )
 
+// CheckAll verifies every page of a file, and returns one message per problem. isFatal means that bbolt cannot safely
+// read the file. If ctx has ended, the results mean nothing.
+func CheckAll(ctx context.Context, file *os.File) (problems []string, isFatal bool) {
+	w := newPageWalker(file)
+	w.cancelled = ctx.Done()
+	w.checkAllPages()
+	return w.problems, w.fatalProblem != ""
+}
+
+// FindFatalProblems checks the freelist and the upper pages of each B+ tree, and describes the corruption that would
+// crash the process. Other corruption is tolerated, because it only fails the reads that touch it.
+func FindFatalProblems(file *os.File) []string {
+	w := newPageWalker(file)
+	w.maxPagesPerTree = maxStartupPagesPerTree
+	w.checkTree(listOfBuckets, w.root, true)
+
+	w.problems = nil
+	if w.fatalProblem != "" {
+		w.problems = []string{w.fatalProblem}
+	}
+
+	// Any corruption in the freelist is fatal. A wrong length could make bbolt exhaust memory, and a wrong page
+	// ID could make it overwrite live data.
+	w.checkFreelist()
+	return w.problems
+}
+
+// ReadFreelist returns a bitmap of the pages that are free according to a meta page. The bitmap has room for
+// capacity pages, which must be at least the meta page's count.
+func ReadFreelist(file *os.File, m Meta, capacity uint64) (bitmap []uint64, problems []string) {
+	w := pageWalker{Meta: m, file: file, seen: make([]uint64, capacity/64+1)}
+	freelist := w.checkFreelist()
+	if len(w.problems) > 0 {
+		return nil, w.problems
+	}
+
+	// The walker has also marked the pages that store the freelist itself, but those are in use.
+	for id := freelist.ID; id <= freelist.ID+freelist.Overflow; id++ {
+		w.seen[id/64] &^= 1 << (id % 64)
+	}
+	return w.seen, nil
+}
+
 // pageWalker walks the B+ trees and the freelist of a bbolt file, and collects the problems that it finds.
 type pageWalker struct {
-	metaPage
+	Meta
 	file     *os.File
 	seen     []uint64
 	problems []string
@@ -46,6 +83,8 @@ type pageWalker struct {
 	// maxPagesPerTree limits how many pages of each tree are checked, starting at the root. Zero means no
 	// limit.
 	maxPagesPerTree int
+	// cancelled ends the walk when it is closed. It may be nil.
+	cancelled <-chan struct{}
 }
 
 // noFreelist is the freelist page ID that bbolt stores in the meta page when it does not persist a freelist.
@@ -71,8 +110,8 @@ func (w *pageWalker) reportFatalProblem(page uint64, tree, format string, args .
 // newPageWalker returns a walker that starts from the file's newest meta page.
 func newPageWalker(file *os.File) *pageWalker {
 	// Without an intact meta page the page count is zero, so the walker reports every page as missing.
-	newest, _ := readNewestMetaPage(file)
-	return &pageWalker{metaPage: newest, file: file, seen: make([]uint64, newest.pageCount/64+1)}
+	newest, _ := ReadNewestMeta(file)
+	return &pageWalker{Meta: newest, file: file, seen: make([]uint64, newest.PageCount/64+1)}
 }
 
 // checkAllPages checks every tree and the freelist, and verifies that each page is either in use or free.
@@ -83,7 +122,7 @@ func (w *pageWalker) checkAllPages() {
 	}
 	w.checkFreelist()
 	leaked := uint64(0)
-	for page := uint64(2); page < w.pageCount; page++ {
+	for page := uint64(2); page < w.PageCount; page++ {
 		if !w.isPageSeen(page) {
 			leaked++
 		}
@@ -93,13 +132,22 @@ func (w *pageWalker) checkAllPages() {
 	}
 }
 
+func (w *pageWalker) isCancelled() bool {
+	select {
+	case <-w.cancelled:
+		return true
+	default:
+		return false
+	}
+}
+
 func (w *pageWalker) isPageSeen(page uint64) bool { return w.seen[page/64]&(1<<(page%64)) != 0 }
 
 // markPagesInUse marks a page and its overflow pages as in use. If one of them is outside the file or already
 // marked, it reports a problem and returns false.
 func (w *pageWalker) markPagesInUse(page, overflow uint64, tree string) bool {
-	if page < 2 || page >= w.pageCount || overflow >= w.pageCount-page {
-		w.reportProblem(page, tree, "there is no such page, the file has %d", w.pageCount)
+	if page < 2 || page >= w.PageCount || overflow >= w.PageCount-page {
+		w.reportProblem(page, tree, "there is no such page, the file has %d", w.PageCount)
 		return false
 	}
 	for i := page; i <= page+overflow; i++ {
@@ -122,7 +170,7 @@ type pageToCheck struct {
 // their trees are checked too.
 func (w *pageWalker) checkTree(name string, root uint64, isRootBucket bool) {
 	next := []pageToCheck{{page: root}}
-	for n := 0; len(next) > 0; n++ {
+	for n := 0; len(next) > 0 && !w.isCancelled(); n++ {
 		at := next[len(next)-1]
 		// A full check goes depth first, because queuing a whole tree level could take too much memory.
 		if w.maxPagesPerTree == 0 || isRootBucket {
@@ -137,11 +185,11 @@ func (w *pageWalker) checkTree(name string, root uint64, isRootBucket bool) {
 			continue
 		}
 		switch {
-		case p.Flags == page.Branch:
+		case p.Flags == Branch:
 			children := w.checkBranchPage(&p, at, name)
 			w.prefetch(children)
 			next = append(next, children...)
-		case p.Flags != page.Leaf:
+		case p.Flags != Leaf:
 			w.reportFatalProblem(at.page, name, "it is neither a branch nor a leaf (type %#x)", p.Flags)
 		case w.maxPagesPerTree == 0 || isRootBucket:
 			w.checkLeafPage(&p, at, name, isRootBucket)
@@ -159,14 +207,14 @@ func (w *pageWalker) prefetch(pages []pageToCheck) {
 	for i := range pages {
 		ids[i] = pages[i].page
 	}
-	for offset, length := range page.Extents(ids, w.pageSize) {
+	for offset, length := range Extents(ids, w.PageSize) {
 		startReading(w.file, offset, length)
 	}
 }
 
 // filePage is a page that has been read from the file.
 type filePage struct {
-	page.Header
+	Header
 	fileOffset int64
 	length     int64
 	head       []byte // the page's bytes, excluding any overflow pages
@@ -175,23 +223,23 @@ type filePage struct {
 // readPage reads a page, without its overflow pages, and validates the header. On failure it reports a problem
 // and returns false.
 func (w *pageWalker) readPage(id uint64, tree string) (p filePage, ok bool) {
-	if !page.Exists(id, w.pageCount) {
-		w.reportProblem(id, tree, "there is no such page, the file has %d", w.pageCount)
+	if !Exists(id, w.PageCount) {
+		w.reportProblem(id, tree, "there is no such page, the file has %d", w.PageCount)
 		return p, false
 	}
-	p = filePage{fileOffset: int64(id) * w.pageSize, head: make([]byte, w.pageSize)}
+	p = filePage{fileOffset: int64(id) * w.PageSize, head: make([]byte, w.PageSize)}
 	if _, err := w.file.ReadAt(p.head, p.fileOffset); err != nil {
 		w.reportProblem(id, tree, "it cannot be read: %v", err)
 		return p, false
 	}
 
-	p.Header = page.DecodeHeader(p.head)
+	p.Header = DecodeHeader(p.head)
 	if p.ID != id {
 		w.reportProblem(id, tree, "it says that it is page %d", p.ID)
 		return p, false
 	}
 
-	length, err := p.Length(w.pageSize, w.pageCount)
+	length, err := p.Length(w.PageSize, w.PageCount)
 	if err != nil {
 		w.reportFatalProblem(id, tree, "%v", err)
 		return p, false
@@ -216,12 +264,12 @@ func (w *pageWalker) readPageBytes(p *filePage, from, n int64) ([]byte, error) {
 
 // pageElement is an entry in a branch page or a leaf page, with its key.
 type pageElement struct {
-	page.Element
+	Element
 	key []byte
 }
 
 func (w *pageWalker) readElement(p *filePage, i int) (pageElement, error) {
-	b, err := w.readPageBytes(p, page.ElementOffset(i), page.ElementLen)
+	b, err := w.readPageBytes(p, ElementOffset(i), ElementLen)
 	if err != nil {
 		return pageElement{}, err
 	}
@@ -309,13 +357,13 @@ func (w *pageWalker) checkBucket(p *filePage, tree string, key []byte, from, siz
 		return
 	}
 	v = v[bucketHeaderLen:]
-	if len(v) < page.HeaderLen {
+	if len(v) < HeaderLen {
 		w.reportProblem(p.ID, name, "it has no room for a page")
 		return
 	}
-	inline := filePage{Header: page.DecodeHeader(v), length: int64(len(v)), head: v}
+	inline := filePage{Header: DecodeHeader(v), length: int64(len(v)), head: v}
 	inline.ID = p.ID
-	if inline.Flags != page.Leaf {
+	if inline.Flags != Leaf {
 		w.reportFatalProblem(p.ID, name, "it is not a leaf (type %#x)", inline.Flags)
 		return
 	}
@@ -335,13 +383,13 @@ func (w *pageWalker) checkFreelist() filePage {
 // file or also in use.
 func (w *pageWalker) checkFreelistEntries(p filePage) {
 	const tree = listOfFreePages
-	if p.Flags != page.Freelist {
+	if p.Flags != Freelist {
 		w.reportProblem(p.ID, tree, "it is not a list of free pages (type %#x)", p.Flags)
 		return
 	}
-	from, count := int64(page.HeaderLen), int64(p.Count)
+	from, count := int64(HeaderLen), int64(p.Count)
 	if p.Count == freelistCountOverflow {
-		count, from = int64(binary.NativeEndian.Uint64(p.head[page.HeaderLen:])), from+8
+		count, from = int64(binary.NativeEndian.Uint64(p.head[HeaderLen:])), from+8
 	}
 	if count < 0 || count > p.length/8 {
 		w.reportProblem(p.ID, tree, "it has %d elements", count)
@@ -355,8 +403,8 @@ func (w *pageWalker) checkFreelistEntries(p filePage) {
 	for ; len(ids) > 0; ids = ids[8:] {
 		id := binary.NativeEndian.Uint64(ids)
 		switch {
-		case !page.Exists(id, w.pageCount):
-			w.reportProblem(p.ID, tree, "it names page %d, the file has %d", id, w.pageCount)
+		case !Exists(id, w.PageCount):
+			w.reportProblem(p.ID, tree, "it names page %d, the file has %d", id, w.PageCount)
 		case w.isPageSeen(id):
 			w.reportProblem(p.ID, tree, "it names page %d, which is in use", id)
 		default:
