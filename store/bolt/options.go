@@ -59,6 +59,8 @@ type Options struct {
 	tidyInterval time.Duration
 	// backupBytesPerRead is how much a backup copies in one transaction. Zero selects the default.
 	backupBytesPerRead int64
+	// minBytesBetweenPunches is how much a long deletion frees before it returns space. Zero selects the default.
+	minBytesBetweenPunches int64
 	// packing says when checkpoints compress new batches.
 	packing packingPolicy
 	// Tests set noAutoTidy to disable automatic compaction, and noHolePunching to simulate a file system
@@ -76,6 +78,7 @@ func (o Options) withDefaults() Options {
 	o.QueueBytes = cmp.Or(o.QueueBytes, 256<<20)
 	o.MaxTombstones = cmp.Or(o.MaxTombstones, 1_000_000)
 	o.enoughFreePages = cmp.Or(o.enoughFreePages, enoughFreePages)
+	o.minBytesBetweenPunches = cmp.Or(o.minBytesBetweenPunches, minBytesBetweenPunches)
 	o.tidyInterval = cmp.Or(o.tidyInterval, tidyInterval)
 	if o.MaxProducers > 0 {
 		o.maxTotalTombstones = cmp.Or(o.maxTotalTombstones, max(4*o.MaxProducers, 1_000_000))
