@@ -10,6 +10,8 @@ package scan
 
 import (
 	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store/bolt/boltfile"
 )
 
 // maxWindowBytes limits how far a cursor prefetches.
@@ -80,6 +82,10 @@ func (c *Cursor) enterLeaf(k, v []byte) {
 	}
 
 	c.passedLeaves++
+	if c.passedLeaves%(releaseEveryBytes/c.file.pageSize()) == 0 {
+		boltfile.Release(c.cursor.Bucket().Tx())
+	}
+
 	c.leavesAhead = max(c.leavesAhead-1, 0)
 	if c.leavesAhead > c.refillAt {
 		return
