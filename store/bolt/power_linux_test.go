@@ -145,12 +145,13 @@ func recordRun(t *testing.T, seed uint64) *powerRun {
 	// Syncs are slow, so that code that does not wait for them fails.
 	run.fs.Inject(faultfs.Fault{Kind: faultfs.Sync, Delay: 300 * time.Microsecond})
 	run.fs.Record()
-	run.rig = rigIn(t, filepath.Join(run.fs.Dir, "data"), bolt.Options{Now: run.clock.Now})
+	run.rig = rigIn(t, filepath.Join(run.fs.Dir, "data"), bolt.WithBackupReads(bolt.Options{Now: run.clock.Now}, 2<<10))
 	c := store.DefaultConfig()
 	c.SegmentBytes, c.ProducerExpiryMs = 2<<10, time.Hour.Milliseconds()
 	if err := run.create(powerTopic, powerPartitions, c); err != nil {
 		t.Fatal(err)
 	}
+	var packs int64
 	for phase := range 3 {
 		var all errgroup.Group
 		for i := range 4 {
@@ -159,6 +160,9 @@ func recordRun(t *testing.T, seed uint64) *powerRun {
 		}
 		all.Go(func() error { return run.look(rand.New(rand.NewPCG(seed, uint64(100*phase+99))), 10) })
 		all.Go(func() error { return run.eraseAndTidy(rand.New(rand.NewPCG(seed, uint64(100*phase+98)))) })
+		if phase == 1 {
+			all.Go(run.backUp)
+		}
 		if err := all.Wait(); err != nil {
 			t.Fatal(err)
 		}
@@ -167,9 +171,14 @@ func recordRun(t *testing.T, seed uint64) *powerRun {
 		} else {
 			run.close()
 		}
+		packs += run.CheckpointPacks()
 		if phase < 2 {
+			run.opts = bolt.WithPackingCheckpoints(run.opts) // the first phase has left compression to tidying
 			run.open()
 		}
+	}
+	if packs == 0 {
+		t.Fatal("no checkpoint has written a pack")
 	}
 	run.fs.Inject()
 	run.events = run.fs.Events()
@@ -179,6 +188,21 @@ func recordRun(t *testing.T, seed uint64) *powerRun {
 		}
 	}
 	return run
+}
+
+// backUp takes a backup in several transactions, during which checkpoints must keep obsolete rows.
+func (run *powerRun) backUp() error {
+	backup, err := run.Backup(ctx)
+	if err != nil {
+		return err
+	}
+	defer backup.Close()
+
+	report, err := bolt.Restore(ctx, run.t.TempDir(), backup.Content, bolt.RestoreOptions{})
+	if err == nil && (len(report.Problems) > 0 || run.BackupReads() < 2) {
+		return fmt.Errorf("a backup of %d transactions has the problems %q", run.BackupReads(), report.Problems)
+	}
+	return err
 }
 
 // do runs an operation and records it.

@@ -1,0 +1,117 @@
+package bolt_test
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt"
+	"github.com/oncelog/oncelog/store/bolt/internal/row"
+)
+
+func (r *rig) succeed(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// expectRows takes a checkpoint, and compares the rows of all records: "P3" is a pack at offset 3, and "O3" a batch.
+func (r *rig) expectRows(want string) {
+	r.t.Helper()
+	r.succeed(r.Checkpoint())
+
+	var rows []string
+	r.succeed(r.View(func(tx *bbolt.Tx) error {
+		return row.InBatches.Each(tx, func(k, v []byte) error {
+			if len(k) == row.OffsetKeyLen {
+				rows = append(rows, fmt.Sprintf("%c%d", v[0], row.OffsetOf(k)))
+			}
+			return nil
+		})
+	}))
+	if got := strings.Join(rows, " "); got != want {
+		r.t.Fatalf("the file has the rows %s, want %s", got, want)
+	}
+}
+
+func TestCheckpointPacksEndAtSegmentsAndLargeBatches(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.WithPackingCheckpoints(bolt.Options{}))
+	p := r.topic("t", nil)
+	for _, size := range []int{1000, 1000, 300 << 10, 1000, 1000} {
+		r.must(plain(p, size))
+	}
+	_, err := r.Roll(ctx, p)
+	r.succeed(err)
+	r.must(plain(p, 1000))
+	r.ledger("random", 1000, 1<<20).add(2, 10)
+
+	r.expectRows("P0 P2 P3 P5 O0 O10")
+	r.expect()
+
+	_, err = r.Trim(ctx, p, 5)
+	r.succeed(err)
+	r.tidy()
+	r.expectRows("P5 O0 O10")
+	r.restart(r.crash)
+}
+
+func TestCheckpointsLeaveBurstsAndTricklesToTidying(t *testing.T) {
+	t.Parallel()
+	var seconds atomic.Int64
+	r := newRig(t, bolt.Options{})
+	r.close()
+	r.opts = bolt.WithRoundEvery(bolt.Options{
+		RetentionInterval: time.Hour,
+		Steady:            func() time.Duration { return time.Duration(seconds.Load()) * time.Second },
+	}, time.Hour)
+	r.open()
+	p := r.topic("t", nil)
+	appendTwo := func(size int, duration int64) {
+		r.must(plain(p, size))
+		r.must(plain(p, size))
+		seconds.Add(duration)
+	}
+
+	appendTwo(100<<10, 1)
+	r.expectRows("P0")
+	appendTwo(100<<10, 0)
+	r.expectRows("P0 O2 O3")
+	appendTwo(1000, 1)
+	r.expectRows("P0 O2 O3 O4 O5")
+	appendTwo(100<<10, 1)
+	r.expectRows("P0 O2 O3 O4 O5 P6")
+
+	r.restart(r.close)
+	r.tidy()
+	r.expectRows("P0 P2 P6")
+	r.expect()
+}
+
+func TestWaitForACheckpointShowsWhileItLasts(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	a := plain(r.topic("t", nil), 1<<20-1000)
+	finish := r.BeginCheckpoint()
+	for range 32 {
+		r.must(a)
+	}
+	if waited := r.Stats().CheckpointWait; waited != 0 {
+		t.Errorf("appends have waited for %v, although there was room", waited)
+	}
+
+	r.must(a)
+	r.until("the wait shows", func() bool { return r.Stats().CheckpointWait > 0 })
+	r.succeed(finish())
+
+	r.must(plain(store.Partition{Topic: "t"}, 1))
+	if before, after := r.Stats().CheckpointWait, r.Stats().CheckpointWait; after != before {
+		t.Errorf("the wait still grows, from %v to %v", before, after)
+	}
+}

@@ -1,0 +1,105 @@
+package records
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+func TestPacerCompressesSteadyLoadButNoBurst(t *testing.T) {
+	t.Parallel()
+	const size = 4 << 20
+	p, now := NewPacer(2), time.Duration(0)
+	compressedOf100 := func(interval, cost time.Duration) (n int) {
+		for range 100 {
+			now += interval
+			if p.HasTime(size, now) {
+				p.Observe(size, cost)
+				n++
+			}
+		}
+		return n
+	}
+
+	if n := compressedOf100(130*time.Millisecond, 20*time.Millisecond); n != 100 {
+		t.Errorf("at 30 MiB/s, %d of 100 checkpoints compress", n)
+	}
+	if n := compressedOf100(30*time.Millisecond, time.Millisecond); n != 0 {
+		t.Errorf("in a burst, %d of 100 checkpoints compress", n)
+	}
+	if n := compressedOf100(130*time.Millisecond, time.Second); n > 20 {
+		t.Errorf("on an overloaded machine, %d of 100 checkpoints compress", n)
+	}
+	if n := compressedOf100(130*time.Millisecond, 20*time.Millisecond); n < 50 {
+		t.Errorf("after the overload, %d of 100 checkpoints compress", n)
+	}
+}
+
+func TestBackoffSkipsOnlyDataThatDoesNotCompress(t *testing.T) {
+	t.Parallel()
+	var b Backoff
+	attemptsOf1000 := func(packedSizes ...int64) (n int) {
+		for i := range 1000 {
+			if !b.Skip(RunBytes) {
+				b.Observe(RunBytes, packedSizes[i%len(packedSizes)])
+				n++
+			}
+		}
+		return n
+	}
+
+	if n := attemptsOf1000(RunBytes, RunBytes, RunBytes/4); n != 1000 {
+		t.Errorf("%d attempts for mixed data", n)
+	}
+	if n := attemptsOf1000(RunBytes); n > 100 {
+		t.Errorf("%d attempts for random data", n)
+	}
+	if n := attemptsOf1000(RunBytes / 4); n < 1000-maxSkipBytes/RunBytes {
+		t.Errorf("%d attempts once the data compresses again", n)
+	}
+}
+
+func TestProgressNeverHidesAnUncompressedBatch(t *testing.T) {
+	t.Parallel()
+	rnd := rand.New(rand.NewPCG(1, 2))
+	var p Progress
+	var isDone []bool
+	for offset := range int64(1000) {
+		isDone = append(isDone, rnd.IntN(2) == 0)
+		if isDone[offset] {
+			p.MarkNewest(Span{offset, offset + 1})
+		}
+		if rnd.IntN(20) == 0 && p.Below <= offset {
+			isDone[p.Below] = true
+			p.MarkBelow(p.Below + 1)
+		}
+
+		mayHaveForgotten := offset > maxProgressRanges
+		for at, done := range isDone {
+			isSkipped := p.NextGap(int64(at)).From > int64(at)
+			if isSkipped != done && (isSkipped || !mayHaveForgotten) {
+				t.Fatalf("offset %d is done: %v, but the progress is %v", at, done, p)
+			}
+		}
+	}
+	if len(p.Ranges) != maxProgressRanges {
+		t.Errorf("%d ranges are kept", len(p.Ranges))
+	}
+}
+
+func TestNewestPacksEvictOnlyEachOther(t *testing.T) {
+	t.Parallel()
+	content := make([]byte, RunBytes)
+	packAt := func(offset int64) *Pack { return NewPack(1, []Part{{Span{offset, offset + 1}, content}}) }
+	var c Cache
+	c.Put(packAt(0))
+	for offset := range int64(100) {
+		c.PutNewest([]*Pack{packAt(1 + offset)})
+	}
+
+	for offset, want := range map[int64]bool{0: true, 1: false, 70: true, 100: true} {
+		if got := c.get(1, Span{offset, offset + 1}) != nil; got != want {
+			t.Errorf("the pack at offset %d is cached: %v", offset, got)
+		}
+	}
+}
