@@ -6,5 +6,7 @@
 // such records, so a [Cursor] filters them out and returns each remaining [Part]. Online compaction collects
 // those parts in a [Run], and replaces the original rows with the run's pack.
 //
+// A [Pacer] and a [Backoff] advise when compression is worth its time, and a [Progress] records what is left.
+//
 // The caller decides when to read and compact, and provides the transactions.
 package records
