@@ -12,11 +12,11 @@ import (
 func TestPageMarksProducersAndExplainsTheirCounters(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
-	healthy, skipping := g.newSender("orders", 0), g.newSender("orders", 0)
+	healthy, reusing := g.newSender("orders", 0), g.newSender("orders", 0)
 	healthy.stored(0, 0, paid)
-	skipping.stored(0, 0, paid)
+	reusing.stored(0, 0, paid)
 	g.restart(false)
-	skipping.refused(producer.CodeOutOfOrderSequence, 0, 2, paid)
+	reusing.refused(producer.CodeSequenceReused, 0, 0, `"another record"`)
 
 	p := openPage(t, g)
 	p.untilText("#sentence", "1 producer needs attention.")
@@ -32,8 +32,7 @@ func TestPageMarksProducersAndExplainsTheirCounters(t *testing.T) {
 	p.says(note)
 	p.looksRight("producers-marked")
 
-	skipping.stored(0, 1, paid)
-	skipping.stored(0, 2, paid)
+	reusing.stored(1, 0, paid) // a new epoch ends the finding
 	p.until(`!document.querySelector("tbody .tag")`)
 
 	p.visit("#/producers/0", "Producer 0 – oncelog")
