@@ -22,9 +22,10 @@ type produceCmd struct {
 	KeySeparator       string        `short:"k" placeholder:"S" help:"Split each line into a record key and a value at the first occurrence of S, even if it is inside quotes."`
 	KeyFrom            string        `placeholder:"PLACE" help:"Take the record key from a field of the JSON value, given as body:/POINTER, such as body:/customer. Records with the same key go to the same partition, in order. If the field is missing or null, the record has no key. Numbers are not normalized, so 17 and 17.0 are different keys."`
 	Raw                bool          `help:"Store each line byte for byte. By default, the command decompresses gzip, decodes UTF-16, and strips byte order marks and the CR of CRLF."`
-	Partition          *int          `placeholder:"P" help:"The partition to append to. Default: chosen by the record key. Records without a key go to any partition, so their order may change. With --name, the default is 0."`
-	Name               string        `placeholder:"NAME" help:"Resume where the last run with this producer name stopped, so that no line is stored twice. The input must be unchanged, apart from lines added at its end. A final line is stored only once it ends in a newline. All lines go to one partition."`
-	IdempotencyKeyFrom string        `placeholder:"PLACE" help:"Give each record an idempotency key, and skip records whose key the topic already has. each:/POINTER reads the key from a field, as in each:/id, and each:digest hashes the record. The records must be JSON. You may add, remove or reorder them between runs."`
+	Partition          *int          `placeholder:"P" help:"The partition to append to. Default: chosen by the record key. Records without a key go to any partition, so their order may change. With --name, they go to partition 0, and records with a key go where earlier runs sent them."`
+	Name               string        `placeholder:"NAME" help:"Resume where the last run with this producer name stopped, so that no line is stored twice. The input must be unchanged, apart from lines added at its end. A final line is stored only once it ends in a newline."`
+	Unchecked          bool          `help:"With --name, skip as many lines as are stored, without comparing them. Use it after correcting lines in place. The corrections are not stored."`
+	IdempotencyKeyFrom string        `placeholder:"PLACE" help:"Give each record an idempotency key, and skip records whose key the topic already has. each:/POINTER reads the key from a field, as in each:/id, and each:digest hashes the record. The records must be JSON. You may add, remove or reorder them between runs. Keys expire, after 7 days by default, and a later run then stores their records again."`
 	MissingKey         string        `default:"refuse" enum:"refuse,store" placeholder:"WHAT" help:"What --idempotency-key-from does with a line that has no usable idempotency key or is not JSON. 'refuse' stops with an error. 'store' stores the line anyway, so a later run may duplicate it. Default ${default}."`
 	BatchBytes         *byteSize     `placeholder:"BYTES" help:"Maximum size of a batch. Default 256KiB, or 768KiB with --idempotency-key-from."`
 	GiveUpAfter        time.Duration `default:"2m" placeholder:"TIME" help:"How long to keep retrying if the server does not respond. Default ${default}."`
@@ -72,8 +73,8 @@ func (c *produceCmd) Validate() error {
 	case c.AsText && (c.Input == string(input.Values) || c.IdempotencyKeyFrom != ""):
 		// The help does not list this flag, so only a user who has typed it gets an error that names it.
 		return errors.New("--as-text does not go with --input values or --idempotency-key-from, which read JSON")
-	case c.Name != "" && c.KeyFrom == "" && c.Partition == nil && (c.KeySeparator != "" || c.Input == outputJSON):
-		return errors.New("--name with keys needs --partition: otherwise keys could move to another partition between runs")
+	case c.Unchecked && c.Name == "":
+		return errors.New("--unchecked needs --name")
 	}
 	return cmp.Or(c.validateKeyFromFlag(), c.validateIdempotencyKeyFlags())
 }
@@ -88,9 +89,9 @@ func (c *produceCmd) validateKeyFromFlag() error {
 		return errors.New("--key-from needs a colon and a JSON pointer after body, such as body:/customer")
 	case c.Input == outputJSON || c.KeySeparator != "":
 		return errors.New("--key-from does not go with --input json or --key-separator, which give the records keys already")
-	case c.Partition != nil || c.Name != "":
-		return errors.New("--key-from sends each record to the partition of its key, so it does not go with --partition or --name; " +
-			"--idempotency-key-from makes a second run safe")
+	case c.Partition != nil:
+		return errors.New("--key-from sends each record to the partition of its key, " +
+			"so it does not go with --partition")
 	}
 	return nil
 }
@@ -108,68 +109,79 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	if err != nil {
 		return err
 	}
-	if c.Partition == nil && c.KeyFrom == "" && (c.Name != "" || topic.Partitions == 1) {
-		// Use partition 0. An explicit partition also saves the producer a lookup of the topic's metadata for
-		// each line.
+	if c.Partition == nil && c.defaultsToPartitionZero(topic.Partitions) {
 		c.Partition = new(int)
 	}
 	if c.IdempotencyKeyFrom != "" {
 		return c.produceWithIdempotencyKeys(ctx, std, client, &topic)
 	}
-	return c.produceWithSequenceNumbers(ctx, std, int(topic.MaxBatchBytes))
+	return c.produceWithSequenceNumbers(ctx, std, &topic)
+}
+
+// defaultsToPartitionZero reports whether all lines go to partition 0 if --partition is not given. An explicit
+// partition saves the producer a lookup of the topic's metadata for each line.
+func (c *produceCmd) defaultsToPartitionZero(partitions int) bool {
+	if c.Name == "" {
+		return c.KeyFrom == "" && partitions == 1
+	}
+	hasKeys := c.KeyFrom != "" || c.KeySeparator != "" || c.Input == outputJSON
+	return !hasKeys
 }
 
 // produceWithSequenceNumbers sends the input through an idempotent producer. With --name, it skips the lines
-// that earlier runs have stored. maxBatchBytes is the topic's batch size limit.
-func (c *produceCmd) produceWithSequenceNumbers(ctx context.Context, std *stdio, maxBatchBytes int) error {
-	sender, err := c.newRecordSender(maxBatchBytes) //nolint:contextcheck // the sender must outlive an interrupt, and has its own delivery timeout
+// that earlier runs have stored.
+func (c *produceCmd) produceWithSequenceNumbers(ctx context.Context, std *stdio, topic *openapi.Topic) error {
+	sender, err := c.newRecordSender() //nolint:contextcheck // it must outlive an interrupt, and has its own timeout
 	if err != nil {
 		return err
 	}
-	start, skip := time.Now(), int64(0)
-	if c.Name != "" {
-		skip = sender.producer.Next(c.Topic, *c.Partition)
-	}
+
 	var keys input.KeyTally
-	var tombstones int64
-	err = c.startInputReader(std.in, maxBatchBytes, skip).forwardRecordsToSink(ctx, std, recordSink{failed: sender.ctx.Done(), onIdle: sender.flushOnIdleInput, onRecord: func(l *input.Record) error {
-		if keys.Add(l); l.Value == nil {
-			tombstones++
-		}
+	sink := recordSink{failed: sender.ctx.Done(), onIdle: sender.flushOnIdleInput}
+	sink.onRecord = func(l *input.Record) error {
+		keys.Add(l)
 		l.Topic, l.Partition = c.Topic, c.Partition
 		sender.send(l.Record)
 		return nil
-	}})
-	if ended := sender.finish(); ended != nil {
-		err = ended // a delivery error takes precedence over an error from reading the input
 	}
-	inputDiffers := errors.Is(err, producer.CodeSequenceReused) || errors.Is(err, producer.CodeSequenceOverlap)
-	if c.Name != "" && ctx.Err() == nil && (inputDiffers || err == nil && skip > 0 && sender.sent == 0) {
-		return fmt.Errorf("nothing was stored: under the name %[1]q, topic %[2]s already has different lines or more lines than this input; use another --name for a different input, or --raw if an earlier run stored the lines with their CR", c.Name, c.Topic)
+
+	resumed := resumedImport{cmd: c, producer: sender.producer, out: std.err}
+	if c.Name != "" {
+		if err := resumed.keepRouting(ctx, topic.Partitions); err != nil {
+			_ = sender.finish() // nothing was sent
+			return err
+		}
+		sink.checkForPause = resumed.warnIfPaused
 	}
-	if skip > 0 {
-		fmt.Fprintln(std.err, pluralize(skip, "line", "lines"), "skipped: stored by an earlier run")
+
+	start := time.Now()
+	readErr := c.startInputReader(std.in, int(topic.MaxBatchBytes)).forwardRecordsToSink(ctx, std, sink)
+	sendErr := sender.finish()
+	if c.Name != "" {
+		sendErr = resumed.explain(sendErr, readErr == nil)
+		resumed.printSummary()
 	}
 	sender.printSummary(std.err, time.Since(start))
 	c.warnAboutMissingRecordKeys(std.err, &keys)
-	if err != nil {
+	if err := cmp.Or(sendErr, readErr); err != nil {
 		return fmt.Errorf("not all lines are stored: %w", err)
 	}
-	if tombstones > 0 {
-		fmt.Fprintln(std.err, pluralize(tombstones, "record is a tombstone", "records are tombstones")+", without a value")
+
+	if n := sender.tombstones.Load(); n > 0 {
+		fmt.Fprintln(std.err, pluralize(n, "record is a tombstone", "records are tombstones")+", without a value")
 	}
 	return nil
 }
 
-// startInputReader starts a goroutine that parses the input into records, and discards the first skip of them.
-func (c *produceCmd) startInputReader(in io.Reader, maxRecordBytes int, skip int64) *asyncInputReader {
+// startInputReader starts a goroutine that parses the input into records.
+func (c *produceCmd) startInputReader(in io.Reader, maxRecordBytes int) *asyncInputReader {
 	reader := newAsyncInputReader(in)
 	records := input.NewReader(reader, input.Options{
 		Format: input.Format(c.Input), KeySeparator: c.KeySeparator,
 		RecordKeyAt: cutPrefixOrNil(c.KeyFrom, "body:"), IdempotencyKeyAt: cutPrefixOrNil(c.IdempotencyKeyFrom, "each:"), AnyLine: c.MissingKey == missingKeyStore,
 		Raw: c.Raw, AsText: c.AsText, Grows: c.Name != "", MaxBytes: maxRecordBytes, Warn: reader.addWarning,
 	})
-	go reader.run(records, skip)
+	go reader.run(records)
 	return reader
 }
 

@@ -32,7 +32,7 @@ func TestTypedLineDoesNotLinger(t *testing.T) {
 		}()
 		var sent []time.Duration
 		start := time.Now()
-		err := new(produceCmd).startInputReader(in, 1<<20, 0).forwardRecordsToSink(t.Context(), &stdio{in: in, err: io.Discard}, recordSink{
+		err := new(produceCmd).startInputReader(in, 1<<20).forwardRecordsToSink(t.Context(), &stdio{in: in, err: io.Discard}, recordSink{
 			onRecord: func(*input.Record) error { return nil },
 			onIdle: func() error {
 				sent = append(sent, time.Since(start))

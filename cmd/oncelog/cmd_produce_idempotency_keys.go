@@ -96,7 +96,7 @@ func (c *produceCmd) produceWithIdempotencyKeys(ctx context.Context, std *stdio,
 	}
 	start := time.Now()
 	delivering := context.WithoutCancel(ctx) // lines that were already read are still sent after an interrupt
-	err := c.startInputReader(std.in, maxBatchBytes, 0).forwardRecordsToSink(ctx, std, recordSink{
+	err := c.startInputReader(std.in, maxBatchBytes).forwardRecordsToSink(ctx, std, recordSink{
 		onRecord: func(l *input.Record) error { return m.bufferRecord(delivering, l) },
 		onIdle:   func() error { return m.flush(delivering) },
 	})

@@ -12,7 +12,7 @@ func TestLargeLinesWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		in := strings.Repeat("short\n", 10) + strings.Repeat(strings.Repeat("x", 100_000)+"\n", 10)
-		p := (&produceCmd{}).startInputReader(strings.NewReader(in), defaultLimit, 0)
+		p := (&produceCmd{}).startInputReader(strings.NewReader(in), defaultLimit)
 		defer close(p.done)
 		synctest.Wait()
 		if n := p.consumed.Load(); n > 2*maxChunkBytes {

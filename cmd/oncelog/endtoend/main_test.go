@@ -14,8 +14,8 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestMain puts the command into PATH, and also the test binary itself: under the names "transformer"
-// and "concurrent-worker", that is a worker which tests can kill.
+// TestMain puts the command into PATH, and also the test binary itself: under the names "transformer",
+// "concurrent-worker" and "go-importer", that is a client which tests can kill.
 //
 // With -short, only the tests and benchmarks that -run or -bench names are run.
 //
@@ -27,7 +27,9 @@ func TestMain(m *testing.M) {
 	testrun.Overlap()
 	// Servers are killed and started again on the same port, which leaves idle connections dead.
 	http.DefaultClient.Transport = &http.Transport{DisableKeepAlives: true}
-	testscript.Main(leakChecked{m}, map[string]func(){"transformer": transformer, "concurrent-worker": concurrentWorker})
+	testscript.Main(leakChecked{m}, map[string]func(){
+		"transformer": transformer, "concurrent-worker": concurrentWorker, "go-importer": goImporter,
+	})
 }
 
 // hurryRace lets processes that the tests start, which are this binary again, end without

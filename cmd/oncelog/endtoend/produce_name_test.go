@@ -2,63 +2,128 @@ package endtoend
 
 import (
 	"fmt"
+	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
-	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestNamedProduceThroughKills kills a command that copies a file, and at times the server
-// too, until a run gets to the end.
-func TestNamedProduceThroughKills(t *testing.T) {
-	testrun.Long(t)
+// numberedLines formats the numbers below count, each after the number of its key.
+func numberedLines(format string, count int) string {
+	var text strings.Builder
+	for n := range count {
+		fmt.Fprintf(&text, format+"\n", n%37, n)
+	}
+	return text.String()
+}
+
+// importAsJob runs produce for the topic t under the name job, and expects an exit code and some words.
+func importAsJob(t *testing.T, g *serverProcess, text, flags string, code int, words string) {
+	t.Helper()
+	c := g.run(strings.Fields("produce t --name job " + flags)...)
+	fmt.Fprint(c.in, text)
+	if said := c.wait(code); !strings.Contains(said, words) {
+		t.Errorf("with %s, want %q in: %s", flags, words, said)
+	}
+}
+
+func expectDistinctLines(t *testing.T, g *serverProcess, want int, flags ...string) {
+	t.Helper()
+	lines := slices.Sorted(strings.Lines(g.oncelog(append([]string{"consume", "t"}, flags...)...)))
+	if distinct := len(slices.Compact(lines)); len(lines) != want || distinct != want {
+		t.Errorf("%d lines are stored, %d of them different, want %d", len(lines), distinct, want)
+	}
+}
+
+func TestNamedProduceKeepsKeysInTheirPartitions(t *testing.T) {
+	t.Parallel()
+	for flags, format := range map[string]string{
+		"-k ,":               "k%d,%d",
+		"--key-from body:/k": `{"k":%d,"n":%d}`,
+		"--input json":       `{"key":"k%d","value":%d}`,
+	} {
+		t.Run(flags, func(t *testing.T) {
+			t.Parallel()
+			g := newServerProcess(t)
+			g.createTopic("t", 3, openapi.TopicConfig{})
+			importAsJob(t, g, numberedLines(format, 50), flags, exitOK, "50 records stored")
+			importAsJob(t, g, numberedLines(format, 80), flags, exitOK, "50 lines skipped: stored")
+
+			g.oncelog("topic", "update", "t", "--partitions", "5")
+			importAsJob(t, g, numberedLines(format, 99), "--partition 4", exitFailure, "chose partitions by key")
+			importAsJob(t, g, numberedLines(format, 99), flags, exitOK, "keeps using the 3")
+			expectDistinctLines(t, g, 99)
+		})
+	}
+}
+
+func TestNamedProduceRoutesKeysAfterLinesWithoutAny(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
-	g.createTopic("lines", 1, openapi.TopicConfig{})
-	var text strings.Builder
-	for n := range 20_000 {
-		fmt.Fprintln(&text, "line", n)
+	g.createTopic("t", 3, openapi.TopicConfig{})
+	importAsJob(t, g, "{}\n", "--key-from body:/k", exitOK, "1 record stored")
+	importAsJob(t, g, "{}\n"+numberedLines(`{"k":%d,"n":%d}`, 30), "--key-from body:/k", exitOK, "30 records stored")
+	if g.oncelog("consume", "t", "--partition", "2") == "" {
+		t.Error("the keys have not chosen the partitions")
 	}
-	args := []string{"produce", "--name", "nightly", "lines", "--batch-bytes", "1KiB"}
-	stored := func() int64 {
-		p, err := g.client.Partition(t.Context(), "lines", 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return p.NextOffset
+}
+
+// withoutBookmarks returns a URL at which the server ignores bookmarks, as release 0.11 does.
+func withoutBookmarks(t *testing.T, g *serverProcess) string {
+	t.Helper()
+	return proxyOf(t, g, func(_ http.ResponseWriter, r *http.Request) bool {
+		r.Header.Del("Producer-Bookmark")
+		r.URL.Path = strings.Replace(r.URL.Path, "/bookmarks", "/unknown", 1)
+		return false
+	})
+}
+
+func TestNamedProduceContinuesAnImportWithoutBookmarks(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 3, openapi.TopicConfig{})
+	url := withoutBookmarks(t, g)
+	old := "-k , --partition 1 --batch-bytes 1 --url " + url
+	importAsJob(t, g, numberedLines("k%d,%d", 5), old, exitOK, "5 records stored")
+	importAsJob(t, g, numberedLines("k%d,%d", 7), old, exitOK, "1 could be compared\n2 records stored in 2 batches")
+	if said := g.run("producers", "show", "job", "--url", url).wait(exitOK); said != "" {
+		t.Error(said)
 	}
-	for round := range 4 {
-		c := g.run(args...)
-		go c.in.Write([]byte(text.String())) // it is killed before it has read all
-		for before := stored(); stored() < min(before+500, 20_000); {
-		}
-		if round%2 == 1 {
-			g.kill()
-		}
-		if err := c.cmd.Process.Kill(); err != nil {
-			t.Fatal(err)
-		}
-		c.cmd.Wait() //nolint:errcheck // it was killed
-		if round%2 == 1 {
-			g.start()
-		}
+
+	changed := g.run(strings.Fields("produce t --name job " + old)...)
+	fmt.Fprint(changed.in, numberedLines("k%d,other %d", 7))
+	changed.expectSaid("already has different lines") // although its input is still open
+	changed.wait(exitFailure)
+
+	importAsJob(t, g, numberedLines("k%d,%d", 20), "-k ,", exitOK, "all lines go to partition 1")
+	importAsJob(t, g, numberedLines("k%d,%d", 30), "-k ,", exitOK, "20 lines skipped: stored")
+	expectDistinctLines(t, g, 30)
+	expectDistinctLines(t, g, 30, "--partition", "1")
+}
+
+func TestNamedProduceWarnsOfARotatedLog(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	importAsJob(t, g, "a\nb\nc\n", "", exitOK, "3 records stored")
+	healthy := g.run("produce", "t", "--name", "job")
+	fmt.Fprint(healthy.in, "a\nb\nc\nd\n")
+	soon(t, time.Minute, "the new line is stored", func() bool { return appended(t, g, "t") == 4 })
+
+	rotated := g.run("produce", "t", "--name", "job")
+	fmt.Fprint(rotated.in, "new\n")
+	rotated.expectSaid("the input has paused after")
+	if said := rotated.wait(exitFailure); strings.Contains(said, "skipped") {
+		t.Error(said)
 	}
-	if n := stored(); n >= 20_000 {
-		t.Logf("%d lines were stored before the last run, so no kill came in the middle", n)
+	if said := healthy.wait(exitOK); strings.Contains(said, "warning") {
+		t.Error(said)
 	}
-	c := g.run(args...)
-	if _, err := c.in.Write([]byte(text.String())); err != nil {
-		t.Fatal(err)
-	}
-	said := c.wait(exitOK)
-	if got := g.oncelog("consume", "lines"); got != text.String() {
-		t.Errorf("%d bytes are stored, not %d, or others\n%s", len(got), text.Len(), said)
-	}
-	g.oncelog("verify", "lines") // the sequence goes on over epochs
 }
 
 // TestProduceNoticesALoss: the server is restored from a backup that is older than the id of the producer.

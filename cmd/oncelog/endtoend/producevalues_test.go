@@ -17,7 +17,7 @@ func TestProduceValues(t *testing.T) {
 		said         string
 	}{
 		{"[\n {\n  \"id\": 1\n }\n]", "-i values --name n", exitOK, "1 record stored"},
-		{"[\n {\n  \"id\": 1\n },\n 2\n]", "-i values --name n", exitOK, "1 of them had been stored before"},
+		{"[\n {\n  \"id\": 1\n },\n 2\n]", "-i values --name n", exitOK, "1 line skipped"},
 		{`[{"id":3},{"id":3}]`, "--idempotency-key-from each:/id", exitOK, "1 duplicate left out"},
 		{`[{"id":3},{}]`, "--idempotency-key-from each:/id", exitFailure, "element 2 of the array, in line 1, has no idempotency key"},
 		{"{\"id\":4}\n{\"id\":5,\"price\":NaN}\n", "--idempotency-key-from each:/id", exitFailure, "line 2 is not JSON, which --idempotency-key-from needs: at /price: JSON has no value NaN"},

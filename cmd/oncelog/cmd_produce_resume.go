@@ -1,0 +1,174 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+)
+
+// The input counts as paused if it delivers fewer than minLinesPerPauseCheck lines between two checks. Waiting for
+// complete silence would miss a rotated log that keeps getting a few new lines.
+const (
+	pauseCheckInterval    = 2 * time.Second
+	minLinesPerPauseCheck = 1000
+)
+
+// A resumedImport is a run of "produce --name". Its producer skips and compares the lines that earlier runs have
+// stored. This type chooses their routing, and tells the user the result.
+type resumedImport struct {
+	cmd      *produceCmd
+	producer *producer.Producer
+	out      io.Writer
+
+	skippedAtLastCheck int64
+	warnedOfPause      bool
+}
+
+// resumeTotals sums up [producer.ResumeProgress] for the partitions of a run.
+type resumeTotals struct {
+	stored, skipped, matched int64
+	allMatched               bool
+}
+
+// storedPartitions returns the partitions of the topic in which earlier runs have stored lines.
+func (r *resumedImport) storedPartitions() []producer.ResumeProgress {
+	return slices.DeleteFunc(r.producer.ResumeProgress(), func(p producer.ResumeProgress) bool {
+		return p.Topic != r.cmd.Topic
+	})
+}
+
+// totals covers only the partitions that this run writes to, because one name may import a separate input into each
+// topic, and with --partition, into each partition.
+func (r *resumedImport) totals() resumeTotals {
+	totals := resumeTotals{allMatched: true}
+	for _, p := range r.storedPartitions() {
+		if r.cmd.Partition != nil && p.Partition != *r.cmd.Partition {
+			continue
+		}
+		totals.stored += p.Stored
+		totals.skipped += p.Skipped
+		totals.matched += p.Matched
+		totals.allMatched = totals.allMatched && p.Matched > 0
+	}
+	return totals
+}
+
+// keepRouting makes each line go to the same partition as in earlier runs. In any other partition, it would be stored
+// a second time. partitions is the topic's current number of them.
+func (r *resumedImport) keepRouting(ctx context.Context, partitions int) error {
+	stored, keyPartitions := r.storedPartitions(), 0
+	for _, p := range stored {
+		keyPartitions = max(keyPartitions, p.KeyPartitions)
+	}
+
+	switch {
+	case r.cmd.Partition != nil:
+		return r.useOnePartition(*r.cmd.Partition, stored)
+	case keyPartitions == 0 && len(stored) == 1 && partitions > 1:
+		return r.stayInPartition(ctx, stored[0].Partition)
+	case keyPartitions > 0 && keyPartitions < partitions:
+		r.warnf("topic %s now has %d partitions, but this import keeps using the %d that it began with",
+			r.cmd.Topic, partitions, keyPartitions)
+	}
+	return nil
+}
+
+// useOnePartition sends all lines to one partition, unless earlier runs have spread them by their keys.
+func (r *resumedImport) useOnePartition(partition int, stored []producer.ResumeProgress) error {
+	for _, p := range stored {
+		if p.KeyPartitions > 0 && p.Partition != partition {
+			return fmt.Errorf("nothing was stored: earlier runs under the name %q chose partitions by key, but this "+
+				"one would send all lines to partition %d; use the same flags as before, or another --name",
+				r.cmd.Name, partition)
+		}
+	}
+
+	r.producer.Next(r.cmd.Topic, partition) // records the partition in the bookmarks
+	return nil
+}
+
+// stayInPartition continues an import with keys that release 0.11 began. It required --partition, and left no
+// bookmark from which the producer could learn that.
+func (r *resumedImport) stayInPartition(ctx context.Context, partition int) error {
+	bookmarks, err := r.producer.Client().Bookmarks(ctx, r.cmd.Name)
+	if serverLacksBookmarks(err) {
+		// This server never knows the routing. The keys so far may just have had the same partition.
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(bookmarks.Items, func(b openapi.Bookmark) bool { return b.Topic == r.cmd.Topic }) {
+		return nil
+	}
+
+	r.warnf("all lines go to partition %d whatever their keys, as in earlier runs under this name", partition)
+	r.producer.Next(r.cmd.Topic, partition)
+	return nil
+}
+
+// warnIfPaused warns once if the input has paused before the end of the stored lines. That happens when tail -F is
+// restarted on a rotated log, whose new lines would otherwise be discarded in silence.
+func (r *resumedImport) warnIfPaused() {
+	totals := r.totals()
+	isPaused := totals.skipped-r.skippedAtLastCheck < minLinesPerPauseCheck
+	r.skippedAtLastCheck = totals.skipped
+	if r.warnedOfPause || !isPaused || totals.skipped == totals.stored {
+		return
+	}
+
+	r.warnedOfPause = true
+	r.warnf("the input has paused after %d of the %d lines that are stored under the name %q, and only lines after "+
+		"those will be stored; send the whole input, or use another --name if the file was rotated",
+		totals.skipped, totals.stored, r.cmd.Name)
+}
+
+func (r *resumedImport) warnf(format string, args ...any) {
+	fmt.Fprintln(r.out, "oncelog: warning:", fmt.Sprintf(format, args...))
+}
+
+// printSummary tells what became of the lines that were not sent. It calls them stored only after a match.
+func (r *resumedImport) printSummary() {
+	totals := r.totals()
+	switch lines := pluralize(totals.skipped, "line", "lines"); {
+	case totals.skipped == 0:
+	case r.cmd.Unchecked:
+		fmt.Fprintln(r.out, lines, "left out without a comparison, because of --unchecked")
+	case !totals.allMatched:
+		fmt.Fprintln(r.out, lines, "not sent, and not confirmed to be stored")
+	case totals.matched < totals.skipped:
+		fmt.Fprintf(r.out, "%s skipped: an earlier run stored as many, but only %d could be compared\n",
+			lines, totals.matched)
+	default:
+		fmt.Fprintln(r.out, lines, "skipped: stored by an earlier run")
+	}
+}
+
+// explain rewrites the producer's final error in terms of the command's flags. It returns nil if that error is
+// irrelevant to this run. readAll tells whether the input was read to its end.
+func (r *resumedImport) explain(err error, readAll bool) error {
+	failure, ok := errors.AsType[*producer.Error](err)
+	if !ok || failure.Code != producer.CodeSequenceReused && failure.Code != producer.CodeSequenceOverlap {
+		return err
+	}
+
+	const advice = "use another --name for a different input, such as a rotated log"
+	if endedEarly := failure.Code == producer.CodeSequenceOverlap && !failure.FromServer; !endedEarly {
+		return fmt.Errorf("under the name %q, topic %s already has different lines than this input; %s, "+
+			"--unchecked if lines were corrected in place, or --raw if an earlier run stored the lines with their CR",
+			r.cmd.Name, r.cmd.Topic, advice)
+	}
+
+	totals := r.totals()
+	if !readAll || totals.skipped == totals.stored {
+		return nil
+	}
+	return fmt.Errorf("under the name %q, topic %s already has %s, but this input ends after %d of them; %s",
+		r.cmd.Name, r.cmd.Topic, pluralize(totals.stored, "line", "lines"), totals.skipped, advice)
+}
