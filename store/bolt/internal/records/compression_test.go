@@ -10,28 +10,24 @@ func TestPacerCompressesSteadyLoadButNoBurst(t *testing.T) {
 	t.Parallel()
 	const size = 4 << 20
 	p, now := NewPacer(2), time.Duration(0)
-	compressedOf100 := func(interval, cost time.Duration) (n int) {
+	compressedOf100 := func(interval time.Duration) (n int) {
 		for range 100 {
 			now += interval
 			if p.HasTime(size, now) {
-				p.Observe(size, cost)
 				n++
 			}
 		}
 		return n
 	}
 
-	if n := compressedOf100(130*time.Millisecond, 20*time.Millisecond); n != 100 {
+	if n := compressedOf100(130 * time.Millisecond); n != 100 {
 		t.Errorf("at 30 MiB/s, %d of 100 checkpoints compress", n)
 	}
-	if n := compressedOf100(30*time.Millisecond, time.Millisecond); n != 0 {
+	if n := compressedOf100(30 * time.Millisecond); n != 0 {
 		t.Errorf("in a burst, %d of 100 checkpoints compress", n)
 	}
-	if n := compressedOf100(130*time.Millisecond, time.Second); n > 20 {
-		t.Errorf("on an overloaded machine, %d of 100 checkpoints compress", n)
-	}
-	if n := compressedOf100(130*time.Millisecond, 20*time.Millisecond); n < 50 {
-		t.Errorf("after the overload, %d of 100 checkpoints compress", n)
+	if n := compressedOf100(130 * time.Millisecond); n < 90 {
+		t.Errorf("after the burst, %d of 100 checkpoints compress", n)
 	}
 }
 
