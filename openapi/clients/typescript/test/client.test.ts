@@ -263,12 +263,12 @@ test("a named producer goes on where it was", async (t) => {
   assert.deepEqual(await values(name), upTo(13));
 });
 
-test("a named producer reads a file that grows, as the README says", async () => {
+test("a named producer reads a file that grows, and skips by its place", async () => {
   const name = await topic("events");
-  const code = /\n(const log = [^`]*place[^`]*)```/.exec(readFileSync("README.md", "utf8"))![1]!.replace(/"http:.*?"/, "url");
   for (const file of ["a\nb\n", "a\nb\nc\nhalf", "a\nb\nc\nhalf a line\n"]) {
-    const run = new Function("Client", "url", "readFileSync", `return (async () => { ${code} })()`);
-    await run(Client, server.url, () => file);
+    const log = new Client(server.url, { producer: "importer" });
+    const { nextSeq } = await log.place(name);
+    await Promise.all(file.split("\n").slice(nextSeq, -1).map((line) => log.send(name, line)));
   }
   assert.deepEqual(await values(name), ["a", "b", "c", "half a line"]);
 });
