@@ -329,7 +329,7 @@ export interface paths {
         put?: never;
         /**
          * Verify a snapshot
-         * @description Rebuilds the producer state from the log, up to the snapshot's offset, and compares it with the snapshot. The response describes each producer whose state differs. If retention has deleted the log before a partition's oldest snapshot, there is nothing to compare that snapshot with, and the response lists no differences.
+         * @description Rebuilds the producer state from the log, up to the snapshot's offset, and compares it with the snapshot. The response describes each producer whose state differs. If retention has deleted the log before a partition's oldest snapshot, there is nothing to compare that snapshot with, and the response is the problem `records-trimmed`.
          *
          *     Scope: `admin`.
          */
@@ -1971,7 +1971,7 @@ export interface components {
              */
             cause?: "target-fails" | "target-overloaded" | "keys-fail" | "key-busy" | "window-full";
             /**
-             * @description The kind of finding. It is either one of the API's error codes, or one of disk-low, store-sparse, commits-slow, producers-many, strangers, append-by-get, consumer-stuck, consumer-behind, workers-stopped, dead-letters, hook-refused, hook-id-reused, hook-outage, push-behind, push-blocked, push-left-paused, push-trimmed, secret-key, bucket-outage, bucket-base, bucket-locked, writer-silent, took-over, restored, rolled-back, clock-ahead, records-missed or certificate-expiry.
+             * @description The kind of finding. It is either one of the API's error codes, or one of disk-low, store-sparse, commits-slow, producers-many, strangers, append-by-get, consumer-stuck, consumer-behind, workers-stopped, dead-letters, hook-refused, hook-id-reused, hook-outage, push-behind, push-blocked, push-left-paused, push-trimmed, secret-key, bucket-outage, bucket-base, bucket-locked, writer-silent, took-over, restored, rolled-back, clock-ahead, records-missed, certificate-expiry or checkpoints-slow.
              * @example out-of-order-sequence
              */
             code: string;
@@ -6309,6 +6309,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
+            410: components["responses"]["RecordsTrimmed"];
             413: components["responses"]["TooLarge"];
             415: components["responses"]["UnsupportedMediaType"];
             429: components["responses"]["RateLimited"];
