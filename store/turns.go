@@ -21,7 +21,8 @@ type Turns[K comparable] struct {
 func (t *Turns[K]) Of(key K, size int64) *semaphore.Weighted {
 	for {
 		if found, ok := t.semaphores.Load(key); ok {
-			if s := found.(weak.Pointer[semaphore.Weighted]).Value(); s != nil { //nolint:errcheck,forcetypeassert // the map holds only this type
+			pointer := found.(weak.Pointer[semaphore.Weighted]) //nolint:errcheck // the map holds only this type
+			if s := pointer.Value(); s != nil {
 				return s
 			}
 			t.semaphores.CompareAndDelete(key, found)

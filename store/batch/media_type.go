@@ -51,7 +51,8 @@ func ParseMediaType(field string) (MediaType, error) {
 func (t MediaType) IsText() bool {
 	switch t.Charset {
 	case "", "utf-8", "utf8", "us-ascii":
-		return strings.HasPrefix(t.Media, "text/") || t.Media == mediaJSON || strings.HasSuffix(t.Media, "+json") || t.Media == mediaForm
+		isJSON := t.Media == mediaJSON || strings.HasSuffix(t.Media, "+json")
+		return strings.HasPrefix(t.Media, "text/") || isJSON || t.Media == mediaForm
 	}
 	return false
 }

@@ -17,8 +17,13 @@ var (
 // zone such as +01, +0100 or UTC, which may follow a space. A time without a zone is ambiguous, and refused.
 func ParseTime(text []byte) (time.Time, error) {
 	const pattern, digits = "0000-00-00T00:00:00", "0123456789"
-	if len(text) < len(pattern) || !matchesDigitPattern(text[:10], pattern[:10]) || !matchesDigitPattern(text[11:19], pattern[11:]) ||
-		text[10] != 'T' && text[10] != 't' && text[10] != ' ' {
+	if len(text) < len(pattern) {
+		return time.Time{}, ErrNotATime
+	}
+	hasDate := matchesDigitPattern(text[:10], pattern[:10])
+	hasSeparator := text[10] == 'T' || text[10] == 't' || text[10] == ' '
+	hasTime := matchesDigitPattern(text[11:19], pattern[11:])
+	if !hasDate || !hasSeparator || !hasTime {
 		return time.Time{}, ErrNotATime
 	}
 	zone := text[len(pattern):]
@@ -52,7 +57,8 @@ func appendRFC3339Zone(b, zone []byte) (_ []byte, ok bool) {
 	if len(zone) > len("+00") {
 		minutes = bytes.TrimPrefix(zone[3:], []byte(":"))
 	}
-	ok = matchesDigitPattern(hours, "00") && matchesDigitPattern(minutes, "00") && string(hours) <= "23" && string(minutes) <= "59"
+	isNumeric := matchesDigitPattern(hours, "00") && matchesDigitPattern(minutes, "00")
+	ok = isNumeric && string(hours) <= "23" && string(minutes) <= "59"
 	return append(append(append(b, zone[:3]...), ':'), minutes...), ok
 }
 
@@ -63,7 +69,8 @@ func matchesDigitPattern(text []byte, pattern string) bool {
 		return false
 	}
 	for i, c := range text {
-		if c != pattern[i] && (pattern[i] != '0' || c < '0' || c > '9') {
+		isWantedDigit := pattern[i] == '0' && '0' <= c && c <= '9'
+		if c != pattern[i] && !isWantedDigit {
 			return false
 		}
 	}

@@ -157,7 +157,9 @@ func (j *Journal) Replay(after uint64, fn func(group uint64, payload []byte) err
 
 func (j *Journal) replay(after uint64, fn func(group uint64, payload []byte) error) (uint64, error) {
 	frames, readErr := j.scanFrames()
-	j.lastGroup, j.activeFile, j.writeOffset, j.checkpointGroups = after, 0, pageSize, [2]uint64{0, after}
+	j.lastGroup = after
+	j.activeFile, j.writeOffset = 0, pageSize
+	j.checkpointGroups = [2]uint64{0, after}
 	if len(frames) == 0 {
 		return after, readErr
 	}
@@ -176,10 +178,10 @@ func (j *Journal) replay(after uint64, fn func(group uint64, payload []byte) err
 				ErrDamaged, j.lastGroup+1, f.group, f.off, j.files[f.file].Name())
 		}
 		payload, err := j.readPayload(f)
-		if err == nil {
-			err = fn(f.group, payload)
-		}
 		if err != nil {
+			return j.lastGroup, err
+		}
+		if err := fn(f.group, payload); err != nil {
 			return j.lastGroup, err
 		}
 		j.lastGroup = f.group

@@ -38,7 +38,8 @@ func (j *Journal) Wiper() func() error {
 	for i, f := range j.files {
 		// Never zero the file with the newest log entry, even if that entry is checkpointed. Recovery would
 		// find only older entries, and would reject the write-ahead log as older than the database.
-		if f.needsWipe.Load() && i != j.activeFile && f.lastGroup <= j.checkpointGroups[0] && f.lastGroup < j.lastGroup {
+		isObsolete := i != j.activeFile && f.lastGroup <= j.checkpointGroups[0] && f.lastGroup < j.lastGroup
+		if f.needsWipe.Load() && isObsolete {
 			obsolete = append(obsolete, f)
 		}
 	}
@@ -60,10 +61,10 @@ func (f *logFile) overwriteWithZeros() error {
 		if IsFull(err) {
 			return fmt.Errorf("%w: %w", ErrNoSpace, err)
 		}
-		if err == nil {
-			err = f.sync()
-		}
 		if err != nil {
+			return err
+		}
+		if err := f.sync(); err != nil {
 			return err
 		}
 	}

@@ -18,7 +18,8 @@ func (e *Engine) onTopicDeleted(topic string) {
 			}
 		}
 	}
-	if e.deletedTopics[topic] = true; len(e.deletedTopics) < deletedTopicsPerSweep {
+	e.deletedTopics[topic] = true
+	if len(e.deletedTopics) < deletedTopicsPerSweep {
 		return
 	}
 	for p, inPartition := range e.producers.all() {

@@ -34,16 +34,21 @@ func (e *Engine) saveUnresolvedSequenceGaps(ctx context.Context) {
 			open = append(open, t)
 		}
 	}
-	data, err := json.Marshal(open)
-	if err == nil {
-		err = os.WriteFile(e.gapsFile+".new", data, 0o600)
-	}
-	if err == nil {
-		err = os.Rename(e.gapsFile+".new", e.gapsFile)
-	}
-	if err != nil {
+	if err := e.replaceGapsFile(open); err != nil {
 		e.log.WarnContext(ctx, "the open gaps could not be saved; after a restart, the status page will not show them", slog.Any("error", err))
 	}
+}
+
+// replaceGapsFile writes the gaps to a temporary file, and renames it to gapsFile.
+func (e *Engine) replaceGapsFile(gaps []store.Trouble) error {
+	data, err := json.Marshal(gaps)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(e.gapsFile+".new", data, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(e.gapsFile+".new", e.gapsFile)
 }
 
 // loadUnresolvedSequenceGaps restores the sequence gaps saved in gapsFile, except those that have been resolved since
@@ -58,7 +63,10 @@ func (e *Engine) loadUnresolvedSequenceGaps() {
 	for i := range open {
 		t := &open[i]
 		p, err := producers.PartitionProducer(context.Background(), t.Partition, t.Producer.ID)
-		if code := store.CodeOf(err); code != "" && code != store.CodeUnknownProducerID || code == "" && isProducerErrorResolved(t, p.Epoch, p.LastSeq()) {
+		code := store.CodeOf(err)
+		lookupFailed := code != "" && code != store.CodeUnknownProducerID
+		isResolved := code == "" && isProducerErrorResolved(t, p.Epoch, p.LastSeq())
+		if lookupFailed || isResolved {
 			continue
 		}
 		*e.getOrCreateRejectionSummary(&t.RefusedAppend) = *t

@@ -96,7 +96,9 @@ var errCorrupt = errors.New("the ranges of offsets are damaged")
 func Decode(data []byte) (Set, error) {
 	for rest, after := data, int64(0); len(rest) > 0; {
 		gap, n := decodeCanonicalUvarint(rest)
-		if n <= 0 || gap == 0 && after > 0 || after > maxOffset || gap > uint64(maxOffset-after) {
+		touchesPrevious := gap == 0 && after > 0
+		startsTooHigh := after > maxOffset || gap > uint64(maxOffset-after)
+		if n <= 0 || touchesPrevious || startsTooHigh {
 			return Set{}, errCorrupt
 		}
 		first := after + int64(gap)

@@ -137,7 +137,8 @@ func (s Set) From(offset int64) Set {
 	if s.Empty() || offset <= c.peek().First {
 		return s
 	}
-	if c.skipRangesBelow(offset); c.rest == "" {
+	c.skipRangesBelow(offset)
+	if c.rest == "" {
 		return Set{}
 	}
 	var b setBuilder
@@ -169,7 +170,8 @@ func (s Set) Without(other Set) Set {
 		for cuts.skipRangesBelow(r.First); cuts.rest != "" && cuts.peek().First <= r.Last; cuts.next() {
 			cut := cuts.peek()
 			b.addRange(Range{r.First, cut.First - 1})
-			if r.First = cut.Last + 1; cut.Last > r.Last {
+			r.First = cut.Last + 1
+			if cut.Last > r.Last {
 				break // keep the range that is being subtracted, because it may also overlap the next range of s
 			}
 		}

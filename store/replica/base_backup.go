@@ -87,7 +87,8 @@ func (c *bucketClient) findNewestBackupAsOf(ctx context.Context, all []baseBacku
 // in the replication log.
 func (c *bucketClient) uploadBaseBackup(ctx context.Context, objectNumber uint64, from *bolt.Base, progress *progressReporter) error {
 	b := baseBackup{objectNumber: objectNumber, sum: from.SHA256}
-	err := c.recordRequestOutcome(ctx, "upload", c.bucket.Upload(ctx, b.objectName(), progress.wrapReader(ctx, stepUpload, from.Content, from.Size), from.Size))
+	content := progress.wrapReader(ctx, stepUpload, from.Content, from.Size)
+	err := c.recordRequestOutcome(ctx, "upload", c.bucket.Upload(ctx, b.objectName(), content, from.Size))
 	if err != nil {
 		return fmt.Errorf("upload the base: %w", err)
 	}

@@ -16,7 +16,7 @@ const wholeObject = -1
 // request and resumes at the same byte.
 type resumableDownload struct {
 	client  *bucketClient
-	ctx     context.Context //nolint:containedctx // io.Reader.Read has no context parameter
+	ctx     context.Context // io.Reader.Read has no context parameter
 	name    string
 	offset  int64 // position in the object of the next byte to read
 	size    int64 // total number of bytes to read, or wholeObject while that is unknown
@@ -92,11 +92,13 @@ func (d *resumableDownload) Read(p []byte) (n int, err error) {
 		n, err = d.content.Read(p)
 		d.timer.Stop()
 		d.offset += int64(n)
-		if ended = err == io.EOF; err == nil || ended {
+		ended = err == io.EOF
+		if err == nil || ended {
 			return nil
 		}
 		d.close()
-		if broken := d.client.recordRequestOutcome(ctx, "get", err); n == 0 {
+		broken := d.client.recordRequestOutcome(ctx, "get", err)
+		if n == 0 {
 			return broken
 		}
 		return nil

@@ -89,7 +89,7 @@ func (f *follower) readLocalReplicationState() (*bolt.Attachment, error) {
 	at, err := bolt.Attached(f.dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return nil, nil //nolint:nilnil // an empty data directory is not an error
+		return nil, nil // an empty data directory is not an error
 	case err == nil && at.Store != f.storeID:
 		return nil, fmt.Errorf("data directory %s: %w, but to another bucket or prefix; check --bucket, or use an empty directory", f.dir, bolt.ErrNotAttached)
 	}
@@ -143,12 +143,15 @@ func (f *follower) close() error {
 // after f.until. It returns [ErrTooEarly] if all backups are later than that.
 func (f *follower) chooseBaseBackup(ctx context.Context) (baseBackup, error) {
 	all, err := f.listBaseBackups(ctx)
-	i := len(all) - 1
-	if err == nil && !f.until.IsZero() {
-		i, err = f.findNewestBackupAsOf(ctx, all, f.until)
-	}
 	if err != nil {
 		return baseBackup{}, err
+	}
+
+	i := len(all) - 1
+	if !f.until.IsZero() {
+		if i, err = f.findNewestBackupAsOf(ctx, all, f.until); err != nil {
+			return baseBackup{}, err
+		}
 	}
 	if i >= 0 {
 		return all[i], nil
@@ -159,7 +162,8 @@ func (f *follower) chooseBaseBackup(ctx context.Context) (baseBackup, error) {
 	}
 	// The oldest restorable time is rounded up to a millisecond, so that a restore succeeds if the user copies
 	// the time from the message.
-	return baseBackup{}, fmt.Errorf("%w, which is from %s", ErrTooEarly, oldest.time().Truncate(time.Millisecond).Add(time.Millisecond).Format(time.RFC3339Nano))
+	earliest := oldest.time().Truncate(time.Millisecond).Add(time.Millisecond)
+	return baseBackup{}, fmt.Errorf("%w, which is from %s", ErrTooEarly, earliest.Format(time.RFC3339Nano))
 }
 
 // loadNewestBaseBackup replaces the data directory with the newest suitable base backup. If the primary's
@@ -186,17 +190,24 @@ func (f *follower) loadBaseBackup(ctx context.Context, b *baseBackup) error {
 	}
 	f.log.InfoContext(ctx, "loading a base from the bucket", slog.Uint64("slot", b.objectNumber), slog.Int64("bytes", b.size))
 	options := bolt.LoadOptions{Store: f.storeID, Place: o.logPosition(), SHA256: b.sum, SaveTokens: f.tokens.write}
-	d, err := f.openDownload(ctx, b.objectName(), wholeObject)
-	if err == nil {
-		err = bolt.Load(ctx, f.dir, f.progress.wrapReader(ctx, stepLoad, d, b.size), options)
-		err = cmp.Or(d.failure, err) // prefer the download's error, so that a network failure is not reported as corruption
-		d.close()
-	}
-	if err != nil {
+	if err := f.downloadBaseBackup(ctx, b, options); err != nil {
 		return fmt.Errorf("load %s: %w", b.objectName(), err)
 	}
 	f.loadedBase = true
 	return f.openStoreAtLogObject(o)
+}
+
+// downloadBaseBackup streams a base backup from the bucket into the data directory.
+func (f *follower) downloadBaseBackup(ctx context.Context, b *baseBackup, options bolt.LoadOptions) error {
+	d, err := f.openDownload(ctx, b.objectName(), wholeObject)
+	if err != nil {
+		return err
+	}
+	defer d.close()
+
+	err = bolt.Load(ctx, f.dir, f.progress.wrapReader(ctx, stepLoad, d, b.size), options)
+	// Prefer the download's error, so that a network failure is not reported as corruption.
+	return cmp.Or(d.failure, err)
 }
 
 // recoverFromLaterBackup gets past a missing or corrupt log object by loading a base backup taken at or after
@@ -234,7 +245,8 @@ func (f *follower) apply(o *logObject) error {
 		return err
 	}
 	o.compressedGroups = nil
-	if f.last = o; f.onApplied != nil {
+	f.last = o
+	if f.onApplied != nil {
 		f.onApplied(o)
 	}
 	return nil
@@ -272,7 +284,9 @@ func (f *follower) replayLog(ctx context.Context, afterEachObject func()) error 
 	var prefetches []chan fetchResult
 	for width := 1; ; {
 		for len(prefetches) < width {
-			objectNumber, maxBytes, result := f.last.Slot+1+uint64(len(prefetches)), int64(maxPrefetchBytes/width), make(chan fetchResult, 1)
+			objectNumber := f.last.Slot + 1 + uint64(len(prefetches))
+			maxBytes := int64(maxPrefetchBytes / width)
+			result := make(chan fetchResult, 1)
 			prefetches = append(prefetches, result)
 			go func() {
 				o, err := f.readLogObject(ctx, objectNumber, maxBytes)

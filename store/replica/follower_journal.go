@@ -58,14 +58,19 @@ func (f *follower) getOrCreateNextLogObject(ctx context.Context, groups []bolt.G
 			return nil, err
 		}
 		f.log.InfoContext(ctx, "copying the rest of the journal to the bucket", slog.Uint64("slot", objectNumber))
-		_, content := f.last.buildNextLogObject(kindData, f.last.author, groups[:countCommitGroupsThatFit(groups, initialPayloadLimit)])
+		count := countCommitGroupsThatFit(groups, initialPayloadLimit)
+		_, content := f.last.buildNextLogObject(kindData, f.last.author, groups[:count])
 		if _, err := f.writeLogObject(ctx, objectNumber, content); err != nil && !errors.Is(err, errLogObjectConflict) {
 			return nil, err
 		}
 		next, err = f.readLogObject(ctx, objectNumber, noSizeLimit)
 	}
-	if err == nil && next.Previous != f.last.hash {
-		err = newCorruptObjectError(objectNumber, errBrokenChain)
+	if err != nil {
+		return next, treatMissingAsCorrupt(objectNumber, err)
 	}
-	return next, treatMissingAsCorrupt(objectNumber, err)
+
+	if next.Previous != f.last.hash {
+		return next, newCorruptObjectError(objectNumber, errBrokenChain)
+	}
+	return next, nil
 }

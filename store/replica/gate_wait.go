@@ -40,7 +40,8 @@ func (u *uploader) unavailableError(code store.Code) error {
 	case u.ctx.Err() != nil:
 		return &store.Error{Code: code, Detail: "this server does not write to the bucket any more", Err: context.Cause(u.ctx)}
 	case u.outage:
-		return &store.Error{Code: code, Detail: cmp.Or(describeCredentialsError(u.outageCause()), "the bucket with the second copy does not answer")}
+		detail := cmp.Or(describeCredentialsError(u.outageCause()), "the bucket with the second copy does not answer")
+		return &store.Error{Code: code, Detail: detail}
 	}
 	return nil
 }
@@ -50,7 +51,9 @@ func (u *uploader) unavailableError(code store.Code) error {
 func (u *uploader) awaitCondition(ctx context.Context, condition func() bool) error {
 	for {
 		u.mu.RLock()
-		done, changed, err := condition(), u.changed, u.unavailableError(store.CodeCommitTimeout)
+		done := condition()
+		changed := u.changed
+		err := u.unavailableError(store.CodeCommitTimeout)
 		u.mu.RUnlock()
 		if done {
 			return nil
@@ -122,7 +125,8 @@ func (u *uploader) awaitVisibleEndOffset(ctx context.Context, barrier readBarrie
 	}
 	u.mu.RLock()
 	end, behind := u.replicatedEnds[p.Topic][p.Number]
-	group, metadataReplicated := u.lastLocalGroup, u.isMetadataReplicated(barrier)
+	group := u.lastLocalGroup
+	metadataReplicated := u.isMetadataReplicated(barrier)
 	u.mu.RUnlock()
 	switch {
 	case !metadataReplicated || behind && offset > end:

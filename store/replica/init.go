@@ -32,7 +32,8 @@ func Init(ctx context.Context, b bucket.Bucket, from string, o Options) error {
 			return err
 		}
 		defer os.RemoveAll(dir) //nolint:errcheck // a leftover temporary directory is harmless
-		from, o.Engine.DiskReserve = dir, -1
+		from = dir
+		o.Engine.DiskReserve = -1
 	} else if err := checkHasUnreplicatedStore(from); err != nil {
 		return err
 	}
@@ -60,7 +61,8 @@ func initFromDataDir(ctx context.Context, c *bucketClient, dir string, o *Option
 	found, err := c.list(ctx, "", "", listPageSize)
 	if errors.Is(err, bucket.ErrNoBucket) {
 		return fmt.Errorf("%w, and none can be made: %w; create the bucket first", ErrNoStore, err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	for _, e := range found {

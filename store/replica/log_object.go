@@ -184,7 +184,8 @@ func (o *logObject) decodeCommitGroups() (groups []bolt.Group, err error) {
 			return nil, newCorruptObjectError(o.Slot, errMalformed)
 		}
 		b = b[n+m:]
-		groups, b = append(groups, bolt.Group{Number: number, Payload: b[:length:length]}), b[length:]
+		groups = append(groups, bolt.Group{Number: number, Payload: b[:length:length]})
+		b = b[length:]
 	}
 	return groups, nil
 }

@@ -54,7 +54,8 @@ func (m *maintenanceRunner) start(ctx context.Context) {
 	ctx, m.stop = context.WithCancel(ctx)
 	context.AfterFunc(m.uploader.ctx, m.stop) //nolint:contextcheck // maintenance must stop when the uploader does
 	m.replicateAccessTokens(ctx)
-	for _, work := range []func(context.Context){m.watchDiskAndAccessTokens, m.baseBackupLoop, m.cleanUpLoop, m.verifyWritesLoop} {
+	tasks := []func(context.Context){m.watchDiskAndAccessTokens, m.baseBackupLoop, m.cleanUpLoop, m.verifyWritesLoop}
+	for _, work := range tasks {
 		m.running.Go(func() { work(ctx) })
 	}
 }
@@ -100,7 +101,8 @@ type backoff struct{ last time.Duration }
 // nextDelay returns how long to wait after an attempt that returned err. The delay is 0 after a success, and
 // doubles from one minute up to one hour with consecutive failures.
 func (b *backoff) nextDelay(err error) time.Duration {
-	if b.last = min(max(2*b.last, time.Minute), time.Hour); err == nil {
+	b.last = min(max(2*b.last, time.Minute), time.Hour)
+	if err == nil {
 		b.last = 0
 	}
 	return b.last
@@ -124,7 +126,8 @@ func (m *maintenanceRunner) recordTaskResult(ctx context.Context, result *error,
 func (m *maintenanceRunner) updateBackupStatus() {
 	due := m.isBaseBackupDue()
 	m.withLock(func() {
-		if m.status.BaseError = ""; m.newest != nil && m.newest.exists() {
+		m.status.BaseError = ""
+		if m.newest != nil && m.newest.exists() {
 			m.status.BaseAt = m.newest.header.time()
 		}
 		if err := cmp.Or(m.baseFailure, m.checkBackupOverdue(due), m.cleanUpFailure); err != nil {

@@ -75,19 +75,7 @@ func (m *maintenanceRunner) setBaseBackupStep(step string) { m.withLock(func() {
 // that backup has a gap, it records that there is no usable backup, which makes a new one due.
 func (m *maintenanceRunner) refreshNewestBackupInfo(ctx context.Context) error {
 	m.setBaseBackupStep("the bucket has not yet listed its bases")
-	var newest newestBackupInfo
-	all, err := m.listBaseBackups(ctx)
-	if err == nil {
-		b := all[len(all)-1]
-		var o *logObject
-		o, err = m.readLogObject(ctx, b.objectNumber, noSizeLimit)
-		if err = treatMissingAsCorrupt(b.objectNumber, err); err == nil {
-			err = m.checkLogHasNoGap(ctx, b.objectNumber, m.lastLogObject().Slot)
-		}
-		if err == nil {
-			newest = newestBackupInfo{b.size, o.logObjectHeader, o.format}
-		}
-	}
+	newest, err := m.readNewestBackupInfo(ctx)
 	if errors.Is(err, ErrDamaged) {
 		m.log.ErrorContext(ctx, "the store cannot be restored from the bucket until this server has uploaded a new base", slog.Any("error", err))
 	} else if err != nil {
@@ -95,6 +83,26 @@ func (m *maintenanceRunner) refreshNewestBackupInfo(ctx context.Context) error {
 	}
 	m.withLock(func() { m.newest = &newest })
 	return nil
+}
+
+// readNewestBackupInfo describes the newest base backup in the bucket. It returns [ErrDamaged] if there is none, or if
+// the log after it has a gap.
+func (m *maintenanceRunner) readNewestBackupInfo(ctx context.Context) (newestBackupInfo, error) {
+	all, err := m.listBaseBackups(ctx)
+	if err != nil {
+		return newestBackupInfo{}, err
+	}
+
+	b := all[len(all)-1]
+	o, err := m.readLogObject(ctx, b.objectNumber, noSizeLimit)
+	if err != nil {
+		return newestBackupInfo{}, treatMissingAsCorrupt(b.objectNumber, err)
+	}
+
+	if err := m.checkLogHasNoGap(ctx, b.objectNumber, m.lastLogObject().Slot); err != nil {
+		return newestBackupInfo{}, err
+	}
+	return newestBackupInfo{b.size, o.logObjectHeader, o.format}, nil
 }
 
 func (m *maintenanceRunner) isBaseBackupDue() bool {
@@ -105,8 +113,11 @@ func (m *maintenanceRunner) isBaseBackupDue() bool {
 	}
 	last := m.lastLogObject()
 	age := last.time().Sub(b.header.time())
-	return last.LogSize-b.header.LogSize >= cmp.Or(m.opts.logBytesPerBase, max(b.size, minLogBytesPerBase)) || age >= maxBaseAge ||
-		age >= max(m.opts.Keep, minBaseAgeAfterErasure) && m.mayContainErasedRecords(b)
+	logIsLarge := last.LogSize-b.header.LogSize >= cmp.Or(m.opts.logBytesPerBase, max(b.size, minLogBytesPerBase))
+	if logIsLarge || age >= maxBaseAge {
+		return true
+	}
+	return age >= max(m.opts.Keep, minBaseAgeAfterErasure) && m.mayContainErasedRecords(b)
 }
 
 // mayContainErasedRecords reports whether a base backup may still contain records that have since been erased
@@ -133,7 +144,8 @@ func (m *maintenanceRunner) delayBackupAfterErasure(ctx context.Context) {
 	past := m.earliestBackupTimeAfterErasure()
 	ctx, cancel := context.WithTimeout(ctx, 2*(m.opts.Every+heartbeatInterval))
 	defer cancel()
-	m.uploader.awaitCondition(ctx, func() bool { return m.uploader.last.time().After(past) }) //nolint:errcheck // a timeout only costs an extra backup
+	logIsPastErasure := func() bool { return m.uploader.last.time().After(past) }
+	m.uploader.awaitCondition(ctx, logIsPastErasure) //nolint:errcheck // a timeout only costs an extra backup
 }
 
 // checkBackupOverdue tracks how long a base backup has been due, and returns an error if that is too long. The

@@ -107,7 +107,8 @@ func (m *maintenanceRunner) deleteLogObjectsBefore(ctx context.Context, before u
 		if err := deleting.Wait(); err != nil || n == 0 {
 			return err
 		}
-		if m.cleanedTo = page[n-1].Name; n < listPageSize {
+		m.cleanedTo = page[n-1].Name
+		if n < listPageSize {
 			return nil
 		}
 	}

@@ -134,7 +134,10 @@ func (p *bucketProber) checkOverwriteIsRejected(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	switch err := p.retry(ctx, func(ctx context.Context) error { return p.createIfAbsent(ctx, stallTimeout, name, []byte("second")) }); {
+	err = p.retry(ctx, func(ctx context.Context) error {
+		return p.createIfAbsent(ctx, stallTimeout, name, []byte("second"))
+	})
+	switch {
 	case err == nil:
 		return newUnsafeBucketError("it ignores the condition If-None-Match (at Google, ifGenerationMatch)")
 	case !errors.Is(err, bucket.ErrExists):

@@ -47,7 +47,8 @@ func (r *progressReporter) wrapReader(ctx context.Context, step string, from io.
 	r.report(ctx, step, 0, total)
 	read := readerFunc(func(p []byte) (int, error) {
 		n, err := from.Read(p)
-		if done += int64(n); n > 0 {
+		done += int64(n)
+		if n > 0 {
 			r.report(ctx, step, done, total)
 		}
 		return n, err

@@ -30,7 +30,8 @@ func (s *requestStats) recordRequest(operation, outcome string, err error) faile
 	defer s.mu.Unlock()
 	before := s.failure
 	s.requests[[2]string{operation, outcome}]++
-	if s.failure.ongoing = false; err != nil {
+	s.failure.ongoing = false
+	if err != nil {
 		s.failure = failedRequest{err, time.Now(), true}
 	}
 	return before

@@ -50,10 +50,12 @@ func (f accessTokenFile) write(content []byte) error {
 	}
 	defer os.Remove(next.Name()) //nolint:errcheck // the temporary file no longer exists after a successful rename
 	_, err = next.Write(content)
-	if err = errors.Join(err, next.Sync(), next.Close()); err == nil {
-		err = robustio.Rename(next.Name(), path) // retries, because Windows refuses a rename while the file is being read
+	if err := errors.Join(err, next.Sync(), next.Close()); err != nil {
+		return fmt.Errorf("save the tokens: %w", err)
 	}
-	if err != nil {
+
+	// robustio retries, because Windows refuses a rename while the file is being read.
+	if err := robustio.Rename(next.Name(), path); err != nil {
 		return fmt.Errorf("save the tokens: %w", err)
 	}
 	return journal.SyncDir(filepath.Dir(path))

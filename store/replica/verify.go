@@ -36,18 +36,21 @@ func newSplitBrainError(objectNumber uint64) error {
 // verifyWritesLoop reads back the log objects that this primary has written. It stops the uploader if one is
 // missing or has been replaced by another server's object.
 func (m *maintenanceRunner) verifyWritesLoop(ctx context.Context) {
-	fence, fenceVerified := m.Server.last.logObjectHeader, time.Time{}
+	fence := m.Server.last.logObjectHeader
+	var fenceVerified time.Time
 	// Each uploaded log object waits for one more pass of this loop before it is read back. If another server
 	// has overwritten the object, the delay gives that write time to become visible.
 	for due := []logObjectHeader(nil); sleep(ctx, maintenanceInterval) == nil; {
 		if time.Since(fenceVerified) >= heartbeatInterval {
-			due, fenceVerified = append(due, fence), time.Now()
+			due = append(due, fence)
+			fenceVerified = time.Now()
 		}
 		var verifying errgroup.Group
 		verifying.SetLimit(maxConcurrentVerifies)
 		for i := range due {
 			verifying.Go(func() error {
-				if err := m.verifyWritten(ctx, &due[i]); errors.Is(err, bucket.ErrUnsafe) || errors.Is(err, ErrDamaged) {
+				err := m.verifyWritten(ctx, &due[i])
+				if errors.Is(err, bucket.ErrUnsafe) || errors.Is(err, ErrDamaged) {
 					m.uploader.stop(err)
 				}
 				return nil // a failed read is ignored here, because the uploader reports bucket outages
@@ -124,8 +127,9 @@ func (c *bucketClient) readLogObjectHeader(ctx context.Context, objectNumber uin
 	}
 	defer d.close()
 	content, err := io.ReadAll(d)
-	if err == nil && int64(len(content)) == d.size {
-		_, err = binary.Decode(content[start:], binary.BigEndian, &h)
+	if err != nil || int64(len(content)) != d.size {
+		return h, err
 	}
+	_, err = binary.Decode(content[start:], binary.BigEndian, &h)
 	return h, err
 }

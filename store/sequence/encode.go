@@ -61,7 +61,8 @@ func DecodeState(b []byte) (State, []byte, error) {
 	s.epoch = d.readUvarint(Max)
 	s.nextSeq = d.readUvarint(Max + 1)
 	if s.expired {
-		s.prevEpoch, s.timestamps[0] = -1, d.readUvarint(Max)
+		s.prevEpoch = -1
+		s.timestamps[0] = d.readUvarint(Max)
 	} else {
 		s.prevEpoch = d.readUvarint(Max+1) - 1
 		s.prevEpochNextSeq = d.readUvarint(Max + 1)
@@ -97,7 +98,8 @@ func (d *stateDecoder) readRecentBatches(s *State) {
 			d.err = ErrEncoding
 		}
 	}
-	if _, _, first := s.findRecentBatch(0, int(s.numPrevEpochBatches), s.prevEpochNextSeq, Attempt{}); first < 0 || s.FirstSeq() < 0 {
+	_, _, first := s.findRecentBatch(0, int(s.numPrevEpochBatches), s.prevEpochNextSeq, Attempt{})
+	if first < 0 || s.FirstSeq() < 0 {
 		d.err = ErrEncoding
 	}
 	if s.prevEpoch < 0 && (s.prevEpochNextSeq != 0 || s.numPrevEpochBatches != 0) {
@@ -119,7 +121,8 @@ func (d *stateDecoder) readByte() byte {
 // form.
 func (d *stateDecoder) readUvarint(limit uint64) int64 {
 	v, n := binary.Uvarint(d.rest)
-	if n <= 0 || v > limit || (n > 1 && d.rest[n-1] == 0) {
+	isOverlong := n > 1 && d.rest[n-1] == 0
+	if n <= 0 || v > limit || isOverlong {
 		d.err = ErrEncoding
 		d.rest = nil
 		return 0

@@ -155,7 +155,10 @@ func (s *State) Apply(a Attempt, baseOffset, at int64) State {
 		next.dropOldestBatches(1)
 	}
 	i := next.numBatches
-	next.baseOffsets[i], next.timestamps[i], next.recordCounts[i], next.digests[i] = baseOffset, at, a.Count, a.Digest
+	next.baseOffsets[i] = baseOffset
+	next.timestamps[i] = at
+	next.recordCounts[i] = a.Count
+	next.digests[i] = a.Digest
 	next.numBatches++
 	next.nextSeq = a.BaseSeq + int64(a.Count)
 	return next
@@ -167,7 +170,8 @@ func (s *State) Apply(a Attempt, baseOffset, at int64) State {
 // If the producer has a persistent name, its sequences continue across epochs, so those batches also remain in
 // use for deduplication in the new epoch.
 func (s *State) startNewEpoch(a Attempt) {
-	s.prevEpoch, s.prevEpochNextSeq, s.epoch = s.epoch, s.nextSeq, a.Epoch
+	s.prevEpoch, s.prevEpochNextSeq = s.epoch, s.nextSeq
+	s.epoch = a.Epoch
 	s.expired = false
 	switch {
 	case !a.Named:

@@ -56,7 +56,9 @@ func (w *Window) advanceKeyQueue(r *sameKeyRange) *sameKeyRange {
 // GiveUp marks a dead-lettered record as complete, as [Window.Finish] does. It also marks the record's key as
 // failing, so later records with that key may be dead-lettered without retries; see [Window.Sheds].
 func (w *Window) GiveUp(offset int64) {
-	if r := w.runs[offset]; r != nil && r.key != nil && r.failures > 0 && r.key.failingSinceAttempt == 0 {
+	r := w.runs[offset]
+	hasKey := r != nil && r.key != nil
+	if hasKey && r.failures > 0 && r.key.failingSinceAttempt == 0 {
 		r.key.failingSinceAttempt = r.firstFailedAtAttempt
 	}
 	w.Finish(offset, false)
@@ -70,7 +72,8 @@ func (w *Window) GiveUp(offset int64) {
 //   - An attempt that began after the key started failing has succeeded, which rules out a general outage.
 func (w *Window) Sheds(offset int64) bool {
 	r := w.runs[offset]
-	return r != nil && r.key != nil && r.key.failingSinceAttempt > 0 && w.newestAcceptedAttempt > r.key.failingSinceAttempt && w.Room() == 0
+	keyIsFailing := r != nil && r.key != nil && r.key.failingSinceAttempt > 0
+	return keyIsFailing && w.newestAcceptedAttempt > r.key.failingSinceAttempt && w.Room() == 0
 }
 
 // Key summarises the unfinished records that have one record key.

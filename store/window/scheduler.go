@@ -62,7 +62,8 @@ func (w *Window) addToReadyQueue(r *sameKeyRange) {
 }
 
 func (w *Window) removeFromReadyQueue(r *sameKeyRange) {
-	if q := w.readyQueueFor(r); r.state == ready {
+	if r.state == ready {
+		q := w.readyQueueFor(r)
 		q.removeAt(q.sortedIndex(r))
 	}
 }
@@ -92,9 +93,11 @@ func (w *Window) Take(mayRetry bool) (offset int64, retry, ok bool) {
 	case len(w.untried) == 0:
 		return 0, false, false
 	case w.Braked() || w.successesNeeded > 0 && !w.tookNewestLast:
-		r, w.tookNewestLast = w.untried.removeAt(len(w.untried)-1), true
+		r = w.untried.removeAt(len(w.untried) - 1)
+		w.tookNewestLast = true
 	default:
-		r, w.tookNewestLast = w.untried.removeAt(0), false
+		r = w.untried.removeAt(0)
+		w.tookNewestLast = false
 	}
 	w.attempts++
 	r.state, r.lastAttempt = inFlight, w.attempts
@@ -125,7 +128,8 @@ func (w *Window) Fail(offset int64) {
 		return
 	}
 	if r.failures == 0 {
-		r.firstFailedAtAttempt, w.successesNeeded = w.attempts, successesToRecover
+		r.firstFailedAtAttempt = w.attempts
+		w.successesNeeded = successesToRecover
 		w.failedFirstAttempts++
 	}
 	r.state = delayed
@@ -149,7 +153,8 @@ func (w *Window) Wake(offset int64) {
 }
 
 func (w *Window) onRecordSucceeded(r *sameKeyRange) {
-	w.newestAcceptedAttempt, w.failedFirstAttempts = max(w.newestAcceptedAttempt, r.lastAttempt), 0
+	w.newestAcceptedAttempt = max(w.newestAcceptedAttempt, r.lastAttempt)
+	w.failedFirstAttempts = 0
 	if r.failures == 0 {
 		w.successesNeeded = max(0, w.successesNeeded-1)
 	}

@@ -45,7 +45,8 @@ func (p Past) After(at Position, c *store.PositionCommit, earliest int64, maxRan
 	if extra := p.Handled.Len() - maxRanges; extra > 0 {
 		for r := range p.Handled.Ranges() {
 			if extra--; extra == 0 {
-				p.From, p.Handled.Set = max(p.From, r.Last+1), p.Handled.From(r.Last+1)
+				p.From = max(p.From, r.Last+1)
+				p.Handled.Set = p.Handled.From(r.Last + 1)
 				break
 			}
 		}

@@ -83,13 +83,17 @@ func (t *Table) put(s store.Setting) {
 	t.count -= len(ofTopic)
 	if len(s.Value) > 0 {
 		ofTopic[s.Name] = s
-	} else if delete(ofTopic, s.Name); len(ofTopic) == 0 {
+	} else {
+		delete(ofTopic, s.Name)
+	}
+	if len(ofTopic) == 0 {
 		delete(t.topics, s.TopicID)
 	}
 	t.count += len(ofTopic)
 
 	s.Value = nil
-	t.history, t.cachedList = append(t.history, s), nil
+	t.history = append(t.history, s)
+	t.cachedList = nil
 	t.version++
 	if keep := max(t.count, minHistory); len(t.history) > 2*keep {
 		t.history = slices.Clone(t.history[len(t.history)-keep:])
@@ -104,7 +108,8 @@ func (t *Table) put(s store.Setting) {
 // version from another table is mistaken for a version of this one. The caller must hold t.mu.
 func (t *Table) lazyInit() {
 	if t.topics == nil {
-		t.topics, t.version = map[string]map[string]store.Setting{}, 1<<62+rand.Uint64N(1<<62)
+		t.topics = map[string]map[string]store.Setting{}
+		t.version = 1<<62 + rand.Uint64N(1<<62)
 	}
 }
 
@@ -144,7 +149,8 @@ func (t *Table) changesSince(version uint64) store.SettingsUpdate {
 	seen := map[settingKey]bool{}
 	for _, s := range t.history[len(t.history)-int(missed):] {
 		if k := (settingKey{s.TopicID, s.Name}); !seen[k] {
-			seen[k], s.Value = true, t.topics[s.TopicID][s.Name].Value
+			seen[k] = true
+			s.Value = t.topics[s.TopicID][s.Name].Value
 			u.Settings = append(u.Settings, s)
 		}
 	}

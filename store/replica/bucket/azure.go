@@ -52,10 +52,13 @@ func (a *azureContainer) blobClient(name string) *blockblob.Client {
 
 // Create implements [Bucket].
 func (a *azureContainer) Create(ctx context.Context, name string, content []byte) error {
-	created, err := a.blobClient(name).Upload(ctx, streaming.NopCloser(bytes.NewReader(content)), &blockblob.UploadOptions{
-		AccessConditions:        &blob.AccessConditions{ModifiedAccessConditions: &blob.ModifiedAccessConditions{IfNoneMatch: new(azcore.ETagAny)}},
+	options := &blockblob.UploadOptions{
+		AccessConditions: &blob.AccessConditions{
+			ModifiedAccessConditions: &blob.ModifiedAccessConditions{IfNoneMatch: new(azcore.ETagAny)},
+		},
 		TransactionalValidation: blob.TransferValidationTypeMD5(md5Sum(content)),
-	})
+	}
+	created, err := a.blobClient(name).Upload(ctx, streaming.NopCloser(bytes.NewReader(content)), options)
 	return translateCreateError(a.checkWriteResponse(created.ETag, err))
 }
 
@@ -70,10 +73,12 @@ func (a *azureContainer) checkWriteResponse(tag *azcore.ETag, err error) error {
 
 // Upload implements [Bucket]. It retries each request a few times.
 func (a *azureContainer) Upload(ctx context.Context, name string, content io.Reader, size int64) error {
-	to, layout := a.blobClient(name), splitIntoParts(size, blockblob.MaxBlocks)
+	to := a.blobClient(name)
+	layout := splitIntoParts(size, blockblob.MaxBlocks)
 	// Block IDs get a random prefix, because concurrent uploads to the same blob share one namespace of blocks.
 	// Azure requires all IDs to have the same length.
-	ids, upload := make([]string, layout.count), rand.Text()
+	upload := rand.Text()
+	ids := make([]string, layout.count)
 	if size == 0 { // Azure rejects empty blocks, so an empty blob is committed with none
 		ids, layout.count = []string{}, 0
 	}

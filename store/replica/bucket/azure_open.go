@@ -64,12 +64,15 @@ func openAzure(address string, o *Options) (Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, containerURL := &azureContainer{bucketLocation: at}, endpoint.JoinPath(at.bucket).String()
+	a := &azureContainer{bucketLocation: at}
+	containerURL := endpoint.JoinPath(at.bucket).String()
 	options := &container.ClientOptions{ClientOptions: policy.ClientOptions{
 		Transport: transport.client(0), Retry: noRetries, PerCallPolicies: []policy.Policy{azureRequestPolicy{}},
 		InsecureAllowCredentialWithHTTP: endpoint.Scheme == "http",
 	}}
-	switch token, key := stripQuotesAndComment(o.envValue("AZURE_STORAGE_SAS_TOKEN")), stripQuotesAndComment(o.envValue("AZURE_STORAGE_KEY")); {
+	token := stripQuotesAndComment(o.envValue("AZURE_STORAGE_SAS_TOKEN"))
+	key := stripQuotesAndComment(o.envValue("AZURE_STORAGE_KEY"))
+	switch {
 	case o.Role:
 		var identity azcore.TokenCredential
 		if identity, err = o.azureIdentity(transport); err != nil {
@@ -77,7 +80,8 @@ func openAzure(address string, o *Options) (Bucket, error) {
 		}
 		_, managed := identity.(*azidentity.ManagedIdentityCredential)
 		a.awaitsFirstToken.Store(managed)
-		a.client, err = container.NewClient(containerURL, errorTranslatingCredential{identity, &a.awaitsFirstToken}, options)
+		credential := errorTranslatingCredential{identity, &a.awaitsFirstToken}
+		a.client, err = container.NewClient(containerURL, credential, options)
 	case token != "":
 		if a.sas, err = parseSAS(token); err != nil {
 			return nil, err

@@ -137,7 +137,8 @@ func stripQuotesAndComment(value string) string {
 // yet.
 func (c *credentialCache) recordRenewal(keys credentials.Value, err error) {
 	wait := renewInterval
-	if c.failure = err; err == nil {
+	c.failure = err
+	if err == nil {
 		c.keys, c.changed = keys, true
 		if time.Now().Before(keys.Expiration) {
 			wait = max(wait, time.Until(keys.Expiration)/5*4)
@@ -156,7 +157,8 @@ func (c *credentialCache) hasValidCredentials() bool {
 func (c *credentialCache) IsExpired() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.fetch != nil && c.hasValidCredentials() && !c.renewing && !time.Now().Before(c.renewAt) {
+	canRenew := c.fetch != nil && c.hasValidCredentials() && !c.renewing
+	if canRenew && !time.Now().Before(c.renewAt) {
 		c.renewing = true
 		go func() {
 			keys, err := c.fetch()
@@ -174,9 +176,11 @@ func (c *credentialCache) Retrieve() (credentials.Value, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.hasValidCredentials() {
-		if c.recordRenewal(c.fetch()); c.failure != nil && c.keys.AccessKeyID != "" {
+		c.recordRenewal(c.fetch())
+		if c.failure != nil && c.keys.AccessKeyID != "" {
 			return credentials.Value{}, fmt.Errorf("%w, and there are no new ones: %w", ErrExpired, c.failure)
-		} else if c.failure != nil {
+		}
+		if c.failure != nil {
 			return credentials.Value{}, c.failure
 		}
 	}

@@ -76,7 +76,8 @@ func (s *S3) translateError(err error) error {
 // sanitizeMessage reduces a remote service's message to one line of at most 300 characters, and redacts any of
 // the given secrets in it.
 func sanitizeMessage(message string, secrets ...string) string {
-	return fmt.Sprintf("%.300s", strings.TrimSuffix(strings.Join(strings.Fields(redactSecrets(message, secrets)), " "), "."))
+	oneLine := strings.Join(strings.Fields(redactSecrets(message, secrets)), " ")
+	return fmt.Sprintf("%.300s", strings.TrimSuffix(oneLine, "."))
 }
 
 // quotedSignature matches the secret sig parameter of an Azure SAS in a URL, even if the URL was

@@ -200,10 +200,14 @@ func (g *googleStorage) Create(ctx context.Context, name string, content []byte)
 	}
 	defer response.Body.Close()
 	created, err := g.parseWriteResponse(response, name)
-	if err == nil && (created.Size != int64(len(content)) || len(created.MD5Hash) > 0 && !bytes.Equal(created.MD5Hash, sum)) {
+	if err != nil {
+		return err
+	}
+	hashDiffers := len(created.MD5Hash) > 0 && !bytes.Equal(created.MD5Hash, sum)
+	if created.Size != int64(len(content)) || hashDiffers {
 		return errors.New("the endpoint has confirmed other content than it was sent")
 	}
-	return err
+	return nil
 }
 
 // download requests an object's content. The HTTP client follows no redirects, so the request goes directly to
@@ -232,7 +236,8 @@ func (g *googleStorage) Get(ctx context.Context, name string) (io.ReadCloser, in
 // GetRange opens length bytes of an object, starting at offset. The reader may return more if the server
 // ignores the range.
 func (g *googleStorage) GetRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
-	response, err := g.download(ctx, name, http.Header{"Range": {formatRangeHeader(offset, length)}}) //nolint:bodyclose // the caller closes the body
+	header := http.Header{"Range": {formatRangeHeader(offset, length)}}
+	response, err := g.download(ctx, name, header) //nolint:bodyclose // the caller closes the body
 	if err != nil {
 		return nil, err
 	}
@@ -281,7 +286,8 @@ func (g *googleStorage) Delete(ctx context.Context, name string) error {
 		return err
 	}
 	readLimitedBody(response) // drain the body, so that the connection can be reused
-	if response.Body.Close(); response.StatusCode == http.StatusNoContent {
+	response.Body.Close()
+	if response.StatusCode == http.StatusNoContent {
 		return nil
 	}
 	// Google confirms a delete with 204. An emulator responds with 200, but so may a misrouted proxy that has

@@ -44,10 +44,11 @@ func (o *Options) loadGoogleCredentials(transport progressTransport) (*googleTok
 			return nil, err
 		}
 		return newGoogleTokenCache(func() oauth2.TokenSource {
-			return key.TokenSource(context.WithValue(context.Background(), oauth2.HTTPClient, transport.client(roleTimeout)))
+			ctx := context.WithValue(context.Background(), oauth2.HTTPClient, transport.client(roleTimeout))
+			return key.TokenSource(ctx)
 		}), nil
 	}
-	return nil, nil //nolint:nilnil // the caller decides whether missing credentials are an error
+	return nil, nil // the caller decides whether missing credentials are an error
 }
 
 // newGoogleTokenCache returns a cache that calls source for every renewal. A reused oauth2.TokenSource would

@@ -52,7 +52,10 @@ func (g *googleStorage) attemptUpload(ctx context.Context, name string, content 
 			return err
 		}
 		sum.Write(part)
-		if err := retryUploadRequest(ctx, partStallTimeout, func(ctx context.Context) error { return u.sendPart(ctx, offset, part, sum.Sum(nil)) }); err != nil {
+		err := retryUploadRequest(ctx, partStallTimeout, func(ctx context.Context) error {
+			return u.sendPart(ctx, offset, part, sum.Sum(nil))
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -96,7 +99,8 @@ func (u *googleUpload) sendPart(ctx context.Context, offset int64, part, checksu
 		if err != nil {
 			// If an earlier attempt completed the upload but its response was lost, Google may no longer know
 			// the session. The upload has then succeeded if the object exists.
-			if u.done = last && objectExists(ctx, u.bucket, u.object); u.done {
+			u.done = last && objectExists(ctx, u.bucket, u.object)
+			if u.done {
 				return nil
 			}
 			return err
@@ -106,7 +110,8 @@ func (u *googleUpload) sendPart(ctx context.Context, offset int64, part, checksu
 		} else {
 			err = u.checkFinalResponse(ctx, response, last)
 		}
-		if response.Body.Close(); err != nil {
+		response.Body.Close()
+		if err != nil {
 			return err
 		}
 	}
@@ -144,7 +149,8 @@ func (u *googleUpload) checkFinalResponse(ctx context.Context, response *http.Re
 		wrong := fmt.Errorf("the upload has made an object of %d bytes instead of %d", created.Size, u.object.Size)
 		return errors.Join(wrong, u.bucket.Delete(ctx, u.object.Name))
 	}
-	if u.done = last; !last {
+	u.done = last
+	if !last {
 		return errors.New("the endpoint has ended an upload before its last part")
 	}
 	return nil

@@ -140,7 +140,13 @@ func parseLocation(scheme, address string) (bucketLocation, error) {
 // password or a SAS.
 func parseEndpoint(text string) (*url.URL, bool) {
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" {
+	if err != nil {
+		return nil, false
+	}
+
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	hasUserOrQuery := u.User != nil || u.RawQuery != ""
+	if !isHTTP || u.Host == "" || hasUserOrQuery {
 		return nil, false
 	}
 	return &url.URL{Scheme: u.Scheme, Host: u.Host, Path: strings.TrimRight(u.Path, "/")}, true

@@ -72,7 +72,8 @@ func (s *S3) attemptUpload(ctx context.Context, name string, content io.Reader, 
 			err := s.completeMultipartUpload(ctx, key, id, parts)
 			// If an earlier attempt completed the upload but its response was lost, S3 may no longer know the
 			// upload ID. The upload has then succeeded if the object exists.
-			if completed = err == nil; completed || objectExists(ctx, s, Entry{name, size}) {
+			completed = err == nil
+			if completed || objectExists(ctx, s, Entry{name, size}) {
 				return nil
 			}
 			return err
@@ -81,7 +82,7 @@ func (s *S3) attemptUpload(ctx context.Context, name string, content io.Reader, 
 	if !completed {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
-		s.core.AbortMultipartUpload(ctx, s.bucket, key, id) //nolint:errcheck // AbortUploads removes leftover parts later
+		s.core.AbortMultipartUpload(ctx, s.bucket, key, id) //nolint:errcheck // AbortUploads removes the parts later
 	}
 	return err
 }
@@ -152,7 +153,8 @@ func (s *S3) List(ctx context.Context, prefix, after string, limit int) (found [
 		if object.Err != nil {
 			return nil, s.translateError(object.Err)
 		}
-		if found = append(found, Entry{strings.TrimPrefix(object.Key, s.prefix), object.Size}); len(found) == limit {
+		found = append(found, Entry{strings.TrimPrefix(object.Key, s.prefix), object.Size})
+		if len(found) == limit {
 			break
 		}
 	}
@@ -183,7 +185,9 @@ func (s *S3) CheckUnlocked(ctx context.Context) error {
 	case length == nil:
 		return newRetentionLockError("Object Lock has a rule for each new object, such as a default event hold")
 	}
-	return newRetentionLockError(sanitizeMessage(fmt.Sprintf("Object Lock retains each object; its mode is %s, and its period in %s is %d", *mode, strings.ToLower(string(*unit)), *length)))
+	text := fmt.Sprintf("Object Lock retains each object; its mode is %s, and its period in %s is %d",
+		*mode, strings.ToLower(string(*unit)), *length)
+	return newRetentionLockError(sanitizeMessage(text))
 }
 
 // AbortUploads implements [Bucket]. One call examines at most 1,000 unfinished uploads.

@@ -86,7 +86,8 @@ func retryUploadRequest(ctx context.Context, stallLimit time.Duration, request f
 		step, cancel := stall.Limit(ctx, time.Duration(attempt)*stallLimit)
 		err := request(step)
 		cancel()
-		if err == nil || attempt == maxPartAttempts || errors.Is(err, ErrRefused) || errors.Is(err, errUploadGone) {
+		isPermanent := errors.Is(err, ErrRefused) || errors.Is(err, errUploadGone)
+		if err == nil || attempt == maxPartAttempts || isPermanent {
 			return err
 		}
 		select {
