@@ -44,7 +44,12 @@ func ParseMediaType(field string) (MediaType, error) {
 		}
 	}
 	_, params, _ := mime.ParseMediaType(field)
-	return MediaType{Field: field, Media: media, Charset: strings.ToLower(params["charset"]), Boundary: params["boundary"]}, nil
+	return MediaType{
+		Field:    field,
+		Media:    media,
+		Charset:  strings.ToLower(params["charset"]),
+		Boundary: params["boundary"],
+	}, nil
 }
 
 // IsText reports whether the media type denotes UTF-8 text.

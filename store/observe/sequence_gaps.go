@@ -71,7 +71,11 @@ func (e *Engine) loadUnresolvedSequenceGaps() {
 		}
 		*e.getOrCreateRejectionSummary(&t.RefusedAppend) = *t
 		*e.refusals.getOrCreate(t.Producer.ID) = []store.RefusedAppend{t.RefusedAppend}
-		e.producers.getOrCreate(producerKey{t.Partition, t.Producer.ID}).gap = sequenceGap{epoch: t.Producer.Epoch, end: t.Producer.BaseSeq, lasting: true}
+		e.producers.getOrCreate(producerKey{t.Partition, t.Producer.ID}).gap = sequenceGap{
+			epoch:   t.Producer.Epoch,
+			end:     t.Producer.BaseSeq,
+			lasting: true,
+		}
 	}
 }
 

@@ -85,7 +85,9 @@ func (c *bucketClient) findNewestBackupAsOf(ctx context.Context, all []baseBacku
 
 // uploadBaseBackup makes one attempt to upload a full backup of the store that was taken at the given position
 // in the replication log.
-func (c *bucketClient) uploadBaseBackup(ctx context.Context, objectNumber uint64, from *bolt.Base, progress *progressReporter) error {
+func (c *bucketClient) uploadBaseBackup(
+	ctx context.Context, objectNumber uint64, from *bolt.Base, progress *progressReporter,
+) error {
 	b := baseBackup{objectNumber: objectNumber, sum: from.SHA256}
 	content := progress.wrapReader(ctx, stepUpload, from.Content, from.Size)
 	err := c.recordRequestOutcome(ctx, "upload", c.bucket.Upload(ctx, b.objectName(), content, from.Size))

@@ -69,7 +69,8 @@ func (f *follower) loadStoreID(ctx context.Context) error {
 		if later, err := f.list(ctx, logPrefix, logObjectName(0), 1); err != nil || len(later) > 0 {
 			return errors.Join(err, errBases)
 		}
-		return fmt.Errorf("%w yet: oncelog bucket init has not finished; if it has failed, empty the prefix and run it again", ErrNoStore)
+		return fmt.Errorf("%w yet: oncelog bucket init has not finished; "+
+			"if it has failed, empty the prefix and run it again", ErrNoStore)
 	}
 	f.storeID = o.storeID
 	return nil
@@ -91,7 +92,8 @@ func (f *follower) readLocalReplicationState() (*bolt.Attachment, error) {
 	case errors.Is(err, os.ErrNotExist):
 		return nil, nil // an empty data directory is not an error
 	case err == nil && at.Store != f.storeID:
-		return nil, fmt.Errorf("data directory %s: %w, but to another bucket or prefix; check --bucket, or use an empty directory", f.dir, bolt.ErrNotAttached)
+		return nil, fmt.Errorf("data directory %s: %w, but to another bucket or prefix; "+
+			"check --bucket, or use an empty directory", f.dir, bolt.ErrNotAttached)
 	}
 	return &at, err
 }

@@ -38,7 +38,11 @@ func newDrainingError() error { return store.Errorf(store.CodeDraining, "the ser
 func (u *uploader) unavailableError(code store.Code) error {
 	switch {
 	case u.ctx.Err() != nil:
-		return &store.Error{Code: code, Detail: "this server does not write to the bucket any more", Err: context.Cause(u.ctx)}
+		return &store.Error{
+			Code:   code,
+			Detail: "this server does not write to the bucket any more",
+			Err:    context.Cause(u.ctx),
+		}
 	case u.outage:
 		detail := cmp.Or(describeCredentialsError(u.outageCause()), "the bucket with the second copy does not answer")
 		return &store.Error{Code: code, Detail: detail}
@@ -87,7 +91,9 @@ func (u *uploader) awaitReplication(ctx context.Context, barrier readBarrier, er
 		u.wake()
 	}
 	u.mu.Unlock()
-	failure := u.awaitCondition(ctx, func() bool { return u.lastReplicatedGroup >= group && u.lastSucceededRound > barrier.lastStartedRound })
+	failure := u.awaitCondition(ctx, func() bool {
+		return u.lastReplicatedGroup >= group && u.lastSucceededRound > barrier.lastStartedRound
+	})
 	held := time.Since(start)
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -119,7 +125,9 @@ const noOffsetLimit = 1<<63 - 1
 //   - The read has failed (err is not nil).
 //   - The read may have seen an unreplicated topic change, trim or erasure.
 //   - The read starts beyond the replicated offset.
-func (u *uploader) awaitVisibleEndOffset(ctx context.Context, barrier readBarrier, p store.Partition, offset int64, err error) (int64, error) {
+func (u *uploader) awaitVisibleEndOffset(
+	ctx context.Context, barrier readBarrier, p store.Partition, offset int64, err error,
+) (int64, error) {
 	if err != nil {
 		return 0, u.awaitReplication(ctx, barrier, err)
 	}
@@ -146,7 +154,9 @@ func (u *uploader) isMetadataReplicated(barrier readBarrier) bool {
 // awaitNewRecordsReplicated is called when a long poll has seen new local records, and blocks until some of
 // them are replicated and so visible to readers. offsets holds the reader's offsets in consecutive partitions,
 // starting with from.
-func (u *uploader) awaitNewRecordsReplicated(ctx context.Context, barrier readBarrier, from store.Partition, offsets []int64) error {
+func (u *uploader) awaitNewRecordsReplicated(
+	ctx context.Context, barrier readBarrier, from store.Partition, offsets []int64,
+) error {
 	u.mu.RLock()
 	group := u.lastLocalGroup
 	u.mu.RUnlock()

@@ -84,13 +84,19 @@ func (h *logObjectHeader) time() time.Time { return time.Unix(0, h.Time).UTC() }
 
 // newFirstLogObject builds object 0 of a new replication log, and returns it with its encoding.
 func newFirstLogObject(storeID string, author writerIdentity) (*logObject, []byte) {
-	o := &logObject{logObjectHeader: logObjectHeader{Kind: kindFence, Time: time.Now().UnixNano()}, storeID: storeID, author: author}
+	o := &logObject{
+		logObjectHeader: logObjectHeader{Kind: kindFence, Time: time.Now().UnixNano()},
+		storeID:         storeID,
+		author:          author,
+	}
 	return o, o.encode(nil)
 }
 
 // buildNextLogObject builds the log object that follows o and contains the given commit groups, and returns it with
 // its encoding.
-func (o *logObject) buildNextLogObject(k logObjectKind, author writerIdentity, groups []bolt.Group) (*logObject, []byte) {
+func (o *logObject) buildNextLogObject(
+	k logObjectKind, author writerIdentity, groups []bolt.Group,
+) (*logObject, []byte) {
 	size := 0
 	for i := range groups {
 		size += 2*binary.MaxVarintLen64 + len(groups[i].Payload)
@@ -100,10 +106,17 @@ func (o *logObject) buildNextLogObject(k logObjectKind, author writerIdentity, g
 		plain = binary.AppendUvarint(plain, groups[i].Number)
 		plain = append(binary.AppendUvarint(plain, uint64(len(groups[i].Payload))), groups[i].Payload...)
 	}
-	n := &logObject{storeID: o.storeID, author: author, logObjectHeader: logObjectHeader{
-		Kind: k, Slot: o.Slot + 1, Time: max(o.Time, time.Now().UnixNano()),
-		LogSize: o.LogSize + int64(len(plain)) + objectOverheadBytes, Previous: o.hash,
-	}}
+	n := &logObject{
+		storeID: o.storeID,
+		author:  author,
+		logObjectHeader: logObjectHeader{
+			Kind:     k,
+			Slot:     o.Slot + 1,
+			Time:     max(o.Time, time.Now().UnixNano()),
+			LogSize:  o.LogSize + int64(len(plain)) + objectOverheadBytes,
+			Previous: o.hash,
+		},
+	}
 	return n, n.encode(plain)
 }
 

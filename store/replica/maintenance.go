@@ -47,7 +47,13 @@ type maintenanceRunner struct {
 }
 
 func newMaintenanceRunner(s *Server, u *uploader, st *bolt.Store) *maintenanceRunner {
-	return &maintenanceRunner{Server: s, bucketClient: s.withRetryPolicy(maintenancePolicy), uploader: u, store: st, baseUploaded: make(chan struct{}, 1)}
+	return &maintenanceRunner{
+		Server:       s,
+		bucketClient: s.withRetryPolicy(maintenancePolicy),
+		uploader:     u,
+		store:        st,
+		baseUploaded: make(chan struct{}, 1),
+	}
 }
 
 func (m *maintenanceRunner) start(ctx context.Context) {
@@ -115,7 +121,8 @@ func (m *maintenanceRunner) recordTaskResult(ctx context.Context, result *error,
 		return // errors caused by the server shutting down are not reported
 	}
 	if err != nil {
-		m.log.WarnContext(ctx, "a base could not be uploaded, or old objects could not be deleted from the bucket; the server will try again", slog.Any("error", err))
+		m.log.WarnContext(ctx, "a base could not be uploaded, or old objects could not be deleted from the bucket; "+
+			"the server will try again", slog.Any("error", err))
 	}
 	m.withLock(func() { *result = err })
 	m.updateBackupStatus()

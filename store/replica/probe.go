@@ -82,7 +82,9 @@ func (p *bucketProber) run(ctx context.Context) error {
 	racing.SetLimit(maxConcurrentRaces)
 	for i := range raceCount {
 		racing.Go(func() error {
-			return p.retry(ctx, func(ctx context.Context) error { return p.checkConcurrentCreates(ctx, i < maxConcurrentRaces) })
+			return p.retry(ctx, func(ctx context.Context) error {
+				return p.checkConcurrentCreates(ctx, i < maxConcurrentRaces)
+			})
 		})
 	}
 	return racing.Wait()
@@ -155,7 +157,8 @@ func (p *bucketProber) checkReadOfMissingObject(ctx context.Context) error {
 	case err == nil, errors.Is(err, errTooLarge):
 		return newUnsafeBucketError("a read finds an object that was never written")
 	case errors.Is(err, bucket.ErrDenied):
-		return fmt.Errorf("a missing object must be answered with 404, which at S3 may need s3:ListBucket without a condition on the prefix: %w", err)
+		return fmt.Errorf("a missing object must be answered with 404, "+
+			"which at S3 may need s3:ListBucket without a condition on the prefix: %w", err)
 	default:
 		return err
 	}
@@ -174,7 +177,9 @@ func (p *bucketProber) checkConcurrentCreates(ctx context.Context, readBack bool
 	for i := range byte(writersPerRace) {
 		// The test writes ignore cancellation, because a canceled write could still reach the bucket after the
 		// probe has deleted its test objects.
-		racing.Go(func() { results[i] = p.createIfAbsent(context.WithoutCancel(ctx), raceStallTimeout, name, []byte{i}) })
+		racing.Go(func() {
+			results[i] = p.createIfAbsent(context.WithoutCancel(ctx), raceStallTimeout, name, []byte{i})
+		})
 	}
 	racing.Wait()
 	winner := slices.Index(results[:], nil)
@@ -184,7 +189,8 @@ func (p *bucketProber) checkConcurrentCreates(ctx context.Context, readBack bool
 		// race with a new object name.
 		return retryableError{results[0]}
 	case slices.Contains(results[winner+1:], nil):
-		return newUnsafeBucketError("it ignores the condition If-None-Match when writes come at the same time, as a MinIO with several pools does")
+		return newUnsafeBucketError("it ignores the condition If-None-Match when writes come at the same time, " +
+			"as a MinIO with several pools does")
 	case !readBack:
 		return nil
 	}

@@ -27,12 +27,19 @@ type Restored struct {
 // [ErrTooEarly] and [ErrDamaged]. After a failure, it removes the files that it created in dir.
 func Restore(ctx context.Context, b bucket.Bucket, dir string, at time.Time, o Options) (Restored, error) {
 	if _, err := bolt.Attached(dir); err == nil || errors.Is(err, bolt.ErrNotAttached) {
-		return Restored{}, fmt.Errorf("there is already a store, which has not been changed: %s; choose another directory", dir)
+		return Restored{}, fmt.Errorf("there is already a store, which has not been changed: %s; "+
+			"choose another directory", dir)
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return Restored{}, err
 	}
 	before, errBefore := os.ReadDir(dir)
-	f := &follower{bucketClient: newBucketClient(b, o.logger()), dir: dir, engine: o.Engine, progress: o.newProgressReporter(), until: at}
+	f := &follower{
+		bucketClient: newBucketClient(b, o.logger()),
+		dir:          dir,
+		engine:       o.Engine,
+		progress:     o.newProgressReporter(),
+		until:        at,
+	}
 	err := f.restore(ctx, accessTokenFile(o.TokenFile))
 	if err == nil {
 		return Restored{f.last.Slot, f.last.time()}, nil

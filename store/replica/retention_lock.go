@@ -24,9 +24,11 @@ func (c *bucketClient) probeBucketForNewStore(ctx context.Context) error {
 	}
 	switch locked = cmp.Or(locked, c.checkObjectLockConfig(ctx)); {
 	case errors.Is(locked, bucket.ErrLocked):
-		return fmt.Errorf("%w; erased records could not leave the bucket, so remove that protection, or use another bucket", locked)
+		return fmt.Errorf("%w; erased records could not leave the bucket, so remove that protection, "+
+			"or use another bucket", locked)
 	case errors.Is(locked, bucket.ErrDenied):
-		c.log.WarnContext(ctx, "without the permission s3:GetBucketObjectLockConfiguration, it is unknown whether Object Lock would keep erased records in the bucket")
+		c.log.WarnContext(ctx, "without the permission s3:GetBucketObjectLockConfiguration, "+
+			"it is unknown whether Object Lock would keep erased records in the bucket")
 	case locked != nil:
 		c.log.WarnContext(ctx, "it is unknown whether Object Lock would keep erased records in the bucket", slog.Any("error", locked))
 	}

@@ -26,7 +26,8 @@ const (
 	maxConcurrentVerifies = 8
 )
 
-var errObjectLost = errors.New("the bucket has confirmed this object, and no longer has it; keep this server's data directory, which has all records")
+var errObjectLost = errors.New("the bucket has confirmed this object, and no longer has it; " +
+	"keep this server's data directory, which has all records")
 
 func newSplitBrainError(objectNumber uint64) error {
 	return fmt.Errorf("the bucket is unsafe: it has let two servers write slot %d, and may lack acknowledged records; "+

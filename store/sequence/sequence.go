@@ -170,7 +170,9 @@ func (s *State) firstSeqOfEpoch(a Attempt) int64 {
 // findRecentBatch searches the producer's recent batches in [fromIndex, toIndex) for one with the same sequence
 // range as a. The searched batches cover the sequences [oldestSeq, nextSeq). The caller supplies nextSeq,
 // because the state stores only each batch's record count.
-func (s *State) findRecentBatch(fromIndex, toIndex int, nextSeq int64, a Attempt) (b Remembered, found bool, oldestSeq int64) {
+func (s *State) findRecentBatch(
+	fromIndex, toIndex int, nextSeq int64, a Attempt,
+) (b Remembered, found bool, oldestSeq int64) {
 	for i := toIndex - 1; i >= fromIndex; i-- {
 		nextSeq -= int64(s.recordCounts[i])
 		if nextSeq == a.BaseSeq && s.recordCounts[i] == a.Count {

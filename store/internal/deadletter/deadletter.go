@@ -50,7 +50,8 @@ func Check(u *store.Unit, c *store.PositionCommit, committed int64, erased func(
 			if offset, ok := parseOriginOffset(&record, partition); ok && givesUpErased(offset) {
 				return &store.Error{
 					Code: store.CodeConsumerFenced, Committed: committed,
-					Detail: fmt.Sprintf("the record at offset %d has been erased, so its dead letter is not stored; claim again to go on after it", offset),
+					Detail: fmt.Sprintf("the record at offset %d has been erased, so its dead letter is not stored; "+
+						"claim again to go on after it", offset),
 				}
 			}
 		}

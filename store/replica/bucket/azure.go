@@ -100,7 +100,9 @@ func (a *azureContainer) Upload(ctx context.Context, name string, content io.Rea
 }
 
 // download opens a byte range of a blob, or the whole blob if part is the zero range.
-func (a *azureContainer) download(ctx context.Context, name string, part blob.HTTPRange) (blob.DownloadStreamResponse, error) {
+func (a *azureContainer) download(
+	ctx context.Context, name string, part blob.HTTPRange,
+) (blob.DownloadStreamResponse, error) {
 	response, err := a.blobClient(name).DownloadStream(ctx, &blob.DownloadStreamOptions{Range: part})
 	if err == nil && (response.ETag == nil || isHTML(valueOr(response.ContentType, ""))) {
 		response.Body.Close()

@@ -54,7 +54,8 @@ func openAzure(address string, o *Options) (Bucket, error) {
 		return nil, err
 	}
 	if o.CredentialsFile != "" {
-		return nil, errors.New("--bucket-credentials-file is not for az://; set AZURE_STORAGE_SAS_TOKEN or AZURE_STORAGE_KEY, or give --bucket-role")
+		return nil, errors.New("--bucket-credentials-file is not for az://; " +
+			"set AZURE_STORAGE_SAS_TOKEN or AZURE_STORAGE_KEY, or give --bucket-role")
 	}
 	account, endpoint, err := o.azureAccount()
 	if err != nil {
@@ -91,13 +92,16 @@ func openAzure(address string, o *Options) (Bucket, error) {
 	case key != "":
 		var signer *container.SharedKeyCredential
 		if signer, err = container.NewSharedKeyCredential(account, key); err != nil {
-			return nil, errors.New("AZURE_STORAGE_KEY is not an account's key, which is in Base64; of a connection string, give only the value of AccountKey, or put that of SharedAccessSignature into AZURE_STORAGE_SAS_TOKEN")
+			return nil, errors.New("AZURE_STORAGE_KEY is not an account's key, which is in Base64; " +
+				"of a connection string, give only the value of AccountKey, " +
+				"or put that of SharedAccessSignature into AZURE_STORAGE_SAS_TOKEN")
 		}
 		a.client, err = container.NewClientWithSharedKeyCredential(containerURL, signer, options)
 	case o.envValue("AZURE_STORAGE_CONNECTION_STRING") != "":
 		return nil, errors.New("AZURE_STORAGE_CONNECTION_STRING is not used; " + connectionStringAdvice)
 	default:
-		return nil, errors.New("there are no credentials for the bucket; set AZURE_STORAGE_SAS_TOKEN or AZURE_STORAGE_KEY, or give --bucket-role")
+		return nil, errors.New("there are no credentials for the bucket; " +
+			"set AZURE_STORAGE_SAS_TOKEN or AZURE_STORAGE_KEY, or give --bucket-role")
 	}
 	if err != nil {
 		return nil, err
@@ -116,7 +120,8 @@ var (
 // value, because users sometimes put the secret key or the connection string there by mistake.
 func (o *Options) azureAccount() (string, *url.URL, error) {
 	account := strings.ToLower(stripQuotesAndComment(o.envValue("AZURE_STORAGE_ACCOUNT")))
-	errSecondary := errors.New("an account's -secondary endpoint cannot be used, because it lags behind and lacks acknowledged records; use the primary one")
+	errSecondary := errors.New("an account's -secondary endpoint cannot be used, " +
+		"because it lags behind and lacks acknowledged records; use the primary one")
 	switch {
 	case account == "" && o.envValue("AZURE_STORAGE_CONNECTION_STRING") != "":
 		return "", nil, errors.New("AZURE_STORAGE_CONNECTION_STRING is not used; " + connectionStringAdvice)
@@ -127,12 +132,14 @@ func (o *Options) azureAccount() (string, *url.URL, error) {
 	case connectionString.MatchString(account):
 		return "", nil, errors.New("AZURE_STORAGE_ACCOUNT must be only the name of the storage account; " + connectionStringAdvice)
 	case len(account) > 24 || !azureAccountName.MatchString(account):
-		return "", nil, errors.New("AZURE_STORAGE_ACCOUNT must be only the name of the storage account, which has 3 to 24 letters and digits; give a host with --bucket-endpoint")
+		return "", nil, errors.New("AZURE_STORAGE_ACCOUNT must be only the name of the storage account, " +
+			"which has 3 to 24 letters and digits; give a host with --bucket-endpoint")
 	}
 	endpoint, ok := parseEndpoint(cmp.Or(o.Endpoint, "https://"+account+".blob.core.windows.net"))
 	switch {
 	case !ok:
-		return "", nil, errors.New("the bucket's endpoint must be https:// or http:// and a host, without a user or a ?, such as http://127.0.0.1:10000/ACCOUNT; a SAS goes into AZURE_STORAGE_SAS_TOKEN")
+		return "", nil, errors.New("the bucket's endpoint must be https:// or http:// and a host, " +
+			"without a user or a ?, such as http://127.0.0.1:10000/ACCOUNT; a SAS goes into AZURE_STORAGE_SAS_TOKEN")
 	case secondaryRegion.MatchString(endpoint.Host), secondaryRegion.MatchString(strings.TrimPrefix(endpoint.Path, "/")):
 		return "", nil, errSecondary
 	}
@@ -176,7 +183,9 @@ type errorTranslatingCredential struct {
 }
 
 // GetToken implements [azcore.TokenCredential].
-func (e errorTranslatingCredential) GetToken(ctx context.Context, o policy.TokenRequestOptions) (azcore.AccessToken, error) {
+func (e errorTranslatingCredential) GetToken(
+	ctx context.Context, o policy.TokenRequestOptions,
+) (azcore.AccessToken, error) {
 	token, err := e.TokenCredential.GetToken(ctx, o)
 	if err == nil {
 		e.awaitsFirstToken.Store(false)

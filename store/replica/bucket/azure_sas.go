@@ -16,8 +16,8 @@ type sharedAccessSignature url.Values
 // the account key.
 var connectionString = regexp.MustCompile(`(?i)(^|;)\s*(\w*Endpoint\w*|Account(Name|Key)|UseDevelopmentStorage)=`)
 
-const connectionStringAdvice = "of a connection string, put the account's name into AZURE_STORAGE_ACCOUNT, and the value of SharedAccessSignature " +
-	"into AZURE_STORAGE_SAS_TOKEN or that of AccountKey into AZURE_STORAGE_KEY"
+const connectionStringAdvice = "of a connection string, put the account's name into AZURE_STORAGE_ACCOUNT, " +
+	"and the value of SharedAccessSignature into AZURE_STORAGE_SAS_TOKEN or that of AccountKey into AZURE_STORAGE_KEY"
 
 // sasLabel matches the "SharedAccessSignature=" prefix that precedes a SAS in a connection string.
 var sasLabel = regexp.MustCompile(`(?i)^SharedAccessSignature\s*[=: ]\s*`)
@@ -38,7 +38,8 @@ func parseSAS(text string) (sharedAccessSignature, error) {
 	// URL-decoded, and must not become a space. &amp; appears when the token is copied from XML or HTML.
 	values, err := url.ParseQuery(strings.NewReplacer("+", "%2B", "&amp;", "&").Replace(text))
 	if err != nil || values.Get("sig") == "" {
-		return nil, errors.New("AZURE_STORAGE_SAS_TOKEN is not a whole SAS, such as sv=…&sig=…; in a shell, put it in quotes, because it has an &")
+		return nil, errors.New("AZURE_STORAGE_SAS_TOKEN is not a whole SAS, such as sv=…&sig=…; " +
+			"in a shell, put it in quotes, because it has an &")
 	}
 	// In a request with a SAS, the api-version parameter selects the API version. Without it, Azure may use the
 	// version with which the SAS was signed.

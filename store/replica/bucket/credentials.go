@@ -60,7 +60,8 @@ func (o *Options) newS3CredentialCache(transport progressTransport) (*credential
 	}
 	keys, complete := lookupAWSKeys(o.envValue)
 	if !complete {
-		return nil, errors.New("there are no credentials for the bucket; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give --bucket-credentials-file or --bucket-role")
+		return nil, errors.New("there are no credentials for the bucket; " +
+			"set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give --bucket-credentials-file or --bucket-role")
 	}
 	return &credentialCache{keys: keys}, nil
 }
@@ -100,7 +101,11 @@ func readCredentials(file, profile string) (credentials.Value, error) {
 	if err != nil {
 		return credentials.Value{}, fmt.Errorf("read the credentials for the bucket: %w", err)
 	}
-	parsed, err := ini.LoadSources(ini.LoadOptions{IgnoreInlineComment: true, IgnoreContinuation: true, PreserveSurroundedQuote: true}, content)
+	parsed, err := ini.LoadSources(ini.LoadOptions{
+		IgnoreInlineComment:     true,
+		IgnoreContinuation:      true,
+		PreserveSurroundedQuote: true,
+	}, content)
 	// The parser's error is dropped, because it quotes a line of the file, which may contain a secret.
 	if err != nil {
 		return credentials.Value{}, fmt.Errorf("%s is not a credentials file in AWS's format", file)
@@ -119,7 +124,8 @@ func readCredentials(file, profile string) (credentials.Value, error) {
 		}
 	}
 	return credentials.Value{}, fmt.Errorf(
-		"there are no credentials for the bucket in %s: it needs a section [%s] with aws_access_key_id and aws_secret_access_key", file, profile)
+		"there are no credentials for the bucket in %s: "+
+			"it needs a section [%s] with aws_access_key_id and aws_secret_access_key", file, profile)
 }
 
 var trailingComment = regexp.MustCompile(`\s+[#;].*$`)

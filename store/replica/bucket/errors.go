@@ -89,7 +89,11 @@ func redactSecrets(text string, secrets []string) string {
 		// Redact the secret in three forms: literal, URL-encoded, and URL-decoded, which turns each + into a
 		// space.
 		if secret != "" {
-			text = strings.NewReplacer(secret, "…", url.QueryEscape(secret), "…", strings.ReplaceAll(secret, "+", " "), "…").Replace(text)
+			text = strings.NewReplacer(
+				secret, "…",
+				url.QueryEscape(secret), "…",
+				strings.ReplaceAll(secret, "+", " "), "…",
+			).Replace(text)
 		}
 	}
 	return quotedSignature.ReplaceAllString(text, "${1}…")

@@ -35,7 +35,8 @@ func openGoogle(address string, o *Options) (Bucket, error) {
 	}
 	endpoint, ok := parseEndpoint(cmp.Or(o.Endpoint, "https://storage.googleapis.com"))
 	if !ok || endpoint.Path != "" {
-		return nil, errors.New("the bucket's endpoint must be https:// or http:// and a host, without a user or a path, such as http://127.0.0.1:4443")
+		return nil, errors.New("the bucket's endpoint must be https:// or http:// and a host, " +
+			"without a user or a path, such as http://127.0.0.1:4443")
 	}
 	transport, err := newTransport(true) // access tokens are fetched over TLS even if the storage endpoint is plain HTTP
 	if err != nil {
@@ -46,9 +47,16 @@ func openGoogle(address string, o *Options) (Bucket, error) {
 		return nil, err
 	}
 	if tokens == nil && endpoint.Scheme != "http" { // a plain HTTP endpoint is taken to be an emulator, which needs no credentials
-		return nil, errors.New("there are no credentials for the bucket; set GOOGLE_APPLICATION_CREDENTIALS to the file with a service account's key, or give --bucket-credentials-file or --bucket-role")
+		return nil, errors.New("there are no credentials for the bucket; " +
+			"set GOOGLE_APPLICATION_CREDENTIALS to the file with a service account's key, " +
+			"or give --bucket-credentials-file or --bucket-role")
 	}
-	return &googleStorage{bucketLocation: at, endpoint: endpoint.String(), client: transport.client(0), tokens: tokens}, nil
+	return &googleStorage{
+		bucketLocation: at,
+		endpoint:       endpoint.String(),
+		client:         transport.client(0),
+		tokens:         tokens,
+	}, nil
 }
 
 // A googleRequest describes one HTTP request to the JSON API of Google Cloud Storage.
@@ -213,7 +221,12 @@ func (g *googleStorage) Create(ctx context.Context, name string, content []byte)
 // download requests an object's content. The HTTP client follows no redirects, so the request goes directly to
 // Google's /download path, which is not documented to redirect.
 func (g *googleStorage) download(ctx context.Context, name string, header http.Header) (*http.Response, error) {
-	response, err := g.do(ctx, &googleRequest{method: http.MethodGet, path: "/download" + g.objectPath(name), query: url.Values{"alt": {"media"}}, header: header})
+	response, err := g.do(ctx, &googleRequest{
+		method: http.MethodGet,
+		path:   "/download" + g.objectPath(name),
+		query:  url.Values{"alt": {"media"}},
+		header: header,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -252,7 +265,12 @@ func (g *googleStorage) List(ctx context.Context, prefix, after string, limit in
 			"fields": {"kind,nextPageToken,items(name,size)"},
 		}
 		maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
-		response, err := g.do(ctx, &googleRequest{method: http.MethodGet, path: g.objectCollectionPath(), query: query, notFound: ErrNoBucket})
+		response, err := g.do(ctx, &googleRequest{
+			method:   http.MethodGet,
+			path:     g.objectCollectionPath(),
+			query:    query,
+			notFound: ErrNoBucket,
+		})
 		if err != nil {
 			return nil, "", err
 		}
@@ -278,7 +296,11 @@ func (g *googleStorage) List(ctx context.Context, prefix, after string, limit in
 
 // Delete implements [Bucket].
 func (g *googleStorage) Delete(ctx context.Context, name string) error {
-	response, err := g.do(ctx, &googleRequest{method: http.MethodDelete, path: g.objectPath(name), notFound: ErrMissing})
+	response, err := g.do(ctx, &googleRequest{
+		method:   http.MethodDelete,
+		path:     g.objectPath(name),
+		notFound: ErrMissing,
+	})
 	if errors.Is(err, ErrMissing) {
 		return nil
 	}

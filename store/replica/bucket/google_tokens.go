@@ -68,7 +68,10 @@ func newGoogleTokenCache(source func() oauth2.TokenSource) *googleTokenCache {
 		if token.AccessToken == "" {
 			return credentials.Value{}, newTokenFetchError("the answer has none")
 		}
-		return credentials.Value{AccessKeyID: token.AccessToken, Expiration: cmp.Or(token.Expiry, time.Now().Add(time.Hour))}, nil
+		return credentials.Value{
+			AccessKeyID: token.AccessToken,
+			Expiration:  cmp.Or(token.Expiry, time.Now().Add(time.Hour)),
+		}, nil
 	}}
 	return &googleTokenCache{keys: keys, cache: credentials.New(keys)}
 }
@@ -98,14 +101,18 @@ func readServiceAccountKey(file string) (*jwt.Config, error) {
 	}
 	var key struct{ Type string }
 	if err := json.Unmarshal(content, &key); err != nil {
-		return nil, fmt.Errorf("%s is not the JSON key of a service account: it is not a JSON object; save the key as Google has issued it", file)
+		return nil, fmt.Errorf("%s is not the JSON key of a service account: it is not a JSON object; "+
+			"save the key as Google has issued it", file)
 	}
 	if key.Type != "service_account" {
-		return nil, fmt.Errorf(`%s is not the JSON key of a service account: its "type" is %.40q, not "service_account"; on Google's machines, --bucket-role needs no key`, file, key.Type)
+		return nil, fmt.Errorf(`%s is not the JSON key of a service account: `+
+			`its "type" is %.40q, not "service_account"; on Google's machines, --bucket-role needs no key`,
+			file, key.Type)
 	}
 	config, err := google.JWTConfigFromJSON(content, googleScope)
 	if err != nil || config.Email == "" || !isPrivateKey(config.PrivateKey) {
-		return nil, fmt.Errorf(`the key in %s is damaged: "client_email" or "private_key" is missing or cannot be read; save the key as Google has issued it`, file)
+		return nil, fmt.Errorf(`the key in %s is damaged: `+
+			`"client_email" or "private_key" is missing or cannot be read; save the key as Google has issued it`, file)
 	}
 	return config, nil
 }

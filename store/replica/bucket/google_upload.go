@@ -35,7 +35,9 @@ type googleUpload struct {
 
 // Upload implements [Bucket]. It retries each request a few times, and begins a new upload if Google drops one.
 func (g *googleStorage) Upload(ctx context.Context, name string, content io.Reader, size int64) error {
-	return restartUploadIfDropped(content, size, func(content io.Reader) error { return g.attemptUpload(ctx, name, content, size) })
+	return restartUploadIfDropped(content, size, func(content io.Reader) error {
+		return g.attemptUpload(ctx, name, content, size)
+	})
 }
 
 func (g *googleStorage) attemptUpload(ctx context.Context, name string, content io.Reader, size int64) error {
@@ -66,8 +68,11 @@ func (u *googleUpload) start(ctx context.Context) error {
 	g := u.bucket
 	response, err := g.do(ctx, &googleRequest{
 		method: http.MethodPost, path: "/upload" + g.objectCollectionPath(), notFound: ErrNoBucket,
-		query:  url.Values{"uploadType": {"resumable"}, "name": {g.prefix + u.object.Name}},
-		header: http.Header{"X-Upload-Content-Type": {binaryContentType}, "X-Upload-Content-Length": {strconv.FormatInt(u.object.Size, 10)}},
+		query: url.Values{"uploadType": {"resumable"}, "name": {g.prefix + u.object.Name}},
+		header: http.Header{
+			"X-Upload-Content-Type":   {binaryContentType},
+			"X-Upload-Content-Length": {strconv.FormatInt(u.object.Size, 10)},
+		},
 	})
 	if err != nil {
 		return err
@@ -90,7 +95,10 @@ func (u *googleUpload) sendPart(ctx context.Context, offset int64, part, checksu
 	for !u.done && (last || u.stored < end) {
 		r := &googleRequest{
 			method: http.MethodPut, path: u.session.EscapedPath(), query: u.session.Query(), body: part[u.stored-offset:],
-			header: http.Header{"Content-Type": {binaryContentType}, "Content-Range": {formatContentRange(u.stored, end, u.object.Size)}},
+			header: http.Header{
+				"Content-Type":  {binaryContentType},
+				"Content-Range": {formatContentRange(u.stored, end, u.object.Size)},
+			},
 		}
 		if last { // the last part carries the checksum, and Google creates the object only if it matches
 			r.header.Set("X-Goog-Hash", "crc32c="+base64.StdEncoding.EncodeToString(checksum))

@@ -35,7 +35,10 @@ type Network func(ctx context.Context, r Request, do func() error) error
 
 // NewMemory returns an empty bucket.
 func NewMemory() *Memory {
-	return &Memory{objects: &objectMap{}, via: func(_ context.Context, _ Request, do func() error) error { return do() }}
+	return &Memory{
+		objects: &objectMap{},
+		via:     func(_ context.Context, _ Request, do func() error) error { return do() },
+	}
 }
 
 // Via returns a view of the same objects whose calls all pass through the fault injection hook n.

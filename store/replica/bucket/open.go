@@ -82,7 +82,8 @@ func Open(address string, o Options) (Bucket, error) {
 		}
 		return s, nil
 	}
-	return nil, fmt.Errorf("%q is not the URL of a bucket; write s3://bucket/prefix, gs://bucket/prefix or az://container/prefix", redactURL(address))
+	return nil, fmt.Errorf("%q is not the URL of a bucket; "+
+		"write s3://bucket/prefix, gs://bucket/prefix or az://container/prefix", redactURL(address))
 }
 
 // urlSecretPattern matches the parts of a URL that may contain a password or an Azure SAS: the user
@@ -115,22 +116,26 @@ func parseLocation(scheme, address string) (bucketLocation, error) {
 	// Reject a query string, because it may be a secret Azure SAS, and the URL appears in logs and on the
 	// status page. S3 is exempt, because an existing store may have a ? in its prefix.
 	if scheme != "s3" && strings.Contains(rest, "?") {
-		return bucketLocation{}, errors.New("the URL of a bucket takes no options after a ?; a SAS goes into AZURE_STORAGE_SAS_TOKEN")
+		return bucketLocation{}, errors.New("the URL of a bucket takes no options after a ?; " +
+			"a SAS goes into AZURE_STORAGE_SAS_TOKEN")
 	}
 	name, prefix, _ := strings.Cut(rest, "/")
 	shown, _, _ := strings.Cut(redactURL(rest), "/")
 	switch {
 	case scheme == "az" && !azureContainerName.MatchString(name):
-		return bucketLocation{}, fmt.Errorf("%q is not the name of a container; write az://container/prefix, and give the account in AZURE_STORAGE_ACCOUNT", shown)
+		return bucketLocation{}, fmt.Errorf("%q is not the name of a container; "+
+			"write az://container/prefix, and give the account in AZURE_STORAGE_ACCOUNT", shown)
 	case scheme == "gs" && !googleBucketName.MatchString(name),
 		scheme == "s3" && (s3utils.CheckValidBucketName(name) != nil || strings.Contains(name, ":")):
-		return bucketLocation{}, fmt.Errorf("%q is not the name of a bucket; write %s://bucket/prefix, and give a host with --bucket-endpoint", shown, scheme)
+		return bucketLocation{}, fmt.Errorf("%q is not the name of a bucket; "+
+			"write %s://bucket/prefix, and give a host with --bucket-endpoint", shown, scheme)
 	}
 	if prefix = strings.TrimSuffix(prefix, "/"); prefix == "" {
 		return bucketLocation{scheme, name, ""}, nil
 	}
 	if path.Clean("/"+prefix) != "/"+prefix || s3utils.CheckValidObjectName(prefix) != nil {
-		return bucketLocation{}, fmt.Errorf(`%q cannot be a prefix in a bucket: it must be UTF-8, and no part of it may be empty, "." or ".."`, prefix)
+		return bucketLocation{}, fmt.Errorf(`%q cannot be a prefix in a bucket: `+
+			`it must be UTF-8, and no part of it may be empty, "." or ".."`, prefix)
 	}
 	return bucketLocation{scheme, name, prefix + "/"}, nil
 }

@@ -40,7 +40,9 @@ type listPageQuery struct {
 //
 // It drops names <= after itself, because both providers include the start name in a listing, and an emulator
 // may ignore the start name altogether.
-func (l bucketLocation) listPages(prefix, after string, limit int, get func(listPageQuery) (page []Entry, next string, err error)) (found []Entry, err error) {
+func (l bucketLocation) listPages(
+	prefix, after string, limit int, get func(listPageQuery) (page []Entry, next string, err error),
+) (found []Entry, err error) {
 	q := listPageQuery{prefix: l.prefix + prefix, maxResults: min(limit, maxEntries-1) + 1}
 	if after != "" {
 		q.from = l.prefix + after

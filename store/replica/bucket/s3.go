@@ -52,7 +52,9 @@ func contentMD5(content []byte) string { return base64.StdEncoding.EncodeToStrin
 
 // Upload implements [Bucket]. It retries each request a few times, and begins a new upload if S3 drops one.
 func (s *S3) Upload(ctx context.Context, name string, content io.Reader, size int64) error {
-	return restartUploadIfDropped(content, size, func(content io.Reader) error { return s.attemptUpload(ctx, name, content, size) })
+	return restartUploadIfDropped(content, size, func(content io.Reader) error {
+		return s.attemptUpload(ctx, name, content, size)
+	})
 }
 
 func (s *S3) attemptUpload(ctx context.Context, name string, content io.Reader, size int64) error {
@@ -100,11 +102,17 @@ func (s *S3) completeMultipartUpload(ctx context.Context, key, id string, parts 
 	return err
 }
 
-func (s *S3) uploadParts(ctx context.Context, name, id string, content io.Reader, size int64) ([]minio.CompletePart, error) {
+func (s *S3) uploadParts(
+	ctx context.Context, name, id string, content io.Reader, size int64,
+) ([]minio.CompletePart, error) {
 	layout := splitIntoParts(size, maxParts)
 	parts := make([]minio.CompletePart, layout.count)
 	return parts, layout.sendParts(ctx, content, func(ctx context.Context, i int, part []byte) error {
-		o := minio.PutObjectPartOptions{Md5Base64: contentMD5(part), Sha256Hex: sha256Hex(part), DisableContentSha256: true}
+		o := minio.PutObjectPartOptions{
+			Md5Base64:            contentMD5(part),
+			Sha256Hex:            sha256Hex(part),
+			DisableContentSha256: true,
+		}
 		return s.retryUploadRequest(ctx, partStallTimeout, func(ctx context.Context) error {
 			sent, err := s.core.PutObjectPart(ctx, s.bucket, name, id, i+1, bytes.NewReader(part), int64(len(part)), o)
 			parts[i] = minio.CompletePart{PartNumber: i + 1, ETag: sent.ETag}
@@ -113,7 +121,9 @@ func (s *S3) uploadParts(ctx context.Context, name, id string, content io.Reader
 	})
 }
 
-func (s *S3) retryUploadRequest(ctx context.Context, stallLimit time.Duration, request func(context.Context) error) error {
+func (s *S3) retryUploadRequest(
+	ctx context.Context, stallLimit time.Duration, request func(context.Context) error,
+) error {
 	return retryUploadRequest(ctx, stallLimit, func(ctx context.Context) error {
 		err := request(ctx)
 		// After ConditionalRequestConflict, Amazon rejects every further attempt to complete the same multipart

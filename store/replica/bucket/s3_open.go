@@ -28,12 +28,14 @@ func OpenS3(address string, o S3Options) (*S3, error) {
 		return nil, err
 	}
 	if strings.HasSuffix(at.bucket, "--x-s3") {
-		return nil, fmt.Errorf("%s is a directory bucket of S3 Express, which cannot be used, because its lists are not sorted; use a general purpose bucket", at.bucket)
+		return nil, fmt.Errorf("%s is a directory bucket of S3 Express, which cannot be used, "+
+			"because its lists are not sorted; use a general purpose bucket", at.bucket)
 	}
 	given := cmp.Or(o.Endpoint, o.envValue("AWS_ENDPOINT_URL_S3"), o.envValue("AWS_ENDPOINT_URL"))
 	endpoint, ok := parseEndpoint(cmp.Or(given, "https://"+amazonHost))
 	if !ok || endpoint.Path != "" {
-		return nil, errors.New("the bucket's endpoint must be https:// or http:// and a host, without a user or a path, such as http://127.0.0.1:9000")
+		return nil, errors.New("the bucket's endpoint must be https:// or http:// and a host, " +
+			"without a user or a path, such as http://127.0.0.1:9000")
 	}
 	transport, err := newTransport(endpoint.Scheme == "https")
 	if err != nil {
@@ -95,9 +97,11 @@ func (s *S3) checkHostMatchesRegion(host string, explicitEndpoint bool, options 
 	case err != nil || !strings.HasSuffix(signed.Host, fallback):
 		return err
 	case strings.Contains(s.bucket, ".") && (host != amazonHost || ordinaryRegion.MatchString(s.region)):
-		return fmt.Errorf("in the region %.64q, oncelog cannot reach a bucket with dots in its name; check --bucket-region, or use a name without dots", s.region)
+		return fmt.Errorf("in the region %.64q, oncelog cannot reach a bucket with dots in its name; "+
+			"check --bucket-region, or use a name without dots", s.region)
 	}
-	return fmt.Errorf("oncelog does not know Amazon's host for the region %.64q; check --bucket-region, or give the region's address with --bucket-endpoint", s.region)
+	return fmt.Errorf("oncelog does not know Amazon's host for the region %.64q; "+
+		"check --bucket-region, or give the region's address with --bucket-endpoint", s.region)
 }
 
 // ordinaryRegion matches the names of AWS regions other than government and sovereign clouds. All of them use

@@ -43,7 +43,9 @@ func splitIntoParts(size, maxCount int64) multipartLayout {
 
 // sendParts reads content part by part, and calls put for up to maxConcurrentParts parts concurrently. It
 // returns an error if content is shorter than expected.
-func (l multipartLayout) sendParts(ctx context.Context, content io.Reader, put func(ctx context.Context, i int, part []byte) error) error {
+func (l multipartLayout) sendParts(
+	ctx context.Context, content io.Reader, put func(ctx context.Context, i int, part []byte) error,
+) error {
 	sending, running := errgroup.WithContext(ctx)
 	sending.SetLimit(maxConcurrentParts)
 	for i := 0; i < l.count && running.Err() == nil; i++ {

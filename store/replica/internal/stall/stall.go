@@ -40,7 +40,12 @@ func timerFromContext(ctx context.Context) *Timer {
 // Watch starts a timer that calls stalled after the duration limit without progress. Progress reported on the
 // returned context extends this timer and any timers that ctx already carries.
 func Watch(ctx context.Context, limit time.Duration, stalled func()) (context.Context, *Timer) {
-	t := &Timer{limit: limit, parent: timerFromContext(ctx), timer: time.AfterFunc(limit, stalled), deadline: time.Now().Add(limit)}
+	t := &Timer{
+		limit:    limit,
+		parent:   timerFromContext(ctx),
+		timer:    time.AfterFunc(limit, stalled),
+		deadline: time.Now().Add(limit),
+	}
 	return context.WithValue(ctx, timerContextKey{}, t), t
 }
 
@@ -80,7 +85,9 @@ func (t *Timer) Restart() {
 func Sent(ctx context.Context, bytes int) {
 	drainTime := time.Duration(bytes) * time.Second / slowBytesPerSecond
 	for t := timerFromContext(ctx); t != nil; t = t.parent {
-		t.adjustDeadline(func(left time.Duration) time.Duration { return min(max(left, t.limit)+drainTime, t.limit+maxDrainTime) })
+		t.adjustDeadline(func(left time.Duration) time.Duration {
+			return min(max(left, t.limit)+drainTime, t.limit+maxDrainTime)
+		})
 	}
 }
 
