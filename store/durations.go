@@ -53,6 +53,7 @@ func (d *Durations) Quantile(q float64) time.Duration {
 	if total == 0 {
 		return 0
 	}
+
 	rank := q * float64(total)
 	below := 0.0
 	for i, n := range d {
@@ -60,6 +61,7 @@ func (d *Durations) Quantile(q float64) time.Duration {
 			below += float64(n)
 			continue
 		}
+
 		low := 0.0
 		if i > 0 {
 			low = histogramUpperBoundNanos(i - 1)

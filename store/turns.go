@@ -27,6 +27,7 @@ func (t *Turns[K]) Of(key K, size int64) *semaphore.Weighted {
 			}
 			t.semaphores.CompareAndDelete(key, found)
 		}
+
 		s := semaphore.NewWeighted(size)
 		if entry, taken := t.semaphores.LoadOrStore(key, weak.Make(s)); !taken {
 			runtime.AddCleanup(s, func(key K) { t.semaphores.CompareAndDelete(key, entry) }, key)

@@ -29,9 +29,11 @@ func ParseMediaType(field string) (MediaType, error) {
 	case "", mediaJSON, mediaNDJSON, mediaForm, mediaBytes, ContentType:
 		return MediaType{Field: field, Media: field}, nil
 	}
+
 	if strings.ContainsFunc(field, func(c rune) bool { return c < ' ' && c != '\t' || c > '~' }) {
 		return MediaType{}, errors.New("the Content-Type holds characters other than printable ASCII")
 	}
+
 	name, _, _ := strings.Cut(field, ";")
 	media, _, err := mime.ParseMediaType(name)
 	if err != nil || !strings.Contains(media, "/") {
@@ -43,6 +45,7 @@ func ParseMediaType(field string) (MediaType, error) {
 			media = mediaNDJSON
 		}
 	}
+
 	_, params, _ := mime.ParseMediaType(field)
 	return MediaType{
 		Field:    field,

@@ -10,6 +10,7 @@ func murmur2(data []byte) uint32 {
 		m    = 0x5bd1e995
 		r    = 24
 	)
+
 	h := seed ^ uint32(len(data))
 	for len(data) >= 4 {
 		k := binary.LittleEndian.Uint32(data)
@@ -19,6 +20,7 @@ func murmur2(data []byte) uint32 {
 		h = h*m ^ k
 		data = data[4:]
 	}
+
 	switch len(data) {
 	case 3:
 		h ^= uint32(data[2]) << 16
@@ -30,6 +32,7 @@ func murmur2(data []byte) uint32 {
 		h ^= uint32(data[0])
 		h *= m
 	}
+
 	h ^= h >> 13
 	h *= m
 	return h ^ h>>15

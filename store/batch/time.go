@@ -26,6 +26,7 @@ func ParseTime(text []byte) (time.Time, error) {
 	if !hasDate || !hasSeparator || !hasTime {
 		return time.Time{}, ErrNotATime
 	}
+
 	zone := text[len(pattern):]
 	if len(zone) > 1 && zone[0] == '.' && matchesDigitPattern(zone[1:2], "0") {
 		zone = bytes.TrimLeft(zone[1:], digits)
@@ -33,6 +34,7 @@ func ParseTime(text []byte) (time.Time, error) {
 	if len(zone) == 0 {
 		return time.Time{}, ErrNoZone
 	}
+
 	normal := append(make([]byte, 0, 64), text[:len(text)-len(zone)]...)
 	normal[10] = 'T'
 	normal, ok := appendRFC3339Zone(normal, bytes.TrimPrefix(zone, []byte(" ")))
@@ -53,6 +55,7 @@ func appendRFC3339Zone(b, zone []byte) (_ []byte, ok bool) {
 	if len(zone) < len("+00") || zone[0] != '+' && zone[0] != '-' {
 		return b, false
 	}
+
 	hours, minutes := zone[1:3], []byte("00")
 	if len(zone) > len("+00") {
 		minutes = bytes.TrimPrefix(zone[3:], []byte(":"))

@@ -22,15 +22,17 @@ func frameSize(payloadLen int) int64 { return roundUp(headerSize+int64(payloadLe
 
 func roundUp(n, unit int64) int64 { return (n + unit - 1) / unit * unit }
 
-// fillHeaderAndPadFrame fills in a frame's header (store ID, commit group number, payload length and checksum), and pads
-// the frame with zeros to a page boundary.
+// fillHeaderAndPadFrame fills in a frame's header (store ID, commit group number, payload length and checksum), and
+// pads the frame with zeros to a page boundary.
 func (j *Journal) fillHeaderAndPadFrame(frame []byte, group uint64) []byte {
 	payloadLen := len(frame) - headerSize
 	frame = append(frame, zeros[:frameSize(payloadLen)-int64(len(frame))]...)
+
 	copy(frame, j.id[:])
 	binary.BigEndian.PutUint64(frame[16:], group)
 	binary.BigEndian.PutUint32(frame[24:], uint32(payloadLen))
 	binary.BigEndian.PutUint32(frame[28:], frameChecksum(frame, payloadLen))
+
 	j.buf = frame
 	return frame
 }
@@ -62,11 +64,13 @@ func (j *Journal) scanFrames() (found []frameLocation, readErr error) {
 				off += pageSize
 				continue
 			}
+
 			found = append(found, loc)
 			off += frameSize(loc.payloadLen)
 			f.lastGroup = max(f.lastGroup, loc.group)
 		}
 	}
+
 	slices.SortFunc(found, func(a, b frameLocation) int { return cmp.Compare(a.group, b.group) })
 	return found, readErr
 }
@@ -82,6 +86,7 @@ func (j *Journal) loadFrame(file int, off int64) (loc frameLocation, ok bool, er
 	if ID(j.buf[:16]) != j.id || length > maxPayload || off+frameSize(int(length)) > f.size.Load() {
 		return frameLocation{}, false, nil
 	}
+
 	loc = frameLocation{group: binary.BigEndian.Uint64(j.buf[16:]), file: file, off: off, payloadLen: int(length)}
 	if err := j.readIntoBuffer(f, off, frameSize(loc.payloadLen)); err != nil {
 		return frameLocation{}, false, err

@@ -95,6 +95,7 @@ func open(dir string, flag int, j *Journal) (*Journal, error) {
 		}
 		j.files[i] = f
 	}
+
 	if err := j.checkOrInitFiles(dir, flag&os.O_CREATE != 0); err != nil {
 		return nil, errors.Join(err, j.Close())
 	}
@@ -119,6 +120,7 @@ func (j *Journal) checkOrInitFiles(dir string, create bool) error {
 		}
 		hasFrames = hasFrames || firstFrameID != ID{}
 	}
+
 	if len(withoutID) == 0 {
 		return nil
 	}
@@ -128,6 +130,7 @@ func (j *Journal) checkOrInitFiles(dir string, create bool) error {
 	if !create {
 		return fmt.Errorf("%s was never used: %w", withoutID[0].Name(), os.ErrNotExist)
 	}
+
 	for _, f := range withoutID {
 		if err := f.initialize(j.id); err != nil {
 			return err
@@ -163,12 +166,15 @@ func (j *Journal) replay(after uint64, fn func(group uint64, payload []byte) err
 	if len(frames) == 0 {
 		return after, readErr
 	}
+
 	newest := frames[len(frames)-1]
 	// Reject a write-ahead log that is older than the database. It may be one entry behind, because its last
 	// entry may be corrupt. That is harmless, as the database already contains the entry.
 	if newest.group+1 < after {
-		return after, fmt.Errorf("%w: it ends with group %d, but the database goes up to group %d", ErrDamaged, newest.group, after)
+		return after, fmt.Errorf("%w: it ends with group %d, but the database goes up to group %d",
+			ErrDamaged, newest.group, after)
 	}
+
 	for _, f := range frames {
 		if f.group <= after {
 			continue
@@ -177,6 +183,7 @@ func (j *Journal) replay(after uint64, fn func(group uint64, payload []byte) err
 			return j.lastGroup, fmt.Errorf("%w: group %d is missing, but group %d is at byte %d of %s",
 				ErrDamaged, j.lastGroup+1, f.group, f.off, j.files[f.file].Name())
 		}
+
 		payload, err := j.readPayload(f)
 		if err != nil {
 			return j.lastGroup, err
@@ -186,14 +193,17 @@ func (j *Journal) replay(after uint64, fn func(group uint64, payload []byte) err
 		}
 		j.lastGroup = f.group
 	}
+
 	// An unreadable page may hide newer commit groups, so the replay cannot be reported as complete.
 	if readErr != nil {
 		return j.lastGroup, readErr
 	}
+
 	j.activeFile, j.writeOffset = newest.file, newest.off+frameSize(newest.payloadLen)
 	if j.lastGroup == after || j.readOnly {
 		return j.lastGroup, nil
 	}
+
 	if _, err := j.readPayload(newest); err != nil {
 		return j.lastGroup, err
 	}
@@ -218,6 +228,7 @@ func (j *Journal) Write(frame []byte) (group uint64, err error) {
 	if err := j.Claim(len(frame) - headerSize); err != nil {
 		return 0, err
 	}
+
 	f := j.files[j.activeFile]
 	frame = j.fillHeaderAndPadFrame(frame, j.lastGroup+1)
 	if err := f.writeAndSync(frame, j.writeOffset); err != nil {
@@ -226,6 +237,7 @@ func (j *Journal) Write(frame []byte) (group uint64, err error) {
 		}
 		return 0, err
 	}
+
 	j.lastGroup++
 	j.writeOffset += int64(len(frame))
 	f.lastGroup = j.lastGroup
@@ -242,11 +254,13 @@ func (j *Journal) Claim(n int) error {
 	if n > maxPayload {
 		return fmt.Errorf("%w for a group of %d bytes: the journal takes at most %d", ErrNoSpace, n, maxPayload)
 	}
+
 	f := j.files[j.activeFile]
 	end := j.writeOffset + frameSize(n)
 	if end <= f.size.Load() {
 		return nil
 	}
+
 	err := f.grow(end)
 	if err == nil {
 		err = f.sync()
@@ -266,8 +280,10 @@ func (j *Journal) Turn() error {
 	if j.writeErr != nil {
 		return j.writeErr
 	}
+
 	covered := j.checkpointGroups[0]
 	j.checkpointGroups = [2]uint64{j.checkpointGroups[1], j.lastGroup}
+
 	next := (j.activeFile + 1) % len(j.files)
 	// Rotate only if the active file holds the newest commit group. Otherwise, several checkpoints without
 	// writes would cycle back to the file with the newest frames, and the next write would overwrite them.

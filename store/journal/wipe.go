@@ -43,6 +43,7 @@ func (j *Journal) Wiper() func() error {
 			obsolete = append(obsolete, f)
 		}
 	}
+
 	return func() error {
 		for _, f := range obsolete {
 			if err := f.overwriteWithZeros(); err != nil {
@@ -53,8 +54,8 @@ func (j *Journal) Wiper() func() error {
 	}
 }
 
-// overwriteWithZeros overwrites the file with zeros, except for the first page with the store ID. It syncs after each MiB, so
-// that a concurrent commit's sync never waits behind a large amount of dirty data.
+// overwriteWithZeros overwrites the file with zeros, except for the first page with the store ID. It syncs after
+// each MiB, so that a concurrent commit's sync never waits behind a large amount of dirty data.
 func (f *logFile) overwriteWithZeros() error {
 	for off, size := int64(pageSize), f.size.Load(); off < size; off += growthStep {
 		_, err := f.WriteAt(zeros[:min(growthStep, size-off)], off)
@@ -68,6 +69,7 @@ func (f *logFile) overwriteWithZeros() error {
 			return err
 		}
 	}
+
 	f.needsWipe.Store(false)
 	return nil
 }

@@ -9,6 +9,7 @@ const deletedTopicsPerSweep = 1024
 func (e *Engine) onTopicDeleted(topic string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	// Drop the topic's recorded producer errors immediately, so that a new topic with the same name does not
 	// inherit them.
 	for _, troubles := range e.troubles {
@@ -18,14 +19,17 @@ func (e *Engine) onTopicDeleted(topic string) {
 			}
 		}
 	}
+
 	e.deletedTopics[topic] = true
 	if len(e.deletedTopics) < deletedTopicsPerSweep {
 		return
 	}
+
 	for p, inPartition := range e.producers.all() {
 		if !e.deletedTopics[p.partition.Topic] {
 			continue
 		}
+
 		everywhere := producerKey{id: p.id}
 		// If the producer's overall counters equal those for this deleted partition, it wrote nowhere else, so
 		// drop its overall counters too.

@@ -26,16 +26,20 @@ func (e *Engine) saveUnresolvedSequenceGaps(ctx context.Context) {
 	if e.gapsFile == "" {
 		return
 	}
+
 	e.saveMu.Lock()
 	defer e.saveMu.Unlock()
+
 	open := []store.Trouble{}
 	for _, t := range e.Troubles() {
 		if t.Code == store.CodeOutOfOrderSequence && !t.Over {
 			open = append(open, t)
 		}
 	}
+
 	if err := e.replaceGapsFile(open); err != nil {
-		e.log.WarnContext(ctx, "the open gaps could not be saved; after a restart, the status page will not show them", slog.Any("error", err))
+		e.log.WarnContext(ctx, "the open gaps could not be saved; after a restart, the status page will not show them",
+			slog.Any("error", err))
 	}
 }
 
@@ -60,6 +64,7 @@ func (e *Engine) loadUnresolvedSequenceGaps() {
 	if err != nil || !ok || json.Unmarshal(data, &open) != nil {
 		return // the saved gaps are only diagnostics, so the server can start without them
 	}
+
 	for i := range open {
 		t := &open[i]
 		p, err := producers.PartitionProducer(context.Background(), t.Partition, t.Producer.ID)
@@ -69,6 +74,7 @@ func (e *Engine) loadUnresolvedSequenceGaps() {
 		if lookupFailed || isResolved {
 			continue
 		}
+
 		*e.getOrCreateRejectionSummary(&t.RefusedAppend) = *t
 		*e.refusals.getOrCreate(t.Producer.ID) = []store.RefusedAppend{t.RefusedAppend}
 		e.producers.getOrCreate(producerKey{t.Partition, t.Producer.ID}).gap = sequenceGap{

@@ -19,6 +19,7 @@ func ParseAtMost(text string, ranges int) (Set, error) {
 	if text == "" {
 		return Set{}, nil
 	}
+
 	var b setBuilder
 	last, count := int64(-1), 0
 	for part := range strings.SplitSeq(text, ",") {
@@ -29,13 +30,15 @@ func ParseAtMost(text string, ranges int) (Set, error) {
 		case r.Last < r.First:
 			return Set{}, fmt.Errorf("the range %.50s ends before it begins", part)
 		case r.First <= last:
-			return Set{}, fmt.Errorf("ranges must ascend and must not overlap, but %.50s comes after offset %d", part, last)
+			return Set{}, fmt.Errorf("ranges must ascend and must not overlap, but %.50s comes after offset %d",
+				part, last)
 		case count == 0 || r.First > last+1:
 			count++
 		}
 		if count > ranges {
 			return Set{}, fmt.Errorf("there are more than %d ranges", ranges)
 		}
+
 		b.addRange(r)
 		last = r.Last
 	}
@@ -101,6 +104,7 @@ func Decode(data []byte) (Set, error) {
 		if n <= 0 || touchesPrevious || startsTooHigh {
 			return Set{}, errCorrupt
 		}
+
 		first := after + int64(gap)
 		more, m := decodeCanonicalUvarint(rest[n:])
 		if m <= 0 || more > uint64(maxOffset-first) {
@@ -159,6 +163,7 @@ func (c *rangeCursor) skipRangesBelow(offset int64) string {
 		}
 		size, after = next, after+gap+more+1
 	}
+
 	c.rest, c.after = all[size:], after
 	return all[:size]
 }

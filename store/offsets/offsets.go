@@ -113,10 +113,12 @@ func (s Set) Union(other Set) Set {
 	case s.Empty():
 		return other
 	}
+
 	low, high := rangeCursor{rest: s.binary}, rangeCursor{rest: other.binary}
 	if high.peek().First < low.peek().First {
 		low, high = high, low
 	}
+
 	before := low.skipRangesBelow(high.peek().First - 1)
 	b := setBuilder{binary: append(make([]byte, 0, s.Size()+other.Size()), before...), after: low.after}
 	for low.rest != "" && high.rest != "" {
@@ -125,6 +127,7 @@ func (s Set) Union(other Set) Set {
 		}
 		b.addRange(low.next())
 	}
+
 	if low.rest == "" {
 		return b.addRemainingAndBuild(high)
 	}
@@ -141,6 +144,7 @@ func (s Set) From(offset int64) Set {
 	if c.rest == "" {
 		return Set{}
 	}
+
 	var b setBuilder
 	r := c.next()
 	b.addRange(Range{max(r.First, offset), r.Last})
@@ -164,6 +168,7 @@ func (s Set) Without(other Set) Set {
 	if other.Empty() {
 		return s
 	}
+
 	var b setBuilder
 	cuts := rangeCursor{rest: other.binary}
 	for r := range s.Ranges() {

@@ -60,6 +60,7 @@ func (c *bucketClient) listBaseBackups(ctx context.Context) (all []baseBackup, e
 			break
 		}
 	}
+
 	if len(all) == 0 {
 		return nil, errNoBase
 	}

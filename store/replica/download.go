@@ -47,6 +47,7 @@ func (d *resumableDownload) startRequest(ctx context.Context) error {
 	limited, cancel := context.WithCancel(ctx)
 	limited, d.timer = stall.Watch(limited, stallTimeout, cancel)
 	defer d.timer.Stop() // time that the caller spends between reads must not count as a stalled download
+
 	content, err := d.getRemainingBytes(limited)
 	if err == nil {
 		d.content, d.cancel = content, cancel
@@ -60,6 +61,7 @@ func (d *resumableDownload) getRemainingBytes(ctx context.Context) (io.ReadClose
 	if ranges, ok := d.client.bucket.(rangeGetter); ok && d.size != wholeObject {
 		return ranges.GetRange(ctx, d.name, d.offset, d.size-d.offset)
 	}
+
 	content, size, err := d.client.bucket.Get(ctx, d.name)
 	if err != nil {
 		return nil, err
@@ -67,6 +69,7 @@ func (d *resumableDownload) getRemainingBytes(ctx context.Context) (io.ReadClose
 	if d.size == wholeObject {
 		d.size = size
 	}
+
 	if _, err := io.CopyN(io.Discard, content, d.offset); err != nil {
 		return nil, errors.Join(err, content.Close())
 	}
@@ -81,6 +84,7 @@ func (d *resumableDownload) Read(p []byte) (n int, err error) {
 	if d.offset == d.size {
 		return 0, io.EOF
 	}
+
 	ended := false
 	d.failure = d.client.retry(d.ctx, func(ctx context.Context) error {
 		if d.content == nil {
@@ -88,6 +92,7 @@ func (d *resumableDownload) Read(p []byte) (n int, err error) {
 				return err
 			}
 		}
+
 		d.timer.Restart()
 		n, err = d.content.Read(p)
 		d.timer.Stop()
@@ -96,6 +101,7 @@ func (d *resumableDownload) Read(p []byte) (n int, err error) {
 		if err == nil || ended {
 			return nil
 		}
+
 		d.close()
 		broken := d.client.recordRequestOutcome(ctx, "get", err)
 		if n == 0 {
@@ -103,6 +109,7 @@ func (d *resumableDownload) Read(p []byte) (n int, err error) {
 		}
 		return nil
 	})
+
 	if ended {
 		return n, io.EOF
 	}

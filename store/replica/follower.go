@@ -53,6 +53,7 @@ func (f *follower) loadStoreID(ctx context.Context) error {
 	if err != nil && !errors.Is(err, bucket.ErrMissing) {
 		return err
 	}
+
 	_, errBases := f.listBaseBackups(ctx)
 	switch none := errors.Is(errBases, errNoBase); {
 	case errBases != nil && !none:
@@ -72,6 +73,7 @@ func (f *follower) loadStoreID(ctx context.Context) error {
 		return fmt.Errorf("%w yet: oncelog bucket init has not finished; "+
 			"if it has failed, empty the prefix and run it again", ErrNoStore)
 	}
+
 	f.storeID = o.storeID
 	return nil
 }
@@ -110,13 +112,16 @@ func (f *follower) openDataDir(ctx context.Context, at *bolt.Attachment) error {
 	if at == nil {
 		return f.loadNewestBaseBackup(ctx)
 	}
+
 	o, err := f.readLogObject(ctx, at.Place.Slot, noSizeLimit)
 	if err == nil && o.logPosition() != at.Place {
-		err = newCorruptObjectError(o.Slot, fmt.Errorf("this object differs from the one that the data directory %s has applied", f.dir))
+		err = newCorruptObjectError(o.Slot,
+			fmt.Errorf("this object differs from the one that the data directory %s has applied", f.dir))
 	}
 	if err != nil {
 		return f.recoverFromLaterBackup(ctx, at.Place.Slot+1, treatMissingAsCorrupt(at.Place.Slot, err))
 	}
+
 	f.last = o
 	if err := f.ensureJournalReplicated(ctx, at); err != nil || f.loadedBase {
 		return err
@@ -158,6 +163,7 @@ func (f *follower) chooseBaseBackup(ctx context.Context) (baseBackup, error) {
 	if i >= 0 {
 		return all[i], nil
 	}
+
 	oldest, err := f.readLogObject(ctx, all[0].objectNumber, noSizeLimit)
 	if err != nil {
 		return baseBackup{}, errors.Join(ErrTooEarly, err)
@@ -177,6 +183,7 @@ func (f *follower) loadNewestBaseBackup(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		err = f.loadBaseBackup(ctx, &b)
 		if !errors.Is(err, bucket.ErrMissing) || b.objectName() == tried {
 			return treatMissingAsCorrupt(b.objectNumber, err)
@@ -190,11 +197,14 @@ func (f *follower) loadBaseBackup(ctx context.Context, b *baseBackup) error {
 	if err != nil {
 		return err
 	}
-	f.log.InfoContext(ctx, "loading a base from the bucket", slog.Uint64("slot", b.objectNumber), slog.Int64("bytes", b.size))
+
+	f.log.InfoContext(ctx, "loading a base from the bucket",
+		slog.Uint64("slot", b.objectNumber), slog.Int64("bytes", b.size))
 	options := bolt.LoadOptions{Store: f.storeID, Place: o.logPosition(), SHA256: b.sum, SaveTokens: f.tokens.write}
 	if err := f.downloadBaseBackup(ctx, b, options); err != nil {
 		return fmt.Errorf("load %s: %w", b.objectName(), err)
 	}
+
 	f.loadedBase = true
 	return f.openStoreAtLogObject(o)
 }
@@ -237,6 +247,7 @@ func (f *follower) apply(o *logObject) error {
 	if err != nil {
 		return err
 	}
+
 	save := f.tokens.write
 	if f.wasWrittenLocally(o) {
 		// This server wrote the log object, so any access tokens in it came from the local token file. Do not
@@ -246,6 +257,7 @@ func (f *follower) apply(o *logObject) error {
 	if err := f.local.Follow(o.logPosition(), groups, save); err != nil {
 		return err
 	}
+
 	o.compressedGroups = nil
 	f.last = o
 	if f.onApplied != nil {
@@ -279,6 +291,7 @@ func (f *follower) catchUp(ctx context.Context, afterEachObject func()) error {
 func (f *follower) replayLog(ctx context.Context, afterEachObject func()) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	type fetchResult struct {
 		*logObject
 		err error
@@ -295,6 +308,7 @@ func (f *follower) replayLog(ctx context.Context, afterEachObject func()) error 
 				result <- fetchResult{o, err}
 			}()
 		}
+
 		next := <-prefetches[0]
 		prefetches = prefetches[1:]
 		if errors.Is(next.err, errTooLarge) {
@@ -308,6 +322,7 @@ func (f *follower) replayLog(ctx context.Context, afterEachObject func()) error 
 		case !f.until.IsZero() && next.time().After(f.until):
 			return errRestorePointReached
 		}
+
 		width = max(1, min(width+1, maxPrefetchObjects, maxPrefetchBytes/(2*len(next.compressedGroups)+1)))
 		if err := f.apply(next.logObject); err != nil {
 			return err
@@ -324,7 +339,7 @@ type missReason int
 const (
 	missAtEndOfLog    missReason = iota // the follower had reached the end of the replication log
 	missLogHasGrown                     // the primary has since written the missing log object and later ones
-	missSkippedToBase                   // the log object was deleted, and the follower has loaded a later base backup instead
+	missSkippedToBase                   // the log object was deleted, and a later base backup was loaded instead
 )
 
 // resolveMissingLogObject determines why the next log object was not found. At a gap in the log it loads a
@@ -346,6 +361,7 @@ func (f *follower) classifyMissingLogObject(ctx context.Context, objectNumber ui
 	if err != nil {
 		return 0, err
 	}
+
 	switch _, err := f.readLogObject(ctx, objectNumber, 0); {
 	case errors.Is(err, errTooLarge), err == nil, errors.Is(err, ErrDamaged):
 		if len(later) == 0 {
@@ -355,6 +371,7 @@ func (f *follower) classifyMissingLogObject(ctx context.Context, objectNumber ui
 	case !errors.Is(err, bucket.ErrMissing):
 		return 0, err
 	}
+
 	all, err := f.listBaseBackups(ctx)
 	if err != nil {
 		return 0, err
@@ -374,6 +391,7 @@ func (f *follower) replayToEndOfLog(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		total := int64(end - from) // a count of log objects cannot overflow int64
 		step := func() {
 			if f.last.Slot < end {
@@ -381,6 +399,7 @@ func (f *follower) replayToEndOfLog(ctx context.Context) error {
 			}
 		}
 		step()
+
 		reason := missLogHasGrown
 		if err = f.catchUp(ctx, step); err == nil {
 			reason, err = f.resolveMissingLogObject(ctx)
@@ -388,6 +407,7 @@ func (f *follower) replayToEndOfLog(ctx context.Context) error {
 		if err != nil && !errors.Is(err, errRestorePointReached) {
 			return err
 		}
+
 		if total > 0 {
 			f.progress.report(ctx, stepReplay, total, total)
 		}

@@ -25,6 +25,7 @@ func (f *follower) ensureJournalReplicated(ctx context.Context, at *bolt.Attachm
 	if err != nil || f.last.author.directory != at.Directory {
 		return err
 	}
+
 	for len(rest) > 0 {
 		copied, err := f.last.decodeCommitGroups()
 		if err != nil {
@@ -36,6 +37,7 @@ func (f *follower) ensureJournalReplicated(ctx context.Context, at *bolt.Attachm
 		if len(rest) == 0 {
 			break
 		}
+
 		next, err := f.getOrCreateNextLogObject(ctx, rest)
 		switch {
 		case err != nil:
@@ -57,6 +59,7 @@ func (f *follower) getOrCreateNextLogObject(ctx context.Context, groups []bolt.G
 		if _, err := f.classifyMissingLogObject(ctx, objectNumber); err != nil {
 			return nil, err
 		}
+
 		f.log.InfoContext(ctx, "copying the rest of the journal to the bucket", slog.Uint64("slot", objectNumber))
 		count := countCommitGroupsThatFit(groups, initialPayloadLimit)
 		_, content := f.last.buildNextLogObject(kindData, f.last.author, groups[:count])

@@ -65,6 +65,7 @@ func (u *uploader) awaitCondition(ctx context.Context, condition func() bool) er
 		if err != nil {
 			return err
 		}
+
 		select {
 		case <-changed:
 		case <-u.ctx.Done():
@@ -83,6 +84,7 @@ func (u *uploader) awaitReplication(ctx context.Context, barrier readBarrier, er
 	if isCanceledOrDraining(err) {
 		return err
 	}
+
 	start := time.Now()
 	u.mu.Lock()
 	group := u.lastLocalGroup
@@ -91,14 +93,17 @@ func (u *uploader) awaitReplication(ctx context.Context, barrier readBarrier, er
 		u.wake()
 	}
 	u.mu.Unlock()
+
 	failure := u.awaitCondition(ctx, func() bool {
 		return u.lastReplicatedGroup >= group && u.lastSucceededRound > barrier.lastStartedRound
 	})
 	held := time.Since(start)
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.heldTimes[store.DurationBucket(held)]++
 	u.heldNanos += int64(held)
+
 	if failure != nil {
 		return failure
 	}
@@ -131,11 +136,13 @@ func (u *uploader) awaitVisibleEndOffset(
 	if err != nil {
 		return 0, u.awaitReplication(ctx, barrier, err)
 	}
+
 	u.mu.RLock()
 	end, behind := u.replicatedEnds[p.Topic][p.Number]
 	group := u.lastLocalGroup
 	metadataReplicated := u.isMetadataReplicated(barrier)
 	u.mu.RUnlock()
+
 	switch {
 	case !metadataReplicated || behind && offset > end:
 		return noOffsetLimit, u.awaitCondition(ctx, func() bool { return u.lastReplicatedGroup >= group })
@@ -160,10 +167,12 @@ func (u *uploader) awaitNewRecordsReplicated(
 	u.mu.RLock()
 	group := u.lastLocalGroup
 	u.mu.RUnlock()
+
 	return u.awaitCondition(ctx, func() bool {
 		if u.lastReplicatedGroup >= group || !u.isMetadataReplicated(barrier) {
 			return u.lastReplicatedGroup >= group
 		}
+
 		hidden := false
 		for number, end := range u.replicatedEnds[from.Topic] {
 			if i := number - from.Number; i >= 0 && i < len(offsets) {

@@ -37,6 +37,7 @@ func Init(ctx context.Context, b bucket.Bucket, from string, o Options) error {
 	} else if err := checkHasUnreplicatedStore(from); err != nil {
 		return err
 	}
+
 	if err := initFromDataDir(ctx, newBucketClient(b, o.logger()), from, &o); err != nil {
 		return fmt.Errorf("%s: %w", b, err)
 	}
@@ -72,13 +73,16 @@ func initFromDataDir(ctx context.Context, c *bucketClient, dir string, o *Option
 			return fmt.Errorf("%w: it has %q", ErrUsed, e.Name)
 		}
 	}
+
 	tokens, err := accessTokenFile(o.TokenFile).read()
 	if err != nil {
 		return err
 	}
+
 	if err := c.probeBucketForNewStore(ctx); err != nil {
 		return err
 	}
+
 	id := rand.Text()
 	return bolt.Attach(ctx, dir, o.Engine, id, tokens, func(b *bolt.Base) (bolt.Place, error) {
 		fence, content := newFirstLogObject(id, writerIdentity{name: o.Name})
@@ -88,6 +92,7 @@ func initFromDataDir(ctx context.Context, c *bucketClient, dir string, o *Option
 		case err != nil:
 			return bolt.Place{}, err
 		}
+
 		if err := c.uploadBaseBackup(ctx, 0, b, o.newProgressReporter()); err != nil {
 			return bolt.Place{}, fmt.Errorf("%w; empty the prefix before you try again", err)
 		}

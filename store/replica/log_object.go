@@ -106,6 +106,7 @@ func (o *logObject) buildNextLogObject(
 		plain = binary.AppendUvarint(plain, groups[i].Number)
 		plain = append(binary.AppendUvarint(plain, uint64(len(groups[i].Payload))), groups[i].Payload...)
 	}
+
 	n := &logObject{
 		storeID: o.storeID,
 		author:  author,
@@ -125,16 +126,21 @@ func (o *logObject) buildNextLogObject(
 func (o *logObject) encode(groups []byte) []byte {
 	o.format = currentFormat
 	rand.Read(o.Random[:])
+
 	b := append(make([]byte, 0, maxEmptyObjectBytes+s2.MaxEncodedLen(len(groups))), magic...)
 	// binary.Append cannot fail, because the header is a fixed-size struct.
 	b, _ = binary.Append(binary.BigEndian.AppendUint16(b, currentFormat), binary.BigEndian, &o.logObjectHeader)
 	for _, text := range []string{o.storeID, o.author.directory, o.author.name} {
 		text = strings.ToValidUTF8(text[:min(len(text), maxStringBytes)], "")
-		b = append(append(b, byte(len(text))), text...) // the length fits in a byte, because text was truncated to maxStringBytes
+		// The length fits in a byte, because text was truncated to maxStringBytes.
+		b = append(append(b, byte(len(text))), text...)
 	}
+
 	if len(groups) > 0 {
-		b = b[:len(b)+len(s2.Encode(b[len(b):cap(b)], groups))] // compresses directly into b, which has capacity for the worst case
+		// Compress directly into b, which has capacity for the worst case.
+		b = b[:len(b)+len(s2.Encode(b[len(b):cap(b)], groups))]
 	}
+
 	o.hash = sha256.Sum256(b)
 	return append(b, o.hash[:]...)
 }
@@ -148,31 +154,37 @@ func parseLogObject(objectNumber uint64, b []byte) (*logObject, error) {
 	if end < len(magic)+2 || !bytes.HasPrefix(b, []byte(magic)) {
 		return nil, newCorruptObjectError(objectNumber, errMalformed)
 	}
+
 	o := &logObject{hash: sha256.Sum256(b[:end])}
 	if !bytes.Equal(o.hash[:], b[end:]) {
 		return nil, newCorruptObjectError(objectNumber, errors.New("its checksum is wrong"))
 	}
 	if o.format = binary.BigEndian.Uint16(b[len(magic):]); o.format > currentFormat {
-		return nil, fmt.Errorf("%s has format %d, and this program reads up to %d: %w", logObjectName(objectNumber), o.format, currentFormat, bolt.ErrNewer)
+		return nil, fmt.Errorf("%s has format %d, and this program reads up to %d: %w",
+			logObjectName(objectNumber), o.format, currentFormat, bolt.ErrNewer)
 	}
+
 	b = b[len(magic)+2 : end]
 	n, err := binary.Decode(b, binary.BigEndian, &o.logObjectHeader)
 	if err != nil {
 		return nil, newCorruptObjectError(objectNumber, errMalformed)
 	}
 	b = b[n:]
+
 	for _, text := range []*string{&o.storeID, &o.author.directory, &o.author.name} {
 		if len(b) == 0 || len(b) <= int(b[0]) {
 			return nil, newCorruptObjectError(objectNumber, errMalformed)
 		}
 		*text, b = string(b[1:1+int(b[0])]), b[1+int(b[0]):]
 	}
+
 	switch {
 	case !slices.Contains([]logObjectKind{kindData, kindClosed, kindFence}, o.Kind), o.Kind != kindData && len(b) > 0:
 		return nil, newCorruptObjectError(objectNumber, errMalformed)
 	case o.Slot != objectNumber:
 		return nil, newCorruptObjectError(objectNumber, fmt.Errorf("it belongs in slot %d", o.Slot))
 	}
+
 	o.compressedGroups = b
 	return o, nil
 }
@@ -183,6 +195,7 @@ func (o *logObject) decodeCommitGroups() (groups []bolt.Group, err error) {
 	if len(o.compressedGroups) == 0 {
 		return nil, nil
 	}
+
 	if n, err := s2.DecodedLen(o.compressedGroups); err != nil || n > maxGroupBytes {
 		return nil, newCorruptObjectError(o.Slot, errMalformed)
 	}
@@ -190,6 +203,7 @@ func (o *logObject) decodeCommitGroups() (groups []bolt.Group, err error) {
 	if err != nil {
 		return nil, newCorruptObjectError(o.Slot, err)
 	}
+
 	for len(b) > 0 {
 		number, n := binary.Uvarint(b)
 		length, m := binary.Uvarint(b[max(n, 0):])

@@ -37,12 +37,13 @@ type maintenanceRunner struct {
 	lastTokenError   string
 
 	baseUploaded chan struct{} // wakes cleanUpLoop after a new base backup has been uploaded
-	cleanedTo    string        // name of the last expired log object that cleanup has visited; the next cleanup resumes after it
+	// cleanedTo is the name of the last expired log object that cleanup has visited. The next cleanup resumes after it.
+	cleanedTo string
 
 	// The following fields are guarded by Server.mu.
 	newest                      *newestBackupInfo // the newest base backup; nil until the bucket has been listed
 	dueSince                    time.Time         // when the next base backup became due; zero if none is due
-	baseStep                    string            // what the pending base backup is waiting for, shown if it becomes overdue
+	baseStep                    string            // what the pending base backup waits for, shown if it is overdue
 	baseFailure, cleanUpFailure error
 }
 
@@ -60,6 +61,7 @@ func (m *maintenanceRunner) start(ctx context.Context) {
 	ctx, m.stop = context.WithCancel(ctx)
 	context.AfterFunc(m.uploader.ctx, m.stop) //nolint:contextcheck // maintenance must stop when the uploader does
 	m.replicateAccessTokens(ctx)
+
 	tasks := []func(context.Context){m.watchDiskAndAccessTokens, m.baseBackupLoop, m.cleanUpLoop, m.verifyWritesLoop}
 	for _, work := range tasks {
 		m.running.Go(func() { work(ctx) })
@@ -93,6 +95,7 @@ func (m *maintenanceRunner) replicateAccessTokens(ctx context.Context) {
 			m.replicatedTokens = content
 		}
 	}
+
 	if err == nil {
 		m.lastTokenError = ""
 	} else if ctx.Err() == nil && err.Error() != m.lastTokenError {

@@ -60,10 +60,12 @@ func (m *maintenanceRunner) baseBackupLoop(ctx context.Context) {
 		if err == nil && m.isBaseBackupDue() {
 			err = m.takeAndUploadBaseBackup(ctx)
 		}
+
 		if store.CodeOf(err) == store.CodeOverloaded {
 			m.setBaseBackupStep("another backup is being taken")
 			err = nil
 		}
+
 		m.recordTaskResult(ctx, &m.baseFailure, err)
 		wait = max(retry.nextDelay(err), maintenanceInterval)
 	}
@@ -77,10 +79,13 @@ func (m *maintenanceRunner) refreshNewestBackupInfo(ctx context.Context) error {
 	m.setBaseBackupStep("the bucket has not yet listed its bases")
 	newest, err := m.readNewestBackupInfo(ctx)
 	if errors.Is(err, ErrDamaged) {
-		m.log.ErrorContext(ctx, "the store cannot be restored from the bucket until this server has uploaded a new base", slog.Any("error", err))
+		m.log.ErrorContext(ctx,
+			"the store cannot be restored from the bucket until this server has uploaded a new base",
+			slog.Any("error", err))
 	} else if err != nil {
 		return err
 	}
+
 	m.withLock(func() { m.newest = &newest })
 	return nil
 }
@@ -111,6 +116,7 @@ func (m *maintenanceRunner) isBaseBackupDue() bool {
 	if b == nil || !b.exists() {
 		return true
 	}
+
 	last := m.lastLogObject()
 	age := last.time().Sub(b.header.time())
 	logIsLarge := last.LogSize-b.header.LogSize >= cmp.Or(m.opts.logBytesPerBase, max(b.size, minLogBytesPerBase))
@@ -125,7 +131,8 @@ func (m *maintenanceRunner) isBaseBackupDue() bool {
 func (m *maintenanceRunner) mayContainErasedRecords(b *newestBackupInfo) bool {
 	// Release 0.4, which wrote format 3, could leave erased records in base backups taken after the erasure.
 	const leakyFormat = 3
-	return !b.header.time().After(m.earliestBackupTimeAfterErasure()) || b.format == leakyFormat && !m.store.ErasedAt().IsZero()
+	return !b.header.time().After(m.earliestBackupTimeAfterErasure()) ||
+		b.format == leakyFormat && !m.store.ErasedAt().IsZero()
 }
 
 // earliestBackupTimeAfterErasure returns the time after which a new base backup no longer keeps erased records
@@ -155,6 +162,7 @@ func (m *maintenanceRunner) checkBackupOverdue(due bool) error {
 		m.dueSince = time.Time{}
 		return nil
 	}
+
 	m.dueSince = cmp.Or(m.dueSince, time.Now())
 	size := int64(minLogBytesPerBase)
 	if m.newest != nil {
@@ -169,21 +177,25 @@ func (m *maintenanceRunner) checkBackupOverdue(due bool) error {
 func (m *maintenanceRunner) takeAndUploadBaseBackup(ctx context.Context) error {
 	m.setBaseBackupStep("the store is still being copied")
 	m.delayBackupAfterErasure(ctx)
+
 	start := time.Now()
 	b, err := m.store.Base(ctx)
 	if err != nil {
 		return fmt.Errorf("make a base: %w", err)
 	}
+
 	m.setBaseBackupStep("it is still being uploaded")
 	if err := errors.Join(m.uploadBaseBackup(ctx, b.Place.Slot, b, m.progress), b.Close()); err != nil {
 		return err
 	}
 	m.log.InfoContext(ctx, "a base has been uploaded",
 		slog.Uint64("slot", b.Place.Slot), slog.Int64("bytes", b.Size), slog.Duration("duration", time.Since(start)))
+
 	select {
 	case m.baseUploaded <- struct{}{}:
 	default:
 	}
+
 	if err := m.refreshNewestBackupInfo(ctx); err != nil {
 		return err
 	}

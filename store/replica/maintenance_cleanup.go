@@ -27,12 +27,14 @@ func (m *maintenanceRunner) cleanUpLoop(ctx context.Context) {
 	for {
 		bases, err := m.deleteExpiredObjects(ctx)
 		m.recordTaskResult(ctx, &m.cleanUpFailure, err)
+
 		if errors.Is(err, bucket.ErrLocked) {
 			m.recordRetentionLockStatus(ctx, err)
 		} else if time.Since(lastLockCheck) >= cleanUpInterval {
 			lastLockCheck = time.Now()
 			m.probeRetentionLock(ctx)
 		}
+
 		wait := cleanUpInterval
 		// With several base backups and a short retention period (Options.Keep), the oldest backup expires
 		// soon, so run the cleanup again earlier.
@@ -61,6 +63,7 @@ func (m *maintenanceRunner) deleteExpiredObjects(ctx context.Context) (int, erro
 	if err != nil {
 		return 0, err
 	}
+
 	keep = max(keep, 0)
 	oldest, err := m.readLogObject(ctx, all[keep].objectNumber, noSizeLimit)
 	// Skip base backups that are unusable because the log that follows them has been deleted. A former primary
@@ -73,6 +76,7 @@ func (m *maintenanceRunner) deleteExpiredObjects(ctx context.Context) (int, erro
 		return 0, treatMissingAsCorrupt(all[keep].objectNumber, err)
 	}
 	m.withLock(func() { m.status.RestoreFrom = oldest.time() })
+
 	for i := range keep {
 		if err := m.delete(ctx, all[i].objectName()); err != nil {
 			return 0, err
@@ -81,6 +85,7 @@ func (m *maintenanceRunner) deleteExpiredObjects(ctx context.Context) (int, erro
 	if err := m.deleteLogObjectsBefore(ctx, oldest.Slot); err != nil {
 		return 0, err
 	}
+
 	return len(all) - keep, m.retry(ctx, func(ctx context.Context) error {
 		return m.attemptRequest(ctx, "delete", stallTimeout, func(ctx context.Context) error {
 			return m.bucket.AbortUploads(ctx, basePrefix, time.Now().Add(-abandonedUploadAge))
@@ -97,6 +102,7 @@ func (m *maintenanceRunner) deleteLogObjectsBefore(ctx context.Context, before u
 		if err != nil {
 			return err
 		}
+
 		deleting, running := errgroup.WithContext(ctx)
 		deleting.SetLimit(maxConcurrentDeletes)
 		n := 0
@@ -107,6 +113,7 @@ func (m *maintenanceRunner) deleteLogObjectsBefore(ctx context.Context, before u
 		if err := deleting.Wait(); err != nil || n == 0 {
 			return err
 		}
+
 		m.cleanedTo = page[n-1].Name
 		if n < listPageSize {
 			return nil
@@ -119,6 +126,7 @@ func (m *maintenanceRunner) deleteUnlessFailoverMarker(ctx context.Context, e bu
 	if !ok {
 		return nil
 	}
+
 	// Fence objects, which lock out a former primary after a failover, must be kept. They have no payload, so
 	// only small objects need to be read and checked before deletion.
 	if e.Size <= maxEmptyObjectBytes {

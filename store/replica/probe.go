@@ -51,8 +51,10 @@ func (c *bucketClient) probeConditionalWrites(ctx context.Context) (retentionLoc
 		c.log.WarnContext(ctx, "still testing the bucket; with some object stores this takes more than a minute")
 	})
 	defer warning.Stop()
+
 	p := &bucketProber{bucketClient: c}
 	err = p.run(ctx)
+
 	cleaning := context.WithoutCancel(ctx)
 	// After a failed probe, limit the time spent deleting test objects. The bucket may be unreachable, or the
 	// user may have interrupted the command.
@@ -66,6 +68,7 @@ func (c *bucketClient) probeConditionalWrites(ctx context.Context) (retentionLoc
 	} else {
 		err = cmp.Or(err, refused)
 	}
+
 	if errors.Is(err, bucket.ErrDenied) {
 		err = fmt.Errorf("%w; the credentials must allow reading, writing, listing and deleting", err)
 	}
@@ -78,6 +81,7 @@ func (p *bucketProber) run(ctx context.Context) error {
 			return err
 		}
 	}
+
 	racing, ctx := errgroup.WithContext(ctx)
 	racing.SetLimit(maxConcurrentRaces)
 	for i := range raceCount {
@@ -125,6 +129,7 @@ func (p *bucketProber) checkOverwriteIsRejected(ctx context.Context) error {
 		if !errors.Is(exists, bucket.ErrExists) {
 			return exists
 		}
+
 		// The object name is new, so ErrExists means either that an earlier attempt of this write succeeded, or
 		// that the bucket refused the write with an ambiguous status. Reading the object tells which.
 		_, err := p.get(ctx, name, maxEmptyObjectBytes)
@@ -136,6 +141,7 @@ func (p *bucketProber) checkOverwriteIsRejected(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	err = p.retry(ctx, func(ctx context.Context) error {
 		return p.createIfAbsent(ctx, stallTimeout, name, []byte("second"))
 	})
@@ -171,6 +177,7 @@ func (p *bucketProber) checkConcurrentCreates(ctx context.Context, readBack bool
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+
 	name := p.newObjectName()
 	var results [writersPerRace]error
 	var racing sync.WaitGroup
@@ -182,6 +189,7 @@ func (p *bucketProber) checkConcurrentCreates(ctx context.Context, readBack bool
 		})
 	}
 	racing.Wait()
+
 	winner := slices.Index(results[:], nil)
 	switch {
 	case winner < 0:
@@ -194,6 +202,7 @@ func (p *bucketProber) checkConcurrentCreates(ctx context.Context, readBack bool
 	case !readBack:
 		return nil
 	}
+
 	content, err := p.get(ctx, name, noSizeLimit)
 	if errors.Is(err, bucket.ErrMissing) || err == nil && !bytes.Equal(content, []byte{byte(winner)}) {
 		return newUnsafeBucketError("a read does not show what was just written")
@@ -201,6 +210,7 @@ func (p *bucketProber) checkConcurrentCreates(ctx context.Context, readBack bool
 	if err != nil {
 		return err
 	}
+
 	found, err := p.list(ctx, name, "", 1)
 	if err == nil && len(found) == 0 {
 		return newUnsafeBucketError("a list does not show what was just written")

@@ -36,7 +36,8 @@ func (r *progressReporter) report(ctx context.Context, step string, done, total 
 		r.lastLoggedAt = time.Now()
 	case time.Since(r.lastLoggedAt) >= progressLogInterval:
 		r.lastLoggedAt = time.Now()
-		r.log.InfoContext(ctx, "still at work", slog.String("step", step), slog.Int64("done", done), slog.Int64("total", total))
+		r.log.InfoContext(ctx, "still at work",
+			slog.String("step", step), slog.Int64("done", done), slog.Int64("total", total))
 	}
 }
 
@@ -53,6 +54,7 @@ func (r *progressReporter) wrapReader(ctx context.Context, step string, from io.
 		}
 		return n, err
 	})
+
 	seeker, ok := from.(io.Seeker)
 	if !ok {
 		return read

@@ -32,6 +32,7 @@ func Restore(ctx context.Context, b bucket.Bucket, dir string, at time.Time, o O
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return Restored{}, err
 	}
+
 	before, errBefore := os.ReadDir(dir)
 	f := &follower{
 		bucketClient: newBucketClient(b, o.logger()),
@@ -44,6 +45,7 @@ func Restore(ctx context.Context, b bucket.Bucket, dir string, at time.Time, o O
 	if err == nil {
 		return Restored{f.last.Slot, f.last.time()}, nil
 	}
+
 	f.close() //nolint:errcheck // the partly restored store is about to be deleted
 	if f.loadedBase {
 		err = errors.Join(err, removeNewDirEntries(dir, before))
@@ -64,6 +66,7 @@ func (f *follower) restore(ctx context.Context, tokens accessTokenFile) error {
 	if err := f.replayToEndOfLog(ctx); err != nil {
 		return err
 	}
+
 	// Write the access tokens before the restored store becomes usable, so that a crash in between cannot leave
 	// a store that is served without authentication.
 	if err := errors.Join(tokens.write(f.local.Tokens()), f.close()); err != nil {

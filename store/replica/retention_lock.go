@@ -22,6 +22,7 @@ func (c *bucketClient) probeBucketForNewStore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	switch locked = cmp.Or(locked, c.checkObjectLockConfig(ctx)); {
 	case errors.Is(locked, bucket.ErrLocked):
 		return fmt.Errorf("%w; erased records could not leave the bucket, so remove that protection, "+
@@ -30,7 +31,8 @@ func (c *bucketClient) probeBucketForNewStore(ctx context.Context) error {
 		c.log.WarnContext(ctx, "without the permission s3:GetBucketObjectLockConfiguration, "+
 			"it is unknown whether Object Lock would keep erased records in the bucket")
 	case locked != nil:
-		c.log.WarnContext(ctx, "it is unknown whether Object Lock would keep erased records in the bucket", slog.Any("error", locked))
+		c.log.WarnContext(ctx, "it is unknown whether Object Lock would keep erased records in the bucket",
+			slog.Any("error", locked))
 	}
 	return nil
 }
@@ -45,6 +47,7 @@ func (c *bucketClient) checkObjectLockConfig(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
 	return b.CheckUnlocked(ctx)
@@ -71,6 +74,7 @@ func (s *Server) recordRetentionLockStatus(ctx context.Context, err error) {
 		// not temporary: without permission to check, the server reports no lock.
 		return
 	}
+
 	s.withLock(func() { before, s.status.Locked = s.status.Locked, cause })
 	if before == "" && cause != "" {
 		s.log.WarnContext(ctx, "erased records cannot leave the bucket", slog.Any("error", err))

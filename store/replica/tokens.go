@@ -40,15 +40,18 @@ func (f accessTokenFile) write(content []byte) error {
 	if f == "" || len(content) == 0 {
 		return nil
 	}
+
 	path, err := filepath.EvalSymlinks(string(f))
 	if err != nil {
 		path = string(f)
 	}
-	next, err := os.CreateTemp(filepath.Dir(path), "incomplete-*.tmp") // the storage engine deletes leftover files with this name pattern
+	// The storage engine deletes leftover files with this name pattern.
+	next, err := os.CreateTemp(filepath.Dir(path), "incomplete-*.tmp")
 	if err != nil {
 		return fmt.Errorf("save the tokens: %w", err)
 	}
 	defer os.Remove(next.Name()) //nolint:errcheck // the temporary file no longer exists after a successful rename
+
 	_, err = next.Write(content)
 	if err := errors.Join(err, next.Sync(), next.Close()); err != nil {
 		return fmt.Errorf("save the tokens: %w", err)

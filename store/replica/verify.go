@@ -46,6 +46,7 @@ func (m *maintenanceRunner) verifyWritesLoop(ctx context.Context) {
 			due = append(due, fence)
 			fenceVerified = time.Now()
 		}
+
 		var verifying errgroup.Group
 		verifying.SetLimit(maxConcurrentVerifies)
 		for i := range due {
@@ -58,6 +59,7 @@ func (m *maintenanceRunner) verifyWritesLoop(ctx context.Context) {
 			})
 		}
 		verifying.Wait() //nolint:errcheck // every goroutine returns nil
+
 		m.uploader.mu.Lock()
 		due, m.uploader.unverified = m.uploader.unverified, nil
 		m.uploader.mu.Unlock()
@@ -73,6 +75,7 @@ func (c *bucketClient) verifyWritten(ctx context.Context, written *logObjectHead
 	if !missing && (err != nil || found == *written) {
 		return err
 	}
+
 	// The object that this server wrote is missing or has been replaced. That is harmless if a later base
 	// backup exists, because recovery then no longer needs the object, and cleanup may have deleted it. A late
 	// write from an old primary can then reuse its name.
@@ -106,6 +109,7 @@ func (c *bucketClient) checkLogHasNoGap(ctx context.Context, objectNumber, last 
 		if err != nil {
 			return err
 		}
+
 		for _, e := range page {
 			if after = e.Name; after == logObjectName(objectNumber+1) {
 				objectNumber++
@@ -127,6 +131,7 @@ func (c *bucketClient) readLogObjectHeader(ctx context.Context, objectNumber uin
 		return h, err
 	}
 	defer d.close()
+
 	content, err := io.ReadAll(d)
 	if err != nil || int64(len(content)) != d.size {
 		return h, err

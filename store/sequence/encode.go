@@ -29,17 +29,20 @@ func (s *State) AppendBinary(b []byte) ([]byte, error) {
 	if !s.exists {
 		return b, errors.New("sequence: nothing to encode")
 	}
+
 	if s.expired {
 		b = append(b, encodingVersion, flagExpired)
 		b = binary.AppendUvarint(b, uint64(s.epoch))
 		b = binary.AppendUvarint(b, uint64(s.nextSeq))
 		return binary.AppendUvarint(b, uint64(s.timestamps[0])), nil
 	}
+
 	b = append(b, encodingVersion, 0)
 	b = binary.AppendUvarint(b, uint64(s.epoch))
 	b = binary.AppendUvarint(b, uint64(s.nextSeq))
 	b = binary.AppendUvarint(b, uint64(s.prevEpoch+1))
 	b = binary.AppendUvarint(b, uint64(s.prevEpochNextSeq))
+
 	b = append(b, s.numBatches, s.numPrevEpochBatches)
 	for i := range int(s.numBatches) {
 		b = binary.AppendUvarint(b, uint64(s.baseOffsets[i]))
@@ -56,6 +59,7 @@ func DecodeState(b []byte) (State, []byte, error) {
 	if len(b) < 2 || b[0] != encodingVersion || b[1]&^knownFlags != 0 {
 		return State{}, nil, ErrEncoding
 	}
+
 	d := stateDecoder{rest: b[2:]}
 	s := State{exists: true, expired: b[1]&flagExpired != 0}
 	s.epoch = d.readUvarint(Max)
@@ -89,6 +93,7 @@ func (d *stateDecoder) readRecentBatches(s *State) {
 		d.err = ErrEncoding
 		return
 	}
+
 	for i := range int(s.numBatches) {
 		s.baseOffsets[i] = d.readUvarint(Max)
 		s.timestamps[i] = d.readUvarint(Max)
@@ -98,6 +103,7 @@ func (d *stateDecoder) readRecentBatches(s *State) {
 			d.err = ErrEncoding
 		}
 	}
+
 	_, _, first := s.findRecentBatch(0, int(s.numPrevEpochBatches), s.prevEpochNextSeq, Attempt{})
 	if first < 0 || s.FirstSeq() < 0 {
 		d.err = ErrEncoding

@@ -122,6 +122,7 @@ func Check(s *State, a Attempt) Verdict {
 	case a.Epoch > s.epoch:
 		return checkBaseSequence(a, 0)
 	}
+
 	if a.BaseSeq >= s.nextSeq {
 		return checkBaseSequence(a, s.nextSeq)
 	}
@@ -143,6 +144,7 @@ func (s *State) checkDuplicate(a Attempt) Verdict {
 	if a.LastSeq() >= s.nextSeq {
 		return Verdict{Kind: Overlap, Expected: s.nextSeq}
 	}
+
 	b, found, first := s.findRecentBatch(int(s.numPrevEpochBatches), int(s.numBatches), s.nextSeq, a)
 	switch {
 	case found && b.Digest == a.Digest:
@@ -189,6 +191,7 @@ func (s *State) rejectFencedBatch(a Attempt) Verdict {
 	if !s.exists {
 		return v
 	}
+
 	// Search only the recent batches that the fenced epoch can have written. A batch from a newer epoch must
 	// not count as a match, even if its sequences and payload are identical.
 	var to int
@@ -197,8 +200,10 @@ func (s *State) rejectFencedBatch(a Attempt) Verdict {
 	case !a.Named && a.Epoch == s.prevEpoch:
 		to, next = int(s.numPrevEpochBatches), s.prevEpochNextSeq
 	case a.Named && (a.Epoch >= s.epoch || a.Epoch >= s.prevEpoch && a.LastSeq() < s.prevEpochNextSeq):
-		to, next = int(s.numBatches), s.nextSeq // with a persistent name, sequences continue across epochs, so search all batches
+		// With a persistent name, sequences continue across epochs, so search all batches.
+		to, next = int(s.numBatches), s.nextSeq
 	}
+
 	if b, found, _ := s.findRecentBatch(0, to, next, a); found && b.Digest == a.Digest {
 		v.Outcome, v.Original = Applied, b
 	} else if a.LastSeq() < s.nextSeqOfFencedEpoch(a) {

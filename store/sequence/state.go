@@ -23,7 +23,8 @@ type State struct {
 	// epoch. It is 0 for a producer with a persistent name, whose sequences continue across epochs.
 	numPrevEpochBatches uint8
 	exists              bool
-	expired             bool // marks an expired producer's tombstone, which keeps only epoch, nextSeq and the expiry time
+	// expired marks an expired producer's tombstone, which keeps only epoch, nextSeq and the expiry time.
+	expired bool
 }
 
 // Reached returns the state of a live producer for which only the epoch and the next sequence are known, as
@@ -151,6 +152,7 @@ func (s *State) Apply(a Attempt, baseOffset, at int64) State {
 		// The recent batches must have contiguous sequences, so a jump in the sequence discards all of them.
 		next.dropOldestBatches(int(s.numBatches))
 	}
+
 	if next.numBatches == Window {
 		next.dropOldestBatches(1)
 	}
@@ -173,6 +175,7 @@ func (s *State) startNewEpoch(a Attempt) {
 	s.prevEpoch, s.prevEpochNextSeq = s.epoch, s.nextSeq
 	s.epoch = a.Epoch
 	s.expired = false
+
 	switch {
 	case !a.Named:
 		// nextSeq is 0 if the producer expired so long ago that its last sequence number was forgotten. Assume
@@ -198,10 +201,12 @@ func (s *State) dropOldestBatches(n int) {
 	copy(s.timestamps[:], s.timestamps[n:])
 	copy(s.recordCounts[:], s.recordCounts[n:])
 	copy(s.digests[:], s.digests[n:])
+
 	clear(s.baseOffsets[kept:])
 	clear(s.timestamps[kept:])
 	clear(s.recordCounts[kept:])
 	clear(s.digests[kept:])
+
 	s.numBatches = uint8(kept)
 	s.numPrevEpochBatches -= uint8(min(n, int(s.numPrevEpochBatches)))
 }

@@ -27,7 +27,8 @@ func Getenv(name string) string { return Unquote(os.Getenv(name)) }
 func Unquote(value string) string {
 	value = strings.TrimSpace(strings.TrimPrefix(value, BOM))
 	if match := quotedPattern.FindStringSubmatch(value); match != nil {
-		return strings.TrimSpace(strings.Join(match[1:], "")) // only one capture group is non-empty, so joining them yields that group
+		// Only one capture group is non-empty, so joining them yields that group.
+		return strings.TrimSpace(strings.Join(match[1:], ""))
 	}
 	return value
 }
@@ -68,10 +69,12 @@ func ReadToken(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	lines := slices.DeleteFunc(Lines(string(text)), IsComment)
 	if len(lines) > 1 {
 		return "", errors.New(path + " has more than one line; it must have only the token")
 	}
+
 	token, _ := Unwrap(strings.Join(lines, ""))
 	if token = Unquote(strings.TrimPrefix(token, "Bearer ")); token == "" {
 		return "", errors.New(path + " is empty")

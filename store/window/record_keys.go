@@ -22,6 +22,7 @@ func (w *Window) appendToKeyQueue(r *sameKeyRange, keyHash uint64) (isFirst bool
 	if keyHash == 0 {
 		return true
 	}
+
 	k := w.keys[keyHash]
 	if k == nil {
 		k = &perKeyQueue{hash: keyHash, first: r}
@@ -29,6 +30,7 @@ func (w *Window) appendToKeyQueue(r *sameKeyRange, keyHash uint64) (isFirst bool
 	} else {
 		k.last.nextOfKey = r
 	}
+
 	r.key, k.last = k, r
 	k.openRecords++
 	return k.first == r
@@ -42,11 +44,13 @@ func (w *Window) advanceKeyQueue(r *sameKeyRange) *sameKeyRange {
 	if k == nil {
 		return nil
 	}
+
 	k.openRecords--
 	if k.openRecords == 0 {
 		delete(w.keys, k.hash)
 		return nil
 	}
+
 	for k.first.first > k.first.last {
 		k.first = k.first.nextOfKey
 	}

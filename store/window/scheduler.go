@@ -22,7 +22,7 @@ type recordScheduler struct {
 	attempts              int64 // number of attempts started so far, which also serves to number them
 	newestAcceptedAttempt int64 // the highest attempt number that has succeeded
 	failedFirstAttempts   int   // number of records that failed their first attempt since the last success
-	successesNeeded       int   // new records that must still succeed after a failure before oldest-first scheduling resumes
+	successesNeeded       int   // new records that must succeed after a failure before oldest-first order resumes
 	tookNewestLast        bool  // used to alternate between the newest and the oldest untried record after a failure
 }
 
@@ -99,6 +99,7 @@ func (w *Window) Take(mayRetry bool) (offset int64, retry, ok bool) {
 		r = w.untried.removeAt(0)
 		w.tookNewestLast = false
 	}
+
 	w.attempts++
 	r.state, r.lastAttempt = inFlight, w.attempts
 	return r.first, r.failures > 0, true
@@ -127,6 +128,7 @@ func (w *Window) Fail(offset int64) {
 	if r == nil || r.state != inFlight {
 		return
 	}
+
 	if r.failures == 0 {
 		r.firstFailedAtAttempt = w.attempts
 		w.successesNeeded = successesToRecover

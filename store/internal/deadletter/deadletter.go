@@ -30,11 +30,13 @@ func Check(u *store.Unit, c *store.PositionCommit, committed int64, erased func(
 	if len(u.Appends) == 0 || c.Done.Empty() && !erased(c.NextOffset-1, c.NextOffset) {
 		return nil
 	}
+
 	givesUpErased := func(offset int64) bool {
 		justPassed := committed <= offset && offset < c.NextOffset && erased(offset, c.NextOffset)
 		return justPassed || erased(offset, offset+1) && c.Done.Contains(offset)
 	}
 	partition := fmt.Sprintf("%s/%d/", c.Partition.Topic, c.Partition.Number)
+
 	var (
 		records batch.Reader
 		record  batch.Record
@@ -49,7 +51,8 @@ func Check(u *store.Unit, c *store.PositionCommit, committed int64, erased func(
 			}
 			if offset, ok := parseOriginOffset(&record, partition); ok && givesUpErased(offset) {
 				return &store.Error{
-					Code: store.CodeConsumerFenced, Committed: committed,
+					Code:      store.CodeConsumerFenced,
+					Committed: committed,
 					Detail: fmt.Sprintf("the record at offset %d has been erased, so its dead letter is not stored; "+
 						"claim again to go on after it", offset),
 				}

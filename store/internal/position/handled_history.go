@@ -42,6 +42,7 @@ func (p Past) After(at Position, c *store.PositionCommit, earliest int64, maxRan
 		p = Past{Kept: true, From: at.Next}
 	}
 	p.Handled.Set = p.Handled.Union(at.offsetsToAddToHistory(c, earliest))
+
 	if extra := p.Handled.Len() - maxRanges; extra > 0 {
 		for r := range p.Handled.Ranges() {
 			if extra--; extra == 0 {

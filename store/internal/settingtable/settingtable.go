@@ -77,9 +77,11 @@ func (t *Table) put(s store.Setting) {
 		ofTopic = map[string]store.Setting{}
 		t.topics[s.TopicID] = ofTopic
 	}
+
 	// Keep the topic name that is already stored if s has none. When the Kafka engine reports a deleted
 	// setting, it knows only the topic's ID.
 	s.Topic = cmp.Or(s.Topic, ofTopic[s.Name].Topic)
+
 	t.count -= len(ofTopic)
 	if len(s.Value) > 0 {
 		ofTopic[s.Name] = s
@@ -98,6 +100,7 @@ func (t *Table) put(s store.Setting) {
 	if keep := max(t.count, minHistory); len(t.history) > 2*keep {
 		t.history = slices.Clone(t.history[len(t.history)-keep:])
 	}
+
 	if t.changed != nil && !t.closed {
 		close(t.changed)
 		t.changed = nil
@@ -135,16 +138,19 @@ func (t *Table) SettingsSince(_ context.Context, version uint64) (store.Settings
 func (t *Table) changesSince(version uint64) store.SettingsUpdate {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.lazyInit()
 	if t.changed == nil {
 		t.changed = make(chan struct{})
 	}
+
 	u := store.SettingsUpdate{Version: t.version, Changed: t.changed}
 	missed := t.version - version
 	if missed > uint64(len(t.history)) {
 		u.Settings, u.Whole = t.listAll(), true
 		return u
 	}
+
 	type settingKey struct{ topicID, name string }
 	seen := map[settingKey]bool{}
 	for _, s := range t.history[len(t.history)-int(missed):] {

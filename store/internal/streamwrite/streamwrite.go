@@ -13,10 +13,12 @@ func Check(w *store.Write, now *store.WriterState, producers int64) error {
 	if w.Previous == nil || w.Producer == "" || w.StreamSeq != "" {
 		return w.Check(now.Revision, producers, now.Known)
 	}
+
 	producerChanged := w.Previous.Known != now.Known || w.Previous.Epoch != now.Epoch || w.Previous.Seq != now.Seq
 	if w.After.TopicID != now.Revision.TopicID || producerChanged {
 		return store.Errorf(store.CodeVersionMismatch, "the producer's state has changed since the write was validated")
 	}
+
 	// Passing w's own revision skips the comparison of revisions, so that only the producer limit is checked.
 	return w.Check(w.After, producers, now.Known)
 }

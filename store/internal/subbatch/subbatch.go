@@ -15,6 +15,7 @@ func Without(b batch.Batch, omit []bool) (batch.Batch, error) {
 	if err := reader.ResetVerified(b.Bytes); err != nil {
 		return b, err
 	}
+
 	for _, omitted := range omit {
 		if _, err := reader.Next(&record); err != nil {
 			return b, err

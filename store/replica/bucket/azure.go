@@ -75,6 +75,7 @@ func (a *azureContainer) checkWriteResponse(tag *azcore.ETag, err error) error {
 func (a *azureContainer) Upload(ctx context.Context, name string, content io.Reader, size int64) error {
 	to := a.blobClient(name)
 	layout := splitIntoParts(size, blockblob.MaxBlocks)
+
 	// Block IDs get a random prefix, because concurrent uploads to the same blob share one namespace of blocks.
 	// Azure requires all IDs to have the same length.
 	upload := rand.Text()
@@ -82,6 +83,7 @@ func (a *azureContainer) Upload(ctx context.Context, name string, content io.Rea
 	if size == 0 { // Azure rejects empty blocks, so an empty blob is committed with none
 		ids, layout.count = []string{}, 0
 	}
+
 	err := layout.sendParts(ctx, content, func(ctx context.Context, i int, part []byte) error {
 		ids[i] = base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%.25s%05d", upload, i))
 		o := &blockblob.StageBlockOptions{TransactionalValidation: blob.TransferValidationTypeMD5(md5Sum(part))}
@@ -93,8 +95,10 @@ func (a *azureContainer) Upload(ctx context.Context, name string, content io.Rea
 	if err != nil {
 		return err
 	}
+
 	return retryUploadRequest(ctx, completeStallTimeout, func(ctx context.Context) error {
-		created, err := to.CommitBlockList(ctx, ids, nil) // safe to retry, because Azure also accepts block IDs that are already committed
+		// This is safe to retry, because Azure also accepts block IDs that are already committed.
+		created, err := to.CommitBlockList(ctx, ids, nil)
 		return a.checkWriteResponse(created.ETag, err)
 	})
 }
@@ -134,7 +138,9 @@ func (a *azureContainer) GetRange(ctx context.Context, name string, offset, leng
 func (a *azureContainer) List(ctx context.Context, prefix, after string, limit int) ([]Entry, error) {
 	return a.listPages(prefix, after, limit, func(q listPageQuery) ([]Entry, string, error) {
 		page, err := a.client.NewListBlobsFlatPager(&container.ListBlobsFlatOptions{
-			Prefix: nilIfEmpty(q.prefix), Marker: nilIfEmpty(q.token), MaxResults: new(int32(q.maxResults)),
+			Prefix:     nilIfEmpty(q.prefix),
+			Marker:     nilIfEmpty(q.token),
+			MaxResults: new(int32(q.maxResults)),
 		}).NextPage(context.WithValue(ctx, listStartNameContextKey{}, q.from))
 		if err != nil {
 			return nil, "", a.translateError(err)
@@ -142,6 +148,7 @@ func (a *azureContainer) List(ctx context.Context, prefix, after string, limit i
 		if page.Segment == nil {
 			return nil, "", errors.New("the endpoint has answered with no list, and not as Azure Blob Storage does")
 		}
+
 		var entries []Entry
 		for _, item := range page.Segment.BlobItems {
 			properties := valueOr(item.Properties, container.BlobProperties{})
@@ -189,6 +196,7 @@ func (a *azureContainer) translateError(err error) error {
 	if !ok {
 		return redactError(err, a.sas.signature())
 	}
+
 	var errorBody struct {
 		XMLName                            xml.Name `xml:"Error"`
 		Message, AuthenticationErrorDetail string
@@ -196,6 +204,7 @@ func (a *azureContainer) translateError(err error) error {
 	if body, err := runtime.Payload(response.RawResponse); err == nil {
 		_ = xml.Unmarshal(body, &errorBody) // if the body cannot be parsed, the error code is enough
 	}
+
 	message, _, _ := strings.Cut(errorBody.Message, "\n") // later lines hold only a timestamp and the request ID
 	status, code := response.StatusCode, bloberror.Code(response.ErrorCode)
 	text := strings.TrimSuffix(sanitizeMessage(response.ErrorCode+": "+message, a.sas.signature()), ":")
@@ -203,6 +212,7 @@ func (a *azureContainer) translateError(err error) error {
 	if detail := errorBody.AuthenticationErrorDetail; validityPeriodPattern.MatchString(detail) {
 		times = "; " + sanitizeMessage(detail, a.sas.signature())
 	}
+
 	switch {
 	case code == "":
 		return newUnexpectedResponseError(providerAzure, status)
@@ -212,16 +222,19 @@ func (a *azureContainer) translateError(err error) error {
 		return ErrMissing
 	case code == bloberror.ContainerNotFound:
 		return ErrNoBucket
-	case strings.HasPrefix(string(code), "BlobImmutableDueTo"): // matches BlobImmutableDueToPolicy and BlobImmutableDueToLegalHold
+	case strings.HasPrefix(string(code), "BlobImmutableDueTo"):
+		// This matches BlobImmutableDueToPolicy and BlobImmutableDueToLegalHold.
 		return newRetentionLockError(text)
 	case code == bloberror.BlobArchived:
-		return fmt.Errorf("%w with %s; the object has been archived: rehydrate it, and remove the lifecycle rule", ErrRefused, text)
+		return fmt.Errorf("%w with %s; the object has been archived: rehydrate it, and remove the lifecycle rule",
+			ErrRefused, text)
 	case code == bloberror.InvalidHeaderValue:
 		return fmt.Errorf("%w with %s; the endpoint may lack version %s of the API", ErrRefused, text, azureVersion)
 	case status == 403 && strings.Contains(errorBody.AuthenticationErrorDetail, "date header"):
 		return fmt.Errorf("%w with %s; check this machine's clock", ErrRefused, text)
 	case status == 403 && a.sas.expired():
-		return fmt.Errorf("%w (AZURE_STORAGE_SAS_TOKEN was valid until %s%s); start again with a new SAS", ErrExpired, a.sas.expiry().Format(time.RFC3339), times)
+		return fmt.Errorf("%w (AZURE_STORAGE_SAS_TOKEN was valid until %s%s); start again with a new SAS",
+			ErrExpired, a.sas.expiry().Format(time.RFC3339), times)
 	case status == 401 || status == 403 || code == bloberror.InvalidAuthenticationInfo:
 		return fmt.Errorf("%w (%s%s)", ErrDenied, text, times)
 	}

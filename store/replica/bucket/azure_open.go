@@ -57,20 +57,26 @@ func openAzure(address string, o *Options) (Bucket, error) {
 		return nil, errors.New("--bucket-credentials-file is not for az://; " +
 			"set AZURE_STORAGE_SAS_TOKEN or AZURE_STORAGE_KEY, or give --bucket-role")
 	}
+
 	account, endpoint, err := o.azureAccount()
 	if err != nil {
 		return nil, err
 	}
-	transport, err := newTransport(true) // access tokens are fetched over TLS even if the storage endpoint is plain HTTP
+	// Access tokens are fetched over TLS even if the storage endpoint is plain HTTP.
+	transport, err := newTransport(true)
 	if err != nil {
 		return nil, err
 	}
+
 	a := &azureContainer{bucketLocation: at}
 	containerURL := endpoint.JoinPath(at.bucket).String()
 	options := &container.ClientOptions{ClientOptions: policy.ClientOptions{
-		Transport: transport.client(0), Retry: noRetries, PerCallPolicies: []policy.Policy{azureRequestPolicy{}},
+		Transport:                       transport.client(0),
+		Retry:                           noRetries,
+		PerCallPolicies:                 []policy.Policy{azureRequestPolicy{}},
 		InsecureAllowCredentialWithHTTP: endpoint.Scheme == "http",
 	}}
+
 	token := stripQuotesAndComment(o.envValue("AZURE_STORAGE_SAS_TOKEN"))
 	key := stripQuotesAndComment(o.envValue("AZURE_STORAGE_KEY"))
 	switch {
@@ -106,6 +112,7 @@ func openAzure(address string, o *Options) (Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return a, nil
 }
 
@@ -130,17 +137,20 @@ func (o *Options) azureAccount() (string, *url.URL, error) {
 	case secondaryRegion.MatchString(account):
 		return "", nil, errSecondary
 	case connectionString.MatchString(account):
-		return "", nil, errors.New("AZURE_STORAGE_ACCOUNT must be only the name of the storage account; " + connectionStringAdvice)
+		return "", nil, errors.New(
+			"AZURE_STORAGE_ACCOUNT must be only the name of the storage account; " + connectionStringAdvice)
 	case len(account) > 24 || !azureAccountName.MatchString(account):
 		return "", nil, errors.New("AZURE_STORAGE_ACCOUNT must be only the name of the storage account, " +
 			"which has 3 to 24 letters and digits; give a host with --bucket-endpoint")
 	}
+
 	endpoint, ok := parseEndpoint(cmp.Or(o.Endpoint, "https://"+account+".blob.core.windows.net"))
 	switch {
 	case !ok:
 		return "", nil, errors.New("the bucket's endpoint must be https:// or http:// and a host, " +
 			"without a user or a ?, such as http://127.0.0.1:10000/ACCOUNT; a SAS goes into AZURE_STORAGE_SAS_TOKEN")
-	case secondaryRegion.MatchString(endpoint.Host), secondaryRegion.MatchString(strings.TrimPrefix(endpoint.Path, "/")):
+	case secondaryRegion.MatchString(endpoint.Host),
+		secondaryRegion.MatchString(strings.TrimPrefix(endpoint.Path, "/")):
 		return "", nil, errSecondary
 	}
 	return account, endpoint, nil
@@ -158,6 +168,7 @@ func (o *Options) azureIdentity(transport progressTransport) (azcore.TokenCreden
 		}
 		return azidentity.NewManagedIdentityCredential(options)
 	}
+
 	tenantID := o.envValue("AZURE_TENANT_ID")
 	if clientID == "" || tenantID == "" {
 		return nil, errors.New("with AZURE_FEDERATED_TOKEN_FILE, AZURE_CLIENT_ID and AZURE_TENANT_ID must be set too")
@@ -166,9 +177,13 @@ func (o *Options) azureIdentity(transport progressTransport) (azcore.TokenCreden
 	if _, err := os.Stat(file); err != nil {
 		return nil, fmt.Errorf("AZURE_FEDERATED_TOKEN_FILE must name a file: %w", errors.Unwrap(err))
 	}
+
 	client.Cloud.ActiveDirectoryAuthorityHost = o.envValue("AZURE_AUTHORITY_HOST")
 	return azidentity.NewWorkloadIdentityCredential(&azidentity.WorkloadIdentityCredentialOptions{
-		ClientOptions: client, ClientID: clientID, TenantID: tenantID, TokenFilePath: file,
+		ClientOptions: client,
+		ClientID:      clientID,
+		TenantID:      tenantID,
+		TokenFilePath: file,
 		// Instance discovery would validate the authority host with Microsoft's public cloud, which is
 		// unreachable from a private cloud.
 		DisableInstanceDiscovery: true,
@@ -191,6 +206,7 @@ func (e errorTranslatingCredential) GetToken(
 		e.awaitsFirstToken.Store(false)
 		return token, nil
 	}
+
 	if failed, ok := errors.AsType[*azidentity.AuthenticationFailedError](err); ok && failed.RawResponse != nil {
 		body, _ := runtime.Payload(failed.RawResponse) // if the body cannot be read, the status code is enough
 		return token, parseTokenErrorResponse(failed.RawResponse.StatusCode, body)

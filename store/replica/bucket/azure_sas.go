@@ -30,10 +30,12 @@ func parseSAS(text string) (sharedAccessSignature, error) {
 	if connectionString.MatchString(text) {
 		return nil, errors.New("AZURE_STORAGE_SAS_TOKEN must be only a SAS; " + connectionStringAdvice)
 	}
+
 	text = strings.TrimSuffix(sasLabel.ReplaceAllString(text, ""), ";")
 	if _, query, found := strings.Cut(text, "?"); found {
 		text = query
 	}
+
 	// Repair two copy-and-paste mistakes. A literal + is a Base64 character of a signature that was already
 	// URL-decoded, and must not become a space. &amp; appears when the token is copied from XML or HTML.
 	values, err := url.ParseQuery(strings.NewReplacer("+", "%2B", "&amp;", "&").Replace(text))
@@ -41,6 +43,7 @@ func parseSAS(text string) (sharedAccessSignature, error) {
 		return nil, errors.New("AZURE_STORAGE_SAS_TOKEN is not a whole SAS, such as sv=…&sig=…; " +
 			"in a shell, put it in quotes, because it has an &")
 	}
+
 	// In a request with a SAS, the api-version parameter selects the API version. Without it, Azure may use the
 	// version with which the SAS was signed.
 	values.Set("api-version", azureVersion)

@@ -58,6 +58,7 @@ func (o *Options) newS3CredentialCache(transport progressTransport) (*credential
 	case o.CredentialsFile != "":
 		return newFileCredentialCache(o.CredentialsFile, cmp.Or(o.envValue("AWS_PROFILE"), "default"))
 	}
+
 	keys, complete := lookupAWSKeys(o.envValue)
 	if !complete {
 		return nil, errors.New("there are no credentials for the bucket; " +
@@ -70,8 +71,10 @@ func (o *Options) newS3CredentialCache(transport progressTransport) (*credential
 // setting. complete reports whether both the access key ID and the secret key are set.
 func lookupAWSKeys(value func(name string) string) (keys credentials.Value, complete bool) {
 	keys = credentials.Value{
-		AccessKeyID: value("AWS_ACCESS_KEY_ID"), SecretAccessKey: value("AWS_SECRET_ACCESS_KEY"),
-		SessionToken: value("AWS_SESSION_TOKEN"), SignerType: credentials.SignatureV4,
+		AccessKeyID:     value("AWS_ACCESS_KEY_ID"),
+		SecretAccessKey: value("AWS_SECRET_ACCESS_KEY"),
+		SessionToken:    value("AWS_SESSION_TOKEN"),
+		SignerType:      credentials.SignatureV4,
 	}
 	return keys, keys.AccessKeyID != "" && keys.SecretAccessKey != ""
 }
@@ -83,9 +86,11 @@ func newFileCredentialCache(file, profile string) (*credentialCache, error) {
 	}
 	c := &credentialCache{}
 	c.recordRenewal(keys, nil)
+
 	// Only a regular credentials file is reread later, because a pipe can be read only once.
 	if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
-		if absolute, err := filepath.Abs(file); err == nil { // the working directory may change before the file is reread
+		// The working directory may change before the file is reread.
+		if absolute, err := filepath.Abs(file); err == nil {
 			file = absolute
 		}
 		c.fetch = func() (credentials.Value, error) { return readCredentials(file, profile) }
@@ -110,6 +115,7 @@ func readCredentials(file, profile string) (credentials.Value, error) {
 	if err != nil {
 		return credentials.Value{}, fmt.Errorf("%s is not a credentials file in AWS's format", file)
 	}
+
 	sections := []string{profile, "profile " + profile}
 	if profile == "default" {
 		sections = append(sections, ini.DefaultSection)
@@ -123,6 +129,7 @@ func readCredentials(file, profile string) (credentials.Value, error) {
 			return keys, nil
 		}
 	}
+
 	return credentials.Value{}, fmt.Errorf(
 		"there are no credentials for the bucket in %s: "+
 			"it needs a section [%s] with aws_access_key_id and aws_secret_access_key", file, profile)
@@ -163,6 +170,7 @@ func (c *credentialCache) hasValidCredentials() bool {
 func (c *credentialCache) IsExpired() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	canRenew := c.fetch != nil && c.hasValidCredentials() && !c.renewing
 	if canRenew && !time.Now().Before(c.renewAt) {
 		c.renewing = true
@@ -174,6 +182,7 @@ func (c *credentialCache) IsExpired() bool {
 			c.renewing = false
 		}()
 	}
+
 	return c.changed || !c.hasValidCredentials()
 }
 
@@ -181,6 +190,7 @@ func (c *credentialCache) IsExpired() bool {
 func (c *credentialCache) Retrieve() (credentials.Value, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if !c.hasValidCredentials() {
 		c.recordRenewal(c.fetch())
 		if c.failure != nil && c.keys.AccessKeyID != "" {
@@ -190,6 +200,7 @@ func (c *credentialCache) Retrieve() (credentials.Value, error) {
 			return credentials.Value{}, c.failure
 		}
 	}
+
 	c.changed = false
 	return c.keys, nil
 }

@@ -23,7 +23,8 @@ var (
 
 // unusableKeyCode matches the KMS error codes that persist until an operator fixes the encryption key. Other
 // KMS errors, such as throttling, are transient.
-var unusableKeyCode = regexp.MustCompile(`^KMS\.(KMS)?(Disabled|InvalidState|NotFound|InvalidKeyUsage|IncorrectKey|InvalidArn|AccessDenied)`)
+var unusableKeyCode = regexp.MustCompile(
+	`^KMS\.(KMS)?(Disabled|InvalidState|NotFound|InvalidKeyUsage|IncorrectKey|InvalidArn|AccessDenied)`)
 
 // objectLockText matches the messages that Amazon S3 and MinIO return for an object protected by Object Lock.
 // Their error codes alone do not identify that cause.
@@ -36,17 +37,21 @@ func (s *S3) translateError(err error) error {
 	if !ok {
 		return err
 	}
+
 	// Trust the error code only if the response contained S3's XML error document. The MinIO client synthesizes
 	// NoSuchKey for any 404, including one from a misrouted proxy.
 	fromS3 := response.XMLName.Local == "Error"
 	text := response.Code + ": " + sanitizeMessage(response.Message)
 	status, code := response.StatusCode, response.Code
-	wrongRegion := status == 301 || code == minio.AuthorizationHeaderMalformed || code == minio.InvalidRegion || code == "IllegalLocationConstraintException"
+	wrongRegion := status == 301 || code == minio.AuthorizationHeaderMalformed || code == minio.InvalidRegion ||
+		code == "IllegalLocationConstraintException"
+
 	switch {
 	case status == 412:
 		return ErrExists
 	case wrongRegion && response.Region != "" && response.Region != s.region:
-		return fmt.Errorf("%w: the bucket is in the region %.64s, not in %s; give --bucket-region %.64[2]s", ErrRefused, response.Region, s.region)
+		return fmt.Errorf("%w: the bucket is in the region %.64s, not in %s; give --bucket-region %.64[2]s",
+			ErrRefused, response.Region, s.region)
 	case status == 501 || code == minio.NotImplemented:
 		return fmt.Errorf("%w (%s)", errNotImplemented, text)
 	case fromS3 && objectLockText.MatchString(code+response.Message):
@@ -60,7 +65,8 @@ func (s *S3) translateError(err error) error {
 	case wrongRegion:
 		return fmt.Errorf("%w with %s; check --bucket-region and --bucket-endpoint", ErrRefused, text)
 	case code == "InvalidObjectState":
-		return fmt.Errorf("%w with %s; the object has been archived: restore it, and remove the lifecycle rule", ErrRefused, text)
+		return fmt.Errorf("%w with %s; the object has been archived: restore it, and remove the lifecycle rule",
+			ErrRefused, text)
 	case unusableKeyCode.MatchString(code):
 		return fmt.Errorf("%w with %s; check the state and the policy of the bucket's KMS key", ErrRefused, text)
 	case code == "RequestTimeTooSkewed":
@@ -151,6 +157,7 @@ func parseTokenErrorResponse(status int, body []byte) error {
 	if json.Unmarshal(body, &errorBody) == nil && errorBody.Error != "" {
 		text = sanitizeMessage(errorBody.Error + ": " + errorBody.Description)
 	}
+
 	if status == 400 || status == 401 || status == 403 {
 		return fmt.Errorf("%w (no token is issued for them: %s)", ErrDenied, text)
 	}

@@ -33,12 +33,15 @@ func openGoogle(address string, o *Options) (Bucket, error) {
 	if err = cmp.Or(err, o.rejectS3OnlyOptions("gs")); err != nil {
 		return nil, err
 	}
+
 	endpoint, ok := parseEndpoint(cmp.Or(o.Endpoint, "https://storage.googleapis.com"))
 	if !ok || endpoint.Path != "" {
 		return nil, errors.New("the bucket's endpoint must be https:// or http:// and a host, " +
 			"without a user or a path, such as http://127.0.0.1:4443")
 	}
-	transport, err := newTransport(true) // access tokens are fetched over TLS even if the storage endpoint is plain HTTP
+
+	// Access tokens are fetched over TLS even if the storage endpoint is plain HTTP.
+	transport, err := newTransport(true)
 	if err != nil {
 		return nil, err
 	}
@@ -46,11 +49,13 @@ func openGoogle(address string, o *Options) (Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	if tokens == nil && endpoint.Scheme != "http" { // a plain HTTP endpoint is taken to be an emulator, which needs no credentials
+	// A plain HTTP endpoint is taken to be an emulator, which needs no credentials.
+	if tokens == nil && endpoint.Scheme != "http" {
 		return nil, errors.New("there are no credentials for the bucket; " +
 			"set GOOGLE_APPLICATION_CREDENTIALS to the file with a service account's key, " +
 			"or give --bucket-credentials-file or --bucket-role")
 	}
+
 	return &googleStorage{
 		bucketLocation: at,
 		endpoint:       endpoint.String(),
@@ -88,6 +93,7 @@ func (g *googleStorage) do(ctx context.Context, r *googleRequest) (*http.Respons
 	}
 	request.URL.RawQuery = r.query.Encode()
 	maps.Copy(request.Header, r.header)
+
 	token, err := g.tokens.currentToken()
 	if err != nil {
 		return nil, err
@@ -95,6 +101,7 @@ func (g *googleStorage) do(ctx context.Context, r *googleRequest) (*http.Respons
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
+
 	response, err := g.client.Do(request)
 	if failed, ok := errors.AsType[*url.Error](err); ok {
 		failed.URL = g.endpoint // keep the full URL out of the error, because an upload's URL grants write access
@@ -102,6 +109,7 @@ func (g *googleStorage) do(ctx context.Context, r *googleRequest) (*http.Respons
 	if err != nil {
 		return nil, redactError(err, token, r.query.Get(uploadIDParam))
 	}
+
 	if response.StatusCode/100 == 2 || response.StatusCode == statusResumeIncomplete && r.query.Has(uploadIDParam) {
 		return response, nil
 	}
@@ -141,12 +149,14 @@ func (g *googleStorage) parseErrorResponse(r *googleRequest, response *http.Resp
 	if len(errorBody.Error.Errors) > 0 {
 		reason = errorBody.Error.Errors[0].Reason
 	}
+
 	// Google reports errors of downloads and upload parts in plain text instead of JSON. Only the
 	// X-Guploader-Uploadid header distinguishes them from a proxy's error responses.
 	inText := !inJSON && response.Header.Get("X-Guploader-Uploadid") != ""
 	if inText {
 		message = string(body)
 	}
+
 	text := fmt.Sprintf("status %d: %s", status, sanitizeMessage(message, token, r.query.Get(uploadIDParam)))
 	switch {
 	case status == 412 && reason == "orgPolicyConstraintFailed":
@@ -186,7 +196,8 @@ func (g *googleStorage) parseErrorResponse(r *googleRequest, response *http.Resp
 
 // googleLockText matches Google's error reason or message for an object under a retention policy or a hold. The
 // message is needed because the reason may just be "forbidden", as for a missing permission.
-var googleLockText = regexp.MustCompile(`(?i)^(retentionPolicyNotMet|objectUnderActiveHold) |is subject to .*retention|is under active .*hold`)
+var googleLockText = regexp.MustCompile(
+	`(?i)^(retentionPolicyNotMet|objectUnderActiveHold) |is subject to .*retention|is under active .*hold`)
 
 // ifGenerationMatch is the query parameter for conditional writes. With the value 0, a write succeeds only if
 // the object does not exist.
@@ -196,8 +207,11 @@ const ifGenerationMatch = "ifGenerationMatch"
 func (g *googleStorage) Create(ctx context.Context, name string, content []byte) error {
 	sum := md5Sum(content)
 	response, err := g.do(ctx, &googleRequest{
-		method: http.MethodPost, path: "/upload" + g.objectCollectionPath(), body: content, notFound: ErrNoBucket,
-		query: url.Values{"uploadType": {"media"}, "name": {g.prefix + name}, ifGenerationMatch: {"0"}},
+		method:   http.MethodPost,
+		path:     "/upload" + g.objectCollectionPath(),
+		body:     content,
+		notFound: ErrNoBucket,
+		query:    url.Values{"uploadType": {"media"}, "name": {g.prefix + name}, ifGenerationMatch: {"0"}},
 		header: http.Header{
 			"Content-Type": {binaryContentType},
 			"X-Goog-Hash":  {"md5=" + base64.StdEncoding.EncodeToString(sum)},
@@ -207,6 +221,7 @@ func (g *googleStorage) Create(ctx context.Context, name string, content []byte)
 		return translateCreateError(err)
 	}
 	defer response.Body.Close()
+
 	created, err := g.parseWriteResponse(response, name)
 	if err != nil {
 		return err
@@ -261,10 +276,14 @@ func (g *googleStorage) GetRange(ctx context.Context, name string, offset, lengt
 func (g *googleStorage) List(ctx context.Context, prefix, after string, limit int) ([]Entry, error) {
 	return g.listPages(prefix, after, limit, func(q listPageQuery) ([]Entry, string, error) {
 		query := url.Values{
-			"prefix": {q.prefix}, "startOffset": {q.from}, "pageToken": {q.token}, "maxResults": {strconv.Itoa(q.maxResults)},
-			"fields": {"kind,nextPageToken,items(name,size)"},
+			"prefix":      {q.prefix},
+			"startOffset": {q.from},
+			"pageToken":   {q.token},
+			"maxResults":  {strconv.Itoa(q.maxResults)},
+			"fields":      {"kind,nextPageToken,items(name,size)"},
 		}
 		maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
+
 		response, err := g.do(ctx, &googleRequest{
 			method:   http.MethodGet,
 			path:     g.objectCollectionPath(),
@@ -275,6 +294,7 @@ func (g *googleStorage) List(ctx context.Context, prefix, after string, limit in
 			return nil, "", err
 		}
 		defer response.Body.Close()
+
 		var page struct {
 			NextPageToken string
 			Kind          string
@@ -286,6 +306,7 @@ func (g *googleStorage) List(ctx context.Context, prefix, after string, limit in
 		if page.Kind != "storage#objects" {
 			return nil, "", newUnexpectedResponseError(providerGoogle, response.StatusCode)
 		}
+
 		entries := make([]Entry, len(page.Items))
 		for i, item := range page.Items {
 			entries[i] = Entry{item.Name, item.Size}
@@ -307,11 +328,13 @@ func (g *googleStorage) Delete(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+
 	readLimitedBody(response) // drain the body, so that the connection can be reused
 	response.Body.Close()
 	if response.StatusCode == http.StatusNoContent {
 		return nil
 	}
+
 	// Google confirms a delete with 204. An emulator responds with 200, but so may a misrouted proxy that has
 	// deleted nothing. Check that the object is gone, or erased records could stay in the bucket.
 	found, err := g.List(ctx, name, "", 1)

@@ -68,6 +68,7 @@ func newGoogleTokenCache(source func() oauth2.TokenSource) *googleTokenCache {
 		if token.AccessToken == "" {
 			return credentials.Value{}, newTokenFetchError("the answer has none")
 		}
+
 		return credentials.Value{
 			AccessKeyID: token.AccessToken,
 			Expiration:  cmp.Or(token.Expiry, time.Now().Add(time.Hour)),
@@ -93,12 +94,15 @@ func readServiceAccountKey(file string) (*jwt.Config, error) {
 	// Users sometimes pass the key itself, as JSON or Base64, instead of its file name. Reject that here,
 	// because the error from opening such a "file" would print the secret key.
 	if strings.Contains(file, "private_key") || len(file) > 1000 {
-		return nil, errors.New("GOOGLE_APPLICATION_CREDENTIALS and --bucket-credentials-file take the name of a file, not the key itself")
+		return nil, errors.New(
+			"GOOGLE_APPLICATION_CREDENTIALS and --bucket-credentials-file take the name of a file, not the key itself")
 	}
+
 	content, err := textfile.Read(file)
 	if err != nil {
 		return nil, fmt.Errorf("read the credentials for the bucket: %w", err)
 	}
+
 	var key struct{ Type string }
 	if err := json.Unmarshal(content, &key); err != nil {
 		return nil, fmt.Errorf("%s is not the JSON key of a service account: it is not a JSON object; "+
@@ -109,6 +113,7 @@ func readServiceAccountKey(file string) (*jwt.Config, error) {
 			`its "type" is %.40q, not "service_account"; on Google's machines, --bucket-role needs no key`,
 			file, key.Type)
 	}
+
 	config, err := google.JWTConfigFromJSON(content, googleScope)
 	if err != nil || config.Email == "" || !isPrivateKey(config.PrivateKey) {
 		return nil, fmt.Errorf(`the key in %s is damaged: `+

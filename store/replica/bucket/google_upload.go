@@ -45,6 +45,7 @@ func (g *googleStorage) attemptUpload(ctx context.Context, name string, content 
 	if err := retryUploadRequest(ctx, partStallTimeout, u.start); err != nil {
 		return err
 	}
+
 	buffer := make([]byte, min(size, minPartSize)) // all parts but the last must be multiples of 256 KiB
 	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	for !u.done {
@@ -54,6 +55,7 @@ func (g *googleStorage) attemptUpload(ctx context.Context, name string, content 
 			return err
 		}
 		sum.Write(part)
+
 		err := retryUploadRequest(ctx, partStallTimeout, func(ctx context.Context) error {
 			return u.sendPart(ctx, offset, part, sum.Sum(nil))
 		})
@@ -67,8 +69,10 @@ func (g *googleStorage) attemptUpload(ctx context.Context, name string, content 
 func (u *googleUpload) start(ctx context.Context) error {
 	g := u.bucket
 	response, err := g.do(ctx, &googleRequest{
-		method: http.MethodPost, path: "/upload" + g.objectCollectionPath(), notFound: ErrNoBucket,
-		query: url.Values{"uploadType": {"resumable"}, "name": {g.prefix + u.object.Name}},
+		method:   http.MethodPost,
+		path:     "/upload" + g.objectCollectionPath(),
+		notFound: ErrNoBucket,
+		query:    url.Values{"uploadType": {"resumable"}, "name": {g.prefix + u.object.Name}},
 		header: http.Header{
 			"X-Upload-Content-Type":   {binaryContentType},
 			"X-Upload-Content-Length": {strconv.FormatInt(u.object.Size, 10)},
@@ -78,6 +82,7 @@ func (u *googleUpload) start(ctx context.Context) error {
 		return err
 	}
 	defer response.Body.Close()
+
 	// Only the path and query of the returned session URL are used, so that the access token and the data are
 	// never sent to a host other than the configured endpoint.
 	if u.session, err = response.Location(); err != nil || !u.session.Query().Has(uploadIDParam) {
@@ -94,7 +99,10 @@ func (u *googleUpload) sendPart(ctx context.Context, offset int64, part, checksu
 	last := end == u.object.Size
 	for !u.done && (last || u.stored < end) {
 		r := &googleRequest{
-			method: http.MethodPut, path: u.session.EscapedPath(), query: u.session.Query(), body: part[u.stored-offset:],
+			method: http.MethodPut,
+			path:   u.session.EscapedPath(),
+			query:  u.session.Query(),
+			body:   part[u.stored-offset:],
 			header: http.Header{
 				"Content-Type":  {binaryContentType},
 				"Content-Range": {formatContentRange(u.stored, end, u.object.Size)},
@@ -103,6 +111,7 @@ func (u *googleUpload) sendPart(ctx context.Context, offset int64, part, checksu
 		if last { // the last part carries the checksum, and Google creates the object only if it matches
 			r.header.Set("X-Goog-Hash", "crc32c="+base64.StdEncoding.EncodeToString(checksum))
 		}
+
 		response, err := u.bucket.do(ctx, r)
 		if err != nil {
 			// If an earlier attempt completed the upload but its response was lost, Google may no longer know
@@ -113,6 +122,7 @@ func (u *googleUpload) sendPart(ctx context.Context, offset int64, part, checksu
 			}
 			return err
 		}
+
 		if response.StatusCode == statusResumeIncomplete {
 			err = u.recordConfirmedBytes(response, end)
 		} else {
@@ -157,6 +167,7 @@ func (u *googleUpload) checkFinalResponse(ctx context.Context, response *http.Re
 		wrong := fmt.Errorf("the upload has made an object of %d bytes instead of %d", created.Size, u.object.Size)
 		return errors.Join(wrong, u.bucket.Delete(ctx, u.object.Name))
 	}
+
 	u.done = last
 	if !last {
 		return errors.New("the endpoint has ended an upload before its last part")

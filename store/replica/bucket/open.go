@@ -67,8 +67,8 @@ func (o *Options) rejectS3OnlyOptions(scheme string) error {
 }
 
 // Open returns the bucket with a URL such as s3://bucket/prefix, gs://bucket/prefix for Google Cloud Storage, or
-// az://container/prefix for Azure Blob Storage. It sends no request, so it only fails if the URL or the options are wrong,
-// or if there are no credentials.
+// az://container/prefix for Azure Blob Storage. It sends no request, so it only fails if the URL or the options are
+// wrong, or if there are no credentials.
 func Open(address string, o Options) (Bucket, error) {
 	switch scheme, _, _ := strings.Cut(address, "://"); scheme {
 	case "gs":
@@ -111,7 +111,8 @@ var (
 func parseLocation(scheme, address string) (bucketLocation, error) {
 	rest, ok := strings.CutPrefix(address, scheme+"://")
 	if !ok {
-		return bucketLocation{}, fmt.Errorf("%q is not the URL of a bucket; write %s://bucket/prefix", redactURL(address), scheme)
+		return bucketLocation{}, fmt.Errorf("%q is not the URL of a bucket; write %s://bucket/prefix",
+			redactURL(address), scheme)
 	}
 	// Reject a query string, because it may be a secret Azure SAS, and the URL appears in logs and on the
 	// status page. S3 is exempt, because an existing store may have a ? in its prefix.
@@ -119,6 +120,7 @@ func parseLocation(scheme, address string) (bucketLocation, error) {
 		return bucketLocation{}, errors.New("the URL of a bucket takes no options after a ?; " +
 			"a SAS goes into AZURE_STORAGE_SAS_TOKEN")
 	}
+
 	name, prefix, _ := strings.Cut(rest, "/")
 	shown, _, _ := strings.Cut(redactURL(rest), "/")
 	switch {
@@ -130,6 +132,7 @@ func parseLocation(scheme, address string) (bucketLocation, error) {
 		return bucketLocation{}, fmt.Errorf("%q is not the name of a bucket; "+
 			"write %s://bucket/prefix, and give a host with --bucket-endpoint", shown, scheme)
 	}
+
 	if prefix = strings.TrimSuffix(prefix, "/"); prefix == "" {
 		return bucketLocation{scheme, name, ""}, nil
 	}

@@ -47,6 +47,7 @@ func (l bucketLocation) listPages(
 	if after != "" {
 		q.from = l.prefix + after
 	}
+
 	for {
 		page, next, err := get(q)
 		if err != nil {
@@ -57,6 +58,7 @@ func (l bucketLocation) listPages(
 				found = append(found, Entry{strings.TrimPrefix(e.Name, l.prefix), e.Size})
 			}
 		}
+
 		if next == "" || len(found) == limit {
 			return found, nil
 		}

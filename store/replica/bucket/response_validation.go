@@ -42,6 +42,7 @@ func (t s3ValidatingTransport) RoundTrip(request *http.Request) (*http.Response,
 	if err != nil || response.StatusCode/100 != 2 || isGenuineS3Response(request, response) {
 		return response, err
 	}
+
 	response.Body.Close()
 	// If the request was canceled, the body of a valid response may have been cut short, so report the
 	// cancellation instead of blaming the endpoint.
@@ -60,7 +61,8 @@ func isGenuineS3Response(request *http.Request, response *http.Response) bool {
 		// every response.
 		return tag != "" && !strings.HasPrefix(tag, "W/") && hasEmptyBody(response)
 	case request.Method == http.MethodDelete:
-		return response.StatusCode == http.StatusNoContent || response.Header.Get("X-Amz-Request-Id") != "" && hasEmptyBody(response)
+		return response.StatusCode == http.StatusNoContent ||
+			response.Header.Get("X-Amz-Request-Id") != "" && hasEmptyBody(response)
 	case query.Has("list-type"):
 		return hasXMLRoot(response, "ListBucketResult", "ListBucketV2Result")
 	case query.Has("uploads"):
@@ -87,6 +89,7 @@ func hasXMLRoot(response *http.Response, names ...string) bool {
 		io.Reader
 		io.Closer
 	}{io.MultiReader(&start, response.Body), response.Body}
+
 	for {
 		token, err := decoder.Token()
 		if root, ok := token.(xml.StartElement); ok || err != nil {

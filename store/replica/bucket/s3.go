@@ -31,9 +31,11 @@ func (s *S3) String() string { return s.bucketLocation.String() }
 
 // Create implements [Bucket].
 func (s *S3) Create(ctx context.Context, name string, content []byte) error {
-	o := minio.PutObjectOptions{DisableContentSha256: true} // disables chunked signing; the SHA-256 of the whole body is signed instead
+	// This option disables chunked signing. The SHA-256 of the whole body is signed instead.
+	o := minio.PutObjectOptions{DisableContentSha256: true}
 	o.SetMatchETagExcept("*")
-	_, err := s.core.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(content), int64(len(content)), contentMD5(content), sha256Hex(content), o)
+	_, err := s.core.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(content), int64(len(content)),
+		contentMD5(content), sha256Hex(content), o)
 	if err = s.translateError(err); errors.Is(err, errNotImplemented) {
 		return fmt.Errorf("%w; without conditional writes (If-None-Match), it cannot be used", err)
 	}
@@ -67,6 +69,7 @@ func (s *S3) attemptUpload(ctx context.Context, name string, content io.Reader, 
 	if err != nil {
 		return err
 	}
+
 	completed := false
 	parts, err := s.uploadParts(ctx, key, id, content, size)
 	if err == nil {
@@ -81,6 +84,7 @@ func (s *S3) attemptUpload(ctx context.Context, name string, content io.Reader, 
 			return err
 		})
 	}
+
 	if !completed {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
@@ -159,6 +163,7 @@ func (s *S3) List(ctx context.Context, prefix, after string, limit int) (found [
 	if after != "" {
 		o.StartAfter = s.prefix + after
 	}
+
 	for object := range s.core.ListObjectsIter(ctx, s.bucket, o) {
 		if object.Err != nil {
 			return nil, s.translateError(object.Err)
@@ -195,6 +200,7 @@ func (s *S3) CheckUnlocked(ctx context.Context) error {
 	case length == nil:
 		return newRetentionLockError("Object Lock has a rule for each new object, such as a default event hold")
 	}
+
 	text := fmt.Sprintf("Object Lock retains each object; its mode is %s, and its period in %s is %d",
 		*mode, strings.ToLower(string(*unit)), *length)
 	return newRetentionLockError(sanitizeMessage(text))
@@ -207,8 +213,8 @@ func (s *S3) AbortUploads(ctx context.Context, prefix string, before time.Time) 
 		if u := &list.Uploads[i]; u.Initiated.Before(before) {
 			err = s.core.AbortMultipartUpload(ctx, s.bucket, u.Key, u.UploadID)
 		}
-		if minio.ToErrorResponse(err).Code == minio.NoSuchUpload { // the upload was completed or aborted since it was listed
-			err = nil
+		if minio.ToErrorResponse(err).Code == minio.NoSuchUpload {
+			err = nil // the upload was completed or aborted since it was listed
 		}
 	}
 	return s.translateError(err)

@@ -31,6 +31,7 @@ func OpenS3(address string, o S3Options) (*S3, error) {
 		return nil, fmt.Errorf("%s is a directory bucket of S3 Express, which cannot be used, "+
 			"because its lists are not sorted; use a general purpose bucket", at.bucket)
 	}
+
 	given := cmp.Or(o.Endpoint, o.envValue("AWS_ENDPOINT_URL_S3"), o.envValue("AWS_ENDPOINT_URL"))
 	endpoint, ok := parseEndpoint(cmp.Or(given, "https://"+amazonHost))
 	if !ok || endpoint.Path != "" {
@@ -41,13 +42,19 @@ func OpenS3(address string, o S3Options) (*S3, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &S3{bucketLocation: at}
-	s.region = cmp.Or(o.Region, s3utils.GetRegionFromURL(*endpoint), o.envValue("AWS_REGION"), o.envValue("AWS_DEFAULT_REGION"), "us-east-1")
+	s.region = cmp.Or(o.Region, s3utils.GetRegionFromURL(*endpoint),
+		o.envValue("AWS_REGION"), o.envValue("AWS_DEFAULT_REGION"), "us-east-1")
 	if s.keys, err = o.newS3CredentialCache(transport); err != nil {
 		return nil, err
 	}
+
 	options := &minio.Options{
-		Creds: credentials.New(s.keys), Region: s.region, Secure: endpoint.Scheme == "https", Transport: s3ValidatingTransport{transport},
+		Creds:        credentials.New(s.keys),
+		Region:       s.region,
+		Secure:       endpoint.Scheme == "https",
+		Transport:    s3ValidatingTransport{transport},
 		BucketLookup: minio.BucketLookupPath,
 		// MaxRetries counts attempts, so 1 disables the MinIO client's retries. The caller retries instead,
 		// because it must handle failed writes that may have taken effect.
@@ -61,6 +68,7 @@ func OpenS3(address string, o S3Options) (*S3, error) {
 		// which Amazon's TLS certificate does not cover.
 		options.BucketLookup = minio.BucketLookupAuto
 	}
+
 	if err := s.checkHostMatchesRegion(endpoint.Host, given != "", *options); err != nil {
 		return nil, err
 	}
@@ -88,11 +96,13 @@ func (s *S3) checkHostMatchesRegion(host string, explicitEndpoint bool, options 
 	if s.region == "us-east-1" || strings.HasSuffix(host, fallback) {
 		return nil
 	}
+
 	options.Creds = credentials.NewStaticV4("unused", "unused", "")
 	core, err := s.newClient(host, explicitEndpoint, &options)
 	if err != nil {
 		return err
 	}
+
 	switch signed, err := core.PresignedGetObject(context.Background(), s.bucket, "unused", time.Minute, nil); {
 	case err != nil || !strings.HasSuffix(signed.Host, fallback):
 		return err
@@ -122,6 +132,7 @@ func (s *S3) pinAmazonHost(core *minio.Core, host string, explicitEndpoint bool)
 	default:
 		host = "s3.dualstack." + s.region + ".amazonaws.com"
 	}
+
 	// SetS3TransferAccelerate is the MinIO client's only way to override an Amazon host, and has no other
 	// effect. The client rejects the override for bucket names with dots, so those keep using its built-in
 	// region table.

@@ -27,7 +27,8 @@ func newTransport(secure bool) (progressTransport, error) {
 // timeout.
 func (t progressTransport) client(timeout time.Duration) *http.Client {
 	return &http.Client{
-		Transport: t, Timeout: timeout,
+		Transport:     t,
+		Timeout:       timeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
@@ -35,16 +36,19 @@ func (t progressTransport) client(timeout time.Duration) *http.Client {
 // RoundTrip implements [http.RoundTripper].
 func (t progressTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	ctx := request.Context()
-	if request.Body != nil && request.Body != http.NoBody { // a wrapped http.NoBody would be sent without a Content-Length
+	// A wrapped http.NoBody would be sent without a Content-Length.
+	if request.Body != nil && request.Body != http.NoBody {
 		request = request.WithContext(ctx) // makes a copy, because a RoundTripper must not modify the caller's request
 		request.Body = progressReportingBody{request.Body, func(n int) { stall.Sent(ctx, n) }}
 	}
+
 	response, err := t.next.RoundTrip(request)
 	// Sending the body extended the idle timeouts to let network buffers drain. The round trip is over, so
 	// reset them to their normal length, even if the request failed.
 	if ctx.Err() == nil {
 		stall.Received(ctx)
 	}
+
 	if err == nil {
 		response.Body = progressReportingBody{response.Body, func(int) { stall.Received(ctx) }}
 	}

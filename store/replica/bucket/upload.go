@@ -92,6 +92,7 @@ func retryUploadRequest(ctx context.Context, stallLimit time.Duration, request f
 		if err == nil || attempt == maxPartAttempts || isPermanent {
 			return err
 		}
+
 		select {
 		case <-time.After(time.Duration(attempt) * partRetryDelay):
 		case <-ctx.Done():
