@@ -75,17 +75,29 @@ const (
 // headers, up to the current end offset. It does nothing if the state is already complete.
 func (s *Store) rebuildStreamProducers(ctx context.Context, topic string, purpose producerRebuildReason) error {
 	first, _, err := s.findStream(topic)
-	for err == nil {
+	if err != nil {
+		return err
+	}
+
+	for {
 		step := producerRebuildStep{topic: topic, end: first.next, purpose: purpose, producers: map[streamProducerKey][]byte{}}
-		if step.partition, step.stream, err = s.findStream(topic); err != nil || step.isRebuildFinished() || step.partition.uid != first.uid {
-			break
+		step.partition, step.stream, err = s.findStream(topic)
+		if err != nil {
+			return err
 		}
-		if err = s.producerRebuildSem.Acquire(ctx, 1); err == nil {
-			err = step.scanAndCommit(ctx, s)
-			s.producerRebuildSem.Release(1)
+		if step.isRebuildFinished() || step.partition.uid != first.uid {
+			return nil
+		}
+
+		if err := s.producerRebuildSem.Acquire(ctx, 1); err != nil {
+			return err
+		}
+		err = step.scanAndCommit(ctx, s)
+		s.producerRebuildSem.Release(1)
+		if err != nil {
+			return err
 		}
 	}
-	return err
 }
 
 // A producerRebuildStep scans a bounded number of a stream's records for producer epochs and sequences, and
@@ -148,19 +160,23 @@ func (w *producerRebuildStep) scanRecords(ctx context.Context, s *Store) error {
 			w.skipCorruptBatch(ctx, s, err)
 			continue
 		}
-		if err == nil && page.Bounds.TopicID != w.partition.topicID {
-			err = store.UnknownTopic(w.topic)
-		}
-		for i := 0; err == nil && i < len(page.Batches); i++ {
-			err = w.scanBatch(&page.Batches[i])
-		}
 		if err != nil {
 			return err
+		}
+		if page.Bounds.TopicID != w.partition.topicID {
+			return store.UnknownTopic(w.topic)
+		}
+
+		for i := range page.Batches {
+			if err := w.scanBatch(&page.Batches[i]); err != nil {
+				return err
+			}
 		}
 		if !w.reachedScanLimit() {
 			w.stream.readTo = page.End(r.Offset)
 		}
-		bytes, r.Buffer = bytes+len(page.Buffer), page.Buffer
+		bytes += len(page.Buffer)
+		r.Buffer = page.Buffer
 	}
 	return ctx.Err()
 }
@@ -169,10 +185,16 @@ func (w *producerRebuildStep) scanRecords(ctx context.Context, s *Store) error {
 // limits.
 func (w *producerRebuildStep) scanBatch(b *store.StoredBatch) error {
 	var reader batch.Reader
+	if err := reader.ResetVerified(b.Bytes); err != nil {
+		return err
+	}
+
 	var rec batch.Record
-	err := reader.ResetVerified(b.Bytes)
-	for offset := b.BaseOffset; err == nil && offset <= b.LastOffset && !w.reachedScanLimit(); offset++ {
-		if _, err = reader.Next(&rec); err != nil || offset < w.stream.readTo {
+	for offset := b.BaseOffset; offset <= b.LastOffset && !w.reachedScanLimit(); offset++ {
+		if _, err := reader.Next(&rec); err != nil {
+			return err
+		}
+		if offset < w.stream.readTo {
 			continue
 		}
 		write := store.WriteOf(rec.Headers)
@@ -184,7 +206,7 @@ func (w *producerRebuildStep) scanBatch(b *store.StoredBatch) error {
 		}
 		w.stream.readTo = offset + 1
 	}
-	return err
+	return nil
 }
 
 // skipCorruptBatch advances the scan past a corrupt batch. If the batch's last offset is unknown, it skips the
@@ -192,7 +214,8 @@ func (w *producerRebuildStep) scanBatch(b *store.StoredBatch) error {
 func (w *producerRebuildStep) skipCorruptBatch(ctx context.Context, s *Store, cause error) {
 	s.log.WarnContext(ctx, "a Durable Stream may not know the last writes of its producers, because some of its records are damaged", slog.Any("error", cause))
 	headers, err := s.Headers(ctx, store.Partition{Topic: w.topic}, w.stream.readTo, 1)
-	if w.stream.readTo = w.end; err == nil && len(headers) == 1 {
+	w.stream.readTo = w.end
+	if err == nil && len(headers) == 1 {
 		w.stream.readTo = headers[0].LastOffset + 1
 	}
 }

@@ -34,7 +34,8 @@ func (s *Store) holePunchFreePages(ctx context.Context, recordsRemoved bool) (er
 	}
 	for done := false; !done; {
 		var blockedByReader bool
-		if done, blockedByReader, err = s.file.Punch(puncher, maxPunchBytes); err == nil && blockedByReader {
+		done, blockedByReader, err = s.file.Punch(puncher, maxPunchBytes)
+		if err == nil && blockedByReader {
 			time.Sleep(10 * time.Millisecond)
 		}
 		if err := cmp.Or(err, ctx.Err()); err != nil {

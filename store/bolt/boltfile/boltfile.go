@@ -57,13 +57,17 @@ func Lock(path string, timeout time.Duration) (*bbolt.DB, error) {
 func openUnlessTruncated(path string, o *bbolt.Options) (db *bbolt.DB, file *os.File, err error) {
 	watched := *o
 	watched.OpenFile = func(name string, flag int, mode os.FileMode) (*os.File, error) {
-		if file, err = os.OpenFile(name, flag, mode); err == nil {
-			err = checkNotTruncated(file) // bbolt closes the file if this check fails
+		file, err = os.OpenFile(name, flag, mode)
+		if err != nil {
+			return nil, err
 		}
-		return file, err
+		return file, checkNotTruncated(file) // bbolt closes the file if this check fails
 	}
 	for {
-		err = Read(func() (err error) { db, err = bbolt.Open(path, 0o600, &watched); return err })
+		err = Read(func() (err error) {
+			db, err = bbolt.Open(path, 0o600, &watched)
+			return err
+		})
 		if err != nil {
 			return nil, nil, err
 		}
@@ -138,7 +142,8 @@ func Check(path string, o *bbolt.Options) (db *bbolt.DB, problems []string, err 
 
 	problems, isFatal := page.CheckAll(context.Background(), file)
 	if isFatal {
-		return nil, append(problems, "bbolt cannot read a file with such a page, so its contents were not examined"), db.Close()
+		problems = append(problems, "bbolt cannot read a file with such a page, so its contents were not examined")
+		return nil, problems, db.Close()
 	}
 	return db, problems, nil
 }

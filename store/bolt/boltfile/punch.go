@@ -55,7 +55,9 @@ func (p *Puncher) Find() error {
 	if err != nil {
 		return err
 	}
-	p.scanned, p.fileSize, p.dataExtents = true, info.Size(), nil
+	p.scanned = true
+	p.fileSize = info.Size()
+	p.dataExtents = nil
 	for e := nextDataExtent(p.file, 0, p.fileSize); e.from < e.to; e = nextDataExtent(p.file, e.to, p.fileSize) {
 		p.dataExtents = append(p.dataExtents, e)
 	}
@@ -74,15 +76,15 @@ const maxPunchDuration = 100 * time.Millisecond
 // pages.
 func (p *Puncher) Punch(maxBytes int64) (done bool, err error) {
 	if !p.scanned {
-		err = p.Find()
+		if err := p.Find(); err != nil {
+			return false, err
+		}
 	}
-	if err == nil {
-		err = p.loadFreelists()
-	}
-	if err != nil {
+	if err := p.loadFreelists(); err != nil {
 		return false, err
 	}
-	for deadline := time.Now().Add(maxPunchDuration); len(p.dataExtents) > 0 && (!p.noHoles || p.overwrite); {
+	deadline := time.Now().Add(maxPunchDuration)
+	for len(p.dataExtents) > 0 && (!p.noHoles || p.overwrite) {
 		if maxBytes <= 0 || time.Now().After(deadline) {
 			return false, nil
 		}
@@ -99,7 +101,8 @@ func (p *Puncher) Punch(maxBytes int64) (done bool, err error) {
 // searches only the first range in p.dataExtents, and removes the part that it has searched. The result is
 // empty if that range contains no free page.
 func (p *Puncher) popFreeExtent(maxBytes int64) extent {
-	data, pageSize := &p.dataExtents[0], p.metas[0].PageSize
+	data := &p.dataExtents[0]
+	pageSize := p.metas[0].PageSize
 	from := data.from - data.from%pageSize
 	for from < data.to && !p.isFree(from/pageSize) {
 		from += pageSize
@@ -108,7 +111,8 @@ func (p *Puncher) popFreeExtent(maxBytes int64) extent {
 	for to < data.to && to-from < maxBytes && p.isFree(to/pageSize) {
 		to += pageSize
 	}
-	if data.from = to; to >= data.to {
+	data.from = to
+	if to >= data.to {
 		p.dataExtents = p.dataExtents[1:]
 	}
 	return extent{min(from, p.fileSize), min(to, p.fileSize)}
@@ -129,7 +133,8 @@ func (p *Puncher) loadFreelists() error {
 	if p.freeBitmap != nil && first.TxID == p.metas[0].TxID && second.TxID == p.metas[1].TxID {
 		return nil
 	}
-	p.metas, p.freeBitmap = [2]page.Meta{first, second}, nil
+	p.metas = [2]page.Meta{first, second}
+	p.freeBitmap = nil
 	var lists [2][]uint64
 	for i, m := range p.metas {
 		bitmap, problems := page.ReadFreelist(p.file, m, max(first.PageCount, second.PageCount))
@@ -145,15 +150,16 @@ func (p *Puncher) loadFreelists() error {
 	return nil
 }
 
-// punchHoleOrWriteZeros punches a hole over a byte range of the file. If punching is unavailable and p.overwrite is set,
-// it writes zeros instead.
+// punchHoleOrWriteZeros punches a hole over a byte range of the file. If punching is unavailable and p.overwrite is
+// set, it writes zeros instead.
 func (p *Puncher) punchHoleOrWriteZeros(from, length int64) error {
 	if length == 0 {
 		return nil
 	}
 	if !p.noHoles {
 		err := punchHole(p.file, from, length)
-		if p.noHoles = errors.Is(err, errors.ErrUnsupported); !p.noHoles {
+		p.noHoles = errors.Is(err, errors.ErrUnsupported)
+		if !p.noHoles {
 			return err
 		}
 	}

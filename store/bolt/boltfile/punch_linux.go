@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// punchHole makes a range of a file read as zeros and take no space. It fails with [errors.ErrUnsupported] on a file system
-// without holes.
+// punchHole makes a range of a file read as zeros and take no space. It fails with [errors.ErrUnsupported] on a file
+// system without holes.
 func punchHole(f *os.File, from, length int64) error {
 	for {
 		err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, from, length)

@@ -46,7 +46,8 @@ func convertFile(ctx context.Context, old *bbolt.DB, path string, now time.Time,
 			}
 			defer out.db.Close() //nolint:errcheck // cleanup after a failure; on success, finish has closed the file
 			c = legacyFileConverter{old: oldFileReader{tx}, out: out, latestTime: now.UnixMilli()}
-			for _, step := range []func() error{c.convertTopics, c.convertProducerIDBlocks, c.writeMetaRows, out.finish} {
+			steps := []func() error{c.convertTopics, c.convertProducerIDBlocks, c.writeMetaRows, out.finish}
+			for _, step := range steps {
 				if err := step(); err != nil {
 					return err
 				}
@@ -117,7 +118,8 @@ func (c *legacyFileConverter) convertProducerIDBlocks() error {
 		end := f.readUvarint(sequence.Max + 1)
 		// Skip the field with the block's next unused producer ID. The current engine does not need it, because
 		// after a startup it issues IDs only from new blocks.
-		if f.readUvarint(sequence.Max + 1); f.failed {
+		f.readUvarint(sequence.Max + 1)
+		if f.failed {
 			// The row is corrupt, so the owner of its producer IDs is unknown. Make them unusable: if they had
 			// no owner, any unauthenticated client could use them.
 			gapOwner = unusableOwner

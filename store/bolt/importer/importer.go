@@ -65,20 +65,28 @@ func Open(ctx context.Context, dir string, o bolt.Options) (*bolt.Store, error) 
 // Restore restores a backup with [bolt.Restore], and converts it if the legacy storage engine wrote it.
 func Restore(ctx context.Context, dir string, from io.Reader, o bolt.RestoreOptions) (*bolt.Report, error) {
 	o.Convert = func(ctx context.Context, path string) error {
-		old, err := openOldFile(path)
-		if old != nil {
-			defer old.Close() //nolint:errcheck // the file was only read, so closing it cannot lose data
-			newPath := path + ".new"
-			if _, err = convertFile(ctx, old, newPath, time.Now(), o.Progress); err == nil {
-				err = replaceOldFile(old, newPath)
-			}
-		}
+		err := convertBackupFile(ctx, path, o.Progress)
 		if errors.Is(err, errCorrupt) {
 			return fmt.Errorf("%w: %w", bolt.ErrDamaged, err)
 		}
 		return err
 	}
 	return bolt.Restore(ctx, dir, from, o)
+}
+
+// convertBackupFile replaces a legacy database file with its converted form. It leaves any other file as it is.
+func convertBackupFile(ctx context.Context, path string, progress func(done, total int64)) error {
+	old, err := openOldFile(path)
+	if old == nil {
+		return err
+	}
+	defer old.Close() //nolint:errcheck // the file was only read, so closing it cannot lose data
+
+	newPath := path + ".new"
+	if _, err := convertFile(ctx, old, newPath, time.Now(), progress); err != nil {
+		return err
+	}
+	return replaceOldFile(old, newPath)
 }
 
 // Explain takes the error that package bolt returned for dir. It returns [ErrFirstEngine] if the cause is that
@@ -104,7 +112,7 @@ func openOldFile(path string) (*bbolt.DB, error) {
 	format, problems := inspectOldFile(path)
 	switch {
 	case format == 0:
-		return nil, nil //nolint:nilnil // not a legacy file; package bolt reports what is wrong with it
+		return nil, nil // not a legacy file; package bolt reports what is wrong with it
 	case len(problems) > 0:
 		return nil, newCorruptionError("%s", problems[0])
 	case format != 2 && format != 3:
@@ -147,20 +155,19 @@ func upgradeDataDir(ctx context.Context, dir string, now time.Time, log *slog.Lo
 	}
 	defer os.RemoveAll(workDir) //nolint:errcheck // the next startup removes a leftover directory
 	log.InfoContext(ctx, "upgrading the data of the first engine", slog.String("data", dir))
-	start, newPath := time.Now(), filepath.Join(workDir, fileName)
+	start := time.Now()
+	newPath := filepath.Join(workDir, fileName)
 	corruptBatches, err := convertFile(ctx, old, newPath, now, newProgressLogger(ctx, log, "copy"))
-	if err == nil {
-		err = verifyConvertedStore(workDir, corruptBatches, newProgressLogger(ctx, log, "check"))
+	if err != nil {
+		return wrapUpgradeError(old.Path(), err)
 	}
-	var kept string
-	if err == nil {
-		kept, err = backUpOldFile(old.Path(), workDir)
+	if err := verifyConvertedStore(workDir, corruptBatches, newProgressLogger(ctx, log, "check")); err != nil {
+		return wrapUpgradeError(old.Path(), err)
 	}
-	switch {
-	case journal.IsFull(err):
-		return fmt.Errorf("the disk needs room for a second copy of %s, which has not been changed: %w", old.Path(), err)
-	case err != nil:
-		return fmt.Errorf("%w; %s has not been changed", err, old.Path())
+
+	kept, err := backUpOldFile(old.Path(), workDir)
+	if err != nil {
+		return wrapUpgradeError(old.Path(), err)
 	}
 	if err := replaceOldFile(old, newPath); err != nil {
 		return err
@@ -171,6 +178,14 @@ func upgradeDataDir(ctx context.Context, dir string, now time.Time, log *slog.Lo
 	log.InfoContext(ctx, "the data has been upgraded; delete the old file when you no longer need a way back",
 		slog.String("old.file", kept), slog.Duration("duration", time.Since(start)))
 	return nil
+}
+
+// wrapUpgradeError adds to the error of a failed upgrade that the legacy database file is unchanged.
+func wrapUpgradeError(oldPath string, err error) error {
+	if journal.IsFull(err) {
+		return fmt.Errorf("the disk needs room for a second copy of %s, which has not been changed: %w", oldPath, err)
+	}
+	return fmt.Errorf("%w; %s has not been changed", err, oldPath)
 }
 
 // prepareWorkDir removes the leftovers of any interrupted upgrade, and creates a temporary directory for the
@@ -195,10 +210,13 @@ func prepareWorkDir(dir string) (workDir string, err error) {
 // batch that was already corrupt in the legacy file.
 func verifyConvertedStore(dir string, corruptBatches int, progress func(done, total int64)) error {
 	report, err := bolt.Check(dir, progress)
-	if err == nil && len(report.Problems) > corruptBatches {
-		err = newCorruptionError("%s", report.Problems[0])
+	if err != nil {
+		return err
 	}
-	return err
+	if len(report.Problems) > corruptBatches {
+		return newCorruptionError("%s", report.Problems[0])
+	}
+	return nil
 }
 
 // backUpOldFile hard-links or copies the legacy database file to a backup name, and returns that path. If a

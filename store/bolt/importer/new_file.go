@@ -123,7 +123,8 @@ func createConvertedFile(path string, progress func(written int64) error) (*conv
 func (f *convertedFileWriter) put(bucket string, k, v []byte) {
 	f.rows = append(f.rows, pendingRow{bucket, k, v})
 	f.written += int64(len(k) + len(v))
-	if f.size += len(k) + len(v) + rowOverheadBytes; f.size >= maxTxBytes {
+	f.size += len(k) + len(v) + rowOverheadBytes
+	if f.size >= maxTxBytes {
 		f.flush()
 	}
 }
@@ -195,7 +196,8 @@ func (f *convertedFileWriter) putProducerSnapshot(uid, event int64, sn *oldProdu
 	var first, size, live int64
 	var crc uint32
 	flush := func() {
-		size, crc = size+int64(len(chunk)), crc32.Update(crc, castagnoli, chunk)
+		size += int64(len(chunk))
+		crc = crc32.Update(crc, castagnoli, chunk)
 		f.putWithChecksum("chunks", encodeKey(uid, event, first), chunk)
 		chunk = nil
 	}

@@ -31,7 +31,8 @@ func newCorruptionError(format string, args ...any) error {
 func readOldFormatVersion(db *bbolt.DB) (format uint64) {
 	_ = boltfile.Read(func() error { // a read error leaves the format version at 0
 		return db.View(func(tx *bbolt.Tx) error {
-			if v := (oldFileReader{tx}).get("meta", []byte("format")); len(v) == 8 && tx.Bucket([]byte("headers")) != nil {
+			v := oldFileReader{tx}.get("meta", []byte("format"))
+			if len(v) == 8 && tx.Bucket([]byte("headers")) != nil {
 				format = binary.BigEndian.Uint64(v)
 			}
 			return nil
@@ -136,7 +137,8 @@ func (f *fieldReader) failUnless(ok bool) {
 func (f *fieldReader) isFullyConsumed() bool { return !f.failed && len(f.rest) == 0 }
 
 func (f *fieldReader) readFull(b []byte) {
-	if f.failUnless(len(f.rest) >= len(b)); !f.failed {
+	f.failUnless(len(f.rest) >= len(b))
+	if !f.failed {
 		f.rest = f.rest[copy(b, f.rest):]
 	}
 }
@@ -145,7 +147,8 @@ func (f *fieldReader) readFull(b []byte) {
 // because a byte below 128 is a valid varint.
 func (f *fieldReader) readUvarint(limit uint64) int64 {
 	v, n := binary.Uvarint(f.rest)
-	if f.failUnless(n > 0 && v <= limit); f.failed {
+	f.failUnless(n > 0 && v <= limit)
+	if f.failed {
 		return 0
 	}
 	f.rest = f.rest[n:]
@@ -171,11 +174,16 @@ type batchHeader struct {
 func decodeBatchHeader(k, v []byte) (h batchHeader, ok bool) {
 	f := fieldReader{rest: verifyAndStripChecksum(k, v)}
 	f.failUnless(f.readUvarint(1) == 1) // the encoding version must be 1
-	h.offset, h.idempotent = int64At(k, 8), f.readUvarint(1) == 1
-	h.Count, h.length, h.arrivalTime = f.readRecordCount(), f.readUvarint(math.MaxInt32), f.readUvarint(sequence.Max)
+	h.offset = int64At(k, 8)
+	h.idempotent = f.readUvarint(1) == 1
+	h.Count = f.readRecordCount()
+	h.length = f.readUvarint(math.MaxInt32)
+	h.arrivalTime = f.readUvarint(sequence.Max)
 	f.readFull(h.crc[:])
 	if h.idempotent {
-		h.pid, h.Epoch, h.BaseSeq = f.readUvarint(sequence.Max), f.readUvarint(sequence.Max), f.readUvarint(sequence.Max)
+		h.pid = f.readUvarint(sequence.Max)
+		h.Epoch = f.readUvarint(sequence.Max)
+		h.BaseSeq = f.readUvarint(sequence.Max)
 		f.readFull(h.Digest[:])
 	}
 	return h, f.isFullyConsumed()
@@ -195,7 +203,9 @@ func decodeProducerExpiry(k, v []byte) (m producerExpiryEntry, ok bool) {
 	m.offset, m.number = int64At(k, 8), int64At(k, 16)
 	switch f.readUvarint(kindCutoff) {
 	case kindExpiry:
-		m.expiresProducer, m.pid, m.at = true, f.readUvarint(sequence.Max), f.readUvarint(sequence.Max)
+		m.expiresProducer = true
+		m.pid = f.readUvarint(sequence.Max)
+		m.at = f.readUvarint(sequence.Max)
 	case kindCutoff:
 		m.at = f.readTombstoneFloor().At
 	default:
@@ -258,9 +268,11 @@ func (f oldFileReader) loadSnapshot(sn *oldProducerSnapshot) *producerTable {
 
 func decodeSnapshot(b []byte) *producerTable {
 	const versionWithFloor = 2
-	f, ps := fieldReader{rest: b}, &producerTable{}
+	f := fieldReader{rest: b}
+	ps := &producerTable{}
 	version := f.readUvarint(versionWithFloor)
-	if f.failUnless(version > 0); version == versionWithFloor {
+	f.failUnless(version > 0)
+	if version == versionWithFloor {
 		ps.floor = f.readTombstoneFloor()
 	}
 	for n := f.readUvarint(math.MaxInt32); n > 0 && !f.failed; n-- {
@@ -277,7 +289,8 @@ func decodeSnapshot(b []byte) *producerTable {
 func (f *fieldReader) readProducerState() *sequence.State {
 	f.failUnless(f.readUvarint(1) == 1)
 	expired := f.readUvarint(1) == 1
-	epoch, next := f.readUvarint(sequence.Max), f.readUvarint(sequence.Max+1)
+	epoch := f.readUvarint(sequence.Max)
+	next := f.readUvarint(sequence.Max + 1)
 	var st sequence.State
 	if expired {
 		st = sequence.Tombstone(epoch, next, f.readUvarint(sequence.Max))
@@ -286,7 +299,9 @@ func (f *fieldReader) readProducerState() *sequence.State {
 	window := make([]batchHeader, f.readUvarint(sequence.Window))
 	for i := range window {
 		h := &window[i]
-		h.offset, h.arrivalTime, h.Count = f.readUvarint(sequence.Max), f.readUvarint(sequence.Max), f.readRecordCount()
+		h.offset = f.readUvarint(sequence.Max)
+		h.arrivalTime = f.readUvarint(sequence.Max)
+		h.Count = f.readRecordCount()
 		f.readFull(h.Digest[:])
 		next -= int64(h.Count)
 	}

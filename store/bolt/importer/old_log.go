@@ -15,16 +15,22 @@ type stagedBatchRow struct{ key, header, batch []byte }
 // at most 1,024 rows.
 func (f oldFileReader) readStagedBatches() (map[int64][]stagedBatchRow, error) {
 	const keyLen, numberOffset, batchKeyOffset = 32, 8, 12
-	all, rows := map[int64][]stagedBatchRow{}, uint32(0)
+	all := map[int64][]stagedBatchRow{}
+	rows := uint32(0)
 	for k, v := range f.rows("tail", nil, nil) {
 		rows++
 		value := fieldReader{rest: v}
 		n := int(value.readUvarint(math.MaxInt32))
-		if len(k) != keyLen || verifyAndStripChecksum(nil, k) == nil || binary.BigEndian.Uint32(k[numberOffset:]) != rows || n > len(value.rest) {
+		isKeyIntact := len(k) == keyLen && verifyAndStripChecksum(nil, k) != nil
+		if !isKeyIntact || binary.BigEndian.Uint32(k[numberOffset:]) != rows || n > len(value.rest) {
 			return nil, newCorruptionError("row %d of the tail", rows)
 		}
 		uid := int64At(k, batchKeyOffset)
-		all[uid] = append(all[uid], stagedBatchRow{k[batchKeyOffset : keyLen-checksumLen], value.rest[:n], value.rest[n:]})
+		all[uid] = append(all[uid], stagedBatchRow{
+			key:    k[batchKeyOffset : keyLen-checksumLen],
+			header: value.rest[:n],
+			batch:  value.rest[n:],
+		})
 	}
 	if b := f.tx.Bucket([]byte("tail")); b != nil && b.Sequence() != uint64(rows) {
 		return nil, newCorruptionError("the tail has %d rows and should have %d", rows, b.Sequence())

@@ -23,7 +23,7 @@ type partitionConverter struct {
 
 	producers        *producerTable
 	nextOffset       int64                 // base offset of the next batch to convert
-	nextEventNumber  int64                 // number of the next event (an append or a producer expiry) to write to the new file
+	nextEventNumber  int64                 // number of the next event (an append or a producer expiry) to write
 	nextExpiryNumber int64                 // number that the next producer expiry entry in the legacy file must have
 	pendingSnapshots []oldProducerSnapshot // snapshots still to be written, in offset order
 }
@@ -81,7 +81,11 @@ func (p *partitionConverter) loadInitialSnapshot() {
 			if found := p.old.loadSnapshot(&sn); found != nil {
 				// Number the partition's event log from 1 instead of 0. That tells the engine that the log is
 				// incomplete, because the events before this snapshot are not converted.
-				p.producers, p.nextOffset, p.nextExpiryNumber, p.nextEventNumber = found, sn.offset, sn.Marks, 1
+				p.nextEventNumber = 1
+
+				p.producers = found
+				p.nextOffset = sn.offset
+				p.nextExpiryNumber = sn.Marks
 				sn.Reason = ""
 				p.pendingSnapshots = []oldProducerSnapshot{sn}
 			}
@@ -107,7 +111,8 @@ func (p *partitionConverter) loadInitialSnapshot() {
 
 // convertBatchesAndExpiries converts the partition's batches and producer expiry entries in their original order.
 func (p *partitionConverter) convertBatchesAndExpiries(staged []stagedBatchRow) error {
-	nextExpiry, stop := iter.Pull2(p.old.rows("marks", encodeKey(p.uid), encodeKey(p.uid, p.nextOffset, p.nextExpiryNumber)))
+	firstKey := encodeKey(p.uid, p.nextOffset, p.nextExpiryNumber)
+	nextExpiry, stop := iter.Pull2(p.old.rows("marks", encodeKey(p.uid), firstKey))
 	defer stop()
 	k, v, more := nextExpiry()
 	// catchUp converts the producer expiry entries and snapshots that lie between the previous batch and the
@@ -145,8 +150,14 @@ func (p *partitionConverter) convertBatchesAndExpiries(staged []stagedBatchRow) 
 // writeSnapshotIfDue writes the next pending producer snapshot if all batches and producer expiries before it
 // have been converted. noMoreExpiries is true if no expiry is left to convert at the current offset.
 func (p *partitionConverter) writeSnapshotIfDue(noMoreExpiries bool) {
-	if len(p.pendingSnapshots) > 0 && p.pendingSnapshots[0].offset == p.nextOffset && (noMoreExpiries || p.pendingSnapshots[0].Marks <= p.nextExpiryNumber) {
-		p.out.putProducerSnapshot(p.uid, p.nextEventNumber, &p.pendingSnapshots[0], p.producers)
+	if len(p.pendingSnapshots) == 0 {
+		return
+	}
+
+	next := &p.pendingSnapshots[0]
+	expiriesAreConverted := noMoreExpiries || next.Marks <= p.nextExpiryNumber
+	if next.offset == p.nextOffset && expiriesAreConverted {
+		p.out.putProducerSnapshot(p.uid, p.nextEventNumber, next, p.producers)
 		p.pendingSnapshots = p.pendingSnapshots[1:]
 	}
 }
@@ -182,9 +193,13 @@ func (p *partitionConverter) convertBatch(h *batchHeader, read func() []byte) {
 	if h.offset < seg.base {
 		return
 	}
-	seg.Next, seg.Bytes, seg.Batches, seg.LastAt = p.nextOffset, seg.Bytes+h.length, seg.Batches+1, h.arrivalTime
+	seg.Next = p.nextOffset
+	seg.Bytes += h.length
+	seg.Batches++
+	seg.LastAt = h.arrivalTime
 	b := read()
-	if int64(len(b)) != h.length || batch.Verify(b, h.Count) != nil || batch.CRC(b) != binary.BigEndian.Uint32(h.crc[:]) {
+	isIntact := int64(len(b)) == h.length && batch.Verify(b, h.Count) == nil
+	if !isIntact || batch.CRC(b) != binary.BigEndian.Uint32(h.crc[:]) {
 		p.corruptBatches++
 	}
 	p.out.putBatch(p.uid, h.offset, b)
