@@ -80,7 +80,12 @@ func (s *Store) rebuildStreamProducers(ctx context.Context, topic string, purpos
 	}
 
 	for {
-		step := producerRebuildStep{topic: topic, end: first.next, purpose: purpose, producers: map[streamProducerKey][]byte{}}
+		step := producerRebuildStep{
+			topic:     topic,
+			end:       first.next,
+			purpose:   purpose,
+			producers: map[streamProducerKey][]byte{},
+		}
 		step.partition, step.stream, err = s.findStream(topic)
 		if err != nil {
 			return err

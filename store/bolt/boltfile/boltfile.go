@@ -47,7 +47,11 @@ func Open(path string, o *bbolt.Options) (*bbolt.DB, error) {
 // open it. The file must have passed [Check]. Unlike [Open], Lock accepts a file without a freelist, and does
 // not write one.
 func Lock(path string, timeout time.Duration) (*bbolt.DB, error) {
-	db, _, err := openUnlessTruncated(path, &bbolt.Options{Timeout: timeout, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType})
+	db, _, err := openUnlessTruncated(path, &bbolt.Options{
+		Timeout:        timeout,
+		NoFreelistSync: true,
+		FreelistType:   bbolt.FreelistMapType,
+	})
 	return db, err
 }
 

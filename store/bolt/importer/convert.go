@@ -30,7 +30,9 @@ type legacyFileConverter struct {
 
 // convertFile converts the legacy database into a new file at path. It returns the number of corrupt batches,
 // which it copies unchanged.
-func convertFile(ctx context.Context, old *bbolt.DB, path string, now time.Time, progress func(done, total int64)) (corruptBatches int, err error) {
+func convertFile(
+	ctx context.Context, old *bbolt.DB, path string, now time.Time, progress func(done, total int64),
+) (corruptBatches int, err error) {
 	var c legacyFileConverter
 	err = boltfile.Read(func() error {
 		return old.View(func(tx *bbolt.Tx) error {
@@ -140,7 +142,12 @@ func (c *legacyFileConverter) writeMetaRows() error {
 	}
 	ids := make([]byte, 4+len(journal.ID{}))
 	rand.Read(ids)
-	c.out.putJSON("meta", []byte("store"), jsonObject{"format": 1, "history": binary.BigEndian.Uint32(ids), "journal": ids[4:], "open": false})
+	c.out.putJSON("meta", []byte("store"), jsonObject{
+		"format":  1,
+		"history": binary.BigEndian.Uint32(ids),
+		"journal": ids[4:],
+		"open":    false,
+	})
 	c.out.putJSON("meta", []byte("nextUID"), lastUID+1)
 	// Initialise the engine's persisted clock to at least the current time. If it were older, the engine would
 	// mistake the difference for a jump of the system clock, and would postpone retention and expiry by that

@@ -105,7 +105,12 @@ type pendingRow struct {
 // createConvertedFile creates the new bbolt file and its buckets. Syncing is deferred until the file is complete,
 // because an incomplete file is never used.
 func createConvertedFile(path string, progress func(written int64) error) (*convertedFileWriter, error) {
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{PageSize: boltfile.PageSize, FreelistType: bbolt.FreelistMapType, NoSync: true, NoGrowSync: true})
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{
+		PageSize:     boltfile.PageSize,
+		FreelistType: bbolt.FreelistMapType,
+		NoSync:       true,
+		NoGrowSync:   true,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -219,7 +224,13 @@ func (f *convertedFileWriter) putProducerSnapshot(uid, event int64, sn *oldProdu
 		flush()
 	}
 	f.putJSON("snapshots", encodeKey(uid, sn.offset), jsonObject{
-		"createdAt": sn.CreatedAt, "reason": sn.Reason, "events": event, "producers": live, "bytes": size, "crc": crc, "cut": ps.floor,
+		"createdAt": sn.CreatedAt,
+		"reason":    sn.Reason,
+		"events":    event,
+		"producers": live,
+		"bytes":     size,
+		"crc":       crc,
+		"cut":       ps.floor,
 	})
 }
 

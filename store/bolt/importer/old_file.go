@@ -215,7 +215,11 @@ func decodeProducerExpiry(k, v []byte) (m producerExpiryEntry, ok bool) {
 }
 
 func (f *fieldReader) readTombstoneFloor() tombstoneFloor {
-	return tombstoneFloor{Below: f.readUvarint(sequence.Max + 1), Epoch: f.readUvarint(sequence.Max), At: f.readUvarint(sequence.Max)}
+	return tombstoneFloor{
+		Below: f.readUvarint(sequence.Max + 1),
+		Epoch: f.readUvarint(sequence.Max),
+		At:    f.readUvarint(sequence.Max),
+	}
 }
 
 // oldProducerSnapshot describes a producer state snapshot in the legacy file. It covers the records below
