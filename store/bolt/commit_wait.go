@@ -23,6 +23,7 @@ func (w *commitWaiter) wait(ctx context.Context, done <-chan struct{}) error {
 	if w.closesPromptly(done) {
 		return nil
 	}
+
 	select {
 	case <-done:
 		return nil
@@ -40,6 +41,7 @@ func (w *commitWaiter) closesPromptly(done <-chan struct{}) bool {
 	}
 	defer w.timers.Put(timer)
 	defer timer.Stop()
+
 	select {
 	case <-done:
 		return true

@@ -72,6 +72,7 @@ func (o Options) withDefaults() Options {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+
 	o.DiskReserve = cmp.Or(o.DiskReserve, 64<<20)
 	o.RetentionInterval = cmp.Or(o.RetentionInterval, time.Second)
 	o.QueueLength = cmp.Or(o.QueueLength, 4096)
@@ -80,10 +81,12 @@ func (o Options) withDefaults() Options {
 	o.enoughFreePages = cmp.Or(o.enoughFreePages, enoughFreePages)
 	o.minBytesBetweenPunches = cmp.Or(o.minBytesBetweenPunches, minBytesBetweenPunches)
 	o.tidyInterval = cmp.Or(o.tidyInterval, tidyInterval)
+
 	if o.MaxProducers > 0 {
 		o.maxTotalTombstones = cmp.Or(o.maxTotalTombstones, max(4*o.MaxProducers, 1_000_000))
 		o.maxPositions = cmp.Or(o.maxPositions, max(int(o.MaxProducers/2), 100_000))
 	}
+
 	now := o.Now
 	if now == nil {
 		now = time.Now

@@ -128,6 +128,7 @@ func (w *producerRebuildStep) scanAndCommit(ctx context.Context, s *Store) error
 	if err == nil {
 		err = w.countNewProducers(s)
 	}
+
 	if _, now, errLook := s.findStream(w.topic); errLook == nil && now.revision != w.stream.revision {
 		// Another goroutine has scanned the same records and committed its result first. Ignore any read error,
 		// because that goroutine may have trimmed the records since.
@@ -136,12 +137,14 @@ func (w *producerRebuildStep) scanAndCommit(ctx context.Context, s *Store) error
 	if err != nil {
 		return err
 	}
+
 	w.stream.complete = w.purpose == forWrite && w.stream.readTo >= w.end
 	return s.submitExclusive(ctx, func(g *commitGroup) error {
 		p := s.partitions[w.partition.uid]
 		if p == nil || p.streamState().revision != w.stream.revision {
 			return nil
 		}
+
 		for key, value := range w.producers {
 			g.putRawRow(row.InWriters, key[:], value)
 		}
@@ -177,6 +180,7 @@ func (w *producerRebuildStep) scanRecords(ctx context.Context, s *Store) error {
 				return err
 			}
 		}
+
 		if !w.reachedScanLimit() {
 			w.stream.readTo = page.End(r.Offset)
 		}
@@ -202,6 +206,7 @@ func (w *producerRebuildStep) scanBatch(b *store.StoredBatch) error {
 		if offset < w.stream.readTo {
 			continue
 		}
+
 		write := store.WriteOf(rec.Headers)
 		if write.StreamSeq != "" {
 			w.stream.streamSeq = strings.Clone(write.StreamSeq)
@@ -217,7 +222,10 @@ func (w *producerRebuildStep) scanBatch(b *store.StoredBatch) error {
 // skipCorruptBatch advances the scan past a corrupt batch. If the batch's last offset is unknown, it skips the
 // rest of the stream.
 func (w *producerRebuildStep) skipCorruptBatch(ctx context.Context, s *Store, cause error) {
-	s.log.WarnContext(ctx, "a Durable Stream may not know the last writes of its producers, because some of its records are damaged", slog.Any("error", cause))
+	s.log.WarnContext(ctx,
+		"a Durable Stream may not know the last writes of its producers, because some of its records are damaged",
+		slog.Any("error", cause))
+
 	headers, err := s.Headers(ctx, store.Partition{Topic: w.topic}, w.stream.readTo, 1)
 	w.stream.readTo = w.end
 	if err == nil && len(headers) == 1 {

@@ -23,12 +23,14 @@ func (s *Store) holePunchFreePages(ctx context.Context, recordsRemoved bool) (er
 	if errCommit != nil && !errors.Is(errCommit, disk.ErrNoSpace) {
 		return errCommit
 	}
+
 	punched := s.file.LastTxID()
 	puncher, err := boltfile.NewPuncher(s.file.Path(), recordsRemoved, s.opts.noHolePunching)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, puncher.Close()) }()
+
 	if err := puncher.Find(); err != nil { // runs without the write lock, because it can take seconds
 		return cmp.Or(errCommit, err)
 	}
@@ -42,9 +44,11 @@ func (s *Store) holePunchFreePages(ctx context.Context, recordsRemoved bool) (er
 			return cmp.Or(errCommit, err)
 		}
 	}
+
 	if err := puncher.Sync(); err != nil {
 		return s.health.HandleWriteError(err)
 	}
+
 	s.refreshFreeSpace()
 	if errCommit == nil {
 		s.tidier.punchedTxID = punched

@@ -67,6 +67,7 @@ func openUnlessTruncated(path string, o *bbolt.Options) (db *bbolt.DB, file *os.
 		}
 		return file, checkNotTruncated(file) // bbolt closes the file if this check fails
 	}
+
 	for {
 		err = Read(func() (err error) {
 			db, err = bbolt.Open(path, 0o600, &watched)
@@ -75,6 +76,7 @@ func openUnlessTruncated(path string, o *bbolt.Options) (db *bbolt.DB, file *os.
 		if err != nil {
 			return nil, nil, err
 		}
+
 		opened, err := file.Stat()
 		now, errNow := os.Stat(path)
 		if err = errors.Join(err, errNow); err == nil && os.SameFile(opened, now) {
@@ -98,6 +100,7 @@ func checkNotTruncated(f *os.File) error {
 	if _, err := f.ReadAt(make([]byte, 2*PageSize), 0); err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("%w: %w", ErrUnreadable, err)
 	}
+
 	newest, _ := page.ReadNewestMeta(f)
 	// Get the file size only after reading the meta page. A running server may be growing the file, and an
 	// older size compared with a newer meta page would look like truncation.
@@ -105,13 +108,15 @@ func checkNotTruncated(f *os.File) error {
 	if err != nil {
 		return err
 	}
+
 	needs := int64(newest.PageCount) * newest.PageSize
 	// An empty file counts as truncated. Otherwise bbolt would silently initialise it as a new database.
 	if info.Size() == 0 {
 		needs = page.MetaLen
 	}
 	if info.Size() < needs {
-		return fmt.Errorf("%s is %w: it has %d bytes and needs %d", filepath.Base(f.Name()), errTruncated, info.Size(), needs)
+		return fmt.Errorf("%s is %w: it has %d bytes and needs %d",
+			filepath.Base(f.Name()), errTruncated, info.Size(), needs)
 	}
 	return nil
 }
@@ -194,6 +199,7 @@ func Rewrite(path string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+
 	newest, ok := page.ReadNewestMeta(f)
 	if !ok {
 		return fmt.Errorf("%w: there is no intact meta page", ErrUnreadable)

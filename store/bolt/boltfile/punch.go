@@ -55,6 +55,7 @@ func (p *Puncher) Find() error {
 	if err != nil {
 		return err
 	}
+
 	p.scanned = true
 	p.fileSize = info.Size()
 	p.dataExtents = nil
@@ -83,11 +84,13 @@ func (p *Puncher) Punch(maxBytes int64) (done bool, err error) {
 	if err := p.loadFreelists(); err != nil {
 		return false, err
 	}
+
 	deadline := time.Now().Add(maxPunchDuration)
 	for len(p.dataExtents) > 0 && (!p.noHoles || p.overwrite) {
 		if maxBytes <= 0 || time.Now().After(deadline) {
 			return false, nil
 		}
+
 		free := p.popFreeExtent(maxBytes)
 		if err := p.punchHoleOrWriteZeros(free.from, free.to-free.from); err != nil {
 			return false, err
@@ -103,14 +106,17 @@ func (p *Puncher) Punch(maxBytes int64) (done bool, err error) {
 func (p *Puncher) popFreeExtent(maxBytes int64) extent {
 	data := &p.dataExtents[0]
 	pageSize := p.metas[0].PageSize
+
 	from := data.from - data.from%pageSize
 	for from < data.to && !p.isFree(from/pageSize) {
 		from += pageSize
 	}
+
 	to := from
 	for to < data.to && to-from < maxBytes && p.isFree(to/pageSize) {
 		to += pageSize
 	}
+
 	data.from = to
 	if to >= data.to {
 		p.dataExtents = p.dataExtents[1:]
@@ -133,6 +139,7 @@ func (p *Puncher) loadFreelists() error {
 	if p.freeBitmap != nil && first.TxID == p.metas[0].TxID && second.TxID == p.metas[1].TxID {
 		return nil
 	}
+
 	p.metas = [2]page.Meta{first, second}
 	p.freeBitmap = nil
 	var lists [2][]uint64
@@ -143,6 +150,7 @@ func (p *Puncher) loadFreelists() error {
 		}
 		lists[i] = bitmap
 	}
+
 	for i := range lists[0] {
 		lists[0][i] &= lists[1][i]
 	}
@@ -156,6 +164,7 @@ func (p *Puncher) punchHoleOrWriteZeros(from, length int64) error {
 	if length == 0 {
 		return nil
 	}
+
 	if !p.noHoles {
 		err := punchHole(p.file, from, length)
 		p.noHoles = errors.Is(err, errors.ErrUnsupported)
@@ -166,6 +175,7 @@ func (p *Puncher) punchHoleOrWriteZeros(from, length int64) error {
 	if !p.overwrite {
 		return nil
 	}
+
 	page, zeros := make([]byte, PageSize), make([]byte, PageSize)
 	for end := from + length; from < end; from += PageSize {
 		n := min(PageSize, end-from)

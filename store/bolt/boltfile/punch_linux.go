@@ -34,6 +34,7 @@ func nextDataExtent(f *os.File, from, size int64) extent {
 	if err == nil {
 		from = max(data, from)
 	}
+
 	if hole, err := f.Seek(from, unix.SEEK_HOLE); err == nil && hole > from {
 		size = min(size, hole)
 	}

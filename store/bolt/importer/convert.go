@@ -47,6 +47,7 @@ func convertFile(
 				return err
 			}
 			defer out.db.Close() //nolint:errcheck // cleanup after a failure; on success, finish has closed the file
+
 			c = legacyFileConverter{old: oldFileReader{tx}, out: out, latestTime: now.UnixMilli()}
 			steps := []func() error{c.convertTopics, c.convertProducerIDBlocks, c.writeMetaRows, out.finish}
 			for _, step := range steps {
@@ -75,11 +76,13 @@ func (c *legacyFileConverter) convertTopics() error {
 		}
 		c.out.putJSON("topics", name, t)
 	}
+
 	for k := range c.old.rows("partitions", nil, nil) {
 		if names[int64At(k, 0)] == "" {
 			return newCorruptionError("the topic of partition uid %d is missing", int64At(k, 0))
 		}
 	}
+
 	staged, err := c.old.readStagedBatches()
 	if err != nil {
 		return err
@@ -102,10 +105,12 @@ func (c *legacyFileConverter) convertTopics() error {
 // authenticated principal, so the ranges between them become blocks without an owner.
 func (c *legacyFileConverter) convertProducerIDBlocks() error {
 	const unusableOwner = "\x00" // no principal can have this name
+
 	issued, err := c.old.readCounter("pidMark")
 	if err != nil {
 		return err
 	}
+
 	var next int64
 	reserve := func(end int64, owner string) {
 		if end > next {
@@ -113,6 +118,7 @@ func (c *legacyFileConverter) convertProducerIDBlocks() error {
 			next = end
 		}
 	}
+
 	gapOwner := "" // owner for the producer IDs that lie between two legacy blocks; "" means no owner
 	for k, v := range c.old.rows("owners", nil, nil) {
 		f := fieldReader{rest: verifyAndStripChecksum(k, v)}
@@ -127,6 +133,7 @@ func (c *legacyFileConverter) convertProducerIDBlocks() error {
 			gapOwner = unusableOwner
 			continue
 		}
+
 		reserve(int64At(k, 0), gapOwner)
 		reserve(end, string(f.rest))
 		gapOwner = ""
@@ -140,6 +147,7 @@ func (c *legacyFileConverter) writeMetaRows() error {
 	if err != nil {
 		return err
 	}
+
 	ids := make([]byte, 4+len(journal.ID{}))
 	rand.Read(ids)
 	c.out.putJSON("meta", []byte("store"), jsonObject{
@@ -149,6 +157,7 @@ func (c *legacyFileConverter) writeMetaRows() error {
 		"open":    false,
 	})
 	c.out.putJSON("meta", []byte("nextUID"), lastUID+1)
+
 	// Initialise the engine's persisted clock to at least the current time. If it were older, the engine would
 	// mistake the difference for a jump of the system clock, and would postpone retention and expiry by that
 	// long.

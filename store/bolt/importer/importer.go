@@ -52,6 +52,7 @@ func Open(ctx context.Context, dir string, o bolt.Options) (*bolt.Store, error) 
 	if !mayBeOldFormatError(err) {
 		return s, err
 	}
+
 	now := time.Now()
 	if o.Now != nil {
 		now = o.Now()
@@ -118,8 +119,11 @@ func openOldFile(path string) (*bbolt.DB, error) {
 	case format != 2 && format != 3:
 		// Only legacy formats 2 and 3 can be imported. They differ only in whether large batches are split
 		// across rows.
-		return nil, fmt.Errorf("its file has that engine's format %d, not 3; start and stop oncelog 32f4bc6 on it first", format)
+		return nil, fmt.Errorf(
+			"its file has that engine's format %d, not 3; start and stop oncelog 32f4bc6 on it first",
+			format)
 	}
+
 	db, err := boltfile.Lock(path, lockTimeout)
 	if errors.Is(err, berrors.ErrTimeout) {
 		return nil, bolt.ErrInUse
@@ -149,11 +153,13 @@ func upgradeDataDir(ctx context.Context, dir string, now time.Time, log *slog.Lo
 		return err
 	}
 	defer old.Close() //nolint:errcheck // the file was only read, so closing it cannot lose data
+
 	workDir, err := prepareWorkDir(dir)
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(workDir) //nolint:errcheck // the next startup removes a leftover directory
+
 	log.InfoContext(ctx, "upgrading the data of the first engine", slog.String("data", dir))
 	start := time.Now()
 	newPath := filepath.Join(workDir, fileName)
@@ -172,8 +178,10 @@ func upgradeDataDir(ctx context.Context, dir string, now time.Time, log *slog.Lo
 	if err := replaceOldFile(old, newPath); err != nil {
 		return err
 	}
+
 	if corruptBatches > 0 {
-		log.WarnContext(ctx, "damaged batches have been carried over as they were; oncelog verify lists them", slog.Int("batches", corruptBatches))
+		log.WarnContext(ctx, "damaged batches have been carried over as they were; oncelog verify lists them",
+			slog.Int("batches", corruptBatches))
 	}
 	log.InfoContext(ctx, "the data has been upgraded; delete the old file when you no longer need a way back",
 		slog.String("old.file", kept), slog.Duration("duration", time.Since(start)))
@@ -193,9 +201,11 @@ func wrapUpgradeError(oldPath string, err error) error {
 func prepareWorkDir(dir string) (workDir string, err error) {
 	for _, name := range journal.Files {
 		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
-			return "", fmt.Errorf("%w: the first engine had no journal; move the files journal.* out of %s", bolt.ErrApart, dir)
+			return "", fmt.Errorf("%w: the first engine had no journal; move the files journal.* out of %s",
+				bolt.ErrApart, dir)
 		}
 	}
+
 	left, err := fs.Glob(os.DirFS(dir), workDirPattern)
 	for _, name := range left {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
@@ -228,6 +238,7 @@ func backUpOldFile(path, workDir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	kept := filepath.Join(dir, oldFileBackupName)
 	for n := 2; ; n++ {
 		other, err := os.Lstat(kept)
@@ -252,10 +263,12 @@ func copyFile(from, tempPath, to string) error {
 		return err
 	}
 	defer in.Close() //nolint:errcheck // the file was only read, so closing it cannot lose data
+
 	out, err := os.OpenFile(tempPath, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
+
 	_, err = io.Copy(out, in)
 	if err := errors.Join(err, out.Sync(), out.Close()); err != nil {
 		return err
@@ -271,6 +284,7 @@ func replaceOldFile(old *bbolt.DB, newPath string) error {
 			return err
 		}
 	}
+
 	if err := os.Rename(newPath, path); err != nil {
 		return err
 	}
@@ -284,7 +298,10 @@ func newProgressLogger(ctx context.Context, log *slog.Logger, step string) func(
 	return func(done, total int64) {
 		if time.Since(last) >= progressInterval {
 			last = time.Now()
-			log.InfoContext(ctx, "upgrade progress", slog.String("step", step), slog.Int64("percent", 100*done/max(total, done, 1)), slog.Int64("bytes", done))
+			log.InfoContext(ctx, "upgrade progress",
+				slog.String("step", step),
+				slog.Int64("percent", 100*done/max(total, done, 1)),
+				slog.Int64("bytes", done))
 		}
 	}
 }

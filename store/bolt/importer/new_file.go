@@ -19,7 +19,8 @@ import (
 // This file writes disk format 1, which store/bolt/FORMAT.md describes.
 
 var newBuckets = []string{
-	"meta", "topics", "partitions", "segments", "batches", "history", "snapshots", "chunks", "owners", "garbage", "names", "consumers", "keys",
+	"meta", "topics", "partitions", "segments", "batches", "history", "snapshots", "chunks",
+	"owners", "garbage", "names", "consumers", "keys",
 }
 
 const (
@@ -114,6 +115,7 @@ func createConvertedFile(path string, progress func(written int64) error) (*conv
 	if err != nil {
 		return nil, err
 	}
+
 	f := &convertedFileWriter{db: db, progress: progress}
 	f.err = db.Update(func(tx *bbolt.Tx) (err error) {
 		for _, name := range newBuckets {
@@ -148,6 +150,7 @@ func (f *convertedFileWriter) flush() {
 			return f.progress(f.written)
 		})
 	}
+
 	clear(f.rows)
 	f.rows, f.size = f.rows[:0], 0
 }
@@ -160,6 +163,7 @@ func (f *convertedFileWriter) finish() error {
 	if f.err != nil {
 		return f.err
 	}
+
 	// Sync through a second file handle after closing the database. bbolt's Close does not sync, and on Windows
 	// the file must be unmapped before the sync.
 	file, err := os.OpenFile(f.db.Path(), os.O_RDWR, 0)
@@ -206,6 +210,7 @@ func (f *convertedFileWriter) putProducerSnapshot(uid, event int64, sn *oldProdu
 		f.putWithChecksum("chunks", encodeKey(uid, event, first), chunk)
 		chunk = nil
 	}
+
 	ps.states.Scan(func(id int64, st *sequence.State) bool {
 		if chunk == nil {
 			first = id
@@ -213,6 +218,7 @@ func (f *convertedFileWriter) putProducerSnapshot(uid, event int64, sn *oldProdu
 		if st.Live() {
 			live++
 		}
+
 		// AppendBinary fails only for the empty state of an unknown producer, which the table never holds.
 		chunk, _ = st.AppendBinary(appendUvarints(chunk, id))
 		if len(chunk) >= chunkLen {
@@ -223,6 +229,7 @@ func (f *convertedFileWriter) putProducerSnapshot(uid, event int64, sn *oldProdu
 	if chunk != nil {
 		flush()
 	}
+
 	f.putJSON("snapshots", encodeKey(uid, sn.offset), jsonObject{
 		"createdAt": sn.CreatedAt,
 		"reason":    sn.Reason,
@@ -240,6 +247,7 @@ func encodeBatchEvent(h *batchHeader) []byte {
 	if h.idempotent {
 		flags = 1
 	}
+
 	b := append(appendUvarints(make([]byte, 0, 64), kind, h.arrivalTime, flags, int64(h.Count), h.length), h.crc[:]...)
 	if h.idempotent {
 		b = append(appendUvarints(b, h.pid, h.Epoch, h.BaseSeq), h.Digest[:]...)

@@ -23,7 +23,8 @@ var errCorrupt = errors.New("the old file is damaged")
 
 // newCorruptionError returns the error for corruption in the legacy file that prevents an upgrade.
 func newCorruptionError(format string, args ...any) error {
-	return fmt.Errorf("%w: %s (the check command of oncelog 32f4bc6 tells more)", errCorrupt, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s (the check command of oncelog 32f4bc6 tells more)",
+		errCorrupt, fmt.Sprintf(format, args...))
 }
 
 // readOldFormatVersion returns the format version of a legacy database file, or 0 if the legacy engine did not
@@ -59,6 +60,7 @@ func (f oldFileReader) rows(bucket string, prefix, from []byte) iter.Seq2[[]byte
 		if b == nil {
 			return
 		}
+
 		c := b.Cursor()
 		for k, v := c.Seek(from); k != nil && bytes.HasPrefix(k, prefix) && yield(k, v); {
 			k, v = c.Next()
@@ -72,6 +74,7 @@ func (f oldFileReader) readCounter(name string) (int64, error) {
 	if v == nil {
 		return 0, nil
 	}
+
 	if v = verifyAndStripChecksum([]byte(name), v); len(v) != 8 || binary.BigEndian.Uint64(v) > sequence.Max+1 {
 		return 0, newCorruptionError("the counter %s", name)
 	}
@@ -174,12 +177,14 @@ type batchHeader struct {
 func decodeBatchHeader(k, v []byte) (h batchHeader, ok bool) {
 	f := fieldReader{rest: verifyAndStripChecksum(k, v)}
 	f.failUnless(f.readUvarint(1) == 1) // the encoding version must be 1
+
 	h.offset = int64At(k, 8)
 	h.idempotent = f.readUvarint(1) == 1
 	h.Count = f.readRecordCount()
 	h.length = f.readUvarint(math.MaxInt32)
 	h.arrivalTime = f.readUvarint(sequence.Max)
 	f.readFull(h.crc[:])
+
 	if h.idempotent {
 		h.pid = f.readUvarint(sequence.Max)
 		h.Epoch = f.readUvarint(sequence.Max)
@@ -201,6 +206,7 @@ func decodeProducerExpiry(k, v []byte) (m producerExpiryEntry, ok bool) {
 	const kindExpiry, kindCutoff = 1, 2
 	f := fieldReader{rest: verifyAndStripChecksum(k, v)}
 	m.offset, m.number = int64At(k, 8), int64At(k, 16)
+
 	switch f.readUvarint(kindCutoff) {
 	case kindExpiry:
 		m.expiresProducer = true
@@ -264,6 +270,7 @@ func (f oldFileReader) loadSnapshot(sn *oldProducerSnapshot) *producerTable {
 		}
 		b = append(b, chunk...)
 	}
+
 	if crc32.Checksum(b, castagnoli) != sn.CRC {
 		return nil
 	}
@@ -272,6 +279,7 @@ func (f oldFileReader) loadSnapshot(sn *oldProducerSnapshot) *producerTable {
 
 func decodeSnapshot(b []byte) *producerTable {
 	const versionWithFloor = 2
+
 	f := fieldReader{rest: b}
 	ps := &producerTable{}
 	version := f.readUvarint(versionWithFloor)
@@ -279,6 +287,7 @@ func decodeSnapshot(b []byte) *producerTable {
 	if version == versionWithFloor {
 		ps.floor = f.readTombstoneFloor()
 	}
+
 	for n := f.readUvarint(math.MaxInt32); n > 0 && !f.failed; n-- {
 		ps.states.Set(f.readUvarint(sequence.Max), f.readProducerState())
 	}
@@ -295,11 +304,13 @@ func (f *fieldReader) readProducerState() *sequence.State {
 	expired := f.readUvarint(1) == 1
 	epoch := f.readUvarint(sequence.Max)
 	next := f.readUvarint(sequence.Max + 1)
+
 	var st sequence.State
 	if expired {
 		st = sequence.Tombstone(epoch, next, f.readUvarint(sequence.Max))
 		return &st
 	}
+
 	window := make([]batchHeader, f.readUvarint(sequence.Window))
 	for i := range window {
 		h := &window[i]
@@ -310,6 +321,7 @@ func (f *fieldReader) readProducerState() *sequence.State {
 		next -= int64(h.Count)
 	}
 	f.failUnless(len(window) > 0 && next >= 0)
+
 	// The legacy state does not record which batches the producer stored in earlier epochs. Mark the previous
 	// epoch as expired, so that a late retry from it is told "outcome unknown" instead of a possibly wrong "not
 	// stored".

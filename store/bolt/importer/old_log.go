@@ -15,6 +15,7 @@ type stagedBatchRow struct{ key, header, batch []byte }
 // at most 1,024 rows.
 func (f oldFileReader) readStagedBatches() (map[int64][]stagedBatchRow, error) {
 	const keyLen, numberOffset, batchKeyOffset = 32, 8, 12
+
 	all := map[int64][]stagedBatchRow{}
 	rows := uint32(0)
 	for k, v := range f.rows("tail", nil, nil) {
@@ -25,6 +26,7 @@ func (f oldFileReader) readStagedBatches() (map[int64][]stagedBatchRow, error) {
 		if !isKeyIntact || binary.BigEndian.Uint32(k[numberOffset:]) != rows || n > len(value.rest) {
 			return nil, newCorruptionError("row %d of the tail", rows)
 		}
+
 		uid := int64At(k, batchKeyOffset)
 		all[uid] = append(all[uid], stagedBatchRow{
 			key:    k[batchKeyOffset : keyLen-checksumLen],
@@ -32,6 +34,7 @@ func (f oldFileReader) readStagedBatches() (map[int64][]stagedBatchRow, error) {
 			batch:  value.rest[n:],
 		})
 	}
+
 	if b := f.tx.Bucket([]byte("tail")); b != nil && b.Sequence() != uint64(rows) {
 		return nil, newCorruptionError("the tail has %d rows and should have %d", rows, b.Sequence())
 	}
@@ -48,6 +51,7 @@ func (f oldFileReader) iterateBatches(uid, from int64, staged []stagedBatchRow) 
 		}
 		return nil
 	}
+
 	return func(yield func(*batchHeader, func() []byte) bool) {
 		for k, v := range f.rows("headers", encodeKey(uid), encodeKey(uid, from)) {
 			if !yield(decode(k, v), func() []byte { return f.readBatch(k) }) {

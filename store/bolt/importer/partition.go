@@ -39,6 +39,7 @@ func (p *partitionConverter) convert(staged []stagedBatchRow) error {
 		return errors.New("its row")
 	}
 	p.out.putJSON("partitions", encodeKey(p.uid), row)
+
 	for k, v := range p.old.rows("segments", encodeKey(p.uid), encodeKey(p.uid)) {
 		var old segmentRow
 		base := int64At(k, 8)
@@ -50,16 +51,19 @@ func (p *partitionConverter) convert(staged []stagedBatchRow) error {
 	if len(p.segments) == 0 {
 		return errors.New("it has no segment")
 	}
+
 	p.loadInitialSnapshot()
 	if err := p.convertBatchesAndExpiries(staged); err != nil {
 		return err
 	}
+
 	for range p.old.rows("batches", encodeKey(p.uid), encodeKey(p.uid, p.nextOffset)) {
 		return fmt.Errorf("the header of the batch at offset %d is missing", p.nextOffset)
 	}
 	if last := p.segments[len(p.segments)-1].base; p.nextOffset < last {
 		return fmt.Errorf("its batches end at offset %d, before the segment %d", p.nextOffset, last)
 	}
+
 	for i, seg := range p.segments {
 		if i >= p.activeSegment {
 			seg.Events = p.nextEventNumber
@@ -75,6 +79,7 @@ func (p *partitionConverter) convert(staged []stagedBatchRow) error {
 func (p *partitionConverter) loadInitialSnapshot() {
 	first := p.segments[0].base
 	listed := p.old.listSnapshots(p.uid, snapshotKindListed)
+
 	p.producers = &producerTable{}
 	for _, sn := range slices.Backward(append(p.old.listSnapshots(p.uid, snapshotKindBase), listed...)) {
 		if sn.offset <= first && sn.offset > p.nextOffset {
@@ -91,6 +96,7 @@ func (p *partitionConverter) loadInitialSnapshot() {
 			}
 		}
 	}
+
 	for _, sn := range listed {
 		if sn.offset == p.nextOffset && sn.Marks >= p.nextExpiryNumber {
 			// A partition can have only one snapshot per offset, so this user-visible snapshot replaces any
@@ -101,6 +107,7 @@ func (p *partitionConverter) loadInitialSnapshot() {
 		}
 		p.pendingSnapshots = append(p.pendingSnapshots, sn)
 	}
+
 	p.latestTime = max(p.latestTime, p.producers.floor.At)
 	p.producers.states.Scan(func(_ int64, st *sequence.State) bool {
 		expired, _ := st.Expired()
@@ -115,6 +122,7 @@ func (p *partitionConverter) convertBatchesAndExpiries(staged []stagedBatchRow) 
 	nextExpiry, stop := iter.Pull2(p.old.rows("marks", encodeKey(p.uid), firstKey))
 	defer stop()
 	k, v, more := nextExpiry()
+
 	// catchUp converts the producer expiry entries and snapshots that lie between the previous batch and the
 	// next.
 	catchUp := func() error {
@@ -129,6 +137,7 @@ func (p *partitionConverter) convertBatchesAndExpiries(staged []stagedBatchRow) 
 		p.writeSnapshotIfDue(true)
 		return p.out.err
 	}
+
 	for h, read := range p.old.iterateBatches(p.uid, p.nextOffset, staged) {
 		if err := catchUp(); err != nil {
 			return err
@@ -141,6 +150,7 @@ func (p *partitionConverter) convertBatchesAndExpiries(staged []stagedBatchRow) 
 	if err := catchUp(); err != nil {
 		return err
 	}
+
 	if more || len(p.pendingSnapshots) > 0 {
 		return fmt.Errorf("its batches end at offset %d, before a mark or a snapshot", p.nextOffset)
 	}
@@ -172,6 +182,7 @@ func (p *partitionConverter) convertProducerExpiry(m *producerExpiryEntry) {
 	if !m.expiresProducer {
 		return
 	}
+
 	if st := p.producers.state(m.pid); st.Live() {
 		p.producers.set(m.pid, st.Expire(m.at))
 	}
@@ -189,6 +200,7 @@ func (p *partitionConverter) convertBatch(h *batchHeader, read func() []byte) {
 	}
 	p.writeHistoryEvent(h.arrivalTime, encodeBatchEvent(h))
 	p.nextOffset += int64(h.Count)
+
 	seg := &p.segments[p.activeSegment]
 	if h.offset < seg.base {
 		return
@@ -197,6 +209,7 @@ func (p *partitionConverter) convertBatch(h *batchHeader, read func() []byte) {
 	seg.Bytes += h.length
 	seg.Batches++
 	seg.LastAt = h.arrivalTime
+
 	b := read()
 	isIntact := int64(len(b)) == h.length && batch.Verify(b, h.Count) == nil
 	if !isIntact || batch.CRC(b) != binary.BigEndian.Uint32(h.crc[:]) {
@@ -211,6 +224,7 @@ func (p *partitionConverter) writeHistoryEvent(timestampMs int64, encoded []byte
 	for ; p.activeSegment+1 < len(p.segments) && p.segments[p.activeSegment+1].base <= p.nextOffset; p.activeSegment++ {
 		p.segments[p.activeSegment].Events = p.nextEventNumber
 	}
+
 	p.out.putWithChecksum("history", encodeKey(p.uid, p.nextOffset, p.nextEventNumber), encoded)
 	p.nextEventNumber++
 	p.latestTime = max(p.latestTime, timestampMs)
