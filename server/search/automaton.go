@@ -46,7 +46,8 @@ func newAhoCorasick(patterns [][]byte) ahoCorasick {
 		parent := queue[0]
 		for at := a.states[parent].child; at != 0; at = a.states[at].sibling {
 			s := &a.states[at]
-			if queue = append(queue, at); parent != 0 {
+			queue = append(queue, at)
+			if parent != 0 {
 				s.fallback = a.nextState(a.states[parent].fallback, s.lastByte)
 			}
 			s.matchLen = max(s.matchLen, a.states[s.fallback].matchLen)
@@ -83,7 +84,8 @@ func (a *ahoCorasick) indexOfCommonPrefix(data []byte) int {
 		if skipped < 0 {
 			return -1
 		}
-		if from += skipped; bytes.HasPrefix(data[from:], a.commonPrefix) {
+		from += skipped
+		if bytes.HasPrefix(data[from:], a.commonPrefix) {
 			return from
 		}
 		from++
@@ -104,9 +106,11 @@ func (a *ahoCorasick) matches(data []byte) iter.Seq2[int, int] {
 				if skipped < 0 {
 					return
 				}
-				at, read = int32(len(a.commonPrefix)), read+skipped+len(a.commonPrefix)
+				at = int32(len(a.commonPrefix))
+				read += skipped + len(a.commonPrefix)
 			} else {
-				at, read = a.nextState(at, data[read]), read+1
+				at = a.nextState(at, data[read])
+				read++
 			}
 			if n := a.states[at].matchLen; n > 0 && !yield(read-int(n), read) {
 				return

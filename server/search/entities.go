@@ -73,7 +73,8 @@ func decodeNumericEntity(digits []byte) rune {
 	}
 	for _, c := range digits {
 		digit := rune(hexDigitValues[c])
-		if r = r*base + digit; digit >= base || r > unicode.MaxRune {
+		r = r*base + digit
+		if digit >= base || r > unicode.MaxRune {
 			return 0
 		}
 	}

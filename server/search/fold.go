@@ -112,7 +112,8 @@ func (f *caseFoldedText) bytesRemovedBefore(index, hint int) int {
 
 // fold case-folds data into *to, reusing its buffers.
 func (f *caseFolder) fold(to *caseFoldedText, data []byte) {
-	out, droppedAt := slices.Grow(to.bytes[:0], len(data))[:len(data)], to.droppedAt[:0]
+	out := slices.Grow(to.bytes[:0], len(data))[:len(data)]
+	droppedAt := to.droppedAt[:0]
 	read, written := 0, 0
 	for read < len(data) {
 		n := foldASCII(out[written:], data[read:])

@@ -22,7 +22,8 @@ type Match struct {
 // letter, digit or combining mark, as cus_17 is in cus_170, or if it lies inside an escape sequence, as 8217
 // does in &#8217;. An adjacent character counts even if it is escaped.
 func (m Match) Partial() bool {
-	if len(m.Before) > 0 && isAlphanumeric(m.Before[len(m.Before)-1]) || len(m.After) > 0 && isAlphanumeric(m.After[0]) {
+	followsAlphanumeric := len(m.Before) > 0 && isAlphanumeric(m.Before[len(m.Before)-1])
+	if followsAlphanumeric || len(m.After) > 0 && isAlphanumeric(m.After[0]) {
 		return true // Fast path: the match is adjacent to an ASCII letter or digit.
 	}
 	return startsWithWordChar(m.After) || endsWithWordChar(m.Before) || m.startsInsideEscapeSequence() ||
@@ -118,7 +119,11 @@ func (m *Match) startsInsideEscapeSequence() bool {
 	// The match follows a backslash. In the JSON string "Dear\nanna", "nanna" is a false match, because its n
 	// belongs to the escape \n. The escapes \" and \/ cause no false match, because they decode to their second
 	// character. Outside JSON, a backslash is probably literal, so "tom" does match in CORP\tom.
-	return n > 1 && isAlphanumeric(memory[1]) && (len(m.Before)-len(bytes.TrimRight(m.Before, `\`)))%2 == 1 && m.dataLooksLikeJSON()
+	if n <= 1 || !isAlphanumeric(memory[1]) {
+		return false
+	}
+	backslashes := len(m.Before) - len(bytes.TrimRight(m.Before, `\`))
+	return backslashes%2 == 1 && m.dataLooksLikeJSON()
 }
 
 // dataLooksLikeJSON reports whether the searched data starts with a JSON string or object, possibly inside
@@ -132,7 +137,8 @@ func (m *Match) dataLooksLikeJSON() bool {
 // countLeadingSpaceAndBrackets returns the number of whitespace and "[" bytes at the start of data.
 func countLeadingSpaceAndBrackets(data []byte) int {
 	for i, c := range data {
-		if c != ' ' && c != '[' && (c < '\t' || c > '\r') {
+		isSpace := c == ' ' || '\t' <= c && c <= '\r'
+		if !isSpace && c != '[' {
 			return i
 		}
 	}

@@ -74,7 +74,9 @@ func decodeFirstRune(data []byte) (r rune, length int) {
 	// doubled.
 	doubled := 0
 	for data[0] == '\\' && len(data) > 1 && data[1] == '\\' {
-		if data, doubled = data[1:], doubled+1; doubled == maxLookaround {
+		data = data[1:]
+		doubled++
+		if doubled == maxLookaround {
 			return deeplyEscaped, doubled
 		}
 	}

@@ -41,7 +41,8 @@ func New(text string) *Text {
 	t.windows1252Folder = t.folder.newWindows1252Folder(spellings)
 	for _, spelling := range spellings {
 		n := utf8.RuneCountInString(spelling)
-		t.minMatchLen, t.maxMatchLen = min(t.minMatchLen, n), max(t.maxMatchLen, n*utf8.UTFMax)
+		t.minMatchLen = min(t.minMatchLen, n)
+		t.maxMatchLen = max(t.maxMatchLen, n*utf8.UTFMax)
 	}
 	return t
 }
@@ -127,7 +128,8 @@ func (t *Text) eachMatch(done <-chan struct{}, data []byte, yield func(Match) bo
 // eachLiteralMatch calls yield for each case-insensitive match in data, without decoding escapes. It returns
 // false if it stopped early, because yield returned false or done was closed.
 func (t *Text) eachLiteralMatch(done <-chan struct{}, data []byte, yield func(Match) bool) bool {
-	f, indent := t.chooseCaseFolder(data), countLeadingSpaceAndBrackets(data)
+	f := t.chooseCaseFolder(data)
+	indent := countLeadingSpaceAndBrackets(data)
 	for from := 0; from < len(data); from += chunkBytes {
 		if isCancelled(done) {
 			return false
@@ -135,8 +137,10 @@ func (t *Text) eachLiteralMatch(done <-chan struct{}, data []byte, yield func(Ma
 		f.fold(&t.folded, data[from:min(from+chunkBytes+t.maxMatchLen, len(data))])
 		var droppedAtStart, droppedAtEnd int
 		for start, end := range f.automaton.matches(t.folded.bytes) {
-			droppedAtStart, droppedAtEnd = t.folded.bytesRemovedBefore(start, droppedAtStart), t.folded.bytesRemovedBefore(end, droppedAtEnd)
-			if start, end = from+start+droppedAtStart, from+end+droppedAtEnd; start >= from+chunkBytes {
+			droppedAtStart = t.folded.bytesRemovedBefore(start, droppedAtStart)
+			droppedAtEnd = t.folded.bytesRemovedBefore(end, droppedAtEnd)
+			start, end = from+start+droppedAtStart, from+end+droppedAtEnd
+			if start >= from+chunkBytes {
 				continue // This match starts in the next chunk, and will be reported there.
 			}
 			if !yield(Match{Before: data[:start], Found: data[start:end], After: data[end:], indent: indent}) {

@@ -89,15 +89,19 @@ func (u *unescaper) eachUnescapedVersion(done <-chan struct{}, data []byte, visi
 			p := u.unescapeOneLevel(version, keepTermEscapes)
 			if isCancelled(done) {
 				return
-			} else if !p.changed {
+			}
+			if !p.changed {
 				break
 			}
-			version, unseen, overlapsTerm = p.result, true, overlapsTerm || p.overlapsTerm
+			version = p.result
+			unseen = true
+			overlapsTerm = overlapsTerm || p.overlapsTerm
 			// If the search term itself contains an escape, such as %20, search after every unescaping pass,
 			// because the next pass could destroy the match. Other terms are searched for only after the last
 			// pass.
 			if !keepTermEscapes && u.searchTermHasEscapes() {
-				if unseen = false; !visit(version) {
+				unseen = false
+				if !visit(version) {
 					return
 				}
 			}
@@ -149,11 +153,13 @@ func (u *unescaper) unescapeOneLevel(data []byte, keepTermEscapes bool) (p unesc
 	for at := indexEscapeStart(data, 0); at < len(data); at = indexEscapeStart(data, at) {
 		start := at
 		decoded, n := decodeEscape(data[start:])
-		if at += n; n == 1 {
+		at += n
+		if n == 1 {
 			continue
 		}
 		if (keepTermEscapes || !p.overlapsTerm) && u.escapeMayOverlapMatch(data[start:], n) {
-			if p.overlapsTerm = true; keepTermEscapes {
+			p.overlapsTerm = true
+			if keepTermEscapes {
 				continue
 			}
 		}
@@ -163,13 +169,15 @@ func (u *unescaper) unescapeOneLevel(data []byte, keepTermEscapes bool) (p unesc
 		if start > copied {
 			out = append(out, data[copied:start]...)
 		}
-		if copied = at; data[start] == '%' {
+		copied = at
+		if data[start] == '%' {
 			out = append(out, byte(decoded))
 		} else {
 			out = utf8.AppendRune(out, decoded)
 		}
 	}
-	if p.result = data; copied > 0 {
+	p.result = data
+	if copied > 0 {
 		u.buffer = append(out, data[copied:]...)
 		p.result, p.changed = u.buffer, true
 	}
@@ -190,10 +198,14 @@ func (u *unescaper) escapeMayOverlapMatch(data []byte, escapeLen int) bool {
 		if toUpperASCII(data[start]) != u.termPrefix[0] {
 			continue
 		}
-		if common := min(escapeLen-start, len(u.termPrefix)); bytes.EqualFold(data[start:start+common], u.termPrefix[:common]) &&
-			// The search term must also continue after the escape sequence. Otherwise a search for "anna" would
-			// treat the A of every %3A as the start of a match.
-			(common == len(u.termPrefix) || startsWithLiteralOrEscaped(data[escapeLen:], u.termPrefix[common])) {
+		common := min(escapeLen-start, len(u.termPrefix))
+		if !bytes.EqualFold(data[start:start+common], u.termPrefix[:common]) {
+			continue
+		}
+
+		// The search term must also continue after the escape sequence. Otherwise a search for "anna" would
+		// treat the A of every %3A as the start of a match.
+		if common == len(u.termPrefix) || startsWithLiteralOrEscaped(data[escapeLen:], u.termPrefix[common]) {
 			return true
 		}
 	}

@@ -54,7 +54,8 @@ func deadLetteredOffsets(u *store.Unit) (originals offsets.Set, ok bool) {
 				return offsets.Set{}, false
 			}
 			h, isLetter := letters.Parse(record.Headers)
-			if !isLetter || u.Positions[0].Partition != (store.Partition{Topic: h.Topic, Number: h.Original.Partition}) {
+			origin := store.Partition{Topic: h.Topic, Number: h.Original.Partition}
+			if !isLetter || u.Positions[0].Partition != origin {
 				return offsets.Set{}, false
 			}
 			found = append(found, offsets.Range{First: h.Original.Offset, Last: h.Original.Offset})
@@ -70,16 +71,21 @@ func (s *Service) registerClientDeadLetterTopic(ctx context.Context, principal s
 		return err
 	}
 	dead, err := s.engine.Topic(ctx, name)
+	if err != nil {
+		return err
+	}
+
 	before := cache.deadLetterStates(consumerID{t.ID, commit.Consumer})
 	hadLetters := before != nil && before.WrittenByClient
-	if err != nil || hadLetters && before.TopicID == dead.ID {
-		return err
+	if hadLetters && before.TopicID == dead.ID {
+		return nil
 	}
 	if passes, err := s.isValidDeadLetterCommit(ctx, principal, commit, originals); err != nil || !passes {
 		return err
 	}
 	if hadLetters {
-		if err := s.ruleHistory.AddFormerDeadLetterTopic(ctx, settings.KeyOf(&t, commit.Consumer), before.Topic); err != nil {
+		key := settings.KeyOf(&t, commit.Consumer)
+		if err := s.ruleHistory.AddFormerDeadLetterTopic(ctx, key, before.Topic); err != nil {
 			return err
 		}
 	}
@@ -99,8 +105,12 @@ func (s *Service) registerClientDeadLetterTopic(ctx context.Context, principal s
 // be fenced.
 func (s *Service) isValidDeadLetterCommit(ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set) (bool, error) {
 	c, err := s.consumers.Consumer(store.Peek(ctx), commit.Partition.Topic, commit.Consumer)
-	if err != nil || c.Owner != "" && c.Owner != principal || commit.Partition.Number >= len(c.Partitions) {
+	if err != nil {
 		return false, err
+	}
+	ownedByAnother := c.Owner != "" && c.Owner != principal
+	if ownedByAnother || commit.Partition.Number >= len(c.Partitions) {
+		return false, nil
 	}
 	if commit.Generation == 0 || commit.Generation != c.Partitions[commit.Partition.Number].Generation {
 		return false, nil

@@ -52,7 +52,8 @@ func (c *settingsCache) consumersWithDeadLetterTopics() (consumers []settings.Ke
 	deadLetterTopics = map[string]settings.Key{}
 	for k := range candidates {
 		if dead := c.deadLetterTopic(consumerID{k.TopicID, k.Consumer}); dead != "" {
-			consumers, deadLetterTopics[dead] = append(consumers, k), k
+			consumers = append(consumers, k)
+			deadLetterTopics[dead] = k
 		}
 	}
 	return consumers, deadLetterTopics
@@ -93,7 +94,8 @@ func (s *Service) pollDeadLetterTopics(ctx context.Context) bool {
 	s.refreshWatchedConsumers(ctx, consumers)
 	for dead, k := range needed {
 		pollCtx, cancel := context.WithTimeout(ctx, deadLetterPollTimeout)
-		if _, why := s.getOrCreateDeadLetterIndex(pollCtx, k.Topic, k.Consumer, dead).CatchUp(pollCtx).Incomplete(); errors.Is(why, context.DeadlineExceeded) {
+		index := s.getOrCreateDeadLetterIndex(pollCtx, k.Topic, k.Consumer, dead)
+		if _, why := index.CatchUp(pollCtx).Incomplete(); errors.Is(why, context.DeadlineExceeded) {
 			s.deadLetters.RequestEarlyPoll()
 		}
 		cancel()
@@ -106,7 +108,8 @@ func (s *Service) pollDeadLetterTopics(ctx context.Context) bool {
 func (s *Service) refreshWatchedConsumers(ctx context.Context, consumers []settings.Key) {
 	ctx, cancel := context.WithTimeout(store.Peek(ctx), indexCatchUpTimeout)
 	defer cancel()
-	before, now := s.deadLetters.WatchedConsumers(), map[settings.Key]letters.Owner{}
+	before := s.deadLetters.WatchedConsumers()
+	now := map[settings.Key]letters.Owner{}
 	for _, k := range consumers {
 		t, _, err := s.findConsumer(ctx, k.Topic, k.Consumer)
 		owner, watched := before[k]
@@ -165,13 +168,15 @@ func deadLetterFinding(c *letters.Summary, isPush bool) *openapi.Finding {
 			f.Sentence += fmt.Sprintf(" There may be more, because not all of topic %q has been read.", dead)
 		}
 	case incomplete:
-		f.Sentence = fmt.Sprintf("The consumer %q of topic %q may have open dead letters, because not all of topic %q has been read.", consumer, topic, dead)
+		f.Sentence = fmt.Sprintf("The consumer %q of topic %q may have open dead letters, "+
+			"because not all of topic %q has been read.", consumer, topic, dead)
 		f.Advice = "The server keeps trying. Check that the topic can be read."
 	default:
 		return nil
 	}
 	if full {
-		f.Advice = fmt.Sprintf("The server keeps the first %d letters of a topic, or as many as fit into this consumer's share of its memory. "+
+		f.Advice = fmt.Sprintf("The server keeps the first %d letters of a topic, "+
+			"or as many as fit into this consumer's share of its memory. "+
 			"Resend or dismiss those, and then trim them from topic %q with oncelog topic trim.", letters.MaxDeadLetters, dead)
 	}
 	f.Since = codec.FormatTime(since)

@@ -74,8 +74,10 @@ func (s *Service) ForgetErased(ctx context.Context, e *store.Erasure) {
 	// Writing the settings can fail, for example when the store is full. Such errors are only logged, because
 	// they must not fail an erasure that has already succeeded.
 	if err := s.markDeadLettersOfErasedRecords(ctx, e.Partition.Topic, erased); err != nil {
-		s.opts.Logger.WarnContext(ctx, "dead letters of erased records will show their answers again after the records' offsets are trimmed; "+
-			"erase those letters too", slog.String("topic", e.Partition.Topic), slog.Any("error", err))
+		s.opts.Logger.WarnContext(ctx,
+			"dead letters of erased records will show their answers again after the records' offsets are trimmed; "+
+				"erase those letters too",
+			slog.String("topic", e.Partition.Topic), slog.Any("error", err))
 	}
 	if err := s.purgeOldFilterValues(ctx, e.Partition.Topic); err != nil {
 		s.opts.Logger.WarnContext(ctx, "the former filters of pushes stay until the next erasure in their topic",
@@ -111,7 +113,8 @@ func (s *Service) markDeadLettersOfErasedRecords(ctx context.Context, topic stri
 	for _, k := range consumers {
 		if k.TopicID == t.ID {
 			snapshot := s.readDeadLetters(ctx, cache, &t, k.Consumer)
-			err = errors.Join(err, s.updateDeadLettersInSnapshot(ctx, &t, k.Consumer, snapshot, func(view letters.ConsumerView) *letters.States { return view.FlagErased(erased) }))
+			flagErased := func(view letters.ConsumerView) *letters.States { return view.FlagErased(erased) }
+			err = errors.Join(err, s.updateDeadLettersInSnapshot(ctx, &t, k.Consumer, snapshot, flagErased))
 		}
 	}
 	return err

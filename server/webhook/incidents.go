@@ -40,7 +40,8 @@ func hasWebhookAuthHeader(header http.Header, src *Source) bool {
 // returned, even if that call also returned an error.
 func (s *Service) Refused(h *Hook, topic string, header http.Header, code, detail string) {
 	s.opts.Metrics.Requested(code)
-	now, src := s.opts.Now(), h.source
+	now := s.opts.Now()
+	src := h.source
 	detail = fmt.Sprintf("%.500s", detail)
 	if src != nil {
 		src.refusals.add(openapi.HookRefusal{At: codec.FormatTime(now), Code: code, Detail: detail})
@@ -75,7 +76,8 @@ func newRejectedWebhookIncident(topic, detail string) status.Incident {
 		Sentence: func(named string, times int64) string {
 			return fmt.Sprintf("%s refused for %s: %s.", pluralize(times, "webhook was", "webhooks were"), describeTopic(named), detail)
 		},
-		Advice: status.Command("source show", "", topic) + " lists the reasons. Fix the cause, and then have the sender resend the events, because not every sender retries by itself.",
+		Advice: status.Command("source show", "", topic) + " lists the reasons. " +
+			"Fix the cause, and then have the sender resend the events, because not every sender retries by itself.",
 	}
 }
 
@@ -92,7 +94,8 @@ func newUnconfiguredWebhookIncident(topic string) status.Incident {
 		Sentence: func(_ string, times int64) string {
 			return fmt.Sprintf("%s sent to a topic without a source, the last to %q.", pluralize(times, "signed webhook was", "signed webhooks were"), path)
 		},
-		Advice: "Check the URL that the sender has, or create the source with oncelog source set. Then have the sender resend the events.",
+		Advice: "Check the URL that the sender has, or create the source with oncelog source set. " +
+			"Then have the sender resend the events.",
 	}
 }
 
@@ -128,7 +131,8 @@ func (s *Service) reportTrimmedBeforeDelivery(name push.Name, records int64) (fi
 			}
 			return fmt.Sprintf("%s deleted from %s before %s had sent them.", pluralize(times, "record was", "records were"), describeTopic(topic), who)
 		},
-		Advice: "The target will never get them. Retention also deletes undelivered records, so set it longer than the target's longest outage.",
+		Advice: "The target will never get them. " +
+			"Retention also deletes undelivered records, so set it longer than the target's longest outage.",
 	})
 }
 
@@ -173,9 +177,11 @@ func (d *eventIDReuseDetector) recordDuplicate(id string, bodyHash uint64) (drop
 	switch {
 	case slices.Contains(seen.bodyHashes, bodyHash):
 	case len(seen.bodyHashes) == idReuseBodyThreshold:
-		seen.bodyHashes, dropped = append(slices.Delete(seen.bodyHashes, 0, 1), bodyHash), 1
+		seen.bodyHashes = append(slices.Delete(seen.bodyHashes, 0, 1), bodyHash)
+		dropped = 1
 	default:
-		if seen.bodyHashes = append(seen.bodyHashes, bodyHash); len(seen.bodyHashes) == idReuseBodyThreshold {
+		seen.bodyHashes = append(seen.bodyHashes, bodyHash)
+		if len(seen.bodyHashes) == idReuseBodyThreshold {
 			dropped = idReuseBodyThreshold
 		}
 	}
@@ -195,9 +201,11 @@ func (h *Hook) checkEventIDReuse(id string, bodyHash uint64) {
 	h.service.incidents.Note(h.service.opts.Now(), status.Incident{
 		Code: status.CodeHookIDReused, Topic: h.topic.Name, Count: dropped, Urgent: incidentAttentionPeriod,
 		Sentence: func(topic string, times int64) string {
-			return fmt.Sprintf("%d different webhooks for %s were dropped as repeats, the last with the event id %.60q.", times, describeTopic(topic), id)
+			return fmt.Sprintf("%d different webhooks for %s were dropped as repeats, "+
+				"the last with the event id %.60q.", times, describeTopic(topic), id)
 		},
-		Advice: place + " does not seem to tell the sender's events apart. Run oncelog source update with another --idempotency-key-from, " +
+		Advice: place + " does not seem to tell the sender's events apart. " +
+			"Run oncelog source update with another --idempotency-key-from, " +
 			"then have the sender resend the events.",
 	})
 }

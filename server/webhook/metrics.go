@@ -69,7 +69,10 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 
 // Totals sets the fields of t that count rejected webhooks and the delivery attempts of push subscriptions.
 func (m *Metrics) Totals(t *openapi.EventTotals) {
-	t.Delivered, t.Failed, t.DeadLetters, t.HooksRefused = m.delivered.Load(), m.failed.Load(), m.deadLetters.Load(), m.refused.Load()
+	t.Delivered = m.delivered.Load()
+	t.Failed = m.failed.Load()
+	t.DeadLetters = m.deadLetters.Load()
+	t.HooksRefused = m.refused.Load()
 }
 
 // Requested counts one inbound webhook request under the given outcome label.

@@ -51,7 +51,8 @@ func (s *Service) ExplainPush(ctx context.Context, topic, consumer string) opena
 // collectDiagnosisInput gathers the settings and runtime state from which package diagnosis determines why a
 // push subscription is slow or blocked. oldest is the record that has been failing the longest, or nil.
 func (s *Service) collectDiagnosisInput(ctx context.Context, w *pushWorker, setting *pushSetting, c *push.Condition, oldest *push.Failure) *diagnosis.Push {
-	set, numbers := &setting.public.Settings, slices.Sorted(maps.Keys(c.Partitions))
+	set := &setting.public.Settings
+	numbers := slices.Sorted(maps.Keys(c.Partitions))
 	keys := func(in []int, of func(push.PartitionCondition) []window.Key) func() []diagnosis.Key {
 		return func() []diagnosis.Key { return s.keysWithLargestBacklog(ctx, w, c, in, of) }
 	}
@@ -66,12 +67,15 @@ func (s *Service) collectDiagnosisInput(ctx context.Context, w *pushWorker, sett
 		p.MaxAttempts = *set.MaxAttempts
 	}
 	measured := measureThroughput(w.attempts.newestFirst(), time.Now())
-	if p.AcceptedPerSecond, p.MeanLatency = measured.acceptedPerSecond, measured.meanLatency; !measured.rateKnown {
+	p.AcceptedPerSecond = measured.acceptedPerSecond
+	p.MeanLatency = measured.meanLatency
+	if !measured.rateKnown {
 		p.AcceptedPerSecond = c.Accepted
 	}
 	for _, n := range numbers {
 		part := c.Partitions[n]
-		p.Failing, p.CircuitBreakerOpen = p.Failing+part.Failing, p.CircuitBreakerOpen || part.Braked
+		p.Failing += part.Failing
+		p.CircuitBreakerOpen = p.CircuitBreakerOpen || part.Braked
 		if part.Full && p.Full == nil {
 			p.Full = &diagnosis.Window{Partition: n, Records: part.Open, Busiest: keys([]int{n}, all)}
 		}
@@ -120,7 +124,8 @@ func (s *Service) readRecordKeyPrefix(ctx context.Context, w *pushWorker, partit
 	if f, failing := w.FailureOf(partition, offset); failing && f.Key != "" {
 		return recordKeyIfStillStored(ctx, s.pages.Lookup(w.name.Topic), &f)
 	}
-	page, release, err := s.pages.Read(ctx, w.name.Topic, store.Partition{Topic: w.name.Topic, Number: partition}, offset)
+	p := store.Partition{Topic: w.name.Topic, Number: partition}
+	page, release, err := s.pages.Read(ctx, w.name.Topic, p, offset)
 	if err != nil {
 		return ""
 	}
@@ -155,11 +160,15 @@ func measureThroughput(attempts []openapi.PushAttempt, now time.Time) (p targetT
 		span = max(span, now.Sub(at), time.Millisecond)
 		delivered := a.Status != nil && *a.Status/100 == 2
 		if delivered {
-			accepted, took = accepted+1, took+time.Duration(a.DurationMs)*time.Millisecond
+			accepted++
+			took += time.Duration(a.DurationMs) * time.Millisecond
 			p.meanLatency = took / time.Duration(accepted)
 		}
-		if !delivered && span >= minThroughputSpan || !p.rateKnown && i == maxAttemptsKept-1 {
-			p.rateKnown, p.acceptedPerSecond = true, float64(accepted)/span.Seconds()
+		failedLongEnoughAgo := !delivered && span >= minThroughputSpan
+		historyExhausted := !p.rateKnown && i == maxAttemptsKept-1
+		if failedLongEnoughAgo || historyExhausted {
+			p.rateKnown = true
+			p.acceptedPerSecond = float64(accepted) / span.Seconds()
 		}
 	}
 	return p

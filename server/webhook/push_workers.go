@@ -78,7 +78,8 @@ func (s *Service) reconcileWorker(ctx context.Context, cache *settingsCache, id 
 	// order. Otherwise this code could see the settings without the pause state, and resume a paused
 	// subscription that is being deleted.
 	paused := cache.getPauseState(id)
-	p, w := cache.getPush(id), s.workers[id]
+	p := cache.getPush(id)
+	w := s.workers[id]
 	if p == nil {
 		s.stopWorker(id, stopGracePeriod)
 		return nil
@@ -92,12 +93,15 @@ func (s *Service) reconcileWorker(ctx context.Context, cache *settingsCache, id 
 		// cached topic metadata is stale.
 		err = store.UnknownTopic(t.Name)
 	}
-	if err == nil {
-		s.startOrUpdateWorker(id, p, paused, &t)
-	} else if w != nil {
-		w.Set(nil) // stop sending, because the worker's current settings are out of date
+	if err != nil {
+		if w != nil {
+			w.Set(nil) // stop sending, because the worker's current settings are out of date
+		}
+		return err
 	}
-	return err
+
+	s.startOrUpdateWorker(id, p, paused, &t)
+	return nil
 }
 
 // stopWorker begins to shut down the worker of a push subscription, if there is one, and does not wait for it.
@@ -115,7 +119,8 @@ func (s *Service) stopWorker(id consumerID, grace time.Duration) {
 // startOrUpdateWorker applies a push subscription's settings and pause state to its worker, and starts the
 // worker if there is none. The caller must hold s.reconcileMu.
 func (s *Service) startOrUpdateWorker(id consumerID, p *pushSetting, paused pauseState, t *store.Topic) {
-	target, pauseReason := p.target, paused.reason(t)
+	target := p.target
+	pauseReason := paused.reason(t)
 	if pauseReason != "" {
 		target = nil
 	}
@@ -148,7 +153,8 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 			return !s.traits.SharedByServers || !strings.HasPrefix(holder, memberPrefix+"-")
 		},
 		OnAttempt: func(a *push.Attempt) {
-			if w.recordAttempt(a); a.GivenUp {
+			w.recordAttempt(a)
+			if a.GivenUp {
 				s.deadLetters.RequestEarlyPoll()
 			}
 		},

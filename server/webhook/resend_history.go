@@ -49,7 +49,8 @@ func (all resentOffsetsByPartition) addOffset(record letters.Position) {
 		fullest := slices.MaxFunc(slices.Sorted(maps.Keys(all)), func(a, b int) int { return all[a].Len() - all[b].Len() })
 		all[fullest] = offsets.Of(slices.Collect(all[fullest].Ranges())[1:]...)
 	}
-	all[record.Partition] = all[record.Partition].Union(offsets.Of(offsets.Range{First: record.Offset, Last: record.Offset}))
+	added := offsets.Of(offsets.Range{First: record.Offset, Last: record.Offset})
+	all[record.Partition] = all[record.Partition].Union(added)
 }
 
 // persistResentOffset stores the offset of a manually resent record that has no dead letter, so that the

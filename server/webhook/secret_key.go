@@ -63,7 +63,8 @@ func newKey(material []byte, fallbacks [][]byte) (*Key, error) {
 		if err != nil {
 			return nil, err
 		}
-		d.ciphers, d.signingKeys = append(d.ciphers, aead), append(d.signingKeys, deriveSigningKey(sum[:]))
+		d.ciphers = append(d.ciphers, aead)
+		d.signingKeys = append(d.signingKeys, deriveSigningKey(sum[:]))
 	}
 	return &Key{derived: d}, nil
 }
@@ -78,8 +79,10 @@ func ReadKey(file string) (*Key, error) {
 	// Choose the bytes to encrypt with. Prefer the file's exact bytes, because release 0.3 can decrypt only
 	// with those. If the file has unusual formatting, such as comments, use the normalized key instead, so that
 	// servers with a differently formatted copy of the file can still decrypt.
-	material, variants := exact, keyFileVariants(extractKeyText(exact))
-	if len(variants) > 0 && !slices.ContainsFunc(variants, func(saved []byte) bool { return bytes.Equal(saved, exact) }) {
+	material := exact
+	variants := keyFileVariants(extractKeyText(exact))
+	isUsualFormat := slices.ContainsFunc(variants, func(saved []byte) bool { return bytes.Equal(saved, exact) })
+	if len(variants) > 0 && !isUsualFormat {
 		material = variants[0]
 	}
 	k, err := newKey(material, append(variants, exact))
@@ -144,7 +147,8 @@ func (k *Key) encrypt(secret, associatedData []byte) ([]byte, error) {
 	if err := k.ensureKeyFile(); err != nil {
 		return nil, err
 	}
-	return k.derived.ciphers[0].Seal(nil, nil, secret, associatedData), nil //nolint:gosec // the AEAD chooses a random nonce
+	aead := k.derived.ciphers[0]
+	return aead.Seal(nil, nil, secret, associatedData), nil //nolint:gosec // the AEAD chooses a random nonce
 }
 
 // ensureKeyFile generates the key file if no key has been loaded yet. After it succeeds, k.derived never
@@ -152,17 +156,20 @@ func (k *Key) encrypt(secret, associatedData []byte) ([]byte, error) {
 func (k *Key) ensureKeyFile() error {
 	if k == nil {
 		return store.Errorf(store.CodeUnsupported,
-			"this server has no key to seal secrets with; start it with --secret-key-file, and give all servers of this store the same file")
+			"this server has no key to seal secrets with; "+
+				"start it with --secret-key-file, and give all servers of this store the same file")
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.derived == nil {
-		made, err := createKeyFile(k.fileToCreate)
-		if err != nil {
-			return &store.Error{Code: store.CodeInternal, Detail: "cannot create " + KeyFile, Err: err}
-		}
-		k.derived = made.derived
+	if k.derived != nil {
+		return nil
 	}
+
+	made, err := createKeyFile(k.fileToCreate)
+	if err != nil {
+		return &store.Error{Code: store.CodeInternal, Detail: "cannot create " + KeyFile, Err: err}
+	}
+	k.derived = made.derived
 	return nil
 }
 
@@ -196,10 +203,11 @@ func createKeyFile(file string) (*Key, error) {
 		return nil, err
 	}
 	_, err = fmt.Fprintf(f, "%x\n", material) // hex, so that the key can be copied into a password manager
-	if err = cmp.Or(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), file)
+	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
+		return nil, errors.Join(err, os.Remove(f.Name()))
 	}
-	if err != nil {
+
+	if err := os.Rename(f.Name(), file); err != nil {
 		return nil, errors.Join(err, os.Remove(f.Name()))
 	}
 	if dir, err := os.Open(filepath.Dir(file)); err == nil {

@@ -220,8 +220,11 @@ type webhookSourceSet struct {
 // put sets the webhook source of a topic, or deletes it if src is nil.
 func (set *webhookSourceSet) put(topicID string, src *Source) {
 	old := set.byTopicID[topicID]
-	if first := set.first; first != nil && (first == old || src != nil && src.stored.Topic < first.stored.Topic) {
-		set.first = src
+	if first := set.first; first != nil {
+		sortsEarlier := src != nil && src.stored.Topic < first.stored.Topic
+		if first == old || sortsEarlier {
+			set.first = src
+		}
 	}
 	putOrDelete(set.byTopicID, topicID, src, src != nil)
 }

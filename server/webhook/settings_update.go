@@ -37,10 +37,12 @@ func (s *Service) UpdateSource(ctx context.Context, topic string, change *openap
 		setting, err := s.encodeSourceSetting(&t, &in)
 		return setting.Value, err
 	})
-	if err == nil {
-		s.outages.SourceStored(ctx)
+	if err != nil {
+		return err
 	}
-	return err
+
+	s.outages.SourceStored(ctx)
+	return nil
 }
 
 // UpdatePush applies a partial update to a push subscription. It sets the fields that are present in change,
@@ -49,7 +51,8 @@ func (s *Service) UpdateSource(ctx context.Context, topic string, change *openap
 func (s *Service) UpdatePush(ctx context.Context, topic, consumer string, change *openapi.UpdatePushRequest, cleared []string, by *access.Caller) error {
 	// An update that only pauses or resumes skips decryption and validation, so that a broken push subscription
 	// can always be stopped.
-	if onlyPause := len(cleared) == 0 && reflect.DeepEqual(*change, openapi.UpdatePushRequest{Paused: change.Paused}); !onlyPause {
+	onlyPause := len(cleared) == 0 && reflect.DeepEqual(*change, openapi.UpdatePushRequest{Paused: change.Paused})
+	if !onlyPause {
 		if err := s.updatePushSetting(ctx, topic, consumer, change, cleared, by); err != nil {
 			return err
 		}
@@ -106,10 +109,12 @@ func (s *Service) updatePushSetting(ctx context.Context, topic, consumer string,
 		}
 		return setting.Value, err
 	})
-	if err == nil {
-		s.endRuleChange(ctx, &t, consumer)
+	if err != nil {
+		return err
 	}
-	return err
+
+	s.endRuleChange(ctx, &t, consumer)
+	return nil
 }
 
 // mergePushUpdate returns the complete settings that result from applying a partial update to a push
@@ -135,7 +140,8 @@ func (s *Service) mergePushUpdate(p *pushSetting, change *openapi.UpdatePushRequ
 		}
 	}
 	kept := secretsKeptByUpdate{headers: slices.Sorted(maps.Keys(in.Headers)), signing: len(in.Secrets) > 0 && change.Secrets == nil}
-	in.Headers, in.Filter = applyMapPatch(in.Headers, change.Headers), applyMapPatch(in.Filter, change.Filter)
+	in.Headers = applyMapPatch(in.Headers, change.Headers)
+	in.Filter = applyMapPatch(in.Filter, change.Filter)
 	return &in, kept, nil
 }
 
@@ -191,7 +197,8 @@ func applyMapPatch[V any](entries map[string]V, change map[string]*V) map[string
 		entries = map[string]V{}
 	}
 	for name, value := range change {
-		if delete(entries, name); value != nil {
+		delete(entries, name)
+		if value != nil {
 			entries[name] = *value
 		}
 	}
@@ -207,17 +214,22 @@ func (s *Service) lockLatestSetting(ctx context.Context, topic, name string) (*s
 		return nil, store.Topic{}, err
 	}
 	t, _, err := s.findTopicAndSettings(ctx, topic)
-	if err == nil && s.traits.SharedByServers {
-		err = s.settings.CatchUp(ctx, &t)
-	}
 	if err != nil {
 		lock.Unlock()
 		return nil, t, err
+	}
+
+	if s.traits.SharedByServers {
+		if err := s.settings.CatchUp(ctx, &t); err != nil {
+			lock.Unlock()
+			return nil, t, err
+		}
 	}
 	return lock, t, nil
 }
 
 func newUndecryptableError(what string) error {
 	return store.Errorf(store.CodeInvalidArgument,
-		"the server's secret key cannot decrypt the secrets of this %s, so they cannot be kept; start the server with the right --secret-key-file, or set the whole %[1]s again", what)
+		"the server's secret key cannot decrypt the secrets of this %s, so they cannot be kept; "+
+			"start the server with the right --secret-key-file, or set the whole %[1]s again", what)
 }

@@ -55,7 +55,8 @@ func (s *Service) findBlockingRecords(ctx context.Context, in *StoryRequest, tra
 		return cmp.Compare(consumers[b].position.NextOffset, consumers[a].position.NextOffset)
 	})
 	for _, i := range waiting {
-		shown[i].Behind = search.findBlockingOffset(&consumers[i].position, trace.settings.getPush(consumerID{trace.topic.ID, consumers[i].name}))
+		p := trace.settings.getPush(consumerID{trace.topic.ID, consumers[i].name})
+		shown[i].Behind = search.findBlockingOffset(&consumers[i].position, p)
 	}
 }
 
@@ -73,7 +74,9 @@ func (s *blockingRecordSearch) findBlockingOffset(at *store.ConsumerPosition, p 
 			return nil
 		}
 		_, err = pages.Each(&page, from, func(r *pages.Record) bool {
-			if r.Key != nil && bytes.Equal(r.Key, s.key) && open.Contains(r.Offset) && (p == nil || p.target == nil || p.target.Matches(&r.Record)) {
+			isOpenWithSameKey := r.Key != nil && bytes.Equal(r.Key, s.key) && open.Contains(r.Offset)
+			unfiltered := p == nil || p.target == nil
+			if isOpenWithSameKey && (unfiltered || p.target.Matches(&r.Record)) {
 				found = new(r.Offset)
 			}
 			return found == nil

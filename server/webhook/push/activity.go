@@ -37,14 +37,17 @@ func (w *Worker) Activity() map[int]Activity {
 	all := map[int]Activity{}
 	for partition, failed := range w.failures {
 		a := Activity{Failing: len(failed.byOffset), Lowest: w.toPublicFailure(partition, failed.byOffset[0])}
-		a.Lowest.context, a.MostFailures = fc, a.Lowest.Times
+		a.Lowest.context = fc
+		a.MostFailures = a.Lowest.Times
 		if failed.mostFailed != nil {
 			a.MostFailures = max(a.MostFailures, int(failed.mostFailed.times))
 		}
 		if pp := w.pushers[partition]; pp != nil && !pp.inOrder {
 			fc := &a.Lowest.context
 			a.Braked = pp.isCircuitBreakerOpen()
-			fc.windowFull, fc.breakerOpen, fc.earlierUnfinished = pp.isBlockedByInFlightLimit(), a.Braked, pp.window.Position() < a.Lowest.Offset
+			fc.windowFull = pp.isBlockedByInFlightLimit()
+			fc.breakerOpen = a.Braked
+			fc.earlierUnfinished = pp.window.Position() < a.Lowest.Offset
 		}
 		all[partition] = a
 	}
@@ -73,7 +76,10 @@ func (w *Worker) Failures() map[int]Failure {
 // target accepts other records. Call it only on a Failure taken from [Activity.Lowest], because others lack the
 // necessary state.
 func (f *Failure) WillGiveUp() bool {
-	return f.context.deadLetterAfter > 0 && !f.LetterRefused() && (f.Last.Counts() || f.context.concurrent && f.Last.mayBeCausedByRecord())
+	if f.context.deadLetterAfter <= 0 || f.LetterRefused() {
+		return false
+	}
+	return f.Last.Counts() || f.context.concurrent && f.Last.mayBeCausedByRecord()
 }
 
 // BehindOpen reports whether an earlier record in the partition is still undelivered, in which case seeking

@@ -31,25 +31,29 @@ func (f *Failure) describeImpact() string {
 func (f *Failure) describeRemedy() string {
 	const resume = "oncelog push resume then retries at once."
 	counts := f.Last.Counts()
+	attemptsUsedUp := f.context.deadLetterAfter > 0 && f.counted >= f.context.deadLetterAfter
+
 	switch {
 	case f.LetterRefused():
 		return "Check that the dead-letter topic exists and takes records; " + resume + f.describeSkipCommand()
-	case f.Last.noResponseCause == causeClosed && f.context.deadLetterAfter > 0 && f.counted >= f.context.deadLetterAfter:
+	case f.Last.noResponseCause == causeClosed && attemptsUsedUp:
 		return "Closed connections make no more dead letters until the target answers. Get the target working again; " +
 			resume + f.describeSkipCommand()
 	case counts && f.context.deadLetterAfter > 0:
-		return fmt.Sprintf("Fix the target; %s After %d such failures, the record becomes a dead letter.", resume, f.context.deadLetterAfter) +
-			f.describeSkipCommand()
+		return fmt.Sprintf("Fix the target; %s After %d such failures, the record becomes a dead letter.",
+			resume, f.context.deadLetterAfter) + f.describeSkipCommand()
 	case counts:
 		return "Fix the target, or give the push a dead-letter topic, which takes such records." + f.describeSkipCommand()
 	case f.Last.mayBeCausedByRecord() && f.context.concurrent:
-		return "The target has accepted nothing since the record failed, and until it does, the push gives nothing up. " +
+		return "The target has accepted nothing since the record failed, " +
+			"and until it does, the push gives nothing up. " +
 			"Check the URL and the secrets; " + resume + f.describeSkipCommand()
 	case f.Last.isClientErrorStatus():
 		return "The push never gives a record up for this status. Check the URL and the secrets; " + resume +
 			" If the target refuses only some keys, set the push with --concurrency, so that the others go on." + f.describeSkipCommand()
 	}
-	return "A failure of this kind is not the record's fault, so the push never gives the record up. Get the target working again; " + resume
+	return "A failure of this kind is not the record's fault, so the push never gives the record up. " +
+		"Get the target working again; " + resume
 }
 
 // describeSkipCommand returns a sentence with the CLI command that skips the failing record. It returns "" if

@@ -32,7 +32,10 @@ type retryHeap []scheduledRetry
 func (d *retryHeap) Len() int           { return len(*d) }
 func (d *retryHeap) Less(i, j int) bool { return (*d)[i].until.Before((*d)[j].until) }
 func (d *retryHeap) Swap(i, j int)      { (*d)[i], (*d)[j] = (*d)[j], (*d)[i] }
-func (d *retryHeap) Push(x any)         { *d = append(*d, x.(scheduledRetry)) } //nolint:forcetypeassert,errcheck // only scheduleRetry pushes, and it passes a scheduledRetry
+
+func (d *retryHeap) Push(x any) {
+	*d = append(*d, x.(scheduledRetry)) //nolint:errcheck // only scheduleRetry pushes, and it passes a scheduledRetry
+}
 
 func (d *retryHeap) Pop() any {
 	last := (*d)[len(*d)-1]

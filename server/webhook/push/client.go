@@ -92,7 +92,8 @@ func (c *Client) transport(now time.Time) *http.Transport {
 	}
 	if c.current == nil {
 		idle := int(c.limits.maxPermits)
-		c.transportCreatedAt, c.current = now, &http.Transport{
+		c.transportCreatedAt = now
+		c.current = &http.Transport{
 			DialContext: c.dial, TLSClientConfig: c.tls.Clone(), TLSHandshakeTimeout: connectTimeout,
 			Proxy: blockTransportRetry, DisableCompression: true, MaxResponseHeaderBytes: maxResponseBytes,
 			MaxIdleConns: idle, MaxIdleConnsPerHost: idle, IdleConnTimeout: 30 * time.Second,

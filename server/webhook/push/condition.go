@@ -75,7 +75,8 @@ type attemptCounts struct {
 // recordAttempt updates the worker's statistics and its adaptive limiter with the result of a delivery attempt.
 // previous holds the record's earlier failures, or is nil. The caller must hold w.mu.
 func (w *Worker) recordAttempt(a *Attempt, previous *failingRecord, retry bool) {
-	now, h := time.Now(), &w.history
+	now := time.Now()
+	h := &w.history
 	if a.Status != 0 {
 		w.gaveUpOnClosed = false
 	}
@@ -138,7 +139,8 @@ func (w *Worker) Condition() Condition {
 	var pushers []*partitionPusher
 	ready := false
 	for _, pp := range w.pushers {
-		pushers, ready = append(pushers, pp), ready || pp.window.Ready()
+		pushers = append(pushers, pp)
+		ready = ready || pp.window.Ready()
 	}
 	if waitsForSpacing := ready && hasPermit && now.Before(w.limiter.nextStart); waitsForSpacing {
 		c.AtRate = w.limiter.rateInterval > 0 && w.limiter.rateInterval >= w.limiter.gap

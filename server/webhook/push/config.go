@@ -11,7 +11,7 @@ type pushConfig struct {
 	target  *Target         // nil while the push subscription is paused
 	inOrder bool            // whether each partition delivers strictly in order, one record at a time
 	permits int             // maximum number of requests in flight across all partitions
-	ctx     context.Context //nolint:containedctx // the context is cancelled when these settings are replaced
+	ctx     context.Context // the context is cancelled when these settings are replaced
 	cancel  context.CancelFunc
 }
 

@@ -78,12 +78,18 @@ type adaptiveLimiter struct {
 // applyConfig resets the adaptive limits for new settings. Requests that are already in flight still count
 // against the new concurrency limit.
 func (l *adaptiveLimiter) applyConfig(cfg *pushConfig) {
-	l.maxPermits, l.adaptsConcurrency, l.quickSuccessThreshold, l.rateInterval = cfg.permits, !cfg.inOrder, cfg.target.Timeout/2, 0
+	l.maxPermits = cfg.permits
+	l.adaptsConcurrency = !cfg.inOrder
+	l.quickSuccessThreshold = cfg.target.Timeout / 2
+	l.rateInterval = 0
 	if cfg.target.Rate > 0 {
 		l.rateInterval = time.Duration(float64(time.Second) / cfg.target.Rate)
 	}
-	l.gap, l.permitTenths, l.rejectedRetries = 0, 10*l.maxPermits, 0
-	l.nextStart, l.cooldownUntil = l.lastSent.Add(l.rateInterval), time.Time{}
+	l.gap = 0
+	l.permitTenths = 10 * l.maxPermits
+	l.rejectedRetries = 0
+	l.nextStart = l.lastSent.Add(l.rateInterval)
+	l.cooldownUntil = time.Time{}
 }
 
 // permits returns the current limit on requests in flight.
@@ -97,7 +103,11 @@ func (l *adaptiveLimiter) hasPermit() (forFirstAttempt, forRetry bool) {
 	if !l.adaptsConcurrency {
 		return free, free
 	}
-	return free || l.permitsInUse == l.retriesInFlight && l.permitsInUse < l.maxPermits, free && window.MayRetry(l.retriesInFlight, l.permits())
+
+	onlyRetriesInFlight := l.permitsInUse == l.retriesInFlight
+	forFirstAttempt = free || onlyRetriesInFlight && l.permitsInUse < l.maxPermits
+	forRetry = free && window.MayRetry(l.retriesInFlight, l.permits())
+	return forFirstAttempt, forRetry
 }
 
 // minRequestInterval returns the minimum time between the starts of two requests.
@@ -154,7 +164,8 @@ func (l *adaptiveLimiter) recordAttempt(now time.Time, a *Attempt, previous *fai
 	}
 	switch {
 	case a.Delivered():
-		l.newestAccepted, l.lastAccepted = max(l.newestAccepted, a.requestNumber), now
+		l.newestAccepted = max(l.newestAccepted, a.requestNumber)
+		l.lastAccepted = now
 		l.latestAcceptedStart = later(l.latestAcceptedStart, began)
 		l.decreaseRequestDelay()
 		if a.Duration < l.quickSuccessThreshold {

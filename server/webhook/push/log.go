@@ -32,7 +32,9 @@ type CountingLog interface {
 	Log
 	// ReadCounted returns record batches starting at offset, and blocks until the memory budget allows the
 	// read. The memory is charged to the target's URL until release is called.
-	ReadCounted(ctx context.Context, url string, partition int, offset int64) (page store.Records, release func(), err error)
+	ReadCounted(
+		ctx context.Context, url string, partition int, offset int64,
+	) (page store.Records, release func(), err error)
 }
 
 // RangeLog is a [Log] that can also commit offsets that were completed out of order. With any other Log, a

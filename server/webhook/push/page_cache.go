@@ -241,7 +241,9 @@ func (c *pageCache) decodeIntoPage(stored *store.Records, p *recordPage) error {
 	if id := stored.Bounds.TopicID; id != "" && id != c.opts.TopicID {
 		return store.UnknownTopic(c.opts.Topic) // the topic was deleted and recreated under the same name
 	}
-	p.readAt, p.end, p.bytes = time.Now(), stored.End(p.first), pages.Size(stored)
+	p.readAt = time.Now()
+	p.end = stored.End(p.first)
+	p.bytes = pages.Size(stored)
 	p.records = make([]Record, 0, min(p.end-p.first, int64(p.recordLimit)))
 	_, err := pages.Each(stored, p.first, func(s *pages.Record) bool {
 		if len(p.records) == p.recordLimit {

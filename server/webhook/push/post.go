@@ -34,7 +34,8 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
 	var connected, sent atomic.Bool
-	traced := httptrace.WithClientTrace(context.WithValue(ctx, usesTLSContextKey{}, t.url.Scheme == "https"), &httptrace.ClientTrace{
+	withScheme := context.WithValue(ctx, usesTLSContextKey{}, t.url.Scheme == "https")
+	traced := httptrace.WithClientTrace(withScheme, &httptrace.ClientTrace{
 		// Clear both progress flags each time a connection is requested, because the request starts over if the
 		// first connection turns out to be stale.
 		GetConn: func(string) {
@@ -49,14 +50,16 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 		a.Error = "the URL is not valid"
 		return a
 	}
-	if req.Header = t.requestHeaders(n, r, a.ID, a.At); req.Header["User-Agent"] == nil {
+	req.Header = t.requestHeaders(n, r, a.ID, a.At)
+	if req.Header["User-Agent"] == nil {
 		req.Header["User-Agent"] = []string{"oncelog"}
 	}
 	resp, err := roundTrip(c.transport(a.At), req)
 	a.timedOut = err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)
 	switch {
 	case err == nil:
-		a.Status, a.retryAfter = resp.StatusCode, parseRetryAfter(resp.Header.Get("Retry-After"), time.Now())
+		a.Status = resp.StatusCode
+		a.retryAfter = parseRetryAfter(resp.Header.Get("Retry-After"), time.Now())
 		defer resp.Body.Close()
 		if a.Delivered() {
 			readBody(io.Discard, resp, drainTimeout, cancel)
@@ -66,13 +69,15 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 			a.Answer = redactedExcerpt(body.String(), whole, t.secretsToRedact(req.Header))
 		}
 	case a.timedOut && sent.Load():
-		a.noResponseCause, a.Error = causeTimeout, fmt.Sprintf("timeout: no answer within %v", t.Timeout)
+		a.noResponseCause = causeTimeout
+		a.Error = fmt.Sprintf("timeout: no answer within %v", t.Timeout)
 	case a.timedOut:
 		a.Error = fmt.Sprintf("timeout: the request could not be sent within %v", t.Timeout)
 	case connected.Load() && ctx.Err() == nil && isClosedByPeer(err):
 		// The target closed the connection while handling this request. A stale keep-alive connection cannot be
 		// the cause, because roundTrip has already retried that case on a new connection.
-		a.noResponseCause, a.Error = causeClosed, connectionClosedMessage
+		a.noResponseCause = causeClosed
+		a.Error = connectionClosedMessage
 	default:
 		a.Error = describeRequestError(err)
 	}

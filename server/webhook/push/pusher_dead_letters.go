@@ -44,9 +44,14 @@ func (f *failingRecord) isLastAttempt(a *Attempt, maxAttempts int, giveUpEarly b
 // of retried. A target that closes connections without responding may simply be down, so at most one record is
 // given up for that reason until it responds again. The caller must hold Worker.mu.
 func (pp *partitionPusher) decideToStopRetrying(t *Target, f *failingRecord, a *Attempt) bool {
+	giveUpEarly := !pp.inOrder && pp.window.Sheds(f.offset)
+	canGiveUp := t.Skip || t.DeadLetterTopic != ""
+	if !f.isLastAttempt(a, t.MaxAttempts, giveUpEarly) || !canGiveUp {
+		return false
+	}
+
 	closed := a.noResponseCause == causeClosed
-	if !f.isLastAttempt(a, t.MaxAttempts, !pp.inOrder && pp.window.Sheds(f.offset)) ||
-		!t.Skip && t.DeadLetterTopic == "" || closed && pp.w.gaveUpOnClosed {
+	if closed && pp.w.gaveUpOnClosed {
 		return false
 	}
 	if closed {
@@ -60,7 +65,8 @@ func (pp *partitionPusher) decideToStopRetrying(t *Target, f *failingRecord, a *
 func (pp *partitionPusher) finishUndeliverableRecord(last *Attempt) {
 	pp.window.GiveUp(last.Offset)
 	pp.finishRecord(last.Offset, false)
-	last.GivenUp, last.RetryAt = true, time.Time{}
+	last.GivenUp = true
+	last.RetryAt = time.Time{}
 }
 
 // flushDeadLetters writes the pending dead letters in batches. Dead letters that are queued while it runs are
@@ -117,7 +123,10 @@ func (pp *partitionPusher) storeDeadLetterBatch(batch []*pendingDeadLetter) {
 		}
 	}
 	missing, err := pp.tryStoreDeadLetters(batch)
-	for len(batch) > 1 && len(missing) > 0 && pp.leaseCtx.Err() == nil && (err == nil || shouldRetryDeadLettersIndividually(err)) {
+	for len(batch) > 1 && len(missing) > 0 && pp.leaseCtx.Err() == nil {
+		if err != nil && !shouldRetryDeadLettersIndividually(err) {
+			break
+		}
 		var refused []*pendingDeadLetter
 		refused, err = pp.tryStoreDeadLetters(missing[:1])
 		pp.onDeadLetterWriteResult(refused, err)
@@ -172,8 +181,10 @@ func shouldRetryDeadLettersIndividually(err error) bool {
 
 // commitDeadLetters atomically writes dead letters and commits the offsets of their original records.
 func (pp *partitionPusher) commitDeadLetters(batch []*pendingDeadLetter) error {
-	o, first := &pp.w.opts, batch[0].record
-	deadLetters, ranges := make([]DeadLetter, len(batch)), make([]offsets.Range, len(batch))
+	o := &pp.w.opts
+	first := batch[0].record
+	deadLetters := make([]DeadLetter, len(batch))
+	ranges := make([]offsets.Range, len(batch))
 	for i, d := range batch {
 		deadLetters[i] = DeadLetter{Topic: d.topic, Record: o.newDeadLetterRecord(d.record, &d.last)}
 		ranges[i] = offsets.Range{First: d.record.Offset, Last: d.record.Offset}

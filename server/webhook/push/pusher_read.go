@@ -151,7 +151,8 @@ func (pp *partitionPusher) fetchAndQueueRecords(active *activeConfig, offset int
 	if earliest, isTrimmed := earliestOffsetFromTrimError(err); isTrimmed {
 		pp.updateStateAndScheduleRequests(func() { pp.window.Pass(earliest) })
 		notifyNonBlocking(pp.progressMade)
-		pp.w.reportTrimmedRecords(pp.Partition, pp.w.countRecordsLostToRetention(pp.Partition, offset, earliest, pp.Done))
+		lost := pp.w.countRecordsLostToRetention(pp.Partition, offset, earliest, pp.Done)
+		pp.w.reportTrimmedRecords(pp.Partition, lost)
 		return 0, false
 	}
 	if err != nil {

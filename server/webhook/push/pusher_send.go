@@ -122,7 +122,8 @@ func (pp *partitionPusher) finishSendAndTakeNext(t sendTask, sent, mayContinue b
 		pp.lastStart = time.Time{} // no request was sent, so the circuit breaker need not delay the next one
 	}
 	pp.onStateChanged()
-	if now := time.Now(); mayContinue && pp.inRunQueue {
+	now := time.Now()
+	if mayContinue && pp.inRunQueue {
 		if mayRetry, admitted := w.mayStartRequest(now); admitted {
 			next, ok = pp.takeNextSendTask(now, mayRetry)
 		}
@@ -213,7 +214,9 @@ func (pp *partitionPusher) admitRequestOrPostpone(t sendTask) (requestNumber int
 	if f := w.findFailingRecord(pp.Partition, t.offset); f != nil {
 		until = later(now, w.toAbsoluteTime(f.retryAt))
 	}
-	if !until.After(now) && t.config == pp.config && pp.isActive() && !pp.mayHaveExpired() {
+	backoffOver := !until.After(now)
+	configActive := t.config == pp.config && pp.isActive()
+	if backoffOver && configActive && !pp.mayHaveExpired() {
 		requestNumber, ok = w.limiter.admitRequest(now, t.acquiredAt)
 	}
 	if ok {

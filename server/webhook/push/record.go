@@ -30,7 +30,9 @@ func (r *Record) size() int { return pages.RecordSize(&r.Record) }
 // clone returns a deep copy of the record, which stays valid after its page is freed.
 func (r *Record) clone() *Record {
 	c := *r
-	c.Key, c.Value, c.ContentType = bytes.Clone(r.Key), bytes.Clone(r.Value), strings.Clone(r.ContentType)
+	c.Key = bytes.Clone(r.Key)
+	c.Value = bytes.Clone(r.Value)
+	c.ContentType = strings.Clone(r.ContentType)
 	c.Headers = slices.Clone(r.Headers)
 	for i := range c.Headers {
 		h := &c.Headers[i]

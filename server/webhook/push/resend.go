@@ -51,7 +51,7 @@ func (w *Worker) ResendFound(ctx context.Context, partition int, find func(*Targ
 func (w *Worker) resend(ctx context.Context, t *Target, partition int, find func(*Target) (*Record, string, error)) (a *Attempt, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stop := context.AfterFunc(w.requestCtx, cancel) //nolint:contextcheck // closing the worker must also cancel the resend
+	stop := context.AfterFunc(w.requestCtx, cancel) //nolint:contextcheck // closing the worker must cancel the resend
 	defer stop()
 	p, current, err := w.awaitPermit(ctx, partition, t == nil)
 	if err != nil {

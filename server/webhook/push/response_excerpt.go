@@ -25,7 +25,9 @@ func (t *Target) secretsToRedact(signed http.Header) (pieces []string) {
 	password, _ := u.User.Password()
 	query, _ := url.QueryUnescape(u.RawQuery)
 	// The response may echo the URL in either encoded or decoded form, so both are redacted.
-	texts := []string{u.User.String(), u.User.Username(), password, u.EscapedPath(), u.Path, u.RawQuery, query, u.Fragment}
+	texts := []string{
+		u.User.String(), u.User.Username(), password, u.EscapedPath(), u.Path, u.RawQuery, query, u.Fragment,
+	}
 	texts = append(texts, t.secrets...)
 	for _, values := range t.headers {
 		texts = append(texts, values...)
@@ -35,8 +37,9 @@ func (t *Target) secretsToRedact(signed http.Header) (pieces []string) {
 			texts = append(texts, values...)
 		}
 	}
+	isSeparator := func(c rune) bool { return strings.ContainsRune("/?&=:,@ \t", c) }
 	for _, text := range texts {
-		for piece := range strings.FieldsFuncSeq(text, func(c rune) bool { return strings.ContainsRune("/?&=:,@ \t", c) }) {
+		for piece := range strings.FieldsFuncSeq(text, isSeparator) {
 			if len(piece) >= minSecretLength {
 				pieces = append(pieces, piece)
 			}

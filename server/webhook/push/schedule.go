@@ -29,7 +29,8 @@ func (w *Worker) scheduleRequests() {
 			return
 		}
 		s := w.runQueue[0]
-		w.runQueue[0], w.runQueue = nil, w.runQueue[1:]
+		w.runQueue[0] = nil
+		w.runQueue = w.runQueue[1:]
 		started := s.tryStartRequest(now, mayRetry)
 		stays := s.shouldRequeue(now)
 		if stays {

@@ -88,7 +88,8 @@ func NewTarget(p openapi.PushRequest) (t *Target, err error) {
 // parseURL parses and validates a target's URL. The URL may contain secrets, so errors never quote it.
 func parseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.Contains(u.RawQuery, " ") {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Hostname() == "" || strings.Contains(u.RawQuery, " ") {
 		return nil, errors.New("must be an http or https URL, such as https://shop.example/events")
 	}
 	if n, err := strconv.ParseUint(u.Port(), 10, 16); u.Port() != "" && (err != nil || n == 0) {
@@ -160,7 +161,8 @@ func (t *Target) requestHeaders(n *Name, r *Record, id string, now time.Time) ht
 		"Oncelog-Partition": {strconv.Itoa(r.Partition)},
 		"Oncelog-Offset":    {strconv.FormatInt(r.Offset, 10)},
 	}
-	if key := strings.ReplaceAll(url.QueryEscape(string(r.Key)), "+", "%20"); r.Key != nil && len(key) <= maxKeyHeaderBytes {
+	key := strings.ReplaceAll(url.QueryEscape(string(r.Key)), "+", "%20")
+	if r.Key != nil && len(key) <= maxKeyHeaderBytes {
 		h[recordKeyHeader] = []string{key}
 	}
 	t.scheme.Sign(h, id, r.Value, now)
@@ -179,8 +181,15 @@ func (t *Target) requestHeaders(n *Name, r *Record, id string, now time.Time) ht
 func (t *Target) forwardedHeaders(r *Record, set http.Header) http.Header {
 	out := http.Header{}
 	for _, h := range r.Headers {
-		if slices.Contains(t.forwardHeaders, strings.ToLower(h.Name)) && signature.ValidHeaderName(h.Name) && validHeaderValue(h.Value) &&
-			!isTransportHeader(h.Name) && set.Values(h.Name) == nil && !strings.EqualFold(h.Name, recordKeyHeader) {
+		if !slices.Contains(t.forwardHeaders, strings.ToLower(h.Name)) {
+			continue
+		}
+		if !signature.ValidHeaderName(h.Name) || !validHeaderValue(h.Value) {
+			continue
+		}
+		isReserved := isTransportHeader(h.Name) || set.Values(h.Name) != nil ||
+			strings.EqualFold(h.Name, recordKeyHeader)
+		if !isReserved {
 			out.Add(h.Name, h.Value)
 		}
 	}

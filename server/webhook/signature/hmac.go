@@ -24,10 +24,12 @@ const (
 var custom = &Preset{
 	Name: "hmac",
 	configure: func(p *Preset, o Options) error {
+		encodings := map[string]signatureEncoding{"": hexEncoding, "hex": hexEncoding, "base64": base64Encoding}
+		hashes := map[string]func() hash.Hash{"": sha256.New, "sha256": sha256.New, "sha1": sha1.New, "sha512": sha512.New}
 		c := customHMACConfig{
 			header: o.Header, prefix: o.Prefix,
-			encoding: map[string]signatureEncoding{"": hexEncoding, "hex": hexEncoding, "base64": base64Encoding}[o.Encoding],
-			hash:     map[string]func() hash.Hash{"": sha256.New, "sha256": sha256.New, "sha1": sha1.New, "sha512": sha512.New}[o.Hash],
+			encoding: encodings[o.Encoding],
+			hash:     hashes[o.Hash],
 		}
 		switch {
 		case !ValidHeaderName(o.Header):
@@ -40,7 +42,9 @@ var custom = &Preset{
 		if err := c.parsePayloadTemplate(cmp.Or(o.Signed, bodyPlaceholder), o.TimestampFrom); err != nil {
 			return err
 		}
-		p.Header, p.verifyToken, p.parseSignatures = o.Header, o.VerifyToken, c.parseSignatures
+		p.Header = o.Header
+		p.verifyToken = o.VerifyToken
+		p.parseSignatures = c.parseSignatures
 		return nil
 	},
 }
@@ -64,14 +68,21 @@ func (c *customHMACConfig) parsePayloadTemplate(signed, timestampFrom string) er
 	case strings.Count(signed, bodyPlaceholder) != 1 || strings.Count(signed, timestampPlaceholder) > 1:
 		return &SettingError{"signed", "must have {body} once and {timestamp} at most once, such as {timestamp}.{body}"}
 	case !timed && timestampFrom != "":
-		return &SettingError{"timestampFrom", "needs {timestamp} in signed: anybody could change a time that is not signed"}
+		return &SettingError{
+			Member: "timestampFrom",
+			Detail: "needs {timestamp} in signed: anybody could change a time that is not signed",
+		}
 	case !timed:
 	case kind == "header" && ValidHeaderName(name) && !strings.EqualFold(name, c.header):
 		c.timeHeader = name
 	case kind == "part" && ValidHeaderName(name):
 		c.timePart = name
 	default:
-		return &SettingError{"timestampFrom", "must say where {timestamp} is: header:NAME for another header, or part:NAME for NAME=… in the header with the signature"}
+		return &SettingError{
+			Member: "timestampFrom",
+			Detail: "must say where {timestamp} is: header:NAME for another header, " +
+				"or part:NAME for NAME=… in the header with the signature",
+		}
 	}
 	c.head, c.tail, _ = strings.Cut(signed, bodyPlaceholder)
 	return nil

@@ -25,7 +25,8 @@ var slack = &Preset{
 	},
 	sign: func(h http.Header, keys [][]byte, _, seconds string, body []byte) {
 		h.Set("X-Slack-Request-Timestamp", seconds)
-		h.Set("X-Slack-Signature", "v0="+hex.EncodeToString(slackSignedPayload(seconds, body).computeHMAC(sha256.New, keys[0])))
+		mac := slackSignedPayload(seconds, body).computeHMAC(sha256.New, keys[0])
+		h.Set("X-Slack-Signature", "v0="+hex.EncodeToString(mac))
 	},
 	unsignedHandshake: func(r *Request, _ []byte) *Reply { return replyToSlackSSLCheck(r) },
 	signedHandshake: func(r *Request) *Reply {
@@ -37,7 +38,9 @@ var slack = &Preset{
 			Type      string `json:"type"`
 			Challenge string `json:"challenge"`
 		}
-		if !bytes.Contains(r.Body, []byte(handshake)) || json.Unmarshal(r.Body, &body) != nil || body.Type != handshake {
+		isHandshake := bytes.Contains(r.Body, []byte(handshake)) &&
+			json.Unmarshal(r.Body, &body) == nil && body.Type == handshake
+		if !isHandshake {
 			return nil
 		}
 		return &Reply{Status: http.StatusOK, Header: http.Header{"Content-Type": {"text/plain; charset=utf-8"}}, Body: body.Challenge}

@@ -63,7 +63,8 @@ func decodeStandardWebhookSecret(secret string) ([]byte, error) {
 	// prefix as a password that was entered by mistake.
 	password := !prefixed && len(encoded)%4 != 0 && len(key) < minKeyBytes
 	if err != nil || len(key) == 0 || password {
-		return nil, errors.New("must be base64, usually after whsec_, for the preset standard; this makes one: echo whsec_$(openssl rand -base64 32)")
+		return nil, errors.New("must be base64, usually after whsec_, for the preset standard; " +
+			"this makes one: echo whsec_$(openssl rand -base64 32)")
 	}
 	return key, nil
 }

@@ -27,7 +27,8 @@ var stripe = &Preset{
 	sign: func(h http.Header, keys [][]byte, _, seconds string, body []byte) {
 		fields := []string{"t=" + seconds}
 		for _, key := range keys {
-			fields = append(fields, "v1="+hex.EncodeToString(stripeSignedPayload(seconds, body).computeHMAC(sha256.New, key)))
+			mac := stripeSignedPayload(seconds, body).computeHMAC(sha256.New, key)
+			fields = append(fields, "v1="+hex.EncodeToString(mac))
 		}
 		h.Set("Stripe-Signature", strings.Join(fields, ","))
 	},

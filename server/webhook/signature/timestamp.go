@@ -20,9 +20,11 @@ func (s *requestSignatures) checkTimestamp(now time.Time) error {
 	}
 	switch off := at.Truncate(time.Second).Sub(now.Truncate(time.Second)); {
 	case off < -Tolerance:
-		return fmt.Errorf("the signature is right, but its time is %v in the past; five minutes are allowed, so check the server's clock", off.Abs())
+		return fmt.Errorf("the signature is right, but its time is %v in the past; "+
+			"five minutes are allowed, so check the server's clock", off.Abs())
 	case off > Tolerance:
-		return fmt.Errorf("the signature is right, but its time is %v in the future; five minutes are allowed, so check the server's clock", off)
+		return fmt.Errorf("the signature is right, but its time is %v in the future; "+
+			"five minutes are allowed, so check the server's clock", off)
 	}
 	return nil
 }
@@ -40,7 +42,8 @@ func (s *requestSignatures) parseTimestamp() (time.Time, error) {
 		// attacker could move a trailing 0 from the body to the timestamp without changing the signature.
 		at, err := time.Parse(time.RFC3339, strings.ToUpper(s.signedAt))
 		if err != nil {
-			err = errors.New("the signature is right, but its time is neither in seconds or milliseconds since 1970, nor as in RFC 3339")
+			err = errors.New("the signature is right, " +
+				"but its time is neither in seconds or milliseconds since 1970, nor as in RFC 3339")
 		}
 		return at, err
 	case len(s.signedAt) == millisecondDigits:

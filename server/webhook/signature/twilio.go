@@ -26,7 +26,11 @@ var twilio = &Preset{
 	configure: func(p *Preset, o Options) error {
 		urls, ok := twilioURLVariants(o.PublicURL)
 		if !ok {
-			return &SettingError{"publicUrl", "must be the URL that Twilio calls, without a query or a password, such as https://log.example/hooks/sms"}
+			return &SettingError{
+				Member: "publicUrl",
+				Detail: "must be the URL that Twilio calls, without a query or a password, " +
+					"such as https://log.example/hooks/sms",
+			}
 		}
 		p.parseSignatures = func(r *Request) (requestSignatures, error) { return parseTwilioSignatures(r, urls) }
 		return nil
@@ -37,13 +41,18 @@ var twilio = &Preset{
 // For voice callbacks, Twilio omits even a non-default port.
 func twilioURLVariants(public string) (urls []string, ok bool) {
 	u, err := url.Parse(public)
-	if err != nil || u.Hostname() == "" || u.User != nil || strings.ContainsAny(public, "?#") {
+	hasHost := err == nil && u.Hostname() != ""
+	if !hasHost || u.User != nil || strings.ContainsAny(public, "?#") {
 		return nil, false
 	}
 	port, ok := map[string]string{"http": "80", "https": "443"}[u.Scheme]
-	origin, host := "://"+u.Host, strings.TrimSuffix(u.Host, ":"+u.Port())
+	origin := "://" + u.Host
+	host := strings.TrimSuffix(u.Host, ":"+u.Port())
 	withPort := host + ":" + cmp.Or(u.Port(), port)
-	return []string{strings.Replace(public, origin, "://"+host, 1), strings.Replace(public, origin, "://"+withPort, 1)}, ok
+	return []string{
+		strings.Replace(public, origin, "://"+host, 1),
+		strings.Replace(public, origin, "://"+withPort, 1),
+	}, ok
 }
 
 func parseTwilioSignatures(r *Request, urls []string) (requestSignatures, error) {
@@ -91,7 +100,8 @@ func twilioSignedFormVariants(r *Request) ([][]byte, error) {
 	}
 	// If a form repeats a field with the same value, Twilio's libraries sign that value only once. Accept
 	// signatures both with and without the duplicates.
-	all, distinct := concatSortedFormFields(form, func(v []string) []string { return v }), concatSortedFormFields(form, slices.Compact)
+	all := concatSortedFormFields(form, func(v []string) []string { return v })
+	distinct := concatSortedFormFields(form, slices.Compact)
 	return slices.CompactFunc([][]byte{all, distinct}, bytes.Equal), nil
 }
 

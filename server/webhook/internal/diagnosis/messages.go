@@ -22,7 +22,8 @@ func (p *Push) explainFailingTarget() Verdict {
 	}
 	return newVerdict(openapi.CauseTargetFails, nil,
 		fmt.Sprintf("Its target has accepted nothing %s. The last attempt failed at %s: %s.", since, codec.FormatTime(p.LastFailure.At), p.LastFailure.Result),
-		"Get the target working again, and check the push's URL and secrets. The push keeps trying, and goes on by itself.",
+		"Get the target working again, and check the push's URL and secrets. "+
+			"The push keeps trying, and goes on by itself.",
 		textIf(p.CircuitBreakerOpen, "Until an attempt succeeds, it makes only one a second."),
 		textIf(p.Full != nil, "Its window is full, so it tries no later records."),
 		fmt.Sprintf("To retry at once, run %s.", p.formatCLICommand("push resume")),
@@ -41,7 +42,8 @@ func (p *Push) explainOverloadedTarget(last Failure) Verdict {
 		start = fmt.Sprintf("If you do not know it, start with %s, and raise that while nothing is refused.", p.formatCLICommand("push update", "--rate", flag))
 	}
 	return newVerdict(openapi.CauseTargetOverloaded, nil,
-		joinSentences(reason, textIf(last.Result != "", fmt.Sprintf("It last turned a request away at %s: %s.", codec.FormatTime(last.At), last.Result))),
+		joinSentences(reason, textIf(last.Result != "",
+			fmt.Sprintf("It last turned a request away at %s: %s.", codec.FormatTime(last.At), last.Result))),
 		"The push has slowed down, and retries what the target turns away.",
 		textIf(p.Limit < p.Concurrency, fmt.Sprintf("It sends %d at a time instead of %d.", p.Limit, p.Concurrency)),
 		"Give the push the target's limit as its --rate, so that it spaces its requests evenly.", start, "A higher --concurrency will not help.")
@@ -63,7 +65,8 @@ func (p *Push) explainFullInFlightWindow() Verdict {
 func (p *Push) explainFailingRecords() Verdict {
 	r := p.Record
 	if p.isSerial() {
-		const holdsUp = "The push keeps trying, and the later records of the partition wait. With a --concurrency above 1, only those with the same key would."
+		const holdsUp = "The push keeps trying, and the later records of the partition wait. " +
+			"With a --concurrency above 1, only those with the same key would."
 		if p.targetAcceptsOtherRecords() {
 			return Verdict{Cause: openapi.CauseKeysFail, Key: r.Key, Reason: r.describeFailures(), Advice: joinSentences(holdsUp, p.failingRecordAdvice())}
 		}
@@ -85,13 +88,18 @@ func (p *Push) explainFailingRecords() Verdict {
 }
 
 const (
-	mayFailForOthersAdvice = "The target has accepted nothing since this record first failed, so it may fail for others too."
-	perKeyOrderAdvice      = "The records of one key go one after the other, so a higher --concurrency will not help. Make the target answer sooner, " +
-		"or, if their order does not matter, let the sender give them finer keys."
+	mayFailForOthersAdvice = "The target has accepted nothing since this record first failed, " +
+		"so it may fail for others too."
+	perKeyOrderAdvice = "The records of one key go one after the other, so a higher --concurrency will not help. " +
+		"Make the target answer sooner, or, if their order does not matter, let the sender give them finer keys."
 )
 
 func (p *Push) explainDeadLetterWriteFailure() Verdict {
-	return Verdict{Reason: p.Record.describeFailures(), Advice: fmt.Sprintf("Check that the dead-letter topic exists and takes records. Then run %s to retry at once.", p.formatCLICommand("push resume"))}
+	return Verdict{
+		Reason: p.Record.describeFailures(),
+		Advice: fmt.Sprintf("Check that the dead-letter topic exists and takes records. Then run %s to retry at once.",
+			p.formatCLICommand("push resume")),
+	}
 }
 
 // failingRecordAdvice tells the operator what to do about a record whose delivery keeps failing. It suggests
@@ -121,7 +129,10 @@ func (p *Push) explainHotKey(keys []Key) Verdict {
 
 func (p *Push) explainRateLimitReached() Verdict {
 	words, _ := formatRate(p.Rate)
-	return Verdict{Advice: fmt.Sprintf("The push keeps to its rate of %s. If the target can take more, run oncelog push update with a higher --rate.", words)}
+	return Verdict{
+		Advice: fmt.Sprintf("The push keeps to its rate of %s. "+
+			"If the target can take more, run oncelog push update with a higher --rate.", words),
+	}
 }
 
 // explainLowThroughput advises the operator on how to speed up a push subscription that has no failures.
@@ -129,7 +140,8 @@ func (p *Push) explainLowThroughput() Verdict {
 	advice := fmt.Sprintf("The push sends %d at a time, the highest --concurrency. Make the target answer sooner.", p.Concurrency)
 	switch {
 	case p.isSerial():
-		advice = fmt.Sprintf("The push sends one at a time in each partition. If the records have different keys, run %s. "+
+		advice = fmt.Sprintf("The push sends one at a time in each partition. "+
+			"If the records have different keys, run %s. "+
 			"Records with the same key then still arrive in order.", p.formatCLICommand("push update", "--concurrency 16"))
 	case p.Concurrency < maxConcurrency:
 		advice = fmt.Sprintf("The push sends at most %d at a time. If the target can take more, run %s.",

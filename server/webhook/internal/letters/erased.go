@@ -31,7 +31,8 @@ func (v ConsumerView) FlagErased(originals []Position) *States {
 	for _, original := range slices.Compact(originals) {
 		theirs = slices.AppendSeq(theirs, v.deadLettersForRecord(original))
 	}
-	erased, count := v.applyStateToRanges(v.states.Erased, theirs, recordErased), 0
+	erased := v.applyStateToRanges(v.states.Erased, theirs, recordErased)
+	count := 0
 	for _, ranges := range erased {
 		count += len(ranges)
 	}

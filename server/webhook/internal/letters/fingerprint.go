@@ -60,10 +60,11 @@ func newOriginalRecordMatcher(topic string, r *batch.Record) *originalRecordMatc
 }
 
 func (m *originalRecordMatcher) matchesDeadLetter(l *DeadLetter) bool {
+	hasComparableID := l.ID != "" && m.eventIDDigest != ""
 	switch {
 	case !m.stored:
 		return !l.fingerprint.copied
-	case l.Omitted && l.ID != "" && m.eventIDDigest != "" && l.ID != event.PushID(l.Topic, l.Consumer, m.eventIDDigest):
+	case l.Omitted && hasComparableID && l.ID != event.PushID(l.Topic, l.Consumer, m.eventIDDigest):
 		// The record's value was too large to include in the dead letter, so compare webhook IDs instead. They
 		// differ, which means that the dead letter belongs to another event, even if the record keys are equal.
 		return false

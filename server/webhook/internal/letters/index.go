@@ -55,7 +55,8 @@ func (p *partitionIndex) skipOffsetGap(offset int64) {
 
 // deadLettersBetweenOffsets returns the dead letters stored at offsets strictly between after and before.
 func (p *partitionIndex) deadLettersBetweenOffsets(after, before int64) []*DeadLetter {
-	rest := p.deadLetters[sort.Search(len(p.deadLetters), func(i int) bool { return p.deadLetters[i].Stored.Offset > after }):]
+	first := sort.Search(len(p.deadLetters), func(i int) bool { return p.deadLetters[i].Stored.Offset > after })
+	rest := p.deadLetters[first:]
 	return rest[:sort.Search(len(rest), func(i int) bool { return rest[i].Stored.Offset >= before })]
 }
 
@@ -126,7 +127,8 @@ func (x *Index) RemoveErased(erased []Position) {
 	defer x.mu.Unlock()
 	// Keep the queue of pending removals bounded. Once it is longer than a full index, rebuilding the index is
 	// just as cheap, so drop the queue and request a rebuild.
-	if x.erased = append(x.erased, erased...); len(x.erased) > MaxDeadLetters {
+	x.erased = append(x.erased, erased...)
+	if len(x.erased) > MaxDeadLetters {
 		x.erased, x.needsRebuild = nil, true
 	}
 }
@@ -180,7 +182,8 @@ func (x *Index) CatchUp(ctx context.Context) *Snapshot {
 		// they must count the dead letters again.
 		return last
 	}
-	if u.mergeNewDeadLetters(); last.incompleteErr == nil {
+	u.mergeNewDeadLetters()
+	if last.incompleteErr == nil {
 		u.incompleteSince = time.Now()
 	}
 	next := u.Snapshot
@@ -236,14 +239,19 @@ func (u *indexUpdater) removeTrimmedDeadLetters(ctx context.Context) (highWaterm
 	gone := map[*DeadLetter]bool{}
 	for number := range u.partitions {
 		bounds, failed := u.factory.engine.Bounds(ctx, store.Partition{Topic: u.topic, Number: number})
+		err = cmp.Or(err, failed)
+		highWatermarks[number] = bounds.HighWatermark
+
 		p := &u.partitions[number]
-		if highWatermarks[number], err = bounds.HighWatermark, cmp.Or(err, failed); bounds.Earliest <= p.earliest {
+		if bounds.Earliest <= p.earliest {
 			continue
 		}
 		for _, l := range p.deadLettersBetweenOffsets(-1, bounds.Earliest) {
 			gone[l] = true
 		}
-		p.earliest, p.next, u.changed = bounds.Earliest, max(p.next, bounds.Earliest), true
+		p.earliest = bounds.Earliest
+		p.next = max(p.next, bounds.Earliest)
+		u.changed = true
 	}
 	u.removeDeadLetters(gone)
 	return highWatermarks, err
@@ -287,7 +295,10 @@ func (u *indexUpdater) removeDeadLetters(gone map[*DeadLetter]bool) {
 		freed += l.estimatedBytes()
 	}
 	u.factory.memory.release(u.principal, u.bytes, freed)
-	u.byOriginalTopic, u.count, u.bytes, u.changed = kept, u.count-len(gone), u.bytes-freed, true
+	u.byOriginalTopic = kept
+	u.count -= len(gone)
+	u.bytes -= freed
+	u.changed = true
 }
 
 func (u *indexUpdater) indexPartitionUpTo(ctx context.Context, partition int, endOffset int64) error {
@@ -303,10 +314,13 @@ func (u *indexUpdater) indexPartitionUpTo(ctx context.Context, partition int, en
 		var full error
 		_, err = pages.Each(&page, from, func(r *pages.Record) bool {
 			p.skipOffsetGap(r.Offset)
-			if full = u.indexIfDeadLetter(partition, r); full == nil {
-				p.next, u.changed = r.Offset+1, true
+			full = u.indexIfDeadLetter(partition, r)
+			if full != nil {
+				return false
 			}
-			return full == nil
+			p.next = r.Offset + 1
+			u.changed = true
+			return true
 		})
 		release()
 		// Stop on an error, or if the read made no progress. On Kafka, an open transaction can keep reads from
@@ -334,7 +348,8 @@ func (u *indexUpdater) indexIfDeadLetter(partition int, r *pages.Record) error {
 	if !u.factory.memory.tryReserve(u.principal, u.bytes, l.estimatedBytes()) {
 		return ErrNoMemory
 	}
-	u.count, u.bytes = u.count+1, u.bytes+l.estimatedBytes()
+	u.count++
+	u.bytes += l.estimatedBytes()
 	for _, text := range l.stringFields() {
 		*text = strings.Clone(*text) // a substring would keep its whole backing string in memory
 	}
@@ -377,7 +392,8 @@ func mergeSortedDeadLetters(old, more []*DeadLetter) []*DeadLetter {
 	out := make([]*DeadLetter, 0, len(old)+len(more))
 	for _, l := range more {
 		at, _ := slices.BinarySearchFunc(old, l, compareDeadLetters)
-		out, old = append(append(out, old[:at]...), l), old[at:]
+		out = append(append(out, old[:at]...), l)
+		old = old[at:]
 	}
 	return append(out, old...)
 }

@@ -56,7 +56,8 @@ func (b *memoryBudget) updateUsageLocked(principal string, oldBytes, newBytes in
 	b.used += newBytes - oldBytes
 	own.total += newBytes - oldBytes
 	own.cappedTotal += min(newBytes, b.maxSmallIndexBytes()) - min(oldBytes, b.maxSmallIndexBytes())
-	if b.usageByPrincipal[principal] = own; own.total == 0 {
+	b.usageByPrincipal[principal] = own
+	if own.total == 0 {
 		delete(b.usageByPrincipal, principal)
 	}
 }

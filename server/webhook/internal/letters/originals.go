@@ -31,7 +31,8 @@ func FindMismatched(ctx context.Context, engine store.Engine, reader *pages.Read
 				}
 				bounds[at.Partition] = b
 			}
-			if differing[l] = at.Offset >= b.HighWatermark; !differing[l] && at.Offset >= b.Earliest {
+			differing[l] = at.Offset >= b.HighWatermark
+			if !differing[l] && at.Offset >= b.Earliest {
 				compareWithOriginals(ctx, reader, t, sorted[i:])
 			}
 		}
@@ -58,15 +59,23 @@ func compareWithOriginals(ctx context.Context, reader *pages.Reader, t *store.To
 	// compareUpTo consumes the dead letters that point to offsets below before, and caches whether each matches
 	// its original record. r is the only record left in that range, so any other original has been deleted.
 	compareUpTo := func(before int64, r *pages.Record) {
-		for ; len(sorted) > 0 && sorted[0].Original.Partition == from.Partition && sorted[0].Original.Offset < before; sorted = sorted[1:] {
-			if l := sorted[0]; r != nil && r.Offset == l.Original.Offset {
+		for ; len(sorted) > 0; sorted = sorted[1:] {
+			l := sorted[0]
+			if l.Original.Partition != from.Partition || l.Original.Offset >= before {
+				return
+			}
+			if r != nil && r.Offset == l.Original.Offset {
 				l.cacheMatch(results[l.MatchesRecord(&r.Record)])
 			} else {
 				l.cacheMatch(results[l.MatchesRecord(nil)])
 			}
 		}
 	}
-	if all, _ := pages.Each(&page, from.Offset, func(r *pages.Record) bool { compareUpTo(r.Offset+1, r); return true }); all {
+	all, _ := pages.Each(&page, from.Offset, func(r *pages.Record) bool {
+		compareUpTo(r.Offset+1, r)
+		return true
+	})
+	if all {
 		compareUpTo(page.End(from.Offset), nil)
 	}
 }

@@ -75,7 +75,8 @@ func ParseStates(stored []byte) *States {
 // offset ranges is unresolved.
 func deadLetterStateAt(rangesByPartition map[int][]offsetRangeState, p Position) State {
 	ranges := rangesByPartition[p.Partition]
-	if i := sort.Search(len(ranges), func(i int) bool { return ranges[i].last >= p.Offset }); i < len(ranges) && ranges[i].first <= p.Offset {
+	i := sort.Search(len(ranges), func(i int) bool { return ranges[i].last >= p.Offset })
+	if i < len(ranges) && ranges[i].first <= p.Offset {
 		return ranges[i].state
 	}
 	return Unresolved
@@ -93,7 +94,8 @@ func setStateAtOffsets(ranges []offsetRangeState, offsets []int64, state State) 
 			if old := ranges[0]; old.first < offset {
 				out = append(out, offsetRangeState{old.first, offset - 1, old.state})
 			}
-			if ranges[0].first = offset + 1; ranges[0].first > ranges[0].last {
+			ranges[0].first = offset + 1
+			if ranges[0].first > ranges[0].last {
 				ranges = ranges[1:]
 			}
 		}

@@ -56,7 +56,8 @@ func (t *Tracker) Findings(ctx context.Context, now time.Time) []openapi.Finding
 		// If the lookup fails, the topic's creation time is zero, so the topic counts as affected by every
 		// outage.
 		topic, _ := t.config.Engine.Topic(store.Peek(ctx), src.Topic)
-		all := outagesEndedAfter(t.periodsUnableToAcceptWebhooks(src.TopicID, heartbeat.Outages, now.UnixMilli()), since)
+		periods := t.periodsUnableToAcceptWebhooks(src.TopicID, heartbeat.Outages, now.UnixMilli())
+		all := outagesEndedAfter(periods, since)
 		all = slices.DeleteFunc(slices.Clone(all), inFuture)
 		created := topic.CreatedAt.Add(-clockAhead)
 		recentCount := len(outagesEndedAfter(all, now.Add(-attentionPeriod)))
@@ -64,7 +65,10 @@ func (t *Tracker) Findings(ctx context.Context, now time.Time) []openapi.Finding
 		older.addTopic(src, computeRedeliveryPeriod(src, created, all[recentCount:]))
 	}
 	findings := slices.Concat(recent.toFindings(status.LevelAttention), older.toFindings(status.LevelOver))
-	if len(findings) > 0 || len(listed) == 0 || len(sources) == 0 || slices.ContainsFunc(sources, func(src Source) bool { return src.Undecryptable }) {
+	if len(findings) > 0 || len(listed) == 0 {
+		return findings
+	}
+	if len(sources) == 0 || slices.ContainsFunc(sources, func(src Source) bool { return src.Undecryptable }) {
 		return findings
 	}
 	from, to := formatMillis(listed[0].From), formatMillis(listed[0].To)
@@ -134,7 +138,8 @@ func (period redeliveryPeriod) toFinding(level string, topics []string) openapi.
 	f := openapi.Finding{
 		Code: status.CodeHookOutage, Level: level, Since: formatMillis(period.from),
 		Sentence: fmt.Sprintf("Webhooks for %s may have been turned away %s, because no server was ready.", describeTopics(topics), when),
-		Advice: "Have the senders redeliver that period: not all do by themselves. Events that have arrived are not stored again. " +
+		Advice: "Have the senders redeliver that period: not all do by themselves. " +
+			"Events that have arrived are not stored again. " +
 			status.Command("source show", "", topics[0]) + " lists the outages.",
 	}
 	if len(topics) == 1 {

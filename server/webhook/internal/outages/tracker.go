@@ -175,7 +175,8 @@ func (t *Tracker) writeHeartbeatLocked(ctx context.Context, force bool) error {
 	if t.durable.Load() == nil {
 		t.durable.Store(new(t.latestHeartbeat()))
 	}
-	last, now := t.durable.Load(), t.config.Now().UnixMilli()
+	last := t.durable.Load()
+	now := t.config.Now().UnixMilli()
 	// Before overwriting the heartbeat, record an outage for each topic whose webhook secrets cannot be
 	// decrypted. Such an outage starts at the previous heartbeat, the last time that the topic is known to have
 	// accepted webhooks.
@@ -189,25 +190,32 @@ func (t *Tracker) writeHeartbeatLocked(ctx context.Context, force bool) error {
 		return nil
 	}
 	age := time.Duration(now-last.At).Abs() * time.Millisecond
-	if !force && !wasDown && first.TopicID == t.topicID && age < heartbeatInterval-2*readinessCheckInterval {
+	isCurrent := first.TopicID == t.topicID && age < heartbeatInterval-2*readinessCheckInterval
+	if isCurrent && !force && !wasDown {
 		return nil
 	}
 	next := storedHeartbeat{At: now, Outages: last.Outages}
 	if wasDown && last.At != 0 {
 		next.Outages = prependOutage(last.Outages, outage{From: min(last.At, now), To: now})
 	}
-	value, err := json.Marshal(next)
 	write := t.writesStarted.Add(1)
-	if err == nil {
-		err = t.heartbeats.Put(ctx, first.settingKey(), value)
-	}
-	if err != nil {
+	if err := t.putHeartbeat(ctx, first.settingKey(), next); err != nil {
 		t.wasDown.CompareAndSwap(false, wasDown)
 		return err
 	}
 	t.durable.Store(&next)
-	t.topicID, t.lastSuccessfulWrite = first.TopicID, write
+	t.topicID = first.TopicID
+	t.lastSuccessfulWrite = write
 	return nil
+}
+
+// putHeartbeat stores a heartbeat in the settings of the topic that k names.
+func (t *Tracker) putHeartbeat(ctx context.Context, k settings.Key, heartbeat storedHeartbeat) error {
+	value, err := json.Marshal(heartbeat)
+	if err != nil {
+		return err
+	}
+	return t.heartbeats.Put(ctx, k, value)
 }
 
 // latestHeartbeat returns the most recent heartbeat stored in any topic, or the zero value if there is none.

@@ -46,7 +46,8 @@ func (l *Lookup) Presence(ctx context.Context, partition int, offset int64) Pres
 	if l.reader.headers == nil {
 		return Stored
 	}
-	if (partition != l.partition || !l.covered.contains(offset)) && !l.cacheStoredOffsetRanges(ctx, partition, offset) {
+	isCached := partition == l.partition && l.covered.contains(offset)
+	if !isCached && !l.cacheStoredOffsetRanges(ctx, partition, offset) {
 		return Missing
 	}
 	if slices.ContainsFunc(l.stored, func(s offsetRange) bool { return s.contains(offset) }) {
@@ -63,7 +64,9 @@ func (l *Lookup) cacheStoredOffsetRanges(ctx context.Context, partition int, off
 	if err != nil || len(headers) == 0 {
 		return false
 	}
-	l.partition, l.covered, l.stored = partition, offsetRange{offset, headers[0].LastOffset + 1}, nil
+	l.partition = partition
+	l.covered = offsetRange{offset, headers[0].LastOffset + 1}
+	l.stored = nil
 	if headers[0].Erased == 0 {
 		l.stored = []offsetRange{l.covered}
 		return true

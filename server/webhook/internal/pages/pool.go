@@ -40,7 +40,8 @@ func (p *memoryPool) newReservation(account string, bytes int64) *memoryReservat
 // tryGrantLocked charges a reservation to the pool if it fits within the limits, and reports whether it did.
 // The caller must hold p.mu.
 func (p *memoryPool) tryGrantLocked(r *memoryReservation) bool {
-	own, limit := p.usedByAccount[r.account], p.size
+	own := p.usedByAccount[r.account]
+	limit := p.size
 	if own > 0 {
 		limit -= p.size / 4
 	}
@@ -58,7 +59,8 @@ func (p *memoryPool) tryReserve(account string, bytes int64) (_ *memoryReservati
 	r := p.newReservation(account, bytes)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if slices.ContainsFunc(p.waiting, func(w *memoryReservation) bool { return w.account == account }) || !p.tryGrantLocked(r) {
+	accountIsWaiting := slices.ContainsFunc(p.waiting, func(w *memoryReservation) bool { return w.account == account })
+	if accountIsWaiting || !p.tryGrantLocked(r) {
 		return nil, false
 	}
 	return r, true
