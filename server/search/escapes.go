@@ -40,7 +40,8 @@ func indexEscapeStart(data []byte, at int) int {
 // mayStartEscapeSequence is a cheap check before [decodeEscape]. It rules out most cases in which the backslash, % or & at
 // data[0] starts no escape sequence.
 func mayStartEscapeSequence(data []byte) bool {
-	return data[0] == '\\' && shortEscapes[data[1]] != 0 || len(data) > 2 && isEntityNameByte[data[1]] && isEntityNameByte[data[2]]
+	return data[0] == '\\' && shortEscapes[data[1]] != 0 ||
+		len(data) > 2 && isEntityNameByte[data[1]] && isEntityNameByte[data[2]]
 }
 
 // decodeEscape decodes the escape sequence at the start of data, and returns its length. If there is none, it

@@ -32,7 +32,11 @@ type caseFoldingTable struct {
 }
 
 var sharedFoldingTable = sync.OnceValue(func() *caseFoldingTable {
-	l := &caseFoldingTable{canonical: make([]rune, maxRuneWithVariants+1), variants: map[rune][]rune{}, composing: map[[2]rune]bool{}}
+	l := &caseFoldingTable{
+		canonical: make([]rune, maxRuneWithVariants+1),
+		variants:  map[rune][]rune{},
+		composing: map[[2]rune]bool{},
+	}
 	byCase := map[rune][]rune{}
 	var excluded []string
 	var memory [utf8.UTFMax]byte
@@ -84,7 +88,9 @@ func (t *caseFoldingTable) addNFCCompositionPairs(decomposition []rune) {
 // newUnicodeComposer returns a replacer that turns the decomposed (NFD) form of each given letter back into that
 // letter. It tries the longest decompositions first.
 func newUnicodeComposer(composed []string) *strings.Replacer {
-	slices.SortStableFunc(composed, func(a, b string) int { return cmp.Compare(len(norm.NFD.String(b)), len(norm.NFD.String(a))) })
+	slices.SortStableFunc(composed, func(a, b string) int {
+		return cmp.Compare(len(norm.NFD.String(b)), len(norm.NFD.String(a)))
+	})
 	var pairs []string
 	for _, letter := range composed {
 		pairs = append(pairs, norm.NFD.String(letter), letter)

@@ -48,7 +48,12 @@ func classifyRune(r rune) charClass {
 // ten times slower.
 var charClasses = sync.OnceValue(func() []charClass {
 	all := make([]charClass, unicode.MaxRune+1)
-	for table, k := range map[*unicode.RangeTable]charClass{unicode.Cf: classJoiner, unicode.Letter: classLetter, unicode.Digit: classLetter, unicode.Mark: classMark} {
+	for table, k := range map[*unicode.RangeTable]charClass{
+		unicode.Cf:     classJoiner,
+		unicode.Letter: classLetter,
+		unicode.Digit:  classLetter,
+		unicode.Mark:   classMark,
+	} {
 		rangetable.Visit(table, func(r rune) { all[r] = k })
 	}
 	const zeroWidthSpace, firstVowelJamo, lastFinalJamo = '\u200b', '\u1160', '\u11ff'

@@ -122,7 +122,9 @@ func (t *Text) eachMatch(done <-chan struct{}, data []byte, yield func(Match) bo
 	if len(data) < t.minMatchLen {
 		return
 	}
-	t.unescaper.eachUnescapedVersion(done, data, func(version []byte) bool { return t.eachLiteralMatch(done, version, yield) })
+	t.unescaper.eachUnescapedVersion(done, data, func(version []byte) bool {
+		return t.eachLiteralMatch(done, version, yield)
+	})
 }
 
 // eachLiteralMatch calls yield for each case-insensitive match in data, without decoding escapes. It returns

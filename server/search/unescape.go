@@ -31,7 +31,10 @@ type unescaper struct {
 }
 
 func newUnescaper(text string) unescaper {
-	u := unescaper{plusIsSpace: strings.Contains(text, " ") && !strings.Contains(text, "+"), termEscapes: map[string]bool{}}
+	u := unescaper{
+		plusIsSpace: strings.Contains(text, " ") && !strings.Contains(text, "+"),
+		termEscapes: map[string]bool{},
+	}
 	written := []byte(norm.NFC.String(text))
 	for _, c := range written[:min(len(written), maxEscapeLen)] {
 		if c >= utf8.RuneSelf {

@@ -25,7 +25,8 @@ func (s *Service) NoteDeadLetter(ctx context.Context, u *store.Unit) error {
 	commit := &u.Positions[0]
 	err := s.registerClientDeadLetterTopic(ctx, u.Principal, commit, originals, u.Appends[0].Partition.Topic)
 	switch store.CodeOf(err) { //nolint:exhaustive // only these codes mean that u is invalid, which the commit will report
-	case store.CodeUnknownTopic, store.CodeTopicDeleting, store.CodeUnknownConsumer, store.CodeOffsetOutOfRange, store.CodeRecordsTrimmed:
+	case store.CodeUnknownTopic, store.CodeTopicDeleting, store.CodeUnknownConsumer, store.CodeOffsetOutOfRange,
+		store.CodeRecordsTrimmed:
 		return nil
 	}
 	return err
@@ -65,7 +66,9 @@ func deadLetteredOffsets(u *store.Unit) (originals offsets.Set, ok bool) {
 	return originals, originals.Count() == int64(len(found))
 }
 
-func (s *Service) registerClientDeadLetterTopic(ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set, name string) error {
+func (s *Service) registerClientDeadLetterTopic(
+	ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set, name string,
+) error {
 	t, cache, err := s.findTopicAndSettings(ctx, commit.Partition.Topic)
 	if err != nil {
 		return err
@@ -103,7 +106,9 @@ func (s *Service) registerClientDeadLetterTopic(ctx context.Context, principal s
 // offsets in originals. It must either list exactly those offsets as completed out of order, or advance to just
 // past a single such record. The commit must also come from a principal that may use the consumer, and must not
 // be fenced.
-func (s *Service) isValidDeadLetterCommit(ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set) (bool, error) {
+func (s *Service) isValidDeadLetterCommit(
+	ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set,
+) (bool, error) {
 	c, err := s.consumers.Consumer(store.Peek(ctx), commit.Partition.Topic, commit.Consumer)
 	if err != nil {
 		return false, err

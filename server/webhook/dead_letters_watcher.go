@@ -42,7 +42,10 @@ func (u deadLetterUsage) OfConsumer(k settings.Key) (string, *letters.States) {
 
 // consumersWithDeadLetterTopics returns the consumers that have a dead-letter topic. It also returns the names
 // of those topics, each with one of the consumers that use it.
-func (c *settingsCache) consumersWithDeadLetterTopics() (consumers []settings.Key, deadLetterTopics map[string]settings.Key) {
+func (c *settingsCache) consumersWithDeadLetterTopics() (
+	consumers []settings.Key,
+	deadLetterTopics map[string]settings.Key,
+) {
 	candidates := c.letterStates.All()
 	c.mu.RLock()
 	for id, p := range c.pushes {
@@ -61,11 +64,14 @@ func (c *settingsCache) consumersWithDeadLetterTopics() (consumers []settings.Ke
 
 // getOrCreateDeadLetterIndex returns the in-memory index of a consumer's dead-letter topic. The memory of a new
 // index is charged to the consumer's owner, not to the client that happens to request the dead letters first.
-func (s *Service) getOrCreateDeadLetterIndex(ctx context.Context, topic, consumer, deadLetterTopic string) *letters.Index {
+func (s *Service) getOrCreateDeadLetterIndex(
+	ctx context.Context, topic, consumer, deadLetterTopic string,
+) *letters.Index {
 	if index := s.deadLetters.Index(deadLetterTopic); index != nil {
 		return index
 	}
-	c, _ := s.consumers.Consumer(store.Peek(ctx), topic, consumer) // if the lookup fails, the index's memory is charged to the principal ""
+	// If the lookup fails, the index's memory is charged to the principal "".
+	c, _ := s.consumers.Consumer(store.Peek(ctx), topic, consumer)
 	return s.deadLetters.EnsureIndex(deadLetterTopic, c.Owner)
 }
 
@@ -140,7 +146,12 @@ func (s *Service) OpenLetters(ctx context.Context) (all []OpenLetters) {
 	_ = s.settings.Refresh(ctx) // if the refresh fails, the previously cached settings are used
 	for _, c := range s.deadLetters.Summaries() {
 		isPush := s.cache.getPush(consumerID{c.TopicID, c.Consumer}) != nil
-		all = append(all, OpenLetters{Topic: c.Topic, Consumer: c.Consumer, Open: c.Unresolved, Finding: deadLetterFinding(&c, isPush)})
+		all = append(all, OpenLetters{
+			Topic:    c.Topic,
+			Consumer: c.Consumer,
+			Open:     c.Unresolved,
+			Finding:  deadLetterFinding(&c, isPush),
+		})
 	}
 	return all
 }
@@ -150,26 +161,35 @@ func (s *Service) OpenLetters(ctx context.Context) (all []OpenLetters) {
 // push subscription instead of a consumer client.
 func deadLetterFinding(c *letters.Summary, isPush bool) *openapi.Finding {
 	topic, consumer, dead := c.Topic, c.Consumer, c.DeadLetterTopic
-	f := openapi.Finding{Level: status.LevelAttention, Code: status.CodeDeadLetters, Topic: topic, Consumer: consumer, Times: int64(c.Unresolved)}
+	f := openapi.Finding{
+		Level:    status.LevelAttention,
+		Code:     status.CodeDeadLetters,
+		Topic:    topic,
+		Consumer: consumer,
+		Times:    int64(c.Unresolved),
+	}
 	since, why := c.Snapshot.Incomplete()
 	full := errors.Is(why, letters.ErrTooMany) || errors.Is(why, letters.ErrNoMemory)
 	incomplete := full || why != nil && time.Since(since) >= incompleteIndexGracePeriod
 	switch {
 	case c.Unresolved > 0:
 		since = time.UnixMilli(c.OldestMs)
-		f.Sentence = fmt.Sprintf("The consumer %q of topic %q has %s.", consumer, topic, pluralize(int64(c.Unresolved), "open dead letter", "open dead letters"))
+		f.Sentence = fmt.Sprintf("The consumer %q of topic %q has %s.",
+			consumer, topic, pluralize(int64(c.Unresolved), "open dead letter", "open dead letters"))
 		then := fmt.Sprintf("and retry the letters with the lines that the status page shows for this consumer. "+
 			"Do not simply run the handler on topic %q, which may have the letters of other consumers too", dead)
 		if isPush {
 			then = "and run " + status.Command("push resend", "--all", topic, consumer)
 		}
-		f.Advice = fmt.Sprintf("%s shows why. Fix the handler, %s.", status.Command("dead-letters list", "", topic, consumer), then)
+		f.Advice = fmt.Sprintf("%s shows why. Fix the handler, %s.",
+			status.Command("dead-letters list", "", topic, consumer), then)
 		if incomplete {
 			f.Sentence += fmt.Sprintf(" There may be more, because not all of topic %q has been read.", dead)
 		}
 	case incomplete:
 		f.Sentence = fmt.Sprintf("The consumer %q of topic %q may have open dead letters, "+
-			"because not all of topic %q has been read.", consumer, topic, dead)
+			"because not all of topic %q has been read.",
+			consumer, topic, dead)
 		f.Advice = "The server keeps trying. Check that the topic can be read."
 	default:
 		return nil
@@ -177,7 +197,8 @@ func deadLetterFinding(c *letters.Summary, isPush bool) *openapi.Finding {
 	if full {
 		f.Advice = fmt.Sprintf("The server keeps the first %d letters of a topic, "+
 			"or as many as fit into this consumer's share of its memory. "+
-			"Resend or dismiss those, and then trim them from topic %q with oncelog topic trim.", letters.MaxDeadLetters, dead)
+			"Resend or dismiss those, and then trim them from topic %q with oncelog topic trim.",
+			letters.MaxDeadLetters, dead)
 	}
 	f.Since = codec.FormatTime(since)
 	return &f

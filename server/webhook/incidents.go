@@ -32,7 +32,8 @@ var hmacAndTokenHeaders = []string{
 // raise no alert. src may be nil.
 func hasWebhookAuthHeader(header http.Header, src *Source) bool {
 	has := func(name string) bool { return header.Values(name) != nil }
-	return signature.SenderOf(header) != "" || src != nil && has(src.public.Header) || slices.ContainsFunc(hmacAndTokenHeaders, has)
+	return signature.SenderOf(header) != "" || src != nil && has(src.public.Header) ||
+		slices.ContainsFunc(hmacAndTokenHeaders, has)
 }
 
 // Refused records that an inbound webhook request was rejected with the given problem code. It updates the
@@ -72,9 +73,12 @@ func (h *Hook) bodyFingerprint() status.Fingerprint {
 
 func newRejectedWebhookIncident(topic, detail string) status.Incident {
 	return status.Incident{
-		Code: status.CodeHookRefused, Topic: topic, Urgent: incidentAttentionPeriod,
+		Code:   status.CodeHookRefused,
+		Topic:  topic,
+		Urgent: incidentAttentionPeriod,
 		Sentence: func(named string, times int64) string {
-			return fmt.Sprintf("%s refused for %s: %s.", pluralize(times, "webhook was", "webhooks were"), describeTopic(named), detail)
+			return fmt.Sprintf("%s refused for %s: %s.",
+				pluralize(times, "webhook was", "webhooks were"), describeTopic(named), detail)
 		},
 		Advice: status.Command("source show", "", topic) + " lists the reasons. " +
 			"Fix the cause, and then have the sender resend the events, because not every sender retries by itself.",
@@ -90,9 +94,11 @@ func newUnconfiguredWebhookIncident(topic string) status.Incident {
 		path = "/hooks/" + topic
 	}
 	return status.Incident{
-		Code: status.CodeHookRefused, Urgent: incidentAttentionPeriod,
+		Code:   status.CodeHookRefused,
+		Urgent: incidentAttentionPeriod,
 		Sentence: func(_ string, times int64) string {
-			return fmt.Sprintf("%s sent to a topic without a source, the last to %q.", pluralize(times, "signed webhook was", "signed webhooks were"), path)
+			return fmt.Sprintf("%s sent to a topic without a source, the last to %q.",
+				pluralize(times, "signed webhook was", "signed webhooks were"), path)
 		},
 		Advice: "Check the URL that the sender has, or create the source with oncelog source set. " +
 			"Then have the sender resend the events.",
@@ -123,13 +129,18 @@ func (s *Service) resolveWebhookIncidents(topic string, sourceExists bool) {
 // subscription delivered them. It returns true if the alert is new, and false if it added to an existing alert.
 func (s *Service) reportTrimmedBeforeDelivery(name push.Name, records int64) (first bool) {
 	return s.incidents.Note(s.opts.Now(), status.Incident{
-		Code: status.CodePushTrimmed, Topic: name.Topic, Consumer: name.Consumer, Count: records, Urgent: incidentAttentionPeriod,
+		Code:     status.CodePushTrimmed,
+		Topic:    name.Topic,
+		Consumer: name.Consumer,
+		Count:    records,
+		Urgent:   incidentAttentionPeriod,
 		Sentence: func(topic string, times int64) string {
 			who := "their pushes"
 			if topic != "" {
 				who = fmt.Sprintf("the push %q", name.Consumer)
 			}
-			return fmt.Sprintf("%s deleted from %s before %s had sent them.", pluralize(times, "record was", "records were"), describeTopic(topic), who)
+			return fmt.Sprintf("%s deleted from %s before %s had sent them.",
+				pluralize(times, "record was", "records were"), describeTopic(topic), who)
 		},
 		Advice: "The target will never get them. " +
 			"Retention also deletes undelivered records, so set it longer than the target's longest outage.",
@@ -199,10 +210,14 @@ func (h *Hook) checkEventIDReuse(id string, bodyHash uint64) {
 		return
 	}
 	h.service.incidents.Note(h.service.opts.Now(), status.Incident{
-		Code: status.CodeHookIDReused, Topic: h.topic.Name, Count: dropped, Urgent: incidentAttentionPeriod,
+		Code:   status.CodeHookIDReused,
+		Topic:  h.topic.Name,
+		Count:  dropped,
+		Urgent: incidentAttentionPeriod,
 		Sentence: func(topic string, times int64) string {
 			return fmt.Sprintf("%d different webhooks for %s were dropped as repeats, "+
-				"the last with the event id %.60q.", times, describeTopic(topic), id)
+				"the last with the event id %.60q.",
+				times, describeTopic(topic), id)
 		},
 		Advice: place + " does not seem to tell the sender's events apart. " +
 			"Run oncelog source update with another --idempotency-key-from, " +

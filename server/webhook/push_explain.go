@@ -50,7 +50,9 @@ func (s *Service) ExplainPush(ctx context.Context, topic, consumer string) opena
 
 // collectDiagnosisInput gathers the settings and runtime state from which package diagnosis determines why a
 // push subscription is slow or blocked. oldest is the record that has been failing the longest, or nil.
-func (s *Service) collectDiagnosisInput(ctx context.Context, w *pushWorker, setting *pushSetting, c *push.Condition, oldest *push.Failure) *diagnosis.Push {
+func (s *Service) collectDiagnosisInput(
+	ctx context.Context, w *pushWorker, setting *pushSetting, c *push.Condition, oldest *push.Failure,
+) *diagnosis.Push {
 	set := &setting.public.Settings
 	numbers := slices.Sorted(maps.Keys(c.Partitions))
 	keys := func(in []int, of func(push.PartitionCondition) []window.Key) func() []diagnosis.Key {
@@ -58,10 +60,20 @@ func (s *Service) collectDiagnosisInput(ctx context.Context, w *pushWorker, sett
 	}
 	all := func(p push.PartitionCondition) []window.Key { return p.Busiest }
 	p := &diagnosis.Push{
-		Topic: w.name.Topic, Consumer: w.name.Consumer, Concurrency: *set.Concurrency, Limit: c.Limit, Rate: set.Rate,
-		LastAccepted: c.LastAccepted, LastFailure: attemptToDiagnosisFailure(&c.LastFailure), LastOverload: attemptToDiagnosisFailure(&c.LastOverload),
-		Overloaded: c.Overloaded, AtRateLimit: c.AtRate, Starved: c.Starved, FailedSince: c.FailedSince,
-		Busiest: keys(numbers, all), BusiestFailing: keys(numbers, func(p push.PartitionCondition) []window.Key { return p.BusiestFailing }),
+		Topic:          w.name.Topic,
+		Consumer:       w.name.Consumer,
+		Concurrency:    *set.Concurrency,
+		Limit:          c.Limit,
+		Rate:           set.Rate,
+		LastAccepted:   c.LastAccepted,
+		LastFailure:    attemptToDiagnosisFailure(&c.LastFailure),
+		LastOverload:   attemptToDiagnosisFailure(&c.LastOverload),
+		Overloaded:     c.Overloaded,
+		AtRateLimit:    c.AtRate,
+		Starved:        c.Starved,
+		FailedSince:    c.FailedSince,
+		Busiest:        keys(numbers, all),
+		BusiestFailing: keys(numbers, func(p push.PartitionCondition) []window.Key { return p.BusiestFailing }),
 	}
 	if set.DeadLetterTopic != "" {
 		p.MaxAttempts = *set.MaxAttempts
@@ -85,8 +97,15 @@ func (s *Service) collectDiagnosisInput(ctx context.Context, w *pushWorker, sett
 		// no partition lease at the moment.
 		p.Failing = max(p.Failing, 1)
 		p.Record = &diagnosis.Record{
-			Partition: f.Last.Partition, Offset: f.Offset, Key: recordKeyIfStillStored(ctx, s.pages.Lookup(p.Topic), f), Times: f.Times, Since: f.Since,
-			Last: attemptToDiagnosisFailure(&f.Last), WillDeadLetter: f.WillGiveUp(), DeadLetterWriteFailed: f.LetterRefused(), HasEarlierUndelivered: f.BehindOpen(),
+			Partition:             f.Last.Partition,
+			Offset:                f.Offset,
+			Key:                   recordKeyIfStillStored(ctx, s.pages.Lookup(p.Topic), f),
+			Times:                 f.Times,
+			Since:                 f.Since,
+			Last:                  attemptToDiagnosisFailure(&f.Last),
+			WillDeadLetter:        f.WillGiveUp(),
+			DeadLetterWriteFailed: f.LetterRefused(),
+			HasEarlierUndelivered: f.BehindOpen(),
 		}
 	}
 	return p
@@ -98,7 +117,13 @@ func attemptToDiagnosisFailure(a *push.Attempt) diagnosis.Failure {
 
 // keysWithLargestBacklog returns up to maxKeysInFinding record keys that have the most undelivered records in the
 // given partitions. It omits a key whose record has been deleted or cannot be read.
-func (s *Service) keysWithLargestBacklog(ctx context.Context, w *pushWorker, c *push.Condition, partitions []int, selectKeys func(push.PartitionCondition) []window.Key) (keys []diagnosis.Key) {
+func (s *Service) keysWithLargestBacklog(
+	ctx context.Context,
+	w *pushWorker,
+	c *push.Condition,
+	partitions []int,
+	selectKeys func(push.PartitionCondition) []window.Key,
+) (keys []diagnosis.Key) {
 	type keyBacklog struct {
 		window.Key
 		partition int

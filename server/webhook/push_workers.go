@@ -140,12 +140,20 @@ func (s *Service) startOrUpdateWorker(id consumerID, p *pushSetting, paused paus
 }
 
 func (s *Service) startWorker(name push.Name, owner string, target *push.Target) *pushWorker {
-	w := &pushWorker{name: name, metrics: s.opts.Metrics, log: s.opts.Logger.With(slog.String("topic", name.Topic), slog.String("consumer", name.Consumer))}
+	w := &pushWorker{
+		name:    name,
+		metrics: s.opts.Metrics,
+		log:     s.opts.Logger.With(slog.String("topic", name.Topic), slog.String("consumer", name.Consumer)),
+	}
 	w.attempts.capacity = maxAttemptsKept
 	log := &pushEngineAdapter{Name: name, engine: s.engine, consumers: s.consumers, pages: s.pages, traits: s.traits}
 	log.owner.Store(&owner)
 	w.Worker = push.Start(push.Options{
-		Name: name, Log: log, Client: s.client, Gate: s.requestGate, Member: s.member,
+		Name:   name,
+		Log:    log,
+		Client: s.client,
+		Gate:   s.requestGate,
+		Member: s.member,
 		// Evict reports whether this worker may revoke holder's partition lease. When several servers share a
 		// Kafka cluster, their webhook workers respect each other's leases. Any other holder is a crashed worker
 		// or an API client that may no longer commit for this consumer, and would only delay delivery.
@@ -167,7 +175,8 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 		},
 		OnTrimmed: func(partition int, records int64) {
 			if s.reportTrimmedBeforeDelivery(name, records) {
-				w.log.Warn("records were deleted before they were pushed", slog.Int("partition", partition), slog.Int64("records", records))
+				w.log.Warn("records were deleted before they were pushed",
+					slog.Int("partition", partition), slog.Int64("records", records))
 			}
 		},
 	}, target)
@@ -186,7 +195,8 @@ func (w *pushWorker) recordAttempt(a *push.Attempt) {
 	w.mu.Unlock()
 	switch {
 	case !wasFailing && isFailing:
-		w.log.Warn("push fails", slog.Int("partition", a.Partition), slog.Int64("offset", a.Offset), slog.String("reason", a.Result()))
+		w.log.Warn("push fails",
+			slog.Int("partition", a.Partition), slog.Int64("offset", a.Offset), slog.String("reason", a.Result()))
 	case wasFailing && !isFailing:
 		w.log.Info("push delivers again")
 	}
@@ -194,7 +204,13 @@ func (w *pushWorker) recordAttempt(a *push.Attempt) {
 
 func attemptToAPI(a *push.Attempt) openapi.PushAttempt {
 	return openapi.PushAttempt{
-		At: codec.FormatTime(a.At), ID: a.ID, Partition: a.Partition, Offset: a.Offset,
-		Status: nilIfZero(a.Status), Error: nilIfZero(a.Error), Answer: nilIfZero(a.Answer), DurationMs: a.Duration.Milliseconds(),
+		At:         codec.FormatTime(a.At),
+		ID:         a.ID,
+		Partition:  a.Partition,
+		Offset:     a.Offset,
+		Status:     nilIfZero(a.Status),
+		Error:      nilIfZero(a.Error),
+		Answer:     nilIfZero(a.Answer),
+		DurationMs: a.Duration.Milliseconds(),
 	}
 }

@@ -46,7 +46,9 @@ func (all resentOffsetsByPartition) addOffset(record letters.Position) {
 		total += set.Len()
 	}
 	if total >= maxResentRanges {
-		fullest := slices.MaxFunc(slices.Sorted(maps.Keys(all)), func(a, b int) int { return all[a].Len() - all[b].Len() })
+		fullest := slices.MaxFunc(slices.Sorted(maps.Keys(all)), func(a, b int) int {
+			return all[a].Len() - all[b].Len()
+		})
 		all[fullest] = offsets.Of(slices.Collect(all[fullest].Ranges())[1:]...)
 	}
 	added := offsets.Of(offsets.Range{First: record.Offset, Last: record.Offset})

@@ -50,7 +50,8 @@ func NewKey(material []byte) (*Key, error) { return newKey(material, nil) }
 // the fallbacks.
 func newKey(material []byte, fallbacks [][]byte) (*Key, error) {
 	if len(material) < minKeyBytes {
-		return nil, fmt.Errorf("has %d bytes, but needs at least %d; this makes a key: openssl rand -hex 32", len(material), minKeyBytes)
+		return nil, fmt.Errorf("has %d bytes, but needs at least %d; this makes a key: openssl rand -hex 32",
+			len(material), minKeyBytes)
 	}
 	d := &derivedKeys{}
 	for _, m := range slices.Insert(fallbacks, 0, material) {

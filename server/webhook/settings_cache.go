@@ -48,8 +48,11 @@ func newSettingsCache(stored *settings.Cache) *settingsCache {
 		resent:        settings.NewTable(stored, resentPrefix, parseResentOffsets),
 		undecryptable: map[settingID]store.Setting{},
 		sources:       webhookSourceSet{byTopicID: map[string]*Source{}},
-		pushes:        map[consumerID]*pushSetting{}, pauses: map[consumerID]pauseState{},
-		reserved: map[consumerID]bool{}, dirtyPushes: map[consumerID]bool{}, updated: make(chan struct{}, 1),
+		pushes:        map[consumerID]*pushSetting{},
+		pauses:        map[consumerID]pauseState{},
+		reserved:      map[consumerID]bool{},
+		dirtyPushes:   map[consumerID]bool{},
+		updated:       make(chan struct{}, 1),
 	}
 }
 

@@ -17,7 +17,9 @@ import (
 
 // UpdateSource applies a partial update to a topic's webhook source. It sets the fields that are present in
 // change, and resets the fields whose JSON names are listed in cleared.
-func (s *Service) UpdateSource(ctx context.Context, topic string, change *openapi.UpdateSourceRequest, cleared []string) error {
+func (s *Service) UpdateSource(
+	ctx context.Context, topic string, change *openapi.UpdateSourceRequest, cleared []string,
+) error {
 	lock, t, err := s.lockLatestSetting(ctx, topic, sourceSettingName)
 	if err != nil {
 		return err
@@ -48,7 +50,9 @@ func (s *Service) UpdateSource(ctx context.Context, topic string, change *openap
 // UpdatePush applies a partial update to a push subscription. It sets the fields that are present in change,
 // and resets the fields whose JSON names are listed in cleared. The caller must have validated the ranges of
 // numeric fields, and checked that the client, by, may administer the topic.
-func (s *Service) UpdatePush(ctx context.Context, topic, consumer string, change *openapi.UpdatePushRequest, cleared []string, by *access.Caller) error {
+func (s *Service) UpdatePush(
+	ctx context.Context, topic, consumer string, change *openapi.UpdatePushRequest, cleared []string, by *access.Caller,
+) error {
 	// An update that only pauses or resumes skips decryption and validation, so that a broken push subscription
 	// can always be stopped.
 	onlyPause := len(cleared) == 0 && reflect.DeepEqual(*change, openapi.UpdatePushRequest{Paused: change.Paused})
@@ -63,7 +67,9 @@ func (s *Service) UpdatePush(ctx context.Context, topic, consumer string, change
 	return s.PausePush(ctx, topic, consumer, *change.Paused)
 }
 
-func (s *Service) updatePushSetting(ctx context.Context, topic, consumer string, change *openapi.UpdatePushRequest, cleared []string, by *access.Caller) error {
+func (s *Service) updatePushSetting(
+	ctx context.Context, topic, consumer string, change *openapi.UpdatePushRequest, cleared []string, by *access.Caller,
+) error {
 	lock, t, err := s.lockLatestSetting(ctx, topic, pushPrefix+consumer)
 	if err != nil {
 		return err
@@ -119,8 +125,11 @@ func (s *Service) updatePushSetting(ctx context.Context, topic, consumer string,
 
 // mergePushUpdate returns the complete settings that result from applying a partial update to a push
 // subscription, and which stored secrets they retain. It stores nothing.
-func (s *Service) mergePushUpdate(p *pushSetting, change *openapi.UpdatePushRequest, cleared []string) (*openapi.PushRequest, secretsKeptByUpdate, error) {
-	in, decrypted := s.decodePushSetting(&p.stored, new(publicPushSettings)) // decode a fresh copy, so that p stays as it is
+func (s *Service) mergePushUpdate(
+	p *pushSetting, change *openapi.UpdatePushRequest, cleared []string,
+) (*openapi.PushRequest, secretsKeptByUpdate, error) {
+	// Decode a fresh copy, so that p stays as it is.
+	in, decrypted := s.decodePushSetting(&p.stored, new(publicPushSettings))
 	if !decrypted {
 		return nil, secretsKeptByUpdate{}, newUndecryptableError("push")
 	}
@@ -139,7 +148,10 @@ func (s *Service) mergePushUpdate(p *pushSetting, change *openapi.UpdatePushRequ
 			maps.DeleteFunc(in.Filter, func(place string, _ []string) bool { return strings.EqualFold(place, given) })
 		}
 	}
-	kept := secretsKeptByUpdate{headers: slices.Sorted(maps.Keys(in.Headers)), signing: len(in.Secrets) > 0 && change.Secrets == nil}
+	kept := secretsKeptByUpdate{
+		headers: slices.Sorted(maps.Keys(in.Headers)),
+		signing: len(in.Secrets) > 0 && change.Secrets == nil,
+	}
 	in.Headers = applyMapPatch(in.Headers, change.Headers)
 	in.Filter = applyMapPatch(in.Filter, change.Filter)
 	return &in, kept, nil
@@ -163,11 +175,13 @@ func (r secretsKeptByUpdate) checkHostChangeAllowed(by *access.Caller) error {
 	const moved = "has another scheme, host or port, so "
 	switch {
 	case len(r.headers) > 0:
-		return newInvalidFieldError("url", moved+"the stored headers are not sent there ("+strings.Join(r.headers, ", ")+
-			"); give them again, or clear them: --header-file or --clear headers, which is headers in the API")
+		return newInvalidFieldError("url",
+			moved+"the stored headers are not sent there ("+strings.Join(r.headers, ", ")+
+				"); give them again, or clear them: --header-file or --clear headers, which is headers in the API")
 	case r.signing && by.Limited():
-		return newInvalidFieldError("url", moved+"a token with topic prefixes must give the signing secret again, or clear it: "+
-			"--secret-file or --clear secret, which is secrets in the API")
+		return newInvalidFieldError("url",
+			moved+"a token with topic prefixes must give the signing secret again, or clear it: "+
+				"--secret-file or --clear secret, which is secrets in the API")
 	}
 	return nil
 }

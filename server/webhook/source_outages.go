@@ -40,8 +40,10 @@ func toOutageSource(src *Source) (_ outages.Source, exists bool) {
 		return outages.Source{}, false
 	}
 	return outages.Source{
-		Topic: src.stored.Topic, TopicID: src.stored.TopicID,
-		Undecryptable: src.isUndecryptable(), SenderRetries: slices.Contains(presetsThatRetry, src.public.Preset),
+		Topic:         src.stored.Topic,
+		TopicID:       src.stored.TopicID,
+		Undecryptable: src.isUndecryptable(),
+		SenderRetries: slices.Contains(presetsThatRetry, src.public.Preset),
 	}, true
 }
 

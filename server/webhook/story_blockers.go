@@ -34,7 +34,13 @@ type blockingRecordSearch struct {
 // field is only a hint, so it stays unset if a read fails.
 //
 // The reads reuse the buffer that holds trace.record, so the caller must not use that record afterwards.
-func (s *Service) findBlockingRecords(ctx context.Context, in *StoryRequest, trace *deliveryStory, consumers []tracedConsumer, shown []openapi.StoryConsumer) {
+func (s *Service) findBlockingRecords(
+	ctx context.Context,
+	in *StoryRequest,
+	trace *deliveryStory,
+	consumers []tracedConsumer,
+	shown []openapi.StoryConsumer,
+) {
 	var waiting []int
 	for i := range shown {
 		if shown[i].State == openapi.StoryWaiting && !shown[i].Filtered {
@@ -48,7 +54,12 @@ func (s *Service) findBlockingRecords(ctx context.Context, in *StoryRequest, tra
 	if err != nil {
 		return
 	}
-	search := blockingRecordSearch{request: in, key: bytes.Clone(trace.record.Key), earliest: b.Earliest, readsLeft: maxBlockerSearchReads}
+	search := blockingRecordSearch{
+		request:   in,
+		key:       bytes.Clone(trace.record.Key),
+		earliest:  b.Earliest,
+		readsLeft: maxBlockerSearchReads,
+	}
 	// Search first for the consumers whose committed offsets are closest to the traced record, so that a
 	// consumer with a large lag does not use up the shared read budget.
 	slices.SortFunc(waiting, func(a, b int) int {
@@ -68,7 +79,10 @@ func (s *blockingRecordSearch) findBlockingOffset(at *store.ConsumerPosition, p 
 	for open := before.Without(at.Done); found == nil && !open.Empty() && s.readsLeft > 0; s.readsLeft-- {
 		_, from := open.Gap(-1) // the lowest unprocessed offset that is left to scan
 		page, err := s.request.Read(store.Read{
-			Partition: s.request.Partition, Offset: from, MaxRecords: int(min(maxBlockerReadRecords, s.request.Offset-from)), MaxBytes: maxBlockerReadBytes,
+			Partition:  s.request.Partition,
+			Offset:     from,
+			MaxRecords: int(min(maxBlockerReadRecords, s.request.Offset-from)),
+			MaxBytes:   maxBlockerReadBytes,
 		})
 		if err != nil {
 			return nil

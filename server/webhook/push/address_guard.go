@@ -43,7 +43,8 @@ var (
 	// multicast and reserved IPv4 ranges.
 	specialPurposeRanges = mustParsePrefixes(
 		"0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12", "192.0.0.0/24",
-		"192.0.2.0/24", "192.88.99.0/24", "192.168.0.0/16", "198.18.0.0/15", "198.51.100.0/24", "203.0.113.0/24", "224.0.0.0/3",
+		"192.0.2.0/24", "192.88.99.0/24", "192.168.0.0/16", "198.18.0.0/15", "198.51.100.0/24", "203.0.113.0/24",
+		"224.0.0.0/3",
 		"2001::/23", "2001:db8::/32", "3fff::/20",
 	)
 	globalIPv6 = netip.MustParsePrefix("2000::/3")
@@ -134,7 +135,9 @@ func (g *Guard) dial(ctx context.Context, network, address string, secure bool) 
 
 // resolveAllowedAddresses returns the IP addresses of host that the guard allows, or an error if there are
 // none.
-func (g *Guard) resolveAllowedAddresses(ctx context.Context, host string, secure bool) (allowed []netip.Addr, err error) {
+func (g *Guard) resolveAllowedAddresses(
+	ctx context.Context, host string, secure bool,
+) (allowed []netip.Addr, err error) {
 	a, err := netip.ParseAddr(host)
 	all := []netip.Addr{a}
 	switch {

@@ -43,14 +43,16 @@ func (f *Failure) describeRemedy() string {
 		return fmt.Sprintf("Fix the target; %s After %d such failures, the record becomes a dead letter.",
 			resume, f.context.deadLetterAfter) + f.describeSkipCommand()
 	case counts:
-		return "Fix the target, or give the push a dead-letter topic, which takes such records." + f.describeSkipCommand()
+		return "Fix the target, or give the push a dead-letter topic, which takes such records." +
+			f.describeSkipCommand()
 	case f.Last.mayBeCausedByRecord() && f.context.concurrent:
 		return "The target has accepted nothing since the record failed, " +
 			"and until it does, the push gives nothing up. " +
 			"Check the URL and the secrets; " + resume + f.describeSkipCommand()
 	case f.Last.isClientErrorStatus():
 		return "The push never gives a record up for this status. Check the URL and the secrets; " + resume +
-			" If the target refuses only some keys, set the push with --concurrency, so that the others go on." + f.describeSkipCommand()
+			" If the target refuses only some keys, set the push with --concurrency, so that the others go on." +
+			f.describeSkipCommand()
 	}
 	return "A failure of this kind is not the record's fault, so the push never gives the record up. " +
 		"Get the target working again; " + resume
@@ -63,5 +65,6 @@ func (f *Failure) describeSkipCommand() string {
 		return ""
 	}
 	flags := fmt.Sprintf("--partition %d --to %d", f.Last.Partition, f.Offset+1)
-	return fmt.Sprintf(" To skip the record, run %s.", status.Command("consumers seek", flags, f.context.name.Topic, f.context.name.Consumer))
+	return fmt.Sprintf(" To skip the record, run %s.",
+		status.Command("consumers seek", flags, f.context.name.Topic, f.context.name.Consumer))
 }

@@ -94,9 +94,15 @@ func (c *Client) transport(now time.Time) *http.Transport {
 		idle := int(c.limits.maxPermits)
 		c.transportCreatedAt = now
 		c.current = &http.Transport{
-			DialContext: c.dial, TLSClientConfig: c.tls.Clone(), TLSHandshakeTimeout: connectTimeout,
-			Proxy: blockTransportRetry, DisableCompression: true, MaxResponseHeaderBytes: maxResponseBytes,
-			MaxIdleConns: idle, MaxIdleConnsPerHost: idle, IdleConnTimeout: 30 * time.Second,
+			DialContext:            c.dial,
+			TLSClientConfig:        c.tls.Clone(),
+			TLSHandshakeTimeout:    connectTimeout,
+			Proxy:                  blockTransportRetry,
+			DisableCompression:     true,
+			MaxResponseHeaderBytes: maxResponseBytes,
+			MaxIdleConns:           idle,
+			MaxIdleConnsPerHost:    idle,
+			IdleConnTimeout:        30 * time.Second,
 		}
 	}
 	return c.current

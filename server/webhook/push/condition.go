@@ -130,9 +130,13 @@ func (w *Worker) Condition() Condition {
 	w.mu.Lock()
 	now, h := time.Now(), &w.history
 	c := Condition{
-		Limit: w.reportedConcurrencyLimit(), LastAccepted: w.limiter.lastAccepted, FailedSince: h.failedSinceSuccess, LastFailure: h.lastFailure,
-		LastOverload: h.lastOverload, Overloaded: now.Sub(h.lastOverload.At.Add(h.lastOverload.Duration)) < statsWindowSeconds*time.Second,
-		Partitions: map[int]PartitionCondition{},
+		Limit:        w.reportedConcurrencyLimit(),
+		LastAccepted: w.limiter.lastAccepted,
+		FailedSince:  h.failedSinceSuccess,
+		LastFailure:  h.lastFailure,
+		LastOverload: h.lastOverload,
+		Overloaded:   now.Sub(h.lastOverload.At.Add(h.lastOverload.Duration)) < statsWindowSeconds*time.Second,
+		Partitions:   map[int]PartitionCondition{},
 	}
 	c.Accepted, c.Refused = h.requestsPerSecond(now)
 	hasPermit, _ := w.limiter.hasPermit()
@@ -174,8 +178,10 @@ func (pp *partitionPusher) healthSnapshot() PartitionCondition {
 	pp.w.mu.Lock()
 	defer pp.w.mu.Unlock()
 	c := PartitionCondition{
-		Open: pp.window.Len(), Failing: pp.w.countFailingRecords(pp.Partition),
-		Full: pp.isBlockedByInFlightLimit(), Braked: pp.isCircuitBreakerOpen(),
+		Open:    pp.window.Len(),
+		Failing: pp.w.countFailingRecords(pp.Partition),
+		Full:    pp.isBlockedByInFlightLimit(),
+		Braked:  pp.isCircuitBreakerOpen(),
 	}
 	for k := range pp.window.Keys() {
 		c.Busiest = insertIntoBusiestKeys(c.Busiest, k)

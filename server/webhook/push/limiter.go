@@ -199,7 +199,8 @@ func (l *adaptiveLimiter) recordAttempt(now time.Time, a *Attempt, previous *fai
 // isPerKeyThrottling reports whether a 429 or 503 appears to apply only to the record's key, such as one
 // customer. Such a response must not slow down the other keys.
 func (l *adaptiveLimiter) isPerKeyThrottling(now time.Time, a *Attempt) bool {
-	return l.rejectedRetries >= perKeyRejectionThreshold || a.retryAfter > perKeyRetryAfterThreshold && now.Sub(l.lastAccepted) < minCooldown
+	return l.rejectedRetries >= perKeyRejectionThreshold ||
+		a.retryAfter > perKeyRetryAfterThreshold && now.Sub(l.lastAccepted) < minCooldown
 }
 
 // increaseRequestDelay lengthens the pause between requests, by about 22% after a 429 and 4% after a 503. The

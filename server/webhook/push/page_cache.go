@@ -62,7 +62,9 @@ func (p *recordPage) estimateBytes() int64 {
 
 // recordsFrom returns the page's records at or after offset.
 func (p *recordPage) recordsFrom(offset int64) []Record {
-	i, _ := slices.BinarySearchFunc(p.records, offset, func(r Record, offset int64) int { return cmp.Compare(r.Offset, offset) })
+	i, _ := slices.BinarySearchFunc(p.records, offset, func(r Record, offset int64) int {
+		return cmp.Compare(r.Offset, offset)
+	})
 	return p.records[i:]
 }
 
@@ -128,7 +130,9 @@ func (c *pageCache) getPage(ctx context.Context, t *Target, offset int64, fullPa
 // getCachedOrStartFetch returns the cached page that contains offset. On a cache miss, it returns a fetch in
 // progress for the caller to wait on. If there is none, it registers a new fetch and sets mustRead, which tells
 // the caller to perform it.
-func (c *pageCache) getCachedOrStartFetch(offset int64, fullPage bool) (_ *recordPage, _ *inflightFetch, mustRead bool) {
+func (c *pageCache) getCachedOrStartFetch(
+	offset int64, fullPage bool,
+) (_ *recordPage, _ *inflightFetch, mustRead bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	records := minPageRecords

@@ -176,7 +176,8 @@ func (pp *partitionPusher) skipRecord(log recordSkipper, d *pendingDeadLetter) {
 // dead letters, such as one whose record has just been erased or is already dead-lettered.
 func shouldRetryDeadLettersIndividually(err error) bool {
 	code := store.CodeOf(err)
-	return code == store.CodeConsumerFenced || code == store.CodeOffsetBehind || code == store.CodeTooLarge || code == store.CodeInvalidArgument
+	return code == store.CodeConsumerFenced || code == store.CodeOffsetBehind ||
+		code == store.CodeTooLarge || code == store.CodeInvalidArgument
 }
 
 // commitDeadLetters atomically writes dead letters and commits the offsets of their original records.

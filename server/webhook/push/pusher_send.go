@@ -231,7 +231,9 @@ func (pp *partitionPusher) admitRequestOrPostpone(t sendTask) (requestNumber int
 // handleDeliveryResult marks the record as finished, schedules a retry, or queues a dead letter. The caller
 // must then release the record and report the attempt, unless a dead letter was queued, in which case
 // flushDeadLetters does both later.
-func (pp *partitionPusher) handleDeliveryResult(t sendTask, r *Record, a *Attempt, release func()) (deadLetterQueued bool) {
+func (pp *partitionPusher) handleDeliveryResult(
+	t sendTask, r *Record, a *Attempt, release func(),
+) (deadLetterQueued bool) {
 	w, target := pp.w, t.config.target
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -257,7 +259,12 @@ func (pp *partitionPusher) handleDeliveryResult(t sendTask, r *Record, a *Attemp
 	case target.Skip && !(logSkips && pp.inOrder):
 		pp.finishUndeliverableRecord(a)
 	default:
-		pp.pendingDeadLetters = append(pp.pendingDeadLetters, &pendingDeadLetter{topic: target.DeadLetterTopic, record: r, release: release, last: *a})
+		pp.pendingDeadLetters = append(pp.pendingDeadLetters, &pendingDeadLetter{
+			topic:   target.DeadLetterTopic,
+			record:  r,
+			release: release,
+			last:    *a,
+		})
 		notifyNonBlocking(pp.deadLettersQueued)
 		return true
 	}

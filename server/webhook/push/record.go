@@ -65,7 +65,8 @@ func (n *Name) webhookID(r *Record) string {
 // an offset can be reused for a different record after a restore.
 func (n *Name) recordID(r *Record) string {
 	h := sha256.New()
-	fmt.Fprintf(h, "%q %q %d %d %d %d %d\n", n.TopicID, n.Consumer, r.Partition, r.Offset, r.Timestamp, len(r.Key), len(r.Value))
+	fmt.Fprintf(h, "%q %q %d %d %d %d %d\n",
+		n.TopicID, n.Consumer, r.Partition, r.Offset, r.Timestamp, len(r.Key), len(r.Value))
 	h.Write(r.Key)
 	h.Write(r.Value)
 	return webhookIDPrefix + hex.EncodeToString(h.Sum(nil)[:16])
@@ -96,8 +97,12 @@ func NewRecord(stored batch.Record, partition int, offset int64, appendedAt time
 // describe its origin and its last failed attempt.
 func (n *Name) newDeadLetterRecord(r *Record, last *Attempt) batch.Record {
 	headers := letters.Headers{
-		Topic: n.Topic, Original: letters.Position{Partition: r.Partition, Offset: r.Offset}, Consumer: n.Consumer,
-		Error: last.failureCause(), ID: last.ID, ResponseBody: last.Answer,
+		Topic:        n.Topic,
+		Original:     letters.Position{Partition: r.Partition, Offset: r.Offset},
+		Consumer:     n.Consumer,
+		Error:        last.failureCause(),
+		ID:           last.ID,
+		ResponseBody: last.Answer,
 	}
 	return headers.Wrap(r.Record)
 }

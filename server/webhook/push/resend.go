@@ -34,7 +34,13 @@ func (r *queuedResend) shouldRequeue(time.Time) bool { return r.waiting }
 func (w *Worker) Resend(ctx context.Context, t *Target, r *Record, id string) Attempt {
 	a, err := w.resend(ctx, t, r.Partition, func(*Target) (*Record, string, error) { return r, id, nil })
 	if err != nil {
-		return Attempt{At: time.Now(), ID: cmp.Or(id, w.opts.webhookID(r)), Partition: r.Partition, Offset: r.Offset, Error: pushStoppedMessage}
+		return Attempt{
+			At:        time.Now(),
+			ID:        cmp.Or(id, w.opts.webhookID(r)),
+			Partition: r.Partition,
+			Offset:    r.Offset,
+			Error:     pushStoppedMessage,
+		}
 	}
 	return *a
 }
@@ -42,13 +48,17 @@ func (w *Worker) Resend(ctx context.Context, t *Target, r *Record, id string) At
 // ResendFound redelivers one record to the worker's current target. Unlike [Worker.Resend], it calls find to
 // load the record only after waiting for the concurrency and rate limits, so a record that is erased during the
 // wait is not sent. If find returns no record, nothing is sent and the attempt is nil.
-func (w *Worker) ResendFound(ctx context.Context, partition int, find func(*Target) (r *Record, id string, err error)) (*Attempt, error) {
+func (w *Worker) ResendFound(
+	ctx context.Context, partition int, find func(*Target) (r *Record, id string, err error),
+) (*Attempt, error) {
 	return w.resend(ctx, nil, partition, find)
 }
 
 // resend waits for a concurrency permit, loads a record with find, and makes one attempt to deliver it. A nil t
 // selects the worker's current target.
-func (w *Worker) resend(ctx context.Context, t *Target, partition int, find func(*Target) (*Record, string, error)) (a *Attempt, err error) {
+func (w *Worker) resend(
+	ctx context.Context, t *Target, partition int, find func(*Target) (*Record, string, error),
+) (a *Attempt, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stop := context.AfterFunc(w.requestCtx, cancel) //nolint:contextcheck // closing the worker must cancel the resend
@@ -85,7 +95,8 @@ func (w *Worker) awaitPermit(ctx context.Context, partition int, needsTarget boo
 		cfg, closed := w.config, w.closed
 		if closed || needsTarget && cfg.target == nil {
 			w.mu.Unlock()
-			return permit{}, nil, store.Errorf(store.CodePushPaused, "the push %q of topic %q has been paused or stopped", w.opts.Consumer, w.opts.Topic)
+			return permit{}, nil, store.Errorf(store.CodePushPaused,
+				"the push %q of topic %q has been paused or stopped", w.opts.Consumer, w.opts.Topic)
 		}
 		w.runQueue = append(w.runQueue, r)
 		w.scheduleRequests()

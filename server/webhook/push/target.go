@@ -60,9 +60,14 @@ func WithDefaults(p openapi.PushRequest) openapi.PushRequest {
 func NewTarget(p openapi.PushRequest) (t *Target, err error) {
 	p = WithDefaults(p)
 	t = &Target{
-		Timeout: time.Duration(*p.TimeoutMs) * time.Millisecond, MaxDelay: time.Duration(*p.MaxDelayMs) * time.Millisecond,
-		MaxAttempts: *p.MaxAttempts, DeadLetterTopic: p.DeadLetterTopic, forwardHeaders: signature.KeptHeaders(), secrets: p.Secrets,
-		Concurrency: *p.Concurrency, Rate: p.Rate,
+		Timeout:         time.Duration(*p.TimeoutMs) * time.Millisecond,
+		MaxDelay:        time.Duration(*p.MaxDelayMs) * time.Millisecond,
+		MaxAttempts:     *p.MaxAttempts,
+		DeadLetterTopic: p.DeadLetterTopic,
+		forwardHeaders:  signature.KeptHeaders(),
+		secrets:         p.Secrets,
+		Concurrency:     *p.Concurrency,
+		Rate:            p.Rate,
 	}
 	if t.url, err = parseURL(p.URL); err != nil {
 		return nil, &signature.SettingError{Member: "url", Detail: err.Error()}
@@ -75,7 +80,10 @@ func NewTarget(p openapi.PushRequest) (t *Target, err error) {
 	}
 	for i, name := range p.ForwardHeaders {
 		if !signature.ValidHeaderName(name) || strings.Contains(name, "*") {
-			return nil, &signature.SettingError{Member: "forwardHeaders/" + strconv.Itoa(i), Detail: "must be the whole name of an HTTP header"}
+			return nil, &signature.SettingError{
+				Member: "forwardHeaders/" + strconv.Itoa(i),
+				Detail: "must be the whole name of an HTTP header",
+			}
 		}
 		t.forwardHeaders = append(t.forwardHeaders, strings.ToLower(name))
 	}
@@ -137,7 +145,8 @@ func (t *Target) setHeaders(given map[string]string) error {
 // client may set such headers.
 func isTransportHeader(name string) bool {
 	return slices.Contains([]string{
-		"connection", "content-length", "expect", "host", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade",
+		"connection", "content-length", "expect", "host", "keep-alive", "proxy-connection", "te", "trailer",
+		"transfer-encoding", "upgrade",
 	}, strings.ToLower(name))
 }
 

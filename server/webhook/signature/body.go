@@ -32,8 +32,10 @@ var shopify = newBodyHMACPreset(Preset{
 		"shopify-event-id", "shopify-triggered-at", "shopify-action", "shopify-handle", "shopify-resource-id",
 	},
 	headerAliases: map[string]string{
-		"Shopify-Hmac-Sha256": "X-Shopify-Hmac-Sha256", "Shopify-Webhook-Id": "X-Shopify-Webhook-Id",
-		"Shopify-Topic": "X-Shopify-Topic", "Shopify-Shop-Domain": "X-Shopify-Shop-Domain",
+		"Shopify-Hmac-Sha256": "X-Shopify-Hmac-Sha256",
+		"Shopify-Webhook-Id":  "X-Shopify-Webhook-Id",
+		"Shopify-Topic":       "X-Shopify-Topic",
+		"Shopify-Shop-Domain": "X-Shopify-Shop-Domain",
 		"Shopify-Api-Version": "X-Shopify-Api-Version",
 	},
 }, "", base64Encoding, sha256.New)
@@ -52,7 +54,11 @@ var (
 // followed by the encoded HMAC of the request body.
 func newBodyHMACPreset(p Preset, prefix string, enc signatureEncoding, h func() hash.Hash) *Preset {
 	p.parseSignatures = func(r *Request) (requestSignatures, error) {
-		return requestSignatures{hash: h, signatures: decodeSignatures(r.Header.Values(p.Header), prefix, enc.decode), payloads: []signedPayload{{body: r.Body}}}, nil
+		return requestSignatures{
+			hash:       h,
+			signatures: decodeSignatures(r.Header.Values(p.Header), prefix, enc.decode),
+			payloads:   []signedPayload{{body: r.Body}},
+		}, nil
 	}
 	p.sign = func(header http.Header, keys [][]byte, _, _ string, body []byte) {
 		header.Set(p.Header, prefix+enc.encode(signedPayload{body: body}.computeHMAC(h, keys[0])))

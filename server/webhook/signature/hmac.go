@@ -25,9 +25,15 @@ var custom = &Preset{
 	Name: "hmac",
 	configure: func(p *Preset, o Options) error {
 		encodings := map[string]signatureEncoding{"": hexEncoding, "hex": hexEncoding, "base64": base64Encoding}
-		hashes := map[string]func() hash.Hash{"": sha256.New, "sha256": sha256.New, "sha1": sha1.New, "sha512": sha512.New}
+		hashes := map[string]func() hash.Hash{
+			"":       sha256.New,
+			"sha256": sha256.New,
+			"sha1":   sha1.New,
+			"sha512": sha512.New,
+		}
 		c := customHMACConfig{
-			header: o.Header, prefix: o.Prefix,
+			header:   o.Header,
+			prefix:   o.Prefix,
 			encoding: encodings[o.Encoding],
 			hash:     hashes[o.Hash],
 		}
@@ -124,5 +130,9 @@ func (s *Scheme) Subscribe(r *Request) (*Reply, error) {
 	case !constantTimeEqual([]byte(query.Get("hub.verify_token")), []byte(s.verifyToken)):
 		return nil, errors.New("hub.verify_token is not the source's verifyToken")
 	}
-	return &Reply{Status: http.StatusOK, Header: http.Header{"Content-Type": {"text/plain; charset=utf-8"}}, Body: query.Get("hub.challenge")}, nil
+	return &Reply{
+		Status: http.StatusOK,
+		Header: http.Header{"Content-Type": {"text/plain; charset=utf-8"}},
+		Body:   query.Get("hub.challenge"),
+	}, nil
 }

@@ -279,7 +279,8 @@ func (s *Scheme) Confirm(r *Request) *Reply {
 func (s *Scheme) Verify(r *Request, now time.Time) error {
 	if !s.Signed(r.Header) {
 		if other := SenderOf(r.Header); other != "" {
-			return fmt.Errorf("the request is signed as for the preset %s, but the source has the preset %s", other, s.Name)
+			return fmt.Errorf("the request is signed as for the preset %s, but the source has the preset %s",
+				other, s.Name)
 		}
 		return fmt.Errorf("the request has no header %s", s.Header)
 	}

@@ -12,15 +12,18 @@ import (
 var slack = &Preset{
 	Name:   "slack",
 	Header: "X-Slack-Signature",
-	IDFrom: []string{"body:/event_id", "digest"}, // slash commands and interactions have no event ID, so the body hash is used
+	// Slash commands and interactions have no event ID, so the body hash is used.
+	IDFrom: []string{"body:/event_id", "digest"},
 	// Respond with an empty body, because Slack would show any response body to the user who typed a slash
 	// command.
 	Receipt: &Reply{Status: http.StatusOK},
 	parseSignatures: func(r *Request) (requestSignatures, error) {
 		seconds, err := requireSingleHeader(r.Header, "X-Slack-Request-Timestamp")
 		return requestSignatures{
-			hash: sha256.New, signatures: decodeSignatures(r.Header["X-Slack-Signature"], "v0=", hex.DecodeString),
-			payloads: []signedPayload{slackSignedPayload(seconds, r.Body)}, signedAt: seconds,
+			hash:       sha256.New,
+			signatures: decodeSignatures(r.Header["X-Slack-Signature"], "v0=", hex.DecodeString),
+			payloads:   []signedPayload{slackSignedPayload(seconds, r.Body)},
+			signedAt:   seconds,
 		}, err
 	},
 	sign: func(h http.Header, keys [][]byte, _, seconds string, body []byte) {
@@ -43,7 +46,11 @@ var slack = &Preset{
 		if !isHandshake {
 			return nil
 		}
-		return &Reply{Status: http.StatusOK, Header: http.Header{"Content-Type": {"text/plain; charset=utf-8"}}, Body: body.Challenge}
+		return &Reply{
+			Status: http.StatusOK,
+			Header: http.Header{"Content-Type": {"text/plain; charset=utf-8"}},
+			Body:   body.Challenge,
+		}
 	},
 }
 

@@ -16,7 +16,9 @@ var standard = &Preset{
 	Header: "Webhook-Signature",
 	IDFrom: []string{"header:webhook-id"},
 	headerAliases: map[string]string{
-		"Svix-Id": "Webhook-Id", "Svix-Timestamp": "Webhook-Timestamp", "Svix-Signature": "Webhook-Signature",
+		"Svix-Id":        "Webhook-Id",
+		"Svix-Timestamp": "Webhook-Timestamp",
+		"Svix-Signature": "Webhook-Signature",
 		"Svix-Challenge": "Webhook-Challenge",
 	},
 	decodeSecret: decodeStandardWebhookSecret,
@@ -25,8 +27,10 @@ var standard = &Preset{
 		seconds, noTime := requireSingleHeader(r.Header, "webhook-timestamp")
 		fields := strings.Fields(strings.Join(r.Header["Webhook-Signature"], " "))
 		return requestSignatures{
-			hash: sha256.New, signatures: decodeSignatures(fields, "v1,", base64.StdEncoding.DecodeString),
-			payloads: []signedPayload{standardWebhookPayload(id, seconds, r.Body)}, signedAt: seconds,
+			hash:       sha256.New,
+			signatures: decodeSignatures(fields, "v1,", base64.StdEncoding.DecodeString),
+			payloads:   []signedPayload{standardWebhookPayload(id, seconds, r.Body)},
+			signedAt:   seconds,
 		}, cmp.Or(noID, noTime)
 	},
 	sign: func(h http.Header, keys [][]byte, id, seconds string, body []byte) {
@@ -48,7 +52,9 @@ var standard = &Preset{
 		derived := signedPayload{head: "wev-v1"}.computeHMAC(sha256.New, key)
 		return &Reply{
 			Status: http.StatusNoContent,
-			Header: http.Header{"Webhook-Challenge-Response": {signStandardWebhook(signedPayload{head: challenge}, derived)}},
+			Header: http.Header{
+				"Webhook-Challenge-Response": {signStandardWebhook(signedPayload{head: challenge}, derived)},
+			},
 		}
 	},
 }

@@ -17,8 +17,10 @@ var stripe = &Preset{
 		for _, field := range fields {
 			if seconds, ok := strings.CutPrefix(strings.TrimSpace(field), "t="); ok && seconds != "" {
 				return requestSignatures{
-					hash: sha256.New, signatures: decodeSignatures(fields, "v1=", hex.DecodeString),
-					payloads: []signedPayload{stripeSignedPayload(seconds, r.Body)}, signedAt: seconds,
+					hash:       sha256.New,
+					signatures: decodeSignatures(fields, "v1=", hex.DecodeString),
+					payloads:   []signedPayload{stripeSignedPayload(seconds, r.Body)},
+					signedAt:   seconds,
 				}, nil
 			}
 		}

@@ -29,7 +29,8 @@ func (p *Preset) HasSecret(header string) bool {
 }
 
 func (s *Scheme) verifyPlainSecret(r *Request) error {
-	got, err := requireSingleHeader(r.Header, s.Header) // a repeated header would let one request try many guesses at the secret
+	// A repeated header would let one request try many guesses at the secret.
+	got, err := requireSingleHeader(r.Header, s.Header)
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,10 @@ func twilioURLVariants(public string) (urls []string, ok bool) {
 }
 
 func parseTwilioSignatures(r *Request, urls []string) (requestSignatures, error) {
-	p := requestSignatures{hash: sha1.New, signatures: decodeSignatures(r.Header["X-Twilio-Signature"], "", base64.StdEncoding.DecodeString)}
+	p := requestSignatures{
+		hash:       sha1.New,
+		signatures: decodeSignatures(r.Header["X-Twilio-Signature"], "", base64.StdEncoding.DecodeString),
+	}
 	for setting := range strings.SplitSeq(r.Header.Get("X-Twilio-Webhooks-Signature-Settings"), ",") {
 		if strings.TrimSpace(setting) == "algorithm=HMAC_SHA256" {
 			p.hash = sha256.New

@@ -140,7 +140,8 @@ func (p *Push) targetFailsAllRecords() bool {
 		if !p.LastFailure.Counts {
 			return true
 		}
-	case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+	case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable,
+		http.StatusGatewayTimeout:
 		if !p.targetAcceptsOtherRecords() {
 			return true
 		}

@@ -21,14 +21,16 @@ func (p *Push) explainFailingTarget() Verdict {
 		since = "since " + codec.FormatTime(p.LastAccepted)
 	}
 	return newVerdict(openapi.CauseTargetFails, nil,
-		fmt.Sprintf("Its target has accepted nothing %s. The last attempt failed at %s: %s.", since, codec.FormatTime(p.LastFailure.At), p.LastFailure.Result),
+		fmt.Sprintf("Its target has accepted nothing %s. The last attempt failed at %s: %s.",
+			since, codec.FormatTime(p.LastFailure.At), p.LastFailure.Result),
 		"Get the target working again, and check the push's URL and secrets. "+
 			"The push keeps trying, and goes on by itself.",
 		textIf(p.CircuitBreakerOpen, "Until an attempt succeeds, it makes only one a second."),
 		textIf(p.Full != nil, "Its window is full, so it tries no later records."),
 		fmt.Sprintf("To retry at once, run %s.", p.formatCLICommand("push resume")),
-		textIf(p.MaxAttempts > 0 && p.LastFailure.Counts, fmt.Sprintf("Meanwhile, each record that fails %s becomes a dead letter, unless you run %s.",
-			pluralize(p.MaxAttempts, "time"), p.formatCLICommand("push pause"))))
+		textIf(p.MaxAttempts > 0 && p.LastFailure.Counts,
+			fmt.Sprintf("Meanwhile, each record that fails %s becomes a dead letter, unless you run %s.",
+				pluralize(p.MaxAttempts, "time"), p.formatCLICommand("push pause"))))
 }
 
 // explainOverloadedTarget returns the diagnosis for a webhook target that is overloaded or rate limited. It
@@ -39,19 +41,23 @@ func (p *Push) explainOverloadedTarget(last Failure) Verdict {
 	if p.AcceptedPerSecond > 0 {
 		words, flag := formatRate(p.AcceptedPerSecond)
 		reason = fmt.Sprintf("Its target is overloaded or limits the rate: at the moment it accepts about %s.", words)
-		start = fmt.Sprintf("If you do not know it, start with %s, and raise that while nothing is refused.", p.formatCLICommand("push update", "--rate", flag))
+		start = fmt.Sprintf("If you do not know it, start with %s, and raise that while nothing is refused.",
+			p.formatCLICommand("push update", "--rate", flag))
 	}
 	return newVerdict(openapi.CauseTargetOverloaded, nil,
 		joinSentences(reason, textIf(last.Result != "",
 			fmt.Sprintf("It last turned a request away at %s: %s.", codec.FormatTime(last.At), last.Result))),
 		"The push has slowed down, and retries what the target turns away.",
 		textIf(p.Limit < p.Concurrency, fmt.Sprintf("It sends %d at a time instead of %d.", p.Limit, p.Concurrency)),
-		"Give the push the target's limit as its --rate, so that it spaces its requests evenly.", start, "A higher --concurrency will not help.")
+		"Give the push the target's limit as its --rate, so that it spaces its requests evenly.",
+		start,
+		"A higher --concurrency will not help.")
 }
 
 func (p *Push) explainFullInFlightWindow() Verdict {
 	keys := p.Full.Busiest()
-	reason := fmt.Sprintf("Its window for partition %d is full, with %s.", p.Full.Partition, pluralize(p.Full.Records, "waiting record"))
+	reason := fmt.Sprintf("Its window for partition %d is full, with %s.",
+		p.Full.Partition, pluralize(p.Full.Records, "waiting record"))
 	if len(keys) > 0 {
 		reason += fmt.Sprintf(" The largest share belongs to %s.", formatKeyList(keys))
 	}
@@ -59,7 +65,10 @@ func (p *Push) explainFullInFlightWindow() Verdict {
 	if p.Record == nil {
 		return newVerdict(openapi.CauseWindowFull, keys, reason, holdsUp, perKeyOrderAdvice)
 	}
-	return newVerdict(openapi.CauseWindowFull, keys, joinSentences(reason, p.Record.describeFailures()), holdsUp, p.failingRecordAdvice())
+	return newVerdict(openapi.CauseWindowFull, keys,
+		joinSentences(reason, p.Record.describeFailures()),
+		holdsUp,
+		p.failingRecordAdvice())
 }
 
 func (p *Push) explainFailingRecords() Verdict {
@@ -68,13 +77,24 @@ func (p *Push) explainFailingRecords() Verdict {
 		const holdsUp = "The push keeps trying, and the later records of the partition wait. " +
 			"With a --concurrency above 1, only those with the same key would."
 		if p.targetAcceptsOtherRecords() {
-			return Verdict{Cause: openapi.CauseKeysFail, Key: r.Key, Reason: r.describeFailures(), Advice: joinSentences(holdsUp, p.failingRecordAdvice())}
+			return Verdict{
+				Cause:  openapi.CauseKeysFail,
+				Key:    r.Key,
+				Reason: r.describeFailures(),
+				Advice: joinSentences(holdsUp, p.failingRecordAdvice()),
+			}
 		}
-		return Verdict{Reason: r.describeFailures(), Advice: joinSentences(holdsUp, mayFailForOthersAdvice, p.failingRecordAdvice())}
+		return Verdict{
+			Reason: r.describeFailures(),
+			Advice: joinSentences(holdsUp, mayFailForOthersAdvice, p.failingRecordAdvice()),
+		}
 	}
 	const holdsUp = "The push keeps trying, and only later records with the same key wait."
 	if p.LastAccepted.IsZero() {
-		return Verdict{Reason: r.describeFailures(), Advice: joinSentences("The push keeps trying.", mayFailForOthersAdvice, p.failingRecordAdvice())}
+		return Verdict{
+			Reason: r.describeFailures(),
+			Advice: joinSentences("The push keeps trying.", mayFailForOthersAdvice, p.failingRecordAdvice()),
+		}
 	}
 	keys := p.BusiestFailing()
 	reason := fmt.Sprintf("It fails for %s.", pluralize(p.Failing, "record"))
@@ -84,7 +104,11 @@ func (p *Push) explainFailingRecords() Verdict {
 	case len(keys) > 0:
 		reason += fmt.Sprintf(" The most records wait for %s.", formatKeyList(keys))
 	}
-	return newVerdict(openapi.CauseKeysFail, keys, joinSentences(reason, r.describeFailures()), holdsUp, textIf(!p.targetAcceptsOtherRecords(), mayFailForOthersAdvice), p.failingRecordAdvice())
+	return newVerdict(openapi.CauseKeysFail, keys,
+		joinSentences(reason, r.describeFailures()),
+		holdsUp,
+		textIf(!p.targetAcceptsOtherRecords(), mayFailForOthersAdvice),
+		p.failingRecordAdvice())
 }
 
 const (
@@ -110,13 +134,17 @@ func (p *Push) failingRecordAdvice() string {
 	failures := pluralize(p.MaxAttempts, "such failure")
 	switch {
 	case r.WillDeadLetter && r.Last.Counts:
-		return joinSentences(fix, fmt.Sprintf("Otherwise the record becomes a dead letter after %s, and you can resend it later.", failures))
+		return joinSentences(fix, fmt.Sprintf(
+			"Otherwise the record becomes a dead letter after %s, and you can resend it later.", failures))
 	case r.WillDeadLetter:
-		return joinSentences(fix, fmt.Sprintf("The push puts the record aside only after %s with other records accepted in between.", failures))
+		return joinSentences(fix, fmt.Sprintf(
+			"The push puts the record aside only after %s with other records accepted in between.", failures))
 	}
 	letters := "The push never puts a record aside for such a failure."
 	if p.MaxAttempts == 0 {
-		letters = textIf(r.Last.Counts, fmt.Sprintf("Or let the push put such records aside in a dead-letter topic, with %s.", p.formatCLICommand("push update", "--dead-letter-topic TOPIC")))
+		letters = textIf(r.Last.Counts, fmt.Sprintf(
+			"Or let the push put such records aside in a dead-letter topic, with %s.",
+			p.formatCLICommand("push update", "--dead-letter-topic TOPIC")))
 	}
 	return joinSentences(fix, letters, textIf(!r.HasEarlierUndelivered, fmt.Sprintf(
 		"As a last resort, skip the record with %s. That leaves no copy to resend later.",
@@ -124,7 +152,10 @@ func (p *Push) failingRecordAdvice() string {
 }
 
 func (p *Push) explainHotKey(keys []Key) Verdict {
-	return newVerdict(openapi.CauseKeyBusy, keys, fmt.Sprintf("The largest share belongs to %s.", formatKeyList(keys)), p.describeTargetLatency(), perKeyOrderAdvice)
+	return newVerdict(openapi.CauseKeyBusy, keys,
+		fmt.Sprintf("The largest share belongs to %s.", formatKeyList(keys)),
+		p.describeTargetLatency(),
+		perKeyOrderAdvice)
 }
 
 func (p *Push) explainRateLimitReached() Verdict {
@@ -137,21 +168,25 @@ func (p *Push) explainRateLimitReached() Verdict {
 
 // explainLowThroughput advises the operator on how to speed up a push subscription that has no failures.
 func (p *Push) explainLowThroughput() Verdict {
-	advice := fmt.Sprintf("The push sends %d at a time, the highest --concurrency. Make the target answer sooner.", p.Concurrency)
+	advice := fmt.Sprintf("The push sends %d at a time, the highest --concurrency. Make the target answer sooner.",
+		p.Concurrency)
 	switch {
 	case p.isSerial():
 		advice = fmt.Sprintf("The push sends one at a time in each partition. "+
 			"If the records have different keys, run %s. "+
-			"Records with the same key then still arrive in order.", p.formatCLICommand("push update", "--concurrency 16"))
+			"Records with the same key then still arrive in order.",
+			p.formatCLICommand("push update", "--concurrency 16"))
 	case p.Concurrency < maxConcurrency:
 		advice = fmt.Sprintf("The push sends at most %d at a time. If the target can take more, run %s.",
-			p.Concurrency, p.formatCLICommand("push update", "--concurrency", strconv.Itoa(min(2*p.Concurrency, maxConcurrency))))
+			p.Concurrency,
+			p.formatCLICommand("push update", "--concurrency", strconv.Itoa(min(2*p.Concurrency, maxConcurrency))))
 	}
 	return Verdict{Advice: joinSentences(p.describeTargetLatency(), advice)}
 }
 
 func (p *Push) describeTargetLatency() string {
-	return textIf(p.MeanLatency > 0, fmt.Sprintf("The target takes about %s ms for each record.", status.Grouped(max(1, int64(p.MeanLatency/time.Millisecond)))))
+	return textIf(p.MeanLatency > 0, fmt.Sprintf("The target takes about %s ms for each record.",
+		status.Grouped(max(1, int64(p.MeanLatency/time.Millisecond)))))
 }
 
 func (p *Push) formatCLICommand(name string, flags ...string) string {
@@ -160,7 +195,8 @@ func (p *Push) formatCLICommand(name string, flags ...string) string {
 
 func (r *Record) describeFailures() string {
 	return fmt.Sprintf("Offset %d of partition %d%s has failed %s, last at %s: %s.", r.Offset, r.Partition,
-		textIf(r.Key != "", fmt.Sprintf(", with the key %.100q,", r.Key)), pluralize(r.Times, "time"), codec.FormatTime(r.Last.At), r.Last.Result)
+		textIf(r.Key != "", fmt.Sprintf(", with the key %.100q,", r.Key)), pluralize(r.Times, "time"),
+		codec.FormatTime(r.Last.At), r.Last.Result)
 }
 
 // formatRate formats a request rate both as prose and as a value for the --rate flag. It rounds down, so that a

@@ -27,7 +27,11 @@ var (
 )
 
 func fingerprintRecord(r *batch.Record) recordFingerprint {
-	return recordFingerprint{keyHash: maphash.Bytes(fingerprintSeed, r.Key), valueHash: maphash.Bytes(fingerprintSeed, r.Value), copied: r.Timestamp != batch.NoTimestamp}
+	return recordFingerprint{
+		keyHash:   maphash.Bytes(fingerprintSeed, r.Key),
+		valueHash: maphash.Bytes(fingerprintSeed, r.Value),
+		copied:    r.Timestamp != batch.NoTimestamp,
+	}
 }
 
 // MatchesRecord reports whether the dead letter was created from r, the record that is now stored at the dead

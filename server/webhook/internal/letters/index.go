@@ -85,7 +85,11 @@ type IndexFactory struct {
 
 // NewIndexFactory returns a factory whose dead-letter indexes share a budget of memory bytes.
 func NewIndexFactory(engine store.Engine, memory int64) *IndexFactory {
-	return &IndexFactory{engine: engine, reader: pages.NewReader(engine, memory/4), memory: memoryBudget{limit: memory, usageByPrincipal: map[string]principalMemoryUsage{}}}
+	return &IndexFactory{
+		engine: engine,
+		reader: pages.NewReader(engine, memory/4),
+		memory: memoryBudget{limit: memory, usageByPrincipal: map[string]principalMemoryUsage{}},
+	}
 }
 
 // Index is an in-memory index of the dead letters in one dead-letter topic. [Index.CatchUp] brings it up to
@@ -307,7 +311,8 @@ func (u *indexUpdater) indexPartitionUpTo(ctx context.Context, partition int, en
 			return err
 		}
 		from := p.next
-		page, release, err := u.factory.reader.Read(ctx, u.topic, store.Partition{Topic: u.topic, Number: partition}, from)
+		page, release, err := u.factory.reader.Read(ctx, u.topic,
+			store.Partition{Topic: u.topic, Number: partition}, from)
 		if err != nil {
 			return err
 		}
@@ -341,7 +346,12 @@ func (u *indexUpdater) indexIfDeadLetter(partition int, r *pages.Record) error {
 	if !ok {
 		return nil
 	}
-	l := &DeadLetter{Headers: headers, Stored: Position{Partition: partition, Offset: r.Offset}, AtMs: r.AppendedAt.UnixMilli(), fingerprint: fingerprintRecord(&r.Record)}
+	l := &DeadLetter{
+		Headers:     headers,
+		Stored:      Position{Partition: partition, Offset: r.Offset},
+		AtMs:        r.AppendedAt.UnixMilli(),
+		fingerprint: fingerprintRecord(&r.Record),
+	}
 	if u.count >= MaxDeadLetters {
 		return ErrTooMany
 	}

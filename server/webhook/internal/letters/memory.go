@@ -35,7 +35,8 @@ func (b *memoryBudget) tryReserve(principal string, indexBytes, extraBytes int64
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	own := b.usageByPrincipal[principal]
-	isFair := fair.HasRoom(b.limit, b.used, own.total) || indexBytes < b.maxSmallIndexBytes() && fair.HasRoom(b.limit, b.used, own.cappedTotal)
+	isFair := fair.HasRoom(b.limit, b.used, own.total) ||
+		indexBytes < b.maxSmallIndexBytes() && fair.HasRoom(b.limit, b.used, own.cappedTotal)
 	if !isFair || b.used+extraBytes > b.limit {
 		return false
 	}

@@ -16,7 +16,9 @@ const compareOriginalsTimeout = 5 * time.Second
 // FindMismatched finds the dead letters that no longer point to the record of t that they were created from.
 // That can happen when a topic is copied between servers, which may change its offsets. The dead letters must be
 // sorted by original position. A record that cannot be read is treated as trimmed.
-func FindMismatched(ctx context.Context, engine store.Engine, reader *pages.Reader, t *store.Topic, sorted []*DeadLetter) map[*DeadLetter]bool {
+func FindMismatched(
+	ctx context.Context, engine store.Engine, reader *pages.Reader, t *store.Topic, sorted []*DeadLetter,
+) map[*DeadLetter]bool {
 	ctx, cancel := context.WithTimeout(ctx, compareOriginalsTimeout)
 	defer cancel()
 	differing := map[*DeadLetter]bool{}
@@ -27,7 +29,8 @@ func FindMismatched(ctx context.Context, engine store.Engine, reader *pages.Read
 			if !known {
 				var err error
 				if b, err = engine.Bounds(ctx, store.Partition{Topic: t.Name, Number: at.Partition}); err != nil {
-					b.Earliest, b.HighWatermark = math.MaxInt64, math.MaxInt64 // treat all records of an unreadable partition as trimmed
+					// Treat all records of an unreadable partition as trimmed.
+					b.Earliest, b.HighWatermark = math.MaxInt64, math.MaxInt64
 				}
 				bounds[at.Partition] = b
 			}

@@ -106,7 +106,9 @@ func setStateAtOffsets(ranges []offsetRangeState, offsets []int64, state State) 
 
 // mergeAdjacentRanges merges neighboring offset ranges that have the same state, if canJoin allows spanning the
 // gap between them. It also drops the ranges that end before the partition's earliest retained offset.
-func mergeAdjacentRanges(ranges []offsetRangeState, earliest int64, canJoin func(after, before int64) bool) (out []offsetRangeState) {
+func mergeAdjacentRanges(
+	ranges []offsetRangeState, earliest int64, canJoin func(after, before int64) bool,
+) (out []offsetRangeState) {
 	for _, r := range ranges {
 		switch last := len(out) - 1; {
 		case r.last < earliest:

@@ -65,8 +65,11 @@ func (c *unresolvedCount) refresh(view ConsumerView) {
 // NewWatcher returns a Watcher whose indexes share a budget of memory bytes.
 func NewWatcher(engine store.Engine, memory int64, usage Usage) *Watcher {
 	return &Watcher{
-		factory: NewIndexFactory(engine, memory), usage: usage, wake: make(chan struct{}, 1),
-		indexes: map[string]*Index{}, consumers: map[settings.Key]*unresolvedCount{},
+		factory:   NewIndexFactory(engine, memory),
+		usage:     usage,
+		wake:      make(chan struct{}, 1),
+		indexes:   map[string]*Index{},
+		consumers: map[settings.Key]*unresolvedCount{},
 	}
 }
 
@@ -199,7 +202,13 @@ func (w *Watcher) Summaries() (all []Summary) {
 		if index := w.indexes[topic]; index != nil {
 			snapshot := index.Snapshot()
 			c.refresh(snapshot.ConsumerView(c.owner, states))
-			all = append(all, Summary{Key: k, DeadLetterTopic: topic, Snapshot: snapshot, Unresolved: c.unresolved, OldestMs: c.oldestMs})
+			all = append(all, Summary{
+				Key:             k,
+				DeadLetterTopic: topic,
+				Snapshot:        snapshot,
+				Unresolved:      c.unresolved,
+				OldestMs:        c.oldestMs,
+			})
 		}
 	}
 	slices.SortFunc(all, func(a, b Summary) int {

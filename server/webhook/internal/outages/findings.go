@@ -73,9 +73,12 @@ func (t *Tracker) Findings(ctx context.Context, now time.Time) []openapi.Finding
 	}
 	from, to := formatMillis(listed[0].From), formatMillis(listed[0].To)
 	return []openapi.Finding{{
-		Code: status.CodeHookOutage, Level: status.LevelOver, Since: from,
-		Sentence: fmt.Sprintf("Webhooks may have been turned away from %s to %s, because no server was ready.", from, to),
-		Advice:   "There is nothing to redeliver: the senders of all sources that existed then retry by themselves.",
+		Code:  status.CodeHookOutage,
+		Level: status.LevelOver,
+		Since: from,
+		Sentence: fmt.Sprintf("Webhooks may have been turned away from %s to %s, because no server was ready.",
+			from, to),
+		Advice: "There is nothing to redeliver: the senders of all sources that existed then retry by themselves.",
 	}}
 }
 
@@ -136,8 +139,11 @@ func (period redeliveryPeriod) toFinding(level string, topics []string) openapi.
 	}
 	when = fmt.Sprintf(when, formatMillis(period.from), formatMillis(period.to))
 	f := openapi.Finding{
-		Code: status.CodeHookOutage, Level: level, Since: formatMillis(period.from),
-		Sentence: fmt.Sprintf("Webhooks for %s may have been turned away %s, because no server was ready.", describeTopics(topics), when),
+		Code:  status.CodeHookOutage,
+		Level: level,
+		Since: formatMillis(period.from),
+		Sentence: fmt.Sprintf("Webhooks for %s may have been turned away %s, because no server was ready.",
+			describeTopics(topics), when),
 		Advice: "Have the senders redeliver that period: not all do by themselves. " +
 			"Events that have arrived are not stored again. " +
 			status.Command("source show", "", topics[0]) + " lists the outages.",

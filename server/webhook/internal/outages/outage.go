@@ -57,6 +57,11 @@ func prependOutage(list []outage, newest outage) []outage {
 		}
 	}
 	newer, older := list[at], list[at+1]
-	merged := outage{From: min(older.From, newer.From), To: max(older.To, newer.To), Merged: true, AllShort: older.isShort() && newer.isShort()}
+	merged := outage{
+		From:     min(older.From, newer.From),
+		To:       max(older.To, newer.To),
+		Merged:   true,
+		AllShort: older.isShort() && newer.isShort(),
+	}
 	return slices.Replace(list, at, at+2, merged)
 }

@@ -109,9 +109,10 @@ type Tracker struct {
 // NewTracker returns a Tracker that records nothing until [Tracker.Start] is called.
 func NewTracker(c Config) *Tracker {
 	return &Tracker{
-		config:            c,
-		heartbeats:        settings.NewTable(c.Settings, heartbeatSettingName, parseOrZero[storedHeartbeat]),
-		decryptionOutages: settings.NewTable(c.Settings, decryptionOutageSettingName, parseOrZero[decryptionOutageHistory]),
+		config:     c,
+		heartbeats: settings.NewTable(c.Settings, heartbeatSettingName, parseOrZero[storedHeartbeat]),
+		decryptionOutages: settings.NewTable(c.Settings, decryptionOutageSettingName,
+			parseOrZero[decryptionOutageHistory]),
 	}
 }
 
@@ -164,7 +165,8 @@ func (t *Tracker) writeHeartbeat(ctx context.Context, force bool) {
 	// Skip a forced heartbeat if another goroutine has started and completed one while this call waited for the
 	// lock.
 	if err := t.writeHeartbeatLocked(ctx, force && t.lastSuccessfulWrite <= before); err != nil && t.tracking.Load() {
-		t.config.Logger.DebugContext(ctx, "the time from which an outage would count cannot be written", slog.Any("error", err))
+		t.config.Logger.DebugContext(ctx, "the time from which an outage would count cannot be written",
+			slog.Any("error", err))
 	}
 }
 

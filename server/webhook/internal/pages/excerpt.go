@@ -38,7 +38,10 @@ func copyRecordsFromBatch(page *store.Records, from int64, limit int) store.Reco
 		return *page
 	}
 	header := store.BatchHeader{BaseOffset: begin, LastOffset: end - 1, AppendedAt: first.AppendedAt}
-	return store.Records{Bounds: page.Bounds, Batches: []store.StoredBatch{{BatchHeader: header, Bytes: builder.Build().Bytes}}}
+	return store.Records{
+		Bounds:  page.Bounds,
+		Batches: []store.StoredBatch{{BatchHeader: header, Bytes: builder.Build().Bytes}},
+	}
 }
 
 // RecordSize returns the combined size in bytes of a record's key, value and headers.

@@ -73,7 +73,11 @@ func (a *Archive) BeginChange(ctx context.Context, k settings.Key, next *Rules) 
 			old = current
 			old.Until = a.config.Now().Add(provisionalLifetime).UnixMilli()
 		} else if next != nil {
-			old = Rules{Until: a.config.Now().UnixMilli(), Filter: next.Filter, DeadLetterTopic: current.DeadLetterTopic}
+			old = Rules{
+				Until:           a.config.Now().UnixMilli(),
+				Filter:          next.Filter,
+				DeadLetterTopic: current.DeadLetterTopic,
+			}
 		}
 		h.Former = append(h.Former, old)
 		return next == nil || !old.sameAs(next)
