@@ -30,6 +30,7 @@ func newAhoCorasick(patterns [][]byte) ahoCorasick {
 		for !bytes.HasPrefix(spelling, a.commonPrefix) {
 			a.commonPrefix = a.commonPrefix[:len(a.commonPrefix)-1]
 		}
+
 		var at int32
 		for _, c := range spelling {
 			if a.child(at, c) == 0 {
@@ -41,6 +42,7 @@ func newAhoCorasick(patterns [][]byte) ahoCorasick {
 		a.states[at].matchLen = int32(len(spelling))
 	}
 	a.atSign = bytes.IndexByte(a.commonPrefix, '@')
+
 	// Compute the failure links breadth first, because each depends on those of shallower nodes.
 	for queue := []int32{0}; len(queue) > 0; queue = queue[1:] {
 		parent := queue[0]
@@ -90,6 +92,7 @@ func (a *ahoCorasick) indexOfCommonPrefix(data []byte) int {
 		}
 		from++
 	}
+
 	if skipped := bytes.Index(data[from:], a.commonPrefix); skipped >= 0 {
 		return from + skipped
 	}
@@ -112,6 +115,7 @@ func (a *ahoCorasick) matches(data []byte) iter.Seq2[int, int] {
 				at = a.nextState(at, data[read])
 				read++
 			}
+
 			if n := a.states[at].matchLen; n > 0 && !yield(read-int(n), read) {
 				return
 			}

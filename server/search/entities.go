@@ -23,6 +23,7 @@ func decodeHTMLEntity(data []byte) (decoded rune, length int) {
 	if len(name) < 2 || end == len(data) || data[end] != ';' {
 		return '&', 1
 	}
+
 	if name[0] == '#' {
 		decoded = decodeNumericEntity(name[1:])
 	} else {
@@ -78,6 +79,7 @@ func decodeNumericEntity(digits []byte) rune {
 			return 0
 		}
 	}
+
 	switch {
 	case !utf8.ValidRune(r):
 		return 0

@@ -30,6 +30,7 @@ func indexEscapeStart(data []byte, at int) int {
 			}
 			at += bits.TrailingZeros64(zeros) / 8
 		}
+
 		if isEscapeStart(data[at]) && mayStartEscapeSequence(data[at:]) {
 			return at
 		}
@@ -99,6 +100,7 @@ func decodeJSONEscape(data []byte) (decoded rune, length int) {
 	if len(data) > 1 && shortEscapes[data[1]] != 0 {
 		return rune(shortEscapes[data[1]]), 2
 	}
+
 	first, ok := parseUnicodeEscape(data)
 	if !ok {
 		return '\\', 1
@@ -106,6 +108,7 @@ func decodeJSONEscape(data []byte) (decoded rune, length int) {
 	if !utf16.IsSurrogate(first) {
 		return first, unicodeEscapeLen
 	}
+
 	second, _ := parseUnicodeEscape(data[unicodeEscapeLen:])
 	if pair := utf16.DecodeRune(first, second); pair != utf8.RuneError {
 		return pair, surrogatePairEscapeLen

@@ -32,6 +32,7 @@ func newCaseFolder(spellings []string) *caseFolder {
 		f.foldedBytes[c] = byte(c)
 	}
 	copy(f.foldedBytes['a':], f.foldedBytes['A':'Z'+1])
+
 	for _, spelling := range spellings {
 		for _, r := range spelling {
 			for _, form := range f.letters.equivalentRunes(r) {
@@ -39,6 +40,7 @@ func newCaseFolder(spellings []string) *caseFolder {
 			}
 		}
 	}
+
 	f.buildAutomaton(spellings)
 	return f
 }
@@ -61,6 +63,7 @@ func (f *caseFolder) newWindows1252Folder(spellings []string) *caseFolder {
 				if !ok || b < utf8.RuneSelf {
 					continue
 				}
+
 				if l.windows1252 == nil {
 					l.windows1252 = make([]byte, highest+1)
 				}
@@ -72,6 +75,7 @@ func (f *caseFolder) newWindows1252Folder(spellings []string) *caseFolder {
 	if l.windows1252 == nil {
 		return nil
 	}
+
 	l.buildAutomaton(spellings)
 	return &l
 }
@@ -118,6 +122,7 @@ func (f *caseFolder) fold(to *caseFoldedText, data []byte) {
 	for read < len(data) {
 		n := foldASCII(out[written:], data[read:])
 		read, written = read+n, written+n
+
 		for stop := min(read+asciiBlockSize, len(data)); read < stop; {
 			c := data[read]
 			if !f.leadBytes[c] {
@@ -132,6 +137,7 @@ func (f *caseFolder) fold(to *caseFoldedText, data []byte) {
 			}
 		}
 	}
+
 	to.bytes, to.droppedAt = out[:written], droppedAt
 }
 

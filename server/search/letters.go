@@ -40,6 +40,7 @@ var sharedFoldingTable = sync.OnceValue(func() *caseFoldingTable {
 	byCase := map[rune][]rune{}
 	var excluded []string
 	var memory [utf8.UTFMax]byte
+
 	for r := range rune(maxRuneWithVariants + 1) {
 		normal := r
 		if parts := norm.NFD.Properties(utf8.AppendRune(memory[:0], r)).Decomposition(); parts != nil {
@@ -54,6 +55,7 @@ var sharedFoldingTable = sync.OnceValue(func() *caseFoldingTable {
 			byCase[key] = append(byCase[key], r)
 		}
 	}
+
 	for key, others := range byCase {
 		forms := slices.Sorted(slices.Values(append(others, key)))
 		l.variants[forms[0]] = forms
@@ -61,6 +63,7 @@ var sharedFoldingTable = sync.OnceValue(func() *caseFoldingTable {
 			l.canonical[form] = forms[0]
 		}
 	}
+
 	l.precomposer = newUnicodeComposer(excluded)
 	return l
 })
@@ -91,6 +94,7 @@ func newUnicodeComposer(composed []string) *strings.Replacer {
 	slices.SortStableFunc(composed, func(a, b string) int {
 		return cmp.Compare(len(norm.NFD.String(b)), len(norm.NFD.String(a)))
 	})
+
 	var pairs []string
 	for _, letter := range composed {
 		pairs = append(pairs, norm.NFD.String(letter), letter)

@@ -82,6 +82,7 @@ func splitsUTF8Rune(left, right []byte) bool {
 	if len(right) == 0 || utf8.RuneStart(right[0]) {
 		return false
 	}
+
 	for taken := 1; taken < utf8.UTFMax && taken <= len(left); taken++ {
 		var joined [utf8.UTFMax]byte
 		length := copy(joined[:], left[len(left)-taken:])
@@ -102,11 +103,13 @@ func (m *Match) startsInsideEscapeSequence() bool {
 	if opening < 0 || !isEscapeStart(m.Before[opening]) {
 		return false
 	}
+
 	var memory [2 * maxEscapeLen]byte
 	length := copy(memory[:], m.Before[opening:])
 	length += copy(memory[length:], m.Found)
 	length += copy(memory[length:], m.After)
 	decoded, n := decodeEscape(memory[:length])
+
 	switch m.Before[opening] {
 	case '%':
 		// The match follows a percent sign. In %22123%22 (a URL-encoded "123"), a match of 22123 is false,
@@ -116,6 +119,7 @@ func (m *Match) startsInsideEscapeSequence() bool {
 	case '&':
 		return n > 1 || startsWithNestedEscape(memory[:length])
 	}
+
 	// The match follows a backslash. In the JSON string "Dear\nanna", "nanna" is a false match, because its n
 	// belongs to the escape \n. The escapes \" and \/ cause no false match, because they decode to their second
 	// character. Outside JSON, a backslash is probably literal, so "tom" does match in CORP\tom.

@@ -56,11 +56,13 @@ var charClasses = sync.OnceValue(func() []charClass {
 	} {
 		rangetable.Visit(table, func(r rune) { all[r] = k })
 	}
+
 	const zeroWidthSpace, firstVowelJamo, lastFinalJamo = '\u200b', '\u1160', '\u11ff'
 	all[zeroWidthSpace], all[utf8.RuneError] = classSeparator, classLetter
 	for r := firstVowelJamo; r <= lastFinalJamo; r++ {
 		all[r] = classAccent
 	}
+
 	for pair := range sharedFoldingTable().composing {
 		if pair[0] == 0 {
 			all[pair[1]] = classAccent
@@ -75,6 +77,7 @@ func decodeFirstRune(data []byte) (r rune, length int) {
 	if !isEscapeStart(data[0]) {
 		return decodeUTF8OrWindows1252(data)
 	}
+
 	// Skip and count repeated backslashes. Each time JSON is nested in a JSON string, its backslashes are
 	// doubled.
 	doubled := 0
@@ -85,6 +88,7 @@ func decodeFirstRune(data []byte) (r rune, length int) {
 			return deeplyEscaped, doubled
 		}
 	}
+
 	r, length = decodeEscape(data)
 	switch {
 	case length == 1 && startsWithNestedEscape(data), length > 1 && isEscapeStart(r):
@@ -107,6 +111,7 @@ func decodePercentEncodedRune(data []byte) (r rune, length int) {
 		}
 		decoded = append(decoded, byte(b))
 	}
+
 	r, length = decodeUTF8OrWindows1252(decoded)
 	return r, length * percentEscapeLen
 }
@@ -152,6 +157,7 @@ func decodeLastRune(data []byte) (r rune, length int) {
 	if last != ';' && last != '#' {
 		return rune(last), 1
 	}
+
 	const maxNestedEntities = 5 // enough for a repeatedly escaped HTML entity such as &amp;amp;amp;amp;eacute;
 	at := len(data) - 1
 	for seen := 0; seen == 0 || at >= 0 && data[at] == ';' && seen < maxNestedEntities; seen++ {
@@ -174,6 +180,7 @@ func decodeLastNonASCIIRune(data []byte) (r rune, length int) {
 	if r, length = utf8.DecodeLastRune(data); length > 1 {
 		return r, length
 	}
+
 	for stray := 1; stray < utf8.UTFMax && stray+percentEscapeLen <= len(data); stray++ {
 		at := len(data) - stray - percentEscapeLen
 		// Give up on a UTF-8 character that may be only partly percent-encoded, such as %C3 followed by the raw
@@ -193,6 +200,7 @@ func startsUnsupportedEscapeSequence(first rune, rest []byte) bool {
 	if len(rest) < 2 {
 		return false
 	}
+
 	switch {
 	case first == '=':
 		b, ok := parseHexByte(rest)

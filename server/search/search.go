@@ -39,6 +39,7 @@ func New(text string) *Text {
 	spellings := equivalentUnicodeForms(text)
 	t := &Text{unescaper: newUnescaper(text), folder: newCaseFolder(spellings), minMatchLen: len(text)}
 	t.windows1252Folder = t.folder.newWindows1252Folder(spellings)
+
 	for _, spelling := range spellings {
 		n := utf8.RuneCountInString(spelling)
 		t.minMatchLen = min(t.minMatchLen, n)
@@ -52,6 +53,7 @@ func New(text string) *Text {
 func equivalentUnicodeForms(text string) []string {
 	decomposed, composed := norm.NFD.String(text), norm.NFC.String(text)
 	spellings := []string{text, decomposed, composed, sharedFoldingTable().precomposer.Replace(composed)}
+
 	// Add the Unicode NFC form of the search term in both lower and upper case, because some accented letters
 	// exist as a single code point in only one case, such as ǰ and İ.
 	for _, toCase := range []func(rune) rune{unicode.ToLower, unicode.ToUpper} {
@@ -64,6 +66,7 @@ func equivalentUnicodeForms(text string) []string {
 			return toCase(r)
 		}, decomposed)))
 	}
+
 	// URL-encoded forms write a space as +. The search normally decodes + to a space, but cannot if the search
 	// term itself contains a +. In that case, also search for the term with its spaces written as +.
 	if strings.Contains(text, "+") {
@@ -71,6 +74,7 @@ func equivalentUnicodeForms(text string) []string {
 			spellings = append(spellings, strings.ReplaceAll(spelling, " ", "+"))
 		}
 	}
+
 	slices.Sort(spellings)
 	return slices.Compact(spellings)
 }
@@ -136,6 +140,7 @@ func (t *Text) eachLiteralMatch(done <-chan struct{}, data []byte, yield func(Ma
 		if isCancelled(done) {
 			return false
 		}
+
 		f.fold(&t.folded, data[from:min(from+chunkBytes+t.maxMatchLen, len(data))])
 		var droppedAtStart, droppedAtEnd int
 		for start, end := range f.automaton.matches(t.folded.bytes) {

@@ -36,17 +36,20 @@ func newUnescaper(text string) unescaper {
 		termEscapes: map[string]bool{},
 	}
 	written := []byte(norm.NFC.String(text))
+
 	for _, c := range written[:min(len(written), maxEscapeLen)] {
 		if c >= utf8.RuneSelf {
 			break
 		}
 		u.termPrefix = append(u.termPrefix, toUpperASCII(c))
 	}
+
 	for at, c := range written {
 		if !isEscapeStart(c) {
 			continue
 		}
 		rest := written[at:]
+
 		// Look for escape sequences in the lower-cased search term too. The search ignores case, so although \N
 		// is not an escape, it matches the escape \n in the data.
 		for _, cased := range [][]byte{rest, bytes.ToLower(rest[:min(len(rest), maxEscapeLen)])} {
@@ -54,6 +57,7 @@ func newUnescaper(text string) unescaper {
 				u.termEscapes[string(appendUpperASCII(nil, cased[:n]))] = true
 			}
 		}
+
 		if len(leadingHTMLEntityName(rest[1:])) == len(rest)-1 {
 			u.termSuffix = appendUpperASCII(nil, rest)
 		}
@@ -85,6 +89,7 @@ func (u *unescaper) eachUnescapedVersion(done <-chan struct{}, data []byte, visi
 	if !visit(data) || u.hasNothingToUnescape(data) {
 		return
 	}
+
 	overlapsTerm := false
 	for _, keepTermEscapes := range []bool{false, true} {
 		version, unseen := data, false
@@ -99,6 +104,7 @@ func (u *unescaper) eachUnescapedVersion(done <-chan struct{}, data []byte, visi
 			version = p.result
 			unseen = true
 			overlapsTerm = overlapsTerm || p.overlapsTerm
+
 			// If the search term itself contains an escape, such as %20, search after every unescaping pass,
 			// because the next pass could destroy the match. Other terms are searched for only after the last
 			// pass.
@@ -109,6 +115,7 @@ func (u *unescaper) eachUnescapedVersion(done <-chan struct{}, data []byte, visi
 				}
 			}
 		}
+
 		if unseen && !visit(version) || !overlapsTerm {
 			return
 		}
@@ -143,6 +150,7 @@ type unescapeResult struct {
 // overlap the search term. data may be the result of the previous call, which is then overwritten in place.
 func (u *unescaper) unescapeOneLevel(data []byte, keepTermEscapes bool) (p unescapeResult) {
 	u.passes++
+
 	if u.plusIsSpace && bytes.IndexByte(data, '+') >= 0 {
 		u.buffer = append(u.buffer[:0], data...)
 		data, p.changed = u.buffer, true
@@ -152,6 +160,7 @@ func (u *unescaper) unescapeOneLevel(data []byte, keepTermEscapes bool) (p unesc
 			}
 		}
 	}
+
 	out, copied := u.buffer[:0], 0
 	for at := indexEscapeStart(data, 0); at < len(data); at = indexEscapeStart(data, at) {
 		start := at
@@ -160,12 +169,14 @@ func (u *unescaper) unescapeOneLevel(data []byte, keepTermEscapes bool) (p unesc
 		if n == 1 {
 			continue
 		}
+
 		if (keepTermEscapes || !p.overlapsTerm) && u.escapeMayOverlapMatch(data[start:], n) {
 			p.overlapsTerm = true
 			if keepTermEscapes {
 				continue
 			}
 		}
+
 		if copied == 0 {
 			out = slices.Grow(out, len(data))
 		}
@@ -179,6 +190,7 @@ func (u *unescaper) unescapeOneLevel(data []byte, keepTermEscapes bool) (p unesc
 			out = utf8.AppendRune(out, decoded)
 		}
 	}
+
 	p.result = data
 	if copied > 0 {
 		u.buffer = append(out, data[copied:]...)
@@ -197,6 +209,7 @@ func (u *unescaper) escapeMayOverlapMatch(data []byte, escapeLen int) bool {
 			return true
 		}
 	}
+
 	for start := 1; start < escapeLen && len(u.termPrefix) > 0; start++ {
 		if toUpperASCII(data[start]) != u.termPrefix[0] {
 			continue

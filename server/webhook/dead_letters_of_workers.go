@@ -22,6 +22,7 @@ func (s *Service) NoteDeadLetter(ctx context.Context, u *store.Unit) error {
 	if !ok || !s.settings.Supported() || s.consumers == nil {
 		return nil
 	}
+
 	commit := &u.Positions[0]
 	err := s.registerClientDeadLetterTopic(ctx, u.Principal, commit, originals, u.Appends[0].Partition.Topic)
 	switch store.CodeOf(err) { //nolint:exhaustive // only these codes mean that u is invalid, which the commit will report
@@ -42,6 +43,7 @@ func deadLetteredOffsets(u *store.Unit) (originals offsets.Set, ok bool) {
 	if len(u.Positions) != 1 || len(u.Appends) == 0 {
 		return offsets.Set{}, false
 	}
+
 	var found []offsets.Range
 	var reader batch.Reader
 	var record batch.Record
@@ -50,6 +52,7 @@ func deadLetteredOffsets(u *store.Unit) (originals offsets.Set, ok bool) {
 		if a.Partition.Topic != u.Appends[0].Partition.Topic || reader.ResetVerified(a.Batch.Bytes) != nil {
 			return offsets.Set{}, false
 		}
+
 		for range reader.Len() {
 			if _, err := reader.Next(&record); err != nil {
 				return offsets.Set{}, false
@@ -62,6 +65,7 @@ func deadLetteredOffsets(u *store.Unit) (originals offsets.Set, ok bool) {
 			found = append(found, offsets.Range{First: h.Original.Offset, Last: h.Original.Offset})
 		}
 	}
+
 	originals = offsets.Of(found...)
 	return originals, originals.Count() == int64(len(found))
 }
@@ -86,12 +90,14 @@ func (s *Service) registerClientDeadLetterTopic(
 	if passes, err := s.isValidDeadLetterCommit(ctx, principal, commit, originals); err != nil || !passes {
 		return err
 	}
+
 	if hadLetters {
 		key := settings.KeyOf(&t, commit.Consumer)
 		if err := s.ruleHistory.AddFormerDeadLetterTopic(ctx, key, before.Topic); err != nil {
 			return err
 		}
 	}
+
 	defer s.applySettingsNow(ctx) // starts the dead-letter watcher if it is not running yet
 	return s.updateDeadLetterStates(ctx, &t, commit.Consumer, func(old *letters.States) *letters.States {
 		states := letters.States{Topic: dead.Name, TopicID: dead.ID, WrittenByClient: true}
@@ -120,6 +126,7 @@ func (s *Service) isValidDeadLetterCommit(
 	if commit.Generation == 0 || commit.Generation != c.Partitions[commit.Partition.Number].Generation {
 		return false, nil
 	}
+
 	if originals == commit.Done {
 		return true, nil
 	}
@@ -130,6 +137,7 @@ func (s *Service) isValidDeadLetterCommit(
 	if offset+1 == commit.NextOffset {
 		return true, nil
 	}
+
 	// A consumer client commits the offset of its next record, which is greater than offset+1 if erasures or
 	// Kafka transaction markers have left a gap. Check that no record lies in between.
 	page, release, err := s.pages.Read(ctx, principal, commit.Partition, offset+1)
@@ -137,6 +145,7 @@ func (s *Service) isValidDeadLetterCommit(
 		return false, err
 	}
 	defer release()
+
 	last := true
 	_, err = pages.Each(&page, offset+1, func(next *pages.Record) bool {
 		last = next.Offset >= commit.NextOffset

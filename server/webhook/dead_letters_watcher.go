@@ -52,6 +52,7 @@ func (c *settingsCache) consumersWithDeadLetterTopics() (
 		candidates[settings.Key{Topic: p.stored.Topic, TopicID: id.topicID, Consumer: id.consumer}] = nil
 	}
 	c.mu.RUnlock()
+
 	deadLetterTopics = map[string]settings.Key{}
 	for k := range candidates {
 		if dead := c.deadLetterTopic(consumerID{k.TopicID, k.Consumer}); dead != "" {
@@ -96,6 +97,7 @@ func (s *Service) pollDeadLetterTopics(ctx context.Context) bool {
 	if !s.deadLetters.CloseUnusedIndexes() {
 		return false
 	}
+
 	consumers, needed := cache.consumersWithDeadLetterTopics()
 	s.refreshWatchedConsumers(ctx, consumers)
 	for dead, k := range needed {
@@ -114,6 +116,7 @@ func (s *Service) pollDeadLetterTopics(ctx context.Context) bool {
 func (s *Service) refreshWatchedConsumers(ctx context.Context, consumers []settings.Key) {
 	ctx, cancel := context.WithTimeout(store.Peek(ctx), indexCatchUpTimeout)
 	defer cancel()
+
 	before := s.deadLetters.WatchedConsumers()
 	now := map[settings.Key]letters.Owner{}
 	for _, k := range consumers {
@@ -128,6 +131,7 @@ func (s *Service) refreshWatchedConsumers(ctx context.Context, consumers []setti
 			now[k] = deadLetterOwner(&t, k.Consumer)
 		}
 	}
+
 	s.deadLetters.WatchConsumers(now)
 }
 
@@ -168,6 +172,7 @@ func deadLetterFinding(c *letters.Summary, isPush bool) *openapi.Finding {
 		Consumer: consumer,
 		Times:    int64(c.Unresolved),
 	}
+
 	since, why := c.Snapshot.Incomplete()
 	full := errors.Is(why, letters.ErrTooMany) || errors.Is(why, letters.ErrNoMemory)
 	incomplete := full || why != nil && time.Since(since) >= incompleteIndexGracePeriod
@@ -194,6 +199,7 @@ func deadLetterFinding(c *letters.Summary, isPush bool) *openapi.Finding {
 	default:
 		return nil
 	}
+
 	if full {
 		f.Advice = fmt.Sprintf("The server keeps the first %d letters of a topic, "+
 			"or as many as fit into this consumer's share of its memory. "+

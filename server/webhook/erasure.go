@@ -67,10 +67,12 @@ func (s *Service) ForgetErased(ctx context.Context, e *store.Erasure) {
 	for i, offset := range e.Offsets {
 		erased[i] = letters.Position{Partition: e.Partition.Number, Offset: offset}
 	}
+
 	if index := s.deadLetters.Index(e.Partition.Topic); index != nil {
 		index.RemoveErased(erased)
 		s.deadLetters.RequestEarlyPoll()
 	}
+
 	// Writing the settings can fail, for example when the store is full. Such errors are only logged, because
 	// they must not fail an erasure that has already succeeded.
 	if err := s.markDeadLettersOfErasedRecords(ctx, e.Partition.Topic, erased); err != nil {
@@ -109,6 +111,7 @@ func (s *Service) markDeadLettersOfErasedRecords(ctx context.Context, topic stri
 	if err != nil {
 		return err
 	}
+
 	consumers, _ := cache.consumersWithDeadLetterTopics()
 	for _, k := range consumers {
 		if k.TopicID == t.ID {

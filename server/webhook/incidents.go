@@ -47,6 +47,7 @@ func (s *Service) Refused(h *Hook, topic string, header http.Header, code, detai
 	if src != nil {
 		src.refusals.add(openapi.HookRefusal{At: codec.FormatTime(now), Code: code, Detail: detail})
 	}
+
 	switch {
 	case !hasWebhookAuthHeader(header, src):
 		return
@@ -93,6 +94,7 @@ func newUnconfiguredWebhookIncident(topic string) status.Incident {
 	if store.ValidTopicName(topic) {
 		path = "/hooks/" + topic
 	}
+
 	return status.Incident{
 		Code:   status.CodeHookRefused,
 		Urgent: incidentAttentionPeriod,
@@ -178,6 +180,7 @@ var bodyHashSeed = maphash.MakeSeed()
 func (d *eventIDReuseDetector) recordDuplicate(id string, bodyHash uint64) (dropped int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	seen := repeatedEventID{id: id}
 	if at := slices.IndexFunc(d.ids, func(e repeatedEventID) bool { return e.id == id }); at >= 0 {
 		seen = d.ids[at]
@@ -185,6 +188,7 @@ func (d *eventIDReuseDetector) recordDuplicate(id string, bodyHash uint64) (drop
 	} else if len(d.ids) == maxTrackedEventIDs {
 		d.ids = slices.Delete(d.ids, 0, 1)
 	}
+
 	switch {
 	case slices.Contains(seen.bodyHashes, bodyHash):
 	case len(seen.bodyHashes) == idReuseBodyThreshold:
@@ -209,6 +213,7 @@ func (h *Hook) checkEventIDReuse(id string, bodyHash uint64) {
 	if dropped == 0 {
 		return
 	}
+
 	h.service.incidents.Note(h.service.opts.Now(), status.Incident{
 		Code:   status.CodeHookIDReused,
 		Topic:  h.topic.Name,

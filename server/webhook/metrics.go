@@ -47,6 +47,7 @@ func NewMetrics() *Metrics {
 			Help: "Delivery attempts of pushes, by outcome: delivered, failed, or dead-letter for the failure that makes a record a dead letter.",
 		}, []string{"outcome"}),
 	}
+
 	// Create the common series at 0 up front. A Prometheus alert on increase() misses the first increment of a
 	// series that did not exist before.
 	for _, outcome := range []string{

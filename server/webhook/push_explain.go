@@ -39,10 +39,12 @@ func (s *Service) ExplainPush(ctx context.Context, topic, consumer string) opena
 	if w == nil {
 		return openapi.Finding{}
 	}
+
 	c := w.Condition()
 	if len(c.Partitions) == 0 && time.Since(c.LastAccepted) > throughputWindow {
 		return openapi.Finding{}
 	}
+
 	oldest, _ := w.longestFailingRecord()
 	verdict := s.collectDiagnosisInput(ctx, w, setting, &c, oldest).Diagnose()
 	return openapi.Finding{Cause: verdict.Cause, Key: verdict.Key, Sentence: verdict.Reason, Advice: verdict.Advice}
@@ -59,6 +61,7 @@ func (s *Service) collectDiagnosisInput(
 		return func() []diagnosis.Key { return s.keysWithLargestBacklog(ctx, w, c, in, of) }
 	}
 	all := func(p push.PartitionCondition) []window.Key { return p.Busiest }
+
 	p := &diagnosis.Push{
 		Topic:          w.name.Topic,
 		Consumer:       w.name.Consumer,
@@ -78,12 +81,14 @@ func (s *Service) collectDiagnosisInput(
 	if set.DeadLetterTopic != "" {
 		p.MaxAttempts = *set.MaxAttempts
 	}
+
 	measured := measureThroughput(w.attempts.newestFirst(), time.Now())
 	p.AcceptedPerSecond = measured.acceptedPerSecond
 	p.MeanLatency = measured.meanLatency
 	if !measured.rateKnown {
 		p.AcceptedPerSecond = c.Accepted
 	}
+
 	for _, n := range numbers {
 		part := c.Partitions[n]
 		p.Failing += part.Failing
@@ -92,6 +97,7 @@ func (s *Service) collectDiagnosisInput(
 			p.Full = &diagnosis.Window{Partition: n, Records: part.Open, Busiest: keys([]int{n}, all)}
 		}
 	}
+
 	if f := oldest; f != nil {
 		// At least one record is failing, even if the per-partition counts are empty because the worker holds
 		// no partition lease at the moment.
@@ -128,12 +134,14 @@ func (s *Service) keysWithLargestBacklog(
 		window.Key
 		partition int
 	}
+
 	var all []keyBacklog
 	for _, n := range partitions {
 		for _, k := range selectKeys(c.Partitions[n]) {
 			all = append(all, keyBacklog{k, n})
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b keyBacklog) int { return cmp.Compare(b.Records, a.Records) })
 	for _, k := range all[:min(len(all), maxKeysInFinding)] {
 		if text := s.readRecordKeyPrefix(ctx, w, k.partition, k.First); text != "" {
@@ -149,12 +157,14 @@ func (s *Service) readRecordKeyPrefix(ctx context.Context, w *pushWorker, partit
 	if f, failing := w.FailureOf(partition, offset); failing && f.Key != "" {
 		return recordKeyIfStillStored(ctx, s.pages.Lookup(w.name.Topic), &f)
 	}
+
 	p := store.Partition{Topic: w.name.Topic, Number: partition}
 	page, release, err := s.pages.Read(ctx, w.name.Topic, p, offset)
 	if err != nil {
 		return ""
 	}
 	defer release()
+
 	r, err := pages.Find(&page, offset)
 	if err != nil || r == nil {
 		return ""
@@ -183,12 +193,14 @@ func measureThroughput(attempts []openapi.PushAttempt, now time.Time) (p targetT
 			break
 		}
 		span = max(span, now.Sub(at), time.Millisecond)
+
 		delivered := a.Status != nil && *a.Status/100 == 2
 		if delivered {
 			accepted++
 			took += time.Duration(a.DurationMs) * time.Millisecond
 			p.meanLatency = took / time.Duration(accepted)
 		}
+
 		failedLongEnoughAgo := !delivered && span >= minThroughputSpan
 		historyExhausted := !p.rateKnown && i == maxAttemptsKept-1
 		if failedLongEnoughAgo || historyExhausted {

@@ -57,10 +57,12 @@ func (s *Service) getWorker(id consumerID) *pushWorker {
 func (s *Service) reconcileWorkers(ctx context.Context) (*settingsCache, error) {
 	s.reconcileMu.Lock()
 	defer s.reconcileMu.Unlock()
+
 	cache, err := s.currentSettings(ctx)
 	if err != nil || s.closed || s.consumers == nil {
 		return cache, err
 	}
+
 	s.startDeadLetterPolling()
 	for id := range cache.takePushesToReconcile() {
 		if failed := s.reconcileWorker(ctx, cache, id); failed != nil {
@@ -87,6 +89,7 @@ func (s *Service) reconcileWorker(ctx context.Context, cache *settingsCache, id 
 	if w != nil && w.setting == p && w.pause == paused {
 		return nil
 	}
+
 	t, err := s.engine.Topic(ctx, p.stored.Topic)
 	if err == nil && t.ID != id.topicID {
 		// The topic was deleted and recreated through another server, so either the cached subscription or the
@@ -124,6 +127,7 @@ func (s *Service) startOrUpdateWorker(id consumerID, p *pushSetting, paused paus
 	if pauseReason != "" {
 		target = nil
 	}
+
 	w := s.workers[id]
 	if w == nil {
 		w = s.startWorker(push.Name{Topic: t.Name, TopicID: t.ID, Consumer: id.consumer}, p.public.Owner, target)
@@ -133,6 +137,7 @@ func (s *Service) startOrUpdateWorker(id consumerID, p *pushSetting, paused paus
 	} else {
 		w.Set(target)
 	}
+
 	w.setting, w.pause = p, paused
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -148,6 +153,7 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 	w.attempts.capacity = maxAttemptsKept
 	log := &pushEngineAdapter{Name: name, engine: s.engine, consumers: s.consumers, pages: s.pages, traits: s.traits}
 	log.owner.Store(&owner)
+
 	w.Worker = push.Start(push.Options{
 		Name:   name,
 		Log:    log,
@@ -188,11 +194,13 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 func (w *pushWorker) recordAttempt(a *push.Attempt) {
 	w.metrics.recordAttempt(a)
 	w.attempts.add(attemptToAPI(a))
+
 	w.mu.Lock()
 	wasFailing := w.failing
 	isFailing := !a.Delivered() || wasFailing && a.OthersFailing
 	w.failing = isFailing
 	w.mu.Unlock()
+
 	switch {
 	case !wasFailing && isFailing:
 		w.log.Warn("push fails",

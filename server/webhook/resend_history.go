@@ -51,6 +51,7 @@ func (all resentOffsetsByPartition) addOffset(record letters.Position) {
 		})
 		all[fullest] = offsets.Of(slices.Collect(all[fullest].Ranges())[1:]...)
 	}
+
 	added := offsets.Of(offsets.Range{First: record.Offset, Last: record.Offset})
 	all[record.Partition] = all[record.Partition].Union(added)
 }
@@ -61,6 +62,7 @@ func (all resentOffsetsByPartition) addOffset(record letters.Position) {
 func (s *Service) persistResentOffset(ctx context.Context, t *store.Topic, consumer string, record letters.Position) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), markResentTimeout)
 	defer cancel()
+
 	_ = s.cache.resent.Update(ctx, settings.KeyOf(t, consumer), func(all resentOffsetsByPartition) ([]byte, error) {
 		if all[record.Partition].Contains(record.Offset) {
 			return nil, nil

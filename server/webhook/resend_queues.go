@@ -35,6 +35,7 @@ func (q *deadLetterResendBalancer) assignQueue(l *letters.DeadLetter) int {
 	if len(q.lengths) == 0 {
 		return 0
 	}
+
 	key, hasKey := l.KeyHash()
 	queue, known := q.queueByKeyHash[key]
 	if !known {

@@ -53,6 +53,7 @@ func newKey(material []byte, fallbacks [][]byte) (*Key, error) {
 		return nil, fmt.Errorf("has %d bytes, but needs at least %d; this makes a key: openssl rand -hex 32",
 			len(material), minKeyBytes)
 	}
+
 	d := &derivedKeys{}
 	for _, m := range slices.Insert(fallbacks, 0, material) {
 		sum := sha256.Sum256(m)
@@ -77,6 +78,7 @@ func ReadKey(file string) (*Key, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	// Choose the bytes to encrypt with. Prefer the file's exact bytes, because release 0.3 can decrypt only
 	// with those. If the file has unusual formatting, such as comments, use the normalized key instead, so that
 	// servers with a differently formatted copy of the file can still decrypt.
@@ -86,6 +88,7 @@ func ReadKey(file string) (*Key, error) {
 	if len(variants) > 0 && !isUsualFormat {
 		material = variants[0]
 	}
+
 	k, err := newKey(material, append(variants, exact))
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", file, err)
@@ -103,10 +106,12 @@ func extractKeyText(file []byte) string {
 	if err != nil || !utf8.Valid(text) {
 		lines = []string{strings.TrimRight(string(file), "\r\n")}
 	}
+
 	bare := slices.DeleteFunc(slices.Clone(lines), textfile.IsComment)
 	if len(bare) == 1 && utf8.ValidString(bare[0]) {
 		bare[0], _ = textfile.Unwrap(bare[0])
 	}
+
 	for _, candidate := range [][]string{bare, lines} {
 		if key := strings.Join(candidate, "\n"); len(key+"\n") >= minKeyBytes {
 			return key
@@ -160,6 +165,7 @@ func (k *Key) ensureKeyFile() error {
 			"this server has no key to seal secrets with; "+
 				"start it with --secret-key-file, and give all servers of this store the same file")
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.derived != nil {
@@ -178,11 +184,13 @@ func (k *Key) decrypt(sealed, associatedData []byte) (secret []byte, ok bool) {
 	if k == nil {
 		return nil, false
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.derived == nil {
 		return nil, false
 	}
+
 	for _, aead := range k.derived.ciphers {
 		if secret, err := aead.Open(nil, nil, sealed, associatedData); err == nil {
 			return secret, true
@@ -197,6 +205,7 @@ func createKeyFile(file string) (*Key, error) {
 	if k, err := ReadKey(file); !errors.Is(err, fs.ErrNotExist) {
 		return k, err
 	}
+
 	material := make([]byte, minKeyBytes)
 	_, _ = rand.Read(material) // crypto/rand.Read never returns an error
 	f, err := os.OpenFile(file+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)

@@ -33,6 +33,7 @@ func (k *Key) Verify(message, signature []byte) bool {
 	if k == nil {
 		return false
 	}
+
 	k.mu.Lock()
 	var keys [][]byte
 	if k.derived != nil {

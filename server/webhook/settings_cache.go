@@ -73,10 +73,12 @@ func (s *Service) currentSettings(ctx context.Context) (*settingsCache, error) {
 func (c *settingsCache) applyChanges(s *Service, changes []store.Setting) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	decrypted := c.keyHasDecrypted
 	for _, setting := range changes {
 		c.applySetting(s, setting)
 	}
+
 	// The secret key has just decrypted a setting for the first time, so retry the settings that failed
 	// earlier. They may have failed only because the key file was missing at startup, and has been loaded
 	// since.
@@ -85,6 +87,7 @@ func (c *settingsCache) applyChanges(s *Service, changes []store.Setting) {
 			c.applySetting(s, setting)
 		}
 	}
+
 	select {
 	case c.updated <- struct{}{}:
 	default:
@@ -97,6 +100,7 @@ func (c *settingsCache) applySetting(s *Service, setting store.Setting) {
 	exists := len(setting.Value) > 0
 	kind, consumer, _ := strings.Cut(setting.Name, "/")
 	id := consumerID{setting.TopicID, consumer}
+
 	switch {
 	case setting.Name == sourceSettingName:
 		var src *Source
@@ -237,6 +241,7 @@ func (set *webhookSourceSet) put(topicID string, src *Source) {
 func (c *settingsCache) firstSourceByTopicName() *Source {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	set := &c.sources
 	if set.first == nil {
 		for _, src := range set.byTopicID {

@@ -25,10 +25,12 @@ func (s *Service) UpdateSource(
 		return err
 	}
 	defer lock.Unlock()
+
 	err = lock.Update(ctx, t.ID, func(old store.Setting) ([]byte, error) {
 		if old.Value == nil {
 			return nil, newUnknownSourceError(topic)
 		}
+
 		var in openapi.SourceRequest
 		if !s.opts.Key.decryptSetting(&old, &in.SourceSettings, &in.Secrets) {
 			return nil, newUndecryptableError("source")
@@ -36,6 +38,7 @@ func (s *Service) UpdateSource(
 		if err := applyMergePatch(&in, change, cleared); err != nil {
 			return nil, err
 		}
+
 		setting, err := s.encodeSourceSetting(&t, &in)
 		return setting.Value, err
 	})
@@ -61,6 +64,7 @@ func (s *Service) UpdatePush(
 			return err
 		}
 	}
+
 	if change.Paused == nil {
 		return nil
 	}
@@ -76,15 +80,18 @@ func (s *Service) updatePushSetting(
 	}
 	defer lock.Unlock()
 	defer s.applySettingsNow(ctx)
+
 	err = lock.Update(ctx, t.ID, func(old store.Setting) ([]byte, error) {
 		if old.Value == nil {
 			return nil, newUnknownPushError(topic, consumer)
 		}
+
 		p := s.loadPushSetting(&old)
 		in, kept, err := s.mergePushUpdate(p, change, cleared)
 		if err != nil {
 			return nil, err
 		}
+
 		// Require admin permission on the dead-letter topic even if the update does not change that topic,
 		// because the push subscription's other settings determine what is written to it.
 		if in.DeadLetterTopic != "" {
@@ -92,6 +99,7 @@ func (s *Service) updatePushSetting(
 				return nil, err
 			}
 		}
+
 		target, err := s.validatePush(ctx, topic, consumer, in)
 		if err != nil {
 			return nil, err
@@ -101,6 +109,7 @@ func (s *Service) updatePushSetting(
 				return nil, err
 			}
 		}
+
 		setting, err := s.encodePushSetting(&t, consumer, in, target, p.public.Owner)
 		if err != nil {
 			return nil, err
@@ -108,6 +117,7 @@ func (s *Service) updatePushSetting(
 		if err := s.ruleHistory.BeginChange(ctx, settings.KeyOf(&t, consumer), new(rulesOfPush(in))); err != nil {
 			return nil, err
 		}
+
 		// If the update also pauses the push subscription, store the pause first, so that no record is sent
 		// with the new settings.
 		if change.Paused != nil && *change.Paused {
@@ -133,11 +143,13 @@ func (s *Service) mergePushUpdate(
 	if !decrypted {
 		return nil, secretsKeptByUpdate{}, newUndecryptableError("push")
 	}
+
 	rest := *change
 	rest.Headers, rest.Filter = nil, nil // these maps are merged separately, because a null value deletes an entry
 	if err := applyMergePatch(&in, &rest, cleared); err != nil {
 		return nil, secretsKeptByUpdate{}, err
 	}
+
 	for given := range change.Headers {
 		maps.DeleteFunc(in.Headers, func(name, _ string) bool { return strings.EqualFold(name, given) })
 	}
@@ -148,6 +160,7 @@ func (s *Service) mergePushUpdate(
 			maps.DeleteFunc(in.Filter, func(place string, _ []string) bool { return strings.EqualFold(place, given) })
 		}
 	}
+
 	kept := secretsKeptByUpdate{
 		headers: slices.Sorted(maps.Keys(in.Headers)),
 		signing: len(in.Secrets) > 0 && change.Secrets == nil,
@@ -193,6 +206,7 @@ func applyMergePatch(settings, change any, cleared []string) error {
 	for _, name := range cleared {
 		nulls[name] = nil
 	}
+
 	for _, patch := range []any{nulls, change} {
 		text, err := json.Marshal(patch)
 		if err != nil {
@@ -227,6 +241,7 @@ func (s *Service) lockLatestSetting(ctx context.Context, topic, name string) (*s
 	if err != nil {
 		return nil, store.Topic{}, err
 	}
+
 	t, _, err := s.findTopicAndSettings(ctx, topic)
 	if err != nil {
 		lock.Unlock()

@@ -50,6 +50,7 @@ func (s *Service) findBlockingRecords(
 	if len(waiting) == 0 || trace.record.Key == nil {
 		return
 	}
+
 	b, err := s.engine.Bounds(ctx, in.Partition)
 	if err != nil {
 		return
@@ -60,6 +61,7 @@ func (s *Service) findBlockingRecords(
 		earliest:  b.Earliest,
 		readsLeft: maxBlockerSearchReads,
 	}
+
 	// Search first for the consumers whose committed offsets are closest to the traced record, so that a
 	// consumer with a large lag does not use up the shared read budget.
 	slices.SortFunc(waiting, func(a, b int) int {
@@ -87,6 +89,7 @@ func (s *blockingRecordSearch) findBlockingOffset(at *store.ConsumerPosition, p 
 		if err != nil {
 			return nil
 		}
+
 		_, err = pages.Each(&page, from, func(r *pages.Record) bool {
 			isOpenWithSameKey := r.Key != nil && bytes.Equal(r.Key, s.key) && open.Contains(r.Offset)
 			unfiltered := p == nil || p.target == nil

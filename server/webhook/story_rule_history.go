@@ -50,6 +50,7 @@ func (s *Service) ForgetPast(ctx context.Context, topic, consumer string) error 
 	if err != nil {
 		return err
 	}
+
 	if err := s.ruleHistory.Forget(ctx, settings.KeyOf(&t, consumer)); err != nil {
 		return err
 	}

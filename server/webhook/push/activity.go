@@ -30,10 +30,12 @@ type failureAdviceInput struct {
 func (w *Worker) Activity() map[int]Activity {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	fc := failureAdviceInput{name: w.opts.Name, concurrent: !w.config.inOrder}
 	if t := w.config.target; t != nil && t.DeadLetterTopic != "" {
 		fc.deadLetterAfter = t.MaxAttempts
 	}
+
 	all := map[int]Activity{}
 	for partition, failed := range w.failures {
 		a := Activity{Failing: len(failed.byOffset), Lowest: w.toPublicFailure(partition, failed.byOffset[0])}
@@ -51,6 +53,7 @@ func (w *Worker) Activity() map[int]Activity {
 		}
 		all[partition] = a
 	}
+
 	for _, pp := range w.members {
 		if pp.inFlight > 0 {
 			a := all[pp.Partition]

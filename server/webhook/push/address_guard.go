@@ -112,16 +112,19 @@ func (g *Guard) dial(ctx context.Context, network, address string, secure bool) 
 	if err != nil {
 		return nil, err
 	}
+
 	dial := g.Dial
 	if dial == nil {
 		dial = new(net.Dialer).DialContext
 	}
+
 	var first error
 	for i, a := range allowed {
 		limit := perAddressDialTimeout
 		if i == len(allowed)-1 {
 			limit = connectTimeout
 		}
+
 		limited, cancel := context.WithTimeout(ctx, limit)
 		conn, err := dial(limited, network, net.JoinHostPort(a.Unmap().String(), port))
 		cancel()
@@ -150,6 +153,7 @@ func (g *Guard) resolveAllowedAddresses(
 	if err != nil {
 		return nil, err
 	}
+
 	for _, a := range all {
 		if refused := g.checkAddress(a, secure); refused != nil {
 			err = cmp.Or(err, refused)

@@ -87,6 +87,7 @@ func (c *Client) discardTransport() {
 func (c *Client) transport(now time.Time) *http.Transport {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if now.Sub(c.transportCreatedAt) >= maxConnectionAge {
 		c.discardTransport()
 	}

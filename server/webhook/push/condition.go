@@ -80,6 +80,7 @@ func (w *Worker) recordAttempt(a *Attempt, previous *failingRecord, retry bool) 
 	if a.Status != 0 {
 		w.gaveUpOnClosed = false
 	}
+
 	second := int64(now.Sub(h.since) / time.Second)
 	t := &h.seconds[second%statsWindowSeconds]
 	if t.second != second {
@@ -92,6 +93,7 @@ func (w *Worker) recordAttempt(a *Attempt, previous *failingRecord, retry bool) 
 	case a.isOverloadStatus(), a.timedOut:
 		t.refused++
 	}
+
 	if !a.Delivered() {
 		h.lastFailure = *a
 		h.lastFailure.Answer = "" // do not retain the response body, which may quote a record that is later erased
@@ -99,6 +101,7 @@ func (w *Worker) recordAttempt(a *Attempt, previous *failingRecord, retry bool) 
 			h.failedSinceSuccess++
 		}
 	}
+
 	if !retry {
 		// The record has not failed under the current partition lease, so the limiter treats this as a first
 		// attempt. Failures under earlier leases are ignored, because the target may have changed since.
@@ -139,6 +142,7 @@ func (w *Worker) Condition() Condition {
 		Partitions:   map[int]PartitionCondition{},
 	}
 	c.Accepted, c.Refused = h.requestsPerSecond(now)
+
 	hasPermit, _ := w.limiter.hasPermit()
 	var pushers []*partitionPusher
 	ready := false
@@ -152,6 +156,7 @@ func (w *Worker) Condition() Condition {
 	}
 	c.Starved = !ready && w.limiter.permitsInUse < w.limiter.maxPermits
 	w.mu.Unlock()
+
 	for _, pp := range pushers {
 		// Lock separately for each partition, so that deliveries can continue in between.
 		c.Partitions[pp.Partition] = pp.healthSnapshot()
@@ -165,6 +170,7 @@ func (h *attemptHistory) requestsPerSecond(now time.Time) (accepted, refused flo
 	elapsed := now.Sub(h.since)
 	first := max(0, int64(elapsed/time.Second)-statsWindowSeconds+1)
 	span := max(1, elapsed.Seconds()-float64(first))
+
 	for _, t := range h.seconds {
 		if t.second >= first {
 			accepted += float64(t.accepted) / span
@@ -183,6 +189,7 @@ func (pp *partitionPusher) healthSnapshot() PartitionCondition {
 		Full:    pp.isBlockedByInFlightLimit(),
 		Braked:  pp.isCircuitBreakerOpen(),
 	}
+
 	for k := range pp.window.Keys() {
 		c.Busiest = insertIntoBusiestKeys(c.Busiest, k)
 		if k.Failures > 0 {

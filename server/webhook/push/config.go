@@ -24,6 +24,7 @@ func newPushConfig(o *Options, t *Target) *pushConfig {
 	case hasRanges && t != nil && t.Concurrency > 1:
 		cfg.inOrder, cfg.permits = false, t.Concurrency
 	}
+
 	cfg.ctx, cfg.cancel = context.WithCancel(context.Background())
 	return cfg
 }

@@ -85,6 +85,7 @@ func (l *adaptiveLimiter) applyConfig(cfg *pushConfig) {
 	if cfg.target.Rate > 0 {
 		l.rateInterval = time.Duration(float64(time.Second) / cfg.target.Rate)
 	}
+
 	l.gap = 0
 	l.permitTenths = 10 * l.maxPermits
 	l.rejectedRetries = 0
@@ -123,6 +124,7 @@ func (l *adaptiveLimiter) acquireRequestPermit(now time.Time, retry bool) {
 	if retry {
 		l.retriesInFlight++
 	}
+
 	spacing := l.minRequestInterval()
 	if 0 < spacing && spacing < sendDelayTolerance {
 		now = later(l.nextStart, now.Add(-timerSlack))
@@ -162,6 +164,7 @@ func (l *adaptiveLimiter) recordAttempt(now time.Time, a *Attempt, previous *fai
 	if previous == nil {
 		l.trackConsecutiveRejections(a)
 	}
+
 	switch {
 	case a.Delivered():
 		l.newestAccepted = max(l.newestAccepted, a.requestNumber)

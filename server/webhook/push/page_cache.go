@@ -119,6 +119,7 @@ func (c *pageCache) getPage(ctx context.Context, t *Target, offset int64, fullPa
 			c.finishFetch(r)
 			return p, err
 		}
+
 		select {
 		case <-r.done:
 		case <-ctx.Done():
@@ -135,10 +136,12 @@ func (c *pageCache) getCachedOrStartFetch(
 ) (_ *recordPage, _ *inflightFetch, mustRead bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	records := minPageRecords
 	if fullPage {
 		records = maxPageRecords
 	}
+
 	for _, p := range slices.Backward(c.pages) {
 		if p.first <= offset && offset < p.end && time.Since(p.readAt) < maxPageAge {
 			p.refs.Add(1)
@@ -148,11 +151,13 @@ func (c *pageCache) getCachedOrStartFetch(
 			records = max(records, min(2*p.recordLimit, maxPageRecords))
 		}
 	}
+
 	for _, r := range c.reads {
 		if r.first <= offset && offset < min(r.end, r.first+minPageRecords) {
 			return nil, r, false
 		}
 	}
+
 	c.evictOldPages()
 	r := &inflightFetch{first: offset, end: offset + int64(records), done: make(chan struct{})}
 	c.reads = append(c.reads, r)
@@ -166,6 +171,7 @@ func (c *pageCache) evictOldPages() {
 	for _, p := range c.pages {
 		bytes += p.estimateBytes()
 	}
+
 	for len(c.pages) > 0 && (c.inOrder || len(c.pages) >= maxCachedPages || bytes > maxCachedBytes) {
 		bytes -= c.pages[0].estimateBytes()
 		c.evictPage(c.pages[0])
@@ -221,6 +227,7 @@ func (c *pageCache) readPage(ctx context.Context, t *Target, offset int64, recor
 	if records < maxPageRecords {
 		ctx = pages.WithMaxRecords(ctx, records)
 	}
+
 	if log, counts := c.opts.Log.(CountingLog); counts {
 		stored, p.free, err = log.ReadCounted(ctx, t.url.String(), c.partition, offset)
 	} else {
@@ -229,10 +236,12 @@ func (c *pageCache) readPage(ctx context.Context, t *Target, offset int64, recor
 	if err != nil {
 		return nil, err
 	}
+
 	if err := c.decodeIntoPage(&stored, p); err != nil {
 		p.free()
 		return nil, err
 	}
+
 	p.refs.Store(1)
 	if p.end > offset {
 		c.addPage(p)
@@ -245,6 +254,7 @@ func (c *pageCache) decodeIntoPage(stored *store.Records, p *recordPage) error {
 	if id := stored.Bounds.TopicID; id != "" && id != c.opts.TopicID {
 		return store.UnknownTopic(c.opts.Topic) // the topic was deleted and recreated under the same name
 	}
+
 	p.readAt = time.Now()
 	p.end = stored.End(p.first)
 	p.bytes = pages.Size(stored)

@@ -33,6 +33,7 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 	defer func() { a.Duration = time.Since(a.At) }()
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
+
 	var connected, sent atomic.Bool
 	withScheme := context.WithValue(ctx, usesTLSContextKey{}, t.url.Scheme == "https")
 	traced := httptrace.WithClientTrace(withScheme, &httptrace.ClientTrace{
@@ -45,6 +46,7 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 		GotConn:      func(httptrace.GotConnInfo) { connected.Store(true) },
 		WroteRequest: func(w httptrace.WroteRequestInfo) { sent.Store(w.Err == nil) },
 	})
+
 	req, err := http.NewRequestWithContext(traced, http.MethodPost, t.url.String(), bytes.NewReader(r.Value))
 	if err != nil {
 		a.Error = "the URL is not valid"
@@ -54,6 +56,7 @@ func (c *Client) post(ctx context.Context, t *Target, n *Name, r *Record, id str
 	if req.Header["User-Agent"] == nil {
 		req.Header["User-Agent"] = []string{"oncelog"}
 	}
+
 	resp, err := roundTrip(c.transport(a.At), req)
 	a.timedOut = err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)
 	switch {
@@ -127,6 +130,7 @@ func describeRequestError(err error) string {
 	if e, ok := errors.AsType[*net.OpError](err); ok {
 		return e.Op + ": " + e.Err.Error()
 	}
+
 	timeout, _ := errors.AsType[net.Error](err)
 	switch {
 	case errors.Is(err, context.Canceled):

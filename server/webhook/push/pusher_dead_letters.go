@@ -75,6 +75,7 @@ func (pp *partitionPusher) flushDeadLetters() {
 	pp.w.mu.Lock()
 	due := pp.pendingDeadLetters
 	pp.w.mu.Unlock()
+
 	for len(due) > 0 {
 		batch := due[:pp.deadLetterBatchSize(due)]
 		if log, ok := pp.w.opts.Log.(recordSkipper); ok && batch[0].topic == "" {
@@ -82,6 +83,7 @@ func (pp *partitionPusher) flushDeadLetters() {
 		} else {
 			pp.storeDeadLetterBatch(batch)
 		}
+
 		due = due[len(batch):]
 		pp.updateStateAndScheduleRequests(func() {
 			pp.pendingDeadLetters = append([]*pendingDeadLetter(nil), pp.pendingDeadLetters[len(batch):]...)
@@ -98,6 +100,7 @@ func (pp *partitionPusher) deadLetterBatchSize(due []*pendingDeadLetter) int {
 	if _, takesSeveral := pp.w.opts.Log.(deadLetterBatchCommitter); !takesSeveral {
 		return 1
 	}
+
 	n, bytes := 1, due[0].record.size()
 	for ; n < min(len(due), maxDeadLetters) && due[n].topic == due[0].topic; n++ {
 		bytes += due[n].record.size()
@@ -122,6 +125,7 @@ func (pp *partitionPusher) storeDeadLetterBatch(batch []*pendingDeadLetter) {
 			return
 		}
 	}
+
 	missing, err := pp.tryStoreDeadLetters(batch)
 	for len(batch) > 1 && len(missing) > 0 && pp.leaseCtx.Err() == nil {
 		if err != nil && !shouldRetryDeadLettersIndividually(err) {
@@ -145,6 +149,7 @@ func (pp *partitionPusher) tryStoreDeadLetters(batch []*pendingDeadLetter) (unst
 	if err = pp.commitDeadLetters(batch); err != nil {
 		stored = pp.verifyLeaseStillHeld()
 	}
+
 	for i, d := range batch {
 		if err == nil || stored.isDone(d.record.Offset) {
 			pp.onDeadLetterWriteResult(batch[i:i+1], nil)
@@ -168,6 +173,7 @@ func (pp *partitionPusher) skipRecord(log recordSkipper, d *pendingDeadLetter) {
 		pp.updateStateAndScheduleRequests(func() { pp.finishUndeliverableRecord(&d.last) })
 		return
 	}
+
 	pp.markLeaseUncertain() // the seek may have taken effect despite the error, which would have ended the lease
 	pp.updateStateAndScheduleRequests(func() { pp.requeueForRetry(&d.last) })
 }
@@ -190,10 +196,12 @@ func (pp *partitionPusher) commitDeadLetters(batch []*pendingDeadLetter) error {
 		deadLetters[i] = DeadLetter{Topic: d.topic, Record: o.newDeadLetterRecord(d.record, &d.last)}
 		ranges[i] = offsets.Range{First: d.record.Offset, Last: d.record.Offset}
 	}
+
 	position := partitionProgress{pp.committed.next, offsets.Of(ranges...)}
 	if pp.inOrder {
 		position = partitionProgress{next: first.Offset + 1}
 	}
+
 	// Build the idempotency key from the record ID and the lease generation. The generation changes on a seek,
 	// so a record that is replayed and fails again gets a new dead letter. The webhook ID would not work here,
 	// because two records can share one, and the second dead letter would be dropped as a duplicate.
@@ -212,12 +220,14 @@ func (pp *partitionPusher) onDeadLetterWriteResult(batch []*pendingDeadLetter, w
 	w := pp.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for _, d := range batch {
 		a := &d.last
 		if writeErr == nil {
 			pp.finishUndeliverableRecord(a)
 			continue
 		}
+
 		a.Error = deadLetterErrorPrefix + string(store.CodeOf(writeErr))
 		if e, ok := errors.AsType[*store.Error](writeErr); ok {
 			a.Error += ": " + e.Detail
@@ -235,6 +245,7 @@ func (pp *partitionPusher) requeueForRetry(last *Attempt) {
 	if last.noResponseCause == causeClosed {
 		pp.w.gaveUpOnClosed = false
 	}
+
 	// The write may have failed because the record was just erased. Clear the cache and reschedule the record
 	// now, so that it is read again and dropped if it is gone. If it still exists, admitRequestOrPostpone makes it
 	// wait out its backoff.

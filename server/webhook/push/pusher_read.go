@@ -78,10 +78,12 @@ func (pp *partitionPusher) fillInFlightWindow() {
 		}
 		u.records = u.records[1:]
 	}
+
 	if len(u.records) == 0 && pp.inFlightWindowHasCapacity() {
 		pp.window.Pass(u.end)
 		*u = readAheadBuffer{}
 	}
+
 	if passed := pp.window.Next() - from; passed > int64(pp.window.Len()-open) {
 		notifyNonBlocking(pp.progressMade)
 	}
@@ -118,6 +120,7 @@ func (pp *partitionPusher) readLoop(active *activeConfig) {
 		pp.w.mu.Lock()
 		need, offset := pp.currentFetchUrgency(), pp.window.Next()
 		pp.w.mu.Unlock()
+
 		switch wait := time.Until(nextReadAheadAt); {
 		case need == needsNoRecords:
 			// The timeout is arbitrary, because the reader is woken whenever more records are needed.
@@ -160,6 +163,7 @@ func (pp *partitionPusher) fetchAndQueueRecords(active *activeConfig, offset int
 		return 0, false
 	}
 	defer p.release()
+
 	if p.end == offset {
 		return 0, true
 	}
@@ -186,6 +190,7 @@ func (pp *partitionPusher) waitForRecordOrIdleTimeout(ctx context.Context, offse
 			wait -= time.Since(pp.lastActiveAt)
 		}
 		pp.w.mu.Unlock()
+
 		if wait <= 0 {
 			return false
 		}

@@ -65,6 +65,7 @@ func (pp *partitionPusher) takeNextSendTask(now time.Time, mayRetry bool) (_ sen
 		if !ok {
 			break
 		}
+
 		// Drop the record if retention has deleted it. This is checked just before sending, and not as soon as
 		// the deletion is noticed, so that records already in flight are not wrongly reported as lost.
 		gone := offset < pp.earliestOffset
@@ -73,6 +74,7 @@ func (pp *partitionPusher) takeNextSendTask(now time.Time, mayRetry bool) (_ sen
 			pp.finishRecord(offset, false)
 			pp.fillInFlightWindow()
 		}
+
 		if pp.currentFetchUrgency() != needsNoRecords {
 			notifyNonBlocking(pp.wakeReader)
 		}
@@ -96,6 +98,7 @@ func (pp *partitionPusher) sendLoop(t sendTask) {
 		pp.finishSendAndTakeNext(t, false, false)
 		return
 	}
+
 	for more := true; more; {
 		sent := pp.attemptDelivery(t)
 		t, more = pp.finishSendAndTakeNext(t, sent, time.Since(began) < timeSlice)
@@ -117,11 +120,13 @@ func (pp *partitionPusher) finishSendAndTakeNext(t sendTask, sent, mayContinue b
 	w := pp.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.releaseRequestPermit(t.permit, sent)
 	if !sent && pp.lastStart.Equal(t.acquiredAt) {
 		pp.lastStart = time.Time{} // no request was sent, so the circuit breaker need not delay the next one
 	}
 	pp.onStateChanged()
+
 	now := time.Now()
 	if mayContinue && pp.inRunQueue {
 		if mayRetry, admitted := w.mayStartRequest(now); admitted {
@@ -129,6 +134,7 @@ func (pp *partitionPusher) finishSendAndTakeNext(t sendTask, sent, mayContinue b
 		}
 	}
 	w.scheduleRequests()
+
 	if !ok {
 		pp.sendLoops--
 	}
@@ -145,11 +151,13 @@ func (pp *partitionPusher) attemptDelivery(t sendTask) (sent bool) {
 	if r == nil {
 		return false
 	}
+
 	request, ok := pp.admitRequestOrPostpone(t)
 	if !ok {
 		release()
 		return false
 	}
+
 	w := pp.w
 	a := w.opts.Client.post(w.requestCtx, t.config.target, &w.opts.Name, r, w.opts.webhookID(r))
 	a.requestNumber = request
@@ -177,6 +185,7 @@ func (pp *partitionPusher) loadRecord(t sendTask) (_ *Record, release func()) {
 		pp.postponeRecord(t.offset, time.Now())
 		return nil, nil
 	}
+
 	switch r := p.recordAt(t.offset); {
 	case p.end <= t.offset:
 		// The read ended before this offset, as can happen on a lagging Kafka broker. That does not prove that
@@ -208,12 +217,14 @@ func (pp *partitionPusher) admitRequestOrPostpone(t sendTask) (requestNumber int
 	w := pp.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	now := time.Now()
 	until := now
 	// The record may still be in backoff from a failure under an earlier lease.
 	if f := w.findFailingRecord(pp.Partition, t.offset); f != nil {
 		until = later(now, w.toAbsoluteTime(f.retryAt))
 	}
+
 	backoffOver := !until.After(now)
 	configActive := t.config == pp.config && pp.isActive()
 	if backoffOver && configActive && !pp.mayHaveExpired() {
@@ -237,6 +248,7 @@ func (pp *partitionPusher) handleDeliveryResult(
 	w, target := pp.w, t.config.target
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	pp.inFlight--
 	// A request that was aborted by shutdown does not count as a failure of the record or the target.
 	if a.Status == 0 && w.requestCtx.Err() != nil {
@@ -244,6 +256,7 @@ func (pp *partitionPusher) handleDeliveryResult(
 		a.RetryAt = time.Now()
 		return false
 	}
+
 	w.recordAttempt(a, w.findFailingRecord(pp.Partition, t.offset), t.retry)
 	if a.Delivered() {
 		pp.finishRecord(t.offset, true)
@@ -252,6 +265,7 @@ func (pp *partitionPusher) handleDeliveryResult(
 
 	pp.window.Fail(t.offset)
 	f := w.recordDeliveryFailure(t.config.pushConfig, r, a)
+
 	_, logSkips := w.opts.Log.(recordSkipper)
 	switch {
 	case !pp.decideToStopRetrying(target, f, a):

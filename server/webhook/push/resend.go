@@ -63,21 +63,25 @@ func (w *Worker) resend(
 	defer cancel()
 	stop := context.AfterFunc(w.requestCtx, cancel) //nolint:contextcheck // closing the worker must cancel the resend
 	defer stop()
+
 	p, current, err := w.awaitPermit(ctx, partition, t == nil)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { w.finishResend(p, a) }()
+
 	pass, err := w.acquireGlobalRequestPermit(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer pass.Leave()
+
 	t = cmp.Or(t, current)
 	r, id, err := find(t)
 	if r == nil || err != nil {
 		return nil, err
 	}
+
 	w.mu.Lock()
 	request, _ := w.limiter.admitRequest(time.Now(), time.Now())
 	w.mu.Unlock()
@@ -101,6 +105,7 @@ func (w *Worker) awaitPermit(ctx context.Context, partition int, needsTarget boo
 		w.runQueue = append(w.runQueue, r)
 		w.scheduleRequests()
 		w.mu.Unlock()
+
 		select {
 		case granted := <-r.granted:
 			return granted, cfg.target, nil
@@ -131,6 +136,7 @@ func (w *Worker) finishResend(p permit, a *Attempt) {
 	if a != nil {
 		w.reportAttempt(a)
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if a != nil {

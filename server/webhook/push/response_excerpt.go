@@ -37,6 +37,7 @@ func (t *Target) secretsToRedact(signed http.Header) (pieces []string) {
 			texts = append(texts, values...)
 		}
 	}
+
 	isSeparator := func(c rune) bool { return strings.ContainsRune("/?&=:,@ \t", c) }
 	for _, text := range texts {
 		for piece := range strings.FieldsFuncSeq(text, isSeparator) {
@@ -45,6 +46,7 @@ func (t *Target) secretsToRedact(signed http.Header) (pieces []string) {
 			}
 		}
 	}
+
 	slices.SortFunc(pieces, func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b)) })
 	return slices.Compact(pieces)
 }
@@ -58,6 +60,7 @@ func redactedExcerpt(body string, whole bool, secrets []string) string {
 	if !whole {
 		body = redactTruncatedSecret(body, secrets)
 	}
+
 	var out strings.Builder
 	for _, c := range body {
 		if unicode.IsControl(c) {

@@ -28,6 +28,7 @@ func (w *Worker) scheduleRequests() {
 		if !ok {
 			return
 		}
+
 		s := w.runQueue[0]
 		w.runQueue[0] = nil
 		w.runQueue = w.runQueue[1:]
@@ -36,6 +37,7 @@ func (w *Worker) scheduleRequests() {
 		if stays {
 			w.runQueue = append(w.runQueue, s)
 		}
+
 		if started {
 			declined = 0
 		} else if stays {

@@ -69,12 +69,14 @@ func NewTarget(p openapi.PushRequest) (t *Target, err error) {
 		Concurrency:     *p.Concurrency,
 		Rate:            p.Rate,
 	}
+
 	if t.url, err = parseURL(p.URL); err != nil {
 		return nil, &signature.SettingError{Member: "url", Detail: err.Error()}
 	}
 	if t.scheme, err = signature.NewSigner(p.Preset, p.Secrets); err != nil {
 		return nil, err
 	}
+
 	if err := t.setHeaders(p.Headers); err != nil {
 		return nil, &signature.SettingError{Member: "headers", Detail: err.Error()}
 	}
@@ -87,6 +89,7 @@ func NewTarget(p openapi.PushRequest) (t *Target, err error) {
 		}
 		t.forwardHeaders = append(t.forwardHeaders, strings.ToLower(name))
 	}
+
 	if t.filter, err = parseFilter(p.Filter); err != nil {
 		return nil, &signature.SettingError{Member: "filter", Detail: err.Error()}
 	}
@@ -116,6 +119,7 @@ func (t *Target) setHeaders(given map[string]string) error {
 	if len(given) > maxHeaders {
 		return fmt.Errorf("must be at most %d", maxHeaders)
 	}
+
 	own := t.requestHeaders(&Name{}, &Record{}, "", time.Time{})
 	t.headers = http.Header{}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
@@ -134,6 +138,7 @@ func (t *Target) setHeaders(given map[string]string) error {
 			t.headers[canonical] = []string{given[name]}
 		}
 	}
+
 	if user := t.url.User; user != nil && t.headers["Authorization"] == nil {
 		password, _ := user.Password()
 		t.headers.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
@@ -174,6 +179,7 @@ func (t *Target) requestHeaders(n *Name, r *Record, id string, now time.Time) ht
 	if r.Key != nil && len(key) <= maxKeyHeaderBytes {
 		h[recordKeyHeader] = []string{key}
 	}
+
 	t.scheme.Sign(h, id, r.Value, now)
 	maps.Copy(h, t.headers)
 	maps.Copy(h, t.forwardedHeaders(r, h))

@@ -45,6 +45,7 @@ var custom = &Preset{
 		case c.hash == nil:
 			return &SettingError{"hash", "must be sha256, sha1 or sha512"}
 		}
+
 		if err := c.parsePayloadTemplate(cmp.Or(o.Signed, bodyPlaceholder), o.TimestampFrom); err != nil {
 			return err
 		}
@@ -90,6 +91,7 @@ func (c *customHMACConfig) parsePayloadTemplate(signed, timestampFrom string) er
 				"or part:NAME for NAME=… in the header with the signature",
 		}
 	}
+
 	c.head, c.tail, _ = strings.Cut(signed, bodyPlaceholder)
 	return nil
 }
@@ -104,6 +106,7 @@ func (c *customHMACConfig) parseSignatures(r *Request) (p requestSignatures, err
 		fields = strings.FieldsFunc(strings.Join(fields, ","), func(r rune) bool { return r == ';' || r == ',' })
 		p.signedAt, err = c.findTimestamp(fields)
 	}
+
 	fill := func(text string) string { return strings.Replace(text, timestampPlaceholder, p.signedAt, 1) }
 	p.signatures = decodeSignatures(fields, c.prefix, c.encoding.decode)
 	p.payloads = []signedPayload{{head: fill(c.head), body: r.Body, tail: fill(c.tail)}}

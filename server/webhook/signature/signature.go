@@ -143,6 +143,7 @@ func New(preset string, o Options, secrets []string) (*Scheme, error) {
 	if at < 0 {
 		return nil, &SettingError{"preset", "must be one of " + joinPresetNames(func(*Preset) bool { return true })}
 	}
+
 	s := &Scheme{Preset: *presets[at]}
 	if err := o.checkSupportedByPreset(preset); err != nil {
 		return nil, err
@@ -152,6 +153,7 @@ func New(preset string, o Options, secrets []string) (*Scheme, error) {
 			return nil, err
 		}
 	}
+
 	if len(secrets) > 2 {
 		return nil, &SettingError{"secrets", "must be at most two: the new one and the old one"}
 	}
@@ -287,6 +289,7 @@ func (s *Scheme) Verify(r *Request, now time.Time) error {
 	if s.sendsPlainSecret {
 		return s.verifyPlainSecret(r)
 	}
+
 	p, err := s.parseSignatures(r)
 	switch {
 	case err != nil:

@@ -36,6 +36,7 @@ var slack = &Preset{
 		if reply := replyToSlackSSLCheck(r); reply != nil {
 			return reply
 		}
+
 		const handshake = "url_verification"
 		var body struct {
 			Type      string `json:"type"`

@@ -38,6 +38,7 @@ var standard = &Preset{
 		for _, key := range keys {
 			signatures = append(signatures, signStandardWebhook(standardWebhookPayload(id, seconds, body), key))
 		}
+
 		h.Set("Webhook-Id", id)
 		h.Set("Webhook-Timestamp", seconds)
 		h.Set("Webhook-Signature", strings.Join(signatures, " "))
@@ -47,6 +48,7 @@ var standard = &Preset{
 		if challenge == "" {
 			return nil
 		}
+
 		// Sign the challenge with a derived key. Challenges are unauthenticated, so if the secret itself were
 		// used, an attacker could submit a forged event as a challenge and get a valid signature for it.
 		derived := signedPayload{head: "wev-v1"}.computeHMAC(sha256.New, key)
@@ -65,6 +67,7 @@ func decodeStandardWebhookSecret(secret string) ([]byte, error) {
 	const minKeyBytes = 24 // the minimum key length in the Standard Webhooks specification
 	encoded, prefixed := strings.CutPrefix(strings.TrimPrefix(secret, "v1,"), "whsec_")
 	key, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "="))
+
 	// Most plain passwords happen to be valid unpadded base64. Treat a short, unpadded value without the whsec_
 	// prefix as a password that was entered by mistake.
 	password := !prefixed && len(encoded)%4 != 0 && len(key) < minKeyBytes

@@ -18,6 +18,7 @@ func (s *requestSignatures) checkTimestamp(now time.Time) error {
 	if err != nil {
 		return err
 	}
+
 	switch off := at.Truncate(time.Second).Sub(now.Truncate(time.Second)); {
 	case off < -Tolerance:
 		return fmt.Errorf("the signature is right, but its time is %v in the past; "+

@@ -34,6 +34,7 @@ func (s *Scheme) verifyPlainSecret(r *Request) error {
 	if err != nil {
 		return err
 	}
+
 	for _, key := range s.keys {
 		if constantTimeEqual([]byte(got), key) {
 			return nil

@@ -45,6 +45,7 @@ func twilioURLVariants(public string) (urls []string, ok bool) {
 	if !hasHost || u.User != nil || strings.ContainsAny(public, "?#") {
 		return nil, false
 	}
+
 	port, ok := map[string]string{"http": "80", "https": "443"}[u.Scheme]
 	origin := "://" + u.Host
 	host := strings.TrimSuffix(u.Host, ":"+u.Port())
@@ -65,6 +66,7 @@ func parseTwilioSignatures(r *Request, urls []string) (requestSignatures, error)
 			p.hash = sha256.New
 		}
 	}
+
 	fields, err := twilioSignedFormVariants(r)
 	for _, u := range urls {
 		if r.Query != "" {
@@ -95,12 +97,14 @@ func twilioSignedFormVariants(r *Request) ([][]byte, error) {
 	case media != "application/x-www-form-urlencoded" && len(r.Body) > 0:
 		return nil, errors.New("the body is no form, and the query has no bodySHA256")
 	}
+
 	form, err := url.ParseQuery(string(r.Body))
 	// Reject a malformed form. ParseQuery skips the invalid fields, so they would be stored without being
 	// covered by the signature.
 	if err != nil {
 		return nil, errors.New("the body is not a valid form")
 	}
+
 	// If a form repeats a field with the same value, Twilio's libraries sign that value only once. Accept
 	// signatures both with and without the duplicates.
 	all := concatSortedFormFields(form, func(v []string) []string { return v })

@@ -110,6 +110,7 @@ func (p *Push) Diagnose() Verdict {
 	case p.AtRateLimit:
 		return p.explainRateLimitReached()
 	}
+
 	if p.Starved && !p.isSerial() {
 		if keys := p.Busiest(); len(keys) > 0 && keys[0].Records > 1 {
 			return p.explainHotKey(keys)
@@ -130,6 +131,7 @@ func (p *Push) targetFailsAllRecords() bool {
 	if p.Record == nil || !p.LastFailure.At.After(p.LastAccepted) {
 		return false
 	}
+
 	// With a concurrency above 1, require several records to be failing at the same time, which means that
 	// their keys differ. Records that fail one after another may all belong to one customer.
 	several := p.FailedSince >= minRecordsToBlameTarget && (p.isSerial() || p.Failing >= minRecordsToBlameTarget)

@@ -20,6 +20,7 @@ func (p *Push) explainFailingTarget() Verdict {
 	if !p.LastAccepted.IsZero() {
 		since = "since " + codec.FormatTime(p.LastAccepted)
 	}
+
 	return newVerdict(openapi.CauseTargetFails, nil,
 		fmt.Sprintf("Its target has accepted nothing %s. The last attempt failed at %s: %s.",
 			since, codec.FormatTime(p.LastFailure.At), p.LastFailure.Result),
@@ -44,6 +45,7 @@ func (p *Push) explainOverloadedTarget(last Failure) Verdict {
 		start = fmt.Sprintf("If you do not know it, start with %s, and raise that while nothing is refused.",
 			p.formatCLICommand("push update", "--rate", flag))
 	}
+
 	return newVerdict(openapi.CauseTargetOverloaded, nil,
 		joinSentences(reason, textIf(last.Result != "",
 			fmt.Sprintf("It last turned a request away at %s: %s.", codec.FormatTime(last.At), last.Result))),
@@ -61,6 +63,7 @@ func (p *Push) explainFullInFlightWindow() Verdict {
 	if len(keys) > 0 {
 		reason += fmt.Sprintf(" The largest share belongs to %s.", formatKeyList(keys))
 	}
+
 	const holdsUp = "While the window is full, all later records of the partition wait, whatever their key."
 	if p.Record == nil {
 		return newVerdict(openapi.CauseWindowFull, keys, reason, holdsUp, perKeyOrderAdvice)
@@ -89,6 +92,7 @@ func (p *Push) explainFailingRecords() Verdict {
 			Advice: joinSentences(holdsUp, mayFailForOthersAdvice, p.failingRecordAdvice()),
 		}
 	}
+
 	const holdsUp = "The push keeps trying, and only later records with the same key wait."
 	if p.LastAccepted.IsZero() {
 		return Verdict{
@@ -96,6 +100,7 @@ func (p *Push) explainFailingRecords() Verdict {
 			Advice: joinSentences("The push keeps trying.", mayFailForOthersAdvice, p.failingRecordAdvice()),
 		}
 	}
+
 	keys := p.BusiestFailing()
 	reason := fmt.Sprintf("It fails for %s.", pluralize(p.Failing, "record"))
 	switch {
@@ -140,6 +145,7 @@ func (p *Push) failingRecordAdvice() string {
 		return joinSentences(fix, fmt.Sprintf(
 			"The push puts the record aside only after %s with other records accepted in between.", failures))
 	}
+
 	letters := "The push never puts a record aside for such a failure."
 	if p.MaxAttempts == 0 {
 		letters = textIf(r.Last.Counts, fmt.Sprintf(

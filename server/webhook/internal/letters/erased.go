@@ -26,11 +26,13 @@ func (v ConsumerView) FlagErased(originals []Position) *States {
 	if len(originals) == 0 {
 		return nil
 	}
+
 	slices.SortFunc(originals, Position.Compare)
 	var theirs []*DeadLetter
 	for _, original := range slices.Compact(originals) {
 		theirs = slices.AppendSeq(theirs, v.deadLettersForRecord(original))
 	}
+
 	erased := v.applyStateToRanges(v.states.Erased, theirs, recordErased)
 	count := 0
 	for _, ranges := range erased {

@@ -169,10 +169,12 @@ func (x *Index) CatchUp(ctx context.Context) *Snapshot {
 		behind.incompleteErr = ctx.Err()
 		return &behind
 	}
+
 	last := x.Snapshot()
 	if x.closed {
 		return last
 	}
+
 	u := indexUpdater{Snapshot: *last, factory: x.factory, principal: x.principal}
 	u.partitions = slices.Clone(u.partitions)
 	if erased, stale := x.takePendingErasures(); stale {
@@ -180,12 +182,14 @@ func (x *Index) CatchUp(ctx context.Context) *Snapshot {
 	} else {
 		u.removeErasedDeadLetters(erased)
 	}
+
 	u.incompleteErr = u.syncIndexWithTopic(ctx)
 	if !u.changed && errors.Is(u.incompleteErr, last.incompleteErr) {
 		// Nothing changed, so return the previous snapshot. Callers compare snapshot pointers to decide whether
 		// they must count the dead letters again.
 		return last
 	}
+
 	u.mergeNewDeadLetters()
 	if last.incompleteErr == nil {
 		u.incompleteSince = time.Now()
@@ -216,12 +220,14 @@ func (u *indexUpdater) syncIndexWithTopic(ctx context.Context) error {
 	if code := store.CodeOf(err); err != nil && code != store.CodeUnknownTopic && code != store.CodeTopicDeleting {
 		return err
 	}
+
 	// Reset the index if the topic ID has changed. That happens on the first read, and after the topic was
 	// recreated or deleted (t is then the zero value).
 	if t.ID != u.topicID {
 		u.resetIndex(t.ID)
 	}
 	u.partitions = append(u.partitions, make([]partitionIndex, max(0, t.Partitions-len(u.partitions)))...)
+
 	ends, err := u.removeTrimmedDeadLetters(ctx)
 	// The index was already full and nothing has been removed from it, so there is no point in reading more
 	// dead letters.
@@ -257,6 +263,7 @@ func (u *indexUpdater) removeTrimmedDeadLetters(ctx context.Context) (highWaterm
 		p.next = max(p.next, bounds.Earliest)
 		u.changed = true
 	}
+
 	u.removeDeadLetters(gone)
 	return highWatermarks, err
 }
@@ -282,18 +289,21 @@ func (u *indexUpdater) removeDeadLetters(gone map[*DeadLetter]bool) {
 	if len(gone) == 0 {
 		return
 	}
+
 	without := func(all []*DeadLetter) []*DeadLetter {
 		return slices.DeleteFunc(slices.Clone(all), func(l *DeadLetter) bool { return gone[l] })
 	}
 	for number := range u.partitions {
 		u.partitions[number].deadLetters = without(u.partitions[number].deadLetters)
 	}
+
 	kept := map[string][]*DeadLetter{}
 	for topic, all := range u.byOriginalTopic {
 		if rest := without(all); len(rest) > 0 {
 			kept[topic] = rest
 		}
 	}
+
 	var freed int64
 	for l := range gone {
 		freed += l.estimatedBytes()
@@ -310,12 +320,14 @@ func (u *indexUpdater) indexPartitionUpTo(ctx context.Context, partition int, en
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+
 		from := p.next
 		page, release, err := u.factory.reader.Read(ctx, u.topic,
 			store.Partition{Topic: u.topic, Number: partition}, from)
 		if err != nil {
 			return err
 		}
+
 		var full error
 		_, err = pages.Each(&page, from, func(r *pages.Record) bool {
 			p.skipOffsetGap(r.Offset)
@@ -328,11 +340,13 @@ func (u *indexUpdater) indexPartitionUpTo(ctx context.Context, partition int, en
 			return true
 		})
 		release()
+
 		// Stop on an error, or if the read made no progress. On Kafka, an open transaction can keep reads from
 		// reaching the high watermark.
 		if err = cmp.Or(err, full); err != nil || page.End(from) == from {
 			return err
 		}
+
 		p.skipOffsetGap(page.End(from))
 		u.changed = true
 	}
@@ -346,6 +360,7 @@ func (u *indexUpdater) indexIfDeadLetter(partition int, r *pages.Record) error {
 	if !ok {
 		return nil
 	}
+
 	l := &DeadLetter{
 		Headers:     headers,
 		Stored:      Position{Partition: partition, Offset: r.Offset},
@@ -358,6 +373,7 @@ func (u *indexUpdater) indexIfDeadLetter(partition int, r *pages.Record) error {
 	if !u.factory.memory.tryReserve(u.principal, u.bytes, l.estimatedBytes()) {
 		return ErrNoMemory
 	}
+
 	u.count++
 	u.bytes += l.estimatedBytes()
 	for _, text := range l.stringFields() {
@@ -387,6 +403,7 @@ func (u *indexUpdater) mergeNewDeadLetters() {
 	for _, l := range u.added {
 		added[l.Topic] = append(added[l.Topic], l)
 	}
+
 	all := map[string][]*DeadLetter{}
 	maps.Copy(all, u.byOriginalTopic)
 	for topic, more := range added {

@@ -34,6 +34,7 @@ func (b *memoryBudget) maxSmallIndexBytes() int64 { return b.limit / 64 }
 func (b *memoryBudget) tryReserve(principal string, indexBytes, extraBytes int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	own := b.usageByPrincipal[principal]
 	isFair := fair.HasRoom(b.limit, b.used, own.total) ||
 		indexBytes < b.maxSmallIndexBytes() && fair.HasRoom(b.limit, b.used, own.cappedTotal)

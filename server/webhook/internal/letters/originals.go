@@ -21,6 +21,7 @@ func FindMismatched(
 ) map[*DeadLetter]bool {
 	ctx, cancel := context.WithTimeout(ctx, compareOriginalsTimeout)
 	defer cancel()
+
 	differing := map[*DeadLetter]bool{}
 	bounds := map[int]store.Bounds{}
 	for i, l := range sorted {
@@ -39,6 +40,7 @@ func FindMismatched(
 				compareWithOriginals(ctx, reader, t, sorted[i:])
 			}
 		}
+
 		if result := l.loadMatch(t.ID); result != nil {
 			differing[l] = !result.MatchesRecord
 		} else if !l.MatchesRecord(nil) {
@@ -58,6 +60,7 @@ func compareWithOriginals(ctx context.Context, reader *pages.Reader, t *store.To
 		return
 	}
 	defer release()
+
 	results := map[bool]*matchResult{false: {TopicID: t.ID}, true: {TopicID: t.ID, MatchesRecord: true}}
 	// compareUpTo consumes the dead letters that point to offsets below before, and caches whether each matches
 	// its original record. r is the only record left in that range, so any other original has been deleted.
@@ -74,6 +77,7 @@ func compareWithOriginals(ctx context.Context, reader *pages.Reader, t *store.To
 			}
 		}
 	}
+
 	all, _ := pages.Each(&page, from.Offset, func(r *pages.Record) bool {
 		compareUpTo(r.Offset+1, r)
 		return true

@@ -119,9 +119,11 @@ func (w *Watcher) CloseUnusedIndexes() (keepPolling bool) {
 			delete(w.indexes, topic)
 		}
 	}
+
 	keepPolling = w.usage.MayHaveDeadLetters()
 	w.polling = keepPolling
 	w.mu.Unlock()
+
 	for _, index := range unused {
 		index.Close()
 	}
@@ -134,6 +136,7 @@ func (w *Watcher) WaitForNextPoll(ctx context.Context) {
 	case <-time.After(minPollInterval):
 	case <-ctx.Done():
 	}
+
 	select {
 	case <-time.After(pollInterval - minPollInterval):
 	case <-w.wake:
@@ -197,6 +200,7 @@ type Summary struct {
 func (w *Watcher) Summaries() (all []Summary) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for k, c := range w.consumers {
 		topic, states := w.usage.OfConsumer(k)
 		if index := w.indexes[topic]; index != nil {
@@ -211,6 +215,7 @@ func (w *Watcher) Summaries() (all []Summary) {
 			})
 		}
 	}
+
 	slices.SortFunc(all, func(a, b Summary) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Consumer, b.Consumer))
 	})

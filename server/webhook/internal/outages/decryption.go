@@ -57,6 +57,7 @@ func (t *Tracker) decryptionOutageUpdates(lastHeartbeat, now int64) map[settings
 			changes[src.settingKey()] = decryptionOutageHistory{Since: lastHeartbeat, Ended: l.Ended}
 		}
 	}
+
 	for k, l := range t.decryptionOutages.All() {
 		if src, exists := t.config.Sources.Find(k.TopicID); l.Since != 0 && exists && !src.Undecryptable {
 			changes[k] = decryptionOutageHistory{Ended: l.outagePeriods(now)}
@@ -83,6 +84,7 @@ func (t *Tracker) periodsUnableToAcceptWebhooks(topicID string, serverOutages []
 	if len(own) == 0 {
 		return serverOutages
 	}
+
 	all := slices.Concat(own, serverOutages)
 	slices.SortFunc(all, func(a, b outage) int { return cmp.Compare(a.From, b.From) })
 	var joined []outage

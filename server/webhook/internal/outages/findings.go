@@ -35,17 +35,20 @@ func (t *Tracker) Findings(ctx context.Context, now time.Time) []openapi.Finding
 	if heartbeat == nil {
 		return nil
 	}
+
 	since := now.Add(-outageFindingRetention)
 	listed := outagesEndedAfter(heartbeat.Outages, since)
 	if len(listed) == 0 && !t.hasDecryptionOutageSince(since) {
 		return nil
 	}
+
 	sources := t.config.Sources.All()
 	clockAhead := status.ClockAhead(t.config.Engine)
 	// Ignore outages that end in the future. They are recorded when a server starts with its clock far ahead,
 	// and their alerts would stay active until that time.
 	inFuture := func(o outage) bool { return o.To > now.Add(status.ClockTolerance).UnixMilli() }
 	listed = slices.DeleteFunc(slices.Clone(listed), inFuture)
+
 	var recent, older topicsByRedeliveryPeriod
 	for _, src := range sources {
 		// Skip a webhook source whose secrets cannot be decrypted. Its outage has not ended, and the alert
@@ -53,6 +56,7 @@ func (t *Tracker) Findings(ctx context.Context, now time.Time) []openapi.Finding
 		if src.Undecryptable {
 			continue
 		}
+
 		// If the lookup fails, the topic's creation time is zero, so the topic counts as affected by every
 		// outage.
 		topic, _ := t.config.Engine.Topic(store.Peek(ctx), src.Topic)
@@ -64,6 +68,7 @@ func (t *Tracker) Findings(ctx context.Context, now time.Time) []openapi.Finding
 		recent.addTopic(src, computeRedeliveryPeriod(src, created, all[:recentCount]))
 		older.addTopic(src, computeRedeliveryPeriod(src, created, all[recentCount:]))
 	}
+
 	findings := slices.Concat(recent.toFindings(status.LevelAttention), older.toFindings(status.LevelOver))
 	if len(findings) > 0 || len(listed) == 0 {
 		return findings
@@ -71,6 +76,7 @@ func (t *Tracker) Findings(ctx context.Context, now time.Time) []openapi.Finding
 	if len(sources) == 0 || slices.ContainsFunc(sources, func(src Source) bool { return src.Undecryptable }) {
 		return findings
 	}
+
 	from, to := formatMillis(listed[0].From), formatMillis(listed[0].To)
 	return []openapi.Finding{{
 		Code:  status.CodeHookOutage,
@@ -102,6 +108,7 @@ func (r *topicsByRedeliveryPeriod) addTopic(src Source, period redeliveryPeriod)
 	if period == (redeliveryPeriod{}) {
 		return
 	}
+
 	if r.topics == nil {
 		r.topics = map[redeliveryPeriod][]string{}
 	}
@@ -138,6 +145,7 @@ func (period redeliveryPeriod) toFinding(level string, topics []string) openapi.
 		when = "several times between %s and %s"
 	}
 	when = fmt.Sprintf(when, formatMillis(period.from), formatMillis(period.to))
+
 	f := openapi.Finding{
 		Code:  status.CodeHookOutage,
 		Level: level,
@@ -159,6 +167,7 @@ func describeTopics(topics []string) string {
 	if len(topics) == 1 {
 		return fmt.Sprintf("topic %q", topics[0])
 	}
+
 	quoted := make([]string, min(len(topics), maxTopicsInOutageFinding))
 	for i := range quoted {
 		quoted[i] = strconv.Quote(topics[i])

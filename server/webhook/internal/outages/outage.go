@@ -40,6 +40,7 @@ func prependOutage(list []outage, newest outage) []outage {
 	if newest.To-list[maxOutages].To > outageFindingRetention.Milliseconds() {
 		return list[:maxOutages]
 	}
+
 	// Merge the two consecutive outages that are closest in time, but avoid merging a short outage with a long
 	// one. Senders' automatic retries cover a short outage, and merging would needlessly add it to the period
 	// that must be redelivered by hand.
@@ -56,6 +57,7 @@ func prependOutage(list []outage, newest outage) []outage {
 			at = i
 		}
 	}
+
 	newer, older := list[at], list[at+1]
 	merged := outage{
 		From:     min(older.From, newer.From),

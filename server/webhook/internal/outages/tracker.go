@@ -154,6 +154,7 @@ func (t *Tracker) writeHeartbeat(ctx context.Context, force bool) {
 		t.wasDown.Store(true)
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, heartbeatWriteTimeout)
 	defer cancel()
 	before := t.writesStarted.Load()
@@ -162,6 +163,7 @@ func (t *Tracker) writeHeartbeat(ctx context.Context, force bool) {
 		return
 	}
 	defer lock.Unlock()
+
 	// Skip a forced heartbeat if another goroutine has started and completed one while this call waited for the
 	// lock.
 	if err := t.writeHeartbeatLocked(ctx, force && t.lastSuccessfulWrite <= before); err != nil && t.tracking.Load() {
@@ -174,17 +176,20 @@ func (t *Tracker) writeHeartbeatLocked(ctx context.Context, force bool) error {
 	if err := t.config.Settings.Refresh(ctx); err != nil || !t.tracking.Load() {
 		return err
 	}
+
 	if t.durable.Load() == nil {
 		t.durable.Store(new(t.latestHeartbeat()))
 	}
 	last := t.durable.Load()
 	now := t.config.Now().UnixMilli()
+
 	// Before overwriting the heartbeat, record an outage for each topic whose webhook secrets cannot be
 	// decrypted. Such an outage starts at the previous heartbeat, the last time that the topic is known to have
 	// accepted webhooks.
 	if err := t.persistDecryptionOutages(ctx, last.At, now); err != nil {
 		return err
 	}
+
 	first, hasSources := t.config.Sources.First() // its topic stores the heartbeat
 	wasDown := t.wasDown.Swap(false)
 	// If no topic has a source, no webhooks can have been missed, so no heartbeat is needed.
@@ -196,6 +201,7 @@ func (t *Tracker) writeHeartbeatLocked(ctx context.Context, force bool) error {
 	if isCurrent && !force && !wasDown {
 		return nil
 	}
+
 	next := storedHeartbeat{At: now, Outages: last.Outages}
 	if wasDown && last.At != 0 {
 		next.Outages = prependOutage(last.Outages, outage{From: min(last.At, now), To: now})
@@ -205,6 +211,7 @@ func (t *Tracker) writeHeartbeatLocked(ctx context.Context, force bool) error {
 		t.wasDown.CompareAndSwap(false, wasDown)
 		return err
 	}
+
 	t.durable.Store(&next)
 	t.topicID = first.TopicID
 	t.lastSuccessfulWrite = write
@@ -236,6 +243,7 @@ func (t *Tracker) List(ctx context.Context, topicID string) []openapi.HookOutage
 	// Write any pending heartbeat first, so that a request right after startup sees the outage that has just
 	// ended.
 	t.writeHeartbeat(ctx, false)
+
 	list := []openapi.HookOutage{}
 	if a := t.durable.Load(); a != nil {
 		for _, o := range t.periodsUnableToAcceptWebhooks(topicID, a.Outages, t.config.Now().UnixMilli()) {

@@ -19,6 +19,7 @@ func copyRecordsFromBatch(page *store.Records, from int64, limit int) store.Reco
 	if len(page.Batches) == 0 || len(page.Batches[0].Bytes) < 4*bytesLeft {
 		return *page
 	}
+
 	var builder batch.Builder
 	first := &page.Batches[0]
 	begin := max(from, first.BaseOffset)
@@ -37,6 +38,7 @@ func copyRecordsFromBatch(page *store.Records, from int64, limit int) store.Reco
 	if err != nil || end == begin {
 		return *page
 	}
+
 	header := store.BatchHeader{BaseOffset: begin, LastOffset: end - 1, AppendedAt: first.AppendedAt}
 	return store.Records{
 		Bounds:  page.Bounds,

@@ -46,6 +46,7 @@ func (l *Lookup) Presence(ctx context.Context, partition int, offset int64) Pres
 	if l.reader.headers == nil {
 		return Stored
 	}
+
 	isCached := partition == l.partition && l.covered.contains(offset)
 	if !isCached && !l.cacheStoredOffsetRanges(ctx, partition, offset) {
 		return Missing
@@ -64,6 +65,7 @@ func (l *Lookup) cacheStoredOffsetRanges(ctx context.Context, partition int, off
 	if err != nil || len(headers) == 0 {
 		return false
 	}
+
 	l.partition = partition
 	l.covered = offsetRange{offset, headers[0].LastOffset + 1}
 	l.stored = nil
@@ -71,6 +73,7 @@ func (l *Lookup) cacheStoredOffsetRanges(ctx context.Context, partition int, off
 		l.stored = []offsetRange{l.covered}
 		return true
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, lookupReadTimeout)
 	defer cancel()
 	page, release, err := l.reader.Read(ctx, l.topic, p, offset)
@@ -80,6 +83,7 @@ func (l *Lookup) cacheStoredOffsetRanges(ctx context.Context, partition int, off
 		return true
 	}
 	defer release()
+
 	l.covered.end = page.End(offset)
 	for i := range page.Batches {
 		l.stored = append(l.stored, offsetRange{page.Batches[i].BaseOffset, page.Batches[i].LastOffset + 1})

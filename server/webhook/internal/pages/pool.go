@@ -48,6 +48,7 @@ func (p *memoryPool) tryGrantLocked(r *memoryReservation) bool {
 	if own+r.bytes > p.size/2 || p.used+r.bytes > limit {
 		return false
 	}
+
 	p.used += r.bytes
 	p.usedByAccount[r.account] += r.bytes
 	return true
@@ -75,11 +76,13 @@ func (p *memoryPool) reserve(ctx context.Context, account string, bytes int64) (
 	p.waiting = append(p.waiting, r)
 	p.grantWaitersLocked()
 	p.mu.Unlock()
+
 	select {
 	case <-r.granted:
 		return r, nil
 	case <-ctx.Done():
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if i := slices.Index(p.waiting, r); i >= 0 {

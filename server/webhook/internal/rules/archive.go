@@ -79,6 +79,7 @@ func (a *Archive) BeginChange(ctx context.Context, k settings.Key, next *Rules) 
 				DeadLetterTopic: current.DeadLetterTopic,
 			}
 		}
+
 		h.Former = append(h.Former, old)
 		return next == nil || !old.sameAs(next)
 	})
@@ -91,6 +92,7 @@ func (a *Archive) EndChange(ctx context.Context, k settings.Key) error {
 	if a.config.Shared {
 		end += propagationDelay.Milliseconds()
 	}
+
 	return a.update(ctx, k, func(h *History) (changed bool) {
 		if h.ForgottenUntil > end {
 			h.ForgottenUntil, changed = end, true
