@@ -40,7 +40,8 @@ func (s *Store) checkMajorityReachable() error {
 // must be removed, because kgo keeps sending some requests to each seed, and waits for seconds if one does not
 // respond.
 func (s *Store) pingBrokers(ctx context.Context) {
-	start, live := time.Now(), s.liveBrokers(ctx)
+	start := time.Now()
+	live := s.liveBrokers(ctx)
 	seeds := slices.Sorted(maps.Values(live))
 	if live != nil {
 		s.lastPing.Store(&pingResult{start, live})
@@ -100,12 +101,14 @@ func (s *Store) liveBrokers(ctx context.Context) brokerAddresses {
 // returns the first list to win a majority. For example, a list of five brokers must be reported three times. It
 // returns nil if no list wins within responseTimeout.
 func pickBrokerListByMajority(responses <-chan brokerAddresses, n int) brokerAddresses {
-	votes, timeout := map[string]int{}, time.After(responseTimeout)
+	votes := map[string]int{}
+	timeout := time.After(responseTimeout)
 	for range n {
 		select {
 		case a := <-responses:
 			list := fmt.Sprint(a)
-			if votes[list]++; len(a) > 0 && votes[list] > len(a)/2 {
+			votes[list]++
+			if len(a) > 0 && votes[list] > len(a)/2 {
 				return a
 			}
 		case <-timeout:

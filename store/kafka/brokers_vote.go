@@ -43,7 +43,10 @@ func (s *Store) confirmCoordinator(ctx context.Context, broker int32, group stri
 func (s *Store) confirmTopicMetadata(ctx context.Context, name string, id [16]byte, partitions int) error {
 	return s.requireMajority(ctx, s.pickBrokersForQuorumCheck(), func(ctx context.Context, b kmsg.Requestor) bool {
 		resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).RequestWith(ctx, b)
-		return err == nil && len(resp.Topics) == 1 && resp.Topics[0].TopicID == id && len(resp.Topics[0].Partitions) == partitions
+		if err != nil || len(resp.Topics) != 1 {
+			return false
+		}
+		return resp.Topics[0].TopicID == id && len(resp.Topics[0].Partitions) == partitions
 	})
 }
 
@@ -64,7 +67,8 @@ func (s *Store) requireMajority(ctx context.Context, voters []int32, agrees func
 		return err
 	}
 	defer permit.Leave()
-	responses, timeout := make(chan bool, len(voters)), time.After(responseTimeout)
+	responses := make(chan bool, len(voters))
+	timeout := time.After(responseTimeout)
 	for _, id := range voters {
 		go func() {
 			// Ignore the caller's cancellation, because cancelling a request makes kgo close the shared
@@ -79,7 +83,10 @@ func (s *Store) requireMajority(ctx context.Context, voters []int32, agrees func
 		case agreed := <-responses:
 			if !agreed {
 				no++
-			} else if yes++; 2*yes > len(voters) {
+				continue
+			}
+			yes++
+			if 2*yes > len(voters) {
 				return nil
 			}
 		case <-timeout:

@@ -19,26 +19,38 @@ var brokerErrorMapping = map[*kerr.Error]struct {
 	code   store.Code
 	detail string
 }{
-	kerr.TopicAlreadyExists:                 {store.CodeTopicExists, "a topic with this name exists; Kafka takes names that differ only in dots and underscores for the same"},
-	kerr.InvalidTopicException:              {store.CodeInvalidArgument, "the cluster rejects the topic name"},
-	kerr.InvalidPartitions:                  {store.CodeInvalidArgument, "the cluster rejects the number of partitions"},
-	kerr.InvalidReplicationFactor:           {store.CodeInvalidArgument, "the cluster has too few brokers"},
-	kerr.InvalidConfig:                      {store.CodeInvalidArgument, "the cluster rejects a setting"},
-	kerr.PolicyViolation:                    {store.CodeInvalidArgument, "a policy of the cluster forbids this"},
-	kerr.InvalidTimestamp:                   {store.CodeInvalidArgument, "the cluster rejects the timestamps"},
-	kerr.InvalidRecord:                      {store.CodeInvalidArgument, "the cluster rejects a record; in a compacted topic every record needs a key"},
-	kerr.UnknownMemberID:                    {store.CodeInvalidArgument, "a Kafka program is using a consumer group with this name"},
-	kerr.IllegalGeneration:                  {store.CodeInvalidArgument, "a Kafka program is using a consumer group with this name"},
-	kerr.InvalidTxnState:                    {store.CodeInvalidArgument, "the producer has an open Kafka transaction in this partition"},
-	kerr.MessageTooLarge:                    {store.CodeTooLarge, "the batch is larger than the cluster allows"},
-	kerr.RecordListTooLarge:                 {store.CodeTooLarge, "the batch is larger than the cluster allows"},
-	kerr.TopicAuthorizationFailed:           {store.CodeForbidden, "the Kafka user of this server lacks a right that this request needs"},
-	kerr.ClusterAuthorizationFailed:         {store.CodeForbidden, "the Kafka user of this server lacks a right that this request needs"},
-	kerr.GroupAuthorizationFailed:           {store.CodeForbidden, "the Kafka user of this server lacks a right that this request needs"},
-	kerr.TransactionalIDAuthorizationFailed: {store.CodeForbidden, "the Kafka user of this server lacks a right that this request needs"},
-	kerr.SaslAuthenticationFailed:           {store.CodeNotReady, "the cluster rejects the login of this server"},
-	kerr.ThrottlingQuotaExceeded:            {store.CodeOverloaded, "a quota of the cluster is exceeded"},
+	kerr.InvalidTopicException:    {store.CodeInvalidArgument, "the cluster rejects the topic name"},
+	kerr.InvalidPartitions:        {store.CodeInvalidArgument, "the cluster rejects the number of partitions"},
+	kerr.InvalidReplicationFactor: {store.CodeInvalidArgument, "the cluster has too few brokers"},
+	kerr.InvalidConfig:            {store.CodeInvalidArgument, "the cluster rejects a setting"},
+	kerr.PolicyViolation:          {store.CodeInvalidArgument, "a policy of the cluster forbids this"},
+	kerr.InvalidTimestamp:         {store.CodeInvalidArgument, "the cluster rejects the timestamps"},
+	kerr.InvalidRecord: {
+		store.CodeInvalidArgument,
+		"the cluster rejects a record; in a compacted topic every record needs a key",
+	},
+	kerr.UnknownMemberID:   {store.CodeInvalidArgument, "a Kafka program is using a consumer group with this name"},
+	kerr.IllegalGeneration: {store.CodeInvalidArgument, "a Kafka program is using a consumer group with this name"},
+	kerr.InvalidTxnState:   {store.CodeInvalidArgument, "the producer has an open Kafka transaction in this partition"},
+
+	kerr.TopicAlreadyExists: {
+		store.CodeTopicExists,
+		"a topic with this name exists; Kafka takes names that differ only in dots and underscores for the same",
+	},
+
+	kerr.MessageTooLarge:    {store.CodeTooLarge, "the batch is larger than the cluster allows"},
+	kerr.RecordListTooLarge: {store.CodeTooLarge, "the batch is larger than the cluster allows"},
+
+	kerr.TopicAuthorizationFailed:           {store.CodeForbidden, missingRightDetail},
+	kerr.ClusterAuthorizationFailed:         {store.CodeForbidden, missingRightDetail},
+	kerr.GroupAuthorizationFailed:           {store.CodeForbidden, missingRightDetail},
+	kerr.TransactionalIDAuthorizationFailed: {store.CodeForbidden, missingRightDetail},
+
+	kerr.SaslAuthenticationFailed: {store.CodeNotReady, "the cluster rejects the login of this server"},
+	kerr.ThrottlingQuotaExceeded:  {store.CodeOverloaded, "a quota of the cluster is exceeded"},
 }
+
+const missingRightDetail = "the Kafka user of this server lacks a right that this request needs"
 
 // notStoredErrors are the retriable Kafka errors which guarantee that the broker has not stored the batch.
 var notStoredErrors = []*kerr.Error{
@@ -62,14 +74,18 @@ func isUnknownTopic(err error) bool {
 func mayHaveBeenStored(err error) bool {
 	e, _ := errors.AsType[*kerr.Error](err)
 	op, ok := errors.AsType[*net.OpError](err)
-	return isRetriable(err) && !slices.Contains(notStoredErrors, e) && !(ok && op.Op == "dial")
+	dialFailed := ok && op.Op == "dial"
+	return isRetriable(err) && !slices.Contains(notStoredErrors, e) && !dialFailed
 }
 
 // toStoreError converts a Kafka or network error to a [store.Error], with CodeNotReady if a retry can succeed.
 // message is the broker's error message, if any. It returns err unchanged if err is nil, already a store.Error,
 // a context cancellation or one of this package's sentinel errors.
 func toStoreError(err error, message string) error {
-	if _, ok := errors.AsType[*store.Error](err); ok || errors.Is(err, errPermissionRevoked) || err == nil || errors.Is(err, context.Canceled) || errors.Is(err, errTopicChanged) {
+	if _, converted := errors.AsType[*store.Error](err); converted || err == nil {
+		return err
+	}
+	if errors.Is(err, errPermissionRevoked) || errors.Is(err, context.Canceled) || errors.Is(err, errTopicChanged) {
 		return err
 	}
 	if errors.Is(err, kgo.ErrClientClosed) {
@@ -80,15 +96,18 @@ func toStoreError(err error, message string) error {
 		e.Code, e.Detail = store.CodeNotReady, "the cluster is not available"
 	}
 	brokerErr, _ := errors.AsType[*kerr.Error](err)
-	if r, ok := brokerErrorMapping[brokerErr]; ok {
-		e.Code, e.Detail = r.code, r.detail
-		if message != "" && e.Code == store.CodeInvalidArgument {
-			e.Detail += ": " + message
-		}
-		for _, setting := range kafkaTopicConfigs {
-			if strings.Contains(message, setting.name) {
-				e.Pointer = setting.pointer
-			}
+	r, ok := brokerErrorMapping[brokerErr]
+	if !ok {
+		return e
+	}
+
+	e.Code, e.Detail = r.code, r.detail
+	if message != "" && e.Code == store.CodeInvalidArgument {
+		e.Detail += ": " + message
+	}
+	for _, setting := range kafkaTopicConfigs {
+		if strings.Contains(message, setting.name) {
+			e.Pointer = setting.pointer
 		}
 	}
 	return e

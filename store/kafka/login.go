@@ -46,7 +46,8 @@ func (o *Options) saslMechanisms() ([]sasl.Mechanism, error) {
 	if o.Mechanism == "" {
 		return all, nil
 	}
-	if all = slices.DeleteFunc(all, func(m sasl.Mechanism) bool { return m.Name() != o.Mechanism }); len(all) == 0 {
+	all = slices.DeleteFunc(all, func(m sasl.Mechanism) bool { return m.Name() != o.Mechanism })
+	if len(all) == 0 {
 		return nil, store.Errorf(store.CodeInvalidArgument, "the SASL mechanism %q is unknown, or its credentials are missing", o.Mechanism)
 	}
 	return all, nil

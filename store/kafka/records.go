@@ -190,13 +190,19 @@ func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 		}
 		fromKafkaRecord(&theirs, stored[0], time.Time{})
 		stored = stored[1:]
+		if !sameBytes(mine.Key, theirs.Key) {
+			return false
+		}
 		bothJSON := mine.ValueForm == batch.FormJSON && theirs.ValueForm == batch.FormJSON
-		if !sameBytes(mine.Key, theirs.Key) ||
-			!sameBytes(mine.Value, theirs.Value) && !(bothJSON && repeat.SameJSON(mine.Value, theirs.Value)) ||
-			mine.Timestamp != batch.NoTimestamp && mine.Timestamp != theirs.Timestamp ||
-			// Some record headers may change between retries. The server then leaves the headers out of the
-			// batch's hash (b.Digest), and this comparison ignores them too.
-			whole.Digest == b.Digest && !slices.Equal(userHeaders(mine.Headers), userHeaders(theirs.Headers)) {
+		sameValue := sameBytes(mine.Value, theirs.Value) || bothJSON && repeat.SameJSON(mine.Value, theirs.Value)
+		sameTime := mine.Timestamp == batch.NoTimestamp || mine.Timestamp == theirs.Timestamp
+		if !sameValue || !sameTime {
+			return false
+		}
+
+		// Some record headers may change between retries. The server then leaves the headers out of the
+		// batch's hash (b.Digest), and this comparison ignores them too.
+		if whole.Digest == b.Digest && !slices.Equal(userHeaders(mine.Headers), userHeaders(theirs.Headers)) {
 			return false
 		}
 	}

@@ -51,7 +51,8 @@ func (w *waitingReaders) forEachPartition(p store.Partition, n int, do func(i in
 		if w.byPartition[p] == nil {
 			w.byPartition[p] = map[chan error]int64{}
 		}
-		if do(i, w.byPartition[p]); len(w.byPartition[p]) == 0 {
+		do(i, w.byPartition[p])
+		if len(w.byPartition[p]) == 0 {
 			delete(w.byPartition, p)
 		}
 		p.Number++

@@ -123,7 +123,8 @@ func (s *Store) Headers(ctx context.Context, name store.Partition, offset int64,
 			return err
 		}
 		for b := range p.batchesFrom(offset) {
-			if out = append(out, p.headerWithErasedCount(b.BatchHeader)); len(out) >= limit {
+			out = append(out, p.headerWithErasedCount(b.BatchHeader))
+			if len(out) >= limit {
 				break
 			}
 		}

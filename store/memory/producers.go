@@ -155,10 +155,13 @@ func (s *Store) MayUse(ctx context.Context, id int64, principal string) error {
 
 func (s *Store) checkProducerIDOwner(id int64, principal string) error {
 	owner, err := s.producerOwner(id)
-	if err == nil && owner != principal {
-		err = store.NotOwner(id)
+	if err != nil {
+		return err
 	}
-	return err
+	if owner != principal {
+		return store.NotOwner(id)
+	}
+	return nil
 }
 
 // producerOwner returns the principal to which a producer ID was issued. The ID of a deleted named producer is

@@ -71,8 +71,11 @@ func (s *Store) evictLongestIdleProducer(partitions ...*partition) {
 	var victimLastBatch [3]int64 // the sort key for eviction: arrival time, partition creation order, offset
 	for _, p := range partitions {
 		for id, state := range p.producers {
+			if !state.Live() || s.namedProducerByID(id) != nil {
+				continue
+			}
 			lastBatch := [3]int64{state.LastTimestamp(), p.creationOrder, state.LastOffset()}
-			if state.Live() && s.namedProducerByID(id) == nil && (victimPartition == nil || slices.Compare(lastBatch[:], victimLastBatch[:]) < 0) {
+			if victimPartition == nil || slices.Compare(lastBatch[:], victimLastBatch[:]) < 0 {
 				victimPartition, victimID, victimLastBatch = p, id, lastBatch
 			}
 		}

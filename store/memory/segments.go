@@ -82,13 +82,18 @@ func (s *Store) rollSegment(p *partition) {
 // bytes.
 func (p *partition) shouldRollSegment(batchBytes, now int64) bool {
 	seg := p.activeSegment()
-	return len(seg.batches) > 0 && (seg.bytes+batchBytes > p.topic.Config.SegmentBytes || now-seg.createdAt >= p.topic.Config.SegmentMs)
+	isFull := seg.bytes+batchBytes > p.topic.Config.SegmentBytes
+	isOld := now-seg.createdAt >= p.topic.Config.SegmentMs
+	return len(seg.batches) > 0 && (isFull || isOld)
 }
 
 // isPastRetention reports whether a segment has records and all of them are older than the topic's RetentionMs.
 func (p *partition) isPastRetention(seg *segment, now int64) bool {
 	keep := p.topic.Config.RetentionMs
-	return keep != store.Keep && len(seg.batches) > 0 && now-seg.batches[len(seg.batches)-1].AppendedAt.UnixMilli() > keep
+	if keep == store.Keep || len(seg.batches) == 0 {
+		return false
+	}
+	return now-seg.batches[len(seg.batches)-1].AppendedAt.UnixMilli() > keep
 }
 
 // Sweep runs the maintenance that a real engine does in the background. It deletes expired topics, enforces the
@@ -116,7 +121,11 @@ func (s *Store) Sweep() {
 			total += seg.bytes
 		}
 		keep := p.topic.Config.RetentionBytes
-		for len(p.segments) > 1 && (keep != store.Keep && total-p.segments[0].bytes >= keep || p.isPastRetention(p.segments[0], s.clock)) {
+		for len(p.segments) > 1 {
+			isSurplus := keep != store.Keep && total-p.segments[0].bytes >= keep
+			if !isSurplus && !p.isPastRetention(p.segments[0], s.clock) {
+				break
+			}
 			total -= p.segments[0].bytes
 			p.trimBefore(p.segmentEndOffset(0))
 		}

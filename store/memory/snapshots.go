@@ -40,7 +40,10 @@ func (s *Store) takeSnapshot(p *partition, reason store.SnapshotReason) store.Sn
 // producer snapshot.
 func (p *partition) changedSinceSnapshot() bool {
 	n := len(p.snapshots)
-	return n == 0 && p.next > 0 || n > 0 && (p.snapshots[n-1].Offset != p.next || p.expiries > 0)
+	if n == 0 {
+		return p.next > 0
+	}
+	return p.snapshots[n-1].Offset != p.next || p.expiries > 0
 }
 
 // selectPartitions returns the partitions that match f, sorted by topic name and partition number.
@@ -109,10 +112,12 @@ func (p *partition) findSnapshotIndex(offset int64) (i int, err error) {
 func (s *Store) Snapshot(ctx context.Context, name store.Partition, offset, after int64, limit int) (out store.Snapshot, states []store.ProducerState, err error) {
 	err = s.withPartition(ctx, name, func(p *partition) error {
 		i, err := p.findSnapshotIndex(offset)
-		if err == nil {
-			out, states = p.snapshots[i].Snapshot, s.paginateProducerStates(p, p.snapshots[i].states, after, limit)
+		if err != nil {
+			return err
 		}
-		return err
+		out = p.snapshots[i].Snapshot
+		states = s.paginateProducerStates(p, p.snapshots[i].states, after, limit)
+		return nil
 	})
 	return out, states, err
 }
@@ -121,10 +126,11 @@ func (s *Store) Snapshot(ctx context.Context, name store.Partition, offset, afte
 func (s *Store) DeleteSnapshot(ctx context.Context, name store.Partition, offset int64) error {
 	return s.withPartition(ctx, name, func(p *partition) error {
 		i, err := p.findSnapshotIndex(offset)
-		if err == nil {
-			p.snapshots = slices.Delete(p.snapshots, i, i+1)
+		if err != nil {
+			return err
 		}
-		return err
+		p.snapshots = slices.Delete(p.snapshots, i, i+1)
+		return nil
 	})
 }
 

@@ -71,7 +71,8 @@ func (c *Clock) Start(saved Row) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.lastMonotonic = c.monotonic()
-	c.last, c.jumps = max(latest, c.wall().UnixMilli()), jumps
+	c.last = max(latest, c.wall().UnixMilli())
+	c.jumps = jumps
 	if downtime := c.last - latest; latest > 0 && downtime > maxCountedDowntimeMs {
 		c.recordWallClockJump(Jump{At: c.last, Excess: downtime - maxCountedDowntimeMs})
 	}

@@ -46,7 +46,10 @@ func (r *Registry) CheckRoomForConsumer(owner string) error {
 // the consumer has completed out of order. A small set is always accepted, and so is a commit that does not
 // enlarge the set, so a consumer can always work off its backlog.
 func (r *Registry) CheckRoomForCommit(c *Consumer, p *Position, commit *store.PositionCommit) error {
-	if r.hasRoom(c.owner) || commit.Done.Empty() || p.Progress().After(commit).Done.Size() <= max(p.Done.Size(), bytesPerPosition) {
+	if r.hasRoom(c.owner) || commit.Done.Empty() {
+		return nil
+	}
+	if p.Progress().After(commit).Done.Size() <= max(p.Done.Size(), bytesPerPosition) {
 		return nil
 	}
 	return newNoMemoryError("more ranges in done")

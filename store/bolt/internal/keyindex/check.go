@@ -29,14 +29,20 @@ func (ix *Index) Check(
 			continue
 		}
 		keys, err := row.Unseal(key, v)
-		run := byRows[string(key[:max(len(key)-HashLen, 0)])]
-		if err == nil && (run != nil || key[0] == rowKindRecent) {
-			err = forEachKeyInRow(keys, func(h Hash, entry []byte) {
-				if err := errors.Join(checkEntry(entry), checker.checkNextKey(run, &h)); err != nil {
-					problem("idempotency key %x: %v", h, err)
-				}
-			})
+		if err != nil {
+			problem("idempotency keys %x: %v", key, err)
+			continue
 		}
+		run := byRows[string(key[:max(len(key)-HashLen, 0)])]
+		if run == nil && key[0] != rowKindRecent {
+			continue
+		}
+
+		err = forEachKeyInRow(keys, func(h Hash, entry []byte) {
+			if err := errors.Join(checkEntry(entry), checker.checkNextKey(run, &h)); err != nil {
+				problem("idempotency key %x: %v", h, err)
+			}
+		})
 		if err != nil {
 			problem("idempotency keys %x: %v", key, err)
 		}

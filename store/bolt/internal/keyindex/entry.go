@@ -103,7 +103,8 @@ func (e *Entry) Append(b []byte) []byte {
 // whether it has expired.
 func (e *Entry) decodeTimestampAndTTL(b *row.Reader) {
 	e.At, e.TTL = b.Number(sequence.Max), b.Number(sequence.Max)
-	if e.OfRecord = e.TTL == perRecordMarker; e.OfRecord {
+	e.OfRecord = e.TTL == perRecordMarker
+	if e.OfRecord {
 		e.TTL = b.Number(sequence.Max)
 	}
 }
@@ -113,13 +114,14 @@ func (e *Entry) Decode(v []byte) error {
 	const maxUID = 1<<63 - 1
 	b := row.Reader{Rest: v}
 	*e = Entry{Ranges: e.Ranges[:0]}
-	if e.decodeTimestampAndTTL(&b); e.OfRecord {
+	e.decodeTimestampAndTTL(&b)
+	if e.OfRecord {
 		e.Ranges = append(e.Ranges, Range{uint64(b.Number(maxUID)), b.Number(sequence.Max), 1})
 		e.Following = b.Bytes(len(b.Rest) / HashLen * HashLen)
 	} else {
 		copy(e.Digest[:], b.Bytes(len(e.Digest)))
 		for n := b.Number(store.MaxAppends); n > 0; n-- {
-			e.Ranges = append(e.Ranges, Range{uint64(b.Number(maxUID)), b.Number(sequence.Max), int32(b.Number(store.MaxBatchRecords))})
+			e.Ranges = append(e.Ranges, Range{UID: uint64(b.Number(maxUID)), Offset: b.Number(sequence.Max), Count: int32(b.Number(store.MaxBatchRecords))})
 		}
 	}
 	if b.Failed || len(b.Rest) > 0 || len(e.Ranges) == 0 {

@@ -55,7 +55,8 @@ func (s *Set) Add(h *Hash) (number int, added bool) {
 		s.grow()
 	}
 	slot := s.findSlot(h)
-	if added = *slot == 0; added {
+	added = *slot == 0
+	if added {
 		s.hashes = append(s.hashes, *h)
 		*slot = fingerprint(h)<<32 | uint64(len(s.hashes))
 	}

@@ -31,10 +31,10 @@ func (ix *Index) loadMemtable(tx *bbolt.Tx) error {
 	c := row.InKeys.Cursor(tx)
 	for key, v := c.First(); key != nil && key[0] == rowKindRecent; key, v = c.Next() {
 		row, err := row.Unseal(key, v)
-		if err == nil {
-			err = forEachKeyInRow(row, ix.memtable.Add)
-		}
 		if err != nil {
+			return err
+		}
+		if err := forEachKeyInRow(row, ix.memtable.Add); err != nil {
 			return err
 		}
 		if ix.nextRecentRow == 0 {
@@ -63,7 +63,8 @@ func (ix *Index) loadLegacySortedRuns(tx *bbolt.Tx) (all []*sortedRun, err error
 		if len(b.Rest) == 0 {
 			return nil, row.ErrDamaged
 		}
-		run.legacyFilter, run.bytes = bytes.Clone(b.Rest), int64(len(b.Rest))*8/legacyFilterBitsPerKey*typicalKeyBytes
+		run.legacyFilter = bytes.Clone(b.Rest)
+		run.bytes = int64(len(b.Rest)) * 8 / legacyFilterBitsPerKey * typicalKeyBytes
 		all = append(all, run)
 	}
 	return all, nil
@@ -92,11 +93,13 @@ func (ix *Index) loadSortedRuns(tx *bbolt.Tx) ([]*sortedRun, error) {
 // listSortedRuns lists the stored sorted runs in the current disk format. Only the number field of each result is
 // set.
 func listSortedRuns(tx *bbolt.Tx) (all []*sortedRun, err error) {
-	c, from := row.InKeys.Cursor(tx), encodeRowKey(rowKindRun, 0)
+	c := row.InKeys.Cursor(tx)
+	from := encodeRowKey(rowKindRun, 0)
 	for key, _ := c.Seek(from); key != nil; key, _ = c.Seek(from) {
 		// A malformed or out-of-order row key means that the file is corrupt. Without this check, the loop
 		// might never end.
-		if len(key) < len(from) || key[0] != rowKindRun || bytes.Compare(key, from) < 0 || serialNumberFromRowKey(key) == math.MaxUint64 {
+		isRunKey := len(key) >= len(from) && key[0] == rowKindRun
+		if !isRunKey || bytes.Compare(key, from) < 0 || serialNumberFromRowKey(key) == math.MaxUint64 {
 			return nil, row.ErrDamaged
 		}
 		all = append(all, &sortedRun{number: serialNumberFromRowKey(key)})
@@ -116,7 +119,9 @@ func (run *sortedRun) loadHeaderAndBloomFilter(tx *bbolt.Tx) error {
 		return row.ErrDamaged
 	}
 	b := row.Reader{Rest: header}
-	run.newestKeyTime, run.maxTTL, run.bytes = b.Number(sequence.Max), b.Number(sequence.Max), b.Number(sequence.Max)
+	run.newestKeyTime = b.Number(sequence.Max)
+	run.maxTTL = b.Number(sequence.Max)
+	run.bytes = b.Number(sequence.Max)
 	run.prefix.depth = int(b.Number(maxDepth))
 	run.prefix.bits = int(b.Number(1<<(run.prefix.depth*fanOutBits) - 1))
 	length := int(b.Number(maxBlocks)) * blockLen

@@ -47,8 +47,10 @@ func (t *Table) Add(h Hash, entry []byte) {
 	if len(t.keys) == 0 || e.At+e.TTL < t.firstExpiry {
 		t.firstExpiry = e.At + e.TTL
 	}
-	key, following := entryLocation{start: uint32(len(t.entries))}, e.Following
-	entry, e.Following = entry[:len(entry)-len(following)], nil
+	key := entryLocation{start: uint32(len(t.entries))}
+	following := e.Following
+	entry = entry[:len(entry)-len(following)]
+	e.Following = nil
 	t.entries = row.AppendText(t.entries, entry)
 	t.put(&h, key)
 	for ; len(following) > 0; following = following[HashLen:] {
@@ -112,7 +114,8 @@ func (t *Table) sortedByHash() iter.Seq2[Hash, []byte] {
 	shift := 32 - bits.Len(uint(len(t.keys)/4))
 	bucket := func(h *Hash) uint32 { return binary.BigEndian.Uint32(h[:]) >> shift }
 	return func(yield func(Hash, []byte) bool) {
-		items, next := make([]hashAndLocation, len(t.keys)), make([]int32, 1<<(32-shift)+1)
+		items := make([]hashAndLocation, len(t.keys))
+		next := make([]int32, 1<<(32-shift)+1)
 		for _, h := range t.set.hashes {
 			next[bucket(&h)+1]++
 		}
@@ -128,7 +131,8 @@ func (t *Table) sortedByHash() iter.Seq2[Hash, []byte] {
 		for _, end := range next[:len(next)-1] {
 			slices.SortFunc(items[start:end], func(a, b hashAndLocation) int { return compareHashes(&a.hash, &b.hash) })
 			for ; start < end; start++ {
-				if entry = t.appendEncodedEntry(entry[:0], items[start].key); !yield(items[start].hash, entry) {
+				entry = t.appendEncodedEntry(entry[:0], items[start].key)
+				if !yield(items[start].hash, entry) {
 					return
 				}
 			}

@@ -66,12 +66,14 @@ func (t *sortedRunTrie) withReplacedRuns(old, fresh []*sortedRun) *sortedRunTrie
 	var newest uint64
 	gone := make(map[*sortedRun]bool, len(old))
 	for _, run := range old {
-		gone[run], newest = true, max(newest, run.newestFlush)
+		gone[run] = true
+		newest = max(newest, run.newestFlush)
 	}
 	for _, run := range fresh {
 		run.newestFlush = newest
 	}
-	return newSortedRunTrie(slices.DeleteFunc(slices.Concat(t.all, fresh), func(run *sortedRun) bool { return gone[run] }), t.flushes)
+	all := slices.DeleteFunc(slices.Concat(t.all, fresh), func(run *sortedRun) bool { return gone[run] })
+	return newSortedRunTrie(all, t.flushes)
 }
 
 // bloomMatch pairs a key with a sorted run that may contain it according to the run's Bloom filter.
@@ -90,7 +92,8 @@ func (t *sortedRunTrie) findBloomMatches(hashes []Hash, afterFlush uint64) (out 
 		return nil
 	}
 	const prefetchBatchSize = 64
-	candidates, blocks := make([]bloomMatch, 0, 2*prefetchBatchSize), make([]*bloomBlock, 0, 2*prefetchBatchSize)
+	candidates := make([]bloomMatch, 0, 2*prefetchBatchSize)
+	blocks := make([]*bloomBlock, 0, 2*prefetchBatchSize)
 	for i := range hashes {
 		h := &hashes[i]
 		for node, depth := &t.root, 1; node != nil; node, depth = node.child(h, depth), depth+1 {
@@ -98,7 +101,8 @@ func (t *sortedRunTrie) findBloomMatches(hashes []Hash, afterFlush uint64) (out 
 				switch {
 				case run.newestFlush <= afterFlush:
 				case run.legacyFilter == nil:
-					candidates, blocks = append(candidates, bloomMatch{i, run}), append(blocks, run.filter.blockForHash(h))
+					candidates = append(candidates, bloomMatch{i, run})
+					blocks = append(blocks, run.filter.blockForHash(h))
 				case run.legacyFilter.mayContain(h):
 					out = append(out, bloomMatch{i, run})
 				}

@@ -175,10 +175,13 @@ func (w *pageWalker) checkTree(name string, root uint64, isRootBucket bool) {
 		// A full check goes depth first, because queuing a whole tree level could take too much memory.
 		if w.maxPagesPerTree == 0 || isRootBucket {
 			next = next[:len(next)-1]
-		} else if at, next = next[0], next[1:]; n == w.maxPagesPerTree {
-			// Stop, because maxPagesPerTree pages have been checked. A limited check goes breadth first, so it
-			// has covered the tree's upper levels.
-			return
+		} else {
+			if n == w.maxPagesPerTree {
+				// Stop, because maxPagesPerTree pages have been checked. A limited check goes breadth first, so it
+				// has covered the tree's upper levels.
+				return
+			}
+			at, next = next[0], next[1:]
 		}
 		p, ok := w.readPage(at.page, name)
 		if !ok || !w.markPagesInUse(at.page, p.Overflow, name) {
@@ -389,7 +392,8 @@ func (w *pageWalker) checkFreelistEntries(p filePage) {
 	}
 	from, count := int64(HeaderLen), int64(p.Count)
 	if p.Count == freelistCountOverflow {
-		count, from = int64(binary.NativeEndian.Uint64(p.head[HeaderLen:])), from+8
+		count = int64(binary.NativeEndian.Uint64(p.head[HeaderLen:]))
+		from += 8
 	}
 	if count < 0 || count > p.length/8 {
 		w.reportProblem(p.ID, tree, "it has %d elements", count)

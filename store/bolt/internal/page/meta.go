@@ -51,7 +51,8 @@ func ReadMeta(f io.ReaderAt, offset int64) (m Meta, ok bool) {
 	}
 	sum := fnv.New64a()
 	sum.Write(b[metaMagicOffset:metaChecksumOffset])
-	if binary.NativeEndian.Uint32(b[metaMagicOffset:]) != boltMagic || binary.NativeEndian.Uint64(b[metaChecksumOffset:]) != sum.Sum64() {
+	hasMagic := binary.NativeEndian.Uint32(b[metaMagicOffset:]) == boltMagic
+	if !hasMagic || binary.NativeEndian.Uint64(b[metaChecksumOffset:]) != sum.Sum64() {
 		return Meta{}, false
 	}
 	field := func(at int) uint64 { return binary.NativeEndian.Uint64(b[at:]) }

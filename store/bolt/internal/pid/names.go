@@ -42,7 +42,8 @@ func (n *Named[P]) Claim(principal string) (*Named[P], error) {
 		return nil, store.Errorf(store.CodeForbidden, "the name %q belongs to somebody else", n.Name)
 	}
 	claimed := *n
-	claimed.Owner, claimed.Epoch = principal, n.Epoch+1
+	claimed.Owner = principal
+	claimed.Epoch = n.Epoch + 1
 	return &claimed, nil
 }
 

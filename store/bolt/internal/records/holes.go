@@ -101,7 +101,8 @@ func (h Holes) NextHole(offset int64) int64 {
 // makes a single pass over the B-tree, because a separate search for each range would take ten times as long.
 func (h Holes) unerasedRanges(within Span) iter.Seq[Span] {
 	return func(yield func(Span) bool) {
-		from, more := h.NextRecord(within.From), true
+		from := h.NextRecord(within.From)
+		more := true
 		if h.ranges != nil {
 			h.ranges.Ascend(from, func(hole, end int64) bool {
 				if hole >= within.To {
@@ -134,7 +135,8 @@ func (h Holes) Page(whole Span, offset int64, count int) Span {
 	}
 	missing := int64(count)
 	for r := range h.unerasedRanges(Span{max(page.From, offset), whole.To}) {
-		if missing -= r.To - r.From; missing <= 0 {
+		missing -= r.To - r.From
+		if missing <= 0 {
 			return Span{page.From, r.To}
 		}
 	}
@@ -171,7 +173,8 @@ func (h Holes) Cut(parts []Part) ([]Part, error) { return h.CutPage(parts, Span{
 // CutPage returns the given batches without their erased records, and without the records outside the offset
 // range page. Use [Holes.Page] to compute that range.
 func (h Holes) CutPage(parts []Part, page Span) (left []Part, err error) {
-	if parts = batchPartsOverlapping(parts, page); len(parts) == 0 || h.NextHole(parts[0].From) >= parts[len(parts)-1].To {
+	parts = batchPartsOverlapping(parts, page)
+	if len(parts) == 0 || h.NextHole(parts[0].From) >= parts[len(parts)-1].To {
 		return parts, nil
 	}
 	for _, p := range parts {
@@ -179,7 +182,8 @@ func (h Holes) CutPage(parts []Part, page Span) (left []Part, err error) {
 		case h.NextHole(p.From) >= p.To:
 			left = append(left, p)
 		case h.NextRecord(p.From) < p.To:
-			if left, err = h.splitAroundErasedRecords(left, p, Span{max(p.From, page.From), min(p.To, page.To)}); err != nil {
+			left, err = h.splitAroundErasedRecords(left, p, Span{max(p.From, page.From), min(p.To, page.To)})
+			if err != nil {
 				return nil, err
 			}
 		}

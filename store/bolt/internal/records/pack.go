@@ -120,7 +120,8 @@ func decompressPack(uid uint64, offset int64, value []byte) (*Pack, error) {
 	p := &Pack{uid: uid, Span: Span{offset, offset}, size: len(contents)}
 	for b := (row.Reader{Rest: contents}); len(b.Rest) > 0; {
 		from, encoded := b.Number(sequence.Max), b.Text()
-		if b.Failed || from < p.To || len(encoded) < batch.HeaderLen || batch.Count(encoded) <= 0 {
+		hasRecords := len(encoded) >= batch.HeaderLen && batch.Count(encoded) > 0
+		if b.Failed || from < p.To || !hasRecords {
 			return nil, &PackError{offset, errMalformedPack}
 		}
 		p.To = from + int64(batch.Count(encoded))

@@ -38,8 +38,9 @@ func Put(batches *bbolt.Bucket, key, b []byte) error {
 // Delete deletes a partition's batches and compressed packs whose base offsets lie in the range keys.
 func Delete(batches *bbolt.Bucket, uid uint64, keys Span) error {
 	var old [][]byte
-	cursor, end := batches.Cursor(), row.OffsetKey(uid, keys.To)
-	for k, _ := cursor.Seek(row.OffsetKey(uid, keys.From)); k != nil && bytes.Compare(k, end) < 0; k, _ = cursor.Next() {
+	cursor := batches.Cursor()
+	start, end := row.OffsetKey(uid, keys.From), row.OffsetKey(uid, keys.To)
+	for k, _ := cursor.Seek(start); k != nil && bytes.Compare(k, end) < 0; k, _ = cursor.Next() {
 		old = append(old, k)
 	}
 	// Delete in reverse order, so that bbolt does not have to shift the remaining rows of a page each time. Use one

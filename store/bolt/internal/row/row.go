@@ -70,10 +70,10 @@ func Read(b *bbolt.Bucket, key []byte, into any) (bool, error) {
 		return false, nil
 	}
 	v, err := Unseal(key, v)
-	if err == nil {
-		err = json.Unmarshal(v, into)
+	if err != nil {
+		return true, err
 	}
-	return true, err
+	return true, json.Unmarshal(v, into)
 }
 
 // Put writes rows, appending a checksum to each value. It copies the keys, so they may point into memory that

@@ -13,8 +13,10 @@ import (
 // A segment is deleted once its newest batch is older than the age limit, or if the later segments reach the size
 // limit without it. Only the age limit deletes the active segment, which has to be rolled first.
 func (l *List) Retention(c *store.Config, clk *clock.Clock, now int64) (roll bool, before int64) {
-	active, total := l.Active(), l.Bytes()
-	roll, before = active.isDueToRoll(c, clk, now), l.earliest
+	active := l.Active()
+	total := l.Bytes()
+	roll = active.isDueToRoll(c, clk, now)
+	before = l.earliest
 	for i := range l.all {
 		seg := &l.all[i]
 		tooOld := c.RetentionMs != store.Keep && seg.Batches > 0 && clk.Age(seg.LastAt, now) > c.RetentionMs
@@ -22,7 +24,8 @@ func (l *List) Retention(c *store.Config, clk *clock.Clock, now int64) (roll boo
 		if !tooOld && !surplus {
 			break
 		}
-		roll, before = roll || seg == active, max(before, seg.Next)
+		roll = roll || seg == active
+		before = max(before, seg.Next)
 		total -= seg.Bytes
 	}
 	return roll, before
