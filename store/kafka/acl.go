@@ -40,7 +40,8 @@ func (p aclPermission) explainAuthorizationError(err error) error {
 		return err
 	}
 	return &store.Error{
-		Code: store.CodeForbidden, Err: p.deniedErr,
+		Code:   store.CodeForbidden,
+		Err:    p.deniedErr,
 		Detail: fmt.Sprintf("the Kafka user of this server lacks the right %s on %s", p.operation, p.resource),
 	}
 }

@@ -119,5 +119,6 @@ func pickBrokerListByMajority(responses <-chan brokerAddresses, n int) brokerAdd
 }
 
 func newBrokerListRequest() *kmsg.MetadataRequest {
-	return &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}} // a nil slice would request the metadata of all topics
+	// A nil slice would request the metadata of all topics.
+	return &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
 }

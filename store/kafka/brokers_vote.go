@@ -59,7 +59,11 @@ func (s *Store) pickBrokersForQuorumCheck() []int32 {
 
 // requireMajority calls agrees for all voters in parallel. It returns a retriable error unless more than half
 // of them agree within responseTimeout.
-func (s *Store) requireMajority(ctx context.Context, voters []int32, agrees func(context.Context, kmsg.Requestor) bool) error {
+func (s *Store) requireMajority(
+	ctx context.Context,
+	voters []int32,
+	agrees func(context.Context, kmsg.Requestor) bool,
+) error {
 	// Limit how many majority checks run at once. Otherwise their requests could pile up at a broker until all
 	// of them time out.
 	permit, err := acquireRequestPermit(ctx, s.voteGate)

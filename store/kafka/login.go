@@ -48,7 +48,8 @@ func (o *Options) saslMechanisms() ([]sasl.Mechanism, error) {
 	}
 	all = slices.DeleteFunc(all, func(m sasl.Mechanism) bool { return m.Name() != o.Mechanism })
 	if len(all) == 0 {
-		return nil, store.Errorf(store.CodeInvalidArgument, "the SASL mechanism %q is unknown, or its credentials are missing", o.Mechanism)
+		return nil, store.Errorf(store.CodeInvalidArgument,
+			"the SASL mechanism %q is unknown, or its credentials are missing", o.Mechanism)
 	}
 	return all, nil
 }
@@ -68,7 +69,8 @@ func (o *Options) negotiateSASL(ctx context.Context, options []kgo.Opt) (kgo.Opt
 			o.Logger.InfoContext(ctx, "logged in to the cluster", slog.String("mechanism", m.Name()))
 			return kgo.SASL(m), nil
 		case errors.Is(err, kerr.IllegalSaslState):
-			return nil, store.Errorf(store.CodeInvalidArgument, "the brokers expect no SASL login at this port; use their SASL port, or give no user or token")
+			return nil, store.Errorf(store.CodeInvalidArgument,
+				"the brokers expect no SASL login at this port; use their SASL port, or give no user or token")
 		case errors.Is(err, kerr.UnsupportedSaslMechanism):
 			reasons = append(reasons, m.Name()+": the brokers do not offer it")
 		case errors.Is(err, kerr.SaslAuthenticationFailed):
@@ -78,7 +80,8 @@ func (o *Options) negotiateSASL(ctx context.Context, options []kgo.Opt) (kgo.Opt
 		}
 	}
 	if o.User != "" && o.TLS == nil && o.Mechanism == "" {
-		reasons = append(reasons, Plain+": not tried, because it would send the password without TLS; --kafka-sasl PLAIN allows that")
+		reasons = append(reasons,
+			Plain+": not tried, because it would send the password without TLS; --kafka-sasl PLAIN allows that")
 	}
 	return nil, store.Errorf(store.CodeForbidden, "the cluster rejects the login (%s)", strings.Join(reasons, "; "))
 }

@@ -52,9 +52,16 @@ func encodeKafkaBatch(b *batch.Batch, producer store.ProducerSeq, attributes int
 		return nil, err
 	}
 	head := kmsg.RecordBatch{
-		PartitionLeaderEpoch: -1, Magic: 2, Attributes: attributes, LastOffsetDelta: b.Count - 1, NumRecords: b.Count,
-		FirstTimestamp: arrival.UnixMilli(), MaxTimestamp: arrival.UnixMilli(),
-		ProducerID: producer.ID, ProducerEpoch: int16(producer.Epoch), FirstSequence: int32(producer.BaseSeq),
+		PartitionLeaderEpoch: -1,
+		Magic:                2,
+		Attributes:           attributes,
+		LastOffsetDelta:      b.Count - 1,
+		NumRecords:           b.Count,
+		FirstTimestamp:       arrival.UnixMilli(),
+		MaxTimestamp:         arrival.UnixMilli(),
+		ProducerID:           producer.ID,
+		ProducerEpoch:        int16(producer.Epoch),
+		FirstSequence:        int32(producer.BaseSeq),
 	}
 	out := make([]byte, recordsPos, recordsPos+len(b.Bytes)+len(b.Bytes)/8+16*int(b.Count))
 	var rec batch.Record
@@ -158,7 +165,8 @@ func detectValueFormat(value []byte, contentType string) batch.Form {
 	switch {
 	case value == nil:
 		return batch.FormJSON
-	case (contentType == "" && looksLikeJSON(value) || contentType == mediaJSON) && jsontext.Value(value).IsValid() && !store.TooDeep(value):
+	case (contentType == "" && looksLikeJSON(value) || contentType == mediaJSON) &&
+		jsontext.Value(value).IsValid() && !store.TooDeep(value):
 		return batch.FormJSON
 	case (contentType == "" || contentType == mediaText && looksLikeJSON(value)) && utf8.Valid(value):
 		return batch.FormText
@@ -177,7 +185,9 @@ func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 		return false
 	}
 	userHeaders := func(h []batch.Header) []batch.Header {
-		return slices.DeleteFunc(h, func(h batch.Header) bool { return h.Name == headerTimestamp || h.Name == headerContentType })
+		return slices.DeleteFunc(h, func(h batch.Header) bool {
+			return h.Name == headerTimestamp || h.Name == headerContentType
+		})
 	}
 	var mine, theirs batch.Record
 	for ; len(stored) > 0; offset++ {

@@ -30,8 +30,12 @@ func (s *Store) Wait(ctx context.Context, p store.Partition, offsets ...int64) e
 		return err
 	}
 	result := make(chan error, 1)
-	s.waiters.forEachPartition(p, len(offsets), func(i int, waiting map[chan error]int64) { waiting[result] = offsets[i] })
-	defer s.waiters.forEachPartition(p, len(offsets), func(_ int, waiting map[chan error]int64) { delete(waiting, result) })
+	s.waiters.forEachPartition(p, len(offsets), func(i int, waiting map[chan error]int64) {
+		waiting[result] = offsets[i]
+	})
+	defer s.waiters.forEachPartition(p, len(offsets), func(_ int, waiting map[chan error]int64) {
+		delete(waiting, result)
+	})
 	select {
 	case err := <-result:
 		return err

@@ -12,19 +12,23 @@ import (
 // A partition is one log. It holds contiguous segments of batches, and each producer's sequence state as of the
 // last batch.
 type partition struct {
-	topic             *topic
-	name              store.Partition
-	creationOrder     int64 // numbers all partitions of the store in the order of their creation
-	earliest          int64 // the log start offset, which may lie inside a batch
-	next              int64 // the high watermark
-	segments          []*segment
-	producers         map[int64]sequence.State // sequence state by producer ID, including tombstones of expired producers
-	bookmarks         map[int64]store.Bookmark // the latest bookmark of each named producer, by producer ID
-	droppedTombstones forgottenProducers       // summarises the expired producers that were forgotten to stay within MaxTombstones
-	snapshots         []*producerSnapshot      // sorted by offset
-	expiries          int64                    // how often a producer has expired or been forgotten since the last producer snapshot
-	erased            map[int64]bool           // the set of offsets whose records have been erased
-	writers           *streamWriterState       // producer state for the Durable Streams protocol, or nil if there is none yet
+	topic         *topic
+	name          store.Partition
+	creationOrder int64 // numbers all partitions of the store in the order of their creation
+	earliest      int64 // the log start offset, which may lie inside a batch
+	next          int64 // the high watermark
+	segments      []*segment
+	// Sequence state by producer ID, including tombstones of expired producers.
+	producers map[int64]sequence.State
+	bookmarks map[int64]store.Bookmark // the latest bookmark of each named producer, by producer ID
+	// Summarises the expired producers that were forgotten to stay within MaxTombstones.
+	droppedTombstones forgottenProducers
+	snapshots         []*producerSnapshot // sorted by offset
+	// How often a producer has expired or been forgotten since the last producer snapshot.
+	expiries int64
+	erased   map[int64]bool // the set of offsets whose records have been erased
+	// Producer state for the Durable Streams protocol, or nil if there is none yet.
+	writers *streamWriterState
 }
 
 type segment struct {
@@ -84,7 +88,13 @@ func (p *partition) batchesFrom(offset int64) iter.Seq[store.StoredBatch] {
 }
 
 func (p *partition) bounds() store.Bounds {
-	return store.Bounds{Earliest: p.earliest, HighWatermark: p.next, TopicID: p.topic.ID, Holes: p.countErasedRecords(p.earliest, p.next) > 0, Closed: p.topic.isClosed()}
+	return store.Bounds{
+		Earliest:      p.earliest,
+		HighWatermark: p.next,
+		TopicID:       p.topic.ID,
+		Holes:         p.countErasedRecords(p.earliest, p.next) > 0,
+		Closed:        p.topic.isClosed(),
+	}
 }
 
 // Read returns batches, starting with the one that contains r.Offset, until r.MaxRecords or r.MaxBytes is
@@ -117,7 +127,12 @@ func (s *Store) Bounds(ctx context.Context, name store.Partition) (b store.Bound
 }
 
 // Headers returns the headers of up to limit batches, starting with the batch that contains offset.
-func (s *Store) Headers(ctx context.Context, name store.Partition, offset int64, limit int) (out []store.BatchHeader, err error) {
+func (s *Store) Headers(
+	ctx context.Context,
+	name store.Partition,
+	offset int64,
+	limit int,
+) (out []store.BatchHeader, err error) {
 	err = s.withPartition(ctx, name, func(p *partition) error {
 		if err := p.bounds().Check(offset); err != nil {
 			return err

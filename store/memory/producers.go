@@ -65,7 +65,12 @@ func (p *partition) countLiveProducers() int {
 
 // paginateProducerStates returns one page of states, sorted by producer ID. The page holds up to limit unexpired
 // producers with IDs above afterID.
-func (s *Store) paginateProducerStates(p *partition, states map[int64]sequence.State, afterID int64, limit int) []store.ProducerState {
+func (s *Store) paginateProducerStates(
+	p *partition,
+	states map[int64]sequence.State,
+	afterID int64,
+	limit int,
+) []store.ProducerState {
 	var out []store.ProducerState
 	for _, id := range slices.Sorted(maps.Keys(states)) {
 		state := states[id]
@@ -90,7 +95,12 @@ func (s *Store) liveProducerStates(p *partition) []store.ProducerState {
 
 // Producers summarises each producer across the partitions of a topic, or of all topics if topic is "". It
 // returns up to limit producers whose IDs are greater than after, sorted by ID.
-func (s *Store) Producers(ctx context.Context, topic string, after int64, limit int) (out []store.ProducerSummary, err error) {
+func (s *Store) Producers(
+	ctx context.Context,
+	topic string,
+	after int64,
+	limit int,
+) (out []store.ProducerSummary, err error) {
 	if err := s.lockIfOpen(ctx); err != nil {
 		return nil, err
 	}
@@ -178,7 +188,12 @@ func (s *Store) producerOwner(id int64) (string, error) {
 
 // PartitionProducers returns up to limit live producers of a partition whose IDs are greater than after, sorted
 // by ID.
-func (s *Store) PartitionProducers(ctx context.Context, name store.Partition, after int64, limit int) (out []store.ProducerState, err error) {
+func (s *Store) PartitionProducers(
+	ctx context.Context,
+	name store.Partition,
+	after int64,
+	limit int,
+) (out []store.ProducerState, err error) {
 	err = s.withPartition(ctx, name, func(p *partition) error {
 		s.expireAndEvictProducers(p)
 		out = s.paginateProducerStates(p, p.producers, after, limit)
@@ -188,8 +203,15 @@ func (s *Store) PartitionProducers(ctx context.Context, name store.Partition, af
 }
 
 // PartitionProducer returns the state of a producer in a partition.
-func (s *Store) PartitionProducer(ctx context.Context, name store.Partition, id int64) (out store.ProducerState, err error) {
-	err = s.withPartition(ctx, name, func(p *partition) (err error) { out, err = s.liveProducerState(p, id); return err })
+func (s *Store) PartitionProducer(
+	ctx context.Context,
+	name store.Partition,
+	id int64,
+) (out store.ProducerState, err error) {
+	err = s.withPartition(ctx, name, func(p *partition) (err error) {
+		out, err = s.liveProducerState(p, id)
+		return err
+	})
 	return out, err
 }
 

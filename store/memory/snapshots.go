@@ -25,8 +25,12 @@ func (s *Store) takeSnapshot(p *partition, reason store.SnapshotReason) store.Sn
 	s.expireIdleProducers(p)
 	taken := &producerSnapshot{
 		Snapshot: store.Snapshot{
-			Partition: p.name, Offset: p.next, CreatedAt: fromMillis(s.clock), Reason: reason,
-			Producers: p.countLiveProducers(), Bytes: int64(len(p.producers) * estimatedStateBytes),
+			Partition: p.name,
+			Offset:    p.next,
+			CreatedAt: fromMillis(s.clock),
+			Reason:    reason,
+			Producers: p.countLiveProducers(),
+			Bytes:     int64(len(p.producers) * estimatedStateBytes),
 		},
 		states: maps.Clone(p.producers),
 	}
@@ -109,7 +113,12 @@ func (p *partition) findSnapshotIndex(offset int64) (i int, err error) {
 
 // Snapshot returns the producer snapshot at offset, with up to limit of its live producers whose IDs are
 // greater than after.
-func (s *Store) Snapshot(ctx context.Context, name store.Partition, offset, after int64, limit int) (out store.Snapshot, states []store.ProducerState, err error) {
+func (s *Store) Snapshot(
+	ctx context.Context,
+	name store.Partition,
+	offset, after int64,
+	limit int,
+) (out store.Snapshot, states []store.ProducerState, err error) {
 	err = s.withPartition(ctx, name, func(p *partition) error {
 		i, err := p.findSnapshotIndex(offset)
 		if err != nil {
@@ -137,5 +146,8 @@ func (s *Store) DeleteSnapshot(ctx context.Context, name store.Partition, offset
 // VerifySnapshot only checks that the snapshot exists. It never reports a difference, because an in-memory copy
 // cannot become corrupt.
 func (s *Store) VerifySnapshot(ctx context.Context, name store.Partition, offset int64) (store.SnapshotDiff, error) {
-	return store.SnapshotDiff{}, s.withPartition(ctx, name, func(p *partition) error { _, err := p.findSnapshotIndex(offset); return err })
+	return store.SnapshotDiff{}, s.withPartition(ctx, name, func(p *partition) error {
+		_, err := p.findSnapshotIndex(offset)
+		return err
+	})
 }

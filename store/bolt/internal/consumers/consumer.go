@@ -40,7 +40,13 @@ func NewUnsaved(name, owner string, partitions int, earliest func(partition int)
 
 // WithOwner returns a copy of the consumer as it will be with a new owner, for staging its positions.
 func (c *Consumer) WithOwner(owner string, partitions int) *Consumer {
-	owned := &Consumer{name: c.name, owner: owner, positions: make([]Position, partitions), freed: c.freed, waitQueue: c.waitQueue}
+	owned := &Consumer{
+		name:      c.name,
+		owner:     owner,
+		positions: make([]Position, partitions),
+		freed:     c.freed,
+		waitQueue: c.waitQueue,
+	}
 	for i := range owned.positions {
 		owned.positions[i] = c.Position(i)
 		owned.positions[i].Owner = owner

@@ -58,7 +58,8 @@ func (r *Registry) CheckRoomForCommit(c *Consumer, p *Position, commit *store.Po
 // newNoMemoryError names --max-producers, from which the limit derives, because a consumer position can take as
 // much memory as a producer.
 func newNoMemoryError(what string) error {
-	return store.Errorf(store.CodeInvalidArgument, "there is no memory left for %s; delete consumers that nobody needs, or raise --max-producers", what)
+	return store.Errorf(store.CodeInvalidArgument,
+		"there is no memory left for %s; delete consumers that nobody needs, or raise --max-producers", what)
 }
 
 // maxPastRanges returns how many ranges of processed offsets a position may remember. Each seek can add a range.

@@ -27,5 +27,9 @@ func IsFullError(err error) bool {
 
 // NewTidyNoSpaceError returns the error for clients when online compaction has run out of disk space.
 func NewTidyNoSpaceError(cause error) error {
-	return &store.Error{Code: store.CodeStorageFull, Detail: "the disk has no room for tidying; make some room on it", Err: errors.Join(ErrNoSpace, cause)}
+	return &store.Error{
+		Code:   store.CodeStorageFull,
+		Detail: "the disk has no room for tidying; make some room on it",
+		Err:    errors.Join(ErrNoSpace, cause),
+	}
 }

@@ -48,7 +48,11 @@ func (c *Copy) noteSeries(cursor *scan.Cursor, first []byte, s Series) error {
 			return ErrKeysOutOfOrder
 		}
 
-		c.remaining = append(c.remaining, keyRange{bucket: s.Bucket, first: bytes.Clone(first), last: bytes.Clone(last)})
+		c.remaining = append(c.remaining, keyRange{
+			bucket: s.Bucket,
+			first:  bytes.Clone(first),
+			last:   bytes.Clone(last),
+		})
 		first = next
 	}
 	return nil

@@ -70,7 +70,8 @@ func (o *sortedRunChecker) checkNextKey(run *sortedRun, h *Hash) error {
 		return errors.New("it is out of order")
 	case hashPrefixAtDepth(h, run.prefix.depth) != run.prefix:
 		return errors.New("its slice is for other hashes")
-	case run.legacyFilter == nil && !run.filter.blockForHash(h).mayContain(h), run.legacyFilter != nil && !run.legacyFilter.mayContain(h):
+	case run.legacyFilter == nil && !run.filter.blockForHash(h).mayContain(h),
+		run.legacyFilter != nil && !run.legacyFilter.mayContain(h):
 		return errors.New("the filter of its slice does not have it")
 	}
 	return nil
@@ -87,7 +88,11 @@ type Stats struct {
 // Stats returns the index's statistics. It must not run concurrently with Add, TakeRows or Release.
 func (ix *Index) Stats() Stats {
 	trie := ix.trie.Load()
-	st := Stats{InMemory: len(ix.memtable.keys), Count: len(trie.all), MostFilters: trie.root.maxBloomFiltersPerLookup()}
+	st := Stats{
+		InMemory:    len(ix.memtable.keys),
+		Count:       len(trie.all),
+		MostFilters: trie.root.maxBloomFiltersPerLookup(),
+	}
 	if ix.flushing != nil {
 		st.InMemory += len(ix.flushing.keys.keys)
 	}

@@ -121,7 +121,11 @@ func (e *Entry) Decode(v []byte) error {
 	} else {
 		copy(e.Digest[:], b.Bytes(len(e.Digest)))
 		for n := b.Number(store.MaxAppends); n > 0; n-- {
-			e.Ranges = append(e.Ranges, Range{UID: uint64(b.Number(maxUID)), Offset: b.Number(sequence.Max), Count: int32(b.Number(store.MaxBatchRecords))})
+			e.Ranges = append(e.Ranges, Range{
+				UID:    uint64(b.Number(maxUID)),
+				Offset: b.Number(sequence.Max),
+				Count:  int32(b.Number(store.MaxBatchRecords)),
+			})
 		}
 	}
 	if b.Failed || len(b.Rest) > 0 || len(e.Ranges) == 0 {

@@ -59,7 +59,11 @@ func (ix *Index) loadLegacySortedRuns(tx *bbolt.Tx) (all []*sortedRun, err error
 			return nil, err
 		}
 		b := row.Reader{Rest: value}
-		run := &sortedRun{number: serialNumberFromRowKey(key), newestKeyTime: b.Number(sequence.Max), maxTTL: b.Number(sequence.Max)}
+		run := &sortedRun{
+			number:        serialNumberFromRowKey(key),
+			newestKeyTime: b.Number(sequence.Max),
+			maxTTL:        b.Number(sequence.Max),
+		}
 		if len(b.Rest) == 0 {
 			return nil, row.ErrDamaged
 		}

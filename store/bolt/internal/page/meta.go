@@ -56,6 +56,14 @@ func ReadMeta(f io.ReaderAt, offset int64) (m Meta, ok bool) {
 		return Meta{}, false
 	}
 	field := func(at int) uint64 { return binary.NativeEndian.Uint64(b[at:]) }
-	m = Meta{Raw: b, FileOffset: offset, PageSize: int64(binary.NativeEndian.Uint32(b[24:])), root: field(32), freelist: field(48), PageCount: field(56), TxID: field(64)}
+	m = Meta{
+		Raw:        b,
+		FileOffset: offset,
+		PageSize:   int64(binary.NativeEndian.Uint32(b[24:])),
+		root:       field(32),
+		freelist:   field(48),
+		PageCount:  field(56),
+		TxID:       field(64),
+	}
 	return m, m.PageSize >= MetaLen
 }

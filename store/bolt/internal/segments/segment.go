@@ -26,12 +26,13 @@ type Segment struct {
 
 // A Row is the stored metadata of a segment. The copy in the bbolt file reflects the last checkpoint.
 type Row struct {
-	CreatedAt int64  `json:"createdAt"` // in Unix ms
-	Next      int64  `json:"next"`      // the offset after the segment's last record
-	Bytes     int64  `json:"bytes"`     // uncompressed size of the segment's batches
-	Batches   int64  `json:"batches"`
-	LastAt    int64  `json:"lastAt"` // time of the latest append to this or an earlier segment, in Unix ms
-	Events    uint64 `json:"events"` // number of events, such as appends and producer expiries, in this and all earlier segments
+	CreatedAt int64 `json:"createdAt"` // in Unix ms
+	Next      int64 `json:"next"`      // the offset after the segment's last record
+	Bytes     int64 `json:"bytes"`     // uncompressed size of the segment's batches
+	Batches   int64 `json:"batches"`
+	LastAt    int64 `json:"lastAt"` // time of the latest append to this or an earlier segment, in Unix ms
+	// Number of events, such as appends and producer expiries, in this and all earlier segments.
+	Events uint64 `json:"events"`
 }
 
 // Add counts the partition's next event. An appended batch also advances the segment's end offset, size, batch
@@ -66,6 +67,10 @@ func (s *Segment) Successor(now int64) Segment {
 // Describe returns the API form of the segment.
 func (s *Segment) Describe() store.Segment {
 	return store.Segment{
-		BaseOffset: s.Base, NextOffset: s.Next, Bytes: s.Bytes, Batches: s.Batches, CreatedAt: time.UnixMilli(s.CreatedAt).UTC(),
+		BaseOffset: s.Base,
+		NextOffset: s.Next,
+		Bytes:      s.Bytes,
+		Batches:    s.Batches,
+		CreatedAt:  time.UnixMilli(s.CreatedAt).UTC(),
 	}
 }
