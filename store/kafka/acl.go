@@ -32,9 +32,9 @@ func clusterACL(operation string) aclPermission {
 	return aclPermission{operation, "the cluster", kerr.ClusterAuthorizationFailed}
 }
 
-// explainAuthorizationError replaces Kafka's authorization error for this permission with one that names the operation and
-// resource, because brokers report only the resource type. Other errors, including any [store.Error], are
-// returned unchanged.
+// explainAuthorizationError replaces Kafka's authorization error for this permission with one that names the
+// operation and resource, because brokers report only the resource type. Other errors, including any
+// [store.Error], are returned unchanged.
 func (p aclPermission) explainAuthorizationError(err error) error {
 	if _, converted := errors.AsType[*store.Error](err); converted || !errors.Is(err, p.deniedErr) {
 		return err

@@ -55,6 +55,7 @@ func (s *Store) pingBrokers(ctx context.Context) {
 		// Fall back to the configured seeds, because the brokers may have moved to new addresses.
 		seeds = s.configuredSeeds
 	}
+
 	changed := !slices.Equal(seeds, *s.seeds.Swap(&seeds))
 	for _, c := range s.allClients() {
 		if changed {
@@ -85,6 +86,7 @@ func (s *Store) liveBrokers(ctx context.Context) brokerAddresses {
 			// connection.
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout)
 			defer cancel()
+
 			listed := brokerAddresses{}
 			if resp, err := newBrokerListRequest().RequestWith(ctx, b); err == nil {
 				for _, b := range resp.Brokers {
@@ -94,6 +96,7 @@ func (s *Store) liveBrokers(ctx context.Context) brokerAddresses {
 			responses <- listed
 		}()
 	}
+
 	return pickBrokerListByMajority(responses, len(known))
 }
 

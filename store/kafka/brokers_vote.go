@@ -71,6 +71,7 @@ func (s *Store) requireMajority(
 		return err
 	}
 	defer permit.Leave()
+
 	responses := make(chan bool, len(voters))
 	timeout := time.After(responseTimeout)
 	for _, id := range voters {
@@ -82,6 +83,7 @@ func (s *Store) requireMajority(
 			responses <- agrees(ctx, s.voteClient.Broker(int(id)))
 		}()
 	}
+
 	for yes, no := 0, 0; 2*no < len(voters); {
 		select {
 		case agreed := <-responses:

@@ -91,10 +91,12 @@ func toStoreError(err error, message string) error {
 	if errors.Is(err, kgo.ErrClientClosed) {
 		return newShuttingDownError()
 	}
+
 	e := &store.Error{Code: store.CodeInternal, Err: fmt.Errorf("%w %s", err, message)}
 	if isRetriable(err) {
 		e.Code, e.Detail = store.CodeNotReady, "the cluster is not available"
 	}
+
 	brokerErr, _ := errors.AsType[*kerr.Error](err)
 	r, ok := brokerErrorMapping[brokerErr]
 	if !ok {

@@ -43,6 +43,7 @@ func (o *Options) saslMechanisms() ([]sasl.Mechanism, error) {
 			all = append(all, plain.Auth{User: o.User, Pass: o.Password}.AsMechanism())
 		}
 	}
+
 	if o.Mechanism == "" {
 		return all, nil
 	}
@@ -62,6 +63,7 @@ func (o *Options) negotiateSASL(ctx context.Context, options []kgo.Opt) (kgo.Opt
 	if len(mechanisms) == 0 {
 		return kgo.SASL(), err
 	}
+
 	var reasons []string
 	for _, m := range mechanisms {
 		switch err := tryLoginAtSeedBrokers(ctx, append(slices.Clone(options), kgo.SASL(m))); {
@@ -79,6 +81,7 @@ func (o *Options) negotiateSASL(ctx context.Context, options []kgo.Opt) (kgo.Opt
 			return nil, toStoreError(err, "")
 		}
 	}
+
 	if o.User != "" && o.TLS == nil && o.Mechanism == "" {
 		reasons = append(reasons,
 			Plain+": not tried, because it would send the password without TLS; --kafka-sasl PLAIN allows that")
@@ -94,6 +97,7 @@ func tryLoginAtSeedBrokers(ctx context.Context, options []kgo.Opt) error {
 		return store.Errorf(store.CodeInvalidArgument, "%v", err)
 	}
 	defer c.Close()
+
 	for _, b := range c.SeedBrokers() {
 		if _, err = newBrokerListRequest().RequestWith(ctx, b); err == nil || !isRetriable(err) {
 			break

@@ -51,6 +51,7 @@ func encodeKafkaBatch(b *batch.Batch, producer store.ProducerSeq, attributes int
 	if err := r.ResetVerified(b.Bytes); err != nil {
 		return nil, err
 	}
+
 	head := kmsg.RecordBatch{
 		PartitionLeaderEpoch: -1,
 		Magic:                2,
@@ -63,6 +64,7 @@ func encodeKafkaBatch(b *batch.Batch, producer store.ProducerSeq, attributes int
 		ProducerEpoch:        int16(producer.Epoch),
 		FirstSequence:        int32(producer.BaseSeq),
 	}
+
 	out := make([]byte, recordsPos, recordsPos+len(b.Bytes)+len(b.Bytes)/8+16*int(b.Count))
 	var rec batch.Record
 	var kafkaRecord kmsg.Record
@@ -73,12 +75,14 @@ func encodeKafkaBatch(b *batch.Batch, producer store.ProducerSeq, attributes int
 		}
 		toKafkaRecord(&kafkaRecord, &rec)
 		kafkaRecord.OffsetDelta = i
+
 		// The encoded record starts with a one-byte length of 0, because Length is not set. Replace that byte
 		// with the real length.
 		encoded = kafkaRecord.AppendTo(encoded[:0])
 		out = binary.AppendVarint(out, int64(len(encoded)-1))
 		out = append(out, encoded[1:]...)
 	}
+
 	head.Length = int32(len(out) - lengthPos - 4)
 	head.AppendTo(out[:0])
 	binary.BigEndian.PutUint32(out[crcPos:], crc32.Checksum(out[attributesPos:], castagnoli))
@@ -91,6 +95,7 @@ func toKafkaRecord(dst *kmsg.Record, r *batch.Record) {
 	add := func(name, value string) {
 		dst.Headers = append(dst.Headers, kmsg.Header{Key: name, Value: []byte(value)})
 	}
+
 	media := contentTypeHeaderFor(r)
 	if media != "" || slices.ContainsFunc(r.Headers, func(h batch.Header) bool { return h.Name == headerContentType }) {
 		// A read treats the first content-type header as oncelog's own, and removes it. Add that header first,
@@ -135,6 +140,7 @@ func fromKafkaRecord(dst *batch.Record, r *kgo.Record, appended time.Time) {
 	if r.Key != nil && utf8.Valid(r.Key) {
 		dst.KeyForm = batch.FormText
 	}
+
 	media, known := "", false
 	for _, h := range r.Headers {
 		value := strings.ToValidUTF8(string(h.Value), "\ufffd")
@@ -150,6 +156,7 @@ func fromKafkaRecord(dst *batch.Record, r *kgo.Record, appended time.Time) {
 		}
 		dst.Headers = append(dst.Headers, batch.Header{Name: strings.ToValidUTF8(h.Key, "\ufffd"), Value: value})
 	}
+
 	if dst.Timestamp < 0 || dst.Timestamp > batch.MaxTimestamp || dst.Timestamp == appended.UnixMilli() {
 		dst.Timestamp = batch.NoTimestamp
 	}
@@ -184,6 +191,7 @@ func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 	if err != nil || r.ResetVerified(b.Bytes) != nil {
 		return false
 	}
+
 	userHeaders := func(h []batch.Header) []batch.Header {
 		return slices.DeleteFunc(h, func(h batch.Header) bool {
 			return h.Name == headerTimestamp || h.Name == headerContentType
@@ -200,6 +208,7 @@ func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 		}
 		fromKafkaRecord(&theirs, stored[0], time.Time{})
 		stored = stored[1:]
+
 		if !sameBytes(mine.Key, theirs.Key) {
 			return false
 		}

@@ -29,6 +29,7 @@ func (s *Store) Wait(ctx context.Context, p store.Partition, offsets ...int64) e
 	if _, err := s.lookupTopicOfPartition(ctx, last, time.Second); err != nil {
 		return err
 	}
+
 	result := make(chan error, 1)
 	s.waiters.forEachPartition(p, len(offsets), func(i int, waiting map[chan error]int64) {
 		waiting[result] = offsets[i]
@@ -36,6 +37,7 @@ func (s *Store) Wait(ctx context.Context, p store.Partition, offsets ...int64) e
 	defer s.waiters.forEachPartition(p, len(offsets), func(_ int, waiting map[chan error]int64) {
 		delete(waiting, result)
 	})
+
 	select {
 	case err := <-result:
 		return err
@@ -87,12 +89,14 @@ func (s *Store) pollEndOffsets(ctx context.Context) {
 	if len(partitions) == 0 {
 		return
 	}
+
 	// Poll on a client other than s.client, because a timeout closes the connection and would fail other
 	// callers' requests. Errors are ignored, so that one unresponsive broker does not hide the offsets that the
 	// others return.
 	timeoutCtx, cancel := context.WithTimeout(ctx, time.Second)
 	ends, _ := lastStableOffset.listOffsets(timeoutCtx, s.clients[1], partitions...)
 	cancel()
+
 	for _, p := range partitions {
 		if end, ok := ends[p]; ok {
 			s.waiters.wake(p, end, nil)

@@ -21,7 +21,7 @@ type partition struct {
 	// Sequence state by producer ID, including tombstones of expired producers.
 	producers map[int64]sequence.State
 	bookmarks map[int64]store.Bookmark // the latest bookmark of each named producer, by producer ID
-	// Summarises the expired producers that were forgotten to stay within MaxTombstones.
+	// droppedTombstones summarises the expired producers that were forgotten to stay within MaxTombstones.
 	droppedTombstones forgottenProducers
 	snapshots         []*producerSnapshot // sorted by offset
 	// How often a producer has expired or been forgotten since the last producer snapshot.
@@ -104,6 +104,7 @@ func (s *Store) Read(ctx context.Context, r store.Read) (out store.Records, err 
 		if err := p.bounds().Check(r.Offset); err != nil {
 			return err
 		}
+
 		out.Bounds = p.bounds()
 		size, records := 0, int64(0)
 		for b := range p.visibleBatchesFrom(r.Offset) {
@@ -114,6 +115,7 @@ func (s *Store) Read(ctx context.Context, r store.Read) (out store.Records, err 
 			size += len(b.Bytes)
 			records += b.LastOffset + 1 - max(b.BaseOffset, r.Offset)
 		}
+
 		out.Next = p.offsetAfterErasedRange(out.End(r.Offset))
 		return nil
 	})
@@ -137,6 +139,7 @@ func (s *Store) Headers(
 		if err := p.bounds().Check(offset); err != nil {
 			return err
 		}
+
 		for b := range p.batchesFrom(offset) {
 			out = append(out, p.headerWithErasedCount(b.BatchHeader))
 			if len(out) >= limit {

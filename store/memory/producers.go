@@ -77,6 +77,7 @@ func (s *Store) paginateProducerStates(
 		if !state.Live() || id <= afterID || len(out) == limit {
 			continue
 		}
+
 		var expires time.Time
 		if at := s.producerExpiryTime(p, id, state); at != neverExpires {
 			expires = fromMillis(at)
@@ -105,11 +106,13 @@ func (s *Store) Producers(
 		return nil, err
 	}
 	defer s.unlock()
+
 	if topic != "" {
 		if _, err := s.lookupTopic(topic); err != nil {
 			return nil, err
 		}
 	}
+
 	sums := map[int64]*store.ProducerSummary{}
 	for _, p := range s.allPartitions() {
 		if topic != "" && p.name.Topic != topic {
@@ -122,6 +125,7 @@ func (s *Store) Producers(
 			sums[state.ID].Add(&state)
 		}
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(sums)) {
 		if id > after && len(out) < limit {
 			out = append(out, *sums[id])
@@ -235,6 +239,7 @@ func (s *Store) ExpireProducer(ctx context.Context, name store.Partition, id int
 		if s.namedProducerByID(id) != nil {
 			return store.HasName(id)
 		}
+
 		p.expireProducer(id, s.clock)
 		s.stats.ExpiredProducers++
 		return nil

@@ -32,12 +32,14 @@ func (s *Store) dropExcessProducerTombstones(p *partition) {
 	if limit == 0 {
 		return
 	}
+
 	var tombs []int64
 	for _, id := range slices.Sorted(maps.Keys(p.producers)) {
 		if state := p.producers[id]; !state.Live() {
 			tombs = append(tombs, id)
 		}
 	}
+
 	for _, id := range tombs[:max(0, len(tombs)-limit)] {
 		state := p.producers[id]
 		p.droppedTombstones.belowID = max(p.droppedTombstones.belowID, id+1)
@@ -80,6 +82,7 @@ func (s *Store) evictLongestIdleProducer(partitions ...*partition) {
 			}
 		}
 	}
+
 	victimPartition.expireProducer(victimID, s.clock)
 	s.stats.EvictedProducers++
 }

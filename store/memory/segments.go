@@ -49,6 +49,7 @@ func (s *Store) Trim(ctx context.Context, name store.Partition, before int64) (e
 		if before > p.next {
 			return p.bounds().Check(before)
 		}
+
 		if before == p.next && len(p.activeSegment().batches) > 0 {
 			// All records are being trimmed, so close the active segment to let it be deleted too.
 			s.rollSegment(p)
@@ -102,20 +103,24 @@ func (p *partition) isPastRetention(seg *segment, now int64) bool {
 func (s *Store) Sweep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.advanceClock()
 	s.deleteExpiredTopics()
+
 	for _, p := range s.allPartitions() {
 		s.expireAndEvictProducers(p)
 	}
 	for limit := s.options.MaxProducers; limit > 0 && s.countEvictableProducers(s.allPartitions()...) > limit; {
 		s.evictLongestIdleProducer(s.allPartitions()...)
 	}
+
 	for _, p := range s.allPartitions() {
 		seg := p.activeSegment()
 		// Passing -seg.bytes cancels out the size check, so that only the segment's age counts.
 		if p.shouldRollSegment(-seg.bytes, s.clock) || p.isPastRetention(seg, s.clock) {
 			s.rollSegment(p)
 		}
+
 		total := int64(0)
 		for _, seg := range p.segments {
 			total += seg.bytes

@@ -12,14 +12,17 @@ func (s *Store) PutSetting(ctx context.Context, setting store.Setting) error {
 	if err := store.CheckSetting(&setting); err != nil {
 		return err
 	}
+
 	if err := s.lockIfOpen(ctx); err != nil {
 		return err
 	}
 	defer s.unlock()
+
 	t := s.topics[setting.Topic]
 	if t == nil || t.ID != setting.TopicID {
 		return store.UnknownTopic(setting.Topic)
 	}
+
 	setting.Value = bytes.Clone(setting.Value)
 	s.settings.Put(setting)
 	return nil

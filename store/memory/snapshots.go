@@ -34,6 +34,7 @@ func (s *Store) takeSnapshot(p *partition, reason store.SnapshotReason) store.Sn
 		},
 		states: maps.Clone(p.producers),
 	}
+
 	p.snapshots = slices.DeleteFunc(p.snapshots, func(sn *producerSnapshot) bool { return sn.Offset == p.next })
 	p.snapshots = append(p.snapshots, taken)
 	p.expiries = 0
@@ -59,6 +60,7 @@ func (s *Store) selectPartitions(f store.SnapshotFilter) ([]*partition, error) {
 	case f.Topic == "":
 		return s.allPartitions(), nil
 	}
+
 	t, err := s.lookupTopic(f.Topic)
 	if err != nil {
 		return nil, err
@@ -72,10 +74,12 @@ func (s *Store) TakeSnapshots(ctx context.Context, f store.SnapshotFilter) ([]st
 		return nil, err
 	}
 	defer s.unlock()
+
 	partitions, err := s.selectPartitions(f)
 	if err != nil {
 		return nil, err
 	}
+
 	var out []store.Snapshot
 	for _, p := range partitions {
 		s.expireAndEvictProducers(p)
@@ -90,10 +94,12 @@ func (s *Store) Snapshots(ctx context.Context, f store.SnapshotFilter) ([]store.
 		return nil, err
 	}
 	defer s.unlock()
+
 	partitions, err := s.selectPartitions(f)
 	if err != nil {
 		return nil, err
 	}
+
 	var out []store.Snapshot
 	for _, p := range partitions {
 		for _, sn := range p.snapshots {

@@ -70,6 +70,7 @@ func (c *Clock) Start(saved Row) {
 	latest, jumps := saved.Last, saved.Jumps
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.lastMonotonic = c.monotonic()
 	c.last = max(latest, c.wall().UnixMilli())
 	c.jumps = jumps
@@ -91,6 +92,7 @@ func (c *Clock) Set(row Row) {
 func (c *Clock) Now() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	passed := max(c.monotonic(), c.lastMonotonic)
 	monotonic := passed.Milliseconds()
 	minAdvance := c.minTimestampAdvance(passed)
@@ -102,6 +104,7 @@ func (c *Clock) Now() int64 {
 		// that it accounts for, so that frequent calls do not lose time to rounding.
 		c.lastMonotonic += minAdvance * 10 / 9
 	}
+
 	switch ahead := c.last - c.anchor - (monotonic - c.monotonicAnchor); {
 	case ahead > jumpThresholdMs:
 		c.recordWallClockJump(Jump{At: c.last, Excess: ahead})

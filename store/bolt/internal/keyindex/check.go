@@ -22,12 +22,14 @@ func (ix *Index) Check(
 	for _, run := range ix.trie.Load().all {
 		byRows[string(run.dataRowPrefix())] = run
 	}
+
 	var checker sortedRunChecker
 	cursor := row.InKeys.Cursor(tx)
 	for key, v := cursor.First(); key != nil && interrupted() == nil; key, v = cursor.Next() {
 		if ix.env.Discarded(key) {
 			continue
 		}
+
 		keys, err := row.Unseal(key, v)
 		if err != nil {
 			problem("idempotency keys %x: %v", key, err)
@@ -65,6 +67,7 @@ func (o *sortedRunChecker) checkNextKey(run *sortedRun, h *Hash) error {
 	}
 	inOrder := o.run != run || bytes.Compare(o.last[:], h[:]) < 0
 	o.run, o.last = run, *h
+
 	switch {
 	case !inOrder:
 		return errors.New("it is out of order")

@@ -88,6 +88,7 @@ func (e *Entry) Append(b []byte) []byte {
 		b = binary.AppendUvarint(b, uint64(e.Ranges[0].Offset))
 		return append(b, e.Following...)
 	}
+
 	b = binary.AppendUvarint(b, uint64(e.TTL))
 	b = append(b, e.Digest[:]...)
 	b = binary.AppendUvarint(b, uint64(len(e.Ranges)))
@@ -114,6 +115,7 @@ func (e *Entry) Decode(v []byte) error {
 	const maxUID = 1<<63 - 1
 	b := row.Reader{Rest: v}
 	*e = Entry{Ranges: e.Ranges[:0]}
+
 	e.decodeTimestampAndTTL(&b)
 	if e.OfRecord {
 		e.Ranges = append(e.Ranges, Range{uint64(b.Number(maxUID)), b.Number(sequence.Max), 1})
@@ -128,6 +130,7 @@ func (e *Entry) Decode(v []byte) error {
 			})
 		}
 	}
+
 	if b.Failed || len(b.Rest) > 0 || len(e.Ranges) == 0 {
 		return row.ErrDamaged
 	}

@@ -54,6 +54,7 @@ func (s *Set) Add(h *Hash) (number int, added bool) {
 	if 2*len(s.hashes) >= len(s.slots) {
 		s.grow()
 	}
+
 	slot := s.findSlot(h)
 	added = *slot == 0
 	if added {
@@ -66,6 +67,7 @@ func (s *Set) Add(h *Hash) (number int, added bool) {
 func (s *Set) grow() {
 	old := s.slots
 	s.slots = make([]uint64, max(2*len(old), 16))
+
 	for _, slot := range old {
 		if slot == 0 {
 			continue

@@ -37,6 +37,7 @@ func (ix *Index) loadMemtable(tx *bbolt.Tx) error {
 		if err := forEachKeyInRow(row, ix.memtable.Add); err != nil {
 			return err
 		}
+
 		if ix.nextRecentRow == 0 {
 			ix.firstRecentRow = serialNumberFromRowKey(key)
 		}
@@ -58,6 +59,7 @@ func (ix *Index) loadLegacySortedRuns(tx *bbolt.Tx) (all []*sortedRun, err error
 		if err != nil {
 			return nil, err
 		}
+
 		b := row.Reader{Rest: value}
 		run := &sortedRun{
 			number:        serialNumberFromRowKey(key),
@@ -82,6 +84,7 @@ func (ix *Index) loadSortedRuns(tx *bbolt.Tx) ([]*sortedRun, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var loaders errgroup.Group
 	loaders.SetLimit(maxLoaders)
 	for _, run := range all {
@@ -106,6 +109,7 @@ func listSortedRuns(tx *bbolt.Tx) (all []*sortedRun, err error) {
 		if !isRunKey || bytes.Compare(key, from) < 0 || serialNumberFromRowKey(key) == math.MaxUint64 {
 			return nil, row.ErrDamaged
 		}
+
 		all = append(all, &sortedRun{number: serialNumberFromRowKey(key)})
 		from = encodeRowKey(rowKindRun, serialNumberFromRowKey(key)+1)
 	}
@@ -122,6 +126,7 @@ func (run *sortedRun) loadHeaderAndBloomFilter(tx *bbolt.Tx) error {
 	if err != nil || !bytes.Equal(found, key) {
 		return row.ErrDamaged
 	}
+
 	b := row.Reader{Rest: header}
 	run.newestKeyTime = b.Number(sequence.Max)
 	run.maxTTL = b.Number(sequence.Max)
@@ -132,6 +137,7 @@ func (run *sortedRun) loadHeaderAndBloomFilter(tx *bbolt.Tx) error {
 	if b.Failed || length == 0 {
 		return row.ErrDamaged
 	}
+
 	for run.filter = make(bloomFilter, 0, length); len(run.filter) < length; {
 		_, v := c.Next()
 		piece, err := row.Unseal(run.bloomFilterChunkKey(len(run.filter)), v)
@@ -155,6 +161,7 @@ func Mend(db *bbolt.DB) error {
 			}
 			return nil
 		})
+
 		for _, k := range damaged {
 			err = errors.Join(err, row.InKeys.Of(tx).Delete(k))
 		}
@@ -163,11 +170,13 @@ func Mend(db *bbolt.DB) error {
 	if err != nil {
 		return err
 	}
+
 	return db.Update(func(tx *bbolt.Tx) error {
 		all, err := listSortedRuns(tx)
 		if len(all) == 0 {
 			return err
 		}
+
 		// The temporary index's current time stays 0, so that no key counts as expired while sorted runs are
 		// rebuilt.
 		index := New(Env{Clock: &clock.Clock{}})

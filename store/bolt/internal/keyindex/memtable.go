@@ -44,14 +44,17 @@ func (t *Table) Add(h Hash, entry []byte) {
 	if e.Decode(entry) != nil {
 		return
 	}
+
 	if len(t.keys) == 0 || e.At+e.TTL < t.firstExpiry {
 		t.firstExpiry = e.At + e.TTL
 	}
+
 	key := entryLocation{start: uint32(len(t.entries))}
 	following := e.Following
 	entry = entry[:len(entry)-len(following)]
 	e.Following = nil
 	t.entries = row.AppendText(t.entries, entry)
+
 	t.put(&h, key)
 	for ; len(following) > 0; following = following[HashLen:] {
 		key.offsetDelta++
@@ -93,6 +96,7 @@ func (t *Table) appendEncodedEntry(b []byte, location entryLocation) []byte {
 	if location.offsetDelta == 0 {
 		return append(b, entry...)
 	}
+
 	// Scan backwards to the start of the entry's last varint, which is the record offset.
 	last := len(entry) - 1
 	for entry[last-1] >= 0x80 {
@@ -109,10 +113,12 @@ func (t *Table) sortedByHash() iter.Seq2[Hash, []byte] {
 		hash Hash
 		key  entryLocation
 	}
+
 	// This is a bucket sort. Hashes are uniformly distributed, so bucketing them by their leading bits leaves
 	// only a few to sort per bucket.
 	shift := 32 - bits.Len(uint(len(t.keys)/4))
 	bucket := func(h *Hash) uint32 { return binary.BigEndian.Uint32(h[:]) >> shift }
+
 	return func(yield func(Hash, []byte) bool) {
 		items := make([]hashAndLocation, len(t.keys))
 		next := make([]int32, 1<<(32-shift)+1)
@@ -126,6 +132,7 @@ func (t *Table) sortedByHash() iter.Seq2[Hash, []byte] {
 			items[next[bucket(&h)]] = hashAndLocation{h, t.keys[number]}
 			next[bucket(&h)]++
 		}
+
 		var entry []byte
 		var start int32
 		for _, end := range next[:len(next)-1] {

@@ -91,6 +91,7 @@ func (t *sortedRunTrie) findBloomMatches(hashes []Hash, afterFlush uint64) (out 
 	if afterFlush >= t.flushes {
 		return nil
 	}
+
 	const prefetchBatchSize = 64
 	candidates := make([]bloomMatch, 0, 2*prefetchBatchSize)
 	blocks := make([]*bloomBlock, 0, 2*prefetchBatchSize)
@@ -108,6 +109,7 @@ func (t *sortedRunTrie) findBloomMatches(hashes []Hash, afterFlush uint64) (out 
 				}
 			}
 		}
+
 		if len(candidates) < prefetchBatchSize && i < len(hashes)-1 {
 			continue
 		}

@@ -121,6 +121,7 @@ func (w *pageWalker) checkAllPages() {
 		return // without a freelist, every unreachable page counts as free
 	}
 	w.checkFreelist()
+
 	leaked := uint64(0)
 	for page := uint64(2); page < w.PageCount; page++ {
 		if !w.isPageSeen(page) {
@@ -150,6 +151,7 @@ func (w *pageWalker) markPagesInUse(page, overflow uint64, tree string) bool {
 		w.reportProblem(page, tree, "there is no such page, the file has %d", w.PageCount)
 		return false
 	}
+
 	for i := page; i <= page+overflow; i++ {
 		if w.isPageSeen(i) {
 			w.reportFatalProblem(i, tree, "it is reached in two ways")
@@ -183,10 +185,12 @@ func (w *pageWalker) checkTree(name string, root uint64, isRootBucket bool) {
 			}
 			at, next = next[0], next[1:]
 		}
+
 		p, ok := w.readPage(at.page, name)
 		if !ok || !w.markPagesInUse(at.page, p.Overflow, name) {
 			continue
 		}
+
 		switch {
 		case p.Flags == Branch:
 			children := w.checkBranchPage(&p, at, name)
@@ -293,6 +297,7 @@ func (w *pageWalker) readElements(p *filePage, at pageToCheck, tree string) (all
 		if err != nil {
 			return all, fmt.Errorf("element %d: %w", i, err)
 		}
+
 		switch {
 		case len(e.key) == 0:
 			// bbolt can read an empty key, but panics when it rewrites the page.
@@ -320,6 +325,7 @@ func (w *pageWalker) checkBranchPage(p *filePage, at pageToCheck, tree string) [
 	if err != nil {
 		w.reportFatalProblem(p.ID, tree, "%v", err)
 	}
+
 	below := make([]pageToCheck, len(all))
 	for i, e := range all {
 		below[i] = pageToCheck{page: e.Child, minKey: e.key, maxKey: at.maxKey}
@@ -336,6 +342,7 @@ func (w *pageWalker) checkLeafPage(p *filePage, at pageToCheck, tree string, isR
 	if err != nil {
 		w.reportProblem(p.ID, tree, "%v", err)
 	}
+
 	for i, e := range all {
 		switch {
 		case (e.Flags == bucketElementFlag) != isRootBucket || e.Flags > bucketElementFlag:
@@ -354,11 +361,13 @@ func (w *pageWalker) checkBucket(p *filePage, tree string, key []byte, from, siz
 		w.reportProblem(p.ID, tree, "bucket %q has %d bytes: %v", key, size, err)
 		return
 	}
+
 	name := fmt.Sprintf("bucket %q", key)
 	if root := binary.NativeEndian.Uint64(v); root != 0 {
 		w.checkTree(name, root, false)
 		return
 	}
+
 	v = v[bucketHeaderLen:]
 	if len(v) < HeaderLen {
 		w.reportProblem(p.ID, name, "it has no room for a page")
@@ -390,6 +399,7 @@ func (w *pageWalker) checkFreelistEntries(p filePage) {
 		w.reportProblem(p.ID, tree, "it is not a list of free pages (type %#x)", p.Flags)
 		return
 	}
+
 	from, count := int64(HeaderLen), int64(p.Count)
 	if p.Count == freelistCountOverflow {
 		count = int64(binary.NativeEndian.Uint64(p.head[HeaderLen:]))
@@ -399,11 +409,13 @@ func (w *pageWalker) checkFreelistEntries(p filePage) {
 		w.reportProblem(p.ID, tree, "it has %d elements", count)
 		return
 	}
+
 	ids, err := w.readPageBytes(&p, from, 8*count)
 	if err != nil {
 		w.reportProblem(p.ID, tree, "%v", err)
 		return
 	}
+
 	for ; len(ids) > 0; ids = ids[8:] {
 		id := binary.NativeEndian.Uint64(ids)
 		switch {

@@ -37,6 +37,7 @@ func ReadNewestMeta(f io.ReaderAt) (newest Meta, ok bool) {
 		// The first meta page is corrupt, so assume the default page size to locate the second.
 		pageSize = DefaultSize
 	}
+
 	if second, intact := ReadMeta(f, pageSize); intact && (!ok || second.TxID > newest.TxID) {
 		return second, true
 	}
@@ -49,12 +50,14 @@ func ReadMeta(f io.ReaderAt, offset int64) (m Meta, ok bool) {
 	if _, err := f.ReadAt(b, offset); err != nil {
 		return Meta{}, false
 	}
+
 	sum := fnv.New64a()
 	sum.Write(b[metaMagicOffset:metaChecksumOffset])
 	hasMagic := binary.NativeEndian.Uint32(b[metaMagicOffset:]) == boltMagic
 	if !hasMagic || binary.NativeEndian.Uint64(b[metaChecksumOffset:]) != sum.Sum64() {
 		return Meta{}, false
 	}
+
 	field := func(at int) uint64 { return binary.NativeEndian.Uint64(b[at:]) }
 	m = Meta{
 		Raw:        b,

@@ -71,12 +71,14 @@ func (r *Registry[P]) ApplyNameRow(name string, value []byte) error {
 			return err
 		}
 	}
+
 	if old := r.byName[name]; old != nil {
 		n.partitions = old.partitions
 		r.nameCountByOwner[old.Owner]--
 		delete(r.byID, old.ID)
 		delete(r.byName, name)
 	}
+
 	if value != nil {
 		r.byName[name], r.byID[n.ID] = n, n
 		r.nameCountByOwner[n.Owner]++

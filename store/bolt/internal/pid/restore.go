@@ -34,6 +34,7 @@ func SkipAfterRestore(tx *bbolt.Tx, gap int64) error {
 			last.End = int64(row.UIDOf(k)) + maxSkippedIDs
 		}
 	}
+
 	if last.End > sequence.Max {
 		return nil
 	}

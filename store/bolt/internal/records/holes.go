@@ -43,6 +43,7 @@ func (h Holes) Since(offset int64) Holes {
 	if h.ranges == nil {
 		return h
 	}
+
 	h.ranges = h.ranges.Copy()
 	for first, _, ok := h.ranges.Min(); ok && first < offset; first, _, ok = h.ranges.Min() {
 		h.ranges.Delete(first)
@@ -87,6 +88,7 @@ func (h Holes) NextHole(offset int64) int64 {
 	if _, ok := h.Around(offset); ok {
 		return offset
 	}
+
 	next := int64(math.MaxInt64)
 	if h.ranges != nil {
 		h.ranges.Ascend(offset, func(from, _ int64) bool {
@@ -126,6 +128,7 @@ func (h Holes) Page(whole Span, offset int64, count int) Span {
 	if h.NextHole(whole.From) >= whole.To {
 		return whole
 	}
+
 	page := Span{max(whole.From, h.floor), whole.To}
 	if h.ranges != nil {
 		h.ranges.Descend(offset, func(_, end int64) bool {
@@ -133,6 +136,7 @@ func (h Holes) Page(whole Span, offset int64, count int) Span {
 			return false
 		})
 	}
+
 	missing := int64(count)
 	for r := range h.unerasedRanges(Span{max(page.From, offset), whole.To}) {
 		missing -= r.To - r.From
@@ -177,6 +181,7 @@ func (h Holes) CutPage(parts []Part, page Span) (left []Part, err error) {
 	if len(parts) == 0 || h.NextHole(parts[0].From) >= parts[len(parts)-1].To {
 		return parts, nil
 	}
+
 	for _, p := range parts {
 		switch {
 		case h.NextHole(p.From) >= p.To:
@@ -205,6 +210,7 @@ func (h Holes) splitAroundErasedRecords(dst []Part, p Part, wanted Span) ([]Part
 	if err := batch.Verify(p.Bytes, int32(p.To-p.From)); err != nil {
 		return nil, err
 	}
+
 	var (
 		records batch.Reader
 		record  batch.Record
@@ -213,6 +219,7 @@ func (h Holes) splitAroundErasedRecords(dst []Part, p Part, wanted Span) ([]Part
 	if err := records.ResetVerified(p.Bytes); err != nil {
 		return nil, err
 	}
+
 	offset := p.From
 	for kept := range h.unerasedRanges(wanted) {
 		builder.Reset()

@@ -117,6 +117,7 @@ func decompressPack(uid uint64, offset int64, value []byte) (*Pack, error) {
 	if err != nil {
 		return nil, &PackError{offset, err}
 	}
+
 	p := &Pack{uid: uid, Span: Span{offset, offset}, size: len(contents)}
 	for b := (row.Reader{Rest: contents}); len(b.Rest) > 0; {
 		from, encoded := b.Number(sequence.Max), b.Text()
@@ -127,6 +128,7 @@ func decompressPack(uid uint64, offset int64, value []byte) (*Pack, error) {
 		p.To = from + int64(batch.Count(encoded))
 		p.Parts = append(p.Parts, Part{Span{from, p.To}, encoded})
 	}
+
 	// Check the first offset against the row's key, because the zstd checksum does not cover the key.
 	if len(p.Parts) == 0 || p.Parts[0].From != offset {
 		return nil, &PackError{offset, errMalformedPack}

@@ -25,6 +25,7 @@ func Put(batches *bbolt.Bucket, key, b []byte) error {
 	if err := batches.Put(key, b[:min(len(b), chunkLen)]); err != nil {
 		return err
 	}
+
 	for n := uint32(1); len(b) > chunkLen; n++ {
 		b = b[chunkLen:]
 		chunkKey := binary.BigEndian.AppendUint32(key[:row.OffsetKeyLen:row.OffsetKeyLen], n)
@@ -43,6 +44,7 @@ func Delete(batches *bbolt.Bucket, uid uint64, keys Span) error {
 	for k, _ := cursor.Seek(start); k != nil && bytes.Compare(k, end) < 0; k, _ = cursor.Next() {
 		old = append(old, k)
 	}
+
 	// Delete in reverse order, so that bbolt does not have to shift the remaining rows of a page each time. Use one
 	// cursor for all rows, because Bucket.Delete allocates a new one for each.
 	for _, k := range slices.Backward(old) {

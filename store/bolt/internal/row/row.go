@@ -69,6 +69,7 @@ func Read(b *bbolt.Bucket, key []byte, into any) (bool, error) {
 	if v == nil {
 		return false, nil
 	}
+
 	v, err := Unseal(key, v)
 	if err != nil {
 		return true, err

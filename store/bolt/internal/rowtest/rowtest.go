@@ -23,6 +23,7 @@ func Open(t testing.TB) *bbolt.DB {
 			t.Error(err)
 		}
 	})
+
 	Update(t, db, row.MakeBuckets)
 	return db
 }

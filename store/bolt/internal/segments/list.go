@@ -62,6 +62,7 @@ func (l *List) ApplyRow(base int64, value []byte) error {
 	if err := row.Decode(value, &seg.Row); err != nil {
 		return err
 	}
+
 	if n := len(l.all); n > 0 && l.all[n-1].Base == base {
 		l.all = l.all[:n-1]
 	}
@@ -90,11 +91,13 @@ func (l *List) FinishLoading() error {
 		l.all = []Segment{{}}
 		return errors.New("it has no segment")
 	}
+
 	for i := 1; i < len(l.all); i++ {
 		if a, b := &l.all[i-1], &l.all[i]; a.Next != b.Base {
 			return fmt.Errorf("segment %d ends at %d, the next one begins at %d", a.Base, a.Next, b.Base)
 		}
 	}
+
 	if l.earliest < 0 {
 		return errors.New("its row is missing")
 	}

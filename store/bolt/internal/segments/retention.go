@@ -17,6 +17,7 @@ func (l *List) Retention(c *store.Config, clk *clock.Clock, now int64) (roll boo
 	total := l.Bytes()
 	roll = active.isDueToRoll(c, clk, now)
 	before = l.earliest
+
 	for i := range l.all {
 		seg := &l.all[i]
 		tooOld := c.RetentionMs != store.Keep && seg.Batches > 0 && clk.Age(seg.LastAt, now) > c.RetentionMs
