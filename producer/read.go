@@ -65,7 +65,10 @@ func (c *Client) Scan(ctx context.Context, topic string, partition int, r Read) 
 // canFetchBinaryBatches reports whether the read can be served with binary batches as they are stored. That rules
 // out limits, filters and value conversions, which the server does not apply to stored batches.
 func (r Read) canFetchBinaryBatches() bool {
-	return r.Limit == 0 && r.MaxBytes == 0 && !r.Base64 && !r.Exact && r.Where == Conditions{} && r.Contains == ""
+	defaultPageSize := r.Limit == 0 && r.MaxBytes == 0
+	defaultEncoding := !r.Base64 && !r.Exact
+	unfiltered := r.Where == Conditions{} && r.Contains == ""
+	return defaultPageSize && defaultEncoding && unfiltered
 }
 
 // A partitionReader is the state of one loop over [Client.Read] or [Client.Scan].
@@ -126,7 +129,10 @@ func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) boo
 		if len(p.batches) > 0 && !p.caughtUp() && !stalled {
 			r.batches.prefetch(ctx, r.request)
 		}
-		if !r.yieldPageRecords(ctx, &p, from, yield) || p.Closed || r.options.Wait == 0 && p.caughtUp() {
+		if !r.yieldPageRecords(ctx, &p, from, yield) {
+			return
+		}
+		if p.Closed || r.options.Wait == 0 && p.caughtUp() {
 			return
 		}
 		from = p.NextOffset
@@ -140,14 +146,18 @@ func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) boo
 // prepareNextPageRequest sets up the request for the page after p, and raises the page size if p was full.
 func (r *partitionReader) prepareNextPageRequest(p *recordPage) {
 	q := &r.request
-	q.Offset, q.Cursor, q.Wait = strconv.FormatInt(p.NextOffset, 10), p.Cursor, r.options.Wait
-	if limit := cmp.Or(q.Limit, firstPageRecords); r.options.Limit == 0 && p.count >= int64(limit) {
+	q.Offset = strconv.FormatInt(p.NextOffset, 10)
+	q.Cursor = p.Cursor
+	q.Wait = r.options.Wait
+	limit := cmp.Or(q.Limit, firstPageRecords)
+	if r.options.Limit == 0 && p.count >= int64(limit) {
 		q.Limit = min(limit*pageGrowthFactor, page.MaxRecords)
 	}
 	r.pagesBehind++
 	// A reader that has caught up may wait for days, so free the buffers that large pages needed.
 	if p.caughtUp() {
-		r.pagesBehind, r.decoder = 0, page.Decoder{}
+		r.pagesBehind = 0
+		r.decoder = page.Decoder{}
 		r.batches.cancelAndFreeBuffers()
 	}
 }
@@ -199,7 +209,8 @@ func (r *partitionReader) fetchNextPage(ctx context.Context) (recordPage, error)
 // resetPageSize resets the page size after a failure. Over a link that often breaks, a large page might
 // never arrive whole.
 func (r *partitionReader) resetPageSize() {
-	r.request.Limit, r.pagesBehind = r.options.Limit, 0
+	r.request.Limit = r.options.Limit
+	r.pagesBehind = 0
 	r.batches.cancelAndFreeBuffers()
 }
 

@@ -30,7 +30,8 @@ type prefetchResult struct {
 // prefetch starts fetching a page in the background. The following call of nextPage returns the result.
 func (f *batchFetcher) prefetch(ctx context.Context, request Read) {
 	ctx, cancel := context.WithCancel(ctx)
-	body, result := f.bufferForNextPage(), make(chan prefetchResult, 1)
+	body := f.bufferForNextPage()
+	result := make(chan prefetchResult, 1)
 	f.prefetched, f.cancel = result, cancel
 	go func() {
 		defer cancel()
@@ -77,7 +78,7 @@ func (f *batchFetcher) bufferForNextPage() *bytes.Buffer {
 
 // fetchPage reads one page into body and verifies its checksums, so that no record of a corrupt page is yielded.
 func (f *batchFetcher) fetchPage(ctx context.Context, request Read, body *bytes.Buffer) (p recordPage, err error) {
-	p.RecordList, err = f.client.fetchRawPage(ctx, f.topic, f.partition, request, batch.ContentType, body, func() (pageSummary, error) {
+	parse := func() (pageSummary, error) {
 		batches, got, err := parseStoredBatches(body.Bytes())
 		if err != nil {
 			return got, err
@@ -89,6 +90,8 @@ func (f *batchFetcher) fetchPage(ctx context.Context, request Read, body *bytes.
 		}
 		p.batches, p.count = batches, got.records
 		return got, nil
-	})
+	}
+
+	p.RecordList, err = f.client.fetchRawPage(ctx, f.topic, f.partition, request, batch.ContentType, body, parse)
 	return p, err
 }

@@ -55,7 +55,8 @@ func (d *batchDecoder) yieldRecords(ctx context.Context, batches []StoredBatch, 
 				out.Value, out.ValueFormat = d.decodeRawValue(&record)
 			}
 			out.Headers = append([]Header(nil), record.Headers...)
-			out.ContentType, out.Timestamp = record.ContentType, b.AppendedAt
+			out.ContentType = record.ContentType
+			out.Timestamp = b.AppendedAt
 			if record.Timestamp != batch.NoTimestamp {
 				out.Timestamp = time.UnixMilli(record.Timestamp).UTC()
 			}
@@ -124,7 +125,10 @@ func (d *batchDecoder) buildJSONRecord(r *Stored) (_ *openapi.StoredRecord, part
 		partition int
 	})
 	j := &fields.json
-	fields.partition, j.Offset, j.Timestamp, j.Headers = d.partition, r.Offset, d.timestampText, []openapi.Header{}
+	fields.partition = d.partition
+	j.Offset = r.Offset
+	j.Timestamp = d.timestampText
+	j.Headers = []openapi.Header{}
 	if len(r.Headers) > 0 {
 		j.Headers = make([]openapi.Header, len(r.Headers))
 		for i, h := range r.Headers {

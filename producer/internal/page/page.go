@@ -61,7 +61,8 @@ func (d *Decoder) Decode(r io.Reader, out any) error {
 func decodeSlowPath(body []byte, out any) error {
 	whole := json.UnmarshalFromFunc(func(d *jsontext.Decoder, to *jsonv1.RawMessage) error {
 		v, err := d.ReadValue()
-		if end := int(d.InputOffset()); err == nil && v.Kind() != 'n' {
+		if err == nil && v.Kind() != 'n' {
+			end := int(d.InputOffset())
 			before, after := bytes.TrimRight(body[:end-len(v)], whitespace), bytes.TrimLeft(body[end:], whitespace)
 			v = body[len(before) : len(body)-len(after)]
 		}
@@ -127,7 +128,8 @@ func (s *jsonScanner) readClaimResponse() openapi.ClaimResponse {
 
 // readRecords reads an array's records and its closing bracket. It reuses the capacity of list.
 func (s *jsonScanner) readRecords(list []openapi.StoredRecord) []openapi.StoredRecord {
-	if list = list[:0]; list == nil {
+	list = list[:0]
+	if list == nil {
 		list = []openapi.StoredRecord{}
 	}
 	for s.nextArrayElement(len(list)) {

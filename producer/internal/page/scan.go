@@ -64,7 +64,8 @@ func (s *jsonScanner) markFailed() { s.rest, s.failed = nil, true }
 
 // parsedAllInput reports whether the scanner reached the end of the input without a failure.
 func (s *jsonScanner) parsedAllInput() bool {
-	return !s.failed && s.readErr == io.EOF && len(bytes.TrimLeft(s.rest, whitespace)) == 0 //nolint:errorlint // a wrapped io.EOF is a read failure
+	receivedAll := s.readErr == io.EOF //nolint:errorlint // a wrapped io.EOF is a read failure
+	return !s.failed && receivedAll && len(bytes.TrimLeft(s.rest, whitespace)) == 0
 }
 
 // consumeIfPresent consumes literal if the input continues with it, and reports whether it did.
@@ -104,7 +105,8 @@ func (s *jsonScanner) readInt() (n int64) {
 	for ; i < len(s.rest) && s.rest[i]-'0' <= 9; i++ {
 		n = n*10 + int64(s.rest[i]-'0')
 	}
-	if i == 0 || i > maxDigits || i > 1 && s.rest[0] == '0' {
+	leadingZero := i > 1 && s.rest[0] == '0'
+	if i == 0 || i > maxDigits || leadingZero {
 		s.markFailed()
 		return 0
 	}
@@ -128,7 +130,8 @@ func (s *jsonScanner) readString() []byte {
 	var seenBits uint64
 	for hasOtherEscapes := false; ; {
 		word := loadPaddedUint64(in)
-		out, seenBits = binary.LittleEndian.AppendUint64(out, word), seenBits|word
+		out = binary.LittleEndian.AppendUint64(out, word)
+		seenBits |= word
 		found := maskJSONSpecialBytes(word)
 		if found == 0 {
 			in = in[8:]
@@ -150,7 +153,9 @@ func (s *jsonScanner) readString() []byte {
 			break
 		}
 		c := shortEscapes[in[1]]
-		in, out, hasOtherEscapes = in[2:], append(out, c), hasOtherEscapes || c == 0
+		in = in[2:]
+		out = append(out, c)
+		hasOtherEscapes = hasOtherEscapes || c == 0
 	}
 	s.markFailed()
 	return nil
@@ -183,7 +188,9 @@ const lowBits, highBits = 0x0101010101010101, 0x8080808080808080
 // character among word's eight bytes, or 0 if there is none. The subtractions borrow across bytes, so any
 // higher bits may be wrong.
 func maskJSONSpecialBytes(word uint64) uint64 {
-	control, quote, backslash := word-lowBits*' ', (word^lowBits*'"')-lowBits, (word^lowBits*'\\')-lowBits
+	control := word - lowBits*' '
+	quote := (word ^ lowBits*'"') - lowBits
+	backslash := (word ^ lowBits*'\\') - lowBits
 	return (control | quote | backslash) &^ word & highBits
 }
 
