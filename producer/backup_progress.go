@@ -22,7 +22,9 @@ func (c *Client) BackupProgress(ctx context.Context) (done, total int64, err err
 	}
 	if _, err := fmt.Sscanf(text, "%d/%d", &done, &total); err != nil {
 		return 0, 0, r.annotateRequestError(ctx, Error{
-			Code: CodeForeignAnswer, Status: response.status, Err: err,
+			Code:   CodeForeignAnswer,
+			Status: response.status,
+			Err:    err,
 			Detail: "the header Backup-Progress cannot be read",
 		})
 	}

@@ -21,7 +21,9 @@ import (
 // Follow yields records starting at r.Offset, and waits for new ones until ctx ends.
 //
 // Deprecated: Use [Client.Read] with r.Wait.
-func (c *Client) Follow(ctx context.Context, topic string, partition int, r Read) iter.Seq2[openapi.StoredRecord, error] {
+func (c *Client) Follow(
+	ctx context.Context, topic string, partition int, r Read,
+) iter.Seq2[openapi.StoredRecord, error] {
 	r.Wait = cmp.Or(r.Wait, 25*time.Second)
 	return func(yield func(openapi.StoredRecord, error) bool) {
 		for record, err := range c.Read(ctx, topic, partition, r) {
@@ -61,8 +63,11 @@ func (p *Producer) Stats() Stats {
 	// Sent.
 	c := &p.stats
 	s := Stats{
-		Duplicates: c.duplicates.Load(), Acked: c.acked.Load(), Failed: c.failed.Load(),
-		Retries: c.retries.Load(), BufferedBytes: -c.released.Load(),
+		Duplicates:    c.duplicates.Load(),
+		Acked:         c.acked.Load(),
+		Failed:        c.failed.Load(),
+		Retries:       c.retries.Load(),
+		BufferedBytes: -c.released.Load(),
 	}
 	for _, sender := range p.allSenders() {
 		sender.mu.Lock()

@@ -235,7 +235,9 @@ func (r *partitionReader) fetchJSON(ctx context.Context) (openapi.RecordList, er
 
 // yieldPageRecords yields the records of p, which was requested at offset from. It returns false if the iteration must
 // stop.
-func (r *partitionReader) yieldPageRecords(ctx context.Context, p *recordPage, from int64, yield func(Stored, error) bool) bool {
+func (r *partitionReader) yieldPageRecords(
+	ctx context.Context, p *recordPage, from int64, yield func(Stored, error) bool,
+) bool {
 	if len(p.batches) > 0 {
 		d := batchDecoder{topic: r.topic, partition: r.partition, scan: r.scan}
 		return d.yieldRecords(ctx, p.batches, from, yield)

@@ -32,7 +32,9 @@ type batchDecoder struct {
 // yieldRecords yields the records of verified batches, and reports whether the loop continues. It skips the records
 // before from, because the first batch may begin before the offset that was requested. Once ctx has ended, it
 // yields ctx's error instead of the next record.
-func (d *batchDecoder) yieldRecords(ctx context.Context, batches []StoredBatch, from int64, yield func(Stored, error) bool) bool {
+func (d *batchDecoder) yieldRecords(
+	ctx context.Context, batches []StoredBatch, from int64, yield func(Stored, error) bool,
+) bool {
 	var reader batch.Reader
 	var record batch.Record
 	out := Stored{Record: Record{Topic: d.topic, Partition: new(d.partition)}}

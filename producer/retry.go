@@ -153,14 +153,18 @@ func retry(ctx context.Context, b backoff, try func() error) error {
 			return nil
 		case errors.Is(err, ctx.Err()) && lastFailure != nil:
 			// The attempt was interrupted, so only the one before it tells why the loop was still running.
-			return extendCause(err, func(cause error) error { return outage.WithLastFailure(cmp.Or(cause, ctx.Err()), lastFailure) })
+			return extendCause(err, func(cause error) error {
+				return outage.WithLastFailure(cmp.Or(cause, ctx.Err()), lastFailure)
+			})
 		case errors.Is(err, ctx.Err()), e == nil, !e.Retryable:
 			return err
 		}
 		lastFailure = err
 		loop.Failed(ctx, began, err)
 		if !sleep(ctx, b.delay(failures, e.RetryAfter)) {
-			return extendCause(err, func(cause error) error { return lastAttemptError{cmp.Or(cause, ctx.Err()), ctx.Err()} })
+			return extendCause(err, func(cause error) error {
+				return lastAttemptError{cmp.Or(cause, ctx.Err()), ctx.Err()}
+			})
 		}
 	}
 }

@@ -40,9 +40,13 @@ type logClient interface {
 }
 
 var clients = map[string]func(ctx context.Context, address string, partitions int) (client, error){
-	"oncelog": connectOncelog, "franz-go": connectKafka, "rueidis": connectRedis,
-	"keys": withIdempotencyKeys.connect, "batches": withJSONBatches.connect,
-	"own-streams": withOwnStreams.connect, "shared-stream": withSharedStream.connect,
+	"oncelog":       connectOncelog,
+	"franz-go":      connectKafka,
+	"rueidis":       connectRedis,
+	"keys":          withIdempotencyKeys.connect,
+	"batches":       withJSONBatches.connect,
+	"own-streams":   withOwnStreams.connect,
+	"shared-stream": withSharedStream.connect,
 }
 
 // topic is the random name of the topic that this benchmark process creates.

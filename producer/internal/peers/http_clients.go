@@ -34,7 +34,8 @@ var (
 		},
 	}
 	withJSONBatches = appendProtocol{
-		resource: withIdempotencyKeys.resource, needsProducerID: true,
+		resource:        withIdempotencyKeys.resource,
+		needsProducerID: true,
 		request: func(c *httpConnection, value []byte) (string, string, []byte) {
 			body := fmt.Appendf(nil, `{"pid":%d,"epoch":0,"baseSeq":%d,"records":[{"value":%s}]}`, c.producerID, c.sequence, value)
 			return c.resource + "/partitions/0/batches", "Content-Type: application/json\r\n", body
@@ -83,8 +84,11 @@ func (p appendProtocol) connect(ctx context.Context, url string, _ int) (client,
 			return nil, err
 		}
 		c := &httpConnection{
-			socket: socket, in: bufio.NewReader(socket), out: bufio.NewWriter(socket),
-			caller: caller, resource: p.resource(caller),
+			socket:   socket,
+			in:       bufio.NewReader(socket),
+			out:      bufio.NewWriter(socket),
+			caller:   caller,
+			resource: p.resource(caller),
 		}
 		h.connections = append(h.connections, c)
 		if h.ownsResource(c) {

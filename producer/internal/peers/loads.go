@@ -33,8 +33,18 @@ const (
 )
 
 var (
-	clientLoads = []string{oneCaller, eightCallers, manyCallers, asyncProduce, asyncProducePartitioned, reading, scanning, working, withBucket}
-	httpLoads   = []string{oneConnection, manyConnections, perProcessorTime, sharedPartition, sharedStream}
+	clientLoads = []string{
+		oneCaller,
+		eightCallers,
+		manyCallers,
+		asyncProduce,
+		asyncProducePartitioned,
+		reading,
+		scanning,
+		working,
+		withBucket,
+	}
+	httpLoads = []string{oneConnection, manyConnections, perProcessorTime, sharedPartition, sharedStream}
 )
 
 const (

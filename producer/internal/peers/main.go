@@ -125,7 +125,9 @@ func ratesInTableOrder(measured ratesByLoad) (list []float64) {
 }
 
 // run runs one scenario in a child process, so that no client inherits another's heap.
-func (r benchmarkTarget) run(ctx context.Context, scenario string, duration time.Duration) (measured ratesByLoad, err error) {
+func (r benchmarkTarget) run(
+	ctx context.Context, scenario string, duration time.Duration,
+) (measured ratesByLoad, err error) {
 	// Flush the page cache first. Otherwise this run's fsyncs would wait for data that Kafka has left
 	// unwritten.
 	syscall.Sync()

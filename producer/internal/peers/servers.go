@@ -28,7 +28,7 @@ type server struct {
 
 // serverProcesses tracks the servers that the benchmark has started, so that it can stop them.
 type serverProcesses struct {
-	ctx       context.Context //nolint:containedctx // canceling it kills the server processes
+	ctx       context.Context // canceling it kills the server processes
 	cancel    context.CancelFunc
 	dir       string
 	env       []string
@@ -114,7 +114,15 @@ func (s *serverProcesses) startMinimal(self string) (server, error) {
 func (s *serverProcesses) startOncelog(name, program string, flags ...string) (server, error) {
 	ready := filepath.Join(s.dir, name+".url")
 	srv, err := s.start(name, program, func(host, port string) []string {
-		return append([]string{"serve", "--data", filepath.Join(s.dir, name), "--listen", host + ":" + port, "--listen-file", ready}, flags...)
+		return append([]string{
+			"serve",
+			"--data",
+			filepath.Join(s.dir, name),
+			"--listen",
+			host + ":" + port,
+			"--listen-file",
+			ready,
+		}, flags...)
 	})
 	if err == nil {
 		err = s.awaitReady(name, func() error {
