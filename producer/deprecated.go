@@ -69,6 +69,7 @@ func (p *Producer) Stats() Stats {
 		Retries:       c.retries.Load(),
 		BufferedBytes: -c.released.Load(),
 	}
+
 	for _, sender := range p.allSenders() {
 		sender.mu.Lock()
 		s.Sent += sender.acceptedRecords
@@ -100,11 +101,13 @@ func (c *statsCounters) countOutcome(b *pendingBatch, r batchResult) {
 	if b.compareOnly {
 		return // its records were counted when they were skipped
 	}
+
 	c.released.Add(bufferBytesFor(int(b.Count), b.PayloadBytes))
 	if r.err != nil {
 		c.failed.Add(int64(b.Count))
 		return
 	}
+
 	c.acked.Add(int64(b.Count))
 	if r.Duplicate {
 		c.duplicates.Add(int64(b.Count))
@@ -202,10 +205,12 @@ func (c *Client) trustCAFile() error {
 	if c.caFile == "" {
 		return nil
 	}
+
 	pem, err := textfile.Read(c.caFile)
 	if err != nil {
 		return fmt.Errorf("producer: WithCAFile: %w", err)
 	}
+
 	c.tls = cmp.Or(c.tls.Clone(), &tls.Config{MinVersion: tls.VersionTLS12})
 	c.tls.RootCAs = x509.NewCertPool()
 	if !c.tls.RootCAs.AppendCertsFromPEM(pem) {

@@ -104,17 +104,21 @@ func (p *recordPage) caughtUp() bool { return p.NextOffset >= p.HighWatermark }
 func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) bool) {
 	ctx, r.attempts = r.client.readOutages.Watch(ctx)
 	defer r.attempts.End(ctx)
+
 	// ctx.Err is called for every record. On a context of its own, that is one atomic load, however deeply the
 	// caller's context is nested.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	r.batches = batchFetcher{client: r.client, topic: r.topic, partition: r.partition, reuseBuffers: !r.scan}
 	defer r.batches.cancelAndFreeBuffers()
+
 	r.request = r.options
 	r.request.UntilClosed = true
 	// The first request is not a long poll. If its response were lost after a long wait, a retry from Latest
 	// would skip the records that arrived during the wait.
 	r.request.Wait = 0
+
 	for from := int64(0); ; { // from is the offset at which the previous page ended.
 		started := time.Now()
 		p, err := r.fetchNextPageWithRetries(ctx)
@@ -122,6 +126,7 @@ func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) boo
 			yield(Stored{}, err)
 			return
 		}
+
 		// Detect a response that returned early without progress, which happens when the server is shutting
 		// down or a proxy breaks long polls. The next request is then delayed to avoid a busy loop.
 		stalled := p.NextOffset <= from && (r.options.Wait == 0 || time.Since(started) < r.request.Wait/2)
@@ -129,12 +134,14 @@ func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) boo
 		if len(p.batches) > 0 && !p.caughtUp() && !stalled {
 			r.batches.prefetch(ctx, r.request)
 		}
+
 		if !r.yieldPageRecords(ctx, &p, from, yield) {
 			return
 		}
 		if p.Closed || r.options.Wait == 0 && p.caughtUp() {
 			return
 		}
+
 		from = p.NextOffset
 		if stalled && !sleep(ctx, emptyPollDelay) {
 			yield(Stored{}, ctx.Err())
@@ -153,6 +160,7 @@ func (r *partitionReader) prepareNextPageRequest(p *recordPage) {
 	if r.options.Limit == 0 && p.count >= int64(limit) {
 		q.Limit = min(limit*pageGrowthFactor, page.MaxRecords)
 	}
+
 	r.pagesBehind++
 	// A reader that has caught up may wait for days, so free the buffers that large pages needed.
 	if p.caughtUp() {
@@ -191,6 +199,7 @@ func (r *partitionReader) fetchNextPage(ctx context.Context) (recordPage, error)
 			r.batchFailures = 0
 			return p, nil
 		}
+
 		r.batchFailures++
 		r.resetPageSize()
 		if e, ok := errors.AsType[*Error](err); !ok || e.Retryable {
@@ -199,6 +208,7 @@ func (r *partitionReader) fetchNextPage(ctx context.Context) (recordPage, error)
 			return recordPage{}, err
 		}
 	}
+
 	list, err := r.fetchJSON(ctx)
 	if err != nil {
 		r.resetPageSize()
@@ -221,11 +231,13 @@ func (r *partitionReader) fetchJSON(ctx context.Context) (openapi.RecordList, er
 	if r.options.Wait == 0 || r.request.Cursor != "" || !errors.Is(err, CodeUnknownTopic) {
 		return list, err
 	}
+
 	if n, err := strconv.ParseInt(r.request.Offset, 10, 64); err != nil || n < 0 {
 		// The topic does not exist yet, so all of its records will be newer than this read. Starting at Latest
 		// would skip the first ones.
 		r.request.Offset = Earliest
 	}
+
 	r.attempts.Succeeded(ctx) // the server is reachable, however long the wait for the topic takes
 	if _, err := r.client.AwaitTopic(ctx, r.topic); err != nil {
 		return list, err
@@ -242,11 +254,13 @@ func (r *partitionReader) yieldPageRecords(
 		d := batchDecoder{topic: r.topic, partition: r.partition, scan: r.scan}
 		return d.yieldRecords(ctx, p.batches, from, yield)
 	}
+
 	for i := range p.Records {
 		if err := ctx.Err(); err != nil {
 			yield(Stored{}, err)
 			return false
 		}
+
 		record, err := ParseRecord(r.topic, r.partition, &p.Records[i])
 		if r.scan {
 			record.JSON = nil
@@ -254,6 +268,7 @@ func (r *partitionReader) yieldPageRecords(
 			// Copy the record, because decoding the next page overwrites p.Records.
 			record.JSON = new(p.Records[i])
 		}
+
 		if !yield(record, err) || err != nil {
 			return false
 		}

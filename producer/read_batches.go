@@ -33,6 +33,7 @@ func (f *batchFetcher) prefetch(ctx context.Context, request Read) {
 	body := f.bufferForNextPage()
 	result := make(chan prefetchResult, 1)
 	f.prefetched, f.cancel = result, cancel
+
 	go func() {
 		defer cancel()
 		p, err := f.fetchPage(ctx, request, body)
@@ -46,6 +47,7 @@ func (f *batchFetcher) nextPage(ctx context.Context, request Read) (recordPage, 
 	if err := ctx.Err(); err != nil {
 		return recordPage{}, err
 	}
+
 	if f.prefetched == nil {
 		return f.fetchPage(ctx, request, f.bufferForNextPage())
 	}
@@ -54,7 +56,8 @@ func (f *batchFetcher) nextPage(ctx context.Context, request Read) (recordPage, 
 	return result.page, result.err
 }
 
-// cancelAndFreeBuffers cancels any prefetch, waits for it to end, and drops the buffers. The fetcher can be used again afterwards.
+// cancelAndFreeBuffers cancels any prefetch, waits for it to end, and drops the buffers. The fetcher can be used
+// again afterwards.
 func (f *batchFetcher) cancelAndFreeBuffers() {
 	if f.prefetched != nil {
 		f.cancel()
@@ -83,11 +86,13 @@ func (f *batchFetcher) fetchPage(ctx context.Context, request Read, body *bytes.
 		if err != nil {
 			return got, err
 		}
+
 		for _, b := range batches {
 			if err := batch.Verify(b.Bytes, batch.Count(b.Bytes)); err != nil {
 				return got, fmt.Errorf("the batch at offset %d: %w", b.BaseOffset, err)
 			}
 		}
+
 		p.batches, p.count = batches, got.records
 		return got, nil
 	}

@@ -38,6 +38,7 @@ func (d *batchDecoder) yieldRecords(
 	var reader batch.Reader
 	var record batch.Record
 	out := Stored{Record: Record{Topic: d.topic, Partition: new(d.partition)}}
+
 	for _, b := range batches {
 		err := reader.ResetVerified(b.Bytes)
 		for i := 0; err == nil && i < reader.Len(); i++ {
@@ -45,10 +46,12 @@ func (d *batchDecoder) yieldRecords(
 			if _, err = reader.Next(&record); err != nil || out.Offset < from {
 				continue
 			}
+
 			if err := ctx.Err(); err != nil {
 				yield(Stored{}, err)
 				return false
 			}
+
 			// For speed, the fields are set inline instead of in a helper. Writing through a pointer would
 			// incur the garbage collector's write barrier, which a local variable avoids.
 			out.Key, out.KeyFormat = record.Key, toClientFormat(record.Key, record.KeyForm)
@@ -62,6 +65,7 @@ func (d *batchDecoder) yieldRecords(
 			if record.Timestamp != batch.NoTimestamp {
 				out.Timestamp = time.UnixMilli(record.Timestamp).UTC()
 			}
+
 			if !d.scan {
 				out.Key, out.Value = copyBytes(out.Key), copyBytes(out.Value)
 				out.JSON, out.Partition = d.buildJSONRecord(&out)
@@ -70,6 +74,7 @@ func (d *batchDecoder) yieldRecords(
 				return false
 			}
 		}
+
 		if err != nil {
 			detail := fmt.Sprintf("the batch at offset %d cannot be read", b.BaseOffset)
 			yield(Stored{}, &Error{Code: CodeForeignAnswer, Outcome: openapi.NotApplied, Detail: detail, Err: err})
@@ -113,12 +118,13 @@ func copyBytes(b []byte) []byte {
 	return copied
 }
 
-// buildJSONRecord builds the JSON representation that the server would have sent for r. It also returns a new pointer to
-// the partition number, for r.Partition.
+// buildJSONRecord builds the JSON representation that the server would have sent for r. It also returns a new pointer
+// to the partition number, for r.Partition.
 func (d *batchDecoder) buildJSONRecord(r *Stored) (_ *openapi.StoredRecord, partition *int) {
 	if !r.Timestamp.Equal(d.timestamp) {
 		d.timestamp, d.timestampText = r.Timestamp, r.Timestamp.Format(timestampLayout)
 	}
+
 	// Read spends most of its time allocating, so the JSON record, its value string and its partition number
 	// share one allocation.
 	fields := new(struct {
@@ -140,11 +146,13 @@ func (d *batchDecoder) buildJSONRecord(r *Stored) (_ *openapi.StoredRecord, part
 	if r.ContentType != "" {
 		j.ContentType = new(r.ContentType)
 	}
+
 	if r.KeyFormat == FormatText {
 		j.Key = new(string(r.Key))
 	} else if r.Key != nil {
 		j.KeyBase64 = new(d.encodeBase64(r.Key))
 	}
+
 	switch r.ValueFormat {
 	case FormatJSON:
 		j.Value = r.Value
@@ -155,6 +163,7 @@ func (d *batchDecoder) buildJSONRecord(r *Stored) (_ *openapi.StoredRecord, part
 	case FormatAuto: // The record is a tombstone.
 		j.Value = []byte("null")
 	}
+
 	return j, &fields.partition
 }
 

@@ -73,6 +73,7 @@ func classify(e *Error) errorClass {
 	case !e.FromServer, e.Outcome != openapi.NotApplied:
 		return unknown
 	}
+
 	switch e.Code {
 	case CodeOutOfOrderSequence:
 		return outOfOrder
@@ -159,6 +160,7 @@ func retry(ctx context.Context, b backoff, try func() error) error {
 		case errors.Is(err, ctx.Err()), e == nil, !e.Retryable:
 			return err
 		}
+
 		lastFailure = err
 		loop.Failed(ctx, began, err)
 		if !sleep(ctx, b.delay(failures, e.RetryAfter)) {

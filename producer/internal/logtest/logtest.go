@@ -27,6 +27,7 @@ func Capture(tb testing.TB) *Log {
 		log.SetOutput(writer)
 		log.SetFlags(flags)
 	})
+
 	slog.SetDefault(slog.New(slog.NewTextHandler(l, nil)))
 	return l
 }
@@ -44,6 +45,7 @@ func (l *Log) Want(texts ...string) {
 	l.tb.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	ok := len(l.lines) == len(texts)
 	for i := 0; ok && i < len(texts); i++ {
 		ok = strings.Contains(l.lines[i], texts[i])

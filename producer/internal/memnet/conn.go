@@ -52,6 +52,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	p := c.in
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for {
 		switch {
 		case p.readerClosed:

@@ -36,6 +36,7 @@ type Decoder struct {
 func (d *Decoder) Decode(r io.Reader, out any) error {
 	body := &d.body
 	body.Reset()
+
 	// First try to decode the response while it is arriving, so that the client and the server work in
 	// parallel.
 	s := jsonScanner{source: r, received: body, recordBuf: d.records}
@@ -43,12 +44,14 @@ func (d *Decoder) Decode(r io.Reader, out any) error {
 		d.records = s.recordBuf
 		return nil
 	}
+
 	if s.readErr == nil {
 		_, s.readErr = body.ReadFrom(r)
 	}
 	if s.readErr != nil && s.readErr != io.EOF { //nolint:errorlint // a wrapped io.EOF is a read failure
 		return s.readErr
 	}
+
 	// Decoding while streaming may have failed only because a record was larger than the read-ahead buffer, so
 	// retry the fast path on the complete body.
 	if s = newBytesScanner(body.Bytes()); s.decodeFastPath(out) {
@@ -121,6 +124,7 @@ func (s *jsonScanner) readClaimResponse() openapi.ClaimResponse {
 		s.expect("}")
 		r.Claims = append(r.Claims, c)
 	}
+
 	r.Finished = s.consumeIfPresent(`,"finished":true`)
 	s.expect("}")
 	return r
@@ -132,6 +136,7 @@ func (s *jsonScanner) readRecords(list []openapi.StoredRecord) []openapi.StoredR
 	if list == nil {
 		list = []openapi.StoredRecord{}
 	}
+
 	for s.nextArrayElement(len(list)) {
 		// Quadruple the capacity, because append grows a long slice by only a quarter and would copy it many
 		// times.
@@ -153,6 +158,7 @@ func (s *jsonScanner) readRecord(r *openapi.StoredRecord) {
 		s.lastTimestamp = string(stamp)
 	}
 	r.Timestamp = s.lastTimestamp
+
 	r.Key = s.readOptionalString(`,"key":`)
 	r.KeyBase64 = s.readOptionalString(`,"keyBase64":`)
 	if s.consumeIfPresent(`,"value":`) {
@@ -161,6 +167,7 @@ func (s *jsonScanner) readRecord(r *openapi.StoredRecord) {
 	r.ValueText = s.readOptionalString(`,"valueText":`)
 	r.ValueBase64 = s.readOptionalString(`,"valueBase64":`)
 	r.ContentType = s.readOptionalString(`,"contentType":`)
+
 	r.Headers = []openapi.Header{}
 	for s.expect(`,"headers":[`); s.nextArrayElement(len(r.Headers)); {
 		name := string(s.expect(`{"name":`).readString())

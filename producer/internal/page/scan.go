@@ -105,11 +105,13 @@ func (s *jsonScanner) readInt() (n int64) {
 	for ; i < len(s.rest) && s.rest[i]-'0' <= 9; i++ {
 		n = n*10 + int64(s.rest[i]-'0')
 	}
+
 	leadingZero := i > 1 && s.rest[0] == '0'
 	if i == 0 || i > maxDigits || leadingZero {
 		s.markFailed()
 		return 0
 	}
+
 	s.rest = s.rest[i:]
 	return n
 }
@@ -128,6 +130,7 @@ func (s *jsonScanner) readString() []byte {
 	// seenBits is the bitwise OR of all input read. If no byte has its high bit set, the string is ASCII and
 	// needs no UTF-8 validation.
 	var seenBits uint64
+
 	for hasOtherEscapes := false; ; {
 		word := loadPaddedUint64(in)
 		out = binary.LittleEndian.AppendUint64(out, word)
@@ -137,6 +140,7 @@ func (s *jsonScanner) readString() []byte {
 			in = in[8:]
 			continue
 		}
+
 		plain := bits.TrailingZeros64(found) / 8
 		in, out = in[plain:], out[:len(out)-8+plain]
 		if len(in) > 0 && in[0] == '"' {
@@ -149,6 +153,7 @@ func (s *jsonScanner) readString() []byte {
 			}
 			return out
 		}
+
 		if len(in) < 2 || in[0] != '\\' {
 			break
 		}
@@ -157,6 +162,7 @@ func (s *jsonScanner) readString() []byte {
 		out = append(out, c)
 		hasOtherEscapes = hasOtherEscapes || c == 0
 	}
+
 	s.markFailed()
 	return nil
 }
@@ -203,11 +209,13 @@ func (s *jsonScanner) readRawValue() []byte {
 	r, all := s.values, s.rest
 	r.source = *bytes.NewBuffer(all)
 	r.decoder.Reset(&r.source)
+
 	v, err := r.decoder.ReadValue()
 	if err != nil {
 		s.markFailed()
 		return nil
 	}
+
 	s.rest = bytes.TrimLeft(all[r.decoder.InputOffset():], whitespace)
 	if v.Kind() == 'n' {
 		return v

@@ -74,6 +74,7 @@ func (c oncelogClient) produceAsync(ctx context.Context, n int, value func(int) 
 			stored.Add(1)
 		}
 	}
+
 	for i := range n {
 		c.SendFunc(ctx, producer.Record{Topic: topic, Value: value(i)}, done)
 	}
@@ -100,12 +101,13 @@ func forEachRecord(records iter.Seq2[producer.Stored, error], yield func(int64, 
 
 func (c oncelogClient) consumeAndCommit(ctx context.Context, yield func(int) bool) error {
 	enough := errors.New("enough")
-	err := consumer.Consumer{Topic: topic, Name: "worker"}.Run(ctx, c.Client(), func(_ context.Context, records []producer.Stored) error {
-		if yield(len(records)) {
-			return nil
-		}
-		return enough
-	})
+	err := consumer.Consumer{Topic: topic, Name: "worker"}.Run(ctx, c.Client(),
+		func(_ context.Context, records []producer.Stored) error {
+			if yield(len(records)) {
+				return nil
+			}
+			return enough
+		})
 	if errors.Is(err, enough) {
 		return nil
 	}
@@ -141,6 +143,7 @@ func (c kafkaClient) produceAsync(ctx context.Context, n int, value func(int) []
 			stored.Add(1)
 		}
 	}
+
 	for i := range n {
 		c.Produce(ctx, &kgo.Record{Topic: topic, Value: value(i)}, done)
 	}
@@ -154,6 +157,7 @@ func (c kafkaClient) readRecords(ctx context.Context, yield func(int64, []byte) 
 		return err
 	}
 	defer reader.Close()
+
 	for {
 		fetches := reader.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
@@ -179,6 +183,7 @@ func (c kafkaClient) consumeAndCommit(ctx context.Context, yield func(int) bool)
 		return err
 	}
 	defer worker.Close()
+
 	for {
 		fetches := worker.PollRecords(ctx, 100)
 		if err := fetches.Err(); err != nil || !yield(fetches.NumRecords()) {

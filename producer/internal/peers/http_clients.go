@@ -30,14 +30,16 @@ var (
 	withIdempotencyKeys = appendProtocol{
 		resource: func(int) string { return "/topics/" + topic },
 		request: func(c *httpConnection, value []byte) (string, string, []byte) {
-			return c.resource + "/records", fmt.Sprintf("%sIdempotency-Key: %d-%d\r\n", binaryContentType, c.caller, c.sequence), value
+			return c.resource + "/records",
+				fmt.Sprintf("%sIdempotency-Key: %d-%d\r\n", binaryContentType, c.caller, c.sequence), value
 		},
 	}
 	withJSONBatches = appendProtocol{
 		resource:        withIdempotencyKeys.resource,
 		needsProducerID: true,
 		request: func(c *httpConnection, value []byte) (string, string, []byte) {
-			body := fmt.Appendf(nil, `{"pid":%d,"epoch":0,"baseSeq":%d,"records":[{"value":%s}]}`, c.producerID, c.sequence, value)
+			body := fmt.Appendf(nil, `{"pid":%d,"epoch":0,"baseSeq":%d,"records":[{"value":%s}]}`,
+				c.producerID, c.sequence, value)
 			return c.resource + "/partitions/0/batches", "Content-Type: application/json\r\n", body
 		},
 	}
@@ -91,6 +93,7 @@ func (p appendProtocol) connect(ctx context.Context, url string, _ int) (client,
 			resource: p.resource(caller),
 		}
 		h.connections = append(h.connections, c)
+
 		if h.ownsResource(c) {
 			if _, err := c.roundTrip(http.MethodPut, c.resource, c.creationHeaders(), nil); err != nil {
 				return nil, err
@@ -149,15 +152,18 @@ func (c *httpConnection) requestProducerID() error {
 // roundTrip sends a request, and returns the body of its response. It fails unless the server did what was asked.
 // A duplicate is a failure too, because it would be counted although nothing was stored.
 func (c *httpConnection) roundTrip(method, path, headers string, body []byte) ([]byte, error) {
-	fmt.Fprintf(c.out, "%s %s HTTP/1.1\r\nHost: localhost\r\n%sContent-Length: %d\r\n\r\n%s", method, path, headers, len(body), body)
+	fmt.Fprintf(c.out, "%s %s HTTP/1.1\r\nHost: localhost\r\n%sContent-Length: %d\r\n\r\n%s",
+		method, path, headers, len(body), body)
 	if err := c.out.Flush(); err != nil {
 		return nil, err
 	}
+
 	response, err := http.ReadResponse(c.in, nil)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
+
 	content, err := io.ReadAll(response.Body)
 	// The Durable Streams protocol responds to a duplicate with 204.
 	duplicate := method == http.MethodPost && response.StatusCode == http.StatusNoContent ||

@@ -73,6 +73,7 @@ var scenarios = []scenario{
 		if measured[asyncProduce], err = measureAsyncProduce(ctx, c); err != nil {
 			return err
 		}
+
 		l, _ := c.(logClient)
 		if measured[reading], err = measureReadRate(ctx, l.readRecords); err != nil {
 			return err
@@ -95,6 +96,7 @@ var scenarios = []scenario{
 		if measured[oneConnection], err = measureSyncProduce(ctx, c, 1, *loadDuration); err != nil {
 			return err
 		}
+
 		busy, err := measureServerLoad(func() (err error) {
 			measured[manyConnections], err = measureSyncProduce(ctx, c, mostCallers, *loadDuration)
 			return err
@@ -165,6 +167,7 @@ func measureSyncProduce(ctx context.Context, c client, callers int, d time.Durat
 		err := group.Wait()
 		return float64(stored.Load()-before) / time.Since(start).Seconds(), err
 	}
+
 	// A short warm-up run opens the connections.
 	if _, err := run(d / 10); err != nil {
 		return 0, err
@@ -179,11 +182,13 @@ func measureAsyncProduce(ctx context.Context, c client) (float64, error) {
 	if !ok {
 		return 0, errors.New("this client can only wait for each record")
 	}
+
 	all := generateJSONValues(smallBytes)
 	// One record is sent before the timing starts, to open a connection.
 	if err := c.produceSync(ctx, 0, all[0]); err != nil {
 		return 0, err
 	}
+
 	start := time.Now()
 	stored, err := l.produceAsync(ctx, asyncRecords, func(n int) []byte { return all[n%len(all)] })
 	if err == nil && stored != asyncRecords {

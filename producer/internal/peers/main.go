@@ -28,9 +28,11 @@ var (
 	rounds       = flag.Int("rounds", 11, "number of rounds, besides one that warms the servers up")
 	only         = flag.String("only", "", "run only the turns whose `SCENARIO/TARGET` matches this regular expression")
 	loadDuration = flag.Duration("duration", time.Second, "how long each workload runs in a round")
-	profile      = flag.String("profile", "", "write a processor profile of each turn's client to `PREFIX`-SCENARIO-TARGET")
+	profile      = flag.String("profile", "",
+		"write a processor profile of each turn's client to `PREFIX`-SCENARIO-TARGET")
 	// Java compiles code fully only after it has run many thousand times, and each workload runs other code.
-	kafkaWarmUp = flag.Duration("kafka-warm-up", 12*time.Second, "how long each workload runs to warm up a Kafka broker")
+	kafkaWarmUp = flag.Duration("kafka-warm-up", 12*time.Second,
+		"how long each workload runs to warm up a Kafka broker")
 
 	program       = flag.String("oncelog", "oncelog", "the server's program")
 	release       = flag.String("release", "", "this program, built with the client of an earlier release")
@@ -57,6 +59,7 @@ type ratesByLoad map[string]float64
 func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+
 	run := compareTargets
 	switch {
 	case *isChild:
@@ -64,6 +67,7 @@ func main() {
 	case *isMinimal:
 		run = runMinimalServer
 	}
+
 	err := run(ctx)
 	stop()
 	if err != nil {
@@ -78,12 +82,14 @@ func compareTargets(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	running := newServerProcesses(ctx, *dir)
 	defer running.stop()
 	targets, err := running.startBenchmarkTargets()
 	if err != nil {
 		return err
 	}
+
 	all := results{}
 	for round := 0; round <= *rounds; round++ {
 		for _, s := range scenarios {
@@ -94,6 +100,7 @@ func compareTargets(ctx context.Context) error {
 				if !wanted.MatchString(s.name + "/" + target.name) {
 					continue
 				}
+
 				duration := *loadDuration
 				if round == 0 && target.client == "franz-go" {
 					duration = *kafkaWarmUp
@@ -102,6 +109,7 @@ func compareTargets(ctx context.Context) error {
 				if err != nil {
 					return fmt.Errorf("%s/%s: %w", s.name, target.name, err)
 				}
+
 				log.Printf("round %d, %s/%s: %.0f", round, s.name, target.name, ratesInTableOrder(measured))
 				if round > 0 {
 					all.add(target.name, measured)
@@ -109,6 +117,7 @@ func compareTargets(ctx context.Context) error {
 			}
 		}
 	}
+
 	all.printTable(clientLoads, kafkaSyncedName, kafkaName, redisName, releaseName)
 	all.printTable(httpLoads, rustName, minimalName, releaseName)
 	return nil
@@ -131,10 +140,12 @@ func (r benchmarkTarget) run(
 	// Flush the page cache first. Otherwise this run's fsyncs would wait for data that Kafka has left
 	// unwritten.
 	syscall.Sync()
+
 	args := []string{"-turn", "-duration", duration.String(), "-server-pid", strconv.Itoa(r.pid)}
 	if *profile != "" {
 		args = append(args, "-profile", *profile+"-"+scenario+"-"+r.name)
 	}
+
 	cmd := exec.CommandContext(ctx, r.program, append(args, scenario, r.client, r.address)...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
@@ -152,6 +163,7 @@ func runChildProcess(ctx context.Context) error {
 	if i < 0 || connect == nil {
 		return fmt.Errorf("there is no turn %q", flag.Args())
 	}
+
 	if *profile != "" {
 		f, err := os.Create(*profile)
 		if err != nil {
@@ -163,10 +175,12 @@ func runChildProcess(ctx context.Context) error {
 		}
 		defer pprof.StopCPUProfile()
 	}
+
 	c, err := connect(ctx, flag.Arg(2), scenarios[i].partitions)
 	if err != nil {
 		return err
 	}
+
 	measured := ratesByLoad{}
 	if err := scenarios[i].run(ctx, c, measured); err != nil {
 		return err

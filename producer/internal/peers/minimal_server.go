@@ -37,13 +37,16 @@ func runMinimalServer(ctx context.Context) error {
 		return err
 	}
 	defer file.Close()
+
 	// A write into existing blocks changes no metadata, which makes its sync cheaper.
 	_, err = file.Write(make([]byte, minimalLogBytes))
 	if err := errors.Join(err, file.Sync()); err != nil {
 		return err
 	}
+
 	m := &minimalServer{file: file, queue: make(chan pendingWrite, 4*mostCallers)}
 	go func() { log.Fatal(m.commitLoop()) }()
+
 	listener := &http.Server{Addr: flag.Arg(0), Handler: m, ReadHeaderTimeout: time.Minute}
 	context.AfterFunc(ctx, func() { _ = listener.Close() })
 	return listener.ListenAndServe()
@@ -53,6 +56,7 @@ func (m *minimalServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodPost {
 		return // There are no topics to create or delete.
 	}
+
 	record := make([]byte, sha256.Size+max(r.ContentLength, 0))
 	if _, err := io.ReadFull(r.Body, record[sha256.Size:]); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -60,9 +64,11 @@ func (m *minimalServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	digest := sha256.Sum256(record[sha256.Size:])
 	copy(record, digest[:])
+
 	write := pendingWrite{record, make(chan struct{})}
 	m.queue <- write
 	<-write.synced
+
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = io.WriteString(w, `{"duplicate":false}`)
 }
@@ -80,17 +86,20 @@ func (m *minimalServer) commitLoop() error {
 		for len(m.queue) > 0 {
 			group = append(group, <-m.queue)
 		}
+
 		for _, write := range group {
 			data = append(data, write.record...)
 		}
 		if offset+int64(len(data)) > minimalLogBytes {
 			offset = 0
 		}
+
 		_, err := m.file.WriteAt(data, offset)
 		if err := errors.Join(err, syscall.Fdatasync(int(m.file.Fd()))); err != nil {
 			return err
 		}
 		offset += int64(len(data))
+
 		for _, write := range group {
 			close(write.synced)
 		}

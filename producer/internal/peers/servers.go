@@ -55,6 +55,7 @@ func (s *serverProcesses) startBenchmarkTargets() (map[string][]benchmarkTarget,
 	if err != nil {
 		return nil, err
 	}
+
 	// startErr collects the errors of all starts.
 	var startErr error
 	started := func(srv server, err error) server {
@@ -67,11 +68,15 @@ func (s *serverProcesses) startBenchmarkTargets() (map[string][]benchmarkTarget,
 	if err := errors.Join(startErr, s.prepareDistantBucket()); err != nil {
 		return nil, err
 	}
+
 	ours := func(client string, others ...benchmarkTarget) []benchmarkTarget {
-		return append(others, benchmarkTarget{oncelogName, self, client, current}, benchmarkTarget{releaseName, *release, client, previous})
+		return append(others,
+			benchmarkTarget{oncelogName, self, client, current},
+			benchmarkTarget{releaseName, *release, client, previous})
 	}
 	synced := benchmarkTarget{kafkaSyncedName, self, "franz-go", server{address: *kafkaSynced}}
 	unsynced := benchmarkTarget{kafkaName, self, "franz-go", server{address: *kafka}}
+
 	targets := map[string][]benchmarkTarget{
 		"waiting": ours("oncelog", synced, unsynced, benchmarkTarget{redisName, self, "rueidis", redis}),
 		"bulk":    ours("oncelog", synced, unsynced),
@@ -81,7 +86,9 @@ func (s *serverProcesses) startBenchmarkTargets() (map[string][]benchmarkTarget,
 			{releaseName, *release, "oncelog", started(s.startOncelogWithBucket("copied-release", *releaseServer))},
 		},
 		// The Rust server has no idempotency keys, so it gets a producer and a stream for each connection.
-		"http":      ours("keys", benchmarkTarget{rustName, self, "own-streams", rust}, benchmarkTarget{minimalName, self, "keys", minimal}),
+		"http": ours("keys",
+			benchmarkTarget{rustName, self, "own-streams", rust},
+			benchmarkTarget{minimalName, self, "keys", minimal}),
 		"partition": ours("batches"),
 		"stream":    ours("shared-stream", benchmarkTarget{rustName, self, "shared-stream", rust}),
 	}
@@ -116,12 +123,9 @@ func (s *serverProcesses) startOncelog(name, program string, flags ...string) (s
 	srv, err := s.start(name, program, func(host, port string) []string {
 		return append([]string{
 			"serve",
-			"--data",
-			filepath.Join(s.dir, name),
-			"--listen",
-			host + ":" + port,
-			"--listen-file",
-			ready,
+			"--data", filepath.Join(s.dir, name),
+			"--listen", host + ":" + port,
+			"--listen-file", ready,
 		}, flags...)
 	})
 	if err == nil {
@@ -142,6 +146,7 @@ func (s *serverProcesses) prepareDistantBucket() error {
 		return err
 	}
 	user, password := os.Getenv("ONCELOG_TEST_MINIO_USER"), os.Getenv("ONCELOG_TEST_MINIO_PASSWORD")
+
 	proxy := httputil.NewSingleHostReverseProxy(minio)
 	// Silence the proxy's log. At startup, oncelog tests the bucket with writes that are meant to fail, and
 	// MinIO closes those connections.
@@ -153,8 +158,11 @@ func (s *serverProcesses) prepareDistantBucket() error {
 		proxy.ServeHTTP(w, r)
 	}))
 	context.AfterFunc(s.ctx, distant.Close)
-	s.env = append(s.env, "ONCELOG_BUCKET_ENDPOINT="+distant.URL, "AWS_ACCESS_KEY_ID="+user, "AWS_SECRET_ACCESS_KEY="+password)
-	return s.runToEnd("curl", "-fsS", "--noproxy", "*", "-X", "PUT", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", user+":"+password, minio.String()+"/peers")
+
+	s.env = append(s.env,
+		"ONCELOG_BUCKET_ENDPOINT="+distant.URL, "AWS_ACCESS_KEY_ID="+user, "AWS_SECRET_ACCESS_KEY="+password)
+	return s.runToEnd("curl", "-fsS", "--noproxy", "*", "-X", "PUT",
+		"--aws-sigv4", "aws:amz:us-east-1:s3", "--user", user+":"+password, minio.String()+"/peers")
 }
 
 // startOncelogWithBucket starts a server that replicates to the bucket of prepareDistantBucket.
@@ -186,17 +194,20 @@ func (s *serverProcesses) start(name, program string, args func(host, port strin
 	if err := errors.Join(err, free.Close()); err != nil {
 		return server{}, err
 	}
+
 	output, err := os.Create(filepath.Join(s.dir, name+".log"))
 	if err != nil {
 		return server{}, err
 	}
 	defer output.Close()
+
 	cmd := exec.CommandContext(s.ctx, program, args(host, port)...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = s.env, output, output
 	if err := cmd.Start(); err != nil {
 		return server{}, err
 	}
 	s.processes = append(s.processes, cmd)
+
 	return server{address, cmd.Process.Pid}, s.awaitReady(name, func() error {
 		conn, err := net.Dial("tcp", address)
 		if err != nil {

@@ -32,12 +32,14 @@ func (r results) add(target string, measured ratesByLoad) {
 // printTable prints the median rates of oncelog and of the other targets as a Markdown table. After each other
 // target's rate come the ratio of oncelog's median to that rate, and the range of the ratios within one round.
 func (r results) printTable(loads []string, others ...string) {
-	fmt.Printf("\n| Load | %s | %s |\n|---|---%s|\n", oncelogName, strings.Join(others, " | "), strings.Repeat("|---", len(others)))
+	fmt.Printf("\n| Load | %s | %s |\n|---|---%s|\n",
+		oncelogName, strings.Join(others, " | "), strings.Repeat("|---", len(others)))
 	for _, load := range loads {
 		own := r[load][oncelogName]
 		if len(own) == 0 {
 			continue
 		}
+
 		fmt.Printf("| %s | %.0f |", load, median(own))
 		for _, name := range others {
 			if rates := r[load][name]; len(rates) > 0 {
@@ -45,7 +47,8 @@ func (r results) printTable(loads []string, others ...string) {
 				for round, rate := range rates {
 					ratios = append(ratios, own[round]/rate)
 				}
-				fmt.Printf(" %.0f; %.2f × (%.2f to %.2f)", median(rates), median(own)/median(rates), slices.Min(ratios), slices.Max(ratios))
+				fmt.Printf(" %.0f; %.2f × (%.2f to %.2f)",
+					median(rates), median(own)/median(rates), slices.Min(ratios), slices.Max(ratios))
 			}
 			fmt.Print(" |")
 		}

@@ -23,9 +23,11 @@ func InBubble(tb testing.TB, st store.Engine, o server.Options) *http.Transport 
 		tb.Fatal(err)
 	}
 	s.Serve(st)
+
 	listener := memnet.Listen()
 	web := &http.Server{Handler: s, ConnContext: s.ConnContext} //nolint:gosec // only the test can connect
-	go web.Serve(listener)                                      //nolint:errcheck // Serve returns only when the cleanup closes the server
+	go web.Serve(listener)                                      //nolint:errcheck // it runs until the cleanup
+
 	tb.Cleanup(func() {
 		s.Drain()
 		_ = web.Close() // closing the listener cannot fail

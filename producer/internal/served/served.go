@@ -27,16 +27,19 @@ func Topics(tb testing.TB, partitions int, names ...string) (url string) {
 			tb.Error(err)
 		}
 	})
+
 	for _, name := range names {
 		if _, err := st.CreateTopic(tb.Context(), name, partitions, store.DefaultConfig()); err != nil {
 			tb.Fatal(err)
 		}
 	}
+
 	s, err := server.New(server.Options{StreamPrefixes: []openapi.StreamPrefix{{Prefix: "chat."}}})
 	if err != nil {
 		tb.Fatal(err)
 	}
 	s.Serve(st)
+
 	web := httptest.NewUnstartedServer(s)
 	web.Config.Protocols = new(http.Protocols)
 	web.Config.Protocols.SetHTTP1(true)
