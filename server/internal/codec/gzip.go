@@ -99,7 +99,7 @@ func (g *Gzip) End() error {
 // is finished, or takes one from the pool if g has none.
 func (g *Gzip) prepareToCompress(chunk []byte) *compressor {
 	if g.compressor == nil {
-		g.compressor = compressorPool.Get().(*compressor) //nolint:errcheck,forcetypeassert // The pool holds only this type.
+		g.compressor = compressorPool.Get().(*compressor) //nolint:errcheck // The pool holds only this type.
 		g.compressor.out = g.compressor.out[:0]
 		g.compressor.deflate.Reset(g.compressor)
 	}

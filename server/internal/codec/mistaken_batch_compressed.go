@@ -30,7 +30,7 @@ func (d *decoder) explainCompressedBatch(body []byte) string {
 	if coding != "zstd" && !bytes.HasPrefix(body, []byte(gzipDeflateMagic)) {
 		return ""
 	}
-	reader := headReaderPool.Get().(*headReader) //nolint:errcheck,forcetypeassert // The pool holds only this type.
+	reader := headReaderPool.Get().(*headReader) //nolint:errcheck // The pool holds only this type.
 	defer headReaderPool.Put(reader)
 	head, err := reader.decompressHead(coding, body)
 	addEncoding := "add the header Content-Encoding: " + coding

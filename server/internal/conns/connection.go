@@ -30,7 +30,7 @@ func (l bufferLimitingListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		limitSocketBuffers(tcp, SocketBuffer)
-		client := tcp.RemoteAddr().(*net.TCPAddr).AddrPort().Addr() //nolint:errcheck,forcetypeassert // a TCPConn always has a TCPAddr
+		client := tcp.RemoteAddr().(*net.TCPAddr).AddrPort().Addr() //nolint:errcheck // a TCPConn always has a TCPAddr
 		return &connection{TCPConn: tcp, refuse: l.refuse, clientGroupKey: clientGroupKey{network: clientNetworkPrefix(client)}}, nil
 	}
 	return conn, err

@@ -42,7 +42,7 @@ type Config struct {
 	// State returns the storage engine, or nil if it is not open. The error, if any, says why the server is
 	// rejecting appends.
 	State    func() (store.Engine, error)
-	Draining context.Context //nolint:containedctx // This context signals server shutdown, and belongs to no request.
+	Draining context.Context // This context signals server shutdown, and belongs to no request.
 	// Push returns the state of a consumer's webhook delivery, or nil if the consumer has none. It is called
 	// only while the storage engine is open.
 	Push func(ctx context.Context, topic, consumer string) (*Push, error)

@@ -45,7 +45,7 @@ type Config struct {
 
 	Observer Observer
 	Gateway  func() openapi.Gateway // identifies the Kafka gateway and cluster in trace attributes
-	Draining context.Context        //nolint:containedctx // cancelled when the server starts shutting down
+	Draining context.Context        // cancelled when the server starts shutting down
 }
 
 // Observer is notified of each request, to update the metrics and the status page.

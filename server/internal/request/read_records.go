@@ -36,7 +36,7 @@ func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Rea
 	}
 	if !several {
 		if x.buffer == nil {
-			x.buffer = readBuffers.Get().(*[]byte) //nolint:errcheck,forcetypeassert // only this type is ever stored
+			x.buffer = readBuffers.Get().(*[]byte) //nolint:errcheck // only this type is ever stored
 		}
 		r.Buffer = *x.buffer
 	}
