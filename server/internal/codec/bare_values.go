@@ -23,12 +23,13 @@ func EachValueLine(body []byte, anyText bool, add func(line []byte, json bool)) 
 	skipValue := func() error { _, err := d.readRawValue(); return err }
 	records := 0
 	for number, line := range Lines(text) {
-		err := checkRecordCountLimit(records)
-		if err == nil && !anyText {
-			err = d.readLine(number, line, skipValue)
-		}
-		if err != nil {
+		if err := checkRecordCountLimit(records); err != nil {
 			return withLineNumber(err)
+		}
+		if !anyText {
+			if err := d.readLine(number, line, skipValue); err != nil {
+				return withLineNumber(err)
+			}
 		}
 		add(line, !anyText || jsontext.Value(line).IsValid(place.Lenient))
 		records++
@@ -47,12 +48,14 @@ func LostLineBreaks(body []byte) bool {
 	defer d.release()
 	rest := body
 	for count := 1; ; count++ {
-		adjacent, text := leadingSpaceLen(rest) == 0, trimSpaceAndBOM(rest)
+		adjacent := leadingSpaceLen(rest) == 0
+		text := trimSpaceAndBOM(rest)
 		d.resetInput(text)
 		if object, err := d.dec.ReadValue(); err != nil || object.Kind() != '{' {
 			return false
 		}
-		if rest = text[d.dec.InputOffset():]; count > 1 && (adjacent || isBlank(rest)) {
+		rest = text[d.dec.InputOffset():]
+		if count > 1 && (adjacent || isBlank(rest)) {
 			return true
 		}
 	}
@@ -72,10 +75,11 @@ func Elements(text []byte) (elements [][]byte, _ error) {
 		elements = append(elements, element)
 		return err
 	})
-	if err == nil {
-		err = d.checkNoTrailingData()
-	}
 	if err != nil {
+		return nil, err
+	}
+
+	if err := d.checkNoTrailingData(); err != nil {
 		return nil, err
 	}
 	return elements, nil

@@ -31,7 +31,8 @@ const (
 // with an unnecessary zero.
 func ParseInteger[T ~string | ~[]byte](v T) (int64, bool) {
 	const maxDigits = 16 // 2^53−1 has 16 decimal digits.
-	if len(v) == 0 || len(v) > maxDigits || (v[0] == '0' && len(v) > 1) {
+	leadingZero := len(v) > 1 && v[0] == '0'
+	if len(v) == 0 || len(v) > maxDigits || leadingZero {
 		return 0, false
 	}
 	var n int64

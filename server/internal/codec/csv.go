@@ -39,7 +39,8 @@ const (
 // [Writer.BreakOff].
 func (w *Writer) BeginExport(escape Escape, stop func() error) {
 	w.stop = stop
-	if w.escape = escape; escape == EscapeSpreadsheet {
+	w.escape = escape
+	if escape == EscapeSpreadsheet {
 		w.buf = append(w.buf, byteOrderMark...)
 	}
 	if w.media == MediaCSV {
@@ -93,7 +94,8 @@ func (w *Writer) writeCSVRow(offset int64, appended time.Time) {
 	default:
 		b = w.appendBase64Cell(append(b, ",base64,"...), r.Value)
 	}
-	if b = append(b, ','); r.ValueForm == batch.FormRaw && r.ContentType != "" {
+	b = append(b, ',')
+	if r.ValueForm == batch.FormRaw && r.ContentType != "" {
 		b = w.appendTextCell(b, []byte(strings.ReplaceAll(r.ContentType, "\x00", "\ufffd")))
 	}
 	w.buf = append(w.appendHeadersCell(append(b, ',')), '\r', '\n')
@@ -107,7 +109,8 @@ func hasNUL(text []byte) bool { return bytes.IndexByte(text, 0) >= 0 }
 const formulaStartChars = "=+-@\t\r\n'"
 
 func (w *Writer) appendTextCell(b, text []byte) []byte {
-	if b = append(b, '"'); w.needsFormulaEscape(text) {
+	b = append(b, '"')
+	if w.needsFormulaEscape(text) {
 		b = append(b, '\'')
 	}
 	if w.escape == EscapeSpreadsheet {
@@ -138,7 +141,8 @@ func (w *Writer) appendJSONInCell(b, v []byte) []byte {
 func (w *Writer) appendBase64Cell(b, data []byte) []byte {
 	// The base64 digit with the value 62 is "+", the only one that can start a spreadsheet formula.
 	const plus = 62
-	if b = append(b, '"'); w.escape != EscapeNone && len(data) > 0 && data[0]>>2 == plus {
+	b = append(b, '"')
+	if w.escape != EscapeNone && len(data) > 0 && data[0]>>2 == plus {
 		b = append(b, '\'')
 	}
 	if w.escape == EscapeSpreadsheet {
@@ -173,7 +177,8 @@ func (w *Writer) appendWithDoubledQuotes(b, text []byte) []byte {
 		// a quote after every byte, and the next byte overwrites that quote unless it is needed.
 		for _, c := range chunk {
 			out[n], out[n+1] = c, '"'
-			if n++; c == '"' {
+			n++
+			if c == '"' {
 				n++
 			}
 		}

@@ -53,8 +53,10 @@ func (w *Writer) appendUpToCellLimit(b, text []byte) []byte {
 		if r == '"' || utf16.RuneLen(r) == 2 {
 			units = 2
 		}
-		if w.cell.truncated = units > w.cell.remaining; !w.cell.truncated {
-			n, w.cell.remaining = n+size, w.cell.remaining-units
+		w.cell.truncated = units > w.cell.remaining
+		if !w.cell.truncated {
+			n += size
+			w.cell.remaining -= units
 		}
 	}
 	return w.appendWithDoubledQuotes(b, text[:n])
@@ -64,7 +66,8 @@ func (w *Writer) appendUpToCellLimit(b, text []byte) []byte {
 // deducts the encoded length from the cell's budget.
 func (w *Writer) truncateToFitBase64Cell(data []byte) []byte {
 	if most := w.cell.remaining / 4 * 3; len(data) > most {
-		data, w.cell.truncated = data[:most], true
+		data = data[:most]
+		w.cell.truncated = true
 	}
 	w.cell.remaining -= base64.StdEncoding.EncodedLen(len(data))
 	return data
@@ -120,7 +123,8 @@ func (w *Writer) appendSpreadsheetSafeJSON(b, v []byte) []byte {
 		for tokens, more := v[:n], true; more; {
 			var before []byte
 			before, tokens, more = bytes.Cut(tokens, []byte(";"))
-			if b = w.appendUpToCellLimit(b, before); more {
+			b = w.appendUpToCellLimit(b, before)
+			if more {
 				b = w.appendUpToCellLimit(b, []byte(`\u003b`))
 			}
 		}

@@ -94,7 +94,10 @@ func ParseCursor(paramName, text string) (*Cursor, error) {
 		return nil, errInvalid
 	}
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
-	if err != nil || len(b) < headerLen+checksumLen || b[0] != cursorVersionUntimed && b[0] != cursorVersionTimed {
+	if err != nil || len(b) < headerLen+checksumLen {
+		return nil, errInvalid
+	}
+	if b[0] != cursorVersionUntimed && b[0] != cursorVersionTimed {
 		return nil, errInvalid
 	}
 	b, crc := b[:len(b)-checksumLen], binary.BigEndian.Uint32(b[len(b)-checksumLen:])

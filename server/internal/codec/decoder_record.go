@@ -69,7 +69,8 @@ func (d *decoder) readRecord() error {
 
 // readValueField reads a record's "value" field into d.jsonValue. A JSON null becomes nil.
 func (d *decoder) readValueField() (err error) {
-	if d.jsonValue, err = d.readRawValue(); string(d.jsonValue) == "null" {
+	d.jsonValue, err = d.readRawValue()
+	if string(d.jsonValue) == "null" {
 		d.jsonValue = nil
 	}
 	return err
@@ -124,9 +125,12 @@ func (d *decoder) readHeader() error {
 	}
 	var h batch.Header
 	given, err := d.readObject([]jsonFieldSpec{{name: "name", target: &h.Name}, {name: "value", target: &h.Value}})
-	if err == nil && given != 0b11 {
-		err = d.newMalformedError("must have name and value")
-	}
 	d.rec.Headers = append(d.rec.Headers, h)
-	return err
+	if err != nil {
+		return err
+	}
+	if given != 0b11 {
+		return d.newMalformedError("must have name and value")
+	}
+	return nil
 }

@@ -104,10 +104,11 @@ func (g *Gzip) prepareToCompress(chunk []byte) *compressor {
 		g.compressor.deflate.Reset(g.compressor)
 	}
 	if !g.headerWritten {
-		g.compressor.out, g.headerWritten = append(g.compressor.out, gzipHeader...), true
+		g.compressor.out = append(g.compressor.out, gzipHeader...)
+		g.headerWritten = true
 	}
-	// The size may overflow, because gzip stores it modulo 2³².
-	g.checksum, g.size = crc32.Update(g.checksum, crc32.IEEETable, chunk), g.size+uint32(len(chunk))
+	g.checksum = crc32.Update(g.checksum, crc32.IEEETable, chunk)
+	g.size += uint32(len(chunk)) // The size may overflow, because gzip stores it modulo 2³².
 	g.compressor.busy.Wait()
 	return g.compressor
 }

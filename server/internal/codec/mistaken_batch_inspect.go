@@ -59,7 +59,10 @@ func (d *decoder) inspect(body []byte) inspectedBody {
 	if b.shape = d.shapeOfRecordList(text); b.shape == shapeOther {
 		b.shape = d.shapeOfRecordList(repairNearJSON(text))
 	}
-	if bytes.Contains(b.head, []byte("records")) || bytes.Contains(b.head, []byte("pid")) || bytes.Contains(b.head, []byte("baseSeq")) {
+	mentionsBatchField := bytes.Contains(b.head, []byte("records")) ||
+		bytes.Contains(b.head, []byte("pid")) ||
+		bytes.Contains(b.head, []byte("baseSeq"))
+	if mentionsBatchField {
 		b.outline = stripQuotingAndSpace(b.head[len(pastedPreamble.Find(b.head)):])
 	}
 	return b
@@ -139,9 +142,11 @@ func (d *decoder) cutRecordObject(text []byte) (rest []byte, isRecord bool) {
 		isRecord = isRecord || bytes.HasPrefix(name, []byte("value"))
 		_, err = d.dec.ReadValue()
 	}
-	if err == nil {
-		_, err = d.dec.ReadToken()
+	if err != nil {
+		return text[d.dec.InputOffset():], false
 	}
+
+	_, err = d.dec.ReadToken()
 	return text[d.dec.InputOffset():], isRecord && err == nil
 }
 

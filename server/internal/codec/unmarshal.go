@@ -68,8 +68,11 @@ func readInteger[T int | int64](dec *jsontext.Decoder, to *T) error {
 	n, ok := ParseInteger(digits)
 	// Allow a negative number only for the retention settings, where −1 means unlimited. Retention values below
 	// −1 are rejected later, when the settings are validated.
-	if name := dec.StackPointer(); negative {
-		n, ok = -n, ok && n > 0 && (name == "/retentionMs" || name == "/retentionBytes")
+	name := dec.StackPointer()
+	if negative {
+		isRetention := name == "/retentionMs" || name == "/retentionBytes"
+		ok = ok && n > 0 && isRetention
+		n = -n
 	}
 	if !ok {
 		return problem.New(problem.CodeMalformed, "must be an integer from 0 to 9007199254740991"+IntegerHint(v))

@@ -64,7 +64,8 @@ var formatByStoredForm = [...]valueFormat{batch.FormBytes: formatBase64, batch.F
 // appendValue appends the current record's value as the JSON field "value", "valueText" or "valueBase64". If
 // the client asked for values=both or values=exact, it may add "valueBase64" as a second field.
 func (w *Writer) appendValue(b []byte) []byte {
-	value, encoded := w.rec.Value, w.values == valuesBoth
+	value := w.rec.Value
+	encoded := w.values == valuesBoth
 	switch w.chooseValueFormat() {
 	case formatTombstone:
 		return append(b, `,"value":null`...)
@@ -89,12 +90,15 @@ func (w *Writer) appendValue(b []byte) []byte {
 func (w *Writer) appendJSON(b, v []byte) (_ []byte, written int) {
 	has := func(c byte) bool { return bytes.IndexByte(v, c) >= 0 }
 	exact := w.values == ValuesExact
-	if compact := (exact || w.media != MediaJSON) && (has('\n') || has('\r')) || exact && (has(' ') || has('\t')); !compact {
+	oneLine := exact || w.media != MediaJSON
+	compact := oneLine && (has('\n') || has('\r')) || exact && (has(' ') || has('\t'))
+	if !compact {
 		return w.appendInChunks(b, v), len(v)
 	}
 	for len(v) > 0 {
 		n := indexWhitespaceOutsideStrings(v)
-		b, written = w.appendInChunks(w.flushIfFull(b), v[:n]), written+n
+		b = w.appendInChunks(w.flushIfFull(b), v[:n])
+		written += n
 		v = bytes.TrimLeft(v[n:], " \t\r\n")
 	}
 	return b, written
@@ -157,7 +161,8 @@ func appendJSONString[T ~string | ~[]byte](w *Writer, b []byte, text T) []byte {
 		// AppendQuote fails only for invalid UTF-8, which the server never stores as text.
 		b, _ = jsontext.AppendQuote(b, text[done:n])
 		// Remove the quotes that AppendQuote put around this chunk.
-		b, text = append(b[:at], b[at+1:len(b)-1]...), text[n:]
+		b = append(b[:at], b[at+1:len(b)-1]...)
+		text = text[n:]
 	}
 	return append(b, '"')
 }
@@ -166,8 +171,11 @@ func appendJSONString[T ~string | ~[]byte](w *Writer, b []byte, text T) []byte {
 func needsNoJSONEscapes(text []byte) bool {
 	for ; len(text) >= 32; text = text[32:] {
 		words := text[:32]
-		if maskBytesNeedingJSONEscape(binary.LittleEndian.Uint64(words))|maskBytesNeedingJSONEscape(binary.LittleEndian.Uint64(words[8:]))|
-			maskBytesNeedingJSONEscape(binary.LittleEndian.Uint64(words[16:]))|maskBytesNeedingJSONEscape(binary.LittleEndian.Uint64(words[24:])) != 0 {
+		found := maskBytesNeedingJSONEscape(binary.LittleEndian.Uint64(words)) |
+			maskBytesNeedingJSONEscape(binary.LittleEndian.Uint64(words[8:])) |
+			maskBytesNeedingJSONEscape(binary.LittleEndian.Uint64(words[16:])) |
+			maskBytesNeedingJSONEscape(binary.LittleEndian.Uint64(words[24:]))
+		if found != 0 {
 			return false
 		}
 	}

@@ -30,7 +30,8 @@ func (l bufferLimitingListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		limitSocketBuffers(tcp, SocketBuffer)
-		client := tcp.RemoteAddr().(*net.TCPAddr).AddrPort().Addr() //nolint:errcheck // a TCPConn always has a TCPAddr
+		remote := tcp.RemoteAddr().(*net.TCPAddr) //nolint:errcheck // a TCPConn always has a TCPAddr
+		client := remote.AddrPort().Addr()
 		return &connection{TCPConn: tcp, refuse: l.refuse, clientGroupKey: clientGroupKey{network: clientNetworkPrefix(client)}}, nil
 	}
 	return conn, err
@@ -148,9 +149,11 @@ func (c *connection) Close() error {
 	}
 	go func() {
 		defer c.removeFromTable()
-		for wait, progress := time.Millisecond, time.Now(); time.Since(progress) < 30*time.Second; wait = min(2*wait, time.Second/4) {
+		progress := time.Now()
+		for wait := time.Millisecond; time.Since(progress) < 30*time.Second; wait = min(2*wait, time.Second/4) {
 			before := left
-			if left = unacknowledgedBytes(c.TCPConn); c.CloseWrite() != nil || left == 0 {
+			left = unacknowledgedBytes(c.TCPConn)
+			if c.CloseWrite() != nil || left == 0 {
 				c.TCPConn.Close() //nolint:errcheck // nothing more can be delivered
 				return
 			}

@@ -26,10 +26,11 @@ const (
 // resolveSettingsKey returns a consumer's key in the settings cache, and refreshes the cache.
 func (w *Watcher) resolveSettingsKey(ctx context.Context, st store.Engine, topic, consumer string) (settings.Key, error) {
 	t, err := st.Topic(ctx, topic)
-	if err == nil {
-		err = w.settings.refresh(ctx)
+	id := settings.Key{Topic: topic, TopicID: t.ID, Consumer: consumer}
+	if err != nil {
+		return id, err
 	}
-	return settings.Key{Topic: topic, TopicID: t.ID, Consumer: consumer}, err
+	return id, w.settings.refresh(ctx)
 }
 
 // Describe fills in the IdleWorkers, WorkerSeenAt and Scheduled fields of a consumer's summary.
@@ -41,7 +42,8 @@ func (w *Watcher) Describe(ctx context.Context, c *openapi.ConsumerSummary) {
 		stored, c.Scheduled = w.settings.get(id)
 	}
 	w.workers.withWorkerActivity(consumerName{c.Topic, c.Name}, func(p *workerActivity) {
-		c.IdleWorkers, c.WorkerSeenAt = p.countIdleWorkers(w.config.Now()), codec.TimeOrNil(latestTime(p.lastSeen, stored.lastSeen.Until))
+		c.IdleWorkers = p.countIdleWorkers(w.config.Now())
+		c.WorkerSeenAt = codec.TimeOrNil(latestTime(p.lastSeen, stored.lastSeen.Until))
 	})
 }
 
@@ -94,7 +96,8 @@ func (w *Watcher) Export(e status.Exporter) {
 		ctx, cancel := context.WithTimeout(peek, min(left, consumerReadTimeout))
 		defer cancel()
 		oldest, err := w.Waiting.Since(ctx, st, c)
-		if left -= time.Since(began); err == nil {
+		left -= time.Since(began)
+		if err == nil {
 			now := w.config.Now()
 			e.Seconds("consumer_oldest_waiting_seconds", "Age of the oldest record that a consumer has not committed yet; 0 if there is none.",
 				max(0, now.Sub(cmp.Or(oldest, now))), labels...)

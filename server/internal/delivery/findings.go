@@ -26,7 +26,8 @@ const (
 func (s *consumerStatus) diagnoseLag(c *store.Consumer, sc *scan) []openapi.Finding {
 	stuck := s.findStuckPartitions(c, sc)
 	overdue := !s.overdueSince.IsZero()
-	away := s.push == nil && !s.leased && sc.now.Sub(latestTime(s.activeAt, s.laggingSince)) >= min(maxWorkerAbsence, sc.stuckAfter)
+	quietFor := sc.now.Sub(latestTime(s.activeAt, s.laggingSince))
+	away := s.push == nil && !s.leased && quietFor >= min(maxWorkerAbsence, sc.stuckAfter)
 	paused := s.push != nil && s.push.Paused
 	switch {
 	case paused && overdue && !s.scheduled:
@@ -65,8 +66,11 @@ func (s *consumerStatus) newFinding(code, format string) openapi.Finding {
 }
 
 func (s *consumerStatus) newWebhookLagFinding() openapi.Finding {
-	f, why := s.newFinding(status.CodePushBehind, "The push %q of topic %q is behind: %s"), s.push.Explain()
-	f.Cause, f.Key, f.Sentence = why.Cause, why.Key, strings.TrimSpace(f.Sentence+" "+why.Sentence)
+	f := s.newFinding(status.CodePushBehind, "The push %q of topic %q is behind: %s")
+	why := s.push.Explain()
+	f.Cause = why.Cause
+	f.Key = why.Key
+	f.Sentence = strings.TrimSpace(f.Sentence + " " + why.Sentence)
 	f.Advice = cmp.Or(why.Advice, "Only the server that sends its records knows why, so on a cluster, look at the other gateways' status pages.")
 	return f
 }

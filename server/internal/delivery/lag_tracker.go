@@ -51,8 +51,10 @@ func (t *lagTracker) addSample(c *store.Consumer, now time.Time, oldestRecordAge
 	leasedUntil := t.leasedUntil
 	for i := range c.Partitions {
 		p := &c.Partitions[i]
-		positions, generations = positions+p.NextOffset+p.Done.Count(), generations+p.Generation
-		leasedUntil, leased = latestTime(leasedUntil, p.ExpiresAt), leased || p.Holder != ""
+		positions += p.NextOffset + p.Done.Count()
+		generations += p.Generation
+		leasedUntil = latestTime(leasedUntil, p.ExpiresAt)
+		leased = leased || p.Holder != ""
 	}
 	if len(t.samples) > 0 {
 		if positions > t.positionSum {

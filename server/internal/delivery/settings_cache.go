@@ -126,7 +126,9 @@ func (c *consumerSettingsCache) get(id settings.Key) (e consumerSettings, schedu
 func (c *consumerSettingsCache) setLegacyScheduledJobFlag(id settings.Key, scheduled bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.legacyScheduled[id] = true; !scheduled {
+	if scheduled {
+		c.legacyScheduled[id] = true
+	} else {
 		delete(c.legacyScheduled, id)
 	}
 }
@@ -138,7 +140,10 @@ func (c *consumerSettingsCache) setLegacyScheduledJobFlag(id settings.Key, sched
 // that the next startup does not migrate it.
 func (c *consumerSettingsCache) shouldSaveWorkerLastSeen(id settings.Key, first, last time.Time, stuckAfter time.Duration) bool {
 	e, _ := c.get(id)
-	return last.Sub(latestTime(first, e.lastSeen.Until)) >= stuckAfter || !e.hasCurrentFormat() && (e.hasLastSeen || legacyScheduledNames.MatchString(id.Consumer))
+	if last.Sub(latestTime(first, e.lastSeen.Until)) >= stuckAfter {
+		return true
+	}
+	return !e.hasCurrentFormat() && (e.hasLastSeen || legacyScheduledNames.MatchString(id.Consumer))
 }
 
 // saveWorkerLastSeen stores the time at which a consumer last had a worker. Release 0.7 used the same setting

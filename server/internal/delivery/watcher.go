@@ -150,7 +150,8 @@ func (w *Watcher) Report(others []openapi.Finding) status.Report {
 	blocked := map[consumerName]bool{}
 	for _, f := range others {
 		if f.Code == status.CodePushBlocked {
-			delayed, blocked[consumerName{f.Topic, f.Consumer}] = append(delayed, f), true
+			delayed = append(delayed, f)
+			blocked[consumerName{f.Topic, f.Consumer}] = true
 		} else {
 			out.Findings = append(out.Findings, f)
 		}
@@ -166,7 +167,8 @@ func (w *Watcher) Report(others []openapi.Finding) status.Report {
 	}
 	sortWorstThenNewest(delayed)
 	listed := min(len(delayed), maxFindings)
-	out.Findings, out.Unlisted = append(out.Findings, delayed[:listed]...), delayed[listed:]
+	out.Findings = append(out.Findings, delayed[:listed]...)
+	out.Unlisted = delayed[listed:]
 	if last == nil {
 		return out
 	}
@@ -176,7 +178,8 @@ func (w *Watcher) Report(others []openapi.Finding) status.Report {
 	}
 	if last.delivery.Consumers > 0 || !last.delivery.Complete {
 		out.Delivery = new(last.delivery)
-		out.Delivery.Complete, out.Delivery.UnlistedFindings = complete, len(out.Unlisted)
+		out.Delivery.Complete = complete
+		out.Delivery.UnlistedFindings = len(out.Unlisted)
 	}
 	return out
 }
@@ -196,5 +199,6 @@ func sortWorstThenNewest(delayed []openapi.Finding) {
 // scan can take minutes, and the previous result must not be presented as current.
 func (w *Watcher) isScanResultFresh(last *consumerScanResult) bool {
 	_, err := w.config.State()
-	return problem.CodeOf(err) != store.CodeNotReady && time.Since(last.ended) < w.config.StuckAfter/minScansPerStuckAfter+slowScanThreshold
+	maxAge := w.config.StuckAfter/minScansPerStuckAfter + slowScanThreshold
+	return problem.CodeOf(err) != store.CodeNotReady && time.Since(last.ended) < maxAge
 }

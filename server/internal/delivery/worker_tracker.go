@@ -50,7 +50,8 @@ func (t *workerTracker) withWorkerActivity(id consumerName, f func(*workerActivi
 	if a == nil {
 		a = &workerActivity{}
 	}
-	if f(a); a.lastSeen.IsZero() && len(a.claims) == 0 {
+	f(a)
+	if a.lastSeen.IsZero() && len(a.claims) == 0 {
 		delete(t.byConsumer, id)
 		return
 	}
@@ -63,7 +64,8 @@ func (t *workerTracker) withWorkerActivity(id consumerName, f func(*workerActivi
 // Claiming records that a worker has started a claim, which is a request for records to process. Call done with
 // the engine's error when the claim returns. A failed claim does not count as worker activity.
 func (w *Watcher) Claiming(topic, consumer string) (done func(error)) {
-	id, began := consumerName{topic, consumer}, new(w.config.Now())
+	id := consumerName{topic, consumer}
+	began := new(w.config.Now())
 	w.workers.withWorkerActivity(id, func(a *workerActivity) {
 		if a.claims == nil {
 			a.claims = map[*time.Time]struct{}{}
@@ -72,7 +74,8 @@ func (w *Watcher) Claiming(topic, consumer string) (done func(error)) {
 	})
 	return func(err error) {
 		w.workers.withWorkerActivity(id, func(a *workerActivity) {
-			if delete(a.claims, began); err == nil {
+			delete(a.claims, began)
+			if err == nil {
 				a.markSeen(*began)
 				a.markSeen(w.config.Now())
 			}

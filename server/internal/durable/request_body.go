@@ -23,7 +23,8 @@ type requestBody struct {
 // decodeBody reads the request body into a batch, and attaches the given record headers to the last record.
 func (c *streamRequest) decodeBody(t place.Type, headers []batch.Header) (out requestBody) {
 	out.err = c.x.Decode(func(body []byte) (err error) {
-		if out.empty = len(body) == 0; !out.empty {
+		out.empty = len(body) == 0
+		if !out.empty {
 			out.batch, err = bodyToBatch(body, t, headers)
 		}
 		return err

@@ -27,7 +27,8 @@ func (c *requestConverter) checkBatchSize() error {
 	if c.CountOnlyBody || !c.keyPerRecord && len(c.IdempotencyKeyFrom) < 2 {
 		return nil
 	}
-	if err := store.CheckSize(c.req.Topic.Config, &batch.Batch{PayloadBytes: totalLength(c.values) + c.keyAndHeaderBytes()}); err != nil {
+	payloadBytes := totalLength(c.values) + c.keyAndHeaderBytes()
+	if err := store.CheckSize(c.req.Topic.Config, &batch.Batch{PayloadBytes: payloadBytes}); err != nil {
 		return err
 	}
 	return nil
@@ -42,7 +43,8 @@ func (c *requestConverter) limitRecordHeaderBytes() error {
 	if !c.CountOnlyBody {
 		return nil
 	}
-	records, keyBytes := len(c.values), 0
+	records := len(c.values)
+	keyBytes := 0
 	if from := c.RecordKeyFrom; from != nil && from.Kind == place.Header {
 		key, _ := from.RecordKey(c.req.Header, nil)
 		keyBytes = len(key) * records

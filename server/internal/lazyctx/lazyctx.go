@@ -64,7 +64,8 @@ func (c *Context) Done() <-chan struct{} { return c.derive().Done() }
 
 // Err implements [context.Context].
 func (c *Context) Err() error {
-	if c.derived.Load() == nil && !c.released.Load() && !c.condition.Met() && c.parent.Err() == nil {
+	stillLazy := c.derived.Load() == nil && !c.released.Load()
+	if stillLazy && !c.condition.Met() && c.parent.Err() == nil {
 		return nil
 	}
 	return c.derive().Err()

@@ -17,7 +17,9 @@ type reusableDecoder struct {
 // parseArrayIndex parses a JSON pointer token as an array index. It returns -1 unless the token is a
 // non-negative integer without leading zeros.
 func parseArrayIndex(token string) int {
-	if token == "" || token[0] < '0' || token[0] > '9' || token[0] == '0' && len(token) > 1 {
+	startsWithDigit := token != "" && '0' <= token[0] && token[0] <= '9'
+	leadingZero := len(token) > 1 && token[0] == '0'
+	if !startsWithDigit || leadingZero {
 		return -1
 	}
 	if n, err := strconv.Atoi(token); err == nil {

@@ -52,8 +52,9 @@ func NewKeyFinder(places []Place, h http.Header, body []byte) (KeyFinder, error)
 	f := KeyFinder{header: h, body: body, parts: make([]idempotencyKeyPart, len(places))}
 	searched := 0
 	for i, p := range places {
+		f.parts[i].Place = p
 		// An HTTP header has the same value for all records, so it is looked up only once.
-		if f.parts[i].Place = p; p.Kind == Header {
+		if p.Kind == Header {
 			f.parts[i].setResult(p.findValue(h, nil))
 		} else {
 			searched += len(body)
@@ -79,7 +80,8 @@ func (p *idempotencyKeyPart) setResult(text []byte, kind jsontext.Kind, err erro
 	if p.Kind == Header {
 		text = Unquote(text)
 	}
-	switch p.text, p.err = text, err; {
+	p.text, p.err = text, err
+	switch {
 	case err != nil:
 	case len(text) == 0:
 		p.err = &Error{p.Place, "is empty"}
@@ -130,7 +132,8 @@ func (f *KeyFinder) joinKeyParts() string {
 		list = append(list, '"')
 		for text := f.parts[i].text; len(text) > 0; {
 			n := runeAlignedPrefixLen(text, chunkBytes)
-			list, text = appendASCIIEscaped(list, text[:n]), text[n:]
+			list = appendASCIIEscaped(list, text[:n])
+			text = text[n:]
 			if len(list) > chunkBytes {
 				if hasher == nil {
 					hasher = sha256.New()
@@ -142,7 +145,8 @@ func (f *KeyFinder) joinKeyParts() string {
 		list = append(list, '"', ',')
 	}
 	list[len(list)-1] = ']'
-	if f.joinBuffer = list; hasher == nil {
+	f.joinBuffer = list
+	if hasher == nil {
 		return Shorten(list)
 	}
 	hasher.Write(list)

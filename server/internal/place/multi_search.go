@@ -58,7 +58,8 @@ func newMultiFieldSearcher(selectors []Place) *multiFieldSearcher {
 		if p.Kind == Header || p.IsDigest() {
 			continue
 		}
-		s.lookups[i].Place, s.inBody = p, append(s.inBody, &s.lookups[i])
+		s.lookups[i].Place = p
+		s.inBody = append(s.inBody, &s.lookups[i])
 		if p.Kind != Form {
 			for token := range jsontext.Pointer(p.Name).Tokens() {
 				s.lookups[i].path = append(s.lookups[i].path, jsonPointerToken{token, parseArrayIndex(token)})
@@ -165,11 +166,13 @@ func (s *multiFieldSearcher) walkJSONValue(text []byte, lookups []*fieldLookup, 
 	if len(deeper) == 0 || kind != '{' && kind != '[' {
 		s.setLookupResults(deeper, nil, nil)
 		v, err := dec.ReadValue()
-		if err == nil {
-			end := int(dec.InputOffset())
-			s.setLookupResults(here, text[end-len(v):end:end], nil)
+		if err != nil {
+			return err
 		}
-		return err
+
+		end := int(dec.InputOffset())
+		s.setLookupResults(here, text[end-len(v):end:end], nil)
+		return nil
 	}
 	// If the requested JSON field is an object or array, store only its opening bracket. Only scalars are
 	// usable, and the bracket is enough to report the wrong type.

@@ -108,13 +108,15 @@ func zstdMaxDecodedSize(compressed []byte, limit int64) (total int64) {
 		if h.Decode(compressed) != nil {
 			return limit
 		}
-		at, size := int64(h.HeaderSize)+int64(h.SkippableSize), int64(0)
+		at := int64(h.HeaderSize) + int64(h.SkippableSize)
+		size := int64(0)
 		for last := h.Skippable; !last; size += 128 << 10 {
 			if at+3 > int64(len(compressed)) {
 				return limit
 			}
 			head := uint32(compressed[at]) | uint32(compressed[at+1])<<8 | uint32(compressed[at+2])<<16
-			last, at = head&1 == 1, at+3
+			last = head&1 == 1
+			at += 3
 			if repeated := head>>1&3 == 1; repeated {
 				at++
 			} else {
@@ -131,7 +133,8 @@ func zstdMaxDecodedSize(compressed []byte, limit int64) (total int64) {
 		if h.HasFCS {
 			size = int64(min(uint64(size), h.FrameContentSize))
 		}
-		total, compressed = total+size, compressed[at:]
+		total += size
+		compressed = compressed[at:]
 	}
 	return min(total, limit)
 }

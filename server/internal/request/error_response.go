@@ -38,7 +38,8 @@ func (x *Exchange) respondWithError(err error) {
 		err = x.newAccessRevokedError(err)
 	case interrupted || x.status != 0 || errors.Is(err, errClientGone):
 		x.clientGone = interrupted || errors.Is(err, errClientGone)
-		x.truncated, x.cause = !x.clientGone, err
+		x.truncated = !x.clientGone
+		x.cause = err
 		panic(http.ErrAbortHandler)
 	case errors.Is(err, context.Canceled) && c.Draining.Err() != nil && problem.CodeOf(err) == store.CodeInternal:
 		err = problem.Draining()
@@ -49,18 +50,24 @@ func (x *Exchange) respondWithError(err error) {
 	}
 	body := problem.Answer(problemFromAccessError(err), h)
 	x.code = body.Code
-	if body.Status >= http.StatusInternalServerError || body.Code == problem.CodeMalformed || body.Code == access.CodeForbidden {
+	logCause := body.Status >= http.StatusInternalServerError ||
+		body.Code == problem.CodeMalformed || body.Code == access.CodeForbidden
+	if logCause {
 		x.cause = err
 	}
 	x.afterRefusal = c.Observer.RequestRefused(r, x.Caller, body)
 	// Do not echo a very long path, or unauthenticated clients could use error responses to exhaust the
 	// response memory pool.
-	if body.Instance = r.URL.EscapedPath(); len(body.Instance) > bufferedBytes {
+	body.Instance = r.URL.EscapedPath()
+	if len(body.Instance) > bufferedBytes {
 		body.Instance = "/"
 	}
 	prefix := web.Prefix(r)
-	body.Type, body.Instance, body.RequestID = prefix+body.Type, prefix+body.Instance, x.id[0]
-	h["Content-Type"], h["Cache-Control"] = typeProblem, NoStore
+	body.Type = prefix + body.Type
+	body.Instance = prefix + body.Instance
+	body.RequestID = x.id[0]
+	h["Content-Type"] = typeProblem
+	h["Cache-Control"] = NoStore
 	if err := x.JSON(body.Status, body); err != nil {
 		x.cause = errors.Join(x.cause, err)
 		panic(http.ErrAbortHandler)

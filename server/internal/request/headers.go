@@ -49,7 +49,8 @@ func (p *Pipeline) Refuse(w io.Writer, status int, reason, remote string) error 
 	r := &http.Request{URL: &url.URL{Path: "*"}, Header: http.Header{}, RemoteAddr: remote}
 	recorder := responseRecorder{Response: http.Response{ProtoMajor: 1, ProtoMinor: 1, Header: http.Header{}, Close: true}}
 	p.Observe(Handler(func(*Exchange, *http.Request) error { return refusal })).ServeHTTP(&recorder, r)
-	recorder.Body, recorder.ContentLength = io.NopCloser(&recorder.body), int64(recorder.body.Len())
+	recorder.Body = io.NopCloser(&recorder.body)
+	recorder.ContentLength = int64(recorder.body.Len())
 	return recorder.Response.Write(w)
 }
 

@@ -145,7 +145,9 @@ const maxRequestID = 128
 // requestID returns the client's request ID if it has 1 to 128 printable ASCII characters, or
 // else a new random one.
 func requestID(r *http.Request) string {
-	if v := r.Header[HeaderRequestID]; len(v) == 1 && v[0] != "" && len(v[0]) <= maxRequestID && isPrintableASCII(v[0]) {
+	v := r.Header[HeaderRequestID]
+	given := len(v) == 1 && v[0] != ""
+	if given && len(v[0]) <= maxRequestID && isPrintableASCII(v[0]) {
 		return v[0]
 	}
 	// Setting the top bit makes the ID always 16 digits long. The ID is not a secret, so math/rand is

@@ -187,7 +187,8 @@ func (p *Pipeline) newExchange(w http.ResponseWriter, r *http.Request) *Exchange
 	x := &Exchange{ResponseWriter: w, pipeline: p, request: r, control: *http.NewResponseController(w), start: p.config.Now()}
 	x.id[0] = requestID(r)
 	x.responseMemory.pool, x.body.memory.pool = p.Answers, p.Bodies
-	x.body.x, x.body.limit = x, p.config.MaxBodyBytes
+	x.body.x = x
+	x.body.limit = p.config.MaxBodyBytes
 	return x
 }
 
@@ -199,7 +200,8 @@ func (x *Exchange) serveWithPanicRecovery(next http.Handler) {
 		if reason == nil {
 			return
 		}
-		if ctx := x.request.Context(); reason != http.ErrAbortHandler { //nolint:errorlint // net/http also compares the panic value directly
+		ctx := x.request.Context()
+		if reason != http.ErrAbortHandler { //nolint:errorlint // net/http also compares the panic value directly
 			x.pipeline.config.Logger.LogAttrs(ctx, slog.LevelError, "panic in a handler",
 				slog.String("request.id", x.id[0]), slog.Any("panic", reason), slog.String("stack", string(debug.Stack())))
 			if x.status == 0 && ctx.Err() == nil {

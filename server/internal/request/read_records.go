@@ -40,35 +40,50 @@ func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Rea
 		}
 		r.Buffer = *x.buffer
 	}
-	size := int64(0)
-	if err = x.reserveReadMemory(ctx, st, &r); err == nil {
-		if recs, err = st.Read(ctx, r); err == nil {
-			// Fail if the caller's access was revoked during the read, because some records may have been
-			// appended after the revocation.
-			err = ctx.Err()
-		}
-		size = estimateRecordsMemory(&recs)
-		if !several {
-			if recs.Buffer != nil {
-				*x.buffer = recs.Buffer
-			}
-			// Drop this reference, or a stream would keep the buffer alive while it waits for new records.
-			recs.Buffer = nil
-			// Charge the buffer's full capacity, because all of it stays allocated.
-			size = max(size, int64(cap(*x.buffer)))
-		}
-	}
-	if err == nil {
-		size += x.extraBytes
-		// Adjust the memory reservation to the size actually read, which may exceed the estimate. Cap it at the
-		// pool's size, so that even a larger batch can be served.
-		err = x.responseMemory.grow(ctx, x.keptBytes+min(size, x.responseMemory.pool.size), x.keptBytes == 0)
-	}
-	if err != nil {
-		recs, size = store.Records{}, 0
-	}
+	recs, size, err := x.reserveAndRead(ctx, st, r, several)
 	x.responseMemory.releaseUnusedMemory(x.keptBytes + size)
 	return recs, err
+}
+
+// reserveAndRead reads records, and returns them with the number of bytes that must stay reserved for them. The caller
+// must release the rest of the reservation, even after an error.
+func (x *Exchange) reserveAndRead(
+	ctx context.Context, st store.Engine, r store.Read, several bool,
+) (store.Records, int64, error) {
+	if err := x.reserveReadMemory(ctx, st, &r); err != nil {
+		return store.Records{}, 0, err
+	}
+
+	recs, err := st.Read(ctx, r)
+	if !several && recs.Buffer != nil {
+		*x.buffer = recs.Buffer
+		// Drop this reference, or a stream would keep the buffer alive while it waits for new records.
+		recs.Buffer = nil
+	}
+	if err != nil {
+		return store.Records{}, 0, err
+	}
+
+	// Fail if the caller's access was revoked during the read, because some records may have been appended after
+	// the revocation.
+	if err := ctx.Err(); err != nil {
+		return store.Records{}, 0, err
+	}
+
+	size := estimateRecordsMemory(&recs)
+	if !several {
+		// Charge the buffer's full capacity, because all of it stays allocated.
+		size = max(size, int64(cap(*x.buffer)))
+	}
+	size += x.extraBytes
+
+	// Adjust the memory reservation to the size actually read, which may exceed the estimate. Cap it at the
+	// pool's size, so that even a larger batch can be served.
+	err = x.responseMemory.grow(ctx, x.keptBytes+min(size, x.responseMemory.pool.size), x.keptBytes == 0)
+	if err != nil {
+		return store.Records{}, 0, err
+	}
+	return recs, size, nil
 }
 
 // reserveReadMemory reserves memory for a read from the storage engine, and lowers r.MaxBytes if memory is

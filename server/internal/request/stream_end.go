@@ -51,7 +51,8 @@ func (x *Exchange) HasLastLine() (ended func()) {
 	return func() {
 		// If shutdown has begun, tell the connection to deliver its buffered data now, because the asynchronous
 		// shutdown callback may not have run yet.
-		if stop(); draining.Err() != nil {
+		stop()
+		if draining.Err() != nil {
 			conn.DeliverRest()
 		}
 	}

@@ -61,7 +61,8 @@ func (u *webhookMemoryBudget) reserveOrEvict(b *unverifiedWebhookBody, n int64) 
 	if b.evicted {
 		return false
 	}
-	u.held, b.held = u.held+n-b.held, n
+	u.held += n - b.held
+	b.held = n
 	for u.held > u.size {
 		largest := u.largestBody(b)
 		if u.held-largest.held <= u.size {
@@ -103,7 +104,8 @@ func (u *webhookMemoryBudget) chooseEvictionVictim(requestingTopic string, exemp
 			continue
 		}
 		s := shares[b.topic]
-		if s.held += b.held; s.oldest == nil || b.serial < s.oldest.serial {
+		s.held += b.held
+		if s.oldest == nil || b.serial < s.oldest.serial {
 			s.oldest = b
 		}
 		shares[b.topic] = s

@@ -40,8 +40,10 @@ type certificateWatcher struct {
 }
 
 func (w *certificateWatcher) findings(now time.Time) []openapi.Finding {
-	cert, atStartup := w.current(), !w.started
-	if w.started = true; cert == nil {
+	cert := w.current()
+	atStartup := !w.started
+	w.started = true
+	if cert == nil {
 		return nil
 	}
 	expires := slog.Time("expires", cert.NotAfter)
@@ -86,7 +88,8 @@ func newCertificateFinding(cert *x509.Certificate, now time.Time) (f openapi.Fin
 			"If you have replaced them already, the server's log says why it could not load them.",
 	}
 	if now.After(cert.NotAfter) {
-		f.Level, f.Sentence = LevelTrouble, "The server's certificate expired at "+codec.FormatTime(cert.NotAfter)+", so clients refuse to connect."
+		f.Level = LevelTrouble
+		f.Sentence = "The server's certificate expired at " + codec.FormatTime(cert.NotAfter) + ", so clients refuse to connect."
 	}
 	return f, !now.Before(since)
 }

@@ -18,7 +18,8 @@ const (
 
 // diskSpaceFindings returns status-page alerts if the disk is almost full, or if the store should be compacted.
 func diskSpaceFindings(st *store.Stats, ready bool) (out []openapi.Finding) {
-	if left := st.DiskFree + st.FreeBytes - st.ReturnedBytes; ready && st.DiskFree >= 0 && left < lowDiskBytes {
+	left := st.DiskFree + st.FreeBytes - st.ReturnedBytes
+	if ready && st.DiskFree >= 0 && left < lowDiskBytes {
 		out = append(out, openapi.Finding{
 			Level: LevelAttention, Code: CodeDiskLow, Sentence: fmt.Sprintf("Only %d MiB are left for records.", left>>20),
 			Advice: "Free space on the disk, or trim topics. When the reserve is reached, appends are refused.",

@@ -83,7 +83,8 @@ func (l *Incidents) Note(now time.Time, in Incident) (first bool) {
 	// The topic may be a substring of the HTTP request line. Clone it so that the whole line is not kept in
 	// memory.
 	in.Topic = strings.Clone(in.Topic)
-	if first = s == nil || s.Urgent > 0 && s.isResolved(now); first {
+	first = s == nil || s.Urgent > 0 && s.isResolved(now)
+	if first {
 		if l.series == nil {
 			l.series = map[incidentKey]*incidentSeries{}
 		}
@@ -92,7 +93,8 @@ func (l *Incidents) Note(now time.Time, in Incident) (first bool) {
 		s = &incidentSeries{first: now}
 		l.series[in.key()] = s
 	}
-	s.Incident, s.last = in, now
+	s.Incident = in
+	s.last = now
 	s.times += max(in.Count, 1)
 	if in.Refusal != nil && len(s.refusals) < maxRefusalsPerSeries {
 		s.refusals = append(s.refusals, in.Refusal)
@@ -138,7 +140,8 @@ func (l *Incidents) setTopicExists(key incidentKey, exists bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s := l.series[key]; s != nil {
-		s.ended, s.topicExisted = s.ended || s.topicExisted && !exists, exists
+		s.ended = s.ended || s.topicExisted && !exists
+		s.topicExisted = exists
 	}
 }
 
@@ -165,9 +168,15 @@ func (l *Incidents) Findings(now time.Time) []openapi.Finding {
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.series, func(_ incidentKey, s *incidentSeries) bool { return now.Sub(s.last) > findingRetention })
 	var out []openapi.Finding
-	for _, s := range slices.SortedFunc(maps.Values(l.series), func(a, b *incidentSeries) int {
-		return cmp.Or(b.first.Compare(a.first), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Consumer, b.Consumer), cmp.Compare(a.Code, b.Code))
-	}) {
+	newestFirst := slices.SortedFunc(maps.Values(l.series), func(a, b *incidentSeries) int {
+		return cmp.Or(
+			b.first.Compare(a.first),
+			cmp.Compare(a.Topic, b.Topic),
+			cmp.Compare(a.Consumer, b.Consumer),
+			cmp.Compare(a.Code, b.Code),
+		)
+	})
+	for _, s := range newestFirst {
 		s.refusals = dropResolvedAndExpired(s.refusals, now, s.Urgent)
 		level := LevelAttention
 		if s.isResolved(now) {
