@@ -18,8 +18,10 @@ func EachValueLine(body []byte, anyText bool, add func(line []byte, json bool)) 
 	if err != nil {
 		return err
 	}
+
 	d := newDecoder(body)
 	defer d.release()
+
 	skipValue := func() error { _, err := d.readRawValue(); return err }
 	records := 0
 	for number, line := range Lines(text) {
@@ -31,6 +33,7 @@ func EachValueLine(body []byte, anyText bool, add func(line []byte, json bool)) 
 				return withLineNumber(err)
 			}
 		}
+
 		add(line, !anyText || jsontext.Value(line).IsValid(place.Lenient))
 		records++
 	}
@@ -44,8 +47,10 @@ func LostLineBreaks(body []byte) bool {
 	if bytes.Contains(body, []byte("\n")) {
 		return false
 	}
+
 	d := newDecoder(body)
 	defer d.release()
+
 	rest := body
 	for count := 1; ; count++ {
 		adjacent := leadingSpaceLen(rest) == 0
@@ -54,6 +59,7 @@ func LostLineBreaks(body []byte) bool {
 		if object, err := d.dec.ReadValue(); err != nil || object.Kind() != '{' {
 			return false
 		}
+
 		rest = text[d.dec.InputOffset():]
 		if count > 1 && (adjacent || isBlank(rest)) {
 			return true
@@ -66,6 +72,7 @@ func LostLineBreaks(body []byte) bool {
 func Elements(text []byte) (elements [][]byte, _ error) {
 	d := newDecoder(text)
 	defer d.release()
+
 	d.resetInput(text)
 	err := d.readArray(func() error {
 		if err := checkRecordCountLimit(len(elements)); err != nil {
@@ -91,8 +98,10 @@ func CheckSyntax(body []byte) error {
 	if len(text) == 0 {
 		return err
 	}
+
 	d := newDecoder(body)
 	defer d.release()
+
 	d.resetInput(text)
 	if _, err := d.readRawValue(); err != nil {
 		return err

@@ -35,6 +35,7 @@ func ParseInteger[T ~string | ~[]byte](v T) (int64, bool) {
 	if len(v) == 0 || len(v) > maxDigits || leadingZero {
 		return 0, false
 	}
+
 	var n int64
 	for i := range len(v) {
 		c := v[i] - '0'

@@ -55,6 +55,7 @@ func (w *Writer) BreakOff(cause store.Code) {
 	if w.stopErr != nil {
 		w.buf, w.stopErr = w.buf[:0], nil
 	}
+
 	switch {
 	case w.endsMidRecord && w.media == MediaCSV:
 		// A partly sent CSV row always ends inside a quoted cell, so close that quote first.
@@ -62,6 +63,7 @@ func (w *Writer) BreakOff(cause store.Code) {
 	case w.endsMidRecord:
 		w.buf = append(w.buf, '\n')
 	}
+
 	if w.media != MediaCSV {
 		w.buf = append(w.buf, `{"error":`...)
 	}
@@ -73,9 +75,11 @@ func (w *Writer) BreakOff(cause store.Code) {
 func (w *Writer) writeCSVRow(offset int64, appended time.Time) {
 	r := &w.rec
 	w.cell = cellLengthBudget{remaining: firstCellChars}
+
 	b := append(strconv.AppendInt(w.buf, int64(w.partition), 10), ',')
 	b = append(strconv.AppendInt(b, offset, 10), ',')
 	b = append(append(b, bytes.Trim(w.timestampJSON(appended), `"`)...), ',')
+
 	switch {
 	case r.Key == nil:
 		b = append(b, ',')
@@ -84,6 +88,7 @@ func (w *Writer) writeCSVRow(offset int64, appended time.Time) {
 	default:
 		b = w.appendBase64Cell(append(b, ','), r.Key)
 	}
+
 	switch form := w.chooseValueFormat(); {
 	case form == formatTombstone:
 		b = append(b, ",none,"...)
@@ -94,6 +99,7 @@ func (w *Writer) writeCSVRow(offset int64, appended time.Time) {
 	default:
 		b = w.appendBase64Cell(append(b, ",base64,"...), r.Value)
 	}
+
 	b = append(b, ',')
 	if r.ValueForm == batch.FormRaw && r.ContentType != "" {
 		b = w.appendTextCell(b, []byte(strings.ReplaceAll(r.ContentType, "\x00", "\ufffd")))
@@ -145,6 +151,7 @@ func (w *Writer) appendBase64Cell(b, data []byte) []byte {
 	if w.escape != EscapeNone && len(data) > 0 && data[0]>>2 == plus {
 		b = append(b, '\'')
 	}
+
 	if w.escape == EscapeSpreadsheet {
 		data = w.truncateToFitBase64Cell(data)
 	}
@@ -158,6 +165,7 @@ func (w *Writer) appendHeadersCell(b []byte) []byte {
 		if i > 0 && !w.cell.truncated {
 			b = append(b, ',')
 		}
+
 		// AppendQuote fails only for invalid UTF-8, and the server never stores a header with invalid UTF-8.
 		w.header, _ = jsontext.AppendQuote(append(w.header[:0], `{"name":`...), h.Name)
 		w.header, _ = jsontext.AppendQuote(append(w.header, `,"value":`...), h.Value)

@@ -91,6 +91,7 @@ func (w *Writer) appendWithFormulasEscaped(b, text []byte) []byte {
 		if n == 0 {
 			return w.appendUpToCellLimit(b, text)
 		}
+
 		b, text = w.appendUpToCellLimit(b, text[:n]), text[n:]
 		padding, formula := startsWithFormula(text)
 		text = text[len(padding):]
@@ -98,6 +99,7 @@ func (w *Writer) appendWithFormulasEscaped(b, text []byte) []byte {
 			b = w.appendUpToCellLimit(b, padding)
 			continue
 		}
+
 		// A leading apostrophe stops a spreadsheet from evaluating a formula. Any tab may start a new cell, so
 		// repeat the apostrophe after each tab.
 		for part := range bytes.SplitAfterSeq(padding, []byte("\t")) {

@@ -72,15 +72,18 @@ func (c *Cursor) appendEncoded(to []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, c.topicIDHash)
 	b = binary.BigEndian.AppendUint32(b, c.History)
 	b = binary.AppendUvarint(b, uint64(c.Partition))
+
 	if c.LastArrivalMs > 0 {
 		b[0] = cursorVersionTimed
 		b = binary.AppendUvarint(b, uint64(c.LastArrivalMs))
 	}
+
 	for _, offsets := range [][]int64{c.Offsets, c.Beyond} {
 		for _, offset := range offsets {
 			b = binary.AppendUvarint(b, uint64(offset))
 		}
 	}
+
 	b = binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
 	return base64.RawURLEncoding.AppendEncode(to, b)
 }
@@ -93,6 +96,7 @@ func ParseCursor(paramName, text string) (*Cursor, error) {
 	if len(text) > maxCursorBytes {
 		return nil, errInvalid
 	}
+
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil || len(b) < headerLen+checksumLen {
 		return nil, errInvalid
@@ -100,11 +104,13 @@ func ParseCursor(paramName, text string) (*Cursor, error) {
 	if b[0] != cursorVersionUntimed && b[0] != cursorVersionTimed {
 		return nil, errInvalid
 	}
+
 	b, crc := b[:len(b)-checksumLen], binary.BigEndian.Uint32(b[len(b)-checksumLen:])
 	partition, n := binary.Uvarint(b[headerLen:])
 	if crc != crc32.ChecksumIEEE(b) || n <= 0 || partition >= store.MaxPartitions {
 		return nil, errInvalid
 	}
+
 	c := &Cursor{topicIDHash: binary.BigEndian.Uint64(b[1:]), History: binary.BigEndian.Uint32(b[9:]), Partition: int(partition)}
 	timed := b[0] == cursorVersionTimed
 	for b = b[headerLen+n:]; len(b) > 0; b = b[n:] {
@@ -114,6 +120,7 @@ func ParseCursor(paramName, text string) (*Cursor, error) {
 		}
 		c.Offsets = append(c.Offsets, int64(offset))
 	}
+
 	if timed {
 		if len(c.Offsets) == 0 || c.Offsets[0] == 0 {
 			return nil, errInvalid
@@ -159,6 +166,7 @@ func (c *Cursor) Lost(b *store.Bounds, offset int64) *store.Error {
 	default:
 		return nil
 	}
+
 	// The error gets a copy of b, so that b does not escape to the heap.
 	return &store.Error{Code: store.CodePositionLost, Detail: detail, Bounds: new(*b)}
 }

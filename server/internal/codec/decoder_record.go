@@ -44,6 +44,7 @@ func (d *decoder) readRecord() error {
 	if err := checkRecordCountLimit(d.builder.Len()); err != nil {
 		return err
 	}
+
 	d.scratch, d.jsonValue = d.scratch[:0], nil
 	d.rec = batch.Record{Headers: d.rec.Headers[:0], Timestamp: batch.NoTimestamp, ValueForm: batch.FormJSON}
 	given, err := d.readObject(d.recordFields)
@@ -51,6 +52,7 @@ func (d *decoder) readRecord() error {
 	if d.jsonValue == nil && given&(hasValueText|hasValueBase64) != 0 {
 		given &^= hasValue
 	}
+
 	switch {
 	case err != nil:
 		return err
@@ -59,9 +61,11 @@ func (d *decoder) readRecord() error {
 	case given&hasKey != 0 && given&hasKeyBase64 != 0:
 		return d.newMalformedError("must have at most one of key and keyBase64")
 	}
+
 	if err := d.chooseValueEncoding(); err != nil {
 		return err
 	}
+
 	d.violations.checkRecord(&d.rec, d.jsonPointer)
 	d.builder.Add(&d.rec)
 	return nil
@@ -91,12 +95,14 @@ func (d *decoder) chooseValueEncoding() error {
 			r.ContentType = cmp.Or(r.ContentType, MediaJSON)
 		}
 	}
+
 	if r.ContentType == "" || r.Value == nil {
 		return nil
 	}
 	if _, err := place.ParseType(r.ContentType); err != nil {
 		return problem.Malformed(d.jsonPointer("/contentType"), "is not a media type")
 	}
+
 	r.ValueForm = batch.FormRaw
 	if r.ContentType == MediaJSON && place.Unchanged(r.Value) {
 		r.ValueForm = batch.FormJSON
@@ -111,6 +117,7 @@ func (d *decoder) newKeyOrValueReader(form batch.Form, dstForm *batch.Form, dst 
 	if form == batch.FormBytes {
 		read = d.readBase64
 	}
+
 	return func() (err error) {
 		*dstForm = form
 		*dst, err = read()
@@ -123,6 +130,7 @@ func (d *decoder) readHeader() error {
 	if len(d.rec.Headers) > store.MaxHeaders {
 		return problem.Invalid(strings.TrimSuffix(d.jsonPointer(""), "/"+strconv.Itoa(store.MaxHeaders)), tooManyHeaders)
 	}
+
 	var h batch.Header
 	given, err := d.readObject([]jsonFieldSpec{{name: "name", target: &h.Name}, {name: "value", target: &h.Value}})
 	d.rec.Headers = append(d.rec.Headers, h)

@@ -81,6 +81,7 @@ func (g *Gzip) Push(b []byte) error {
 	c := g.prepareToCompress(b)
 	_, _ = c.deflate.Write(b)
 	_ = c.deflate.Flush()
+
 	// Copy the output, so that the compressor can return to the pool before the write to a possibly slow
 	// client.
 	rest := bytes.Clone(c.out)
@@ -103,10 +104,12 @@ func (g *Gzip) prepareToCompress(chunk []byte) *compressor {
 		g.compressor.out = g.compressor.out[:0]
 		g.compressor.deflate.Reset(g.compressor)
 	}
+
 	if !g.headerWritten {
 		g.compressor.out = append(g.compressor.out, gzipHeader...)
 		g.headerWritten = true
 	}
+
 	g.checksum = crc32.Update(g.checksum, crc32.IEEETable, chunk)
 	g.size += uint32(len(chunk)) // The size may overflow, because gzip stores it modulo 2³².
 	g.compressor.busy.Wait()

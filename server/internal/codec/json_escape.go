@@ -22,12 +22,14 @@ func escapeQuotes(b, text []byte) (_ []byte, consumed int) {
 			at, consumed = at+8, consumed+8
 			continue
 		}
+
 		plain := bits.TrailingZeros64(found) / 8
 		at, consumed = at+plain, consumed+plain
 		c := text[consumed]
 		if c != '"' && c != '\\' {
 			break
 		}
+
 		b[at], b[at+1] = '\\', c
 		at, consumed = at+2, consumed+1
 	}

@@ -30,10 +30,12 @@ func (d *decoder) explainCompressedBatch(body []byte) string {
 	if coding != "zstd" && !bytes.HasPrefix(body, []byte(gzipDeflateMagic)) {
 		return ""
 	}
+
 	reader := headReaderPool.Get().(*headReader) //nolint:errcheck // The pool holds only this type.
 	defer headReaderPool.Put(reader)
 	head, err := reader.decompressHead(coding, body)
 	addEncoding := "add the header Content-Encoding: " + coding
+
 	if detail := d.explainMistakenBatch(head, true); detail != "" {
 		// A JSON batch that is longer than head would be reported as damaged, because head cuts it off.
 		if len(head) == decompressedHeadBytes && d.inspect(head).outline != "" {
@@ -41,6 +43,7 @@ func (d *decoder) explainCompressedBatch(body []byte) string {
 		}
 		return "the body is compressed, so " + addEncoding + "; once decompressed, " + detail
 	}
+
 	if isDamaged(body, head, err) {
 		return "the body is damaged " + coding + " data (curl -d removes bytes; use --data-binary); for a compressed batch, also " +
 			addEncoding + " and the Content-Type of its format"

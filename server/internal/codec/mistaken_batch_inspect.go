@@ -51,14 +51,17 @@ func (d *decoder) inspect(body []byte) inspectedBody {
 	if b.shape = shapeOfObject(body); b.shape != shapeOther {
 		return b
 	}
+
 	text := body
 	if strings.HasPrefix(place.Encoding(body), "UTF-") { // ASCII in UTF-16 or UTF-32 is padded with zero bytes.
 		b.head = bytes.ReplaceAll(b.head, []byte{0}, nil)
 		text = bytes.TrimPrefix(bytes.TrimPrefix(b.head, []byte("\xff\xfe")), []byte("\xfe\xff"))
 	}
+
 	if b.shape = d.shapeOfRecordList(text); b.shape == shapeOther {
 		b.shape = d.shapeOfRecordList(repairNearJSON(text))
 	}
+
 	mentionsBatchField := bytes.Contains(b.head, []byte("records")) ||
 		bytes.Contains(b.head, []byte("pid")) ||
 		bytes.Contains(b.head, []byte("baseSeq"))
@@ -74,6 +77,7 @@ func shapeOfObject(body []byte) jsonShape {
 	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
 		return shapeOther
 	}
+
 	var object struct {
 		Records jsontext.Value `json:"records"`
 	}
@@ -95,6 +99,7 @@ func (d *decoder) shapeOfRecordList(text []byte) jsonShape {
 	if !isRecord {
 		return shapeOther
 	}
+
 	rest = bytes.TrimPrefix(trimSpaceAndBOM(rest), []byte(","))
 	_, hasSecond := d.cutRecordObject(rest)
 	switch {
@@ -115,6 +120,7 @@ func repairNearJSON(text []byte) (repaired []byte) {
 		text = text[len(pastedPreamble.Find(text)):]
 		repaired = text
 	}
+
 	couldBeList := bytes.HasPrefix(text, []byte("{")) || bytes.HasPrefix(text, []byte("["))
 	if couldBeList && (bytes.Contains(text, []byte("NaN")) || bytes.Contains(text, []byte("Infinity"))) {
 		repaired = bytes.ReplaceAll(bytes.ReplaceAll(text, []byte("NaN"), []byte("0")), []byte("Infinity"), []byte("0"))
@@ -128,6 +134,7 @@ func (d *decoder) cutRecordObject(text []byte) (rest []byte, isRecord bool) {
 	if text = trimSpaceAndBOM(text); !bytes.HasPrefix(text, []byte("{")) {
 		return nil, false
 	}
+
 	d.resetInput(text)
 	_, err := d.dec.ReadToken()
 	for err == nil && d.dec.PeekKind() == '"' {
@@ -135,10 +142,12 @@ func (d *decoder) cutRecordObject(text []byte) (rest []byte, isRecord bool) {
 		if quoted, err = d.dec.ReadValue(); err != nil {
 			return nil, false
 		}
+
 		name := quoted[1 : len(quoted)-1]
 		if !slices.ContainsFunc(d.recordFields, func(field jsonFieldSpec) bool { return field.name == string(name) }) {
 			return nil, false
 		}
+
 		isRecord = isRecord || bytes.HasPrefix(name, []byte("value"))
 		_, err = d.dec.ReadValue()
 	}
@@ -164,6 +173,7 @@ func stripQuotingAndSpace(head []byte) string {
 		character, _ := url.PathUnescape(escape) // The pattern only matches valid escapes.
 		return character
 	})
+
 	return strings.Map(func(c rune) rune {
 		if c <= ' ' || strings.ContainsRune("\"'`\\^+“”„‘’\u00a0\u200b\ufeff\ufffd", c) {
 			return -1

@@ -21,6 +21,7 @@ func Unmarshal(object []byte, dst any, required []string) (nulls []string, err e
 	if bytes.Count(object, []byte{':'}) > maxObjectFields {
 		return nil, problem.Malformed("", "has too many members")
 	}
+
 	var fields map[string]jsontext.Value
 	if err := json.Unmarshal(object, &fields); err != nil {
 		return nil, newJSONError("", err)
@@ -28,11 +29,13 @@ func Unmarshal(object []byte, dst any, required []string) (nulls []string, err e
 	if fields == nil { // The body is the JSON literal null.
 		return nil, problem.Malformed("", mustBeObject)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		if fields[name].Kind() == 'n' {
 			nulls = append(nulls, name)
 		}
 	}
+
 	for _, name := range required {
 		switch fields[name].Kind() {
 		case 0:
@@ -42,6 +45,7 @@ func Unmarshal(object []byte, dst any, required []string) (nulls []string, err e
 		default:
 		}
 	}
+
 	err = json.Unmarshal(object, dst, json.RejectUnknownMembers(true), json.WithUnmarshalers(strictIntegers))
 	if err != nil {
 		return nil, newJSONError("", err)
@@ -64,6 +68,7 @@ func readInteger[T int | int64](dec *jsontext.Decoder, to *T) error {
 	if err != nil || v.Kind() == 'n' {
 		return err
 	}
+
 	digits, negative := bytes.CutPrefix(v, []byte("-"))
 	n, ok := ParseInteger(digits)
 	// Allow a negative number only for the retention settings, where −1 means unlimited. Retention values below
@@ -77,6 +82,7 @@ func readInteger[T int | int64](dec *jsontext.Decoder, to *T) error {
 	if !ok {
 		return problem.New(problem.CodeMalformed, "must be an integer from 0 to 9007199254740991"+IntegerHint(v))
 	}
+
 	*to = T(n)
 	return nil
 }
@@ -89,6 +95,7 @@ func newJSONError(prefix string, err error) *problem.Error {
 	if e, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		pointer, detail = e.JSONPointer, "is not valid JSON: "+describeJSONError(e.Err)
 	}
+
 	if e, ok := errors.AsType[*json.SemanticError](err); ok {
 		pointer, detail = e.JSONPointer, "has the wrong type"
 		switch {
@@ -104,6 +111,7 @@ func newJSONError(prefix string, err error) *problem.Error {
 			detail = "must be true or false"
 		}
 	}
+
 	switch {
 	case errors.Is(err, io.EOF):
 		detail = "is empty"
@@ -113,6 +121,7 @@ func newJSONError(prefix string, err error) *problem.Error {
 	if p, ok := errors.AsType[*problem.Error](err); ok {
 		detail = p.Detail
 	}
+
 	return problem.Malformed(prefix+strings.ToValidUTF8(string(pointer), "\ufffd"), detail)
 }
 

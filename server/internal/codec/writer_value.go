@@ -52,6 +52,7 @@ func (w *Writer) chooseValueFormat() valueFormat {
 	case w.values == valuesBase64:
 		return formatBase64
 	}
+
 	shown := r.ValueForm
 	if shown == batch.FormRaw {
 		shown, _ = w.parseContentType(r.ContentType).ReadForm(r.Value, place.Portable)
@@ -78,6 +79,7 @@ func (w *Writer) appendValue(b []byte) []byte {
 	case formatBase64:
 		encoded = true
 	}
+
 	if !encoded {
 		return b
 	}
@@ -95,6 +97,7 @@ func (w *Writer) appendJSON(b, v []byte) (_ []byte, written int) {
 	if !compact {
 		return w.appendInChunks(b, v), len(v)
 	}
+
 	for len(v) > 0 {
 		n := indexWhitespaceOutsideStrings(v)
 		b = w.appendInChunks(w.flushIfFull(b), v[:n])
@@ -149,12 +152,14 @@ func appendJSONString[T ~string | ~[]byte](w *Writer, b []byte, text T) []byte {
 		b = append(b, text...)
 		return append(b, '"')
 	}
+
 	for b = append(b, '"'); len(text) > 0; {
 		b = w.flushIfFull(b)
 		n := min(len(text), FlushAt/4)
 		for n < len(text) && !utf8.RuneStart(text[n]) {
 			n++
 		}
+
 		var done int
 		b, done = escapeQuotes(b, []byte(text[:n]))
 		at := len(b)
@@ -179,6 +184,7 @@ func needsNoJSONEscapes(text []byte) bool {
 			return false
 		}
 	}
+
 	for _, c := range text {
 		if c < ' ' || c > '~' || c == '"' || c == '\\' {
 			return false

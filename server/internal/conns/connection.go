@@ -79,6 +79,7 @@ func (c *connection) Write(b []byte) (int, error) {
 	if c.writeFailed.Load() || c.closed.Load() {
 		return 0, net.ErrClosed
 	}
+
 	n, err := c.writeConvertingErrorsToJSON(b)
 	if err != nil {
 		c.writeFailed.Store(true)
@@ -91,12 +92,14 @@ func (c *connection) writeConvertingErrorsToJSON(b []byte) (int, error) {
 	if c.writeState.Load() != startOfResponse {
 		return c.TCPConn.Write(b)
 	}
+
 	line, _, _ := bytes.Cut(b, []byte("\r\n"))
 	text, http1 := bytes.CutPrefix(line, []byte("HTTP/1.1 "))
 	if !http1 {
 		c.writeState.Store(otherProtocol)
 		return c.TCPConn.Write(b)
 	}
+
 	c.writeState.Store(restOfResponse)
 	code, reason, _ := bytes.Cut(text, []byte(" "))
 	status, err := strconv.Atoi(string(code))
@@ -142,11 +145,13 @@ func (c *connection) Close() error {
 	if c.closed.Swap(true) { // net/http may call Close more than once
 		return net.ErrClosed
 	}
+
 	left := unacknowledgedBytes(c.TCPConn)
 	if left == 0 {
 		defer c.removeFromTable()
 		return c.TCPConn.Close()
 	}
+
 	go func() {
 		defer c.removeFromTable()
 		progress := time.Now()
@@ -157,6 +162,7 @@ func (c *connection) Close() error {
 				c.TCPConn.Close() //nolint:errcheck // nothing more can be delivered
 				return
 			}
+
 			if left < before {
 				wait, progress = time.Millisecond, time.Now()
 			}
@@ -164,6 +170,7 @@ func (c *connection) Close() error {
 		}
 		c.closeWithReset()
 	}()
+
 	// The socket stays open for now, so use a deadline in the past to unblock pending reads and writes, as
 	// Close must.
 	return c.SetDeadline(time.Unix(1, 0))

@@ -71,12 +71,14 @@ func Serve(ctx context.Context, socket net.Listener, c Config) error {
 	}
 	failed := make(chan error, 1)
 	go func() { failed <- web.Serve(socket) }()
+
 	var failure error
 	select {
 	case failure = <-failed:
 	case <-ctx.Done():
 		defer func() { <-failed }() //nolint:errcheck // only waits for Serve to close the listener
 	}
+
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.DrainTimeout)
 	defer cancel()
 	c.Drain()

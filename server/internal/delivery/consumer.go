@@ -41,6 +41,7 @@ func (w *Watcher) Describe(ctx context.Context, c *openapi.ConsumerSummary) {
 		id, _ := w.resolveSettingsKey(ctx, st, c.Topic, c.Name)
 		stored, c.Scheduled = w.settings.get(id)
 	}
+
 	w.workers.withWorkerActivity(consumerName{c.Topic, c.Name}, func(p *workerActivity) {
 		c.IdleWorkers = p.countIdleWorkers(w.config.Now())
 		c.WorkerSeenAt = codec.TimeOrNil(latestTime(p.lastSeen, stored.lastSeen.Until))
@@ -77,6 +78,7 @@ func (w *Watcher) Export(e status.Exporter) {
 	if st == nil || problem.CodeOf(err) == store.CodeNotReady {
 		return // The store is not open yet, or Kafka or the bucket is unreachable.
 	}
+
 	// Only the search for unprocessed records counts against the scrape's time budget. Just listing the
 	// consumers of a Kafka cluster can take longer than the whole budget.
 	left := scrapeReadBudget
@@ -92,6 +94,7 @@ func (w *Watcher) Export(e status.Exporter) {
 				e.Gauge("consumer_scheduled", "1 for a consumer that is marked as scheduled and has no running push; absent for others.", 1, labels...)
 			}
 		}
+
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(peek, min(left, consumerReadTimeout))
 		defer cancel()

@@ -29,6 +29,7 @@ func (s *consumerStatus) diagnoseLag(c *store.Consumer, sc *scan) []openapi.Find
 	quietFor := sc.now.Sub(latestTime(s.activeAt, s.laggingSince))
 	away := s.push == nil && !s.leased && quietFor >= min(maxWorkerAbsence, sc.stuckAfter)
 	paused := s.push != nil && s.push.Paused
+
 	switch {
 	case paused && overdue && !s.scheduled:
 		return []openapi.Finding{s.newWebhookPausedFinding()}
@@ -59,6 +60,7 @@ func (s *consumerStatus) newFinding(code, format string) openapi.Finding {
 	if s.lag() == 1 {
 		waiting = fmt.Sprintf("1 record has waited since %s.", codec.FormatTime(s.oldest))
 	}
+
 	return openapi.Finding{
 		Level: status.LevelAttention, Code: code, Topic: s.id.topic, Consumer: s.id.name, Since: codec.FormatTime(s.overdueSince),
 		Sentence: fmt.Sprintf(format, s.id.name, s.id.topic, waiting),
@@ -93,6 +95,7 @@ func (s *consumerStatus) newWorkersStoppedFinding() openapi.Finding {
 	if !s.workerSeenAt.IsZero() {
 		f.Advice = fmt.Sprintf("The last one was seen at %s. ", f.Since)
 	}
+
 	f.Advice += fmt.Sprintf("Start a worker: it goes on where the last one stopped. If the consumer runs only now and then, as a nightly job does, "+
 		"run %s. If it is no longer needed, %s forgets its position.", s.formatCLICommand("consumers update", "--scheduled"), s.formatCLICommand("consumers delete", ""))
 	return f
@@ -105,6 +108,7 @@ func (s *consumerStatus) newConsumerBehindFinding(c *store.Consumer, sc *scan) o
 	passesOver := slices.ContainsFunc(c.Partitions, func(p store.ConsumerPosition) bool {
 		return !p.Done.Empty() && sc.now.Sub(s.stalls[p.Partition].since) >= min(unattendedAfter, sc.stuckAfter/2)
 	})
+
 	switch quiet := latestTime(s.progressedAt, s.laggingSince); {
 	case passesOver:
 		f.Advice = "Its workers have finished later records, but not the oldest, and the others with its key wait. Look at the workers' log."

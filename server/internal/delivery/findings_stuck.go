@@ -35,6 +35,7 @@ func (s *consumerStatus) findStuckPartitions(c *store.Consumer, sc *scan) (findi
 		if p.Lag == 0 {
 			continue
 		}
+
 		stall, known := s.stalls[p.Partition]
 		stall.updateFromScan(p, known, sc)
 		lagging[p.Partition] = stall
@@ -42,6 +43,7 @@ func (s *consumerStatus) findStuckPartitions(c *store.Consumer, sc *scan) (findi
 			findings = append(findings, s.newStuckPartitionFinding(p, stall.firstUse))
 		}
 	}
+
 	s.stalls = lagging
 	return findings
 }
@@ -57,6 +59,7 @@ func (s *stalledPartition) updateFromScan(p *store.ConsumerPosition, wasLagging 
 	} else if !inUse && sc.now.Sub(s.lastUse) >= sc.stuckAfter {
 		s.firstUse, s.lastUse = time.Time{}, time.Time{}
 	}
+
 	s.generation = p.Generation
 	if inUse {
 		s.firstUse, s.lastUse = cmp.Or(s.firstUse, sc.now), sc.now
@@ -79,6 +82,7 @@ func (s *consumerStatus) newStuckPartitionFinding(p *store.ConsumerPosition, sin
 	case !p.Done.Empty():
 		advice = "Its workers have finished later records, but not this one, and the others with its key wait." + remedy
 	}
+
 	return openapi.Finding{
 		Level: status.LevelAttention, Code: status.CodeConsumerStuck, Topic: s.id.topic, Consumer: s.id.name, Since: codec.FormatTime(since),
 		Partition: new(p.Partition), Offset: new(p.NextOffset), Advice: advice,

@@ -56,6 +56,7 @@ func (t *lagTracker) addSample(c *store.Consumer, now time.Time, oldestRecordAge
 		leasedUntil = latestTime(leasedUntil, p.ExpiresAt)
 		leased = leased || p.Holder != ""
 	}
+
 	if len(t.samples) > 0 {
 		if positions > t.positionSum {
 			t.progressedAt, t.changedAt = now, now
@@ -64,6 +65,7 @@ func (t *lagTracker) addSample(c *store.Consumer, now time.Time, oldestRecordAge
 		}
 	}
 	t.positionSum, t.generationSum, t.leasedUntil = positions, generations, leasedUntil
+
 	t.samples = append(t.samples, lagSample{now, totalLag(c), oldestRecordAge})
 	for len(t.samples) > 2 && now.Sub(t.samples[1].at) >= trendWindow {
 		t.samples = t.samples[1:]
@@ -104,6 +106,7 @@ func (t *lagTracker) estimateCatchUpTime() time.Duration {
 	if !known || lag >= 0 || wait >= 0 {
 		return 0
 	}
+
 	const longest = 365 * 24 * time.Hour // The cap keeps the estimate from overflowing a time.Duration.
 	seconds := max(1, float64(t.lag())/-lag, t.lastSample().waited.Seconds()/-wait)
 	return time.Duration(min(seconds, longest.Seconds())) * time.Second
@@ -120,6 +123,7 @@ func (t *lagTracker) rateOfChange(metric func(lagSample) float64) (perSecond flo
 	for peak > 0 && metric(t.samples[peak-1]) >= metric(t.samples[peak]) {
 		peak--
 	}
+
 	from, to := t.samples[0], t.lastSample()
 	if p := t.samples[peak]; metric(p) > metric(to) && to.at.Sub(p.at) >= minTrendWindow {
 		from = p
@@ -127,6 +131,7 @@ func (t *lagTracker) rateOfChange(metric func(lagSample) float64) (perSecond flo
 	if r := t.sampleFromSecondsAgo(); metric(from) > metric(to) && metric(r) <= metric(to) && !r.at.Before(from.at) {
 		from = r
 	}
+
 	passed := to.at.Sub(from.at)
 	return (metric(to) - metric(from)) / passed.Seconds(), passed >= minTrendWindow
 }

@@ -117,6 +117,7 @@ func (c *consumerSettingsCache) get(id settings.Key) (e consumerSettings, schedu
 		// as present until that time.
 		e.lastSeen.Until = time.Time{}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	inherits := !e.hasCurrentFormat() && (c.legacyScheduled[id] || e.hasLastSeen && *e.lastSeen.CreditMs < 0)
@@ -165,6 +166,7 @@ func (c *consumerSettingsCache) setScheduledJobFlag(ctx context.Context, id sett
 	if scheduled {
 		return c.scheduled.Put(ctx, id, []byte(scheduledMark))
 	}
+
 	// Rewrite the last-seen time in the current format before clearing the scheduled-job flag. Otherwise the
 	// consumer would still appear to date from release 0.7, and a scan could set the flag again. A scan that is
 	// doing so right now holds the setting's lock, so this update waits for it.
@@ -177,6 +179,7 @@ func (c *consumerSettingsCache) setScheduledJobFlag(ctx context.Context, id sett
 	if err != nil {
 		return err
 	}
+
 	return c.scheduled.Put(ctx, id, nil)
 }
 
@@ -196,6 +199,7 @@ func (c *consumerSettingsCache) keysOfDeletedConsumers(sc *scan) (ids []settings
 	for id := range c.counted.All() {
 		all[id] = struct{}{}
 	}
+
 	for id := range all {
 		if !sc.found[nameOf(id)] && len(ids) < maxWritesPerScan {
 			ids = append(ids, id)

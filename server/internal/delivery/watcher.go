@@ -121,6 +121,7 @@ func (w *Watcher) scanConsumersIfDue() {
 	if w.config.Draining.Err() != nil {
 		return
 	}
+
 	pause := w.config.StuckAfter / minScansPerStuckAfter
 	check := min(pause, time.Second)
 	if w.outdated.Load() {
@@ -128,6 +129,7 @@ func (w *Watcher) scanConsumersIfDue() {
 	} else if w.watchers.Load() > 0 {
 		pause = min(pause, max(watchedScanInterval, scanPauseFactor*w.lastScanDuration))
 	}
+
 	if st, _ := w.config.State(); st != nil && time.Since(w.lastScanEnd) >= pause {
 		w.outdated.Store(false)
 		began := time.Now()
@@ -136,6 +138,7 @@ func (w *Watcher) scanConsumersIfDue() {
 		cancel()
 		w.lastScanEnd, w.lastScanDuration = time.Now(), time.Since(began)
 	}
+
 	time.AfterFunc(check, w.scanConsumersIfDue)
 }
 
@@ -157,6 +160,7 @@ func (w *Watcher) Report(others []openapi.Finding) status.Report {
 		}
 	}
 	out.Findings = append(out.Findings, w.missed.incidents.Findings(w.config.Now())...)
+
 	last := w.result.Load()
 	if last != nil {
 		for _, f := range last.findings {
@@ -165,6 +169,7 @@ func (w *Watcher) Report(others []openapi.Finding) status.Report {
 			}
 		}
 	}
+
 	sortWorstThenNewest(delayed)
 	listed := min(len(delayed), maxFindings)
 	out.Findings = append(out.Findings, delayed[:listed]...)
@@ -172,6 +177,7 @@ func (w *Watcher) Report(others []openapi.Finding) status.Report {
 	if last == nil {
 		return out
 	}
+
 	complete := last.delivery.Complete && w.isScanResultFresh(last)
 	if complete {
 		out.LookedAt = last.ended

@@ -46,6 +46,7 @@ func (a *workerActivity) countIdleWorkers(now time.Time) (n int) {
 func (t *workerTracker) withWorkerActivity(id consumerName, f func(*workerActivity)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	a := t.byConsumer[id]
 	if a == nil {
 		a = &workerActivity{}
@@ -55,6 +56,7 @@ func (t *workerTracker) withWorkerActivity(id consumerName, f func(*workerActivi
 		delete(t.byConsumer, id)
 		return
 	}
+
 	if t.byConsumer == nil {
 		t.byConsumer = map[consumerName]*workerActivity{}
 	}
@@ -72,6 +74,7 @@ func (w *Watcher) Claiming(topic, consumer string) (done func(error)) {
 		}
 		a.claims[began] = struct{}{}
 	})
+
 	return func(err error) {
 		w.workers.withWorkerActivity(id, func(a *workerActivity) {
 			delete(a.claims, began)

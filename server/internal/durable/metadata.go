@@ -43,6 +43,7 @@ func CheckLabel(t *store.Topic, wanted string) error {
 	if !strings.HasPrefix(t.Name, store.DurablePrefix) || wanted == t.Config.Label {
 		return nil
 	}
+
 	_, isStream := metadataFromTopicLabel(t.Config.Label)
 	_, wouldBeStream := metadataFromTopicLabel(wanted)
 	switch {

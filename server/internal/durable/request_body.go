@@ -42,6 +42,7 @@ func bodyToBatch(body []byte, t place.Type, headers []batch.Header) (batch.Batch
 			return batch.Batch{}, err
 		}
 	}
+
 	var b batch.Builder
 	for i, value := range values {
 		rec := batch.Record{Timestamp: batch.NoTimestamp, Value: value, ValueForm: batch.FormRaw, ContentType: t.Field}
@@ -66,6 +67,7 @@ func splitJSONMessages(body []byte) ([][]byte, error) {
 	if !jsontext.Value(text).IsValid(place.Lenient) {
 		return nil, problem.Malformed("", "is not valid JSON")
 	}
+
 	if bytes.TrimSpace(text)[0] != '[' {
 		return [][]byte{body}, nil
 	}

@@ -43,6 +43,7 @@ func (c *requestConverter) limitRecordHeaderBytes() error {
 	if !c.CountOnlyBody {
 		return nil
 	}
+
 	records := len(c.values)
 	keyBytes := 0
 	if from := c.RecordKeyFrom; from != nil && from.Kind == place.Header {
@@ -56,6 +57,7 @@ func (c *requestConverter) limitRecordHeaderBytes() error {
 				"to allow more, raise the topic's maxBatchBytes", c.RecordKeyFrom, keyBytes, records, limit),
 		}
 	}
+
 	// Each encoded header takes at least two more bytes, for the lengths of its name and value.
 	if keyBytes+(headerBytes(c.headers...)+2*len(c.headers))*records > maxCopiedHeaderBytes {
 		c.recordsWithHeaders = 1
@@ -73,6 +75,7 @@ func (c *requestConverter) estimateMemory() (payload, overhead int) {
 	if c.Marker != nil {
 		overhead += (headerBytes(c.Marker("")) + headerOverheadBytes) * len(c.values)
 	}
+
 	if c.CountOnlyBody {
 		return len(c.req.Body), overhead + c.keyAndHeaderBytes()
 	}

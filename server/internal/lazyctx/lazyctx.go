@@ -85,8 +85,10 @@ func (c *Context) derive() context.Context {
 	if d := c.derived.Load(); d != nil {
 		return d.Context
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.derived.Load() == nil {
 		child, cancel := c.condition.Derive(c.parent)
 		if c.released.Load() {

@@ -46,6 +46,7 @@ func Headers(patterns []string, h http.Header) (kept []batch.Header) {
 	if len(patterns) == 0 {
 		return nil
 	}
+
 	left := slices.Sorted(maps.Keys(h))
 	for _, pattern := range patterns {
 		prefix, wild := strings.CutSuffix(pattern, "*")
@@ -53,6 +54,7 @@ func Headers(patterns []string, h http.Header) (kept []batch.Header) {
 			if len(field) < len(prefix) || !strings.EqualFold(field[:len(prefix)], prefix) || Credential(field) {
 				return false
 			}
+
 			name := pattern
 			if wild {
 				name = strings.ToLower(field)
@@ -60,6 +62,7 @@ func Headers(patterns []string, h http.Header) (kept []batch.Header) {
 			if len(name) != len(field) || wild && looksLikeSecretHeader(name) {
 				return false
 			}
+
 			for _, v := range h[field] {
 				kept = append(kept, batch.Header{Name: name, Value: strings.ToValidUTF8(v, "\ufffd")})
 			}

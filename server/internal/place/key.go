@@ -60,6 +60,7 @@ func NewKeyFinder(places []Place, h http.Header, body []byte) (KeyFinder, error)
 			searched += len(body)
 		}
 	}
+
 	if searched > maxKeyScanBytes {
 		return f, newTooLargeError("the length of the body times the number of parts of the idempotency key is %d bytes", searched, maxKeyScanBytes)
 	}
@@ -80,6 +81,7 @@ func (p *idempotencyKeyPart) setResult(text []byte, kind jsontext.Kind, err erro
 	if p.Kind == Header {
 		text = Unquote(text)
 	}
+
 	p.text, p.err = text, err
 	switch {
 	case err != nil:
@@ -99,6 +101,7 @@ func (f *KeyFinder) Key(record []byte) (string, error) {
 	if f.searcher != nil {
 		f.searcher.search(f.header, record)
 	}
+
 	for i := range f.parts {
 		p := &f.parts[i]
 		switch {
@@ -114,6 +117,7 @@ func (f *KeyFinder) Key(record []byte) (string, error) {
 		case len(f.parts) == 1:
 			return Shorten(p.text), nil
 		}
+
 		if f.joinedBytes += len(p.text); f.joinedBytes > maxCompositeKeyBytes {
 			return "", newTooLargeError("the parts of the request's idempotency keys have at least %d bytes together", f.joinedBytes, maxCompositeKeyBytes)
 		}
@@ -127,6 +131,7 @@ func (f *KeyFinder) Key(record []byte) (string, error) {
 func (f *KeyFinder) joinKeyParts() string {
 	const chunkBytes = 4 << 10
 	var hasher hash.Hash
+
 	list := append(f.joinBuffer[:0], '[')
 	for i := range f.parts {
 		list = append(list, '"')
@@ -145,6 +150,7 @@ func (f *KeyFinder) joinKeyParts() string {
 		list = append(list, '"', ',')
 	}
 	list[len(list)-1] = ']'
+
 	f.joinBuffer = list
 	if hasher == nil {
 		return Shorten(list)
@@ -159,6 +165,7 @@ func runeAlignedPrefixLen(text []byte, n int) int {
 	if len(text) <= n {
 		return len(text)
 	}
+
 	for at := n; at > n-utf8.UTFMax; at-- {
 		if utf8.RuneStart(text[at]) {
 			return at
@@ -193,6 +200,7 @@ func (f *KeyFinder) Substitute(position int) string {
 		h.Write(f.body)
 		f.digest = hex.EncodeToString(h.Sum(nil)[:16])
 	}
+
 	return f.digest + "-" + strconv.Itoa(position)
 }
 

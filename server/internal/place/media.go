@@ -34,6 +34,7 @@ func SetValue(rec *batch.Record, t Type, body []byte) {
 		body = []byte{} // nil would be a tombstone
 	}
 	rec.Value, rec.ContentType = body, ""
+
 	untyped := t.Media == "" || t.Media == MediaForm
 	switch {
 	case (untyped || t.Media == MediaJSON) && Portable(body):

@@ -58,6 +58,7 @@ func newMultiFieldSearcher(selectors []Place) *multiFieldSearcher {
 		if p.Kind == Header || p.IsDigest() {
 			continue
 		}
+
 		s.lookups[i].Place = p
 		s.inBody = append(s.inBody, &s.lookups[i])
 		if p.Kind != Form {
@@ -90,6 +91,7 @@ func (s *Set) All(done <-chan struct{}, h http.Header, body []byte, accept func(
 	}
 	defer s.searchers.Put(searcher)
 	defer searcher.dropBodyReferences()
+
 	searcher.done = done
 	searcher.search(h, body)
 	for i := range searcher.lookups {
@@ -123,9 +125,11 @@ func (s *multiFieldSearcher) search(h http.Header, body []byte) {
 			s.inJSON = append(s.inJSON, lookup)
 		}
 	}
+
 	if len(names) > 0 {
 		s.form = readFormFields(s.done, h, body, names...)
 	}
+
 	if s.unresolved = len(s.inJSON); s.unresolved == 0 {
 		return
 	}
@@ -174,6 +178,7 @@ func (s *multiFieldSearcher) walkJSONValue(text []byte, lookups []*fieldLookup, 
 		s.setLookupResults(here, text[end-len(v):end:end], nil)
 		return nil
 	}
+
 	// If the requested JSON field is an object or array, store only its opening bracket. Only scalars are
 	// usable, and the bracket is enough to report the wrong type.
 	s.setLookupResults(here, jsontext.Value{byte(kind)}, nil)
@@ -184,6 +189,7 @@ func (s *multiFieldSearcher) walkJSONValue(text []byte, lookups []*fieldLookup, 
 			_, err = dec.ReadToken()
 			break
 		}
+
 		var name []byte
 		if kind == '{' {
 			if name, err = dec.ReadValue(); err != nil {
@@ -191,6 +197,7 @@ func (s *multiFieldSearcher) walkJSONValue(text []byte, lookups []*fieldLookup, 
 			}
 			name, _ = unquoteJSONString(name)
 		}
+
 		// Pick out the JSON pointers whose next segment is this field name or array index. They are not tried
 		// again, so if an object repeats a field name, the first occurrence wins.
 		var inside []*fieldLookup

@@ -107,6 +107,7 @@ func (p Place) findValue(h http.Header, body []byte) (text []byte, kind jsontext
 	if name, inForm := p.formFieldName(body); inForm {
 		return p.requireSingleValue(readFormFields(nil, h, body, name)[name])
 	}
+
 	if p.Kind == Body {
 		body = trimLeadingBOMAndSpace(body)
 	}
@@ -165,6 +166,7 @@ func (p Place) decodeJSONScalar(v jsontext.Value, err error) ([]byte, jsontext.K
 	case kind != '"':
 		return v, kind, nil
 	}
+
 	unquoted, err := unquoteJSONString(v)
 	// A string with invalid Unicode stays quoted, because decoding it with replacement characters could make
 	// different keys equal.
@@ -181,11 +183,13 @@ func readFormFields(done <-chan struct{}, h http.Header, body []byte, names ...s
 	if t, _ := ParseType(h.Get("Content-Type")); t.Media == "multipart/form-data" {
 		return readMultipartFields(done, multipart.NewReader(bytes.NewReader(body), t.Boundary), names)
 	}
+
 	found := map[string][]string{}
 	for field := range bytes.SplitSeq(bytes.TrimRight(TrimBOM(body), "\r\n"), []byte("&")) {
 		if isCancelled(done) {
 			break
 		}
+
 		escaped, value, _ := bytes.Cut(field, []byte("="))
 		if name := unescapeFormValue(escaped); slices.Contains(names, name) && len(found[name]) < 2 {
 			found[name] = append(found[name], unescapeFormValue(value))
@@ -201,6 +205,7 @@ func readMultipartFields(done <-chan struct{}, form *multipart.Reader, names []s
 		if err != nil || isCancelled(done) {
 			return found
 		}
+
 		if name := part.FormName(); slices.Contains(names, name) && len(found[name]) < 2 {
 			if value, err := io.ReadAll(part); err == nil {
 				found[name] = append(found[name], string(value))

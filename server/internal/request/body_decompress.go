@@ -66,11 +66,13 @@ func (d *decompressor) decompressGzip(ctx context.Context, in *requestBody, comp
 	if err := in.reserveMemory(ctx, 0); err != nil {
 		return buf, err
 	}
+
 	z, ok := d.gzip.Get().(*gzip.Reader)
 	if !ok {
 		z = new(gzip.Reader)
 	}
 	defer d.gzip.Put(z)
+
 	if err := z.Reset(bytes.NewReader(compressed)); err != nil {
 		return buf, err
 	}
@@ -81,6 +83,7 @@ func (d *decompressor) decompressZstd(ctx context.Context, in *requestBody, comp
 	if len(compressed) == 0 { // empty input is not valid Zstandard, but the decoder would accept it
 		return buf, io.ErrUnexpectedEOF
 	}
+
 	// Compute the worst-case decompressed size. The decoder's own limit is never below zstdWindow, because even
 	// a small body may declare a window that large.
 	size := int(zstdMaxDecodedSize(compressed, max(d.limit, zstdWindow)))
@@ -88,10 +91,12 @@ func (d *decompressor) decompressZstd(ctx context.Context, in *requestBody, comp
 	if in.unverified != nil {
 		decoder, size = d.zstdCapped, min(size, int(in.limit))
 	}
+
 	in.decompressionBytes = int64(len(compressed))
 	if err := in.reserveMemory(ctx, size); err != nil {
 		return buf, err
 	}
+
 	buf, err := decoder.DecodeAll(compressed, slices.Grow(buf[:0], size))
 	if errors.Is(err, zstd.ErrDecoderSizeExceeded) || int64(len(buf)) > in.limit {
 		err = errOverLimit
@@ -108,6 +113,7 @@ func zstdMaxDecodedSize(compressed []byte, limit int64) (total int64) {
 		if h.Decode(compressed) != nil {
 			return limit
 		}
+
 		at := int64(h.HeaderSize) + int64(h.SkippableSize)
 		size := int64(0)
 		for last := h.Skippable; !last; size += 128 << 10 {
@@ -123,12 +129,14 @@ func zstdMaxDecodedSize(compressed []byte, limit int64) (total int64) {
 				at += int64(head >> 3)
 			}
 		}
+
 		if h.HasCheckSum {
 			at += 4
 		}
 		if at > int64(len(compressed)) {
 			return limit
 		}
+
 		// The declared frame content size can be trusted, because the decoder fails if the frame exceeds it.
 		if h.HasFCS {
 			size = int64(min(uint64(size), h.FrameContentSize))

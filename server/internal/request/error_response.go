@@ -44,10 +44,12 @@ func (x *Exchange) respondWithError(err error) {
 	case errors.Is(err, context.Canceled) && c.Draining.Err() != nil && problem.CodeOf(err) == store.CodeInternal:
 		err = problem.Draining()
 	}
+
 	h := x.Header()
 	for _, k := range [...]string{"Etag", "Content-Encoding", "Content-Length", "Location"} {
 		h.Del(k) // drop headers that the handler had set for a successful response
 	}
+
 	body := problem.Answer(problemFromAccessError(err), h)
 	x.code = body.Code
 	logCause := body.Status >= http.StatusInternalServerError ||
@@ -56,6 +58,7 @@ func (x *Exchange) respondWithError(err error) {
 		x.cause = err
 	}
 	x.afterRefusal = c.Observer.RequestRefused(r, x.Caller, body)
+
 	// Do not echo a very long path, or unauthenticated clients could use error responses to exhaust the
 	// response memory pool.
 	body.Instance = r.URL.EscapedPath()
@@ -66,6 +69,7 @@ func (x *Exchange) respondWithError(err error) {
 	body.Type = prefix + body.Type
 	body.Instance = prefix + body.Instance
 	body.RequestID = x.id[0]
+
 	h["Content-Type"] = typeProblem
 	h["Cache-Control"] = NoStore
 	if err := x.JSON(body.Status, body); err != nil {
@@ -83,6 +87,7 @@ func (x *Exchange) newAccessRevokedError(err error) error {
 	if changes && !errors.Is(err, access.ErrEnded) {
 		return problem.New(store.CodeCommitTimeout, "the caller's rights changed before the commit was confirmed")
 	}
+
 	if _, err := x.pipeline.config.Access.Authenticate(x.request, false); err != nil {
 		return err
 	}
@@ -96,6 +101,7 @@ func problemFromAccessError(err error) error {
 	if !ok {
 		return err
 	}
+
 	p := problem.New(store.Code(e.Code), e.Detail)
 	switch {
 	case e.Challenge != "":

@@ -27,9 +27,11 @@ func (p *Pipeline) CheckHeaders(r *http.Request) error {
 			n += len(name) + len(v)
 		}
 	}
+
 	if n <= p.config.MaxHeaderBytes && len(r.Header) <= maxHeaderFields {
 		return nil
 	}
+
 	// Free the oversized headers now, because a slow client may take long to read the response. The map is
 	// cleared in place because net/http references it too.
 	clear(r.Header)
@@ -44,11 +46,13 @@ func (p *Pipeline) Refuse(w io.Writer, status int, reason, remote string) error 
 	if status == http.StatusRequestHeaderFieldsTooLarge {
 		refusal = p.newHeadersTooLargeError()
 	}
+
 	// The real request could not be parsed, so use a placeholder. The path "*" stands for the server as a
 	// whole, as in OPTIONS *.
 	r := &http.Request{URL: &url.URL{Path: "*"}, Header: http.Header{}, RemoteAddr: remote}
 	recorder := responseRecorder{Response: http.Response{ProtoMajor: 1, ProtoMinor: 1, Header: http.Header{}, Close: true}}
 	p.Observe(Handler(func(*Exchange, *http.Request) error { return refusal })).ServeHTTP(&recorder, r)
+
 	recorder.Body = io.NopCloser(&recorder.body)
 	recorder.ContentLength = int64(recorder.body.Len())
 	return recorder.Response.Write(w)

@@ -35,10 +35,12 @@ func (p *Pipeline) logAndMeasureRequest(x *Exchange, r *http.Request) {
 	case status == 0:
 		status = http.StatusOK // net/http sends 200 if the handler wrote nothing
 	}
+
 	p.config.Observer.RequestEnded(r.Pattern, r.Method, status, took)
 	if p.config.Traces != nil {
 		p.annotateSpan(x, r)
 	}
+
 	level := logLevel(status, x.code, r.Pattern)
 	if x.truncated {
 		level = slog.LevelError
@@ -47,6 +49,7 @@ func (p *Pipeline) logAndMeasureRequest(x *Exchange, r *http.Request) {
 	if !p.config.Logger.Enabled(ctx, level) {
 		return
 	}
+
 	var unlogged int64
 	if lines := p.chooseLogLimiter(x, status); lines != nil {
 		var ok bool
@@ -54,6 +57,7 @@ func (p *Pipeline) logAndMeasureRequest(x *Exchange, r *http.Request) {
 			return
 		}
 	}
+
 	path, wholePath := x.redactedPath(r)
 	attrs := append(make([]slog.Attr, 0, 16),
 		slog.String("method", problem.Shorten(r.Method)),
@@ -80,6 +84,7 @@ func (p *Pipeline) logAndMeasureRequest(x *Exchange, r *http.Request) {
 	if x.cause != nil && !x.errorMayLeakURL(r, wholePath) {
 		attrs = append(attrs, slog.String("error", problem.Shorten(x.cause.Error())))
 	}
+
 	p.config.Logger.LogAttrs(ctx, level, "request", attrs...)
 }
 
@@ -150,6 +155,7 @@ func requestID(r *http.Request) string {
 	if given && len(v[0]) <= maxRequestID && isPrintableASCII(v[0]) {
 		return v[0]
 	}
+
 	// Setting the top bit makes the ID always 16 digits long. The ID is not a secret, so math/rand is
 	// sufficient.
 	return strconv.FormatUint(rand.Uint64()|1<<63, 16)
@@ -184,6 +190,7 @@ func (p *Pipeline) annotateSpan(x *Exchange, r *http.Request) {
 	if !span.IsRecording() {
 		return
 	}
+
 	attrs := append(make([]attribute.KeyValue, 0, 4), attribute.String("request.id", x.id[0]))
 	if path, whole := x.redactedPath(r); !whole {
 		attrs = append(attrs, attribute.String("url.path", path)) // overwrites the unredacted path that otelhttp has set
@@ -197,6 +204,7 @@ func (p *Pipeline) annotateSpan(x *Exchange, r *http.Request) {
 	if x.code != "" {
 		attrs = append(attrs, attribute.String("problem.code", x.code))
 	}
+
 	span.SetAttributes(attrs...)
 }
 

@@ -25,12 +25,14 @@ func (x *Exchange) redactedPath(r *http.Request) (path string, whole bool) {
 	if strings.HasSuffix(r.Pattern, "/{key}") {
 		end = min(end, strings.LastIndexByte(strings.TrimSuffix(path, "/"), '/')+1)
 	}
+
 	// Redact long path segments, which may be credentials put into the path by mistake. Such a request always
 	// fails authentication or routing, so other requests are exempt, and their long topic names stay in the
 	// log.
 	if x.Caller == nil && x.status >= http.StatusBadRequest {
 		end = indexOfOverlongSegment(path[:end])
 	}
+
 	if end == len(path) {
 		return path, true
 	}

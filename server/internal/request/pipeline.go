@@ -98,8 +98,10 @@ func New(c Config) (p *Pipeline, err error) {
 		unverified:     newUnverifiedWebhookLimiter(c.BodyMemory),
 		waiting:        waitingRequests{callers: map[string][]*Exchange{}},
 	}
+
 	p.drainDeadline = sync.OnceValue(func() time.Time { return time.Now().Add(drainGracePeriod) })
 	context.AfterFunc(c.Draining, p.applyShutdownDeadlineToStreams)
+
 	lines := rate.Limit(c.SuccessLines)
 	if lines < 0 {
 		lines = rate.Inf
@@ -107,6 +109,7 @@ func New(c Config) (p *Pipeline, err error) {
 	for _, l := range [...]*logRateLimiter{&p.successes, &p.refusals, &p.unauthenticated} {
 		l.lines = rate.NewLimiter(lines, c.SuccessLines)
 	}
+
 	p.decompressor, err = newDecompressor(c.MaxBodyBytes)
 	return p, err
 }
@@ -142,6 +145,7 @@ func (p *Pipeline) Observe(next http.Handler) http.Handler {
 			// Prevent pages on other origins from loading the response, even as an image or a script.
 			h["Cross-Origin-Resource-Policy"] = sameOrigin
 		}
+
 		p.config.Observer.RequestBegan()
 		// Cleanup is deferred so that it also runs when the request is aborted by panicking with
 		// http.ErrAbortHandler.
@@ -154,10 +158,12 @@ func (p *Pipeline) Observe(next http.Handler) http.Handler {
 			if x.unbind != nil {
 				x.unbind()
 			}
+
 			// Yield the CPU. Otherwise a connection with pipelined requests would run for a whole scheduler
 			// time slice and delay others.
 			fair.GiveWay()
 		}()
+
 		if r.ContentLength != 0 {
 			x.body.wrapWithReadTimeout(p.config.BodyTimeout)
 			// No handler reads the body of a GET or HEAD request, so discard it up front.
@@ -165,6 +171,7 @@ func (p *Pipeline) Observe(next http.Handler) http.Handler {
 				x.discardBodyOrAbort()
 			}
 		}
+
 		x.serveWithPanicRecovery(next)
 		// Release the response's memory first, because discarding the rest of the request body may block on the
 		// client.
@@ -200,6 +207,7 @@ func (x *Exchange) serveWithPanicRecovery(next http.Handler) {
 		if reason == nil {
 			return
 		}
+
 		ctx := x.request.Context()
 		if reason != http.ErrAbortHandler { //nolint:errorlint // net/http also compares the panic value directly
 			x.pipeline.config.Logger.LogAttrs(ctx, slog.LevelError, "panic in a handler",
@@ -212,6 +220,7 @@ func (x *Exchange) serveWithPanicRecovery(next http.Handler) {
 		}
 		panic(http.ErrAbortHandler)
 	}()
+
 	next.ServeHTTP(x, x.request)
 }
 

@@ -34,12 +34,14 @@ func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Rea
 		}
 		defer x.releaseConcurrencyPermit()
 	}
+
 	if !several {
 		if x.buffer == nil {
 			x.buffer = readBuffers.Get().(*[]byte) //nolint:errcheck // only this type is ever stored
 		}
 		r.Buffer = *x.buffer
 	}
+
 	recs, size, err := x.reserveAndRead(ctx, st, r, several)
 	x.responseMemory.releaseUnusedMemory(x.keptBytes + size)
 	return recs, err
@@ -92,6 +94,7 @@ func (x *Exchange) reserveReadMemory(ctx context.Context, st store.Engine, r *st
 	pool := x.responseMemory.pool
 	left := pool.size/4 - x.keptBytes // one response may use at most a quarter of the pool
 	r.MaxBytes = int(min(int64(r.MaxBytes), max(left, 1)))
+
 	// A read may exceed MaxBytes by one batch. Reserving memory for that batch prevents many concurrent reads
 	// from each loading a very large one.
 	t, _ := st.Topic(ctx, r.Partition.Topic) // if the lookup fails, the read that follows reports the error
@@ -104,6 +107,7 @@ func (x *Exchange) reserveReadMemory(ctx context.Context, st store.Engine, r *st
 		// so that the handler responds with those records.
 		return problem.Overloaded(pool.fullMessage)
 	}
+
 	// Memory is short, so fall back to a small read. With large reads, slow clients would keep evicting each
 	// other, and no response would ever finish.
 	r.MaxBytes = min(r.MaxBytes, SmallRead)

@@ -46,6 +46,7 @@ func (x *Exchange) HasLastLine() (ended func()) {
 	if !ok {
 		return func() {}
 	}
+
 	draining := x.pipeline.config.Draining
 	stop := context.AfterFunc(draining, conn.DeliverRest)
 	return func() {
@@ -83,6 +84,7 @@ func (x *Exchange) ResetUnlessComplete() (end func(complete bool)) {
 	if !ok || x.request.ProtoAtLeast(1, 1) {
 		return func(bool) {}
 	}
+
 	_ = tcp.SetLinger(0) // fails only if the connection is closed
 	return func(complete bool) {
 		// Close the connection normally if the response is complete or has not started. In the latter case, an

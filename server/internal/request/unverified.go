@@ -51,10 +51,12 @@ func (x *Exchange) DecodeUnverified(topic string, limit int64, decode func(body 
 	if conn, ok := x.request.Context().Value(connContextKey{}).(interface{ CarriesHook(topic string) }); ok {
 		conn.CarriesHook(topic)
 	}
+
 	ctx, cancel := context.WithCancel(x.request.Context())
 	defer cancel()
 	budget := &x.pipeline.unverified.budget
 	x.body.unverified = budget.startTrackingBody(topic, func() { cancel(); x.abortClientIO() })
+
 	err := x.decodeWithPooledBuffer(ctx, decode)
 	if evicted := budget.stopTrackingBody(x.body.unverified); evicted && err != nil {
 		return problem.Overloaded(x.pipeline.Bodies.fullMessage)
@@ -78,6 +80,7 @@ func (x *Exchange) acquireWebhookDecodePermit(ctx context.Context, compressed bo
 func (x *Exchange) Verified(principal string) (end func()) {
 	x.body.memory.chargeToUsageCounter(&x.pipeline.memoryUsageForCaller(principal).bodies)
 	x.body.memory.unverified, x.body.unverified = false, nil
+
 	// Try to protect the connection from eviction. If the principal has too many connections, continue
 	// unprotected, because rejecting a webhook could lose its event.
 	if conn, ok := x.request.Context().Value(connContextKey{}).(Connection); ok && conn.Begin(principal, false) {

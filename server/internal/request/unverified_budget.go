@@ -58,9 +58,11 @@ func (u *webhookMemoryBudget) removeLocked(b *unverifiedWebhookBody) {
 func (u *webhookMemoryBudget) reserveOrEvict(b *unverifiedWebhookBody, n int64) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	if b.evicted {
 		return false
 	}
+
 	u.held += n - b.held
 	b.held = n
 	for u.held > u.size {
@@ -68,11 +70,13 @@ func (u *webhookMemoryBudget) reserveOrEvict(b *unverifiedWebhookBody, n int64) 
 		if u.held-largest.held <= u.size {
 			break
 		}
+
 		victim := u.chooseEvictionVictim(b.topic, largest)
 		if victim == nil {
 			u.removeLocked(b)
 			return false
 		}
+
 		u.removeLocked(victim)
 		victim.evicted = true
 		victim.abort()
@@ -98,6 +102,7 @@ func (u *webhookMemoryBudget) chooseEvictionVictim(requestingTopic string, exemp
 		held   int64
 		oldest *unverifiedWebhookBody
 	}
+
 	shares := map[string]topicMemoryUsage{}
 	for b := range u.bodies {
 		if b == exempt || b.held == 0 {
@@ -110,6 +115,7 @@ func (u *webhookMemoryBudget) chooseEvictionVictim(requestingTopic string, exemp
 		}
 		shares[b.topic] = s
 	}
+
 	most := topicMemoryUsage{held: shares[requestingTopic].held}
 	for topic, s := range shares {
 		if topic != requestingTopic && s.held >= most.held {

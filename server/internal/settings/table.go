@@ -74,6 +74,7 @@ func (t *Table[V]) Len() int {
 func (t *Table[V]) All() map[Key]V {
 	t.cache.mu.RLock()
 	defer t.cache.mu.RUnlock()
+
 	all := make(map[Key]V, len(t.entries))
 	for _, e := range t.entries {
 		all[e.key] = e.value
@@ -107,6 +108,7 @@ func (t *Table[V]) Update(ctx context.Context, k Key, change func(old V) ([]byte
 		return err
 	}
 	defer lock.Unlock()
+
 	return lock.Update(ctx, k.TopicID, func(stored store.Setting) ([]byte, error) {
 		var old V
 		if stored.Value != nil {

@@ -46,6 +46,7 @@ func (w *certificateWatcher) findings(now time.Time) []openapi.Finding {
 	if cert == nil {
 		return nil
 	}
+
 	expires := slog.Time("expires", cert.NotAfter)
 	f, applies := newCertificateFinding(cert, now)
 	if !applies {
@@ -54,6 +55,7 @@ func (w *certificateWatcher) findings(now time.Time) []openapi.Finding {
 		}
 		return nil
 	}
+
 	if f.Sentence != w.logged || now.Sub(w.loggedAt) >= certificateLogInterval {
 		w.logged, w.loggedAt = f.Sentence, now
 		switch {
@@ -66,6 +68,7 @@ func (w *certificateWatcher) findings(now time.Time) []openapi.Finding {
 			w.log.Warn("the server's certificate expires soon; renew it", expires)
 		}
 	}
+
 	return []openapi.Finding{f}
 }
 

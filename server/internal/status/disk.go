@@ -25,6 +25,7 @@ func diskSpaceFindings(st *store.Stats, ready bool) (out []openapi.Finding) {
 			Advice: "Free space on the disk, or trim topics. When the reserve is reached, appends are refused.",
 		})
 	}
+
 	if st.FreeBytes > sparseStoreFreeBytes {
 		out = append(out, openapi.Finding{
 			Level: LevelAttention, Code: CodeStoreSparse, Sentence: fmt.Sprintf("The store's file has %d GiB of free pages, which slows down its checkpoints.", st.FreeBytes>>30),

@@ -75,14 +75,17 @@ func (s *incidentSeries) isResolved(now time.Time) bool {
 func (l *Incidents) Note(now time.Time, in Incident) (first bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	s := l.series[in.key()]
 	if s == nil && in.Topic != "" && !l.evictResolvedIfFull(now) {
 		in.Topic, in.Consumer = "", ""
 		s = l.series[in.key()]
 	}
+
 	// The topic may be a substring of the HTTP request line. Clone it so that the whole line is not kept in
 	// memory.
 	in.Topic = strings.Clone(in.Topic)
+
 	first = s == nil || s.Urgent > 0 && s.isResolved(now)
 	if first {
 		if l.series == nil {
@@ -93,6 +96,7 @@ func (l *Incidents) Note(now time.Time, in Incident) (first bool) {
 		s = &incidentSeries{first: now}
 		l.series[in.key()] = s
 	}
+
 	s.Incident = in
 	s.last = now
 	s.times += max(in.Count, 1)
@@ -126,6 +130,7 @@ func (l *Incidents) resolveAllInTopic(topic string) {
 func (l *Incidents) unresolvedTopicIncidents(now time.Time) (keys []incidentKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for key, s := range l.series {
 		if key.topic != "" && !s.isResolved(now) {
 			keys = append(keys, key)
@@ -151,6 +156,7 @@ func (l *Incidents) evictResolvedIfFull(now time.Time) bool {
 	if len(l.series) < maxIncidentSeries {
 		return true
 	}
+
 	for key, s := range l.series {
 		if key.topic != "" && s.isResolved(now) {
 			delete(l.series, key)
@@ -164,9 +170,12 @@ func (l *Incidents) evictResolvedIfFull(now time.Time) bool {
 // in the last 24 hours, newest first.
 func (l *Incidents) Findings(now time.Time) []openapi.Finding {
 	l.Retries.pruneRejectedRequests(now)
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	maps.DeleteFunc(l.series, func(_ incidentKey, s *incidentSeries) bool { return now.Sub(s.last) > findingRetention })
+
 	var out []openapi.Finding
 	newestFirst := slices.SortedFunc(maps.Values(l.series), func(a, b *incidentSeries) int {
 		return cmp.Or(
@@ -187,6 +196,7 @@ func (l *Incidents) Findings(now time.Time) []openapi.Finding {
 				s.Advice = "The refused requests were sent again and accepted. There is nothing to do."
 			}
 		}
+
 		out = append(out, openapi.Finding{
 			Level: level, Code: s.Code, Topic: s.Topic, Consumer: s.Consumer, Since: codec.FormatTime(s.first), Times: s.times,
 			Sentence: s.Sentence(s.Topic, s.times), Advice: s.Advice,

@@ -40,6 +40,7 @@ func (m *Monitor) List(ctx context.Context) (openapi.FindingList, error) {
 		if ended || s.standby || time.Since(s.scannedAt) < maxScanAge {
 			return s.toFindingList(), nil
 		}
+
 		select {
 		case <-changed:
 		case <-giveUp:
@@ -60,9 +61,11 @@ func (s *statusSnapshot) toFindingList() openapi.FindingList {
 	out := openapi.FindingList{Open: len(open), Summary: summarizeFindings(open), Findings: append([]openapi.Finding{}, s.Findings...)}
 	// Sort again by severity, because computeServerStatus puts all alerts about producers last.
 	slices.SortStableFunc(out.Findings, WorstFirst)
+
 	if n := len(s.unlisted); n > 0 {
 		out.Summary += fmt.Sprintf("; the list leaves out %d of them", n)
 	}
+
 	switch {
 	case time.Since(s.at) >= staleSampleAge:
 		out.Summary += "; this is out of date, because the server's checks hang"
@@ -84,11 +87,13 @@ func summarizeFindings(open []openapi.Finding) string {
 	if len(open) == 0 {
 		return "no finding needs attention"
 	}
+
 	worst := slices.MinFunc(open, WorstFirst)
 	name := worst.Code
 	if worst.Topic != "" {
 		name += fmt.Sprintf(" in topic %q", worst.Topic)
 	}
+
 	if len(open) == 1 {
 		return "1 finding needs attention: " + name
 	}

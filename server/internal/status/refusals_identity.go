@@ -29,6 +29,7 @@ func idempotencyKeyInHeaders(r *http.Request) string {
 		}
 		key += part
 	}
+
 	if key == "" {
 		return r.Header.Get(headerIdempotencyKey)
 	}

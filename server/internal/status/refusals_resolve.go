@@ -57,9 +57,11 @@ func computeRequestFingerprints(r *http.Request, topic string, caller *access.Ca
 	if bodyDigest == 0 {
 		return f
 	}
+
 	if key != "" {
 		f.keyAndBody = requestIdentity{topic: topic, idempotencyKey: key, bodyDigest: bodyDigest}.fingerprint()
 	}
+
 	record := requestIdentity{topic: topic, recordKey: recordKeyOutsideBody(r), bodyDigest: bodyDigest}
 	f.body = record.fingerprint()
 	if caller != nil {
@@ -112,6 +114,7 @@ func (m *Monitor) resolveIncidentsOfDeletedTopics(st store.Engine, now time.Time
 	// The timeout keeps an unresponsive Kafka cluster from blocking status updates.
 	ctx, cancel := context.WithTimeout(store.Peek(context.Background()), samplePeriod)
 	defer cancel()
+
 	for _, series := range m.incidents.unresolvedTopicIncidents(now) {
 		if series.code == string(store.CodeUnknownTopic) {
 			continue

@@ -59,9 +59,11 @@ type Retries struct {
 func (r *Retries) Await(f Fingerprint, refusal *Refusal) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if f == 0 || refusal.resolved.Load() || r.count.Load() >= maxAwaitedRetries {
 		return
 	}
+
 	if r.awaited == nil {
 		r.awaited = map[Fingerprint][]*Refusal{}
 	}
@@ -77,8 +79,10 @@ func (r *Retries) Resolve(fingerprints ...Fingerprint) {
 	if r.empty() {
 		return
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, f := range fingerprints {
 		for _, refusal := range r.awaited[f] {
 			refusal.resolved.Store(true)
