@@ -128,7 +128,8 @@ func (d *decoder) newKeyOrValueReader(form batch.Form, dstForm *batch.Form, dst 
 func (d *decoder) readHeader() error {
 	// Stop decoding once the limit is exceeded, because the body may contain millions more headers.
 	if len(d.rec.Headers) > store.MaxHeaders {
-		return problem.Invalid(strings.TrimSuffix(d.jsonPointer(""), "/"+strconv.Itoa(store.MaxHeaders)), tooManyHeaders)
+		return problem.Invalid(strings.TrimSuffix(d.jsonPointer(""), "/"+strconv.Itoa(store.MaxHeaders)),
+			tooManyHeaders)
 	}
 
 	var h batch.Header

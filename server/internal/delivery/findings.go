@@ -62,7 +62,11 @@ func (s *consumerStatus) newFinding(code, format string) openapi.Finding {
 	}
 
 	return openapi.Finding{
-		Level: status.LevelAttention, Code: code, Topic: s.id.topic, Consumer: s.id.name, Since: codec.FormatTime(s.overdueSince),
+		Level:    status.LevelAttention,
+		Code:     code,
+		Topic:    s.id.topic,
+		Consumer: s.id.name,
+		Since:    codec.FormatTime(s.overdueSince),
 		Sentence: fmt.Sprintf(format, s.id.name, s.id.topic, waiting),
 	}
 }
@@ -73,7 +77,8 @@ func (s *consumerStatus) newWebhookLagFinding() openapi.Finding {
 	f.Cause = why.Cause
 	f.Key = why.Key
 	f.Sentence = strings.TrimSpace(f.Sentence + " " + why.Sentence)
-	f.Advice = cmp.Or(why.Advice, "Only the server that sends its records knows why, so on a cluster, look at the other gateways' status pages.")
+	f.Advice = cmp.Or(why.Advice,
+		"Only the server that sends its records knows why, so on a cluster, look at the other gateways' status pages.")
 	return f
 }
 
@@ -85,7 +90,8 @@ func (s *consumerStatus) formatCLICommand(name, flags string) string {
 func (s *consumerStatus) newWebhookPausedFinding() openapi.Finding {
 	f := s.newFinding(status.CodePushLeftPaused, "The push %q of topic %q is paused: %s")
 	f.Advice = fmt.Sprintf("When its target is ready, run %s. Retention can delete records while they wait. If you pause the push regularly, run %s. "+
-		"Its pauses then raise no finding.", s.formatCLICommand("push resume", ""), s.formatCLICommand("consumers update", "--scheduled"))
+		"Its pauses then raise no finding.",
+		s.formatCLICommand("push resume", ""), s.formatCLICommand("consumers update", "--scheduled"))
 	return f
 }
 
@@ -97,7 +103,8 @@ func (s *consumerStatus) newWorkersStoppedFinding() openapi.Finding {
 	}
 
 	f.Advice += fmt.Sprintf("Start a worker: it goes on where the last one stopped. If the consumer runs only now and then, as a nightly job does, "+
-		"run %s. If it is no longer needed, %s forgets its position.", s.formatCLICommand("consumers update", "--scheduled"), s.formatCLICommand("consumers delete", ""))
+		"run %s. If it is no longer needed, %s forgets its position.",
+		s.formatCLICommand("consumers update", "--scheduled"), s.formatCLICommand("consumers delete", ""))
 	return f
 }
 

@@ -78,14 +78,22 @@ func (s *consumerStatus) newStuckPartitionFinding(p *store.ConsumerPosition, sin
 			"look at the other gateways' status pages. If the target takes this long, raise --stuck-after."
 	case p.Holder != "" && !s.activeAt.After(since):
 		advice = fmt.Sprintf("A worker holds the partition, but has given no sign of life since %s. It is busy with this record, or it has died. "+
-			"At %s its lease ends, and another worker can take over.", codec.FormatTime(cmp.Or(s.activeAt, since)), codec.FormatTime(p.ExpiresAt))
+			"At %s its lease ends, and another worker can take over.",
+			codec.FormatTime(cmp.Or(s.activeAt, since)), codec.FormatTime(p.ExpiresAt))
 	case !p.Done.Empty():
 		advice = "Its workers have finished later records, but not this one, and the others with its key wait." + remedy
 	}
 
 	return openapi.Finding{
-		Level: status.LevelAttention, Code: status.CodeConsumerStuck, Topic: s.id.topic, Consumer: s.id.name, Since: codec.FormatTime(since),
-		Partition: new(p.Partition), Offset: new(p.NextOffset), Advice: advice,
-		Sentence: fmt.Sprintf("The consumer %q is stuck at offset %d in partition %d of topic %q.", s.id.name, p.NextOffset, p.Partition, s.id.topic),
+		Level:     status.LevelAttention,
+		Code:      status.CodeConsumerStuck,
+		Topic:     s.id.topic,
+		Consumer:  s.id.name,
+		Since:     codec.FormatTime(since),
+		Partition: new(p.Partition),
+		Offset:    new(p.NextOffset),
+		Advice:    advice,
+		Sentence: fmt.Sprintf("The consumer %q is stuck at offset %d in partition %d of topic %q.",
+			s.id.name, p.NextOffset, p.Partition, s.id.topic),
 	}
 }

@@ -101,8 +101,11 @@ func New(c Config) *Watcher {
 	cache := newConsumerSettingsCache(engine, c.Now)
 
 	return &Watcher{
-		Waiting: newWaiting(c.Now), config: c, settings: cache, missed: newMissedRecordsTracker(cache.counted),
-		lagging: map[consumerName]*lagTracker{},
+		Waiting:  newWaiting(c.Now),
+		config:   c,
+		settings: cache,
+		missed:   newMissedRecordsTracker(cache.counted),
+		lagging:  map[consumerName]*lagTracker{},
 	}
 }
 

@@ -48,7 +48,8 @@ func CheckLabel(t *store.Topic, wanted string) error {
 	_, wouldBeStream := metadataFromTopicLabel(wanted)
 	switch {
 	case isStream:
-		return problem.Invalid("/label", "cannot be changed, because the topic is a Durable Stream and its label has the stream's content type")
+		return problem.Invalid("/label",
+			"cannot be changed, because the topic is a Durable Stream and its label has the stream's content type")
 	case wouldBeStream:
 		return problem.Invalid("/label", "can name the content type of a Durable Stream only when the topic is created")
 	}

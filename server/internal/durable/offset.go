@@ -46,9 +46,11 @@ func parseOffset(text string) (streamOffset, error) {
 func (o streamOffset) checkResumable(b *store.Bounds) error {
 	switch {
 	case o.topicID != b.TopicID:
-		return problem.New(store.CodePositionLost, "the offset is of another stream, or of this one before it was deleted and created again")
+		return problem.New(store.CodePositionLost,
+			"the offset is of another stream, or of this one before it was deleted and created again")
 	case !b.Continues(o.history, o.record) || o.record > b.HighWatermark:
-		return problem.New(store.CodePositionLost, "the stream lacks what came before this offset, as after a restore from a backup")
+		return problem.New(store.CodePositionLost,
+			"the stream lacks what came before this offset, as after a restore from a backup")
 	}
 	return nil
 }

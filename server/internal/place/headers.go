@@ -19,7 +19,8 @@ func Credential(name string) bool {
 // X-Api-Key.
 var secretWords = []string{
 	"apikey", "api-key", "access-key", "auth", "authentication", "authorization", "cookie", "credential", "credentials",
-	"functions-key", "jwt", "oidc", "password", "sas-key", "secret", "subscription-key", "token", "accesstoken", "authtoken",
+	"functions-key", "jwt", "oidc", "password", "sas-key", "secret", "subscription-key", "token", "accesstoken",
+	"authtoken",
 }
 
 func looksLikeSecretHeader(lower string) bool {

@@ -62,7 +62,9 @@ func NewKeyFinder(places []Place, h http.Header, body []byte) (KeyFinder, error)
 	}
 
 	if searched > maxKeyScanBytes {
-		return f, newTooLargeError("the length of the body times the number of parts of the idempotency key is %d bytes", searched, maxKeyScanBytes)
+		return f, newTooLargeError(
+			"the length of the body times the number of parts of the idempotency key is %d bytes",
+			searched, maxKeyScanBytes)
 	}
 	f.searcher = newSearcherIfMultipleFields(places)
 	return f, nil
@@ -70,7 +72,9 @@ func NewKeyFinder(places []Place, h http.Header, body []byte) (KeyFinder, error)
 
 func newTooLargeError(format string, actual, limit int) error {
 	return &store.Error{
-		Code: store.CodeTooLarge, Limit: int64(limit), Actual: int64(actual),
+		Code:   store.CodeTooLarge,
+		Limit:  int64(limit),
+		Actual: int64(actual),
 		Detail: fmt.Sprintf(format+"; the limit is %d bytes, so use fewer parts or send less at once", actual, limit),
 	}
 }
@@ -119,7 +123,8 @@ func (f *KeyFinder) Key(record []byte) (string, error) {
 		}
 
 		if f.joinedBytes += len(p.text); f.joinedBytes > maxCompositeKeyBytes {
-			return "", newTooLargeError("the parts of the request's idempotency keys have at least %d bytes together", f.joinedBytes, maxCompositeKeyBytes)
+			return "", newTooLargeError("the parts of the request's idempotency keys have at least %d bytes together",
+				f.joinedBytes, maxCompositeKeyBytes)
 		}
 	}
 	return f.joinKeyParts(), nil

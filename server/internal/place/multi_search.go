@@ -202,7 +202,8 @@ func (s *multiFieldSearcher) walkJSONValue(text []byte, lookups []*fieldLookup, 
 		// again, so if an object repeats a field name, the first occurrence wins.
 		var inside []*fieldLookup
 		inside, deeper = splitLookupsBy(deeper, func(lookup *fieldLookup) bool {
-			return kind == '{' && lookup.path[depth].name == string(name) || kind == '[' && lookup.path[depth].index == i
+			return kind == '{' && lookup.path[depth].name == string(name) ||
+				kind == '[' && lookup.path[depth].index == i
 		})
 		if len(inside) > 0 {
 			err = s.walkJSONValue(text, inside, depth+1)

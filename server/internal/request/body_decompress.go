@@ -50,8 +50,12 @@ const zstdConcurrency = 32
 
 func newDecompressor(limit int64) (*decompressor, error) {
 	decoder := func(atOnce int, capped bool) (*zstd.Decoder, error) {
-		return zstd.NewReader(nil, zstd.WithDecoderConcurrency(atOnce), zstd.WithDecodeAllCapLimit(capped), zstd.WithDecoderLowmem(true),
-			zstd.WithDecoderMaxWindow(zstdWindow), zstd.WithDecoderMaxMemory(uint64(max(limit, zstdWindow))))
+		return zstd.NewReader(nil,
+			zstd.WithDecoderConcurrency(atOnce),
+			zstd.WithDecodeAllCapLimit(capped),
+			zstd.WithDecoderLowmem(true),
+			zstd.WithDecoderMaxWindow(zstdWindow),
+			zstd.WithDecoderMaxMemory(uint64(max(limit, zstdWindow))))
 	}
 	usual, err := decoder(zstdConcurrency, false)
 	capped, errCapped := decoder(1, true)

@@ -70,7 +70,9 @@ func (p *Pipeline) logAndMeasureRequest(x *Exchange, r *http.Request) {
 		slog.String("remote", r.RemoteAddr),
 	)
 	if span := requestSpanContext(r); span.IsValid() {
-		attrs = append(attrs, slog.String("trace.id", span.TraceID().String()), slog.String("span.id", span.SpanID().String()))
+		attrs = append(attrs,
+			slog.String("trace.id", span.TraceID().String()),
+			slog.String("span.id", span.SpanID().String()))
 	}
 	if x.Caller != nil && x.Caller.Name != "" {
 		attrs = append(attrs, slog.String("principal", x.Caller.Name), slog.String("grant", x.Caller.Grant))
@@ -193,10 +195,13 @@ func (p *Pipeline) annotateSpan(x *Exchange, r *http.Request) {
 
 	attrs := append(make([]attribute.KeyValue, 0, 4), attribute.String("request.id", x.id[0]))
 	if path, whole := x.redactedPath(r); !whole {
-		attrs = append(attrs, attribute.String("url.path", path)) // overwrites the unredacted path that otelhttp has set
+		// This overwrites the unredacted path that otelhttp has set.
+		attrs = append(attrs, attribute.String("url.path", path))
 	}
 	if g := p.config.Gateway(); g.Cluster != "" {
-		attrs = append(attrs, attribute.String("oncelog.gateway", g.Gateway), attribute.String("oncelog.cluster", g.Cluster))
+		attrs = append(attrs,
+			attribute.String("oncelog.gateway", g.Gateway),
+			attribute.String("oncelog.cluster", g.Cluster))
 	}
 	if r.Pattern != "" {
 		attrs = append(attrs, attribute.String("http.route", r.Pattern))

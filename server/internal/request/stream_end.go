@@ -69,8 +69,8 @@ func (x *Exchange) underlyingConn() net.Conn {
 	return conn
 }
 
-// resettableTCPConn has the methods needed to close a connection with a TCP reset. Both [net.TCPConn] and its wrapper in
-// package conns implement it.
+// resettableTCPConn has the methods needed to close a connection with a TCP reset. Both [net.TCPConn] and its
+// wrapper in package conns implement it.
 type resettableTCPConn interface {
 	SetLinger(seconds int) error
 	Close() error
@@ -92,7 +92,8 @@ func (x *Exchange) ResetUnlessComplete() (end func(complete bool)) {
 		if complete || !x.Begun() {
 			_ = tcp.SetLinger(-1) // close normally, because a TCP reset would discard data that the client has not read
 		} else {
-			_ = tcp.Close() // close the TCP socket directly, because a TLS close_notify would make the response look complete
+			// Close the TCP socket directly, because a TLS close_notify would make the response look complete.
+			_ = tcp.Close()
 		}
 	}
 }

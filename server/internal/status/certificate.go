@@ -51,7 +51,8 @@ func (w *certificateWatcher) findings(now time.Time) []openapi.Finding {
 	f, applies := newCertificateFinding(cert, now)
 	if !applies {
 		if atStartup && cert.NotAfter.Sub(now) <= shortCertificateValidity {
-			w.log.Warn("the server's certificate expires within a day; make sure that it is renewed automatically", expires)
+			w.log.Warn("the server's certificate expires within a day; make sure that it is renewed automatically",
+				expires)
 		}
 		return nil
 	}
@@ -76,7 +77,8 @@ func (w *certificateWatcher) findings(now time.Time) []openapi.Finding {
 func newCertificateFinding(cert *x509.Certificate, now time.Time) (f openapi.Finding, applies bool) {
 	if now.Before(cert.NotBefore) {
 		return openapi.Finding{
-			Level: LevelTrouble, Code: CodeCertificate,
+			Level:    LevelTrouble,
+			Code:     CodeCertificate,
 			Sentence: "The server's certificate is not valid before " + codec.FormatTime(cert.NotBefore) + ".",
 			Advice: "Check this machine's clock. If it is right, clients refuse to connect until then, so put a " +
 				"valid certificate into the files that --tls-cert and --tls-key name. No restart is needed.",
@@ -85,7 +87,9 @@ func newCertificateFinding(cert *x509.Certificate, now time.Time) (f openapi.Fin
 
 	since := cert.NotAfter.Add(-min(cert.NotAfter.Sub(cert.NotBefore)/certificateNoticeDivisor, maxCertificateNotice))
 	f = openapi.Finding{
-		Level: LevelAttention, Code: CodeCertificate, Since: codec.FormatTime(since),
+		Level:    LevelAttention,
+		Code:     CodeCertificate,
+		Since:    codec.FormatTime(since),
 		Sentence: "The server's certificate expires at " + codec.FormatTime(cert.NotAfter) + ".",
 		Advice: "Renew it, and replace the files that --tls-cert and --tls-key name. The server loads them without a restart. " +
 			"If you have replaced them already, the server's log says why it could not load them.",

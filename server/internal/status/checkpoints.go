@@ -67,7 +67,9 @@ func (w *checkpointWatcher) findings() []openapi.Finding {
 	}
 
 	return []openapi.Finding{{
-		Level: LevelAttention, Code: CodeCheckpoints, Since: codec.FormatTime(w.long.since),
+		Level:    LevelAttention,
+		Code:     CodeCheckpoints,
+		Since:    codec.FormatTime(w.long.since),
 		Sentence: fmt.Sprintf("Appends wait up to %.0f s for checkpoints.", w.long.longest.Seconds()),
 		Advice: "The disk is too slow to move new records from the write-ahead log into the database file. " +
 			"Check whether it has reached its limit for reads or writes, and what else uses it. " +

@@ -198,8 +198,14 @@ func (l *Incidents) Findings(now time.Time) []openapi.Finding {
 		}
 
 		out = append(out, openapi.Finding{
-			Level: level, Code: s.Code, Topic: s.Topic, Consumer: s.Consumer, Since: codec.FormatTime(s.first), Times: s.times,
-			Sentence: s.Sentence(s.Topic, s.times), Advice: s.Advice,
+			Level:    level,
+			Code:     s.Code,
+			Topic:    s.Topic,
+			Consumer: s.Consumer,
+			Since:    codec.FormatTime(s.first),
+			Times:    s.times,
+			Sentence: s.Sentence(s.Topic, s.times),
+			Advice:   s.Advice,
 		})
 	}
 	return out

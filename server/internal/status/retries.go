@@ -91,8 +91,8 @@ func (r *Retries) Resolve(fingerprints ...Fingerprint) {
 	}
 }
 
-// resolveLatestRejection marks the most recent rejected request with the fingerprint f as resolved, provided that it was
-// rejected after the given time.
+// resolveLatestRejection marks the most recent rejected request with the fingerprint f as resolved, provided that
+// it was rejected after the given time.
 func (r *Retries) resolveLatestRejection(f Fingerprint, since time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
