@@ -111,7 +111,9 @@ func (w *Writer) appendWithFormulasEscaped(b, text []byte) []byte {
 // startsWithFormula reports whether text starts with a formula character such as "=", ignoring leading quotes
 // and spaces, which it returns as padding. A spreadsheet may strip that padding, and so would evaluate `"=4+4`.
 func startsWithFormula(text []byte) (padding []byte, formula bool) {
-	rest := bytes.TrimLeftFunc(text, func(r rune) bool { return r == '"' || unicode.IsSpace(r) && r != '\r' && r != '\n' })
+	rest := bytes.TrimLeftFunc(text, func(r rune) bool {
+		return r == '"' || unicode.IsSpace(r) && r != '\r' && r != '\n'
+	})
 	sign, _ := utf8.DecodeRune(rest)
 	return text[:len(text)-len(rest)], strings.ContainsRune(formulaSigns, sign)
 }

@@ -53,7 +53,13 @@ const maxCursorBytes = 12 * store.MaxPartitions
 // NewCursor returns a cursor at the given offsets. It also records the topic's identity and state from b, so
 // that a later read can detect that the topic was recreated, restored or rolled back.
 func NewCursor(b *store.Bounds, partition int, offsets ...int64) Cursor {
-	return Cursor{topicIDHash: hashTopicID(b.TopicID), History: b.History, Partition: partition, Offsets: offsets, LastArrivalMs: b.LastArrivalMs}
+	return Cursor{
+		topicIDHash:   hashTopicID(b.TopicID),
+		History:       b.History,
+		Partition:     partition,
+		Offsets:       offsets,
+		LastArrivalMs: b.LastArrivalMs,
+	}
 }
 
 func hashTopicID(id string) uint64 {
@@ -111,7 +117,11 @@ func ParseCursor(paramName, text string) (*Cursor, error) {
 		return nil, errInvalid
 	}
 
-	c := &Cursor{topicIDHash: binary.BigEndian.Uint64(b[1:]), History: binary.BigEndian.Uint32(b[9:]), Partition: int(partition)}
+	c := &Cursor{
+		topicIDHash: binary.BigEndian.Uint64(b[1:]),
+		History:     binary.BigEndian.Uint32(b[9:]),
+		Partition:   int(partition),
+	}
 	timed := b[0] == cursorVersionTimed
 	for b = b[headerLen+n:]; len(b) > 0; b = b[n:] {
 		var offset uint64

@@ -45,8 +45,8 @@ func (d *decoder) explainCompressedBatch(body []byte) string {
 	}
 
 	if isDamaged(body, head, err) {
-		return "the body is damaged " + coding + " data (curl -d removes bytes; use --data-binary); for a compressed batch, also " +
-			addEncoding + " and the Content-Type of its format"
+		return "the body is damaged " + coding + " data (curl -d removes bytes; use --data-binary); " +
+			"for a compressed batch, also " + addEncoding + " and the Content-Type of its format"
 	}
 	return ""
 }
@@ -56,7 +56,8 @@ func isDamaged(body, head []byte, err error) bool {
 	switch {
 	case err == nil:
 		return false
-	case errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded), errors.Is(err, zstd.ErrUnknownDictionary):
+	case errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded),
+		errors.Is(err, zstd.ErrUnknownDictionary):
 		// An intact file causes these errors too, if it needs a dictionary or more memory than the server allows.
 		// curl -d removes all zero bytes and line breaks, so a body that still has one was not damaged that way.
 		return !bytes.ContainsAny(body, "\x00\r\n")
@@ -76,7 +77,12 @@ type headReader struct {
 
 var headReaderPool = sync.Pool{New: func() any {
 	// NewReader fails only for invalid options. With a concurrency of 1, it starts no goroutine.
-	z, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxZstdWindow))
+	z, _ := zstd.NewReader(
+		nil,
+		zstd.WithDecoderConcurrency(1),
+		zstd.WithDecoderLowmem(true),
+		zstd.WithDecoderMaxWindow(maxZstdWindow),
+	)
 	return &headReader{zstd: z}
 }}
 

@@ -61,7 +61,10 @@ const mustBeObject = "must be a JSON object"
 
 // strictIntegers makes json.Unmarshal parse int and int64 fields with [ParseInteger], which rejects fractions,
 // exponents and values above 2^53−1.
-var strictIntegers = json.JoinUnmarshalers(json.UnmarshalFromFunc(readInteger[int]), json.UnmarshalFromFunc(readInteger[int64]))
+var strictIntegers = json.JoinUnmarshalers(
+	json.UnmarshalFromFunc(readInteger[int]),
+	json.UnmarshalFromFunc(readInteger[int64]),
+)
 
 func readInteger[T int | int64](dec *jsontext.Decoder, to *T) error {
 	v, err := dec.ReadValue()

@@ -60,7 +60,11 @@ func (w *Writer) chooseValueFormat() valueFormat {
 	return formatByStoredForm[shown]
 }
 
-var formatByStoredForm = [...]valueFormat{batch.FormBytes: formatBase64, batch.FormText: formatText, batch.FormJSON: formatJSON}
+var formatByStoredForm = [...]valueFormat{
+	batch.FormBytes: formatBase64,
+	batch.FormText:  formatText,
+	batch.FormJSON:  formatJSON,
+}
 
 // appendValue appends the current record's value as the JSON field "value", "valueText" or "valueBase64". If
 // the client asked for values=both or values=exact, it may add "valueBase64" as a second field.
@@ -219,7 +223,8 @@ func (w *Writer) appendBase64InChunks(b, data []byte) []byte {
 	return base64.StdEncoding.AppendEncode(b, data)
 }
 
-// parseContentType parses the media type of a raw body. It caches the result, because consecutive records often have the same type.
+// parseContentType parses the media type of a raw body. It caches the result, because consecutive records often
+// have the same type.
 func (w *Writer) parseContentType(contentType string) place.Type {
 	if contentType != w.rawType.Field {
 		w.rawType, _ = place.ParseType(contentType) // A value with an invalid Content-Type is returned in base64.

@@ -32,7 +32,11 @@ func (l bufferLimitingListener) Accept() (net.Conn, error) {
 		limitSocketBuffers(tcp, SocketBuffer)
 		remote := tcp.RemoteAddr().(*net.TCPAddr) //nolint:errcheck // a TCPConn always has a TCPAddr
 		client := remote.AddrPort().Addr()
-		return &connection{TCPConn: tcp, refuse: l.refuse, clientGroupKey: clientGroupKey{network: clientNetworkPrefix(client)}}, nil
+		return &connection{
+			TCPConn:        tcp,
+			refuse:         l.refuse,
+			clientGroupKey: clientGroupKey{network: clientNetworkPrefix(client)},
+		}, nil
 	}
 	return conn, err
 }

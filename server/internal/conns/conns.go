@@ -54,7 +54,9 @@ func Serve(ctx context.Context, socket net.Listener, c Config) error {
 		MaxHeaderBytes:    c.MaxHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug),
 		ConnState:         table.onConnState,
-		ConnContext:       func(ctx context.Context, conn net.Conn) context.Context { return c.ConnContext(ctx, unwrapTLS(conn)) },
+		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
+			return c.ConnContext(ctx, unwrapTLS(conn))
+		},
 		// net/http's built-in handler for "OPTIONS *" would read the request body without a deadline.
 		DisableGeneralOptionsHandler: true,
 	}

@@ -25,7 +25,9 @@ func unacknowledgedBytes(conn *net.TCPConn) (n int) {
 func limitSocketBuffers(conn *net.TCPConn, bytes int) {
 	_ = conn.SetReadBuffer(bytes)
 	_ = conn.SetWriteBuffer(bytes)
-	withSocketFD(conn, func(socket int) { _ = unix.SetsockoptInt(socket, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) })
+	withSocketFD(conn, func(socket int) {
+		_ = unix.SetsockoptInt(socket, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes)
+	})
 }
 
 // enableBufferAutotuning lets the kernel size the socket buffers automatically again. It has no effect before

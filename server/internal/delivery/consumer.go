@@ -24,7 +24,9 @@ const (
 )
 
 // resolveSettingsKey returns a consumer's key in the settings cache, and refreshes the cache.
-func (w *Watcher) resolveSettingsKey(ctx context.Context, st store.Engine, topic, consumer string) (settings.Key, error) {
+func (w *Watcher) resolveSettingsKey(
+	ctx context.Context, st store.Engine, topic, consumer string,
+) (settings.Key, error) {
 	t, err := st.Topic(ctx, topic)
 	id := settings.Key{Topic: topic, TopicID: t.ID, Consumer: consumer}
 	if err != nil {
@@ -91,7 +93,9 @@ func (w *Watcher) Export(e status.Exporter) {
 			// This gauge lets alert rules ignore the lag of scheduled jobs. Omit it for a consumer that is
 			// delivering to a webhook, because webhook delivery runs continuously and should never lag.
 			if push, _ := w.config.Push(peek, c.Topic, c.Name); push == nil || push.Paused {
-				e.Gauge("consumer_scheduled", "1 for a consumer that is marked as scheduled and has no running push; absent for others.", 1, labels...)
+				e.Gauge("consumer_scheduled",
+					"1 for a consumer that is marked as scheduled and has no running push; absent for others.",
+					1, labels...)
 			}
 		}
 
@@ -102,7 +106,8 @@ func (w *Watcher) Export(e status.Exporter) {
 		left -= time.Since(began)
 		if err == nil {
 			now := w.config.Now()
-			e.Seconds("consumer_oldest_waiting_seconds", "Age of the oldest record that a consumer has not committed yet; 0 if there is none.",
+			e.Seconds("consumer_oldest_waiting_seconds",
+				"Age of the oldest record that a consumer has not committed yet; 0 if there is none.",
 				max(0, now.Sub(cmp.Or(oldest, now))), labels...)
 		}
 	})

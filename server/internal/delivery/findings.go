@@ -89,7 +89,8 @@ func (s *consumerStatus) formatCLICommand(name, flags string) string {
 
 func (s *consumerStatus) newWebhookPausedFinding() openapi.Finding {
 	f := s.newFinding(status.CodePushLeftPaused, "The push %q of topic %q is paused: %s")
-	f.Advice = fmt.Sprintf("When its target is ready, run %s. Retention can delete records while they wait. If you pause the push regularly, run %s. "+
+	f.Advice = fmt.Sprintf("When its target is ready, run %s. Retention can delete records while they wait. "+
+		"If you pause the push regularly, run %s. "+
 		"Its pauses then raise no finding.",
 		s.formatCLICommand("push resume", ""), s.formatCLICommand("consumers update", "--scheduled"))
 	return f
@@ -102,7 +103,8 @@ func (s *consumerStatus) newWorkersStoppedFinding() openapi.Finding {
 		f.Advice = fmt.Sprintf("The last one was seen at %s. ", f.Since)
 	}
 
-	f.Advice += fmt.Sprintf("Start a worker: it goes on where the last one stopped. If the consumer runs only now and then, as a nightly job does, "+
+	f.Advice += fmt.Sprintf("Start a worker: it goes on where the last one stopped. "+
+		"If the consumer runs only now and then, as a nightly job does, "+
 		"run %s. If it is no longer needed, %s forgets its position.",
 		s.formatCLICommand("consumers update", "--scheduled"), s.formatCLICommand("consumers delete", ""))
 	return f
@@ -118,11 +120,14 @@ func (s *consumerStatus) newConsumerBehindFinding(c *store.Consumer, sc *scan) o
 
 	switch quiet := latestTime(s.progressedAt, s.laggingSince); {
 	case passesOver:
-		f.Advice = "Its workers have finished later records, but not the oldest, and the others with its key wait. Look at the workers' log."
+		f.Advice = "Its workers have finished later records, but not the oldest, and the others with its key wait. " +
+			"Look at the workers' log."
 	case sc.now.Sub(quiet) >= min(maxCommitGap, sc.stuckAfter):
-		f.Advice = fmt.Sprintf("Its workers have committed nothing since %s. Check that they still run, and look at their log.", codec.FormatTime(quiet))
+		f.Advice = fmt.Sprintf("Its workers have committed nothing since %s. "+
+			"Check that they still run, and look at their log.", codec.FormatTime(quiet))
 	default:
-		f.Advice = "Records wait longer than --stuck-after. If the workers' log shows no failures, raise their concurrency, so that they " +
+		f.Advice = "Records wait longer than --stuck-after. " +
+			"If the workers' log shows no failures, raise their concurrency, so that they " +
 			"handle several keys at once, or start more of them, up to one for each partition."
 	}
 	return f

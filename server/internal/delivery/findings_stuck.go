@@ -69,15 +69,19 @@ func (s *stalledPartition) updateFromScan(p *store.ConsumerPosition, wasLagging 
 func (s *consumerStatus) newStuckPartitionFinding(p *store.ConsumerPosition, since time.Time) openapi.Finding {
 	// The advice covers several cases, because the server cannot see whether the workers have a dead-letter
 	// topic, or whether the handler fails or hangs.
-	const remedy = " Look at the workers' log, and fix the handler. With a dead-letter topic, workers put a failing record aside by themselves. " +
-		"If no dead letter will come, oncelog consumers seek can skip the record, but that leaves no copy. If the work takes this long, raise --stuck-after."
+	const remedy = " Look at the workers' log, and fix the handler. " +
+		"With a dead-letter topic, workers put a failing record aside by themselves. " +
+		"If no dead letter will come, oncelog consumers seek can skip the record, but that leaves no copy. " +
+		"If the work takes this long, raise --stuck-after."
 	advice := "Its workers take the partition, but commit no progress, so the later records wait." + remedy
 	switch {
 	case s.push != nil:
-		advice = "Its push gets no further than this record. Only the server that sends it knows why, so on a cluster, " +
+		advice = "Its push gets no further than this record. " +
+			"Only the server that sends it knows why, so on a cluster, " +
 			"look at the other gateways' status pages. If the target takes this long, raise --stuck-after."
 	case p.Holder != "" && !s.activeAt.After(since):
-		advice = fmt.Sprintf("A worker holds the partition, but has given no sign of life since %s. It is busy with this record, or it has died. "+
+		advice = fmt.Sprintf("A worker holds the partition, but has given no sign of life since %s. "+
+			"It is busy with this record, or it has died. "+
 			"At %s its lease ends, and another worker can take over.",
 			codec.FormatTime(cmp.Or(s.activeAt, since)), codec.FormatTime(p.ExpiresAt))
 	case !p.Done.Empty():

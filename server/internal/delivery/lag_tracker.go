@@ -46,7 +46,9 @@ type lagSample struct {
 //
 // leased is true if a worker holds a partition lease. workerActive also requires a sign of life since the
 // previous sample: an offset commit, a new lease or a lease renewal.
-func (t *lagTracker) addSample(c *store.Consumer, now time.Time, oldestRecordAge time.Duration) (leased, workerActive bool) {
+func (t *lagTracker) addSample(
+	c *store.Consumer, now time.Time, oldestRecordAge time.Duration,
+) (leased, workerActive bool) {
 	var positions, generations int64
 	leasedUntil := t.leasedUntil
 	for i := range c.Partitions {

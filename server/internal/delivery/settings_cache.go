@@ -139,7 +139,9 @@ func (c *consumerSettingsCache) setLegacyScheduledJobFlag(id settings.Key, sched
 //
 // A consumer that looks as if release 0.7 created it is saved at once. The write marks it as up to date, so
 // that the next startup does not migrate it.
-func (c *consumerSettingsCache) shouldSaveWorkerLastSeen(id settings.Key, first, last time.Time, stuckAfter time.Duration) bool {
+func (c *consumerSettingsCache) shouldSaveWorkerLastSeen(
+	id settings.Key, first, last time.Time, stuckAfter time.Duration,
+) bool {
 	e, _ := c.get(id)
 	if last.Sub(latestTime(first, e.lastSeen.Until)) >= stuckAfter {
 		return true

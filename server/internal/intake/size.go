@@ -55,8 +55,9 @@ func (c *requestConverter) limitRecordHeaderBytes() error {
 			Code:   store.CodeTooLarge,
 			Limit:  limit,
 			Actual: int64(keyBytes),
-			Detail: fmt.Sprintf("the record key in %s takes %d bytes when each of the %d events gets it, and the limit is %d; "+
-				"to allow more, raise the topic's maxBatchBytes", c.RecordKeyFrom, keyBytes, records, limit),
+			Detail: fmt.Sprintf("the record key in %s takes %d bytes when each of the %d events gets it, "+
+				"and the limit is %d; to allow more, raise the topic's maxBatchBytes",
+				c.RecordKeyFrom, keyBytes, records, limit),
 		}
 	}
 

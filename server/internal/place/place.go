@@ -55,7 +55,8 @@ func Parse(text string) (Place, error) {
 		p.Kind == Each && named && (name == string(Digest) || jsontext.Pointer(name).IsValid()):
 		return p, nil
 	}
-	return Place{}, errors.New("must be header:NAME, body: and a JSON pointer such as body:/id, form:FIELD, or digest; for each record, each:/id or each:digest")
+	return Place{}, errors.New("must be header:NAME, body: and a JSON pointer such as body:/id, " +
+		"form:FIELD, or digest; for each record, each:/id or each:digest")
 }
 
 // String formats the selector in the syntax that [Parse] accepts.

@@ -91,7 +91,11 @@ func (x *Exchange) newAccessRevokedError(err error) error {
 	if _, err := x.pipeline.config.Access.Authenticate(x.request, false); err != nil {
 		return err
 	}
-	return &access.Error{Code: access.CodeRateLimited, Detail: "the caller's quota or rights have changed; ask again", RetryAfter: 1}
+	return &access.Error{
+		Code:       access.CodeRateLimited,
+		Detail:     "the caller's quota or rights have changed; ask again",
+		RetryAfter: 1,
+	}
 }
 
 // problemFromAccessError converts an [access.Error] to a [problem.Error] that carries its WWW-Authenticate or

@@ -15,7 +15,9 @@ import (
 const maxHeaderFields = 100
 
 func (p *Pipeline) newHeadersTooLargeError() *problem.Error {
-	return problem.New(problem.CodeHeadersTooLarge, fmt.Sprintf("the request has more than %d header fields or %d bytes of them", maxHeaderFields, p.config.MaxHeaderBytes))
+	return problem.New(problem.CodeHeadersTooLarge,
+		fmt.Sprintf("the request has more than %d header fields or %d bytes of them",
+			maxHeaderFields, p.config.MaxHeaderBytes))
 }
 
 // CheckHeaders refuses requests whose header fields are too many or too large. net/http has a
@@ -50,7 +52,9 @@ func (p *Pipeline) Refuse(w io.Writer, status int, reason, remote string) error 
 	// The real request could not be parsed, so use a placeholder. The path "*" stands for the server as a
 	// whole, as in OPTIONS *.
 	r := &http.Request{URL: &url.URL{Path: "*"}, Header: http.Header{}, RemoteAddr: remote}
-	recorder := responseRecorder{Response: http.Response{ProtoMajor: 1, ProtoMinor: 1, Header: http.Header{}, Close: true}}
+	recorder := responseRecorder{
+		Response: http.Response{ProtoMajor: 1, ProtoMinor: 1, Header: http.Header{}, Close: true},
+	}
 	p.Observe(Handler(func(*Exchange, *http.Request) error { return refusal })).ServeHTTP(&recorder, r)
 
 	recorder.Body = io.NopCloser(&recorder.body)

@@ -90,8 +90,10 @@ type Pipeline struct {
 // New returns a Pipeline with the limits in c.
 func New(c Config) (p *Pipeline, err error) {
 	p = &Pipeline{
-		Bodies:         newMemoryPool(c.BodyMemory, c.BodyMemory/int64(c.MaxBodies), c.SlowAfter, "too many requests are being received or wait to be written"),
-		Answers:        newMemoryPool(c.ReadMemory, 0, c.SlowAfter, "there is no memory for the answer, because too many reads are in progress"),
+		Bodies: newMemoryPool(c.BodyMemory, c.BodyMemory/int64(c.MaxBodies), c.SlowAfter,
+			"too many requests are being received or wait to be written"),
+		Answers: newMemoryPool(c.ReadMemory, 0, c.SlowAfter,
+			"there is no memory for the answer, because too many reads are in progress"),
 		config:         c,
 		requestPermits: fair.NewGate(fair.Limits{Each: permitsPerCaller}),
 		searchPermits:  fair.NewGate(fair.Limits{Each: permitsPerCaller, Anonymous: permitsPerCaller}),
@@ -191,7 +193,13 @@ func (p *Pipeline) notifyObserverOfOutcome(x *Exchange, r *http.Request) {
 }
 
 func (p *Pipeline) newExchange(w http.ResponseWriter, r *http.Request) *Exchange {
-	x := &Exchange{ResponseWriter: w, pipeline: p, request: r, control: *http.NewResponseController(w), start: p.config.Now()}
+	x := &Exchange{
+		ResponseWriter: w,
+		pipeline:       p,
+		request:        r,
+		control:        *http.NewResponseController(w),
+		start:          p.config.Now(),
+	}
 	x.id[0] = requestID(r)
 	x.responseMemory.pool, x.body.memory.pool = p.Answers, p.Bodies
 	x.body.x = x
@@ -211,7 +219,8 @@ func (x *Exchange) serveWithPanicRecovery(next http.Handler) {
 		ctx := x.request.Context()
 		if reason != http.ErrAbortHandler { //nolint:errorlint // net/http also compares the panic value directly
 			x.pipeline.config.Logger.LogAttrs(ctx, slog.LevelError, "panic in a handler",
-				slog.String("request.id", x.id[0]), slog.Any("panic", reason), slog.String("stack", string(debug.Stack())))
+				slog.String("request.id", x.id[0]), slog.Any("panic", reason),
+				slog.String("stack", string(debug.Stack())))
 			if x.status == 0 && ctx.Err() == nil {
 				x.respondWithError(fmt.Errorf("panic: %v", reason))
 				return

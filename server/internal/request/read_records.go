@@ -24,7 +24,9 @@ const maxReadBuffer = 4 << 20
 //
 // By default, the next call reuses the buffer and overwrites the returned records. To combine multiple reads in
 // one response, pass several=true and call [Exchange.Keep].
-func (x *Exchange) ReadRecords(ctx context.Context, st store.Engine, r store.Read, several bool) (recs store.Records, err error) {
+func (x *Exchange) ReadRecords(
+	ctx context.Context, st store.Engine, r store.Read, several bool,
+) (recs store.Records, err error) {
 	// An event stream that has already sent data is safe to abort, because its client can resume on a new
 	// connection.
 	x.idle.Store(x.status != 0 && !x.neverIdle)

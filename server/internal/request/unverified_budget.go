@@ -25,8 +25,8 @@ type unverifiedWebhookBody struct {
 	evicted bool
 }
 
-// startTrackingBody starts tracking a webhook body, with no memory reserved yet. abort is called if the body is evicted,
-// but never after stopTrackingBody has returned.
+// startTrackingBody starts tracking a webhook body, with no memory reserved yet. abort is called if the body is
+// evicted, but never after stopTrackingBody has returned.
 func (u *webhookMemoryBudget) startTrackingBody(topic string, abort func()) *unverifiedWebhookBody {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -97,7 +97,9 @@ func (u *webhookMemoryBudget) largestBody(b *unverifiedWebhookBody) *unverifiedW
 // chooseEvictionVictim finds the topic whose webhook bodies use the most memory, and returns its oldest body.
 // It returns nil if requestingTopic itself uses the most. The exempt body is neither counted nor chosen. u.mu
 // must be held.
-func (u *webhookMemoryBudget) chooseEvictionVictim(requestingTopic string, exempt *unverifiedWebhookBody) *unverifiedWebhookBody {
+func (u *webhookMemoryBudget) chooseEvictionVictim(
+	requestingTopic string, exempt *unverifiedWebhookBody,
+) *unverifiedWebhookBody {
 	type topicMemoryUsage struct {
 		held   int64
 		oldest *unverifiedWebhookBody

@@ -91,12 +91,14 @@ func newCertificateFinding(cert *x509.Certificate, now time.Time) (f openapi.Fin
 		Code:     CodeCertificate,
 		Since:    codec.FormatTime(since),
 		Sentence: "The server's certificate expires at " + codec.FormatTime(cert.NotAfter) + ".",
-		Advice: "Renew it, and replace the files that --tls-cert and --tls-key name. The server loads them without a restart. " +
+		Advice: "Renew it, and replace the files that --tls-cert and --tls-key name. " +
+			"The server loads them without a restart. " +
 			"If you have replaced them already, the server's log says why it could not load them.",
 	}
 	if now.After(cert.NotAfter) {
 		f.Level = LevelTrouble
-		f.Sentence = "The server's certificate expired at " + codec.FormatTime(cert.NotAfter) + ", so clients refuse to connect."
+		f.Sentence = "The server's certificate expired at " + codec.FormatTime(cert.NotAfter) +
+			", so clients refuse to connect."
 	}
 	return f, !now.Before(since)
 }

@@ -21,14 +21,19 @@ func diskSpaceFindings(st *store.Stats, ready bool) (out []openapi.Finding) {
 	left := st.DiskFree + st.FreeBytes - st.ReturnedBytes
 	if ready && st.DiskFree >= 0 && left < lowDiskBytes {
 		out = append(out, openapi.Finding{
-			Level: LevelAttention, Code: CodeDiskLow, Sentence: fmt.Sprintf("Only %d MiB are left for records.", left>>20),
-			Advice: "Free space on the disk, or trim topics. When the reserve is reached, appends are refused.",
+			Level:    LevelAttention,
+			Code:     CodeDiskLow,
+			Sentence: fmt.Sprintf("Only %d MiB are left for records.", left>>20),
+			Advice:   "Free space on the disk, or trim topics. When the reserve is reached, appends are refused.",
 		})
 	}
 
 	if st.FreeBytes > sparseStoreFreeBytes {
 		out = append(out, openapi.Finding{
-			Level: LevelAttention, Code: CodeStoreSparse, Sentence: fmt.Sprintf("The store's file has %d GiB of free pages, which slows down its checkpoints.", st.FreeBytes>>30),
+			Level: LevelAttention,
+			Code:  CodeStoreSparse,
+			Sentence: fmt.Sprintf("The store's file has %d GiB of free pages, which slows down its checkpoints.",
+				st.FreeBytes>>30),
 			Advice: "Unless new records will soon fill them, stop the server and run oncelog compact.",
 		})
 	}
@@ -37,7 +42,11 @@ func diskSpaceFindings(st *store.Stats, ready bool) (out []openapi.Finding) {
 
 // toAPIDiskUsage returns the store's disk usage for the status page.
 func toAPIDiskUsage(st *store.Stats) openapi.EventStore {
-	out := openapi.EventStore{Bytes: st.StoreBytes, FreeBytes: st.FreeBytes, DiskFreeBytes: codec.OffsetOrNil(st.DiskFree)}
+	out := openapi.EventStore{
+		Bytes:         st.StoreBytes,
+		FreeBytes:     st.FreeBytes,
+		DiskFreeBytes: codec.OffsetOrNil(st.DiskFree),
+	}
 	if st.AllocatedBytes > 0 {
 		out.AllocatedBytes, out.RecordBytes = new(st.AllocatedBytes), new(st.RecordBytes)
 	}

@@ -53,12 +53,18 @@ func (m *Monitor) List(ctx context.Context) (openapi.FindingList, error) {
 
 // openFindings returns all unresolved alerts, including those that do not fit on the status page.
 func (s *statusSnapshot) openFindings() []openapi.Finding {
-	return slices.DeleteFunc(slices.Concat(s.Findings, s.unlisted), func(f openapi.Finding) bool { return f.Level == LevelOver })
+	return slices.DeleteFunc(slices.Concat(s.Findings, s.unlisted), func(f openapi.Finding) bool {
+		return f.Level == LevelOver
+	})
 }
 
 func (s *statusSnapshot) toFindingList() openapi.FindingList {
 	open := s.openFindings()
-	out := openapi.FindingList{Open: len(open), Summary: summarizeFindings(open), Findings: append([]openapi.Finding{}, s.Findings...)}
+	out := openapi.FindingList{
+		Open:     len(open),
+		Summary:  summarizeFindings(open),
+		Findings: append([]openapi.Finding{}, s.Findings...),
+	}
 	// Sort again by severity, because computeServerStatus puts all alerts about producers last.
 	slices.SortStableFunc(out.Findings, WorstFirst)
 

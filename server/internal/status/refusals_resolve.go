@@ -25,8 +25,12 @@ const (
 func authChallengeFingerprint(r *http.Request) Fingerprint {
 	host, _, _ := net.SplitHostPort(r.RemoteAddr) // Ignore the port, because the retry may use a new connection.
 	return requestIdentity{
-		remoteHost: host, userAgent: r.UserAgent(), url: r.URL.RequestURI(), contentLength: r.ContentLength,
-		idempotencyKey: idempotencyKeyInHeaders(r), recordKey: recordKeyOutsideBody(r),
+		remoteHost:     host,
+		userAgent:      r.UserAgent(),
+		url:            r.URL.RequestURI(),
+		contentLength:  r.ContentLength,
+		idempotencyKey: idempotencyKeyInHeaders(r),
+		recordKey:      recordKeyOutsideBody(r),
 	}.fingerprint()
 }
 
@@ -49,7 +53,9 @@ type requestFingerprints struct {
 	callerAndKey, callerAndBody, keyAndBody, body Fingerprint
 }
 
-func computeRequestFingerprints(r *http.Request, topic string, caller *access.Caller, bodyDigest uint64) (f requestFingerprints) {
+func computeRequestFingerprints(
+	r *http.Request, topic string, caller *access.Caller, bodyDigest uint64,
+) (f requestFingerprints) {
 	key := idempotencyKeyInHeaders(r)
 	if key != "" && caller != nil {
 		f.callerAndKey = requestIdentity{topic: topic, idempotencyKey: key, caller: caller.Name}.fingerprint()
@@ -107,8 +113,8 @@ func (m *Monitor) RequestSucceeded(r *http.Request, caller *access.Caller, bodyD
 // TopicDeleted resolves the alerts for all incidents in a deleted topic.
 func (m *Monitor) TopicDeleted(topic string) { m.incidents.resolveAllInTopic(topic) }
 
-// resolveIncidentsOfDeletedTopics resolves the alerts of topics that disappeared without a call to TopicDeleted, because
-// they expired or were deleted through another Kafka gateway. Alerts about a topic that never existed stay
+// resolveIncidentsOfDeletedTopics resolves the alerts of topics that disappeared without a call to TopicDeleted,
+// because they expired or were deleted through another Kafka gateway. Alerts about a topic that never existed stay
 // active, since the sender still needs to be corrected.
 func (m *Monitor) resolveIncidentsOfDeletedTopics(st store.Engine, now time.Time) {
 	// The timeout keeps an unresponsive Kafka cluster from blocking status updates.
