@@ -28,22 +28,26 @@ const maxParallelCommits = 64
 // topic rejects all appends.
 func (s *Server) commitRemainingPartitions(ctx context.Context, st store.Engine, units []store.Unit, first store.Ack) ([]store.Ack, error) {
 	acks := make([]store.Ack, len(units))
-	if acks[0] = first; len(units) == 1 {
+	acks[0] = first
+	if len(units) == 1 {
 		return acks, nil
 	}
 	limited, cancel := context.WithTimeout(ctx, s.options.CommitTimeout)
 	defer cancel()
-	caller, failures := store.Behalf(ctx).Caller, make([]error, len(units))
+	caller := store.Behalf(ctx).Caller
+	failures := make([]error, len(units))
 	var group errgroup.Group
 	group.SetLimit(maxParallelCommits)
 	for i := 1; i < len(units); i++ {
 		group.Go(func() error {
 			units[i].Caller = caller
 			one, err := st.Commit(limited, units[i])
-			if failures[i] = s.mapDeadlineToCommitTimeout(ctx, err); err == nil {
-				acks[i] = one[0]
+			if err != nil {
+				failures[i] = s.mapDeadlineToCommitTimeout(ctx, err)
+				return failures[i]
 			}
-			return failures[i]
+			acks[i] = one[0]
+			return nil
 		})
 	}
 	err := group.Wait()
@@ -51,7 +55,9 @@ func (s *Server) commitRemainingPartitions(ctx context.Context, st store.Engine,
 		return acks, nil
 	}
 	for i, failure := range failures {
-		if failure == nil && !acks[i].Duplicate || failure != nil && problem.Answer(failure, http.Header{}).Outcome == openapi.Unknown {
+		stored := failure == nil && !acks[i].Duplicate
+		maybeStored := failure != nil && problem.Answer(failure, http.Header{}).Outcome == openapi.Unknown
+		if stored || maybeStored {
 			return nil, newPartialWriteError(ctx, err)
 		}
 	}

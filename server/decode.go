@@ -49,9 +49,10 @@ func (s *Server) decodeJSONBody(x *request.Exchange, r *http.Request, dst any, r
 		x.AllowAtMost(maxSettingsBytes)
 	}
 	err = x.Decode(func(body []byte) (err error) {
-		if body, err = codec.JSONText(body); err == nil {
-			nulls, err = s.unmarshalAndValidate(r.Context(), r, body, dst, rules)
+		if body, err = codec.JSONText(body); err != nil {
+			return err
 		}
+		nulls, err = s.unmarshalAndValidate(r.Context(), r, body, dst, rules)
 		return err
 	})
 	return nulls, err
@@ -121,8 +122,9 @@ func rejectUnexpectedBody(h request.Handler) request.Handler {
 // true, application/merge-patch+json.
 func requireJSONContentType(r *http.Request, patch bool) error {
 	t, err := place.ParseType(r.Header.Get("Content-Type"))
+	supported := t.Media == codec.MediaJSON || patch && t.Media == mediaMergePatch
 	switch {
-	case err == nil && (t.Media == codec.MediaJSON || patch && t.Media == mediaMergePatch):
+	case err == nil && supported:
 		return nil
 	case patch:
 		return &problem.Error{

@@ -56,7 +56,8 @@ func (s *Server) Listen(ctx context.Context, socket net.Listener, o ListenOption
 			return o.TLS.ConnContext(s.ConnContext(ctx, conn), conn)
 		}
 	}
-	if inner := c.ConnContext; o.HooksOnly {
+	if o.HooksOnly {
+		inner := c.ConnContext
 		c.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 			return context.WithValue(inner(ctx, conn), webhookPortContextKey{}, true)
 		}

@@ -85,7 +85,8 @@ func (q *queryParser) parseProducerListQuery() *producerListQuery {
 	if v, ok := q.stringParam("sort"); ok {
 		p.sort = v
 	}
-	if p.key = producerSortKeys[p.sort]; p.key == nil {
+	p.key = producerSortKeys[p.sort]
+	if p.key == nil {
 		q.addError("sort", "must be one of "+strings.Join(slices.Sorted(maps.Keys(producerSortKeys)), ", "))
 	}
 	if order, ok := q.stringParam("order"); order == "desc" {
@@ -94,17 +95,20 @@ func (q *queryParser) parseProducerListQuery() *producerListQuery {
 		q.addError("order", "must be asc or desc")
 	}
 	if v, ok := q.stringParam("topic"); ok {
-		if p.topic = v; v == "" {
+		p.topic = v
+		if v == "" {
 			q.addError("topic", "is empty")
 		}
 	}
 	if v, ok := q.stringParam("state"); ok {
-		if p.stateFilter = producerStateFilters[v]; p.stateFilter == nil {
+		p.stateFilter = producerStateFilters[v]
+		if p.stateFilter == nil {
 			q.addError("state", "must be one of "+strings.Join(slices.Sorted(maps.Keys(producerStateFilters)), ", "))
 		}
 	}
 	limit, token := q.parsePagination(sortedProducerTokenPrefix)
-	if p.limit = limit; token != "" {
+	p.limit = limit
+	if token != "" {
 		p.after = make([]int64, 2)
 		if _, err := fmt.Sscanf(token, p.pageTokenFormat(), &p.after[0], &p.after[1]); err != nil {
 			q.addError("pageToken", "is from a list with another sort or order")
@@ -122,7 +126,8 @@ func (p *producerListQuery) pageTokenFormat() string {
 // findPage returns the producers on the requested page, plus one more if there is a next page. It keeps only
 // the top limit+1 rows while it scans, so its memory does not grow with the number of producers.
 func (p *producerListQuery) findPage(ctx context.Context, producers store.Producers, o store.Outcomes, now time.Time) ([]producerListRow, error) {
-	best := btree.NewBTreeGOptions(func(a, b producerListRow) bool { return slices.Compare(a.sortKey[:], b.sortKey[:]) < 0 }, btree.Options{NoLocks: true})
+	less := func(a, b producerListRow) bool { return slices.Compare(a.sortKey[:], b.sortKey[:]) < 0 }
+	best := btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
 	byID := p.sort == "pid" && p.sign > 0
 	after, size := int64(-1), maxPageSize
 	switch {
@@ -140,14 +145,23 @@ func (p *producerListQuery) findPage(ctx context.Context, producers store.Produc
 			after = s.ID
 			row := producerListRow{ProducerSummary: s, counters: o.Counters(s.ID, nil)}
 			row.sortKey = [2]int64{p.sign * p.key(&row), p.sign * s.ID}
-			if p.pid >= 0 && s.ID != p.pid || p.stateFilter != nil && !p.stateFilter(&row, now) || p.after != nil && slices.Compare(row.sortKey[:], p.after) <= 0 {
+			otherProducer := p.pid >= 0 && s.ID != p.pid
+			if otherProducer || p.stateFilter != nil && !p.stateFilter(&row, now) {
 				continue
 			}
-			if best.Set(row); best.Len() > p.limit+1 {
+			onEarlierPage := p.after != nil && slices.Compare(row.sortKey[:], p.after) <= 0
+			if onEarlierPage {
+				continue
+			}
+
+			best.Set(row)
+			if best.Len() > p.limit+1 {
 				best.PopMax()
 			}
 		}
-		if err != nil || len(sums) < size || p.pid >= 0 || byID && best.Len() > p.limit {
+		exhausted := len(sums) < size || p.pid >= 0
+		pageComplete := byID && best.Len() > p.limit
+		if err != nil || exhausted || pageComplete {
 			return best.Items(), err
 		}
 	}

@@ -53,7 +53,9 @@ func parseQuery(raw string, repeatable ...string) queryParser {
 		name, value, _ := strings.Cut(part, "=")
 		n, errName := url.QueryUnescape(name)
 		v, errValue := url.QueryUnescape(value)
-		if errName != nil || errValue != nil || !utf8.ValidString(n) || !utf8.ValidString(v) || strings.Contains(part, ";") {
+		unescaped := errName == nil && errValue == nil
+		isText := unescaped && utf8.ValidString(n) && utf8.ValidString(v)
+		if !isText || strings.Contains(part, ";") {
 			q.addError(strconv.QuoteToASCII(part), "is not a query parameter")
 			continue
 		}
@@ -98,7 +100,8 @@ func (q *queryParser) repeatedParam(name string) (values []string) {
 	q.stringParam(name)
 	for i := range q.params {
 		if p := &q.params[i]; p.name == name {
-			p.consumed, values = true, append(values, p.value)
+			p.consumed = true
+			values = append(values, p.value)
 		}
 	}
 	return values
@@ -181,7 +184,8 @@ func (q *queryParser) parsePagination(tokenPrefix string) (limit int, after stri
 	}
 	text, err := base64.RawURLEncoding.Strict().DecodeString(token)
 	kind, key, cut := strings.Cut(string(text), ":")
-	if err != nil || !cut || kind != tokenPrefix || key == "" {
+	ofThisList := cut && kind == tokenPrefix && key != ""
+	if err != nil || !ofThisList {
 		q.addError("pageToken", "is not a token of this list")
 		return limit, ""
 	}

@@ -90,10 +90,12 @@ type topicDeletion struct {
 func (d *recentlyDeletedTopics) add(topic string, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.dropExpired(now); d.latest == nil {
+	d.dropExpired(now)
+	if d.latest == nil {
 		d.latest = map[string]time.Time{}
 	}
-	d.latest[topic], d.queue = now, append(d.queue, topicDeletion{topic, now})
+	d.latest[topic] = now
+	d.queue = append(d.queue, topicDeletion{topic, now})
 }
 
 func (d *recentlyDeletedTopics) contains(topic string, now time.Time) bool {

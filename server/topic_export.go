@@ -107,7 +107,8 @@ func parseExportRequest(x *request.Exchange, r *http.Request, media string) (req
 	}
 	if media == codec.MediaCSV {
 		v, given := q.stringParam("escape")
-		if req.escape = codec.Escape(v); given && req.escape != codec.EscapeNone && req.escape != codec.EscapeSpreadsheet {
+		req.escape = codec.Escape(v)
+		if given && req.escape != codec.EscapeNone && req.escape != codec.EscapeSpreadsheet {
 			q.addError("escape", "must be spreadsheet or none, or be left out")
 		}
 	}
@@ -128,7 +129,8 @@ func parseExportRequest(x *request.Exchange, r *http.Request, media string) (req
 // parseUntilParam sets the end of the export from the "until" parameter, which is either a time or a cursor.
 func (q *exportRequest) parseUntilParam(until string) (err error) {
 	if end, isTime := parseTimePosition(restorePlusInUTCOffset(until)); isTime {
-		if q.untilTime = &end; end.since.Before(q.from.since) {
+		q.untilTime = &end
+		if end.since.Before(q.from.since) {
 			return problem.Malformed("until", "lies before from")
 		}
 		return nil

@@ -44,7 +44,8 @@ func (s *Server) serveExport(x *request.Exchange, r *http.Request, st store.Engi
 	}
 	e.w = q.newResponseWriter(to)
 	defer e.w.Close()
-	complete, end := false, x.ResetUnlessComplete()
+	complete := false
+	end := x.ResetUnlessComplete()
 	defer func() { end(complete) }()
 	ended := x.HasLastLine() //nolint:contextcheck // HasLastLine watches the server's drain context, not the request's
 	defer ended()
@@ -98,7 +99,8 @@ func (e *topicExporter) resolveOffsetRange(ctx context.Context) (err error) {
 		return err
 	}
 	e.end = e.start
-	e.end.Partition, e.end.Offsets = 0, make([]int64, t.Partitions)
+	e.end.Partition = 0
+	e.end.Offsets = make([]int64, t.Partitions)
 	for number := range e.end.Offsets {
 		if e.end.Offsets[number], err = e.resolveEndOffset(ctx, number); err != nil {
 			return err
@@ -206,14 +208,17 @@ func (e *topicExporter) readPage(ctx context.Context, offset int64) (codec.Part,
 	q := e.q.readRequest
 	q.from = readPosition{offset: offset, cursor: &e.start}
 	p, err := e.s.longPollPartition(ctx, e.x, e.st, q)
-	if err == nil && p.End == offset {
-		q.wait, q.untilClosed = gatewayLagTimeout, true
-		p, err = e.s.longPollPartition(ctx, e.x, e.st, q)
+	if err != nil || p.End != offset {
+		return p, err
 	}
-	if err == nil && p.End == offset {
-		err = newRecordsNotVisibleYetError()
+
+	q.wait = gatewayLagTimeout
+	q.untilClosed = true
+	p, err = e.s.longPollPartition(ctx, e.x, e.st, q)
+	if err != nil || p.End != offset {
+		return p, err
 	}
-	return p, err
+	return p, newRecordsNotVisibleYetError()
 }
 
 // beginResponse sends the export's response headers, unless they have already been sent.
@@ -226,7 +231,8 @@ func (e *topicExporter) beginResponse() {
 		end = e.q.until
 	}
 	h := e.x.Header()
-	h["Content-Type"], h["Cache-Control"] = []string{e.q.media}, request.NoStore
+	h["Content-Type"] = []string{e.q.media}
+	h["Cache-Control"] = request.NoStore
 	// Declare gzip as the Content-Type, not as a Content-Encoding. Clients decode the latter transparently, and
 	// many of them would not report a truncated gzip stream.
 	if e.gzip != nil {
@@ -246,7 +252,8 @@ func (e *topicExporter) beginResponse() {
 func (e *topicExporter) finishResponse(r *http.Request, failure error) error {
 	switch {
 	case failure == nil:
-		if e.beginResponse(); r.Method == http.MethodHead {
+		e.beginResponse()
+		if r.Method == http.MethodHead {
 			return nil
 		}
 		if err := e.w.Push(); err != nil || e.gzip == nil {

@@ -55,9 +55,10 @@ func (f *staticFile) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	h.Set("Etag", tag)
-	if slices.ContainsFunc(strings.Split(r.Header.Get("If-None-Match"), ","), func(t string) bool {
+	cached := slices.ContainsFunc(strings.Split(r.Header.Get("If-None-Match"), ","), func(t string) bool {
 		return strings.TrimPrefix(strings.TrimSpace(t), "W/") == tag
-	}) {
+	})
+	if cached {
 		w.WriteHeader(http.StatusNotModified)
 		return
 	}

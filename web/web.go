@@ -115,7 +115,8 @@ func (p *Pages) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.Header.Del("If-None-Match")
 	// Disable gzip, because the 404 page is built for each request and is too small to be worth compressing.
 	r.Header.Del("Accept-Encoding")
-	withSecurityHeaders(newStaticFile(mediaHTML, makeLinksRelative(p.statusHTML, r.URL.EscapedPath()))).ServeHTTP(notFoundWriter{w}, r)
+	page := newStaticFile(mediaHTML, makeLinksRelative(p.statusHTML, r.URL.EscapedPath()))
+	withSecurityHeaders(page).ServeHTTP(notFoundWriter{w}, r)
 }
 
 // notFoundWriter is a ResponseWriter that replaces the handler's status code with 404.

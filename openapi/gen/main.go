@@ -105,10 +105,10 @@ func writeJSON(ctx context.Context, path string, doc *openapi3.T) ([]byte, error
 	}
 	text = append(text, '\n')
 	written, err := openapi3.NewLoader().LoadFromData(text)
-	if err == nil {
-		err = written.Validate(ctx, openapi3.EnableExamplesValidation())
-	}
 	if err != nil {
+		return nil, fmt.Errorf("%s: %w", filepath.Base(path), err)
+	}
+	if err := written.Validate(ctx, openapi3.EnableExamplesValidation()); err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Base(path), err)
 	}
 	return text, os.WriteFile(path, text, 0o644)

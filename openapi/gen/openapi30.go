@@ -22,7 +22,8 @@ func downgradeSchema(_ string, r *openapi3.SchemaRef) error {
 	s := r.Value
 	if types := s.Type.Slice(); slices.Contains(types, "null") {
 		types = slices.DeleteFunc(slices.Clone(types), func(t string) bool { return t == "null" })
-		s.Type, s.Nullable = (*openapi3.Types)(&types), true
+		s.Type = (*openapi3.Types)(&types)
+		s.Nullable = true
 	}
 	if len(s.Examples) > 0 {
 		s.Example, s.Examples = s.Examples[0], nil

@@ -97,7 +97,8 @@ func commonHeaders() openapi3.Headers {
 // optional parameter into its schema, because Swagger UI would otherwise prefill the parameter with it.
 func addParameterConstraints(_ string, r *openapi3.ParameterRef) error {
 	p, s := r.Value, r.Value.Schema.Value
-	if example := p.Extensions[exampleKey]; p.Required {
+	example := p.Extensions[exampleKey]
+	if p.Required {
 		p.Example = example
 	} else if example != nil {
 		s.Examples = []any{example}
@@ -105,7 +106,9 @@ func addParameterConstraints(_ string, r *openapi3.ParameterRef) error {
 	dropSwagExtensions(p.Extensions)
 	switch {
 	case p.Name == "topic", p.In == "path" && (p.Name == "producer" || p.Name == "consumer"):
-		s.Pattern, s.MinLength, s.MaxLength = topicNamePattern, 1, new(uint64(249))
+		s.Pattern = topicNamePattern
+		s.MinLength = 1
+		s.MaxLength = new(uint64(249))
 	case p.In == "path" && p.Name == "partition":
 		s.Max = new(1023.0)
 	}
@@ -116,9 +119,10 @@ func addParameterConstraints(_ string, r *openapi3.ParameterRef) error {
 // This is needed because the conversion from Swagger 2.0 gives every media type the JSON schema. Binary batches
 // get no example, as its control characters would make tools treat the generated TypeScript as a binary file.
 func setBodySchemasAndExamples(operation string, content openapi3.Content) error {
+	takesRecordValue := operation == "appendOneRecord" || operation == "receiveWebhook"
 	for name, m := range content {
 		switch {
-		case name == "application/json" && (operation == "appendOneRecord" || operation == "receiveWebhook") && m.Schema.Ref == "":
+		case name == "application/json" && takesRecordValue && m.Schema.Ref == "":
 			m.Schema = &openapi3.SchemaRef{Value: &openapi3.Schema{Description: "The record value, which can be any JSON."}}
 			m.Example = map[string]any{"order": 17}
 		case name == "application/json" || strings.HasSuffix(name, "+json"):
@@ -132,22 +136,27 @@ func setBodySchemasAndExamples(operation string, content openapi3.Content) error
 				m.Schema.Value.Format = "binary"
 			}
 		case name == "application/gzip":
-			m.Schema, m.Example = stringSchema("binary", "The export as a gzip file (RFC 1952)."), "…"
+			m.Schema = stringSchema("binary", "The export as a gzip file (RFC 1952).")
+			m.Example = "…"
 		case name == "application/vnd.oncelog.batch" && operation == "readRecords":
 			m.Schema = stringSchema("binary", "Batches in the binary format of docs/BATCH.md. Each batch is preceded by its base offset and arrival time (see the section Reading).")
 		case name == "application/vnd.oncelog.batch":
 			m.Schema = stringSchema("binary", "A batch in the binary format of docs/BATCH.md.")
 		case name == "application/octet-stream":
-			m.Schema, m.Example = stringSchema("binary", "A backup of the store, which `oncelog restore` can restore."), "…"
+			m.Schema = stringSchema("binary", "A backup of the store, which `oncelog restore` can restore.")
+			m.Example = "…"
 		case name == "text/csv":
 			m.Schema = stringSchema("", "A header row, and then one row for each record (RFC 4180).")
 			m.Example = "partition,offset,timestamp,key,keyBase64,form,value,contentType,headers\r\n" +
 				`0,0,2026-01-02T03:04:05.678Z,"anna",,json,"{""order"":17}",,"[]"` + "\r\n"
 		case name == "*/*":
-			m.Schema, m.Example = stringSchema("binary", "The value of one record. Its media type is stored with it."), "42.1 kWh"
+			m.Schema = stringSchema("binary", "The value of one record. Its media type is stored with it.")
+			m.Example = "42.1 kWh"
 		default: // the Prometheus text format of the metrics endpoint
 			m.Schema = stringSchema("", "")
-			m.Example = "# HELP oncelog_commits_total Durable transactions.\n# TYPE oncelog_commits_total counter\noncelog_commits_total 17\n"
+			m.Example = "# HELP oncelog_commits_total Durable transactions.\n" +
+				"# TYPE oncelog_commits_total counter\n" +
+				"oncelog_commits_total 17\n"
 		}
 	}
 	return nil

@@ -13,7 +13,10 @@ import (
 // For a property that is not nullable, generated clients send a default that the user never set. Java sends an
 // empty list of secrets, and C# sends "paused":false, which would resume a paused webhook delivery.
 func completePatchRequestSchemas(all openapi3.Schemas) {
-	topic, source, push := all["UpdateTopicRequest"].Value, all["UpdateSourceRequest"].Value, all["UpdatePushRequest"].Value
+	topic := all["UpdateTopicRequest"].Value
+	source := all["UpdateSourceRequest"].Value
+	push := all["UpdatePushRequest"].Value
+
 	for _, change := range []*openapi3.Schema{topic, source, push} {
 		list := openapi3.NewArraySchema().WithItems(openapi3.NewStringSchema())
 		list.Description = "The names of the settings to remove, or to reset to their defaults. " +

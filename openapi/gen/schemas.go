@@ -24,7 +24,9 @@ const (
 
 	// ticketPathPattern matches the paths for which the server issues tickets (expiring access tokens passed in
 	// the URL): event streams, topic exports, and the routes of the Durable Streams protocol.
-	ticketPathPattern = `^(/events|/topics/[A-Za-z0-9._-]{1,249}((/partitions/[0-9]{1,4})?/records|/export\.(csv|ndjson)(\.gz)?)|/v1/stream/.+)$`
+	ticketPathPattern = `^(/events` +
+		`|/topics/[A-Za-z0-9._-]{1,249}((/partitions/[0-9]{1,4})?/records|/export\.(csv|ndjson)(\.gz)?)` +
+		`|/v1/stream/.+)$`
 )
 
 // schemaRef returns a $ref to the component schema with the given name.
@@ -166,7 +168,8 @@ func makeRefsNullable(object *openapi3.SchemaRef, names ...string) {
 	for _, name := range names {
 		property := object.Value.Properties[name].Value
 		inline := *property.AllOf[0].Value
-		inline.Type, inline.Description = &openapi3.Types{"object", "null"}, property.Description
+		inline.Type = &openapi3.Types{"object", "null"}
+		inline.Description = property.Description
 		*property = inline
 	}
 }

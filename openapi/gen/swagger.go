@@ -126,6 +126,7 @@ func pathParameters(path string) (all openapi2.Parameters) {
 // behind.
 func dropSwagExtensions(m map[string]any) {
 	maps.DeleteFunc(m, func(k string, _ any) bool {
-		return k == "x-originalParamName" || k == "x-formData-name" || k == exampleKey || strings.HasPrefix(k, "x-enum-")
+		namesParameter := k == "x-originalParamName" || k == "x-formData-name"
+		return namesParameter || k == exampleKey || strings.HasPrefix(k, "x-enum-")
 	})
 }

@@ -27,7 +27,8 @@ func copyOwnerAndReadPermissions(f *os.File, path string) error {
 	if err != nil {
 		return err
 	}
-	owner, readers := -1, info.Mode().Perm()&0o044
+	owner := -1
+	readers := info.Mode().Perm() & 0o044
 	st, ok := info.Sys().(*syscall.Stat_t)
 	if ok && os.Geteuid() == 0 {
 		owner = int(st.Uid)
