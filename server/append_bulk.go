@@ -32,8 +32,10 @@ func (s *Server) commitRemainingPartitions(ctx context.Context, st store.Engine,
 	if len(units) == 1 {
 		return acks, nil
 	}
+
 	limited, cancel := context.WithTimeout(ctx, s.options.CommitTimeout)
 	defer cancel()
+
 	caller := store.Behalf(ctx).Caller
 	failures := make([]error, len(units))
 	var group errgroup.Group
@@ -50,10 +52,12 @@ func (s *Server) commitRemainingPartitions(ctx context.Context, st store.Engine,
 			return nil
 		})
 	}
+
 	err := group.Wait()
 	if err == nil {
 		return acks, nil
 	}
+
 	for i, failure := range failures {
 		stored := failure == nil && !acks[i].Duplicate
 		maybeStored := failure != nil && problem.Answer(failure, http.Header{}).Outcome == openapi.Unknown
@@ -71,6 +75,7 @@ func newPartialWriteError(ctx context.Context, err error) error {
 	if errors.Is(access.Err(ctx), access.ErrEnded) {
 		return problem.New(store.CodeCommitTimeout, "the caller's rights changed during the request"+advice)
 	}
+
 	p := problem.Answer(err, http.Header{})
 	out := &problem.Error{Code: store.Code(p.Code), Detail: p.Detail + advice, Outcome: openapi.Unknown, Cause: err}
 	if p.Limit != nil && p.Actual != nil {
@@ -86,6 +91,7 @@ func newBulkAppendResponse(ctx context.Context, st store.Engine, b *codec.Bulk, 
 	first := findUnitWithFirstNewRecord(ctx, st, b, acks)
 	out := toAppendRecordResponse(&b.Units[first], &acks[first])
 	out.WithoutKey = b.WithoutKey
+
 	if b.Keys != nil {
 		out.Count = 0
 		for i := range acks {
@@ -106,6 +112,7 @@ func findUnitWithFirstNewRecord(ctx context.Context, st store.Engine, b *codec.B
 			unitOf[b.Units[i].Appends[0].Partition.Number] = i
 		}
 	}
+
 	earliest := max(slices.IndexFunc(acks, func(a store.Ack) bool { return !a.Duplicate }), 0)
 	keys, ok := store.As[store.Keys](st)
 	// The request's first new record is usually in the first partition that stored anything. Search further
@@ -114,6 +121,7 @@ func findUnitWithFirstNewRecord(ctx context.Context, st store.Engine, b *codec.B
 	if !ok || len(unitOf) < 2 || acks[earliest].DuplicateRecords == 0 {
 		return earliest
 	}
+
 	// The engine reports how many duplicates it skipped, but not which. To find the first new record, look up
 	// each record's idempotency key in request order, until one maps to the base offset of a batch that was
 	// just stored.

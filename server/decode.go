@@ -26,6 +26,7 @@ func newValidator() *validator.Validate {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		return name
 	})
+
 	err := v.RegisterValidation("topicname", func(f validator.FieldLevel) bool {
 		return store.ValidTopicName(f.Field().String())
 	})
@@ -48,6 +49,7 @@ func (s *Server) decodeJSONBody(x *request.Exchange, r *http.Request, dst any, r
 	if rules.settings {
 		x.AllowAtMost(maxSettingsBytes)
 	}
+
 	err = x.Decode(func(body []byte) (err error) {
 		if body, err = codec.JSONText(body); err != nil {
 			return err
@@ -85,6 +87,7 @@ func (s *Server) unmarshalAndValidate(ctx context.Context, r *http.Request, body
 	if len(body) == 0 && len(rules.required) > 0 {
 		return nil, problem.Malformed("", `is empty; expected {"`+strings.Join(rules.required, `": …, "`)+`": …}`)
 	}
+
 	if nulls, err = codec.Unmarshal(body, dst, rules.required); err != nil {
 		return nil, err
 	}
@@ -99,6 +102,7 @@ func rejectUnexpectedBody(h request.Handler) request.Handler {
 		if r.ContentLength == 0 {
 			return h(x, r)
 		}
+
 		err := x.Decode(func(body []byte) (err error) {
 			if body, err = codec.JSONText(body); err != nil || isEmptyOrNullBody(body) {
 				return err
@@ -114,6 +118,7 @@ func rejectUnexpectedBody(h request.Handler) request.Handler {
 		if err != nil {
 			return err
 		}
+
 		return h(x, r)
 	}
 }
@@ -142,6 +147,7 @@ func toValidationProblem(err error) error {
 	if !errors.As(err, &fields) {
 		return err
 	}
+
 	errs := make([]openapi.MemberError, 0, len(fields))
 	for _, f := range fields {
 		errs = append(errs, openapi.MemberError{Pointer: "/" + f.Field(), Detail: validationMessage(f)})

@@ -32,9 +32,11 @@ func (s *Server) listFindings(x *request.Exchange, r *http.Request) error {
 	if err := q.validate(); err != nil {
 		return err
 	}
+
 	s.monitor.Start()
 	unwatch := s.monitor.Watch()
 	defer unwatch()
+
 	list, err := s.monitor.List(r.Context())
 	if err != nil {
 		return err
@@ -42,6 +44,7 @@ func (s *Server) listFindings(x *request.Exchange, r *http.Request) error {
 	if check && (list.Open > 0 || !list.Complete) {
 		return problem.New(store.CodeNotReady, list.Summary)
 	}
+
 	x.Header()["Cache-Control"] = request.NoStore
 	return x.JSON(http.StatusOK, list)
 }

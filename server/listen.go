@@ -50,6 +50,7 @@ func (s *Server) Listen(ctx context.Context, socket net.Listener, o ListenOption
 		ConnContext: s.ConnContext, MakeRoom: s.MakeRoom, Refuse: s.Refuse,
 	}
 	c.Drain = func() { s.drainAndStopWebhooks(func(pushes *webhook.Service) { pushes.CloseWithin(c.DrainTimeout) }) }
+
 	if o.TLS != nil {
 		c.TLS = o.TLS.Config()
 		c.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
@@ -62,6 +63,7 @@ func (s *Server) Listen(ctx context.Context, socket net.Listener, o ListenOption
 			return context.WithValue(inner(ctx, conn), webhookPortContextKey{}, true)
 		}
 	}
+
 	return conns.Serve(ctx, socket, c)
 }
 

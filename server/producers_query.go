@@ -94,6 +94,7 @@ func (q *queryParser) parseProducerListQuery() *producerListQuery {
 	} else if ok && order != "asc" {
 		q.addError("order", "must be asc or desc")
 	}
+
 	if v, ok := q.stringParam("topic"); ok {
 		p.topic = v
 		if v == "" {
@@ -106,6 +107,7 @@ func (q *queryParser) parseProducerListQuery() *producerListQuery {
 			q.addError("state", "must be one of "+strings.Join(slices.Sorted(maps.Keys(producerStateFilters)), ", "))
 		}
 	}
+
 	limit, token := q.parsePagination(sortedProducerTokenPrefix)
 	p.limit = limit
 	if token != "" {
@@ -128,6 +130,7 @@ func (p *producerListQuery) pageTokenFormat() string {
 func (p *producerListQuery) findPage(ctx context.Context, producers store.Producers, o store.Outcomes, now time.Time) ([]producerListRow, error) {
 	less := func(a, b producerListRow) bool { return slices.Compare(a.sortKey[:], b.sortKey[:]) < 0 }
 	best := btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
+
 	byID := p.sort == "pid" && p.sign > 0
 	after, size := int64(-1), maxPageSize
 	switch {
@@ -139,12 +142,14 @@ func (p *producerListQuery) findPage(ctx context.Context, producers store.Produc
 	if byID && p.stateFilter == nil {
 		size = min(size, p.limit+1)
 	}
+
 	for {
 		sums, err := producers.Producers(ctx, p.topic, after, size)
 		for _, s := range sums {
 			after = s.ID
 			row := producerListRow{ProducerSummary: s, counters: o.Counters(s.ID, nil)}
 			row.sortKey = [2]int64{p.sign * p.key(&row), p.sign * s.ID}
+
 			otherProducer := p.pid >= 0 && s.ID != p.pid
 			if otherProducer || p.stateFilter != nil && !p.stateFilter(&row, now) {
 				continue
@@ -159,6 +164,7 @@ func (p *producerListQuery) findPage(ctx context.Context, producers store.Produc
 				best.PopMax()
 			}
 		}
+
 		exhausted := len(sums) < size || p.pid >= 0
 		pageComplete := byID && best.Len() > p.limit
 		if err != nil || exhausted || pageComplete {
@@ -174,10 +180,12 @@ func (p *producerListQuery) servePage(x *request.Exchange, r *http.Request, st s
 			return err
 		}
 	}
+
 	sums, err := p.findPage(store.Peek(r.Context()), producers, status.OutcomesOf(st), now)
 	if err != nil {
 		return err
 	}
+
 	sums, next := paginate(sums, p.limit, sortedProducerTokenPrefix, func(s *producerListRow) string { return fmt.Sprintf(p.pageTokenFormat(), s.sortKey[0], s.sortKey[1]) })
 	items := mapSlice(sums, func(s *producerListRow) openapi.ProducerSummary { return toAPIProducerSummary(st, s) })
 	return sendJSONOnceReplicated(r.Context(), x, st, openapi.ProducerList{Items: items, NextPageToken: next})

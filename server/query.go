@@ -44,12 +44,14 @@ func parseQuery(raw string, repeatable ...string) queryParser {
 		}
 		q.params = make([]queryParam, 0, n)
 	}
+
 	for raw != "" {
 		var part string
 		part, raw, _ = strings.Cut(raw, "&")
 		if part == "" {
 			continue
 		}
+
 		name, value, _ := strings.Cut(part, "=")
 		n, errName := url.QueryUnescape(name)
 		v, errValue := url.QueryUnescape(value)
@@ -59,6 +61,7 @@ func parseQuery(raw string, repeatable ...string) queryParser {
 			q.addError(strconv.QuoteToASCII(part), "is not a query parameter")
 			continue
 		}
+
 		if _, doubled := q.findParam(n); doubled && !slices.Contains(repeatable, n) {
 			q.addError(n, "is given more than once")
 			continue
@@ -87,6 +90,7 @@ func (q *queryParser) stringParam(name string) (string, bool) {
 		q.known[q.numKnown] = name
 		q.numKnown++
 	}
+
 	p, ok := q.findParam(name)
 	if !ok {
 		return "", false
@@ -125,6 +129,7 @@ func (q *queryParser) intParam(name string, def, low, high int64) int64 {
 	if !ok {
 		return def
 	}
+
 	n, ok := codec.ParseInteger(v)
 	if !ok || n < low || n > high {
 		q.addError(name, "must be an integer from "+strconv.FormatInt(low, 10)+" to "+strconv.FormatInt(high, 10)+codec.IntegerHint(v))
@@ -154,6 +159,7 @@ func (q *queryParser) validate() error {
 			q.addError(q.params[i].name, problem.Unknown("parameter", q.params[i].name, q.known[:q.numKnown]))
 		}
 	}
+
 	if len(q.errs) == 0 {
 		return nil
 	}
@@ -182,6 +188,7 @@ func (q *queryParser) parsePagination(tokenPrefix string) (limit int, after stri
 	if !ok {
 		return limit, ""
 	}
+
 	text, err := base64.RawURLEncoding.Strict().DecodeString(token)
 	kind, key, cut := strings.Cut(string(text), ":")
 	ofThisList := cut && kind == tokenPrefix && key != ""
@@ -199,6 +206,7 @@ func (q *queryParser) parseNumericPagination(tokenPrefix string) (limit int, aft
 	if key == "" {
 		return limit, -1
 	}
+
 	after, ok := codec.ParseInteger(key)
 	if !ok {
 		q.addError("pageToken", "is not a token of this list")

@@ -24,10 +24,12 @@ func (q *queryParser) parseRecordFilter() *match.Filter {
 	if !byKey && !byText && conditions == nil {
 		return nil
 	}
+
 	f := new(match.Filter)
 	if byKey {
 		f.Key = []byte(key)
 	}
+
 	for _, condition := range conditions {
 		if name, text, ok := strings.Cut(condition, "="); !ok {
 			q.addError("where", "must be PLACE=TEXT, such as body:/type=invoice.paid")
@@ -41,6 +43,7 @@ func (q *queryParser) parseRecordFilter() *match.Filter {
 			q.addError("where", "has a wrong place; "+err.Error())
 		}
 	}
+
 	switch {
 	case !byText:
 	case contained == "":

@@ -22,8 +22,10 @@ func (r *roundRobinPartitioner) nextPartition(topic string, partitions int) int 
 	if partitions == 1 {
 		return 0
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	partition, known := r.young[topic]
 	if !known && r.old != nil {
 		if partition, known = r.old[topic]; !known {
@@ -32,6 +34,7 @@ func (r *roundRobinPartitioner) nextPartition(topic string, partitions int) int 
 			partition = rand.IntN(partitions)
 		}
 	}
+
 	if r.young == nil || len(r.young) >= roundRobinGenerationSize {
 		r.young, r.old = map[string]int{}, r.young
 	}
@@ -44,6 +47,7 @@ func (r *roundRobinPartitioner) nextPartition(topic string, partitions int) int 
 func (r *roundRobinPartitioner) Delete(topic string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	delete(r.young, topic)
 	delete(r.old, topic)
 }

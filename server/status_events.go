@@ -23,14 +23,17 @@ func (s *Server) events(x *request.Exchange, r *http.Request) error {
 	if err := q.validate(); err != nil {
 		return err
 	}
+
 	s.monitor.Start()
 	unwatch := s.monitor.Watch()
 	defer unwatch()
+
 	w, end := s.beginSSE(x, readRequest{})
 	defer end()
 	if r.Method == http.MethodHead {
 		return nil
 	}
+
 	// Tell the browser to reconnect after 1000 ms if the stream breaks.
 	if err := w.Piece([]byte("retry: 1000\n\n")); err != nil {
 		return err
@@ -48,6 +51,7 @@ func (s *Server) streamStatusEvents(x *request.Exchange, r *http.Request, w *cod
 			lastStatus = news.Status
 			news.Events = append(news.Events, lastStatus)
 		}
+
 		for _, e := range news.Events {
 			// w.Piece flushes large data to the client instead of accumulating it, so a slow client cannot make
 			// the buffer grow.
@@ -59,6 +63,7 @@ func (s *Server) streamStatusEvents(x *request.Exchange, r *http.Request, w *cod
 		if err := w.Push(); err != nil || news.Ended {
 			return err
 		}
+
 		// Mark the request as idle: it now waits for the next event, and must not count as a slow client.
 		x.Idle()
 		select {

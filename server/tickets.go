@@ -31,11 +31,13 @@ func (s *Server) createTicket(x *request.Exchange, r *http.Request) error {
 			"/topics/{topic}/records, /topics/{topic}/partitions/{partition}/records, /topics/{topic}/export.csv, "+
 			"/topics/{topic}/export.ndjson, either of those two with .gz, or /v1/stream/{path}")
 	}
+
 	life := time.Duration(valueOr(body.TTLMs, access.TicketLife.Milliseconds())) * time.Millisecond
 	text, until, err := s.access.TicketFor(r, x.Caller, body.Path, life)
 	if err != nil {
 		return err
 	}
+
 	x.Header()["Cache-Control"] = request.NoStore
 	return x.JSON(http.StatusCreated, openapi.Ticket{Ticket: text, ExpiresAt: codec.FormatTime(until)})
 }
@@ -48,6 +50,7 @@ func (s *Server) isStreamingPath(path string) bool {
 	if err != nil || u.EscapedPath() != path || !strings.HasPrefix(path, "/") {
 		return false
 	}
+
 	match := chi.NewRouteContext()
 	routes, ok := s.routes.(chi.Routes)
 	return ok && routes.Match(match, http.MethodGet, path) && s.rules["GET "+match.RoutePattern()].Stream

@@ -54,14 +54,17 @@ func (s *Server) lockAndDeleteTopic(ctx context.Context, topics store.Topics, na
 		return err
 	}
 	defer unlock()
+
 	if err := check(ctx); err != nil {
 		return err
 	}
+
 	// fair.ForAll exempts the deletion from the requesting client's own concurrency limit. Other clients may be
 	// waiting for the topic's lock, and must not be delayed by this client's backlog.
 	if err := topics.DeleteTopic(fair.ForAll(ctx), name); err != nil {
 		return err
 	}
+
 	if s.autoCreatePartitionCount(name) > 0 {
 		s.deleted.add(name, s.options.Now())
 	}
@@ -90,6 +93,7 @@ type topicDeletion struct {
 func (d *recentlyDeletedTopics) add(topic string, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.dropExpired(now)
 	if d.latest == nil {
 		d.latest = map[string]time.Time{}
@@ -101,6 +105,7 @@ func (d *recentlyDeletedTopics) add(topic string, now time.Time) {
 func (d *recentlyDeletedTopics) contains(topic string, now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.dropExpired(now)
 	_, ok := d.latest[topic]
 	return ok
@@ -119,6 +124,7 @@ func (d *recentlyDeletedTopics) dropExpired(now time.Time) {
 			delete(d.latest, oldest.topic)
 		}
 	}
+
 	if len(d.queue) == 0 {
 		d.latest, d.queue = nil, nil // drop the empty map, because Go maps never shrink
 	}

@@ -100,11 +100,13 @@ func parseExportRequest(x *request.Exchange, r *http.Request, media string) (req
 		partition: x.Partition, limit: store.MaxReadRecords, maxBytes: x.Meter.Answer(defaultReadBytes),
 		media: media, values: codec.ValuesExact, untruncated: true, from: q.parseFromParam(), filter: q.parseRecordFilter(),
 	}
+
 	cursor, hasCursor := q.stringParam("cursor")
 	until, hasUntil := q.stringParam("until")
 	if _, both := q.findParam("from"); both && hasCursor {
 		q.addError("cursor", "and from cannot be given together")
 	}
+
 	if media == codec.MediaCSV {
 		v, given := q.stringParam("escape")
 		req.escape = codec.Escape(v)
@@ -112,12 +114,14 @@ func parseExportRequest(x *request.Exchange, r *http.Request, media string) (req
 			q.addError("escape", "must be spreadsheet or none, or be left out")
 		}
 	}
+
 	if err = q.validate(); err == nil && hasCursor {
 		req.cursor, err = parseTopicCursor("cursor", cursor)
 	}
 	if err == nil && hasUntil {
 		err = req.parseUntilParam(until)
 	}
+
 	if r.Method == http.MethodHead {
 		// A HEAD request returns only the end cursor, which does not depend on the start. Ignore the start
 		// position, because resolving a time would read records.
@@ -135,6 +139,7 @@ func (q *exportRequest) parseUntilParam(until string) (err error) {
 		}
 		return nil
 	}
+
 	if _, err := codec.ParseCursor("until", until); err != nil {
 		return problem.Malformed("until", "must be the whole cursor of a read or an export, or a time with its zone, such as 2026-01-02T03:04:05Z")
 	}

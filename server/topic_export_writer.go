@@ -28,10 +28,12 @@ func (s *Server) serveExport(x *request.Exchange, r *http.Request, st store.Engi
 			return stripOffsetRangeFromError(err)
 		}
 	}
+
 	ctx, done := s.withCancelOnDrain(r.Context())
 	defer done()
 	x.NeverIdle()
 	x.EndsAtDrain()
+
 	// ctx is cancelled only a moment after shutdown begins. In that moment, the export could fill the space that
 	// HasLastLine adds to the send buffer, and a slow client would not get the last line.
 	stop := func() error { return cmp.Or(ctx.Err(), s.draining.Err()) }
@@ -44,11 +46,13 @@ func (s *Server) serveExport(x *request.Exchange, r *http.Request, st store.Engi
 	}
 	e.w = q.newResponseWriter(to)
 	defer e.w.Close()
+
 	complete := false
 	end := x.ResetUnlessComplete()
 	defer func() { end(complete) }()
 	ended := x.HasLastLine() //nolint:contextcheck // HasLastLine watches the server's drain context, not the request's
 	defer ended()
+
 	for range maxReadAttempts {
 		if err = e.resolveOffsetRange(ctx); err == nil && r.Method != http.MethodHead {
 			err = e.sendRecords(ctx)
@@ -59,6 +63,7 @@ func (s *Server) serveExport(x *request.Exchange, r *http.Request, st store.Engi
 			break
 		}
 	}
+
 	if problem.IsContext(err) && r.Context().Err() == nil && s.draining.Err() != nil {
 		err = problem.Draining()
 	}
@@ -91,6 +96,7 @@ func (e *topicExporter) resolveOffsetRange(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	t, err := e.st.Topic(ctx, e.q.partition.Topic)
 	if err != nil {
 		return err
@@ -98,6 +104,7 @@ func (e *topicExporter) resolveOffsetRange(ctx context.Context) (err error) {
 	if _, e.start, err = partitionsWithUnreadRecords(ctx, e.st, &t, at); err != nil {
 		return err
 	}
+
 	e.end = e.start
 	e.end.Partition = 0
 	e.end.Offsets = make([]int64, t.Partitions)
@@ -109,6 +116,7 @@ func (e *topicExporter) resolveOffsetRange(ctx context.Context) (err error) {
 	if e.q.until != nil {
 		return e.validateEndCursor(t.Partitions)
 	}
+
 	// Put the topic's last append time into the end cursor. Read it after the end offsets, so that no exported
 	// record is newer. The server would later take a newer record as proof of data loss (see rollback.go).
 	b, err := e.st.Bounds(ctx, store.Partition{Topic: t.Name})
@@ -128,6 +136,7 @@ func (e *topicExporter) resolveEndOffset(ctx context.Context, partition int) (in
 		}
 		return offset, err
 	}
+
 	b, err := e.st.Bounds(ctx, p)
 	if err != nil {
 		return 0, err
@@ -137,6 +146,7 @@ func (e *topicExporter) resolveEndOffset(ctx context.Context, partition int) (in
 		// the Kafka cluster and has seen newer records.
 		return max(b.HighWatermark, e.start.Offsets[partition]), nil
 	}
+
 	offset := e.q.until.Offset(partition)
 	if lost := e.q.until.Lost(&b, offset); lost != nil {
 		return 0, lost
@@ -157,6 +167,7 @@ func (e *topicExporter) validateEndCursor(partitions int) error {
 		}
 		return newCursorPastEndError()
 	}
+
 	if e.q.cursor == nil {
 		return nil
 	}
@@ -181,6 +192,7 @@ func (e *topicExporter) sendRecords(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
+
 			// Send the response headers only after the first read has succeeded, so that an early failure still
 			// gets a proper error response.
 			e.beginResponse()
@@ -226,10 +238,12 @@ func (e *topicExporter) beginResponse() {
 	if e.x.Begun() {
 		return
 	}
+
 	end := &e.end
 	if e.q.until != nil {
 		end = e.q.until
 	}
+
 	h := e.x.Header()
 	h["Content-Type"] = []string{e.q.media}
 	h["Cache-Control"] = request.NoStore
@@ -242,6 +256,7 @@ func (e *topicExporter) beginResponse() {
 	h["Accept-Ranges"] = []string{"none"}
 	h["X-Accel-Buffering"] = []string{"no"} // stop nginx from buffering the export on its disk
 	h["Next-Cursor"] = []string{end.String()}
+
 	e.x.WriteHeader(http.StatusOK)
 	e.w.BeginExport(e.q.escape, e.stop)
 }

@@ -37,6 +37,7 @@ func makeLinksRelative(page []byte, path string) []byte {
 	if depth := strings.Count(path, "/") - 1; depth > 0 {
 		root = strings.Repeat("../", min(depth, maxLinkDepth))
 	}
+
 	for _, attribute := range []string{` href="`, ` src="`} {
 		page = bytes.ReplaceAll(page, []byte(attribute+"/"), []byte(attribute+root))
 	}

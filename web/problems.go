@@ -19,6 +19,7 @@ func renderProblemPages(render func(path, name string, data any) error) error {
 		for j := range g.Types {
 			part.Types = append(part.Types, &g.Types[j])
 		}
+
 		for _, p := range part.Types {
 			page, err := newProblemPage(p, part)
 			if err != nil {
@@ -62,6 +63,7 @@ func newProblemPage(p *openapi.ProblemType, group problemGroup) (*problemPage, e
 	if err != nil {
 		return nil, err
 	}
+
 	page := &problemPage{
 		Code: p.Code, Title: p.Title, Status: p.Status, Retryable: p.Retryable, Outcome: p.Outcome,
 		Meaning: parseParagraphs(p.Meaning), Do: parseParagraphs(p.Do), RetrySafe: parseParagraphs(p.RetrySafe()),
@@ -83,6 +85,7 @@ func formatSampleResponse(p *openapi.ProblemType) (string, error) {
 		fmt.Fprintf(&b, "Retry-After: %d\n", p.RetryAfter)
 	}
 	b.WriteByte('\n')
+
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	e.SetIndent("", "  ")

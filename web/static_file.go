@@ -47,6 +47,7 @@ func (f *staticFile) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cache-Control", "no-cache")
 	h.Add("Vary", "Accept-Encoding")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+
 	data, tag := f.data, f.etag
 	if acceptsGzip(r.Header.Get("Accept-Encoding")) {
 		if gzipped := f.gzipped(); gzipped != nil {
@@ -54,6 +55,7 @@ func (f *staticFile) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			h.Set("Content-Encoding", "gzip")
 		}
 	}
+
 	h.Set("Etag", tag)
 	cached := slices.ContainsFunc(strings.Split(r.Header.Get("If-None-Match"), ","), func(t string) bool {
 		return strings.TrimPrefix(strings.TrimSpace(t), "W/") == tag
@@ -62,6 +64,7 @@ func (f *staticFile) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNotModified)
 		return
 	}
+
 	h.Set("Content-Type", f.mediaType)
 	h.Set("Content-Length", strconv.Itoa(len(f.head)+len(data)))
 	w.WriteHeader(http.StatusOK)
@@ -88,6 +91,7 @@ func gzipIfSmaller(media string, data []byte) []byte {
 	if strings.HasPrefix(media, "font/") {
 		return nil
 	}
+
 	var b bytes.Buffer
 	z, err := gzip.NewWriterLevel(&b, gzip.BestCompression)
 	if err != nil {

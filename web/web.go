@@ -74,10 +74,12 @@ func buildPages(status statusPageData) (*Pages, error) {
 		"/openapi-3.0.json": openAPIDocument{newStaticFile("application/json", spec.JSON30())},
 		"/openapi.yaml":     openAPIDocument{newStaticFile("application/yaml", spec.YAML())},
 	}}
+
 	t, err := template.ParseFS(templates, "templates/*.html")
 	if err != nil {
 		return nil, err
 	}
+
 	render := func(path, name string, data any) error {
 		var b bytes.Buffer
 		if err := t.ExecuteTemplate(&b, name, data); err != nil {
@@ -89,6 +91,7 @@ func buildPages(status statusPageData) (*Pages, error) {
 		p.pages[path] = withSecurityHeaders(newStaticFile(mediaHTML, makeLinksRelative(b.Bytes(), path)))
 		return nil
 	}
+
 	return p, errors.Join(render("/", "status.html", status), render("/docs", "docs.html", nil), renderProblemPages(render))
 }
 
@@ -112,6 +115,7 @@ func (p *Pages) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.ServeHTTP(w, r)
 		return
 	}
+
 	r.Header.Del("If-None-Match")
 	// Disable gzip, because the 404 page is built for each request and is too small to be worth compressing.
 	r.Header.Del("Accept-Encoding")
@@ -144,10 +148,12 @@ func readStaticFiles(from fs.FS) (map[string]*staticFile, error) {
 		if err != nil || d.IsDir() || !ok {
 			return err
 		}
+
 		name := path.Base(p)
 		if files[name] != nil {
 			return fmt.Errorf("two files of the pages are called %s", name)
 		}
+
 		data, err := fs.ReadFile(from, p)
 		if err != nil {
 			return fmt.Errorf("file of a page: %w", err)

@@ -17,11 +17,13 @@ func copyDocCommentsToSchemas(all openapi3.Schemas, root string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, name := range files {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
 		if err != nil {
 			return err
 		}
+
 		for _, decl := range file.Decls {
 			d, ok := decl.(*ast.GenDecl)
 			if !ok || d.Tok != token.TYPE {
@@ -32,6 +34,7 @@ func copyDocCommentsToSchemas(all openapi3.Schemas, root string) error {
 			}
 		}
 	}
+
 	for name, s := range all {
 		if s.Value.Description == "" {
 			return fmt.Errorf("schema %s has no description", name)

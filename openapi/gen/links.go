@@ -50,16 +50,19 @@ func addLinks(doc *openapi3.T) error {
 			operations[op.OperationID] = op
 		}
 	}
+
 	for _, l := range operationLinks() {
 		from, to := operations[l.from], operations[l.to]
 		if from == nil || to == nil || from.Responses.Value(l.status) == nil {
 			return fmt.Errorf("no %s with %s, or no %s, to link", l.from, l.status, l.to)
 		}
+
 		parameters := map[string]any{}
 		for pair := range strings.FieldsSeq(l.parameters) {
 			name, value, _ := strings.Cut(pair, "=")
 			parameters[name] = value
 		}
+
 		r := from.Responses.Value(l.status).Value
 		if r.Links == nil {
 			r.Links = openapi3.Links{}

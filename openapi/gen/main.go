@@ -25,6 +25,7 @@ func main() {
 	root := flag.String("root", "..", "root `directory` of the module")
 	out := flag.String("out", "spec", "`directory` to write to")
 	flag.Parse()
+
 	if err := run(context.Background(), *root, *out); err != nil {
 		fmt.Fprintln(os.Stderr, "gen:", err)
 		os.Exit(1)
@@ -39,6 +40,7 @@ func run(ctx context.Context, root, out string) error {
 	if err := upgradeToOpenAPI31(doc, root); err != nil {
 		return err
 	}
+
 	current, err := writeJSON(ctx, filepath.Join(out, "openapi.json"), doc)
 	if err != nil {
 		return err
@@ -46,6 +48,7 @@ func run(ctx context.Context, root, out string) error {
 	if err := writeYAML(filepath.Join(out, "openapi.yaml"), current); err != nil {
 		return err
 	}
+
 	if doc, err = downgradeToOpenAPI30(current); err != nil {
 		return err
 	}
@@ -61,6 +64,7 @@ func upgradeToOpenAPI31(doc *openapi3.T, root string) error {
 	doc.Info.Contact = nil // swag adds an empty contact object
 	doc.Servers = openapi3.Servers{{URL: "/", Description: "The server that serves this document"}}
 	doc.Components.SecuritySchemes = securitySchemes()
+
 	if err := postprocessSchemas(doc, root); err != nil {
 		return err
 	}
@@ -70,6 +74,7 @@ func upgradeToOpenAPI31(doc *openapi3.T, root string) error {
 	if err := addLinks(doc); err != nil {
 		return err
 	}
+
 	finalizeBodySchemas(doc)
 	return nil
 }
@@ -88,6 +93,7 @@ func writeJSON(ctx context.Context, path string, doc *openapi3.T) ([]byte, error
 			}
 		}
 	}
+
 	document, err := json.Marshal(struct {
 		OpenAPI    string               `json:"openapi"`
 		Info       *openapi3.Info       `json:"info"`
@@ -99,11 +105,13 @@ func writeJSON(ctx context.Context, path string, doc *openapi3.T) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
+
 	text := jsontext.Value(bytes.ReplaceAll(document, []byte(last), []byte(anyMedia)))
 	if err := text.Format(jsontext.Multiline(true), jsontext.WithIndent("  ")); err != nil {
 		return nil, err
 	}
 	text = append(text, '\n')
+
 	written, err := openapi3.NewLoader().LoadFromData(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Base(path), err)
@@ -111,6 +119,7 @@ func writeJSON(ctx context.Context, path string, doc *openapi3.T) ([]byte, error
 	if err := written.Validate(ctx, openapi3.EnableExamplesValidation()); err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Base(path), err)
 	}
+
 	return text, os.WriteFile(path, text, 0o644)
 }
 
@@ -120,6 +129,7 @@ func writeYAML(path string, document []byte) error {
 		return err
 	}
 	resetYAMLStyle(&tree)
+
 	var b bytes.Buffer
 	enc := yaml.NewEncoder(&b)
 	enc.SetIndent(2)

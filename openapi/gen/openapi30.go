@@ -25,11 +25,13 @@ func downgradeSchema(_ string, r *openapi3.SchemaRef) error {
 		s.Type = (*openapi3.Types)(&types)
 		s.Nullable = true
 	}
+
 	if len(s.Examples) > 0 {
 		s.Example, s.Examples = s.Examples[0], nil
 	}
 	setUpperCaseEnumNames(s)
 	s.Not, s.DependentRequired, s.DependentSchemas = nil, nil, nil
+
 	if s.Type.Is("object") && s.AdditionalProperties.Has == nil {
 		// This schema describes a map. Allow values of any type, so that client generators keep producing the
 		// untyped map that existing programs compile against.
@@ -47,9 +49,11 @@ func setUpperCaseEnumNames(s *openapi3.Schema) {
 			names = append(names, strings.ToUpper(strings.ReplaceAll(w, "-", "_")))
 		}
 	}
+
 	if len(names) == 0 || len(names) < len(s.Enum) {
 		return
 	}
+
 	if s.Extensions == nil {
 		s.Extensions = map[string]any{}
 	}

@@ -21,9 +21,11 @@ func postprocessOperations(doc *openapi3.T) error {
 	if err != nil {
 		return err
 	}
+
 	doc.Components.Examples = openapi3.Examples{}
 	doc.Components.Headers = commonHeaders()
 	doc.Components.Responses = openapi3.ResponseBodies{}
+
 	for _, path := range slices.Sorted(maps.Keys(doc.Paths.Map())) {
 		for method, op := range doc.Paths.Value(path).Operations() {
 			schemes, scopes := s.Security(method + " " + path)
@@ -44,27 +46,32 @@ func addSecurityAndResponses(doc *openapi3.T, method, path string, op *openapi3.
 			return err
 		}
 	}
+
 	problems, err := problemsByStatus(op, commonProblemCodes(method, path, op))
 	if err != nil {
 		return err
 	}
+
 	responses := openapi3.NewResponsesWithCapacity(len(problems) + 1)
 	for status, r := range op.Responses.Map() {
 		if status >= "400" {
 			continue
 		}
+
 		// Swagger 2.0 has one list of media types for all responses of an operation, so the error media type
 		// has to be removed from successful responses.
 		delete(r.Value.Content, "application/problem+json")
 		if err := setBodySchemasAndExamples(op.OperationID, r.Value.Content); err != nil {
 			return err
 		}
+
 		if r.Value.Headers == nil {
 			r.Value.Headers = openapi3.Headers{}
 		}
 		r.Value.Headers["X-Request-Id"] = headerRef("RequestId")
 		responses.Set(status, r)
 	}
+
 	for status, ps := range problems {
 		responses.Set(strconv.Itoa(status), problemResponse(doc, ps))
 	}
@@ -83,6 +90,7 @@ func commonHeaders() openapi3.Headers {
 			Description: description, Schema: &openapi3.SchemaRef{Value: schema},
 		}}}
 	}
+
 	headers := openapi3.Headers{
 		"RequestId": header("The ID of the request in the server's log and in error responses. A valid X-Request-Id in the request is echoed.", openapi3.NewStringSchema(), "0b5c1f2e9d7a4c33"),
 		"RetryAfter": header("Seconds to wait before you send the same request again.",
@@ -104,6 +112,7 @@ func addParameterConstraints(_ string, r *openapi3.ParameterRef) error {
 		s.Examples = []any{example}
 	}
 	dropSwagExtensions(p.Extensions)
+
 	switch {
 	case p.Name == "topic", p.In == "path" && (p.Name == "producer" || p.Name == "consumer"):
 		s.Pattern = topicNamePattern
@@ -177,10 +186,12 @@ func describeStreamingBody(mediaType string, m *openapi3.MediaType) error {
 		item = list.Value.Items
 		m.Extensions = map[string]any{"x-itemSchema": map[string]any{"$ref": item.Ref}}
 	}
+
 	line, err := json.Marshal(exampleFromSchema(item))
 	if err != nil {
 		return err
 	}
+
 	m.Schema = stringSchema("", fmt.Sprintf("Newline-delimited JSON, with one %s on each line.", refName(item)))
 	m.Example = string(line) + "\n"
 	if mediaType == "text/event-stream" {

@@ -23,6 +23,7 @@ func completePatchRequestSchemas(all openapi3.Schemas) {
 			"If this field is present, even as null, settings that are null are ignored instead of cleared."
 		change.WithProperty("clear", list)
 	}
+
 	allowNullProperties(topic)
 	allowNullProperties(source, "preset")
 	allowNullProperties(push, "url")
@@ -38,6 +39,7 @@ func allowNullProperties(object *openapi3.Schema, except ...string) {
 	if other := object.AdditionalProperties.Schema; other != nil {
 		properties = openapi3.Schemas{"": other}
 	}
+
 	for name, p := range properties {
 		if !slices.Contains(except, name) {
 			p.Value.Type = &openapi3.Types{p.Value.Type.Slice()[0], "null"}
@@ -51,6 +53,7 @@ func addLegacySchemaAlias(doc *openapi3.T) {
 	pause := *doc.Components.Schemas["UpdatePushRequest"].Value
 	pause.Description = "PausePushRequest is the older name of UpdatePushRequest."
 	doc.Components.Schemas["PausePushRequest"] = &openapi3.SchemaRef{Value: &pause}
+
 	content := doc.Paths.Value("/topics/{topic}/consumers/{consumer}/push").Patch.RequestBody.Value.Content
 	content["application/json"] = &openapi3.MediaType{Schema: schemaRef(doc, "PausePushRequest")}
 }

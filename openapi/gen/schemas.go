@@ -48,12 +48,14 @@ func postprocessSchemas(doc *openapi3.T, root string) error {
 		return err
 	}
 	completePatchRequestSchemas(all)
+
 	if err := doc.WalkParameters(addParameterConstraints); err != nil {
 		return err
 	}
 	if err := doc.WalkSchemas(postprocessSchema); err != nil {
 		return err
 	}
+
 	if err := addSchemaConstraints(all); err != nil {
 		return err
 	}
@@ -65,6 +67,7 @@ func postprocessSchemas(doc *openapi3.T, root string) error {
 func postprocessSchema(_ string, r *openapi3.SchemaRef) error {
 	s := r.Value
 	dropSwagExtensions(s.Extensions)
+
 	if s.Type.Includes("integer") {
 		if s.Min == nil {
 			s.Min = new(0.0)
@@ -79,6 +82,7 @@ func postprocessSchema(_ string, r *openapi3.SchemaRef) error {
 			}
 		}
 	}
+
 	if s.Enum != nil && s.Type.Includes("null") {
 		s.Enum = append(s.Enum, nil)
 	}
@@ -97,6 +101,7 @@ func useJSONNamesInDescriptions(s *openapi3.Schema) {
 	for name := range s.Properties {
 		jsonNames[strings.ToLower(name)] = name
 	}
+
 	for _, p := range s.Properties {
 		text := strings.ReplaceAll(p.Value.Description, "\n", " ")
 		p.Value.Description = wordPattern.ReplaceAllStringFunc(text, func(w string) string {
@@ -125,6 +130,7 @@ func addSchemaConstraints(all openapi3.Schemas) error {
 		if all[p.schema] == nil || all[p.schema].Value.Properties[p.property] == nil {
 			return fmt.Errorf("no %s.%s to amend", p.schema, p.property)
 		}
+
 		s := all[p.schema].Value.Properties[p.property].Value
 		s.Pattern = p.pattern
 		if p.property == "value" {
@@ -137,20 +143,25 @@ func addSchemaConstraints(all openapi3.Schemas) error {
 			}
 		}
 	}
+
 	request, record := all["AppendRequest"].Value, all["AppendRecord"].Value
 	request.DependentRequired = map[string][]string{"pid": {"epoch", "baseSeq"}, "epoch": {"pid", "baseSeq"}, "baseSeq": {"pid", "epoch"}}
 	all["SnapshotRequest"].Value.DependentRequired = map[string][]string{"partition": {"topic"}}
+
 	// These fields cannot be tagged validate:"required", because the request validator would then reject 0 and
 	// false.
 	all["ResendRequest"].Value.Required = []string{"partition", "offset"}
 	all["UpdateConsumerRequest"].Value.Required = []string{"scheduled"}
+
 	makeRefsNullable(all["PushPartition"], "lastFailure")
 	makeRefsNullable(all["ResendResponse"], "attempt")
 	makeRefsNullable(all["StoryConsumer"], "attempt", "letter")
+
 	// These two enums share the value "unknown" with the Outcome enum. Without explicit names, oapi-codegen
 	// would resolve the clash by renaming the constants of Outcome too, which would break existing programs.
 	setPrefixedEnumNames(all["StoryConsumer"].Value.Properties["state"].Value, "State")
 	setPrefixedEnumNames(all["StoryConsumer"].Value.Properties["outcome"].Value, "StoryOutcome")
+
 	// A record needs exactly one of value, valueText and valueBase64, and at most one of key and keyBase64.
 	// oneOf could express this too, but client generators would then create a type for each case.
 	record.Not = schemaForbiddingProperties("value", "valueText", "valueBase64")
@@ -194,12 +205,14 @@ func extractNamedEnums(doc *openapi3.T) error {
 		codes.Enum = append(codes.Enum, p.Code)
 	}
 	all["ProblemCode"] = &openapi3.SchemaRef{Value: codes}
+
 	reason := all["Snapshot"].Value.Properties["reason"].Value
 	all["SnapshotReason"] = &openapi3.SchemaRef{Value: &openapi3.Schema{
 		Type:        reason.Type,
 		Enum:        reason.Enum,
 		Description: "SnapshotReason says why a producer state snapshot was taken.",
 	}}
+
 	for _, m := range []struct{ schema, property, enum string }{
 		{"Problem", "code", "ProblemCode"},
 		{"Problem", "outcome", "Outcome"},
@@ -210,6 +223,7 @@ func extractNamedEnums(doc *openapi3.T) error {
 		if properties[m.property] == nil {
 			return fmt.Errorf("no %s.%s to name", m.schema, m.property)
 		}
+
 		p := properties[m.property].Value
 		properties[m.property] = &openapi3.SchemaRef{Value: &openapi3.Schema{
 			Description: p.Description,
@@ -238,6 +252,7 @@ func finalizeBodySchemas(doc *openapi3.T) {
 			}
 		}
 	}
+
 	for name, s := range doc.Components.Schemas {
 		switch {
 		case received[name]:

@@ -48,6 +48,7 @@ func setSecurityRequirements(op *openapi3.Operation, schemes, scopes []string) {
 		}
 		*op.Security = append(*op.Security, openapi3.SecurityRequirement{name: {}})
 	}
+
 	if len(scopes) == 0 {
 		return
 	}

@@ -42,6 +42,7 @@ func readSwagAnnotations(ctx context.Context, root string) (*openapi3.T, error) 
 	if out, err := swag.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("read the annotations: %w\n%s", err, out)
 	}
+
 	data, err := os.ReadFile(filepath.Join(tmp, "swagger.json"))
 	if err != nil {
 		return nil, err
@@ -50,9 +51,11 @@ func readSwagAnnotations(ctx context.Context, root string) (*openapi3.T, error) 
 	if err := json.Unmarshal(qualifiedNamePattern.ReplaceAll(data, []byte(`"$1$2"`)), &v2); err != nil {
 		return nil, fmt.Errorf("parse the annotations: %w", err)
 	}
+
 	if err := setOperationIDs(&v2, root); err != nil {
 		return nil, err
 	}
+
 	for path, item := range v2.Paths {
 		for _, op := range item.Operations() {
 			op.Parameters = append(pathParameters(path), op.Parameters...)
@@ -66,6 +69,7 @@ func readSwagAnnotations(ctx context.Context, root string) (*openapi3.T, error) 
 			}
 		}
 	}
+
 	v3, err := openapi2conv.ToV3(&v2)
 	if err != nil {
 		return nil, fmt.Errorf("convert to OpenAPI 3: %w", err)
@@ -109,6 +113,7 @@ func pathParameters(path string) (all openapi2.Parameters) {
 			Type: &openapi3.Types{kind}, Extensions: map[string]any{exampleKey: example},
 		})
 	}
+
 	for part := range strings.SplitSeq(path, "/") {
 		switch part {
 		case "{topic}":

@@ -21,6 +21,7 @@ func replaceFile(path string, text []byte) error {
 		return err
 	}
 	defer os.Remove(t.Name())
+
 	_, err = t.Write(text)
 	if err := errors.Join(err, t.Sync(), t.Close()); err != nil {
 		return err

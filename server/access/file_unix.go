@@ -27,6 +27,7 @@ func copyOwnerAndReadPermissions(f *os.File, path string) error {
 	if err != nil {
 		return err
 	}
+
 	owner := -1
 	readers := info.Mode().Perm() & 0o044
 	st, ok := info.Sys().(*syscall.Stat_t)
@@ -39,6 +40,7 @@ func copyOwnerAndReadPermissions(f *os.File, path string) error {
 	if err != nil {
 		return fmt.Errorf("the new %s cannot have the owner and group of the old one; change its group with chgrp, or run chmod 600 if only its owner reads it: %w", path, err)
 	}
+
 	return f.Chmod(0o600 | readers)
 }
 
@@ -50,6 +52,7 @@ func replaceFile(path string, text []byte) error {
 		return err
 	}
 	defer t.Cleanup() //nolint:errcheck // does nothing after success; after a failure that error is returned
+
 	if err := copyOwnerAndReadPermissions(t.File, path); err != nil {
 		return err
 	}
@@ -59,6 +62,7 @@ func replaceFile(path string, text []byte) error {
 	if err := t.CloseAtomicallyReplace(); err != nil {
 		return err
 	}
+
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
