@@ -38,9 +38,11 @@ func (p *ProblemType) Path() string { return "/problems/" + p.Code }
 func (p *ProblemType) RetrySafe() string {
 	switch {
 	case !p.Retryable:
-		return "A retry is safe, but will not help. Nothing was changed, and the same request will fail again until you fix the cause."
+		return "A retry is safe, but will not help. Nothing was changed, and the same request will fail again until " +
+			"you fix the cause."
 	case p.Outcome == Unknown:
-		return "A retry is safe for an append with `pid`, `epoch` and `baseSeq`: if you send exactly the same batch again, it is stored only once. " +
+		return "A retry is safe for an append with `pid`, `epoch` and `baseSeq`: " +
+			"if you send exactly the same batch again, it is stored only once. " +
 			"An append without them may be stored twice."
 	}
 	return "A retry is safe, because nothing was changed. Send the same request again after a pause."

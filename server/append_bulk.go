@@ -26,7 +26,9 @@ const maxParallelCommits = 64
 //
 // The caller must commit units[0] beforehand and pass its result as first. That way, nothing is stored if the
 // topic rejects all appends.
-func (s *Server) commitRemainingPartitions(ctx context.Context, st store.Engine, units []store.Unit, first store.Ack) ([]store.Ack, error) {
+func (s *Server) commitRemainingPartitions(
+	ctx context.Context, st store.Engine, units []store.Unit, first store.Ack,
+) ([]store.Ack, error) {
 	acks := make([]store.Ack, len(units))
 	acks[0] = first
 	if len(units) == 1 {
@@ -87,7 +89,9 @@ func newPartialWriteError(ctx context.Context, err error) error {
 // newBulkAppendResponse builds the response to an append after the records for all of its partitions have been
 // committed. If each record has its own idempotency key, the response counts new records and duplicates
 // separately.
-func newBulkAppendResponse(ctx context.Context, st store.Engine, b *codec.Bulk, acks []store.Ack) openapi.AppendRecordResponse {
+func newBulkAppendResponse(
+	ctx context.Context, st store.Engine, b *codec.Bulk, acks []store.Ack,
+) openapi.AppendRecordResponse {
 	first := findUnitWithFirstNewRecord(ctx, st, b, acks)
 	out := toAppendRecordResponse(&b.Units[first], &acks[first])
 	out.WithoutKey = b.WithoutKey
@@ -144,8 +148,13 @@ func toAppendRecordResponse(u *store.Unit, ack *store.Ack) openapi.AppendRecordR
 	a := &u.Appends[0]
 	where := toAppendResponse(a.Partition, ack)
 	return openapi.AppendRecordResponse{
-		Topic: where.Topic, Partition: where.Partition, Offset: where.BaseOffset, Count: ackedRecordCount(a, ack),
-		Duplicate: where.Duplicate, AppendedAt: where.AppendedAt, KeyExpiresAt: where.KeyExpiresAt,
+		Topic:        where.Topic,
+		Partition:    where.Partition,
+		Offset:       where.BaseOffset,
+		Count:        ackedRecordCount(a, ack),
+		Duplicate:    where.Duplicate,
+		AppendedAt:   where.AppendedAt,
+		KeyExpiresAt: where.KeyExpiresAt,
 	}
 }
 

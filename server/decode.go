@@ -45,7 +45,9 @@ type jsonBodyRules struct {
 
 // decodeJSONBody decodes the JSON request body into dst, a pointer to a struct, and validates it. It returns
 // the names of the fields that were explicitly null.
-func (s *Server) decodeJSONBody(x *request.Exchange, r *http.Request, dst any, rules jsonBodyRules) (nulls []string, err error) {
+func (s *Server) decodeJSONBody(
+	x *request.Exchange, r *http.Request, dst any, rules jsonBodyRules,
+) (nulls []string, err error) {
 	if rules.settings {
 		x.AllowAtMost(maxSettingsBytes)
 	}
@@ -80,7 +82,9 @@ func isEmptyOrNullBody(body []byte) bool {
 	return len(body) == 0 || string(bytes.TrimSpace(body)) == "null"
 }
 
-func (s *Server) unmarshalAndValidate(ctx context.Context, r *http.Request, body []byte, dst any, rules jsonBodyRules) (nulls []string, err error) {
+func (s *Server) unmarshalAndValidate(
+	ctx context.Context, r *http.Request, body []byte, dst any, rules jsonBodyRules,
+) (nulls []string, err error) {
 	if err := requireJSONContentType(r, rules.patch); err != nil {
 		return nil, err
 	}
@@ -133,11 +137,13 @@ func requireJSONContentType(r *http.Request, patch bool) error {
 		return nil
 	case patch:
 		return &problem.Error{
-			Code: problem.CodeUnsupportedMediaType, Header: [2]string{"Accept-Patch", codec.MediaJSON + ", " + mediaMergePatch},
+			Code:   problem.CodeUnsupportedMediaType,
+			Header: [2]string{"Accept-Patch", codec.MediaJSON + ", " + mediaMergePatch},
 			Detail: "the body must be application/json or " + mediaMergePatch + ", and Content-Type must say so",
 		}
 	}
-	return problem.New(problem.CodeUnsupportedMediaType, "the body must be application/json, and Content-Type must say so")
+	return problem.New(problem.CodeUnsupportedMediaType,
+		"the body must be application/json, and Content-Type must say so")
 }
 
 // toValidationProblem converts the validator's errors into an invalid-argument error that lists each invalid

@@ -45,9 +45,15 @@ type ListenOptions struct {
 // connections replace those of unauthenticated or slow clients, and no single caller can take all connections.
 func (s *Server) Listen(ctx context.Context, socket net.Listener, o ListenOptions) error {
 	c := conns.Config{
-		Handler: s, Logger: s.options.Logger, HTTP2: o.HTTP2, MaxHeaderBytes: s.options.MaxHeaderBytes,
-		MaxConnections: cmp.Or(o.MaxConnections, 1024), DrainTimeout: cmp.Or(o.DrainTimeout, 30*time.Second),
-		ConnContext: s.ConnContext, MakeRoom: s.MakeRoom, Refuse: s.Refuse,
+		Handler:        s,
+		Logger:         s.options.Logger,
+		HTTP2:          o.HTTP2,
+		MaxHeaderBytes: s.options.MaxHeaderBytes,
+		MaxConnections: cmp.Or(o.MaxConnections, 1024),
+		DrainTimeout:   cmp.Or(o.DrainTimeout, 30*time.Second),
+		ConnContext:    s.ConnContext,
+		MakeRoom:       s.MakeRoom,
+		Refuse:         s.Refuse,
 	}
 	c.Drain = func() { s.drainAndStopWebhooks(func(pushes *webhook.Service) { pushes.CloseWithin(c.DrainTimeout) }) }
 

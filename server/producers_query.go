@@ -127,7 +127,9 @@ func (p *producerListQuery) pageTokenFormat() string {
 
 // findPage returns the producers on the requested page, plus one more if there is a next page. It keeps only
 // the top limit+1 rows while it scans, so its memory does not grow with the number of producers.
-func (p *producerListQuery) findPage(ctx context.Context, producers store.Producers, o store.Outcomes, now time.Time) ([]producerListRow, error) {
+func (p *producerListQuery) findPage(
+	ctx context.Context, producers store.Producers, o store.Outcomes, now time.Time,
+) ([]producerListRow, error) {
 	less := func(a, b producerListRow) bool { return slices.Compare(a.sortKey[:], b.sortKey[:]) < 0 }
 	best := btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
 
@@ -174,7 +176,9 @@ func (p *producerListQuery) findPage(ctx context.Context, producers store.Produc
 }
 
 // servePage runs the query and responds with one page of producers.
-func (p *producerListQuery) servePage(x *request.Exchange, r *http.Request, st store.Engine, producers store.Producers, now time.Time) error {
+func (p *producerListQuery) servePage(
+	x *request.Exchange, r *http.Request, st store.Engine, producers store.Producers, now time.Time,
+) error {
 	if p.topic != "" {
 		if _, err := st.Topic(r.Context(), p.topic); err != nil {
 			return err
@@ -186,7 +190,9 @@ func (p *producerListQuery) servePage(x *request.Exchange, r *http.Request, st s
 		return err
 	}
 
-	sums, next := paginate(sums, p.limit, sortedProducerTokenPrefix, func(s *producerListRow) string { return fmt.Sprintf(p.pageTokenFormat(), s.sortKey[0], s.sortKey[1]) })
+	sums, next := paginate(sums, p.limit, sortedProducerTokenPrefix, func(s *producerListRow) string {
+		return fmt.Sprintf(p.pageTokenFormat(), s.sortKey[0], s.sortKey[1])
+	})
 	items := mapSlice(sums, func(s *producerListRow) openapi.ProducerSummary { return toAPIProducerSummary(st, s) })
 	return sendJSONOnceReplicated(r.Context(), x, st, openapi.ProducerList{Items: items, NextPageToken: next})
 }

@@ -132,7 +132,8 @@ func (q *queryParser) intParam(name string, def, low, high int64) int64 {
 
 	n, ok := codec.ParseInteger(v)
 	if !ok || n < low || n > high {
-		q.addError(name, "must be an integer from "+strconv.FormatInt(low, 10)+" to "+strconv.FormatInt(high, 10)+codec.IntegerHint(v))
+		q.addError(name, "must be an integer from "+strconv.FormatInt(low, 10)+
+			" to "+strconv.FormatInt(high, 10)+codec.IntegerHint(v))
 		return def
 	}
 	return n

@@ -38,7 +38,8 @@ func (q *queryParser) parseRecordFilter() *match.Filter {
 		} else if name == "body" {
 			// Reject where=body=TEXT. It would compare TEXT with the whole JSON value, so a user who expects a
 			// substring search would silently get no matches.
-			q.addError("where", "has a wrong place; "+match.ErrPlace.Error()+"; to search the whole value, use contains")
+			q.addError("where",
+				"has a wrong place; "+match.ErrPlace.Error()+"; to search the whole value, use contains")
 		} else if err := f.Where(name, text); err != nil {
 			q.addError("where", "has a wrong place; "+err.Error())
 		}

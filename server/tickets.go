@@ -27,9 +27,10 @@ func (s *Server) createTicket(x *request.Exchange, r *http.Request) error {
 		return err
 	}
 	if !s.isStreamingPath(body.Path) {
-		return problem.Invalid("/path", "must be the path of an event stream, an export or a Durable Stream, without a query: /events, "+
-			"/topics/{topic}/records, /topics/{topic}/partitions/{partition}/records, /topics/{topic}/export.csv, "+
-			"/topics/{topic}/export.ndjson, either of those two with .gz, or /v1/stream/{path}")
+		return problem.Invalid("/path",
+			"must be the path of an event stream, an export or a Durable Stream, without a query: /events, "+
+				"/topics/{topic}/records, /topics/{topic}/partitions/{partition}/records, /topics/{topic}/export.csv, "+
+				"/topics/{topic}/export.ndjson, either of those two with .gz, or /v1/stream/{path}")
 	}
 
 	life := time.Duration(valueOr(body.TTLMs, access.TicketLife.Milliseconds())) * time.Millisecond

@@ -24,7 +24,9 @@ func (s *Server) lockTopic(ctx context.Context, name string) (unlock func(), err
 }
 
 // lockAndCreateTopic creates a topic under the lock for its name, without applying [Options.MaxAutoPartitions].
-func (s *Server) lockAndCreateTopic(ctx context.Context, topics store.Topics, name string, partitions int, config store.Config) (store.Topic, error) {
+func (s *Server) lockAndCreateTopic(
+	ctx context.Context, topics store.Topics, name string, partitions int, config store.Config,
+) (store.Topic, error) {
 	unlock, err := s.lockTopic(ctx, name)
 	if err != nil {
 		return store.Topic{}, err
@@ -35,7 +37,9 @@ func (s *Server) lockAndCreateTopic(ctx context.Context, topics store.Topics, na
 
 // createTopicLocked creates a topic and wakes the reads that are waiting for it. The caller must hold the
 // topic's lock (see lockTopic).
-func (s *Server) createTopicLocked(ctx context.Context, topics store.Topics, name string, partitions int, config store.Config) (store.Topic, error) {
+func (s *Server) createTopicLocked(
+	ctx context.Context, topics store.Topics, name string, partitions int, config store.Config,
+) (store.Topic, error) {
 	t, err := topics.CreateTopic(ctx, name, partitions, config)
 	if err == nil {
 		// A recent deletion blocks auto-creation of this name. Lift that block, so that appends can auto-create
@@ -48,7 +52,9 @@ func (s *Server) createTopicLocked(ctx context.Context, topics store.Topics, nam
 
 // lockAndDeleteTopic calls check and, if that succeeds, deletes the topic. It holds the topic's lock
 // throughout, so no other request can change the topic in between.
-func (s *Server) lockAndDeleteTopic(ctx context.Context, topics store.Topics, name string, check func(context.Context) error) error {
+func (s *Server) lockAndDeleteTopic(
+	ctx context.Context, topics store.Topics, name string, check func(context.Context) error,
+) error {
 	unlock, err := s.lockTopic(ctx, name)
 	if err != nil {
 		return err

@@ -97,8 +97,14 @@ type exportRequest struct {
 func parseExportRequest(x *request.Exchange, r *http.Request, media string) (req exportRequest, err error) {
 	q := parseReadQuery(r.URL.RawQuery)
 	req.readRequest = readRequest{
-		partition: x.Partition, limit: store.MaxReadRecords, maxBytes: x.Meter.Answer(defaultReadBytes),
-		media: media, values: codec.ValuesExact, untruncated: true, from: q.parseFromParam(), filter: q.parseRecordFilter(),
+		partition:   x.Partition,
+		limit:       store.MaxReadRecords,
+		maxBytes:    x.Meter.Answer(defaultReadBytes),
+		media:       media,
+		values:      codec.ValuesExact,
+		untruncated: true,
+		from:        q.parseFromParam(),
+		filter:      q.parseRecordFilter(),
 	}
 
 	cursor, hasCursor := q.stringParam("cursor")
@@ -141,7 +147,8 @@ func (q *exportRequest) parseUntilParam(until string) (err error) {
 	}
 
 	if _, err := codec.ParseCursor("until", until); err != nil {
-		return problem.Malformed("until", "must be the whole cursor of a read or an export, or a time with its zone, such as 2026-01-02T03:04:05Z")
+		return problem.Malformed("until",
+			"must be the whole cursor of a read or an export, or a time with its zone, such as 2026-01-02T03:04:05Z")
 	}
 	q.until, err = parseTopicCursor("until", until)
 	return err

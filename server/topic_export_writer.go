@@ -18,7 +18,9 @@ import (
 
 // serveExport streams all matching records of a topic in one response, as CSV or NDJSON, and optionally as a
 // gzip file.
-func (s *Server) serveExport(x *request.Exchange, r *http.Request, st store.Engine, media string, compressed bool) error {
+func (s *Server) serveExport(
+	x *request.Exchange, r *http.Request, st store.Engine, media string, compressed bool,
+) error {
 	q, err := parseExportRequest(x, r, media)
 	if err != nil {
 		return err
@@ -37,7 +39,14 @@ func (s *Server) serveExport(x *request.Exchange, r *http.Request, st store.Engi
 	// ctx is cancelled only a moment after shutdown begins. In that moment, the export could fill the space that
 	// HasLastLine adds to the send buffer, and a slow client would not get the last line.
 	stop := func() error { return cmp.Or(ctx.Err(), s.draining.Err()) }
-	e := topicExporter{s: s, x: x, st: st, q: &q, stop: stop, fileName: x.Partition.Topic + strings.TrimPrefix(path.Base(r.URL.Path), "export")}
+	e := topicExporter{
+		s:        s,
+		x:        x,
+		st:       st,
+		q:        &q,
+		stop:     stop,
+		fileName: x.Partition.Topic + strings.TrimPrefix(path.Base(r.URL.Path), "export"),
+	}
 	var to codec.Sink = x
 	if compressed {
 		x.NeedsBesideRecords(codec.GzipMemory)
@@ -180,7 +189,8 @@ func (e *topicExporter) validateEndCursor(partitions int) error {
 }
 
 func newRecordsNotVisibleYetError() error {
-	return problem.New(store.CodeNotReady, "this gateway cannot see all records before the end of the export yet; ask again")
+	return problem.New(store.CodeNotReady,
+		"this gateway cannot see all records before the end of the export yet; ask again")
 }
 
 // sendRecords streams the records from e.start to e.end, one partition after another.

@@ -60,8 +60,11 @@ func (d openAPIDocument) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			// not compress the result either. Otherwise an unauthenticated client could waste memory and CPU by
 			// sending many different prefixes.
 			f = &staticFile{
-				mediaType: f.mediaType, head: []byte(string(f.data[:at[2]]) + prefix), data: f.data[at[3]:],
-				etag: strings.TrimSuffix(f.etag, `"`) + prefix + `"`, gzipped: func() []byte { return nil },
+				mediaType: f.mediaType,
+				head:      []byte(string(f.data[:at[2]]) + prefix),
+				data:      f.data[at[3]:],
+				etag:      strings.TrimSuffix(f.etag, `"`) + prefix + `"`,
+				gzipped:   func() []byte { return nil },
 			}
 		}
 	}

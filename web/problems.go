@@ -65,9 +65,16 @@ func newProblemPage(p *openapi.ProblemType, group problemGroup) (*problemPage, e
 	}
 
 	page := &problemPage{
-		Code: p.Code, Title: p.Title, Status: p.Status, Retryable: p.Retryable, Outcome: p.Outcome,
-		Meaning: parseParagraphs(p.Meaning), Do: parseParagraphs(p.Do), RetrySafe: parseParagraphs(p.RetrySafe()),
-		Sample: sample, Group: group.Name,
+		Code:      p.Code,
+		Title:     p.Title,
+		Status:    p.Status,
+		Retryable: p.Retryable,
+		Outcome:   p.Outcome,
+		Meaning:   parseParagraphs(p.Meaning),
+		Do:        parseParagraphs(p.Do),
+		RetrySafe: parseParagraphs(p.RetrySafe()),
+		Sample:    sample,
+		Group:     group.Name,
 	}
 	for _, o := range group.Types {
 		if o != p {
@@ -80,7 +87,8 @@ func newProblemPage(p *openapi.ProblemType, group problemGroup) (*problemPage, e
 // formatSampleResponse formats an example HTTP error response for a problem type, as curl -i would print it.
 func formatSampleResponse(p *openapi.ProblemType) (string, error) {
 	var b strings.Builder
-	fmt.Fprintf(&b, "HTTP/1.1 %d %s\nContent-Type: %s\n", p.Status, http.StatusText(p.Status), openapi.ProblemContentType)
+	fmt.Fprintf(&b,
+		"HTTP/1.1 %d %s\nContent-Type: %s\n", p.Status, http.StatusText(p.Status), openapi.ProblemContentType)
 	if p.RetryAfter > 0 {
 		fmt.Fprintf(&b, "Retry-After: %d\n", p.RetryAfter)
 	}

@@ -32,8 +32,8 @@ var templates embed.FS
 
 // contentSecurityPolicy restricts the HTML pages to resources from their own origin. It forbids inline scripts
 // and styles, requests to other servers, and embedding the page in a frame.
-const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self' data:; " +
-	"connect-src 'self'; manifest-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; " +
+	"img-src 'self' data:; connect-src 'self'; manifest-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // FilesPath is the URL path prefix of the scripts, styles, images and fonts. Each file is served directly below
 // it by its base name, without subdirectories.
@@ -92,7 +92,8 @@ func buildPages(status statusPageData) (*Pages, error) {
 		return nil
 	}
 
-	return p, errors.Join(render("/", "status.html", status), render("/docs", "docs.html", nil), renderProblemPages(render))
+	return p, errors.Join(render("/", "status.html", status),
+		render("/docs", "docs.html", nil), renderProblemPages(render))
 }
 
 // findHandler returns the handler for a URL path, or nil. It uses map lookups, because a nested http.ServeMux

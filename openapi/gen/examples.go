@@ -22,7 +22,8 @@ func bodyExample(s *openapi3.SchemaRef) any {
 	case "AppendRequest":
 		return object{"pid": 0, "epoch": 0, "baseSeq": 0, "records": []any{
 			object{
-				"key": "order-17", "value": object{"sku": "A-17", "quantity": 2},
+				"key":     "order-17",
+				"value":   object{"sku": "A-17", "quantity": 2},
 				"headers": []any{object{"name": "trace", "value": "4bf92f35"}},
 			},
 			object{"key": "order-18", "value": object{"sku": "B-4", "quantity": 1}},

@@ -37,7 +37,9 @@ func postprocessOperations(doc *openapi3.T) error {
 	return nil
 }
 
-func addSecurityAndResponses(doc *openapi3.T, method, path string, op *openapi3.Operation, schemes, scopes []string) error {
+func addSecurityAndResponses(
+	doc *openapi3.T, method, path string, op *openapi3.Operation, schemes, scopes []string,
+) error {
 	setSecurityRequirements(op, schemes, scopes)
 	dropSwagExtensions(op.Extensions)
 	if op.RequestBody != nil {
@@ -87,15 +89,18 @@ func commonHeaders() openapi3.Headers {
 	header := func(description string, schema *openapi3.Schema, example any) *openapi3.HeaderRef {
 		schema.Examples = []any{example}
 		return &openapi3.HeaderRef{Value: &openapi3.Header{Parameter: openapi3.Parameter{
-			Description: description, Schema: &openapi3.SchemaRef{Value: schema},
+			Description: description,
+			Schema:      &openapi3.SchemaRef{Value: schema},
 		}}}
 	}
 
 	headers := openapi3.Headers{
-		"RequestId": header("The ID of the request in the server's log and in error responses. A valid X-Request-Id in the request is echoed.", openapi3.NewStringSchema(), "0b5c1f2e9d7a4c33"),
+		"RequestId": header("The ID of the request in the server's log and in error responses. "+
+			"A valid X-Request-Id in the request is echoed.", openapi3.NewStringSchema(), "0b5c1f2e9d7a4c33"),
 		"RetryAfter": header("Seconds to wait before you send the same request again.",
 			openapi3.NewInt32Schema().WithMin(0).WithMax(86400), 1),
-		"Challenge": header("How to authenticate (RFC 9110 section 11.6.1).", openapi3.NewStringSchema(), `Bearer realm="oncelog"`),
+		"Challenge": header("How to authenticate (RFC 9110 section 11.6.1).",
+			openapi3.NewStringSchema(), `Bearer realm="oncelog"`),
 	}
 	headers["RequestId"].Value.Required = true
 	return headers
@@ -132,7 +137,9 @@ func setBodySchemasAndExamples(operation string, content openapi3.Content) error
 	for name, m := range content {
 		switch {
 		case name == "application/json" && takesRecordValue && m.Schema.Ref == "":
-			m.Schema = &openapi3.SchemaRef{Value: &openapi3.Schema{Description: "The record value, which can be any JSON."}}
+			m.Schema = &openapi3.SchemaRef{
+				Value: &openapi3.Schema{Description: "The record value, which can be any JSON."},
+			}
 			m.Example = map[string]any{"order": 17}
 		case name == "application/json" || strings.HasSuffix(name, "+json"):
 			m.Example = bodyExample(m.Schema)
@@ -148,7 +155,9 @@ func setBodySchemasAndExamples(operation string, content openapi3.Content) error
 			m.Schema = stringSchema("binary", "The export as a gzip file (RFC 1952).")
 			m.Example = "…"
 		case name == "application/vnd.oncelog.batch" && operation == "readRecords":
-			m.Schema = stringSchema("binary", "Batches in the binary format of docs/BATCH.md. Each batch is preceded by its base offset and arrival time (see the section Reading).")
+			m.Schema = stringSchema("binary",
+				"Batches in the binary format of docs/BATCH.md. "+
+					"Each batch is preceded by its base offset and arrival time (see the section Reading).")
 		case name == "application/vnd.oncelog.batch":
 			m.Schema = stringSchema("binary", "A batch in the binary format of docs/BATCH.md.")
 		case name == "application/octet-stream":
@@ -172,7 +181,9 @@ func setBodySchemasAndExamples(operation string, content openapi3.Content) error
 }
 
 func stringSchema(format, description string) *openapi3.SchemaRef {
-	return &openapi3.SchemaRef{Value: &openapi3.Schema{Type: &openapi3.Types{"string"}, Format: format, Description: description}}
+	return &openapi3.SchemaRef{
+		Value: &openapi3.Schema{Type: &openapi3.Types{"string"}, Format: format, Description: description},
+	}
 }
 
 // describeStreamingBody sets the schema and the example of an NDJSON or server-sent events body. The body is
@@ -195,7 +206,10 @@ func describeStreamingBody(mediaType string, m *openapi3.MediaType) error {
 	m.Schema = stringSchema("", fmt.Sprintf("Newline-delimited JSON, with one %s on each line.", refName(item)))
 	m.Example = string(line) + "\n"
 	if mediaType == "text/event-stream" {
-		m.Schema = stringSchema("", "Server-sent events with JSON data. To resume, send the ID of the last event you received in the Last-Event-ID header. In a stream of records, `position` events contain no records: they only carry an ID and keep the connection alive. An `end` event marks the end of a closed topic.")
+		m.Schema = stringSchema("",
+			"Server-sent events with JSON data. To resume, send the ID of the last event you received in the "+
+				"Last-Event-ID header. In a stream of records, `position` events contain no records: "+
+				"they only carry an ID and keep the connection alive. An `end` event marks the end of a closed topic.")
 		m.Example = fmt.Sprintf("id: 0\ndata: %s\n\n", line)
 	}
 	return nil

@@ -145,7 +145,11 @@ func addSchemaConstraints(all openapi3.Schemas) error {
 	}
 
 	request, record := all["AppendRequest"].Value, all["AppendRecord"].Value
-	request.DependentRequired = map[string][]string{"pid": {"epoch", "baseSeq"}, "epoch": {"pid", "baseSeq"}, "baseSeq": {"pid", "epoch"}}
+	request.DependentRequired = map[string][]string{
+		"pid":     {"epoch", "baseSeq"},
+		"epoch":   {"pid", "baseSeq"},
+		"baseSeq": {"pid", "epoch"},
+	}
 	all["SnapshotRequest"].Value.DependentRequired = map[string][]string{"partition": {"topic"}}
 
 	// These fields cannot be tagged validate:"required", because the request validator would then reject 0 and
@@ -198,8 +202,9 @@ func schemaForbiddingProperties(names ...any) *openapi3.SchemaRef {
 func extractNamedEnums(doc *openapi3.T) error {
 	all := doc.Components.Schemas
 	codes := &openapi3.Schema{
-		Type:        &openapi3.Types{"string"},
-		Description: "ProblemCode is a machine-readable error code. Later releases will not add codes. The page /problems explains each one.",
+		Type: &openapi3.Types{"string"},
+		Description: "ProblemCode is a machine-readable error code. Later releases will not add codes. " +
+			"The page /problems explains each one.",
 	}
 	for _, p := range openapi.ProblemTypes() {
 		codes.Enum = append(codes.Enum, p.Code)

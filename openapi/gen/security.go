@@ -17,16 +17,22 @@ func securitySchemes() openapi3.SecuritySchemes {
 		"bearer": {Value: &openapi3.SecurityScheme{
 			Type:   "http",
 			Scheme: "bearer",
-			Description: "A token from `oncelog token create`. It has one or more of the scopes produce, consume and admin (which includes the others), " +
-				"and may be limited to topics with certain prefixes. Not needed if the server runs without access control.",
+			Description: "A token from `oncelog token create`. It has one or more of the scopes produce, " +
+				"consume and admin (which includes the others), " +
+				"and may be limited to topics with certain prefixes. " +
+				"Not needed if the server runs without access control.",
 		}},
 		"basic": {Value: &openapi3.SecurityScheme{
-			Type: "http", Scheme: "basic",
+			Type:        "http",
+			Scheme:      "basic",
 			Description: "A token from `oncelog token create`, sent as the password with any user name.",
 		}},
 		ticketScheme: {Value: &openapi3.SecurityScheme{
-			Type: "apiKey", In: "query", Name: "ticket",
-			Description: "An expiring credential from POST /tickets. It authorises GET requests to one path, such as an event stream or an export.",
+			Type: "apiKey",
+			In:   "query",
+			Name: "ticket",
+			Description: "An expiring credential from POST /tickets. It authorises GET requests to one path, " +
+				"such as an event stream or an export.",
 		}},
 	}
 }

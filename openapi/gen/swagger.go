@@ -109,8 +109,12 @@ func defaultTagForPath(path string) string {
 func pathParameters(path string) (all openapi2.Parameters) {
 	add := func(name, description, kind string, example any) {
 		all = append(all, &openapi2.Parameter{
-			In: "path", Name: name, Description: description, Required: true,
-			Type: &openapi3.Types{kind}, Extensions: map[string]any{exampleKey: example},
+			In:          "path",
+			Name:        name,
+			Description: description,
+			Required:    true,
+			Type:        &openapi3.Types{kind},
+			Extensions:  map[string]any{exampleKey: example},
 		})
 	}
 

@@ -38,7 +38,8 @@ func copyOwnerAndReadPermissions(f *os.File, path string) error {
 		err = f.Chown(owner, int(st.Gid))
 	}
 	if err != nil {
-		return fmt.Errorf("the new %s cannot have the owner and group of the old one; change its group with chgrp, or run chmod 600 if only its owner reads it: %w", path, err)
+		return fmt.Errorf("the new %s cannot have the owner and group of the old one; change its group with chgrp, "+
+			"or run chmod 600 if only its owner reads it: %w", path, err)
 	}
 
 	return f.Chmod(0o600 | readers)
