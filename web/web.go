@@ -33,7 +33,8 @@ var templates embed.FS
 // contentSecurityPolicy restricts the HTML pages to resources from their own origin. It forbids inline scripts
 // and styles, requests to other servers, and embedding the page in a frame.
 const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; " +
-	"img-src 'self' data:; connect-src 'self'; manifest-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+	"img-src 'self' data:; connect-src 'self'; manifest-src 'self'; base-uri 'none'; " +
+	"form-action 'none'; frame-ancestors 'none'"
 
 // FilesPath is the URL path prefix of the scripts, styles, images and fonts. Each file is served directly below
 // it by its base name, without subdirectories.
