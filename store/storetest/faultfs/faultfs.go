@@ -28,7 +28,7 @@ type FS struct {
 }
 
 // New mounts an empty file system, and unmounts it when the test ends. If FUSE is unavailable, the test is
-// skipped, or fails if the environment variable CI is set.
+// skipped, or fails if the environment variable ONCELOG_REQUIRE_MOUNTS is set.
 func New(tb testing.TB) *FS {
 	tb.Helper()
 	below := tb.TempDir()
@@ -56,7 +56,7 @@ func New(tb testing.TB) *FS {
 	var n int
 	if err := fs.client.Call("faultfs.Struck", struct{}{}, &n); err != nil {
 		fs.unmount()
-		if os.Getenv("CI") != "" {
+		if os.Getenv("ONCELOG_REQUIRE_MOUNTS") != "" {
 			tb.Fatalf("no FUSE file system can be mounted: %v %s", err, fs.stderr)
 		}
 		tb.Skipf("no FUSE file system can be mounted (it takes /dev/fuse, and root or fusermount3): %v %s", err, fs.stderr)
