@@ -49,7 +49,8 @@ func run(file string) error {
 			if !ok || strings.Contains(goarch, "_") {
 				return fmt.Errorf("build %s: target %q", b.ID, target)
 			}
-			fmt.Println(strings.Join([]string{goos, goarch, b.Main, strings.Join(b.Flags, " "), strings.Join(b.Ldflags, " ")}, "\t"))
+			flags, ldflags := strings.Join(b.Flags, " "), strings.Join(b.Ldflags, " ")
+			fmt.Println(strings.Join([]string{goos, goarch, b.Main, flags, ldflags}, "\t"))
 		}
 	}
 	return nil

@@ -82,7 +82,8 @@ func testTopicRequiresIdempotence(e *testEnv) {
 // sequence.
 func testAppendValidationOrder(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.MaxBatchBytes, c.RequireIdempotence = 10, true })
-	large, unissued := Texts("more than ten bytes"), int64(sequence.Max)
+	large := Texts("more than ten bytes")
+	unissued := int64(sequence.Max)
 	e.expectRejected(idempotentBatchAppend(store.Partition{Topic: "none"}, unissued, 0, 1, large), store.CodeUnknownTopic)
 	e.expectRejected(idempotentBatchAppend(store.Partition{Topic: p.Topic, Number: 1}, unissued, 0, 1, large), store.CodeUnknownPartition)
 	e.expectRejected(store.Append{Partition: p, Batch: large}, store.CodeIdempotenceRequired)

@@ -102,7 +102,8 @@ func testAtomicWriteAcrossPartitions(e *testEnv) {
 			e.t.Fatalf("repeat: %+v, %v", again, err)
 		}
 		for i := range again {
-			if !again[i].Duplicate || again[i].BaseOffset != acks[i].BaseOffset || !sameTime(again[i].AppendedAt, acks[i].AppendedAt) {
+			sameBatch := again[i].BaseOffset == acks[i].BaseOffset && sameTime(again[i].AppendedAt, acks[i].AppendedAt)
+			if !again[i].Duplicate || !sameBatch {
 				e.t.Errorf("repeat of append %d: %+v, want %+v", i, again[i], acks[i])
 			}
 		}
@@ -116,7 +117,8 @@ func testAtomicWriteAcrossPartitions(e *testEnv) {
 		check()
 	}
 	_, err = e.appendAtomically(idempotentAppend(p, pid, 0, 1, 1), idempotentAppend(q, pid, 0, 2, 1), idempotentAppend(p, pid, 0, 2, 1))
-	if got := e.expectErrorCode("two appends to one partition", err, store.CodeInvalidArgument); got.Pointer != "/appends/2" {
+	got := e.expectErrorCode("two appends to one partition", err, store.CodeInvalidArgument)
+	if got.Pointer != "/appends/2" {
 		e.t.Errorf("pointer %q", got.Pointer)
 	}
 }
@@ -125,8 +127,11 @@ func testAtomicWriteAcrossPartitions(e *testEnv) {
 // the error identifies that append.
 func testInvalidAppendRejectsWholeWrite(e *testEnv) {
 	e.skipUnlessSupported("transactions", "conditions")
-	p, q, strict := e.createTopic(), e.createTopic(), e.createTopic(func(c *store.Config) { c.RequireIdempotence, c.MaxBatchBytes = true, 100 })
-	pid, other := e.newProducerID(), e.asPrincipal("alice").newProducerIDForOwner("alice")
+	p := e.createTopic()
+	q := e.createTopic()
+	strict := e.createTopic(func(c *store.Config) { c.RequireIdempotence, c.MaxBatchBytes = true, 100 })
+	pid := e.newProducerID()
+	other := e.asPrincipal("alice").newProducerIDForOwner("alice")
 	e.expectStored(idempotentAppend(p, pid, 1, 0, 2), 0)
 	e.expectStored(idempotentAppend(q, pid, 1, 0, 2), 0)
 	for _, c := range []struct {

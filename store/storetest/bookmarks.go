@@ -104,7 +104,8 @@ func testBookmarkOfUnstoredBatchIsIgnored(e *bookmarkEnv) {
 
 func testInvalidBookmarks(e *bookmarkEnv) {
 	unnamed, plain := e.newAppend(e.first, 0, "b"), e.newAppend(e.first, 0, "b")
-	unnamed.Producer.ID, plain.Producer = e.newProducerID(), nil
+	unnamed.Producer.ID = e.newProducerID()
+	plain.Producer = nil
 
 	for what, appends := range map[string][]store.Append{
 		"too long":            {e.newAppend(e.first, 0, strings.Repeat("b", store.MaxBookmark+1))},

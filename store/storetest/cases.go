@@ -131,10 +131,7 @@ func PlayCase(tb testing.TB, c Case, target CaseTarget) {
 	tb.Helper()
 	p := caseRunner{target: target, pids: map[string]int64{}}
 	for i, step := range c.Steps {
-		result, err := p.runStep(step)
-		if err == nil {
-			err = step.checkResult(result)
-		}
+		result, err := p.runAndCheckStep(step)
 		if err != nil {
 			want, _ := json.Marshal(step)
 			got, _ := json.Marshal(result.Body)
@@ -146,6 +143,15 @@ func PlayCase(tb testing.TB, c Case, target CaseTarget) {
 type caseRunner struct {
 	target CaseTarget
 	pids   map[string]int64
+}
+
+// runAndCheckStep returns the response to a step, also if it is not the expected one.
+func (p *caseRunner) runAndCheckStep(s CaseStep) (CaseResult, error) {
+	result, err := p.runStep(s)
+	if err != nil {
+		return result, err
+	}
+	return result, s.checkResult(result)
 }
 
 func (p *caseRunner) runStep(s CaseStep) (CaseResult, error) {

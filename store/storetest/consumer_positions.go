@@ -56,7 +56,8 @@ func (e *testEnv) mustCommitOffsets(commits ...store.PositionCommit) {
 // committedOffset as the consumer's current offset.
 func (e *testEnv) expectCommitRejected(c store.PositionCommit, code store.Code, committedOffset int64) {
 	e.t.Helper()
-	if got := e.expectErrorCode(fmt.Sprintf("commit %+v", c), e.tryCommitOffsets(c), code); got.Committed != committedOffset || got.Pointer != "" {
+	got := e.expectErrorCode(fmt.Sprintf("commit %+v", c), e.tryCommitOffsets(c), code)
+	if got.Committed != committedOffset || got.Pointer != "" {
 		e.t.Fatalf("commit %+v: committed is %d, pointer %q; want %d and none", c, got.Committed, got.Pointer, committedOffset)
 	}
 }
@@ -66,12 +67,14 @@ func (e *testEnv) expectCommitRejected(c store.PositionCommit, code store.Code, 
 func (e *testEnv) expectCommittedOffset(p store.Partition, consumer string, next int64) store.ConsumerPosition {
 	e.t.Helper()
 	c, err := e.Consumer(e.ctx, p.Topic, consumer)
-	if err != nil || len(c.Partitions) <= p.Number || c.Name != consumer || c.Topic != p.Topic {
+	sameConsumer := c.Name == consumer && c.Topic == p.Topic
+	if err != nil || len(c.Partitions) <= p.Number || !sameConsumer {
 		e.t.Fatalf("consumer %s: %+v, %v", consumer, c, err)
 	}
 	at := c.Partitions[p.Number]
 	b, err := e.Bounds(e.ctx, p)
-	if err != nil || at.Partition != p.Number || at.NextOffset != next || at.Lag != b.HighWatermark-max(next, b.Earliest) {
+	positionMatches := at.Partition == p.Number && at.NextOffset == next
+	if err != nil || !positionMatches || at.Lag != b.HighWatermark-max(next, b.Earliest) {
 		e.t.Fatalf("consumer %s: %+v, %v; want it at %d of %+v", consumer, at, err, next, b)
 	}
 	return at
@@ -103,7 +106,8 @@ func testOffsetCommitRules(e *testEnv) {
 	}
 	e.mustCommitOffsets(offsetCommit(p, "c", 4, l.Generation))
 	e.mustCommitOffsets(offsetCommit(p, "c", 4, l.Generation))
-	if at := e.expectCommittedOffset(p, "c", 4); at.CommittedAt.IsZero() || at.Holder != "m" || at.Generation != l.Generation {
+	at := e.expectCommittedOffset(p, "c", 4)
+	if at.CommittedAt.IsZero() || at.Holder != "m" || at.Generation != l.Generation {
 		e.t.Errorf("%+v", at)
 	}
 	e.expectCommitRejected(offsetCommit(p, "c", 3, l.Generation), store.CodeOffsetBehind, 4)
@@ -111,8 +115,10 @@ func testOffsetCommitRules(e *testEnv) {
 	back.Rewind = true
 	e.mustCommitOffsets(back)
 	e.expectCommittedOffset(p, "c", 3)
-	if err := e.expectErrorCode("beyond the end", e.tryCommitOffsets(offsetCommit(p, "c", 11, l.Generation)), store.CodeOffsetOutOfRange); err.Bounds == nil || err.Bounds.HighWatermark != 10 {
-		e.t.Errorf("bounds %+v", err.Bounds)
+	err := e.tryCommitOffsets(offsetCommit(p, "c", 11, l.Generation))
+	got := e.expectErrorCode("beyond the end", err, store.CodeOffsetOutOfRange)
+	if got.Bounds == nil || got.Bounds.HighWatermark != 10 {
+		e.t.Errorf("bounds %+v", got.Bounds)
 	}
 	e.mustCommitOffsets(offsetCommit(p, "c", 10, l.Generation))
 	e.expectCommitRejected(offsetCommit(p, "c", 10, l.Generation+1), store.CodeConsumerFenced, 10)
@@ -171,12 +177,14 @@ func testOffsetCommitAtomicWithAppends(e *testEnv) {
 		{offsetCommit(store.Partition{Topic: "none"}, "c", 5, l.Generation), store.CodeUnknownTopic, "/commits/0"},
 		{offsetCommit(p, "c", 5, 0), store.CodeInvalidArgument, "/commits/0/generation"},
 	} {
-		if err := e.expectErrorCode(fmt.Sprintf("%+v", c.commit), put(idempotentAppend(out, pid, 0, 1, 1), c.commit), c.code); err.Pointer != c.pointer {
-			e.t.Errorf("%+v: pointer %q", c.commit, err.Pointer)
+		err := put(idempotentAppend(out, pid, 0, 1, 1), c.commit)
+		if got := e.expectErrorCode(fmt.Sprintf("%+v", c.commit), err, c.code); got.Pointer != c.pointer {
+			e.t.Errorf("%+v: pointer %q", c.commit, got.Pointer)
 		}
 	}
-	if err := e.expectErrorCode("append", put(idempotentAppend(out, pid, 0, 2, 1), offsetCommit(p, "c", 5, l.Generation)), store.CodeOutOfOrderSequence); err.Pointer != "/appends/0" {
-		e.t.Errorf("pointer %q", err.Pointer)
+	err := put(idempotentAppend(out, pid, 0, 2, 1), offsetCommit(p, "c", 5, l.Generation))
+	if got := e.expectErrorCode("append", err, store.CodeOutOfOrderSequence); got.Pointer != "/appends/0" {
+		e.t.Errorf("pointer %q", got.Pointer)
 	}
 	e.expectCommittedOffset(p, "c", 4)
 	e.expectBounds(out, 0, 1)
@@ -346,16 +354,18 @@ func testConsumersPerTopicLimit(e *testEnv) {
 	for i := range store.MaxPositions {
 		all = append(all, offsetCommit(p, fmt.Sprintf("c%d", i), 0, 0))
 	}
-	e.expectErrorCode("too many", e.tryCommitOffsets(append(all, offsetCommit(p, "more", 0, 0))...), store.CodeInvalidArgument)
+	err := e.tryCommitOffsets(append(all, offsetCommit(p, "more", 0, 0))...)
+	e.expectErrorCode("too many", err, store.CodeInvalidArgument)
 	e.mustCommitOffsets(all...)
 	e.expectErrorCode("one too many", e.tryCommitOffsets(offsetCommit(p, "more", 0, 0)), store.CodeInvalidArgument)
-	_, err := e.tryLeasePartitions(newLeaseRequest(p, "more", "m"))
+	_, err = e.tryLeasePartitions(newLeaseRequest(p, "more", "m"))
 	e.expectErrorCode("one too many", err, store.CodeInvalidArgument)
 	if err := e.DeleteConsumer(e.ctx, p.Topic, "c7", ""); err != nil {
 		e.t.Fatal(err)
 	}
 	e.mustCommitOffsets(offsetCommit(p, "c8", 0, 0))
-	e.expectErrorCode("one too many", e.tryCommitOffsets(offsetCommit(p, "more", 0, 0), offsetCommit(p, "still more", 0, 0)), store.CodeInvalidArgument)
+	err = e.tryCommitOffsets(offsetCommit(p, "more", 0, 0), offsetCommit(p, "still more", 0, 0))
+	e.expectErrorCode("one too many", err, store.CodeInvalidArgument)
 	e.mustCommitOffsets(offsetCommit(p, "more", 0, 0))
 }
 

@@ -40,7 +40,8 @@ func testDuplicateReturnsOriginalAck(e *testEnv, p store.Partition, pid int64) {
 				e.t.Errorf("the duplicate was appended at %v, the first at %v", again.AppendedAt, first.AppendedAt)
 			}
 		}
-		if again := e.expectDuplicate(idempotentAppend(p, pid, 0, 3, 1), 3); !sameTime(again.AppendedAt, second.AppendedAt) {
+		again := e.expectDuplicate(idempotentAppend(p, pid, 0, 3, 1), 3)
+		if !sameTime(again.AppendedAt, second.AppendedAt) {
 			e.t.Errorf("the duplicate was appended at %v, the first at %v", again.AppendedAt, second.AppendedAt)
 		}
 	})

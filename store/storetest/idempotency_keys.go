@@ -38,7 +38,8 @@ func (e *testEnv) appendWithIdempotencyKey(key string, appends ...store.Append) 
 func (e *testEnv) expectStoredWithKey(idempotencyKey string, a store.Append, offset int64) store.Ack {
 	e.t.Helper()
 	acks, err := e.appendWithIdempotencyKey(idempotencyKey, a)
-	if err != nil || len(acks) != 1 || acks[0].Duplicate || acks[0].BaseOffset != offset || acks[0].NextSeq != -1 {
+	stored := err == nil && len(acks) == 1 && !acks[0].Duplicate
+	if !stored || acks[0].BaseOffset != offset || acks[0].NextSeq != -1 {
 		e.t.Fatalf("key %s: %+v, %v; want it stored at %d", idempotencyKey, acks, err, offset)
 	}
 	return acks[0]
@@ -57,8 +58,9 @@ func (e *testEnv) expectDuplicateWithKey(idempotencyKey string, a store.Append, 
 // isDuplicateAckOf reports whether retry is marked as a duplicate, and has the same offsets, next sequence and
 // times as first.
 func isDuplicateAckOf(retry, first store.Ack) bool {
-	return retry.Duplicate && retry.BaseOffset == first.BaseOffset && retry.LastOffset == first.LastOffset && retry.NextSeq == first.NextSeq &&
-		sameTime(retry.AppendedAt, first.AppendedAt) && sameTime(retry.KeyExpiresAt, first.KeyExpiresAt)
+	sameOffsets := retry.BaseOffset == first.BaseOffset && retry.LastOffset == first.LastOffset
+	sameTimes := sameTime(retry.AppendedAt, first.AppendedAt) && sameTime(retry.KeyExpiresAt, first.KeyExpiresAt)
+	return retry.Duplicate && sameOffsets && retry.NextSeq == first.NextSeq && sameTimes
 }
 
 // expectKeyReuseRejected sends appends with an idempotency key that was used for a different payload. It
@@ -66,7 +68,8 @@ func isDuplicateAckOf(retry, first store.Ack) bool {
 func (e *testEnv) expectKeyReuseRejected(key string, p store.Partition, offset int64, appends ...store.Append) {
 	e.t.Helper()
 	_, err := e.appendWithIdempotencyKey(key, appends...)
-	if got := e.expectErrorCode("key "+key, err, store.CodeKeyReused); got.Original == nil || *got.Original != (store.Position{Partition: p, Offset: offset}) {
+	got := e.expectErrorCode("key "+key, err, store.CodeKeyReused)
+	if got.Original == nil || *got.Original != (store.Position{Partition: p, Offset: offset}) {
 		e.t.Fatalf("key %s: the original is at %+v, want %v at %d", key, got.Original, p, offset)
 	}
 }
@@ -122,7 +125,8 @@ func testIdempotencyKeyDetectsRetry(e *testEnv) {
 	}
 	e.expectBounds(p, 4, 4)
 	e.expectBounds(q, 0, 0)
-	if acks, err := e.appendWithIdempotencyKey("a", plainAppend(q, "x", "y")); err != nil || acks[0].Partition == nil || *acks[0].Partition != p.Number {
+	acks, err := e.appendWithIdempotencyKey("a", plainAppend(q, "x", "y"))
+	if err != nil || acks[0].Partition == nil || *acks[0].Partition != p.Number {
 		e.t.Errorf("a repeat that names another partition: %+v, %v; want partition %d", acks, err, p.Number)
 	}
 	third := e.expectStoredWithKey("c", plainAppend(q, "x"), 0)

@@ -75,7 +75,8 @@ func testCommitRequiresPrerequisiteOffset(e *testEnv) {
 	// Each of these commits requires an offset that the consumer has not finished yet, so each is rejected. That
 	// holds even if the commit itself would mark the offset as finished.
 	for _, unfinished := range []int64{2, 3, 6, 8, 1000} {
-		e.expectCommitRejected(withPrerequisiteOffset(w.newOffsetCommit(7, "8"), unfinished), store.CodeConsumerFenced, 2)
+		commit := withPrerequisiteOffset(w.newOffsetCommit(7, "8"), unfinished)
+		e.expectCommitRejected(commit, store.CodeConsumerFenced, 2)
 	}
 	w.expectProgress(2, "4-5", 6)
 	for _, finished := range []int64{0, 1, 4, 5} {
@@ -88,7 +89,8 @@ func testCommitRequiresPrerequisiteOffset(e *testEnv) {
 }
 
 func testFailedCommitPreconditionRejectsAppends(e *testEnv) {
-	w, dead := e.newConsumerFixture(10), e.createNamedTopic("dead", 1)
+	w := e.newConsumerFixture(10)
+	dead := e.createNamedTopic("dead", 1)
 	second := withPrerequisiteOffset(w.newOffsetCommit(0, "5"), 3)
 	_, err := w.commitDeadLetter(dead, "second", 5, second)
 	e.expectErrorCode("a dead letter that follows a lost one", err, store.CodeConsumerFenced)

@@ -38,7 +38,8 @@ func testBatchHeaderFields(e *testEnv) {
 	if len(h) != 2 {
 		e.t.Fatalf("headers %+v", h)
 	}
-	if h[0].BaseOffset != 0 || h[0].LastOffset != 3 || h[0].Count() != 4 || h[0].Producer == nil || *h[0].Producer != *first.Producer {
+	offsetsMatch := h[0].BaseOffset == 0 && h[0].LastOffset == 3 && h[0].Count() == 4
+	if !offsetsMatch || h[0].Producer == nil || *h[0].Producer != *first.Producer {
 		e.t.Errorf("first header %+v", h[0])
 	}
 	if !sameTime(h[0].AppendedAt, ack.AppendedAt) {
@@ -110,7 +111,8 @@ func testTrim(t *testing.T, f Factory) {
 	e.mustTrim(p, 1, 2)
 	e.mustTrim(p, 2, 2)
 	_, err := e.Trim(e.ctx, p, 13)
-	if se := e.expectErrorCode("trim above the end", err, store.CodeOffsetOutOfRange); se.Bounds == nil || se.Bounds.HighWatermark != 12 {
+	se := e.expectErrorCode("trim above the end", err, store.CodeOffsetOutOfRange)
+	if se.Bounds == nil || se.Bounds.HighWatermark != 12 {
 		t.Errorf("bounds %+v", se.Bounds)
 	}
 	e.expectValues(p, 2, values[2:]...)
@@ -179,7 +181,8 @@ func testManualSegmentRoll(e *testEnv) {
 	e.expectSegments(p, 0, 12, 13)
 	e.expectValues(p, 0, append(values, "more")...)
 	all, err := e.Snapshots(e.ctx, store.SnapshotFilter{Topic: p.Topic})
-	if err != nil || len(all) != 2 || all[0].Offset != 12 || all[1].Offset != 13 || all[0].Reason != store.SnapshotRoll {
+	oneForEachRoll := len(all) == 2 && all[0].Offset == 12 && all[1].Offset == 13
+	if err != nil || !oneForEachRoll || all[0].Reason != store.SnapshotRoll {
 		e.t.Errorf("snapshots of the rolls: %+v, %v", all, err)
 	}
 }

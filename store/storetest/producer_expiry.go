@@ -71,7 +71,8 @@ func testIdleProducerExpires(e *testEnv) {
 	e.clock.Add(time.Millisecond)
 	e.expectNoProducerState(p, pid)
 	e.clock.Add(time.Hour)
-	if at := e.expectProducerExpired(idempotentAppend(p, pid, 0, 0, 2), 1, 0); !sameTime(at, last.AppendedAt.Add(10*time.Second)) {
+	at := e.expectProducerExpired(idempotentAppend(p, pid, 0, 0, 2), 1, 0)
+	if !sameTime(at, last.AppendedAt.Add(10*time.Second)) {
 		e.t.Errorf("expired at %v, the last batch came at %v", at, last.AppendedAt)
 	}
 	e.expectStored(idempotentAppend(p, pid, 1, 0, 1), 2)

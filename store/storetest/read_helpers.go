@@ -31,7 +31,8 @@ func readAllValues(ctx context.Context, s store.Engine, p store.Partition, offse
 			return nil, err
 		}
 		out = append(out, values...)
-		offset, buffer = next, r.Buffer
+		offset = next
+		buffer = r.Buffer
 	}
 }
 
@@ -43,7 +44,8 @@ func decodeValuesFromOffset(r store.Records, offset int64, traits Traits) ([]str
 		if err := checkBatch(b, traits); err != nil {
 			return nil, 0, err
 		}
-		if b.BaseOffset > offset || (i > 0 && b.BaseOffset != offset) || b.LastOffset < offset {
+		containsOffset := b.BaseOffset <= offset && offset <= b.LastOffset
+		if !containsOffset || (i > 0 && b.BaseOffset != offset) {
 			return nil, 0, fmt.Errorf("batch %d to %d where %d was to be", b.BaseOffset, b.LastOffset, offset)
 		}
 		if b.LastOffset >= r.Bounds.HighWatermark {

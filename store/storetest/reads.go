@@ -51,7 +51,8 @@ func testReadFromEveryOffset(e *testEnv) {
 	for offset := range int64(13) {
 		e.expectValues(p, offset, values[offset:]...)
 		got, r := e.mustRead(store.Read{Partition: p, Offset: offset, MaxRecords: 100, MaxBytes: 1 << 20})
-		if !slices.Equal(got, values[offset:]) || r.Bounds.Earliest != 0 || r.Bounds.HighWatermark != 12 || r.Bounds.TopicID != id {
+		boundsMatch := r.Bounds.Earliest == 0 && r.Bounds.HighWatermark == 12 && r.Bounds.TopicID == id
+		if !slices.Equal(got, values[offset:]) || !boundsMatch {
 			e.t.Errorf("from %d: %v, %+v", offset, got, r)
 		}
 	}

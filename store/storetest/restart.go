@@ -135,7 +135,8 @@ func (e *testEnv) populateForRestartTest() (check func()) {
 	expiredAt := e.expectProducerExpired(idempotentAppend(p, gone, 5, 1, 1), 0, 5)
 	return func() {
 		e.t.Helper()
-		if again := e.expectDuplicate(idempotentAppend(p, quiet, 3, 0, 2), 0); !sameTime(again.AppendedAt, first.AppendedAt) {
+		again := e.expectDuplicate(idempotentAppend(p, quiet, 3, 0, 2), 0)
+		if !sameTime(again.AppendedAt, first.AppendedAt) {
 			e.t.Errorf("appended at %v, before at %v", again.AppendedAt, first.AppendedAt)
 		}
 		if at := e.expectProducerExpired(idempotentAppend(p, gone, 5, 1, 1), 0, 5); !sameTime(at, expiredAt) {
@@ -169,7 +170,8 @@ func testStateSurvivesRestart(e *testEnv, kill bool) {
 	}
 	now := e.listSnapshots(store.SnapshotFilter{Topic: "filled"})
 	for _, s := range kept {
-		if !slices.ContainsFunc(now, func(n store.Snapshot) bool { return n.Partition == s.Partition && n.Offset == s.Offset }) {
+		samePosition := func(n store.Snapshot) bool { return n.Partition == s.Partition && n.Offset == s.Offset }
+		if !slices.ContainsFunc(now, samePosition) {
 			e.t.Errorf("snapshot %+v is gone", s)
 		}
 	}

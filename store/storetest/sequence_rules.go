@@ -41,7 +41,8 @@ func testSequenceRules(t *testing.T, f Factory) {
 // size have changed.
 func (e *testEnv) expectStateUnchanged(p store.Partition, pid int64, action func()) {
 	e.t.Helper()
-	bounds, before := e.partitionInfo(p), e.producerState(p, pid)
+	bounds := e.partitionInfo(p)
+	before := e.producerState(p, pid)
 	action()
 	after := e.producerState(p, pid)
 	if !sameProducerState(&after, &before) {
@@ -60,7 +61,8 @@ func testInOrderAppends(e *testEnv, p store.Partition, pid int64) {
 	e.expectStored(idempotentAppend(p, pid, 0, 3, 1), 3)
 	e.expectStored(idempotentAppend(p, pid, 0, 4, 10), 4)
 	s := e.producerState(p, pid)
-	if s.Epoch != 0 || s.FirstSeq != 0 || s.NextSeq != 14 || s.LastOffset != 13 || len(s.Recent) != 3 {
+	sequencesMatch := s.Epoch == 0 && s.FirstSeq == 0 && s.NextSeq == 14
+	if !sequencesMatch || s.LastOffset != 13 || len(s.Recent) != 3 {
 		e.t.Errorf("state %+v", s)
 	}
 	if !sameTime(e.producerState(p, pid).ExpiresAt, s.LastTimestamp.Add(7*24*time.Hour)) {
@@ -128,7 +130,8 @@ func testNewEpochFencesOldEpochs(e *testEnv, p store.Partition, pid int64) {
 	})
 	e.expectStored(idempotentAppend(p, pid, 5, 1, 1), 3)
 	s := e.producerState(p, pid)
-	if s.Epoch != 5 || s.FirstSeq != 0 || s.NextSeq != 2 || len(s.Recent) != 2 {
+	beganAnew := s.FirstSeq == 0 && s.NextSeq == 2 && len(s.Recent) == 2
+	if s.Epoch != 5 || !beganAnew {
 		e.t.Errorf("the new epoch did not begin anew: %+v", s)
 	}
 }
@@ -156,7 +159,8 @@ func testExpiredProducerNeedsNewEpoch(e *testEnv, p store.Partition, pid int64) 
 			e.t.Errorf("expired at %v, want %v", at, e.clock.Now())
 		}
 	}
-	if d := e.expectRejected(idempotentAppend(p, pid, 4, 2, 1), store.CodeOutOfOrderSequence).Sequence; d == nil || d.ExpectedSeq != 0 || d.ReceivedSeq != 2 {
+	d := e.expectRejected(idempotentAppend(p, pid, 4, 2, 1), store.CodeOutOfOrderSequence).Sequence
+	if d == nil || d.ExpectedSeq != 0 || d.ReceivedSeq != 2 {
 		e.t.Errorf("a higher epoch above sequence 0: %+v", d)
 	}
 	e.expectBounds(p, 0, 2)

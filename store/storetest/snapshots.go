@@ -65,7 +65,9 @@ func testTakeSnapshot(e *testEnv) {
 	e.expectStored(idempotentAppend(p, pid, 0, 0, 3), 0)
 	e.expectStored(idempotentAppend(p, other, 0, 0, 1), 3)
 	first := e.takeSnapshot(p)
-	if first.Partition != p || first.Offset != 4 || first.Reason != store.SnapshotRequest || first.Producers != 2 || first.Bytes <= 0 {
+	atEndOfLog := first.Partition == p && first.Offset == 4
+	hasBothProducers := first.Producers == 2 && first.Bytes > 0
+	if !atEndOfLog || first.Reason != store.SnapshotRequest || !hasBothProducers {
 		e.t.Errorf("snapshot %+v", first)
 	}
 	if !e.factory.Traits.RealTime && !sameTime(first.CreatedAt, e.clock.Now()) {
@@ -145,7 +147,10 @@ func testSnapshotProducerStates(e *testEnv) {
 	if err != nil || !sameSnapshot(got, s) {
 		e.t.Fatalf("snapshot: %+v, %v; want %+v", got, err, s)
 	}
-	if len(states) != 2 || states[0].ID != a || states[1].ID != c || formatProducerState(&states[0]) != formatProducerState(&wantA) || formatProducerState(&states[1]) != formatProducerState(&wantC) {
+	idsMatch := len(states) == 2 && states[0].ID == a && states[1].ID == c
+	if !idsMatch ||
+		formatProducerState(&states[0]) != formatProducerState(&wantA) ||
+		formatProducerState(&states[1]) != formatProducerState(&wantC) {
 		e.t.Errorf("producers %+v, want %+v and %+v", states, wantA, wantC)
 	}
 	for after, want := range map[int64]int64{-1: a, a: c} {
@@ -243,7 +248,8 @@ func testSnapshotValidAfterExpiryAndTrim(e *testEnv) {
 	if e.factory.Sweep != nil {
 		e.applyRetention()
 	}
-	if all := e.listSnapshots(store.SnapshotFilter{Topic: p.Topic}); len(all) != 1 || all[0].Offset != 2 || all[0].Producers != 2 {
+	all := e.listSnapshots(store.SnapshotFilter{Topic: p.Topic})
+	if len(all) != 1 || all[0].Offset != 2 || all[0].Producers != 2 {
 		e.t.Errorf("snapshots %+v", all)
 	}
 	e.verifySnapshots(p)

@@ -35,7 +35,8 @@ func testIndependentWriteConflictsWithOwnProducer(e *testEnv) {
 
 func testIndependentWriteAfterOtherProducers(e *testEnv) {
 	p := e.createDurableStream("ds.a")
-	independent, dependent := e.newIndependentAppend(p, store.Write{Producer: "p"}), e.newDurableStreamAppend(p, store.Write{Producer: "r"})
+	independent := e.newIndependentAppend(p, store.Write{Producer: "p"})
+	dependent := e.newDurableStreamAppend(p, store.Write{Producer: "r"})
 	e.expectStored(e.newIndependentAppend(p, store.Write{Producer: "q"}), 0)
 	e.expectRejected(dependent, store.CodeVersionMismatch)
 	e.expectStored(e.newDurableStreamAppend(p, store.Write{StreamSeq: "a"}), 1)
@@ -52,7 +53,8 @@ func testIndependentWriteAfterOtherProducers(e *testEnv) {
 
 func testStreamSeqWriteIsNeverIndependent(e *testEnv) {
 	p := e.createDurableStream("ds.a")
-	withProducer, without := e.newIndependentAppend(p, store.Write{Producer: "p", StreamSeq: "a"}), e.newIndependentAppend(p, store.Write{StreamSeq: "a"})
+	withProducer := e.newIndependentAppend(p, store.Write{Producer: "p", StreamSeq: "a"})
+	without := e.newIndependentAppend(p, store.Write{StreamSeq: "a"})
 	e.expectStored(e.newIndependentAppend(p, store.Write{Producer: "q", StreamSeq: "b"}), 0)
 	e.expectRejected(withProducer, store.CodeVersionMismatch)
 	e.expectRejected(without, store.CodeVersionMismatch)
@@ -93,7 +95,8 @@ func testRacingCopiesOfIndependentWrites(e *testEnv) {
 	var total int64
 	for i := range stored {
 		n := stored[i].Load()
-		if total += n; n > 1 {
+		total += n
+		if n > 1 {
 			e.t.Fatalf("the write of producer %d was stored %d times", i, n)
 		}
 		e.expectStreamWriterState(p, strconv.Itoa(i), store.WriterState{Known: n == 1})

@@ -23,9 +23,11 @@ func main() {
 	config := sdk.NewConfiguration()
 	config.Servers = sdk.ServerConfigurations{{URL: url}}
 	config.AddDefaultHeader("Prefer", "random-id")
-	client, ctx := sdk.NewAPIClient(config), context.Background()
+	client := sdk.NewAPIClient(config)
+	ctx := context.Background()
 
-	expect("the code without a token", mustFailWithProblem(client.TopicsAPI.PutTopic(ctx, topic).Execute()).Code, "unauthenticated")
+	refused := mustFailWithProblem(client.TopicsAPI.PutTopic(ctx, topic).Execute())
+	expect("the code without a token", refused.Code, "unauthenticated")
 	ctx = context.WithValue(ctx, sdk.ContextAccessToken, token)
 	mustSucceed(client.TopicsAPI.PutTopic(ctx, topic).Execute())
 
@@ -48,11 +50,14 @@ func main() {
 	stored := mustSucceed(client.RecordsAPI.ReadTopic(ctx, topic).Values("base64").Execute()).Records
 	expect("the number of records", len(stored), 1)
 	expect("the value", stored[0].GetValueBase64(), base64.StdEncoding.EncodeToString([]byte(exact)))
-	claims := mustSucceed(client.ConsumersAPI.ClaimPartitions(ctx, topic, "billing").ClaimRequest(sdk.ClaimRequest{Member: "worker"}).Execute())
+	claim := sdk.ClaimRequest{Member: "worker"}
+	claims := mustSucceed(client.ConsumersAPI.ClaimPartitions(ctx, topic, "billing").ClaimRequest(claim).Execute())
 	expect("the claim's nextOffset", claims.Claims[0].NextOffset, 1)
 
-	snapshot := mustSucceed(client.SnapshotsAPI.TakeSnapshots(ctx).SnapshotRequest(sdk.SnapshotRequest{Topic: &topic}).Execute()).Items[0]
-	expect("match", mustSucceed(client.SnapshotsAPI.VerifySnapshot(ctx, topic, 0, snapshot.Offset).Execute()).Match, true)
+	wholeTopic := sdk.SnapshotRequest{Topic: &topic}
+	snapshot := mustSucceed(client.SnapshotsAPI.TakeSnapshots(ctx).SnapshotRequest(wholeTopic).Execute()).Items[0]
+	verified := mustSucceed(client.SnapshotsAPI.VerifySnapshot(ctx, topic, 0, snapshot.Offset).Execute())
+	expect("match", verified.Match, true)
 	fmt.Println("go: all steps done")
 }
 

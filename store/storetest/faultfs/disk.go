@@ -62,7 +62,8 @@ func (d *Disk) Apply(e Event) {
 		}
 		maps.DeleteFunc(d.entries, func(_ string, n *dirEntry) bool { return n.removed && n.synced })
 	case Sync:
-		file, rest := d.entries[e.Path].file, []unsyncedWrite(nil)
+		file := d.entries[e.Path].file
+		var rest []unsyncedWrite
 		for i := range d.pending {
 			if w := &d.pending[i]; w.file == file {
 				file.applyEvent(&w.Event)
@@ -128,7 +129,8 @@ func (f *fileContents) applyEvent(e *Event) {
 		page := make([]byte, pageSize)
 		copy(page, f.pages[n])
 		at += copy(page[off:], e.Data[at:])
-		if f.pages[n] = page; [pageSize]byte(page) == [pageSize]byte{} {
+		f.pages[n] = page
+		if [pageSize]byte(page) == [pageSize]byte{} {
 			delete(f.pages, n)
 		}
 	}
@@ -143,11 +145,20 @@ func (f *fileContents) writeToFile(path string) error {
 	if err != nil {
 		return err
 	}
-	err = file.Truncate(f.size)
+	err = f.writePages(file)
+	return errors.Join(err, file.Close())
+}
+
+// writePages gives an empty file the size and the data of f.
+func (f *fileContents) writePages(file *os.File) error {
+	if err := file.Truncate(f.size); err != nil {
+		return err
+	}
+
 	for n, page := range f.pages {
-		if err == nil {
-			_, err = file.WriteAt(page[:min(pageSize, f.size-n*pageSize)], n*pageSize)
+		if _, err := file.WriteAt(page[:min(pageSize, f.size-n*pageSize)], n*pageSize); err != nil {
+			return err
 		}
 	}
-	return errors.Join(err, file.Close())
+	return nil
 }

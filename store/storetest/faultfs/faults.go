@@ -78,7 +78,9 @@ func (s *fuseServerState) consumeMatchingFault(k Kind, path string, from, to int
 	defer s.mu.Unlock()
 	for i := range s.faults {
 		p := &s.faults[i]
-		if p.Kind != k || p.Path != "" && p.Path != path || p.To > 0 && (to <= p.From || from >= p.To) {
+		otherFile := p.Path != "" && p.Path != path
+		outsideRange := p.To > 0 && (to <= p.From || from >= p.To)
+		if p.Kind != k || otherFile || outsideRange {
 			continue
 		}
 		if p.After > 0 {
@@ -86,7 +88,8 @@ func (s *fuseServerState) consumeMatchingFault(k Kind, path string, from, to int
 			continue
 		}
 		if p.Times > 0 {
-			if p.Times--; p.Times == 0 {
+			p.Times--
+			if p.Times == 0 {
 				p.Times = -1
 			}
 		} else if p.Times < 0 {

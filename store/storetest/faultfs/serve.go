@@ -139,7 +139,9 @@ func (s *fuseServerState) replaceFaults(faults []Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.replaced)
-	s.faults, s.triggered, s.replaced = faults, 0, make(chan struct{})
+	s.faults = faults
+	s.triggered = 0
+	s.replaced = make(chan struct{})
 }
 
 // Struck sets n to the number of times a fault has been triggered since the last call of Inject.
@@ -158,7 +160,9 @@ func (c *Calls) Record(path string, _ *struct{}) error {
 	}
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
-	c.s.out, c.s.eventFile, c.s.eventCount = bufio.NewWriterSize(f, 1<<20), f, 0
+	c.s.out = bufio.NewWriterSize(f, 1<<20)
+	c.s.eventFile = f
+	c.s.eventCount = 0
 	c.s.enc = gob.NewEncoder(c.s.out)
 	return nil
 }

@@ -30,7 +30,8 @@ var (
 // cannot cancel a handler call.
 func handleRecords(_ context.Context, records []producer.Stored) error {
 	for _, r := range records {
-		number, outcome := calls.Add(1), make(chan bool)
+		number := calls.Add(1)
+		outcome := make(chan bool)
 		waiting.Store(number, outcome)
 		fmt.Println("call", number, *r.Partition, r.Offset, string(r.Key))
 		if !<-outcome {
