@@ -31,8 +31,11 @@ func testBatchSizeLimit(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.MaxBatchBytes = 100 })
 	pid := e.newProducerID()
 	record := batch.Record{
-		Key: []byte("12345"), Value: []byte(strings.Repeat("x", 90)), ValueForm: batch.FormText,
-		Headers: []batch.Header{{Name: "ab", Value: "cde"}}, Timestamp: batch.NoTimestamp,
+		Key:       []byte("12345"),
+		Value:     []byte(strings.Repeat("x", 90)),
+		ValueForm: batch.FormText,
+		Headers:   []batch.Header{{Name: "ab", Value: "cde"}},
+		Timestamp: batch.NoTimestamp,
 	}
 	e.expectStored(idempotentBatchAppend(p, pid, 0, 0, Records(record)), 0)
 	record.Headers[0].Value = "cdef"
@@ -46,7 +49,8 @@ func testBatchSizeLimit(e *testEnv) {
 // testRecordSizeLimit checks that a record's size is limited only by the topic's MaxBatchBytes.
 func testRecordSizeLimit(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.MaxBatchBytes = store.MaxPayloadBytes })
-	e.expectTooLarge(plainAppend(p, strings.Repeat("x", store.MaxPayloadBytes+1)), store.MaxPayloadBytes, store.MaxPayloadBytes+1)
+	e.expectTooLarge(plainAppend(p, strings.Repeat("x", store.MaxPayloadBytes+1)),
+		store.MaxPayloadBytes, store.MaxPayloadBytes+1)
 	e.expectStored(plainAppend(p, strings.Repeat("x", 2<<20)), 0)
 }
 
@@ -84,8 +88,10 @@ func testAppendValidationOrder(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.MaxBatchBytes, c.RequireIdempotence = 10, true })
 	large := Texts("more than ten bytes")
 	unissued := int64(sequence.Max)
-	e.expectRejected(idempotentBatchAppend(store.Partition{Topic: "none"}, unissued, 0, 1, large), store.CodeUnknownTopic)
-	e.expectRejected(idempotentBatchAppend(store.Partition{Topic: p.Topic, Number: 1}, unissued, 0, 1, large), store.CodeUnknownPartition)
+	e.expectRejected(idempotentBatchAppend(store.Partition{Topic: "none"}, unissued, 0, 1, large),
+		store.CodeUnknownTopic)
+	e.expectRejected(idempotentBatchAppend(store.Partition{Topic: p.Topic, Number: 1}, unissued, 0, 1, large),
+		store.CodeUnknownPartition)
 	e.expectRejected(store.Append{Partition: p, Batch: large}, store.CodeIdempotenceRequired)
 	e.expectRejected(idempotentBatchAppend(p, unissued, 0, 1, large), store.CodeTooLarge)
 	e.expectRejected(idempotentBatchAppend(p, unissued, 0, 1, Texts("small")), store.CodeUnknownProducerID)

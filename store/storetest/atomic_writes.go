@@ -79,13 +79,19 @@ func testAtomicWriteAcrossPartitions(e *testEnv) {
 	q := store.Partition{Topic: "two", Number: 1}
 	pid := e.newProducerID()
 	e.expectStored(plainAppend(q, "x"), 0)
-	appends := []store.Append{idempotentAppend(q, pid, 0, 0, 2), idempotentAppend(p, pid, 0, 0, 1), plainAppend(other, "y", "z")}
+	appends := []store.Append{
+		idempotentAppend(q, pid, 0, 0, 2),
+		idempotentAppend(p, pid, 0, 0, 1),
+		plainAppend(other, "y", "z"),
+	}
 	acks, err := e.appendAtomically(appends...)
 	if err != nil || len(acks) != 3 {
 		e.t.Fatalf("%+v, %v", acks, err)
 	}
 	for i, want := range []store.Ack{
-		{BaseOffset: 1, LastOffset: 2, NextSeq: 2}, {BaseOffset: 0, LastOffset: 0, NextSeq: 1}, {BaseOffset: 0, LastOffset: 1, NextSeq: -1},
+		{BaseOffset: 1, LastOffset: 2, NextSeq: 2},
+		{BaseOffset: 0, LastOffset: 0, NextSeq: 1},
+		{BaseOffset: 0, LastOffset: 1, NextSeq: -1},
 	} {
 		if acks[i].AppendedAt.IsZero() {
 			e.t.Errorf("append %d has no time", i)
@@ -116,7 +122,11 @@ func testAtomicWriteAcrossPartitions(e *testEnv) {
 		e.restartEngine(true)
 		check()
 	}
-	_, err = e.appendAtomically(idempotentAppend(p, pid, 0, 1, 1), idempotentAppend(q, pid, 0, 2, 1), idempotentAppend(p, pid, 0, 2, 1))
+	_, err = e.appendAtomically(
+		idempotentAppend(p, pid, 0, 1, 1),
+		idempotentAppend(q, pid, 0, 2, 1),
+		idempotentAppend(p, pid, 0, 2, 1),
+	)
 	got := e.expectErrorCode("two appends to one partition", err, store.CodeInvalidArgument)
 	if got.Pointer != "/appends/2" {
 		e.t.Errorf("pointer %q", got.Pointer)
@@ -159,7 +169,10 @@ func testInvalidAppendRejectsWholeWrite(e *testEnv) {
 			})
 		}
 	}
-	_, err := e.appendAtomically(idempotentAppend(strict, pid, 1, 0, 100), idempotentAppend(store.Partition{Topic: "none"}, pid, 1, 2, 1))
+	_, err := e.appendAtomically(
+		idempotentAppend(strict, pid, 1, 0, 100),
+		idempotentAppend(store.Partition{Topic: "none"}, pid, 1, 2, 1),
+	)
 	e.expectErrorCode("the size comes after all topics", err, store.CodeUnknownTopic)
 	e.expectBounds(q, 0, 2)
 	e.expectStored(idempotentAppend(p, pid, 1, 2, 1), 2)
@@ -197,7 +210,8 @@ func testAtomicWriteVisibility(e *testEnv) {
 				first, errFirst := e.Bounds(e.ctx, order[0])
 				second, errSecond := e.Bounds(e.ctx, order[1])
 				if errFirst != nil || errSecond != nil || second.HighWatermark < first.HighWatermark {
-					e.t.Errorf("%d records in one, then %d in the other (%v, %v)", first.HighWatermark, second.HighWatermark, errFirst, errSecond)
+					e.t.Errorf("%d records in one, then %d in the other (%v, %v)",
+						first.HighWatermark, second.HighWatermark, errFirst, errSecond)
 					return
 				}
 			}

@@ -166,7 +166,13 @@ func (p *caseRunner) runStep(s CaseStep) (CaseResult, error) {
 		p.pids[s.As] = id
 		return r, err
 	case "append":
-		return p.target.Append(CaseAppend{PID: pid, Epoch: s.Epoch, BaseSeq: s.BaseSeq, Count: s.Count, Payload: s.Payload}), nil
+		return p.target.Append(CaseAppend{
+			PID:     pid,
+			Epoch:   s.Epoch,
+			BaseSeq: s.BaseSeq,
+			Count:   s.Count,
+			Payload: s.Payload,
+		}), nil
 	case "restart":
 		if s.Kind != "clean" && s.Kind != "crash" {
 			return CaseResult{}, fmt.Errorf("unknown restart %q", s.Kind)

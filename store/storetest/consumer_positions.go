@@ -58,7 +58,8 @@ func (e *testEnv) expectCommitRejected(c store.PositionCommit, code store.Code, 
 	e.t.Helper()
 	got := e.expectErrorCode(fmt.Sprintf("commit %+v", c), e.tryCommitOffsets(c), code)
 	if got.Committed != committedOffset || got.Pointer != "" {
-		e.t.Fatalf("commit %+v: committed is %d, pointer %q; want %d and none", c, got.Committed, got.Pointer, committedOffset)
+		e.t.Fatalf("commit %+v: committed is %d, pointer %q; want %d and none",
+			c, got.Committed, got.Pointer, committedOffset)
 	}
 }
 
@@ -87,7 +88,10 @@ func (e *testEnv) createTopicWithRecords(partitions, records int) store.Partitio
 	e.topicCount++
 	p := e.createNamedTopic(fmt.Sprintf("filled-%d", e.topicCount), partitions)
 	for n := range partitions {
-		e.expectStored(store.Append{Partition: store.Partition{Topic: p.Topic, Number: n}, Batch: Batch("r", records)}, 0)
+		e.expectStored(store.Append{
+			Partition: store.Partition{Topic: p.Topic, Number: n},
+			Batch:     Batch("r", records),
+		}, 0)
 	}
 	return p
 }
@@ -124,7 +128,8 @@ func testOffsetCommitRules(e *testEnv) {
 	e.expectCommitRejected(offsetCommit(p, "c", 10, l.Generation+1), store.CodeConsumerFenced, 10)
 	e.expectCommitRejected(offsetCommit(p, "other", 1, l.Generation), store.CodeUnknownConsumer, 0)
 	e.expectCommitRejected(offsetCommit(store.Partition{Topic: "none"}, "c", 0, 0), store.CodeUnknownTopic, 0)
-	e.expectCommitRejected(offsetCommit(store.Partition{Topic: p.Topic, Number: 1}, "c", 0, 0), store.CodeUnknownPartition, 0)
+	e.expectCommitRejected(offsetCommit(store.Partition{Topic: p.Topic, Number: 1}, "c", 0, 0),
+		store.CodeUnknownPartition, 0)
 }
 
 // testManualCommitRevokesLease checks that an offset commit without a lease generation revokes the current
@@ -170,7 +175,11 @@ func testOffsetCommitAtomicWithAppends(e *testEnv) {
 		// An offset commit that is written atomically with an append must advance the consumer. Otherwise
 		// output for the same input records could be stored twice.
 		{offsetCommit(p, "c", 4, l.Generation), store.CodeOffsetBehind, "/commits/0"},
-		{store.PositionCommit{Partition: p, Consumer: "c", NextOffset: 3, Generation: l.Generation, Rewind: true}, store.CodeOffsetBehind, "/commits/0"},
+		{
+			store.PositionCommit{Partition: p, Consumer: "c", NextOffset: 3, Generation: l.Generation, Rewind: true},
+			store.CodeOffsetBehind,
+			"/commits/0",
+		},
 		{offsetCommit(p, "c", 11, l.Generation), store.CodeOffsetOutOfRange, "/commits/0"},
 		{offsetCommit(p, "c", 5, l.Generation+1), store.CodeConsumerFenced, "/commits/0"},
 		{offsetCommit(p, "other", 5, l.Generation), store.CodeUnknownConsumer, "/commits/0"},
@@ -199,8 +208,15 @@ func testRetryOfAppendWithOffsetCommit(e *testEnv) {
 	l := e.expectLeaseStartOffsets(newLeaseRequest(p, "c", "m"), 0)
 	pid := e.newProducerID()
 	units := []store.Unit{
-		{Appends: []store.Append{idempotentAppend(out, pid, 0, 0, 1)}, Positions: []store.PositionCommit{offsetCommit(p, "c", 4, l.Generation)}},
-		{Key: &store.Key{Text: "c-4"}, Appends: []store.Append{plainAppend(out, "x")}, Positions: []store.PositionCommit{offsetCommit(p, "c", 8, l.Generation)}},
+		{
+			Appends:   []store.Append{idempotentAppend(out, pid, 0, 0, 1)},
+			Positions: []store.PositionCommit{offsetCommit(p, "c", 4, l.Generation)},
+		},
+		{
+			Key:       &store.Key{Text: "c-4"},
+			Appends:   []store.Append{plainAppend(out, "x")},
+			Positions: []store.PositionCommit{offsetCommit(p, "c", 8, l.Generation)},
+		},
 	}
 	var firsts []store.Ack
 	for _, u := range units {
@@ -219,7 +235,11 @@ func testRetryOfAppendWithOffsetCommit(e *testEnv) {
 				e.t.Errorf("repeat: %+v, %v; want %+v", acks, err, firsts[i])
 			}
 			code := []store.Code{store.CodeSequenceReused, store.CodeKeyReused}[i]
-			for _, commits := range [][]store.PositionCommit{nil, {offsetCommit(p, "c", 9, l.Generation)}, {offsetCommit(p, "d", u.Positions[0].NextOffset, l.Generation)}} {
+			for _, commits := range [][]store.PositionCommit{
+				nil,
+				{offsetCommit(p, "c", 9, l.Generation)},
+				{offsetCommit(p, "d", u.Positions[0].NextOffset, l.Generation)},
+			} {
 				other := u
 				other.Positions = commits
 				_, err := e.Commit(e.ctx, other)
@@ -339,7 +359,11 @@ func testConsumerOwnership(e *testEnv) {
 			bob.setEngine(e.engine)
 		}
 	}
-	_, err := e.Commit(e.ctx, store.Unit{Principal: "root", Admin: true, Positions: []store.PositionCommit{offsetCommit(p, "hers", 7, 0)}})
+	_, err := e.Commit(e.ctx, store.Unit{
+		Principal: "root",
+		Admin:     true,
+		Positions: []store.PositionCommit{offsetCommit(p, "hers", 7, 0)},
+	})
 	if c, _ := e.Consumer(e.ctx, p.Topic, "hers"); err != nil || c.Owner != "alice" {
 		e.t.Errorf("an admin's commit: %v; then it belongs to %q", err, c.Owner)
 	}

@@ -133,21 +133,27 @@ func testDuplicateAfterEpochBump(e *testEnv, p store.Partition, pid int64) {
 // client-supplied timestamps. Whether a key or value was sent as text, JSON or bytes is ignored.
 func testDuplicatePayloadComparison(e *testEnv, p store.Partition, pid int64) {
 	full := batch.Record{
-		Key: []byte("k"), KeyForm: batch.FormText, Value: []byte("1"), ValueForm: batch.FormText,
-		Headers: []batch.Header{{Name: "h", Value: "v"}}, Timestamp: 1_700_000_000_000,
+		Key:       []byte("k"),
+		KeyForm:   batch.FormText,
+		Value:     []byte("1"),
+		ValueForm: batch.FormText,
+		Headers:   []batch.Header{{Name: "h", Value: "v"}},
+		Timestamp: 1_700_000_000_000,
 	}
 	e.expectStored(idempotentBatchAppend(p, pid, 0, 0, Records(full)), 0)
 	for name, change := range map[string]func(r *batch.Record){
-		"key":              func(r *batch.Record) { r.Key = []byte("l") },
-		"no key":           func(r *batch.Record) { r.Key = nil },
-		"value":            func(r *batch.Record) { r.Value = []byte("2") },
-		"tombstone":        func(r *batch.Record) { r.Value = nil },
-		"header name":      func(r *batch.Record) { r.Headers = []batch.Header{{Name: "i", Value: "v"}} },
-		"header value":     func(r *batch.Record) { r.Headers = []batch.Header{{Name: "h", Value: "w"}} },
-		"headers":          func(r *batch.Record) { r.Headers = nil },
-		"timestamp":        func(r *batch.Record) { r.Timestamp++ },
-		"no timestamp":     func(r *batch.Record) { r.Timestamp = batch.NoTimestamp },
-		"one more of them": func(r *batch.Record) { r.Headers = append(r.Headers, batch.Header{Name: "h", Value: "v"}) },
+		"key":          func(r *batch.Record) { r.Key = []byte("l") },
+		"no key":       func(r *batch.Record) { r.Key = nil },
+		"value":        func(r *batch.Record) { r.Value = []byte("2") },
+		"tombstone":    func(r *batch.Record) { r.Value = nil },
+		"header name":  func(r *batch.Record) { r.Headers = []batch.Header{{Name: "i", Value: "v"}} },
+		"header value": func(r *batch.Record) { r.Headers = []batch.Header{{Name: "h", Value: "w"}} },
+		"headers":      func(r *batch.Record) { r.Headers = nil },
+		"timestamp":    func(r *batch.Record) { r.Timestamp++ },
+		"no timestamp": func(r *batch.Record) { r.Timestamp = batch.NoTimestamp },
+		"one more of them": func(r *batch.Record) {
+			r.Headers = append(r.Headers, batch.Header{Name: "h", Value: "v"})
+		},
 	} {
 		other := full
 		change(&other)

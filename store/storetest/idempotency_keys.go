@@ -213,7 +213,8 @@ func testIdempotencyKeyOfTransaction(e *testEnv) {
 	e.expectKeyReuseRejected("k", p, 1, plainAppend(p, "b"))
 	e.expectKeyReuseRejected("k", p, 1, plainAppend(p, "b"), plainAppend(p1, "c"))
 	e.expectKeyReuseRejected("k", q, 0, plainAppend(q, "a"), plainAppend(p, "b"))
-	e.expectKeyReuseRejected("k", p, 1, plainAppend(e.createNamedTopic("third", 1), "a"), plainAppend(p, "b"), plainAppend(p1, "c"))
+	e.expectKeyReuseRejected("k", p, 1,
+		plainAppend(e.createNamedTopic("third", 1), "a"), plainAppend(p, "b"), plainAppend(p1, "c"))
 
 	// The atomic write went to two topics. After one is recreated, only the other still knows the idempotency
 	// key. A retry is then a duplicate in one topic and new in the other, so it must be rejected.
@@ -236,7 +237,8 @@ func testConcurrentAppendsWithSameKey(e *testEnv) {
 	var wg sync.WaitGroup
 	for i := range clients {
 		wg.Go(func() {
-			got, err := e.appendWithIdempotencyKey("k", plainAppend(store.Partition{Topic: p.Topic, Number: i % 3}, "x"))
+			got, err := e.appendWithIdempotencyKey("k",
+				plainAppend(store.Partition{Topic: p.Topic, Number: i % 3}, "x"))
 			if err != nil || len(got) != 1 {
 				e.t.Errorf("%+v, %v", got, err)
 				return
@@ -328,7 +330,10 @@ func testIdempotencyKeyMinimumLifetime(e *testEnv) {
 	}
 	p := e.createTopic(func(c *store.Config) { c.IdempotencyMs = 10 * msPerSecond })
 	commit := func(key string, atLeast, want time.Duration) store.Ack {
-		acks, err := e.Commit(e.ctx, store.Unit{Key: &store.Key{Text: key, AtLeast: atLeast}, Appends: []store.Append{plainAppend(p, "x")}})
+		acks, err := e.Commit(e.ctx, store.Unit{
+			Key:     &store.Key{Text: key, AtLeast: atLeast},
+			Appends: []store.Append{plainAppend(p, "x")},
+		})
 		if err != nil || acks[0].KeyExpiresAt.Sub(acks[0].AppendedAt) != want {
 			e.t.Fatalf("key %s: %+v, %v; want it to last %v", key, acks, err, want)
 		}

@@ -174,7 +174,11 @@ type linearizabilityRun struct {
 func (e *testEnv) recordConcurrentHistory(p store.Partition) []porcupine.Operation {
 	e.t.Helper()
 	const clients, steps = 5, 14
-	run := linearizabilityRun{testEnv: e, p: p, useKeysAndConsumers: e.hasCapability("keys") && e.hasCapability("consumers") && !e.factory.Traits.Gaps}
+	run := linearizabilityRun{
+		testEnv:             e,
+		p:                   p,
+		useKeysAndConsumers: e.hasCapability("keys") && e.hasCapability("consumers") && !e.factory.Traits.Gaps,
+	}
 	for i := range run.pids {
 		run.pids[i] = e.newProducerID()
 	}
@@ -194,8 +198,11 @@ func (e *testEnv) recordConcurrentHistory(p store.Partition) []porcupine.Operati
 				call := time.Since(start)
 				out := run.executeOperation(in, u, random.IntN(6) == 0)
 				op := porcupine.Operation{
-					ClientId: client, Input: in, Output: out,
-					Call: int64(call), Return: int64(time.Since(start)),
+					ClientId: client,
+					Input:    in,
+					Output:   out,
+					Call:     int64(call),
+					Return:   int64(time.Since(start)),
 				}
 				mu.Lock()
 				history = append(history, op)
@@ -219,7 +226,10 @@ func (r *linearizabilityRun) randomOperation(random *rand.Rand) (clientRequest, 
 	if random.IntN(4) == 0 {
 		return clientRequest{readsPosition: r.useKeysAndConsumers && random.IntN(2) == 0}, store.Unit{}
 	}
-	in := clientRequest{index: random.IntN(linearizabilityProducers), keyed: r.useKeysAndConsumers && random.IntN(2) == 0}
+	in := clientRequest{
+		index: random.IntN(linearizabilityProducers),
+		keyed: r.useKeysAndConsumers && random.IntN(2) == 0,
+	}
 	count := 1 + random.IntN(8)/7
 	epoch, base := int64(random.IntN(12)/11), int64(random.IntN(7))
 	if in.keyed {

@@ -154,7 +154,8 @@ func (e *testEnv) expectSegments(p store.Partition, baseOffsets ...int64) store.
 		got = append(got, s.BaseOffset)
 	}
 	if !equalInt64Slices(got, baseOffsets) || next != i.HighWatermark || bytes != i.Bytes {
-		e.t.Fatalf("segments %+v of %d bytes up to %d; want them to begin at %v", i.Segments, i.Bytes, i.HighWatermark, baseOffsets)
+		e.t.Fatalf("segments %+v of %d bytes up to %d; want them to begin at %v",
+			i.Segments, i.Bytes, i.HighWatermark, baseOffsets)
 	}
 	return i
 }

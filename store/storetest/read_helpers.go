@@ -12,11 +12,19 @@ import (
 
 // readAllValues reads the record values from offset up to the high watermark, in small pages. It returns an
 // error if the offsets have a gap, or if a batch does not match its header.
-func readAllValues(ctx context.Context, s store.Engine, p store.Partition, offset int64, traits Traits) ([]string, error) {
+func readAllValues(
+	ctx context.Context, s store.Engine, p store.Partition, offset int64, traits Traits,
+) ([]string, error) {
 	var out []string
 	var buffer []byte
 	for {
-		r, err := s.Read(ctx, store.Read{Partition: p, Offset: offset, MaxRecords: 7, MaxBytes: 1 << 16, Buffer: buffer})
+		r, err := s.Read(ctx, store.Read{
+			Partition:  p,
+			Offset:     offset,
+			MaxRecords: 7,
+			MaxBytes:   1 << 16,
+			Buffer:     buffer,
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -49,7 +57,8 @@ func decodeValuesFromOffset(r store.Records, offset int64, traits Traits) ([]str
 			return nil, 0, fmt.Errorf("batch %d to %d where %d was to be", b.BaseOffset, b.LastOffset, offset)
 		}
 		if b.LastOffset >= r.Bounds.HighWatermark {
-			return nil, 0, fmt.Errorf("batch %d to %d is above the high watermark %d", b.BaseOffset, b.LastOffset, r.Bounds.HighWatermark)
+			return nil, 0, fmt.Errorf("batch %d to %d is above the high watermark %d",
+				b.BaseOffset, b.LastOffset, r.Bounds.HighWatermark)
 		}
 		values, err := Values(b.Bytes)
 		if err != nil {
@@ -71,7 +80,8 @@ func checkBatch(b store.StoredBatch, traits Traits) error {
 		return nil
 	}
 	if b.CRC != batch.CRC(b.Bytes) || b.BatchHeader.Bytes != int64(len(b.Bytes)) {
-		return fmt.Errorf("batch at %d: header %+v for %d bytes of checksum %x", b.BaseOffset, b.BatchHeader, len(b.Bytes), batch.CRC(b.Bytes))
+		return fmt.Errorf("batch at %d: header %+v for %d bytes of checksum %x",
+			b.BaseOffset, b.BatchHeader, len(b.Bytes), batch.CRC(b.Bytes))
 	}
 	return nil
 }

@@ -58,10 +58,12 @@ func (e *testEnv) dumpPartitionState(out *strings.Builder, p store.Partition) {
 	i.OpenedMs, i.FirstArrivalSinceOpenMs = 0, 0 // these two timestamps are reset by every restart
 	fmt.Fprintf(out, "%v: %+v, %d bytes, %d producers\n", p, i.Bounds, i.Bytes, i.Producers)
 	for _, s := range i.Segments {
-		fmt.Fprintf(out, "  segment %d to %d, %d bytes in %d batches, since %d\n", s.BaseOffset, s.NextOffset, s.Bytes, s.Batches, s.CreatedAt.UnixMilli())
+		fmt.Fprintf(out, "  segment %d to %d, %d bytes in %d batches, since %d\n",
+			s.BaseOffset, s.NextOffset, s.Bytes, s.Batches, s.CreatedAt.UnixMilli())
 	}
 	for _, h := range e.readBatchHeaders(p, i.Earliest, 10_000) {
-		fmt.Fprintf(out, "  batch %d to %d, %d bytes at %d, crc %x", h.BaseOffset, h.LastOffset, h.Bytes, h.AppendedAt.UnixMilli(), h.CRC)
+		fmt.Fprintf(out, "  batch %d to %d, %d bytes at %d, crc %x",
+			h.BaseOffset, h.LastOffset, h.Bytes, h.AppendedAt.UnixMilli(), h.CRC)
 		if h.Producer != nil {
 			fmt.Fprintf(out, " by %+v", *h.Producer)
 		}
@@ -84,7 +86,8 @@ func (e *testEnv) dumpPartitionState(out *strings.Builder, p store.Partition) {
 // formatProducerState formats the parts of a producer's state that the sequence check uses: epoch, sequences,
 // last offset and recent batches.
 func formatProducerState(s *store.ProducerState) string {
-	return fmt.Sprintf("epoch %d, sequences %d to %d, offset %d, recent %+v", s.Epoch, s.FirstSeq, s.LastSeq(), s.LastOffset, s.Recent)
+	return fmt.Sprintf("epoch %d, sequences %d to %d, offset %d, recent %+v",
+		s.Epoch, s.FirstSeq, s.LastSeq(), s.LastOffset, s.Recent)
 }
 
 // sameProducerState reports whether two producer states are equal. Times are compared in milliseconds, because

@@ -120,7 +120,9 @@ func testSequenceReuseRejected(e *testEnv, p store.Partition, pid int64) {
 
 func testNewEpochFencesOldEpochs(e *testEnv, p store.Partition, pid int64) {
 	e.expectStored(idempotentAppend(p, pid, 0, 0, 2), 0)
-	e.expectStateUnchanged(p, pid, func() { e.expectOutOfOrder(idempotentAppend(p, pid, 1, 2, 1), 0, new(int64(1)), new(int64(0))) })
+	e.expectStateUnchanged(p, pid, func() {
+		e.expectOutOfOrder(idempotentAppend(p, pid, 1, 2, 1), 0, new(int64(1)), new(int64(0)))
+	})
 	e.expectStored(idempotentAppend(p, pid, 5, 0, 1), 2)
 	e.expectStateUnchanged(p, pid, func() {
 		for epoch := range int64(5) {
@@ -153,7 +155,12 @@ func testEpochCheckedBeforeSequence(e *testEnv, p store.Partition, pid int64) {
 func testExpiredProducerNeedsNewEpoch(e *testEnv, p store.Partition, pid int64) {
 	e.expectStored(idempotentAppend(p, pid, 3, 0, 2), 0)
 	e.expireProducer(p, pid)
-	for _, a := range []store.Append{idempotentAppend(p, pid, 3, 2, 1), idempotentAppend(p, pid, 3, 0, 2), idempotentAppend(p, pid, 3, 9, 1), idempotentAppend(p, pid, 2, 0, 1)} {
+	for _, a := range []store.Append{
+		idempotentAppend(p, pid, 3, 2, 1),
+		idempotentAppend(p, pid, 3, 0, 2),
+		idempotentAppend(p, pid, 3, 9, 1),
+		idempotentAppend(p, pid, 2, 0, 1),
+	} {
 		at := e.expectProducerExpired(a, 1, 3)
 		if !e.factory.Traits.RealTime && !sameTime(at, e.clock.Now()) {
 			e.t.Errorf("expired at %v, want %v", at, e.clock.Now())
@@ -176,7 +183,8 @@ func testMaxEpochAndSequence(e *testEnv, p store.Partition, pid int64) {
 	e.expectStored(idempotentAppend(p, pid, sequence.Max, 0, 1), 1)
 	e.expectDuplicate(idempotentAppend(p, pid, sequence.Max, 0, 1), 1)
 	e.expectFenced(idempotentAppend(p, pid, sequence.Max-1, 1, 1), sequence.Max)
-	e.expectOutOfOrder(idempotentAppend(p, pid, sequence.Max, sequence.Max, 1), 1, new(int64(0)), new(int64(sequence.Max)))
+	e.expectOutOfOrder(idempotentAppend(p, pid, sequence.Max, sequence.Max, 1),
+		1, new(int64(0)), new(int64(sequence.Max)))
 	e.expectRejected(idempotentAppend(p, sequence.Max, 0, 0, 1), store.CodeUnknownProducerID)
 }
 

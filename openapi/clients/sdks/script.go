@@ -35,7 +35,10 @@ func main() {
 	// round it when decoding a JSON value.
 	const exact = `{"id":9007199254740993}`
 	producer := mustSucceed(client.ProducersAPI.AllocateProducer(ctx).Execute())
-	batch := sdk.NewAppendRequest([]sdk.AppendRecord{{ValueText: sdk.PtrString(exact), ContentType: sdk.PtrString("application/json")}})
+	batch := sdk.NewAppendRequest([]sdk.AppendRecord{{
+		ValueText:   sdk.PtrString(exact),
+		ContentType: sdk.PtrString("application/json"),
+	}})
 	batch.SetPid(producer.Pid)
 	batch.SetEpoch(producer.Epoch)
 	batch.SetBaseSeq(0)

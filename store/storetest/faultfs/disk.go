@@ -106,7 +106,11 @@ func (f *fileContents) simulatePowerLossDuringWrite(e *Event, r *rand.Rand) {
 	case 1:
 		for at := 0; at < len(e.Data); at += sectorSize {
 			if r.IntN(2) == 0 {
-				f.applyEvent(&Event{Kind: Write, Offset: e.Offset + int64(at), Data: e.Data[at:min(at+sectorSize, len(e.Data))]})
+				f.applyEvent(&Event{
+					Kind:   Write,
+					Offset: e.Offset + int64(at),
+					Data:   e.Data[at:min(at+sectorSize, len(e.Data))],
+				})
 			}
 		}
 	default:

@@ -59,7 +59,8 @@ func New(tb testing.TB) *FS {
 		if os.Getenv("ONCELOG_REQUIRE_MOUNTS") != "" {
 			tb.Fatalf("no FUSE file system can be mounted: %v %s", err, fs.stderr)
 		}
-		tb.Skipf("no FUSE file system can be mounted (it takes /dev/fuse, and root or fusermount3): %v %s", err, fs.stderr)
+		tb.Skipf("no FUSE file system can be mounted (it takes /dev/fuse, and root or fusermount3): %v %s",
+			err, fs.stderr)
 	}
 	return fs
 }

@@ -73,7 +73,9 @@ func (s *fuseServerState) triggerFault(k Kind, path string, from, to int64) (f F
 // consumeMatchingFault returns the first injected fault that applies to an operation. It updates the counters
 // that delay a fault (Fault.After) and limit its repetitions (Fault.Times). The returned channel is closed when
 // the test injects new faults.
-func (s *fuseServerState) consumeMatchingFault(k Kind, path string, from, to int64) (f Fault, replaced <-chan struct{}, ok bool) {
+func (s *fuseServerState) consumeMatchingFault(
+	k Kind, path string, from, to int64,
+) (f Fault, replaced <-chan struct{}, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range s.faults {

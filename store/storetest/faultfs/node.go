@@ -45,7 +45,9 @@ func (n *fuseNode) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32,
 }
 
 // Create creates and opens a file, unless an injected fault makes it fail.
-func (n *fuseNode) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
+func (n *fuseNode) Create(
+	ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut,
+) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
 	path := filepath.Join(n.relativePath(), name)
 	if f, ok := n.state.triggerFault(Create, path, 0, 0); ok {
 		if f.Errno != 0 {
@@ -66,7 +68,9 @@ func (n *fuseNode) Create(ctx context.Context, name string, flags, mode uint32, 
 }
 
 // Link creates a hard link and records the event.
-func (n *fuseNode) Link(ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+func (n *fuseNode) Link(
+	ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut,
+) (*fs.Inode, syscall.Errno) {
 	from := target.EmbeddedInode().Path(n.Root())
 	child, errno := n.LoopbackNode.Link(ctx, target, name, out)
 	if errno == fs.OK {

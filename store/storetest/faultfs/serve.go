@@ -54,10 +54,15 @@ func serve(backingDir, mountPoint string) error {
 	// mount.
 	cacheTimeout := time.Hour
 	server, err := fs.Mount(mountPoint, root, &fs.Options{
-		AttrTimeout: &cacheTimeout, EntryTimeout: &cacheTimeout,
+		AttrTimeout:  &cacheTimeout,
+		EntryTimeout: &cacheTimeout,
 		MountOptions: fuse.MountOptions{
-			DirectMount: true, FsName: "faultfs", Name: "faultfs", DisableXAttrs: true,
-			ExplicitDataCacheControl: true, MaxWrite: 1 << 20,
+			DirectMount:              true,
+			FsName:                   "faultfs",
+			Name:                     "faultfs",
+			DisableXAttrs:            true,
+			ExplicitDataCacheControl: true,
+			MaxWrite:                 1 << 20,
 		},
 	})
 	if err != nil {

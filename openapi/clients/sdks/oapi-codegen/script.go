@@ -60,7 +60,12 @@ type smokeTest struct {
 
 func (s *smokeTest) run(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
-		s.createTopicAndProducer, s.appendBatches, s.readRecords, s.listProducers, s.takeAndVerifySnapshot, s.deleteTopic,
+		s.createTopicAndProducer,
+		s.appendBatches,
+		s.readRecords,
+		s.listProducers,
+		s.takeAndVerifySnapshot,
+		s.deleteTopic,
 	} {
 		if err := step(ctx); err != nil {
 			return err
@@ -80,7 +85,10 @@ func (s *smokeTest) expectEqual(what string, got, want any) {
 }
 
 func (s *smokeTest) createTopicAndProducer(ctx context.Context) error {
-	topic, err := s.client.CreateTopicWithResponse(ctx, oncelog.CreateTopicRequest{Name: s.topic, Partitions: new(int32(1))})
+	topic, err := s.client.CreateTopicWithResponse(ctx, oncelog.CreateTopicRequest{
+		Name:       s.topic,
+		Partitions: new(int32(1)),
+	})
 	if err != nil {
 		return err
 	}
@@ -102,7 +110,9 @@ func (s *smokeTest) createTopicAndProducer(ctx context.Context) error {
 
 func (s *smokeTest) appendBatches(ctx context.Context) error {
 	batch := oncelog.AppendRequest{
-		Pid: &s.pid, Epoch: new(int64(0)), BaseSeq: new(int64(0)),
+		Pid:     &s.pid,
+		Epoch:   new(int64(0)),
+		BaseSeq: new(int64(0)),
 		Records: []oncelog.AppendRecord{
 			{Key: new("a"), Value: map[string]any{"n": 1}, Headers: &[]oncelog.Header{{Name: "trace", Value: "1"}}},
 			{ValueText: new("two"), Timestamp: new(time.Date(2026, 1, 2, 3, 4, 5, 678e6, time.UTC))},
@@ -148,7 +158,10 @@ func (s *smokeTest) appendBatches(ctx context.Context) error {
 }
 
 func (s *smokeTest) readRecords(ctx context.Context) error {
-	read, err := s.client.ReadRecordsWithResponse(ctx, s.topic, 0, &oncelog.ReadRecordsParams{Offset: new(int64(0)), Limit: new(int32(10))})
+	read, err := s.client.ReadRecordsWithResponse(ctx, s.topic, 0, &oncelog.ReadRecordsParams{
+		Offset: new(int64(0)),
+		Limit:  new(int32(10)),
+	})
 	if err != nil {
 		return err
 	}
@@ -173,7 +186,8 @@ func (s *smokeTest) listProducers(ctx context.Context) error {
 	p := list.JSON200.Items[0]
 	s.expectEqual("pid", p.Pid, s.pid)
 	s.expectEqual("lastSeq", p.LastSeq, int64(1))
-	s.expectEqual("counters", []int64{p.Counters.Accepted, p.Counters.Duplicate, p.Counters.OutOfOrder}, []int64{1, 1, 1})
+	s.expectEqual("counters",
+		[]int64{p.Counters.Accepted, p.Counters.Duplicate, p.Counters.OutOfOrder}, []int64{1, 1, 1})
 	all, err := s.client.ListProducersWithResponse(ctx, nil)
 	if err != nil {
 		return err
@@ -185,7 +199,10 @@ func (s *smokeTest) listProducers(ctx context.Context) error {
 }
 
 func (s *smokeTest) takeAndVerifySnapshot(ctx context.Context) error {
-	taken, err := s.client.TakeSnapshotsWithResponse(ctx, oncelog.SnapshotRequest{Topic: &s.topic, Partition: new(int32(0))})
+	taken, err := s.client.TakeSnapshotsWithResponse(ctx, oncelog.SnapshotRequest{
+		Topic:     &s.topic,
+		Partition: new(int32(0)),
+	})
 	if err != nil {
 		return err
 	}

@@ -55,7 +55,8 @@ func readOutcomesFromStdin() {
 
 func main() {
 	c := consumer.Consumer{
-		Topic: os.Args[2], Name: "c",
+		Topic:   os.Args[2],
+		Name:    "c",
 		Trimmed: func(_ int, records int64) { fmt.Println("trimmed", records) },
 		Fenced:  func(int, error) { fmt.Println("lost") },
 	}
