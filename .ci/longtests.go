@@ -39,6 +39,7 @@ func main() {
 	if len(tests) == 0 {
 		log.Fatal("no test of these packages has a full size")
 	}
+
 	slices.Sort(tests)
 	fmt.Printf("^(%s)$\n", strings.Join(slices.Compact(tests), "|"))
 }
@@ -50,6 +51,7 @@ func indexDeclarationsByReference(folder string) (map[string][]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	users := map[string][]string{}
 	addReferences := func(user *ast.Ident, declaration ast.Node) {
 		for node := range ast.Preorder(declaration) {
@@ -62,6 +64,7 @@ func indexDeclarationsByReference(folder string) (map[string][]string, error) {
 			}
 		}
 	}
+
 	for _, name := range files {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
 		if err != nil {
@@ -93,6 +96,7 @@ func findLongTests(users map[string][]string) (tests []string) {
 		if seen[name] {
 			continue
 		}
+
 		seen[name] = true
 		next = append(next, users[name]...)
 		if strings.HasPrefix(name, "Test") || strings.HasPrefix(name, "Fuzz") || strings.HasPrefix(name, "Example") {

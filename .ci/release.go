@@ -29,6 +29,7 @@ func run(file string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
+
 	if err := checkPackagedFilesExist(&project); err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
@@ -38,12 +39,14 @@ func run(file string) error {
 	if len(project.Builds) == 0 {
 		return fmt.Errorf("%s builds nothing", file)
 	}
+
 	for _, b := range project.Builds {
 		// .ci/trial-release sets these two environment variables itself when it builds without GoReleaser, so
 		// the configuration must not differ from them.
 		if !slices.Equal(b.Env, []string{"CGO_ENABLED=0", "GOTOOLCHAIN=go1.27.3"}) {
 			return fmt.Errorf("build %s: the environment is %q", b.ID, b.Env)
 		}
+
 		for _, target := range b.Targets {
 			goos, goarch, ok := strings.Cut(target, "_")
 			if !ok || strings.Contains(goarch, "_") {
@@ -70,6 +73,7 @@ func checkPackagedFilesExist(project *config.Project) error {
 			patterns = append(patterns, c.Source)
 		}
 	}
+
 	for _, p := range patterns {
 		found, err := filepath.Glob(p)
 		if err != nil {

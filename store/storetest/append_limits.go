@@ -38,10 +38,12 @@ func testBatchSizeLimit(e *testEnv) {
 		Timestamp: batch.NoTimestamp,
 	}
 	e.expectStored(idempotentBatchAppend(p, pid, 0, 0, Records(record)), 0)
+
 	record.Headers[0].Value = "cdef"
 	e.expectTooLarge(idempotentBatchAppend(p, pid, 0, 1, Records(record)), 100, 101)
 	e.expectTooLarge(plainAppend(p, strings.Repeat("y", 60), strings.Repeat("z", 41)), 100, 101)
 	e.expectStored(plainAppend(p, strings.Repeat("y", 60), strings.Repeat("z", 40)), 1)
+
 	e.expectStored(idempotentAppend(p, pid, 0, 1, 1), 3) // the rejected batch did not use up sequence 1
 	e.expectBounds(p, 0, 4)
 }
@@ -61,6 +63,7 @@ func testRecordsPerBatchLimit(e *testEnv) {
 		b.Add(&batch.Record{Timestamp: batch.NoTimestamp})
 	}
 	e.expectStored(store.Append{Partition: p, Batch: b.Build()}, 0)
+
 	b.Add(&batch.Record{Timestamp: batch.NoTimestamp})
 	e.expectTooLarge(store.Append{Partition: p, Batch: b.Build()}, store.MaxBatchRecords, store.MaxBatchRecords+1)
 	e.expectBounds(p, 0, store.MaxBatchRecords)
@@ -71,6 +74,7 @@ func testTopicRequiresIdempotence(e *testEnv) {
 	e.expectRejected(plainAppend(p, "x"), store.CodeIdempotenceRequired)
 	e.expectBounds(p, 0, 0)
 	e.expectStored(idempotentAppend(p, e.newProducerID(), 0, 0, 1), 0)
+
 	_, err := e.UpdateTopic(e.ctx, p.Topic, func(t store.Topic) (store.Topic, error) {
 		t.Config.RequireIdempotence = false
 		return t, nil
@@ -88,6 +92,7 @@ func testAppendValidationOrder(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.MaxBatchBytes, c.RequireIdempotence = 10, true })
 	large := Texts("more than ten bytes")
 	unissued := int64(sequence.Max)
+
 	e.expectRejected(idempotentBatchAppend(store.Partition{Topic: "none"}, unissued, 0, 1, large),
 		store.CodeUnknownTopic)
 	e.expectRejected(idempotentBatchAppend(store.Partition{Topic: p.Topic, Number: 1}, unissued, 0, 1, large),
@@ -95,6 +100,7 @@ func testAppendValidationOrder(e *testEnv) {
 	e.expectRejected(store.Append{Partition: p, Batch: large}, store.CodeIdempotenceRequired)
 	e.expectRejected(idempotentBatchAppend(p, unissued, 0, 1, large), store.CodeTooLarge)
 	e.expectRejected(idempotentBatchAppend(p, unissued, 0, 1, Texts("small")), store.CodeUnknownProducerID)
+
 	pid := e.newProducerID()
 	e.expectStored(idempotentBatchAppend(p, pid, 3, 0, Texts("small")), 0)
 	// The size error takes precedence over the stale epoch.

@@ -44,6 +44,7 @@ func testUnsupportedWriteFeaturesRejected(e *testEnv) {
 			e.expectErrorCode(capability, err, store.CodeUnsupported)
 		}
 	}
+
 	e.expectBounds(p, 0, 0)
 	e.expectBounds(q, 0, 0)
 }
@@ -60,12 +61,15 @@ func testConditionalAppend(e *testEnv) {
 			e.t.Errorf("bounds %+v, want the end at %d", err.Bounds, end)
 		}
 	}
+
 	mismatch(withExpectedOffset(1, idempotentAppend(p, pid, 0, 0, 2)), 0)
 	e.expectStored(withExpectedOffset(0, idempotentAppend(p, pid, 0, 0, 2)), 0)
 	e.expectDuplicate(withExpectedOffset(0, idempotentAppend(p, pid, 0, 0, 2)), 0)
+
 	mismatch(withExpectedOffset(0, idempotentAppend(p, pid, 0, 2, 1)), 2)
 	mismatch(withExpectedOffset(3, plainAppend(p, "x")), 2)
 	e.expectOutOfOrder(withExpectedOffset(0, idempotentAppend(p, pid, 0, 3, 1)), 2, new(int64(1)), new(int64(0)))
+
 	e.expectStored(withExpectedOffset(2, idempotentAppend(p, pid, 0, 2, 1)), 2)
 	e.expectStored(withExpectedOffset(3, plainAppend(p, "x")), 3)
 	e.expectBounds(p, 0, 4)
@@ -79,6 +83,7 @@ func testAtomicWriteAcrossPartitions(e *testEnv) {
 	q := store.Partition{Topic: "two", Number: 1}
 	pid := e.newProducerID()
 	e.expectStored(plainAppend(q, "x"), 0)
+
 	appends := []store.Append{
 		idempotentAppend(q, pid, 0, 0, 2),
 		idempotentAppend(p, pid, 0, 0, 1),
@@ -88,6 +93,7 @@ func testAtomicWriteAcrossPartitions(e *testEnv) {
 	if err != nil || len(acks) != 3 {
 		e.t.Fatalf("%+v, %v", acks, err)
 	}
+
 	for i, want := range []store.Ack{
 		{BaseOffset: 1, LastOffset: 2, NextSeq: 2},
 		{BaseOffset: 0, LastOffset: 0, NextSeq: 1},
@@ -101,6 +107,7 @@ func testAtomicWriteAcrossPartitions(e *testEnv) {
 			e.t.Errorf("append %d: %+v, want %+v", i, acks[i], want)
 		}
 	}
+
 	check := func() {
 		e.t.Helper()
 		again, err := e.appendAtomically(appends[:2]...)
@@ -122,6 +129,7 @@ func testAtomicWriteAcrossPartitions(e *testEnv) {
 		e.restartEngine(true)
 		check()
 	}
+
 	_, err = e.appendAtomically(
 		idempotentAppend(p, pid, 0, 1, 1),
 		idempotentAppend(q, pid, 0, 2, 1),
@@ -144,6 +152,7 @@ func testInvalidAppendRejectsWholeWrite(e *testEnv) {
 	other := e.asPrincipal("alice").newProducerIDForOwner("alice")
 	e.expectStored(idempotentAppend(p, pid, 1, 0, 2), 0)
 	e.expectStored(idempotentAppend(q, pid, 1, 0, 2), 0)
+
 	for _, c := range []struct {
 		bad  store.Append
 		code store.Code
@@ -169,6 +178,7 @@ func testInvalidAppendRejectsWholeWrite(e *testEnv) {
 			})
 		}
 	}
+
 	_, err := e.appendAtomically(
 		idempotentAppend(strict, pid, 1, 0, 100),
 		idempotentAppend(store.Partition{Topic: "none"}, pid, 1, 2, 1),
@@ -185,6 +195,7 @@ func testPartlyDuplicateWriteRejected(e *testEnv) {
 	p, q := e.createTopic(), e.createTopic()
 	pid := e.newProducerID()
 	e.expectStored(idempotentAppend(p, pid, 0, 0, 1), 0)
+
 	_, err := e.appendAtomically(idempotentAppend(q, pid, 0, 0, 1), idempotentAppend(p, pid, 0, 0, 1))
 	if got := e.expectErrorCode("torn", err, store.CodeSequenceOverlap); got.Pointer != "/appends/1" {
 		e.t.Errorf("pointer %q", got.Pointer)
@@ -197,6 +208,7 @@ func testPartlyDuplicateWriteRejected(e *testEnv) {
 func testAtomicWriteVisibility(e *testEnv) {
 	e.skipUnlessSupported("transactions")
 	p, q := e.createTopic(), e.createTopic()
+
 	stop := make(chan struct{})
 	var readers sync.WaitGroup
 	for _, order := range [][2]store.Partition{{p, q}, {q, p}} {
@@ -217,11 +229,13 @@ func testAtomicWriteVisibility(e *testEnv) {
 			}
 		})
 	}
+
 	for range 50 {
 		if _, err := e.appendAtomically(plainAppend(p, "x"), plainAppend(q, "y")); err != nil {
 			e.t.Errorf("unit: %v", err)
 		}
 	}
+
 	close(stop)
 	readers.Wait()
 }

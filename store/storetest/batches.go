@@ -39,6 +39,7 @@ func Values(encoded []byte) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("stored batch: %w", err)
 	}
+
 	out := make([]string, 0, r.Len())
 	var rec batch.Record
 	for {

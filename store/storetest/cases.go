@@ -102,6 +102,7 @@ func LoadCases(tb testing.TB, file string) []Case {
 	if err != nil {
 		tb.Fatal(err)
 	}
+
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
 	var cases []Case
@@ -159,6 +160,7 @@ func (p *caseRunner) runStep(s CaseStep) (CaseResult, error) {
 	if s.PID != "" && !known {
 		return CaseResult{}, fmt.Errorf("the case has no producer %q", s.PID)
 	}
+
 	switch s.Do {
 	case "producer":
 		r := p.target.Producer()
@@ -204,6 +206,7 @@ func (s CaseStep) checkResult(r CaseResult) error {
 			return fmt.Errorf("status %d", r.Status)
 		}
 	}
+
 	for _, field := range slices.Sorted(maps.Keys(expect)) {
 		got, ok := r.Body[field]
 		switch {
@@ -227,6 +230,7 @@ func sameJSON(v any, want json.RawMessage) bool {
 	if err != nil {
 		return false
 	}
+
 	var a, b bytes.Buffer
 	if json.Compact(&a, got) != nil || json.Compact(&b, want) != nil {
 		return false
@@ -240,6 +244,7 @@ func jsonNumberToInt64(v any) (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("no integer: %w", err)
 	}
+
 	var n int64
 	if err := json.Unmarshal(b, &n); err != nil || v == nil {
 		return 0, fmt.Errorf("%s is no integer", b)

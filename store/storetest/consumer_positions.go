@@ -72,6 +72,7 @@ func (e *testEnv) expectCommittedOffset(p store.Partition, consumer string, next
 	if err != nil || len(c.Partitions) <= p.Number || !sameConsumer {
 		e.t.Fatalf("consumer %s: %+v, %v", consumer, c, err)
 	}
+
 	at := c.Partitions[p.Number]
 	b, err := e.Bounds(e.ctx, p)
 	positionMatches := at.Partition == p.Number && at.NextOffset == next
@@ -104,27 +105,32 @@ func testOffsetCommitRules(e *testEnv) {
 	if at := e.expectCommittedOffset(p, "c", 0); !at.CommittedAt.IsZero() {
 		e.t.Errorf("nothing has been committed: %+v", at)
 	}
+
 	e.mustCommitOffsets(offsetCommit(p, "c", 0, l.Generation))
 	if at := e.expectCommittedOffset(p, "c", 0); !at.CommittedAt.IsZero() {
 		e.t.Errorf("the lease was only renewed: %+v", at)
 	}
+
 	e.mustCommitOffsets(offsetCommit(p, "c", 4, l.Generation))
 	e.mustCommitOffsets(offsetCommit(p, "c", 4, l.Generation))
 	at := e.expectCommittedOffset(p, "c", 4)
 	if at.CommittedAt.IsZero() || at.Holder != "m" || at.Generation != l.Generation {
 		e.t.Errorf("%+v", at)
 	}
+
 	e.expectCommitRejected(offsetCommit(p, "c", 3, l.Generation), store.CodeOffsetBehind, 4)
 	back := offsetCommit(p, "c", 3, l.Generation)
 	back.Rewind = true
 	e.mustCommitOffsets(back)
 	e.expectCommittedOffset(p, "c", 3)
+
 	err := e.tryCommitOffsets(offsetCommit(p, "c", 11, l.Generation))
 	got := e.expectErrorCode("beyond the end", err, store.CodeOffsetOutOfRange)
 	if got.Bounds == nil || got.Bounds.HighWatermark != 10 {
 		e.t.Errorf("bounds %+v", got.Bounds)
 	}
 	e.mustCommitOffsets(offsetCommit(p, "c", 10, l.Generation))
+
 	e.expectCommitRejected(offsetCommit(p, "c", 10, l.Generation+1), store.CodeConsumerFenced, 10)
 	e.expectCommitRejected(offsetCommit(p, "other", 1, l.Generation), store.CodeUnknownConsumer, 0)
 	e.expectCommitRejected(offsetCommit(store.Partition{Topic: "none"}, "c", 0, 0), store.CodeUnknownTopic, 0)
@@ -137,16 +143,19 @@ func testOffsetCommitRules(e *testEnv) {
 func testManualCommitRevokesLease(e *testEnv) {
 	p := e.createTopicWithRecords(2, 10)
 	e.mustTrim(store.Partition{Topic: p.Topic, Number: 1}, 3, 3)
+
 	e.mustCommitOffsets(offsetCommit(p, "c", 5, 0)) // the first commit creates the consumer
 	e.expectCommittedOffset(p, "c", 5)
 	// In a partition without a commit, the new consumer starts at the earliest offset.
 	e.expectCommittedOffset(store.Partition{Topic: p.Topic, Number: 1}, "c", 3)
+
 	l := e.expectLeaseStartOffsets(newLeaseRequest(p, "c", "m"), 5, 3)
 	e.expectCommitRejected(offsetCommit(p, "c", 4, 0), store.CodeOffsetBehind, 5)
 	e.mustCommitOffsets(offsetCommit(p, "c", 8, 0))
 	if at := e.expectCommittedOffset(p, "c", 8); at.Holder != "" || !at.ExpiresAt.IsZero() {
 		e.t.Errorf("somebody still holds it: %+v", at)
 	}
+
 	e.expectCommitRejected(offsetCommit(p, "c", 9, l.Generation), store.CodeConsumerFenced, 8)
 	if next := e.expectLeaseStartOffsets(newLeaseRequest(p, "c", "other"), 8); next.Generation <= l.Generation {
 		e.t.Errorf("generation %d after %d", next.Generation, l.Generation)
@@ -163,10 +172,12 @@ func testOffsetCommitAtomicWithAppends(e *testEnv) {
 		_, err := e.Commit(e.ctx, store.Unit{Appends: []store.Append{a}, Positions: []store.PositionCommit{c}})
 		return err
 	}
+
 	if err := put(idempotentAppend(out, pid, 0, 0, 1), offsetCommit(p, "c", 4, l.Generation)); err != nil {
 		e.t.Fatal(err)
 	}
 	e.expectCommittedOffset(p, "c", 4)
+
 	for _, c := range []struct {
 		commit  store.PositionCommit
 		code    store.Code
@@ -191,10 +202,12 @@ func testOffsetCommitAtomicWithAppends(e *testEnv) {
 			e.t.Errorf("%+v: pointer %q", c.commit, got.Pointer)
 		}
 	}
+
 	err := put(idempotentAppend(out, pid, 0, 2, 1), offsetCommit(p, "c", 5, l.Generation))
 	if got := e.expectErrorCode("append", err, store.CodeOutOfOrderSequence); got.Pointer != "/appends/0" {
 		e.t.Errorf("pointer %q", got.Pointer)
 	}
+
 	e.expectCommittedOffset(p, "c", 4)
 	e.expectBounds(out, 0, 1)
 	e.expectStored(idempotentAppend(out, pid, 0, 1, 1), 1)
@@ -218,6 +231,7 @@ func testRetryOfAppendWithOffsetCommit(e *testEnv) {
 			Positions: []store.PositionCommit{offsetCommit(p, "c", 8, l.Generation)},
 		},
 	}
+
 	var firsts []store.Ack
 	for _, u := range units {
 		acks, err := e.Commit(e.ctx, u)
@@ -226,14 +240,17 @@ func testRetryOfAppendWithOffsetCommit(e *testEnv) {
 		}
 		firsts = append(firsts, acks[0])
 	}
+
 	e.mustCommitOffsets(store.PositionCommit{Partition: p, Consumer: "c", NextOffset: 1, Rewind: true})
 	e.expectLeaseStartOffsets(newLeaseRequest(p, "c", "other"), 1)
+
 	check := func() {
 		e.t.Helper()
 		for i, u := range units {
 			if acks, err := e.Commit(e.ctx, u); err != nil || len(acks) != 1 || !isDuplicateAckOf(acks[0], firsts[i]) {
 				e.t.Errorf("repeat: %+v, %v; want %+v", acks, err, firsts[i])
 			}
+
 			code := []store.Code{store.CodeSequenceReused, store.CodeKeyReused}[i]
 			for _, commits := range [][]store.PositionCommit{
 				nil,
@@ -249,11 +266,13 @@ func testRetryOfAppendWithOffsetCommit(e *testEnv) {
 		e.expectCommittedOffset(p, "c", 1)
 		e.expectBounds(out, 0, 2)
 	}
+
 	check()
 	if e.factory.Reopen != nil {
 		e.restartEngine(true)
 		check()
 	}
+
 	if err := e.DeleteTopic(e.ctx, p.Topic); err != nil {
 		e.t.Fatal(err)
 	}
@@ -268,6 +287,7 @@ func testMultipleOffsetCommitsAreAtomic(e *testEnv) {
 	p := e.createTopicWithRecords(2, 10)
 	q := store.Partition{Topic: p.Topic, Number: 1}
 	e.mustCommitOffsets(offsetCommit(p, "c", 2, 0), offsetCommit(q, "c", 3, 0), offsetCommit(p, "d", 4, 0))
+
 	for _, c := range []struct {
 		bad  store.PositionCommit
 		code store.Code
@@ -282,6 +302,7 @@ func testMultipleOffsetCommitsAreAtomic(e *testEnv) {
 			e.t.Errorf("%+v: pointer %q", c.bad, got.Pointer)
 		}
 	}
+
 	e.expectCommittedOffset(p, "c", 2)
 	e.expectCommittedOffset(q, "c", 3)
 	e.expectCommittedOffset(p, "d", 4)
@@ -315,10 +336,12 @@ func testConcurrentCommitsStoreOutputOnce(e *testEnv) {
 			})
 		}
 		wg.Wait()
+
 		if stored.Load() != 1 {
 			e.t.Fatalf("%d results of the same records were stored", stored.Load())
 		}
 	}
+
 	if headers, err := e.Headers(e.ctx, out, 0, 100); err != nil || len(headers) != 10 {
 		e.t.Errorf("%d results are stored, %v", len(headers), err)
 	}
@@ -336,29 +359,34 @@ func testConsumerOwnership(e *testEnv) {
 		_, err := who.tryLeasePartitions(newLeaseRequest(p, consumer, "m"))
 		e.expectErrorCode("claim", err, store.CodeForbidden)
 	}
+
 	alice.expectLeaseStartOffsets(newLeaseRequest(p, "hers", "m"), 0, 0, 0)
 	e.expectLeaseStartOffsets(newLeaseRequest(p, "old", "m"), 0, 0, 0)
 	e.expectLeaseStartOffsets(newLeaseRequest(p, "older", "m"), 0, 0, 0)
 	bob.expectLeaseStartOffsets(newLeaseRequest(p, "old", "m"), 0, 0, 0)
 	e.clock.Add(time.Second)
 	bob.mustCommitOffsets(offsetCommit(store.Partition{Topic: p.Topic, Number: 1}, "older", 4, 0))
+
 	for range 2 {
 		for consumer, owner := range map[string]string{"hers": "alice", "old": "bob", "older": "bob"} {
 			if c, err := e.Consumer(e.ctx, p.Topic, consumer); err != nil || c.Owner != owner {
 				e.t.Errorf("%s belongs to %q, %v; want %s", consumer, c.Owner, err, owner)
 			}
 		}
+
 		refused(bob, "hers")
 		refused(e, "hers")
 		refused(alice, "old")
 		refused(e, "old")
 		refused(e, "older")
+
 		if e.factory.Reopen != nil {
 			e.restartEngine(true)
 			alice.setEngine(e.engine)
 			bob.setEngine(e.engine)
 		}
 	}
+
 	_, err := e.Commit(e.ctx, store.Unit{
 		Principal: "root",
 		Admin:     true,
@@ -378,12 +406,14 @@ func testConsumersPerTopicLimit(e *testEnv) {
 	for i := range store.MaxPositions {
 		all = append(all, offsetCommit(p, fmt.Sprintf("c%d", i), 0, 0))
 	}
+
 	err := e.tryCommitOffsets(append(all, offsetCommit(p, "more", 0, 0))...)
 	e.expectErrorCode("too many", err, store.CodeInvalidArgument)
 	e.mustCommitOffsets(all...)
 	e.expectErrorCode("one too many", e.tryCommitOffsets(offsetCommit(p, "more", 0, 0)), store.CodeInvalidArgument)
 	_, err = e.tryLeasePartitions(newLeaseRequest(p, "more", "m"))
 	e.expectErrorCode("one too many", err, store.CodeInvalidArgument)
+
 	if err := e.DeleteConsumer(e.ctx, p.Topic, "c7", ""); err != nil {
 		e.t.Fatal(err)
 	}
@@ -398,6 +428,7 @@ func testConsumersPerTopicLimit(e *testEnv) {
 func testConsumersPerPrincipalLimit(e *testEnv) {
 	p := e.createTopic()
 	mallory, alice := e.asPrincipal("mallory"), e.asPrincipal("alice")
+
 	var all sync.WaitGroup
 	var created atomic.Int32
 	for i := range 4 {
@@ -410,9 +441,11 @@ func testConsumersPerPrincipalLimit(e *testEnv) {
 		})
 	}
 	all.Wait()
+
 	if n := created.Load(); n != store.MaxConsumers/8*7 {
 		e.t.Errorf("one principal has created %d consumers", n)
 	}
+
 	_, err := mallory.tryLeasePartitions(newLeaseRequest(p, "more", "m"))
 	e.expectErrorCode("one more", err, store.CodeInvalidArgument)
 	if _, err := alice.tryLeasePartitions(newLeaseRequest(p, "hers", "m")); err != nil {

@@ -33,6 +33,7 @@ func testDuplicateReturnsOriginalAck(e *testEnv, p store.Partition, pid int64) {
 	e.clock.Add(time.Minute)
 	second := e.expectStored(idempotentAppend(p, pid, 0, 3, 1), 3)
 	e.clock.Add(time.Minute)
+
 	e.expectStateUnchanged(p, pid, func() {
 		for range 3 {
 			again := e.expectDuplicate(idempotentAppend(p, pid, 0, 0, 3), 0)
@@ -60,6 +61,7 @@ func testLastFiveBatchesRemembered(e *testEnv, p store.Partition, pid int64) {
 		sent = append(sent, a)
 		base += int64(n)
 	}
+
 	other := e.newProducerID()
 	// Batches of another producer must not evict the first producer's five remembered batches.
 	for i := range int64(2 * sequence.Window) {
@@ -71,6 +73,7 @@ func testLastFiveBatchesRemembered(e *testEnv, p store.Partition, pid int64) {
 	if s := e.producerState(p, pid); len(s.Recent) != sequence.Window || s.FirstSeq != 0 {
 		e.t.Errorf("state %+v", s)
 	}
+
 	e.expectStored(idempotentAppend(p, pid, 0, base, 1), base+2*sequence.Window)
 	if s := e.producerState(p, pid); len(s.Recent) != sequence.Window || s.FirstSeq != 1 {
 		e.t.Errorf("state %+v", s)
@@ -86,6 +89,7 @@ func testDuplicateOlderThanLastFiveBatches(e *testEnv, p store.Partition, pid in
 	for i := range int64(8) {
 		e.expectStored(idempotentAppend(p, pid, 0, 2*i, 2), 2*i)
 	}
+
 	e.expectStateUnchanged(p, pid, func() {
 		for _, r := range [][2]int64{{0, 2}, {0, 1}, {1, 1}, {3, 3}, {5, 1}, {0, 6}, {4, 4}, {0, 16}} {
 			e.expectDuplicateWithoutOffsets(idempotentAppend(p, pid, 0, r[0], int(r[1])))
@@ -104,6 +108,7 @@ func testDuplicateAfterTrim(e *testEnv, p store.Partition, pid int64) {
 	first := e.expectStored(idempotentAppend(p, pid, 0, 0, 3), 0)
 	e.expectStored(idempotentAppend(p, pid, 0, 3, 2), 3)
 	e.mustTrim(p, 5, 5)
+
 	if again := e.expectDuplicate(idempotentAppend(p, pid, 0, 0, 3), 0); !sameTime(again.AppendedAt, first.AppendedAt) {
 		e.t.Errorf("the duplicate was appended at %v, the first at %v", again.AppendedAt, first.AppendedAt)
 	}
@@ -118,11 +123,13 @@ func testDuplicateAfterEpochBump(e *testEnv, p store.Partition, pid int64) {
 	for i := range int64(7) {
 		e.expectStored(idempotentAppend(p, pid, 0, i, 1), i)
 	}
+
 	e.expectStored(idempotentAppend(p, pid, 1, 0, 1), 7)
 	e.expectFenced(idempotentAppend(p, pid, 0, 6, 1), 1)
 	e.expectFenced(idempotentAppend(p, pid, 0, 0, 1), 1)
 	e.expectDuplicate(idempotentAppend(p, pid, 1, 0, 1), 7)
 	e.expectOutOfOrder(idempotentAppend(p, pid, 1, 6, 1), 1, new(int64(0)), new(int64(1)))
+
 	for i := range int64(5) {
 		e.expectStored(idempotentAppend(p, pid, 1, 1+i, 1), 8+i)
 	}
@@ -141,6 +148,7 @@ func testDuplicatePayloadComparison(e *testEnv, p store.Partition, pid int64) {
 		Timestamp: 1_700_000_000_000,
 	}
 	e.expectStored(idempotentBatchAppend(p, pid, 0, 0, Records(full)), 0)
+
 	for name, change := range map[string]func(r *batch.Record){
 		"key":          func(r *batch.Record) { r.Key = []byte("l") },
 		"no key":       func(r *batch.Record) { r.Key = nil },
@@ -162,6 +170,7 @@ func testDuplicatePayloadComparison(e *testEnv, p store.Partition, pid int64) {
 			e.t.Errorf("other %s: %+v, %v; want %s", name, ack, err, store.CodeSequenceReused)
 		}
 	}
+
 	otherForm := full
 	otherForm.ValueForm, otherForm.KeyForm = batch.FormJSON, batch.FormBytes
 	e.expectDuplicate(idempotentBatchAppend(p, pid, 0, 0, Records(otherForm)), 0)

@@ -131,9 +131,11 @@ func Run(t *testing.T, f Factory) {
 		{"Restart", testRestart},
 		{"Machine", testRandomOperationsAgainstModel},
 	}
+
 	for _, s := range subjects {
 		t.Run(s.name, func(t *testing.T) { s.run(t, f) })
 	}
+
 	t.Run("Cases", func(t *testing.T) {
 		if f.Reopen == nil {
 			t.Skip("the cases restart the engine")

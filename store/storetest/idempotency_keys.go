@@ -110,10 +110,12 @@ func testIdempotencyKeyDetectsRetry(e *testEnv) {
 	if want := first.AppendedAt.Add(7 * 24 * time.Hour); !sameTime(first.KeyExpiresAt, want) {
 		e.t.Errorf("expires at %v, want %v", first.KeyExpiresAt, want)
 	}
+
 	second := e.expectStoredWithKey("b", plainAppend(p, "x", "y"), 2)
 	e.setPartitionCount(p.Topic, 2)
 	q := store.Partition{Topic: p.Topic, Number: 1}
 	e.mustTrim(p, 4, 4)
+
 	for range 2 {
 		e.expectDuplicateWithKey("a", plainAppend(p, "x", "y"), first)
 		e.expectDuplicateWithKey("a", plainAppend(q, "x", "y"), first)
@@ -125,10 +127,12 @@ func testIdempotencyKeyDetectsRetry(e *testEnv) {
 	}
 	e.expectBounds(p, 4, 4)
 	e.expectBounds(q, 0, 0)
+
 	acks, err := e.appendWithIdempotencyKey("a", plainAppend(q, "x", "y"))
 	if err != nil || acks[0].Partition == nil || *acks[0].Partition != p.Number {
 		e.t.Errorf("a repeat that names another partition: %+v, %v; want partition %d", acks, err, p.Number)
 	}
+
 	third := e.expectStoredWithKey("c", plainAppend(q, "x"), 0)
 	e.expectDuplicateWithKey("c", plainAppend(p, "x"), third)
 	e.expectIdempotencyKeyFound("c", q, third)
@@ -140,16 +144,19 @@ func testKeyScopedToPrincipalAndTopic(e *testEnv) {
 	p, q := e.createNamedTopic("one", 1), e.createNamedTopic("other", 1)
 	first := e.expectStoredWithKey("k", plainAppend(p, "x"), 0)
 	e.expectStoredWithKey("k", plainAppend(q, "y"), 0)
+
 	alice := e.asPrincipal("alice")
 	alice.expectIdempotencyKeyUnknown("k", "one")
 	hers := alice.expectStoredWithKey("k", plainAppend(p, "y"), 1)
 	alice.expectIdempotencyKeyFound("k", p, hers)
 	e.expectIdempotencyKeyFound("k", p, first)
+
 	if err := e.DeleteTopic(e.ctx, "one"); err != nil {
 		e.t.Fatal(err)
 	}
 	_, _, err := e.Key(e.ctx, "", "one", "k")
 	e.expectErrorCode("key of a deleted topic", err, store.CodeUnknownTopic)
+
 	e.createNamedTopic("one", 1)
 	e.expectIdempotencyKeyUnknown("k", "one")
 	e.expectStoredWithKey("k", plainAppend(p, "z"), 0)
@@ -163,6 +170,7 @@ func testRejectedAppendDoesNotConsumeKey(e *testEnv) {
 	_, err = e.appendWithIdempotencyKey("k", plainAppend(p, "longer than that"))
 	e.expectErrorCode("size", err, store.CodeTooLarge)
 	e.expectIdempotencyKeyUnknown("k", p.Topic)
+
 	first := e.expectStoredWithKey("k", withExpectedOffset(0, plainAppend(p, "y")), 0)
 	// The retry is acknowledged as a duplicate, although its expected offset no longer matches the end of the
 	// log.
@@ -179,6 +187,7 @@ func testIdempotencyKeyCanIgnorePayload(e *testEnv) {
 	if err != nil || first[0].Duplicate {
 		e.t.Fatalf("%+v, %v", first, err)
 	}
+
 	u.Appends = []store.Append{plainAppend(p, "try 2")}
 	if again, err := e.Commit(e.ctx, u); err != nil || !isDuplicateAckOf(again[0], first[0]) {
 		e.t.Errorf("%+v, %v; want a duplicate of %+v", again, err, first)
@@ -193,11 +202,13 @@ func testIdempotencyKeyOfTransaction(e *testEnv) {
 	p, q := e.createNamedTopic("two", 2), e.createNamedTopic("other", 1)
 	p1 := store.Partition{Topic: "two", Number: 1}
 	e.expectStored(plainAppend(p, "before"), 0)
+
 	appends := []store.Append{plainAppend(q, "a"), plainAppend(p, "b"), plainAppend(p1, "c")}
 	first, err := e.appendWithIdempotencyKey("k", appends...)
 	if err != nil || len(first) != 3 {
 		e.t.Fatalf("%+v, %v", first, err)
 	}
+
 	again, err := e.appendWithIdempotencyKey("k", appends...)
 	if err != nil || len(again) != 3 {
 		e.t.Fatalf("again: %+v, %v", again, err)
@@ -207,6 +218,7 @@ func testIdempotencyKeyOfTransaction(e *testEnv) {
 			e.t.Errorf("append %d: %+v, want a duplicate of %+v", i, again[i], first[i])
 		}
 	}
+
 	e.expectIdempotencyKeyFound("k", p, first[1])
 	e.expectIdempotencyKeyFound("k", q, first[0])
 	e.expectKeyReuseRejected("k", q, 0, plainAppend(q, "a"))
@@ -234,6 +246,7 @@ func testConcurrentAppendsWithSameKey(e *testEnv) {
 	p := e.createNamedTopic("three", 3)
 	const clients = 30
 	acks := make([]store.Ack, clients)
+
 	var wg sync.WaitGroup
 	for i := range clients {
 		wg.Go(func() {
@@ -247,6 +260,7 @@ func testConcurrentAppendsWithSameKey(e *testEnv) {
 		})
 	}
 	wg.Wait()
+
 	fresh := 0
 	for _, a := range acks {
 		if !a.Duplicate {
@@ -256,6 +270,7 @@ func testConcurrentAppendsWithSameKey(e *testEnv) {
 			e.t.Errorf("%+v, another was told %+v", a, acks[0])
 		}
 	}
+
 	records := int64(0)
 	for n := range 3 {
 		records += e.partitionInfo(store.Partition{Topic: p.Topic, Number: n}).HighWatermark
@@ -271,11 +286,13 @@ func testIdempotencyKeyExpiry(e *testEnv) {
 	if e.factory.Traits.RealTime {
 		e.t.Skip("the engine has a clock of its own")
 	}
+
 	p := e.createTopic(func(c *store.Config) { c.IdempotencyMs = 10 * msPerSecond })
 	first := e.expectStoredWithKey("k", plainAppend(p, "x"), 0)
 	if !sameTime(first.KeyExpiresAt, first.AppendedAt.Add(10*time.Second)) {
 		e.t.Errorf("%+v", first)
 	}
+
 	e.clock.Add(5 * time.Second)
 	_, err := e.UpdateTopic(e.ctx, p.Topic, func(t store.Topic) (store.Topic, error) {
 		t.Config.IdempotencyMs = msPerSecond
@@ -284,12 +301,15 @@ func testIdempotencyKeyExpiry(e *testEnv) {
 	if err != nil {
 		e.t.Fatal(err)
 	}
+
 	e.clock.Add(5*time.Second - time.Millisecond)
 	e.expectDuplicateWithKey("k", plainAppend(p, "x"), first)
 	e.expectIdempotencyKeyFound("k", p, first)
+
 	e.clock.Add(time.Millisecond)
 	e.expectIdempotencyKeyUnknown("k", p.Topic)
 	second := e.expectStoredWithKey("k", plainAppend(p, "y"), 1)
+
 	e.clock.Add(999 * time.Millisecond)
 	e.expectDuplicateWithKey("k", plainAppend(p, "y"), second)
 	e.clock.Add(time.Millisecond)
@@ -302,6 +322,7 @@ func testIdempotencyKeysSurviveRestart(e *testEnv) {
 	if e.factory.Reopen == nil {
 		e.t.Skip("the engine cannot be restarted")
 	}
+
 	p := e.createTopic()
 	firsts := map[string]store.Ack{}
 	for round := range 6 {
@@ -309,10 +330,12 @@ func testIdempotencyKeysSurviveRestart(e *testEnv) {
 			key := string(rune('a'+round)) + string(rune('a'+i))
 			firsts[key] = e.expectStoredWithKey(key, plainAppend(p, key), int64(5*round+i))
 		}
+
 		if e.factory.Sweep != nil {
 			e.applyRetention()
 		}
 		e.restartEngine(round%2 == 0)
+
 		for key, first := range firsts {
 			e.expectDuplicateWithKey(key, plainAppend(p, key), first)
 			e.expectIdempotencyKeyFound(key, p, first)
@@ -328,6 +351,7 @@ func testIdempotencyKeyMinimumLifetime(e *testEnv) {
 	if e.factory.Traits.RealTime {
 		e.t.Skip("the engine does not take the suite's clock")
 	}
+
 	p := e.createTopic(func(c *store.Config) { c.IdempotencyMs = 10 * msPerSecond })
 	commit := func(key string, atLeast, want time.Duration) store.Ack {
 		acks, err := e.Commit(e.ctx, store.Unit{
@@ -339,8 +363,10 @@ func testIdempotencyKeyMinimumLifetime(e *testEnv) {
 		}
 		return acks[0]
 	}
+
 	commit("short", time.Second, 10*time.Second)
 	long := commit("long", time.Minute, time.Minute)
+
 	e.clock.Add(59 * time.Second)
 	e.expectIdempotencyKeyUnknown("short", p.Topic)
 	e.expectIdempotencyKeyFound("long", p, long)

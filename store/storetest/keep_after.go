@@ -37,6 +37,7 @@ func testExcludedLeaseIsNotTakenOver(e *testEnv) {
 	if e.factory.Traits.RealTime {
 		e.t.Skip("the engine has a clock of its own")
 	}
+
 	p := e.createTopicWithRecords(2, 10)
 	kept := e.expectLeasedPartitions(newLeaseRequest(p, "c", "a"), 0, 1)[0]
 	e.clock.Add(time.Minute)
@@ -72,6 +73,7 @@ func testCommitRequiresPrerequisiteOffset(e *testEnv) {
 	w := e.newConsumerFixture(10)
 	e.expectCommitRejected(withPrerequisiteOffset(w.newOffsetCommit(1, ""), 0), store.CodeConsumerFenced, 0)
 	e.mustCommitOffsets(w.newOffsetCommit(2, "4-5"))
+
 	// Each of these commits requires an offset that the consumer has not finished yet, so each is rejected. That
 	// holds even if the commit itself would mark the offset as finished.
 	for _, unfinished := range []int64{2, 3, 6, 8, 1000} {
@@ -79,9 +81,11 @@ func testCommitRequiresPrerequisiteOffset(e *testEnv) {
 		e.expectCommitRejected(commit, store.CodeConsumerFenced, 2)
 	}
 	w.expectProgress(2, "4-5", 6)
+
 	for _, finished := range []int64{0, 1, 4, 5} {
 		e.mustCommitOffsets(withPrerequisiteOffset(w.newOffsetCommit(2, ""), finished))
 	}
+
 	e.mustTrim(w.p, 7, 7)
 	e.mustCommitOffsets(withPrerequisiteOffset(w.newOffsetCommit(8, ""), 5))
 	e.mustCommitOffsets(withPrerequisiteOffset(w.newOffsetCommit(9, ""), 5))

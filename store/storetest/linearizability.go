@@ -74,6 +74,7 @@ func newLinearizabilityModel(t Traits) porcupine.Model {
 			if !okS || !okI || !okO {
 				return nil
 			}
+
 			want, after := s.applyOperation(in)
 			switch {
 			case out.outcomeUnknown && after != s:
@@ -96,6 +97,7 @@ func (s partitionModel) applyOperation(in clientRequest) (engineResponse, partit
 	case in.values == nil:
 		return engineResponse{log: s.log}, s
 	}
+
 	payload := fmt.Sprint(in.values, in.position)
 	if in.keyed {
 		switch k := s.keys[in.index]; k.payload {
@@ -108,12 +110,14 @@ func (s partitionModel) applyOperation(in clientRequest) (engineResponse, partit
 	} else if out, decided := s.checkSequence(in); decided {
 		return out, s
 	}
+
 	switch {
 	case in.position > s.next:
 		return engineResponse{code: store.CodeOffsetOutOfRange}, s
 	case in.position > 0 && in.position <= s.committed:
 		return engineResponse{code: store.CodeOffsetBehind}, s
 	}
+
 	out := engineResponse{offset: s.next}
 	if in.keyed {
 		s.keys[in.index] = idempotencyKeyEntry{payload, s.next}
@@ -134,6 +138,7 @@ func (s partitionModel) checkSequence(in clientRequest) (engineResponse, bool) {
 	if s.ranges && v.Kind == sequence.Overlap && in.attempt.LastSeq() < state.NextSeq() {
 		v.Kind = sequence.Forgotten
 	}
+
 	switch v.Kind {
 	case sequence.Append:
 		return engineResponse{}, false
@@ -182,10 +187,12 @@ func (e *testEnv) recordConcurrentHistory(p store.Partition) []porcupine.Operati
 	for i := range run.pids {
 		run.pids[i] = e.newProducerID()
 	}
+
 	e.expectStored(plainAppend(p, "first"), 0)
 	if run.useKeysAndConsumers {
 		run.generation = e.expectLeaseStartOffsets(newLeaseRequest(p, "c", "m"), 0).Generation
 	}
+
 	var mu sync.Mutex
 	var history []porcupine.Operation
 	start := time.Now()
@@ -204,6 +211,7 @@ func (e *testEnv) recordConcurrentHistory(p store.Partition) []porcupine.Operati
 					Call:     int64(call),
 					Return:   int64(time.Since(start)),
 				}
+
 				mu.Lock()
 				history = append(history, op)
 				mu.Unlock()
@@ -211,6 +219,7 @@ func (e *testEnv) recordConcurrentHistory(p store.Partition) []porcupine.Operati
 		})
 	}
 	wg.Wait()
+
 	end := int64(time.Since(start))
 	for i := range history {
 		if out, ok := history[i].Output.(engineResponse); ok && out.outcomeUnknown {
@@ -226,6 +235,7 @@ func (r *linearizabilityRun) randomOperation(random *rand.Rand) (clientRequest, 
 	if random.IntN(4) == 0 {
 		return clientRequest{readsPosition: r.useKeysAndConsumers && random.IntN(2) == 0}, store.Unit{}
 	}
+
 	in := clientRequest{
 		index: random.IntN(linearizabilityProducers),
 		keyed: r.useKeysAndConsumers && random.IntN(2) == 0,
@@ -235,6 +245,7 @@ func (r *linearizabilityRun) randomOperation(random *rand.Rand) (clientRequest, 
 	if in.keyed {
 		epoch, base = -1, -1
 	}
+
 	b := Batch(fmt.Sprintf("%d.%d.%d.%d", in.index, epoch, base, random.IntN(10)/9), count)
 	in.values, _ = Values(b.Bytes) // decoding a freshly encoded batch cannot fail
 	u := store.Unit{Appends: []store.Append{{Partition: r.p, Batch: b}}}
@@ -243,6 +254,7 @@ func (r *linearizabilityRun) randomOperation(random *rand.Rand) (clientRequest, 
 		in.attempt = u.Appends[0].Attempt()
 		return in, u
 	}
+
 	u.Key = &store.Key{Text: strconv.Itoa(in.index)}
 	if random.IntN(2) == 0 {
 		in.position = int64(1 + random.IntN(8))
@@ -266,17 +278,20 @@ func (r *linearizabilityRun) executeOperation(in clientRequest, u store.Unit, ca
 		if err != nil {
 			return engineResponse{code: store.CodeOf(err)}
 		}
+
 		values, _, err := decodeValuesFromOffset(all, 0, r.factory.Traits)
 		if err != nil {
 			r.t.Errorf("read: %v", err)
 		}
 		return engineResponse{log: strings.Join(values, " ") + " "}
 	}
+
 	ctx, cancel := context.WithCancel(r.ctx)
 	defer cancel()
 	if cancelEarly {
 		go cancel()
 	}
+
 	acks, err := r.Commit(ctx, u)
 	switch {
 	case errors.Is(err, context.Canceled):

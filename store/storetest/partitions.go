@@ -29,15 +29,18 @@ func testBatchHeaderFields(e *testEnv) {
 	if h := e.readBatchHeaders(p, 0, 10); len(h) != 0 {
 		e.t.Errorf("headers of nothing: %+v", h)
 	}
+
 	first := idempotentAppend(p, pid, 3, 0, 4)
 	ack := e.expectStored(first, 0)
 	e.clock.Add(time.Second)
 	second := plainAppend(p, "x")
 	e.expectStored(second, 4)
+
 	h := e.readBatchHeaders(p, 0, 10)
 	if len(h) != 2 {
 		e.t.Fatalf("headers %+v", h)
 	}
+
 	offsetsMatch := h[0].BaseOffset == 0 && h[0].LastOffset == 3 && h[0].Count() == 4
 	if !offsetsMatch || h[0].Producer == nil || *h[0].Producer != *first.Producer {
 		e.t.Errorf("first header %+v", h[0])
@@ -48,6 +51,7 @@ func testBatchHeaderFields(e *testEnv) {
 	if h[1].BaseOffset != 4 || h[1].LastOffset != 4 || h[1].Producer != nil {
 		e.t.Errorf("second header %+v", h[1])
 	}
+
 	for i, a := range []store.Append{first, second} {
 		if h[i].Bytes != int64(len(a.Batch.Bytes)) || h[i].CRC == 0 {
 			e.t.Errorf("header %+v for %d bytes", h[i], len(a.Batch.Bytes))
@@ -62,6 +66,7 @@ func testBatchHeaderPagination(e *testEnv) {
 	p := e.createTopic()
 	e.appendMixedSizeBatches(p) // appends batches of 1, 3, 1, 5 and 2 records
 	want := []int64{0, 1, 4, 5, 10}
+
 	for limit := 1; limit <= 6; limit++ {
 		var got []int64
 		for offset := int64(0); ; {
@@ -78,6 +83,7 @@ func testBatchHeaderPagination(e *testEnv) {
 			e.t.Errorf("by pages of %d: %v, want %v", limit, got, want)
 		}
 	}
+
 	for offset, base := range []int64{0, 1, 1, 1, 4, 5, 5, 5, 5, 5, 10, 10} {
 		if h := e.readBatchHeaders(p, int64(offset), 1); len(h) != 1 || h[0].BaseOffset != base {
 			e.t.Errorf("at %d: %+v, want the batch at %d", offset, h, base)
@@ -89,10 +95,12 @@ func testBatchHeadersAtLogBounds(e *testEnv) {
 	p := e.createTopic()
 	e.appendMixedSizeBatches(p)
 	e.mustTrim(p, 6, 6)
+
 	_, err := e.Headers(e.ctx, p, 5, 1)
 	e.expectErrorCode("headers below the earliest offset", err, store.CodeRecordsTrimmed)
 	_, err = e.Headers(e.ctx, p, 13, 1)
 	e.expectErrorCode("headers above the end", err, store.CodeOffsetOutOfRange)
+
 	if h := e.readBatchHeaders(p, 12, 10); len(h) != 0 {
 		e.t.Errorf("headers at the end: %+v", h)
 	}
@@ -105,22 +113,27 @@ func testTrim(t *testing.T, f Factory) {
 	e := newTestEnv(t, f)
 	p := e.createTopic()
 	values := e.appendMixedSizeBatches(p)
+
 	e.mustTrim(p, 0, 0)
 	e.mustTrim(p, 2, 2)
 	e.expectBounds(p, 2, 12)
 	e.mustTrim(p, 1, 2)
 	e.mustTrim(p, 2, 2)
+
 	_, err := e.Trim(e.ctx, p, 13)
 	se := e.expectErrorCode("trim above the end", err, store.CodeOffsetOutOfRange)
 	if se.Bounds == nil || se.Bounds.HighWatermark != 12 {
 		t.Errorf("bounds %+v", se.Bounds)
 	}
 	e.expectValues(p, 2, values[2:]...)
+
 	e.rollSegment(p)
 	e.mustTrim(p, 11, 11)
 	e.expectValues(p, 11, values[11:]...)
+
 	e.mustTrim(p, 12, 12)
 	e.expectBounds(p, 12, 12)
+
 	e.expectStored(plainAppend(p, "more"), 12)
 	e.expectValues(p, 12, "more")
 	e.mustTrim(p, 13, 13)
@@ -153,6 +166,7 @@ func (e *testEnv) expectSegments(p store.Partition, baseOffsets ...int64) store.
 		bytes += s.Bytes
 		got = append(got, s.BaseOffset)
 	}
+
 	if !equalInt64Slices(got, baseOffsets) || next != i.HighWatermark || bytes != i.Bytes {
 		e.t.Fatalf("segments %+v of %d bytes up to %d; want them to begin at %v",
 			i.Segments, i.Bytes, i.HighWatermark, baseOffsets)
@@ -166,21 +180,25 @@ func testManualSegmentRoll(e *testEnv) {
 	if i := e.rollSegment(p); len(i.Segments) != 1 {
 		e.t.Errorf("an empty segment was closed: %+v", i.Segments)
 	}
+
 	values := e.appendMixedSizeBatches(p)
 	i := e.expectSegments(p, 0)
 	if i.Segments[0].Batches != 5 || i.Producers != 1 || i.Partition != p {
 		e.t.Errorf("partition %+v", i)
 	}
+
 	if i := e.rollSegment(p); len(i.Segments) != 2 || i.Segments[1].Batches != 0 || i.Segments[1].BaseOffset != 12 {
 		e.t.Errorf("after a roll: %+v", i.Segments)
 	}
 	e.rollSegment(p)
 	e.expectSegments(p, 0, 12)
+
 	e.expectStored(plainAppend(p, "more"), 12)
 	e.expectSegments(p, 0, 12)
 	e.rollSegment(p)
 	e.expectSegments(p, 0, 12, 13)
 	e.expectValues(p, 0, append(values, "more")...)
+
 	all, err := e.Snapshots(e.ctx, store.SnapshotFilter{Topic: p.Topic})
 	oneForEachRoll := len(all) == 2 && all[0].Offset == 12 && all[1].Offset == 13
 	if err != nil || !oneForEachRoll || all[0].Reason != store.SnapshotRoll {
@@ -198,6 +216,7 @@ func testSegmentRollBySize(e *testEnv) {
 	}
 	e.expectStored(plainAppend(p, string(make([]byte, 3000))), 80) // this batch alone exceeds SegmentBytes
 	e.expectStored(plainAppend(p, "x"), 81)
+
 	i := e.partitionInfo(p)
 	if n := len(i.Segments); n < 4 || i.Segments[n-1].BaseOffset != 81 || i.Segments[n-2].BaseOffset != 80 {
 		e.t.Errorf("segments %+v", i.Segments)
@@ -207,6 +226,7 @@ func testSegmentRollBySize(e *testEnv) {
 			e.t.Errorf("segment %+v is too large", s)
 		}
 	}
+
 	if got, err := readAllValues(e.ctx, e, p, 0, e.factory.Traits); err != nil || len(got) != 82 {
 		e.t.Errorf("%d records, %v", len(got), err)
 	}
@@ -219,6 +239,7 @@ func testTrimDeletesSegments(e *testEnv) {
 		e.expectStored(plainAppend(p, "a", "b", "c"), 3*i)
 		e.rollSegment(p)
 	}
+
 	e.mustTrim(p, 2, 2)
 	e.expectSegments(p, 0, 3, 6, 9, 12)
 	e.mustTrim(p, 3, 3)
@@ -227,6 +248,7 @@ func testTrimDeletesSegments(e *testEnv) {
 	e.expectSegments(p, 9, 12)
 	e.mustTrim(p, 12, 12)
 	e.expectSegments(p, 12)
+
 	e.expectStored(plainAppend(p, "d"), 12)
 	e.mustTrim(p, 13, 13)
 	if i := e.partitionInfo(p); i.Bytes != 0 {
@@ -240,6 +262,7 @@ func testSegmentRollByAge(e *testEnv) {
 	e.clock.Add(10*time.Second - time.Millisecond)
 	e.expectStored(plainAppend(p, "b"), 1)
 	e.expectSegments(p, 0)
+
 	e.clock.Add(time.Millisecond)
 	e.expectStored(plainAppend(p, "c"), 2)
 	e.expectSegments(p, 0, 2)
@@ -265,6 +288,7 @@ func testRetentionBySize(e *testEnv) {
 		e.expectStored(plainAppend(p, "value"), i)
 		e.rollSegment(p)
 	}
+
 	size := e.partitionInfo(p).Segments[0].Bytes
 	keep := func(bytes int64) {
 		e.t.Helper()
@@ -277,19 +301,23 @@ func testRetentionBySize(e *testEnv) {
 		}
 		e.applyRetention()
 	}
+
 	keep(store.Keep)
 	e.expectBounds(p, 0, 5)
 	keep(5 * size)
 	e.expectBounds(p, 0, 5)
+
 	keep(3*size - 1)
 	e.expectBounds(p, 2, 5)
 	e.expectValues(p, 2, "value", "value", "value")
 	keep(3 * size)
 	e.expectBounds(p, 2, 5)
+
 	keep(2 * size)
 	e.expectBounds(p, 3, 5)
 	keep(1)
 	e.expectBounds(p, 4, 5)
+
 	e.expectStored(plainAppend(p, "new"), 5)
 	e.expectValues(p, 4, "value", "new")
 }
@@ -302,14 +330,18 @@ func testRetentionByAge(e *testEnv) {
 		e.clock.Add(5 * time.Second)
 	}
 	e.expectStored(plainAppend(p, "new"), 3) // the four records are now 15 s, 10 s, 5 s and 0 s old
+
 	e.applyRetention()
 	e.expectBounds(p, 1, 4)
+
 	e.clock.Add(time.Millisecond)
 	e.applyRetention()
 	e.expectBounds(p, 2, 4)
+
 	e.clock.Add(time.Hour)
 	e.applyRetention()
 	e.expectBounds(p, 4, 4)
+
 	e.expectStored(plainAppend(p, "newer"), 4)
 	e.applyRetention()
 	e.expectValues(p, 4, "newer")
@@ -324,6 +356,7 @@ func testRetentionKeepsProducerState(e *testEnv) {
 		e.expectStored(idempotentAppend(p, pid, 0, i, 1), i)
 		e.rollSegment(p)
 	}
+
 	e.applyRetention()
 	e.expectBounds(p, 6, 6)
 	e.expectDuplicateWithoutOffsets(idempotentAppend(p, pid, 0, 0, 1))

@@ -38,9 +38,11 @@ func testManualProducerExpiry(e *testEnv) {
 	p := e.createTopic()
 	pid := e.newProducerID()
 	e.expectStored(idempotentAppend(p, pid, 0, 0, 3), 0)
+
 	e.expireProducer(p, pid)
 	e.expectNoProducerState(p, pid)
 	e.expectErrorCode("expire again", e.ExpireProducer(e.ctx, p, pid), store.CodeUnknownProducerID)
+
 	at := e.expectProducerExpired(idempotentAppend(p, pid, 0, 3, 1), 2, 0)
 	e.clock.Add(time.Hour)
 	if again := e.expectProducerExpired(idempotentAppend(p, pid, 0, 0, 3), 2, 0); !sameTime(again, at) {
@@ -49,10 +51,12 @@ func testManualProducerExpiry(e *testEnv) {
 	if states, err := e.Producer(e.ctx, pid); err != nil || len(states) != 0 {
 		e.t.Errorf("producer: %+v, %v", states, err)
 	}
+
 	e.expectStored(idempotentAppend(p, pid, 1, 0, 1), 3)
 	if s := e.producerState(p, pid); s.Epoch != 1 || s.NextSeq != 1 {
 		e.t.Errorf("state %+v", s)
 	}
+
 	e.expireProducer(p, pid)
 	e.expectProducerExpired(idempotentAppend(p, pid, 1, 1, 1), 0, 1)
 	e.expectProducerExpired(idempotentAppend(p, pid, 0, 3, 1), 0, 1)
@@ -63,11 +67,13 @@ func testIdleProducerExpires(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.ProducerExpiryMs = 10 * msPerSecond })
 	pid := e.newProducerID()
 	last := e.expectStored(idempotentAppend(p, pid, 0, 0, 2), 0)
+
 	e.clock.Add(10*time.Second - time.Millisecond)
 	if s := e.producerState(p, pid); !sameTime(s.ExpiresAt, last.AppendedAt.Add(10*time.Second)) {
 		e.t.Errorf("expires at %v", s.ExpiresAt)
 	}
 	e.expectDuplicate(idempotentAppend(p, pid, 0, 0, 2), 0)
+
 	e.clock.Add(time.Millisecond)
 	e.expectNoProducerState(p, pid)
 	e.clock.Add(time.Hour)
@@ -92,6 +98,7 @@ func testOnlyStoredBatchesPostponeExpiry(e *testEnv) {
 		e.expectStored(idempotentAppend(p, pid, 0, i, 1), i)
 		e.clock.Add(9 * time.Second)
 	}
+
 	e.expectDuplicate(idempotentAppend(p, pid, 0, 2, 1), 2)
 	e.expectRejected(idempotentAppend(p, pid, 0, 9, 1), store.CodeOutOfOrderSequence)
 	e.clock.Add(time.Second)
@@ -104,13 +111,16 @@ func testExpiryWithClockSetBack(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.ProducerExpiryMs = 10 * msPerSecond })
 	pid, other := e.newProducerID(), e.newProducerID()
 	first := e.expectStored(idempotentAppend(p, pid, 0, 0, 1), 0)
+
 	e.clock.Add(-time.Hour)
 	if next := e.expectStored(idempotentAppend(p, pid, 0, 1, 1), 1); next.AppendedAt.Before(first.AppendedAt) {
 		e.t.Errorf("appended at %v, after %v", next.AppendedAt, first.AppendedAt)
 	}
 	e.producerState(p, pid)
+
 	e.clock.Add(time.Hour + 11*time.Second)
 	e.expectNoProducerState(p, pid)
+
 	e.clock.Add(-time.Hour)
 	e.expectNoProducerState(p, pid)
 	e.expectProducerExpired(idempotentAppend(p, pid, 0, 2, 1), 1, 0)
@@ -127,6 +137,7 @@ func testProducerExpiryConfigChange(e *testEnv) {
 	e.clock.Add(10 * time.Second)
 	e.expectNoProducerState(p, pid)
 	last := e.expectStored(idempotentAppend(p, other, 0, 0, 1), 1)
+
 	set := func(ms int64) {
 		e.t.Helper()
 		_, err := e.UpdateTopic(e.ctx, p.Topic, func(t store.Topic) (store.Topic, error) {
@@ -137,12 +148,14 @@ func testProducerExpiryConfigChange(e *testEnv) {
 			e.t.Fatal(err)
 		}
 	}
+
 	set(100 * msPerSecond)
 	e.expectProducerExpired(idempotentAppend(p, pid, 0, 1, 1), 0, 0)
 	e.clock.Add(50 * time.Second)
 	if s := e.producerState(p, other); !sameTime(s.ExpiresAt, last.AppendedAt.Add(100*time.Second)) {
 		e.t.Errorf("expires at %v", s.ExpiresAt)
 	}
+
 	set(20 * msPerSecond)
 	e.expectNoProducerState(p, other)
 	e.expectProducerExpired(idempotentAppend(p, other, 0, 1, 1), 0, 0)
@@ -153,6 +166,7 @@ func testProducerExpiryConfigChange(e *testEnv) {
 func testLeastRecentProducerEvicted(e *testEnv) {
 	p := e.createTopic(func(c *store.Config) { c.MaxProducers = 2 })
 	a, b, c := e.newProducerID(), e.newProducerID(), e.newProducerID()
+
 	e.expectStored(idempotentAppend(p, a, 0, 0, 1), 0)
 	e.clock.Add(time.Second)
 	e.expectStored(idempotentAppend(p, b, 0, 0, 1), 1)
@@ -160,8 +174,10 @@ func testLeastRecentProducerEvicted(e *testEnv) {
 	e.expectStored(idempotentAppend(p, a, 0, 1, 1), 2)
 	e.clock.Add(time.Second)
 	e.expectStored(idempotentAppend(p, c, 0, 0, 1), 3)
+
 	// Producer b still has its state, because producers are evicted by the retention pass, not by appends.
 	e.expectDuplicate(idempotentAppend(p, b, 0, 0, 1), 1)
+
 	e.applyRetention()
 	e.expectProducerExpired(idempotentAppend(p, b, 0, 1, 1), 0, 0)
 	e.expectStored(idempotentAppend(p, a, 0, 2, 1), 4)
@@ -169,6 +185,7 @@ func testLeastRecentProducerEvicted(e *testEnv) {
 	if i := e.partitionInfo(p); i.Producers != 2 {
 		e.t.Errorf("%d producers, want 2", i.Producers)
 	}
+
 	e.expectStored(idempotentAppend(p, b, 1, 0, 1), 6)
 	e.applyRetention()
 	e.expectProducerExpired(idempotentAppend(p, a, 0, 3, 1), 2, 0)

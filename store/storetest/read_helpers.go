@@ -34,6 +34,7 @@ func readAllValues(
 			}
 			return out, nil
 		}
+
 		values, next, err := decodeValuesFromOffset(r, offset, traits)
 		if err != nil {
 			return nil, err
@@ -60,6 +61,7 @@ func decodeValuesFromOffset(r store.Records, offset int64, traits Traits) ([]str
 			return nil, 0, fmt.Errorf("batch %d to %d is above the high watermark %d",
 				b.BaseOffset, b.LastOffset, r.Bounds.HighWatermark)
 		}
+
 		values, err := Values(b.Bytes)
 		if err != nil {
 			return nil, 0, err
@@ -102,6 +104,7 @@ func (e *testEnv) mustRead(r store.Read) ([]string, store.Records) {
 	if err != nil {
 		e.t.Fatalf("read %+v: %v", r, err)
 	}
+
 	values, _, err := decodeValuesFromOffset(out, r.Offset, e.factory.Traits)
 	if err != nil {
 		e.t.Fatalf("read %+v: %v", r, err)

@@ -65,6 +65,7 @@ func testReadOutOfRange(e *testEnv) {
 		e.t.Helper()
 		_, err := e.Read(e.ctx, store.Read{Partition: p, Offset: offset, MaxRecords: 1, MaxBytes: 1})
 		se := e.expectErrorCode(fmt.Sprintf("read from %d", offset), err, code)
+
 		want := " up to 12"
 		if code == store.CodeRecordsTrimmed {
 			want = fmt.Sprintf(" from %d", earliest)
@@ -73,14 +74,17 @@ func testReadOutOfRange(e *testEnv) {
 			e.t.Errorf("read from %d: bounds%s, want%s", offset, got, want)
 		}
 	}
+
 	expect(13, store.CodeOffsetOutOfRange, 0)
 	expect(1<<40, store.CodeOffsetOutOfRange, 0)
+
 	e.mustTrim(p, 6, 6) // offset 6 is in the middle of a batch
 	expect(5, store.CodeRecordsTrimmed, 6)
 	expect(0, store.CodeRecordsTrimmed, 6)
 	expect(13, store.CodeOffsetOutOfRange, 6)
 	e.expectValues(p, 6, values[6:]...)
 	e.expectValues(p, 12)
+
 	e.mustTrim(p, 12, 12)
 	expect(11, store.CodeRecordsTrimmed, 12)
 	e.expectValues(p, 12)
@@ -106,6 +110,7 @@ func testReadLimits(e *testEnv) {
 			}
 			previous = len(values)
 		}
+
 		values, r := e.mustRead(store.Read{Partition: p, Offset: offset, MaxRecords: 100, MaxBytes: 1})
 		if len(r.Batches) != 1 || len(values) == 0 {
 			e.t.Errorf("one byte from %d: %d batches, %v", offset, len(r.Batches), values)
@@ -134,8 +139,10 @@ func testWaitForRecords(t *testing.T, f Factory) {
 			}
 		}
 	})
+
 	t.Run("append", func(t *testing.T) { testWaitReturnsOnAppend(newTestEnv(t, f)) })
 	t.Run("context", func(t *testing.T) { testWaitReturnsOnCancel(newTestEnv(t, f)) })
+
 	t.Run("delete", func(t *testing.T) {
 		e := newTestEnv(t, f)
 		p := e.createTopic()
@@ -147,10 +154,12 @@ func testWaitForRecords(t *testing.T, f Factory) {
 		})
 		e.expectErrorCode("wait", err, store.CodeUnknownTopic)
 	})
+
 	t.Run("close", func(t *testing.T) {
 		if f.Traits.NoClose {
 			t.Skip("the engine cannot be closed")
 		}
+
 		e := newTestEnv(t, f)
 		p := e.createTopic()
 		err := e.runWhileReaderIsBlocked(p, 0, func() {
@@ -174,6 +183,7 @@ func (e *testEnv) runWhileReaderIsBlocked(p store.Partition, offset int64, actio
 	case <-time.After(20 * time.Millisecond):
 		// The engine does not signal that Wait has blocked, so assume that it has after a short delay.
 	}
+
 	action()
 	select {
 	case err := <-done:
@@ -187,6 +197,7 @@ func (e *testEnv) runWhileReaderIsBlocked(p store.Partition, offset int64, actio
 func testWaitReturnsOnAppend(e *testEnv) {
 	p, other := e.createTopic(), e.createTopic()
 	e.expectStored(plainAppend(p, "a"), 0)
+
 	err := e.runWhileReaderIsBlocked(p, 1, func() {
 		e.expectStored(plainAppend(other, "x"), 0)
 		e.expectStored(plainAppend(p, "b"), 1)

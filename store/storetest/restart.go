@@ -41,6 +41,7 @@ func (e *testEnv) dumpEngineState() string {
 			e.dumpPartitionState(&out, store.Partition{Topic: topic.Name, Number: n})
 		}
 	}
+
 	producers, err := e.Producers(e.ctx, "", -1, 1000)
 	if err != nil {
 		e.t.Fatal(err)
@@ -61,6 +62,7 @@ func (e *testEnv) dumpPartitionState(out *strings.Builder, p store.Partition) {
 		fmt.Fprintf(out, "  segment %d to %d, %d bytes in %d batches, since %d\n",
 			s.BaseOffset, s.NextOffset, s.Bytes, s.Batches, s.CreatedAt.UnixMilli())
 	}
+
 	for _, h := range e.readBatchHeaders(p, i.Earliest, 10_000) {
 		fmt.Fprintf(out, "  batch %d to %d, %d bytes at %d, crc %x",
 			h.BaseOffset, h.LastOffset, h.Bytes, h.AppendedAt.UnixMilli(), h.CRC)
@@ -69,11 +71,13 @@ func (e *testEnv) dumpPartitionState(out *strings.Builder, p store.Partition) {
 		}
 		out.WriteString("\n")
 	}
+
 	values, err := readAllValues(e.ctx, e, p, i.Earliest, e.factory.Traits)
 	if err != nil {
 		e.t.Fatal(err)
 	}
 	fmt.Fprintf(out, "  values %s\n", values)
+
 	states, err := e.PartitionProducers(e.ctx, p, -1, 1000)
 	if err != nil {
 		e.t.Fatal(err)
@@ -105,6 +109,7 @@ func (e *testEnv) populateForRestartTest() (check func()) {
 	p := e.createNamedTopic("filled", 3, func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })
 	q := store.Partition{Topic: "filled", Number: 2}
 	quiet, busy, gone, back := e.newProducerID(), e.newProducerID(), e.newProducerID(), e.newProducerID()
+
 	e.expectStored(idempotentAppend(p, quiet, 3, 0, 2), 0)
 	e.expectStored(idempotentAppend(p, gone, 5, 0, 1), 2)
 	e.expectStored(idempotentAppend(p, back, 0, 0, 1), 3)
@@ -113,6 +118,7 @@ func (e *testEnv) populateForRestartTest() (check func()) {
 		e.clock.Add(time.Second)
 		e.expectStored(idempotentAppend(p, busy, 0, i, 1), 4+i)
 	}
+
 	e.takeSnapshot(p)
 	e.expireProducer(p, gone)
 	e.expectStored(idempotentAppend(p, back, 1, 0, 2), 34)
@@ -120,6 +126,7 @@ func (e *testEnv) populateForRestartTest() (check func()) {
 	e.expectStored(idempotentAppend(q, busy, 9, 0, 3), 0)
 	e.mustTrim(q, 3, 3)
 	e.mustTrim(p, 7, 7)
+
 	e.createTopic()
 	_, err := e.UpdateTopic(e.ctx, "filled", func(t store.Topic) (store.Topic, error) {
 		t.Partitions = 4
@@ -129,13 +136,16 @@ func (e *testEnv) populateForRestartTest() (check func()) {
 	if err != nil {
 		e.t.Fatal(err)
 	}
+
 	deleted := e.createTopic()
 	e.expectStored(plainAppend(deleted, "x"), 0)
 	if err := e.DeleteTopic(e.ctx, deleted.Topic); err != nil {
 		e.t.Fatal(err)
 	}
+
 	first := e.expectDuplicate(idempotentAppend(p, quiet, 3, 0, 2), 0)
 	expiredAt := e.expectProducerExpired(idempotentAppend(p, gone, 5, 1, 1), 0, 5)
+
 	return func() {
 		e.t.Helper()
 		again := e.expectDuplicate(idempotentAppend(p, quiet, 3, 0, 2), 0)
@@ -145,6 +155,7 @@ func (e *testEnv) populateForRestartTest() (check func()) {
 		if at := e.expectProducerExpired(idempotentAppend(p, gone, 5, 1, 1), 0, 5); !sameTime(at, expiredAt) {
 			e.t.Errorf("expired at %v, before at %v", at, expiredAt)
 		}
+
 		e.expectFenced(idempotentAppend(p, quiet, 2, 2, 1), 3)
 		e.expectSequenceReused(idempotentBatchAppend(p, quiet, 3, 0, Batch("other", 2)), 0)
 		e.expectDuplicateWithoutOffsets(idempotentAppend(p, busy, 0, 24, 1))
@@ -155,6 +166,7 @@ func (e *testEnv) populateForRestartTest() (check func()) {
 		e.expectDuplicate(idempotentAppend(p, back, 1, 0, 2), 34)
 		e.expectDuplicate(idempotentAppend(q, busy, 9, 0, 3), 0)
 		e.expectOutOfOrder(idempotentAppend(q, busy, 9, 4, 1), 3, new(int64(2)), new(int64(9)))
+
 		e.expectAllPartitionCallsFail(deleted, store.CodeUnknownTopic)
 		e.expectRejected(idempotentAppend(p, sequence.Max, 0, 0, 1), store.CodeUnknownProducerID)
 	}
@@ -164,6 +176,7 @@ func testStateSurvivesRestart(e *testEnv, kill bool) {
 	check := e.populateForRestartTest()
 	before := e.dumpEngineState()
 	kept := e.listSnapshots(store.SnapshotFilter{Topic: "filled"})
+
 	for range 2 {
 		e.restartEngine(kill)
 		if after := e.dumpEngineState(); after != before {
@@ -171,6 +184,7 @@ func testStateSurvivesRestart(e *testEnv, kill bool) {
 		}
 		check()
 	}
+
 	now := e.listSnapshots(store.SnapshotFilter{Topic: "filled"})
 	for _, s := range kept {
 		samePosition := func(n store.Snapshot) bool { return n.Partition == s.Partition && n.Offset == s.Offset }
@@ -178,9 +192,11 @@ func testStateSurvivesRestart(e *testEnv, kill bool) {
 			e.t.Errorf("snapshot %+v is gone", s)
 		}
 	}
+
 	p := store.Partition{Topic: "filled"}
 	e.verifySnapshots(p)
 	e.expectStored(plainAppend(p, "more"), 37)
+
 	if e.factory.Sweep != nil {
 		e.applyRetention()
 		e.restartEngine(kill)
@@ -202,6 +218,7 @@ func testProducerIDsNotReusedAfterRestart(e *testEnv, kill bool) {
 			}
 			last = pid
 		}
+
 		e.restartEngine(kill)
 		e.expectStored(idempotentAppend(p, last, 0, 0, 1), i)
 		if _, err := e.Producer(e.ctx, last); err != nil {
@@ -215,9 +232,11 @@ func testRestartWithEmptyLog(e *testEnv, kill bool) {
 	p := e.createTopic()
 	e.restartEngine(kill)
 	e.expectBounds(p, 0, 0)
+
 	e.expectStored(plainAppend(p, "x"), 0)
 	e.rollSegment(p)
 	e.mustTrim(p, 1, 1)
+
 	e.restartEngine(kill)
 	e.expectBounds(p, 1, 1)
 	e.expectStored(plainAppend(p, "y"), 1)
@@ -235,6 +254,7 @@ func testRepeatedRestarts(e *testEnv, kill bool) {
 			e.expectStored(idempotentAppend(p, pid, 0, 4*i+j, 1), 4*i+j)
 			want = append(want, fmt.Sprintf("0.%d-0", 4*i+j))
 		}
+
 		if i == 5 {
 			e.mustTrim(p, 11, 11)
 		}
@@ -242,6 +262,7 @@ func testRepeatedRestarts(e *testEnv, kill bool) {
 		e.expectDuplicate(idempotentAppend(p, pid, 0, 4*i+3, 1), 4*i+3)
 		e.expectDuplicate(idempotentAppend(p, pid, 0, 4*i, 1), 4*i)
 	}
+
 	e.expectValues(p, 11, want[11:]...)
 	e.verifySnapshots(p)
 }

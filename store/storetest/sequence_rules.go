@@ -28,6 +28,7 @@ func testSequenceRules(t *testing.T, f Factory) {
 		{"independent", testSequencesPerProducerAndPartition},
 		{"plain", testPlainAppendsNotDeduplicated},
 	}
+
 	e := newTestEnv(t, f)
 	for _, row := range rows {
 		t.Run(row.name, func(t *testing.T) {
@@ -58,6 +59,7 @@ func testInOrderAppends(e *testEnv, p store.Partition, pid int64) {
 	if !e.factory.Traits.RealTime && !sameTime(first.AppendedAt, e.clock.Now()) {
 		e.t.Errorf("appended at %v, want %v", first.AppendedAt, e.clock.Now())
 	}
+
 	e.expectStored(idempotentAppend(p, pid, 0, 3, 1), 3)
 	e.expectStored(idempotentAppend(p, pid, 0, 4, 10), 4)
 	s := e.producerState(p, pid)
@@ -68,6 +70,7 @@ func testInOrderAppends(e *testEnv, p store.Partition, pid int64) {
 	if !sameTime(e.producerState(p, pid).ExpiresAt, s.LastTimestamp.Add(7*24*time.Hour)) {
 		e.t.Errorf("expires at %v, last batch at %v", e.producerState(p, pid).ExpiresAt, s.LastTimestamp)
 	}
+
 	e.expectBounds(p, 0, 14)
 }
 
@@ -94,6 +97,7 @@ func testSequenceOverlapRejected(e *testEnv, p store.Partition, pid int64) {
 	e.expectStored(idempotentAppend(p, pid, 0, 0, 2), 0)
 	e.expectStored(idempotentAppend(p, pid, 0, 2, 4), 2)
 	e.expectStored(idempotentAppend(p, pid, 0, 6, 1), 6)
+
 	e.expectStateUnchanged(p, pid, func() {
 		for _, r := range [][2]int64{
 			{6, 2}, {0, 8}, {5, 3}, // {first sequence, count} of batches with both stored and new sequences
@@ -103,6 +107,7 @@ func testSequenceOverlapRejected(e *testEnv, p store.Partition, pid int64) {
 			e.expectSequenceOverlap(idempotentAppend(p, pid, 0, r[0], int(r[1])), 7)
 		}
 	})
+
 	e.expectDuplicate(idempotentAppend(p, pid, 0, 2, 4), 2)
 	e.expectStored(idempotentAppend(p, pid, 0, 7, 1), 7)
 }
@@ -123,6 +128,7 @@ func testNewEpochFencesOldEpochs(e *testEnv, p store.Partition, pid int64) {
 	e.expectStateUnchanged(p, pid, func() {
 		e.expectOutOfOrder(idempotentAppend(p, pid, 1, 2, 1), 0, new(int64(1)), new(int64(0)))
 	})
+
 	e.expectStored(idempotentAppend(p, pid, 5, 0, 1), 2)
 	e.expectStateUnchanged(p, pid, func() {
 		for epoch := range int64(5) {
@@ -130,6 +136,7 @@ func testNewEpochFencesOldEpochs(e *testEnv, p store.Partition, pid int64) {
 			e.expectFenced(idempotentAppend(p, pid, epoch, 2, 1), 5)
 		}
 	})
+
 	e.expectStored(idempotentAppend(p, pid, 5, 1, 1), 3)
 	s := e.producerState(p, pid)
 	beganAnew := s.FirstSeq == 0 && s.NextSeq == 2 && len(s.Recent) == 2
@@ -155,6 +162,7 @@ func testEpochCheckedBeforeSequence(e *testEnv, p store.Partition, pid int64) {
 func testExpiredProducerNeedsNewEpoch(e *testEnv, p store.Partition, pid int64) {
 	e.expectStored(idempotentAppend(p, pid, 3, 0, 2), 0)
 	e.expireProducer(p, pid)
+
 	for _, a := range []store.Append{
 		idempotentAppend(p, pid, 3, 2, 1),
 		idempotentAppend(p, pid, 3, 0, 2),
@@ -171,6 +179,7 @@ func testExpiredProducerNeedsNewEpoch(e *testEnv, p store.Partition, pid int64) 
 		e.t.Errorf("a higher epoch above sequence 0: %+v", d)
 	}
 	e.expectBounds(p, 0, 2)
+
 	e.expectStored(idempotentAppend(p, pid, 4, 0, 1), 2)
 	e.expectFenced(idempotentAppend(p, pid, 3, 2, 1), 4)
 	if s := e.producerState(p, pid); s.Epoch != 4 || s.NextSeq != 1 || len(s.Recent) != 1 {
@@ -191,12 +200,14 @@ func testMaxEpochAndSequence(e *testEnv, p store.Partition, pid int64) {
 func testSequencesPerProducerAndPartition(e *testEnv, p store.Partition, pid int64) {
 	other := e.newProducerID()
 	q := e.createTopic()
+
 	e.expectStored(idempotentAppend(p, pid, 0, 0, 2), 0)
 	e.expectOutOfOrder(idempotentAppend(p, other, 0, 2, 1), 0, nil, nil)
 	e.expectOutOfOrder(idempotentAppend(q, pid, 0, 2, 1), 0, nil, nil)
 	e.expectStored(idempotentAppend(q, pid, 0, 0, 1), 0)
 	e.expectStored(idempotentAppend(p, other, 9, 0, 1), 2)
 	e.expectStored(idempotentAppend(p, pid, 0, 2, 1), 3)
+
 	e.expireProducer(q, pid)
 	e.expectStored(idempotentAppend(p, pid, 0, 3, 1), 4)
 	e.expectDuplicate(idempotentAppend(p, other, 9, 0, 1), 2)

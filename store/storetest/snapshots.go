@@ -45,6 +45,7 @@ func (e *testEnv) verifySnapshots(p store.Partition) {
 	if !e.hasCapability("snapshots") {
 		return
 	}
+
 	for _, s := range e.listSnapshots(store.SnapshotFilter{Topic: p.Topic, Partition: &p.Number}) {
 		diff, err := e.VerifySnapshot(e.ctx, p, s.Offset)
 		if err != nil || len(diff.Differences) != 0 {
@@ -64,6 +65,7 @@ func testTakeSnapshot(e *testEnv) {
 	pid, other := e.newProducerID(), e.newProducerID()
 	e.expectStored(idempotentAppend(p, pid, 0, 0, 3), 0)
 	e.expectStored(idempotentAppend(p, other, 0, 0, 1), 3)
+
 	first := e.takeSnapshot(p)
 	atEndOfLog := first.Partition == p && first.Offset == 4
 	hasBothProducers := first.Producers == 2 && first.Bytes > 0
@@ -73,12 +75,14 @@ func testTakeSnapshot(e *testEnv) {
 	if !e.factory.Traits.RealTime && !sameTime(first.CreatedAt, e.clock.Now()) {
 		e.t.Errorf("created at %v, want %v", first.CreatedAt, e.clock.Now())
 	}
+
 	e.clock.Add(time.Second)
 	e.expireProducer(p, other)
 	second := e.takeSnapshot(p) // replaces the first snapshot, which has the same offset
 	if second.Offset != 4 || second.Producers != 1 {
 		e.t.Errorf("snapshot %+v", second)
 	}
+
 	e.expectStored(idempotentAppend(p, pid, 0, 3, 1), 4)
 	third := e.takeSnapshot(p)
 	all := e.listSnapshots(store.SnapshotFilter{})
@@ -96,6 +100,7 @@ func testSnapshotFilter(e *testEnv) {
 	for _, p := range order {
 		e.expectStored(plainAppend(p, "x"), 0)
 	}
+
 	taken, err := e.TakeSnapshots(e.ctx, store.SnapshotFilter{})
 	if err != nil || len(taken) != 3 {
 		e.t.Fatalf("take: %+v, %v", taken, err)
@@ -104,6 +109,7 @@ func testSnapshotFilter(e *testEnv) {
 	if got, err := e.TakeSnapshots(e.ctx, store.SnapshotFilter{Topic: "b"}); err != nil || len(got) != 2 {
 		e.t.Errorf("take of b: %+v, %v", got, err)
 	}
+
 	expect := func(f store.SnapshotFilter, want ...store.Partition) {
 		e.t.Helper()
 		var got []store.Partition
@@ -119,10 +125,12 @@ func testSnapshotFilter(e *testEnv) {
 			}
 		}
 	}
+
 	expect(store.SnapshotFilter{}, order[0], order[1], order[1], order[2])
 	expect(store.SnapshotFilter{Topic: "a"}, order[0])
 	expect(store.SnapshotFilter{Topic: "b"}, order[1], order[1], order[2])
 	expect(store.SnapshotFilter{Topic: "b", Partition: new(0)}, order[1], order[1])
+
 	_, err = e.Snapshots(e.ctx, store.SnapshotFilter{Topic: "c"})
 	e.expectErrorCode("snapshots of no topic", err, store.CodeUnknownTopic)
 	_, err = e.TakeSnapshots(e.ctx, store.SnapshotFilter{Topic: "a", Partition: new(1)})
@@ -138,6 +146,7 @@ func testSnapshotProducerStates(e *testEnv) {
 		e.expectStored(idempotentAppend(p, pid, int64(i), 0, 1), int64(i))
 	}
 	e.expireProducer(p, b)
+
 	wantA, wantC := e.producerState(p, a), e.producerState(p, c)
 	s := e.takeSnapshot(p)
 	e.expectStored(idempotentAppend(p, a, 1, 1, 1), 3)
@@ -153,6 +162,7 @@ func testSnapshotProducerStates(e *testEnv) {
 		formatProducerState(&states[1]) != formatProducerState(&wantC) {
 		e.t.Errorf("producers %+v, want %+v and %+v", states, wantA, wantC)
 	}
+
 	for after, want := range map[int64]int64{-1: a, a: c} {
 		if _, states, err := e.Snapshot(e.ctx, p, 3, after, 1); err != nil || len(states) != 1 || states[0].ID != want {
 			e.t.Errorf("one producer after %d: %+v, %v; want %d", after, states, err, want)
@@ -161,6 +171,7 @@ func testSnapshotProducerStates(e *testEnv) {
 	if _, states, err := e.Snapshot(e.ctx, p, 3, c, 1); err != nil || len(states) != 0 {
 		e.t.Errorf("behind the last producer: %+v, %v", states, err)
 	}
+
 	_, _, err = e.Snapshot(e.ctx, p, 2, -1, 10)
 	e.expectErrorCode("no snapshot", err, store.CodeUnknownSnapshot)
 	e.verifySnapshots(p)
@@ -173,6 +184,7 @@ func testDeleteSnapshot(e *testEnv) {
 	e.takeSnapshot(p)
 	e.expectStored(idempotentAppend(p, pid, 0, 1, 1), 1)
 	e.takeSnapshot(p)
+
 	if err := e.DeleteSnapshot(e.ctx, p, 1); err != nil {
 		e.t.Fatal(err)
 	}
@@ -181,6 +193,7 @@ func testDeleteSnapshot(e *testEnv) {
 	e.expectErrorCode("a deleted snapshot", err, store.CodeUnknownSnapshot)
 	_, err = e.VerifySnapshot(e.ctx, p, 1)
 	e.expectErrorCode("verify a deleted snapshot", err, store.CodeUnknownSnapshot)
+
 	if all := e.listSnapshots(store.SnapshotFilter{}); len(all) != 1 || all[0].Offset != 2 {
 		e.t.Errorf("snapshots %+v", all)
 	}
@@ -197,6 +210,7 @@ func testSnapshotsMatchLog(e *testEnv) {
 	for range 5 {
 		pids = append(pids, e.newProducerID())
 	}
+
 	offset := int64(0)
 	for i := range 60 {
 		pid := pids[(i*i)%len(pids)]
@@ -204,6 +218,7 @@ func testSnapshotsMatchLog(e *testEnv) {
 		e.expectStored(idempotentAppend(p, pid, epochs[pid], next[pid], n), offset)
 		offset += int64(n)
 		next[pid] += int64(n)
+
 		switch i % 15 {
 		case 4:
 			e.takeSnapshot(p)
@@ -221,6 +236,7 @@ func testSnapshotsMatchLog(e *testEnv) {
 			e.verifySnapshots(p)
 		}
 	}
+
 	all := e.listSnapshots(store.SnapshotFilter{Topic: p.Topic})
 	if len(all) < 2 {
 		e.t.Fatalf("snapshots %+v", all)
@@ -231,6 +247,7 @@ func testSnapshotsMatchLog(e *testEnv) {
 		}
 	}
 	e.verifySnapshots(p)
+
 	e.takeSnapshot(p)
 	e.verifySnapshots(p)
 }
@@ -242,12 +259,14 @@ func testSnapshotValidAfterExpiryAndTrim(e *testEnv) {
 	gone, quiet := e.newProducerID(), e.newProducerID()
 	e.expectStored(idempotentAppend(p, gone, 0, 0, 1), 0)
 	e.expectStored(idempotentAppend(p, quiet, 0, 0, 1), 1)
+
 	e.rollSegment(p)
 	e.expireProducer(p, gone)
 	e.mustTrim(p, 2, 2)
 	if e.factory.Sweep != nil {
 		e.applyRetention()
 	}
+
 	all := e.listSnapshots(store.SnapshotFilter{Topic: p.Topic})
 	if len(all) != 1 || all[0].Offset != 2 || all[0].Producers != 2 {
 		e.t.Errorf("snapshots %+v", all)
@@ -257,6 +276,7 @@ func testSnapshotValidAfterExpiryAndTrim(e *testEnv) {
 		e.restartEngine(true)
 		e.verifySnapshots(p)
 	}
+
 	e.expectProducerExpired(idempotentAppend(p, gone, 0, 1, 1), 0, 0)
 	e.expectDuplicate(idempotentAppend(p, quiet, 0, 0, 1), 1)
 }

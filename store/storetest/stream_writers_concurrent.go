@@ -79,6 +79,7 @@ func testRacingCopiesOfIndependentWrites(e *testEnv) {
 	for i := range appends {
 		appends[i] = e.newIndependentAppend(p, store.Write{Producer: strconv.Itoa(i)})
 	}
+
 	var stored [producers]atomic.Int64
 	var all sync.WaitGroup
 	for n := range producers * copies {
@@ -92,6 +93,7 @@ func testRacingCopiesOfIndependentWrites(e *testEnv) {
 		})
 	}
 	all.Wait()
+
 	var total int64
 	for i := range stored {
 		n := stored[i].Load()

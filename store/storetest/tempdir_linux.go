@@ -17,6 +17,7 @@ func InMemory() {
 		minFreeBytes = 2 << 30
 		noExec       = 8
 	)
+
 	benchmark := slices.ContainsFunc(os.Args, func(arg string) bool { return strings.HasPrefix(arg, "-test.bench") })
 	if os.Getenv(variable) != "" || benchmark {
 		return
@@ -26,6 +27,7 @@ func InMemory() {
 	if syscall.Statfs(tmpfsDir, &fs) != nil || fs.Flags&noExec != 0 || fs.Bavail*uint64(fs.Bsize) < minFreeBytes {
 		return
 	}
+
 	if err := os.Setenv(variable, tmpfsDir); err != nil {
 		panic(err)
 	}

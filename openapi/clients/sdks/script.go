@@ -28,6 +28,7 @@ func main() {
 
 	refused := mustFailWithProblem(client.TopicsAPI.PutTopic(ctx, topic).Execute())
 	expect("the code without a token", refused.Code, "unauthenticated")
+
 	ctx = context.WithValue(ctx, sdk.ContextAccessToken, token)
 	mustSucceed(client.TopicsAPI.PutTopic(ctx, topic).Execute())
 
@@ -42,9 +43,11 @@ func main() {
 	batch.SetPid(producer.Pid)
 	batch.SetEpoch(producer.Epoch)
 	batch.SetBaseSeq(0)
+
 	send := client.RecordsAPI.AppendBatch(ctx, topic, 0)
 	expect("duplicate", mustSucceed(send.AppendRequest(*batch).Execute()).Duplicate, false)
 	expect("duplicate", mustSucceed(send.AppendRequest(*batch).Execute()).Duplicate, true)
+
 	batch.SetBaseSeq(5)
 	gap := mustFailWithProblem(send.AppendRequest(*batch).Execute())
 	expect("the gap's code", gap.Code, "out-of-order-sequence")

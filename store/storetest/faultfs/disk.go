@@ -84,11 +84,13 @@ func (d *Disk) Cut(dir string, r *rand.Rand) error {
 	for _, n := range d.entries {
 		files[n.file] = &fileContents{pages: maps.Clone(n.file.pages), size: n.file.size}
 	}
+
 	for i := range d.pending {
 		if w := &d.pending[i]; files[w.file] != nil {
 			files[w.file].simulatePowerLossDuringWrite(&w.Event, r)
 		}
 	}
+
 	var err error
 	for path, n := range d.entries {
 		if n.synced || r.IntN(2) == 0 {
@@ -128,6 +130,7 @@ func (f *fileContents) applyEvent(e *Event) {
 		f.size = e.Size
 		return
 	}
+
 	for at := 0; at < len(e.Data); {
 		n, off := (e.Offset+int64(at))/pageSize, int((e.Offset+int64(at))%pageSize)
 		page := make([]byte, pageSize)
@@ -149,6 +152,7 @@ func (f *fileContents) writeToFile(path string) error {
 	if err != nil {
 		return err
 	}
+
 	err = f.writePages(file)
 	return errors.Join(err, file.Close())
 }

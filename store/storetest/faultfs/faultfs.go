@@ -36,6 +36,7 @@ func New(tb testing.TB) *FS {
 	if err := os.Mkdir(fs.Dir, 0o700); err != nil {
 		tb.Fatal(err)
 	}
+
 	self, err := os.Executable()
 	if err != nil {
 		tb.Fatal(err)
@@ -51,8 +52,10 @@ func New(tb testing.TB) *FS {
 	if err := fs.cmd.Start(); err != nil {
 		tb.Fatal(err)
 	}
+
 	fs.client = rpc.NewClient(pipeConn{out, in})
 	tb.Cleanup(fs.unmount)
+
 	var n int
 	if err := fs.client.Call("faultfs.Struck", struct{}{}, &n); err != nil {
 		fs.unmount()
@@ -71,6 +74,7 @@ func (fs *FS) unmount() {
 	if fs.client.Close() != nil { // an earlier call has already closed the RPC client
 		return
 	}
+
 	killTimer := time.AfterFunc(time.Minute, func() {
 		fs.tb.Error("the file system does not end")
 		fs.cmd.Process.Kill() //nolint:errcheck // the process may already have exited
@@ -118,11 +122,13 @@ func (fs *FS) Position() (n int) {
 func (fs *FS) Events() []Event {
 	fs.tb.Helper()
 	fs.callServer("Stop", struct{}{}, &struct{}{})
+
 	f, err := os.Open(fs.eventLogPath())
 	if err != nil {
 		fs.tb.Fatal(err)
 	}
 	defer f.Close() //nolint:errcheck // the file was only read
+
 	var out []Event
 	for dec := gob.NewDecoder(f); ; {
 		var e Event

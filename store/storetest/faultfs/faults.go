@@ -78,6 +78,7 @@ func (s *fuseServerState) consumeMatchingFault(
 ) (f Fault, replaced <-chan struct{}, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for i := range s.faults {
 		p := &s.faults[i]
 		otherFile := p.Path != "" && p.Path != path
@@ -85,6 +86,7 @@ func (s *fuseServerState) consumeMatchingFault(
 		if p.Kind != k || otherFile || outsideRange {
 			continue
 		}
+
 		if p.After > 0 {
 			p.After--
 			continue
@@ -97,6 +99,7 @@ func (s *fuseServerState) consumeMatchingFault(
 		} else if p.Times < 0 {
 			continue
 		}
+
 		s.triggered++
 		return *p, s.replaced, true
 	}

@@ -54,15 +54,18 @@ func (n *fuseNode) Create(
 			return nil, nil, 0, f.Errno
 		}
 	}
+
 	f, err := os.OpenFile(n.backingPath(name), int(flags)&^syscall.O_APPEND|os.O_CREATE, os.FileMode(mode))
 	if err != nil {
 		return nil, nil, 0, fs.ToErrno(err)
 	}
+
 	child, errno := n.Lookup(ctx, name, out)
 	if errno != fs.OK {
 		f.Close() //nolint:errcheck // the Lookup error is returned instead
 		return nil, nil, 0, errno
 	}
+
 	n.state.recordEvent(&Event{Kind: Create, Path: path})
 	return child, &fileHandle{state: n.state, path: path, f: f}, 0, fs.OK
 }
@@ -95,11 +98,13 @@ func (n *fuseNode) Setattr(ctx context.Context, h fs.FileHandle, in *fuse.SetAtt
 	if !truncates {
 		return n.LoopbackNode.Setattr(ctx, nil, in, out)
 	}
+
 	if f, ok := n.state.triggerFault(Truncate, n.relativePath(), int64(size), int64(size)); ok {
 		if f.Errno != 0 {
 			return f.Errno
 		}
 	}
+
 	n.state.writeOrderMu.Lock()
 	defer n.state.writeOrderMu.Unlock()
 	errno := n.LoopbackNode.Setattr(ctx, nil, in, out)
@@ -153,6 +158,7 @@ func (f *fileHandle) Read(_ context.Context, dest []byte, off int64) (fuse.ReadR
 			return nil, fault.Errno
 		}
 	}
+
 	n, err := syscall.Pread(int(f.f.Fd()), dest, off)
 	if err != nil {
 		return nil, fs.ToErrno(err)
@@ -170,6 +176,7 @@ func (f *fileHandle) Write(_ context.Context, data []byte, off int64) (uint32, s
 			data = data[:min(fault.Short, len(data))]
 		}
 	}
+
 	f.state.writeOrderMu.Lock()
 	defer f.state.writeOrderMu.Unlock()
 	n, err := f.f.WriteAt(data, off)
@@ -185,12 +192,15 @@ func (f *fileHandle) Allocate(_ context.Context, off, size uint64, mode uint32) 
 	if mode&unix.FALLOC_FL_PUNCH_HOLE == 0 {
 		return syscall.EOPNOTSUPP
 	}
+
 	from, to := int64(off), int64(off+size)
 	if fault, ok := f.state.triggerFault(Write, f.path, from, to); ok && fault.Errno != 0 {
 		return fault.Errno
 	}
+
 	f.state.writeOrderMu.Lock()
 	defer f.state.writeOrderMu.Unlock()
+
 	// Record writes of zeros only for the parts of the range that hold data, because the punched range may be
 	// very large.
 	var writes []*Event
@@ -204,6 +214,7 @@ func (f *fileHandle) Allocate(_ context.Context, off, size uint64, mode uint32) 
 		}
 		writes = append(writes, &Event{Kind: Write, Path: f.path, Offset: data, Data: make([]byte, min(at, to)-data)})
 	}
+
 	if err := unix.Fallocate(int(f.f.Fd()), mode, from, to-from); err != nil {
 		return fs.ToErrno(err)
 	}
@@ -241,6 +252,7 @@ func (s *fuseServerState) simulateFsync(k Kind, path string) syscall.Errno {
 			return f.Errno
 		}
 	}
+
 	s.writeOrderMu.Lock()
 	defer s.writeOrderMu.Unlock()
 	s.recordEvent(&Event{Kind: k, Path: path})

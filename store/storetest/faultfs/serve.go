@@ -44,12 +44,14 @@ func serve(backingDir, mountPoint string) error {
 	if err := syscall.Stat(backingDir, &st); err != nil {
 		return err
 	}
+
 	data := &fs.LoopbackRoot{Path: backingDir, Dev: st.Dev}
 	newNode := func() *fuseNode { return &fuseNode{LoopbackNode: fs.LoopbackNode{RootData: data}, state: s} }
 	//nolint:staticcheck // NewNode is deprecated, but its replacement only wraps nodes and cannot create them
 	data.NewNode = func(*fs.LoopbackRoot, *fs.Inode, string, *syscall.Stat_t) fs.InodeEmbedder { return newNode() }
 	root := newNode()
 	data.RootNode = root
+
 	// The kernel may cache metadata for a long time, because the backing directory changes only through this
 	// mount.
 	cacheTimeout := time.Hour
@@ -68,11 +70,13 @@ func serve(backingDir, mountPoint string) error {
 	if err != nil {
 		return fmt.Errorf("mount: %w", err)
 	}
+
 	calls := rpc.NewServer()
 	if err := calls.RegisterName("faultfs", &Calls{s}); err != nil {
 		return errors.Join(err, server.Unmount())
 	}
 	calls.ServeConn(stdioConn{})
+
 	s.replaceFaults(nil)
 	err = errors.Join(s.flushAndCloseEventLog(), server.Unmount())
 	// Unmounting fails while a process has a file open. A lazy unmount completes when the last file is closed.
@@ -163,6 +167,7 @@ func (c *Calls) Record(path string, _ *struct{}) error {
 	if err != nil {
 		return err
 	}
+
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
 	c.s.out = bufio.NewWriterSize(f, 1<<20)

@@ -17,10 +17,12 @@ import (
 func main() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
+
 	if len(os.Args) != 4 {
 		fmt.Fprintln(os.Stderr, "usage: script URL TOPIC TOKEN")
 		os.Exit(2)
 	}
+
 	if err := run(ctx, os.Args[1], os.Args[2], os.Args[3]); err != nil {
 		fmt.Fprintln(os.Stderr, "go:", err)
 		os.Exit(1)
@@ -40,6 +42,7 @@ func run(ctx context.Context, url, topic, token string) error {
 	if p := refused.ApplicationproblemJSON401; p == nil || p.Code != oncelog.ProblemCodeUnauthenticated {
 		return fmt.Errorf("a stranger creates a topic: %s", refused.Body)
 	}
+
 	client, err := oncelog.NewClientWithResponses(url, oncelog.WithRequestEditorFn(
 		func(_ context.Context, r *http.Request) error {
 			r.Header.Set("Authorization", "Bearer "+token)
@@ -96,6 +99,7 @@ func (s *smokeTest) createTopicAndProducer(ctx context.Context) error {
 		return fmt.Errorf("create a topic: %s", topic.Body)
 	}
 	s.expectEqual("name", topic.JSON201.Name, s.topic)
+
 	prefer := "random-id"
 	producer, err := s.client.AllocateProducerWithResponse(ctx, &oncelog.AllocateProducerParams{Prefer: &prefer})
 	if err != nil {
@@ -119,6 +123,7 @@ func (s *smokeTest) appendBatches(ctx context.Context) error {
 		},
 	}
 	params := &oncelog.AppendBatchParams{Prefer: new("wait=0")}
+
 	first, err := s.client.AppendBatchWithResponse(ctx, s.topic, 0, params, batch)
 	if err != nil {
 		return err
@@ -168,6 +173,7 @@ func (s *smokeTest) readRecords(ctx context.Context) error {
 	if read.JSON200 == nil || len(read.JSON200.Records) != 2 {
 		return fmt.Errorf("read: %s", read.Body)
 	}
+
 	s.expectEqual("highWatermark", read.JSON200.HighWatermark, int64(2))
 	s.expectEqual("value", read.JSON200.Records[0].Value, map[string]any{"n": 1.0})
 	s.expectEqual("headers", read.JSON200.Records[0].Headers, []oncelog.Header{{Name: "trace", Value: "1"}})
@@ -183,11 +189,13 @@ func (s *smokeTest) listProducers(ctx context.Context) error {
 	if list.JSON200 == nil || len(list.JSON200.Items) != 1 {
 		return fmt.Errorf("list producers: %s", list.Body)
 	}
+
 	p := list.JSON200.Items[0]
 	s.expectEqual("pid", p.Pid, s.pid)
 	s.expectEqual("lastSeq", p.LastSeq, int64(1))
 	s.expectEqual("counters",
 		[]int64{p.Counters.Accepted, p.Counters.Duplicate, p.Counters.OutOfOrder}, []int64{1, 1, 1})
+
 	all, err := s.client.ListProducersWithResponse(ctx, nil)
 	if err != nil {
 		return err
@@ -210,6 +218,7 @@ func (s *smokeTest) takeAndVerifySnapshot(ctx context.Context) error {
 		return fmt.Errorf("take a snapshot: %s", taken.Body)
 	}
 	s.expectEqual("reason", taken.JSON201.Items[0].Reason, oncelog.Request)
+
 	verified, err := s.client.VerifySnapshotWithResponse(ctx, s.topic, 0, taken.JSON201.Items[0].Offset)
 	if err != nil {
 		return err
@@ -228,6 +237,7 @@ func (s *smokeTest) deleteTopic(ctx context.Context) error {
 		return err
 	}
 	s.expectEqual("status", deleted.StatusCode(), http.StatusNoContent)
+
 	gone, err := s.client.DescribeTopicWithResponse(ctx, s.topic, nil)
 	if err != nil {
 		return err

@@ -60,12 +60,15 @@ func main() {
 		Trimmed: func(_ int, records int64) { fmt.Println("trimmed", records) },
 		Fenced:  func(int, error) { fmt.Println("lost") },
 	}
+
 	client, err := producer.NewClient(os.Args[1])
 	if err := errors.Join(err, json.Unmarshal([]byte(os.Args[3]), &c)); err != nil {
 		log.Fatal(err)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
+
 	go readOutcomesFromStdin()
 	fmt.Println("ready")
 	if err := c.Run(ctx, client, handleRecords); err != nil && !errors.Is(err, context.Canceled) {
