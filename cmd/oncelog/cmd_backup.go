@@ -37,9 +37,10 @@ The backup's checksum is written to FILE.sha256, which you can check with sha256
 func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
 	if c.File == "-" {
 		b, err := downloadBackup(ctx, std, client, unsanitizedWriter(std.out))
-		if err == nil {
-			_, err = fmt.Fprintf(std.err, "%d bytes, SHA-256 %x\n", b.Size, b.SHA256)
+		if err != nil {
+			return err
 		}
+		_, err = fmt.Fprintf(std.err, "%d bytes, SHA-256 %x\n", b.Size, b.SHA256)
 		return err
 	}
 	if _, err := os.Lstat(c.File); !errors.Is(err, fs.ErrNotExist) {
@@ -62,12 +63,14 @@ func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client
 			return err
 		})
 	})
-	if err == nil {
-		err = journal.SyncDir(dir)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		_, err = fmt.Fprintf(std.out, "%s: %d bytes, SHA-256 %x\n", c.File, b.Size, b.SHA256)
+	if err := journal.SyncDir(dir); err != nil {
+		return err
 	}
+
+	_, err = fmt.Fprintf(std.out, "%s: %d bytes, SHA-256 %x\n", c.File, b.Size, b.SHA256)
 	return err
 }
 
@@ -99,10 +102,10 @@ func writeFileAtomically(dir *os.Root, name string, write func(io.Writer) error)
 		return fmt.Errorf("%s: %w", dir.Name(), err)
 	}
 	defer dir.Remove(tempName) //nolint:errcheck // the temporary file no longer exists after a successful rename
-	if err = write(f); err == nil {
-		err = f.Sync()
+	if err := write(f); err != nil {
+		return errors.Join(err, f.Close())
 	}
-	if err := errors.Join(err, f.Close()); err != nil {
+	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	return dir.Rename(tempName, name)

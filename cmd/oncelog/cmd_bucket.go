@@ -98,10 +98,11 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 		return err
 	}
 	steps := &bucketTransferProgress{std: std}
-	o, dir := replica.Options{Name: "oncelog bucket init", Progress: steps.update}, ""
+	o := replica.Options{Name: "oncelog bucket init", Progress: steps.update}
 	log, flush := newLogger(std, slog.LevelWarn, "text")
 	defer flush()
 	o.Engine.Logger = log
+	var dir string
 	if c.From != "" {
 		if dir, err = host.AsOwner(c.From); err != nil {
 			return err
@@ -208,13 +209,15 @@ func (t *bucketTransferProgress) update(step string, done, total int64) {
 	}
 	if step != t.step {
 		t.finish()
-		if t.step = step; countsObjects {
+		t.step = step
+		if countsObjects {
 			t.bar = newCountProgressBar(t.std, step)
 		} else {
 			t.bar = newByteProgressBar(t.std, step, total)
 		}
 	}
-	if t.bar.set(done, total); t.bar != nil || time.Since(t.lastReport) < progressLogInterval {
+	t.bar.set(done, total)
+	if t.bar != nil || time.Since(t.lastReport) < progressLogInterval {
 		return
 	}
 	t.lastReport = time.Now()

@@ -78,7 +78,9 @@ type integrityCheckReport struct {
 
 func writeCheckReport(std *stdio, format string, r *bolt.Report) error {
 	if format == outputJSON {
-		out := integrityCheckReport{r.Problems, r.Topics, r.Partitions, r.Segments, r.Batches, r.Records, r.Snapshots, r.Notes}
+		out := integrityCheckReport{
+			Problems: r.Problems, Topics: r.Topics, Partitions: r.Partitions, Segments: r.Segments, Batches: r.Batches, Records: r.Records, Snapshots: r.Snapshots, Notes: r.Notes,
+		}
 		if out.Problems == nil {
 			out.Problems = []string{}
 		}

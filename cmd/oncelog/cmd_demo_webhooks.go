@@ -50,7 +50,8 @@ func startDemoWebhookTraffic(ctx context.Context, group *errgroup.Group, client 
 		return err
 	}
 	source := openapi.SourceSettings{Preset: "stripe", KeyFrom: "body:/data/customer"}
-	if _, err := client.PutSource(ctx, "invoices", openapi.SourceRequest{SourceSettings: source, Secrets: secrets}); err != nil {
+	request := openapi.SourceRequest{SourceSettings: source, Secrets: secrets}
+	if _, err := client.PutSource(ctx, "invoices", request); err != nil {
 		return err
 	}
 	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(demoReceiverIP, "0"))

@@ -77,7 +77,8 @@ func (c *eraseCmd) warnAboutInvisibleRunes(out io.Writer) {
 	for _, text := range c.searchTerms() {
 		r, found := findInvisibleRuneAtEnds(strings.Trim(text, " "))
 		for _, inside := range text {
-			if !found && unicode.Is(unicode.Cf, inside) && inside != nonJoiner && inside != joiner {
+			isJoiner := inside == nonJoiner || inside == joiner
+			if !found && unicode.Is(unicode.Cf, inside) && !isJoiner {
 				r, found = inside, true
 			}
 		}

@@ -147,15 +147,9 @@ func runForwardWorker(ctx context.Context, log *remotelog.Log, sender *push.Clie
 	member := forwardMemberPrefix + "." + rand.Text()[:8]
 	isOwn := func(holder string) bool { return strings.HasPrefix(holder, member) }
 	for running.Err() == nil {
-		// "oncelog forward" runs only occasionally, so create its consumer with lag alerts turned off.
-		err := createPeriodicConsumer(running, log.Client, log.Topic, log.Consumer, log.From)
+		err := joinForwardConsumer(running, log, member)
+		onError(err)
 		if err == nil {
-			err = log.Join(running, member)
-		}
-		if err == nil {
-			err = releasePreviousLeases(running, log)
-		}
-		if onError(err); err == nil {
 			break
 		}
 		sleepContext(running, time.Second)
@@ -170,6 +164,18 @@ func runForwardWorker(ctx context.Context, log *remotelog.Log, sender *push.Clie
 		<-w.Close(time.Second)
 	}
 	return context.Cause(running)
+}
+
+// joinForwardConsumer creates the consumer if necessary, joins it, and takes it over from earlier runs.
+func joinForwardConsumer(ctx context.Context, log *remotelog.Log, member string) error {
+	// "oncelog forward" runs only occasionally, so create its consumer with lag alerts turned off.
+	if err := createPeriodicConsumer(ctx, log.Client, log.Topic, log.Consumer, log.From); err != nil {
+		return err
+	}
+	if err := log.Join(ctx, member); err != nil {
+		return err
+	}
+	return releasePreviousLeases(ctx, log)
 }
 
 // releasePreviousLeases releases the partition leases of earlier "oncelog forward" processes, so that a restart
@@ -197,6 +203,8 @@ func defaultForwardConsumerName() string {
 		login = u.Username
 	}
 	host, _ := os.Hostname()
-	name := regexp.MustCompile(`[^A-Za-z0-9._-]`).ReplaceAllString("forward-"+cmp.Or(login, "user")+"-"+cmp.Or(host, "host"), "_")
+
+	name := "forward-" + cmp.Or(login, "user") + "-" + cmp.Or(host, "host")
+	name = regexp.MustCompile(`[^A-Za-z0-9._-]`).ReplaceAllString(name, "_")
 	return name[:min(len(name), store.MaxTopicName)]
 }

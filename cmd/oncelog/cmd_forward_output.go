@@ -33,7 +33,8 @@ func (p *forwardStatusPrinter) reportStarted(name push.Name, target *push.Target
 }
 
 func (p *forwardStatusPrinter) reportDeliveryAttempt(a *push.Attempt) {
-	result, then := formatStatusWithBody(a.Result(), &a.Answer), ""
+	result := formatStatusWithBody(a.Result(), &a.Answer)
+	then := ""
 	if strings.Contains(a.Error, "unknown authority") {
 		result += "; give the authority to trust with --ca-file"
 	}

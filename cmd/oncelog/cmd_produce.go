@@ -214,13 +214,15 @@ func (c *produceCmd) describeTopic(ctx context.Context, std *stdio, client *prod
 			return err
 		}
 		limits, errLimits := client.Limits(ctx)
-		if slices.ContainsFunc(limits.StreamPrefixes, func(s openapi.StreamPrefix) bool { return strings.HasPrefix(c.Topic, s.Prefix) }) {
+		coversTopic := func(s openapi.StreamPrefix) bool { return strings.HasPrefix(c.Topic, s.Prefix) }
+		if slices.ContainsFunc(limits.StreamPrefixes, coversTopic) {
 			limits.AutoCreateTopics = 1
 		}
 		if errLimits != nil || limits.AutoCreateTopics <= 0 {
 			return cmp.Or(errLimits, err)
 		}
-		topic.Partitions, topic.MaxBatchBytes = int(limits.AutoCreateTopics), store.DefaultConfig().MaxBatchBytes
+		topic.Partitions = int(limits.AutoCreateTopics)
+		topic.MaxBatchBytes = store.DefaultConfig().MaxBatchBytes
 		return nil
 	})
 	return topic, err

@@ -28,11 +28,14 @@ const (
 // validateIdempotencyKeyFlags checks the form of --idempotency-key-from, and its combination with other flags.
 func (c *produceCmd) validateIdempotencyKeyFlags() error {
 	const flag = "--idempotency-key-from"
-	switch pointer, ok := strings.CutPrefix(c.IdempotencyKeyFrom, "each:"); {
+	pointer, ok := strings.CutPrefix(c.IdempotencyKeyFrom, "each:")
+	isPointerOrDigest := pointer == "" || pointer == input.Digest || pointer[0] == '/'
+
+	switch {
 	case c.IdempotencyKeyFrom == "" && c.MissingKey == missingKeyStore:
 		return errors.New("--missing-key store needs " + flag + "; without that flag, every line is stored anyway")
 	case c.IdempotencyKeyFrom == "":
-	case !ok || pointer != "" && pointer != input.Digest && pointer[0] != '/':
+	case !ok || !isPointerOrDigest:
 		// A flag value that is not of the form each:/POINTER or each:digest is a usage error (exit code 2). The
 		// JSON pointer's own syntax is checked later, in Run, because scripts expect exit code 1 for a bad
 		// pointer.
@@ -120,7 +123,9 @@ func (m *deduplicatingImporter) bufferRecord(ctx context.Context, l *input.Recor
 		return nil
 	}
 	size := m.size + len(l.Value)
-	if len(m.lines) == store.MaxBatchRecords || !(size <= maxParallelBytes && m.tryAddToParallelBatch(l)) && size > m.maxBatchBytes {
+	isFull := len(m.lines) == store.MaxBatchRecords
+	addedToParallelBatch := !isFull && size <= maxParallelBytes && m.tryAddToParallelBatch(l)
+	if isFull || !addedToParallelBatch && size > m.maxBatchBytes {
 		if err := m.flush(ctx); err != nil {
 			return err
 		}
@@ -140,7 +145,8 @@ func (m *deduplicatingImporter) tryAddToParallelBatch(l *input.Record) bool {
 // flush sends the buffered lines, as one batch if they fit and otherwise as several parallel batches. The
 // buffer is empty afterwards, even on error.
 func (m *deduplicatingImporter) flush(ctx context.Context) error {
-	lines, fit := m.lines, m.size <= m.maxBatchBytes || len(m.lines) == 1
+	lines := m.lines
+	fit := m.size <= m.maxBatchBytes || len(m.lines) == 1
 	m.lines, m.size = m.lines[:0], 0
 	if m.splitter != nil {
 		if parts := m.splitter.takeBatches(); !fit {
@@ -156,10 +162,12 @@ func (m *deduplicatingImporter) sendBatch(ctx context.Context, lines []input.Rec
 	if len(lines) == 0 {
 		return nil
 	}
-	request, size := m.request, 0
+	request := m.request
+	size := 0
 	request.Values = make([][]byte, 0, len(lines)+1)
 	for i := range lines {
-		request.Values, size = append(request.Values, lines[i].Value), size+len(lines[i].Value)
+		request.Values = append(request.Values, lines[i].Value)
+		size += len(lines[i].Value)
 	}
 	if request.MissingKey == missingKeyStore {
 		request.Values = append(request.Values, uniqueBlankLine(lines[0].At))

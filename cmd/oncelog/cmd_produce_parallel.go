@@ -57,7 +57,8 @@ func (s *parallelBatchSplitter) tryAdd(l *input.Record, maxBytes int) bool {
 		}
 		s.batchIndexByKey[id] = part
 	}
-	s.parts[part], s.sizes[part] = append(s.parts[part], *l), s.sizes[part]+len(l.Value)
+	s.parts[part] = append(s.parts[part], *l)
+	s.sizes[part] += len(l.Value)
 	s.lines++
 	return true
 }
@@ -65,7 +66,8 @@ func (s *parallelBatchSplitter) tryAdd(l *input.Record, maxBytes int) bool {
 // takeBatches returns the accumulated batches and resets the splitter.
 func (s *parallelBatchSplitter) takeBatches() [][]input.Record {
 	parts := s.parts
-	s.parts, s.lines = make([][]input.Record, len(parts)), 0
+	s.parts = make([][]input.Record, len(parts))
+	s.lines = 0
 	clear(s.sizes)
 	clear(s.batchIndexByKey)
 	return parts
@@ -76,7 +78,8 @@ func (s *parallelBatchSplitter) takeBatches() [][]input.Record {
 // "", because the server may normalize it.
 func extractComparableIdempotencyKey(value []byte, jsonPointer string) string {
 	id, _ := batch.ValueAt(value, jsonPointer)
-	if text, quoted := bytes.CutPrefix(id, []byte(`"`)); quoted && utf8.Valid(text) && !bytes.Contains(text, []byte(`\`)) {
+	text, quoted := bytes.CutPrefix(id, []byte(`"`))
+	if quoted && utf8.Valid(text) && !bytes.Contains(text, []byte(`\`)) {
 		return string(text[:len(text)-1])
 	}
 	if len(bytes.Trim(id, "0123456789")) == 0 {

@@ -62,7 +62,8 @@ func (r *resumedImport) totals() resumeTotals {
 // keepRouting makes each line go to the same partition as in earlier runs. In any other partition, it would be stored
 // a second time. partitions is the topic's current number of them.
 func (r *resumedImport) keepRouting(ctx context.Context, partitions int) error {
-	stored, keyPartitions := r.storedPartitions(), 0
+	stored := r.storedPartitions()
+	keyPartitions := 0
 	for _, p := range stored {
 		keyPartitions = max(keyPartitions, p.KeyPartitions)
 	}

@@ -113,7 +113,10 @@ func (c *webhookPushSetCmd) Run(ctx context.Context, std *stdio, command *kong.C
 	if err != nil {
 		return err
 	}
-	r.From, r.MaxDelayMs, r.DeadLetterTopic, r.MaxAttempts = c.From, optionalMilliseconds(c.MaxDelay), c.DeadLetterTopic, c.MaxAttempts
+	r.From = c.From
+	r.MaxDelayMs = optionalMilliseconds(c.MaxDelay)
+	r.DeadLetterTopic = c.DeadLetterTopic
+	r.MaxAttempts = c.MaxAttempts
 	r.Concurrency = c.Concurrency
 	if c.Rate != nil {
 		r.Rate = float64(*c.Rate)
@@ -126,7 +129,9 @@ func (c *webhookPushSetCmd) Run(ctx context.Context, std *stdio, command *kong.C
 		return err
 	}
 	if errBefore == nil {
-		warnAboutRemovedSettings(std, "push", append(findRemovedSettings(command, webhookPushFlagValues(&before), webhookPushFlagValues(&p)), findRemovedHeaders(before.HeaderNames, p.HeaderNames)...))
+		removed := findRemovedSettings(command, webhookPushFlagValues(&before), webhookPushFlagValues(&p))
+		removed = append(removed, findRemovedHeaders(before.HeaderNames, p.HeaderNames)...)
+		warnAboutRemovedSettings(std, "push", removed)
 	}
 	warnIfDeliveryUnordered(ctx, std, client, &p)
 	warnIfPaused(std, &p)

@@ -46,7 +46,9 @@ func (c *webhookPushResendCmd) Run(ctx context.Context, std *stdio, client *prod
 		if err := r.run(ctx); err != nil {
 			return err
 		}
-		chosen, accepted, complete = chosen+len(page.Items), accepted+r.accepted, complete && page.Complete
+		chosen += len(page.Items)
+		accepted += r.accepted
+		complete = complete && page.Complete
 	}
 	switch {
 	case accepted < chosen:
@@ -64,7 +66,8 @@ func (c *webhookPushResendCmd) Run(ctx context.Context, std *stdio, client *prod
 // the pages must not be merged.
 func (c *webhookPushResendCmd) fetchSelectedDeadLetters(ctx context.Context, client *producer.Client) ([]openapi.DeadLetterList, error) {
 	if !c.hasAllOrKeyFlag() {
-		return []openapi.DeadLetterList{{Complete: true, Items: []openapi.DeadLetter{{Partition: *c.Partition, Offset: *c.Offset}}}}, nil
+		letter := openapi.DeadLetter{Partition: *c.Partition, Offset: *c.Offset}
+		return []openapi.DeadLetterList{{Complete: true, Items: []openapi.DeadLetter{letter}}}, nil
 	}
 	pages, err := paging.All(func(p producer.Page) (_ []openapi.DeadLetterList, _ *string, err error) {
 		var page openapi.DeadLetterList
@@ -107,7 +110,8 @@ func (r *deadLetterResender) run(ctx context.Context) error {
 	queueIndex := map[int]int{}
 	for i, l := range r.deadLetters {
 		if _, known := queueIndex[l.ResendQueue]; !known {
-			queueIndex[l.ResendQueue], queues = len(queues), append(queues, nil)
+			queueIndex[l.ResendQueue] = len(queues)
+			queues = append(queues, nil)
 		}
 		queues[queueIndex[l.ResendQueue]] = append(queues[queueIndex[l.ResendQueue]], i)
 	}

@@ -104,7 +104,8 @@ func (c *webhookPushUpdateCmd) buildUpdateRequest(std *stdio, before *openapi.Pu
 		change.Headers = toMergePatch(read.Headers)
 	}
 	if c.Filter != nil {
-		if change.Filter = toMergePatch(read.Filter); before.Filter != nil {
+		change.Filter = toMergePatch(read.Filter)
+		if before.Filter != nil {
 			markOmittedKeysForDeletion(change.Filter, slices.Collect(maps.Keys(*before.Filter)))
 		}
 	}

@@ -78,7 +78,11 @@ func (c *webhookSourceFlags) validateFieldSelectors() error {
 // replaceFieldNamesWithFlags rewrites a validation error so that it names flags, such as --key-from, instead of
 // API fields, such as keyFrom.
 func replaceFieldNamesWithFlags(err error) error {
-	flags := strings.NewReplacer("idempotencyKeyFrom ", "--idempotency-key-from ", "keyFrom ", "--key-from ", "timestampFrom ", "--timestamp-from ")
+	flags := strings.NewReplacer(
+		"idempotencyKeyFrom ", "--idempotency-key-from ",
+		"keyFrom ", "--key-from ",
+		"timestampFrom ", "--timestamp-from ",
+	)
 	if e, ok := errors.AsType[*producer.Error](err); ok {
 		e.Detail = flags.Replace(e.Detail)
 	} else if e, ok := errors.AsType[*store.Error](err); ok {

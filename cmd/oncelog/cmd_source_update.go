@@ -36,7 +36,8 @@ func (c *webhookSourceUpdateCmd) Run(ctx context.Context, std *stdio, command *k
 	if err = cmp.Or(err, c.validateFieldSelectors()); err != nil {
 		return err
 	}
-	if c.Preset == nil && c.SecretFile == "" && len(cleared) == 0 && !isAnyFlagSet(command, sourceFieldsByFlag) {
+	changesSignature := c.Preset != nil || c.SecretFile != ""
+	if !changesSignature && len(cleared) == 0 && !isAnyFlagSet(command, sourceFieldsByFlag) {
 		return errNoChange
 	}
 	change := openapi.UpdateSourceRequest{
@@ -51,7 +52,8 @@ func (c *webhookSourceUpdateCmd) Run(ctx context.Context, std *stdio, command *k
 		if err != nil {
 			return err
 		}
-		if change.Secrets, err = readSecrets(std, c.SecretFile, cmp.Or(stringOrEmpty(c.Preset), before.Preset)); err != nil {
+		preset := cmp.Or(stringOrEmpty(c.Preset), before.Preset)
+		if change.Secrets, err = readSecrets(std, c.SecretFile, preset); err != nil {
 			return err
 		}
 	}

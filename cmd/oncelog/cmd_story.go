@@ -63,7 +63,8 @@ func (c *deliveryStoryCmd) Run(ctx context.Context, std *stdio, client *producer
 	if c.Output == outputJSON {
 		return writeJSON(std.out, story)
 	}
-	if err := writeItems(std, c.outputFlags, []openapi.Story{story}, "topic partition offset appendedAt stored"); err != nil {
+	const columns = "topic partition offset appendedAt stored"
+	if err := writeItems(std, c.outputFlags, []openapi.Story{story}, columns); err != nil {
 		return err
 	}
 	type deliveryStatusRow struct {
@@ -74,7 +75,9 @@ func (c *deliveryStoryCmd) Run(ctx context.Context, std *stdio, client *producer
 	var rows []deliveryStatusRow
 	for i := range story.Consumers {
 		consumer := &story.Consumers[i]
-		rows = append(rows, deliveryStatusRow{consumer.Name, formatDeliveryState(consumer), formatDeliveryDetails(consumer, story.Erased)})
+		rows = append(rows, deliveryStatusRow{
+			Consumer: consumer.Name, State: formatDeliveryState(consumer), Details: formatDeliveryDetails(consumer, story.Erased),
+		})
 	}
 	return writeSubtable(std, c.outputFlags, "Consumers", rows, "consumer state details")
 }

@@ -49,7 +49,8 @@ func tidyWithProgressBar(ctx context.Context, std *stdio, client *producer.Clien
 		select {
 		case <-time.After(time.Second):
 		case err := <-ended:
-			if bar.finish(); err == nil && before > 0 {
+			bar.finish()
+			if err == nil && before > 0 {
 				fmt.Fprintf(std.err, "oncelog.db took % .1f on disk, and now takes % .1f\n", decor.SizeB1024(before), decor.SizeB1024(fetchStoreDiskUsage(ctx, client)))
 			}
 			return err

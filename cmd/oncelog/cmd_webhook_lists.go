@@ -90,7 +90,9 @@ func (c *webhookPushListCmd) Run(ctx context.Context, std *stdio, client *produc
 	rows := make([]webhookPushListRow, len(pushes))
 	for i, p := range pushes {
 		// An older server does not report a concurrency, which is then shown as 1.
-		rows[i] = webhookPushListRow{p.Topic, p.Consumer, p.Target, p.Paused, totalLag(p.Partitions), p.DeadLetterTopic, max(p.Concurrency, 1)}
+		rows[i] = webhookPushListRow{
+			Topic: p.Topic, Consumer: p.Consumer, Target: p.Target, Paused: p.Paused, Lag: totalLag(p.Partitions), DeadLetterTopic: p.DeadLetterTopic, Concurrency: max(p.Concurrency, 1),
+		}
 	}
 	return writeItems(std, c.outputFlags, rows, "topic consumer target paused lag deadLetterTopic concurrency")
 }

@@ -93,12 +93,15 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 
 // loadCACertPool reads trusted CA certificates from a PEM file.
 func loadCACertPool(file string) (*x509.CertPool, error) {
-	text, err := textfile.Read(file)
 	pool := x509.NewCertPool()
-	if err == nil && !pool.AppendCertsFromPEM(text) {
-		err = fmt.Errorf("%s holds no certificate in PEM", file)
+	text, err := textfile.Read(file)
+	if err != nil {
+		return pool, err
 	}
-	return pool, err
+	if !pool.AppendCertsFromPEM(text) {
+		return pool, fmt.Errorf("%s holds no certificate in PEM", file)
+	}
+	return pool, nil
 }
 
 // newClient creates an API client from the connection flags and any additional options. A URL without a scheme
@@ -151,7 +154,8 @@ func errorMessageWithHint(err error) string {
 	case e.Code == producer.CodeForeignAnswer || errors.Is(err, http.ErrSchemeMismatch):
 		help = "; check --url, including http or https"
 	case e.Code == producer.CodeUnreachable && e.Outcome == openapi.NotApplied && e.Detail == "":
-		text, help = "the server cannot be reached: "+e.Err.Error(), "; start one with oncelog serve, or choose another with --url or ONCELOG_URL"
+		text = "the server cannot be reached: " + e.Err.Error()
+		help = "; start one with oncelog serve, or choose another with --url or ONCELOG_URL"
 	}
 	return strings.Replace(err.Error(), e.Error(), sanitizeLine(text), 1) + help
 }

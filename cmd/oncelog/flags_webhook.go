@@ -60,7 +60,7 @@ func (f *webhookFlags) loadSecretKey(dir string) (key *webhook.Key, err error) {
 // listenForWebhooks opens the socket of --hooks-listen. Without the flag, it returns nil.
 func (f *webhookFlags) listenForWebhooks(ctx context.Context, scheme string) (*listener, error) {
 	if f.HooksListen == "" {
-		return nil, nil //nolint:nilnil // nil means that the optional flag is not set
+		return nil, nil // nil means that the optional flag is not set
 	}
 	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", f.HooksListen)
 	if err != nil {

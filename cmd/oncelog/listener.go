@@ -46,12 +46,14 @@ func (l *listener) writeURLFile() error {
 		return nil
 	}
 	tempPath := l.urlFile + "." + rand.Text() // a random name, so that an attacker cannot plant a symlink there
-	err := os.WriteFile(tempPath, []byte(l.url()+"\n"), 0o600)
-	if err == nil {
-		err = os.Rename(tempPath, l.urlFile)
+	if err := os.WriteFile(tempPath, []byte(l.url()+"\n"), 0o600); err != nil {
+		return err
 	}
-	l.urlFileWritten = err == nil
-	return err
+	if err := os.Rename(tempPath, l.urlFile); err != nil {
+		return err
+	}
+	l.urlFileWritten = true
+	return nil
 }
 
 // close stops listening and removes the --listen-file if this process wrote it. It is safe to call twice.

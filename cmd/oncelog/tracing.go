@@ -31,7 +31,9 @@ const traceFlushTimeout = 5 * time.Second
 func setUpTracing(ctx context.Context, log *slog.Logger) (provider trace.TracerProvider, flush func(context.Context)) {
 	off := func(context.Context) {}
 	endpoint := cmp.Or(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"), os.Getenv("OTEL_EXPORTER_OTLP_ENDPOINT"))
-	if endpoint == "" || os.Getenv("OTEL_TRACES_EXPORTER") == "none" || strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true") {
+	isDisabled := os.Getenv("OTEL_TRACES_EXPORTER") == "none" ||
+		strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true")
+	if endpoint == "" || isDisabled {
 		return nil, off
 	}
 	// The OpenTelemetry SDK reports background errors only through its global logger and error handler.
@@ -69,7 +71,8 @@ func warnAboutUnsupportedOTelVars(ctx context.Context, log *slog.Logger) {
 		{"OTEL_PROPAGATORS", "tracecontext, baggage"},
 	} {
 		asked := strings.Fields(strings.ReplaceAll(strings.ToLower(os.Getenv(v.name)), ",", " "))
-		if slices.ContainsFunc(asked, func(a string) bool { return !slices.Contains(strings.Split(v.supported, ", "), a) }) {
+		isUnsupported := func(a string) bool { return !slices.Contains(strings.Split(v.supported, ", "), a) }
+		if slices.ContainsFunc(asked, isUnsupported) {
 			log.WarnContext(ctx, "a variable of OpenTelemetry has a value that is not supported, and is ignored",
 				slog.String("variable", v.name), slog.String("value", os.Getenv(v.name)), slog.String("supported", v.supported))
 		}

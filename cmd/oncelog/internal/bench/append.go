@@ -108,7 +108,8 @@ func (t *Target) measureAppends(ctx context.Context, load *Load) (*Result, []off
 	}
 	err = group.Wait()
 	took := max(min(time.Since(begin), load.Duration), 1)
-	stats, all := make([]requestStats, len(connections)), make([]offsetSetChecksum, t.Partitions)
+	stats := make([]requestStats, len(connections))
+	all := make([]offsetSetChecksum, t.Partitions)
 	for i, c := range connections {
 		stats[i] = c.stats
 		all[c.partition].records += c.acked.records
@@ -141,7 +142,8 @@ func (t *Target) connectProducers(ctx context.Context, load *Load) (all []*produ
 			resendCredit: float64(n) / float64(load.Connections), // staggers the resends across connections
 		}
 		if load.Keys {
-			c.headerPrefix, c.headerSuffix = fmt.Appendf(nil, "POST %s HTTP/1.1\r\n%sIdempotency-Key: bench-%d-", path, rest, id.PID), "\r\n\r\n"
+			c.headerPrefix = fmt.Appendf(nil, "POST %s HTTP/1.1\r\n%sIdempotency-Key: bench-%d-", path, rest, id.PID)
+			c.headerSuffix = "\r\n\r\n"
 		}
 		all = append(all, c)
 	}
@@ -179,7 +181,8 @@ func (c *producerConn) appendLoop(ctx context.Context, begin, end time.Time) err
 		if !start.Before(begin) {
 			c.stats.recordRequest(now.Sub(start), n, n*int64(c.load.RecordBytes))
 		}
-		if c.resendCredit += c.load.Retries; c.resendCredit >= 1 {
+		c.resendCredit += c.load.Retries
+		if c.resendCredit >= 1 {
 			c.resendCredit--
 			if err := c.resendAsDuplicate(response); err != nil {
 				return err
@@ -224,14 +227,17 @@ func (c *producerConn) checkAppendResponse(response []byte, sentBefore bool) err
 		return nil
 	}
 	n := int64(c.load.BatchRecords)
-	base, last, next := jsonIntField(response, `"baseOffset":`), jsonIntField(response, `"lastOffset":`), jsonIntField(response, `"nextSeq":`)
+	base := jsonIntField(response, `"baseOffset":`)
+	last := jsonIntField(response, `"lastOffset":`)
+	next := jsonIntField(response, `"nextSeq":`)
 	duplicate := bytes.Contains(response, []byte(`"duplicate":true`))
 	if c.load.Keys {
 		// A response to an append with an idempotency key has no nextSeq field, which is parsed as -1. Convert
 		// -1 to the expected sequence number, so that the check below passes only if the field is absent.
 		next += c.nextSeq + n + 1
 	}
-	if base <= c.lastOffset || last != base+n-1 || next != c.nextSeq+n || duplicate && !sentBefore {
+	isNextBatch := base > c.lastOffset && last == base+n-1 && next == c.nextSeq+n
+	if !isNextBatch || duplicate && !sentBefore {
 		return fmt.Errorf("%w to %d new records from sequence %d, after offset %d: %.500s", errWrongResponse, n, c.nextSeq, c.lastOffset, response)
 	}
 	c.lastOffset = last
@@ -244,8 +250,11 @@ func (c *producerConn) checkAppendResponse(response []byte, sentBefore bool) err
 func (c *producerConn) resendAsDuplicate(firstResponse []byte) error {
 	want := bytes.Replace(firstResponse, []byte(`"duplicate":false`), []byte(`"duplicate":true`), 1)
 	got, _, err := c.sendWithRetry(time.Now())
-	if err == nil && c.checkResponses && !bytes.Equal(got, want) {
-		err = fmt.Errorf("%w to a batch that was sent again: %.500s; it should be %.500s", errWrongResponse, got, want)
+	if err != nil {
+		return err
 	}
-	return err
+	if c.checkResponses && !bytes.Equal(got, want) {
+		return fmt.Errorf("%w to a batch that was sent again: %.500s; it should be %.500s", errWrongResponse, got, want)
+	}
+	return nil
 }

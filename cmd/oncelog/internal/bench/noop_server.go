@@ -15,7 +15,8 @@ import (
 
 // fakeAppendResponse is the fixed response body of the no-op server. It is as long as a real append response,
 // to keep the comparison fair.
-const fakeAppendResponse = `{"topic":"oncelog-bench","partition":0,"baseOffset":1000000,"lastOffset":1000000,"nextSeq":10000,"duplicate":false,"appendedAt":"2026-01-02T03:04:05.678Z"}` + "\n"
+const fakeAppendResponse = `{"topic":"oncelog-bench","partition":0,"baseOffset":1000000,"lastOffset":1000000,` +
+	`"nextSeq":10000,"duplicate":false,"appendedAt":"2026-01-02T03:04:05.678Z"}` + "\n"
 
 // ServeNothing runs a no-op HTTP server that reads every request but stores nothing. Benchmarking it gives an
 // upper bound for any server built on net/http. It writes its URL to out, and stops when in is closed, which
@@ -26,12 +27,13 @@ func ServeNothing(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	s := &http.Server{ReadHeaderTimeout: requestTimeout, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, err := io.Copy(io.Discard, r.Body); err == nil {
 			w.Header().Set("Content-Type", "application/json")
 			_, _ = io.WriteString(w, fakeAppendResponse)
 		}
-	})}
+	})
+	s := &http.Server{ReadHeaderTimeout: requestTimeout, Handler: handler}
 	go func() {
 		_, _ = io.Copy(io.Discard, in)
 		s.Close() //nolint:errcheck // the parent process has ended
@@ -53,7 +55,8 @@ func AppendToNothing(ctx context.Context, command string, load *Load) (*Result, 
 		return nil, err
 	}
 	cmd := exec.CommandContext(ctx, self, command)
-	cmd.Args[0], cmd.Stderr = os.Args[0], os.Stderr
+	cmd.Args[0] = os.Args[0]
+	cmd.Stderr = os.Stderr
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err

@@ -58,7 +58,8 @@ func (t *Target) describePartitions(ctx context.Context) ([]openapi.Partition, e
 // measureReads benchmarks reading the newly appended records, except those that retention has deleted. before
 // and after hold the partitions' offsets from before and after the append benchmark.
 func (t *Target) measureReads(ctx context.Context, connections int, before, after []openapi.Partition) (*Result, error) {
-	stats, start := make([]requestStats, t.Partitions), time.Now()
+	stats := make([]requestStats, t.Partitions)
+	start := time.Now()
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(connections)
 	for p := range stats {
@@ -81,7 +82,8 @@ func (t *Target) readPartition(ctx context.Context, p int, from, to int64, stats
 		if err != nil {
 			return err
 		}
-		took, size := time.Since(start), 0
+		took := time.Since(start)
+		size := 0
 		if len(batches) == 0 || batches[0].BaseOffset > from {
 			return fmt.Errorf("%w: partition %d has no record at offset %d", errWrongResponse, p, from)
 		}

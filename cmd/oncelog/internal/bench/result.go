@@ -48,7 +48,8 @@ func (t *requestStats) recordRequest(took time.Duration, records, bytes int64) {
 // summarizeStats merges the statistics of all connections, and computes rates and latency percentiles. took is
 // the duration of the measurement.
 func summarizeStats(stats []requestStats, took time.Duration) *Result {
-	all, r := newRequestStats(), &Result{Seconds: took.Seconds()}
+	all := newRequestStats()
+	r := &Result{Seconds: took.Seconds()}
 	for _, t := range stats {
 		all.latencies.Merge(t.latencies)
 		r.Records += t.records
@@ -63,6 +64,8 @@ func summarizeStats(stats []requestStats, took time.Duration) *Result {
 	r.RecordsPerSecond = float64(r.Records) / r.Seconds
 	r.BytesPerSecond = float64(r.Bytes) / r.Seconds
 	ms := func(microseconds int64) float64 { return float64(microseconds) / 1000 }
-	r.P50Ms, r.P99Ms, r.LongestMs = ms(all.latencies.ValueAtQuantile(50)), ms(all.latencies.ValueAtQuantile(99)), ms(all.latencies.Max())
+	r.P50Ms = ms(all.latencies.ValueAtQuantile(50))
+	r.P99Ms = ms(all.latencies.ValueAtQuantile(99))
+	r.LongestMs = ms(all.latencies.Max())
 	return r
 }

@@ -18,20 +18,22 @@ var errNoMoreWork = errors.New("nothing is left to do")
 // concurrently. A loop stops when duration has elapsed, ctx is canceled, or step returns errNoMoreWork. Each
 // step is measured as one request with one record.
 func (t *Target) runBenchmarkLoop(ctx context.Context, connections int, duration time.Duration, step func(conn *rawHTTPConn, n int) error) (*Result, error) {
-	conns, stats := make([]*rawHTTPConn, connections), make([]requestStats, connections)
+	conns := make([]*rawHTTPConn, connections)
+	stats := make([]requestStats, connections)
 	for n := range conns {
 		conn, err := dial(ctx, t, "application/json")
 		if err != nil {
 			return nil, err
 		}
-		defer conn.conn.Close() //nolint:errcheck,revive // all connections must stay open until the function returns, and are idle by then
+		defer conn.conn.Close() //nolint:errcheck,revive // all must stay open until the return, and are idle by then
 		conns[n], stats[n] = conn, newRequestStats()
 	}
 	begin := time.Now()
 	group, running := errgroup.WithContext(ctx)
 	for n, conn := range conns {
 		group.Go(func() error {
-			for start, first := begin, true; running.Err() == nil && (first || start.Sub(begin) < duration); first = false {
+			start := begin
+			for first := true; running.Err() == nil && (first || start.Sub(begin) < duration); first = false {
 				if err := step(conn, n); errors.Is(err, errNoMoreWork) {
 					break
 				} else if err != nil {
@@ -53,10 +55,13 @@ func (t *Target) runBenchmarkLoop(ctx context.Context, connections int, duration
 func (conn *rawHTTPConn) sendJSON(method, path string, body []byte, wantStatus int) ([]byte, error) {
 	head := fmt.Appendf(nil, "%s %s%s HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n", method, conn.pathPrefix, path, conn.commonHeaders, len(body))
 	status, response, err := conn.roundTrip(head, body)
-	if err == nil && status != wantStatus {
-		err = fmt.Errorf("%s %s was refused: status %d: %.500s", method, path, status, response)
+	if err != nil {
+		return response, err
 	}
-	return response, err
+	if status != wantStatus {
+		return response, fmt.Errorf("%s %s was refused: status %d: %.500s", method, path, status, response)
+	}
+	return response, nil
 }
 
 // ClaimAndCommit benchmarks a new consumer group, with one worker per connection. Each worker repeatedly leases

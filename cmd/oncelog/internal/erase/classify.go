@@ -170,7 +170,8 @@ func (t *Tally) countSearchResults(classifier *matchClassifier, partition int, p
 		if err != nil {
 			return nil, err
 		}
-		if t.Rulings[v]++; v == Matching {
+		t.Rulings[v]++
+		if v == Matching {
 			toErase = append(toErase, *r)
 		}
 	}

@@ -28,7 +28,9 @@ func (r *Run) Copied(ctx context.Context) (topics []string, err error) {
 		if err != nil && !isUnknownTopic(err) {
 			return "", fmt.Errorf("cannot tell whether oncelog copy has read %s: %w", topic, err)
 		}
-		if slices.ContainsFunc(consumers, func(c openapi.ConsumerSummary) bool { return copyConsumerPattern.MatchString(c.Name) }) {
+
+		isCopy := func(c openapi.ConsumerSummary) bool { return copyConsumerPattern.MatchString(c.Name) }
+		if slices.ContainsFunc(consumers, isCopy) {
 			return topic, nil
 		}
 		return "", nil

@@ -53,8 +53,10 @@ func localeCaseVariants(text string) (spellings []string) {
 		for _, tag := range []language.Tag{language.Und, language.Turkish, language.Greek, language.Lithuanian} {
 			for _, caser := range []cases.Caser{cases.Upper(tag), cases.Lower(tag), cases.Title(tag)} {
 				spelling := norm.NFC.String(caser.String(norm.NFC.String(from)))
-				if !slices.ContainsFunc(searches, func(t *search.Text) bool { return matchesWholeString(t, spelling) }) {
-					spellings, searches = append(spellings, spelling), append(searches, search.New(spelling))
+				findsSpelling := func(t *search.Text) bool { return matchesWholeString(t, spelling) }
+				if !slices.ContainsFunc(searches, findsSpelling) {
+					spellings = append(spellings, spelling)
+					searches = append(searches, search.New(spelling))
 				}
 			}
 		}
@@ -90,7 +92,8 @@ func (l *Lead) countMatches(records []openapi.StoredRecord, endOffset int64) (n 
 // countSuggestedSearchMatches counts the records in a partition, below p.NextOffset, that match a search to be
 // suggested to the user, such as another spelling of a name.
 func (r *Run) countSuggestedSearchMatches(ctx context.Context, suggestion *Lead, p *openapi.Partition) (found int64, err error) {
-	err = r.searchPartition(ctx, r.newSearchPageFetcher(suggestion.Search), p, &searchPosition{}, func(page *openapi.RecordList) error {
+	find := r.newSearchPageFetcher(suggestion.Search)
+	err = r.searchPartition(ctx, find, p, &searchPosition{}, func(page *openapi.RecordList) error {
 		n, err := suggestion.countMatches(page.Records, p.NextOffset)
 		found += n
 		return err

@@ -78,17 +78,18 @@ func (e *Eraser) newSearchPageFetcher(s Search) searchPageFetcher {
 // number of additional records that it finds.
 func (r *Run) Preview(ctx context.Context, leads []*Lead) (tallies []*Tally, err error) {
 	topics, err := r.topicsToSearch(ctx, true)
-	if err == nil {
-		err = r.checkAdminPermission(ctx, topics)
-	}
 	if err != nil {
+		return nil, err
+	}
+	if err := r.checkAdminPermission(ctx, topics); err != nil {
 		return nil, err
 	}
 	r.relatedSearches = leads
 	byTopic := map[string]*Tally{}
 	for i := range topics {
 		t := &Tally{Topic: topics[i].Name}
-		tallies, byTopic[t.Topic] = append(tallies, t), t
+		tallies = append(tallies, t)
+		byTopic[t.Topic] = t
 	}
 	partitions, err := r.forEachPartition(ctx, "searching", topics, 1+len(leads), func(t *partitionSearchState) error {
 		return r.countMatchesInPartition(ctx, &t.Partition, &t.at, &t.tally)
@@ -107,7 +108,8 @@ func (r *Run) countMatchesInPartition(ctx context.Context, p *openapi.Partition,
 	for i, l := range r.relatedSearches {
 		var err error
 		// Corrupt records are ignored here, because the main search of this partition reports them.
-		if others[i], err = r.countSuggestedSearchMatches(ctx, l, p); err != nil && !errors.Is(err, producer.CodeRecordsDamaged) {
+		others[i], err = r.countSuggestedSearchMatches(ctx, l, p)
+		if err != nil && !errors.Is(err, producer.CodeRecordsDamaged) {
 			return err
 		}
 	}
@@ -132,7 +134,8 @@ func (r *Run) countMatchesInPartition(ctx context.Context, p *openapi.Partition,
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if firstMatch != nil {
-		*at, r.affectedTopics[p.Topic] = *firstMatch, true
+		*at = *firstMatch
+		r.affectedTopics[p.Topic] = true
 	}
 	for i, l := range r.relatedSearches {
 		l.Others += max(others[i], 0)
@@ -145,17 +148,21 @@ func (r *Run) countMatchesInPartition(ctx context.Context, p *openapi.Partition,
 func (r *Run) EraseAll(ctx context.Context) error {
 	for _, title := range []string{"erasing", "erasing new records"} {
 		topics, err := r.topicsToSearch(ctx, false)
-		if err == nil {
-			_, err = r.forEachPartition(ctx, title, topics, 1, func(t *partitionSearchState) error {
-				erased, err := r.searchAndErase(ctx, r.find, &t.Partition, &t.at, newMatchClassifier(r.criteria).shouldErase)
-				r.mu.Lock()
-				defer r.mu.Unlock()
-				if erased > 0 {
-					r.affectedTopics[t.Topic] = true
-				}
-				return err
-			})
+		if err != nil {
+			return err
 		}
+
+		_, err = r.forEachPartition(ctx, title, topics, 1, func(t *partitionSearchState) error {
+			classifier := newMatchClassifier(r.criteria)
+			erased, err := r.searchAndErase(ctx, r.find, &t.Partition, &t.at, classifier.shouldErase)
+
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			if erased > 0 {
+				r.affectedTopics[t.Topic] = true
+			}
+			return err
+		})
 		if err != nil {
 			return err
 		}
@@ -194,7 +201,8 @@ func (r *Run) checkAdminPermission(ctx context.Context, topics []openapi.Topic) 
 	}
 	return r.Retry(ctx, func() error {
 		_, err := r.Client.Source(ctx, topics[0].Name)
-		if refusal, ok := errors.AsType[*producer.Error](err); ok && refusal.FromServer && refusal.Status == http.StatusNotFound {
+		refusal, ok := errors.AsType[*producer.Error](err)
+		if ok && refusal.FromServer && refusal.Status == http.StatusNotFound {
 			return nil
 		}
 		return err

@@ -39,13 +39,14 @@ func (e *Eraser) searchPartition(ctx context.Context, find searchPageFetcher, p 
 			at.cursor = ""
 			continue
 		}
-		if err == nil && page.HighWatermark < p.NextOffset {
-			err = errors.New("the topic was created again or restored during the search")
-		}
-		if err == nil {
-			err = visit(&page)
-		}
 		if err != nil {
+			return err
+		}
+		if page.HighWatermark < p.NextOffset {
+			return errors.New("the topic was created again or restored during the search")
+		}
+
+		if err := visit(&page); err != nil {
 			return err
 		}
 		next := searchPosition{offset: page.NextOffset, cursor: page.Cursor}
@@ -64,7 +65,8 @@ func (e *Eraser) searchAndErase(
 	var found openapi.EraseRequest
 	flush := func() error {
 		request := found
-		if found.Offsets = nil; len(request.Offsets) == 0 {
+		found.Offsets = nil
+		if len(request.Offsets) == 0 {
 			return nil
 		}
 		n, err := e.sendEraseRequest(ctx, p.Topic, p.Partition, request)

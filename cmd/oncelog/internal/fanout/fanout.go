@@ -86,7 +86,7 @@ func (pool *workerPool) runWithRateLimitRetry(ctx context.Context, work func() e
 
 // rateLimitDelay returns how long to wait before a retry if err is a rate-limit error, and 0 otherwise.
 func rateLimitDelay(err error) time.Duration {
-	refusal, ok := err.(*producer.Error) //nolint:errorlint // a wrapped error means that the work function has already retried and given up
+	refusal, ok := err.(*producer.Error) //nolint:errorlint // if it is wrapped, the work has retried and given up
 	if !ok || refusal.Code != producer.CodeRateLimited {
 		return 0
 	}

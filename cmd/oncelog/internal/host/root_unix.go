@@ -56,7 +56,8 @@ func AsOwner(dir string) (string, error) {
 	// "chown USER" leaves a directory's group as root. In that case, switch to the group nogroup, so that the
 	// process does not keep root's group.
 	const nogroup = 65534
-	if err := cmp.Or(syscall.Setgroups(nil), syscall.Setgid(int(cmp.Or(owner.Gid, nogroup))), syscall.Setuid(int(owner.Uid))); err != nil {
+	group := int(cmp.Or(owner.Gid, nogroup))
+	if err := cmp.Or(syscall.Setgroups(nil), syscall.Setgid(group), syscall.Setuid(int(owner.Uid))); err != nil {
 		return "", fmt.Errorf("switch to the owner of %s, user %d: %w", dir, owner.Uid, err)
 	}
 	return ".", nil
@@ -94,7 +95,7 @@ func isControlledOnlyByRoot(info fs.FileInfo) bool {
 }
 
 func unixStat(info fs.FileInfo) *syscall.Stat_t {
-	return info.Sys().(*syscall.Stat_t) //nolint:errcheck,forcetypeassert // Sys always returns a *Stat_t on these platforms
+	return info.Sys().(*syscall.Stat_t) //nolint:errcheck // Sys always returns a *Stat_t on these platforms
 }
 
 // OpenInside opens a file or directory for reading, and protects root from symlink attacks. When running as
@@ -184,7 +185,8 @@ func splitAtUntrustedDir(path string) (dir, rest string, err error) {
 		if filepath.IsAbs(target) {
 			dir = "/"
 		}
-		rest, links = strings.TrimSuffix(target+"/"+rest, "/"), links+1
+		rest = strings.TrimSuffix(target+"/"+rest, "/")
+		links++
 	}
 	return "", "", nil //nolint:nilerr // the caller gets the error when it opens the path
 }

@@ -82,7 +82,8 @@ func (v *jsonValueReader) skipToNextValue() error {
 		case c == ',' && !inArray:
 			return fmt.Errorf("line %d has a comma outside of an array; put [ and ] around the values, or remove the commas between them", number)
 		default:
-			if v.at.Line = number; inArray {
+			v.at.Line = number
+			if inArray {
 				v.at.Element++
 			}
 			return v.in.UnreadByte()

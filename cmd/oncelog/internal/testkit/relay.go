@@ -73,7 +73,8 @@ func copyWithDelay(from, to net.Conn, connected time.Time, delay time.Duration) 
 		defer close(inFlight)
 		for buffer := make([]byte, 256<<10); ; {
 			n, err := from.Read(buffer)
-			inFlight <- delayedChunk{time.Now().Add(max(time.Until(connected), 0) + delay), append([]byte(nil), buffer[:n]...)}
+			due := time.Now().Add(max(time.Until(connected), 0) + delay)
+			inFlight <- delayedChunk{due, append([]byte(nil), buffer[:n]...)}
 			if err != nil {
 				return
 			}

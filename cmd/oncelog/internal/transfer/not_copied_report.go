@@ -54,7 +54,9 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 	})
 	var forbidden []string
 	for i, t := range topics {
-		s.Left, s.Unseen, s.Consumers = append(s.Left, t.Left...), append(s.Unseen, t.Unseen...), s.Consumers || t.Consumers
+		s.Left = append(s.Left, t.Left...)
+		s.Unseen = append(s.Unseen, t.Unseen...)
+		s.Consumers = s.Consumers || t.Consumers
 		if t.forbidden {
 			forbidden = append(forbidden, c.topics[i].from.Name)
 		}
@@ -159,7 +161,8 @@ func (tc *topicComparer) compareConsumers(ctx context.Context, t *sourceAndTarge
 	var asking sync.WaitGroup
 	asking.Go(func() { onTarget, targetErr = inventory.Consumers(ctx, tc.target, t.to.Name) })
 	all, err := inventory.Consumers(ctx, tc.source, topic)
-	if asking.Wait(); err != nil {
+	asking.Wait()
+	if err != nil {
 		tc.reportCheckFailed(topic, "the consumers", err)
 	}
 	if targetErr != nil {
@@ -173,9 +176,11 @@ func (tc *topicComparer) compareConsumers(ctx context.Context, t *sourceAndTarge
 			}
 			continue
 		}
-		if tc.Consumers = true; c.Push {
+		tc.Consumers = true
+		hasSameName := func(other openapi.ConsumerSummary) bool { return other.Name == c.Name }
+		if c.Push {
 			tc.reportNotCopied(topic, "the push %s", c.Name)
-		} else if !slices.ContainsFunc(onTarget, func(other openapi.ConsumerSummary) bool { return other.Name == c.Name }) {
+		} else if !slices.ContainsFunc(onTarget, hasSameName) {
 			tc.reportNotCopied(topic, "the consumer %s, which would get all records again from the copy", c.Name)
 		}
 		if c.Lag > 0 {
