@@ -84,10 +84,12 @@ Exit codes: 0 success; 1 the prefix is in use, the bucket is unsafe, locked or u
 // under such a prefix.
 func (c *bucketInitCmd) Validate() error {
 	if strings.Contains(c.URL, "?") {
-		return errors.New("the URL of a bucket takes no options after a ?; give them as flags, such as --bucket-region and --bucket-endpoint, and a SAS in AZURE_STORAGE_SAS_TOKEN")
+		return errors.New("the URL of a bucket takes no options after a ?; give them as flags, " +
+			"such as --bucket-region and --bucket-endpoint, and a SAS in AZURE_STORAGE_SAS_TOKEN")
 	}
 	if c.IfNotExists && c.From != "" {
-		return errors.New("--if-not-exists cannot be combined with --from, because the store that exists might not be that of the directory")
+		return errors.New("--if-not-exists cannot be combined with --from, " +
+			"because the store that exists might not be that of the directory")
 	}
 	return nil
 }

@@ -44,10 +44,12 @@ func (c *eraseCmd) Validate() error {
 	for _, text := range c.searchTerms() {
 		// Invalid UTF-8 in a search term typically comes from a list of names that was saved in Latin-1.
 		if strings.ContainsRune(text, utf8.RuneError) && !c.Partial {
-			return fmt.Errorf("%q is not UTF-8 or has lost a letter, so the search would probably miss the records; convert it to UTF-8, or add --partial if you mean it", text)
+			return fmt.Errorf("%q is not UTF-8 or has lost a letter, so the search would probably miss the records; "+
+				"convert it to UTF-8, or add --partial if you mean it", text)
 		}
 		if r, found := findInvisibleRuneAtEnds(text); found && !c.Partial {
-			return fmt.Errorf("%q begins or ends with an invisible character (%U), so the search would probably miss the records; remove it, or add --partial if you mean it", text, r)
+			return fmt.Errorf("%q begins or ends with an invisible character (%U), "+
+				"so the search would probably miss the records; remove it, or add --partial if you mean it", text, r)
 		}
 	}
 	return nil

@@ -58,7 +58,8 @@ func (p *forwardStatusPrinter) reportTrimmedRecords(partition int, records int64
 func (p *forwardStatusPrinter) reportFenced(partition int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	fmt.Fprintf(p.std.err, "oncelog: partition %d: the server has refused a commit because the lease had ended, so the last records may be sent again: %s\n", partition, formatError(err))
+	fmt.Fprintf(p.std.err, "oncelog: partition %d: the server has refused a commit because the lease had ended, "+
+		"so the last records may be sent again: %s\n", partition, formatError(err))
 }
 
 // handleServerError classifies the result of a request to the server, and returns the error if retrying cannot

@@ -88,7 +88,8 @@ func (c *produceCmd) validateKeyFromFlag() error {
 	case c.KeyFrom == "body":
 		return errors.New("--key-from needs a colon and a JSON pointer after body, such as body:/customer")
 	case c.Input == outputJSON || c.KeySeparator != "":
-		return errors.New("--key-from does not go with --input json or --key-separator, which give the records keys already")
+		return errors.New("--key-from does not go with --input json or --key-separator, " +
+			"which give the records keys already")
 	case c.Partition != nil:
 		return errors.New("--key-from sends each record to the partition of its key, " +
 			"so it does not go with --partition")

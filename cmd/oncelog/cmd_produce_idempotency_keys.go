@@ -112,7 +112,8 @@ func (c *produceCmd) produceWithIdempotencyKeys(ctx context.Context, std *stdio,
 	case err == nil:
 		return nil
 	case m.request.MissingKey == missingKeyStore:
-		return fmt.Errorf("not all lines are stored, and a second run may store lines without an idempotency key twice: %w", err)
+		return fmt.Errorf("not all lines are stored, and a second run may store lines without an idempotency "+
+			"key twice: %w", err)
 	}
 	return fmt.Errorf("not all lines are stored, and it is safe to run this again: %w", err)
 }

@@ -146,7 +146,8 @@ func warnIfDeliveryUnordered(ctx context.Context, std *stdio, client *producer.C
 		return
 	}
 	if source, err := client.Source(ctx, p.Topic); err == nil && source.KeyFrom == "" {
-		fmt.Fprintf(std.err, "oncelog: the source of %s has no --key-from, so each event has its own record key, and with --concurrency no order remains; "+
+		fmt.Fprintf(std.err, "oncelog: the source of %s has no --key-from, so each event has its own record key, "+
+			"and with --concurrency no order remains; "+
 			"to keep each customer's events in order, run %s\n", p.Topic, advice.Command("source update", "--key-from PLACE", p.Topic))
 	}
 }

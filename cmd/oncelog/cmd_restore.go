@@ -55,7 +55,8 @@ func (f *timestampFlag) UnmarshalText(text []byte) error {
 	// Accept a space in place of the "T", because "date --rfc-3339" prints times that way.
 	t, err := time.Parse(time.RFC3339, strings.ToUpper(strings.Replace(string(text), " ", "T", 1)))
 	if err != nil {
-		return fmt.Errorf("%q is not a time with a time zone; write one such as 2026-01-02T03:04:05Z or 2026-01-02T04:04:05+01:00", text)
+		return fmt.Errorf("%q is not a time with a time zone; "+
+			"write one such as 2026-01-02T03:04:05Z or 2026-01-02T04:04:05+01:00", text)
 	}
 	if t.IsZero() {
 		t = t.Add(1) // avoid the zero time, which replica.Restore takes to mean "restore everything"
@@ -76,7 +77,8 @@ func (c *restoreCmd) Validate() error {
 	case c.sourceIsBucket() && c.Damaged:
 		return errors.New("--damaged is for a backup file; from a bucket, --at restores what came before the damage")
 	case !c.sourceIsBucket() && !time.Time(c.At).IsZero():
-		return errors.New("--at needs a store in a bucket: s3://bucket/prefix, gs://bucket/prefix or az://container/prefix")
+		return errors.New("--at needs a store in a bucket: s3://bucket/prefix, " +
+			"gs://bucket/prefix or az://container/prefix")
 	}
 	return nil
 }
@@ -145,7 +147,9 @@ func (c *restoreCmd) reportSuccess(std *stdio, dir string) error {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(dir, access.FileName)); err != nil {
-		fmt.Fprintf(std.err, "oncelog: a backup has no access tokens: if the old server had tokens, copy its %s to %s before you start the new server, and give the file the same owner as the directory\n", access.FileName, c.Dir)
+		fmt.Fprintf(std.err, "oncelog: a backup has no access tokens: if the old server had tokens, "+
+			"copy its %s to %s before you start the new server, and give the file the same owner as the directory\n",
+			access.FileName, c.Dir)
 	}
 	return printPostRestoreReminders(std, true)
 }
@@ -154,13 +158,15 @@ func (c *restoreCmd) reportSuccess(std *stdio, dir string) error {
 // true if the store was restored to an earlier state, so that erased records may have reappeared.
 func printPostRestoreReminders(std *stdio, mayBeStale bool) error {
 	if mayBeStale {
-		fmt.Fprintln(std.err, "oncelog: records that were erased after this copy was made have come back; erase them again with oncelog erase")
+		fmt.Fprintln(std.err, "oncelog: records that were erased after this copy was made have come back; "+
+			"erase them again with oncelog erase")
 	} else {
 		// The restored data is up to date, but the original servers may still be running. Records that are
 		// erased there from now on will remain in the restored directory.
 		fmt.Fprintln(std.err, "oncelog: later erasures do not reach this copy; if you go on with it, repeat them with oncelog erase")
 	}
-	_, err := fmt.Fprintln(std.err, "oncelog: all pushes are paused until you run oncelog push resume; see docs/recovery.md for the steps after a restore")
+	_, err := fmt.Fprintln(std.err, "oncelog: all pushes are paused until you run oncelog push resume; "+
+		"see docs/recovery.md for the steps after a restore")
 	return err
 }
 

@@ -41,7 +41,8 @@ func (c *deliveryStoryCmd) Validate() error {
 	}
 	switch {
 	case ways != 1:
-		return errors.New("name the record in one way: by its event id, by --idempotency-key, or by --partition and --offset")
+		return errors.New("name the record in one way: by its event id, by --idempotency-key, " +
+			"or by --partition and --offset")
 	case c.Owner != "" && c.IdempotencyKey == "":
 		return errors.New("--owner needs --idempotency-key")
 	}
@@ -55,7 +56,8 @@ func (c *deliveryStoryCmd) Run(ctx context.Context, std *stdio, client *producer
 	}
 	story, err := client.Story(ctx, c.Topic, record)
 	if c.ID != "" && errors.Is(err, producer.CodeUnknownKey) {
-		fmt.Fprintln(std.err, "oncelog: an event id finds only a webhook that a source has stored; for other records, use --idempotency-key")
+		fmt.Fprintln(std.err, "oncelog: an event id finds only a webhook that a source has stored; "+
+			"for other records, use --idempotency-key")
 	}
 	if err != nil {
 		return err

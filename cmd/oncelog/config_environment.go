@@ -33,7 +33,8 @@ func normalizeEnvironment(warnings io.Writer) {
 		case value != given && pathExists(given):
 			// An earlier release may have created a data directory whose name includes the quotes. Stripping
 			// them would make the server start with an empty store.
-			fmt.Fprintf(warnings, "oncelog: %s is used with its quotes or white space, because the path %q exists; rename that path to %q\n", name, given, value)
+			fmt.Fprintf(warnings, "oncelog: %s is used with its quotes or white space, because the path %q exists; "+
+				"rename that path to %q\n", name, given, value)
 		case value == "":
 			_ = os.Unsetenv(name) // Unsetenv and Setenv fail only for an invalid variable name
 		case value != given:

@@ -85,14 +85,17 @@ func readHeaders(std *stdio, file string) (map[string]string, error) {
 		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
 		switch canonical := http.CanonicalHeaderKey(name); {
 		case !found || strings.ContainsAny(name, `="' `):
-			return nil, &usageError{fmt.Errorf("--header-file: each line must be NAME: VALUE, but header %d is not; NAME=VALUE and quotes around a name do not work", i+1)}
+			return nil, &usageError{fmt.Errorf("--header-file: each line must be NAME: VALUE, but header %d is not; "+
+				"NAME=VALUE and quotes around a name do not work", i+1)}
 		case seen[canonical]:
-			return nil, &usageError{fmt.Errorf("--header-file: the header %s is there twice, but each name may appear only once", name)}
+			return nil, &usageError{fmt.Errorf("--header-file: the header %s is there twice, "+
+				"but each name may appear only once", name)}
 		default:
 			headers[name], seen[canonical] = value, true
 		}
 		if strayQuoteOrCommentPattern.MatchString(value) {
-			fmt.Fprintf(std.err, "oncelog: warning: %s in --header-file has quotes or a # comment, which are sent as part of its value\n", name)
+			fmt.Fprintf(std.err, "oncelog: warning: %s in --header-file has quotes or a # comment, "+
+				"which are sent as part of its value\n", name)
 		}
 	}
 	return headers, nil

@@ -103,6 +103,7 @@ func warnAboutRemovedSettings(std *stdio, kind string, settings []string) {
 		fmt.Fprintf(std.err, "oncelog: warning: the %s had %s, which is now dropped\n", kind, sanitizeLine(setting))
 	}
 	if len(settings) > 0 {
-		fmt.Fprintf(std.err, "oncelog: %s set replaces all settings; to add or change one and keep the others, use oncelog %[1]s update\n", kind)
+		fmt.Fprintf(std.err, "oncelog: %s set replaces all settings; to add or change one and keep the others, "+
+			"use oncelog %[1]s update\n", kind)
 	}
 }

@@ -45,10 +45,12 @@ func (r *requestsPerSecond) UnmarshalText(text []byte) error {
 	}
 	count, seconds, ok := parseRateParts(given)
 	if !ok {
-		return fmt.Errorf("%q is not a rate; write requests a second, such as 20 or 0.5, or name the time, such as 100/m, 5000/h or 30/10s", text)
+		return fmt.Errorf("%q is not a rate; write requests a second, such as 20 or 0.5, or name the time, "+
+			"such as 100/m, 5000/h or 30/10s", text)
 	}
 	if parts := ambiguousDecimalPattern.FindStringSubmatch(given); parts != nil {
-		return fmt.Errorf("%q is ambiguous; write %s%s if the point separates thousands, or %[2]s.%[3]s0 if it is a decimal point", text, parts[1], parts[2])
+		return fmt.Errorf("%q is ambiguous; write %s%s if the point separates thousands, "+
+			"or %[2]s.%[3]s0 if it is a decimal point", text, parts[1], parts[2])
 	}
 	perSecond := requestsPerSecond(count / seconds)
 	if count != 0 && (perSecond < minRate || perSecond > maxRate) {

@@ -65,7 +65,8 @@ func checkRepeatedFlags(command *kong.Context, warnings io.Writer) error {
 			continue
 		}
 		if slices.Contains(strictCommands, command.Selected().Path()) && !slices.Contains(harmlessFlags, f.Name) {
-			return fmt.Errorf("--%s is given with different values, but takes only one; nothing was changed, so run the command once for each", f.Name)
+			return fmt.Errorf("--%s is given with different values, but takes only one; nothing was changed, "+
+				"so run the command once for each", f.Name)
 		}
 		fmt.Fprintf(warnings, "oncelog: --%s is given with different values; only the last one counts\n", f.Name)
 	}

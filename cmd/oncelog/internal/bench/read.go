@@ -36,7 +36,9 @@ func AppendAndRead(ctx context.Context, target *Target, load *Load, exclusive bo
 		var stored offsetSetChecksum
 		stored.addRange(before[p].NextOffset, after[p].NextOffset)
 		if stored.records < acked[p].records || exclusive && stored != acked[p] {
-			return appends, nil, fmt.Errorf("%w: %d records in partition %d were acknowledged, and it holds %d new ones; if the numbers are equal, two records got the same offset", errWrongResponse, acked[p].records, p, stored.records)
+			return appends, nil, fmt.Errorf("%w: %d records in partition %d were acknowledged, "+
+				"and it holds %d new ones; if the numbers are equal, two records got the same offset",
+				errWrongResponse, acked[p].records, p, stored.records)
 		}
 	}
 	reads, err = target.measureReads(ctx, load.Connections, before, after)

@@ -45,7 +45,8 @@ func AsOwner(dir string) (string, error) {
 	}
 	owner := unixStat(info)
 	if owner.Uid == 0 && !isControlledOnlyByRoot(info) {
-		return "", fmt.Errorf("other users can write to %s, and could mislead root with links; run this as the server's user, make that user the owner, or run chmod go-w on it", dir)
+		return "", fmt.Errorf("other users can write to %s, and could mislead root with links; "+
+			"run this as the server's user, make that user the owner, or run chmod go-w on it", dir)
 	}
 	if untrusted, _, err := splitAtUntrustedDir(dir); owner.Uid == 0 && untrusted == "" {
 		return dir, err
@@ -74,7 +75,8 @@ func switchToParentDirOwner(given string) (string, error) {
 	// Opening the directory has just failed with "not found". If Lstat finds it now, it is either a dangling
 	// symlink, or an attacker moved it away briefly so that the process would keep root privileges.
 	if _, err := os.Lstat(dir); err == nil {
-		return "", fmt.Errorf("%s is a link to a missing directory, or has just been moved; create the directory and try again", given)
+		return "", fmt.Errorf("%s is a link to a missing directory, or has just been moved; "+
+			"create the directory and try again", given)
 	}
 	info, err := os.Stat(parent)
 	if err == nil && info.Mode()&stickyWorldWritable == stickyWorldWritable {
@@ -119,7 +121,8 @@ func OpenInside(path string) (*os.File, error) {
 		fd, err := unix.Openat(int(f.Fd()), name, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 		_ = f.Close() // the directory was opened read-only, so a close error is harmless
 		if errors.Is(err, unix.ELOOP) {
-			return nil, fmt.Errorf("root does not follow the link %s, which another user may have put there; give the real path", next)
+			return nil, fmt.Errorf("root does not follow the link %s, which another user may have put there; "+
+				"give the real path", next)
 		}
 		if err != nil {
 			return nil, &fs.PathError{Op: "open", Path: next, Err: err}
