@@ -32,8 +32,11 @@ type objectStoreFlags struct {
 // before dropping root privileges, because the credentials may be readable only by root.
 func (f *objectStoreFlags) openBucket(url string) (bucket.Bucket, error) {
 	b, err := bucket.Open(url, bucket.Options{
-		Endpoint: f.BucketEndpoint, InHost: f.BucketInHost, Region: f.BucketRegion,
-		CredentialsFile: f.BucketCredentialsFile, Role: f.BucketRole,
+		Endpoint:        f.BucketEndpoint,
+		InHost:          f.BucketInHost,
+		Region:          f.BucketRegion,
+		CredentialsFile: f.BucketCredentialsFile,
+		Role:            f.BucketRole,
 	})
 	if err != nil {
 		return nil, &usageError{err: err}
@@ -126,7 +129,8 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 	if c.From != "" {
 		what, data = "the store of "+c.From, " --data "+shellQuote(c.From)
 	}
-	_, err = fmt.Fprintf(std.err, "oncelog: %s has %s; serve it with oncelog serve%s --bucket %s\n", c.URL, what, data, shellQuote(c.URL))
+	_, err = fmt.Fprintf(std.err, "oncelog: %s has %s; serve it with oncelog serve%s --bucket %s\n",
+		c.URL, what, data, shellQuote(c.URL))
 	return err
 }
 
@@ -184,7 +188,8 @@ func (c *detachFromBucketCmd) Run(std *stdio) error {
 	case err != nil:
 		return attachBucketExitCode(fmt.Errorf("leave the bucket with %s: %w", c.Dir, err))
 	}
-	_, err = fmt.Fprintf(std.err, "oncelog: %s has left its bucket; serve it without --bucket, and resume its pushes\n", c.Dir)
+	_, err = fmt.Fprintf(std.err, "oncelog: %s has left its bucket; serve it without --bucket, and resume its pushes\n",
+		c.Dir)
 	return err
 }
 

@@ -79,7 +79,14 @@ type integrityCheckReport struct {
 func writeCheckReport(std *stdio, format string, r *bolt.Report) error {
 	if format == outputJSON {
 		out := integrityCheckReport{
-			Problems: r.Problems, Topics: r.Topics, Partitions: r.Partitions, Segments: r.Segments, Batches: r.Batches, Records: r.Records, Snapshots: r.Snapshots, Notes: r.Notes,
+			Problems:   r.Problems,
+			Topics:     r.Topics,
+			Partitions: r.Partitions,
+			Segments:   r.Segments,
+			Batches:    r.Batches,
+			Records:    r.Records,
+			Snapshots:  r.Snapshots,
+			Notes:      r.Notes,
 		}
 		if out.Problems == nil {
 			out.Problems = []string{}

@@ -58,13 +58,22 @@ func startDemoWebhookTraffic(ctx context.Context, group *errgroup.Group, client 
 	if err != nil {
 		return err
 	}
-	target := &http.Server{Handler: &demoWebhookReceiver{scheme: standard, startedAt: time.Now(), attempts: map[int]int{}}, ReadHeaderTimeout: time.Minute}
+	target := &http.Server{
+		Handler:           &demoWebhookReceiver{scheme: standard, startedAt: time.Now(), attempts: map[int]int{}},
+		ReadHeaderTimeout: time.Minute,
+	}
 	context.AfterFunc(ctx, func() { _ = target.Close() })
 	group.Go(func() error { return target.Serve(socket) })
-	group.Go(newPeriodicTask(ctx, time.Second, func(n int) error { return sendInvoicePaidWebhook(ctx, stripe, url+"/hooks/invoices", n) }))
+	group.Go(newPeriodicTask(ctx, time.Second, func(n int) error {
+		return sendInvoicePaidWebhook(ctx, stripe, url+"/hooks/invoices", n)
+	}))
 	_, err = client.PutPush(ctx, "invoices", "accounting", openapi.PushRequest{
-		URL: "http://" + socket.Addr().String() + "/events", Secrets: secrets, MaxDelayMs: new(int64(8000)),
-		DeadLetterTopic: "invoices-failed", MaxAttempts: new(demoAttempts), Concurrency: new(demoCustomers),
+		URL:             "http://" + socket.Addr().String() + "/events",
+		Secrets:         secrets,
+		MaxDelayMs:      new(int64(8000)),
+		DeadLetterTopic: "invoices-failed",
+		MaxAttempts:     new(demoAttempts),
+		Concurrency:     new(demoCustomers),
 	})
 	return err
 }
@@ -72,7 +81,8 @@ func startDemoWebhookTraffic(ctx context.Context, group *errgroup.Group, client 
 // sendInvoicePaidWebhook posts a webhook as Stripe would. It sends every fourth one twice, to simulate a retry
 // after a lost response.
 func sendInvoicePaidWebhook(ctx context.Context, stripe *signature.Scheme, hook string, n int) error {
-	body := fmt.Appendf(nil, `{"id":"evt_%d","type":"invoice.paid","data":{"invoice":%d,"customer":"cus_%d"}}`, n, firstInvoice+n, 1+n%demoCustomers)
+	body := fmt.Appendf(nil, `{"id":"evt_%d","type":"invoice.paid","data":{"invoice":%d,"customer":"cus_%d"}}`,
+		n, firstInvoice+n, 1+n%demoCustomers)
 	send := func() error {
 		r, err := http.NewRequestWithContext(ctx, http.MethodPost, hook, bytes.NewReader(body))
 		if err != nil {
@@ -114,7 +124,8 @@ func (d *demoWebhookReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) 
 		w.WriteHeader(http.StatusBadRequest)
 	case (event.Data.Invoice-firstInvoice)%rejectEvery == firstRejected:
 		if d.shouldRejectInvoice(event.Data.Invoice) {
-			http.Error(w, fmt.Sprintf("invoice %d is not in the books yet", event.Data.Invoice), http.StatusUnprocessableEntity)
+			http.Error(w, fmt.Sprintf("invoice %d is not in the books yet", event.Data.Invoice),
+				http.StatusUnprocessableEntity)
 		}
 	case at >= downFrom && at < downUntil:
 		w.WriteHeader(http.StatusServiceUnavailable)

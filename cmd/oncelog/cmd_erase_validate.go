@@ -32,7 +32,8 @@ func (c *eraseCmd) Validate() error {
 	case !c.hasSearchFilter():
 		return errors.New("say which records to erase, with --contains or --where")
 	case c.substringToFind() != "" && !isSearchTermLongEnough(c.substringToFind()):
-		return fmt.Errorf("--contains needs at least %d characters, or it would match the records of many people", minSearchTermLength)
+		return fmt.Errorf("--contains needs at least %d characters, or it would match the records of many people",
+			minSearchTermLength)
 	case slices.Contains(c.Topic, ""):
 		return errors.New("--topic is empty")
 	}
@@ -85,7 +86,8 @@ func (c *eraseCmd) warnAboutInvisibleRunes(out io.Writer) {
 			}
 		}
 		if found {
-			fmt.Fprintf(out, "oncelog: %q has an invisible character (%U); only records that have it too will match\n", text, r)
+			fmt.Fprintf(out, "oncelog: %q has an invisible character (%U); only records that have it too will match\n",
+				text, r)
 		}
 	}
 }
@@ -110,5 +112,6 @@ func findInvisibleRuneAtEnds(text string) (r rune, found bool) {
 func isInvisible(r rune) bool {
 	const brailleBlank = '\u2800'
 	return r == brailleBlank ||
-		unicode.In(r, unicode.White_Space, unicode.Cc, unicode.Cf, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point)
+		unicode.In(r, unicode.White_Space, unicode.Cc, unicode.Cf, unicode.Variation_Selector,
+			unicode.Other_Default_Ignorable_Code_Point)
 }

@@ -117,7 +117,10 @@ func (c *webhookForwardCmd) Run(ctx context.Context, std *stdio, client *produce
 	defer sender.Close()
 	out := &forwardStatusPrinter{std: std}
 	log := &remotelog.Log{
-		Client: client, From: c.From, Name: push.Name{Topic: c.Topic, Consumer: cmp.Or(c.Consumer, defaultForwardConsumerName())}, OnFenced: out.reportFenced,
+		Client:   client,
+		From:     c.From,
+		Name:     push.Name{Topic: c.Topic, Consumer: cmp.Or(c.Consumer, defaultForwardConsumerName())},
+		OnFenced: out.reportFenced,
 	}
 	for {
 		err := runForwardWorker(ctx, log, sender, target, out)
@@ -134,7 +137,9 @@ func (c *webhookForwardCmd) Run(ctx context.Context, std *stdio, client *produce
 // runForwardWorker posts the topic's records to the target URL until ctx is done, a permanent error occurs, or
 // the topic is recreated or restored from a backup. In the last case, the caller starts a fresh worker, so that
 // no state from the old topic carries over.
-func runForwardWorker(ctx context.Context, log *remotelog.Log, sender *push.Client, target *push.Target, out *forwardStatusPrinter) error {
+func runForwardWorker(
+	ctx context.Context, log *remotelog.Log, sender *push.Client, target *push.Target, out *forwardStatusPrinter,
+) error {
 	running, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	onError := func(err error) {
@@ -157,8 +162,16 @@ func runForwardWorker(ctx context.Context, log *remotelog.Log, sender *push.Clie
 	if running.Err() == nil {
 		out.reportStarted(log.Name, target)
 		w := push.Start(push.Options{
-			Name: log.Name, Log: log, Client: sender, Gate: fair.NewGate(fair.Limits{}), Member: member, Serial: true, Evict: isOwn,
-			OnAttempt: out.reportDeliveryAttempt, OnError: onError, OnTrimmed: out.reportTrimmedRecords,
+			Name:      log.Name,
+			Log:       log,
+			Client:    sender,
+			Gate:      fair.NewGate(fair.Limits{}),
+			Member:    member,
+			Serial:    true,
+			Evict:     isOwn,
+			OnAttempt: out.reportDeliveryAttempt,
+			OnError:   onError,
+			OnTrimmed: out.reportTrimmedRecords,
 		}, target)
 		<-running.Done()
 		<-w.Close(time.Second)
@@ -188,7 +201,8 @@ func releasePreviousLeases(ctx context.Context, log *remotelog.Log) error {
 	}
 	return fanout.Each(ctx, positions, func(p push.Position) error {
 		// Releases before 0.9 used member IDs that begin with "forward-" instead of "forward.".
-		if strings.HasPrefix(p.Holder, forwardMemberPrefix+".") || strings.HasPrefix(p.Holder, forwardMemberPrefix+"-") {
+		if strings.HasPrefix(p.Holder, forwardMemberPrefix+".") ||
+			strings.HasPrefix(p.Holder, forwardMemberPrefix+"-") {
 			return log.Release(ctx, p.Holder)
 		}
 		return nil

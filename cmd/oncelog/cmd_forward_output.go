@@ -52,7 +52,8 @@ func (p *forwardStatusPrinter) reportDeliveryAttempt(a *push.Attempt) {
 func (p *forwardStatusPrinter) reportTrimmedRecords(partition int, records int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	fmt.Fprintf(p.std.err, "oncelog: partition %d: %s deleted before being sent\n", partition, pluralize(records, "record was", "records were"))
+	fmt.Fprintf(p.std.err, "oncelog: partition %d: %s deleted before being sent\n",
+		partition, pluralize(records, "record was", "records were"))
 }
 
 func (p *forwardStatusPrinter) reportFenced(partition int, err error) {
@@ -77,7 +78,9 @@ func (p *forwardStatusPrinter) handleServerError(err error) (fatal error) {
 	case e == nil:
 		return err
 	case e.Code == producer.CodeCanceled:
-	case e.Code == producer.CodeRecordsTrimmed, e.Code == producer.CodeOffsetOutOfRange, e.Code == producer.CodeUnknownPartition:
+	case e.Code == producer.CodeRecordsTrimmed,
+		e.Code == producer.CodeOffsetOutOfRange,
+		e.Code == producer.CodeUnknownPartition:
 		// Out-of-range errors are not fatal. They mean that old records were deleted or the topic was
 		// recreated, and the worker gets valid offsets with its next partition lease.
 	case p.joined && (e.Code == producer.CodeUnknownTopic || e.Code == producer.CodeTopicDeleting):

@@ -178,9 +178,16 @@ func (c *produceCmd) produceWithSequenceNumbers(ctx context.Context, std *stdio,
 func (c *produceCmd) startInputReader(in io.Reader, maxRecordBytes int) *asyncInputReader {
 	reader := newAsyncInputReader(in)
 	records := input.NewReader(reader, input.Options{
-		Format: input.Format(c.Input), KeySeparator: c.KeySeparator,
-		RecordKeyAt: cutPrefixOrNil(c.KeyFrom, "body:"), IdempotencyKeyAt: cutPrefixOrNil(c.IdempotencyKeyFrom, "each:"), AnyLine: c.MissingKey == missingKeyStore,
-		Raw: c.Raw, AsText: c.AsText, Grows: c.Name != "", MaxBytes: maxRecordBytes, Warn: reader.addWarning,
+		Format:           input.Format(c.Input),
+		KeySeparator:     c.KeySeparator,
+		RecordKeyAt:      cutPrefixOrNil(c.KeyFrom, "body:"),
+		IdempotencyKeyAt: cutPrefixOrNil(c.IdempotencyKeyFrom, "each:"),
+		AnyLine:          c.MissingKey == missingKeyStore,
+		Raw:              c.Raw,
+		AsText:           c.AsText,
+		Grows:            c.Name != "",
+		MaxBytes:         maxRecordBytes,
+		Warn:             reader.addWarning,
 	})
 	go reader.run(records)
 	return reader
@@ -205,7 +212,9 @@ func (c *produceCmd) warnAboutMissingRecordKeys(w io.Writer, keys *input.KeyTall
 // describeTopic fetches the topic's metadata. If the topic is missing but the first append will create it,
 // describeTopic returns the partition count and batch limit that it will get. It retries, because the server
 // may still be starting.
-func (c *produceCmd) describeTopic(ctx context.Context, std *stdio, client *producer.Client) (topic openapi.Topic, err error) {
+func (c *produceCmd) describeTopic(
+	ctx context.Context, std *stdio, client *producer.Client,
+) (topic openapi.Topic, err error) {
 	r := retryFlags{c.GiveUpAfter, &outageReporter{out: std.err}}
 	err = r.retry(ctx, func() (err error) {
 		if topic, err = client.Topic(ctx, c.Topic); err == nil && c.Partition != nil {

@@ -41,9 +41,11 @@ func (c *produceCmd) validateIdempotencyKeyFlags() error {
 		// pointer.
 		return c.checkIdempotencyKeySelector()
 	case c.Name != "":
-		return errors.New(flag + " does not go with --name: either the keys or the positions of the lines tell which are stored")
+		return errors.New(flag +
+			" does not go with --name: either the keys or the positions of the lines tell which are stored")
 	case c.Input == outputJSON || c.KeySeparator != "":
-		return errors.New(flag + " takes each key from a JSON value, so it does not go with --input json or --key-separator")
+		return errors.New(flag +
+			" takes each key from a JSON value, so it does not go with --input json or --key-separator")
 	}
 	return nil
 }
@@ -79,11 +81,20 @@ type deduplicatingImporter struct {
 
 // produceWithIdempotencyKeys implements --idempotency-key-from. It sends all input lines, and the server stores
 // those whose idempotency keys are new to the topic.
-func (c *produceCmd) produceWithIdempotencyKeys(ctx context.Context, std *stdio, client *producer.Client, topic *openapi.Topic) error {
+func (c *produceCmd) produceWithIdempotencyKeys(
+	ctx context.Context, std *stdio, client *producer.Client, topic *openapi.Topic,
+) error {
 	maxBatchBytes := int(topic.MaxBatchBytes)
 	m := &deduplicatingImporter{
-		client: client, topic: c.Topic, retrier: retryFlags{c.GiveUpAfter, &outageReporter{out: std.err}}, maxBatchBytes: min(c.batchBytes(), maxBatchBytes),
-		request: producer.EachRequest{IdempotencyKeyFrom: c.IdempotencyKeyFrom, RecordKeyFrom: c.KeyFrom, Partition: c.Partition},
+		client:        client,
+		topic:         c.Topic,
+		retrier:       retryFlags{c.GiveUpAfter, &outageReporter{out: std.err}},
+		maxBatchBytes: min(c.batchBytes(), maxBatchBytes),
+		request: producer.EachRequest{
+			IdempotencyKeyFrom: c.IdempotencyKeyFrom,
+			RecordKeyFrom:      c.KeyFrom,
+			Partition:          c.Partition,
+		},
 	}
 	// Use at most half of the topic's batch limit. The record keys that the server extracts count towards that
 	// limit, and a key may be almost as long as its value.
@@ -228,7 +239,9 @@ func uniqueBlankLine(at input.Position) []byte {
 
 // sendLeadingValidLines handles a batch that failed the client library's validation. It sends the lines before
 // the first one that is not valid JSON, and returns an error that describes that line.
-func (m *deduplicatingImporter) sendLeadingValidLines(ctx context.Context, lines []input.Record, validationErr error) error {
+func (m *deduplicatingImporter) sendLeadingValidLines(
+	ctx context.Context, lines []input.Record, validationErr error,
+) error {
 	i := slices.IndexFunc(lines, func(l input.Record) bool { return input.SyntaxFault(l.Value) != nil })
 	if i < 0 || m.request.MissingKey == missingKeyStore {
 		return validationErr
@@ -258,12 +271,15 @@ func withInputLineNumber(rejection *producer.Error, lines []input.Record) error 
 // printSummary prints the throughput, and how many records were stored or skipped as duplicates.
 func (m *deduplicatingImporter) printSummary(w io.Writer, took time.Duration) {
 	fmt.Fprintf(w, "%s stored in %s, %s left out; %s at %s/s\n",
-		pluralize(m.stored, "record", "records"), pluralize(m.batches, "batch", "batches"), pluralize(m.duplicates, "duplicate", "duplicates"),
+		pluralize(m.stored, "record", "records"), pluralize(m.batches, "batch", "batches"),
+		pluralize(m.duplicates, "duplicate", "duplicates"),
 		took.Round(time.Millisecond), byteSize(float64(m.bytes)/max(took.Seconds(), 0.001)))
 	if m.withoutKey > 0 {
-		fmt.Fprintln(w, pluralize(m.withoutKey, "record", "records"), "had no idempotency key; a run with other input may store such records again")
+		fmt.Fprintln(w, pluralize(m.withoutKey, "record", "records"),
+			"had no idempotency key; a run with other input may store such records again")
 	}
 	if m.nulls > 0 {
-		fmt.Fprintln(w, pluralize(m.nulls, "record was", "records were"), "null, which --idempotency-key-from stores as a tombstone, without a value, and not as text")
+		fmt.Fprintln(w, pluralize(m.nulls, "record was", "records were"),
+			"null, which --idempotency-key-from stores as a tombstone, without a value, and not as text")
 	}
 }

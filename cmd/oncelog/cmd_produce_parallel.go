@@ -34,7 +34,13 @@ type parallelBatchSplitter struct {
 
 func newParallelBatchSplitter(idempotencyKeyPointer string, partitions int) *parallelBatchSplitter {
 	parts := min(partitions, maxParallelBatches)
-	return &parallelBatchSplitter{pointer: idempotencyKeyPointer, partitions: partitions, parts: make([][]input.Record, parts), sizes: make([]int, parts), batchIndexByKey: map[string]int{}}
+	return &parallelBatchSplitter{
+		pointer:         idempotencyKeyPointer,
+		partitions:      partitions,
+		parts:           make([][]input.Record, parts),
+		sizes:           make([]int, parts),
+		batchIndexByKey: map[string]int{},
+	}
 }
 
 // tryAdd adds a line to the batch for its partition. It returns false if that batch would exceed maxBytes, or

@@ -38,7 +38,12 @@ type webhookDeliveryFlags struct {
 // buildPushRequest converts the flags into the settings of a push (webhook delivery) to url. It reads the
 // secret and header files, and validates the filters.
 func (f *webhookDeliveryFlags) buildPushRequest(std *stdio, url string) (r openapi.PushRequest, err error) {
-	r = openapi.PushRequest{URL: url, Preset: f.Preset, ForwardHeaders: f.ForwardHeaders, TimeoutMs: optionalMilliseconds(f.Timeout)}
+	r = openapi.PushRequest{
+		URL:            url,
+		Preset:         f.Preset,
+		ForwardHeaders: f.ForwardHeaders,
+		TimeoutMs:      optionalMilliseconds(f.Timeout),
+	}
 	if r.Secrets, err = readSecrets(std, f.SecretFile, f.Preset); err != nil {
 		return r, err
 	}
@@ -148,13 +153,15 @@ func warnIfDeliveryUnordered(ctx context.Context, std *stdio, client *producer.C
 	if source, err := client.Source(ctx, p.Topic); err == nil && source.KeyFrom == "" {
 		fmt.Fprintf(std.err, "oncelog: the source of %s has no --key-from, so each event has its own record key, "+
 			"and with --concurrency no order remains; "+
-			"to keep each customer's events in order, run %s\n", p.Topic, advice.Command("source update", "--key-from PLACE", p.Topic))
+			"to keep each customer's events in order, run %s\n",
+			p.Topic, advice.Command("source update", "--key-from PLACE", p.Topic))
 	}
 }
 
 func warnIfPaused(std *stdio, p *openapi.Push) {
 	if p.Paused {
-		fmt.Fprintf(std.err, "oncelog: the push is paused; to start it, run %s\n", advice.Command("push resume", "", p.Topic, p.Consumer))
+		fmt.Fprintf(std.err, "oncelog: the push is paused; to start it, run %s\n",
+			advice.Command("push resume", "", p.Topic, p.Consumer))
 	}
 }
 

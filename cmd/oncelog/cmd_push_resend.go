@@ -42,7 +42,13 @@ func (c *webhookPushResendCmd) Run(ctx context.Context, std *stdio, client *prod
 	}
 	chosen, accepted, complete := 0, 0, true
 	for _, page := range pages {
-		r := deadLetterResender{cmd: c, std: std, client: client, deadLetters: page.Items, results: make([]*resendResult, len(page.Items))}
+		r := deadLetterResender{
+			cmd:         c,
+			std:         std,
+			client:      client,
+			deadLetters: page.Items,
+			results:     make([]*resendResult, len(page.Items)),
+		}
 		if err := r.run(ctx); err != nil {
 			return err
 		}
@@ -64,7 +70,9 @@ func (c *webhookPushResendCmd) Run(ctx context.Context, std *stdio, client *prod
 // fetchSelectedDeadLetters returns the dead letters that the flags select, page by page. Dead letters that must
 // be resent in order carry the same queue number. The server numbers the queues separately for each page, so
 // the pages must not be merged.
-func (c *webhookPushResendCmd) fetchSelectedDeadLetters(ctx context.Context, client *producer.Client) ([]openapi.DeadLetterList, error) {
+func (c *webhookPushResendCmd) fetchSelectedDeadLetters(
+	ctx context.Context, client *producer.Client,
+) ([]openapi.DeadLetterList, error) {
 	if !c.hasAllOrKeyFlag() {
 		letter := openapi.DeadLetter{Partition: *c.Partition, Offset: *c.Offset}
 		return []openapi.DeadLetterList{{Complete: true, Items: []openapi.DeadLetter{letter}}}, nil
@@ -166,7 +174,8 @@ func (r *deadLetterResender) printResult(i int) {
 	switch l, result := &r.deadLetters[i], r.results[i]; {
 	case result == nil:
 	case result.err != nil:
-		_, err = fmt.Fprintf(r.std.err, "oncelog: partition %d offset %d: %s\n", l.Partition, l.Offset, formatError(result.err))
+		_, err = fmt.Fprintf(r.std.err, "oncelog: partition %d offset %d: %s\n",
+			l.Partition, l.Offset, formatError(result.err))
 	default:
 		err = r.cmd.writeResult(r.std, resendOutputLine{l.Partition, l.Offset, result.ResendResponse})
 	}
@@ -176,7 +185,12 @@ func (r *deadLetterResender) printResult(i int) {
 // isPerRecordError reports whether a resend error affects only one record, so that the remaining records can
 // still be resent.
 func isPerRecordError(err error) bool {
-	codes := []producer.Code{producer.CodeOffsetOutOfRange, producer.CodeUnknownPartition, producer.CodeRecordsDamaged, producer.CodeOverloaded}
+	codes := []producer.Code{
+		producer.CodeOffsetOutOfRange,
+		producer.CodeUnknownPartition,
+		producer.CodeRecordsDamaged,
+		producer.CodeOverloaded,
+	}
 	return slices.ContainsFunc(codes, func(code producer.Code) bool { return errors.Is(err, code) })
 }
 

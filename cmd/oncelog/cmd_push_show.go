@@ -82,8 +82,10 @@ func (c *webhookPushShowCmd) Run(ctx context.Context, std *stdio, client *produc
 	}
 	return errors.Join(
 		writeItems(std, c.outputFlags, []webhookPushTableRow{summary}, columns),
-		writeSubtable(std, c.outputFlags, "Partitions", partitions, "partition nextOffset lag doneAhead underWay failing failures retryAt"),
+		writeSubtable(std, c.outputFlags, "Partitions", partitions,
+			"partition nextOffset lag doneAhead underWay failing failures retryAt"),
 		writeSubtable(std, c.outputFlags, "Last failure", failures, "at partition offset key status error"),
-		writeSubtable(std, c.outputFlags, "Last attempts", p.Attempts, "at partition offset status durationMs error answer"),
+		writeSubtable(std, c.outputFlags, "Last attempts", p.Attempts,
+			"at partition offset status durationMs error answer"),
 	)
 }

@@ -42,12 +42,22 @@ The push's stored headers may contain credentials, so they are never carried ove
 
 // pushFieldsByFlag maps each flag that "push update --clear" accepts to its JSON field in the API.
 var pushFieldsByFlag = map[string]string{
-	"secret-file": "secrets", "preset": "preset", "header-file": "headers", "forward-headers": "forwardHeaders", "filter": "filter",
-	"timeout": "timeoutMs", "max-delay": "maxDelayMs", "dead-letter-topic": "deadLetterTopic", "max-attempts": "maxAttempts",
-	"concurrency": "concurrency", "rate": "rate",
+	"secret-file":       "secrets",
+	"preset":            "preset",
+	"header-file":       "headers",
+	"forward-headers":   "forwardHeaders",
+	"filter":            "filter",
+	"timeout":           "timeoutMs",
+	"max-delay":         "maxDelayMs",
+	"dead-letter-topic": "deadLetterTopic",
+	"max-attempts":      "maxAttempts",
+	"concurrency":       "concurrency",
+	"rate":              "rate",
 }
 
-func (c *webhookPushUpdateCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) error {
+func (c *webhookPushUpdateCmd) Run(
+	ctx context.Context, std *stdio, command *kong.Context, client *producer.Client,
+) error {
 	cleared, err := resolveFieldsToClear(command, c.Clear, pushFieldsByFlag)
 	if err != nil {
 		return err
@@ -85,7 +95,12 @@ func (c *webhookPushUpdateCmd) Run(ctx context.Context, std *stdio, command *kon
 // buildUpdateRequest returns a request that changes only the settings whose flags are set. before holds the
 // current settings.
 func (c *webhookPushUpdateCmd) buildUpdateRequest(std *stdio, before *openapi.Push) (openapi.UpdatePushRequest, error) {
-	files := webhookDeliveryFlags{SecretFile: c.SecretFile, Preset: before.Preset, HeaderFile: c.HeaderFile, Filter: c.Filter}
+	files := webhookDeliveryFlags{
+		SecretFile: c.SecretFile,
+		Preset:     before.Preset,
+		HeaderFile: c.HeaderFile,
+		Filter:     c.Filter,
+	}
 	if c.Preset != nil {
 		files.Preset = *c.Preset
 	}
@@ -94,8 +109,15 @@ func (c *webhookPushUpdateCmd) buildUpdateRequest(std *stdio, before *openapi.Pu
 		return openapi.UpdatePushRequest{}, err
 	}
 	change := openapi.UpdatePushRequest{
-		URL: c.Target, Preset: c.Preset, ForwardHeaders: c.ForwardHeaders, TimeoutMs: optionalMilliseconds(c.Timeout), MaxDelayMs: optionalMilliseconds(c.MaxDelay),
-		DeadLetterTopic: c.DeadLetterTopic, MaxAttempts: c.MaxAttempts, Concurrency: c.Concurrency, Rate: (*float64)(c.Rate),
+		URL:             c.Target,
+		Preset:          c.Preset,
+		ForwardHeaders:  c.ForwardHeaders,
+		TimeoutMs:       optionalMilliseconds(c.Timeout),
+		MaxDelayMs:      optionalMilliseconds(c.MaxDelay),
+		DeadLetterTopic: c.DeadLetterTopic,
+		MaxAttempts:     c.MaxAttempts,
+		Concurrency:     c.Concurrency,
+		Rate:            (*float64)(c.Rate),
 	}
 	if c.SecretFile != "" {
 		change.Secrets = read.Secrets
@@ -135,13 +157,17 @@ var errNoChange = &usageError{errors.New("nothing to change; give the flag of a 
 
 // isAnyFlagSet reports whether the command line contains any of the flags listed in fieldsByFlag.
 func isAnyFlagSet(command *kong.Context, fieldsByFlag map[string]string) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Keys(fieldsByFlag)), func(flag string) bool { return isFlagSet(command, flag) })
+	return slices.ContainsFunc(slices.Collect(maps.Keys(fieldsByFlag)), func(flag string) bool {
+		return isFlagSet(command, flag)
+	})
 }
 
 // resolveFieldsToClear translates the flag names given to --clear into the API's JSON field names, using the
 // map fields. It rejects unknown names. It also rejects setting and clearing the same field, except for
 // headers, where that means replacing them all.
-func resolveFieldsToClear(command *kong.Context, names []string, fields map[string]string) (cleared []string, err error) {
+func resolveFieldsToClear(
+	command *kong.Context, names []string, fields map[string]string,
+) (cleared []string, err error) {
 	shortNames := map[string]string{"secret": "secret-file", "secrets": "secret-file", "headers": "header-file"}
 	for _, name := range names {
 		flag := strings.TrimPrefix(strings.TrimSpace(name), "--")
@@ -150,7 +176,8 @@ func resolveFieldsToClear(command *kong.Context, names []string, fields map[stri
 		}
 		switch field, known := fields[flag]; {
 		case !known:
-			return nil, &usageError{fmt.Errorf("--clear cannot clear %q; it takes %s", name, strings.Join(slices.Sorted(maps.Keys(fields)), ", "))}
+			return nil, &usageError{fmt.Errorf("--clear cannot clear %q; it takes %s",
+				name, strings.Join(slices.Sorted(maps.Keys(fields)), ", "))}
 		case isFlagSet(command, flag) && flag != "header-file":
 			return nil, &usageError{fmt.Errorf("give either --%s or --clear %s, not both", flag, name)}
 		case !slices.Contains(cleared, field):

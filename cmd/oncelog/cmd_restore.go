@@ -97,7 +97,12 @@ func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
 		return err
 	}
 	bar := newByteProgressBar(std, "restoring", 0)
-	report, err := importer.Restore(ctx, dir, from.store, bolt.RestoreOptions{SHA256: from.sha256, Journal: from.walFiles, Damaged: c.Damaged, Progress: bar.set})
+	report, err := importer.Restore(ctx, dir, from.store, bolt.RestoreOptions{
+		SHA256:   from.sha256,
+		Journal:  from.walFiles,
+		Damaged:  c.Damaged,
+		Progress: bar.set,
+	})
 	bar.finish()
 	if err != nil {
 		err = fmt.Errorf("restore %s: %w", c.File, err)
@@ -110,7 +115,8 @@ func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
 		return err
 	}
 	if n := len(report.Problems); n > 0 && !c.Damaged {
-		return &exitError{exitDamaged, fmt.Errorf("%s: %s found, nothing was restored; --damaged restores the rest", c.File, pluralize(n, "problem", "problems"))}
+		return &exitError{exitDamaged, fmt.Errorf("%s: %s found, nothing was restored; --damaged restores the rest",
+			c.File, pluralize(n, "problem", "problems"))}
 	}
 	if err := from.copySecrets(std, dir); err != nil {
 		return err
@@ -128,12 +134,16 @@ func (c *restoreCmd) restoreFromBucket(ctx context.Context, std *stdio) error {
 		return err
 	}
 	steps := &bucketTransferProgress{std: std}
-	last, err := replica.Restore(ctx, b, dir, time.Time(c.At), replica.Options{TokenFile: filepath.Join(dir, access.FileName), Progress: steps.update})
+	last, err := replica.Restore(ctx, b, dir, time.Time(c.At), replica.Options{
+		TokenFile: filepath.Join(dir, access.FileName),
+		Progress:  steps.update,
+	})
 	steps.finish()
 	if err != nil {
 		return attachBucketExitCode(err)
 	}
-	_, err = fmt.Fprintf(std.err, "oncelog: restored to %s, up to slot %d, which was written at %s\n", c.Dir, last.Slot, last.At.UTC().Format(time.RFC3339Nano))
+	_, err = fmt.Fprintf(std.err, "oncelog: restored to %s, up to slot %d, which was written at %s\n",
+		c.Dir, last.Slot, last.At.UTC().Format(time.RFC3339Nano))
 	if err != nil {
 		return err
 	}
@@ -163,7 +173,8 @@ func printPostRestoreReminders(std *stdio, mayBeStale bool) error {
 	} else {
 		// The restored data is up to date, but the original servers may still be running. Records that are
 		// erased there from now on will remain in the restored directory.
-		fmt.Fprintln(std.err, "oncelog: later erasures do not reach this copy; if you go on with it, repeat them with oncelog erase")
+		fmt.Fprintln(std.err,
+			"oncelog: later erasures do not reach this copy; if you go on with it, repeat them with oncelog erase")
 	}
 	_, err := fmt.Fprintln(std.err, "oncelog: all pushes are paused until you run oncelog push resume; "+
 		"see docs/recovery.md for the steps after a restore")

@@ -91,14 +91,26 @@ func replaceFieldNamesWithFlags(err error) error {
 	return err
 }
 
-func (c *webhookSourceSetCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) (err error) {
+func (c *webhookSourceSetCmd) Run(
+	ctx context.Context, std *stdio, command *kong.Context, client *producer.Client,
+) (err error) {
 	if err := c.validateFieldSelectors(); err != nil {
 		return err
 	}
 	request := openapi.SourceRequest{SourceSettings: openapi.SourceSettings{
-		Preset: c.Preset, IdempotencyKeyFrom: c.IdempotencyKeyFrom, KeyFrom: c.KeyFrom, MissingKey: c.MissingKey, KeepHeaders: c.KeepHeaders,
-		PublicURL: c.PublicURL, Header: c.Header, Prefix: c.Prefix, Encoding: c.Encoding, Hash: c.Hash,
-		Signed: c.Signed, TimestampFrom: c.TimestampFrom, VerifyToken: c.VerifyToken,
+		Preset:             c.Preset,
+		IdempotencyKeyFrom: c.IdempotencyKeyFrom,
+		KeyFrom:            c.KeyFrom,
+		MissingKey:         c.MissingKey,
+		KeepHeaders:        c.KeepHeaders,
+		PublicURL:          c.PublicURL,
+		Header:             c.Header,
+		Prefix:             c.Prefix,
+		Encoding:           c.Encoding,
+		Hash:               c.Hash,
+		Signed:             c.Signed,
+		TimestampFrom:      c.TimestampFrom,
+		VerifyToken:        c.VerifyToken,
 	}}
 	if request.Secrets, err = readSecrets(std, c.SecretFile, c.Preset); err != nil {
 		return err
@@ -122,12 +134,14 @@ func (c *webhookSourceSetCmd) Run(ctx context.Context, std *stdio, command *kong
 	if err != nil {
 		return replaceFieldNamesWithFlags(err)
 	}
-	warnAboutRemovedSettings(std, "source", findRemovedSettings(command, webhookSourceFlagValues(&before), webhookSourceFlagValues(&source)))
+	warnAboutRemovedSettings(std, "source",
+		findRemovedSettings(command, webhookSourceFlagValues(&before), webhookSourceFlagValues(&source)))
 	fmt.Fprintf(std.err, "oncelog: give the sender this server's public address with the path /hooks/%s\n", c.Topic)
 	const githubBytes = 25 << 20
 	if c.Preset == "github" && source.MaxBytes < githubBytes {
-		fmt.Fprintf(std.err, "oncelog: GitHub sends up to 25 MB and never retries by itself, but this source takes only %s; "+
-			"start the server with --max-body-bytes 32MiB, and run %s\n",
+		fmt.Fprintf(std.err,
+			"oncelog: GitHub sends up to 25 MB and never retries by itself, but this source takes only %s; "+
+				"start the server with --max-body-bytes 32MiB, and run %s\n",
 			byteSize(source.MaxBytes), advice.Command("topic update", "--max-batch-bytes 32MiB", c.Topic))
 	}
 	return writeItems(std, c.outputFlags, []openapi.Source{source}, sourceColumns)

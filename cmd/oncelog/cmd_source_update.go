@@ -26,12 +26,23 @@ func (webhookSourceUpdateCmd) Help() string {
 
 // sourceFieldsByFlag maps each flag that "source update --clear" accepts to its JSON field in the API.
 var sourceFieldsByFlag = map[string]string{
-	"idempotency-key-from": "idempotencyKeyFrom", "key-from": "keyFrom", "missing-key": "missingKey", "keep-headers": "keepHeaders",
-	"public-url": "publicUrl", "header": "header", "prefix": "prefix", "encoding": "encoding", "hash": "hash", "signed": "signed",
-	"timestamp-from": "timestampFrom", "verify-token": "verifyToken",
+	"idempotency-key-from": "idempotencyKeyFrom",
+	"key-from":             "keyFrom",
+	"missing-key":          "missingKey",
+	"keep-headers":         "keepHeaders",
+	"public-url":           "publicUrl",
+	"header":               "header",
+	"prefix":               "prefix",
+	"encoding":             "encoding",
+	"hash":                 "hash",
+	"signed":               "signed",
+	"timestamp-from":       "timestampFrom",
+	"verify-token":         "verifyToken",
 }
 
-func (c *webhookSourceUpdateCmd) Run(ctx context.Context, std *stdio, command *kong.Context, client *producer.Client) error {
+func (c *webhookSourceUpdateCmd) Run(
+	ctx context.Context, std *stdio, command *kong.Context, client *producer.Client,
+) error {
 	cleared, err := resolveFieldsToClear(command, c.Clear, sourceFieldsByFlag)
 	if err = cmp.Or(err, c.validateFieldSelectors()); err != nil {
 		return err
@@ -41,10 +52,19 @@ func (c *webhookSourceUpdateCmd) Run(ctx context.Context, std *stdio, command *k
 		return errNoChange
 	}
 	change := openapi.UpdateSourceRequest{
-		Preset: c.Preset, IdempotencyKeyFrom: nilIfEmpty(c.IdempotencyKeyFrom), KeyFrom: nilIfEmpty(c.KeyFrom), MissingKey: nilIfEmpty(c.MissingKey),
-		KeepHeaders: c.KeepHeaders, PublicURL: nilIfEmpty(c.PublicURL), Header: nilIfEmpty(c.Header), Prefix: nilIfEmpty(c.Prefix),
-		Encoding: nilIfEmpty(c.Encoding), Hash: nilIfEmpty(c.Hash), Signed: nilIfEmpty(c.Signed), TimestampFrom: nilIfEmpty(c.TimestampFrom),
-		VerifyToken: nilIfEmpty(c.VerifyToken),
+		Preset:             c.Preset,
+		IdempotencyKeyFrom: nilIfEmpty(c.IdempotencyKeyFrom),
+		KeyFrom:            nilIfEmpty(c.KeyFrom),
+		MissingKey:         nilIfEmpty(c.MissingKey),
+		KeepHeaders:        c.KeepHeaders,
+		PublicURL:          nilIfEmpty(c.PublicURL),
+		Header:             nilIfEmpty(c.Header),
+		Prefix:             nilIfEmpty(c.Prefix),
+		Encoding:           nilIfEmpty(c.Encoding),
+		Hash:               nilIfEmpty(c.Hash),
+		Signed:             nilIfEmpty(c.Signed),
+		TimestampFrom:      nilIfEmpty(c.TimestampFrom),
+		VerifyToken:        nilIfEmpty(c.VerifyToken),
 	}
 	if c.SecretFile != "" {
 		// Fetch the stored preset, such as "stripe", because it determines how the secret file is parsed.

@@ -78,7 +78,9 @@ func (c *deliveryStoryCmd) Run(ctx context.Context, std *stdio, client *producer
 	for i := range story.Consumers {
 		consumer := &story.Consumers[i]
 		rows = append(rows, deliveryStatusRow{
-			Consumer: consumer.Name, State: formatDeliveryState(consumer), Details: formatDeliveryDetails(consumer, story.Erased),
+			Consumer: consumer.Name,
+			State:    formatDeliveryState(consumer),
+			Details:  formatDeliveryDetails(consumer, story.Erased),
 		})
 	}
 	return writeSubtable(std, c.outputFlags, "Consumers", rows, "consumer state details")

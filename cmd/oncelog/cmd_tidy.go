@@ -40,7 +40,8 @@ func tidyWithProgressBar(ctx context.Context, std *stdio, client *producer.Clien
 	// Show a spinner instead of a bar, because the total amount of compaction work is unknown.
 	bar := &progressBar{bars: mpb.New(mpb.WithOutput(unsanitizedWriter(std.err)), mpb.WithWidth(1))}
 	bar.bar = bar.bars.AddSpinner(0, mpb.PrependDecorators(decor.Name("tidying")),
-		mpb.AppendDecorators(decor.CurrentKibiByte("% .1f on disk"), decor.Elapsed(decor.ET_STYLE_GO, decor.WCSyncSpace)))
+		mpb.AppendDecorators(decor.CurrentKibiByte("% .1f on disk"),
+			decor.Elapsed(decor.ET_STYLE_GO, decor.WCSyncSpace)))
 	ended := make(chan error, 1)
 	before := fetchStoreDiskUsage(ctx, client)
 	go func() { ended <- client.Tidy(ctx) }()
@@ -51,7 +52,8 @@ func tidyWithProgressBar(ctx context.Context, std *stdio, client *producer.Clien
 		case err := <-ended:
 			bar.finish()
 			if err == nil && before > 0 {
-				fmt.Fprintf(std.err, "oncelog.db took % .1f on disk, and now takes % .1f\n", decor.SizeB1024(before), decor.SizeB1024(fetchStoreDiskUsage(ctx, client)))
+				fmt.Fprintf(std.err, "oncelog.db took % .1f on disk, and now takes % .1f\n",
+					decor.SizeB1024(before), decor.SizeB1024(fetchStoreDiskUsage(ctx, client)))
 			}
 			return err
 		}

@@ -39,7 +39,8 @@ func listAcrossTopics[T any](ctx context.Context, std *stdio, client *producer.C
 	}
 	seesAll, err := inventory.SeesAllTopics(ctx, client)
 	if err == nil && !seesAll {
-		fmt.Fprintln(std.err, "oncelog: your token may not look at all topics; those outside its prefixes are not listed")
+		fmt.Fprintln(std.err,
+			"oncelog: your token may not look at all topics; those outside its prefixes are not listed")
 	}
 	return found, err
 }
@@ -91,7 +92,13 @@ func (c *webhookPushListCmd) Run(ctx context.Context, std *stdio, client *produc
 	for i, p := range pushes {
 		// An older server does not report a concurrency, which is then shown as 1.
 		rows[i] = webhookPushListRow{
-			Topic: p.Topic, Consumer: p.Consumer, Target: p.Target, Paused: p.Paused, Lag: totalLag(p.Partitions), DeadLetterTopic: p.DeadLetterTopic, Concurrency: max(p.Concurrency, 1),
+			Topic:           p.Topic,
+			Consumer:        p.Consumer,
+			Target:          p.Target,
+			Paused:          p.Paused,
+			Lag:             totalLag(p.Partitions),
+			DeadLetterTopic: p.DeadLetterTopic,
+			Concurrency:     max(p.Concurrency, 1),
 		}
 	}
 	return writeItems(std, c.outputFlags, rows, "topic consumer target paused lag deadLetterTopic concurrency")

@@ -44,7 +44,8 @@ func readSecrets(std *stdio, file, preset string) ([]string, error) {
 	const prefix = "whsec_" // every Stripe and Standard Webhooks secret begins with this prefix
 	prefixed := (preset == "standard" || preset == "stripe") && strings.Contains(strings.Join(lines, ""), prefix)
 	secrets := slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
-		return textfile.IsComment(line) && (prefixed || strings.ContainsAny(line, " \t") || strings.Trim(line, "#") == "")
+		return textfile.IsComment(line) &&
+			(prefixed || strings.ContainsAny(line, " \t") || strings.Trim(line, "#") == "")
 	})
 	if len(secrets) == 0 {
 		secrets = lines
@@ -53,8 +54,9 @@ func readSecrets(std *stdio, file, preset string) ([]string, error) {
 		if value, _ := textfile.Unwrap(secret); prefixed && strings.HasPrefix(value, prefix) {
 			secrets[i] = value
 		} else if cause := describeLikelySecretMistake(secret); cause != "" {
-			fmt.Fprintf(std.err, "oncelog: warning: secret %d in --secret-file has %s; the whole line counts as the secret, "+
-				"so if that is not meant, correct the file and run this again\n", i+1, cause)
+			fmt.Fprintf(std.err,
+				"oncelog: warning: secret %d in --secret-file has %s; the whole line counts as the secret, "+
+					"so if that is not meant, correct the file and run this again\n", i+1, cause)
 		}
 	}
 	return secrets, nil
@@ -81,7 +83,8 @@ func readHeaders(std *stdio, file string) (map[string]string, error) {
 	}
 	headers, seen := map[string]string{}, map[string]bool{}
 	for i, line := range slices.DeleteFunc(lines, textfile.IsComment) {
-		name, value, found := strings.Cut(textfile.Unquote(line), ":") // a header copied from curl -H has quotes around the whole line
+		// A header copied from curl -H has quotes around the whole line.
+		name, value, found := strings.Cut(textfile.Unquote(line), ":")
 		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
 		switch canonical := http.CanonicalHeaderKey(name); {
 		case !found || strings.ContainsAny(name, `="' `):

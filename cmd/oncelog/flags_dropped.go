@@ -24,10 +24,13 @@ const redactedValue = "…"
 
 func webhookPushFlagValues(p *openapi.Push) flagValuesByName {
 	v := flagValuesByName{
-		"preset": p.Preset, "forward-headers": strings.Join(p.ForwardHeaders, ","), "dead-letter-topic": stringOrEmpty(p.DeadLetterTopic),
-		"timeout":      formatDuration(time.Duration(p.TimeoutMs) * time.Millisecond),
-		"max-delay":    formatDuration(time.Duration(p.MaxDelayMs) * time.Millisecond),
-		"max-attempts": strconv.Itoa(p.MaxAttempts), "concurrency": strconv.Itoa(p.Concurrency),
+		"preset":            p.Preset,
+		"forward-headers":   strings.Join(p.ForwardHeaders, ","),
+		"dead-letter-topic": stringOrEmpty(p.DeadLetterTopic),
+		"timeout":           formatDuration(time.Duration(p.TimeoutMs) * time.Millisecond),
+		"max-delay":         formatDuration(time.Duration(p.MaxDelayMs) * time.Millisecond),
+		"max-attempts":      strconv.Itoa(p.MaxAttempts),
+		"concurrency":       strconv.Itoa(p.Concurrency),
 	}
 	if p.SecretCount > 0 {
 		v["secret-file"] = redactedValue
@@ -49,9 +52,17 @@ func webhookPushFlagValues(p *openapi.Push) flagValuesByName {
 
 func webhookSourceFlagValues(s *openapi.Source) flagValuesByName {
 	v := flagValuesByName{
-		"idempotency-key-from": s.IdempotencyKeyFrom, "key-from": s.KeyFrom, "missing-key": s.MissingKey,
-		"keep-headers": strings.Join(s.KeepHeaders, ","), "public-url": s.PublicURL, "header": s.Header, "prefix": s.Prefix,
-		"encoding": s.Encoding, "hash": s.Hash, "signed": s.Signed, "timestamp-from": s.TimestampFrom,
+		"idempotency-key-from": s.IdempotencyKeyFrom,
+		"key-from":             s.KeyFrom,
+		"missing-key":          s.MissingKey,
+		"keep-headers":         strings.Join(s.KeepHeaders, ","),
+		"public-url":           s.PublicURL,
+		"header":               s.Header,
+		"prefix":               s.Prefix,
+		"encoding":             s.Encoding,
+		"hash":                 s.Hash,
+		"signed":               s.Signed,
+		"timestamp-from":       s.TimestampFrom,
 	}
 	for flag, value := range v {
 		if value != "" {

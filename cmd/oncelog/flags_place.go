@@ -57,7 +57,8 @@ func describeSelectorError(selector string, forms []string) string {
 		return "a JSON pointer must be in UTF-8"
 	case !isPointer && name == "":
 		return "a name must follow " + kind + ":"
-	case kind == "header" && slices.Contains([]string{"authorization", "proxy-authorization", "cookie"}, strings.ToLower(name)):
+	case kind == "header" &&
+		slices.Contains([]string{"authorization", "proxy-authorization", "cookie"}, strings.ToLower(name)):
 		return "that header holds credentials, and is never stored"
 	}
 	return ""
@@ -110,5 +111,6 @@ func (c filterCondition) findUnsupportedOperator() (operator string, isDefinite 
 // !=, is actually interpreted.
 func (c filterCondition) explainUnsupportedOperator(flag, operator string) string {
 	selector, text, _ := strings.Cut(string(c), "=")
-	return fmt.Sprintf("%s %q looks for the text %q at the place %q, because %q is not an operator; %s", flag, c, text, selector, operator, onlyEqualsHint)
+	return fmt.Sprintf("%s %q looks for the text %q at the place %q, because %q is not an operator; %s",
+		flag, c, text, selector, operator, onlyEqualsHint)
 }

@@ -21,8 +21,9 @@ const (
 // ratePattern matches a request count with an optional period: "20", "100/m", "10 req/s", "300 per 5 minutes".
 // A comma or a space in the count is accepted only as a thousands separator, because "1,5" means one and a half
 // in many locales.
-var ratePattern = regexp.MustCompile(`^([1-9]\d{0,2}(?:[,_ ]\d{3})+|\d*\.?\d+(?:e[-+]?\d+)?) ?(?:r|reqs?|requests?)? ?` +
-	`(?:(?:/|p|per |an? |every ) ?(\d*\.?\d+)? ?([a-z]+))?$`)
+var ratePattern = regexp.MustCompile(
+	`^([1-9]\d{0,2}(?:[,_ ]\d{3})+|\d*\.?\d+(?:e[-+]?\d+)?) ?(?:r|reqs?|requests?)? ?` +
+		`(?:(?:/|p|per |an? |every ) ?(\d*\.?\d+)? ?([a-z]+))?$`)
 
 // ambiguousDecimalPattern matches a number such as 5.000, which is five to some people and five thousand to others.
 var ambiguousDecimalPattern = regexp.MustCompile(`(?:^|\D)([1-9]\d{0,2})\.(\d{3})(?:\D|$)`)

@@ -16,7 +16,14 @@ import (
 var (
 	// strictCommands reject a flag that is repeated with different values. Other commands only warn, because
 	// scripts and shell aliases repeat flags to override them.
-	strictCommands = []string{"erase", "topic erase", "topic trim", "consumers seek", "dead-letters dismiss", "push resend"}
+	strictCommands = []string{
+		"erase",
+		"topic erase",
+		"topic trim",
+		"consumers seek",
+		"dead-letters dismiss",
+		"push resend",
+	}
 	// harmlessFlags do not select records, partitions or offsets, so repeating them causes only a warning, even
 	// in destructive commands.
 	harmlessFlags = []string{"output", "give-up-after", "dry-run", "yes"}
@@ -36,7 +43,8 @@ func (m *repeatedFlagTracker) IsBool() bool { return m.isBool }
 // Decode implements [kong.Mapper].
 func (m *repeatedFlagTracker) Decode(c *kong.DecodeContext, target reflect.Value) error {
 	err := m.Mapper.Decode(c, target)
-	m.values = append(m.values, fmt.Sprint(reflect.Indirect(target))) // the decoded value, so that 1KiB and 1024 compare as equal
+	// Keep the decoded value, so that 1KiB and 1024 compare as equal.
+	m.values = append(m.values, fmt.Sprint(reflect.Indirect(target)))
 	return err
 }
 

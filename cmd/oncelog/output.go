@@ -107,15 +107,18 @@ type progressBar struct {
 // standard error is not a terminal.
 func newByteProgressBar(std *stdio, title string, total int64) *progressBar {
 	if total > 0 {
-		return newProgressBar(std, title, total, decor.CountersKibiByte("% .1f of % .1f", decor.WCSyncSpace), decor.AverageETA(decor.ET_STYLE_GO, decor.WCSyncSpace))
+		return newProgressBar(std, title, total, decor.CountersKibiByte("% .1f of % .1f", decor.WCSyncSpace),
+			decor.AverageETA(decor.ET_STYLE_GO, decor.WCSyncSpace))
 	}
-	return newProgressBar(std, title, 0, decor.CurrentKibiByte("% .1f", decor.WCSyncSpace), decor.Elapsed(decor.ET_STYLE_GO, decor.WCSyncSpace))
+	return newProgressBar(std, title, 0, decor.CurrentKibiByte("% .1f", decor.WCSyncSpace),
+		decor.Elapsed(decor.ET_STYLE_GO, decor.WCSyncSpace))
 }
 
 // newCountProgressBar shows a progress bar that counts items. It returns nil if standard error is not a
 // terminal.
 func newCountProgressBar(std *stdio, title string) *progressBar {
-	return newProgressBar(std, title, 0, decor.CountersNoUnit("%d of %d", decor.WCSyncSpace), decor.AverageETA(decor.ET_STYLE_GO, decor.WCSyncSpace))
+	return newProgressBar(std, title, 0, decor.CountersNoUnit("%d of %d", decor.WCSyncSpace),
+		decor.AverageETA(decor.ET_STYLE_GO, decor.WCSyncSpace))
 }
 
 // newProgressBar shows a progress bar followed by the given decorators, such as counters or an ETA. It returns
@@ -126,7 +129,8 @@ func newProgressBar(std *stdio, title string, total int64, show ...decor.Decorat
 	}
 	const width = 40
 	p := &progressBar{bars: mpb.New(mpb.WithOutput(unsanitizedWriter(std.err)), mpb.WithWidth(width))}
-	p.bar = p.bars.AddBar(total, mpb.PrependDecorators(decor.Name(sanitizeLine(title))), mpb.AppendDecorators(show...), mpb.BarRemoveOnComplete())
+	p.bar = p.bars.AddBar(total, mpb.PrependDecorators(decor.Name(sanitizeLine(title))), mpb.AppendDecorators(show...),
+		mpb.BarRemoveOnComplete())
 	return p
 }
 

@@ -74,7 +74,8 @@ func warnAboutUnsupportedOTelVars(ctx context.Context, log *slog.Logger) {
 		isUnsupported := func(a string) bool { return !slices.Contains(strings.Split(v.supported, ", "), a) }
 		if slices.ContainsFunc(asked, isUnsupported) {
 			log.WarnContext(ctx, "a variable of OpenTelemetry has a value that is not supported, and is ignored",
-				slog.String("variable", v.name), slog.String("value", os.Getenv(v.name)), slog.String("supported", v.supported))
+				slog.String("variable", v.name), slog.String("value", os.Getenv(v.name)),
+				slog.String("supported", v.supported))
 		}
 	}
 }
@@ -83,7 +84,8 @@ func warnAboutUnsupportedOTelVars(ctx context.Context, log *slog.Logger) {
 // override them.
 func newTracingResource(ctx context.Context, log *slog.Logger) *resource.Resource {
 	r, err := resource.New(ctx,
-		resource.WithAttributes(attribute.String("service.name", "oncelog"), attribute.String("service.version", readBuildInfo().version)),
+		resource.WithAttributes(attribute.String("service.name", "oncelog"),
+			attribute.String("service.version", readBuildInfo().version)),
 		resource.WithTelemetrySDK(), resource.WithHost(), resource.WithFromEnv(),
 	)
 	if err != nil { // on error, r still holds the attributes that could be detected

@@ -137,9 +137,16 @@ func (t *Target) connectProducers(ctx context.Context, load *Load) (all []*produ
 		path := fmt.Sprintf("%s/topics/%s/partitions/%d/batches", conn.pathPrefix, t.Topic, p)
 		rest := fmt.Sprintf("%sContent-Length: %d\r\n", conn.commonHeaders, len(content))
 		c := &producerConn{
-			rawHTTPConn: conn, load: load, checkResponses: t.Client != nil, partition: p, body: content, lastOffset: -1, stats: newRequestStats(),
-			headerPrefix: fmt.Appendf(nil, "POST %s?pid=%d&epoch=%d&baseSeq=", path, id.PID, id.Epoch), headerSuffix: " HTTP/1.1\r\n" + rest + "\r\n",
-			resendCredit: float64(n) / float64(load.Connections), // staggers the resends across connections
+			rawHTTPConn:    conn,
+			load:           load,
+			checkResponses: t.Client != nil,
+			partition:      p,
+			body:           content,
+			lastOffset:     -1,
+			stats:          newRequestStats(),
+			headerPrefix:   fmt.Appendf(nil, "POST %s?pid=%d&epoch=%d&baseSeq=", path, id.PID, id.Epoch),
+			headerSuffix:   " HTTP/1.1\r\n" + rest + "\r\n",
+			resendCredit:   float64(n) / float64(load.Connections), // staggers the resends across connections
 		}
 		if load.Keys {
 			c.headerPrefix = fmt.Appendf(nil, "POST %s HTTP/1.1\r\n%sIdempotency-Key: bench-%d-", path, rest, id.PID)
@@ -238,7 +245,8 @@ func (c *producerConn) checkAppendResponse(response []byte, sentBefore bool) err
 	}
 	isNextBatch := base > c.lastOffset && last == base+n-1 && next == c.nextSeq+n
 	if !isNextBatch || duplicate && !sentBefore {
-		return fmt.Errorf("%w to %d new records from sequence %d, after offset %d: %.500s", errWrongResponse, n, c.nextSeq, c.lastOffset, response)
+		return fmt.Errorf("%w to %d new records from sequence %d, after offset %d: %.500s",
+			errWrongResponse, n, c.nextSeq, c.lastOffset, response)
 	}
 	c.lastOffset = last
 	c.acked.addRange(base, last+1)

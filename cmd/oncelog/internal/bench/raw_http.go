@@ -34,7 +34,10 @@ func dial(ctx context.Context, t *Target, contentType string) (*rawHTTPConn, err
 	if err != nil {
 		return nil, err
 	}
-	c := &rawHTTPConn{pathPrefix: strings.TrimRight(u.EscapedPath(), "/"), commonHeaders: "Host: " + u.Host + "\r\nContent-Type: " + contentType + "\r\n"}
+	c := &rawHTTPConn{
+		pathPrefix:    strings.TrimRight(u.EscapedPath(), "/"),
+		commonHeaders: "Host: " + u.Host + "\r\nContent-Type: " + contentType + "\r\n",
+	}
 	if t.Token != "" {
 		c.commonHeaders += "Authorization: Bearer " + t.Token + "\r\n"
 	}

@@ -19,7 +19,9 @@ import (
 // AppendAndRead benchmarks appends, and then benchmarks reading all appended records back. Set exclusive if no
 // other client appends to the topic; its new records must then be exactly the acknowledged ones. If ctx is
 // canceled, the results so far are returned with the error.
-func AppendAndRead(ctx context.Context, target *Target, load *Load, exclusive bool) (appends, reads *Result, err error) {
+func AppendAndRead(
+	ctx context.Context, target *Target, load *Load, exclusive bool,
+) (appends, reads *Result, err error) {
 	before, err := target.describePartitions(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -59,7 +61,9 @@ func (t *Target) describePartitions(ctx context.Context) ([]openapi.Partition, e
 
 // measureReads benchmarks reading the newly appended records, except those that retention has deleted. before
 // and after hold the partitions' offsets from before and after the append benchmark.
-func (t *Target) measureReads(ctx context.Context, connections int, before, after []openapi.Partition) (*Result, error) {
+func (t *Target) measureReads(
+	ctx context.Context, connections int, before, after []openapi.Partition,
+) (*Result, error) {
 	stats := make([]requestStats, t.Partitions)
 	start := time.Now()
 	group, ctx := errgroup.WithContext(ctx)
@@ -79,7 +83,8 @@ func (t *Target) readPartition(ctx context.Context, p int, from, to int64, stats
 	for from < to {
 		start := time.Now()
 		batches, next, err := t.Client.StoredBatches(ctx, t.Topic, p, producer.Read{
-			Offset: strconv.FormatInt(from, 10), Limit: store.MaxReadRecords,
+			Offset: strconv.FormatInt(from, 10),
+			Limit:  store.MaxReadRecords,
 		})
 		if err != nil {
 			return err
@@ -93,7 +98,8 @@ func (t *Target) readPartition(ctx context.Context, p int, from, to int64, stats
 			size += len(b.Bytes)
 			count := binary.BigEndian.Uint32(b.Bytes[4:])
 			if err := batch.Verify(b.Bytes, int32(count)); err != nil {
-				return fmt.Errorf("%w: the batch at offset %d of partition %d: %w", errWrongResponse, b.BaseOffset, p, err)
+				return fmt.Errorf("%w: the batch at offset %d of partition %d: %w",
+					errWrongResponse, b.BaseOffset, p, err)
 			}
 		}
 		stats.recordRequest(took, next-from, int64(size))

@@ -17,7 +17,9 @@ var errNoMoreWork = errors.New("nothing is left to do")
 // runBenchmarkLoop opens the given number of connections, and calls step in a loop on each of them,
 // concurrently. A loop stops when duration has elapsed, ctx is canceled, or step returns errNoMoreWork. Each
 // step is measured as one request with one record.
-func (t *Target) runBenchmarkLoop(ctx context.Context, connections int, duration time.Duration, step func(conn *rawHTTPConn, n int) error) (*Result, error) {
+func (t *Target) runBenchmarkLoop(
+	ctx context.Context, connections int, duration time.Duration, step func(conn *rawHTTPConn, n int) error,
+) (*Result, error) {
 	conns := make([]*rawHTTPConn, connections)
 	stats := make([]requestStats, connections)
 	for n := range conns {
@@ -53,7 +55,8 @@ func (t *Target) runBenchmarkLoop(ctx context.Context, connections int, duration
 // sendJSON sends a request with a JSON body and returns the response body. It returns an error if the status
 // code differs from want.
 func (conn *rawHTTPConn) sendJSON(method, path string, body []byte, wantStatus int) ([]byte, error) {
-	head := fmt.Appendf(nil, "%s %s%s HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n", method, conn.pathPrefix, path, conn.commonHeaders, len(body))
+	head := fmt.Appendf(nil, "%s %s%s HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n",
+		method, conn.pathPrefix, path, conn.commonHeaders, len(body))
 	status, response, err := conn.roundTrip(head, body)
 	if err != nil {
 		return response, err
@@ -71,7 +74,8 @@ func (t *Target) ClaimAndCommit(ctx context.Context, consumer string, load *Load
 	path := "/topics/" + t.Topic + "/consumers/" + consumer
 	committed := make([]atomic.Int64, t.Partitions)
 	return t.runBenchmarkLoop(ctx, load.Connections, load.Duration, func(conn *rawHTTPConn, n int) error {
-		response, err := conn.sendJSON(http.MethodPost, path+"/claim", fmt.Appendf(nil, `{"member":"w%d","limit":1}`, n), http.StatusOK)
+		response, err := conn.sendJSON(http.MethodPost, path+"/claim",
+			fmt.Appendf(nil, `{"member":"w%d","limit":1}`, n), http.StatusOK)
 		if err != nil {
 			return err
 		}
@@ -80,7 +84,8 @@ func (t *Target) ClaimAndCommit(ctx context.Context, consumer string, load *Load
 			return errNoMoreWork
 		}
 		if partition >= int64(len(committed)) || committed[partition].Swap(next) != next-1 {
-			return fmt.Errorf("%w to a claim, which is not the next record of its partition: %.500s", errWrongResponse, response)
+			return fmt.Errorf("%w to a claim, which is not the next record of its partition: %.500s",
+				errWrongResponse, response)
 		}
 		commit := fmt.Appendf(nil, `{"nextOffset":%d,"generation":%d}`, next, jsonIntField(response, `"generation":`))
 		_, err = conn.sendJSON(http.MethodPut, fmt.Sprint(path, "/partitions/", partition), commit, http.StatusOK)
@@ -106,7 +111,8 @@ func (t *Target) CreateTopics(ctx context.Context, s *Topics, maxTopics int64, l
 		if n > maxTopics {
 			return errNoMoreWork
 		}
-		_, err := conn.sendJSON(http.MethodPost, "/topics", fmt.Appendf(nil, `{"name":%q}`, s.topicName(n)), http.StatusCreated)
+		_, err := conn.sendJSON(http.MethodPost, "/topics",
+			fmt.Appendf(nil, `{"name":%q}`, s.topicName(n)), http.StatusCreated)
 		return err
 	})
 }

@@ -136,8 +136,9 @@ func runeStart(text string, i int) int {
 type Tally struct {
 	Topic    string
 	Searched int64
-	Rulings  [Matching + 1]int64 // number of search results of each kind, such as true matches and matches inside a longer word
-	Samples  []string
+	// Rulings counts the search results of each kind, such as true matches and matches inside a longer word.
+	Rulings [Matching + 1]int64
+	Samples []string
 }
 
 // AnyFound reports whether the server's search returned any record, including false positives that will not be
@@ -156,7 +157,9 @@ func (t *Tally) merge(next *Tally) {
 }
 
 // countSearchResults classifies and counts one page of search results, and returns the records that should be erased.
-func (t *Tally) countSearchResults(classifier *matchClassifier, partition int, page *openapi.RecordList) (toErase []openapi.StoredRecord, err error) {
+func (t *Tally) countSearchResults(
+	classifier *matchClassifier, partition int, page *openapi.RecordList,
+) (toErase []openapi.StoredRecord, err error) {
 	t.Searched += page.Searched
 	for i := range page.Records {
 		r := &page.Records[i]

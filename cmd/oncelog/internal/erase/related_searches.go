@@ -91,7 +91,9 @@ func (l *Lead) countMatches(records []openapi.StoredRecord, endOffset int64) (n 
 
 // countSuggestedSearchMatches counts the records in a partition, below p.NextOffset, that match a search to be
 // suggested to the user, such as another spelling of a name.
-func (r *Run) countSuggestedSearchMatches(ctx context.Context, suggestion *Lead, p *openapi.Partition) (found int64, err error) {
+func (r *Run) countSuggestedSearchMatches(
+	ctx context.Context, suggestion *Lead, p *openapi.Partition,
+) (found int64, err error) {
 	find := r.newSearchPageFetcher(suggestion.Search)
 	err = r.searchPartition(ctx, find, p, &searchPosition{}, func(page *openapi.RecordList) error {
 		n, err := suggestion.countMatches(page.Records, p.NextOffset)

@@ -58,8 +58,13 @@ type partitionSearchState struct {
 // NewRun prepares to search the given topics for records to erase. If topics is empty, all topics are searched.
 func (e *Eraser) NewRun(s Search, topics []string) *Run {
 	return &Run{
-		Eraser: e, find: e.newSearchPageFetcher(s), criteria: s, topicNames: slices.Compact(slices.Sorted(slices.Values(topics))),
-		affectedTopics: map[string]bool{}, resumeAt: map[partitionID]searchPosition{}, corruptPartitions: map[string]bool{},
+		Eraser:            e,
+		find:              e.newSearchPageFetcher(s),
+		criteria:          s,
+		topicNames:        slices.Compact(slices.Sorted(slices.Values(topics))),
+		affectedTopics:    map[string]bool{},
+		resumeAt:          map[partitionID]searchPosition{},
+		corruptPartitions: map[string]bool{},
 	}
 }
 
@@ -226,7 +231,9 @@ func (r *Run) forEachPartition(
 	}
 	end := r.startProgress(title, total)
 	defer end()
-	err = fanout.Each(ctx, partitions, func(t *partitionSearchState) error { return r.handlePartitionError(t.Topic, t.id.number, work(t)) })
+	err = fanout.Each(ctx, partitions, func(t *partitionSearchState) error {
+		return r.handlePartitionError(t.Topic, t.id.number, work(t))
+	})
 	for _, t := range partitions {
 		r.resumeAt[t.id] = t.at
 	}
@@ -238,7 +245,10 @@ func (r *Run) forEachPartition(
 func (r *Run) describePartitions(ctx context.Context, topics []openapi.Topic) (all []*partitionSearchState, err error) {
 	for i := range topics {
 		for number := range topics[i].Partitions {
-			all = append(all, &partitionSearchState{Partition: openapi.Partition{Topic: topics[i].Name}, id: partitionID{topics[i].ID, number}})
+			all = append(all, &partitionSearchState{
+				Partition: openapi.Partition{Topic: topics[i].Name},
+				id:        partitionID{topics[i].ID, number},
+			})
 		}
 	}
 	all, err = fanout.Map(ctx, all, func(t *partitionSearchState) (*partitionSearchState, error) {

@@ -27,7 +27,13 @@ func (pos searchPosition) remainingOffsets(p *openapi.Partition) int64 {
 // searchPartition calls visit for each page of search results from the position *at up to p.NextOffset. It
 // advances *at past a page only after visit has returned. The last page may include records beyond
 // p.NextOffset.
-func (e *Eraser) searchPartition(ctx context.Context, find searchPageFetcher, p *openapi.Partition, at *searchPosition, visit func(*openapi.RecordList) error) error {
+func (e *Eraser) searchPartition(
+	ctx context.Context,
+	find searchPageFetcher,
+	p *openapi.Partition,
+	at *searchPosition,
+	visit func(*openapi.RecordList) error,
+) error {
 	for at.remainingOffsets(p) > 0 {
 		var page openapi.RecordList
 		err := e.Retry(ctx, func() (err error) {
@@ -60,7 +66,11 @@ func (e *Eraser) searchPartition(ctx context.Context, find searchPageFetcher, p 
 // many it erased. It batches the offsets from many pages into one erase request, because each request costs the
 // server a disk write.
 func (e *Eraser) searchAndErase(
-	ctx context.Context, find searchPageFetcher, p *openapi.Partition, at *searchPosition, shouldErase func(*openapi.StoredRecord) (bool, error),
+	ctx context.Context,
+	find searchPageFetcher,
+	p *openapi.Partition,
+	at *searchPosition,
+	shouldErase func(*openapi.StoredRecord) (bool, error),
 ) (erased int, err error) {
 	var found openapi.EraseRequest
 	flush := func() error {
@@ -102,7 +112,9 @@ func (e *Eraser) searchAndErase(
 
 // sendEraseRequest sends one erase request, with retries. It returns the number of erased records, and adds it
 // to e.Erased.
-func (e *Eraser) sendEraseRequest(ctx context.Context, topic string, partition int, r openapi.EraseRequest) (erased int, err error) {
+func (e *Eraser) sendEraseRequest(
+	ctx context.Context, topic string, partition int, r openapi.EraseRequest,
+) (erased int, err error) {
 	err = e.Retry(ctx, func() error {
 		response, err := e.Client.Erase(ctx, topic, partition, r)
 		erased += response.Erased

@@ -13,7 +13,8 @@ import (
 // an exclusive lock twice, and two servers would then overwrite each other's records. The directory need not exist yet.
 func WarnOfUnreliableLocks(ctx context.Context, log *slog.Logger, dir string) {
 	if name := nonLocalFileSystemName(nearestExistingPath(dir)); name != "" {
-		log.WarnContext(ctx, "file locks may not work on the data directory's file system, so a second server could start on it and destroy records; use a local disk, or a named volume in Docker",
+		log.WarnContext(ctx,
+			"file locks may not work on the data directory's file system, so a second server could start on it and destroy records; use a local disk, or a named volume in Docker",
 			slog.String("data", dir), slog.String("filesystem", name))
 	}
 }

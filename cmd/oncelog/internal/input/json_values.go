@@ -78,7 +78,8 @@ func (v *jsonValueReader) skipToNextValue() error {
 		case c == ',' && state == needsComma:
 			state = mustFollow
 		case state == needsComma:
-			return fmt.Errorf("line %d has %q after element %d of the array, where JSON needs a comma or ]", number, c, v.at.Element)
+			return fmt.Errorf("line %d has %q after element %d of the array, where JSON needs a comma or ]",
+				number, c, v.at.Element)
 		case c == ',' && !inArray:
 			return fmt.Errorf("line %d has a comma outside of an array; put [ and ] around the values, "+
 				"or remove the commas between them", number)

@@ -39,8 +39,13 @@ func SavedForms(text string) map[string]string {
 	_, _ = io.WriteString(w, crlf)
 	_ = w.Close()
 	return map[string]string{
-		"clean": text, "bom": textfile.BOM + text, "crlf": crlf, "cr": strings.ReplaceAll(text, "\n", "\r"),
-		"unended": strings.TrimSuffix(text, "\n"), "utf16": string(wide), "gzip": packed.String(),
+		"clean":   text,
+		"bom":     textfile.BOM + text,
+		"crlf":    crlf,
+		"cr":      strings.ReplaceAll(text, "\n", "\r"),
+		"unended": strings.TrimSuffix(text, "\n"),
+		"utf16":   string(wide),
+		"gzip":    packed.String(),
 	}
 }
 

@@ -65,7 +65,8 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 		s.Unseen = append(s.Unseen, fmt.Sprintf("some topics: %v", err))
 	}
 	if len(forbidden) > 0 {
-		s.Unseen = append(s.Unseen, strings.Join(forbidden, ", ")+": sources, pushes, dead letters and other callers' consumers, "+
+		s.Unseen = append(s.Unseen, strings.Join(forbidden, ", ")+
+			": sources, pushes, dead letters and other callers' consumers, "+
 			"because the token may not look at them; it needs the scope admin")
 	}
 	looking.Wait()
@@ -122,11 +123,14 @@ func (tc *topicComparer) compareSettings(t *sourceAndTargetTopic) {
 	for f, v := range reflect.ValueOf(from).Fields() {
 		if there := reflect.ValueOf(to).FieldByIndex(f.Index); !v.Equal(there) {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-			tc.reportNotCopied(t.from.Name, "the setting %s=%#v; the copy has %#v", name, v.Interface(), there.Interface())
+			tc.reportNotCopied(t.from.Name, "the setting %s=%#v; the copy has %#v",
+				name, v.Interface(), there.Interface())
 		}
 	}
 	if t.from.Partitions != t.to.Partitions {
-		tc.reportNotCopied(t.from.Name, "the setting partitions=%d; the copy has %d, so record keys go to other partitions", t.from.Partitions, t.to.Partitions)
+		tc.reportNotCopied(t.from.Name,
+			"the setting partitions=%d; the copy has %d, so record keys go to other partitions",
+			t.from.Partitions, t.to.Partitions)
 	}
 	if t.from.ClosedAt != "" && t.to.ClosedAt == "" {
 		tc.reportNotCopied(t.from.Name, "the topic is closed, and the copy is open")

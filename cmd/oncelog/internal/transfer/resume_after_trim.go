@@ -18,13 +18,16 @@ import (
 //
 // The offset is computed from the batch's record count. The result would be wrong if the deleted range had
 // offset gaps, so it is confirmed by comparing record hashes on both servers.
-func (c *Copier) resumeOffsetAfterTrim(ctx context.Context, p *Partition, last *openapi.BatchHeader) (next int64, err error) {
+func (c *Copier) resumeOffsetAfterTrim(
+	ctx context.Context, p *Partition, last *openapi.BatchHeader,
+) (next int64, err error) {
 	from, err := c.Source.Version(ctx)
 	if err != nil {
 		return 0, err
 	}
 	if from.Cluster != "" {
-		return 0, c.newUnknownResumeOffsetError(p, "the cluster has deleted some records of the last batch that was copied to "+c.To)
+		return 0, c.newUnknownResumeOffsetError(p,
+			"the cluster has deleted some records of the last batch that was copied to "+c.To)
 	}
 	copied, _, err := readRecordDigests(ctx, c.Target, p, last.BaseOffset, int(last.Count))
 	if err != nil {
@@ -41,16 +44,20 @@ func (c *Copier) resumeOffsetAfterTrim(ctx context.Context, p *Partition, last *
 	case slices.Equal(first, rest):
 		return offsets[len(rest)-1] + 1, nil
 	}
-	return 0, c.newUnknownResumeOffsetError(p, "records have been erased and trimmed around the last batch that was copied to "+c.To)
+	return 0, c.newUnknownResumeOffsetError(p,
+		"records have been erased and trimmed around the last batch that was copied to "+c.To)
 }
 
 // readRecordDigests reads up to n records of a partition, starting at offset, and returns their content hashes
 // and offsets. A record and its copy on the other server have the same hash.
-func readRecordDigests(ctx context.Context, server *producer.Client, p *Partition, offset int64, n int) (out []sequence.Digest, offsets []int64, err error) {
+func readRecordDigests(
+	ctx context.Context, server *producer.Client, p *Partition, offset int64, n int,
+) (out []sequence.Digest, offsets []int64, err error) {
 	var single batch.Builder
 	for len(out) < n {
 		stored, next, err := server.StoredBatches(ctx, p.Topic, p.Number, producer.Read{
-			Offset: strconv.FormatInt(offset, 10), Limit: min(n, store.MaxReadRecords),
+			Offset: strconv.FormatInt(offset, 10),
+			Limit:  min(n, store.MaxReadRecords),
 		})
 		if err != nil || next <= offset {
 			return out, offsets, err

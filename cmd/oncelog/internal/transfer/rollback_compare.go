@@ -17,7 +17,9 @@ type digestRange struct {
 }
 
 // readDigestRange reads the records in the offset range [from, end) of a partition that begins at earliest.
-func readDigestRange(ctx context.Context, server *producer.Client, p *Partition, earliest, from, end int64) (digestRange, error) {
+func readDigestRange(
+	ctx context.Context, server *producer.Client, p *Partition, earliest, from, end int64,
+) (digestRange, error) {
 	r := digestRange{from: max(from, 0), end: end}
 	first := max(from, earliest)
 	if first >= end {
@@ -59,7 +61,11 @@ func compareRanges(originals, copies *digestRange) rangeComparison {
 	}
 	for i, digest := range slices.Backward(originals.digests) {
 		if j, ok := indexInCopies[digest]; ok {
-			found := rangeComparison{matched: true, missing: originals.offsets[i+1:], deleted: copies.end - copies.offsets[j] - int64(len(copies.digests)-j)}
+			found := rangeComparison{
+				matched: true,
+				missing: originals.offsets[i+1:],
+				deleted: copies.end - copies.offsets[j] - int64(len(copies.digests)-j),
+			}
 			if len(found.missing) > 0 {
 				found.firstMissing = &found.missing[0]
 			}
