@@ -43,6 +43,7 @@ func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client
 		_, err = fmt.Fprintf(std.err, "%d bytes, SHA-256 %x\n", b.Size, b.SHA256)
 		return err
 	}
+
 	if _, err := os.Lstat(c.File); !errors.Is(err, fs.ErrNotExist) {
 		return errors.Join(fmt.Errorf("%s exists already", c.File), err)
 	}
@@ -53,6 +54,7 @@ func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client
 		return err
 	}
 	defer root.Close() //nolint:errcheck // each file in the directory is closed and checked separately
+
 	var b producer.Backup
 	err = writeFileAtomically(root, name, func(w io.Writer) (err error) {
 		if b, err = downloadBackup(ctx, std, client, w); err != nil {
@@ -82,10 +84,12 @@ func openDirectoryRoot(dir string) (*os.Root, error) {
 		return nil, err
 	}
 	defer d.Close() //nolint:errcheck // nothing was written to this handle
+
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return nil, err
 	}
+
 	checked, _ := d.Stat()
 	if opened, _ := root.Stat("."); !os.SameFile(checked, opened) {
 		return nil, errors.Join(fmt.Errorf("%s has just been replaced", dir), root.Close())
@@ -102,6 +106,7 @@ func writeFileAtomically(dir *os.Root, name string, write func(io.Writer) error)
 		return fmt.Errorf("%s: %w", dir.Name(), err)
 	}
 	defer dir.Remove(tempName) //nolint:errcheck // the temporary file no longer exists after a successful rename
+
 	if err := write(f); err != nil {
 		return errors.Join(err, f.Close())
 	}

@@ -102,11 +102,13 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 	if err != nil {
 		return err
 	}
+
 	steps := &bucketTransferProgress{std: std}
 	o := replica.Options{Name: "oncelog bucket init", Progress: steps.update}
 	log, flush := newLogger(std, slog.LevelWarn, "text")
 	defer flush()
 	o.Engine.Logger = log
+
 	var dir string
 	if c.From != "" {
 		if dir, err = host.AsOwner(c.From); err != nil {
@@ -117,6 +119,7 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 		}
 		o.TokenFile = filepath.Join(dir, access.FileName)
 	}
+
 	err = replica.Init(ctx, b, dir, o)
 	steps.finish()
 	if c.IfNotExists && errors.Is(err, replica.ErrUsed) {
@@ -125,6 +128,7 @@ func (c *bucketInitCmd) Run(ctx context.Context, std *stdio) error {
 	if err != nil {
 		return attachBucketExitCode(err)
 	}
+
 	what, data := "an empty store", ""
 	if c.From != "" {
 		what, data = "the store of "+c.From, " --data "+shellQuote(c.From)
@@ -144,6 +148,7 @@ func (c *bucketInitCmd) checkExistingStore(ctx context.Context, std *stdio, b bu
 	case err != nil:
 		return attachBucketExitCode(fmt.Errorf("%s: %w", c.URL, err))
 	}
+
 	_, err := fmt.Fprintf(std.err, "oncelog: %s already has a store; nothing was changed\n", c.URL)
 	return err
 }
@@ -154,6 +159,7 @@ func upgradeLegacyStore(ctx context.Context, std *stdio, dir string) error {
 	if _, err := bolt.Attached(dir); !errors.Is(importer.Explain(dir, err), importer.ErrFirstEngine) {
 		return nil
 	}
+
 	log, flush := newLogger(std, slog.LevelInfo, "text")
 	defer flush()
 	st, err := importer.Open(ctx, dir, bolt.Options{Logger: log})
@@ -180,6 +186,7 @@ func (c *detachFromBucketCmd) Run(std *stdio) error {
 	if err != nil {
 		return err
 	}
+
 	switch err := bolt.Leave(dir, bolt.Options{}); {
 	case errors.Is(err, bolt.ErrNotAttached):
 		return fmt.Errorf("the store in %s has no bucket to leave", c.Dir)
@@ -188,6 +195,7 @@ func (c *detachFromBucketCmd) Run(std *stdio) error {
 	case err != nil:
 		return attachBucketExitCode(fmt.Errorf("leave the bucket with %s: %w", c.Dir, err))
 	}
+
 	_, err = fmt.Fprintf(std.err, "oncelog: %s has left its bucket; serve it without --bucket, and resume its pushes\n",
 		c.Dir)
 	return err
@@ -214,6 +222,7 @@ func (t *bucketTransferProgress) update(step string, done, total int64) {
 	if t.step == "" {
 		t.lastReport = time.Now()
 	}
+
 	if step != t.step {
 		t.finish()
 		t.step = step
@@ -223,10 +232,12 @@ func (t *bucketTransferProgress) update(step string, done, total int64) {
 			t.bar = newByteProgressBar(t.std, step, total)
 		}
 	}
+
 	t.bar.set(done, total)
 	if t.bar != nil || time.Since(t.lastReport) < progressLogInterval {
 		return
 	}
+
 	t.lastReport = time.Now()
 	if countsObjects {
 		fmt.Fprintf(t.std.err, "oncelog: %s: %d of %d slots\n", step, done, total)

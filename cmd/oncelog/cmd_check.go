@@ -37,6 +37,7 @@ func (c *checkCmd) Run(std *stdio) error {
 	if err != nil {
 		return attachDataDirExitCode(fmt.Errorf("check %s: %w", c.Data, importer.Explain(c.Data, err)))
 	}
+
 	if err := writeCheckReport(std, c.Output, report); err != nil {
 		return err
 	}
@@ -93,11 +94,13 @@ func writeCheckReport(std *stdio, format string, r *bolt.Report) error {
 		}
 		return writeJSON(std.out, out)
 	}
+
 	for _, p := range slices.Concat(r.Problems, r.Notes) {
 		if _, err := fmt.Fprintln(std.out, p); err != nil {
 			return err
 		}
 	}
+
 	_, err := fmt.Fprintf(std.out, "%s, %s, %s, %s, %s, %s: %s\n",
 		pluralize(r.Topics, "topic", "topics"), pluralize(r.Partitions, "partition", "partitions"),
 		pluralize(r.Segments, "segment", "segments"), pluralize(r.Batches, "batch", "batches"),
@@ -130,12 +133,14 @@ func (c *compactCmd) Run(ctx context.Context, std *stdio) error {
 	if err != nil {
 		return err
 	}
+
 	bar := newByteProgressBar(std, "compacting", 0)
 	before, after, err := bolt.Compact(ctx, path, bar.set)
 	bar.finish()
 	if err != nil {
 		return attachDataDirExitCode(fmt.Errorf("compact %s: %w", c.Data, importer.Explain(path, err)))
 	}
+
 	_, err = fmt.Fprintf(std.out, "%s: %d bytes before, %d after\n", c.Data, before, after)
 	return err
 }

@@ -49,11 +49,13 @@ func startDemoWebhookTraffic(ctx context.Context, group *errgroup.Group, client 
 	if err != nil {
 		return err
 	}
+
 	source := openapi.SourceSettings{Preset: "stripe", KeyFrom: "body:/data/customer"}
 	request := openapi.SourceRequest{SourceSettings: source, Secrets: secrets}
 	if _, err := client.PutSource(ctx, "invoices", request); err != nil {
 		return err
 	}
+
 	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(demoReceiverIP, "0"))
 	if err != nil {
 		return err
@@ -67,6 +69,7 @@ func startDemoWebhookTraffic(ctx context.Context, group *errgroup.Group, client 
 	group.Go(newPeriodicTask(ctx, time.Second, func(n int) error {
 		return sendInvoicePaidWebhook(ctx, stripe, url+"/hooks/invoices", n)
 	}))
+
 	_, err = client.PutPush(ctx, "invoices", "accounting", openapi.PushRequest{
 		URL:             "http://" + socket.Addr().String() + "/events",
 		Secrets:         secrets,
@@ -91,6 +94,7 @@ func sendInvoicePaidWebhook(ctx context.Context, stripe *signature.Scheme, hook 
 		r.Close = true
 		r.Header.Set("Content-Type", "application/json")
 		stripe.Sign(r.Header, "", body, time.Now())
+
 		response, err := new(http.Client).Do(r)
 		if err != nil {
 			return err
@@ -98,6 +102,7 @@ func sendInvoicePaidWebhook(ctx context.Context, stripe *signature.Scheme, hook 
 		// The status code is not checked, because rejected webhooks show up on the status page.
 		return response.Body.Close()
 	}
+
 	if err := send(); err != nil || n%4 != 1 {
 		return err
 	}

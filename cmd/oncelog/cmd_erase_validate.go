@@ -37,11 +37,13 @@ func (c *eraseCmd) Validate() error {
 	case slices.Contains(c.Topic, ""):
 		return errors.New("--topic is empty")
 	}
+
 	for _, condition := range c.Where {
 		if _, text, _ := strings.Cut(condition, "="); text == "" || text == "*" {
 			return fmt.Errorf("--where %q needs a text, or it would match the records of many people", condition)
 		}
 	}
+
 	for _, text := range c.searchTerms() {
 		// Invalid UTF-8 in a search term typically comes from a list of names that was saved in Latin-1.
 		if strings.ContainsRune(text, utf8.RuneError) && !c.Partial {
@@ -85,6 +87,7 @@ func (c *eraseCmd) warnAboutInvisibleRunes(out io.Writer) {
 				r, found = inside, true
 			}
 		}
+
 		if found {
 			fmt.Fprintf(out, "oncelog: %q has an invisible character (%U); only records that have it too will match\n",
 				text, r)

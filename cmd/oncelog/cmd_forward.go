@@ -72,10 +72,12 @@ func (c *webhookForwardCmd) newTargetClient() (*push.Client, error) {
 	if c.CAFile == "" {
 		return client, nil
 	}
+
 	text, err := textfile.Read(c.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("--ca-file: %w", err)
 	}
+
 	pool, err := x509.SystemCertPool()
 	if err != nil {
 		pool = x509.NewCertPool()
@@ -93,10 +95,12 @@ func (c *webhookForwardCmd) newWebhookTarget(std *stdio) (*push.Target, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r.MaxAttempts = c.SkipAfter
 	// Cap the retry backoff at 10 seconds, because a developer who has just restarted the target is waiting for
 	// the retry.
 	r.MaxDelayMs = new(int64(10_000))
+
 	t, err := push.NewTarget(r)
 	if err != nil {
 		return nil, &usageError{err}
@@ -115,6 +119,7 @@ func (c *webhookForwardCmd) Run(ctx context.Context, std *stdio, client *produce
 		return err
 	}
 	defer sender.Close()
+
 	out := &forwardStatusPrinter{std: std}
 	log := &remotelog.Log{
 		Client:   client,
@@ -147,6 +152,7 @@ func runForwardWorker(
 			fail(fatal)
 		}
 	}
+
 	// The consumer group member ID must be unique. When a member requests partitions, the server revokes those
 	// that it already holds, so two processes with one ID would keep revoking each other's partitions.
 	member := forwardMemberPrefix + "." + rand.Text()[:8]
@@ -159,6 +165,7 @@ func runForwardWorker(
 		}
 		sleepContext(running, time.Second)
 	}
+
 	if running.Err() == nil {
 		out.reportStarted(log.Name, target)
 		w := push.Start(push.Options{
@@ -199,6 +206,7 @@ func releasePreviousLeases(ctx context.Context, log *remotelog.Log) error {
 	if err != nil {
 		return err
 	}
+
 	return fanout.Each(ctx, positions, func(p push.Position) error {
 		// Releases before 0.9 used member IDs that begin with "forward-" instead of "forward.".
 		if strings.HasPrefix(p.Holder, forwardMemberPrefix+".") ||

@@ -43,6 +43,7 @@ func (p *forwardStatusPrinter) reportDeliveryAttempt(a *push.Attempt) {
 	} else if !a.Delivered() {
 		then = "; retry in " + max(0, time.Until(a.RetryAt)).Round(100*time.Millisecond).String()
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	fmt.Fprintf(p.std.out, "%s  partition %d offset %d  %s  %s (%d ms)%s\n",
@@ -68,6 +69,7 @@ func (p *forwardStatusPrinter) reportFenced(partition int, err error) {
 func (p *forwardStatusPrinter) handleServerError(err error) (fatal error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	e, _ := errors.AsType[*producer.Error](err)
 	switch {
 	case err == nil:

@@ -105,11 +105,13 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 			return err
 		}
 	}
+
 	topic, err := c.describeTopic(ctx, std, client)
 	client.CloseIdleConnections()
 	if err != nil {
 		return err
 	}
+
 	if c.Partition == nil && c.defaultsToPartitionZero(topic.Partitions) {
 		c.Partition = new(int)
 	}
@@ -223,6 +225,7 @@ func (c *produceCmd) describeTopic(
 		if !errors.Is(err, producer.CodeUnknownTopic) {
 			return err
 		}
+
 		limits, errLimits := client.Limits(ctx)
 		coversTopic := func(s openapi.StreamPrefix) bool { return strings.HasPrefix(c.Topic, s.Prefix) }
 		if slices.ContainsFunc(limits.StreamPrefixes, coversTopic) {

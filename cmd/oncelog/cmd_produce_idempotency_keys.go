@@ -96,6 +96,7 @@ func (c *produceCmd) produceWithIdempotencyKeys(
 			Partition:          c.Partition,
 		},
 	}
+
 	// Use at most half of the topic's batch limit. The record keys that the server extracts count towards that
 	// limit, and a key may be almost as long as its value.
 	if c.KeyFrom != "" {
@@ -108,6 +109,7 @@ func (c *produceCmd) produceWithIdempotencyKeys(
 	} else if c.KeyFrom != "" && topic.Partitions > 1 {
 		m.splitter = newParallelBatchSplitter(*cutPrefixOrNil(c.IdempotencyKeyFrom, "each:"), topic.Partitions)
 	}
+
 	start := time.Now()
 	delivering := context.WithoutCancel(ctx) // lines that were already read are still sent after an interrupt
 	err := c.startInputReader(std.in, maxBatchBytes).forwardRecordsToSink(ctx, std, recordSink{
@@ -117,6 +119,7 @@ func (c *produceCmd) produceWithIdempotencyKeys(
 	if rest := m.flush(delivering); rest != nil {
 		err = rest // the flush error takes precedence, because it concerns an earlier input line
 	}
+
 	m.printSummary(std.err, time.Since(start))
 	c.warnAboutMissingRecordKeys(std.err, &m.keys)
 	switch {
@@ -134,6 +137,7 @@ func (m *deduplicatingImporter) bufferRecord(ctx context.Context, l *input.Recor
 	if len(bytes.TrimSpace(l.Value)) == 0 {
 		return nil
 	}
+
 	size := m.size + len(l.Value)
 	isFull := len(m.lines) == store.MaxBatchRecords
 	addedToParallelBatch := !isFull && size <= maxParallelBytes && m.tryAddToParallelBatch(l)
@@ -143,6 +147,7 @@ func (m *deduplicatingImporter) bufferRecord(ctx context.Context, l *input.Recor
 		}
 		m.tryAddToParallelBatch(l)
 	}
+
 	m.lines = append(m.lines, *l)
 	m.size += len(l.Value)
 	return nil
@@ -174,6 +179,7 @@ func (m *deduplicatingImporter) sendBatch(ctx context.Context, lines []input.Rec
 	if len(lines) == 0 {
 		return nil
 	}
+
 	request := m.request
 	size := 0
 	request.Values = make([][]byte, 0, len(lines)+1)
@@ -184,6 +190,7 @@ func (m *deduplicatingImporter) sendBatch(ctx context.Context, lines []input.Rec
 	if request.MissingKey == missingKeyStore {
 		request.Values = append(request.Values, uniqueBlankLine(lines[0].At))
 	}
+
 	var response openapi.AppendRecordResponse
 	err := m.retrier.retry(ctx, func() (err error) {
 		response, err = m.client.AppendEach(ctx, m.topic, request)
@@ -206,6 +213,7 @@ func (m *deduplicatingImporter) sendBatch(ctx context.Context, lines []input.Rec
 	case err != nil:
 		return err
 	}
+
 	m.addToTotals(lines, &response)
 	return nil
 }
@@ -213,6 +221,7 @@ func (m *deduplicatingImporter) sendBatch(ctx context.Context, lines []input.Rec
 func (m *deduplicatingImporter) addToTotals(lines []input.Record, response *openapi.AppendRecordResponse) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for i := range lines {
 		m.keys.Add(&lines[i])
 		m.bytes += int64(len(lines[i].Value))
@@ -220,6 +229,7 @@ func (m *deduplicatingImporter) addToTotals(lines []input.Record, response *open
 			m.nulls++
 		}
 	}
+
 	m.stored += response.Count
 	m.duplicates += *response.Duplicates
 	if response.WithoutKey != nil {
@@ -258,6 +268,7 @@ func withInputLineNumber(rejection *producer.Error, lines []input.Record) error 
 	if rejection.Problem == nil || len(rejection.Problem.Errors) == 0 {
 		return rejection
 	}
+
 	fault := rejection.Problem.Errors[0]
 	if strings.HasPrefix(fault.Detail, "has no idempotency key") {
 		fault.Detail += missingKeyHint

@@ -50,10 +50,12 @@ func (s *parallelBatchSplitter) tryAdd(l *input.Record, maxBytes int) bool {
 	if l.Keyless || input.SyntaxFault(l.Value) != nil {
 		return false
 	}
+
 	part := batch.KeyPartition(l.Key, s.partitions) % len(s.parts)
 	if s.sizes[part]+len(l.Value) > maxBytes {
 		return false
 	}
+
 	// Reject the line if its idempotency key may already be in another batch, because the two batches would
 	// race. Content hashes need no check: identical lines have the same record key, and so share a batch.
 	if s.pointer != input.Digest {
@@ -63,6 +65,7 @@ func (s *parallelBatchSplitter) tryAdd(l *input.Record, maxBytes int) bool {
 		}
 		s.batchIndexByKey[id] = part
 	}
+
 	s.parts[part] = append(s.parts[part], *l)
 	s.sizes[part] += len(l.Value)
 	s.lines++

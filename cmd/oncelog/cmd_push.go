@@ -50,6 +50,7 @@ func (f *webhookDeliveryFlags) buildPushRequest(std *stdio, url string) (r opena
 	if r.Headers, err = readHeaders(std, f.HeaderFile); err != nil {
 		return r, err
 	}
+
 	r.Filter = map[string][]string{}
 	for _, filter := range f.Filter {
 		if err := checkFilter(std, filterCondition(filter)); err != nil {
@@ -126,6 +127,7 @@ func (c *webhookPushSetCmd) Run(ctx context.Context, std *stdio, command *kong.C
 	if c.Rate != nil {
 		r.Rate = float64(*c.Rate)
 	}
+
 	// Fetch the webhook's current settings, to warn about any that this command removes. The lookup fails
 	// harmlessly if the webhook is new.
 	before, errBefore := client.Push(ctx, c.Topic, c.Consumer)
@@ -133,6 +135,7 @@ func (c *webhookPushSetCmd) Run(ctx context.Context, std *stdio, command *kong.C
 	if err != nil {
 		return err
 	}
+
 	if errBefore == nil {
 		removed := findRemovedSettings(command, webhookPushFlagValues(&before), webhookPushFlagValues(&p))
 		removed = append(removed, findRemovedHeaders(before.HeaderNames, p.HeaderNames)...)

@@ -40,6 +40,7 @@ func (c *webhookPushResendCmd) Run(ctx context.Context, std *stdio, client *prod
 	if err != nil {
 		return err
 	}
+
 	chosen, accepted, complete := 0, 0, true
 	for _, page := range pages {
 		r := deadLetterResender{
@@ -56,6 +57,7 @@ func (c *webhookPushResendCmd) Run(ctx context.Context, std *stdio, client *prod
 		accepted += r.accepted
 		complete = complete && page.Complete
 	}
+
 	switch {
 	case accepted < chosen:
 		return fmt.Errorf("the target has accepted %d of %s", accepted, pluralize(chosen, "record", "records"))
@@ -77,6 +79,7 @@ func (c *webhookPushResendCmd) fetchSelectedDeadLetters(
 		letter := openapi.DeadLetter{Partition: *c.Partition, Offset: *c.Offset}
 		return []openapi.DeadLetterList{{Complete: true, Items: []openapi.DeadLetter{letter}}}, nil
 	}
+
 	pages, err := paging.All(func(p producer.Page) (_ []openapi.DeadLetterList, _ *string, err error) {
 		var page openapi.DeadLetterList
 		if c.Key == "" {
@@ -123,6 +126,7 @@ func (r *deadLetterResender) run(ctx context.Context) error {
 		}
 		queues[queueIndex[l.ResendQueue]] = append(queues[queueIndex[l.ResendQueue]], i)
 	}
+
 	err := fanout.Each(ctx, fanout.Numbers(len(queues)), func(q int) error {
 		for ; len(queues[q]) > 0 && !r.hasFailed(); queues[q] = queues[q][1:] {
 			if err := r.resend(ctx, queues[q][0]); err != nil {
@@ -131,6 +135,7 @@ func (r *deadLetterResender) run(ctx context.Context) error {
 		}
 		return nil
 	})
+
 	// Results are printed in order, so a resend that was aborted by an error holds back all later results.
 	// Print those now.
 	for ; r.printed < len(r.results); r.printed++ {
@@ -152,12 +157,14 @@ func (r *deadLetterResender) resend(ctx context.Context, i int) error {
 	if errors.Is(err, producer.CodeRateLimited) {
 		return err // after a rate limit, fanout.Each retries the rest of this queue
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil && !(r.cmd.hasAllOrKeyFlag() && isPerRecordError(err)) {
 		r.failure = cmp.Or(r.failure, err)
 		return err
 	}
+
 	r.results[i] = &resendResult{out, err}
 	if out.Result == openapi.ResendAccepted {
 		r.accepted++
@@ -205,6 +212,7 @@ func (c *webhookPushResendCmd) writeResult(std *stdio, line resendOutputLine) er
 	if c.Output == outputJSON {
 		return writeJSON(std.out, line)
 	}
+
 	detail := map[string]string{
 		openapi.ResendGone:     cmp.Or(line.Reason, "the record has been deleted"), // an older server gives no reason
 		openapi.ResendFiltered: "the push's filter excludes it",
@@ -213,6 +221,7 @@ func (c *webhookPushResendCmd) writeResult(std *stdio, line resendOutputLine) er
 	if a := line.Attempt; a != nil {
 		detail = a.ID + "  " + formatAttemptResult(a)
 	}
+
 	_, err := fmt.Fprintf(std.out, "partition %d offset %d  %s  %s\n", line.Partition, line.Offset, line.Result, detail)
 	return err
 }

@@ -55,17 +55,21 @@ func (c *webhookPushShowCmd) Run(ctx context.Context, std *stdio, client *produc
 	if err != nil {
 		return err
 	}
+
 	consumer, err := client.Consumer(ctx, c.Topic, c.Consumer)
 	// A missing consumer is not an error, because the server's delivery worker creates it again.
 	if err != nil && !errors.Is(err, producer.CodeUnknownConsumer) {
 		return err
 	}
+
 	if c.Output == outputJSON {
 		return writeJSON(std.out, webhookPushJSONOutput{&p, consumer.OldestWaitingAt})
 	}
+
 	columns := strings.Replace(webhookPushColumns(&p), "concurrency", "concurrency limit", 1) + " oldestWaiting"
 	summary := newWebhookPushTableRow(&p)
 	summary.OldestWaiting = formatOldestPendingAge(&consumer.ConsumerSummary)
+
 	var (
 		partitions []deliveryProgressTableRow
 		failures   []*openapi.PushAttempt
@@ -80,6 +84,7 @@ func (c *webhookPushShowCmd) Run(ctx context.Context, std *stdio, client *produc
 			failures = append(failures, partition.LastFailure)
 		}
 	}
+
 	return errors.Join(
 		writeItems(std, c.outputFlags, []webhookPushTableRow{summary}, columns),
 		writeSubtable(std, c.outputFlags, "Partitions", partitions,

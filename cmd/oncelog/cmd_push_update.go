@@ -69,6 +69,7 @@ func (c *webhookPushUpdateCmd) Run(
 	if c.DeadLetterTopic != nil && *c.DeadLetterTopic == "" {
 		return &usageError{errors.New("--dead-letter-topic is empty; to remove it, use --clear dead-letter-topic")}
 	}
+
 	before, err := client.Push(ctx, c.Topic, c.Consumer)
 	if err != nil {
 		return err
@@ -77,14 +78,17 @@ func (c *webhookPushUpdateCmd) Run(
 	if err != nil {
 		return err
 	}
+
 	if i := slices.Index(cleared, "headers"); i >= 0 && change.Headers != nil {
 		cleared = slices.Delete(cleared, i, i+1)
 		markOmittedKeysForDeletion(change.Headers, before.HeaderNames)
 	}
+
 	p, err := client.UpdatePush(ctx, c.Topic, c.Consumer, change, cleared...)
 	if err != nil {
 		return err
 	}
+
 	if c.Concurrency != nil {
 		warnIfDeliveryUnordered(ctx, std, client, &p)
 	}
@@ -108,6 +112,7 @@ func (c *webhookPushUpdateCmd) buildUpdateRequest(std *stdio, before *openapi.Pu
 	if err != nil {
 		return openapi.UpdatePushRequest{}, err
 	}
+
 	change := openapi.UpdatePushRequest{
 		URL:             c.Target,
 		Preset:          c.Preset,
@@ -119,6 +124,7 @@ func (c *webhookPushUpdateCmd) buildUpdateRequest(std *stdio, before *openapi.Pu
 		Concurrency:     c.Concurrency,
 		Rate:            (*float64)(c.Rate),
 	}
+
 	if c.SecretFile != "" {
 		change.Secrets = read.Secrets
 	}
@@ -174,6 +180,7 @@ func resolveFieldsToClear(
 		if long, ok := shortNames[flag]; ok {
 			flag = long
 		}
+
 		switch field, known := fields[flag]; {
 		case !known:
 			return nil, &usageError{fmt.Errorf("--clear cannot clear %q; it takes %s",

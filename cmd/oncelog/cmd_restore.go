@@ -58,6 +58,7 @@ func (f *timestampFlag) UnmarshalText(text []byte) error {
 		return fmt.Errorf("%q is not a time with a time zone; "+
 			"write one such as 2026-01-02T03:04:05Z or 2026-01-02T04:04:05+01:00", text)
 	}
+
 	if t.IsZero() {
 		t = t.Add(1) // avoid the zero time, which replica.Restore takes to mean "restore everything"
 	}
@@ -87,6 +88,7 @@ func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
 	if c.sourceIsBucket() {
 		return c.restoreFromBucket(ctx, std)
 	}
+
 	var from restoreSource
 	defer from.close()
 	if err := from.open(std, c.File); err != nil {
@@ -96,6 +98,7 @@ func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
 	if err != nil {
 		return err
 	}
+
 	bar := newByteProgressBar(std, "restoring", 0)
 	report, err := importer.Restore(ctx, dir, from.store, bolt.RestoreOptions{
 		SHA256:   from.sha256,
@@ -111,6 +114,7 @@ func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
 		}
 		return err
 	}
+
 	if err := writeCheckReport(std, "text", report); err != nil {
 		return err
 	}
@@ -118,6 +122,7 @@ func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
 		return &exitError{exitDamaged, fmt.Errorf("%s: %s found, nothing was restored; --damaged restores the rest",
 			c.File, pluralize(n, "problem", "problems"))}
 	}
+
 	if err := from.copySecrets(std, dir); err != nil {
 		return err
 	}
@@ -133,6 +138,7 @@ func (c *restoreCmd) restoreFromBucket(ctx context.Context, std *stdio) error {
 	if err != nil {
 		return err
 	}
+
 	steps := &bucketTransferProgress{std: std}
 	last, err := replica.Restore(ctx, b, dir, time.Time(c.At), replica.Options{
 		TokenFile: filepath.Join(dir, access.FileName),
@@ -142,6 +148,7 @@ func (c *restoreCmd) restoreFromBucket(ctx context.Context, std *stdio) error {
 	if err != nil {
 		return attachBucketExitCode(err)
 	}
+
 	_, err = fmt.Fprintf(std.err, "oncelog: restored to %s, up to slot %d, which was written at %s\n",
 		c.Dir, last.Slot, last.At.UTC().Format(time.RFC3339Nano))
 	if err != nil {
@@ -156,6 +163,7 @@ func (c *restoreCmd) reportSuccess(std *stdio, dir string) error {
 	if err != nil {
 		return err
 	}
+
 	if _, err := os.Stat(filepath.Join(dir, access.FileName)); err != nil {
 		fmt.Fprintf(std.err, "oncelog: a backup has no access tokens: if the old server had tokens, "+
 			"copy its %s to %s before you start the new server, and give the file the same owner as the directory\n",
@@ -203,6 +211,7 @@ func (s *restoreSource) open(std *stdio, path string) error {
 		s.store = bufio.NewReader(std.in)
 		return nil
 	}
+
 	f, err := s.openFile(path)
 	if err != nil {
 		return err
@@ -210,6 +219,7 @@ func (s *restoreSource) open(std *stdio, path string) error {
 	if info, err := f.Stat(); err == nil && info.IsDir() {
 		return s.openDirectory(path)
 	}
+
 	s.store = f
 	return s.readChecksumFile(path + checksumFileSuffix)
 }
@@ -236,6 +246,7 @@ func (s *restoreSource) readChecksumFile(path string) error {
 	} else if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
+
 	s.sha256 = new([sha256.Size]byte)
 	if _, err := io.ReadFull(hex.NewDecoder(f), s.sha256[:]); err != nil {
 		return fmt.Errorf("%s: it does not begin with a SHA-256: %w", path, err)
@@ -252,6 +263,7 @@ func (s *restoreSource) openDirectory(dir string) error {
 		const why = "so its files would change while they are read; use oncelog backup, or a snapshot of the disk"
 		return &exitError{exitInUse, fmt.Errorf("data directory %s: %w, %s", dir, bolt.ErrInUse, why)}
 	}
+
 	s.store = f
 	if s.walFiles, err = s.openExistingFiles(dir, journal.Files[:]...); err != nil {
 		return err
@@ -281,11 +293,13 @@ func (s *restoreSource) copySecrets(std *stdio, dir string) error {
 		return err
 	}
 	defer root.Close() //nolint:errcheck // each file in the directory is closed and checked separately
+
 	for name, from := range s.secrets {
 		if _, err := root.Lstat(name); err == nil {
 			fmt.Fprintf(std.err, "oncelog: %s was not copied, because the new directory already has one\n", name)
 			continue
 		}
+
 		err := writeFileAtomically(root, name, func(w io.Writer) error {
 			_, err := io.Copy(w, from)
 			return err
@@ -294,5 +308,6 @@ func (s *restoreSource) copySecrets(std *stdio, dir string) error {
 			return fmt.Errorf("the store is restored, but copy %s yourself before you start the server: %w", name, err)
 		}
 	}
+
 	return journal.SyncDir(dir)
 }

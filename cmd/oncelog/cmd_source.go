@@ -68,6 +68,7 @@ func (c *webhookSourceFlags) validateFieldSelectors() error {
 		}
 		return validateFieldSelector(flag, place, forms...)
 	}
+
 	return cmp.Or(
 		check("--idempotency-key-from", c.IdempotencyKeyFrom, inRequest...),
 		check("--key-from", c.KeyFrom, inRequest...),
@@ -97,6 +98,7 @@ func (c *webhookSourceSetCmd) Run(
 	if err := c.validateFieldSelectors(); err != nil {
 		return err
 	}
+
 	request := openapi.SourceRequest{SourceSettings: openapi.SourceSettings{
 		Preset:             c.Preset,
 		IdempotencyKeyFrom: c.IdempotencyKeyFrom,
@@ -115,6 +117,7 @@ func (c *webhookSourceSetCmd) Run(
 	if request.Secrets, err = readSecrets(std, c.SecretFile, c.Preset); err != nil {
 		return err
 	}
+
 	// Fetch the inbound webhook's current settings, to warn about any that this command removes. The lookup
 	// fails harmlessly if the webhook is new.
 	before, _ := client.Source(ctx, c.Topic)
@@ -134,6 +137,7 @@ func (c *webhookSourceSetCmd) Run(
 	if err != nil {
 		return replaceFieldNamesWithFlags(err)
 	}
+
 	warnAboutRemovedSettings(std, "source",
 		findRemovedSettings(command, webhookSourceFlagValues(&before), webhookSourceFlagValues(&source)))
 	fmt.Fprintf(std.err, "oncelog: give the sender this server's public address with the path /hooks/%s\n", c.Topic)
@@ -144,6 +148,7 @@ func (c *webhookSourceSetCmd) Run(
 				"start the server with --max-body-bytes 32MiB, and run %s\n",
 			byteSize(source.MaxBytes), advice.Command("topic update", "--max-batch-bytes 32MiB", c.Topic))
 	}
+
 	return writeItems(std, c.outputFlags, []openapi.Source{source}, sourceColumns)
 }
 
@@ -163,6 +168,7 @@ func (c *webhookSourceShowCmd) Run(ctx context.Context, std *stdio, client *prod
 	if err := c.printWebhookSource(std, &source); err != nil {
 		return err
 	}
+
 	if c.Output != outputJSON && source.Outages != nil && len(*source.Outages) > 0 {
 		fmt.Fprint(std.out, "\nNo server was ready in these periods, so have the sender redeliver them:\n")
 		// Print the outage times verbatim, not in a table that might round them, because users paste them into
@@ -171,6 +177,7 @@ func (c *webhookSourceShowCmd) Run(ctx context.Context, std *stdio, client *prod
 			fmt.Fprintf(std.out, "from %s to %s\n", o.From, o.To)
 		}
 	}
+
 	return writeSubtable(std, c.outputFlags, "Last refusals", source.Refusals, "at code detail")
 }
 
@@ -196,6 +203,7 @@ func (o outputFlags) printWebhookSource(std *stdio, source *openapi.Source) erro
 			columns = append(columns, optional[0])
 		}
 	}
+
 	return writeItems(std, o, []*openapi.Source{source}, strings.Join(columns, " "))
 }
 

@@ -51,6 +51,7 @@ func (c *webhookSourceUpdateCmd) Run(
 	if !changesSignature && len(cleared) == 0 && !isAnyFlagSet(command, sourceFieldsByFlag) {
 		return errNoChange
 	}
+
 	change := openapi.UpdateSourceRequest{
 		Preset:             c.Preset,
 		IdempotencyKeyFrom: nilIfEmpty(c.IdempotencyKeyFrom),
@@ -77,6 +78,7 @@ func (c *webhookSourceUpdateCmd) Run(
 			return err
 		}
 	}
+
 	source, err := client.UpdateSource(ctx, c.Topic, change, cleared...)
 	if err != nil {
 		return replaceFieldNamesWithFlags(err)

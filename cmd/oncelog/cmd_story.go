@@ -33,12 +33,14 @@ func (c *deliveryStoryCmd) Validate() error {
 	if err != nil {
 		return err
 	}
+
 	ways := 0
 	for _, given := range []bool{c.ID != "", c.IdempotencyKey != "", byPosition} {
 		if given {
 			ways++
 		}
 	}
+
 	switch {
 	case ways != 1:
 		return errors.New("name the record in one way: by its event id, by --idempotency-key, " +
@@ -62,6 +64,7 @@ func (c *deliveryStoryCmd) Run(ctx context.Context, std *stdio, client *producer
 	if err != nil {
 		return err
 	}
+
 	if c.Output == outputJSON {
 		return writeJSON(std.out, story)
 	}
@@ -69,6 +72,7 @@ func (c *deliveryStoryCmd) Run(ctx context.Context, std *stdio, client *producer
 	if err := writeItems(std, c.outputFlags, []openapi.Story{story}, columns); err != nil {
 		return err
 	}
+
 	type deliveryStatusRow struct {
 		Consumer string `json:"consumer"`
 		State    string `json:"state"`
@@ -103,6 +107,7 @@ func formatDeliveryDetails(c *openapi.StoryConsumer, erased bool) string {
 	if erased {
 		details = append(details, "the record was erased")
 	}
+
 	switch {
 	case c.Outcome == openapi.StoryOutcomeSkipped:
 		details = append(details, "a seek passed it, the consumer began after it, or it was trimmed first")
@@ -111,12 +116,14 @@ func formatDeliveryDetails(c *openapi.StoryConsumer, erased bool) string {
 	case c.Behind != nil:
 		details = append(details, fmt.Sprintf("behind offset %d, which has the same key", *c.Behind))
 	}
+
 	if c.Filtered {
 		details = append(details, "the filter excludes it")
 	}
 	if l := c.Letter; l != nil {
 		details = append(details, fmt.Sprintf("given up at %s: %s", l.At, formatStatusWithBody(l.Error, l.Answer)))
 	}
+
 	switch a := c.Attempt; {
 	case a == nil:
 	case a.Status != nil && *a.Status/100 == 2:
@@ -125,5 +132,6 @@ func formatDeliveryDetails(c *openapi.StoryConsumer, erased bool) string {
 		// Show a failed attempt only if the dead letter's details do not already describe it.
 		details = append(details, fmt.Sprintf("failed at %s: %s", a.At, formatAttemptResult(a)))
 	}
+
 	return strings.Join(details, "; ")
 }

@@ -37,14 +37,17 @@ func tidyWithProgressBar(ctx context.Context, std *stdio, client *producer.Clien
 	if !isTerminal(std.err) {
 		return client.Tidy(ctx)
 	}
+
 	// Show a spinner instead of a bar, because the total amount of compaction work is unknown.
 	bar := &progressBar{bars: mpb.New(mpb.WithOutput(unsanitizedWriter(std.err)), mpb.WithWidth(1))}
 	bar.bar = bar.bars.AddSpinner(0, mpb.PrependDecorators(decor.Name("tidying")),
 		mpb.AppendDecorators(decor.CurrentKibiByte("% .1f on disk"),
 			decor.Elapsed(decor.ET_STYLE_GO, decor.WCSyncSpace)))
+
 	ended := make(chan error, 1)
 	before := fetchStoreDiskUsage(ctx, client)
 	go func() { ended <- client.Tidy(ctx) }()
+
 	for size := before; ; size = fetchStoreDiskUsage(ctx, client) {
 		bar.set(size, 0)
 		select {

@@ -29,6 +29,7 @@ func listAcrossTopics[T any](ctx context.Context, std *stdio, client *producer.C
 	if err != nil {
 		return nil, err
 	}
+
 	names := make([]string, len(topics))
 	for i := range topics {
 		names[i] = topics[i].Name
@@ -37,6 +38,7 @@ func listAcrossTopics[T any](ctx context.Context, std *stdio, client *producer.C
 	if err != nil || topic != "" {
 		return found, err
 	}
+
 	seesAll, err := inventory.SeesAllTopics(ctx, client)
 	if err == nil && !seesAll {
 		fmt.Fprintln(std.err,
@@ -63,6 +65,7 @@ func (c *webhookSourceListCmd) Run(ctx context.Context, std *stdio, client *prod
 	if err != nil {
 		return err
 	}
+
 	rows := make([]webhookSourceListRow, len(sources))
 	for i, s := range sources {
 		rows[i] = webhookSourceListRow{s.Topic, s.Preset, s.SecretCount, s.MaxBytes, s.IdempotencyKeyFrom, s.KeyFrom}
@@ -88,6 +91,7 @@ func (c *webhookPushListCmd) Run(ctx context.Context, std *stdio, client *produc
 	if err != nil {
 		return err
 	}
+
 	rows := make([]webhookPushListRow, len(pushes))
 	for i, p := range pushes {
 		// An older server does not report a concurrency, which is then shown as 1.

@@ -28,6 +28,7 @@ func normalizeEnvironment(warnings io.Writer) {
 		if !settingEnvVarPattern.MatchString(name) {
 			continue
 		}
+
 		value := textfile.Unquote(given)
 		switch {
 		case value != given && pathExists(given):

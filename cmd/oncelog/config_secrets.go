@@ -27,6 +27,7 @@ func readLines(std *stdio, flag, file string) (lines []string, err error) {
 	if err != nil {
 		return nil, &usageError{fmt.Errorf("%s: %w", flag, err)}
 	}
+
 	if lines = textfile.Lines(string(text)); len(lines) == 0 {
 		return nil, &usageError{fmt.Errorf("%s: %s is empty", flag, file)}
 	}
@@ -41,6 +42,7 @@ func readSecrets(std *stdio, file, preset string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	const prefix = "whsec_" // every Stripe and Standard Webhooks secret begins with this prefix
 	prefixed := (preset == "standard" || preset == "stripe") && strings.Contains(strings.Join(lines, ""), prefix)
 	secrets := slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
@@ -50,6 +52,7 @@ func readSecrets(std *stdio, file, preset string) ([]string, error) {
 	if len(secrets) == 0 {
 		secrets = lines
 	}
+
 	for i, secret := range secrets {
 		if value, _ := textfile.Unwrap(secret); prefixed && strings.HasPrefix(value, prefix) {
 			secrets[i] = value
@@ -81,6 +84,7 @@ func readHeaders(std *stdio, file string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	headers, seen := map[string]string{}, map[string]bool{}
 	for i, line := range slices.DeleteFunc(lines, textfile.IsComment) {
 		// A header copied from curl -H has quotes around the whole line.
@@ -96,6 +100,7 @@ func readHeaders(std *stdio, file string) (map[string]string, error) {
 		default:
 			headers[name], seen[canonical] = value, true
 		}
+
 		if strayQuoteOrCommentPattern.MatchString(value) {
 			fmt.Fprintf(std.err, "oncelog: warning: %s in --header-file has quotes or a # comment, "+
 				"which are sent as part of its value\n", name)

@@ -72,6 +72,7 @@ func (c *credentialFlags) tlsConfig() (*tls.Config, error) {
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}
+
 	if c.CAFile != "" {
 		var err error
 		if config.RootCAs, err = loadCACertPool(c.CAFile); err != nil {
@@ -111,6 +112,7 @@ func (f *connectionFlags) newClient(more ...producer.ClientOption) (*producer.Cl
 	if err != nil {
 		return nil, err
 	}
+
 	if !strings.Contains(f.URL, "://") {
 		f.URL = "http://" + f.URL
 	}
@@ -137,6 +139,7 @@ func errorMessageWithHint(err error) string {
 		return "interrupted"
 	case !ok:
 		return err.Error()
+
 	}
 	text, help := e.Error(), ""
 	switch {
@@ -157,6 +160,7 @@ func errorMessageWithHint(err error) string {
 		text = "the server cannot be reached: " + e.Err.Error()
 		help = "; start one with oncelog serve, or choose another with --url or ONCELOG_URL"
 	}
+
 	return strings.Replace(err.Error(), e.Error(), sanitizeLine(text), 1) + help
 }
 
@@ -173,6 +177,7 @@ type retryFlags struct {
 func (r *retryFlags) retry(ctx context.Context, try func() error) error {
 	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	var last error // the last retryable error before --give-up-after elapsed
 	reported := false
 	err := producer.Retry(limited, func() error {
@@ -190,10 +195,12 @@ func (r *retryFlags) retry(ctx context.Context, try func() error) error {
 		}
 		return err
 	})
+
 	if reported {
 		// After ctx has ended, try may have returned nil without reaching the server.
 		r.outage.retryFinished(err == nil && ctx.Err() == nil)
 	}
+
 	switch {
 	case err == nil:
 		return nil

@@ -32,6 +32,7 @@ func webhookPushFlagValues(p *openapi.Push) flagValuesByName {
 		"max-attempts":      strconv.Itoa(p.MaxAttempts),
 		"concurrency":       strconv.Itoa(p.Concurrency),
 	}
+
 	if p.SecretCount > 0 {
 		v["secret-file"] = redactedValue
 	}
@@ -64,6 +65,7 @@ func webhookSourceFlagValues(s *openapi.Source) flagValuesByName {
 		"signed":               s.Signed,
 		"timestamp-from":       s.TimestampFrom,
 	}
+
 	for flag, value := range v {
 		if value != "" {
 			v[flag] = shellQuote(value)

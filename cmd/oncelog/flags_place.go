@@ -79,6 +79,7 @@ func (c filterCondition) validate(flag string) error {
 	} else if operator, _ := c.findUnsupportedOperator(); mistake != "" && operator != "" {
 		mistake += "; " + onlyEqualsHint
 	}
+
 	if mistake != "" {
 		return fmt.Errorf("%s %q: %s", flag, c, mistake)
 	}

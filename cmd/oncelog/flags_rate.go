@@ -44,6 +44,7 @@ func (r *requestsPerSecond) UnmarshalText(text []byte) error {
 		*r = 0
 		return nil
 	}
+
 	count, seconds, ok := parseRateParts(given)
 	if !ok {
 		return fmt.Errorf("%q is not a rate; write requests a second, such as 20 or 0.5, or name the time, "+
@@ -53,6 +54,7 @@ func (r *requestsPerSecond) UnmarshalText(text []byte) error {
 		return fmt.Errorf("%q is ambiguous; write %s%s if the point separates thousands, "+
 			"or %[2]s.%[3]s0 if it is a decimal point", text, parts[1], parts[2])
 	}
+
 	perSecond := requestsPerSecond(count / seconds)
 	if count != 0 && (perSecond < minRate || perSecond > maxRate) {
 		return fmt.Errorf("%q is not between 0.001 and 10,000 requests a second; 0 means no limit", text)
@@ -67,10 +69,12 @@ func parseRateParts(text string) (count, seconds float64, ok bool) {
 	if parts == nil {
 		return 0, 0, false
 	}
+
 	count, err := strconv.ParseFloat(strings.NewReplacer(",", "", "_", "", " ", "").Replace(parts[1]), 64)
 	if err != nil || parts[3] == "" {
 		return count, 1, err == nil
 	}
+
 	times := 1.0
 	if parts[2] != "" {
 		times, err = strconv.ParseFloat(parts[2], 64)
@@ -88,6 +92,7 @@ func (r requestsPerSecond) String() string {
 			return strconv.FormatFloat(whole, 'f', 0, 64) + "/" + unit
 		}
 	}
+
 	count := strconv.FormatFloat(float64(r), 'f', -1, 64)
 	if ambiguousDecimalPattern.MatchString(count) {
 		// Print 1.234 as 1.2340, because the parser rejects a point that could be a thousands separator.

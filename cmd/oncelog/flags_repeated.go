@@ -67,11 +67,13 @@ func checkRepeatedFlags(command *kong.Context, warnings io.Writer) error {
 	for _, p := range command.Path {
 		times[p.Flag]++
 	}
+
 	for _, f := range command.Flags() {
 		noted, ok := f.Mapper.(*repeatedFlagTracker)
 		if !ok || len(slices.Compact(noted.values[:times[f]])) < 2 {
 			continue
 		}
+
 		if slices.Contains(strictCommands, command.Selected().Path()) && !slices.Contains(harmlessFlags, f.Name) {
 			return fmt.Errorf("--%s is given with different values, but takes only one; nothing was changed, "+
 				"so run the command once for each", f.Name)

@@ -86,6 +86,7 @@ func addHelpExamplesAndLinks(parent *kong.Node) {
 		if parent.Parent != nil {
 			command.Group = &kong.Group{Key: "commands", Title: "Commands:"}
 		}
+
 		if lines := examples[command.Path()]; lines != nil {
 			command.Detail += "\n\nFor example:\n\n\t" + strings.Join(lines, "\n\t")
 		}
@@ -94,6 +95,7 @@ func addHelpExamplesAndLinks(parent *kong.Node) {
 			page = "reference.md#" + strings.ReplaceAll(command.Path(), " ", "-")
 		}
 		command.Detail = strings.TrimSpace(command.Detail + "\n\nManual: docs/" + page + " in oncelog's source code")
+
 		addHelpExamplesAndLinks(command)
 	}
 }
@@ -116,6 +118,7 @@ func printHelp(options kong.HelpOptions, command *kong.Context) error {
 	if command.Selected() != nil {
 		return kong.DefaultHelpPrinter(options, command)
 	}
+
 	var printed strings.Builder
 	out := command.Stdout
 	command.Stdout = &printed
@@ -124,6 +127,7 @@ func printHelp(options kong.HelpOptions, command *kong.Context) error {
 	if err != nil {
 		return err
 	}
+
 	first := commandGroups["start"]
 	text := strings.Replace(printed.String(), "\n"+first, "\nCommands:\n\n"+first, 1)
 	for _, title := range commandGroups {

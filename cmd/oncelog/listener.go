@@ -24,6 +24,7 @@ func listen(ctx context.Context, address, urlFile string, useTLS bool) (*listene
 	if err != nil {
 		return nil, fmt.Errorf("%w (--listen or ONCELOG_LISTEN)", err)
 	}
+
 	l := &listener{Listener: socket, scheme: "http", urlFile: urlFile}
 	if useTLS {
 		l.scheme = "https"
@@ -45,6 +46,7 @@ func (l *listener) writeURLFile() error {
 	if l.urlFile == "" {
 		return nil
 	}
+
 	tempPath := l.urlFile + "." + rand.Text() // a random name, so that an attacker cannot plant a symlink there
 	if err := os.WriteFile(tempPath, []byte(l.url()+"\n"), 0o600); err != nil {
 		return err

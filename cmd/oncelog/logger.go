@@ -22,6 +22,7 @@ func newLogger(std *stdio, level slog.Level, format string) (log *slog.Logger, f
 		}
 		return slog.New(slog.NewJSONHandler(w, o))
 	}
+
 	w := &asyncLogWriter{lines: make(chan []byte, 1024), flushed: make(chan struct{})}
 	go w.run(std.err, to(std.err))
 	return to(w), w.flush
@@ -65,6 +66,7 @@ func (w *asyncLogWriter) flush() {
 	case <-late:
 		return
 	}
+
 	select {
 	case <-w.flushed:
 	case <-late:

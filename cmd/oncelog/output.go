@@ -34,10 +34,12 @@ func writeItems[T any](std *stdio, o outputFlags, items []T, columns string) err
 		}
 		return nil
 	}
+
 	table := tabwriter.NewWriter(std.out, 0, 0, 2, ' ', 0)
 	head := regexp.MustCompile(`\w+\.`).ReplaceAllString(columns, "")
 	head = regexp.MustCompile(`[A-Z]`).ReplaceAllString(head, "_$0")
 	fmt.Fprintln(table, strings.ReplaceAll(strings.ToUpper(head), " ", "\t"))
+
 	for _, item := range items {
 		text, err := json.Marshal(item)
 		if err != nil {
@@ -62,6 +64,7 @@ func formatTableCell(item json.RawMessage, path string) string {
 		_ = json.Unmarshal(item, &fields) // the caller has just encoded item, so it is valid JSON
 		item = fields[name]
 	}
+
 	var value any
 	_ = json.Unmarshal(item, &value)
 	switch v := value.(type) {
@@ -127,6 +130,7 @@ func newProgressBar(std *stdio, title string, total int64, show ...decor.Decorat
 	if !isTerminal(std.err) {
 		return nil
 	}
+
 	const width = 40
 	p := &progressBar{bars: mpb.New(mpb.WithOutput(unsanitizedWriter(std.err)), mpb.WithWidth(width))}
 	p.bar = p.bars.AddBar(total, mpb.PrependDecorators(decor.Name(sanitizeLine(title))), mpb.AppendDecorators(show...),

@@ -81,6 +81,7 @@ func shellQuote(text string) string {
 	if utf8.ValidString(text) && !strings.ContainsFunc(text, isTerminalControlRune) {
 		return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 	}
+
 	// Control characters can only be written with $'…' quoting. Single quotes are escaped in octal, so a shell
 	// that lacks this syntax still sees one quoted string and executes nothing in it.
 	var word strings.Builder

@@ -36,12 +36,14 @@ func setUpTracing(ctx context.Context, log *slog.Logger) (provider trace.TracerP
 	if endpoint == "" || isDisabled {
 		return nil, off
 	}
+
 	// The OpenTelemetry SDK reports background errors only through its global logger and error handler.
 	otel.SetLogger(logr.FromSlogHandler(log.Handler()))
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
 		log.WarnContext(ctx, "spans were lost", slog.Any("error", err))
 	}))
 	warnAboutUnsupportedOTelVars(ctx, log)
+
 	exporter, err := otlptracehttp.New(ctx)
 	if err != nil {
 		log.WarnContext(ctx, "no traces", slog.Any("error", err))
@@ -49,6 +51,7 @@ func setUpTracing(ctx context.Context, log *slog.Logger) (provider trace.TracerP
 	}
 	p := sdktrace.NewTracerProvider(sdktrace.WithBatcher(exporter), sdktrace.WithResource(newTracingResource(ctx, log)))
 	log.InfoContext(ctx, "traces are on")
+
 	return p, func(ctx context.Context) {
 		limited, cancel := context.WithTimeout(ctx, traceFlushTimeout)
 		defer cancel()

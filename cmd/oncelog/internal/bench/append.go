@@ -101,6 +101,7 @@ func (t *Target) measureAppends(ctx context.Context, load *Load) (*Result, []off
 	if err != nil {
 		return nil, nil, err
 	}
+
 	begin := time.Now().Add(load.Duration / 10)
 	group, running := errgroup.WithContext(ctx)
 	for _, c := range connections {
@@ -108,6 +109,7 @@ func (t *Target) measureAppends(ctx context.Context, load *Load) (*Result, []off
 	}
 	err = group.Wait()
 	took := max(min(time.Since(begin), load.Duration), 1)
+
 	stats := make([]requestStats, len(connections))
 	all := make([]offsetSetChecksum, t.Partitions)
 	for i, c := range connections {
@@ -129,10 +131,12 @@ func (t *Target) connectProducers(ctx context.Context, load *Load) (all []*produ
 				return all, err
 			}
 		}
+
 		conn, err := dial(ctx, t, media)
 		if err != nil {
 			return all, err
 		}
+
 		p := n % t.Partitions
 		path := fmt.Sprintf("%s/topics/%s/partitions/%d/batches", conn.pathPrefix, t.Topic, p)
 		rest := fmt.Sprintf("%sContent-Length: %d\r\n", conn.commonHeaders, len(content))
@@ -152,6 +156,7 @@ func (t *Target) connectProducers(ctx context.Context, load *Load) (all []*produ
 			c.headerPrefix = fmt.Appendf(nil, "POST %s HTTP/1.1\r\n%sIdempotency-Key: bench-%d-", path, rest, id.PID)
 			c.headerSuffix = "\r\n\r\n"
 		}
+
 		all = append(all, c)
 	}
 	return all, nil
@@ -165,6 +170,7 @@ func (l *Load) requestBody() (content []byte, contentType string) {
 	if l.BatchRecords == 1 {
 		return value, "application/octet-stream"
 	}
+
 	var b batch.Builder
 	for range l.BatchRecords {
 		b.Add(&batch.Record{Value: value, Timestamp: batch.NoTimestamp})
@@ -185,9 +191,11 @@ func (c *producerConn) appendLoop(ctx context.Context, begin, end time.Time) err
 		if err := c.checkAppendResponse(response, refused); err != nil {
 			return err
 		}
+
 		if !start.Before(begin) {
 			c.stats.recordRequest(now.Sub(start), n, n*int64(c.load.RecordBytes))
 		}
+
 		c.resendCredit += c.load.Retries
 		if c.resendCredit >= 1 {
 			c.resendCredit--
@@ -196,6 +204,7 @@ func (c *producerConn) appendLoop(ctx context.Context, begin, end time.Time) err
 			}
 			now = time.Now()
 		}
+
 		c.nextSeq += n
 		start = now
 	}
@@ -211,6 +220,7 @@ func (c *producerConn) sendWithRetry(start time.Time) (response []byte, refused 
 		if err != nil || status == http.StatusOK {
 			return response, refused, err
 		}
+
 		var p openapi.Problem
 		if json.Unmarshal(response, &p) != nil || !p.Retryable || time.Since(start) > requestTimeout {
 			return nil, true, fmt.Errorf("an append was refused: status %d: %.500s", status, response)
@@ -233,6 +243,7 @@ func (c *producerConn) checkAppendResponse(response []byte, sentBefore bool) err
 	if !c.checkResponses {
 		return nil
 	}
+
 	n := int64(c.load.BatchRecords)
 	base := jsonIntField(response, `"baseOffset":`)
 	last := jsonIntField(response, `"lastOffset":`)
@@ -243,11 +254,13 @@ func (c *producerConn) checkAppendResponse(response []byte, sentBefore bool) err
 		// -1 to the expected sequence number, so that the check below passes only if the field is absent.
 		next += c.nextSeq + n + 1
 	}
+
 	isNextBatch := base > c.lastOffset && last == base+n-1 && next == c.nextSeq+n
 	if !isNextBatch || duplicate && !sentBefore {
 		return fmt.Errorf("%w to %d new records from sequence %d, after offset %d: %.500s",
 			errWrongResponse, n, c.nextSeq, c.lastOffset, response)
 	}
+
 	c.lastOffset = last
 	c.acked.addRange(base, last+1)
 	return nil

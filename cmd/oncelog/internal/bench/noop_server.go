@@ -27,6 +27,7 @@ func ServeNothing(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, err := io.Copy(io.Discard, r.Body); err == nil {
 			w.Header().Set("Content-Type", "application/json")
@@ -34,10 +35,12 @@ func ServeNothing(ctx context.Context, in io.Reader, out io.Writer) error {
 		}
 	})
 	s := &http.Server{ReadHeaderTimeout: requestTimeout, Handler: handler}
+
 	go func() {
 		_, _ = io.Copy(io.Discard, in)
 		s.Close() //nolint:errcheck // the parent process has ended
 	}()
+
 	if _, err := fmt.Fprintf(out, "http://%s\n", l.Addr()); err != nil {
 		return err
 	}
@@ -54,6 +57,7 @@ func AppendToNothing(ctx context.Context, command string, load *Load) (*Result, 
 	if err != nil {
 		return nil, err
 	}
+
 	cmd := exec.CommandContext(ctx, self, command)
 	cmd.Args[0] = os.Args[0]
 	cmd.Stderr = os.Stderr
@@ -65,6 +69,7 @@ func AppendToNothing(ctx context.Context, command string, load *Load) (*Result, 
 	if err != nil {
 		return nil, err
 	}
+
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -72,10 +77,12 @@ func AppendToNothing(ctx context.Context, command string, load *Load) (*Result, 
 		stdin.Close()
 		_ = cmd.Wait() // the no-op server's exit code does not affect the measurement
 	}()
+
 	url, err := bufio.NewReader(stdout).ReadString('\n')
 	if err != nil {
 		return nil, fmt.Errorf("the server that stores nothing did not start: %w", err)
 	}
+
 	target := Target{URL: strings.TrimSpace(url), Topic: "nothing", Partitions: 1}
 	result, _, err := target.measureAppends(ctx, load)
 	return result, err

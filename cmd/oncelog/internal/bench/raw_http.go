@@ -34,6 +34,7 @@ func dial(ctx context.Context, t *Target, contentType string) (*rawHTTPConn, err
 	if err != nil {
 		return nil, err
 	}
+
 	c := &rawHTTPConn{
 		pathPrefix:    strings.TrimRight(u.EscapedPath(), "/"),
 		commonHeaders: "Host: " + u.Host + "\r\nContent-Type: " + contentType + "\r\n",
@@ -41,6 +42,7 @@ func dial(ctx context.Context, t *Target, contentType string) (*rawHTTPConn, err
 	if t.Token != "" {
 		c.commonHeaders += "Authorization: Bearer " + t.Token + "\r\n"
 	}
+
 	plain := &net.Dialer{Timeout: requestTimeout}
 	dial, port := plain.DialContext, "80"
 	if u.Scheme == "https" {
@@ -49,6 +51,7 @@ func dial(ctx context.Context, t *Target, contentType string) (*rawHTTPConn, err
 	if u.Port() != "" {
 		port = u.Port()
 	}
+
 	c.conn, err = dial(ctx, "tcp", net.JoinHostPort(u.Hostname(), port))
 	if err != nil {
 		return nil, err
@@ -62,10 +65,12 @@ func (c *rawHTTPConn) roundTrip(head, content []byte) (status int, body []byte, 
 	if err := c.conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
 		return 0, nil, err
 	}
+
 	request := net.Buffers{head, content}
 	if _, err := request.WriteTo(c.conn); err != nil {
 		return 0, nil, err
 	}
+
 	resp, err := http.ReadResponse(c.in, nil)
 	if err != nil {
 		return 0, nil, err

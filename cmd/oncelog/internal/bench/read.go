@@ -26,10 +26,12 @@ func AppendAndRead(
 	if err != nil {
 		return nil, nil, err
 	}
+
 	appends, acked, err := target.measureAppends(ctx, load)
 	if err != nil || ctx.Err() != nil {
 		return appends, nil, errors.Join(err, ctx.Err())
 	}
+
 	after, err := target.describePartitions(ctx)
 	if err != nil {
 		return appends, nil, err
@@ -43,6 +45,7 @@ func AppendAndRead(
 				errWrongResponse, acked[p].records, p, stored.records)
 		}
 	}
+
 	reads, err = target.measureReads(ctx, load.Connections, before, after)
 	return appends, reads, err
 }
@@ -75,6 +78,7 @@ func (t *Target) measureReads(
 			return t.readPartition(ctx, p, from, after[p].NextOffset, &stats[p])
 		})
 	}
+
 	err := group.Wait()
 	return summarizeStats(stats, time.Since(start)), err
 }
@@ -89,6 +93,7 @@ func (t *Target) readPartition(ctx context.Context, p int, from, to int64, stats
 		if err != nil {
 			return err
 		}
+
 		took := time.Since(start)
 		size := 0
 		if len(batches) == 0 || batches[0].BaseOffset > from {
@@ -102,6 +107,7 @@ func (t *Target) readPartition(ctx context.Context, p int, from, to int64, stats
 					errWrongResponse, b.BaseOffset, p, err)
 			}
 		}
+
 		stats.recordRequest(took, next-from, int64(size))
 		from = next
 	}

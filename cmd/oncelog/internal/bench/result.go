@@ -56,10 +56,12 @@ func summarizeStats(stats []requestStats, took time.Duration) *Result {
 		r.Bytes += t.bytes
 		r.Refused += t.refused
 	}
+
 	r.Requests = all.latencies.TotalCount()
 	if r.Requests == 0 {
 		return r
 	}
+
 	r.RequestsPerSecond = float64(r.Requests) / r.Seconds
 	r.RecordsPerSecond = float64(r.Records) / r.Seconds
 	r.BytesPerSecond = float64(r.Bytes) / r.Seconds

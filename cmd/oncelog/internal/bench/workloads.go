@@ -30,6 +30,7 @@ func (t *Target) runBenchmarkLoop(
 		defer conn.conn.Close() //nolint:errcheck,revive // all must stay open until the return, and are idle by then
 		conns[n], stats[n] = conn, newRequestStats()
 	}
+
 	begin := time.Now()
 	group, running := errgroup.WithContext(ctx)
 	for n, conn := range conns {
@@ -48,6 +49,7 @@ func (t *Target) runBenchmarkLoop(
 			return nil
 		})
 	}
+
 	err := group.Wait()
 	return summarizeStats(stats, time.Since(begin)), errors.Join(err, ctx.Err())
 }
@@ -79,6 +81,7 @@ func (t *Target) ClaimAndCommit(ctx context.Context, consumer string, load *Load
 		if err != nil {
 			return err
 		}
+
 		partition, next := jsonIntField(response, `"partition":`), jsonIntField(response, `],"nextOffset":`)
 		if partition < 0 {
 			return errNoMoreWork
@@ -87,6 +90,7 @@ func (t *Target) ClaimAndCommit(ctx context.Context, consumer string, load *Load
 			return fmt.Errorf("%w to a claim, which is not the next record of its partition: %.500s",
 				errWrongResponse, response)
 		}
+
 		commit := fmt.Appendf(nil, `{"nextOffset":%d,"generation":%d}`, next, jsonIntField(response, `"generation":`))
 		_, err = conn.sendJSON(http.MethodPut, fmt.Sprint(path, "/partitions/", partition), commit, http.StatusOK)
 		return err

@@ -42,6 +42,7 @@ func newMatchClassifier(s Search) *matchClassifier {
 	if s.Contains != "" {
 		return &matchClassifier{searchTerms: []*search.Text{search.New(s.Contains)}, partial: s.Partial}
 	}
+
 	c := &matchClassifier{whereOnly: true}
 	for _, condition := range s.Where {
 		_, text, _ := strings.Cut(condition, "=")
@@ -62,6 +63,7 @@ func (c *matchClassifier) classifyRecord(stored *openapi.StoredRecord, show func
 	if c.whereOnly && show == nil {
 		return Matching, nil
 	}
+
 	r, err := producer.ParseRecord("", 0, stored)
 	m, v := c.bestMatch(&r)
 	// The server's --where filter is authoritative even if the client cannot locate the match. Use the start of
@@ -69,6 +71,7 @@ func (c *matchClassifier) classifyRecord(stored *openapi.StoredRecord, show func
 	if c.whereOnly && v != Matching {
 		m.After, v = r.Value, Matching
 	}
+
 	if v == Matching && show != nil {
 		show(formatMatchWithContext(m))
 	}
@@ -83,6 +86,7 @@ func (c *matchClassifier) bestMatch(r *producer.Stored) (search.Match, Ruling) {
 	for _, h := range r.Headers {
 		fields = append(fields, []byte(h.Value))
 	}
+
 	best := Unseen
 	for _, field := range fields {
 		for _, text := range c.searchTerms {
@@ -169,6 +173,7 @@ func (t *Tally) countSearchResults(
 				t.Samples = append(t.Samples, fmt.Sprintf("%d:%d  %s", partition, r.Offset, sample))
 			}
 		}
+
 		v, err := classifier.classifyRecord(r, show)
 		if err != nil {
 			return nil, err

@@ -65,6 +65,7 @@ func (e *Eraser) Key(ctx context.Context, partitions []openapi.Partition, key st
 	}
 	end := e.startProgress("searching", total)
 	defer end()
+
 	find := func(ctx context.Context, p *openapi.Partition, read producer.Read) (openapi.RecordList, error) {
 		return e.Client.RecordsWithKey(ctx, p.Topic, p.Partition, key, read)
 	}

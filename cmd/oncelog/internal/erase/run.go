@@ -89,6 +89,7 @@ func (r *Run) Preview(ctx context.Context, leads []*Lead) (tallies []*Tally, err
 	if err := r.checkAdminPermission(ctx, topics); err != nil {
 		return nil, err
 	}
+
 	r.relatedSearches = leads
 	byTopic := map[string]*Tally{}
 	for i := range topics {
@@ -96,6 +97,7 @@ func (r *Run) Preview(ctx context.Context, leads []*Lead) (tallies []*Tally, err
 		tallies = append(tallies, t)
 		byTopic[t.Topic] = t
 	}
+
 	partitions, err := r.forEachPartition(ctx, "searching", topics, 1+len(leads), func(t *partitionSearchState) error {
 		return r.countMatchesInPartition(ctx, &t.Partition, &t.at, &t.tally)
 	})
@@ -118,6 +120,7 @@ func (r *Run) countMatchesInPartition(ctx context.Context, p *openapi.Partition,
 			return err
 		}
 	}
+
 	var firstMatch *searchPosition
 	classifier := newMatchClassifier(r.criteria)
 	err := r.searchPartition(ctx, r.find, p, at, func(page *openapi.RecordList) error {
@@ -125,6 +128,7 @@ func (r *Run) countMatchesInPartition(ctx context.Context, p *openapi.Partition,
 		if len(toErase) > 0 && firstMatch == nil {
 			firstMatch = new(*at)
 		}
+
 		// For each suggested search, count only the records that the user's own search misses. The read API has
 		// no NOT filter, so subtract the records that both searches find.
 		for i, l := range r.relatedSearches {
@@ -136,6 +140,7 @@ func (r *Run) countMatchesInPartition(ctx context.Context, p *openapi.Partition,
 		}
 		return err
 	})
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if firstMatch != nil {
@@ -185,6 +190,7 @@ func (r *Run) topicsToSearch(ctx context.Context, mustExist bool) (all []openapi
 		})
 		return all, err
 	}
+
 	return fanout.Map(ctx, r.topicNames, func(name string) (found openapi.Topic, err error) {
 		err = r.Retry(ctx, func() (err error) {
 			found, err = r.Client.Topic(ctx, name)
@@ -224,6 +230,7 @@ func (r *Run) forEachPartition(
 	if err != nil {
 		return nil, err
 	}
+
 	var total int64
 	for _, t := range partitions {
 		t.at = r.resumeAt[t.id]
@@ -231,6 +238,7 @@ func (r *Run) forEachPartition(
 	}
 	end := r.startProgress(title, total)
 	defer end()
+
 	err = fanout.Each(ctx, partitions, func(t *partitionSearchState) error {
 		return r.handlePartitionError(t.Topic, t.id.number, work(t))
 	})
@@ -251,6 +259,7 @@ func (r *Run) describePartitions(ctx context.Context, topics []openapi.Topic) (a
 			})
 		}
 	}
+
 	all, err = fanout.Map(ctx, all, func(t *partitionSearchState) (*partitionSearchState, error) {
 		topic := t.Topic
 		if err := r.Retry(ctx, func() (err error) {

@@ -55,6 +55,7 @@ func (e *Eraser) searchPartition(
 		if err := visit(&page); err != nil {
 			return err
 		}
+
 		next := searchPosition{offset: page.NextOffset, cursor: page.Cursor}
 		e.advanceProgress(at.remainingOffsets(p) - next.remainingOffsets(p))
 		*at = next
@@ -83,6 +84,7 @@ func (e *Eraser) searchAndErase(
 		erased += n
 		return err
 	}
+
 	err = e.searchPartition(ctx, find, p, at, func(page *openapi.RecordList) error {
 		// Erase the offsets collected so far if this page would make the erase request too large.
 		//
@@ -93,6 +95,7 @@ func (e *Eraser) searchAndErase(
 				return err
 			}
 		}
+
 		found.Cursor = page.Cursor
 		for i := range page.Records {
 			if ok, err := shouldErase(&page.Records[i]); err != nil {
@@ -103,6 +106,7 @@ func (e *Eraser) searchAndErase(
 		}
 		return nil
 	})
+
 	// Even if the search stopped at corrupt records, erase the matches that it found before them.
 	if err == nil || errors.Is(err, producer.CodeRecordsDamaged) {
 		err = errors.Join(err, flush())
@@ -120,6 +124,7 @@ func (e *Eraser) sendEraseRequest(
 		erased += response.Erased
 		return err
 	})
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.Erased += erased

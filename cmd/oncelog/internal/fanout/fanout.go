@@ -36,6 +36,7 @@ func Map[T, R any](ctx context.Context, items []T, work func(T) (R, error)) ([]R
 				if i >= len(items) {
 					return
 				}
+
 				errs[i] = pool.runWithRateLimitRetry(ctx, func() (err error) {
 					results[i], err = work(items[i])
 					return err
@@ -46,6 +47,7 @@ func Map[T, R any](ctx context.Context, items []T, work func(T) (R, error)) ([]R
 			}
 		})
 	}
+
 	workers.Wait()
 	return results, cmp.Or(errs...)
 }
@@ -65,10 +67,12 @@ func (pool *workerPool) runWithRateLimitRetry(ctx context.Context, work func() e
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	err := work()
 	if rateLimitDelay(err) == 0 {
 		return err
 	}
+
 	pool.retrySemaphore <- struct{}{}
 	defer func() { <-pool.retrySemaphore }()
 	for retries := 1; !pool.failed.Load(); retries++ {

@@ -9,6 +9,7 @@ func nonLocalFileSystemName(path string) string {
 	if unix.Statfs(path, &st) != nil {
 		return ""
 	}
+
 	// fakeownerMagic is the statfs type of the file system that Docker Desktop layers over its bind mounts.
 	const fakeownerMagic = 0x6a656a63
 	// st.Type is signed and only 32 bits wide on some architectures, so convert it before comparing it with the

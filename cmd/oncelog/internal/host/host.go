@@ -23,6 +23,7 @@ func Notify(ctx context.Context, log *slog.Logger, state string) {
 	if socket == "" {
 		return
 	}
+
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "unixgram", socket)
 	if err == nil {

@@ -27,6 +27,7 @@ func cgroupMemoryLimit(self, root string) int64 {
 	if err != nil {
 		return limit
 	}
+
 	for line := range bytes.Lines(text) {
 		_, line, _ = bytes.Cut(bytes.TrimSpace(line), []byte(":"))
 		controllers, group, _ := bytes.Cut(line, []byte(":"))
@@ -36,6 +37,7 @@ func cgroupMemoryLimit(self, root string) int64 {
 		} else if len(controllers) > 0 {
 			continue
 		}
+
 		for at := path.Clean("/" + string(group)); ; at = path.Dir(at) {
 			if text, err := os.ReadFile(path.Join(tree, at, file)); err == nil {
 				// A cgroup without a memory limit has "max" in the file, which fails to parse and is ignored.

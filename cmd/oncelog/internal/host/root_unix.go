@@ -28,6 +28,7 @@ func AsOwner(dir string) (string, error) {
 	if os.Geteuid() != 0 {
 		return dir, nil
 	}
+
 	// Clean the path first. Callers open files in dir through filepath.Join, which removes ".." lexically, and
 	// the ownership check must apply to the same directory.
 	dir = filepath.Clean(dir)
@@ -39,6 +40,7 @@ func AsOwner(dir string) (string, error) {
 		return "", err
 	}
 	defer d.Close() //nolint:errcheck // the directory was opened read-only
+
 	info, err := d.Stat()
 	if err != nil {
 		return "", err
@@ -48,12 +50,14 @@ func AsOwner(dir string) (string, error) {
 		return "", fmt.Errorf("other users can write to %s, and could mislead root with links; "+
 			"run this as the server's user, make that user the owner, or run chmod go-w on it", dir)
 	}
+
 	if untrusted, _, err := splitAtUntrustedDir(dir); owner.Uid == 0 && untrusted == "" {
 		return dir, err
 	}
 	if err := d.Chdir(); err != nil || owner.Uid == 0 {
 		return ".", err
 	}
+
 	// "chown USER" leaves a directory's group as root. In that case, switch to the group nogroup, so that the
 	// process does not keep root's group.
 	const nogroup = 65534
@@ -72,12 +76,14 @@ func switchToParentDirOwner(given string) (string, error) {
 	if err != nil || os.Geteuid() != 0 {
 		return dir, err
 	}
+
 	// Opening the directory has just failed with "not found". If Lstat finds it now, it is either a dangling
 	// symlink, or an attacker moved it away briefly so that the process would keep root privileges.
 	if _, err := os.Lstat(dir); err == nil {
 		return "", fmt.Errorf("%s is a link to a missing directory, or has just been moved; "+
 			"create the directory and try again", given)
 	}
+
 	info, err := os.Stat(parent)
 	if err == nil && info.Mode()&stickyWorldWritable == stickyWorldWritable {
 		// In a world-writable directory such as /tmp, create dir at once, before another user can.
@@ -108,6 +114,7 @@ func OpenInside(path string) (*os.File, error) {
 	if os.Geteuid() != 0 {
 		return os.Open(path)
 	}
+
 	dir, rest, err := splitAtUntrustedDir(path)
 	if err != nil {
 		return nil, err
@@ -116,6 +123,7 @@ func OpenInside(path string) (*os.File, error) {
 	if err != nil || dir == "" {
 		return f, err
 	}
+
 	for name := range strings.SplitSeq(filepath.Clean(rest), "/") {
 		next := filepath.Join(f.Name(), name)
 		fd, err := unix.Openat(int(f.Fd()), name, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
@@ -149,6 +157,7 @@ func splitAtUntrustedDir(path string) (dir, rest string, err error) {
 	if rest, err = Absolute(path); err != nil {
 		return "", "", err
 	}
+
 	dir = "/"
 	for links := 0; rest != "" && links < maxLinks; {
 		info, err := os.Stat(dir)
@@ -158,6 +167,7 @@ func splitAtUntrustedDir(path string) (dir, rest string, err error) {
 		if !isControlledOnlyByRoot(info) {
 			return dir, "./" + rest, nil
 		}
+
 		var name string
 		name, rest, _ = strings.Cut(rest, "/")
 		next := filepath.Join(dir, name)
@@ -172,15 +182,18 @@ func splitAtUntrustedDir(path string) (dir, rest string, err error) {
 		if err != nil {
 			break
 		}
+
 		// In a directory such as /tmp, an entry that a non-root user owns is untrusted, because that user can
 		// replace it at any time.
 		if info.Mode()&stickyWorldWritable == stickyWorldWritable && unixStat(link).Uid != 0 {
 			return dir, name + "/" + rest, nil
 		}
+
 		if link.Mode()&fs.ModeSymlink == 0 {
 			dir = next
 			continue
 		}
+
 		target, err := os.Readlink(next)
 		if err != nil {
 			return "", "", err

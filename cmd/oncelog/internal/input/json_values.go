@@ -32,10 +32,12 @@ func (v *jsonValueReader) next() ([]byte, error) {
 	if err := v.skipToNextValue(); err != nil {
 		return nil, err
 	}
+
 	text, err := v.readRawValue()
 	if err != nil && !errors.Is(err, errValueTooLong) {
 		return nil, err
 	}
+
 	switch fault := SyntaxFault(text); {
 	case err != nil && (fault == nil || errors.Is(fault, io.ErrUnexpectedEOF)):
 		return nil, fmt.Errorf("%v has more than %d bytes%s", v.at, v.maxBytes, raiseLimitHint)
@@ -57,10 +59,12 @@ func (v *jsonValueReader) skipToNextValue() error {
 		mustFollow        // a comma was just read, so an array element must follow
 		needsComma        // an array element was just read, so a comma or ] must follow
 	)
+
 	state := mayFollow
 	if v.arrayLine > 0 {
 		state = needsComma
 	}
+
 	for {
 		c, err := v.skipSpace()
 		number := v.lineFeeds + 1
@@ -130,6 +134,7 @@ func (v *jsonValueReader) readRawValue() (text []byte, err error) {
 		case depth == 0 && !quoted && len(text) > 0 && v.arrayLine > 0 && (c == ',' || c == ']'):
 			return text, v.in.UnreadByte()
 		}
+
 		text = append(text, c)
 		switch {
 		case quoted && c == '\n':

@@ -18,6 +18,7 @@ const Distance = 40 * time.Millisecond
 // test ends.
 func Relay(tb testing.TB, target string, roundTrip time.Duration) string {
 	tb.Helper()
+
 	scheme, address, _ := strings.Cut(target, "://")
 	// The proxy does not use tb.Context, because that is canceled before the test's cleanup stops its servers.
 	ctx, cancel := context.WithCancel(context.Background())
@@ -25,6 +26,7 @@ func Relay(tb testing.TB, target string, roundTrip time.Duration) string {
 	if err != nil {
 		tb.Fatal(err)
 	}
+
 	var running sync.WaitGroup
 	running.Go(func() {
 		for {
@@ -35,6 +37,7 @@ func Relay(tb testing.TB, target string, roundTrip time.Duration) string {
 			running.Go(func() { proxyConnection(ctx, client, address, roundTrip) })
 		}
 	})
+
 	tb.Cleanup(func() {
 		cancel()
 		_ = listener.Close()
@@ -53,8 +56,10 @@ func proxyConnection(ctx context.Context, client net.Conn, address string, round
 		return
 	}
 	defer func() { _ = server.Close() }()
+
 	stop := context.AfterFunc(ctx, func() { _, _ = client.Close(), server.Close() })
 	defer stop()
+
 	var responses sync.WaitGroup
 	responses.Go(func() { copyWithDelay(server, client, connected, roundTrip/2) })
 	copyWithDelay(client, server, connected, roundTrip/2)
@@ -68,6 +73,7 @@ func copyWithDelay(from, to net.Conn, connected time.Time, delay time.Duration) 
 		due   time.Time
 		bytes []byte
 	}
+
 	inFlight := make(chan delayedChunk, 4096)
 	go func() {
 		defer close(inFlight)
@@ -80,12 +86,14 @@ func copyWithDelay(from, to net.Conn, connected time.Time, delay time.Duration) 
 			}
 		}
 	}()
+
 	for p := range inFlight {
 		time.Sleep(time.Until(p.due))
 		if _, err := to.Write(p.bytes); err != nil {
 			_ = from.Close()
 		}
 	}
+
 	if tcp, ok := to.(*net.TCPConn); ok {
 		_ = tcp.CloseWrite()
 	}

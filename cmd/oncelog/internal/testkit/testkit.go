@@ -34,10 +34,12 @@ func SavedForms(text string) map[string]string {
 	for _, unit := range utf16.Encode([]rune(textfile.BOM + crlf)) {
 		wide = binary.LittleEndian.AppendUint16(wide, unit)
 	}
+
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
 	_, _ = io.WriteString(w, crlf)
 	_ = w.Close()
+
 	return map[string]string{
 		"clean":   text,
 		"bom":     textfile.BOM + text,
@@ -60,9 +62,11 @@ func Pages(tb testing.TB) map[string]string {
 		}
 		return string(text)
 	}
+
 	docs := os.DirFS(filepath.Join(projectRoot(tb), "docs"))
 	guides, _ := fs.Glob(docs, "*.md") // Glob fails only if the pattern is malformed
 	internals, _ := fs.Glob(docs, "internals/*.md")
+
 	all := map[string]string{"README": read(filepath.Join(projectRoot(tb), "README.md"))}
 	for _, file := range append(guides, internals...) {
 		name := strings.TrimSuffix(file, ".md")

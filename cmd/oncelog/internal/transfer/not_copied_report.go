@@ -37,6 +37,7 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 	if err != nil {
 		s.Unseen = append(s.Unseen, fmt.Sprintf("sources, pushes and consumers: %v", err))
 	}
+
 	var hidden []string
 	var names Survey
 	var looking sync.WaitGroup
@@ -44,6 +45,7 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 	if c.allTopics {
 		looking.Go(func() { hidden = c.inaccessibleTopicsWarning(ctx) })
 	}
+
 	topics, err := fanout.Map(ctx, c.topics, func(t sourceAndTargetTopic) (topicComparer, error) {
 		s := topicComparer{source: c.Source, target: c.Target, capabilities: limits.Capabilities}
 		s.compareSettings(&t)
@@ -52,6 +54,7 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 		s.forbidden = !isAdmin
 		return s, s.rateLimitErr
 	})
+
 	var forbidden []string
 	for i, t := range topics {
 		s.Left = append(s.Left, t.Left...)
@@ -69,6 +72,7 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 			": sources, pushes, dead letters and other callers' consumers, "+
 			"because the token may not look at them; it needs the scope admin")
 	}
+
 	looking.Wait()
 	s.Left = append(s.Left, names.Left...)
 	s.Unseen = slices.Concat(s.Unseen, names.Unseen, hidden)
@@ -120,6 +124,7 @@ func (tc *topicComparer) compareSettings(t *sourceAndTargetTopic) {
 		// target has no such limit, so every topic would otherwise be reported as different.
 		to.MaxProducers = from.MaxProducers
 	}
+
 	for f, v := range reflect.ValueOf(from).Fields() {
 		if there := reflect.ValueOf(to).FieldByIndex(f.Index); !v.Equal(there) {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
@@ -127,6 +132,7 @@ func (tc *topicComparer) compareSettings(t *sourceAndTargetTopic) {
 				name, v.Interface(), there.Interface())
 		}
 	}
+
 	if t.from.Partitions != t.to.Partitions {
 		tc.reportNotCopied(t.from.Name,
 			"the setting partitions=%d; the copy has %d, so record keys go to other partitions",
@@ -143,12 +149,14 @@ func (tc *topicComparer) reportUncopiedWebhook(ctx context.Context, topic string
 	if !slices.Contains(tc.capabilities, "hooks") {
 		return true
 	}
+
 	sources, err := inventory.Sources(ctx, tc.source, topic)
 	if errors.Is(err, producer.CodeForbidden) {
 		return false
 	} else if err != nil {
 		tc.reportCheckFailed(topic, "the source", err)
 	}
+
 	for i := range sources {
 		tc.reportNotCopied(topic, "the source (preset %s)", sources[i].Preset)
 	}
@@ -172,6 +180,7 @@ func (tc *topicComparer) compareConsumers(ctx context.Context, t *sourceAndTarge
 	if targetErr != nil {
 		tc.reportCheckFailed(topic, "the consumers of the copy", targetErr)
 	}
+
 	for i := range all {
 		c := &all[i]
 		if c.Name == progressConsumerName(t.from, t.to) {
@@ -180,6 +189,7 @@ func (tc *topicComparer) compareConsumers(ctx context.Context, t *sourceAndTarge
 			}
 			continue
 		}
+
 		tc.Consumers = true
 		hasSameName := func(other openapi.ConsumerSummary) bool { return other.Name == c.Name }
 		if c.Push {
@@ -205,6 +215,7 @@ func (tc *topicComparer) reportUnresolvedDeadLetters(ctx context.Context, topic,
 	if err != nil {
 		tc.reportCheckFailed(topic, "the dead letters of the consumer "+consumer, err)
 	}
+
 	switch {
 	case list.Open == 1:
 		tc.reportNotCopied(topic, "the consumer %s has 1 open dead letter", consumer)

@@ -29,10 +29,12 @@ func (c *Copier) resumeOffsetAfterTrim(
 		return 0, c.newUnknownResumeOffsetError(p,
 			"the cluster has deleted some records of the last batch that was copied to "+c.To)
 	}
+
 	copied, _, err := readRecordDigests(ctx, c.Target, p, last.BaseOffset, int(last.Count))
 	if err != nil {
 		return 0, err
 	}
+
 	rest := copied[min(p.Offset-p.committed, int64(len(copied))):]
 	first, offsets, err := readRecordDigests(ctx, c.Source, p, p.Offset, max(len(rest), 1))
 	p.batchRecords = int64(len(rest))
@@ -62,6 +64,7 @@ func readRecordDigests(
 		if err != nil || next <= offset {
 			return out, offsets, err
 		}
+
 		err = forEachRecord(stored, offset, func(at int64, r *batch.Record) bool {
 			single.Reset()
 			single.Add(r)
@@ -85,6 +88,7 @@ func forEachRecord(stored []producer.StoredBatch, from int64, visit func(offset 
 		if err != nil {
 			return err
 		}
+
 		var r batch.Record
 		for offset := b.BaseOffset; ; offset++ {
 			if ok, err := records.Next(&r); err != nil {
@@ -92,6 +96,7 @@ func forEachRecord(stored []producer.StoredBatch, from int64, visit func(offset 
 			} else if !ok {
 				break
 			}
+
 			if r.Timestamp == batch.NoTimestamp {
 				r.Timestamp = b.AppendedAt.UnixMilli()
 			}

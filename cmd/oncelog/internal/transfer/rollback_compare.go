@@ -25,10 +25,12 @@ func readDigestRange(
 	if first >= end {
 		return r, nil
 	}
+
 	if first == earliest {
 		// No record precedes this range, so it accounts for all trimmed offsets too.
 		r.from = 0
 	}
+
 	digests, offsets, err := readRecordDigests(ctx, server, p, first, int(end-first))
 	n, _ := slices.BinarySearch(offsets, end)
 	r.digests, r.offsets = digests[:n], offsets[:n]
@@ -59,6 +61,7 @@ func compareRanges(originals, copies *digestRange) rangeComparison {
 	for i, digest := range copies.digests {
 		indexInCopies[digest] = i
 	}
+
 	for i, digest := range slices.Backward(originals.digests) {
 		if j, ok := indexInCopies[digest]; ok {
 			found := rangeComparison{
