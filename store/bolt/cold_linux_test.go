@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -106,4 +107,16 @@ func TestDeletionReturnsSpaceAsItGoes(t *testing.T) {
 	if returned := r.Stats().ReturnedBytes; returned < 48<<20 {
 		t.Errorf("only %d of 80 MiB have been returned", returned>>20)
 	}
+}
+
+func TestSpaceComesBackBetweenPasses(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.WithRoundEvery(bolt.WithPunchEvery(bolt.Options{}, 2<<20), time.Hour))
+	r.ledger("t", 64<<10, 1<<30).add(48, 1)
+	r.succeed(r.Tidy(ctx)) // the next pass is an hour away
+	before := r.Stats().ReturnedBytes
+
+	r.succeed(r.DeleteTopic(ctx, "t"))
+
+	r.until("the space is back", func() bool { return r.Stats().ReturnedBytes > before+2<<20 })
 }

@@ -3,6 +3,7 @@ package bolt
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/oncelog/oncelog/store/bolt/internal/disk"
 	"github.com/oncelog/oncelog/store/bolt/internal/garbage"
@@ -19,14 +20,36 @@ const (
 	// whole file, so in a large one it is done at most maxPunchesPerDeletion times.
 	minBytesBetweenPunches = 256 << 20
 	maxPunchesPerDeletion  = 64
+
+	// minReclaimInterval keeps a store that is written at full speed from punching pages that it is about to reuse.
+	minReclaimInterval = 5 * time.Second
 )
+
+// reclaimSpaceIfDue deletes obsolete rows and returns their space between two passes, if many records have been
+// dropped. Otherwise a busy store would keep a minute of expired records on disk, and then delete them all at once.
+func (s *Store) reclaimSpaceIfDue(ctx context.Context) {
+	s.mu.RLock()
+	dropped := s.backlog.droppedBytes
+	s.mu.RUnlock()
+
+	isDue := dropped >= s.bytesBetweenPunches()/2 && time.Since(s.tidier.reclaimedAt) >= minReclaimInterval
+	if !isDue || s.opts.noAutoTidy {
+		return
+	}
+
+	// After a failure, the next pass repeats the work and reports the error.
+	if err := s.deleteAllObsoleteRows(ctx); err == nil {
+		s.tryToReturnSpace(ctx)
+	}
+	s.tidier.reclaimedAt = time.Now()
+}
 
 // deleteAllObsoleteRows runs checkpoints until all rows that were scheduled for deletion before the call are gone.
 func (s *Store) deleteAllObsoleteRows(ctx context.Context) error {
-	s.mu.RLock()
+	s.mu.Lock()
 	end := s.garbage.Next()
-	punchEvery := max(s.opts.minBytesBetweenPunches, s.fileUsage().Size/maxPunchesPerDeletion)
-	s.mu.RUnlock()
+	s.backlog.onDeletionStarted()
+	s.mu.Unlock()
 
 	budget := int64(garbageBudgetBytes)
 	inUseAtLastPunch := s.bytesInUse()
@@ -39,10 +62,8 @@ func (s *Store) deleteAllObsoleteRows(ctx context.Context) error {
 			return nil
 		}
 
-		if inUse := s.bytesInUse(); inUseAtLastPunch-inUse >= punchEvery {
-			// Go on after a failure, because deleting matters more. The last step of a pass punches again, and
-			// reports the error.
-			_ = s.holePunchFreePages(ctx, false)
+		if inUse := s.bytesInUse(); inUseAtLastPunch-inUse >= s.bytesBetweenPunches() {
+			s.tryToReturnSpace(ctx)
 			inUseAtLastPunch = inUse
 		}
 
@@ -58,6 +79,18 @@ func (s *Store) deleteAllObsoleteRows(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// tryToReturnSpace punches holes over the free pages, unless that would have to wait for a backup. It ignores errors,
+// because deleting matters more. The last step of a pass punches again, and reports them.
+func (s *Store) tryToReturnSpace(ctx context.Context) {
+	if !s.file.HasRegisteredReader() {
+		_ = s.holePunchFreePages(ctx, false)
+	}
+}
+
+func (s *Store) bytesBetweenPunches() int64 {
+	return max(s.opts.minBytesBetweenPunches, s.file.Usage(0).Size/maxPunchesPerDeletion)
 }
 
 // bytesInUse returns the size of the pages that are not free, including those of obsolete rows.
