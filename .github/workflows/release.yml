@@ -1,4 +1,5 @@
-# A tag such as v0.11.0 publishes a release on GitHub, once the tagged commit has passed the gate of .ci/run.
+# A tag such as v0.11.0 publishes a release on GitHub, once the tagged commit has passed the gate of .ci/run,
+# govulncheck and a trial release.
 # "Make a release" in docs/internals/design.md has the steps before and after.
 name: Release
 
@@ -15,8 +16,19 @@ jobs:
     with:
       pattern: quick
 
+  vulnerabilities:
+    uses: ./.github/workflows/steps.yml
+    with:
+      pattern: govulncheck
+
+  trial:
+    uses: ./.github/workflows/steps.yml
+    with:
+      pattern: goreleaser
+      install-goreleaser: true
+
   publish:
-    needs: quick
+    needs: [quick, vulnerabilities, trial]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:

@@ -1,4 +1,4 @@
-# One job of ci.yml: the steps of .ci/run that an argument of that script chooses.
+# One job of ci.yml or release.yml: the steps of .ci/run that an argument of that script chooses.
 name: Steps of .ci/run
 
 on:
@@ -7,6 +7,10 @@ on:
       pattern:
         type: string
         required: true
+      install-goreleaser:
+        description: Without GoReleaser, a trial release builds only the program, and no archives or packages.
+        type: boolean
+        default: false
 
 permissions:
   contents: read
@@ -30,6 +34,11 @@ jobs:
         with:
           python-version: "3.11"
       - uses: mamba-org/setup-micromamba@v3 # for MinIO, Caddy, actionlint and other versions of Python
+      - if: inputs.install-goreleaser
+        uses: goreleaser/goreleaser-action@v7
+        with:
+          version: v2.15.1 # as in .ci/release.mod
+          install-only: true
       - name: Run the steps
         # As root, so that the script can install the Debian packages that are missing.
         run: |
