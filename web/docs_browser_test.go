@@ -39,7 +39,7 @@ import (
 // docsPage is a browser at a server with an empty store.
 type docsPage struct {
 	tb  testing.TB
-	ctx context.Context //nolint:containedctx // the browser's own
+	ctx context.Context // the browser's own
 	url string
 
 	mu      sync.Mutex

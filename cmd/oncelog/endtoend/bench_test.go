@@ -116,8 +116,8 @@ func TestBenchFindsWrongAnswers(t *testing.T) {
 			if !strings.HasSuffix(r.Request.URL.Path, "/partitions/0") || json.Unmarshal([]byte(body), &p) != nil || p["nextOffset"] == 0.0 {
 				return body
 			}
-			p["nextOffset"] = p["nextOffset"].(float64) + float64(more) //nolint:forcetypeassert // it is a number
-			out, _ := json.Marshal(p)                                   //nolint:errchkjson // it was JSON
+			p["nextOffset"] = p["nextOffset"].(float64) + float64(more)
+			out, _ := json.Marshal(p)
 			return string(out)
 		}
 	}

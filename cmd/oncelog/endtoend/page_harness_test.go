@@ -32,7 +32,7 @@ import (
 // for anything.
 type page struct {
 	tb  testing.TB
-	ctx context.Context //nolint:containedctx // the browser's own
+	ctx context.Context // the browser's own
 	url string
 	// refusals are allowed to be on the console: browsers put answers above 399 there,
 	// and connections that fail. It counts for the whole test: the first may come before openPage returns.
@@ -50,7 +50,7 @@ const patience = 5 * time.Minute
 // browser is the same for all tests, because to start one takes longer than most of them.
 var browser struct {
 	once sync.Once
-	ctx  context.Context //nolint:containedctx // the browser's own
+	ctx  context.Context // the browser's own
 	err  error
 	stop func()
 }

@@ -10,8 +10,7 @@ import (
 // TestPageShowsWhatAConsumerHasNotFinished: a worker has finished the first record of cus_7 and those of cus_8, and is stuck
 // on the second of cus_7.
 func TestPageShowsWhatAConsumerHasNotFinished(t *testing.T) {
-	t.Parallel()
-	g := newServerProcess(t)
+	g := newPageServer(t)
 	g.oncelog("topic", "create", "orders")
 	for _, key := range []string{"cus_7", "cus_7", "cus_8", "cus_7", "cus_8"} {
 		g.appendRecords("orders", 0, jsonRecord(key, `{}`))

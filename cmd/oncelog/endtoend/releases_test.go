@@ -23,17 +23,28 @@ import (
 
 // TestReleases opens what each release in .ci/releases has stored, and expects the answers that the release
 // itself gave on that data. .ci/fixtures.py makes the fixtures.
+//
+// It tries only the oldest and the newest release, unless ONCELOG_TEST_ALL_RELEASES (as in the gate) or
+// ONCELOG_TEST_LONG is set.
 func TestReleases(t *testing.T) {
 	t.Parallel()
 	list, err := os.ReadFile("../../../.ci/releases")
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	var releases [][]string
 	for line := range strings.Lines(string(list)) {
-		words := strings.Fields(line)
-		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
-			continue
+		if words := strings.Fields(line); len(words) > 0 && !strings.HasPrefix(words[0], "#") {
+			releases = append(releases, words)
 		}
+	}
+	if os.Getenv("ONCELOG_TEST_ALL_RELEASES") == "" {
+		oldestAndNewest := [][]string{releases[0], releases[len(releases)-1]}
+		releases = testrun.Size(oldestAndNewest, releases)
+	}
+
+	for _, words := range releases {
 		commit, format := words[0], words[1]
 		kinds := []string{"stopped", "killed", "backup"}
 		if format != "0" && format != "1" {

@@ -21,7 +21,7 @@ import (
 // streamRace writes, closes and follows one stream after the other, whatever happens to the server.
 type streamRace struct {
 	t       *testing.T
-	ctx     context.Context //nolint:containedctx // bounds the retries of the whole test
+	ctx     context.Context // bounds the retries of the whole test
 	http    *http.Client
 	url     atomic.Pointer[string]
 	started atomic.Int64
