@@ -13,7 +13,6 @@
 package boltfile
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -149,7 +148,7 @@ func Check(path string, o *bbolt.Options) (db *bbolt.DB, problems []string, err 
 		return nil, nil, err
 	}
 
-	problems, isFatal := page.CheckAll(context.Background(), file)
+	problems, isFatal := page.CheckAll(file, nil)
 	if isFatal {
 		problems = append(problems, "bbolt cannot read a file with such a page, so its contents were not examined")
 		return nil, problems, db.Close()

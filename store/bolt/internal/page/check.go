@@ -2,7 +2,6 @@ package page
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -29,10 +28,10 @@ const (
 )
 
 // CheckAll verifies every page of a file, and returns one message per problem. isFatal means that bbolt cannot safely
-// read the file. If ctx has ended, the results mean nothing.
-func CheckAll(ctx context.Context, file *os.File) (problems []string, isFatal bool) {
+// read the file. Closing cancelled, which may be nil, ends the check with meaningless results.
+func CheckAll(file *os.File, cancelled <-chan struct{}) (problems []string, isFatal bool) {
 	w := newPageWalker(file)
-	w.cancelled = ctx.Done()
+	w.cancelled = cancelled
 	w.checkAllPages()
 	return w.problems, w.fatalProblem != ""
 }
