@@ -349,7 +349,7 @@ func TestHelpfulDetails(t *testing.T) {
 	e := newEnv(t)
 	p := e.topic("t")
 	for body, want := range map[string]string{
-		`{"order":17}`:               `unknown member "order"; expected one of records, pid, epoch, baseSeq, expectedOffset`,
+		`{"order":17}`:               `unknown member "order"; expected one of records, pid, epoch, baseSeq, expectedOffset, bookmark`,
 		`{"record":[]}`:              `unknown member "record"; did you mean "records"?`,
 		`{"records":[{"valeu":17}]}`: `/records/0: unknown member "valeu"; did you mean "value"?`,
 		`[{"value":1}]`:              "the body must be an object",

@@ -38,6 +38,7 @@ func packOnce(ctx context.Context) error {
 	_, errTopic := s.CreateTopic(ctx, events.Topic, 1, store.DefaultConfig())
 	_, errAppend := storetest.Append(ctx, s, "", store.Append{Partition: events, Batch: storetest.Texts(strings.Repeat("x", 1<<19))})
 	errTidy := s.Tidy(ctx)
-	_, errRead := values(ctx, s, 0)
-	return errors.Join(errTopic, errAppend, errTidy, errRead, s.Close())
+	errClose := s.Close()
+	_, errCheck := bolt.Check(dir, nil) // a read would find the new pack in the cache, and need no decoder
+	return errors.Join(errTopic, errAppend, errTidy, errClose, errCheck)
 }
