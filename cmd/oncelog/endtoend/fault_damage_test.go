@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
@@ -27,19 +28,27 @@ const (
 	sectorSize     = 4096
 )
 
-// illValue is the record of a batch; each word in it says where it belongs.
-func illValue(n int) string {
-	var s strings.Builder
-	for word := range 30_000 {
-		fmt.Fprintf(&s, "b%d-%04d ", n, word)
+// incompressibleText returns random letters that depend only on the seed. The server's compression looks for
+// repetitions, so it stores them as they are: they fill a disk, and a test can find them in the file.
+func incompressibleText(seed int64, length int) string {
+	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	rnd, text := rand.New(rand.NewPCG(uint64(seed), 0)), make([]byte, length)
+	for i := range text {
+		text[i] = letters[rnd.IntN(len(letters))]
 	}
-	return s.String()
+	return string(text)
 }
+
+// illValue is the record of a batch. It takes some pages.
+func illValue(n int) string { return incompressibleText(int64(n), 260_000) }
+
+// illExcerpt returns a few bytes by which to find a position of that record in the file.
+func illExcerpt(n, at int) []byte { return []byte(illValue(n)[at:][:16]) }
 
 // middle finds sectors that hold nothing but the middle of a batch, wherever the file has copies of it.
 func middle(t *testing.T, file []byte, n int) (sectors [][]byte) {
 	t.Helper()
-	for _, at := range places(file, fmt.Appendf(nil, "b%d-15000 ", n)) {
+	for _, at := range places(file, illExcerpt(n, 125_000)) {
 		start := at/boltfile.PageSize*boltfile.PageSize + sectorSize // the first one has the header of the page
 		sectors = append(sectors, file[start:start+sectorSize])
 	}
@@ -136,7 +145,7 @@ func TestDamagedFile(t *testing.T) {
 		})
 	}
 	t.Run("truncated", func(t *testing.T) {
-		s := spoiled(t, g, func(file []byte) []byte { return file[:places(file, []byte("b5-1500 "))[0]] })
+		s := spoiled(t, g, func(file []byte) []byte { return file[:places(file, illExcerpt(5, 12_000))[0]] })
 		if text := checkOf(t, s.data); !strings.Contains(text, "is cut off: it has") {
 			t.Errorf("check: %s", text)
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -116,7 +115,7 @@ func (p *probe) send(ctx context.Context) error {
 // value is the record of a sequence.
 func (p *probe) value(seq int64) string {
 	digits := strconv.FormatInt(seq, 10)
-	return strings.Repeat("0", max(0, p.size-len(digits))) + digits
+	return incompressibleText(seq, max(0, p.size-len(digits))) + digits
 }
 
 // again sends the record of a sequence.

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -26,9 +25,8 @@ func TestReadErrorOfTheDisk(t *testing.T) {
 	const batches, bad = 12, 2
 	g, fs := faultyServer(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
-	value := func(n int) string { return strings.Repeat("batch "+strconv.Itoa(n)+" ", 30_000) } // some pages
 	for n := range batches {
-		appendText(t, g, "t", value(n))
+		appendText(t, g, "t", illValue(n))
 	}
 	p := newProbe(t, g, "probe", 1)
 	p.must(t)
@@ -37,16 +35,15 @@ func TestReadErrorOfTheDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	at := bytes.LastIndex(file, []byte("batch "+strconv.Itoa(bad)+" "))
+	at := bytes.LastIndex(file, illExcerpt(bad, 190_000)) // in a page that holds nothing else
 	if at < 0 {
 		t.Fatal("the batch is not in the file")
 	}
-	at -= 50_000 // a page that holds nothing else
 	fs.Inject(faultfs.Fault{Kind: faultfs.Read, Path: "data/oncelog.db", From: int64(at), To: int64(at) + 1, Errno: syscall.EIO})
 	g.start()
 	read := func(offset int) error {
 		list, err := g.client.Records(t.Context(), "t", 0, producer.Read{Offset: strconv.Itoa(offset), Limit: 1})
-		if err == nil && (len(list.Records) != 1 || *list.Records[0].ValueText != value(offset)) {
+		if err == nil && (len(list.Records) != 1 || *list.Records[0].ValueText != illValue(offset)) {
 			t.Errorf("what is read at %d is not what was stored", offset)
 		}
 		return err
@@ -63,7 +60,7 @@ func TestReadErrorOfTheDisk(t *testing.T) {
 	}
 	p.must(t)
 	p.whole(t, 0)
-	appendText(t, g, "t", value(batches))
+	appendText(t, g, "t", illValue(batches))
 	fs.Inject()
 	for n := range batches + 1 {
 		if err := read(n); err != nil {

@@ -193,7 +193,7 @@ func TestNginxPassesLongCursorsAndTheScheme(t *testing.T) {
 	for recipe, prefix := range []string{"/log", ""} {
 		address := ownAddress(t)
 		runProxyRecipe(t, "nginx", recipe, "127.0.0.1:8080", upstream, "10.0.0.1:8080", upstream, "10.0.0.2:8080", upstream,
-			"location ", fmt.Sprintf("listen %s ssl; ssl_certificate %s; ssl_certificate_key %s;\nlocation ", address, cert, key))
+			"location /", fmt.Sprintf("listen %s ssl; ssl_certificate %s; ssl_certificate_key %s;\nlocation /", address, cert, key))
 		public := "https://" + address + prefix
 		awaitAnswer(t, "http://"+address, "400 ") // nginx listens, and wants TLS
 		if answer, _ := askThrough(t, client, http.MethodGet, public+"/topics/wide/records"); answer.Header.Get("Next-Cursor") != long {
