@@ -31,7 +31,7 @@ EXPORTS = ("exportCSV", "exportCSVGzip", "exportNDJSON", "exportNDJSONGzip")
 RULES_IN_WORDS = (
     "appendBatch", "appendOneRecord", "transact", "readRecords", "readTopic",
     "describeKey", "describeProducer", "commitPosition", "describeEvent", "updateSource", "pausePush",
-    *EXPORTS,
+    "listBookmarks", *EXPORTS,
 )
 
 
