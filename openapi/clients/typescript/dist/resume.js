@@ -148,10 +148,9 @@ export class Resumer {
         const [widest] = recorded.sort((a, b) => b.hashOver - a.hashOver); // if they disagree, hashing wins, as in Go
         if (widest)
             return widest;
-        // Without a recorded routing, an import that has used only partition 0 stays there, because that is where a
-        // program with `place` sends all keys. So does a new import on a server that cannot record the routing.
-        const used = partitions.filter(({ stored }) => stored > 0);
-        const staysInFirst = used.length > 0 ? used.every(({ number }) => number === 0) : !this.#serverHasBookmarks;
+        // Records without a recorded routing come from a run that sent all keys to partition 0: one without resume, or
+        // one on a server that cannot record the routing. Records in other partitions were sent there explicitly.
+        const staysInFirst = partitions.some(({ stored }) => stored > 0) || !this.#serverHasBookmarks;
         return { hashOver: staysInFirst ? 1 : shape.partitions, defaultPartition: 0 };
     }
     #choosePartition(topic, record) {
@@ -195,7 +194,7 @@ function uncheckable(reason) {
 function changedInput(stored) {
     return refusal("sequence-reused", `the input differs from ${stored}; it may be another file, have a changed line or new timestamps, ` +
         "or come from several concurrent tasks that send to one partition; use a new producer name for a different " +
-        `input, or ${unchecked} for one that was corrected in place`);
+        `input, or ${unchecked} for one that was corrected in place, with the same keys in the same order`);
 }
 function endedEarly(seen, stored) {
     return refusal("sequence-overlap", `the input ended too early: it had ${seen} of ${stored}, so they were skipped without being compared; ` +

@@ -162,10 +162,10 @@ class Resumer:
         if recorded := [partition.bookmark.routing for partition in partitions.values() if partition.bookmark]:
             return max(recorded, key=lambda routing: routing.hash_over)  # if they disagree, hashing wins, as in Go
 
-        # Without a recorded routing, an import that has used only partition 0 stays there, because that is where a
-        # program with `place` sends all keys. So does a new import on a server that cannot record the routing.
-        used = {number for number, partition in partitions.items() if partition.stored}
-        if used == {0} or (not used and not self._server_has_bookmarks):
+        # Records without a recorded routing come from a run that sent all keys to partition 0: one without resume, or
+        # one on a server that cannot record the routing. Records in other partitions were sent there explicitly.
+        has_stored_records = any(partition.stored for partition in partitions.values())
+        if has_stored_records or not self._server_has_bookmarks:
             return Routing()
         return Routing(hash_over=shape.partitions)
 
@@ -216,7 +216,7 @@ def _changed_input(stored: str) -> Error:
     detail = (
         f"the input differs from {stored}; it may be another file, have a changed line or new timestamps, "
         "or come from several threads or tasks that send to one partition; use a new producer name for a different "
-        f"input, or {_UNCHECKED} for one that was corrected in place"
+        f"input, or {_UNCHECKED} for one that was corrected in place, with the same keys in the same order"
     )
     return Error("sequence-reused", detail, "not-applied")
 
