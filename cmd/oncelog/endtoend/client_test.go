@@ -191,7 +191,9 @@ func TestProduceGivesUp(t *testing.T) {
 		g := newServerProcess(t, "--max-store-bytes", "2MiB")
 		g.createTopic("t", 1, openapi.TopicConfig{})
 		p := g.run("produce", "t", "--give-up-after", "2s")
-		fmt.Fprint(p.in, strings.Repeat(strings.Repeat("x", 1000)+"\n", 20_000))
+		for n := range int64(20_000) {
+			fmt.Fprintln(p.in, incompressibleText(n, 1000))
+		}
 		stderr := p.wait(exitFailure)
 		if !strings.Contains(stderr, "not all lines are stored: given up: the space for records is used up") || strings.Contains(stderr, "outcome") {
 			t.Error(stderr)
