@@ -100,6 +100,8 @@ func (r *resumedImport) stayInPartition(ctx context.Context, partition int) erro
 	bookmarks, err := r.producer.Client().Bookmarks(ctx, r.cmd.Name)
 	if serverLacksBookmarks(err) {
 		// This server never knows the routing. The keys so far may just have had the same partition.
+		r.warnf("this server does not remember how earlier runs chose partitions; if they had --partition %d, "+
+			"this run needs it too, or it stores lines twice", partition)
 		return nil
 	}
 	if err != nil {
@@ -162,7 +164,8 @@ func (r *resumedImport) explain(err error, readAll bool) error {
 	const advice = "use another --name for a different input, such as a rotated log"
 	if endedEarly := failure.Code == producer.CodeSequenceOverlap && !failure.FromServer; !endedEarly {
 		return fmt.Errorf("under the name %q, topic %s already has different lines than this input; %s, "+
-			"--unchecked if lines were corrected in place, or --raw if an earlier run stored the lines with their CR",
+			"--unchecked if lines were corrected in place and kept their keys, "+
+			"or --raw if an earlier run stored the lines with their CR",
 			r.cmd.Name, r.cmd.Topic, advice)
 	}
 

@@ -95,6 +95,8 @@ func TestNamedProduceContinuesAnImportWithoutBookmarks(t *testing.T) {
 		t.Error(said)
 	}
 
+	importAsJob(t, g, "", "-k , --url "+url, exitFailure, "if they had --partition 1")
+
 	changed := g.run(strings.Fields("produce t --name job " + old)...)
 	fmt.Fprint(changed.in, numberedLines("k%d,other %d", 7))
 	changed.expectSaid("already has different lines") // although its input is still open
