@@ -2,10 +2,12 @@ package server_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/memory"
 )
@@ -173,4 +175,22 @@ func TestSeekToDeletedRecordsHidesNoLoss(t *testing.T) {
 		time.Sleep(stuckAfter)
 		says(t, diagnosis(t, s), "attention", "attention records-missed 2 records were")
 	}, withStuckAfter)
+}
+
+func TestRefusedSeekHidesNoLoss(t *testing.T) {
+	t.Parallel()
+	l := newLockedEnvOver(t, openBolt(t, t.TempDir()), access.Options{})
+	l.topic("t")
+	alice, bob := l.token(t, "alice", "consume"), l.token(t, "bob", "consume")
+	l.json("PUT", billing+"/partitions/0", `{"nextOffset":0}`, alice).is(200)
+	l.json("PATCH", billing, `{"scheduled":true}`, l.root).is(200)
+	l.json("POST", "/topics/t/partitions/0/batches", `{"records":[`+records(6)+`]}`, l.root).is(200)
+	l.do("DELETE", "/topics/t/partitions/0/records?before=5", "", l.root).is(200)
+
+	l.json("PUT", billing+"/partitions/0", `{"nextOffset":4}`, bob).problem("forbidden")
+	l.claim(`"a"`, alice)
+
+	l.until("all missed records are reported", func() bool {
+		return strings.Contains(string(l.get("/findings", l.root).body), "5 records were deleted")
+	})
 }
