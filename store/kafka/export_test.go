@@ -113,3 +113,16 @@ func (s *Store) FillLargeAnswers(principal, name string) (release func()) {
 func OpenVia(ctx context.Context, o Options, dial func(ctx context.Context, network, address string) (net.Conn, error)) (*Store, error) {
 	return open(ctx, &o, kgo.Dialer(dial))
 }
+
+// CommitWithGroupOfKey stores a worker's transaction as 0.12 does, with its result in the group of its key.
+func (s *Store) CommitWithGroupOfKey(ctx context.Context, u *store.Unit) error {
+	topics, err := s.validateAppends(ctx, u)
+	if err != nil {
+		return err
+	}
+	if _, err := s.commitKeyedAppends(ctx, u, topics); err != nil {
+		return err
+	}
+	_, err = s.Commit(ctx, store.Unit{Positions: u.Positions})
+	return err
+}
