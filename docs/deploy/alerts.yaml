@@ -300,6 +300,14 @@ groups:
           summary: "{{ $labels.instance }}: the certificate is overdue for renewal, or not yet valid. It expires in {{ $value | humanizeDuration }}."
           description: Replace the certificate and key files. The server reloads them automatically, or immediately on SIGHUP.
 
+      - alert: OncelogKafkaKeys
+        # The finding comes at 80 % of --kafka-max-keys, or at 2 million keys without that flag.
+        expr: oncelog_kafka_keys and ignoring (code) (oncelog_findings_open{code="kafka-keys"} > 0)
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $value | humanize }} idempotency keys are filling the heap of the Kafka brokers."
+          description: Requests with a key are refused at --kafka-max-keys. Without that flag, the brokers can run out of memory. docs/scale.md lists the ways out.
+
       - alert: OncelogBackupOld
         # Only a server without a bucket or a cluster has this metric. It is 0 after a restart, so the rule uses
         # its maximum over two days. The alert does not fire during a new server's first two days.

@@ -395,6 +395,18 @@ tests:
     promql_expr_test:
       - {eval_time: 1m, expr: *firing, exp_samples: [{labels: '{alertname="OncelogCertificateExpires"}', value: 1}]}
 
+  - name: idempotency keys fill the brokers of one cluster
+    interval: 1m
+    input_series:
+      - {series: 'oncelog_build_info{instance="a"}', values: '1x5'}
+      - {series: 'oncelog_kafka_keys{instance="a"}', values: '1700000x5'}
+      - {series: 'oncelog_findings_open{instance="a",code="kafka-keys"}', values: '1x5'}
+      # Brokers with a large heap may have more keys.
+      - {series: 'oncelog_kafka_keys{instance="b"}', values: '9000000x5'}
+      - {series: 'oncelog_findings_open{instance="b",code="kafka-keys"}', values: '0x5'}
+    promql_expr_test:
+      - {eval_time: 1m, expr: *firing, exp_samples: [{labels: '{alertname="OncelogKafkaKeys"}', value: 1}]}
+
   - name: a writer and its standby are healthy, although the standby refuses the load balancer's probes
     interval: 1m
     input_series:

@@ -24,6 +24,7 @@ x-oncelog: &oncelog
   command: [serve, --insecure, --allow-host, localhost]
   environment:
     ONCELOG_KAFKA: kafka-1:9092,kafka-2:9092,kafka-3:9092
+    ONCELOG_KAFKA_MAX_KEYS: "2000000" # half of a broker's default heap, see docs/scale.md
     ONCELOG_SECRET_KEY_FILE: /secret.key
   configs: [{source: secret-key, target: /secret.key}]
   restart: on-failure

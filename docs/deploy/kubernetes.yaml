@@ -37,6 +37,8 @@ spec:
           image: oncelog # of docs/deploy/Containerfile
           env:
             - {name: ONCELOG_KAFKA, value: "kafka-0.kafka:9092,kafka-1.kafka:9092,kafka-2.kafka:9092"}
+            # That many idempotency keys take half of a broker's default heap, see docs/scale.md.
+            - {name: ONCELOG_KAFKA_MAX_KEYS, value: "2000000"}
             - {name: ONCELOG_ACCESS_FILE, value: /etc/oncelog/access.json}
             - {name: ONCELOG_SECRET_KEY_FILE, value: /etc/oncelog/secret.key}
             # A gateway that stops says so, and goes on until the service has noticed.

@@ -126,3 +126,17 @@ func (s *Store) CommitWithGroupOfKey(ctx context.Context, u *store.Unit) error {
 	_, err = s.Commit(ctx, store.Unit{Positions: u.Positions})
 	return err
 }
+
+// CountKeyWithLifetime shortens the lifetime of keys, counts one, and writes that count without deleting any.
+func (s *Store) CountKeyWithLifetime(ctx context.Context, lifetime time.Duration) {
+	s.keys.mu.Lock()
+	clear(s.keys.counts)
+	s.keys.lifetimes[keyAsProducer] = lifetime
+	s.keys.mu.Unlock()
+
+	s.keys.add(keyAsProducer, time.Now())
+	s.shareKeyCounts(ctx)
+}
+
+// ShareKeyCounts does at once what a gateway does each minute.
+func (s *Store) ShareKeyCounts(ctx context.Context) { s.shareKeyCounts(ctx) }

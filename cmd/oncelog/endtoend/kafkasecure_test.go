@@ -195,6 +195,9 @@ func TestSecureKafkaUsualRights(t *testing.T) {
 	if log := g.logs.tail(10_000); strings.Count(log, "assumed to be Kafka's defaults") != 1 || strings.Contains(log, "can cause lost") {
 		t.Errorf("there is not exactly one warning about settings:\n%s", log)
 	}
+	if log := g.logs.tail(10_000); strings.Count(log, "counts idempotency keys alone") != 1 {
+		t.Errorf("want exactly one warning that the counts of keys are not shared, got:\n%s", log)
+	}
 }
 
 // Each feature names the rights that it lacks, one after the other, and works with those in docs/cluster.md.

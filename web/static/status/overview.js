@@ -17,7 +17,7 @@ export const words = {
   "dead-letters": "dead letters", "consumer-stuck": "consumer", "hook-id-reused": "webhook", "hook-outage": "outage",
   "append-by-get": "sender", "took-over": "takeover", "writer-silent": "writer", restored: "restore", "rolled-back": "rollback",
   "push-behind": "push", "push-left-paused": "push", "consumer-behind": "consumer", "workers-stopped": "consumer", "clock-ahead": "clock",
-  "records-missed": "consumer", "certificate-expiry": "certificate", "checkpoints-slow": "disk",
+  "records-missed": "consumer", "certificate-expiry": "certificate", "checkpoints-slow": "disk", "kafka-keys": "keys",
 };
 
 /** The verdicts for findings about webhooks and consumers, by code. Their own sentences are too long for one, and stay in the list. */
@@ -31,7 +31,7 @@ export const headlines = {
   "bucket-locked": "Objects in the bucket cannot be deleted.", "push-left-paused": "Records are waiting for a paused push.",
   "rolled-back": "The store was rolled back to an older copy.", "clock-ahead": "The store's clock is ahead.",
   "records-missed": "A consumer has missed records.", "certificate-expiry": "The server's certificate must be replaced.",
-  "checkpoints-slow": "Appends keep waiting for the disk.",
+  "checkpoints-slow": "Appends keep waiting for the disk.", "kafka-keys": "Idempotency keys are filling the brokers' memory.",
 };
 
 /** The verdicts for what holds a push up, by the cause of its finding. */

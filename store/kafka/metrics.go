@@ -1,0 +1,20 @@
+package kafka
+
+import "github.com/oncelog/oncelog/store"
+
+// Measures returns the engine's own metrics; see [store.Measured].
+func (s *Store) Measures() []store.Measure {
+	keys, limit := s.EstimateKeys()
+	return []store.Measure{
+		{
+			Name:  "kafka_keys",
+			Help:  "Estimate of the idempotency keys in the brokers' memory, from all gateways; a transaction counts as 4.",
+			Value: keys,
+		},
+		{
+			Name:  "kafka_keys_max",
+			Help:  "Limit on oncelog_kafka_keys, from --kafka-max-keys; 0 means no limit.",
+			Value: limit,
+		},
+	}
+}
