@@ -49,6 +49,10 @@ export class Commits {
         const answer = await this.#insist((signal) => this.#of.writer.transact(records, { deadline: Infinity, commits, signal }));
         if (isTooLargeAfterLoss(answer) && (await this.#isUncommitted(parts)))
             throw Object.assign(answer, { outcome: "not-applied" });
+        // A gateway remembers only a consumer's last transactions. This is its response to a retry of an older one, which a proxy
+        // may have sent without our knowledge.
+        if (answer instanceof OncelogError && answer.code === "offset-behind")
+            answer.outcome = "unknown";
         if (answer instanceof Error)
             return answer;
         for (const { lease, nextOffset, done, records } of parts) {

@@ -1,9 +1,24 @@
 // The producer ids under which a client numbers its records.
 import { path } from "./server.js";
 export const start = { nextSeq: 0, lastOffset: null };
+/** These refusals mean that a copy of the program has used the producer id. */
+export const collisions = ["sequence-reused", "sequence-overlap", "producer-fenced"];
+/** After these refusals, a producer without a name can go on under a new id. */
+export const needsNewId = [...collisions, "out-of-order-sequence", "unknown-producer-id", "producer-expired"];
 /** The program may have been restored from a snapshot if it was idle for so long, or its clocks have drifted so far apart. */
 const longIdleMs = 300_000;
 const clockJumpMs = 1_000;
+/** Watches the clocks for signs that the program has been restored from a snapshot. */
+export class RestoreDetector {
+    #last = { wall: Date.now(), steady: performance.now() };
+    /** Tells whether there may have been a restore since the last call. */
+    check() {
+        const [last, now] = [this.#last, { wall: Date.now(), steady: performance.now() }];
+        this.#last = now;
+        const idleMs = now.steady - last.steady;
+        return idleMs > longIdleMs || Math.abs(now.wall - last.wall - idleMs) > clockJumpMs;
+    }
+}
 export class Identities {
     name;
     /** A lane or a topic has gone, so the places from the claim may be out of date. */
@@ -11,8 +26,7 @@ export class Identities {
     #server;
     #claim;
     #copies = 0;
-    /** The clocks at the last batch. */
-    #last = { wall: Date.now(), steady: performance.now() };
+    #restores = new RestoreDetector();
     constructor(server, name) {
         this.#server = server;
         this.name = name;
@@ -52,11 +66,8 @@ export class Identities {
      * proxy that repeats a request causes it too. So where a restore is possible, all lanes get a new id before they send.
      */
     isOwn(identity) {
-        const now = { wall: Date.now(), steady: performance.now() };
-        const idleMs = now.steady - this.#last.steady;
-        if (idleMs > longIdleMs || Math.abs(now.wall - this.#last.wall - idleMs) > clockJumpMs)
+        if (this.#restores.check())
             this.noteCopy();
-        this.#last = now;
         return identity?.copies === this.#copies;
     }
     /** A copy of the program may have every id that was claimed so far, so no lane may go on with one, or take one. */

@@ -1,5 +1,6 @@
-// Writes that an idempotency key makes safe to retry: single records, lists and transactions.
+// Writes that take one request, and are safe to retry: single records, lists and transactions.
 import { invalid } from "./errors.js";
+import { IdPool } from "./pool.js";
 import { randomName, stringify } from "./json.js";
 import { askLimits } from "./limits.js";
 import { byteString, encode, partitionOf, route } from "./record.js";
@@ -26,19 +27,30 @@ export async function collect(fill) {
 export class Writer {
     #server;
     #topics;
+    #idPool;
     /** The server has said that it knows the parameter keyFrom. */
     #takesKeyFrom = false;
     constructor(server, topics) {
         this.#server = server;
         this.#topics = topics;
+        this.#idPool = new IdPool(server);
     }
     async append(record, idempotencyKey) {
         const deadline = this.#server.deadline();
         const key = await sendableKey(idempotencyKey);
-        const { partitions } = await this.#topics.get(record.topic);
+        const { partitions, inKafka } = await this.#topics.get(record.topic);
         const chosen = route(record, partitions, () => partitionOf(key, partitions));
-        const { partition, baseOffset, duplicate } = await this.#server.call("POST", path("topics", record.topic, "partitions", chosen, "batches"), { member: "baseOffset", deadline, upload: true, body: `{"records":[${record.json}]}`, idempotencyKey: byteString(key) });
-        return { partition, offset: baseOffset, duplicate };
+        const url = path("topics", record.topic, "partitions", chosen, "batches");
+        // A single server needs only a few bytes for a random key.
+        let answer = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline) : undefined;
+        answer ??= await this.#server.call("POST", url, {
+            member: "baseOffset",
+            deadline,
+            upload: true,
+            body: `{"records":[${record.json}]}`,
+            idempotencyKey: byteString(key),
+        });
+        return { partition: answer.partition, offset: answer.baseOffset, duplicate: answer.duplicate };
     }
     async appendEach(topic, values, options) {
         if (typeof values === "string" || ArrayBuffer.isView(values))

@@ -36,7 +36,7 @@ export async function runWorkers(target, handle, options) {
         onTrimmed: options.onTrimmed ??
             ((partition, n) => console.warn(`${topic}, partition ${partition}: retention has deleted ${n} records before ${consumer} got them`)),
         onLeaseLost: options.onLeaseLost ??
-            ((partition, { message }) => console.warn(`${topic}, partition ${partition}: the worker could not commit, so records may come again: ${message}`)),
+            ((partition, { message }) => console.warn(`${topic}, partition ${partition}: a commit was not confirmed, so records may come again: ${message}`)),
     };
     const work = async () => {
         await prepare(subscription, target.transforms);

@@ -33,7 +33,8 @@ export class Server {
     rmSync(file, { force: true });
     this.#reservation ??= await reservePort();
     const listen = `127.0.0.1:${this.#reservation.port}`;
-    const args = ["serve", "--data", this.data, "--listen", listen, "--listen-file", file, ...this.#flags];
+    const store = this.#flags.includes("--kafka") ? [] : ["--data", this.data];
+    const args = ["serve", ...store, "--listen", listen, "--listen-file", file, ...this.#flags];
     this.#process = spawn(process.env["ONCELOG_BINARY"] ?? "oncelog", args, { stdio: "ignore" });
     while (!existsSync(file) || !(this.url = readFileSync(file, "utf8").trim())) {
       if (this.#process.exitCode !== null) throw new Error("the server has ended");

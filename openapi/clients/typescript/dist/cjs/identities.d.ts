@@ -7,6 +7,10 @@ export interface Place {
     lastOffset: number | null;
 }
 export declare const start: Place;
+/** These refusals mean that a copy of the program has used the producer id. */
+export declare const collisions: string[];
+/** After these refusals, a producer without a name can go on under a new id. */
+export declare const needsNewId: string[];
 /** What a lane sends its batches under. */
 export interface Identity {
     pid: number;
@@ -23,6 +27,12 @@ type PartitionPlace = Place & {
 type Claim = Schemas["ProducerID"] & {
     partitions?: PartitionPlace[];
 };
+/** Watches the clocks for signs that the program has been restored from a snapshot. */
+export declare class RestoreDetector {
+    #private;
+    /** Tells whether there may have been a restore since the last call. */
+    check(): boolean;
+}
 export declare class Identities {
     #private;
     readonly name: string | undefined;

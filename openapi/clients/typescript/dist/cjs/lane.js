@@ -9,10 +9,6 @@ const maxBatch = 1_000;
 const maxBatchChars = 512 << 10;
 /** Kafka has no higher epoch. */
 const maxEpoch = 32_766;
-/** These refusals mean that a copy of the program has used the producer id. */
-const collisions = ["sequence-reused", "sequence-overlap", "producer-fenced"];
-/** After these refusals, a producer without a name can go on under a new id. */
-const numbersLost = [...collisions, "out-of-order-sequence", "unknown-producer-id", "producer-expired"];
 /** How many promises may lie between a record's outcome and its caller's next record, if that is to join the same batch. */
 const gatherTicks = 16;
 class Lane {
@@ -167,7 +163,7 @@ class Lane {
                 error.outcome = "not-applied";
             }
             // If a proxy has repeated an early request, one copy may have been refused, and the other stored when its turn came.
-            if (oldest.first?.early && error.retryable && !numbersLost.includes(code))
+            if (oldest.first?.early && error.retryable && !identities_js_1.needsNewId.includes(code))
                 error.outcome = "unknown";
             if ((0, errors_js_1.isTooLargeAfterLoss)(error) && (await this.#isOldestMissing()))
                 error.outcome = "not-applied";
@@ -218,9 +214,9 @@ class Lane {
             batch.first = undefined;
         if (ids.name !== undefined)
             this.#failure ??= error; // a name has only one sequence
-        else if ((0, errors_js_1.hasAnyCode)(error, collisions))
+        else if ((0, errors_js_1.hasAnyCode)(error, identities_js_1.collisions))
             ids.noteCopy();
-        else if ((0, errors_js_1.hasAnyCode)(error, [...numbersLost, "forbidden"]))
+        else if ((0, errors_js_1.hasAnyCode)(error, [...identities_js_1.needsNewId, "forbidden"]))
             this.#giveUpId();
         else
             this.#fence();
@@ -231,7 +227,7 @@ class Lane {
      */
     async #endStranded(error) {
         const behind = await Promise.all(this.#flight.slice(1).map(async (batch) => ({ batch, attempt: await batch.first?.attempt })));
-        const mayBeStored = (attempt) => "answer" in attempt || !(0, errors_js_1.isRefusal)(error) || ((0, errors_js_1.hasAnyCode)(error, collisions) && !(0, errors_js_1.isRefusal)(attempt.error));
+        const mayBeStored = (attempt) => "answer" in attempt || !(0, errors_js_1.isRefusal)(error) || ((0, errors_js_1.hasAnyCode)(error, identities_js_1.collisions) && !(0, errors_js_1.isRefusal)(attempt.error));
         if (!behind.some(({ attempt }) => attempt && mayBeStored(attempt)))
             return [];
         this.#flight.length = 1;
@@ -274,7 +270,7 @@ async function gather(waiting) {
         quiet = waiting.length > before ? 0 : quiet + 1;
     }
 }
-const blamesNumbers = (error) => (0, errors_js_1.isRefusal)(error) && (0, errors_js_1.hasAnyCode)(error, numbersLost);
+const blamesNumbers = (error) => (0, errors_js_1.isRefusal)(error) && (0, errors_js_1.hasAnyCode)(error, identities_js_1.needsNewId);
 const isBadContent = (error) => (0, errors_js_1.isRefusal)(error) && (0, errors_js_1.blamesContent)(error) && !blamesNumbers(error);
 function closed(topic) {
     return new errors_js_1.OncelogError({ code: "topic-closed", detail: `the topic ${topic} is closed`, outcome: "not-applied", retryable: false }, 409);

@@ -31,6 +31,8 @@ export interface Request {
     signal?: AbortSignal | undefined;
     /** How much longer than usual the server may take to answer. */
     waitMs?: number;
+    /** The caller has another way, so a request beyond a quota is not retried. */
+    optional?: boolean;
 }
 /** What has become of one request. */
 export type Attempt<T> = {

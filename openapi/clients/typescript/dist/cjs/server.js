@@ -98,7 +98,8 @@ class Server {
                 if (request.upload && error.retryable && error.status !== 0)
                     copyMayLand = true;
                 const delay = Math.max(Math.min(100 * 2 ** retries, 2000) * (0.8 + 0.4 * Math.random()), retryAfterMs);
-                if (!error.retryable || error.code === gap || performance.now() + delay > request.deadline) {
+                const isBeyondQuota = request.optional && error.code === "rate-limited";
+                if (!error.retryable || error.code === gap || isBeyondQuota || performance.now() + delay > request.deadline) {
                     if (maybeApplied || (copyMayLand && !rulesOutCopies(error)))
                         error.outcome = "unknown";
                     throw error;

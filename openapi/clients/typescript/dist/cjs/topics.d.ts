@@ -3,6 +3,8 @@ export interface Shape {
     partitions: number;
     maxBatchBytes: number;
     closedAt?: string;
+    /** The server is a gateway. */
+    inKafka: boolean;
 }
 /** Remembers the topics that are open. */
 export declare class Topics {

@@ -2,7 +2,7 @@ import { type Ack, type Outgoing, type SendOptions } from "./record.js";
 import { type Schemas, type Server } from "./server.js";
 import type { Topics } from "./topics.js";
 export interface AppendOptions extends SendOptions {
-    /** Any text that names the event. Default: a random one, so that only the retries of this call are recognised. */
+    /** Any text that names the event. Without one, only the retries of this call are recognised. */
     idempotencyKey?: string;
 }
 export interface AppendEachOptions {

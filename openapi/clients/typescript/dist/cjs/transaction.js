@@ -3,8 +3,9 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.Writer = void 0;
 exports.collect = collect;
 exports.sendableKey = sendableKey;
-// Writes that an idempotency key makes safe to retry: single records, lists and transactions.
+// Writes that take one request, and are safe to retry: single records, lists and transactions.
 const errors_js_1 = require("./errors.js");
+const pool_js_1 = require("./pool.js");
 const json_js_1 = require("./json.js");
 const limits_js_1 = require("./limits.js");
 const record_js_1 = require("./record.js");
@@ -31,19 +32,30 @@ async function collect(fill) {
 class Writer {
     #server;
     #topics;
+    #idPool;
     /** The server has said that it knows the parameter keyFrom. */
     #takesKeyFrom = false;
     constructor(server, topics) {
         this.#server = server;
         this.#topics = topics;
+        this.#idPool = new pool_js_1.IdPool(server);
     }
     async append(record, idempotencyKey) {
         const deadline = this.#server.deadline();
         const key = await sendableKey(idempotencyKey);
-        const { partitions } = await this.#topics.get(record.topic);
+        const { partitions, inKafka } = await this.#topics.get(record.topic);
         const chosen = (0, record_js_1.route)(record, partitions, () => (0, record_js_1.partitionOf)(key, partitions));
-        const { partition, baseOffset, duplicate } = await this.#server.call("POST", (0, server_js_1.path)("topics", record.topic, "partitions", chosen, "batches"), { member: "baseOffset", deadline, upload: true, body: `{"records":[${record.json}]}`, idempotencyKey: (0, record_js_1.byteString)(key) });
-        return { partition, offset: baseOffset, duplicate };
+        const url = (0, server_js_1.path)("topics", record.topic, "partitions", chosen, "batches");
+        // A single server needs only a few bytes for a random key.
+        let answer = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline) : undefined;
+        answer ??= await this.#server.call("POST", url, {
+            member: "baseOffset",
+            deadline,
+            upload: true,
+            body: `{"records":[${record.json}]}`,
+            idempotencyKey: (0, record_js_1.byteString)(key),
+        });
+        return { partition: answer.partition, offset: answer.baseOffset, duplicate: answer.duplicate };
     }
     async appendEach(topic, values, options) {
         if (typeof values === "string" || ArrayBuffer.isView(values))

@@ -1,0 +1,10 @@
+import type { Schemas, Server } from "./server.js";
+export declare class IdPool {
+    #private;
+    constructor(server: Server);
+    /**
+     * Appends an encoded record. Returns undefined if no id is usable. The record is then not stored, and the caller must use
+     * an idempotency key.
+     */
+    append(url: string, record: string, ownDeadline: number): Promise<Schemas["AppendResponse"] | undefined>;
+}
