@@ -1,6 +1,7 @@
 package webhook_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -369,4 +370,37 @@ func TestFullMarksChangeNothing(t *testing.T) {
 			w.t.Errorf("%+v", list)
 		}
 	})
+}
+
+// A gateway remembers only a consumer's last transactions, and refuses the retry of an older one with offset-behind.
+func TestForgottenTransactionStoresItsLetterOnce(t *testing.T) {
+	for _, concurrency := range []int{1, 16} {
+		t.Run(fmt.Sprint(concurrency), func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				w.topic("dead", 1)
+				w.steerCommits(func(ctx context.Context, u store.Unit) ([]store.Ack, error) {
+					if u.Key != nil {
+						if len(u.Positions) == 0 {
+							w.t.Error("got a transaction with a key that commits no position, want none")
+						}
+						forgotten := u
+						forgotten.Key = &store.Key{Text: "forgotten " + u.Key.Text}
+						_, _ = w.engine.Commit(ctx, forgotten)
+					}
+					return w.engine.Commit(ctx, u)
+				})
+
+				w.answers(func(out http.ResponseWriter, _ *received) { out.WriteHeader(http.StatusBadRequest) })
+				w.appendKeyed(0, "anna-0", "bert-1", "carl-2")
+				w.push(openapi.PushRequest{Concurrency: &concurrency, DeadLetterTopic: "dead", MaxAttempts: new(1)})
+				w.after(time.Minute)
+
+				w.committed(3, "")
+				w.open("0 1 2")
+				if letters, requests := w.stored("dead", 1), len(w.requests()); letters != 3 || requests != 3 {
+					w.t.Errorf("got %d dead letters after %d requests, want 3 of each", letters, requests)
+				}
+			})
+		})
+	}
 }

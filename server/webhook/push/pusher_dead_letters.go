@@ -228,6 +228,13 @@ func (pp *partitionPusher) onDeadLetterWriteResult(batch []*pendingDeadLetter, w
 			continue
 		}
 
+		// The consumer is further on than this pusher knew, so an earlier write that timed out may have stored the
+		// dead letter. Do not report it as missing. The next commit or lease shows what is left to do.
+		if store.CodeOf(writeErr) == store.CodeOffsetBehind {
+			pp.requeueForRetry(a)
+			continue
+		}
+
 		a.Error = deadLetterErrorPrefix + string(store.CodeOf(writeErr))
 		if e, ok := errors.AsType[*store.Error](writeErr); ok {
 			a.Error += ": " + e.Detail

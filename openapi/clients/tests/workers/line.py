@@ -45,11 +45,38 @@ class Line:
                         await self.hold(body)
                     await asyncio.sleep(self.delay / 10 if head.startswith(b"GET") else self.delay)
                     await self._flowing.wait()
-                    server.write(head + body)
+                    await self.pass_on(head, body, server)
             await asyncio.sleep(_LANDING_TIME)
+
+    async def pass_on(self, head, body, server):
+        server.write(head + body)
 
     async def _carry_answers(self, answers, client):
         with contextlib.closing(client), contextlib.suppress(OSError):
             while (data := await answers.read(1 << 16)) and (data := self.change(data)):
                 await self._flowing.wait()
                 client.write(data)
+
+
+class ForgetfulLine(Line):
+    """Makes each transaction look like the retry of one that the server has stored and no longer remembers.
+
+    The server answers such a retry with offset-behind. If `proxy_retries`, that is the only answer that the worker
+    sees. Otherwise the first answer is lost, and the worker sends the retry itself.
+    """
+
+    def __init__(self, port, proxy_retries):
+        super().__init__(port)
+        self.proxy_retries, self.keys = proxy_retries, set()
+
+    async def pass_on(self, head, body, server):
+        key = re.search(rb"(?im)^idempotency-key: *(.*)\r$", head)
+        if key and key[1] not in self.keys:
+            self.keys.add(key[1])
+            answers, other = await asyncio.open_connection("127.0.0.1", self.port)
+            with contextlib.closing(other):
+                other.write(head.replace(key[1], b"forgotten-%d" % len(self.keys)) + body)
+                await answers.readline()
+            if not self.proxy_retries:
+                raise ConnectionResetError
+        await super().pass_on(head, body, server)

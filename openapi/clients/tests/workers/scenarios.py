@@ -7,10 +7,12 @@ until the record is done. stage.py also checks every call against its key and th
 import asyncio
 import itertools
 import random
+import re
 import signal
 import time
 from collections import Counter, defaultdict, namedtuple
 
+from line import ForgetfulLine
 from stage import Refusal
 
 Scenario = namedtuple("Scenario", "play kinds on_gateway slow")
@@ -285,6 +287,57 @@ async def serial_worker_makes_a_letter_and_goes_on(s):
     same(letter["headers"]["oncelog-consumer"], "c")
     assert "the scenario refuses it" in letter["headers"]["oncelog-error"], letter
     same(len((await s.ask("GET", f"{s.consumer}/dead-letters"))["items"]), 1)
+
+
+async def forgotten_letters(s, concurrency):
+    await s.create()
+    records = await s.append(["a", *numbered("bad", 4), "b"])
+    options = {"concurrency": concurrency, "dead_letter_topic": s.dead, "max_attempts": 1}
+    await s.start(Handler(failing=numbered("bad", 4)), ForgetfulLine(s.port, proxy_retries=False), **options)
+    await s.reaches("6")
+    same(sorted(letter["record"] for letter in await s.letters(4)), records[1:5])
+    same(sorted(s.begun()), records)
+
+
+@scenario(slow="never")
+async def letters_are_stored_once_if_the_server_forgets_their_transaction(s):
+    await forgotten_letters(s, concurrency=8)
+
+
+@scenario(slow="never")
+async def serial_letters_are_stored_once_if_the_server_forgets_their_transaction(s):
+    await forgotten_letters(s, concurrency=1)
+
+
+async def forgotten_results(s, proxy_retries):
+    async def results():
+        page = await s.ask("GET", f"/topics/{s.dead}/partitions/0/records?limit=10000")
+        return sorted(record["value"]["of"] for record in page["records"])
+
+    async def has_all_results():
+        return len(await results()) >= len(records)  # Kafka shows a transaction a moment later
+
+    await s.create(partitions=3)
+    records = [record for p in range(3) for record in await s.append(numbered(f"{p}-", 5), p)]
+    line = ForgetfulLine(s.port, proxy_retries)
+    worker = await s.start(Handler(), line, concurrency=1, max_records=2, results=s.dead)
+    await s.reaches("5", "5", "5")
+    await s.until("all results are visible", has_all_results)
+    await worker.stop()
+
+    same(await results(), sorted(s.keys.values()))
+    once_and_in_order(s, records)
+    same(re.findall("could not commit|was fenced|not-applied", worker.log.read_text()), [])
+
+
+@scenario(slow="never")
+async def results_are_stored_once_if_the_server_forgets_their_transaction(s):
+    await forgotten_results(s, proxy_retries=False)
+
+
+@scenario(slow="never")
+async def results_are_stored_once_if_a_proxy_retries_and_the_server_forgets(s):
+    await forgotten_results(s, proxy_retries=True)
 
 
 @scenario(gateway=False)

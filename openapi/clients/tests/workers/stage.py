@@ -1,7 +1,8 @@
 """What a scenario has: a server with a topic, programs that work on it, and a record of their calls.
 
 The handler is the scenario's own, so the programs hold no logic and a call can be held for as long as a scenario likes.
-A program gets the URL, the topic and its options as JSON. It writes these lines:
+A program gets the URL, the topic and its options as JSON. With the option `results`, it is a transactional worker that
+copies each value to that topic. It writes these lines:
 
     ready                                  from now on, SIGTERM stops it cleanly
     call NUMBER PARTITION OFFSET [KEY]     the call lasts until the program reads "NUMBER ok" or "NUMBER fail"

@@ -41,6 +41,23 @@ func handleRecords(_ context.Context, records []producer.Stored) error {
 	return nil
 }
 
+// transform runs a transactional worker that copies the value of each record to the topic results.
+func transform(ctx context.Context, c *consumer.Consumer, results string) error {
+	p, err := producer.New(os.Args[1])
+	if err != nil {
+		return err
+	}
+
+	return c.Transact(ctx, p, func(ctx context.Context, tx *producer.Tx, records []producer.Stored) error {
+		for _, r := range records {
+			if err := tx.Send(producer.Record{Topic: results, Value: r.Value, ValueFormat: r.ValueFormat}); err != nil {
+				return err
+			}
+		}
+		return handleRecords(ctx, records)
+	})
+}
+
 func readOutcomesFromStdin() {
 	for {
 		var number int64
@@ -61,8 +78,10 @@ func main() {
 		Fenced:  func(int, error) { fmt.Println("lost") },
 	}
 
+	var extra struct{ Results string }
+	options := []byte(os.Args[3])
 	client, err := producer.NewClient(os.Args[1])
-	if err := errors.Join(err, json.Unmarshal([]byte(os.Args[3]), &c)); err != nil {
+	if err := errors.Join(err, json.Unmarshal(options, &c), json.Unmarshal(options, &extra)); err != nil {
 		log.Fatal(err)
 	}
 
@@ -71,7 +90,12 @@ func main() {
 
 	go readOutcomesFromStdin()
 	fmt.Println("ready")
-	if err := c.Run(ctx, client, handleRecords); err != nil && !errors.Is(err, context.Canceled) {
+	if extra.Results != "" {
+		err = transform(ctx, &c, extra.Results)
+	} else {
+		err = c.Run(ctx, client, handleRecords)
+	}
+	if err != nil && !errors.Is(err, context.Canceled) {
 		log.Fatal(err)
 	}
 }

@@ -16,6 +16,11 @@ async function handle({ partition, offset, key }) {
   if (word !== "ok") throw new Error("the scenario refuses it");
 }
 
+async function copyToResults(record, tx) {
+  await handle(record);
+  tx.send(results, record.value);
+}
+
 const outcomes = createInterface({ input: process.stdin });
 outcomes.on("line", (line) => {
   const [number, word] = line.split(" ");
@@ -24,11 +29,17 @@ outcomes.on("line", (line) => {
 outcomes.on("close", () => process.exit(1));
 process.on("SIGTERM", () => stop.abort());
 console.log("ready");
-await new Client(url).work(topic, "c", handle, {
-  ...JSON.parse(options),
+const { results, ...given } = JSON.parse(options);
+const settings = {
+  ...given,
   signal: stop.signal,
   onError: () => {},
   onTrimmed: (_, records) => console.log(`trimmed ${records}`),
-  onLeaseLost: () => console.log("lost"),
-});
+  onLeaseLost: (_, error) => {
+    console.log("lost");
+    console.error(`${error.message}; outcome: ${error.outcome}`);
+  },
+};
+const log = new Client(url);
+await (results ? log.transform(topic, "c", copyToResults, settings) : log.work(topic, "c", handle, settings));
 process.stdin.unref(); // now the program must end by itself, or else the worker has left something behind

@@ -13,7 +13,8 @@ from concurrent.futures import Future
 
 from oncelog import AsyncClient, Client
 
-url, topic, options = sys.argv[-3:]
+url, topic, options = *sys.argv[-3:-1], json.loads(sys.argv[-1])
+results = options.pop("results", None)
 numbers, waiting, stop = itertools.count(), {}, threading.Event()
 
 
@@ -51,9 +52,14 @@ async def handle_in_task(record):
     await asyncio.wrap_future(begin(record))
 
 
+def copy_to_results(record, tx):
+    begin(record).result()
+    tx.send(results, record.value)
+
+
 async def work_in_loop():
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)  # a plain handler may not wake the loop
-    await AsyncClient(url).work(topic, "c", handle_in_task, stop=stop, **json.loads(options))
+    await AsyncClient(url).work(topic, "c", handle_in_task, stop=stop, **options)
 
 
 logging.getLogger("oncelog").addFilter(report)
@@ -62,5 +68,7 @@ threading.Thread(target=read_outcomes, daemon=True).start()
 say("ready")
 if "--asyncio" in sys.argv:
     asyncio.run(work_in_loop())
+elif results:
+    Client(url).transform(topic, "c", copy_to_results, stop=stop, **options)
 else:
-    Client(url).work(topic, "c", lambda record: begin(record).result(), stop=stop, **json.loads(options))
+    Client(url).work(topic, "c", lambda record: begin(record).result(), stop=stop, **options)
