@@ -25,6 +25,12 @@ func behindProxy(t *testing.T, g *serverProcess, name string) string {
 // the recipe and the real one.
 func runProxyRecipe(t *testing.T, name string, recipe int, upstreams ...string) string {
 	t.Helper()
+	return runProxyRecipeOfPage(t, "proxy", name, recipe, upstreams...)
+}
+
+// runProxyRecipeOfPage is runProxyRecipe for any page of the manual.
+func runProxyRecipeOfPage(t *testing.T, pageName, name string, recipe int, upstreams ...string) string {
+	t.Helper()
 	program, err := exec.LookPath(name)
 	if err != nil {
 		program, err = exec.LookPath("/usr/sbin/" + name)
@@ -35,7 +41,7 @@ func runProxyRecipe(t *testing.T, name string, recipe int, upstreams ...string) 
 		}
 		t.Skip(err)
 	}
-	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "proxy.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", pageName+".md"))
 	if err != nil {
 		t.Fatal(err)
 	}

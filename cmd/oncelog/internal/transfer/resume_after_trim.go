@@ -65,7 +65,7 @@ func readRecordDigests(
 			return out, offsets, err
 		}
 
-		err = forEachRecord(stored, offset, func(at int64, r *batch.Record) bool {
+		err = ForEachRecord(stored, offset, func(at int64, r *batch.Record) bool {
 			single.Reset()
 			single.Add(r)
 			out, offsets = append(out, single.Build().Digest), append(offsets, at)
@@ -77,33 +77,4 @@ func readRecordDigests(
 		offset = next
 	}
 	return out, offsets, nil
-}
-
-// forEachRecord calls visit for each record in the batches whose offset is at least from, until visit returns
-// false. A record without a timestamp is given its batch's append time, so that the copy keeps the original
-// time.
-func forEachRecord(stored []producer.StoredBatch, from int64, visit func(offset int64, r *batch.Record) bool) error {
-	for _, b := range stored {
-		records, err := batch.NewReader(b.Bytes)
-		if err != nil {
-			return err
-		}
-
-		var r batch.Record
-		for offset := b.BaseOffset; ; offset++ {
-			if ok, err := records.Next(&r); err != nil {
-				return err
-			} else if !ok {
-				break
-			}
-
-			if r.Timestamp == batch.NoTimestamp {
-				r.Timestamp = b.AppendedAt.UnixMilli()
-			}
-			if offset >= from && !visit(offset, &r) {
-				return nil
-			}
-		}
-	}
-	return nil
 }

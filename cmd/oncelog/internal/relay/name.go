@@ -1,0 +1,138 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+)
+
+// This file manages the relay's producer name on the target.
+
+// claimName fences all earlier holders of the name, including this relay's previous session. None of their appends can
+// be stored afterwards, so the bookmarks that are read next are final.
+func (r *relay) claimName(ctx context.Context) error {
+	var claim openapi.Producer
+	err := r.target.retry(ctx, func() (err error) {
+		claim, err = r.Target.ClaimProducer(ctx, r.Name)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("cannot claim the name %s in %s: %w", r.Name, r.To, err)
+	}
+	if claim.Epoch == nil {
+		return fmt.Errorf("%s has not given the name %s an epoch", r.To, r.Name)
+	}
+
+	r.claim = &claim
+	return nil
+}
+
+// describeName returns the name's state on the target, or nil if the target does not know the name. It fails if the
+// name has been claimed since this relay's claim.
+//
+// A refused append cannot tell that, because a target that was rolled back to an older epoch refuses it in the same way.
+func (r *relay) describeName(ctx context.Context) (*openapi.Producer, error) {
+	var now openapi.Producer
+	err := r.target.retry(ctx, func() (err error) {
+		now, err = r.Target.Producer(ctx, r.Name)
+		return err
+	})
+	if errors.Is(err, producer.CodeUnknownProducerID) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", r.To, err)
+	}
+
+	claimedSince := now.PID != r.claim.PID || now.Epoch != nil && *now.Epoch > *r.claim.Epoch
+	if claimedSince {
+		return nil, fmt.Errorf("fenced: another relay or producer has claimed the name %s in %s; "+
+			"run only one relay with each name, and give each source its own", r.Name, r.To)
+	}
+	return &now, nil
+}
+
+// checkName ends the session if the relay was fenced, or if the target has lost batches that it had acknowledged. An
+// append would show both, but an idle partition would lack its records until the next one.
+func (s *session) checkName(ctx context.Context) error {
+	// These are read before the request, so that an append in between does not look like a loss.
+	acknowledged := make([]int64, len(s.partitions))
+	for i, p := range s.partitions {
+		acknowledged[i] = p.snapshot().nextSeq
+	}
+
+	now, err := s.describeName(ctx)
+	if err != nil {
+		return err
+	}
+	if now == nil {
+		return restartf("%s no longer knows the name %s", s.To, s.Name)
+	}
+
+	stored := nextSequences(now)
+	for i, p := range s.partitions {
+		if stored[p.topicPartition] < acknowledged[i] {
+			return restartf("%s has lost records of %s", s.To, p.topicPartition)
+		}
+	}
+	return nil
+}
+
+// nextSequences returns a named producer's next sequence number in each partition that it has written to.
+func nextSequences(p *openapi.Producer) map[topicPartition]int64 {
+	next := map[topicPartition]int64{}
+	for i := range p.Partitions {
+		if state := &p.Partitions[i]; state.NextSeq != nil {
+			next[topicPartition{state.Topic, state.Partition}] = *state.NextSeq
+		}
+	}
+	return next
+}
+
+// A storedBookmark is a bookmark with the sequence number that follows its batch.
+type storedBookmark struct {
+	bookmark
+	nextSeq int64
+}
+
+// loadBookmarks returns the name's bookmarks in the given source topics. It fails if one belongs to another source, or
+// to a program that is not a relay.
+func (r *relay) loadBookmarks(ctx context.Context, topics []openapi.Topic) (map[topicPartition]storedBookmark, error) {
+	var list openapi.BookmarkList
+	err := r.target.retry(ctx, func() (err error) {
+		list, err = r.Target.Bookmarks(ctx, r.Name)
+		return err
+	})
+	if err != nil && !errors.Is(err, producer.CodeUnknownProducerID) {
+		return nil, fmt.Errorf("cannot read the bookmarks of the name %s in %s: %w", r.Name, r.To, err)
+	}
+
+	topicIDs := map[string]string{}
+	for i := range topics {
+		topicIDs[topics[i].Name] = topics[i].ID
+	}
+
+	found := map[topicPartition]storedBookmark{}
+	for _, item := range list.Items {
+		id, relayed := topicIDs[item.Topic]
+		if !relayed {
+			continue
+		}
+
+		mark, ok := parseBookmark(item.Bookmark)
+		if !ok {
+			return nil, fmt.Errorf("in %s, a program that is not a relay has used the name %s for topic %s; "+
+				"choose another --name", r.To, r.Name, item.Topic)
+		}
+		if mark.topicID != id {
+			return nil, fmt.Errorf("in %s, the name %s belongs to another source: it has relayed topic %s from "+
+				"another server, or before the topic was deleted and created again; "+
+				"relay this topic with another --name", r.To, r.Name, item.Topic)
+		}
+		found[topicPartition{item.Topic, item.Partition}] = storedBookmark{mark, item.NextSeq}
+	}
+	return found, nil
+}

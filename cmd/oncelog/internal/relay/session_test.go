@@ -1,0 +1,221 @@
+package relay
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+func TestFollowsAndShowsItsLag(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 2)
+	r := startRelay(source, target)
+	eventually(t, "the consumer exists before any record", func() bool { return source.lag() == 0 })
+
+	source.add(0, "a")
+	source.add(1, "b")
+	target.expect(0, "a")
+	target.expect(1, "b")
+	eventually(t, "the consumer has no lag", func() bool { return source.lag() == 0 })
+	r.awaitOutput("2 relayed so far")
+
+	r.stop()
+	source.add(0, "c")
+	if lag := source.lag(); lag != 1 {
+		t.Errorf("the consumer's lag is %d, want 1", lag)
+	}
+}
+
+// If the consumer stayed behind the bookmark, --from-consumer would repeat the last batch.
+func TestStopWaitsForTheAppendInFlightAndCommits(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 1)
+	source.add(0, "a")
+	arrived, proceed := make(chan struct{}), make(chan struct{})
+	target.intercept(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		if isAppend(r) {
+			close(arrived)
+			<-proceed
+		}
+		server.ServeHTTP(w, r)
+	})
+	r := startRelay(source, target, func(_ *Config, every *intervals) { every.commit = time.Hour })
+
+	<-arrived
+	r.cancel()
+	close(proceed)
+	r.stop()
+
+	target.expect(0, "a")
+	if lag := source.lag(); lag != 0 {
+		t.Errorf("the consumer's lag is %d, want 0", lag)
+	}
+}
+
+func TestCreatesTheTopicWithoutRetention(t *testing.T) {
+	t.Parallel()
+	source, target := newTestServer(t), newTestServer(t)
+	source.createTopic(3, openapi.TopicConfig{
+		RetentionMs:    new(int64(3_600_000)),
+		RetentionBytes: new(int64(1 << 30)),
+		ExpireAfterMs:  new(int64(3_600_000)),
+		MaxBatchBytes:  new(int64(2 << 20)),
+	})
+
+	relayAll(source, target)
+
+	got, err := target.client.Topic(t.Context(), topic)
+	must(t, err)
+	if got.RetentionMs != -1 || got.RetentionBytes != -1 || got.ExpireAfterMs != 0 {
+		t.Errorf("the target's topic deletes records: %+v", got.TopicSettings)
+	}
+	if got.Partitions != 3 || got.MaxBatchBytes != 2<<20 {
+		t.Errorf("the target's topic is %+v, want the source's partitions and maxBatchBytes", got)
+	}
+}
+
+func TestFollowsAddedPartitions(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 1)
+	source.add(0, "a")
+	startRelay(source, target)
+	target.expect(0, "a")
+
+	source.setPartitions(2)
+	source.add(1, "b")
+	source.add(0, "c")
+
+	target.expect(1, "b")
+	target.expect(0, "a", "c")
+}
+
+func TestClaimsItsNameAgainAndWarnsOnceOfMorePartitions(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 1)
+	target.createTopic(2, openapi.TopicConfig{})
+	source.add(0, "a")
+	r := startRelay(source, target, func(_ *Config, every *intervals) { every.reclaim = 30 * time.Millisecond })
+
+	eventually(t, "the name has been claimed four times", func() bool {
+		p, err := target.client.Producer(t.Context(), name)
+		return err == nil && *p.Epoch >= 3
+	})
+	source.add(0, "b")
+
+	target.expect(0, "a", "b")
+	if n := strings.Count(r.output(), "keys are placed differently"); n != 1 {
+		t.Errorf("the relay has warned %d times, want once", n)
+	}
+}
+
+func TestWaitsOutOutages(t *testing.T) {
+	t.Parallel()
+	for side, status := range map[string]int{"SOURCE": http.StatusBadGateway, "TARGET": http.StatusNotFound} {
+		t.Run(side, func(t *testing.T) {
+			t.Parallel()
+			source, target := newServers(t, 2)
+			failing := map[string]*testServer{"SOURCE": source, "TARGET": target}[side]
+			r := startRelay(source, target)
+			r.awaitOutput("relaying")
+
+			failing.intercept(func(w http.ResponseWriter, _ *http.Request, _ http.Handler) { w.WriteHeader(status) })
+			source.add(0, "a")
+			source.add(1, "b")
+			r.awaitOutput("requests to " + side + " keep failing")
+			failing.intercept(nil)
+
+			target.expect(0, "a")
+			target.expect(1, "b")
+			r.awaitOutput("requests to " + side + " succeed again")
+			if n := strings.Count(r.output(), "keep failing"); n != 1 {
+				t.Errorf("the relay has logged %d outages, want 1", n)
+			}
+		})
+	}
+}
+
+func TestLostResponsesRepeatNothing(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 1)
+	source.add(0, "a")
+	var writes atomic.Int64
+	target.intercept(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		if r.Method == http.MethodGet || writes.Add(1)%2 == 0 {
+			server.ServeHTTP(w, r)
+			return
+		}
+		server.ServeHTTP(httptest.NewRecorder(), r)
+		w.WriteHeader(http.StatusGatewayTimeout)
+	})
+
+	startRelay(source, target)
+	target.expect(0, "a")
+	source.add(0, "b")
+
+	target.expect(0, "a", "b")
+}
+
+func TestSharesATopicWithOtherRelaysAndWriters(t *testing.T) {
+	t.Parallel()
+	first, target := newServers(t, 1)
+	second := newTestServer(t)
+	second.createTopic(1, openapi.TopicConfig{})
+	startRelay(first, target)
+	startRelay(second, target, func(c *Config, _ *intervals) { c.Name = "other" })
+
+	first.add(0, "a")
+	target.expect(0, "a")
+	second.add(0, "b")
+	target.expect(0, "a", "b")
+	target.add(0, "c")
+	first.add(0, "d")
+
+	target.expect(0, "a", "b", "c", "d")
+}
+
+func TestSecondRelayFencesTheFirst(t *testing.T) {
+	t.Parallel()
+	for when, check := range map[string]time.Duration{"while idle": testIntervals.check, "at an append": time.Hour} {
+		t.Run(when, func(t *testing.T) {
+			t.Parallel()
+			source, target := newServers(t, 1)
+			source.add(0, "a")
+			first := startRelay(source, target, func(_ *Config, every *intervals) { every.check = check })
+			target.expect(0, "a")
+
+			second := startRelay(source, target)
+			second.awaitOutput("relaying")
+			if when == "while idle" {
+				first.expectFailure("fenced")
+			}
+			source.add(0, "b")
+
+			first.expectFailure("fenced")
+			target.expect(0, "a", "b")
+			second.stop()
+		})
+	}
+}
+
+func TestRefusesWhatItCannotRelay(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 1)
+
+	startRelay(source, source).expectFailure("both URLs lead to the same server")
+	startRelay(target, source).expectFailure("SOURCE", "unknown-topic")
+
+	target.intercept(func(w http.ResponseWriter, r *http.Request, _ http.Handler) { http.NotFound(w, r) })
+	startRelay(source, target).expectFailure("TARGET", "not from an oncelog server")
+
+	target.intercept(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		response := httptest.NewRecorder()
+		server.ServeHTTP(response, r)
+		_, _ = w.Write([]byte(strings.Replace(response.Body.String(), `"bookmarks"`, `"other"`, 1)))
+	})
+	startRelay(source, target).expectFailure("TARGET does not store bookmarks")
+}
