@@ -83,7 +83,7 @@ func TestRestartsInsideASourceBatch(t *testing.T) {
 		})
 
 		r := startRelay(source, target, func(_ *Config, every *intervals) { every.shutdown = 0 })
-		<-stored
+		eventually(t, "a batch is stored", func() bool { return len(stored) > 0 })
 		r.stop()
 	}
 	if got := len(target.values(0)); got != 15 {
