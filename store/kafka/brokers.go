@@ -48,7 +48,7 @@ func (s *Store) pingBrokers(ctx context.Context) {
 	} else {
 		// No majority of brokers agreed on which brokers are alive. Refresh the client's broker list, in case
 		// the cluster has brokers that were not asked.
-		go refreshBrokerList(ctx, s.voteClient)
+		go refreshBrokerList(ctx, s.clients.vote)
 		if s.checkMajorityReachable() == nil {
 			return
 		}
@@ -56,8 +56,8 @@ func (s *Store) pingBrokers(ctx context.Context) {
 		seeds = s.configuredSeeds
 	}
 
-	changed := !slices.Equal(seeds, *s.seeds.Swap(&seeds))
-	for _, c := range s.allClients() {
+	changed := !slices.Equal(seeds, *s.clients.seeds.Swap(&seeds))
+	for _, c := range s.clients.all() {
 		if changed {
 			_ = c.UpdateSeedBrokers(seeds...) // UpdateSeedBrokers fails only for invalid addresses
 		}
@@ -78,12 +78,11 @@ func refreshBrokerList(ctx context.Context, c kmsg.Requestor) {
 // liveBrokers asks all known brokers in parallel for their list of live brokers. It returns the list that a
 // majority agrees on, or nil if there is none.
 func (s *Store) liveBrokers(ctx context.Context) brokerAddresses {
-	known := s.voteClient.DiscoveredBrokers()
+	known := s.clients.vote.DiscoveredBrokers()
 	responses := make(chan brokerAddresses, len(known))
 	for _, b := range known {
 		go func() {
-			// Ignore the caller's cancellation, because cancelling a request makes kgo close the shared
-			// connection.
+			// The caller returns as soon as it has a majority. Let the slower requests finish in spite of that.
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout)
 			defer cancel()
 

@@ -76,11 +76,10 @@ func (s *Store) requireMajority(
 	timeout := time.After(responseTimeout)
 	for _, id := range voters {
 		go func() {
-			// Ignore the caller's cancellation, because cancelling a request makes kgo close the shared
-			// connection.
+			// The caller returns as soon as it has a majority. Let the slower requests finish in spite of that.
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout)
 			defer cancel()
-			responses <- agrees(ctx, s.voteClient.Broker(int(id)))
+			responses <- agrees(ctx, s.clients.vote.Broker(int(id)))
 		}()
 	}
 

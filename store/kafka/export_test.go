@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -29,8 +30,12 @@ func (s *Store) SaveName(ctx context.Context, id, epoch int64, p store.Partition
 	})
 }
 
-// Seeds returns the number of seeds of the client for coordinators.
-func (s *Store) Seeds() int { return len(s.rawCoordinatorClient.Load().SeedBrokers()) }
+// Seeds returns the number of seeds of a client for coordinators.
+func (s *Store) Seeds() int {
+	client, _ := s.clients.coordinators.acquire()
+	defer client.release()
+	return len(client.SeedBrokers())
+}
 
 // fill takes all the room of a principal at a gate, until release is called.
 func fill(g *fair.Gate, principal, lane string, size int64) (release func()) {
@@ -43,21 +48,18 @@ func (s *Store) FillRequests(principal string) (release func()) {
 	return fill(s.requestGate, principal, "", maxRequestsPerPrincipal)
 }
 
-// Renew acts as if the client for coordinators had sent n more requests, and reports whether it was replaced.
+// Renew acts as if the clients for coordinators had sent n more requests, and reports whether they were replaced.
 func (s *Store) Renew(ctx context.Context, n int64) bool {
-	old := s.rawCoordinatorClient.Load()
-	s.coordinatorRequests.Add(n)
-	s.recycleCoordinatorClient(ctx)
-	return s.rawCoordinatorClient.Load() != old
-}
+	pool := &s.clients.coordinators
+	client, _ := pool.acquire()
+	client.release()
 
-// Dial replaces the client for coordinators by one with other connections.
-func (s *Store) Dial(dial func(ctx context.Context, network, address string) (net.Conn, error)) error {
-	c, err := kgo.NewClient(append(s.options, kgo.Dialer(dial))...)
-	if err == nil {
-		s.rawCoordinatorClient.Swap(c).Close()
-	}
-	return err
+	pool.mu.Lock()
+	pool.uses += n
+	pool.mu.Unlock()
+
+	s.recycleCoordinatorClients(ctx)
+	return !slices.Contains(pool.all(), client.Client)
 }
 
 var Majority = pickBrokerListByMajority
@@ -65,7 +67,7 @@ var Majority = pickBrokerListByMajority
 type Brokers = brokerAddresses
 
 // LoseTouch makes all later votes fail. Other requests still reach the brokers.
-func (s *Store) LoseTouch() { s.voteClient.Close() }
+func (s *Store) LoseTouch() { s.clients.vote.Close() }
 
 // LeaderIsGone acts as if the cached leader of the first partition had left the cluster.
 func (s *Store) LeaderIsGone(name string) {

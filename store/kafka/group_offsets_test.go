@@ -48,14 +48,8 @@ func byKeyAndName(t *testing.T, s *kafka.Store) map[string]store.Unit {
 
 // A repeat is neither stored again nor refused because a broker has answered with old offsets.
 func TestOldOffsets(t *testing.T) {
-	s := open(t)
 	var armed atomic.Bool
-	if err := s.Dial(func(ctx context.Context, network, address string) (net.Conn, error) {
-		c, err := new(net.Dialer).DialContext(ctx, network, address)
-		return behind{c, &armed}, err
-	}); err != nil {
-		t.Fatal(err)
-	}
+	s := openWrapped(t, func(c net.Conn) net.Conn { return behind{c, &armed} })
 	for by, u := range byKeyAndName(t, s) {
 		if _, err := s.Commit(t.Context(), u); err != nil {
 			t.Fatal(err)

@@ -2,14 +2,19 @@ package kafka_test
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/kafka"
@@ -40,6 +45,53 @@ func open(t testing.TB) *kafka.Store {
 		}
 	})
 	return s
+}
+
+// openWrapped opens an engine whose connections to the brokers go through wrap.
+func openWrapped(t *testing.T, wrap func(net.Conn) net.Conn) *kafka.Store {
+	t.Helper()
+	o := kafka.Options{Logger: slog.New(slog.DiscardHandler), Brokers: brokers(t)}
+	s, err := kafka.OpenVia(t.Context(), o, func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, address)
+		return wrap(c), err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close() })
+	return s
+}
+
+// A requestCounter counts the requests that an engine sends to the brokers, and the bytes that it exchanges.
+type requestCounter struct {
+	byKind         [kmsg.MaxKey + 1]atomic.Int64
+	sent, received atomic.Int64
+}
+
+// take returns the number of requests of one kind since the previous call.
+func (c *requestCounter) take(kind kmsg.Key) int64 { return c.byKind[kind].Swap(0) }
+
+type countingConn struct {
+	net.Conn
+	counter *requestCounter
+}
+
+func (c countingConn) Write(request []byte) (int, error) {
+	c.counter.byKind[binary.BigEndian.Uint16(request[4:])].Add(1)
+	c.counter.sent.Add(int64(len(request)))
+	return c.Conn.Write(request)
+}
+
+func (c countingConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.counter.received.Add(int64(n))
+	return n, err
+}
+
+func openCounted(t *testing.T) (*kafka.Store, *requestCounter) {
+	t.Helper()
+	var counter requestCounter
+	return openWrapped(t, func(c net.Conn) net.Conn { return countingConn{c, &counter} }), &counter
 }
 
 // create makes a topic that no other test has.

@@ -2,11 +2,9 @@ package kafka_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
-	"log/slog"
 	"math/rand/v2"
 	"net"
 	"strconv"
@@ -56,16 +54,7 @@ func always(kmsg.Key) bool { return true }
 // openWithout opens an engine whose brokers do not know a name in some requests.
 func openWithout(t *testing.T, name string, when func(kmsg.Key) bool) *kafka.Store {
 	t.Helper()
-	o := kafka.Options{Logger: slog.New(slog.DiscardHandler), Brokers: brokers(t)}
-	s, err := kafka.OpenVia(t.Context(), o, func(ctx context.Context, network, address string) (net.Conn, error) {
-		c, err := new(net.Dialer).DialContext(ctx, network, address)
-		return &disguise{Conn: c, name: []byte(name), when: when}, err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = s.Close() })
-	return s
+	return openWrapped(t, func(c net.Conn) net.Conn { return &disguise{Conn: c, name: []byte(name), when: when} })
 }
 
 func TestClusterForbidsASetting(t *testing.T) {

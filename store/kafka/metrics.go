@@ -16,5 +16,12 @@ func (s *Store) Measures() []store.Measure {
 			Help:  "Limit on oncelog_kafka_keys, from --kafka-max-keys; 0 means no limit.",
 			Value: limit,
 		},
+		{
+			Name:    "kafka_throttled_seconds_total",
+			Help:    "Time for which the brokers' quotas have held back this gateway's requests, summed over its connections.",
+			Value:   s.clients.throttledNanos.Load(),
+			Counter: true,
+			Nanos:   true,
+		},
 	}
 }

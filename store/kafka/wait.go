@@ -90,11 +90,9 @@ func (s *Store) pollEndOffsets(ctx context.Context) {
 		return
 	}
 
-	// Poll on a client other than s.client, because a timeout closes the connection and would fail other
-	// callers' requests. Errors are ignored, so that one unresponsive broker does not hide the offsets that the
-	// others return.
+	// Errors are ignored, so that one unresponsive broker does not hide the offsets that the others return.
 	timeoutCtx, cancel := context.WithTimeout(ctx, time.Second)
-	ends, _ := lastStableOffset.listOffsets(timeoutCtx, s.clients[1], partitions...)
+	ends, _ := lastStableOffset.listOffsets(timeoutCtx, s.clients.poll, partitions...)
 	cancel()
 
 	for _, p := range partitions {
