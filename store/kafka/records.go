@@ -2,8 +2,6 @@ package kafka
 
 import (
 	"bytes"
-	"encoding/binary"
-	"hash/crc32"
 	"slices"
 	"strings"
 	"time"
@@ -30,64 +28,6 @@ const (
 
 	timeLayout = "2006-01-02T15:04:05.000Z07:00"
 )
-
-// These constants are the byte positions of fields in a Kafka record batch.
-const (
-	lengthPos     = 8
-	crcPos        = 17
-	attributesPos = 21
-	recordsPos    = 61
-)
-
-const transactionalAttribute = 1 << 4 // the bit in a batch's attributes that marks it as transactional
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// encodeKafkaBatch converts a batch to Kafka's format. Every record gets the arrival time as its Kafka
-// timestamp, not the client's time, because retention, producer expiry and seeking by time depend on it, and
-// brokers reject timestamps in the future.
-func encodeKafkaBatch(b *batch.Batch, producer store.ProducerSeq, attributes int16, arrival time.Time) ([]byte, error) {
-	var r batch.Reader
-	if err := r.ResetVerified(b.Bytes); err != nil {
-		return nil, err
-	}
-
-	head := kmsg.RecordBatch{
-		PartitionLeaderEpoch: -1,
-		Magic:                2,
-		Attributes:           attributes,
-		LastOffsetDelta:      b.Count - 1,
-		NumRecords:           b.Count,
-		FirstTimestamp:       arrival.UnixMilli(),
-		MaxTimestamp:         arrival.UnixMilli(),
-		ProducerID:           producer.ID,
-		ProducerEpoch:        int16(producer.Epoch),
-		FirstSequence:        int32(producer.BaseSeq),
-	}
-
-	out := make([]byte, recordsPos, recordsPos+len(b.Bytes)+len(b.Bytes)/8+16*int(b.Count))
-	var rec batch.Record
-	var kafkaRecord kmsg.Record
-	var encoded []byte
-	for i := range b.Count {
-		if _, err := r.Next(&rec); err != nil {
-			return nil, err
-		}
-		toKafkaRecord(&kafkaRecord, &rec)
-		kafkaRecord.OffsetDelta = i
-
-		// The encoded record starts with a one-byte length of 0, because Length is not set. Replace that byte
-		// with the real length.
-		encoded = kafkaRecord.AppendTo(encoded[:0])
-		out = binary.AppendVarint(out, int64(len(encoded)-1))
-		out = append(out, encoded[1:]...)
-	}
-
-	head.Length = int32(len(out) - lengthPos - 4)
-	head.AppendTo(out[:0])
-	binary.BigEndian.PutUint32(out[crcPos:], crc32.Checksum(out[attributesPos:], castagnoli))
-	return out, nil
-}
 
 // toKafkaRecord converts an oncelog record to a Kafka record in dst, reusing the memory of dst.Headers.
 func toKafkaRecord(dst *kmsg.Record, r *batch.Record) {
