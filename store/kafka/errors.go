@@ -85,8 +85,10 @@ func toStoreError(err error, message string) error {
 	if _, converted := errors.AsType[*store.Error](err); converted || err == nil {
 		return err
 	}
-	if errors.Is(err, errPermissionRevoked) || errors.Is(err, context.Canceled) || errors.Is(err, errTopicChanged) {
-		return err
+	for _, sentinel := range []error{context.Canceled, errPermissionRevoked, errTopicChanged, errDecideLater} {
+		if errors.Is(err, sentinel) {
+			return err
+		}
 	}
 	if errors.Is(err, kgo.ErrClientClosed) {
 		return newShuttingDownError()

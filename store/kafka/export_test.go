@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -23,11 +22,13 @@ func (s *Store) Admin() *kadm.Client { return s.admin }
 
 // SaveName saves the state of a named producer in a partition, in a transaction, after a change of its epoch.
 func (s *Store) SaveName(ctx context.Context, id, epoch int64, p store.Partition) error {
-	return s.runTransaction(ctx, &store.Unit{}, groupIDForNamedProducer(id), func(ctx context.Context, t *transaction) error {
+	decide := func(ctx context.Context, t *transaction) error {
 		n, err := s.loadNamedProducer(ctx, id)
 		n.Epoch, n.states[p] = epoch, new(sequence.State).Apply(sequence.Attempt{Epoch: epoch, Count: 1}, 0, 1)
-		return cmp.Or(err, t.saveNamedProducer(ctx, &n, p))
-	})
+		t.saveState = func(ctx context.Context) error { return t.saveNamedProducer(ctx, &n, p) }
+		return err
+	}
+	return s.runTransaction(ctx, groupIDForNamedProducer(id), &transactionJob{unit: &store.Unit{}, decide: decide, alone: true})
 }
 
 // Seeds returns the number of seeds of a client for coordinators.
@@ -118,11 +119,11 @@ func OpenVia(ctx context.Context, o Options, dial func(ctx context.Context, netw
 
 // CommitWithGroupOfKey stores a worker's transaction as 0.12 does, with its result in the group of its key.
 func (s *Store) CommitWithGroupOfKey(ctx context.Context, u *store.Unit) error {
-	topics, err := s.validateAppends(ctx, u)
+	write, err := s.prepareAppends(ctx, u)
 	if err != nil {
 		return err
 	}
-	if _, err := s.commitKeyedAppends(ctx, u, topics); err != nil {
+	if _, err := s.commitKeyedAppends(ctx, write); err != nil {
 		return err
 	}
 	_, err = s.Commit(ctx, store.Unit{Positions: u.Positions})
@@ -142,3 +143,13 @@ func (s *Store) CountKeyWithLifetime(ctx context.Context, lifetime time.Duration
 
 // ShareKeyCounts does at once what a gateway does each minute.
 func (s *Store) ShareKeyCounts(ctx context.Context) { s.shareKeyCounts(ctx) }
+
+// QueuedJobs returns how many requests wait for a transaction, and in how many queues.
+func (s *Store) QueuedJobs() (jobs, queues int) {
+	s.transactions.mu.Lock()
+	defer s.transactions.mu.Unlock()
+	for _, waiting := range s.transactions.waiting {
+		jobs += len(waiting)
+	}
+	return jobs, len(s.transactions.waiting)
+}

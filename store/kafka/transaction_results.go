@@ -62,7 +62,7 @@ func (s *Store) loadResultOfKey(ctx context.Context, u *store.Unit) (*transactio
 
 // saveResultOfKey saves the result of u in the group of its idempotency key. It saves a copy under each topic that
 // was written to, because Kafka deletes committed offsets together with their topic.
-func (t *transaction) saveResultOfKey(ctx context.Context, u *store.Unit, result *transactionResult) error {
+func (t *transaction) saveResultOfKey(ctx context.Context, u *store.Unit, result transactionResult) error {
 	byTopic := map[string]groupOffset{}
 	for i := range u.Appends {
 		p := u.Appends[i].Partition
@@ -77,23 +77,40 @@ type recentResults struct {
 	group       string
 	byPartition map[store.Partition][]transactionResult // oldest first
 	changed     map[store.Partition]bool
+	reserved    map[string]bool // the hashed keys of this transaction's writes
 }
 
-func (s *Store) loadRecentResults(ctx context.Context, topic, consumer string) (*recentResults, error) {
+// loadRecentResults returns the results of the transaction's consumer. It reads them only once.
+func (t *transaction) loadRecentResults(ctx context.Context, topic, consumer string) (*recentResults, error) {
+	if t.recentResults != nil {
+		return t.recentResults, nil
+	}
+
 	r := &recentResults{
 		group:       resultGroupPrefix + "consumer-" + shortHash([]byte(topic+"/"+consumer)),
 		byPartition: map[store.Partition][]transactionResult{},
 		changed:     map[store.Partition]bool{},
+		reserved:    map[string]bool{},
 	}
 
-	offsets, err := s.readGroupOffsets(ctx, r.group, topic)
+	offsets, err := t.readGroupOffsets(ctx, r.group, topic)
 	for _, o := range offsets.Sorted() {
 		var results []transactionResult
 		err = cmp.Or(err, json.Unmarshal([]byte(o.Metadata), &results))
 		r.byPartition[store.Partition{Topic: topic, Number: int(o.Partition)}] = results
 	}
-	return r, err
+	if err != nil {
+		return nil, err
+	}
+
+	t.recentResults = r
+	return r, nil
 }
+
+// reserve notes that this transaction is going to add the result of u.
+func (r *recentResults) reserve(u *store.Unit) { r.reserved[hashIdempotencyKey(u)] = true }
+
+func (r *recentResults) isReserved(u *store.Unit) bool { return r.reserved[hashIdempotencyKey(u)] }
 
 // find returns the result of the transaction that had the same idempotency key as u, or nil if there is none.
 func (r *recentResults) find(u *store.Unit) *transactionResult {
@@ -125,7 +142,8 @@ func fitsInOffsetMetadata(results []transactionResult) bool {
 	return len(encoded) <= maxOffsetMetadataBytes
 }
 
-func (t *transaction) saveRecentResults(ctx context.Context, r *recentResults) error {
+func (t *transaction) saveRecentResults(ctx context.Context) error {
+	r := t.recentResults
 	var offsets []groupOffset
 	for p := range r.changed {
 		offsets = append(offsets, groupOffset{partition: p, metadata: r.byPartition[p]})
