@@ -1,6 +1,7 @@
 package kafka_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -162,7 +163,7 @@ func TestCompactedBatch(t *testing.T) {
 	}
 	write("a", "b", "c", "b", "d")
 	for deadline := time.Now().Add(time.Minute); values(t, s, p)[1] == "b"; time.Sleep(200 * time.Millisecond) {
-		if write("later"); time.Now().After(deadline) { // it closes the segment
+		if write(fmt.Sprint(time.Now().UnixNano())); time.Now().After(deadline) { // it closes the segment
 			t.Fatal("the topic was not compacted")
 		}
 	}

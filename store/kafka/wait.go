@@ -76,8 +76,21 @@ func (w *waitingReaders) wake(p store.Partition, end int64, err error) {
 			case result <- err:
 			default: // the waiter has already been notified
 			}
+			delete(w.byPartition[p], result)
 		}
 	}
+}
+
+// isAnyWaitingFor reports whether a reader is waiting for the record at offset, and has not been woken yet.
+func (w *waitingReaders) isAnyWaitingFor(p store.Partition, offset int64) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, awaited := range w.byPartition[p] {
+		if awaited == offset {
+			return true
+		}
+	}
+	return false
 }
 
 // pollEndOffsets fetches the end offsets of the partitions that have waiting readers, and wakes the readers

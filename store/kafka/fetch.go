@@ -1,0 +1,110 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/oncelog/oncelog/store"
+)
+
+// maxFetchBytes limits the size of a Fetch response. Kafka still returns a first batch that exceeds the limit.
+const maxFetchBytes = 1 << 20
+
+// fetchAndDecode sends one Fetch request for committed records, without using the cache, and decodes all of them.
+func (s *Store) fetchAndDecode(
+	ctx context.Context,
+	p store.Partition,
+	offset int64,
+	maxBytes int,
+) (got fetchResult, records []*kgo.Record, err error) {
+	err = s.withLeader(ctx, p, func(ctx context.Context, l partitionLeader) error {
+		got, err = l.fetchFrom(ctx, offset, maxBytes, lastStableOffset)
+		return err
+	})
+	if err != nil {
+		return got, nil, err
+	}
+
+	records, err = got.decodeAll()
+	return got, records, err
+}
+
+// fetchFrom sends one Fetch request to the leader. upTo selects the isolation level, and is either
+// lastStableOffset or highWatermark.
+func (l partitionLeader) fetchFrom(
+	ctx context.Context,
+	offset int64,
+	maxBytes int,
+	upTo offsetQuery,
+) (out fetchResult, err error) {
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.Partition = int32(l.partition.Number)
+	p.CurrentLeaderEpoch = l.epoch
+	p.FetchOffset = offset
+	p.PartitionMaxBytes = int32(min(maxBytes, maxFetchBytes))
+
+	t := kmsg.NewFetchRequestTopic()
+	t.Topic = l.topic.Name
+	t.TopicID = l.topic.id
+	t.Partitions = append(t.Partitions, p)
+
+	req := kmsg.NewPtrFetchRequest()
+	req.SessionEpoch = -1
+	req.IsolationLevel = upTo.isolation
+	req.MaxBytes = p.PartitionMaxBytes
+	req.Topics = append(req.Topics, t)
+
+	sentAt := time.Now()
+	resp, err := l.fetchWithinQuota(ctx, req)
+	if err != nil {
+		return out, toStoreError(err, "")
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return out, toStoreError(kerr.LeaderNotAvailable, "")
+	}
+
+	got := &resp.Topics[0].Partitions[0]
+	isPastEnd := got.ErrorCode == 0 && upTo == lastStableOffset && offset > got.LastStableOffset
+	if got.ErrorCode == kerr.OffsetOutOfRange.Code || isPastEnd {
+		// The offset seems out of range, but a newly elected leader may not know the true high watermark yet.
+		// Check with ListOffsets, which the leader does not serve until it has caught up.
+		b, err := l.topic.fetchBounds(ctx, l, l.partition)
+		out = fetchResult{from: offset, next: offset, bounds: b[0], sentAt: sentAt}
+		if err != nil {
+			return out, err
+		}
+		return out, cmp.Or(l.confirmLeadership(ctx), b[0].Check(offset))
+	}
+	if got.ErrorCode != 0 {
+		err := topicACL("Read", l.topic.Name).explainAuthorizationError(kerr.ErrorForCode(got.ErrorCode))
+		return out, toStoreError(err, "")
+	}
+
+	out, err = indexFetch(got, offset, upTo)
+	out.bounds.TopicID, out.sentAt = l.topic.ID, sentAt
+	return out, err
+}
+
+// fetchWithinQuota sends a Fetch request, and repeats it while a quota throttles it. The response to a throttled Fetch
+// has no partitions at all, and says how long to wait.
+func (l partitionLeader) fetchWithinQuota(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	for {
+		resp, err := req.RequestWith(ctx, l)
+		if err != nil || resp.ThrottleMillis == 0 || len(resp.Topics) > 0 {
+			return resp, err
+		}
+
+		select {
+		case <-time.After(time.Duration(resp.ThrottleMillis) * time.Millisecond):
+		case <-ctx.Done():
+			return nil, kerr.ThrottlingQuotaExceeded
+		case <-l.closed:
+			return nil, newShuttingDownError()
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package kafka
+
+import (
+	"container/list"
+	"context"
+	"slices"
+	"sync"
+	"time"
+	"unsafe"
+)
+
+const (
+	// defaultReadCacheBytes applies if [Options.ReadCacheBytes] is 0.
+	defaultReadCacheBytes = 32 << 20
+	// fetchCacheTTL limits how long a reader can get records that another server or Kafka itself has deleted.
+	fetchCacheTTL = 5 * time.Second
+	// maxCachedFetchesPerPartition keeps lookups short, while readers at different offsets still have one each.
+	maxCachedFetchesPerPartition = 16
+)
+
+// A fetchCache keeps the latest Fetch responses of each partition. A response usually holds many pages, and a reader
+// would otherwise download most of it again for each. The responses are never modified.
+type fetchCache struct {
+	maxBytes int64
+
+	mu          sync.Mutex
+	bytes       int64
+	byUse       list.List                        // of *cachedFetch, least recently used first
+	byPartition map[partitionKey][]*list.Element // least recently used first
+	clearedAt   time.Time
+}
+
+type cachedFetch struct {
+	*fetchResult
+	partition partitionKey
+}
+
+func fetchIn(e *list.Element) *cachedFetch {
+	return e.Value.(*cachedFetch) //nolint:errcheck // only this type is ever stored
+}
+
+// memory estimates the bytes that a response takes in the cache.
+func (r *fetchResult) memory() int64 {
+	const overhead = 512
+	return overhead + int64(r.bytes) + int64(cap(r.batches))*int64(unsafe.Sizeof(fetchedBatch{}))
+}
+
+// find returns a response of the partition that has not expired and satisfies match, or nil.
+func (c *fetchCache) find(p partitionKey, match func(*fetchResult) bool) *fetchResult {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	elements := c.byPartition[p]
+	for i, e := range slices.Backward(elements) {
+		if r := fetchIn(e).fetchResult; match(r) && time.Since(r.sentAt) < fetchCacheTTL {
+			c.byUse.MoveToBack(e)
+			c.byPartition[p] = append(slices.Delete(elements, i, i+1), e)
+			return r
+		}
+	}
+	return nil
+}
+
+func (c *fetchCache) add(p partitionKey, r *fetchResult) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	// A Fetch that was in flight during a trim can still have the deleted records.
+	if !r.sentAt.After(c.clearedAt) || r.memory() > c.maxBytes/2 {
+		return
+	}
+
+	if c.byPartition == nil {
+		c.byPartition = map[partitionKey][]*list.Element{}
+	}
+	c.byPartition[p] = append(c.byPartition[p], c.byUse.PushBack(&cachedFetch{r, p}))
+	c.bytes += r.memory()
+
+	if len(c.byPartition[p]) > maxCachedFetchesPerPartition {
+		c.remove(c.byPartition[p][0])
+	}
+	for c.bytes > c.maxBytes {
+		c.remove(c.byUse.Front())
+	}
+}
+
+// remove deletes one response. The caller must hold c.mu.
+func (c *fetchCache) remove(e *list.Element) {
+	f := fetchIn(e)
+	c.byUse.Remove(e)
+	c.bytes -= f.memory()
+
+	c.byPartition[f.partition] = slices.DeleteFunc(c.byPartition[f.partition], func(other *list.Element) bool {
+		return other == e
+	})
+	if len(c.byPartition[f.partition]) == 0 {
+		delete(c.byPartition, f.partition)
+	}
+}
+
+// clear deletes all responses, and keeps out those of the requests that are in flight.
+func (c *fetchCache) clear() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.byUse.Init()
+	c.byPartition, c.bytes, c.clearedAt = nil, 0, time.Now()
+}
+
+func (c *fetchCache) deleteExpired(context.Context) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for e := c.byUse.Front(); e != nil; {
+		next := e.Next()
+		if time.Since(fetchIn(e).sentAt) >= fetchCacheTTL {
+			c.remove(e)
+		}
+		e = next
+	}
+}
