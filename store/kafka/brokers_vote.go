@@ -24,7 +24,7 @@ func (l partitionLeader) confirmLeadership(ctx context.Context) error {
 	return l.requireMajority(ctx, l.inSync, func(ctx context.Context, b kmsg.Requestor) bool {
 		// The offset is discarded: this request only tests whether the replica has the expected leader epoch.
 		// It asks for the log end offset because followers respond to that query too.
-		_, err := logEndOffset.listOffsetsAtEpoch(ctx, b, l.epoch, l.partition)
+		_, err := logEndOffset.listOffsetsAtEpochs(ctx, b, l)
 		return err == nil
 	})
 }

@@ -73,12 +73,12 @@ func (l partitionLeader) fetchFrom(
 	if got.ErrorCode == kerr.OffsetOutOfRange.Code || isPastEnd {
 		// The offset seems out of range, but a newly elected leader may not know the true high watermark yet.
 		// Check with ListOffsets, which the leader does not serve until it has caught up.
-		b, err := l.topic.fetchBounds(ctx, l, l.partition)
-		out = fetchResult{from: offset, next: offset, bounds: b[0], sentAt: sentAt}
+		b, err := l.fetchBounds(ctx)
+		out = fetchResult{from: offset, next: offset, bounds: b, sentAt: sentAt}
 		if err != nil {
 			return out, err
 		}
-		return out, cmp.Or(l.confirmLeadership(ctx), b[0].Check(offset))
+		return out, cmp.Or(l.confirmLeadership(ctx), b.Check(offset))
 	}
 	if got.ErrorCode != 0 {
 		err := topicACL("Read", l.topic.Name).explainAuthorizationError(kerr.ErrorForCode(got.ErrorCode))

@@ -90,6 +90,7 @@ type consumerScanResult struct {
 	ended    time.Time
 	delivery openapi.Delivery
 	findings []openapi.Finding
+	metrics  []consumerMetrics // only if scrapes are served from scans
 }
 
 // New returns a Watcher. It does not scan until [Watcher.Begin] is called.
@@ -127,13 +128,18 @@ func (w *Watcher) scanConsumersIfDue() {
 
 	pause := w.config.StuckAfter / minScansPerStuckAfter
 	check := min(pause, time.Second)
+
+	st, _ := w.config.State()
+	if servesMetricsFromScans(st) {
+		pause = min(pause, maxScannedMetricsAge)
+	}
 	if w.outdated.Load() {
 		pause = min(pause, scanPauseFactor*w.lastScanDuration)
 	} else if w.watchers.Load() > 0 {
 		pause = min(pause, max(watchedScanInterval, scanPauseFactor*w.lastScanDuration))
 	}
 
-	if st, _ := w.config.State(); st != nil && time.Since(w.lastScanEnd) >= pause {
+	if st != nil && time.Since(w.lastScanEnd) >= pause {
 		w.outdated.Store(false)
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(store.Peek(w.config.Draining), max(w.config.StuckAfter, time.Minute))
