@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -105,4 +107,24 @@ func isTerminal(w any) bool {
 	}
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// askYesOrNo asks a question at the terminal, and reports whether the reply was yes. Ctrl-C counts as no.
+func askYesOrNo(ctx context.Context, std *stdio, question string) bool {
+	fmt.Fprintf(std.err, "%s [y/N] ", question)
+
+	typed := make(chan string, 1)
+	// Read the reply in a goroutine, because Ctrl-C does not interrupt a blocked read from the terminal.
+	go func() {
+		line, _ := bufio.NewReader(std.in).ReadString('\n') // an empty reply, as at EOF, counts as "no"
+		typed <- strings.ToLower(strings.TrimSpace(line))
+	}()
+
+	select {
+	case reply := <-typed:
+		return reply == "y" || reply == "yes"
+	case <-ctx.Done():
+		fmt.Fprintln(std.err)
+		return false
+	}
 }

@@ -169,7 +169,7 @@ groups:
         expr: >-
           min_over_time(oncelog_consumer_lag_records[15m]) > 0
           and (delta(oncelog_consumer_lag_records[15m]) > 0 or resets(oncelog_consumer_lag_records[15m]) == 0)
-          unless on (instance, topic, consumer) oncelog_consumer_scheduled
+          unless on (instance, topic, consumer) (oncelog_consumer_scheduled or oncelog_consumer_external)
         for: 15m
         labels: {severity: ticket}
         annotations:
@@ -178,7 +178,7 @@ groups:
 
       - alert: OncelogRecordsWaiting
         # Unlike the lag, the age of the oldest record also reveals a consumer that catches up too slowly.
-        expr: oncelog_consumer_oldest_waiting_seconds > 1800 unless on (instance, topic, consumer) oncelog_consumer_scheduled
+        expr: oncelog_consumer_oldest_waiting_seconds > 1800 unless on (instance, topic, consumer) (oncelog_consumer_scheduled or oncelog_consumer_external)
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -189,7 +189,7 @@ groups:
         # The oldest record has stayed the same, so its age has grown with the clock, and the lag has never fallen.
         expr: >-
           oncelog_consumer_oldest_waiting_seconds > 1800 and delta(oncelog_consumer_oldest_waiting_seconds[15m]) > 870
-          unless on (instance, topic, consumer) (resets(oncelog_consumer_lag_records[15m]) > 0 or oncelog_consumer_scheduled)
+          unless on (instance, topic, consumer) (resets(oncelog_consumer_lag_records[15m]) > 0 or oncelog_consumer_scheduled or oncelog_consumer_external)
         for: 5m
         labels: {severity: page}
         annotations:

@@ -243,6 +243,16 @@ tests:
           - {labels: '{alertname="OncelogConsumerBehind", consumer="behind"}', value: 1}
           - {labels: '{alertname="OncelogConsumerBehind", consumer="dead"}', value: 1}
 
+  - name: the abandoned group of another Kafka application alerts nobody
+    interval: 1m
+    input_series:
+      - {series: 'oncelog_build_info{instance="a"}', values: '1x60'}
+      - {series: 'oncelog_consumer_lag_records{instance="a",topic="t",consumer="console"}', values: '5+5x60'}
+      - {series: 'oncelog_consumer_oldest_waiting_seconds{instance="a",topic="t",consumer="console"}', values: '3600+60x60'}
+      - {series: 'oncelog_consumer_external{instance="a",topic="t",consumer="console"}', values: '1x60'}
+    promql_expr_test:
+      - {eval_time: 60m, expr: *firing, exp_samples: []}
+
   - name: records wait ever longer for one consumer, briefly for another, and for a scheduled one
     interval: 1m
     input_series:
