@@ -110,3 +110,11 @@ func FuzzIndexFetch(f *testing.F) {
 		_, _ = got.decodeAll() // must not panic
 	})
 }
+
+func TestMissingTimestampBecomesTheStartOf1970(t *testing.T) {
+	b := fetchedBatch{maxTimestamp: -1, producer: noProducer}
+
+	if got := b.headerAt(0).AppendedAt.UnixMilli(); got != 0 {
+		t.Errorf("the batch arrived at %d ms, want 0", got)
+	}
+}

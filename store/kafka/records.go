@@ -3,7 +3,6 @@ package kafka
 import (
 	"bytes"
 	"slices"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -43,7 +42,7 @@ func toKafkaRecord(dst *kmsg.Record, r *batch.Record) {
 		add(headerContentType, media)
 	}
 	for _, h := range r.Headers {
-		add(h.Name, h.Value)
+		add(restoreBinaryHeader(h))
 	}
 	if r.Timestamp != batch.NoTimestamp {
 		add(headerTimestamp, time.UnixMilli(r.Timestamp).UTC().Format(timeLayout))
@@ -61,7 +60,7 @@ func contentTypeHeaderFor(r *batch.Record) string {
 		return r.ContentType
 	case r.ValueForm == batch.FormJSON && !looksLikeJSON(r.Value):
 		return mediaJSON
-	case r.ValueForm == batch.FormText && looksLikeJSON(r.Value):
+	case r.ValueForm == batch.FormText && textNeedsContentType(r.Value):
 		return mediaText
 	case r.ValueForm == batch.FormBytes && utf8.Valid(r.Value):
 		return mediaBytes
@@ -73,17 +72,32 @@ func contentTypeHeaderFor(r *batch.Record) string {
 // are read as text unless the record has a content-type header.
 func looksLikeJSON(value []byte) bool { return len(value) > 0 && (value[0] == '{' || value[0] == '[') }
 
+// looksLikeText reports whether a key or value is read as text if nothing says otherwise. Avro and Protobuf from a schema
+// registry begin with a NUL byte. Some of those records happen to be valid UTF-8, and must not get another form than
+// the rest.
+func looksLikeText(b []byte) bool { return !startsWithNUL(b) && utf8.Valid(b) }
+
+func startsWithNUL(b []byte) bool { return len(b) > 0 && b[0] == 0 }
+
+// textNeedsContentType reports whether a text would be taken for JSON or for bytes without a content-type header.
+func textNeedsContentType(text []byte) bool { return looksLikeJSON(text) || startsWithNUL(text) }
+
 // fromKafkaRecord converts a Kafka record to an oncelog record in dst. It omits the record's timestamp if it
 // equals appended, the batch's arrival time, because timestamps default to the arrival time.
 func fromKafkaRecord(dst *batch.Record, r *kgo.Record, appended time.Time) {
 	*dst = batch.Record{Key: r.Key, Value: r.Value, Headers: dst.Headers[:0], Timestamp: r.Timestamp.UnixMilli()}
-	if r.Key != nil && utf8.Valid(r.Key) {
+	if r.Key != nil && looksLikeText(r.Key) {
 		dst.KeyForm = batch.FormText
 	}
 
 	media, known := "", false
 	for _, h := range r.Headers {
-		value := strings.ToValidUTF8(string(h.Value), "\ufffd")
+		if !utf8.ValidString(h.Key) || !utf8.Valid(h.Value) {
+			dst.Headers = append(dst.Headers, encodeBinaryHeader(h.Key, h.Value))
+			continue
+		}
+
+		value := string(h.Value)
 		if h.Key == headerTimestamp {
 			if at, err := time.Parse(timeLayout, value); err == nil {
 				dst.Timestamp = at.UnixMilli()
@@ -94,7 +108,7 @@ func fromKafkaRecord(dst *batch.Record, r *kgo.Record, appended time.Time) {
 			media, known = value, true
 			continue
 		}
-		dst.Headers = append(dst.Headers, batch.Header{Name: strings.ToValidUTF8(h.Key, "\ufffd"), Value: value})
+		dst.Headers = append(dst.Headers, batch.Header{Name: h.Key, Value: value})
 	}
 
 	if dst.Timestamp < 0 || dst.Timestamp > batch.MaxTimestamp || dst.Timestamp == appended.UnixMilli() {
@@ -115,7 +129,8 @@ func detectValueFormat(value []byte, contentType string) batch.Form {
 	case (contentType == "" && looksLikeJSON(value) || contentType == mediaJSON) &&
 		jsontext.Value(value).IsValid() && !store.TooDeep(value):
 		return batch.FormJSON
-	case (contentType == "" || contentType == mediaText && looksLikeJSON(value)) && utf8.Valid(value):
+	case contentType == "" && looksLikeText(value),
+		contentType == mediaText && textNeedsContentType(value) && utf8.Valid(value):
 		return batch.FormText
 	case contentType == "" || contentType == mediaBytes && utf8.Valid(value):
 		return batch.FormBytes

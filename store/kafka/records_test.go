@@ -30,6 +30,9 @@ func media(of string) func(*batch.Record) {
 	return func(r *batch.Record) { r.ContentType = of }
 }
 
+// avro is a record of schema 7 that happens to be valid UTF-8.
+const avro = "\x00\x00\x00\x00\x07\x22\x08lamp"
+
 // written are records in all forms, and what an ordinary consumer of Kafka sees of them.
 var written = []struct {
 	record  batch.Record
@@ -61,6 +64,10 @@ var written = []struct {
 	{record(batch.FormText, "names that mean something", func(r *batch.Record) {
 		r.Headers = []batch.Header{{Name: "timestamp", Value: "2026-01-02T03:04:05.678Z"}, {Name: "content-type", Value: "text/csv"}}
 	}), "content-type= timestamp=2026-01-02T03:04:05.678Z content-type=text/csv"},
+	{record(batch.FormText, "\x00text"), "content-type=text/plain"},
+	{record(batch.FormText, "binary headers", func(r *batch.Record) {
+		r.Headers = []batch.Header{{Name: "oncelog-base64-version", Value: "AAAAAAAAAMg="}, {Name: "oncelog-base64-text", Value: "YQ=="}}
+	}), "version=\x00\x00\x00\x00\x00\x00\x00\xc8 oncelog-base64-text=YQ=="},
 	{record(batch.FormText, "bytes as key", func(r *batch.Record) { r.Key = []byte("\xff") }), ""},
 	{record(batch.FormText, "empty key", func(r *batch.Record) { r.Key, r.KeyForm = []byte{}, batch.FormText }), ""},
 }
@@ -123,6 +130,7 @@ func TestRecordsOfProducers(t *testing.T) {
 			{Value: []byte("\xff"), Timestamp: now},
 			{Key: []byte("k"), Timestamp: now},
 			{Value: []byte("h"), Headers: []kgo.RecordHeader{{Key: "a", Value: []byte("\xff")}}, Timestamp: now},
+			{Key: []byte(avro), Value: []byte(avro), Timestamp: now},
 		}
 		if err := producer.ProduceSync(t.Context(), given...).FirstErr(); err != nil {
 			t.Fatal(err)
@@ -130,7 +138,8 @@ func TestRecordsOfProducers(t *testing.T) {
 		want := []batch.Record{
 			record(batch.FormJSON, `{"a":1}`), record(batch.FormText, `{"a"`), record(batch.FormText, "42"), record(batch.FormBytes, "\xff"),
 			record(batch.FormJSON, "", func(r *batch.Record) { r.Key, r.KeyForm, r.Value = []byte("k"), batch.FormText, nil }),
-			record(batch.FormText, "h", func(r *batch.Record) { r.Headers = []batch.Header{{Name: "a", Value: "\ufffd"}} }),
+			record(batch.FormText, "h", func(r *batch.Record) { r.Headers = []batch.Header{{Name: "oncelog-base64-a", Value: "/w=="}} }),
+			record(batch.FormBytes, avro, func(r *batch.Record) { r.Key = []byte(avro) }),
 		}
 		if diff := cmp.Diff(want, read(t, s, p)); diff != "" {
 			t.Errorf("want (-) and read (+):\n%s", diff)
