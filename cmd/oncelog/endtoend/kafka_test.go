@@ -187,7 +187,7 @@ func (e *either) RoundTrip(r *http.Request) (*http.Response, error) {
 // order, and at the offset that was acknowledged.
 func TestKafkaStorm(t *testing.T) {
 	k := testCluster(t)
-	gateways := []*serverProcess{k.gateway(), k.gateway()}
+	gateways := k.stormGateways()
 	k.topics(gateways[0], crashPartitions, "t")
 	transport := &http.Transport{MaxIdleConnsPerHost: 100}
 	defer transport.CloseIdleConnections()
