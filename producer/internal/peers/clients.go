@@ -6,6 +6,7 @@ import (
 	"errors"
 	"iter"
 	"strconv"
+	"strings"
 	"sync/atomic"
 
 	"github.com/redis/rueidis"
@@ -52,14 +53,18 @@ var clients = map[string]func(ctx context.Context, address string, partitions in
 // topic is the random name of the topic that this benchmark process creates.
 var topic = "t" + rand.Text()
 
-type oncelogClient struct{ *producer.Producer }
+type oncelogClient struct {
+	*producer.Producer
+	urls []string // the producer uses the first
+}
 
-func connectOncelog(ctx context.Context, url string, partitions int) (client, error) {
-	p, err := producer.New(url)
+func connectOncelog(ctx context.Context, address string, partitions int) (client, error) {
+	urls := strings.Split(address, ",")
+	p, err := producer.New(urls[0])
 	if err == nil {
 		_, _, err = p.Client().PutTopic(ctx, topic, openapi.PutTopicRequest{Partitions: &partitions})
 	}
-	return oncelogClient{p}, err
+	return oncelogClient{p, urls}, err
 }
 
 func (c oncelogClient) produceSync(ctx context.Context, _ int, value []byte) error {

@@ -78,7 +78,8 @@ type httpConnection struct {
 }
 
 // connect opens the connections of all callers, and creates what they write to.
-func (p appendProtocol) connect(ctx context.Context, url string, _ int) (client, error) {
+func (p appendProtocol) connect(ctx context.Context, address string, _ int) (client, error) {
+	url, _, _ := strings.Cut(address, ",")
 	h := &httpClient{protocol: p}
 	for caller := range mostCallers {
 		socket, err := new(net.Dialer).DialContext(ctx, "tcp", strings.TrimPrefix(url, "http://"))

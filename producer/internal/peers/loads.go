@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -61,7 +62,9 @@ type scenario struct {
 	run        func(ctx context.Context, c client, measured ratesByLoad) error
 }
 
-var scenarios = []scenario{
+var scenarios = slices.Concat(serverScenarios, gatewayScenarios)
+
+var serverScenarios = []scenario{
 	{"waiting", 1, func(ctx context.Context, c client, measured ratesByLoad) error {
 		var errs [3]error
 		measured[oneCaller], errs[0] = measureSyncProduce(ctx, c, 1, *loadDuration)

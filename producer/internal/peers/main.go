@@ -1,7 +1,7 @@
 // Command peers benchmarks oncelog against other servers, and against an earlier release. It compares the Go
 // client with franz-go for Kafka and rueidis for Redis, each with its default options. It also compares plain HTTP
 // appends with the Durable Streams server in Rust, and with a minimal Go server. The script .ci/peers builds and
-// runs it, and loads.go defines the workloads.
+// runs it, and loads.go defines the workloads. With -gateway, it compares gateways to Kafka instead (gateway.go).
 //
 // It is a separate module, so that oncelog's module does not depend on rueidis.
 package main
@@ -33,6 +33,9 @@ var (
 	// Java compiles code fully only after it has run many thousand times, and each workload runs other code.
 	kafkaWarmUp = flag.Duration("kafka-warm-up", 12*time.Second,
 		"how long each workload runs to warm up a Kafka broker")
+
+	compareGateways = flag.Bool("gateway", false,
+		"compare a gateway with that of the release, a single server and franz-go, in front of the broker of -kafka")
 
 	program       = flag.String("oncelog", "oncelog", "the server's program")
 	release       = flag.String("release", "", "this program, built with the client of an earlier release")
@@ -105,6 +108,9 @@ func compareTargets(ctx context.Context) error {
 				if round == 0 && target.client == "franz-go" {
 					duration = *kafkaWarmUp
 				}
+				if round == 0 && *compareGateways && target.name != singleName {
+					duration = *kafkaWarmUp / 3 // the gateways and franz-go warm up the same broker
+				}
 				measured, err := target.run(ctx, s.name, duration)
 				if err != nil {
 					return fmt.Errorf("%s/%s: %w", s.name, target.name, err)
@@ -118,6 +124,10 @@ func compareTargets(ctx context.Context) error {
 		}
 	}
 
+	if *compareGateways {
+		all.printTable(gatewayLoads, releaseName, singleName, kafkaName)
+		return nil
+	}
 	all.printTable(clientLoads, kafkaSyncedName, kafkaName, redisName, releaseName)
 	all.printTable(httpLoads, rustName, minimalName, releaseName)
 	return nil
@@ -125,7 +135,12 @@ func compareTargets(ctx context.Context) error {
 
 // ratesInTableOrder returns the measured rates in the order of the result tables' rows.
 func ratesInTableOrder(measured ratesByLoad) (list []float64) {
-	for _, load := range slices.Concat(clientLoads, httpLoads) {
+	loads := slices.Concat(clientLoads, httpLoads)
+	if *compareGateways {
+		loads = gatewayLoads
+	}
+
+	for _, load := range loads {
 		if rate, ok := measured[load]; ok {
 			list = append(list, rate)
 		}

@@ -56,6 +56,10 @@ func (s *serverProcesses) startBenchmarkTargets() (map[string][]benchmarkTarget,
 		return nil, err
 	}
 
+	if *compareGateways {
+		return s.startGatewayTargets(self)
+	}
+
 	// startErr collects the errors of all starts.
 	var startErr error
 	started := func(srv server, err error) server {

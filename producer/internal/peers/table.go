@@ -10,6 +10,7 @@ import (
 const (
 	oncelogName     = "oncelog"
 	releaseName     = "release"
+	singleName      = "single"
 	kafkaSyncedName = "kafka-synced"
 	kafkaName       = "kafka"
 	redisName       = "redis"
