@@ -52,7 +52,7 @@ func (g *sharedCalls[K, V]) doAfter(
 	call := g.latest[key]
 	if call == nil || call.closed {
 		previous := call
-		callCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		callCtx, cancel := context.WithCancel(context.WithoutCancel(ctx)) //nolint:gosec // run cancels it
 		call = &sharedCall[V]{cancel: cancel, done: make(chan struct{})}
 		if g.latest == nil {
 			g.latest = map[K]*sharedCall[V]{}
