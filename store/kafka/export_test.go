@@ -25,7 +25,7 @@ func (s *Store) SaveName(ctx context.Context, id, epoch int64, p store.Partition
 	decide := func(ctx context.Context, t *transaction) error {
 		n, err := s.loadNamedProducer(ctx, id)
 		n.Epoch, n.states[p] = epoch, new(sequence.State).Apply(sequence.Attempt{Epoch: epoch, Count: 1}, 0, 1)
-		t.saveState = func(ctx context.Context) error { return t.saveNamedProducer(ctx, &n, p) }
+		t.stageState(func(ctx context.Context) error { return t.saveNamedProducer(ctx, &n, p) })
 		return err
 	}
 	return s.runTransaction(ctx, groupIDForNamedProducer(id), &transactionJob{unit: &store.Unit{}, decide: decide, alone: true})

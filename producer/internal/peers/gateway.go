@@ -33,8 +33,9 @@ var gatewayLoads = []string{
 
 const (
 	widePartitions = 32
-	wideRecords    = 500_000 // how many records the workloads with that many partitions store
+	wideRecords    = 1_000_000 // how many records the workloads with that many partitions store
 	handlerTime    = 20 * time.Millisecond
+	workerWarmUp   = 3 * time.Second
 	followers      = 1000
 )
 
@@ -168,7 +169,7 @@ func measureSlowWorkers(ctx context.Context, urls []string) (float64, error) {
 		})
 	}
 
-	time.Sleep(*loadDuration)
+	time.Sleep(workerWarmUp)
 	start, before := time.Now(), handled.Load()
 	for time.Since(start) < *loadDuration*2 && handled.Load() < wideRecords*9/10 {
 		time.Sleep(10 * time.Millisecond)
