@@ -121,7 +121,9 @@ func TestMetricsTellWhatTheStatusPageShows(t *testing.T) {
 				continue
 			}
 			moves := strings.HasPrefix(name, "oncelog_disk_") // others write to the disk too
-			if got := values[name]; got == 0 && name != "oncelog_batches_parked" || got != float64(field.Int()) && !moves {
+			// No batch is held any more, and the gap is not 30 seconds old yet.
+			mayBeZero := name == "oncelog_batches_parked" || name == "oncelog_gaps_lasting_total"
+			if got := values[name]; got == 0 && !mayBeZero || got != float64(field.Int()) && !moves {
 				t.Errorf("%s is %v, on the status page %d", name, got, field.Int())
 			}
 		}

@@ -20,6 +20,12 @@ func (e *Engine) onTopicDeleted(topic string) {
 		}
 	}
 
+	for p, g := range e.watchedGaps {
+		if p.partition.Topic == topic {
+			e.unwatchClosedGap(g)
+		}
+	}
+
 	e.deletedTopics[topic] = true
 	if len(e.deletedTopics) < deletedTopicsPerSweep {
 		return

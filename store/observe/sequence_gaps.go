@@ -20,6 +20,13 @@ func isProducerErrorResolved(t *store.Trouble, epoch, seq int64) bool {
 		t.Code == store.CodeSequenceOverlap && seq >= max(t.LastSeq(), t.ExpectedSeq)
 }
 
+// A savedGap is an entry of gapsFile.
+type savedGap struct {
+	store.Trouble
+	// Watched is true if the gap was too young to be counted and logged.
+	Watched bool `json:",omitzero"`
+}
+
 // saveUnresolvedSequenceGaps writes the unresolved sequence gaps to gapsFile. They must survive a restart, because
 // nothing else in the store shows that a producer's records are missing.
 func (e *Engine) saveUnresolvedSequenceGaps(ctx context.Context) {
@@ -30,10 +37,10 @@ func (e *Engine) saveUnresolvedSequenceGaps(ctx context.Context) {
 	e.saveMu.Lock()
 	defer e.saveMu.Unlock()
 
-	open := []store.Trouble{}
+	open := []savedGap{}
 	for _, t := range e.Troubles() {
 		if t.Code == store.CodeOutOfOrderSequence && !t.Over {
-			open = append(open, t)
+			open = append(open, savedGap{t, e.isWatched(producerKey{t.Partition, t.Producer.ID})})
 		}
 	}
 
@@ -44,7 +51,7 @@ func (e *Engine) saveUnresolvedSequenceGaps(ctx context.Context) {
 }
 
 // replaceGapsFile writes the gaps to a temporary file, and renames it to gapsFile.
-func (e *Engine) replaceGapsFile(gaps []store.Trouble) error {
+func (e *Engine) replaceGapsFile(gaps []savedGap) error {
 	data, err := json.Marshal(gaps)
 	if err != nil {
 		return err
@@ -58,15 +65,18 @@ func (e *Engine) replaceGapsFile(gaps []store.Trouble) error {
 // loadUnresolvedSequenceGaps restores the sequence gaps saved in gapsFile, except those that have been resolved since
 // the file was written.
 func (e *Engine) loadUnresolvedSequenceGaps() {
-	var open []store.Trouble
+	var open []savedGap
 	data, err := os.ReadFile(e.gapsFile)
 	producers, ok := store.As[store.Producers](e.Engine)
 	if err != nil || !ok || json.Unmarshal(data, &open) != nil {
 		return // the saved gaps are only diagnostics, so the server can start without them
 	}
 
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
 	for i := range open {
-		t := &open[i]
+		t := &open[i].Trouble
 		p, err := producers.PartitionProducer(context.Background(), t.Partition, t.Producer.ID)
 		code := store.CodeOf(err)
 		lookupFailed := code != "" && code != store.CodeUnknownProducerID
@@ -78,15 +88,19 @@ func (e *Engine) loadUnresolvedSequenceGaps() {
 		*e.getOrCreateRejectionSummary(&t.RefusedAppend) = *t
 		*e.refusals.getOrCreate(t.Producer.ID) = []store.RefusedAppend{t.RefusedAppend}
 		e.producers.getOrCreate(producerKey{t.Partition, t.Producer.ID}).gap = sequenceGap{
-			epoch:   t.Producer.Epoch,
-			end:     t.Producer.BaseSeq,
-			lasting: true,
+			epoch:      t.Producer.Epoch,
+			end:        t.Producer.BaseSeq,
+			suspicious: true,
+		}
+		if open[i].Watched {
+			e.watchGap(&watchedGap{refused: t.RefusedAppend})
 		}
 	}
 }
 
 // Close saves the unresolved sequence gaps, and closes the wrapped engine.
 func (e *Engine) Close() error {
+	e.stopWatchingGaps()
 	e.saveUnresolvedSequenceGaps(context.Background())
 	return e.Engine.Close()
 }

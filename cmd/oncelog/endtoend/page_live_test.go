@@ -99,8 +99,10 @@ func TestPageShowsWhatHappens(t *testing.T) {
 	p.untilText(".urgent", `Producer 0 left a gap in partition 0 of topic "orders": sequences 5 to 99,999 are missing.`)
 	p.untilText("#sentence", "1 producer needs attention.")
 	p.until(`document.title === "(1) oncelog" && document.querySelector("#verdict").dataset.level === "attention"`)
-	p.untilText(`[data-total="gaps"]`, "1")
-	p.untilText(`[data-total="refused"]`, "1") // it includes gaps, as the producer's page does
+	if testrun.Size(false, true) { // the gap counts after 30 seconds
+		p.untilText(`[data-total="gaps"]`, "1")
+		p.untilText(`[data-total="refused"]`, "1") // it includes gaps, as the producer's page does
+	}
 	p.click(".urgent .links button")
 	p.until(`document.title === "oncelog" && document.querySelector(".urgent").hidden && document.querySelector("#verdict").dataset.level === "ok"`)
 	p.untilText(`[data-level="seen"]`, "left a gap")
@@ -115,7 +117,8 @@ func TestPageShowsWhatHappens(t *testing.T) {
 	s.refused(producer.CodeSequenceReused, 1, 0, `11`)
 	p.untilText(".urgent", `reused sequence 0 for other records in partition 0 of topic "orders"`)
 	p.untilText(".urgent", `An old instance of producer 0 wrote to partition 0 of topic "orders".`)
-	p.untilText(`[data-total="refused"]`, "3")
+	p.untilText(`[data-total="refused"]`, fmt.Sprint(2+g.metrics()["oncelog_gaps_lasting_total"]))
+	p.untilText(`.lane:has([data-total="latency"]) dt`, "Max commit time")
 	p.sameTotals(g)
 }
 
