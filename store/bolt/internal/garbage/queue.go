@@ -46,10 +46,11 @@ func (q *Queue) Ranges() List { return q.list }
 // Len returns the number of queued ranges.
 func (q *Queue) Len() int { return len(q.list) }
 
-// Bytes returns the approximate size of the batches that await deletion.
+// Bytes returns the approximate space that the rows take that await deletion. It can be much too low for the ranges
+// that have not been measured.
 func (q *Queue) Bytes() (n int64) {
 	for i := range q.list {
-		n += q.list[i].Bytes
+		n += max(q.list[i].Bytes, q.list[i].measured.bytes)
 	}
 	return n
 }
@@ -62,6 +63,6 @@ func (q *Queue) DeletedBelow(number uint64) bool {
 	return len(q.list) == 0 || q.list[0].number >= number
 }
 
-// ReplaceFirst replaces the n oldest ranges with what [List.Collect] has left of them. Call it once that
-// transaction has committed.
+// ReplaceFirst replaces the n oldest ranges with what [List.Collect] has left of them, once that transaction has
+// committed, or with the result of [List.Measure].
 func (q *Queue) ReplaceFirst(n int, left List) { q.list = append(slices.Clone(left), q.list[n:]...) }

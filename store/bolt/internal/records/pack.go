@@ -27,12 +27,16 @@ const (
 	// maxUnpackedBytes limits the memory that decompressing a corrupt pack can allocate. Valid packs are far
 	// smaller.
 	maxUnpackedBytes = 1 << 30
+	// concurrentPackers is the number of a store's goroutines that compress.
+	concurrentPackers = 2
 )
 
 var (
+	// zstdEncoder has one state for checkpoints and one for online compaction. With a single one, a checkpoint would
+	// wait for compaction, and appends for that checkpoint.
 	zstdEncoder = sync.OnceValue(func() *zstd.Encoder {
 		return must(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(true),
-			zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(2*RunBytes)))
+			zstd.WithEncoderConcurrency(concurrentPackers), zstd.WithWindowSize(2*RunBytes)))
 	})
 	zstdDecoder = sync.OnceValue(func() *zstd.Decoder {
 		return must(zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(maxUnpackedBytes)))
