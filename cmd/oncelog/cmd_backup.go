@@ -8,8 +8,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/host"
 	"github.com/oncelog/oncelog/producer"
@@ -55,6 +58,9 @@ func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client
 	}
 	defer root.Close() //nolint:errcheck // each file in the directory is closed and checked separately
 
+	// Even a failed backup names the files of killed runs, because they may be what has filled the disk.
+	defer reportPartialBackups(std, root, dir)
+
 	var b producer.Backup
 	err = writeFileAtomically(root, name, func(w io.Writer) (err error) {
 		if b, err = downloadBackup(ctx, std, client, w); err != nil {
@@ -72,8 +78,44 @@ func (c *backupCmd) Run(ctx context.Context, std *stdio, client *producer.Client
 		return err
 	}
 
+	removePartialBackups(std, root, dir, name)
+
 	_, err = fmt.Fprintf(std.out, "%s: %d bytes, SHA-256 %x\n", c.File, b.Size, b.SHA256)
 	return err
+}
+
+// partialFilePattern matches the temporary files of [writeFileAtomically], and captures their final name without the
+// suffix of a checksum file.
+var partialFilePattern = regexp.MustCompile(`^(.+?)(?:\.sha256)?\.[A-Z2-7]{26,}\.part$`)
+
+// findPartialBackups returns the unfinished backups in a directory, each with the name that it was to get.
+func findPartialBackups(root *os.Root) map[string]string {
+	entries, _ := fs.ReadDir(root.FS(), ".") // a backup does not need the permission to list its directory
+	finalNames := map[string]string{}
+	for _, entry := range entries {
+		if match := partialFilePattern.FindStringSubmatch(entry.Name()); match != nil {
+			finalNames[entry.Name()] = match[1]
+		}
+	}
+	return finalNames
+}
+
+// removePartialBackups deletes what earlier attempts at a backup have left. Call it once that backup is complete, when
+// even a run that is still alive has no use for them.
+func removePartialBackups(std *stdio, root *os.Root, dir, name string) {
+	for file, finalName := range findPartialBackups(root) {
+		if finalName == name && root.Remove(file) == nil {
+			fmt.Fprintf(std.err, "oncelog: deleted %s, which an interrupted backup had left\n", filepath.Join(dir, file))
+		}
+	}
+}
+
+// reportPartialBackups names the unfinished backups in a directory. It cannot tell whether they are still being written.
+func reportPartialBackups(std *stdio, root *os.Root, dir string) {
+	for _, file := range slices.Sorted(maps.Keys(findPartialBackups(root))) {
+		fmt.Fprintf(std.err, "oncelog: %s is an unfinished backup; delete it unless another run is still writing it\n",
+			filepath.Join(dir, file))
+	}
 }
 
 // openDirectoryRoot opens a directory for creating files in it. It applies the check of [host.OpenInside],

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -36,7 +35,7 @@ type restoreCmd struct {
 func (restoreCmd) Help() string {
 	return `Creates the data directory DIR from a backup, or from the database file of a stopped server. An existing store in DIR is never changed. A backup from an earlier release is upgraded. Run the command as the user that runs the server, or as root if DIR exists and belongs to that user.
 
-The backup goes through the same checks as in oncelog check, and a damaged backup is restored only with --damaged. If FILE.sha256 exists, the backup must match that checksum.
+The backup goes through the same checks as in oncelog check, and a damaged backup is restored only with --damaged. If FILE.sha256 exists, the backup must match that checksum. A backup that was compressed with gzip or zstd is unpacked.
 
 When you restore from a data directory, such as a disk snapshot of a running server, the command also restores the write-ahead log, the access tokens and the secret key. The original directory is not changed.
 
@@ -201,15 +200,14 @@ type restoreSource struct {
 	walFiles map[string]io.Reader
 	secrets  map[string]io.Reader // the access token file and the secret key file, by name
 
-	opened []*os.File
+	opened []io.Closer
 }
 
 // open opens a backup file, a data directory, or standard input if path is "-". The caller must call close even
 // if open fails.
 func (s *restoreSource) open(std *stdio, path string) error {
 	if path == "-" {
-		s.store = bufio.NewReader(std.in)
-		return nil
+		return s.openBackup(std.in, "")
 	}
 
 	f, err := s.openFile(path)
@@ -220,8 +218,10 @@ func (s *restoreSource) open(std *stdio, path string) error {
 		return s.openDirectory(path)
 	}
 
-	s.store = f
-	return s.readChecksumFile(path + checksumFileSuffix)
+	if err := s.readChecksumFile(path + checksumFileSuffix); err != nil {
+		return err
+	}
+	return s.openBackup(f, path)
 }
 
 func (s *restoreSource) openFile(path string) (*os.File, error) {

@@ -1,0 +1,121 @@
+package endtoend
+
+import (
+	"bytes"
+	"compress/gzip"
+	"crypto/rand"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+func gzipBytes(t *testing.T, content []byte) []byte {
+	t.Helper()
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	_, err := w.Write(content)
+	must(t, err)
+	must(t, w.Close())
+	return packed.Bytes()
+}
+
+func TestRestoreUnpacksCompressedBackups(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t, "--auto-create-topics", "1")
+	g.appendTexts("orders", "a", "b")
+	backup := []byte(g.oncelog("backup", "-"))
+	encoder, err := zstd.NewWriter(nil)
+	must(t, err)
+	gz, zst := gzipBytes(t, backup), encoder.EncodeAll(backup, nil)
+	sum := func(content []byte) []byte { return fmt.Appendf(nil, "%x  b\n", sha256.Sum256(content)) }
+
+	const restored = "2 records"
+	for name, c := range map[string]struct {
+		file         string // "-" for standard input
+		content      []byte
+		checksumFile string
+		checksum     []byte
+		code         int
+		says         string
+	}{
+		"gzip":                     {"b", gz, "", nil, exitOK, restored},
+		"zstd from a pipe":         {"-", zst, "", nil, exitOK, restored},
+		"checksum of the original": {"b.gz", gz, "b.sha256", sum(backup), exitOK, restored},
+		"checksum of the file":     {"b.zst", zst, "b.zst.sha256", sum(zst), exitOK, restored},
+		"wrong checksum":           {"b.gz", gz, "b.sha256", sum(nil), exitDamaged, "SHA-256"},
+		"half a gzip file":         {"b", gz[:len(gz)/2], "", nil, exitDamaged, "cannot be unpacked with gzip"},
+		"only a gzip header":       {"b", gz[:4], "", nil, exitDamaged, "cannot be unpacked with gzip"},
+		"half a zstd file":         {"b", zst[:len(zst)/2], "", nil, exitDamaged, "cannot be unpacked with zstd"},
+		"xz":                       {"b", []byte("\xfd7zXZ\x00\x00\x04"), "", nil, exitFailure, "compressed with xz"},
+	} {
+		dir, source := t.TempDir(), c.file
+		if source != "-" {
+			source = filepath.Join(dir, c.file)
+			must(t, os.WriteFile(source, c.content, 0o600))
+		}
+		if c.checksumFile != "" {
+			must(t, os.WriteFile(filepath.Join(dir, c.checksumFile), c.checksum, 0o600))
+		}
+
+		var said bytes.Buffer
+		code := run(t.Context(), []string{"restore", source, filepath.Join(dir, "data")}, bytes.NewReader(c.content), &said, &said)
+
+		if code != c.code || !strings.Contains(said.String(), c.says) {
+			t.Errorf("%s: exit code %d with %q, want %d with %q", name, code, &said, c.code, c.says)
+		}
+		if _, err := os.Stat(filepath.Join(dir, "data", "oncelog.db")); (err == nil) != (c.code == exitOK) {
+			t.Errorf("%s: looking for the store gives %v, want a store only after a success", name, err)
+		}
+	}
+}
+
+func TestBackupDealsWithTheFilesOfKilledRuns(t *testing.T) {
+	t.Parallel()
+	g, dir := newServerProcess(t), t.TempDir()
+	own := []string{"nightly.db." + rand.Text() + ".part", "nightly.db.sha256." + rand.Text() + ".part"}
+	other, foreign := "monday.db."+rand.Text()+".part", "nightly.db.mine.part"
+	for _, file := range append(own, other, foreign) {
+		must(t, os.WriteFile(filepath.Join(dir, file), nil, 0o600))
+	}
+
+	code, _, said := g.pipe("", "backup", filepath.Join(dir, "nightly.db"))
+
+	left, err := filepath.Glob(filepath.Join(dir, "*.part"))
+	must(t, err)
+	if code != exitOK || len(left) != 2 || filepath.Base(left[0]) != other || filepath.Base(left[1]) != foreign {
+		t.Errorf("the exit code is %d, and %q are left; want 0, %s and %s", code, left, other, foreign)
+	}
+	if !strings.Contains(said, own[0]) || !strings.Contains(said, other+" is an unfinished backup") || strings.Contains(said, foreign) {
+		t.Errorf("the command says %q, want it to name the files of oncelog and no others", said)
+	}
+}
+
+func TestCheckNamesSnapshotsThatItCannotVerify(t *testing.T) {
+	t.Parallel()
+	for _, isTrimmed := range []bool{false, true} {
+		g := newServerProcess(t)
+		g.createTopic("orders", 1, openapi.TopicConfig{})
+		g.mustPipe("a\n", "produce", "orders")
+		_, err := g.client.Roll(t.Context(), "orders", 0)
+		must(t, err)
+		g.mustPipe("b\n", "produce", "orders")
+		if isTrimmed {
+			g.oncelog("topic", "trim", "orders", "--before", "1")
+		}
+		g.restart(false)
+		g.stop()
+
+		said := g.oncelog("check", g.data)
+
+		if strings.Contains(said, "cannot be verified") != isTrimmed || !strings.Contains(said, "no problems") {
+			t.Errorf("with a trim %t, check says %q; want no problems, and a note only after a trim", isTrimmed, said)
+		}
+	}
+}
