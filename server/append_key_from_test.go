@@ -196,3 +196,18 @@ func TestSourceSpreadsEventsOnlyWithKeyFrom(t *testing.T) {
 		t.Errorf("without keyFrom, the partition of the first event has %q", values)
 	}
 }
+
+// The manual says that body: is enough for a record key. each: has always been accepted too.
+func TestKeyFromLooksInEachRecordWithEitherSelector(t *testing.T) {
+	t.Parallel()
+	for _, selector := range []string{"body:/customer", "each:/customer"} {
+		e := newBoltEnv(t).unchecked()
+		e.spreadTopic()
+
+		e.do("POST", eachID+"&keyFrom="+selector, order(1, "anna")+order(2, "bert"), linesType).is(200)
+
+		if got := e.idsByKey(); len(got) != 2 || got["anna"] == "" || got["bert"] == "" {
+			t.Errorf("with keyFrom=%s, the ids by key are %v, want one for anna and one for bert", selector, got)
+		}
+	}
+}

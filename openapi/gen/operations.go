@@ -28,6 +28,9 @@ func postprocessOperations(doc *openapi3.T) error {
 
 	for _, path := range slices.Sorted(maps.Keys(doc.Paths.Map())) {
 		for method, op := range doc.Paths.Value(path).Operations() {
+			// swag joins the @Description lines with one line break, which Markdown shows as a space.
+			op.Description = strings.ReplaceAll(op.Description, "\n", "\n\n")
+
 			schemes, scopes := s.Security(method + " " + path)
 			if err := addSecurityAndResponses(doc, method, path, op, schemes, scopes); err != nil {
 				return fmt.Errorf("%s %s: %w", method, path, err)

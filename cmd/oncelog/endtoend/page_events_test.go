@@ -92,6 +92,8 @@ func TestPageListsEvents(t *testing.T) {
 	if got := p.texts(".urgent .inline-command:has(button) code"); !slices.Equal(got, want) {
 		t.Errorf("the commands to copy are %q, want %q", got, want)
 	}
+	p.until(`[...document.querySelectorAll(".urgent .inline-command .flag")].some((flag) =>
+		flag.textContent === "--all" && getComputedStyle(flag).whiteSpace === "nowrap")`)
 	p.looksRight("commands")
 
 	p.visit("#/topics/payments", "payments – oncelog")

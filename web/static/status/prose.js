@@ -79,7 +79,16 @@ function command(named, { topic = "", consumer }) {
   const text = named === "oncelog push resume" && consumer !== undefined ? commandLine("push resume", "", topic, consumer) : named;
   const namesFirst = text.replace(/^(oncelog \S+ \S+)(.*?) --( .*)/, "$1$3$2");
   const runnable = complete.test(namesFirst) ? withURL(text) : undefined;
-  return h("span", { class: "inline-command" }, h("code", null, runnable ?? text), runnable !== undefined && copy(runnable));
+  return h("span", { class: "inline-command" }, h("code", null, keepFlagsWhole(runnable ?? text)), runnable !== undefined && copy(runnable));
+}
+
+/**
+ * Splits a command so that it cannot wrap inside a flag. A browser breaks lines after any hyphen, even in --all.
+ * @param {string} text
+ * @returns {(string | HTMLElement)[]}
+ */
+function keepFlagsWhole(text) {
+  return text.split(/(?<= )(--[a-z-]*)/).map((part, i) => (i % 2 === 0 ? part : h("span", { class: "flag" }, part)));
 }
 
 /**
