@@ -62,6 +62,31 @@ func TestCheckpointPacksEndAtSegmentsAndLargeBatches(t *testing.T) {
 	r.restart(r.crash)
 }
 
+// Retention deletes whole rows, so a pack that spanned a roll would take live records with it.
+func TestCheckpointPacksEndAtEachOfSeveralRolls(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.WithPackingCheckpoints(bolt.Options{}))
+	p := r.topic("t", nil)
+	r.must(plain(p, 1000))
+	r.succeed(r.Checkpoint()) // so that the next checkpoint begins inside a segment
+	for range 4 {
+		r.must(plain(p, 1000))
+		r.must(plain(p, 1000))
+		_, err := r.Roll(ctx, p)
+		r.succeed(err)
+	}
+
+	r.expectRows("P0 P1 P3 P5 P7")
+
+	for _, before := range []int64{3, 5, 7} {
+		_, err := r.Trim(ctx, p, before)
+		r.succeed(err)
+		r.tidy()
+		r.restart(r.crash) // which also empties the cache of packs
+	}
+	r.expectRows("P7")
+}
+
 func TestCheckpointsLeaveBurstsAndTricklesToTidying(t *testing.T) {
 	t.Parallel()
 	var seconds atomic.Int64

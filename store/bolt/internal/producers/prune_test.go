@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt/internal/event"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/bolt/internal/rowtest"
 )
@@ -50,4 +51,31 @@ func TestTheNextBaseIsNotListedAgain(t *testing.T) {
 	if listed := p.snapshots.Listed(0); len(listed) != maxListedSnapshots-1 {
 		t.Errorf("after a deletion, %d snapshots are listed, from offset %d", len(listed), listed[0].Offset)
 	}
+}
+
+// An expiry changes the producer state but not the offset, so two snapshots can share an offset and its metadata row.
+// Only the later one can be loaded again, so only that one can be kept as the next base.
+func TestTheNextBaseIsTheLastSnapshotAtItsOffset(t *testing.T) {
+	t.Parallel()
+	p := newTestPartition(t)
+	p.appendBatch(2, 1, false)
+	p.takeSnapshot(store.SnapshotRoll)
+	p.checkpoint(false, func() {})
+	p.commit(event.Event{Kind: event.KindExpiry, PID: 2})
+	p.takeSnapshot(store.SnapshotRoll)
+	p.checkpoint(false, func() {})
+
+	for range 2 * maxListedSnapshots {
+		p.addSegmentOfOneBatch()
+	}
+	if oldest := p.snapshots.All()[0]; oldest.Offset != 1 || oldest.Events != 2 {
+		t.Errorf("the oldest snapshot is at offset %d after %d events, want offset 1 after 2", oldest.Offset, oldest.Events)
+	}
+
+	p.firstOffset = 1 // retention makes it the base
+	p.checkpoint(false, func() {})
+	if damaged := p.restart(); len(damaged) > 0 {
+		t.Errorf("recovery cannot use the snapshots at the offsets %v", damaged)
+	}
+	p.expectStateOfFullReplay()
 }
