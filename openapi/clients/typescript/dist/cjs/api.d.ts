@@ -1574,6 +1574,11 @@ export interface components {
              * @example 2026-01-02T03:04:05.678Z
              */
             committedAt: string | null;
+            /**
+             * @description True if this is the consumer group of another application on a gateway's Kafka cluster. Present only if the request has `origin=true`.
+             * @example false
+             */
+            external?: boolean;
             /** @description True if the topic is closed and the consumer has committed all of its records; otherwise absent. */
             finished?: boolean;
             /**
@@ -7240,7 +7245,10 @@ export interface operations {
     };
     describeConsumer: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description If true, include the field `external` */
+                origin?: boolean;
+            };
             header?: never;
             path: {
                 /**
@@ -7268,6 +7276,7 @@ export interface operations {
                     /**
                      * @example {
                      *       "committedAt": "2026-01-02T03:04:05.678Z",
+                     *       "external": false,
                      *       "held": 1,
                      *       "holders": [
                      *         "worker-1"
@@ -7438,6 +7447,7 @@ export interface operations {
                     /**
                      * @example {
                      *       "committedAt": "2026-01-02T03:04:05.678Z",
+                     *       "external": false,
                      *       "held": 1,
                      *       "holders": [
                      *         "worker-1"
