@@ -1,7 +1,9 @@
 package observe
 
 import (
+	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/oncelog/oncelog/store"
@@ -17,6 +19,18 @@ const (
 	// maxWatchedGaps bounds the memory and the timers. A gap that finds this many open ones is lasting at once.
 	maxWatchedGaps = 4096
 )
+
+// gapReports coordinates the timers that report gaps with [Engine.Close].
+type gapReports struct {
+	mu   sync.Mutex      // held while a gap is looked up and reported
+	ctx  context.Context // ends when the engine closes
+	stop context.CancelFunc
+}
+
+func newGapReports() *gapReports {
+	ctx, stop := context.WithCancel(context.Background())
+	return &gapReports{ctx: ctx, stop: stop}
+}
 
 // A watchedGap is an open gap that is younger than lastingGapAge. It ends before the batch that was refused.
 type watchedGap struct {
@@ -74,20 +88,20 @@ func (e *Engine) unwatchClosedGap(g *watchedGap) {
 
 // reportGapIfOpen counts and logs a gap whose time is up.
 func (e *Engine) reportGapIfOpen(g *watchedGap) {
-	e.reportMu.Lock()
-	defer e.reportMu.Unlock()
+	e.reports.mu.Lock()
+	defer e.reports.mu.Unlock()
 
-	if e.closing.Err() != nil {
+	if e.reports.ctx.Err() != nil {
 		return // Close saves the gap, so that the next start watches it again
 	}
 	isClosed := e.isClosedInEngine(g)
-	if e.closing.Err() != nil || !e.finishWatching(g, isClosed) {
+	if e.reports.ctx.Err() != nil || !e.finishWatching(g, isClosed) {
 		return
 	}
 
-	e.saveUnresolvedSequenceGaps(e.closing)
+	e.saveUnresolvedSequenceGaps(e.reports.ctx)
 	if r := &g.refused; e.warningLimiter.Allow() {
-		e.log.WarnContext(e.closing, "a producer has left a gap, records are missing",
+		e.log.WarnContext(e.reports.ctx, "a producer has left a gap, records are missing",
 			slog.String("topic", r.Partition.Topic), slog.Int("partition", r.Partition.Number),
 			slog.Int64("producer.id", r.Producer.ID), slog.Int64("producer.epoch", r.Producer.Epoch),
 			slog.Int64("expected.seq", r.ExpectedSeq), slog.Int64("received.seq", r.Producer.BaseSeq))
@@ -102,7 +116,7 @@ func (e *Engine) isClosedInEngine(g *watchedGap) bool {
 		return false
 	}
 
-	p, err := producers.PartitionProducer(store.Peek(e.closing), g.refused.Partition, g.refused.Producer.ID)
+	p, err := producers.PartitionProducer(store.Peek(e.reports.ctx), g.refused.Partition, g.refused.Producer.ID)
 	if err != nil {
 		return store.CodeOf(err) == store.CodeUnknownTopic
 	}
@@ -136,9 +150,9 @@ func (e *Engine) isWatched(k producerKey) bool {
 
 // stopWatchingGaps stops the timers, and waits for a report that is in progress.
 func (e *Engine) stopWatchingGaps() {
-	e.beginClosing()
-	e.reportMu.Lock()
-	defer e.reportMu.Unlock()
+	e.reports.stop()
+	e.reports.mu.Lock()
+	defer e.reports.mu.Unlock()
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
