@@ -72,9 +72,6 @@ func (e *Engine) loadUnresolvedSequenceGaps() {
 		return // the saved gaps are only diagnostics, so the server can start without them
 	}
 
-	e.mu.Lock()
-	defer e.mu.Unlock()
-
 	for i := range open {
 		t := &open[i].Trouble
 		p, err := producers.PartitionProducer(context.Background(), t.Partition, t.Producer.ID)
@@ -84,17 +81,26 @@ func (e *Engine) loadUnresolvedSequenceGaps() {
 		if lookupFailed || isResolved {
 			continue
 		}
+		e.restoreGap(&open[i])
+	}
+}
 
-		*e.getOrCreateRejectionSummary(&t.RefusedAppend) = *t
-		*e.refusals.getOrCreate(t.Producer.ID) = []store.RefusedAppend{t.RefusedAppend}
-		e.producers.getOrCreate(producerKey{t.Partition, t.Producer.ID}).gap = sequenceGap{
-			epoch:      t.Producer.Epoch,
-			end:        t.Producer.BaseSeq,
-			suspicious: true,
-		}
-		if open[i].Watched {
-			e.watchGap(&watchedGap{refused: t.RefusedAppend})
-		}
+// restoreGap makes a saved gap known again. One that was too young to be reported gets a new 30 seconds.
+func (e *Engine) restoreGap(saved *savedGap) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	t := &saved.Trouble
+	*e.getOrCreateRejectionSummary(&t.RefusedAppend) = *t
+	*e.refusals.getOrCreate(t.Producer.ID) = []store.RefusedAppend{t.RefusedAppend}
+	e.producers.getOrCreate(producerKey{t.Partition, t.Producer.ID}).gap = sequenceGap{
+		epoch:      t.Producer.Epoch,
+		end:        t.Producer.BaseSeq,
+		suspicious: true,
+	}
+
+	if saved.Watched {
+		e.watchGap(&watchedGap{refused: t.RefusedAppend})
 	}
 }
 
