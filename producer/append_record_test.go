@@ -1,0 +1,108 @@
+package producer_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+func wantAppended(t *testing.T, p *producer.Producer, r producer.Record, key string, want producer.Ack) {
+	t.Helper()
+	want.Topic = r.Topic
+	if got, err := p.Append(t.Context(), r, key); err != nil || got != want {
+		t.Errorf("with the key %.30q, got %+v and %v, want %+v", key, got, err, want)
+	}
+}
+
+func TestAppendStoresARecordOnce(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		first, second := w.producer(), w.producer()
+		defer closeProducer(t, first)
+		defer closeProducer(t, second)
+		r := producer.Record{Topic: "t", Value: []byte("a")}
+		original := producer.Ack{Partition: batch.KeyPartition([]byte("order-17"), 3), Duplicate: true}
+
+		w.decide(func(r request) fate { return fate{loseAnswer: r.Op == "append" && r.Try == 1} })
+		wantAppended(t, first, r, "order-17", original)
+		wantAppended(t, second, r, "order-17", original)
+
+		_, err := second.Append(t.Context(), producer.Record{Topic: "t", Value: []byte("b")}, "order-17")
+		wantErrorSaying(t, err, producer.CodeKeyReused)
+
+		if err := second.CloseTopic(t.Context(), "t"); err != nil {
+			t.Fatal(err)
+		}
+		wantAppended(t, second, r, "order-17", original)
+		w.wantLog(original.Partition, "a")
+	})
+}
+
+func TestAppendFollowsTheRecordKey(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.producer()
+		defer closeProducer(t, p)
+
+		input := keyedInput(10)
+		for i, r := range input {
+			if _, err := p.Append(t.Context(), r, fmt.Sprint(i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		w.wantInput(input)
+	})
+}
+
+func TestAppendTakesAnyTextAsItsKey(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.producer()
+		defer closeProducer(t, p)
+
+		long := strings.Repeat("x", 999)
+		keys := []string{long, "order 17", " order 17 ", `"order 17"`, "müller-🚲", "two\nlines", "\xff", long[:255]}
+		for _, duplicate := range []bool{false, true} {
+			for i, key := range keys {
+				wantAppended(t, p, rec("a"), key, producer.Ack{Offset: int64(i), Duplicate: duplicate})
+			}
+		}
+
+		digest := fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(long)))
+		wantAppended(t, p, rec("a"), digest, producer.Ack{Duplicate: true})
+	})
+}
+
+func TestAppendWithoutAKeyKeepsOneProducerID(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.producer()
+		defer closeProducer(t, p)
+
+		for offset := range int64(3) {
+			wantAppended(t, p, rec("same"), "", producer.Ack{Offset: offset})
+		}
+		if ids := w.count("allocate"); ids != 1 {
+			t.Errorf("got %d requests for a producer ID, want 1", ids)
+		}
+	})
+}
+
+func TestAppendReportsAnUnknownOutcomeAfterALostResponse(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.producer()
+		defer closeProducer(t, p)
+		w.decide(func(r request) fate {
+			if r.Try == 1 {
+				return fate{loseAnswer: true}
+			}
+			return fate{code: producer.CodeForbidden}
+		})
+
+		_, err := p.Append(t.Context(), rec("a"), "order-17")
+		if outcome := producer.OutcomeOf(err); outcome != openapi.Unknown {
+			t.Errorf("got the outcome %q of %v, want unknown", outcome, err)
+		}
+	})
+}
