@@ -81,10 +81,6 @@ func TestCloseIsQuietIfErrorsAreHandled(t *testing.T) {
 			[]producer.Option{producer.WithHook(func(any) {})},
 			func(p *producer.Producer) { p.Send(ctx, overTheLimit) },
 		},
-		"WithResume": {
-			[]producer.Option{producer.WithName("a"), producer.WithResume()},
-			func(p *producer.Producer) { p.Send(ctx, overTheLimit) },
-		},
 		"another logger": {
 			[]producer.Option{producer.WithLogger(slog.New(slog.DiscardHandler))},
 			func(p *producer.Producer) { p.Send(ctx, forUnknownTopic) },

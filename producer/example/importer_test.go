@@ -27,7 +27,7 @@ func TestGuideImporterOnAGrowingFile(t *testing.T) {
 		command := exec.CommandContext(t.Context(), importer)
 		command.Stdin = strings.NewReader(file[:size])
 		out, err := command.CombinedOutput()
-		if cutOff := size > 0 && size < len(file); err != nil || strings.Contains(string(out), "last line") != cutOff {
+		if cutOff := size > 0 && size < len(file); (err != nil) != cutOff || strings.Contains(string(out), "last line") != cutOff {
 			t.Fatalf("with %d bytes: %v, printed %q", size, err, out)
 		}
 	}

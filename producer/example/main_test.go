@@ -74,7 +74,7 @@ ctx := context.Background()
 			program.WriteString(block[1])
 		}
 	}
-	run(t, program.String()+"}", "stored at 0\n{\"order\":17}\n12 bytes\n2 stored, 0 left out\n0 stored, 2 left out\nmailed Hello\n")
+	run(t, program.String()+"}", "stored at 0\n{\"order\":17}\n12 bytes\noffset 0 duplicate false\noffset 0 duplicate true\n2 stored, 0 left out\n0 stored, 2 left out\nmailed Hello\n")
 }
 
 // TestGuideClosesAfterASignal ends the context while a record is buffered. The guide's deferred Close must store it.

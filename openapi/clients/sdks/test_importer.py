@@ -85,7 +85,7 @@ class ImporterTest(unittest.TestCase):
 
     def test_leaves_an_unfinished_line_for_the_next_run(self):
         Path("orders.txt").write_bytes("\n".join(LINES[:3]).encode()[:-1])  # ends within a character
-        self.assertIn("no line break", self.finish(self.start(self.server.url)))
+        self.assertIn("no line break", self.finish(self.start(self.server.url), status=1))
         self.assertEqual(self.stored(), LINES[:2])
 
         self.write_input(LINES)

@@ -94,7 +94,8 @@ def check_importer(language, code):
     within_character = whole.index("ë".encode()) + 1
     for end in (within_character, within_character + 2, len(whole) - 100, len(whole)):
         done = run_on(whole[:end])
-        assert done.returncode == 0 and ("no line break" in done.stderr) == (end < len(whole)), done.stderr
+        is_cut = end < len(whole)
+        assert (done.returncode != 0, "no line break" in done.stderr) == (is_cut, is_cut), done.stderr
 
     for other, error in ((b"other\n" * 9, "sequence-reused"), (b"other\n", "sequence-overlap")):
         done = run_on(other)

@@ -19,6 +19,7 @@ export class Producer {
     /** The error after which no more records are taken. */
     #failure;
     #closed = false;
+    #hasWarnedOfKeys = false;
     constructor(server, topics, backlog, { producer: name, resume = false }) {
         if (![false, true, "unchecked"].includes(resume))
             throw invalid('resume must be true, false or "unchecked"');
@@ -32,7 +33,8 @@ export class Producer {
             this.#drop(lane);
             return topics.forget(lane.topic);
         };
-        this.#shared = { server, topics, backlog, ids: this.#ids, onClosed };
+        const explain = (lane, error) => this.#resumer?.explain(lane.topic, lane.partition, error) ?? error;
+        this.#shared = { server, topics, backlog, explain, ids: this.#ids, onClosed };
     }
     send(topic, value, options) {
         if (this.#closed)
@@ -146,6 +148,11 @@ export class Producer {
         // A named producer stays in one partition, or `place` could not count the records. If it resumes, the record has
         // been given its partition already.
         const partition = this.#ids.name === undefined ? route(record, shape.partitions, () => this.#turn++) : (record.partition ?? 0);
+        const ignoresKey = this.#ids.name !== undefined && record.partition === undefined && record.key !== undefined && shape.partitions > 1;
+        if (ignoresKey && !this.#hasWarnedOfKeys) {
+            this.#hasWarnedOfKeys = true;
+            console.warn(`${topic}: the named producer "${this.#ids.name}" sends all keys to partition 0; with resume, a new import spreads them`);
+        }
         let lane = this.#lanes.get(topic)?.get(partition);
         if (!lane) {
             lane = new Lane(this.#shared, topic, partition, shape);

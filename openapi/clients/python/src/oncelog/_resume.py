@@ -8,6 +8,7 @@ its own at the last skipped record, so nothing is sent to a partition whose inpu
 from __future__ import annotations
 
 import atexit
+import copy
 import logging
 import threading
 from collections.abc import Callable
@@ -24,6 +25,7 @@ from ._topics import Shape
 Resume = bool | Literal["unchecked"]
 
 _UNCHECKED = 'resume="unchecked"'
+_NEW_NAME_ADVICE = "a new producer name stores every record again, so use one only for a different input"
 
 
 @dataclass(slots=True)
@@ -32,6 +34,8 @@ class _Partition:
 
     stored: int = 0  # the number of records from earlier runs
     bookmark: Bookmark | None = None  # of earlier runs, if this client can read it
+    epoch: int = -1  # of the last stored batch, which identifies the run that stored it
+    why_uncheckable: str | None = None
     seen: int = 0  # the number of records that this run has been given
     checksum: int = 0  # of those records
 
@@ -43,6 +47,7 @@ class _Topic:
     shape: Shape
     routing: Routing
     partitions: dict[int, _Partition]
+    unexplained: int | None  # a partition whose records show that earlier runs may have routed keys differently
     has_warned: bool = False
 
 
@@ -57,6 +62,8 @@ class Resumer:
         self._partitions: dict[str, dict[int, _Partition]] = {}  # by topic, including those of earlier runs only
         self._topics: dict[str, _Topic] = {}
         self._mismatch: Error | None = None
+        self._has_input = False
+        self._has_warned_of_unreached = False
 
     def known(self, name: str) -> Shape | None:
         """Returns the shape that a topic had at its first record, or None if it has had none."""
@@ -77,8 +84,14 @@ class Resumer:
         if self._mismatch:
             return self._mismatch
 
-        topic = self._topics.get(record.topic) or self._open_topic(record.topic, shape)
-        number = self._choose_partition(topic, record)
+        self._has_input = True
+        try:
+            topic = self._topics.get(record.topic) or self._open_topic(record.topic, shape)
+            number = self._choose_partition(topic, record)
+        except Error as error:
+            self._mismatch = copy.copy(error)  # the copy has no traceback, which would keep records in memory
+            return self._mismatch
+
         partition = topic.partitions.get(number) or topic.partitions.setdefault(number, _Partition())
         partition.checksum = add_to_checksum(partition.checksum, record.json)
         partition.seen += 1
@@ -94,21 +107,65 @@ class Resumer:
             return self._mismatch
         return Ack(number, None, True)
 
+    def explain(self, name: str, number: int, error: Error) -> Error:
+        """Adds the cure to the server's refusal of a batch, if the topic lacks a partition that its keys need.
+
+        That happens if somebody creates the topic with fewer partitions than the client expected the server to create.
+        Rerouting the keys would store records twice.
+        """
+        topic = self._topics.get(name)
+        if error.code != "unknown-partition" or not topic or not 0 <= number < topic.routing.hash_over:
+            return error
+
+        detail = (
+            f'{error.args[1]}; the producer "{self._name}" spreads its keys over {topic.routing.hash_over} partitions, '
+            f'so add partitions to topic "{name}" until it has that many, and run the import again'
+        )
+        return Error(error.code, detail, error.outcome, error.retryable, **error.problem)
+
     def check_complete(self, topic: str | None = None) -> None:
-        """Raises an error if the input has ended before the last stored record, in one topic or in any."""
+        """Raises an error if the input has ended too early, in one topic or in any."""
         self.load()  # after an empty input, nothing has asked the server yet
         if error := self._short_input(topic):
             raise error
+        if topic is None:
+            self._warn_of_unreached_partitions()
+
+    def _all_partitions(self, topic: str | None = None) -> list[tuple[str, int, _Partition]]:
+        topics = [(name, partitions) for name, partitions in list(self._partitions.items()) if topic in (None, name)]
+        return [(name, *numbered) for name, partitions in topics for numbered in list(partitions.items())]
 
     def _short_input(self, topic: str | None = None) -> Error | None:
-        for name, partitions in list(self._partitions.items()):
-            for number, partition in list(partitions.items()):
-                if topic in (None, name) and partition.seen < partition.stored:
-                    return _ended_early(partition.seen, self._describe(name, number, partition))
+        """Returns an error if the input has ended too early.
+
+        That is so if it was empty, if it stopped within a partition's stored records, which were therefore skipped
+        without a comparison, or if it had nothing new and only a part of what one earlier run has stored. Any other
+        partition that it has not reached is no error. Those records may come from one mistaken run under the same
+        name, which must not make the import fail forever.
+        """
+        partitions = self._all_partitions(topic)
+        reached = [partition for _, _, partition in partitions if partition.seen]
+        is_empty = not self._has_input if topic is None else not reached
+        has_new_records = any(partition.seen > partition.stored for partition in reached)
+        repeated_runs = set() if has_new_records else {partition.epoch for partition in reached}
+
+        for name, number, partition in partitions:
+            if partition.seen < partition.stored and (partition.seen or is_empty or partition.epoch in repeated_runs):
+                return _ended_early(partition.seen, self._describe(name, number, partition))
         return None
 
+    def _warn_of_unreached_partitions(self) -> None:
+        unreached = [self._describe(*at) for at in self._all_partitions() if at[2].stored and not at[2].seen]
+        if not unreached or self._has_warned_of_unreached:
+            return
+
+        self._has_warned_of_unreached = True
+        others = f", nor those in {len(unreached) - 1} more" if len(unreached) > 1 else ""
+        message = "the whole input is stored, but it had none of %s%s; another input may have used the same name"
+        report(logging.WARNING, message, unreached[0], others)
+
     def load(self) -> None:
-        """Learns, once, what earlier runs have stored. Raises "unsupported" if that is to be checked, but cannot be."""
+        """Learns, once, what earlier runs have stored. Raises "unsupported" if the server cannot check the input."""
         with self._loading:
             if self._is_loaded:
                 return
@@ -120,9 +177,9 @@ class Resumer:
             for state in states:
                 topic, number = state["topic"], state["partition"]
                 item = items.get((topic, number))
-                partition = _Partition(state["nextSeq"], parse_bookmark(item["bookmark"]) if item else None)
-                if self._checked and (reason := _why_uncheckable(partition, item)):
-                    raise _uncheckable(f"{self._describe(topic, number, partition)} {reason}")
+                bookmark = parse_bookmark(item["bookmark"]) if item else None
+                partition = _Partition(state["nextSeq"], bookmark, state["epoch"])
+                partition.why_uncheckable = _why_uncheckable(partition, item)
                 self._partitions.setdefault(topic, {})[number] = partition
 
             self._is_loaded = True
@@ -152,9 +209,18 @@ class Resumer:
         return list(answer["items"])
 
     def _open_topic(self, name: str, shape: Shape) -> _Topic:
-        """Fixes a topic's routing for the rest of the run."""
+        """Fixes a topic's routing for the rest of the run. Raises if its records are to be checked, but cannot be."""
         partitions = self._partitions.setdefault(name, {})
-        topic = self._topics[name] = _Topic(shape, self._choose_routing(partitions, shape), partitions)
+        for number, partition in partitions.items():
+            if self._checked and partition.why_uncheckable:
+                raise _uncheckable(f"{self._describe(name, number, partition)} {partition.why_uncheckable}")
+
+        # A bookmark with the default routing settles nothing here, because a run that had to assume it writes one too.
+        routing = self._choose_routing(partitions, shape)
+        unmarked = (n for n, partition in partitions.items() if n and partition.stored and not partition.bookmark)
+        unexplained = next(unmarked, None) if routing == Routing() else None
+
+        topic = self._topics[name] = _Topic(shape, routing, partitions, unexplained)
         return topic
 
     def _choose_routing(self, partitions: dict[int, _Partition], shape: Shape) -> Routing:
@@ -162,8 +228,7 @@ class Resumer:
         if recorded := [partition.bookmark.routing for partition in partitions.values() if partition.bookmark]:
             return max(recorded, key=lambda routing: routing.hash_over)  # if they disagree, hashing wins, as in Go
 
-        # Records without a recorded routing come from a run that sent all keys to partition 0: one without resume, or
-        # one on a server that cannot record the routing. Records in other partitions were sent there explicitly.
+        # This client sends all keys to partition 0 without resume, or on a server that cannot record the routing.
         has_stored_records = any(partition.stored for partition in partitions.values())
         if has_stored_records or not self._server_has_bookmarks:
             return Routing()
@@ -175,6 +240,8 @@ class Resumer:
             return record.partition
         if record.key is None:
             return default
+        if (other := topic.unexplained) is not None:
+            raise _unknown_routing(self._describe(record.topic, other, topic.partitions[other]))
 
         if hash_over < topic.shape.partitions and not topic.has_warned:
             topic.has_warned = True
@@ -212,18 +279,24 @@ def _uncheckable(reason: str) -> Error:
     return Error("unsupported", detail, "not-applied")
 
 
+def _unknown_routing(stored: str) -> Error:
+    detail = (
+        f"a record with a key could be stored twice, because no bookmark says how keys were routed for {stored}; "
+        "continue the import with the client that began it, or give each record the partition that it had then"
+    )
+    return Error("unsupported", detail, "not-applied")
+
+
 def _changed_input(stored: str) -> Error:
     detail = (
         f"the input differs from {stored}; it may be another file, have a changed line or new timestamps, "
-        "or come from several threads or tasks that send to one partition; use a new producer name for a different "
-        f"input, or {_UNCHECKED} for one that was corrected in place, with the same keys in the same order"
+        f"or come from several threads or tasks that send to one partition; use {_UNCHECKED} for an input that was "
+        f"corrected in place, with the same keys in the same order; {_NEW_NAME_ADVICE}"
     )
     return Error("sequence-reused", detail, "not-applied")
 
 
 def _ended_early(seen: int, stored: str) -> Error:
-    detail = (
-        f"the input ended too early: it had {seen} of {stored}, so they were skipped without being compared; "
-        "send the whole input, or use a new producer name for a different one"
-    )
-    return Error("sequence-overlap", detail, "not-applied")
+    uncompared = ", so they were skipped without being compared" if seen else ""
+    detail = f"the input ended too early: it had {seen} of {stored}{uncompared}; send the whole input"
+    return Error("sequence-overlap", f"{detail}; {_NEW_NAME_ADVICE}", "not-applied")

@@ -23,6 +23,7 @@ export interface Identity {
 type PartitionPlace = Place & {
     topic: string;
     partition: number;
+    epoch: number;
 };
 type Claim = Schemas["ProducerID"] & {
     partitions?: PartitionPlace[];

@@ -7,6 +7,8 @@ export interface Shared {
     server: Server;
     topics: Topics;
     backlog: Backlog;
+    /** Returns the error that the program gets for a failed batch. */
+    explain(lane: Lane, error: unknown): unknown;
     ids: Identities;
     /** Called when a lane has no more records, and its topic is closed. */
     onClosed(lane: Lane): Promise<void>;

@@ -148,8 +148,9 @@ class Lane {
         });
     }
     #reject({ records }, error) {
+        const explained = this.#shared.explain(this, error);
         for (const sent of records)
-            this.#shared.backlog.reject(sent, error);
+            this.#shared.backlog.reject(sent, explained);
     }
     /** Goes on after the oldest batch has failed, in a way that sending it again cannot fix. */
     async #recover(oldest, error) {

@@ -22,6 +22,7 @@ class Producer {
     /** The error after which no more records are taken. */
     #failure;
     #closed = false;
+    #hasWarnedOfKeys = false;
     constructor(server, topics, backlog, { producer: name, resume = false }) {
         if (![false, true, "unchecked"].includes(resume))
             throw (0, errors_js_1.invalid)('resume must be true, false or "unchecked"');
@@ -35,7 +36,8 @@ class Producer {
             this.#drop(lane);
             return topics.forget(lane.topic);
         };
-        this.#shared = { server, topics, backlog, ids: this.#ids, onClosed };
+        const explain = (lane, error) => this.#resumer?.explain(lane.topic, lane.partition, error) ?? error;
+        this.#shared = { server, topics, backlog, explain, ids: this.#ids, onClosed };
     }
     send(topic, value, options) {
         if (this.#closed)
@@ -149,6 +151,11 @@ class Producer {
         // A named producer stays in one partition, or `place` could not count the records. If it resumes, the record has
         // been given its partition already.
         const partition = this.#ids.name === undefined ? (0, record_js_1.route)(record, shape.partitions, () => this.#turn++) : (record.partition ?? 0);
+        const ignoresKey = this.#ids.name !== undefined && record.partition === undefined && record.key !== undefined && shape.partitions > 1;
+        if (ignoresKey && !this.#hasWarnedOfKeys) {
+            this.#hasWarnedOfKeys = true;
+            console.warn(`${topic}: the named producer "${this.#ids.name}" sends all keys to partition 0; with resume, a new import spreads them`);
+        }
         let lane = this.#lanes.get(topic)?.get(partition);
         if (!lane) {
             lane = new lane_js_1.Lane(this.#shared, topic, partition, shape);

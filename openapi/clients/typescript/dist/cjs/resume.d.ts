@@ -7,7 +7,7 @@ import type { Shape } from "./topics.js";
 export declare class Resumer {
     #private;
     constructor(server: Server, ids: Identities, name: string, checked: boolean);
-    /** Learns, once, what earlier runs have stored. Throws "unsupported" if that is to be checked, but cannot be. */
+    /** Learns, once, what earlier runs have stored. Throws "unsupported" if the server cannot check the input. */
     load(): Promise<void>;
     /** Returns the shape that a topic had at its first record, or undefined if it has had none. */
     peek(topic: string): Shape | undefined;
@@ -18,7 +18,12 @@ export declare class Resumer {
      * returns undefined. Any other record must not be sent, and gets its outcome.
      */
     accept(record: Outgoing, shape: Shape): Ack | OncelogError | undefined;
-    /** Throws if the input has ended before the last stored record, in one topic or in any. */
+    /**
+     * Adds the cure to the server's refusal of a batch, if the topic lacks a partition that its keys need. That happens if somebody
+     * creates the topic with fewer partitions than the client expected the server to create. Rerouting the keys would store records twice.
+     */
+    explain(topic: string, partition: number, error: unknown): unknown;
+    /** Throws if the input has ended too early, in one topic or in any. */
     checkComplete(topic?: string): Promise<void>;
     /** Call it when the program has been told how its import has ended. */
     cancelExitWarning(): void;

@@ -12,6 +12,7 @@ const process_js_1 = require("./process.js");
 const record_js_1 = require("./record.js");
 const server_js_1 = require("./server.js");
 const unchecked = 'resume: "unchecked"';
+const newNameAdvice = "a new producer name stores every record again, so use one only for a different input";
 /** Routes the records of one run, and decides which of them are stored already. */
 class Resumer {
     #server;
@@ -24,6 +25,8 @@ class Resumer {
     #loading;
     #serverHasBookmarks = false;
     #mismatch;
+    #hasInput = false;
+    #hasWarnedOfUnreached = false;
     #stopListening = () => { };
     constructor(server, ids, name, checked) {
         this.#server = server;
@@ -31,7 +34,7 @@ class Resumer {
         this.#name = name;
         this.#checked = checked;
     }
-    /** Learns, once, what earlier runs have stored. Throws "unsupported" if that is to be checked, but cannot be. */
+    /** Learns, once, what earlier runs have stored. Throws "unsupported" if the server cannot check the input. */
     load() {
         this.#loading ??= this.#load();
         return this.#loading;
@@ -53,6 +56,12 @@ class Resumer {
         if (this.#mismatch)
             return this.#mismatch;
         const topic = this.#topics.get(record.topic) ?? this.#openTopic(record.topic, shape);
+        this.#hasInput = true;
+        if (topic.uncheckable)
+            return this.#stop(uncheckable(`${this.#describe(topic.uncheckable)} ${topic.uncheckable.whyUncheckable}`));
+        const isRoutedByKey = record.partition === undefined && record.key !== undefined;
+        if (isRoutedByKey && topic.unexplained)
+            return this.#stop(unknownRouting(this.#describe(topic.unexplained)));
         const number = this.#choosePartition(topic, record);
         const partition = topic.partitions.get(number) ?? this.#addPartition(record.topic, number, 0);
         partition.checksum = (0, bookmark_js_1.addToChecksum)(partition.checksum, record.json);
@@ -64,33 +73,67 @@ class Resumer {
             return undefined;
         }
         const mustCompare = this.#checked && partition.seen === partition.stored;
-        if (mustCompare && partition.checksum !== partition.bookmark?.checksum) {
-            this.cancelExitWarning();
-            this.#mismatch = changedInput(this.#describe(partition));
-            return this.#mismatch;
-        }
+        if (mustCompare && partition.checksum !== partition.bookmark?.checksum)
+            return this.#stop(changedInput(this.#describe(partition)));
         return { partition: number, offset: null, duplicate: true };
     }
-    /** Throws if the input has ended before the last stored record, in one topic or in any. */
+    /** Refuses this record and all later ones. */
+    #stop(error) {
+        this.cancelExitWarning();
+        this.#mismatch = error;
+        return error;
+    }
+    /**
+     * Adds the cure to the server's refusal of a batch, if the topic lacks a partition that its keys need. That happens if somebody
+     * creates the topic with fewer partitions than the client expected the server to create. Rerouting the keys would store records twice.
+     */
+    explain(topic, partition, error) {
+        const needed = this.#topics.get(topic)?.routing.hashOver ?? 0;
+        if (!(error instanceof errors_js_1.OncelogError) || !error.problem || error.code !== "unknown-partition" || partition >= needed)
+            return error;
+        const detail = `${error.problem.detail}; the producer "${this.#name}" spreads its keys over ${needed} partitions, ` +
+            `so add partitions to topic "${topic}" until it has that many, and run the import again`;
+        return new errors_js_1.OncelogError({ ...error.problem, detail, outcome: error.outcome }, error.status, error.problem);
+    }
+    /** Throws if the input has ended too early, in one topic or in any. */
     async checkComplete(topic) {
         await this.load(); // after an empty input, nothing has asked the server yet
         const error = this.#shortInput(topic);
         if (error)
             throw error;
+        if (topic === undefined)
+            this.#warnOfUnreachedPartitions();
     }
     /** Call it when the program has been told how its import has ended. */
     cancelExitWarning() {
         this.#stopListening();
     }
+    #allPartitions(topic) {
+        const all = [...this.#partitions.values()].flatMap((partitions) => [...partitions.values()]);
+        return all.filter((partition) => topic === undefined || partition.topic === topic);
+    }
+    /**
+     * Returns an error if the input has ended too early. That is so if it was empty, if it stopped within a partition's stored
+     * records, which were therefore skipped without a comparison, or if it had nothing new and only a part of what one earlier run
+     * has stored. Any other partition that it has not reached is no error. Those records may come from one mistaken run under the
+     * same name, which must not make the import fail forever.
+     */
     #shortInput(topic) {
-        for (const [name, partitions] of this.#partitions) {
-            if (topic !== undefined && topic !== name)
-                continue;
-            const short = [...partitions.values()].find(({ seen, stored }) => seen < stored);
-            if (short)
-                return endedEarly(short.seen, this.#describe(short));
-        }
-        return undefined;
+        const partitions = this.#allPartitions(topic);
+        const reached = partitions.filter(({ seen }) => seen > 0);
+        const isEmpty = topic === undefined ? !this.#hasInput : reached.length === 0;
+        const hasNewRecords = reached.some(({ seen, stored }) => seen > stored);
+        const repeatedRuns = new Set(hasNewRecords ? [] : reached.map(({ epoch }) => epoch));
+        const short = partitions.find(({ seen, stored, epoch }) => seen < stored && (seen > 0 || isEmpty || repeatedRuns.has(epoch)));
+        return short && endedEarly(short.seen, this.#describe(short));
+    }
+    #warnOfUnreachedPartitions() {
+        const [first, ...rest] = this.#allPartitions().filter(({ seen, stored }) => seen === 0 && stored > 0);
+        if (!first || this.#hasWarnedOfUnreached)
+            return;
+        this.#hasWarnedOfUnreached = true;
+        const others = rest.length > 0 ? `, nor those in ${rest.length} more` : "";
+        console.warn(`the whole input is stored, but it had none of ${this.#describe(first)}${others}; another input may have used the same name`);
     }
     async #load() {
         // The claim comes first: it fences earlier runs, so their bookmarks no longer change.
@@ -100,9 +143,8 @@ class Resumer {
             const item = items.get(`${state.topic}/${state.partition}`);
             const partition = this.#addPartition(state.topic, state.partition, state.nextSeq);
             partition.bookmark = item && (0, bookmark_js_1.parseBookmark)(item.bookmark);
-            const reason = this.#checked && whyUncheckable(partition, item);
-            if (reason)
-                throw uncheckable(`${this.#describe(partition)} ${reason}`);
+            partition.epoch = state.epoch;
+            partition.whyUncheckable = whyUncheckable(partition, item);
         }
         // A program that never calls close() would otherwise skip all of a shorter, different input in silence.
         this.#stopListening = (0, process_js_1.onExit)(() => {
@@ -140,8 +182,13 @@ class Resumer {
     /** Fixes a topic's routing for the rest of the run. */
     #openTopic(name, shape) {
         const partitions = this.#partitionsOf(name);
-        const routing = this.#chooseRouting([...partitions.values()], shape);
-        const topic = { shape, routing, partitions, hasWarned: false };
+        const earlier = [...partitions.values()];
+        const routing = this.#chooseRouting(earlier, shape);
+        const uncheckable = this.#checked ? earlier.find(({ whyUncheckable }) => whyUncheckable) : undefined;
+        // A bookmark with the default routing settles nothing here, because a run that had to assume it writes one too.
+        const isDefault = routing.hashOver === 1 && routing.defaultPartition === 0;
+        const unexplained = isDefault ? earlier.find(({ number, stored, bookmark }) => number > 0 && stored > 0 && !bookmark) : undefined;
+        const topic = { shape, routing, partitions, unexplained, uncheckable, hasWarned: false };
         this.#topics.set(name, topic);
         return topic;
     }
@@ -151,8 +198,7 @@ class Resumer {
         const [widest] = recorded.sort((a, b) => b.hashOver - a.hashOver); // if they disagree, hashing wins, as in Go
         if (widest)
             return widest;
-        // Records without a recorded routing come from a run that sent all keys to partition 0: one without resume, or
-        // one on a server that cannot record the routing. Records in other partitions were sent there explicitly.
+        // This client sends all keys to partition 0 without resume, or on a server that cannot record the routing.
         const staysInFirst = partitions.some(({ stored }) => stored > 0) || !this.#serverHasBookmarks;
         return { hashOver: staysInFirst ? 1 : shape.partitions, defaultPartition: 0 };
     }
@@ -195,12 +241,16 @@ function uncheckable(reason) {
     return refusal("unsupported", `the input cannot be checked: ${reason}; ` +
         `if you are sure that each run has the same input, use ${unchecked} to skip stored records by their count`);
 }
+function unknownRouting(stored) {
+    return refusal("unsupported", `a record with a key could be stored twice, because no bookmark says how keys were routed for ${stored}; ` +
+        "continue the import with the client that began it, or give each record the partition that it had then");
+}
 function changedInput(stored) {
     return refusal("sequence-reused", `the input differs from ${stored}; it may be another file, have a changed line or new timestamps, ` +
-        "or come from several concurrent tasks that send to one partition; use a new producer name for a different " +
-        `input, or ${unchecked} for one that was corrected in place, with the same keys in the same order`);
+        `or come from several concurrent tasks that send to one partition; use ${unchecked} for an input that was ` +
+        `corrected in place, with the same keys in the same order; ${newNameAdvice}`);
 }
 function endedEarly(seen, stored) {
-    return refusal("sequence-overlap", `the input ended too early: it had ${seen} of ${stored}, so they were skipped without being compared; ` +
-        "send the whole input, or use a new producer name for a different one");
+    const uncompared = seen > 0 ? ", so they were skipped without being compared" : "";
+    return refusal("sequence-overlap", `the input ended too early: it had ${seen} of ${stored}${uncompared}; send the whole input; ${newNameAdvice}`);
 }

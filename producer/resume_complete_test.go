@@ -1,0 +1,93 @@
+package producer_test
+
+import (
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/internal/logtest"
+	"github.com/oncelog/oncelog/store"
+)
+
+func TestResumeSurvivesAMistakenRunUnderItsName(t *testing.T) {
+	for name, mistake := range map[string]producer.Record{
+		"in another topic":      {Topic: "other", Value: []byte("wrong")},
+		"in an empty partition": recTo(2, "wrong"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				if _, err := w.store.CreateTopic(t.Context(), "other", 1, store.DefaultConfig()); err != nil {
+					t.Fatal(err)
+				}
+				log := logtest.Capture(t)
+				w.mustImport(keylessInput(3))
+				log.Want()
+				w.mustImport([]producer.Record{mistake})
+				log.Want("has not reached")
+
+				for _, count := range []int{3, 4} {
+					w.mustImport(keylessInput(count))
+					log.Want("has not reached")
+				}
+				for _, count := range []int{0, 2} {
+					wantErrorSaying(t, w.importAll(keylessInput(count)), producer.CodeSequenceOverlap, "ended too early")
+				}
+
+				p := w.resuming()
+				for _, r := range keylessInput(4) {
+					p.Send(t.Context(), r)
+				}
+				if err := p.CloseTopic(t.Context(), "t"); err != nil {
+					t.Errorf("CloseTopic returned %v, want nil", err)
+				}
+				closeProducer(t, p)
+				w.wantLog(0, "r0", "r1", "r2", "r3")
+			})
+		})
+	}
+}
+
+func TestResumeLogsTheErrorOfCloseOnce(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		log := logtest.Capture(t)
+		p := w.resuming()
+		p.Send(t.Context(), producer.Record{Topic: "misspelt", Value: []byte("a")})
+
+		for range 2 {
+			wantErrorSaying(t, p.Close(t.Context()), producer.CodeUnknownTopic)
+		}
+		log.Want("misspelt")
+	})
+}
+
+func TestResumeAsksForMissingPartitions(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		// The first run expected three partitions, but the topic was created with one.
+		client := mustClient(t, w)
+		if _, err := w.store.CreateTopic(t.Context(), "small", 1, store.DefaultConfig()); err != nil {
+			t.Fatal(err)
+		}
+		claim, err := client.ClaimProducer(t.Context(), "importer")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := client.Append(t.Context(), "small", 0, openapi.AppendRequest{
+			PID: &claim.PID, Epoch: claim.Epoch, BaseSeq: new(int64(0)), Bookmark: "go1 hash=3",
+			Records: []openapi.AppendRecord{{ValueText: new("first")}},
+		}); err != nil {
+			t.Fatal(err)
+		}
+
+		input := append(keylessInput(1), keyedInput(20)...)
+		for i := range input {
+			input[i].Topic = "small"
+		}
+		unchecked := producer.WithUncheckedResume()
+		wantErrorSaying(t, w.importAll(input, unchecked), producer.CodeUnknownPartition, "3 partitions", "add partitions")
+
+		if _, err := client.UpdateTopic(t.Context(), "small", openapi.PutTopicRequest{Partitions: new(3)}, nil); err != nil {
+			t.Fatal(err)
+		}
+		w.mustImport(input, unchecked)
+	})
+}
