@@ -22,7 +22,7 @@ type produceCmd struct {
 	KeySeparator       string        `short:"k" placeholder:"S" help:"Split each line into a record key and a value at the first occurrence of S, even if it is inside quotes."`
 	KeyFrom            string        `placeholder:"PLACE" help:"Take the record key from a field of the JSON value, given as body:/POINTER, such as body:/customer. Records with the same key go to the same partition, in order. If the field is missing or null, the record has no key. Numbers are not normalized, so 17 and 17.0 are different keys."`
 	Raw                bool          `help:"Store each line byte for byte. By default, the command decompresses gzip, decodes UTF-16, and strips byte order marks and the CR of CRLF."`
-	Partition          *int          `placeholder:"P" help:"The partition to append to. Default: chosen by the record key. Records without a key go to any partition, so their order may change. With --name, they go to partition 0, and records with a key go where earlier runs sent them."`
+	Partition          *int          `placeholder:"P" help:"The partition to append to. Default: chosen by the record key. Records without a key go to any partition, so their order may change. With --name, records go where earlier runs sent them, and in the first run those without a key go to partition 0."`
 	Name               string        `placeholder:"NAME" help:"Resume where the last run with this producer name stopped, so that no line is stored twice. The input must be unchanged, apart from lines added at its end. A final line is stored only once it ends in a newline."`
 	Unchecked          bool          `help:"With --name, skip as many lines as are stored, without comparing them. Use it after correcting lines in place, but not after inserting, removing or reordering any, or changing a key. The corrections are not stored."`
 	IdempotencyKeyFrom string        `placeholder:"PLACE" help:"Give each record an idempotency key, and skip records whose key the topic already has. each:/POINTER reads the key from a field, as in each:/id, and each:digest hashes the record. The records must be JSON. You may add, remove or reorder them between runs. Keys expire, after 7 days by default, and a later run then stores their records again."`
@@ -112,7 +112,8 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 		return err
 	}
 
-	if c.Partition == nil && c.defaultsToPartitionZero(topic.Partitions) {
+	// An explicit partition saves the producer a lookup of the topic's metadata for each line.
+	if c.Partition == nil && c.Name == "" && c.KeyFrom == "" && topic.Partitions == 1 {
 		c.Partition = new(int)
 	}
 	if c.IdempotencyKeyFrom != "" {
@@ -121,14 +122,9 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	return c.produceWithSequenceNumbers(ctx, std, &topic)
 }
 
-// defaultsToPartitionZero reports whether all lines go to partition 0 if --partition is not given. An explicit
-// partition saves the producer a lookup of the topic's metadata for each line.
-func (c *produceCmd) defaultsToPartitionZero(partitions int) bool {
-	if c.Name == "" {
-		return c.KeyFrom == "" && partitions == 1
-	}
-	hasKeys := c.KeyFrom != "" || c.KeySeparator != "" || c.Input == outputJSON
-	return !hasKeys
+// mayHaveRecordKeys reports whether the flags give the lines record keys.
+func (c *produceCmd) mayHaveRecordKeys() bool {
+	return c.KeyFrom != "" || c.KeySeparator != "" || c.Input == outputJSON
 }
 
 // produceWithSequenceNumbers sends the input through an idempotent producer. With --name, it skips the lines
@@ -163,6 +159,9 @@ func (c *produceCmd) produceWithSequenceNumbers(ctx context.Context, std *stdio,
 	if c.Name != "" {
 		sendErr = resumed.explain(sendErr, readErr == nil)
 		resumed.printSummary()
+		if sendErr == nil && readErr == nil {
+			resumed.warnOfUnreachedPartitions()
+		}
 	}
 	sender.printSummary(std.err, time.Since(start))
 	c.warnAboutMissingRecordKeys(std.err, &keys)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"io"
 	"slices"
 	"strings"
@@ -44,4 +45,38 @@ func TestTypedLineDoesNotLinger(t *testing.T) {
 			t.Errorf("lines were sent after %v, want %v; %v", sent, want, err)
 		}
 	})
+}
+
+// Ctrl-C also ends the source of a pipeline, possibly before this process has handled its own signal.
+func TestInterruptJustAfterTheEndOfAPipeIsNoSuccess(t *testing.T) {
+	for _, isInterrupted := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, interrupt := context.WithCancel(t.Context())
+			defer interrupt()
+			in, source := io.Pipe()
+			go func() {
+				_, _ = io.WriteString(source, "whole\ncut o")
+				time.Sleep(time.Second)
+				source.Close()
+				if isInterrupted {
+					time.AfterFunc(10*time.Millisecond, interrupt)
+				}
+			}()
+
+			var lines []string
+			sink := recordSink{onRecord: func(l *input.Record) error {
+				lines = append(lines, string(l.Value))
+				return nil
+			}}
+			err := new(produceCmd).startInputReader(in, 1<<20).forwardRecordsToSink(ctx, &stdio{in: in, err: io.Discard}, sink)
+
+			want := []string{"whole", "cut o"}
+			if isInterrupted {
+				want = want[:1]
+			}
+			if (err != nil) != isInterrupted || !slices.Equal(lines, want) {
+				t.Errorf("interrupted %v: got %q and the error %v, want %q", isInterrupted, lines, err, want)
+			}
+		})
+	}
 }

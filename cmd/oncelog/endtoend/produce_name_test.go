@@ -73,6 +73,36 @@ func TestNamedProduceRoutesKeysAfterLinesWithoutAny(t *testing.T) {
 	}
 }
 
+func TestNamedProduceWithAnotherPartitionFlag(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 3, openapi.TopicConfig{})
+	importAsJob(t, g, "a\nb\n", "--partition 2", exitOK, "2 records stored")
+
+	importAsJob(t, g, "a\nb\nc\n", "", exitOK, "2 lines skipped: stored")
+	importAsJob(t, g, "x\ny\nz\n", "", exitFailure, "add --partition")
+	expectDistinctLines(t, g, 3, "--partition", "2")
+
+	importAsJob(t, g, "x\n", "--partition 1", exitOK, "lines in partition 2 but none in partition 1")
+	for _, flags := range []string{"", "-k ,"} {
+		importAsJob(t, g, "a\nb\nc\n", flags, exitFailure, "wrote to partitions 1, 2")
+	}
+	expectDistinctLines(t, g, 4)
+}
+
+func TestNamedProduceSurvivesAWrongFileInAnEmptyPartition(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 100, openapi.TopicConfig{})
+	importAsJob(t, g, "anna,1\nanna,2\n", "-k ,", exitOK, "2 records stored")
+	importAsJob(t, g, "ben,wrong\n", "-k ,", exitOK, "also has lines in partition 3,")
+
+	importAsJob(t, g, "anna,1\nanna,2\n", "-k ,", exitOK, "2 lines skipped: stored")
+	importAsJob(t, g, "anna,1\nanna,2\nanna,3\n", "-k ,", exitOK, "the whole input is stored")
+	importAsJob(t, g, "anna,1\n", "-k ,", exitFailure, "send the whole input")
+	expectDistinctLines(t, g, 4)
+}
+
 // withoutBookmarks returns a URL at which the server ignores bookmarks, as release 0.11 does.
 func withoutBookmarks(t *testing.T, g *serverProcess) string {
 	t.Helper()
@@ -114,6 +144,7 @@ func TestNamedProduceWarnsOfARotatedLog(t *testing.T) {
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	importAsJob(t, g, "a\nb\nc\n", "", exitOK, "3 records stored")
 	healthy := g.run("produce", "t", "--name", "job")
+	time.Sleep(2500 * time.Millisecond) // A source that is slow to start is not a rotated log.
 	fmt.Fprint(healthy.in, "a\nb\nc\nd\n")
 	soon(t, time.Minute, "the new line is stored", func() bool { return appended(t, g, "t") == 4 })
 
