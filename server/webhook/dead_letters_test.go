@@ -374,6 +374,7 @@ func TestFullMarksChangeNothing(t *testing.T) {
 
 // A gateway remembers only a consumer's last transactions, and refuses the retry of an older one with offset-behind.
 func TestForgottenTransactionStoresItsLetterOnce(t *testing.T) {
+	t.Parallel()
 	for _, concurrency := range []int{1, 16} {
 		t.Run(fmt.Sprint(concurrency), func(t *testing.T) {
 			inWorld(t, 1, func(w *world) {

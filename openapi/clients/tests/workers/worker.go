@@ -75,7 +75,10 @@ func main() {
 		Topic:   os.Args[2],
 		Name:    "c",
 		Trimmed: func(_ int, records int64) { fmt.Println("trimmed", records) },
-		Fenced:  func(int, error) { fmt.Println("lost") },
+		Fenced: func(_ int, err error) {
+			fmt.Println("lost")
+			log.Print("a commit was fenced: ", err)
+		},
 	}
 
 	var extra struct{ Results string }
