@@ -157,3 +157,35 @@ func TestGroupOfAKafkaProgram(t *testing.T) {
 		t.Errorf("handed over: %+v, %v", got, err)
 	}
 }
+
+// A claim on one server does not abort the transaction of another worker on another server.
+func TestClaimWaitsForOtherServers(t *testing.T) {
+	s, other := open(t), open(t)
+	topic := create(t, s, 1)
+	claimed := make(chan error, 1)
+	u := store.Unit{Positions: []store.PositionCommit{{Partition: store.Partition{Topic: topic}, Consumer: topic}}}
+	if _, err := s.Commit(t.Context(), u); err != nil { // Kafka lists only offsets that exist
+		t.Fatal(err)
+	}
+	u.Caller = beforeCommit(func() error {
+		go func() {
+			_, err := other.Claim(t.Context(), store.Claim{Topic: topic, Consumer: topic, Member: "m"})
+			claimed <- err
+		}()
+		if time.Sleep(time.Second); len(claimed) > 0 {
+			return errors.New("the claim has not waited")
+		}
+		return nil
+	})
+	if _, err := s.Commit(t.Context(), u); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case err := <-claimed:
+		if err != nil {
+			t.Error(err)
+		}
+	case <-time.After(time.Minute):
+		t.Error("the claim was never made, or still waits")
+	}
+}

@@ -2,8 +2,6 @@ package kafka_test
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/base64"
 	"fmt"
 	"sync"
 	"testing"
@@ -14,13 +12,6 @@ import (
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/kafka"
 )
-
-// incompressibleText returns a text of about this many bytes.
-func incompressibleText(size int) string {
-	random := make([]byte, size*3/4)
-	rand.Read(random)
-	return base64.StdEncoding.EncodeToString(random)
-}
 
 // setQuota limits the bytes per second of all gateways until the end of the test.
 func setQuota(t *testing.T, name string, bytesPerSecond float64) {

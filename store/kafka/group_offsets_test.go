@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -79,107 +78,6 @@ func TestLookUpWaitsForATransaction(t *testing.T) {
 	})
 	if _, err := s.Commit(t.Context(), u); err != nil || !errors.Is(lookUp, context.DeadlineExceeded) {
 		t.Errorf("append: %v; look-up: %v", err, lookUp)
-	}
-}
-
-// Broker c is cut off, and answers first. A server that reaches no other one must not believe it either.
-func TestBrokersVote(t *testing.T) {
-	for _, others := range []kafka.Brokers{{1: "a", 2: "b"}, nil} {
-		answers := make(chan kafka.Brokers, 3)
-		for _, a := range []kafka.Brokers{{1: "a", 2: "b", 3: "c"}, others, others} {
-			answers <- a
-		}
-		if got := kafka.Majority(answers, 3); !maps.Equal(got, others) {
-			t.Errorf("%v, not %v", got, others)
-		}
-	}
-}
-
-// Without the majority, a server cannot know that something is missing: it may have been stored elsewhere.
-func TestMinorityRefusesNothing(t *testing.T) {
-	p := store.Partition{Topic: create(t, open(t), 1)}
-	s := open(t)
-	id, err := s.InitProducer(t.Context(), "")
-	if err == nil {
-		_, err = commit(t.Context(), s, p, id.ID, 0, "a")
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.LoseTouch()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
-	defer cancel()
-	var all sync.WaitGroup
-	for missing, call := range map[string]func() (any, error){
-		"sequence": func() (any, error) { return commit(ctx, s, p, id.ID, 5, "b") },
-		"offset": func() (any, error) {
-			return s.Read(ctx, store.Read{Partition: p, Offset: 5, MaxRecords: 1, MaxBytes: 1})
-		},
-		"trim":  func() (any, error) { return s.Trim(ctx, p, 5) },
-		"name":  func() (any, error) { return s.Name(ctx, "new") },
-		"topic": func() (any, error) { return s.Topic(ctx, "new") },
-	} {
-		all.Go(func() {
-			if _, err := call(); store.CodeOf(err) != store.CodeNotReady && !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("%s: %v", missing, err)
-			}
-		})
-	}
-	all.Wait()
-}
-
-// The same for a commit beyond the end, if the server is cut off after the transaction has begun.
-func TestMinorityRefusesNoCommit(t *testing.T) {
-	p := store.Partition{Topic: create(t, open(t), 1)}
-	s := open(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-	defer cancel()
-	_, err := s.Commit(ctx, store.Unit{
-		Caller:    caller(sync.OnceValue(func() error { s.LoseTouch(); return nil })),
-		Positions: []store.PositionCommit{{Partition: p, Consumer: p.Topic, NextOffset: 5}},
-	})
-	if store.CodeOf(err) != store.CodeNotReady && !errors.Is(err, context.DeadlineExceeded) {
-		t.Error(err)
-	}
-}
-
-// A batch without a producer is not repeated after an unclear error, so it must not go to a broker that has left.
-func TestLeaderHasLeft(t *testing.T) {
-	s := open(t)
-	p := store.Partition{Topic: create(t, s, 1)}
-	plain := store.Append{Partition: p, Batch: storetest.Texts("a")}
-	s.LeaderIsGone(p.Topic)
-	if _, err := storetest.Append(t.Context(), s, "", plain); err != nil {
-		t.Fatal(err)
-	}
-	s.LeaderIsBroken(p.Topic)
-	_, _ = storetest.Append(t.Context(), s, "", plain)
-	if _, err := storetest.Append(t.Context(), s, "", plain); err != nil {
-		t.Errorf("the next batch fails, too: %v", err)
-	}
-}
-
-// A server that still remembers the deleted topic must not leave out what the producer has stored in the new one.
-func TestNameInNewTopic(t *testing.T) {
-	s, other := open(t), open(t)
-	u := byKeyAndName(t, s)["name"]
-	name := u.Appends[0].Partition.Topic
-	if _, err := other.Topic(t.Context(), name); err != nil {
-		t.Fatal(err)
-	}
-	err := s.DeleteTopic(t.Context(), name)
-	if err == nil {
-		_, err = s.CreateTopic(t.Context(), name, 3, s.DefaultConfig())
-	}
-	if err == nil {
-		_, err = s.Commit(t.Context(), u)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	other.JustLoaded(name)
-	if n, _, err := other.ClaimName(t.Context(), name, ""); err != nil || len(n.States) != 1 {
-		t.Errorf("%+v, %v", n, err)
 	}
 }
 

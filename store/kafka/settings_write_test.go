@@ -40,3 +40,40 @@ func TestOneOfSimultaneousCreationsWins(t *testing.T) {
 		put(t, servers[round%len(servers)], setting, "")
 	}
 }
+
+func TestOneOfSimultaneousSwapsWins(t *testing.T) {
+	t.Parallel()
+	servers := []*kafka.Store{open(t), open(t), open(t)}
+	setting := source(t, servers[0])
+	swap := func(server int) bool {
+		changed := setting
+		changed.Value = []byte(strconv.Itoa(server))
+		swapped, err := servers[server].SwapSetting(t.Context(), changed, []byte("old"))
+		if err != nil {
+			t.Error(err)
+		}
+		return swapped
+	}
+	for range 10 {
+		put(t, servers[0], setting, "old")
+		var racing sync.WaitGroup
+		winners := make(chan int, len(servers))
+		for i := range servers {
+			racing.Go(func() {
+				if swap(i) {
+					winners <- i
+				}
+			})
+		}
+		if racing.Wait(); len(winners) != 1 {
+			t.Fatalf("%d servers have replaced the same value", len(winners))
+		}
+		awaitValue(t, servers[0], setting, strconv.Itoa(<-winners))
+
+		put(t, servers[0], setting, "old")
+		racing.Go(func() { swap(1) })
+		put(t, servers[0], setting, "")
+		racing.Wait()
+		awaitValue(t, servers[1], setting, "")
+	}
+}

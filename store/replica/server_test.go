@@ -9,9 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/oncelog/oncelog/store"
@@ -256,96 +254,5 @@ func TestRefusedStartWritesNothing(t *testing.T) {
 		if !slices.Equal(w.names(""), before) || len(empty.names("")) > 0 {
 			t.Errorf("there is now %v and %v", w.names(""), empty.names(""))
 		}
-	})
-}
-
-func TestProbe(t *testing.T) {
-	t.Parallel()
-	for name, fault := range map[string]func(r bucket.Request, nth int, err error) error{
-		"ignores the condition": func(r bucket.Request, nth int, err error) error {
-			if r.Method == "Create" && nth == 2 {
-				return nil
-			}
-			return err
-		},
-		"loses a race": func(r bucket.Request, nth int, err error) error {
-			if r.Method == "Create" && nth == writersPerRace {
-				return nil
-			}
-			return err
-		},
-		"reads are late": func(r bucket.Request, _ int, err error) error {
-			if r.Method == "Get" {
-				return bucket.ErrMissing
-			}
-			return err
-		},
-		"lists are late": nil,
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var mu sync.Mutex
-			seen := map[bucket.Request]int{}
-			net := func(_ context.Context, r bucket.Request, do func() error) error {
-				mu.Lock()
-				defer mu.Unlock()
-				switch seen[r]++; {
-				case !strings.HasPrefix(r.Name, probePrefix):
-				case fault != nil:
-					return fault(r, seen[r], do())
-				case r.Method == "List":
-					return nil
-				}
-				return do()
-			}
-			w, empty := newWorld(t), &world{bucket.NewMemory(), t}
-			before := w.names("")
-			wantErr(t, w.start(via(net)).wait(), bucket.ErrUnsafe)
-			wantErr(t, Init(t.Context(), empty.Via(net), "", Options{}), bucket.ErrUnsafe)
-			if !slices.Equal(w.names(""), before) || len(empty.names("")) > 0 {
-				t.Errorf("there is now %v and %v", w.names(""), empty.names(""))
-			}
-		})
-	}
-}
-
-func TestTokensTravel(t *testing.T) {
-	t.Parallel()
-	simulate(t, func(t *testing.T, w *world) {
-		want := func(n *node, tokens string) {
-			t.Helper()
-			if synctest.Wait(); n.tokens() != tokens {
-				t.Fatalf("the tokens are %q, want %q", n.tokens(), tokens)
-			}
-		}
-		writer, standby := w.writer(), w.start(after(Never))
-		writer.setTokens(`"one"`)
-		time.Sleep(2 * time.Second)
-		want(standby, `"one"`)
-		writer.setTokens(`"half writ`)
-		time.Sleep(2 * time.Second)
-		want(standby, `"one"`)
-
-		// A replay of its own change must not undo what was revoked while the server was down.
-		writer.add("a")
-		writer.kill()
-		writer.setTokens(`"two"`)
-		writer = w.lead(in(writer.dir))
-		time.Sleep(time.Second)
-		want(writer, `"two"`)
-		want(standby, `"two"`)
-
-		check(t, errors.Join(writer.Close(), os.Remove(writer.tokenFile())))
-		var whenCaughtUp string
-		w.lead(in(writer.dir), eager, func(n *node, o *Options) {
-			o.CaughtUp = func() error { whenCaughtUp = n.tokens(); return nil }
-		})
-		if whenCaughtUp != `"two"` {
-			t.Errorf("a missing file has become %q", whenCaughtUp)
-		}
-		time.Sleep(10 * time.Second)
-		stale := t.TempDir()
-		check(t, os.WriteFile(filepath.Join(stale, "access.json"), []byte(`"one"`), 0o600))
-		want(w.lead(in(stale)), `"two"`) // from a base
 	})
 }

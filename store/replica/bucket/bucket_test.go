@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
@@ -110,22 +109,6 @@ func TestEmulatorOfGoogle(t *testing.T) {
 	want(t, err, nil)
 	made.Body.Close()
 	testBucket(t, b)
-}
-
-// open opens a bucket with no other variables than env.
-func open(t *testing.T, address string, o bucket.Options, env map[string]string) bucket.Bucket {
-	t.Helper()
-	o.Getenv = func(name string) string { return env[name] }
-	b, err := bucket.Open(address, o)
-	want(t, err, nil)
-	return b
-}
-
-// stub starts a server, and returns its URL.
-func stub(t *testing.T, h http.HandlerFunc) string {
-	server := httptest.NewServer(h)
-	t.Cleanup(server.Close)
-	return server.URL
 }
 
 type rangeGetter interface {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -15,34 +14,6 @@ import (
 
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
-
-// The tests of this file are for both Google and Azure. Like those in google_test.go, they talk only to
-// stubs on this machine.
-
-const secret = "hunter2"
-
-// azureKey is secret twice, which is valid Base64.
-var azureKey = map[string]string{"AZURE_STORAGE_ACCOUNT": "acme", "AZURE_STORAGE_KEY": secret + secret + "0="}
-
-func with(env map[string]string, name, value string) map[string]string {
-	more := maps.Clone(env)
-	more[name] = value
-	return more
-}
-
-// cloud returns the bucket logs with the prefix a/b, behind a stub.
-func cloud(t *testing.T, scheme string, h http.HandlerFunc) bucket.Bucket {
-	t.Helper()
-	return open(t, scheme+"://logs/a/b/", bucket.Options{Endpoint: stub(t, h)}, azureKey)
-}
-
-// tells expects an error with some words, and without the secret.
-func tells(t *testing.T, err error, words string) {
-	t.Helper()
-	if err == nil || !strings.Contains(err.Error(), words) || strings.Contains(err.Error(), secret) || strings.Contains(err.Error(), "\n") {
-		t.Errorf("got %v, want one line with %q and no secret", err, words)
-	}
-}
 
 func TestOpenRefusesAtTheClouds(t *testing.T) {
 	t.Parallel()

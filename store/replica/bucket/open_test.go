@@ -2,8 +2,6 @@ package bucket
 
 import (
 	"errors"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,8 +11,6 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
-
-	"github.com/oncelog/oncelog/store/replica/internal/stall"
 )
 
 // No test in this file opens a connection.
@@ -111,39 +107,6 @@ func TestKeysOfARoleLastUntilTheyExpire(t *testing.T) {
 		away.Store(false)
 		if err := after(0); err != nil {
 			t.Error(err)
-		}
-	})
-}
-
-// trickle takes and gives a byte a second.
-type trickle struct{ io.Reader }
-
-func (s trickle) Read(p []byte) (int, error) {
-	time.Sleep(time.Second)
-	return s.Reader.Read(p[:1])
-}
-
-func (trickle) RoundTrip(r *http.Request) (*http.Response, error) {
-	_, err := io.ReadAll(trickle{r.Body})
-	return &http.Response{Body: io.NopCloser(trickle{strings.NewReader("a slow answer")})}, err
-}
-
-func TestTransportReportsProgress(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := stall.Limit(t.Context(), 5*time.Second)
-		defer cancel()
-		request, _ := http.NewRequestWithContext(ctx, http.MethodPut, "/", strings.NewReader("a slow request"))
-		response, err := progressTransport{trickle{}}.RoundTrip(request)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer response.Body.Close()
-		if _, err := io.ReadAll(response.Body); err != nil || ctx.Err() != nil {
-			t.Errorf("while bytes move: %v, %v", err, ctx.Err())
-		}
-		if time.Sleep(5 * time.Second); ctx.Err() == nil {
-			t.Error("the limit has no effect")
 		}
 	})
 }

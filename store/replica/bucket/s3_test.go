@@ -1,35 +1,22 @@
 package bucket_test
 
 import (
+	"context"
+	"crypto/md5"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
-
-func keys(name string) string {
-	return map[string]string{"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret"}[name]
-}
-
-func serve(t *testing.T, o bucket.S3Options, h http.HandlerFunc) *bucket.S3 {
-	t.Helper()
-	server := httptest.NewServer(h)
-	t.Cleanup(server.Close)
-	o.Endpoint = server.URL
-	b, err := bucket.OpenS3("s3://logs/a/b/", o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
 
 func TestOpenRefuses(t *testing.T) {
 	t.Parallel()
@@ -112,5 +99,176 @@ func TestAnswers(t *testing.T) {
 				t.Errorf("%d %s: %v, want %v", c.status, c.body, err, c.want)
 			}
 		}
+	}
+}
+
+func refuse(w http.ResponseWriter, status int, code string) {
+	w.WriteHeader(status)
+	fmt.Fprintf(w, "<Error><Code>%s</Code><Message>Why.</Message></Error>", code)
+}
+
+func TestErrorsNameTheirCause(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		status     int
+		code, says string
+		want       error
+	}{
+		{400, "ExpiredToken", "have expired", bucket.ErrExpired},
+		{400, "InvalidToken", "refused the credentials", bucket.ErrDenied},
+		{403, "InvalidAccessKeyId", "refused the credentials", bucket.ErrDenied},
+		{403, "InvalidObjectState", "archived", bucket.ErrRefused},
+		{403, "RequestTimeTooSkewed", "clock", bucket.ErrRefused},
+		{301, "PermanentRedirect", "give --bucket-region eu-west-3", bucket.ErrRefused},
+		{400, "AuthorizationHeaderMalformed", "give --bucket-region eu-west-3", bucket.ErrRefused},
+		{400, "KMS.DisabledException", "KMS key", bucket.ErrRefused},
+		{400, "KMS.KMSInvalidStateException", "KMS key", bucket.ErrRefused},
+		{501, "NotImplemented", "it cannot be used", bucket.ErrRefused},
+	} {
+		b := serve(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("X-Amz-Bucket-Region", "eu-west-3")
+			refuse(w, c.status, c.code)
+		})
+		err := b.Create(t.Context(), "log/1", []byte("content"))
+		want(t, err, c.want)
+		if want(t, err, bucket.ErrRefused); !strings.Contains(err.Error(), c.says) {
+			t.Errorf("%s: %v", c.code, err)
+		}
+	}
+}
+
+// Each store demands Content-MD5, as one with Object Lock does, and has a way of its own with the end of an upload.
+func TestUploadsAsStoresDemandThem(t *testing.T) {
+	t.Parallel()
+	for name, complete := range map[string]func(conditional bool) (stored bool, status int, code string){
+		"a policy demands the condition": func(conditional bool) (bool, int, string) {
+			if conditional {
+				return true, 0, ""
+			}
+			return false, 403, "AccessDenied"
+		},
+		"the condition is not implemented": func(conditional bool) (bool, int, string) {
+			if conditional {
+				return false, 501, "NotImplemented"
+			}
+			return true, 0, ""
+		},
+		"it has ended before":    func(bool) (bool, int, string) { return true, 404, "NoSuchUpload" },
+		"the object has arrived": func(bool) (bool, int, string) { return true, 412, "PreconditionFailed" },
+	} {
+		var exists atomic.Bool
+		b := serve(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			sum := md5.Sum(body)
+			w.Header().Set("Etag", `"1"`)
+			switch {
+			case r.Method == http.MethodPut && r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]):
+				refuse(w, 403, "MissingContentMD5")
+			case r.URL.Query().Has("uploads"):
+				fmt.Fprint(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
+			case r.Method == http.MethodPost:
+				stored, status, code := complete(r.Header.Get("If-None-Match") == "*")
+				if exists.Store(stored); status != 0 {
+					refuse(w, status, code)
+					return
+				}
+				fmt.Fprint(w, "<CompleteMultipartUploadResult><Bucket>logs</Bucket></CompleteMultipartUploadResult>")
+			case r.Method == http.MethodGet && exists.Load():
+				fmt.Fprint(w, "<ListBucketResult><Contents><Key>a/b/base/1</Key><Size>4</Size></Contents></ListBucketResult>")
+			}
+		})
+		want(t, b.Create(t.Context(), "log/1", []byte("slot")), nil)
+		if err := b.Upload(t.Context(), "base/1", strings.NewReader("base"), 4); err != nil || !exists.Load() {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestRangeIsRightEvenIfItIsIgnored(t *testing.T) {
+	t.Parallel()
+	for _, ignored := range []bool{false, true} {
+		b := serve(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
+			if ignored {
+				r.Header.Del("Range")
+			}
+			w.Header().Set("Etag", `"1"`)
+			http.ServeContent(w, r, "", time.Now(), strings.NewReader("0123456789"))
+		})
+		content, err := b.GetRange(t.Context(), "base/1", 7, 3)
+		want(t, err, nil)
+		if got, _ := io.ReadAll(content); string(got) != "789" {
+			t.Errorf("ignored %t: got %q", ignored, got)
+		}
+		want(t, content.Close(), nil)
+	}
+}
+
+func TestCredentialsFileIsReadAgain(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "credentials")
+	save := func(text string) { want(t, os.WriteFile(file, []byte(text), 0o600), nil) }
+	save("[default]\naws_access_key_id = old\naws_secret_access_key = 1\n")
+	b := serve(t, bucket.S3Options{CredentialsFile: file, Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Etag", `"1"`)
+		if !strings.Contains(r.Header.Get("Authorization"), "=new/") {
+			refuse(w, 400, "ExpiredToken")
+		}
+	})
+	until := func(says string) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for got := ""; !strings.Contains(got, says); time.Sleep(50 * time.Millisecond) {
+			if ctx.Err() != nil {
+				t.Fatalf("got %s, want %s", got, says)
+			}
+			got = fmt.Sprint(b.Create(ctx, "log/1", []byte("slot")))
+		}
+	}
+	save("[default]\naws_acc")
+	until("they cannot be renewed")
+	save("[default]\naws_access_key_id = new\naws_secret_access_key = 2\n")
+	until("<nil>")
+}
+
+func TestObjectLockIsFound(t *testing.T) {
+	t.Parallel()
+	configured := func(rule string) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>%s</ObjectLockConfiguration>", rule)
+		}
+	}
+	check := func(answer http.HandlerFunc) error {
+		return serve(t, bucket.S3Options{Getenv: keys}, answer).CheckUnlocked(t.Context())
+	}
+	err := check(configured("<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule>"))
+	want(t, err, bucket.ErrLocked)
+	tells(t, err, "its period in days is 30")
+	want(t, check(configured("<Rule><DefaultRetention><DefaultEventHold><Years>1</Years></DefaultEventHold></DefaultRetention></Rule>")), bucket.ErrLocked)
+	want(t, check(configured("")), nil) // it retains only the objects that ask for it
+	want(t, check(func(w http.ResponseWriter, _ *http.Request) { refuse(w, 404, "ObjectLockConfigurationNotFoundError") }), nil)
+	want(t, check(func(w http.ResponseWriter, _ *http.Request) { refuse(w, 403, "AccessDenied") }), bucket.ErrDenied)
+
+	const denied = "<Error><Code>AccessDenied</Code><Message>Access Denied because object protected by object lock.</Message></Error>"
+	want(t, serve(t, bucket.S3Options{Getenv: keys}, plainError(403, denied)).Delete(t.Context(), "log/1"), bucket.ErrLocked)
+}
+
+func TestUploadThatS3DropsIsBegunAnew(t *testing.T) {
+	t.Parallel()
+	for code, status := range map[string]int{"ConditionalRequestConflict": 409, "NoSuchUpload": 404} {
+		var uploads atomic.Int64
+		b := serve(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
+			switch body, _ := io.ReadAll(r.Body); {
+			case r.URL.Query().Has("uploads"):
+				fmt.Fprintf(w, "<InitiateMultipartUploadResult><UploadId>%d</UploadId></InitiateMultipartUploadResult>", uploads.Add(1))
+			case string(body) == "base":
+				w.Header().Set("Etag", `"1"`)
+			case r.URL.Query().Get("uploadId") == "2":
+				fmt.Fprint(w, "<CompleteMultipartUploadResult><Bucket>logs</Bucket></CompleteMultipartUploadResult>")
+			default:
+				refuse(w, status, code)
+			}
+		})
+		want(t, b.Upload(t.Context(), "base/1", strings.NewReader("base"), 4), nil)
 	}
 }

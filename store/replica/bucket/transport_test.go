@@ -1,0 +1,45 @@
+package bucket
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/oncelog/oncelog/store/replica/internal/stall"
+)
+
+// trickle takes and gives a byte a second.
+type trickle struct{ io.Reader }
+
+func (s trickle) Read(p []byte) (int, error) {
+	time.Sleep(time.Second)
+	return s.Reader.Read(p[:1])
+}
+
+func (trickle) RoundTrip(r *http.Request) (*http.Response, error) {
+	_, err := io.ReadAll(trickle{r.Body})
+	return &http.Response{Body: io.NopCloser(trickle{strings.NewReader("a slow answer")})}, err
+}
+
+func TestTransportReportsProgress(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := stall.Limit(t.Context(), 5*time.Second)
+		defer cancel()
+		request, _ := http.NewRequestWithContext(ctx, http.MethodPut, "/", strings.NewReader("a slow request"))
+		response, err := progressTransport{trickle{}}.RoundTrip(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		if _, err := io.ReadAll(response.Body); err != nil || ctx.Err() != nil {
+			t.Errorf("while bytes move: %v, %v", err, ctx.Err())
+		}
+		if time.Sleep(5 * time.Second); ctx.Err() == nil {
+			t.Error("the limit has no effect")
+		}
+	})
+}
