@@ -22,10 +22,12 @@ func TestClaimOfHeldPartition(t *testing.T) {
 	if _, err := withKey(t, s, p, "first", "x"); err != nil {
 		t.Fatal(err)
 	}
+
 	claim := store.Claim{Topic: p.Topic, Consumer: p.Topic, Member: "a", MaxPartitions: 1, TTL: time.Minute}
 	if got, err := s.Claim(t.Context(), claim); err != nil || len(got) != 1 {
 		t.Fatalf("%+v, %v", got, err)
 	}
+
 	claim.Member = "b"
 	for i := range 10 {
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
@@ -36,6 +38,7 @@ func TestClaimOfHeldPartition(t *testing.T) {
 				t.Error(err)
 			}
 		})
+
 		if got, err := s.Claim(ctx, claim); err != nil || len(got) != 0 {
 			t.Errorf("claim %d: %+v, %v", i, got, err)
 		}
@@ -52,16 +55,19 @@ func TestClaimEndsWhileItIsAborted(t *testing.T) {
 	if _, err := withKey(t, s, p, "first", "x"); err != nil {
 		t.Fatal(err)
 	}
+
 	claim := store.Claim{Topic: p.Topic, Consumer: p.Topic, Member: "a", MaxPartitions: 1, TTL: time.Minute}
 	var others sync.WaitGroup
 	defer others.Wait()
 	working, stop := context.WithCancel(t.Context())
 	defer stop()
+
 	others.Go(func() {
 		for working.Err() == nil {
 			_, _ = other.Claim(working, store.Claim{Topic: p.Topic, Consumer: p.Topic, Member: "b"})
 		}
 	})
+
 	for range 100 {
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(rand.N(50*time.Millisecond), cancel)
@@ -85,6 +91,7 @@ func TestTopicIsReplaced(t *testing.T) {
 		u.Appends = append(u.Appends, transaction(key, topics[1], 0).Appends...)
 		return u
 	}
+
 	for _, topic := range topics {
 		u, next := both("before "+topic), both("after "+topic)
 		if _, err := unaware.Commit(t.Context(), u); err != nil {
@@ -96,6 +103,7 @@ func TestTopicIsReplaced(t *testing.T) {
 		if _, err := s.CreateTopic(t.Context(), topic, 1, s.DefaultConfig()); err != nil {
 			t.Fatal(err)
 		}
+
 		if _, err := unaware.Commit(t.Context(), next); err != nil {
 			t.Error(err)
 		}
@@ -116,6 +124,7 @@ func TestGroupOfAKafkaProgram(t *testing.T) {
 	if _, err := withKey(t, s, p, "first", "x"); err != nil {
 		t.Fatal(err)
 	}
+
 	program, err := kgo.NewClient(kgo.SeedBrokers(brokers(t)...), kgo.ConsumerGroup(p.Topic), kgo.ConsumeTopics(p.Topic))
 	if err != nil {
 		t.Fatal(err)
@@ -127,12 +136,15 @@ func TestGroupOfAKafkaProgram(t *testing.T) {
 	if err := program.CommitUncommittedOffsets(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	rewind := func(admin bool) store.Code {
 		_, err := s.Commit(t.Context(), store.Unit{
-			Principal: "somebody", Admin: admin, Positions: []store.PositionCommit{{Partition: p, Consumer: p.Topic, Rewind: true}},
+			Principal: "somebody", Admin: admin,
+			Positions: []store.PositionCommit{{Partition: p, Consumer: p.Topic, Rewind: true}},
 		})
 		return store.CodeOf(err)
 	}
+
 	if got := rewind(true); got != store.CodeInvalidArgument {
 		t.Errorf("while the program runs: %q", got)
 	}
@@ -140,6 +152,7 @@ func TestGroupOfAKafkaProgram(t *testing.T) {
 	if got := rewind(true); got != store.CodeInvalidArgument {
 		t.Errorf("a group whose positions would expire while they are in use: %q", got)
 	}
+
 	admin, at := s.Admin(), kadm.Offsets{}
 	at.AddOffset(p.Topic, 0, 1, -1)
 	_, errDelete := admin.DeleteGroup(t.Context(), p.Topic)
@@ -152,7 +165,10 @@ func TestGroupOfAKafkaProgram(t *testing.T) {
 	if got := rewind(true); got != "" {
 		t.Errorf("an admin: %q", got)
 	}
-	claim := store.Claim{Topic: p.Topic, Consumer: p.Topic, Principal: "somebody", Member: "a", MaxPartitions: 1, TTL: time.Minute}
+
+	claim := store.Claim{
+		Topic: p.Topic, Consumer: p.Topic, Principal: "somebody", Member: "a", MaxPartitions: 1, TTL: time.Minute,
+	}
 	if got, err := s.Claim(t.Context(), claim); err != nil || len(got) != 1 || got[0].NextOffset != 0 {
 		t.Errorf("handed over: %+v, %v", got, err)
 	}
@@ -167,6 +183,7 @@ func TestClaimWaitsForOtherServers(t *testing.T) {
 	if _, err := s.Commit(t.Context(), u); err != nil { // Kafka lists only offsets that exist
 		t.Fatal(err)
 	}
+
 	u.Caller = beforeCommit(func() error {
 		go func() {
 			_, err := other.Claim(t.Context(), store.Claim{Topic: topic, Consumer: topic, Member: "m"})
@@ -177,9 +194,11 @@ func TestClaimWaitsForOtherServers(t *testing.T) {
 		}
 		return nil
 	})
+
 	if _, err := s.Commit(t.Context(), u); err != nil {
 		t.Fatal(err)
 	}
+
 	select {
 	case err := <-claimed:
 		if err != nil {

@@ -19,6 +19,7 @@ func TestConformance(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			for _, topic := range topics {
 				if err := s.DeleteTopic(ctx, topic.Name); err != nil {
 					t.Fatal(err)

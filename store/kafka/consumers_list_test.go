@@ -52,7 +52,9 @@ func TestMonitoringCostDoesNotGrowWithTheTopics(t *testing.T) {
 			t.Errorf("topic %d has the totals %+v, want %d records, one consumer and a size", i, got, i+1)
 		}
 	}
-	for kind, most := range map[kmsg.Key]int64{kmsg.ListGroups: 2, kmsg.ListOffsets: 4, kmsg.DescribeLogDirs: 1, kmsg.DescribeProducers: 0} {
+	for kind, most := range map[kmsg.Key]int64{
+		kmsg.ListGroups: 2, kmsg.ListOffsets: 4, kmsg.DescribeLogDirs: 1, kmsg.DescribeProducers: 0,
+	} {
 		if got := requests.take(kind); got > most*brokerCount {
 			t.Errorf("the two passes sent %d %s, want at most %d for each broker", got, kind.Name(), most)
 		}

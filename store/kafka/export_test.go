@@ -99,7 +99,10 @@ func (s *Store) Votes(ctx context.Context, name string, off int32) ([]error, err
 	l, id := t.leaders[0], t.id
 	l.epoch += off
 	id[0] += byte(off)
-	return []error{l.confirmLeadership(ctx), s.confirmTopicMetadata(ctx, name, id, t.Partitions), s.confirmTopicMetadata(ctx, name, t.id, t.Partitions+int(off)), s.confirmCoordinator(ctx, v.broker+off, name)}, nil
+	return []error{
+		l.confirmLeadership(ctx), s.confirmTopicMetadata(ctx, name, id, t.Partitions),
+		s.confirmTopicMetadata(ctx, name, t.id, t.Partitions+int(off)), s.confirmCoordinator(ctx, v.broker+off, name),
+	}, nil
 }
 
 // FillLookUps is the same as FillRequests for look-ups of topics.
@@ -109,11 +112,14 @@ func (s *Store) FillLookUps(principal string) (release func()) {
 
 // FillLargeAnswers is the same for the large answers in the first partition of a topic.
 func (s *Store) FillLargeAnswers(principal, name string) (release func()) {
-	return fill(s.largeResponseGate, principal, strconv.Itoa(int(s.topics.getIfLoadedAfter(name, time.Time{}).leaders[0].broker)), maxLargeResponsesPerPrincipal)
+	return fill(s.largeResponseGate, principal,
+		strconv.Itoa(int(s.topics.getIfLoadedAfter(name, time.Time{}).leaders[0].broker)), maxLargeResponsesPerPrincipal)
 }
 
 // OpenVia is Open with other connections.
-func OpenVia(ctx context.Context, o Options, dial func(ctx context.Context, network, address string) (net.Conn, error)) (*Store, error) {
+func OpenVia(
+	ctx context.Context, o Options, dial func(ctx context.Context, network, address string) (net.Conn, error),
+) (*Store, error) {
 	return open(ctx, &o, kgo.Dialer(dial))
 }
 

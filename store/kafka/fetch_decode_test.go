@@ -18,7 +18,8 @@ func batchOfProducer(offset, producerID int64, attributes int16) []byte {
 	record := kmsg.Record{Value: []byte("a")}
 	record.Length = int32(len(record.AppendTo(nil)) - 1)
 	b := kmsg.RecordBatch{
-		FirstOffset: offset, Magic: 2, Attributes: attributes, ProducerID: producerID, NumRecords: 1, Records: record.AppendTo(nil),
+		FirstOffset: offset, Magic: 2, Attributes: attributes, ProducerID: producerID, NumRecords: 1,
+		Records: record.AppendTo(nil),
 	}
 	b.Length = int32(len(b.AppendTo(nil)) - lengthPos - 4)
 	out := b.AppendTo(nil)
@@ -39,7 +40,8 @@ func TestHighWatermarkOfAFetch(t *testing.T) {
 			answer := kmsg.FetchResponseTopicPartition{LastStableOffset: c.reported, RecordBatches: batchAt(7)}
 			got, err := indexFetch(&answer, 7, c.upTo)
 			if err != nil || len(got.batches) != 1 || got.next != 8 || got.bounds.HighWatermark != c.want {
-				t.Errorf("%d batches, next %d, high watermark %d, %v; want 1, 8, %d", len(got.batches), got.next, got.bounds.HighWatermark, err, c.want)
+				t.Errorf("%d batches, next %d, high watermark %d, %v; want 1, 8, %d",
+					len(got.batches), got.next, got.bounds.HighWatermark, err, c.want)
 			}
 		})
 	}
@@ -77,7 +79,8 @@ func TestFetchEndsBeforeADamagedBatch(t *testing.T) {
 	damaged := batchAt(1)
 	damaged[attributesPos+1] |= controlAttribute // would hide its record
 
-	got, err := indexFetch(&kmsg.FetchResponseTopicPartition{RecordBatches: slices.Concat(batchAt(0), damaged)}, 0, lastStableOffset)
+	got, err := indexFetch(&kmsg.FetchResponseTopicPartition{RecordBatches: slices.Concat(batchAt(0), damaged)}, 0,
+		lastStableOffset)
 	if err != nil || got.next != 1 {
 		t.Errorf("a fetch before the damage ends at offset %d with %v, want offset 1 and no error", got.next, err)
 	}

@@ -41,7 +41,10 @@ func byKeyAndName(t *testing.T, s *kafka.Store) map[string]store.Unit {
 	if err != nil {
 		t.Fatal(err)
 	}
-	named := store.Append{Partition: store.Partition{Topic: topic, Number: 2}, Producer: &store.ProducerSeq{ID: n.ID}, Batch: storetest.Texts("a", "b")}
+	named := store.Append{
+		Partition: store.Partition{Topic: topic, Number: 2}, Producer: &store.ProducerSeq{ID: n.ID},
+		Batch: storetest.Texts("a", "b"),
+	}
 	return map[string]store.Unit{"key": transaction(topic, topic, 0, 1), "name": {Appends: []store.Append{named}}}
 }
 
@@ -68,6 +71,7 @@ func TestLookUpWaitsForATransaction(t *testing.T) {
 	if _, err := s.Commit(t.Context(), u); err != nil {
 		t.Fatal(err)
 	}
+
 	var lookUp error
 	u.Appends[0].Producer.BaseSeq = 2
 	u.Caller = beforeCommit(func() error {
@@ -76,6 +80,7 @@ func TestLookUpWaitsForATransaction(t *testing.T) {
 		_, lookUp = s.Producer(ctx, u.Appends[0].Producer.ID)
 		return nil
 	})
+
 	if _, err := s.Commit(t.Context(), u); err != nil || !errors.Is(lookUp, context.DeadlineExceeded) {
 		t.Errorf("append: %v; look-up: %v", err, lookUp)
 	}
@@ -105,13 +110,16 @@ func TestRewrittenJSON(t *testing.T) {
 			u.Appends[len(u.Appends)-1].Batch = b.Build()
 			return s.Commit(t.Context(), u)
 		}
+
 		for i, value := range []string{`{"a":1,"b":2}`, `{"b":2.0, "a":1}`} {
 			if acks, err := send(batch.FormJSON, value); err != nil || acks[0].Duplicate != (i > 0) {
 				t.Errorf("by %s, %s: %+v, %v", by, value, acks, err)
 			}
 		}
+
 		for form, value := range map[batch.Form]string{batch.FormJSON: `{"a":1,"b":3}`, batch.FormText: `{"b":2,"a":1}`} {
-			if _, err := send(form, value); store.CodeOf(err) != store.CodeKeyReused && store.CodeOf(err) != store.CodeSequenceReused {
+			if _, err := send(form, value); store.CodeOf(err) != store.CodeKeyReused &&
+				store.CodeOf(err) != store.CodeSequenceReused {
 				t.Errorf("by %s, %s: %v", by, value, err)
 			}
 		}

@@ -35,6 +35,7 @@ func TestEventIDsIgnoreThePayload(t *testing.T) {
 			t.Fatalf("%s: %+v, %v", body, acks, err)
 		}
 	}
+
 	if ack, err := withKey(t, s, p, "evt_1", "first"); err != nil || ack.Duplicate {
 		t.Errorf("the same idempotency key of another principal: %+v, %v", ack, err)
 	}
@@ -50,6 +51,7 @@ func TestLargestRecord(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	const framing = 100
 	value := strings.Repeat("x", store.MaxPayloadBytes-framing)
 	for i := range 2 {
@@ -57,6 +59,7 @@ func TestLargestRecord(t *testing.T) {
 			t.Fatalf("try %d: %+v, %v", i, ack, err)
 		}
 	}
+
 	if got := values(t, s, p); len(got) != 1 || got[0] != value {
 		t.Errorf("%d records came back, or another value", len(got))
 	}

@@ -19,6 +19,7 @@ func TestNewPartitions(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	if got, err := other.Topic(t.Context(), name); err != nil || got.Partitions != 2 {
 		t.Errorf("another server knows %d partitions, %v", got.Partitions, err)
 	}

@@ -49,7 +49,10 @@ var written = []struct {
 	{record(batch.FormBytes, "\xff\x00"), ""},
 	{record(batch.FormBytes, "UTF-8"), "content-type=application/octet-stream"},
 	{record(batch.FormRaw, "a,b", media("text/csv")), "content-type=text/csv"},
-	{record(batch.FormRaw, strings.Repeat("[", 9000)+strings.Repeat("]", 9000), media("application/json")), "content-type=application/json"},
+	{
+		record(batch.FormRaw, strings.Repeat("[", 9000)+strings.Repeat("]", 9000), media("application/json")),
+		"content-type=application/json",
+	},
 	{record(batch.FormRaw, `{"cut":"\ud83d"}`, media("application/json")), "content-type=application/json"},
 	{record(batch.FormRaw, `{"a":1,"a":2}`, media("application/json")), "content-type=application/json"},
 	{record(batch.FormRaw, "", media("application/json")), "content-type=application/json"},
@@ -57,16 +60,25 @@ var written = []struct {
 	{record(batch.FormRaw, "text", media("text/plain")), "content-type=text/plain"},
 	{record(batch.FormJSON, "", func(r *batch.Record) { r.Value = nil }), ""},
 	{record(batch.FormText, "old", func(r *batch.Record) { r.Timestamp = 1 }), "oncelog-timestamp=1970-01-01T00:00:00.001Z"},
-	{record(batch.FormText, "recent", func(r *batch.Record) { r.Timestamp = now.Add(-time.Minute).UnixMilli() }), "oncelog-timestamp=" + now.Add(-time.Minute).UTC().Format("2006-01-02T15:04:05.000Z")},
+	{
+		record(batch.FormText, "recent", func(r *batch.Record) { r.Timestamp = now.Add(-time.Minute).UnixMilli() }),
+		"oncelog-timestamp=" + now.Add(-time.Minute).UTC().Format("2006-01-02T15:04:05.000Z"),
+	},
 	{record(batch.FormText, "all", func(r *batch.Record) {
-		r.Key, r.KeyForm, r.Headers = []byte("key"), batch.FormText, []batch.Header{{Name: "a", Value: "1"}, {Name: "a", Value: "2"}}
+		r.Key, r.KeyForm, r.Headers = []byte("key"), batch.FormText, []batch.Header{
+			{Name: "a", Value: "1"}, {Name: "a", Value: "2"},
+		}
 	}), "a=1 a=2"},
 	{record(batch.FormText, "names that mean something", func(r *batch.Record) {
-		r.Headers = []batch.Header{{Name: "timestamp", Value: "2026-01-02T03:04:05.678Z"}, {Name: "content-type", Value: "text/csv"}}
+		r.Headers = []batch.Header{
+			{Name: "timestamp", Value: "2026-01-02T03:04:05.678Z"}, {Name: "content-type", Value: "text/csv"},
+		}
 	}), "content-type= timestamp=2026-01-02T03:04:05.678Z content-type=text/csv"},
 	{record(batch.FormText, "\x00text"), "content-type=text/plain"},
 	{record(batch.FormText, "binary headers", func(r *batch.Record) {
-		r.Headers = []batch.Header{{Name: "oncelog-base64-version", Value: "AAAAAAAAAMg="}, {Name: "oncelog-base64-text", Value: "YQ=="}}
+		r.Headers = []batch.Header{
+			{Name: "oncelog-base64-version", Value: "AAAAAAAAAMg="}, {Name: "oncelog-base64-text", Value: "YQ=="},
+		}
 	}), "version=\x00\x00\x00\x00\x00\x00\x00\xc8 oncelog-base64-text=YQ=="},
 	{record(batch.FormText, "bytes as key", func(r *batch.Record) { r.Key = []byte("\xff") }), ""},
 	{record(batch.FormText, "empty key", func(r *batch.Record) { r.Key, r.KeyForm = []byte{}, batch.FormText }), ""},
@@ -80,30 +92,36 @@ func TestRecordsForConsumers(t *testing.T) {
 	for _, w := range written {
 		all = append(all, w.record)
 	}
+
 	if _, err := storetest.Append(t.Context(), s, "", store.Append{Partition: p, Batch: storetest.Records(all...)}); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(all, read(t, s, p)); diff != "" {
 		t.Errorf("written (-) and read (+):\n%s", diff)
 	}
+
 	consumer, err := kgo.NewClient(kgo.SeedBrokers(brokers(t)...), kgo.ConsumeTopics(p.Topic))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer consumer.Close()
+
 	for i := 0; i < len(written); {
 		got := consumer.PollFetches(t.Context())
 		if err := got.Err(); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, r := range got.Records() {
 			var headers []string
 			for _, h := range r.Headers {
 				headers = append(headers, h.Key+"="+string(h.Value))
 			}
 			w := &written[i]
-			if string(r.Value) != string(w.record.Value) || string(r.Key) != string(w.record.Key) || strings.Join(headers, " ") != w.headers {
-				t.Errorf("record %d is %q, %q with headers %q; want %q, %q, %q", i, r.Key, r.Value, headers, w.record.Key, w.record.Value, w.headers)
+			if string(r.Value) != string(w.record.Value) || string(r.Key) != string(w.record.Key) ||
+				strings.Join(headers, " ") != w.headers {
+				t.Errorf("record %d is %q, %q with headers %q; want %q, %q, %q",
+					i, r.Key, r.Value, headers, w.record.Key, w.record.Value, w.headers)
 			}
 			if r.Timestamp.Before(now) {
 				t.Errorf("record %d has the timestamp %v, which is not when it arrived", i, r.Timestamp)
@@ -118,11 +136,13 @@ func TestRecordsOfProducers(t *testing.T) {
 	s := open(t)
 	for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.ZstdCompression(), kgo.SnappyCompression()} {
 		p := store.Partition{Topic: create(t, s, 1)}
-		producer, err := kgo.NewClient(kgo.SeedBrokers(brokers(t)...), kgo.DefaultProduceTopic(p.Topic), kgo.ProducerBatchCompression(codec))
+		producer, err := kgo.NewClient(kgo.SeedBrokers(brokers(t)...), kgo.DefaultProduceTopic(p.Topic),
+			kgo.ProducerBatchCompression(codec))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer producer.Close()
+
 		given := []*kgo.Record{
 			{Value: []byte(`{"a":1}`), Timestamp: now},
 			{Value: []byte(`{"a"`), Timestamp: now},
@@ -132,15 +152,21 @@ func TestRecordsOfProducers(t *testing.T) {
 			{Value: []byte("h"), Headers: []kgo.RecordHeader{{Key: "a", Value: []byte("\xff")}}, Timestamp: now},
 			{Key: []byte(avro), Value: []byte(avro), Timestamp: now},
 		}
+
 		if err := producer.ProduceSync(t.Context(), given...).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
+
 		want := []batch.Record{
-			record(batch.FormJSON, `{"a":1}`), record(batch.FormText, `{"a"`), record(batch.FormText, "42"), record(batch.FormBytes, "\xff"),
+			record(batch.FormJSON, `{"a":1}`), record(batch.FormText, `{"a"`), record(batch.FormText, "42"),
+			record(batch.FormBytes, "\xff"),
 			record(batch.FormJSON, "", func(r *batch.Record) { r.Key, r.KeyForm, r.Value = []byte("k"), batch.FormText, nil }),
-			record(batch.FormText, "h", func(r *batch.Record) { r.Headers = []batch.Header{{Name: "oncelog-base64-a", Value: "/w=="}} }),
+			record(batch.FormText, "h", func(r *batch.Record) {
+				r.Headers = []batch.Header{{Name: "oncelog-base64-a", Value: "/w=="}}
+			}),
 			record(batch.FormBytes, avro, func(r *batch.Record) { r.Key = []byte(avro) }),
 		}
+
 		if diff := cmp.Diff(want, read(t, s, p)); diff != "" {
 			t.Errorf("want (-) and read (+):\n%s", diff)
 		}
@@ -151,16 +177,19 @@ func TestRecordsOfProducers(t *testing.T) {
 func TestCompactedBatch(t *testing.T) {
 	s := open(t)
 	p := store.Partition{Topic: create(t, s, 1)}
-	producer, err := kgo.NewClient(kgo.SeedBrokers(brokers(t)...), kgo.DefaultProduceTopic(p.Topic), kgo.ProducerLinger(50*time.Millisecond))
+	producer, err := kgo.NewClient(kgo.SeedBrokers(brokers(t)...), kgo.DefaultProduceTopic(p.Topic),
+		kgo.ProducerLinger(50*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer producer.Close()
 	if _, err := kadm.NewClient(producer).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{
-		{Name: "cleanup.policy", Value: new("compact")}, {Name: "segment.ms", Value: new("100")}, {Name: "min.cleanable.dirty.ratio", Value: new("0")},
+		{Name: "cleanup.policy", Value: new("compact")}, {Name: "segment.ms", Value: new("100")},
+		{Name: "min.cleanable.dirty.ratio", Value: new("0")},
 	}, p.Topic); err != nil {
 		t.Fatal(err)
 	}
+
 	write := func(keys ...string) {
 		var records []*kgo.Record
 		for _, k := range keys {
@@ -170,12 +199,14 @@ func TestCompactedBatch(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	write("a", "b", "c", "b", "d")
 	for deadline := time.Now().Add(time.Minute); values(t, s, p)[1] == "b"; time.Sleep(200 * time.Millisecond) {
 		if write(fmt.Sprint(time.Now().UnixNano())); time.Now().After(deadline) { // it closes the segment
 			t.Fatal("the topic was not compacted")
 		}
 	}
+
 	got, err := s.Read(t.Context(), store.Read{Partition: p, Offset: 3, MaxRecords: 1, MaxBytes: 1})
 	if err != nil || len(got.Batches) != 1 || got.Batches[0].BaseOffset != 2 || got.End(3) != 5 {
 		t.Errorf("%+v, %v", got, err)

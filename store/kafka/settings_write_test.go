@@ -28,9 +28,11 @@ func TestOneOfSimultaneousCreationsWins(t *testing.T) {
 				}
 			})
 		}
+
 		if racing.Wait(); len(winners) != 1 {
 			t.Fatalf("in round %d, %d servers have created the setting", round, len(winners))
 		}
+
 		want := <-winners
 		for _, s := range servers {
 			if got, _ := valueAt(t, s, setting); got != want {
@@ -54,6 +56,7 @@ func TestOneOfSimultaneousSwapsWins(t *testing.T) {
 		}
 		return swapped
 	}
+
 	for range 10 {
 		put(t, servers[0], setting, "old")
 		var racing sync.WaitGroup

@@ -23,7 +23,8 @@ func TestRefusalEndsAStart(t *testing.T) {
 			}
 			return bucket.ErrDenied
 		}
-		if err := Init(t.Context(), bucket.NewMemory().Via(hidesMissing), "", Options{}); !strings.Contains(fmt.Sprint(err), "s3:ListBucket") {
+		if err := Init(t.Context(), bucket.NewMemory().Via(hidesMissing), "", Options{}); !strings.Contains(fmt.Sprint(err),
+			"s3:ListBucket") {
 			t.Errorf("a bucket that answers 403 for a missing object: %v", err)
 		}
 	})
@@ -37,12 +38,15 @@ func TestBadCredentialsAreNamed(t *testing.T) {
 		writer.use(disturbing("Create", "", failing(fmt.Errorf("%w (for arn:secret)", bucket.ErrDenied))))
 		standby.use(failing(bucket.ErrExpired))
 		wantCode(t, writer.beginAdd("a").result(), store.CodeCommitTimeout)
+
 		for range 100 { // although reads succeed
 			time.Sleep(100 * time.Millisecond)
-			if text := fmt.Sprint(writer.Ready()); !strings.Contains(text, "refused the credentials") || strings.Contains(text, "arn") {
+			if text := fmt.Sprint(writer.Ready()); !strings.Contains(text, "refused the credentials") ||
+				strings.Contains(text, "arn") {
 				t.Fatal(text)
 			}
 		}
+
 		if s := standby.server.ReplicaStatus(); s.BadCredentials != bucket.ErrExpired.Error() {
 			t.Errorf("the standby: %+v", s)
 		}

@@ -69,10 +69,12 @@ func TestErasedRecordLeavesTheBucket(t *testing.T) {
 				if writer.eraseSecret(); takeOver {
 					writer.kill()
 				}
+
 				time.Sleep(90 * time.Second)
 				if found := append(w.objectsWith(secret), standby.filesWith(secret)...); len(found) > 0 {
 					t.Errorf("the record is still in %v", found)
 				}
+
 				bases := w.names(basePrefix)
 				if time.Sleep(2 * minBaseAgeAfterErasure); len(bases) != 1 || w.names(basePrefix)[0] != bases[0] {
 					t.Errorf("without another erasure, the bases %v have become %v", bases, w.names(basePrefix))
@@ -97,6 +99,7 @@ func TestErasedRecordStaysForTwiceTheKeep(t *testing.T) {
 		if time.Sleep(keep); len(w.objectsWith(secret)) == 0 {
 			t.Error("a restore cannot go back as far as is kept")
 		}
+
 		if time.Sleep(keep / 2); len(w.objectsWith(secret)) > 0 {
 			t.Errorf("the record is still in %v", w.objectsWith(secret))
 		}
@@ -109,6 +112,7 @@ func TestBaseOfFormat3IsReplaced(t *testing.T) {
 	st, err := bolt.Open(t.TempDir(), bolt.Options{DiskReserve: -1})
 	check(t, err)
 	defer st.Close()
+
 	_, err = st.CreateTopic(t.Context(), events.Topic, 1, store.DefaultConfig())
 	check(t, err)
 	_, err = storetest.Append(t.Context(), st, "", store.Append{Partition: events, Batch: storetest.Texts("a")})
@@ -118,9 +122,11 @@ func TestBaseOfFormat3IsReplaced(t *testing.T) {
 	if u.mayContainErasedRecords(old) {
 		t.Error("a base is due, although nothing was ever erased")
 	}
+
 	_, err = st.Erase(t.Context(), store.Erasure{Partition: events, Offsets: []int64{0}})
 	check(t, err)
 	if !u.mayContainErasedRecords(old) || u.mayContainErasedRecords(current) {
-		t.Errorf("a base is due after one of format 3: %v; after one of the current format: %v", u.mayContainErasedRecords(old), u.mayContainErasedRecords(current))
+		t.Errorf("a base is due after one of format 3: %v; after one of the current format: %v",
+			u.mayContainErasedRecords(old), u.mayContainErasedRecords(current))
 	}
 }

@@ -14,15 +14,18 @@ func TestSettingThatIsConfirmedLater(t *testing.T) {
 		check(t, err)
 		thaw := n.freeze()
 		defer thaw()
+
 		later := store.ConfirmLater(t.Context())
 		check(t, n.PutSetting(later, store.Setting{Topic: topic.Name, TopicID: topic.ID, Name: "marks", Value: []byte("1")}))
 		confirmed := begin(func() error { return n.Confirm(later) })
+
 		refused := begin(func() error {
 			return n.PutSetting(later, store.Setting{Topic: "missing", TopicID: topic.ID, Name: "marks", Value: []byte("1")})
 		})
 		if closed(confirmed.done) || closed(refused.done) {
 			t.Error("a confirmation or a refusal has not waited for the bucket")
 		}
+
 		thaw()
 		check(t, confirmed.result())
 		wantCode(t, refused.result(), store.CodeUnknownTopic)

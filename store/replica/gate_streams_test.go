@@ -80,11 +80,16 @@ func TestStreamProducersWaitForTheBucketTogether(t *testing.T) {
 		check(t, err)
 		empty, err := first.WriterState(ctx, stream.Topic, "")
 		check(t, err)
+
 		write := func(e store.Engine, producer string) error {
-			a := store.Append{Partition: stream, Batch: storetest.Texts(producer), Write: &store.Write{Producer: producer, After: empty.Revision, Previous: &empty}}
+			a := store.Append{
+				Partition: stream, Batch: storetest.Texts(producer),
+				Write: &store.Write{Producer: producer, After: empty.Revision, Previous: &empty},
+			}
 			_, err := e.Commit(ctx, store.Unit{Appends: []store.Append{a}})
 			return err
 		}
+
 		producers := []string{"p", "q", "r"}
 		thaw := first.freeze()
 		var calls []*pending
@@ -94,16 +99,19 @@ func TestStreamProducersWaitForTheBucketTogether(t *testing.T) {
 				t.Fatalf("producer %s has the state %+v, %v", producer, state, err)
 			}
 		}
+
 		calls = append(calls, begin(func() error { return first.Confirm(ctx) }))
 		for i, call := range calls {
 			if closed(call.done) {
 				t.Errorf("call %d has returned before the upload: %v", i, call.err)
 			}
 		}
+
 		thaw()
 		for _, call := range calls {
 			check(t, call.result())
 		}
+
 		first.kill()
 		second := w.lead()
 		for _, producer := range producers {

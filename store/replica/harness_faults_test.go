@@ -86,6 +86,7 @@ func (l brittleLink) throttle(name string, content io.ReadCloser) io.ReadCloser 
 	if !strings.HasPrefix(name, basePrefix) {
 		return content
 	}
+
 	reads := 0
 	return io.NopCloser(readerFunc(func(p []byte) (int, error) {
 		if reads++; reads > 12 {

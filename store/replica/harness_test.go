@@ -136,6 +136,7 @@ func (w *world) start(options ...option) *node {
 	for _, set := range options {
 		set(n, &o)
 	}
+
 	o.TokenFile = n.tokenFile()
 	var b bucket.Bucket = w.Via(func(ctx context.Context, r bucket.Request, do func() error) error {
 		n.mu.Lock()
@@ -149,9 +150,11 @@ func (w *world) start(options ...option) *node {
 	if n.wrap != nil {
 		b = n.wrap(b)
 	}
+
 	n.server = New(b, n.dir, o)
 	var ctx context.Context
 	ctx, n.cancel = context.WithCancel(context.Background())
+
 	go func() {
 		defer close(n.led)
 		n.Gate, n.err = n.server.Lead(ctx)

@@ -19,6 +19,7 @@ func TestInitFromADirectory(t *testing.T) {
 		o := Options{TokenFile: filepath.Join(dir, "access.json"), Progress: func(step string, done, total int64) {
 			uploaded = step == stepUpload && done == total
 		}}
+
 		if err := Init(t.Context(), w, dir, o); err == nil {
 			t.Fatal("a mistyped directory has become an empty store")
 		}

@@ -22,14 +22,17 @@ func TestObjectRoundTrip(t *testing.T) {
 	if len(bare) > maxEmptyObjectBytes {
 		t.Errorf("clean-up would take a fence of %d bytes for data", len(bare))
 	}
+
 	fence.Time += 1e18 // its writer's clock was ahead
 	made, content := fence.buildNextLogObject(kindData, writerIdentity{"directory", "name"}, someGroups)
 	o, err := parseLogObject(1, content)
 	check(t, err)
 	groups, err := o.decodeCommitGroups()
-	if o.compressedGroups = nil; err != nil || !reflect.DeepEqual(groups, someGroups) || !reflect.DeepEqual(o, made) || o.Time != fence.Time {
+	if o.compressedGroups = nil; err != nil || !reflect.DeepEqual(groups, someGroups) || !reflect.DeepEqual(o, made) ||
+		o.Time != fence.Time {
 		t.Errorf("%+v with %v, %v; want %+v", o, groups, err, made)
 	}
+
 	_, err = parseLogObject(2, content)
 	wantErr(t, err, ErrDamaged)
 	for i := range content {
@@ -63,6 +66,7 @@ func FuzzParse(f *testing.F) {
 		_, content := fence.buildNextLogObject(k, writerIdentity{"directory", "name"}, groups)
 		f.Add(content[:len(content)-sha256.Size])
 	}
+
 	f.Fuzz(func(t *testing.T, body []byte) {
 		sum := sha256.Sum256(body)
 		o, err := parseLogObject(1, append(bytes.Clone(body), sum[:]...))
@@ -79,6 +83,7 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
+
 		_, content := o.buildNextLogObject(kindData, o.author, groups)
 		again, err := parseLogObject(2, content)
 		check(t, err)

@@ -31,12 +31,16 @@ func packOnce(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
+
 	s, err := bolt.Open(dir, bolt.Options{DiskReserve: -1})
 	if err != nil {
 		return err
 	}
+
 	_, errTopic := s.CreateTopic(ctx, events.Topic, 1, store.DefaultConfig())
-	_, errAppend := storetest.Append(ctx, s, "", store.Append{Partition: events, Batch: storetest.Texts(strings.Repeat("x", 1<<19))})
+	_, errAppend := storetest.Append(ctx, s, "", store.Append{
+		Partition: events, Batch: storetest.Texts(strings.Repeat("x", 1<<19)),
+	})
 	errTidy := s.Tidy(ctx)
 	errClose := s.Close()
 	_, errCheck := bolt.Check(dir, nil) // a read would find the new pack in the cache, and need no decoder

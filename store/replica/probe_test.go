@@ -23,13 +23,15 @@ func TestProbeIsLogged(t *testing.T) {
 				time.Sleep(latency)
 				return do()
 			})
+
 			var log strings.Builder
 			_, err := newBucketClient(b, slog.New(slog.NewTextHandler(&log, nil))).probeConditionalWrites(t.Context())
 			check(t, err)
 			time.Sleep(slowProbeWarningDelay) // A probe that has finished must not warn later.
 			synctest.Wait()
 			got := log.String()
-			if !strings.Contains(got, `INFO msg="testing the bucket`) || strings.Contains(got, `WARN msg="still testing`) != wantWarning {
+			if !strings.Contains(got, `INFO msg="testing the bucket`) ||
+				strings.Contains(got, `WARN msg="still testing`) != wantWarning {
 				t.Errorf("with a latency of %s, the log is: %s", latency, got)
 			}
 		})
@@ -107,6 +109,7 @@ func TestProbe(t *testing.T) {
 				}
 				return do()
 			}
+
 			w, empty := newWorld(t), &world{bucket.NewMemory(), t}
 			before := w.names("")
 			wantErr(t, w.start(via(net)).wait(), bucket.ErrUnsafe)

@@ -28,6 +28,7 @@ func mockGoogle(t *testing.T, refuse func(*http.Request) (status int, reason, me
 			w.WriteHeader(status)
 			fmt.Fprintf(w, `{"error":{"code":%d,"message":%q,"errors":[{"reason":%q}]}}`, status, message, reason)
 		}
+
 		name, isDownload := strings.CutPrefix(r.URL.Path, "/download/storage/v1/b/logs/o/")
 		switch status, reason, message := refuse(r); {
 		case status != 0:
@@ -63,6 +64,7 @@ func mockGoogle(t *testing.T, refuse func(*http.Request) (status int, reason, me
 		}
 	}))
 	t.Cleanup(server.Close)
+
 	b, err := bucket.Open("gs://logs", bucket.Options{Endpoint: server.URL, Getenv: func(string) string { return "" }})
 	check(t, err)
 	return b
@@ -78,11 +80,17 @@ func TestInitNamesWhatGoogleRefuses(t *testing.T) {
 		want            error
 	}{
 		"every request": {"", 412, "conditionNotMet", uniform, bucket.ErrRefused},
-		"every write":   {"POST", 412, "conditionNotMet", "Request violates constraint 'constraints/gcp.restrictNonCmekServices'", bucket.ErrRefused},
-		"the first slot": {
-			"POST log/", 412, "conditionNotMet", "Request violates constraint 'constraints/gcp.resourceLocations'", bucket.ErrRefused,
+		"every write": {
+			"POST", 412, "conditionNotMet", "Request violates constraint 'constraints/gcp.restrictNonCmekServices'",
+			bucket.ErrRefused,
 		},
-		"a delete": {"DELETE", 403, "forbidden", "Object 'logs/x' is under active Event-Based hold and cannot be deleted", bucket.ErrLocked},
+		"the first slot": {
+			"POST log/", 412, "conditionNotMet", "Request violates constraint 'constraints/gcp.resourceLocations'",
+			bucket.ErrRefused,
+		},
+		"a delete": {
+			"DELETE", 403, "forbidden", "Object 'logs/x' is under active Event-Based hold and cannot be deleted", bucket.ErrLocked,
+		},
 	} {
 		b := mockGoogle(t, func(r *http.Request) (int, string, string) {
 			if strings.HasPrefix(r.Method+" "+r.URL.Query().Get("name"), c.request) {
@@ -91,7 +99,8 @@ func TestInitNamesWhatGoogleRefuses(t *testing.T) {
 			return 0, "", ""
 		})
 		err := Init(t.Context(), b, "", Options{})
-		if text := fmt.Sprint(err); !errors.Is(err, c.want) || !strings.Contains(text, c.message) || strings.Contains(text, "credentials") || strings.Contains(text, "exists") {
+		if text := fmt.Sprint(err); !errors.Is(err, c.want) || !strings.Contains(text, c.message) ||
+			strings.Contains(text, "credentials") || strings.Contains(text, "exists") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -109,6 +118,7 @@ func TestUploadThatGoogleDropsIsBegunAnew(t *testing.T) {
 		}
 		return 0, "", ""
 	})
+
 	check(t, Init(t.Context(), b, "", Options{}))
 	_, err := Restore(t.Context(), b, t.TempDir(), time.Time{}, Options{})
 	if err != nil || uploads.Load() != 2 {
@@ -178,7 +188,9 @@ func (patient) Patience() time.Duration { return 80 * time.Second }
 
 func TestStartWaitsForAsLongAsTheBucketAsks(t *testing.T) {
 	t.Parallel()
-	for name, away := range map[string]bucket.Network{"it fails": failing(errors.New("status 410")), "it hangs": delaying(forEver)} {
+	for name, away := range map[string]bucket.Network{
+		"it fails": failing(errors.New("status 410")), "it hangs": delaying(forEver),
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			simulate(t, func(t *testing.T, w *world) {

@@ -34,9 +34,11 @@ func TestTakeover(t *testing.T) {
 				writer := w.writer(after(silence), func(_ *node, o *Options) { o.Name = "one" })
 				standby, never := w.start(after(silence)), w.start(after(Never))
 				time.Sleep(3 * time.Minute)
-				if s := standby.server.ReplicaStatus(); s.Role != store.RoleStandby || s.Writer != "one" || s.Silence > heartbeatInterval {
+				if s := standby.server.ReplicaStatus(); s.Role != store.RoleStandby || s.Writer != "one" ||
+					s.Silence > heartbeatInterval {
 					t.Fatalf("beside an idle writer: %+v", s)
 				}
+
 				writer.add("a")
 				c.end(writer)
 				start := time.Now()
@@ -47,6 +49,7 @@ func TestTakeover(t *testing.T) {
 				if ack, err := send(t.Context(), standby, "a"); err != nil || !ack.Duplicate {
 					t.Errorf("a retry gets %+v, %v", ack, err)
 				}
+
 				check(t, standby.Close())
 				time.Sleep(time.Hour)
 				wantErr(t, never.stop(), context.Canceled)
@@ -66,6 +69,7 @@ func TestOutageIsNoSilence(t *testing.T) {
 		if s := standby.server.ReplicaStatus(); s.Outage != "connection refused" {
 			t.Errorf("status %+v", s)
 		}
+
 		standby.use(nil)
 		time.Sleep(silence / 2)
 		writer.use(nil)
@@ -82,6 +86,7 @@ func TestTakeoverFromABusyWriter(t *testing.T) {
 			defer time.Sleep(17 * time.Millisecond)
 			return do()
 		})
+
 		old := w.writer(slow)
 		var acknowledged []string
 		busy := begin(func() error {
@@ -92,6 +97,7 @@ func TestTakeoverFromABusyWriter(t *testing.T) {
 				acknowledged = append(acknowledged, fmt.Sprint(i))
 			}
 		})
+
 		time.Sleep(time.Second)
 		start := time.Now()
 		next := w.lead(slow)
@@ -118,6 +124,7 @@ func TestRestartCopiesWhatWasInDoubt(t *testing.T) {
 		if time.Since(start) > time.Second {
 			t.Errorf("it has waited %s for itself", time.Since(start))
 		}
+
 		n.add("b")
 		wantValues(t, n, "a", "in doubt", "b")
 		wantValues(t, w.lead(), "a", "in doubt", "b")
@@ -206,6 +213,7 @@ func TestDirectoryAheadOfTheBucketKeepsItsData(t *testing.T) {
 			n := w.writer()
 			n.add("a")
 			check(t, n.Close())
+
 			for _, name := range w.names(logPrefix)[3:] {
 				w.replace(name, nil)
 			}
@@ -214,6 +222,7 @@ func TestDirectoryAheadOfTheBucketKeepsItsData(t *testing.T) {
 				other.add("x")
 				other.kill()
 			}
+
 			wantErr(t, w.start(in(n.dir)).wait(), ErrDamaged)
 			check(t, bolt.Leave(n.dir, bolt.Options{}))
 			wantValues(t, openPlain(t, n.dir), "a")
@@ -248,7 +257,8 @@ func TestRefusedStartWritesNothing(t *testing.T) {
 		wantErr(t, w.start(func(_ *node, o *Options) { o.CaughtUp = func() error { return insecure } }).wait(), insecure)
 
 		start := time.Now()
-		if err := w.start(via(unreachable)).wait(); !strings.Contains(fmt.Sprint(err), "cannot be reached") || time.Since(start).Round(2*time.Second) != commandRetryTimeout {
+		if err := w.start(via(unreachable)).wait(); !strings.Contains(fmt.Sprint(err), "cannot be reached") ||
+			time.Since(start).Round(2*time.Second) != commandRetryTimeout {
 			t.Errorf("%v after %s", err, time.Since(start))
 		}
 		if !slices.Equal(w.names(""), before) || len(empty.names("")) > 0 {

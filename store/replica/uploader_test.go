@@ -40,6 +40,7 @@ func TestSlowLinkIsNoOutageAndNoSilence(t *testing.T) {
 			a := store.Append{Partition: events, Batch: storetest.Texts(incompressible(1000 << 10))}
 			appends = append(appends, begin(func() error { _, err := storetest.Append(t.Context(), n, "", a); return err }))
 		}
+
 		for _, p := range appends {
 			check(t, p.result())
 		}
@@ -57,6 +58,7 @@ func TestWriterNoticesThatAnotherHasWonToo(t *testing.T) {
 		w.replace(logObjectName(slot), content)
 		return o
 	}
+
 	for name, overwrite := range map[string]func(w *world, n *node){
 		"a slot with records": func(w *world, n *node) {
 			n.add("b")
@@ -83,6 +85,7 @@ func TestWriterNoticesThatAnotherHasWonToo(t *testing.T) {
 			})
 		})
 	}
+
 	simulate(t, func(t *testing.T, w *world) {
 		check(t, w.writer().Close())
 		lostFence := func(context.Context, bucket.Request, func() error) error {

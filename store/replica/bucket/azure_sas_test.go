@@ -20,7 +20,8 @@ func FuzzSAS(f *testing.F) {
 			return
 		}
 		sent, err := url.ParseQuery(url.Values(first).Encode())
-		if again := sharedAccessSignature(sent); err != nil || again.signature() == "" || again.signature() != first.signature() || !again.expiry().Equal(first.expiry()) {
+		if again := sharedAccessSignature(sent); err != nil || again.signature() == "" ||
+			again.signature() != first.signature() || !again.expiry().Equal(first.expiry()) {
 			t.Errorf("%v became %v, %v", first, again, err)
 		}
 	})

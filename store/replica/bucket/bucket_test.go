@@ -37,14 +37,18 @@ func TestMinIO(t *testing.T) {
 	if endpoint == "" {
 		t.Skip("it needs a MinIO at ONCELOG_TEST_MINIO; .ci/minio starts one")
 	}
+
 	user, password := os.Getenv("ONCELOG_TEST_MINIO_USER"), os.Getenv("ONCELOG_TEST_MINIO_PASSWORD")
 	env := map[string]string{"AWS_ACCESS_KEY_ID": user, "AWS_SECRET_ACCESS_KEY": password}
 	name := "test-" + strings.ToLower(rand.Text())
-	b, err := bucket.OpenS3("s3://"+name+"/a b+c/ü", bucket.S3Options{Endpoint: endpoint, Getenv: func(v string) string { return env[v] }})
+	b, err := bucket.OpenS3("s3://"+name+"/a b+c/ü", bucket.S3Options{
+		Endpoint: endpoint, Getenv: func(v string) string { return env[v] },
+	})
 	want(t, err, nil)
 	_, _, err = b.Get(t.Context(), "log/1")
 	want(t, err, bucket.ErrNoBucket)
-	admin, err := minio.New(strings.TrimPrefix(endpoint, "http://"), &minio.Options{Creds: credentials.NewStaticV4(user, password, "")})
+	admin, err := minio.New(strings.TrimPrefix(endpoint, "http://"),
+		&minio.Options{Creds: credentials.NewStaticV4(user, password, "")})
 	want(t, err, nil)
 	want(t, admin.MakeBucket(t.Context(), name, minio.MakeBucketOptions{}), nil)
 	testBucket(t, b)
@@ -93,6 +97,7 @@ func TestEmulatorOfGoogle(t *testing.T) {
 	if want(t, err, nil); emulator.Host == "" {
 		t.Skip("it needs a fake-gcs-server at ONCELOG_TEST_FAKE_GCS; .ci/clouds/run starts one")
 	}
+
 	relay := httputil.NewSingleHostReverseProxy(emulator)
 	relay.ModifyResponse = func(r *http.Response) error { // the emulator's 404 for a download lacks what Google's has
 		if r.StatusCode == http.StatusNotFound && r.Request.URL.Query().Get("alt") == "media" {
@@ -101,6 +106,7 @@ func TestEmulatorOfGoogle(t *testing.T) {
 		}
 		return nil
 	}
+
 	name := "test-" + strings.ToLower(rand.Text())
 	b := open(t, "gs://"+name+"/a b+c/ü", bucket.Options{Endpoint: stub(t, relay.ServeHTTP)}, nil)
 	_, err = b.List(t.Context(), "", "", 1)

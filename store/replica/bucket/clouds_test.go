@@ -36,7 +36,10 @@ func TestOpenRefusesAtTheClouds(t *testing.T) {
 		{"gs://logs", o{Endpoint: local, InHost: true}, nil, "--bucket-in-host"},
 		{"gs://logs", o{Endpoint: local, Role: true, CredentialsFile: "key.json"}, nil, "not both"},
 		{"gs://logs", o{Endpoint: local, CredentialsFile: "missing.json"}, nil, "missing.json"},
-		{"gs://logs", o{Endpoint: local}, with(onlyAccount, "GOOGLE_APPLICATION_CREDENTIALS", `{"private_key":"`+secret+`"}`), "not the key itself"},
+		{
+			"gs://logs", o{Endpoint: local},
+			with(onlyAccount, "GOOGLE_APPLICATION_CREDENTIALS", `{"private_key":"`+secret+`"}`), "not the key itself",
+		},
 		{"gs://logs", o{Endpoint: local, CredentialsFile: strings.Repeat(secret, 400)}, nil, "not the key itself"},
 		{"az://logs", o{Endpoint: local}, nil, "AZURE_STORAGE_ACCOUNT"},
 		{"az://logs", o{Endpoint: local}, onlyAccount, "no credentials"},
@@ -51,10 +54,21 @@ func TestOpenRefusesAtTheClouds(t *testing.T) {
 		{"az://logs", o{Endpoint: local + "/acme-secondary/"}, azureKey, "-secondary"},
 		{"az://logs", o{}, with(azureKey, "AZURE_STORAGE_ACCOUNT", "acme-secondary"), "-secondary"},
 		{"az://logs", o{}, with(azureKey, "AZURE_STORAGE_ACCOUNT", "AccountKey="+secret), "only the name"},
-		{"az://logs", o{}, with(azureKey, "AZURE_STORAGE_KEY", "AccountName=acme;AccountKey="+secret), "only the value of AccountKey"},
+		{
+			"az://logs", o{}, with(azureKey, "AZURE_STORAGE_KEY", "AccountName=acme;AccountKey="+secret),
+			"only the value of AccountKey",
+		},
 		{"az://logs", o{}, with(azureKey, "AZURE_STORAGE_SAS_TOKEN", "sp="+secret), "put it in quotes"},
-		{"az://logs", o{}, with(azureKey, "AZURE_STORAGE_SAS_TOKEN", "BlobEndpoint=https://a.test/;SharedAccessSignature=sig="+secret), "the value of SharedAccessSignature"},
-		{"az://logs", o{}, with(azureKey, "AZURE_STORAGE_SAS_TOKEN", "SharedAccessSignature=sig="+secret+";BlobEndpoint=https://a.test/"), "connection string"},
+		{
+			"az://logs", o{},
+			with(azureKey, "AZURE_STORAGE_SAS_TOKEN", "BlobEndpoint=https://a.test/;SharedAccessSignature=sig="+secret),
+			"the value of SharedAccessSignature",
+		},
+		{
+			"az://logs", o{},
+			with(azureKey, "AZURE_STORAGE_SAS_TOKEN", "SharedAccessSignature=sig="+secret+";BlobEndpoint=https://a.test/"),
+			"connection string",
+		},
 		{"az://logs", o{}, map[string]string{"AZURE_STORAGE_CONNECTION_STRING": "AccountKey=" + secret}, "into AZURE_STORAGE_KEY"},
 		{"az://logs", o{Role: true}, with(azureKey, "AZURE_FEDERATED_TOKEN_FILE", "token"), "AZURE_TENANT_ID"},
 	} {
@@ -77,7 +91,8 @@ func azureError(status int, code, detail string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("X-Ms-Error-Code", code)
 		w.WriteHeader(status)
-		fmt.Fprintf(w, "\ufeff<?xml version=\"1.0\" encoding=\"utf-8\"?><Error><Code>%s</Code><Message>Why.\nRequestId:1</Message><AuthenticationErrorDetail>%s</AuthenticationErrorDetail></Error>", code, detail)
+		fmt.Fprintf(w,
+			"\ufeff<?xml version=\"1.0\" encoding=\"utf-8\"?><Error><Code>%s</Code><Message>Why.\nRequestId:1</Message><AuthenticationErrorDetail>%s</AuthenticationErrorDetail></Error>", code, detail)
 	}
 }
 
@@ -99,6 +114,7 @@ func TestAnswersOfTheClouds(t *testing.T) {
 		"list":   func(b bucket.Bucket) error { _, err := b.List(t.Context(), "log/", "", 1); return err },
 		"delete": func(b bucket.Bucket) error { return b.Delete(t.Context(), "log/1") },
 	}
+
 	const all, uploader = "create get list delete", "X-GUploader-UploadID"
 	for _, c := range []struct {
 		scheme, calls string
@@ -108,10 +124,19 @@ func TestAnswersOfTheClouds(t *testing.T) {
 	}{
 		{"gs", "create", googleError(412, "conditionNotMet", "Why."), bucket.ErrExists, ""},
 		{"gs", "create", googleError(412, "orgPolicyConstraintFailed", "Why."), bucket.ErrRefused, "policy"},
-		{"gs", "get list delete", googleError(412, "conditionNotMet", "It needs uniform access."), bucket.ErrRefused, "uniform access"},
+		{
+			"gs", "get list delete", googleError(412, "conditionNotMet", "It needs uniform access."), bucket.ErrRefused,
+			"uniform access",
+		},
 		{"gs", "delete", googleError(403, "retentionPolicyNotMet", "Why."), bucket.ErrLocked, "Why"},
-		{"gs", "delete", googleError(403, "forbidden", "Object 'x' is subject to bucket's retention policy"), bucket.ErrLocked, "'x'"},
-		{"gs", "delete", googleError(403, "forbidden", "No storage.objects.delete on retention/hold."), bucket.ErrDenied, "delete"},
+		{
+			"gs", "delete", googleError(403, "forbidden", "Object 'x' is subject to bucket's retention policy"),
+			bucket.ErrLocked, "'x'",
+		},
+		{
+			"gs", "delete", googleError(403, "forbidden", "No storage.objects.delete on retention/hold."),
+			bucket.ErrDenied, "delete",
+		},
 		{"gs", "create", googleError(403, "retentionPolicyNotMet", "Why."), bucket.ErrExists, ""},
 		{"gs", all, googleError(429, "rateLimitExceeded", "Too fast."), nil, "429: Too fast"},
 		{"gs", all, googleError(403, "rateLimitExceeded", "Too fast."), nil, "Too fast"},
@@ -134,14 +159,25 @@ func TestAnswersOfTheClouds(t *testing.T) {
 		{"az", "create", azureError(409, "BlobImmutableDueToPolicy", ""), bucket.ErrExists, ""},
 		{"az", "delete", azureError(409, "BlobImmutableDueToPolicy", ""), bucket.ErrLocked, "BlobImmutableDueToPolicy"},
 		{"az", "delete", azureError(409, "BlobImmutableDueToLegalHold", ""), bucket.ErrLocked, "LegalHold"},
-		{"az", all, azureError(403, "AuthenticationFailed", "Signature not valid in the specified time frame: Start [Mon]"), bucket.ErrDenied, "Start [Mon]"},
-		{"az", all, azureError(403, "AuthenticationFailed", "Signed expiry time [Mon] must be after signed start time"), bucket.ErrDenied, "[Mon]"},
+		{
+			"az", all,
+			azureError(403, "AuthenticationFailed", "Signature not valid in the specified time frame: Start [Mon]"),
+			bucket.ErrDenied, "Start [Mon]",
+		},
+		{
+			"az", all,
+			azureError(403, "AuthenticationFailed", "Signed expiry time [Mon] must be after signed start time"),
+			bucket.ErrDenied, "[Mon]",
+		},
 		{"az", "get", azureError(404, "BlobNotFound", ""), bucket.ErrMissing, ""},
 		{"az", "get", azureError(409, "BlobArchived", ""), bucket.ErrRefused, "archived"},
 		{"az", all, azureError(404, "ContainerNotFound", ""), bucket.ErrNoBucket, ""},
 		{"az", all, azureError(503, "ServerBusy", ""), nil, "ServerBusy"},
 		{"az", all, azureError(400, "InvalidHeaderValue", ""), bucket.ErrRefused, "2026-02-06"},
-		{"az", all, azureError(403, "AuthenticationFailed", "The MAC signature "+secret), bucket.ErrDenied, "AuthenticationFailed"},
+		{
+			"az", all, azureError(403, "AuthenticationFailed", "The MAC signature "+secret), bucket.ErrDenied,
+			"AuthenticationFailed",
+		},
 		{"az", all, azureError(403, "AuthenticationFailed", "Request date header too old"), bucket.ErrRefused, "clock"},
 		{"az", all, plainError(404, "no such route"), nil, "not as Azure"},
 		{"az", all, plainError(409, ""), nil, "not as Azure"},
@@ -154,7 +190,9 @@ func TestAnswersOfTheClouds(t *testing.T) {
 				c.answer(w, r)
 			}))
 			tells(t, err, c.says)
-			for _, known := range []error{bucket.ErrMissing, bucket.ErrNoBucket, bucket.ErrExists, bucket.ErrRefused, bucket.ErrDenied, bucket.ErrLocked} {
+			for _, known := range []error{
+				bucket.ErrMissing, bucket.ErrNoBucket, bucket.ErrExists, bucket.ErrRefused, bucket.ErrDenied, bucket.ErrLocked,
+			} {
 				if errors.Is(err, known) != errors.Is(c.want, known) || requests.Load() != 1 {
 					t.Errorf("%s %s: %v after %d requests, want %v", c.scheme, call, err, requests.Load(), c.want)
 				}
@@ -167,9 +205,13 @@ func TestListsGoOnAfterEmptyPages(t *testing.T) {
 	t.Parallel()
 	pages := [][]string{{}, {"0", "1"}, {}, {"2"}, {"3", "4"}, {"5"}}
 	for scheme, api := range map[string]struct{ from, token, item, between, page string }{
-		"gs": {"startOffset", "pageToken", `{"name":"a/b/log/%s","size":"7"}`, ",", `{"kind":"storage#objects","items":[%s],"nextPageToken":"%s"}`},
+		"gs": {
+			"startOffset", "pageToken", `{"name":"a/b/log/%s","size":"7"}`, ",",
+			`{"kind":"storage#objects","items":[%s],"nextPageToken":"%s"}`,
+		},
 		"az": {
-			"startFrom", "marker", "<Blob><Name>a/b/log/%s</Name><Properties><Content-Length>7</Content-Length></Properties></Blob>", "",
+			"startFrom", "marker",
+			"<Blob><Name>a/b/log/%s</Name><Properties><Content-Length>7</Content-Length></Properties></Blob>", "",
 			"<EnumerationResults><Blobs>%s</Blobs><NextMarker>%s</NextMarker></EnumerationResults>",
 		},
 	} {
@@ -178,16 +220,19 @@ func TestListsGoOnAfterEmptyPages(t *testing.T) {
 			if query.Get("prefix") != "a/b/log/" || !slices.Equal(query[api.from], []string{"a/b/log/1"}) {
 				t.Errorf("%s asks for %s", scheme, r.URL)
 			}
+
 			token := query.Get(api.token) // as long as the number of its page
 			var items []string
 			for _, name := range pages[len(token)] {
 				items = append(items, fmt.Sprintf(api.item, name))
 			}
+
 			if token += "x"; len(token) == len(pages) {
 				token = ""
 			}
 			fmt.Fprintf(w, api.page, strings.Join(items, api.between), token)
 		})
+
 		for limit, wanted := range map[int]string{2: "[{log/2 7} {log/3 7}]", 9: "[{log/2 7} {log/3 7} {log/4 7} {log/5 7}]"} {
 			if got, err := b.List(t.Context(), "log/", "log/1", limit); err != nil || fmt.Sprint(got) != wanted {
 				t.Errorf("%s: %v, %v; want %s", scheme, got, err, wanted)
@@ -216,9 +261,11 @@ func TestAzureTakesASASAsPeopleTypeIt(t *testing.T) {
 	t.Parallel()
 	const token = "sv=2022-11-02&sp=rwdl&se=2999-01-02T03%3A04%3A05Z&sig=" + secret + "%2B%2F%3D"
 	decoded, _ := url.PathUnescape(token)
+
 	endpoint := stub(t, func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
-		if r.URL.Path != "/acme/logs/log/1" || q.Get("sig") != secret+"+/=" || q.Get("sv") != "2022-11-02" || q.Get("api-version") != "2026-02-06" ||
+		if r.URL.Path != "/acme/logs/log/1" || q.Get("sig") != secret+"+/=" || q.Get("sv") != "2022-11-02" ||
+			q.Get("api-version") != "2026-02-06" ||
 			!slices.Equal(r.Header.Values("X-Ms-Version"), []string{"2026-02-06"}) || r.Header.Get("Authorization") != "" ||
 			r.Header.Get("If-None-Match") != "*" || r.Header.Get("Content-Md5") == "" {
 			t.Errorf("%s %v", r.URL, r.Header)
@@ -226,12 +273,17 @@ func TestAzureTakesASASAsPeopleTypeIt(t *testing.T) {
 		w.Header().Set("Etag", `"1"`)
 		w.WriteHeader(http.StatusCreated)
 	})
+
 	for _, typed := range []string{
-		token, "?" + token, `"` + token + "\"\r\n", " '?" + token + "' # until 2999", "https://acme.blob.core.windows.net/logs?" + token,
-		"SharedAccessSignature=" + token, "sharedaccesssignature=?" + token + ";", token + " # ours", decoded, strings.ReplaceAll(token, "&", "&amp;"),
+		token, "?" + token, `"` + token + "\"\r\n", " '?" + token + "' # until 2999",
+		"https://acme.blob.core.windows.net/logs?" + token,
+		"SharedAccessSignature=" + token, "sharedaccesssignature=?" + token + ";", token + " # ours", decoded,
+		strings.ReplaceAll(token, "&", "&amp;"),
 	} {
 		env := with(with(azureKey, "AZURE_STORAGE_SAS_TOKEN", typed), "AZURE_STORAGE_ACCOUNT", `"Acme" `)
-		want(t, open(t, "az://logs", bucket.Options{Endpoint: endpoint + "/acme/"}, env).Create(t.Context(), "log/1", []byte("slot")), nil)
+		want(t,
+			open(t, "az://logs", bucket.Options{Endpoint: endpoint + "/acme/"}, env).Create(t.Context(), "log/1",
+				[]byte("slot")), nil)
 	}
 }
 
@@ -261,6 +313,8 @@ func TestNoErrorShowsASAS(t *testing.T) {
 		}},
 	} {
 		env := with(azureKey, "AZURE_STORAGE_SAS_TOKEN", "se="+c.expiry+"&sig="+secret+"%3D")
-		tells(t, open(t, "az://logs", bucket.Options{Endpoint: stub(t, c.answer)}, env).Create(t.Context(), "log/1", []byte("slot")), says)
+		tells(t,
+			open(t, "az://logs", bucket.Options{Endpoint: stub(t, c.answer)}, env).Create(t.Context(), "log/1",
+				[]byte("slot")), says)
 	}
 }

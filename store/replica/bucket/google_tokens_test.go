@@ -28,7 +28,8 @@ var privateKey = sync.OnceValue(func() string {
 // serviceAccount returns the text of a key whose tokens come from a stub.
 func serviceAccount(t *testing.T, tokens http.HandlerFunc) string {
 	text, _ := json.MarshalIndent(map[string]string{
-		"type": "service_account", "client_email": "oncelog@example.test", "private_key": privateKey(), "token_uri": stub(t, tokens),
+		"type": "service_account", "client_email": "oncelog@example.test", "private_key": privateKey(),
+		"token_uri": stub(t, tokens),
 	}, "", "  ")
 	return string(text)
 }
@@ -51,6 +52,7 @@ func TestGoogleKeyAsPeopleSaveIt(t *testing.T) {
 	t.Parallel()
 	var issued atomic.Int64
 	key := serviceAccount(t, numberedTokens(&issued, 3600))
+
 	endpoint := stub(t, func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, `{"name":"log/1","size":"4"}`)
 		if r.URL.String() != "/upload/storage/v1/b/logs/o?ifGenerationMatch=0&name=log%2F1&uploadType=media" ||
@@ -58,6 +60,7 @@ func TestGoogleKeyAsPeopleSaveIt(t *testing.T) {
 			t.Errorf("%s %v", r.URL, r.Header)
 		}
 	})
+
 	wide := "\xff\xfe" + strings.Join(strings.Split(key, ""), "\x00") + "\x00"
 	for i, text := range []string{key, "\ufeff" + strings.ReplaceAll(key, "\n", "\r\n") + "\r\n", wide} {
 		env := map[string]string{"GOOGLE_APPLICATION_CREDENTIALS": `"` + fileWith(t, text) + "\"\r"}
@@ -69,6 +72,7 @@ func TestGoogleKeyAsPeopleSaveIt(t *testing.T) {
 			t.Errorf("%d tokens for %d buckets", issued.Load(), i+1)
 		}
 	}
+
 	for text, says := range map[string]string{
 		"":                                   "not a JSON object",
 		"[default]\nkey = " + secret:         "not a JSON object",
@@ -100,6 +104,7 @@ func TestGoogleTokensAreRenewed(t *testing.T) {
 				}
 				fmt.Fprint(w, `{"name":"log/1","size":"4"}`)
 			})
+
 			key := fileWith(t, serviceAccount(t, numberedTokens(&issued, c.seconds)))
 			b := open(t, "gs://logs", bucket.Options{Endpoint: endpoint, CredentialsFile: key}, nil)
 			for deadline := time.Now().Add(time.Minute); !renewed.Load(); time.Sleep(50 * time.Millisecond) {

@@ -30,6 +30,7 @@ func (u *resumable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	switch r.Method {
 	case http.MethodPost:
 		w.Header().Set("Location", "http://elsewhere.invalid/upload?upload_id="+secret)
@@ -38,12 +39,14 @@ func (u *resumable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, "{}")
 		return
 	}
+
 	var from, to, size int
 	if _, err := fmt.Sscanf(r.Header.Get("Content-Range"), "bytes %d-%d/%d", &from, &to, &size); err != nil ||
 		from > len(u.content) || to+1-from != len(body) || to+1 < size && len(body)%(256<<10) != 0 {
 		googleError(403, "invalid", "A wrong range.")(w, r)
 		return
 	}
+
 	fresh := body[len(u.content)-from:]
 	u.content = append(u.content, fresh[:min(len(fresh), u.keep)]...)
 	sum := binary.BigEndian.AppendUint32(nil, crc32.Checksum(u.content, crc32.MakeTable(crc32.Castagnoli)))
@@ -63,6 +66,7 @@ func TestGoogleUploadGoesOnWhereGoogleIs(t *testing.T) {
 	t.Parallel()
 	base := make([]byte, 9<<20+1)
 	rand.Read(base)
+
 	for name, u := range map[string]*resumable{
 		"it keeps less than it gets": {keep: 768 << 10},
 		"answers are lost":           {keep: 8 << 20, lose: map[int]bool{1: true, 3: true}},
@@ -100,6 +104,7 @@ func TestGoogleUploadThatFails(t *testing.T) {
 				w.WriteHeader(http.StatusNoContent)
 			}
 		})
+
 		if tells(t, b.Upload(t.Context(), "base/1", strings.NewReader("base"), 4), says); deleted.Load() != strings.HasPrefix(says, "8") {
 			t.Errorf("%s: deleted is %t", says, deleted.Load())
 		}

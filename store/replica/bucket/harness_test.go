@@ -49,7 +49,8 @@ func cloud(t *testing.T, scheme string, h http.HandlerFunc) bucket.Bucket {
 // tells expects an error with some words, and without the secret.
 func tells(t *testing.T, err error, words string) {
 	t.Helper()
-	if err == nil || !strings.Contains(err.Error(), words) || strings.Contains(err.Error(), secret) || strings.Contains(err.Error(), "\n") {
+	if err == nil || !strings.Contains(err.Error(), words) || strings.Contains(err.Error(), secret) ||
+		strings.Contains(err.Error(), "\n") {
 		t.Errorf("got %v, want one line with %q and no secret", err, words)
 	}
 }

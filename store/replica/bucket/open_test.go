@@ -25,28 +25,57 @@ func TestEndpointAndRegion(t *testing.T) {
 		address, region string
 	}{
 		{S3Options{}, "", "https://logs.s3.dualstack.us-east-1.amazonaws.com/", "us-east-1"},
-		{S3Options{}, "AWS_REGION= AWS_DEFAULT_REGION=eu-west-1", "https://logs.s3.dualstack.eu-west-1.amazonaws.com/", "eu-west-1"},
-		{S3Options{}, "AWS_REGION='xx-new-9'\r AWS_DEFAULT_REGION=eu-west-1", "https://logs.s3.dualstack.xx-new-9.amazonaws.com/", "xx-new-9"},
-		{S3Options{Region: "cn-north-1"}, "AWS_REGION=eu-west-1", "https://logs.s3.dualstack.cn-north-1.amazonaws.com.cn/", "cn-north-1"},
-		{S3Options{Endpoint: "https://s3.xx-new-9.amazonaws.com"}, "AWS_REGION=us-east-1", "https://s3.xx-new-9.amazonaws.com/logs/", "xx-new-9"},
-		{S3Options{Endpoint: "https://s3.eu-west-1.amazonaws.com", InHost: true}, "", "https://logs.s3.eu-west-1.amazonaws.com/", "eu-west-1"},
-		{S3Options{Endpoint: "https://s3.amazonaws.com"}, "AWS_REGION=eu-west-1", "https://s3.eu-west-1.amazonaws.com/logs/", "eu-west-1"},
-		{S3Options{}, `AWS_ENDPOINT_URL=https://all.test AWS_ENDPOINT_URL_S3="https://s3.test" AWS_REGION=auto`, "https://s3.test/logs/", "auto"},
+		{
+			S3Options{}, "AWS_REGION= AWS_DEFAULT_REGION=eu-west-1",
+			"https://logs.s3.dualstack.eu-west-1.amazonaws.com/", "eu-west-1",
+		},
+		{
+			S3Options{}, "AWS_REGION='xx-new-9'\r AWS_DEFAULT_REGION=eu-west-1",
+			"https://logs.s3.dualstack.xx-new-9.amazonaws.com/", "xx-new-9",
+		},
+		{
+			S3Options{Region: "cn-north-1"}, "AWS_REGION=eu-west-1",
+			"https://logs.s3.dualstack.cn-north-1.amazonaws.com.cn/", "cn-north-1",
+		},
+		{
+			S3Options{Endpoint: "https://s3.xx-new-9.amazonaws.com"}, "AWS_REGION=us-east-1",
+			"https://s3.xx-new-9.amazonaws.com/logs/", "xx-new-9",
+		},
+		{
+			S3Options{Endpoint: "https://s3.eu-west-1.amazonaws.com", InHost: true}, "",
+			"https://logs.s3.eu-west-1.amazonaws.com/", "eu-west-1",
+		},
+		{
+			S3Options{Endpoint: "https://s3.amazonaws.com"}, "AWS_REGION=eu-west-1",
+			"https://s3.eu-west-1.amazonaws.com/logs/", "eu-west-1",
+		},
+		{
+			S3Options{}, `AWS_ENDPOINT_URL=https://all.test AWS_ENDPOINT_URL_S3="https://s3.test" AWS_REGION=auto`,
+			"https://s3.test/logs/", "auto",
+		},
 		{S3Options{}, `AWS_ENDPOINT_URL=https://all.test AWS_ENDPOINT_URL_S3=""`, "https://all.test/logs/", "us-east-1"},
-		{S3Options{Endpoint: "http://flag.test:9000"}, "AWS_ENDPOINT_URL_S3=https://s3.test", "http://flag.test:9000/logs/", "us-east-1"},
+		{
+			S3Options{Endpoint: "http://flag.test:9000"}, "AWS_ENDPOINT_URL_S3=https://s3.test",
+			"http://flag.test:9000/logs/", "us-east-1",
+		},
 	} {
-		variables := map[string]string{"AWS_ACCESS_KEY_ID": ` "id" `, "AWS_SECRET_ACCESS_KEY": "secret\n", "AWS_SESSION_TOKEN": `""`}
+		variables := map[string]string{
+			"AWS_ACCESS_KEY_ID": ` "id" `, "AWS_SECRET_ACCESS_KEY": "secret\n", "AWS_SESSION_TOKEN": `""`,
+		}
 		for setting := range strings.SplitSeq(c.variables, " ") {
 			name, value, _ := strings.Cut(setting, "=")
 			variables[name] = value
 		}
+
 		c.options.Getenv = func(name string) string { return variables[name] }
 		s, err := OpenS3("s3://logs", c.options)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		signed, err := s.core.PresignedGetObject(t.Context(), s.bucket, "x", time.Minute, nil)
-		if err != nil || !strings.HasPrefix(signed.String(), c.address+"x?") || strings.Split(signed.Query().Get("X-Amz-Credential"), "/")[2] != c.region {
+		if err != nil || !strings.HasPrefix(signed.String(), c.address+"x?") ||
+			strings.Split(signed.Query().Get("X-Amz-Credential"), "/")[2] != c.region {
 			t.Errorf("%s %s: %s, %v", c.options.Endpoint, c.variables, signed, err)
 		}
 		if k := s.keys.keys; k.AccessKeyID != "id" || k.SecretAccessKey != "secret" || k.SessionToken != "" {
@@ -68,7 +97,8 @@ func TestCredentialsAsPeopleSaveThem(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if k, err := readCredentials(file, profile); err != nil || k.AccessKeyID != "id" || k.SecretAccessKey != "a/b#c+=" || k.SessionToken != "" {
+		if k, err := readCredentials(file, profile); err != nil || k.AccessKeyID != "id" ||
+			k.SecretAccessKey != "a/b#c+=" || k.SessionToken != "" {
 			t.Errorf("%q: %+v, %v", text, k, err)
 		}
 		if k, err := readCredentials(file, profile+".other"); err == nil {
@@ -88,12 +118,14 @@ func TestKeysOfARoleLastUntilTheyExpire(t *testing.T) {
 			}
 			return credentials.Value{AccessKeyID: "id", Expiration: time.Now().Add(time.Hour)}, nil
 		}})
+
 		after := func(d time.Duration) error {
 			time.Sleep(d)
 			_, err := client.GetWithContext(nil)
 			synctest.Wait()
 			return err
 		}
+
 		if err := errors.Join(after(0), after(47*time.Minute)); err != nil || fetches.Load() != 1 {
 			t.Fatalf("%v after %d requests", err, fetches.Load())
 		}
@@ -104,6 +136,7 @@ func TestKeysOfARoleLastUntilTheyExpire(t *testing.T) {
 		if err := after(2 * time.Minute); !errors.Is(err, ErrExpired) {
 			t.Errorf("after their end: %v", err)
 		}
+
 		away.Store(false)
 		if err := after(0); err != nil {
 			t.Error(err)
@@ -123,7 +156,9 @@ func TestUnknownRegionDoesNotGoToAnother(t *testing.T) {
 		{"our.logs", "eu-west-1", "", ""},
 		{"logs", "us-gov-west-1", "", ""},
 	} {
-		_, err := OpenS3("s3://"+c.name, S3Options{Region: c.region, Endpoint: c.endpoint, Getenv: func(name string) string { return keys[name] }})
+		_, err := OpenS3("s3://"+c.name, S3Options{
+			Region: c.region, Endpoint: c.endpoint, Getenv: func(name string) string { return keys[name] },
+		})
 		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
 			t.Errorf("%+v: %v", c, err)
 		}

@@ -24,17 +24,21 @@ func TestSuccessWithoutProofIsNoAnswer(t *testing.T) {
 			fmt.Fprint(w, "<html><body>Back soon</body></html>")
 		},
 	} {
-		for _, b := range []bucket.Bucket{serve(t, bucket.S3Options{Getenv: keys}, answer), cloud(t, "gs", answer), cloud(t, "az", answer)} {
+		for _, b := range []bucket.Bucket{
+			serve(t, bucket.S3Options{Getenv: keys}, answer), cloud(t, "gs", answer), cloud(t, "az", answer),
+		} {
 			ctx := t.Context()
 			results := map[string]error{
 				"Create": b.Create(ctx, "log/1", []byte("slot")),
 				"Upload": b.Upload(ctx, "base/1", strings.NewReader("base"), 4),
 				"Delete": b.Delete(ctx, "log/1"),
 			}
+
 			_, results["List"] = b.List(ctx, "log/", "", 1)
 			_, _, results["Get"] = b.Get(ctx, "log/1")
 			for call, err := range results {
-				if err == nil || errors.Is(err, bucket.ErrRefused) || errors.Is(err, bucket.ErrMissing) || errors.Is(err, bucket.ErrExists) {
+				if err == nil || errors.Is(err, bucket.ErrRefused) || errors.Is(err, bucket.ErrMissing) ||
+					errors.Is(err, bucket.ErrExists) {
 					t.Errorf("%s at %s, answered with %s: %v", call, b, name, err)
 				}
 			}

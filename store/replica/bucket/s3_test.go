@@ -24,6 +24,7 @@ func TestOpenRefuses(t *testing.T) {
 	if err := os.WriteFile(file, []byte("hunter2\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	const local = "http://127.0.0.1:1"
 	for _, c := range []struct {
 		url  string
@@ -40,7 +41,8 @@ func TestOpenRefuses(t *testing.T) {
 		{"s3://logs", bucket.S3Options{Endpoint: local, Getenv: keys, CredentialsFile: file}, "AWS's format"},
 		{"s3://logs", bucket.S3Options{Endpoint: local, Getenv: keys, CredentialsFile: file + "x"}, file + "x"},
 	} {
-		if _, err := bucket.OpenS3(c.url, c.o); err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "hunter2") {
+		if _, err := bucket.OpenS3(c.url, c.o); err == nil || !strings.Contains(err.Error(), c.want) ||
+			strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v, want %q", c.url, err, c.want)
 		}
 	}
@@ -49,9 +51,11 @@ func TestOpenRefuses(t *testing.T) {
 func TestCreateIsOneConditionalRequest(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "credentials")
-	if err := os.WriteFile(file, []byte("\ufeff[work]\r\naws_access_key_id = from-file\r\naws_secret_access_key = a#b\r\n"), 0o600); err != nil {
+	if err := os.WriteFile(file,
+		[]byte("\ufeff[work]\r\naws_access_key_id = from-file\r\naws_secret_access_key = a#b\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	env := map[string]string{"AWS_PROFILE": "work", "AWS_REGION": "eu-north-1"}
 	var requests atomic.Int64
 	b := serve(t, bucket.S3Options{CredentialsFile: file, Getenv: func(name string) string { return env[name] }}, func(w http.ResponseWriter, r *http.Request) {
@@ -59,11 +63,13 @@ func TestCreateIsOneConditionalRequest(t *testing.T) {
 		body, _ := io.ReadAll(r.Body)
 		signed := r.Header.Get("Authorization")
 		if r.URL.Path != "/logs/a/b/log/1" || r.Header.Get("If-None-Match") != "*" || string(body) != "content" ||
-			len(r.Header.Get("X-Amz-Content-Sha256")) != 64 || !strings.Contains(signed, "=from-file/") || !strings.Contains(signed, "/eu-north-1/") {
+			len(r.Header.Get("X-Amz-Content-Sha256")) != 64 || !strings.Contains(signed, "=from-file/") ||
+			!strings.Contains(signed, "/eu-north-1/") {
 			t.Errorf("%s %v %q", r.URL, r.Header, body)
 		}
 		w.WriteHeader(http.StatusServiceUnavailable)
 	})
+
 	if err := b.Create(t.Context(), "log/1", []byte("content")); err == nil || requests.Load() != 1 {
 		t.Errorf("%v after %d requests", err, requests.Load())
 	}
@@ -74,6 +80,7 @@ func TestAnswers(t *testing.T) {
 	said := func(code string) string {
 		return fmt.Sprintf("<Error><Code>%s</Code><Message>Why.</Message></Error>", code)
 	}
+
 	for _, c := range []struct {
 		status int
 		body   string
@@ -161,6 +168,7 @@ func TestUploadsAsStoresDemandThem(t *testing.T) {
 			body, _ := io.ReadAll(r.Body)
 			sum := md5.Sum(body)
 			w.Header().Set("Etag", `"1"`)
+
 			switch {
 			case r.Method == http.MethodPut && r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]):
 				refuse(w, 403, "MissingContentMD5")
@@ -177,6 +185,7 @@ func TestUploadsAsStoresDemandThem(t *testing.T) {
 				fmt.Fprint(w, "<ListBucketResult><Contents><Key>a/b/base/1</Key><Size>4</Size></Contents></ListBucketResult>")
 			}
 		})
+
 		want(t, b.Create(t.Context(), "log/1", []byte("slot")), nil)
 		if err := b.Upload(t.Context(), "base/1", strings.NewReader("base"), 4); err != nil || !exists.Load() {
 			t.Errorf("%s: %v", name, err)
@@ -194,6 +203,7 @@ func TestRangeIsRightEvenIfItIsIgnored(t *testing.T) {
 			w.Header().Set("Etag", `"1"`)
 			http.ServeContent(w, r, "", time.Now(), strings.NewReader("0123456789"))
 		})
+
 		content, err := b.GetRange(t.Context(), "base/1", 7, 3)
 		want(t, err, nil)
 		if got, _ := io.ReadAll(content); string(got) != "789" {
@@ -208,12 +218,14 @@ func TestCredentialsFileIsReadAgain(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "credentials")
 	save := func(text string) { want(t, os.WriteFile(file, []byte(text), 0o600), nil) }
 	save("[default]\naws_access_key_id = old\naws_secret_access_key = 1\n")
+
 	b := serve(t, bucket.S3Options{CredentialsFile: file, Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Etag", `"1"`)
 		if !strings.Contains(r.Header.Get("Authorization"), "=new/") {
 			refuse(w, 400, "ExpiredToken")
 		}
 	})
+
 	until := func(says string) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -225,6 +237,7 @@ func TestCredentialsFileIsReadAgain(t *testing.T) {
 			got = fmt.Sprint(b.Create(ctx, "log/1", []byte("slot")))
 		}
 	}
+
 	save("[default]\naws_acc")
 	until("they cannot be renewed")
 	save("[default]\naws_access_key_id = new\naws_secret_access_key = 2\n")
@@ -235,7 +248,8 @@ func TestObjectLockIsFound(t *testing.T) {
 	t.Parallel()
 	configured := func(rule string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {
-			fmt.Fprintf(w, "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>%s</ObjectLockConfiguration>", rule)
+			fmt.Fprintf(w,
+				"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>%s</ObjectLockConfiguration>", rule)
 		}
 	}
 	check := func(answer http.HandlerFunc) error {
@@ -244,7 +258,8 @@ func TestObjectLockIsFound(t *testing.T) {
 	err := check(configured("<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule>"))
 	want(t, err, bucket.ErrLocked)
 	tells(t, err, "its period in days is 30")
-	want(t, check(configured("<Rule><DefaultRetention><DefaultEventHold><Years>1</Years></DefaultEventHold></DefaultRetention></Rule>")), bucket.ErrLocked)
+	want(t,
+		check(configured("<Rule><DefaultRetention><DefaultEventHold><Years>1</Years></DefaultEventHold></DefaultRetention></Rule>")), bucket.ErrLocked)
 	want(t, check(configured("")), nil) // it retains only the objects that ask for it
 	want(t, check(func(w http.ResponseWriter, _ *http.Request) { refuse(w, 404, "ObjectLockConfigurationNotFoundError") }), nil)
 	want(t, check(func(w http.ResponseWriter, _ *http.Request) { refuse(w, 403, "AccessDenied") }), bucket.ErrDenied)
@@ -260,7 +275,8 @@ func TestUploadThatS3DropsIsBegunAnew(t *testing.T) {
 		b := serve(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
 			switch body, _ := io.ReadAll(r.Body); {
 			case r.URL.Query().Has("uploads"):
-				fmt.Fprintf(w, "<InitiateMultipartUploadResult><UploadId>%d</UploadId></InitiateMultipartUploadResult>", uploads.Add(1))
+				fmt.Fprintf(w, "<InitiateMultipartUploadResult><UploadId>%d</UploadId></InitiateMultipartUploadResult>",
+					uploads.Add(1))
 			case string(body) == "base":
 				w.Header().Set("Etag", `"1"`)
 			case r.URL.Query().Get("uploadId") == "2":

@@ -38,6 +38,7 @@ func TestTransportReportsProgress(t *testing.T) {
 		if _, err := io.ReadAll(response.Body); err != nil || ctx.Err() != nil {
 			t.Errorf("while bytes move: %v, %v", err, ctx.Err())
 		}
+
 		if time.Sleep(5 * time.Second); ctx.Err() == nil {
 			t.Error("the limit has no effect")
 		}
