@@ -18,6 +18,7 @@ func TestQuantileIsNearTheTruth(t *testing.T) {
 		all = append(all, took)
 		d[store.DurationBucket(took)]++
 	}
+
 	slices.Sort(all)
 	for _, q := range []float64{0.01, 0.5, 0.9, 0.99, 0.999} {
 		want := all[int(q*float64(len(all)))]
@@ -33,11 +34,13 @@ func TestQuantileOfFew(t *testing.T) {
 	if got := d.Quantile(0.99); got != 0 {
 		t.Errorf("of nothing: %v", got)
 	}
+
 	for _, took := range []time.Duration{0, -1, time.Nanosecond, 50 * time.Microsecond} {
 		if got := store.DurationBucket(took); got != 0 {
 			t.Errorf("%v is in bucket %d", took, got)
 		}
 	}
+
 	if got := store.DurationBucket(time.Hour); got != len(d)-1 {
 		t.Errorf("an hour is in bucket %d", got)
 	}
@@ -45,6 +48,7 @@ func TestQuantileOfFew(t *testing.T) {
 	if got := d.Quantile(0.99); got < 2500*time.Microsecond || got > 3600*time.Microsecond {
 		t.Errorf("of one of 3 ms: %v", got)
 	}
+
 	later := d
 	later[store.DurationBucket(time.Second)]++
 	if got := later.Since(&d); got.Quantile(0.5) < 800*time.Millisecond {

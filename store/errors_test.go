@@ -11,7 +11,8 @@ import (
 )
 
 func TestErrorIsAskedByCode(t *testing.T) {
-	err := fmt.Errorf("append to t/0: %w", &store.Error{Code: store.CodeStorageFailed, Detail: "the disk is gone", Err: io.ErrUnexpectedEOF})
+	err := fmt.Errorf("append to t/0: %w",
+		&store.Error{Code: store.CodeStorageFailed, Detail: "the disk is gone", Err: io.ErrUnexpectedEOF})
 	if !errors.Is(err, &store.Error{Code: store.CodeStorageFailed}) {
 		t.Error("errors.Is does not find the code")
 	}
@@ -21,6 +22,7 @@ func TestErrorIsAskedByCode(t *testing.T) {
 	if !errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
 		t.Error("errors.Is does not look at the cause")
 	}
+
 	inner := store.Errorf(store.CodeOverloaded, "%d wait", 3)
 	outer := &store.Error{Code: store.CodeNotReady, Err: inner}
 	if !errors.Is(outer, &store.Error{Code: store.CodeOverloaded}) || store.CodeOf(outer) != store.CodeNotReady {

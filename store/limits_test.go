@@ -33,6 +33,7 @@ func TestDefaultConfig(t *testing.T) {
 	if err := store.CheckTopic(1, c); err != nil {
 		t.Errorf("the default is not valid: %v", err)
 	}
+
 	const week = 7 * 24 * 60 * 60 * 1000
 	want := store.Config{
 		RetentionMs: -1, RetentionBytes: -1, SegmentBytes: 64 << 20, SegmentMs: week,
@@ -63,6 +64,7 @@ func TestCheckTopic(t *testing.T) {
 		{"maxProducers", 1, sequence.Max, func(c *store.Config, v int64) { c.MaxProducers = v }},
 		{"idempotencyMs", 1, sequence.Max, func(c *store.Config, v int64) { c.IdempotencyMs = v }},
 	}
+
 	for _, s := range settings {
 		for v, ok := range map[int64]bool{s.min: true, s.max: true, s.min - 1: false, s.max + 1: false} {
 			c := store.DefaultConfig()
@@ -70,6 +72,7 @@ func TestCheckTopic(t *testing.T) {
 			checkRefusal(t, store.CheckTopic(1, c), ok, s.member, v)
 		}
 	}
+
 	for v, ok := range map[int]bool{1: true, 1024: true, 0: false, -1: false, 1025: false} {
 		checkRefusal(t, store.CheckTopic(v, store.DefaultConfig()), ok, "partitions", int64(v))
 	}
@@ -92,6 +95,7 @@ func TestCheckSize(t *testing.T) {
 	c.MaxBatchBytes = 8 << 20
 	small := c
 	small.MaxBatchBytes = 10
+
 	for _, k := range []struct {
 		name          string
 		config        store.Config
@@ -106,7 +110,11 @@ func TestCheckSize(t *testing.T) {
 		{"a large batch", c, batch.Batch{Count: 9, LargestRecord: 1 << 20, PayloadBytes: 8<<20 + 1}, 8 << 20, 8<<20 + 1},
 		{"at the topic's limit", small, batch.Batch{Count: 1, LargestRecord: 10, PayloadBytes: 10}, 0, 0},
 		{"above the topic's limit", small, batch.Batch{Count: 1, LargestRecord: 11, PayloadBytes: 11}, 10, 11},
-		{"everything: the number of records is told first", small, batch.Batch{Count: 70_000, LargestRecord: 2 << 20, PayloadBytes: 9 << 20}, 65_536, 70_000},
+		{
+			"everything: the number of records is told first", small, batch.Batch{
+				Count: 70_000, LargestRecord: 2 << 20, PayloadBytes: 9 << 20,
+			}, 65_536, 70_000,
+		},
 	} {
 		err := store.CheckSize(k.config, &k.batch)
 		if k.limit == 0 {
@@ -128,6 +136,7 @@ func TestSizeIsOfThePayload(t *testing.T) {
 		Key: []byte("kk"), Value: []byte("vvv"), Headers: []batch.Header{{Name: "n", Value: "vvvv"}},
 		Timestamp: 1, ValueForm: batch.FormRaw, ContentType: strings.Repeat("m", 100),
 	})
+
 	built := b.Build()
 	c := store.DefaultConfig()
 	if c.MaxBatchBytes = 10; store.CheckSize(c, &built) != nil {

@@ -71,6 +71,7 @@ func TestRefusal(t *testing.T) {
 	claimed, heir := attempt(14, 1, 1), attempt(20, 1, 1)
 	claimed.Named, claimed.Claimed = true, 9
 	heir.Named, heir.Claimed, heir.Epoch = true, 9, 9
+
 	for name, c := range map[string]struct {
 		state   sequence.State
 		attempt sequence.Attempt
@@ -91,7 +92,9 @@ func TestRefusal(t *testing.T) {
 		"gap": {
 			live, attempt(20, 2, 1), store.CodeOutOfOrderSequence,
 			[]string{"sequence 20 ", " 6 ahead ", "expected 14;"},
-			store.SequenceError{OriginalOffset: -1, Passing: true, ExpectedSeq: 14, ReceivedSeq: 20, LastSeq: &last, CurrentEpoch: &epoch},
+			store.SequenceError{
+				OriginalOffset: -1, Passing: true, ExpectedSeq: 14, ReceivedSeq: 20, LastSeq: &last, CurrentEpoch: &epoch,
+			},
 		},
 		"gap of an unknown producer": {
 			nothing, attempt(20, 2, 1), store.CodeOutOfOrderSequence,
@@ -101,12 +104,16 @@ func TestRefusal(t *testing.T) {
 		"higher epoch that goes on": {
 			live, young, store.CodeOutOfOrderSequence,
 			[]string{"epoch 4 is new", "sequence 0, not 14"},
-			store.SequenceError{OriginalOffset: -1, Passing: true, ExpectedSeq: 0, ReceivedSeq: 14, LastSeq: &last, CurrentEpoch: &epoch},
+			store.SequenceError{
+				OriginalOffset: -1, Passing: true, ExpectedSeq: 0, ReceivedSeq: 14, LastSeq: &last, CurrentEpoch: &epoch,
+			},
 		},
 		"higher epoch that goes on after expiry": {
 			tomb, young, store.CodeOutOfOrderSequence,
 			[]string{"epoch 4 is new", "sequence 0, not 14"},
-			store.SequenceError{OriginalOffset: -1, Passing: true, ExpectedSeq: 0, ReceivedSeq: 14, LastSeq: &last, CurrentEpoch: &epoch},
+			store.SequenceError{
+				OriginalOffset: -1, Passing: true, ExpectedSeq: 0, ReceivedSeq: 14, LastSeq: &last, CurrentEpoch: &epoch,
+			},
 		},
 		"fenced": {
 			live, old, store.CodeProducerFenced,
@@ -116,7 +123,10 @@ func TestRefusal(t *testing.T) {
 		"fenced, but stored": {
 			bumped, attempt(12, 2, 1), store.CodeProducerFenced,
 			[]string{"epoch 3 ", "epoch 4", "offset 160"},
-			store.SequenceError{ReceivedSeq: 12, LastSeq: new(int64(0)), CurrentEpoch: new(int64(4)), OriginalOffset: 160, Outcome: sequence.Applied},
+			store.SequenceError{
+				ReceivedSeq: 12, LastSeq: new(int64(0)), CurrentEpoch: new(int64(4)), OriginalOffset: 160,
+				Outcome: sequence.Applied,
+			},
 		},
 		"fenced by a claim": {
 			live, claimed, store.CodeProducerFenced,
@@ -126,12 +136,16 @@ func TestRefusal(t *testing.T) {
 		"gap after a claim": {
 			live, heir, store.CodeOutOfOrderSequence,
 			[]string{"sequence 20 ", " 6 ahead ", "expected 14;"},
-			store.SequenceError{ExpectedSeq: 14, ReceivedSeq: 20, LastSeq: &last, CurrentEpoch: new(int64(9)), OriginalOffset: -1, Passing: true},
+			store.SequenceError{
+				ExpectedSeq: 14, ReceivedSeq: 20, LastSeq: &last, CurrentEpoch: new(int64(9)), OriginalOffset: -1, Passing: true,
+			},
 		},
 		"expired": {
 			tomb, attempt(14, 1, 1), store.CodeProducerExpired,
 			[]string{"sequence 13 ", "epoch 3;"},
-			store.SequenceError{OriginalOffset: -1, ReceivedSeq: 14, LastSeq: &last, CurrentEpoch: &epoch, LastEpoch: 3, ExpiredAt: arrival},
+			store.SequenceError{
+				OriginalOffset: -1, ReceivedSeq: 14, LastSeq: &last, CurrentEpoch: &epoch, LastEpoch: 3, ExpiredAt: arrival,
+			},
 		},
 	} {
 		v := sequence.Check(&c.state, c.attempt)
@@ -142,6 +156,7 @@ func TestRefusal(t *testing.T) {
 		if d := cmp.Diff(&c.want, e.Sequence); d != "" {
 			t.Errorf("%s:\n%s", name, d)
 		}
+
 		for _, s := range c.says {
 			if !strings.Contains(e.Detail, s) {
 				t.Errorf("%s: %q does not say %q", name, e.Detail, s)

@@ -12,6 +12,7 @@ func TestTurnsForgetUnusedKeys(t *testing.T) {
 	for key := range 1000 {
 		turns.Of(key, 1)
 	}
+
 	for left, deadline := 0, time.Now().Add(time.Minute); left != 1; {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d keys are remembered, and one is in use", left)

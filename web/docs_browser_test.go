@@ -288,6 +288,7 @@ func TestDocsExamplesWork(t *testing.T) {
 	if want := operations(t); !slices.Equal(slices.Sorted(slices.Values(shown)), want) {
 		t.Errorf("shown are %v, not %v", shown, want)
 	}
+
 	var answers []answer
 	for _, operation := range numbered {
 		a := p.tryOut(operation)
@@ -297,21 +298,26 @@ func TestDocsExamplesWork(t *testing.T) {
 	if t.Failed() {
 		return // the others need what these have made
 	}
-	if first, again := answers[2].Body, answers[3].Body; !strings.Contains(first, `"duplicate": false`) || !strings.Contains(again, `"duplicate": true`) {
+	if first, again := answers[2].Body, answers[3].Body; !strings.Contains(first, `"duplicate": false`) ||
+		!strings.Contains(again, `"duplicate": true`) {
 		t.Errorf("the append and its retry: %s\n%s", first, again)
 	}
+
 	if read := answers[4].Body; !strings.Contains(read, `"nextOffset": 3`) {
 		t.Errorf("read: %s", read)
 	}
 	allocated := regexp.MustCompile(`"pid": [1-9]\d*,`).FindString(answers[1].Body)
+
 	rest := slices.DeleteFunc(shown, func(operation string) bool {
 		return operation == "events" || slices.Contains(slices.Concat(numbered, hooks, last), operation) ||
 			!*docsAll && !slices.Contains(some, operation)
 	})
+
 	topic := eval[string](p, `document.querySelector("#topic").textContent`)
 	if rest = append(rest, last...); *docsAll {
 		rest = slices.Insert(rest, len(rest)-2, hooks...) // before the topic is closed and deleted
 	}
+
 	for _, operation := range rest {
 		switch operation {
 		case "receiveWebhook":
@@ -321,6 +327,7 @@ func TestDocsExamplesWork(t *testing.T) {
 		case "describeEvent":
 			p.sendSigned(topic, `{"id":"evt_1"}`)
 		}
+
 		a := p.tryOut(operation)
 		if operation != "receiveWebhook" {
 			a.check(t, operation)
@@ -352,6 +359,7 @@ func (p *docsPage) send(method, path, body string, header http.Header) {
 	if err != nil {
 		p.tb.Fatal(err)
 	}
+
 	r.Header = header
 	r.Header.Set("Content-Type", "application/json")
 	answer, err := http.DefaultClient.Do(r)
@@ -373,12 +381,14 @@ func operations(t *testing.T) []string {
 	if err := json.Unmarshal(spec.JSON(), &document); err != nil {
 		t.Fatal(err)
 	}
+
 	var all []string
 	for _, methods := range document.Paths {
 		for _, op := range methods {
 			all = append(all, op.OperationID)
 		}
 	}
+
 	slices.Sort(all)
 	return all
 }
@@ -390,17 +400,22 @@ func TestDocsOnAPhone(t *testing.T) {
 	const height = 664 // what a browser leaves of a phone's screen
 	p.screen(390, height)
 	p.open()
+
 	first := eval[struct {
 		ID     string
 		Bottom float64
-	}](p, `({ID: document.querySelector(".opblock").id, Bottom: document.querySelector(".opblock").getBoundingClientRect().bottom})`)
+	}](p,
+		`({ID: document.querySelector(".opblock").id, Bottom: document.querySelector(".opblock").getBoundingClientRect().bottom})`)
 	if !strings.HasSuffix(first.ID, "-allocateProducer") || first.Bottom > 2*height {
 		t.Errorf("the first operation is %+v", first)
 	}
-	leading := eval[[]string](p, `[...document.querySelectorAll(".opblock-tag-section")].map(section => section.querySelector(".opblock").id.split("-").pop())`)
+
+	leading := eval[[]string](p,
+		`[...document.querySelectorAll(".opblock-tag-section")].map(section => section.querySelector(".opblock").id.split("-").pop())`)
 	if want := []string{"allocateProducer", "appendBatch", "takeSnapshots"}; !slices.Equal(leading[:3], want) {
 		t.Errorf("the sections begin with %q, want %q first", leading, want)
 	}
+
 	for i, want := range []string{`"partitions"`, `"pid"`, `"duplicate": false`, `"duplicate": true`, `"offset": 2`} {
 		a := p.tryOut(tour[i])
 		if a.check(t, tour[i]); !strings.Contains(a.Body, want) {
@@ -415,6 +430,7 @@ func TestDocsTour(t *testing.T) {
 	p := openDocs(t)
 	p.screen(1280, 900)
 	p.open()
+
 	for _, operation := range []string{"putTopic", "readTopic", "receiveWebhook"} {
 		p.do(
 			chromedp.ScrollIntoView(chromedp.CSS("h1")),
@@ -423,6 +439,7 @@ func TestDocsTour(t *testing.T) {
 		p.until(`document.querySelector('.opblock.is-open[id$="-` + operation + `"] .try-out__btn')`)
 		p.until(`Math.abs(document.querySelector('.opblock[id$="-` + operation + `"]').getBoundingClientRect().top) < 100`)
 	}
+
 	eval[chromedp.Void](p, `document.querySelector('.opblock[id$="-events"] .opblock-summary-control').click()`)
 	p.until(`document.querySelector('.opblock[id$="-events"] .responses-wrapper')`)
 	if eval[bool](p, `document.querySelector('.opblock[id$="-events"] .try-out__btn') !== null`) {
@@ -440,8 +457,10 @@ func TestDocsInTheDark(t *testing.T) {
 		if got := eval[bool](p, `document.documentElement.classList.contains("dark-mode")`); got != (theme == "dark") {
 			t.Errorf("Swagger UI has its dark colours in the %s: %v", theme, got)
 		}
-		return eval[string](p, `getComputedStyle(document.querySelector(".opblock")).backgroundColor + getComputedStyle(document.querySelector(".opblock-summary-path")).color`)
+		return eval[string](p,
+			`getComputedStyle(document.querySelector(".opblock")).backgroundColor + getComputedStyle(document.querySelector(".opblock-summary-path")).color`)
 	}
+
 	if light, dark := colours("light"), colours("dark"); light == dark {
 		t.Errorf("both are %s", light)
 	}
@@ -461,10 +480,12 @@ func TestProblemPagesForAll(t *testing.T) {
 	p.screen(360, 740)
 	p.do(chromedp.Navigate(p.url + "/problems"))
 	eval[chromedp.Void](p, axe)
+
 	paths := []string{"/problems"}
 	for _, problem := range openapi.ProblemTypes() {
 		paths = append(paths, problem.Path())
 	}
+
 	for _, path := range paths {
 		// They differ in nothing but this. To load each page and the checker takes longer.
 		eval[chromedp.Void](p, `(async () => {
@@ -472,12 +493,15 @@ func TestProblemPagesForAll(t *testing.T) {
 			document.title = page.title;
 			document.querySelector("main").replaceWith(page.querySelector("main"));
 		})()`)
+
 		if w := eval[[]string](p, wide); len(w) > 0 {
 			t.Errorf("%s is wider than the screen: %q", path, w)
 		}
+
 		for theme, rules := range map[string]string{"light": `{}`, "dark": `{ runOnly: ["color-contrast"] }`} {
 			p.theme(theme)
-			for _, v := range eval[[]string](p, `axe.run(`+rules+`).then(r => r.violations.map(v => v.impact + ": " + v.id + ": " + v.nodes[0].html))`) {
+			for _, v := range eval[[]string](p,
+				`axe.run(`+rules+`).then(r => r.violations.map(v => v.impact + ": " + v.id + ": " + v.nodes[0].html))`) {
 				t.Errorf("%s, %s: %s", path, theme, v)
 			}
 		}
@@ -491,13 +515,16 @@ func TestOtherOriginsStayOut(t *testing.T) {
 	p := openDocs(t)
 	other := httptest.NewServer(nil)
 	defer other.Close()
+
 	u, err := url.Parse(other.URL)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p.mu.Lock()
 	p.refused = u.Host // the browser may tell of it later than the page does
 	p.mu.Unlock()
+
 	for _, path := range []string{"/docs", "/problems"} {
 		p.do(chromedp.Navigate(p.url + path))
 		refused := eval[bool](p, `new Promise(done => {

@@ -23,6 +23,7 @@ func TestPrefix(t *testing.T) {
 			t.Errorf("%q gives %q, want %q", field, got, want)
 		}
 	}
+
 	for _, field := range []string{
 		"", "/", "log", "//other.example", `/\other.example`, "https://other.example", "/a//b", "/..", "/%2e%2e", "/a?b", "/a#b",
 		`/"><script>`, "/a b", "/a, /b", "/a\n", "/" + strings.Repeat("a", 300),

@@ -27,6 +27,7 @@ func TestProblemPages(t *testing.T) {
 		if w.Code != http.StatusOK || !strings.Contains(page, "<h1>"+html.EscapeString(p.Title)+"</h1>") {
 			t.Errorf("%s answers %d: %s", p.Path(), w.Code, page)
 		}
+
 		for _, text := range []string{p.Meaning, p.Do, p.RetrySafe()} {
 			for part := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '`' }) {
 				if part = strings.TrimPrefix(part, "- "); !strings.Contains(page, template(part)) {
@@ -37,6 +38,7 @@ func TestProblemPages(t *testing.T) {
 		if strings.Contains(page, "`") {
 			t.Errorf("%s shows markup", p.Path())
 		}
+
 		if got := strings.Count(page, "<li>") - strings.Count(page, `<li><a href="../problems/`); got != strings.Count("\n"+p.Meaning+"\n"+p.Do, "\n- ") {
 			t.Errorf("%s has %d items in its lists", p.Path(), got)
 		}
@@ -57,6 +59,7 @@ func checkSample(t *testing.T, p *openapi.ProblemType, page string) {
 	if strings.Contains(head, "Retry-After: ") != (p.RetryAfter > 0) || !strings.Contains(head, openapi.ProblemContentType) {
 		t.Errorf("%s: %s", p.Path(), head)
 	}
+
 	var got openapi.Problem
 	if err := json.Unmarshal([]byte(body), &got); err != nil {
 		t.Fatalf("%s: %v in %s", p.Path(), err, body)
@@ -71,11 +74,13 @@ func TestNoSuchProblem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for code, want := range map[string]bool{"internal": true, "none": false, "": false, "../problems": false, "internal/": false} {
 		if p.Has("/problems/"+code) != want {
 			t.Errorf("there is a page about %q: %v", code, !want)
 		}
 	}
+
 	for _, path := range []string{"/problems/", "/problems/none", "/problems/internal/"} {
 		if w := get(p, path); w.Code != http.StatusNotFound {
 			t.Errorf("%s answers %d", path, w.Code)

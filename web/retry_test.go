@@ -17,6 +17,7 @@ func TestRetryLinesAreTheTestedOnes(t *testing.T) {
 		}
 		return string(text)
 	}
+
 	page := strings.NewReplacer("\\`", "`", `\$`, "$").Replace(read("static/status/retry.js"))
 	example := regexp.MustCompile("(?s)## Retry dead letters\n.*?\n((?:const )?letters = .*?)\n```")
 	for _, client := range []string{"python", "typescript"} {

@@ -13,7 +13,9 @@ import (
 
 func TestPages(t *testing.T) {
 	h := handler(t)
-	for path, status := range map[string]int{"/": 200, "/docs": 200, "/static/index.html": 404, "/static/": 404, "/static/none.js": 404, "/x": 404} {
+	for path, status := range map[string]int{
+		"/": 200, "/docs": 200, "/static/index.html": 404, "/static/": 404, "/static/none.js": 404, "/x": 404,
+	} {
 		w := get(h, path)
 		if w.Code != status {
 			t.Errorf("%s answers %d", path, w.Code)
@@ -21,6 +23,7 @@ func TestPages(t *testing.T) {
 		if status != http.StatusOK {
 			continue
 		}
+
 		for _, link := range []string{"/openapi.json", "/problems"} {
 			if !strings.Contains(w.Body.String(), `href=".`+link+`"`) {
 				t.Errorf("%s does not link %s", path, link)
@@ -29,6 +32,7 @@ func TestPages(t *testing.T) {
 		if strings.Contains(w.Body.String(), "//") {
 			t.Errorf("%s loads something from elsewhere", path)
 		}
+
 		header := w.Header()
 		if header.Get("Content-Security-Policy") == "" || header.Get("X-Content-Type-Options") != "nosniff" ||
 			!strings.HasPrefix(header.Get("Content-Type"), "text/html") {
@@ -59,7 +63,9 @@ func TestPolicies(t *testing.T) {
 
 func checkPolicy(t *testing.T, policy string) {
 	t.Helper()
-	for _, part := range []string{"default-src 'none'", "script-src 'self'", "style-src 'self'", "connect-src 'self'", "frame-ancestors 'none'"} {
+	for _, part := range []string{
+		"default-src 'none'", "script-src 'self'", "style-src 'self'", "connect-src 'self'", "frame-ancestors 'none'",
+	} {
 		if !strings.Contains(policy, part) {
 			t.Errorf("the policy lacks %s: %s", part, policy)
 		}
@@ -80,7 +86,8 @@ func TestFilesOfPages(t *testing.T) {
 		for _, m := range names.FindAllStringSubmatch(get(h, page).Body.String(), -1) {
 			found++
 			w := get(h, m[1])
-			if w.Code != http.StatusOK || w.Header().Get("Content-Type") == "" || w.Header().Get("X-Content-Type-Options") != "nosniff" {
+			if w.Code != http.StatusOK || w.Header().Get("Content-Type") == "" ||
+				w.Header().Get("X-Content-Type-Options") != "nosniff" {
 				t.Errorf("%s: %s answers %d, %v", page, m[1], w.Code, w.Header())
 			}
 		}
@@ -97,6 +104,7 @@ func TestFilesAreAskedForAgain(t *testing.T) {
 	if first.Header().Get("Cache-Control") != "no-cache" || tag == "" {
 		t.Fatalf("headers %v", first.Header())
 	}
+
 	for header, status := range map[string]int{
 		tag: 304, "W/" + tag: 304, `"x", ` + tag: 304, `"x"`: 200, strings.Trim(tag, `"`): 200,
 	} {
@@ -110,7 +118,8 @@ func TestFilesAreCompressed(t *testing.T) {
 	h := handler(t)
 	plain := get(h, "/static/base.css")
 	for accept, coding := range map[string]string{
-		"gzip": "gzip", "br, gzip;q=0.5": "gzip", "GZIP": "gzip", "gzip;q=0": "", "gzip; q=0.0": "", "br": "", "": "", "x-gzip": "",
+		"gzip": "gzip", "br, gzip;q=0.5": "gzip", "GZIP": "gzip", "gzip;q=0": "", "gzip; q=0.0": "", "br": "", "": "",
+		"x-gzip": "",
 	} {
 		w := get(h, "/static/base.css", "Accept-Encoding: "+accept)
 		if got := w.Header().Get("Content-Encoding"); got != coding || w.Header().Get("Vary") != "Accept-Encoding" {
@@ -120,6 +129,7 @@ func TestFilesAreCompressed(t *testing.T) {
 		if coding == "" {
 			continue
 		}
+
 		z, err := gzip.NewReader(w.Body)
 		if err != nil {
 			t.Fatal(err)
@@ -131,6 +141,7 @@ func TestFilesAreCompressed(t *testing.T) {
 			t.Error("two representations have one tag")
 		}
 	}
+
 	if w := get(h, "/static/geist-latin-wght-normal.woff2", "Accept-Encoding: gzip"); w.Header().Get("Content-Encoding") != "" {
 		t.Error("a font is compressed twice")
 	}

@@ -20,11 +20,16 @@ func benchShapes() []benchShape {
 	object := []byte(`{"order":17,"items":["` + string(value[:168]) + `"],"ok":true}`)
 	shapes := []benchShape{
 		{"raw=1x1KiB", 1, batch.Record{Value: value, ValueForm: batch.FormRaw, ContentType: "application/octet-stream"}},
-		{"text=100x200B", 100, batch.Record{Key: []byte("some key"), KeyForm: batch.FormText, Value: value[:200], ValueForm: batch.FormText}},
+		{
+			"text=100x200B", 100, batch.Record{
+				Key: []byte("some key"), KeyForm: batch.FormText, Value: value[:200], ValueForm: batch.FormText,
+			},
+		},
 		{"json=100x200B", 100, batch.Record{Value: object, ValueForm: batch.FormJSON}},
 		{"headers=100x200B", 100, batch.Record{Value: value[:200], ValueForm: batch.FormText, Headers: headers}},
 		{"text=1024x1KiB", 1024, batch.Record{Value: value, ValueForm: batch.FormText}},
 	}
+
 	for i := range shapes {
 		shapes[i].record.Timestamp = batch.NoTimestamp
 	}

@@ -32,6 +32,7 @@ func TestDamageIsNoticed(t *testing.T) {
 			}
 		}
 	}
+
 	for i := range data {
 		for bits := 1; bits < 256; bits++ {
 			damaged := bytes.Clone(data)
@@ -40,6 +41,7 @@ func TestDamageIsNoticed(t *testing.T) {
 		}
 		refused("cut short", data[:i])
 	}
+
 	refused("a byte too many", append(bytes.Clone(data), 0))
 	refused("nothing", nil)
 }
@@ -121,6 +123,7 @@ func TestParseRefuses(t *testing.T) {
 		{"JSON null", 1, "\x01\x02\x00", "\x00\x04null", "tombstone"},
 		{"JSON null with spaces", 1, "\x01\x02\x00", "\x00\x06 null\n", "tombstone"},
 	}
+
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			b, err := batch.Parse(frame(c.count, []byte(c.forms), []byte(c.records)))
@@ -140,6 +143,7 @@ func TestParseRefusesFrames(t *testing.T) {
 	if _, err := batch.Parse(good); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, change := range map[string]func(b []byte){
 		"no magic":          func(b []byte) { b[0] = 'o' },
 		"half a magic":      func(b []byte) { b[1] = 'l' },
@@ -178,14 +182,15 @@ func TestReaderStopsAtFaults(t *testing.T) {
 func TestParseTakes(t *testing.T) {
 	long := strings.Repeat("m", 127)
 	for name, data := range map[string][]byte{
-		"an empty key and value":     frame(1, []byte("\x01\x01\x01"), []byte("\x01\x00\x00")),
-		"an empty media type":        frame(1, []byte("\x01\x03\x00\x00"), []byte("\x00\x00")),
-		"a long media type":          frame(1, []byte("\x01\x03\x00\x7f"+long), []byte("\x00\x00")),
-		"raw runs of two types":      frame(2, []byte("\x01\x03\x00\x00\x01\x03\x00\x01a"), []byte("\x00\x00\x00\x00")),
-		"runs that come back":        frame(3, []byte("\x01\x01\x00\x01\x00\x00\x01\x01\x00"), []byte("\x00\x00\x00\x00\x00\x00")),
-		"runs that differ in a key":  frame(2, []byte("\x01\x01\x00\x01\x01\x01"), []byte("\x00\x00\x01\x00\x00")),
-		"an empty header":            frame(1, []byte("\x01\x01\x00"), []byte("\x08\x00\x01\x00\x00")),
-		"the last timestamp":         frame(1, []byte("\x01\x01\x00"), append(binary.AppendUvarint([]byte{4}, batch.MaxTimestamp), 0)),
+		"an empty key and value":    frame(1, []byte("\x01\x01\x01"), []byte("\x01\x00\x00")),
+		"an empty media type":       frame(1, []byte("\x01\x03\x00\x00"), []byte("\x00\x00")),
+		"a long media type":         frame(1, []byte("\x01\x03\x00\x7f"+long), []byte("\x00\x00")),
+		"raw runs of two types":     frame(2, []byte("\x01\x03\x00\x00\x01\x03\x00\x01a"), []byte("\x00\x00\x00\x00")),
+		"runs that come back":       frame(3, []byte("\x01\x01\x00\x01\x00\x00\x01\x01\x00"), []byte("\x00\x00\x00\x00\x00\x00")),
+		"runs that differ in a key": frame(2, []byte("\x01\x01\x00\x01\x01\x01"), []byte("\x00\x00\x01\x00\x00")),
+		"an empty header":           frame(1, []byte("\x01\x01\x00"), []byte("\x08\x00\x01\x00\x00")),
+		"the last timestamp": frame(1, []byte("\x01\x01\x00"),
+			append(binary.AppendUvarint([]byte{4}, batch.MaxTimestamp), 0)),
 		"a tombstone with a key":     frame(1, []byte("\x01\x02\x01"), []byte("\x03\x01k")),
 		"a tombstone with all of it": frame(1, []byte("\x01\x02\x00"), []byte("\x0f\x07\x01k\x01\x01a\x01b")),
 	} {
@@ -218,6 +223,7 @@ func checkParse(t *testing.T, data []byte) {
 		}
 		return
 	}
+
 	again := build(read(t, data)...)
 	if !bytes.Equal(again.Bytes, data) || again.Digest != b.Digest || again.Count != b.Count ||
 		again.PayloadBytes != b.PayloadBytes || again.LargestRecord != b.LargestRecord {

@@ -37,6 +37,7 @@ func TestDigestIgnoresForms(t *testing.T) {
 			t.Errorf("%s: the form is not kept", name)
 		}
 	}
+
 	plain, text := value(batch.FormBytes, "v"), value(batch.FormText, "v")
 	if build(plain, plain, text).Digest != build(plain, text, text).Digest {
 		t.Error("the digest depends on where the form changes")
@@ -57,6 +58,7 @@ func TestDigestTellsPayloadsApart(t *testing.T) {
 		"swapped":    {value(batch.FormText, "b"), value(batch.FormText, "a")},
 		"one value":  {value(batch.FormText, "ab")},
 	}
+
 	for name, change := range map[string]func(*batch.Record){
 		"key":                 func(r *batch.Record) { r.Key = []byte("K") },
 		"empty key":           func(r *batch.Record) { r.Key = []byte{} },
@@ -80,6 +82,7 @@ func TestDigestTellsPayloadsApart(t *testing.T) {
 		change(&r)
 		batches[name] = []batch.Record{r}
 	}
+
 	seen := map[[16]byte]string{}
 	for name, records := range batches {
 		d := build(records...).Digest
@@ -117,7 +120,10 @@ func TestNullIsTombstone(t *testing.T) {
 			t.Error("Add has changed its argument")
 		}
 	}
-	for _, other := range []batch.Record{value(batch.FormText, "null"), value(batch.FormBytes, "null"), value(batch.FormJSON, `"null"`)} {
+
+	for _, other := range []batch.Record{
+		value(batch.FormText, "null"), value(batch.FormBytes, "null"), value(batch.FormJSON, `"null"`),
+	} {
 		if got := read(t, build(other).Bytes); string(got[0].Value) != string(other.Value) {
 			t.Errorf("%q of form %d is read as %q", other.Value, other.ValueForm, got[0].Value)
 		}
@@ -128,7 +134,9 @@ func TestNullIsTombstone(t *testing.T) {
 func TestFormsOfNothingDoNotCount(t *testing.T) {
 	want := build(batch.Record{Timestamp: batch.NoTimestamp, ValueForm: batch.FormJSON})
 	for form := batch.FormBytes; form <= batch.FormRaw; form++ {
-		got := build(batch.Record{Timestamp: batch.NoTimestamp, ValueForm: form, KeyForm: batch.FormText, ContentType: "text/csv"})
+		got := build(batch.Record{
+			Timestamp: batch.NoTimestamp, ValueForm: form, KeyForm: batch.FormText, ContentType: "text/csv",
+		})
 		if !bytes.Equal(got.Bytes, want.Bytes) {
 			t.Errorf("form %d: %x, want %x", form, got.Bytes, want.Bytes)
 		}

@@ -25,6 +25,7 @@ func TestRoundTrip(t *testing.T) {
 		if b.Len() != len(want) || b.PayloadBytes() != payload {
 			t.Fatalf("builder says %d records of %d bytes, want %d of %d", b.Len(), b.PayloadBytes(), len(want), payload)
 		}
+
 		built := b.Build()
 		if built.Count != int32(len(want)) || built.PayloadBytes != payload || built.LargestRecord != largest {
 			t.Fatalf("built %d records of %d bytes, the largest %d; want %d, %d, %d",
@@ -33,6 +34,7 @@ func TestRoundTrip(t *testing.T) {
 		if b.EncodedLen() < len(built.Bytes) {
 			t.Fatalf("EncodedLen is %d, the batch has %d bytes", b.EncodedLen(), len(built.Bytes))
 		}
+
 		parsed, err := batch.Parse(built.Bytes)
 		if err != nil {
 			t.Fatal(err)
@@ -43,6 +45,7 @@ func TestRoundTrip(t *testing.T) {
 		if d := cmp.Diff(want, read(t, built.Bytes)); d != "" {
 			t.Fatalf("added (−) and read (+):\n%s", d)
 		}
+
 		if err := batch.Verify(built.Bytes, built.Count); err != nil {
 			t.Fatal(err)
 		}
@@ -85,6 +88,7 @@ func TestBuildGoesOn(t *testing.T) {
 	if got, want := b.Build(), build(one, two); !bytes.Equal(got.Bytes, want.Bytes) || got.Digest != want.Digest {
 		t.Errorf("after a Build\n%x, want\n%x", got.Bytes, want.Bytes)
 	}
+
 	b.Reset()
 	for range 3 {
 		b.Add(&two)
@@ -130,10 +134,12 @@ func TestReadBytesAreCapped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var rec batch.Record
 	if _, err := rd.Next(&rec); err != nil {
 		t.Fatal(err)
 	}
+
 	kept := bytes.Clone(data)
 	_ = append(rec.Key, strings.Repeat("x", 10)...)
 	_ = append(rec.Value, strings.Repeat("x", 10)...)

@@ -19,11 +19,14 @@ const batchDoc = "../../docs/internals/BATCH-ENCODING.md"
 // The examples of BATCH-ENCODING.md, by the heading above them. The bytes lie on disks and
 // come from encoders that others have written: a change of them needs a new version.
 func golden() map[string][]batch.Record {
-	tombstone := batch.Record{Key: []byte("user-7"), KeyForm: batch.FormText, ValueForm: batch.FormJSON, Timestamp: batch.NoTimestamp}
+	tombstone := batch.Record{
+		Key: []byte("user-7"), KeyForm: batch.FormText, ValueForm: batch.FormJSON, Timestamp: batch.NoTimestamp,
+	}
 	everything := batch.Record{
 		Key: []byte{0x00, 0xff}, Value: []byte(`{"n":1}`), ValueForm: batch.FormJSON, Timestamp: 1767323045678,
 		Headers: []batch.Header{{Name: "trace", Value: "é"}, {Name: "trace", Value: ""}},
 	}
+
 	photo := value(batch.FormRaw, "\x89PNG")
 	photo.ContentType = "image/png"
 	return map[string][]batch.Record{
@@ -44,6 +47,7 @@ func examples(t *testing.T) map[string]example {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	all := map[string]example{}
 	for _, section := range strings.Split(string(doc), "\n### ")[1:] {
 		heading, text, _ := strings.Cut(section, "\n")
@@ -51,6 +55,7 @@ func examples(t *testing.T) map[string]example {
 		if !found {
 			continue
 		}
+
 		block, _, _ = strings.Cut(block, "```")
 		var e example
 		for line := range strings.Lines(block) {
@@ -64,6 +69,7 @@ func examples(t *testing.T) map[string]example {
 		}
 		all[heading] = e
 	}
+
 	return all
 }
 
@@ -84,6 +90,7 @@ func TestGoldenIsRead(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
+
 		b, err := batch.Parse(data)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -104,6 +111,7 @@ func TestDocumentedNumbers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, want := range []string{
 		batch.ContentType,
 		fmt.Sprintf("`0x%08X`", crc32.Checksum([]byte("123456789"), crc32.MakeTable(crc32.Castagnoli))),

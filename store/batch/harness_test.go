@@ -53,6 +53,7 @@ func read(t tester, data []byte) []batch.Record {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var all []batch.Record
 	var rec batch.Record
 	for {
@@ -63,6 +64,7 @@ func read(t tester, data []byte) []batch.Record {
 		if !ok {
 			break
 		}
+
 		r := rec
 		r.Key, r.Value, r.Headers = slices.Clone(rec.Key), slices.Clone(rec.Value), slices.Clone(rec.Headers)
 		if len(r.Headers) == 0 {
@@ -73,6 +75,7 @@ func read(t tester, data []byte) []batch.Record {
 	if rd.Len() != len(all) {
 		t.Fatalf("Len() is %d, there were %d records", rd.Len(), len(all))
 	}
+
 	return all
 }
 
@@ -82,6 +85,7 @@ func records() *rapid.Generator[batch.Record] {
 		r := batch.Record{Timestamp: batch.NoTimestamp}
 		r.Key, r.KeyForm = key(t)
 		r.ValueForm = batch.Form(rapid.IntRange(0, 3).Draw(t, "form"))
+
 		switch r.ValueForm {
 		case batch.FormBytes:
 			r.Value = rapid.SliceOf(rapid.Byte()).Draw(t, "bytes")
@@ -98,6 +102,7 @@ func records() *rapid.Generator[batch.Record] {
 		if rapid.Bool().Draw(t, "timed") {
 			r.Timestamp = rapid.SampledFrom([]int64{0, 1, 127, 128, 1<<40 + 7, batch.MaxTimestamp}).Draw(t, "timestamp")
 		}
+
 		for range rapid.IntRange(-2, 3).Draw(t, "headers") {
 			r.Headers = append(r.Headers, batch.Header{
 				Name: rapid.String().Draw(t, "name"), Value: rapid.String().Draw(t, "header"),

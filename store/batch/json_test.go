@@ -21,6 +21,7 @@ func TestValueAt(t *testing.T) {
 			t.Errorf("%q: %q, %v; want %q", pointer, got, err, want)
 		}
 	}
+
 	for _, pointer := range []string{"", "/rest", "/absent"} {
 		if got, err := batch.ValueAt([]byte(text), pointer); got != nil || err == nil {
 			t.Errorf("%q leads past the end of the text, and gives %q", pointer, got)

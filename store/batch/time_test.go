@@ -25,6 +25,7 @@ func TestParseTime(t *testing.T) {
 			t.Errorf("%s: %v, %v", text, got, err)
 		}
 	}
+
 	for text, want := range map[string]error{
 		"2026-01-02 03:00:00":       batch.ErrNoZone,
 		"2026-01-02T03:00:00.123":   batch.ErrNoZone,

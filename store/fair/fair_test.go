@@ -62,6 +62,7 @@ func TestNobodyWaitsBehindAFlood(t *testing.T) {
 		if _, ok := g.TryEnter("modest", 1); ok {
 			t.Fatal("two are inside")
 		}
+
 		var order []string
 		for _, caller := range []string{"flood", "flood", "flood", "modest"} {
 			go func() {
@@ -71,6 +72,7 @@ func TestNobodyWaitsBehindAFlood(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
+
 		first.Leave()
 		synctest.Wait()
 		if want := []string{"modest", "flood", "flood", "flood"}; !slices.Equal(order, want) {

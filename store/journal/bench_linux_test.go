@@ -22,6 +22,7 @@ func BenchmarkWrite(b *testing.B) {
 				}
 				turn(b, j)
 			}
+
 			b.SetBytes(int64(size))
 			written := 0
 			for b.Loop() {
@@ -34,6 +35,7 @@ func BenchmarkWrite(b *testing.B) {
 				}
 			}
 		})
+
 		b.Run(fmt.Sprintf("bare/%dKiB", size>>10), func(b *testing.B) {
 			f, err := os.Create(filepath.Join(b.TempDir(), "bare"))
 			if err != nil {
@@ -46,6 +48,7 @@ func BenchmarkWrite(b *testing.B) {
 			if err := f.Sync(); err != nil {
 				b.Fatal(err)
 			}
+
 			frame := make([]byte, (size+page)/page*page)
 			b.SetBytes(int64(size))
 			at := 0

@@ -36,6 +36,7 @@ func TestNoSpace(t *testing.T) {
 			if _, err := j.Write(append(j.Begin(), make([]byte, 3<<20)...)); !errors.Is(err, journal.ErrNoSpace) {
 				t.Errorf("write: %v", err)
 			}
+
 			if info, err := os.Stat(file(disk.Dir, 0)); err != nil || info.Size() != 1<<20 || j.Size() != size {
 				t.Errorf("file 0 has %v bytes, the journal %d; %d before; %v", info.Size(), j.Size(), size, err)
 			}
@@ -48,6 +49,7 @@ func TestNoSpace(t *testing.T) {
 			if err := j.Claim(3 << 20); err != nil {
 				t.Error(err)
 			}
+
 			// Some file systems need free space even to overwrite a page. The missing part of the frame
 			// may then be zeros, which are there already.
 			disk.Inject(fault)
@@ -56,6 +58,7 @@ func TestNoSpace(t *testing.T) {
 					t.Errorf("write in place: %v", err)
 				}
 			}
+
 			j.Close()
 			j = open(t, disk.Dir, 0, 5)
 			write(t, j, 6, 6)
@@ -80,11 +83,13 @@ func TestNoSpaceWithoutInvalidation(t *testing.T) {
 				faultfs.Fault{Kind: faultfs.Write, Times: 1, Short: 4096},
 				faultfs.Fault{Kind: faultfs.Write, Errno: syscall.ENOSPC},
 			)
+
 			frame := append(j.Begin(), make([]byte, 8192)...)
 			_, err := j.Write(append(frame, c.lastByte))
 			if err == nil || errors.Is(err, journal.ErrNoSpace) != (c.replayed == 0) {
 				t.Errorf("write: %v", err)
 			}
+
 			j.Close()
 			if j, err = journal.View(disk.Dir, id); err != nil {
 				t.Fatal(err)
@@ -153,10 +158,12 @@ func TestNoSpaceAtStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	disk.Inject(faultfs.Fault{Kind: faultfs.Write, Times: 1, Errno: syscall.ENOSPC})
 	if got, err := replay(t, j, 0); got != 3 || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("a start without room: last group %d, %v", got, err)
 	}
+
 	j.Close()
 	disk.Inject()
 	open(t, disk.Dir, 0, 3)
@@ -173,9 +180,11 @@ func TestPowerLoss(t *testing.T) {
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano())
 	}
+
 	t.Logf("-power.seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	run := recordRun(t, r)
+
 	var disk faultfs.Disk
 	images := 0
 	for i, e := range run.events {
@@ -186,10 +195,12 @@ func TestPowerLoss(t *testing.T) {
 		case i == run.opened || slices.Contains(run.written, i):
 			variants = 1
 		}
+
 		for range variants {
 			run.examine(t, &disk, i, r)
 			images++
 		}
+
 		disk.Apply(e)
 		if t.Failed() {
 			t.Fatalf("power failed before event %d of %d, %s %s", i, len(run.events), e.Kind, e.Path)
@@ -230,6 +241,7 @@ func recordRun(t *testing.T, r *rand.Rand) *powerRun {
 	run := &powerRun{begun: []int{0}, written: []int{0}}
 	j := open(t, disk.Dir, 0, 0)
 	run.opened = disk.Position()
+
 	last, checkpoint, begun := uint64(0), uint64(0), false
 	commitIt := func() { // even if it contains nothing new
 		if begun {
@@ -237,6 +249,7 @@ func recordRun(t *testing.T, r *rand.Rand) *powerRun {
 			begun = false
 		}
 	}
+
 	for range 120 {
 		switch r.IntN(12) {
 		case 0, 1:
@@ -257,6 +270,7 @@ func recordRun(t *testing.T, r *rand.Rand) *powerRun {
 			run.written = append(run.written, disk.Position())
 		}
 	}
+
 	run.events = disk.Events()
 	return run
 }
@@ -269,6 +283,7 @@ func (run *powerRun) examine(t *testing.T, disk *faultfs.Disk, at int, r *rand.R
 	if err := disk.Cut(dir, r); err != nil {
 		t.Fatal(err)
 	}
+
 	now, before := run.committed(at)
 	after := []uint64{now, before}[r.IntN(2)]
 	j, err := journal.Open(dir, id, at < run.opened)
@@ -277,6 +292,7 @@ func (run *powerRun) examine(t *testing.T, disk *faultfs.Disk, at int, r *rand.R
 		return
 	}
 	defer j.Close()
+
 	last, err := replay(t, j, after)
 	if err != nil {
 		t.Errorf("after %d: %v", after, err)
@@ -285,6 +301,7 @@ func (run *powerRun) examine(t *testing.T, disk *faultfs.Disk, at int, r *rand.R
 	if int(last)+1 < len(run.written) && run.written[last+1] <= at || last > 0 && run.begun[last] > at {
 		t.Errorf("after %d: last group %d", after, last)
 	}
+
 	write(t, j, last+1, last+2)
 	j.Close()
 	open(t, dir, after, last+2).Close()

@@ -17,6 +17,7 @@ func payload(group uint64) []byte {
 	if b, ok := payloads.Load(group); ok {
 		return b.([]byte)
 	}
+
 	r := rand.New(rand.NewPCG(group, 0))
 	size := r.IntN(3000)
 	switch r.IntN(10) {
@@ -25,10 +26,12 @@ func payload(group uint64) []byte {
 	case 1, 2:
 		size = r.IntN(100_000)
 	}
+
 	b := make([]byte, size)
 	for i := range b {
 		b[i] = byte(r.Uint32())
 	}
+
 	payloads.Store(group, b)
 	return b
 }
@@ -50,6 +53,7 @@ func replay(tb testing.TB, j *journal.Journal, after uint64) (uint64, error) {
 	if last != next-1 {
 		tb.Errorf("last group %d, want %d", last, next-1)
 	}
+
 	return last, err
 }
 

@@ -62,6 +62,7 @@ func TestBuffer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	b := bytes.Repeat([]byte{1}, 200_000)
 	if n := testing.AllocsPerRun(5, func() {
 		want = append(want, b)
@@ -69,12 +70,14 @@ func TestBuffer(t *testing.T) {
 	}); n > 1 { // the test's own append
 		t.Errorf("%v allocations a write", n)
 	}
+
 	j.Close()
 	j, err := journal.Open(dir, id, true)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer j.Close()
+
 	last, err := j.Replay(0, func(group uint64, got []byte) error {
 		if !bytes.Equal(got, want[group-1]) {
 			t.Errorf("group %d: %d bytes, want %d", group, len(got), len(want[group-1]))
@@ -104,18 +107,21 @@ func TestTorn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		write(t, j, last, last)
 		j.Close()
 		after, err := os.ReadFile(file(dir, 0))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var changed []int
 		for at := 0; at < len(after); at += sector {
 			if !bytes.Equal(before[at:at+sector], after[at:at+sector]) {
 				changed = append(changed, at)
 			}
 		}
+
 		for n := range 30 {
 			torn := slices.Clone(before)
 			for i, at := range changed {
@@ -123,6 +129,7 @@ func TestTorn(t *testing.T) {
 					copy(torn[at:], after[at:at+sector])
 				}
 			}
+
 			want := last - 1
 			if bytes.Equal(torn, after) {
 				want = last
@@ -130,6 +137,7 @@ func TestTorn(t *testing.T) {
 			if err := os.WriteFile(file(dir, 0), torn, 0o600); err != nil {
 				t.Fatal(err)
 			}
+
 			j := open(t, dir, 12, want)
 			write(t, j, want+1, last+2)
 			j.Close()
@@ -153,6 +161,7 @@ func TestDamage(t *testing.T) {
 					turn(t, j)
 					write(t, j, inFirst+1, groups)
 				}
+
 				j.Close()
 				change(t, file(dir, 0), func(b []byte) { b[at[bad]+part] ^= 0x10 })
 				if bad == inFirst && !turned {
@@ -160,10 +169,12 @@ func TestDamage(t *testing.T) {
 					open(t, dir, bad, bad) // the database has it
 					continue
 				}
+
 				last := uint64(inFirst)
 				if turned {
 					last = groups
 				}
+
 				open(t, dir, bad, last).Close() // the database has it
 				j, err := journal.Open(dir, id, true)
 				if err != nil {
@@ -187,6 +198,7 @@ func TestTurns(t *testing.T) {
 	dir := t.TempDir()
 	r := rand.New(rand.NewPCG(1, 2))
 	j := open(t, dir, 0, 0)
+
 	last, begun, committed := uint64(0), uint64(0), [2]uint64{}
 	size := int64(0)
 	for i := range 1000 {
@@ -240,6 +252,7 @@ func TestForeign(t *testing.T) {
 	if _, err := journal.Open(dir, journal.ID{1}, true); !errors.Is(err, journal.ErrForeign) {
 		t.Errorf("another ID: %v", err)
 	}
+
 	j, err := journal.Open(dir, id, true)
 	if err != nil {
 		t.Fatal(err)
@@ -264,22 +277,26 @@ func TestMissing(t *testing.T) {
 		}
 		open(t, dir, 0, 0).Close()
 	}
+
 	j := open(t, dir, 0, 0)
 	write(t, j, 1, 2)
 	turn(t, j)
 	write(t, j, 3, 4)
 	j.Close()
+
 	for i := range 3 {
 		b, err := os.ReadFile(file(dir, i))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		os.Remove(file(dir, i))
 		for range 2 {
 			if _, err := journal.Open(dir, id, true); !errors.Is(err, journal.ErrDamaged) {
 				t.Errorf("file %d is missing: %v", i, err)
 			}
 		}
+
 		if err := os.WriteFile(file(dir, i), b, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -292,14 +309,17 @@ func TestView(t *testing.T) {
 	if _, err := journal.View(dir, id); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("no journal: %v", err)
 	}
+
 	j := open(t, dir, 0, 0)
 	write(t, j, 1, 9)
 	j.Close()
+
 	for i := range 3 {
 		if err := os.Chmod(file(dir, i), 0o400); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	j, err := journal.View(dir, id)
 	if err != nil {
 		t.Fatal(err)
@@ -311,6 +331,7 @@ func TestView(t *testing.T) {
 	if _, err := j.Write(j.Begin()); err == nil {
 		t.Error("wrote")
 	}
+
 	if err := j.Turn(); err == nil {
 		t.Error("turned")
 	}

@@ -18,6 +18,7 @@ func TestWipe(t *testing.T) {
 			last += 10
 			turn(t, j)
 		}
+
 		size, old, covered := j.Size(), last, last
 		j.StartWiping()
 		for i := range idle + 3 {
@@ -28,16 +29,19 @@ func TestWipe(t *testing.T) {
 				last++
 				write(t, j, last, last)
 			}
+
 			turn(t, j)
 			if err := j.Wiper()(); err != nil {
 				t.Fatal(err)
 			}
+
 			open(t, dir, covered, last).Close()
 			covered = last
 		}
 		if j.Wiping() || j.Size() != size {
 			t.Errorf("after %d idle checkpoints: still wiping %v, size %d of %d", idle, j.Wiping(), j.Size(), size)
 		}
+
 		for i := range 3 {
 			content, err := os.ReadFile(file(dir, i))
 			for group := uint64(1); group <= old; group++ {

@@ -20,6 +20,7 @@ func TestParse(t *testing.T) {
 			t.Errorf("%q: got %q, %v; want %q", text, s, err, want)
 		}
 	}
+
 	for _, text := range []string{
 		",", "1,", ",1", "-1", "1-", "+1", "1-+2", " 1", "1, 2", "1-2-3", "a", "1.0", "1_0", "0x1", "٣",
 		"4-3", "3,3", "3-5,5-6", "5,3", "9223372036854775807", "99999999999999999999",
@@ -42,7 +43,9 @@ func TestBinaryFormIsPinned(t *testing.T) {
 	s := offsets.Of(offsets.Range{First: 12, Last: 40}, offsets.Range{First: 42, Last: 42}, offsets.Range{First: 343, Last: 344})
 	equal(t, "\x0c\x1c\x01\x00\xac\x02\x01", string(s.Append(nil)))
 	equal(t, 7, s.Size())
-	for _, damaged := range []string{"\x01", "\x80", "\x01\x00\x00\x00", "\x81\x00\x00", "\xff\xff\xff\xff\xff\xff\xff\xff\x7f\x00"} {
+	for _, damaged := range []string{
+		"\x01", "\x80", "\x01\x00\x00\x00", "\x81\x00\x00", "\xff\xff\xff\xff\xff\xff\xff\xff\x7f\x00",
+	} {
 		if s, err := offsets.Decode([]byte(damaged)); err == nil {
 			t.Errorf("%q is taken as %q", damaged, s)
 		}
@@ -65,6 +68,7 @@ func TestSetAgreesWithListOfOffsets(t *testing.T) {
 		}
 		return offsets.Of(ranges...), list
 	}
+
 	setOf := func(list []int64, keep func(int64) bool) offsets.Set {
 		var ranges []offsets.Range
 		for _, o := range list {
@@ -74,6 +78,7 @@ func TestSetAgreesWithListOfOffsets(t *testing.T) {
 		}
 		return offsets.Of(ranges...)
 	}
+
 	for range 500 {
 		a, inA := random()
 		b, inB := random()

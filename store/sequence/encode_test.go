@@ -58,10 +58,12 @@ func TestDecodeRefuses(t *testing.T) {
 		}
 		return b
 	}
+
 	digest := make([]byte, 16)
 	live := encode(t, run(2, 7))
 	tomb := encode(t, expired(run(2, 7)))
 	batch := func(vs ...uint64) []byte { return append(uvarints("", vs...), digest...) }
+
 	// Epoch, next, one more than the prior epoch, where that ended, batches, those of it.
 	cases := map[string][]byte{
 		"nothing":                   nil,
@@ -86,12 +88,15 @@ func TestDecodeRefuses(t *testing.T) {
 		"a number beyond 64 bits":   append([]byte{1, 1}, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f, 1, 1),
 		"a tombstone with a window": append([]byte{1, 3}, live[2:]...),
 	}
+
 	for i := range live {
 		cases["a live state cut to "+hex.EncodeToString([]byte{byte(i)})] = live[:i]
 	}
+
 	for i := range tomb {
 		cases["a tombstone cut to "+hex.EncodeToString([]byte{byte(i)})] = tomb[:i]
 	}
+
 	for name, b := range cases {
 		s, rest, err := sequence.DecodeState(b)
 		if !errors.Is(err, sequence.ErrEncoding) || s != (sequence.State{}) || rest != nil {
@@ -108,6 +113,7 @@ func FuzzDecodeState(f *testing.F) {
 	f.Add(encode(f, after(try(0, sequence.Max, 1, payloadB))))
 	f.Add(encode(f, after(try(0, 0, 1, payloadB), try(4, 0, 2, payloadB), try(5, 0, 2, payloadB))))
 	f.Add(encode(f, heirs()))
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s, rest, err := sequence.DecodeState(data)
 		if err != nil {
@@ -119,9 +125,11 @@ func FuzzDecodeState(f *testing.F) {
 		if again := append(encode(t, s), rest...); !bytes.Equal(again, data) {
 			t.Fatalf("%x decodes to %+v, which encodes to %x", data, s, again)
 		}
+
 		if what := invariant(&s); what != "" {
 			t.Fatalf("%x: %s", data, what)
 		}
+
 		for _, b := range s.Recent() {
 			a := try(s.Epoch(), b.BaseSeq, b.Count(), b.Digest)
 			if v := sequence.Check(&s, a); v.Kind != sequence.Duplicate || v.Original != b {

@@ -31,6 +31,7 @@ func (w world) attempts() []sequence.Attempt {
 			}
 		}
 	}
+
 	return all
 }
 
@@ -70,9 +71,11 @@ func (p *place) key(named bool) any {
 		mine         int64 // where the current epoch begins
 		dead, reborn bool
 	}
+
 	k := key{state: p.state, dead: p.twin.expired, reborn: p.twin.lost > 0}
 	copy(k.window[:], p.twin.window(named))
 	copy(k.epochs[:], p.twin.epochs())
+
 	for _, b := range p.twin.stored[p.twin.lost:] {
 		if b.epoch == k.epochs[0].epoch {
 			k.mine = b.first
@@ -103,18 +106,21 @@ func (w world) walk(t *testing.T, expect ...sequence.Kind) {
 	seen := map[any]bool{queue[0].key(w.named): true}
 	kinds := map[sequence.Kind]int{}
 	outcomes := map[sequence.Outcome]int{}
+
 	visit := func(p place) {
 		if k := p.key(w.named); !seen[k] {
 			seen[k] = true
 			queue = append(queue, p)
 		}
 	}
+
 	for len(queue) > 0 {
 		p := queue[len(queue)-1]
 		queue = queue[:len(queue)-1]
 		if what := p.twin.differs(&p.state, w.named) + invariant(&p.state); what != "" {
 			t.Fatalf("after %+v: %s", p.twin, what)
 		}
+
 		for _, a := range attempts {
 			if a.Named && a.Claimed < p.state.Epoch() {
 				continue // claimed epochs only grow
@@ -127,17 +133,20 @@ func (w world) walk(t *testing.T, expect ...sequence.Kind) {
 			if p.state != before {
 				t.Fatalf("after %+v\n%+v has changed the state", p.twin, a)
 			}
+
 			kinds[got.Kind]++
 			outcomes[got.Outcome]++
 			if got.Kind == sequence.Append && a.Digest == payloadAt(a) {
 				visit(p.append(a))
 			}
 		}
+
 		// A tombstone expires no more: engines ask whether the state is live. Names never do.
 		if !p.twin.expired && !w.named {
 			visit(p.expire())
 		}
 	}
+
 	for _, k := range expect {
 		if kinds[k] == 0 {
 			t.Errorf("the small world never saw %v", k)

@@ -17,6 +17,7 @@ func TestImports(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	checked := 0
 	for _, name := range files {
 		if strings.HasSuffix(name, "_test.go") {
@@ -26,6 +27,7 @@ func TestImports(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		checked++
 		for _, spec := range f.Imports {
 			path, err := strconv.Unquote(spec.Path.Value)

@@ -47,7 +47,10 @@ func (m *machine) attempt(t *rapid.T) {
 	for _, b := range m.twin.current(m.named) {
 		points = append(points, b.first)
 	}
-	a := sequence.Attempt{Epoch: near(t, "epoch", m.state.Epoch(), m.claimed), BaseSeq: near(t, "base", points...), Digest: digests().Draw(t, "digest")}
+	a := sequence.Attempt{
+		Epoch: near(t, "epoch", m.state.Epoch(), m.claimed), BaseSeq: near(t, "base", points...),
+		Digest: digests().Draw(t, "digest"),
+	}
 	a.Count = fit(a.BaseSeq, counts().Draw(t, "count"))
 	m.submit(t, a)
 }
@@ -68,6 +71,7 @@ func (m *machine) retry(t *rapid.T) {
 		t.Skip("nothing is stored")
 	}
 	b := rapid.SampledFrom(m.twin.stored).Draw(t, "of")
+
 	a := sequence.Attempt{Epoch: b.epoch, BaseSeq: b.first, Count: int32(b.last - b.first + 1), Digest: b.digest}
 	switch rapid.IntRange(0, 5).Draw(t, "how") {
 	case 0:
@@ -82,6 +86,7 @@ func (m *machine) retry(t *rapid.T) {
 		all := m.state.NextSeq() - a.BaseSeq + rapid.Int64Range(-1, 1).Draw(t, "by")
 		a.Count = int32(min(max(all, 1), 1<<31-1))
 	}
+
 	a.Count = fit(a.BaseSeq, a.Count)
 	m.submit(t, a)
 }
@@ -114,10 +119,12 @@ func (m *machine) submit(t *rapid.T, a sequence.Attempt) {
 	if got.Kind != sequence.Append {
 		return
 	}
+
 	m.state, m.twin = m.state.Apply(a, m.offset, m.now), m.twin.store(a, m.offset, m.now)
 	if again := sequence.Check(&m.state, a); again.Kind != sequence.Duplicate || again.Original.BaseOffset != m.offset {
 		t.Fatalf("%+v, just appended at %d, is %+v", a, m.offset, again)
 	}
+
 	m.offset += int64(a.Count) + rapid.Int64Range(0, 1<<33).Draw(t, "records of others")
 	m.now += rapid.Int64Range(0, 1<<33).Draw(t, "time passes")
 }
@@ -130,10 +137,12 @@ func (m *machine) check(t *rapid.T) {
 	if !m.state.Exists() {
 		return
 	}
+
 	b, err := m.state.AppendBinary([]byte("before"))
 	if err != nil || string(b[:6]) != "before" {
 		t.Fatalf("encoded to %x, %v", b, err)
 	}
+
 	got, rest, err := sequence.DecodeState(append(b[6:], "after"...))
 	if err != nil || string(rest) != "after" || got != m.state {
 		t.Fatalf("decoded %+v, rest %q, %v; want %+v", got, rest, err, m.state)

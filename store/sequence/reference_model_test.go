@@ -63,6 +63,7 @@ func (w *twin) judge(a sequence.Attempt) sequence.Verdict {
 	if a.Named && a.Epoch != a.Claimed {
 		return w.fenced(a)
 	}
+
 	anew := func() sequence.Verdict {
 		if a.BaseSeq == 0 {
 			return sequence.Verdict{Kind: sequence.Append}
@@ -72,6 +73,7 @@ func (w *twin) judge(a sequence.Attempt) sequence.Verdict {
 	if len(w.stored) == 0 {
 		return anew() // "a producer new to this partition with baseSeq ≠ 0" is out of order
 	}
+
 	newest := w.stored[len(w.stored)-1]
 	switch {
 	case a.Named: // an epoch begins where the one before ended
@@ -82,6 +84,7 @@ func (w *twin) judge(a sequence.Attempt) sequence.Verdict {
 	case a.Epoch > newest.epoch:
 		return anew()
 	}
+
 	next := newest.last + 1
 	if a.BaseSeq == next {
 		return sequence.Verdict{Kind: sequence.Append, Expected: next}
@@ -106,6 +109,7 @@ func (w *twin) below(a sequence.Attempt, next int64) sequence.Verdict {
 	if len(remembered) > 0 && a.BaseSeq < remembered[0].first && a.LastSeq() < next && (!a.Named || w.wrote(a.Epoch, a.BaseSeq)) {
 		return sequence.Verdict{Kind: sequence.Forgotten}
 	}
+
 	return sequence.Verdict{Kind: sequence.Overlap, Expected: next}
 }
 
@@ -132,6 +136,7 @@ func (w *twin) fenced(a sequence.Attempt) sequence.Verdict {
 			return v
 		}
 	}
+
 	for i, end := range ends {
 		older := i == 1 && a.Epoch < end.epoch
 		if older && !a.Named || (older || a.Epoch == end.epoch) && a.LastSeq() <= end.last {
@@ -141,6 +146,7 @@ func (w *twin) fenced(a sequence.Attempt) sequence.Verdict {
 			break
 		}
 	}
+
 	return v
 }
 
@@ -180,15 +186,18 @@ func (w *twin) differs(s *sequence.State, named bool) string {
 		}
 		return ""
 	}
+
 	newest := w.stored[len(w.stored)-1]
 	if s.Epoch() != newest.epoch || s.LastSeq() != newest.last || s.NextSeq() != newest.last+1 {
 		return fmt.Sprintf("epoch %d, last sequence %d, next %d", s.Epoch(), s.LastSeq(), s.NextSeq())
 	}
+
 	want := w.current(named)
 	got := s.Recent()
 	if len(got) != len(want) {
 		return fmt.Sprintf("%d remembered batches, not %d", len(got), len(want))
 	}
+
 	first, lastOffset, lastAt, largest := s.NextSeq(), int64(-1), int64(0), int32(0)
 	for i, b := range want {
 		if got[i] != b.original() || got[i].Count() != int32(b.last-b.first+1) {
@@ -201,6 +210,7 @@ func (w *twin) differs(s *sequence.State, named bool) string {
 		return fmt.Sprintf("first sequence %d, last offset %d, last time %d, largest batch %d",
 			s.FirstSeq(), s.LastOffset(), s.LastTimestamp(), s.LargestBatch())
 	}
+
 	return ""
 }
 
@@ -213,6 +223,7 @@ func invariant(s *sequence.State) string {
 	if s.Live() != (len(recent) > 0) {
 		return fmt.Sprintf("live is %v with %d batches", s.Live(), len(recent))
 	}
+
 	next := s.FirstSeq()
 	for _, b := range recent {
 		if b.BaseSeq != next || b.LastSeq < b.BaseSeq || b.LastOffset-b.BaseOffset != b.LastSeq-b.BaseSeq {
@@ -223,5 +234,6 @@ func invariant(s *sequence.State) string {
 	if next != s.NextSeq() {
 		return fmt.Sprintf("the window ends below %d, next is %d", next, s.NextSeq())
 	}
+
 	return ""
 }

@@ -105,21 +105,51 @@ var table = []struct {
 	{line: lineNewGap, name: "first batch was overtaken", attempt: try(0, 3, 1, payloadA), kind: sequence.OutOfOrder},
 	{line: lineNewGap, name: "far ahead", attempt: try(0, sequence.Max, 1, payloadA), kind: sequence.OutOfOrder},
 
-	{line: lineExpired, name: "next of the same epoch", state: expired(run(2, 3)), attempt: try(2, 6, 1, payloadA), kind: sequence.Expired},
-	{line: lineExpired, name: "a stored batch", state: expired(run(2, 3)), attempt: try(2, 4, 2, payloadA), kind: sequence.Expired},
-	{line: lineExpired, name: "anew in the same epoch", state: expired(run(2, 3)), attempt: try(2, 0, 1, payloadB), kind: sequence.Expired},
+	{
+		line: lineExpired, name: "next of the same epoch", state: expired(run(2, 3)), attempt: try(2, 6, 1, payloadA),
+		kind: sequence.Expired,
+	},
+	{
+		line: lineExpired, name: "a stored batch", state: expired(run(2, 3)), attempt: try(2, 4, 2, payloadA),
+		kind: sequence.Expired,
+	},
+	{
+		line: lineExpired, name: "anew in the same epoch", state: expired(run(2, 3)), attempt: try(2, 0, 1, payloadB),
+		kind: sequence.Expired,
+	},
 	{line: lineExpired, name: "a lower epoch", state: expired(run(2, 3)), attempt: try(1, 0, 1, payloadB), kind: sequence.Expired},
 	{line: lineExpiredNew, name: "next epoch", state: expired(run(2, 3)), attempt: try(3, 0, 1, payloadA), kind: sequence.Append},
-	{line: lineExpiredNew, name: "some later epoch", state: expired(run(2, 3)), attempt: try(sequence.Max, 0, 1, payloadA), kind: sequence.Append},
-	{line: lineExpiredGap, name: "next epoch goes on", state: expired(run(2, 3)), attempt: try(3, 6, 1, payloadA), kind: sequence.OutOfOrder},
+	{
+		line: lineExpiredNew, name: "some later epoch", state: expired(run(2, 3)),
+		attempt: try(sequence.Max, 0, 1, payloadA), kind: sequence.Append,
+	},
+	{
+		line: lineExpiredGap, name: "next epoch goes on", state: expired(run(2, 3)), attempt: try(3, 6, 1, payloadA),
+		kind: sequence.OutOfOrder,
+	},
 
 	{line: lineFenced, name: "next sequence", state: run(2, 3), attempt: try(1, 6, 1, payloadA), kind: sequence.Fenced},
-	{line: lineFenced, name: "a gap: the epoch's error wins", state: run(2, 3), attempt: try(1, 60, 1, payloadA), kind: sequence.Fenced},
-	{line: lineFenced, name: "a stored range: still no duplicate", state: run(2, 3), attempt: try(1, 4, 2, payloadA), kind: sequence.Fenced},
+	{
+		line: lineFenced, name: "a gap: the epoch's error wins", state: run(2, 3), attempt: try(1, 60, 1, payloadA),
+		kind: sequence.Fenced,
+	},
+	{
+		line: lineFenced, name: "a stored range: still no duplicate", state: run(2, 3), attempt: try(1, 4, 2, payloadA),
+		kind: sequence.Fenced,
+	},
 	{line: lineEpoch, name: "next epoch", state: run(2, 3), attempt: try(3, 0, 2, payloadA), kind: sequence.Append},
-	{line: lineEpoch, name: "epochs may be skipped", state: run(2, 3), attempt: try(sequence.Max, 0, 2, payloadB), kind: sequence.Append},
-	{line: lineEpochGap, name: "goes on instead of starting anew", state: run(2, 3), attempt: try(3, 6, 2, payloadA), kind: sequence.OutOfOrder},
-	{line: lineEpochGap, name: "a stored range of the old epoch", state: run(2, 3), attempt: try(3, 2, 2, payloadA), kind: sequence.OutOfOrder},
+	{
+		line: lineEpoch, name: "epochs may be skipped", state: run(2, 3), attempt: try(sequence.Max, 0, 2, payloadB),
+		kind: sequence.Append,
+	},
+	{
+		line: lineEpochGap, name: "goes on instead of starting anew", state: run(2, 3), attempt: try(3, 6, 2, payloadA),
+		kind: sequence.OutOfOrder,
+	},
+	{
+		line: lineEpochGap, name: "a stored range of the old epoch", state: run(2, 3), attempt: try(3, 2, 2, payloadA),
+		kind: sequence.OutOfOrder,
+	},
 
 	{line: lineNext, name: "goes on", state: run(2, 3), attempt: try(2, 6, 5, payloadA), kind: sequence.Append, expected: 6},
 	{
@@ -127,13 +157,31 @@ var table = []struct {
 		attempt: try(0, sequence.Max, 1, payloadA), kind: sequence.Append, expected: sequence.Max,
 	},
 	{line: lineGap, name: "one ahead", state: run(2, 3), attempt: try(2, 7, 1, payloadA), kind: sequence.OutOfOrder, expected: 6},
-	{line: lineGap, name: "far ahead", state: run(2, 3), attempt: try(2, sequence.Max, 1, payloadA), kind: sequence.OutOfOrder, expected: 6},
-	{line: lineAcross, name: "across next", state: run(2, 3), attempt: try(2, 5, 2, payloadA), kind: sequence.Overlap, expected: 6},
-	{line: lineAcross, name: "a stored batch that has grown", state: run(2, 3), attempt: try(2, 4, 3, payloadA), kind: sequence.Overlap, expected: 6},
-	{line: lineAcross, name: "from below the window across next", state: run(2, 7), attempt: try(2, 0, 15, payloadA), kind: sequence.Overlap, expected: 14},
+	{
+		line: lineGap, name: "far ahead", state: run(2, 3), attempt: try(2, sequence.Max, 1, payloadA),
+		kind: sequence.OutOfOrder, expected: 6,
+	},
+	{
+		line: lineAcross, name: "across next", state: run(2, 3), attempt: try(2, 5, 2, payloadA), kind: sequence.Overlap,
+		expected: 6,
+	},
+	{
+		line: lineAcross, name: "a stored batch that has grown", state: run(2, 3), attempt: try(2, 4, 3, payloadA),
+		kind: sequence.Overlap, expected: 6,
+	},
+	{
+		line: lineAcross, name: "from below the window across next", state: run(2, 7), attempt: try(2, 0, 15, payloadA),
+		kind: sequence.Overlap, expected: 14,
+	},
 
-	{line: lineDuplicate, name: "newest", state: run(2, 7), attempt: try(2, 12, 2, payloadA), kind: sequence.Duplicate, original: 172},
-	{line: lineDuplicate, name: "oldest of five", state: run(2, 7), attempt: try(2, 4, 2, payloadA), kind: sequence.Duplicate, original: 124},
+	{
+		line: lineDuplicate, name: "newest", state: run(2, 7), attempt: try(2, 12, 2, payloadA),
+		kind: sequence.Duplicate, original: 172,
+	},
+	{
+		line: lineDuplicate, name: "oldest of five", state: run(2, 7), attempt: try(2, 4, 2, payloadA),
+		kind: sequence.Duplicate, original: 124,
+	},
 	{
 		line: lineDuplicate, name: "the zero digest is a digest", state: after(try(0, 0, 1, sequence.Digest{})),
 		attempt: try(0, 0, 1, sequence.Digest{}), kind: sequence.Duplicate, original: 100,
@@ -143,39 +191,108 @@ var table = []struct {
 		attempt: try(0, sequence.Max, 1, payloadA), kind: sequence.Duplicate, original: 100,
 	},
 	{line: lineReused, name: "newest", state: run(2, 7), attempt: try(2, 12, 2, payloadB), kind: sequence.Reused, original: 172},
-	{line: lineReused, name: "oldest of five", state: run(2, 7), attempt: try(2, 4, 2, payloadB), kind: sequence.Reused, original: 124},
+	{
+		line: lineReused, name: "oldest of five", state: run(2, 7), attempt: try(2, 4, 2, payloadB),
+		kind: sequence.Reused, original: 124,
+	},
 	{line: lineForgotten, name: "the sixth last", state: run(2, 7), attempt: try(2, 2, 2, payloadA), kind: sequence.Forgotten},
-	{line: lineForgotten, name: "another payload cannot be told", state: run(2, 7), attempt: try(2, 2, 2, payloadB), kind: sequence.Forgotten},
+	{
+		line: lineForgotten, name: "another payload cannot be told", state: run(2, 7), attempt: try(2, 2, 2, payloadB),
+		kind: sequence.Forgotten,
+	},
 	{line: lineForgotten, name: "no batch's range", state: run(2, 7), attempt: try(2, 1, 2, payloadA), kind: sequence.Forgotten},
-	{line: lineForgotten, name: "from below the window into it", state: run(2, 7), attempt: try(2, 2, 4, payloadA), kind: sequence.Forgotten},
+	{
+		line: lineForgotten, name: "from below the window into it", state: run(2, 7), attempt: try(2, 2, 4, payloadA),
+		kind: sequence.Forgotten,
+	},
 	{line: lineForgotten, name: "up to next", state: run(2, 7), attempt: try(2, 0, 14, payloadA), kind: sequence.Forgotten},
-	{line: lineAnythingElse, name: "part of a batch", state: run(2, 3), attempt: try(2, 2, 1, payloadA), kind: sequence.Overlap, expected: 6},
-	{line: lineAnythingElse, name: "end of a batch", state: run(2, 3), attempt: try(2, 3, 1, payloadA), kind: sequence.Overlap, expected: 6},
-	{line: lineAnythingElse, name: "two batches merged", state: run(2, 3), attempt: try(2, 2, 4, payloadA), kind: sequence.Overlap, expected: 6},
-	{line: lineAnythingElse, name: "shifted", state: run(2, 3), attempt: try(2, 1, 2, payloadA), kind: sequence.Overlap, expected: 6},
+	{
+		line: lineAnythingElse, name: "part of a batch", state: run(2, 3), attempt: try(2, 2, 1, payloadA),
+		kind: sequence.Overlap, expected: 6,
+	},
+	{
+		line: lineAnythingElse, name: "end of a batch", state: run(2, 3), attempt: try(2, 3, 1, payloadA),
+		kind: sequence.Overlap, expected: 6,
+	},
+	{
+		line: lineAnythingElse, name: "two batches merged", state: run(2, 3), attempt: try(2, 2, 4, payloadA),
+		kind: sequence.Overlap, expected: 6,
+	},
+	{
+		line: lineAnythingElse, name: "shifted", state: run(2, 3), attempt: try(2, 1, 2, payloadA),
+		kind: sequence.Overlap, expected: 6,
+	},
 	{
 		line: lineAnythingElse, name: "the last sequence is part of a batch", state: after(try(0, sequence.Max-1, 2, payloadA)),
 		attempt: try(0, sequence.Max, 1, payloadA), kind: sequence.Overlap, expected: sequence.Max + 1,
 	},
 
-	{line: nameFenced, name: "of a name: claimed since", state: heirs(), attempt: named(4, 3, 14, 1, payloadA), kind: sequence.Fenced},
-	{line: nameFenced, name: "of a name: an epoch that nobody claimed", state: heirs(), attempt: named(3, 4, 14, 1, payloadA), kind: sequence.Fenced},
+	{
+		line: nameFenced, name: "of a name: claimed since", state: heirs(), attempt: named(4, 3, 14, 1, payloadA),
+		kind: sequence.Fenced,
+	},
+	{
+		line: nameFenced, name: "of a name: an epoch that nobody claimed", state: heirs(),
+		attempt: named(3, 4, 14, 1, payloadA), kind: sequence.Fenced,
+	},
 	{line: nameFenced, name: "of a name: nothing is stored yet", attempt: named(1, 0, 0, 1, payloadA), kind: sequence.Fenced},
 	{line: nameNew, name: "of a name: first batch", attempt: named(7, 7, 0, 1, payloadA), kind: sequence.Append},
-	{line: nameNew, name: "of a name: where others were cut off", state: sequence.Tombstone(9, 0, 5000), attempt: named(7, 7, 0, 1, payloadA), kind: sequence.Append},
-	{line: nameNewGap, name: "of a name: first batch was overtaken", attempt: named(7, 7, 1, 1, payloadA), kind: sequence.OutOfOrder},
-	{line: nameNext, name: "of a name: the heir goes on", state: heirs(), attempt: named(4, 4, 14, 1, payloadA), kind: sequence.Append, expected: 14},
-	{line: nameNext, name: "of a name: the holder goes on", state: heirs(), attempt: named(3, 3, 14, 1, payloadA), kind: sequence.Append, expected: 14},
-	{line: nameGap, name: "of a name: ahead", state: heirs(), attempt: named(4, 4, 15, 1, payloadA), kind: sequence.OutOfOrder, expected: 14},
-	{line: nameAcross, name: "of a name: anew from 0, and across", state: heirs(), attempt: named(4, 4, 0, 15, payloadA), kind: sequence.Overlap, expected: 14},
-	{line: nameDuplicate, name: "of a name: what the holder stored", state: heirs(), attempt: named(3, 3, 12, 2, payloadA), kind: sequence.Duplicate, original: 172},
-	{line: nameDuplicate, name: "of a name: what an earlier one stored", state: heirs(), attempt: named(4, 4, 4, 2, payloadA), kind: sequence.Duplicate, original: 124},
-	{line: nameReused, name: "of a name: another source", state: heirs(), attempt: named(4, 4, 4, 2, payloadB), kind: sequence.Reused, original: 124},
-	{line: nameForgotten, name: "of a name: the holder's own", state: longHeirs(), attempt: named(3, 3, 2, 2, payloadA), kind: sequence.Forgotten},
-	{line: nameAnythingElse, name: "of a name: an earlier one's, cannot be compared", state: heirs(), attempt: named(3, 3, 2, 2, payloadA), kind: sequence.Overlap, expected: 14},
-	{line: nameAnythingElse, name: "of a name: the heir has stored nothing himself", state: longHeirs(), attempt: named(4, 4, 2, 2, payloadA), kind: sequence.Overlap, expected: 16},
-	{line: nameAnythingElse, name: "of a name: from an earlier one's into the holder's", state: longHeirs(), attempt: named(3, 3, 0, 4, payloadA), kind: sequence.Overlap, expected: 16},
-	{line: nameAnythingElse, name: "of a name: cut differently", state: heirs(), attempt: named(4, 4, 4, 4, payloadA), kind: sequence.Overlap, expected: 14},
+	{
+		line: nameNew, name: "of a name: where others were cut off", state: sequence.Tombstone(9, 0, 5000),
+		attempt: named(7, 7, 0, 1, payloadA), kind: sequence.Append,
+	},
+	{
+		line: nameNewGap, name: "of a name: first batch was overtaken", attempt: named(7, 7, 1, 1, payloadA),
+		kind: sequence.OutOfOrder,
+	},
+	{
+		line: nameNext, name: "of a name: the heir goes on", state: heirs(), attempt: named(4, 4, 14, 1, payloadA),
+		kind: sequence.Append, expected: 14,
+	},
+	{
+		line: nameNext, name: "of a name: the holder goes on", state: heirs(), attempt: named(3, 3, 14, 1, payloadA),
+		kind: sequence.Append, expected: 14,
+	},
+	{
+		line: nameGap, name: "of a name: ahead", state: heirs(), attempt: named(4, 4, 15, 1, payloadA),
+		kind: sequence.OutOfOrder, expected: 14,
+	},
+	{
+		line: nameAcross, name: "of a name: anew from 0, and across", state: heirs(),
+		attempt: named(4, 4, 0, 15, payloadA), kind: sequence.Overlap, expected: 14,
+	},
+	{
+		line: nameDuplicate, name: "of a name: what the holder stored", state: heirs(),
+		attempt: named(3, 3, 12, 2, payloadA), kind: sequence.Duplicate, original: 172,
+	},
+	{
+		line: nameDuplicate, name: "of a name: what an earlier one stored", state: heirs(),
+		attempt: named(4, 4, 4, 2, payloadA), kind: sequence.Duplicate, original: 124,
+	},
+	{
+		line: nameReused, name: "of a name: another source", state: heirs(), attempt: named(4, 4, 4, 2, payloadB),
+		kind: sequence.Reused, original: 124,
+	},
+	{
+		line: nameForgotten, name: "of a name: the holder's own", state: longHeirs(),
+		attempt: named(3, 3, 2, 2, payloadA), kind: sequence.Forgotten,
+	},
+	{
+		line: nameAnythingElse, name: "of a name: an earlier one's, cannot be compared", state: heirs(),
+		attempt: named(3, 3, 2, 2, payloadA), kind: sequence.Overlap, expected: 14,
+	},
+	{
+		line: nameAnythingElse, name: "of a name: the heir has stored nothing himself", state: longHeirs(),
+		attempt: named(4, 4, 2, 2, payloadA), kind: sequence.Overlap, expected: 16,
+	},
+	{
+		line: nameAnythingElse, name: "of a name: from an earlier one's into the holder's", state: longHeirs(),
+		attempt: named(3, 3, 0, 4, payloadA), kind: sequence.Overlap, expected: 16,
+	},
+	{
+		line: nameAnythingElse, name: "of a name: cut differently", state: heirs(), attempt: named(4, 4, 4, 4, payloadA),
+		kind: sequence.Overlap, expected: 14,
+	},
 }
 
 // longHeirs stores a batch of two records in epoch 2 of a name, and seven in epoch 3.
@@ -195,11 +312,13 @@ func TestFencedOutcome(t *testing.T) {
 	for i := range int64(3) {
 		pushed = pushed.Apply(try(5, 1+i, 1, payloadA), 901+i, 9000)
 	}
+
 	twice := bumped.Apply(try(6, 0, 1, payloadA), 950, 9000)
 	revived := expired(run(2, 4))
 	revived = revived.Apply(try(5, 0, 1, payloadA), 900, 9000)
 	cutOff := sequence.Tombstone(4, 0, 5000)
 	cutOff = cutOff.Apply(try(5, 0, 1, payloadA), 900, 9000)
+
 	for name, c := range map[string]struct {
 		state    sequence.State
 		attempt  sequence.Attempt
@@ -235,7 +354,8 @@ func TestFencedOutcome(t *testing.T) {
 	} {
 		v := sequence.Check(&c.state, c.attempt)
 		if v.Kind != sequence.Fenced || v.Outcome != c.outcome || v.Original.BaseOffset != c.original {
-			t.Errorf("%s: %v, outcome %d, original at %d; want outcome %d, %d", name, v.Kind, v.Outcome, v.Original.BaseOffset, c.outcome, c.original)
+			t.Errorf("%s: %v, outcome %d, original at %d; want outcome %d, %d",
+				name, v.Kind, v.Outcome, v.Original.BaseOffset, c.outcome, c.original)
 		}
 	}
 }
@@ -281,10 +401,12 @@ func docTable(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	tables := strings.Split(string(src), "//\tstate ")[1:]
 	if len(tables) != 2 {
 		t.Fatalf("doc.go has %d tables", len(tables))
 	}
+
 	gap := regexp.MustCompile(`\s{2,}`)
 	var lines []string
 	for _, table := range tables {
@@ -299,6 +421,7 @@ func docTable(t *testing.T) []string {
 			lines = append(lines, strings.Join(cells, " | "))
 		}
 	}
+
 	return lines
 }
 
@@ -323,13 +446,16 @@ func TestTombstone(t *testing.T) {
 	if !is || at != 5000 || s.Live() || !s.Exists() {
 		t.Errorf("Expired() = %d, %v; Live() = %v, Exists() = %v", at, is, s.Live(), s.Exists())
 	}
-	if s.Epoch() != 2 || s.LastSeq() != 7 || s.FirstSeq() != 8 || len(s.Recent()) != 0 || s.LastOffset() != -1 || s.LastTimestamp() != 0 {
+	if s.Epoch() != 2 || s.LastSeq() != 7 || s.FirstSeq() != 8 || len(s.Recent()) != 0 || s.LastOffset() != -1 ||
+		s.LastTimestamp() != 0 {
 		t.Errorf("the tombstone keeps %+v, want epoch 2 and next sequence 8 alone", s)
 	}
+
 	revived := s.Apply(try(3, 0, 1, payloadA), 200, 6000)
 	if at, is := revived.Expired(); is || at != 0 || !revived.Live() || len(revived.Recent()) != 1 {
 		t.Errorf("revived: %+v", revived)
 	}
+
 	var nothing sequence.State
 	if got := nothing.Expire(5000); got != nothing {
 		t.Errorf("nothing known expires to %+v", got)
@@ -346,6 +472,7 @@ func TestSequencesDoNotWrap(t *testing.T) {
 	if s.NextSeq() != sequence.Max+1 || s.LastSeq() != sequence.Max {
 		t.Fatalf("last %d, next %d", s.LastSeq(), s.NextSeq())
 	}
+
 	for _, base := range []int64{0, 1, sequence.Max - 1, sequence.Max} {
 		for _, d := range []sequence.Digest{payloadA, payloadB} {
 			if v := sequence.Check(&s, try(4, base, 1, d)); v.Kind == sequence.Append {
@@ -353,6 +480,7 @@ func TestSequencesDoNotWrap(t *testing.T) {
 			}
 		}
 	}
+
 	if v := sequence.Check(&s, try(5, 0, 1, payloadA)); v.Kind != sequence.Append {
 		t.Errorf("the next epoch: %v", v.Kind)
 	}
@@ -378,7 +506,8 @@ func TestApplyDoesNotJudge(t *testing.T) {
 	} {
 		s := c.state.Apply(c.attempt, 700, 7000)
 		r := s.Recent()
-		if len(r) != 1 || r[0].BaseSeq != c.attempt.BaseSeq || r[0].BaseOffset != 700 || s.Epoch() != c.attempt.Epoch || !s.Live() {
+		if len(r) != 1 || r[0].BaseSeq != c.attempt.BaseSeq || r[0].BaseOffset != 700 || s.Epoch() != c.attempt.Epoch ||
+			!s.Live() {
 			t.Errorf("%s: %+v, epoch %d, live %v", name, r, s.Epoch(), s.Live())
 		}
 	}

@@ -53,6 +53,7 @@ func TestCleanGivesTheSameText(t *testing.T) {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
+
 	for _, data := range []string{"", "P", "\xef\xbb", "Malm\xf6\n", "a\rb\n", "a\x00\n", "\x00\x00\x00\x00\x00\n"} {
 		if got, err := textfile.Clean([]byte(data)); err != nil || string(got) != data {
 			t.Errorf("%q became %q, %v", data, got, err)
@@ -112,6 +113,7 @@ func FuzzReader(f *testing.F) {
 	f.Add("Malmö 🚲\r\n")
 	f.Add("\xff\xfe\x3d\xd8")
 	f.Add(packed("text"))
+
 	f.Fuzz(func(t *testing.T, text string) {
 		_, _ = textfile.Clean([]byte(text))
 		if !utf8.ValidString(text) {

@@ -26,8 +26,9 @@ func TestReadToken(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "token")
 	for data, want := range map[string]string{
 		"abc": "abc", `"abc"`: "abc", "# staging\r\n\r\nexport ONCELOG_TOKEN='abc' # Anna's\r\n": "abc", "token = abc # x": "abc",
-		"Bearer abc": "abc", "Authorization: Bearer abc": "abc", "YWI=": "YWI=", "YQ==": "YQ==", "T=YQ==": "YQ==", "eyJ9=.e30.c2ln": "eyJ9=.e30.c2ln",
-		"# only this\n": "", `T=""`: "", "A=1\nB=2\n": "",
+		"Bearer abc": "abc", "Authorization: Bearer abc": "abc", "YWI=": "YWI=", "YQ==": "YQ==", "T=YQ==": "YQ==",
+		"eyJ9=.e30.c2ln": "eyJ9=.e30.c2ln",
+		"# only this\n":  "", `T=""`: "", "A=1\nB=2\n": "",
 	} {
 		if err := os.WriteFile(path, []byte(data), 0o600); err != nil {
 			t.Fatal(err)

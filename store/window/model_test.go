@@ -80,6 +80,7 @@ func (m *model) startable() (untried, retries []int64) {
 		}
 		seen[string(m.open[offset].key)] = true
 	}
+
 	slices.SortStableFunc(retries, func(a, b int64) int { return m.open[a].failures - m.open[b].failures })
 	return untried, retries
 }
@@ -100,6 +101,7 @@ func (m *model) take(mayRetry bool) (offset int64, ok bool) {
 		}
 		offset = untried[0]
 	}
+
 	m.open[offset].underWay = true
 	return offset, true
 }
@@ -156,12 +158,14 @@ func TestWindowAgreesWithAModel(t *testing.T) {
 			first := r.Int64N(150)
 			ranges = append(ranges, offsets.Range{First: first, Last: first + r.Int64N(5)})
 		}
+
 		m := &model{open: map[int64]*modelRecord{}, claimed: offsets.Of(ranges...), read: r.Int64N(20)}
 		w := window.OfRuns(m.read, m.claimed, modelRanges)
 		keys, accepts, burst := 1+r.IntN(2<<r.IntN(7)), r.Float64()*float64(seed%2), 3
 		if seed%3 == 0 {
 			burst = 40
 		}
+
 		for range 300 {
 			if got, want := randomCall(r, w, m, keys, accepts, burst); !slices.Equal(got, want) {
 				t.Fatalf("seed %d: a call returned %v, want %v", seed, got, want)
@@ -171,9 +175,12 @@ func TestWindowAgreesWithAModel(t *testing.T) {
 			unread, _ := m.claimed.Gap(m.read)
 			untried, retries := m.startable()
 			got := []any{next, done, w.Braked(), w.Wary(), w.Ready(), w.Len(), w.Runs(), w.Next(), done.Len() < modelRanges}
-			want := []any{wantNext, wantDone, m.failures >= 10, m.wary(), len(untried)+len(retries) > 0, len(m.open), m.runs(), unread, true}
+			want := []any{
+				wantNext, wantDone, m.failures >= 10, m.wary(), len(untried)+len(retries) > 0, len(m.open), m.runs(), unread, true,
+			}
 			if !slices.Equal(got, want) {
-				t.Fatalf("seed %d: position, ranges, braked, wary, ready, open, runs, next and fitting are %v, want %v", seed, got, want)
+				t.Fatalf("seed %d: position, ranges, braked, wary, ready, open, runs, next and fitting are %v, want %v",
+					seed, got, want)
 			}
 			if w.Braked() {
 				braked++
@@ -194,6 +201,7 @@ func randomCall(r *rand.Rand, w *window.Window, m *model, keys int, accepts floa
 	if open := m.offsets(); len(open) > 0 && r.IntN(10) > 0 {
 		some = open[r.IntN(min(len(open), 20))]
 	}
+
 	switch n := r.IntN(100); {
 	case n < 15:
 		for range r.IntN(burst + 1) {
@@ -225,6 +233,7 @@ func randomCall(r *rand.Rand, w *window.Window, m *model, keys int, accepts floa
 		w.Unbrake()
 		m.failures = 0
 	}
+
 	return got, want
 }
 

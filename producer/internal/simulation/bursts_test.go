@@ -28,14 +28,17 @@ func (w *world) faultsAtLease(d dice) {
 	send := func(d dice) {
 		w.sendToPartition(d, partition, 8, pick(d, 10, largeRecord), good, good, good, good, flaky, poison)
 	}
+
 	rewind := func(d dice) {
 		w.readLog()
 		w.seekTo(r, partition, max(w.positions(r)[partition].next-pick(d, 1, 1, 3, 10), 0))
 	}
+
 	rewindWhenOverdue := func(d dice) {
 		time.Sleep(w.Lease * 2 / 3)
 		rewind(d)
 	}
+
 	outlastLease := func(dice) { time.Sleep(w.Lease) }
 	w.sendToPartition(d, partition, 1, 10, good) // A worker claims a partition only if it has records.
 	time.Sleep(time.Second)
@@ -68,7 +71,9 @@ func (w *world) chooseBurst(d dice) []fault {
 	}
 	first := pick(d, 0, 0, 1, 2)
 	burst[0], burst[first] = burst[first], burst[0]
-	burst = append(burst[:2], fault{kind: lostRequests, symptom: refused}, fault{kind: lostRequests, symptom: pick(d, reset, badGateway)})
+	burst = append(burst[:2], fault{kind: lostRequests, symptom: refused}, fault{
+		kind: lostRequests, symptom: pick(d, reset, badGateway),
+	})
 	rest := burst[1:]
 	d.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 	return burst[:pick(d, 2, 3)]

@@ -156,7 +156,9 @@ func (w *world) checkStories() {
 			}
 			story, err := w.operator.Story(w.ctx, inputTopic, producer.StoryOf{Partition: partition, Offset: int64(offset)})
 			w.must(err)
-			if slices.ContainsFunc(story.Consumers, func(c openapi.StoryConsumer) bool { return c.Outcome == openapi.StoryOutcomeDelivered }) {
+			if slices.ContainsFunc(story.Consumers, func(c openapi.StoryConsumer) bool {
+				return c.Outcome == openapi.StoryOutcomeDelivered
+			}) {
 				w.failf("push: the story of %v at offset %d says delivered, but the target has not accepted it", rec, offset)
 			}
 		}

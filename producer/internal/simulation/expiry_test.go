@@ -27,16 +27,20 @@ func (w *world) forgetProducer(partition int) {
 	id, err := w.operator.AllocateProducer(w.ctx)
 	w.must(err)
 	rec := w.register(&record{nature: good, partition: partition, size: 10, byOperator: true})
+
 	content := rec.toSend()
 	var b batch.Builder
 	b.Add(&batch.Record{
 		Key: content.Key, KeyForm: batch.FormText, Value: content.Value, ValueForm: batch.FormText,
 		Headers: content.Headers, Timestamp: batch.NoTimestamp,
 	})
-	response, err := w.operator.AppendBatch(w.ctx, inputTopic, partition, &producer.Sequence{PID: id.PID, Epoch: id.Epoch}, b.Build().Bytes)
+
+	response, err := w.operator.AppendBatch(w.ctx, inputTopic, partition,
+		&producer.Sequence{PID: id.PID, Epoch: id.Epoch}, b.Build().Bytes)
 	w.must(err)
 	w.noteOutcome(rec, producer.Ack{Offset: *response.BaseOffset}, nil)
 	w.expireProducers(partition)
+
 	// Listing the producers applies the limit on tombstones now, instead of at the engine's next sweep.
 	_, err = w.operator.PartitionProducers(w.ctx, inputTopic, partition, producer.Page{})
 	w.must(err)

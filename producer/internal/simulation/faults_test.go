@@ -122,6 +122,7 @@ func (fs *faults) decide(writes bool, places ...string) (out fate) {
 		if writes && f.onWrite != nil {
 			f.onWrite()
 		}
+
 		switch hit := fs.dice.percent(f.percent); {
 		case f.kind == lateRequests && hit:
 			out.before = fs.dice.upTo(f.delay)
@@ -140,6 +141,7 @@ func (fs *faults) decide(writes bool, places ...string) (out fate) {
 			out.rate = f.rate
 		}
 	}
+
 	if arrival := now.Add(out.before + out.after); arrival.After(fs.lastArrival) {
 		fs.lastArrival = arrival
 	}
@@ -178,6 +180,7 @@ func suffer[T any](ctx context.Context, w *world, f fate, call func(context.Cont
 		}()
 		return none, err
 	}
+
 	answer, err := call(ctx)
 	if err := sleep(ctx, f.after); err != nil {
 		return none, err

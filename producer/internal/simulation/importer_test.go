@@ -51,6 +51,7 @@ func (w *world) startImporter(d dice) {
 	ctx, stop := context.WithCancel(w.ctx)
 	m := &importer{w: w, dice: d, stop: stop, stopped: make(chan struct{}), partitions: w.Partitions}
 	w.importer = m
+
 	w.background.Go(func() {
 		defer close(m.stopped)
 		for runs := 0; runs < 10 && sleep(ctx, d.upTo(10*time.Second)) == nil; runs++ {
@@ -184,12 +185,15 @@ func (m *importer) run(input []producer.Record, settings importRun) error {
 		network.cut.Store(true)
 		cancel()
 	}).Stop()
+
 	p, err := producer.New(serverURL, producer.WithName("importer"), producer.WithResume(),
 		producer.WithTransport(network), producer.WithRequestTimeout(w.RequestTimeout), producer.WithMaxBlock(5*time.Second),
-		producer.WithBatchBytes(settings.BatchBytes), producer.WithMaxInFlight(w.InFlight), producer.WithDeliveryTimeout(w.DeliveryTimeout))
+		producer.WithBatchBytes(settings.BatchBytes), producer.WithMaxInFlight(w.InFlight),
+		producer.WithDeliveryTimeout(w.DeliveryTimeout))
 	if err != nil {
 		return err
 	}
+
 	var outcomes sync.WaitGroup
 	for _, r := range input {
 		if d.percent(settings.WaitPercent) {
@@ -205,6 +209,7 @@ func (m *importer) run(input []producer.Record, settings importRun) error {
 			break
 		}
 	}
+
 	err = p.Close(ctx)
 	outcomes.Wait()
 	w.stepf("importer: the run ends: %v", err)
@@ -259,5 +264,6 @@ func (m *importer) holdsExactly(stored [][]string, input []producer.Record) bool
 			return true
 		}
 	}
+
 	return false
 }

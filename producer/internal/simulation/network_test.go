@@ -27,7 +27,8 @@ func (l *line) newProducer() *producer.Producer {
 	w := l.w
 	p, err := producer.New(serverURL,
 		producer.WithTransport(l), producer.WithRequestTimeout(w.RequestTimeout), producer.WithMaxBlock(never),
-		producer.WithBatchBytes(w.BatchBytes), producer.WithMaxInFlight(w.InFlight), producer.WithDeliveryTimeout(w.DeliveryTimeout))
+		producer.WithBatchBytes(w.BatchBytes), producer.WithMaxInFlight(w.InFlight),
+		producer.WithDeliveryTimeout(w.DeliveryTimeout))
 	w.must(err)
 	return p
 }
@@ -38,10 +39,12 @@ func (l *line) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+
 	f := w.faults.decide(r.Method != http.MethodGet, atNetwork, l.place)
 	if l.cut.Load() {
 		f = fate{requestLost: reset}
 	}
+
 	body, err := io.ReadAll(l.up.carry(ctx, r.Body, f.rate))
 	if err := errors.Join(err, sleep(ctx, w.Latency)); err != nil {
 		return nil, err
@@ -50,6 +53,7 @@ func (l *line) RoundTrip(r *http.Request) (*http.Response, error) {
 		w.callf("%s: %s %s: the proxy refuses %d bytes", l.place, r.Method, r.URL.RequestURI(), len(body))
 		return proxyPage(http.StatusRequestEntityTooLarge), nil
 	}
+
 	answer, err := suffer(ctx, w, f, func(ctx context.Context) (*http.Response, error) {
 		return l.forward(r.Clone(ctx), body, sent)
 	})
@@ -57,6 +61,7 @@ func (l *line) RoundTrip(r *http.Request) (*http.Response, error) {
 		answer.Body = io.NopCloser(l.down.carry(ctx, answer.Body, f.rate))
 		return answer, nil
 	}
+
 	w.callf("%s: %s %s, sent %v ago: %v", l.place, r.Method, r.URL.RequestURI(), time.Since(sent), err)
 	if errors.Is(err, lossError{badGateway}) {
 		return proxyPage(http.StatusBadGateway), nil
@@ -74,6 +79,7 @@ func (l *line) forward(r *http.Request, body []byte, sent time.Time) (*http.Resp
 		return nil, err
 	}
 	defer answer.Body.Close()
+
 	content, err := io.ReadAll(answer.Body)
 	answer.Body = io.NopCloser(bytes.NewReader(content))
 	l.w.callf("%s: %s %s %v, sent %v ago: %d %v",

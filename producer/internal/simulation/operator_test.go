@@ -77,6 +77,7 @@ func (w *world) positions(r *reader) []position {
 		}
 		return all
 	}
+
 	w.must(err)
 	for _, p := range c.Partitions {
 		done, err := offsets.Parse(p.Done)
@@ -130,11 +131,13 @@ func (w *world) erase(d dice) {
 	if from == to {
 		return
 	}
+
 	var q openapi.EraseRequest
 	for offset := from; offset < to; offset++ {
 		q.Offsets = append(q.Offsets, int64(offset))
 		w.log[partition][offset].erased = true
 	}
+
 	w.stepf("partition %d: the offsets %v are erased", partition, q.Offsets)
 	w.noteRemoval(partition, from, to)
 	_, err := w.operator.Erase(w.ctx, inputTopic, partition, q)
@@ -156,7 +159,8 @@ func (w *world) seekTo(r *reader, partition, to int) {
 	} else {
 		w.noteRewind(r, partition, at, to)
 	}
-	_, err := w.operator.CommitPosition(w.ctx, inputTopic, r.name, partition, openapi.CommitRequest{NextOffset: int64(to), Rewind: true})
+	_, err := w.operator.CommitPosition(w.ctx, inputTopic, r.name, partition,
+		openapi.CommitRequest{NextOffset: int64(to), Rewind: true})
 	w.must(err)
 }
 

@@ -44,6 +44,7 @@ func (w *world) updatePush(d dice) {
 		_, err := w.operator.UpdatePush(w.ctx, inputTopic, pushName, q, cleared...)
 		w.must(err)
 	}
+
 	switch d.IntN(4) {
 	case 0:
 		concurrency := pick(d, 1, 2, 16)

@@ -68,10 +68,12 @@ func (w *world) addReadLoop(s readLoopSettings) *readLoop {
 		readLoopSettings: s, w: w, line: &line{w: w, place: atReadLoops},
 		endAtStart: len(w.log[s.Partition]), seen: map[int]*record{},
 	}
+
 	w.stepf("%v starts", l)
 	client, err := producer.NewClient(serverURL, producer.WithTransport(l), producer.WithRequestTimeout(w.RequestTimeout))
 	w.must(err)
 	w.readLoops = append(w.readLoops, l)
+
 	w.background.Go(func() {
 		err := l.run(client)
 		w.locked(func() { l.ended, l.err = true, err })
@@ -97,6 +99,7 @@ func (l *readLoop) run(client *producer.Client) error {
 	if l.Scan {
 		read = client.Scan
 	}
+
 	for stored, err := range read(w.ctx, inputTopic, l.Partition, producer.Read{Wait: l.Wait}) {
 		if err != nil {
 			return err
@@ -104,6 +107,7 @@ func (l *readLoop) run(client *producer.Client) error {
 		if err := sleep(w.ctx, l.Pause); err != nil { // Fetching the next page meanwhile must not overwrite this record.
 			return err
 		}
+
 		rec, offset := w.recordOf(stored.Value), int(stored.Offset)
 		w.locked(func() {
 			if offset < l.next {
@@ -112,6 +116,7 @@ func (l *readLoop) run(client *producer.Client) error {
 			l.seen[offset], l.next = rec, offset+1
 		})
 	}
+
 	return nil
 }
 
@@ -121,6 +126,7 @@ func (w *world) awaitReadLoops() {
 		w.readLog()
 		w.mu.Lock()
 		defer w.mu.Unlock()
+
 		for _, l := range w.readLoops {
 			log := w.log[l.Partition]
 			switch err := l.compare(log, len(log)); {
@@ -131,6 +137,7 @@ func (w *world) awaitReadLoops() {
 				return err.Error()
 			}
 		}
+
 		return ""
 	})
 }
@@ -141,6 +148,7 @@ func (l *readLoop) compare(log []*record, end int) error {
 	if end = max(end, l.next); end > len(log) {
 		return fmt.Errorf("%v has not noticed that the partition now ends at offset %d", l, len(log))
 	}
+
 	started := false
 	for offset, want := range log[:end] {
 		switch got := l.seen[offset]; {
@@ -152,6 +160,7 @@ func (l *readLoop) compare(log []*record, end int) error {
 			return fmt.Errorf("%v has not got %v at offset %d", l, want, offset)
 		}
 	}
+
 	return nil
 }
 
@@ -162,10 +171,12 @@ func (l *readLoop) check() {
 	if l.err != nil {
 		end = 0
 	}
+
 	err := l.compare(log, end)
 	if err != nil && l.ended && w.logBeforeRollback != nil {
 		err = l.compare(w.logBeforeRollback[l.Partition], end)
 	}
+
 	switch {
 	case err != nil:
 		w.failf("%v", err)

@@ -71,6 +71,7 @@ func (r *reader) handle(ctx context.Context, rec *record) error {
 			}
 		})
 	}
+
 	return err
 }
 
@@ -84,6 +85,7 @@ func (r *reader) beginCall(rec *record) (takes time.Duration, err error) {
 	if first {
 		h.firstCall = w.nextEvent()
 	}
+
 	takes = r.dice.upTo(r.CallTime)
 	switch {
 	case rec.nature == slow && first:
@@ -96,6 +98,7 @@ func (r *reader) beginCall(rec *record) (takes time.Duration, err error) {
 	if err != nil || r == w.push && takes >= targetTimeout {
 		h.failures++
 	}
+
 	return takes, err
 }
 

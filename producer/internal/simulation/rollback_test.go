@@ -120,6 +120,7 @@ func (w *world) copyFile(from, to string) {
 	out, err := os.Create(to)
 	w.must(err)
 	defer out.Close()
+
 	block, zeros := make([]byte, 64<<10), make([]byte, 64<<10)
 	for at := int64(0); ; {
 		n, err := in.Read(block)

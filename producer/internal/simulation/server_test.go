@@ -43,14 +43,17 @@ func (w *world) startServer() {
 	w.stepf("the server starts")
 	key, err := webhook.NewKey(bytes.Repeat([]byte("k"), 32))
 	w.must(err)
+
 	api, target := memnet.Listen(), memnet.Listen()
 	s, err := server.New(server.Options{
 		SecretKey: key,
 		PushGuard: push.Guard{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}, Dial: target.Dial},
 	})
+
 	w.must(err)
 	st, err := bolt.Open(w.dir, bolt.Options{DiskReserve: -1, MaxTombstones: 1}) // forgetProducer relies on this limit.
 	w.must(err)
+
 	p := &process{
 		Server:    s,
 		engine:    observe.New(reorder.New(repeat.New(faultyEngine{st, w}), 100*time.Millisecond), slog.Default(), ""),
@@ -58,6 +61,7 @@ func (w *world) startServer() {
 		api:       &http.Server{Handler: s, ConnContext: s.ConnContext},
 		target:    &http.Server{Handler: http.HandlerFunc(w.receive)},
 	}
+
 	s.Serve(p.engine)
 	w.background.Go(func() { _ = p.api.Serve(api) })
 	w.background.Go(func() { _ = p.target.Serve(target) })
@@ -70,6 +74,7 @@ func (w *world) stopServer() {
 	p, drained := w.server.Load(), make(chan struct{})
 	ctx, cancel := context.WithTimeout(w.ctx, 30*time.Second)
 	defer cancel()
+
 	go func() {
 		defer close(drained)
 		p.Drain()
@@ -77,6 +82,7 @@ func (w *world) stopServer() {
 	if !endsWithin(serverStopTime, drained) {
 		w.failf("the server has not stopped within %v", serverStopTime)
 	}
+
 	_ = p.api.Shutdown(ctx) // the requests that are left are cut off
 	w.must(p.cutOff())
 }

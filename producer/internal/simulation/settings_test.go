@@ -74,11 +74,13 @@ func chooseReaderSettings(d dice, name string) readerSettings {
 		Retries:     name == pushName || d.percent(75),
 		MaxAttempts: pick(d, 1, 2),
 	}
+
 	s.Letters = s.Retries && d.percent(70)
 	if name == pushName {
 		s.Concurrency = pick(d, 1, 4, 16, 16)
 		return s
 	}
+
 	s.Programs, s.MaxRecords, s.Named = pick(d, 1, 1, 2), pick(d, 0, 0, 5), d.percent(50)
 	if name == poolName {
 		s.Concurrency = pick(d, 2, 4, 16)

@@ -36,6 +36,7 @@ func (w *world) sendBurst(d dice) {
 	count, size, poisoned := pick(d, 3, 15, 40), pick(d, 10, 10, 600), pick(d, 0, 10, 50)
 	pause := pick(d, 0, 0, 2*time.Millisecond, 200*time.Millisecond)
 	w.stepf("the producer sends %d records of %d bytes, %v apart, with %d%% poison", count, size, pause, poisoned)
+
 	for range count {
 		r := &record{nature: good, partition: d.IntN(w.Partitions), key: d.IntN(w.Keys), size: size}
 		switch {
@@ -58,7 +59,8 @@ func (w *world) disturbNetwork(d dice) {
 }
 
 func (w *world) disturbEngine(d dice) {
-	w.disturb(d, pick(d, pushName, pushName, atLetters, atDisk), push.LeaseTime, pick(d, lateRequests, lateAnswers, slowWrites, stall, lostRequests, lostAnswers))
+	w.disturb(d, pick(d, pushName, pushName, atLetters, atDisk), push.LeaseTime,
+		pick(d, lateRequests, lateAnswers, slowWrites, stall, lostRequests, lostAnswers))
 }
 
 // disturb begins a fault whose length and delays are up to two leases.
@@ -120,18 +122,22 @@ func (w *world) settle() {
 	w.faults.end()
 	w.stepf("the faults have ended")
 	w.startPrograms()
+
 	backlog := 0
 	for _, r := range w.readers {
 		backlog = max(backlog, w.lag(r))
 	}
+
 	limit := recoveryTime + time.Duration(backlog+w.unanswered())*recordTime
 	for _, rec := range w.records {
 		if rec.nature == slow {
 			limit += w.slowCallTime()
 		}
 	}
+
 	w.await(limit, "without faults", w.workLeft)
 	w.awaitReadLoops()
+
 	// A batch that the producer had given up while it was in flight may have been stored in the meantime.
 	w.await(limit+time.Duration(len(w.records))*recordTime, "without faults", w.workLeft)
 }

@@ -49,11 +49,13 @@ func (w *world) workBesideFailures(d dice) {
 	healthy, takes := d.IntN(w.Partitions), pick(d, 100*time.Millisecond, 5*time.Second, 40*time.Second)
 	w.stepf("all partitions but %d get a record whose calls fail after %v", healthy, takes)
 	w.locked(func() { w.stuckFor = takes })
+
 	for p := range w.Partitions {
 		if p != healthy {
 			w.send(&record{nature: stuck, partition: p, size: 10}, 0)
 		}
 	}
+
 	time.Sleep(d.upTo(30 * time.Second))
 	w.stepf("partition %d gets a good record", healthy)
 	rec := w.send(&record{nature: good, partition: healthy, size: 10}, 0)
@@ -79,9 +81,12 @@ func (w *world) stopDuringOutage(d dice) {
 		w.killServer()
 	} else {
 		for _, place := range []string{atNetwork, pushName} {
-			w.inject(fault{kind: pick(d, lostRequests, lostAnswers), place: place, percent: 100, symptom: pick(d, badGateway, silence)}, never)
+			w.inject(fault{
+				kind: pick(d, lostRequests, lostAnswers), place: place, percent: 100, symptom: pick(d, badGateway, silence),
+			}, never)
 		}
 	}
+
 	time.Sleep(d.upTo(w.Lease))
 	w.stopPrograms()
 	if !down {

@@ -41,6 +41,7 @@ func (p *program) start() {
 	ctx, cancel := context.WithCancel(w.ctx)
 	previous, ended := p.ended, make(chan struct{})
 	p.line, p.cancel, p.ended = &line{w: w, place: p.name}, cancel, ended
+
 	client := p.line.newProducer()
 	go func() {
 		defer close(ended)
@@ -86,6 +87,7 @@ func (p *program) consumer() consumer.Consumer {
 	if p.Letters {
 		c.DeadLetterTopic, c.MaxAttempts = p.letterTopic(), p.MaxAttempts
 	}
+
 	return c
 }
 

@@ -18,6 +18,7 @@ func TestReadersEndUpWithTheSameSettings(t *testing.T) {
 		copy    map[[2]string]string
 		wholes  int
 	}
+
 	readers := []*reader{{every: 1}, {every: 100}, {every: 3 * minHistory}}
 	random, want := rand.New(rand.NewPCG(1, 2)), map[[2]string]string{}
 	var table Table
@@ -37,6 +38,7 @@ func TestReadersEndUpWithTheSameSettings(t *testing.T) {
 			table.Put(s)
 			want[[2]string{s.TopicID, s.Name}] = string(s.Value)
 		}
+
 		for _, r := range readers {
 			if step%r.every != 0 {
 				continue
@@ -46,6 +48,7 @@ func TestReadersEndUpWithTheSameSettings(t *testing.T) {
 				r.copy = map[[2]string]string{}
 				r.wholes++
 			}
+
 			for _, s := range u.Settings {
 				if r.copy[[2]string{s.TopicID, s.Name}] = string(s.Value); s.Value == nil {
 					delete(r.copy, [2]string{s.TopicID, s.Name})
@@ -57,8 +60,10 @@ func TestReadersEndUpWithTheSameSettings(t *testing.T) {
 		}
 	}
 	if readers[0].wholes != 1 || readers[1].wholes != 1 || readers[2].wholes != 3 || len(table.history) > 2*minHistory {
-		t.Errorf("whole updates: %d, %d, %d; history: %d", readers[0].wholes, readers[1].wholes, readers[2].wholes, len(table.history))
+		t.Errorf("whole updates: %d, %d, %d; history: %d",
+			readers[0].wholes, readers[1].wholes, readers[2].wholes, len(table.history))
 	}
+
 	if other := new(Table); !other.changesSince(readers[0].version).Whole {
 		t.Error("another table knows the version")
 	}

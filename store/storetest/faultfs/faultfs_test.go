@@ -40,11 +40,13 @@ func TestMapped(t *testing.T) {
 	if err := f.Truncate(1 << 20); err != nil {
 		t.Fatal(err)
 	}
+
 	m, err := syscall.Mmap(int(f.Fd()), 0, 1<<20, syscall.PROT_READ, syscall.MAP_SHARED)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer syscall.Munmap(m) //nolint:errcheck // the test is over
+
 	for i := range 200 {
 		at := i * 4999
 		data := bytes.Repeat([]byte{byte(i + 1)}, 4999)
@@ -103,14 +105,17 @@ func TestDelayEndsWithTheFault(t *testing.T) {
 	fs.Inject(faultfs.Fault{Kind: faultfs.Sync, Delay: time.Hour})
 	synced := make(chan error, 1)
 	go func() { synced <- f.Sync() }()
+
 	for fs.Struck() == 0 {
 		time.Sleep(time.Millisecond)
 	}
+
 	select {
 	case err := <-synced:
 		t.Errorf("it was not held up: %v", err)
 	default:
 	}
+
 	fs.Inject()
 	if err := <-synced; err != nil {
 		t.Error(err)
@@ -124,6 +129,7 @@ func TestReadError(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(fs.Below, "f"), make([]byte, 1<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	fs.Inject(faultfs.Fault{Kind: faultfs.Read, From: 512 << 10, To: 512<<10 + 1, Errno: syscall.EIO})
 	f := open(t, fs, "f")
 	m, err := syscall.Mmap(int(f.Fd()), 0, 1<<20, syscall.PROT_READ, syscall.MAP_SHARED)
@@ -131,11 +137,13 @@ func TestReadError(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer syscall.Munmap(m) //nolint:errcheck // the test is over
+
 	touch := func(at int) (fault bool) {
 		defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 		defer func() { fault = recover() != nil }()
 		return m[at] != 0
 	}
+
 	for page := range 256 {
 		if at := page * 4096; touch(at) != (at == 512<<10) {
 			t.Errorf("a fault at %d: %v", at, at != 512<<10)
@@ -153,10 +161,12 @@ func TestRecord(t *testing.T) {
 	if err = errors.Join(err, errOpen); err != nil {
 		t.Fatal(err)
 	}
+
 	err = errors.Join(d.Sync(), d.Close())
 	if fs.Position() != 5 || err != nil {
 		t.Errorf("%d events, %v", fs.Position(), err)
 	}
+
 	want := []faultfs.Event{
 		{Kind: faultfs.Create, Path: "f"},
 		{Kind: faultfs.Write, Path: "f", Offset: 10, Data: []byte("text")},
@@ -164,10 +174,12 @@ func TestRecord(t *testing.T) {
 		{Kind: faultfs.Sync, Path: "f"},
 		{Kind: faultfs.SyncDir},
 	}
+
 	got := fs.Events()
 	if len(got) != len(want) {
 		t.Fatalf("%d events: %+v", len(got), got)
 	}
+
 	for i, e := range got {
 		w := want[i]
 		if e.Kind != w.Kind || e.Path != w.Path || e.Offset != w.Offset || e.Size != w.Size || !bytes.Equal(e.Data, w.Data) {

@@ -31,12 +31,14 @@ func newFile(b *testing.B) *os.File {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { f.Close() })
+
 	page := make([]byte, 1<<20)
 	for range fileBytes / len(page) {
 		if _, err := f.Write(page); err != nil {
 			b.Fatal(err)
 		}
 	}
+
 	if err := f.Sync(); err != nil {
 		b.Fatal(err)
 	}
@@ -66,11 +68,13 @@ func BenchmarkSync(b *testing.B) {
 func BenchmarkBbolt(b *testing.B) {
 	for _, size := range sizes {
 		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {
-			db, err := bbolt.Open(filepath.Join(b.TempDir(), "db"), 0o600, &bbolt.Options{FreelistType: bbolt.FreelistMapType, NoFreelistSync: true})
+			db, err := bbolt.Open(filepath.Join(b.TempDir(), "db"), 0o600,
+				&bbolt.Options{FreelistType: bbolt.FreelistMapType, NoFreelistSync: true})
 			if err != nil {
 				b.Fatal(err)
 			}
 			defer db.Close()
+
 			value, n := make([]byte, size), uint64(0)
 			b.SetBytes(int64(size))
 			for b.Loop() {
@@ -106,11 +110,13 @@ func BenchmarkSyncServer(b *testing.B) {
 		}
 	}))
 	defer s.Close()
+
 	w, err := dial(b.Context(), &Target{URL: s.URL}, "text/plain")
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer w.conn.Close()
+
 	head := fmt.Appendf(nil, "POST / HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n", w.commonHeaders, len(value))
 	for b.Loop() {
 		if status, _, err := w.roundTrip(head, value); err != nil || status != http.StatusOK {
@@ -126,12 +132,14 @@ func BenchmarkFileServer(b *testing.B) {
 	defer s.Close()
 	const page = 1 << 20
 	b.SetBytes(page)
+
 	at := 0
 	for b.Loop() {
 		r, err := http.NewRequestWithContext(b.Context(), http.MethodGet, s.URL, http.NoBody)
 		if err != nil {
 			b.Fatal(err)
 		}
+
 		r.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", at, at+page-1))
 		resp, err := s.Client().Do(r)
 		if err != nil {
@@ -140,6 +148,7 @@ func BenchmarkFileServer(b *testing.B) {
 		if n, err := io.Copy(io.Discard, resp.Body); err != nil || n != page {
 			b.Fatal(n, err)
 		}
+
 		resp.Body.Close()
 		at = (at + page) % fileBytes
 	}

@@ -59,11 +59,13 @@ func newProcess(b *testing.B, path, dir string, flags ...string) *process {
 // start returns when the server is ready.
 func (p *process) start() {
 	file := filepath.Join(p.b.TempDir(), "url")
-	p.cmd = exec.Command(p.path, "serve", "--data", p.dir, "--listen", "127.0.0.1:0", "--listen-file", file, "--log-level", "error")
+	p.cmd = exec.Command(p.path, "serve", "--data", p.dir, "--listen", "127.0.0.1:0", "--listen-file", file,
+		"--log-level", "error")
 	p.cmd.Args = append(p.cmd.Args, p.flags...)
 	p.cmd.Stderr, p.cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	began := time.Now()
 	must(p.b, p.cmd.Start())
+
 	for ; time.Since(began) < requestTimeout; time.Sleep(5 * time.Millisecond) {
 		if url, err := os.ReadFile(file); err == nil {
 			p.URL = strings.TrimSpace(string(url))
@@ -89,6 +91,7 @@ func (p *process) busy() (total time.Duration) {
 	if len(files) == 0 {
 		p.b.Fatal("this kernel has no schedstat")
 	}
+
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		must(p.b, err)

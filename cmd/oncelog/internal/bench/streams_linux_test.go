@@ -31,6 +31,7 @@ func BenchmarkManyStreams(b *testing.B) {
 	server := newProcess(b, programPath(b), b.TempDir(), "--stream-prefix", "chat.=5s")
 	writer, err := producer.New(server.URL, producer.WithLinger(0))
 	must(b, err)
+
 	type figures struct{ seconds, processor, serverKiB, clientKiB float64 }
 	measure := func(from int) (f figures) {
 		server.awaitExpiry()
@@ -41,6 +42,7 @@ func BenchmarkManyStreams(b *testing.B) {
 		f.processor, f.serverKiB, f.clientKiB = (server.busy() - busy).Seconds(), float64(server.kib("RssAnon")), liveKiB()
 		return f
 	}
+
 	first := measure(0)
 	must(b, runStreams(b.Context(), writer, step, *streams-step))
 	last := measure(*streams - step)
@@ -73,6 +75,7 @@ func runStream(ctx context.Context, writer *producer.Producer, topic string) err
 			return err
 		}
 	}
+
 	if err := writer.CloseTopic(ctx, topic); err != nil {
 		return err
 	}
@@ -111,7 +114,9 @@ func BenchmarkFollowers(b *testing.B) {
 	server := newProcess(b, programPath(b), b.TempDir(), "--stream-prefix", "chat.")
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: *followers}}
 	defer client.CloseIdleConnections()
-	sent, answered, arrived := make([]time.Time, *followers*records), make([]time.Time, *followers*records), make([]time.Time, *followers*records)
+
+	sent, answered, arrived := make([]time.Time, *followers*records), make([]time.Time, *followers*records), make([]time.Time,
+		*followers*records)
 	work, ctx := errgroup.WithContext(b.Context())
 	start := time.Now().Add(2 * time.Second) // when all followers are waiting
 	for n := range *followers {
@@ -130,9 +135,11 @@ func BenchmarkFollowers(b *testing.B) {
 					return err
 				}
 			}
+
 			return nil
 		})
 	}
+
 	must(b, work.Wait())
 	b.ReportMetric(0, "ns/op")
 	for name, from := range map[string][]time.Time{"answer": answered, "request": sent} {
@@ -167,6 +174,7 @@ func followToEnd(ctx context.Context, client *http.Client, url string, arrived [
 		return err
 	}
 	defer resp.Body.Close()
+
 	seen, lines := 0, bufio.NewScanner(resp.Body)
 	for lines.Scan() {
 		for range strings.Count(lines.Text(), `"offset":`) {
@@ -177,5 +185,6 @@ func followToEnd(ctx context.Context, client *http.Client, url string, arrived [
 	if seen != len(arrived) {
 		return errors.Join(fmt.Errorf("%s: %d of %d records have arrived", url, seen, len(arrived)), lines.Err())
 	}
+
 	return nil
 }

@@ -44,7 +44,8 @@ func benchmarkManyTopics(b *testing.B, path string, written bool) {
 	var rates [2]float64
 	for range rounds {
 		for i, p := range []*process{few, many} {
-			r, _, err := p.measureAppends(b.Context(), &Load{Connections: 64, RecordBytes: 1 << 10, BatchRecords: 1, Duration: time.Second})
+			r, _, err := p.measureAppends(b.Context(),
+				&Load{Connections: 64, RecordBytes: 1 << 10, BatchRecords: 1, Duration: time.Second})
 			must(b, err)
 			rates[i] += r.RequestsPerSecond
 		}
@@ -65,9 +66,12 @@ func fill(b *testing.B, dir string, topics int, written bool) {
 	must(b, err)
 	var work errgroup.Group
 	work.SetLimit(500)
+
 	for n := range topics {
 		work.Go(func() error {
-			a := store.Append{Partition: store.Partition{Topic: fmt.Sprint("customer-", n)}, Producer: &store.ProducerSeq{ID: id.ID}}
+			a := store.Append{
+				Partition: store.Partition{Topic: fmt.Sprint("customer-", n)}, Producer: &store.ProducerSeq{ID: id.ID},
+			}
 			_, err := s.CreateTopic(b.Context(), a.Partition.Topic, 1, store.DefaultConfig())
 			if err == nil && written {
 				a.Batch = storetest.Texts("x")

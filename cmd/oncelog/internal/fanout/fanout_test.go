@@ -78,12 +78,14 @@ func TestQuotaSlowsDownButDoesNotFail(t *testing.T) {
 			}
 			return nil
 		}
+
 		if err := Each(t.Context(), Numbers(3*Width), threeRequests); err != nil {
 			t.Error(err)
 		}
 		quota = rate.NewLimiter(0, 0)
 		began := time.Now()
-		if err := Each(t.Context(), Numbers(3*Width), threeRequests); !errors.Is(err, producer.CodeRateLimited) || time.Since(began) > time.Minute {
+		if err := Each(t.Context(), Numbers(3*Width), threeRequests); !errors.Is(err, producer.CodeRateLimited) ||
+			time.Since(began) > time.Minute {
 			t.Errorf("with a quota that allows nothing: %v after %v", err, time.Since(began))
 		}
 	})

@@ -15,6 +15,7 @@ func TestMemoryOfAHardenedService(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root can hide a file")
 	}
+
 	limit := make(chan int64)
 	go func() {
 		runtime.LockOSThread() // for good: the file is hidden from this thread only
@@ -27,6 +28,7 @@ func TestMemoryOfAHardenedService(t *testing.T) {
 		}
 		limit <- machineMemory()
 	}()
+
 	if got := <-limit; got < 64<<20 || got == math.MaxInt64 {
 		t.Errorf("the machine has %d bytes", got)
 	}

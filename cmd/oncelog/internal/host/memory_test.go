@@ -20,18 +20,21 @@ func TestCgroupMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	self := filepath.Join(root, "self")
 	limit := func(cgroup string) int64 {
 		t.Helper()
 		write("self", cgroup)
 		return cgroupMemoryLimit(self, filepath.Join(root, "fs"))
 	}
+
 	write("fs/memory.max", "max\n")
 	write("fs/system.slice/memory.max", "1000\n")
 	write("fs/system.slice/oncelog.service/memory.max", "2000\n")
 	write("fs/other/memory.max", "500\n")
 	write("fs/other/deep/memory.max", "broken")
 	write("fs/memory/memory.limit_in_bytes", "700\n") // of a container, which does not see its path
+
 	for cgroup, want := range map[string]int64{
 		"0::/\n": math.MaxInt64, "0::/system.slice/oncelog.service\n": 1000, "0::/system.slice\n": 1000,
 		"12:cpu:/x\n0::/other/deep\n": 500, "0::/../../other\n": 500, "1:cpu,memory:/other\n": math.MaxInt64, "": math.MaxInt64,
@@ -41,6 +44,7 @@ func TestCgroupMemory(t *testing.T) {
 			t.Errorf("%q: %d, want %d", cgroup, got, want)
 		}
 	}
+
 	if got := cgroupMemoryLimit(filepath.Join(root, "none"), root); got != math.MaxInt64 {
 		t.Errorf("without a file: %d", got)
 	}

@@ -14,7 +14,8 @@ func TestRootTrustsNoFileInTmp(t *testing.T) {
 	}
 	tmp := t.TempDir()
 	file := filepath.Join(tmp, "backup")
-	if err := errors.Join(os.Chmod(tmp, os.ModeSticky|0o777), os.WriteFile(file, nil, 0o600), os.Chown(file, 54321, 54321)); err != nil {
+	if err := errors.Join(os.Chmod(tmp, os.ModeSticky|0o777), os.WriteFile(file, nil, 0o600),
+		os.Chown(file, 54321, 54321)); err != nil {
 		t.Fatal(err)
 	}
 	if dir, _, err := splitAtUntrustedDir(file); dir != tmp || err != nil {

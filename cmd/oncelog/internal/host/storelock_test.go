@@ -18,6 +18,7 @@ func TestKeepServersOutConflictsWithBbolt(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
+
 	f, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)
@@ -32,6 +33,7 @@ func TestKeepServersOutConflictsWithBbolt(t *testing.T) {
 	if !KeepServersOut(f) {
 		t.Fatal("did not get the lock on a store that is closed")
 	}
+
 	if _, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Millisecond}); !errors.Is(err, berrors.ErrTimeout) {
 		t.Errorf("opening a locked store: got %v, want a timeout", err)
 	}

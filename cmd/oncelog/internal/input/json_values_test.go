@@ -59,7 +59,10 @@ func TestBadValuesNameTheirCause(t *testing.T) {
 		input, want string
 		before      int
 	}{
-		{"[\n{\"a\":1},\n{\n\"price\": NaN}]", "element 2 of the array, in line 3, is not valid JSON: at /price: JSON has no value NaN", 1},
+		{
+			"[\n{\"a\":1},\n{\n\"price\": NaN}]",
+			"element 2 of the array, in line 3, is not valid JSON: at /price: JSON has no value NaN", 1,
+		},
 		{"{}\n{\"a\":-Infinity}", "line 2 is not valid JSON: at /a: JSON has no value -Infinity", 1},
 		{"[1]\n\n[2,\n3", "the array that begins in line 3 has no ]", 3},
 		{"[1,\n]", "line 2 ends the array after a comma", 1},
@@ -78,7 +81,9 @@ func TestBadValuesNameTheirCause(t *testing.T) {
 			t.Errorf("%s: %d values, want %d and %q: %v", testkit.Brief(c.input), len(got), c.before, c.want, err)
 		}
 	}
-	if got, _, err := readInput(t, Options{Format: Values, Grows: true}, strings.NewReader("{} 12"), 100); err == nil || len(got) != 1 {
+
+	if got, _, err := readInput(t, Options{Format: Values, Grows: true}, strings.NewReader("{} 12"), 100); err == nil ||
+		len(got) != 1 {
 		t.Errorf("a number that may still grow: %q, %v", got, err)
 	}
 }
@@ -108,9 +113,11 @@ func TestKeysAtAPointerChooseLinesOrValues(t *testing.T) {
 			forms = map[string]string{"clean": long}
 		}
 		for form, saved := range forms {
-			got, warnings, err := readInput(t, Options{IdempotencyKeyAt: new(strings.TrimPrefix(c.from, "each:"))}, iotest.HalfReader(strings.NewReader(saved)), 100)
+			got, warnings, err := readInput(t, Options{IdempotencyKeyAt: new(strings.TrimPrefix(c.from, "each:"))},
+				iotest.HalfReader(strings.NewReader(saved)), 100)
 			if err != nil || warnings != "" || !slices.Equal(got, c.want) {
-				t.Errorf("%s, %s as %s: got %.40q: %s%v", c.from, testkit.Brief(c.input), form, got[:min(len(got), 3)], warnings, err)
+				t.Errorf("%s, %s as %s: got %.40q: %s%v",
+					c.from, testkit.Brief(c.input), form, got[:min(len(got), 3)], warnings, err)
 			}
 		}
 	}
@@ -124,7 +131,10 @@ func TestProduceWarnsIfLinesAreNotRecords(t *testing.T) {
 	}{
 		{Options{}, "[\n  {\n    \"id\": 1\n  }\n]\n", "line 1 begins JSON that is spread over several lines"},
 		{Options{}, "{}\n{\"a\": [\n1]}\n", "line 2 begins JSON"},
-		{Options{}, "id,note\n1,\"ring \"\"twice\"\",\n\n2\nthen wait\"\n3,\"a\nb\"\n", "CSV with a line break in quotes, in lines 2 to 5"},
+		{
+			Options{}, "id,note\n1,\"ring \"\"twice\"\",\n\n2\nthen wait\"\n3,\"a\nb\"\n",
+			"CSV with a line break in quotes, in lines 2 to 5",
+		},
 		{Options{KeySeparator: ";"}, "1;\"a\nb\";c\n", "CSV with a line break in quotes, in lines 1 to 2"},
 		{Options{IdempotencyKeyAt: new(Digest)}, "[1,2]\n\n", "a single JSON array"},
 		{Options{}, "[1,2]\n", ""},
@@ -133,7 +143,8 @@ func TestProduceWarnsIfLinesAreNotRecords(t *testing.T) {
 		{Options{}, "{\"a\":\"x,\\\"\"}\n{\"a\":\"\"}\n", ""},
 	} {
 		got, warnings, err := readInput(t, c.flags, strings.NewReader(c.input), 100)
-		if err != nil || len(got) != strings.Count(c.input, "\n") || !strings.Contains(warnings, c.want) || strings.Count(warnings, "\n") != min(len(c.want), 1) {
+		if err != nil || len(got) != strings.Count(c.input, "\n") || !strings.Contains(warnings, c.want) ||
+			strings.Count(warnings, "\n") != min(len(c.want), 1) {
 			t.Errorf("%q: %d records and %q, want %q: %v", c.input, len(got), warnings, c.want, err)
 		}
 	}
@@ -144,6 +155,7 @@ func FuzzValues(f *testing.F) {
 	for _, seed := range []string{"[\n {\"a\": [1, \"]\\\"\"]},\n null\n]\n", `{}{"a":1} 2 "x"`, "[1,]", "[[", "1,\"a\nb\"\n"} {
 		f.Add(seed)
 	}
+
 	compacted := func(text []byte) string {
 		var out bytes.Buffer
 		if err := json.Compact(&out, text); err != nil {
@@ -151,6 +163,7 @@ func FuzzValues(f *testing.F) {
 		}
 		return out.String()
 	}
+
 	f.Fuzz(func(t *testing.T, input string) {
 		_, _, _ = readInput(t, Options{}, strings.NewReader(input), 100) // these two must not panic
 		_, _, _ = readInput(t, Options{IdempotencyKeyAt: new("/a/0")}, strings.NewReader(input), 100)
@@ -182,6 +195,7 @@ func FuzzValues(f *testing.F) {
 					t.Fatal(err)
 				}
 			}
+
 			for _, value := range values {
 				want = append(want, compacted(value))
 			}

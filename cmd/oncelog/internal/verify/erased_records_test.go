@@ -21,10 +21,12 @@ func TestHoles(t *testing.T) {
 	w := newWorld(t)
 	w.erase(0, 0, 1, 2, 26, 127, 129)
 	w.erase(1, 20, 21, 26)
+
 	short := producer.WithTransport(roundTripper(func(r *http.Request) (*http.Response, error) {
 		r.URL.RawQuery = strings.Replace(r.URL.RawQuery, "limit=1000&maxBytes", "limit=1&maxBytes", 1)
 		return http.DefaultTransport.RoundTrip(r)
 	}))
+
 	for _, options := range [][]producer.ClientOption{nil, {short}} {
 		for n, records := range []int64{124, 107} {
 			if r := w.verify(n, options...); len(r.Problems) > 0 || r.Records != records || r.NextOffset != 130 || r.Erased == 0 {
@@ -32,15 +34,18 @@ func TestHoles(t *testing.T) {
 			}
 		}
 	}
+
 	meanwhile := producer.WithTransport(roundTripper(func(r *http.Request) (*http.Response, error) {
 		if strings.HasSuffix(r.URL.Path, "/batches") {
 			w.erase(0, 50, 128)
 		}
 		return http.DefaultTransport.RoundTrip(r)
 	}))
+
 	if r := w.verify(0, meanwhile); len(r.Problems) > 0 || r.Records != 122 || r.Erased != 8 {
 		t.Errorf("erased during the verification: %+v", r)
 	}
+
 	for want, with := range map[string]func([]byte) []byte{
 		"of which 1 are erased and 0 can be read": set(0, "erased", 1),
 		"does not follow":                         set(0, "baseSeq", 7),

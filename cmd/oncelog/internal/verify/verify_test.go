@@ -30,6 +30,7 @@ func TestWhatIsWhole(t *testing.T) {
 		if n < 2 && got.Snapshots < 2 {
 			t.Errorf("partition %d: %+v", n, got)
 		}
+
 		want.Topic, want.Partition, want.Problems = "t", n, []string{}
 		want.Snapshots = got.Snapshots
 		if n < 2 {
@@ -41,6 +42,7 @@ func TestWhatIsWhole(t *testing.T) {
 		if n == 1 {
 			want.Batches = got.Batches
 		}
+
 		if d := cmp.Diff(want, got); d != "" {
 			t.Errorf("partition %d: want (-), got (+)\n%s", n, d)
 		}
@@ -59,6 +61,7 @@ func (c *tamper) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil || !strings.HasSuffix(r.URL.Path, c.path) {
 		return resp, err
 	}
+
 	body, err := io.ReadAll(resp.Body)
 	resp.Body.Close()
 	if err != nil {
@@ -67,6 +70,7 @@ func (c *tamper) RoundTrip(r *http.Request) (*http.Response, error) {
 	if changed := c.with(body); !bytes.Equal(changed, body) {
 		body, c.done = changed, true
 	}
+
 	resp.Body = io.NopCloser(bytes.NewReader(body))
 	return resp, nil
 }
@@ -107,7 +111,9 @@ func TestWhatIsNot(t *testing.T) {
 		path, want string
 		with       func([]byte) []byte
 	}{
-		"a batch is missing":           {headers, "does not match its header", items(func(l []any) []any { return append(l[:3:3], l[4:]...) })},
+		"a batch is missing": {
+			headers, "does not match its header", items(func(l []any) []any { return append(l[:3:3], l[4:]...) }),
+		},
 		"the end is missing":           {headers, "no batch at offset", items(func([]any) []any { return nil })},
 		"a gap in the offsets":         {headers, "a batch starts at offset", set(4, "baseOffset", 9)},
 		"another length":               {headers, "does not match its header", set(4, "bytes", 1)},
@@ -115,11 +121,16 @@ func TestWhatIsNot(t *testing.T) {
 		"a sequence twice":             {headers, "does not follow the producer's previous batch (reused)", set(6, "baseSeq", 0)},
 		"a sequence left out":          {headers, "(out-of-order)", set(6, "baseSeq", 100)},
 		"an epoch that comes back":     {headers, "(fenced)", set(5, "epoch", 0)},
-		"a flipped bit":                {bodies, "fails its CRC32C", func(b []byte) []byte { b = bytes.Clone(b); b[40] ^= 4; return b }},
+		"a flipped bit": {
+			bodies, "fails its CRC32C", func(b []byte) []byte { b = bytes.Clone(b); b[40] ^= 4; return b },
+		},
 		"segments with a hole": {"/t/partitions/0", "the next segment starts at", func(b []byte) []byte {
-			return bytes.Replace(b, []byte(`"segments":[{"baseOffset":0,"nextOffset":`), []byte(`"segments":[{"baseOffset":0,"nextOffset":1`), 1)
+			return bytes.Replace(b, []byte(`"segments":[{"baseOffset":0,"nextOffset":`),
+				[]byte(`"segments":[{"baseOffset":0,"nextOffset":1`), 1)
 		}},
-		"a snapshot that differs": {"/verify", "snapshot at offset", func([]byte) []byte { return []byte(`{"match":false,"differences":["producer 7"]}`) }},
+		"a snapshot that differs": {
+			"/verify", "snapshot at offset", func([]byte) []byte { return []byte(`{"match":false,"differences":["producer 7"]}`) },
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := &tamper{path: tc.path, with: tc.with}
@@ -143,15 +154,18 @@ func TestDamagedBatchIsNamed(t *testing.T) {
 			rec := httptest.NewRecorder()
 			rec.Header().Set("Content-Type", "application/problem+json")
 			rec.WriteHeader(http.StatusInternalServerError)
-			fmt.Fprint(rec, `{"type":"/problems/records-damaged","title":"t","status":500,"detail":"the batch at offset 0 is damaged","instance":"/","code":"records-damaged","retryable":false,"outcome":"not-applied","requestId":"r"}`)
+			fmt.Fprint(rec,
+				`{"type":"/problems/records-damaged","title":"t","status":500,"detail":"the batch at offset 0 is damaged","instance":"/","code":"records-damaged","retryable":false,"outcome":"not-applied","requestId":"r"}`)
 			resp := rec.Result()
 			resp.Request = r
 			return resp, nil
 		}
 		return http.DefaultTransport.RoundTrip(r)
 	})
+
 	r := w.verify(0, producer.WithTransport(broken))
-	if len(r.Problems) != 2 || !strings.Contains(r.Problems[0], "the batch at offset 0 is damaged") || r.NextOffset != 130 || r.Batches != 64 {
+	if len(r.Problems) != 2 || !strings.Contains(r.Problems[0], "the batch at offset 0 is damaged") ||
+		r.NextOffset != 130 || r.Batches != 64 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -181,6 +195,7 @@ func TestReplacedWhileVerifying(t *testing.T) {
 	w := newWorld(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+
 	requests := 0
 	c, err := producer.NewClient(w.url, producer.WithTransport(roundTripper(func(r *http.Request) (*http.Response, error) {
 		switch requests++; requests {
@@ -193,6 +208,7 @@ func TestReplacedWhileVerifying(t *testing.T) {
 		}
 		return http.DefaultTransport.RoundTrip(r)
 	})))
+
 	must(t, err)
 	if r, err := Partition(ctx, c, "t", 0, func(_, _ int64) {}); !errors.Is(err, producer.CodeOffsetOutOfRange) {
 		t.Errorf("%+v, %v", r, err)
