@@ -1,28 +1,11 @@
 package access_test
 
 import (
-	"net/http"
-	"net/http/httptest"
 	"testing"
-	"time"
 
 	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/server/access/certtest"
 )
-
-func (e *env) ticket(c *access.Caller, path string) string {
-	e.t.Helper()
-	text, until := e.Ticket(request(), c, path)
-	if life := until.Sub(e.now()); life <= 0 || life > time.Hour {
-		e.t.Fatalf("a ticket is good for %v", life)
-	}
-	if len(text) < 22 { // 128 bits in base64
-		e.t.Fatalf("a ticket is as short as %q", text)
-	}
-	return text
-}
-
-func ask(target string) *http.Request { return httptest.NewRequest(http.MethodGet, target, nil) }
 
 // TestTicket: a ticket is valid for its path and its caller until it expires. It can be used
 // repeatedly, and is removed from the query.

@@ -1,10 +1,8 @@
 package webhook_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,38 +12,12 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-func (w *world) erase(topic string, offsets ...int64) {
-	w.t.Helper()
-	e := store.Erasure{Partition: store.Partition{Topic: topic}, Offsets: offsets}
-	_, err := w.engine.Erase(w.t.Context(), e)
-	w.must(err)
-	w.ForgetErased(w.t.Context(), &e)
-}
-
 // quotesAfter makes the target refuse each record after a delay, and quote it in its answer.
 func (w *world) quotesAfter(delay time.Duration) {
 	w.answers(func(out http.ResponseWriter, r *received) {
 		time.Sleep(delay)
 		http.Error(out, "no customer "+r.body, http.StatusUnprocessableEntity)
 	})
-}
-
-// shows expects which of the push, the list of letters and the story of a record contain a text.
-func (w *world) shows(text string, offset int64, state, want string) {
-	w.t.Helper()
-	story := w.state(offset, state)
-	list, err := w.DeadLetters(w.t.Context(), "t", "c", 0, 0, 1000)
-	w.must(err)
-	var showing []string
-	for i, answer := range []any{w.shown(), list, story} {
-		body, err := json.Marshal(answer)
-		if w.must(err); strings.Contains(string(body), text) {
-			showing = append(showing, []string{"push", "list", "story"}[i])
-		}
-	}
-	if got := strings.Join(showing, " "); got != want {
-		w.t.Fatalf("%q is shown by %q, want %q", text, got, want)
-	}
 }
 
 func TestAnswersGoWithTheirRecord(t *testing.T) {

@@ -1,23 +1,11 @@
 package webhook_test
 
 import (
-	"context"
-	"slices"
 	"testing"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/webhook"
-	"github.com/oncelog/oncelog/store"
 )
-
-// CreateSetting stores a setting unless it exists, as the engine for Kafka does.
-func (g overtakenGateway) CreateSetting(ctx context.Context, s store.Setting) (bool, error) {
-	all, _, _ := g.Settings(ctx)
-	if slices.ContainsFunc(all, func(now store.Setting) bool { return now.Name == s.Name }) {
-		return false, g.PutSetting(ctx, store.Setting{Topic: s.Topic, TopicID: s.TopicID, Name: "none"}) // to catch up
-	}
-	return true, g.PutSetting(ctx, s)
-}
 
 // secondGateway starts another service on the same engine. It knows the settings as they are now, and learns of
 // later changes only when it writes a setting itself.

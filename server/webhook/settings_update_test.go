@@ -1,9 +1,7 @@
 package webhook_test
 
 import (
-	"context"
 	"testing"
-	"time"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/webhook"
@@ -28,36 +26,6 @@ func TestUpdateNeedsTheKeyButAPauseDoesNot(t *testing.T) {
 	})
 }
 
-// laggingGateway hears of other gateways' settings only when it writes one itself.
-type laggingGateway struct {
-	*engine
-	known   []store.Setting
-	changed chan struct{}
-}
-
-func (*laggingGateway) ClusterID() string { return "cluster" }
-
-func (*laggingGateway) OffsetAt(context.Context, store.Partition, time.Time) (int64, error) {
-	return 0, nil
-}
-
-func (g *laggingGateway) SettingsSince(context.Context, uint64) (u store.SettingsUpdate, _ error) {
-	g.change(func() { u = store.SettingsUpdate{Settings: g.known, Whole: true, Changed: g.changed} })
-	return u, nil
-}
-
-func (g *laggingGateway) PutSetting(ctx context.Context, s store.Setting) error {
-	if err := g.engine.PutSetting(ctx, s); err != nil {
-		return err
-	}
-	all, _, err := g.Settings(ctx)
-	g.change(func() {
-		close(g.changed)
-		g.known, g.changed = all, make(chan struct{})
-	})
-	return err
-}
-
 func TestUpdateKeepsWhatAnotherGatewayHasJustChanged(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		ctx := w.t.Context()
@@ -70,5 +38,29 @@ func TestUpdateKeepsWhatAnotherGatewayHasJustChanged(t *testing.T) {
 		if p := w.shown(); p.SecretCount != 1 || p.MaxAttempts != 3 {
 			w.t.Errorf("%+v", p)
 		}
+	})
+}
+
+func TestOvertakenUpdateUndoesNothing(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		ctx, others := w.t.Context(), make(chan func() error, 1)
+		slow := webhook.Start(overtakenGateway{&laggingGateway{engine: w.engine, changed: make(chan struct{})}, others}, w.options)
+		defer slow.Close()
+		w.push(openapi.PushRequest{})
+		change := &openapi.UpdatePushRequest{MaxAttempts: new(3)}
+		others <- func() error {
+			return w.UpdatePush(ctx, "t", "c", &openapi.UpdatePushRequest{Secrets: []string{secret}}, nil, nil)
+		}
+		w.must(slow.UpdatePush(ctx, "t", "c", change, nil, nil))
+		if p := w.shown(); p.SecretCount != 1 || p.MaxAttempts != 3 {
+			w.t.Errorf("%+v", p)
+		}
+		others <- func() error { return w.DeletePush(ctx, "t", "c") }
+		w.coded(slow.UpdatePush(ctx, "t", "c", change, nil, nil), store.CodeUnknownPush)
+
+		_, err := w.PutSource(ctx, "t", &openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: "stripe"}, Secrets: []string{secret}})
+		w.must(err)
+		others <- func() error { return w.DeleteSource(ctx, "t") }
+		w.coded(slow.UpdateSource(ctx, "t", &openapi.UpdateSourceRequest{Secrets: []string{secret}}, nil), store.CodeUnknownSource)
 	})
 }

@@ -11,18 +11,7 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/oncelog/oncelog/openapi"
 )
-
-func target(t *testing.T, url string) *Target {
-	t.Helper()
-	target, err := NewTarget(openapi.PushRequest{URL: url})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return target
-}
 
 // TestGuardJudgesLiteralAddresses only compares addresses; nothing is dialed.
 func TestGuardJudgesLiteralAddresses(t *testing.T) {

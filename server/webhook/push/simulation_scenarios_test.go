@@ -9,12 +9,6 @@ import (
 	"time"
 )
 
-const (
-	ms     = time.Millisecond
-	second = time.Second
-	usual  = 200 * ms // what the target takes
-)
-
 // day is a bad day of a push, and what may come of it at worst. The waits are those of records that are not odd.
 type day struct {
 	name    string

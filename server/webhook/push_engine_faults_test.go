@@ -12,19 +12,30 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// steeredEngine hands each commit to a function of the test.
-type steeredEngine struct {
-	*engine
-	commit func(context.Context, store.Unit) ([]store.Ack, error)
+// rangeRefusingEngine acts as if the consumers' memory were full.
+type rangeRefusingEngine struct{ *engine }
+
+func (e rangeRefusingEngine) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
+	if len(u.Positions) > 0 && !u.Positions[0].Done.Empty() {
+		return nil, store.Errorf(store.CodeInvalidArgument, "no room for the ranges")
+	}
+	return e.engine.Commit(ctx, u)
 }
 
-func (e *steeredEngine) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
-	return e.commit(ctx, u)
-}
-
-func (w *world) steerCommits(commit func(context.Context, store.Unit) ([]store.Ack, error)) {
-	w.Close()
-	w.Service = webhook.Start(&steeredEngine{w.engine, commit}, w.options)
+func TestPositionIsCommittedAloneIfTheRangesAreRefused(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.Close()
+		w.Service = webhook.Start(rangeRefusingEngine{w.engine}, w.options)
+		w.refusesKeys(0, http.StatusServiceUnavailable, "anna")
+		w.appendKeyed(0, "bert-0", "anna-1", "bert-2")
+		w.push(sixteen)
+		w.after(time.Minute)
+		w.appendKeyed(0, "bert-3")
+		w.after(time.Minute)
+		if w.committed(1, ""); w.times("bert") != 3 {
+			w.t.Errorf("%d requests for 3 records", w.times("bert"))
+		}
+	})
 }
 
 // Anna's letter lands after its call has failed. Her record fails again while Bert's letter is being written, and so

@@ -11,34 +11,6 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// downFor ends the service as a crash would, and lets a new one become ready some time later.
-func (w *world) downFor(d time.Duration) (began, ended time.Time) {
-	w.Close()
-	began = time.Now()
-	w.after(d)
-	w.restart()
-	w.TrackOutages()
-	return began, time.Now()
-}
-
-func (w *world) outages(topic string) []openapi.HookOutage {
-	w.t.Helper()
-	s, err := w.DescribeSource(w.t.Context(), topic)
-	w.must(err)
-	return *s.Outages
-}
-
-// covers expects the newest outage to be this period, with a start that is at most so early.
-func (w *world) covers(topic string, began, ended time.Time, early time.Duration) {
-	w.t.Helper()
-	newest := w.outages(topic)[0]
-	from, _ := time.Parse(time.RFC3339, newest.From)
-	to, _ := time.Parse(time.RFC3339, newest.To)
-	if from.After(began) || began.Sub(from) > early || to.Before(ended) || to.Sub(ended) > time.Second {
-		w.t.Fatalf("%+v, want from %v to %v", newest, began.UTC(), ended.UTC())
-	}
-}
-
 func TestOutagesAreListedForRedelivery(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.source(openapi.SourceSettings{Preset: "github"}) // as by a release that wrote no time
@@ -92,14 +64,6 @@ func TestShortOutageIsOverIfAllSendersRetry(t *testing.T) {
 		}
 		w.finds("hook-outage") // the five minutes still count
 	})
-}
-
-// sourceOf makes a topic with a source.
-func (w *world) sourceOf(topic, preset string) {
-	w.t.Helper()
-	w.topic(topic, 1)
-	_, err := w.PutSource(w.t.Context(), topic, &openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: preset}, Secrets: []string{secret}})
-	w.must(err)
 }
 
 func TestQuickRestartsHideNoOutage(t *testing.T) {
@@ -192,5 +156,63 @@ func TestEngineThatIsNotReadyIsAnOutage(t *testing.T) {
 		w.after(10 * time.Minute)
 		e.full.Store(false)
 		w.covers("t", began, time.Now(), time.Minute)
+	})
+}
+
+// setAgain gives a topic's source its secret anew, and returns the time.
+func (w *world) setAgain(topic string) time.Time {
+	w.t.Helper()
+	_, err := w.PutSource(w.t.Context(), topic, &openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: "stripe"}, Secrets: []string{secret}})
+	w.must(err)
+	return time.Now()
+}
+
+func TestOutageAfterALostKeyLastsUntilTheSourceWorks(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.TrackOutages()
+		w.sourceOf("early", "stripe")
+		w.sourceOf("late", "stripe")
+		w.after(90 * time.Second)
+		w.options.Key = newKey(w.t, "b")
+		lost, _ := w.downFor(time.Second)
+		w.after(10 * time.Minute)
+		w.downFor(time.Second) // a restart does not end it
+		w.after(10 * time.Minute)
+		w.covers("early", lost, time.Now(), time.Minute)
+		w.finds("secret-key")
+
+		earlyWorks := w.setAgain("early")
+		w.after(25 * time.Hour) // by then the restarts are no findings any more
+		w.must(w.DeleteSource(w.t.Context(), "late"))
+		w.after(time.Minute)
+		lateWorks := w.setAgain("late")
+		w.after(time.Minute)
+		w.covers("early", lost, earlyWorks, time.Minute)
+		w.covers("late", lost, lateWorks, time.Minute)
+		whole := w.outages("late")
+		if f := w.finds("hook-outage")[0]; len(whole) != 1 || f.Topic != "late" || !strings.Contains(f.Sentence, "from "+whole[0].From+" to "+whole[0].To) {
+			w.t.Errorf("the outages are %+v, and the finding is %+v", whole, f)
+		}
+
+		began, ended := w.downFor(time.Second)
+		if w.covers("late", began, ended, time.Minute); w.outages("late")[1] != whole[0] {
+			w.t.Errorf("after another restart, the outages are %+v", w.outages("late"))
+		}
+	})
+}
+
+func TestOutageAfterAWrongKeyEndsWithTheRightOne(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.TrackOutages()
+		w.sourceOf("payments", "stripe")
+		right := w.options.Key
+		w.options.Key = newKey(w.t, "b")
+		began, _ := w.downFor(time.Second)
+		w.after(10 * time.Minute)
+		w.options.Key = right
+		_, ended := w.downFor(time.Second)
+		w.after(time.Minute)
+		w.covers("payments", began, ended, time.Minute)
+		w.finds("hook-outage") // although Stripe rides out each of the two restarts
 	})
 }

@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
-	"github.com/oncelog/oncelog/server/webhook"
-	"github.com/oncelog/oncelog/store"
 )
 
 // to returns how many requests the push of a consumer has made.
@@ -201,38 +199,6 @@ func TestOtherAnswersCountWhileTheTargetAcceptsOthers(t *testing.T) {
 			})
 		})
 	}
-}
-
-// distantEngine takes 100 ms for each commit, as one with a bucket does.
-type distantEngine struct {
-	*engine
-	withLetters atomic.Int32
-}
-
-func (e *distantEngine) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
-	time.Sleep(100 * time.Millisecond)
-	if len(u.Appends) > 0 {
-		e.withLetters.Add(1)
-	}
-	return e.engine.Commit(ctx, u)
-}
-
-func (w *world) atADistance() *distantEngine {
-	e := &distantEngine{engine: w.engine}
-	w.Close()
-	w.Service = webhook.Start(e, w.options)
-	return e
-}
-
-// stored returns the number of records in a topic.
-func (w *world) stored(topic string, partitions int) (n int64) {
-	w.t.Helper()
-	for partition := range partitions {
-		b, err := w.engine.Bounds(w.t.Context(), store.Partition{Topic: topic, Number: partition})
-		w.must(err)
-		n += b.HighWatermark
-	}
-	return n
 }
 
 func TestLettersGoTogetherAndHoldNobodyUp(t *testing.T) {
