@@ -18,14 +18,17 @@ func TestRightsAsContext(t *testing.T) {
 	alice, bob := e.caller(bearer(e.token(produce("alice")))), e.caller(bearer(e.token(produce("bob"))))
 	hers, done := alice.Bind(t.Context())
 	defer done()
+
 	his, release := bob.Bind(t.Context())
 	unit := store.Behalf(context.WithoutCancel(hers))
 	if unit.Principal != "alice" || unit.StillMay() != nil {
 		t.Fatalf("the engine sees %q: %v", unit.Principal, unit.StillMay())
 	}
+
 	e.revoke("alice")
 	late, done := alice.Bind(t.Context())
 	defer done()
+
 	for _, ctx := range []context.Context{hers, late} {
 		if !errors.Is(context.Cause(ctx), access.ErrEnded) || store.Behalf(ctx).StillMay() == nil {
 			t.Errorf("after the revocation: %v", context.Cause(ctx))

@@ -24,6 +24,7 @@ func TestFileIsPrivate(t *testing.T) {
 	}
 	e := newFile(t)
 	e.token(produce("a"))
+
 	mode := func(path string) fs.FileMode {
 		info, err := os.Stat(path)
 		if err != nil {
@@ -31,6 +32,7 @@ func TestFileIsPrivate(t *testing.T) {
 		}
 		return info.Mode().Perm()
 	}
+
 	if got := mode(e.file.Path); got != 0o600 {
 		t.Errorf("the file has mode %v", got)
 	}
@@ -40,10 +42,12 @@ func TestFileIsPrivate(t *testing.T) {
 	if err := os.Chmod(e.file.Path, 0o644); err != nil {
 		t.Fatal(err)
 	}
+
 	e.start()
 	if !strings.Contains(e.log.String(), "other users can read the grants file") {
 		t.Errorf("the log says nothing: %s", &e.log)
 	}
+
 	e.token(produce("b"))
 	if got := mode(e.file.Path); got != 0o644 { // the server may read it as a member of its group or as anybody, and must notice revocations
 		t.Errorf("after a change the file has mode %v", got)
@@ -60,6 +64,7 @@ func TestWritersTakeTurns(t *testing.T) {
 		e.token(produce(name))
 		doomed = append(doomed, name)
 	}
+
 	stop := make(chan struct{})
 	var readers, writers sync.WaitGroup
 	readers.Go(func() {
@@ -78,6 +83,7 @@ func TestWritersTakeTurns(t *testing.T) {
 			}
 		}
 	})
+
 	for i := range 20 {
 		writers.Go(func() {
 			if _, _, err := e.file.CreateToken(produce(fmt.Sprintf("new %d", i)), time.Now()); err != nil {
@@ -90,6 +96,7 @@ func TestWritersTakeTurns(t *testing.T) {
 			}
 		})
 	}
+
 	writers.Wait()
 	close(stop)
 	readers.Wait()
@@ -97,11 +104,13 @@ func TestWritersTakeTurns(t *testing.T) {
 	if err != nil || len(grants) != 20 {
 		t.Fatalf("%d grants are left, %v", len(grants), err)
 	}
+
 	for _, g := range grants {
 		if !strings.HasPrefix(g.Name, "new ") {
 			t.Errorf("%q has come back", g.Name)
 		}
 	}
+
 	if left, err := filepath.Glob(filepath.Join(filepath.Dir(e.file.Path), "*")); err != nil || len(left) != 2 {
 		t.Errorf("files left: %q, %v", left, err)
 	}
@@ -114,6 +123,7 @@ func TestFirstGrantFails(t *testing.T) {
 	if _, _, err := e.file.CreateToken(produce("a"), e.now()); err == nil {
 		t.Fatal("it was written")
 	}
+
 	e.start()
 	lock := e.file.Path + ".lock" // is left if the file gets lost
 	if err := os.WriteFile(lock, nil, 0o600); err != nil {
@@ -134,6 +144,7 @@ func TestLinkedFile(t *testing.T) {
 	if _, _, err := target.CreateToken(produce("a"), time.Now()); err != nil {
 		t.Fatal(err)
 	}
+
 	link := access.File{Path: filepath.Join(dir, "link.json")}
 	if err := os.Symlink("real.json", link.Path); err != nil {
 		t.Skip(err)
@@ -141,6 +152,7 @@ func TestLinkedFile(t *testing.T) {
 	if _, _, err := link.CreateToken(produce("b"), time.Now()); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, f := range []access.File{target, link} {
 		if g, err := f.Grants(); err != nil || len(g) != 2 {
 			t.Errorf("%s: %d grants, %v", f.Path, len(g), err)
@@ -186,6 +198,7 @@ func TestBadGrants(t *testing.T) {
 			t.Errorf("%s is taken", name)
 		}
 	}
+
 	if _, err := os.Stat(e.file.Path); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("there is a file: %v", err)
 	}
@@ -194,6 +207,7 @@ func TestBadGrants(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, hash, _ := strings.Cut(string(good), `"hash": "`)
 	hash = hash[:64]
 	for name, change := range map[string][2]string{
@@ -219,6 +233,7 @@ func TestBadGrants(t *testing.T) {
 		if err := os.WriteFile(e.file.Path, []byte(bad), 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		if g, err := e.file.Grants(); err == nil {
 			t.Errorf("%s is taken: %+v", name, g)
 		}
@@ -252,6 +267,7 @@ func TestRevokeWhileTheFileIsRead(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+
 	if grants, err := e.file.Grants(); err != nil || len(grants) != 0 {
 		t.Errorf("%d grants are left, %v", len(grants), err)
 	}

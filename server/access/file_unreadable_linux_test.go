@@ -17,6 +17,7 @@ func TestRevocationThatCannotBeRead(t *testing.T) {
 	if _, err := e.file.Revoke(func(g access.Grant) bool { return g.Name == "alice" }); err != nil {
 		t.Fatal(err)
 	}
+
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)
@@ -24,6 +25,7 @@ func TestRevocationThatCannotBeRead(t *testing.T) {
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Max: limit.Max}); err != nil {
 		t.Fatal(err)
 	}
+
 	failed := e.Reload()
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)

@@ -21,14 +21,17 @@ func FuzzParse(f *testing.F) {
 	if _, _, err := file.CreateToken(g, time.Now()); err != nil {
 		f.Fatal(err)
 	}
+
 	g = access.Grant{Certificate: "CN=x", Scopes: []string{"admin"}}
 	if _, err := file.AllowCertificate(g, time.Now()); err != nil {
 		f.Fatal(err)
 	}
+
 	grants, err := file.Grants()
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	for n := range len(grants) + 1 {
 		text, err := access.Format(grants[:n])
 		if err != nil {
@@ -36,16 +39,19 @@ func FuzzParse(f *testing.F) {
 		}
 		f.Add(text)
 	}
+
 	f.Add([]byte(`{"version":1,"grants":null}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		grants, err := access.Parse(text)
 		if err != nil {
 			return
 		}
+
 		once, err := access.Format(grants)
 		if err != nil {
 			t.Fatalf("it cannot be written again: %v", err)
 		}
+
 		again, err := access.Parse(once)
 		if err != nil {
 			t.Fatalf("it cannot be read again: %v\n%s", err, once)
@@ -64,14 +70,17 @@ func FuzzCredentials(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	c, err := access.New(access.Options{File: file.Path})
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Cleanup(c.Close)
+
 	f.Add("Bearer "+token, "a=1&ticket=x")
 	f.Add("bearer   "+token+" ", "ticket=%zz&ticket=")
 	f.Add("Basic eDp5", "")
+
 	f.Fuzz(func(t *testing.T, authorization, query string) {
 		r := httptest.NewRequest(http.MethodGet, "/events", nil)
 		r.URL.RawQuery = query
@@ -79,6 +88,7 @@ func FuzzCredentials(f *testing.F) {
 		caller, err := c.Authenticate(r, true)
 		scheme, given, _ := strings.Cut(authorization, " ")
 		right := strings.EqualFold(scheme, "Bearer") && strings.TrimSpace(given) == token
+
 		asked := false
 		for part := range strings.SplitSeq(query, "&") {
 			asked = asked || strings.HasPrefix(part, "ticket=")

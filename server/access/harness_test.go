@@ -181,6 +181,7 @@ func newSecured(t *testing.T, o access.TLSOptions, change ...func(*access.Option
 		env: newFile(t), servers: certtest.NewCA(t, "servers"), users: certtest.NewCA(t, "users"),
 		cert: filepath.Join(dir, "cert.pem"), key: filepath.Join(dir, "key.pem"), ca: filepath.Join(dir, "ca.pem"),
 	}
+
 	s.servers.Server().Write(t, s.cert, s.key)
 	certtest.Replace(t, s.ca, s.users.PEM())
 	o.Cert, o.Key, o.ClientCA = s.cert, s.key, s.ca
@@ -188,12 +189,17 @@ func newSecured(t *testing.T, o access.TLSOptions, change ...func(*access.Option
 	if s.tls, err = access.NewTLS(o); err != nil {
 		t.Fatal(err)
 	}
+
 	s.start(append(change, func(o *access.Options) { o.TLS = s.tls })...)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	web := &http.Server{Handler: http.HandlerFunc(s.answer), TLSConfig: s.tls.Config(), ConnContext: s.tls.ConnContext, ReadHeaderTimeout: time.Minute, ErrorLog: log.New(io.Discard, "", 0)}
+
+	web := &http.Server{
+		Handler: http.HandlerFunc(s.answer), TLSConfig: s.tls.Config(), ConnContext: s.tls.ConnContext,
+		ReadHeaderTimeout: time.Minute, ErrorLog: log.New(io.Discard, "", 0),
+	}
 	go web.ServeTLS(l, "", "") //nolint:errcheck // it ends by Close
 	t.Cleanup(func() { web.Close() })
 	s.url = "https://" + l.Addr().String()

@@ -14,6 +14,7 @@ func TestHost(t *testing.T) {
 	only := newEnv(t, func(o *access.Options) { o.Hosts = []string{"log.example"} })
 	tokens := newEnv(t, func(o *access.Options) { o.Loopback = true })
 	tokens.token(produce("alice"))
+
 	for _, tc := range []struct {
 		host                                   string
 		anonymous, allowed, open, only, tokens bool

@@ -84,12 +84,14 @@ func TestTicketOfADroppedAuthority(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	target := "/events?ticket=" + s.ticket(caller, "/events")
 	s.caller(ask(target))
 	certtest.Replace(t, s.ca, certtest.NewCA(t, "second").PEM())
 	if _, err := s.tls.Reload(); err != nil {
 		t.Fatal(err)
 	}
+
 	s.Distrust()
 	s.refused(ask(target), access.CodeUnauthenticated)
 }

@@ -35,6 +35,7 @@ func TestCostlyKey(t *testing.T) {
 				}
 			}()
 		}
+
 		synctest.Wait()
 		if begun := int(blocked.begun.Load()); begun != max(runtime.GOMAXPROCS(0)/2, 1) || refused.Load() != 3 {
 			t.Errorf("%d sign at once, and %d are refused", begun, refused.Load())

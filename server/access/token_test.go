@@ -40,10 +40,12 @@ func TestTokenIsStoredHashed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	sum := sha256.Sum256([]byte(token))
 	if !bytes.Contains(text, []byte(hex.EncodeToString(sum[:]))) {
 		t.Errorf("the hash is not in %s", text)
 	}
+
 	for n := len("oncelog_") + 10; n < len(token)-8; n++ {
 		if bytes.Contains(text, []byte(token[n:n+8])) {
 			t.Fatalf("a part of the secret is in %s", text)
@@ -62,6 +64,7 @@ func TestWrongTokens(t *testing.T) {
 	if c := e.caller(request("Authorization", "bearer  "+token+" ")); c.Name != "alice" {
 		t.Fatalf("the scheme is not case-sensitive, but the caller is %q", c.Name)
 	}
+
 	swap := func(i int) string {
 		c := byte('A')
 		if token[i] == c {
@@ -69,16 +72,19 @@ func TestWrongTokens(t *testing.T) {
 		}
 		return token[:i] + string(c) + token[i+1:]
 	}
+
 	for i := range token {
 		// These have a wrong checksum.
 		if refusal := e.refused(bearer(swap(i)), access.CodeUnauthenticated); !strings.Contains(refusal.Detail, "mistyped") {
 			t.Errorf("character %d: refused for %q", i, refusal.Detail)
 		}
 	}
+
 	foreign, _, err := access.File{Path: t.TempDir() + "/f"}.CreateToken(produce("alice"), e.now())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, wrong := range []string{
 		"", "x", token[:len(token)-1], token + "A", strings.ToLower(token), " ", "Bearer " + token,
 		// This has the id of one token and the secret of another. The checksum is wrong, and so
@@ -88,6 +94,7 @@ func TestWrongTokens(t *testing.T) {
 	} {
 		e.refused(bearer(wrong), access.CodeUnauthenticated)
 	}
+
 	for _, r := range []struct{ headers []string }{
 		{nil},
 		{[]string{"Authorization", token}},
@@ -122,6 +129,7 @@ func TestChallenge(t *testing.T) {
 	if got := e.refused(request(), access.CodeUnauthenticated).Challenge; got != `Bearer realm="oncelog"` {
 		t.Errorf("without credentials: %s", got)
 	}
+
 	e.revoke("alice")
 	refusal := e.refused(bearer(token), access.CodeUnauthenticated)
 	if !strings.HasPrefix(refusal.Challenge, `Bearer realm="oncelog", error="invalid_token", error_description="`) {

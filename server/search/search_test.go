@@ -23,7 +23,8 @@ func occurrences(t *testing.T, text, data string) (found, whole bool) {
 	t.Helper()
 	s, given := search.New(text), []byte(data)
 	for m := range s.Matches(given) {
-		if !sameText(strings.ReplaceAll(string(m.Found), "+", " "), strings.ReplaceAll(text, "+", " ")) && utf8.Valid(slices.Concat(m.Before, m.Found, m.After)) {
+		if !sameText(strings.ReplaceAll(string(m.Found), "+", " "), strings.ReplaceAll(text, "+", " ")) &&
+			utf8.Valid(slices.Concat(m.Before, m.Found, m.After)) {
 			t.Errorf("%q in %q: found %q", text, data, m.Found)
 		}
 		if m.Accented() && !m.Partial() {
@@ -31,6 +32,7 @@ func occurrences(t *testing.T, text, data string) (found, whole bool) {
 		}
 		found, whole = true, whole || !m.Partial()
 	}
+
 	// Among bytes that are not UTF-8, In may also take half of one of the text's letters for another of them.
 	if in := s.In(given); in != found && (found || len(text) == utf8.RuneCountInString(text)) {
 		t.Errorf("%q in %q: In says %v, and Matches %v", text, data, in, found)
@@ -42,7 +44,8 @@ func occurrences(t *testing.T, text, data string) (found, whole bool) {
 }
 
 func sameText(a, b string) bool {
-	return strings.EqualFold(a, b) || strings.EqualFold(norm.NFD.String(a), norm.NFD.String(b)) || strings.EqualFold(norm.NFC.String(a), norm.NFC.String(b))
+	return strings.EqualFold(a, b) || strings.EqualFold(norm.NFD.String(a), norm.NFD.String(b)) ||
+		strings.EqualFold(norm.NFC.String(a), norm.NFC.String(b))
 }
 
 const absent, partial, whole = "absent", "partial", "whole"
@@ -213,6 +216,7 @@ func TestEqualLetters(t *testing.T) {
 			expect(t, []occurrence{{normal, typed, whole}, {typed, normal, whole}})
 		}
 	}
+
 	expect(t, []occurrence{
 		{"রায\u09bc", `"\u09b0\u09be\u09df"`, whole},
 		{"\u795e\u795e", "\ufa19\u795e", whole},
@@ -248,15 +252,21 @@ func TestWindows1252(t *testing.T) {
 // TestNeighbours: a match is partial next to a letter in any spelling, and inside an escape.
 func TestNeighbours(t *testing.T) {
 	for _, letter := range []string{
-		"é", "\xe9", "\x9a", "%E9", "%25C3%25A9", "&eacute;", "&#233;", "&#xE9;", "&#769;", "&#48;", "&amp;eacute;", "&amp;amp;amp;amp;eacute;",
-		`\u0026eacute;`, `\\u0026#233;`, `\\\\\\\\u00e9`, "%26eacute%3B", "%26eacute;", "\ufffd", "=C3=A9", `\xc3\xa9`, `\303\251`, "%u00E9",
+		"é", "\xe9", "\x9a", "%E9", "%25C3%25A9", "&eacute;", "&#233;", "&#xE9;", "&#769;", "&#48;", "&amp;eacute;",
+		"&amp;amp;amp;amp;eacute;",
+		`\u0026eacute;`, `\\u0026#233;`, `\\\\\\\\u00e9`, "%26eacute%3B", "%26eacute;", "\ufffd", "=C3=A9", `\xc3\xa9`,
+		`\303\251`, "%u00E9",
 		"\u00ade\u00ad", "&shy;e&shy;", "\u200cر\u200c",
 	} {
 		expect(t, []occurrence{{"Ren", "Ren" + letter, partial}, {"Ren", letter + "Ren", partial}})
 	}
-	for _, gap := range []string{"&nbsp;", "&amp;", "&#39;", `\u0026quot;`, "\xa0", "\x93", "%A0", "\u200b", "\u200e", "&", ";", "&unknown;", `\\`} {
+
+	for _, gap := range []string{
+		"&nbsp;", "&amp;", "&#39;", `\u0026quot;`, "\xa0", "\x93", "%A0", "\u200b", "\u200e", "&", ";", "&unknown;", `\\`,
+	} {
 		expect(t, []occurrence{{"Ren", gap + "Ren" + gap, whole}})
 	}
+
 	expect(t, []occurrence{
 		{"8217", "it&#8217;s", partial},
 		{"8217", `"it\u0026#8217;s"`, partial},
@@ -331,6 +341,7 @@ func escapeJSON(s string, escaped func(rune) bool) string {
 			b.WriteRune(r)
 		}
 	}
+
 	return b.String()
 }
 
@@ -364,16 +375,19 @@ func FuzzSearch(f *testing.F) {
 	f.Add("ſ", "\xe2\x84", `\ud83d`)
 	f.Add("O'Šea & 김+Zoe\u0308", "&amp;#x", "&regina;")
 	f.Add("ÿ€ß", "&#", "\x93")
+
 	f.Fuzz(func(t *testing.T, text, before, after string) {
 		if text == "" || !utf8.ValidString(text) {
 			return
 		}
 		occurrences(t, text, before+after) // any bytes, on which In and Matches must agree
+
 		mustFind := func(data string) {
 			if found, _ := occurrences(t, text, data); !found {
 				t.Errorf("%+q is not found in %+q", text, data)
 			}
 		}
+
 		mustFind(before + text + after)
 		if mayOpenEscape.MatchString(text) { // see TestTextThatLooksEscaped for what is found of such a text
 			return
@@ -381,9 +395,12 @@ func FuzzSearch(f *testing.F) {
 		if strings.ContainsAny(before, `%&\`) {
 			before += "-"
 		}
+
 		for _, spelling := range []string{text, norm.NFC.String(text), norm.NFD.String(text)} {
-			eachEscaped(strings.ToValidUTF8(before, "")+strings.Map(unicode.SimpleFold, spelling)+strings.ToValidUTF8(after, ""), mustFind)
+			eachEscaped(strings.ToValidUTF8(before, "")+strings.Map(unicode.SimpleFold, spelling)+strings.ToValidUTF8(after,
+				""), mustFind)
 		}
+
 		// A text whose bytes happen to be UTF-8 has another meaning.
 		legacy, err := charmap.Windows1252.NewEncoder().String(norm.NFC.String(text))
 		if err == nil && strings.ToValidUTF8(legacy, "") == strings.Map(onlyASCII, legacy) {
@@ -407,11 +424,13 @@ func FuzzNeighbours(f *testing.F) {
 	for _, letter := range "eé\u0301김𐐀" {
 		f.Add(letter)
 	}
+
 	f.Fuzz(func(t *testing.T, letter rune) {
 		const text = "9081726354"
 		if !unicode.In(letter, unicode.Letter, unicode.Digit, unicode.Mark) {
 			return
 		}
+
 		for _, data := range []string{text + string(letter), string(letter) + text} {
 			for _, innermost := range []string{data, strings.Replace(data, string(letter), escapeAsNumbers(string(letter)), 1)} {
 				eachEscaped(innermost, func(data string) {

@@ -21,6 +21,7 @@ func hardCases() []hardCase {
 		}
 		return b.String()
 	}
+
 	return []hardCase{
 		{"unknown entities", "Zoë Müller", "&zz;"},
 		{"broken escapes", "Zoë Müller", mixed("%", "&", `\u`, "&a;", "&zz;", "%4", "&#", "é", "\xff")},
@@ -31,7 +32,10 @@ func hardCases() []hardCase {
 		{"escapes of the text", `a\n%41&lt;b`, mixed(`\n`, `\n`, "%41", "&lt;")},
 		{"letters of the text", "Zoë Müller ſK", mixed("ë", "Ü", "ſ", "\u212a", "\xeb", "z")},
 		{"near misses", strings.Repeat("a", 990) + "e\u0301é ǰİ\u09df\u09af\u09bc+", "a"},
-		{"short near misses", "abababababababab e\u0301é ǰİ\u09df\u09af\u09bc+", mixed("abababababababab", "abababababababab e", "a")},
+		{
+			"short near misses", "abababababababab e\u0301é ǰİ\u09df\u09af\u09bc+",
+			mixed("abababababababab", "abababababababab e", "a"),
+		},
 		{"overlapping matches", "aaa", "a"},
 		{"long overlapping matches", strings.Repeat("a", 1000), "a"},
 		{"overlapping Cyrillic matches", "яяя", "я"},

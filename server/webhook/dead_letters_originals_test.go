@@ -31,7 +31,9 @@ func (w *world) copyLetter(offset int64, r batch.Record, more ...string) {
 	r.Headers = headers(append(more, "oncelog-origin", fmt.Sprint("t/0/", offset), "oncelog-consumer", "c")...)
 	var b batch.Builder
 	b.Add(&r)
-	_, err := w.engine.Commit(w.t.Context(), store.Unit{Appends: []store.Append{{Partition: store.Partition{Topic: "dead"}, Batch: b.Build()}}})
+	_, err := w.engine.Commit(w.t.Context(), store.Unit{Appends: []store.Append{{
+		Partition: store.Partition{Topic: "dead"}, Batch: b.Build(),
+	}}})
 	w.must(err)
 }
 
@@ -124,6 +126,7 @@ func TestLetterWithoutAValueIsComparedByWhatItHas(t *testing.T) {
 		w.copyLetter(4, keyed("k", ""), append(omitted, event.PushID("t", "c", digest))...)
 		w.copyLetter(5, keyed("k", ""), append(omitted, event.PushID("t", "c", "another event"))...)
 		w.differ("0 1 2 3 4 5", "1 2 5")
+
 		for offset, want := range []string{"accepted", "gone", "gone", "accepted", "accepted", "gone"} {
 			w.resend(int64(offset), want)
 		}
@@ -137,6 +140,7 @@ func TestNewLetterClosesNoCopiedOneWithItsOffset(t *testing.T) {
 		for offset := range int64(3) {
 			w.copyLetter(1+offset, keyed("", "poison"), "oncelog-id", "msg_old")
 		}
+
 		w.refuses("new", http.StatusBadRequest)
 		w.append(0, "new", "new", "new")
 		w.after(time.Minute)
@@ -151,6 +155,7 @@ func TestNewLetterClosesNoCopiedOneWithItsOffset(t *testing.T) {
 		if w.must(err); n != 3 {
 			w.t.Errorf("%d letters were dismissed", n)
 		}
+
 		w.open("")
 		w.state(1, "resent")
 	})
@@ -166,11 +171,13 @@ func TestDeadLetterWithoutItsRecordKeyCanBeResent(t *testing.T) {
 			}
 			return w.engine.Commit(ctx, u)
 		})
+
 		w.appendRecords(0, keyed(key, "large"))
 		w.giveUp("small")
 		if got := w.records("dead")[0].Key; got != nil {
 			w.t.Fatalf("the dead letter has the key %q", got)
 		}
+
 		w.state(0, "dead-letter")
 		w.differ("0 1", "")
 		w.resend(0, "accepted")

@@ -98,6 +98,7 @@ func TestRecordErasedInItsLastAttemptGetsNoLetter(t *testing.T) {
 		if letters := w.records("dead"); len(letters) != 1 || string(letters[0].Value) != "bert" {
 			w.t.Fatalf("the dead letters are %+v", letters)
 		}
+
 		if p := w.shown().Partitions[0]; p.NextOffset != 2 || p.Failures != 0 {
 			w.t.Errorf("%+v", p)
 		}
@@ -151,21 +152,28 @@ func TestFloodOfLettersHidesNoOtherTopics(t *testing.T) {
 				w.restart()
 				var b batch.Builder
 				for offset := range 500 {
-					b.Add(&batch.Record{Headers: headers("oncelog-origin", fmt.Sprint("in/0/", offset)), Timestamp: batch.NoTimestamp})
+					b.Add(&batch.Record{
+						Headers: headers("oncelog-origin", fmt.Sprint("in/0/", offset)), Timestamp: batch.NoTimestamp,
+					})
 				}
+
 				letters := b.Build()
 				w.topic("in", 1)
 				for n := range map[string]int{"anna": 2, "worker": 20}[owner] {
 					name := fmt.Sprint("flooded", n)
 					w.topic(name, 1)
-					_, err := w.engine.Commit(w.t.Context(), store.Unit{Appends: []store.Append{{Partition: store.Partition{Topic: name}, Batch: letters}}})
+					_, err := w.engine.Commit(w.t.Context(), store.Unit{Appends: []store.Append{{
+						Partition: store.Partition{Topic: name}, Batch: letters,
+					}}})
 					w.must(err)
-					_, err = w.PutPush(w.t.Context(), "in", name, &openapi.PushRequest{URL: "http://target.test", DeadLetterTopic: name}, webhook.NewConsumer{Owner: owner})
+					_, err = w.PutPush(w.t.Context(), "in", name,
+						&openapi.PushRequest{URL: "http://target.test", DeadLetterTopic: name}, webhook.NewConsumer{Owner: owner})
 					w.must(err)
 					if list, err := w.DeadLetters(w.t.Context(), "in", name, 0, 0, 1); err != nil || list.Complete {
 						w.t.Fatalf("the flood fits into the memory: %+v, %v", list, err)
 					}
 				}
+
 				w.giveUp("a", "b")
 				w.open("0 1")
 			})

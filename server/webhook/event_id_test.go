@@ -66,7 +66,9 @@ func TestRedeliveredEventKeepsItsWebhookID(t *testing.T) {
 func TestEventsWithoutAnIDOfTheirOwnAreNotMarked(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		for i, from := range []string{"digest", "each:digest", "body:/id", "each:/id"} {
-			w.source(openapi.SourceSettings{Preset: "stripe", IdempotencyKeyFrom: from, MissingKey: "store", KeepHeaders: []string{"oncelog-*"}})
+			w.source(openapi.SourceSettings{
+				Preset: "stripe", IdempotencyKeyFrom: from, MissingKey: "store", KeepHeaders: []string{"oncelog-*"},
+			})
 			w.post(fmt.Sprintf(`{"n":%d}`, i), "Oncelog-Event", "47mKTa.forged")
 			if got := w.records("t")[i].Headers; len(got) > 0 {
 				w.t.Errorf("%s: %v", from, got)

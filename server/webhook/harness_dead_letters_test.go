@@ -46,7 +46,9 @@ func (w *world) storeLetters(each ...[]batch.Header) {
 	for _, h := range each {
 		b.Add(&batch.Record{Value: []byte("copy"), Headers: h, Timestamp: batch.NoTimestamp})
 	}
-	_, err := w.engine.Commit(w.t.Context(), store.Unit{Appends: []store.Append{{Partition: store.Partition{Topic: "dead"}, Batch: b.Build()}}})
+	_, err := w.engine.Commit(w.t.Context(), store.Unit{Appends: []store.Append{{
+		Partition: store.Partition{Topic: "dead"}, Batch: b.Build(),
+	}}})
 	w.must(err)
 }
 
@@ -117,6 +119,7 @@ func (w *world) shows(text string, offset int64, state, want string) {
 	story := w.state(offset, state)
 	list, err := w.DeadLetters(w.t.Context(), "t", "c", 0, 0, 1000)
 	w.must(err)
+
 	var showing []string
 	for i, answer := range []any{w.shown(), list, story} {
 		body, err := json.Marshal(answer)
@@ -124,6 +127,7 @@ func (w *world) shows(text string, offset int64, state, want string) {
 			showing = append(showing, []string{"push", "list", "story"}[i])
 		}
 	}
+
 	if got := strings.Join(showing, " "); got != want {
 		w.t.Fatalf("%q is shown by %q, want %q", text, got, want)
 	}

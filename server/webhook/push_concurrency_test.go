@@ -42,13 +42,16 @@ func TestBurstPassesAFailingCustomer(t *testing.T) {
 		w.appendKeyed(0, customers(5000, 300)...)
 		w.push(openapi.PushRequest{Concurrency: new(32), DeadLetterTopic: "dead"})
 		w.after(time.Minute)
-		if healthy, lag := w.times("k")-w.times("k7-"), w.position(0).Lag; healthy != 5000-17 || lag != 17 || w.times("k7-") != w.times("k7-7") {
+		if healthy, lag := w.times("k")-w.times("k7-"), w.position(0).Lag; healthy != 5000-17 || lag != 17 ||
+			w.times("k7-") != w.times("k7-7") {
 			w.t.Errorf("after a minute, %d records are delivered and %d wait", healthy, lag)
 		}
+
 		w.after(17 * 11 * time.Minute)
 		if letters := w.records("dead"); len(letters) != 17 || w.times("k7-") != 170 {
 			w.t.Errorf("%d letters after %d attempts", len(letters), w.times("k7-"))
 		}
+
 		w.committed(5000, "")
 		w.inKeyOrder()
 	})
@@ -65,9 +68,11 @@ func TestConcurrencyLimitsTheWholePush(t *testing.T) {
 			time.Sleep(time.Second)
 			underWay.Add(-1)
 		})
+
 		for partition := range 12 {
 			w.append(partition, slices.Repeat([]string{"without a key"}, 100)...)
 		}
+
 		for _, concurrency := range []int{3, 3, 20, 64, 2} {
 			w.push(openapi.PushRequest{Concurrency: &concurrency})
 			if w.after(1500 * time.Millisecond); concurrency == 2 { // the requests from before have ended
@@ -79,9 +84,11 @@ func TestConcurrencyLimitsTheWholePush(t *testing.T) {
 				shown += p.UnderWay
 			}
 			if int(most.Load()) != concurrency || shown != concurrency || w.shown().Concurrency != concurrency {
-				w.t.Fatalf("at concurrency %d, %d requests were under way, and the push shows %d", concurrency, most.Load(), shown)
+				w.t.Fatalf("at concurrency %d, %d requests were under way, and the push shows %d",
+					concurrency, most.Load(), shown)
 			}
 		}
+
 		w.must(w.PausePush(w.t.Context(), "t", "c", true))
 		w.after(2 * time.Second)
 		w.restart()
@@ -93,7 +100,9 @@ func TestConcurrencyLimitsTheWholePush(t *testing.T) {
 
 func TestOtherRefusalsCountOnceAnotherRecordIsAccepted(t *testing.T) {
 	t.Parallel()
-	for status, counts := range map[int]bool{401: true, 404: true, 409: true, 410: true, 302: false, 502: false, 408: false, 429: false, 503: false} {
+	for status, counts := range map[int]bool{
+		401: true, 404: true, 409: true, 410: true, 302: false, 502: false, 408: false, 429: false, 503: false,
+	} {
 		t.Run(strconv.Itoa(status), func(t *testing.T) {
 			inWorld(t, 1, func(w *world) {
 				w.topic("dead", 1)
@@ -104,12 +113,14 @@ func TestOtherRefusalsCountOnceAnotherRecordIsAccepted(t *testing.T) {
 						time.Sleep(time.Second)
 					}
 				})
+
 				w.appendKeyed(0, "bad-0", "early-1") // it is accepted after the failure, but has begun before
 				w.push(sixteenWithLetters)
 				w.after(time.Hour)
 				if f := w.finds("push-blocked")[0]; len(w.records("dead")) > 0 || strings.Contains(f.Advice, "dead") {
 					w.t.Fatalf("%d letters, and %+v", len(w.records("dead")), f)
 				}
+
 				// An attempt while late-2 is in flight would not count yet. The backoff has jitter, so wait for the
 				// next attempt, after which none is due for minutes.
 				before := w.times("bad") + 1
@@ -119,6 +130,7 @@ func TestOtherRefusalsCountOnceAnotherRecordIsAccepted(t *testing.T) {
 					}
 					w.after(time.Minute)
 				}
+
 				w.appendKeyed(0, "late-2")
 				w.after(time.Hour)
 				if more := w.times("bad") - before; (len(w.records("dead")) == 1) != counts || (more == 3) != counts {
@@ -143,14 +155,17 @@ func TestBrakeSparesABrokenTarget(t *testing.T) {
 				if f := w.finds("push-blocked")[0]; *f.Offset != 0 || !strings.Contains(f.Advice, "one a second") {
 					w.t.Errorf("%+v", f)
 				}
+
 				w.after(55 * time.Second)
 				if n := w.times("k"); n < 60 || n >= 16+75 {
 					w.t.Errorf("%d requests in the first minute", n)
 				}
+
 				w.after(20 * time.Minute)
 				if n := w.times("k"); n > 21*60+16+10 || len(w.records("dead")) > 0 {
 					w.t.Errorf("%d requests, and %d letters", n, len(w.records("dead")))
 				}
+
 				w.answers(nil)
 				w.push(settings) // ends the brake and all delays
 				w.after(300 * time.Millisecond)
@@ -184,6 +199,7 @@ func TestRetryAfterDelaysOnlyItsRecord(t *testing.T) {
 				out.WriteHeader(http.StatusTooManyRequests)
 			}
 		})
+
 		w.appendKeyed(0, "busy-0", "busy-1")
 		w.push(sixteen)
 		w.after(time.Minute)
@@ -218,12 +234,14 @@ func TestFailingKeyHoldsOthersUpOnlyWhenTheWindowIsFull(t *testing.T) {
 		if f := w.finds("push-blocked")[0]; !strings.Contains(f.Advice, "only later records with the same key wait") {
 			w.t.Errorf("%+v", f)
 		}
+
 		w.refusesKeys(0, http.StatusInternalServerError, "k0", "k1")
 		w.appendKeyed(0, append(customers(9998, 2), "c-60000")...)
 		w.after(time.Minute)
 		if f := w.finds("push-blocked")[0]; !strings.Contains(f.Advice, "is full") || w.times("c") > 0 {
 			w.t.Errorf("%+v", f)
 		}
+
 		w.seek(59_990)
 		w.answers(nil)
 		w.after(10 * time.Second)
@@ -281,7 +299,8 @@ func TestPushShowsItsFailingRecord(t *testing.T) {
 		w.appendKeyed(0, customers(300, 300)...) // their attempts displace those at anna's record
 		w.after(200 * time.Millisecond)
 		p := w.shown().Partitions[0]
-		if last := p.LastFailure; p.Done != "1,3-304" || p.Lag != 2 || p.Failing != 1 || p.Failures != w.times("anna") || p.RetryAt == nil ||
+		if last := p.LastFailure; p.Done != "1,3-304" || p.Lag != 2 || p.Failing != 1 || p.Failures != w.times("anna") ||
+			p.RetryAt == nil ||
 			last.Offset != 0 || last.Key != "anna" || *last.Status != 422 || last.Answer != nil {
 			w.t.Errorf("%+v, %+v", p, last)
 		}
@@ -318,6 +337,7 @@ func TestNoSeekIsAdvisedPastAnOpenRecord(t *testing.T) {
 				out.WriteHeader(http.StatusBadRequest)
 			}
 		})
+
 		w.appendKeyed(0, "slow-0", "bad-1")
 		w.push(sixteen)
 		for _, advised := range []bool{false, true} {
@@ -350,6 +370,7 @@ func TestErasureInTheLastAttemptCostsNoLease(t *testing.T) {
 				time.Sleep(5 * time.Second)
 			}
 		})
+
 		w.appendKeyed(0, "bert-0", "anna-1")
 		w.push(openapi.PushRequest{Concurrency: new(2), DeadLetterTopic: "dead", MaxAttempts: new(1)})
 		w.after(500 * time.Millisecond)
@@ -419,11 +440,13 @@ func TestPageCountsUntilItsLastRequestEnds(t *testing.T) {
 		w.options.Memory = 6 * size // one URL has room for two large records
 		w.restart()
 		w.refusesKeys(10*time.Second, 0)
+
 		for _, text := range customers(6, 6) {
 			w.appendKeyed(0, text+strings.Repeat(" ", size))
 		}
 		w.push(sixteen)
 		w.after(5 * time.Second)
+
 		for _, want := range []int{2, 4, 6} {
 			if w.times("k") != want {
 				w.t.Fatalf("%d requests, want %d", w.times("k"), want)

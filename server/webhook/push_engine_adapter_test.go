@@ -37,7 +37,9 @@ func TestSkippedRecordDoesNotCountAsHandled(t *testing.T) {
 	for range 3 {
 		b.Add(&batch.Record{Value: []byte("x")})
 	}
-	_, err = engine.Commit(t.Context(), store.Unit{Appends: []store.Append{{Partition: store.Partition{Topic: "t"}, Batch: b.Build()}}})
+	_, err = engine.Commit(t.Context(), store.Unit{Appends: []store.Append{{
+		Partition: store.Partition{Topic: "t"}, Batch: b.Build(),
+	}}})
 	must(err)
 	receiver := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Oncelog-Offset") == "1" {

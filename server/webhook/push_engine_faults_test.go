@@ -56,10 +56,12 @@ func TestLetterThatLandsLateCostsNoOtherItsLetter(t *testing.T) {
 			}
 			return w.engine.Commit(ctx, u)
 		})
+
 		w.answers(func(out http.ResponseWriter, r *received) {
 			time.Sleep(map[string]time.Duration{"bert-1": 500 * time.Millisecond, "carl-2": 2 * time.Second}[r.body])
 			out.WriteHeader(http.StatusBadRequest)
 		})
+
 		w.appendKeyed(0, "anna-0", "bert-1", "carl-2")
 		w.push(openapi.PushRequest{Concurrency: new(16), DeadLetterTopic: "dead", MaxAttempts: new(1)})
 		w.after(time.Minute)
@@ -143,6 +145,7 @@ func TestSeekStopsAPushWithManyRanges(t *testing.T) {
 			commits.Add(1)
 			return w.engine.Commit(ctx, u)
 		})
+
 		w.refusesKeys(10*time.Millisecond, http.StatusRequestTimeout, "k0")
 		w.appendKeyed(0, customers(4000, 2)...)
 		w.push(sixteen)
@@ -152,6 +155,7 @@ func TestSeekStopsAPushWithManyRanges(t *testing.T) {
 		if ranges := w.position(0).Done.Len(); ranges < 800 || commits.Load() != 1 {
 			t.Errorf("%d commits in four seconds have left %d ranges", commits.Load(), ranges)
 		}
+
 		w.seek(4000)
 		w.after(300 * time.Millisecond)
 		sent := w.times("k")

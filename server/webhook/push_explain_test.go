@@ -15,12 +15,14 @@ func TestPaceLeavesOutTheQuietTimeBeforeABurst(t *testing.T) {
 	add := func(ago time.Duration, status int) {
 		attempts = append(attempts, openapi.PushAttempt{At: codec.FormatTime(now.Add(-ago)), Status: &status, DurationMs: 50})
 	}
+
 	for n := range 40 { // ten a second
 		add(time.Duration(n)*100*time.Millisecond, 200)
 	}
 	if p := measureThroughput(attempts, now); p.rateKnown || p.meanLatency != 50*time.Millisecond {
 		t.Errorf("without a refusal: %+v", p)
 	}
+
 	add(4*time.Second, 429)
 	add(15*time.Second, 200)
 	add(time.Hour, 429)

@@ -54,9 +54,11 @@ func TestNewRecordsPassABurstOfFailingOnes(t *testing.T) {
 				out.WriteHeader(http.StatusInternalServerError)
 			}
 		})
+
 		for first := 0; first < 3000; first += 100 {
 			w.appendKeyed(0, customers(first+100, first+100)[first:]...)
 		}
+
 		for n := range 150 {
 			w.appendKeyed(0, fmt.Sprintf("healthy%d-0", n))
 		}
@@ -80,6 +82,7 @@ func TestLimitFollowsTheTarget(t *testing.T) {
 				time.Sleep(200 * time.Millisecond)
 			}
 		})
+
 		w.appendKeyed(0, customers(1000, 1000)...)
 		w.appendKeyed(1, customers(1000, 1000)...)
 		w.push(sixteen)
@@ -88,6 +91,7 @@ func TestLimitFollowsTheTarget(t *testing.T) {
 		if p := w.shown(); p.Limit != 16 || slowed > 400 {
 			w.t.Errorf("the limit is %d, after %d requests", p.Limit, slowed)
 		}
+
 		capacity.Store(100)
 		w.after(10 * time.Second)
 		if n := w.times("k") - slowed; n < 500 {
@@ -103,6 +107,7 @@ func TestPushRestsAsLongAsTheTargetAsks(t *testing.T) {
 			out.Header().Set("Retry-After", "3600")
 			out.WriteHeader(http.StatusServiceUnavailable)
 		})
+
 		for partition := range 4 {
 			w.appendKeyed(partition, customers(50, 50)...)
 		}
@@ -127,6 +132,7 @@ func TestLongRetryAfterOfSomeCustomersMakesNobodyRest(t *testing.T) {
 				out.WriteHeader(http.StatusTooManyRequests)
 			}
 		})
+
 		w.appendKeyed(0, customers(300, 300)...)
 		w.push(openapi.PushRequest{Concurrency: new(4)})
 		w.after(5 * time.Second)
@@ -146,10 +152,12 @@ func TestRateSpacesAllRequests(t *testing.T) {
 				w.appendKeyed(1, customers(400, 7)...)
 				w.push(openapi.PushRequest{Concurrency: &concurrency, Rate: 10})
 				w.after(5 * time.Second)
+
 				for range 10 {
 					w.resend(0, "accepted")
 				}
 				w.after(10 * time.Second)
+
 				all := w.requests()
 				for i := 1; i < len(all); i++ {
 					if gap := all[i].at.Sub(all[i-1].at); gap != 100*time.Millisecond {
@@ -211,6 +219,7 @@ func TestLettersGoTogetherAndHoldNobodyUp(t *testing.T) {
 				out.WriteHeader(http.StatusBadRequest)
 			}
 		})
+
 		w.appendKeyed(0, customers(800, 800)...)
 		w.push(openapi.PushRequest{Concurrency: new(16), DeadLetterTopic: "dead", MaxAttempts: new(1)})
 		w.after(1100 * time.Millisecond)
@@ -234,12 +243,14 @@ func TestErasedRecordKeepsNoOtherLetterFromBeingStored(t *testing.T) {
 			}
 			out.WriteHeader(http.StatusBadRequest)
 		})
+
 		w.appendKeyed(0, customers(5, 5)...)
 		w.push(openapi.PushRequest{Concurrency: new(16), DeadLetterTopic: "dead", MaxAttempts: new(1)})
 		w.after(500 * time.Millisecond)
 		w.erase("t", 2)
 		w.after(2 * time.Second)
 		w.committed(5, "")
+
 		letters := w.records("dead")
 		for _, letter := range letters {
 			if string(letter.Key) == "k2" {
@@ -258,10 +269,12 @@ func TestHangingPushesLeavePlacesForOthers(t *testing.T) {
 		w.restart()
 		w.hangsUnless("c")
 		w.appendKeyed(0, customers(100, 100)...)
+
 		for n := range 10 {
 			w.must(w.tryPush(fmt.Sprint("hangs", n), openapi.PushRequest{Concurrency: new(64)}))
 			w.after(time.Millisecond)
 		}
+
 		hanging := len(w.requests())
 		w.push(sixteen)
 		w.after(time.Second)
@@ -279,14 +292,17 @@ func TestHangingPushesLeaveMemoryForOthers(t *testing.T) {
 				w.options.Memory = 5 << 20
 				w.restart()
 				w.hangsUnless("c")
+
 				for range 12 {
 					w.append(0, slices.Repeat([]string{strings.Repeat("x", size)}, (300<<10)/size)...)
 				}
+
 				hanging := map[bool]int{true: 2, false: 14}[size > 100<<10]
 				for n := range hanging {
 					w.must(w.tryPush(fmt.Sprint("hangs", n), openapi.PushRequest{Concurrency: new(40)}))
 					w.after(300 * time.Millisecond)
 				}
+
 				w.push(sixteen)
 				w.after(2 * time.Second)
 				if w.to("c") < 4 {
@@ -326,6 +342,7 @@ func TestStopWaitsForRequestsAndCommitsNoneThatItCutsOff(t *testing.T) {
 						time.Sleep(8 * time.Second)
 					}
 				})
+
 				w.appendKeyed(0, "hangs-0")
 				w.appendKeyed(1, "slow-0")
 				w.push(openapi.PushRequest{Concurrency: &concurrency, DeadLetterTopic: "dead", MaxAttempts: new(1)})
@@ -333,12 +350,15 @@ func TestStopWaitsForRequestsAndCommitsNoneThatItCutsOff(t *testing.T) {
 				w.CloseWithin(10 * time.Second)
 				w.committed(0, "")
 				if w.position(1).NextOffset != 1 || len(w.records("dead")) > 0 {
-					w.t.Errorf("the slow record's partition is at %d, and there are %d letters", w.position(1).NextOffset, len(w.records("dead")))
+					w.t.Errorf("the slow record's partition is at %d, and there are %d letters",
+						w.position(1).NextOffset, len(w.records("dead")))
 				}
+
 				w.answers(nil)
 				w.restart()
 				if w.times("hangs") != 2 || w.times("slow") != 1 {
-					w.t.Errorf("%d requests for the one that was cut off, and %d for the slow one", w.times("hangs"), w.times("slow"))
+					w.t.Errorf("%d requests for the one that was cut off, and %d for the slow one",
+						w.times("hangs"), w.times("slow"))
 				}
 			})
 		})
@@ -356,10 +376,12 @@ func TestErasedRecordIsNotSentFromABusyPage(t *testing.T) {
 						time.Sleep(50 * time.Millisecond)
 					}
 				})
+
 				var texts []string
 				for _, text := range customers(30, 30) {
 					texts = append(texts, text+strings.Repeat(" ", size))
 				}
+
 				w.appendKeyed(0, texts...)
 				w.push(openapi.PushRequest{Concurrency: new(2)})
 				w.after(10 * time.Millisecond)
@@ -381,9 +403,11 @@ func TestConnectionsAreRenewed(t *testing.T) {
 			dials.Add(1)
 			return dial(ctx, network, address)
 		}
+
 		w.restart()
 		w.refusesKeys(time.Second, 0)
 		w.appendKeyed(0, customers(200, 1)...)
+
 		for _, step := range []struct {
 			set   bool
 			after time.Duration

@@ -19,6 +19,7 @@ func TestPushesWaitForMemory(t *testing.T) {
 		const size = 300 << 10
 		w.options.Memory = 4 * size // three quarters are for large records, and one URL may have half of that
 		w.restart()
+
 		var underWay, most atomic.Int32
 		w.answers(func(_ http.ResponseWriter, r *received) {
 			if r.URL.Path == "/hangs" {
@@ -27,9 +28,11 @@ func TestPushesWaitForMemory(t *testing.T) {
 				underWay.Add(-1)
 			}
 		})
+
 		for partition := range 4 {
 			w.append(partition, strings.Repeat("x", size))
 		}
+
 		for _, name := range []string{"a", "b", "c"} {
 			w.must(w.tryPush(name, openapi.PushRequest{URL: "http://target.test/hangs"}))
 		}
@@ -40,6 +43,7 @@ func TestPushesWaitForMemory(t *testing.T) {
 		if most.Load() != 1 || len(healthy) != 4 {
 			w.t.Errorf("%d large records wait for one target, and another has got %d of 4", most.Load(), len(healthy))
 		}
+
 		_, err := w.Resend(w.t.Context(), "t", "a", openapi.ResendRequest{})
 		w.coded(err, store.CodeOverloaded)
 	})

@@ -49,6 +49,7 @@ func TestStopStoresTheLettersThatAreDue(t *testing.T) {
 				out.WriteHeader(http.StatusBadRequest)
 			}
 		})
+
 		w.append(0, "good-0", "bad-1")
 		w.push(oneAttempt)
 		w.after(100 * time.Millisecond)
@@ -82,6 +83,7 @@ func TestImportsSideBySideNeedFewReads(t *testing.T) {
 			}
 			w.appendKeyed(0, texts...)
 		}
+
 		e := &countingEngine{engine: w.engine}
 		w.Close()
 		w.Service = webhook.Start(e, w.options)
@@ -89,11 +91,13 @@ func TestImportsSideBySideNeedFewReads(t *testing.T) {
 		w.push(sixteen)
 		w.after(2 * time.Second)
 		w.inKeyOrder()
+
 		for _, r := range w.requests() {
 			if !strings.Contains(r.body, "-"+r.Header.Get("Oncelog-Offset")+" ") {
 				t.Fatalf("offset %s has the body %.10s", r.Header.Get("Oncelog-Offset"), r.body)
 			}
 		}
+
 		if sent, reads := w.times("k"), int(e.reads.Load()); sent != imports*each || reads > sent/10 {
 			t.Errorf("%d reads for %d requests", reads, sent)
 		}
@@ -118,6 +122,7 @@ func TestAdvisedRateIsNearThatOfALimiter(t *testing.T) {
 						accepted++
 					}
 				})
+
 				w.appendKeyed(0, customers(3000, 300)...)
 				w.push(sixteen)
 				w.after(30 * time.Second)

@@ -66,7 +66,8 @@ func TestPushesShareWritesToTheBucketAndReachAStandby(t *testing.T) {
 
 		w.after(5 * time.Second)
 		followed := standby.ReplicaStatus()
-		if found := new(webhook.Standby).Findings(ctx, newKey(w.t, "b"), &followed); len(followed.Settings) != 80 || len(found) != 1 || found[0].Times != 40 {
+		if found := new(webhook.Standby).Findings(ctx, newKey(w.t, "b"), &followed); len(followed.Settings) != 80 ||
+			len(found) != 1 || found[0].Times != 40 {
 			w.t.Errorf("a standby with the wrong key has %d settings, and finds %+v", len(followed.Settings), found)
 		}
 	})

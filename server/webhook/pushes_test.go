@@ -28,10 +28,12 @@ func TestPushSendsInOrderAndCommits(t *testing.T) {
 		if p := w.position(0); p.NextOffset != 3 {
 			w.t.Fatalf("a second after the progress: %+v", p)
 		}
+
 		w.after(time.Hour)
 		if p := w.position(0); p.Holder != "" {
 			w.t.Fatalf("an idle push holds a lease: %+v", p)
 		}
+
 		w.append(0, "d")
 		w.sent("a b c d")
 		w.restart()
@@ -56,16 +58,19 @@ func TestPushRequest(t *testing.T) {
 			batch.Record{Value: []byte("<a/>"), ValueForm: batch.FormRaw, ContentType: "text/xml"},
 			batch.Record{},
 		)
+
 		w.push(openapi.PushRequest{
 			Secrets: []string{secret}, Headers: map[string]string{"Authorization": "Bearer x"},
 			ForwardHeaders: []string{"Trace", "webhook-id", "authorization", "content-length"},
 		})
+
 		w.sent(` {"a": 1}  ` + "\xff <a/> ")
 		got := w.requests()
 		id := got[0].Header.Get("Webhook-Id")
 		if !regexp.MustCompile(`^msg_[0-9a-f]{32}$`).MatchString(id) || id == got[1].Header.Get("Webhook-Id") {
 			w.t.Errorf("id %q", id)
 		}
+
 		for name, want := range map[string]string{
 			"Idempotency-Key": id, "Webhook-Id": id, "Oncelog-Topic": "t", "Oncelog-Partition": "0", "Oncelog-Offset": "0",
 			"Oncelog-Key": "a%20b%2F%C3%BC%0D%0A%2B", "Authorization": "Bearer x", "X-Github-Event": "push", "Trace": "1",
@@ -75,6 +80,7 @@ func TestPushRequest(t *testing.T) {
 				w.t.Errorf("%s: %q, want %q", name, v, want)
 			}
 		}
+
 		receiver, err := signature.New("standard", signature.Options{}, []string{secret})
 		w.must(err)
 		for i, media := range []string{"application/json", "application/octet-stream", "text/xml", "application/json"} {
@@ -94,16 +100,19 @@ func TestFailingRecordBlocksOnlyItsPartition(t *testing.T) {
 		w.after(2 * time.Second)
 		w.finds("")
 		w.after(2 * time.Minute)
+
 		tries := w.requests()
 		for i := 1; i < len(tries); i++ {
 			want := min(125*time.Millisecond<<(i-1), 8*time.Second)
 			if gap := tries[i].at.Sub(tries[i-1].at); gap < want*8/10 || gap > want*12/10 || tries[i].body != "bad" {
 				w.t.Fatalf("attempt %d has %q after %v, want about %v", i, tries[i].body, gap, want)
 			}
-			if h := tries[i].Header; h.Get("Webhook-Id") != tries[0].Header.Get("Webhook-Id") || h.Get("Webhook-Timestamp") != strconv.FormatInt(tries[i].at.Unix(), 10) {
+			if h := tries[i].Header; h.Get("Webhook-Id") != tries[0].Header.Get("Webhook-Id") ||
+				h.Get("Webhook-Timestamp") != strconv.FormatInt(tries[i].at.Unix(), 10) {
 				w.t.Fatalf("attempt %d has another id, or an old signature: %v", i, h)
 			}
 		}
+
 		if p := w.position(0); p.Holder == "" || time.Until(p.ExpiresAt) < push.LeaseTime-5*time.Second {
 			w.t.Errorf("a partition that waits does not keep its lease: %+v", p)
 		}
@@ -113,6 +122,7 @@ func TestFailingRecordBlocksOnlyItsPartition(t *testing.T) {
 		if f := w.finds("push-blocked")[0]; f.Topic != "t" || f.Consumer != "c" || !strings.Contains(f.Sentence, "503") {
 			w.t.Errorf("%+v", f)
 		}
+
 		w.append(1, "other")
 		w.answers(nil)
 		before := strings.Repeat("bad ", len(tries))
@@ -136,10 +146,12 @@ func TestRetryAfterIsAMinimum(t *testing.T) {
 				values = values[1:]
 			}
 		})
+
 		w.append(0, "a")
 		w.push(openapi.PushRequest{MaxDelayMs: new(int64(1000))})
 		w.after(2 * time.Hour)
 		w.sent("a a a a a")
+
 		got := w.requests()
 		for i, want := range []time.Duration{90 * time.Second, time.Minute, time.Hour, time.Second} {
 			if gap := got[i+1].at.Sub(got[i].at); (gap - want).Abs() > time.Second {
@@ -167,7 +179,11 @@ func TestOnlyTheRecordsFaultMakesADeadLetter(t *testing.T) {
 						<-r.Context().Done()
 					}
 				})
-				bad := batch.Record{Key: []byte("k"), Value: []byte("bad"), ValueForm: batch.FormRaw, ContentType: "a/b", Headers: []batch.Header{{Name: "h", Value: "v"}}}
+
+				bad := batch.Record{
+					Key: []byte("k"), Value: []byte("bad"), ValueForm: batch.FormRaw, ContentType: "a/b",
+					Headers: []batch.Header{{Name: "h", Value: "v"}},
+				}
 				w.appendRecords(0, bad)
 				w.append(0, "good")
 				w.push(openapi.PushRequest{DeadLetterTopic: "dead", MaxAttempts: new(3)})
@@ -179,12 +195,16 @@ func TestOnlyTheRecordsFaultMakesADeadLetter(t *testing.T) {
 					}
 					return
 				}
+
 				w.sent("bad bad bad good")
 				bad.Timestamp = batch.NoTimestamp
-				bad.Headers = append(bad.Headers, headers("oncelog-origin", "t/0/0", "oncelog-error", cause, "oncelog-consumer", "c", "oncelog-id", idOf(w.requests()[0]))...)
+				bad.Headers = append(bad.Headers,
+					headers("oncelog-origin", "t/0/0", "oncelog-error", cause, "oncelog-consumer", "c", "oncelog-id",
+						idOf(w.requests()[0]))...)
 				if fmt.Sprint(dead) != fmt.Sprint([]batch.Record{bad}) {
 					w.t.Fatalf("dead letters %v, want %v", dead, bad)
 				}
+
 				w.seek(0)
 				w.after(5 * time.Minute)
 				if n := len(w.records("dead")); n != 2 || w.position(0).NextOffset != 2 {
@@ -206,6 +226,7 @@ func TestRefusedDeadLetterBlocks(t *testing.T) {
 		if f := w.finds("push-blocked")[0]; !strings.Contains(f.Sentence, "dead letter") || w.position(0).NextOffset != 0 {
 			w.t.Fatalf("%+v at %+v", f, w.position(0))
 		}
+
 		w.topic("dead", 1)
 		w.after(10 * time.Minute)
 		if len(w.records("dead")) != 1 || w.position(0).NextOffset != 2 {
@@ -216,7 +237,9 @@ func TestRefusedDeadLetterBlocks(t *testing.T) {
 
 func TestFilter(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
-		w.push(openapi.PushRequest{Filter: map[string][]string{"body:/v": {"in.*", "1.0", "true"}, "key": {"k*"}, "header:H": {"y"}}})
+		w.push(openapi.PushRequest{Filter: map[string][]string{
+			"body:/v": {"in.*", "1.0", "true"}, "key": {"k*"}, "header:H": {"y"},
+		}})
 		for _, r := range [][3]string{
 			{`{"v":"in.a"}`, "k1", "y"},
 			{`{"v":1.0}`, "k", "y"},
@@ -228,8 +251,11 @@ func TestFilter(t *testing.T) {
 			{`{"v":"in.b"}`, "x", "y"},
 			{`{"v":"in.c"}`, "k", "yes"},
 		} {
-			w.appendRecords(0, batch.Record{Value: []byte(r[0]), Key: []byte(r[1]), Headers: []batch.Header{{Name: "h", Value: r[2]}}})
+			w.appendRecords(0, batch.Record{
+				Value: []byte(r[0]), Key: []byte(r[1]), Headers: []batch.Header{{Name: "h", Value: r[2]}},
+			})
 		}
+
 		w.append(0, `{"v":true}`)
 		w.after(time.Second)
 		w.sent(`{"v":"in.a"} {"v":1.0} {"v":true}`)
@@ -250,6 +276,7 @@ func TestPauseLetsTheRequestFinish(t *testing.T) {
 		if p := w.position(0); p.NextOffset != 1 || p.Holder != "" {
 			w.t.Fatalf("paused at %+v", p)
 		}
+
 		w.push(openapi.PushRequest{})
 		w.restart()
 		w.after(time.Hour)
@@ -257,6 +284,7 @@ func TestPauseLetsTheRequestFinish(t *testing.T) {
 		if p := w.shown(); !p.Paused || *p.PausedBecause != "request" {
 			w.t.Fatalf("%+v", p)
 		}
+
 		w.must(w.PausePush(w.t.Context(), "t", "c", false))
 		w.after(time.Minute)
 		w.sent("a b")
@@ -278,10 +306,12 @@ func TestRestorePausesAndRestartDoesNot(t *testing.T) {
 			if w.finds("push-blocked"); *w.shown().PausedBecause != "restored" {
 				w.t.Fatalf("%+v", w.shown())
 			}
+
 			w.must(w.PausePush(w.t.Context(), "t", "c", false))
 			w.restart()
 			w.finds("")
 		}
+
 		w.sent("a a")
 		w.must(w.tryPush("new", openapi.PushRequest{}))
 		w.sent("a a a a")
@@ -342,15 +372,19 @@ func TestLeasesOfACrashAndOfOthersAreEnded(t *testing.T) {
 	inWorld(t, 2, func(w *world) {
 		for partition, member := range []string{"push-7", "worker"} {
 			w.append(partition, "a")
-			_, err := w.engine.Claim(w.t.Context(), store.Claim{Topic: "t", Consumer: "c", Member: member, Principal: "bert", MaxPartitions: 1, TTL: time.Hour})
+			_, err := w.engine.Claim(w.t.Context(), store.Claim{
+				Topic: "t", Consumer: "c", Member: member, Principal: "bert", MaxPartitions: 1, TTL: time.Hour,
+			})
 			w.must(err)
 		}
+
 		w.push(openapi.PushRequest{})
 		w.sent("a a")
 		w.coded(w.CheckUnpushed(w.t.Context(), "t", "c"), store.CodeConsumerPushed)
 		w.must(w.DeletePush(w.t.Context(), "t", "c"))
 		w.must(w.CheckUnpushed(w.t.Context(), "t", "c"))
-		if c, _ := w.engine.Consumer(w.t.Context(), "t", "c"); c.Owner != "bert" || c.Partitions[1].NextOffset != 1 || c.Partitions[1].Holder != "" {
+		if c, _ := w.engine.Consumer(w.t.Context(), "t", "c"); c.Owner != "bert" || c.Partitions[1].NextOffset != 1 ||
+			c.Partitions[1].Holder != "" {
 			w.t.Fatalf("after the deletion: %+v", c)
 		}
 	})
@@ -370,22 +404,27 @@ func TestBadTargetsDelayNobody(t *testing.T) {
 				}
 			}
 		})
+
 		for _, name := range []string{"hangs", "endless", "c"} {
 			w.must(w.tryPush(name, openapi.PushRequest{}))
 		}
+
 		for partition := range 12 {
 			w.append(partition, "a", "b")
 		}
+
 		count := func(path string) int {
 			return len(slices.DeleteFunc(w.requests(), func(r received) bool { return r.URL.Path != path }))
 		}
 		if n := count("/c"); n != 24 {
 			w.t.Errorf("the healthy target has %d of 24 records at once", n)
 		}
+
 		w.after(time.Second)
 		if hanging, endless := count("/hangs"), count("/endless"); hanging != 8 || endless != 24 {
 			w.t.Errorf("%d requests hang, want 8; %d of 24 got an endless success", hanging, endless)
 		}
+
 		began := time.Now()
 		if w.Close(); time.Since(began) > 4*time.Second {
 			w.t.Errorf("stopping took %v", time.Since(began))
@@ -407,6 +446,7 @@ func TestTrimmedRecordsAreReported(t *testing.T) {
 		if f := w.finds("push-trimmed")[0]; f.Times != 2 || f.Consumer != "c" {
 			w.t.Errorf("%+v", f)
 		}
+
 		w.after(time.Hour)
 		w.finds("")
 	})
@@ -441,10 +481,12 @@ func TestRefusedPushChangesNothing(t *testing.T) {
 			"deadLetterTopic":  {DeadLetterTopic: "t"},
 		} {
 			err := w.tryPush("c", p)
-			if w.coded(err, store.CodeInvalidArgument); !strings.Contains(err.Error(), ": "+member+" ") || strings.Contains(err.Error(), "hidden") {
+			if w.coded(err, store.CodeInvalidArgument); !strings.Contains(err.Error(), ": "+member+" ") ||
+				strings.Contains(err.Error(), "hidden") {
 				w.t.Errorf("%s: %v", member, err)
 			}
 		}
+
 		w.coded(w.tryPush("c", openapi.PushRequest{Headers: map[string]string{"webhook-id": "x"}}), store.CodeInvalidArgument)
 		w.coded(w.tryPush("c", openapi.PushRequest{DeadLetterTopic: "absent"}), store.CodeInvalidArgument)
 		w.coded(w.tryPush("c", openapi.PushRequest{URL: "https://127.0.0.2/"}), store.CodeTargetRefused)

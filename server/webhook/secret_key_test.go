@@ -40,6 +40,7 @@ func TestKeyIsTheSameHoweverItIsSaved(t *testing.T) {
 		text + "\n", text, text + "\r\n", text + "\n\n", textfile.BOM + text + "\r\n", wide, " " + text + " \n",
 		`"` + text + `"`, "# keep a copy\nSECRET_KEY=" + text + "\n",
 	}
+
 	for _, sealedWith := range files {
 		sealer := keyFromFile(t, sealedWith)
 		for _, openedWith := range files {
@@ -58,7 +59,8 @@ func TestKeyOpensWhatItsExactBytesHaveSealed(t *testing.T) {
 	t.Parallel()
 	text := strings.Repeat("k", 32)
 	for _, content := range []string{
-		text, text + "\r\n", `KEY="` + text + `"  `, "# " + text + "\nshort\n", "\x1f\x8b" + text, "\xff\xfe\x00" + text, strings.Repeat("\n", 32),
+		text, text + "\r\n", `KEY="` + text + `"  `, "# " + text + "\nshort\n", "\x1f\x8b" + text, "\xff\xfe\x00" + text,
+		strings.Repeat("\n", 32),
 	} {
 		old, err := NewKey([]byte(content))
 		if err != nil {

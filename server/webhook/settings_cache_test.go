@@ -49,13 +49,16 @@ func TestSettingsDoNotWaitForEachOther(t *testing.T) {
 			if i%2 == 0 {
 				w.topic(topic, 1)
 			}
+
 			all.Go(func() {
 				if err := w.tryPush(fmt.Sprint("c", i), openapi.PushRequest{}); err != nil {
 					w.t.Error(err)
 				}
 			})
+
 			all.Go(func() {
-				isNew, err := w.PutSource(w.t.Context(), topic, &openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: "github"}, Secrets: []string{secret}})
+				isNew, err := w.PutSource(w.t.Context(), topic,
+					&openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: "github"}, Secrets: []string{secret}})
 				if err != nil {
 					w.t.Error(err)
 				} else if isNew {
@@ -63,7 +66,9 @@ func TestSettingsDoNotWaitForEachOther(t *testing.T) {
 				}
 			})
 		}
+
 		all.Wait()
+
 		// One after the other, they would take over a hundred writes. How many of them meet depends on the scheduler.
 		if took := time.Since(began); took > 10*time.Second || created.Load() != 20 {
 			w.t.Errorf("it took as long as %v writes, and %d sources were new", took.Seconds(), created.Load())
@@ -81,19 +86,24 @@ func TestPushesSetAtOnceStayWithinTheLimit(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		t, _ := w.engine.Topic(w.t.Context(), "t")
 		for i := range webhook.MaxPushes - 3 { // they do not open, and so do little
-			w.must(w.engine.PutSetting(w.t.Context(), store.Setting{Topic: "t", TopicID: t.ID, Name: fmt.Sprint("push/old", i), Value: []byte("{}")}))
+			w.must(w.engine.PutSetting(w.t.Context(), store.Setting{
+				Topic: "t", TopicID: t.ID, Name: fmt.Sprint("push/old", i), Value: []byte("{}"),
+			}))
 		}
+
 		w.topic("u", 1)
 		w.overDistantEngine()
 		var all sync.WaitGroup
 		var set atomic.Int64
 		for i := range 10 {
 			all.Go(func() {
-				if _, err := w.PutPush(w.t.Context(), "u", fmt.Sprint("c", i), &openapi.PushRequest{URL: "http://target.test"}, webhook.NewConsumer{}); err == nil {
+				if _, err := w.PutPush(w.t.Context(), "u", fmt.Sprint("c", i),
+					&openapi.PushRequest{URL: "http://target.test"}, webhook.NewConsumer{}); err == nil {
 					set.Add(1)
 				}
 			})
 		}
+
 		if all.Wait(); set.Load() != 3 {
 			w.t.Errorf("%d were set, where 3 fit", set.Load())
 		}

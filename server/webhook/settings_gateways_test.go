@@ -30,7 +30,9 @@ func TestTwoGatewaysResolveDeadLetters(t *testing.T) {
 		w.open("4 5")
 
 		w.dismiss(4)
-		if n, err := other.Dismiss(w.t.Context(), "t", "c", openapi.DismissRequest{Partition: new(0), Offset: new(int64(4))}); n != 0 || err != nil {
+		if n, err := other.Dismiss(w.t.Context(), "t", "c", openapi.DismissRequest{
+			Partition: new(0), Offset: new(int64(4)),
+		}); n != 0 || err != nil {
 			w.t.Errorf("the second dismissal of a dead letter counts %d: %v", n, err)
 		}
 		w.open("5")
@@ -45,10 +47,12 @@ func TestTwoGatewaysResendSkippedRecords(t *testing.T) {
 		w.must(err)
 		other := w.secondGateway()
 		defer other.Close()
+
 		for offset, gateway := range []*world{w, other, w, other} {
 			gateway.resend(int64(offset), "accepted")
 		}
 		w.restart() // so that only the setting knows of the resends
+
 		for offset, want := range []string{"delivered", "delivered", "delivered", "delivered", "skipped"} {
 			if got := w.state(int64(offset), "passed").Outcome; got != want {
 				w.t.Errorf("offset %d was %s, want %s", offset, got, want)

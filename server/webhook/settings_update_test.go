@@ -13,11 +13,13 @@ func TestUpdateNeedsTheKeyButAPauseDoesNot(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		ctx := w.t.Context()
 		w.push(openapi.PushRequest{Secrets: []string{secret}})
-		_, err := w.PutSource(ctx, "t", &openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: "stripe"}, Secrets: []string{secret}})
+		_, err := w.PutSource(ctx, "t",
+			&openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: "stripe"}, Secrets: []string{secret}})
 		w.must(err)
 		w.options.Key = newKey(w.t, "b")
 		w.restart()
-		w.coded(w.UpdatePush(ctx, "t", "c", &openapi.UpdatePushRequest{URL: new("http://target.test/new")}, nil, nil), store.CodeInvalidArgument)
+		w.coded(w.UpdatePush(ctx, "t", "c", &openapi.UpdatePushRequest{URL: new("http://target.test/new")}, nil, nil),
+			store.CodeInvalidArgument)
 		w.coded(w.UpdateSource(ctx, "t", &openapi.UpdateSourceRequest{Secrets: []string{secret}}, nil), store.CodeInvalidArgument)
 		w.must(w.UpdatePush(ctx, "t", "c", &openapi.UpdatePushRequest{Paused: new(true)}, nil, nil))
 		if p := w.shown(); !p.Paused || p.SecretCount != 1 {
@@ -44,7 +46,8 @@ func TestUpdateKeepsWhatAnotherGatewayHasJustChanged(t *testing.T) {
 func TestOvertakenUpdateUndoesNothing(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		ctx, others := w.t.Context(), make(chan func() error, 1)
-		slow := webhook.Start(overtakenGateway{&laggingGateway{engine: w.engine, changed: make(chan struct{})}, others}, w.options)
+		slow := webhook.Start(overtakenGateway{&laggingGateway{engine: w.engine, changed: make(chan struct{})}, others},
+			w.options)
 		defer slow.Close()
 		w.push(openapi.PushRequest{})
 		change := &openapi.UpdatePushRequest{MaxAttempts: new(3)}
@@ -58,9 +61,11 @@ func TestOvertakenUpdateUndoesNothing(t *testing.T) {
 		others <- func() error { return w.DeletePush(ctx, "t", "c") }
 		w.coded(slow.UpdatePush(ctx, "t", "c", change, nil, nil), store.CodeUnknownPush)
 
-		_, err := w.PutSource(ctx, "t", &openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: "stripe"}, Secrets: []string{secret}})
+		_, err := w.PutSource(ctx, "t",
+			&openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: "stripe"}, Secrets: []string{secret}})
 		w.must(err)
 		others <- func() error { return w.DeleteSource(ctx, "t") }
-		w.coded(slow.UpdateSource(ctx, "t", &openapi.UpdateSourceRequest{Secrets: []string{secret}}, nil), store.CodeUnknownSource)
+		w.coded(slow.UpdateSource(ctx, "t", &openapi.UpdateSourceRequest{Secrets: []string{secret}}, nil),
+			store.CodeUnknownSource)
 	})
 }

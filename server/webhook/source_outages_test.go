@@ -18,11 +18,13 @@ func TestOutagesAreListedForRedelivery(t *testing.T) {
 		if got := w.outages("t"); len(got) != 0 {
 			w.t.Fatalf("the first start knows of %+v", got)
 		}
+
 		for i := range 11 {
 			w.after(time.Duration(17*i) * time.Second)
 			began, ended := w.downFor(time.Minute)
 			w.covers("t", began, ended, time.Minute)
 		}
+
 		w.after(30 * time.Second)
 		w.BeginOutage()
 		began := time.Now()
@@ -32,6 +34,7 @@ func TestOutagesAreListedForRedelivery(t *testing.T) {
 		if got, f := w.outages("t"), w.finds("hook-outage")[0]; len(got) != 10 || f.Since != got[9].From {
 			w.t.Errorf("%+v, %+v", got, f)
 		}
+
 		w.BeginOutage() // only so that the clock may run without a write each minute
 		w.after(time.Hour)
 		w.over("hook-outage")
@@ -50,7 +53,8 @@ func TestShortOutageIsOverIfAllSendersRetry(t *testing.T) {
 		w.finds("hook-outage")
 
 		w.topic("a", 1)
-		_, err := w.PutSource(w.t.Context(), "a", &openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: "github"}, Secrets: []string{secret}})
+		_, err := w.PutSource(w.t.Context(), "a",
+			&openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: "github"}, Secrets: []string{secret}})
 		w.must(err)
 		w.downFor(time.Second)
 		w.finds("hook-outage hook-outage") // a has missed this one, and t the five minutes
@@ -114,10 +118,12 @@ func TestOutageNamesTheTopicsThatMissedIt(t *testing.T) {
 		if f := w.finds("hook-outage")[0]; !strings.Contains(f.Sentence, `for topics "commits", "payments" may`) {
 			w.t.Errorf("%+v", f)
 		}
+
 		w.after(time.Minute)
 		w.downFor(time.Second)
 		w.after(time.Second)
 		w.sourceOf("newer", "github")
+
 		list, found := w.outages("commits"), w.finds("hook-outage hook-outage")
 		for i, want := range []string{
 			`for topic "commits" may have been turned away several times between ` + list[1].From + " and " + list[0].To,
@@ -162,7 +168,8 @@ func TestEngineThatIsNotReadyIsAnOutage(t *testing.T) {
 // setAgain gives a topic's source its secret anew, and returns the time.
 func (w *world) setAgain(topic string) time.Time {
 	w.t.Helper()
-	_, err := w.PutSource(w.t.Context(), topic, &openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: "stripe"}, Secrets: []string{secret}})
+	_, err := w.PutSource(w.t.Context(), topic,
+		&openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: "stripe"}, Secrets: []string{secret}})
 	w.must(err)
 	return time.Now()
 }
@@ -190,7 +197,8 @@ func TestOutageAfterALostKeyLastsUntilTheSourceWorks(t *testing.T) {
 		w.covers("early", lost, earlyWorks, time.Minute)
 		w.covers("late", lost, lateWorks, time.Minute)
 		whole := w.outages("late")
-		if f := w.finds("hook-outage")[0]; len(whole) != 1 || f.Topic != "late" || !strings.Contains(f.Sentence, "from "+whole[0].From+" to "+whole[0].To) {
+		if f := w.finds("hook-outage")[0]; len(whole) != 1 || f.Topic != "late" ||
+			!strings.Contains(f.Sentence, "from "+whole[0].From+" to "+whole[0].To) {
 			w.t.Errorf("the outages are %+v, and the finding is %+v", whole, f)
 		}
 

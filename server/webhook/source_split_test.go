@@ -30,10 +30,12 @@ func TestKeptHeadersOfManyEvents(t *testing.T) {
 		for n := range 600 {
 			many = append(many, fmt.Sprint(n))
 		}
+
 		for _, body := range []string{`["a","b"]`, "[" + strings.Join(many, ",") + "]"} {
 			_, err := w.deliver("stripe", "", body, "X-Long", strings.Repeat("x", 8000))
 			w.must(err)
 		}
+
 		for i, r := range w.records("t")[:4] {
 			if (len(r.Headers) > 1) != (i < 3) { // all have the header of their event
 				w.t.Errorf("record %d has %d headers", i, len(r.Headers))

@@ -26,6 +26,7 @@ func TestGzipStaysWithinItsMemory(t *testing.T) {
 	_, _ = rand.NewChaCha8([32]byte{}).Read(want)
 	var file fileSink
 	file.Grow(2 * len(want))
+
 	inUse := func() int64 {
 		var m runtime.MemStats
 		runtime.GC()
@@ -33,6 +34,7 @@ func TestGzipStaysWithinItsMemory(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return int64(m.HeapAlloc)
 	}
+
 	before, g := inUse(), NewGzip(&file)
 	for at := 0; at < len(want); at += len(piece) {
 		copy(piece, want[at:])
@@ -40,12 +42,14 @@ func TestGzipStaysWithinItsMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if used := inUse() - before; used > GzipMemory {
 		t.Errorf("it holds %d bytes", used)
 	}
 	if g.Push(nil) != nil || g.End() != nil {
 		t.Fatal("the file has no end")
 	}
+
 	z, err := gzip.NewReader(&file)
 	if err != nil {
 		t.Fatal(err)

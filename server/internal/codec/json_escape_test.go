@@ -17,6 +17,7 @@ func TestEscapeQuotes(t *testing.T) {
 		for range random.IntN(30) {
 			text += usable[random.IntN(len(usable))]
 		}
+
 		got, done := escapeQuotes([]byte(`"`), []byte(text))
 		want, err := jsontext.AppendQuote(nil, text[:done])
 		if err != nil || string(got)+`"` != string(want) {

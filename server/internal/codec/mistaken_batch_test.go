@@ -80,7 +80,8 @@ func TestOrdinaryValuesAreNotTakenForBatches(t *testing.T) {
 		`{"pid":4711,"epoch":1790000000}`, `{pid:4711,state:running}`, `{name: anna, records: [1, 2]}`,
 		`{"request":` + intactBatch + `}`, `{"request":` + intactBatch + `,}`, `{"pid":1}` + "\n" + `{"pid":2}`,
 		"{user} has 3 records: [a, b, c]", "\x00\x01records\xff",
-		`{"value":17}`, `{"key":"a","value":17}` + "\n", `[]`, `[{}]`, `[1,2]`, `[{"key":"a"},{"key":"b"}]`, `[{"value":1}] was rejected`,
+		`{"value":17}`, `{"key":"a","value":17}` + "\n", `[]`, `[{}]`, `[1,2]`, `[{"key":"a"},{"key":"b"}]`,
+		`[{"value":1}] was rejected`,
 		`[{"value":1,"unit":"kWh"}]`, `[{"value":1},{"unit":"kWh"}]`, `{"value":1}` + "\n" + `{"id":2}`, `{"value":1} and more`,
 		`{"value":NaN}`, "// " + `{"value":1}{"value":2}`, "OL", "OLD", "\x1f\x8b\x07 is not gzip",
 	} {
@@ -104,6 +105,7 @@ func compress(t testing.TB, coding, text string) string {
 		}
 		return string(w.EncodeAll([]byte(text), nil))
 	}
+
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)
 	w.Write([]byte(text))
@@ -131,6 +133,7 @@ func TestBatchesWithoutTheirHeadersAreRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for header, bodies := range map[string][]string{
 		"Content-Type: application/x-ndjson": {
 			lines, strings.ReplaceAll(lines, "\n", ""), strings.ReplaceAll(lines, "\n", ",\r\n\r\n"), "\ufeff" + lines + `{"val`,
@@ -138,7 +141,9 @@ func TestBatchesWithoutTheirHeadersAreRefused(t *testing.T) {
 			`{"valueText":"` + strings.Repeat("x", 5*sniffBytes) + `"}` + "\n" + lines, strings.Repeat(lines, 10_000),
 			"// exported today\n" + lines, "```json\n" + lines + "```", `{"value": NaN}` + "\n" + `{"value": [-Infinity]}`,
 		},
-		"Content-Type: application/json":              {`[{"value":1}]`, "[\n  {\n    \"value\": 1\n  },\n  {\"value\": null}\n]\n"},
+		"Content-Type: application/json": {
+			`[{"value":1}]`, "[\n  {\n    \"value\": 1\n  },\n  {\"value\": null}\n]\n",
+		},
 		"Content-Type: application/vnd.oncelog.batch": {string(binary.Bytes[:len(binary.Bytes)-1])},
 	} {
 		for _, body := range bodies {
@@ -147,12 +152,15 @@ func TestBatchesWithoutTheirHeadersAreRefused(t *testing.T) {
 					t.Errorf("%.80q as %q: got %v, want a refusal with %q", body, media, err, header)
 				}
 			}
+
 			for _, coding := range []string{"gzip", "zstd"} {
 				err := rawBatchError(compress(t, coding, body), "")
-				if err == nil || !strings.Contains(err.Error(), header) || !strings.Contains(err.Error(), "Content-Encoding: "+coding) {
+				if err == nil || !strings.Contains(err.Error(), header) ||
+					!strings.Contains(err.Error(), "Content-Encoding: "+coding) {
 					t.Errorf("%.80q in %s: got %v, want a refusal that names both headers", body, coding, err)
 				}
 			}
+
 			if _, err := RawBatch([]byte(body), []string{"key"}, place.Type{}); err != nil {
 				t.Errorf("%.80q with a Record-Key: %v", body, err)
 			}
@@ -165,22 +173,26 @@ func TestCompressedBodiesAreJudgedByTheirContents(t *testing.T) {
 	for _, coding := range []string{"gzip", "zstd"} {
 		for _, body := range []string{intactBatch, long} {
 			err := rawBatchError(compress(t, coding, body), place.MediaForm)
-			if err == nil || !strings.Contains(err.Error(), "Content-Encoding: "+coding) || strings.Contains(err.Error(), "damaged") {
+			if err == nil || !strings.Contains(err.Error(), "Content-Encoding: "+coding) ||
+				strings.Contains(err.Error(), "damaged") {
 				t.Errorf("%.40q in %s: got %v, want a refusal for the missing header", body, coding, err)
 			}
 			if err := rawBatchError(compress(t, coding, body), "application/"+coding); err != nil {
 				t.Errorf("%.40q as application/%s: %v", body, coding, err)
 			}
 		}
+
 		for _, file := range []string{"", "a log file\n", `{"value":17}`, strings.Repeat(`{"id":1}`+"\n", 100_000)} {
 			if err := rawBatchError(compress(t, coding, file), ""); err != nil {
 				t.Errorf("%.40q in %s: %v", file, coding, err)
 			}
 		}
 	}
+
 	curlD := strings.NewReplacer("\x00", "", "\r", "", "\n", "")
 	for _, body := range []string{compress(t, "gzip", intactBatch), compress(t, "zstd", intactBatch), "OL\x01\x00\x07"} {
-		if err := rawBatchError(curlD.Replace(body), place.MediaForm); err == nil || !strings.Contains(err.Error(), "--data-binary") {
+		if err := rawBatchError(curlD.Replace(body), place.MediaForm); err == nil ||
+			!strings.Contains(err.Error(), "--data-binary") {
 			t.Errorf("%q, which curl -d has damaged: %v", body, err)
 		}
 	}
@@ -249,17 +261,20 @@ func FuzzCheckNotBatch(f *testing.F) {
 			f.Add(body)
 		}
 	}
+
 	for _, rule := range mistakenBatchRules {
 		f.Add(rule.example)
 		f.Add(compress(f, "gzip", rule.example))
 		f.Add(compress(f, "zstd", rule.example))
 	}
+
 	f.Fuzz(func(t *testing.T, body string) {
 		err := rawBatchError(body, "")
 		if err != nil && (problem.CodeOf(err) != problem.CodeUnsupportedMediaType || !utf8.ValidString(err.Error())) {
 			t.Errorf("the refusal is %q", err)
 		}
-		if wrapped, err := json.Marshal(map[string]string{"message": body}); err == nil && rawBatchError(string(wrapped), "") != nil {
+		if wrapped, err := json.Marshal(map[string]string{"message": body}); err == nil &&
+			rawBatchError(string(wrapped), "") != nil {
 			t.Errorf("%s is refused", wrapped)
 		}
 	})

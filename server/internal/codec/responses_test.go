@@ -20,15 +20,20 @@ func TestRecordAckMatchesItsType(t *testing.T) {
 	}{
 		{
 			store.Ack{BaseOffset: 7, AppendedAt: at},
-			openapi.AppendRecordResponse{Topic: "orders", Partition: 2, Offset: new(int64(7)), AppendedAt: TimeOrNil(at), Count: 1},
+			openapi.AppendRecordResponse{
+				Topic: "orders", Partition: 2, Offset: new(int64(7)), AppendedAt: TimeOrNil(at), Count: 1,
+			},
 		},
 		{
 			store.Ack{BaseOffset: -1, Duplicate: true, Partition: new(5), KeyExpiresAt: at},
-			openapi.AppendRecordResponse{Topic: "orders", Partition: 5, Duplicate: true, KeyExpiresAt: TimeOrNil(at), Count: 3, WithoutKey: new(int64(3))},
+			openapi.AppendRecordResponse{
+				Topic: "orders", Partition: 5, Duplicate: true, KeyExpiresAt: TimeOrNil(at), Count: 3, WithoutKey: new(int64(3)),
+			},
 		},
 	} {
 		want, err := json.Marshal(c.want)
-		if got := AppendRecordAck(nil, p, &c.ack, c.want.Count, c.want.WithoutKey); err != nil || string(got) != string(want)+"\n" {
+		if got := AppendRecordAck(nil, p, &c.ack, c.want.Count, c.want.WithoutKey); err != nil ||
+			string(got) != string(want)+"\n" {
 			t.Errorf("got %s, want %s, %v", got, want, err)
 		}
 	}

@@ -19,12 +19,15 @@ func TestSearchEndsInsideARecord(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	var b batch.Builder
-	b.Add(&batch.Record{Value: append(bytes.Repeat([]byte("&"), 1<<20), "a=b"...), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
+	b.Add(&batch.Record{
+		Value: append(bytes.Repeat([]byte("&"), 1<<20), "a=b"...), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp,
+	})
 	recs := store.Records{Batches: []store.StoredBatch{{Bytes: b.Encode().Bytes}}}
 	var where match.Filter
 	if err := where.Where("body:/a", "b"); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, f := range []*match.Filter{&where, {Contains: search.New("a=b")}} {
 		q := Selection{Filter: f, Limit: 1, MaxBytes: 1}
 		if c, err := CutRecords(t.Context(), &recs, 0, q, math.MaxInt); err != nil || c.Records != 1 {
@@ -41,11 +44,13 @@ func TestSearchEndsWithItsRequest(t *testing.T) {
 	t.Parallel()
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
+
 	for size, count := range map[int]int{100_000: 10, 0: 10_000} {
 		var b batch.Builder
 		for range count {
 			b.Add(&batch.Record{Value: bytes.Repeat([]byte("x"), size), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
 		}
+
 		stored := store.StoredBatch{Bytes: b.Encode().Bytes}
 		stored.LastOffset = int64(count - 1)
 		recs := store.Records{Batches: []store.StoredBatch{stored}}

@@ -14,17 +14,20 @@ func TestRecordsAreNotRefusals(t *testing.T) {
 	client, err := net.Dial("tcp", l.Addr().String())
 	must(t, err)
 	defer client.Close()
+
 	accepted, err := l.Accept()
 	must(t, err)
 	server := &connection{TCPConn: accepted.(*net.TCPConn), refuse: func(io.Writer, int, string, string) error {
 		t.Error("replaced")
 		return nil
 	}}
+
 	const answer, record = "HTTP/1.1 200 OK\r\n\r\n", "HTTP/1.1 431 Request Header Fields Too Large\r\n\r\n"
 	for _, text := range []string{answer, record} {
 		_, err := io.WriteString(server, text)
 		must(t, err)
 	}
+
 	must(t, server.Close())
 	if got, err := io.ReadAll(client); string(got) != answer+record {
 		t.Errorf("%q, %v", got, err)

@@ -14,6 +14,7 @@ func connecting(t *testing.T, most int) (connect func() *connection, expect func
 	must(t, err)
 	l := bufferLimitingListener{Listener: socket, refuse: func(io.Writer, int, string, string) error { return nil }}
 	t.Cleanup(func() { l.Close() })
+
 	c := newConnectionTable(most, func(int) bool { return false })
 	connect = func() *connection {
 		client, err := net.Dial("tcp", l.Addr().String())
@@ -26,6 +27,7 @@ func connecting(t *testing.T, most int) (connect func() *connection, expect func
 		c.onConnState(conn, http.StateActive)
 		return conn.(*connection)
 	}
+
 	return connect, func(conn *connection, open bool) {
 		t.Helper()
 		if _, err := conn.Write([]byte("x")); (err == nil) != open {

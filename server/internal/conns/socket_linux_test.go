@@ -14,12 +14,14 @@ func TestAnswersOverLongDistances(t *testing.T) {
 	must(t, err)
 	l := bufferLimitingListener{Listener: socket, refuse: func(io.Writer, int, string, string) error { return nil }}
 	defer l.Close()
+
 	client, err := net.Dial("tcp", l.Addr().String())
 	must(t, err)
 	defer client.Close()
 	accepted, err := l.Accept()
 	must(t, err)
 	defer accepted.Close()
+
 	conn := accepted.(*connection)
 	newConnectionTable(2, nil).addAndEvictIdleIfFull(conn)
 	buffer := func() (size int) {
@@ -30,6 +32,7 @@ func TestAnswersOverLongDistances(t *testing.T) {
 		must(t, err)
 		return size
 	}
+
 	stranger := buffer()
 	conn.Begin("", false)
 	if known := buffer(); stranger > 2*SocketBuffer || known <= stranger {
@@ -54,12 +57,14 @@ func TestFewLargeBuffers(t *testing.T) {
 				}
 			})
 		}
+
 		for _, conn := range open {
 			must(t, conn.Close())
 			conn.End()
 		}
 		return n
 	}
+
 	for range 2 { // those that have ended leave room for others
 		if n := large(); n != most/64+1 {
 			t.Errorf("%d of %d connections have large buffers", n, most)

@@ -19,6 +19,7 @@ func TestWritesOfTLSEnd(t *testing.T) {
 		_, err := w.Write([]byte("x"))
 		must(t, err)
 		time.Sleep(time.Minute) // which does not count
+
 		start := time.Now()
 		for range 3 {
 			if _, err := w.Write([]byte("x")); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) != tlsTimeout {

@@ -19,7 +19,8 @@ func TestTrend(t *testing.T) {
 	} {
 		var b lagTracker
 		for i, lag := range c.lags {
-			if b.samples = append(b.samples, lagSample{at: time.Unix(2*int64(i), 0), lag: lag}); i < 2 && b.lagGrowthPerSecond() != nil {
+			if b.samples = append(b.samples, lagSample{at: time.Unix(2*int64(i), 0), lag: lag}); i < 2 &&
+				b.lagGrowthPerSecond() != nil {
 				t.Errorf("%s: a trend after %d looks", c.name, i+1)
 			}
 		}
@@ -59,13 +60,15 @@ func TestFailingAndBusyConsumersComeBeforeForgottenOnes(t *testing.T) {
 		s.id.name, s.oldest, s.lagTracker = name, l.now.Add(-age), &lagTracker{samples: []lagSample{{lag: 1}}}
 		l.behind = append(l.behind, s)
 	}
+
 	for range maxListedConsumers {
 		add("forgotten", 100*time.Hour, consumerStatus{})
 	}
 	add("busy", time.Second, consumerStatus{leased: true})
 	add("slow", time.Hour, consumerStatus{leased: true})
 	add("dead", time.Minute, consumerStatus{hasFinding: true})
-	if got := l.mostDelayedConsumers(); len(got) != maxListedConsumers || got[0].Name != "dead" || got[1].Name != "slow" || got[2].Name != "busy" {
+	if got := l.mostDelayedConsumers(); len(got) != maxListedConsumers || got[0].Name != "dead" || got[1].Name != "slow" ||
+		got[2].Name != "busy" {
 		t.Errorf("%+v", got)
 	}
 }

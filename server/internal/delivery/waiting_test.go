@@ -37,7 +37,9 @@ func (b *backlog) fill(partitions, records int) {
 	for offset := range int64(records) {
 		for n := range partitions {
 			b.clock.Add(time.Second)
-			b.must(b.Commit(b.t.Context(), store.Unit{Appends: []store.Append{{Partition: partitionOfT(n), Batch: storetest.Batch("r", 1)}}}))
+			b.must(b.Commit(b.t.Context(), store.Unit{Appends: []store.Append{{
+				Partition: partitionOfT(n), Batch: storetest.Batch("r", 1),
+			}}}))
 			b.arrived[store.Position{Partition: partitionOfT(n), Offset: offset}] = b.clock.Now()
 		}
 	}
@@ -62,7 +64,9 @@ func (b *backlog) Read(ctx context.Context, r store.Read) (store.Records, error)
 
 func (b *backlog) seek(partition int, next int64) {
 	b.t.Helper()
-	b.must(b.Commit(b.t.Context(), store.Unit{Positions: []store.PositionCommit{{Partition: partitionOfT(partition), Consumer: "c", NextOffset: next, Rewind: true}}}))
+	b.must(b.Commit(b.t.Context(), store.Unit{Positions: []store.PositionCommit{{
+		Partition: partitionOfT(partition), Consumer: "c", NextOffset: next, Rewind: true,
+	}}}))
 }
 
 // finish marks offsets of partition 0 as done, with the position at 0.
@@ -134,14 +138,17 @@ func TestOldestWaitingRecordCostsFewReads(t *testing.T) {
 	if reads := b.expect(0, 0); reads > 0 {
 		t.Errorf("%d reads although nothing has moved", reads)
 	}
+
 	b.clock.Add(time.Minute)
 	if reads := b.expect(0, 0); reads > 0 {
 		t.Errorf("%d reads after a minute in which nothing has moved", reads)
 	}
+
 	b.erase(3)
 	if reads := b.expect(0, 0); reads > 0 {
 		t.Errorf("%d reads after the erasure of a later record", reads)
 	}
+
 	moveAll := func(to int64, except int) {
 		for n := range partitions {
 			if n != except {
@@ -149,12 +156,14 @@ func TestOldestWaitingRecordCostsFewReads(t *testing.T) {
 			}
 		}
 	}
+
 	moveAll(1, -1)
 	b.expect(0, 1)
 	moveAll(2, 40)
 	if reads := b.expect(0, 2); reads > maxRereads {
 		t.Errorf("%d reads for a busy consumer", reads)
 	}
+
 	b.clock.Add(arrivalCacheTTL)
 	b.expect(40, 1)
 	b.seek(45, 0)
@@ -179,12 +188,14 @@ func TestSightingsAreBounded(t *testing.T) {
 	for n := range 1000 {
 		seen[n] = cachedArrivalTime{}
 	}
+
 	for n := range 2 * maxCachedArrivalTimes / len(seen) {
 		w.cacheArrivalTimes(consumerName{"t", strconv.Itoa(n)}, seen)
 	}
 	if w.count != maxCachedArrivalTimes || len(w.cache)*len(seen) != maxCachedArrivalTimes {
 		t.Errorf("%d sightings of %d consumers", w.count, len(w.cache))
 	}
+
 	w.forgetConsumer(consumerName{"t", "0"})
 	w.evictConsumersExcept(map[consumerName]bool{{"t", "0"}: true, {"t", "1"}: true})
 	if w.count != len(seen) || len(w.cache) != 1 {

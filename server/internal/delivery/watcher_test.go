@@ -20,7 +20,9 @@ func watcherWith(findings ...openapi.Finding) *Watcher {
 func TestBlockedPushIsNotAlsoStuck(t *testing.T) {
 	t.Parallel()
 	w := watcherWith(openapi.Finding{Code: "stuck", Consumer: "push"}, openapi.Finding{Code: "stuck", Consumer: "worker"})
-	got := w.Report([]openapi.Finding{{Code: status.CodePushBlocked, Consumer: "push"}, {Code: status.CodeDeadLetters, Consumer: "worker"}}).Findings
+	got := w.Report([]openapi.Finding{
+		{Code: status.CodePushBlocked, Consumer: "push"}, {Code: status.CodeDeadLetters, Consumer: "worker"},
+	}).Findings
 	if len(got) != 3 || slices.Contains(got, openapi.Finding{Code: "stuck", Consumer: "push"}) {
 		t.Errorf("%+v", got)
 	}
@@ -30,10 +32,15 @@ func TestNewestFindingsAreListed(t *testing.T) {
 	t.Parallel()
 	var blocked []openapi.Finding
 	for n := range 3 * maxFindings {
-		blocked = append(blocked, openapi.Finding{Code: status.CodePushBlocked, Consumer: strconv.Itoa(n), Since: "2026-01-01T00:00:00.000Z"})
+		blocked = append(blocked, openapi.Finding{
+			Code: status.CodePushBlocked, Consumer: strconv.Itoa(n), Since: "2026-01-01T00:00:00.000Z",
+		})
 	}
-	r := watcherWith(openapi.Finding{Code: status.CodeWorkersStopped, Consumer: "dead", Since: "2026-01-02T00:00:00.000Z"}).Report(blocked)
-	if left := 2*maxFindings + 1; len(r.Findings) != maxFindings || len(r.Unlisted) != left || r.Delivery.UnlistedFindings != left {
+	r := watcherWith(openapi.Finding{
+		Code: status.CodeWorkersStopped, Consumer: "dead", Since: "2026-01-02T00:00:00.000Z",
+	}).Report(blocked)
+	if left := 2*maxFindings + 1; len(r.Findings) != maxFindings || len(r.Unlisted) != left ||
+		r.Delivery.UnlistedFindings != left {
 		t.Errorf("%d findings are listed and %d are not; %+v", len(r.Findings), len(r.Unlisted), r.Delivery)
 	}
 	if r.Findings[0].Consumer != "dead" {
@@ -43,7 +50,10 @@ func TestNewestFindingsAreListed(t *testing.T) {
 
 func TestOldOutageIsListedAmongManyNewerFindings(t *testing.T) {
 	t.Parallel()
-	outage := openapi.Finding{Level: status.LevelAttention, Code: status.CodePushBlocked, Cause: openapi.CauseTargetFails, Consumer: "shop", Since: "2025"}
+	outage := openapi.Finding{
+		Level: status.LevelAttention, Code: status.CodePushBlocked, Cause: openapi.CauseTargetFails, Consumer: "shop",
+		Since: "2025",
+	}
 	behind := openapi.Finding{Level: status.LevelAttention, Code: status.CodeConsumerBehind, Since: "2026"}
 	r := watcherWith(slices.Repeat([]openapi.Finding{behind}, maxFindings)...).Report([]openapi.Finding{outage})
 	if r.Findings[0] != outage || !slices.Equal(r.Unlisted, []openapi.Finding{behind}) {

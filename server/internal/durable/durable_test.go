@@ -31,7 +31,8 @@ func FuzzReadQuery(f *testing.F) {
 	f.Add("offset=0000000000000017-0a1b-0000000f&live=sse")
 	f.Add("offset=now&offset=-1")
 	f.Fuzz(func(t *testing.T, raw string) {
-		if q, err := parseReadQuery(raw); err == nil && q.offset != offsetStart && q.offset != offsetNow && q.offset != q.at.String() {
+		if q, err := parseReadQuery(raw); err == nil && q.offset != offsetStart && q.offset != offsetNow &&
+			q.offset != q.at.String() {
 			t.Errorf("%q was read as %q", q.offset, q.at)
 		}
 	})
@@ -43,7 +44,9 @@ func FuzzWriter(f *testing.F) {
 	f.Add("", "-1", "1e3", "")
 	f.Fuzz(func(t *testing.T, id, epoch, seq, streamSeq string) {
 		h := http.Header{}
-		for name, value := range map[string]string{headerProducerID: id, headerProducerEpoch: epoch, headerProducerSeq: seq, headerSeq: streamSeq} {
+		for name, value := range map[string]string{
+			headerProducerID: id, headerProducerEpoch: epoch, headerProducerSeq: seq, headerSeq: streamSeq,
+		} {
 			h.Set(name, value)
 		}
 		if w, err := parseSequenceHeaders(h); err == nil && w != store.WriteOf(w.Headers()) {
@@ -57,6 +60,7 @@ func FuzzJSONBody(f *testing.F) {
 	for _, body := range []string{`[1, {"a":[]} ,null]`, `"\ud83d"`, "\xef\xbb\xbf{}", "[\"\xff\"]", "[]", " ", "[1,"} {
 		f.Add([]byte(body))
 	}
+
 	f.Fuzz(func(t *testing.T, body []byte) {
 		b, err := bodyToBatch(body, place.Type{Field: place.MediaJSON, Media: place.MediaJSON}, nil)
 		if err != nil || b.Count == 0 || store.TooDeep(body) {
@@ -65,12 +69,14 @@ func FuzzJSONBody(f *testing.F) {
 		if _, err = batch.Parse(b.Bytes); err != nil {
 			t.Fatal(err)
 		}
+
 		stored := store.StoredBatch{BatchHeader: store.BatchHeader{LastOffset: int64(b.Count) - 1}, Bytes: b.Bytes}
 		var out bytes.Buffer
 		p := recordPage{records: store.Records{Batches: []store.StoredBatch{stored}}, end: int64(b.Count)}
 		if err := writeRecordValues(&out, place.MediaJSON, &p); err != nil {
 			t.Fatal(err)
 		}
+
 		var elements []jsontext.Value
 		if err := json.Unmarshal(out.Bytes(), &elements, place.Lenient); err != nil || len(elements) != int(b.Count) {
 			t.Errorf("%d records were read as %q: %v", b.Count, out.Bytes(), err)

@@ -26,10 +26,12 @@ func TestProducerLockExcludesOnlyTheSameProducer(t *testing.T) {
 		lock := func(topic, producer string) chan fair.Pass {
 			return startLocking(func() (fair.Pass, error) { return l.lockProducer(t.Context(), topic, producer) })
 		}
+
 		first, second := lock("ds.a", "p"), lock("ds.a", "p")
 		if len(second) > 0 {
 			t.Error("two writes of one producer have its lock")
 		}
+
 		for _, other := range []chan fair.Pass{lock("ds.a", "q"), lock("ds.b", "p"), lock("ds.a", ""), lock("ds.a", "")} {
 			<-other
 		}

@@ -28,7 +28,9 @@ func at(texts ...string) (places []place.Place) {
 func request(contentType, body string) *Request {
 	t, _ := place.ParseType(contentType)
 	header := http.Header{"X-Shop": {"north"}, "Y-Long": {strings.Repeat("x", store.MaxHeaderValue+1)}}
-	return &Request{Header: header, Type: t, Body: []byte(body), Topic: store.Topic{Name: "t", Partitions: 8, Config: store.DefaultConfig()}}
+	return &Request{
+		Header: header, Type: t, Body: []byte(body), Topic: store.Topic{Name: "t", Partitions: 8, Config: store.DefaultConfig()},
+	}
 }
 
 func reserveAll(int, int) error { return nil }
@@ -40,13 +42,16 @@ func outcome(t *testing.T, rules Rules, req *Request) string {
 	if err != nil {
 		return err.Error()
 	}
+
 	var out strings.Builder
 	for _, u := range got.Units {
 		a := &u.Appends[0]
-		fmt.Fprintf(&out, "partition=%d counted=%d digest=%t ", a.Partition.Number, a.Batch.PayloadBytes, a.Batch.Digest != batch.Batch{}.Digest)
+		fmt.Fprintf(&out, "partition=%d counted=%d digest=%t ", a.Partition.Number, a.Batch.PayloadBytes,
+			a.Batch.Digest != batch.Batch{}.Digest)
 		if u.Key != nil {
 			fmt.Fprintf(&out, "id=%s kept=%v owner=%s ", u.Key.Text, u.Key.AtLeast, u.Principal)
 		}
+
 		records, err := batch.NewReader(a.Batch.Bytes)
 		for i := 0; err == nil && i < records.Len(); i++ {
 			var r batch.Record
@@ -57,6 +62,7 @@ func outcome(t *testing.T, rules Rules, req *Request) string {
 			t.Fatal(err)
 		}
 	}
+
 	return out.String()
 }
 
@@ -64,7 +70,9 @@ func outcome(t *testing.T, rules Rules, req *Request) string {
 func TestEachRuleMakesItsDifference(t *testing.T) {
 	t.Parallel()
 	const json, lines = place.MediaJSON, place.MediaNDJSON
-	one, each := Rules{IdempotencyKeyFrom: at("body:/id")}, Rules{IdempotencyKeyFrom: at("each:/id"), RecordKeyFrom: &at("body:/c")[0]}
+	one, each := Rules{IdempotencyKeyFrom: at("body:/id")}, Rules{
+		IdempotencyKeyFrom: at("each:/id"), RecordKeyFrom: &at("body:/c")[0],
+	}
 	marker := func(id string) batch.Header { return batch.Header{Name: "mark", Value: id} }
 	for name, c := range map[string]struct {
 		rules         Rules
@@ -72,23 +80,63 @@ func TestEachRuleMakesItsDifference(t *testing.T) {
 		req           *Request
 		without, with string
 	}{
-		"Partition":          {Rules{}, func(r *Rules) { r.Partition = new(2) }, request("", "a"), "partition=6", "partition=2"},
-		"RecordKey":          {Rules{}, func(r *Rules) { r.RecordKey = []byte("anna") }, request("", "a"), "partition=6", "partition=7"},
-		"Owner and KeepKeys": {one, func(r *Rules) { r.Owner, r.KeepKeys = "me", time.Hour }, request(json, `{"id":1}`), "kept=0s owner= ", "kept=1h0m0s owner=me"},
-		"MissingKey":         {each, func(r *Rules) { r.MissingKey.Store = true }, request(lines, "\n{}"), "line 2: has no idempotency key", "value={}"},
-		"OtherIDFrom":        {one, func(r *Rules) { r.OtherIDFrom = at("body:/no", "header:X-Shop") }, request(json, "{}"), "/id: is missing", "id=north"},
-		"NoIDDetail":         {one, func(r *Rules) { r.NoIDDetail = "no event id" }, request(json, "{}"), "idempotencyKeyFrom=", "no event id: body:/id is missing"},
-		"NoDigest":           {one, func(r *Rules) { r.NoDigest = true }, request(json, `{"id":1}`), "digest=true", "digest=false"},
-		"IDAsRecordKey":      {each, func(r *Rules) { r.IDAsRecordKey = true }, request(json, `{"id":1,"c":""}`), "key= ", "key=1 "},
-		"IgnoreBadRecordKey": {each, func(r *Rules) { r.IgnoreBadRecordKey = true }, request(json, `{"id":1,"c":[]}`), "no usable record key", "key= "},
-		"KeepTogether":       {each, func(r *Rules) { r.KeepTogether = true }, request(json, `[{"id":1,"c":"anna"},{"id":2,"c":"k"}]`), ")partition=0", ")(key=k"},
-		"WholeBody":          {Rules{}, func(r *Rules) { r.WholeBody = true }, request(lines, "1\n2"), "value=2 ", "value=1\n2 type=" + lines},
-		"AssumeJSON":         {each, func(r *Rules) { r.AssumeJSON = true }, request("text/plain", `{"id":1}`), "type=text/plain", "type= "},
-		"KeepNull":           {Rules{}, func(r *Rules) { r.KeepNull = true }, request(json, "null"), "value= ", "value=null type=" + json},
-		"DropUnfitHeaders":   {Rules{KeepHeaders: []string{"*"}}, func(r *Rules) { r.DropUnfitHeaders = true }, request("", "a"), "headers: must be at most", "[{x-shop north}]"},
-		"NeverKeep":          {Rules{KeepHeaders: []string{"x-*"}}, func(r *Rules) { r.NeverKeep = func(string) bool { return true } }, request("", "a"), "north", "headers=[]"},
-		"Marker":             {one, func(r *Rules) { r.Marker = marker }, request(json, `{"id":1}`), "headers=[]", "headers=[{mark 1}]"},
-		"CountOnlyBody":      {Rules{RecordKey: []byte("k")}, func(r *Rules) { r.CountOnlyBody = true }, request("", "a"), "counted=2", "counted=1"},
+		"Partition": {Rules{}, func(r *Rules) { r.Partition = new(2) }, request("", "a"), "partition=6", "partition=2"},
+		"RecordKey": {
+			Rules{}, func(r *Rules) { r.RecordKey = []byte("anna") }, request("", "a"), "partition=6", "partition=7",
+		},
+		"Owner and KeepKeys": {
+			one, func(r *Rules) { r.Owner, r.KeepKeys = "me", time.Hour }, request(json, `{"id":1}`), "kept=0s owner= ",
+			"kept=1h0m0s owner=me",
+		},
+		"MissingKey": {
+			each, func(r *Rules) { r.MissingKey.Store = true }, request(lines, "\n{}"), "line 2: has no idempotency key",
+			"value={}",
+		},
+		"OtherIDFrom": {
+			one, func(r *Rules) { r.OtherIDFrom = at("body:/no", "header:X-Shop") }, request(json, "{}"),
+			"/id: is missing", "id=north",
+		},
+		"NoIDDetail": {
+			one, func(r *Rules) { r.NoIDDetail = "no event id" }, request(json, "{}"), "idempotencyKeyFrom=",
+			"no event id: body:/id is missing",
+		},
+		"NoDigest": {
+			one, func(r *Rules) { r.NoDigest = true }, request(json, `{"id":1}`), "digest=true", "digest=false",
+		},
+		"IDAsRecordKey": {
+			each, func(r *Rules) { r.IDAsRecordKey = true }, request(json, `{"id":1,"c":""}`), "key= ", "key=1 ",
+		},
+		"IgnoreBadRecordKey": {
+			each, func(r *Rules) { r.IgnoreBadRecordKey = true }, request(json, `{"id":1,"c":[]}`),
+			"no usable record key", "key= ",
+		},
+		"KeepTogether": {
+			each, func(r *Rules) { r.KeepTogether = true }, request(json, `[{"id":1,"c":"anna"},{"id":2,"c":"k"}]`),
+			")partition=0", ")(key=k",
+		},
+		"WholeBody": {
+			Rules{}, func(r *Rules) { r.WholeBody = true }, request(lines, "1\n2"), "value=2 ", "value=1\n2 type=" + lines,
+		},
+		"AssumeJSON": {
+			each, func(r *Rules) { r.AssumeJSON = true }, request("text/plain", `{"id":1}`), "type=text/plain", "type= ",
+		},
+		"KeepNull": {
+			Rules{}, func(r *Rules) { r.KeepNull = true }, request(json, "null"), "value= ", "value=null type=" + json,
+		},
+		"DropUnfitHeaders": {
+			Rules{KeepHeaders: []string{"*"}}, func(r *Rules) { r.DropUnfitHeaders = true }, request("", "a"),
+			"headers: must be at most", "[{x-shop north}]",
+		},
+		"NeverKeep": {
+			Rules{KeepHeaders: []string{"x-*"}}, func(r *Rules) { r.NeverKeep = func(string) bool { return true } },
+			request("", "a"), "north", "headers=[]",
+		},
+		"Marker": {
+			one, func(r *Rules) { r.Marker = marker }, request(json, `{"id":1}`), "headers=[]", "headers=[{mark 1}]",
+		},
+		"CountOnlyBody": {
+			Rules{RecordKey: []byte("k")}, func(r *Rules) { r.CountOnlyBody = true }, request("", "a"), "counted=2", "counted=1",
+		},
 	} {
 		if got := outcome(t, c.rules, c.req); !strings.Contains(got, c.without) || strings.Contains(got, c.with) {
 			t.Errorf("without %s: %s", name, got)
@@ -111,7 +159,8 @@ func TestUnitsOutliveTheBody(t *testing.T) {
 		}
 		clear(req.Body)
 		u := got.Units[0]
-		if all := fmt.Sprint(u.Key, u.RecordKeys, string(u.Appends[0].Batch.Bytes)); strings.Count(all, "first") != 2 || strings.Count(all, "anna") != 2 {
+		if all := fmt.Sprint(u.Key, u.RecordKeys, string(u.Appends[0].Batch.Bytes)); strings.Count(all, "first") != 2 ||
+			strings.Count(all, "anna") != 2 {
 			t.Errorf("%s: %q", from, all)
 		}
 	}

@@ -11,16 +11,20 @@ import (
 
 // FuzzSplitBody: an accepted body gives the same records, byte for byte, as a plain reading of it.
 func FuzzSplitBody(f *testing.F) {
-	for _, body := range []string{"[1, {\"a\":[2]} ,\"x\"]\n", "\xef\xbb\xbf1\r\n \n\n\xef\xbb\xbf [2] \n3", "[1,]", "{}", " \n", "[1]\n{}\n", "1\n\tat x\n"} {
+	for _, body := range []string{
+		"[1, {\"a\":[2]} ,\"x\"]\n", "\xef\xbb\xbf1\r\n \n\n\xef\xbb\xbf [2] \n3", "[1,]", "{}", " \n", "[1]\n{}\n", "1\n\tat x\n",
+	} {
 		f.Add([]byte(body), false, true)
 		f.Add([]byte(body), true, false)
 		f.Add([]byte(body), true, true)
 	}
+
 	f.Fuzz(func(t *testing.T, body []byte, asLines, anyLine bool) {
 		text, media := place.TrimBOM(body), place.MediaJSON
 		if asLines {
 			media = place.MediaNDJSON
 		}
+
 		var want []json.RawMessage
 		switch {
 		case asLines, !json.Valid(text):
@@ -32,13 +36,16 @@ func FuzzSplitBody(f *testing.F) {
 		case json.Unmarshal(text, &want) != nil || want == nil:
 			want = []json.RawMessage{body}
 		}
+
 		rules := Rules{IdempotencyKeyFrom: []place.Place{{Kind: place.Each}}, MissingKey: MissingKey{Store: anyLine}}
 		got, err := splitBodyIntoRecords(&rules, &Request{Body: body, Type: place.Type{Media: media}})
 		if err != nil {
 			return
 		}
+
 		for i, value := range got.values {
-			if text := got.recordJSON(i); text != nil && !json.Valid(text) || text == nil && (!anyLine || !asLines || json.Valid(value)) {
+			if text := got.recordJSON(i); text != nil && !json.Valid(text) ||
+				text == nil && (!anyLine || !asLines || json.Valid(value)) {
 				t.Errorf("%q is a record, with the JSON %q", value, text)
 			}
 		}

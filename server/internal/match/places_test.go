@@ -48,6 +48,7 @@ func TestValueIsParsedOnce(t *testing.T) {
 	for n := range 20 {
 		form, conditions = form+fmt.Sprintf("k%d=v&", n), append(conditions, fmt.Sprintf("body:/k%d=v", n))
 	}
+
 	r := &batch.Record{Value: []byte(form), ValueForm: batch.FormText}
 	allocations := func(f *Filter) float64 {
 		return testing.AllocsPerRun(5, func() {
@@ -56,6 +57,7 @@ func TestValueIsParsedOnce(t *testing.T) {
 			}
 		})
 	}
+
 	if one, twenty := allocations(filterOf(t, conditions[0])), allocations(filterOf(t, conditions...)); twenty > 2*one {
 		t.Errorf("%v allocations for one place, and %v for twenty", one, twenty)
 	}

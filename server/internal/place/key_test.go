@@ -17,6 +17,7 @@ func FuzzJoinedKey(f *testing.F) {
 			f.Add(text, times, "b")
 		}
 	}
+
 	f.Fuzz(func(t *testing.T, piece string, times uint16, last string) {
 		first := strings.Repeat(piece[:min(len(piece), 16)], int(times))
 		places := []place.Place{{Kind: place.Header, Name: "A"}, {Kind: place.Header, Name: "B"}}

@@ -31,12 +31,14 @@ func FuzzPartsAreFoundTogether(f *testing.F) {
 	} {
 		f.Add(seed[0], seed[1])
 	}
+
 	f.Fuzz(func(t *testing.T, body, from string) {
 		var (
 			places []place.Place
 			quoted []string
 			fails  bool
 		)
+
 		for text := range strings.FieldsSeq(from) {
 			p, err := place.Parse(text)
 			if err != nil || p.Kind == place.Each && string(place.TrimBOM([]byte(body))) != body {
@@ -51,6 +53,7 @@ func FuzzPartsAreFoundTogether(f *testing.F) {
 		if len(places) < 2 {
 			return
 		}
+
 		got, err := keyOf(places, nil, []byte(body))
 		if want := place.Shorten("[" + strings.Join(quoted, ",") + "]"); (err != nil) != fails || !fails && got != want {
 			t.Errorf("%q, %v; want %q, or failure: %t", got, err, want, fails)
@@ -63,6 +66,7 @@ func TestBodyIsReadOnceForAllParts(t *testing.T) {
 	part := func(name string) string {
 		return "--x\r\nContent-Disposition: form-data; name=" + name + "\r\n\r\n1\r\n"
 	}
+
 	for media, body := range map[string]string{
 		"application/json":                  "{" + strings.Repeat(`"\n":0,`, 500) + `"a":1,"b":2,"c":3}`,
 		"application/x-www-form-urlencoded": strings.Repeat("x%20=0&", 500) + "a=1&b=2&c=3",

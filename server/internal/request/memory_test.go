@@ -50,6 +50,7 @@ func TestLargeBodyBlocksNobody(t *testing.T) {
 		if !small.tryGrow(1) {
 			t.Error("the small one is refused")
 		}
+
 		slow.shrinkTo(0)
 		if err := <-grown; err != nil {
 			t.Error(err)

@@ -34,6 +34,7 @@ func TestArrivalsTakeRoomFromTheTopicWithTheMost(t *testing.T) {
 			t.Fatalf("%+v: it fits: %t; cut off: %v", step, fits, cut)
 		}
 	}
+
 	for name, b := range named {
 		if a.stopTrackingBody(b) != slices.Contains(cut, name) {
 			t.Errorf("%s is wrong about being cut off", name)

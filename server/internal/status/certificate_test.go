@@ -19,7 +19,8 @@ func certificateValidFor(lifetime time.Duration) *x509.Certificate {
 func TestCertificateIsOverdueInTheLastSixthOfItsLifetime(t *testing.T) {
 	t.Parallel()
 	for lifetime, notice := range map[time.Duration]time.Duration{
-		12 * time.Hour: 2 * time.Hour, 6 * oneDay: oneDay, 45 * oneDay: 180 * time.Hour, 90 * oneDay: 14 * oneDay, 3650 * oneDay: 14 * oneDay,
+		12 * time.Hour: 2 * time.Hour, 6 * oneDay: oneDay, 45 * oneDay: 180 * time.Hour, 90 * oneDay: 14 * oneDay,
+		3650 * oneDay: 14 * oneDay,
 	} {
 		cert := certificateValidFor(lifetime)
 		for left, want := range map[time.Duration]string{
@@ -44,6 +45,7 @@ func TestCertificateIsLoggedOnChangesAndDaily(t *testing.T) {
 		findings      int
 		logged        string
 	}
+
 	for name, steps := range map[string][]step{
 		"not renewed in time": {
 			{0, 90 * oneDay, 0, ""},
@@ -58,7 +60,9 @@ func TestCertificateIsLoggedOnChangesAndDaily(t *testing.T) {
 			{-time.Hour, 90 * oneDay, 1, ""},
 			{0, 90 * oneDay, 0, ""},
 		},
-		"valid for one day": {{time.Hour, oneDay, 0, "within a day"}, {16 * time.Hour, oneDay, 0, ""}, {17 * time.Hour, 40 * time.Hour, 0, ""}},
+		"valid for one day": {
+			{time.Hour, oneDay, 0, "within a day"}, {16 * time.Hour, oneDay, 0, ""}, {17 * time.Hour, 40 * time.Hour, 0, ""},
+		},
 	} {
 		var log strings.Builder
 		var cert *x509.Certificate

@@ -21,12 +21,14 @@ func TestWorstFindingGetsTheHeadline(t *testing.T) {
 		{Level: LevelAttention, Code: CodeStoreSparse},
 		{Level: LevelOver, Code: CodeHookOutage},
 	}
+
 	want[0].Sentence = "The worst."
 	reversed := slices.Clone(want)
 	slices.Reverse(reversed)
 	var f engineStats
 	f.DiskFree = -1
-	if got := computeServerStatus(nil, nil, &f, 0, time.Now(), reversed); got.Sentence != "The worst." || !slices.Equal(got.Findings, want) {
+	if got := computeServerStatus(nil, nil, &f, 0, time.Now(), reversed); got.Sentence != "The worst." ||
+		!slices.Equal(got.Findings, want) {
 		t.Errorf("%+v", got)
 	}
 }

@@ -27,7 +27,8 @@ func TestGuardJudgesLiteralAddresses(t *testing.T) {
 			https://127.1 https://2130706433 https://0x7f000001 https://0177.0.0.1 http://11.0.0.1`,
 	} {
 		for url := range strings.FieldsSeq(urls) {
-			if err := client.Check(target(t, url)); (err == nil) != allowed || err != nil && !strings.Contains(err.Error(), "--push-allow") {
+			if err := client.Check(target(t, url)); (err == nil) != allowed ||
+				err != nil && !strings.Contains(err.Error(), "--push-allow") {
 				t.Errorf("%s: %v", url, err)
 			}
 		}
@@ -58,8 +59,10 @@ func TestDialerChecksEachAddressAgain(t *testing.T) {
 				return nil, errors.New("this dialer connects to nothing")
 			},
 		})
+
 		a := client.post(t.Context(), target(t, c.url), &Name{}, &Record{}, "")
-		if !slices.Equal(dialed, strings.Fields(c.dialed)) || strings.Contains(a.Error, "--push-allow") != (c.dialed == "") || a.Counts() {
+		if !slices.Equal(dialed, strings.Fields(c.dialed)) ||
+			strings.Contains(a.Error, "--push-allow") != (c.dialed == "") || a.Counts() {
 			t.Errorf("%+v: dialed %q, attempt %+v", c, dialed, a)
 		}
 	}
@@ -74,7 +77,8 @@ func TestErrorsShowNoSecret(t *testing.T) {
 	}))
 	defer echo.Close()
 	client := NewClient(&Guard{Allow: mustParsePrefixes("127.0.0.1/32")})
-	if a := client.post(t.Context(), target(t, echo.URL+"/hidden"), &Name{}, &Record{}, ""); a.Error == "" || strings.Contains(a.Error, "hidden") {
+	if a := client.post(t.Context(), target(t, echo.URL+"/hidden"), &Name{}, &Record{}, ""); a.Error == "" ||
+		strings.Contains(a.Error, "hidden") {
 		t.Errorf("%+v", a)
 	}
 }

@@ -22,7 +22,10 @@ func TestRetryBacksOffFromAShortDelayOnlyIfABusyTargetBlocksThePartition(t *test
 		"500":                  {true, http.StatusInternalServerError, 0, second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := &Worker{config: &pushConfig{target: &Target{MaxDelay: longest}, inOrder: c.inOrder}, failures: map[int]*partitionFailures{}}
+			w := &Worker{
+				config:   &pushConfig{target: &Target{MaxDelay: longest}, inOrder: c.inOrder},
+				failures: map[int]*partitionFailures{},
+			}
 			for n := range 25 {
 				a := Attempt{At: time.Now(), Status: c.status, retryAfter: c.retryAfter}
 				w.recordDeliveryFailure(w.config, &Record{}, &a)

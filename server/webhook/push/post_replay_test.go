@@ -39,6 +39,7 @@ func TestAttemptIsReplayedOnceOnANewConnection(t *testing.T) {
 					panic(http.ErrAbortHandler)
 				}
 			})
+
 			a := client.post(t.Context(), target, &Name{}, &Record{Record: batch.Record{Value: []byte(c.value)}}, "id")
 			if a.Delivered() == c.closesNew || a.Counts() != c.closesNew {
 				t.Errorf("the attempt is %+v", a)
@@ -58,6 +59,7 @@ func clientWithIdleConnections(t *testing.T, handle func(r *http.Request, reused
 	var addresses sync.Map
 	var arrived, posted sync.WaitGroup
 	arrived.Add(connections)
+
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if _, reused := addresses.LoadOrStore(r.RemoteAddr, true); r.Header.Get("Idempotency-Key") != warmUpID {
 			handle(r, reused)
@@ -67,15 +69,18 @@ func clientWithIdleConnections(t *testing.T, handle func(r *http.Request, reused
 		arrived.Wait()
 	}))
 	t.Cleanup(server.Close)
+
 	target, err := NewTarget(openapi.PushRequest{URL: server.URL})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	client := NewClient(nil)
 	t.Cleanup(client.Close)
 	for range connections {
 		posted.Go(func() { client.post(t.Context(), target, &Name{}, &Record{}, warmUpID) })
 	}
+
 	posted.Wait()
 	return client, target
 }

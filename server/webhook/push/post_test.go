@@ -15,16 +15,19 @@ func TestResetDuringTheUploadMayBeTheRecordsFault(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer socket.Close()
+
 	go func() {
 		for conn, err := socket.Accept(); err == nil; conn, err = socket.Accept() {
 			_, _ = conn.Read(make([]byte, 1000))
 			_ = conn.Close() // with unread bytes, that is a reset
 		}
 	}()
+
 	target, err := NewTarget(openapi.PushRequest{URL: "http://" + socket.Addr().String()})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	client := NewClient(nil)
 	defer client.Close()
 	large := &Record{Record: batch.Record{Value: make([]byte, 6<<20)}}
@@ -33,6 +36,7 @@ func TestResetDuringTheUploadMayBeTheRecordsFault(t *testing.T) {
 			t.Fatalf("after a reset: %+v", a)
 		}
 	}
+
 	_ = socket.Close()
 	if a := client.post(t.Context(), target, &Name{}, large, "id"); a.Counts() || a.failureCause() != causeUnreachable {
 		t.Errorf("without a connection: %+v", a)

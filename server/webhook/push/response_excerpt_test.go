@@ -20,7 +20,8 @@ func FuzzExcerpt(f *testing.F) {
 	f.Add(strings.Repeat("x", 190), "", false)
 	f.Fuzz(func(t *testing.T, before, after string, whole bool) {
 		got := redactedExcerpt(before+secret+after, whole, []string{secret})
-		if len(got) > maxExcerptBytes || !utf8.ValidString(got) || strings.ContainsFunc(got, unicode.IsControl) || strings.Contains(got, secret) {
+		if len(got) > maxExcerptBytes || !utf8.ValidString(got) || strings.ContainsFunc(got, unicode.IsControl) ||
+			strings.Contains(got, secret) {
 			t.Errorf("%q", got)
 		}
 	})

@@ -149,20 +149,30 @@ func daysOfCustomers(r *rand.Rand) []day {
 	beside := func(odd []arrival, rate int, length time.Duration) []arrival {
 		return append(odd, steady(r, rate, second, length)...)
 	}
+
 	days := []day{
-		{name: "calm", records: series(8000, 1000, 0, none), target: picky(200, usual), length: 300 * second, longest: 101 * second},
-		{name: "import", records: beside(series(20_000, 1, 5*ms, every), 5, 600*second), target: picky(200, usual), length: 620 * second, p99: 400 * ms},
 		{
-			name: "200 fail", records: beside(series(200, 200, 0, every), 20, 600*second), target: picky(500, usual), length: 620 * second,
-			p99: 600 * ms, letters: [2]int{190, 200},
+			name: "calm", records: series(8000, 1000, 0, none), target: picky(200, usual), length: 300 * second,
+			longest: 101 * second,
 		},
 		{
-			name: "5000 fail", records: beside(series(5000, 5000, 0, every), 20, 600*second), target: picky(500, usual), length: 620 * second,
-			p99: second, letters: [2]int{0, 5000},
+			name: "import", records: beside(series(20_000, 1, 5*ms, every), 5, 600*second), target: picky(200, usual),
+			length: 620 * second, p99: 400 * ms,
 		},
 		{
-			name: "bursts amid a backlog", records: series(4000, 4000, 0, func(i int) bool { return i%1000 < 300 && i/1000%3 > 0 }),
-			target: picky(500, usual), length: 900 * second, longest: 100 * second, letters: [2]int{600, 600},
+			name: "200 fail", records: beside(series(200, 200, 0, every), 20, 600*second), target: picky(500, usual),
+			length: 620 * second,
+			p99:    600 * ms, letters: [2]int{190, 200},
+		},
+		{
+			name: "5000 fail", records: beside(series(5000, 5000, 0, every), 20, 600*second), target: picky(500, usual),
+			length: 620 * second,
+			p99:    second, letters: [2]int{0, 5000},
+		},
+		{
+			name:    "bursts amid a backlog",
+			records: series(4000, 4000, 0, func(i int) bool { return i%1000 < 300 && i/1000%3 > 0 }),
+			target:  picky(500, usual), length: 900 * second, longest: 100 * second, letters: [2]int{600, 600},
 		},
 		{
 			name: "half fails", records: series(4000, 4000, 0, chance(.5)), target: picky(500, usual), length: 900 * second,
@@ -176,8 +186,12 @@ func daysOfCustomers(r *rand.Rand) []day {
 			name: "a tenth of the keys gets 429", records: series(8000, 300, 0, func(i int) bool { return i%10 == 0 }),
 			target: picky(429, 10*ms), length: 900 * second, longest: 110 * second,
 		},
-		{name: "a fifth of the events gets 429", records: series(6000, 6000, 100*ms, chance(.2)), target: picky(429, 10*ms), length: 620 * second, p99: second},
+		{
+			name: "a fifth of the events gets 429", records: series(6000, 6000, 100*ms, chance(.2)),
+			target: picky(429, 10*ms), length: 620 * second, p99: second,
+		},
 	}
+
 	for _, status := range []int{500, 404, 502} {
 		days = append(days, day{
 			name: fmt.Sprint("a big customer gets ", status), records: beside(series(21_600, 1, 500*ms, every), 8, 3*time.Hour),
@@ -190,39 +204,68 @@ func daysOfCustomers(r *rand.Rand) []day {
 // daysOfTargets are those on which the target is the trouble.
 func daysOfTargets(r *rand.Rand) []day {
 	days := []day{
-		{name: "one in fifty gets 503", records: series(8000, 1000, 0, none), target: flaky(r, 50), length: 900 * second, longest: 125 * second},
-		{name: "a quarter gets 503", records: series(5000, 300, 0, none), target: flaky(r, 4), length: 2000 * second, p99: 100 * second},
-		{name: "two instances with 503", records: series(1000, 1000, 0, none), target: instances(2, 503), length: 1500 * second, longest: 250 * second, refusals: 1500},
 		{
-			name: "outage with a backlog", records: series(20_000, 5, 0, none), target: outage(500, time.Hour), length: 5000 * second,
+			name: "one in fifty gets 503", records: series(8000, 1000, 0, none), target: flaky(r, 50),
+			length: 900 * second, longest: 125 * second,
+		},
+		{
+			name: "a quarter gets 503", records: series(5000, 300, 0, none), target: flaky(r, 4), length: 2000 * second,
+			p99: 100 * second,
+		},
+		{
+			name: "two instances with 503", records: series(1000, 1000, 0, none), target: instances(2, 503),
+			length: 1500 * second, longest: 250 * second, refusals: 1500,
+		},
+		{
+			name: "outage with a backlog", records: series(20_000, 5, 0, none), target: outage(500, time.Hour),
+			length: 5000 * second,
 			mended: time.Hour, p99: 1100 * second, letters: [2]int{0, 40},
 		},
-		{name: "one process", records: series(200, 200, 0, none), target: oneProcess(1500 * ms), length: time.Hour, longest: 360 * second},
-		{name: "one process, in another order", records: series(60, 60, 0, none), target: lastFirst(3600 * ms), length: time.Hour, longest: 330 * second},
-		{name: "two instances", records: series(1000, 1000, 0, none), target: instances(2, 429), length: 1500 * second, longest: 130 * second, refusals: 300},
-		{name: "at the target's rate", records: series(5000, 300, 0, none), target: eachSecond(usual), rate: 20, length: 2000 * second, longest: 251 * second, refusals: 1},
+		{
+			name: "one process", records: series(200, 200, 0, none), target: oneProcess(1500 * ms), length: time.Hour,
+			longest: 360 * second,
+		},
+		{
+			name: "one process, in another order", records: series(60, 60, 0, none), target: lastFirst(3600 * ms),
+			length: time.Hour, longest: 330 * second,
+		},
+		{
+			name: "two instances", records: series(1000, 1000, 0, none), target: instances(2, 429),
+			length: 1500 * second, longest: 130 * second, refusals: 300,
+		},
+		{
+			name: "at the target's rate", records: series(5000, 300, 0, none), target: eachSecond(usual), rate: 20,
+			length: 2000 * second, longest: 251 * second, refusals: 1,
+		},
 	}
+
 	for _, status := range []int{500, 502, 503} {
 		days = append(days, day{
 			name: fmt.Sprint("outage with ", status), records: steady(r, 5, 0, 700*second), target: outage(status, 600*second),
 			length: 1000 * second, mended: 600 * second, p99: 60 * second,
 		})
 	}
+
 	for _, takes := range []time.Duration{usual, 10 * ms} {
 		for name, target := range map[string]answerer{"each second": eachSecond(takes), "by tokens": byTokens(takes)} {
 			days = append(days, day{
-				name: fmt.Sprint("twenty ", name, " in ", takes), records: series(5000, 300, 0, none), target: target, length: 2000 * second,
+				name: fmt.Sprint("twenty ", name, " in ", takes), records: series(5000, 300, 0, none), target: target,
+				length:  2000 * second,
 				longest: 450 * second, refusals: 900,
 			})
 		}
+
 		days = append(days, day{
-			name: fmt.Sprint("no bursts, with 429, in ", takes), records: series(5000, 300, 0, none), target: withoutBursts(429, takes),
+			name: fmt.Sprint("no bursts, with 429, in ", takes), records: series(5000, 300, 0, none),
+			target: withoutBursts(429, takes),
 			length: 2000 * second, longest: 330 * second, refusals: 900,
 		}, day{
-			name: fmt.Sprint("no bursts, with 503, in ", takes), records: series(5000, 300, 0, none), target: withoutBursts(503, takes),
+			name: fmt.Sprint("no bursts, with 503, in ", takes), records: series(5000, 300, 0, none),
+			target: withoutBursts(503, takes),
 			length: 2000 * second, longest: 650 * second, refusals: 6500,
 		})
 	}
+
 	return days
 }
 

@@ -78,6 +78,7 @@ func simulate(r *rand.Rand, records []arrival, target answerer, length time.Dura
 		records: records, target: target, rand: r, length: length, lastStart: -time.Hour, alarms: map[time.Duration]bool{},
 		window: window.OfRuns(0, offsets.Set{}, offsets.MaxStoredRanges), statuses: map[int]int{},
 	}
+
 	s.limit.applyConfig(&pushConfig{target: &Target{Timeout: simTimeout, Rate: rate}, permits: 16})
 	for s.alarm(0); s.events.Len() > 0 && s.now < length; {
 		e := heap.Pop(&s.events).(simEvent)
@@ -86,6 +87,7 @@ func simulate(r *rand.Rand, records []arrival, target answerer, length time.Dura
 		s.read()
 		s.start()
 	}
+
 	return s
 }
 
@@ -120,6 +122,7 @@ func (s *simulation) start() {
 		if !first || !s.window.CanTake(mayRetry) {
 			return
 		}
+
 		at := later(dawn, s.limit.earliestNextRequest()).Sub(dawn)
 		if s.window.Braked() {
 			at = max(at, s.lastStart+breakerRequestInterval)
@@ -128,6 +131,7 @@ func (s *simulation) start() {
 			s.alarm(at)
 			return
 		}
+
 		offset, retry, _ := s.window.Take(mayRetry)
 		s.send(offset, retry)
 	}
@@ -139,7 +143,9 @@ func (s *simulation) send(offset int64, retry bool) {
 	a.requestNumber, _ = s.limit.admitRequest(now, now)
 	a.Status, a.Duration = s.target(s.now, &s.records[offset])
 	if a.Duration >= simTimeout {
-		a.Status, a.Duration, a.failureClassification = 0, simTimeout, failureClassification{timedOut: true, noResponseCause: causeTimeout}
+		a.Status, a.Duration, a.failureClassification = 0, simTimeout, failureClassification{
+			timedOut: true, noResponseCause: causeTimeout,
+		}
 	}
 	s.lastStart = s.now
 	s.at(s.now+a.Duration, func() { s.end(a, retry) })
@@ -155,6 +161,7 @@ func (s *simulation) end(a *Attempt, retry bool) {
 		s.window.Finish(a.Offset, true)
 		return
 	}
+
 	s.window.Fail(a.Offset)
 	r.past = cmp.Or(r.past, &failingRecord{})
 	r.past.addFailedAttempt(a, &s.limit, false)
@@ -163,7 +170,9 @@ func (s *simulation) end(a *Attempt, retry bool) {
 		s.window.GiveUp(a.Offset)
 		return
 	}
-	s.at(s.now+backoffDelay(int(r.past.times), initialBackoff, 5*time.Minute, s.rand.Float64()), func() { s.window.Wake(a.Offset) })
+	s.at(s.now+backoffDelay(int(r.past.times), initialBackoff, 5*time.Minute, s.rand.Float64()), func() {
+		s.window.Wake(a.Offset)
+	})
 }
 
 // waits returns how long the records that are not odd have waited since their arrival or a time, in ascending order.

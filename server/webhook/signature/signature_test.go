@@ -28,22 +28,47 @@ var samples = []struct {
 	preset, header, query, body string
 	timed                       bool
 }{
-	{"standard", "webhook-id: e\nwebhook-timestamp: 1000000000\nwebhook-signature: v1,VuYWYqpBgTHyu2WMg7QDX0Bo1ks0p5Gw8UEFM/PymfA=", "", event, true},
-	{"standard", "svix-id: e\nsvix-timestamp: 1000000000\nsvix-signature: v1a,AAAA v1,AAAA v1,VuYWYqpBgTHyu2WMg7QDX0Bo1ks0p5Gw8UEFM/PymfA=", "", event, true},
-	{"stripe", "Stripe-Signature: t=1000000000,v1=00,v0=x,v1=94f614085c17ca1d2ba7b2382a9721027457e111a675a6f529c28eb1079b0568", "", event, true},
+	{
+		"standard",
+		"webhook-id: e\nwebhook-timestamp: 1000000000\nwebhook-signature: v1,VuYWYqpBgTHyu2WMg7QDX0Bo1ks0p5Gw8UEFM/PymfA=",
+		"", event, true,
+	},
+	{
+		"standard",
+		"svix-id: e\nsvix-timestamp: 1000000000\nsvix-signature: v1a,AAAA v1,AAAA v1,VuYWYqpBgTHyu2WMg7QDX0Bo1ks0p5Gw8UEFM/PymfA=", "", event, true,
+	},
+	{
+		"stripe",
+		"Stripe-Signature: t=1000000000,v1=00,v0=x,v1=94f614085c17ca1d2ba7b2382a9721027457e111a675a6f529c28eb1079b0568",
+		"", event, true,
+	},
 	{"github", "X-Hub-Signature-256: sha256=5c5d1152b9fe74f31866eeb2099b7459c1d95400e1b3291970a89c71d8ca09df", "", event, false},
 	{"shopify", "X-Shopify-Hmac-Sha256: XF0RUrn+dPMYZu6yCZt0WcHZVADhsykZcKiccdjKCd8=", "", event, false},
 	{"shopify", "Shopify-Hmac-Sha256: XF0RUrn+dPMYZu6yCZt0WcHZVADhsykZcKiccdjKCd8=", "", event, false},
-	{"slack", "X-Slack-Request-Timestamp: 1000000000\nX-Slack-Signature: v0=7c4a1124415a2c92590dc8e05383fcb2061d7895a0e2585405e58b44fc3dc2df", "", event, true},
+	{
+		"slack",
+		"X-Slack-Request-Timestamp: 1000000000\nX-Slack-Signature: v0=7c4a1124415a2c92590dc8e05383fcb2061d7895a0e2585405e58b44fc3dc2df", "", event, true,
+	},
 	{"twilio", form + "X-Twilio-Signature: 8mlSFLMJdOo9funG5Oca9q3ttXU=", "q=1", fields, false},
-	{"twilio", form + "X-Twilio-Webhooks-Signature-Settings: key=k,algorithm=HMAC_SHA256\nX-Twilio-Signature: q/1NMR3EkfynBD8FD4fwMqVWMMdFC2Glj/26oM2S1Vo=", "", fields, false},
-	{"twilio", "X-Twilio-Signature: 0rOxYTVDO8WJE8MuOIDhJkI6FtE=", "bodySHA256=5f3c55e7f5ad5da315fad5535473bf65ef788f8dc7ba589dc46f46933ac5cb5a", event, false},
-	{"hmac", "X-Mac: mac lCGHrI6rGJT/p8ZJTEQdWxMylkIZAHk2rLgM/drkFTQpSaE9o3UZ7DLe++MYbe44gZUtEhhlOSDxs1s5VjGRCg==", "", event, false},
+	{
+		"twilio",
+		form + "X-Twilio-Webhooks-Signature-Settings: key=k,algorithm=HMAC_SHA256\nX-Twilio-Signature: q/1NMR3EkfynBD8FD4fwMqVWMMdFC2Glj/26oM2S1Vo=", "", fields, false,
+	},
+	{
+		"twilio", "X-Twilio-Signature: 0rOxYTVDO8WJE8MuOIDhJkI6FtE=",
+		"bodySHA256=5f3c55e7f5ad5da315fad5535473bf65ef788f8dc7ba589dc46f46933ac5cb5a", event, false,
+	},
+	{
+		"hmac", "X-Mac: mac lCGHrI6rGJT/p8ZJTEQdWxMylkIZAHk2rLgM/drkFTQpSaE9o3UZ7DLe++MYbe44gZUtEhhlOSDxs1s5VjGRCg==",
+		"", event, false,
+	},
 }
 
 // secretOf returns the secret that has a key.
 func secretOf(preset string, right bool) string {
-	return map[[2]bool]string{{true, true}: "whsec_a2V5", {true, false}: "whsec_b2xk", {false, true}: "key", {false, false}: "old"}[[2]bool{preset == "standard", right}]
+	return map[[2]bool]string{
+		{true, true}: "whsec_a2V5", {true, false}: "whsec_b2xk", {false, true}: "key", {false, false}: "old",
+	}[[2]bool{preset == "standard", right}]
 }
 
 func scheme(tb testing.TB, preset string, secrets ...string) *signature.Scheme {
@@ -70,13 +95,15 @@ func request(s *signature.Scheme, header, query, body string) *signature.Request
 func TestVerify(t *testing.T) {
 	t.Parallel()
 	for _, c := range samples {
-		old, both := scheme(t, c.preset, secretOf(c.preset, false)), scheme(t, c.preset, secretOf(c.preset, false), secretOf(c.preset, true))
+		old, both := scheme(t, c.preset, secretOf(c.preset, false)), scheme(t, c.preset, secretOf(c.preset, false),
+			secretOf(c.preset, true))
 		r := request(both, c.header, c.query, c.body)
 		for off, late := range map[time.Duration]bool{0: false, 300: false, -300: false, 301: true, -301: true} {
 			if err := both.Verify(r, signedAt.Add(off*time.Second)); (err != nil) != (late && c.timed) {
 				t.Errorf("%q, %d s later: %v", c.header, off, err)
 			}
 		}
+
 		for name, err := range map[string]error{
 			"another secret": old.Verify(r, signedAt),
 			"another body":   both.Verify(request(both, c.header, c.query, c.body+"1"), signedAt),
@@ -88,6 +115,7 @@ func TestVerify(t *testing.T) {
 				t.Errorf("%q is accepted with %s", c.header, name)
 			}
 		}
+
 		if got := signature.SenderOf(r.Header); got != c.preset && c.preset != "hmac" {
 			t.Errorf("%q is taken for %q", c.header, got)
 		}
@@ -96,7 +124,9 @@ func TestVerify(t *testing.T) {
 
 func TestSign(t *testing.T) {
 	t.Parallel()
-	for preset, signsWithBoth := range map[string]bool{"standard": true, "stripe": true, "github": false, "shopify": false, "slack": false} {
+	for preset, signsWithBoth := range map[string]bool{
+		"standard": true, "stripe": true, "github": false, "shopify": false, "slack": false,
+	} {
 		first, second := secretOf(preset, true), secretOf(preset, false)
 		signer, err := signature.NewSigner(preset, []string{first, second})
 		if err != nil {
@@ -104,7 +134,8 @@ func TestSign(t *testing.T) {
 		}
 		r := &signature.Request{Header: http.Header{}, Body: []byte(event)}
 		signer.Sign(r.Header, "e", r.Body, signedAt)
-		if err := scheme(t, preset, first).Verify(r, signedAt); err != nil || (scheme(t, preset, second).Verify(r, signedAt) == nil) != signsWithBoth {
+		if err := scheme(t, preset, first).Verify(r, signedAt); err != nil ||
+			(scheme(t, preset, second).Verify(r, signedAt) == nil) != signsWithBoth {
 			t.Errorf("%s: %v, %v", preset, r.Header, err)
 		}
 	}
@@ -113,12 +144,14 @@ func TestSign(t *testing.T) {
 func TestHandshakes(t *testing.T) {
 	t.Parallel()
 	s := scheme(t, "standard", "whsec_a2V5", "whsec_b2xk")
-	if r := s.Greet(request(s, "webhook-challenge: c", "", "")); r == nil || r.Status != 204 || r.Header.Get("webhook-challenge-response") != "v1,TmwgnnbmHDySNcgRQVOV6SeUYPP13k1rtdtBA3KMSYI=" {
+	if r := s.Greet(request(s, "webhook-challenge: c", "", "")); r == nil || r.Status != 204 ||
+		r.Header.Get("webhook-challenge-response") != "v1,TmwgnnbmHDySNcgRQVOV6SeUYPP13k1rtdtBA3KMSYI=" {
 		t.Errorf("a challenge gets %+v", r)
 	}
 	if r := s.Greet(request(s, "webhook-challenge: c\n"+samples[0].header, "", event)); r != nil {
 		t.Errorf("a signed event is taken for a challenge: %+v", r)
 	}
+
 	s = scheme(t, "slack", "key")
 	if r := s.Confirm(request(s, "", "", `{"type":"url_verification","challenge":"c"}`)); r == nil || r.Body != "c" {
 		t.Errorf("Slack's challenge gets %+v", r)
@@ -133,6 +166,7 @@ func FuzzVerify(f *testing.F) {
 	for i, c := range samples {
 		f.Add(uint8(i), c.header, c.query, c.body)
 	}
+
 	f.Fuzz(func(t *testing.T, n uint8, header, query, body string) {
 		preset := samples[int(n)%len(samples)].preset
 		s := scheme(t, preset, secretOf(preset, false))
@@ -168,7 +202,10 @@ var timedSenders = map[string]struct {
 		func(at string) string { return "X-Time: " + at + "\nX-Sig: " + inBase64(at+event) },
 	},
 	"HubSpot": {
-		signature.Options{Header: "X-Sig", Encoding: "base64", Signed: "POSThttps://log.example/hooks/crm{body}{timestamp}", TimestampFrom: "header:X-Time"},
+		signature.Options{
+			Header: "X-Sig", Encoding: "base64", Signed: "POSThttps://log.example/hooks/crm{body}{timestamp}",
+			TimestampFrom: "header:X-Time",
+		},
 		func(at string) string {
 			return "X-Time: " + at + "\nX-Sig: " + inBase64("POSThttps://log.example/hooks/crm"+event+at)
 		},
@@ -182,15 +219,18 @@ func TestSignedTimes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for at, valid := range map[string]bool{
 			"1000000000": true, "1000000300": true, "999999700": true, "1000000301": false, "999999699": false,
 			"1000000000123": true, "1000000301000": false, "10000000000": false, "01000000000": false, "+1000000000": false,
-			"2001-09-09T01:46:40Z": true, "2001-09-09t03:46:40.5+02:00": true, "2001-09-09T01:52:00Z": false, "now": false, "": false,
+			"2001-09-09T01:46:40Z": true, "2001-09-09t03:46:40.5+02:00": true, "2001-09-09T01:52:00Z": false,
+			"now": false, "": false,
 		} {
 			if err := s.Verify(request(s, sender.header(at), "", event), signedAt); (err == nil) != valid {
 				t.Errorf("%s at %q: %v", name, at, err)
 			}
 		}
+
 		captured := sender.header("1000000000")
 		if s.Verify(request(s, captured, "", event+" "), signedAt) == nil ||
 			s.Verify(request(s, strings.Replace(captured, "1000000000", "1000000001", 1), "", event), signedAt) == nil {
@@ -202,7 +242,8 @@ func TestSignedTimes(t *testing.T) {
 // FuzzSignedTimes: nothing passes with another secret.
 func FuzzSignedTimes(f *testing.F) {
 	for _, sender := range timedSenders {
-		f.Add(sender.options.Signed, sender.options.TimestampFrom, strings.Replace(sender.header("1000000000"), "Paddle-Signature", "X-Sig", 1))
+		f.Add(sender.options.Signed, sender.options.TimestampFrom,
+			strings.Replace(sender.header("1000000000"), "Paddle-Signature", "X-Sig", 1))
 	}
 	f.Fuzz(func(t *testing.T, signed, from, header string) {
 		s, err := signature.New("hmac", signature.Options{Header: "X-Sig", Signed: signed, TimestampFrom: from}, []string{"old"})
@@ -218,7 +259,9 @@ func TestToken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for value, valid := range map[string]bool{"new": true, "old": true, "ne": false, "newer": false, "NEW": false, "": false, "a\nX-Gitlab-Token: new": false} {
+	for value, valid := range map[string]bool{
+		"new": true, "old": true, "ne": false, "newer": false, "NEW": false, "": false, "a\nX-Gitlab-Token: new": false,
+	} {
 		if err := s.Verify(request(s, "X-Gitlab-Token: "+value, "", event), signedAt); (err == nil) != valid {
 			t.Errorf("%q: %v", value, err)
 		}
@@ -228,9 +271,11 @@ func TestToken(t *testing.T) {
 func TestTwilioSignsWithOrWithoutThePort(t *testing.T) {
 	t.Parallel()
 	for public, signed := range map[string]map[string]bool{
-		"https://log.example:8443/t": {"https://log.example:8443/t": true, "https://log.example/t": true, "https://log.example:443/t": false},
-		"https://log.example:443/t":  {"https://log.example:443/t": true, "https://log.example/t": true},
-		"http://[::1]/t":             {"http://[::1]/t": true, "http://[::1]:80/t": true, "https://[::1]/t": false},
+		"https://log.example:8443/t": {
+			"https://log.example:8443/t": true, "https://log.example/t": true, "https://log.example:443/t": false,
+		},
+		"https://log.example:443/t": {"https://log.example:443/t": true, "https://log.example/t": true},
+		"http://[::1]/t":            {"http://[::1]/t": true, "http://[::1]:80/t": true, "https://[::1]/t": false},
 	} {
 		s, err := signature.New("twilio", signature.Options{PublicURL: public}, []string{"key"})
 		if err != nil {
@@ -248,7 +293,9 @@ func TestTwilioSignsWithOrWithoutThePort(t *testing.T) {
 func TestSlackChecksTheCertificate(t *testing.T) {
 	t.Parallel()
 	s := scheme(t, "slack", "key")
-	for body, is := range map[string]bool{"ssl_check=1&token=t": true, "text=ssl_check%3D1": false, `{"text":"a&ssl_check=1&b"}`: false, "ssl_check=0": false} {
+	for body, is := range map[string]bool{
+		"ssl_check=1&token=t": true, "text=ssl_check%3D1": false, `{"text":"a&ssl_check=1&b"}`: false, "ssl_check=0": false,
+	} {
 		if r := request(s, form, "", body); (s.Greet(r) != nil) != is || (s.Confirm(r) != nil) != is {
 			t.Errorf("%s: want a handshake: %t", body, is)
 		}

@@ -16,7 +16,8 @@ func keys(all ...Key) func() []Key { return func() []Key { return all } }
 func failing(status int, counts bool) Push {
 	last := Failure{At: second(20), Status: status, Result: "the result", Counts: counts}
 	return Push{
-		Topic: "t", Consumer: "c", Concurrency: 16, Limit: 16, LastAccepted: second(15), LastFailure: last, Failing: 1, FailedSince: 1,
+		Topic: "t", Consumer: "c", Concurrency: 16, Limit: 16, LastAccepted: second(15), LastFailure: last, Failing: 1,
+		FailedSince:    1,
 		Record:         &Record{Offset: 7, Key: "cus_7", Times: 3, Since: second(10), Last: last},
 		BusiestFailing: keys(Key{"cus_7", 40}), Busiest: keys(Key{"cus_7", 40}),
 	}
@@ -31,6 +32,7 @@ func TestDiagnose(t *testing.T) {
 	serial := func(p *Push) { p.Concurrency, p.Limit = 1, 1 }
 	healthy := func(p *Push) { p.Record, p.Failing, p.FailedSince = nil, 0, 0 }
 	starved := func(p *Push) { p.Starved = true }
+
 	full := func(p *Push) { p.Full = &Window{Records: 10_000, Busiest: keys(Key{"big", 9_990})} }
 	type changes = []func(*Push)
 	for _, c := range []struct {
@@ -40,28 +42,85 @@ func TestDiagnose(t *testing.T) {
 		cause       string
 		says, omits string // texts, separated by |
 	}{
-		{"one customer", failing(404, true), nil, openapi.CauseKeysFail, `"cus_7" (40 waiting)|only later records|--dead-letter-topic|` + skip, ""},
-		{"a name with a hyphen", failing(404, true), changes{func(p *Push) { p.Consumer = "-c" }}, openapi.CauseKeysFail, "--to 8 -- t -c.|resume -- t -c ", ""},
-		{"one customer, with letters", failing(404, true), changes{letters}, openapi.CauseKeysFail, "after 8 such failures", "seek"},
-		{"one customer's 429 makes no letter", failing(429, false), changes{letters}, openapi.CauseKeysFail, "never puts a record aside|" + skip, ""},
-		{"a seek would skip an open record", failing(404, true), changes{func(p *Push) { p.Record.HasEarlierUndelivered = true }}, openapi.CauseKeysFail, "", "seek"},
+		{
+			"one customer", failing(404, true), nil, openapi.CauseKeysFail,
+			`"cus_7" (40 waiting)|only later records|--dead-letter-topic|` + skip, "",
+		},
+		{
+			"a name with a hyphen", failing(404, true), changes{func(p *Push) { p.Consumer = "-c" }},
+			openapi.CauseKeysFail, "--to 8 -- t -c.|resume -- t -c ", "",
+		},
+		{
+			"one customer, with letters", failing(404, true), changes{letters}, openapi.CauseKeysFail,
+			"after 8 such failures", "seek",
+		},
+		{
+			"one customer's 429 makes no letter", failing(429, false), changes{letters}, openapi.CauseKeysFail,
+			"never puts a record aside|" + skip, "",
+		},
+		{
+			"a seek would skip an open record", failing(404, true), changes{func(p *Push) {
+				p.Record.HasEarlierUndelivered = true
+			}}, openapi.CauseKeysFail, "", "seek",
+		},
 		{"many customers on a quiet day", failing(500, true), changes{many}, openapi.CauseKeysFail, "16 records|cus_7", ""},
-		{"one customer's letters, one after the other", failing(500, true), changes{nothingSince, func(p *Push) { p.FailedSince, p.CircuitBreakerOpen = 12, true }}, openapi.CauseKeysFail, "cus_7", ""},
-		{"down, beside a failing customer", failing(0, false), changes{letters}, openapi.CauseTargetFails, "accepted nothing", "cus_7|seek|same key|dead letter"},
-		{"500 for all", failing(500, true), changes{many, nothingSince, letters}, openapi.CauseTargetFails, "becomes a dead letter|push pause t c", "cus_7|seek"},
-		{"500 for all, beside a failing customer", failing(500, true), changes{many, func(p *Push) { p.CircuitBreakerOpen = true }}, openapi.CauseTargetFails, "one a second", "cus_7|seek"},
+		{
+			"one customer's letters, one after the other", failing(500, true), changes{
+				nothingSince, func(p *Push) { p.FailedSince, p.CircuitBreakerOpen = 12, true },
+			}, openapi.CauseKeysFail, "cus_7", "",
+		},
+		{
+			"down, beside a failing customer", failing(0, false), changes{letters}, openapi.CauseTargetFails,
+			"accepted nothing", "cus_7|seek|same key|dead letter",
+		},
+		{
+			"500 for all", failing(500, true), changes{many, nothingSince, letters}, openapi.CauseTargetFails,
+			"becomes a dead letter|push pause t c", "cus_7|seek",
+		},
+		{
+			"500 for all, beside a failing customer", failing(500, true),
+			changes{many, func(p *Push) { p.CircuitBreakerOpen = true }}, openapi.CauseTargetFails, "one a second", "cus_7|seek",
+		},
 		{"503 at concurrency 1", failing(503, false), changes{serial, nothingSince}, openapi.CauseTargetFails, "", "seek"},
-		{"500 at concurrency 1", failing(500, true), changes{serial, nothingSince}, "", "later records of the partition wait|may fail for others|" + skip, ""},
-		{"429 for all", failing(429, false), changes{many, nothingSince}, openapi.CauseTargetOverloaded, "accepts nothing|--rate", "cus_7|seek"},
-		{"a rate limit", failing(429, false), changes{func(p *Push) { p.Overloaded, p.Limit, p.AcceptedPerSecond = true, 4, 19.7 }}, openapi.CauseTargetOverloaded, "about 19 requests a second|push update t c --rate 19,|4 at a time", "cus_7|seek"},
-		{"one slow process", failing(0, true), changes{healthy, func(p *Push) { p.Limit, p.AcceptedPerSecond = 2, 0.5 }}, openapi.CauseTargetOverloaded, "--rate 30/m", ""},
-		{"a failing key fills the window", failing(500, true), changes{full}, openapi.CauseWindowFull, `"big" (9,990 waiting)|all later records`, "only later"},
-		{"a busy key fills the window", failing(0, false), changes{healthy, full, starved}, openapi.CauseWindowFull, "will not help", "seek"},
+		{
+			"500 at concurrency 1", failing(500, true), changes{serial, nothingSince}, "",
+			"later records of the partition wait|may fail for others|" + skip, "",
+		},
+		{
+			"429 for all", failing(429, false), changes{many, nothingSince}, openapi.CauseTargetOverloaded,
+			"accepts nothing|--rate", "cus_7|seek",
+		},
+		{
+			"a rate limit", failing(429, false), changes{func(p *Push) {
+				p.Overloaded, p.Limit, p.AcceptedPerSecond = true, 4, 19.7
+			}}, openapi.CauseTargetOverloaded, "about 19 requests a second|push update t c --rate 19,|4 at a time", "cus_7|seek",
+		},
+		{
+			"one slow process", failing(0, true), changes{healthy, func(p *Push) { p.Limit, p.AcceptedPerSecond = 2, 0.5 }},
+			openapi.CauseTargetOverloaded, "--rate 30/m", "",
+		},
+		{
+			"a failing key fills the window", failing(500, true), changes{full}, openapi.CauseWindowFull,
+			`"big" (9,990 waiting)|all later records`, "only later",
+		},
+		{
+			"a busy key fills the window", failing(0, false), changes{healthy, full, starved}, openapi.CauseWindowFull,
+			"will not help", "seek",
+		},
 		{"a busy key", failing(0, false), changes{healthy, starved}, openapi.CauseKeyBusy, "cus_7|will not help", "push update"},
 		{"many keys fill the window", failing(0, false), changes{healthy, full}, "", "push update t c --concurrency 32", ""},
-		{"slow at concurrency 1", failing(0, false), changes{healthy, serial, starved}, "", "push update t c --concurrency 16", ""},
-		{"at its own rate", failing(0, false), changes{healthy, func(p *Push) { p.AtRateLimit, p.Rate = true, 20 }}, "", "20 requests a second", "--concurrency"},
-		{"the letter is refused", failing(400, true), changes{func(p *Push) { p.Record.DeadLetterWriteFailed = true }}, "", "dead-letter topic exists", "seek"},
+		{
+			"slow at concurrency 1", failing(0, false), changes{healthy, serial, starved}, "",
+			"push update t c --concurrency 16", "",
+		},
+		{
+			"at its own rate", failing(0, false), changes{healthy, func(p *Push) { p.AtRateLimit, p.Rate = true, 20 }},
+			"", "20 requests a second", "--concurrency",
+		},
+		{
+			"the letter is refused", failing(400, true), changes{func(p *Push) { p.Record.DeadLetterWriteFailed = true }},
+			"", "dead-letter topic exists", "seek",
+		},
 	} {
 		for _, change := range c.changes {
 			change(&c.push)
@@ -71,11 +130,13 @@ func TestDiagnose(t *testing.T) {
 		if v.Cause != c.cause {
 			t.Errorf("%s: %+v", c.name, v)
 		}
+
 		for want := range strings.SplitSeq(c.says, "|") {
 			if !strings.Contains(text, want) {
 				t.Errorf("%s lacks %q: %s", c.name, want, text)
 			}
 		}
+
 		for unwanted := range strings.SplitSeq(c.omits, "|") {
 			if unwanted != "" && strings.Contains(text, unwanted) {
 				t.Errorf("%s says %q: %s", c.name, unwanted, text)

@@ -15,6 +15,7 @@ func TestMailboxAgainstAModel(t *testing.T) {
 		offset int64
 		state  State
 	}
+
 	for seed := range uint64(20) {
 		r, d := rand.New(rand.NewPCG(seed, 0)), newDeadTopic(t, partitions)
 		model, states := map[int64]newest{}, &States{}
@@ -39,6 +40,7 @@ func TestMailboxAgainstAModel(t *testing.T) {
 					}
 				}
 			}
+
 			view := d.consumerView(states)
 			var open []*DeadLetter
 			for record := range int64(records) {
@@ -50,10 +52,12 @@ func TestMailboxAgainstAModel(t *testing.T) {
 					open = append(open, l)
 				}
 			}
+
 			if got := slices.Collect(view.Unresolved(Position{})); !slices.Equal(got, open) {
 				t.Fatalf("seed %d, step %d: %d letters are listed, and %d are open", seed, step, len(got), len(open))
 			}
 		}
+
 		if d.index.Close(); d.factory.memory.used != 0 || len(d.factory.memory.usageByPrincipal) > 0 {
 			t.Fatalf("seed %d: %d bytes were not given back", seed, d.factory.memory.used)
 		}
@@ -68,10 +72,12 @@ func TestRunsReachAcrossTheLettersOfOthers(t *testing.T) {
 		d.add(0, "other", record, 1)
 		states = d.close(states, record, Resent)
 	}
+
 	d.add(0, "c", 10, 1)
 	if got := fmt.Sprint(states.Resolved); got != "map[0:[{0 18 1}]]" {
 		t.Errorf("runs %s", got)
 	}
+
 	d.trim(0, 19)
 	if got := fmt.Sprint(d.close(states, 10, Dismissed).Resolved); got != "map[0:[{20 20 2}]]" {
 		t.Errorf("after a trim: runs %s", got)

@@ -23,7 +23,8 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, origin string) {
 		h, ok := Parse([]batch.Header{{Name: headerOrigin, Value: origin}})
-		if again, _ := Parse(h.Wrap(batch.Record{}).Headers); ok && (again != h || h.Original.Offset < 0 || h.Original.Partition >= store.MaxPartitions) {
+		if again, _ := Parse(h.Wrap(batch.Record{}).Headers); ok &&
+			(again != h || h.Original.Offset < 0 || h.Original.Partition >= store.MaxPartitions) {
 			t.Errorf("%q is %+v, and then %+v", origin, h, again)
 		}
 	})

@@ -38,7 +38,9 @@ func (d *deadTopic) add(partition int, consumer string, first, count int64) int6
 		h := Headers{Topic: "t", Original: Position{Offset: offset}, Consumer: consumer}
 		b.Add(new(h.Wrap(batch.Record{})))
 	}
-	acks, err := d.engine.Commit(d.t.Context(), store.Unit{Appends: []store.Append{{Partition: store.Partition{Topic: "dead", Number: partition}, Batch: b.Build()}}})
+	acks, err := d.engine.Commit(d.t.Context(), store.Unit{Appends: []store.Append{{
+		Partition: store.Partition{Topic: "dead", Number: partition}, Batch: b.Build(),
+	}}})
 	if err != nil {
 		d.t.Fatal(err)
 	}

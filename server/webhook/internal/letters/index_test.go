@@ -13,11 +13,13 @@ func TestIndexKeepsTheFirstLetters(t *testing.T) {
 	if view := d.consumerView(nil); !view.Complete() {
 		t.Error("the list is incomplete at the limit")
 	}
+
 	d.add(0, "c", MaxDeadLetters, 1)
 	full := d.consumerView(nil)
 	if _, why := full.snapshot.Incomplete(); !errors.Is(why, ErrTooMany) || d.consumerView(nil) != full {
 		t.Errorf("beyond the limit: %v", why)
 	}
+
 	d.trim(0, 1)
 	view := d.consumerView(nil)
 	if open, _ := view.Count(); !view.Complete() || open != MaxDeadLetters {

@@ -58,6 +58,7 @@ func TestPollingLastsWhileAConsumerMayHaveDeadLetters(t *testing.T) {
 		if first, second := w.BeginPolling(), w.BeginPolling(); !first || second {
 			t.Fatalf("the first caller begins: %v, the second: %v", first, second)
 		}
+
 		used := w.EnsureIndex("dead", "")
 		w.EnsureIndex("unused", "")
 		if !w.CloseUnusedIndexes() || w.Index("dead") != used || w.Index("unused") != nil {

@@ -79,12 +79,15 @@ func TestOutageRunsFromStopToStart(t *testing.T) {
 		if got := s.List(s.t.Context(), s.source.TopicID); len(got) > 0 {
 			s.t.Fatalf("a healthy server has the outages %+v", got)
 		}
+
 		s.Stop(s.t.Context())
 		stopped := time.Now()
 		s.restartAfter(time.Minute)
 		s.expectOutageSince(stopped)
+
 		for later, level := range map[time.Duration]string{0: "attention", attentionPeriod: "over"} {
-			if f := s.Findings(s.t.Context(), time.Now().Add(later)); len(f) != 1 || f[0].Level != level || !strings.Contains(f[0].Sentence, `topic "t"`) {
+			if f := s.Findings(s.t.Context(), time.Now().Add(later)); len(f) != 1 || f[0].Level != level ||
+				!strings.Contains(f[0].Sentence, `topic "t"`) {
 				s.t.Errorf("after %v, the findings are %+v", later, f)
 			}
 		}
@@ -121,7 +124,8 @@ func TestFullListMergesOutagesInsteadOfDroppingThem(t *testing.T) {
 		from := long.To + (i+1)*time.Minute.Milliseconds()
 		list = prependOutage(list, outage{From: from, To: from + 1000})
 	}
-	if len(list) != maxOutages || list[maxOutages-1] != long || slices.ContainsFunc(list[:maxOutages-1], func(o outage) bool { return !o.isShort() }) {
+	if len(list) != maxOutages || list[maxOutages-1] != long ||
+		slices.ContainsFunc(list[:maxOutages-1], func(o outage) bool { return !o.isShort() }) {
 		t.Errorf("the list is %+v", list)
 	}
 }

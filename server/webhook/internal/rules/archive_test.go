@@ -29,6 +29,7 @@ func newFixture(t *testing.T, shared bool) *fixture {
 	f := &fixture{t: t, key: settings.KeyOf(&topic, "c"), nowMs: 1000}
 	f.must(err)
 	f.stored = settings.New(func() store.Engine { return engine }, func([]store.Setting) {})
+
 	f.Archive = NewArchive(f.stored, Config{
 		Now: func() time.Time { return time.UnixMilli(f.nowMs) }, Shared: shared,
 		Current: func(string, string) (Rules, bool) {
@@ -38,6 +39,7 @@ func newFixture(t *testing.T, shared bool) *fixture {
 			return *f.push, true
 		},
 	})
+
 	return f
 }
 
@@ -100,6 +102,7 @@ func TestHistoryIsLimited(t *testing.T) {
 		f.nowMs++
 		f.must(f.AddFormerDeadLetterTopic(t.Context(), f.key, "dead"))
 	}
+
 	if h := f.history(); len(h.Former) != maxHistoryEntries || h.ForgottenUntil != 1002 {
 		t.Fatalf("the history is %+v", h)
 	}
