@@ -21,7 +21,7 @@ func TestLargeBatchesAreCompressed(t *testing.T) {
 	}
 	defer withoutCompression.Close()
 
-	p := store.Partition{Topic: create(t, s, 1)}
+	p := store.Partition{Topic: createTopic(t, s, 1)}
 	repetitive := strings.Repeat("order.created ", 1000)
 	tests := []struct {
 		name, value string
@@ -34,7 +34,7 @@ func TestLargeBatchesAreCompressed(t *testing.T) {
 		{"switched off", repetitive, withoutCompression, kgo.CodecNone},
 	}
 	for _, test := range tests {
-		if _, err := withKey(t, test.through, p, test.name, test.value); err != nil {
+		if _, err := appendWithKey(t, test.through, p, test.name, test.value); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -61,7 +61,7 @@ func TestLargeBatchesAreCompressed(t *testing.T) {
 			t.Errorf("%s: a Kafka client reads %.40q, want %.40q", test.name, got[i].Value, test.value)
 		}
 	}
-	if _, err := withKey(t, s, p, "large", repetitive+"!"); store.CodeOf(err) != store.CodeKeyReused {
+	if _, err := appendWithKey(t, s, p, "large", repetitive+"!"); store.CodeOf(err) != store.CodeKeyReused {
 		t.Errorf("the key of a compressed batch with other content got %v, want key-reused", err)
 	}
 }

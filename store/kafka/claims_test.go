@@ -18,14 +18,14 @@ import (
 // A member waits while another one holds the only partition, which grows.
 func TestClaimOfHeldPartition(t *testing.T) {
 	s := open(t)
-	p := store.Partition{Topic: create(t, s, 1)}
-	if _, err := withKey(t, s, p, "first", "x"); err != nil {
+	p := store.Partition{Topic: createTopic(t, s, 1)}
+	if _, err := appendWithKey(t, s, p, "first", "x"); err != nil {
 		t.Fatal(err)
 	}
 
 	claim := store.Claim{Topic: p.Topic, Consumer: p.Topic, Member: "a", MaxPartitions: 1, TTL: time.Minute}
 	if got, err := s.Claim(t.Context(), claim); err != nil || len(got) != 1 {
-		t.Fatalf("%+v, %v", got, err)
+		t.Fatalf("the first member's Claim = %+v, %v; want one lease", got, err)
 	}
 
 	claim.Member = "b"
@@ -34,25 +34,25 @@ func TestClaimOfHeldPartition(t *testing.T) {
 		var grows sync.WaitGroup
 		grows.Go(func() {
 			time.Sleep(100 * time.Millisecond) // the claim is waiting then
-			if _, err := withKey(t, s, p, fmt.Sprint(i), "y"); err != nil {
+			if _, err := appendWithKey(t, s, p, fmt.Sprint(i), "y"); err != nil {
 				t.Error(err)
 			}
 		})
 
 		if got, err := s.Claim(ctx, claim); err != nil || len(got) != 0 {
-			t.Errorf("claim %d: %+v, %v", i, got, err)
+			t.Errorf("claim %d of the second member got %+v, %v; want no lease and no error", i, got, err)
 		}
 		grows.Wait()
 		cancel()
 	}
 }
 
-// If a claim ends while another server aborts its transaction, as when a server is stopped, it returns only leases that
-// are saved.
+// If a claim is cancelled while another gateway aborts its transaction, as when a gateway is stopped, it returns only
+// leases that are saved.
 func TestClaimEndsWhileItIsAborted(t *testing.T) {
 	s, other := open(t), open(t)
-	p := store.Partition{Topic: create(t, s, 1)}
-	if _, err := withKey(t, s, p, "first", "x"); err != nil {
+	p := store.Partition{Topic: createTopic(t, s, 1)}
+	if _, err := appendWithKey(t, s, p, "first", "x"); err != nil {
 		t.Fatal(err)
 	}
 
@@ -75,17 +75,18 @@ func TestClaimEndsWhileItIsAborted(t *testing.T) {
 		if err != nil || len(got) == 0 {
 			continue
 		}
-		now, err := s.Consumer(t.Context(), p.Topic, p.Topic)
-		if err != nil || now.Partitions[0].Generation != got[0].Generation {
-			t.Fatalf("generation %d is not saved: %+v, %v", got[0].Generation, now, err)
+
+		saved, err := s.Consumer(t.Context(), p.Topic, p.Topic)
+		if err != nil || saved.Partitions[0].Generation != got[0].Generation {
+			t.Fatalf("Consumer = %+v, %v; want the claimed generation %d", saved, err, got[0].Generation)
 		}
 	}
 }
 
-// What is known about a key and a consumer ends with the topic.
-func TestTopicIsReplaced(t *testing.T) {
+// The saved result of a transaction is valid only for the topics that it was stored in, not for recreated ones.
+func TestTransactionResultEndsWithItsTopic(t *testing.T) {
 	s, unaware := open(t), open(t)
-	topics := []string{create(t, s, 1), create(t, s, 1)}
+	topics := []string{createTopic(t, s, 1), createTopic(t, s, 1)}
 	both := func(key string) store.Unit {
 		u := transaction(key, topics[0], 0)
 		u.Appends = append(u.Appends, transaction(key, topics[1], 0).Appends...)
@@ -105,13 +106,13 @@ func TestTopicIsReplaced(t *testing.T) {
 		}
 
 		if _, err := unaware.Commit(t.Context(), next); err != nil {
-			t.Error(err)
+			t.Errorf("a gateway that still knows the old topic got %v, want success", err)
 		}
 		if acks, err := s.Commit(t.Context(), next); err != nil || !acks[0].Duplicate {
-			t.Errorf("a server that still knew the old topic has stored this, but the repeat gets %+v, %v", acks, err)
+			t.Errorf("the retry of a write to the new topic got %+v, %v; want a duplicate", acks, err)
 		}
 		if acks, err := s.Commit(t.Context(), u); store.CodeOf(err) != store.CodeKeyReused {
-			t.Errorf("the new topic is empty, but the repeat gets %+v, %v", acks, err)
+			t.Errorf("the retry of a write to the old topic got %+v, %v; want key-reused", acks, err)
 		}
 	}
 }
@@ -120,8 +121,8 @@ func TestTopicIsReplaced(t *testing.T) {
 // over.
 func TestGroupOfAKafkaProgram(t *testing.T) {
 	s := open(t)
-	p := store.Partition{Topic: create(t, s, 1)}
-	if _, err := withKey(t, s, p, "first", "x"); err != nil {
+	p := store.Partition{Topic: createTopic(t, s, 1)}
+	if _, err := appendWithKey(t, s, p, "first", "x"); err != nil {
 		t.Fatal(err)
 	}
 
@@ -146,38 +147,41 @@ func TestGroupOfAKafkaProgram(t *testing.T) {
 	}
 
 	if got := rewind(true); got != store.CodeInvalidArgument {
-		t.Errorf("while the program runs: %q", got)
-	}
-	program.Close()
-	if got := rewind(true); got != store.CodeInvalidArgument {
-		t.Errorf("a group whose positions would expire while they are in use: %q", got)
+		t.Errorf("a rewind while the program runs got the code %q, want invalid-argument", got)
 	}
 
+	program.Close()
+	if got := rewind(true); got != store.CodeInvalidArgument {
+		t.Errorf("a rewind of a group whose offsets would expire while in use got the code %q, want invalid-argument", got)
+	}
+
+	// Recreate the group, as a program does that commits without joining.
 	admin, at := s.Admin(), kadm.Offsets{}
 	at.AddOffset(p.Topic, 0, 1, -1)
 	_, errDelete := admin.DeleteGroup(t.Context(), p.Topic)
-	if err := errors.Join(errDelete, admin.CommitAllOffsets(t.Context(), p.Topic, at)); err != nil { // like a program that does not join
+	if err := errors.Join(errDelete, admin.CommitAllOffsets(t.Context(), p.Topic, at)); err != nil {
 		t.Fatal(err)
 	}
+
 	if got := rewind(false); got != store.CodeForbidden {
-		t.Errorf("not an admin: %q", got)
+		t.Errorf("a rewind without admin rights got the code %q, want forbidden", got)
 	}
 	if got := rewind(true); got != "" {
-		t.Errorf("an admin: %q", got)
+		t.Errorf("an admin's rewind got the code %q, want success", got)
 	}
 
 	claim := store.Claim{
 		Topic: p.Topic, Consumer: p.Topic, Principal: "somebody", Member: "a", MaxPartitions: 1, TTL: time.Minute,
 	}
 	if got, err := s.Claim(t.Context(), claim); err != nil || len(got) != 1 || got[0].NextOffset != 0 {
-		t.Errorf("handed over: %+v, %v", got, err)
+		t.Errorf("after the handover, Claim = %+v, %v; want one lease at offset 0", got, err)
 	}
 }
 
 // A claim on one server does not abort the transaction of another worker on another server.
 func TestClaimWaitsForOtherServers(t *testing.T) {
 	s, other := open(t), open(t)
-	topic := create(t, s, 1)
+	topic := createTopic(t, s, 1)
 	claimed := make(chan error, 1)
 	u := store.Unit{Positions: []store.PositionCommit{{Partition: store.Partition{Topic: topic}, Consumer: topic}}}
 	if _, err := s.Commit(t.Context(), u); err != nil { // Kafka lists only offsets that exist
@@ -189,8 +193,9 @@ func TestClaimWaitsForOtherServers(t *testing.T) {
 			_, err := other.Claim(t.Context(), store.Claim{Topic: topic, Consumer: topic, Member: "m"})
 			claimed <- err
 		}()
-		if time.Sleep(time.Second); len(claimed) > 0 {
-			return errors.New("the claim has not waited")
+		time.Sleep(time.Second)
+		if len(claimed) > 0 {
+			return errors.New("the claim returned during the open transaction, want it to wait")
 		}
 		return nil
 	})
@@ -202,7 +207,7 @@ func TestClaimWaitsForOtherServers(t *testing.T) {
 	select {
 	case err := <-claimed:
 		if err != nil {
-			t.Error(err)
+			t.Errorf("Claim = %v, want success once the transaction has ended", err)
 		}
 	case <-time.After(time.Minute):
 		t.Error("the claim was never made, or still waits")

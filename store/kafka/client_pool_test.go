@@ -20,7 +20,8 @@ func setQuota(t *testing.T, name string, bytesPerSecond float64) {
 	alter := func(op kadm.AlterClientQuotaOp) {
 		entity := kadm.ClientQuotaEntity{{Type: "client-id", Name: new("oncelog")}}
 		entry := kadm.AlterClientQuotaEntry{Entity: entity, Ops: []kadm.AlterClientQuotaOp{op}}
-		if _, err := admin.AlterClientQuotas(context.WithoutCancel(t.Context()), []kadm.AlterClientQuotaEntry{entry}); err != nil {
+		ctx := context.WithoutCancel(t.Context())
+		if _, err := admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{entry}); err != nil {
 			t.Error(err)
 		}
 	}
@@ -40,8 +41,8 @@ func hasBeenThrottled(s *kafka.Store) bool {
 
 func TestQuotaForProducersLeavesReadsAlone(t *testing.T) {
 	s := open(t)
-	busy, quiet := store.Partition{Topic: create(t, s, 1)}, store.Partition{Topic: create(t, s, 1)}
-	if _, err := withKey(t, s, quiet, "key", "x"); err != nil {
+	busy, quiet := store.Partition{Topic: createTopic(t, s, 1)}, store.Partition{Topic: createTopic(t, s, 1)}
+	if _, err := appendWithKey(t, s, quiet, "key", "x"); err != nil {
 		t.Fatal(err)
 	}
 	setQuota(t, "producer_byte_rate", 64<<10)
@@ -52,11 +53,12 @@ func TestQuotaForProducersLeavesReadsAlone(t *testing.T) {
 	defer stop()
 	senders.Go(func() {
 		for i := 0; sending.Err() == nil; i++ {
-			_, _ = withKey(t, s, busy, fmt.Sprint(i), incompressibleText(500_000))
+			_, _ = appendWithKey(t, s, busy, fmt.Sprint(i), incompressibleText(500_000))
 		}
 	})
 	for !hasBeenThrottled(s) {
-		if time.Sleep(10 * time.Millisecond); sending.Err() != nil {
+		time.Sleep(10 * time.Millisecond)
+		if sending.Err() != nil {
 			t.Fatal("the metric shows no throttled time after a minute above the quota")
 		}
 	}
@@ -66,7 +68,7 @@ func TestQuotaForProducersLeavesReadsAlone(t *testing.T) {
 		if _, err := s.Topic(t.Context(), quiet.Topic); err != nil {
 			t.Errorf("a lookup got %v, want success", err)
 		}
-		if got := values(t, s, quiet); len(got) != 1 {
+		if got := readValues(t, s, quiet); len(got) != 1 {
 			t.Errorf("a read got %q, want one record", got)
 		}
 	}
@@ -75,10 +77,10 @@ func TestQuotaForProducersLeavesReadsAlone(t *testing.T) {
 // The response to a throttled Fetch is empty. That must neither fail the read nor make it look for a new leader.
 func TestThrottledFetchIsRepeated(t *testing.T) {
 	s := open(t)
-	p := store.Partition{Topic: create(t, s, 1)}
+	p := store.Partition{Topic: createTopic(t, s, 1)}
 	const records = 6
 	for i := range records {
-		if _, err := withKey(t, s, p, fmt.Sprint(i), incompressibleText(600_000)); err != nil {
+		if _, err := appendWithKey(t, s, p, fmt.Sprint(i), incompressibleText(600_000)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -86,7 +88,7 @@ func TestThrottledFetchIsRepeated(t *testing.T) {
 
 	for range 10 {
 		reader := open(t) // a gateway that has no fetched records in memory
-		if got := values(t, reader, p); len(got) != records {
+		if got := readValues(t, reader, p); len(got) != records {
 			t.Fatalf("a read got %d records, want %d", len(got), records)
 		}
 		if hasBeenThrottled(reader) {

@@ -26,7 +26,7 @@ func TestMonitoringCostDoesNotGrowWithTheTopics(t *testing.T) {
 	setup := open(t)
 	var topics []string
 	for i := range 10 {
-		topic := create(t, setup, 3)
+		topic := createTopic(t, setup, 3)
 		topics = append(topics, topic)
 		appendBatches(t, setup, store.Partition{Topic: topic}, slices.Repeat([]string{"x"}, i+1)...)
 		commitNatively(t, setup, topic, topic, 1)
@@ -35,7 +35,9 @@ func TestMonitoringCostDoesNotGrowWithTheTopics(t *testing.T) {
 	brokerCount := int64(len(brokers(t)))
 
 	lags := map[string]int64{}
-	err := s.EachConsumer(t.Context(), func(topic *store.Topic, c *store.Consumer) { lags[topic.Name] = c.Partitions[0].Lag })
+	err := s.EachConsumer(t.Context(), func(topic *store.Topic, c *store.Consumer) {
+		lags[topic.Name] = c.Partitions[0].Lag
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +65,7 @@ func TestMonitoringCostDoesNotGrowWithTheTopics(t *testing.T) {
 
 func TestBoundsOfAWholeTopicTakeTwoRequestsForEachBroker(t *testing.T) {
 	s, requests := openCounted(t)
-	topic := create(t, s, 30)
+	topic := createTopic(t, s, 30)
 	for i := range 30 { // each leader has also taken up its partition after this
 		appendBatches(t, s, store.Partition{Topic: topic, Number: i}, slices.Repeat([]string{"x"}, 1+i%2)...)
 	}
@@ -81,7 +83,7 @@ func TestBoundsOfAWholeTopicTakeTwoRequestsForEachBroker(t *testing.T) {
 
 func TestGroupThatCannotBeNamedIsNeitherListedNorCounted(t *testing.T) {
 	s := open(t)
-	topic := create(t, s, 1)
+	topic := createTopic(t, s, 1)
 	commitNatively(t, s, topic, topic, 0)
 	commitNatively(t, s, fmt.Sprint(topic, "/eu"), topic, 0)
 

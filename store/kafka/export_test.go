@@ -28,29 +28,32 @@ func (s *Store) SaveName(ctx context.Context, id, epoch int64, p store.Partition
 		t.stageState(func(ctx context.Context) error { return t.saveNamedProducer(ctx, &n, p) })
 		return err
 	}
-	return s.runTransaction(ctx, groupIDForNamedProducer(id), &transactionJob{unit: &store.Unit{}, decide: decide, alone: true})
+
+	job := &transactionJob{unit: &store.Unit{}, decide: decide, alone: true}
+	return s.runTransaction(ctx, groupIDForNamedProducer(id), job)
 }
 
-// Seeds returns the number of seeds of a client for coordinators.
-func (s *Store) Seeds() int {
+// SeedCount returns the number of seed brokers that a coordinator client has.
+func (s *Store) SeedCount() int {
 	client, _ := s.clients.coordinators.acquire()
 	defer client.release()
 	return len(client.SeedBrokers())
 }
 
-// fill takes all the room of a principal at a gate, until release is called.
-func fill(g *fair.Gate, principal, lane string, size int64) (release func()) {
+// fillGate takes a principal's whole capacity at a gate, until release is called.
+func fillGate(g *fair.Gate, principal, lane string, size int64) (release func()) {
 	pass, _ := g.EnterLane(context.Background(), principal, lane, size)
 	return pass.Leave
 }
 
-// FillRequests lets the requests of a principal wait.
-func (s *Store) FillRequests(principal string) (release func()) {
-	return fill(s.requestGate, principal, "", maxRequestsPerPrincipal)
+// BlockRequests makes the requests of a principal wait until release is called.
+func (s *Store) BlockRequests(principal string) (release func()) {
+	return fillGate(s.requestGate, principal, "", maxRequestsPerPrincipal)
 }
 
-// Renew acts as if the clients for coordinators had sent n more requests, and reports whether they were replaced.
-func (s *Store) Renew(ctx context.Context, n int64) bool {
+// AgeCoordinatorClients acts as if the coordinator clients had sent n more requests, and reports whether they were
+// replaced.
+func (s *Store) AgeCoordinatorClients(ctx context.Context, n int64) bool {
 	pool := &s.clients.coordinators
 	client, _ := pool.acquire()
 	client.release()
@@ -63,61 +66,69 @@ func (s *Store) Renew(ctx context.Context, n int64) bool {
 	return !slices.Contains(pool.all(), client.Client)
 }
 
-var Majority = pickBrokerListByMajority
+// PickBrokerListByMajority returns the list of brokers that the majority reports.
+var PickBrokerListByMajority = pickBrokerListByMajority
 
+// Brokers maps the IDs of brokers to their addresses.
 type Brokers = brokerAddresses
 
-// LoseTouch makes all later votes fail. Other requests still reach the brokers.
-func (s *Store) LoseTouch() { s.clients.vote.Close() }
+// FailVotes makes all later votes of the brokers fail. Other requests still reach them.
+func (s *Store) FailVotes() { s.clients.vote.Close() }
 
-// LeaderIsGone acts as if the cached leader of the first partition had left the cluster.
-func (s *Store) LeaderIsGone(name string) {
+// SimulateDepartedLeader acts as if the cached leader of the first partition had left the cluster.
+func (s *Store) SimulateDepartedLeader(name string) {
 	s.topics.getIfLoadedAfter(name, time.Time{}).leaders[0].broker = 99
 }
 
-// LeaderIsBroken acts as if the cached leader of the first partition were alive, but failed with an unclear error.
-func (s *Store) LeaderIsBroken(name string) {
-	s.LeaderIsGone(name)
+// SimulateBrokenLeader acts as if the cached leader of the first partition were alive, but failed with an unclear
+// error.
+func (s *Store) SimulateBrokenLeader(name string) {
+	s.SimulateDepartedLeader(name)
 	last := *s.lastPing.Load()
 	last.live = maps.Clone(last.live)
 	last.live[99] = "broken"
 	s.lastPing.Store(&last)
 }
 
-// JustLoaded acts as if the cached metadata of a topic were new.
-func (s *Store) JustLoaded(name string) {
+// MarkMetadataFresh acts as if the cached metadata of a topic had just been loaded.
+func (s *Store) MarkMetadataFresh(name string) {
 	s.topics.getIfLoadedAfter(name, time.Time{}).loadedAt = time.Now()
 }
 
-// Votes returns the results of votes on the leader, id and size of a topic and on a coordinator, after adding off to each.
-func (s *Store) Votes(ctx context.Context, name string, off int32) ([]error, error) {
-	t, errTopic := s.lookupTopic(ctx, name, 0)
-	v, err := s.fetchGroupOffsetsSnapshot(ctx, name, "", false)
+// ConfirmSkewedMetadata asks the brokers to confirm a topic's leader epoch, ID and partition count, and the coordinator
+// of the group with its name, after adding skew to each. It returns the four results.
+func (s *Store) ConfirmSkewedMetadata(ctx context.Context, name string, skew int32) ([]error, error) {
+	topic, errTopic := s.lookupTopic(ctx, name, 0)
+	group, err := s.fetchGroupOffsetsSnapshot(ctx, name, "", false)
 	if err := errors.Join(errTopic, err); err != nil {
 		return nil, err
 	}
-	l, id := t.leaders[0], t.id
-	l.epoch += off
-	id[0] += byte(off)
+
+	leader, id := topic.leaders[0], topic.id
+	leader.epoch += skew
+	id[0] += byte(skew)
 	return []error{
-		l.confirmLeadership(ctx), s.confirmTopicMetadata(ctx, name, id, t.Partitions),
-		s.confirmTopicMetadata(ctx, name, t.id, t.Partitions+int(off)), s.confirmCoordinator(ctx, v.broker+off, name),
+		leader.confirmLeadership(ctx),
+		s.confirmTopicMetadata(ctx, name, id, topic.Partitions),
+		s.confirmTopicMetadata(ctx, name, topic.id, topic.Partitions+int(skew)),
+		s.confirmCoordinator(ctx, group.broker+skew, name),
 	}, nil
 }
 
-// FillLookUps is the same as FillRequests for look-ups of topics.
-func (s *Store) FillLookUps(principal string) (release func()) {
-	return fill(s.metadataGate, principal, "", maxRequestsPerPrincipal)
+// BlockTopicLookups makes a principal's lookups of topics wait until release is called.
+func (s *Store) BlockTopicLookups(principal string) (release func()) {
+	return fillGate(s.metadataGate, principal, "", maxRequestsPerPrincipal)
 }
 
-// FillLargeAnswers is the same for the large answers in the first partition of a topic.
-func (s *Store) FillLargeAnswers(principal, name string) (release func()) {
-	return fill(s.largeResponseGate, principal,
-		strconv.Itoa(int(s.topics.getIfLoadedAfter(name, time.Time{}).leaders[0].broker)), maxLargeResponsesPerPrincipal)
+// BlockLargeResponses makes a principal's requests for large responses wait until release is called, if they go
+// to the leader of the topic's first partition.
+func (s *Store) BlockLargeResponses(principal, name string) (release func()) {
+	broker := s.topics.getIfLoadedAfter(name, time.Time{}).leaders[0].broker
+	return fillGate(s.largeResponseGate, principal, strconv.Itoa(int(broker)), maxLargeResponsesPerPrincipal)
 }
 
-// OpenVia is Open with other connections.
-func OpenVia(
+// OpenWithDialer is like Open, but connects to the brokers with dial.
+func OpenWithDialer(
 	ctx context.Context, o Options, dial func(ctx context.Context, network, address string) (net.Conn, error),
 ) (*Store, error) {
 	return open(ctx, &o, kgo.Dialer(dial))

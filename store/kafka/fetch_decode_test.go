@@ -37,8 +37,8 @@ func TestHighWatermarkOfAFetch(t *testing.T) {
 		"the batch lies behind an open transaction":     {highWatermark, 3, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			answer := kmsg.FetchResponseTopicPartition{LastStableOffset: c.reported, RecordBatches: batchAt(7)}
-			got, err := indexFetch(&answer, 7, c.upTo)
+			response := kmsg.FetchResponseTopicPartition{LastStableOffset: c.reported, RecordBatches: batchAt(7)}
+			got, err := indexFetch(&response, 7, c.upTo)
 			if err != nil || len(got.batches) != 1 || got.next != 8 || got.bounds.HighWatermark != c.want {
 				t.Errorf("%d batches, next %d, high watermark %d, %v; want 1, 8, %d",
 					len(got.batches), got.next, got.bounds.HighWatermark, err, c.want)
@@ -108,7 +108,8 @@ func FuzzIndexFetch(f *testing.F) {
 			indexed += len(b.encoded)
 		}
 		if indexed > len(batches) || got.next < 0 {
-			t.Fatalf("%d of %d bytes are indexed, up to offset %d", indexed, len(batches), got.next)
+			t.Fatalf("%d of %d bytes are indexed, up to offset %d; want no more than all, and no negative offset",
+				indexed, len(batches), got.next)
 		}
 		_, _ = got.decodeAll() // must not panic
 	})

@@ -20,23 +20,25 @@ import (
 	"github.com/oncelog/oncelog/store/storetest"
 )
 
-// behind is a connection on which a group can seem to be empty once, as at a broker that was cut off before its first write.
-type behind struct {
+// A staleOffsetsConn can make a group seem empty once, as it would at a broker that was cut off before the group's
+// first write.
+type staleOffsetsConn struct {
 	net.Conn
 	armed *atomic.Bool
 }
 
-func (c behind) Write(b []byte) (int, error) {
+func (c staleOffsetsConn) Write(b []byte) (int, error) {
 	if kmsg.Key(binary.BigEndian.Uint16(b[4:])) == kmsg.OffsetFetch && c.armed.Swap(false) {
-		b = bytes.Replace(b, []byte("oncelog-"), []byte("pOcelog-"), 1) // the same hash in Java, and so the same coordinator
+		// The other name has the same hash in Java, and so the same coordinator.
+		b = bytes.Replace(b, []byte("oncelog-"), []byte("pOcelog-"), 1)
 	}
 	return c.Conn.Write(b)
 }
 
-// byKeyAndName returns a transaction with a key, and an append of a named producer.
-func byKeyAndName(t *testing.T, s *kafka.Store) map[string]store.Unit {
+// keyedAndNamedWrites returns a transaction with a key, and an append of a named producer.
+func keyedAndNamedWrites(t *testing.T, s *kafka.Store) map[string]store.Unit {
 	t.Helper()
-	topic := create(t, s, 3)
+	topic := createTopic(t, s, 3)
 	n, _, err := s.ClaimName(t.Context(), topic, "")
 	if err != nil {
 		t.Fatal(err)
@@ -48,62 +50,76 @@ func byKeyAndName(t *testing.T, s *kafka.Store) map[string]store.Unit {
 	return map[string]store.Unit{"key": transaction(topic, topic, 0, 1), "name": {Appends: []store.Append{named}}}
 }
 
-// A repeat is neither stored again nor refused because a broker has answered with old offsets.
-func TestOldOffsets(t *testing.T) {
+// A retry is neither stored again nor refused because a broker has responded with stale group offsets.
+func TestRetryIgnoresStaleGroupOffsets(t *testing.T) {
 	var armed atomic.Bool
-	s := openWrapped(t, func(c net.Conn) net.Conn { return behind{c, &armed} })
-	for by, u := range byKeyAndName(t, s) {
+	s := openWrapped(t, func(c net.Conn) net.Conn { return staleOffsetsConn{c, &armed} })
+	for by, u := range keyedAndNamedWrites(t, s) {
 		if _, err := s.Commit(t.Context(), u); err != nil {
 			t.Fatal(err)
 		}
+
 		u.Caller = caller(sync.OnceValue(func() error { armed.Store(true); return nil }))
 		acks, err := s.Commit(t.Context(), u)
-		if got := recordsAt(t, s, u.Appends[0].Partition); err != nil || !acks[0].Duplicate || len(got) != 2 || armed.Load() {
-			t.Errorf("by %s: %+v, %v; stored: %v", by, acks, err, got)
+
+		if err != nil || !acks[0].Duplicate {
+			t.Errorf("by %s: the retry got %+v, %v; want a duplicate", by, acks, err)
+		}
+		if got := valuesByOffset(t, s, u.Appends[0].Partition); len(got) != 2 {
+			t.Errorf("by %s: the partition has %v, want 2 records", by, got)
+		}
+		if armed.Load() {
+			t.Errorf("by %s: the retry sent no OffsetFetch, want one that gets a stale response", by)
 		}
 	}
 }
 
-// Whoever wants to know what became of an append gets no answer while its transaction is open.
+// A lookup of a named producer gets no response while one of its transactions is open.
 func TestLookUpWaitsForATransaction(t *testing.T) {
 	s := open(t)
-	u := byKeyAndName(t, s)["name"]
+	u := keyedAndNamedWrites(t, s)["name"]
 	if _, err := s.Commit(t.Context(), u); err != nil {
 		t.Fatal(err)
 	}
 
-	var lookUp error
+	var errLookup error
 	u.Appends[0].Producer.BaseSeq = 2
 	u.Caller = beforeCommit(func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
 		defer cancel()
-		_, lookUp = s.Producer(ctx, u.Appends[0].Producer.ID)
+		_, errLookup = s.Producer(ctx, u.Appends[0].Producer.ID)
 		return nil
 	})
 
-	if _, err := s.Commit(t.Context(), u); err != nil || !errors.Is(lookUp, context.DeadlineExceeded) {
-		t.Errorf("append: %v; look-up: %v", err, lookUp)
+	if _, err := s.Commit(t.Context(), u); err != nil {
+		t.Errorf("Commit = %v, want success", err)
+	}
+	if !errors.Is(errLookup, context.DeadlineExceeded) {
+		t.Errorf("the lookup during the transaction got %v, want it to wait until its deadline", errLookup)
 	}
 }
 
-// A broker that has just come back counts as alive, so a vote has to be about what it has said.
-func TestOldMetadata(t *testing.T) {
+// A broker that has just come back counts as alive, so a vote must confirm the metadata that it has reported.
+func TestVotesRejectStaleMetadata(t *testing.T) {
 	s := open(t)
-	p := store.Partition{Topic: create(t, s, 1)}
-	if _, err := withKey(t, s, p, "key", "a"); err != nil { // now all replicas exist
+	p := store.Partition{Topic: createTopic(t, s, 1)}
+	if _, err := appendWithKey(t, s, p, "key", "a"); err != nil { // now all replicas exist
 		t.Fatal(err)
 	}
-	for off := range int32(2) {
-		results, err := s.Votes(t.Context(), p.Topic, off)
-		if err != nil || slices.ContainsFunc(results, func(err error) bool { return (err == nil) != (off == 0) }) {
-			t.Errorf("off by %d: %v, %v", off, results, err)
+
+	for skew := range int32(2) {
+		results, err := s.ConfirmSkewedMetadata(t.Context(), p.Topic, skew)
+		wantConfirmed := skew == 0
+		if err != nil || slices.ContainsFunc(results, func(err error) bool { return (err == nil) != wantConfirmed }) {
+			t.Errorf("skew %d: the votes got %v, %v; want confirmed = %t for each", skew, results, err, wantConfirmed)
 		}
 	}
 }
 
-func TestRewrittenJSON(t *testing.T) {
+// A retry whose JSON is only formatted differently is a duplicate. One with another value or form is refused.
+func TestRetryWithReformattedJSONIsADuplicate(t *testing.T) {
 	s := open(t)
-	for by, u := range byKeyAndName(t, s) {
+	for by, u := range keyedAndNamedWrites(t, s) {
 		send := func(form batch.Form, value string) ([]store.Ack, error) {
 			var b batch.Builder
 			b.Add(new(record(form, value)))
@@ -113,14 +129,15 @@ func TestRewrittenJSON(t *testing.T) {
 
 		for i, value := range []string{`{"a":1,"b":2}`, `{"b":2.0, "a":1}`} {
 			if acks, err := send(batch.FormJSON, value); err != nil || acks[0].Duplicate != (i > 0) {
-				t.Errorf("by %s, %s: %+v, %v", by, value, acks, err)
+				t.Errorf("by %s: %s got %+v, %v; want Duplicate = %t", by, value, acks, err, i > 0)
 			}
 		}
 
-		for form, value := range map[batch.Form]string{batch.FormJSON: `{"a":1,"b":3}`, batch.FormText: `{"b":2,"a":1}`} {
-			if _, err := send(form, value); store.CodeOf(err) != store.CodeKeyReused &&
-				store.CodeOf(err) != store.CodeSequenceReused {
-				t.Errorf("by %s, %s: %v", by, value, err)
+		changed := map[batch.Form]string{batch.FormJSON: `{"a":1,"b":3}`, batch.FormText: `{"b":2,"a":1}`}
+		for form, value := range changed {
+			_, err := send(form, value)
+			if code := store.CodeOf(err); code != store.CodeKeyReused && code != store.CodeSequenceReused {
+				t.Errorf("by %s: %s got %v, want key-reused or sequence-reused", by, value, err)
 			}
 		}
 	}

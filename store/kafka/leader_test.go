@@ -8,17 +8,19 @@ import (
 )
 
 // A batch without a producer is not repeated after an unclear error, so it must not go to a broker that has left.
-func TestLeaderHasLeft(t *testing.T) {
+func TestAppendAvoidsALeaderThatHasLeft(t *testing.T) {
 	s := open(t)
-	p := store.Partition{Topic: create(t, s, 1)}
+	p := store.Partition{Topic: createTopic(t, s, 1)}
 	plain := store.Append{Partition: p, Batch: storetest.Texts("a")}
-	s.LeaderIsGone(p.Topic)
+
+	s.SimulateDepartedLeader(p.Topic)
 	if _, err := storetest.Append(t.Context(), s, "", plain); err != nil {
-		t.Fatal(err)
+		t.Fatalf("an append after the leader has left got %v, want success", err)
 	}
-	s.LeaderIsBroken(p.Topic)
+
+	s.SimulateBrokenLeader(p.Topic)
 	_, _ = storetest.Append(t.Context(), s, "", plain)
 	if _, err := storetest.Append(t.Context(), s, "", plain); err != nil {
-		t.Errorf("the next batch fails, too: %v", err)
+		t.Errorf("the append after an unclear error got %v, want success", err)
 	}
 }

@@ -7,12 +7,13 @@ import (
 )
 
 // After a topic has grown, clients may send to the new partitions through any server.
-func TestNewPartitions(t *testing.T) {
+func TestNewPartitionsAreVisibleAtOtherGateways(t *testing.T) {
 	s, other := open(t), open(t)
-	name := create(t, s, 1)
+	name := createTopic(t, s, 1)
 	if _, err := other.Topic(t.Context(), name); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := s.UpdateTopic(t.Context(), name, func(t store.Topic) (store.Topic, error) {
 		t.Partitions = 2
 		return t, nil
@@ -21,6 +22,6 @@ func TestNewPartitions(t *testing.T) {
 	}
 
 	if got, err := other.Topic(t.Context(), name); err != nil || got.Partitions != 2 {
-		t.Errorf("another server knows %d partitions, %v", got.Partitions, err)
+		t.Errorf("another gateway knows %d partitions (error: %v), want 2", got.Partitions, err)
 	}
 }

@@ -42,7 +42,7 @@ func FuzzHeadersSurviveTheGateway(f *testing.F) {
 			appended := batch.Header{Name: name, Value: value}
 			got := read(write(batch.Record{Headers: []batch.Header{appended}})).Headers
 			if name != headerTimestamp && (len(got) != 1 || got[0] != appended) {
-				t.Fatalf("the header %q is read as %q", appended, got)
+				t.Fatalf("the header %q is read as %q, want it unchanged", appended, got)
 			}
 			return
 		}
@@ -52,7 +52,7 @@ func FuzzHeadersSurviveTheGateway(f *testing.F) {
 			t.Fatalf("the header %q=%q is read as %q, want one header in UTF-8", name, value, r.Headers)
 		}
 		if got := write(r); len(got) != 1 || got[0].Key != name || string(got[0].Value) != value {
-			t.Fatalf("the header %q=%q is written back as %+v", name, value, got)
+			t.Fatalf("the header %q=%q is written back as %+v, want it unchanged", name, value, got)
 		}
 	})
 }

@@ -17,7 +17,7 @@ import (
 
 var now = time.Now().Truncate(time.Millisecond)
 
-// record is one without a timestamp.
+// record returns a record without a timestamp, after applying the changes to it.
 func record(form batch.Form, value string, change ...func(*batch.Record)) batch.Record {
 	r := batch.Record{Value: []byte(value), ValueForm: form, Timestamp: batch.NoTimestamp}
 	for _, f := range change {
@@ -26,15 +26,15 @@ func record(form batch.Form, value string, change ...func(*batch.Record)) batch.
 	return r
 }
 
-func media(of string) func(*batch.Record) {
-	return func(r *batch.Record) { r.ContentType = of }
+func withContentType(contentType string) func(*batch.Record) {
+	return func(r *batch.Record) { r.ContentType = contentType }
 }
 
 // avro is a record of schema 7 that happens to be valid UTF-8.
 const avro = "\x00\x00\x00\x00\x07\x22\x08lamp"
 
-// written are records in all forms, and what an ordinary consumer of Kafka sees of them.
-var written = []struct {
+// recordForms lists records in all forms, with the headers that an ordinary Kafka consumer sees on them.
+var recordForms = []struct {
 	record  batch.Record
 	headers string
 }{
@@ -48,16 +48,16 @@ var written = []struct {
 	{record(batch.FormText, `{"a": 1}`), "content-type=text/plain"},
 	{record(batch.FormBytes, "\xff\x00"), ""},
 	{record(batch.FormBytes, "UTF-8"), "content-type=application/octet-stream"},
-	{record(batch.FormRaw, "a,b", media("text/csv")), "content-type=text/csv"},
+	{record(batch.FormRaw, "a,b", withContentType("text/csv")), "content-type=text/csv"},
 	{
-		record(batch.FormRaw, strings.Repeat("[", 9000)+strings.Repeat("]", 9000), media("application/json")),
+		record(batch.FormRaw, strings.Repeat("[", 9000)+strings.Repeat("]", 9000), withContentType("application/json")),
 		"content-type=application/json",
 	},
-	{record(batch.FormRaw, `{"cut":"\ud83d"}`, media("application/json")), "content-type=application/json"},
-	{record(batch.FormRaw, `{"a":1,"a":2}`, media("application/json")), "content-type=application/json"},
-	{record(batch.FormRaw, "", media("application/json")), "content-type=application/json"},
-	{record(batch.FormRaw, "", media("text/plain")), "content-type=text/plain"},
-	{record(batch.FormRaw, "text", media("text/plain")), "content-type=text/plain"},
+	{record(batch.FormRaw, `{"cut":"\ud83d"}`, withContentType("application/json")), "content-type=application/json"},
+	{record(batch.FormRaw, `{"a":1,"a":2}`, withContentType("application/json")), "content-type=application/json"},
+	{record(batch.FormRaw, "", withContentType("application/json")), "content-type=application/json"},
+	{record(batch.FormRaw, "", withContentType("text/plain")), "content-type=text/plain"},
+	{record(batch.FormRaw, "text", withContentType("text/plain")), "content-type=text/plain"},
 	{record(batch.FormJSON, "", func(r *batch.Record) { r.Value = nil }), ""},
 	{record(batch.FormText, "old", func(r *batch.Record) { r.Timestamp = 1 }), "oncelog-timestamp=1970-01-01T00:00:00.001Z"},
 	{
@@ -85,15 +85,16 @@ var written = []struct {
 }
 
 // What is written over HTTP comes back as it was, and an ordinary consumer reads the plain values.
-func TestRecordsForConsumers(t *testing.T) {
+func TestNativeConsumerReadsPlainValues(t *testing.T) {
 	s := open(t)
-	p := store.Partition{Topic: create(t, s, 1)}
+	p := store.Partition{Topic: createTopic(t, s, 1)}
 	var all []batch.Record
-	for _, w := range written {
+	for _, w := range recordForms {
 		all = append(all, w.record)
 	}
 
-	if _, err := storetest.Append(t.Context(), s, "", store.Append{Partition: p, Batch: storetest.Records(all...)}); err != nil {
+	a := store.Append{Partition: p, Batch: storetest.Records(all...)}
+	if _, err := storetest.Append(t.Context(), s, "", a); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(all, read(t, s, p)); diff != "" {
@@ -106,7 +107,7 @@ func TestRecordsForConsumers(t *testing.T) {
 	}
 	defer consumer.Close()
 
-	for i := 0; i < len(written); {
+	for i := 0; i < len(recordForms); {
 		got := consumer.PollFetches(t.Context())
 		if err := got.Err(); err != nil {
 			t.Fatal(err)
@@ -117,25 +118,25 @@ func TestRecordsForConsumers(t *testing.T) {
 			for _, h := range r.Headers {
 				headers = append(headers, h.Key+"="+string(h.Value))
 			}
-			w := &written[i]
+			w := &recordForms[i]
 			if string(r.Value) != string(w.record.Value) || string(r.Key) != string(w.record.Key) ||
 				strings.Join(headers, " ") != w.headers {
 				t.Errorf("record %d is %q, %q with headers %q; want %q, %q, %q",
 					i, r.Key, r.Value, headers, w.record.Key, w.record.Value, w.headers)
 			}
 			if r.Timestamp.Before(now) {
-				t.Errorf("record %d has the timestamp %v, which is not when it arrived", i, r.Timestamp)
+				t.Errorf("record %d has the timestamp %v, want the time of its arrival", i, r.Timestamp)
 			}
 			i++
 		}
 	}
 }
 
-// What an ordinary producer has written is read as what it looks like, compressed or not.
-func TestRecordsOfProducers(t *testing.T) {
+// The form of a record from an ordinary Kafka producer is inferred from its content, compressed or not.
+func TestRecordsOfNativeProducersAreReadable(t *testing.T) {
 	s := open(t)
 	for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.ZstdCompression(), kgo.SnappyCompression()} {
-		p := store.Partition{Topic: create(t, s, 1)}
+		p := store.Partition{Topic: createTopic(t, s, 1)}
 		producer, err := kgo.NewClient(kgo.SeedBrokers(brokers(t)...), kgo.DefaultProduceTopic(p.Topic),
 			kgo.ProducerBatchCompression(codec))
 		if err != nil {
@@ -176,7 +177,7 @@ func TestRecordsOfProducers(t *testing.T) {
 // Compaction leaves gaps in a batch. A read from its middle returns none of the parts before its offset.
 func TestCompactedBatch(t *testing.T) {
 	s := open(t)
-	p := store.Partition{Topic: create(t, s, 1)}
+	p := store.Partition{Topic: createTopic(t, s, 1)}
 	producer, err := kgo.NewClient(kgo.SeedBrokers(brokers(t)...), kgo.DefaultProduceTopic(p.Topic),
 		kgo.ProducerLinger(50*time.Millisecond))
 	if err != nil {
@@ -201,14 +202,15 @@ func TestCompactedBatch(t *testing.T) {
 	}
 
 	write("a", "b", "c", "b", "d")
-	for deadline := time.Now().Add(time.Minute); values(t, s, p)[1] == "b"; time.Sleep(200 * time.Millisecond) {
-		if write(fmt.Sprint(time.Now().UnixNano())); time.Now().After(deadline) { // it closes the segment
+	for deadline := time.Now().Add(time.Minute); readValues(t, s, p)[1] == "b"; time.Sleep(200 * time.Millisecond) {
+		write(fmt.Sprint(time.Now().UnixNano())) // a new record closes the segment
+		if time.Now().After(deadline) {
 			t.Fatal("the topic was not compacted")
 		}
 	}
 
 	got, err := s.Read(t.Context(), store.Read{Partition: p, Offset: 3, MaxRecords: 1, MaxBytes: 1})
 	if err != nil || len(got.Batches) != 1 || got.Batches[0].BaseOffset != 2 || got.End(3) != 5 {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("Read = %+v, %v; want one batch from offset 2 up to 5", got, err)
 	}
 }

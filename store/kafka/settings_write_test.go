@@ -13,7 +13,7 @@ import (
 func TestOneOfSimultaneousCreationsWins(t *testing.T) {
 	t.Parallel()
 	servers := []*kafka.Store{open(t), open(t), open(t)}
-	setting := source(t, servers[0])
+	setting := newSetting(t, servers[0])
 	for round := range 6 {
 		var racing sync.WaitGroup
 		winners := make(chan string, len(servers))
@@ -29,24 +29,25 @@ func TestOneOfSimultaneousCreationsWins(t *testing.T) {
 			})
 		}
 
-		if racing.Wait(); len(winners) != 1 {
-			t.Fatalf("in round %d, %d servers have created the setting", round, len(winners))
+		racing.Wait()
+		if len(winners) != 1 {
+			t.Fatalf("in round %d, %d servers have created the setting, want 1", round, len(winners))
 		}
 
 		want := <-winners
 		for _, s := range servers {
-			if got, _ := valueAt(t, s, setting); got != want {
+			if got, _ := settingValue(t, s, setting); got != want {
 				t.Fatalf("in round %d, a server lists the value %q, want %q", round, got, want)
 			}
 		}
-		put(t, servers[round%len(servers)], setting, "")
+		putSetting(t, servers[round%len(servers)], setting, "")
 	}
 }
 
 func TestOneOfSimultaneousSwapsWins(t *testing.T) {
 	t.Parallel()
 	servers := []*kafka.Store{open(t), open(t), open(t)}
-	setting := source(t, servers[0])
+	setting := newSetting(t, servers[0])
 	swap := func(server int) bool {
 		changed := setting
 		changed.Value = []byte(strconv.Itoa(server))
@@ -58,7 +59,7 @@ func TestOneOfSimultaneousSwapsWins(t *testing.T) {
 	}
 
 	for range 10 {
-		put(t, servers[0], setting, "old")
+		putSetting(t, servers[0], setting, "old")
 		var racing sync.WaitGroup
 		winners := make(chan int, len(servers))
 		for i := range servers {
@@ -68,15 +69,17 @@ func TestOneOfSimultaneousSwapsWins(t *testing.T) {
 				}
 			})
 		}
-		if racing.Wait(); len(winners) != 1 {
-			t.Fatalf("%d servers have replaced the same value", len(winners))
-		}
-		awaitValue(t, servers[0], setting, strconv.Itoa(<-winners))
-
-		put(t, servers[0], setting, "old")
-		racing.Go(func() { swap(1) })
-		put(t, servers[0], setting, "")
 		racing.Wait()
-		awaitValue(t, servers[1], setting, "")
+		if len(winners) != 1 {
+			t.Fatalf("%d servers have replaced the same value, want 1", len(winners))
+		}
+		awaitSetting(t, servers[0], setting, strconv.Itoa(<-winners))
+
+		// A deletion wins against a simultaneous swap, whichever comes first.
+		putSetting(t, servers[0], setting, "old")
+		racing.Go(func() { swap(1) })
+		putSetting(t, servers[0], setting, "")
+		racing.Wait()
+		awaitSetting(t, servers[1], setting, "")
 	}
 }

@@ -52,7 +52,8 @@ func TestDeadBrokerLeavesTimeForTheOthers(t *testing.T) {
 
 			new(Store).awaitBrokers(t.Context(), []kmsg.Requestor{c.first, second}, topicChange{partitions: 1})
 			if waited := time.Since(start); !second.confirmed || waited > c.maxWait {
-				t.Errorf("beside a %s broker: confirmed %v after %v", name, second.confirmed, waited)
+				t.Errorf("beside a %s broker: confirmed = %t after %v, want true within %v",
+					name, second.confirmed, waited, c.maxWait)
 			}
 		})
 	}
@@ -65,12 +66,12 @@ func TestOutdatedSizeLimitIsTheBrokersOwn(t *testing.T) {
 
 		want := topic.Config
 		if changes, _ := topic.diffConfigs(&want); len(changes) > 0 {
-			t.Errorf("limit %s: an unchanged topic needs the changes %+v", limit, changes)
+			t.Errorf("limit %s: an unchanged topic needs the changes %+v, want none", limit, changes)
 		}
 
 		want.MaxBatchBytes = 1 << 20
 		if _, got := topic.diffConfigs(&want); !maps.Equal(got, map[string]string{maxMessageBytes: limit}) {
-			t.Errorf("limit %s: the update waits until brokers no longer report %v", limit, got)
+			t.Errorf("limit %s: the update waits until brokers no longer report %v, want that limit", limit, got)
 		}
 	}
 }
