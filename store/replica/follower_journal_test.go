@@ -20,18 +20,19 @@ func (n *node) crash() string {
 	return dir
 }
 
-// losing confirms the writes of slots, and stores nothing.
-func losing() bucket.Network {
-	return disturbing("Create", logPrefix, func(context.Context, bucket.Request, func() error) error { return nil })
+// losingLogObjects returns a network that acknowledges the writes of log objects, but stores nothing.
+func losingLogObjects() bucket.Network {
+	return onRequests("Create", logPrefix, func(context.Context, bucket.Request, func() error) error { return nil })
 }
 
 // addAndLose appends a value whose slot the bucket loses.
 func (n *node) addAndLose(value string) {
-	n.use(losing())
+	n.setNetwork(losingLogObjects())
 	n.add(value)
-	n.use(nil)
+	n.setNetwork(nil)
 }
 
+// wantAfterLeaving detaches a directory from its bucket, and checks the values that it has.
 func wantAfterLeaving(t *testing.T, dir string, want ...string) {
 	t.Helper()
 	check(t, bolt.Leave(dir, bolt.Options{}))
@@ -45,11 +46,13 @@ func TestLostSlotStopsTheWriter(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, w *world) {
 		n := w.writer()
+
 		n.addAndLose("a")
 		time.Sleep(3 * maintenanceInterval)
+
 		wantErr(t, n.stop(), errObjectLost)
 		wantErr(t, w.start().wait(), ErrDamaged)
-		wantErr(t, w.start(in(n.dir)).wait(), ErrDamaged)
+		wantErr(t, w.start(inDir(n.dir)).wait(), ErrDamaged)
 		wantAfterLeaving(t, n.dir, "a")
 	})
 }
@@ -62,10 +65,12 @@ func TestOlderGapIsReplacedByABase(t *testing.T) {
 		slot := n.ReplicaStatus().Slot
 		n.add("b")
 		check(t, n.stop())
+
 		w.replace(logObjectName(slot), nil)
-		n = w.lead(in(n.dir))
+		n = w.lead(inDir(n.dir))
 		time.Sleep(maintenanceInterval)
 		n.kill()
+
 		wantValues(t, w.lead(), "a", "b")
 	})
 }
@@ -82,8 +87,9 @@ func TestStartAtAGapKeepsTheJournal(t *testing.T) {
 				n.add("c")
 				dir := n.crash()
 				w.replace(logObjectName(slot), content)
+
 				for range 2 {
-					wantErr(t, w.start(in(dir)).wait(), ErrDamaged)
+					wantErr(t, w.start(inDir(dir)).wait(), ErrDamaged)
 				}
 				wantAfterLeaving(t, dir, "a", "b", "c")
 			})
@@ -99,8 +105,10 @@ func TestStartCopiesWhatTheEndOfTheLogLacks(t *testing.T) {
 		n.addAndLose("b")
 		n.addAndLose("c")
 		dir := n.crash()
-		wantErr(t, w.start(in(dir), via(losing())).wait(), ErrDamaged)
-		n = w.lead(in(dir))
+
+		wantErr(t, w.start(inDir(dir), via(losingLogObjects())).wait(), ErrDamaged)
+
+		n = w.lead(inDir(dir))
 		n.add("c", "d")
 		n.kill()
 		wantValues(t, w.lead(), "a", "b", "c", "d")
@@ -112,10 +120,12 @@ func TestJournalOfAReplacedWriterIsNotCopied(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		n := w.writer()
 		n.add("a")
-		n.use(unreachable)
-		n.beginAdd("never acknowledged")
+
+		n.setNetwork(unreachable)
+		n.startAdd("never acknowledged")
 		dir := n.crash()
+
 		w.lead().add("b")
-		wantValues(t, w.lead(in(dir)), "a", "b")
+		wantValues(t, w.lead(inDir(dir)), "a", "b")
 	})
 }

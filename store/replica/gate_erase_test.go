@@ -34,17 +34,18 @@ func (n *node) filesWith(text string) (names []string) {
 	return names
 }
 
-// addSecret appends a record after "a", and returns its value once a base has it, too.
+// addSecret appends a random value between "a" and "b", and returns it once a base backup contains it.
 func addSecret(w *world, keep time.Duration) string {
-	secret := incompressible(64)
+	secret := incompressibleText(64)
 	n := w.writer(func(_ *node, o *Options) { o.logBytesPerBase, o.Keep = 1, keep })
 	n.add("a")
 	_, err := storetest.Append(w.t.Context(), n, "", store.Append{Partition: events, Batch: storetest.Texts(secret, "b")})
 	check(w.t, err)
+
 	time.Sleep(2 * maintenanceInterval)
 	check(w.t, n.Close())
 	if found := w.objectsWith(secret); len(found) == 0 || found[0][:len(basePrefix)] != basePrefix {
-		w.t.Fatalf("before the erasure, the record is in %v", found)
+		w.t.Fatalf("before the erasure, the record is in %v, want it in a base", found)
 	}
 	return secret
 }
@@ -55,7 +56,7 @@ func (n *node) eraseSecret() {
 	check(n.t, err)
 }
 
-func keeping(d time.Duration) option { return func(_ *node, o *Options) { o.Keep = d } }
+func withKeep(d time.Duration) option { return func(_ *node, o *Options) { o.Keep = d } }
 
 func TestErasedRecordLeavesTheBucket(t *testing.T) {
 	t.Parallel()
@@ -64,20 +65,24 @@ func TestErasedRecordLeavesTheBucket(t *testing.T) {
 			t.Parallel()
 			simulate(t, func(t *testing.T, w *world) {
 				secret := addSecret(w, 0)
-				writer, standby := w.lead(keeping(0)), w.start(keeping(0), after(silence))
+				writer, standby := w.lead(withKeep(0)), w.start(withKeep(0), takeOverAfter(silence))
 				time.Sleep(time.Second)
-				if writer.eraseSecret(); takeOver {
+
+				writer.eraseSecret()
+				if takeOver {
 					writer.kill()
 				}
 
 				time.Sleep(90 * time.Second)
 				if found := append(w.objectsWith(secret), standby.filesWith(secret)...); len(found) > 0 {
-					t.Errorf("the record is still in %v", found)
+					t.Errorf("the record is still in %v, want it nowhere", found)
 				}
 
 				bases := w.names(basePrefix)
-				if time.Sleep(2 * minBaseAgeAfterErasure); len(bases) != 1 || w.names(basePrefix)[0] != bases[0] {
-					t.Errorf("without another erasure, the bases %v have become %v", bases, w.names(basePrefix))
+				time.Sleep(2 * minBaseAgeAfterErasure)
+				if len(bases) != 1 || w.names(basePrefix)[0] != bases[0] {
+					t.Errorf("without another erasure, the bases %v have become %v, want one that stays",
+						bases, w.names(basePrefix))
 				}
 				wantValues(t, w.lead(), "a", "b")
 			})
@@ -92,21 +97,26 @@ func TestErasedRecordStaysForTwiceTheKeep(t *testing.T) {
 		const keep = 10 * time.Minute
 		secret := addSecret(w, keep)
 		bases := len(w.names(basePrefix))
-		w.lead(keeping(keep)).eraseSecret()
-		if time.Sleep(keep - time.Minute); len(w.names(basePrefix)) > bases {
-			t.Errorf("a base has come early: %v", w.names(basePrefix))
-		}
-		if time.Sleep(keep); len(w.objectsWith(secret)) == 0 {
-			t.Error("a restore cannot go back as far as is kept")
+
+		w.lead(withKeep(keep)).eraseSecret()
+		time.Sleep(keep - time.Minute)
+		if len(w.names(basePrefix)) > bases {
+			t.Errorf("before Keep has passed, the bases are %v, want at most %d", w.names(basePrefix), bases)
 		}
 
-		if time.Sleep(keep / 2); len(w.objectsWith(secret)) > 0 {
-			t.Errorf("the record is still in %v", w.objectsWith(secret))
+		time.Sleep(keep)
+		if len(w.objectsWith(secret)) == 0 {
+			t.Error("the record left the bucket before twice Keep, want it kept for restores until then")
+		}
+
+		time.Sleep(keep / 2)
+		if len(w.objectsWith(secret)) > 0 {
+			t.Errorf("the record is still in %v, want it nowhere", w.objectsWith(secret))
 		}
 	})
 }
 
-// TestBaseOfFormat3IsReplaced: it may have erased records even if it is newer than their erasure.
+// A base of format 3 may contain erased records even if it is newer than their erasure.
 func TestBaseOfFormat3IsReplaced(t *testing.T) {
 	t.Parallel()
 	st, err := bolt.Open(t.TempDir(), bolt.Options{DiskReserve: -1})
@@ -117,16 +127,21 @@ func TestBaseOfFormat3IsReplaced(t *testing.T) {
 	check(t, err)
 	_, err = storetest.Append(t.Context(), st, "", store.Append{Partition: events, Batch: storetest.Texts("a")})
 	check(t, err)
-	u, later := &maintenanceRunner{Server: &Server{}, store: st}, logObjectHeader{Time: time.Now().Add(time.Hour).UnixNano()}
-	old, current := &newestBackupInfo{header: later, format: 3}, &newestBackupInfo{header: later, format: currentFormat}
+
+	u := &maintenanceRunner{Server: &Server{}, store: st}
+	later := logObjectHeader{Time: time.Now().Add(time.Hour).UnixNano()}
+	old := &newestBackupInfo{header: later, format: 3}
+	current := &newestBackupInfo{header: later, format: currentFormat}
 	if u.mayContainErasedRecords(old) {
 		t.Error("a base is due, although nothing was ever erased")
 	}
 
 	_, err = st.Erase(t.Context(), store.Erasure{Partition: events, Offsets: []int64{0}})
 	check(t, err)
-	if !u.mayContainErasedRecords(old) || u.mayContainErasedRecords(current) {
-		t.Errorf("a base is due after one of format 3: %v; after one of the current format: %v",
-			u.mayContainErasedRecords(old), u.mayContainErasedRecords(current))
+	if !u.mayContainErasedRecords(old) {
+		t.Error("mayContainErasedRecords = false for a base of format 3, want true")
+	}
+	if u.mayContainErasedRecords(current) {
+		t.Error("mayContainErasedRecords = true for a newer base of the current format, want false")
 	}
 }

@@ -17,13 +17,16 @@ func TestSettingThatIsConfirmedLater(t *testing.T) {
 
 		later := store.ConfirmLater(t.Context())
 		check(t, n.PutSetting(later, store.Setting{Topic: topic.Name, TopicID: topic.ID, Name: "marks", Value: []byte("1")}))
-		confirmed := begin(func() error { return n.Confirm(later) })
+		confirmed := startCall(func() error { return n.Confirm(later) })
 
-		refused := begin(func() error {
+		refused := startCall(func() error {
 			return n.PutSetting(later, store.Setting{Topic: "missing", TopicID: topic.ID, Name: "marks", Value: []byte("1")})
 		})
-		if closed(confirmed.done) || closed(refused.done) {
-			t.Error("a confirmation or a refusal has not waited for the bucket")
+		if isClosed(confirmed.done) {
+			t.Error("Confirm returned while the bucket was frozen, want it to wait")
+		}
+		if isClosed(refused.done) {
+			t.Error("a refusal returned while the bucket was frozen, want it to wait")
 		}
 
 		thaw()

@@ -13,8 +13,8 @@ import (
 
 // This file has the ways in which real object stores and links are slow, refuse, or break their promises.
 
-// disturbing is a network on which only requests of one method, for names with a prefix, go through another.
-func disturbing(method, prefix string, other bucket.Network) bucket.Network {
+// onRequests returns a network that sends the requests of one method, for names with a prefix, through other.
+func onRequests(method, prefix string, other bucket.Network) bucket.Network {
 	return func(ctx context.Context, r bucket.Request, do func() error) error {
 		if r.Method == method && strings.HasPrefix(r.Name, prefix) {
 			return other(ctx, r, do)
@@ -36,8 +36,8 @@ func delaying(d time.Duration) bucket.Network {
 	}
 }
 
-// once lets all requests but the first one through.
-func once(first bucket.Network) bucket.Network {
+// firstRequestOnly sends the first request through first, and all later ones directly to the bucket.
+func firstRequestOnly(first bucket.Network) bucket.Network {
 	var used atomic.Bool
 	return func(ctx context.Context, r bucket.Request, do func() error) error {
 		if used.Swap(true) {
@@ -47,7 +47,7 @@ func once(first bucket.Network) bucket.Network {
 	}
 }
 
-const forEver = 1000 * time.Hour
+const forever = 1000 * time.Hour
 
 // slowLink sends half a MiB a second, and reports that as the client for S3 does.
 type slowLink struct{ bucket.Bucket }

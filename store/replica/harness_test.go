@@ -51,7 +51,7 @@ func wantCode(t testing.TB, err error, want store.Code) {
 	}
 }
 
-// world is a bucket with a store.
+// A world is a bucket in memory that contains a store. Tests start servers on it.
 type world struct {
 	*bucket.Memory
 	t testing.TB
@@ -64,8 +64,8 @@ func newWorld(t testing.TB) *world {
 	return w
 }
 
-// simulate runs a test with the real intervals on a simulated clock. Sleeping there costs nothing, and ends only when all
-// else has come to rest.
+// simulate runs a test with the real intervals on a simulated clock. A sleep takes no real time there, and ends only
+// when all other goroutines are blocked.
 func simulate(t *testing.T, test func(t *testing.T, w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { test(t, newWorld(t)) })
@@ -94,7 +94,7 @@ func (w *world) object(slot uint64) *logObject {
 	return o
 }
 
-// replace changes an object behind the servers' backs. Without content it deletes it.
+// replace changes an object without the servers' knowledge. If content is nil, it deletes the object.
 func (w *world) replace(name string, content []byte) {
 	check(w.t, w.Delete(context.Background(), name))
 	if content != nil {
@@ -102,7 +102,7 @@ func (w *world) replace(name string, content []byte) {
 	}
 }
 
-// node is a server with its own way to the bucket.
+// A node is a server with its own network to the bucket.
 type node struct {
 	*Gate  // once it leads
 	t      testing.TB
@@ -118,16 +118,17 @@ type node struct {
 	net bucket.Network
 }
 
+// An option changes a server before it starts.
 type option = func(*node, *Options)
 
-func in(dir string) option { return func(n *node, _ *Options) { n.dir = dir } }
+func inDir(dir string) option { return func(n *node, _ *Options) { n.dir = dir } }
 
-func after(d time.Duration) option { return func(_ *node, o *Options) { o.TakeOverAfter = d } }
+func takeOverAfter(d time.Duration) option { return func(_ *node, o *Options) { o.TakeOverAfter = d } }
 
 func via(net bucket.Network) option { return func(n *node, _ *Options) { n.net = net } }
 
-// eager makes a base and cleans up whenever it can.
-func eager(_ *node, o *Options) { o.logBytesPerBase, o.Keep = 1, 0 }
+// eagerMaintenance makes a server take a base backup and clean up whenever it can.
+func eagerMaintenance(_ *node, o *Options) { o.logBytesPerBase, o.Keep = 1, 0 }
 
 // start starts a server, by default in an empty directory and to take over at once.
 func (w *world) start(options ...option) *node {
@@ -171,7 +172,7 @@ func (w *world) lead(options ...option) *node {
 	return n
 }
 
-// writer is like lead, and creates the topic.
+// writer is like lead, and also creates the topic.
 func (w *world) writer(options ...option) *node {
 	w.t.Helper()
 	n := w.lead(options...)
@@ -180,6 +181,7 @@ func (w *world) writer(options ...option) *node {
 	return n
 }
 
+// wait waits until the server leads or has failed to, and returns the error of Lead.
 func (n *node) wait() error {
 	select {
 	case <-n.led:
@@ -189,9 +191,9 @@ func (n *node) wait() error {
 	}
 }
 
-func (n *node) leads() bool { return closed(n.led) && n.err == nil }
+func (n *node) leads() bool { return isClosed(n.led) && n.err == nil }
 
-func closed(c <-chan struct{}) bool {
+func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
 		return true
@@ -208,16 +210,17 @@ func (n *node) stop() error {
 	return n.Close()
 }
 
-// kill ends a server without another word to the bucket.
+// kill stops a server without letting it send another request to the bucket.
 func (n *node) kill() {
-	n.use(unreachable)
+	n.setNetwork(unreachable)
 	if n.leads() {
 		n.uploader.stop(errors.New("killed"))
 	}
 	_ = n.stop()
 }
 
-func (n *node) use(net bucket.Network) {
+// setNetwork sends the server's later requests through net, or directly to the bucket if net is nil.
+func (n *node) setNetwork(net bucket.Network) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.net = net
@@ -230,7 +233,7 @@ func unreachable(context.Context, bucket.Request, func() error) error {
 // freeze keeps all requests from the bucket until thaw is called.
 func (n *node) freeze() (thaw func()) {
 	thawed := make(chan struct{})
-	n.use(func(ctx context.Context, _ bucket.Request, do func() error) error {
+	n.setNetwork(func(ctx context.Context, _ bucket.Request, do func() error) error {
 		select {
 		case <-thawed:
 			return do()
@@ -252,15 +255,15 @@ func (n *node) setTokens(content string) {
 	check(n.t, os.WriteFile(n.tokenFile(), []byte(content), 0o600))
 }
 
-// incompressible returns a text that takes its whole length in a slot.
-func incompressible(length int) string {
+// incompressibleText returns a text that takes its whole length in a slot.
+func incompressibleText(length int) string {
 	noise := make([]byte, length/4*3)
 	rand.Read(noise)
 	return base64.StdEncoding.EncodeToString(noise)
 }
 
-// send appends a value with itself as its idempotency key.
-func send(ctx context.Context, e store.Engine, value string) (store.Ack, error) {
+// appendWithKey appends a value with itself as its idempotency key.
+func appendWithKey(ctx context.Context, e store.Engine, value string) (store.Ack, error) {
 	acks, err := e.Commit(ctx, store.Unit{
 		Key: &store.Key{Text: value}, Appends: []store.Append{{Partition: events, Batch: storetest.Texts(value)}},
 	})
@@ -273,13 +276,13 @@ func send(ctx context.Context, e store.Engine, value string) (store.Ack, error) 
 func (n *node) add(values ...string) {
 	n.t.Helper()
 	for _, v := range values {
-		_, err := send(n.t.Context(), n, v)
+		_, err := appendWithKey(n.t.Context(), n, v)
 		check(n.t, err)
 	}
 }
 
-// values reads the topic from an offset on.
-func values(ctx context.Context, e store.Engine, from int64) (all []string, err error) {
+// readValues reads the topic from an offset on.
+func readValues(ctx context.Context, e store.Engine, from int64) (all []string, err error) {
 	r, err := e.Read(ctx, store.Read{Partition: events, Offset: from, MaxRecords: 1 << 20, MaxBytes: 1 << 30})
 	for _, b := range r.Batches {
 		some, errValues := storetest.Values(b.Bytes)
@@ -290,20 +293,20 @@ func values(ctx context.Context, e store.Engine, from int64) (all []string, err 
 
 func wantValues(t testing.TB, e store.Engine, want ...string) {
 	t.Helper()
-	if got, err := values(t.Context(), e, 0); err != nil || !slices.Equal(got, want) {
+	if got, err := readValues(t.Context(), e, 0); err != nil || !slices.Equal(got, want) {
 		t.Fatalf("the topic has %q, %v; want %q", got, err, want)
 	}
 }
 
-// pending is a call that may not have returned yet.
-type pending struct {
+// pendingCall is a call that may not have returned yet.
+type pendingCall struct {
 	done chan struct{}
 	err  error
 }
 
-// begin starts a call, and lets it get as far as it can while the simulated clock stands still.
-func begin(call func() error) *pending {
-	p := &pending{done: make(chan struct{})}
+// startCall starts a call, and lets it get as far as it can while the simulated clock stands still.
+func startCall(call func() error) *pendingCall {
+	p := &pendingCall{done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
 		p.err = call()
@@ -312,11 +315,11 @@ func begin(call func() error) *pending {
 	return p
 }
 
-func (p *pending) result() error {
+func (p *pendingCall) result() error {
 	<-p.done
 	return p.err
 }
 
-func (n *node) beginAdd(value string) *pending {
-	return begin(func() error { _, err := send(n.t.Context(), n, value); return err })
+func (n *node) startAdd(value string) *pendingCall {
+	return startCall(func() error { _, err := appendWithKey(n.t.Context(), n, value); return err })
 }

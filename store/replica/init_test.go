@@ -21,19 +21,28 @@ func TestInitFromADirectory(t *testing.T) {
 		}}
 
 		if err := Init(t.Context(), w, dir, o); err == nil {
-			t.Fatal("a mistyped directory has become an empty store")
+			t.Fatal("Init from a directory without a store succeeded, want an error")
 		}
+
 		s := openPlain(t, dir)
 		_, err := s.CreateTopic(t.Context(), events.Topic, 1, store.DefaultConfig())
 		check(t, err)
-		_, err = send(t.Context(), s, "a")
-		check(t, errors.Join(err, s.Close(), os.WriteFile(o.TokenFile, []byte(`"tokens"`), 0o600), Init(t.Context(), w, dir, o)))
+		_, err = appendWithKey(t.Context(), s, "a")
+		check(t, errors.Join(err, s.Close(), os.WriteFile(o.TokenFile, []byte(`"tokens"`), 0o600)))
+
+		check(t, Init(t.Context(), w, dir, o))
+
 		_, err = bolt.Open(dir, bolt.Options{})
 		wantErr(t, err, bolt.ErrAttached)
-		w.lead(in(dir), after(silence)).add("a", "b")
+
+		w.lead(inDir(dir), takeOverAfter(silence)).add("a", "b")
 		n := w.lead()
-		if wantValues(t, n, "a", "b"); n.tokens() != `"tokens"` || !uploaded {
-			t.Errorf("tokens %q; progress has ended: %t", n.tokens(), uploaded)
+		wantValues(t, n, "a", "b")
+		if got, want := n.tokens(), `"tokens"`; got != want {
+			t.Errorf("the tokens are %q, want %q", got, want)
+		}
+		if !uploaded {
+			t.Error("the last progress report was not the end of the upload, want it to be")
 		}
 	})
 }

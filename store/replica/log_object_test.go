@@ -13,14 +13,17 @@ import (
 	"github.com/oncelog/oncelog/store/bolt"
 )
 
-var someGroups = []bolt.Group{{Number: 7, Payload: []byte("seven")}, {Number: 8, Payload: bytes.Repeat([]byte("eight"), 99)}}
+var someGroups = []bolt.Group{
+	{Number: 7, Payload: []byte("seven")},
+	{Number: 8, Payload: bytes.Repeat([]byte("eight"), 99)},
+}
 
 func TestObjectRoundTrip(t *testing.T) {
 	t.Parallel()
 	long := writerIdentity{strings.Repeat("d", 999), strings.Repeat("é", 999)}
 	fence, bare := newFirstLogObject(strings.Repeat("s", maxStringBytes), long)
 	if len(bare) > maxEmptyObjectBytes {
-		t.Errorf("clean-up would take a fence of %d bytes for data", len(bare))
+		t.Errorf("a fence has %d bytes, want at most %d, or cleanup takes it for data", len(bare), maxEmptyObjectBytes)
 	}
 
 	fence.Time += 1e18 // its writer's clock was ahead
@@ -28,13 +31,20 @@ func TestObjectRoundTrip(t *testing.T) {
 	o, err := parseLogObject(1, content)
 	check(t, err)
 	groups, err := o.decodeCommitGroups()
-	if o.compressedGroups = nil; err != nil || !reflect.DeepEqual(groups, someGroups) || !reflect.DeepEqual(o, made) ||
-		o.Time != fence.Time {
-		t.Errorf("%+v with %v, %v; want %+v", o, groups, err, made)
+	if err != nil || !reflect.DeepEqual(groups, someGroups) {
+		t.Errorf("decodeCommitGroups = %v, %v; want %v", groups, err, someGroups)
+	}
+	o.compressedGroups = nil
+	if !reflect.DeepEqual(o, made) {
+		t.Errorf("parsed %+v, want %+v", o, made)
+	}
+	if o.Time != fence.Time {
+		t.Errorf("the object has the time %d, want that of its predecessor, %d", o.Time, fence.Time)
 	}
 
 	_, err = parseLogObject(2, content)
 	wantErr(t, err, ErrDamaged)
+
 	for i := range content {
 		changed := bytes.Clone(content)
 		changed[i] ^= 4
@@ -56,7 +66,7 @@ func TestObjectsKeepLargeNumbers(t *testing.T) {
 	check(t, err)
 	got, err := read.decodeCommitGroups()
 	if err != nil || !reflect.DeepEqual(got, want) || read.logObjectHeader != written.logObjectHeader {
-		t.Errorf("%+v with %v became %+v with %v, %v", written, want, read, got, err)
+		t.Errorf("read %+v with the groups %v, %v; want %+v with %v", read, got, err, written, want)
 	}
 }
 
@@ -79,7 +89,7 @@ func FuzzParse(f *testing.F) {
 		}
 		if err != nil {
 			if !errors.Is(err, ErrDamaged) && !errors.Is(err, bolt.ErrNewer) {
-				t.Fatal(err)
+				t.Fatalf("got %v, want ErrDamaged or ErrNewer", err)
 			}
 			return
 		}
@@ -88,7 +98,7 @@ func FuzzParse(f *testing.F) {
 		again, err := parseLogObject(2, content)
 		check(t, err)
 		if same, err := again.decodeCommitGroups(); err != nil || !reflect.DeepEqual(same, groups) {
-			t.Fatalf("%v has become %v, %v", groups, same, err)
+			t.Fatalf("a round trip gave %v, %v; want %v", same, err, groups)
 		}
 	})
 }

@@ -23,8 +23,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// packOnce packs a record and reads it. All stores share an encoder and a decoder for that, which are made at their first
-// use and have channels. If a test on a simulated clock made them, no other test could use them.
+// packOnce packs a record and reads it. All stores share an encoder and a decoder, which are created at their first use
+// and contain channels. If a test on a simulated clock created them, no other test could use them.
 func packOnce(ctx context.Context) error {
 	dir, err := os.MkdirTemp("", "oncelog-pack-")
 	if err != nil {

@@ -29,10 +29,13 @@ func TestProbeIsLogged(t *testing.T) {
 			check(t, err)
 			time.Sleep(slowProbeWarningDelay) // A probe that has finished must not warn later.
 			synctest.Wait()
+
 			got := log.String()
-			if !strings.Contains(got, `INFO msg="testing the bucket`) ||
-				strings.Contains(got, `WARN msg="still testing`) != wantWarning {
-				t.Errorf("with a latency of %s, the log is: %s", latency, got)
+			if !strings.Contains(got, `INFO msg="testing the bucket`) {
+				t.Errorf("with a latency of %s, the log is %q, want it to announce the probe", latency, got)
+			}
+			if strings.Contains(got, `WARN msg="still testing`) != wantWarning {
+				t.Errorf("with a latency of %s, the log is %q, want a warning = %t", latency, got, wantWarning)
 			}
 		})
 	}
@@ -54,10 +57,12 @@ func TestProbeWaitsForANameThatWasJustWritten(t *testing.T) {
 			}
 			return do()
 		}
+
 		check(t, Init(t.Context(), bucket.NewMemory().Via(oneWriteASecond), "", Options{}))
 	})
 }
 
+// The bucket lets two writers win only in the fifteenth race.
 func TestProbeRacesMoreThanOnce(t *testing.T) {
 	t.Parallel()
 	var refused atomic.Int64
@@ -67,10 +72,11 @@ func TestProbeRacesMoreThanOnce(t *testing.T) {
 		}
 		return nil
 	}
+
 	wantErr(t, Init(t.Context(), bucket.NewMemory().Via(rarelyBoth), "", Options{}), bucket.ErrUnsafe)
 }
 
-func TestProbe(t *testing.T) {
+func TestProbeRejectsUnsafeBuckets(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]func(r bucket.Request, nth int, err error) error{
 		"ignores the condition": func(r bucket.Request, nth int, err error) error {
@@ -115,7 +121,7 @@ func TestProbe(t *testing.T) {
 			wantErr(t, w.start(via(net)).wait(), bucket.ErrUnsafe)
 			wantErr(t, Init(t.Context(), empty.Via(net), "", Options{}), bucket.ErrUnsafe)
 			if !slices.Equal(w.names(""), before) || len(empty.names("")) > 0 {
-				t.Errorf("there is now %v and %v", w.names(""), empty.names(""))
+				t.Errorf("the buckets have %v and %v, want %v and nothing", w.names(""), empty.names(""), before)
 			}
 		})
 	}

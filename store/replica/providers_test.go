@@ -17,7 +17,7 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-// mockGoogle is as much of Google Cloud Storage as a store needs. If refuse returns a status, that is the answer.
+// mockGoogle serves as much of Google Cloud Storage as a store needs. If refuse returns a status, that is the response.
 func mockGoogle(t *testing.T, refuse func(*http.Request) (status int, reason, message string)) bucket.Bucket {
 	t.Helper()
 	objects := bucket.NewMemory()
@@ -72,7 +72,8 @@ func mockGoogle(t *testing.T, refuse func(*http.Request) (status int, reason, me
 
 func TestInitNamesWhatGoogleRefuses(t *testing.T) {
 	t.Parallel()
-	const uniform = "The type of authentication token used for this request requires that Uniform Bucket Level Access be enabled"
+	const uniform = "The type of authentication token used for this request " +
+		"requires that Uniform Bucket Level Access be enabled"
 	for name, c := range map[string]struct {
 		request         string
 		status          int
@@ -89,7 +90,8 @@ func TestInitNamesWhatGoogleRefuses(t *testing.T) {
 			bucket.ErrRefused,
 		},
 		"a delete": {
-			"DELETE", 403, "forbidden", "Object 'logs/x' is under active Event-Based hold and cannot be deleted", bucket.ErrLocked,
+			"DELETE", 403, "forbidden", "Object 'logs/x' is under active Event-Based hold and cannot be deleted",
+			bucket.ErrLocked,
 		},
 	} {
 		b := mockGoogle(t, func(r *http.Request) (int, string, string) {
@@ -98,15 +100,22 @@ func TestInitNamesWhatGoogleRefuses(t *testing.T) {
 			}
 			return 0, "", ""
 		})
+
 		err := Init(t.Context(), b, "", Options{})
-		if text := fmt.Sprint(err); !errors.Is(err, c.want) || !strings.Contains(text, c.message) ||
-			strings.Contains(text, "credentials") || strings.Contains(text, "exists") {
-			t.Errorf("%s: %v", name, err)
+		if !errors.Is(err, c.want) {
+			t.Errorf("%s: Init = %v, want %v", name, err, c.want)
+		}
+		text := fmt.Sprint(err)
+		if !strings.Contains(text, c.message) {
+			t.Errorf("%s: Init = %v, want Google's message %q", name, err, c.message)
+		}
+		if strings.Contains(text, "credentials") || strings.Contains(text, "exists") {
+			t.Errorf("%s: Init = %v, want it to blame neither the credentials nor an existing object", name, err)
 		}
 	}
 }
 
-func TestUploadThatGoogleDropsIsBegunAnew(t *testing.T) {
+func TestUploadThatGoogleDropsIsRestarted(t *testing.T) {
 	t.Parallel()
 	var uploads atomic.Int64
 	b := mockGoogle(t, func(r *http.Request) (int, string, string) {
@@ -122,17 +131,17 @@ func TestUploadThatGoogleDropsIsBegunAnew(t *testing.T) {
 	check(t, Init(t.Context(), b, "", Options{}))
 	_, err := Restore(t.Context(), b, t.TempDir(), time.Time{}, Options{})
 	if err != nil || uploads.Load() != 2 {
-		t.Errorf("%v after %d uploads", err, uploads.Load())
+		t.Errorf("Restore = %v after %d uploads, want success after 2", err, uploads.Load())
 	}
 }
 
-// objectLock is a bucket that deletes without a word, and tells of its lock only when it is asked.
-type objectLock struct {
+// A lockedBucket is a bucket that accepts deletions, and reports its lock only when it is asked.
+type lockedBucket struct {
 	bucket.Bucket
 	on *atomic.Bool
 }
 
-func (b objectLock) CheckUnlocked(context.Context) error {
+func (b lockedBucket) CheckUnlocked(context.Context) error {
 	if b.on.Load() {
 		return bucket.ErrLocked
 	}
@@ -142,9 +151,9 @@ func (b objectLock) CheckUnlocked(context.Context) error {
 func TestLockedBucketGetsNoStoreButStopsNoServer(t *testing.T) {
 	t.Parallel()
 	for name, lockable := range map[string]func(on *atomic.Bool, b *bucket.Memory) bucket.Bucket{
-		"it has to be asked": func(on *atomic.Bool, b *bucket.Memory) bucket.Bucket { return objectLock{b, on} },
+		"it has to be asked": func(on *atomic.Bool, b *bucket.Memory) bucket.Bucket { return lockedBucket{b, on} },
 		"it refuses deletes": func(on *atomic.Bool, b *bucket.Memory) bucket.Bucket {
-			return b.Via(disturbing("Delete", "", func(_ context.Context, _ bucket.Request, do func() error) error {
+			return b.Via(onRequests("Delete", "", func(_ context.Context, _ bucket.Request, do func() error) error {
 				if on.Load() {
 					return bucket.ErrLocked
 				}
@@ -166,14 +175,18 @@ func TestLockedBucketGetsNoStoreButStopsNoServer(t *testing.T) {
 				})
 				n.add("a")
 				if s := n.ReplicaStatus(); s.Locked == "" || s.Outage != "" {
-					t.Errorf("in a locked bucket: %+v", s)
+					t.Errorf("in a locked bucket, the status is %+v, want a lock and no outage", s)
 				}
+
 				on.Store(false)
-				if time.Sleep(cleanUpInterval + time.Minute); n.ReplicaStatus().Locked != "" {
+				time.Sleep(cleanUpInterval + time.Minute)
+				if n.ReplicaStatus().Locked != "" {
 					t.Error("the lock is still reported after it has gone")
 				}
+
 				on.Store(true)
-				if time.Sleep(cleanUpInterval); n.ReplicaStatus().Locked == "" {
+				time.Sleep(cleanUpInterval)
+				if n.ReplicaStatus().Locked == "" {
 					t.Error("a lock that came later is not reported")
 				}
 			})
@@ -181,26 +194,29 @@ func TestLockedBucketGetsNoStoreButStopsNoServer(t *testing.T) {
 	}
 }
 
-// patient is a bucket whose credentials take their time.
-type patient struct{ bucket.Bucket }
+// A patientBucket is a bucket that asks for a long timeout, as one does whose credentials are slow to arrive.
+type patientBucket struct{ bucket.Bucket }
 
-func (patient) Patience() time.Duration { return 80 * time.Second }
+func (patientBucket) Patience() time.Duration { return 80 * time.Second }
 
 func TestStartWaitsForAsLongAsTheBucketAsks(t *testing.T) {
 	t.Parallel()
 	for name, away := range map[string]bucket.Network{
-		"it fails": failing(errors.New("status 410")), "it hangs": delaying(forEver),
+		"it fails": failing(errors.New("status 410")), "it hangs": delaying(forever),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			simulate(t, func(t *testing.T, w *world) {
 				back := time.Now().Add(70 * time.Second)
-				check(t, Find(t.Context(), patient{w.Via(func(ctx context.Context, r bucket.Request, do func() error) error {
+
+				b := w.Via(func(ctx context.Context, r bucket.Request, do func() error) error {
 					if time.Now().Before(back) {
 						return away(ctx, r, do)
 					}
 					return do()
-				})}))
+				})
+
+				check(t, Find(t.Context(), patientBucket{b}))
 			})
 		})
 	}

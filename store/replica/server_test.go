@@ -17,6 +17,7 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
+// silence is how long the standbys in these tests wait for a writer before they take over.
 const silence = 20 * time.Second
 
 func TestTakeover(t *testing.T) {
@@ -31,12 +32,12 @@ func TestTakeover(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			simulate(t, func(t *testing.T, w *world) {
-				writer := w.writer(after(silence), func(_ *node, o *Options) { o.Name = "one" })
-				standby, never := w.start(after(silence)), w.start(after(Never))
+				writer := w.writer(takeOverAfter(silence), func(_ *node, o *Options) { o.Name = "one" })
+				standby, never := w.start(takeOverAfter(silence)), w.start(takeOverAfter(Never))
 				time.Sleep(3 * time.Minute)
-				if s := standby.server.ReplicaStatus(); s.Role != store.RoleStandby || s.Writer != "one" ||
-					s.Silence > heartbeatInterval {
-					t.Fatalf("beside an idle writer: %+v", s)
+				s := standby.server.ReplicaStatus()
+				if s.Role != store.RoleStandby || s.Writer != "one" || s.Silence > heartbeatInterval {
+					t.Fatalf("the status is %+v, want a standby that has just heard from the idle writer \"one\"", s)
 				}
 
 				writer.add("a")
@@ -44,10 +45,10 @@ func TestTakeover(t *testing.T) {
 				start := time.Now()
 				check(t, standby.wait())
 				if took := time.Since(start); took < c.least || took > c.most {
-					t.Errorf("it took %s", took)
+					t.Errorf("the takeover took %s, want %s to %s", took, c.least, c.most)
 				}
-				if ack, err := send(t.Context(), standby, "a"); err != nil || !ack.Duplicate {
-					t.Errorf("a retry gets %+v, %v", ack, err)
+				if ack, err := appendWithKey(t.Context(), standby, "a"); err != nil || !ack.Duplicate {
+					t.Errorf("a retry got %+v, %v; want a duplicate", ack, err)
 				}
 
 				check(t, standby.Close())
@@ -58,21 +59,22 @@ func TestTakeover(t *testing.T) {
 	}
 }
 
-func TestOutageIsNoSilence(t *testing.T) {
+func TestBucketOutageCausesNoTakeover(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, w *world) {
-		writer, standby := w.writer(), w.start(after(silence))
+		writer, standby := w.writer(), w.start(takeOverAfter(silence))
 		time.Sleep(2 * time.Second)
-		writer.use(unreachable)
-		standby.use(unreachable)
+
+		writer.setNetwork(unreachable)
+		standby.setNetwork(unreachable)
 		time.Sleep(time.Minute)
 		if s := standby.server.ReplicaStatus(); s.Outage != "connection refused" {
-			t.Errorf("status %+v", s)
+			t.Errorf("the status is %+v, want the outage \"connection refused\"", s)
 		}
 
-		standby.use(nil)
+		standby.setNetwork(nil)
 		time.Sleep(silence / 2)
-		writer.use(nil)
+		writer.setNetwork(nil)
 		time.Sleep(time.Minute)
 		writer.add("a")
 	})
@@ -89,9 +91,9 @@ func TestTakeoverFromABusyWriter(t *testing.T) {
 
 		old := w.writer(slow)
 		var acknowledged []string
-		busy := begin(func() error {
+		busy := startCall(func() error {
 			for i := 0; ; i++ {
-				if _, err := send(t.Context(), old, fmt.Sprint(i)); err != nil {
+				if _, err := appendWithKey(t.Context(), old, fmt.Sprint(i)); err != nil {
 					return err
 				}
 				acknowledged = append(acknowledged, fmt.Sprint(i))
@@ -103,7 +105,7 @@ func TestTakeoverFromABusyWriter(t *testing.T) {
 		next := w.lead(slow)
 		wantCode(t, busy.result(), store.CodeCommitTimeout)
 		if time.Since(start) > 3*time.Second {
-			t.Errorf("it took %s", time.Since(start))
+			t.Errorf("the takeover took %s, want at most 3s", time.Since(start))
 		}
 		wantValues(t, next, acknowledged...)
 	})
@@ -114,15 +116,17 @@ func TestRestartCopiesWhatWasInDoubt(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		n := w.writer()
 		n.add("a")
+
 		n.freeze()
-		wantCode(t, n.beginAdd("in doubt").result(), store.CodeCommitTimeout)
-		wantCode(t, n.beginAdd("refused").result(), store.CodeNotReady)
+		wantCode(t, n.startAdd("in doubt").result(), store.CodeCommitTimeout)
+		wantCode(t, n.startAdd("refused").result(), store.CodeNotReady)
 		time.Sleep(time.Minute) // a checkpoint is due
 		n.kill()
+
 		start := time.Now()
-		n = w.lead(in(n.dir), after(silence))
+		n = w.lead(inDir(n.dir), takeOverAfter(silence))
 		if time.Since(start) > time.Second {
-			t.Errorf("it has waited %s for itself", time.Since(start))
+			t.Errorf("the restart took %s, want at most 1s, since a writer need not wait for itself", time.Since(start))
 		}
 
 		n.add("b")
@@ -131,7 +135,7 @@ func TestRestartCopiesWhatWasInDoubt(t *testing.T) {
 	})
 }
 
-// A checkpoint's last group is in one slot, but the log has gone on by the time that it asks.
+// A checkpoint's last group is in one slot, but the log has advanced by the time that the checkpoint calls Hold.
 func TestHoldReturnsNoPlaceBeyondALaterGroup(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, w *world) {
@@ -139,12 +143,15 @@ func TestHoldReturnsNoPlaceBeyondALaterGroup(t *testing.T) {
 		n.add("a")
 		group, slot := n.uploader.lastReplicatedGroup, n.ReplicaStatus().Slot
 		n.add("b", "c", "d")
-		if place, err := n.uploader.Hold(group); err != nil || place.Slot > slot+1 || place != w.object(place.Slot).logPosition() {
-			t.Errorf("the group is in slot %d, and a follower would go on at %d, %v", slot, place.Slot, err)
+
+		place, err := n.uploader.Hold(group)
+		if err != nil || place.Slot > slot+1 || place != w.object(place.Slot).logPosition() {
+			t.Errorf("Hold = %+v, %v; want the position of a log object up to slot %d", place, err, slot+1)
 		}
 	})
 }
 
+// resealed returns a changed copy of a log object, with a valid checksum.
 func resealed(content []byte, change func([]byte)) []byte {
 	content = slices.Clone(content[:len(content)-sha256.Size])
 	change(content)
@@ -155,19 +162,24 @@ func resealed(content []byte, change func([]byte)) []byte {
 func TestDamageIsNeverTakenOver(t *testing.T) {
 	t.Parallel()
 	flipped := func(b []byte) []byte { b[len(b)/2] ^= 1; return b }
+	deleted := func([]byte) []byte { return nil }
+	incremented := func(i int) func([]byte) []byte {
+		return func(b []byte) []byte { return resealed(b, func(b []byte) { b[i]++ }) }
+	}
+
 	for name, c := range map[string]struct {
 		object string
 		change func([]byte) []byte
 		want   error
 	}{
-		"gap":          {logObjectName(3), func([]byte) []byte { return nil }, ErrDamaged},
-		"no slot 0":    {logObjectName(0), func([]byte) []byte { return nil }, ErrDamaged},
+		"gap":          {logObjectName(3), deleted, ErrDamaged},
+		"no slot 0":    {logObjectName(0), deleted, ErrDamaged},
 		"bit":          {logObjectName(3), flipped, ErrDamaged},
 		"cut off":      {logObjectName(5), func(b []byte) []byte { return b[:len(b)-1] }, ErrDamaged},
-		"another past": {logObjectName(3), func(b []byte) []byte { return resealed(b, func(b []byte) { b[40]++ }) }, ErrDamaged},
-		"newer":        {logObjectName(5), func(b []byte) []byte { return resealed(b, func(b []byte) { b[9]++ }) }, bolt.ErrNewer},
+		"another past": {logObjectName(3), incremented(40), ErrDamaged},
+		"newer":        {logObjectName(5), incremented(9), bolt.ErrNewer},
 		"base":         {basePrefix, flipped, ErrDamaged},
-		"no base":      {basePrefix, func([]byte) []byte { return nil }, ErrDamaged},
+		"no base":      {basePrefix, deleted, ErrDamaged},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -175,15 +187,21 @@ func TestDamageIsNeverTakenOver(t *testing.T) {
 				n := w.writer()
 				n.add("a", "b", "c")
 				n.kill()
+
 				name := w.names(c.object)[0]
 				w.replace(name, c.change(w.content(name)))
 				before := w.names("")
+
 				wantErr(t, w.start().wait(), c.want)
 				dir := filepath.Join(t.TempDir(), "new")
 				_, err := Restore(t.Context(), w, dir, time.Time{}, Options{})
 				wantErr(t, err, c.want)
-				if _, err := os.Stat(dir); err == nil || !slices.Equal(w.names(""), before) {
-					t.Errorf("something was written: %v, %v", err, w.names(""))
+
+				if _, err := os.Stat(dir); err == nil {
+					t.Errorf("the failed restore left %s behind, want no directory", dir)
+				}
+				if got := w.names(""); !slices.Equal(got, before) {
+					t.Errorf("the bucket has %v, want %v as before", got, before)
 				}
 			})
 		})
@@ -193,13 +211,15 @@ func TestDamageIsNeverTakenOver(t *testing.T) {
 func TestStandbyDoesNotTakeOverInAGap(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, w *world) {
-		writer, standby := w.writer(), w.start(after(silence))
+		writer, standby := w.writer(), w.start(takeOverAfter(silence))
 		time.Sleep(time.Second)
+
 		thaw := standby.freeze()
 		writer.add("a")
 		slot := writer.ReplicaStatus().Slot
 		writer.add("b")
 		writer.kill()
+
 		w.replace(logObjectName(slot), nil)
 		thaw()
 		wantErr(t, standby.wait(), ErrDamaged)
@@ -223,13 +243,14 @@ func TestDirectoryAheadOfTheBucketKeepsItsData(t *testing.T) {
 				other.kill()
 			}
 
-			wantErr(t, w.start(in(n.dir)).wait(), ErrDamaged)
+			wantErr(t, w.start(inDir(n.dir)).wait(), ErrDamaged)
 			check(t, bolt.Leave(n.dir, bolt.Options{}))
 			wantValues(t, openPlain(t, n.dir), "a")
 		})
 	}
 }
 
+// openPlain opens a directory as a store without a bucket.
 func openPlain(t *testing.T, dir string) *bolt.Store {
 	t.Helper()
 	s, err := bolt.Open(dir, bolt.Options{DiskReserve: -1})
@@ -245,24 +266,28 @@ func TestRefusedStartWritesNothing(t *testing.T) {
 		n := empty.start()
 		wantErr(t, n.wait(), ErrNoStore)
 		if files, _ := os.ReadDir(n.dir); len(files) > 0 || len(empty.names("")) > 0 {
-			t.Errorf("there is now %v and %v", files, empty.names(""))
+			t.Errorf("the directory has %v and the bucket %v, want both empty", files, empty.names(""))
 		}
+
 		other, plain, before := newWorld(t).lead(), t.TempDir(), w.names("")
 		check(t, errors.Join(other.Close(), openPlain(t, plain).Close()))
-		wantErr(t, w.start(in(other.dir)).wait(), bolt.ErrNotAttached)
-		wantErr(t, w.start(in(plain)).wait(), bolt.ErrNotAttached)
+		wantErr(t, w.start(inDir(other.dir)).wait(), bolt.ErrNotAttached)
+		wantErr(t, w.start(inDir(plain)).wait(), bolt.ErrNotAttached)
 		wantErr(t, Init(t.Context(), w, "", Options{}), ErrUsed)
 		wantErr(t, Init(t.Context(), empty, other.dir, Options{}), bolt.ErrAttached)
+
 		insecure := errors.New("no tokens")
 		wantErr(t, w.start(func(_ *node, o *Options) { o.CaughtUp = func() error { return insecure } }).wait(), insecure)
 
 		start := time.Now()
-		if err := w.start(via(unreachable)).wait(); !strings.Contains(fmt.Sprint(err), "cannot be reached") ||
-			time.Since(start).Round(2*time.Second) != commandRetryTimeout {
-			t.Errorf("%v after %s", err, time.Since(start))
+		err := w.start(via(unreachable)).wait()
+		took := time.Since(start)
+		if !strings.Contains(fmt.Sprint(err), "cannot be reached") || took.Round(2*time.Second) != commandRetryTimeout {
+			t.Errorf("Lead = %v after %s, want \"cannot be reached\" after %s", err, took, commandRetryTimeout)
 		}
+
 		if !slices.Equal(w.names(""), before) || len(empty.names("")) > 0 {
-			t.Errorf("there is now %v and %v", w.names(""), empty.names(""))
+			t.Errorf("the buckets have %v and %v, want %v and nothing", w.names(""), empty.names(""), before)
 		}
 	})
 }

@@ -13,15 +13,15 @@ import (
 func TestSlowOrHungRequestFailsNoAppend(t *testing.T) {
 	t.Parallel()
 	for name, net := range map[string]bucket.Network{
-		"one write hangs":      disturbing("Create", logPrefix, once(delaying(forEver))),
-		"one read hangs":       disturbing("Get", logPrefix, once(delaying(forEver))),
-		"each write takes 4 s": disturbing("Create", logPrefix, delaying(4*time.Second)),
+		"one write hangs":      onRequests("Create", logPrefix, firstRequestOnly(delaying(forever))),
+		"one read hangs":       onRequests("Get", logPrefix, firstRequestOnly(delaying(forever))),
+		"each write takes 4 s": onRequests("Create", logPrefix, delaying(4*time.Second)),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			simulate(t, func(t *testing.T, w *world) {
 				n := w.writer()
-				n.use(net)
+				n.setNetwork(net)
 				check(t, n.Confirm(t.Context()))
 				n.add("a", "b")
 				wantValues(t, n, "a", "b")
@@ -30,28 +30,28 @@ func TestSlowOrHungRequestFailsNoAppend(t *testing.T) {
 	}
 }
 
-func TestSlowLinkIsNoOutageAndNoSilence(t *testing.T) {
+func TestSlowLinkCausesNoOutageOrTakeover(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, w *world) {
 		n := w.writer(func(n *node, _ *Options) { n.wrap = func(b bucket.Bucket) bucket.Bucket { return slowLink{b} } })
-		standby := w.start(after(silence))
-		var appends []*pending
+		standby := w.start(takeOverAfter(silence))
+		var appends []*pendingCall
 		for range 16 {
-			a := store.Append{Partition: events, Batch: storetest.Texts(incompressible(1000 << 10))}
-			appends = append(appends, begin(func() error { _, err := storetest.Append(t.Context(), n, "", a); return err }))
+			a := store.Append{Partition: events, Batch: storetest.Texts(incompressibleText(1000 << 10))}
+			appends = append(appends, startCall(func() error { _, err := storetest.Append(t.Context(), n, "", a); return err }))
 		}
 
 		for _, p := range appends {
 			check(t, p.result())
 		}
 		if standby.leads() {
-			t.Error("the standby has taken over")
+			t.Error("the standby took over from a slow writer, want it to keep following")
 		}
 	})
 }
 
 // Each case puts another server's object into a slot that the writer believes to be its own.
-func TestWriterNoticesThatAnotherHasWonToo(t *testing.T) {
+func TestWriterNoticesThatItsSlotWasOverwritten(t *testing.T) {
 	t.Parallel()
 	rival := func(w *world, slot uint64) *logObject {
 		o, content := w.object(slot-1).buildNextLogObject(kindFence, writerIdentity{"rival", "rival"}, nil)
@@ -70,7 +70,7 @@ func TestWriterNoticesThatAnotherHasWonToo(t *testing.T) {
 			n.add("b")
 			next, content := rival(w, n.ReplicaStatus().Slot).buildNextLogObject(kindData, writerIdentity{}, nil)
 			w.replace(logObjectName(next.Slot), content)
-			n.beginAdd("c")
+			n.startAdd("c")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -93,6 +93,6 @@ func TestWriterNoticesThatAnotherHasWonToo(t *testing.T) {
 			w.replace(logObjectName(next.Slot), content)
 			return nil
 		}
-		wantErr(t, w.start(via(disturbing("Create", logPrefix, lostFence))).wait(), bucket.ErrUnsafe)
+		wantErr(t, w.start(via(onRequests("Create", logPrefix, lostFence))).wait(), bucket.ErrUnsafe)
 	})
 }

@@ -20,9 +20,10 @@ func FuzzSAS(f *testing.F) {
 			return
 		}
 		sent, err := url.ParseQuery(url.Values(first).Encode())
-		if again := sharedAccessSignature(sent); err != nil || again.signature() == "" ||
-			again.signature() != first.signature() || !again.expiry().Equal(first.expiry()) {
-			t.Errorf("%v became %v, %v", first, again, err)
+		again := sharedAccessSignature(sent)
+		sameSignature := again.signature() != "" && again.signature() == first.signature()
+		if err != nil || !sameSignature || !again.expiry().Equal(first.expiry()) {
+			t.Errorf("a round trip gave %v, %v; want the signature and expiry of %v", again, err, first)
 		}
 	})
 }
@@ -42,13 +43,19 @@ func TestOnlyTheFirstTokenOfAManagedIdentityIsWaitedFor(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		a := b.(*azureContainer)
-		after := func(answer error) time.Duration {
-			_, _ = errorTranslatingCredential{identityFunc(func() error { return answer }), &a.awaitsFirstToken}.GetToken(t.Context(), policy.TokenRequestOptions{})
+		patienceAfter := func(tokenErr error) time.Duration {
+			credential := errorTranslatingCredential{identityFunc(func() error { return tokenErr }), &a.awaitsFirstToken}
+			_, _ = credential.GetToken(t.Context(), policy.TokenRequestOptions{})
 			return a.Patience()
 		}
-		if away, back := after(errors.New("connection refused")), after(nil); away != want || back != 0 {
-			t.Errorf("with role %t, it waits for %v, and after a token for %v", role, away, back)
+
+		if got := patienceAfter(errors.New("connection refused")); got != want {
+			t.Errorf("role %t: before the first token, Patience = %v, want %v", role, got, want)
+		}
+		if got := patienceAfter(nil); got != 0 {
+			t.Errorf("role %t: after the first token, Patience = %v, want 0", role, got)
 		}
 	}
 }

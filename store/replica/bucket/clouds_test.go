@@ -15,11 +15,15 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-func TestOpenRefusesAtTheClouds(t *testing.T) {
+func TestOpenRefusesBadGoogleAndAzureOptions(t *testing.T) {
 	t.Parallel()
 	const local = "http://127.0.0.1:1"
 	type o = bucket.Options
-	onlyAccount := map[string]string{"AZURE_STORAGE_ACCOUNT": "acme", "AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": secret}
+	onlyAccount := map[string]string{
+		"AZURE_STORAGE_ACCOUNT": "acme", "AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": secret,
+	}
+	withSAS := func(token string) map[string]string { return withVariable(azureKey, "AZURE_STORAGE_SAS_TOKEN", token) }
+
 	for _, c := range []struct {
 		url  string
 		o    o
@@ -38,7 +42,7 @@ func TestOpenRefusesAtTheClouds(t *testing.T) {
 		{"gs://logs", o{Endpoint: local, CredentialsFile: "missing.json"}, nil, "missing.json"},
 		{
 			"gs://logs", o{Endpoint: local},
-			with(onlyAccount, "GOOGLE_APPLICATION_CREDENTIALS", `{"private_key":"`+secret+`"}`), "not the key itself",
+			withVariable(onlyAccount, "GOOGLE_APPLICATION_CREDENTIALS", `{"private_key":"`+secret+`"}`), "not the key itself",
 		},
 		{"gs://logs", o{Endpoint: local, CredentialsFile: strings.Repeat(secret, 400)}, nil, "not the key itself"},
 		{"az://logs", o{Endpoint: local}, nil, "AZURE_STORAGE_ACCOUNT"},
@@ -52,30 +56,34 @@ func TestOpenRefusesAtTheClouds(t *testing.T) {
 		{"az://logs", o{CredentialsFile: "key"}, azureKey, "--bucket-credentials-file"},
 		{"az://logs", o{Endpoint: "https://Acme-Secondary.blob.core.windows.net"}, azureKey, "-secondary"},
 		{"az://logs", o{Endpoint: local + "/acme-secondary/"}, azureKey, "-secondary"},
-		{"az://logs", o{}, with(azureKey, "AZURE_STORAGE_ACCOUNT", "acme-secondary"), "-secondary"},
-		{"az://logs", o{}, with(azureKey, "AZURE_STORAGE_ACCOUNT", "AccountKey="+secret), "only the name"},
+		{"az://logs", o{}, withVariable(azureKey, "AZURE_STORAGE_ACCOUNT", "acme-secondary"), "-secondary"},
+		{"az://logs", o{}, withVariable(azureKey, "AZURE_STORAGE_ACCOUNT", "AccountKey="+secret), "only the name"},
 		{
-			"az://logs", o{}, with(azureKey, "AZURE_STORAGE_KEY", "AccountName=acme;AccountKey="+secret),
+			"az://logs", o{}, withVariable(azureKey, "AZURE_STORAGE_KEY", "AccountName=acme;AccountKey="+secret),
 			"only the value of AccountKey",
 		},
-		{"az://logs", o{}, with(azureKey, "AZURE_STORAGE_SAS_TOKEN", "sp="+secret), "put it in quotes"},
+		{"az://logs", o{}, withSAS("sp=" + secret), "put it in quotes"},
 		{
 			"az://logs", o{},
-			with(azureKey, "AZURE_STORAGE_SAS_TOKEN", "BlobEndpoint=https://a.test/;SharedAccessSignature=sig="+secret),
+			withSAS("BlobEndpoint=https://a.test/;SharedAccessSignature=sig=" + secret),
 			"the value of SharedAccessSignature",
 		},
 		{
 			"az://logs", o{},
-			with(azureKey, "AZURE_STORAGE_SAS_TOKEN", "SharedAccessSignature=sig="+secret+";BlobEndpoint=https://a.test/"),
+			withSAS("SharedAccessSignature=sig=" + secret + ";BlobEndpoint=https://a.test/"),
 			"connection string",
 		},
-		{"az://logs", o{}, map[string]string{"AZURE_STORAGE_CONNECTION_STRING": "AccountKey=" + secret}, "into AZURE_STORAGE_KEY"},
-		{"az://logs", o{Role: true}, with(azureKey, "AZURE_FEDERATED_TOKEN_FILE", "token"), "AZURE_TENANT_ID"},
+		{
+			"az://logs", o{}, map[string]string{"AZURE_STORAGE_CONNECTION_STRING": "AccountKey=" + secret},
+			"into AZURE_STORAGE_KEY",
+		},
+		{"az://logs", o{Role: true}, withVariable(azureKey, "AZURE_FEDERATED_TOKEN_FILE", "token"), "AZURE_TENANT_ID"},
 	} {
 		c.o.Getenv = func(name string) string { return c.env[name] }
 		b, err := bucket.Open(c.url, c.o)
-		if tells(t, err, c.want); b != nil {
-			t.Errorf("%s: got a bucket", c.url)
+		wantMessage(t, err, c.want)
+		if b != nil {
+			t.Errorf("%s: got a bucket, want nil", c.url)
 		}
 	}
 }
@@ -91,8 +99,9 @@ func azureError(status int, code, detail string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("X-Ms-Error-Code", code)
 		w.WriteHeader(status)
-		fmt.Fprintf(w,
-			"\ufeff<?xml version=\"1.0\" encoding=\"utf-8\"?><Error><Code>%s</Code><Message>Why.\nRequestId:1</Message><AuthenticationErrorDetail>%s</AuthenticationErrorDetail></Error>", code, detail)
+		fmt.Fprintf(w, "\ufeff<?xml version=\"1.0\" encoding=\"utf-8\"?><Error><Code>%s</Code>"+
+			"<Message>Why.\nRequestId:1</Message><AuthenticationErrorDetail>%s</AuthenticationErrorDetail></Error>",
+			code, detail)
 	}
 }
 
@@ -106,7 +115,7 @@ func plainError(status int, body string, headers ...string) http.HandlerFunc {
 }
 
 // Taking a failure for ErrMissing would let a standby take over in the middle of the log.
-func TestAnswersOfTheClouds(t *testing.T) {
+func TestGoogleAndAzureErrorsAreClassified(t *testing.T) {
 	t.Parallel()
 	calls := map[string]func(bucket.Bucket) error{
 		"create": func(b bucket.Bucket) error { return b.Create(t.Context(), "log/1", []byte("slot")) },
@@ -118,9 +127,9 @@ func TestAnswersOfTheClouds(t *testing.T) {
 	const all, uploader = "create get list delete", "X-GUploader-UploadID"
 	for _, c := range []struct {
 		scheme, calls string
-		answer        http.HandlerFunc
+		respond       http.HandlerFunc
 		want          error // nil: none of the package's
-		says          string
+		message       string
 	}{
 		{"gs", "create", googleError(412, "conditionNotMet", "Why."), bucket.ErrExists, ""},
 		{"gs", "create", googleError(412, "orgPolicyConstraintFailed", "Why."), bucket.ErrRefused, "policy"},
@@ -185,23 +194,26 @@ func TestAnswersOfTheClouds(t *testing.T) {
 	} {
 		for call := range strings.FieldsSeq(c.calls) {
 			var requests atomic.Int64
-			err := calls[call](cloud(t, c.scheme, func(w http.ResponseWriter, r *http.Request) {
+			err := calls[call](openCloudStub(t, c.scheme, func(w http.ResponseWriter, r *http.Request) {
 				requests.Add(1)
-				c.answer(w, r)
+				c.respond(w, r)
 			}))
-			tells(t, err, c.says)
+			wantMessage(t, err, c.message)
 			for _, known := range []error{
 				bucket.ErrMissing, bucket.ErrNoBucket, bucket.ErrExists, bucket.ErrRefused, bucket.ErrDenied, bucket.ErrLocked,
 			} {
-				if errors.Is(err, known) != errors.Is(c.want, known) || requests.Load() != 1 {
-					t.Errorf("%s %s: %v after %d requests, want %v", c.scheme, call, err, requests.Load(), c.want)
+				if errors.Is(err, known) != errors.Is(c.want, known) {
+					t.Errorf("%s %s: got %v, want %v", c.scheme, call, err, c.want)
 				}
+			}
+			if got := requests.Load(); got != 1 {
+				t.Errorf("%s %s: sent %d requests, want 1", c.scheme, call, got)
 			}
 		}
 	}
 }
 
-func TestListsGoOnAfterEmptyPages(t *testing.T) {
+func TestListContinuesAfterEmptyPages(t *testing.T) {
 	t.Parallel()
 	pages := [][]string{{}, {"0", "1"}, {}, {"2"}, {"3", "4"}, {"5"}}
 	for scheme, api := range map[string]struct{ from, token, item, between, page string }{
@@ -215,10 +227,10 @@ func TestListsGoOnAfterEmptyPages(t *testing.T) {
 			"<EnumerationResults><Blobs>%s</Blobs><NextMarker>%s</NextMarker></EnumerationResults>",
 		},
 	} {
-		b := cloud(t, scheme, func(w http.ResponseWriter, r *http.Request) {
+		b := openCloudStub(t, scheme, func(w http.ResponseWriter, r *http.Request) {
 			query := r.URL.Query()
 			if query.Get("prefix") != "a/b/log/" || !slices.Equal(query[api.from], []string{"a/b/log/1"}) {
-				t.Errorf("%s asks for %s", scheme, r.URL)
+				t.Errorf("%s: got a request for %s, want the prefix a/b/log/ and the start a/b/log/1", scheme, r.URL)
 			}
 
 			token := query.Get(api.token) // as long as the number of its page
@@ -235,7 +247,7 @@ func TestListsGoOnAfterEmptyPages(t *testing.T) {
 
 		for limit, wanted := range map[int]string{2: "[{log/2 7} {log/3 7}]", 9: "[{log/2 7} {log/3 7} {log/4 7} {log/5 7}]"} {
 			if got, err := b.List(t.Context(), "log/", "log/1", limit); err != nil || fmt.Sprint(got) != wanted {
-				t.Errorf("%s: %v, %v; want %s", scheme, got, err, wanted)
+				t.Errorf("%s: List = %v, %v; want %s", scheme, got, err, wanted)
 			}
 		}
 	}
@@ -244,16 +256,17 @@ func TestListsGoOnAfterEmptyPages(t *testing.T) {
 func TestRangeIsRightEvenIfACloudIgnoresIt(t *testing.T) {
 	t.Parallel()
 	for _, scheme := range []string{"gs", "az"} {
-		b := cloud(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
+		b := openCloudStub(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Etag", `"1"`)
 			fmt.Fprint(w, "0123456789")
 		})
+
 		content, err := b.(rangeGetter).GetRange(t.Context(), "base/1", 7, 3)
-		want(t, err, nil)
+		wantErr(t, err, nil)
 		if got, _ := io.ReadAll(content); string(got) != "789" {
-			t.Errorf("%s: got %q", scheme, got)
+			t.Errorf("%s: got %q, want 789", scheme, got)
 		}
-		want(t, content.Close(), nil)
+		wantErr(t, content.Close(), nil)
 	}
 }
 
@@ -262,14 +275,22 @@ func TestAzureTakesASASAsPeopleTypeIt(t *testing.T) {
 	const token = "sv=2022-11-02&sp=rwdl&se=2999-01-02T03%3A04%3A05Z&sig=" + secret + "%2B%2F%3D"
 	decoded, _ := url.PathUnescape(token)
 
-	endpoint := stub(t, func(w http.ResponseWriter, r *http.Request) {
+	endpoint := startStub(t, func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
-		if r.URL.Path != "/acme/logs/log/1" || q.Get("sig") != secret+"+/=" || q.Get("sv") != "2022-11-02" ||
-			q.Get("api-version") != "2026-02-06" ||
-			!slices.Equal(r.Header.Values("X-Ms-Version"), []string{"2026-02-06"}) || r.Header.Get("Authorization") != "" ||
-			r.Header.Get("If-None-Match") != "*" || r.Header.Get("Content-Md5") == "" {
-			t.Errorf("%s %v", r.URL, r.Header)
+		if r.URL.Path != "/acme/logs/log/1" {
+			t.Errorf("got the path %s, want /acme/logs/log/1", r.URL.Path)
 		}
+		if q.Get("sig") != secret+"+/=" || q.Get("sv") != "2022-11-02" || r.Header.Get("Authorization") != "" {
+			t.Errorf("got %s with %v, want the SAS unchanged and no Authorization", r.URL, r.Header)
+		}
+		versions := r.Header.Values("X-Ms-Version")
+		if q.Get("api-version") != "2026-02-06" || !slices.Equal(versions, []string{"2026-02-06"}) {
+			t.Errorf("got %s with X-Ms-Version %q, want the API version 2026-02-06 in both", r.URL, versions)
+		}
+		if r.Header.Get("If-None-Match") != "*" || r.Header.Get("Content-Md5") == "" {
+			t.Errorf("got the headers %v, want If-None-Match: * and a Content-MD5", r.Header)
+		}
+
 		w.Header().Set("Etag", `"1"`)
 		w.WriteHeader(http.StatusCreated)
 	})
@@ -280,19 +301,19 @@ func TestAzureTakesASASAsPeopleTypeIt(t *testing.T) {
 		"SharedAccessSignature=" + token, "sharedaccesssignature=?" + token + ";", token + " # ours", decoded,
 		strings.ReplaceAll(token, "&", "&amp;"),
 	} {
-		env := with(with(azureKey, "AZURE_STORAGE_SAS_TOKEN", typed), "AZURE_STORAGE_ACCOUNT", `"Acme" `)
-		want(t,
-			open(t, "az://logs", bucket.Options{Endpoint: endpoint + "/acme/"}, env).Create(t.Context(), "log/1",
-				[]byte("slot")), nil)
+		env := withVariable(withVariable(azureKey, "AZURE_STORAGE_SAS_TOKEN", typed), "AZURE_STORAGE_ACCOUNT", `"Acme" `)
+		b := open(t, "az://logs", bucket.Options{Endpoint: endpoint + "/acme/"}, env)
+		wantErr(t, b.Create(t.Context(), "log/1", []byte("slot")), nil)
 	}
 }
 
 func TestNoErrorShowsASAS(t *testing.T) {
 	t.Parallel()
 	expired := time.Now().Add(-time.Minute).UTC().Format(time.RFC3339)
-	for says, c := range map[string]struct {
-		expiry string
-		answer http.HandlerFunc
+
+	for message, c := range map[string]struct {
+		expiry  string
+		respond http.HandlerFunc
 	}{
 		"EOF":                        {"2999-01-02", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }},
 		"refused the credentials":    {"2999-01-02", azureError(403, "AuthenticationFailed", secret)},
@@ -312,9 +333,8 @@ func TestNoErrorShowsASAS(t *testing.T) {
 			fmt.Fprintf(w, "<Error><Code>InvalidUri</Code><Message><![CDATA[%s]]></Message></Error>", r.URL)
 		}},
 	} {
-		env := with(azureKey, "AZURE_STORAGE_SAS_TOKEN", "se="+c.expiry+"&sig="+secret+"%3D")
-		tells(t,
-			open(t, "az://logs", bucket.Options{Endpoint: stub(t, c.answer)}, env).Create(t.Context(), "log/1",
-				[]byte("slot")), says)
+		env := withVariable(azureKey, "AZURE_STORAGE_SAS_TOKEN", "se="+c.expiry+"&sig="+secret+"%3D")
+		b := open(t, "az://logs", bucket.Options{Endpoint: startStub(t, c.respond)}, env)
+		wantMessage(t, b.Create(t.Context(), "log/1", []byte("slot")), message)
 	}
 }

@@ -29,15 +29,15 @@ var privateKey = sync.OnceValue(func() string {
 func serviceAccount(t *testing.T, tokens http.HandlerFunc) string {
 	text, _ := json.MarshalIndent(map[string]string{
 		"type": "service_account", "client_email": "oncelog@example.test", "private_key": privateKey(),
-		"token_uri": stub(t, tokens),
+		"token_uri": startStub(t, tokens),
 	}, "", "  ")
 	return string(text)
 }
 
-func fileWith(t *testing.T, text string) string {
+func writeKeyFile(t *testing.T, text string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "key.json")
-	want(t, os.WriteFile(file, []byte(text), 0o600), nil)
+	wantErr(t, os.WriteFile(file, []byte(text), 0o600), nil)
 	return file
 }
 
@@ -53,27 +53,30 @@ func TestGoogleKeyAsPeopleSaveIt(t *testing.T) {
 	var issued atomic.Int64
 	key := serviceAccount(t, numberedTokens(&issued, 3600))
 
-	endpoint := stub(t, func(w http.ResponseWriter, r *http.Request) {
+	endpoint := startStub(t, func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, `{"name":"log/1","size":"4"}`)
-		if r.URL.String() != "/upload/storage/v1/b/logs/o?ifGenerationMatch=0&name=log%2F1&uploadType=media" ||
-			r.Header.Get("Authorization") != fmt.Sprint("Bearer ", issued.Load()) {
-			t.Errorf("%s %v", r.URL, r.Header)
+		const wantURL = "/upload/storage/v1/b/logs/o?ifGenerationMatch=0&name=log%2F1&uploadType=media"
+		if r.URL.String() != wantURL {
+			t.Errorf("got a request for %s, want %s", r.URL, wantURL)
+		}
+		if got, latest := r.Header.Get("Authorization"), fmt.Sprint("Bearer ", issued.Load()); got != latest {
+			t.Errorf("Authorization = %q, want %q", got, latest)
 		}
 	})
 
 	wide := "\xff\xfe" + strings.Join(strings.Split(key, ""), "\x00") + "\x00"
 	for i, text := range []string{key, "\ufeff" + strings.ReplaceAll(key, "\n", "\r\n") + "\r\n", wide} {
-		env := map[string]string{"GOOGLE_APPLICATION_CREDENTIALS": `"` + fileWith(t, text) + "\"\r"}
+		env := map[string]string{"GOOGLE_APPLICATION_CREDENTIALS": `"` + writeKeyFile(t, text) + "\"\r"}
 		b := open(t, "gs://logs", bucket.Options{Endpoint: endpoint}, env)
 		for range 2 {
-			want(t, b.Create(t.Context(), "log/1", []byte("slot")), nil)
+			wantErr(t, b.Create(t.Context(), "log/1", []byte("slot")), nil)
 		}
 		if issued.Load() != int64(i+1) {
-			t.Errorf("%d tokens for %d buckets", issued.Load(), i+1)
+			t.Errorf("%d tokens were issued for %d buckets, want one each", issued.Load(), i+1)
 		}
 	}
 
-	for text, says := range map[string]string{
+	for text, message := range map[string]string{
 		"":                                   "not a JSON object",
 		"[default]\nkey = " + secret:         "not a JSON object",
 		key[:len(key)/2]:                     "not a JSON object",
@@ -82,8 +85,8 @@ func TestGoogleKeyAsPeopleSaveIt(t *testing.T) {
 		strings.ReplaceAll(key, `\n`, `\\n`): "damaged",
 		`{"type":"service_account","client_email":"a@b.test","private_key":"` + secret + `"}`: "damaged",
 	} {
-		_, err := bucket.Open("gs://logs", bucket.Options{Endpoint: endpoint, CredentialsFile: fileWith(t, text)})
-		tells(t, err, says)
+		_, err := bucket.Open("gs://logs", bucket.Options{Endpoint: endpoint, CredentialsFile: writeKeyFile(t, text)})
+		wantMessage(t, err, message)
 	}
 }
 
@@ -97,19 +100,21 @@ func TestGoogleTokensAreRenewed(t *testing.T) {
 			t.Parallel()
 			var issued atomic.Int64
 			var renewed atomic.Bool
-			endpoint := stub(t, func(w http.ResponseWriter, r *http.Request) {
-				if renewed.Store(r.Header.Get("Authorization") != "Bearer 1"); !renewed.Load() && c.refuse {
+			endpoint := startStub(t, func(w http.ResponseWriter, r *http.Request) {
+				renewed.Store(r.Header.Get("Authorization") != "Bearer 1")
+				if !renewed.Load() && c.refuse {
 					googleError(401, "authError", "Invalid Credentials")(w, r)
 					return
 				}
 				fmt.Fprint(w, `{"name":"log/1","size":"4"}`)
 			})
 
-			key := fileWith(t, serviceAccount(t, numberedTokens(&issued, c.seconds)))
+			key := writeKeyFile(t, serviceAccount(t, numberedTokens(&issued, c.seconds)))
 			b := open(t, "gs://logs", bucket.Options{Endpoint: endpoint, CredentialsFile: key}, nil)
 			for deadline := time.Now().Add(time.Minute); !renewed.Load(); time.Sleep(50 * time.Millisecond) {
-				if err := b.Create(t.Context(), "log/1", []byte("slot")); err != nil && !c.refuse || time.Now().After(deadline) {
-					t.Fatalf("%v after %d tokens", err, issued.Load())
+				err := b.Create(t.Context(), "log/1", []byte("slot"))
+				if err != nil && !c.refuse || time.Now().After(deadline) {
+					t.Fatalf("Create = %v after %d tokens, want success with a new token within a minute", err, issued.Load())
 				}
 			}
 		})
@@ -118,13 +123,16 @@ func TestGoogleTokensAreRenewed(t *testing.T) {
 
 func TestGoogleIssuesNoToken(t *testing.T) {
 	t.Parallel()
-	endpoint := stub(t, func(_ http.ResponseWriter, r *http.Request) { t.Errorf("%s without a token", r.URL) })
+	endpoint := startStub(t, func(_ http.ResponseWriter, r *http.Request) {
+		t.Errorf("got a request for %s, want none without a token", r.URL)
+	})
 	create := func(tokens http.HandlerFunc) error {
-		o := bucket.Options{Endpoint: endpoint, CredentialsFile: fileWith(t, serviceAccount(t, tokens))}
+		o := bucket.Options{Endpoint: endpoint, CredentialsFile: writeKeyFile(t, serviceAccount(t, tokens))}
 		return open(t, "gs://logs", o, nil).Create(t.Context(), "log/1", []byte("slot"))
 	}
+
 	err := create(plainError(400, `{"error":"invalid_grant","error_description":"Invalid JWT Signature."}`))
-	want(t, err, bucket.ErrDenied)
-	tells(t, err, "invalid_grant: Invalid JWT Signature")
-	tells(t, create(plainError(503, secret)), "get a token for the bucket: status 503")
+	wantErr(t, err, bucket.ErrDenied)
+	wantMessage(t, err, "invalid_grant: Invalid JWT Signature")
+	wantMessage(t, create(plainError(503, secret)), "get a token for the bucket: status 503")
 }

@@ -15,18 +15,17 @@ import (
 	"testing"
 )
 
-// resumable is one upload as Google documents it.
-type resumable struct {
-	mu      sync.Mutex
-	content []byte
-	done    bool
-	// keep is how many new bytes it takes from each request, and lose is the numbers of those whose answers get lost.
-	keep     int
-	lose     map[int]bool
+// A resumableUpload serves one resumable upload as Google documents it.
+type resumableUpload struct {
+	mu       sync.Mutex
+	content  []byte
+	done     bool
+	keep     int          // how many new bytes it stores from each request
+	lose     map[int]bool // the numbers of the requests whose responses are lost
 	requests int
 }
 
-func (u *resumable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (u *resumableUpload) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -41,8 +40,9 @@ func (u *resumable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 
 	var from, to, size int
-	if _, err := fmt.Sscanf(r.Header.Get("Content-Range"), "bytes %d-%d/%d", &from, &to, &size); err != nil ||
-		from > len(u.content) || to+1-from != len(body) || to+1 < size && len(body)%(256<<10) != 0 {
+	_, err := fmt.Sscanf(r.Header.Get("Content-Range"), "bytes %d-%d/%d", &from, &to, &size)
+	misaligned := to+1 < size && len(body)%(256<<10) != 0
+	if err != nil || from > len(u.content) || to+1-from != len(body) || misaligned {
 		googleError(403, "invalid", "A wrong range.")(w, r)
 		return
 	}
@@ -62,22 +62,26 @@ func (u *resumable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, `{"name":"a/b/base/1","size":"%d"}`, size)
 }
 
-func TestGoogleUploadGoesOnWhereGoogleIs(t *testing.T) {
+func TestGoogleUploadResumesAtTheStoredOffset(t *testing.T) {
 	t.Parallel()
 	base := make([]byte, 9<<20+1)
 	rand.Read(base)
 
-	for name, u := range map[string]*resumable{
+	for name, u := range map[string]*resumableUpload{
 		"it keeps less than it gets": {keep: 768 << 10},
 		"answers are lost":           {keep: 8 << 20, lose: map[int]bool{1: true, 3: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			want(t, cloud(t, "gs", u.ServeHTTP).Upload(t.Context(), "base/1", bytes.NewReader(base), int64(len(base))), nil)
+			b := openCloudStub(t, "gs", u.ServeHTTP)
+
+			wantErr(t, b.Upload(t.Context(), "base/1", bytes.NewReader(base), int64(len(base))), nil)
+
 			u.mu.Lock()
 			defer u.mu.Unlock()
 			if !u.done || !bytes.Equal(u.content, base) {
-				t.Errorf("Google has %d other bytes", len(u.content))
+				t.Errorf("Google has %d bytes (complete: %t), want exactly the %d that were sent",
+					len(u.content), u.done, len(base))
 			}
 		})
 	}
@@ -85,7 +89,7 @@ func TestGoogleUploadGoesOnWhereGoogleIs(t *testing.T) {
 
 func TestGoogleUploadThatFails(t *testing.T) {
 	t.Parallel()
-	for says, answer := range map[string]http.HandlerFunc{
+	for message, respond := range map[string]http.HandlerFunc{
 		"EOF":                  func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 		"status 410":           googleError(410, "gone", "The upload "+secret+" is gone."),
 		"does not get past":    plainError(308, ""),
@@ -93,20 +97,21 @@ func TestGoogleUploadThatFails(t *testing.T) {
 		"not as Google":        plainError(200, "{}"),
 	} {
 		var deleted atomic.Bool
-		b := cloud(t, "gs", func(w http.ResponseWriter, r *http.Request) {
+		b := openCloudStub(t, "gs", func(w http.ResponseWriter, r *http.Request) {
 			switch r.Method {
 			case http.MethodPost:
 				w.Header().Set("Location", "/upload?upload_id="+secret)
 			case http.MethodPut:
-				answer(w, r)
+				respond(w, r)
 			case http.MethodDelete:
 				deleted.Store(true)
 				w.WriteHeader(http.StatusNoContent)
 			}
 		})
 
-		if tells(t, b.Upload(t.Context(), "base/1", strings.NewReader("base"), 4), says); deleted.Load() != strings.HasPrefix(says, "8") {
-			t.Errorf("%s: deleted is %t", says, deleted.Load())
+		wantMessage(t, b.Upload(t.Context(), "base/1", strings.NewReader("base"), 4), message)
+		if wrongSize := strings.HasPrefix(message, "8"); deleted.Load() != wrongSize {
+			t.Errorf("%s: the object was deleted: %t, want %t", message, deleted.Load(), wrongSize)
 		}
 	}
 }

@@ -10,11 +10,13 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
+// keys is a Getenv that has only static credentials for S3.
 func keys(name string) string {
 	return map[string]string{"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret"}[name]
 }
 
-func serve(t *testing.T, o bucket.S3Options, h http.HandlerFunc) *bucket.S3 {
+// openS3Stub returns the S3 bucket logs with the prefix a/b, served by h.
+func openS3Stub(t *testing.T, o bucket.S3Options, h http.HandlerFunc) *bucket.S3 {
 	t.Helper()
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
@@ -26,28 +28,27 @@ func serve(t *testing.T, o bucket.S3Options, h http.HandlerFunc) *bucket.S3 {
 	return b
 }
 
-// The tests of this file are for both Google and Azure. Like those in google_test.go, they talk only to
-// stubs on this machine.
-
+// secret stands for a credential, which no error may contain.
 const secret = "hunter2"
 
-// azureKey is secret twice, which is valid Base64.
+// azureKey is the environment of an Azure account. Its key is secret twice, padded to be valid Base64.
 var azureKey = map[string]string{"AZURE_STORAGE_ACCOUNT": "acme", "AZURE_STORAGE_KEY": secret + secret + "0="}
 
-func with(env map[string]string, name, value string) map[string]string {
+// withVariable returns a copy of env with one more variable.
+func withVariable(env map[string]string, name, value string) map[string]string {
 	more := maps.Clone(env)
 	more[name] = value
 	return more
 }
 
-// cloud returns the bucket logs with the prefix a/b, behind a stub.
-func cloud(t *testing.T, scheme string, h http.HandlerFunc) bucket.Bucket {
+// openCloudStub returns the Google or Azure bucket logs with the prefix a/b, served by h.
+func openCloudStub(t *testing.T, scheme string, h http.HandlerFunc) bucket.Bucket {
 	t.Helper()
-	return open(t, scheme+"://logs/a/b/", bucket.Options{Endpoint: stub(t, h)}, azureKey)
+	return open(t, scheme+"://logs/a/b/", bucket.Options{Endpoint: startStub(t, h)}, azureKey)
 }
 
-// tells expects an error with some words, and without the secret.
-func tells(t *testing.T, err error, words string) {
+// wantMessage checks that err is one line that contains words, and not the secret.
+func wantMessage(t *testing.T, err error, words string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), words) || strings.Contains(err.Error(), secret) ||
 		strings.Contains(err.Error(), "\n") {
@@ -60,12 +61,12 @@ func open(t *testing.T, address string, o bucket.Options, env map[string]string)
 	t.Helper()
 	o.Getenv = func(name string) string { return env[name] }
 	b, err := bucket.Open(address, o)
-	want(t, err, nil)
+	wantErr(t, err, nil)
 	return b
 }
 
-// stub starts a server, and returns its URL.
-func stub(t *testing.T, h http.HandlerFunc) string {
+// startStub starts a server, and returns its URL.
+func startStub(t *testing.T, h http.HandlerFunc) string {
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
 	return server.URL

@@ -76,10 +76,11 @@ func TestEndpointAndRegion(t *testing.T) {
 		signed, err := s.core.PresignedGetObject(t.Context(), s.bucket, "x", time.Minute, nil)
 		if err != nil || !strings.HasPrefix(signed.String(), c.address+"x?") ||
 			strings.Split(signed.Query().Get("X-Amz-Credential"), "/")[2] != c.region {
-			t.Errorf("%s %s: %s, %v", c.options.Endpoint, c.variables, signed, err)
+			t.Errorf("endpoint %q with %q: signed %s, %v; want the address %s and the region %s",
+				c.options.Endpoint, c.variables, signed, err, c.address, c.region)
 		}
 		if k := s.keys.keys; k.AccessKeyID != "id" || k.SecretAccessKey != "secret" || k.SessionToken != "" {
-			t.Errorf("the keys are %+v", k)
+			t.Errorf("the keys are %+v, want id and secret without a session token", k)
 		}
 	}
 }
@@ -97,12 +98,12 @@ func TestCredentialsAsPeopleSaveThem(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if k, err := readCredentials(file, profile); err != nil || k.AccessKeyID != "id" ||
-			k.SecretAccessKey != "a/b#c+=" || k.SessionToken != "" {
-			t.Errorf("%q: %+v, %v", text, k, err)
+		k, err := readCredentials(file, profile)
+		if err != nil || k.AccessKeyID != "id" || k.SecretAccessKey != "a/b#c+=" || k.SessionToken != "" {
+			t.Errorf("%q: got %+v, %v; want id and a/b#c+= without a session token", text, k, err)
 		}
 		if k, err := readCredentials(file, profile+".other"); err == nil {
-			t.Errorf("%q: a profile that is missing has the keys %+v", text, k)
+			t.Errorf("%q: a missing profile has the keys %+v, want an error", text, k)
 		}
 	}
 }
@@ -113,33 +114,35 @@ func TestKeysOfARoleLastUntilTheyExpire(t *testing.T) {
 		var away atomic.Bool
 		var fetches atomic.Int64
 		client := credentials.New(&credentialCache{fetch: func() (credentials.Value, error) {
-			if fetches.Add(1); away.Load() {
+			fetches.Add(1)
+			if away.Load() {
 				return credentials.Value{}, errors.New("no answer")
 			}
 			return credentials.Value{AccessKeyID: "id", Expiration: time.Now().Add(time.Hour)}, nil
 		}})
 
-		after := func(d time.Duration) error {
+		getKeysAfter := func(d time.Duration) error {
 			time.Sleep(d)
 			_, err := client.GetWithContext(nil)
 			synctest.Wait()
 			return err
 		}
 
-		if err := errors.Join(after(0), after(47*time.Minute)); err != nil || fetches.Load() != 1 {
-			t.Fatalf("%v after %d requests", err, fetches.Load())
+		if err := errors.Join(getKeysAfter(0), getKeysAfter(47*time.Minute)); err != nil || fetches.Load() != 1 {
+			t.Fatalf("while the keys are fresh: got %v after %d requests, want success after 1", err, fetches.Load())
 		}
+
 		away.Store(true)
-		if err := errors.Join(after(2*time.Minute), after(10*time.Minute)); err != nil || fetches.Load() != 3 {
-			t.Fatalf("while they cannot be renewed: %v after %d requests", err, fetches.Load())
+		if err := errors.Join(getKeysAfter(2*time.Minute), getKeysAfter(10*time.Minute)); err != nil || fetches.Load() != 3 {
+			t.Fatalf("while the keys cannot be renewed: got %v after %d requests, want success after 3", err, fetches.Load())
 		}
-		if err := after(2 * time.Minute); !errors.Is(err, ErrExpired) {
-			t.Errorf("after their end: %v", err)
+		if err := getKeysAfter(2 * time.Minute); !errors.Is(err, ErrExpired) {
+			t.Errorf("after the keys have expired: got %v, want ErrExpired", err)
 		}
 
 		away.Store(false)
-		if err := after(0); err != nil {
-			t.Error(err)
+		if err := getKeysAfter(0); err != nil {
+			t.Errorf("once the keys can be renewed: got %v, want success", err)
 		}
 	})
 }
@@ -160,7 +163,7 @@ func TestUnknownRegionDoesNotGoToAnother(t *testing.T) {
 			Region: c.region, Endpoint: c.endpoint, Getenv: func(name string) string { return keys[name] },
 		})
 		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("bucket %s in region %q at %q: got %v, want the refusal %q", c.name, c.region, c.endpoint, err, c.refusal)
 		}
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-func TestSuccessWithoutProofIsNoAnswer(t *testing.T) {
+func TestUnconfirmedSuccessIsARetryableError(t *testing.T) {
 	t.Parallel()
-	for name, answer := range map[string]http.HandlerFunc{
+	for name, respond := range map[string]http.HandlerFunc{
 		"an empty 200": plainError(200, ""),
 		"an empty 201": plainError(201, ""),
 		"other JSON":   plainError(200, `{"status":"ok"}`),
@@ -25,7 +25,9 @@ func TestSuccessWithoutProofIsNoAnswer(t *testing.T) {
 		},
 	} {
 		for _, b := range []bucket.Bucket{
-			serve(t, bucket.S3Options{Getenv: keys}, answer), cloud(t, "gs", answer), cloud(t, "az", answer),
+			openS3Stub(t, bucket.S3Options{Getenv: keys}, respond),
+			openCloudStub(t, "gs", respond),
+			openCloudStub(t, "az", respond),
 		} {
 			ctx := t.Context()
 			results := map[string]error{
@@ -39,7 +41,7 @@ func TestSuccessWithoutProofIsNoAnswer(t *testing.T) {
 			for call, err := range results {
 				if err == nil || errors.Is(err, bucket.ErrRefused) || errors.Is(err, bucket.ErrMissing) ||
 					errors.Is(err, bucket.ErrExists) {
-					t.Errorf("%s at %s, answered with %s: %v", call, b, name, err)
+					t.Errorf("%s at %s, with %s as the response: got %v, want a retryable error", call, b, name, err)
 				}
 			}
 		}
@@ -48,11 +50,11 @@ func TestSuccessWithoutProofIsNoAnswer(t *testing.T) {
 
 func TestGoogleMustConfirmWhatWasSent(t *testing.T) {
 	t.Parallel()
-	for made, says := range map[string]string{
+	for made, message := range map[string]string{
 		`{"name":"a/b/log/2","size":"4"}`:                  "not as Google",
 		`{"name":"a/b/log/1","size":"0"}`:                  "other content",
 		`{"name":"a/b/log/1","size":"4","md5Hash":"AAAA"}`: "other content",
 	} {
-		tells(t, cloud(t, "gs", plainError(200, made)).Create(t.Context(), "log/1", []byte("slot")), says)
+		wantMessage(t, openCloudStub(t, "gs", plainError(200, made)).Create(t.Context(), "log/1", []byte("slot")), message)
 	}
 }

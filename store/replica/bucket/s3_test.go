@@ -18,7 +18,7 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-func TestOpenRefuses(t *testing.T) {
+func TestOpenS3RefusesBadOptions(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "credentials")
 	if err := os.WriteFile(file, []byte("hunter2\n"), 0o600); err != nil {
@@ -41,9 +41,9 @@ func TestOpenRefuses(t *testing.T) {
 		{"s3://logs", bucket.S3Options{Endpoint: local, Getenv: keys, CredentialsFile: file}, "AWS's format"},
 		{"s3://logs", bucket.S3Options{Endpoint: local, Getenv: keys, CredentialsFile: file + "x"}, file + "x"},
 	} {
-		if _, err := bucket.OpenS3(c.url, c.o); err == nil || !strings.Contains(err.Error(), c.want) ||
-			strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("%s: %v, want %q", c.url, err, c.want)
+		_, err := bucket.OpenS3(c.url, c.o)
+		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: got %v, want an error with %q and no secret", c.url, err, c.want)
 		}
 	}
 }
@@ -51,33 +51,38 @@ func TestOpenRefuses(t *testing.T) {
 func TestCreateIsOneConditionalRequest(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "credentials")
-	if err := os.WriteFile(file,
-		[]byte("\ufeff[work]\r\naws_access_key_id = from-file\r\naws_secret_access_key = a#b\r\n"), 0o600); err != nil {
+	const credentials = "\ufeff[work]\r\naws_access_key_id = from-file\r\naws_secret_access_key = a#b\r\n"
+	if err := os.WriteFile(file, []byte(credentials), 0o600); err != nil {
 		t.Fatal(err)
 	}
 
 	env := map[string]string{"AWS_PROFILE": "work", "AWS_REGION": "eu-north-1"}
 	var requests atomic.Int64
-	b := serve(t, bucket.S3Options{CredentialsFile: file, Getenv: func(name string) string { return env[name] }}, func(w http.ResponseWriter, r *http.Request) {
+	options := bucket.S3Options{CredentialsFile: file, Getenv: func(name string) string { return env[name] }}
+	b := openS3Stub(t, options, func(w http.ResponseWriter, r *http.Request) {
 		requests.Add(1)
 		body, _ := io.ReadAll(r.Body)
+		if r.URL.Path != "/logs/a/b/log/1" || string(body) != "content" {
+			t.Errorf("got %q for %s, want \"content\" for /logs/a/b/log/1", body, r.URL)
+		}
+		if r.Header.Get("If-None-Match") != "*" || len(r.Header.Get("X-Amz-Content-Sha256")) != 64 {
+			t.Errorf("got the headers %v, want If-None-Match: * and the content's SHA-256", r.Header)
+		}
 		signed := r.Header.Get("Authorization")
-		if r.URL.Path != "/logs/a/b/log/1" || r.Header.Get("If-None-Match") != "*" || string(body) != "content" ||
-			len(r.Header.Get("X-Amz-Content-Sha256")) != 64 || !strings.Contains(signed, "=from-file/") ||
-			!strings.Contains(signed, "/eu-north-1/") {
-			t.Errorf("%s %v %q", r.URL, r.Header, body)
+		if !strings.Contains(signed, "=from-file/") || !strings.Contains(signed, "/eu-north-1/") {
+			t.Errorf("Authorization = %q, want the key from-file and the region eu-north-1", signed)
 		}
 		w.WriteHeader(http.StatusServiceUnavailable)
 	})
 
 	if err := b.Create(t.Context(), "log/1", []byte("content")); err == nil || requests.Load() != 1 {
-		t.Errorf("%v after %d requests", err, requests.Load())
+		t.Errorf("Create = %v after %d requests, want an error after 1", err, requests.Load())
 	}
 }
 
-func TestAnswers(t *testing.T) {
+func TestS3ErrorsAreClassified(t *testing.T) {
 	t.Parallel()
-	said := func(code string) string {
+	errorBody := func(code string) string {
 		return fmt.Sprintf("<Error><Code>%s</Code><Message>Why.</Message></Error>", code)
 	}
 
@@ -86,30 +91,31 @@ func TestAnswers(t *testing.T) {
 		body   string
 		want   error // nil: none of the package's
 	}{
-		{404, said("NoSuchKey"), bucket.ErrMissing},
-		{404, said("NoSuchBucket"), bucket.ErrNoBucket},
+		{404, errorBody("NoSuchKey"), bucket.ErrMissing},
+		{404, errorBody("NoSuchBucket"), bucket.ErrNoBucket},
 		{404, "", nil},
 		{404, "<html>no such route</html>", nil},
-		{412, said("PreconditionFailed"), bucket.ErrExists},
-		{409, said("ConditionalRequestConflict"), nil},
-		{403, said("SignatureDoesNotMatch"), bucket.ErrRefused},
-		{400, said("KMS.ThrottlingException"), nil},
-		{503, said("SlowDown"), nil},
+		{412, errorBody("PreconditionFailed"), bucket.ErrExists},
+		{409, errorBody("ConditionalRequestConflict"), nil},
+		{403, errorBody("SignatureDoesNotMatch"), bucket.ErrRefused},
+		{400, errorBody("KMS.ThrottlingException"), nil},
+		{503, errorBody("SlowDown"), nil},
 	} {
-		b := serve(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, _ *http.Request) {
+		b := openS3Stub(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(c.status)
 			_, _ = io.WriteString(w, c.body)
 		})
+
 		_, _, err := b.Get(t.Context(), "log/1")
 		for _, known := range []error{bucket.ErrMissing, bucket.ErrNoBucket, bucket.ErrExists, bucket.ErrRefused} {
 			if err == nil || errors.Is(err, known) != errors.Is(c.want, known) {
-				t.Errorf("%d %s: %v, want %v", c.status, c.body, err, c.want)
+				t.Errorf("status %d with %q: got %v, want %v", c.status, c.body, err, c.want)
 			}
 		}
 	}
 }
 
-func refuse(w http.ResponseWriter, status int, code string) {
+func writeS3Error(w http.ResponseWriter, status int, code string) {
 	w.WriteHeader(status)
 	fmt.Fprintf(w, "<Error><Code>%s</Code><Message>Why.</Message></Error>", code)
 }
@@ -117,9 +123,9 @@ func refuse(w http.ResponseWriter, status int, code string) {
 func TestErrorsNameTheirCause(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		status     int
-		code, says string
-		want       error
+		status        int
+		code, message string
+		want          error
 	}{
 		{400, "ExpiredToken", "have expired", bucket.ErrExpired},
 		{400, "InvalidToken", "refused the credentials", bucket.ErrDenied},
@@ -132,20 +138,21 @@ func TestErrorsNameTheirCause(t *testing.T) {
 		{400, "KMS.KMSInvalidStateException", "KMS key", bucket.ErrRefused},
 		{501, "NotImplemented", "it cannot be used", bucket.ErrRefused},
 	} {
-		b := serve(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, _ *http.Request) {
+		b := openS3Stub(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("X-Amz-Bucket-Region", "eu-west-3")
-			refuse(w, c.status, c.code)
+			writeS3Error(w, c.status, c.code)
 		})
 		err := b.Create(t.Context(), "log/1", []byte("content"))
-		want(t, err, c.want)
-		if want(t, err, bucket.ErrRefused); !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %v", c.code, err)
+		wantErr(t, err, c.want)
+		wantErr(t, err, bucket.ErrRefused)
+		if !strings.Contains(err.Error(), c.message) {
+			t.Errorf("%s: got %v, want it to contain %q", c.code, err, c.message)
 		}
 	}
 }
 
-// Each store demands Content-MD5, as one with Object Lock does, and has a way of its own with the end of an upload.
-func TestUploadsAsStoresDemandThem(t *testing.T) {
+// Each provider demands Content-MD5, as one with Object Lock does, and completes a multipart upload differently.
+func TestUploadAdaptsToS3Providers(t *testing.T) {
 	t.Parallel()
 	for name, complete := range map[string]func(conditional bool) (stored bool, status int, code string){
 		"a policy demands the condition": func(conditional bool) (bool, int, string) {
@@ -164,20 +171,21 @@ func TestUploadsAsStoresDemandThem(t *testing.T) {
 		"the object has arrived": func(bool) (bool, int, string) { return true, 412, "PreconditionFailed" },
 	} {
 		var exists atomic.Bool
-		b := serve(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
+		b := openS3Stub(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
 			sum := md5.Sum(body)
 			w.Header().Set("Etag", `"1"`)
 
 			switch {
 			case r.Method == http.MethodPut && r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]):
-				refuse(w, 403, "MissingContentMD5")
+				writeS3Error(w, 403, "MissingContentMD5")
 			case r.URL.Query().Has("uploads"):
 				fmt.Fprint(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
 			case r.Method == http.MethodPost:
 				stored, status, code := complete(r.Header.Get("If-None-Match") == "*")
-				if exists.Store(stored); status != 0 {
-					refuse(w, status, code)
+				exists.Store(stored)
+				if status != 0 {
+					writeS3Error(w, status, code)
 					return
 				}
 				fmt.Fprint(w, "<CompleteMultipartUploadResult><Bucket>logs</Bucket></CompleteMultipartUploadResult>")
@@ -186,9 +194,9 @@ func TestUploadsAsStoresDemandThem(t *testing.T) {
 			}
 		})
 
-		want(t, b.Create(t.Context(), "log/1", []byte("slot")), nil)
+		wantErr(t, b.Create(t.Context(), "log/1", []byte("slot")), nil)
 		if err := b.Upload(t.Context(), "base/1", strings.NewReader("base"), 4); err != nil || !exists.Load() {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Upload = %v (stored: %t), want the object stored", name, err, exists.Load())
 		}
 	}
 }
@@ -196,7 +204,7 @@ func TestUploadsAsStoresDemandThem(t *testing.T) {
 func TestRangeIsRightEvenIfItIsIgnored(t *testing.T) {
 	t.Parallel()
 	for _, ignored := range []bool{false, true} {
-		b := serve(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
+		b := openS3Stub(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
 			if ignored {
 				r.Header.Del("Range")
 			}
@@ -205,43 +213,43 @@ func TestRangeIsRightEvenIfItIsIgnored(t *testing.T) {
 		})
 
 		content, err := b.GetRange(t.Context(), "base/1", 7, 3)
-		want(t, err, nil)
+		wantErr(t, err, nil)
 		if got, _ := io.ReadAll(content); string(got) != "789" {
-			t.Errorf("ignored %t: got %q", ignored, got)
+			t.Errorf("Range ignored = %t: got %q, want 789", ignored, got)
 		}
-		want(t, content.Close(), nil)
+		wantErr(t, content.Close(), nil)
 	}
 }
 
 func TestCredentialsFileIsReadAgain(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "credentials")
-	save := func(text string) { want(t, os.WriteFile(file, []byte(text), 0o600), nil) }
+	save := func(text string) { wantErr(t, os.WriteFile(file, []byte(text), 0o600), nil) }
 	save("[default]\naws_access_key_id = old\naws_secret_access_key = 1\n")
 
-	b := serve(t, bucket.S3Options{CredentialsFile: file, Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
+	b := openS3Stub(t, bucket.S3Options{CredentialsFile: file, Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Etag", `"1"`)
 		if !strings.Contains(r.Header.Get("Authorization"), "=new/") {
-			refuse(w, 400, "ExpiredToken")
+			writeS3Error(w, 400, "ExpiredToken")
 		}
 	})
 
-	until := func(says string) {
+	awaitResult := func(message string) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		for got := ""; !strings.Contains(got, says); time.Sleep(50 * time.Millisecond) {
+		for got := ""; !strings.Contains(got, message); time.Sleep(50 * time.Millisecond) {
 			if ctx.Err() != nil {
-				t.Fatalf("got %s, want %s", got, says)
+				t.Fatalf("got %s, want %s", got, message)
 			}
 			got = fmt.Sprint(b.Create(ctx, "log/1", []byte("slot")))
 		}
 	}
 
 	save("[default]\naws_acc")
-	until("they cannot be renewed")
+	awaitResult("they cannot be renewed")
 	save("[default]\naws_access_key_id = new\naws_secret_access_key = 2\n")
-	until("<nil>")
+	awaitResult("<nil>")
 }
 
 func TestObjectLockIsFound(t *testing.T) {
@@ -252,27 +260,34 @@ func TestObjectLockIsFound(t *testing.T) {
 				"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>%s</ObjectLockConfiguration>", rule)
 		}
 	}
-	check := func(answer http.HandlerFunc) error {
-		return serve(t, bucket.S3Options{Getenv: keys}, answer).CheckUnlocked(t.Context())
+	refusing := func(status int, code string) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) { writeS3Error(w, status, code) }
 	}
-	err := check(configured("<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule>"))
-	want(t, err, bucket.ErrLocked)
-	tells(t, err, "its period in days is 30")
-	want(t,
-		check(configured("<Rule><DefaultRetention><DefaultEventHold><Years>1</Years></DefaultEventHold></DefaultRetention></Rule>")), bucket.ErrLocked)
-	want(t, check(configured("")), nil) // it retains only the objects that ask for it
-	want(t, check(func(w http.ResponseWriter, _ *http.Request) { refuse(w, 404, "ObjectLockConfigurationNotFoundError") }), nil)
-	want(t, check(func(w http.ResponseWriter, _ *http.Request) { refuse(w, 403, "AccessDenied") }), bucket.ErrDenied)
+	check := func(respond http.HandlerFunc) error {
+		return openS3Stub(t, bucket.S3Options{Getenv: keys}, respond).CheckUnlocked(t.Context())
+	}
 
-	const denied = "<Error><Code>AccessDenied</Code><Message>Access Denied because object protected by object lock.</Message></Error>"
-	want(t, serve(t, bucket.S3Options{Getenv: keys}, plainError(403, denied)).Delete(t.Context(), "log/1"), bucket.ErrLocked)
+	err := check(configured("<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule>"))
+	wantErr(t, err, bucket.ErrLocked)
+	wantMessage(t, err, "its period in days is 30")
+
+	const eventHold = "<DefaultEventHold><Years>1</Years></DefaultEventHold>"
+	wantErr(t, check(configured("<Rule><DefaultRetention>"+eventHold+"</DefaultRetention></Rule>")), bucket.ErrLocked)
+	wantErr(t, check(configured("")), nil) // it retains only the objects that ask for it
+	wantErr(t, check(refusing(404, "ObjectLockConfigurationNotFoundError")), nil)
+	wantErr(t, check(refusing(403, "AccessDenied")), bucket.ErrDenied)
+
+	const denied = "<Error><Code>AccessDenied</Code>" +
+		"<Message>Access Denied because object protected by object lock.</Message></Error>"
+	b := openS3Stub(t, bucket.S3Options{Getenv: keys}, plainError(403, denied))
+	wantErr(t, b.Delete(t.Context(), "log/1"), bucket.ErrLocked)
 }
 
-func TestUploadThatS3DropsIsBegunAnew(t *testing.T) {
+func TestUploadThatS3DropsIsRestarted(t *testing.T) {
 	t.Parallel()
 	for code, status := range map[string]int{"ConditionalRequestConflict": 409, "NoSuchUpload": 404} {
 		var uploads atomic.Int64
-		b := serve(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
+		b := openS3Stub(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, r *http.Request) {
 			switch body, _ := io.ReadAll(r.Body); {
 			case r.URL.Query().Has("uploads"):
 				fmt.Fprintf(w, "<InitiateMultipartUploadResult><UploadId>%d</UploadId></InitiateMultipartUploadResult>",
@@ -282,9 +297,9 @@ func TestUploadThatS3DropsIsBegunAnew(t *testing.T) {
 			case r.URL.Query().Get("uploadId") == "2":
 				fmt.Fprint(w, "<CompleteMultipartUploadResult><Bucket>logs</Bucket></CompleteMultipartUploadResult>")
 			default:
-				refuse(w, status, code)
+				writeS3Error(w, status, code)
 			}
 		})
-		want(t, b.Upload(t.Context(), "base/1", strings.NewReader("base"), 4), nil)
+		wantErr(t, b.Upload(t.Context(), "base/1", strings.NewReader("base"), 4), nil)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/oncelog/oncelog/store/replica/internal/stall"
 )
 
-// trickle takes and gives a byte a second.
+// A trickle is a reader and a transport that moves one byte per second.
 type trickle struct{ io.Reader }
 
 func (s trickle) Read(p []byte) (int, error) {
@@ -36,11 +36,12 @@ func TestTransportReportsProgress(t *testing.T) {
 		}
 		defer response.Body.Close()
 		if _, err := io.ReadAll(response.Body); err != nil || ctx.Err() != nil {
-			t.Errorf("while bytes move: %v, %v", err, ctx.Err())
+			t.Errorf("a slow transfer got %v and the context's error %v, want neither", err, ctx.Err())
 		}
 
-		if time.Sleep(5 * time.Second); ctx.Err() == nil {
-			t.Error("the limit has no effect")
+		time.Sleep(5 * time.Second)
+		if ctx.Err() == nil {
+			t.Error("the context is still live after 5s without progress, want it cancelled")
 		}
 	})
 }
