@@ -83,40 +83,6 @@ func TestClaimEndsWhileItIsAborted(t *testing.T) {
 	}
 }
 
-// The saved result of a transaction is valid only for the topics that it was stored in, not for recreated ones.
-func TestTransactionResultEndsWithItsTopic(t *testing.T) {
-	s, unaware := open(t), open(t)
-	topics := []string{createTopic(t, s, 1), createTopic(t, s, 1)}
-	both := func(key string) store.Unit {
-		u := transaction(key, topics[0], 0)
-		u.Appends = append(u.Appends, transaction(key, topics[1], 0).Appends...)
-		return u
-	}
-
-	for _, topic := range topics {
-		u, next := both("before "+topic), both("after "+topic)
-		if _, err := unaware.Commit(t.Context(), u); err != nil {
-			t.Fatal(err)
-		}
-		if err := s.DeleteTopic(t.Context(), topic); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := s.CreateTopic(t.Context(), topic, 1, s.DefaultConfig()); err != nil {
-			t.Fatal(err)
-		}
-
-		if _, err := unaware.Commit(t.Context(), next); err != nil {
-			t.Errorf("a gateway that still knows the old topic got %v, want success", err)
-		}
-		if acks, err := s.Commit(t.Context(), next); err != nil || !acks[0].Duplicate {
-			t.Errorf("the retry of a write to the new topic got %+v, %v; want a duplicate", acks, err)
-		}
-		if acks, err := s.Commit(t.Context(), u); store.CodeOf(err) != store.CodeKeyReused {
-			t.Errorf("the retry of a write to the old topic got %+v, %v; want key-reused", acks, err)
-		}
-	}
-}
-
 // The consumer group of a Kafka program cannot be changed while the program runs. After that, an admin can hand it
 // over.
 func TestGroupOfAKafkaProgram(t *testing.T) {

@@ -16,8 +16,6 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
-	"github.com/oncelog/oncelog/store/kafka"
-	"github.com/oncelog/oncelog/store/storetest"
 )
 
 // A staleOffsetsConn can make a group seem empty once, as it would at a broker that was cut off before the group's
@@ -33,21 +31,6 @@ func (c staleOffsetsConn) Write(b []byte) (int, error) {
 		b = bytes.Replace(b, []byte("oncelog-"), []byte("pOcelog-"), 1)
 	}
 	return c.Conn.Write(b)
-}
-
-// keyedAndNamedWrites returns a transaction with a key, and an append of a named producer.
-func keyedAndNamedWrites(t *testing.T, s *kafka.Store) map[string]store.Unit {
-	t.Helper()
-	topic := createTopic(t, s, 3)
-	n, _, err := s.ClaimName(t.Context(), topic, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	named := store.Append{
-		Partition: store.Partition{Topic: topic, Number: 2}, Producer: &store.ProducerSeq{ID: n.ID},
-		Batch: storetest.Texts("a", "b"),
-	}
-	return map[string]store.Unit{"key": transaction(topic, topic, 0, 1), "name": {Appends: []store.Append{named}}}
 }
 
 // A retry is neither stored again nor refused because a broker has responded with stale group offsets.

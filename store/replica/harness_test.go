@@ -323,3 +323,15 @@ func (p *pendingCall) result() error {
 func (n *node) startAdd(value string) *pendingCall {
 	return startCall(func() error { _, err := appendWithKey(n.t.Context(), n, value); return err })
 }
+
+// silence is how long the standbys in these tests wait for a writer before they take over.
+const silence = 20 * time.Second
+
+// openPlain opens a directory as a store without a bucket.
+func openPlain(t *testing.T, dir string) *bolt.Store {
+	t.Helper()
+	s, err := bolt.Open(dir, bolt.Options{DiskReserve: -1})
+	check(t, err)
+	t.Cleanup(func() { check(t, s.Close()) })
+	return s
+}

@@ -17,9 +17,6 @@ import (
 	"github.com/oncelog/oncelog/store/replica/bucket"
 )
 
-// silence is how long the standbys in these tests wait for a writer before they take over.
-const silence = 20 * time.Second
-
 func TestTakeover(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -248,15 +245,6 @@ func TestDirectoryAheadOfTheBucketKeepsItsData(t *testing.T) {
 			wantValues(t, openPlain(t, n.dir), "a")
 		})
 	}
-}
-
-// openPlain opens a directory as a store without a bucket.
-func openPlain(t *testing.T, dir string) *bolt.Store {
-	t.Helper()
-	s, err := bolt.Open(dir, bolt.Options{DiskReserve: -1})
-	check(t, err)
-	t.Cleanup(func() { check(t, s.Close()) })
-	return s
 }
 
 func TestRefusedStartWritesNothing(t *testing.T) {

@@ -2,7 +2,6 @@ package bucket_test
 
 import (
 	"bytes"
-	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -123,17 +122,6 @@ func TestEmulatorOfGoogle(t *testing.T) {
 	wantErr(t, err, nil)
 	made.Body.Close()
 	testBucket(t, b)
-}
-
-type rangeGetter interface {
-	GetRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error)
-}
-
-func wantErr(t *testing.T, err, wanted error) {
-	t.Helper()
-	if !errors.Is(err, wanted) {
-		t.Fatalf("got %v, want %v", err, wanted)
-	}
 }
 
 // testBucket checks what every implementation of Bucket must do. The bucket must be empty.

@@ -88,32 +88,6 @@ func TestOpenRefusesBadGoogleAndAzureOptions(t *testing.T) {
 	}
 }
 
-func googleError(status int, reason, message string) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(status)
-		fmt.Fprintf(w, `{"error":{"code":%d,"message":%q,"errors":[{"reason":%q}]}}`, status, message, reason)
-	}
-}
-
-func azureError(status int, code, detail string) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("X-Ms-Error-Code", code)
-		w.WriteHeader(status)
-		fmt.Fprintf(w, "\ufeff<?xml version=\"1.0\" encoding=\"utf-8\"?><Error><Code>%s</Code>"+
-			"<Message>Why.\nRequestId:1</Message><AuthenticationErrorDetail>%s</AuthenticationErrorDetail></Error>",
-			code, detail)
-	}
-}
-
-func plainError(status int, body string, headers ...string) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
-		for _, name := range headers {
-			w.Header().Set(name, "1")
-		}
-		http.Error(w, body, status)
-	}
-}
-
 // Taking a failure for ErrMissing would let a standby take over in the middle of the log.
 func TestGoogleAndAzureErrorsAreClassified(t *testing.T) {
 	t.Parallel()

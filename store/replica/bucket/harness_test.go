@@ -1,6 +1,10 @@
 package bucket_test
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -70,4 +74,41 @@ func startStub(t *testing.T, h http.HandlerFunc) string {
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
 	return server.URL
+}
+
+type rangeGetter interface {
+	GetRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error)
+}
+
+func wantErr(t *testing.T, err, wanted error) {
+	t.Helper()
+	if !errors.Is(err, wanted) {
+		t.Fatalf("got %v, want %v", err, wanted)
+	}
+}
+
+func googleError(status int, reason, message string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(status)
+		fmt.Fprintf(w, `{"error":{"code":%d,"message":%q,"errors":[{"reason":%q}]}}`, status, message, reason)
+	}
+}
+
+func azureError(status int, code, detail string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-Ms-Error-Code", code)
+		w.WriteHeader(status)
+		fmt.Fprintf(w, "\ufeff<?xml version=\"1.0\" encoding=\"utf-8\"?><Error><Code>%s</Code>"+
+			"<Message>Why.\nRequestId:1</Message><AuthenticationErrorDetail>%s</AuthenticationErrorDetail></Error>",
+			code, detail)
+	}
+}
+
+func plainError(status int, body string, headers ...string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		for _, name := range headers {
+			w.Header().Set(name, "1")
+		}
+		http.Error(w, body, status)
+	}
 }
