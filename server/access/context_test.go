@@ -10,43 +10,47 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// TestRightsAsContext: work without a request ends with its caller's access, before the reload returns, and engines
-// learn of it even where they have detached themselves from the context.
+// Work without a request ends with its caller's access, before the reload returns. Engines learn of that even if they
+// have detached themselves from the context.
 func TestRightsAsContext(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	alice, bob := e.caller(bearer(e.token(produce("alice")))), e.caller(bearer(e.token(produce("bob"))))
-	hers, done := alice.Bind(t.Context())
+	alice := e.authenticate(bearer(e.createToken(produceGrant("alice"))))
+	bob := e.authenticate(bearer(e.createToken(produceGrant("bob"))))
+	aliceCtx, done := alice.Bind(t.Context())
 	defer done()
 
-	his, release := bob.Bind(t.Context())
-	unit := store.Behalf(context.WithoutCancel(hers))
+	bobCtx, release := bob.Bind(t.Context())
+	unit := store.Behalf(context.WithoutCancel(aliceCtx))
 	if unit.Principal != "alice" || unit.StillMay() != nil {
-		t.Fatalf("the engine sees %q: %v", unit.Principal, unit.StillMay())
+		t.Fatalf("the engine sees the principal %q with the error %v, want alice and no error",
+			unit.Principal, unit.StillMay())
 	}
 
 	e.revoke("alice")
 	late, done := alice.Bind(t.Context())
 	defer done()
 
-	for _, ctx := range []context.Context{hers, late} {
+	for _, ctx := range []context.Context{aliceCtx, late} {
 		if !errors.Is(context.Cause(ctx), access.ErrEnded) || store.Behalf(ctx).StillMay() == nil {
-			t.Errorf("after the revocation: %v", context.Cause(ctx))
+			t.Errorf("after the revocation, the cause is %v and StillMay = %v, want ErrEnded and an error",
+				context.Cause(ctx), store.Behalf(ctx).StillMay())
 		}
 	}
-	if his.Err() != nil {
-		t.Error("another caller's work has ended too")
+	if bobCtx.Err() != nil {
+		t.Errorf("bob's context ended with %v, want it unaffected by alice's revocation", bobCtx.Err())
 	}
-	if release(); his.Err() == nil {
-		t.Error("the context outlives its work")
+	release()
+	if bobCtx.Err() == nil {
+		t.Error("the context is active after its release, want it cancelled")
 	}
 }
 
 func TestNamesOfWebhooksAreReserved(t *testing.T) {
 	t.Parallel()
 	file := access.File{Path: t.TempDir() + "/access.json"}
-	_, _, err := file.CreateToken(produce(access.HookPrefix+"payments"), newFile(t).now())
+	_, _, err := file.CreateToken(produceGrant(access.HookPrefix+"payments"), newUnstartedEnv(t).now())
 	if err == nil || !strings.Contains(err.Error(), "webhooks") {
-		t.Errorf("a token for hook:payments: %v", err)
+		t.Errorf("CreateToken for hook:payments = %v, want an error that mentions webhooks", err)
 	}
 }

@@ -16,14 +16,13 @@ import (
 	"github.com/oncelog/oncelog/server/access"
 )
 
-// TestFileIsPrivate: the file gets mode 0600, and a new directory 0700. After a change, others cannot read it
-// even if they could before.
+// The file gets mode 0600, and a new directory 0700. After a change, others cannot read it even if they could before.
 func TestFileIsPrivate(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("there are no modes")
 	}
-	e := newFile(t)
-	e.token(produce("a"))
+	e := newUnstartedEnv(t)
+	e.createToken(produceGrant("a"))
 
 	mode := func(path string) fs.FileMode {
 		info, err := os.Stat(path)
@@ -34,10 +33,10 @@ func TestFileIsPrivate(t *testing.T) {
 	}
 
 	if got := mode(e.file.Path); got != 0o600 {
-		t.Errorf("the file has mode %v", got)
+		t.Errorf("the file has mode %v, want 0600", got)
 	}
 	if got := mode(filepath.Dir(e.file.Path)); got != 0o700 {
-		t.Errorf("the directory has mode %v", got)
+		t.Errorf("the directory has mode %v, want 0700", got)
 	}
 	if err := os.Chmod(e.file.Path, 0o644); err != nil {
 		t.Fatal(err)
@@ -45,23 +44,23 @@ func TestFileIsPrivate(t *testing.T) {
 
 	e.start()
 	if !strings.Contains(e.log.String(), "other users can read the grants file") {
-		t.Errorf("the log says nothing: %s", &e.log)
+		t.Errorf("the log is %q, want a warning that other users can read the file", &e.log)
 	}
 
-	e.token(produce("b"))
-	if got := mode(e.file.Path); got != 0o644 { // the server may read it as a member of its group or as anybody, and must notice revocations
-		t.Errorf("after a change the file has mode %v", got)
+	e.createToken(produceGrant("b"))
+	// The server may read it as a member of its group or as anybody, and must notice revocations.
+	if got := mode(e.file.Path); got != 0o644 {
+		t.Errorf("after a change the file has mode %v, want 0644", got)
 	}
 }
 
-// TestWritersTakeTurns: concurrent changes by several processes are never lost, and readers never
-// see an incomplete file.
-func TestWritersTakeTurns(t *testing.T) {
-	e := newFile(t)
+// Concurrent changes by several processes are never lost, and readers never see an incomplete file.
+func TestConcurrentChangesAreAllKept(t *testing.T) {
+	e := newUnstartedEnv(t)
 	doomed := []string{}
 	for i := range 20 {
 		name := fmt.Sprintf("doomed %d", i)
-		e.token(produce(name))
+		e.createToken(produceGrant(name))
 		doomed = append(doomed, name)
 	}
 
@@ -86,7 +85,7 @@ func TestWritersTakeTurns(t *testing.T) {
 
 	for i := range 20 {
 		writers.Go(func() {
-			if _, _, err := e.file.CreateToken(produce(fmt.Sprintf("new %d", i)), time.Now()); err != nil {
+			if _, _, err := e.file.CreateToken(produceGrant(fmt.Sprintf("new %d", i)), time.Now()); err != nil {
 				t.Error(err)
 			}
 		})
@@ -102,26 +101,26 @@ func TestWritersTakeTurns(t *testing.T) {
 	readers.Wait()
 	grants, err := e.file.Grants()
 	if err != nil || len(grants) != 20 {
-		t.Fatalf("%d grants are left, %v", len(grants), err)
+		t.Fatalf("Grants = %d grants, %v, want 20", len(grants), err)
 	}
 
 	for _, g := range grants {
 		if !strings.HasPrefix(g.Name, "new ") {
-			t.Errorf("%q has come back", g.Name)
+			t.Errorf("the grant %q exists, want it revoked", g.Name)
 		}
 	}
 
 	if left, err := filepath.Glob(filepath.Join(filepath.Dir(e.file.Path), "*")); err != nil || len(left) != 2 {
-		t.Errorf("files left: %q, %v", left, err)
+		t.Errorf("the directory has %q (%v), want only the file and its lock file", left, err)
 	}
 }
 
-// TestFirstGrantFails: if the first grant cannot be written, as on a full disk, the server still starts later.
+// If the first grant cannot be written, as on a full disk, the server still starts later.
 func TestFirstGrantFails(t *testing.T) {
-	e := newFile(t)
+	e := newUnstartedEnv(t)
 	e.file.Path = filepath.Join(t.TempDir(), strings.Repeat("x", 250)) // too long for the name of a temporary file
-	if _, _, err := e.file.CreateToken(produce("a"), e.now()); err == nil {
-		t.Fatal("it was written")
+	if _, _, err := e.file.CreateToken(produceGrant("a"), e.now()); err == nil {
+		t.Fatal("CreateToken succeeded, want an error for the long file name")
 	}
 
 	e.start()
@@ -129,19 +128,19 @@ func TestFirstGrantFails(t *testing.T) {
 	if err := os.WriteFile(lock, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := e.file.CreateToken(produce("a"), e.now()); err == nil {
-		t.Fatal("it was written")
+	if _, _, err := e.file.CreateToken(produceGrant("a"), e.now()); err == nil {
+		t.Fatal("CreateToken succeeded, want an error for the long file name")
 	}
 	if _, err := os.Stat(lock); err != nil {
 		t.Errorf("a server that had tokens would start without access control: %v", err)
 	}
 }
 
-// TestLinkedFile: if the path is a symbolic link, it still is after a change.
+// If the path is a symbolic link, it still is after a change.
 func TestLinkedFile(t *testing.T) {
 	dir := t.TempDir()
 	target := access.File{Path: filepath.Join(dir, "real.json")}
-	if _, _, err := target.CreateToken(produce("a"), time.Now()); err != nil {
+	if _, _, err := target.CreateToken(produceGrant("a"), time.Now()); err != nil {
 		t.Fatal(err)
 	}
 
@@ -149,60 +148,61 @@ func TestLinkedFile(t *testing.T) {
 	if err := os.Symlink("real.json", link.Path); err != nil {
 		t.Skip(err)
 	}
-	if _, _, err := link.CreateToken(produce("b"), time.Now()); err != nil {
+	if _, _, err := link.CreateToken(produceGrant("b"), time.Now()); err != nil {
 		t.Fatal(err)
 	}
 
 	for _, f := range []access.File{target, link} {
 		if g, err := f.Grants(); err != nil || len(g) != 2 {
-			t.Errorf("%s: %d grants, %v", f.Path, len(g), err)
+			t.Errorf("%s: Grants = %d grants, %v, want 2", f.Path, len(g), err)
 		}
 	}
 }
 
-func TestRevokeNobody(t *testing.T) {
-	e := newFile(t)
-	e.token(produce("a"))
+func TestRevokeWithoutAMatch(t *testing.T) {
+	e := newUnstartedEnv(t)
+	e.createToken(produceGrant("a"))
 	if _, err := e.file.Revoke(func(access.Grant) bool { return false }); !errors.Is(err, access.ErrNoGrant) {
-		t.Errorf("got %v", err)
+		t.Errorf("Revoke = %v, want ErrNoGrant", err)
 	}
 }
 
-// TestReplaceUnnamedToken: the new token is the same caller, or its retries would be stored again.
+// The replacement of an unnamed token is the same principal. Otherwise its retries would be stored again.
 func TestReplaceUnnamedToken(t *testing.T) {
-	e := newFile(t)
-	_, old, err := e.file.CreateToken(produce(""), e.now())
+	e := newUnstartedEnv(t)
+	_, old, err := e.file.CreateToken(produceGrant(""), e.now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, replacement, err := e.file.CreateToken(produce(old.Name), e.now()); err != nil || replacement.Name != old.Name {
-		t.Errorf("%+v, %v", replacement, err)
+	if _, replacement, err := e.file.CreateToken(produceGrant(old.Name), e.now()); err != nil || replacement.Name != old.Name {
+		t.Errorf("CreateToken = %+v, %v, want the name %q", replacement, err, old.Name)
 	}
 }
 
-// TestBadGrants: an invalid grant cannot be created, and a file that contains one is refused.
+// An invalid grant cannot be created, and a file that contains one is refused.
 func TestBadGrants(t *testing.T) {
-	e := newFile(t)
+	e := newUnstartedEnv(t)
 	for name, g := range map[string]access.Grant{
 		"no scope":        {Name: "x"},
 		"unknown scope":   {Name: "x", Scopes: []string{"all"}},
-		"empty prefix":    produce("x", ""),
-		"no topic's name": produce("x", "a/b"),
-		"made-up token":   produce("token:x"),
-		"made-up cert":    produce("cert:x"),
-		"control":         produce("x\ny"),
-		"long name":       produce(strings.Repeat("x", 129)),
+		"empty prefix":    produceGrant("x", ""),
+		"no topic's name": produceGrant("x", "a/b"),
+		"made-up token":   produceGrant("token:x"),
+		"made-up cert":    produceGrant("cert:x"),
+		"control":         produceGrant("x\ny"),
+		"long name":       produceGrant(strings.Repeat("x", 129)),
 		"negative quota":  {Name: "x", Scopes: []string{"admin"}, Quota: access.Quota{Requests: -1}},
 	} {
 		if _, _, err := e.file.CreateToken(g, e.now()); err == nil {
-			t.Errorf("%s is taken", name)
+			t.Errorf("%s: CreateToken succeeded, want an error", name)
 		}
 	}
 
 	if _, err := os.Stat(e.file.Path); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("there is a file: %v", err)
+		t.Errorf("Stat = %v, want no file after only invalid grants", err)
 	}
-	e.token(produce("a"))
+
+	e.createToken(produceGrant("a"))
 	good, err := os.ReadFile(e.file.Path)
 	if err != nil {
 		t.Fatal(err)
@@ -235,17 +235,17 @@ func TestBadGrants(t *testing.T) {
 		}
 
 		if g, err := e.file.Grants(); err == nil {
-			t.Errorf("%s is taken: %+v", name, g)
+			t.Errorf("%s: Grants = %+v, want an error", name, g)
 		}
-		if _, _, err := e.file.CreateToken(produce("b"), e.now()); err == nil {
+		if _, _, err := e.file.CreateToken(produceGrant("b"), e.now()); err == nil {
 			t.Errorf("%s: the file is replaced although it could not be read", name)
 		}
 	}
 }
 
 func TestNewGrantsFileCausesNoWarning(t *testing.T) {
-	e := newFile(t)
-	e.token(produce("a"))
+	e := newUnstartedEnv(t)
+	e.createToken(produceGrant("a"))
 	e.start()
 	if strings.Contains(e.log.String(), "level=WARN") {
 		t.Errorf("the log has a warning: %s", &e.log)
@@ -254,8 +254,8 @@ func TestNewGrantsFileCausesNoWarning(t *testing.T) {
 
 // Windows refuses to replace a file that is open, so the revocation has to wait for the reader.
 func TestRevokeWhileTheFileIsRead(t *testing.T) {
-	e := newFile(t)
-	e.token(produce("a"))
+	e := newUnstartedEnv(t)
+	e.createToken(produceGrant("a"))
 	synctest.Test(t, func(t *testing.T) {
 		reader, err := os.Open(e.file.Path)
 		if err != nil {
@@ -269,6 +269,6 @@ func TestRevokeWhileTheFileIsRead(t *testing.T) {
 	})
 
 	if grants, err := e.file.Grants(); err != nil || len(grants) != 0 {
-		t.Errorf("%d grants are left, %v", len(grants), err)
+		t.Errorf("Grants = %d grants, %v, want none", len(grants), err)
 	}
 }

@@ -8,12 +8,11 @@ import (
 	"github.com/oncelog/oncelog/server/access"
 )
 
-// TestRevocationThatCannotBeRead: a revocation takes effect even if too many files are open when the
-// server reads of it.
+// A revocation takes effect even if too many files are open when the server reads of it.
 func TestRevocationThatCannotBeRead(t *testing.T) {
 	e := newEnv(t)
-	token := e.token(produce("alice"))
-	e.caller(bearer(token))
+	token := e.createToken(produceGrant("alice"))
+	e.authenticate(bearer(token))
 	if _, err := e.file.Revoke(func(g access.Grant) bool { return g.Name == "alice" }); err != nil {
 		t.Fatal(err)
 	}
@@ -31,10 +30,10 @@ func TestRevocationThatCannotBeRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	if failed == nil || !strings.Contains(failed.Error(), "too many open files") {
-		t.Fatalf("%v", failed)
+		t.Fatalf("Reload = %v, want too many open files", failed)
 	}
 	if err := e.Reload(); err != nil {
 		t.Fatal(err)
 	}
-	e.refused(bearer(token), access.CodeUnauthenticated)
+	e.wantRefused(bearer(token), access.CodeUnauthenticated)
 }

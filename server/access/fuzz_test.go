@@ -12,11 +12,10 @@ import (
 	"github.com/oncelog/oncelog/server/access"
 )
 
-// FuzzParse: a grants file is either refused, or it has the same grants after it was written
-// again.
+// A grants file is either refused, or it has the same grants after it was written again.
 func FuzzParse(f *testing.F) {
 	file := access.File{Path: f.TempDir() + "/access.json"}
-	g := produce("orders", "orders.")
+	g := produceGrant("orders", "orders.")
 	g.ExpiresAt, g.Quota = time.Now().Add(time.Hour), access.Quota{Requests: 5, Bytes: 6, Producers: 7, Held: 8}
 	if _, _, err := file.CreateToken(g, time.Now()); err != nil {
 		f.Fatal(err)
@@ -49,24 +48,23 @@ func FuzzParse(f *testing.F) {
 
 		once, err := access.Format(grants)
 		if err != nil {
-			t.Fatalf("it cannot be written again: %v", err)
+			t.Fatalf("cannot format the parsed grants: %v", err)
 		}
 
 		again, err := access.Parse(once)
 		if err != nil {
-			t.Fatalf("it cannot be read again: %v\n%s", err, once)
+			t.Fatalf("cannot parse the formatted grants: %v\n%s", err, once)
 		}
 		if twice, err := access.Format(again); err != nil || !bytes.Equal(once, twice) {
-			t.Errorf("%v: %s\nand then %s", err, once, twice)
+			t.Errorf("the second Format = %s, %v, want %s", twice, err, once)
 		}
 	})
 }
 
-// FuzzCredentials: only the token itself authenticates a request, and no header or query causes a
-// panic.
+// Only the token itself authenticates a request, and no header or query causes a panic.
 func FuzzCredentials(f *testing.F) {
 	file := access.File{Path: f.TempDir() + "/access.json"}
-	token, _, err := file.CreateToken(produce("orders"), time.Now())
+	token, _, err := file.CreateToken(produceGrant("orders"), time.Now())
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -94,10 +92,11 @@ func FuzzCredentials(f *testing.F) {
 			asked = asked || strings.HasPrefix(part, "ticket=")
 		}
 		if (err == nil) != (right && !asked) {
-			t.Fatalf("%q with query %q: %v, %v", authorization, query, caller, err)
+			t.Fatalf("%q with the query %q: Authenticate = %v, %v, want success: %t",
+				authorization, query, caller, err, right && !asked)
 		}
 		if _, err := url.ParseQuery(r.URL.RawQuery); err == nil && asked && strings.Contains("&"+r.URL.RawQuery, "&ticket=") {
-			t.Errorf("the ticket is left in %q", r.URL.RawQuery)
+			t.Errorf("the query is %q, want the ticket removed", r.URL.RawQuery)
 		}
 	})
 }

@@ -25,7 +25,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// env is a Control with its own grants file and a clock that only pass moves.
+// env is a Control with its own grants file and a clock that only advance moves.
 type env struct {
 	*access.Control
 	t     *testing.T
@@ -37,13 +37,13 @@ type env struct {
 
 func newEnv(t *testing.T, change ...func(*access.Options)) *env {
 	t.Helper()
-	e := newFile(t)
+	e := newUnstartedEnv(t)
 	e.start(change...)
 	return e
 }
 
-// newFile returns an env without a Control, which start creates.
-func newFile(t *testing.T) *env {
+// newUnstartedEnv returns an env without a Control, which start creates.
+func newUnstartedEnv(t *testing.T) *env {
 	t.Helper()
 	return &env{
 		t: t, file: access.File{Path: filepath.Join(t.TempDir(), "data", access.FileName)},
@@ -70,14 +70,14 @@ func (e *env) now() time.Time {
 	return e.clock
 }
 
-func (e *env) pass(d time.Duration) {
+func (e *env) advance(d time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.clock = e.clock.Add(d)
 }
 
-// token creates a token. If there is a Control, it reloads the file.
-func (e *env) token(g access.Grant) string {
+// createToken creates a token. If there is a Control, it reloads the file.
+func (e *env) createToken(g access.Grant) string {
 	e.t.Helper()
 	token, _, err := e.file.CreateToken(g, e.now())
 	if err != nil {
@@ -115,27 +115,27 @@ func request(headers ...string) *http.Request {
 
 func bearer(token string) *http.Request { return request("Authorization", "Bearer "+token) }
 
-// caller expects that the request is authenticated.
-func (e *env) caller(r *http.Request) *access.Caller {
+// authenticate expects that the request is authenticated, and returns its caller.
+func (e *env) authenticate(r *http.Request) *access.Caller {
 	e.t.Helper()
 	c, err := e.Authenticate(r, true)
 	if err != nil {
-		e.t.Fatalf("refused: %v", err)
+		e.t.Fatalf("Authenticate = %v, want success", err)
 	}
 	return c
 }
 
-// refused expects that the request is refused with a code.
-func (e *env) refused(r *http.Request, code string) *access.Error {
+// wantRefused expects that the request is refused with a code.
+func (e *env) wantRefused(r *http.Request, code string) *access.Error {
 	e.t.Helper()
 	c, err := e.Authenticate(r, true)
 	if err == nil {
-		e.t.Fatalf("authenticated as %q", c.Name)
+		e.t.Fatalf("authenticated as %q, want the error %s", c.Name, code)
 	}
-	return isError(e.t, err, code)
+	return wantCode(e.t, err, code)
 }
 
-func isError(t *testing.T, err error, code string) *access.Error {
+func wantCode(t *testing.T, err error, code string) *access.Error {
 	t.Helper()
 	refusal, ok := errors.AsType[*access.Error](err)
 	if !ok || refusal.Code != code {
@@ -144,29 +144,29 @@ func isError(t *testing.T, err error, code string) *access.Error {
 	return refusal
 }
 
-func produce(name string, prefixes ...string) access.Grant {
+func produceGrant(name string, prefixes ...string) access.Grant {
 	return access.Grant{Name: name, Scopes: []string{"produce"}, TopicPrefixes: prefixes}
 }
 
-// live reports whether a caller's access has not ended.
-func live(c *access.Caller) bool { return c.Context().Err() == nil }
+// isActive reports whether a caller's access has not ended.
+func isActive(c *access.Caller) bool { return c.Context().Err() == nil }
 
-func (e *env) ticket(c *access.Caller, path string) string {
+func (e *env) issueTicket(c *access.Caller, path string) string {
 	e.t.Helper()
 	text, until := e.Ticket(request(), c, path)
 	if life := until.Sub(e.now()); life <= 0 || life > time.Hour {
-		e.t.Fatalf("a ticket is good for %v", life)
+		e.t.Fatalf("the ticket is valid for %v, want more than 0 and at most an hour", life)
 	}
 	if len(text) < 22 { // 128 bits in base64
-		e.t.Fatalf("a ticket is as short as %q", text)
+		e.t.Fatalf("the ticket is %q, want at least 22 characters", text)
 	}
 	return text
 }
 
-func ask(target string) *http.Request { return httptest.NewRequest(http.MethodGet, target, nil) }
+func requestFor(target string) *http.Request { return httptest.NewRequest(http.MethodGet, target, nil) }
 
-// secured is a TLS server that answers with the name of the caller or with the error.
-type secured struct {
+// tlsEnv is a TLS server that responds with the name of the caller or with the error.
+type tlsEnv struct {
 	*env
 	tls            *access.TLS
 	cert, key, ca  string
@@ -174,11 +174,11 @@ type secured struct {
 	url            string
 }
 
-func newSecured(t *testing.T, o access.TLSOptions, change ...func(*access.Options)) *secured {
+func newTLSEnv(t *testing.T, o access.TLSOptions, change ...func(*access.Options)) *tlsEnv {
 	t.Helper()
 	dir := t.TempDir()
-	s := &secured{
-		env: newFile(t), servers: certtest.NewCA(t, "servers"), users: certtest.NewCA(t, "users"),
+	s := &tlsEnv{
+		env: newUnstartedEnv(t), servers: certtest.NewCA(t, "servers"), users: certtest.NewCA(t, "users"),
 		cert: filepath.Join(dir, "cert.pem"), key: filepath.Join(dir, "key.pem"), ca: filepath.Join(dir, "ca.pem"),
 	}
 
@@ -206,7 +206,7 @@ func newSecured(t *testing.T, o access.TLSOptions, change ...func(*access.Option
 	return s
 }
 
-func (s *secured) answer(w http.ResponseWriter, r *http.Request) {
+func (s *tlsEnv) answer(w http.ResponseWriter, r *http.Request) {
 	c, err := s.Authenticate(r, false)
 	if err != nil {
 		w.WriteHeader(http.StatusUnauthorized)
@@ -217,7 +217,7 @@ func (s *secured) answer(w http.ResponseWriter, r *http.Request) {
 }
 
 // client returns a client with its own connections and an optional certificate.
-func (s *secured) client(pair *certtest.Pair, change ...func(*tls.Config)) *http.Client {
+func (s *tlsEnv) client(pair *certtest.Pair, change ...func(*tls.Config)) *http.Client {
 	config := &tls.Config{RootCAs: s.servers.Pool()}
 	if pair != nil {
 		config.Certificates = []tls.Certificate{pair.TLS(s.t)}
@@ -230,7 +230,7 @@ func (s *secured) client(pair *certtest.Pair, change ...func(*tls.Config)) *http
 	return &http.Client{Transport: transport, Timeout: time.Minute}
 }
 
-func (s *secured) get(c *http.Client) string {
+func (s *tlsEnv) get(c *http.Client) string {
 	s.t.Helper()
 	resp, err := c.Get(s.url)
 	if err != nil {
@@ -244,26 +244,27 @@ func (s *secured) get(c *http.Client) string {
 	return string(text)
 }
 
-func (s *secured) wants(c *http.Client, part string) {
+func (s *tlsEnv) wantResponse(c *http.Client, part string) {
 	s.t.Helper()
 	if got := s.get(c); !strings.Contains(got, part) {
-		s.t.Errorf("answered %q, want %q in it", got, part)
+		s.t.Errorf("got the response %q, want %q in it", got, part)
 	}
 }
 
 // allow gives certificates the scope consume.
-func (s *secured) allow(certificates ...string) {
+func (s *tlsEnv) allow(certificates ...string) {
 	s.t.Helper()
 	for _, name := range certificates {
-		if _, err := s.file.AllowCertificate(access.Grant{Certificate: name, Scopes: []string{"consume"}}, s.now()); err != nil {
+		grant := access.Grant{Certificate: name, Scopes: []string{"consume"}}
+		if _, err := s.file.AllowCertificate(grant, s.now()); err != nil {
 			s.t.Fatal(err)
 		}
 	}
 	s.reload()
 }
 
-// requestWith returns a request with a verified client certificate.
-func (s *secured) requestWith(t *testing.T, pair certtest.Pair) *http.Request {
+// requestWithCertificate returns a request with a verified client certificate.
+func (s *tlsEnv) requestWithCertificate(t *testing.T, pair certtest.Pair) *http.Request {
 	t.Helper()
 	leaf, err := x509.ParseCertificate(pair.TLS(t).Certificate[0])
 	if err != nil {

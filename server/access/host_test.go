@@ -6,14 +6,14 @@ import (
 	"github.com/oncelog/oncelog/server/access"
 )
 
-// TestHost: an anonymous server on loopback accepts only loopback names.
+// An anonymous server on loopback accepts only loopback names.
 func TestHost(t *testing.T) {
 	anonymous := newEnv(t, func(o *access.Options) { o.Loopback = true })
 	allowed := newEnv(t, func(o *access.Options) { o.Loopback, o.Hosts = true, []string{"Log.Example"} })
 	open := newEnv(t)
 	only := newEnv(t, func(o *access.Options) { o.Hosts = []string{"log.example"} })
 	tokens := newEnv(t, func(o *access.Options) { o.Loopback = true })
-	tokens.token(produce("alice"))
+	tokens.createToken(produceGrant("alice"))
 
 	for _, tc := range []struct {
 		host                                   string
@@ -56,9 +56,9 @@ func TestHost(t *testing.T) {
 			r := request()
 			r.Host = tc.host
 			if err := c.e.CheckHost(r); (err == nil) != c.ok {
-				t.Errorf("%s, Host %q: %v", c.name, tc.host, err)
+				t.Errorf("%s, Host %q: CheckHost = %v, want accepted: %t", c.name, tc.host, err, c.ok)
 			} else if err != nil {
-				isError(t, err, access.CodeForbidden)
+				wantCode(t, err, access.CodeForbidden)
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 )
 
+// blockedKey is a key whose signatures do not finish until end is closed.
 type blockedKey struct {
 	crypto.Signer
 	begun atomic.Int32
@@ -21,8 +22,8 @@ func (k *blockedKey) Sign(io.Reader, []byte, crypto.SignerOpts) ([]byte, error) 
 	return nil, nil
 }
 
-// TestCostlyKey: a flood of handshakes gets half of the processors, and a queue that is limited.
-func TestCostlyKey(t *testing.T) {
+// A flood of handshakes gets half of the processors, and a queue of limited length.
+func TestConcurrentSignaturesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		blocked := &blockedKey{end: make(chan struct{})}
 		defer close(blocked.end)
@@ -37,8 +38,11 @@ func TestCostlyKey(t *testing.T) {
 		}
 
 		synctest.Wait()
-		if begun := int(blocked.begun.Load()); begun != max(runtime.GOMAXPROCS(0)/2, 1) || refused.Load() != 3 {
-			t.Errorf("%d sign at once, and %d are refused", begun, refused.Load())
+		if begun, want := int(blocked.begun.Load()), max(runtime.GOMAXPROCS(0)/2, 1); begun != want {
+			t.Errorf("got %d concurrent signatures, want %d", begun, want)
+		}
+		if refused.Load() != 3 {
+			t.Errorf("got %d refusals, want 3", refused.Load())
 		}
 	})
 }

@@ -15,27 +15,27 @@ import (
 // TestTokenForm checks the format that secret scanners look for.
 func TestTokenForm(t *testing.T) {
 	form := regexp.MustCompile(`^oncelog_[A-Z2-7]{43}$`)
-	e := newFile(t)
+	e := newUnstartedEnv(t)
 	seen := map[string]bool{}
 	for range 50 {
-		token, g, err := e.file.CreateToken(produce("p"), e.now())
+		token, g, err := e.file.CreateToken(produceGrant("p"), e.now())
 		if err != nil {
 			t.Fatal(err)
 		}
 		if !form.MatchString(token) || seen[token] || seen[g.ID] {
-			t.Fatalf("token %q, id %q", token, g.ID)
+			t.Fatalf("got the token %q with the ID %q, want both new and the token to match %s", token, g.ID, form)
 		}
 		if !strings.HasPrefix(token, "oncelog_"+g.ID) {
-			t.Fatalf("the id %q is not in front", g.ID)
+			t.Fatalf("got the token %q, want the ID %q after its prefix", token, g.ID)
 		}
 		seen[token], seen[g.ID] = true, true
 	}
 }
 
-// TestTokenIsStoredHashed: the file has the SHA-256 of the token, but not the token or its secret.
+// The file has the SHA-256 of the token, but not the token or its secret.
 func TestTokenIsStoredHashed(t *testing.T) {
-	e := newFile(t)
-	token := e.token(produce("p"))
+	e := newUnstartedEnv(t)
+	token := e.createToken(produceGrant("p"))
 	text, err := os.ReadFile(e.file.Path)
 	if err != nil {
 		t.Fatal(err)
@@ -43,26 +43,26 @@ func TestTokenIsStoredHashed(t *testing.T) {
 
 	sum := sha256.Sum256([]byte(token))
 	if !bytes.Contains(text, []byte(hex.EncodeToString(sum[:]))) {
-		t.Errorf("the hash is not in %s", text)
+		t.Errorf("the file is %s, want the token's hash in it", text)
 	}
 
 	for n := len("oncelog_") + 10; n < len(token)-8; n++ {
 		if bytes.Contains(text, []byte(token[n:n+8])) {
-			t.Fatalf("a part of the secret is in %s", text)
+			t.Fatalf("the file is %s, want no part of the secret in it", text)
 		}
 	}
 }
 
-// TestWrongTokens: only the complete, unchanged token is accepted.
+// Only the complete, unchanged token is accepted.
 func TestWrongTokens(t *testing.T) {
 	e := newEnv(t)
-	token := e.token(produce("alice"))
-	other := e.token(produce("bob"))
-	if c := e.caller(bearer(token)); c.Name != "alice" {
-		t.Fatalf("authenticated as %q", c.Name)
+	token := e.createToken(produceGrant("alice"))
+	other := e.createToken(produceGrant("bob"))
+	if c := e.authenticate(bearer(token)); c.Name != "alice" {
+		t.Fatalf("authenticated as %q, want alice", c.Name)
 	}
-	if c := e.caller(request("Authorization", "bearer  "+token+" ")); c.Name != "alice" {
-		t.Fatalf("the scheme is not case-sensitive, but the caller is %q", c.Name)
+	if c := e.authenticate(request("Authorization", "bearer  "+token+" ")); c.Name != "alice" {
+		t.Fatalf("with the scheme in lower case, authenticated as %q, want alice", c.Name)
 	}
 
 	swap := func(i int) string {
@@ -75,12 +75,13 @@ func TestWrongTokens(t *testing.T) {
 
 	for i := range token {
 		// These have a wrong checksum.
-		if refusal := e.refused(bearer(swap(i)), access.CodeUnauthenticated); !strings.Contains(refusal.Detail, "mistyped") {
-			t.Errorf("character %d: refused for %q", i, refusal.Detail)
+		refusal := e.wantRefused(bearer(swap(i)), access.CodeUnauthenticated)
+		if !strings.Contains(refusal.Detail, "mistyped") {
+			t.Errorf("character %d: got the refusal %q, want one for a mistyped token", i, refusal.Detail)
 		}
 	}
 
-	foreign, _, err := access.File{Path: t.TempDir() + "/f"}.CreateToken(produce("alice"), e.now())
+	foreign, _, err := access.File{Path: t.TempDir() + "/f"}.CreateToken(produceGrant("alice"), e.now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +93,7 @@ func TestWrongTokens(t *testing.T) {
 		token[:18] + other[18:], other[:18] + token[18:],
 		foreign, // valid, but from another server
 	} {
-		e.refused(bearer(wrong), access.CodeUnauthenticated)
+		e.wantRefused(bearer(wrong), access.CodeUnauthenticated)
 	}
 
 	for _, r := range []struct{ headers []string }{
@@ -103,39 +104,38 @@ func TestWrongTokens(t *testing.T) {
 		{[]string{"Authorization", "Bearer " + token, "Authorization", "Bearer " + token}},
 		{[]string{"X-Token", token}},
 	} {
-		e.refused(request(r.headers...), access.CodeUnauthenticated)
+		e.wantRefused(request(r.headers...), access.CodeUnauthenticated)
 	}
 }
 
-// TestRightIDWrongSecret: a token with the right id and checksum is still refused because of its
-// hash.
+// A token with the right id and checksum is still refused because of its hash.
 func TestRightIDWrongSecret(t *testing.T) {
 	e := newEnv(t)
-	token := e.token(produce("alice"))
+	token := e.createToken(produceGrant("alice"))
 	forged := access.WithChecksum(token[:18] + strings.Repeat("A", 26))
 	if len(forged) != len(token) {
-		t.Fatalf("%q is not of the form of %q", forged, token)
+		t.Fatalf("the forged token is %q, want it as long as %q", forged, token)
 	}
-	refusal := e.refused(bearer(forged), access.CodeUnauthenticated)
+	refusal := e.wantRefused(bearer(forged), access.CodeUnauthenticated)
 	if !strings.Contains(refusal.Detail, "unknown, expired or revoked") {
-		t.Errorf("refused for %q", refusal.Detail)
+		t.Errorf("got the refusal %q, want one for an unknown, expired or revoked token", refusal.Detail)
 	}
 }
 
 // TestChallenge checks the challenge (RFC 6750 section 3), and that errors contain no secret.
 func TestChallenge(t *testing.T) {
 	e := newEnv(t)
-	token := e.token(produce("alice"))
-	if got := e.refused(request(), access.CodeUnauthenticated).Challenge; got != `Bearer realm="oncelog"` {
-		t.Errorf("without credentials: %s", got)
+	token := e.createToken(produceGrant("alice"))
+	if got := e.wantRefused(request(), access.CodeUnauthenticated).Challenge; got != `Bearer realm="oncelog"` {
+		t.Errorf("without credentials, the challenge is %s, want only the realm", got)
 	}
 
 	e.revoke("alice")
-	refusal := e.refused(bearer(token), access.CodeUnauthenticated)
+	refusal := e.wantRefused(bearer(token), access.CodeUnauthenticated)
 	if !strings.HasPrefix(refusal.Challenge, `Bearer realm="oncelog", error="invalid_token", error_description="`) {
-		t.Errorf("with a revoked token: %s", refusal.Challenge)
+		t.Errorf("with a revoked token, the challenge is %s, want invalid_token with a description", refusal.Challenge)
 	}
 	if text := refusal.Error() + refusal.Challenge; strings.Contains(text, token[20:40]) {
-		t.Errorf("the secret is in %s", text)
+		t.Errorf("the refusal is %s, want no part of the secret in it", text)
 	}
 }
