@@ -16,7 +16,7 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-func keyed(key, value string) batch.Record {
+func keyedRecord(key, value string) batch.Record {
 	r := batch.Record{Value: []byte(value), ValueForm: batch.FormText}
 	if key != "" {
 		r.Key = []byte(key)
@@ -24,8 +24,9 @@ func keyed(key, value string) batch.Record {
 	return r
 }
 
-// copyLetter stores a letter of c as oncelog copy does: with a timestamp, and with the offset of the old server.
-func (w *world) copyLetter(offset int64, r batch.Record, more ...string) {
+// copyDeadLetter stores a dead letter of c as oncelog copy does: with a timestamp, and with the offset of the old
+// server.
+func (w *webhookEnv) copyDeadLetter(offset int64, r batch.Record, more ...string) {
 	w.t.Helper()
 	r.Timestamp = time.Now().UnixMilli()
 	r.Headers = headers(append(more, "oncelog-origin", fmt.Sprint("t/0/", offset), "oncelog-consumer", "c")...)
@@ -37,151 +38,164 @@ func (w *world) copyLetter(offset int64, r batch.Record, more ...string) {
 	w.must(err)
 }
 
-// movedIn gives the topic records that the push c has passed, as after a move.
-func (w *world) movedIn(records ...batch.Record) {
+// setUpAsMigrated appends records and starts the push c after them, as after a migration from another server.
+func (w *webhookEnv) setUpAsMigrated(records ...batch.Record) {
 	w.t.Helper()
-	w.topic("dead", 1)
+	w.createTopic("dead", 1)
 	w.appendRecords(0, records...)
 	w.seek(int64(len(records)))
-	w.push(oneAttempt)
+	w.putPush(oneAttemptPush)
 }
 
-// differ expects the offsets of the open letters, and of those among them that differ.
-func (w *world) differ(open, want string) {
+// wantDiffering expects the offsets of the open dead letters, and of those among them that differ from the stored
+// record.
+func (w *webhookEnv) wantDiffering(open, want string) {
 	w.t.Helper()
-	for range 2 { // the second list has remembered the comparisons
+	for range 2 { // the second list uses the cached comparisons
 		var offsets []string
-		for _, l := range w.open(open).Items {
+		for _, l := range w.wantOpen(open).Items {
 			if l.Differs {
 				offsets = append(offsets, fmt.Sprint(l.Offset))
 			}
 		}
 		if got := strings.Join(offsets, " "); got != want {
-			w.t.Fatalf("the letters %q differ, want %q", got, want)
+			w.t.Fatalf("the dead letters %q differ from their records, want %q", got, want)
 		}
 	}
 }
 
-func (w *world) gone(offset int64, reason string) {
+// wantGone expects that a resend makes no request, because the record is gone for the given reason.
+func (w *webhookEnv) wantGone(offset int64, reason string) {
 	w.t.Helper()
 	got, err := w.Resend(w.t.Context(), "t", "c", openapi.ResendRequest{Offset: offset})
-	if w.must(err); got.Result != "gone" || got.Attempt != nil || !strings.Contains(got.Reason, reason) {
-		w.t.Fatalf("offset %d: %+v, want gone with %q", offset, got, reason)
+	w.must(err)
+	if got.Result != "gone" || got.Attempt != nil || !strings.Contains(got.Reason, reason) {
+		w.t.Fatalf("Resend of offset %d = %+v, want gone with %q", offset, got, reason)
 	}
 }
 
-func TestCopiedLetterSendsNoOtherRecord(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.movedIn(keyed("k", "same"), keyed("k", "shipped"), keyed("other", "same"), keyed("k", "erased here"))
+// A dead letter that was copied from another server may name an offset that holds a different record here. A resend
+// must not send that record in its place.
+func TestCopiedDeadLetterSendsNoOtherRecord(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.setUpAsMigrated(keyedRecord("k", "same"), keyedRecord("k", "shipped"),
+			keyedRecord("other", "same"), keyedRecord("k", "erased here"))
 		w.erase("t", 3)
-		w.copyLetter(0, keyed("k", "same"), "oncelog-id", "msg_0", "oncelog-answer", "about same")
-		w.copyLetter(1, keyed("k", "poison"), "oncelog-id", "msg_1", "oncelog-answer", "about poison")
-		w.copyLetter(2, keyed("k", "same"), "oncelog-error", "a worker's, about poison")
-		w.copyLetter(3, keyed("k", "poison"), "oncelog-id", "msg_3")
-		w.copyLetter(4, keyed("k", "late"), "oncelog-id", "msg_4")
-		w.differ("0 1 2 3 4", "1 2 3 4")
-		w.shows("about same", 0, "dead-letter", "list story")
-		w.shows("poison", 1, "passed", "")
+		w.copyDeadLetter(0, keyedRecord("k", "same"), "oncelog-id", "msg_0", "oncelog-answer", "about same")
+		w.copyDeadLetter(1, keyedRecord("k", "poison"), "oncelog-id", "msg_1", "oncelog-answer", "about poison")
+		w.copyDeadLetter(2, keyedRecord("k", "same"), "oncelog-error", "a worker's, about poison")
+		w.copyDeadLetter(3, keyedRecord("k", "poison"), "oncelog-id", "msg_3")
+		w.copyDeadLetter(4, keyedRecord("k", "late"), "oncelog-id", "msg_4")
+		w.wantDiffering("0 1 2 3 4", "1 2 3 4")
+		w.wantShownBy("about same", 0, "dead-letter", "list story")
+		w.wantShownBy("poison", 1, "passed", "")
 		for offset, state := range map[int64]string{1: "passed", 2: "passed", 3: "unknown"} {
-			if c := w.state(offset, state); c.Letter != nil {
-				w.t.Errorf("offset %d has the letter %+v", offset, c.Letter)
+			if c := w.wantState(offset, state); c.Letter != nil {
+				w.t.Errorf("offset %d has the dead letter %+v, want none", offset, c.Letter)
 			}
 		}
-		w.gone(1, "is not the dead letter's")
-		w.gone(2, "is not the dead letter's")
-		w.gone(3, "erased")
-		w.gone(4, "beyond the end")
+
+		w.wantGone(1, "is not the dead letter's")
+		w.wantGone(2, "is not the dead letter's")
+		w.wantGone(3, "erased")
+		w.wantGone(4, "beyond the end")
 		_, err := w.Resend(w.t.Context(), "t", "c", openapi.ResendRequest{Offset: 5})
-		w.coded(err, store.CodeOffsetOutOfRange)
-		w.sent("")
-		if id := w.resend(0, "accepted").ID; id != "msg_0" {
-			w.t.Errorf("resent as %s", id)
+		w.wantCode(err, store.CodeOffsetOutOfRange)
+		w.wantSent("")
+		if id := w.wantResend(0, "accepted").ID; id != "msg_0" {
+			w.t.Errorf("resent as %s, want msg_0", id)
 		}
 
 		w.dismiss(1) // now the position can only mean the stored record
-		if id := w.resend(1, "accepted").ID; id == "msg_1" {
-			w.t.Error("another record was sent under the letter's id")
+		if id := w.wantResend(1, "accepted").ID; id == "msg_1" {
+			w.t.Error("another record was resent under the dead letter's ID, want an ID of its own")
 		}
+
 		w.append(0, "new")
-		w.after(time.Minute)
+		w.advance(time.Minute)
 		w.trim("t", 5)
 		w.restart()
-		w.differ("2 3 4", "2 3 4")
-		w.gone(4, "another server")
-		w.sent("same shipped new")
+		w.wantDiffering("2 3 4", "2 3 4")
+		w.wantGone(4, "another server")
+		w.wantSent("same shipped new")
 	})
 }
 
-func TestLetterWithoutAValueIsComparedByWhatItHas(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		marker, anEvent := event.NewMarker("t"), keyed("k", "event")
+// A dead letter that omits the value is matched with the stored record by its record key and its event ID.
+func TestDeadLetterWithoutAValueIsComparedByWhatItHas(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		marker, anEvent := event.NewMarker("t"), keyedRecord("k", "event")
 		anEvent.Headers = []batch.Header{marker.Header("evt_1")}
 		digest, _ := marker.Find(anEvent.Headers)
-		w.movedIn(append(slices.Repeat([]batch.Record{keyed("k", "large")}, 4), anEvent, anEvent)...)
+		w.setUpAsMigrated(append(slices.Repeat([]batch.Record{keyedRecord("k", "large")}, 4), anEvent, anEvent)...)
 		omitted := []string{"oncelog-omitted", "true", "oncelog-id"}
-		w.copyLetter(0, keyed("k", ""), append(omitted, "msg_0")...)
-		w.copyLetter(1, keyed("other", ""), append(omitted, "msg_1")...)
-		w.copyLetter(2, keyed("", ""), append(omitted, "msg_2")...) // a copied dead letter of a push must have the record key
-		w.copyLetter(3, keyed("", ""), "oncelog-omitted", "true")   // a worker may omit the record key
-		w.copyLetter(4, keyed("k", ""), append(omitted, event.PushID("t", "c", digest))...)
-		w.copyLetter(5, keyed("k", ""), append(omitted, event.PushID("t", "c", "another event"))...)
-		w.differ("0 1 2 3 4 5", "1 2 5")
+		w.copyDeadLetter(0, keyedRecord("k", ""), append(omitted, "msg_0")...)
+		w.copyDeadLetter(1, keyedRecord("other", ""), append(omitted, "msg_1")...)
+		// A copied dead letter of a push must have the record key.
+		w.copyDeadLetter(2, keyedRecord("", ""), append(omitted, "msg_2")...)
+		w.copyDeadLetter(3, keyedRecord("", ""), "oncelog-omitted", "true") // a worker may omit the record key
+		w.copyDeadLetter(4, keyedRecord("k", ""), append(omitted, event.PushID("t", "c", digest))...)
+		w.copyDeadLetter(5, keyedRecord("k", ""), append(omitted, event.PushID("t", "c", "another event"))...)
+		w.wantDiffering("0 1 2 3 4 5", "1 2 5")
 
 		for offset, want := range []string{"accepted", "gone", "gone", "accepted", "accepted", "gone"} {
-			w.resend(int64(offset), want)
+			w.wantResend(int64(offset), want)
 		}
-		w.sent("large large event")
+		w.wantSent("large large event")
 	})
 }
 
-func TestNewLetterClosesNoCopiedOneWithItsOffset(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.movedIn(keyed("", "old"))
+func TestNewDeadLetterClosesNoCopiedOneWithItsOffset(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.setUpAsMigrated(keyedRecord("", "old"))
 		for offset := range int64(3) {
-			w.copyLetter(1+offset, keyed("", "poison"), "oncelog-id", "msg_old")
+			w.copyDeadLetter(1+offset, keyedRecord("", "poison"), "oncelog-id", "msg_old")
 		}
 
-		w.refuses("new", http.StatusBadRequest)
+		w.refuseBody("new", http.StatusBadRequest)
 		w.append(0, "new", "new", "new")
-		w.after(time.Minute)
-		w.differ("1 2 3", "")
-		w.answers(nil)
-		w.resend(1, "accepted")
+		w.advance(time.Minute)
+		w.wantDiffering("1 2 3", "")
+
+		w.respondWith(nil)
+		w.wantResend(1, "accepted")
+
 		w.dismiss(2)
-		w.differ("1 2 3", "1 2")
-		w.state(1, "resent")
-		w.state(2, "dismissed")
+		w.wantDiffering("1 2 3", "1 2")
+		w.wantState(1, "resent")
+		w.wantState(2, "dismissed")
 		n, err := w.Dismiss(w.t.Context(), "t", "c", openapi.DismissRequest{All: true})
-		if w.must(err); n != 3 {
-			w.t.Errorf("%d letters were dismissed", n)
+		w.must(err)
+		if n != 3 {
+			w.t.Errorf("Dismiss closed %d dead letters, want 3", n)
 		}
 
-		w.open("")
-		w.state(1, "resent")
+		w.wantOpen("")
+		w.wantState(1, "resent")
 	})
 }
 
 // Kafka can reject a dead letter because of its record key alone. The push then stores it without the key.
 func TestDeadLetterWithoutItsRecordKeyCanBeResent(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		const key = "an oversized key"
-		w.steerCommits(func(ctx context.Context, u store.Unit) ([]store.Ack, error) {
+		w.interceptCommits(func(ctx context.Context, u store.Unit) ([]store.Ack, error) {
 			if len(u.Appends) > 0 && bytes.Contains(u.Appends[0].Batch.Bytes, []byte(key)) {
 				return nil, store.Errorf(store.CodeTooLarge, "the record is too large")
 			}
 			return w.engine.Commit(ctx, u)
 		})
 
-		w.appendRecords(0, keyed(key, "large"))
-		w.giveUp("small")
+		w.appendRecords(0, keyedRecord(key, "large"))
+		w.makeDeadLetters("small")
 		if got := w.records("dead")[0].Key; got != nil {
-			w.t.Fatalf("the dead letter has the key %q", got)
+			w.t.Fatalf("the dead letter has the key %q, want none", got)
 		}
 
-		w.state(0, "dead-letter")
-		w.differ("0 1", "")
-		w.resend(0, "accepted")
-		w.sent("large small large")
-		w.open("1")
+		w.wantState(0, "dead-letter")
+		w.wantDiffering("0 1", "")
+		w.wantResend(0, "accepted")
+		w.wantSent("large small large")
+		w.wantOpen("1")
 	})
 }

@@ -13,59 +13,67 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-func TestLettersStayOpenUntilTheyAreClosed(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.giveUp("a", "b", "c", "d")
+func TestDeadLettersStayOpenUntilTheyAreClosed(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.makeDeadLetters("a", "b", "c", "d")
 		w.seek(0) // a replay closes nothing
-		w.after(time.Minute)
-		w.open("0 1 2 3")
-		if attempt := w.resend(1, "accepted"); attempt.ID != idOf(w.requests()[1]) {
-			w.t.Errorf("resent as %s", attempt.ID)
+		w.advance(time.Minute)
+		w.wantOpen("0 1 2 3")
+		if attempt := w.wantResend(1, "accepted"); attempt.ID != webhookID(w.requests()[1]) {
+			w.t.Errorf("resent as %s, want the ID of the first request", attempt.ID)
 		}
+
 		w.dismiss(2)
 		w.restart()
-		if f := w.OpenLetters(w.t.Context())[0].Finding; f.Code != "dead-letters" || f.Times != 2 || f.Topic != "t" ||
-			f.Consumer != "c" {
-			w.t.Errorf("after a restart: %+v", f)
+		f := w.OpenLetters(w.t.Context())[0].Finding
+		if f.Code != "dead-letters" || f.Times != 2 || f.Topic != "t" || f.Consumer != "c" {
+			w.t.Errorf("after a restart, the finding is %+v, want 2 dead-letters of topic t and consumer c", f)
 		}
-		w.open("0 3")
-		w.state(1, "resent")
-		w.state(2, "dismissed")
-		w.resend(2, "accepted")
-		w.state(2, "resent")
+		w.wantOpen("0 3")
+		w.wantState(1, "resent")
+		w.wantState(2, "dismissed")
+		w.wantResend(2, "accepted")
+		w.wantState(2, "resent")
 
-		w.refuses("b", http.StatusBadRequest)
-		w.resend(1, "failed")
-		w.open("0 3")
-		w.seek(1) // its newest letter counts
-		w.after(time.Minute)
-		if list := w.open("0 1 3"); list.Items[1].Error != "400" {
-			w.t.Errorf("%+v", list.Items[1])
+		w.refuseBody("b", http.StatusBadRequest)
+		w.wantResend(1, "failed")
+		w.wantOpen("0 3")
+
+		w.seek(1) // its newest dead letter counts
+		w.advance(time.Minute)
+		if list := w.wantOpen("0 1 3"); list.Items[1].Error != "400" {
+			w.t.Errorf("got the dead letter %+v, want the newest, with the error 400", list.Items[1])
 		}
+
 		w.trim("dead", 1)
-		w.open("1 3")
+		w.wantOpen("1 3")
+
 		w.must(w.engine.DeleteTopic(w.t.Context(), "dead"))
-		w.after(5 * time.Second)
+		w.advance(5 * time.Second)
 		if got := w.OpenLetters(w.t.Context())[0]; got.Open != 0 || got.Finding != nil {
-			w.t.Errorf("without the topic: %+v", got)
+			w.t.Errorf("without the topic, got %+v, want no open dead letters and no finding", got)
 		}
-		w.topic("dead", 1) // the marks of its namesake mean nothing
-		w.storeLetters(headers("oncelog-origin", "t/0/0"), headers("oncelog-origin", "t/0/1"), headers("oncelog-origin", "t/0/2"))
-		w.open("0 1 2")
+
+		w.createTopic("dead", 1) // the states of the deleted topic's dead letters do not apply to it
+		w.storeDeadLetters(headers("oncelog-origin", "t/0/0"), headers("oncelog-origin", "t/0/1"),
+			headers("oncelog-origin", "t/0/2"))
+		w.wantOpen("0 1 2")
 	})
 }
 
-func TestWhichLettersBelongToAConsumer(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.topic("dead", 1)
-		w.storeLetters(headers("oncelog-origin", "t/0/9"))
-		w.after(time.Second)
+// A dead letter belongs to a consumer if it names the consumer's topic, and either that consumer or none. One that is
+// older than the topic belongs to its deleted predecessor.
+func TestWhichDeadLettersBelongToAConsumer(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.createTopic("dead", 1)
+		w.storeDeadLetters(headers("oncelog-origin", "t/0/9"))
+		w.advance(time.Second)
 		w.must(w.engine.DeleteTopic(w.t.Context(), "t"))
-		w.topic("t", 1)
+		w.createTopic("t", 1)
 		w.append(0, "copy", "b", "c")
-		w.push(oneAttempt)
+		w.putPush(oneAttemptPush)
 
-		w.storeLetters(
+		w.storeDeadLetters(
 			headers("oncelog-origin", "t/0/2", "oncelog-consumer", "c"),
 			headers("oncelog-origin", "t/0/0", "oncelog-error", "500"), // as release 0.3 stored it
 			headers("oncelog-origin", "t/0/1", "oncelog-consumer", "other"),
@@ -74,44 +82,45 @@ func TestWhichLettersBelongToAConsumer(t *testing.T) {
 			nil,
 		)
 
-		if l := w.open("0 2").Items[0]; l.ID != nil || l.Answer != nil {
-			w.t.Errorf("%+v", l)
+		if l := w.wantOpen("0 2").Items[0]; l.ID != nil || l.Answer != nil {
+			w.t.Errorf("got the dead letter %+v, want it without an ID or a response", l)
 		}
-		if attempt := w.resend(0, "accepted"); attempt.ID != idOf(w.requests()[0]) {
-			w.t.Errorf("an old letter was resent as %s", attempt.ID)
+		if attempt := w.wantResend(0, "accepted"); attempt.ID != webhookID(w.requests()[0]) {
+			w.t.Errorf("an old dead letter was resent as %s, want the ID of the first request", attempt.ID)
 		}
 
-		w.sent("copy b c copy")
-		w.open("2")
+		w.wantSent("copy b c copy")
+		w.wantOpen("2")
 	})
 }
 
 func TestResendAfterATrimSendsTheCopy(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		w.appendRecords(0, batch.Record{
 			Key: []byte("k"), Value: []byte("<a/>"), ValueForm: batch.FormRaw, ContentType: "text/xml",
 			Headers: headers("X-GitHub-Event", "push"),
 		})
-		w.giveUp("b", "c", "d")
-		w.storeLetters(headers("oncelog-origin", "t/0/1"),
+		w.makeDeadLetters("b", "c", "d")
+		w.storeDeadLetters(headers("oncelog-origin", "t/0/1"),
 			headers("oncelog-origin", "t/0/2", "oncelog-id", "msg_1", "oncelog-omitted", "true"))
 		w.trim("t", 4)
-		w.resend(0, "accepted")
+		w.wantResend(0, "accepted")
 		if all := w.requests(); all[4].body != "<a/>" || fmt.Sprint(all[4].Header) != fmt.Sprint(all[0].Header) {
-			w.t.Errorf("first %v, then %v", all[0].Header, all[4].Header)
+			w.t.Errorf("resent %q with %v, want <a/> with %v", all[4].body, all[4].Header, all[0].Header)
 		}
 
-		w.resend(1, "gone")
-		w.resend(2, "gone")
+		w.wantResend(1, "gone")
+		w.wantResend(2, "gone")
+
 		w.trim("dead", 4)
-		w.resend(3, "gone")
-		w.open("1 2")
+		w.wantResend(3, "gone")
+		w.wantOpen("1 2")
 	})
 }
 
-func TestStatesBeforeALetter(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.answers(func(out http.ResponseWriter, r *received) {
+func TestStatesBeforeADeadLetter(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.respondWith(func(out http.ResponseWriter, r *received) {
 			if r.body == "bad" {
 				http.Error(out, "not now", http.StatusServiceUnavailable)
 			}
@@ -120,59 +129,66 @@ func TestStatesBeforeALetter(t *testing.T) {
 		key := []byte("yes")
 		w.appendRecords(0, batch.Record{Key: key}, batch.Record{}, batch.Record{Key: key, Value: []byte("bad")},
 			batch.Record{Key: key}, batch.Record{})
-		w.push(openapi.PushRequest{Filter: map[string][]string{"key": {"yes"}}})
-		w.after(time.Second)
-		if c := w.state(0, "passed"); *c.Attempt.Status != 200 || c.Filtered {
-			w.t.Errorf("%+v", c)
+		w.putPush(openapi.PushRequest{Filter: map[string][]string{"key": {"yes"}}})
+		w.advance(time.Second)
+		if c := w.wantState(0, "passed"); *c.Attempt.Status != 200 || c.Filtered {
+			w.t.Errorf("offset 0 has the story %+v, want an attempt with status 200", c)
 		}
-		if c := w.state(1, "passed"); c.Attempt != nil || !c.Filtered {
-			w.t.Errorf("%+v", c)
+		if c := w.wantState(1, "passed"); c.Attempt != nil || !c.Filtered {
+			w.t.Errorf("offset 1 has the story %+v, want it filtered, without an attempt", c)
 		}
 
-		if c := w.state(2, "failing"); *c.Attempt.Answer != "not now " {
-			w.t.Errorf("%+v", c.Attempt)
+		if c := w.wantState(2, "failing"); *c.Attempt.Answer != "not now " {
+			w.t.Errorf("offset 2 has the attempt %+v, want the target's response in it", c.Attempt)
 		}
-		w.state(3, "waiting")
+		w.wantState(3, "waiting")
 
 		for offset, want := range []string{"accepted", "filtered", "waiting", "waiting", "filtered"} {
-			w.resend(int64(offset), want)
+			w.wantResend(int64(offset), want)
 		}
 		if next := w.position(0).NextOffset; next != 2 {
-			w.t.Errorf("resends have moved the position to %d", next)
+			w.t.Errorf("after the resends, the position is %d, want 2", next)
 		}
 	})
 }
 
 func TestStoryKnowsMoreAttemptsThanThePushShows(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		w.append(0, strings.Fields(strings.Repeat("x ", 201))...)
-		w.push(openapi.PushRequest{})
-		w.after(time.Second)
-		if shown := w.shown().Attempts; len(shown) != 20 || shown[0].Offset != 200 ||
-			w.state(0, "passed").Attempt != nil || w.state(1, "passed").Attempt == nil {
-			w.t.Errorf("%+v", shown)
+		w.putPush(openapi.PushRequest{})
+		w.advance(time.Second)
+		if shown := w.describePush().Attempts; len(shown) != 20 || shown[0].Offset != 200 {
+			w.t.Errorf("the push shows the attempts %+v, want 20, the newest for offset 200", shown)
+		}
+		if got := w.wantState(0, "passed").Attempt; got != nil {
+			w.t.Errorf("offset 0 has the attempt %+v, want it forgotten", got)
+		}
+		if w.wantState(1, "passed").Attempt == nil {
+			w.t.Error("offset 1 has no attempt, want the last 200 remembered")
 		}
 	})
 }
 
 func TestListIsIncompleteWithoutMemory(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.options.Memory = 500 // two letters
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.options.Memory = 500 // two dead letters
 		w.restart()
-		w.giveUp("a", "b", "c")
+		w.makeDeadLetters("a", "b", "c")
 		dismissed, err := w.Dismiss(w.t.Context(), "t", "c", openapi.DismissRequest{All: true})
 		w.must(err)
 		if got := w.OpenLetters(w.t.Context())[0]; dismissed != 2 || got.Open != 0 || got.Finding == nil {
-			w.t.Fatalf("%d dismissed, and then %+v", dismissed, got)
+			w.t.Fatalf("dismissed %d and then got %+v, want 2, none open, and a finding", dismissed, got)
 		}
-		w.state(2, "unknown")
+		w.wantState(2, "unknown")
+
 		w.trim("dead", 2)
-		w.open("2")
+		w.wantOpen("2")
 	})
 }
 
-func TestLetterAlwaysFits(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+// A record that is at the limits for both size and headers still gets a dead letter.
+func TestDeadLetterAlwaysFits(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		full := batch.Record{}
 		for i := range store.MaxHeaders {
 			full.Headers = append(full.Headers, batch.Header{Name: fmt.Sprint("h", i)})
@@ -180,77 +196,93 @@ func TestLetterAlwaysFits(t *testing.T) {
 		full.Headers[0].Name = "oncelog-omitted"
 		full.Value = make([]byte, int(store.DefaultConfig().MaxBatchBytes)-full.PayloadBytes())
 		w.appendRecords(0, full)
-		w.giveUp("next")
-		w.open("0 1")
-		if got := w.records("dead")[0]; len(got.Value) != len(full.Value) || len(got.Headers) != store.MaxHeaders ||
-			got.Headers[0].Name != "h1" {
-			w.t.Errorf("%d bytes with %v", len(got.Value), got.Headers)
+		w.makeDeadLetters("next")
+		w.wantOpen("0 1")
+		got := w.records("dead")[0]
+		if len(got.Value) != len(full.Value) {
+			w.t.Errorf("the dead letter's value has %d bytes, want %d", len(got.Value), len(full.Value))
+		}
+		if len(got.Headers) != store.MaxHeaders || got.Headers[0].Name != "h1" {
+			w.t.Errorf("got the headers %v, want %d that begin with h1", got.Headers, store.MaxHeaders)
 		}
 	})
 }
 
-func TestAnswerShowsNoSecret(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.topic("dead", 1)
-		w.answers(func(out http.ResponseWriter, r *received) {
+func TestResponseExcerptShowsNoSecret(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.createTopic("dead", 1)
+		w.respondWith(func(out http.ResponseWriter, r *received) {
 			out.WriteHeader(http.StatusBadRequest)
 			fmt.Fprintf(out, "%s\n%s\t%s %s\x00%s", r.RequestURI, r.URL.Path, r.Header.Get("Authorization"),
 				r.Header.Get("Webhook-Signature"), strings.Repeat("ü", 200))
 		})
 
-		settings := oneAttempt
+		settings := oneAttemptPush
 		settings.URL, settings.Secrets = "http://target.test/in/s%C3%A9cret-path?token=12345678", []string{secret}
 		settings.Headers = map[string]string{"Authorization": "Bearer " + strings.Repeat("x", 300)}
 		w.append(0, "a")
-		w.push(settings)
-		w.after(time.Second)
-		got := *w.open("0").Items[0].Answer
+		w.putPush(settings)
+		w.advance(time.Second)
+		got := *w.wantOpen("0").Items[0].Answer
 		signature := w.requests()[0].Header.Get("Webhook-Signature")
-		if !strings.HasPrefix(got, "/in/…?token=… /in/… Bearer … v1,") || !strings.HasSuffix(got, "üü") ||
-			len(got) < 199 || len(got) > 200 ||
-			strings.Contains(got, signature[3:23]) || got != *w.shown().Attempts[0].Answer {
-			w.t.Errorf("%q", got)
+		if !strings.HasPrefix(got, "/in/…?token=… /in/… Bearer … v1,") {
+			w.t.Errorf("got the excerpt %q, want the path, the query and the token redacted", got)
+		}
+		if strings.Contains(got, signature[3:23]) {
+			w.t.Errorf("got the excerpt %q, want the signature redacted", got)
+		}
+		if !strings.HasSuffix(got, "üü") || len(got) < 199 || len(got) > 200 {
+			w.t.Errorf("got the excerpt %q of %d bytes, want 199 or 200 that end with a whole character", got, len(got))
+		}
+		if shown := *w.describePush().Attempts[0].Answer; shown != got {
+			w.t.Errorf("the push shows the excerpt %q, want the dead letter's, %q", shown, got)
 		}
 	})
 }
 
-func TestClosedConnectionsMakeOneLetterUntilTheTargetAnswers(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.topic("dead", 1)
-		w.answers(func(_ http.ResponseWriter, r *received) {
+func TestClosedConnectionsMakeOneDeadLetterUntilTheTargetResponds(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.createTopic("dead", 1)
+		w.respondWith(func(_ http.ResponseWriter, r *received) {
 			if r.body == "crash" {
 				panic(http.ErrAbortHandler)
 			}
 		})
 
 		w.append(0, "crash", "good", "crash", "crash", "crash")
-		w.push(oneAttempt)
-		w.after(time.Hour)
-		if l := w.open("0 2").Items[0]; l.Error != "closed" {
-			w.t.Errorf("%+v", l)
+		w.putPush(oneAttemptPush)
+		w.advance(time.Hour)
+		if l := w.wantOpen("0 2").Items[0]; l.Error != "closed" {
+			w.t.Errorf("got the dead letter %+v, want the error closed", l)
 		}
 
 		w.must(w.PausePush(w.t.Context(), "t", "c", false))
-		w.after(time.Hour)
-		w.open("0 2 3")
+		w.advance(time.Hour)
+		w.wantOpen("0 2 3")
+
 		w.restart()
-		w.open("0 2 3 4")
+		w.wantOpen("0 2 3 4")
 	})
 }
 
 func TestLongKeyIsLeftOutOfTheRequest(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		w.appendRecords(0, batch.Record{Key: []byte(strings.Repeat("k", 1024))},
 			batch.Record{Key: []byte(strings.Repeat("ü", 200))})
-		w.push(openapi.PushRequest{})
-		if got := w.requests(); len(got[0].Header.Get("Oncelog-Key")) != 1024 || got[1].Header["Oncelog-Key"] != nil {
-			w.t.Errorf("%v", got[1].Header)
+		w.putPush(openapi.PushRequest{})
+
+		got := w.requests()
+		if n := len(got[0].Header.Get("Oncelog-Key")); n != 1024 {
+			w.t.Errorf("the first Oncelog-Key has %d bytes, want 1024", n)
+		}
+		if key := got[1].Header["Oncelog-Key"]; key != nil {
+			w.t.Errorf("the second request has the Oncelog-Key %q, want none", key)
 		}
 	})
 }
 
-func TestErasedRecordsAndLetters(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+func TestErasedRecordsAndDeadLetters(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		erase := func(topic string, offset int64) {
 			_, err := w.engine.Erase(w.t.Context(), store.Erasure{
 				Partition: store.Partition{Topic: topic}, Offsets: []int64{offset},
@@ -259,29 +291,29 @@ func TestErasedRecordsAndLetters(t *testing.T) {
 			w.Erased(w.t.Context(), topic)
 		}
 
-		w.giveUp("a", "b", "c")
-		w.open("0 1 2")
+		w.makeDeadLetters("a", "b", "c")
+		w.wantOpen("0 1 2")
 		erase("t", 1)
-		w.resend(1, "gone") // although its letter has a copy
-		w.state(1, "dead-letter")
+		w.wantResend(1, "gone") // although its dead letter has a copy
+		w.wantState(1, "dead-letter")
 		erase("dead", 1)
 		if got := w.OpenLetters(w.t.Context())[0]; got.Open != 2 {
-			w.t.Errorf("%+v", got)
+			w.t.Errorf("got %+v, want 2 open dead letters", got)
 		}
 
-		w.open("0 2")
-		if c := w.state(1, "unknown"); c.Letter != nil {
-			w.t.Errorf("%+v", c.Letter)
+		w.wantOpen("0 2")
+		if c := w.wantState(1, "unknown"); c.Letter != nil {
+			w.t.Errorf("the story has the dead letter %+v, want none after its erasure", c.Letter)
 		}
 
-		w.resend(2, "accepted")
-		w.sent("a b c c")
+		w.wantResend(2, "accepted")
+		w.wantSent("a b c c")
 	})
 }
 
-func TestFullMarksChangeNothing(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.giveUp("a")
+func TestDismissalBeyondTheSettingsSizeChangesNothing(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.makeDeadLetters("a")
 		original, err := w.engine.Topic(w.t.Context(), "t")
 		w.must(err)
 		dead, err := w.engine.Topic(w.t.Context(), "dead")
@@ -296,33 +328,33 @@ func TestFullMarksChangeNothing(t *testing.T) {
 			Topic: "t", TopicID: original.ID, Name: "letters/c", Value: append(marks, "]}}"...),
 		}))
 		for offset := range 8 { // each needs a run of its own
-			w.storeLetters(headers("oncelog-origin", fmt.Sprint("t/0/", offset+1)))
+			w.storeDeadLetters(headers("oncelog-origin", fmt.Sprint("t/0/", offset+1)))
 		}
 
 		for offset := int64(0); err == nil; offset += 2 {
-			if _, err = w.Dismiss(w.t.Context(), "t", "c", openapi.DismissRequest{
-				Partition: new(0), Offset: &offset,
-			}); offset > 8 {
-				w.t.Fatal("the marks never get full")
+			_, err = w.Dismiss(w.t.Context(), "t", "c", openapi.DismissRequest{Partition: new(0), Offset: &offset})
+			if offset > 8 {
+				w.t.Fatal("every dismissal succeeded, want the setting to become too large")
 			}
 		}
 
-		w.coded(err, store.CodeTooLarge)
+		w.wantCode(err, store.CodeTooLarge)
 		list, err := w.DeadLetters(w.t.Context(), "t", "c", 0, 8, 1)
-		if w.must(err); len(list.Items) != 1 {
-			w.t.Errorf("%+v", list)
+		w.must(err)
+		if len(list.Items) != 1 {
+			w.t.Errorf("got the list %+v, want 1 dead letter", list)
 		}
 	})
 }
 
 // A gateway remembers only a consumer's last transactions, and refuses the retry of an older one with offset-behind.
-func TestForgottenTransactionStoresItsLetterOnce(t *testing.T) {
+func TestForgottenTransactionStoresItsDeadLetterOnce(t *testing.T) {
 	t.Parallel()
 	for _, concurrency := range []int{1, 16} {
 		t.Run(fmt.Sprint(concurrency), func(t *testing.T) {
-			inWorld(t, 1, func(w *world) {
-				w.topic("dead", 1)
-				w.steerCommits(func(ctx context.Context, u store.Unit) ([]store.Ack, error) {
+			withWebhookEnv(t, 1, func(w *webhookEnv) {
+				w.createTopic("dead", 1)
+				w.interceptCommits(func(ctx context.Context, u store.Unit) ([]store.Ack, error) {
 					if u.Key != nil {
 						if len(u.Positions) == 0 {
 							w.t.Error("got a transaction with a key that commits no position, want none")
@@ -334,14 +366,14 @@ func TestForgottenTransactionStoresItsLetterOnce(t *testing.T) {
 					return w.engine.Commit(ctx, u)
 				})
 
-				w.answers(func(out http.ResponseWriter, _ *received) { out.WriteHeader(http.StatusBadRequest) })
+				w.respondWith(func(out http.ResponseWriter, _ *received) { out.WriteHeader(http.StatusBadRequest) })
 				w.appendKeyed(0, "anna-0", "bert-1", "carl-2")
-				w.push(openapi.PushRequest{Concurrency: &concurrency, DeadLetterTopic: "dead", MaxAttempts: new(1)})
-				w.after(time.Minute)
+				w.putPush(openapi.PushRequest{Concurrency: &concurrency, DeadLetterTopic: "dead", MaxAttempts: new(1)})
+				w.advance(time.Minute)
 
-				w.committed(3, "")
-				w.open("0 1 2")
-				if letters, requests := w.stored("dead", 1), len(w.requests()); letters != 3 || requests != 3 {
+				w.wantCommitted(3, "")
+				w.wantOpen("0 1 2")
+				if letters, requests := w.countRecords("dead", 1), len(w.requests()); letters != 3 || requests != 3 {
 					w.t.Errorf("got %d dead letters after %d requests, want 3 of each", letters, requests)
 				}
 			})

@@ -23,24 +23,24 @@ func headers(texts ...string) (all []batch.Header) {
 	return all
 }
 
-func idOf(r received) string { return r.Header.Get("Webhook-Id") }
+func webhookID(r received) string { return r.Header.Get("Webhook-Id") }
 
-// oneAttempt is a push that gives a record up after its first failure.
-var oneAttempt = openapi.PushRequest{DeadLetterTopic: "dead", MaxAttempts: new(1)}
+// oneAttemptPush is a push that turns a record into a dead letter after its first failure.
+var oneAttemptPush = openapi.PushRequest{DeadLetterTopic: "dead", MaxAttempts: new(1)}
 
-// giveUp makes the push c turn records into dead letters. Afterwards its target accepts everything.
-func (w *world) giveUp(texts ...string) {
+// makeDeadLetters makes the push c turn records into dead letters. Afterwards its target accepts everything.
+func (w *webhookEnv) makeDeadLetters(texts ...string) {
 	w.t.Helper()
-	w.topic("dead", 1)
-	w.answers(func(out http.ResponseWriter, _ *received) { out.WriteHeader(http.StatusInternalServerError) })
+	w.createTopic("dead", 1)
+	w.respondWith(func(out http.ResponseWriter, _ *received) { out.WriteHeader(http.StatusInternalServerError) })
 	w.append(0, texts...)
-	w.push(oneAttempt)
-	w.after(time.Second)
-	w.answers(nil)
+	w.putPush(oneAttemptPush)
+	w.advance(time.Second)
+	w.respondWith(nil)
 }
 
-// storeLetters appends records with the value copy and these headers to the topic dead.
-func (w *world) storeLetters(each ...[]batch.Header) {
+// storeDeadLetters appends records with the value copy and these headers to the topic dead.
+func (w *webhookEnv) storeDeadLetters(each ...[]batch.Header) {
 	w.t.Helper()
 	var b batch.Builder
 	for _, h := range each {
@@ -52,8 +52,8 @@ func (w *world) storeLetters(each ...[]batch.Header) {
 	w.must(err)
 }
 
-// open expects the offsets of the open letters of c, separated by spaces.
-func (w *world) open(want string) openapi.DeadLetterList {
+// wantOpen expects the offsets of the open dead letters of c, separated by spaces.
+func (w *webhookEnv) wantOpen(want string) openapi.DeadLetterList {
 	w.t.Helper()
 	synctest.Wait()
 	list, err := w.DeadLetters(w.t.Context(), "t", "c", 0, 0, 1000)
@@ -63,49 +63,51 @@ func (w *world) open(want string) openapi.DeadLetterList {
 		offsets = append(offsets, fmt.Sprint(l.Offset))
 	}
 	if got := strings.Join(offsets, " "); got != want || list.Open != len(offsets) || !list.Complete {
-		w.t.Fatalf("open letters %q in %+v, want %q", got, list, want)
+		w.t.Fatalf("the open dead letters are %q in %+v, want %q in a complete list", got, list, want)
 	}
 	return list
 }
 
-func (w *world) resend(offset int64, want string) *openapi.PushAttempt {
+// wantResend resends a record and expects the result. It returns the attempt, if there was a request.
+func (w *webhookEnv) wantResend(offset int64, want string) *openapi.PushAttempt {
 	w.t.Helper()
 	got, err := w.Resend(w.t.Context(), "t", "c", openapi.ResendRequest{Offset: offset})
 	w.must(err)
 	if sends := want == "accepted" || want == "failed"; got.Result != want || (got.Attempt != nil) != sends {
-		w.t.Fatalf("offset %d: %+v, want %s", offset, got, want)
+		w.t.Fatalf("Resend of offset %d = %+v, want %s", offset, got, want)
 	}
 	return got.Attempt
 }
 
-func (w *world) dismiss(offset int64) {
+func (w *webhookEnv) dismiss(offset int64) {
 	w.t.Helper()
 	_, err := w.Dismiss(w.t.Context(), "t", "c", openapi.DismissRequest{Partition: new(0), Offset: &offset})
 	w.must(err)
 }
 
-// state expects the state of a record for c.
-func (w *world) state(offset int64, want string) openapi.StoryConsumer {
+// wantState expects the state of a record for c.
+func (w *webhookEnv) wantState(offset int64, want string) openapi.StoryConsumer {
 	w.t.Helper()
 	synctest.Wait()
 	story, err := w.Story(w.t.Context(), &webhook.StoryRequest{
-		Partition: store.Partition{Topic: "t"}, Offset: offset, Answers: true, MaySee: func(*store.Consumer) bool { return true },
-		Read: func(r store.Read) (store.Records, error) { return w.engine.Read(w.t.Context(), r) },
+		Partition: store.Partition{Topic: "t"}, Offset: offset, Answers: true,
+		MaySee: func(*store.Consumer) bool { return true },
+		Read:   func(r store.Read) (store.Records, error) { return w.engine.Read(w.t.Context(), r) },
 	})
 	w.must(err)
 	if story.Consumers[0].State != want {
-		w.t.Fatalf("offset %d: %+v, want %s", offset, story, want)
+		w.t.Fatalf("offset %d has the story %+v, want the state %s", offset, story, want)
 	}
 	return story.Consumers[0]
 }
 
-func (w *world) trim(topic string, before int64) {
+func (w *webhookEnv) trim(topic string, before int64) {
 	w.t.Helper()
 	_, err := w.engine.Trim(w.t.Context(), store.Partition{Topic: topic}, before)
 	w.must(err)
 }
 
-func (w *world) erase(topic string, offsets ...int64) {
+func (w *webhookEnv) erase(topic string, offsets ...int64) {
 	w.t.Helper()
 	e := store.Erasure{Partition: store.Partition{Topic: topic}, Offsets: offsets}
 	_, err := w.engine.Erase(w.t.Context(), e)
@@ -113,17 +115,18 @@ func (w *world) erase(topic string, offsets ...int64) {
 	w.ForgetErased(w.t.Context(), &e)
 }
 
-// shows expects which of the push, the list of letters and the story of a record contain a text.
-func (w *world) shows(text string, offset int64, state, want string) {
+// wantShownBy expects which of the push, the list of dead letters and the story of a record contain a text.
+func (w *webhookEnv) wantShownBy(text string, offset int64, state, want string) {
 	w.t.Helper()
-	story := w.state(offset, state)
+	story := w.wantState(offset, state)
 	list, err := w.DeadLetters(w.t.Context(), "t", "c", 0, 0, 1000)
 	w.must(err)
 
 	var showing []string
-	for i, answer := range []any{w.shown(), list, story} {
-		body, err := json.Marshal(answer)
-		if w.must(err); strings.Contains(string(body), text) {
+	for i, response := range []any{w.describePush(), list, story} {
+		body, err := json.Marshal(response)
+		w.must(err)
+		if strings.Contains(string(body), text) {
 			showing = append(showing, []string{"push", "list", "story"}[i])
 		}
 	}
@@ -133,8 +136,8 @@ func (w *world) shows(text string, offset int64, state, want string) {
 	}
 }
 
-// stored returns the number of records in a topic.
-func (w *world) stored(topic string, partitions int) (n int64) {
+// countRecords returns the number of records in a topic.
+func (w *webhookEnv) countRecords(topic string, partitions int) (n int64) {
 	w.t.Helper()
 	for partition := range partitions {
 		b, err := w.engine.Bounds(w.t.Context(), store.Partition{Topic: topic, Number: partition})

@@ -33,6 +33,7 @@ func TestSkippedRecordDoesNotCountAsHandled(t *testing.T) {
 	engine := memory.Open(memory.Options{})
 	topic, err := engine.CreateTopic(t.Context(), "t", 1, store.DefaultConfig())
 	must(err)
+
 	var b batch.Builder
 	for range 3 {
 		b.Add(&batch.Record{Value: []byte("x")})
@@ -41,6 +42,7 @@ func TestSkippedRecordDoesNotCountAsHandled(t *testing.T) {
 		Partition: store.Partition{Topic: "t"}, Batch: b.Build(),
 	}}})
 	must(err)
+
 	receiver := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Oncelog-Offset") == "1" {
 			out.WriteHeader(http.StatusBadRequest)
@@ -58,11 +60,12 @@ func TestSkippedRecordDoesNotCountAsHandled(t *testing.T) {
 		Name: name, Log: seekingLog{log}, Client: push.NewClient(nil), Member: "m", Serial: true,
 		OnAttempt: func(a *push.Attempt) { attempts <- a.Offset }, OnError: func(err error) { t.Error(err) },
 	}, target)
+
 	sent := []int64{<-attempts, <-attempts, <-attempts}
 	<-w.Close(stopGracePeriod)
 	c, err := engine.Consumer(t.Context(), "t", "c")
 	must(err)
 	if handled := c.Partitions[0].Past.Handled.String(); handled != "0,2" || !slices.Equal(sent, []int64{0, 1, 2}) {
-		t.Errorf("%v were sent, and %s count as handled", sent, handled)
+		t.Errorf("sent the offsets %v, of which %s count as handled, want [0 1 2] and 0,2", sent, handled)
 	}
 }

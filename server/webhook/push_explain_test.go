@@ -8,7 +8,7 @@ import (
 	"github.com/oncelog/oncelog/server/internal/codec"
 )
 
-func TestPaceLeavesOutTheQuietTimeBeforeABurst(t *testing.T) {
+func TestThroughputLeavesOutTheQuietTimeBeforeABurst(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1_800_000_000, 0)
 	var attempts []openapi.PushAttempt
@@ -20,13 +20,13 @@ func TestPaceLeavesOutTheQuietTimeBeforeABurst(t *testing.T) {
 		add(time.Duration(n)*100*time.Millisecond, 200)
 	}
 	if p := measureThroughput(attempts, now); p.rateKnown || p.meanLatency != 50*time.Millisecond {
-		t.Errorf("without a refusal: %+v", p)
+		t.Errorf("without a refusal, got %+v, want an unknown rate and a mean latency of 50ms", p)
 	}
 
 	add(4*time.Second, 429)
 	add(15*time.Second, 200)
 	add(time.Hour, 429)
 	if p := measureThroughput(attempts, now); !p.rateKnown || p.acceptedPerSecond != 10 {
-		t.Errorf("%+v", p)
+		t.Errorf("got %+v, want a known rate of 10 a second", p)
 	}
 }

@@ -20,7 +20,7 @@ import (
 )
 
 func TestPushesShareWritesToTheBucketAndReachAStandby(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		ctx, objects := w.t.Context(), bucket.NewMemory()
 		var writes atomic.Int64
 		counted := objects.Via(func(_ context.Context, r bucket.Request, do func() error) error {
@@ -29,9 +29,14 @@ func TestPushesShareWritesToTheBucketAndReachAStandby(t *testing.T) {
 			}
 			return do()
 		})
-		o := replica.Options{Every: 100 * time.Millisecond, Engine: bolt.Options{DiskReserve: -1}, Decorate: func(s *bolt.Store) store.Engine {
-			return observe.New(reorder.New(s, 0), slog.New(slog.DiscardHandler), "")
-		}}
+		o := replica.Options{
+			Every:  100 * time.Millisecond,
+			Engine: bolt.Options{DiskReserve: -1},
+			Decorate: func(s *bolt.Store) store.Engine {
+				return observe.New(reorder.New(s, 0), slog.New(slog.DiscardHandler), "")
+			},
+		}
+
 		w.must(replica.Init(ctx, objects, "", o))
 		writer, err := replica.New(counted, w.t.TempDir(), o).Lead(ctx)
 		w.must(err)
@@ -53,22 +58,26 @@ func TestPushesShareWritesToTheBucketAndReachAStandby(t *testing.T) {
 		before := writes.Load()
 		for i := range 40 {
 			all.Go(func() {
-				if err := w.tryPush(fmt.Sprint("c", i), openapi.PushRequest{}); err != nil {
+				if err := w.tryPutPush(fmt.Sprint("c", i), openapi.PushRequest{}); err != nil {
 					w.t.Error(err)
 				}
 			})
 		}
 		all.Wait()
 		n := writes.Load() - before
-		if w.t.Logf("%d writes", n); n > 8 {
-			w.t.Error("that is too many for 40 pushes")
+		w.t.Logf("%d writes", n)
+		if n > 8 {
+			w.t.Errorf("got %d writes to the bucket for 40 pushes, want at most 8", n)
 		}
 
-		w.after(5 * time.Second)
+		w.advance(5 * time.Second)
 		followed := standby.ReplicaStatus()
-		if found := new(webhook.Standby).Findings(ctx, newKey(w.t, "b"), &followed); len(followed.Settings) != 80 ||
-			len(found) != 1 || found[0].Times != 40 {
-			w.t.Errorf("a standby with the wrong key has %d settings, and finds %+v", len(followed.Settings), found)
+		found := new(webhook.Standby).Findings(ctx, newKey(w.t, "b"), &followed)
+		if len(followed.Settings) != 80 {
+			w.t.Errorf("the standby has %d settings, want 80", len(followed.Settings))
+		}
+		if len(found) != 1 || found[0].Times != 40 {
+			w.t.Errorf("a standby with the wrong key has the findings %+v, want one that counts 40", found)
 		}
 	})
 }

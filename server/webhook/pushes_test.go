@@ -18,32 +18,35 @@ import (
 )
 
 func TestPushSendsInOrderAndCommits(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		w.append(0, "a", "b")
-		w.push(openapi.PushRequest{})
-		w.sent("a b")
+		w.putPush(openapi.PushRequest{})
+		w.wantSent("a b")
+
 		w.append(0, "c")
-		w.sent("a b c")
-		w.after(time.Second)
+		w.wantSent("a b c")
+
+		w.advance(time.Second)
 		if p := w.position(0); p.NextOffset != 3 {
-			w.t.Fatalf("a second after the progress: %+v", p)
+			w.t.Fatalf("a second after the last request, the position is %+v, want offset 3", p)
 		}
 
-		w.after(time.Hour)
+		w.advance(time.Hour)
 		if p := w.position(0); p.Holder != "" {
-			w.t.Fatalf("an idle push holds a lease: %+v", p)
+			w.t.Fatalf("an idle push has the position %+v, want no lease", p)
 		}
 
 		w.append(0, "d")
-		w.sent("a b c d")
+		w.wantSent("a b c d")
+
 		w.restart()
-		w.after(time.Minute)
-		w.sent("a b c d")
+		w.advance(time.Minute)
+		w.wantSent("a b c d")
 	})
 }
 
 func TestPushRequest(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		w.appendRecords(0,
 			batch.Record{Key: []byte("a b/ü\r\n+"), Value: []byte(` {"a": 1} `), ValueForm: batch.FormJSON, Headers: []batch.Header{
 				{Name: "X-GitHub-Event", Value: "push"},
@@ -59,16 +62,16 @@ func TestPushRequest(t *testing.T) {
 			batch.Record{},
 		)
 
-		w.push(openapi.PushRequest{
+		w.putPush(openapi.PushRequest{
 			Secrets: []string{secret}, Headers: map[string]string{"Authorization": "Bearer x"},
 			ForwardHeaders: []string{"Trace", "webhook-id", "authorization", "content-length"},
 		})
 
-		w.sent(` {"a": 1}  ` + "\xff <a/> ")
+		w.wantSent(` {"a": 1}  ` + "\xff <a/> ")
 		got := w.requests()
 		id := got[0].Header.Get("Webhook-Id")
 		if !regexp.MustCompile(`^msg_[0-9a-f]{32}$`).MatchString(id) || id == got[1].Header.Get("Webhook-Id") {
-			w.t.Errorf("id %q", id)
+			w.t.Errorf("got the Webhook-Id %q, want msg_ with 32 hexadecimal digits, different for each record", id)
 		}
 
 		for name, want := range map[string]string{
@@ -93,13 +96,13 @@ func TestPushRequest(t *testing.T) {
 }
 
 func TestFailingRecordBlocksOnlyItsPartition(t *testing.T) {
-	inWorld(t, 2, func(w *world) {
-		w.refuses("bad", http.StatusServiceUnavailable)
+	withWebhookEnv(t, 2, func(w *webhookEnv) {
+		w.refuseBody("bad", http.StatusServiceUnavailable)
 		w.append(0, "bad", "next")
-		w.push(openapi.PushRequest{Secrets: []string{secret}, MaxDelayMs: new(int64(8000))})
-		w.after(2 * time.Second)
-		w.finds("")
-		w.after(2 * time.Minute)
+		w.putPush(openapi.PushRequest{Secrets: []string{secret}, MaxDelayMs: new(int64(8000))})
+		w.advance(2 * time.Second)
+		w.wantFindings("")
+		w.advance(2 * time.Minute)
 
 		tries := w.requests()
 		for i := 1; i < len(tries); i++ {
@@ -109,34 +112,36 @@ func TestFailingRecordBlocksOnlyItsPartition(t *testing.T) {
 			}
 			if h := tries[i].Header; h.Get("Webhook-Id") != tries[0].Header.Get("Webhook-Id") ||
 				h.Get("Webhook-Timestamp") != strconv.FormatInt(tries[i].at.Unix(), 10) {
-				w.t.Fatalf("attempt %d has another id, or an old signature: %v", i, h)
+				w.t.Fatalf("attempt %d has the headers %v, want the first attempt's ID and a fresh timestamp", i, h)
 			}
 		}
 
 		if p := w.position(0); p.Holder == "" || time.Until(p.ExpiresAt) < push.LeaseTime-5*time.Second {
-			w.t.Errorf("a partition that waits does not keep its lease: %+v", p)
+			w.t.Errorf("the waiting partition has the position %+v, want a recently renewed lease", p)
 		}
-		if p := w.shown().Partitions[0]; p.Failures != len(tries) || p.RetryAt == nil || p.Lag != 2 {
-			w.t.Errorf("after %d attempts: %+v", len(tries), p)
+		if p := w.describePush().Partitions[0]; p.Failures != len(tries) || p.RetryAt == nil || p.Lag != 2 {
+			w.t.Errorf("after %d attempts, the partition is %+v, want as many failures, a retry time and a lag of 2",
+				len(tries), p)
 		}
-		if f := w.finds("push-blocked")[0]; f.Topic != "t" || f.Consumer != "c" || !strings.Contains(f.Sentence, "503") {
-			w.t.Errorf("%+v", f)
+		if f := w.wantFindings("push-blocked")[0]; f.Topic != "t" || f.Consumer != "c" || !strings.Contains(f.Sentence, "503") {
+			w.t.Errorf("got the finding %+v, want one for topic t and consumer c that names 503", f)
 		}
 
 		w.append(1, "other")
-		w.answers(nil)
+		w.respondWith(nil)
 		before := strings.Repeat("bad ", len(tries))
-		w.sent(before + "other")
+		w.wantSent(before + "other")
+
 		w.must(w.PausePush(w.t.Context(), "t", "c", false)) // ends the wait
-		w.sent(before + "other bad next")
-		w.finds("")
+		w.wantSent(before + "other bad next")
+		w.wantFindings("")
 	})
 }
 
 func TestRetryAfterIsAMinimum(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		values := []string{"90", "", "86400", "soon"}
-		w.answers(func(out http.ResponseWriter, r *received) {
+		w.respondWith(func(out http.ResponseWriter, r *received) {
 			if len(values) == 3 {
 				values[0] = r.at.Add(time.Minute).UTC().Format(http.TimeFormat)
 			}
@@ -148,9 +153,9 @@ func TestRetryAfterIsAMinimum(t *testing.T) {
 		})
 
 		w.append(0, "a")
-		w.push(openapi.PushRequest{MaxDelayMs: new(int64(1000))})
-		w.after(2 * time.Hour)
-		w.sent("a a a a a")
+		w.putPush(openapi.PushRequest{MaxDelayMs: new(int64(1000))})
+		w.advance(2 * time.Hour)
+		w.wantSent("a a a a a")
 
 		got := w.requests()
 		for i, want := range []time.Duration{90 * time.Second, time.Minute, time.Hour, time.Second} {
@@ -163,16 +168,16 @@ func TestRetryAfterIsAMinimum(t *testing.T) {
 
 func TestOnlyTheRecordsFaultMakesADeadLetter(t *testing.T) {
 	t.Parallel()
-	for answer, cause := range map[string]string{
+	for response, cause := range map[string]string{
 		"400": "400", "413": "413", "415": "415", "422": "422", "431": "431", "500": "500", "hangs": "timeout",
 		"302": "", "401": "", "404": "", "410": "", "429": "", "503": "", "away": "",
 	} {
-		t.Run(answer, func(t *testing.T) {
-			inWorld(t, 1, func(w *world) {
-				w.topic("dead", 1)
-				w.away = answer == "away"
-				w.answers(func(out http.ResponseWriter, r *received) {
-					if status, err := strconv.Atoi(answer); r.body == "bad" && err == nil {
+		t.Run(response, func(t *testing.T) {
+			withWebhookEnv(t, 1, func(w *webhookEnv) {
+				w.createTopic("dead", 1)
+				w.unreachable = response == "away"
+				w.respondWith(func(out http.ResponseWriter, r *received) {
+					if status, err := strconv.Atoi(response); r.body == "bad" && err == nil {
 						out.Header().Set("Location", "/elsewhere")
 						out.WriteHeader(status)
 					} else if r.body == "bad" {
@@ -186,29 +191,31 @@ func TestOnlyTheRecordsFaultMakesADeadLetter(t *testing.T) {
 				}
 				w.appendRecords(0, bad)
 				w.append(0, "good")
-				w.push(openapi.PushRequest{DeadLetterTopic: "dead", MaxAttempts: new(3)})
-				w.after(5 * time.Minute)
+				w.putPush(openapi.PushRequest{DeadLetterTopic: "dead", MaxAttempts: new(3)})
+				w.advance(5 * time.Minute)
 				dead := w.records("dead")
 				if cause == "" {
-					if p := w.shown(); len(dead) > 0 || p.Partitions[0].NextOffset != 0 || p.Partitions[0].Failures < 4 {
-						w.t.Fatalf("dead letters %v, push %+v", dead, p)
+					if p := w.describePush(); len(dead) > 0 || p.Partitions[0].NextOffset != 0 || p.Partitions[0].Failures < 4 {
+						w.t.Fatalf("got the dead letters %v and the push %+v, want none, position 0 and at least 4 failures",
+							dead, p)
 					}
 					return
 				}
 
-				w.sent("bad bad bad good")
+				w.wantSent("bad bad bad good")
 				bad.Timestamp = batch.NoTimestamp
 				bad.Headers = append(bad.Headers,
 					headers("oncelog-origin", "t/0/0", "oncelog-error", cause, "oncelog-consumer", "c", "oncelog-id",
-						idOf(w.requests()[0]))...)
+						webhookID(w.requests()[0]))...)
 				if fmt.Sprint(dead) != fmt.Sprint([]batch.Record{bad}) {
-					w.t.Fatalf("dead letters %v, want %v", dead, bad)
+					w.t.Fatalf("got the dead letters %v, want %v", dead, bad)
 				}
 
 				w.seek(0)
-				w.after(5 * time.Minute)
+				w.advance(5 * time.Minute)
 				if n := len(w.records("dead")); n != 2 || w.position(0).NextOffset != 2 {
-					w.t.Fatalf("after a replay there are %d dead letters, and the position is %+v", n, w.position(0))
+					w.t.Fatalf("after a replay, got %d dead letters and the position %+v, want 2 and offset 2",
+						n, w.position(0))
 				}
 			})
 		})
@@ -216,28 +223,30 @@ func TestOnlyTheRecordsFaultMakesADeadLetter(t *testing.T) {
 }
 
 func TestRefusedDeadLetterBlocks(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.topic("dead", 1)
-		w.refuses("bad", http.StatusBadRequest)
-		w.push(openapi.PushRequest{DeadLetterTopic: "dead", MaxAttempts: new(1)})
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.createTopic("dead", 1)
+		w.refuseBody("bad", http.StatusBadRequest)
+		w.putPush(openapi.PushRequest{DeadLetterTopic: "dead", MaxAttempts: new(1)})
 		w.must(w.engine.DeleteTopic(w.t.Context(), "dead"))
 		w.append(0, "bad", "good")
-		w.after(time.Minute)
-		if f := w.finds("push-blocked")[0]; !strings.Contains(f.Sentence, "dead letter") || w.position(0).NextOffset != 0 {
-			w.t.Fatalf("%+v at %+v", f, w.position(0))
+		w.advance(time.Minute)
+		if f := w.wantFindings("push-blocked")[0]; !strings.Contains(f.Sentence, "dead letter") || w.position(0).NextOffset != 0 {
+			w.t.Fatalf("got the finding %+v at the position %+v, want one about the dead letter at offset 0",
+				f, w.position(0))
 		}
 
-		w.topic("dead", 1)
-		w.after(10 * time.Minute)
+		w.createTopic("dead", 1)
+		w.advance(10 * time.Minute)
 		if len(w.records("dead")) != 1 || w.position(0).NextOffset != 2 {
-			w.t.Fatalf("%v at %+v", w.records("dead"), w.position(0))
+			w.t.Fatalf("got the dead letters %v and the position %+v, want 1 and offset 2",
+				w.records("dead"), w.position(0))
 		}
 	})
 }
 
 func TestFilter(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.push(openapi.PushRequest{Filter: map[string][]string{
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.putPush(openapi.PushRequest{Filter: map[string][]string{
 			"body:/v": {"in.*", "1.0", "true"}, "key": {"k*"}, "header:H": {"y"},
 		}})
 		for _, r := range [][3]string{
@@ -257,142 +266,151 @@ func TestFilter(t *testing.T) {
 		}
 
 		w.append(0, `{"v":true}`)
-		w.after(time.Second)
-		w.sent(`{"v":"in.a"} {"v":1.0} {"v":true}`)
+		w.advance(time.Second)
+		w.wantSent(`{"v":"in.a"} {"v":1.0} {"v":true}`)
 		if p := w.position(0); p.Lag != 0 {
-			w.t.Errorf("the others are not committed: %+v", p)
+			w.t.Errorf("the position is %+v, want the filtered records committed too", p)
 		}
 	})
 }
 
 func TestPauseLetsTheRequestFinish(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.answers(func(http.ResponseWriter, *received) { time.Sleep(10 * time.Second) })
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.respondWith(func(http.ResponseWriter, *received) { time.Sleep(10 * time.Second) })
 		w.append(0, "a", "b")
-		w.push(openapi.PushRequest{})
-		w.sent("a")
+		w.putPush(openapi.PushRequest{})
+		w.wantSent("a")
+
 		w.must(w.PausePush(w.t.Context(), "t", "c", true))
-		w.after(10 * time.Second)
+		w.advance(10 * time.Second)
 		if p := w.position(0); p.NextOffset != 1 || p.Holder != "" {
-			w.t.Fatalf("paused at %+v", p)
+			w.t.Fatalf("paused at the position %+v, want offset 1 and no lease", p)
 		}
 
-		w.push(openapi.PushRequest{})
+		w.putPush(openapi.PushRequest{})
 		w.restart()
-		w.after(time.Hour)
-		w.sent("a")
-		if p := w.shown(); !p.Paused || *p.PausedBecause != "request" {
-			w.t.Fatalf("%+v", p)
+		w.advance(time.Hour)
+		w.wantSent("a")
+		if p := w.describePush(); !p.Paused || *p.PausedBecause != "request" {
+			w.t.Fatalf("got the push %+v, want it paused by request", p)
 		}
 
 		w.must(w.PausePush(w.t.Context(), "t", "c", false))
-		w.after(time.Minute)
-		w.sent("a b")
+		w.advance(time.Minute)
+		w.wantSent("a b")
 	})
 }
 
 func TestRestorePausesAndRestartDoesNot(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.push(openapi.PushRequest{})
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.putPush(openapi.PushRequest{})
 		for _, want := range []string{"", "a"} {
-			w.after(time.Minute)
+			w.advance(time.Minute)
 			w.Close()
-			w.engine.change(func() { w.engine.restoredAt = time.Now() })
+			w.engine.withLock(func() { w.engine.restoredAt = time.Now() })
 			w.restart()
 			w.append(0, "a")
-			w.push(openapi.PushRequest{})
-			w.after(time.Minute)
-			w.sent(want)
-			if w.finds("push-blocked"); *w.shown().PausedBecause != "restored" {
-				w.t.Fatalf("%+v", w.shown())
+			w.putPush(openapi.PushRequest{})
+			w.advance(time.Minute)
+			w.wantSent(want)
+			w.wantFindings("push-blocked")
+			if *w.describePush().PausedBecause != "restored" {
+				w.t.Fatalf("got the push %+v, want it paused because of the restore", w.describePush())
 			}
 
 			w.must(w.PausePush(w.t.Context(), "t", "c", false))
 			w.restart()
-			w.finds("")
+			w.wantFindings("")
 		}
 
-		w.sent("a a")
-		w.must(w.tryPush("new", openapi.PushRequest{}))
-		w.sent("a a a a")
+		w.wantSent("a a")
+
+		w.must(w.tryPutPush("new", openapi.PushRequest{}))
+		w.wantSent("a a a a")
 	})
 }
 
 func TestSeekSkipsAndReplays(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.refuses("bad", http.StatusBadRequest)
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.refuseBody("bad", http.StatusBadRequest)
 		w.append(0, "a", "bad")
-		w.push(openapi.PushRequest{})
-		w.after(time.Minute)
-		w.finds("push-blocked")
+		w.putPush(openapi.PushRequest{})
+		w.advance(time.Minute)
+		w.wantFindings("push-blocked")
+
 		w.seek(2)
-		w.after(5 * time.Second)
-		w.finds("")
-		w.answers(nil)
+		w.advance(5 * time.Second)
+		w.wantFindings("")
+
+		w.respondWith(nil)
 		first := w.requests()
 		w.seek(0)
 		again := w.requests()[len(first):]
 		if len(again) != 2 || again[0].Header.Get("Webhook-Id") != first[0].Header.Get("Webhook-Id") {
-			w.t.Fatalf("replayed %v", again)
+			w.t.Fatalf("the replay sent %v, want 2 requests, the first with its original Webhook-Id", again)
 		}
 	})
 }
 
 func TestSeekDoesNotOverlapRequests(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.answers(func(http.ResponseWriter, *received) { time.Sleep(10 * time.Second) })
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.respondWith(func(http.ResponseWriter, *received) { time.Sleep(10 * time.Second) })
 		w.append(0, "a", "b", "c")
-		w.push(openapi.PushRequest{})
-		w.sent("a")
+		w.putPush(openapi.PushRequest{})
+		w.wantSent("a")
+
 		w.seek(2)
-		w.after(9 * time.Second)
-		w.sent("a")
-		w.after(time.Minute)
-		w.sent("a c")
+		w.advance(9 * time.Second)
+		w.wantSent("a")
+
+		w.advance(time.Minute)
+		w.wantSent("a c")
 	})
 }
 
 func TestNoRequestAfterAFailedCommit(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.answers(func(http.ResponseWriter, *received) { time.Sleep(time.Second) })
-		w.engine.change(func() { w.engine.commitErr = store.Errorf(store.CodeStorageFull, "the disk is full") })
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.respondWith(func(http.ResponseWriter, *received) { time.Sleep(time.Second) })
+		w.engine.withLock(func() { w.engine.commitErr = store.Errorf(store.CodeStorageFull, "the disk is full") })
 		w.append(0, "a", "b", "c", "d")
-		w.push(openapi.PushRequest{})
-		w.after(20 * time.Second)
-		w.sent("a b")
-		w.finds("push-blocked")
-		w.engine.change(func() { w.engine.commitErr = nil })
-		w.after(5 * time.Second)
-		w.sent("a b c d")
-		w.finds("")
+		w.putPush(openapi.PushRequest{})
+		w.advance(20 * time.Second)
+		w.wantSent("a b")
+		w.wantFindings("push-blocked")
+
+		w.engine.withLock(func() { w.engine.commitErr = nil })
+		w.advance(5 * time.Second)
+		w.wantSent("a b c d")
+		w.wantFindings("")
 	})
 }
 
 func TestLeasesOfACrashAndOfOthersAreEnded(t *testing.T) {
-	inWorld(t, 2, func(w *world) {
-		for partition, member := range []string{"push-7", "worker"} {
+	withWebhookEnv(t, 2, func(w *webhookEnv) {
+		for partition, field := range []string{"push-7", "worker"} {
 			w.append(partition, "a")
 			_, err := w.engine.Claim(w.t.Context(), store.Claim{
-				Topic: "t", Consumer: "c", Member: member, Principal: "bert", MaxPartitions: 1, TTL: time.Hour,
+				Topic: "t", Consumer: "c", Member: field, Principal: "bert", MaxPartitions: 1, TTL: time.Hour,
 			})
 			w.must(err)
 		}
 
-		w.push(openapi.PushRequest{})
-		w.sent("a a")
-		w.coded(w.CheckUnpushed(w.t.Context(), "t", "c"), store.CodeConsumerPushed)
+		w.putPush(openapi.PushRequest{})
+		w.wantSent("a a")
+		w.wantCode(w.CheckUnpushed(w.t.Context(), "t", "c"), store.CodeConsumerPushed)
+
 		w.must(w.DeletePush(w.t.Context(), "t", "c"))
 		w.must(w.CheckUnpushed(w.t.Context(), "t", "c"))
-		if c, _ := w.engine.Consumer(w.t.Context(), "t", "c"); c.Owner != "bert" || c.Partitions[1].NextOffset != 1 ||
-			c.Partitions[1].Holder != "" {
-			w.t.Fatalf("after the deletion: %+v", c)
+		c, _ := w.engine.Consumer(w.t.Context(), "t", "c")
+		if c.Owner != "bert" || c.Partitions[1].NextOffset != 1 || c.Partitions[1].Holder != "" {
+			w.t.Fatalf("after the deletion, the consumer is %+v, want the owner bert, offset 1 and no lease", c)
 		}
 	})
 }
 
-func TestBadTargetsDelayNobody(t *testing.T) {
-	inWorld(t, 12, func(w *world) {
-		w.answers(func(out http.ResponseWriter, r *received) {
+func TestBadTargetsDoNotDelayOthers(t *testing.T) {
+	withWebhookEnv(t, 12, func(w *webhookEnv) {
+		w.respondWith(func(out http.ResponseWriter, r *received) {
 			switch r.URL.Path {
 			case "/hangs":
 				<-r.Context().Done()
@@ -406,7 +424,7 @@ func TestBadTargetsDelayNobody(t *testing.T) {
 		})
 
 		for _, name := range []string{"hangs", "endless", "c"} {
-			w.must(w.tryPush(name, openapi.PushRequest{}))
+			w.must(w.tryPutPush(name, openapi.PushRequest{}))
 		}
 
 		for partition := range 12 {
@@ -417,61 +435,64 @@ func TestBadTargetsDelayNobody(t *testing.T) {
 			return len(slices.DeleteFunc(w.requests(), func(r received) bool { return r.URL.Path != path }))
 		}
 		if n := count("/c"); n != 24 {
-			w.t.Errorf("the healthy target has %d of 24 records at once", n)
+			w.t.Errorf("the healthy target got %d records at once, want 24", n)
 		}
 
-		w.after(time.Second)
+		w.advance(time.Second)
 		if hanging, endless := count("/hangs"), count("/endless"); hanging != 8 || endless != 24 {
-			w.t.Errorf("%d requests hang, want 8; %d of 24 got an endless success", hanging, endless)
+			w.t.Errorf("got %d hanging requests and %d with an endless response, want 8 and 24", hanging, endless)
 		}
 
 		began := time.Now()
-		if w.Close(); time.Since(began) > 4*time.Second {
-			w.t.Errorf("stopping took %v", time.Since(began))
+		w.Close()
+		if time.Since(began) > 4*time.Second {
+			w.t.Errorf("Close took %v, want at most 4s", time.Since(began))
 		}
 	})
 }
 
 func TestTrimmedRecordsAreReported(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.push(openapi.PushRequest{})
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.putPush(openapi.PushRequest{})
 		w.must(w.PausePush(w.t.Context(), "t", "c", true))
 		w.append(0, "a", "b", "c")
 		_, err := w.engine.Trim(w.t.Context(), store.Partition{Topic: "t"}, 2)
 		w.must(err)
-		w.after(6 * time.Second)
-		w.finds("push-trimmed")
+		w.advance(6 * time.Second)
+		w.wantFindings("push-trimmed")
+
 		w.must(w.PausePush(w.t.Context(), "t", "c", false))
-		w.sent("c")
-		if f := w.finds("push-trimmed")[0]; f.Times != 2 || f.Consumer != "c" {
-			w.t.Errorf("%+v", f)
+		w.wantSent("c")
+		if f := w.wantFindings("push-trimmed")[0]; f.Times != 2 || f.Consumer != "c" {
+			w.t.Errorf("got the finding %+v, want 2 trimmed records of the consumer c", f)
 		}
 
-		w.after(time.Hour)
-		w.finds("")
+		w.advance(time.Hour)
+		w.wantFindings("")
 	})
 }
 
-func TestPushGoesWithItsTopic(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.refuses("a", http.StatusBadGateway)
+func TestPushIsDeletedWithItsTopic(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.refuseBody("a", http.StatusBadGateway)
 		w.append(0, "a")
-		w.push(openapi.PushRequest{})
-		w.sent("a")
+		w.putPush(openapi.PushRequest{})
+		w.wantSent("a")
+
 		w.must(w.engine.DeleteTopic(w.t.Context(), "t"))
-		w.topic("t", 1)
+		w.createTopic("t", 1)
 		w.append(0, "b")
-		w.after(time.Minute)
-		w.sent("a")
+		w.advance(time.Minute)
+		w.wantSent("a")
 		if names, _ := w.engine.Consumers(w.t.Context(), "t"); len(names) > 0 {
-			w.t.Errorf("the new topic has the consumers %v", names)
+			w.t.Errorf("the new topic has the consumers %v, want none", names)
 		}
 	})
 }
 
 func TestRefusedPushChangesNothing(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		for member, p := range map[string]openapi.PushRequest{
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		for field, p := range map[string]openapi.PushRequest{
 			"url":              {URL: "ftp://hidden"},
 			"preset":           {Preset: "twilio"},
 			"secrets/0":        {Secrets: []string{"hidden"}},
@@ -480,22 +501,27 @@ func TestRefusedPushChangesNothing(t *testing.T) {
 			"filter":           {Filter: map[string][]string{"type": {"a"}}},
 			"deadLetterTopic":  {DeadLetterTopic: "t"},
 		} {
-			err := w.tryPush("c", p)
-			if w.coded(err, store.CodeInvalidArgument); !strings.Contains(err.Error(), ": "+member+" ") ||
-				strings.Contains(err.Error(), "hidden") {
-				w.t.Errorf("%s: %v", member, err)
+			err := w.tryPutPush("c", p)
+			w.wantCode(err, store.CodeInvalidArgument)
+			if !strings.Contains(err.Error(), ": "+field+" ") {
+				w.t.Errorf("got the error %v, want it to name %s", err, field)
+			}
+			if strings.Contains(err.Error(), "hidden") {
+				w.t.Errorf("%s: got the error %v, want it without the value", field, err)
 			}
 		}
 
-		w.coded(w.tryPush("c", openapi.PushRequest{Headers: map[string]string{"webhook-id": "x"}}), store.CodeInvalidArgument)
-		w.coded(w.tryPush("c", openapi.PushRequest{DeadLetterTopic: "absent"}), store.CodeInvalidArgument)
-		w.coded(w.tryPush("c", openapi.PushRequest{URL: "https://127.0.0.2/"}), store.CodeTargetRefused)
+		w.wantCode(w.tryPutPush("c", openapi.PushRequest{Headers: map[string]string{"webhook-id": "x"}}),
+			store.CodeInvalidArgument)
+		w.wantCode(w.tryPutPush("c", openapi.PushRequest{DeadLetterTopic: "absent"}), store.CodeInvalidArgument)
+		w.wantCode(w.tryPutPush("c", openapi.PushRequest{URL: "https://127.0.0.2/"}), store.CodeTargetRefused)
+
 		w.options.Key = nil
 		w.restart()
-		w.coded(w.tryPush("c", openapi.PushRequest{}), store.CodeUnsupported)
+		w.wantCode(w.tryPutPush("c", openapi.PushRequest{}), store.CodeUnsupported)
 		settings, _, _ := w.engine.Settings(w.t.Context())
 		if names, _ := w.engine.Consumers(w.t.Context(), "t"); len(names)+len(settings) > 0 {
-			w.t.Errorf("consumers %v, settings %v", names, settings)
+			w.t.Errorf("got the consumers %v and the settings %v, want none", names, settings)
 		}
 	})
 }

@@ -22,7 +22,8 @@ func keyFromFile(t *testing.T, content string) *Key {
 	return k
 }
 
-func opensSealOf(t *testing.T, opener, sealer *Key) bool {
+// canDecrypt reports whether opener decrypts what sealer has encrypted.
+func canDecrypt(t *testing.T, opener, sealer *Key) bool {
 	t.Helper()
 	sealed, err := sealer.encrypt([]byte("secret"), nil)
 	if err != nil {
@@ -44,18 +45,19 @@ func TestKeyIsTheSameHoweverItIsSaved(t *testing.T) {
 	for _, sealedWith := range files {
 		sealer := keyFromFile(t, sealedWith)
 		for _, openedWith := range files {
-			if !opensSealOf(t, keyFromFile(t, openedWith), sealer) {
-				t.Errorf("%q does not open what %q has sealed", openedWith, sealedWith)
+			if !canDecrypt(t, keyFromFile(t, openedWith), sealer) {
+				t.Errorf("the key file %q does not decrypt what %q has encrypted, want the same key",
+					openedWith, sealedWith)
 			}
 		}
 	}
-	if opensSealOf(t, keyFromFile(t, text+"0\n"), keyFromFile(t, text+"\n")) {
-		t.Error("another key opens the secret")
+	if canDecrypt(t, keyFromFile(t, text+"0\n"), keyFromFile(t, text+"\n")) {
+		t.Error("another key decrypts the secret, want a failure")
 	}
 }
 
-// Release 0.3 sealed with the exact bytes of the file, as NewKey does.
-func TestKeyOpensWhatItsExactBytesHaveSealed(t *testing.T) {
+// Release 0.3 encrypted with the exact bytes of the file, as NewKey does.
+func TestKeyDecryptsWhatItsExactBytesHaveEncrypted(t *testing.T) {
 	t.Parallel()
 	text := strings.Repeat("k", 32)
 	for _, content := range []string{
@@ -66,15 +68,15 @@ func TestKeyOpensWhatItsExactBytesHaveSealed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !opensSealOf(t, keyFromFile(t, content), old) {
-			t.Errorf("%q does not open its old secrets", content)
+		if !canDecrypt(t, keyFromFile(t, content), old) {
+			t.Errorf("the key file %q does not decrypt what its exact bytes have encrypted", content)
 		}
 	}
 }
 
 func TestKeyThatLooksLikeAnAssignmentKeepsItsStrength(t *testing.T) {
 	t.Parallel()
-	if opensSealOf(t, keyFromFile(t, strings.Repeat("a", 40)+"=x"), keyFromFile(t, strings.Repeat("b", 40)+"=x")) {
-		t.Error("only the text after = counts")
+	if canDecrypt(t, keyFromFile(t, strings.Repeat("a", 40)+"=x"), keyFromFile(t, strings.Repeat("b", 40)+"=x")) {
+		t.Error("keys that differ before the = decrypt each other's secrets, want the whole text to count")
 	}
 }

@@ -12,137 +12,141 @@ import (
 )
 
 func TestOutagesAreListedForRedelivery(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.source(openapi.SourceSettings{Preset: "github"}) // as by a release that wrote no time
-		w.downFor(time.Hour)
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.putSource(openapi.SourceSettings{Preset: "github"}) // as by a release that wrote no time
+		w.crashFor(time.Hour)
 		if got := w.outages("t"); len(got) != 0 {
-			w.t.Fatalf("the first start knows of %+v", got)
+			w.t.Fatalf("after the first startup, the outages are %+v, want none", got)
 		}
 
 		for i := range 11 {
-			w.after(time.Duration(17*i) * time.Second)
-			began, ended := w.downFor(time.Minute)
-			w.covers("t", began, ended, time.Minute)
+			w.advance(time.Duration(17*i) * time.Second)
+			began, ended := w.crashFor(time.Minute)
+			w.wantNewestOutage("t", began, ended, time.Minute)
 		}
 
-		w.after(30 * time.Second)
+		w.advance(30 * time.Second)
 		w.BeginOutage()
 		began := time.Now()
-		w.after(2 * time.Minute) // it drains
-		_, ended := w.downFor(time.Second)
-		w.covers("t", began, ended, 0)
-		if got, f := w.outages("t"), w.finds("hook-outage")[0]; len(got) != 10 || f.Since != got[9].From {
-			w.t.Errorf("%+v, %+v", got, f)
+		w.advance(2 * time.Minute) // it drains
+		_, ended := w.crashFor(time.Second)
+		w.wantNewestOutage("t", began, ended, 0)
+		if got, f := w.outages("t"), w.wantFindings("hook-outage")[0]; len(got) != 10 || f.Since != got[9].From {
+			w.t.Errorf("got the outages %+v and the finding %+v, want 10, and a finding since the oldest", got, f)
 		}
 
 		w.BeginOutage() // only so that the clock may run without a write each minute
-		w.after(time.Hour)
-		w.over("hook-outage")
-		w.after(24 * time.Hour)
-		w.over("")
+		w.advance(time.Hour)
+		w.wantPastFindings("hook-outage")
+
+		w.advance(24 * time.Hour)
+		w.wantPastFindings("")
 	})
 }
 
 func TestShortOutageIsOverIfAllSendersRetry(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		w.TrackOutages()
-		w.source(openapi.SourceSettings{Preset: "stripe"})
-		w.downFor(4 * time.Minute)
-		w.over("hook-outage")
-		w.downFor(5 * time.Minute)
-		w.finds("hook-outage")
+		w.putSource(openapi.SourceSettings{Preset: "stripe"})
+		w.crashFor(4 * time.Minute)
+		w.wantPastFindings("hook-outage")
 
-		w.topic("a", 1)
+		w.crashFor(5 * time.Minute)
+		w.wantFindings("hook-outage")
+
+		w.createTopic("a", 1)
 		_, err := w.PutSource(w.t.Context(), "a",
 			&openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: "github"}, Secrets: []string{secret}})
 		w.must(err)
-		w.downFor(time.Second)
-		w.finds("hook-outage hook-outage") // a has missed this one, and t the five minutes
+		w.crashFor(time.Second)
+		w.wantFindings("hook-outage hook-outage") // a has missed this one, and t the five minutes
 
-		w.after(10 * time.Minute)
+		w.advance(10 * time.Minute)
 		w.must(w.engine.DeleteTopic(w.t.Context(), "a")) // which has the time
-		w.after(time.Second)
-		began, ended := w.downFor(time.Second)
-		if w.covers("t", began, ended, time.Minute); len(w.outages("t")) != 4 {
-			w.t.Errorf("%+v", w.outages("t"))
+		w.advance(time.Second)
+		began, ended := w.crashFor(time.Second)
+		w.wantNewestOutage("t", began, ended, time.Minute)
+		if len(w.outages("t")) != 4 {
+			w.t.Errorf("got the outages %+v, want 4", w.outages("t"))
 		}
-		w.finds("hook-outage") // the five minutes still count
+		w.wantFindings("hook-outage") // the five minutes still count
 	})
 }
 
 func TestQuickRestartsHideNoOutage(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		w.TrackOutages()
-		w.sourceOf("payments", "stripe")
-		w.downFor(6 * time.Minute)
+		w.createTopicWithSource("payments", "stripe")
+		w.crashFor(6 * time.Minute)
 		long := w.outages("payments")[0]
 		for range 3 * 10 { // three times what the list holds
-			w.after(20 * time.Second)
-			w.downFor(time.Second)
+			w.advance(20 * time.Second)
+			w.crashFor(time.Second)
 		}
-		f := w.finds("hook-outage")[0]
+		f := w.wantFindings("hook-outage")[0]
 		if f.Topic != "payments" || !strings.Contains(f.Sentence, "from "+long.From+" to "+long.To) {
-			w.t.Errorf("after the outage %+v: %+v", long, f)
+			w.t.Errorf("after the outage %+v, the finding is %+v, want it to name that period and the topic payments",
+				long, f)
 		}
 		if got := w.outages("payments"); len(got) != 10 || got[9] != long {
-			w.t.Errorf("the list has %+v, and lacks %+v", got, long)
+			w.t.Errorf("got the outages %+v, want 10 that end with %+v", got, long)
 		}
 
-		w.after(time.Hour)
-		w.downFor(time.Second)
-		w.over("hook-outage")
+		w.advance(time.Hour)
+		w.crashFor(time.Second)
+		w.wantPastFindings("hook-outage")
 		if f := w.AllFindings(w.t.Context())[0]; f.Since != long.From || strings.Contains(f.Advice, "nothing to redeliver") {
-			w.t.Errorf("an hour later: %+v", f)
+			w.t.Errorf("an hour later, the finding is %+v, want it to still report the long outage", f)
 		}
 	})
 }
 
 func TestMergedShortOutagesStayShort(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		w.TrackOutages()
-		w.sourceOf("payments", "stripe")
+		w.createTopicWithSource("payments", "stripe")
 		for range 20 {
-			w.after(2 * time.Minute)
-			w.downFor(2 * time.Minute)
+			w.advance(2 * time.Minute)
+			w.crashFor(2 * time.Minute)
 		}
-		w.over("hook-outage")
+		w.wantPastFindings("hook-outage")
 	})
 }
 
 func TestOutageNamesTheTopicsThatMissedIt(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		w.TrackOutages()
-		w.sourceOf("payments", "stripe")
-		w.sourceOf("commits", "github")
-		w.downFor(10 * time.Minute)
-		if f := w.finds("hook-outage")[0]; !strings.Contains(f.Sentence, `for topics "commits", "payments" may`) {
-			w.t.Errorf("%+v", f)
+		w.createTopicWithSource("payments", "stripe")
+		w.createTopicWithSource("commits", "github")
+		w.crashFor(10 * time.Minute)
+		if f := w.wantFindings("hook-outage")[0]; !strings.Contains(f.Sentence, `for topics "commits", "payments" may`) {
+			w.t.Errorf("got the finding %+v, want it to name both topics", f)
 		}
 
-		w.after(time.Minute)
-		w.downFor(time.Second)
-		w.after(time.Second)
-		w.sourceOf("newer", "github")
+		w.advance(time.Minute)
+		w.crashFor(time.Second)
+		w.advance(time.Second)
+		w.createTopicWithSource("newer", "github")
 
-		list, found := w.outages("commits"), w.finds("hook-outage hook-outage")
+		list, found := w.outages("commits"), w.wantFindings("hook-outage hook-outage")
 		for i, want := range []string{
 			`for topic "commits" may have been turned away several times between ` + list[1].From + " and " + list[0].To,
 			`for topic "payments" may have been turned away from ` + list[1].From + " to " + list[1].To,
 		} {
 			if !strings.Contains(found[i].Sentence, want) {
-				w.t.Errorf("%q lacks %q", found[i].Sentence, want)
+				w.t.Errorf("got the sentence %q, want %q in it", found[i].Sentence, want)
 			}
 		}
 	})
 }
 
-// fillable is an engine whose disk can be full.
-type fillable struct {
+// fillableEngine is an engine whose disk can be full.
+type fillableEngine struct {
 	*engine
 	full atomic.Bool
 }
 
-func (e *fillable) Ready() error {
+func (e *fillableEngine) Ready() error {
 	if e.full.Load() {
 		return store.Errorf(store.CodeStorageFull, "full")
 	}
@@ -150,23 +154,23 @@ func (e *fillable) Ready() error {
 }
 
 func TestEngineThatIsNotReadyIsAnOutage(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		e := &fillable{engine: w.engine}
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		e := &fillableEngine{engine: w.engine}
 		w.Close()
 		w.Service = webhook.Start(e, w.options)
 		w.TrackOutages()
-		w.source(openapi.SourceSettings{Preset: "github"})
-		w.after(90 * time.Second)
+		w.putSource(openapi.SourceSettings{Preset: "github"})
+		w.advance(90 * time.Second)
 		began := time.Now()
 		e.full.Store(true)
-		w.after(10 * time.Minute)
+		w.advance(10 * time.Minute)
 		e.full.Store(false)
-		w.covers("t", began, time.Now(), time.Minute)
+		w.wantNewestOutage("t", began, time.Now(), time.Minute)
 	})
 }
 
-// setAgain gives a topic's source its secret anew, and returns the time.
-func (w *world) setAgain(topic string) time.Time {
+// resetSecret gives a topic's source its secret anew, and returns the time.
+func (w *webhookEnv) resetSecret(topic string) time.Time {
 	w.t.Helper()
 	_, err := w.PutSource(w.t.Context(), topic,
 		&openapi.SourceRequest{SourceSettings: openapi.SourceSettings{Preset: "stripe"}, Secrets: []string{secret}})
@@ -175,52 +179,55 @@ func (w *world) setAgain(topic string) time.Time {
 }
 
 func TestOutageAfterALostKeyLastsUntilTheSourceWorks(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		w.TrackOutages()
-		w.sourceOf("early", "stripe")
-		w.sourceOf("late", "stripe")
-		w.after(90 * time.Second)
+		w.createTopicWithSource("early", "stripe")
+		w.createTopicWithSource("late", "stripe")
+		w.advance(90 * time.Second)
 		w.options.Key = newKey(w.t, "b")
-		lost, _ := w.downFor(time.Second)
-		w.after(10 * time.Minute)
-		w.downFor(time.Second) // a restart does not end it
-		w.after(10 * time.Minute)
-		w.covers("early", lost, time.Now(), time.Minute)
-		w.finds("secret-key")
+		lost, _ := w.crashFor(time.Second)
+		w.advance(10 * time.Minute)
+		w.crashFor(time.Second) // a restart does not end it
+		w.advance(10 * time.Minute)
+		w.wantNewestOutage("early", lost, time.Now(), time.Minute)
+		w.wantFindings("secret-key")
 
-		earlyWorks := w.setAgain("early")
-		w.after(25 * time.Hour) // by then the restarts are no findings any more
+		earlyWorks := w.resetSecret("early")
+		w.advance(25 * time.Hour) // by then the restarts are no findings any more
 		w.must(w.DeleteSource(w.t.Context(), "late"))
-		w.after(time.Minute)
-		lateWorks := w.setAgain("late")
-		w.after(time.Minute)
-		w.covers("early", lost, earlyWorks, time.Minute)
-		w.covers("late", lost, lateWorks, time.Minute)
+		w.advance(time.Minute)
+		lateWorks := w.resetSecret("late")
+		w.advance(time.Minute)
+		w.wantNewestOutage("early", lost, earlyWorks, time.Minute)
+		w.wantNewestOutage("late", lost, lateWorks, time.Minute)
 		whole := w.outages("late")
-		if f := w.finds("hook-outage")[0]; len(whole) != 1 || f.Topic != "late" ||
+		if f := w.wantFindings("hook-outage")[0]; len(whole) != 1 || f.Topic != "late" ||
 			!strings.Contains(f.Sentence, "from "+whole[0].From+" to "+whole[0].To) {
-			w.t.Errorf("the outages are %+v, and the finding is %+v", whole, f)
+			w.t.Errorf("got the outages %+v and the finding %+v, want one outage, and a finding for late with its period",
+				whole, f)
 		}
 
-		began, ended := w.downFor(time.Second)
-		if w.covers("late", began, ended, time.Minute); w.outages("late")[1] != whole[0] {
-			w.t.Errorf("after another restart, the outages are %+v", w.outages("late"))
+		began, ended := w.crashFor(time.Second)
+		w.wantNewestOutage("late", began, ended, time.Minute)
+		if w.outages("late")[1] != whole[0] {
+			w.t.Errorf("after another restart, the outages are %+v, want the second to be %+v",
+				w.outages("late"), whole[0])
 		}
 	})
 }
 
 func TestOutageAfterAWrongKeyEndsWithTheRightOne(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
 		w.TrackOutages()
-		w.sourceOf("payments", "stripe")
+		w.createTopicWithSource("payments", "stripe")
 		right := w.options.Key
 		w.options.Key = newKey(w.t, "b")
-		began, _ := w.downFor(time.Second)
-		w.after(10 * time.Minute)
+		began, _ := w.crashFor(time.Second)
+		w.advance(10 * time.Minute)
 		w.options.Key = right
-		_, ended := w.downFor(time.Second)
-		w.after(time.Minute)
-		w.covers("payments", began, ended, time.Minute)
-		w.finds("hook-outage") // although Stripe rides out each of the two restarts
+		_, ended := w.crashFor(time.Second)
+		w.advance(time.Minute)
+		w.wantNewestOutage("payments", began, ended, time.Minute)
+		w.wantFindings("hook-outage") // although Stripe rides out each of the two restarts
 	})
 }

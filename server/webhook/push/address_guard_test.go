@@ -27,9 +27,12 @@ func TestGuardJudgesLiteralAddresses(t *testing.T) {
 			https://127.1 https://2130706433 https://0x7f000001 https://0177.0.0.1 http://11.0.0.1`,
 	} {
 		for url := range strings.FieldsSeq(urls) {
-			if err := client.Check(target(t, url)); (err == nil) != allowed ||
-				err != nil && !strings.Contains(err.Error(), "--push-allow") {
-				t.Errorf("%s: %v", url, err)
+			err := client.Check(target(t, url))
+			if (err == nil) != allowed {
+				t.Errorf("Check(%s) = %v, want allowed: %t", url, err, allowed)
+			}
+			if err != nil && !strings.Contains(err.Error(), "--push-allow") {
+				t.Errorf("Check(%s) = %v, want the error to name --push-allow", url, err)
 			}
 		}
 	}
@@ -61,9 +64,14 @@ func TestDialerChecksEachAddressAgain(t *testing.T) {
 		})
 
 		a := client.post(t.Context(), target(t, c.url), &Name{}, &Record{}, "")
-		if !slices.Equal(dialed, strings.Fields(c.dialed)) ||
-			strings.Contains(a.Error, "--push-allow") != (c.dialed == "") || a.Counts() {
-			t.Errorf("%+v: dialed %q, attempt %+v", c, dialed, a)
+		if !slices.Equal(dialed, strings.Fields(c.dialed)) {
+			t.Errorf("%+v: dialed %q, want %q", c, dialed, c.dialed)
+		}
+		if refused := c.dialed == ""; strings.Contains(a.Error, "--push-allow") != refused {
+			t.Errorf("%+v: got the error %q, want it to name --push-allow: %t", c, a.Error, refused)
+		}
+		if a.Counts() {
+			t.Errorf("%+v: the attempt %+v counts against the record, want it not to", c, a)
 		}
 	}
 }
@@ -77,9 +85,10 @@ func TestErrorsShowNoSecret(t *testing.T) {
 	}))
 	defer echo.Close()
 	client := NewClient(&Guard{Allow: mustParsePrefixes("127.0.0.1/32")})
-	if a := client.post(t.Context(), target(t, echo.URL+"/hidden"), &Name{}, &Record{}, ""); a.Error == "" ||
-		strings.Contains(a.Error, "hidden") {
-		t.Errorf("%+v", a)
+
+	a := client.post(t.Context(), target(t, echo.URL+"/hidden"), &Name{}, &Record{}, "")
+	if a.Error == "" || strings.Contains(a.Error, "hidden") {
+		t.Errorf("got the attempt %+v, want an error without the URL's path", a)
 	}
 }
 
@@ -89,7 +98,7 @@ func FuzzRetryAfter(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, value string) {
 		if d := parseRetryAfter(value, time.Now()); d < 0 || d > time.Hour {
-			t.Errorf("%q: %v", value, d)
+			t.Errorf("parseRetryAfter(%q) = %v, want from 0 to an hour", value, d)
 		}
 	})
 }

@@ -13,7 +13,7 @@ func TestAdviceNamesADeadLetterTopicOnlyIfItWouldHelp(t *testing.T) {
 		{Status: 503}: false, {Status: 401}: false, {Error: "dial: connection refused"}: false,
 	} {
 		if advice := (&Failure{Last: last}).Advice(); strings.Contains(advice, "dead-letter") != helps {
-			t.Errorf("after %+v: %s", last, advice)
+			t.Errorf("after %+v, the advice is %q, want it to name a dead-letter topic: %t", last, advice, helps)
 		}
 	}
 }

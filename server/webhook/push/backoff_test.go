@@ -26,9 +26,11 @@ func TestRetryBacksOffFromAShortDelayOnlyIfABusyTargetBlocksThePartition(t *test
 				config:   &pushConfig{target: &Target{MaxDelay: longest}, inOrder: c.inOrder},
 				failures: map[int]*partitionFailures{},
 			}
+
 			for n := range 25 {
 				a := Attempt{At: time.Now(), Status: c.status, retryAfter: c.retryAfter}
 				w.recordDeliveryFailure(w.config, &Record{}, &a)
+
 				got, want := time.Until(a.RetryAt), max(min(c.first<<n, longest), c.retryAfter)
 				if (got - want).Abs() > want/5 {
 					t.Errorf("%s: retry %d waits %v, want about %v", name, n+1, got, want)

@@ -17,7 +17,7 @@ func target(t *testing.T, url string) *Target {
 }
 
 const (
-	ms     = time.Millisecond
-	second = time.Second
-	usual  = 200 * ms // what the target takes
+	ms           = time.Millisecond
+	second       = time.Second
+	usualLatency = 200 * ms // the latency of a healthy simulated target
 )

@@ -33,7 +33,7 @@ func TestAttemptIsReplayedOnceOnANewConnection(t *testing.T) {
 					newConnections.Add(1)
 				}
 				if body, err := io.ReadAll(r.Body); err != nil || string(body) != c.value {
-					t.Errorf("the target got %q, %v", body, err)
+					t.Errorf("the target got %q (%v), want %q", body, err, c.value)
 				}
 				if reused && c.closesIdle || !reused && c.closesNew {
 					panic(http.ErrAbortHandler)
@@ -41,18 +41,22 @@ func TestAttemptIsReplayedOnceOnANewConnection(t *testing.T) {
 			})
 
 			a := client.post(t.Context(), target, &Name{}, &Record{Record: batch.Record{Value: []byte(c.value)}}, "id")
-			if a.Delivered() == c.closesNew || a.Counts() != c.closesNew {
-				t.Errorf("the attempt is %+v", a)
+			if a.Delivered() == c.closesNew {
+				t.Errorf("Delivered = %t for %+v, want %t", a.Delivered(), a, !c.closesNew)
+			}
+			if a.Counts() != c.closesNew {
+				t.Errorf("Counts = %t for %+v, want %t", a.Counts(), a, c.closesNew)
 			}
 			if requests.Load() != c.requests || newConnections.Load() != c.newConnections {
-				t.Errorf("the target got %d requests, %d of them on new connections", requests.Load(), newConnections.Load())
+				t.Errorf("the target got %d requests, %d of them on new connections, want %d and %d",
+					requests.Load(), newConnections.Load(), c.requests, c.newConnections)
 			}
 		})
 	}
 }
 
-// clientWithIdleConnections returns a client that has several idle connections to a target. The target passes all further
-// requests to handle.
+// clientWithIdleConnections returns a client that has several idle connections to a target. The target passes all
+// further requests to handle.
 func clientWithIdleConnections(t *testing.T, handle func(r *http.Request, reused bool)) (*Client, *Target) {
 	t.Helper()
 	const connections, warmUpID = 8, "warm-up"

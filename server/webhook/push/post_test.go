@@ -33,12 +33,13 @@ func TestResetDuringTheUploadMayBeTheRecordsFault(t *testing.T) {
 	large := &Record{Record: batch.Record{Value: make([]byte, 6<<20)}}
 	for range 30 { // the error depends on whether the transport's reader or its writer notices first
 		if a := client.post(t.Context(), target, &Name{}, large, "id"); !a.Counts() || a.failureCause() != causeClosed {
-			t.Fatalf("after a reset: %+v", a)
+			t.Fatalf("after a reset, got the attempt %+v, want one that counts, with the cause closed", a)
 		}
 	}
 
 	_ = socket.Close()
 	if a := client.post(t.Context(), target, &Name{}, large, "id"); a.Counts() || a.failureCause() != causeUnreachable {
-		t.Errorf("without a connection: %+v", a)
+		t.Errorf("without a connection, got the attempt %+v, want one that does not count, with the cause unreachable",
+			a)
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"unicode/utf8"
 )
 
-func TestExcerptHidesASecretThatBreaksOff(t *testing.T) {
+func TestExcerptHidesATruncatedSecret(t *testing.T) {
 	t.Parallel()
 	if got := redactedExcerpt("token: 0123456789a", false, []string{"0123456789abcdef"}); got != "token: …" {
-		t.Errorf("%q", got)
+		t.Errorf("got the excerpt %q, want the start of the secret redacted", got)
 	}
 }
 
@@ -20,9 +20,14 @@ func FuzzExcerpt(f *testing.F) {
 	f.Add(strings.Repeat("x", 190), "", false)
 	f.Fuzz(func(t *testing.T, before, after string, whole bool) {
 		got := redactedExcerpt(before+secret+after, whole, []string{secret})
-		if len(got) > maxExcerptBytes || !utf8.ValidString(got) || strings.ContainsFunc(got, unicode.IsControl) ||
-			strings.Contains(got, secret) {
-			t.Errorf("%q", got)
+		if len(got) > maxExcerptBytes {
+			t.Errorf("the excerpt has %d bytes, want at most %d", len(got), maxExcerptBytes)
+		}
+		if !utf8.ValidString(got) || strings.ContainsFunc(got, unicode.IsControl) {
+			t.Errorf("got the excerpt %q, want valid UTF-8 without control characters", got)
+		}
+		if strings.Contains(got, secret) {
+			t.Errorf("got the excerpt %q, want the secret redacted", got)
 		}
 	})
 }

@@ -16,24 +16,24 @@ const (
 	simAttempts = 10
 )
 
-// arrival is a record of a simulated day.
+// arrival is a record in a simulation.
 type arrival struct {
-	at  time.Duration
-	key string
-	odd bool // it belongs to the customer or the type of event that has the bad day
+	at       time.Duration
+	key      string
+	affected bool // it belongs to the customer or the type of event that causes the trouble
 
 	done time.Duration // 0: not yet
 	past *failingRecord
 }
 
-// answerer is a simulated target. It returns a status, and how long that takes.
-type answerer func(now time.Duration, r *arrival) (status int, takes time.Duration)
+// simTarget is a simulated target. It returns a status, and how long that takes.
+type simTarget func(now time.Duration, r *arrival) (status int, takes time.Duration)
 
-// simulation runs one partition at concurrency 16 in virtual time, with the real window, limiter and rules for failures. It
-// has no leases, pages or commits.
+// simulation runs one partition at concurrency 16 in virtual time, with the real window, limiter and rules for
+// failures. It has no leases, pages or commits.
 type simulation struct {
 	records []arrival
-	target  answerer
+	target  simTarget
 	rand    *rand.Rand
 
 	now, length, lastStart time.Duration
@@ -42,7 +42,7 @@ type simulation struct {
 	window                 *window.Window
 	limit                  adaptiveLimiter
 	statuses               map[int]int // 0 stands for a timeout
-	letters                int
+	deadLetters            int
 }
 
 type simEvent struct {
@@ -51,6 +51,7 @@ type simEvent struct {
 	run   func()
 }
 
+// events is a heap of simulated events, ordered by time and then by insertion.
 type events struct {
 	queue []simEvent
 	added int
@@ -70,9 +71,9 @@ func (e *events) Pop() any {
 	return last
 }
 
-var dawn = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+var simStart = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-func simulate(r *rand.Rand, records []arrival, target answerer, length time.Duration, rate float64) *simulation {
+func simulate(r *rand.Rand, records []arrival, target simTarget, length time.Duration, rate float64) *simulation {
 	slices.SortStableFunc(records, func(a, b arrival) int { return cmp.Compare(a.at, b.at) })
 	s := &simulation{
 		records: records, target: target, rand: r, length: length, lastStart: -time.Hour, alarms: map[time.Duration]bool{},
@@ -123,7 +124,7 @@ func (s *simulation) start() {
 			return
 		}
 
-		at := later(dawn, s.limit.earliestNextRequest()).Sub(dawn)
+		at := later(simStart, s.limit.earliestNextRequest()).Sub(simStart)
 		if s.window.Braked() {
 			at = max(at, s.lastStart+breakerRequestInterval)
 		}
@@ -138,7 +139,7 @@ func (s *simulation) start() {
 }
 
 func (s *simulation) send(offset int64, retry bool) {
-	now, a := dawn.Add(s.now), &Attempt{Offset: offset}
+	now, a := simStart.Add(s.now), &Attempt{Offset: offset}
 	s.limit.acquireRequestPermit(now, retry)
 	a.requestNumber, _ = s.limit.admitRequest(now, now)
 	a.Status, a.Duration = s.target(s.now, &s.records[offset])
@@ -154,7 +155,7 @@ func (s *simulation) send(offset int64, retry bool) {
 func (s *simulation) end(a *Attempt, retry bool) {
 	r := &s.records[a.Offset]
 	s.statuses[a.Status]++
-	s.limit.recordAttempt(dawn.Add(s.now), a, r.past)
+	s.limit.recordAttempt(simStart.Add(s.now), a, r.past)
 	s.limit.releaseRequestPermit(retry, true)
 	if a.Delivered() {
 		r.done = s.now
@@ -166,7 +167,7 @@ func (s *simulation) end(a *Attempt, retry bool) {
 	r.past = cmp.Or(r.past, &failingRecord{})
 	r.past.addFailedAttempt(a, &s.limit, false)
 	if r.past.isLastAttempt(a, simAttempts, s.window.Sheds(a.Offset)) {
-		s.letters++
+		s.deadLetters++
 		s.window.GiveUp(a.Offset)
 		return
 	}
@@ -175,10 +176,11 @@ func (s *simulation) end(a *Attempt, retry bool) {
 	})
 }
 
-// waits returns how long the records that are not odd have waited since their arrival or a time, in ascending order.
+// waits returns how long the unaffected records have waited, in ascending order. A wait begins at the record's
+// arrival or at since, whichever is later.
 func (s *simulation) waits(since time.Duration) (waits []time.Duration) {
 	for _, r := range s.records {
-		if !r.odd {
+		if !r.affected {
 			waits = append(waits, cmp.Or(r.done, s.length)-max(r.at, since))
 		}
 	}

@@ -35,7 +35,8 @@ var samples = []struct {
 	},
 	{
 		"standard",
-		"svix-id: e\nsvix-timestamp: 1000000000\nsvix-signature: v1a,AAAA v1,AAAA v1,VuYWYqpBgTHyu2WMg7QDX0Bo1ks0p5Gw8UEFM/PymfA=", "", event, true,
+		"svix-id: e\nsvix-timestamp: 1000000000\nsvix-signature: v1a,AAAA v1,AAAA v1,VuYWYqpBgTHyu2WMg7QDX0Bo1ks0p5Gw8UEFM/PymfA=",
+		"", event, true,
 	},
 	{
 		"stripe",
@@ -47,12 +48,14 @@ var samples = []struct {
 	{"shopify", "Shopify-Hmac-Sha256: XF0RUrn+dPMYZu6yCZt0WcHZVADhsykZcKiccdjKCd8=", "", event, false},
 	{
 		"slack",
-		"X-Slack-Request-Timestamp: 1000000000\nX-Slack-Signature: v0=7c4a1124415a2c92590dc8e05383fcb2061d7895a0e2585405e58b44fc3dc2df", "", event, true,
+		"X-Slack-Request-Timestamp: 1000000000\nX-Slack-Signature: v0=7c4a1124415a2c92590dc8e05383fcb2061d7895a0e2585405e58b44fc3dc2df",
+		"", event, true,
 	},
 	{"twilio", form + "X-Twilio-Signature: 8mlSFLMJdOo9funG5Oca9q3ttXU=", "q=1", fields, false},
 	{
 		"twilio",
-		form + "X-Twilio-Webhooks-Signature-Settings: key=k,algorithm=HMAC_SHA256\nX-Twilio-Signature: q/1NMR3EkfynBD8FD4fwMqVWMMdFC2Glj/26oM2S1Vo=", "", fields, false,
+		form + "X-Twilio-Webhooks-Signature-Settings: key=k,algorithm=HMAC_SHA256\nX-Twilio-Signature: q/1NMR3EkfynBD8FD4fwMqVWMMdFC2Glj/26oM2S1Vo=",
+		"", fields, false,
 	},
 	{
 		"twilio", "X-Twilio-Signature: 0rOxYTVDO8WJE8MuOIDhJkI6FtE=",
@@ -64,7 +67,8 @@ var samples = []struct {
 	},
 }
 
-// secretOf returns the secret that has a key.
+// secretOf returns a secret in the preset's format: the one that the samples are signed with if right is true, and
+// otherwise another.
 func secretOf(preset string, right bool) string {
 	return map[[2]bool]string{
 		{true, true}: "whsec_a2V5", {true, false}: "whsec_b2xk", {false, true}: "key", {false, false}: "old",
@@ -95,12 +99,12 @@ func request(s *signature.Scheme, header, query, body string) *signature.Request
 func TestVerify(t *testing.T) {
 	t.Parallel()
 	for _, c := range samples {
-		old, both := scheme(t, c.preset, secretOf(c.preset, false)), scheme(t, c.preset, secretOf(c.preset, false),
-			secretOf(c.preset, true))
+		old := scheme(t, c.preset, secretOf(c.preset, false))
+		both := scheme(t, c.preset, secretOf(c.preset, false), secretOf(c.preset, true))
 		r := request(both, c.header, c.query, c.body)
 		for off, late := range map[time.Duration]bool{0: false, 300: false, -300: false, 301: true, -301: true} {
 			if err := both.Verify(r, signedAt.Add(off*time.Second)); (err != nil) != (late && c.timed) {
-				t.Errorf("%q, %d s later: %v", c.header, off, err)
+				t.Errorf("%q, %d s later: Verify = %v, want an error: %t", c.header, off, err, late && c.timed)
 			}
 		}
 
@@ -112,12 +116,12 @@ func TestVerify(t *testing.T) {
 			"no signature":   both.Verify(request(both, "", c.query, c.body), signedAt),
 		} {
 			if err == nil {
-				t.Errorf("%q is accepted with %s", c.header, name)
+				t.Errorf("%q was accepted with %s, want an error", c.header, name)
 			}
 		}
 
 		if got := signature.SenderOf(r.Header); got != c.preset && c.preset != "hmac" {
-			t.Errorf("%q is taken for %q", c.header, got)
+			t.Errorf("SenderOf(%q) = %q, want %q", c.header, got, c.preset)
 		}
 	}
 }
@@ -134,9 +138,13 @@ func TestSign(t *testing.T) {
 		}
 		r := &signature.Request{Header: http.Header{}, Body: []byte(event)}
 		signer.Sign(r.Header, "e", r.Body, signedAt)
-		if err := scheme(t, preset, first).Verify(r, signedAt); err != nil ||
-			(scheme(t, preset, second).Verify(r, signedAt) == nil) != signsWithBoth {
-			t.Errorf("%s: %v, %v", preset, r.Header, err)
+
+		if err := scheme(t, preset, first).Verify(r, signedAt); err != nil {
+			t.Errorf("%s: Verify of %v with the first secret = %v, want success", preset, r.Header, err)
+		}
+		if err := scheme(t, preset, second).Verify(r, signedAt); (err == nil) != signsWithBoth {
+			t.Errorf("%s: Verify of %v with the second secret = %v, want success: %t",
+				preset, r.Header, err, signsWithBoth)
 		}
 	}
 }
@@ -146,22 +154,22 @@ func TestHandshakes(t *testing.T) {
 	s := scheme(t, "standard", "whsec_a2V5", "whsec_b2xk")
 	if r := s.Greet(request(s, "webhook-challenge: c", "", "")); r == nil || r.Status != 204 ||
 		r.Header.Get("webhook-challenge-response") != "v1,TmwgnnbmHDySNcgRQVOV6SeUYPP13k1rtdtBA3KMSYI=" {
-		t.Errorf("a challenge gets %+v", r)
+		t.Errorf("Greet of a challenge = %+v, want 204 with the signed challenge", r)
 	}
 	if r := s.Greet(request(s, "webhook-challenge: c\n"+samples[0].header, "", event)); r != nil {
-		t.Errorf("a signed event is taken for a challenge: %+v", r)
+		t.Errorf("Greet of a signed event = %+v, want nil", r)
 	}
 
 	s = scheme(t, "slack", "key")
 	if r := s.Confirm(request(s, "", "", `{"type":"url_verification","challenge":"c"}`)); r == nil || r.Body != "c" {
-		t.Errorf("Slack's challenge gets %+v", r)
+		t.Errorf("Confirm of Slack's challenge = %+v, want the body c", r)
 	}
 	if r := s.Confirm(request(s, "", "", `{"type":"event_callback","text":"url_verification"}`)); r != nil {
-		t.Errorf("an event is taken for a challenge: %+v", r)
+		t.Errorf("Confirm of an event = %+v, want nil", r)
 	}
 }
 
-// FuzzVerify: nothing passes with a secret that no sample is signed with.
+// Nothing passes with a secret that no sample is signed with.
 func FuzzVerify(f *testing.F) {
 	for i, c := range samples {
 		f.Add(uint8(i), c.header, c.query, c.body)
@@ -174,7 +182,7 @@ func FuzzVerify(f *testing.F) {
 		s.Greet(r)
 		s.Confirm(r)
 		if s.Verify(r, signedAt) == nil {
-			t.Errorf("%s accepts %q", preset, header)
+			t.Errorf("%s accepted %q with the wrong secret, want an error", preset, header)
 		}
 	})
 }
@@ -185,8 +193,8 @@ func mac(h func() hash.Hash, text string) []byte {
 	return m.Sum(nil)
 }
 
-func inHex(text string) string    { return hex.EncodeToString(mac(sha256.New, text)) }
-func inBase64(text string) string { return base64.StdEncoding.EncodeToString(mac(sha256.New, text)) }
+func hexMAC(text string) string    { return hex.EncodeToString(mac(sha256.New, text)) }
+func base64MAC(text string) string { return base64.StdEncoding.EncodeToString(mac(sha256.New, text)) }
 
 // timedSenders sign a time beside the body. header returns what they send for a time as they write it.
 var timedSenders = map[string]struct {
@@ -195,11 +203,11 @@ var timedSenders = map[string]struct {
 }{
 	"Paddle": {
 		signature.Options{Header: "Paddle-Signature", Prefix: "h1=", Signed: "{timestamp}:{body}", TimestampFrom: "part:ts"},
-		func(at string) string { return "Paddle-Signature: ts=" + at + ";h1=00; h1=" + inHex(at+":"+event) },
+		func(at string) string { return "Paddle-Signature: ts=" + at + ";h1=00; h1=" + hexMAC(at+":"+event) },
 	},
 	"Zendesk": {
 		signature.Options{Header: "X-Sig", Encoding: "base64", Signed: "{timestamp}{body}", TimestampFrom: "header:x-time"},
-		func(at string) string { return "X-Time: " + at + "\nX-Sig: " + inBase64(at+event) },
+		func(at string) string { return "X-Time: " + at + "\nX-Sig: " + base64MAC(at+event) },
 	},
 	"HubSpot": {
 		signature.Options{
@@ -207,7 +215,7 @@ var timedSenders = map[string]struct {
 			TimestampFrom: "header:X-Time",
 		},
 		func(at string) string {
-			return "X-Time: " + at + "\nX-Sig: " + inBase64("POSThttps://log.example/hooks/crm"+event+at)
+			return "X-Time: " + at + "\nX-Sig: " + base64MAC("POSThttps://log.example/hooks/crm"+event+at)
 		},
 	},
 }
@@ -227,28 +235,32 @@ func TestSignedTimes(t *testing.T) {
 			"now": false, "": false,
 		} {
 			if err := s.Verify(request(s, sender.header(at), "", event), signedAt); (err == nil) != valid {
-				t.Errorf("%s at %q: %v", name, at, err)
+				t.Errorf("%s at %q: Verify = %v, want valid: %t", name, at, err, valid)
 			}
 		}
 
 		captured := sender.header("1000000000")
-		if s.Verify(request(s, captured, "", event+" "), signedAt) == nil ||
-			s.Verify(request(s, strings.Replace(captured, "1000000000", "1000000001", 1), "", event), signedAt) == nil {
-			t.Errorf("%s: another body or time is accepted", name)
+		if s.Verify(request(s, captured, "", event+" "), signedAt) == nil {
+			t.Errorf("%s: another body was accepted, want an error", name)
+		}
+		otherTime := strings.Replace(captured, "1000000000", "1000000001", 1)
+		if s.Verify(request(s, otherTime, "", event), signedAt) == nil {
+			t.Errorf("%s: another time was accepted, want an error", name)
 		}
 	}
 }
 
-// FuzzSignedTimes: nothing passes with another secret.
+// Nothing passes with another secret.
 func FuzzSignedTimes(f *testing.F) {
 	for _, sender := range timedSenders {
 		f.Add(sender.options.Signed, sender.options.TimestampFrom,
 			strings.Replace(sender.header("1000000000"), "Paddle-Signature", "X-Sig", 1))
 	}
 	f.Fuzz(func(t *testing.T, signed, from, header string) {
-		s, err := signature.New("hmac", signature.Options{Header: "X-Sig", Signed: signed, TimestampFrom: from}, []string{"old"})
+		s, err := signature.New("hmac", signature.Options{Header: "X-Sig", Signed: signed, TimestampFrom: from},
+			[]string{"old"})
 		if err == nil && s.Verify(request(s, header, "", event), signedAt) == nil {
-			t.Errorf("%q is accepted", header)
+			t.Errorf("%q was accepted with the wrong secret, want an error", header)
 		}
 	})
 }
@@ -263,7 +275,7 @@ func TestToken(t *testing.T) {
 		"new": true, "old": true, "ne": false, "newer": false, "NEW": false, "": false, "a\nX-Gitlab-Token: new": false,
 	} {
 		if err := s.Verify(request(s, "X-Gitlab-Token: "+value, "", event), signedAt); (err == nil) != valid {
-			t.Errorf("%q: %v", value, err)
+			t.Errorf("%q: Verify = %v, want valid: %t", value, err, valid)
 		}
 	}
 }
@@ -284,7 +296,7 @@ func TestTwilioSignsWithOrWithoutThePort(t *testing.T) {
 		for url, valid := range signed {
 			header := form + "X-Twilio-Signature: " + base64.StdEncoding.EncodeToString(mac(sha1.New, url+"Ab"))
 			if err := s.Verify(request(s, header, "", "A=b"), signedAt); (err == nil) != valid {
-				t.Errorf("%s signed as %s: %v", public, url, err)
+				t.Errorf("%s signed as %s: Verify = %v, want valid: %t", public, url, err, valid)
 			}
 		}
 	}
@@ -297,7 +309,8 @@ func TestSlackChecksTheCertificate(t *testing.T) {
 		"ssl_check=1&token=t": true, "text=ssl_check%3D1": false, `{"text":"a&ssl_check=1&b"}`: false, "ssl_check=0": false,
 	} {
 		if r := request(s, form, "", body); (s.Greet(r) != nil) != is || (s.Confirm(r) != nil) != is {
-			t.Errorf("%s: want a handshake: %t", body, is)
+			t.Errorf("%s: Greet = %+v and Confirm = %+v, want a handshake from both: %t",
+				body, s.Greet(r), s.Confirm(r), is)
 		}
 	}
 }
@@ -306,12 +319,12 @@ func TestSpellingsOfAStandardSecret(t *testing.T) {
 	t.Parallel()
 	for _, secret := range []string{"a2V5", "v1,whsec_a2V5"} {
 		if s := scheme(t, "standard", secret); s.Verify(request(s, samples[0].header, "", event), signedAt) != nil {
-			t.Errorf("%s is another key", secret)
+			t.Errorf("the secret %s does not verify the sample, want the same key as whsec_a2V5", secret)
 		}
 	}
 	for _, secret := range []string{"hunter2", "whsec_", "whpk_a2V5", "two words"} {
 		if _, err := signature.New("standard", signature.Options{}, []string{secret}); err == nil {
-			t.Errorf("%s is accepted", secret)
+			t.Errorf("the secret %s was accepted, want an error", secret)
 		}
 	}
 }

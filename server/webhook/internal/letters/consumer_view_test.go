@@ -1,14 +1,16 @@
 package letters
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
 )
 
-// TestMailboxAgainstAModel adds, marks and trims letters at random, and compares with a map of each record's newest letter.
-func TestMailboxAgainstAModel(t *testing.T) {
+// The test adds, resolves and trims dead letters at random, and compares the view with a map of each record's newest
+// dead letter.
+func TestConsumerViewAgainstAModel(t *testing.T) {
 	t.Parallel()
 	const records, partitions = 30, 2
 	type newest struct {
@@ -31,7 +33,7 @@ func TestMailboxAgainstAModel(t *testing.T) {
 			case !exists:
 			case action < 19:
 				letter.state = []State{Resent, Dismissed}[action%2]
-				model[record], states = letter, storedAndParsed(t, d.close(states, record, letter.state))
+				model[record], states = letter, roundTrip(t, d.resolve(states, record, letter.state))
 			default:
 				d.trim(partition, letter.offset)
 				for other, l := range model {
@@ -46,7 +48,8 @@ func TestMailboxAgainstAModel(t *testing.T) {
 			for record := range int64(records) {
 				l, state := view.Find(Position{Offset: record})
 				if want, exists := model[record]; (l != nil) != exists || exists && (newest{l.Stored.Offset, state}) != want {
-					t.Fatalf("seed %d, step %d: record %d has %+v with the mark %d, want %+v", seed, step, record, l, state, want)
+					t.Fatalf("seed %d, step %d: record %d has %+v with the state %d, want %+v",
+						seed, step, record, l, state, want)
 				}
 				if l != nil && state == Unresolved {
 					open = append(open, l)
@@ -54,32 +57,43 @@ func TestMailboxAgainstAModel(t *testing.T) {
 			}
 
 			if got := slices.Collect(view.Unresolved(Position{})); !slices.Equal(got, open) {
-				t.Fatalf("seed %d, step %d: %d letters are listed, and %d are open", seed, step, len(got), len(open))
+				t.Fatalf("seed %d, step %d: got %d unresolved dead letters, want the model's %d",
+					seed, step, len(got), len(open))
 			}
 		}
 
-		if d.index.Close(); d.factory.memory.used != 0 || len(d.factory.memory.usageByPrincipal) > 0 {
-			t.Fatalf("seed %d: %d bytes were not given back", seed, d.factory.memory.used)
+		d.index.Close()
+		if d.factory.memory.used != 0 || len(d.factory.memory.usageByPrincipal) > 0 {
+			t.Fatalf("seed %d: %d bytes are in use after Close, want none", seed, d.factory.memory.used)
 		}
 	}
 }
 
-func TestRunsReachAcrossTheLettersOfOthers(t *testing.T) {
+func TestRunsReachAcrossTheDeadLettersOfOthers(t *testing.T) {
 	t.Parallel()
 	d, states := newDeadTopic(t, 1), &States{}
 	for record := range int64(10) {
 		d.add(0, "c", record, 1)
 		d.add(0, "other", record, 1)
-		states = d.close(states, record, Resent)
+		states = d.resolve(states, record, Resent)
 	}
 
 	d.add(0, "c", 10, 1)
 	if got := fmt.Sprint(states.Resolved); got != "map[0:[{0 18 1}]]" {
-		t.Errorf("runs %s", got)
+		t.Errorf("got the runs %s, want one from 0 to 18", got)
 	}
 
 	d.trim(0, 19)
-	if got := fmt.Sprint(d.close(states, 10, Dismissed).Resolved); got != "map[0:[{20 20 2}]]" {
-		t.Errorf("after a trim: runs %s", got)
+	if got := fmt.Sprint(d.resolve(states, 10, Dismissed).Resolved); got != "map[0:[{20 20 2}]]" {
+		t.Errorf("after a trim, got the runs %s, want only offset 20", got)
 	}
+}
+
+func roundTrip(t *testing.T, m *States) *States {
+	t.Helper()
+	text, err := json.Marshal(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ParseStates(text)
 }

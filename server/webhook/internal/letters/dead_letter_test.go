@@ -1,21 +1,11 @@
 package letters
 
 import (
-	"encoding/json"
 	"testing"
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 )
-
-func storedAndParsed(t *testing.T, m *States) *States {
-	t.Helper()
-	text, err := json.Marshal(m)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return ParseStates(text)
-}
 
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{"t/0/1", "t/1024/1", "t/0/-1", "t/0/9007199254740992", "/0/0", "t/0/1/2"} {
@@ -23,9 +13,12 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, origin string) {
 		h, ok := Parse([]batch.Header{{Name: headerOrigin, Value: origin}})
-		if again, _ := Parse(h.Wrap(batch.Record{}).Headers); ok &&
-			(again != h || h.Original.Offset < 0 || h.Original.Partition >= store.MaxPartitions) {
-			t.Errorf("%q is %+v, and then %+v", origin, h, again)
+		again, _ := Parse(h.Wrap(batch.Record{}).Headers)
+		if ok && again != h {
+			t.Errorf("%q was parsed as %+v and then as %+v, want the same", origin, h, again)
+		}
+		if ok && (h.Original.Offset < 0 || h.Original.Partition >= store.MaxPartitions) {
+			t.Errorf("%q was parsed as %+v, want a valid position", origin, h)
 		}
 	})
 }

@@ -30,7 +30,7 @@ func newDeadTopic(t *testing.T, partitions int) *deadTopic {
 	return &deadTopic{t: t, engine: engine, factory: factory, index: factory.NewIndex("dead", "anna")}
 }
 
-// add stores a consumer's letters for some records of the topic t, and returns the offset of the last letter.
+// add stores a consumer's dead letters for some records of the topic t, and returns the offset of the last dead letter.
 func (d *deadTopic) add(partition int, consumer string, first, count int64) int64 {
 	d.t.Helper()
 	var b batch.Builder
@@ -58,7 +58,7 @@ func (d *deadTopic) consumerView(states *States) ConsumerView {
 	return d.index.CatchUp(d.t.Context()).ConsumerView(Owner{Topic: "t", Consumer: "c"}, states)
 }
 
-func (d *deadTopic) close(states *States, record int64, state State) *States {
+func (d *deadTopic) resolve(states *States, record int64, state State) *States {
 	view := d.consumerView(states)
 	l, _ := view.Find(Position{Offset: record})
 	return view.Resolve(l, state)

@@ -31,7 +31,8 @@ func TestFloodsLeaveMemoryForOtherIndexes(t *testing.T) {
 			flood(b, caller)
 		}
 		if got := flood(b, "admin"); got < limit/128 || b.used > limit {
-			t.Errorf("after floods in %s, a new index gets %d bytes, and %d are used", name, got, b.used)
+			t.Errorf("after floods in %s, a new index got %d bytes and %d are used, want at least %d and at most %d",
+				name, got, b.used, limit/128, limit)
 		}
 	}
 }
@@ -47,7 +48,7 @@ func (e *countingEngine) Read(ctx context.Context, r store.Read) (store.Records,
 	return e.Engine.Read(ctx, r)
 }
 
-func TestErasedLettersAreForgottenWithoutReading(t *testing.T) {
+func TestErasedDeadLettersAreForgottenWithoutReading(t *testing.T) {
 	t.Parallel()
 	d := newDeadTopic(t, 2)
 	engine := &countingEngine{Engine: d.engine}
@@ -63,10 +64,16 @@ func TestErasedLettersAreForgottenWithoutReading(t *testing.T) {
 	for l := range d.consumerView(nil).Unresolved(Position{}) {
 		open = append(open, l.Original.Offset)
 	}
-	if !slices.Equal(open, []int64{0, 2, 4, 5}) || engine.reads != reads || d.factory.memory.used != used/6*4 {
-		t.Errorf("%v are open after %d more reads, with %d of %d bytes", open, engine.reads-reads, d.factory.memory.used, used)
+	if !slices.Equal(open, []int64{0, 2, 4, 5}) {
+		t.Errorf("the open dead letters are %v, want [0 2 4 5]", open)
+	}
+	if engine.reads != reads {
+		t.Errorf("got %d more reads, want 0", engine.reads-reads)
+	}
+	if got, want := d.factory.memory.used, used/6*4; got != want {
+		t.Errorf("the index uses %d bytes, want %d", got, want)
 	}
 	if open, _ := before.Count(); open != 6 {
-		t.Errorf("the earlier snapshot has changed to %d letters", open)
+		t.Errorf("the earlier snapshot has %d dead letters, want it to keep its 6", open)
 	}
 }

@@ -34,15 +34,15 @@ func TestWatcherCountsForEachConsumer(t *testing.T) {
 	w.WatchConsumers(map[settings.Key]Owner{b: {Topic: "t", Consumer: "b"}, c: {Topic: "t", Consumer: "c"}})
 	w.EnsureIndex("dead", "anna").CatchUp(t.Context())
 	if got := w.Summaries(); len(got) != 2 || got[0].Key != b || got[0].Unresolved != 1 || got[1].Unresolved != 3 {
-		t.Fatalf("%+v", got)
+		t.Fatalf("Summaries = %+v, want 1 unresolved dead letter for b and 3 for c", got)
 	}
 
-	users[c] = d.close(nil, 1, Dismissed)
+	users[c] = d.resolve(nil, 1, Dismissed)
 	watched := w.WatchedConsumers()
 	delete(watched, b)
 	w.WatchConsumers(watched)
 	if got := w.Summaries(); len(got) != 1 || got[0].Key != c || got[0].Unresolved != 2 {
-		t.Fatalf("after a dismissal and a deletion: %+v", got)
+		t.Fatalf("after a dismissal and a deletion, Summaries = %+v, want only c with 2", got)
 	}
 }
 
@@ -52,20 +52,21 @@ func TestPollingLastsWhileAConsumerMayHaveDeadLetters(t *testing.T) {
 	w := NewWatcher(newDeadTopic(t, 1).engine, testMemory, users)
 	for range 2 {
 		if w.BeginPolling() {
-			t.Fatal("polling begins without a consumer")
+			t.Fatal("BeginPolling = true without a consumer, want false")
 		}
 		users[settings.Key{Topic: "t", Consumer: "c"}] = nil
 		if first, second := w.BeginPolling(), w.BeginPolling(); !first || second {
-			t.Fatalf("the first caller begins: %v, the second: %v", first, second)
+			t.Fatalf("BeginPolling = %v and then %v, want true and then false", first, second)
 		}
 
 		used := w.EnsureIndex("dead", "")
 		w.EnsureIndex("unused", "")
 		if !w.CloseUnusedIndexes() || w.Index("dead") != used || w.Index("unused") != nil {
-			t.Fatal("polling has ended, or the wrong index was closed")
+			t.Fatal("CloseUnusedIndexes ended the polling or closed the wrong index, want only the unused index closed")
 		}
-		if clear(users); w.CloseUnusedIndexes() || w.Index("dead") != nil {
-			t.Fatal("polling or the index has outlived the last consumer")
+		clear(users)
+		if w.CloseUnusedIndexes() || w.Index("dead") != nil {
+			t.Fatal("polling or the index continues without a consumer, want both ended")
 		}
 	}
 }
@@ -78,7 +79,8 @@ func TestEarlyPoll(t *testing.T) {
 		w.RequestEarlyPoll()
 		for _, want := range []time.Duration{minPollInterval, pollInterval} {
 			began := time.Now()
-			if w.WaitForNextPoll(t.Context()); time.Since(began) != want {
+			w.WaitForNextPoll(t.Context())
+			if time.Since(began) != want {
 				t.Errorf("the wait took %v, want %v", time.Since(began), want)
 			}
 		}

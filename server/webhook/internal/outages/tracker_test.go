@@ -64,8 +64,8 @@ func (s *server) restartAfter(d time.Duration) {
 	s.Start(ctx)
 }
 
-// expectOutageSince expects exactly one outage, which has lasted until now.
-func (s *server) expectOutageSince(from time.Time) {
+// wantOutageSince expects exactly one outage, which has lasted until now.
+func (s *server) wantOutageSince(from time.Time) {
 	s.t.Helper()
 	want := []openapi.HookOutage{{From: codec.FormatTime(from), To: codec.FormatTime(time.Now())}}
 	if got := s.List(s.t.Context(), s.source.TopicID); !slices.Equal(got, want) {
@@ -77,18 +77,18 @@ func TestOutageRunsFromStopToStart(t *testing.T) {
 	withServer(t, func(s *server) {
 		time.Sleep(10 * time.Minute)
 		if got := s.List(s.t.Context(), s.source.TopicID); len(got) > 0 {
-			s.t.Fatalf("a healthy server has the outages %+v", got)
+			s.t.Fatalf("a healthy server has the outages %+v, want none", got)
 		}
 
 		s.Stop(s.t.Context())
 		stopped := time.Now()
 		s.restartAfter(time.Minute)
-		s.expectOutageSince(stopped)
+		s.wantOutageSince(stopped)
 
 		for later, level := range map[time.Duration]string{0: "attention", attentionPeriod: "over"} {
-			if f := s.Findings(s.t.Context(), time.Now().Add(later)); len(f) != 1 || f[0].Level != level ||
-				!strings.Contains(f[0].Sentence, `topic "t"`) {
-				s.t.Errorf("after %v, the findings are %+v", later, f)
+			f := s.Findings(s.t.Context(), time.Now().Add(later))
+			if len(f) != 1 || f[0].Level != level || !strings.Contains(f[0].Sentence, `topic "t"`) {
+				s.t.Errorf("after %v, the findings are %+v, want one for topic t with the level %s", later, f, level)
 			}
 		}
 	})
@@ -99,7 +99,7 @@ func TestOutageAfterACrashBeginsAtTheLastHeartbeat(t *testing.T) {
 		heartbeat := time.Now()
 		time.Sleep(heartbeatInterval / 2)
 		s.restartAfter(time.Minute)
-		s.expectOutageSince(heartbeat)
+		s.wantOutageSince(heartbeat)
 	})
 }
 
@@ -109,10 +109,11 @@ func TestDecryptionOutageJoinsTheRestartsAroundIt(t *testing.T) {
 		s.source.Undecryptable = true
 		s.restartAfter(time.Second)
 		time.Sleep(10 * time.Minute)
-		s.expectOutageSince(began)
+		s.wantOutageSince(began)
+
 		s.source.Undecryptable = false
 		s.restartAfter(time.Second)
-		s.expectOutageSince(began)
+		s.wantOutageSince(began)
 	})
 }
 
@@ -124,9 +125,15 @@ func TestFullListMergesOutagesInsteadOfDroppingThem(t *testing.T) {
 		from := long.To + (i+1)*time.Minute.Milliseconds()
 		list = prependOutage(list, outage{From: from, To: from + 1000})
 	}
-	if len(list) != maxOutages || list[maxOutages-1] != long ||
-		slices.ContainsFunc(list[:maxOutages-1], func(o outage) bool { return !o.isShort() }) {
-		t.Errorf("the list is %+v", list)
+
+	if len(list) != maxOutages {
+		t.Fatalf("got %d outages, want %d", len(list), maxOutages)
+	}
+	if oldest := list[maxOutages-1]; oldest != long {
+		t.Errorf("the oldest outage is %+v, want %+v", oldest, long)
+	}
+	if slices.ContainsFunc(list[:maxOutages-1], func(o outage) bool { return !o.isShort() }) {
+		t.Errorf("the list is %+v, want all but the oldest outage to be short", list)
 	}
 }
 

@@ -65,7 +65,7 @@ func (f *fixture) history() History {
 	return f.History(f.key.TopicID, f.key.Consumer)
 }
 
-func (f *fixture) expect(forgottenUntil int64, former ...Rules) {
+func (f *fixture) wantHistory(forgottenUntil int64, former ...Rules) {
 	f.t.Helper()
 	if got, want := f.history(), (History{forgottenUntil, former}); !reflect.DeepEqual(got, want) {
 		f.t.Fatalf("the history is %+v, want %+v", got, want)
@@ -78,12 +78,14 @@ func TestOnlyChangedRulesAreKept(t *testing.T) {
 	f := newFixture(t, false)
 	f.setPush(&Rules{Filter: keys("anna")})
 	f.setPush(&Rules{Filter: keys("anna")})
-	f.expect(0)
+	f.wantHistory(0)
+
 	f.setPush(&Rules{DeadLetterTopic: "dead"})
 	f.setPush(nil)
-	f.expect(0, Rules{Until: 4000, Filter: keys("anna")}, Rules{Until: 5000, DeadLetterTopic: "dead"})
+	f.wantHistory(0, Rules{Until: 4000, Filter: keys("anna")}, Rules{Until: 5000, DeadLetterTopic: "dead"})
+
 	f.must(f.Forget(t.Context(), f.key))
-	f.expect(0)
+	f.wantHistory(0)
 }
 
 // If the server crashes between the two steps, the old rules may have stayed in use.
@@ -91,9 +93,10 @@ func TestEndTimeIsOverestimatedUntilTheChangeEnds(t *testing.T) {
 	f := newFixture(t, true)
 	f.push = &Rules{DeadLetterTopic: "dead"}
 	f.must(f.BeginChange(t.Context(), f.key, &Rules{}))
-	f.expect(0, Rules{Until: 1000 + provisionalLifetime.Milliseconds(), DeadLetterTopic: "dead"})
+	f.wantHistory(0, Rules{Until: 1000 + provisionalLifetime.Milliseconds(), DeadLetterTopic: "dead"})
+
 	f.must(f.EndChange(t.Context(), f.key))
-	f.expect(0, Rules{Until: 1000 + propagationDelay.Milliseconds(), DeadLetterTopic: "dead"})
+	f.wantHistory(0, Rules{Until: 1000 + propagationDelay.Milliseconds(), DeadLetterTopic: "dead"})
 }
 
 func TestHistoryIsLimited(t *testing.T) {
@@ -104,12 +107,13 @@ func TestHistoryIsLimited(t *testing.T) {
 	}
 
 	if h := f.history(); len(h.Former) != maxHistoryEntries || h.ForgottenUntil != 1002 {
-		t.Fatalf("the history is %+v", h)
+		t.Fatalf("the history is %+v, want %d entries, forgotten until 1002", h, maxHistoryEntries)
 	}
+
 	f.push = &Rules{Filter: keys(strings.Repeat("x", maxHistoryBytes))}
 	f.setPush(&Rules{})
 	if h := f.history(); len(h.Former) != 0 || h.ForgottenUntil != f.nowMs {
-		t.Fatalf("%d entries are left, and the history is forgotten until %d", len(h.Former), h.ForgottenUntil)
+		t.Fatalf("%d entries are left, forgotten until %d, want 0 and %d", len(h.Former), h.ForgottenUntil, f.nowMs)
 	}
 }
 
@@ -120,9 +124,10 @@ func TestPurgeKeepsFilterValuesThatAreStillInUse(t *testing.T) {
 	f.setPush(&Rules{Filter: keys("ben", "carla")})
 	anna, ben := Rules{Until: 3000, Filter: keys("anna")}, Rules{Until: 4000, Filter: keys("ben")}
 	f.must(f.PurgeOldFilterValues(t.Context(), "the ID of another topic"))
-	f.expect(0, anna, ben)
+	f.wantHistory(0, anna, ben)
+
 	f.must(f.PurgeOldFilterValues(t.Context(), f.key.TopicID))
-	f.expect(3000, ben)
+	f.wantHistory(3000, ben)
 }
 
 func TestStoredForm(t *testing.T) {
@@ -130,9 +135,9 @@ func TestStoredForm(t *testing.T) {
 	const stored = `{"forgottenUntil":1,"pushes":[{"until":2,"filter":{"key":["anna"]},"deadLetterTopic":"dead"}]}`
 	h := parseHistory([]byte(stored))
 	if value, err := h.encode(); err != nil || string(value) != stored {
-		t.Errorf("the history is stored as %s: %v", value, err)
+		t.Errorf("encode = %s, %v, want %s", value, err, stored)
 	}
 	if h := parseHistory([]byte("{")); h.ForgottenUntil == 0 {
-		t.Errorf("an invalid value counts as the complete history %+v", h)
+		t.Errorf("an invalid value was parsed as the complete history %+v, want it marked as forgotten", h)
 	}
 }
