@@ -30,7 +30,7 @@ func BenchmarkAddress(b *testing.B) {
 			b.SetBytes(int64(len(record)))
 			for b.Loop() {
 				if text.In(record) {
-					b.Fatal("found")
+					b.Fatal("In = true, want false")
 				}
 			}
 		})

@@ -25,7 +25,7 @@ func occurrences(t *testing.T, text, data string) (found, whole bool) {
 	for m := range s.Matches(given) {
 		if !sameText(strings.ReplaceAll(string(m.Found), "+", " "), strings.ReplaceAll(text, "+", " ")) &&
 			utf8.Valid(slices.Concat(m.Before, m.Found, m.After)) {
-			t.Errorf("%q in %q: found %q", text, data, m.Found)
+			t.Errorf("%q in %q: found %q, want an equivalent text", text, data, m.Found)
 		}
 		if m.Accented() && !m.Partial() {
 			t.Errorf("%q in %q: the match is accented, but not partial", text, data)
@@ -52,7 +52,7 @@ const absent, partial, whole = "absent", "partial", "whole"
 
 type occurrence struct{ text, data, want string }
 
-func expect(t *testing.T, cases []occurrence) {
+func wantOccurrences(t *testing.T, cases []occurrence) {
 	t.Helper()
 	for _, c := range cases {
 		got := absent
@@ -68,7 +68,7 @@ func expect(t *testing.T, cases []occurrence) {
 }
 
 func TestOccurrences(t *testing.T) {
-	expect(t, []occurrence{
+	wantOccurrences(t, []occurrence{
 		{"anna@example.org", `{"to":"Anna@Example.ORG"}`, whole},
 		{"zoë@example.org", `"zo\u00eb\u0040example.org"`, whole},
 		{"zoë@example.org", `"ZO\u00CB@example.org"`, whole},
@@ -116,10 +116,10 @@ func TestOccurrences(t *testing.T) {
 	})
 }
 
-// TestSpellings: the same text is found however it is written, and no other text is.
+// The same text is found however it is written, and no other text is.
 func TestSpellings(t *testing.T) {
 	nfd := norm.NFD.String
-	expect(t, []occurrence{
+	wantOccurrences(t, []occurrence{
 		{"Zoë", nfd("ZOË.pdf"), whole},
 		{nfd("Zoë"), "ZOË", whole},
 		{"Zoë", `"Zoe\u0308"`, whole},
@@ -184,9 +184,9 @@ func TestSpellings(t *testing.T) {
 	})
 }
 
-// TestTextThatLooksEscaped: a part of the text that only looks like an escape does not hide it.
+// A part of the text that only looks like an escape does not hide it.
 func TestTextThatLooksEscaped(t *testing.T) {
-	expect(t, []occurrence{
+	wantOccurrences(t, []occurrence{
 		{"https://x.example/a%20b", `"https:\/\/x.example\/a%20b"`, whole},
 		{"https://x.example/a%20b", `"{\"u\":\"https:\\/\\/x.example\\/a%20b\"}"`, whole},
 		{"https://x.example/a%20b", `payload=%22https%3A%5C%2F%5C%2Fx.example%5C%2Fa%2520b%22`, whole},
@@ -205,7 +205,7 @@ func TestTextThatLooksEscaped(t *testing.T) {
 	})
 }
 
-// TestEqualLetters: a letter that NFC never makes is found by its normal forms, and finds them.
+// A letter that NFC never makes is found by its normal forms, and finds them.
 func TestEqualLetters(t *testing.T) {
 	for r := range rune(unicode.MaxRune) {
 		if r < utf8.RuneSelf || r > 0x30000 || norm.NFC.IsNormalString(string(r)) {
@@ -213,11 +213,11 @@ func TestEqualLetters(t *testing.T) {
 		}
 		typed := "x " + string(r) + " x"
 		for _, normal := range []string{norm.NFC.String(typed), norm.NFD.String(typed)} {
-			expect(t, []occurrence{{normal, typed, whole}, {typed, normal, whole}})
+			wantOccurrences(t, []occurrence{{normal, typed, whole}, {typed, normal, whole}})
 		}
 	}
 
-	expect(t, []occurrence{
+	wantOccurrences(t, []occurrence{
 		{"রায\u09bc", `"\u09b0\u09be\u09df"`, whole},
 		{"\u795e\u795e", "\ufa19\u795e", whole},
 		{"ΆΝΝΑ", "\u1f71ννα", whole},
@@ -225,15 +225,15 @@ func TestEqualLetters(t *testing.T) {
 	})
 }
 
-// TestMatchesInLongRecords: a match is found wherever it lies among the pieces in which a record is searched.
+// A match is found wherever it lies among the pieces in which a record is searched.
 func TestMatchesInLongRecords(t *testing.T) {
 	for length := 32<<10 - 20; length < 32<<10+4; length++ {
-		expect(t, []occurrence{{"kiss", "ſſ" + strings.Repeat(" ", length) + "\u212aiſſ ſ", whole}})
+		wantOccurrences(t, []occurrence{{"kiss", "ſſ" + strings.Repeat(" ", length) + "\u212aiſſ ſ", whole}})
 	}
-	expect(t, []occurrence{{"a-a", "xa-a-a-ax", whole}, {"aab", "aaaab", partial}, {"Émile", "E\u0301mil Émile", whole}})
+	wantOccurrences(t, []occurrence{{"a-a", "xa-a-a-ax", whole}, {"aab", "aaaab", partial}, {"Émile", "E\u0301mil Émile", whole}})
 }
 
-// TestWindows1252: each of its characters is found by each of its cases, and by no other character.
+// Each character of windows-1252 is found by each of its cases, and by no other character.
 func TestWindows1252(t *testing.T) {
 	for a := 0x80; a <= 0xff; a++ {
 		r := charmap.Windows1252.DecodeByte(byte(a))
@@ -242,14 +242,15 @@ func TestWindows1252(t *testing.T) {
 		}
 		text := search.New("x" + string(unicode.SimpleFold(r)))
 		for b := 0x80; b <= 0xff; b++ {
-			if want := strings.EqualFold(string(r), string(charmap.Windows1252.DecodeByte(byte(b)))); text.In([]byte{'x', byte(b)}) != want {
-				t.Errorf("%q finds the byte %#x: %v", r, b, !want)
+			want := strings.EqualFold(string(r), string(charmap.Windows1252.DecodeByte(byte(b))))
+			if got := text.In([]byte{'x', byte(b)}); got != want {
+				t.Errorf("%q finds the byte %#x: %v, want %v", r, b, got, want)
 			}
 		}
 	}
 }
 
-// TestNeighbours: a match is partial next to a letter in any spelling, and inside an escape.
+// A match is partial next to a letter in any spelling, and inside an escape.
 func TestNeighbours(t *testing.T) {
 	for _, letter := range []string{
 		"é", "\xe9", "\x9a", "%E9", "%25C3%25A9", "&eacute;", "&#233;", "&#xE9;", "&#769;", "&#48;", "&amp;eacute;",
@@ -258,16 +259,16 @@ func TestNeighbours(t *testing.T) {
 		`\303\251`, "%u00E9",
 		"\u00ade\u00ad", "&shy;e&shy;", "\u200cر\u200c",
 	} {
-		expect(t, []occurrence{{"Ren", "Ren" + letter, partial}, {"Ren", letter + "Ren", partial}})
+		wantOccurrences(t, []occurrence{{"Ren", "Ren" + letter, partial}, {"Ren", letter + "Ren", partial}})
 	}
 
 	for _, gap := range []string{
 		"&nbsp;", "&amp;", "&#39;", `\u0026quot;`, "\xa0", "\x93", "%A0", "\u200b", "\u200e", "&", ";", "&unknown;", `\\`,
 	} {
-		expect(t, []occurrence{{"Ren", gap + "Ren" + gap, whole}})
+		wantOccurrences(t, []occurrence{{"Ren", gap + "Ren" + gap, whole}})
 	}
 
-	expect(t, []occurrence{
+	wantOccurrences(t, []occurrence{
 		{"8217", "it&#8217;s", partial},
 		{"8217", `"it\u0026#8217;s"`, partial},
 		{"8217", "order #8217;", whole},
@@ -311,7 +312,7 @@ func TestAccented(t *testing.T) {
 			got = append(got, m.Accented())
 		}
 		if len(got) == 0 || slices.Contains(got, !c.want) {
-			t.Errorf("%+q in %+q: %v, want %v", c.text, c.data, got, c.want)
+			t.Errorf("%+q in %+q: Accented = %v, want %v", c.text, c.data, got, c.want)
 		}
 	}
 }
@@ -367,8 +368,8 @@ func eachEscaped(data string, try func(string)) {
 	}
 }
 
-// FuzzSearch: a text is found in another case, composed and decomposed, in windows-1252, between any neighbours, and
-// under any two levels of escapes, unless it has or continues an escape itself.
+// A text is found in another case, composed and decomposed, in windows-1252, between any neighbours, and under any
+// two levels of escapes, unless it has or continues an escape itself.
 func FuzzSearch(f *testing.F) {
 	f.Add("zoë@example.org", `{"to":"`, `"}`)
 	f.Add(`K\%41+😀`, `\`, `%4`)
@@ -397,8 +398,8 @@ func FuzzSearch(f *testing.F) {
 		}
 
 		for _, spelling := range []string{text, norm.NFC.String(text), norm.NFD.String(text)} {
-			eachEscaped(strings.ToValidUTF8(before, "")+strings.Map(unicode.SimpleFold, spelling)+strings.ToValidUTF8(after,
-				""), mustFind)
+			folded := strings.Map(unicode.SimpleFold, spelling)
+			eachEscaped(strings.ToValidUTF8(before, "")+folded+strings.ToValidUTF8(after, ""), mustFind)
 		}
 
 		// A text whose bytes happen to be UTF-8 has another meaning.
@@ -419,7 +420,7 @@ func onlyASCII(r rune) rune {
 	return r
 }
 
-// FuzzNeighbours: a number next to a letter is never a whole match, however both are escaped.
+// A number next to a letter is never a whole match, however both are escaped.
 func FuzzNeighbours(f *testing.F) {
 	for _, letter := range "eé\u0301김𐐀" {
 		f.Add(letter)
@@ -435,7 +436,7 @@ func FuzzNeighbours(f *testing.F) {
 			for _, innermost := range []string{data, strings.Replace(data, string(letter), escapeAsNumbers(string(letter)), 1)} {
 				eachEscaped(innermost, func(data string) {
 					if _, whole := occurrences(t, text, data); whole {
-						t.Errorf("the match in %+q is whole", data)
+						t.Errorf("the match in %+q is whole, want partial", data)
 					}
 				})
 			}

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// hardCase is a text and a record that are made to cost much.
+// hardCase is a text and a record that are designed to be expensive to search.
 type hardCase struct{ name, text, unit string }
 
 // hardCases has the worst that is known for each part of the search.
@@ -58,7 +58,8 @@ func (c hardCase) prepare() (*Text, []byte) {
 	return t, []byte(strings.Repeat(c.unit, max(1<<20/len(c.unit), 1)) + `x\\\\\\\\n%7A`)
 }
 
-// BenchmarkHardRecords reports the seconds for each MiB, which must stay below 0.25. It judges each match as erase does.
+// BenchmarkHardRecords reports the seconds for each MiB, which must stay below 0.25. It judges each match as erase
+// does.
 func BenchmarkHardRecords(b *testing.B) {
 	for _, c := range hardCases() {
 		b.Run(c.name, func(b *testing.B) {
@@ -73,7 +74,7 @@ func BenchmarkHardRecords(b *testing.B) {
 	}
 }
 
-// TestWorkIsBounded: no record is decoded more than six times, or searched more than five times.
+// No record is decoded more than six times, or searched more than five times.
 func TestWorkIsBounded(t *testing.T) {
 	for _, c := range hardCases() {
 		text, record := c.prepare()
@@ -83,34 +84,35 @@ func TestWorkIsBounded(t *testing.T) {
 			return true
 		})
 		if readings < 3 || readings > 5 || text.unescaper.passes != 6 {
-			t.Errorf("%s: %d readings in %d passes", c.name, readings, text.unescaper.passes)
+			t.Errorf("%s: got %d unescaped versions in %d passes, want 3 to 5 in 6",
+				c.name, readings, text.unescaper.passes)
 		}
 	}
 }
 
-// TestSearchOfOneRecordEnds: once its context has ended, a search goes neither to the end of a record nor to its next
-// unescaped version.
+// Once its context has ended, a search goes neither to the end of a record nor to its next unescaped version.
 func TestSearchOfOneRecordEnds(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	text, record := New("anna"), []byte(strings.Repeat("%2525 ", chunkBytes)+"anna")
 	if found, err := text.InContext(ended, record); found || !errors.Is(err, context.Canceled) || text.unescaper.passes > 0 {
-		t.Errorf("found: %v, after %d passes, with the error %v", found, text.unescaper.passes, err)
+		t.Errorf("InContext = %v after %d passes with the error %v, want false, 0 and context.Canceled",
+			found, text.unescaper.passes, err)
 	}
 	if found, err := text.InContext(t.Context(), record); !found || err != nil {
-		t.Errorf("found: %v, with the error %v", found, err)
+		t.Errorf("InContext = %v, %v, want true, nil", found, err)
 	}
 }
 
-// TestBlanksAreReadOnce: each match is told how the record begins, and need not find that out again.
+// Each match is told how the record begins, and need not find that out again.
 func TestBlanksAreReadOnce(t *testing.T) {
 	matches := 0
 	for m := range New("nanna").Matches([]byte(strings.Repeat(" [", 500) + `"\nanna"`)) {
 		if matches++; m.indent != 1000 || !m.Partial() {
-			t.Errorf("the indent is %d, and partial is %v", m.indent, m.Partial())
+			t.Errorf("the indent is %d and Partial = %v, want 1000 and true", m.indent, m.Partial())
 		}
 	}
 	if matches == 0 {
-		t.Error("there is no match")
+		t.Error("got no match, want at least one")
 	}
 }

@@ -23,13 +23,13 @@ type fixture struct {
 
 func newFixture(t *testing.T) fixture {
 	f := fixture{servertest.New(t), t, &http.Client{Transport: &http.Transport{}, Timeout: time.Minute}}
-	f.expect("/topics", "", `{"name":"orders"}`, `"name":"orders"`)
+	f.wantPost("/topics", "", `{"name":"orders"}`, `"name":"orders"`)
 	return f
 }
 
 func (f fixture) post(path, key, body string) (string, error) {
 	request, err := http.NewRequest(http.MethodPost, f.URL+path, strings.NewReader(body))
-	check(f.t, err)
+	must(f.t, err)
 	request.Header.Set("Content-Type", "application/json")
 	if key != "" {
 		request.Header.Set("Idempotency-Key", key)
@@ -45,14 +45,14 @@ func (f fixture) post(path, key, body string) (string, error) {
 	return string(text), err
 }
 
-func (f fixture) expect(path, key, body, want string) {
+func (f fixture) wantPost(path, key, body, want string) {
 	f.t.Helper()
 	if got, err := f.post(path, key, body); err != nil || !strings.Contains(got, want) {
 		f.t.Fatalf("POST %s: got %s (%v), want %s", path, got, err, want)
 	}
 }
 
-func check(t *testing.T, err error) {
+func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -78,12 +78,12 @@ func TestLoseResponses(t *testing.T) {
 			t.Fatalf("the response for %s arrived: %s", key, got)
 		}
 	}
-	f.expect(records, "a", order, duplicate)
-	f.expect(records, "b", order, duplicate)
+	f.wantPost(records, "a", order, duplicate)
+	f.wantPost(records, "b", order, duplicate)
 
 	f.LoseResponses(5)
 	f.LoseResponses(0)
-	f.expect(records, "c", order, stored)
+	f.wantPost(records, "c", order, stored)
 }
 
 func TestLostEventStreamEnds(t *testing.T) {
@@ -99,11 +99,11 @@ func TestLostEventStreamEnds(t *testing.T) {
 func TestRestart(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.expect(records, "a", order, stored)
+	f.wantPost(records, "a", order, stored)
 
 	url := f.URL
 	stream, err := f.client.Get(url + "/events")
-	check(t, err)
+	must(t, err)
 	defer stream.Body.Close()
 
 	f.Restart()
@@ -113,8 +113,8 @@ func TestRestart(t *testing.T) {
 	if _, err := io.Copy(io.Discard, stream.Body); err != nil || stream.StatusCode != http.StatusOK {
 		t.Errorf("the event stream did not end cleanly: %s, %v", stream.Status, err)
 	}
-	f.expect(records, "a", order, duplicate)
-	f.expect(records, "b", order, stored)
+	f.wantPost(records, "a", order, duplicate)
+	f.wantPost(records, "b", order, stored)
 }
 
 // The bare engine would reject this retry, but "oncelog serve" recognizes it.
@@ -122,8 +122,8 @@ func TestRetryWithReorderedJSON(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 
-	f.expect(records, "a", order, stored)
-	f.expect(records, "a", `{"item":"tea","id":1}`, duplicate)
+	f.wantPost(records, "a", order, stored)
+	f.wantPost(records, "a", `{"item":"tea","id":1}`, duplicate)
 }
 
 func TestPushDeliversAfterRestart(t *testing.T) {
@@ -137,12 +137,12 @@ func TestPushDeliversAfterRestart(t *testing.T) {
 
 	f := newFixture(t)
 	client, err := producer.NewClient(f.URL)
-	check(t, err)
+	must(t, err)
 	_, err = client.PutPush(t.Context(), "orders", "shop", openapi.PushRequest{URL: target.URL})
-	check(t, err)
+	must(t, err)
 
 	f.Restart()
-	f.expect(records, "a", order, stored)
+	f.wantPost(records, "a", order, stored)
 	select {
 	case got := <-received:
 		if got != order {

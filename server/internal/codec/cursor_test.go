@@ -15,6 +15,6 @@ func TestCursorsKeepLargeNumbers(t *testing.T) {
 
 	got, err := ParseCursor("cursor", want.String())
 	if err != nil || !reflect.DeepEqual(got, &want) {
-		t.Errorf("%+v became %+v, %v", want, got, err)
+		t.Errorf("ParseCursor = %+v, %v, want %+v", got, err, want)
 	}
 }

@@ -44,10 +44,10 @@ func TestGzipStaysWithinItsMemory(t *testing.T) {
 	}
 
 	if used := inUse() - before; used > GzipMemory {
-		t.Errorf("it holds %d bytes", used)
+		t.Errorf("the compressor holds %d bytes, want at most %d", used, GzipMemory)
 	}
 	if g.Push(nil) != nil || g.End() != nil {
-		t.Fatal("the file has no end")
+		t.Fatal("Push or End failed, want a complete file")
 	}
 
 	z, err := gzip.NewReader(&file)
@@ -55,6 +55,6 @@ func TestGzipStaysWithinItsMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := io.ReadAll(z); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("%d bytes, %v", len(got), err)
+		t.Errorf("decompressed %d bytes (%v), want the %d that were sent", len(got), err, len(want))
 	}
 }

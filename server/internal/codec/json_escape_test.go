@@ -24,7 +24,7 @@ func TestEscapeQuotes(t *testing.T) {
 			t.Fatalf("%q begins with %s, want %s; %v", text, got, want, err)
 		}
 		if len(text)-done >= 8 && !strings.ContainsAny(text, "\n\x00\x7fé") {
-			t.Fatalf("it has stopped after %d bytes of %q", done, text)
+			t.Fatalf("escapeQuotes stopped after %d bytes of %q, want fewer than 8 left", done, text)
 		}
 	}
 }

@@ -118,11 +118,12 @@ func TestEachRuleIsTheFirstToMatchItsExample(t *testing.T) {
 	defer d.release()
 	for i, rule := range mistakenBatchRules {
 		body := d.inspect([]byte(rule.example))
-		if first := slices.IndexFunc(mistakenBatchRules, func(r mistakenBatchRule) bool { return r.matches(body) }); first != i {
+		first := slices.IndexFunc(mistakenBatchRules, func(r mistakenBatchRule) bool { return r.matches(body) })
+		if first != i {
 			t.Errorf("%q is the example of rule %d, but the first match is %d", rule.example, i, first)
 		}
 		if err := rawBatchError(rule.example, place.MediaBytes); (err == nil) != rule.onlyUntyped {
-			t.Errorf("%q with a chosen media type: %v", rule.example, err)
+			t.Errorf("%q with a chosen media type: got %v, want accepted: %t", rule.example, err, rule.onlyUntyped)
 		}
 	}
 }
@@ -162,7 +163,7 @@ func TestBatchesWithoutTheirHeadersAreRefused(t *testing.T) {
 			}
 
 			if _, err := RawBatch([]byte(body), []string{"key"}, place.Type{}); err != nil {
-				t.Errorf("%.80q with a Record-Key: %v", body, err)
+				t.Errorf("%.80q with a Record-Key: got %v, want no error", body, err)
 			}
 		}
 	}
@@ -178,13 +179,13 @@ func TestCompressedBodiesAreJudgedByTheirContents(t *testing.T) {
 				t.Errorf("%.40q in %s: got %v, want a refusal for the missing header", body, coding, err)
 			}
 			if err := rawBatchError(compress(t, coding, body), "application/"+coding); err != nil {
-				t.Errorf("%.40q as application/%s: %v", body, coding, err)
+				t.Errorf("%.40q as application/%s: got %v, want no error", body, coding, err)
 			}
 		}
 
 		for _, file := range []string{"", "a log file\n", `{"value":17}`, strings.Repeat(`{"id":1}`+"\n", 100_000)} {
 			if err := rawBatchError(compress(t, coding, file), ""); err != nil {
-				t.Errorf("%.40q in %s: %v", file, coding, err)
+				t.Errorf("%.40q in %s: got %v, want no error", file, coding, err)
 			}
 		}
 	}
@@ -193,7 +194,7 @@ func TestCompressedBodiesAreJudgedByTheirContents(t *testing.T) {
 	for _, body := range []string{compress(t, "gzip", intactBatch), compress(t, "zstd", intactBatch), "OL\x01\x00\x07"} {
 		if err := rawBatchError(curlD.Replace(body), place.MediaForm); err == nil ||
 			!strings.Contains(err.Error(), "--data-binary") {
-			t.Errorf("%q, which curl -d has damaged: %v", body, err)
+			t.Errorf("%q, which curl -d has damaged: got %v, want a refusal that names --data-binary", body, err)
 		}
 	}
 }
@@ -208,7 +209,7 @@ func TestGzipFileMayBePaddedWithZeros(t *testing.T) {
 		padding := strings.Repeat("\x00", zeros)
 		for _, body := range []string{file, file + file, compress(t, "gzip", "")} {
 			if err := rawBatchError(body+padding, ""); err != nil {
-				t.Errorf("%q and %d zeros: %v", body, zeros, err)
+				t.Errorf("%q and %d zeros: got %v, want no error", body, zeros, err)
 			}
 		}
 
@@ -230,7 +231,7 @@ func TestBinaryBatchIsRecognisedByItsChecksum(t *testing.T) {
 
 	for _, similar := range []string{binaryBatchMagic, intact[:len(intact)-1] + "x", intact + "x"} {
 		if err := rawBatchError(similar, place.MediaBytes); err != nil {
-			t.Errorf("%q: %v", similar, err)
+			t.Errorf("%q: got %v, want no error", similar, err)
 		}
 	}
 }
@@ -271,11 +272,11 @@ func FuzzCheckNotBatch(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body string) {
 		err := rawBatchError(body, "")
 		if err != nil && (problem.CodeOf(err) != problem.CodeUnsupportedMediaType || !utf8.ValidString(err.Error())) {
-			t.Errorf("the refusal is %q", err)
+			t.Errorf("got the refusal %q, want unsupported-media-type in valid UTF-8", err)
 		}
 		if wrapped, err := json.Marshal(map[string]string{"message": body}); err == nil &&
 			rawBatchError(string(wrapped), "") != nil {
-			t.Errorf("%s is refused", wrapped)
+			t.Errorf("%s was refused, want it accepted", wrapped)
 		}
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// The answer that is written by hand has the same bytes as the type that the API describes.
+// The response that is encoded by hand has the same bytes as the type that the API describes.
 func TestRecordAckMatchesItsType(t *testing.T) {
 	t.Parallel()
 	at, p := time.UnixMilli(1767323045678), store.Partition{Topic: "orders", Number: 2}
@@ -27,14 +27,15 @@ func TestRecordAckMatchesItsType(t *testing.T) {
 		{
 			store.Ack{BaseOffset: -1, Duplicate: true, Partition: new(5), KeyExpiresAt: at},
 			openapi.AppendRecordResponse{
-				Topic: "orders", Partition: 5, Duplicate: true, KeyExpiresAt: TimeOrNil(at), Count: 3, WithoutKey: new(int64(3)),
+				Topic: "orders", Partition: 5, Duplicate: true, KeyExpiresAt: TimeOrNil(at),
+				Count: 3, WithoutKey: new(int64(3)),
 			},
 		},
 	} {
 		want, err := json.Marshal(c.want)
-		if got := AppendRecordAck(nil, p, &c.ack, c.want.Count, c.want.WithoutKey); err != nil ||
-			string(got) != string(want)+"\n" {
-			t.Errorf("got %s, want %s, %v", got, want, err)
+		got := AppendRecordAck(nil, p, &c.ack, c.want.Count, c.want.WithoutKey)
+		if err != nil || string(got) != string(want)+"\n" {
+			t.Errorf("got %s, want %s (%v)", got, want, err)
 		}
 	}
 }

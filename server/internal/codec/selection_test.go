@@ -31,10 +31,11 @@ func TestSearchEndsInsideARecord(t *testing.T) {
 	for _, f := range []*match.Filter{&where, {Contains: search.New("a=b")}} {
 		q := Selection{Filter: f, Limit: 1, MaxBytes: 1}
 		if c, err := CutRecords(t.Context(), &recs, 0, q, math.MaxInt); err != nil || c.Records != 1 {
-			t.Errorf("%d records are found, %v", c.Records, err)
+			t.Errorf("CutRecords found %d records (%v), want 1", c.Records, err)
 		}
 		if c, err := CutRecords(ended, &recs, 0, q, math.MaxInt); !errors.Is(err, context.Canceled) || c.Searched > 0 {
-			t.Errorf("%d records are searched after the end, %v", c.Searched, err)
+			t.Errorf("after the cancellation, CutRecords searched %d records (%v), want 0 and context.Canceled",
+				c.Searched, err)
 		}
 	}
 }
@@ -56,10 +57,11 @@ func TestSearchEndsWithItsRequest(t *testing.T) {
 		recs := store.Records{Batches: []store.StoredBatch{stored}}
 		q := Selection{Filter: &match.Filter{Key: []byte("k")}, Limit: 1, MaxBytes: 1}
 		if c, err := CutRecords(t.Context(), &recs, 0, q, math.MaxInt); err != nil || c.Searched != count {
-			t.Errorf("%d of %d records are searched, %v", c.Searched, count, err)
+			t.Errorf("CutRecords searched %d of %d records (%v), want all", c.Searched, count, err)
 		}
 		if c, err := CutRecords(ended, &recs, 0, q, math.MaxInt); !errors.Is(err, context.Canceled) || c.Searched > count/4 {
-			t.Errorf("%d of %d records are searched after the end, %v", c.Searched, count, err)
+			t.Errorf("after the cancellation, searched %d of %d records (%v), want at most a quarter and context.Canceled",
+				c.Searched, count, err)
 		}
 	}
 }

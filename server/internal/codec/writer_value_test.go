@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// TestPlainText puts each byte at each place of groups and of what is left of them: many
-// bytes are judged at once, and none may hide behind another.
-func TestPlainText(t *testing.T) {
+// needsNoJSONEscapes examines many bytes at once, and none may hide another. The test therefore puts each byte at
+// each position, both in full groups and in the remainder.
+func TestNeedsNoJSONEscapes(t *testing.T) {
 	for _, length := range []int{1, 7, 31, 32, 33, 41, 65} {
 		for at := range length {
 			for c := range 256 {
@@ -19,7 +19,7 @@ func TestPlainText(t *testing.T) {
 						want = want && b >= ' ' && b <= '~' && b != '"' && b != '\\'
 					}
 					if got := needsNoJSONEscapes(text); got != want {
-						t.Fatalf("%q: %v, want %v", text, got, want)
+						t.Fatalf("needsNoJSONEscapes(%q) = %v, want %v", text, got, want)
 					}
 				}
 			}

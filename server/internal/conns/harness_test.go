@@ -7,15 +7,16 @@ import (
 	"testing"
 )
 
-// connecting returns functions that make a connection and that check whether it is open.
-func connecting(t *testing.T, most int) (connect func() *connection, expect func(conn *connection, open bool)) {
+// newTestTable creates a connection table. It returns functions that add a connection and that check whether one is
+// open.
+func newTestTable(t *testing.T, limit int) (connect func() *connection, wantOpen func(conn *connection, open bool)) {
 	t.Helper()
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	l := bufferLimitingListener{Listener: socket, refuse: func(io.Writer, int, string, string) error { return nil }}
 	t.Cleanup(func() { l.Close() })
 
-	c := newConnectionTable(most, func(int) bool { return false })
+	c := newConnectionTable(limit, func(int) bool { return false })
 	connect = func() *connection {
 		client, err := net.Dial("tcp", l.Addr().String())
 		must(t, err)
@@ -31,7 +32,7 @@ func connecting(t *testing.T, most int) (connect func() *connection, expect func
 	return connect, func(conn *connection, open bool) {
 		t.Helper()
 		if _, err := conn.Write([]byte("x")); (err == nil) != open {
-			t.Errorf("a write: %v", err)
+			t.Errorf("Write = %v, want the connection open: %t", err, open)
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestAnswersOverLongDistances: a caller with valid credentials is not limited to one small buffer in each round trip.
-func TestAnswersOverLongDistances(t *testing.T) {
+// A caller with valid credentials is not limited to one small buffer in each round trip.
+func TestAuthenticatedCallerGetsALargerSendBuffer(t *testing.T) {
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	l := bufferLimitingListener{Listener: socket, refuse: func(io.Writer, int, string, string) error { return nil }}
@@ -33,20 +33,21 @@ func TestAnswersOverLongDistances(t *testing.T) {
 		return size
 	}
 
-	stranger := buffer()
+	unauthenticated := buffer()
 	conn.Begin("", false)
-	if known := buffer(); stranger > 2*SocketBuffer || known <= stranger {
-		t.Errorf("a stranger has %d bytes, a known caller %d", stranger, known)
+	if known := buffer(); unauthenticated > 2*SocketBuffer || known <= unauthenticated {
+		t.Errorf("the buffer has %d bytes before authentication and %d after, want at most %d and then more",
+			unauthenticated, known, 2*SocketBuffer)
 	}
 }
 
-// TestFewLargeBuffers: callers with valid credentials cannot make the system keep several MiB of each connection.
+// Callers with valid credentials cannot make the system keep several MiB of each connection.
 func TestFewLargeBuffers(t *testing.T) {
-	const most = 64
-	connect, _ := connecting(t, most)
+	const limit = 64
+	connect, _ := newTestTable(t, limit)
 	large := func() (n int) {
 		var open []*connection
-		for range most {
+		for range limit {
 			conn := connect()
 			conn.Begin("", false)
 			conn.maybeGrowSocketBuffers(1 << 20)
@@ -65,9 +66,9 @@ func TestFewLargeBuffers(t *testing.T) {
 		return n
 	}
 
-	for range 2 { // those that have ended leave room for others
-		if n := large(); n != most/64+1 {
-			t.Errorf("%d of %d connections have large buffers", n, most)
+	for range 2 { // the second round shows that closed connections free their share
+		if n := large(); n != limit/64+1 {
+			t.Errorf("%d of %d connections have large buffers, want %d", n, limit, limit/64+1)
 		}
 	}
 }

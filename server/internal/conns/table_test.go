@@ -7,34 +7,35 @@ import (
 	"testing"
 )
 
-// TestFloodOfConnections: somebody who opens very many connections replaces his own, not those of others whose
-// first request is still on its way.
+// A client that opens very many connections replaces its own, not those of others whose first request is still in
+// flight.
 func TestFloodOfConnections(t *testing.T) {
 	t.Parallel()
-	connect, expect := connecting(t, 10)
+	connect, wantOpen := newTestTable(t, 10)
 	far := connect()
 	far.network = netip.MustParsePrefix("192.0.2.1/32")
 	for range 100 {
-		expect(connect(), true)
+		wantOpen(connect(), true)
 	}
-	expect(far, true)
+	wantOpen(far, true)
 }
 
-// TestFloodOfOneHook: behind a proxy, all connections come from one network.
+// A flood for one hook does not evict the sender of another, although behind a proxy all connections come from one
+// network.
 func TestFloodOfOneHook(t *testing.T) {
 	t.Parallel()
-	connect, expect := connecting(t, 10)
+	connect, wantOpen := newTestTable(t, 10)
 	sender := connect()
 	sender.CarriesHook("b")
 	for i := range 100 {
-		if stranger := connect(); i%2 == 0 {
-			stranger.CarriesHook("a")
+		if unauthenticated := connect(); i%2 == 0 {
+			unauthenticated.CarriesHook("a")
 		}
 	}
-	expect(sender, true)
+	wantOpen(sender, true)
 }
 
-// TestNetworkOfClient: all addresses of one customer count as one client.
+// All addresses of one customer count as one client.
 func TestNetworkOfClient(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -46,76 +47,78 @@ func TestNetworkOfClient(t *testing.T) {
 		{"192.0.2.1", "::ffff:192.0.2.1", true},
 		{"192.0.2.1", "192.0.2.2", false},
 	} {
-		if same := clientNetworkPrefix(netip.MustParseAddr(c.a)) == clientNetworkPrefix(netip.MustParseAddr(c.b)); same != c.same {
-			t.Errorf("%s and %s are in the same network: %t", c.a, c.b, same)
+		same := clientNetworkPrefix(netip.MustParseAddr(c.a)) == clientNetworkPrefix(netip.MustParseAddr(c.b))
+		if same != c.same {
+			t.Errorf("%s and %s are in the same network: %t, want %t", c.a, c.b, same, c.same)
 		}
 	}
 }
 
-// TestClosedTwice: net/http closes some connections several times. Only the first time may something wait for the
-// client.
+// net/http closes some connections several times. Only the first Close may wait for the client.
 func TestClosedTwice(t *testing.T) {
 	t.Parallel()
-	connect, _ := connecting(t, 1)
+	connect, _ := newTestTable(t, 1)
 	conn := connect()
 	_, err := conn.Write(make([]byte, SocketBuffer)) // the client reads nothing
 	must(t, err)
 	must(t, conn.Close())
 	if err := conn.Close(); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("closed again: %v", err)
+		t.Errorf("the second Close = %v, want net.ErrClosed", err)
 	}
 }
 
-// TestConnectionsWithoutCredentials: a new connection replaces one that has no request with valid
-// credentials, whatever else happens on it, and no other one.
+// A new connection replaces one that has no request with valid credentials, whatever else happens on it, and no other
+// one.
 func TestConnectionsWithoutCredentials(t *testing.T) {
 	t.Parallel()
-	connect, expect := connecting(t, 2)
+	connect, wantOpen := newTestTable(t, 2)
 	busy, slow := connect(), connect()
 	busy.Begin("", false)
 	next := connect()
-	expect(busy, true)
-	expect(slow, false)
-	expect(next, true)
+	wantOpen(busy, true)
+	wantOpen(slow, false)
+	wantOpen(next, true)
+
 	next.Begin("", false)
 	refused := connect()
-	expect(refused, false)
+	wantOpen(refused, false)
 	refused.Close()
+
 	next.End()
-	expect(connect(), true)
-	expect(busy, true)
-	expect(next, false)
+	wantOpen(connect(), true)
+	wantOpen(busy, true)
+	wantOpen(next, false)
 }
 
-// TestOneCallerLeavesConnections: a caller with very many requests gets no more connections when only an eighth is left,
-// or a quarter if they wait, but all others do.
+// A caller with very many requests gets no more connections when only an eighth is left, or a quarter if they wait,
+// but all others do.
 func TestOneCallerLeavesConnections(t *testing.T) {
 	t.Parallel()
-	connect, expect := connecting(t, 8)
+	connect, wantOpen := newTestTable(t, 8)
 	for i, waits := range []bool{true, true, true, true, true, true, true, false, false} {
 		if got := connect().Begin("greedy", waits); got != (i < 6 || i == 7) {
-			t.Errorf("connection %d: %t", i, got)
+			t.Errorf("connection %d: Begin = %t, want %t", i, got, !got)
 		}
 	}
 	other := connect()
-	expect(other, true)
+	wantOpen(other, true)
 	if !other.Begin("modest", true) {
-		t.Error("somebody else gets none")
+		t.Error("Begin = false for another caller, want true")
 	}
 }
 
-// TestRequestsShareAConnection: with HTTP/2, a connection stays busy until its last request has ended.
+// With HTTP/2, a connection stays busy until its last request has ended.
 func TestRequestsShareAConnection(t *testing.T) {
 	t.Parallel()
-	connect, expect := connecting(t, 1)
+	connect, wantOpen := newTestTable(t, 1)
 	shared := connect()
 	shared.Begin("ann", false)
 	shared.Begin("bob", false)
 	shared.End()
 	refused := connect()
-	expect(refused, false)
-	expect(shared, true)
+	wantOpen(refused, false)
+	wantOpen(shared, true)
 	shared.End()
-	expect(connect(), true)
-	expect(shared, false)
+	wantOpen(connect(), true)
+	wantOpen(shared, false)
 }

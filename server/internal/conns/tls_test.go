@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestWritesOfTLSEnd: TLS also writes during a read, when no handler has set a deadline for writes.
-func TestWritesOfTLSEnd(t *testing.T) {
+// Writes time out even if no handler has set a deadline for them, because TLS also writes during a read.
+func TestTLSWritesTimeOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		conn, client := net.Pipe()
 		defer client.Close()
@@ -23,7 +23,7 @@ func TestWritesOfTLSEnd(t *testing.T) {
 		start := time.Now()
 		for range 3 {
 			if _, err := w.Write([]byte("x")); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) != tlsTimeout {
-				t.Errorf("after %s: %v", time.Since(start), err)
+				t.Errorf("Write returned after %s with %v, want a timeout after %s", time.Since(start), err, tlsTimeout)
 			}
 		}
 	})

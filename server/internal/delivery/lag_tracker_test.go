@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestTrend(t *testing.T) {
+func TestLagGrowthPerSecond(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name string
@@ -19,9 +19,9 @@ func TestTrend(t *testing.T) {
 	} {
 		var b lagTracker
 		for i, lag := range c.lags {
-			if b.samples = append(b.samples, lagSample{at: time.Unix(2*int64(i), 0), lag: lag}); i < 2 &&
-				b.lagGrowthPerSecond() != nil {
-				t.Errorf("%s: a trend after %d looks", c.name, i+1)
+			b.samples = append(b.samples, lagSample{at: time.Unix(2*int64(i), 0), lag: lag})
+			if i < 2 && b.lagGrowthPerSecond() != nil {
+				t.Errorf("%s: got a trend after %d samples, want none yet", c.name, i+1)
 			}
 		}
 		if got := *b.lagGrowthPerSecond(); got != c.want {
@@ -67,8 +67,12 @@ func TestFailingAndBusyConsumersComeBeforeForgottenOnes(t *testing.T) {
 	add("busy", time.Second, consumerStatus{leased: true})
 	add("slow", time.Hour, consumerStatus{leased: true})
 	add("dead", time.Minute, consumerStatus{hasFinding: true})
-	if got := l.mostDelayedConsumers(); len(got) != maxListedConsumers || got[0].Name != "dead" || got[1].Name != "slow" ||
-		got[2].Name != "busy" {
-		t.Errorf("%+v", got)
+
+	got := l.mostDelayedConsumers()
+	if len(got) != maxListedConsumers {
+		t.Fatalf("got %d consumers, want %d", len(got), maxListedConsumers)
+	}
+	if got[0].Name != "dead" || got[1].Name != "slow" || got[2].Name != "busy" {
+		t.Errorf("the first consumers are %+v, want dead, slow and busy", got[:3])
 	}
 }

@@ -69,8 +69,8 @@ func (b *backlog) seek(partition int, next int64) {
 	}}}))
 }
 
-// finish marks offsets of partition 0 as done, with the position at 0.
-func (b *backlog) finish(first, last int64) {
+// markDone marks offsets of partition 0 as done, with the position at 0.
+func (b *backlog) markDone(first, last int64) {
 	b.t.Helper()
 	c := store.PositionCommit{Partition: partitionOfT(0), Consumer: "c", Generation: b.consumer().Partitions[0].Generation}
 	c.Done = offsets.Of(offsets.Range{First: first, Last: last})
@@ -89,8 +89,9 @@ func (b *backlog) consumer() *store.Consumer {
 	return &c
 }
 
-// expect fails unless the oldest record that waits is at an offset, or none does for −1. It returns the number of reads.
-func (b *backlog) expect(partition int, offset int64) (reads int) {
+// wantOldest fails unless the oldest record that waits is at an offset, or none does for −1. It returns the number of
+// reads.
+func (b *backlog) wantOldest(partition int, offset int64) (reads int) {
 	b.t.Helper()
 	b.reads = 0
 	got, err := b.waiting.Since(b.t.Context(), b, b.consumer())
@@ -103,50 +104,58 @@ func (b *backlog) expect(partition int, offset int64) (reads int) {
 func TestOldestWaitingRecordIsNotDoneErasedOrTrimmed(t *testing.T) {
 	t.Parallel()
 	b := newBacklog(t, 1, 10)
-	b.expect(0, 0)
-	b.finish(0, 1)
-	b.expect(0, 2)
+	b.wantOldest(0, 0)
+
+	b.markDone(0, 1)
+	b.wantOldest(0, 2)
+
 	b.must(b.Trim(t.Context(), partitionOfT(0), 3))
-	b.expect(0, 3)
+	b.wantOldest(0, 3)
+
 	b.erase(3, 4)
-	b.expect(0, 5)
-	b.finish(5, 6)
-	b.expect(0, 7)
+	b.wantOldest(0, 5)
+
+	b.markDone(5, 6)
+	b.wantOldest(0, 7)
+
 	b.seek(0, 0) // which clears done
-	b.expect(0, 5)
+	b.wantOldest(0, 5)
+
 	b.erase(5, 6, 7, 8, 9)
-	b.expect(0, -1)
-	if reads := b.expect(0, -1); reads > 0 {
-		t.Errorf("%d reads of offsets that are known to have no records", reads)
+	b.wantOldest(0, -1)
+	if reads := b.wantOldest(0, -1); reads > 0 {
+		t.Errorf("got %d reads of offsets that are known to have no records, want 0", reads)
 	}
 
 	b.must(nil, b.DeleteTopic(t.Context(), "t"))
 	b.fill(1, 2)
-	b.expect(0, 0)
+	b.wantOldest(0, 0)
+
 	b.must(nil, b.DeleteTopic(t.Context(), "t"))
 	b.fill(1, 2)
-	b.expect(0, 0)
+	b.wantOldest(0, 0)
+
 	b.seek(0, 2)
-	b.expect(0, -1)
+	b.wantOldest(0, -1)
 }
 
 func TestOldestWaitingRecordCostsFewReads(t *testing.T) {
 	t.Parallel()
 	const partitions = 50
 	b := newBacklog(t, partitions, 4)
-	b.expect(0, 0)
-	if reads := b.expect(0, 0); reads > 0 {
-		t.Errorf("%d reads although nothing has moved", reads)
+	b.wantOldest(0, 0)
+	if reads := b.wantOldest(0, 0); reads > 0 {
+		t.Errorf("got %d reads although nothing has moved, want 0", reads)
 	}
 
 	b.clock.Add(time.Minute)
-	if reads := b.expect(0, 0); reads > 0 {
-		t.Errorf("%d reads after a minute in which nothing has moved", reads)
+	if reads := b.wantOldest(0, 0); reads > 0 {
+		t.Errorf("got %d reads after a minute in which nothing has moved, want 0", reads)
 	}
 
 	b.erase(3)
-	if reads := b.expect(0, 0); reads > 0 {
-		t.Errorf("%d reads after the erasure of a later record", reads)
+	if reads := b.wantOldest(0, 0); reads > 0 {
+		t.Errorf("got %d reads after the erasure of a later record, want 0", reads)
 	}
 
 	moveAll := func(to int64, except int) {
@@ -158,16 +167,17 @@ func TestOldestWaitingRecordCostsFewReads(t *testing.T) {
 	}
 
 	moveAll(1, -1)
-	b.expect(0, 1)
+	b.wantOldest(0, 1)
 	moveAll(2, 40)
-	if reads := b.expect(0, 2); reads > maxRereads {
-		t.Errorf("%d reads for a busy consumer", reads)
+	if reads := b.wantOldest(0, 2); reads > maxRereads {
+		t.Errorf("got %d reads for a busy consumer, want at most %d", reads, maxRereads)
 	}
 
 	b.clock.Add(arrivalCacheTTL)
-	b.expect(40, 1)
+	b.wantOldest(40, 1)
+
 	b.seek(45, 0)
-	b.expect(45, 0)
+	b.wantOldest(45, 0)
 }
 
 func TestOldestWaitingRecordReportsWhatCannotBeRead(t *testing.T) {
@@ -176,13 +186,14 @@ func TestOldestWaitingRecordReportsWhatCannotBeRead(t *testing.T) {
 	b.broken = store.Errorf(store.CodeRecordsDamaged, "damaged")
 	got, err := b.waiting.Since(t.Context(), b, b.consumer())
 	if store.CodeOf(err) != store.CodeRecordsDamaged || !got.Equal(b.arrived[store.Position{Partition: partitionOfT(1)}]) {
-		t.Errorf("got %v, %v", got, err)
+		t.Errorf("Since = %v, %v, want the arrival in partition 1 and records-damaged", got, err)
 	}
+
 	b.broken = nil
-	b.expect(0, 0)
+	b.wantOldest(0, 0)
 }
 
-func TestSightingsAreBounded(t *testing.T) {
+func TestCachedArrivalTimesAreBounded(t *testing.T) {
 	t.Parallel()
 	w, seen := newWaiting(time.Now), arrivalTimesByPartition{}
 	for n := range 1000 {
@@ -193,12 +204,12 @@ func TestSightingsAreBounded(t *testing.T) {
 		w.cacheArrivalTimes(consumerName{"t", strconv.Itoa(n)}, seen)
 	}
 	if w.count != maxCachedArrivalTimes || len(w.cache)*len(seen) != maxCachedArrivalTimes {
-		t.Errorf("%d sightings of %d consumers", w.count, len(w.cache))
+		t.Errorf("got %d arrival times of %d consumers, want %d times", w.count, len(w.cache), maxCachedArrivalTimes)
 	}
 
 	w.forgetConsumer(consumerName{"t", "0"})
 	w.evictConsumersExcept(map[consumerName]bool{{"t", "0"}: true, {"t", "1"}: true})
 	if w.count != len(seen) || len(w.cache) != 1 {
-		t.Errorf("%d sightings of %d consumers are left", w.count, len(w.cache))
+		t.Errorf("%d arrival times of %d consumers are left, want %d of 1", w.count, len(w.cache), len(seen))
 	}
 }

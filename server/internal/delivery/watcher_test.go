@@ -24,7 +24,7 @@ func TestBlockedPushIsNotAlsoStuck(t *testing.T) {
 		{Code: status.CodePushBlocked, Consumer: "push"}, {Code: status.CodeDeadLetters, Consumer: "worker"},
 	}).Findings
 	if len(got) != 3 || slices.Contains(got, openapi.Finding{Code: "stuck", Consumer: "push"}) {
-		t.Errorf("%+v", got)
+		t.Errorf("got the findings %+v, want 3, without the stuck push", got)
 	}
 }
 
@@ -39,12 +39,16 @@ func TestNewestFindingsAreListed(t *testing.T) {
 	r := watcherWith(openapi.Finding{
 		Code: status.CodeWorkersStopped, Consumer: "dead", Since: "2026-01-02T00:00:00.000Z",
 	}).Report(blocked)
-	if left := 2*maxFindings + 1; len(r.Findings) != maxFindings || len(r.Unlisted) != left ||
-		r.Delivery.UnlistedFindings != left {
-		t.Errorf("%d findings are listed and %d are not; %+v", len(r.Findings), len(r.Unlisted), r.Delivery)
+
+	left := 2*maxFindings + 1
+	if len(r.Findings) != maxFindings {
+		t.Errorf("got %d listed findings, want %d", len(r.Findings), maxFindings)
+	}
+	if len(r.Unlisted) != left || r.Delivery.UnlistedFindings != left {
+		t.Errorf("got %d unlisted findings, counted as %d, want %d", len(r.Unlisted), r.Delivery.UnlistedFindings, left)
 	}
 	if r.Findings[0].Consumer != "dead" {
-		t.Errorf("first is %+v", r.Findings[0])
+		t.Errorf("the first finding is %+v, want the newest, of the consumer dead", r.Findings[0])
 	}
 }
 
@@ -57,6 +61,7 @@ func TestOldOutageIsListedAmongManyNewerFindings(t *testing.T) {
 	behind := openapi.Finding{Level: status.LevelAttention, Code: status.CodeConsumerBehind, Since: "2026"}
 	r := watcherWith(slices.Repeat([]openapi.Finding{behind}, maxFindings)...).Report([]openapi.Finding{outage})
 	if r.Findings[0] != outage || !slices.Equal(r.Unlisted, []openapi.Finding{behind}) {
-		t.Errorf("first is %+v, and not listed are %+v", r.Findings[0], r.Unlisted)
+		t.Errorf("the first finding is %+v and the unlisted are %+v, want the outage and one consumer-behind",
+			r.Findings[0], r.Unlisted)
 	}
 }

@@ -22,7 +22,7 @@ func FuzzTopicName(f *testing.F) {
 			return
 		}
 		if second, _ := topicNameForPath(b); !store.ValidTopicName(first) || (a == b) != (first == second) {
-			t.Errorf("the names are %q and %q", first, second)
+			t.Errorf("the names are %q and %q, want valid names that are equal only for equal paths", first, second)
 		}
 	})
 }
@@ -33,12 +33,12 @@ func FuzzReadQuery(f *testing.F) {
 	f.Fuzz(func(t *testing.T, raw string) {
 		if q, err := parseReadQuery(raw); err == nil && q.offset != offsetStart && q.offset != offsetNow &&
 			q.offset != q.at.String() {
-			t.Errorf("%q was read as %q", q.offset, q.at)
+			t.Errorf("the offset %q was parsed as %q, want the same text", q.offset, q.at)
 		}
 	})
 }
 
-// What a request says of its writer comes back from the record's headers.
+// The writer that a request names can be read back from the record's headers.
 func FuzzWriter(f *testing.F) {
 	f.Add("a b", "3", "0", "001")
 	f.Add("", "-1", "1e3", "")
@@ -79,7 +79,8 @@ func FuzzJSONBody(f *testing.F) {
 
 		var elements []jsontext.Value
 		if err := json.Unmarshal(out.Bytes(), &elements, place.Lenient); err != nil || len(elements) != int(b.Count) {
-			t.Errorf("%d records were read as %q: %v", b.Count, out.Bytes(), err)
+			t.Errorf("%d records were read as %q (%v), want a JSON array with an element for each",
+				b.Count, out.Bytes(), err)
 		}
 	})
 }

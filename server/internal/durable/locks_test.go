@@ -29,7 +29,7 @@ func TestProducerLockExcludesOnlyTheSameProducer(t *testing.T) {
 
 		first, second := lock("ds.a", "p"), lock("ds.a", "p")
 		if len(second) > 0 {
-			t.Error("two writes of one producer have its lock")
+			t.Error("two writes of one producer hold its lock, want the second to wait")
 		}
 
 		for _, other := range []chan fair.Pass{lock("ds.a", "q"), lock("ds.b", "p"), lock("ds.a", ""), lock("ds.a", "")} {
@@ -49,7 +49,7 @@ func TestSharedLockDoesNotOvertakeExclusiveLock(t *testing.T) {
 		}
 		earlier, exclusive, later := lock(sharedLock), lock(exclusiveLock), lock(sharedLock)
 		if len(exclusive)+len(later) > 0 {
-			t.Fatal("a request did not wait for its turn")
+			t.Fatal("a later request got the lock, want both to wait for the first")
 		}
 		(<-earlier).Leave()
 		(<-exclusive).Leave()

@@ -14,7 +14,7 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-func at(texts ...string) (places []place.Place) {
+func parsePlaces(texts ...string) (places []place.Place) {
 	for _, text := range texts {
 		p, err := place.Parse(text)
 		if err != nil {
@@ -29,14 +29,15 @@ func request(contentType, body string) *Request {
 	t, _ := place.ParseType(contentType)
 	header := http.Header{"X-Shop": {"north"}, "Y-Long": {strings.Repeat("x", store.MaxHeaderValue+1)}}
 	return &Request{
-		Header: header, Type: t, Body: []byte(body), Topic: store.Topic{Name: "t", Partitions: 8, Config: store.DefaultConfig()},
+		Header: header, Type: t, Body: []byte(body),
+		Topic: store.Topic{Name: "t", Partitions: 8, Config: store.DefaultConfig()},
 	}
 }
 
 func reserveAll(int, int) error { return nil }
 
-// outcome describes the units that a request becomes, or its refusal.
-func outcome(t *testing.T, rules Rules, req *Request) string {
+// describeOutcome describes the units that a request becomes, or its refusal.
+func describeOutcome(t *testing.T, rules Rules, req *Request) string {
 	t.Helper()
 	got, err := Read(&rules, req, reserveAll, func(string, int) int { return 6 })
 	if err != nil {
@@ -66,12 +67,12 @@ func outcome(t *testing.T, rules Rules, req *Request) string {
 	return out.String()
 }
 
-// TestEachRuleMakesItsDifference reads a request without a rule and with it.
-func TestEachRuleMakesItsDifference(t *testing.T) {
+// TestEachRuleChangesTheOutcome reads a request without a rule and with it.
+func TestEachRuleChangesTheOutcome(t *testing.T) {
 	t.Parallel()
 	const json, lines = place.MediaJSON, place.MediaNDJSON
-	one, each := Rules{IdempotencyKeyFrom: at("body:/id")}, Rules{
-		IdempotencyKeyFrom: at("each:/id"), RecordKeyFrom: &at("body:/c")[0],
+	one, each := Rules{IdempotencyKeyFrom: parsePlaces("body:/id")}, Rules{
+		IdempotencyKeyFrom: parsePlaces("each:/id"), RecordKeyFrom: &parsePlaces("body:/c")[0],
 	}
 	marker := func(id string) batch.Header { return batch.Header{Name: "mark", Value: id} }
 	for name, c := range map[string]struct {
@@ -93,7 +94,7 @@ func TestEachRuleMakesItsDifference(t *testing.T) {
 			"value={}",
 		},
 		"OtherIDFrom": {
-			one, func(r *Rules) { r.OtherIDFrom = at("body:/no", "header:X-Shop") }, request(json, "{}"),
+			one, func(r *Rules) { r.OtherIDFrom = parsePlaces("body:/no", "header:X-Shop") }, request(json, "{}"),
 			"/id: is missing", "id=north",
 		},
 		"NoIDDetail": {
@@ -135,33 +136,35 @@ func TestEachRuleMakesItsDifference(t *testing.T) {
 			one, func(r *Rules) { r.Marker = marker }, request(json, `{"id":1}`), "headers=[]", "headers=[{mark 1}]",
 		},
 		"CountOnlyBody": {
-			Rules{RecordKey: []byte("k")}, func(r *Rules) { r.CountOnlyBody = true }, request("", "a"), "counted=2", "counted=1",
+			Rules{RecordKey: []byte("k")}, func(r *Rules) { r.CountOnlyBody = true }, request("", "a"),
+			"counted=2", "counted=1",
 		},
 	} {
-		if got := outcome(t, c.rules, c.req); !strings.Contains(got, c.without) || strings.Contains(got, c.with) {
-			t.Errorf("without %s: %s", name, got)
+		if got := describeOutcome(t, c.rules, c.req); !strings.Contains(got, c.without) || strings.Contains(got, c.with) {
+			t.Errorf("without %s: got %s, want %q in it and not %q", name, got, c.without, c.with)
 		}
 		c.change(&c.rules)
-		if got := outcome(t, c.rules, c.req); !strings.Contains(got, c.with) || strings.Contains(got, c.without) {
-			t.Errorf("with %s: %s", name, got)
+		if got := describeOutcome(t, c.rules, c.req); !strings.Contains(got, c.with) || strings.Contains(got, c.without) {
+			t.Errorf("with %s: got %s, want %q in it and not %q", name, got, c.with, c.without)
 		}
 	}
 }
 
-// TestUnitsOutliveTheBody: the server reuses the memory of a body before the units are committed.
+// Units must not refer to the body, because the server reuses its memory before they are committed.
 func TestUnitsOutliveTheBody(t *testing.T) {
 	t.Parallel()
 	for _, from := range []string{"body:/id", "each:/id"} {
 		req := request(place.MediaJSON, `{"id":"first","c":"anna"}`)
-		got, err := Read(&Rules{IdempotencyKeyFrom: at(from), RecordKeyFrom: &at("body:/c")[0]}, req, reserveAll, nil)
+		got, err := Read(&Rules{IdempotencyKeyFrom: parsePlaces(from), RecordKeyFrom: &parsePlaces("body:/c")[0]},
+			req, reserveAll, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		clear(req.Body)
 		u := got.Units[0]
-		if all := fmt.Sprint(u.Key, u.RecordKeys, string(u.Appends[0].Batch.Bytes)); strings.Count(all, "first") != 2 ||
-			strings.Count(all, "anna") != 2 {
-			t.Errorf("%s: %q", from, all)
+		all := fmt.Sprint(u.Key, u.RecordKeys, string(u.Appends[0].Batch.Bytes))
+		if strings.Count(all, "first") != 2 || strings.Count(all, "anna") != 2 {
+			t.Errorf("%s: the unit has %q, want the ID and the record key twice each", from, all)
 		}
 	}
 }
@@ -171,9 +174,9 @@ func TestRepeatedBytesAreCountedBeforeTheyAreMade(t *testing.T) {
 	const records = 1000
 	req := request(place.MediaNDJSON, strings.Repeat("1\n", records))
 	req.Header.Set("X-Shop", strings.Repeat("x", 5000))
-	rules := Rules{IdempotencyKeyFrom: at("each:digest"), KeepHeaders: []string{"X-Shop"}}
+	rules := Rules{IdempotencyKeyFrom: parsePlaces("each:digest"), KeepHeaders: []string{"X-Shop"}}
 	if _, err := Read(&rules, req, nil, nil); problem.CodeOf(err) != store.CodeTooLarge {
-		t.Errorf("5 MB of headers for a topic that takes 1 MiB: %v", err)
+		t.Errorf("Read of 5 MB of headers for a topic that takes 1 MiB = %v, want too-large", err)
 	}
 
 	full := errors.New("no memory")
@@ -184,15 +187,15 @@ func TestRepeatedBytesAreCountedBeforeTheyAreMade(t *testing.T) {
 		return full
 	}, nil)
 	if !errors.Is(err, full) {
-		t.Errorf("without memory: %v", err)
+		t.Errorf("Read without memory = %v, want %v", err, full)
 	}
 
 	rules.CountOnlyBody = true
-	if got := outcome(t, rules, req); strings.Count(got, "X-Shop") != 1 || strings.Count(got, "value=1") != records {
-		t.Errorf("only the first record must have the header: %.200s", got)
+	if got := describeOutcome(t, rules, req); strings.Count(got, "X-Shop") != 1 || strings.Count(got, "value=1") != records {
+		t.Errorf("got %.200s, want all records, and the header only in the first", got)
 	}
-	rules.RecordKeyFrom = &at("header:X-Shop")[0]
-	if got := outcome(t, rules, req); !strings.Contains(got, "takes 5000000 bytes") {
-		t.Errorf("a record key cannot be left out: %.200s", got)
+	rules.RecordKeyFrom = &parsePlaces("header:X-Shop")[0]
+	if got := describeOutcome(t, rules, req); !strings.Contains(got, "takes 5000000 bytes") {
+		t.Errorf("got %.200s, want a refusal, because a record key cannot be left out", got)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/oncelog/oncelog/server/internal/place"
 )
 
-// FuzzSplitBody: an accepted body gives the same records, byte for byte, as a plain reading of it.
+// An accepted body gives the same records, byte for byte, as a plain reading of it.
 func FuzzSplitBody(f *testing.F) {
 	for _, body := range []string{
 		"[1, {\"a\":[2]} ,\"x\"]\n", "\xef\xbb\xbf1\r\n \n\n\xef\xbb\xbf [2] \n3", "[1,]", "{}", " \n", "[1]\n{}\n", "1\n\tat x\n",
@@ -44,13 +44,17 @@ func FuzzSplitBody(f *testing.F) {
 		}
 
 		for i, value := range got.values {
-			if text := got.recordJSON(i); text != nil && !json.Valid(text) ||
-				text == nil && (!anyLine || !asLines || json.Valid(value)) {
-				t.Errorf("%q is a record, with the JSON %q", value, text)
+			text := got.recordJSON(i)
+			if text != nil && !json.Valid(text) {
+				t.Errorf("the record %q has the JSON %q, want valid JSON", value, text)
+			}
+			mayLackJSON := anyLine && asLines && !json.Valid(value)
+			if text == nil && !mayLackJSON {
+				t.Errorf("the record %q has no JSON, want some", value)
 			}
 		}
 		if !slices.EqualFunc(got.values, want, func(a []byte, b json.RawMessage) bool { return bytes.Equal(a, b) }) {
-			t.Errorf("%q, want %q", got.values, want)
+			t.Errorf("got the records %q, want %q", got.values, want)
 		}
 	})
 }

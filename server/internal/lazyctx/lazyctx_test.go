@@ -85,7 +85,7 @@ func TestReleaseWakesEveryWaiter(t *testing.T) {
 			waiters.Go(func() {
 				<-ctx.Done()
 				if !errors.Is(ctx.Err(), context.Canceled) {
-					t.Errorf("the context is done with the error %v", ctx.Err())
+					t.Errorf("Err = %v after Done, want context.Canceled", ctx.Err())
 				}
 			})
 		}
@@ -104,6 +104,6 @@ func TestContextThatNobodyWaitsForTakesOneAllocation(t *testing.T) {
 		}
 	})
 	if allocations > 1 {
-		t.Errorf("%v allocations", allocations)
+		t.Errorf("got %v allocations, want at most 1", allocations)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// FuzzWhere: a condition that rules a value out by its bytes never misses what parsing the value finds.
+// A condition that rules a value out by its bytes never misses what parsing the value finds.
 func FuzzWhere(f *testing.F) {
 	const multipart = "multipart/form-data; boundary=b"
 	f.Add("body:/a", `{"a":"x\u0040y"}`, "")
@@ -30,7 +30,7 @@ func FuzzWhere(f *testing.F) {
 
 		text, err := filter.inBody[0].selector.Text(contentTypeHeader(&r), r.Value)
 		if filter.Matches(&r) != (err == nil) {
-			t.Errorf("%s=* in %q: parsing says %v", name, value, err)
+			t.Errorf("%s=* in %q: Matches = %t, but parsing returns the error %v", name, value, err != nil, err)
 		}
 
 		filter = Filter{}

@@ -21,7 +21,7 @@ func filterOf(t *testing.T, conditions ...string) *Filter {
 	return f
 }
 
-// The lanes of a push share their filter.
+// The partitions of a push share their filter, so it is used concurrently.
 func TestSeveralPlacesAtOnce(t *testing.T) {
 	f := filterOf(t, "body:/b=2", "key=k", "body:/a=1", "body:/b=3*")
 	var all sync.WaitGroup
@@ -32,7 +32,7 @@ func TestSeveralPlacesAtOnce(t *testing.T) {
 		all.Go(func() {
 			for range 100 {
 				if f.Matches(&batch.Record{Key: []byte("k"), Value: []byte(value), ValueForm: batch.FormText}) != want {
-					t.Errorf("%s: want %v", value, want)
+					t.Errorf("Matches(%s) = %v, want %v", value, !want, want)
 					return
 				}
 			}
@@ -59,6 +59,6 @@ func TestValueIsParsedOnce(t *testing.T) {
 	}
 
 	if one, twenty := allocations(filterOf(t, conditions[0])), allocations(filterOf(t, conditions...)); twenty > 2*one {
-		t.Errorf("%v allocations for one place, and %v for twenty", one, twenty)
+		t.Errorf("got %v allocations for one place and %v for twenty, want at most twice as many", one, twenty)
 	}
 }

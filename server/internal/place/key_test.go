@@ -10,7 +10,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// FuzzJoinedKey: a key of several parts is what all releases have stored, although it is hashed in pieces.
+// A key of several parts is what all releases have stored, although it is hashed in pieces.
 func FuzzJoinedKey(f *testing.F) {
 	for _, text := range []string{"a", "é", "a😀", "\"\\\n\x7f", "\xff", "\x80", "\xf0\x9f\x98", "a€\x80\x80\x80\x80"} {
 		for _, times := range []uint16{1, 41, 247, 248, 5000} {
@@ -26,21 +26,25 @@ func FuzzJoinedKey(f *testing.F) {
 		if first == "" || last == "" {
 			return
 		}
-		if want := place.Shorten("[" + strconv.QuoteToASCII(first) + "," + strconv.QuoteToASCII(last) + "]"); got != want || err != nil {
-			t.Errorf("%q, %v; want %q", got, err, want)
+
+		want := place.Shorten("[" + strconv.QuoteToASCII(first) + "," + strconv.QuoteToASCII(last) + "]")
+		if got != want || err != nil {
+			t.Errorf("got the key %q (%v), want %q", got, err, want)
 		}
 	})
 }
 
-// TestKeysKeepTheirFormat: a retry is recognised only if its key has the same bytes as the one that is stored.
+// A retry is recognised only if its key has the same bytes as the one that is stored.
 func TestKeysKeepTheirFormat(t *testing.T) {
 	t.Parallel()
-	if got, want := place.Shorten(strings.Repeat("x", 256)), "sha256:85e62acd750c4eb56b7b6a1d66dca5bfaac5f062608a1a893410d0288936c09a"; got != want {
-		t.Errorf("%s, want %s", got, want)
+	const shortened = "sha256:85e62acd750c4eb56b7b6a1d66dca5bfaac5f062608a1a893410d0288936c09a"
+	if got := place.Shorten(strings.Repeat("x", 256)); got != shortened {
+		t.Errorf("Shorten = %s, want %s", got, shortened)
 	}
+
 	finder, err := place.NewKeyFinder([]place.Place{{Kind: place.Each, Name: "/id"}}, nil, []byte("abc"))
 	if got, want := finder.Substitute(7), "ba7816bf8f01cfea414140de5dae2223-7"; got != want || err != nil {
-		t.Errorf("%s, %v; want %s", got, err, want)
+		t.Errorf("Substitute = %s (%v), want %s", got, err, want)
 	}
 }
 
@@ -51,16 +55,16 @@ func TestBodyIsNotSearchedTooOften(t *testing.T) {
 	for n := 1; n < 20; n++ {
 		places = append(places, place.Place{Kind: place.Body, Name: "/" + strconv.Itoa(n)})
 		if _, err := place.NewKeyFinder(places, nil, body); (store.CodeOf(err) == store.CodeTooLarge) != (n > 16) {
-			t.Errorf("%d parts: %v", n, err)
+			t.Errorf("%d parts: got %v, want too-large: %t", n, err, n > 16)
 		}
 	}
 }
 
-// TestLongPointerIsNotDecodedForShortRecords: only the error is allocated, and nothing as long as the pointer.
+// Only the error is allocated, and nothing as long as the pointer.
 func TestLongPointerIsNotDecodedForShortRecords(t *testing.T) {
 	find := place.Place{Kind: place.Body, Name: "/" + strings.Repeat("~0", 4000)}.RecordKeys(nil)
 	record := []byte(`{"~":1}`)
 	if allocations := testing.AllocsPerRun(100, func() { _, _ = find(record) }); allocations > 1 {
-		t.Errorf("%v allocations", allocations)
+		t.Errorf("got %v allocations, want at most 1", allocations)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/oncelog/oncelog/server/internal/place"
 )
 
-// FuzzPartsAreFoundTogether: the one pass for a key of several parts finds what a search for each part alone does.
-// Otherwise a retry would miss the key that an earlier release has stored.
+// The one pass for a key of several parts finds what a search for each part alone does. Otherwise a retry would miss
+// the key that an earlier release has stored.
 func FuzzPartsAreFoundTogether(f *testing.F) {
 	const nested = `{"a":{"x":[1,{"b":"2"}],"b":3,"b":4,"c":null},"a":{"d":5},"\u0062":"s\n","0":6,"~/":7}`
 	for _, seed := range [][2]string{
@@ -56,7 +56,7 @@ func FuzzPartsAreFoundTogether(f *testing.F) {
 
 		got, err := keyOf(places, nil, []byte(body))
 		if want := place.Shorten("[" + strings.Join(quoted, ",") + "]"); (err != nil) != fails || !fails && got != want {
-			t.Errorf("%q, %v; want %q, or failure: %t", got, err, want, fails)
+			t.Errorf("got the key %q (%v), want %q, or a failure: %t", got, err, want, fails)
 		}
 	})
 }
@@ -76,12 +76,13 @@ func TestBodyIsReadOnceForAllParts(t *testing.T) {
 		cost := func(parts int) float64 {
 			return testing.AllocsPerRun(2, func() {
 				if _, err := keyOf(places[:parts], http.Header{"Content-Type": {media}}, []byte(body)); err != nil {
-					t.Fatalf("%s: %v", media, err)
+					t.Fatalf("%s: got the error %v, want a key", media, err)
 				}
 			})
 		}
 		if one, three := cost(1), cost(3); one < 500 || three > 1.5*one {
-			t.Errorf("%s: %v allocations for one part, %v for three", media, one, three)
+			t.Errorf("%s: got %v allocations for one part and %v for three, want at least 500 and at most 50%% more",
+				media, one, three)
 		}
 	}
 }

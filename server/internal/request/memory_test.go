@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// TestGreedyCallersCutOffOnlyThemselves: also when several look for room at once, and while they wait for it.
+// A caller that uses too much memory disconnects only its own slow clients. That also holds when several callers need
+// memory at once, and while they wait for it.
 func TestGreedyCallersCutOffOnlyThemselves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemoryPool(100, 0, time.Millisecond, "full")
@@ -16,7 +17,7 @@ func TestGreedyCallersCutOffOnlyThemselves(t *testing.T) {
 			x.responseMemory.pool = m
 			x.responseMemory.callerUsage.Store(caller)
 			if !x.responseMemory.tryGrow(n) {
-				t.Fatalf("no room for %d", n)
+				t.Fatalf("tryGrow(%d) = false, want true", n)
 			}
 			return x
 		}
@@ -29,26 +30,27 @@ func TestGreedyCallersCutOffOnlyThemselves(t *testing.T) {
 		go func() { _ = m.available.Acquire(t.Context(), 50) }() // later requests wait behind it
 		synctest.Wait()
 		if err := hold(&fast, 0).responseMemory.grow(t.Context(), 1, true); err == nil || m.disconnected.Load() != 0 {
-			t.Errorf("%v; clients of others were cut off %d times", err, m.disconnected.Load())
+			t.Errorf("grow = %v after %d disconnections, want an error and none", err, m.disconnected.Load())
 		}
 		if m.disconnectSlowClients(&fast) || !m.disconnectSlowClients(&slow) {
-			t.Error("one caller got the result of another's search")
+			t.Error("one caller got the result of another's scan, want only the slow caller's client disconnected")
 		}
 	})
 }
 
 // A large body that waits for memory must not keep small ones from using what is free.
-func TestLargeBodyBlocksNobody(t *testing.T) {
+func TestWaitingLargeBodyDoesNotBlockSmallOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemoryPool(100, 0, time.Millisecond, "full")
 		slow, large, small := reservation{pool: m}, reservation{pool: m}, reservation{pool: m}
 		slow.tryGrow(20)
-		m.scanResults, m.scanResultsSince = map[*atomic.Int64]bool{nil: true}, time.Now() // as if it had just been cut off
+		// As if it had just been cut off.
+		m.scanResults, m.scanResultsSince = map[*atomic.Int64]bool{nil: true}, time.Now()
 		grown := make(chan error)
 		go func() { grown <- large.grow(t.Context(), 90, false) }()
 		synctest.Wait()
 		if !small.tryGrow(1) {
-			t.Error("the small one is refused")
+			t.Error("tryGrow(1) = false while a large body waits, want true")
 		}
 
 		slow.shrinkTo(0)
@@ -64,12 +66,12 @@ func TestLargestBodyLeavesRoom(t *testing.T) {
 	m := newMemoryPool(MinBodyMemory(maxBody), 0, time.Second, "full")
 	for _, n := range []int64{m.size / 4, 2 * (maxBody + maxCompressionOverhead), m.size / 9} {
 		if h := (reservation{pool: m}); !h.tryGrow(n) {
-			t.Errorf("no room for %d bytes", n)
+			t.Errorf("tryGrow(%d) = false, want true", n)
 		}
 	}
 }
 
-// TestReserveIsForSmallCallers: in the last eighth of a pool, a caller gets more only while it holds less than is left.
+// In the last eighth of a pool, a caller gets more only while it holds less than is left.
 func TestReserveIsForSmallCallers(t *testing.T) {
 	t.Parallel()
 	m := newMemoryPool(80, 0, time.Second, "full")
@@ -78,10 +80,14 @@ func TestReserveIsForSmallCallers(t *testing.T) {
 		caller *atomic.Int64
 		n      int64
 		want   bool
-	}{{&large, 55, true}, {&medium, 12, true}, {&small, 2, true}, {&large, 2, false}, {&medium, 2, false}, {&small, 2, true}} {
+	}{
+		{&large, 55, true}, {&medium, 12, true}, {&small, 2, true},
+		{&large, 2, false}, {&medium, 2, false}, {&small, 2, true},
+	} {
 		h := reservation{pool: m}
-		if h.callerUsage.Store(c.caller); h.tryGrow(c.n) != c.want {
-			t.Errorf("step %d: %t", i, !c.want)
+		h.callerUsage.Store(c.caller)
+		if h.tryGrow(c.n) != c.want {
+			t.Errorf("step %d: tryGrow(%d) = %t, want %t", i, c.n, !c.want, c.want)
 		}
 	}
 }

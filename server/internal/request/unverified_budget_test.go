@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestArrivalsTakeRoomFromTheTopicWithTheMost(t *testing.T) {
+func TestNewBodiesEvictFromTheTopicThatHoldsMost(t *testing.T) {
 	t.Parallel()
 	a := webhookMemoryBudget{size: 100, bodies: map[*unverifiedWebhookBody]bool{}}
 	var cut []string
@@ -31,16 +31,16 @@ func TestArrivalsTakeRoomFromTheTopicWithTheMost(t *testing.T) {
 			named[step.body] = a.startTrackingBody(step.body[:1], func() { cut = append(cut, step.body) })
 		}
 		if fits := a.reserveOrEvict(named[step.body], step.size); fits != step.fits || strings.Join(cut, " ") != step.cut {
-			t.Fatalf("%+v: it fits: %t; cut off: %v", step, fits, cut)
+			t.Fatalf("got fits: %t and the evictions %v, want %+v", fits, cut, step)
 		}
 	}
 
 	for name, b := range named {
 		if a.stopTrackingBody(b) != slices.Contains(cut, name) {
-			t.Errorf("%s is wrong about being cut off", name)
+			t.Errorf("%s: stopTrackingBody disagrees with the evictions %v", name, cut)
 		}
 	}
 	if a.held != 0 || len(a.bodies) != 0 {
-		t.Errorf("%d bytes and %d bodies are left", a.held, len(a.bodies))
+		t.Errorf("%d bytes and %d bodies are left, want none", a.held, len(a.bodies))
 	}
 }

@@ -71,8 +71,11 @@ func TestCertificateIsLoggedOnChangesAndDaily(t *testing.T) {
 			log.Reset()
 			cert = certificateValidFor(s.lifetime)
 			findings := part.Findings(issuedAt.Add(s.age))
-			if len(findings) != s.findings || (log.Len() == 0) != (s.logged == "") || !strings.Contains(log.String(), s.logged) {
-				t.Errorf("%s, %+v: the findings are %+v, and the log has %q", name, s, findings, &log)
+			if len(findings) != s.findings {
+				t.Errorf("%s, %+v: got the findings %+v, want %d", name, s, findings, s.findings)
+			}
+			if (log.Len() == 0) != (s.logged == "") || !strings.Contains(log.String(), s.logged) {
+				t.Errorf("%s, %+v: the log has %q, want %q", name, s, &log, s.logged)
 			}
 		}
 	}

@@ -22,8 +22,8 @@ func projectFile(t *testing.T, path string) string {
 	return string(b)
 }
 
-// captured returns what the first group of a pattern matches in text, sorted and without repeats.
-func captured(pattern, text string) []string {
+// submatches returns what the first group of a pattern matches in text, sorted and without repeats.
+func submatches(pattern, text string) []string {
 	var all []string
 	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
 		all = append(all, m[1])
@@ -40,7 +40,7 @@ func isProblemCode(code string) bool {
 	return slices.ContainsFunc(openapi.ProblemTypes(), func(p openapi.ProblemType) bool { return p.Code == code })
 }
 
-func sameCodes(t *testing.T, where string, got, want []string) {
+func wantCodes(t *testing.T, where string, got, want []string) {
 	t.Helper()
 	if !slices.Equal(got, want) {
 		t.Errorf("%s has the codes\n%v, but the table in codes.go wants\n%v", where, got, want)
@@ -49,8 +49,8 @@ func sameCodes(t *testing.T, where string, got, want []string) {
 
 func TestEveryCodeIsInTheTable(t *testing.T) {
 	t.Parallel()
-	constants := captured(`\tCode\w+ += "(.*)"`, projectFile(t, "server/internal/status/codes.go"))
-	sameCodes(t, "the list of constants", constants, slices.Sorted(maps.Keys(findingCodes)))
+	constants := submatches(`\tCode\w+ += "(.*)"`, projectFile(t, "server/internal/status/codes.go"))
+	wantCodes(t, "the list of constants", constants, slices.Sorted(maps.Keys(findingCodes)))
 	for code := range findingCodes {
 		if isProblemCode(code) {
 			t.Errorf("%s is a problem code too", code)
@@ -60,9 +60,9 @@ func TestEveryCodeIsInTheTable(t *testing.T) {
 
 func TestAlertsAskForTheCodesOfTheTable(t *testing.T) {
 	t.Parallel()
-	asked := captured(`oncelog_findings_open\{code="([^"]*)"`, projectFile(t, "docs/deploy/alerts.yaml"))
-	sameCodes(t, "alerts.yaml", asked, codesWith(func(u findingCodeInfo) bool { return u.alert }))
-	sameCodes(t, "the metric of an idle server", slices.Sorted(maps.Keys(new(Monitor).countOpenFindingsByCode())), asked)
+	asked := submatches(`oncelog_findings_open\{code="([^"]*)"`, projectFile(t, "docs/deploy/alerts.yaml"))
+	wantCodes(t, "alerts.yaml", asked, codesWith(func(u findingCodeInfo) bool { return u.alert }))
+	wantCodes(t, "the metric of an idle server", slices.Sorted(maps.Keys(new(Monitor).countOpenFindingsByCode())), asked)
 }
 
 func TestPageNamesTheCodesOfTheTable(t *testing.T) {
@@ -71,12 +71,12 @@ func TestPageNamesTheCodesOfTheTable(t *testing.T) {
 	keys := func(object string) []string {
 		_, rest, _ := strings.Cut(overview, "export const "+object+" = {")
 		members, _, _ := strings.Cut(rest, "};")
-		return slices.DeleteFunc(captured(`([a-z-]+)"?: "`, members), func(code string) bool {
+		return slices.DeleteFunc(submatches(`([a-z-]+)"?: "`, members), func(code string) bool {
 			return isProblemCode(code) || code == "duplicate" || code == "held" // the page makes up these two itself
 		})
 	}
-	sameCodes(t, "words in overview.js", keys("words"), codesWith(func(u findingCodeInfo) bool { return u.tag }))
-	sameCodes(t, "headlines in overview.js", keys("headlines"), codesWith(func(u findingCodeInfo) bool { return u.headline }))
+	wantCodes(t, "words in overview.js", keys("words"), codesWith(func(u findingCodeInfo) bool { return u.tag }))
+	wantCodes(t, "headlines in overview.js", keys("headlines"), codesWith(func(u findingCodeInfo) bool { return u.headline }))
 }
 
 // A comparison with a mistyped code is never true, and nothing else would notice.
@@ -86,10 +86,11 @@ func TestPageComparesOnlyWithCodesThatExist(t *testing.T) {
 	compared := 0
 	for _, script := range scripts {
 		source := projectFile(t, "web/static/status/"+filepath.Base(script))
-		for _, code := range captured(`(?:\bcode [!=]== |\bfound\()"([a-z-]+)"`, source) {
+		for _, code := range submatches(`(?:\bcode [!=]== |\bfound\()"([a-z-]+)"`, source) {
 			compared++
 			if _, known := findingCodes[code]; !known && !isProblemCode(code) {
-				t.Errorf("%s compares with %q, which is the code of neither a finding nor a problem", filepath.Base(script), code)
+				t.Errorf("%s compares with %q, which is the code of neither a finding nor a problem",
+					filepath.Base(script), code)
 			}
 		}
 	}

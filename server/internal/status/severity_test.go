@@ -27,8 +27,12 @@ func TestWorstFindingGetsTheHeadline(t *testing.T) {
 	slices.Reverse(reversed)
 	var f engineStats
 	f.DiskFree = -1
-	if got := computeServerStatus(nil, nil, &f, 0, time.Now(), reversed); got.Sentence != "The worst." ||
-		!slices.Equal(got.Findings, want) {
-		t.Errorf("%+v", got)
+
+	got := computeServerStatus(nil, nil, &f, 0, time.Now(), reversed)
+	if got.Sentence != "The worst." {
+		t.Errorf("got the headline %q, want that of the worst finding", got.Sentence)
+	}
+	if !slices.Equal(got.Findings, want) {
+		t.Errorf("got the findings %+v, want %+v", got.Findings, want)
 	}
 }
