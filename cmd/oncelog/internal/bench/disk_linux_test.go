@@ -120,7 +120,7 @@ func BenchmarkSyncServer(b *testing.B) {
 	head := fmt.Appendf(nil, "POST / HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n", w.commonHeaders, len(value))
 	for b.Loop() {
 		if status, _, err := w.roundTrip(head, value); err != nil || status != http.StatusOK {
-			b.Fatal(status, err)
+			b.Fatalf("got status %d, %v; want 200", status, err)
 		}
 	}
 }
@@ -130,6 +130,7 @@ func BenchmarkFileServer(b *testing.B) {
 	path := newFile(b).Name()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, path) }))
 	defer s.Close()
+
 	const page = 1 << 20
 	b.SetBytes(page)
 
@@ -146,7 +147,7 @@ func BenchmarkFileServer(b *testing.B) {
 			b.Fatal(err)
 		}
 		if n, err := io.Copy(io.Discard, resp.Body); err != nil || n != page {
-			b.Fatal(n, err)
+			b.Fatalf("read %d bytes, %v; want %d", n, err, page)
 		}
 
 		resp.Body.Close()

@@ -24,7 +24,7 @@ func programPath(b *testing.B) string {
 	}
 	path := filepath.Join(b.TempDir(), "oncelog")
 	if out, err := exec.Command("go", "build", "-o", path, "../..").CombinedOutput(); err != nil {
-		b.Fatalf("%v: %s", err, out)
+		b.Fatalf("go build: %v\n%s", err, out)
 	}
 	return path
 }
@@ -36,33 +36,35 @@ func must(b *testing.B, err error) {
 	}
 }
 
-// process is a server with a data directory of its own, and one topic to append to.
-type process struct {
+// serverProcess is a running server with its own data directory and one topic to append to.
+type serverProcess struct {
 	Target
 	b         *testing.B
 	path, dir string
-	flags     []string // of serve
+	flags     []string // extra flags for oncelog serve
 	cmd       *exec.Cmd
 	started   time.Duration // how long the last start took
 }
 
-func newProcess(b *testing.B, path, dir string, flags ...string) *process {
+func startServer(b *testing.B, path, dir string, flags ...string) *serverProcess {
 	b.Helper()
-	p := &process{Target: Target{Topic: "appends", Partitions: 1}, b: b, path: path, dir: dir, flags: flags}
+	p := &serverProcess{Target: Target{Topic: "appends", Partitions: 1}, b: b, path: path, dir: dir, flags: flags}
 	b.Cleanup(p.kill)
+
 	p.start()
 	_, err := p.Client.CreateTopic(b.Context(), openapi.CreateTopicRequest{Name: p.Topic})
 	must(b, err)
 	return p
 }
 
-// start returns when the server is ready.
-func (p *process) start() {
+// start starts the server, and waits until it is ready.
+func (p *serverProcess) start() {
 	file := filepath.Join(p.b.TempDir(), "url")
 	p.cmd = exec.Command(p.path, "serve", "--data", p.dir, "--listen", "127.0.0.1:0", "--listen-file", file,
 		"--log-level", "error")
 	p.cmd.Args = append(p.cmd.Args, p.flags...)
 	p.cmd.Stderr, p.cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+
 	began := time.Now()
 	must(p.b, p.cmd.Start())
 
@@ -75,17 +77,17 @@ func (p *process) start() {
 			}
 		}
 	}
-	p.b.Fatal("the server is not ready")
+	p.b.Fatalf("the server is not ready after %v", requestTimeout)
 }
 
-func (p *process) kill() {
+func (p *serverProcess) kill() {
 	if p.cmd.Process != nil && p.cmd.Process.Kill() == nil {
 		_ = p.cmd.Wait() // it reports the kill
 	}
 }
 
-// busy returns the processor time that the server's threads have used.
-func (p *process) busy() (total time.Duration) {
+// cpuTime returns the processor time that the server's threads have used.
+func (p *serverProcess) cpuTime() (total time.Duration) {
 	files, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", p.cmd.Process.Pid))
 	must(p.b, err)
 	if len(files) == 0 {
@@ -102,8 +104,8 @@ func (p *process) busy() (total time.Duration) {
 	return total
 }
 
-// kib returns a figure of the server's memory.
-func (p *process) kib(name string) int64 {
+// memoryKiB returns a field of the server's /proc/PID/status, such as RssAnon, in KiB.
+func (p *serverProcess) memoryKiB(name string) int64 {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
 	must(p.b, err)
 	return parseLeadingInt(regexp.MustCompile(name + `:\s+(\d+)`).FindSubmatch(text)[1])

@@ -24,22 +24,24 @@ var (
 	followers = flag.Int("followers", 1000, "how many streams BenchmarkFollowers follows")
 )
 
-// BenchmarkManyStreams creates, writes, closes and reads streams of 20 records, and lets them expire. It compares the last
-// thousand to the first, and the memory after all of them to that after the first thousand. Run it with -benchtime 1x.
+// BenchmarkManyStreams creates, writes, closes and reads streams of 20 records, and lets them expire. It compares the
+// last thousand to the first, and the memory after all of them to that after the first thousand. Run it with
+// -benchtime 1x.
 func BenchmarkManyStreams(b *testing.B) {
 	const step = 1000
-	server := newProcess(b, programPath(b), b.TempDir(), "--stream-prefix", "chat.=5s")
+	server := startServer(b, programPath(b), b.TempDir(), "--stream-prefix", "chat.=5s")
 	writer, err := producer.New(server.URL, producer.WithLinger(0))
 	must(b, err)
 
 	type figures struct{ seconds, processor, serverKiB, clientKiB float64 }
 	measure := func(from int) (f figures) {
 		server.awaitExpiry()
-		began, busy := time.Now(), server.busy()
+		began, busy := time.Now(), server.cpuTime()
 		must(b, runStreams(b.Context(), writer, from, from+step))
 		f.seconds = time.Since(began).Seconds()
 		server.awaitExpiry()
-		f.processor, f.serverKiB, f.clientKiB = (server.busy() - busy).Seconds(), float64(server.kib("RssAnon")), liveKiB()
+		f.processor = (server.cpuTime() - busy).Seconds()
+		f.serverKiB, f.clientKiB = float64(server.memoryKiB("RssAnon")), liveKiB()
 		return f
 	}
 
@@ -47,6 +49,7 @@ func BenchmarkManyStreams(b *testing.B) {
 	must(b, runStreams(b.Context(), writer, step, *streams-step))
 	last := measure(*streams - step)
 	must(b, writer.Close(b.Context()))
+
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(step/last.seconds, "streams/s")
 	b.ReportMetric(last.seconds/first.seconds, "time-ratio")
@@ -57,7 +60,7 @@ func BenchmarkManyStreams(b *testing.B) {
 	b.ReportMetric(last.clientKiB/first.clientKiB, "client-memory-ratio")
 }
 
-// runStreams runs the streams with some numbers, many at once.
+// runStreams runs the streams with the numbers in [from, to), many at once.
 func runStreams(ctx context.Context, writer *producer.Producer, from, to int) error {
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(50)
@@ -67,11 +70,12 @@ func runStreams(ctx context.Context, writer *producer.Producer, from, to int) er
 	return work.Wait()
 }
 
-// runStream sends each record by itself, as the pieces of an answer come.
+// runStream sends each record separately, like the chunks of a streamed chat reply.
 func runStream(ctx context.Context, writer *producer.Producer, topic string) error {
 	const records = 20
 	for range records {
-		if _, err := writer.Send(ctx, producer.Record{Topic: topic, Value: []byte("a few words of an answer")}).Wait(ctx); err != nil {
+		record := producer.Record{Topic: topic, Value: []byte("a few words of an answer")}
+		if _, err := writer.Send(ctx, record).Wait(ctx); err != nil {
 			return err
 		}
 	}
@@ -81,20 +85,21 @@ func runStream(ctx context.Context, writer *producer.Producer, topic string) err
 	}
 	list, err := writer.Client().TopicRecords(ctx, topic, producer.Read{})
 	if err == nil && (len(list.Records) != records || !list.Closed) {
-		err = fmt.Errorf("topic %s has %d records; closed: %t", topic, len(list.Records), list.Closed)
+		err = fmt.Errorf("topic %s has %d records, closed: %t; want %d and closed",
+			topic, len(list.Records), list.Closed, records)
 	}
 	return err
 }
 
 // awaitExpiry returns when only the server's own topic is left.
-func (p *process) awaitExpiry() {
+func (p *serverProcess) awaitExpiry() {
 	for began := time.Now(); time.Since(began) < requestTimeout; time.Sleep(100 * time.Millisecond) {
 		list, err := p.Client.Topics(p.b.Context(), producer.Page{Limit: 2})
 		if must(p.b, err); len(list.Items) == 1 {
 			return
 		}
 	}
-	p.b.Fatal("the streams do not expire")
+	p.b.Fatalf("the streams have not expired after %v", requestTimeout)
 }
 
 // liveKiB returns the memory that this process uses, without garbage.
@@ -106,17 +111,17 @@ func liveKiB() float64 {
 	return float64(m.HeapAlloc+m.StackInuse) / 1024
 }
 
-// BenchmarkFollowers gives each of many streams a follower with an event stream, and one record a second. It measures the
-// time from the answer to an append until the follower has the record, which is 0 if the follower is first. Run it with
-// -benchtime 1x.
+// BenchmarkFollowers gives each of many streams a follower with an event stream, and one record a second. It measures
+// the time from the response to an append until the follower has the record, which is 0 if the follower is first. Run
+// it with -benchtime 1x.
 func BenchmarkFollowers(b *testing.B) {
 	const records = 10
-	server := newProcess(b, programPath(b), b.TempDir(), "--stream-prefix", "chat.")
+	server := startServer(b, programPath(b), b.TempDir(), "--stream-prefix", "chat.")
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: *followers}}
 	defer client.CloseIdleConnections()
 
-	sent, answered, arrived := make([]time.Time, *followers*records), make([]time.Time, *followers*records), make([]time.Time,
-		*followers*records)
+	total := *followers * records
+	sent, responded, arrived := make([]time.Time, total), make([]time.Time, total), make([]time.Time, total)
 	work, ctx := errgroup.WithContext(b.Context())
 	start := time.Now().Add(2 * time.Second) // when all followers are waiting
 	for n := range *followers {
@@ -124,13 +129,14 @@ func BenchmarkFollowers(b *testing.B) {
 		work.Go(func() error { return followToEnd(ctx, client, url, arrived[first:][:records]) })
 		work.Go(func() error {
 			for i := range records {
-				time.Sleep(time.Until(start.Add(time.Duration(i)*time.Second + time.Duration(n)*time.Second/time.Duration(*followers))))
+				stagger := time.Duration(n) * time.Second / time.Duration(*followers)
+				time.Sleep(time.Until(start.Add(time.Duration(i)*time.Second + stagger)))
 				sent[first+i] = time.Now()
-				resp, err := exchange(ctx, client, http.MethodPost, fmt.Sprint(url, "?close=", i == records-1), "piece")
+				resp, err := sendRequest(ctx, client, http.MethodPost, fmt.Sprint(url, "?close=", i == records-1), "piece")
 				if err != nil {
 					return err
 				}
-				answered[first+i] = time.Now()
+				responded[first+i] = time.Now()
 				if _, err = io.Copy(io.Discard, resp.Body); errors.Join(err, resp.Body.Close()) != nil {
 					return err
 				}
@@ -141,8 +147,9 @@ func BenchmarkFollowers(b *testing.B) {
 	}
 
 	must(b, work.Wait())
+
 	b.ReportMetric(0, "ns/op")
-	for name, from := range map[string][]time.Time{"answer": answered, "request": sent} {
+	for name, from := range map[string][]time.Time{"answer": responded, "request": sent} {
 		var delays []time.Duration
 		for i := range arrived {
 			delays = append(delays, max(arrived[i].Sub(from[i]), 0))
@@ -153,8 +160,8 @@ func BenchmarkFollowers(b *testing.B) {
 	}
 }
 
-// exchange sends a request, and fails unless it succeeds.
-func exchange(ctx context.Context, client *http.Client, method, url, body string) (*http.Response, error) {
+// sendRequest sends a request, and returns an error unless the status is 200.
+func sendRequest(ctx context.Context, client *http.Client, method, url, body string) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -169,7 +176,7 @@ func exchange(ctx context.Context, client *http.Client, method, url, body string
 
 // followToEnd notes when each record of a stream arrives.
 func followToEnd(ctx context.Context, client *http.Client, url string, arrived []time.Time) error {
-	resp, err := exchange(ctx, client, http.MethodGet, url+"?waitMs=60000", "")
+	resp, err := sendRequest(ctx, client, http.MethodGet, url+"?waitMs=60000", "")
 	if err != nil {
 		return err
 	}

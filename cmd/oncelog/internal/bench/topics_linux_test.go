@@ -24,26 +24,27 @@ func BenchmarkManyTopics(b *testing.B) {
 	b.Run("written", func(b *testing.B) { benchmarkManyTopics(b, path, true) })
 }
 
-// benchmarkManyTopics is for topics that have no records, or one record each, from a producer that is still live.
+// benchmarkManyTopics measures empty topics or, if written is set, topics with one record from a producer that is
+// still live.
 func benchmarkManyTopics(b *testing.B, path string, written bool) {
 	b.Helper()
 	const topics, rounds = 100_000, 4
 	dir := b.TempDir()
-	fill(b, dir, topics, written)
-	few, many := newProcess(b, path, b.TempDir()), newProcess(b, path, dir)
+	createTopics(b, dir, topics, written)
+	few, many := startServer(b, path, b.TempDir()), startServer(b, path, dir)
 	b.ReportMetric(many.started.Seconds(), "s/start")
 
 	const settle, idle = time.Second, 3 * time.Second
 	time.Sleep(settle)
-	before := many.busy()
+	before := many.cpuTime()
 	time.Sleep(idle)
-	b.ReportMetric(100*float64(many.busy()-before)/float64(idle), "%core-idle")
-	b.ReportMetric(float64(many.kib("RssAnon")-few.kib("RssAnon"))/topics, "KiB/topic")
-	b.ReportMetric(float64(many.kib("RssFile")-few.kib("RssFile"))/topics, "KiB-mapped/topic")
+	b.ReportMetric(100*float64(many.cpuTime()-before)/float64(idle), "%core-idle")
+	b.ReportMetric(float64(many.memoryKiB("RssAnon")-few.memoryKiB("RssAnon"))/topics, "KiB/topic")
+	b.ReportMetric(float64(many.memoryKiB("RssFile")-few.memoryKiB("RssFile"))/topics, "KiB-mapped/topic")
 
 	var rates [2]float64
 	for range rounds {
-		for i, p := range []*process{few, many} {
+		for i, p := range []*serverProcess{few, many} {
 			r, _, err := p.measureAppends(b.Context(),
 				&Load{Connections: 64, RecordBytes: 1 << 10, BatchRecords: 1, Duration: time.Second})
 			must(b, err)
@@ -51,19 +52,21 @@ func benchmarkManyTopics(b *testing.B, path string, written bool) {
 		}
 	}
 	b.ReportMetric(100*rates[1]/rates[0], "%appends")
+
 	many.kill()
 	many.start()
 	b.ReportMetric(many.started.Seconds(), "s/start-after-kill")
 	b.ReportMetric(0, "ns/op")
 }
 
-// fill makes a data directory with many topics. It uses the engine directly, which is quicker.
-func fill(b *testing.B, dir string, topics int, written bool) {
+// createTopics creates a data directory with many topics. It uses the engine directly, which is faster.
+func createTopics(b *testing.B, dir string, topics int, written bool) {
 	b.Helper()
 	s, err := bolt.Open(dir, bolt.Options{})
 	must(b, err)
 	id, err := s.InitProducer(b.Context(), "")
 	must(b, err)
+
 	var work errgroup.Group
 	work.SetLimit(500)
 

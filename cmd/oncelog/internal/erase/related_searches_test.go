@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestLanguageSpellings(t *testing.T) {
+func TestLocaleCaseVariants(t *testing.T) {
 	for text, want := range map[string][]string{
 		"Groß":       {"GROSS"},
 		"GROSS":      nil,
@@ -21,7 +21,7 @@ func TestLanguageSpellings(t *testing.T) {
 		"cus_17":     nil,
 	} {
 		if got := localeCaseVariants(text); !slices.Equal(got, want) {
-			t.Errorf("%s: %q, want %q", text, got, want)
+			t.Errorf("localeCaseVariants(%q) = %q, want %q", text, got, want)
 		}
 	}
 }

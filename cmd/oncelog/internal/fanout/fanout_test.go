@@ -22,23 +22,24 @@ func TestResultsKeepTheirOrder(t *testing.T) {
 			time.Sleep(time.Duration(len(items)-i) * time.Second)
 			return i, nil
 		})
+
 		if err != nil || !slices.Equal(got, items) {
-			t.Errorf("got %v, %v", got, err)
+			t.Errorf("Map = %v, %v; want %v", got, err, items)
 		}
 	})
 }
 
-func TestWidthItemsAreUnderWay(t *testing.T) {
+func TestWidthItemsRunConcurrently(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		err := Each(t.Context(), Numbers(2*Width+1), func(int) error { time.Sleep(time.Second); return nil })
 		if took := time.Since(began); err != nil || took != 3*time.Second {
-			t.Errorf("it took %v, and returned %v", took, err)
+			t.Errorf("Each took %v and returned %v, want 3s and no error", took, err)
 		}
 	})
 }
 
-func TestFailureLetsOthersFinishAndBeginsNoMore(t *testing.T) {
+func TestFailureLetsOthersFinishAndStartsNoMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		done, err := Map(t.Context(), Numbers(2*Width), func(i int) (bool, error) {
 			if time.Sleep(time.Second); i != 9 { // item 9 fails before item 5
@@ -49,20 +50,27 @@ func TestFailureLetsOthersFinishAndBeginsNoMore(t *testing.T) {
 			}
 			return true, nil
 		})
-		if err == nil || err.Error() != "item 5" || slices.Contains(done[:Width], false) || slices.Contains(done[Width:], true) {
-			t.Errorf("got %v, %v", done, err)
+
+		if err == nil || err.Error() != "item 5" {
+			t.Errorf("Map returned %v, want the error of item 5", err)
+		}
+		if slices.Contains(done[:Width], false) || slices.Contains(done[Width:], true) {
+			t.Errorf("finished items: %v, want exactly the first %d", done, Width)
 		}
 	})
 }
 
-func TestInterruptionBeginsNoMoreAndIsAnError(t *testing.T) {
+func TestCancellationStartsNoMoreAndIsAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
+
 		var begun atomic.Int64
 		err := Each(ctx, Numbers(2*Width), func(int) error { begun.Add(1); time.Sleep(time.Minute); return nil })
+
 		if !errors.Is(err, context.Canceled) || begun.Load() != Width {
-			t.Errorf("%d have begun, and it returned %v", begun.Load(), err)
+			t.Errorf("Each started %d items and returned %v, want %d items and context.Canceled",
+				begun.Load(), err, Width)
 		}
 	})
 }
@@ -82,11 +90,12 @@ func TestQuotaSlowsDownButDoesNotFail(t *testing.T) {
 		if err := Each(t.Context(), Numbers(3*Width), threeRequests); err != nil {
 			t.Error(err)
 		}
+
 		quota = rate.NewLimiter(0, 0)
 		began := time.Now()
-		if err := Each(t.Context(), Numbers(3*Width), threeRequests); !errors.Is(err, producer.CodeRateLimited) ||
-			time.Since(began) > time.Minute {
-			t.Errorf("with a quota that allows nothing: %v after %v", err, time.Since(began))
+		err := Each(t.Context(), Numbers(3*Width), threeRequests)
+		if took := time.Since(began); !errors.Is(err, producer.CodeRateLimited) || took > time.Minute {
+			t.Errorf("with a quota of zero, Each = %v after %v, want rate-limited within a minute", err, took)
 		}
 	})
 }

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestMemoryOfAHardenedService: systemd hides files in /proc from it (ProcSubset=pid). The server then took
-// the memory for unlimited, and clients without a token could fill it.
+// systemd hides files in /proc from a hardened service (ProcSubset=pid). If the server took the memory to be unlimited
+// there, clients without a token could fill it.
 func TestMemoryOfAHardenedService(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root can hide a file")
@@ -18,7 +18,7 @@ func TestMemoryOfAHardenedService(t *testing.T) {
 
 	limit := make(chan int64)
 	go func() {
-		runtime.LockOSThread() // for good: the file is hidden from this thread only
+		runtime.LockOSThread() // never unlocked, because the file is hidden from this thread only
 		if err := errors.Join(
 			syscall.Unshare(syscall.CLONE_NEWNS),
 			syscall.Mount("", "/", "", syscall.MS_PRIVATE|syscall.MS_REC, ""),
@@ -30,6 +30,6 @@ func TestMemoryOfAHardenedService(t *testing.T) {
 	}()
 
 	if got := <-limit; got < 64<<20 || got == math.MaxInt64 {
-		t.Errorf("the machine has %d bytes", got)
+		t.Errorf("machineMemory = %d, want a finite size of at least 64 MiB", got)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestCgroupMemory: the least limit on the way from the process's cgroup to the root counts.
+// The lowest limit on the path from the process's cgroup to the root applies.
 func TestCgroupMemory(t *testing.T) {
 	root := t.TempDir()
 	write := func(name, text string) {
@@ -36,16 +36,21 @@ func TestCgroupMemory(t *testing.T) {
 	write("fs/memory/memory.limit_in_bytes", "700\n") // of a container, which does not see its path
 
 	for cgroup, want := range map[string]int64{
-		"0::/\n": math.MaxInt64, "0::/system.slice/oncelog.service\n": 1000, "0::/system.slice\n": 1000,
-		"12:cpu:/x\n0::/other/deep\n": 500, "0::/../../other\n": 500, "1:cpu,memory:/other\n": math.MaxInt64, "": math.MaxInt64,
-		"4:memory:/host/path\n0::/\n": 700,
+		"0::/\n":                             math.MaxInt64,
+		"0::/system.slice/oncelog.service\n": 1000,
+		"0::/system.slice\n":                 1000,
+		"12:cpu:/x\n0::/other/deep\n":        500,
+		"0::/../../other\n":                  500,
+		"1:cpu,memory:/other\n":              math.MaxInt64,
+		"":                                   math.MaxInt64,
+		"4:memory:/host/path\n0::/\n":        700,
 	} {
 		if got := limit(cgroup); got != want {
-			t.Errorf("%q: %d, want %d", cgroup, got, want)
+			t.Errorf("the limit of cgroup %q is %d, want %d", cgroup, got, want)
 		}
 	}
 
 	if got := cgroupMemoryLimit(filepath.Join(root, "none"), root); got != math.MaxInt64 {
-		t.Errorf("without a file: %d", got)
+		t.Errorf("without a cgroup file, the limit is %d, want math.MaxInt64", got)
 	}
 }

@@ -24,9 +24,11 @@ func TestKeepServersOutConflictsWithBbolt(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	if KeepServersOut(f) {
 		t.Fatal("got the lock on a store that is open")
 	}
+
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +36,8 @@ func TestKeepServersOutConflictsWithBbolt(t *testing.T) {
 		t.Fatal("did not get the lock on a store that is closed")
 	}
 
-	if _, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Millisecond}); !errors.Is(err, berrors.ErrTimeout) {
+	_, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Millisecond})
+	if !errors.Is(err, berrors.ErrTimeout) {
 		t.Errorf("opening a locked store: got %v, want a timeout", err)
 	}
 }

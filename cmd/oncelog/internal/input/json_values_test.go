@@ -16,11 +16,11 @@ import (
 )
 
 // readInput returns the values of an input, each as key=value if it has a key, and its warnings.
-func readInput(t *testing.T, o Options, in io.Reader, most int) (values []string, warnings string, _ error) {
+func readInput(t *testing.T, o Options, in io.Reader, maxBytes int) (values []string, warnings string, _ error) {
 	t.Helper()
-	o.MaxBytes, o.Warn = most, func(text string) { warnings += text + "\n" }
-	for l := NewReader(in, o); ; {
-		switch r, err := l.Next(); {
+	o.MaxBytes, o.Warn = maxBytes, func(text string) { warnings += text + "\n" }
+	for reader := NewReader(in, o); ; {
+		switch r, err := reader.Next(); {
 		case err == io.EOF: //nolint:errorlint // an error that wraps it is a failure
 			return values, warnings, nil
 		case err != nil:
@@ -33,7 +33,7 @@ func readInput(t *testing.T, o Options, in io.Reader, most int) (values []string
 	}
 }
 
-func TestValuesHoweverTheyAreSpread(t *testing.T) {
+func TestValuesAreReadInAnyLayout(t *testing.T) {
 	t.Parallel()
 	for input, want := range map[string][]string{
 		"":     nil,
@@ -47,7 +47,7 @@ func TestValuesHoweverTheyAreSpread(t *testing.T) {
 		for form, saved := range testkit.SavedForms(input) {
 			got, warnings, err := readInput(t, Options{Format: Values}, strings.NewReader(saved), 100)
 			if err != nil || warnings != "" || !slices.Equal(got, want) {
-				t.Errorf("%q as %s: got %q, want %q: %s%v", input, form, got, want, warnings, err)
+				t.Errorf("%q as %s: got %q, warnings %q, error %v; want only %q", input, form, got, warnings, err, want)
 			}
 		}
 	}
@@ -77,14 +77,17 @@ func TestBadValuesNameTheirCause(t *testing.T) {
 		{`"` + strings.Repeat("x", 300_000), "line 1 has more than", 0},
 	} {
 		got, _, err := readInput(t, Options{Format: Values}, strings.NewReader(c.input), 100)
-		if err == nil || !strings.Contains(err.Error(), c.want) || len(got) != c.before {
-			t.Errorf("%s: %d values, want %d and %q: %v", testkit.Brief(c.input), len(got), c.before, c.want, err)
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got the error %v, want %q", testkit.Brief(c.input), err, c.want)
+		}
+		if len(got) != c.before {
+			t.Errorf("%s: got %d values before the error, want %d", testkit.Brief(c.input), len(got), c.before)
 		}
 	}
 
-	if got, _, err := readInput(t, Options{Format: Values, Grows: true}, strings.NewReader("{} 12"), 100); err == nil ||
-		len(got) != 1 {
-		t.Errorf("a number that may still grow: %q, %v", got, err)
+	got, _, err := readInput(t, Options{Format: Values, Grows: true}, strings.NewReader("{} 12"), 100)
+	if err == nil || len(got) != 1 {
+		t.Errorf("input that ends in a number that may still grow: got %q, %v; want one value and an error", got, err)
 	}
 }
 
@@ -101,7 +104,7 @@ func TestKeysAtAPointerChooseLinesOrValues(t *testing.T) {
 		{"each:/id", "{\"id\":1}{\"id\":2}\n", []string{`{"id":1}`, `{"id":2}`}},
 		{"each:/id", long, slices.Repeat([]string{`{"id":1}`}, 40_001)},
 		{"each:/0", "[[1],[2]]\n", []string{"[1]", "[2]"}},
-		// These work as lines, or are no JSON values either.
+		// These inputs are read as lines, because they work as lines or are not JSON values either.
 		{"each:/0", "[1,2]\n[3,4]\n", []string{"[1,2]", "[3,4]"}},
 		{"each:/0/id", "[{\"id\":1}]\n", []string{`[{"id":1}]`}},
 		{"each:/id", " {\"id\":1} \n[2]\n", []string{` {"id":1} `, "[2]"}},
@@ -116,8 +119,8 @@ func TestKeysAtAPointerChooseLinesOrValues(t *testing.T) {
 			got, warnings, err := readInput(t, Options{IdempotencyKeyAt: new(strings.TrimPrefix(c.from, "each:"))},
 				iotest.HalfReader(strings.NewReader(saved)), 100)
 			if err != nil || warnings != "" || !slices.Equal(got, c.want) {
-				t.Errorf("%s, %s as %s: got %.40q: %s%v",
-					c.from, testkit.Brief(c.input), form, got[:min(len(got), 3)], warnings, err)
+				t.Errorf("%s, %s as %s: got %.40q, warnings %q, error %v; want only %d values",
+					c.from, testkit.Brief(c.input), form, got[:min(len(got), 3)], warnings, err, len(c.want))
 			}
 		}
 	}
@@ -143,16 +146,20 @@ func TestProduceWarnsIfLinesAreNotRecords(t *testing.T) {
 		{Options{}, "{\"a\":\"x,\\\"\"}\n{\"a\":\"\"}\n", ""},
 	} {
 		got, warnings, err := readInput(t, c.flags, strings.NewReader(c.input), 100)
-		if err != nil || len(got) != strings.Count(c.input, "\n") || !strings.Contains(warnings, c.want) ||
-			strings.Count(warnings, "\n") != min(len(c.want), 1) {
-			t.Errorf("%q: %d records and %q, want %q: %v", c.input, len(got), warnings, c.want, err)
+		if lines := strings.Count(c.input, "\n"); err != nil || len(got) != lines {
+			t.Errorf("%q: got %d records, %v; want %d", c.input, len(got), err, lines)
+		}
+		wantWarnings := min(len(c.want), 1)
+		if !strings.Contains(warnings, c.want) || strings.Count(warnings, "\n") != wantWarnings {
+			t.Errorf("%q: got the warnings %q, want %d with %q", c.input, warnings, wantWarnings, c.want)
 		}
 	}
 }
 
 // FuzzValues compares the values with those that encoding/json finds.
 func FuzzValues(f *testing.F) {
-	for _, seed := range []string{"[\n {\"a\": [1, \"]\\\"\"]},\n null\n]\n", `{}{"a":1} 2 "x"`, "[1,]", "[[", "1,\"a\nb\"\n"} {
+	seeds := []string{"[\n {\"a\": [1, \"]\\\"\"]},\n null\n]\n", `{}{"a":1} 2 "x"`, "[1,]", "[[", "1,\"a\nb\"\n"}
+	for _, seed := range seeds {
 		f.Add(seed)
 	}
 
@@ -183,6 +190,7 @@ func FuzzValues(f *testing.F) {
 		if strings.Contains(input, textfile.BOM) {
 			return
 		}
+
 		for d := json.NewDecoder(strings.NewReader(input)); ; {
 			values := make([]json.RawMessage, 1)
 			if err := d.Decode(&values[0]); errors.Is(err, io.EOF) {
@@ -200,6 +208,7 @@ func FuzzValues(f *testing.F) {
 				want = append(want, compacted(value))
 			}
 		}
+
 		if !slices.Equal(got, want) {
 			t.Fatalf("got %q, want %q", got, want)
 		}

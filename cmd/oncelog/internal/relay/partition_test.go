@@ -28,6 +28,7 @@ func TestRecordsArriveUnchanged(t *testing.T) {
 	} {
 		records.Add(&r)
 	}
+
 	_, err := source.client.AppendBatch(t.Context(), topic, 0, nil, records.Encode().Bytes)
 	must(t, err)
 	time.Sleep(2 * time.Millisecond) // so that an arrival time of the target would differ
@@ -46,14 +47,14 @@ func TestRecordsArriveUnchanged(t *testing.T) {
 func TestSmallBatchesAreMerged(t *testing.T) {
 	t.Parallel()
 	source, target := newServers(t, 1)
-	values := numbered(30, 10)
+	values := numberedValues(30, 10)
 	for _, v := range values {
 		source.add(0, v)
 	}
 
 	relayAll(source, target)
 
-	target.expect(0, values...)
+	target.wantValues(0, values...)
 	batches, err := target.client.Batches(t.Context(), topic, 0, 0, 0)
 	must(t, err)
 	if len(batches.Items) != 1 {
@@ -66,7 +67,7 @@ func TestRestartsInsideASourceBatch(t *testing.T) {
 	t.Parallel()
 	source, target := newServers(t, 1)
 	target.createTopic(1, openapi.TopicConfig{MaxBatchBytes: new(int64(4096))})
-	values := numbered(20, 1000)
+	values := numberedValues(20, 1000)
 	source.add(0, values[:11]...)
 	source.add(0, values[11:]...)
 
@@ -92,14 +93,14 @@ func TestRestartsInsideASourceBatch(t *testing.T) {
 
 	target.intercept(nil)
 	relayAll(source, target)
-	target.expect(0, values...)
+	target.wantValues(0, values...)
 }
 
 func TestBacklogOfManyPagesAndPartitions(t *testing.T) {
 	t.Parallel()
 	const partitions = maxActivePartitions + 4
 	source, target := newServers(t, partitions)
-	large := numbered(4*pagesPerPermit+3, 300<<10)
+	large := numberedValues(4*pagesPerPermit+3, 300<<10)
 	for part := range slices.Chunk(large, 3) {
 		source.add(0, part...)
 	}
@@ -120,16 +121,16 @@ func TestBacklogOfManyPagesAndPartitions(t *testing.T) {
 	})
 	relayAll(source, target)
 
-	target.expect(0, large...)
+	target.wantValues(0, large...)
 	for p := 1; p < partitions; p++ {
-		target.expect(p, "a", "b")
+		target.wantValues(p, "a", "b")
 	}
 }
 
 func TestBatchesShrinkToAProxysLimit(t *testing.T) {
 	t.Parallel()
 	source, target := newServers(t, 1)
-	values := numbered(100, 1000)
+	values := numberedValues(100, 1000)
 	source.add(0, values...)
 	target.intercept(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
 		if r.ContentLength > 20_000 {
@@ -141,7 +142,7 @@ func TestBatchesShrinkToAProxysLimit(t *testing.T) {
 
 	relayAll(source, target)
 
-	target.expect(0, values...)
+	target.wantValues(0, values...)
 }
 
 func TestRecordThatIsTooLargeStopsTheRelay(t *testing.T) {
@@ -151,14 +152,15 @@ func TestRecordThatIsTooLargeStopsTheRelay(t *testing.T) {
 	large := strings.Repeat("x", 2000)
 	source.add(0, "before", large, "after")
 
-	startRelay(source, target).expectFailure("too large", "oncelog topic update orders --max-batch-bytes 2104 --url TARGET")
-	target.expect(0, "before")
+	startRelay(source, target).
+		expectFailure("too large", "oncelog topic update orders --max-batch-bytes 2104 --url TARGET")
+	target.wantValues(0, "before")
 
 	raised := openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: new(int64(2104))}}
 	_, err := target.client.UpdateTopic(t.Context(), topic, raised, nil)
 	must(t, err)
 	relayAll(source, target)
-	target.expect(0, "before", large, "after")
+	target.wantValues(0, "before", large, "after")
 }
 
 // A server stores a webhook whose body just fits, and adds a key and headers.
@@ -174,7 +176,7 @@ func TestOnlyTheValueOfALargeRecordMustFit(t *testing.T) {
 
 	relayAll(source, target)
 
-	target.expect(0, value)
+	target.wantValues(0, value)
 }
 
 func TestErasedRecordsAreLeftOut(t *testing.T) {
@@ -188,5 +190,5 @@ func TestErasedRecordsAreLeftOut(t *testing.T) {
 	source.add(0, "c")
 	relayAll(source, target)
 
-	target.expect(0, "a", "b", "c")
+	target.wantValues(0, "a", "b", "c")
 }

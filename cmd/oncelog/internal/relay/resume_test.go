@@ -19,8 +19,8 @@ func TestFirstRunBeginsAtTheEarliestRecord(t *testing.T) {
 	source.add(1, "b") // the consumer has a position there, but the target no bookmark
 	relayAll(source, target)
 
-	target.expect(0, "a")
-	target.expect(1, "b")
+	target.wantValues(0, "a")
+	target.wantValues(1, "b")
 }
 
 func TestConsumerNeverOverridesAUsableBookmark(t *testing.T) {
@@ -36,8 +36,8 @@ func TestConsumerNeverOverridesAUsableBookmark(t *testing.T) {
 	source.seek(1, 0)
 	relayAll(source, target, fromConsumer)
 
-	target.expect(0, "a", "b")
-	target.expect(1, "c", "d")
+	target.wantValues(0, "a", "b")
+	target.wantValues(1, "c", "d")
 }
 
 func TestOldRecordsAreLeftOutOnlyOnRequest(t *testing.T) {
@@ -46,11 +46,11 @@ func TestOldRecordsAreLeftOutOnlyOnRequest(t *testing.T) {
 	source.add(0, "old", "new")
 	source.seek(0, 1)
 
-	startRelay(source, target).expectFailure("is at offset 1", "--from-consumer")
-	target.expect(0)
+	startRelay(source, target).wantFailure("is at offset 1", "--from-consumer")
+	target.wantValues(0)
 
 	relayAll(source, target, fromConsumer)
-	target.expect(0, "new")
+	target.wantValues(0, "new")
 }
 
 func TestStopsIfTheTargetHasForgottenTheName(t *testing.T) {
@@ -62,13 +62,13 @@ func TestStopsIfTheTargetHasForgottenTheName(t *testing.T) {
 	eventually(t, "the consumer has no lag", func() bool { return source.lag() == 0 })
 
 	must(t, target.client.DeleteProducer(t.Context(), name))
-	r.expectFailure("may have forgotten the name")
+	r.wantFailure("may have forgotten the name")
 	source.add(0, "b")
-	startRelay(source, target).expectFailure("may have forgotten the name")
-	target.expect(0, "a")
+	startRelay(source, target).wantFailure("may have forgotten the name")
+	target.wantValues(0, "a")
 
 	relayAll(source, target, fromConsumer)
-	target.expect(0, "a", "b")
+	target.wantValues(0, "a", "b")
 }
 
 func TestStopsAtDeletedRecords(t *testing.T) {
@@ -77,21 +77,22 @@ func TestStopsAtDeletedRecords(t *testing.T) {
 	source.add(0, "a")
 	source.add(1, "c")
 	relayAll(source, target)
+
 	source.add(0, "deleted", "deleted", "b")
 	source.trim(0, 3)
 	source.add(1, "d")
 	source.trim(1, 1) // only what the target has
 
-	startRelay(source, target, fromConsumer).expectFailure("orders/0: SOURCE has deleted the offsets 1 to 2")
+	startRelay(source, target, fromConsumer).wantFailure("orders/0: SOURCE has deleted the offsets 1 to 2")
 	r := startRelay(source, target)
-	r.expectFailure("orders/0: SOURCE has deleted the offsets 1 to 2")
+	r.wantFailure("orders/0: SOURCE has deleted the offsets 1 to 2")
 	r.followAdvice(source)
-	startRelay(source, target).expectFailure("has deleted", "--from-consumer")
-	target.expect(0, "a")
+	startRelay(source, target).wantFailure("has deleted", "--from-consumer")
+	target.wantValues(0, "a")
 
 	relayAll(source, target, fromConsumer)
-	target.expect(0, "a", "b")
-	target.expect(1, "c", "d")
+	target.wantValues(0, "a", "b")
+	target.wantValues(1, "c", "d")
 }
 
 func TestStopsAtDeletedRecordsOfAPartitionWithoutBookmark(t *testing.T) {
@@ -106,12 +107,12 @@ func TestStopsAtDeletedRecordsOfAPartitionWithoutBookmark(t *testing.T) {
 		source.trim(partition, 1)
 	}
 	r := startRelay(source, target)
-	r.expectFailure("orders/1: SOURCE has deleted the offsets 0 to 0", "orders/2: SOURCE has deleted the offsets 0 to 0")
+	r.wantFailure("orders/1: SOURCE has deleted the offsets 0 to 0", "orders/2: SOURCE has deleted the offsets 0 to 0")
 
 	r.followAdvice(source)
 	relayAll(source, target, fromConsumer)
-	target.expect(1, "b")
-	target.expect(2, "b")
+	target.wantValues(1, "b")
+	target.wantValues(2, "b")
 }
 
 func TestStopsAfterARollbackOfTheSource(t *testing.T) {
@@ -123,18 +124,18 @@ func TestStopsAfterARollbackOfTheSource(t *testing.T) {
 	rollBack := source.saveDisk()
 	source.add(0, "lost")
 	running := startRelay(source, target)
-	target.expect(0, "a", "b", "lost")
+	target.wantValues(0, "a", "b", "lost")
 
 	time.Sleep(2 * time.Millisecond) // so that the next records arrive later
 	rollBack()
-	running.expectFailure("SOURCE has lost records")
+	running.wantFailure("SOURCE has lost records")
 	source.add(0, "c", "d")
 	r := startRelay(source, target, fromConsumer)
-	r.expectFailure("SOURCE has lost records", "--to 2 ")
+	r.wantFailure("SOURCE has lost records", "--to 2 ")
 
 	r.followAdvice(source)
 	relayAll(source, target, fromConsumer)
-	target.expect(0, "a", "b", "lost", "c", "d")
+	target.wantValues(0, "a", "b", "lost", "c", "d")
 }
 
 func TestRolledBackTargetGetsItsRecordsAgain(t *testing.T) {
@@ -152,11 +153,11 @@ func TestRolledBackTargetGetsItsRecordsAgain(t *testing.T) {
 
 			rollBack()
 			if when == "while idle" {
-				target.expect(0, "a", "b")
+				target.wantValues(0, "a", "b")
 			}
 			source.add(0, "c")
 
-			target.expect(0, "a", "b", "c")
+			target.wantValues(0, "a", "b", "c")
 			r.stop()
 		})
 	}
@@ -167,15 +168,16 @@ func TestNameOfAnotherSourceIsRefusedWithoutFencingItsRelay(t *testing.T) {
 	source, target := newServers(t, 1)
 	source.add(0, "a")
 	rightful := startRelay(source, target)
-	target.expect(0, "a")
+	target.wantValues(0, "a")
+
 	other := newTestServer(t)
 	other.createTopic(1, openapi.TopicConfig{})
 	other.add(0, "x", "y")
 
-	startRelay(other, target, fromConsumer).expectFailure("belongs to another source")
+	startRelay(other, target, fromConsumer).wantFailure("belongs to another source")
 
 	source.add(0, "b")
-	target.expect(0, "a", "b")
+	target.wantValues(0, "a", "b")
 	rightful.stop()
 }
 
@@ -196,8 +198,8 @@ func TestNameOfAnotherProgramIsRefused(t *testing.T) {
 		})
 		must(t, err)
 
-		startRelay(source, target).expectFailure(want, "another --name")
+		startRelay(source, target).wantFailure(want, "another --name")
 
-		target.expect(0, "imported")
+		target.wantValues(0, "imported")
 	}
 }

@@ -19,8 +19,8 @@ func TestFollowsAndShowsItsLag(t *testing.T) {
 
 	source.add(0, "a")
 	source.add(1, "b")
-	target.expect(0, "a")
-	target.expect(1, "b")
+	target.wantValues(0, "a")
+	target.wantValues(1, "b")
 	eventually(t, "the consumer has no lag", func() bool { return source.lag() == 0 })
 	r.awaitOutput("2 relayed so far")
 
@@ -36,6 +36,7 @@ func TestStopWaitsForTheAppendInFlightAndCommits(t *testing.T) {
 	t.Parallel()
 	source, target := newServers(t, 1)
 	source.add(0, "a")
+
 	arrived, proceed := make(chan struct{}), make(chan struct{})
 	target.intercept(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
 		if isAppend(r) {
@@ -51,7 +52,7 @@ func TestStopWaitsForTheAppendInFlightAndCommits(t *testing.T) {
 	close(proceed)
 	r.stop()
 
-	target.expect(0, "a")
+	target.wantValues(0, "a")
 	if lag := source.lag(); lag != 0 {
 		t.Errorf("the consumer's lag is %d, want 0", lag)
 	}
@@ -84,14 +85,14 @@ func TestFollowsAddedPartitions(t *testing.T) {
 	source, target := newServers(t, 1)
 	source.add(0, "a")
 	startRelay(source, target)
-	target.expect(0, "a")
+	target.wantValues(0, "a")
 
 	source.setPartitions(2)
 	source.add(1, "b")
 	source.add(0, "c")
 
-	target.expect(1, "b")
-	target.expect(0, "a", "c")
+	target.wantValues(1, "b")
+	target.wantValues(0, "a", "c")
 }
 
 func TestClaimsItsNameAgainAndWarnsOnceOfMorePartitions(t *testing.T) {
@@ -107,7 +108,7 @@ func TestClaimsItsNameAgainAndWarnsOnceOfMorePartitions(t *testing.T) {
 	})
 	source.add(0, "b")
 
-	target.expect(0, "a", "b")
+	target.wantValues(0, "a", "b")
 	if n := strings.Count(r.output(), "keys are placed differently"); n != 1 {
 		t.Errorf("the relay has warned %d times, want once", n)
 	}
@@ -129,8 +130,8 @@ func TestWaitsOutOutages(t *testing.T) {
 			r.awaitOutput("requests to " + side + " keep failing")
 			failing.intercept(nil)
 
-			target.expect(0, "a")
-			target.expect(1, "b")
+			target.wantValues(0, "a")
+			target.wantValues(1, "b")
 			r.awaitOutput("requests to " + side + " succeed again")
 			if n := strings.Count(r.output(), "keep failing"); n != 1 {
 				t.Errorf("the relay has logged %d outages, want 1", n)
@@ -154,10 +155,10 @@ func TestLostResponsesRepeatNothing(t *testing.T) {
 	})
 
 	startRelay(source, target)
-	target.expect(0, "a")
+	target.wantValues(0, "a")
 	source.add(0, "b")
 
-	target.expect(0, "a", "b")
+	target.wantValues(0, "a", "b")
 }
 
 func TestSharesATopicWithOtherRelaysAndWriters(t *testing.T) {
@@ -169,13 +170,13 @@ func TestSharesATopicWithOtherRelaysAndWriters(t *testing.T) {
 	startRelay(second, target, func(c *Config, _ *intervals) { c.Name = "other" })
 
 	first.add(0, "a")
-	target.expect(0, "a")
+	target.wantValues(0, "a")
 	second.add(0, "b")
-	target.expect(0, "a", "b")
+	target.wantValues(0, "a", "b")
 	target.add(0, "c")
 	first.add(0, "d")
 
-	target.expect(0, "a", "b", "c", "d")
+	target.wantValues(0, "a", "b", "c", "d")
 }
 
 func TestSecondRelayFencesTheFirst(t *testing.T) {
@@ -186,17 +187,17 @@ func TestSecondRelayFencesTheFirst(t *testing.T) {
 			source, target := newServers(t, 1)
 			source.add(0, "a")
 			first := startRelay(source, target, func(_ *Config, every *intervals) { every.check = check })
-			target.expect(0, "a")
+			target.wantValues(0, "a")
 
 			second := startRelay(source, target)
 			second.awaitOutput("relaying")
 			if when == "while idle" {
-				first.expectFailure("fenced")
+				first.wantFailure("fenced")
 			}
 			source.add(0, "b")
 
-			first.expectFailure("fenced")
-			target.expect(0, "a", "b")
+			first.wantFailure("fenced")
+			target.wantValues(0, "a", "b")
 			second.stop()
 		})
 	}
@@ -206,16 +207,16 @@ func TestRefusesWhatItCannotRelay(t *testing.T) {
 	t.Parallel()
 	source, target := newServers(t, 1)
 
-	startRelay(source, source).expectFailure("both URLs lead to the same server")
-	startRelay(target, source).expectFailure("SOURCE", "unknown-topic")
+	startRelay(source, source).wantFailure("both URLs lead to the same server")
+	startRelay(target, source).wantFailure("SOURCE", "unknown-topic")
 
 	target.intercept(func(w http.ResponseWriter, r *http.Request, _ http.Handler) { http.NotFound(w, r) })
-	startRelay(source, target).expectFailure("TARGET", "not from an oncelog server")
+	startRelay(source, target).wantFailure("TARGET", "not from an oncelog server")
 
 	target.intercept(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
 		response := httptest.NewRecorder()
 		server.ServeHTTP(response, r)
 		_, _ = w.Write([]byte(strings.Replace(response.Body.String(), `"bookmarks"`, `"other"`, 1)))
 	})
-	startRelay(source, target).expectFailure("TARGET does not store bookmarks")
+	startRelay(source, target).wantFailure("TARGET does not store bookmarks")
 }

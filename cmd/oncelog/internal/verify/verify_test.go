@@ -18,24 +18,24 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-func TestWhatIsWhole(t *testing.T) {
-	w := newWorld(t)
+func TestIntactPartitionsHaveNoProblems(t *testing.T) {
+	f := newFixture(t)
 	for n, want := range []Result{
 		{EarliestOffset: 0, NextOffset: 130, Batches: 65, Records: 130, Producers: 2, Expired: 1},
 		{EarliestOffset: 21, NextOffset: 130, Records: 109, Producers: 1, Older: 1, Expired: 1},
 		{},
 		{EarliestOffset: 3, NextOffset: 3, Older: 1},
 	} {
-		got := *w.verify(n)
+		got := *f.verify(n)
 		if n < 2 && got.Snapshots < 2 {
-			t.Errorf("partition %d: %+v", n, got)
+			t.Errorf("partition %d: got %+v, want at least 2 snapshots", n, got)
 		}
 
 		want.Topic, want.Partition, want.Problems = "t", n, []string{}
 		want.Snapshots = got.Snapshots
 		if n < 2 {
 			if got.Bytes < 40*got.Batches || got.Segments < 2 {
-				t.Errorf("partition %d: %+v", n, got)
+				t.Errorf("partition %d: got %+v, want at least 40 bytes per batch and 2 segments", n, got)
 			}
 			want.Bytes, want.Segments = got.Bytes, got.Segments
 		}
@@ -49,14 +49,14 @@ func TestWhatIsWhole(t *testing.T) {
 	}
 }
 
-// tamper is a proxy that changes answers.
-type tamper struct {
-	path string // suffix of the paths whose answers it changes
+// tamperingTransport is a transport that changes responses.
+type tamperingTransport struct {
+	path string // suffix of the paths whose responses it changes
 	with func(body []byte) []byte
-	done bool
+	done bool // a response has been changed
 }
 
-func (c *tamper) RoundTrip(r *http.Request) (*http.Response, error) {
+func (c *tamperingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := http.DefaultTransport.RoundTrip(r)
 	if err != nil || !strings.HasSuffix(r.URL.Path, c.path) {
 		return resp, err
@@ -75,8 +75,8 @@ func (c *tamper) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// items changes the items of a list in JSON.
-func items(change func(items []any) []any) func([]byte) []byte {
+// editItems returns a function that changes the items of a JSON list response.
+func editItems(change func(items []any) []any) func([]byte) []byte {
 	return func(body []byte) []byte {
 		var list map[string]any
 		d := json.NewDecoder(bytes.NewReader(body))
@@ -93,34 +93,36 @@ func items(change func(items []any) []any) func([]byte) []byte {
 	}
 }
 
-// set changes a member of the i-th item.
-func set(i int, member string, value any) func([]byte) []byte {
-	return items(func(items []any) []any {
+// setField returns a function that sets a field of the i-th item.
+func setField(i int, field string, value any) func([]byte) []byte {
+	return editItems(func(items []any) []any {
 		if i < len(items) {
-			items[i].(map[string]any)[member] = value
+			items[i].(map[string]any)[field] = value
 		}
 		return items
 	})
 }
 
-// TestWhatIsNot checks that each kind of fault is found.
-func TestWhatIsNot(t *testing.T) {
-	w := newWorld(t)
+// TestTamperedResponsesAreReported checks that verify reports each kind of inconsistency in the server's responses.
+func TestTamperedResponsesAreReported(t *testing.T) {
+	f := newFixture(t)
 	const headers, bodies = "/t/partitions/0/batches", "/t/partitions/0/records"
 	for name, tc := range map[string]struct {
 		path, want string
 		with       func([]byte) []byte
 	}{
 		"a batch is missing": {
-			headers, "does not match its header", items(func(l []any) []any { return append(l[:3:3], l[4:]...) }),
+			headers, "does not match its header", editItems(func(l []any) []any { return append(l[:3:3], l[4:]...) }),
 		},
-		"the end is missing":           {headers, "no batch at offset", items(func([]any) []any { return nil })},
-		"a gap in the offsets":         {headers, "a batch starts at offset", set(4, "baseOffset", 9)},
-		"another length":               {headers, "does not match its header", set(4, "bytes", 1)},
-		"another checksum in a header": {headers, "does not match its header", set(4, "crc", "00000000")},
-		"a sequence twice":             {headers, "does not follow the producer's previous batch (reused)", set(6, "baseSeq", 0)},
-		"a sequence left out":          {headers, "(out-of-order)", set(6, "baseSeq", 100)},
-		"an epoch that comes back":     {headers, "(fenced)", set(5, "epoch", 0)},
+		"the end is missing":           {headers, "no batch at offset", editItems(func([]any) []any { return nil })},
+		"a gap in the offsets":         {headers, "a batch starts at offset", setField(4, "baseOffset", 9)},
+		"another length":               {headers, "does not match its header", setField(4, "bytes", 1)},
+		"another checksum in a header": {headers, "does not match its header", setField(4, "crc", "00000000")},
+		"a sequence twice": {
+			headers, "does not follow the producer's previous batch (reused)", setField(6, "baseSeq", 0),
+		},
+		"a sequence left out":      {headers, "(out-of-order)", setField(6, "baseSeq", 100)},
+		"an epoch that comes back": {headers, "(fenced)", setField(5, "epoch", 0)},
 		"a flipped bit": {
 			bodies, "fails its CRC32C", func(b []byte) []byte { b = bytes.Clone(b); b[40] ^= 4; return b },
 		},
@@ -129,17 +131,18 @@ func TestWhatIsNot(t *testing.T) {
 				[]byte(`"segments":[{"baseOffset":0,"nextOffset":1`), 1)
 		}},
 		"a snapshot that differs": {
-			"/verify", "snapshot at offset", func([]byte) []byte { return []byte(`{"match":false,"differences":["producer 7"]}`) },
+			"/verify", "snapshot at offset",
+			func([]byte) []byte { return []byte(`{"match":false,"differences":["producer 7"]}`) },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := &tamper{path: tc.path, with: tc.with}
-			r := w.verify(0, producer.WithTransport(c))
+			c := &tamperingTransport{path: tc.path, with: tc.with}
+			r := f.verify(0, producer.WithTransport(c))
 			if !c.done {
-				t.Fatal("nothing was changed")
+				t.Fatal("the test did not change any response")
 			}
 			if len(r.Problems) == 0 || !strings.Contains(strings.Join(r.Problems, "\n"), tc.want) {
-				t.Errorf("found %q, want %q", r.Problems, tc.want)
+				t.Errorf("got the problems %q, want %q", r.Problems, tc.want)
 			}
 		})
 	}
@@ -148,14 +151,16 @@ func TestWhatIsNot(t *testing.T) {
 // TestDamagedBatchIsNamed checks that a batch that the server reports as damaged is a problem,
 // and that the rest of the partition is still verified.
 func TestDamagedBatchIsNamed(t *testing.T) {
-	w := newWorld(t)
+	f := newFixture(t)
 	broken := roundTripper(func(r *http.Request) (*http.Response, error) {
 		if strings.HasSuffix(r.URL.Path, "/records") && r.URL.Query().Get("offset") == "0" {
 			rec := httptest.NewRecorder()
 			rec.Header().Set("Content-Type", "application/problem+json")
 			rec.WriteHeader(http.StatusInternalServerError)
 			fmt.Fprint(rec,
-				`{"type":"/problems/records-damaged","title":"t","status":500,"detail":"the batch at offset 0 is damaged","instance":"/","code":"records-damaged","retryable":false,"outcome":"not-applied","requestId":"r"}`)
+				`{"type":"/problems/records-damaged","title":"t","status":500,`+
+					`"detail":"the batch at offset 0 is damaged","instance":"/","code":"records-damaged",`+
+					`"retryable":false,"outcome":"not-applied","requestId":"r"}`)
 			resp := rec.Result()
 			resp.Request = r
 			return resp, nil
@@ -163,10 +168,12 @@ func TestDamagedBatchIsNamed(t *testing.T) {
 		return http.DefaultTransport.RoundTrip(r)
 	})
 
-	r := w.verify(0, producer.WithTransport(broken))
-	if len(r.Problems) != 2 || !strings.Contains(r.Problems[0], "the batch at offset 0 is damaged") ||
-		r.NextOffset != 130 || r.Batches != 64 {
-		t.Errorf("%+v", r)
+	r := f.verify(0, producer.WithTransport(broken))
+	if len(r.Problems) != 2 || !strings.Contains(r.Problems[0], "the batch at offset 0 is damaged") {
+		t.Errorf("got the problems %q, want 2, with the damaged batch first", r.Problems)
+	}
+	if r.NextOffset != 130 || r.Batches != 64 {
+		t.Errorf("verified %d batches up to offset %d, want 64 up to 130", r.Batches, r.NextOffset)
 	}
 }
 
@@ -174,43 +181,44 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// TestWhileAppending checks that appends during a verification are no problem: a producer stores
-// records before each of its requests.
-func TestWhileAppending(t *testing.T) {
-	w := newWorld(t)
+// TestAppendsDuringVerificationAreNotProblems checks that appends during a verification are no problem: a producer
+// stores records before each of its requests.
+func TestAppendsDuringVerificationAreNotProblems(t *testing.T) {
+	f := newFixture(t)
 	requests := int64(0)
-	r := w.verify(0, producer.WithTransport(roundTripper(func(r *http.Request) (*http.Response, error) {
-		w.append(0, 0, 10, 2*requests, 2)
+	r := f.verify(0, producer.WithTransport(roundTripper(func(r *http.Request) (*http.Response, error) {
+		f.append(0, 0, 10, 2*requests, 2)
 		requests++
 		return http.DefaultTransport.RoundTrip(r)
 	})))
 	if len(r.Problems) > 0 || r.NextOffset < 130 || requests < 5 {
-		t.Errorf("%d requests: %+v", requests, r)
+		t.Errorf("after %d requests, got %+v; want at least 5 requests, no problems and a next offset of 130 or more",
+			requests, r)
 	}
 }
 
 // TestReplacedWhileVerifying checks that a verification ends if the topic is replaced by one with fewer
 // records.
 func TestReplacedWhileVerifying(t *testing.T) {
-	w := newWorld(t)
+	f := newFixture(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 
 	requests := 0
-	c, err := producer.NewClient(w.url, producer.WithTransport(roundTripper(func(r *http.Request) (*http.Response, error) {
+	c, err := producer.NewClient(f.url, producer.WithTransport(roundTripper(func(r *http.Request) (*http.Response, error) {
 		switch requests++; requests {
 		case 2:
-			must(t, w.store.DeleteTopic(ctx, "t"))
-			_, err := w.store.CreateTopic(ctx, "t", 1, store.DefaultConfig())
+			must(t, f.store.DeleteTopic(ctx, "t"))
+			_, err := f.store.CreateTopic(ctx, "t", 1, store.DefaultConfig())
 			must(t, err)
 		case 20:
 			cancel()
 		}
 		return http.DefaultTransport.RoundTrip(r)
 	})))
-
 	must(t, err)
+
 	if r, err := Partition(ctx, c, "t", 0, func(_, _ int64) {}); !errors.Is(err, producer.CodeOffsetOutOfRange) {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("Partition = %+v, %v; want offset-out-of-range", r, err)
 	}
 }
