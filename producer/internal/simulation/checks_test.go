@@ -8,11 +8,12 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// check compares what is stored with what everybody has seen. All work is done by now.
+// check compares what is stored with what the producer, the read loops and the consumers have seen. All work must be
+// done.
 func (w *world) check() {
 	w.readLog()
 	defer w.checkStories() // last, because a lost record often has a wrong story too
-	results, letters := w.read(resultTopic, 0, 0), w.readLetters()
+	results, letters := w.read(resultTopic, 0, 0), w.readDeadLetters()
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -22,16 +23,17 @@ func (w *world) check() {
 		l.check()
 	}
 	for _, r := range w.readers {
-		r.checkEndings(letters[r])
+		r.checkRecordOutcomes(letters[r])
 		r.checkKeyOrder()
 		if r.name == transformName {
-			r.checkResults(count(results), letters[r])
+			r.checkResults(countRecords(results), letters[r])
 			r.checkResultOrder(results)
 		}
 	}
 }
 
-func count(records []*record) map[*record]int {
+// countRecords returns how often each record occurs.
+func countRecords(records []*record) map[*record]int {
 	times := map[*record]int{}
 	for _, rec := range records {
 		times[rec]++
@@ -58,7 +60,8 @@ func (w *world) checkLog() {
 	}
 }
 
-// checkProducer expects all that the producer has said to be true, and no record to have failed because of another.
+// checkProducer expects every outcome that the producer has reported to be true, and no record to have failed because
+// of another.
 func (w *world) checkProducer() {
 	for _, rec := range w.records {
 		offset := int64(slices.Index(w.log[rec.partition], rec))
@@ -69,44 +72,46 @@ func (w *world) checkProducer() {
 		case rec.err == nil && rec.ack.Offset >= 0 && rec.ack.Offset != offset:
 			w.failf("%v was confirmed with offset %d, but is stored at %d", rec, rec.ack.Offset, offset)
 		case producer.OutcomeOf(rec.err) == openapi.NotApplied && offset >= 0:
-			w.failf("%v is stored, although the producer said: %v", rec, rec.err)
+			w.failf("%v is stored, but the producer reported it as not applied: %v", rec, rec.err)
 		case rec.err != nil && !rec.mayFail():
-			w.failf("%v has failed through no fault of its own: %v", rec, rec.err)
+			w.failf("%v failed without a valid cause: %v", rec, rec.err)
 		}
 	}
 }
 
-// mayFail reports whether the producer has had cause for the record's error. After a lost answer, a server that has lost
-// track of the producer cannot say whether it has stored a batch.
+// mayFail reports whether the record's error has a valid cause. After a lost response, a server that has forgotten the
+// producer cannot say whether it has stored a batch.
 func (r *record) mayFail() bool {
-	return r.nature == oversized || errors.Is(r.err, producer.CodeDeliveryTimeout) ||
+	return r.kind == oversized || errors.Is(r.err, producer.CodeDeliveryTimeout) ||
 		r.producerForgotten && errors.Is(r.err, producer.CodeUndecided)
 }
 
-// checkEndings expects each record to be handled, in exactly one letter, or skipped for a cause that the test has made.
-func (r *reader) checkEndings(letters map[*record]int) {
+// checkRecordOutcomes expects each record to be handled, in exactly one dead letter, or skipped for a cause that the
+// test has made.
+func (r *reader) checkRecordOutcomes(letters map[*record]int) {
 	for _, rec := range r.w.stored() {
 		switch h, n := r.history(rec), letters[rec]; {
 		case n > 1+h.replays:
-			r.w.failf("%s: %v has %d letters", r.name, rec, n)
+			r.w.failf("%s: %v has %d dead letters, want at most %d", r.name, rec, n, 1+h.replays)
 		case n > 0 && h.failures == 0:
-			r.w.failf("%s: %v has a letter, but has never failed", r.name, rec)
-		case n > 0 || h.excused:
+			r.w.failf("%s: %v has a dead letter, but has never failed", r.name, rec)
+		case n > 0 || h.maySkip:
 		case h.firstSuccess == 0:
-			r.w.failf("%s: %v is lost: it was not handled, and has no letter", r.name, rec)
+			r.w.failf("%s: %v is lost: it was not handled, and has no dead letter", r.name, rec)
 		case h.lastSuccess < h.lastRewind:
 			r.w.failf("%s: %v was not handled again after a seek", r.name, rec)
 		}
 	}
 }
 
-// checkKeyOrder expects a record's first call to wait until the record before it with the same key is handled or given up.
+// checkKeyOrder expects a record's first call to wait until the record before it with the same key is handled or given
+// up.
 func (r *reader) checkKeyOrder() {
 	for _, records := range r.w.log {
 		latest := map[int]*record{} // by key
 		for _, rec := range records {
 			h, previous := r.history(rec), latest[rec.key]
-			if h.excused || h.firstCall == 0 {
+			if h.maySkip || h.firstCall == 0 {
 				continue
 			}
 			if latest[rec.key] = rec; previous == nil {
@@ -119,20 +124,22 @@ func (r *reader) checkKeyOrder() {
 	}
 }
 
-// checkResults expects each record to have either all its results or a letter, and that once.
+// checkResults expects each record to have either all its results or a dead letter, exactly once.
 func (r *reader) checkResults(results, letters map[*record]int) {
 	for _, rec := range r.w.stored() {
 		h, n := r.history(rec), results[rec]
-		switch endings := n/resultsEach + letters[rec]; {
+		switch outcomes := n/resultsEach + letters[rec]; {
 		case n > 0 && h.firstSuccess == 0:
 			r.w.failf("%s: %v has the results of a call that failed", r.name, rec)
-		case n%resultsEach != 0, endings > 1+h.replays, endings == 0 && !h.excused:
-			r.w.failf("%s: %v has %d results and %d letters", r.name, rec, n, letters[rec])
+		case n%resultsEach != 0, outcomes > 1+h.replays, outcomes == 0 && !h.maySkip:
+			r.w.failf("%s: %v has %d results and %d dead letters, want either %d results or one dead letter",
+				r.name, rec, n, letters[rec], resultsEach)
 		}
 	}
 }
 
-// checkResultOrder expects the results of each partition in its order, except for those that a seek has asked for again.
+// checkResultOrder expects the results of each partition in its order, except for those that a seek has asked for
+// again.
 func (r *reader) checkResultOrder(results []*record) {
 	last := make([]int, r.w.Partitions)
 	for _, rec := range results {
@@ -146,7 +153,7 @@ func (r *reader) checkResultOrder(results []*record) {
 	}
 }
 
-// checkStories expects no story to say delivered of a record that the target has not accepted.
+// checkStories expects no story (delivery trace) to show a record as delivered unless the target has accepted it.
 func (w *world) checkStories() {
 	for partition, records := range w.log {
 		for offset, rec := range records {
@@ -159,7 +166,8 @@ func (w *world) checkStories() {
 			if slices.ContainsFunc(story.Consumers, func(c openapi.StoryConsumer) bool {
 				return c.Outcome == openapi.StoryOutcomeDelivered
 			}) {
-				w.failf("push: the story of %v at offset %d says delivered, but the target has not accepted it", rec, offset)
+				w.failf("push: the story of %v at offset %d says delivered, but the target has not accepted it",
+					rec, offset)
 			}
 		}
 	}

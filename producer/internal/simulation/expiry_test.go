@@ -19,14 +19,14 @@ func (w *world) expireProducers(partition int) {
 	}
 }
 
-// forgetProducer makes a partition drop even the producer's tombstone, so that the outcome of a batch whose response was
-// lost stays unknown. The engine keeps only one tombstone, so it is enough to expire a newer producer as well.
+// forgetProducer makes a partition drop even the producer's tombstone, so that the outcome of a batch whose response
+// was lost stays unknown. The engine keeps only one tombstone, so it is enough to expire a newer producer as well.
 func (w *world) forgetProducer(partition int) {
 	w.stepf("partition %d forgets the producer", partition)
 	w.locked(func() { w.forgotten[partition] = true })
 	id, err := w.operator.AllocateProducer(w.ctx)
 	w.must(err)
-	rec := w.register(&record{nature: good, partition: partition, size: 10, byOperator: true})
+	rec := w.register(&record{kind: good, partition: partition, size: 10, byOperator: true})
 
 	content := rec.toSend()
 	var b batch.Builder

@@ -10,36 +10,37 @@ import (
 	"time"
 )
 
-// A fault strikes at one of these places, or at the calls of the consumer with that name.
+// A fault is injected at one of these places, or into the calls of the consumer with the place's name.
 const (
-	atProducer  = "producer"
-	atImporter  = "importer"
-	atNetwork   = "network" // the requests of the producer, the importer, all workers and all read loops
-	atReadLoops = "read loops"
-	atDisk      = "disk"    // all writes to the engine
-	atLetters   = "letters" // the writes of the push that have dead letters
+	atProducer    = "producer"
+	atImporter    = "importer"
+	atNetwork     = "network" // the requests of the producer, the importer, all workers and all read loops
+	atReadLoops   = "read loops"
+	atDisk        = "disk"    // all writes to the engine
+	atDeadLetters = "letters" // the writes of the push that have dead letters
 )
 
 type faultKind string
 
 const (
-	lateRequests faultKind = "late requests" // each is carried out, even if its caller has given up by then
-	lateAnswers  faultKind = "late answers"
-	slowWrites   faultKind = "slow writes" // each takes the whole delay
-	stall        faultKind = "a stall"     // writes wait until the fault ends, and are then carried out
-	lostRequests faultKind = "lost requests"
-	lostAnswers  faultKind = "lost answers"
-	thinLine     faultKind = "a thin line"
+	lateRequests  faultKind = "late requests" // each is carried out, even if its caller has given up by then
+	lateResponses faultKind = "late responses"
+	slowWrites    faultKind = "slow writes" // each takes the whole delay
+	stall         faultKind = "a stall"     // writes wait until the fault ends, and are then carried out
+	lostRequests  faultKind = "lost requests"
+	lostResponses faultKind = "lost responses"
+	slowLink      faultKind = "a slow link"
 )
 
-// symptom is how a caller learns that its request or the answer is lost.
+// symptom is how a caller learns that its request or the response is lost.
 type symptom string
 
 const (
 	reset      symptom = "a reset"
 	badGateway symptom = "a proxy's 502"
 	silence    symptom = "silence"
-	refused    symptom = "a refused connection" // It proves that the request was not sent, so it never goes with lostAnswers.
+	// refused proves that the request was not sent, so it never goes with lostResponses.
+	refused symptom = "a refused connection"
 )
 
 // fault is something that happens to the calls at one place for a while.
@@ -47,9 +48,9 @@ type fault struct {
 	kind    faultKind
 	place   string
 	percent int           // of the calls, if they are late or lost
-	delay   time.Duration // the longest
+	delay   time.Duration // the maximum
 	symptom symptom
-	rate    int // of a thin line, in bytes a second
+	rate    int // of a slow link, in bytes a second
 	until   time.Time
 	onWrite func() // If set, it is called for each write that passes the place while the fault lasts.
 }
@@ -57,34 +58,34 @@ type fault struct {
 func (f fault) String() string {
 	text := fmt.Sprintf("%s: %s", f.place, f.kind)
 	switch f.kind {
-	case lateRequests, lateAnswers:
+	case lateRequests, lateResponses:
 		return fmt.Sprintf("%s (%d%%, by up to %v)", text, f.percent, f.delay)
-	case lostRequests, lostAnswers:
+	case lostRequests, lostResponses:
 		return fmt.Sprintf("%s (%d%%, with %s)", text, f.percent, f.symptom)
 	case slowWrites:
 		return fmt.Sprintf("%s (%v)", text, f.delay)
-	case thinLine:
+	case slowLink:
 		return fmt.Sprintf("%s (%d bytes a second)", text, f.rate)
 	}
 	return text
 }
 
-// fate is what the faults do to one call. The zero value does nothing.
-type fate struct {
-	before, after           time.Duration // the call is carried out in between
-	requestLost, answerLost symptom
-	rate                    int
+// faultEffect is what the active faults do to one call. The zero value does nothing.
+type faultEffect struct {
+	before, after             time.Duration // the call is carried out in between
+	requestLost, responseLost symptom
+	rate                      int
 }
 
-// faults decides the fate of each call.
+// faults holds the active faults, and decides their effect on each call.
 type faults struct {
 	mu          sync.Mutex
-	dice        dice
+	rng         random
 	active      []*fault
-	lastArrival time.Time // of all late requests and answers
+	lastArrival time.Time // of all late requests and responses
 }
 
-func newFaults(d dice) *faults { return &faults{dice: d} }
+func newFaults(rng random) *faults { return &faults{rng: rng} }
 
 // inject begins a fault. The returned function ends it early.
 func (w *world) inject(f fault, lasts time.Duration) (end func()) {
@@ -101,7 +102,7 @@ func (w *world) inject(f fault, lasts time.Duration) (end func()) {
 	}
 }
 
-// end ends all faults, and waits for the requests and answers that they have delayed.
+// end ends all faults, and waits for the requests and responses that they have delayed.
 func (fs *faults) end() {
 	fs.mu.Lock()
 	fs.active = nil
@@ -110,8 +111,8 @@ func (fs *faults) end() {
 	time.Sleep(left)
 }
 
-// decide returns the fate of a call that passes some places.
-func (fs *faults) decide(writes bool, places ...string) (out fate) {
+// decide returns the effect of the active faults on a call that passes the given places.
+func (fs *faults) decide(writes bool, places ...string) (out faultEffect) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	now := time.Now()
@@ -123,21 +124,21 @@ func (fs *faults) decide(writes bool, places ...string) (out fate) {
 			f.onWrite()
 		}
 
-		switch hit := fs.dice.percent(f.percent); {
+		switch hit := fs.rng.percent(f.percent); {
 		case f.kind == lateRequests && hit:
-			out.before = fs.dice.upTo(f.delay)
-		case f.kind == lateAnswers && hit:
-			out.after = fs.dice.upTo(f.delay)
+			out.before = fs.rng.upTo(f.delay)
+		case f.kind == lateResponses && hit:
+			out.after = fs.rng.upTo(f.delay)
 		case f.kind == lostRequests && hit:
 			out.requestLost = f.symptom
-		case f.kind == lostAnswers && hit:
-			out.answerLost = f.symptom
+		case f.kind == lostResponses && hit:
+			out.responseLost = f.symptom
 		case f.kind == slowWrites && writes:
-			out.before = fs.dice.upTo(f.delay)
+			out.before = fs.rng.upTo(f.delay)
 			out.after = f.delay - out.before
 		case f.kind == stall && writes:
 			out.before = f.until.Sub(now)
-		case f.kind == thinLine:
+		case f.kind == slowLink:
 			out.rate = f.rate
 		}
 	}
@@ -148,13 +149,14 @@ func (fs *faults) decide(writes bool, places ...string) (out fate) {
 	return out
 }
 
-// lossError is the error of a call whose request or answer is lost.
+// lossError is the error of a call whose request or response is lost.
 type lossError struct{ symptom symptom }
 
 func (e lossError) Error() string { return "lost, with " + string(e.symptom) }
 
-// lose returns when the caller notices a loss. Even silence ends at last, as a connection does with TCP's keep-alive.
-func lose(ctx context.Context, s symptom) error {
+// awaitLossError returns an error once the caller would notice a loss. Even silence ends eventually, as a connection
+// does with TCP's keep-alive.
+func awaitLossError(ctx context.Context, s symptom) error {
 	if s == refused {
 		return &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 	}
@@ -166,10 +168,13 @@ func lose(ctx context.Context, s symptom) error {
 	return lossError{s}
 }
 
-// suffer makes a call with a fate. If the caller gives up while its request is delayed, the call is made all the same.
-func suffer[T any](ctx context.Context, w *world, f fate, call func(context.Context) (T, error)) (none T, _ error) {
+// callWithFaults makes a call, with the delays and losses of f. If the caller gives up while its request is delayed,
+// the call is still made.
+func callWithFaults[T any](
+	ctx context.Context, w *world, f faultEffect, call func(context.Context) (T, error),
+) (none T, _ error) {
 	if f.requestLost != "" {
-		return none, lose(ctx, f.requestLost)
+		return none, awaitLossError(ctx, f.requestLost)
 	}
 	arrival := time.Now().Add(f.before)
 	if err := sleep(ctx, f.before); err != nil {
@@ -181,12 +186,12 @@ func suffer[T any](ctx context.Context, w *world, f fate, call func(context.Cont
 		return none, err
 	}
 
-	answer, err := call(ctx)
+	response, err := call(ctx)
 	if err := sleep(ctx, f.after); err != nil {
 		return none, err
 	}
-	if f.answerLost != "" {
-		return none, lose(ctx, f.answerLost)
+	if f.responseLost != "" {
+		return none, awaitLossError(ctx, f.responseLost)
 	}
-	return answer, err
+	return response, err
 }

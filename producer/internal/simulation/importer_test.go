@@ -25,7 +25,7 @@ var errImportKilled = errors.New("the run was killed")
 // returns nil, the topic must hold exactly that run's input.
 type importer struct {
 	w       *world
-	dice    dice
+	rng     random
 	input   []producer.Record
 	stop    context.CancelFunc
 	stopped chan struct{}
@@ -33,7 +33,7 @@ type importer struct {
 	partitions int  // of the topic
 	confirmed  int  // how many records of the input the last successful run had
 	rolledBack bool // the importer has taken the server's rollback into account
-	// storedChanges says that a rollback has struck a run with a changed input. That run may have found nothing to
+	// storedChanges says that a rollback happened during a run with a changed input. That run may have found nothing to
 	// compare with, and stored its records, so later runs may rightly report a difference.
 	storedChanges bool
 }
@@ -47,20 +47,21 @@ type importRun struct {
 	KilledAfter  time.Duration
 }
 
-func (w *world) startImporter(d dice) {
+func (w *world) startImporter(rng random) {
 	ctx, stop := context.WithCancel(w.ctx)
-	m := &importer{w: w, dice: d, stop: stop, stopped: make(chan struct{}), partitions: w.Partitions}
+	m := &importer{w: w, rng: rng, stop: stop, stopped: make(chan struct{}), partitions: w.Partitions}
 	w.importer = m
 
 	w.background.Go(func() {
 		defer close(m.stopped)
-		for runs := 0; runs < 10 && sleep(ctx, d.upTo(10*time.Second)) == nil; runs++ {
+		for runs := 0; runs < 10 && sleep(ctx, rng.upTo(10*time.Second)) == nil; runs++ {
 			m.growInput()
-			if d.percent(50) {
-				w.disturb(d, atImporter, w.Lease, pick(d, lateRequests, lateAnswers, lostRequests, lostAnswers))
+			if rng.percent(50) {
+				w.injectRandomFault(rng, atImporter, w.Lease,
+					pick(rng, lateRequests, lateResponses, lostRequests, lostResponses))
 			}
-			settings := m.chooseRun(d.upTo(pick(d, 4*w.Latency, 20*w.Latency, 10*time.Second)))
-			if err := m.runAndCheck(settings, d.percent(25)); err != nil && !faultsExplain(err) {
+			settings := m.chooseRun(rng.upTo(pick(rng, 4*w.Latency, 20*w.Latency, 10*time.Second)))
+			if err := m.runAndCheck(settings, rng.percent(25)); err != nil && !faultsExplain(err) {
 				w.failf("importer: a run has failed: %v", err)
 			}
 		}
@@ -107,7 +108,8 @@ func (m *importer) runAndCheck(settings importRun, changeInput bool) error {
 
 	m.confirmed = len(input)
 	if !m.holdsExactly(stored, input) {
-		m.w.failf("importer: Close has returned nil for %d records, but the partitions hold %s", len(input), stored)
+		m.w.failf("importer: Close returned nil for %d records, but the partitions hold %s, want exactly the input",
+			len(input), stored)
 	}
 	return nil
 }
@@ -125,11 +127,11 @@ func (m *importer) noticeRollback() bool {
 
 // changeTopic chooses the topic's size limit, and sometimes adds a partition. It fails while the server is down.
 func (m *importer) changeTopic() error {
-	if m.dice.percent(15) {
+	if m.rng.percent(15) {
 		m.partitions++
 	}
 	change := openapi.PutTopicRequest{Partitions: &m.partitions}
-	change.MaxBatchBytes = new(pick[int64](m.dice, 4<<10, 1<<20))
+	change.MaxBatchBytes = new(pick[int64](m.rng, 4<<10, 1<<20))
 	m.w.stepf("importer: the topic gets %d partitions and a limit of %d bytes", m.partitions, *change.MaxBatchBytes)
 	_, err := m.w.operator.UpdateTopic(m.w.ctx, importTopic, change, nil)
 	return err
@@ -138,8 +140,8 @@ func (m *importer) changeTopic() error {
 // changedInput returns a copy of the input with a change among the records that are known to be stored. Swapping two
 // records of different partitions changes nothing for the producer, so that run may succeed.
 func (m *importer) changedInput() []producer.Record {
-	input, i, j := slices.Clone(m.input), m.dice.IntN(m.confirmed), m.dice.IntN(m.confirmed)
-	change := pick(m.dice, "edited", "swapped", "removed", "cut off")
+	input, i, j := slices.Clone(m.input), m.rng.IntN(m.confirmed), m.rng.IntN(m.confirmed)
+	change := pick(m.rng, "edited", "swapped", "removed", "cut off")
 	m.w.stepf("importer: for one run, record %d is %s", i, change)
 
 	switch change {
@@ -156,29 +158,29 @@ func (m *importer) changedInput() []producer.Record {
 }
 
 func (m *importer) growInput() {
-	d := m.dice
-	for range pick(d, 0, 3, 20) {
-		r := producer.Record{Topic: importTopic, Value: fmt.Appendf(nil, "%-*d", pick(d, 10, 10, 3000), len(m.input))}
-		if d.percent(80) {
-			r.Key = fmt.Append(nil, d.IntN(20))
+	rng := m.rng
+	for range pick(rng, 0, 3, 20) {
+		r := producer.Record{Topic: importTopic, Value: fmt.Appendf(nil, "%-*d", pick(rng, 10, 10, 3000), len(m.input))}
+		if rng.percent(80) {
+			r.Key = fmt.Append(nil, rng.IntN(20))
 		}
 		m.input = append(m.input, r)
 	}
 }
 
 func (m *importer) chooseRun(killedAfter time.Duration) importRun {
-	d := m.dice
+	rng := m.rng
 	return importRun{
-		BatchBytes: pick(d, 1, 4<<10, 256<<10), WaitPercent: pick(d, 0, 0, 10, 100), FlushPercent: pick(d, 0, 0, 10),
-		Pause: pick(d, 0, 0, time.Millisecond), KilledAfter: killedAfter,
+		BatchBytes: pick(rng, 1, 4<<10, 256<<10), WaitPercent: pick(rng, 0, 0, 10, 100), FlushPercent: pick(rng, 0, 0, 10),
+		Pause: pick(rng, 0, 0, time.Millisecond), KilledAfter: killedAfter,
 	}
 }
 
 // run sends the whole input, and returns the error of Close. It returns errImportKilled if the run was killed.
 func (m *importer) run(input []producer.Record, settings importRun) error {
-	w, d := m.w, m.dice.fork()
+	w, rng := m.w, m.rng.fork()
 	w.stepf("importer: a run with %d records and %+v", len(input), settings)
-	network := &line{w: w, place: atImporter}
+	network := &link{w: w, place: atImporter}
 	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
 	defer time.AfterFunc(settings.KilledAfter, func() {
@@ -187,7 +189,8 @@ func (m *importer) run(input []producer.Record, settings importRun) error {
 	}).Stop()
 
 	p, err := producer.New(serverURL, producer.WithName("importer"), producer.WithResume(),
-		producer.WithTransport(network), producer.WithRequestTimeout(w.RequestTimeout), producer.WithMaxBlock(5*time.Second),
+		producer.WithTransport(network), producer.WithRequestTimeout(w.RequestTimeout),
+		producer.WithMaxBlock(5*time.Second),
 		producer.WithBatchBytes(settings.BatchBytes), producer.WithMaxInFlight(w.InFlight),
 		producer.WithDeliveryTimeout(w.DeliveryTimeout))
 	if err != nil {
@@ -196,13 +199,13 @@ func (m *importer) run(input []producer.Record, settings importRun) error {
 
 	var outcomes sync.WaitGroup
 	for _, r := range input {
-		if d.percent(settings.WaitPercent) {
+		if rng.percent(settings.WaitPercent) {
 			_, _ = p.Send(ctx, r).Wait(ctx) // Close returns any error, as it does for Flush.
 		} else {
 			outcomes.Add(1)
 			p.SendFunc(ctx, r, func(producer.Ack, error) { outcomes.Done() })
 		}
-		if d.percent(settings.FlushPercent) {
+		if rng.percent(settings.FlushPercent) {
 			_ = p.Flush(ctx)
 		}
 		if sleep(ctx, settings.Pause) != nil || ctx.Err() != nil {
@@ -225,7 +228,7 @@ func (m *importer) finish() {
 	m.stop()
 	<-m.stopped
 	w.faults.end()
-	time.Sleep(time.Second) // The delayed claim of a killed run still has to cross the line, and would fence the last run.
+	time.Sleep(time.Second) // The delayed claim of a killed run still has to cross the link, and would fence the last run.
 	for _, changeInput := range []bool{false, true, false} {
 		m.growInput()
 		if err := m.runAndCheck(m.chooseRun(never), changeInput); err != nil {

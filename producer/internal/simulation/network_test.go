@@ -14,16 +14,16 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// line is the network between one program and the server, with a proxy in it.
-type line struct {
+// link is the network link between one program and the server, with a proxy in it.
+type link struct {
 	w        *world
 	place    string
 	up, down wire
 	cut      atomic.Bool // the program has been killed
 }
 
-// newProducer returns a producer that sends its requests over the line.
-func (l *line) newProducer() *producer.Producer {
+// newProducer returns a producer that sends its requests over the link.
+func (l *link) newProducer() *producer.Producer {
 	w := l.w
 	p, err := producer.New(serverURL,
 		producer.WithTransport(l), producer.WithRequestTimeout(w.RequestTimeout), producer.WithMaxBlock(never),
@@ -33,7 +33,7 @@ func (l *line) newProducer() *producer.Producer {
 	return p
 }
 
-func (l *line) RoundTrip(r *http.Request) (*http.Response, error) {
+func (l *link) RoundTrip(r *http.Request) (*http.Response, error) {
 	w, ctx, sent := l.w, r.Context(), time.Now()
 	defer r.Body.Close()
 	if err := ctx.Err(); err != nil {
@@ -42,7 +42,7 @@ func (l *line) RoundTrip(r *http.Request) (*http.Response, error) {
 
 	f := w.faults.decide(r.Method != http.MethodGet, atNetwork, l.place)
 	if l.cut.Load() {
-		f = fate{requestLost: reset}
+		f = faultEffect{requestLost: reset}
 	}
 
 	body, err := io.ReadAll(l.up.carry(ctx, r.Body, f.rate))
@@ -54,12 +54,12 @@ func (l *line) RoundTrip(r *http.Request) (*http.Response, error) {
 		return proxyPage(http.StatusRequestEntityTooLarge), nil
 	}
 
-	answer, err := suffer(ctx, w, f, func(ctx context.Context) (*http.Response, error) {
+	response, err := callWithFaults(ctx, w, f, func(ctx context.Context) (*http.Response, error) {
 		return l.forward(r.Clone(ctx), body, sent)
 	})
 	if err == nil {
-		answer.Body = io.NopCloser(l.down.carry(ctx, answer.Body, f.rate))
-		return answer, nil
+		response.Body = io.NopCloser(l.down.carry(ctx, response.Body, f.rate))
+		return response, nil
 	}
 
 	w.callf("%s: %s %s, sent %v ago: %v", l.place, r.Method, r.URL.RequestURI(), time.Since(sent), err)
@@ -69,22 +69,22 @@ func (l *line) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, err
 }
 
-// forward passes a request to the server, and reads the whole answer.
-func (l *line) forward(r *http.Request, body []byte, sent time.Time) (*http.Response, error) {
+// forward passes a request to the server, and reads the whole response.
+func (l *link) forward(r *http.Request, body []byte, sent time.Time) (*http.Response, error) {
 	if r.GetBody = nil; len(body) > 0 {
 		r.Body = io.NopCloser(bytes.NewReader(body))
 	}
-	answer, err := l.w.server.Load().transport.RoundTrip(r)
+	response, err := l.w.server.Load().transport.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
+	defer response.Body.Close()
 
-	content, err := io.ReadAll(answer.Body)
-	answer.Body = io.NopCloser(bytes.NewReader(content))
+	content, err := io.ReadAll(response.Body)
+	response.Body = io.NopCloser(bytes.NewReader(content))
 	l.w.callf("%s: %s %s %v, sent %v ago: %d %v",
-		l.place, r.Method, r.URL.RequestURI(), excerpt(body), time.Since(sent), answer.StatusCode, excerpt(content))
-	return answer, err
+		l.place, r.Method, r.URL.RequestURI(), excerpt(body), time.Since(sent), response.StatusCode, excerpt(content))
+	return response, err
 }
 
 func proxyPage(status int) *http.Response {
@@ -110,13 +110,13 @@ func (e excerpt) String() string {
 	}
 }
 
-// wire is one direction of a line. While it is thin, the bodies on it take turns, so each slows the others down.
+// wire is one direction of a link. While it is slow, the bodies on it take turns, so each slows the others down.
 type wire struct {
 	mu     sync.Mutex
 	freeAt time.Time
 }
 
-// carry returns a body as it arrives at a rate in bytes a second. With 0, it arrives at once.
+// carry returns a reader that delivers body at rate bytes a second. A rate of 0 means no limit.
 func (w *wire) carry(ctx context.Context, body io.Reader, rate int) io.Reader {
 	if rate == 0 {
 		return body
@@ -131,7 +131,7 @@ func (w *wire) carry(ctx context.Context, body io.Reader, rate int) io.Reader {
 	})
 }
 
-// reserve takes the next turn, and returns the time until its end.
+// reserve takes the next turn on the wire, and returns the time until that turn ends.
 func (w *wire) reserve(turn time.Duration) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

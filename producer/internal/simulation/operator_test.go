@@ -13,15 +13,15 @@ import (
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-// operatorLine takes the operator's requests to the server, and past all faults. They take no time, so nothing happens
-// between the operator's look at a position and the change that follows it.
-type operatorLine struct{ w *world }
+// operatorTransport passes the operator's requests directly to the server, without faults. They take no time, so
+// nothing happens between the operator's read of a position and the change that follows it.
+type operatorTransport struct{ w *world }
 
 type operatorKey struct{}
 
 func isOperator(ctx context.Context) bool { return ctx.Value(operatorKey{}) != nil }
 
-func (l operatorLine) RoundTrip(r *http.Request) (*http.Response, error) {
+func (l operatorTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx := context.WithValue(r.Context(), operatorKey{}, true)
 	in, out := httptest.NewRequestWithContext(ctx, r.Method, r.URL.RequestURI(), r.Body), httptest.NewRecorder()
 	in.Header = r.Header
@@ -29,7 +29,7 @@ func (l operatorLine) RoundTrip(r *http.Request) (*http.Response, error) {
 	return out.Result(), nil
 }
 
-// read returns the records whose values a partition has from an offset on.
+// read returns the records that a partition has from an offset on.
 func (w *world) read(topic string, partition, offset int) (all []*record) {
 	for r, err := range w.operator.Read(w.ctx, topic, partition, producer.Read{Offset: strconv.Itoa(offset)}) {
 		w.must(err)
@@ -38,7 +38,8 @@ func (w *world) read(topic string, partition, offset int) (all []*record) {
 	return all
 }
 
-// readLog waits until all other goroutines do, and brings world.log up to date. Nothing is removed without that.
+// readLog waits until all other goroutines are blocked, and brings world.log up to date. It must be called before any
+// record is removed.
 func (w *world) readLog() {
 	synctest.Wait()
 	for p := range w.log {
@@ -46,11 +47,11 @@ func (w *world) readLog() {
 	}
 }
 
-// readLetters returns how many dead letters each consumer has for each record, and notes those records as given up.
-func (w *world) readLetters() map[*reader]map[*record]int {
+// readDeadLetters returns how many dead letters each consumer has for each record, and notes those records as given up.
+func (w *world) readDeadLetters() map[*reader]map[*record]int {
 	letters := map[*reader]map[*record]int{}
 	for _, r := range w.readers {
-		letters[r] = count(w.read(r.letterTopic(), 0, 0))
+		letters[r] = countRecords(w.read(r.deadLetterTopic(), 0, 0))
 		for rec := range letters[r] {
 			w.locked(func() { r.history(rec).givenUp = true })
 		}
@@ -77,8 +78,8 @@ func (w *world) positions(r *reader) []position {
 		}
 		return all
 	}
-
 	w.must(err)
+
 	for _, p := range c.Partitions {
 		done, err := offsets.Parse(p.Done)
 		w.must(err)
@@ -87,22 +88,23 @@ func (w *world) positions(r *reader) []position {
 	return all
 }
 
-// recentOffset chooses a partition, and an offset near its end, where the consumers are at work. It may be the end itself.
-func (w *world) recentOffset(d dice) (partition, offset int) {
+// recentOffset chooses a partition, and an offset near its end, where the consumers are at work. It may be the end
+// itself.
+func (w *world) recentOffset(rng random) (partition, offset int) {
 	w.readLog()
-	partition = d.IntN(w.Partitions)
-	return partition, max(len(w.log[partition])-d.IntN(20), 0)
+	partition = rng.IntN(w.Partitions)
+	return partition, max(len(w.log[partition])-rng.IntN(20), 0)
 }
 
-// excuse lets a consumer skip the records from one offset up to another. Those that it has committed need no excuse,
-// and one would hide their loss.
-func (w *world) excuse(r *reader, partition, from, to int) {
+// allowSkip lets a consumer skip the records in [from, to). It leaves out those that the consumer has committed,
+// because allowing a skip would hide their loss.
+func (w *world) allowSkip(r *reader, partition, from, to int) {
 	at := w.positions(r)[partition]
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for offset := from; offset < to; offset++ {
 		if !at.isDone(offset) {
-			r.history(w.log[partition][offset]).excused = true
+			r.history(w.log[partition][offset]).maySkip = true
 		}
 	}
 }
@@ -110,24 +112,24 @@ func (w *world) excuse(r *reader, partition, from, to int) {
 // noteRemoval notes that the records from one offset up to another are about to be trimmed or erased.
 func (w *world) noteRemoval(partition, from, to int) {
 	for _, r := range w.readers {
-		w.excuse(r, partition, from, to)
+		w.allowSkip(r, partition, from, to)
 	}
 	for _, rec := range w.log[partition][from:to] {
 		rec.removed = true
 	}
 }
 
-func (w *world) trim(d dice) {
-	partition, before := w.recentOffset(d)
+func (w *world) trim(rng random) {
+	partition, before := w.recentOffset(rng)
 	w.stepf("partition %d is trimmed before offset %d", partition, before)
 	w.noteRemoval(partition, 0, before)
 	_, err := w.operator.Trim(w.ctx, inputTopic, partition, int64(before))
 	w.must(err)
 }
 
-func (w *world) erase(d dice) {
-	partition, from := w.recentOffset(d)
-	to := min(from+pick(d, 1, 2, 5), len(w.log[partition]))
+func (w *world) erase(rng random) {
+	partition, from := w.recentOffset(rng)
+	to := min(from+pick(rng, 1, 2, 5), len(w.log[partition]))
 	if from == to {
 		return
 	}
@@ -145,9 +147,9 @@ func (w *world) erase(d dice) {
 }
 
 // seek moves a consumer's position forward or back.
-func (w *world) seek(d dice) {
-	r := pick(d, w.readers...)
-	partition, to := w.recentOffset(d)
+func (w *world) seek(rng random) {
+	r := pick(rng, w.readers...)
+	partition, to := w.recentOffset(rng)
 	w.seekTo(r, partition, to)
 }
 
@@ -155,7 +157,7 @@ func (w *world) seekTo(r *reader, partition, to int) {
 	at := w.positions(r)[partition]
 	w.stepf("%s: a seek in partition %d from offset %d to %d", r.name, partition, at.next, to)
 	if to > at.next {
-		w.excuse(r, partition, at.next, to)
+		w.allowSkip(r, partition, at.next, to)
 	} else {
 		w.noteRewind(r, partition, at, to)
 	}

@@ -5,20 +5,20 @@ import (
 	"time"
 )
 
-// dice is a seeded source of chance for one goroutine at a time.
-type dice struct{ *rand.Rand }
+// random is a seeded random number generator. It is not safe for concurrent use.
+type random struct{ *rand.Rand }
 
-func newDice(seed uint64) dice { return dice{rand.New(rand.NewPCG(seed, 0))} }
+func newRandom(seed uint64) random { return random{rand.New(rand.NewPCG(seed, 0))} }
 
-// fork returns new dice. However often they are rolled, the later rolls of d stay the same.
-func (d dice) fork() dice { return newDice(d.Uint64()) }
+// fork returns an independent generator. However often it is used, the later values of rng stay the same.
+func (rng random) fork() random { return newRandom(rng.Uint64()) }
 
-// percent returns true in n of 100 rolls.
-func (d dice) percent(n int) bool { return d.IntN(100) < n }
+// percent returns true with a probability of n percent.
+func (rng random) percent(n int) bool { return rng.IntN(100) < n }
 
-// upTo returns a time from a millisecond to the longest.
-func (d dice) upTo(longest time.Duration) time.Duration {
-	return time.Duration(1+d.Int64N(longest.Milliseconds())) * time.Millisecond
+// upTo returns a duration between a millisecond and longest.
+func (rng random) upTo(longest time.Duration) time.Duration {
+	return time.Duration(1+rng.Int64N(longest.Milliseconds())) * time.Millisecond
 }
 
-func pick[T any](d dice, choices ...T) T { return choices[d.IntN(len(choices))] }
+func pick[T any](rng random, choices ...T) T { return choices[rng.IntN(len(choices))] }

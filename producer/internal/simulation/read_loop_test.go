@@ -11,15 +11,15 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// pageRecords limits the pages of a read loop. With such small pages, a few dozen records are a backlog, which the client
-// fetches as stored batches and one page ahead.
+// pageRecords limits the pages of a read loop. With such small pages, a few dozen records are a backlog, which the
+// client fetches as stored batches and one page ahead.
 const pageRecords = 4
 
 // A readLoop is a program that ranges over Client.Read or Client.Scan, from the start of one partition.
 type readLoop struct {
 	readLoopSettings
 	w          *world
-	line       *line
+	link       *link
 	endAtStart int // The partition ended at this offset when the loop started.
 
 	// world.mu guards these fields.
@@ -40,20 +40,20 @@ type readLoopSettings struct {
 func (l *readLoop) String() string { return fmt.Sprintf("the read loop %+v", l.readLoopSettings) }
 
 // startReadLoop starts a loop that runs beside the following steps, and often a fault for it.
-func (w *world) startReadLoop(d dice) {
+func (w *world) startReadLoop(rng random) {
 	w.addReadLoop(readLoopSettings{
-		Partition: d.IntN(w.Partitions), Scan: d.percent(50),
-		Wait: pick(d, 0, time.Minute), Pause: pick(d, 0, 50*time.Millisecond, 500*time.Millisecond),
+		Partition: rng.IntN(w.Partitions), Scan: rng.percent(50),
+		Wait: pick(rng, 0, time.Minute), Pause: pick(rng, 0, 50*time.Millisecond, 500*time.Millisecond),
 	})
-	if d.percent(50) {
-		w.disturb(d, atReadLoops, w.Lease, pick(d, lateRequests, lateAnswers, lostAnswers))
+	if rng.percent(50) {
+		w.injectRandomFault(rng, atReadLoops, w.Lease, pick(rng, lateRequests, lateResponses, lostResponses))
 	}
 }
 
-// readBacklog reads a partition without faults, and expects the client to switch to stored batches. Without this check, a
-// change to the client's rule for switching could leave that path untested.
-func (w *world) readBacklog(d dice) {
-	l := w.addReadLoop(readLoopSettings{Partition: d.IntN(w.Partitions), Scan: d.percent(50)})
+// readBacklog reads a partition without faults, and expects the client to switch to stored batches. Without this
+// check, a change to the client's rule for switching could leave that path untested.
+func (w *world) readBacklog(rng random) {
+	l := w.addReadLoop(readLoopSettings{Partition: rng.IntN(w.Partitions), Scan: rng.percent(50)})
 	w.settle()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -65,7 +65,7 @@ func (w *world) readBacklog(d dice) {
 func (w *world) addReadLoop(s readLoopSettings) *readLoop {
 	w.readLog()
 	l := &readLoop{
-		readLoopSettings: s, w: w, line: &line{w: w, place: atReadLoops},
+		readLoopSettings: s, w: w, link: &link{w: w, place: atReadLoops},
 		endAtStart: len(w.log[s.Partition]), seen: map[int]*record{},
 	}
 
@@ -81,13 +81,14 @@ func (w *world) addReadLoop(s readLoopSettings) *readLoop {
 	return l
 }
 
-// RoundTrip limits a read to pageRecords. The loop cannot set Read.Limit for that, because the client would then use only JSON.
+// RoundTrip limits a read to pageRecords. The loop cannot set Read.Limit for that, because the client would then use
+// only JSON.
 func (l *readLoop) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	query := r.URL.Query()
 	query.Set("limit", strconv.Itoa(pageRecords))
 	r.URL.RawQuery = query.Encode()
-	response, err := l.line.RoundTrip(r)
+	response, err := l.link.RoundTrip(r)
 	if err == nil && response.Header.Get("Content-Type") == batch.ContentType {
 		l.w.locked(func() { l.batchPages++ })
 	}
@@ -111,7 +112,7 @@ func (l *readLoop) run(client *producer.Client) error {
 		rec, offset := w.recordOf(stored.Value), int(stored.Offset)
 		w.locked(func() {
 			if offset < l.next {
-				w.failf("%v has got offset %d after offset %d", l, offset, l.next-1)
+				w.failf("%v got offset %d after offset %d, want ascending offsets", l, offset, l.next-1)
 			}
 			l.seen[offset], l.next = rec, offset+1
 		})
@@ -155,17 +156,17 @@ func (l *readLoop) compare(log []*record, end int) error {
 		case got == want:
 			started = true
 		case got != nil:
-			return fmt.Errorf("%v has got %v at offset %d instead of %v", l, got, offset, want)
+			return fmt.Errorf("%v got %v at offset %d, want %v", l, got, offset, want)
 		case !want.erased && (started || !want.removed):
-			return fmt.Errorf("%v has not got %v at offset %d", l, want, offset)
+			return fmt.Errorf("%v skipped %v at offset %d", l, want, offset)
 		}
 	}
 
 	return nil
 }
 
-// check expects a loop to have seen either the log from before a rollback or the one from after it, but no mixture. It may
-// only have failed because of a trim or a rollback that affects its position. The caller holds world.mu.
+// check expects a loop to have seen either the log from before a rollback or the one from after it, but no mixture. It
+// may only have failed because of a trim or a rollback that affects its position. The caller holds world.mu.
 func (l *readLoop) check() {
 	w, log, end := l.w, l.w.log[l.Partition], l.endAtStart
 	if l.err != nil {

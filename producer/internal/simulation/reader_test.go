@@ -8,14 +8,14 @@ import (
 
 var errRefused = errors.New("the handler refuses the record")
 
-// reader is a consumer of the input topic, with all that its handler has seen. The push's handler is its target.
+// reader is a consumer of the input topic, with everything that its handler has seen. The push's handler is its target.
 type reader struct {
 	readerSettings
 	w    *world
 	name string
 
 	// world.mu guards these.
-	dice      dice
+	rng       random
 	histories map[*record]*history
 }
 
@@ -26,13 +26,16 @@ type history struct {
 	lastRewind                           int // a seek has moved the position from behind the record to before it
 
 	failures int
-	givenUp  bool // it has had a letter, which a rollback may have undone
+	givenUp  bool // it has had a dead letter, which a rollback may have undone
 	replays  int  // how often a seek has reopened the record when it was done
-	excused  bool // the test has given the consumer a cause to skip it
+	maySkip  bool // the test has given the consumer a reason to skip it
 }
 
-func (w *world) addReader(name string, d dice) {
-	r := &reader{readerSettings: chooseReaderSettings(d, name), w: w, name: name, dice: d, histories: map[*record]*history{}}
+func (w *world) addReader(name string, rng random) {
+	r := &reader{
+		readerSettings: chooseReaderSettings(rng, name),
+		w:              w, name: name, rng: rng, histories: map[*record]*history{},
+	}
 	w.stepf("%s: %+v", name, r.readerSettings)
 	w.readers = append(w.readers, r)
 	for i := range r.Programs {
@@ -40,9 +43,9 @@ func (w *world) addReader(name string, d dice) {
 	}
 }
 
-func (r *reader) letterTopic() string { return r.name + "-letters" }
+func (r *reader) deadLetterTopic() string { return r.name + "-letters" }
 
-// history returns that of a record. The caller holds world.mu.
+// history returns the consumer's history of a record. The caller holds world.mu.
 func (r *reader) history(of *record) *history {
 	if r.histories[of] == nil {
 		r.histories[of] = &history{}
@@ -86,13 +89,13 @@ func (r *reader) beginCall(rec *record) (takes time.Duration, err error) {
 		h.firstCall = w.nextEvent()
 	}
 
-	takes = r.dice.upTo(r.CallTime)
+	takes = r.rng.upTo(r.CallTime)
 	switch {
-	case rec.nature == slow && first:
+	case rec.kind == slow && first:
 		takes = w.slowCallTime()
-	case rec.nature == flaky && r.Retries && first, rec.nature == poison && r.Letters:
+	case rec.kind == flaky && r.Retries && first, rec.kind == poison && r.Letters:
 		err = errRefused
-	case rec.nature == stuck && r.Retries && w.stuckFor > 0:
+	case rec.kind == stuck && r.Retries && w.stuckFor > 0:
 		takes, err = w.stuckFor, errRefused
 	}
 	if err != nil || r == w.push && takes >= targetTimeout {

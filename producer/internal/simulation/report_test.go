@@ -36,7 +36,7 @@ func (r *report) callf(format string, args ...any) {
 	}
 }
 
-// failf notes a broken promise. The run goes on.
+// failf records a failure. The run continues.
 func (r *report) failf(format string, args ...any) {
 	r.add(&r.failures, "FAILED: "+fmt.Sprintf(format, args...))
 }

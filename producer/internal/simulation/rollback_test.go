@@ -10,70 +10,74 @@ import (
 	"time"
 )
 
-// rollBack restarts the server on an earlier copy of its directory, while the producer and the workers go on. The records
-// since the copy are gone, but no new one may be lost or skipped.
-func (w *world) rollBack(d dice) {
+// rollBack restarts the server on an earlier copy of its directory, while the producer and the workers go on. The
+// records since the copy are gone, but no new one may be lost or skipped.
+func (w *world) rollBack(rng random) {
 	beforeCopy, afterCopy := w.workBeforeCopy, w.workAfterCopy
-	if d.percent(50) {
+	if rng.percent(50) {
 		beforeCopy, afterCopy = w.delayCommitsBeforeCopy, w.delayCommitsAfterCopy
 	}
-	beforeCopy(d.fork())
+
+	beforeCopy(rng.fork())
 	w.readLog()
 	w.stepf("the data directory is copied")
 	copied, logThen := w.copyDirectory(), slices.Clone(w.log)
 
-	w.startReadLoop(d.fork())
-	afterCopy(d.fork())
+	w.startReadLoop(rng.fork())
+	afterCopy(rng.fork())
 	w.readLog()
-	w.readLetters()
+	w.readDeadLetters()
 	w.killServer()
 	undone := w.noteRollback(logThen)
-	w.stepf("the copy takes the directory's place, which undoes %d records", undone)
+	w.stepf("the copy replaces the data directory, which undoes %d records", undone)
 	w.dir = copied
-	time.Sleep(d.upTo(time.Second))
+	time.Sleep(rng.upTo(time.Second))
 
-	// A client that comes back early finds its offsets out of range. One that comes back late finds other records there.
+	// A client that comes back early finds its offsets out of range. One that comes back late finds other records
+	// there.
 	for _, name := range []string{serialName, poolName, transformName, atReadLoops} {
-		w.inject(fault{kind: lostRequests, place: name, percent: 100, symptom: reset}, d.upTo(4*time.Second))
+		w.inject(fault{kind: lostRequests, place: name, percent: 100, symptom: reset}, rng.upTo(4*time.Second))
 	}
+
 	w.startServer()
 	w.sendGood(undone+5*w.Partitions, 10)
 	time.Sleep(4 * time.Second)
 }
 
 // workBeforeCopy lets the copy catch the clients at a random point of their work.
-func (w *world) workBeforeCopy(d dice) {
-	w.sendBurst(d)
-	time.Sleep(d.upTo(3 * time.Second))
+func (w *world) workBeforeCopy(rng random) {
+	w.sendBurst(rng)
+	time.Sleep(rng.upTo(3 * time.Second))
 }
 
 // workAfterCopy fills the time that a rollback will undo with records and faults.
-func (w *world) workAfterCopy(d dice) {
+func (w *world) workAfterCopy(rng random) {
 	for range 3 {
-		time.Sleep(d.upTo(time.Second))
-		pick(d, w.sendBurst, w.sendBurst, w.disturbNetwork, w.toggleProgram)(d.fork())
+		time.Sleep(rng.upTo(time.Second))
+		pick(rng, w.sendBurst, w.sendBurst, w.injectNetworkFault, w.toggleProgram)(rng.fork())
 	}
-	time.Sleep(d.upTo(2 * time.Second))
+	time.Sleep(rng.upTo(2 * time.Second))
 }
 
 // delayCommitsBeforeCopy lets the copy have the workers' leases and records, but not the results and dead letters for
 // those records. No cursor reveals that loss.
-func (w *world) delayCommitsBeforeCopy(d dice) {
+func (w *world) delayCommitsBeforeCopy(rng random) {
 	w.sendGood(w.Partitions, 10)
 	time.Sleep(time.Second)
 	w.stallWorkers(400 * time.Millisecond)
 	for partition := range w.Partitions {
-		w.sendToPartition(d, partition, 1, 10, good, good, poison)
+		w.sendToPartition(rng, partition, 1, 10, good, good, poison)
 	}
 	time.Sleep(300 * time.Millisecond)
 }
 
 // delayCommitsAfterCopy makes the workers' commits arrive after the rollback, when other records have taken the lost
-// offsets. Only one partition gets new records, so a transaction can mix commits that are still valid with one that is not.
-func (w *world) delayCommitsAfterCopy(d dice) {
+// offsets. Only one partition gets new records, so a transaction can mix commits that are still valid with one that is
+// not.
+func (w *world) delayCommitsAfterCopy(rng random) {
 	time.Sleep(time.Second)                  // The commits that were delayed before the copy arrive.
 	untilRollback := w.Lease/3 + time.Second // Each lease needs a renewal in this time.
-	w.sendToPartition(d, d.IntN(w.Partitions), 3, 10, good)
+	w.sendToPartition(rng, rng.IntN(w.Partitions), 3, 10, good)
 	w.stallWorkers(untilRollback + 3*time.Second)
 	time.Sleep(untilRollback)
 }

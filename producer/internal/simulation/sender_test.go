@@ -13,15 +13,16 @@ type outgoing struct {
 }
 
 // startSender starts the program with the producer. It has a goroutine of its own, because Send may block.
-func (w *world) startSender(d dice) {
-	p := (&line{w: w, place: atProducer}).newProducer()
+func (w *world) startSender(rng random) {
+	p := (&link{w: w, place: atProducer}).newProducer()
+
 	w.outbox = make(chan outgoing, 10_000)
 	w.background.Go(func() {
 		defer p.Close(w.ctx)
 		for {
 			select {
 			case r := <-w.outbox:
-				if d.percent(w.FuturePercent) {
+				if rng.percent(w.FuturePercent) {
 					future := p.Send(w.ctx, r.toSend())
 					w.background.Go(func() { w.awaitFuture(r.record, future) })
 				} else {
@@ -51,10 +52,10 @@ func (w *world) noteOutcome(r *record, ack producer.Ack, err error) {
 	w.callf("producer: %v has offset %d: %v", r, ack.Offset, err)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if r.answered {
+	if r.hasOutcome {
 		w.failf("the producer has reported a second outcome for %v", r)
 	}
-	r.answered, r.ack, r.err, r.producerForgotten = true, ack, err, w.forgotten[r.partition]
+	r.hasOutcome, r.ack, r.err, r.producerForgotten = true, ack, err, w.forgotten[r.partition]
 }
 
 // register gives a new record its id.
@@ -76,24 +77,24 @@ func (w *world) send(r *record, pause time.Duration) *record {
 func (w *world) sendGood(count, size int) {
 	w.stepf("the producer sends %d good records of %d bytes", count, size)
 	for i := range count {
-		w.send(&record{nature: good, partition: i % w.Partitions, key: i % w.Keys, size: size}, 0)
+		w.send(&record{kind: good, partition: i % w.Partitions, key: i % w.Keys, size: size}, 0)
 	}
 }
 
-// sendToPartition sends records of one size to one partition at once. Each has one of the given natures.
-func (w *world) sendToPartition(d dice, partition, count, size int, natures ...nature) {
-	w.stepf("the producer sends %d records of %d bytes to partition %d, each one of %v", count, size, partition, natures)
+// sendToPartition sends records of one size to one partition at once. Each is of one of the given kinds.
+func (w *world) sendToPartition(rng random, partition, count, size int, kinds ...recordKind) {
+	w.stepf("the producer sends %d records of %d bytes to partition %d, each one of %v", count, size, partition, kinds)
 	for range count {
-		w.send(&record{nature: pick(d, natures...), partition: partition, key: d.IntN(w.Keys), size: size}, 0)
+		w.send(&record{kind: pick(rng, kinds...), partition: partition, key: rng.IntN(w.Keys), size: size}, 0)
 	}
 }
 
-// unanswered returns the number of records of which the producer has not said anything yet.
-func (w *world) unanswered() (n int) {
+// pendingOutcomes returns the number of records for which the producer has not reported an outcome yet.
+func (w *world) pendingOutcomes() (n int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, r := range w.records {
-		if !r.answered {
+		if !r.hasOutcome {
 			n++
 		}
 	}

@@ -29,8 +29,8 @@ const (
 // each of which can be two leases late.
 const serverStopTime = 5 * push.LeaseTime
 
-// process is the server from one start to its end.
-type process struct {
+// serverProcess is the server from one startup until it stops.
+type serverProcess struct {
 	*server.Server
 	engine    store.Engine
 	transport *http.Transport // reaches api
@@ -49,12 +49,12 @@ func (w *world) startServer() {
 		SecretKey: key,
 		PushGuard: push.Guard{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}, Dial: target.Dial},
 	})
-
 	w.must(err)
+
 	st, err := bolt.Open(w.dir, bolt.Options{DiskReserve: -1, MaxTombstones: 1}) // forgetProducer relies on this limit.
 	w.must(err)
 
-	p := &process{
+	p := &serverProcess{
 		Server:    s,
 		engine:    observe.New(reorder.New(repeat.New(faultyEngine{st, w}), 100*time.Millisecond), slog.Default(), ""),
 		transport: api.Transport(),
@@ -87,8 +87,8 @@ func (w *world) stopServer() {
 	w.must(p.cutOff())
 }
 
-// killServer ends the server so that it can answer, send and commit nothing more. The engine closes its files in order:
-// what a kill does to those is the subject of TestMixed in store/bolt.
+// killServer ends the server so that it can no longer respond, send or commit. The engine closes its files cleanly:
+// TestMixed in store/bolt covers what a kill does to them.
 func (w *world) killServer() {
 	if p := w.server.Load(); p != nil {
 		w.stepf("the server is killed")
@@ -97,8 +97,8 @@ func (w *world) killServer() {
 	}
 }
 
-// cutOff closes the engine before the target, or the push could store letters for the requests that this breaks.
-func (p *process) cutOff() error {
+// cutOff closes the engine before the target, or the push could store dead letters for the requests that this breaks.
+func (p *serverProcess) cutOff() error {
 	p.api.Close()
 	defer p.target.Close()
 	return p.engine.Close()

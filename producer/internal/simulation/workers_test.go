@@ -12,7 +12,8 @@ import (
 // resultsEach is how many results the transform makes of a record. Those of a full call are too large for the proxy.
 const resultsEach = 2
 
-// workerStopTime is how long Run and Transact may take to return after their context has ended, whatever the server does.
+// workerStopTime is how long Run and Transact may take to return after their context has ended, whatever the server
+// does.
 const workerStopTime = 11 * time.Second
 
 // program runs workers of one consumer. It can be stopped and started again.
@@ -21,7 +22,7 @@ type program struct {
 	member string
 
 	// These belong to its latest start.
-	line   *line
+	link   *link
 	cancel context.CancelFunc // nil: it has been told to stop
 	ended  chan struct{}
 }
@@ -40,9 +41,9 @@ func (p *program) start() {
 	w.stepf("%s starts", p.member)
 	ctx, cancel := context.WithCancel(w.ctx)
 	previous, ended := p.ended, make(chan struct{})
-	p.line, p.cancel, p.ended = &line{w: w, place: p.name}, cancel, ended
+	p.link, p.cancel, p.ended = &link{w: w, place: p.name}, cancel, ended
 
-	client := p.line.newProducer()
+	client := p.link.newProducer()
 	go func() {
 		defer close(ended)
 		defer client.Close(ctx)
@@ -66,10 +67,10 @@ func (p *program) stop() {
 	})
 }
 
-// kill stops the program so that the server hears nothing more of it.
+// kill cuts the program's link and stops it, so that no more of its requests reach the server.
 func (p *program) kill() {
-	p.w.stepf("%s loses its line for good", p.member)
-	p.line.cut.Store(true)
+	p.w.stepf("%s loses its link permanently", p.member)
+	p.link.cut.Store(true)
 	p.stop()
 }
 
@@ -85,7 +86,7 @@ func (p *program) consumer() consumer.Consumer {
 		c.RetryDelay = 200 * time.Millisecond
 	}
 	if p.Letters {
-		c.DeadLetterTopic, c.MaxAttempts = p.letterTopic(), p.MaxAttempts
+		c.DeadLetterTopic, c.MaxAttempts = p.deadLetterTopic(), p.MaxAttempts
 	}
 
 	return c
@@ -119,7 +120,7 @@ func (p *program) transform(ctx context.Context, tx *producer.Tx, records []prod
 	return p.handleAll(ctx, records)
 }
 
-// startPrograms starts those that are stopped.
+// startPrograms starts the programs that are stopped.
 func (w *world) startPrograms() {
 	for _, p := range w.programs {
 		if !p.running() {
@@ -128,7 +129,7 @@ func (w *world) startPrograms() {
 	}
 }
 
-// stopPrograms stops all, and waits until they have ended or should have.
+// stopPrograms stops all programs, and waits until they have ended or exceeded their time limit.
 func (w *world) stopPrograms() {
 	for _, p := range w.programs {
 		if p.running() {

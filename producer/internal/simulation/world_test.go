@@ -17,7 +17,7 @@ const (
 	resultTopic = "out"
 )
 
-// world is everything that takes part in one run. Its steps are made by one goroutine, between which the server is up.
+// world is everything that takes part in one run. One goroutine runs its steps, and the server is up between them.
 type world struct {
 	settings
 	*report
@@ -29,7 +29,7 @@ type world struct {
 
 	faults   *faults
 	dir      string // the server's data
-	server   atomic.Pointer[process]
+	server   atomic.Pointer[serverProcess]
 	operator *producer.Client
 	outbox   chan outgoing
 	importer *importer
@@ -41,8 +41,8 @@ type world struct {
 	readLoops         []*readLoop
 	logBeforeRollback [][]*record // It is nil unless the server has been rolled back.
 
-	// mu guards the rest, and what other goroutines change in records and readers. Nobody waits while holding it: the clock of a
-	// bubble stands still while a goroutine waits for a mutex.
+	// mu guards the remaining fields, and what other goroutines change in records and readers. No goroutine may wait
+	// while holding it, because the clock of a bubble stands still while a goroutine waits for a mutex.
 	mu        sync.Mutex
 	records   []*record     // by id, which is the order of their sends
 	log       [][]*record   // by partition and offset, including what was trimmed or erased; see readLog
@@ -51,23 +51,24 @@ type world struct {
 	forgotten []bool        // by partition: the server has lost track of the producer, in a rollback or with its tombstone
 }
 
-func newWorld(t *testing.T, r *report, d dice) *world {
-	w := &world{settings: chooseSettings(d), report: r, t: t, dir: t.TempDir(), faults: newFaults(d.fork())}
+func newWorld(t *testing.T, r *report, rng random) *world {
+	w := &world{settings: chooseSettings(rng), report: r, t: t, dir: t.TempDir(), faults: newFaults(rng.fork())}
 	w.ctx, w.cancel = context.WithCancel(t.Context())
 	w.log, w.forgotten = make([][]*record, w.Partitions), make([]bool, w.Partitions)
+
 	w.stepf("%+v", w.settings)
 	for _, name := range []string{pushName, serialName, poolName, transformName} {
-		w.addReader(name, d.fork())
+		w.addReader(name, rng.fork())
 	}
 	w.push = w.readers[0]
 	return w
 }
 
 // open starts the server and its clients.
-func (w *world) open(d dice) {
+func (w *world) open(rng random) {
 	w.startServer()
 	var err error
-	w.operator, err = producer.NewClient(serverURL, producer.WithTransport(operatorLine{w}))
+	w.operator, err = producer.NewClient(serverURL, producer.WithTransport(operatorTransport{w}))
 	w.must(err)
 
 	input := openapi.CreateTopicRequest{Name: inputTopic, Partitions: &w.Partitions}
@@ -80,15 +81,17 @@ func (w *world) open(d dice) {
 	imported.Name = importTopic
 	topics := []openapi.CreateTopicRequest{input, results, imported}
 	for _, r := range w.readers {
-		topics = append(topics, openapi.CreateTopicRequest{Name: r.letterTopic()})
+		topics = append(topics, openapi.CreateTopicRequest{Name: r.deadLetterTopic()})
 	}
+
 	for _, topic := range topics {
 		_, err := w.operator.CreateTopic(w.ctx, topic)
 		w.must(err)
 	}
+
 	w.createPush()
-	w.startImporter(d.fork())
-	w.startSender(d)
+	w.startImporter(rng.fork())
+	w.startSender(rng)
 	w.startPrograms()
 }
 
@@ -99,10 +102,10 @@ func (w *world) close() {
 	w.cancel()
 	w.killServer()
 	w.background.Wait()
-	time.Sleep(time.Hour) // a bubble takes a goroutine that still sleeps for a leak
+	time.Sleep(time.Hour) // synctest reports a goroutine that still sleeps as a leak
 }
 
-// must ends the run if something has failed that meets no faults.
+// must ends the run on an error. It is for calls into which no faults are injected.
 func (w *world) must(err error) {
 	w.t.Helper()
 	if err != nil {
