@@ -9,7 +9,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-func TestQuantileIsNearTheTruth(t *testing.T) {
+func TestQuantileIsWithinTenPercent(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var d store.Durations
 	var all []time.Duration
@@ -29,32 +29,33 @@ func TestQuantileIsNearTheTruth(t *testing.T) {
 	}
 }
 
-func TestQuantileOfFew(t *testing.T) {
+func TestQuantileOfFewSamples(t *testing.T) {
 	var d, none store.Durations
 	if got := d.Quantile(0.99); got != 0 {
-		t.Errorf("of nothing: %v", got)
+		t.Errorf("Quantile without samples = %v, want 0", got)
 	}
 
 	for _, took := range []time.Duration{0, -1, time.Nanosecond, 50 * time.Microsecond} {
 		if got := store.DurationBucket(took); got != 0 {
-			t.Errorf("%v is in bucket %d", took, got)
+			t.Errorf("DurationBucket(%v) = %d, want 0", took, got)
 		}
 	}
 
 	if got := store.DurationBucket(time.Hour); got != len(d)-1 {
-		t.Errorf("an hour is in bucket %d", got)
+		t.Errorf("DurationBucket(1h) = %d, want the last bucket, %d", got, len(d)-1)
 	}
+
 	d[store.DurationBucket(3*time.Millisecond)]++
 	if got := d.Quantile(0.99); got < 2500*time.Microsecond || got > 3600*time.Microsecond {
-		t.Errorf("of one of 3 ms: %v", got)
+		t.Errorf("Quantile of one sample of 3ms = %v, want 2.5ms to 3.6ms", got)
 	}
 
 	later := d
 	later[store.DurationBucket(time.Second)]++
 	if got := later.Since(&d); got.Quantile(0.5) < 800*time.Millisecond {
-		t.Errorf("what came after is %v", got.Quantile(0.5))
+		t.Errorf("the median of the later samples is %v, want at least 800ms", got.Quantile(0.5))
 	}
 	if got := d.Since(&d); got != none {
-		t.Error("nothing came after, but something is counted")
+		t.Errorf("Since(itself) = %v, want no samples", got)
 	}
 }

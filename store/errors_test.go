@@ -10,7 +10,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-func TestErrorIsAskedByCode(t *testing.T) {
+func TestErrorsIsMatchesByCode(t *testing.T) {
 	err := fmt.Errorf("append to t/0: %w",
 		&store.Error{Code: store.CodeStorageFailed, Detail: "the disk is gone", Err: io.ErrUnexpectedEOF})
 	if !errors.Is(err, &store.Error{Code: store.CodeStorageFailed}) {
@@ -25,8 +25,11 @@ func TestErrorIsAskedByCode(t *testing.T) {
 
 	inner := store.Errorf(store.CodeOverloaded, "%d wait", 3)
 	outer := &store.Error{Code: store.CodeNotReady, Err: inner}
-	if !errors.Is(outer, &store.Error{Code: store.CodeOverloaded}) || store.CodeOf(outer) != store.CodeNotReady {
-		t.Error("of an error within another the outer code counts, and both are found")
+	if !errors.Is(outer, &store.Error{Code: store.CodeOverloaded}) {
+		t.Error("errors.Is does not find the code of a wrapped error")
+	}
+	if got := store.CodeOf(outer); got != store.CodeNotReady {
+		t.Errorf("CodeOf = %q, want the outer code %q", got, store.CodeNotReady)
 	}
 }
 
@@ -56,7 +59,7 @@ func TestErrorText(t *testing.T) {
 		"storage-failed: the sync failed: EOF": {Code: store.CodeStorageFailed, Detail: "the sync failed", Err: io.EOF},
 	} {
 		if got := e.Error(); got != want {
-			t.Errorf("%q, want %q", got, want)
+			t.Errorf("Error() = %q, want %q", got, want)
 		}
 	}
 }

@@ -20,10 +20,11 @@ func TestValidTopicName(t *testing.T) {
 		"": false, ".": false, "..": false,
 		strings.Repeat("x", 250): false,
 		"a/b":                    false, "a b": false, "a\x00": false, "a\n": false, "ä": false, "a\xff": false,
-		"a:": false, "@": false, "[": false, "`": false, "{": false, "/": false, "^": false, ",": false, "+": false, "%2e": false,
+		"a:": false, "@": false, "[": false, "`": false, "{": false,
+		"/": false, "^": false, ",": false, "+": false, "%2e": false,
 	} {
 		if got := store.ValidTopicName(name); got != want {
-			t.Errorf("ValidTopicName(%q) = %v", name, got)
+			t.Errorf("ValidTopicName(%q) = %v, want %v", name, got, want)
 		}
 	}
 }
@@ -40,18 +41,17 @@ func TestDefaultConfig(t *testing.T) {
 		MaxBatchBytes: 1 << 20, ProducerExpiryMs: week, MaxProducers: 1_000_000, IdempotencyMs: week,
 	}
 	if c != want {
-		t.Errorf("%+v, want %+v", c, want)
+		t.Errorf("DefaultConfig = %+v, want %+v", c, want)
 	}
 	if err := store.CheckTopic(1, store.Config{}); err == nil {
-		t.Error("the zero config is valid")
+		t.Error("CheckTopic accepted the zero config, want an error")
 	}
 }
 
-// Each setting has a minimum and a maximum. The error for other values has a pointer to the
-// member.
+// Each setting has a minimum and a maximum. The error for other values has a JSON pointer to the field.
 func TestCheckTopic(t *testing.T) {
 	settings := []struct {
-		member   string
+		field    string
 		min, max int64
 		set      func(c *store.Config, v int64)
 	}{
@@ -69,7 +69,7 @@ func TestCheckTopic(t *testing.T) {
 		for v, ok := range map[int64]bool{s.min: true, s.max: true, s.min - 1: false, s.max + 1: false} {
 			c := store.DefaultConfig()
 			s.set(&c, v)
-			checkRefusal(t, store.CheckTopic(1, c), ok, s.member, v)
+			checkRefusal(t, store.CheckTopic(1, c), ok, s.field, v)
 		}
 	}
 
@@ -78,15 +78,17 @@ func TestCheckTopic(t *testing.T) {
 	}
 }
 
-func checkRefusal(t *testing.T, err *store.Error, ok bool, member string, v int64) {
+func checkRefusal(t *testing.T, err *store.Error, ok bool, field string, v int64) {
 	t.Helper()
 	switch {
 	case ok && err != nil:
-		t.Errorf("%s %d is refused: %v", member, v, err)
+		t.Errorf("%s %d: got %v, want it accepted", field, v, err)
 	case !ok && err == nil:
-		t.Errorf("%s %d is taken", member, v)
-	case !ok && (err.Code != store.CodeInvalidArgument || err.Pointer != "/"+member || !strings.Contains(err.Detail, member)):
-		t.Errorf("%s %d: code %s, pointer %q, detail %q", member, v, err.Code, err.Pointer, err.Detail)
+		t.Errorf("%s %d was accepted, want an error", field, v)
+	case ok:
+	case err.Code != store.CodeInvalidArgument || err.Pointer != "/"+field || !strings.Contains(err.Detail, field):
+		t.Errorf("%s %d: got code %s, pointer %q, detail %q; want invalid-argument that names the field",
+			field, v, err.Code, err.Pointer, err.Detail)
 	}
 }
 
@@ -119,12 +121,12 @@ func TestCheckSize(t *testing.T) {
 		err := store.CheckSize(k.config, &k.batch)
 		if k.limit == 0 {
 			if err != nil {
-				t.Errorf("%s: %v", k.name, err)
+				t.Errorf("%s: CheckSize = %v, want no error", k.name, err)
 			}
 			continue
 		}
 		if !errors.Is(err, &store.Error{Code: store.CodeTooLarge}) || err.Limit != k.limit || err.Actual != k.actual {
-			t.Errorf("%s: %+v, want limit %d, actual %d", k.name, err, k.limit, k.actual)
+			t.Errorf("%s: CheckSize = %+v, want too-large with limit %d and actual %d", k.name, err, k.limit, k.actual)
 		}
 	}
 }
@@ -140,10 +142,10 @@ func TestSizeIsOfThePayload(t *testing.T) {
 	built := b.Build()
 	c := store.DefaultConfig()
 	if c.MaxBatchBytes = 10; store.CheckSize(c, &built) != nil {
-		t.Error("10 bytes of payload are too large for 10")
+		t.Error("a payload of 10 bytes was refused with a limit of 10")
 	}
 	if c.MaxBatchBytes = 9; store.CheckSize(c, &built) == nil {
-		t.Error("10 bytes of payload are not too large for 9")
+		t.Error("a payload of 10 bytes was accepted with a limit of 9")
 	}
 }
 
@@ -166,7 +168,7 @@ func TestCheckProducer(t *testing.T) {
 			got = err.Code
 		}
 		if got != c.want {
-			t.Errorf("%s: %q, want %q", name, got, c.want)
+			t.Errorf("%s: got the code %q, want %q", name, got, c.want)
 		}
 	}
 }

@@ -20,8 +20,8 @@ func attempt(base int64, count int32, payload byte) sequence.Attempt {
 	return sequence.Attempt{Epoch: 3, BaseSeq: base, Count: count, Digest: sequence.Digest{payload}}
 }
 
-// seven returns the state after seven batches of two records, with the offsets 100, 110, …
-func seven() sequence.State {
+// stateAfterSevenBatches returns the state after seven batches of two records, with the offsets 100, 110, …
+func stateAfterSevenBatches() sequence.State {
 	var s sequence.State
 	for i := range int64(7) {
 		s = s.Apply(attempt(2*i, 2, 1), 100+10*i, arrival.UnixMilli()+i)
@@ -35,12 +35,12 @@ func TestAttempt(t *testing.T) {
 		Batch:    batch.Batch{Count: 2, Digest: sequence.Digest{1}},
 	}
 	if got := a.Attempt(); got != attempt(10, 2, 1) {
-		t.Errorf("%+v", got)
+		t.Errorf("Attempt = %+v, want %+v", got, attempt(10, 2, 1))
 	}
 }
 
 func TestDuplicateAck(t *testing.T) {
-	s := seven()
+	s := stateAfterSevenBatches()
 	for name, c := range map[string]struct {
 		attempt sequence.Attempt
 		want    store.Ack
@@ -48,12 +48,16 @@ func TestDuplicateAck(t *testing.T) {
 		"remembered": {attempt(4, 2, 1), store.Ack{
 			BaseOffset: 120, LastOffset: 121, NextSeq: 6, AppendedAt: arrival.Add(2 * time.Millisecond), Duplicate: true,
 		}},
-		"forgotten":                   {attempt(0, 2, 1), store.Ack{BaseOffset: -1, LastOffset: -1, NextSeq: 2, Duplicate: true}},
-		"forgotten, no batch's range": {attempt(1, 4, 1), store.Ack{BaseOffset: -1, LastOffset: -1, NextSeq: 5, Duplicate: true}},
+		"forgotten": {attempt(0, 2, 1), store.Ack{
+			BaseOffset: -1, LastOffset: -1, NextSeq: 2, Duplicate: true,
+		}},
+		"forgotten, no batch's range": {attempt(1, 4, 1), store.Ack{
+			BaseOffset: -1, LastOffset: -1, NextSeq: 5, Duplicate: true,
+		}},
 	} {
 		got := store.DuplicateAck(sequence.Check(&s, c.attempt), c.attempt)
 		if d := cmp.Diff(c.want, got); d != "" {
-			t.Errorf("%s:\n%s", name, d)
+			t.Errorf("%s: DuplicateAck (-want +got):\n%s", name, d)
 		}
 		if got.AppendedAt.Location() != time.UTC {
 			t.Errorf("%s: the time is not in UTC", name)
@@ -62,21 +66,21 @@ func TestDuplicateAck(t *testing.T) {
 }
 
 func TestRefusal(t *testing.T) {
-	live, nothing := seven(), sequence.State{}
-	tomb := live.Expire(arrival.UnixMilli())
+	live, empty := stateAfterSevenBatches(), sequence.State{}
+	tombstone := live.Expire(arrival.UnixMilli())
 	last, epoch := int64(13), int64(3)
-	old, young := attempt(14, 1, 1), attempt(14, 1, 1)
-	old.Epoch, young.Epoch = 2, 4
+	old, newer := attempt(14, 1, 1), attempt(14, 1, 1)
+	old.Epoch, newer.Epoch = 2, 4
 	bumped := live.Apply(sequence.Attempt{Epoch: 4, Count: 1}, 200, 0)
-	claimed, heir := attempt(14, 1, 1), attempt(20, 1, 1)
+	claimed, successor := attempt(14, 1, 1), attempt(20, 1, 1)
 	claimed.Named, claimed.Claimed = true, 9
-	heir.Named, heir.Claimed, heir.Epoch = true, 9, 9
+	successor.Named, successor.Claimed, successor.Epoch = true, 9, 9
 
 	for name, c := range map[string]struct {
 		state   sequence.State
 		attempt sequence.Attempt
 		code    store.Code
-		says    []string
+		details []string
 		want    store.SequenceError
 	}{
 		"reused": {
@@ -97,19 +101,19 @@ func TestRefusal(t *testing.T) {
 			},
 		},
 		"gap of an unknown producer": {
-			nothing, attempt(20, 2, 1), store.CodeOutOfOrderSequence,
+			empty, attempt(20, 2, 1), store.CodeOutOfOrderSequence,
 			[]string{" 20 ahead ", "expected 0;"},
 			store.SequenceError{OriginalOffset: -1, Passing: true, ExpectedSeq: 0, ReceivedSeq: 20},
 		},
 		"higher epoch that goes on": {
-			live, young, store.CodeOutOfOrderSequence,
+			live, newer, store.CodeOutOfOrderSequence,
 			[]string{"epoch 4 is new", "sequence 0, not 14"},
 			store.SequenceError{
 				OriginalOffset: -1, Passing: true, ExpectedSeq: 0, ReceivedSeq: 14, LastSeq: &last, CurrentEpoch: &epoch,
 			},
 		},
 		"higher epoch that goes on after expiry": {
-			tomb, young, store.CodeOutOfOrderSequence,
+			tombstone, newer, store.CodeOutOfOrderSequence,
 			[]string{"epoch 4 is new", "sequence 0, not 14"},
 			store.SequenceError{
 				OriginalOffset: -1, Passing: true, ExpectedSeq: 0, ReceivedSeq: 14, LastSeq: &last, CurrentEpoch: &epoch,
@@ -134,14 +138,15 @@ func TestRefusal(t *testing.T) {
 			store.SequenceError{ReceivedSeq: 14, LastSeq: &last, CurrentEpoch: new(int64(9)), OriginalOffset: -1},
 		},
 		"gap after a claim": {
-			live, heir, store.CodeOutOfOrderSequence,
+			live, successor, store.CodeOutOfOrderSequence,
 			[]string{"sequence 20 ", " 6 ahead ", "expected 14;"},
 			store.SequenceError{
-				ExpectedSeq: 14, ReceivedSeq: 20, LastSeq: &last, CurrentEpoch: new(int64(9)), OriginalOffset: -1, Passing: true,
+				ExpectedSeq: 14, ReceivedSeq: 20, LastSeq: &last, CurrentEpoch: new(int64(9)),
+				OriginalOffset: -1, Passing: true,
 			},
 		},
 		"expired": {
-			tomb, attempt(14, 1, 1), store.CodeProducerExpired,
+			tombstone, attempt(14, 1, 1), store.CodeProducerExpired,
 			[]string{"sequence 13 ", "epoch 3;"},
 			store.SequenceError{
 				OriginalOffset: -1, ReceivedSeq: 14, LastSeq: &last, CurrentEpoch: &epoch, LastEpoch: 3, ExpiredAt: arrival,
@@ -151,15 +156,15 @@ func TestRefusal(t *testing.T) {
 		v := sequence.Check(&c.state, c.attempt)
 		e := store.Refusal(&c.state, v, c.attempt)
 		if e.Code != c.code || e.Err != nil {
-			t.Errorf("%s: %s (%v), want %s", name, e.Code, e.Err, c.code)
+			t.Errorf("%s: got the code %s with cause %v, want %s without a cause", name, e.Code, e.Err, c.code)
 		}
 		if d := cmp.Diff(&c.want, e.Sequence); d != "" {
-			t.Errorf("%s:\n%s", name, d)
+			t.Errorf("%s: SequenceError (-want +got):\n%s", name, d)
 		}
 
-		for _, s := range c.says {
+		for _, s := range c.details {
 			if !strings.Contains(e.Detail, s) {
-				t.Errorf("%s: %q does not say %q", name, e.Detail, s)
+				t.Errorf("%s: the detail is %q, want it to contain %q", name, e.Detail, s)
 			}
 		}
 	}
@@ -168,7 +173,7 @@ func TestRefusal(t *testing.T) {
 // A small batch may overtake large ones. The size of a producer's batches is known only after its
 // first batch.
 func TestPassingGaps(t *testing.T) {
-	live, nothing := seven(), sequence.State{} // batches of two records, up to sequence 13
+	live, empty := stateAfterSevenBatches(), sequence.State{} // batches of two records, up to sequence 13
 	for _, c := range []struct {
 		state   sequence.State
 		attempt sequence.Attempt
@@ -177,45 +182,50 @@ func TestPassingGaps(t *testing.T) {
 		{live, attempt(24, 1, 1), true},
 		{live, attempt(25, 1, 1), false},
 		{live, attempt(25, 3, 1), true},
-		{sequence.Reached(3, 14), attempt(5014, 1, 1), true}, // a cluster does not tell the sizes
+		{sequence.Reached(3, 14), attempt(5014, 1, 1), true}, // a cluster does not report batch sizes
 		{sequence.Reached(3, 14), attempt(5015, 1, 1), false},
-		{nothing, attempt(5000, 1, 1), true},
-		{nothing, attempt(5001, 1, 1), false},
+		{empty, attempt(5000, 1, 1), true},
+		{empty, attempt(5001, 1, 1), false},
 		{live.Expire(0), sequence.Attempt{Epoch: 4, BaseSeq: 5000, Count: 1}, true},
 		{live, sequence.Attempt{Epoch: 4, BaseSeq: 5001, Count: 1}, false},
 	} {
 		e := store.Refusal(&c.state, sequence.Check(&c.state, c.attempt), c.attempt)
 		if e.Code != store.CodeOutOfOrderSequence || e.Sequence.Passing != c.passing {
-			t.Errorf("%+v: %v, passing %v", c.attempt, e, e.Sequence.Passing)
+			t.Errorf("%+v: got %v with Passing %v, want out-of-order-sequence with Passing %v",
+				c.attempt, e, e.Sequence.Passing, c.passing)
 		}
 	}
 }
 
 // A refusal must not change when its state changes later.
 func TestRefusalCopiesState(t *testing.T) {
-	s := seven()
+	s := stateAfterSevenBatches()
 	a := attempt(20, 2, 1)
 	e := store.Refusal(&s, sequence.Check(&s, a), a)
+
 	s = s.Apply(attempt(14, 6, 1), 200, 0)
+
 	if *e.Sequence.LastSeq != 13 {
 		t.Errorf("last sequence %d, want 13", *e.Sequence.LastSeq)
 	}
 }
 
 // Each verdict leads either to an ack or to a distinct refusal.
-func TestEveryVerdictHasItsAnswer(t *testing.T) {
+func TestEveryVerdictHasAnAckOrDistinctRefusal(t *testing.T) {
 	var s sequence.State
 	codes := map[store.Code]sequence.Kind{}
 	for k := sequence.Append; k <= sequence.Expired; k++ {
 		e := store.Refusal(&s, sequence.Verdict{Kind: k}, attempt(0, 1, 1))
 		switch k {
 		case sequence.Append, sequence.Duplicate, sequence.Forgotten:
-			if e.Code != store.CodeInternal || e.Err == nil || !strings.Contains(e.Err.Error(), k.String()) || e.Detail != "" {
-				t.Errorf("%v is refused: %v", k, e)
+			namesVerdict := e.Err != nil && strings.Contains(e.Err.Error(), k.String())
+			if e.Code != store.CodeInternal || !namesVerdict || e.Detail != "" {
+				t.Errorf("Refusal of %v = %v, want an internal error whose cause names the verdict", k, e)
 			}
 		default:
 			if other, ok := codes[e.Code]; ok || e.Code == store.CodeInternal || e.Detail == "" {
-				t.Errorf("%v: %s, the code of %v; detail %q", k, e.Code, other, e.Detail)
+				t.Errorf("%v: got the code %s (last used by %v) and detail %q, want a code of its own and a detail",
+					k, e.Code, other, e.Detail)
 			}
 			codes[e.Code] = k
 		}
@@ -224,9 +234,9 @@ func TestEveryVerdictHasItsAnswer(t *testing.T) {
 
 func TestHeaderCount(t *testing.T) {
 	if n := (store.BatchHeader{BaseOffset: 7, LastOffset: 7}).Count(); n != 1 {
-		t.Errorf("%d, want 1", n)
+		t.Errorf("Count = %d, want 1", n)
 	}
 	if n := (store.BatchHeader{BaseOffset: 7, LastOffset: 9}).Count(); n != 3 {
-		t.Errorf("%d, want 3", n)
+		t.Errorf("Count = %d, want 3", n)
 	}
 }

@@ -15,7 +15,7 @@ func TestTurnsForgetUnusedKeys(t *testing.T) {
 
 	for left, deadline := 0, time.Now().Add(time.Minute); left != 1; {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d keys are remembered, and one is in use", left)
+			t.Fatalf("%d keys are remembered, want only the one that is in use", left)
 		}
 		runtime.GC()
 		left = 0
@@ -24,6 +24,6 @@ func TestTurnsForgetUnusedKeys(t *testing.T) {
 		}
 	}
 	if turns.Of(0, 1) != held {
-		t.Error("a key that is in use has got a second semaphore")
+		t.Error("a key that is in use got a second semaphore")
 	}
 }

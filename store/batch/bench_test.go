@@ -7,7 +7,7 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// benchShape is a batch as clients send them.
+// benchShape describes a typical batch from a client.
 type benchShape struct {
 	name   string
 	count  int
@@ -36,8 +36,8 @@ func benchShapes() []benchShape {
 	return shapes
 }
 
-// begin prepares a benchmark whose bytes are those of the batch.
-func (s *benchShape) begin(b *testing.B) (encoded []byte) {
+// prepare prepares a benchmark whose bytes are those of the batch.
+func (s *benchShape) prepare(b *testing.B) (encoded []byte) {
 	b.Helper()
 	var builder batch.Builder
 	for range s.count {
@@ -49,11 +49,11 @@ func (s *benchShape) begin(b *testing.B) (encoded []byte) {
 	return encoded
 }
 
-// BenchmarkBuild encodes records, and takes checksum and digest.
+// BenchmarkBuild encodes records, and computes the checksum and the digest.
 func BenchmarkBuild(b *testing.B) {
 	for _, s := range benchShapes() {
 		b.Run(s.name, func(b *testing.B) {
-			s.begin(b)
+			s.prepare(b)
 			var builder batch.Builder
 			for b.Loop() {
 				builder.Reset()
@@ -70,7 +70,7 @@ func BenchmarkBuild(b *testing.B) {
 func BenchmarkParse(b *testing.B) {
 	for _, s := range benchShapes() {
 		b.Run(s.name, func(b *testing.B) {
-			encoded := s.begin(b)
+			encoded := s.prepare(b)
 			for b.Loop() {
 				if _, err := batch.Parse(encoded); err != nil {
 					b.Fatal(err)
@@ -84,7 +84,7 @@ func BenchmarkParse(b *testing.B) {
 func BenchmarkVerify(b *testing.B) {
 	for _, s := range benchShapes() {
 		b.Run(s.name, func(b *testing.B) {
-			encoded := s.begin(b)
+			encoded := s.prepare(b)
 			for b.Loop() {
 				if err := batch.Verify(encoded, int32(s.count)); err != nil {
 					b.Fatal(err)
@@ -98,7 +98,7 @@ func BenchmarkVerify(b *testing.B) {
 func BenchmarkRead(b *testing.B) {
 	for _, s := range benchShapes() {
 		b.Run(s.name, func(b *testing.B) {
-			encoded := s.begin(b)
+			encoded := s.prepare(b)
 			var rec batch.Record
 			for b.Loop() {
 				rd, err := batch.NewReader(encoded)
@@ -107,7 +107,7 @@ func BenchmarkRead(b *testing.B) {
 					ok, err = rd.Next(&rec)
 				}
 				if err != nil || n-1 != s.count {
-					b.Fatalf("%d records, %v", n-1, err)
+					b.Fatalf("read %d records, %v; want %d", n-1, err, s.count)
 				}
 			}
 		})

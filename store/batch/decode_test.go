@@ -10,25 +10,26 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// sample is a batch that has everything in it.
-func sample() []byte {
+// sampleBatch returns an encoded batch that uses every feature of the format.
+func sampleBatch() []byte {
 	tombstone := batch.Record{Key: []byte("k"), Timestamp: batch.NoTimestamp}
-	raw := value(batch.FormRaw, "\x00\xff")
+	raw := valueRecord(batch.FormRaw, "\x00\xff")
 	raw.ContentType = "image/png"
-	return build(full(), value(batch.FormJSON, `{"a":1}`), value(batch.FormBytes, "\xff"), raw, raw, tombstone).Bytes
+	return build(fullRecord(), valueRecord(batch.FormJSON, `{"a":1}`),
+		valueRecord(batch.FormBytes, "\xff"), raw, raw, tombstone).Bytes
 }
 
-// No single byte can be damaged without notice, and none that is missing or too much.
+// Every damaged, missing or extra byte is detected.
 func TestDamageIsNoticed(t *testing.T) {
-	data := sample()
+	data := sampleBatch()
 	count := int32(binary.BigEndian.Uint32(data[4:]))
-	refused := func(what string, damaged []byte) {
+	wantRefused := func(what string, damaged []byte) {
 		t.Helper()
-		_, perr := batch.Parse(damaged)
-		_, rerr := batch.NewReader(damaged)
-		for _, err := range []error{perr, rerr, batch.Verify(damaged, count)} {
+		_, parseErr := batch.Parse(damaged)
+		_, readerErr := batch.NewReader(damaged)
+		for _, err := range []error{parseErr, readerErr, batch.Verify(damaged, count)} {
 			if !errors.Is(err, batch.ErrMalformed) && !errors.Is(err, batch.ErrChecksum) {
-				t.Errorf("%s: %v", what, err)
+				t.Errorf("%s: got %v, want ErrMalformed or ErrChecksum", what, err)
 			}
 		}
 	}
@@ -37,27 +38,28 @@ func TestDamageIsNoticed(t *testing.T) {
 		for bits := 1; bits < 256; bits++ {
 			damaged := bytes.Clone(data)
 			damaged[i] ^= byte(bits)
-			refused("a flipped byte", damaged)
+			wantRefused("a flipped byte", damaged)
 		}
-		refused("cut short", data[:i])
+		wantRefused("cut short", data[:i])
 	}
 
-	refused("a byte too many", append(bytes.Clone(data), 0))
-	refused("nothing", nil)
+	wantRefused("a byte too many", append(bytes.Clone(data), 0))
+	wantRefused("nothing", nil)
 }
 
 func TestChecksum(t *testing.T) {
-	data := sample()
+	data := sampleBatch()
 	if got, want := batch.CRC(data), binary.BigEndian.Uint32(data[16:]); got != want {
 		t.Errorf("CRC() = %x, want %x", got, want)
 	}
+
 	data[len(data)-1] ^= 1
 	if _, err := batch.Parse(data); !errors.Is(err, batch.ErrChecksum) || errors.Is(err, batch.ErrMalformed) {
-		t.Errorf("a damaged record: %v", err)
+		t.Errorf("Parse of a damaged record = %v, want only ErrChecksum", err)
 	}
 }
 
-// Batches with a right checksum that only a wrong encoder makes.
+// These batches have a correct checksum, but only a faulty encoder would produce them.
 func TestParseRefuses(t *testing.T) {
 	text := "\x01\x01\x00" // a run of one record whose value is text
 	raw := func(ct string) string { return "\x01\x03\x00" + string(byte(len(ct))) + ct }
@@ -65,7 +67,7 @@ func TestParseRefuses(t *testing.T) {
 		name           string
 		count          uint32
 		forms, records string
-		why            string
+		wantError      string
 	}{
 		{"no record", 0, "", "", "0 records"},
 		{"no record, but a form", 0, text, "\x00\x00", "0 records"},
@@ -126,20 +128,20 @@ func TestParseRefuses(t *testing.T) {
 
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			b, err := batch.Parse(frame(c.count, []byte(c.forms), []byte(c.records)))
-			if !errors.Is(err, batch.ErrMalformed) || !strings.Contains(err.Error(), c.why) {
-				t.Errorf("%v, want it to say %q", err, c.why)
+			b, err := batch.Parse(encodeFrame(c.count, []byte(c.forms), []byte(c.records)))
+			if !errors.Is(err, batch.ErrMalformed) || !strings.Contains(err.Error(), c.wantError) {
+				t.Errorf("Parse = %v, want ErrMalformed with %q", err, c.wantError)
 			}
 			if b.Bytes != nil || b.Count != 0 {
-				t.Errorf("gives %+v all the same", b)
+				t.Errorf("Parse returned %+v with its error, want an empty batch", b)
 			}
 		})
 	}
 }
 
-// Frames that no sections can mend. Their checksums are right.
+// These headers are invalid whatever their sections contain. Their checksums are correct.
 func TestParseRefusesFrames(t *testing.T) {
-	good := frame(1, []byte("\x01\x01\x00"), []byte("\x00\x01a"))
+	good := encodeFrame(1, []byte("\x01\x01\x00"), []byte("\x00\x01a"))
 	if _, err := batch.Parse(good); err != nil {
 		t.Fatal(err)
 	}
@@ -157,58 +159,59 @@ func TestParseRefusesFrames(t *testing.T) {
 	} {
 		b := bytes.Clone(good)
 		change(b)
-		if _, err := batch.Parse(seal(b[:16], b[batch.HeaderLen:])); !errors.Is(err, batch.ErrMalformed) {
-			t.Errorf("%s: %v", name, err)
+		if _, err := batch.Parse(withChecksum(b[:16], b[batch.HeaderLen:])); !errors.Is(err, batch.ErrMalformed) {
+			t.Errorf("%s: Parse = %v, want ErrMalformed", name, err)
 		}
 	}
 }
 
-// A reader that is given what Parse would refuse must not run wild.
+// A reader returns an error, and stays within bounds, on a batch that Parse would refuse.
 func TestReaderStopsAtFaults(t *testing.T) {
-	rd, err := batch.NewReader(frame(2, []byte("\x02\x01\x00"), []byte("\x00\x01a\x00\x05b")))
+	rd, err := batch.NewReader(encodeFrame(2, []byte("\x02\x01\x00"), []byte("\x00\x01a\x00\x05b")))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var rec batch.Record
 	if ok, err := rd.Next(&rec); !ok || err != nil || string(rec.Value) != "a" {
-		t.Fatalf("first record: %v, %v, %+v", ok, err, rec)
+		t.Fatalf("first Next = %v, %v, with %+v; want the value a", ok, err, rec)
 	}
 	if ok, err := rd.Next(&rec); ok || !errors.Is(err, batch.ErrMalformed) || !strings.Contains(err.Error(), "record 1") {
-		t.Errorf("second record: %v, %v", ok, err)
+		t.Errorf("second Next = %v, %v; want ErrMalformed about record 1", ok, err)
 	}
 }
 
-// What Parse takes that may look strange.
-func TestParseTakes(t *testing.T) {
+// These batches look unusual, but are valid.
+func TestParseAcceptsEdgeCases(t *testing.T) {
 	long := strings.Repeat("m", 127)
 	for name, data := range map[string][]byte{
-		"an empty key and value":    frame(1, []byte("\x01\x01\x01"), []byte("\x01\x00\x00")),
-		"an empty media type":       frame(1, []byte("\x01\x03\x00\x00"), []byte("\x00\x00")),
-		"a long media type":         frame(1, []byte("\x01\x03\x00\x7f"+long), []byte("\x00\x00")),
-		"raw runs of two types":     frame(2, []byte("\x01\x03\x00\x00\x01\x03\x00\x01a"), []byte("\x00\x00\x00\x00")),
-		"runs that come back":       frame(3, []byte("\x01\x01\x00\x01\x00\x00\x01\x01\x00"), []byte("\x00\x00\x00\x00\x00\x00")),
-		"runs that differ in a key": frame(2, []byte("\x01\x01\x00\x01\x01\x01"), []byte("\x00\x00\x01\x00\x00")),
-		"an empty header":           frame(1, []byte("\x01\x01\x00"), []byte("\x08\x00\x01\x00\x00")),
-		"the last timestamp": frame(1, []byte("\x01\x01\x00"),
+		"an empty key and value":    encodeFrame(1, []byte("\x01\x01\x01"), []byte("\x01\x00\x00")),
+		"an empty media type":       encodeFrame(1, []byte("\x01\x03\x00\x00"), []byte("\x00\x00")),
+		"a long media type":         encodeFrame(1, []byte("\x01\x03\x00\x7f"+long), []byte("\x00\x00")),
+		"raw runs of two types":     encodeFrame(2, []byte("\x01\x03\x00\x00\x01\x03\x00\x01a"), []byte("\x00\x00\x00\x00")),
+		"runs that come back":       encodeFrame(3, []byte("\x01\x01\x00\x01\x00\x00\x01\x01\x00"), []byte("\x00\x00\x00\x00\x00\x00")),
+		"runs that differ in a key": encodeFrame(2, []byte("\x01\x01\x00\x01\x01\x01"), []byte("\x00\x00\x01\x00\x00")),
+		"an empty header":           encodeFrame(1, []byte("\x01\x01\x00"), []byte("\x08\x00\x01\x00\x00")),
+		"the last timestamp": encodeFrame(1, []byte("\x01\x01\x00"),
 			append(binary.AppendUvarint([]byte{4}, batch.MaxTimestamp), 0)),
-		"a tombstone with a key":     frame(1, []byte("\x01\x02\x01"), []byte("\x03\x01k")),
-		"a tombstone with all of it": frame(1, []byte("\x01\x02\x00"), []byte("\x0f\x07\x01k\x01\x01a\x01b")),
+		"a tombstone with a key":     encodeFrame(1, []byte("\x01\x02\x01"), []byte("\x03\x01k")),
+		"a tombstone with all of it": encodeFrame(1, []byte("\x01\x02\x00"), []byte("\x0f\x07\x01k\x01\x01a\x01b")),
 	} {
 		if _, err := batch.Parse(data); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Parse = %v, want no error", name, err)
 		}
 	}
 }
 
-// Whatever parses is what the builder makes of the same records, byte for byte: a
-// batch has one encoding.
+// A batch has exactly one encoding: whatever parses is, byte for byte, what the builder makes of the same records.
 func FuzzParse(f *testing.F) {
-	f.Add(sample())
-	f.Add(build(value(batch.FormText, "")).Bytes)
-	f.Add(frame(2, []byte("\x01\x01\x00\x01\x01\x00"), []byte("\x00\x00\x00\x00")))
+	f.Add(sampleBatch())
+	f.Add(build(valueRecord(batch.FormText, "")).Bytes)
+	f.Add(encodeFrame(2, []byte("\x01\x01\x00\x01\x01\x00"), []byte("\x00\x00\x00\x00")))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) > batch.HeaderLen {
-			checkParse(t, seal(data[:16], data[batch.HeaderLen:])) // or hardly anything would get past the checksum
+			// Without a correct checksum, hardly any input would reach the rest of the parser.
+			checkParse(t, withChecksum(data[:16], data[batch.HeaderLen:]))
 		}
 		checkParse(t, data)
 	})
@@ -219,12 +222,12 @@ func checkParse(t *testing.T, data []byte) {
 	b, err := batch.Parse(data)
 	if err != nil {
 		if !errors.Is(err, batch.ErrMalformed) && !errors.Is(err, batch.ErrChecksum) {
-			t.Fatalf("%v", err)
+			t.Fatalf("Parse = %v, want ErrMalformed or ErrChecksum", err)
 		}
 		return
 	}
 
-	again := build(read(t, data)...)
+	again := build(readAll(t, data)...)
 	if !bytes.Equal(again.Bytes, data) || again.Digest != b.Digest || again.Count != b.Count ||
 		again.PayloadBytes != b.PayloadBytes || again.LargestRecord != b.LargestRecord {
 		t.Fatalf("%x\nis encoded again as\n%x", data, again.Bytes)

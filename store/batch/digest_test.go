@@ -10,16 +10,17 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-func full() batch.Record {
+// fullRecord returns a record with a key, a value, a timestamp and headers.
+func fullRecord() batch.Record {
 	return batch.Record{
 		Key: []byte("k"), KeyForm: batch.FormText, Value: []byte("1"), ValueForm: batch.FormText, Timestamp: 5,
 		Headers: []batch.Header{{Name: "a", Value: "b"}, {Name: "c", Value: "d"}},
 	}
 }
 
-// What the client said is the payload; how it said it is not.
+// The digest covers the payload, but not the form in which the client sent it.
 func TestDigestIgnoresForms(t *testing.T) {
-	want := build(full())
+	want := build(fullRecord())
 	for name, change := range map[string]func(*batch.Record){
 		"value as bytes":      func(r *batch.Record) { r.ValueForm = batch.FormBytes },
 		"value as JSON":       func(r *batch.Record) { r.ValueForm = batch.FormJSON },
@@ -27,36 +28,36 @@ func TestDigestIgnoresForms(t *testing.T) {
 		"value raw and typed": func(r *batch.Record) { r.ValueForm, r.ContentType = batch.FormRaw, "text/plain" },
 		"key as bytes":        func(r *batch.Record) { r.KeyForm = batch.FormBytes },
 	} {
-		r := full()
+		r := fullRecord()
 		change(&r)
 		got := build(r)
 		if got.Digest != want.Digest {
-			t.Errorf("%s: another digest", name)
+			t.Errorf("%s: got the digest %x, want %x", name, got.Digest, want.Digest)
 		}
 		if bytes.Equal(got.Bytes, want.Bytes) {
-			t.Errorf("%s: the form is not kept", name)
+			t.Errorf("%s: the encoding is unchanged, want it to keep the form", name)
 		}
 	}
 
-	plain, text := value(batch.FormBytes, "v"), value(batch.FormText, "v")
+	plain, text := valueRecord(batch.FormBytes, "v"), valueRecord(batch.FormText, "v")
 	if build(plain, plain, text).Digest != build(plain, text, text).Digest {
 		t.Error("the digest depends on where the form changes")
 	}
 }
 
-// Each of these is something else that a client can say.
-func TestDigestTellsPayloadsApart(t *testing.T) {
-	tombstone := value(batch.FormJSON, "")
+// Each of these payloads is different, so each must have its own digest.
+func TestDigestDistinguishesPayloads(t *testing.T) {
+	tombstone := valueRecord(batch.FormJSON, "")
 	tombstone.Value = nil
 	batches := map[string][]batch.Record{
-		"full": {full()}, "twice": {full(), full()},
+		"full": {fullRecord()}, "twice": {fullRecord(), fullRecord()},
 		"tombstone": {tombstone}, "two tombstones": {tombstone, tombstone},
-		"empty value": {value(batch.FormText, "")}, "text null": {value(batch.FormText, "null")},
-		"text nul": {value(batch.FormText, "nul")}, "a string in JSON": {value(batch.FormJSON, `"nul"`)},
-		"spaces in JSON": {value(batch.FormJSON, `[1, 2]`)}, "none": {value(batch.FormJSON, `[1,2]`)},
-		"two values": {value(batch.FormText, "a"), value(batch.FormText, "b")},
-		"swapped":    {value(batch.FormText, "b"), value(batch.FormText, "a")},
-		"one value":  {value(batch.FormText, "ab")},
+		"empty value": {valueRecord(batch.FormText, "")}, "text null": {valueRecord(batch.FormText, "null")},
+		"text nul": {valueRecord(batch.FormText, "nul")}, "a string in JSON": {valueRecord(batch.FormJSON, `"nul"`)},
+		"spaces in JSON": {valueRecord(batch.FormJSON, `[1, 2]`)}, "none": {valueRecord(batch.FormJSON, `[1,2]`)},
+		"two values": {valueRecord(batch.FormText, "a"), valueRecord(batch.FormText, "b")},
+		"swapped":    {valueRecord(batch.FormText, "b"), valueRecord(batch.FormText, "a")},
+		"one value":  {valueRecord(batch.FormText, "ab")},
 	}
 
 	for name, change := range map[string]func(*batch.Record){
@@ -78,7 +79,7 @@ func TestDigestTellsPayloadsApart(t *testing.T) {
 		"header given twice":  func(r *batch.Record) { r.Headers[1] = r.Headers[0] },
 		"empty header in end": func(r *batch.Record) { r.Headers = append(r.Headers, batch.Header{}) },
 	} {
-		r := full()
+		r := fullRecord()
 		change(&r)
 		batches[name] = []batch.Record{r}
 	}
@@ -87,34 +88,34 @@ func TestDigestTellsPayloadsApart(t *testing.T) {
 	for name, records := range batches {
 		d := build(records...).Digest
 		if other, ok := seen[d]; ok {
-			t.Errorf("%s and %s have one digest", name, other)
+			t.Errorf("%s and %s have the same digest", name, other)
 		}
 		seen[d] = name
 	}
 }
 
-// An outsider must arrive at the same digest: 128 bits of SHA-256 over the records
-// section, which begins where the header's lengths say.
+// Another implementation must compute the same digest: the first 128 bits of SHA-256 over the records section, whose
+// length is in the header.
 func TestDigestIsOfTheRecordsSection(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b := build(rapid.SliceOfN(records(), 1, 5).Draw(t, "records")...)
+		b := build(rapid.SliceOfN(recordGenerator(), 1, 5).Draw(t, "records")...)
 		recordsLen := int(b.Bytes[12])<<24 | int(b.Bytes[13])<<16 | int(b.Bytes[14])<<8 | int(b.Bytes[15])
 		sum := sha256.Sum256(b.Bytes[len(b.Bytes)-recordsLen:])
 		if !bytes.Equal(b.Digest[:], sum[:16]) {
-			t.Fatalf("%x, want %x", b.Digest, sum[:16])
+			t.Fatalf("got the digest %x, want %x", b.Digest, sum[:16])
 		}
 	})
 }
 
-// The contract says that the JSON value null is a tombstone. It has to be one however
-// it comes, or it would be read as one without being one.
+// The contract says that the JSON value null is a tombstone. It must be encoded as one whatever white space surrounds
+// it, or it would be read as a tombstone without being one.
 func TestNullIsTombstone(t *testing.T) {
-	tombstone := value(batch.FormJSON, "")
+	tombstone := valueRecord(batch.FormJSON, "")
 	tombstone.Value = nil
 	for _, null := range []string{"null", " null", "null\r\n\t "} {
-		r := value(batch.FormJSON, null)
+		r := valueRecord(batch.FormJSON, null)
 		if got, want := build(r), build(tombstone); !bytes.Equal(got.Bytes, want.Bytes) || got.PayloadBytes != 0 {
-			t.Errorf("%q: %x, want %x", null, got.Bytes, want.Bytes)
+			t.Errorf("%q is encoded as %x, want the tombstone %x", null, got.Bytes, want.Bytes)
 		}
 		if string(r.Value) != null {
 			t.Error("Add has changed its argument")
@@ -122,28 +123,29 @@ func TestNullIsTombstone(t *testing.T) {
 	}
 
 	for _, other := range []batch.Record{
-		value(batch.FormText, "null"), value(batch.FormBytes, "null"), value(batch.FormJSON, `"null"`),
+		valueRecord(batch.FormText, "null"), valueRecord(batch.FormBytes, "null"), valueRecord(batch.FormJSON, `"null"`),
 	} {
-		if got := read(t, build(other).Bytes); string(got[0].Value) != string(other.Value) {
+		if got := readAll(t, build(other).Bytes); string(got[0].Value) != string(other.Value) {
 			t.Errorf("%q of form %d is read as %q", other.Value, other.ValueForm, got[0].Value)
 		}
 	}
 }
 
-// What a tombstone's or a missing key's form would be is nobody's business.
-func TestFormsOfNothingDoNotCount(t *testing.T) {
+// The forms of a tombstone and of a missing key are not encoded, nor is the media type of a value that is not raw.
+func TestUnusedFormsAreNotEncoded(t *testing.T) {
 	want := build(batch.Record{Timestamp: batch.NoTimestamp, ValueForm: batch.FormJSON})
 	for form := batch.FormBytes; form <= batch.FormRaw; form++ {
 		got := build(batch.Record{
 			Timestamp: batch.NoTimestamp, ValueForm: form, KeyForm: batch.FormText, ContentType: "text/csv",
 		})
 		if !bytes.Equal(got.Bytes, want.Bytes) {
-			t.Errorf("form %d: %x, want %x", form, got.Bytes, want.Bytes)
+			t.Errorf("form %d is encoded as %x, want %x", form, got.Bytes, want.Bytes)
 		}
 	}
-	plain, typed := value(batch.FormText, "v"), value(batch.FormText, "v")
+
+	plain, typed := valueRecord(batch.FormText, "v"), valueRecord(batch.FormText, "v")
 	typed.ContentType = "text/csv"
 	if got, want := build(plain, typed), build(plain, plain); !bytes.Equal(got.Bytes, want.Bytes) {
-		t.Error("a media type that no raw value has is kept")
+		t.Error("the media type of a text value was encoded, want it dropped")
 	}
 }

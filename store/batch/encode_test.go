@@ -12,9 +12,9 @@ import (
 )
 
 func TestRoundTrip(t *testing.T) {
-	var b batch.Builder // one for all, so that Reset is tried too
+	var b batch.Builder // shared by all cases, so that Reset is tested too
 	rapid.Check(t, func(t *rapid.T) {
-		want := rapid.SliceOfN(records(), 1, 20).Draw(t, "records")
+		want := rapid.SliceOfN(recordGenerator(), 1, 20).Draw(t, "records")
 		b.Reset()
 		payload, largest := 0, 0
 		for i := range want {
@@ -23,7 +23,8 @@ func TestRoundTrip(t *testing.T) {
 			largest = max(largest, want[i].PayloadBytes())
 		}
 		if b.Len() != len(want) || b.PayloadBytes() != payload {
-			t.Fatalf("builder says %d records of %d bytes, want %d of %d", b.Len(), b.PayloadBytes(), len(want), payload)
+			t.Fatalf("builder says %d records of %d bytes, want %d of %d",
+				b.Len(), b.PayloadBytes(), len(want), payload)
 		}
 
 		built := b.Build()
@@ -42,7 +43,7 @@ func TestRoundTrip(t *testing.T) {
 		if d := cmp.Diff(built, parsed); d != "" {
 			t.Fatalf("built (−) and parsed (+):\n%s", d)
 		}
-		if d := cmp.Diff(want, read(t, built.Bytes)); d != "" {
+		if d := cmp.Diff(want, readAll(t, built.Bytes)); d != "" {
 			t.Fatalf("added (−) and read (+):\n%s", d)
 		}
 
@@ -50,12 +51,12 @@ func TestRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := batch.Verify(built.Bytes, built.Count+1); err == nil {
-			t.Fatal("another count is not noticed")
+			t.Fatal("Verify accepted a wrong record count")
 		}
 	})
 }
 
-// PayloadBytes is what limits speak of; a change of it changes who is refused.
+// Size limits apply to PayloadBytes, so a change to it changes which batches are refused.
 func TestPayloadBytes(t *testing.T) {
 	r := batch.Record{
 		Key: []byte("12"), Value: []byte("345"), Timestamp: batch.MaxTimestamp,
@@ -67,26 +68,27 @@ func TestPayloadBytes(t *testing.T) {
 	}
 }
 
-// Records of a kind share a run of forms: a long batch costs little per record.
+// Records of the same form share one run of forms, so a long batch costs little per record.
 func TestRunsAreShared(t *testing.T) {
 	var b batch.Builder
 	for range 1000 {
 		b.Add(&batch.Record{Value: []byte("v"), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
 	}
 	if got, want := len(b.Build().Bytes), batch.HeaderLen+4+1000*3; got != want {
-		t.Errorf("%d bytes, want %d", got, want)
+		t.Errorf("the batch has %d bytes, want %d", got, want)
 	}
 }
 
-func TestBuildGoesOn(t *testing.T) {
-	one, two := value(batch.FormText, "one"), value(batch.FormText, "two")
+func TestBuilderIsReusableAfterBuild(t *testing.T) {
+	one, two := valueRecord(batch.FormText, "one"), valueRecord(batch.FormText, "two")
 	var b batch.Builder
 	b.Add(&one)
 	first := b.Build()
 	kept := bytes.Clone(first.Bytes)
+
 	b.Add(&two)
 	if got, want := b.Build(), build(one, two); !bytes.Equal(got.Bytes, want.Bytes) || got.Digest != want.Digest {
-		t.Errorf("after a Build\n%x, want\n%x", got.Bytes, want.Bytes)
+		t.Errorf("the second Build =\n%x, want\n%x", got.Bytes, want.Bytes)
 	}
 
 	b.Reset()
@@ -94,39 +96,42 @@ func TestBuildGoesOn(t *testing.T) {
 		b.Add(&two)
 	}
 	if got, want := b.Build(), build(two, two, two); !bytes.Equal(got.Bytes, want.Bytes) || got.LargestRecord != 3 {
-		t.Errorf("after Reset\n%x, want\n%x", got.Bytes, want.Bytes)
+		t.Errorf("Build after Reset =\n%x, want\n%x", got.Bytes, want.Bytes)
 	}
 	if !bytes.Equal(first.Bytes, kept) {
-		t.Error("a batch has changed after the builder went on")
+		t.Error("the first batch changed when the builder was reused")
 	}
 }
 
-// A caller may use its buffers again: Add copies.
+// Add copies a record, so the caller may reuse its buffers.
 func TestAddCopies(t *testing.T) {
 	buf := []byte("value")
-	r := batch.Record{Key: buf[:2], Value: buf, Headers: []batch.Header{{Name: "n", Value: "v"}}, Timestamp: batch.NoTimestamp}
+	r := batch.Record{
+		Key: buf[:2], Value: buf, Headers: []batch.Header{{Name: "n", Value: "v"}}, Timestamp: batch.NoTimestamp,
+	}
 	var b batch.Builder
 	b.Add(&r)
 	want := b.Build()
+
 	clear(buf)
 	r.Headers[0] = batch.Header{}
+
 	if got := b.Build(); !bytes.Equal(got.Bytes, want.Bytes) {
-		t.Errorf("%x, want %x", got.Bytes, want.Bytes)
+		t.Errorf("after the buffers were overwritten, Build = %x, want %x", got.Bytes, want.Bytes)
 	}
 }
 
 func TestBuildOfNothingPanics(t *testing.T) {
 	defer func() {
 		if recover() == nil {
-			t.Error("no panic")
+			t.Error("Build of an empty builder did not panic")
 		}
 	}()
 	var b batch.Builder
 	b.Build()
 }
 
-// The bytes that a reader hands out end where they end: an append to them must not
-// write into the next field.
+// The slices that a reader returns have no spare capacity, so an append to them cannot overwrite the next field.
 func TestReadBytesAreCapped(t *testing.T) {
 	r := batch.Record{Key: []byte("key"), Value: []byte("value"), Timestamp: batch.NoTimestamp}
 	data := build(r, r).Bytes
@@ -144,6 +149,6 @@ func TestReadBytesAreCapped(t *testing.T) {
 	_ = append(rec.Key, strings.Repeat("x", 10)...)
 	_ = append(rec.Value, strings.Repeat("x", 10)...)
 	if !bytes.Equal(data, kept) {
-		t.Error("the batch has changed")
+		t.Error("appending to a key or value changed the encoded batch")
 	}
 }

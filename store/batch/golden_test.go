@@ -16,9 +16,9 @@ import (
 
 const batchDoc = "../../docs/internals/BATCH-ENCODING.md"
 
-// The examples of BATCH-ENCODING.md, by the heading above them. The bytes lie on disks and
-// come from encoders that others have written: a change of them needs a new version.
-func golden() map[string][]batch.Record {
+// goldenRecords returns the records of the examples in BATCH-ENCODING.md, by heading. Their bytes are stored on disks
+// and produced by third-party encoders, so changing them requires a new version.
+func goldenRecords() map[string][]batch.Record {
 	tombstone := batch.Record{
 		Key: []byte("user-7"), KeyForm: batch.FormText, ValueForm: batch.FormJSON, Timestamp: batch.NoTimestamp,
 	}
@@ -27,21 +27,24 @@ func golden() map[string][]batch.Record {
 		Headers: []batch.Header{{Name: "trace", Value: "é"}, {Name: "trace", Value: ""}},
 	}
 
-	photo := value(batch.FormRaw, "\x89PNG")
+	photo := valueRecord(batch.FormRaw, "\x89PNG")
 	photo.ContentType = "image/png"
 	return map[string][]batch.Record{
-		"One text value":     {value(batch.FormText, "hello")},
+		"One text value":     {valueRecord(batch.FormText, "hello")},
 		"A tombstone":        {tombstone},
 		"Everything at once": {everything},
-		"Runs of forms":      {value(batch.FormText, "a"), value(batch.FormText, ""), value(batch.FormBytes, "a"), photo},
+		"Runs of forms": {
+			valueRecord(batch.FormText, "a"), valueRecord(batch.FormText, ""),
+			valueRecord(batch.FormBytes, "a"), photo,
+		},
 	}
 }
 
 // example is what BATCH-ENCODING.md shows under a heading.
 type example struct{ Bytes, Digest string }
 
-// examples reads the hex blocks of BATCH-ENCODING.md: bytes, then what they are after a #.
-func examples(t *testing.T) map[string]example {
+// documentedExamples reads the hex blocks of BATCH-ENCODING.md. Each line has bytes, and then a comment after a #.
+func documentedExamples(t *testing.T) map[string]example {
 	t.Helper()
 	doc, err := os.ReadFile(batchDoc)
 	if err != nil {
@@ -75,37 +78,37 @@ func examples(t *testing.T) map[string]example {
 
 func TestGolden(t *testing.T) {
 	want := map[string]example{}
-	for name, records := range golden() {
+	for name, records := range goldenRecords() {
 		b := build(records...)
 		want[name] = example{Bytes: hex.EncodeToString(b.Bytes), Digest: hex.EncodeToString(b.Digest[:])}
 	}
-	if d := cmp.Diff(examples(t), want); d != "" {
+	if d := cmp.Diff(documentedExamples(t), want); d != "" {
 		t.Errorf("BATCH-ENCODING.md (−) and the encoder (+):\n%s", d)
 	}
 }
 
 func TestGoldenIsRead(t *testing.T) {
-	for name, e := range examples(t) {
+	for name, e := range documentedExamples(t) {
 		data, err := hex.DecodeString(e.Bytes)
 		if err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("the example %s is not valid hex: %v", name, err)
 		}
 
 		b, err := batch.Parse(data)
 		if err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Parse = %v, want no error", name, err)
 			continue
 		}
 		if got := hex.EncodeToString(b.Digest[:]); got != e.Digest {
 			t.Errorf("%s: digest %s, BATCH-ENCODING.md says %s", name, got, e.Digest)
 		}
-		if d := cmp.Diff(golden()[name], read(t, data)); d != "" {
+		if d := cmp.Diff(goldenRecords()[name], readAll(t, data)); d != "" {
 			t.Errorf("%s (−) is read as (+):\n%s", name, d)
 		}
 	}
 }
 
-// The numbers that the text of BATCH-ENCODING.md gives.
+// The numbers in the text of BATCH-ENCODING.md must match the code.
 func TestDocumentedNumbers(t *testing.T) {
 	doc, err := os.ReadFile(batchDoc)
 	if err != nil {

@@ -10,18 +10,18 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// frame puts two sections behind a header, as openapi/BATCH.md tells anyone to do it.
+// encodeFrame puts two sections behind a header, as openapi/BATCH.md specifies.
 // It shares no code with the package.
-func frame(count uint32, forms, records []byte) []byte {
+func encodeFrame(count uint32, forms, records []byte) []byte {
 	b := []byte{'O', 'L', 1, 0}
 	b = binary.BigEndian.AppendUint32(b, count)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(forms)))
 	b = binary.BigEndian.AppendUint32(b, uint32(len(records)))
-	return seal(b, slices.Concat(forms, records))
+	return withChecksum(b, slices.Concat(forms, records))
 }
 
-// seal puts the checksum between the head of a header and the sections.
-func seal(head, sections []byte) []byte {
+// withChecksum inserts the checksum between the first 16 bytes of a header and the sections.
+func withChecksum(head, sections []byte) []byte {
 	sum := crc32.Checksum(slices.Concat(head, sections), crc32.MakeTable(crc32.Castagnoli))
 	return slices.Concat(head, binary.BigEndian.AppendUint32(nil, sum), sections)
 }
@@ -34,8 +34,8 @@ func build(records ...batch.Record) batch.Batch {
 	return b.Build()
 }
 
-// value is a record of a value alone.
-func value(form batch.Form, v string) batch.Record {
+// valueRecord returns a record that has only a value.
+func valueRecord(form batch.Form, v string) batch.Record {
 	return batch.Record{Value: []byte(v), ValueForm: form, Timestamp: batch.NoTimestamp}
 }
 
@@ -46,8 +46,8 @@ type tester interface {
 	Fatalf(format string, args ...any)
 }
 
-// read takes an encoded batch apart. It copies what the reader hands out.
-func read(t tester, data []byte) []batch.Record {
+// readAll decodes a batch, and returns copies of its records.
+func readAll(t tester, data []byte) []batch.Record {
 	t.Helper()
 	rd, err := batch.NewReader(data)
 	if err != nil {
@@ -73,17 +73,17 @@ func read(t tester, data []byte) []batch.Record {
 		all = append(all, r)
 	}
 	if rd.Len() != len(all) {
-		t.Fatalf("Len() is %d, there were %d records", rd.Len(), len(all))
+		t.Fatalf("Len() = %d, want %d", rd.Len(), len(all))
 	}
 
 	return all
 }
 
-// records generates records of all forms, each in the shape that a read gives back.
-func records() *rapid.Generator[batch.Record] {
+// recordGenerator generates records of all forms, each as a reader would return it.
+func recordGenerator() *rapid.Generator[batch.Record] {
 	return rapid.Custom(func(t *rapid.T) batch.Record {
 		r := batch.Record{Timestamp: batch.NoTimestamp}
-		r.Key, r.KeyForm = key(t)
+		r.Key, r.KeyForm = drawKey(t)
 		r.ValueForm = batch.Form(rapid.IntRange(0, 3).Draw(t, "form"))
 
 		switch r.ValueForm {
@@ -112,7 +112,7 @@ func records() *rapid.Generator[batch.Record] {
 	})
 }
 
-func key(t *rapid.T) ([]byte, batch.Form) {
+func drawKey(t *rapid.T) ([]byte, batch.Form) {
 	switch rapid.IntRange(0, 2).Draw(t, "key form") {
 	case 0:
 		return nil, batch.FormBytes

@@ -18,13 +18,13 @@ func TestValueAt(t *testing.T) {
 		"/a/2": "", "/a/00": "", "/a/+0": "", "/a/-1": "", "/a/b": "", "/a/0/0": "", "//1": "",
 	} {
 		if got, err := batch.ValueAt([]byte(text), pointer); string(got) != want || err != nil {
-			t.Errorf("%q: %q, %v; want %q", pointer, got, err, want)
+			t.Errorf("ValueAt(%q) = %q, %v; want %q", pointer, got, err, want)
 		}
 	}
 
 	for _, pointer := range []string{"", "/rest", "/absent"} {
 		if got, err := batch.ValueAt([]byte(text), pointer); got != nil || err == nil {
-			t.Errorf("%q leads past the end of the text, and gives %q", pointer, got)
+			t.Errorf("ValueAt(%q) = %q, want an error, because the text is truncated", pointer, got)
 		}
 	}
 }
@@ -37,14 +37,17 @@ func TestTooDeepHasTheLimitOfTheStore(t *testing.T) {
 	}
 }
 
-// FuzzValueAt: what is found is JSON and a part of the text, and valid JSON causes no error.
+// FuzzValueAt checks that a result is valid JSON and part of the text, and that valid JSON causes no error.
 func FuzzValueAt(f *testing.F) {
 	f.Add([]byte(`{"a":[1,{"\u0062":2}]}`), "/a/1/b")
 	f.Add([]byte(`[1,`), "/1")
 	f.Fuzz(func(t *testing.T, text []byte, pointer string) {
 		got, err := batch.ValueAt(text, pointer)
-		if err != nil && json.Valid(text) || got != nil && (!json.Valid(got) || !bytes.Contains(text, got)) {
-			t.Errorf("%q, %v", got, err)
+		if err != nil && json.Valid(text) {
+			t.Errorf("ValueAt in valid JSON returned %v, want no error", err)
+		}
+		if got != nil && (!json.Valid(got) || !bytes.Contains(text, got)) {
+			t.Errorf("ValueAt = %q, want valid JSON that is part of the text", got)
 		}
 	})
 }

@@ -22,7 +22,7 @@ func TestParseTime(t *testing.T) {
 		"2026-01-02 03:00:00.123 +0000 UTC",  // Go
 	} {
 		if got, err := batch.ParseTime([]byte(text)); err != nil || !got.Equal(want) {
-			t.Errorf("%s: %v, %v", text, got, err)
+			t.Errorf("ParseTime(%q) = %v, %v; want %v", text, got, err, want)
 		}
 	}
 
@@ -38,7 +38,7 @@ func TestParseTime(t *testing.T) {
 		"":                          batch.ErrNotATime,
 	} {
 		if _, err := batch.ParseTime([]byte(text)); !errors.Is(err, want) {
-			t.Errorf("%s: %v, want %v", text, err, want)
+			t.Errorf("ParseTime(%q) returned %v, want %v", text, err, want)
 		}
 	}
 }
@@ -50,7 +50,7 @@ func FuzzParseTime(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		got, err := batch.ParseTime([]byte(text))
 		if want, errWant := time.Parse(time.RFC3339, text); err == nil && errWant == nil && !got.Equal(want) {
-			t.Errorf("%s: %v, want %v", text, got, want)
+			t.Errorf("ParseTime(%q) = %v, want %v", text, got, want)
 		}
 	})
 }

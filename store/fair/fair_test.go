@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// enters reports whether work gets in without anybody leaving. It must run in a synctest bubble.
-func enters(ctx context.Context, t *testing.T, g *Gate, caller string, size int64) bool {
+// admitted reports whether the gate admits a caller without another one leaving. It must run in a synctest bubble.
+func admitted(ctx context.Context, t *testing.T, g *Gate, caller string, size int64) bool {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -46,21 +46,21 @@ func TestLimits(t *testing.T) {
 			{strict, ForAll(ctx), "ann", 1, false},
 			{strict, ctx, "ann", 1, true},
 		} {
-			if got := enters(c.ctx, t, c.gate, c.caller, c.size); got != c.want {
-				t.Errorf("step %d: %q enters with %d: %t", i, c.caller, c.size, got)
+			if got := admitted(c.ctx, t, c.gate, c.caller, c.size); got != c.want {
+				t.Errorf("step %d: caller %q with size %d: admitted = %t, want %t", i, c.caller, c.size, got, c.want)
 			}
 		}
 	})
 }
 
-// TestNobodyWaitsBehindAFlood: of a caller with many requests, only its share is ahead of another caller.
-func TestNobodyWaitsBehindAFlood(t *testing.T) {
+// A caller with many requests has only its share of them ahead of another caller.
+func TestFloodDoesNotDelayOtherCallers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := NewGate(Limits{Each: 1, All: 1})
 		first, _ := g.TryEnter("flood", 1)
 		if _, ok := g.TryEnter("modest", 1); ok {
-			t.Fatal("two are inside")
+			t.Fatal("the gate admitted a second caller, want only one")
 		}
 
 		var order []string
@@ -76,12 +76,13 @@ func TestNobodyWaitsBehindAFlood(t *testing.T) {
 		first.Leave()
 		synctest.Wait()
 		if want := []string{"modest", "flood", "flood", "flood"}; !slices.Equal(order, want) {
-			t.Errorf("they entered as %q", order)
+			t.Errorf("the callers entered in the order %q, want %q", order, want)
 		}
 		if len(g.limiters) != 0 {
-			t.Errorf("%d callers are remembered by an empty gate", len(g.limiters))
+			t.Errorf("an empty gate remembers %d callers, want 0", len(g.limiters))
 		}
-		Pass{}.Leave()
+
+		Pass{}.Leave() // The zero Pass must not panic.
 	})
 }
 
@@ -92,7 +93,7 @@ func TestHasRoom(t *testing.T) {
 		want     bool
 	}{{69, 69, true}, {70, 70, false}, {70, 10, false}, {70, 9, true}, {79, 0, true}, {80, 0, false}} {
 		if got := HasRoom(80, c.all, c.own); got != c.want {
-			t.Errorf("%d of 80 are taken, %d by the caller: %t", c.all, c.own, got)
+			t.Errorf("HasRoom(80, %d, %d) = %t, want %t", c.all, c.own, got, c.want)
 		}
 	}
 }

@@ -9,18 +9,18 @@ import (
 )
 
 // BenchmarkWrite compares a write with the least that it can cost: a pwrite and an fdatasync in a
-// preallocated file. Both start over, or turn, after 4 MiB.
+// preallocated file. Both start over, or rotate, after 4 MiB.
 func BenchmarkWrite(b *testing.B) {
 	const round = 4 << 20
 	for _, size := range []int{1 << 10, 64 << 10} {
 		group := make([]byte, size)
 		b.Run(fmt.Sprintf("journal/%dKiB", size>>10), func(b *testing.B) {
-			j := open(b, b.TempDir(), 0, 0)
+			j := openAndReplay(b, b.TempDir(), 0, 0)
 			for range 3 { // all files get their size
 				if err := j.Claim(round + 64<<10); err != nil {
 					b.Fatal(err)
 				}
-				turn(b, j)
+				rotate(b, j)
 			}
 
 			b.SetBytes(int64(size))
@@ -29,9 +29,9 @@ func BenchmarkWrite(b *testing.B) {
 				if _, err := j.Write(append(j.Begin(), group...)); err != nil {
 					b.Fatal(err)
 				}
-				if written += size + page; written >= round {
+				if written += size + pageSize; written >= round {
 					written = 0
-					turn(b, j)
+					rotate(b, j)
 				}
 			}
 		})
@@ -49,7 +49,7 @@ func BenchmarkWrite(b *testing.B) {
 				b.Fatal(err)
 			}
 
-			frame := make([]byte, (size+page)/page*page)
+			frame := make([]byte, (size+pageSize)/pageSize*pageSize)
 			b.SetBytes(int64(size))
 			at := 0
 			for b.Loop() {

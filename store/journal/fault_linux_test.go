@@ -17,8 +17,8 @@ import (
 // serveFaults serves a disk with faults if the process was started for that.
 func serveFaults() { faultfs.Serve() }
 
-// TestNoSpace: if the disk is full when a file has to grow, the group is refused and nothing changes.
-// Smaller groups that still fit are accepted.
+// If the disk is full when a file has to grow, the group is refused and nothing changes. Smaller groups that still fit
+// are accepted.
 func TestNoSpace(t *testing.T) {
 	for name, fault := range map[string]faultfs.Fault{
 		"disk":  {Kind: faultfs.Write, From: 1 << 20, To: 1 << 40, Errno: syscall.ENOSPC},
@@ -26,25 +26,31 @@ func TestNoSpace(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := faultfs.New(t)
-			j := open(t, disk.Dir, 0, 0)
-			write(t, j, 1, 3)
+			j := openAndReplay(t, disk.Dir, 0, 0)
+			writeGroups(t, j, 1, 3)
+
 			disk.Inject(fault)
 			size := j.Size()
 			if err := j.Claim(3 << 20); !errors.Is(err, journal.ErrNoSpace) {
-				t.Errorf("claim: %v", err)
+				t.Errorf("Claim = %v, want ErrNoSpace", err)
 			}
 			if _, err := j.Write(append(j.Begin(), make([]byte, 3<<20)...)); !errors.Is(err, journal.ErrNoSpace) {
-				t.Errorf("write: %v", err)
+				t.Errorf("Write = %v, want ErrNoSpace", err)
 			}
 
-			if info, err := os.Stat(file(disk.Dir, 0)); err != nil || info.Size() != 1<<20 || j.Size() != size {
-				t.Errorf("file 0 has %v bytes, the journal %d; %d before; %v", info.Size(), j.Size(), size, err)
+			if info, err := os.Stat(journalFile(disk.Dir, 0)); err != nil || info.Size() != 1<<20 {
+				t.Errorf("file 0 has %v bytes, %v; want 1 MiB", info.Size(), err)
 			}
-			write(t, j, 4, 4)
-			turn(t, j)
-			write(t, j, 5, 5)
+			if j.Size() != size {
+				t.Errorf("the journal has %d bytes, want %d as before", j.Size(), size)
+			}
+
+			writeGroups(t, j, 4, 4)
+			rotate(t, j)
+			writeGroups(t, j, 5, 5)
 			j.Close()
-			j = open(t, disk.Dir, 0, 5) // a start needs no space
+
+			j = openAndReplay(t, disk.Dir, 0, 5) // recovery needs no space
 			disk.Inject()
 			if err := j.Claim(3 << 20); err != nil {
 				t.Error(err)
@@ -55,13 +61,13 @@ func TestNoSpace(t *testing.T) {
 			disk.Inject(fault)
 			for range 2 {
 				if _, err := j.Write(append(j.Begin(), make([]byte, 3<<20)...)); !errors.Is(err, journal.ErrNoSpace) {
-					t.Errorf("write in place: %v", err)
+					t.Errorf("Write in place = %v, want ErrNoSpace", err)
 				}
 			}
 
 			j.Close()
-			j = open(t, disk.Dir, 0, 5)
-			write(t, j, 6, 6)
+			j = openAndReplay(t, disk.Dir, 0, 5)
+			writeGroups(t, j, 6, 6)
 		})
 	}
 }
@@ -78,7 +84,7 @@ func TestNoSpaceWithoutInvalidation(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := faultfs.New(t)
-			j := open(t, disk.Dir, 0, 0)
+			j := openAndReplay(t, disk.Dir, 0, 0)
 			disk.Inject(
 				faultfs.Fault{Kind: faultfs.Write, Times: 1, Short: 4096},
 				faultfs.Fault{Kind: faultfs.Write, Errno: syscall.ENOSPC},
@@ -87,11 +93,11 @@ func TestNoSpaceWithoutInvalidation(t *testing.T) {
 			frame := append(j.Begin(), make([]byte, 8192)...)
 			_, err := j.Write(append(frame, c.lastByte))
 			if err == nil || errors.Is(err, journal.ErrNoSpace) != (c.replayed == 0) {
-				t.Errorf("write: %v", err)
+				t.Errorf("Write = %v, want an error, and ErrNoSpace exactly if recovery finds no frame", err)
 			}
 
 			j.Close()
-			if j, err = journal.View(disk.Dir, id); err != nil {
+			if j, err = journal.View(disk.Dir, journalID); err != nil {
 				t.Fatal(err)
 			}
 			defer j.Close()
@@ -102,21 +108,22 @@ func TestNoSpaceWithoutInvalidation(t *testing.T) {
 	}
 }
 
-// TestFailure: after a failed write or sync, the journal accepts no more writes until it is opened
-// again. It then writes the last frame again.
-func TestFailure(t *testing.T) {
+// After a failed write or sync, the journal accepts no more writes until it is reopened. It then rewrites the last
+// frame.
+func TestWritesStopAfterIOError(t *testing.T) {
 	for _, kind := range []faultfs.Kind{faultfs.Write, faultfs.Sync} {
 		disk := faultfs.New(t)
-		j := open(t, disk.Dir, 0, 0)
-		write(t, j, 1, 3)
+		j := openAndReplay(t, disk.Dir, 0, 0)
+		writeGroups(t, j, 1, 3)
+
 		disk.Inject(faultfs.Fault{Kind: kind, Times: 1, Errno: syscall.EIO})
 		for range 2 {
 			if _, err := j.Write(append(j.Begin(), payload(4)...)); !errors.Is(err, syscall.EIO) {
-				t.Errorf("%s failed: %v", kind, err)
+				t.Errorf("after a failed %s, Write = %v, want EIO", kind, err)
 			}
 		}
 		if err := j.Claim(1); !errors.Is(err, syscall.EIO) {
-			t.Errorf("%s failed, then claim: %v", kind, err)
+			t.Errorf("after a failed %s, Claim = %v, want EIO", kind, err)
 		}
 		j.Close()
 
@@ -124,52 +131,53 @@ func TestFailure(t *testing.T) {
 		if kind == faultfs.Sync {
 			last = 4 // it is in memory, and may or may not be on disk
 		}
-		j, err := journal.Open(disk.Dir, id, true)
+		j, err := journal.Open(disk.Dir, journalID, true)
 		if err != nil {
 			t.Fatal(err)
 		}
 		disk.Inject(faultfs.Fault{Kind: faultfs.Sync, Errno: syscall.EIO})
 		if got, err := replay(t, j, 0); got != last || !errors.Is(err, syscall.EIO) {
-			t.Errorf("a disk that syncs nothing: last group %d, %v", got, err)
+			t.Errorf("Replay while syncs fail = %d, %v; want %d, EIO", got, err, last)
 		}
 		if _, err := j.Write(append(j.Begin(), payload(last+1)...)); !errors.Is(err, syscall.EIO) {
-			t.Errorf("write: %v", err)
+			t.Errorf("Write after a failed replay = %v, want EIO", err)
 		}
 		j.Close()
+
 		disk.Inject()
 		disk.Record()
-		j = open(t, disk.Dir, 0, last)
+		j = openAndReplay(t, disk.Dir, 0, last)
 		events := disk.Events()
 		if len(events) != 2 || events[0].Kind != faultfs.Write || events[1].Kind != faultfs.Sync {
-			t.Errorf("%d events, want the last frame to be written and synced", len(events))
+			t.Errorf("got %d events, want a write and a sync of the last frame", len(events))
 		}
-		write(t, j, last+1, last+1)
+		writeGroups(t, j, last+1, last+1)
 	}
 }
 
-// TestNoSpaceAtStart: if even overwriting a page needs free space and there is none, a start does not
-// lose the last group.
+// Recovery does not lose the last group if even overwriting a page needs free space, and there is none.
 func TestNoSpaceAtStart(t *testing.T) {
 	disk := faultfs.New(t)
-	j := open(t, disk.Dir, 0, 0)
-	write(t, j, 1, 3)
+	j := openAndReplay(t, disk.Dir, 0, 0)
+	writeGroups(t, j, 1, 3)
 	j.Close()
-	j, err := journal.Open(disk.Dir, id, true)
+
+	j, err := journal.Open(disk.Dir, journalID, true)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	disk.Inject(faultfs.Fault{Kind: faultfs.Write, Times: 1, Errno: syscall.ENOSPC})
 	if got, err := replay(t, j, 0); got != 3 || !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("a start without room: last group %d, %v", got, err)
+		t.Errorf("Replay on a full disk = %d, %v; want 3, ENOSPC", got, err)
 	}
 
 	j.Close()
 	disk.Inject()
-	open(t, disk.Dir, 0, 3)
+	openAndReplay(t, disk.Dir, 0, 3)
 }
 
-var powerSeed = flag.Uint64("power.seed", 0, "seed of TestPowerLoss; 0: one of the time")
+var powerSeed = flag.Uint64("power.seed", 0, "seed of TestPowerLoss; 0 takes it from the clock")
 
 // TestPowerLoss records a run with checkpoints and restarts. Before each sync and after each group, it
 // builds files that a power loss could leave: everything synced, and some sectors of later writes. Each
@@ -197,7 +205,7 @@ func TestPowerLoss(t *testing.T) {
 		}
 
 		for range variants {
-			run.examine(t, &disk, i, r)
+			run.checkImage(t, &disk, i, r)
 			images++
 		}
 
@@ -209,16 +217,17 @@ func TestPowerLoss(t *testing.T) {
 	t.Logf("%d images", images)
 }
 
-// powerRun is a recorded run. Positions are numbers of events.
+// powerRun is a recorded run. A position is an index into events.
 type powerRun struct {
 	events  []faultfs.Event
-	opened  int      // position when the first Open had returned
-	begun   []int    // by group: position when it was about to be written
-	written []int    // by group: position when it had been
-	commits []commit // of the database
+	opened  int                // position when the first Open had returned
+	begun   []int              // by group: position when it was about to be written
+	written []int              // by group: position when its write had returned
+	commits []checkpointCommit // of the database
 }
 
-type commit struct {
+// checkpointCommit says that the database had all groups up to group at position at.
+type checkpointCommit struct {
 	at    int
 	group uint64
 }
@@ -239,13 +248,13 @@ func recordRun(t *testing.T, r *rand.Rand) *powerRun {
 	disk := faultfs.New(t)
 	disk.Record()
 	run := &powerRun{begun: []int{0}, written: []int{0}}
-	j := open(t, disk.Dir, 0, 0)
+	j := openAndReplay(t, disk.Dir, 0, 0)
 	run.opened = disk.Position()
 
 	last, checkpoint, begun := uint64(0), uint64(0), false
-	commitIt := func() { // even if it contains nothing new
+	commitCheckpoint := func() { // even if it contains nothing new
 		if begun {
-			run.commits = append(run.commits, commit{disk.Position(), checkpoint})
+			run.commits = append(run.commits, checkpointCommit{disk.Position(), checkpoint})
 			begun = false
 		}
 	}
@@ -253,20 +262,20 @@ func recordRun(t *testing.T, r *rand.Rand) *powerRun {
 	for range 120 {
 		switch r.IntN(12) {
 		case 0, 1:
-			commitIt()
-			turn(t, j)
+			commitCheckpoint()
+			rotate(t, j)
 			checkpoint, begun = last, true
 		case 2:
-			commitIt()
+			commitCheckpoint()
 		case 3:
 			j.Close()
 			now, _ := run.committed(disk.Position())
 			begun = false
-			j = open(t, disk.Dir, now, last)
+			j = openAndReplay(t, disk.Dir, now, last)
 		default:
 			last++
 			run.begun = append(run.begun, disk.Position())
-			write(t, j, last, last)
+			writeGroups(t, j, last, last)
 			run.written = append(run.written, disk.Position())
 		}
 	}
@@ -275,8 +284,8 @@ func recordRun(t *testing.T, r *rand.Rand) *powerRun {
 	return run
 }
 
-// examine expects the image of a position to be a valid journal.
-func (run *powerRun) examine(t *testing.T, disk *faultfs.Disk, at int, r *rand.Rand) {
+// checkImage checks that the files that a power loss at a position could leave are a valid journal.
+func (run *powerRun) checkImage(t *testing.T, disk *faultfs.Disk, at int, r *rand.Rand) {
 	t.Helper()
 	dir := t.TempDir()
 	defer os.RemoveAll(dir) // there are many
@@ -286,7 +295,7 @@ func (run *powerRun) examine(t *testing.T, disk *faultfs.Disk, at int, r *rand.R
 
 	now, before := run.committed(at)
 	after := []uint64{now, before}[r.IntN(2)]
-	j, err := journal.Open(dir, id, at < run.opened)
+	j, err := journal.Open(dir, journalID, at < run.opened)
 	if err != nil {
 		t.Error(err)
 		return
@@ -295,14 +304,16 @@ func (run *powerRun) examine(t *testing.T, disk *faultfs.Disk, at int, r *rand.R
 
 	last, err := replay(t, j, after)
 	if err != nil {
-		t.Errorf("after %d: %v", after, err)
+		t.Errorf("Replay after group %d = %v, want no error", after, err)
 		return
 	}
-	if int(last)+1 < len(run.written) && run.written[last+1] <= at || last > 0 && run.begun[last] > at {
-		t.Errorf("after %d: last group %d", after, last)
+	lostGroup := int(last)+1 < len(run.written) && run.written[last+1] <= at
+	if lostGroup || last > 0 && run.begun[last] > at {
+		t.Errorf("Replay after group %d ended at group %d, want every written group and none that was not begun",
+			after, last)
 	}
 
-	write(t, j, last+1, last+2)
+	writeGroups(t, j, last+1, last+2)
 	j.Close()
-	open(t, dir, after, last+2).Close()
+	openAndReplay(t, dir, after, last+2).Close()
 }

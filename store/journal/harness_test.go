@@ -6,11 +6,19 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"testing"
 
 	"github.com/oncelog/oncelog/store/journal"
 	"github.com/oncelog/oncelog/store/storetest"
 )
+
+const pageSize = 4096
+
+var journalID = journal.ID([]byte("0123456789abcdef"))
+
+// payloads caches the results of payload.
+var payloads sync.Map
 
 // payload returns the payload of a group. Its size and contents depend on the number.
 func payload(group uint64) []byte {
@@ -22,7 +30,7 @@ func payload(group uint64) []byte {
 	size := r.IntN(3000)
 	switch r.IntN(10) {
 	case 0:
-		size = page - 32 // a frame of exactly one page
+		size = pageSize - 32 // a frame of exactly one page
 	case 1, 2:
 		size = r.IntN(100_000)
 	}
@@ -42,25 +50,25 @@ func replay(tb testing.TB, j *journal.Journal, after uint64) (uint64, error) {
 	next := after + 1
 	last, err := j.Replay(after, func(group uint64, got []byte) error {
 		if group != next {
-			tb.Errorf("group %d, want %d", group, next)
+			tb.Errorf("replayed group %d, want %d", group, next)
 		}
 		if !bytes.Equal(got, payload(group)) {
-			tb.Errorf("group %d has other contents", group)
+			tb.Errorf("group %d was replayed with a payload that was not written", group)
 		}
 		next++
 		return nil
 	})
 	if last != next-1 {
-		tb.Errorf("last group %d, want %d", last, next-1)
+		tb.Errorf("Replay returned the last group %d, want %d", last, next-1)
 	}
 
 	return last, err
 }
 
-// open opens a journal and expects it to have the groups from after to last.
-func open(tb testing.TB, dir string, after, last uint64) *journal.Journal {
+// openAndReplay opens a journal, replays the groups after the given one, and expects them to end with last.
+func openAndReplay(tb testing.TB, dir string, after, last uint64) *journal.Journal {
 	tb.Helper()
-	j, err := journal.Open(dir, id, true)
+	j, err := journal.Open(dir, journalID, true)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -71,8 +79,8 @@ func open(tb testing.TB, dir string, after, last uint64) *journal.Journal {
 	return j
 }
 
-// write writes a range of groups.
-func write(tb testing.TB, j *journal.Journal, from, to uint64) {
+// writeGroups writes the groups in the range [from, to].
+func writeGroups(tb testing.TB, j *journal.Journal, from, to uint64) {
 	tb.Helper()
 	for want := from; want <= to; want++ {
 		if got, err := j.Write(append(j.Begin(), payload(want)...)); err != nil || got != want {
@@ -81,17 +89,17 @@ func write(tb testing.TB, j *journal.Journal, from, to uint64) {
 	}
 }
 
-func turn(tb testing.TB, j *journal.Journal) {
+func rotate(tb testing.TB, j *journal.Journal) {
 	tb.Helper()
 	if err := j.Turn(); err != nil {
 		tb.Fatal(err)
 	}
 }
 
-func file(dir string, i int) string { return filepath.Join(dir, "journal."+strconv.Itoa(i)) }
+func journalFile(dir string, i int) string { return filepath.Join(dir, "journal."+strconv.Itoa(i)) }
 
-// change changes a file on disk.
-func change(tb testing.TB, name string, fn func(b []byte)) {
+// editFile reads a file, lets fn change its bytes, and writes it back.
+func editFile(tb testing.TB, name string, fn func(b []byte)) {
 	tb.Helper()
 	b, err := os.ReadFile(name)
 	if err == nil {
@@ -103,11 +111,11 @@ func change(tb testing.TB, name string, fn func(b []byte)) {
 	}
 }
 
-// offsets returns the offsets of the frames of consecutive groups.
-func offsets(groups uint64) []int {
-	at := []int{0: 0, 1: page}
+// frameOffsets returns the offsets of the frames of consecutive groups.
+func frameOffsets(groups uint64) []int {
+	at := []int{0: 0, 1: pageSize}
 	for g := uint64(1); g <= groups; g++ {
-		at = append(at, at[g]+(32+len(payload(g))+page-1)/page*page)
+		at = append(at, at[g]+(32+len(payload(g))+pageSize-1)/pageSize*pageSize)
 	}
 	return at
 }

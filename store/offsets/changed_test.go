@@ -7,7 +7,7 @@ import (
 )
 
 func TestChangedSince(t *testing.T) {
-	for _, c := range [][3]string{
+	for _, c := range []struct{ now, earlier, want string }{
 		{"", "1", ""},
 		{"1,3-5", "", "1,3-5"},
 		{"3-5,8,10-12,20", "1,3-5,8,10-11,30", "10-12,20"},
@@ -15,10 +15,10 @@ func TestChangedSince(t *testing.T) {
 		{"4-5", "3-5", ""},
 		{"2-5", "3-5", "2-5"},
 	} {
-		now, _ := offsets.Parse(c[0])
-		earlier, _ := offsets.Parse(c[1])
-		if got := now.ChangedSince(earlier).String(); got != c[2] {
-			t.Errorf("%q since %q: got %q, want %q", c[0], c[1], got, c[2])
+		now, _ := offsets.Parse(c.now)
+		earlier, _ := offsets.Parse(c.earlier)
+		if got := now.ChangedSince(earlier).String(); got != c.want {
+			t.Errorf("%q since %q: got %q, want %q", c.now, c.earlier, got, c.want)
 		}
 	}
 }

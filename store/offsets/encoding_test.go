@@ -17,9 +17,9 @@ func TestSetsKeepLargeNumbers(t *testing.T) {
 
 	decoded, err := offsets.Decode(parsed.Append(nil))
 	if err != nil || decoded.String() != text {
-		t.Errorf("the set became %s, %v", decoded, err)
+		t.Errorf("Decode = %s, %v; want %s", decoded, err, text)
 	}
 	if got := decoded.From(1 << 41).String(); got != "9007199254740000-9007199254740990" {
-		t.Errorf("after skipping two ranges, the set has %s", got)
+		t.Errorf("From(2^41) = %s, want only the last range", got)
 	}
 }

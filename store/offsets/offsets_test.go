@@ -26,28 +26,31 @@ func TestParse(t *testing.T) {
 		"4-3", "3,3", "3-5,5-6", "5,3", "9223372036854775807", "99999999999999999999",
 	} {
 		if s, err := offsets.Parse(text); err == nil {
-			t.Errorf("%q is taken as %q", text, s)
+			t.Errorf("Parse(%q) = %q, want an error", text, s)
 		}
 	}
 }
 
 func TestParseAtMostCountsRangesThatTouchAsOne(t *testing.T) {
 	for text, fits := range map[string]bool{"": true, "0,2": true, "0,1,2-4,6,7": true, "0,2,4": false, "1,3,5,x": false} {
-		if s, err := offsets.ParseAtMost(text, 2); (err == nil) != fits || !fits && err.Error() != "there are more than 2 ranges" {
-			t.Errorf("%q: got %q, %v", text, s, err)
+		s, err := offsets.ParseAtMost(text, 2)
+		if (err == nil) != fits || !fits && err.Error() != "there are more than 2 ranges" {
+			t.Errorf("ParseAtMost(%q, 2) = %q, %v; want it to fit: %t", text, s, err, fits)
 		}
 	}
 }
 
 func TestBinaryFormIsPinned(t *testing.T) {
-	s := offsets.Of(offsets.Range{First: 12, Last: 40}, offsets.Range{First: 42, Last: 42}, offsets.Range{First: 343, Last: 344})
-	equal(t, "\x0c\x1c\x01\x00\xac\x02\x01", string(s.Append(nil)))
-	equal(t, 7, s.Size())
+	s := offsets.Of(
+		offsets.Range{First: 12, Last: 40}, offsets.Range{First: 42, Last: 42}, offsets.Range{First: 343, Last: 344})
+	wantEqual(t, "\x0c\x1c\x01\x00\xac\x02\x01", string(s.Append(nil)))
+	wantEqual(t, 7, s.Size())
+
 	for _, damaged := range []string{
 		"\x01", "\x80", "\x01\x00\x00\x00", "\x81\x00\x00", "\xff\xff\xff\xff\xff\xff\xff\xff\x7f\x00",
 	} {
 		if s, err := offsets.Decode([]byte(damaged)); err == nil {
-			t.Errorf("%q is taken as %q", damaged, s)
+			t.Errorf("Decode(%q) = %q, want an error", damaged, s)
 		}
 	}
 }
@@ -82,18 +85,20 @@ func TestSetAgreesWithListOfOffsets(t *testing.T) {
 	for range 500 {
 		a, inA := random()
 		b, inB := random()
-		equal(t, setOf(inA, func(o int64) bool { return !slices.Contains(inB, o) }), a.Without(b))
+		wantEqual(t, setOf(inA, func(o int64) bool { return !slices.Contains(inB, o) }), a.Without(b))
+
 		s, list := a.Union(b), slices.Compact(slices.Sorted(slices.Values(append(inA, inB...))))
-		equal(t, int64(len(list)), s.Count())
-		equal(t, setOf(list, func(int64) bool { return true }), s)
-		equal(t, len(slices.Collect(s.Ranges())), s.Len())
-		equal(t, len(list) == 0, s.Empty())
+		wantEqual(t, int64(len(list)), s.Count())
+		wantEqual(t, setOf(list, func(int64) bool { return true }), s)
+		wantEqual(t, len(slices.Collect(s.Ranges())), s.Len())
+		wantEqual(t, len(list) == 0, s.Empty())
 		for o := range int64(end) {
-			equal(t, slices.Contains(list, o), s.Contains(o))
+			wantEqual(t, slices.Contains(list, o), s.Contains(o))
 		}
+
 		at := rng.Int64N(end) - 5
-		equal(t, setOf(list, func(o int64) bool { return o >= at }), s.From(at))
-		equal(t, setOf(list, func(o int64) bool { return o < at }), s.Below(at))
+		wantEqual(t, setOf(list, func(o int64) bool { return o >= at }), s.From(at))
+		wantEqual(t, setOf(list, func(o int64) bool { return o < at }), s.Below(at))
 
 		wantFirst, wantEnd := at, int64(math.MaxInt64)
 		for slices.Contains(list, wantFirst) {
@@ -103,7 +108,7 @@ func TestSetAgreesWithListOfOffsets(t *testing.T) {
 			wantEnd = list[i]
 		}
 		first, gapEnd := s.Gap(at)
-		equal(t, [2]int64{wantFirst, wantEnd}, [2]int64{first, gapEnd})
+		wantEqual(t, [2]int64{wantFirst, wantEnd}, [2]int64{first, gapEnd})
 	}
 }
 
@@ -119,7 +124,9 @@ func FuzzParse(f *testing.F) {
 }
 
 func FuzzDecode(f *testing.F) {
-	for _, data := range []string{"", "\x0c\x1c\x01\x00", "\x01\x00\x00\x00", "\xfe\xff\xff\xff\xff\xff\xff\xff\x7f\x00\x00\x00"} {
+	for _, data := range []string{
+		"", "\x0c\x1c\x01\x00", "\x01\x00\x00\x00", "\xfe\xff\xff\xff\xff\xff\xff\xff\x7f\x00\x00\x00",
+	} {
 		f.Add([]byte(data))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -129,7 +136,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-func equal[T comparable](t *testing.T, want, got T) {
+func wantEqual[T comparable](t *testing.T, want, got T) {
 	t.Helper()
 	if got != want {
 		t.Fatalf("got %v, want %v", got, want)
@@ -139,14 +146,16 @@ func equal[T comparable](t *testing.T, want, got T) {
 func checkRoundTrips(t *testing.T, s offsets.Set) {
 	t.Helper()
 	parsed, err := offsets.Parse(s.String())
-	equal(t, nil, err)
-	equal(t, s, parsed)
+	wantEqual(t, nil, err)
+	wantEqual(t, s, parsed)
+
 	var fromJSON offsets.Set
 	text, err := json.Marshal(s)
-	equal(t, nil, errors.Join(err, json.Unmarshal(text, &fromJSON)))
-	equal(t, true, fromJSON.Equal(s))
+	wantEqual(t, nil, errors.Join(err, json.Unmarshal(text, &fromJSON)))
+	wantEqual(t, true, fromJSON.Equal(s))
+
 	decoded, err := offsets.Decode(s.Append(nil))
-	equal(t, nil, err)
-	equal(t, s, decoded)
-	equal(t, s, offsets.Of(slices.Collect(s.Ranges())...))
+	wantEqual(t, nil, err)
+	wantEqual(t, s, decoded)
+	wantEqual(t, s, offsets.Of(slices.Collect(s.Ranges())...))
 }

@@ -2,13 +2,13 @@ package repeat
 
 import "context"
 
-// SetWork bounds what one request may read.
-func (e *Engine) SetWork(bytes int) { e.readBudget = bytes }
+// SetReadBudget limits how many bytes one request may read.
+func (e *Engine) SetReadBudget(bytes int) { e.readBudget = bytes }
 
-// Searches is how many have not come to an end.
-func (e *Engine) Searches() int { return len(e.searches) }
+// PendingSearches returns the number of unfinished searches.
+func (e *Engine) PendingSearches() int { return len(e.searches) }
 
-// Occupy waits for a principal's turn, and keeps it until free is called.
-func (e *Engine) Occupy(ctx context.Context, principal string) (free func(), err error) {
+// AcquireComparisonLock waits for the comparison lock on behalf of a principal, and holds it until release is called.
+func (e *Engine) AcquireComparisonLock(ctx context.Context, principal string) (release func(), err error) {
 	return e.acquireComparisonLock(ctx, principal)
 }

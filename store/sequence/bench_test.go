@@ -6,8 +6,8 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// step is what an engine does for a batch in order.
-func step(s *sequence.State) {
+// appendNext does what an engine does for a batch that arrives in order.
+func appendNext(s *sequence.State) {
 	a := sequence.Attempt{BaseSeq: s.NextSeq(), Count: 3, Digest: payloadA}
 	if sequence.Check(s, a).Kind == sequence.Append {
 		*s = s.Apply(a, a.BaseSeq, a.BaseSeq)
@@ -18,26 +18,25 @@ func BenchmarkCheckApply(b *testing.B) {
 	b.ReportAllocs()
 	var s sequence.State
 	for b.Loop() {
-		step(&s)
+		appendNext(&s)
 	}
 }
 
 func BenchmarkCheckDuplicate(b *testing.B) {
 	b.ReportAllocs()
-	s := run(0, 7)
-	a := try(0, 4, 2, payloadA) // the oldest that is remembered
+	s := stateWithBatches(0, 7)
+	a := attemptOf(0, 4, 2, payloadA) // the oldest that is remembered
 	for b.Loop() {
 		if sequence.Check(&s, a).Kind != sequence.Duplicate {
-			b.Fatal("no duplicate")
+			b.Fatal("Check did not return Duplicate")
 		}
 	}
 }
 
-// BenchmarkEncode and BenchmarkDecode are of a state with a full window, as snapshots
-// hold it.
+// BenchmarkEncode and BenchmarkDecode use a state with a full window, as snapshots hold it.
 func BenchmarkEncode(b *testing.B) {
 	b.ReportAllocs()
-	s := run(0, 7)
+	s := stateWithBatches(0, 7)
 	var buf []byte
 	for b.Loop() {
 		var err error
@@ -50,7 +49,7 @@ func BenchmarkEncode(b *testing.B) {
 
 func BenchmarkDecode(b *testing.B) {
 	b.ReportAllocs()
-	s := run(0, 7)
+	s := stateWithBatches(0, 7)
 	buf, err := s.AppendBinary(nil)
 	if err != nil {
 		b.Fatal(err)
@@ -65,12 +64,12 @@ func BenchmarkDecode(b *testing.B) {
 
 func TestRuleAllocatesNothing(t *testing.T) {
 	var s sequence.State
-	retry := try(0, 0, 3, payloadA)
+	retry := attemptOf(0, 0, 3, payloadA)
 	if n := testing.AllocsPerRun(100, func() {
-		step(&s)
+		appendNext(&s)
 		sequence.Check(&s, retry)
 	}); n != 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("got %v allocations, want 0", n)
 	}
 	if s.NextSeq() == 0 {
 		t.Error("nothing was appended")

@@ -19,11 +19,11 @@ func encode(t testing.TB, s sequence.State) []byte {
 	return b
 }
 
-// The bytes lie in snapshots on disk: a change of them needs a new version.
+// These bytes are stored in snapshots on disk, so changing them requires a new version.
 func TestEncodingIsFixed(t *testing.T) {
 	zeros := "000000000000000000000000000000"
-	live := after(try(3, 0, 2, payloadA), try(3, 2, 300, payloadB))
-	bumped := live.Apply(try(5, 0, 1, payloadA), 500, 2000)
+	live := stateAfter(attemptOf(3, 0, 2, payloadA), attemptOf(3, 2, 300, payloadB))
+	bumped := live.Apply(attemptOf(5, 0, 1, payloadA), 500, 2000)
 	for name, c := range map[string]struct {
 		state sequence.State
 		want  string
@@ -38,15 +38,15 @@ func TestEncodingIsFixed(t *testing.T) {
 		"tombstone": {live.Expire(5000), "0101" + "03" + "ae02" + "8827"},
 	} {
 		if got := hex.EncodeToString(encode(t, c.state)); got != c.want {
-			t.Errorf("%s: %s, want %s", name, got, c.want)
+			t.Errorf("%s is encoded as %s, want %s", name, got, c.want)
 		}
 	}
 }
 
-func TestNothingHasNoEncoding(t *testing.T) {
+func TestZeroStateHasNoEncoding(t *testing.T) {
 	var s sequence.State
 	if b, err := s.AppendBinary([]byte("x")); err == nil || string(b) != "x" {
-		t.Errorf("AppendBinary = %q, %v", b, err)
+		t.Errorf("AppendBinary = %q, %v; want the buffer unchanged and an error", b, err)
 	}
 }
 
@@ -60,11 +60,12 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 
 	digest := make([]byte, 16)
-	live := encode(t, run(2, 7))
-	tomb := encode(t, expired(run(2, 7)))
+	live := encode(t, stateWithBatches(2, 7))
+	tomb := encode(t, expired(stateWithBatches(2, 7)))
 	batch := func(vs ...uint64) []byte { return append(uvarints("", vs...), digest...) }
 
-	// Epoch, next, one more than the prior epoch, where that ended, batches, those of it.
+	// The numbers are: epoch, next sequence, prior epoch + 1, end of the prior epoch, number of batches, and how many
+	// of them belong to the prior epoch.
 	cases := map[string][]byte{
 		"nothing":                   nil,
 		"another version":           append([]byte{2}, live[1:]...),
@@ -100,25 +101,25 @@ func TestDecodeRefuses(t *testing.T) {
 	for name, b := range cases {
 		s, rest, err := sequence.DecodeState(b)
 		if !errors.Is(err, sequence.ErrEncoding) || s != (sequence.State{}) || rest != nil {
-			t.Errorf("%s: %+v, %x, %v", name, s, rest, err)
+			t.Errorf("%s: DecodeState = %+v, %x, %v; want only ErrEncoding", name, s, rest, err)
 		}
 	}
 }
 
-// Whatever decodes is a sound state, and its bytes are the only ones for it.
+// Whatever decodes is a valid state, and has exactly one encoding.
 func FuzzDecodeState(f *testing.F) {
-	f.Add(encode(f, run(2, 1)))
-	f.Add(encode(f, run(sequence.Max, 9)))
-	f.Add(encode(f, expired(run(2, 7))))
-	f.Add(encode(f, after(try(0, sequence.Max, 1, payloadB))))
-	f.Add(encode(f, after(try(0, 0, 1, payloadB), try(4, 0, 2, payloadB), try(5, 0, 2, payloadB))))
-	f.Add(encode(f, heirs()))
+	f.Add(encode(f, stateWithBatches(2, 1)))
+	f.Add(encode(f, stateWithBatches(sequence.Max, 9)))
+	f.Add(encode(f, expired(stateWithBatches(2, 7))))
+	f.Add(encode(f, stateAfter(attemptOf(0, sequence.Max, 1, payloadB))))
+	f.Add(encode(f, stateAfter(attemptOf(0, 0, 1, payloadB), attemptOf(4, 0, 2, payloadB), attemptOf(5, 0, 2, payloadB))))
+	f.Add(encode(f, twoEpochsOfName()))
 
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s, rest, err := sequence.DecodeState(data)
 		if err != nil {
 			if !errors.Is(err, sequence.ErrEncoding) || s != (sequence.State{}) {
-				t.Fatalf("%+v, %v", s, err)
+				t.Fatalf("DecodeState = %+v, %v; want the zero state and ErrEncoding", s, err)
 			}
 			return
 		}
@@ -126,14 +127,14 @@ func FuzzDecodeState(f *testing.F) {
 			t.Fatalf("%x decodes to %+v, which encodes to %x", data, s, again)
 		}
 
-		if what := invariant(&s); what != "" {
-			t.Fatalf("%x: %s", data, what)
+		if what := brokenInvariant(&s); what != "" {
+			t.Fatalf("%x decodes to an invalid state: %s", data, what)
 		}
 
 		for _, b := range s.Recent() {
-			a := try(s.Epoch(), b.BaseSeq, b.Count(), b.Digest)
+			a := attemptOf(s.Epoch(), b.BaseSeq, b.Count(), b.Digest)
 			if v := sequence.Check(&s, a); v.Kind != sequence.Duplicate || v.Original != b {
-				t.Fatalf("%x: %+v is %+v", data, a, v)
+				t.Fatalf("%x: Check(%+v) = %+v, want a duplicate of %+v", data, a, v, b)
 			}
 		}
 	})

@@ -6,26 +6,26 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// world is every attempt with numbers up to these.
-type world struct {
+// searchSpace is the set of all attempts whose epoch, base sequence and count are at most these.
+type searchSpace struct {
 	named bool
 	epoch int64
 	base  int64
 	count int32
 }
 
-func (w world) attempts() []sequence.Attempt {
+func (s searchSpace) attempts() []sequence.Attempt {
 	var all []sequence.Attempt
-	for epoch := range w.epoch + 1 {
-		for base := range w.base + 1 {
-			for count := range w.count {
+	for epoch := range s.epoch + 1 {
+		for base := range s.base + 1 {
+			for count := range s.count {
 				for _, d := range []sequence.Digest{payloadA, payloadB} {
-					if !w.named {
-						all = append(all, try(epoch, base, count+1, d))
+					if !s.named {
+						all = append(all, attemptOf(epoch, base, count+1, d))
 						continue
 					}
-					for claimed := range w.epoch + 1 {
-						all = append(all, named(claimed, epoch, base, count+1, d))
+					for claimed := range s.epoch + 1 {
+						all = append(all, namedAttempt(claimed, epoch, base, count+1, d))
 					}
 				}
 			}
@@ -35,8 +35,8 @@ func (w world) attempts() []sequence.Attempt {
 	return all
 }
 
-// payloadAt is the payload that is stored there: with both of them everywhere, the small
-// world would not be small.
+// payloadAt returns the one payload that the search stores at a sequence. Storing both everywhere would make the
+// search too large.
 func payloadAt(a sequence.Attempt) sequence.Digest {
 	if (a.Epoch+a.BaseSeq)%2 == 0 {
 		return payloadA
@@ -44,71 +44,70 @@ func payloadAt(a sequence.Attempt) sequence.Digest {
 	return payloadB
 }
 
-// place is a state and the history that led there.
-type place struct {
+// searchNode is a state, and the model with the history that led to it.
+type searchNode struct {
 	state sequence.State
-	twin  twin
+	model model
 }
 
-// append stores a batch. Its offset and arrival follow from its sequence, so that
-// histories meet again in a new epoch: else the small world would not be small.
-func (p *place) append(a sequence.Attempt) place {
+// append stores a batch. Its offset and arrival time follow from its sequence, so that histories converge in a new
+// epoch. Otherwise the search would be too large.
+func (p *searchNode) append(a sequence.Attempt) searchNode {
 	offset := 1000 + 100*a.Epoch + 10*a.BaseSeq
-	return place{p.state.Apply(a, offset, 2*offset), p.twin.store(a, offset, 2*offset)}
+	return searchNode{p.state.Apply(a, offset, 2*offset), p.model.store(a, offset, 2*offset)}
 }
 
-func (p *place) expire() place {
+func (p *searchNode) expire() searchNode {
 	at := 5000 + p.state.NextSeq()
-	return place{p.state.Expire(at), p.twin.expire(at)}
+	return searchNode{p.state.Expire(at), p.model.expire(at)}
 }
 
-// key tells places apart: by the state and by all that the twin will ever look at.
-func (p *place) key(named bool) any {
+// key identifies a node by its state and by everything that the model can still look at.
+func (p *searchNode) key(named bool) any {
 	type key struct {
-		state        sequence.State
-		window       [sequence.Window]stored
-		epochs       [2]stored
-		mine         int64 // where the current epoch begins
-		dead, reborn bool
+		state                   sequence.State
+		window                  [sequence.Window]modelBatch
+		epochs                  [2]modelBatch
+		epochStart              int64 // where the current epoch begins
+		expiredNow, expiredEver bool
 	}
 
-	k := key{state: p.state, dead: p.twin.expired, reborn: p.twin.lost > 0}
-	copy(k.window[:], p.twin.window(named))
-	copy(k.epochs[:], p.twin.epochs())
+	k := key{state: p.state, expiredNow: p.model.expired, expiredEver: p.model.beforeExpiry > 0}
+	copy(k.window[:], p.model.window(named))
+	copy(k.epochs[:], p.model.epochs())
 
-	for _, b := range p.twin.stored[p.twin.lost:] {
+	for _, b := range p.model.batches[p.model.beforeExpiry:] {
 		if b.epoch == k.epochs[0].epoch {
-			k.mine = b.first
+			k.epochStart = b.first
 			break
 		}
 	}
 	return k
 }
 
-// Every history of a small world is walked to its end, and in every place that it leads to
-// each attempt is made: rule and twin must agree on verdict and state. There is no bound on
-// the length of a history but the world's own.
-func TestSmallWorldExhaustively(t *testing.T) {
+// The test visits every state that small attempts can reach, and makes every attempt in each. Check and the model must
+// agree on the verdict and the state. Only the search space limits the length of a history.
+func TestCheckAgreesWithModelExhaustively(t *testing.T) {
 	t.Run("epochs begin anew", func(t *testing.T) {
-		world{epoch: 2, base: 6, count: 2}.walk(t, sequence.Append, sequence.Duplicate, sequence.Forgotten,
+		searchSpace{epoch: 2, base: 6, count: 2}.walk(t, sequence.Append, sequence.Duplicate, sequence.Forgotten,
 			sequence.Reused, sequence.Overlap, sequence.OutOfOrder, sequence.Fenced, sequence.Expired)
 	})
 	t.Run("names", func(t *testing.T) {
-		world{named: true, epoch: 2, base: 6, count: 2}.walk(t, sequence.Append, sequence.Duplicate,
+		searchSpace{named: true, epoch: 2, base: 6, count: 2}.walk(t, sequence.Append, sequence.Duplicate,
 			sequence.Forgotten, sequence.Reused, sequence.Overlap, sequence.OutOfOrder, sequence.Fenced)
 	})
 }
 
-func (w world) walk(t *testing.T, expect ...sequence.Kind) {
+func (s searchSpace) walk(t *testing.T, expect ...sequence.Kind) {
 	t.Helper()
-	attempts := w.attempts()
-	queue := []place{{}}
-	seen := map[any]bool{queue[0].key(w.named): true}
+	attempts := s.attempts()
+	queue := []searchNode{{}}
+	seen := map[any]bool{queue[0].key(s.named): true}
 	kinds := map[sequence.Kind]int{}
 	outcomes := map[sequence.Outcome]int{}
 
-	visit := func(p place) {
-		if k := p.key(w.named); !seen[k] {
+	visit := func(p searchNode) {
+		if k := p.key(s.named); !seen[k] {
 			seen[k] = true
 			queue = append(queue, p)
 		}
@@ -117,8 +116,8 @@ func (w world) walk(t *testing.T, expect ...sequence.Kind) {
 	for len(queue) > 0 {
 		p := queue[len(queue)-1]
 		queue = queue[:len(queue)-1]
-		if what := p.twin.differs(&p.state, w.named) + invariant(&p.state); what != "" {
-			t.Fatalf("after %+v: %s", p.twin, what)
+		if what := p.model.diff(&p.state, s.named) + brokenInvariant(&p.state); what != "" {
+			t.Fatalf("after %+v: %s", p.model, what)
 		}
 
 		for _, a := range attempts {
@@ -126,12 +125,12 @@ func (w world) walk(t *testing.T, expect ...sequence.Kind) {
 				continue // claimed epochs only grow
 			}
 			before := p.state
-			got, want := sequence.Check(&p.state, a), p.twin.judge(a)
+			got, want := sequence.Check(&p.state, a), p.model.verdict(a)
 			if got != want {
-				t.Fatalf("after %+v\n%+v is\n%+v, the twin says\n%+v", p.twin, a, got, want)
+				t.Fatalf("after %+v\nCheck(%+v) =\n%+v, but the model says\n%+v", p.model, a, got, want)
 			}
 			if p.state != before {
-				t.Fatalf("after %+v\n%+v has changed the state", p.twin, a)
+				t.Fatalf("after %+v\n%+v has changed the state", p.model, a)
 			}
 
 			kinds[got.Kind]++
@@ -141,19 +140,19 @@ func (w world) walk(t *testing.T, expect ...sequence.Kind) {
 			}
 		}
 
-		// A tombstone expires no more: engines ask whether the state is live. Names never do.
-		if !p.twin.expired && !w.named {
+		// Engines expire only live states, so a tombstone does not expire again. Named producers never expire.
+		if !p.model.expired && !s.named {
 			visit(p.expire())
 		}
 	}
 
 	for _, k := range expect {
 		if kinds[k] == 0 {
-			t.Errorf("the small world never saw %v", k)
+			t.Errorf("the search never got the verdict %v", k)
 		}
 	}
 	if len(outcomes) != 3 {
-		t.Errorf("outcomes of fenced batches: %v", outcomes)
+		t.Errorf("fenced batches had the outcomes %v, want all three", outcomes)
 	}
-	t.Logf("%d places, verdicts %v, outcomes %v", len(seen), kinds, outcomes)
+	t.Logf("%d nodes, verdicts %v, outcomes %v", len(seen), kinds, outcomes)
 }

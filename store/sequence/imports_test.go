@@ -9,9 +9,8 @@ import (
 	"testing"
 )
 
-// The rule is pure because it cannot be otherwise: nothing that it imports knows a
-// disk, a clock, a lock or a network.
-func TestImports(t *testing.T) {
+// The package stays pure, because it imports nothing with access to a disk, a clock, a lock or a network.
+func TestPackageImportsNoIO(t *testing.T) {
 	allowed := map[string]bool{"encoding/binary": true, "errors": true}
 	files, err := filepath.Glob("*.go")
 	if err != nil {
@@ -32,11 +31,11 @@ func TestImports(t *testing.T) {
 		for _, spec := range f.Imports {
 			path, err := strconv.Unquote(spec.Path.Value)
 			if err != nil || !allowed[path] {
-				t.Errorf("%s imports %s (%v)", name, spec.Path.Value, err)
+				t.Errorf("%s imports %s (%v), want only %v", name, spec.Path.Value, err, allowed)
 			}
 		}
 	}
 	if checked < 4 {
-		t.Errorf("only %d files were checked", checked)
+		t.Errorf("checked %d files, want at least 4", checked)
 	}
 }

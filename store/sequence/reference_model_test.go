@@ -7,17 +7,16 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// twin is the rule once more, written from the table of outcomes in the HTTP contract
-// and kept as dumb as can be: it forgets nothing, so it looks things up where package
-// sequence reckons.
-type twin struct {
-	stored  []stored // every batch of the producer, oldest first
-	expired bool     // since the last of them
-	at      int64    // when it expired
-	lost    int      // how many of them lie before an expiry
+// model is a second implementation of the rule, written from the table of outcomes in the HTTP contract. It is as
+// simple as possible: it keeps every batch, and looks up what package sequence computes.
+type model struct {
+	batches      []modelBatch // every batch of the producer, oldest first
+	expired      bool         // since the last of them
+	at           int64        // when it expired
+	beforeExpiry int          // how many of them lie before an expiry
 }
 
-type stored struct {
+type modelBatch struct {
 	epoch       int64
 	first, last int64
 	digest      sequence.Digest
@@ -27,22 +26,22 @@ type stored struct {
 
 // window lists the batches that the contract calls remembered: the last five since the last
 // expiry, but none of an epoch that was replaced twice, unless the producer has a name.
-func (w *twin) window(named bool) []stored {
-	all := w.stored[max(w.lost, len(w.stored)-5):]
+func (m *model) window(named bool) []modelBatch {
+	all := m.batches[max(m.beforeExpiry, len(m.batches)-5):]
 	if named {
 		return all
 	}
-	epochs := w.epochs()
+	epochs := m.epochs()
 	for len(all) > 0 && len(epochs) > 1 && all[0].epoch < epochs[1].epoch {
 		all = all[1:]
 	}
 	return all
 }
 
-// epochs gives the last batch of each epoch, newest first.
-func (w *twin) epochs() []stored {
-	var out []stored
-	for _, b := range slices.Backward(w.stored) {
+// epochs returns the last batch of each epoch, newest first.
+func (m *model) epochs() []modelBatch {
+	var out []modelBatch
+	for _, b := range slices.Backward(m.batches) {
 		if len(out) == 0 || out[len(out)-1].epoch != b.epoch {
 			out = append(out, b)
 		}
@@ -51,38 +50,38 @@ func (w *twin) epochs() []stored {
 }
 
 // current lists the remembered batches that the producer may still repeat as duplicates.
-func (w *twin) current(named bool) []stored {
-	all := w.window(named)
-	for !named && len(all) > 0 && all[0].epoch != w.stored[len(w.stored)-1].epoch {
+func (m *model) current(named bool) []modelBatch {
+	all := m.window(named)
+	for !named && len(all) > 0 && all[0].epoch != m.batches[len(m.batches)-1].epoch {
 		all = all[1:]
 	}
 	return all
 }
 
-func (w *twin) judge(a sequence.Attempt) sequence.Verdict {
+func (m *model) verdict(a sequence.Attempt) sequence.Verdict {
 	if a.Named && a.Epoch != a.Claimed {
-		return w.fenced(a)
+		return m.fenced(a)
 	}
 
-	anew := func() sequence.Verdict {
+	firstOfEpoch := func() sequence.Verdict {
 		if a.BaseSeq == 0 {
 			return sequence.Verdict{Kind: sequence.Append}
 		}
 		return sequence.Verdict{Kind: sequence.OutOfOrder}
 	}
-	if len(w.stored) == 0 {
-		return anew() // "a producer new to this partition with baseSeq ≠ 0" is out of order
+	if len(m.batches) == 0 {
+		return firstOfEpoch() // "a producer new to this partition with baseSeq ≠ 0" is out of order
 	}
 
-	newest := w.stored[len(w.stored)-1]
+	newest := m.batches[len(m.batches)-1]
 	switch {
 	case a.Named: // an epoch begins where the one before ended
-	case w.expired && a.Epoch <= newest.epoch:
+	case m.expired && a.Epoch <= newest.epoch:
 		return sequence.Verdict{Kind: sequence.Expired}
 	case a.Epoch < newest.epoch:
-		return w.fenced(a)
+		return m.fenced(a)
 	case a.Epoch > newest.epoch:
-		return anew()
+		return firstOfEpoch()
 	}
 
 	next := newest.last + 1
@@ -92,21 +91,23 @@ func (w *twin) judge(a sequence.Attempt) sequence.Verdict {
 	if a.BaseSeq > next {
 		return sequence.Verdict{Kind: sequence.OutOfOrder, Expected: next}
 	}
-	return w.below(a, next)
+	return m.verdictBelowNext(a, next)
 }
 
-// below judges an attempt that begins below what is expected next.
-func (w *twin) below(a sequence.Attempt, next int64) sequence.Verdict {
-	remembered := w.current(a.Named)
+// verdictBelowNext returns the verdict for an attempt that begins below the next expected sequence.
+func (m *model) verdictBelowNext(a sequence.Attempt, next int64) sequence.Verdict {
+	remembered := m.current(a.Named)
 	for _, b := range remembered {
-		if b.is(a) && b.digest == a.Digest {
+		if b.hasRangeOf(a) && b.digest == a.Digest {
 			return sequence.Verdict{Kind: sequence.Duplicate, Original: b.original()}
 		}
-		if b.is(a) {
+		if b.hasRangeOf(a) {
 			return sequence.Verdict{Kind: sequence.Reused, Original: b.original()}
 		}
 	}
-	if len(remembered) > 0 && a.BaseSeq < remembered[0].first && a.LastSeq() < next && (!a.Named || w.wrote(a.Epoch, a.BaseSeq)) {
+
+	belowWindow := len(remembered) > 0 && a.BaseSeq < remembered[0].first
+	if belowWindow && a.LastSeq() < next && (!a.Named || m.wrote(a.Epoch, a.BaseSeq)) {
 		return sequence.Verdict{Kind: sequence.Forgotten}
 	}
 
@@ -114,8 +115,8 @@ func (w *twin) below(a sequence.Attempt, next int64) sequence.Verdict {
 }
 
 // wrote reports whether an epoch has stored a sequence, as far as is known after an expiry.
-func (w *twin) wrote(epoch, seq int64) bool {
-	for _, b := range w.stored[w.lost:] {
+func (m *model) wrote(epoch, seq int64) bool {
+	for _, b := range m.batches[m.beforeExpiry:] {
 		if b.epoch == epoch && b.first <= seq && seq <= b.last {
 			return true
 		}
@@ -123,15 +124,15 @@ func (w *twin) wrote(epoch, seq int64) bool {
 	return false
 }
 
-// fenced is the contract's row: "applied" if this very batch is remembered, "unknown" if it
-// lies below what that epoch had stored, else "not-applied". How far an epoch had come is
-// known of the last two; that of a name came no further than the one after it.
-func (w *twin) fenced(a sequence.Attempt) sequence.Verdict {
+// fenced follows the contract: the outcome is "applied" if this very batch is remembered, "unknown" if it lies below
+// what its epoch had stored, and otherwise "not-applied". Only the ends of the last two epochs are known. An epoch of
+// a named producer ended no later than the one after it.
+func (m *model) fenced(a sequence.Attempt) sequence.Verdict {
 	v := sequence.Verdict{Kind: sequence.Fenced}
-	ends := w.epochs()
+	ends := m.epochs()
 	recent := len(ends) < 2 || a.Epoch >= ends[1].epoch
-	for _, b := range w.window(a.Named) {
-		if recent && b.is(a) && b.digest == a.Digest && (b.epoch == a.Epoch || a.Named && b.epoch < a.Epoch) {
+	for _, b := range m.window(a.Named) {
+		if recent && b.hasRangeOf(a) && b.digest == a.Digest && (b.epoch == a.Epoch || a.Named && b.epoch < a.Epoch) {
 			v.Outcome, v.Original = sequence.Applied, b.original()
 			return v
 		}
@@ -150,9 +151,11 @@ func (w *twin) fenced(a sequence.Attempt) sequence.Verdict {
 	return v
 }
 
-func (b stored) is(a sequence.Attempt) bool { return b.first == a.BaseSeq && b.last == a.LastSeq() }
+func (b modelBatch) hasRangeOf(a sequence.Attempt) bool {
+	return b.first == a.BaseSeq && b.last == a.LastSeq()
+}
 
-func (b stored) original() sequence.Remembered {
+func (b modelBatch) original() sequence.Remembered {
 	return sequence.Remembered{
 		BaseSeq: b.first, LastSeq: b.last,
 		BaseOffset: b.offset, LastOffset: b.offset + b.last - b.first,
@@ -161,41 +164,41 @@ func (b stored) original() sequence.Remembered {
 }
 
 // store notes a batch. It copies the list, so that histories may branch.
-func (w *twin) store(a sequence.Attempt, offset, at int64) twin {
-	b := stored{a.Epoch, a.BaseSeq, a.BaseSeq + int64(a.Count) - 1, a.Digest, offset, at}
-	return twin{stored: append(append([]stored(nil), w.stored...), b), lost: w.lost}
+func (m *model) store(a sequence.Attempt, offset, at int64) model {
+	b := modelBatch{a.Epoch, a.BaseSeq, a.BaseSeq + int64(a.Count) - 1, a.Digest, offset, at}
+	return model{batches: append(append([]modelBatch(nil), m.batches...), b), beforeExpiry: m.beforeExpiry}
 }
 
-func (w *twin) expire(at int64) twin {
-	if len(w.stored) == 0 {
-		return *w
+func (m *model) expire(at int64) model {
+	if len(m.batches) == 0 {
+		return *m
 	}
-	return twin{stored: w.stored, expired: true, at: at, lost: len(w.stored)}
+	return model{batches: m.batches, expired: true, at: at, beforeExpiry: len(m.batches)}
 }
 
-// differs says in what s is not the state after the twin's history, "" for nothing.
-func (w *twin) differs(s *sequence.State, named bool) string {
+// diff describes how s differs from the state after the model's history, or returns "".
+func (m *model) diff(s *sequence.State, named bool) string {
 	at, expired := s.Expired()
-	known := len(w.stored) > 0
+	known := len(m.batches) > 0
 	switch {
-	case s.Exists() != known, s.Live() != (known && !w.expired), expired != w.expired, at != w.at:
+	case s.Exists() != known, s.Live() != (known && !m.expired), expired != m.expired, at != m.at:
 		return fmt.Sprintf("exists %v, live %v, expired %v at %d", s.Exists(), s.Live(), expired, at)
 	case !known:
 		if *s != (sequence.State{}) {
-			return "a state of nothing that is not zero"
+			return "the state is not zero, although nothing is stored"
 		}
 		return ""
 	}
 
-	newest := w.stored[len(w.stored)-1]
+	newest := m.batches[len(m.batches)-1]
 	if s.Epoch() != newest.epoch || s.LastSeq() != newest.last || s.NextSeq() != newest.last+1 {
 		return fmt.Sprintf("epoch %d, last sequence %d, next %d", s.Epoch(), s.LastSeq(), s.NextSeq())
 	}
 
-	want := w.current(named)
+	want := m.current(named)
 	got := s.Recent()
 	if len(got) != len(want) {
-		return fmt.Sprintf("%d remembered batches, not %d", len(got), len(want))
+		return fmt.Sprintf("%d remembered batches, want %d", len(got), len(want))
 	}
 
 	first, lastOffset, lastAt, largest := s.NextSeq(), int64(-1), int64(0), int32(0)
@@ -214,8 +217,8 @@ func (w *twin) differs(s *sequence.State, named bool) string {
 	return ""
 }
 
-// invariant says what is wrong with a state whatever its history, "" for nothing.
-func invariant(s *sequence.State) string {
+// brokenInvariant describes an invariant that s violates, whatever its history, or returns "".
+func brokenInvariant(s *sequence.State) string {
 	recent := s.Recent()
 	if len(recent) > sequence.Window {
 		return fmt.Sprintf("%d batches in the window", len(recent))

@@ -17,7 +17,7 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-func wide(text string, order binary.AppendByteOrder) string {
+func encodeUTF16(text string, order binary.AppendByteOrder) string {
 	var out []byte
 	for _, unit := range utf16.Encode([]rune(text)) {
 		out = order.AppendUint16(out, unit)
@@ -25,7 +25,7 @@ func wide(text string, order binary.AppendByteOrder) string {
 	return string(out)
 }
 
-func packed(text string) string {
+func gzipped(text string) string {
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)
 	_, _ = io.WriteString(w, text)
@@ -42,21 +42,21 @@ func TestCleanGivesTheSameText(t *testing.T) {
 		"mark and CRLF":      textfile.BOM + crlf,
 		"CR":                 strings.ReplaceAll(want, "\n", "\r"),
 		"joined files":       textfile.BOM + "Malmö 🚲\n" + textfile.BOM + "second line\n",
-		"UTF-16LE":           wide(textfile.BOM+crlf, binary.LittleEndian),
-		"UTF-16BE":           wide(textfile.BOM+want, binary.BigEndian),
-		"UTF-16LE, unmarked": wide(want, binary.LittleEndian),
-		"UTF-16BE, unmarked": wide(want, binary.BigEndian),
-		"gzip":               packed(want[:3]) + packed(want[3:]),
-		"UTF-16 in gzip":     packed(wide(textfile.BOM+crlf, binary.LittleEndian)),
+		"UTF-16LE":           encodeUTF16(textfile.BOM+crlf, binary.LittleEndian),
+		"UTF-16BE":           encodeUTF16(textfile.BOM+want, binary.BigEndian),
+		"UTF-16LE, unmarked": encodeUTF16(want, binary.LittleEndian),
+		"UTF-16BE, unmarked": encodeUTF16(want, binary.BigEndian),
+		"gzip":               gzipped(want[:3]) + gzipped(want[3:]),
+		"UTF-16 in gzip":     gzipped(encodeUTF16(textfile.BOM+crlf, binary.LittleEndian)),
 	} {
 		if got, err := textfile.Clean([]byte(data)); err != nil || string(got) != want {
-			t.Errorf("%s: %q, %v", name, got, err)
+			t.Errorf("%s: Clean = %q, %v; want %q", name, got, err, want)
 		}
 	}
 
 	for _, data := range []string{"", "P", "\xef\xbb", "Malm\xf6\n", "a\rb\n", "a\x00\n", "\x00\x00\x00\x00\x00\n"} {
 		if got, err := textfile.Clean([]byte(data)); err != nil || string(got) != data {
-			t.Errorf("%q became %q, %v", data, got, err)
+			t.Errorf("Clean(%q) = %q, %v; want it unchanged", data, got, err)
 		}
 	}
 }
@@ -71,7 +71,7 @@ func TestRefusalsNameTheFormat(t *testing.T) {
 		"PK\x03\x04":                    "zip",
 		"\x28\xb5\x2f\xfd":              "zstd",
 		"\x1f\x8b":                      "gzip",
-		packed("some text")[:15]:        "gzip",
+		gzipped("some text")[:15]:       "gzip",
 	} {
 		if got, err := textfile.Clean([]byte(data)); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%q: got %q, %v; want an error that names %s", data, got, err, name)
@@ -86,7 +86,7 @@ func TestReadSecret(t *testing.T) {
 		"":                               "",
 		textfile.BOM + " pass word ":     " pass word ",
 		textfile.BOM + "\r\nsé\r\n \r\n": "sé",
-		wide(textfile.BOM+"sé\r\n", binary.LittleEndian): "sé",
+		encodeUTF16(textfile.BOM+"sé\r\n", binary.LittleEndian): "sé",
 	} {
 		if err := os.WriteFile(path, []byte(data), 0o600); err != nil {
 			t.Fatal(err)
@@ -104,7 +104,7 @@ func TestReaderDoesNotWaitForTheNextLine(t *testing.T) {
 		r, w := io.Pipe()
 		go func() { _, _ = io.WriteString(w, data) }()
 		if got, err := bufio.NewReader(textfile.NewReader(r)).ReadString('\n'); err != nil || got != want {
-			t.Errorf("%q: got %q, %v", data, got, err)
+			t.Errorf("%q: got %q, %v; want %q", data, got, err, want)
 		}
 	}
 }
@@ -112,16 +112,16 @@ func TestReaderDoesNotWaitForTheNextLine(t *testing.T) {
 func FuzzReader(f *testing.F) {
 	f.Add("Malmö 🚲\r\n")
 	f.Add("\xff\xfe\x3d\xd8")
-	f.Add(packed("text"))
+	f.Add(gzipped("text"))
 
 	f.Fuzz(func(t *testing.T, text string) {
 		_, _ = textfile.Clean([]byte(text))
 		if !utf8.ValidString(text) {
 			return
 		}
-		in := iotest.OneByteReader(strings.NewReader(wide(textfile.BOM+text, binary.BigEndian)))
+		in := iotest.OneByteReader(strings.NewReader(encodeUTF16(textfile.BOM+text, binary.BigEndian)))
 		if got, err := io.ReadAll(iotest.OneByteReader(textfile.NewReader(in))); err != nil || string(got) != text {
-			t.Errorf("%q became %q, %v", text, got, err)
+			t.Errorf("%q was decoded from UTF-16 as %q, %v; want it unchanged", text, got, err)
 		}
 	})
 }

@@ -25,10 +25,19 @@ func TestReadToken(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "token")
 	for data, want := range map[string]string{
-		"abc": "abc", `"abc"`: "abc", "# staging\r\n\r\nexport ONCELOG_TOKEN='abc' # Anna's\r\n": "abc", "token = abc # x": "abc",
-		"Bearer abc": "abc", "Authorization: Bearer abc": "abc", "YWI=": "YWI=", "YQ==": "YQ==", "T=YQ==": "YQ==",
-		"eyJ9=.e30.c2ln": "eyJ9=.e30.c2ln",
-		"# only this\n":  "", `T=""`: "", "A=1\nB=2\n": "",
+		"abc":                       "abc",
+		`"abc"`:                     "abc",
+		"token = abc # x":           "abc",
+		"Bearer abc":                "abc",
+		"Authorization: Bearer abc": "abc",
+
+		"# staging\r\n\r\nexport ONCELOG_TOKEN='abc' # Anna's\r\n": "abc",
+
+		// Base64 padding is not an assignment.
+		"YWI=": "YWI=", "YQ==": "YQ==", "T=YQ==": "YQ==", "eyJ9=.e30.c2ln": "eyJ9=.e30.c2ln",
+
+		// These are errors.
+		"# only this\n": "", `T=""`: "", "A=1\nB=2\n": "",
 	} {
 		if err := os.WriteFile(path, []byte(data), 0o600); err != nil {
 			t.Fatal(err)
@@ -39,14 +48,15 @@ func TestReadToken(t *testing.T) {
 	}
 }
 
-// Unwrap only cuts, and never without saying so.
+// Unwrap only removes text, and always reports that it has.
 func FuzzUnwrap(f *testing.F) {
 	f.Add(`export A="b" # c`)
 	f.Add("YQ==")
 	f.Fuzz(func(t *testing.T, line string) {
 		value, around := textfile.Unwrap(line)
 		if !strings.Contains(line, value) || (around == "") != (value == strings.TrimSpace(line)) {
-			t.Errorf("%q became %q, with %q", line, value, around)
+			t.Errorf("Unwrap(%q) = %q, %q; want a substring, and a report exactly if text was removed",
+				line, value, around)
 		}
 	})
 }

@@ -14,21 +14,21 @@ import (
 // modelRanges is the maxRanges of the random windows.
 const modelRanges = 60
 
-// model is a window that works out every answer anew. It leaves the limit of 1,000,000 offsets and the hopeless keys to
-// the shared cases.
+// model is a simple window that recomputes every result. It leaves the limit of 1,000,000 offsets and the keys that
+// keep failing to the shared cases.
 type model struct {
-	open     map[int64]*modelRecord
-	claimed  offsets.Set
-	read     int64
-	lastRun  int64 // the offset at which the newest run began
-	failures int
-	firsts   []bool // whether each first attempt has succeeded
-	newest   bool
+	open          map[int64]*modelRecord
+	claimed       offsets.Set
+	read          int64
+	lastRun       int64 // the offset at which the newest run began
+	failures      int
+	firstAttempts []bool // whether each first attempt has succeeded
+	newest        bool
 }
 
 type modelRecord struct {
 	key               []byte
-	underWay, delayed bool
+	inFlight, delayed bool
 	failures          int
 }
 
@@ -72,7 +72,7 @@ func (m *model) startable() (untried, retries []int64) {
 	seen := map[string]bool{}
 	for _, offset := range m.offsets() {
 		switch r := m.open[offset]; {
-		case r.underWay, r.delayed, r.key != nil && seen[string(r.key)]:
+		case r.inFlight, r.delayed, r.key != nil && seen[string(r.key)]:
 		case r.failures == 0:
 			untried = append(untried, offset)
 		default:
@@ -85,7 +85,9 @@ func (m *model) startable() (untried, retries []int64) {
 	return untried, retries
 }
 
-func (m *model) wary() bool { return slices.Contains(m.firsts[max(0, len(m.firsts)-10):], false) }
+func (m *model) wary() bool {
+	return slices.Contains(m.firstAttempts[max(0, len(m.firstAttempts)-10):], false)
+}
 
 func (m *model) take(mayRetry bool) (offset int64, ok bool) {
 	untried, retries := m.startable()
@@ -102,16 +104,16 @@ func (m *model) take(mayRetry bool) (offset int64, ok bool) {
 		offset = untried[0]
 	}
 
-	m.open[offset].underWay = true
+	m.open[offset].inFlight = true
 	return offset, true
 }
 
 func (m *model) fail(offset int64) {
-	if r := m.open[offset]; r != nil && r.underWay {
-		r.underWay, r.delayed = false, true
+	if r := m.open[offset]; r != nil && r.inFlight {
+		r.inFlight, r.delayed = false, true
 		if r.failures++; r.failures == 1 {
 			m.failures++
-			m.firsts = append(m.firsts, false)
+			m.firstAttempts = append(m.firstAttempts, false)
 		}
 	}
 }
@@ -131,7 +133,7 @@ func (m *model) finish(offset int64, accepted bool) {
 		m.failures = 0
 	}
 	if accepted && r.failures == 0 {
-		m.firsts = append(m.firsts, true)
+		m.firstAttempts = append(m.firstAttempts, true)
 	}
 	delete(m.open, offset)
 }
@@ -191,15 +193,17 @@ func TestWindowAgreesWithAModel(t *testing.T) {
 		}
 	}
 	if min(braked, full) < 50 {
-		t.Errorf("the window was braked after only %d calls, and full after %d", braked, full)
+		t.Errorf("the window was braked after %d calls and full after %d, want at least 50 each", braked, full)
 	}
 }
 
 // randomCall makes one call on both the window and the model, and returns their results.
-func randomCall(r *rand.Rand, w *window.Window, m *model, keys int, accepts float64, burst int) (got, want []any) {
-	some := r.Int64N(m.read + 2)
+func randomCall(
+	r *rand.Rand, w *window.Window, m *model, keys int, accepts float64, burst int,
+) (got, want []any) {
+	target := r.Int64N(m.read + 2)
 	if open := m.offsets(); len(open) > 0 && r.IntN(10) > 0 {
-		some = open[r.IntN(min(len(open), 20))]
+		target = open[r.IntN(min(len(open), 20))]
 	}
 
 	switch n := r.IntN(100); {
@@ -220,15 +224,15 @@ func randomCall(r *rand.Rand, w *window.Window, m *model, keys int, accepts floa
 		wantOffset, wantOK := m.take(n%4 > 0)
 		got, want = []any{offset, ok}, []any{wantOffset, wantOK}
 	case n < 72:
-		w.Fail(some)
-		m.fail(some)
+		w.Fail(target)
+		m.fail(target)
 	case n < 87:
-		w.Wake(some)
-		m.wake(some)
+		w.Wake(target)
+		m.wake(target)
 	case n < 99:
 		accepted := r.Float64() < accepts
-		w.Finish(some, accepted)
-		m.finish(some, accepted)
+		w.Finish(target, accepted)
+		m.finish(target, accepted)
 	default:
 		w.Unbrake()
 		m.failures = 0

@@ -8,7 +8,7 @@ import (
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-// An older release kept no past, so nobody knows how its position came to be where it is. Its done offsets were handled.
+// An older release kept no past, so it is unknown how its position was reached. Its done offsets count as handled.
 func TestPastOfAnOlderReleaseBeginsAtItsPosition(t *testing.T) {
 	at := position.Position{Next: 5, Done: offsets.Of(offsets.Range{First: 7, Last: 7})}
 	past := position.Past{}.After(at, &store.PositionCommit{NextOffset: 9}, 0, position.PastRanges)

@@ -9,21 +9,23 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// TestReadersEndUpWithTheSameSettings: however seldom they ask, and in bounded memory.
+// Readers get the same settings however seldom they ask for changes, and the table's history stays bounded.
 func TestReadersEndUpWithTheSameSettings(t *testing.T) {
 	t.Parallel()
 	type reader struct {
-		every   int
-		version uint64
-		copy    map[[2]string]string
-		wholes  int
+		every       int
+		version     uint64
+		copy        map[[2]string]string
+		fullUpdates int
 	}
 
 	readers := []*reader{{every: 1}, {every: 100}, {every: 3 * minHistory}}
 	random, want := rand.New(rand.NewPCG(1, 2)), map[[2]string]string{}
 	var table Table
 	for step := range 6*minHistory + 1 {
-		s := store.Setting{TopicID: fmt.Sprint(random.IntN(5)), Name: fmt.Sprint(random.IntN(5)), Value: fmt.Append(nil, step)}
+		s := store.Setting{
+			TopicID: fmt.Sprint(random.IntN(5)), Name: fmt.Sprint(random.IntN(5)), Value: fmt.Append(nil, step),
+		}
 		switch n := random.IntN(100); {
 		case n == 0:
 			table.Replace(s)
@@ -46,7 +48,7 @@ func TestReadersEndUpWithTheSameSettings(t *testing.T) {
 			u := table.changesSince(r.version)
 			if r.version = u.Version; u.Whole {
 				r.copy = map[[2]string]string{}
-				r.wholes++
+				r.fullUpdates++
 			}
 
 			for _, s := range u.Settings {
@@ -55,16 +57,20 @@ func TestReadersEndUpWithTheSameSettings(t *testing.T) {
 				}
 			}
 			if !maps.Equal(r.copy, want) {
-				t.Fatalf("step %d: the reader of every %d has %v, want %v", step, r.every, r.copy, want)
+				t.Fatalf("step %d: the reader that asks every %d steps has %v, want %v", step, r.every, r.copy, want)
 			}
 		}
 	}
-	if readers[0].wholes != 1 || readers[1].wholes != 1 || readers[2].wholes != 3 || len(table.history) > 2*minHistory {
-		t.Errorf("whole updates: %d, %d, %d; history: %d",
-			readers[0].wholes, readers[1].wholes, readers[2].wholes, len(table.history))
+
+	if readers[0].fullUpdates != 1 || readers[1].fullUpdates != 1 || readers[2].fullUpdates != 3 {
+		t.Errorf("the readers got %d, %d and %d full updates, want 1, 1 and 3",
+			readers[0].fullUpdates, readers[1].fullUpdates, readers[2].fullUpdates)
+	}
+	if len(table.history) > 2*minHistory {
+		t.Errorf("the history has %d entries, want at most %d", len(table.history), 2*minHistory)
 	}
 
 	if other := new(Table); !other.changesSince(readers[0].version).Whole {
-		t.Error("another table knows the version")
+		t.Error("another table sent a partial update for this table's version, want a full one")
 	}
 }

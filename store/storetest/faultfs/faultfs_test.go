@@ -32,9 +32,9 @@ func open(t *testing.T, fs *faultfs.FS, name string) *os.File {
 	return f
 }
 
-// TestMapped expects what is written to a file to be seen through a mapping of it, as
-// bbolt relies on.
-func TestMapped(t *testing.T) {
+// TestWritesAreVisibleInMappings checks that writes to a file are visible through a memory mapping of it, which bbolt
+// relies on.
+func TestWritesAreVisibleInMappings(t *testing.T) {
 	fs := faultfs.New(t)
 	f := open(t, fs, "f")
 	if err := f.Truncate(1 << 20); err != nil {
@@ -63,42 +63,45 @@ func TestFaults(t *testing.T) {
 	fs := faultfs.New(t)
 	f := open(t, fs, "f")
 	write := func(s string) (int, error) { return f.WriteAt([]byte(s), 0) }
-	expect := func(what string, err, want error, struck int) {
+	wantResult := func(what string, err, want error, struck int) {
 		t.Helper()
 		if !errors.Is(err, want) || fs.Struck() != struck {
-			t.Errorf("%s: %v, struck %d times; want %v, %d", what, err, fs.Struck(), want, struck)
+			t.Errorf("%s: got %v after %d injected faults, want %v after %d", what, err, fs.Struck(), want, struck)
 		}
 	}
+
 	fs.Inject(faultfs.Fault{Kind: faultfs.Write, After: 1, Times: 1, Errno: syscall.EIO})
 	_, err := write("one")
-	expect("before the fault", err, nil, 0)
+	wantResult("before the fault", err, nil, 0)
 	_, err = write("two")
-	expect("the fault", err, syscall.EIO, 1)
+	wantResult("the fault", err, syscall.EIO, 1)
 	_, err = write("three")
-	expect("after the fault", err, nil, 1)
+	wantResult("after the fault", err, nil, 1)
 
 	fs.Inject(faultfs.Fault{Kind: faultfs.Write, Times: 2, Short: 2})
 	_, err = write("a longer text")
-	expect("short writes, which the caller goes on with", err, nil, 2)
+	wantResult("short writes, which the caller continues", err, nil, 2)
 
 	fs.Inject(faultfs.Fault{Kind: faultfs.Sync, Errno: syscall.EIO})
-	expect("fsync", f.Sync(), syscall.EIO, 1)
-	expect("fsync again", f.Sync(), syscall.EIO, 2)
+	wantResult("fsync", f.Sync(), syscall.EIO, 1)
+	wantResult("fsync again", f.Sync(), syscall.EIO, 2)
+
 	fs.Inject(faultfs.Fault{Kind: faultfs.Sync, Delay: 30 * time.Millisecond})
 	start := time.Now()
-	expect("slow fsync", f.Sync(), nil, 1)
+	wantResult("slow fsync", f.Sync(), nil, 1)
 	if took := time.Since(start); took < 30*time.Millisecond {
-		t.Errorf("the slow fsync took %v", took)
+		t.Errorf("the slow fsync took %v, want at least 30ms", took)
 	}
+
 	fs.Inject(faultfs.Fault{Kind: faultfs.Truncate, Errno: syscall.ENOSPC})
-	expect("truncate", f.Truncate(100), syscall.ENOSPC, 1)
+	wantResult("truncate", f.Truncate(100), syscall.ENOSPC, 1)
+
 	fs.Inject(faultfs.Fault{Kind: faultfs.Write, Path: "another", Errno: syscall.EIO})
 	_, err = write("to this one")
-	expect("a fault of another file", err, nil, 0)
+	wantResult("a fault of another file", err, nil, 0)
 }
 
-// TestDelayEndsWithTheFault expects an operation that is held up to go on when the fault is
-// taken away.
+// A delayed operation continues when its fault is removed.
 func TestDelayEndsWithTheFault(t *testing.T) {
 	fs := faultfs.New(t)
 	f := open(t, fs, "f")
@@ -112,7 +115,7 @@ func TestDelayEndsWithTheFault(t *testing.T) {
 
 	select {
 	case err := <-synced:
-		t.Errorf("it was not held up: %v", err)
+		t.Errorf("Sync returned %v during the fault, want it to block", err)
 	default:
 	}
 
@@ -122,8 +125,7 @@ func TestDelayEndsWithTheFault(t *testing.T) {
 	}
 }
 
-// TestReadError expects a page that the disk does not give to be a fault in memory that
-// can be survived.
+// A page that cannot be read causes a memory fault from which the program can recover.
 func TestReadError(t *testing.T) {
 	fs := faultfs.New(t)
 	if err := os.WriteFile(filepath.Join(fs.Below, "f"), make([]byte, 1<<20), 0o600); err != nil {
@@ -146,7 +148,7 @@ func TestReadError(t *testing.T) {
 
 	for page := range 256 {
 		if at := page * 4096; touch(at) != (at == 512<<10) {
-			t.Errorf("a fault at %d: %v", at, at != 512<<10)
+			t.Errorf("reading at %d caused a memory fault: %v, want %v", at, at != 512<<10, at == 512<<10)
 		}
 	}
 }
@@ -164,7 +166,7 @@ func TestRecord(t *testing.T) {
 
 	err = errors.Join(d.Sync(), d.Close())
 	if fs.Position() != 5 || err != nil {
-		t.Errorf("%d events, %v", fs.Position(), err)
+		t.Errorf("got %d events, %v; want 5", fs.Position(), err)
 	}
 
 	want := []faultfs.Event{
@@ -177,13 +179,13 @@ func TestRecord(t *testing.T) {
 
 	got := fs.Events()
 	if len(got) != len(want) {
-		t.Fatalf("%d events: %+v", len(got), got)
+		t.Fatalf("got %d events, want 5: %+v", len(got), got)
 	}
 
 	for i, e := range got {
 		w := want[i]
 		if e.Kind != w.Kind || e.Path != w.Path || e.Offset != w.Offset || e.Size != w.Size || !bytes.Equal(e.Data, w.Data) {
-			t.Errorf("event %d: %+v, want %+v", i, e, w)
+			t.Errorf("event %d is %+v, want %+v", i, e, w)
 		}
 	}
 }
