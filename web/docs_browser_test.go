@@ -36,44 +36,45 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// docsPage is a browser at a server with an empty store.
+// docsPage is a browser that is connected to a server with an empty store.
 type docsPage struct {
 	tb  testing.TB
 	ctx context.Context // the browser's own
 	url string
 
-	mu      sync.Mutex
-	faults  []string // what a page must not do
-	refused string   // part of the message about a request that is meant to fail
+	mu              sync.Mutex
+	violations      []string // errors and forbidden requests of the page
+	expectedFailure string   // part of the message about a request that is meant to fail
 }
 
-// patience is for a machine with two cores that has much else to do. Nothing waits
-// longer than it must.
-const patience = 8 * time.Minute
+// browserTimeout allows for a busy machine with two cores. The tests wait only as long as they must.
+const browserTimeout = 8 * time.Minute
 
-// openDocs starts both. When the test ends, no page may have written an error to the
-// console, broken its policy, or asked another machine for anything.
+// openDocs starts a server and a browser. When the test ends, no page may have written an error to the console,
+// violated its content security policy, or sent a request to another host.
 func openDocs(t *testing.T) *docsPage {
 	t.Helper()
 	chromium := findChromium(t)
+
 	key, err := webhook.KeyIn(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	// The example of a push has a host name, which must not be looked up.
 	offline := func(context.Context, string) ([]netip.Addr, error) { return nil, errors.New("there is no network") }
-	gateway, err := server.New(server.Options{SecretKey: key, PushGuard: push.Guard{Resolve: offline}})
+	api, err := server.New(server.Options{SecretKey: key, PushGuard: push.Guard{Resolve: offline}})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	st, err := bolt.Open(t.TempDir(), bolt.Options{DiskReserve: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { st.Close() })
-	gateway.Serve(st)
-	t.Cleanup(gateway.Drain)
-	s := httptest.NewServer(gateway)
+	api.Serve(st)
+	t.Cleanup(api.Drain)
+	s := httptest.NewServer(api)
 	t.Cleanup(s.Close)
 
 	options := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]), chromedp.ExecPath(chromium),
@@ -81,28 +82,31 @@ func openDocs(t *testing.T) *docsPage {
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+
+	ctx, cancel := context.WithTimeout(context.Background(), browserTimeout)
 	t.Cleanup(cancel)
 	ctx, stop := chromedp.NewExecAllocator(ctx, options...)
 	t.Cleanup(stop)
 	ctx, stop = chromedp.NewContext(ctx)
 	t.Cleanup(stop)
+
 	p := &docsPage{tb: t, ctx: ctx, url: s.URL}
 	if err := chromedp.Listen(ctx, p.watch); err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		for _, f := range p.faults {
+		for _, f := range p.violations {
 			t.Error(f)
 		}
 	})
 	return p
 }
 
-// findChromium finds a browser. Without one the test is skipped, but not where one is
-// known to be.
+// findChromium returns the path of a browser. Without one, the test is skipped, or fails if ONCELOG_REQUIRE_BROWSER is
+// set.
 func findChromium(t *testing.T) string {
 	t.Helper()
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
@@ -117,42 +121,42 @@ func findChromium(t *testing.T) string {
 	return ""
 }
 
-// watch notes what a page must not do. Breaches of a policy are log entries.
+// watch records the page's errors and forbidden requests. Policy violations arrive as log entries.
 func (p *docsPage) watch(event any) {
 	switch e := event.(type) {
 	case *runtime.EventExceptionThrown:
-		p.fault("exception: %s", e.ExceptionDetails.Text)
+		p.noteViolation("exception: %s", e.ExceptionDetails.Text)
 	case *runtime.EventConsoleAPICalled:
 		if e.Type == runtime.ConsoleAPICalledTypeError || e.Type == runtime.ConsoleAPICalledTypeWarning {
-			p.fault("console: %s %s", e.Type, e.Args[0].Value)
+			p.noteViolation("console: %s %s", e.Type, e.Args[0].Value)
 		}
 	case *log.EventEntryAdded:
 		if e.Entry.Level == log.EntryLevelError || e.Entry.Level == log.EntryLevelWarning {
-			p.fault("log: %s %s", e.Entry.Text, e.Entry.URL)
+			p.noteViolation("log: %s %s", e.Entry.Text, e.Entry.URL)
 		}
 	case *network.EventRequestWillBeSent:
 		if !strings.HasPrefix(e.Request.URL, p.url+"/") && !strings.HasPrefix(e.Request.URL, "data:") {
-			p.fault("a request to %s", e.Request.URL)
+			p.noteViolation("a request to %s", e.Request.URL)
 		}
 	}
 }
 
-func (p *docsPage) fault(format string, args ...any) {
+func (p *docsPage) noteViolation(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if text := fmt.Sprintf(format, args...); p.refused == "" || !strings.Contains(text, p.refused) {
-		p.faults = append(p.faults, text)
+	if text := fmt.Sprintf(format, args...); p.expectedFailure == "" || !strings.Contains(text, p.expectedFailure) {
+		p.violations = append(p.violations, text)
 	}
 }
 
-func (p *docsPage) do(steps ...chromedp.Action[chromedp.Void]) {
+func (p *docsPage) run(steps ...chromedp.Action[chromedp.Void]) {
 	p.tb.Helper()
 	if err := chromedp.Do(p.ctx, steps...); err != nil {
 		p.tb.Fatal(err)
 	}
 }
 
-// eval runs JavaScript, and waits for its promise if it gives one.
+// eval runs JavaScript, and waits for its promise if it returns one.
 func eval[T any](p *docsPage, script string) T {
 	p.tb.Helper()
 	value, err := chromedp.Run(p.ctx, chromedp.Evaluate[T](script, chromedp.EvalAwaitPromise))
@@ -162,13 +166,13 @@ func eval[T any](p *docsPage, script string) T {
 	return value
 }
 
-func (p *docsPage) screen(width, height int64) {
+func (p *docsPage) setViewport(width, height int64) {
 	p.tb.Helper()
-	p.do(chromedp.EmulateViewport(width, height))
+	p.run(chromedp.EmulateViewport(width, height))
 }
 
-// theme is what the system of the user has chosen, light or dark.
-func (p *docsPage) theme(name string) {
+// setTheme emulates the color scheme of the user's system, light or dark.
+func (p *docsPage) setTheme(name string) {
 	p.tb.Helper()
 	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: name}},
@@ -181,34 +185,34 @@ func (p *docsPage) theme(name string) {
 // open loads the page about the API and waits until all of the document is shown.
 func (p *docsPage) open() {
 	p.tb.Helper()
-	p.do(chromedp.Navigate(p.url + "/docs"))
-	p.until(`document.querySelector(".opblock")`)
+	p.run(chromedp.Navigate(p.url + "/docs"))
+	p.waitFor(`document.querySelector(".opblock")`)
 }
 
-// until waits until an expression gives something.
-func (p *docsPage) until(expression string) {
+// waitFor waits until a JavaScript expression is truthy.
+func (p *docsPage) waitFor(expression string) {
 	p.tb.Helper()
 	eval[chromedp.Void](p, `(async () => {
 		while (!(`+expression+`)) await new Promise(done => setTimeout(done, 20));
 	})()`)
 }
 
-// wide is an expression that gives what sticks out of the screen on the right.
-const wide = `[...document.querySelectorAll("body *")].filter(e => e.getBoundingClientRect().right > innerWidth + 1)
+// overflowScript is an expression that lists the elements that overflow the right edge of the screen.
+const overflowScript = `[...document.querySelectorAll("body *")].filter(e => e.getBoundingClientRect().right > innerWidth + 1)
 	.slice(0, 5).map(e => e.tagName + "." + e.className + ": " + e.textContent.slice(0, 60))
 	.concat(document.documentElement.scrollWidth > innerWidth ? ["the page scrolls sideways"] : [])`
 
-// answer is what Swagger UI shows after Execute.
-type answer struct {
+// response is what Swagger UI shows after Execute.
+type response struct {
 	Status string
 	Body   string
 	Wide   []string
 }
 
-func (a *answer) check(t *testing.T, operation string) {
+func (a *response) check(t *testing.T, operation string) {
 	t.Helper()
 	if !strings.HasPrefix(a.Status, "2") || strings.Contains(a.Status, "Undocumented") {
-		t.Errorf("%s: %s %s", operation, a.Status, a.Body)
+		t.Errorf("%s: got %s, want a documented 2xx status: %s", operation, a.Status, a.Body)
 	}
 	if len(a.Wide) > 0 {
 		t.Errorf("%s is wider than the screen: %q", operation, a.Wide)
@@ -216,10 +220,10 @@ func (a *answer) check(t *testing.T, operation string) {
 }
 
 // tryOut opens an operation, presses Try it out and then Execute, and closes it again.
-// It gives what Swagger UI shows of the answer.
-func (p *docsPage) tryOut(operation string) answer {
+// It returns what Swagger UI shows of the response.
+func (p *docsPage) tryOut(operation string) response {
 	p.tb.Helper()
-	return eval[answer](p, `(async () => {
+	return eval[response](p, `(async () => {
 		const until = async get => {
 			for (let got; ; await new Promise(done => setTimeout(done, 20))) if ((got = get())) return got;
 		};
@@ -241,88 +245,89 @@ func (p *docsPage) tryOut(operation string) answer {
 		const shown = row.matches(".validation-errors") ? { Status: "not sent", Body: row.textContent, Wide: [] } : {
 			Status: row.querySelector(".response-col_status").textContent,
 			Body: row.querySelector(".response-col_description").textContent,
-			Wide: `+wide+`,
+			Wide: `+overflowScript+`,
 		};
 		toggle();
 		return shown;
 	})()`)
 }
 
-// tour are the operations that the page tells a newcomer to click.
-var tour = []string{"putTopic", "allocateProducer", "appendBatch", "appendBatch", "readTopic"}
+// tourOperations are the operations that the page tells a newcomer to click.
+var tourOperations = []string{"putTopic", "allocateProducer", "appendBatch", "appendBatch", "readTopic"}
 
-// numbered are those that store numbered records, which the other examples expect.
-var numbered = []string{"createTopic", "allocateProducer", "appendBatch", "appendBatch", "readRecords"}
+// sequenceOperations store records with sequence numbers, which the other examples expect.
+var sequenceOperations = []string{"createTopic", "allocateProducer", "appendBatch", "appendBatch", "readRecords"}
 
-// some of the others are always tried: the first needs the producer id that the page has
-// allocated, the second makes what deleteSnapshot deletes.
-var some = []string{"listPartitionProducers", "takeSnapshots"}
+// alwaysTriedOperations are tried even without -docs.all. The first needs the producer ID that the page has allocated,
+// and the second creates what deleteSnapshot deletes.
+var alwaysTriedOperations = []string{"listPartitionProducers", "takeSnapshots"}
 
-// last are the operations that change what the others look at: the end of the partition,
-// and then what is stored.
-var last = []string{
+// finalOperations change what the other operations read: first the end of the partition, and then what is stored.
+var finalOperations = []string{
 	"appendOneRecord", "transact", "describeKey", "tellStory",
 	"eraseRecords", "trimRecords", "expireProducer", "deleteSnapshot", "closeTopic", "deleteTopic",
 }
 
-// hooks are the operations for webhooks, in an order in which each finds what it needs.
-var hooks = []string{
+// webhookOperations are the operations for webhooks, in an order in which each finds what it needs.
+var webhookOperations = []string{
 	"putSource", "describeSource", "testWebhook", "receiveWebhook", "describeEvent", "updateSource", "deleteSource",
 	"putPush", "describePush", "listDeadLetters", "resendRecord", "dismissDeadLetters", "pausePush", "deletePush",
 }
 
-// docsAll is for .ci/run: Swagger UI takes its time for each operation.
+// docsAll is set by .ci/run. It is off by default, because Swagger UI is slow for each operation.
 var docsAll = flag.Bool("docs.all", false, "whether TestDocsExamplesWork tries every operation")
 
 // TestDocsExamplesWork stores numbered records and then clicks other operations, in the order of the page, with
 // nothing but the examples that are filled in, on a small screen. The server has been used
-// before: a topic has the name that the document gives, and somebody has producer 0.
+// before: a topic has the name that the document gives, and producer ID 0 is taken.
 func TestDocsExamplesWork(t *testing.T) {
 	testrun.Long(t)
 	p := openDocs(t)
 	p.send(http.MethodPut, "/topics/orders", `{"partitions":3}`, http.Header{})
 	p.send(http.MethodPost, "/producers", "", http.Header{})
-	p.screen(360, 740)
+	p.setViewport(360, 740)
 	p.open()
+
 	shown := eval[[]string](p, `[...document.querySelectorAll(".opblock")].map(op => op.id.split("-").pop())`)
-	if want := operations(t); !slices.Equal(slices.Sorted(slices.Values(shown)), want) {
-		t.Errorf("shown are %v, not %v", shown, want)
+	if want := documentedOperations(t); !slices.Equal(slices.Sorted(slices.Values(shown)), want) {
+		t.Errorf("the page shows the operations %v, want %v", shown, want)
 	}
 
-	var answers []answer
-	for _, operation := range numbered {
+	var responses []response
+	for _, operation := range sequenceOperations {
 		a := p.tryOut(operation)
 		a.check(t, operation)
-		answers = append(answers, a)
+		responses = append(responses, a)
 	}
 	if t.Failed() {
 		return // the others need what these have made
 	}
-	if first, again := answers[2].Body, answers[3].Body; !strings.Contains(first, `"duplicate": false`) ||
+	if first, again := responses[2].Body, responses[3].Body; !strings.Contains(first, `"duplicate": false`) ||
 		!strings.Contains(again, `"duplicate": true`) {
-		t.Errorf("the append and its retry: %s\n%s", first, again)
+		t.Errorf("the append and its retry got\n%s\n%s\nwant only the retry to be a duplicate", first, again)
 	}
 
-	if read := answers[4].Body; !strings.Contains(read, `"nextOffset": 3`) {
-		t.Errorf("read: %s", read)
+	if read := responses[4].Body; !strings.Contains(read, `"nextOffset": 3`) {
+		t.Errorf("readRecords got %s, want nextOffset 3", read)
 	}
-	allocated := regexp.MustCompile(`"pid": [1-9]\d*,`).FindString(answers[1].Body)
+	allocated := regexp.MustCompile(`"pid": [1-9]\d*,`).FindString(responses[1].Body)
 
+	ordered := slices.Concat(sequenceOperations, webhookOperations, finalOperations)
 	rest := slices.DeleteFunc(shown, func(operation string) bool {
-		return operation == "events" || slices.Contains(slices.Concat(numbered, hooks, last), operation) ||
-			!*docsAll && !slices.Contains(some, operation)
+		return operation == "events" || slices.Contains(ordered, operation) ||
+			!*docsAll && !slices.Contains(alwaysTriedOperations, operation)
 	})
 
 	topic := eval[string](p, `document.querySelector("#topic").textContent`)
-	if rest = append(rest, last...); *docsAll {
-		rest = slices.Insert(rest, len(rest)-2, hooks...) // before the topic is closed and deleted
+	if rest = append(rest, finalOperations...); *docsAll {
+		rest = slices.Insert(rest, len(rest)-2, webhookOperations...) // before the topic is closed and deleted
 	}
 
 	for _, operation := range rest {
 		switch operation {
 		case "receiveWebhook":
 			p.mu.Lock()
-			p.refused = "401 (Unauthorized)"
+			p.expectedFailure = "401 (Unauthorized)"
 			p.mu.Unlock()
 		case "describeEvent":
 			p.sendSigned(topic, `{"id":"evt_1"}`)
@@ -332,7 +337,7 @@ func TestDocsExamplesWork(t *testing.T) {
 		if operation != "receiveWebhook" {
 			a.check(t, operation)
 		} else if a.Status != "401" || !strings.Contains(a.Body, "bad-signature") { // the page cannot sign
-			t.Errorf("%s: %s %s", operation, a.Status, a.Body)
+			t.Errorf("%s: got %s %s, want 401 bad-signature", operation, a.Status, a.Body)
 		}
 		if operation == "listPartitionProducers" && (allocated == "" || !strings.Contains(a.Body, allocated)) {
 			t.Errorf("the examples do not use the producer id that the page has allocated: %s", a.Body)
@@ -352,7 +357,7 @@ func (p *docsPage) sendSigned(topic, event string) {
 	p.send(http.MethodPost, "/hooks/"+topic, event, header)
 }
 
-// send sends a request besides the page, which fills in no optional header.
+// send sends a request directly, because the page fills in no optional header.
 func (p *docsPage) send(method, path, body string, header http.Header) {
 	p.tb.Helper()
 	r, err := http.NewRequestWithContext(p.ctx, method, p.url+path, strings.NewReader(body))
@@ -362,18 +367,18 @@ func (p *docsPage) send(method, path, body string, header http.Header) {
 
 	r.Header = header
 	r.Header.Set("Content-Type", "application/json")
-	answer, err := http.DefaultClient.Do(r)
+	response, err := http.DefaultClient.Do(r)
 	if err != nil {
 		p.tb.Fatal(err)
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode >= http.StatusBadRequest {
-		p.tb.Fatalf("%s %s: %s", method, path, answer.Status)
+	defer response.Body.Close()
+	if response.StatusCode >= http.StatusBadRequest {
+		p.tb.Fatalf("%s %s: got %s, want a status below 400", method, path, response.Status)
 	}
 }
 
-// operations are those of the document, sorted.
-func operations(t *testing.T) []string {
+// documentedOperations returns the sorted operation IDs of the OpenAPI document.
+func documentedOperations(t *testing.T) []string {
 	t.Helper()
 	var document struct {
 		Paths map[string]map[string]struct{ OperationID string }
@@ -393,12 +398,12 @@ func operations(t *testing.T) []string {
 	return all
 }
 
-// TestDocsOnAPhone: producers, batches and snapshots come first, beginning on the first two screens, and the tour works.
+// On a phone, producers, batches and snapshots come first, beginning on the first two screens, and the tour works.
 func TestDocsOnAPhone(t *testing.T) {
 	testrun.Long(t)
 	p := openDocs(t)
 	const height = 664 // what a browser leaves of a phone's screen
-	p.screen(390, height)
+	p.setViewport(390, height)
 	p.open()
 
 	first := eval[struct {
@@ -407,7 +412,7 @@ func TestDocsOnAPhone(t *testing.T) {
 	}](p,
 		`({ID: document.querySelector(".opblock").id, Bottom: document.querySelector(".opblock").getBoundingClientRect().bottom})`)
 	if !strings.HasSuffix(first.ID, "-allocateProducer") || first.Bottom > 2*height {
-		t.Errorf("the first operation is %+v", first)
+		t.Errorf("the first operation is %+v, want allocateProducer within two screens", first)
 	}
 
 	leading := eval[[]string](p,
@@ -417,9 +422,9 @@ func TestDocsOnAPhone(t *testing.T) {
 	}
 
 	for i, want := range []string{`"partitions"`, `"pid"`, `"duplicate": false`, `"duplicate": true`, `"offset": 2`} {
-		a := p.tryOut(tour[i])
-		if a.check(t, tour[i]); !strings.Contains(a.Body, want) {
-			t.Errorf("%s lacks %s: %s", tour[i], want, a.Body)
+		a := p.tryOut(tourOperations[i])
+		if a.check(t, tourOperations[i]); !strings.Contains(a.Body, want) {
+			t.Errorf("%s lacks %s: %s", tourOperations[i], want, a.Body)
 		}
 	}
 }
@@ -428,41 +433,42 @@ func TestDocsOnAPhone(t *testing.T) {
 func TestDocsTour(t *testing.T) {
 	testrun.Long(t)
 	p := openDocs(t)
-	p.screen(1280, 900)
+	p.setViewport(1280, 900)
 	p.open()
 
 	for _, operation := range []string{"putTopic", "readTopic", "receiveWebhook"} {
-		p.do(
+		p.run(
 			chromedp.ScrollIntoView(chromedp.CSS("h1")),
 			chromedp.Click(chromedp.CSS(`a[href$="/`+operation+`"]`), chromedp.NodeVisible),
 		)
-		p.until(`document.querySelector('.opblock.is-open[id$="-` + operation + `"] .try-out__btn')`)
-		p.until(`Math.abs(document.querySelector('.opblock[id$="-` + operation + `"]').getBoundingClientRect().top) < 100`)
+		p.waitFor(`document.querySelector('.opblock.is-open[id$="-` + operation + `"] .try-out__btn')`)
+		p.waitFor(`Math.abs(document.querySelector('.opblock[id$="-` + operation + `"]').getBoundingClientRect().top) < 100`)
 	}
 
 	eval[chromedp.Void](p, `document.querySelector('.opblock[id$="-events"] .opblock-summary-control').click()`)
-	p.until(`document.querySelector('.opblock[id$="-events"] .responses-wrapper')`)
+	p.waitFor(`document.querySelector('.opblock[id$="-events"] .responses-wrapper')`)
 	if eval[bool](p, `document.querySelector('.opblock[id$="-events"] .try-out__btn') !== null`) {
-		t.Error("the event stream can be executed, and never ends")
+		t.Error("the event stream has a Try it out button, want none, because the stream never ends")
 	}
 }
 
-// TestDocsInTheDark expects the page to follow the theme of the system.
-func TestDocsInTheDark(t *testing.T) {
+// TestDocsFollowSystemTheme expects the page to follow the theme of the system.
+func TestDocsFollowSystemTheme(t *testing.T) {
 	testrun.Long(t)
 	p := openDocs(t)
 	colours := func(theme string) string {
-		p.theme(theme)
+		p.setTheme(theme)
 		p.open()
 		if got := eval[bool](p, `document.documentElement.classList.contains("dark-mode")`); got != (theme == "dark") {
-			t.Errorf("Swagger UI has its dark colours in the %s: %v", theme, got)
+			t.Errorf("with the %s theme, Swagger UI's dark mode is %v, want %v", theme, got, !got)
 		}
 		return eval[string](p,
-			`getComputedStyle(document.querySelector(".opblock")).backgroundColor + getComputedStyle(document.querySelector(".opblock-summary-path")).color`)
+			`getComputedStyle(document.querySelector(".opblock")).backgroundColor + `+
+				`getComputedStyle(document.querySelector(".opblock-summary-path")).color`)
 	}
 
 	if light, dark := colours("light"), colours("dark"); light == dark {
-		t.Errorf("both are %s", light)
+		t.Errorf("both themes have the colors %s, want different ones", light)
 	}
 }
 
@@ -471,14 +477,13 @@ func TestDocsInTheDark(t *testing.T) {
 //go:embed testdata/axe-core/axe.min.js
 var axe string
 
-// TestProblemPagesForAll expects the page of each problem code to fit on a small
-// screen, and to be fit for screen readers and for weak eyes, in the light and in the
-// dark.
-func TestProblemPagesForAll(t *testing.T) {
+// TestProblemPagesAreAccessible checks that the page of each problem code fits on a small screen, and passes the
+// accessibility checks in the light and the dark theme.
+func TestProblemPagesAreAccessible(t *testing.T) {
 	testrun.Long(t)
 	p := openDocs(t)
-	p.screen(360, 740)
-	p.do(chromedp.Navigate(p.url + "/problems"))
+	p.setViewport(360, 740)
+	p.run(chromedp.Navigate(p.url + "/problems"))
 	eval[chromedp.Void](p, axe)
 
 	paths := []string{"/problems"}
@@ -487,30 +492,29 @@ func TestProblemPagesForAll(t *testing.T) {
 	}
 
 	for _, path := range paths {
-		// They differ in nothing but this. To load each page and the checker takes longer.
+		// The pages differ only in title and main element. Loading each page and the checker would be slower.
 		eval[chromedp.Void](p, `(async () => {
 			const page = new DOMParser().parseFromString(await (await fetch("`+path+`")).text(), "text/html");
 			document.title = page.title;
 			document.querySelector("main").replaceWith(page.querySelector("main"));
 		})()`)
 
-		if w := eval[[]string](p, wide); len(w) > 0 {
+		if w := eval[[]string](p, overflowScript); len(w) > 0 {
 			t.Errorf("%s is wider than the screen: %q", path, w)
 		}
 
 		for theme, rules := range map[string]string{"light": `{}`, "dark": `{ runOnly: ["color-contrast"] }`} {
-			p.theme(theme)
+			p.setTheme(theme)
 			for _, v := range eval[[]string](p,
 				`axe.run(`+rules+`).then(r => r.violations.map(v => v.impact + ": " + v.id + ": " + v.nodes[0].html))`) {
-				t.Errorf("%s, %s: %s", path, theme, v)
+				t.Errorf("%s has an accessibility violation in the %s theme: %s", path, theme, v)
 			}
 		}
 	}
 }
 
-// TestOtherOriginsStayOut expects the policy of each page to keep a script of the page
-// itself from asking another server.
-func TestOtherOriginsStayOut(t *testing.T) {
+// Each page's content security policy keeps the page's own scripts from sending requests to another origin.
+func TestPolicyBlocksOtherOrigins(t *testing.T) {
 	testrun.Long(t)
 	p := openDocs(t)
 	other := httptest.NewServer(nil)
@@ -522,17 +526,17 @@ func TestOtherOriginsStayOut(t *testing.T) {
 	}
 
 	p.mu.Lock()
-	p.refused = u.Host // the browser may tell of it later than the page does
+	p.expectedFailure = u.Host // the browser may log the violation after the page has seen it
 	p.mu.Unlock()
 
 	for _, path := range []string{"/docs", "/problems"} {
-		p.do(chromedp.Navigate(p.url + path))
-		refused := eval[bool](p, `new Promise(done => {
+		p.run(chromedp.Navigate(p.url + path))
+		blocked := eval[bool](p, `new Promise(done => {
 			addEventListener("securitypolicyviolation", () => done(true));
 			fetch("`+other.URL+`/").then(() => done(false), () => {});
 		})`)
-		if !refused {
-			t.Errorf("%s can ask %s", path, other.URL)
+		if !blocked {
+			t.Errorf("%s can send a request to %s, want it blocked", path, other.URL)
 		}
 	}
 }

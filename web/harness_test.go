@@ -9,7 +9,7 @@ import (
 	"github.com/oncelog/oncelog/web"
 )
 
-func handler(t *testing.T) http.Handler {
+func loadHandler(t *testing.T) http.Handler {
 	t.Helper()
 	h, err := web.Load()
 	if err != nil {

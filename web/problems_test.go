@@ -13,10 +13,10 @@ import (
 	"github.com/oncelog/oncelog/web"
 )
 
-// TestProblemPages expects the page of each code to say all that is known of it, and to
-// show the very answer that a server sends.
+// TestProblemPages checks that the page of each code has its whole description, and shows exactly the response that a
+// server sends.
 func TestProblemPages(t *testing.T) {
-	h := handler(t)
+	h := loadHandler(t)
 	index := get(h, "/problems").Body.String()
 	for _, p := range openapi.ProblemTypes() {
 		if !strings.Contains(index, `<a href=".`+p.Path()+`"><code>`+p.Code+`</code></a>`) {
@@ -25,12 +25,12 @@ func TestProblemPages(t *testing.T) {
 		w := get(h, p.Path())
 		page := w.Body.String()
 		if w.Code != http.StatusOK || !strings.Contains(page, "<h1>"+html.EscapeString(p.Title)+"</h1>") {
-			t.Errorf("%s answers %d: %s", p.Path(), w.Code, page)
+			t.Errorf("%s: got status %d, want 200 and the problem's title: %s", p.Path(), w.Code, page)
 		}
 
 		for _, text := range []string{p.Meaning, p.Do, p.RetrySafe()} {
 			for part := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '`' }) {
-				if part = strings.TrimPrefix(part, "- "); !strings.Contains(page, template(part)) {
+				if part = strings.TrimPrefix(part, "- "); !strings.Contains(page, escapeAsTemplate(part)) {
 					t.Errorf("%s does not say %q", p.Path(), part)
 				}
 			}
@@ -39,25 +39,30 @@ func TestProblemPages(t *testing.T) {
 			t.Errorf("%s shows markup", p.Path())
 		}
 
-		if got := strings.Count(page, "<li>") - strings.Count(page, `<li><a href="../problems/`); got != strings.Count("\n"+p.Meaning+"\n"+p.Do, "\n- ") {
-			t.Errorf("%s has %d items in its lists", p.Path(), got)
+		got := strings.Count(page, "<li>") - strings.Count(page, `<li><a href="../problems/`)
+		if want := strings.Count("\n"+p.Meaning+"\n"+p.Do, "\n- "); got != want {
+			t.Errorf("%s has %d list items, want %d", p.Path(), got, want)
 		}
 		checkSample(t, &p, page)
 	}
 }
 
-// template is how html/template writes a text.
-func template(text string) string {
-	return strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&#34;", "'", "&#39;", "+", "&#43;").Replace(text)
+// escapeAsTemplate escapes text as html/template does.
+func escapeAsTemplate(text string) string {
+	return strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;",
+		`"`, "&#34;", "'", "&#39;", "+", "&#43;").Replace(text)
 }
 
 func checkSample(t *testing.T, p *openapi.ProblemType, page string) {
 	t.Helper()
 	_, rest, _ := strings.Cut(page, "<pre>")
-	answer, _, _ := strings.Cut(rest, "</pre>")
-	head, body, _ := strings.Cut(html.UnescapeString(answer), "\n\n")
-	if strings.Contains(head, "Retry-After: ") != (p.RetryAfter > 0) || !strings.Contains(head, openapi.ProblemContentType) {
-		t.Errorf("%s: %s", p.Path(), head)
+	response, _, _ := strings.Cut(rest, "</pre>")
+	head, body, _ := strings.Cut(html.UnescapeString(response), "\n\n")
+	if got, want := strings.Contains(head, "Retry-After: "), p.RetryAfter > 0; got != want {
+		t.Errorf("%s: the sample has Retry-After: %t, want %t:\n%s", p.Path(), got, want, head)
+	}
+	if !strings.Contains(head, openapi.ProblemContentType) {
+		t.Errorf("%s: the sample lacks %s:\n%s", p.Path(), openapi.ProblemContentType, head)
 	}
 
 	var got openapi.Problem
@@ -65,7 +70,7 @@ func checkSample(t *testing.T, p *openapi.ProblemType, page string) {
 		t.Fatalf("%s: %v in %s", p.Path(), err, body)
 	}
 	if d := cmp.Diff(p.Sample(), got); d != "" {
-		t.Errorf("%s shows another answer:\n%s", p.Path(), d)
+		t.Errorf("%s shows a wrong response (-want +got):\n%s", p.Path(), d)
 	}
 }
 
@@ -75,15 +80,17 @@ func TestNoSuchProblem(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for code, want := range map[string]bool{"internal": true, "none": false, "": false, "../problems": false, "internal/": false} {
+	for code, want := range map[string]bool{
+		"internal": true, "none": false, "": false, "../problems": false, "internal/": false,
+	} {
 		if p.Has("/problems/"+code) != want {
-			t.Errorf("there is a page about %q: %v", code, !want)
+			t.Errorf("Has for the code %q = %v, want %v", code, !want, want)
 		}
 	}
 
 	for _, path := range []string{"/problems/", "/problems/none", "/problems/internal/"} {
 		if w := get(p, path); w.Code != http.StatusNotFound {
-			t.Errorf("%s answers %d", path, w.Code)
+			t.Errorf("%s: got status %d, want 404", path, w.Code)
 		}
 	}
 }

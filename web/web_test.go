@@ -12,13 +12,13 @@ import (
 )
 
 func TestPages(t *testing.T) {
-	h := handler(t)
+	h := loadHandler(t)
 	for path, status := range map[string]int{
 		"/": 200, "/docs": 200, "/static/index.html": 404, "/static/": 404, "/static/none.js": 404, "/x": 404,
 	} {
 		w := get(h, path)
 		if w.Code != status {
-			t.Errorf("%s answers %d", path, w.Code)
+			t.Errorf("%s: got status %d, want %d", path, w.Code, status)
 		}
 		if status != http.StatusOK {
 			continue
@@ -30,13 +30,13 @@ func TestPages(t *testing.T) {
 			}
 		}
 		if strings.Contains(w.Body.String(), "//") {
-			t.Errorf("%s loads something from elsewhere", path)
+			t.Errorf("%s contains //, want no reference to another host", path)
 		}
 
 		header := w.Header()
 		if header.Get("Content-Security-Policy") == "" || header.Get("X-Content-Type-Options") != "nosniff" ||
 			!strings.HasPrefix(header.Get("Content-Type"), "text/html") {
-			t.Errorf("%s has headers %v", path, header)
+			t.Errorf("%s has the headers %v, want a content security policy, nosniff and text/html", path, header)
 		}
 	}
 }
@@ -49,15 +49,15 @@ func TestOnlyTheDemoSaysThatItIsSimulated(t *testing.T) {
 	if !strings.Contains(get(demo, "/").Body.String(), "simulated") {
 		t.Error("the demo's page does not say that its traffic is simulated")
 	}
-	if strings.Contains(get(handler(t), "/").Body.String(), "simulated") {
+	if strings.Contains(get(loadHandler(t), "/").Body.String(), "simulated") {
 		t.Error("a real server's page says that its traffic is simulated")
 	}
 }
 
-// TestPolicies: nothing from elsewhere, nothing within the page.
+// The content security policies allow nothing from other origins, and no inline scripts or styles.
 func TestPolicies(t *testing.T) {
 	for _, path := range []string{"/", "/docs", "/problems", "/problems/internal"} {
-		checkPolicy(t, get(handler(t), path).Header().Get("Content-Security-Policy"))
+		checkPolicy(t, get(loadHandler(t), path).Header().Get("Content-Security-Policy"))
 	}
 }
 
@@ -70,16 +70,16 @@ func checkPolicy(t *testing.T, policy string) {
 			t.Errorf("the policy lacks %s: %s", part, policy)
 		}
 	}
-	for _, hole := range []string{"unsafe", "http:", "https:", "*"} {
-		if strings.Contains(policy, hole) {
-			t.Errorf("the policy has %s: %s", hole, policy)
+	for _, unsafeSource := range []string{"unsafe", "http:", "https:", "*"} {
+		if strings.Contains(policy, unsafeSource) {
+			t.Errorf("the policy has %s: %s", unsafeSource, policy)
 		}
 	}
 }
 
-// TestFilesOfPages: whatever a page names is there, with a type that a browser takes.
+// Every file that a page refers to exists, with a content type that a browser accepts.
 func TestFilesOfPages(t *testing.T) {
-	h := handler(t)
+	h := loadHandler(t)
 	names := regexp.MustCompile(`(?:src|href)="\.\.?(/static/[^"]+)"`)
 	found := 0
 	for _, page := range []string{"/", "/docs", "/problems", "/problems/internal"} {
@@ -88,7 +88,8 @@ func TestFilesOfPages(t *testing.T) {
 			w := get(h, m[1])
 			if w.Code != http.StatusOK || w.Header().Get("Content-Type") == "" ||
 				w.Header().Get("X-Content-Type-Options") != "nosniff" {
-				t.Errorf("%s: %s answers %d, %v", page, m[1], w.Code, w.Header())
+				t.Errorf("%s: %s got status %d and the headers %v, want 200, a content type and nosniff",
+					page, m[1], w.Code, w.Header())
 			}
 		}
 	}
@@ -97,25 +98,27 @@ func TestFilesOfPages(t *testing.T) {
 	}
 }
 
-func TestFilesAreAskedForAgain(t *testing.T) {
-	h := handler(t)
+func TestFilesAreRevalidatedByETag(t *testing.T) {
+	h := loadHandler(t)
 	first := get(h, "/static/base.css")
 	tag := first.Header().Get("Etag")
 	if first.Header().Get("Cache-Control") != "no-cache" || tag == "" {
-		t.Fatalf("headers %v", first.Header())
+		t.Fatalf("got the headers %v, want no-cache and an ETag", first.Header())
 	}
 
 	for header, status := range map[string]int{
 		tag: 304, "W/" + tag: 304, `"x", ` + tag: 304, `"x"`: 200, strings.Trim(tag, `"`): 200,
 	} {
-		if w := get(h, "/static/base.css", "If-None-Match: "+header); w.Code != status || (status == 304) != (w.Body.Len() == 0) {
-			t.Errorf("If-None-Match %s: %d with %d bytes", header, w.Code, w.Body.Len())
+		w := get(h, "/static/base.css", "If-None-Match: "+header)
+		if w.Code != status || (status == 304) != (w.Body.Len() == 0) {
+			t.Errorf("If-None-Match %s: got status %d with %d bytes, want %d and a body only with 200",
+				header, w.Code, w.Body.Len(), status)
 		}
 	}
 }
 
 func TestFilesAreCompressed(t *testing.T) {
-	h := handler(t)
+	h := loadHandler(t)
 	plain := get(h, "/static/base.css")
 	for accept, coding := range map[string]string{
 		"gzip": "gzip", "br, gzip;q=0.5": "gzip", "GZIP": "gzip", "gzip;q=0": "", "gzip; q=0.0": "", "br": "", "": "",
@@ -123,7 +126,8 @@ func TestFilesAreCompressed(t *testing.T) {
 	} {
 		w := get(h, "/static/base.css", "Accept-Encoding: "+accept)
 		if got := w.Header().Get("Content-Encoding"); got != coding || w.Header().Get("Vary") != "Accept-Encoding" {
-			t.Errorf("Accept-Encoding %q: %q, headers %v", accept, got, w.Header())
+			t.Errorf("Accept-Encoding %q: got the encoding %q and headers %v, want %q and Vary: Accept-Encoding",
+				accept, got, w.Header(), coding)
 			continue
 		}
 		if coding == "" {
@@ -135,14 +139,15 @@ func TestFilesAreCompressed(t *testing.T) {
 			t.Fatal(err)
 		}
 		if b, err := io.ReadAll(z); err != nil || string(b) != plain.Body.String() {
-			t.Errorf("what is compressed differs: %v", err)
+			t.Errorf("the decompressed file differs from the plain one (read error: %v)", err)
 		}
 		if w.Header().Get("Etag") == plain.Header().Get("Etag") {
-			t.Error("two representations have one tag")
+			t.Error("the compressed and the plain file have the same ETag")
 		}
 	}
 
-	if w := get(h, "/static/geist-latin-wght-normal.woff2", "Accept-Encoding: gzip"); w.Header().Get("Content-Encoding") != "" {
+	font := get(h, "/static/geist-latin-wght-normal.woff2", "Accept-Encoding: gzip")
+	if font.Header().Get("Content-Encoding") != "" {
 		t.Error("a font is compressed twice")
 	}
 }
