@@ -153,7 +153,7 @@ func TestRecordThatIsTooLargeStopsTheRelay(t *testing.T) {
 	source.add(0, "before", large, "after")
 
 	startRelay(source, target).
-		expectFailure("too large", "oncelog topic update orders --max-batch-bytes 2104 --url TARGET")
+		wantFailure("too large", "oncelog topic update orders --max-batch-bytes 2104 --url TARGET")
 	target.wantValues(0, "before")
 
 	raised := openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: new(int64(2104))}}
