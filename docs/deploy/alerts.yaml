@@ -68,7 +68,7 @@ groups:
         expr: increase(oncelog_gaps_lasting_total[15m]) > 0
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }}: a producer left a gap in its sequence numbers, so records are missing."
+          summary: "{{ $labels.instance }}: a gap in a producer's sequence numbers has stayed open for 30 seconds, so records are missing."
           description: The log line "a producer has left a gap" names the producer, the partition and the sequences that are missing. The producer must send those records. If it no longer has them, they are lost, and it can continue with a higher epoch.
 
       - alert: OncelogSequenceReused
