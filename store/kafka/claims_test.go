@@ -68,18 +68,23 @@ func TestClaimEndsWhileItIsAborted(t *testing.T) {
 		}
 	})
 
-	for range 100 {
+	granted := 0
+	for attempt := 0; attempt < 100 || granted == 0 && attempt < 10_000; attempt++ {
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(rand.N(50*time.Millisecond), cancel)
 		got, err := s.Claim(ctx, claim)
 		if err != nil || len(got) == 0 {
 			continue
 		}
+		granted++
 
 		saved, err := s.Consumer(t.Context(), p.Topic, p.Topic)
 		if err != nil || saved.Partitions[0].Generation != got[0].Generation {
 			t.Fatalf("Consumer = %+v, %v; want the claimed generation %d", saved, err, got[0].Generation)
 		}
+	}
+	if granted == 0 {
+		t.Error("no claim got a lease, want at least one to check")
 	}
 }
 

@@ -76,6 +76,20 @@ func TestCountsOfAStoppedGatewayAreDeletedWhenTheyExpire(t *testing.T) {
 	}
 }
 
+// A gateway that may not read the brokers' settings assumes that keys expire after a day.
+func TestGatewayWithAShorterExpiryKeepsTheCountsOfOthers(t *testing.T) {
+	informed, guessing := newTestKeyCounter(0, 7*24*time.Hour), newTestKeyCounter(0, 24*time.Hour)
+	informed.add(keyAsProducer, countingStart)
+	deliverCounts(informed, countingStart, guessing)
+
+	later := countingStart.Add(48 * time.Hour)
+	deliverCounts(guessing, later, informed)
+
+	if got := informed.estimate(later); got != 1 {
+		t.Errorf("after two of seven days the estimate is %d, want 1", got)
+	}
+}
+
 func TestKeysThatArriveDuringAWriteAreSharedNextTime(t *testing.T) {
 	c := newTestKeyCounter(0, time.Hour)
 	c.add(keyAsProducer, countingStart)
@@ -96,8 +110,8 @@ func TestKeysThatArriveDuringAWriteAreSharedNextTime(t *testing.T) {
 }
 
 func FuzzKeyCountRecord(f *testing.F) {
-	f.Add("keys/ABC/producers/1772368200", []byte("17"))
-	f.Add("keys/ABC/groups/-1", []byte("-5"))
+	f.Add("keys/ABC/producers/1772368200/3600", []byte("17"))
+	f.Add("keys/ABC/groups/-1/0", []byte("-5"))
 	f.Add("0123abcd/push/groups/1", []byte(`{"name":"push"}`))
 
 	f.Fuzz(func(t *testing.T, key string, value []byte) {
