@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
@@ -27,17 +26,6 @@ const (
 	damagedBatches = 6 // of topic "ill", each of some pages
 	sectorSize     = 4096
 )
-
-// incompressibleText returns random letters that depend only on the seed. The server's compression looks for
-// repetitions, so it stores them as they are: they fill a disk, and a test can find them in the file.
-func incompressibleText(seed int64, length int) string {
-	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-	rnd, text := rand.New(rand.NewPCG(uint64(seed), 0)), make([]byte, length)
-	for i := range text {
-		text[i] = letters[rnd.IntN(len(letters))]
-	}
-	return string(text)
-}
 
 // illValue is the record of a batch. It takes some pages.
 func illValue(n int) string { return incompressibleText(int64(n), 260_000) }

@@ -1,10 +1,9 @@
 package endtoend
 
 import (
-	"context"
 	"net/http"
-	"os/exec"
-	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -14,17 +13,6 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/faultfs"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
-
-// faultyServer is a server whose data lies on a disk that fails when it is told to.
-func faultyServer(t *testing.T, flags ...string) (*serverProcess, *faultfs.FS) {
-	t.Helper()
-	fs := faultfs.New(t)
-	g := unstarted(t, flags...)
-	g.data = filepath.Join(fs.Dir, "data")
-	t.Cleanup(func() { fs.Inject() }) // before the server is stopped
-	g.start()
-	return g, fs
-}
 
 // TestDiskFaults lets the disk of a busy server fail in each way in turn. Whatever it is:
 // clients get the code of the contract, reads go on, a duplicate is recognised, and in the
@@ -116,19 +104,6 @@ func stoppedForGood(t *testing.T, p *probe) {
 	}
 }
 
-// restartAfterFailure ends the server, checks what it leaves, and starts it again.
-func restartAfterFailure(t *testing.T, g *serverProcess) {
-	t.Helper()
-	g.signal(syscall.SIGTERM)
-	if code := g.exitCode(); code != exitFailure { // the snapshot at the end could not be taken
-		t.Errorf("a server that has failed ends with code %d", code)
-	}
-	if out, err := exec.Command("oncelog", "check", g.data).CombinedOutput(); err != nil {
-		t.Errorf("oncelog check: %v\n%s", err, out)
-	}
-	g.start()
-}
-
 // TestFsyncFailsForGood expects a server on a disk that syncs nothing any more to give what
 // is stored, to take nothing, and to be as before when the disk has been replaced.
 func TestFsyncFailsForGood(t *testing.T) {
@@ -154,16 +129,17 @@ func TestFsyncFailsForGood(t *testing.T) {
 	p.whole(t, 0)
 }
 
-// waitUntilOpen waits until the server, which may not be ready to take writes, has opened
-// its store.
-func waitUntilOpen(t *testing.T, g *serverProcess, topic string) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
-	defer cancel()
-	if err := until(ctx, func() error {
-		_, err := g.client.Partition(ctx, topic, 0)
-		return err
-	}); err != nil {
-		t.Fatal(err)
+func TestWarningAboutUnreliableLocks(t *testing.T) {
+	t.Parallel()
+	onFUSE, _ := faultyServer(t) // Its data directory does not exist before the server starts.
+	local := newServerProcess(t)
+	for server, want := range map[*serverProcess]bool{onFUSE: true, local: false} {
+		server.stop()
+		warned := slices.ContainsFunc(server.logs.lines, func(line string) bool {
+			return strings.Contains(line, `"WARN"`) && strings.Contains(line, "file locks may not work")
+		})
+		if warned != want {
+			t.Errorf("%s: warned: %t, want %t", server.data, warned, want)
+		}
 	}
 }

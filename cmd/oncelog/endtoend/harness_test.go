@@ -2,11 +2,9 @@ package endtoend
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -223,20 +221,6 @@ func (g *serverProcess) createTopic(name string, partitions int, c openapi.Topic
 	}
 }
 
-// oncelog runs a client command against the server and returns what it prints.
-func (g *serverProcess) oncelog(args ...string) string {
-	g.tb.Helper()
-	cmd := exec.Command("oncelog", args...)
-	cmd.Env = append(append(os.Environ(), "ONCELOG_URL="+g.url), g.env...)
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		g.tb.Fatalf("oncelog %s: %v\n%s", strings.Join(args, " "), err, &stderr)
-	}
-	return string(out)
-}
-
 // logs are the log lines of a process.
 type logs struct {
 	listening chan string
@@ -278,21 +262,16 @@ func (l *logs) find(message string, out any) error {
 	return fmt.Errorf("there is no log line %q", message)
 }
 
-// until tries again what a killed or starting server has left open.
-func until(ctx context.Context, try func() error) error {
-	for {
-		err := try()
-		if err == nil {
-			return nil
-		}
-		e, ok := errors.AsType[*producer.Error](err)
-		if !ok || !e.Retryable {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w; last: %w", ctx.Err(), err)
-		case <-time.After(5 * time.Millisecond):
-		}
+// loseMachine kills the server and deletes its directory.
+func (g *serverProcess) loseMachine() {
+	g.tb.Helper()
+	g.kill()
+	g.loseDirectory()
+}
+
+func (g *serverProcess) loseDirectory() {
+	g.tb.Helper()
+	if err := os.RemoveAll(g.data); err != nil {
+		g.tb.Fatal(err)
 	}
 }

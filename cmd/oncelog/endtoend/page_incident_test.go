@@ -84,23 +84,6 @@ func incident(t *testing.T, events int) (*serverProcess, *page, *brokenHandler) 
 	return g, p, handler
 }
 
-// useToken gives the page the token that it asks for.
-func (p *page) useToken(token string) {
-	p.tb.Helper()
-	p.untilText("#sentence", "This server requires a token.")
-	eval[string](p, `document.querySelector("#token").value = "`+token+`"`)
-	p.click("main form button")
-	p.untilText("#live", "live")
-}
-
-// press clicks the visible button with a name inside an element.
-func (p *page) press(within, name string) {
-	p.tb.Helper()
-	p.until(fmt.Sprintf(`(document.querySelector("[data-press]")?.removeAttribute("data-press"),
-		[...document.querySelectorAll(%q)].find((b) => b.textContent === %q && b.checkVisibility()).toggleAttribute("data-press"))`, within+" button", name))
-	p.click("[data-press]")
-}
-
 // TestPageResendsAnEvent follows an incident from the amber headline to the green one.
 func TestPageResendsAnEvent(t *testing.T) {
 	t.Parallel()

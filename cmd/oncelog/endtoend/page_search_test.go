@@ -3,36 +3,15 @@ package endtoend
 import (
 	"fmt"
 	"net/url"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
-	"github.com/chromedp/chromedp/kb"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
-
-// search puts a text into the search box of the records, and presses Enter.
-func (p *page) search(text string) {
-	p.tb.Helper()
-	p.until(`document.querySelector("#records-search")`)
-	eval[string](p, fmt.Sprintf(`document.querySelector("#records-search").value = %q`, text))
-	p.do(chromedp.SendKeys(chromedp.CSS("#records-search"), kb.Enter))
-}
-
-// finds waits until the search has ended with a summary, and the list has the records at these positions.
-func (p *page) finds(summary string, positions ...string) {
-	p.tb.Helper()
-	// On a slow machine, a search for half of a typed text can end with the same summary, and is then replaced.
-	eventually(p.tb, func() error {
-		p.untilText("#search-progress", summary)
-		got := p.texts("#search-results .record-place")
-		return unless(slices.Equal(got, positions), "%s The list has %q, want %q", summary, got, positions)
-	})
-}
 
 // download returns what the link to an export gives a browser, which sends no token with it.
 func (p *page) download(format string) string {
@@ -40,10 +19,6 @@ func (p *page) download(format string) string {
 	link := fmt.Sprintf(`document.querySelector('[data-export="%s"]')`, format)
 	p.until(link + `.checkVisibility()`)
 	return eval[string](p, `fetch(`+link+`.href).then((answer) => answer.text())`)
-}
-
-func jsonRecord(key, value string) batch.Record {
-	return batch.Record{Key: []byte(key), KeyForm: batch.FormText, Value: []byte(value), ValueForm: batch.FormJSON}
 }
 
 func TestPageSearchesAndExports(t *testing.T) {

@@ -20,24 +20,6 @@ import (
 // markup would show if the page parsed it.
 const markup = `<img src=x><b>"bold"/&amp;?#%</b>`
 
-// looksRight checks a view at both widths and in both themes.
-func (p *page) looksRight(name string) {
-	p.tb.Helper()
-	if found := p.texts("main img, main b, #verdict img, #verdict b"); len(found) > 0 {
-		p.tb.Errorf("%s: a user's text became markup: %q", name, found)
-	}
-	eval[chromedp.Void](p, axe(p.tb.(*testing.T)))
-	for _, width := range []int64{390, 1440} {
-		for _, theme := range []string{"light", "dark"} {
-			p.screen(width, 900)
-			p.theme(theme)
-			p.fits(name)
-			p.picture(fmt.Sprintf("%s-%d-%s", name, width, theme))
-		}
-	}
-	p.accessible(name)
-}
-
 // findEvent types an event id into the search, and waits for words in the answer.
 func (p *page) findEvent(id, words string) {
 	p.tb.Helper()

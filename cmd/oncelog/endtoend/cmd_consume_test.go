@@ -1,0 +1,220 @@
+package endtoend
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// frontRead is a read of records.
+type frontRead struct {
+	path string
+	at   time.Time
+}
+
+// TestConsumeFollowsAddedPartitions expects records of partitions that came later, from the first on.
+func TestConsumeFollowsAddedPartitions(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	follow := g.run("consume", "t", "--follow")
+	line := func(partition int) {
+		p := g.run("produce", "t", "--partition", fmt.Sprint(partition))
+		fmt.Fprintln(p.in, "line", partition)
+		p.wait(exitOK)
+		follow.expectLine(fmt.Sprint("line ", partition))
+	}
+	line(0)
+	g.oncelog("topic", "update", "t", "--partitions", "3")
+	line(2)
+	line(1)
+	follow.interrupt(exitOK)
+}
+
+// TestConsumeNoticesLostRecords expects an error if records were deleted before they could be read, or if the topic was
+// created again while nobody read it. At the old offset there is another record by then, and those before it would be missing.
+func TestConsumeNoticesLostRecords(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	for topic, c := range map[string]struct{ flag, want string }{
+		"trimmed":       {"--from=earliest", "some records were deleted"},
+		"created-again": {"--from=earliest", "position-lost"},
+		"one-partition": {"--partition=0", "position-lost"},
+	} {
+		g.createTopic(topic, 1, openapi.TopicConfig{})
+		produce := func(lines string) {
+			p := g.run("produce", topic)
+			fmt.Fprint(p.in, lines)
+			p.wait(exitOK)
+		}
+		produce("old\n")
+		f := newFront(t, g, func(n int, _ http.ResponseWriter, _ *http.Request) bool {
+			switch {
+			case n != 2:
+			case topic == "trimmed":
+				produce("new\n")
+				g.oncelog("topic", "trim", topic, "--before", "latest")
+			default:
+				g.oncelog("topic", "delete", topic)
+				g.oncelog("topic", "create", topic)
+				produce("new\nnewer\n")
+			}
+			return false
+		})
+		follow := g.run("consume", topic, "--follow", c.flag, "--url", f.URL)
+		follow.expectLine("old")
+		stop := time.AfterFunc(startTimeout, func() { follow.cmd.Process.Kill() }) //nolint:errcheck // it has ended
+		if stderr := follow.wait(exitFailure); !strings.Contains(stderr, c.want) {
+			t.Error(stderr)
+		}
+		stop.Stop()
+	}
+}
+
+// TestConsumeNoticesANewTopic expects an error if the topic is created again between two partitions.
+func TestConsumeNoticesANewTopic(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	for topic, want := range map[string]string{"refilled": "created again", "empty": "has become shorter"} {
+		g.createTopic(topic, 2, openapi.TopicConfig{})
+		appendForms(t, g, topic, 0)
+		appendForms(t, g, topic, 1)
+		f := newFront(t, g, func(n int, _ http.ResponseWriter, _ *http.Request) bool {
+			if n == 2 {
+				g.oncelog("topic", "delete", topic)
+				g.createTopic(topic, 2, openapi.TopicConfig{})
+				if topic == "refilled" {
+					appendForms(t, g, topic, 1)
+				}
+			}
+			return false
+		})
+		if said := g.run("consume", topic, "--url", f.URL).wait(exitFailure); !strings.Contains(said, want) {
+			t.Error(said)
+		}
+	}
+}
+
+// TestConsumePausesAfterEmptyAnswers expects no storm of reads when something lets no
+// poll wait.
+func TestConsumePausesAfterEmptyAnswers(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	f := newFront(t, g, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
+		q := r.URL.Query()
+		q.Del("waitMs")
+		r.URL.RawQuery = q.Encode()
+		return false
+	})
+	follow := g.run("consume", "t", "--follow", "--url", f.URL)
+	for i, d := range f.pauses(t, 5)[1:] { // the first read only finds out where to begin
+		if d < 100*time.Millisecond {
+			t.Errorf("read %d came %v after the one before it", i+3, d)
+		}
+	}
+	follow.interrupt(exitOK)
+}
+
+// TestConsumeSaysThatItTries expects one line when the server fails and one when it is
+// back, however often it was asked and for however many partitions, and pauses that
+// grow between the tries.
+func TestConsumeSaysThatItTries(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	const failures = 8
+	g := newServerProcess(t)
+	g.createTopic("t", 2, openapi.TopicConfig{})
+	failed := make(chan struct{})
+	f := newFront(t, g, func(n int, w http.ResponseWriter, _ *http.Request) bool {
+		if n > failures {
+			return false
+		}
+		if n == failures {
+			close(failed)
+		}
+		w.WriteHeader(http.StatusBadGateway)
+		return true
+	})
+	follow := g.run("consume", "t", "--follow", "--url", f.URL)
+	<-failed
+	for i := range 2 {
+		p := g.run("produce", "t", "--partition", fmt.Sprint(i))
+		fmt.Fprintln(p.in, "line", i)
+		p.wait(exitOK)
+		follow.expectLine(fmt.Sprint("line ", i))
+	}
+	said := strings.Split(strings.TrimSuffix(follow.interrupt(exitOK), "\n"), "\n")
+	if len(said) < 2 || !strings.Contains(said[0], "retrying for up to 1m") || said[len(said)-1] != "oncelog: the server answers again" {
+		t.Errorf("%q", said)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	const least = 40 * time.Millisecond // of the first pause; each is twice the one before, up to a bound
+	tries, last := map[string]int{}, map[string]time.Time{}
+	for n, read := range f.reads {
+		if tried := tries[read.path]; tried > 0 {
+			if d := read.at.Sub(last[read.path]); d < min(least<<(tried-1), 800*time.Millisecond) {
+				t.Errorf("%s is tried again after %v, it has been tried %d times", read.path, d, tried)
+			}
+		}
+		if tries[read.path], last[read.path] = tries[read.path]+1, read.at; n >= failures {
+			tries[read.path] = 0 // it was answered
+		}
+	}
+}
+
+// TestProduceSaysThatItWaits expects a word about a server that is not there yet.
+func TestProduceSaysThatItWaits(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	g.kill()
+	p := g.run("produce", "t")
+	p.in.Close()
+	p.expectSaid("retrying for up to 2m")
+	g.start()
+	if said := p.wait(exitOK); !strings.Contains(said, "refused") || !strings.Contains(said, "the server answers again") {
+		t.Error(said)
+	}
+}
+
+// TestLogsAreReadable expects durations that people can read, those of the
+// configuration too.
+func TestLogsAreReadable(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t, "--log-level", "debug", "--log-format", "json")
+	g.oncelog("topic", "list")
+	g.stop()
+	durations := 0
+	for line := range strings.SplitSeq(strings.TrimSpace(g.logs.tail(1000)), "\n") {
+		var l struct {
+			Msg      string
+			Duration any
+			Flags    map[string]any
+		}
+		if err := json.Unmarshal([]byte(line), &l); err != nil {
+			t.Fatalf("%v: %s", err, line)
+		}
+		if l.Duration != nil {
+			durations++
+			text, ok := l.Duration.(string)
+			if _, err := time.ParseDuration(text); !ok || err != nil {
+				t.Errorf("duration %v in: %s", l.Duration, line)
+			}
+		}
+		if l.Msg == "configuration" && (l.Flags["drain-timeout"] != "30s" || l.Flags["data"] != g.data) {
+			t.Errorf("configuration: %s", line)
+		}
+	}
+	if durations < 2 {
+		t.Errorf("%d durations in the log:\n%s", durations, g.logs.tail(1000))
+	}
+}

@@ -1,0 +1,145 @@
+package endtoend
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/webhook/signature"
+)
+
+// statusOf sends a request that is signed as by a sender of Standard Webhooks.
+func statusOf(t *testing.T, method, url, id, media, body string) int {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
+	sender, noSender := signature.NewSigner("standard", []string{commandSecret})
+	if err != nil || noSender != nil {
+		t.Fatal(err, noSender)
+	}
+	sender.Sign(req.Header, id, []byte(body), time.Now())
+	if req.Header.Set("Content-Type", media); strings.Contains(url, "/hooks/") {
+		req.Host = "tunnel.example"
+	}
+	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.Body.Close()
+	return resp.StatusCode
+}
+
+func TestTwoCommandsVerifyStoreAndDeliver(t *testing.T) {
+	t.Parallel()
+	in, secret := newInbox(t), fileWith(t, "\ufeff"+commandSecret+"\r\n\r\n")
+	g := newServerProcess(t, "--push-allow", "127.0.0.1/32,192.0.2.1", "--hooks-listen", "127.0.0.1:0")
+	g.oncelog("source", "set", "payments", "--preset", "standard", "--secret-file", secret)
+	g.oncelog("push", "set", "payments", "shop", in.URL, "--secret-file", secret)
+	var hooks struct{ Address string }
+	if err := g.logs.find("listening for webhooks", &hooks); err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range map[string]int{"/hooks/payments": 200, "/topics/payments/records": 404, "/hooks/../topics": 404} {
+		if got := statusOf(t, "POST", hooks.Address+path, "evt_1", "text/plain", "one"); got != want {
+			t.Errorf("%s on the port for webhooks: %d, want %d", path, got, want)
+		}
+	}
+	in.gets("text/plain one")
+	if out := g.oncelog("source", "find", "payments", "evt_1"); !strings.Contains(out, "payments") {
+		t.Errorf("found: %s", out)
+	}
+	if code := run(t.Context(), []string{"source", "find", "payments", "evt_2", "--url", g.url}, nil, io.Discard, io.Discard); code != 1 {
+		t.Errorf("an unknown event exits with %d", code)
+	}
+
+	// A crash in the middle of a request: it comes again at once, with the same id.
+	in.hangs.Store(true)
+	statusOf(t, "POST", g.url+"/hooks/payments", "evt_2", "text/plain", "two")
+	first := in.gets("text/plain two")
+	in.hangs.Store(false)
+	g.restart(true)
+	if again := in.gets("text/plain two", "text/plain one"); again != first {
+		t.Errorf("the id went from %s to %s", first, again)
+	}
+	if out := g.oncelog("push", "pause", "payments", "shop") + g.oncelog("push", "show", "payments", "shop"); !strings.Contains(out, "request") {
+		t.Errorf("paused: %s", out)
+	}
+	g.oncelog("push", "delete", "payments", "shop")
+	g.oncelog("source", "delete", "payments")
+}
+
+func TestRestoreNeedsTheKeyAndPausesPushes(t *testing.T) {
+	t.Parallel()
+	in, secret, backup := newInbox(t), fileWith(t, commandSecret), filepath.Join(t.TempDir(), "backup")
+	g := newServerProcess(t, "--push-allow", "127.0.0.1")
+	g.oncelog("source", "set", "t", "--preset", "standard", "--secret-file", secret)
+	g.oncelog("push", "set", "t", "c", in.URL, "--secret-file", secret)
+	g.oncelog("backup", backup)
+
+	restored := unstarted(t, "--push-allow", "127.0.0.1")
+	g.oncelog("restore", backup, restored.data)
+	restored.start()
+	if got := statusOf(t, "POST", restored.url+"/hooks/t", "1", "text/plain", "one"); got != 503 {
+		t.Errorf("without the key: %d", got)
+	}
+	restored.flags = append(restored.flags, "--secret-key-file", filepath.Join(g.data, "secret.key"))
+	restored.restart(false)
+	if got := statusOf(t, "POST", restored.url+"/hooks/t", "1", "text/plain", "one"); got != 200 {
+		t.Errorf("with the key: %d", got)
+	}
+	if p, err := restored.client.Push(t.Context(), "t", "c"); err != nil || !p.Paused || *p.PausedBecause != "restored" || len(p.Attempts) > 0 {
+		t.Fatalf("%+v, %v", p, err)
+	}
+	restored.oncelog("push", "resume", "t", "c")
+	in.gets("text/plain one")
+}
+
+func TestForwardSendsWhatArrivedMeanwhile(t *testing.T) {
+	t.Parallel()
+	in, g := newInbox(t), newServerProcess(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	add := func(media, body string) { statusOf(t, "POST", g.url+"/topics/t/records", "", media, body) }
+	forward := func(during func()) string {
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		var out, problems bytes.Buffer
+		exited := make(chan int, 1)
+		args := []string{"forward", "t", in.URL, "--url", g.url, "--consumer", "c", "--secret-file", fileWith(t, commandSecret), "--skip-after", "1"}
+		go func() { exited <- run(ctx, args, nil, &out, &problems) }()
+		during()
+		if stop(); <-exited != 0 {
+			t.Errorf("forward failed: %s", &problems)
+		}
+		return out.String()
+	}
+	add("text/plain", "before")
+	forward(func() {
+		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+			if _, err := g.client.Consumer(t.Context(), "t", "c"); err == nil {
+				break
+			}
+		}
+		add("application/json", ` {"a": 1} `)
+		in.gets(`application/json  {"a": 1} `)
+	})
+	add("text/plain", "bad")
+	add("", "text")
+	out := forward(func() {
+		in.gets("text/plain bad", `application/json  {"a": 1} `)
+		in.gets("text/plain; charset=utf-8 text")
+		g.restart(false)
+		add("image/png", "\x89")
+		in.gets("image/png \x89", "text/plain bad", "text/plain; charset=utf-8 text") // the restart may come before their commit
+	})
+	if !strings.Contains(out, "400 Bad Request") || !strings.Contains(out, "skipped") {
+		t.Errorf("it printed:\n%s", out)
+	}
+	if code := run(t.Context(), []string{"forward", "absent", in.URL, "--url", g.url}, nil, io.Discard, io.Discard); code != 1 {
+		t.Errorf("an unknown topic exits with %d", code)
+	}
+}

@@ -1,0 +1,60 @@
+package endtoend
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+func TestGuidesToOperationAndBackup(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	g, w := newServerProcess(t), newWalkthrough(t, "operation")
+	w.talkTo(g)
+	w.run("oncelog topic create payments && echo 1 | oncelog produce payments")
+	workerGets(t, g, "1")
+	w.follow("In a terminal")
+	w.page = "backup"
+	for _, heading := range []string{"Make one", "Restore it", "Check the data"} {
+		w.follow(heading)
+	}
+}
+
+func TestMinIOGuideToTheBucket(t *testing.T) {
+	w := bucketWalkthrough(newPrefix(t), "bucket")
+	w.follow("Set it up")
+	w.real = append(w.real, "127.0.0.1:8081", ownAddress(t))
+	w.page = "failover"
+	w.follow("A standby")
+	w.page = "bucket"
+	w.atThisMoment()
+	w.follow("Go back in time")
+}
+
+// TestProducersGuide: the guide's commands get the answers that it shows, even if the server is killed after each one.
+func TestProducersGuide(t *testing.T) {
+	t.Parallel()
+	page := testkit.Pages(t)["producers"]
+	r, g := newReader(t), newServerProcess(t)
+	r.url = g.url
+	r.directCurl()
+	for _, step := range regexp.MustCompile("(?m)^```sh\n[^`]*```\n|^\\$ .*\n.*\n").FindAllString(page, -1) {
+		if block := shellBlock.FindStringSubmatch(step); block != nil {
+			r.run(block[1])
+			r.variables += regexp.MustCompile(`(?m)^pid=.*\n`).FindString(block[1]) // run keeps only constants
+			continue
+		}
+		r.prove(step)
+		g.restart(true)
+	}
+	if got := strings.Join(strings.Fields(g.oncelog("consume", "scans")), " "); got != `"a" "b" "c" "d"` {
+		t.Errorf("the topic has %s", got)
+	}
+
+	example := regexp.MustCompile("Of (\\d+) partitions, `(\\w+)` gets (\\d+)").FindStringSubmatch(page)
+	g.oncelog("topic", "create", "spread", "--partitions", example[1])
+	r.prove("$ curl 'localhost:8080/topics/spread/records?key=" + example[2] + "' -d 1\n" + `{…"partition":` + example[3] + ",…}")
+}

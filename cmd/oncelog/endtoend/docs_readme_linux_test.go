@@ -1,0 +1,91 @@
+package endtoend
+
+import (
+	"bytes"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// TestREADME runs the commands of the README as written and in its order. Only their
+// environment is special: curl finds localhost:8080 at the port of this test, and go test and
+// go install only print what they would do.
+func TestREADME(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	text, err := os.ReadFile("../../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := newReader(t)
+	for _, block := range regexp.MustCompile("(?ms)^```(sh|console)\n(.*?)^```$").FindAllStringSubmatch(string(text), -1) {
+		switch commands := block[2]; {
+		case block[1] == "console":
+			r.prove(commands)
+		case strings.HasPrefix(commands, "go run "):
+			r.serve(commands)
+		case strings.HasPrefix(commands, "go "):
+			r.run(commands, "GOFLAGS=-n -buildvcs=false")
+		default:
+			// Not in the project's folder, because some commands write files.
+			if out := r.run("cd " + r.dir + "\n" + commands); strings.Contains(out, `"/problems/`) {
+				t.Errorf("%s\nwrites %s", commands, out)
+			}
+		}
+	}
+	r.waitForPage(true)
+}
+
+// TestExamplesInREADME: the code is that of the examples, which have tests of their own.
+// .ci/install-clients runs the README's commands for installing the clients.
+func TestExamplesInREADME(t *testing.T) {
+	text, err := os.ReadFile("../../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range []string{"producer/example/main.go", "openapi/clients/python/example.py", "openapi/clients/typescript/example.ts"} {
+		source, err := os.ReadFile(filepath.Join("../../..", file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if filepath.Ext(file) == ".go" { // what main does
+			_, body, _ := strings.Cut(string(source), "ctx := context.Background()\n")
+			body, _, _ = strings.Cut(body, "\n}\n")
+			source = []byte(strings.ReplaceAll("\n"+body, "\n\t", "\n"))
+		}
+		if !bytes.Contains(text, source) {
+			t.Errorf("the README does not have the code of %s", file)
+		}
+	}
+}
+
+// TestCurlRetries: the documented command sends a record again if its answer is lost or the disk is full.
+func TestCurlRetries(t *testing.T) {
+	testrun.Long(t)
+	text, err := os.ReadFile("../../../docs/http.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var requests atomic.Int32
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		switch requests.Add(1) {
+		case 1:
+			panic(http.ErrAbortHandler)
+		case 2:
+			w.WriteHeader(http.StatusInsufficientStorage)
+		}
+	}))
+	defer s.Close()
+	command := regexp.MustCompile("curl --retry .*").Find(text)
+	newReader(t).run(strings.Replace(string(command), "localhost:8080", s.URL, 1))
+	if n := requests.Load(); n != 3 {
+		t.Errorf("%s\nsends %d requests", command, n)
+	}
+}

@@ -1,0 +1,135 @@
+package endtoend
+
+import (
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// fetchText returns the status and the body of the answer to a GET, or the error as text.
+func fetchText(url string) string {
+	resp, err := http.Get(url)
+	if err != nil {
+		return err.Error()
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body)
+	return fmt.Sprintf("%d %s", resp.StatusCode, body)
+}
+
+// awaitAnswer asks until the answer has some words.
+func awaitAnswer(t *testing.T, url, words string) {
+	t.Helper()
+	eventually(t, func() error {
+		got := fetchText(url)
+		return unless(strings.Contains(got, words), "%s does not say %q, but %s", url, words, got)
+	})
+}
+
+func contentOf(t *testing.T, file string) []byte {
+	t.Helper()
+	b, err := os.ReadFile(file)
+	must(t, err)
+	return b
+}
+
+// download returns the body and the cursor of an export.
+func (g *serverProcess) download(path string) (body, cursor string) {
+	g.tb.Helper()
+	resp, err := http.Get(g.url + path)
+	if err != nil {
+		g.tb.Fatal(err)
+	}
+	defer resp.Body.Close()
+	all, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode != http.StatusOK {
+		g.tb.Fatalf("%s: %s, %v", path, resp.Status, err)
+	}
+	return string(all), resp.Header.Get("Next-Cursor")
+}
+
+// This file is about commands that make many requests at once, to be quick at a distance.
+
+// proxyOf returns the URL of a proxy that shows each request to before, which may answer it instead of the server.
+func proxyOf(t *testing.T, g *serverProcess, before func(http.ResponseWriter, *http.Request) (answered bool)) string {
+	t.Helper()
+	target, err := url.Parse(g.url)
+	must(t, err)
+	pass := httputil.NewSingleHostReverseProxy(target)
+	pass.ErrorLog, pass.Transport = log.New(io.Discard, "", 0), &http.Transport{DisableKeepAlives: true}
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !before(w, r) {
+			pass.ServeHTTP(w, r)
+		}
+	}))
+	t.Cleanup(s.Close)
+	return s.URL
+}
+
+// front is a proxy in front of a server that notes when reads of records come, and can
+// harm them.
+type front struct {
+	*httptest.Server
+	mu    sync.Mutex
+	reads []frontRead
+	enter chan struct{} // has a token for each read, as far as there is room
+}
+
+// newFront starts one. harm is called for the n-th read of records, counted from 1, and
+// reports whether it has answered it.
+func newFront(t *testing.T, g *serverProcess, harm func(n int, w http.ResponseWriter, r *http.Request) bool) *front {
+	t.Helper()
+	target, err := url.Parse(g.url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &front{enter: make(chan struct{}, 100)}
+	pass := httputil.NewSingleHostReverseProxy(target)
+	pass.ErrorLog = log.New(io.Discard, "", 0) // clients go when they are interrupted
+	f.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/records") {
+			f.mu.Lock()
+			f.reads = append(f.reads, frontRead{r.URL.Path, time.Now()})
+			n := len(f.reads)
+			f.mu.Unlock()
+			select {
+			case f.enter <- struct{}{}:
+			default:
+			}
+			if harm(n, w, r) {
+				return
+			}
+		}
+		pass.ServeHTTP(w, r)
+	}))
+	t.Cleanup(f.Close)
+	return f
+}
+
+// pauses waits for n reads more than one, and returns the times between them.
+func (f *front) pauses(t *testing.T, n int) []time.Duration {
+	t.Helper()
+	for range n + 1 {
+		select {
+		case <-f.enter:
+		case <-time.After(startTimeout):
+			t.Fatal("the consumer has stopped reading")
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var d []time.Duration
+	for i := range n {
+		d = append(d, f.reads[i+1].at.Sub(f.reads[i].at))
+	}
+	return d
+}

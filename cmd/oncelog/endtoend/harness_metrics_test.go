@@ -1,0 +1,98 @@
+package endtoend
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// waitForInFlight waits until the server is answering n requests, that for its metrics
+// included.
+func (g *serverProcess) waitForInFlight(n int) {
+	g.tb.Helper()
+	want := fmt.Sprintf("\noncelog_http_requests_in_flight %d\n", n)
+	eventually(g.tb, func() error {
+		resp, err := http.Get(g.url + "/metrics")
+		if err != nil {
+			g.tb.Fatal(err)
+		}
+		defer resp.Body.Close()
+		text, err := io.ReadAll(resp.Body)
+		return cmp.Or(err, unless(bytes.Contains(text, []byte(want)), "there are never %d requests in flight", n))
+	})
+}
+
+// memory is the memory that the server's process has, and the most it has had since forget,
+// in bytes; 0 where the system does not tell.
+func (g *serverProcess) memory() (now, most int64) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", g.cmd.Process.Pid))
+	if err != nil {
+		return 0, 0
+	}
+	kib := func(name string) int64 {
+		m := regexp.MustCompile(name + `:\s+(\d+) kB`).FindSubmatch(text)
+		if m == nil {
+			return 0
+		}
+		n, _ := strconv.ParseInt(string(m[1]), 10, 64)
+		return n << 10
+	}
+	return kib("VmRSS"), kib("VmHWM")
+}
+
+// bounded logs the most memory that the server has had, and fails when it is above limit.
+func (g *serverProcess) bounded(t *testing.T, what string, limit int64) {
+	t.Helper()
+	_, most := g.memory()
+	t.Logf("%s: the server has had %d MiB of memory at most", what, most>>20)
+	if most > limit {
+		t.Errorf("%s: %d MiB of memory, %d are meant to be enough", what, most>>20, limit>>20)
+	}
+}
+
+// gauge is the value of a metric, with its labels as they are written.
+func (g *serverProcess) gauge(t testing.TB, name string) float64 {
+	t.Helper()
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: startTimeout}
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, g.url+"/metrics", http.NoBody)
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range bytes.Lines(text) {
+		if value, ok := strings.CutPrefix(string(line), name+" "); ok {
+			v, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return v
+		}
+	}
+	t.Fatalf("there is no metric %s", name)
+	return 0
+}
+
+// givenBack fails unless requests hold no memory any more, soon.
+func (g *serverProcess) givenBack(t *testing.T) {
+	t.Helper()
+	for _, of := range []string{"bodies", "answers"} {
+		soon(t, startTimeout, of+" hold no memory any more", func() bool {
+			return g.gauge(t, `oncelog_request_memory_bytes{of="`+of+`"}`) == 0
+		})
+	}
+}

@@ -1,0 +1,390 @@
+package endtoend
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/log"
+	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/cdproto/runtime"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// page is the status page of a server in a real browser. When the test ends, it must
+// not have written an error to the console, broken its policy, or asked another machine
+// for anything.
+type page struct {
+	tb  testing.TB
+	ctx context.Context // the browser's own
+	url string
+	// refusals are allowed to be on the console: browsers put answers above 399 there,
+	// and connections that fail. It counts for the whole test: the first may come before openPage returns.
+	refusals atomic.Bool
+
+	mu       sync.Mutex
+	faults   []string
+	requests []*network.Request // of GET /events
+}
+
+// patience bounds a whole test, on a machine that has much else to do. Nothing waits
+// longer than it must.
+const patience = 5 * time.Minute
+
+// browser is the same for all tests, because to start one takes longer than most of them.
+var browser struct {
+	once sync.Once
+	ctx  context.Context // the browser's own
+	err  error
+	stop func()
+}
+
+// openPage shows the page of the server in a tab that shares nothing with others.
+func openPage(t *testing.T, g *serverProcess) *page {
+	t.Helper()
+	program := findChromium(t)
+	browser.once.Do(func() {
+		options := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]), chromedp.ExecPath(program),
+			chromedp.DisableGPU, chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
+		if os.Geteuid() == 0 {
+			options = append(options, chromedp.NoSandbox)
+		}
+		allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)
+		ctx, cancel := chromedp.NewContext(allocator)
+		browser.ctx, browser.stop, browser.err = ctx, func() { cancel(); stop() }, chromedp.Do(ctx) //nolint:fatcontext // it is made once
+	})
+	if browser.err != nil {
+		t.Fatal(browser.err)
+	}
+	ctx, cancel := context.WithTimeout(browser.ctx, patience)
+	t.Cleanup(cancel)
+	ctx, cancel = chromedp.NewContext(ctx, chromedp.WithNewBrowserContext())
+	t.Cleanup(cancel)
+	p := &page{tb: t, ctx: ctx, url: g.url}
+	if err := chromedp.Listen(ctx, p.watch); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		for _, f := range p.faults {
+			if !p.refusals.Load() || !strings.HasPrefix(f, "log: Failed to load resource") {
+				t.Error(f)
+			}
+		}
+	})
+	p.screen(1440, 900)
+	p.do(chromedp.Navigate(p.url + "/"))
+	return p
+}
+
+// newPageServer starts a server for a test with a browser, which runs beside others. Without a browser it
+// starts nothing. A tab takes seconds of processor time, so it is for long runs, and for taking pictures.
+func newPageServer(t *testing.T, flags ...string) *serverProcess {
+	t.Helper()
+	if os.Getenv(screenshots) == "" {
+		testrun.Long(t)
+	}
+	findChromium(t)
+	t.Parallel()
+	return newServerProcess(t, flags...)
+}
+
+// findChromium finds a browser. Without one the test is skipped, but not where one has
+// to be.
+func findChromium(t *testing.T) string {
+	t.Helper()
+	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
+		if program, err := exec.LookPath(name); err == nil {
+			return program
+		}
+	}
+	if os.Getenv("ONCELOG_REQUIRE_BROWSER") != "" {
+		t.Fatal("there is no Chromium")
+	}
+	t.Skip("there is no Chromium")
+	return ""
+}
+
+// watch notes what the page does that it must not. Breaches of its policy are log entries.
+func (p *page) watch(event any) {
+	switch e := event.(type) {
+	case *runtime.EventExceptionThrown:
+		p.fault("exception: %s %+v", e.ExceptionDetails.Text, e.ExceptionDetails.Exception)
+	case *runtime.EventConsoleAPICalled:
+		if e.Type == runtime.ConsoleAPICalledTypeError || e.Type == runtime.ConsoleAPICalledTypeWarning {
+			p.fault("console: %s %s", e.Type, e.Args[0].Value)
+		}
+	case *log.EventEntryAdded:
+		if strings.Contains(e.Entry.Text, "status of 404") && slices.Contains([]string{"source", "push"}, path.Base(e.Entry.URL)) {
+			return // that is how the page learns that there is none
+		}
+		if e.Entry.Level == log.EntryLevelError || e.Entry.Level == log.EntryLevelWarning {
+			p.fault("log: %s %s", e.Entry.Text, e.Entry.URL)
+		}
+	case *network.EventRequestWillBeSent:
+		if !strings.HasPrefix(e.Request.URL, p.url+"/") && !strings.HasPrefix(e.Request.URL, "data:") {
+			p.fault("a request to %s", e.Request.URL)
+		}
+		if strings.HasPrefix(e.Request.URL, p.url+"/events") {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.requests = append(p.requests, e.Request)
+		}
+	}
+}
+
+func (p *page) fault(format string, args ...any) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.faults = append(p.faults, fmt.Sprintf(format, args...))
+}
+
+func (p *page) do(steps ...chromedp.Action[chromedp.Void]) {
+	p.tb.Helper()
+	if err := chromedp.Do(p.ctx, steps...); err != nil {
+		p.tb.Fatal(err)
+	}
+}
+
+// eval runs JavaScript on a page, and waits for its promise if it gives one.
+func eval[T any](p *page, script string) T {
+	p.tb.Helper()
+	value, err := chromedp.Run(p.ctx, chromedp.Evaluate[T](script, chromedp.EvalAwaitPromise))
+	if err != nil {
+		p.tb.Fatalf("%s: %v", script, err)
+	}
+	return value
+}
+
+// until waits until an expression holds. The page may go to another address meanwhile, which ends
+// scripts that run in it, so each look is a script of its own.
+func (p *page) until(expression string) {
+	p.tb.Helper()
+	script := `(() => {
+		try {
+			return Boolean(` + expression + `);
+		} catch {
+			return false; // what it looks at is not there yet
+		}
+	})()`
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		ok, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](script))
+		if ok && err == nil {
+			return
+		}
+		if p.ctx.Err() != nil {
+			p.tb.Fatal(err)
+		}
+	}
+	p.tb.Fatalf("never: %s\nThe page says:\n%s", expression, eval[string](p, `document.querySelector("main").innerText`))
+}
+
+// untilText waits until an element has a text in it.
+func (p *page) untilText(selector, words string) {
+	p.tb.Helper()
+	p.until(fmt.Sprintf(`document.querySelector(%q)?.textContent.includes(%q)`, selector, words))
+}
+
+// text is that of an element.
+func (p *page) text(selector string) string {
+	p.tb.Helper()
+	return eval[string](p, fmt.Sprintf(`document.querySelector(%q)?.textContent ?? "(nothing)"`, selector))
+}
+
+// texts are those of all elements.
+func (p *page) texts(selector string) []string {
+	p.tb.Helper()
+	return eval[[]string](p, fmt.Sprintf(`[...document.querySelectorAll(%q)].map((e) => e.textContent)`, selector))
+}
+
+// click waits until an element is visible, scrolls to it, and clicks it with the mouse.
+func (p *page) click(selector string) {
+	p.tb.Helper()
+	eval[chromedp.Void](p, fmt.Sprintf(`window.hit = false; document.addEventListener("click", e => { window.hit ||= !!e.target.closest(%q) }, true)`, selector))
+	for range 10 { // what has just loaded may push the element away from under the mouse
+		p.do(chromedp.Click(chromedp.CSS(selector)))
+		missed, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](`window.hit === false`))
+		if err != nil || !missed { // it may have led to another page, even at this moment
+			return
+		}
+	}
+	p.tb.Fatalf("the mouse does not reach %s", selector)
+}
+
+// visit goes to a view, as a link would, and waits until it has its title.
+func (p *page) visit(hash, title string) {
+	p.tb.Helper()
+	eval[chromedp.Void](p, fmt.Sprintf(`location.hash = %q`, hash))
+	// Before it stands whether somebody is needed.
+	p.until(fmt.Sprintf(`document.title.replace(/^(✕|\(\d+\)) /, "") === %q && document.querySelector("h1")`, title))
+}
+
+// screen sets the size of the window.
+func (p *page) screen(width, height int64) {
+	p.tb.Helper()
+	p.do(chromedp.EmulateViewport(width, height))
+}
+
+// theme is what the system of the user has chosen, light or dark.
+func (p *page) theme(name string) {
+	p.tb.Helper()
+	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
+		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: name}},
+	})
+	if err != nil {
+		p.tb.Fatal(err)
+	}
+}
+
+// zone sets the user's time zone, and loads the page again.
+func (p *page) zone(name string) {
+	p.tb.Helper()
+	if _, err := chromedp.Call(p.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: name}); err != nil {
+		p.tb.Fatal(err)
+	}
+	p.do(chromedp.Reload())
+}
+
+// axe is the accessibility checker of Deque, unmodified; its license lies beside it.
+func axe(t *testing.T) string {
+	t.Helper()
+	script, err := os.ReadFile(filepath.Join("..", "..", "..", "web", "testdata", "axe-core", "axe.min.js"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(script)
+}
+
+// useToken gives the page the token that it asks for.
+func (p *page) useToken(token string) {
+	p.tb.Helper()
+	p.untilText("#sentence", "This server requires a token.")
+	eval[string](p, `document.querySelector("#token").value = "`+token+`"`)
+	p.click("main form button")
+	p.untilText("#live", "live")
+}
+
+// press clicks the visible button with a name inside an element.
+func (p *page) press(within, name string) {
+	p.tb.Helper()
+	p.until(fmt.Sprintf(`(document.querySelector("[data-press]")?.removeAttribute("data-press"),
+		[...document.querySelectorAll(%q)].find((b) => b.textContent === %q && b.checkVisibility()).toggleAttribute("data-press"))`, within+" button", name))
+	p.click("[data-press]")
+}
+
+const (
+	// screenshots is the directory that pictures of the views are written to, if it is
+	// set. docs/status-light.png and status-dark.png are the upper part of calm-…
+	// of a scene of five minutes:
+	//
+	//	ONCELOG_SCREENSHOTS=/tmp/pictures ONCELOG_SCENE=5m10s go test -run TestPageLook -timeout 20m ./cmd/oncelog/endtoend
+	screenshots = "ONCELOG_SCREENSHOTS"
+	// sceneTime is for how long the scene is played before the first picture.
+	sceneTime = "ONCELOG_SCENE"
+)
+
+// fits fails when the page is wider than the window.
+func (p *page) fits(name string) {
+	p.tb.Helper()
+	wide := eval[[]string](p, `document.documentElement.scrollWidth <= innerWidth ? [] :
+		[...document.querySelectorAll("body *")].filter((e) => e.getBoundingClientRect().right > innerWidth + 1)
+			.slice(0, 5).map((e) => e.tagName + "." + e.getAttribute("class") + ": " + e.textContent.slice(0, 60))`)
+	if len(wide) > 0 {
+		p.tb.Errorf("%s is wider than the window: %q", name, wide)
+	}
+}
+
+// accessible fails when the checker finds a serious or critical fault.
+func (p *page) accessible(name string) {
+	p.tb.Helper()
+	found := eval[struct {
+		Rules  int      `json:"rules"`
+		Faults []string `json:"faults"`
+	}](p, `axe.run().then((r) => ({
+		rules: r.passes.length,
+		faults: r.violations.filter((v) => v.impact === "serious" || v.impact === "critical")
+			.map((v) => v.impact + ": " + v.id + ": " + v.nodes.map((n) => n.html + " " + n.failureSummary).slice(0, 3).join("\n")),
+	}))`)
+	if found.Rules < 10 {
+		p.tb.Errorf("%s: only %d rules apply, the page is not there", name, found.Rules)
+	}
+	for _, fault := range found.Faults {
+		p.tb.Errorf("%s: %s", name, fault)
+	}
+}
+
+// picture writes what the page looks like, if there is a directory for pictures.
+func (p *page) picture(name string) {
+	p.tb.Helper()
+	dir := os.Getenv(screenshots)
+	if dir == "" {
+		return
+	}
+	data, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
+	if err != nil {
+		p.tb.Fatal(err)
+	}
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		p.tb.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, name+".png"), data, 0o600); err != nil {
+		p.tb.Fatal(err)
+	}
+}
+
+// search puts a text into the search box of the records, and presses Enter.
+func (p *page) search(text string) {
+	p.tb.Helper()
+	p.until(`document.querySelector("#records-search")`)
+	eval[string](p, fmt.Sprintf(`document.querySelector("#records-search").value = %q`, text))
+	p.do(chromedp.SendKeys(chromedp.CSS("#records-search"), kb.Enter))
+}
+
+// finds waits until the search has ended with a summary, and the list has the records at these positions.
+func (p *page) finds(summary string, positions ...string) {
+	p.tb.Helper()
+	// On a slow machine, a search for half of a typed text can end with the same summary, and is then replaced.
+	eventually(p.tb, func() error {
+		p.untilText("#search-progress", summary)
+		got := p.texts("#search-results .record-place")
+		return unless(slices.Equal(got, positions), "%s The list has %q, want %q", summary, got, positions)
+	})
+}
+
+// says waits until a user can read words in the view.
+func (p *page) says(words string) {
+	p.tb.Helper()
+	p.until(fmt.Sprintf(`document.querySelector("main").innerText.includes(%q)`, words))
+}
+
+// looksRight checks a view at both widths and in both themes.
+func (p *page) looksRight(name string) {
+	p.tb.Helper()
+	if found := p.texts("main img, main b, #verdict img, #verdict b"); len(found) > 0 {
+		p.tb.Errorf("%s: a user's text became markup: %q", name, found)
+	}
+	eval[chromedp.Void](p, axe(p.tb.(*testing.T)))
+	for _, width := range []int64{390, 1440} {
+		for _, theme := range []string{"light", "dark"} {
+			p.screen(width, 900)
+			p.theme(theme)
+			p.fits(name)
+			p.picture(fmt.Sprintf("%s-%d-%s", name, width, theme))
+		}
+	}
+	p.accessible(name)
+}

@@ -1,0 +1,190 @@
+package endtoend
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// appendText appends one record of a text, without a producer id.
+func appendText(t *testing.T, g *serverProcess, topic, text string) {
+	t.Helper()
+	if _, err := g.client.Append(t.Context(), topic, 0, openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: &text}}}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// appendRecords stores records in one batch.
+func (g *serverProcess) appendRecords(topic string, partition int, records ...batch.Record) {
+	g.tb.Helper()
+	var b batch.Builder
+	for _, r := range records {
+		r.Timestamp = batch.NoTimestamp
+		b.Add(&r)
+	}
+	if _, err := g.client.AppendBatch(context.Background(), topic, partition, nil, b.Encode().Bytes); err != nil {
+		g.tb.Fatal(err)
+	}
+}
+
+func textRecord(text string) batch.Record {
+	return batch.Record{Value: []byte(text), ValueForm: batch.FormText}
+}
+
+// appendTexts appends one batch of texts to the first partition of a topic.
+func (g *serverProcess) appendTexts(topic string, texts ...string) {
+	g.tb.Helper()
+	var b batch.Builder
+	for _, text := range texts {
+		b.Add(&batch.Record{Value: []byte(text), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
+	}
+	resp, err := http.Post(g.url+"/topics/"+topic+"/partitions/0/batches", batch.ContentType, bytes.NewReader(b.Encode().Bytes))
+	if err != nil {
+		g.tb.Error(err)
+		return
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		g.tb.Errorf("append to %s: %s", topic, resp.Status)
+	}
+}
+
+func jsonRecord(key, value string) batch.Record {
+	return batch.Record{Key: []byte(key), KeyForm: batch.FormText, Value: []byte(value), ValueForm: batch.FormJSON}
+}
+
+const asText = "text/plain; charset=utf-8 "
+
+// records is how many records a topic has.
+func (g *serverProcess) records(topic string, partitions int) (n int64) {
+	g.tb.Helper()
+	for partition := range partitions {
+		p, err := g.client.Partition(context.Background(), topic, partition)
+		if err != nil {
+			g.tb.Fatal(err)
+		}
+		n += p.NextOffset
+	}
+	return n
+}
+
+// waitForOffset waits until a partition has so many records. It fails when whoever
+// writes them has ended before.
+func waitForOffset(t *testing.T, g *serverProcess, topic string, offset int64, done chan error) {
+	t.Helper()
+	for ; ; time.Sleep(2 * time.Millisecond) {
+		ended := len(done) > 0
+		p, err := g.client.Partition(t.Context(), topic, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p.NextOffset >= offset {
+			return
+		}
+		if ended {
+			t.Fatalf("the producer has ended at offset %d: %v", p.NextOffset, <-done)
+		}
+	}
+}
+
+// incompressibleText returns random letters that depend only on the seed. The server's compression looks for
+// repetitions, so it stores them as they are: they fill a disk, and a test can find them in the file.
+func incompressibleText(seed int64, length int) string {
+	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	rnd, text := rand.New(rand.NewPCG(uint64(seed), 0)), make([]byte, length)
+	for i := range text {
+		text[i] = letters[rnd.IntN(len(letters))]
+	}
+	return string(text)
+}
+
+// customerRecords returns events of customers that take turns. The value of each begins with its number.
+func customerRecords(first, events, customers int, filler string) (records []batch.Record) {
+	for n := first; n < first+events; n++ {
+		r := textRecord(strconv.Itoa(n) + filler)
+		r.Key = fmt.Append(nil, "cus_", n%customers)
+		records = append(records, r)
+	}
+	return records
+}
+
+// sender is a producer that a test plays, request by request.
+type sender struct {
+	g         *serverProcess
+	topic     string
+	partition int
+	pid       int64
+}
+
+// smallIDs drops the client's wish for a random producer id, so that tests can name the producers 0, 1 and 2.
+type smallIDs struct{}
+
+func (smallIDs) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Del("Prefer")
+	return (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
+}
+
+func (g *serverProcess) newSender(topic string, partition int) *sender {
+	g.tb.Helper()
+	client, err := producer.NewClient(g.url, append(slices.Clip(g.options), producer.WithTransport(smallIDs{}))...)
+	if err != nil {
+		g.tb.Fatal(err)
+	}
+	id, err := client.AllocateProducer(context.Background())
+	if err != nil {
+		g.tb.Fatal(err)
+	}
+	return &sender{g: g, topic: topic, partition: partition, pid: id.PID}
+}
+
+// send appends a batch of JSON values.
+func (s *sender) send(epoch, baseSeq int64, values ...string) (openapi.AppendResponse, error) {
+	return s.sendBy(s.g.client, epoch, baseSeq, values...)
+}
+
+func (s *sender) sendBy(client *producer.Client, epoch, baseSeq int64, values ...string) (openapi.AppendResponse, error) {
+	var b batch.Builder
+	for i, v := range values {
+		b.Add(&batch.Record{
+			Key: fmt.Appendf(nil, "order-%d", baseSeq+int64(i)), KeyForm: batch.FormText,
+			Value: []byte(v), ValueForm: batch.FormJSON, Timestamp: batch.NoTimestamp,
+		})
+	}
+	seq := &producer.Sequence{PID: s.pid, Epoch: epoch, BaseSeq: baseSeq}
+	return client.AppendBatch(context.Background(), s.topic, s.partition, seq, b.Build().Bytes)
+}
+
+// stored sends a batch that must be taken.
+func (s *sender) stored(epoch, baseSeq int64, values ...string) openapi.AppendResponse {
+	s.g.tb.Helper()
+	r, err := s.send(epoch, baseSeq, values...)
+	if err != nil {
+		s.g.tb.Fatal(err)
+	}
+	return r
+}
+
+// refused sends a batch that must be refused with a code, without a wait for those before it.
+func (s *sender) refused(code producer.Code, epoch, baseSeq int64, values ...string) {
+	s.g.tb.Helper()
+	client, err := producer.NewClient(s.g.url, producer.WithHeader("Prefer", "wait=0"))
+	if err != nil {
+		s.g.tb.Fatal(err)
+	}
+	defer client.CloseIdleConnections()
+	if _, err := s.sendBy(client, epoch, baseSeq, values...); err == nil || !strings.Contains(err.Error(), string(code)) {
+		s.g.tb.Fatalf("got %v, want %s", err, code)
+	}
+}

@@ -1,0 +1,189 @@
+package endtoend
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+// denials are the sentences with which the page says that there is nothing.
+var denials = regexp.MustCompile(`There (is|are) no.*|No (match|producer|push or consumer).*|.*has no position.*|.*has refused no .*`)
+
+// deniesNothing fails if the view says that there is nothing, or shows a table without rows.
+func (p *page) deniesNothing() {
+	p.tb.Helper()
+	at := eval[string](p, `location.hash`)
+	if found := denials.FindString(eval[string](p, `document.querySelector("main").innerText`)); found != "" {
+		p.tb.Errorf("%s says %q", at, found)
+	}
+	if eval[bool](p, `[...document.querySelectorAll("table")].some((t) => t.checkVisibility() && t.tBodies[0].rows.length === 0)`) {
+		p.tb.Errorf("%s has an empty table", at)
+	}
+}
+
+func TestPageSaysWhatATokenCannotSee(t *testing.T) {
+	g, p, _ := incident(t, 1)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.newSender("orders", 0).stored(0, 0, paid)
+	_, err := g.client.CommitPosition(t.Context(), "orders", "billing", 0, openapi.CommitRequest{NextOffset: 1})
+	must(t, err)
+	p.untilText("#sentence", "Dead letters are waiting.")
+	eval[chromedp.Void](p, `sessionStorage.clear()`)
+	p.do(chromedp.Reload())
+	p.useToken(g.token("--scope", "consume", "--name", "ben"))
+
+	const needsAdmin = "needs a token with the admin scope. Use another token"
+	for _, v := range []struct{ name, hash, title, words string }{
+		{"consumers", "#/consumers", "Consumers", "all consumers and pushes, the page "},
+		{"topic", "#/topics/payments", "payments", "all consumers and pushes, the page "},
+		{"push", "#/consumers/payments/shop", "shop", "its positions, push and dead letters, the page "},
+		{"worker", "#/consumers/orders/billing", "billing", "its positions, push and dead letters, the page "},
+		{"story", "#/story/orders/0/0", "order-0", "Erase buttons, the page "},
+	} {
+		p.visit(v.hash, v.title+" – oncelog")
+		p.says(v.words + needsAdmin)
+		p.until(`!document.querySelector("[data-unsure]")`)
+		p.deniesNothing()
+		p.picture("reader-" + v.name)
+	}
+	p.visit("#/topics/payments?q=a-key", "payments – oncelog")
+	p.says("no such idempotency key under your token's name")
+	p.search("")
+	p.untilText(".record-mark", "dead letter")
+
+	const refused = "needs the scope admin; the caller has consume. What this means Use another token"
+	p.visit("#/try", "Try it – oncelog")
+	p.click("#try-key")
+	p.says(refused)
+	p.visit("#/topics/orders/0", "orders/0 – oncelog")
+	p.press("main", "Take a snapshot")
+	p.says(refused)
+
+	_, err = g.client.ClaimProducer(t.Context(), "importer")
+	must(t, err)
+	p.visit("#/producers/importer", "Producer importer – oncelog")
+	p.says("belongs to somebody else. This needs a token with the admin scope.")
+	p.deniesNothing()
+
+	p.press("main", "Use another token")
+	p.untilText("#sentence", "This server requires a token.")
+	for i, rights := range [][]string{{"--scope", "produce"}, {"--scope", "admin", "--topic-prefix", "orders"}} {
+		eval[string](p, fmt.Sprintf(`sessionStorage.setItem("oncelog.token", %q), ""`, g.token(append(rights, "--name", fmt.Sprint("limited", i))...)))
+		p.do(chromedp.Reload())
+		p.untilText("#sentence", "This token lacks permission to view the status page.")
+		for _, hash := range []string{"#/", "#/topics", "#/topics/payments", "#/producers", "#/consumers", "#/story/orders/0/0"} {
+			p.visit(hash, "Use another token – oncelog")
+			p.says("the consume or admin scope, and without a topic prefix")
+			p.deniesNothing()
+		}
+	}
+	p.looksRight("token")
+	eval[string](p, fmt.Sprintf(`document.querySelector("#token").value = %q`, g.token("--scope", "admin", "--name", "carl")))
+	p.press("main", "Sign in")
+	p.until(`document.querySelector('[data-consumer="billing"]') && document.querySelector(".needs-admin").hidden`)
+}
+
+// refusal makes a proxy answer the requests whose URL matches a pattern with a problem.
+type refusal struct {
+	pattern *regexp.Regexp
+	status  int
+	code    string
+}
+
+// refusingProxy returns the URL of a proxy in front of g, and a function that tells it what to refuse.
+func refusingProxy(t *testing.T, g *serverProcess) (address string, refuse func(pattern string, status int, code string)) {
+	t.Helper()
+	target, err := url.Parse(g.url)
+	must(t, err)
+	forward := httputil.NewSingleHostReverseProxy(target)
+	var current atomic.Pointer[refusal]
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if now := current.Load(); now != nil && now.pattern.MatchString(r.RequestURI) {
+			w.WriteHeader(now.status)
+			fmt.Fprintf(w, `{"code":%q,"detail":"the test refuses this"}`, now.code)
+			return
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	t.Cleanup(proxy.Close)
+	return proxy.URL, func(pattern string, status int, code string) {
+		current.Store(&refusal{regexp.MustCompile(pattern), status, code})
+	}
+}
+
+func TestPageSaysWhenItCouldNotLook(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.appendRecords("orders", 0, textRecord("old"))
+	address, refuse := refusingProxy(t, g)
+	p := openPage(t, &serverProcess{url: address})
+	p.refusals.Store(true)
+
+	refuse(`/story\?(eventId|idempotencyKey)=|/0/producers|^/snapshots`, http.StatusNotImplemented, "unsupported") // like a gateway
+	p.visit("#/topics/orders?q=order-17", "orders – oncelog")
+	p.says("This server cannot look up event ids and idempotency keys.")
+	p.finds("No record contains this text (1 searched).")
+	p.picture("unsupported")
+	p.visit("#/topics/orders/0", "orders/0 – oncelog")
+	p.says("This server cannot list the producers of a partition.")
+	p.says("is a gateway to a Kafka cluster, so it has no snapshots")
+	p.deniesNothing()
+	for hash, title := range map[string]string{"#/snapshots": "Snapshots", "#/snapshots/orders/0/1": "Snapshot of orders/0 at offset 1"} {
+		p.visit(hash, title+" – oncelog")
+		p.says("is a gateway to a Kafka cluster, so it has no snapshots")
+		p.deniesNothing()
+	}
+
+	refuse(`/story\?`, http.StatusServiceUnavailable, "overloaded")
+	p.visit("#/topics/orders?q=order-17", "orders – oncelog")
+	p.says("The text could not be looked up")
+
+	refuse(`/partitions\?`, http.StatusServiceUnavailable, "overloaded")
+	p.search("key=anna")
+	p.says("Nothing was searched.")
+
+	// What the view has said before must not stand once it can no longer look.
+	p.visit("#/consumers", "Consumers – oncelog")
+	p.says("There are no consumers yet.")
+	refuse(`^/(topics|producers)`, http.StatusInternalServerError, "internal")
+	for _, v := range []struct{ hash, title string }{
+		{"#/consumers", "Consumers"}, {"#/topics", "Topics"}, {"#/topics/orders/0", "orders/0"}, {"#/producers", "Producers"}, {"#/producers/0", "Producer 0"},
+	} {
+		p.visit(v.hash, v.title+" – oncelog")
+		p.says("The test refuses this.")
+		p.deniesNothing()
+	}
+}
+
+func TestPageTellsOfARestore(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	backup := filepath.Join(t.TempDir(), "backup.db")
+	g.oncelog("backup", backup)
+	g.stop()
+	g.data = filepath.Join(t.TempDir(), "restored")
+	g.oncelog("restore", backup, g.data)
+	g.start()
+	topic, err := g.client.Topic(t.Context(), "orders")
+	must(t, err)
+
+	p := openPage(t, g)
+	p.zone("Asia/Kolkata")
+	p.untilText(`[data-level="attention"] #sentence`, "The store was restored from a backup.")
+	p.untilText("#zone", "Asia/")
+	local := eval[string](p, fmt.Sprintf(`new Date(Date.parse(%q) + 5.5 * 3600_000).toISOString()`, topic.RestoredAt))
+	p.says("restored from a backup at " + strings.Replace(local[:19], "T", " ", 1) + ".")
+	p.says(`"After a restore" in docs/recovery.md`)
+	p.looksRight("restored")
+}

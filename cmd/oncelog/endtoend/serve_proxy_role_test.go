@@ -1,0 +1,221 @@
+package endtoend
+
+import (
+	"crypto/tls"
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/access/certtest"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// askThrough sends a request, and returns the answer with its body. Headers are "Name: value".
+func askThrough(t *testing.T, client *http.Client, method, url string, headers ...string) (*http.Response, string) {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), method, url, nil)
+	if method == http.MethodPost {
+		r, err = http.NewRequestWithContext(t.Context(), method, url, strings.NewReader("a record"))
+	}
+	must(t, err)
+	for _, h := range headers {
+		name, value, _ := strings.Cut(h, ": ")
+		r.Header.Set(name, value)
+	}
+	r.Close = true
+	answer, err := client.Do(r)
+	must(t, err)
+	defer answer.Body.Close()
+	body, err := io.ReadAll(answer.Body)
+	must(t, err)
+	return answer, string(body)
+}
+
+// awaitStatus waits until the status that a server sends to its page contains some words.
+func awaitStatus(t *testing.T, url, words string) {
+	t.Helper()
+	soon(t, startTimeout, url+" says "+words, func() bool {
+		answer, err := http.Get(url + "/events")
+		must(t, err)
+		defer answer.Body.Close()
+		var seen []byte
+		for piece := make([]byte, 64<<10); err == nil; {
+			var n int
+			n, err = answer.Body.Read(piece)
+			seen = append(seen, piece[:n]...)
+			if _, status, _ := strings.Cut(string(seen), "event: status\n"); strings.Contains(status, "\n") {
+				return strings.Contains(status, words)
+			}
+		}
+		return false
+	})
+}
+
+// TestOneAddressShowsOnlyTheWriter uses the nginx recipe of docs/proxy.md, which tries both servers in turn.
+func TestOneAddressShowsOnlyTheWriter(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	flags := newStoreInMockS3(t).serving("--take-over-after", "15s")
+	writer, standby := unstarted(t, flags...), unstarted(t, flags...)
+	proxy := runProxyRecipe(t, "nginx", 1, "10.0.0.1:8080", writer.listen, "10.0.0.2:8080", standby.listen)
+	writer.start()
+	standby.launch()
+	awaitAnswer(t, standby.url+"/readyz", "is a standby")
+	for range 4 {
+		awaitAnswer(t, proxy+"/livez", "200 ")
+		if metrics := fetchText(proxy + "/metrics"); !strings.Contains(metrics, `role="writer"} 1`) {
+			t.Fatalf("these are not the writer's metrics: %.300s", metrics)
+		}
+	}
+	awaitStatus(t, standby.url, "Standing by.")
+
+	writer.kill()
+	if _, body := askThrough(t, http.DefaultClient, http.MethodGet, standby.url+"/livez", "Oncelog-Role: writer"); !strings.Contains(body, "not-ready") {
+		t.Errorf("the standby answers %s", body)
+	}
+	awaitStatus(t, standby.url, `"level":"trouble","sentence":"The writer is silent."`)
+	awaitAnswer(t, proxy+"/readyz", "200 ")
+	awaitStatus(t, proxy, `"level":"attention","sentence":"This server has taken over`)
+
+	standby.restart(false)
+	awaitStatus(t, proxy, `"sentence":"Ready."`) // to follow itself is no takeover
+}
+
+func TestPageOfAStandbyThatTakesOver(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	findChromium(t)
+	flags := newStoreInMockS3(t).serving()
+	writer, standby := newServerProcess(t, flags...), unstarted(t, flags...)
+	standby.launch()
+	awaitAnswer(t, standby.url+"/readyz", "is a standby")
+	p := openPage(t, standby)
+	p.refusals.Store(true) // it asks for the topics
+	p.untilText("#sentence", "Standing by.")
+	writer.stop()
+	p.untilText("#sentence", "This server has taken over")
+	p.untilText("#advice", writer.listen)
+}
+
+// A standby keeps its own --access-file, so it never learns that the writer has revoked a token.
+func TestRevokedTokenFailsBehindOneAddress(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	s3 := newStoreInMockS3(t)
+	current := filepath.Join(t.TempDir(), "access.json")
+	tokens := unstarted(t)
+	bearer := "Authorization: Bearer " + strings.TrimSpace(tokens.oncelog("token", "create", "--access-file", current, "--scope", "admin", "--name", "old"))
+	stale := fileWith(t, string(contentOf(t, current)))
+	tokens.oncelog("token", "revoke", "--access-file", current, "--name", "old")
+
+	writer, standby := newServerProcess(t, s3.serving("--access-file", current)...), unstarted(t, s3.serving("--access-file", stale)...)
+	proxy := runProxyRecipe(t, "nginx", 1, "10.0.0.1:8080", writer.listen, "10.0.0.2:8080", standby.listen)
+	standby.launch()
+	awaitAnswer(t, standby.url+"/readyz", "is a standby")
+	for range 4 {
+		if answer, _ := askThrough(t, http.DefaultClient, http.MethodGet, proxy+"/metrics", bearer); answer.StatusCode != http.StatusUnauthorized {
+			t.Fatalf("a revoked token gets %s", answer.Status)
+		}
+	}
+}
+
+func TestStoredAppendIsNeverCalledNotApplied(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	flags := newStoreInMockS3(t).serving()
+	writer, standby := newServerProcess(t, flags...), unstarted(t, flags...)
+	writer.createTopic("t", 1, openapi.TopicConfig{})
+	standby.launch()
+	awaitAnswer(t, standby.url+"/readyz", "is a standby")
+
+	// To nginx, this is a writer that dies after it has stored the append.
+	target, err := url.Parse(writer.url)
+	must(t, err)
+	var stored atomic.Int64
+	forward := httputil.NewSingleHostReverseProxy(target)
+	dying := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		answer := httptest.NewRecorder()
+		if forward.ServeHTTP(answer, r); answer.Code == http.StatusOK {
+			stored.Add(1)
+		}
+		panic(http.ErrAbortHandler)
+	}))
+	defer dying.Close()
+	proxy := runProxyRecipe(t, "nginx", 1, "10.0.0.1:8080", dying.Listener.Addr().String(), "10.0.0.2:8080", standby.listen)
+
+	var answers string
+	for range 4 {
+		_, body := askThrough(t, http.DefaultClient, http.MethodPost, proxy+"/topics/t/records")
+		answers += body
+	}
+	if stored.Load() != 4 || strings.Contains(answers, "not-applied") || !strings.Contains(answers, `"outcome":"unknown"`) {
+		t.Errorf("%d appends are stored, and the answers were %s", stored.Load(), answers)
+	}
+}
+
+// TestNginxPassesLongCursorsAndTheScheme tries both recipes behind TLS.
+func TestNginxPassesLongCursorsAndTheScheme(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	g := newServerProcess(t, "--durable-streams")
+	g.createTopic("wide", 1024, openapi.TopicConfig{})
+	ca, cert, key := certtest.NewCA(t, "ca"), filepath.Join(t.TempDir(), "cert"), filepath.Join(t.TempDir(), "key")
+	ca.Server().Write(t, cert, key)
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: ca.Pool()}}, Timeout: time.Minute}
+
+	// To get a cursor with large offsets from the server would take millions of records.
+	first, _ := askThrough(t, http.DefaultClient, http.MethodGet, g.url+"/topics/wide/records", "Accept: application/x-ndjson")
+	long := withLargestOffsets(t, first.Header.Get("Next-Cursor"))
+	target, err := url.Parse(g.url)
+	must(t, err)
+	forward := httputil.NewSingleHostReverseProxy(target)
+	forward.ModifyResponse = func(r *http.Response) error {
+		r.Header.Set("Next-Cursor", long)
+		return nil
+	}
+	front := httptest.NewServer(forward)
+	defer front.Close()
+	upstream := front.Listener.Addr().String()
+
+	for recipe, prefix := range []string{"/log", ""} {
+		address := ownAddress(t)
+		runProxyRecipe(t, "nginx", recipe, "127.0.0.1:8080", upstream, "10.0.0.1:8080", upstream, "10.0.0.2:8080", upstream,
+			"location /", fmt.Sprintf("listen %s ssl; ssl_certificate %s; ssl_certificate_key %s;\nlocation /", address, cert, key))
+		public := "https://" + address + prefix
+		awaitAnswer(t, "http://"+address, "400 ") // nginx listens, and wants TLS
+		if answer, _ := askThrough(t, client, http.MethodGet, public+"/topics/wide/records"); answer.Header.Get("Next-Cursor") != long {
+			t.Errorf("recipe %d: a long cursor in the answer gets %s", recipe, answer.Status)
+		}
+		if _, body := askThrough(t, client, http.MethodGet, public+"/topics/wide/records?cursor="+long); !strings.Contains(body, `"code":`) {
+			t.Errorf("recipe %d: a long cursor does not reach the server: %s", recipe, body)
+		}
+		stream := fmt.Sprintf("%s/v1/stream/chat/%d", public, recipe)
+		if answer, _ := askThrough(t, client, http.MethodPut, stream); answer.Header.Get("Location") != stream {
+			t.Errorf("recipe %d: %s with Location %q", recipe, answer.Status, answer.Header.Get("Location"))
+		}
+	}
+}
+
+// withLargestOffsets returns the longest cursor that a topic with 1,024 partitions can have.
+func withLargestOffsets(t *testing.T, cursor string) string {
+	t.Helper()
+	b, err := base64.RawURLEncoding.DecodeString(cursor)
+	must(t, err)
+	b = b[:len(b)-1024-crc32.Size] // each offset is 0, and takes one byte
+	for range 1024 {
+		b = binary.AppendUvarint(b, 1<<53-1)
+	}
+	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)))
+}

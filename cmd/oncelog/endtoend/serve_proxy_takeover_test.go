@@ -1,0 +1,81 @@
+package endtoend
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// TestTakeoverBehindAProxy sends webhooks through the recipes in docs/proxy.md. While a server writes, none may be refused:
+// not beside a standby, not beside a server that is down, and not when the old writer is back.
+func TestTakeoverBehindAProxy(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	for _, name := range []string{"nginx", "caddy"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			first, second, proxy := pairBehind(t, name)
+			second.launch()
+			awaitAnswer(t, second.url+"/readyz", "is a standby")
+
+			var sent strings.Builder
+			send := func(when string, standby *serverProcess) {
+				t.Helper()
+				if name == "caddy" && standby != nil {
+					awaitHealthChecks(t, standby)
+				}
+				for range 10 {
+					id := strconv.Itoa(sent.Len())
+					if status := postGitHubHook(t, proxy+"/hooks/events", "secret", id); status != http.StatusOK {
+						t.Fatalf("%s, a webhook gets %d", when, status)
+					}
+					fmt.Fprintln(&sent, id)
+				}
+			}
+			send("beside a standby", second)
+			first.stop()
+			awaitAnswer(t, second.url+"/readyz", "200 ")
+			send("after the takeover", nil)
+			first.launch()
+			awaitAnswer(t, first.url+"/readyz", "is a standby")
+			send("when the old writer is back", first)
+			if got := second.oncelog("consume", "events"); got != sent.String() {
+				t.Errorf("the topic has %q, want %q", got, &sent)
+			}
+		})
+	}
+}
+
+// pairBehind runs a proxy's recipe for a writer and a standby. The first server has started, and has the source events.
+// So that a slow machine changes nothing, no silence leads to a takeover, and Caddy holds requests for longer.
+func pairBehind(t *testing.T, name string) (first, second *serverProcess, proxy string) {
+	t.Helper()
+	needProxy(t, name)
+	flags := newStoreInMockS3(t).serving("--secret-key-file", fileWith(t, strings.Repeat("k", 32)), "--take-over-after", "1h")
+	first, second = newServerProcess(t, flags...), unstarted(t, flags...)
+	first.createTopic("events", 1, openapi.TopicConfig{})
+	first.oncelog("source", "set", "events", "--preset", "github", "--secret-file", fileWith(t, "secret"))
+	proxy = runProxyRecipe(t, name, 1, "10.0.0.1:8080", first.listen, "10.0.0.2:8080", second.listen, "lb_try_duration 30s", "lb_try_duration 2m")
+	return first, second, proxy
+}
+
+var failedChecks = regexp.MustCompile(`(?m)^oncelog_http_requests_total\{code="503",method="GET",route="/readyz"\} (\d+)$`)
+
+// awaitHealthChecks waits until Caddy knows that a server is not ready. It has acted on one answer when it asks again.
+func awaitHealthChecks(t *testing.T, standby *serverProcess) {
+	t.Helper()
+	count := func() (n int) {
+		if line := failedChecks.FindStringSubmatch(fetchText(standby.url + "/metrics")); line != nil {
+			n, _ = strconv.Atoi(line[1])
+		}
+		return n
+	}
+	before := count()
+	soon(t, startTimeout, "Caddy checks the standby twice", func() bool { return count() >= before+2 })
+}

@@ -1,0 +1,82 @@
+package endtoend
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+)
+
+func TestRetentionBelowOneSegmentIsWarnedOf(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	for _, c := range []struct{ command, names string }{
+		{"create plain", ""},
+		{"create large --retention 7d --retention-bytes 64MiB", ""},
+		{"create fitted --retention 1h --segment-age 10m --retention-bytes 4MiB --segment-bytes 1MiB", ""},
+		{"create small --retention-bytes 4MiB", "--segment-bytes"},
+		{"create short --retention 1h", "--segment-age"},
+		{"update small --label unrelated", ""},
+		{"update small --retention-bytes unlimited", ""},
+		{"update plain --retention-bytes 4MiB", "--segment-bytes"},
+		{"update fitted --segment-bytes 8MiB", "--segment-bytes"},
+		{"update fitted --segment-age 1d", "--segment-age"},
+	} {
+		said := g.run(strings.Fields("topic " + c.command)...).wait(exitOK)
+		if (said == "") != (c.names == "") || !strings.Contains(said, c.names) || strings.Count(said, "\n") > 1 {
+			t.Errorf("topic %s said %q, want one warning about %q", c.command, said, c.names)
+		}
+	}
+}
+
+// A full store starts no new segment, so only the advised trim frees space.
+func TestAdviceOnRetentionFreesAFullStore(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t, "--max-store-bytes", "24MiB")
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	n := 0
+	appendMore := func() error {
+		n++
+		_, err := g.client.AppendKeyed(t.Context(), "t", 0, fmt.Sprint(n), customers(0, 400))
+		return err
+	}
+	var err error
+	for err == nil {
+		err = appendMore()
+	}
+	if !errors.Is(err, producer.CodeStorageFull) {
+		t.Fatal(err)
+	}
+	g.awaitFindings(t, 3, "--segment-bytes")
+
+	said := g.run("topic", "update", "t", "--retention-bytes", "2MiB", "--segment-bytes", "1MiB").wait(exitOK)
+	_, command, _ := strings.Cut(said, "run: oncelog ")
+	words := strings.Fields(command)
+	if !slices.Contains(words, "-N") {
+		t.Fatalf("no trim is advised: %q", said)
+	}
+	words[slices.Index(words, "-N")] = "-100"
+	g.oncelog(words...)
+	eventually(t, appendMore)
+}
+
+func TestServerWarnsOnceOfTicketsThatARestartEnds(t *testing.T) {
+	t.Parallel()
+	for warnings, flags := range [][]string{{"--secret-key-file", fileWith(t, strings.Repeat("k", 32))}, nil} {
+		g := newServerProcess(t, newStoreInMockS3(t).serving(flags...)...)
+		for range 2 {
+			answer, err := http.Post(g.url+"/tickets", "application/json", strings.NewReader(`{"path":"/topics/t/records"}`))
+			must(t, err)
+			answer.Body.Close()
+		}
+		g.stop()
+		if log := g.logs.tail(100); strings.Count(log, "tickets work only on this server") != warnings {
+			t.Errorf("with %q, want %d warnings:\n%s", flags, warnings, log)
+		}
+	}
+}
