@@ -18,49 +18,8 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/internal/served"
-	"github.com/oncelog/oncelog/server"
 	"github.com/oncelog/oncelog/store/batch"
-	"github.com/oncelog/oncelog/store/memory"
 )
-
-// listen serves a new oncelog below /some/base of a real socket, which fails whatever
-// ignores the path of the URL, by HTTP/1.1 and HTTP/2.
-func listen(t testing.TB) string {
-	t.Helper()
-	s, err := server.New(server.Options{Version: "1.2.3"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Serve(memory.Open(memory.Options{}))
-	ts := httptest.NewUnstartedServer(http.StripPrefix("/some/base", s))
-	ts.Config.Protocols = new(http.Protocols)
-	ts.Config.Protocols.SetHTTP1(true)
-	ts.Config.Protocols.SetUnencryptedHTTP2(true)
-	ts.Start()
-	t.Cleanup(ts.Close)
-	return ts.URL + "/some/base/"
-}
-
-func newClient(t testing.TB, url string, opts ...producer.ClientOption) *producer.Client {
-	t.Helper()
-	c, err := producer.NewClient(url, opts...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.CloseIdleConnections)
-	return c
-}
-
-func ok[T any](t testing.TB) func(T, error) T {
-	t.Helper()
-	return func(v T, err error) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return v
-	}
-}
 
 func TestClientTopics(t *testing.T) {
 	c, ctx := newClient(t, listen(t)), t.Context()

@@ -1,25 +1,275 @@
 package producer_test
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
-	"strconv"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/internal/served"
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/memory"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
+
+// world is a server over the model store, with a network before it.
+type world struct {
+	*network
+	t     testing.TB
+	store *memory.Store
+}
+
+// inWorld runs a scenario under virtual time: topic "t" with 3 partitions.
+func inWorld(t *testing.T, f func(t *testing.T, w *world)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) { f(t, newWorld(t)) })
+}
+
+func newWorld(t testing.TB) *world {
+	t.Helper()
+	w := &world{network: &network{tries: map[string]int{}}, t: t}
+	w.renew()
+	return w
+}
+
+// renew replaces the server by one that knows nothing but the empty topic.
+func (w *world) renew() { w.renewWith(memory.Options{}) }
+
+func (w *world) renewWith(o memory.Options) {
+	w.store = memory.Open(o)
+	if _, err := w.store.CreateTopic(w.t.Context(), "t", 3, store.DefaultConfig()); err != nil {
+		w.t.Fatal(err)
+	}
+	w.restart()
+}
+
+// restart replaces the server and keeps the store.
+func (w *world) restart() {
+	s, err := server.New(server.Options{})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	s.Serve(w.store)
+	w.serve(s)
+}
+
+// producer makes a producer that sends each record at once in a batch of its own.
+func (w *world) producer(opts ...producer.Option) *producer.Producer {
+	w.t.Helper()
+	all := append([]producer.Option{
+		producer.WithTransport(w.network), producer.WithLinger(0), producer.WithBatchBytes(1),
+	}, opts...)
+	p, err := producer.New("http://oncelog.test", all...)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return p
+}
+
+// rec is a record for partition 0 of topic "t".
+func rec(value string) producer.Record { return recTo(0, value) }
+
+func recTo(partition int, value string) producer.Record {
+	return producer.Record{Topic: "t", Partition: &partition, Value: []byte(value)}
+}
+
+// sendAll sends r0, r1, … to partition 0.
+func sendAll(p *producer.Producer, from, n int) []producer.Future {
+	var out []producer.Future
+	for i := range n {
+		out = append(out, p.Send(context.Background(), rec(fmt.Sprint("r", from+i))))
+	}
+	return out
+}
+
+// log gives the values in a partition.
+func (w *world) log(partition int) []string {
+	w.t.Helper()
+	out := []string{}
+	for offset := int64(0); ; {
+		r, err := w.store.Read(context.Background(), store.Read{
+			Partition: store.Partition{Topic: "t", Number: partition}, Offset: offset, MaxRecords: 1000, MaxBytes: 1 << 20,
+		})
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		if len(r.Batches) == 0 {
+			return out
+		}
+		for _, b := range r.Batches {
+			rd, err := batch.NewReader(b.Bytes)
+			if err != nil {
+				w.t.Fatal(err)
+			}
+			var rec batch.Record
+			for {
+				ok, err := rd.Next(&rec)
+				if err != nil {
+					w.t.Fatal(err)
+				}
+				if !ok {
+					break
+				}
+				out = append(out, string(rec.Value))
+			}
+			offset = b.LastOffset + 1
+		}
+	}
+}
+
+func (w *world) wantLog(partition int, want ...string) {
+	w.t.Helper()
+	if got := w.log(partition); !slices.Equal(got, want) {
+		w.t.Errorf("partition %d holds %q, want %q", partition, got, want)
+	}
+}
+
+// appends lists the append requests to a partition, as "epoch:baseSeq".
+func (w *world) appends(partition int) []string {
+	w.mu.Lock()
+	sent := slices.Clone(w.requests)
+	w.mu.Unlock()
+	// What set out at the same moment is listed by sequence.
+	slices.SortStableFunc(sent, func(a, b request) int {
+		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.BaseSeq, b.BaseSeq))
+	})
+	var out []string
+	for _, r := range sent {
+		if r.Op == "append" && r.Partition == partition {
+			out = append(out, fmt.Sprintf("%d:%d", r.Epoch, r.BaseSeq))
+		}
+	}
+	return out
+}
+
+// count counts the requests of an operation.
+func (w *world) count(op string) (n int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, r := range w.requests {
+		if r.Op == op {
+			n++
+		}
+	}
+	return n
+}
+
+func (w *world) wantAppends(partition int, want ...string) {
+	w.t.Helper()
+	if got := w.appends(partition); !slices.Equal(got, want) {
+		w.t.Errorf("partition %d was sent %q, want %q", partition, got, want)
+	}
+}
+
+// wantOffset waits for a success and checks its offset.
+func wantOffset(t testing.TB, f producer.Future, offset int64, duplicate bool) {
+	t.Helper()
+	a, err := f.Wait(context.Background())
+	if err != nil {
+		t.Errorf("want offset %d, got error %v", offset, err)
+		return
+	}
+	if a.Offset != offset || a.Duplicate != duplicate {
+		t.Errorf("got offset %d, duplicate %t, want %d, %t", a.Offset, a.Duplicate, offset, duplicate)
+	}
+}
+
+// wantFailure waits for a failure and checks its code and outcome.
+func wantFailure(t testing.TB, f producer.Future, code producer.Code, outcome openapi.Outcome) *producer.Error {
+	t.Helper()
+	a, err := f.Wait(context.Background())
+	e, ok := errors.AsType[*producer.Error](err)
+	if !ok {
+		t.Errorf("want %s, got %+v, %v", code, a, err)
+		return nil
+	}
+	if !errors.Is(err, code) || e.Outcome != outcome {
+		t.Errorf("got %v, want %s with outcome %s", err, code, outcome)
+	}
+	return e
+}
+
+func wantOffsets(t testing.TB, fs []producer.Future, from int64) {
+	t.Helper()
+	for i, f := range fs {
+		a, err := f.Wait(context.Background())
+		if err != nil || a.Offset != from+int64(i) {
+			t.Errorf("record %d: got offset %d, %v, want %d", i, a.Offset, err, from+int64(i))
+		}
+	}
+}
+
+func closeProducer(t testing.TB, p *producer.Producer) {
+	t.Helper()
+	if err := p.Close(context.Background()); err != nil {
+		t.Errorf("close: %v", err)
+	}
+}
+
+// hooks records what a producer tells.
+type hooks struct {
+	mu     sync.Mutex
+	resets []producer.Reset
+	done   []producer.BatchOutcome
+	tries  []producer.Attempt
+}
+
+func (h *hooks) hook(event any) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch e := event.(type) {
+	case producer.Reset:
+		h.resets = append(h.resets, e)
+	case producer.BatchOutcome:
+		h.done = append(h.done, e)
+	case producer.Attempt:
+		h.tries = append(h.tries, e)
+	}
+}
+
+func (h *hooks) reasons() []producer.ResetReason {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var out []producer.ResetReason
+	for _, r := range h.resets {
+		out = append(out, r.Reason)
+	}
+	return out
+}
+
+func (w *world) place(partition int) store.Partition {
+	return store.Partition{Topic: "t", Number: partition}
+}
+
+func (w *world) recreate(topic string) {
+	w.t.Helper()
+	if _, err := w.store.CreateTopic(context.Background(), topic, 3, store.DefaultConfig()); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func mustClient(t testing.TB, w *world) *producer.Client {
+	t.Helper()
+	c, err := producer.NewClient("http://oncelog.test", producer.WithTransport(w.network))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
 
 func TestMain(m *testing.M) {
 	// rapid's own default is 100. What the command line says comes later, and counts.
@@ -28,224 +278,118 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// request is one that a producer has made, as the network saw it.
-type request struct {
-	Op        string // append, ask, allocate, topic
-	Topic     string
-	Partition int
-	PID       int64
-	Epoch     int64
-	BaseSeq   int64
-	Try       int // 1 for the first with the same members above
-	Body      []byte
-	At        time.Time
-	// Answer is the status that the producer saw, 0 for a lost answer.
-	Answer int
+// listen serves a new oncelog below /some/base of a real socket, which fails whatever
+// ignores the path of the URL, by HTTP/1.1 and HTTP/2.
+func listen(t testing.TB) string {
+	t.Helper()
+	s, err := server.New(server.Options{Version: "1.2.3"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Serve(memory.Open(memory.Options{}))
+	ts := httptest.NewUnstartedServer(http.StripPrefix("/some/base", s))
+	ts.Config.Protocols = new(http.Protocols)
+	ts.Config.Protocols.SetHTTP1(true)
+	ts.Config.Protocols.SetUnencryptedHTTP2(true)
+	ts.Start()
+	t.Cleanup(ts.Close)
+	return ts.URL + "/some/base/"
 }
 
-// fate is what the network does to a request. The zero value delivers it.
-type fate struct {
-	lose       bool          // the request never arrives
-	loseAnswer bool          // it arrives, its answer does not
-	double     bool          // it arrives twice, one after the other; the second answer counts
-	delay      time.Duration // it arrives so much later
-	late       time.Duration // its answer arrives so much later
-	swap       bool          // it gets the last answer that went to another request
-	status     int           // answered by a proxy, in HTML, without arriving
-	statusLate int           // answered by a proxy, in HTML, after arriving
-	code       producer.Code // answered with this problem, without arriving
-	limit      int64         // of that problem
-	retryAfter string        // header of such answers
-	then       func()        // called when it has been dealt with
+func newClient(t testing.TB, url string, opts ...producer.ClientOption) *producer.Client {
+	t.Helper()
+	c, err := producer.NewClient(url, opts...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.CloseIdleConnections)
+	return c
 }
 
-var errReset = errors.New("connection reset by peer")
-
-// network is the way from a producer to a server in the same process: an
-// http.RoundTripper without sockets, so that it works under virtual time.
-type network struct {
-	mu       sync.Mutex
-	handler  http.Handler
-	rule     func(request) fate
-	requests []request
-	tries    map[string]int
-	last     *httptest.ResponseRecorder
-}
-
-func (n *network) serve(h http.Handler) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.handler = h
-}
-
-func (n *network) decide(rule func(request) fate) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.rule = rule
-}
-
-// RoundTrip lets a request take its way. Requests that set out at the same moment
-// arrive in the order of their sequences, a millisecond apart.
-func (n *network) RoundTrip(r *http.Request) (*http.Response, error) {
-	var body []byte
-	if r.Body != nil {
-		var err error
-		if body, err = io.ReadAll(r.Body); err != nil {
-			return nil, err
+func ok[T any](t testing.TB) func(T, error) T {
+	t.Helper()
+	return func(v T, err error) T {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
 		}
-		_ = r.Body.Close()
-	}
-	at, x, f := n.note(r, body)
-	res, err := n.fly(r, body, x, f)
-	n.mu.Lock()
-	if res != nil {
-		n.requests[at].Answer = res.StatusCode
-	}
-	n.mu.Unlock()
-	if f.then != nil {
-		f.then()
-	}
-	return res, err
-}
-
-func (n *network) note(r *http.Request, body []byte) (int, request, fate) {
-	x := parseRequest(r)
-	x.Body, x.At = body, time.Now()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	key := fmt.Sprint(x.Op, x.Topic, x.Partition, x.PID, x.Epoch, x.BaseSeq)
-	n.tries[key]++
-	x.Try = n.tries[key]
-	n.requests = append(n.requests, x)
-	var f fate
-	if n.rule != nil {
-		f = n.rule(x)
-	}
-	return len(n.requests) - 1, x, f
-}
-
-func (n *network) fly(r *http.Request, body []byte, x request, f fate) (*http.Response, error) {
-	if !pause(r.Context(), f.delay+time.Duration(1+x.BaseSeq%64)*time.Millisecond) {
-		if f.delay > 0 { // it is on its way all the same
-			go n.arriveLater(r, body, f.delay)
-		}
-		return nil, r.Context().Err()
-	}
-	switch {
-	case f.lose:
-		return nil, errReset
-	case f.status != 0:
-		return page(f.status, f.retryAfter), nil
-	case f.code != "":
-		return problemAnswer(f), nil
-	}
-	if f.swap {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		again := httptest.NewRecorder()
-		again.Header().Set("Content-Type", "application/json")
-		_, _ = again.Write(n.last.Body.Bytes())
-		return again.Result(), nil
-	}
-	res := n.arrive(r, body)
-	if f.double {
-		res = n.arrive(r, body)
-	}
-	if !pause(r.Context(), f.late) {
-		return nil, r.Context().Err()
-	}
-	switch {
-	case f.loseAnswer:
-		return nil, errReset
-	case f.statusLate != 0:
-		return page(f.statusLate, f.retryAfter), nil
-	}
-	return res, nil
-}
-
-func (n *network) arriveLater(r *http.Request, body []byte, d time.Duration) {
-	time.Sleep(d)
-	n.arrive(r, body)
-}
-
-func (n *network) arrive(r *http.Request, body []byte) *http.Response {
-	n.mu.Lock()
-	h := n.handler
-	n.mu.Unlock()
-	in := httptest.NewRequest(r.Method, r.URL.RequestURI(), bytes.NewReader(body))
-	in.Header = r.Header.Clone()
-	out := httptest.NewRecorder()
-	h.ServeHTTP(out, in)
-	n.mu.Lock()
-	n.last = out
-	n.mu.Unlock()
-	res := out.Result()
-	res.Request = r
-	return res
-}
-
-// pause waits for d unless ctx ends, which it reports by false.
-func pause(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
+		return v
 	}
 }
 
-func page(status int, retryAfter string) *http.Response {
-	w := httptest.NewRecorder()
-	w.Header().Set("Content-Type", "text/html")
-	if retryAfter != "" {
-		w.Header().Set("Retry-After", retryAfter)
-	}
-	w.WriteHeader(status)
-	fmt.Fprintf(w, "<h1>%d</h1>", status)
-	return w.Result()
+// The names of these tests are those of the scenarios that the design lists: C01 to
+// C51, batches B1 to B5 of one record each with sequences 0 to 4.
+
+func first(r request, baseSeq int64) bool {
+	return r.Op == "append" && r.BaseSeq == baseSeq && r.Epoch == 0 && r.Try == 1
 }
 
-func problemAnswer(f fate) *http.Response {
-	t, ok := openapi.LookupProblemType(string(f.code))
-	if !ok {
-		panic("no problem " + f.code)
-	}
-	w := httptest.NewRecorder()
-	w.Header().Set("Content-Type", openapi.ProblemContentType)
-	if f.retryAfter != "" {
-		w.Header().Set("Retry-After", f.retryAfter)
-	}
-	w.WriteHeader(t.Status)
-	limit := ""
-	if f.limit > 0 {
-		limit = fmt.Sprintf(`,"limit":%d,"actual":%d`, f.limit, f.limit+1)
-	}
-	fmt.Fprintf(w, `{"type":%q,"title":"t","status":%d,"detail":"d","instance":"/","code":%q,"retryable":%t,"outcome":%q,"requestId":"r"%s}`,
-		t.Path(), t.Status, t.Code, t.Retryable, t.Outcome, limit)
-	return w.Result()
+// short gives a producer little time.
+func short(opts ...producer.Option) []producer.Option {
+	return append([]producer.Option{
+		producer.WithRequestTimeout(time.Second), producer.WithDeliveryTimeout(5 * time.Second),
+	}, opts...)
 }
 
-func parseRequest(r *http.Request) request {
-	var x request
-	s := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
-	q := r.URL.Query()
-	num := func(v string) int64 { n, _ := strconv.ParseInt(v, 10, 64); return n }
-	switch {
-	case s[0] == "producers":
-		x.Op = "allocate"
-	case len(s) == 2:
-		x.Op, x.Topic = "topic", s[1]
-	case len(s) > 4:
-		x.Op, x.Topic, x.Partition = "append", s[1], int(num(s[3]))
-		if s[4] == "producers" {
-			x.Op, x.PID = "ask", num(s[5])
+// lines returns the lines from first up to end of a source.
+func lines(source string, first, end int64) []string {
+	var out []string
+	for n := first; n < end; n++ {
+		out = append(out, fmt.Sprint(source, " ", n))
+	}
+	return out
+}
+
+// streamProducer returns a producer for a server with the stream prefix "chat.", and a context with a deadline.
+func streamProducer(t *testing.T, options ...producer.Option) (context.Context, *producer.Producer) {
+	t.Helper()
+	p, err := producer.New(served.Topics(t, 1), options...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = p.Close(context.Background()) })
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	t.Cleanup(cancel)
+	return ctx, p
+}
+
+func newProducer(t *testing.T, url string, options ...producer.Option) *producer.Producer {
+	t.Helper()
+	p, err := producer.New(url, options...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = p.Close(context.Background()) })
+	return p
+}
+
+func noError(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
+}
+
+func (w *world) updateTopic(change openapi.PutTopicRequest) {
+	w.t.Helper()
+	if _, err := mustClient(w.t, w).UpdateTopic(w.t.Context(), "t", change, nil); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *world) limitBatches(maxBytes int64) {
+	w.t.Helper()
+	w.updateTopic(openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: &maxBytes}})
+}
+
+func wantErrorSaying(t *testing.T, err error, code producer.Code, phrases ...string) {
+	t.Helper()
+	if !errors.Is(err, code) {
+		t.Fatalf("got %v, want %s", err, code)
+	}
+	for _, phrase := range phrases {
+		if !strings.Contains(err.Error(), phrase) {
+			t.Errorf("the error does not say %q: %v", phrase, err)
 		}
 	}
-	if x.Op == "append" {
-		x.PID, x.Epoch, x.BaseSeq = num(q.Get("pid")), num(q.Get("epoch")), num(q.Get("baseSeq"))
-	}
-	return x
 }

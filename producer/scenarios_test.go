@@ -10,13 +10,6 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// The names of these tests are those of the scenarios that the design lists: C01 to
-// C51, batches B1 to B5 of one record each with sequences 0 to 4.
-
-func first(r request, baseSeq int64) bool {
-	return r.Op == "append" && r.BaseSeq == baseSeq && r.Epoch == 0 && r.Try == 1
-}
-
 func TestC01FiveInFlight(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer()

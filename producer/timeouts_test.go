@@ -10,13 +10,6 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// short gives a producer little time.
-func short(opts ...producer.Option) []producer.Option {
-	return append([]producer.Option{
-		producer.WithRequestTimeout(time.Second), producer.WithDeliveryTimeout(5 * time.Second),
-	}, opts...)
-}
-
 // B1 is stored but its answers are lost until it has timed out; B2 is acknowledged,
 // which proves B1.
 func TestC21TimedOutBatchIsProvenByALaterOne(t *testing.T) {

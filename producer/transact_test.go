@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,28 +12,6 @@ import (
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/internal/served"
 )
-
-// forgetful is a network that loses answers to appends, commits and claims.
-type forgetful struct{ lose atomic.Int64 }
-
-func (f *forgetful) RoundTrip(r *http.Request) (*http.Response, error) {
-	res, err := http.DefaultTransport.RoundTrip(r)
-	if err == nil && r.Method != http.MethodGet && f.lose.Add(-1) >= 0 {
-		_ = res.Body.Close()
-		return nil, errReset
-	}
-	return res, err
-}
-
-func newProducer(t *testing.T, url string, options ...producer.Option) *producer.Producer {
-	t.Helper()
-	p, err := producer.New(url, options...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = p.Close(context.Background()) })
-	return p
-}
 
 // values reads a partition of the topic.
 func values(t *testing.T, url string, partition int) string {
@@ -208,5 +185,28 @@ func TestTxSendKeepsTheContentType(t *testing.T) {
 	}
 	if got, want := strings.Join(stored, " "), "a,b=text/csv none= malformed="; got != want {
 		t.Errorf("stored %q, want %q", got, want)
+	}
+}
+
+func TestOutcomeOfATransactionAfterARetryableRefusal(t *testing.T) {
+	for last, want := range map[producer.Code]openapi.Outcome{
+		producer.CodeNotReady:        openapi.Unknown,
+		producer.CodeForbidden:       openapi.Unknown,
+		producer.CodeInvalidArgument: openapi.NotApplied,
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.decide(func(r request) fate {
+				if r.Try == 1 {
+					return fate{code: producer.CodeNotReady}
+				}
+				return fate{code: last, retryAfter: "60"}
+			})
+			p := w.producer(short()...)
+			err := p.Transact(t.Context(), func(tx *producer.Tx) error { return tx.Send(rec("r0")) })
+			closeProducer(t, p)
+			if !errors.Is(err, last) || producer.OutcomeOf(err) != want {
+				t.Errorf("got %v, want %s with the outcome %s", err, last, want)
+			}
+		})
 	}
 }

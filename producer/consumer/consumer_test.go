@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,79 +16,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/consumer"
-	"github.com/oncelog/oncelog/producer/internal/served"
-	"github.com/oncelog/oncelog/server"
-	"github.com/oncelog/oncelog/store"
-	"github.com/oncelog/oncelog/store/bolt"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
-
-func TestMain(m *testing.M) {
-	slog.SetDefault(slog.New(slog.DiscardHandler)) // which would get each failed attempt
-	goleak.VerifyTestMain(m)
-}
-
-// A fault stands between a client and the transport to its server.
-type fault interface {
-	pass(r *http.Request, next http.RoundTripper) (*http.Response, error)
-}
-
-type faultyLine struct {
-	fault
-	next http.RoundTripper
-}
-
-func (l faultyLine) RoundTrip(r *http.Request) (*http.Response, error) { return l.pass(r, l.next) }
-
-// serve serves the embedded engine in a bubble, and gives a producer for it. Topics "in" and "out" have 4
-// partitions; "in" has 25 records in each.
-func serve(t *testing.T, faults ...fault) *producer.Producer {
-	t.Helper()
-	st, err := bolt.Open(t.TempDir(), bolt.Options{DiskReserve: -1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var line http.RoundTripper = served.InBubble(t, st, server.Options{StreamPrefixes: []openapi.StreamPrefix{{Prefix: "chat."}}})
-	for _, f := range faults {
-		line = faultyLine{f, line}
-	}
-	for _, name := range []string{"in", "out"} {
-		if _, err := st.CreateTopic(t.Context(), name, 4, store.DefaultConfig()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	p, err := producer.New(served.BubbleURL, producer.WithTransport(line))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = p.Close(context.Background()) })
-	for n := range 100 {
-		p.Send(t.Context(), producer.Record{Topic: "in", Partition: new(n % 4), Value: fmt.Append(nil, n/4)})
-	}
-	if err := p.Flush(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	return p
-}
-
-// expectInOrder expects 0 to 24 in each partition.
-func expectInOrder(t *testing.T, got map[int][]string) {
-	t.Helper()
-	for partition := range 4 {
-		var want []string
-		for n := range 25 {
-			want = append(want, fmt.Sprint(n))
-		}
-		if !slices.Equal(got[partition], want) {
-			t.Errorf("partition %d: %q", partition, got[partition])
-		}
-	}
-}
 
 func TestRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,62 +14,6 @@ import (
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/consumer"
 )
-
-// distance delays the answers to a worker's writes, and counts those writes. A claim that waits and gets nothing is none.
-type distance struct {
-	writes atomic.Int64
-	mu     sync.Mutex
-	free   time.Time // when the newest write ends
-}
-
-// bucket has a write every 100 ms, which takes 40 ms and is shared by all that wait for it.
-func (d *distance) bucket() time.Time {
-	return time.Now().Truncate(100 * time.Millisecond).Add(140 * time.Millisecond)
-}
-
-// kafka has the writes of one consumer in a line, at 80 ms each.
-func (d *distance) kafka() time.Time {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.free.Before(time.Now()) {
-		d.free = time.Now()
-	}
-	d.free = d.free.Add(80 * time.Millisecond)
-	return d.free
-}
-
-func (v *virtual) moveAway(written func(*distance) time.Time) *distance {
-	d, serve := &distance{}, v.serve
-	v.serve = func(r *http.Request) (*http.Response, error) {
-		began := time.Now()
-		resp, err := serve(r)
-		if r.Method != http.MethodGet && !strings.HasPrefix(r.URL.Path, "/topics/in/partitions/") && time.Since(began) < 5*time.Second {
-			d.writes.Add(1)
-			time.Sleep(time.Until(written(d)))
-		}
-		return resp, err
-	}
-	return d
-}
-
-// eachKind runs a test with each kind of worker.
-func eachKind(t *testing.T, partitions int, f func(t *testing.T, v *virtual, start func(func(context.Context, producer.Stored) error) running)) {
-	for _, kind := range []string{"serial", "concurrent", "transact"} {
-		t.Run(kind, func(t *testing.T) {
-			withVirtual(t, partitions, func(t *testing.T, v *virtual) {
-				f(t, v, func(handle func(context.Context, producer.Stored) error) running {
-					switch kind {
-					case "concurrent":
-						return v.start(consumer.Consumer{Concurrency: 16}, handle)
-					case "transact":
-						return v.startTransact(consumer.Consumer{}, handle)
-					}
-					return v.start(consumer.Consumer{}, handle)
-				})
-			})
-		})
-	}
-}
 
 func TestPromptAtADistance(t *testing.T) {
 	for name, written := range map[string]func(*distance) time.Time{"bucket": (*distance).bucket, "kafka": (*distance).kafka} {

@@ -86,7 +86,3 @@ func TestTokenIsReplacedWhileAReaderWaits(t *testing.T) {
 		t.Errorf("sent %q, want %q", sent, want)
 	}
 }
-
-type roundTrip func(*http.Request) (*http.Response, error)
-
-func (f roundTrip) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }

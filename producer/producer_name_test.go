@@ -11,15 +11,6 @@ import (
 	"github.com/oncelog/oncelog/producer/internal/served"
 )
 
-// lines returns the lines from first up to end of a source.
-func lines(source string, first, end int64) []string {
-	var out []string
-	for n := first; n < end; n++ {
-		out = append(out, fmt.Sprint(source, " ", n))
-	}
-	return out
-}
-
 // sendLines sends values to partition 1 and returns the first error.
 func sendLines(t *testing.T, p *producer.Producer, values []string) error {
 	t.Helper()
