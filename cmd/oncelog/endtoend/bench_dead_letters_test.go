@@ -27,6 +27,7 @@ func BenchmarkDeadLetters(b *testing.B) {
 			g.awaitOpen("t", letters)
 			load := time.Since(began)
 			longestPause := g.watchEvents()
+
 			times, offset := map[string][]time.Duration{}, int64(0)
 			measure := func(name string, call func() (any, error)) {
 				began := time.Now()
@@ -35,17 +36,20 @@ func BenchmarkDeadLetters(b *testing.B) {
 				}
 				times[name] = append(times[name], time.Since(began))
 			}
+
 			for b.Loop() {
 				offset = (offset + 7919) % int64(letters) // all over the list, so that each mark is a run of its own
 				measure("story", func() (any, error) { return g.client.Story(ctx, "t", producer.StoryOf{Offset: offset}) })
 				measure("list", func() (any, error) { return g.client.DeadLetters(ctx, "t", "shop", producer.Page{}) })
 				measure("dismiss", func() (any, error) { return g.client.DismissDeadLetter(ctx, "t", "shop", 0, offset) })
 			}
+
 			for name, all := range times {
 				slices.Sort(all)
 				b.ReportMetric(all[len(all)/2].Seconds()*1000, name+"-p50-ms")
 				b.ReportMetric(all[len(all)*99/100].Seconds()*1000, name+"-p99-ms")
 			}
+
 			b.ReportMetric(load.Seconds()*1000, "first-list-ms")
 			b.ReportMetric(longestPause().Seconds(), "longest-event-pause-s")
 		})
@@ -59,6 +63,7 @@ func (g *serverProcess) storeLetters(count int) {
 	g.createTopic("dead", 1, openapi.TopicConfig{})
 	g.putPush("t", "shop", openapi.PushRequest{URL: g.url + "/livez", DeadLetterTopic: "dead"})
 	g.oncelog("push", "pause", "t", "shop")
+
 	const perBatch = 100
 	record := textRecord(strings.Repeat("x", 1000))
 	for first := 0; first < count; first += perBatch {
@@ -86,10 +91,12 @@ func (g *serverProcess) watchEvents() (stop func() time.Duration) {
 	if err != nil {
 		g.tb.Fatal(err)
 	}
+
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		g.tb.Fatal(err)
 	}
+
 	result := make(chan time.Duration, 1)
 	go func() {
 		defer resp.Body.Close()
@@ -100,5 +107,6 @@ func (g *serverProcess) watchEvents() (stop func() time.Duration) {
 		}
 		result <- longest
 	}()
+
 	return func() time.Duration { cancel(); return <-result }
 }

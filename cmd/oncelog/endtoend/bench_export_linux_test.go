@@ -35,24 +35,32 @@ func BenchmarkExport(b *testing.B) {
 	curl := func(path string) string { return "curl -fsS '" + g.url + "/topics/t/" + path + "'" }
 	b.Run("csv", func(b *testing.B) {
 		psql := startPostgres(b)
-		timeCommand(b, psql+` -c 'CREATE TABLE t (partition int, "offset" bigint, timestamp timestamptz, key text, key_base64 text, form text, value text, content_type text, headers text)'`, "")
-		timeCommand(b, curl("export.csv?escape=none")+" | "+psql+` -c 'COPY t FROM STDIN (FORMAT csv, HEADER)' -c 'VACUUM FREEZE t' -c CHECKPOINT`, "")
-		compareSpeeds(b, "postgres", curl("export.csv")+" | wc -l", psql+` -c 'COPY t TO STDOUT (FORMAT csv, HEADER)' | wc -l`, n+1)
+		timeCommand(b,
+			psql+` -c 'CREATE TABLE t (partition int, "offset" bigint, timestamp timestamptz, key text, key_base64 text, form text, value text, content_type text, headers text)'`, "")
+		timeCommand(b,
+			curl("export.csv?escape=none")+" | "+psql+` -c 'COPY t FROM STDIN (FORMAT csv, HEADER)' -c 'VACUUM FREEZE t' -c CHECKPOINT`, "")
+		compareSpeeds(b, "postgres", curl("export.csv")+" | wc -l",
+			psql+` -c 'COPY t TO STDOUT (FORMAT csv, HEADER)' | wc -l`, n+1)
 	})
+
 	b.Run("gzip", func(b *testing.B) { // curl unpacks neither file, and each command counts one answer with the status 200
 		const count = " -o /dev/null -w '%{http_code}\\n' | grep -c 200"
 		compareSpeeds(b, "plain", curl("export.csv.gz")+count, curl("export.csv")+count, 1)
 	})
+
 	grep := "zstdcat " + values + " | grep -cF wanted1"
 	b.Run("contains", func(b *testing.B) {
 		compareSpeeds(b, "grep", curl("export.ndjson?contains=wanted1")+" | wc -l", grep, exportMatches)
 	})
+
 	b.Run("where", func(b *testing.B) {
 		compareSpeeds(b, "grep", curl("export.ndjson?where=body:/user=wanted1")+" | wc -l", grep, exportMatches)
 	})
+
 	b.Run("consume", func(b *testing.B) {
 		compareSpeeds(b, "export", "oncelog consume t -o json --url "+g.url+" | wc -l", curl("export.ndjson")+" | wc -l", n)
 	})
+
 	b.Run("memory", func(b *testing.B) {
 		tenth, _ := exportedTopic(b, n/10)
 		// Both servers export equally many records. After one export of the small topic, the server has not yet made
@@ -71,6 +79,7 @@ func exportedTopic(b *testing.B, n int) (g *serverProcess, valuesFile string) {
 	g = newServerProcess(b)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	rnd := rand.New(rand.NewPCG(1, 2))
+
 	var values []byte
 	var builder batch.Builder
 	for i := range n {
@@ -87,6 +96,7 @@ func exportedTopic(b *testing.B, n int) (g *serverProcess, valuesFile string) {
 			builder.Reset()
 		}
 	}
+
 	g.packAll()
 	valuesFile = filepath.Join(b.TempDir(), "values.zst")
 	compress := exec.Command("zstd", "-q", "-o", valuesFile)
@@ -130,6 +140,7 @@ func (g *serverProcess) memoryOfExports(b *testing.B, times int) (most float64) 
 	curl.Stdout = io.Discard
 	ended := make(chan error, 1)
 	go func() { ended <- curl.Run() }()
+
 	for {
 		most = max(most, g.anonymousMemory())
 		select {
@@ -157,12 +168,14 @@ func startPostgres(b *testing.B) string {
 	if len(installed) == 0 {
 		b.Skip("Debian's postgresql is not installed")
 	}
+
 	bin := installed[len(installed)-1]
 	dir, err := os.MkdirTemp("", "oncelog-postgres-") //nolint:usetesting // the user postgres cannot enter b.TempDir
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { os.RemoveAll(dir) })
+
 	var as syscall.SysProcAttr
 	if os.Geteuid() == 0 { // Postgres refuses to run as root
 		owner, err := user.Lookup("postgres")
@@ -176,6 +189,7 @@ func startPostgres(b *testing.B) string {
 		}
 		as.Credential = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
 	}
+
 	program := func(name string, args ...string) {
 		cmd := exec.Command(filepath.Join(bin, name), append(args, "-D", dir)...)
 		cmd.Dir, cmd.SysProcAttr = dir, &as
@@ -183,9 +197,11 @@ func startPostgres(b *testing.B) string {
 			b.Fatalf("%s: %v\n%s", name, err, out)
 		}
 	}
+
 	_, port, _ := net.SplitHostPort(ownAddress(b))
 	program("initdb", "--no-sync", "--auth=trust", "--username=bench", "--encoding=UTF8", "--locale=C")
-	program("pg_ctl", "start", "-l", filepath.Join(dir, "log"), "-o", "-h 127.0.0.1 -k '' -c shared_buffers=1GB -c fsync=off -p "+port)
+	program("pg_ctl", "start", "-l", filepath.Join(dir, "log"), "-o",
+		"-h 127.0.0.1 -k '' -c shared_buffers=1GB -c fsync=off -p "+port)
 	b.Cleanup(func() { program("pg_ctl", "stop", "-m", "immediate") })
 	return filepath.Join(bin, "psql") + " -Xq -v ON_ERROR_STOP=1 -h 127.0.0.1 -U bench -d postgres -p " + port
 }

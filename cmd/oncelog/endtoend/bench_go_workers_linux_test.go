@@ -36,6 +36,7 @@ func BenchmarkGoWorker(b *testing.B) {
 	g, runs := newServerProcess(b), 0
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	closedBacklog(b, g, thousands)
+
 	for b.Loop() {
 		runs++
 		c := consumer.Consumer{Topic: "t", Name: strconv.Itoa(runs), Concurrency: 64}
@@ -55,7 +56,8 @@ func BenchmarkGoWorkerAgainstRelease(b *testing.B) {
 	runs := 0
 	raceRelease(b, func(g *serverProcess) { closedBacklog(b, g, 50) }, func(g *serverProcess) {
 		runs++
-		cmd := exec.Command(cmp.Or(g.program, "oncelog"), "consume", "t", "--url", g.url, "--consumer", strconv.Itoa(runs), "--follow")
+		cmd := exec.Command(cmp.Or(g.program, "oncelog"), "consume", "t", "--url", g.url, "--consumer",
+			strconv.Itoa(runs), "--follow")
 		if err := cmd.Run(); err != nil {
 			b.Fatal(err)
 		}

@@ -36,6 +36,7 @@ func BenchmarkEachAgainstRedis(b *testing.B) {
 	port := startRedis(b)
 	g := newServerProcess(b)
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	var ids atomic.Int64
 	var ours, theirs float64 // seconds
 	for b.Loop() {
@@ -50,6 +51,7 @@ func BenchmarkEachAgainstRedis(b *testing.B) {
 		}
 		ours += time.Since(start).Seconds()
 	}
+
 	b.ReportMetric(eachRecords*float64(b.N)/ours, "records/s")
 	b.ReportMetric(eachRecords*float64(b.N)/theirs, "redis-records/s")
 	b.ReportMetric(theirs/ours, "times-as-fast")
@@ -62,12 +64,14 @@ func sendEach(address string, requests int, ids *atomic.Int64) error {
 	line := before + strings.Repeat("0", idLen) + `","message":"`
 	line += strings.Repeat("x", eachRecordLen-len(line)-len(`"}`)) + "\"}\n"
 	request := fmt.Appendf(nil, "POST /topics/t/records?idempotencyKeyFrom=each:/id HTTP/1.1\r\nHost: %s\r\n"+
-		"Content-Type: application/x-ndjson\r\nContent-Length: %d\r\n\r\n%s", address, eachPerRequest*len(line), strings.Repeat(line, eachPerRequest))
+		"Content-Type: application/x-ndjson\r\nContent-Length: %d\r\n\r\n%s", address, eachPerRequest*len(line),
+		strings.Repeat(line, eachPerRequest))
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
+
 	body, answers := request[len(request)-eachPerRequest*len(line):], bufio.NewReader(conn)
 	for range requests {
 		first := 1e11 + ids.Add(eachPerRequest) // which has idLen digits
@@ -77,14 +81,17 @@ func sendEach(address string, requests int, ids *atomic.Int64) error {
 		if _, err := conn.Write(request); err != nil {
 			return err
 		}
+
 		resp, err := http.ReadResponse(answers, nil)
 		if err != nil {
 			return err
 		}
-		if answer, err := io.ReadAll(resp.Body); err != nil || !bytes.Contains(answer, fmt.Appendf(nil, `"count":%d,"duplicates":0`, eachPerRequest)) {
+		if answer, err := io.ReadAll(resp.Body); err != nil ||
+			!bytes.Contains(answer, fmt.Appendf(nil, `"count":%d,"duplicates":0`, eachPerRequest)) {
 			return fmt.Errorf("not all were stored: %s, %w", answer, err)
 		}
 	}
+
 	return nil
 }
 
@@ -95,6 +102,7 @@ func startRedis(b *testing.B) (port string) {
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		b.Skip("redis-server is not installed")
 	}
+
 	address := ownAddress(b)
 	host, port, _ := net.SplitHostPort(address)
 	cmd := exec.CommandContext(b.Context(), "redis-server", "--bind", host, "--port", port, "--dir", b.TempDir(),
@@ -103,6 +111,7 @@ func startRedis(b *testing.B) (port string) {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = cmd.Wait() })
+
 	eventually(b, func() error {
 		conn, err := net.Dial("tcp", address)
 		if err != nil {
@@ -119,10 +128,12 @@ func redisRate(b *testing.B, port string) float64 {
 	out, err := exec.CommandContext(b.Context(), "redis-benchmark", "-h", "127.0.0.1", "-p", port, "--csv", "-r", "2000000000",
 		"-c", strconv.Itoa(eachConnections), "-P", strconv.Itoa(eachPerRequest), "-n", strconv.Itoa(eachRecords),
 		"XADD", "t", "IDMP", "sender", "__rand_int__", "*", "v", strings.Repeat("x", eachRecordLen)).Output()
+
 	rows, errRows := csv.NewReader(bytes.NewReader(out)).ReadAll()
 	if err != nil || errRows != nil || len(rows) != 2 {
 		b.Fatalf("redis-benchmark: %v, %v: %s", err, errRows, out)
 	}
+
 	rate, err := strconv.ParseFloat(rows[1][1], 64)
 	if err != nil {
 		b.Fatal(err)
@@ -137,16 +148,19 @@ func BenchmarkAppendsAgainstRelease(b *testing.B) {
 	if program == "" {
 		b.Skip("ONCELOG_RELEASE does not name the program of a release")
 	}
+
 	for _, keys := range []string{"--keys=false", "--keys=true"} {
 		b.Run(keys[2:], func(b *testing.B) {
 			today, release := newServerProcess(b), unstarted(b)
 			release.program = program
 			release.start()
+
 			appends := map[*serverProcess]float64{}
 			for b.Loop() {
 				for _, g := range []*serverProcess{today, release, release, today} {
 					var r benchReport
-					if err := json.Unmarshal([]byte(g.oncelog("bench", keys, "--duration", "2s", "--output", "json")), &r); err != nil {
+					if err := json.Unmarshal([]byte(g.oncelog("bench", keys, "--duration", "2s", "--output", "json")),
+						&r); err != nil {
 						b.Fatal(err)
 					}
 					appends[g] += float64(r.Appends.Requests)

@@ -71,6 +71,7 @@ func BenchmarkCommandsAgainstRelease(b *testing.B) {
 	if release == "" {
 		b.Skip("ONCELOG_RELEASE does not name the program of a release")
 	}
+
 	for _, path := range distancePaths {
 		b.Run(path.name, func(b *testing.B) {
 			took := map[string]time.Duration{}
@@ -118,21 +119,29 @@ func (l *layout) server(topics, partitions, records int) (g *serverProcess, url 
 	if g.program = l.program; l.far == "bucket" {
 		l.giveBucket(g)
 	}
+
 	g.start()
 	l.servers = append(l.servers, g)
 	l.must(fanout.Each(l.b.Context(), fanout.Numbers(topics), func(n int) error {
-		_, err := g.client.CreateTopic(l.b.Context(), openapi.CreateTopicRequest{Name: fmt.Sprint("t", n), Partitions: &partitions})
+		_, err := g.client.CreateTopic(l.b.Context(), openapi.CreateTopicRequest{
+			Name: fmt.Sprint("t", n), Partitions: &partitions,
+		})
 		return err
 	}))
+
 	p := l.producer(g.url)
 	for i := range topics * partitions * records {
-		r := producer.Record{Topic: fmt.Sprint("t", i%topics), Partition: new(i / topics % partitions), Key: fmt.Append(nil, "c", i), Value: kibLine(i)}
+		r := producer.Record{
+			Topic: fmt.Sprint("t", i%topics), Partition: new(i / topics % partitions), Key: fmt.Append(nil, "c", i),
+			Value: kibLine(i),
+		}
 		p.SendFunc(l.b.Context(), r, func(_ producer.Ack, err error) {
 			if err != nil {
 				l.b.Error(err)
 			}
 		})
 	}
+
 	l.must(p.Flush(l.b.Context()))
 	if l.far == "client" {
 		return g, testkit.Relay(l.b, g.url, testkit.Distance)
@@ -146,19 +155,23 @@ func (l *layout) giveBucket(g *serverProcess) {
 	if endpoint == "" {
 		l.b.Skip("this needs a MinIO: run it under bash .ci/minio --")
 	}
+
 	client, err := minio.New(strings.TrimPrefix(endpoint, "http://"), &minio.Options{
 		Creds: keys.NewStaticV4(user, password, ""), Region: "us-east-1", Transport: &http.Transport{DisableKeepAlives: true},
 	})
 	l.must(err)
 	name := strings.ToLower(rand.Text())
 	l.must(client.MakeBucket(l.b.Context(), name, minio.MakeBucketOptions{}))
-	g.serverEnv = []string{"AWS_ACCESS_KEY_ID=" + user, "AWS_SECRET_ACCESS_KEY=" + password, "AWS_SESSION_TOKEN=", "AWS_REGION=us-east-1"}
+	g.serverEnv = []string{
+		"AWS_ACCESS_KEY_ID=" + user, "AWS_SECRET_ACCESS_KEY=" + password, "AWS_SESSION_TOKEN=", "AWS_REGION=us-east-1",
+	}
 	initialize := l.command("bucket", "init", "s3://"+name+"/log", "--bucket-endpoint", endpoint)
 	initialize.Env = append(os.Environ(), g.serverEnv...)
 	l.run(initialize)
 	key := g.data + ".key"
 	l.must(os.WriteFile(key, []byte(strings.Repeat("5a", 32)), 0o600))
-	g.flags = append(g.flags, "--bucket", "s3://"+name+"/log", "--bucket-endpoint", testkit.Relay(l.b, endpoint, testkit.Distance), "--secret-key-file", key)
+	g.flags = append(g.flags, "--bucket", "s3://"+name+"/log", "--bucket-endpoint",
+		testkit.Relay(l.b, endpoint, testkit.Distance), "--secret-key-file", key)
 }
 
 func (l *layout) producer(url string) *producer.Producer {
@@ -212,9 +225,11 @@ func preparePushes(l *layout, count int) func() {
 	arrived := make(chan struct{}, count+1)
 	target := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { arrived <- struct{}{} }))
 	l.b.Cleanup(target.Close)
+
 	g.putPush("t0", "shop", openapi.PushRequest{URL: target.URL, Concurrency: new(16)})
 	one := l.appendTo(url)
 	<-arrived
+
 	return func() {
 		for range count {
 			one()
@@ -244,6 +259,7 @@ func prepareImport(l *layout, count int) func() {
 	for i := range count {
 		lines = append(append(lines, kibLine(i)...), '\n')
 	}
+
 	l.must(os.WriteFile(g.data+".input", lines, 0o600))
 	return func() {
 		file, err := os.Open(g.data + ".input")
@@ -267,7 +283,10 @@ func prepareResend(l *layout, count int) func() {
 		}
 	}))
 	l.b.Cleanup(target.Close)
-	g.putPush("t0", "shop", openapi.PushRequest{URL: target.URL, Concurrency: new(16), MaxAttempts: new(1), DeadLetterTopic: "dead"})
+
+	g.putPush("t0", "shop", openapi.PushRequest{
+		URL: target.URL, Concurrency: new(16), MaxAttempts: new(1), DeadLetterTopic: "dead",
+	})
 	g.awaitOpen("t0", count)
 	mended.Store(true)
 	return func() { l.run(l.command("push", "resend", "t0", "shop", "--all", "--url", url)) }

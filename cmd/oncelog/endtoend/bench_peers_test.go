@@ -73,6 +73,7 @@ func BenchmarkDurableFirstWrite(b *testing.B) {
 	g := unstarted(b, "--durable-streams")
 	g.program = os.Getenv("ONCELOG_PROGRAM")
 	g.start()
+
 	next := map[string]int{}
 	ask := func(method, stream, body string, want int) float64 {
 		r, _ := http.NewRequestWithContext(b.Context(), method, g.url+"/v1/stream/"+stream, strings.NewReader(body))
@@ -88,6 +89,7 @@ func BenchmarkDurableFirstWrite(b *testing.B) {
 		}
 		return time.Since(start).Seconds()
 	}
+
 	records := "[" + strings.Repeat(`"`+raceRecord[:100]+`",`, 5999) + "0]"
 	for stream, writes := range map[string]int{"warm-up": 0, "short": 10, "long": 100} {
 		ask(http.MethodPut, stream, "", http.StatusCreated)
@@ -95,6 +97,7 @@ func BenchmarkDurableFirstWrite(b *testing.B) {
 			ask(http.MethodPost, stream, records, http.StatusOK)
 		}
 	}
+
 	var short, long []float64
 	for b.Loop() {
 		g.restart(false)
@@ -102,6 +105,7 @@ func BenchmarkDurableFirstWrite(b *testing.B) {
 		short = append(short, ask(http.MethodPost, "short", "0", http.StatusOK))
 		long = append(long, ask(http.MethodPost, "long", "0", http.StatusOK))
 	}
+
 	b.ReportMetric(1000*middleOf(short), "short-ms")
 	b.ReportMetric(1000*middleOf(long), "long-ms")
 }
@@ -122,6 +126,7 @@ func race(b *testing.B, racers ...racer) {
 			rates[i] = append(rates[i], rate)
 		}
 	}
+
 	for i := range racers {
 		b.ReportMetric(middleOf(rates[i]), racers[i].name+"/s")
 		if i == 0 {
@@ -158,6 +163,7 @@ func (r *racer) run(ids *atomic.Int64) (float64, error) {
 			})
 		})
 	}
+
 	err := senders.Wait()
 	return float64(stored.Load()) / time.Since(start).Seconds(), err
 }
@@ -171,6 +177,7 @@ func (r *racer) connect(id int64, use func(*bufio.ReadWriter) error) error {
 	if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		return err
 	}
+
 	c := bufio.NewReadWriter(bufio.NewReader(conn), bufio.NewWriter(conn))
 	if r.greet != nil {
 		if err := r.greet(c, id); err != nil {
@@ -202,6 +209,7 @@ func keyedRacer(b *testing.B, name, program string) racer {
 	g.program = program
 	g.start()
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	return racer{
 		name: name, address: g.listen,
 		send: func(c *bufio.Writer, id, n int64) {
@@ -217,6 +225,7 @@ func durableRacer(b *testing.B, name, program string) racer {
 	g := unstarted(b, "--durable-streams")
 	g.program = program
 	g.start()
+
 	const head = "%s /v1/stream/%d HTTP/1.1\r\nHost: %s\r\nContent-Type: text/plain\r\n"
 	return racer{
 		name: name, address: g.listen,
@@ -241,7 +250,8 @@ func redisRacer(b *testing.B) racer {
 		name: "redis", address: "127.0.0.1:" + startRedis(b),
 		send: func(c *bufio.Writer, id, n int64) {
 			key := fmt.Sprintf("%d-%d", id, n)
-			fmt.Fprintf(c, "*8\r\n$4\r\nXADD\r\n$1\r\nt\r\n$4\r\nIDMP\r\n$1\r\np\r\n$%d\r\n%s\r\n$1\r\n*\r\n$1\r\nv\r\n$%d\r\n%s\r\n",
+			fmt.Fprintf(c,
+				"*8\r\n$4\r\nXADD\r\n$1\r\nt\r\n$4\r\nIDMP\r\n$1\r\np\r\n$%d\r\n%s\r\n$1\r\n*\r\n$1\r\nv\r\n$%d\r\n%s\r\n",
 				len(key), key, len(raceRecord), raceRecord)
 		},
 		stored: func(c *bufio.Reader) error {
@@ -258,14 +268,17 @@ func natsRacer(b *testing.B) racer {
 	b.Helper()
 	address, dir := ownAddress(b), b.TempDir()
 	config := filepath.Join(dir, "nats.conf")
-	if err := os.WriteFile(config, fmt.Appendf(nil, "listen: %q\njetstream { store_dir: %q, sync_interval: always }\n", address, dir), 0o600); err != nil {
+	if err := os.WriteFile(config,
+		fmt.Appendf(nil, "listen: %q\njetstream { store_dir: %q, sync_interval: always }\n", address, dir), 0o600); err != nil {
 		b.Fatal(err)
 	}
+
 	cmd := exec.CommandContext(b.Context(), "nats-server", "--config", config)
 	if err := cmd.Start(); err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = cmd.Wait() })
+
 	r := racer{
 		name: "nats", address: address,
 		greet: func(c *bufio.ReadWriter, id int64) error {
@@ -274,10 +287,12 @@ func natsRacer(b *testing.B) racer {
 		},
 		send: func(c *bufio.Writer, id, n int64) {
 			header := fmt.Sprintf("NATS/1.0\r\nNats-Msg-Id: %d-%d\r\n\r\n", id, n)
-			fmt.Fprintf(c, "HPUB t answers.%d %d %d\r\n%s%s\r\n", id, len(header), len(header)+len(raceRecord), header, raceRecord)
+			fmt.Fprintf(c, "HPUB t answers.%d %d %d\r\n%s%s\r\n", id, len(header), len(header)+len(raceRecord), header,
+				raceRecord)
 		},
 		stored: func(c *bufio.Reader) error { return lineWith(c, `{"`, `{"stream":"t"`, "duplicate") },
 	}
+
 	create := func(c *bufio.ReadWriter) error {
 		const stream = `{"name":"t","subjects":["t"],"storage":"file"}`
 		fmt.Fprintf(c, "PUB $JS.API.STREAM.CREATE.t answers.0 %d\r\n%s\r\n", len(stream), stream)
@@ -286,6 +301,7 @@ func natsRacer(b *testing.B) racer {
 		}
 		return lineWith(c.Reader, `{"`, `"created"`, `"error"`)
 	}
+
 	eventually(b, func() error { return r.connect(0, create) })
 	return r
 }

@@ -28,16 +28,19 @@ func BenchmarkProduceFile(b *testing.B) {
 	if _, err := exec.LookPath("curl"); err != nil || program == "" {
 		b.Skip("it needs curl, and the program of a release in ONCELOG_RELEASE")
 	}
+
 	lines := 1_000_000
 	if testing.Short() {
 		lines /= 10
 	}
+
 	file, parts := writeJSONLines(b, lines)
 	produce := func(program string, flags ...string) func(*serverProcess) {
 		return func(g *serverProcess) {
 			runWithInput(b, file, program, append([]string{"produce", "t", "--url", g.url}, flags...)...)
 		}
 	}
+
 	curl := func(requestsPerRun int) func(*serverProcess) {
 		return func(g *serverProcess) {
 			for some := range slices.Chunk(parts, requestsPerRun) {
@@ -50,6 +53,7 @@ func BenchmarkProduceFile(b *testing.B) {
 			}
 		}
 	}
+
 	// rate starts a new server each time, so that the background work after one turn does not slow down the next.
 	rate := func(server string, store func(*serverProcess)) float64 {
 		g := &serverProcess{tb: b, data: filepath.Join(b.TempDir(), "data"), listen: ownAddress(b), program: server}
@@ -65,6 +69,7 @@ func BenchmarkProduceFile(b *testing.B) {
 		}
 		return float64(lines) / took.Seconds()
 	}
+
 	results := map[string][]float64{}
 	for b.Loop() {
 		plain, release := rate("", produce("oncelog")), rate(program, produce(program))
@@ -77,6 +82,7 @@ func BenchmarkProduceFile(b *testing.B) {
 			results[unit] = append(results[unit], value)
 		}
 	}
+
 	for unit, values := range results {
 		slices.Sort(values)
 		b.ReportMetric(values[len(values)/2], unit)
@@ -92,6 +98,7 @@ func writeJSONLines(b *testing.B, lines int) (file string, parts []string) {
 		start := fmt.Sprintf(`{"id":"e%08d","customer":%d,"level":"info","amount":12.5,"message":"`, n, n%1000)
 		all.WriteString(start + strings.Repeat("x", length-len(start)-len("\"}\n")) + "\"}\n")
 	}
+
 	dir := b.TempDir()
 	write := func(name string, data []byte) string {
 		path := filepath.Join(dir, name)
@@ -100,6 +107,7 @@ func writeJSONLines(b *testing.B, lines int) (file string, parts []string) {
 		}
 		return path
 	}
+
 	for part := range slices.Chunk(all.Bytes(), defaultLimit/length*length) {
 		parts = append(parts, write(fmt.Sprint("part", len(parts)), part))
 	}

@@ -55,6 +55,7 @@ func BenchmarkPushConcurrency(b *testing.B) {
 				g.putPush("t", "shop", openapi.PushRequest{URL: url, Concurrency: &concurrency, DeadLetterTopic: "dead"})
 				time.Sleep(300 * time.Millisecond) // between two waves of answers
 				before := accepted.Load()
+
 				for b.Loop() {
 					time.Sleep(time.Second)
 				}
@@ -75,6 +76,7 @@ func BenchmarkPushAgainstRelease(b *testing.B) {
 	if program == "" {
 		b.Skip("ONCELOG_RELEASE does not name the program of a release")
 	}
+
 	for _, takes := range []time.Duration{0, 200 * time.Millisecond} {
 		for _, concurrency := range []int{1, 16, 64} {
 			b.Run(fmt.Sprintf("%v/%d", takes, concurrency), func(b *testing.B) {
@@ -99,6 +101,7 @@ func racePushes(b *testing.B, program string, events, concurrency int, takes tim
 			done <- struct{}{}
 		}
 	})
+
 	took := map[*serverProcess]time.Duration{}
 	for b.Loop() {
 		for _, g := range []*serverProcess{today, release, release, today} {
@@ -122,10 +125,12 @@ func BenchmarkPushBesideAnImport(b *testing.B) {
 		}
 	}))
 	b.Cleanup(target.Close)
+
 	g.putPush("t", "shop", openapi.PushRequest{URL: target.URL, Concurrency: new(16)})
 	for first := 0; first < 100_000; first += 500 {
 		g.appendRecords("t", 0, customerRecords(first, 500, 1, strings.Repeat(" ", 1020))...)
 	}
+
 	var longest time.Duration
 	for b.Loop() {
 		began := time.Now()
@@ -133,6 +138,7 @@ func BenchmarkPushBesideAnImport(b *testing.B) {
 		<-arrived
 		longest = max(longest, time.Since(began))
 	}
+
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(float64(longest.Milliseconds()), "ms-at-most")
 	g.stop()
@@ -148,11 +154,14 @@ func BenchmarkPushLetters(b *testing.B) {
 		}
 	}))
 	b.Cleanup(target.Close)
+
 	prepare := func(l *layout, _ int) func() {
 		g, _ := l.server(1, 1, 4*letters)
 		g.createTopic("dead", 1, openapi.TopicConfig{})
 		return func() {
-			g.putPush("t0", "shop", openapi.PushRequest{URL: target.URL, Concurrency: new(16), DeadLetterTopic: "dead", MaxAttempts: new(1)})
+			g.putPush("t0", "shop", openapi.PushRequest{
+				URL: target.URL, Concurrency: new(16), DeadLetterTopic: "dead", MaxAttempts: new(1),
+			})
 			for lag := int64(1); lag > 0; time.Sleep(10 * time.Millisecond) {
 				c, err := g.client.Consumer(b.Context(), "t0", "shop")
 				l.must(err)
@@ -160,10 +169,12 @@ func BenchmarkPushLetters(b *testing.B) {
 			}
 		}
 	}
+
 	var took time.Duration
 	for b.Loop() {
 		took += (&layout{b: b, far: "bucket"}).time(prepare, letters)
 	}
+
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(float64(b.N*letters)/took.Seconds(), "letters/s")
 }
@@ -176,16 +187,19 @@ func BenchmarkPushMemory(b *testing.B) {
 	for _, g := range []*serverProcess{small, large} {
 		g.restart(false) // which frees what the appends have used
 	}
+
 	most := map[*serverProcess]float64{}
 	for _, g := range []*serverProcess{small, large} {
 		g.putPush("t", "shop", openapi.PushRequest{URL: url, Concurrency: new(64)})
 	}
+
 	for b.Loop() {
 		time.Sleep(100 * time.Millisecond)
 		for _, g := range []*serverProcess{small, large} {
 			most[g] = max(most[g], g.anonymousMemory())
 		}
 	}
+
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(most[small], "MiB-10k")
 	b.ReportMetric(most[large], "MiB-100k")

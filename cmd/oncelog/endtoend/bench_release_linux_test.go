@@ -25,13 +25,16 @@ func raceRelease(b *testing.B, prepare, work func(*serverProcess)) {
 	if program == "" {
 		b.Skip("ONCELOG_RELEASE does not name the program of a release")
 	}
+
 	today, release := newServerProcess(b), unstarted(b)
 	release.program = program
 	release.start()
+
 	for _, g := range []*serverProcess{today, release} {
 		g.createTopic("t", 1, openapi.TopicConfig{})
 		prepare(g)
 	}
+
 	took := map[*serverProcess]time.Duration{}
 	for b.Loop() {
 		for _, g := range []*serverProcess{today, release, release, today} {
@@ -71,6 +74,7 @@ func BenchmarkCursorReadsAgainstRelease(b *testing.B) {
 			}
 			g.restart(false)
 		}
+
 		b.Run(strconv.Itoa(partitions), func(b *testing.B) {
 			raceRelease(b, fill, func(g *serverProcess) {
 				place := "from=earliest"
@@ -95,6 +99,7 @@ func BenchmarkPackedReadsAgainstRelease(b *testing.B) {
 		g.load(batches, false, func(n int) bool { return n < len(batches) }, func(int) {})
 		g.packAll()
 	}
+
 	raceRelease(b, pack, func(g *serverProcess) {
 		for cursor, more := "", true; more; {
 			page, err := g.client.ReadBatches(b.Context(), "t", 0, producer.Read{Cursor: cursor, Limit: 10_000})

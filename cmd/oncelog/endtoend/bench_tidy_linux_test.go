@@ -26,8 +26,9 @@ import (
 // These benchmarks measure what tidying saves and what it costs. Run them with -benchtime 1x.
 var (
 	tidyScale    = flag.Float64("tidy.scale", 1, "factor for the sizes and times of BenchmarkTidy…")
-	tidyWebhooks = flag.String("tidy.webhooks", "", "api.github.com/index.json of npm's @octokit/webhooks-examples; default: made-up events")
-	tidyRelease  = flag.String("tidy.release", "", "program of the last release, for BenchmarkTidyHighestRate")
+	tidyWebhooks = flag.String("tidy.webhooks", "",
+		"api.github.com/index.json of npm's @octokit/webhooks-examples; default: made-up events")
+	tidyRelease = flag.String("tidy.release", "", "program of the last release, for BenchmarkTidyHighestRate")
 )
 
 func scaled[N int | time.Duration](n N) N { return max(N(float64(n)**tidyScale), 1) }
@@ -46,11 +47,13 @@ func webhookEvents(b *testing.B) func(rnd *rand.Rand) []byte {
 	if *tidyWebhooks == "" {
 		return func(rnd *rand.Rand) (event []byte) {
 			for i := range 60 {
-				event = fmt.Appendf(event, `"link%d":"https://api.example.com/repos/example/hello-world/%s/{number}/comments/{id}?per_page=100&state=open&sort=created&direction=desc",`, i, smallEvent(rnd)[9:16])
+				event = fmt.Appendf(event,
+					`"link%d":"https://api.example.com/repos/example/hello-world/%s/{number}/comments/{id}?per_page=100&state=open&sort=created&direction=desc",`, i, smallEvent(rnd)[9:16])
 			}
 			return event
 		}
 	}
+
 	var kinds []struct{ Examples []json.RawMessage }
 	text, err := os.ReadFile(*tidyWebhooks)
 	if err == nil {
@@ -59,6 +62,7 @@ func webhookEvents(b *testing.B) func(rnd *rand.Rand) []byte {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	varied := regexp.MustCompile(`\d{5,}|[0-9a-f]{40}|Codertocat|Octocoders|Hello-World|"(?:body|title|message|description)":"[^"\\]+`)
 	var examples [][]byte
 	var places [][][]int
@@ -69,6 +73,7 @@ func webhookEvents(b *testing.B) func(rnd *rand.Rand) []byte {
 			examples, places = append(examples, compact.Bytes()), append(places, varied.FindAllIndex(compact.Bytes(), -1))
 		}
 	}
+
 	return func(rnd *rand.Rand) []byte {
 		n := rnd.IntN(len(examples))
 		event, replaced := bytes.Clone(examples[n]), map[string][]byte{} // what is equal within an event stays equal
@@ -138,6 +143,7 @@ func (g *serverProcess) load(batches [][]byte, keyed bool, before func(n int) bo
 			return err
 		})
 	}
+
 	if err := writers.Wait(); err != nil {
 		g.tb.Fatal(err)
 	}
@@ -225,14 +231,17 @@ func BenchmarkTidyReads(b *testing.B) {
 			}
 			best = min(best, time.Since(start))
 		}
+
 		return best
 	}
+
 	g.restart(false) // the first round comes ten seconds later
 	size := int64(g.gauge(b, "oncelog_store_allocated_bytes"))
 	plainBinary, plainJSON := best(true), best(false)
 	if int64(g.gauge(b, "oncelog_store_allocated_bytes")) < size {
 		b.Fatal("a round has come too early; lower -tidy.scale")
 	}
+
 	g.packAll()
 	b.ReportMetric(plainBinary.Seconds()/best(true).Seconds(), "binary-rate/unpacked")
 	b.ReportMetric(plainJSON.Seconds()/best(false).Seconds(), "json-rate/unpacked")
@@ -246,6 +255,7 @@ func BenchmarkTidyLatency(b *testing.B) {
 	interval := time.Duration(2 * float64(time.Second) / g.rateFor(batches, scaled(5*time.Second)))
 	var mu sync.Mutex
 	var times [2][]time.Duration // between and during rounds
+
 	var during, ended atomic.Int32
 	var rounds sync.WaitGroup
 	rounds.Go(func() {
@@ -260,6 +270,7 @@ func BenchmarkTidyLatency(b *testing.B) {
 			during.Store(0)
 		}
 	})
+
 	start := time.Now()
 	due := func(n int) time.Time { return start.Add(time.Duration(n) * interval) }
 	g.load(batches, false, func(n int) bool { time.Sleep(time.Until(due(n))); return ended.Load() == 0 }, func(n int) {
@@ -268,12 +279,14 @@ func BenchmarkTidyLatency(b *testing.B) {
 		phase := during.Load()
 		times[phase] = append(times[phase], time.Since(due(n)))
 	})
+
 	rounds.Wait()
 	var p99 [2]float64
 	for i := range times {
 		slices.Sort(times[i])
 		p99[i] = times[i][len(times[i])*99/100].Seconds() * 1000
 	}
+
 	b.ReportMetric(p99[0], "p99-ms")
 	b.ReportMetric(p99[1]/p99[0], "p99-during/between")
 }
@@ -290,6 +303,7 @@ func BenchmarkTidyHighestRate(b *testing.B) {
 	if *tidyRelease == "" {
 		b.Skip("set -tidy.release")
 	}
+
 	batches, _ := someBatches(1000, 1, kibibyteEvent)
 	rates := map[string]float64{}
 	for i, program := range []string{*tidyRelease, "", "", *tidyRelease} {

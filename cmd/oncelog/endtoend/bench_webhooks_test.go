@@ -43,6 +43,7 @@ func (s *hookSender) flood(url string, connections, events int) time.Duration {
 			}
 		})
 	}
+
 	all.Wait()
 	return time.Since(began)
 }
@@ -92,6 +93,7 @@ func BenchmarkWebhookPush(b *testing.B) {
 	const partitions, events = 8, 16_000
 	g := newServerProcess(b, "--push-allow", "127.0.0.1")
 	g.createTopic("t", partitions, openapi.TopicConfig{})
+
 	body := kibEvent("evt_1")
 	for partition := range partitions {
 		s := g.newSender("t", partition)
@@ -99,6 +101,7 @@ func BenchmarkWebhookPush(b *testing.B) {
 			s.stored(0, seq, slices.Repeat([]string{body}, 10)...)
 		}
 	}
+
 	var arrived atomic.Int64
 	done := make(chan struct{}, 1)
 	url := promptTarget(b, func() {
@@ -106,6 +109,7 @@ func BenchmarkWebhookPush(b *testing.B) {
 			done <- struct{}{}
 		}
 	})
+
 	bare := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: partitions}}
 	defer bare.CloseIdleConnections()
 	post := func() {
@@ -119,6 +123,7 @@ func BenchmarkWebhookPush(b *testing.B) {
 			resp.Body.Close()
 		}
 	}
+
 	var pushed, posted time.Duration
 	for n := 0; b.Loop(); n++ {
 		began := time.Now()
@@ -146,6 +151,7 @@ func BenchmarkWebhookDelay(b *testing.B) {
 			g.createTopic("t", 1, openapi.TopicConfig{})
 			arrived := make(chan time.Time, 1)
 			g.putPush("t", "shop", openapi.PushRequest{URL: promptTarget(b, func() { arrived <- time.Now() })})
+
 			s := g.newSender("t", 0)
 			var appends, delays []time.Duration
 			for seq := int64(0); b.Loop(); seq++ {
@@ -155,6 +161,7 @@ func BenchmarkWebhookDelay(b *testing.B) {
 				answered := time.Now()
 				appends, delays = append(appends, answered.Sub(began)), append(delays, (<-arrived).Sub(answered))
 			}
+
 			median := func(all []time.Duration) float64 {
 				return 1000 * slices.Sorted(slices.Values(all))[len(all)/2].Seconds()
 			}
@@ -178,6 +185,7 @@ func BenchmarkWebhookIdle(b *testing.B) {
 		with.createTopic(topic, 1, openapi.TopicConfig{})
 		with.putPush(topic, "shop", openapi.PushRequest{URL: url})
 	}
+
 	used := func(g *serverProcess) float64 {
 		metrics, err := g.client.Metrics(b.Context())
 		found := regexp.MustCompile(`(?m)^process_cpu_seconds_total (.*)`).FindSubmatch(metrics)
@@ -187,10 +195,12 @@ func BenchmarkWebhookIdle(b *testing.B) {
 		seconds, _ := strconv.ParseFloat(string(found[1]), 64)
 		return seconds
 	}
+
 	subject, baseline := used(with), used(without)
 	for b.Loop() {
 		time.Sleep(time.Second)
 	}
+
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(100*(used(with)-subject)/b.Elapsed().Seconds(), "%core")
 	b.ReportMetric(100*(used(without)-baseline)/b.Elapsed().Seconds(), "baseline-%core")

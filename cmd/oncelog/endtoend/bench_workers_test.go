@@ -73,6 +73,7 @@ func BenchmarkWorkerBacklog(b *testing.B) {
 				took += time.Since(began)
 				w.end()
 			}
+
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(float64(b.N*records)/took.Seconds(), "records/s")
 		})
@@ -140,14 +141,17 @@ func (w *workerBench) farBroker() string {
 	if err != nil {
 		w.b.Skip("this needs one broker: run .ci/kafka start DIR 1, and set ONCELOG_TEST_KAFKA to what it prints")
 	}
+
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	w.must(err)
 	w.b.Cleanup(func() { listener.Close() })
 	far := strings.TrimPrefix(testkit.Relay(w.b, "http://"+listener.Addr().String(), 2*time.Millisecond), "http://")
+
 	onWire := func(port string) []byte {
 		n, _ := strconv.Atoi(port)
 		return binary.BigEndian.AppendUint32([]byte(host), uint32(n))
 	}
+
 	own, other := onWire(port), onWire(far[strings.LastIndex(far, ":")+1:])
 	go func() {
 		for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
@@ -157,10 +161,12 @@ func (w *workerBench) farBroker() string {
 				if err != nil {
 					return
 				}
+
 				go func() {
 					defer server.Close()
 					_, _ = io.Copy(server, client)
 				}()
+
 				for size := make([]byte, 4); err == nil; {
 					if _, err = io.ReadFull(server, size); err == nil {
 						answer := make([]byte, binary.BigEndian.Uint32(size))
@@ -171,6 +177,7 @@ func (w *workerBench) farBroker() string {
 			}()
 		}
 	}()
+
 	return far
 }
 
@@ -202,6 +209,7 @@ func (w *workerBench) send(events int, apart time.Duration) (delays []time.Durat
 	t, err := w.g.client.Topic(w.b.Context(), w.topic)
 	w.must(err)
 	first, random := len(w.handled), mathrand.New(mathrand.NewPCG(1, 0))
+
 	var senders sync.WaitGroup
 	began := time.Now()
 	for n := range events {
@@ -213,10 +221,12 @@ func (w *workerBench) send(events int, apart time.Duration) (delays []time.Durat
 		})
 		time.Sleep(time.Until(began.Add(time.Duration(n+1) * apart)))
 	}
+
 	senders.Wait()
 	w.await(first + events)
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for n := range events {
 		delays = append(delays, w.handled[first+n].Sub(began)-time.Duration(n)*apart)
 	}
@@ -231,6 +241,7 @@ func (w *workerBench) start(kind string) {
 		cancel()
 		running.Wait()
 	}
+
 	language, style, _ := strings.Cut(kind, "-")
 	concurrency := map[bool]int{false: 1, true: 16}[style == "concurrent"]
 	if language == "go" {
@@ -250,6 +261,7 @@ func (w *workerBench) start(kind string) {
 			_ = cmd.Wait() // it is killed
 		})
 	}
+
 	if list, err := w.g.client.Records(ctx, w.topic, 0, producer.Read{Limit: 1}); err != nil || len(list.Records) == 0 {
 		w.send(1, 0)
 	}
@@ -265,6 +277,7 @@ func (w *workerBench) workInGo(ctx context.Context, concurrency int, transacts b
 			return nil
 		})
 	}
+
 	return c.Transact(ctx, w.p, func(_ context.Context, tx *producer.Tx, records []producer.Stored) (err error) {
 		for _, r := range records {
 			w.note(r.Value)
@@ -290,16 +303,19 @@ func (w *workerBench) outside(ctx context.Context, language string, concurrency 
 		return cmd
 	case "typescript":
 		const script = `import(%q).then((m) => new m.Client(%q).work(%q, %[3]q, (r) => console.log(String(r.value)), { concurrency: %d }))`
-		cmd := exec.CommandContext(ctx, "node", "-e", fmt.Sprintf(script, clients+"/typescript/dist/index.js", w.g.url, w.topic, concurrency))
+		cmd := exec.CommandContext(ctx, "node", "-e",
+			fmt.Sprintf(script, clients+"/typescript/dist/index.js", w.g.url, w.topic, concurrency))
 		cmd.Stderr = os.Stderr
 		return cmd
 	}
+
 	target := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		w.note(body)
 	}))
 	w.b.Cleanup(target.Close)
-	return exec.CommandContext(ctx, "oncelog", "forward", w.topic, target.URL, "--from=earliest", "--consumer", w.topic, "--url", w.g.url)
+	return exec.CommandContext(ctx, "oncelog", "forward", w.topic, target.URL, "--from=earliest", "--consumer", w.topic,
+		"--url", w.g.url)
 }
 
 func (w *workerBench) bucketWrites() (n int) {
@@ -312,6 +328,7 @@ func (w *workerBench) bucketWrites() (n int) {
 	if len(lines) == 0 {
 		w.b.Fatal("the metrics count no writes to the bucket")
 	}
+
 	for _, line := range lines {
 		count, _ := strconv.Atoi(string(line[1]))
 		n += count

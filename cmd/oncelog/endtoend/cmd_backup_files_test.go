@@ -65,7 +65,8 @@ func TestRestoreUnpacksCompressedBackups(t *testing.T) {
 		}
 
 		var said bytes.Buffer
-		code := run(t.Context(), []string{"restore", source, filepath.Join(dir, "data")}, bytes.NewReader(c.content), &said, &said)
+		code := run(t.Context(), []string{"restore", source, filepath.Join(dir, "data")}, bytes.NewReader(c.content),
+			&said, &said)
 
 		if code != c.code || !strings.Contains(said.String(), c.says) {
 			t.Errorf("%s: exit code %d with %q, want %d with %q", name, code, &said, c.code, c.says)
@@ -92,7 +93,8 @@ func TestBackupDealsWithTheFilesOfKilledRuns(t *testing.T) {
 	if code != exitOK || len(left) != 2 || filepath.Base(left[0]) != other || filepath.Base(left[1]) != foreign {
 		t.Errorf("the exit code is %d, and %q are left; want 0, %s and %s", code, left, other, foreign)
 	}
-	if !strings.Contains(said, own[0]) || !strings.Contains(said, other+" is an unfinished backup") || strings.Contains(said, foreign) {
+	if !strings.Contains(said, own[0]) || !strings.Contains(said, other+" is an unfinished backup") ||
+		strings.Contains(said, foreign) {
 		t.Errorf("the command says %q, want it to name the files of oncelog and no others", said)
 	}
 }

@@ -64,6 +64,7 @@ func (s *senders) run(ctx context.Context, partitions int) error {
 	if err != nil {
 		return err
 	}
+
 	for n := int64(0); ctx.Err() == nil; n++ {
 		for p := range partitions {
 			b := sentBatch{partition: p, Sequence: producer.Sequence{PID: id.PID, Epoch: id.Epoch, BaseSeq: 2 * n}}
@@ -78,6 +79,7 @@ func (s *senders) run(ctx context.Context, partitions int) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -86,6 +88,7 @@ func (s *senders) send(ctx context.Context, b *sentBatch, twice bool) error {
 	if err != nil || ack.BaseOffset == nil {
 		return err
 	}
+
 	b.baseOffset = *ack.BaseOffset
 	if twice {
 		again, err := s.client.AppendBatch(ctx, "t", b.partition, &b.Sequence, b.body)
@@ -96,6 +99,7 @@ func (s *senders) send(ctx context.Context, b *sentBatch, twice bool) error {
 			return fmt.Errorf("sent again: %+v", again)
 		}
 	}
+
 	s.mu.Lock()
 	s.acked = append(s.acked, *b)
 	s.mu.Unlock()
@@ -114,6 +118,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	g.createTopic("t", partitions, openapi.TopicConfig{})
 	s := &senders{client: g.client}
 	s.more = sync.NewCond(&s.mu)
+
 	ctx, stop := context.WithCancel(t.Context())
 	group, ctx := errgroup.WithContext(ctx)
 	for range workers {
@@ -129,6 +134,7 @@ func TestBackupUnderLoad(t *testing.T) {
 			return err
 		})
 	}
+
 	var files [2]string
 	var before [2][]sentBatch
 	for i := range files {
@@ -137,11 +143,13 @@ func TestBackupUnderLoad(t *testing.T) {
 		before[i] = s.have()
 		g.oncelog("backup", files[i])
 	}
+
 	s.wait(len(s.have()) + 20) // so that there is something that no backup has
 	stop()
 	if err := group.Wait(); err != nil {
 		t.Fatal(err)
 	}
+
 	g.oncelog("verify")
 	for i, file := range files {
 		h := unstarted(t)
@@ -149,13 +157,16 @@ func TestBackupUnderLoad(t *testing.T) {
 		h.start()
 		h.oncelog("verify")
 		stored := h.total("t", partitions)
+
 		for _, b := range before[i] {
 			ack, err := h.client.AppendBatch(t.Context(), "t", b.partition, &b.Sequence, b.body)
 			if err != nil || !ack.Duplicate || ack.BaseOffset != nil && *ack.BaseOffset != b.baseOffset {
 				t.Fatalf("backup %d, a retry of %+v at offset %d: %+v, %v", i, b.Sequence, b.baseOffset, ack, err)
 			}
 		}
-		if now, all := h.total("t", partitions), g.total("t", partitions); now != stored || now >= all || now < 2*int64(len(before[i])) {
+
+		if now, all := h.total("t", partitions), g.total("t", partitions); now != stored || now >= all ||
+			now < 2*int64(len(before[i])) {
 			t.Errorf("backup %d has %d records, %d after the retries; %d batches were acknowledged before it, and the server has %d records",
 				i, stored, now, len(before[i]), all)
 		}
@@ -202,6 +213,7 @@ func (p *halfway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(err)
 	}
 	defer resp.Body.Close()
+
 	for _, k := range []string{"Content-Length", "Content-Type", "Repr-Digest"} {
 		w.Header().Set(k, resp.Header.Get(k))
 	}
@@ -213,6 +225,7 @@ func (p *halfway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if _, err := io.CopyN(w, resp.Body, n/2); err != nil {
 		panic(http.ErrAbortHandler)
 	}
+
 	w.(http.Flusher).Flush()
 	p.then(w, resp.Body)
 }
@@ -225,6 +238,7 @@ func TestBackupThatDoesNotCome(t *testing.T) {
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	fillLog(t, g, "t", 1, 8, 1<<19)
 	var client *exec.Cmd
+
 	half := make(chan struct{})
 	wait := func(_ http.ResponseWriter, _ io.Reader) { half <- struct{}{}; <-half }
 	for _, tc := range []struct {
@@ -234,13 +248,19 @@ func TestBackupThatDoesNotCome(t *testing.T) {
 		code       int
 		left       int
 	}{
-		{name: "cut off", said: "broke off after", then: func(http.ResponseWriter, io.Reader) { panic(http.ErrAbortHandler) }, code: exitFailure},
+		{
+			name: "cut off", said: "broke off after",
+			then: func(http.ResponseWriter, io.Reader) { panic(http.ErrAbortHandler) }, code: exitFailure,
+		},
 		{name: "a bit is another", said: "the backup's SHA-256 is", then: func(w http.ResponseWriter, rest io.Reader) {
 			b, _ := io.ReadAll(rest)
 			b[len(b)-1] ^= 1
 			_, _ = w.Write(b)
 		}, code: exitFailure},
-		{name: "interrupted", said: "interrupted", then: wait, now: func() error { return client.Process.Signal(syscall.SIGINT) }, code: exitFailure},
+		{
+			name: "interrupted", said: "interrupted", then: wait,
+			now: func() error { return client.Process.Signal(syscall.SIGINT) }, code: exitFailure,
+		},
 		// Nobody can tidy up then. What is left says that it is a part.
 		{name: "killed", then: wait, now: func() error { return client.Process.Kill() }, code: -1, left: 1},
 	} {
@@ -260,6 +280,7 @@ func TestBackupThatDoesNotCome(t *testing.T) {
 					t.Error(err)
 				}
 			}
+
 			client.Wait() //nolint:errcheck // the code says it
 			if tc.now != nil {
 				half <- struct{}{}
@@ -267,6 +288,7 @@ func TestBackupThatDoesNotCome(t *testing.T) {
 			if code := client.ProcessState.ExitCode(); code != tc.code || !strings.Contains(stderr.String(), tc.said) {
 				t.Errorf("code %d, %s", code, &stderr)
 			}
+
 			left, err := filepath.Glob(filepath.Join(dir, "*"))
 			if err != nil || len(left) != tc.left || tc.left == 1 && !strings.HasSuffix(left[0], ".part") {
 				t.Errorf("left behind: %v, %v", left, err)
@@ -288,15 +310,18 @@ func TestBackupOfADyingServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	g.kill()
 	if n, err := io.Copy(io.Discard, resp.Body); err == nil {
 		t.Errorf("%d of %d bytes look like a whole backup", n, resp.ContentLength)
 	}
+
 	g.start()
 	left, err := os.ReadDir(g.data)
 	if err != nil || len(left) != 4 { // the file and its journal
 		t.Errorf("in the data directory are %v, %v", left, err)
 	}
+
 	g.oncelog("backup", filepath.Join(t.TempDir(), "backup.db"))
 	g.oncelog("verify")
 }

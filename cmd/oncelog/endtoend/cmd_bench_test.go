@@ -38,9 +38,11 @@ func TestBenchNumbersAgree(t *testing.T) {
 		if err := json.Unmarshal([]byte(out), &r); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
+
 		held := g.records(topic, 3)
 		a := r.Appends
-		if a.Requests < 4 || a.Records != a.Requests*int64(size) || a.Bytes != 100*a.Records || a.Records > held || a.Refused != 0 {
+		if a.Requests < 4 || a.Records != a.Requests*int64(size) || a.Bytes != 100*a.Records || a.Records > held ||
+			a.Refused != 0 {
 			t.Errorf("%+v of %d records", a, held)
 		}
 		if a.P50Ms <= 0 || a.P50Ms > a.P99Ms || a.P99Ms > a.LongestMs {
@@ -56,14 +58,17 @@ func TestBenchNumbersAgree(t *testing.T) {
 func TestBenchClaimsAndNewTopics(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
-	out := g.oncelog("bench", "--claims", "--new-topics", "--output", "json", "--duration", "100ms", "--connections", "3", "--partitions", "3")
+	out := g.oncelog("bench", "--claims", "--new-topics", "--output", "json", "--duration", "100ms", "--connections",
+		"3", "--partitions", "3")
 	var r benchReport
 	if err := json.Unmarshal([]byte(out), &r); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if r.Claims.Requests < 1 || r.Claims.Requests > r.Reads.Records || r.ClaimsRatio <= 0 || r.NewTopics.Requests < 3 || r.NewTopicsRatio <= 0 {
+	if r.Claims.Requests < 1 || r.Claims.Requests > r.Reads.Records || r.ClaimsRatio <= 0 || r.NewTopics.Requests < 3 ||
+		r.NewTopicsRatio <= 0 {
 		t.Error(out)
 	}
+
 	if left := g.oncelog("topic", "list"); strings.Contains(left, "bench-") {
 		t.Error(left)
 	}
@@ -77,6 +82,7 @@ func (g *serverProcess) behind(change func(n int64, r *http.Response, body strin
 	if err != nil {
 		g.tb.Fatal(err)
 	}
+
 	var appends atomic.Int64
 	proxy := httputil.NewSingleHostReverseProxy(to)
 	proxy.ModifyResponse = func(r *http.Response) error {
@@ -84,16 +90,19 @@ func (g *serverProcess) behind(change func(n int64, r *http.Response, body strin
 		if err != nil {
 			return err
 		}
+
 		n := int64(0)
 		if strings.HasSuffix(r.Request.URL.Path, "/batches") {
 			n = appends.Add(1)
 		}
+
 		changed := change(n, r, string(body))
 		r.Body = io.NopCloser(strings.NewReader(changed))
 		r.ContentLength = int64(len(changed))
 		r.Header.Set("Content-Length", strconv.Itoa(len(changed)))
 		return nil
 	}
+
 	return proxy
 }
 
@@ -110,10 +119,12 @@ func TestBenchFindsWrongAnswers(t *testing.T) {
 			return body
 		}
 	}
+
 	holds := func(more int) func(int64, *http.Response, string) string {
 		return func(_ int64, r *http.Response, body string) string {
 			var p map[string]any
-			if !strings.HasSuffix(r.Request.URL.Path, "/partitions/0") || json.Unmarshal([]byte(body), &p) != nil || p["nextOffset"] == 0.0 {
+			if !strings.HasSuffix(r.Request.URL.Path, "/partitions/0") || json.Unmarshal([]byte(body), &p) != nil ||
+				p["nextOffset"] == 0.0 {
 				return body
 			}
 			p["nextOffset"] = p["nextOffset"].(float64) + float64(more)
@@ -121,6 +132,7 @@ func TestBenchFindsWrongAnswers(t *testing.T) {
 			return string(out)
 		}
 	}
+
 	const atTheEnd = "were acknowledged, and it holds"
 	for name, c := range map[string]struct {
 		change func(int64, *http.Response, string) string
@@ -129,12 +141,14 @@ func TestBenchFindsWrongAnswers(t *testing.T) {
 		"a retry is stored again":         {nth(3, `"duplicate":true`, `"duplicate":false`), "that was sent again"},
 		"a retry gets another offset":     {nth(3, `"baseOffset":1`, `"baseOffset":2`), "that was sent again"},
 		"a new batch is called duplicate": {nth(5, `"duplicate":false`, `"duplicate":true`), "wrong answer to 1 new records"},
-		"an offset is given twice":        {nth(2, `"baseOffset":1,"lastOffset":1`, `"baseOffset":0,"lastOffset":0`), "after offset 0"},
-		"more offsets than records":       {nth(1, `"lastOffset":0`, `"lastOffset":1`), "wrong answer to 1 new records"},
-		"the wrong nextSeq":               {nth(1, `"nextSeq":1`, `"nextSeq":2`), "wrong answer to 1 new records"},
-		"no offset":                       {nth(1, `"baseOffset"`, `"offset"`), "wrong answer to 1 new records"},
-		"a record is lost":                {holds(-1), atTheEnd},
-		"a record is there twice":         {holds(1), atTheEnd},
+		"an offset is given twice": {
+			nth(2, `"baseOffset":1,"lastOffset":1`, `"baseOffset":0,"lastOffset":0`), "after offset 0",
+		},
+		"more offsets than records": {nth(1, `"lastOffset":0`, `"lastOffset":1`), "wrong answer to 1 new records"},
+		"the wrong nextSeq":         {nth(1, `"nextSeq":1`, `"nextSeq":2`), "wrong answer to 1 new records"},
+		"no offset":                 {nth(1, `"baseOffset"`, `"offset"`), "wrong answer to 1 new records"},
+		"a record is lost":          {holds(-1), atTheEnd},
+		"a record is there twice":   {holds(1), atTheEnd},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := httptest.NewServer(g.behind(c.change))
@@ -143,7 +157,8 @@ func TestBenchFindsWrongAnswers(t *testing.T) {
 			if c.want == atTheEnd {
 				duration = "50ms"
 			}
-			out, err := exec.Command("oncelog", "bench", "--url", s.URL, "--duration", duration, "--connections", "1", "--retries", "0.5").CombinedOutput()
+			out, err := exec.Command("oncelog", "bench", "--url", s.URL, "--duration", duration, "--connections", "1",
+				"--retries", "0.5").CombinedOutput()
 			if err == nil || !strings.Contains(string(out), c.want) {
 				t.Errorf("%v: %s, want %q", err, out, c.want)
 			}
@@ -165,6 +180,7 @@ func TestBenchSendsRefusedBatchesAgain(t *testing.T) {
 		return body
 	}))
 	defer s.Close()
+
 	out := g.oncelog("bench", "--url", s.URL, "--output", "json", "--duration", "100ms", "--connections", "2")
 	var r benchReport
 	if err := json.Unmarshal([]byte(out), &r); err != nil || r.Appends.Refused != 3 || r.Reads == nil {
@@ -186,6 +202,7 @@ func TestBenchCredentials(t *testing.T) {
 		proxy.ServeHTTP(w, r)
 	}))
 	defer s.Close()
+
 	dir := t.TempDir()
 	ca, token := filepath.Join(dir, "ca.pem"), filepath.Join(dir, "token")
 	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}), 0o600); err != nil {
@@ -194,10 +211,12 @@ func TestBenchCredentials(t *testing.T) {
 	if err := os.WriteFile(token, []byte("secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	args := []string{"bench", "--url", s.URL, "--ca-file", ca, "--duration", "50ms", "--connections", "2"}
 	if out, err := exec.Command("oncelog", append(args, "--token-file", token)...).CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
 	}
+
 	cmd := exec.Command("oncelog", args...)
 	cmd.Env = append(os.Environ(), "ONCELOG_TOKEN=secret")
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -220,23 +239,27 @@ func TestBenchInterrupted(t *testing.T) {
 		return body
 	}))
 	defer s.Close()
+
 	var stdout, stderr bytes.Buffer
 	cmd := exec.Command("oncelog", "bench", "--url", s.URL, "--duration", "1h", "--connections", "2", "--output", "json")
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	select {
 	case <-appended:
 	case <-time.After(startTimeout):
 		t.Error("nothing is appended")
 	}
+
 	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
 	err := cmd.Wait()
 	var r benchReport
-	if json.Unmarshal(stdout.Bytes(), &r) != nil || r.Appends == nil || cmd.ProcessState.ExitCode() != exitFailure || !strings.Contains(stderr.String(), "interrupted") {
+	if json.Unmarshal(stdout.Bytes(), &r) != nil || r.Appends == nil || cmd.ProcessState.ExitCode() != exitFailure ||
+		!strings.Contains(stderr.String(), "interrupted") {
 		t.Errorf("%v: %s%s", err, &stdout, &stderr)
 	}
 	if topics, err := g.client.Topics(context.Background(), producer.Page{}); err != nil || len(topics.Items) > 0 {

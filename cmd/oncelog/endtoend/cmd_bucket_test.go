@@ -17,9 +17,12 @@ import (
 // Mistakes are found before anything is sent or written.
 func TestBucketUsage(t *testing.T) {
 	t.Parallel()
-	endpoint := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("%s %s", r.Method, r.URL) }))
+	endpoint := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		t.Errorf("%s %s", r.Method, r.URL)
+	}))
 	defer endpoint.Close()
 	const url = "s3://bucket/prefix"
+
 	data := filepath.Join(t.TempDir(), "data")
 	serve := []string{"serve", "--data", data, "--listen", "127.0.0.1:0"}
 	for says, args := range map[string][]string{
@@ -38,6 +41,7 @@ func TestBucketUsage(t *testing.T) {
 	} {
 		exitsWith(t, exitUsage, says, append(args, "--bucket-endpoint", endpoint.URL)...)
 	}
+
 	exitsWith(t, exitFailure, "there is no store", "bucket", "leave", data)
 	isMissing(t, data)
 }
@@ -48,16 +52,19 @@ func TestExpiredKeyIsNamedAndRenewed(t *testing.T) {
 	s3 := newStoreInMockS3(t)
 	g := newServerProcess(t, s3.serving()...)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
+
 	s3.setRefusal(func(r *http.Request) (int, string) {
 		if strings.Contains(r.Header.Get("Authorization"), "=first/") {
 			return http.StatusBadRequest, "ExpiredToken"
 		}
 		return 0, ""
 	})
+
 	awaitAnswer(t, g.url+"/readyz", "the credentials for the bucket have expired")
 	if err := os.Rename(credentialsFile(t, "second", "secret"), s3.credentials); err != nil {
 		t.Fatal(err)
 	}
+
 	awaitAnswer(t, g.url+"/readyz", "200 ")
 	appendOnce(t, g, "one", 0, false)
 }
@@ -80,7 +87,8 @@ func TestBucketInitIfNotExists(t *testing.T) {
 	})
 	exitsWith(t, exitOK, "already has a store", step...)
 	exitsWith(t, exitFailure, "not empty", s3.reaching("bucket", "init", mockBucket)...)
-	exitsWith(t, exitUsage, "cannot be combined", s3.reaching("bucket", "init", "--if-not-exists", "--from", t.TempDir(), mockBucket)...)
+	exitsWith(t, exitUsage, "cannot be combined",
+		s3.reaching("bucket", "init", "--if-not-exists", "--from", t.TempDir(), mockBucket)...)
 
 	change(func() {
 		maps.DeleteFunc(s3.objects, func(name string, _ []byte) bool { return strings.HasPrefix(name, "base") })

@@ -22,11 +22,13 @@ func TestCheckFindsDamage(t *testing.T) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	g.stop()
 	copied := filepath.Join(t.TempDir(), "copy")
 	if err := os.CopyFS(copied, os.DirFS(g.data)); err != nil {
 		t.Fatal(err)
 	}
+
 	changed := 0
 	err := filepath.WalkDir(copied, func(path string, d os.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -42,6 +44,7 @@ func TestCheckFindsDamage(t *testing.T) {
 	if err != nil || changed == 0 {
 		t.Fatalf("%d changes, %v", changed, err)
 	}
+
 	out, err := exec.Command("oncelog", "check", copied).CombinedOutput()
 	exit, ok := err.(*exec.ExitError)
 	if !ok || exit.ExitCode() != exitDamaged || !strings.Contains(string(out), " found\n") {

@@ -16,6 +16,7 @@ func TestTabInBash(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
+
 	server := "--url " + g.url
 	lines := []string{
 		"consume payments --fol|low",
@@ -30,7 +31,10 @@ func TestTabInBash(t *testing.T) {
 		"push set t c localhost:3000 --secret-file=saved-s|ecret",
 		"help topic desc|ribe",
 	}
-	for name, library := range map[string]string{"plain": os.DevNull, "bash-completion": "/usr/share/bash-completion/bash_completion"} {
+
+	for name, library := range map[string]string{
+		"plain": os.DevNull, "bash-completion": "/usr/share/bash-completion/bash_completion",
+	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := os.Stat(library); err != nil {
 				t.Skip(err)
@@ -39,12 +43,14 @@ func TestTabInBash(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(home, "saved-secret"), nil, 0o600); err != nil {
 				t.Fatal(err)
 			}
+
 			typed, want := "source "+library+"; source <(oncelog completion bash)\n", ""
 			for _, line := range lines {
 				start, _, _ := strings.Cut(line, "|")
 				typed += "oncelog " + start + "\t\x01echo >>lines \n" // Ctrl-A goes to the start, so that the line is only printed
 				want += "oncelog " + strings.NewReplacer("|", "", "'", "").Replace(line) + "\n"
 			}
+
 			bash := exec.CommandContext(t.Context(), "bash", "--norc", "-i")
 			bash.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "TERM=dumb", "INPUTRC=" + os.DevNull}
 			bash.Dir, bash.Stdin, bash.SysProcAttr = home, typedOnTerminal(t, typed+"exit"), &syscall.SysProcAttr{Setsid: true}

@@ -51,6 +51,7 @@ func TestCommandsAskAtOnce(t *testing.T) {
 			g.appendRecords(fmt.Sprint("t", i), p, textRecord(fmt.Sprintf("anna %d %d", i, p)))
 		}
 	}
+
 	for _, c := range []struct{ command, held, prints string }{
 		{"consume t0 --url URL", `^GET /topics/t0/partitions/\d/records`, "anna 0 0\nanna 0 1\nanna 0 2\nanna 0 3\n"},
 		{"topic describe t0 --url URL", `^GET /topics/t0/partitions/\d$`, ""},
@@ -61,7 +62,10 @@ func TestCommandsAskAtOnce(t *testing.T) {
 		{"producers list t0 --url URL", `/producers$`, ""},
 		{"verify --url URL", `/batches$`, "16 partitions, 16 batches, 16 records"},
 		{"copy URL " + other.url, `^GET /topics/t\d/partitions/0/records`, ""},
-		{"erase --contains anna --yes --url URL", `/erase$`, "t0: 4 records match\n  0:0  anna 0 0\n  1:0  anna 0 1\n  2:0  anna 0 2\nt1: "},
+		{
+			"erase --contains anna --yes --url URL", `/erase$`,
+			"t0: 4 records match\n  0:0  anna 0 0\n  1:0  anna 0 1\n  2:0  anna 0 2\nt1: ",
+		},
 		{"topic trim t0 --before latest --url URL", `^(POST|DELETE) `, ""},
 	} {
 		held, arrive, seen := regexp.MustCompile(c.held), gathering(t, n), new(atomic.Bool)
@@ -72,7 +76,9 @@ func TestCommandsAskAtOnce(t *testing.T) {
 			}
 			return false
 		})
-		if got := g.oncelog(strings.Fields(strings.Replace(c.command, "URL", proxy, 1))...); !seen.Load() || !strings.Contains(got, c.prints) {
+
+		if got := g.oncelog(strings.Fields(strings.Replace(c.command, "URL", proxy, 1))...); !seen.Load() ||
+			!strings.Contains(got, c.prints) {
 			t.Errorf("%s: requests were held: %t; it has printed:\n%s", c.command, seen.Load(), got)
 		}
 		if strings.HasPrefix(c.command, "copy") {
@@ -86,6 +92,7 @@ func TestCopyMarksOnlyTheConsumerThatItCreates(t *testing.T) {
 	from, to := newServerProcess(t), newServerProcess(t)
 	from.createTopic("empty", 1, openapi.TopicConfig{})
 	from.createTopic("t", 2, openapi.TopicConfig{})
+
 	for _, want := range []bool{true, false} {
 		from.appendRecords("t", 0, textRecord("one"))
 		from.appendRecords("t", 1, textRecord("one"))
@@ -128,6 +135,7 @@ func TestImportSpreadsItsLines(t *testing.T) {
 			}
 			input += line
 		}
+
 		arrive := gathering(t, 4)
 		proxy := proxyOf(t, g, func(_ http.ResponseWriter, r *http.Request) bool {
 			if r.Method == http.MethodPost {
@@ -135,8 +143,11 @@ func TestImportSpreadsItsLines(t *testing.T) {
 			}
 			return false
 		})
-		code, said := importFile(t, fileWith(t, input), topic, "--idempotency-key-from=each:/id", "--key-from=body:/customer", "--batch-bytes=5200", "--url", proxy)
-		if got := g.oncelog("consume", topic); code != c.code || code != exitOK && !strings.Contains(said, "line 61 ") || got != strings.Join(want, "") {
+
+		code, said := importFile(t, fileWith(t, input), topic, "--idempotency-key-from=each:/id",
+			"--key-from=body:/customer", "--batch-bytes=5200", "--url", proxy)
+		if got := g.oncelog("consume", topic); code != c.code || code != exitOK && !strings.Contains(said, "line 61 ") ||
+			got != strings.Join(want, "") {
 			t.Errorf("%s: exit code %d, %d lines are stored; %s", topic, code, strings.Count(got, "\n"), said)
 		}
 	}
@@ -199,6 +210,7 @@ func resendsInOrder(t *testing.T, g *serverProcess, resendAll func(letters int))
 		if busy[key] || len(busy) == concurrency {
 			t.Errorf("event %d of %s has come beside %v", event, key, busy)
 		}
+
 		got[key], busy[key] = append(got[key], event), true
 		mu.Unlock()
 		arrive()

@@ -15,6 +15,7 @@ func TestConsumeAsConsumer(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 3, openapi.TopicConfig{})
+
 	produce := func(from, to int) (lines []string) {
 		for n := from; n < to; n++ {
 			p := g.run("produce", "t", "--partition", fmt.Sprint(n%3))
@@ -25,6 +26,7 @@ func TestConsumeAsConsumer(t *testing.T) {
 		}
 		return lines
 	}
+
 	expect := func(want []string, args ...string) {
 		t.Helper()
 		c := g.run(append([]string{"consume", "t", "--consumer", "billing"}, args...)...)
@@ -36,12 +38,14 @@ func TestConsumeAsConsumer(t *testing.T) {
 			}
 			got = append(got, line)
 		}
+
 		c.interrupt(exitOK)
 		slices.Sort(got)
 		if !slices.Equal(got, want) {
 			t.Errorf("printed %q, not %q", got, want)
 		}
 	}
+
 	expect(produce(0, 6), "--workers", "2")
 	more := produce(6, 9)
 	g.restart(true)
@@ -51,6 +55,7 @@ func TestConsumeAsConsumer(t *testing.T) {
 	if err != nil || at.Lag != 0 || at.Held != 0 {
 		t.Errorf("%+v, %v", at, err)
 	}
+
 	json := g.run("consume", "t", "--consumer", "other", "--from", "-1", "--output", "json")
 	for range 3 {
 		line, err := json.out.ReadString('\n')

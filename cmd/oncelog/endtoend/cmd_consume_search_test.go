@@ -21,6 +21,7 @@ func TestConsumeSelects(t *testing.T) {
 	_, cursor := g.download("/topics/t/export.csv")
 	g.appendTexts("t", `{"to":"Anna","n":3}`, `{"to":"a,b=c","n":4}`)
 	g.oncelog("topic", "close", "t")
+
 	for flags, want := range map[string]string{
 		"--contains anna":                            "13",
 		"--contains anna --follow":                   "13",
@@ -41,11 +42,13 @@ func TestConsumeSelects(t *testing.T) {
 			t.Errorf("%s: the records %s, want %s", flags, got, want)
 		}
 	}
+
 	for _, flags := range []string{
 		"--consumer c --contains anna", "--consumer c --where key=a", "--consumer c --cursor x",
 		"--cursor x --from earliest", "--cursor x --partition 0", "--where to", "--contains=",
 	} {
-		if code := run(t.Context(), append([]string{"consume", "t", "--url", g.url}, strings.Fields(flags)...), nil, io.Discard, io.Discard); code != exitUsage {
+		if code := run(t.Context(), append([]string{"consume", "t", "--url", g.url}, strings.Fields(flags)...), nil,
+			io.Discard, io.Discard); code != exitUsage {
 			t.Errorf("%s: exit code %d", flags, code)
 		}
 	}
@@ -63,6 +66,7 @@ func TestExportRestoresExactBytes(t *testing.T) {
 			t.Fatalf("%q: %v, %v", value, resp, err)
 		}
 	}
+
 	g.oncelog("topic", "close", "t")
 	exported, _ := g.download("/topics/t/export.ndjson")
 	for _, flags := range []string{"", "--follow", "--consumer c"} {
@@ -70,12 +74,14 @@ func TestExportRestoresExactBytes(t *testing.T) {
 			t.Errorf("consume %s prints\n%sand the export has\n%s", flags, printed, exported)
 		}
 	}
+
 	restore := g.run("produce", "copy", "--input", "json")
 	fmt.Fprint(restore.in, exported)
 	restore.wait(exitOK)
 	if copied, _ := g.download("/topics/copy/export.ndjson"); copied != exported {
 		t.Errorf("the copy has\n%s", copied)
 	}
+
 	var got []string
 	for r, err := range g.client.Read(t.Context(), "copy", 0, producer.Read{Exact: true}) {
 		if got = append(got, string(r.Value)); err != nil {

@@ -24,6 +24,7 @@ func TestConsumeFollowsAddedPartitions(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	follow := g.run("consume", "t", "--follow")
 	line := func(partition int) {
 		p := g.run("produce", "t", "--partition", fmt.Sprint(partition))
@@ -31,6 +32,7 @@ func TestConsumeFollowsAddedPartitions(t *testing.T) {
 		p.wait(exitOK)
 		follow.expectLine(fmt.Sprint("line ", partition))
 	}
+
 	line(0)
 	g.oncelog("topic", "update", "t", "--partitions", "3")
 	line(2)
@@ -54,6 +56,7 @@ func TestConsumeNoticesLostRecords(t *testing.T) {
 			fmt.Fprint(p.in, lines)
 			p.wait(exitOK)
 		}
+
 		produce("old\n")
 		f := newFront(t, g, func(n int, _ http.ResponseWriter, _ *http.Request) bool {
 			switch {
@@ -68,6 +71,7 @@ func TestConsumeNoticesLostRecords(t *testing.T) {
 			}
 			return false
 		})
+
 		follow := g.run("consume", topic, "--follow", c.flag, "--url", f.URL)
 		follow.expectLine("old")
 		stop := time.AfterFunc(startTimeout, func() { follow.cmd.Process.Kill() }) //nolint:errcheck // it has ended
@@ -86,6 +90,7 @@ func TestConsumeNoticesANewTopic(t *testing.T) {
 		g.createTopic(topic, 2, openapi.TopicConfig{})
 		appendForms(t, g, topic, 0)
 		appendForms(t, g, topic, 1)
+
 		f := newFront(t, g, func(n int, _ http.ResponseWriter, _ *http.Request) bool {
 			if n == 2 {
 				g.oncelog("topic", "delete", topic)
@@ -96,6 +101,7 @@ func TestConsumeNoticesANewTopic(t *testing.T) {
 			}
 			return false
 		})
+
 		if said := g.run("consume", topic, "--url", f.URL).wait(exitFailure); !strings.Contains(said, want) {
 			t.Error(said)
 		}
@@ -108,12 +114,14 @@ func TestConsumePausesAfterEmptyAnswers(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	f := newFront(t, g, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
 		q := r.URL.Query()
 		q.Del("waitMs")
 		r.URL.RawQuery = q.Encode()
 		return false
 	})
+
 	follow := g.run("consume", "t", "--follow", "--url", f.URL)
 	for i, d := range f.pauses(t, 5)[1:] { // the first read only finds out where to begin
 		if d < 100*time.Millisecond {
@@ -132,6 +140,7 @@ func TestConsumeSaysThatItTries(t *testing.T) {
 	const failures = 8
 	g := newServerProcess(t)
 	g.createTopic("t", 2, openapi.TopicConfig{})
+
 	failed := make(chan struct{})
 	f := newFront(t, g, func(n int, w http.ResponseWriter, _ *http.Request) bool {
 		if n > failures {
@@ -143,6 +152,7 @@ func TestConsumeSaysThatItTries(t *testing.T) {
 		w.WriteHeader(http.StatusBadGateway)
 		return true
 	})
+
 	follow := g.run("consume", "t", "--follow", "--url", f.URL)
 	<-failed
 	for i := range 2 {
@@ -151,10 +161,13 @@ func TestConsumeSaysThatItTries(t *testing.T) {
 		p.wait(exitOK)
 		follow.expectLine(fmt.Sprint("line ", i))
 	}
+
 	said := strings.Split(strings.TrimSuffix(follow.interrupt(exitOK), "\n"), "\n")
-	if len(said) < 2 || !strings.Contains(said[0], "retrying for up to 1m") || said[len(said)-1] != "oncelog: the server answers again" {
+	if len(said) < 2 || !strings.Contains(said[0], "retrying for up to 1m") ||
+		said[len(said)-1] != "oncelog: the server answers again" {
 		t.Errorf("%q", said)
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	const least = 40 * time.Millisecond // of the first pause; each is twice the one before, up to a bound
@@ -193,6 +206,7 @@ func TestLogsAreReadable(t *testing.T) {
 	g := newServerProcess(t, "--log-level", "debug", "--log-format", "json")
 	g.oncelog("topic", "list")
 	g.stop()
+
 	durations := 0
 	for line := range strings.SplitSeq(strings.TrimSpace(g.logs.tail(1000)), "\n") {
 		var l struct {
@@ -200,6 +214,7 @@ func TestLogsAreReadable(t *testing.T) {
 			Duration any
 			Flags    map[string]any
 		}
+
 		if err := json.Unmarshal([]byte(line), &l); err != nil {
 			t.Fatalf("%v: %s", err, line)
 		}

@@ -22,22 +22,26 @@ func TestConsumeUntil(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 2, openapi.TopicConfig{})
+
 	consume := func(flags string) (code int, values []string, said string) {
 		var out, errs bytes.Buffer
 		code = run(t.Context(), append([]string{"consume", "t", "--url", g.url}, strings.Fields(flags)...), nil, &out, &errs)
 		return code, slices.Sorted(slices.Values(strings.Fields(out.String()))), errs.String()
 	}
+
 	// store appends a record to each partition, and returns a time between it and the next one. The records' own
 	// timestamps are much earlier.
 	store := func(day string) string {
 		for _, partition := range []string{"0", "1"} {
 			line := strings.NewReader(`{"timestamp":"2001-01-01T00:00:00Z","valueText":"` + day + partition + `"}`)
-			if code := run(t.Context(), []string{"produce", "t", "-i", "json", "--partition", partition, "--url", g.url}, line, io.Discard, io.Discard); code != exitOK {
+			if code := run(t.Context(), []string{"produce", "t", "-i", "json", "--partition", partition, "--url", g.url},
+				line, io.Discard, io.Discard); code != exitOK {
 				t.Fatalf("produce: exit code %d", code)
 			}
 		}
 		return timeBetweenArrivals()
 	}
+
 	afterA := store("a")
 	_, cursor := g.download("/topics/t/export.csv")
 	afterB := store("b")
@@ -60,19 +64,24 @@ func TestConsumeUntil(t *testing.T) {
 			t.Errorf("%s: exit code %d, %q, want %q; %s", flags, code, values, want, said)
 		}
 	}
+
 	if printed := g.oncelog("consume", "t", "-o", "json", "--until", afterA); strings.Count(printed, "\n") != 2 {
 		t.Errorf("as JSON:\n%s", printed)
 	}
-	if code, values, said := consume("--until 2200-01-01T00:00:00Z"); code != exitOK || len(values) != 6 || !strings.Contains(said, "in the future") {
+	if code, values, said := consume("--until 2200-01-01T00:00:00Z"); code != exitOK || len(values) != 6 ||
+		!strings.Contains(said, "in the future") {
 		t.Errorf("until a later time: exit code %d, %q; %s", code, values, said)
 	}
+
 	for _, flags := range []string{
-		"--until 5", "--until 2026-01-02T03:04:05", "--follow --until " + afterA, "--consumer c --until " + afterA, "--from " + afterB + " --until " + afterA,
+		"--until 5", "--until 2026-01-02T03:04:05", "--follow --until " + afterA, "--consumer c --until " + afterA,
+		"--from " + afterB + " --until " + afterA,
 	} {
 		if code, _, said := consume(flags); code != exitUsage || !strings.Contains(said, "--until") {
 			t.Errorf("%s: exit code %d; %s", flags, code, said)
 		}
 	}
+
 	g.oncelog("topic", "erase", "t", "--partition", "0", "--offset", "1")
 	if _, values, said := consume("--until " + afterA); strings.Join(values, " ") != "a0 a1" {
 		t.Errorf("after the first later record was erased: %q; %s", values, said)

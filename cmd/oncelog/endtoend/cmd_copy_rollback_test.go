@@ -75,13 +75,15 @@ func TestCopyStopsIfItsTargetIsRolledBackDuringTheRun(t *testing.T) {
 		}
 		return false
 	})
-	if said := to.run("copy", from.url, justBeforeTheAppend).wait(exitFailure); !strings.Contains(said, "stored after the gap") || strings.Contains(said, "delete") {
+	if said := to.run("copy", from.url, justBeforeTheAppend).wait(exitFailure); !strings.Contains(said,
+		"stored after the gap") || strings.Contains(said, "delete") {
 		t.Error(said)
 	}
 	to.run("copy", from.url, to.url).wait(exitFailure) // that batch does not hide the gap
 
 	rollBackAgain()
-	if _, err := c.Next(t.Context(), &work[0]); err == nil || !strings.Contains(err.Error(), "has lost records") || appended(t, to, "t") != 8 {
+	if _, err := c.Next(t.Context(), &work[0]); err == nil || !strings.Contains(err.Error(), "has lost records") ||
+		appended(t, to, "t") != 8 {
 		t.Errorf("a plan from before the rollback went on: %v", err)
 	}
 }
@@ -91,6 +93,7 @@ func TestCopyTakesNoDeletionOrSeekForARollback(t *testing.T) {
 	from, to := copiedOnce(t)
 	topic, err := to.client.Topic(t.Context(), "t")
 	must(t, err)
+
 	for i, c := range []struct {
 		on      *serverProcess
 		command string
@@ -226,7 +229,8 @@ func TestCopyFindsALossFarFromTheEnd(t *testing.T) {
 			rollBack()
 			appendNumbered(t, to, "live", c.live)
 			said := to.run("copy", from.url, to.url).wait(exitFailure)
-			if !strings.Contains(said, fmt.Sprintf("the first of them is at offset %d ", 2*manyRecords+100+c.kept)) || strings.Contains(said, "delete") {
+			if !strings.Contains(said, fmt.Sprintf("the first of them is at offset %d ", 2*manyRecords+100+c.kept)) ||
+				strings.Contains(said, "delete") {
 				t.Error(said)
 			}
 		})
@@ -255,7 +259,8 @@ func TestCopyDoesNotAdviseDeletingOthersRecords(t *testing.T) {
 		g.createTopic("t", 1, openapi.TopicConfig{})
 		appendNumbered(t, g, g.url, 1)
 	}
-	if said := to.run("copy", from.url, to.url).wait(exitFailure); !strings.Contains(said, "consumers seek") || strings.Contains(said, "delete") {
+	if said := to.run("copy", from.url, to.url).wait(exitFailure); !strings.Contains(said, "consumers seek") ||
+		strings.Contains(said, "delete") {
 		t.Error(said)
 	}
 }

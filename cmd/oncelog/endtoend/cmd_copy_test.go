@@ -36,11 +36,13 @@ func copyThroughKills(t *testing.T, from, to *serverProcess) {
 	if _, err := from.client.Trim(t.Context(), "mixed", 2, 100); err != nil {
 		t.Fatal(err)
 	}
+
 	for round := range 6 {
 		c := to.run("copy", from.url, to.url, "mixed")
 		if round > 0 {
 			produceMixed(t, from, 1000)
 		}
+
 		time.Sleep(time.Duration(r.IntN(150)) * time.Millisecond) // the kill is to come at any moment
 		switch round % 3 {
 		case 1:
@@ -48,12 +50,14 @@ func copyThroughKills(t *testing.T, from, to *serverProcess) {
 		case 2:
 			from.restart(true)
 		}
+
 		if err := c.cmd.Process.Kill(); err != nil {
 			t.Fatal(err)
 		}
 		c.cmd.Wait() //nolint:errcheck // it was killed
 		t.Logf("killed after %d of %d records", appended(t, to, "mixed"), appended(t, from, "mixed"))
 	}
+
 	to.oncelog("copy", from.url, to.url)
 	expectCopy(t, from, to, "mixed")
 	topic, err := to.client.Topic(t.Context(), "mixed")
@@ -70,6 +74,7 @@ func TestCopyNoticesANewSource(t *testing.T) {
 		from.createTopic("t", 1, openapi.TopicConfig{})
 		appendForms(t, from, "t", 0)
 	}
+
 	create()
 	f := newFront(t, from, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Query().Get("offset") == "0" {
@@ -78,7 +83,9 @@ func TestCopyNoticesANewSource(t *testing.T) {
 		}
 		return false
 	})
-	if said := to.run("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(said, "position-lost") || appended(t, to, "t") > 0 {
+
+	if said := to.run("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(said, "position-lost") ||
+		appended(t, to, "t") > 0 {
 		t.Error(said)
 	}
 }
@@ -142,20 +149,25 @@ func TestCopyGoesOn(t *testing.T) {
 	t.Parallel()
 	from, to := newServerProcess(t), newServerProcess(t)
 	from.createTopic("t", 2, openapi.TopicConfig{})
+
 	for range 2 {
 		appendForms(t, from, "t", 0)
 		to.oncelog("copy", from.url, to.url)
 		expectCopy(t, from, to, "t")
 	}
+
 	topic, err := to.client.Topic(t.Context(), "t")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	half := appended(t, from, "t") / 2
 	appendForms(t, from, "t", 0)
-	if _, err := from.client.CommitPosition(t.Context(), "t", "copy-"+topic.ID, 0, openapi.CommitRequest{NextOffset: half, Rewind: true}); err != nil {
+	if _, err := from.client.CommitPosition(t.Context(), "t", "copy-"+topic.ID, 0,
+		openapi.CommitRequest{NextOffset: half, Rewind: true}); err != nil {
 		t.Fatal(err)
 	}
+
 	to.oncelog("copy", from.url, to.url)
 	expectCopy(t, from, to, "t")
 }
@@ -179,6 +191,7 @@ func TestCopyFromShortAnswers(t *testing.T) {
 	from.createTopic("t", 1, openapi.TopicConfig{})
 	appendForms(t, from, "t", 0)
 	appendForms(t, from, "t", 0)
+
 	c := transfer.Copier{Source: from.client, Target: to.client}
 	run := func() {
 		t.Helper()
@@ -190,6 +203,7 @@ func TestCopyFromShortAnswers(t *testing.T) {
 		}
 		expectCopy(t, from, to, "t")
 	}
+
 	run()
 	topic, err := to.client.Topic(t.Context(), "t")
 	must(t, err)
@@ -205,6 +219,7 @@ func TestCopyTrimmed(t *testing.T) {
 	t.Parallel()
 	from, to := newServerProcess(t), newServerProcess(t)
 	from.createTopic("t", 1, openapi.TopicConfig{})
+
 	var all, want []openapi.StoredRecord
 	grow := func() {
 		t.Helper()
@@ -212,7 +227,9 @@ func TestCopyTrimmed(t *testing.T) {
 		now := storedRecords(t, from, "t", 0)
 		all = append(all, now[len(now)-5:]...)
 	}
+
 	c := transfer.Copier{Source: from.client, Target: to.client}
+
 	// interrupted copies a batch. The source is trimmed when it is the partition's turn, and the
 	// position is not committed.
 	interrupted := func(trim int64) {
@@ -221,6 +238,7 @@ func TestCopyTrimmed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		p := work[0]
 		consumer, err := from.client.Consumer(t.Context(), "t", p.Consumer)
 		if err != nil {
@@ -229,16 +247,19 @@ func TestCopyTrimmed(t *testing.T) {
 		if _, err := from.client.Trim(t.Context(), "t", 0, trim); err != nil {
 			t.Fatal(err)
 		}
+
 		for n := int64(0); n == 0; {
 			if n, err = c.Next(t.Context(), &p); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		at := openapi.CommitRequest{NextOffset: consumer.Partitions[0].NextOffset, Rewind: true}
 		if _, err := from.client.CommitPosition(t.Context(), "t", p.Consumer, 0, at); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	finish := func(trim int64) {
 		t.Helper()
 		if _, err := from.client.Trim(t.Context(), "t", 0, trim); err != nil {
@@ -251,6 +272,7 @@ func TestCopyTrimmed(t *testing.T) {
 			t.Errorf("%d records, not %d:\n%+v", len(got), len(want), got)
 		}
 	}
+
 	grow()
 	interrupted(0)
 	want = all
@@ -277,15 +299,19 @@ func TestCopyBack(t *testing.T) {
 	appendForms(t, old, "t", 1)
 	next.oncelog("copy", old.url, next.url)
 	appendForms(t, next, "t", 1)
+
 	for range 2 {
-		if said := old.run("copy", next.url, old.url).wait(exitFailure); !strings.Contains(said, "oncelog consumers seek t copy-") {
+		if said := old.run("copy", next.url, old.url).wait(exitFailure); !strings.Contains(said,
+			"oncelog consumers seek t copy-") {
 			t.Error(said)
 		}
 	}
+
 	topic, err := old.client.Topic(t.Context(), "t")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	next.oncelog("consumers", "seek", "t", "copy-"+topic.ID, "--partition", "0", "--to", "5")
 	next.oncelog("consumers", "seek", "t", "copy-"+topic.ID, "--partition", "1", "--to", "5")
 	old.oncelog("copy", next.url, old.url)
@@ -301,6 +327,7 @@ func TestCopyOutlastsItsKeys(t *testing.T) {
 	short := int64(1000)
 	from.createTopic("t", 1, openapi.TopicConfig{IdempotencyMs: &short})
 	appendForms(t, from, "t", 0)
+
 	var once sync.Once
 	f := newFront(t, from, func(_ int, w http.ResponseWriter, r *http.Request) (away bool) {
 		if r.Method == http.MethodPut && appended(t, to, "t") > 0 {
@@ -312,6 +339,7 @@ func TestCopyOutlastsItsKeys(t *testing.T) {
 		}
 		return away
 	})
+
 	to.oncelog("copy", f.URL, to.url)
 	expectCopy(t, from, to, "t")
 }
@@ -330,19 +358,23 @@ func TestCopyBySomebodyElse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := c.Next(t.Context(), &work[0]); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := from.client.CommitPosition(t.Context(), "t", work[0].Consumer, 0, openapi.CommitRequest{Rewind: true}); err != nil {
 		t.Fatal(err)
 	}
+
 	to.run("copy", from.url, to.url).wait(exitFailure)
 	expectCopy(t, from, to, "t")
 	root := to.env
 	to.env = []string{tokenVariable + "=" + to.token("--scope", "consume", "--name", "reader")}
-	if said := to.run("copy", from.url, to.url).wait(exitFailure); !strings.HasPrefix(said, "oncelog: this needs the scope produce") {
+	if said := to.run("copy", from.url, to.url).wait(exitFailure); !strings.HasPrefix(said,
+		"oncelog: this needs the scope produce") {
 		t.Error(said)
 	}
+
 	to.env = []string{tokenVariable + "=" + first}
 	to.oncelog("copy", from.url, to.url)
 	expectCopy(t, from, to, "t")
@@ -365,7 +397,9 @@ func appendForms(t *testing.T, g *serverProcess, topic string, partition int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	resp, err := http.Post(fmt.Sprintf("%s/topics/%s/partitions/%d/batches", g.url, topic, partition), "image/png", strings.NewReader("\x89PNG"))
+
+	resp, err := http.Post(fmt.Sprintf("%s/topics/%s/partitions/%d/batches", g.url, topic, partition), "image/png",
+		strings.NewReader("\x89PNG"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -399,6 +433,7 @@ func appended(t *testing.T, g *serverProcess, topic string) (n int64) {
 	if err != nil && !errors.Is(err, producer.CodeUnknownTopic) {
 		t.Fatal(err)
 	}
+
 	return n
 }
 
@@ -409,6 +444,7 @@ func expectCopy(t *testing.T, from, to *serverProcess, topic string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for n := range d.Partitions {
 		want, got := storedRecords(t, from, topic, n), storedRecords(t, to, topic, n)
 		if len(want) != len(got) || len(want) == 0 && n == 0 {

@@ -12,7 +12,8 @@ import (
 // TestCopyResendsNoOtherRecord: the trim shifts the offsets of one topic, and not those of the other.
 func TestCopyResendsNoOtherRecord(t *testing.T) {
 	t.Parallel()
-	h, from, to := newFaultyHandler(t), newServerProcess(t, "--push-allow", "127.0.0.1"), newServerProcess(t, "--push-allow", "127.0.0.1")
+	h, from, to := newFaultyHandler(t), newServerProcess(t, "--push-allow", "127.0.0.1"), newServerProcess(t,
+		"--push-allow", "127.0.0.1")
 	push := openapi.PushRequest{URL: h.URL, DeadLetterTopic: "dead", MaxAttempts: new(1)}
 	from.createTopic("dead", 1, openapi.TopicConfig{})
 	for _, topic := range []string{"shifted", "kept"} {
@@ -29,7 +30,8 @@ func TestCopyResendsNoOtherRecord(t *testing.T) {
 	to.putPush("shifted", "shop", push)
 	to.putPush("kept", "shop", push)
 
-	to.prints(1, "push resend shifted shop --all", "offset 1  gone  the record at this offset is not the dead letter's", "offset 2  gone  the dead letter's offset is beyond", "0 of 3")
+	to.prints(1, "push resend shifted shop --all", "offset 1  gone  the record at this offset is not the dead letter's",
+		"offset 2  gone  the dead letter's offset is beyond", "0 of 3")
 	to.prints(0, "dead-letters list shifted shop", "DIFFERS", "cannot be resent")
 	to.prints(0, "story shifted --partition 0 --offset 1 -o json", `"state":"passed","letter":null`)
 	to.awaitOpen("shifted", 3)
@@ -46,17 +48,21 @@ func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
 	if status := postGitHubHook(t, from.url+"/hooks/hooks", "secret", "1"); status != http.StatusOK {
 		t.Fatal(status)
 	}
+
 	from.oncelog("consumers", "seek", "hooks", "behind", "--to", "earliest")
 	from.oncelog("consumers", "seek", "hooks", "finished", "--to", "latest")
 	from.oncelog("topic", "create", "other", "--label", "two\nlines")
+
 	for _, args := range []string{"produce other", "produce other --name nightly"} {
 		importer := from.run(strings.Fields(args)...)
 		fmt.Fprintln(importer.in, "line")
 		importer.wait(exitOK)
 	}
+
 	from.oncelog("topic", "create", "closed")
 	from.oncelog("topic", "close", "closed")
 	to.createTopic("other", 2, openapi.TopicConfig{})
+
 	copySays := func(want ...string) {
 		t.Helper()
 		said := from.run("copy", from.url, to.url).wait(exitOK)
@@ -64,6 +70,7 @@ func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
 			t.Errorf("copy says:\n%s", said)
 		}
 	}
+
 	copySays(
 		"Left behind:",
 		"closed: the topic is closed, and the copy is open",
@@ -76,10 +83,12 @@ func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
 		"other: the named producer nightly, which would store its whole input again in the copy",
 		"Positions are not copied, and closed dead letters are open again in the copy; oncelog copy --help has the steps.",
 	)
+
 	to.oncelog("consumers", "seek", "hooks", "finished", "--to", "latest")
 	if said := from.run("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "finished") {
 		t.Errorf("copy names a consumer that both servers have:\n%s", said)
 	}
+
 	must(t, to.client.DeleteTopic(t.Context(), "hooks"))
 	from.env = []string{tokenVariable + "=" + from.token("--scope", "consume", "--name", "reader", "--topic-prefix", "hooks")}
 	copySays(
@@ -98,10 +107,15 @@ func TestCopyTakesWhatASourceTook(t *testing.T) {
 	limits := map[string]int64{"small": 1000, "large": 4 << 20}
 	for topic, limit := range limits {
 		from.createTopic(topic, 1, openapi.TopicConfig{MaxBatchBytes: &limit})
-		settings := openapi.SourceSettings{Preset: "token", Header: "X-Pass", IdempotencyKeyFrom: "header:X-Id", KeepHeaders: []string{"x-long"}}
-		if _, err := from.client.PutSource(t.Context(), topic, openapi.SourceRequest{SourceSettings: settings, Secrets: []string{"sesame"}}); err != nil {
+		settings := openapi.SourceSettings{
+			Preset: "token", Header: "X-Pass", IdempotencyKeyFrom: "header:X-Id", KeepHeaders: []string{"x-long"},
+		}
+		if _, err := from.client.PutSource(t.Context(), topic, openapi.SourceRequest{
+			SourceSettings: settings, Secrets: []string{"sesame"},
+		}); err != nil {
 			t.Fatal(err)
 		}
+
 		for id, size := range map[string]int64{"a": 1, "b": min(limit, mostBody)} {
 			r, _ := http.NewRequest("POST", from.url+"/hooks/"+topic, strings.NewReader(strings.Repeat("x", int(size))))
 			r.Header = http.Header{"X-Pass": {"sesame"}, "X-Id": {id}, "X-Long": {strings.Repeat("h", 8000)}}
@@ -111,6 +125,7 @@ func TestCopyTakesWhatASourceTook(t *testing.T) {
 			}
 		}
 	}
+
 	to.oncelog("copy", from.url, to.url)
 	for topic, limit := range limits {
 		expectCopy(t, from, to, topic)

@@ -23,6 +23,7 @@ func TestCommandsOfTheDayAfter(t *testing.T) {
 	g.createTopic("dead", 1, openapi.TopicConfig{})
 	g.prints(0, "source set t --preset standard --secret-file "+fileWith(t, commandSecret))
 	g.prints(0, "push set t shop "+h.URL+" --dead-letter-topic dead --max-attempts 1")
+
 	for _, id := range []string{"evt_0", "evt_1", "evt_2"} {
 		statusOf(t, "POST", g.url+"/hooks/t", id, "text/plain", id)
 	}
@@ -31,12 +32,15 @@ func TestCommandsOfTheDayAfter(t *testing.T) {
 	g.prints(0, "story t evt_1", "dead-letter", "no such customer")
 	g.prints(1, "story t evt_9", "unknown-key")
 	g.prints(1, "story t --idempotency-key evt_1", "unknown-key")
+
 	for _, wrong := range []string{
 		"story t", "story t evt_1 --partition 0 --offset 1", "story t --offset 1", "story t evt_1 --owner anna",
-		"push resend t shop", "push resend t shop --all --partition 0 --offset 0", "dead-letters dismiss t shop", "dead-letters dismiss t shop --partition 0",
+		"push resend t shop", "push resend t shop --all --partition 0 --offset 0", "dead-letters dismiss t shop",
+		"dead-letters dismiss t shop --partition 0",
 	} {
 		g.prints(2, wrong)
 	}
+
 	g.prints(1, "push resend t shop --all", "offset 0  failed", "offset 2  failed", "no such customer", "0 of 3")
 	g.prints(0, "dead-letters dismiss t shop --partition 0 --offset 0 -o json", `{"dismissed":1}`)
 	h.mend()
@@ -79,11 +83,16 @@ func TestLettersOfOneCustomer(t *testing.T) {
 		g.prints(2, "dead-letters dismiss t shop "+wrong)
 		g.prints(2, "push resend t shop "+wrong)
 	}
-	if _, err := g.client.DeadLettersOfKey(t.Context(), "t", "shop", "", producer.Page{}); !errors.Is(err, producer.CodeMalformedRequest) {
+	if _, err := g.client.DeadLettersOfKey(t.Context(), "t", "shop", "", producer.Page{}); !errors.Is(err,
+		producer.CodeMalformedRequest) {
 		t.Errorf("a list with an empty key: %v", err)
 	}
-	for _, body := range []string{`{"key":""}`, `{"key":null}`, `{"key":"","all":true}`, `{"key":"cus_7","all":true}`, `{"key":"cus_7","partition":0,"offset":0}`} {
-		if got := statusOf(t, "POST", g.url+"/topics/t/consumers/shop/dead-letters/dismiss", "", "application/json", body); got != http.StatusBadRequest {
+	for _, body := range []string{
+		`{"key":""}`, `{"key":null}`, `{"key":"","all":true}`, `{"key":"cus_7","all":true}`,
+		`{"key":"cus_7","partition":0,"offset":0}`,
+	} {
+		if got := statusOf(t, "POST", g.url+"/topics/t/consumers/shop/dead-letters/dismiss", "", "application/json",
+			body); got != http.StatusBadRequest {
 			t.Errorf("%s: %d", body, got)
 		}
 	}
@@ -103,6 +112,7 @@ func TestResendLettersOfRelease03(t *testing.T) {
 	if pushed == nil {
 		t.Skip("the port of the fixture's target is taken")
 	}
+
 	g.start()
 	g.env = []string{"ONCELOG_TOKEN=" + f.Tokens["root"]}
 	g.oncelog("push", "resume", "events", "shop")
@@ -110,6 +120,7 @@ func TestResendLettersOfRelease03(t *testing.T) {
 	if out := g.oncelog("push", "resend", "events", "shop", "--all"); strings.Count(out, "accepted") != 2 {
 		t.Fatalf("it printed:\n%s", out)
 	}
+
 	for _, earlier := range f.Push.Earlier {
 		if strings.Contains(earlier.Body, "refused") {
 			f.Push.Resumed = earlier
@@ -128,12 +139,14 @@ func TestResendThroughKills(t *testing.T) {
 	h, g := newFaultyHandler(t), newServerProcess(t, "--push-allow", "127.0.0.1")
 	g.createTopic("t", partitions, openapi.TopicConfig{})
 	g.createTopic("dead", 2, openapi.TopicConfig{})
+
 	for partition := range partitions {
 		g.appendRecords("t", partition, slices.Repeat([]batch.Record{textRecord("event")}, letters/partitions)...)
 	}
 	g.putPush("t", "shop", openapi.PushRequest{URL: h.URL, DeadLetterTopic: "dead", MaxAttempts: new(1)})
 	g.awaitOpen("t", letters)
 	h.mend()
+
 	args := []string{"push", "resend", "t", "shop", "--all", "--url", g.url}
 	for kill := 1; kill <= kills; kill++ {
 		exited := make(chan int, 1)
@@ -144,12 +157,14 @@ func TestResendThroughKills(t *testing.T) {
 			}
 			return nil
 		})
+
 		g.kill()
 		if code := <-exited; code != exitFailure {
 			t.Fatalf("kill %d did not interrupt the command: exit code %d", kill, code)
 		}
 		g.start()
 	}
+
 	g.prints(0, "push resend t shop --all")
 	g.restart(true)
 	g.awaitOpen("t", 0)
@@ -160,7 +175,9 @@ func TestResendThroughKills(t *testing.T) {
 
 func TestKafkaDeadLetters(t *testing.T) {
 	k, h := testCluster(t), newFaultyHandler(t)
-	flags := []string{"--kafka", k.addresses, "--secret-key-file", fileWith(t, rand.Text()+rand.Text()), "--push-allow", "127.0.0.1"}
+	flags := []string{
+		"--kafka", k.addresses, "--secret-key-file", fileWith(t, rand.Text()+rand.Text()), "--push-allow", "127.0.0.1",
+	}
 	a, b := newServerProcess(t, flags...), newServerProcess(t, flags...)
 	topic := "letters-" + rand.Text()
 	dead := topic + "-dead"
@@ -174,7 +191,8 @@ func TestKafkaDeadLetters(t *testing.T) {
 	a.putPush(topic, "shop", openapi.PushRequest{URL: h.URL, DeadLetterTopic: dead, MaxAttempts: new(1)})
 	b.awaitOpen(topic, 4)
 	stored, err := b.client.Records(t.Context(), dead, 0, producer.Read{})
-	if short := fmt.Sprint(stored.Records[1].Headers); err != nil || !strings.Contains(short, "oncelog-omitted true") || strings.Contains(short, "own") {
+	if short := fmt.Sprint(stored.Records[1].Headers); err != nil || !strings.Contains(short, "oncelog-omitted true") ||
+		strings.Contains(short, "own") {
 		t.Fatalf("the large record's letter has %s: %v", short, err)
 	}
 
@@ -198,7 +216,9 @@ func TestKafkaDeadLetters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	letter := openapi.AppendRecord{ValueText: new("two"), Headers: []openapi.Header{{Name: "oncelog-origin", Value: topic + "/0/2"}}}
+	letter := openapi.AppendRecord{
+		ValueText: new("two"), Headers: []openapi.Header{{Name: "oncelog-origin", Value: topic + "/0/2"}},
+	}
 	if _, err := a.client.Transaction(t.Context(), "letter", openapi.TransactionRequest{
 		Appends: []openapi.TransactionAppend{{Topic: dead, Records: []openapi.AppendRecord{letter}}},
 		Commits: []openapi.TransactionCommit{{Topic: topic, Consumer: "worker", NextOffset: 3, Generation: claims[0].Generation}},
@@ -207,7 +227,8 @@ func TestKafkaDeadLetters(t *testing.T) {
 	}
 	eventually(t, func() error {
 		text, err := b.client.Metrics(t.Context())
-		if want := fmt.Sprintf(`oncelog_dead_letters_open{consumer="worker",topic=%q} 1`, topic); err == nil && !bytes.Contains(text, []byte(want)) {
+		if want := fmt.Sprintf(`oncelog_dead_letters_open{consumer="worker",topic=%q} 1`, topic); err == nil &&
+			!bytes.Contains(text, []byte(want)) {
 			err = fmt.Errorf("the metrics lack %s", want)
 		}
 		return err

@@ -25,6 +25,7 @@ func startDemo(t *testing.T, listen, dir string) (cmd *exec.Cmd, url string, out
 		_ = cmd.Process.Kill() // It may have ended already.
 		_ = cmd.Wait()
 	})
+
 	soon(t, startTimeout, "the demo prints its address", func() bool {
 		url = regexp.MustCompile(`http://\S+`).FindString(out.String())
 		return url != ""
@@ -42,6 +43,7 @@ func TestPageOfTheDemo(t *testing.T) {
 	client, err := producer.NewClient(url)
 	must(t, err)
 	defer client.CloseIdleConnections()
+
 	list, err := client.Findings(t.Context())
 	must(t, err)
 	for _, f := range list.Findings {
@@ -49,11 +51,13 @@ func TestPageOfTheDemo(t *testing.T) {
 			t.Errorf("the demo begins with the finding %+v", f)
 		}
 	}
+
 	p := openPage(t, &serverProcess{url: url})
 	p.untilText("#demo", "All traffic and faults are simulated.")
 	for _, event := range []string{"arrived more than once", "now closed", "It is fenced"} {
 		p.untilText(`[aria-label="Recent events"]`, event)
 	}
+
 	p.untilText(`[data-total="fenced"]`, "1")
 	p.click(`#demo [href$="snapshots"]`)
 	p.says("sensors/0 at offset")
@@ -74,11 +78,13 @@ func TestDemo(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	defer client.CloseIdleConnections()
+
 	began := time.Now()
 	passed := watchFailingCustomer(t.Context(), client) // that lasts 40 seconds, and may be over before this test's turn
 	t.Parallel()                                        // it takes two minutes to show everything, while other tests run
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
+
 	select {
 	case at := <-passed:
 		if after := at.Sub(began); after < time.Minute {
@@ -87,6 +93,7 @@ func TestDemo(t *testing.T) {
 	case <-ctx.Done():
 		t.Fatal("no customer passes the failing one")
 	}
+
 	for _, want := range []string{
 		`_batches_duplicate_total [1-9]`, `_batches_held_total [1-9]`, `_batches_fenced_total [1-9]`, `_gaps_\w+_total [1-9]`,
 		`_hook_requests_total{outcome="duplicate"} [1-9]`, `_push_attempts_total{outcome="failed"} [1-9]`,
@@ -103,21 +110,25 @@ func TestDemo(t *testing.T) {
 			time.Sleep(50 * time.Millisecond)
 		}
 	}
+
 	payments, err := client.Partition(ctx, "payments", 0)
 	billing, err2 := client.Consumer(ctx, "orders", "billing")
 	if err != nil || err2 != nil || payments.NextOffset == 0 || billing.Lag == 0 {
 		t.Errorf("%+v, %v, %+v, %v", payments, err, billing, err2)
 	}
+
 	letters, err := client.DeadLetters(ctx, "invoices", "accounting", producer.Page{})
 	if err != nil || letters.Open == 0 || letters.Items[0].Answer == nil {
 		t.Fatalf("%+v, %v", letters, err)
 	}
-	if resent, err := client.Resend(ctx, "invoices", "accounting", 0, letters.Items[0].Offset); err != nil || resent.Result != openapi.ResendAccepted {
+	if resent, err := client.Resend(ctx, "invoices", "accounting", 0, letters.Items[0].Offset); err != nil ||
+		resent.Result != openapi.ResendAccepted {
 		t.Errorf("%+v, %v", resent, err)
 	}
 	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := cmd.Wait(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -142,5 +153,6 @@ func watchFailingCustomer(ctx context.Context, client *producer.Client) <-chan t
 			}
 		}
 	}()
+
 	return passed
 }

@@ -18,6 +18,7 @@ func typedOnTerminal(t *testing.T, line string) *os.File {
 		t.Skipf("there are no terminals here: %v", err)
 	}
 	t.Cleanup(func() { keyboard.Close() })
+
 	number, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)
 	if err == nil {
 		err = unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0)
@@ -25,11 +26,13 @@ func typedOnTerminal(t *testing.T, line string) *os.File {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { terminal.Close() })
+
 	fmt.Fprintln(keyboard, line)
 	return terminal
 }
@@ -38,13 +41,16 @@ func TestEraseAsks(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--auto-create-topics", "1")
 	g.appendTexts("t", "anna")
+
 	for _, c := range []struct {
 		answer, left string
 		code         int
 	}{{"", "anna\n", exitFailure}, {"no", "anna\n", exitFailure}, {"Y", "", exitOK}} {
 		var said bytes.Buffer
-		code := run(t.Context(), []string{"erase", "--contains", "anna", "--url", g.url}, typedOnTerminal(t, c.answer), &said, &said)
-		if left := g.oncelog("consume", "t"); code != c.code || left != c.left || !strings.Contains(said.String(), "Erase 1 record for good? [y/N]") {
+		code := run(t.Context(), []string{"erase", "--contains", "anna", "--url", g.url}, typedOnTerminal(t, c.answer),
+			&said, &said)
+		if left := g.oncelog("consume", "t"); code != c.code || left != c.left ||
+			!strings.Contains(said.String(), "Erase 1 record for good? [y/N]") {
 			t.Errorf("%q: exit code %d, left %q\n%s", c.answer, code, left, &said)
 		}
 	}

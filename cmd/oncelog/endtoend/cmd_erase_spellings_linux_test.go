@@ -47,15 +47,18 @@ func (g *serverProcess) eraseAt(args ...string) string {
 func TestEraseTakesSpellingsAndNothingElse(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--auto-create-topics", "1")
-	g.appendTexts("t", "René", "RENE\u0301.pdf", "Ren&eacute;", `"Ren\u0026#xE9;"`, "name=Ren%E9", "Rene", "Ren&eacute;e", "Ren%E9e")
+	g.appendTexts("t", "René", "RENE\u0301.pdf", "Ren&eacute;", `"Ren\u0026#xE9;"`, "name=Ren%E9", "Rene",
+		"Ren&eacute;e", "Ren%E9e")
 	g.oncelog("topic", "create", "latin")
 	latin := exec.Command("oncelog", "produce", "latin", "--url", g.url)
 	latin.Stdin = strings.NewReader("Dear Ren\xe9,\n")
 	if out, err := latin.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+
 	expectSaid(t, g.eraseAt("--contains", "Ren", "--yes"), "8 records skipped", "0 records match.")
-	expectSaid(t, g.eraseAt("--contains", "Rene", "--partial", "--yes"), "1 record skipped, because an accent", "\n1 record erased")
+	expectSaid(t, g.eraseAt("--contains", "Rene", "--partial", "--yes"), "1 record skipped, because an accent",
+		"\n1 record erased")
 	expectSaid(t, g.eraseAt("--contains", "René", "--yes"), "\n6 records erased")
 	if left := g.oncelog("consume", "t") + g.oncelog("consume", "latin"); left != "Ren&eacute;e\nRen%E9e\n" {
 		t.Errorf("left: %q", left)
@@ -69,7 +72,8 @@ func TestErasePointsOutLanguageSpellings(t *testing.T) {
 	const name, capitals = "-O'Groß $HOME", "-O'GROSS $HOME"
 	g.appendTexts("t", name, name+" or "+capitals, capitals, capitals+"S")
 	g.appendTexts("other", capitals)
-	expectSaid(t, g.eraseAt("--contains="+name, "--topic", "t", "--partial", "--dry-run"), "2 other records contain "+capitals, " --partial")
+	expectSaid(t, g.eraseAt("--contains="+name, "--topic", "t", "--partial", "--dry-run"),
+		"2 other records contain "+capitals, " --partial")
 	said := g.eraseAt("--contains="+name, "--topic", "t", "--yes")
 	expectSaid(t, said, "1 other record contains "+capitals, "2 records erased", "the other records that are counted above")
 	expectSaid(t, runPrinted(t, said, " --yes"), "\n1 record erased")
@@ -89,6 +93,7 @@ func TestEraseCountsOtherPlaces(t *testing.T) {
 	if said := g.eraseAt("--where", where, "--where", "body:/data/object/customer=cus_18", "--dry-run"); strings.Contains(said, "other record") {
 		t.Error(said)
 	}
+
 	said := g.eraseAt("--where", where, "--yes")
 	expectSaid(t, said, "1 other record contains cus_17.", "\n1 record erased")
 	expectSaid(t, runPrinted(t, said, ""), `"id":"cus_17"`, "1 record matches.")
@@ -108,8 +113,10 @@ func TestEraseNamesCopiedTopics(t *testing.T) {
 	if _, err := g.client.CommitPosition(t.Context(), "edited", "copy-editor", 0, openapi.CommitRequest{NextOffset: 1}); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, flag := range []string{"--dry-run", "--yes"} {
-		if said := g.eraseAt("--contains", "anna", flag); strings.Count(said, "copy has read") != 1 || !strings.Contains(said, "copy has read copied,") {
+		if said := g.eraseAt("--contains", "anna", flag); strings.Count(said, "copy has read") != 1 ||
+			!strings.Contains(said, "copy has read copied,") {
 			t.Errorf("%s: %s", flag, said)
 		}
 	}

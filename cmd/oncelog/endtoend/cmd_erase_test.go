@@ -33,7 +33,9 @@ func personal(n int) []byte {
 func customers(from, count int) []byte {
 	var b batch.Builder
 	for n := from; n < from+count; n++ {
-		b.Add(&batch.Record{Key: fmt.Append(nil, "c", n%5), KeyForm: batch.FormText, Value: personal(n), Timestamp: batch.NoTimestamp})
+		b.Add(&batch.Record{
+			Key: fmt.Append(nil, "c", n%5), KeyForm: batch.FormText, Value: personal(n), Timestamp: batch.NoTimestamp,
+		})
 	}
 	return b.Encode().Bytes
 }
@@ -56,6 +58,7 @@ func kept(t *testing.T, dir string, numbers ...int) (found []int) {
 		b, _ := os.ReadFile(name)
 		content = append(content, bytes.TrimRight(b, "\x00")...)
 	}
+
 	for _, n := range numbers {
 		if v := personal(n); bytes.Contains(content, v[:16]) || bytes.Contains(content, v[len(v)-16:]) {
 			found = append(found, n)
@@ -72,9 +75,11 @@ func TestEraseCustomer(t *testing.T) {
 	g.appendCustomers(0, 0, 10)
 	g.appendCustomers(1, 10, 10)
 	g.oncelog("topic", "trim", "t", "--partition", "1", "--before", "3") // record 11 stays on the disk with its batch
+
 	for _, flags := range []string{"", "--offset 1", "--key c1 --offset 1 --partition 0", "--key=", "--partition 0 --offset -1"} {
 		g.run(append([]string{"topic", "erase", "t"}, strings.Fields(flags)...)...).wait(exitUsage)
 	}
+
 	for _, c := range [][2]string{
 		{"--key c1 -o json", `{"erased":3}`},
 		{"--key c1", "0 records erased"},
@@ -85,6 +90,7 @@ func TestEraseCustomer(t *testing.T) {
 			t.Errorf("%s: %s", c[0], said)
 		}
 	}
+
 	g.oncelog("tidy")
 	if found := kept(t, g.data, 0, 1, 2, 6, 9, 11, 12, 16, 17, 18); fmt.Sprint(found) != "[2 18]" {
 		t.Errorf("the data directory has the records %v", found)
@@ -95,6 +101,7 @@ func TestEraseCustomer(t *testing.T) {
 	if said := g.oncelog("verify"); !strings.Contains(said, "4 records erased") || !strings.Contains(said, "11 records") {
 		t.Error(said)
 	}
+
 	g.oncelog("topic", "trim", "t", "--before", "-3")
 	if left := storedRecords(t, g, "t", 0); len(left) != 3 {
 		t.Errorf("a trim that keeps three records has kept %d", len(left))
@@ -108,6 +115,7 @@ func TestPushSkipsHoles(t *testing.T) {
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.appendCustomers(0, 0, 6)
 	g.oncelog("topic", "erase", "t", "--partition", "0", "--offset", "0,5")
+
 	refused, delivered := make(chan bool, 1000), make(chan []byte, 1000)
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if body, _ := io.ReadAll(r.Body); bytes.Equal(body, personal(2)) {
@@ -118,6 +126,7 @@ func TestPushSkipsHoles(t *testing.T) {
 		}
 	}))
 	defer target.Close()
+
 	g.oncelog("push", "set", "t", "c", target.URL, "--secret-file", fileWith(t, commandSecret), "--from", "earliest")
 	eventually(t, func() error {
 		if len(refused) == 0 {
@@ -125,6 +134,7 @@ func TestPushSkipsHoles(t *testing.T) {
 		}
 		return nil
 	})
+
 	g.oncelog("topic", "erase", "t", "--partition", "0", "--offset", "2")
 	eventually(t, func() error {
 		c, err := g.client.Consumer(t.Context(), "t", "c")
@@ -133,6 +143,7 @@ func TestPushSkipsHoles(t *testing.T) {
 		}
 		return err
 	})
+
 	for _, n := range []int{1, 3, 4} {
 		if len(delivered) == 0 || !bytes.Equal(<-delivered, personal(n)) || n == 4 && len(delivered) > 0 {
 			t.Fatalf("the deliveries differ at record %d", n)
@@ -160,13 +171,15 @@ func TestCopyWithHoles(t *testing.T) {
 		_, err = c.Next(t.Context(), &work[0])
 	}
 	if err == nil { // as if it had been killed before the commit
-		_, err = from.client.CommitPosition(t.Context(), "t", work[0].Consumer, 0, openapi.CommitRequest{NextOffset: 10, Rewind: true})
+		_, err = from.client.CommitPosition(t.Context(), "t", work[0].Consumer, 0,
+			openapi.CommitRequest{NextOffset: 10, Rewind: true})
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	from.oncelog("topic", "trim", "t", "--before", "15")
-	if said := to.run("copy", from.url, to.url).wait(exitFailure); !strings.Contains(said, "consumers seek") || len(storedRecords(t, to, "t", 0)) != 15 {
+	if said := to.run("copy", from.url, to.url).wait(exitFailure); !strings.Contains(said, "consumers seek") ||
+		len(storedRecords(t, to, "t", 0)) != 15 {
 		t.Error(said)
 	}
 }
@@ -179,6 +192,7 @@ func TestKillsDuringRounds(t *testing.T) {
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{SegmentBytes: new(int64(2 << 20))})
 	rnd, erased, next := rand.New(rand.NewPCG(39, 0)), map[int]bool{}, 0
+
 	var gone []int
 	took := time.Millisecond
 	for kill := range 12 {
@@ -186,10 +200,12 @@ func TestKillsDuringRounds(t *testing.T) {
 			g.appendCustomers(0, next, 25)
 			next += 25
 		}
+
 		request := openapi.EraseRequest{Offsets: []int64{int64(next - 1), rnd.Int64N(int64(next)), rnd.Int64N(int64(next))}}
 		if _, err := g.client.Erase(t.Context(), "t", 0, request); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, offset := range request.Offsets {
 			erased[int(offset)], gone = true, append(gone, int(offset))
 		}
@@ -202,6 +218,7 @@ func TestKillsDuringRounds(t *testing.T) {
 			took = time.Since(start)
 			continue
 		}
+
 		time.Sleep(time.Duration(rnd.Int64N(int64(took))) / 2)
 		g.kill()
 		<-ended
@@ -210,6 +227,7 @@ func TestKillsDuringRounds(t *testing.T) {
 		if ack := g.appendCustomers(0, next-25, 25); !ack.Duplicate {
 			t.Fatalf("a retry: %+v", ack)
 		}
+
 		count := 0
 		for r, err := range g.client.Read(t.Context(), "t", 0, producer.Read{Limit: 1000}) {
 			if count++; err != nil || erased[int(r.Offset)] || !bytes.Equal(r.Value, personal(int(r.Offset))) {
@@ -220,6 +238,7 @@ func TestKillsDuringRounds(t *testing.T) {
 			t.Fatalf("after kill %d, there are %d records, not %d", kill, count, next-len(erased))
 		}
 	}
+
 	backups := t.TempDir()
 	g.oncelog("backup", filepath.Join(backups, "new.db"))
 	g.oncelog("tidy")
@@ -236,20 +255,24 @@ func TestReleasesArePacked(t *testing.T) {
 	if len(archives) < 2 {
 		t.Fatalf("fixtures: %v", archives)
 	}
+
 	for _, archive := range archives {
 		t.Run(filepath.Base(filepath.Dir(archive)), func(t *testing.T) {
 			g := openFixture(t, archive, false).server
 			for _, name := range []string{"access.json", "access.json.lock"} { // to serve without tokens
 				os.Remove(filepath.Join(g.data, name))
 			}
+
 			g.start()
 			before := g.everything(true)
 			g.oncelog("tidy")
 			if len(before) == 0 || !bytes.Equal(g.everything(false), before) {
 				t.Error("the records have changed, or there are none")
 			}
+
 			var backup bytes.Buffer
-			if _, err := g.client.Backup(t.Context(), &backup, nil); err != nil || !bytes.Contains(backup.Bytes(), []byte("P\x28\xb5\x2f\xfd")) {
+			if _, err := g.client.Backup(t.Context(), &backup, nil); err != nil ||
+				!bytes.Contains(backup.Bytes(), []byte("P\x28\xb5\x2f\xfd")) {
 				t.Errorf("a backup has no pack: %v", err)
 			}
 			g.oncelog("verify")
@@ -278,5 +301,6 @@ func (g *serverProcess) everything(roll bool) (all []byte) {
 	if err != nil {
 		g.tb.Fatal(err)
 	}
+
 	return all
 }

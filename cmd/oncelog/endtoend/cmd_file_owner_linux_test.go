@@ -22,6 +22,7 @@ func TestRootFollowsNoLinks(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("takes root")
 	}
+
 	const user = 54321
 	for link, args := range map[string][]string{
 		"access.json.lock": {"token", "create", "--scope", "produce", "--data"},
@@ -80,16 +81,19 @@ func TestRestoreFollowsNoLinks(t *testing.T) {
 	if out, err := exec.Command("oncelog", "backup", "--url", g.url, secret).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	must(t, os.Symlink(secret, file))
 	must(t, errors.Join(os.Chown(old, 54321, 54321), os.Chown(data, 54321, 54321)))
 	restore := exec.Command("oncelog", "restore", file, data)
 	if out, err := restore.CombinedOutput(); err == nil {
 		t.Errorf("the server's user got root's file:\n%s", out)
 	}
+
 	must(t, os.Symlink(filepath.Dir(secret), filepath.Join(old, "link")))
 	if out, err := exec.Command("oncelog", "restore", filepath.Join(old, "link", "secret.db"), data).CombinedOutput(); err == nil {
 		t.Errorf("the server's user got root's file by a link to its directory:\n%s", out)
 	}
+
 	must(t, errors.Join(os.Remove(file), os.Rename(secret, file)))
 	if out, err := exec.Command("oncelog", restore.Args[1:]...).CombinedOutput(); err != nil {
 		t.Errorf("without the link: %v\n%s", err, out)
@@ -109,26 +113,36 @@ func TestRootStaysInside(t *testing.T) {
 	if out, err := exec.Command("oncelog", "backup", "--url", g.url, file).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	must(t, errors.Join(os.Mkdir(fresh, 0o700), os.Symlink(store, link)))
-	must(t, errors.Join(os.Chown(home, user, user), os.Chown(fresh, user, user), os.Chown(store, other, other), os.Chown(file, other, other)))
+	must(t,
+		errors.Join(os.Chown(home, user, user), os.Chown(fresh, user, user), os.Chown(store, other, other),
+			os.Chown(file, other, other)))
 	own, shared := filepath.Join(t.TempDir(), "link"), t.TempDir() // root's own link; a directory that the user may write to
 	must(t, errors.Join(os.Symlink(link, own), os.Chown(shared, 0, user), os.Chmod(shared, 0o770)))
 	public := t.TempDir()
 	must(t, errors.Join(os.Chmod(public, 0o777), os.Symlink(store, filepath.Join(shared, "data"))))
 	planted := filepath.Join(t.TempDir(), "link") // in a place like /tmp
-	must(t, errors.Join(os.Chmod(filepath.Dir(planted), os.ModeSticky|0o777), os.Symlink(file, planted), os.Lchown(planted, user, user)))
+	must(t,
+		errors.Join(os.Chmod(filepath.Dir(planted), os.ModeSticky|0o777), os.Symlink(file, planted),
+			os.Lchown(planted, user, user)))
 	tokens := filepath.Join(t.TempDir(), "access.json") // root's own link to a file
-	must(t, errors.Join(os.Symlink(filepath.Join(link, "access.json"), tokens), os.WriteFile(tokens, []byte(`{"version":1,"grants":[]}`), 0o600)))
+	must(t,
+		errors.Join(os.Symlink(filepath.Join(link, "access.json"), tokens),
+			os.WriteFile(tokens, []byte(`{"version":1,"grants":[]}`), 0o600)))
 	near := filepath.Join(home, "near") // a link that stays below the first directory that is not only root's
 	must(t, errors.Join(os.Symlink("../"+filepath.Base(store), near), os.Chmod(filepath.Dir(home), 0o775)))
+
 	for _, args := range [][]string{
 		{"token", "create", "--scope", "admin", "--data", near},
 		{"restore", filepath.Join(near, "oncelog.db"), fresh},
 	} {
-		if out, err := exec.Command("oncelog", args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "give the real path") {
+		if out, err := exec.Command("oncelog", args...).CombinedOutput(); err == nil ||
+			!strings.Contains(string(out), "give the real path") {
 			t.Errorf("%s followed the link:\n%s", args, out)
 		}
 	}
+
 	must(t, os.Chmod(filepath.Dir(home), 0o700))
 	for _, args := range [][]string{
 		{"token", "create", "--scope", "admin", "--access-file", tokens},
@@ -220,6 +234,7 @@ func TestRootResolvesLikeTheSystem(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("takes root")
 	}
+
 	g := newServerProcess(t)
 	script := exec.Command("bash", "-exc", `
 		mkdir -p releases/1 data
@@ -234,6 +249,7 @@ func TestRootResolvesLikeTheSystem(t *testing.T) {
 		done
 		oncelog backup --url $0 ../../data/backup
 		cat ../../data/backup | oncelog restore /dev/stdin new`, g.url)
+
 	script.Dir = t.TempDir()
 	if out, err := script.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
@@ -246,6 +262,7 @@ func TestTokensThatTheServerMayNotRead(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("takes root")
 	}
+
 	const user = 54321
 	g := unstarted(t)
 	must(t, errors.Join(os.Mkdir(g.data, 0o700), os.Chown(g.data, user, user)))
@@ -256,6 +273,7 @@ func TestTokensThatTheServerMayNotRead(t *testing.T) {
 	client, err := producer.NewClient(g.url, producer.WithToken(strings.TrimSpace(string(token))))
 	must(t, err)
 	defer client.CloseIdleConnections()
+
 	for _, owner := range []int{0, user, 0, user} {
 		must(t, os.Chown(file, owner, owner))
 		eventually(t, func() error {
@@ -275,18 +293,22 @@ func TestGroupOfTheTokens(t *testing.T) {
 	const user = 54321
 	dir := t.TempDir()
 	file := filepath.Join(dir, "access.json")
+
 	revoke := func() (string, error) {
 		out, err := exec.Command("oncelog", "token", "revoke", "--name", "a", "--data", dir).CombinedOutput()
 		return string(out), err
 	}
+
 	must(t, os.Chown(dir, user, user))
 	if out, err := exec.Command("oncelog", "token", "create", "--scope", "admin", "--name", "a", "--data", dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	must(t, errors.Join(os.Chown(file, user, 0), os.Chmod(file, 0o644)))
 	if out, err := revoke(); err == nil || !strings.Contains(out, "chmod 600") {
 		t.Errorf("the command does not say what to do: %v\n%s", err, out)
 	}
+
 	must(t, os.Chmod(file, 0o600))
 	if out, err := revoke(); err != nil {
 		t.Errorf("%v\n%s", err, out)

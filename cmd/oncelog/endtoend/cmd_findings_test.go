@@ -20,7 +20,8 @@ func (g *serverProcess) awaitFindings(t *testing.T, code int, words string) stri
 	var out strings.Builder
 	soon(t, startTimeout, "oncelog findings prints "+words, func() bool {
 		out.Reset()
-		return run(t.Context(), []string{"findings", "--url", g.url}, nil, &out, &out) == code && strings.Contains(out.String(), words)
+		return run(t.Context(), []string{"findings", "--url", g.url}, nil, &out, &out) == code &&
+			strings.Contains(out.String(), words)
 	})
 	return out.String()
 }
@@ -50,7 +51,9 @@ func newTargetWithStatus(t *testing.T, first int32) (string, *atomic.Int32) {
 	t.Helper()
 	status := new(atomic.Int32)
 	status.Store(first)
-	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(int(status.Load())) }))
+	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(int(status.Load()))
+	}))
 	t.Cleanup(target.Close)
 	return target.URL, status
 }
@@ -93,7 +96,8 @@ func TestFindingsCommandFailsIfTheServerCouldNotLook(t *testing.T) {
 	}))
 	defer s.Close()
 	var out strings.Builder
-	if code := run(t.Context(), []string{"findings", "--url", s.URL}, nil, &out, &out); code != 1 || !strings.Contains(out.String(), "could not look") {
+	if code := run(t.Context(), []string{"findings", "--url", s.URL}, nil, &out, &out); code != 1 ||
+		!strings.Contains(out.String(), "could not look") {
 		t.Errorf("it exits with %d: %s", code, &out)
 	}
 }
@@ -103,11 +107,13 @@ func TestPortForWebhooksRevealsOnlyWhetherItIsReady(t *testing.T) {
 	hooks := ownAddress(t)
 	g := newServerProcess(t, "--hooks-listen", hooks, "--drain-delay", "10m")
 	defer g.kill()
+
 	for _, path := range []string{"/findings", "/livez", "/readyz/../topics"} {
 		if answer := fetchText("http://" + hooks + path); !strings.HasPrefix(answer, "404 ") {
 			t.Errorf("%s gets %s", path, answer)
 		}
 	}
+
 	answers := func(status string) {
 		t.Helper()
 		awaitAnswer(t, "http://"+hooks+"/readyz", status)
@@ -115,6 +121,7 @@ func TestPortForWebhooksRevealsOnlyWhetherItIsReady(t *testing.T) {
 			t.Errorf("the answer has a body: %s", answer)
 		}
 	}
+
 	answers("200 ")
 	g.signal(os.Interrupt)
 	answers("503 ")

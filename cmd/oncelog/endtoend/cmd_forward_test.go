@@ -28,9 +28,12 @@ func startForward(t *testing.T, g *serverProcess, target string, flags ...string
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, stop := context.WithCancel(context.Background())
 	exited := make(chan int, 1)
-	args := append([]string{"forward", "t", target, "--url", g.url, "--consumer", "c", "--secret-file", fileWith(t, commandSecret)}, flags...)
+	args := append([]string{
+		"forward", "t", target, "--url", g.url, "--consumer", "c", "--secret-file", fileWith(t, commandSecret),
+	}, flags...)
 	go func() { exited <- run(ctx, args, nil, out, out) }()
 	t.Cleanup(func() {
 		defer out.Close()
@@ -39,6 +42,7 @@ func startForward(t *testing.T, g *serverProcess, target string, flags ...string
 			t.Errorf("forward has failed:\n%s", text)
 		}
 	})
+
 	f.says("forwarding t")
 	return f
 }

@@ -17,6 +17,7 @@ func TestConsumeFollows(t *testing.T) {
 	g := newServerProcess(t)
 	g.createTopic("t", 2, openapi.TopicConfig{})
 	follow := g.run("consume", "t", "--follow", "--from", "latest")
+
 	// Its place is "latest" until it has seen a record, so wait for its long poll.
 	g.waitForInFlight(2)
 	for i, crash := range []bool{true, false, true} {
@@ -27,6 +28,7 @@ func TestConsumeFollows(t *testing.T) {
 		follow.expectLine(line)
 		g.restart(crash)
 	}
+
 	lines := strings.Split(strings.TrimSuffix(follow.interrupt(exitOK), "\n"), "\n")
 	for i, line := range lines {
 		if want := [2]string{"; retrying for up to 1m", "the server answers again"}[i%2]; !strings.HasSuffix(line, want) {
@@ -56,6 +58,7 @@ func TestProduceGivesUp(t *testing.T) {
 		}
 		g.thaw()
 	})
+
 	t.Run("refused", func(t *testing.T) {
 		t.Parallel()
 		g := newServerProcess(t)
@@ -67,6 +70,7 @@ func TestProduceGivesUp(t *testing.T) {
 		if err := g.client.DeleteTopic(t.Context(), "t"); err != nil {
 			t.Fatal(err)
 		}
+
 		fmt.Fprint(p.in, "c\nd\ne\n")
 		stderr := p.wait(exitFailure)
 		if !strings.Contains(stderr, "2 records stored") || !strings.Contains(stderr, "3 records were read but not stored") ||
@@ -74,6 +78,7 @@ func TestProduceGivesUp(t *testing.T) {
 			t.Error(stderr)
 		}
 	})
+
 	t.Run("full", func(t *testing.T) {
 		t.Parallel()
 		g := newServerProcess(t, "--max-store-bytes", "2MiB")
@@ -83,7 +88,8 @@ func TestProduceGivesUp(t *testing.T) {
 			fmt.Fprintln(p.in, incompressibleText(n, 1000))
 		}
 		stderr := p.wait(exitFailure)
-		if !strings.Contains(stderr, "not all lines are stored: given up: the space for records is used up") || strings.Contains(stderr, "outcome") {
+		if !strings.Contains(stderr, "not all lines are stored: given up: the space for records is used up") ||
+			strings.Contains(stderr, "outcome") {
 			t.Error(stderr)
 		}
 	})
@@ -101,6 +107,7 @@ func TestProduceInterrupted(t *testing.T) {
 	if err := p.cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
+
 	p.cmd.Wait() //nolint:errcheck // the code says it
 	if code := p.cmd.ProcessState.ExitCode(); code != exitFailure || !strings.Contains(p.stderr.String(), "interrupted") {
 		t.Errorf("code %d, %s", code, &p.stderr)

@@ -54,6 +54,7 @@ func TestAppendEach(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 2, openapi.TopicConfig{})
+
 	send := func(from string, values ...string) (openapi.AppendRecordResponse, error) {
 		r := producer.EachRequest{IdempotencyKeyFrom: from, Partition: new(1)}
 		for _, v := range values {
@@ -61,14 +62,17 @@ func TestAppendEach(t *testing.T) {
 		}
 		return g.client.AppendEach(t.Context(), "t", r)
 	}
+
 	for _, c := range []struct {
 		values          []string
 		stored, leftOut int64
 	}{{nil, 0, 0}, {[]string{`{"id":1}`}, 1, 0}, {[]string{"{\n\"id\":2}", `{"id":1}`}, 1, 1}} {
-		if got, err := send("each:/id", c.values...); err != nil || got.Count != c.stored || *got.Duplicates != c.leftOut || got.Partition != 1 {
+		if got, err := send("each:/id", c.values...); err != nil || got.Count != c.stored ||
+			*got.Duplicates != c.leftOut || got.Partition != 1 {
 			t.Errorf("%q: %+v, %v", c.values, got, err)
 		}
 	}
+
 	for from, value := range map[string]string{"digest": "1", "each:digest": "1\n2"} {
 		if _, err := send(from, value); producer.OutcomeOf(err) != openapi.NotApplied {
 			t.Errorf("%s, %q: %v", from, value, err)
@@ -83,16 +87,20 @@ func TestEachThroughKills(t *testing.T) {
 	const senders, records, kills = 3, 450_000, 4 // enough for two flushes of keys
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	values := make([][]byte, records)
 	for n := range values {
 		values[n] = fmt.Appendf(nil, `{"id":%d}`, n)
 	}
+
 	var all sync.WaitGroup
 	for s := range senders {
 		all.Go(func() {
 			for some := range slices.Chunk(values, 700+300*s) {
 				err := producer.Retry(t.Context(), func() error {
-					_, err := g.client.AppendEach(t.Context(), "t", producer.EachRequest{IdempotencyKeyFrom: "each:/id", Values: some})
+					_, err := g.client.AppendEach(t.Context(), "t", producer.EachRequest{
+						IdempotencyKeyFrom: "each:/id", Values: some,
+					})
 					return err
 				})
 				if err != nil {
@@ -102,14 +110,18 @@ func TestEachThroughKills(t *testing.T) {
 			}
 		})
 	}
+
 	for kill := int64(1); kill <= kills && !t.Failed(); time.Sleep(10 * time.Millisecond) {
 		if p, err := g.client.Partition(t.Context(), "t", 0); err == nil && p.NextOffset >= kill*records/(kills+1) {
 			g.restart(true)
 			kill++
 		}
 	}
+
 	all.Wait()
-	if got, want := strings.Fields(g.oncelog("consume", "t")), values; !slices.EqualFunc(got, want, func(a string, b []byte) bool { return a == string(b) }) {
+	if got, want := strings.Fields(g.oncelog("consume", "t")), values; !slices.EqualFunc(got, want, func(a string, b []byte) bool {
+		return a == string(b)
+	}) {
 		t.Errorf("the topic has %d records, want each of %d once and in order", len(got), len(want))
 	}
 }

@@ -22,6 +22,7 @@ func TestLinesStayAsTheyAre(t *testing.T) {
 	g := newServerProcess(t)
 	random := make([]byte, 100_000)
 	_, _ = rand.Read(random) // never fails
+
 	longest := strings.Repeat("x", defaultLimit)
 	inputs := map[string]string{
 		"carriage-returns": "a\r\nb\r\r\n\r\n",
@@ -34,6 +35,7 @@ func TestLinesStayAsTheyAre(t *testing.T) {
 		"longest":          "short\n" + longest + "\nshort\n",
 		"longest-alone":    longest,
 	}
+
 	for name, input := range inputs {
 		g.createTopic(name, 1, openapi.TopicConfig{})
 		cmd := exec.Command("oncelog", "produce", "--raw", "--url", g.url, name)
@@ -42,6 +44,7 @@ func TestLinesStayAsTheyAre(t *testing.T) {
 			t.Errorf("%s: %v\n%s", name, err, out)
 			continue
 		}
+
 		want := input
 		if !strings.HasSuffix(want, "\n") {
 			want += "\n"

@@ -66,11 +66,13 @@ func TestRestoreWithUnreadableDirectories(t *testing.T) {
 	g := newServerProcess(t)
 	g.stop()
 	g.token("--scope", "admin")
+
 	for target, wantRestored := range map[string]bool{"below": true, ".": false} {
 		unreadable := t.TempDir()
 		if os.Geteuid() == 0 { // Root may read everything, but the command continues as the directory's owner.
 			must(t, os.Chown(unreadable, 54321, 54321))
 		}
+
 		must(t, os.Chmod(unreadable, 0o300))
 		dir := filepath.Join(unreadable, target)
 		out, err := exec.Command("oncelog", "restore", g.data, dir).CombinedOutput()
@@ -78,6 +80,7 @@ func TestRestoreWithUnreadableDirectories(t *testing.T) {
 		if (err == nil) != wantRestored {
 			t.Errorf("restore to %q: %v: %s", target, err, out)
 		}
+
 		for _, name := range []string{"oncelog.db", "access.json"} {
 			if _, exists := checksumsIn(t, dir)[name]; exists != wantRestored {
 				t.Errorf("restore to %q: %s exists: %t, want %t", target, name, exists, wantRestored)
@@ -92,6 +95,7 @@ func checksumsIn(t *testing.T, dir string) map[string]uint32 {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	sums := map[string]uint32{}
 	for _, e := range entries {
 		content, err := os.ReadFile(filepath.Join(dir, e.Name()))
@@ -100,5 +104,6 @@ func checksumsIn(t *testing.T, dir string) map[string]uint32 {
 		}
 		sums[e.Name()] = crc32.ChecksumIEEE(content)
 	}
+
 	return sums
 }

@@ -48,6 +48,7 @@ func serverCommand(ts *testscript.TestScript, neg bool, args []string) {
 	if !ok || neg || len(args) == 0 {
 		ts.Fatalf("usage: server start [flags] | stop | kill")
 	}
+
 	switch args[0] {
 	case "start":
 		first := g.cmd == nil

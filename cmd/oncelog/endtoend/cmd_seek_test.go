@@ -15,6 +15,7 @@ func TestSeekRefusesToDropAWaitingRecord(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.oncelog("topic", "create", "t", "--partitions", "2")
+
 	for partition := range 2 {
 		g.mustPipe("0\n1\n2\n3\n", "produce", "t", "--partition", strconv.Itoa(partition))
 	}
@@ -22,6 +23,7 @@ func TestSeekRefusesToDropAWaitingRecord(t *testing.T) {
 	if err != nil || len(claims) != 2 {
 		t.Fatal(claims, err)
 	}
+
 	for _, c := range claims {
 		progress := []openapi.CommitRequest{{NextOffset: 0, Done: "1-3"}, {NextOffset: 4}}[c.Partition]
 		progress.Generation = &c.Generation
@@ -29,6 +31,7 @@ func TestSeekRefusesToDropAWaitingRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	stands := func(want string) {
 		t.Helper()
 		c, err := g.client.Consumer(t.Context(), "t", "c")
@@ -39,20 +42,25 @@ func TestSeekRefusesToDropAWaitingRecord(t *testing.T) {
 			t.Fatalf("the consumer is at %s, want %s", got, want)
 		}
 	}
+
 	var said string
 	for _, place := range []string{"2999-01-01T00:00:00Z", "-2"} {
 		said = g.run("consumers", "seek", "t", "c", "--to="+place).wait(exitFailure)
 		stands(`0 "1-3", 4`)
 	}
+
 	offers := regexp.MustCompile(`This (.*):\n +oncelog (.*)`).FindAllStringSubmatch(said, -1)
-	if len(offers) != 3 || offers[0][1] != "repeats 3 records" || offers[1][1] != "skips 1 record" || offers[2][1] != "repeats 2 records" {
+	if len(offers) != 3 || offers[0][1] != "repeats 3 records" || offers[1][1] != "skips 1 record" ||
+		offers[2][1] != "repeats 2 records" {
 		t.Fatalf("it said:\n%s", said)
 	}
+
 	for _, offer := range offers[1:] {
 		if said := g.run(strings.Fields(offer[2])...).wait(0); !strings.Contains(said, "the seek "+offer[1]) {
 			t.Errorf("%s says: %s", offer[2], said)
 		}
 	}
+
 	stands(`2 "2-3", 2`)
 	g.prints(0, "story t --partition 0 --offset 0", "skipped")
 	g.prints(0, "story t --partition 0 --offset 1", "handled")

@@ -26,6 +26,7 @@ func TestVerifyMissesNoTopic(t *testing.T) {
 	g.start()
 	defer g.flipTopic("t") // for the check of what is left behind
 	defer g.stop()
+
 	for _, format := range []string{"text", "json"} {
 		v := g.run("verify", "--output", format)
 		if said := v.wait(exitDamaged); said != "oncelog: 1 problem found\n" {
@@ -43,6 +44,7 @@ func (g *serverProcess) flipTopic(name string) {
 		g.tb.Fatal(err)
 	}
 	defer db.Close()
+
 	err = db.Update(func(tx *bbolt.Tx) error {
 		b := tx.Bucket([]byte("topics"))
 		v := bytes.Clone(b.Get([]byte(name)))

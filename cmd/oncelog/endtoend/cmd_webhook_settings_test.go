@@ -14,12 +14,14 @@ func TestPushUpdateKeepsWhatSetDrops(t *testing.T) {
 	in, moved, g := newInbox(t), newInbox(t), newServerProcess(t, "--push-allow", "127.0.0.1")
 	g.oncelog("topic", "create", "t")
 	g.oncelog("topic", "create", "dead")
-	g.oncelog("push", "set", "t", "shop", in.URL, "--secret-file", fileWith(t, commandSecret), "--header-file", fileWith(t, "Authorization: a"),
+	g.oncelog("push", "set", "t", "shop", in.URL, "--secret-file", fileWith(t, commandSecret), "--header-file",
+		fileWith(t, "Authorization: a"),
 		"--dead-letter-topic", "dead", "--filter", "key=a", "--timeout", "5s", "--rate", "100/m")
 	const update = "push update t shop "
 	g.says(exitOK, "push show t shop", `CONCURRENCY +LIMIT +RATE `, ` 1 +1 +100/m `)
 	g.says(exitOK, update+"--concurrency 16 --filter body:/n=1 --header-file "+fileWith(t, "X-Shop: s")+" -o json",
-		`^\{`, `"secretCount":1,"headerNames":\["Authorization","X-Shop"\]`, `"filter":\{"body:/n":\["1"\]\},"timeoutMs":5000`, `"dead".*"concurrency":16.*"rate":1.66`)
+		`^\{`, `"secretCount":1,"headerNames":\["Authorization","X-Shop"\]`,
+		`"filter":\{"body:/n":\["1"\]\},"timeoutMs":5000`, `"dead".*"concurrency":16.*"rate":1.66`)
 	g.says(exitUsage, update, "nothing to change")
 	g.says(exitUsage, update+"--clear rat", "cannot clear")
 	g.says(exitUsage, update+"--rate 1 --clear rate", "not both")
@@ -43,8 +45,10 @@ func TestSourceUpdateKeepsWhatSetDrops(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	set := "source set t --preset hmac --header X-Sig --idempotency-key-from body:/id --secret-file " + fileWith(t, "old")
-	g.says(exitOK, set+" --key-from body:/customer --verify-token hidden --hash sha1", "^oncelog: created topic t\noncelog: give the sender")
-	g.says(exitOK, "source update t --clear hash -o json --secret-file "+fileWith(t, "new\nold"), `"keyFrom":"body:/customer","header":"X-Sig","verifyToken":"hidden","secretCount":2`)
+	g.says(exitOK, set+" --key-from body:/customer --verify-token hidden --hash sha1",
+		"^oncelog: created topic t\noncelog: give the sender")
+	g.says(exitOK, "source update t --clear hash -o json --secret-file "+fileWith(t, "new\nold"),
+		`"keyFrom":"body:/customer","header":"X-Sig","verifyToken":"hidden","secretCount":2`)
 	g.says(exitUsage, "source update t", "nothing to change")
 	g.says(exitUsage, "source update t --clear secret", "cannot clear")
 	g.says(exitOK, set, `^.* had --key-from body:/customer, .*\n.* had --verify-token …, .*\n.* use oncelog source update\n`)
@@ -62,21 +66,27 @@ func TestKeyThatIsNotUTF8IsRefused(t *testing.T) {
 func TestSourceShowNamesThePeriodToRedeliver(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
-	g.oncelog("source", "set", "billing", "--secret-file", fileWith(t, "secret"), "--preset", "hmac", "--header", "Paddle-Signature", "--prefix", "h1=",
-		"--signed", "{timestamp}:{body}", "--timestamp-from", "part:ts", "--verify-token", "hello", "--idempotency-key-from", "body:/event_id")
+	g.oncelog("source", "set", "billing", "--secret-file", fileWith(t, "secret"), "--preset", "hmac", "--header",
+		"Paddle-Signature", "--prefix", "h1=",
+		"--signed", "{timestamp}:{body}", "--timestamp-from", "part:ts", "--verify-token", "hello",
+		"--idempotency-key-from", "body:/event_id")
+
 	for restarts, crash := range []bool{true, false} {
 		stopped := time.Now().Truncate(time.Millisecond)
 		g.restart(crash)
 		var source openapi.Source
-		if err := json.Unmarshal([]byte(g.oncelog("source", "show", "billing", "-o", "json")), &source); err != nil || len(*source.Outages) != restarts+1 {
+		if err := json.Unmarshal([]byte(g.oncelog("source", "show", "billing", "-o", "json")), &source); err != nil ||
+			len(*source.Outages) != restarts+1 {
 			t.Fatalf("%+v, %v", source, err)
 		}
+
 		newest := (*source.Outages)[0]
 		from, _ := time.Parse(time.RFC3339, newest.From)
 		to, _ := time.Parse(time.RFC3339, newest.To)
 		if to.Before(stopped) || !crash && from.Before(stopped) {
 			t.Errorf("stopped at %v, crash: %t: %+v", stopped, crash, newest)
 		}
+
 		shown := g.oncelog("source", "show", "billing")
 		for _, want := range []string{"redeliver", newest.From, newest.To, "{timestamp}:{body}", "part:ts", "hello"} {
 			if !strings.Contains(shown, want) {

@@ -22,14 +22,17 @@ func statusOf(t *testing.T, method, url, id, media, body string) int {
 	if err != nil || noSender != nil {
 		t.Fatal(err, noSender)
 	}
+
 	sender.Sign(req.Header, id, []byte(body), time.Now())
 	if req.Header.Set("Content-Type", media); strings.Contains(url, "/hooks/") {
 		req.Host = "tunnel.example"
 	}
+
 	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	resp.Body.Close()
 	return resp.StatusCode
 }
@@ -53,7 +56,8 @@ func TestTwoCommandsVerifyStoreAndDeliver(t *testing.T) {
 	if out := g.oncelog("source", "find", "payments", "evt_1"); !strings.Contains(out, "payments") {
 		t.Errorf("found: %s", out)
 	}
-	if code := run(t.Context(), []string{"source", "find", "payments", "evt_2", "--url", g.url}, nil, io.Discard, io.Discard); code != 1 {
+	if code := run(t.Context(), []string{"source", "find", "payments", "evt_2", "--url", g.url}, nil, io.Discard,
+		io.Discard); code != 1 {
 		t.Errorf("an unknown event exits with %d", code)
 	}
 
@@ -92,7 +96,8 @@ func TestRestoreNeedsTheKeyAndPausesPushes(t *testing.T) {
 	if got := statusOf(t, "POST", restored.url+"/hooks/t", "1", "text/plain", "one"); got != 200 {
 		t.Errorf("with the key: %d", got)
 	}
-	if p, err := restored.client.Push(t.Context(), "t", "c"); err != nil || !p.Paused || *p.PausedBecause != "restored" || len(p.Attempts) > 0 {
+	if p, err := restored.client.Push(t.Context(), "t", "c"); err != nil || !p.Paused || *p.PausedBecause != "restored" ||
+		len(p.Attempts) > 0 {
 		t.Fatalf("%+v, %v", p, err)
 	}
 	restored.oncelog("push", "resume", "t", "c")
@@ -104,12 +109,16 @@ func TestForwardSendsWhatArrivedMeanwhile(t *testing.T) {
 	in, g := newInbox(t), newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	add := func(media, body string) { statusOf(t, "POST", g.url+"/topics/t/records", "", media, body) }
+
 	forward := func(during func()) string {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		var out, problems bytes.Buffer
 		exited := make(chan int, 1)
-		args := []string{"forward", "t", in.URL, "--url", g.url, "--consumer", "c", "--secret-file", fileWith(t, commandSecret), "--skip-after", "1"}
+		args := []string{
+			"forward", "t", in.URL, "--url", g.url, "--consumer", "c", "--secret-file", fileWith(t, commandSecret),
+			"--skip-after", "1",
+		}
 		go func() { exited <- run(ctx, args, nil, &out, &problems) }()
 		during()
 		if stop(); <-exited != 0 {
@@ -117,6 +126,7 @@ func TestForwardSendsWhatArrivedMeanwhile(t *testing.T) {
 		}
 		return out.String()
 	}
+
 	add("text/plain", "before")
 	forward(func() {
 		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
@@ -127,6 +137,7 @@ func TestForwardSendsWhatArrivedMeanwhile(t *testing.T) {
 		add("application/json", ` {"a": 1} `)
 		in.gets(`application/json  {"a": 1} `)
 	})
+
 	add("text/plain", "bad")
 	add("", "text")
 	out := forward(func() {
@@ -139,6 +150,7 @@ func TestForwardSendsWhatArrivedMeanwhile(t *testing.T) {
 	if !strings.Contains(out, "400 Bad Request") || !strings.Contains(out, "skipped") {
 		t.Errorf("it printed:\n%s", out)
 	}
+
 	if code := run(t.Context(), []string{"forward", "absent", in.URL, "--url", g.url}, nil, io.Discard, io.Discard); code != 1 {
 		t.Errorf("an unknown topic exits with %d", code)
 	}

@@ -107,6 +107,7 @@ func (d *deployment) point(name, address string) *deployment {
 // start waits until the server and its probes answer, and returns a function that kills it.
 func (d *deployment) start() (kill func()) {
 	d.t.Helper()
+
 	// The test listens on loopback only, where the server would not insist on this.
 	if strings.HasPrefix(d.env["ONCELOG_LISTEN"], "0.0.0.0:") && d.token == "" && !slices.Contains(d.args, "--insecure") {
 		d.t.Fatal("a server for other machines needs a token or --insecure")
@@ -116,11 +117,13 @@ func (d *deployment) start() (kill func()) {
 	d.url = "http://" + strings.Replace(address, "127.0.0.1", "localhost", 1)
 	server := d.command(d.args...)
 	must(d.t, server.Start())
+
 	kill = func() {
 		_ = server.Process.Kill() // it may have been killed before
 		_ = server.Wait()
 	}
 	d.t.Cleanup(kill)
+
 	for _, path := range append([]string{"/livez"}, d.probes...) {
 		awaitAnswer(d.t, d.url+path, "200 ")
 	}
@@ -149,7 +152,9 @@ func (d *deployment) takesWebhook(topic, id string) {
 	soon(d.t, startTimeout, "a webhook is accepted", func() bool {
 		return postGitHubHook(d.t, d.url+"/hooks/"+topic, "secret", id) == http.StatusOK
 	})
-	soon(d.t, startTimeout, "the webhook can be read", func() bool { return strings.Contains(client.oncelog("consume", topic), id) })
+	soon(d.t, startTimeout, "the webhook can be read", func() bool {
+		return strings.Contains(client.oncelog("consume", topic), id)
+	})
 }
 
 // fromCompose returns a service of a Compose file.
@@ -163,10 +168,12 @@ func fromCompose(t *testing.T, file, name string) *deployment {
 		}
 		Configs map[string]struct{ Content string }
 	}
+
 	must(t, yaml.Load([]byte(deployFile(t, file)), &compose))
 	d, service := fromImage(t), compose.Services[name]
 	d.args = service.Command
 	maps.Copy(d.env, service.Environment)
+
 	for _, config := range service.Configs {
 		d.mount(config.Target, []byte(compose.Configs[config.Source].Content))
 	}
@@ -179,14 +186,17 @@ func fromKubernetes(t *testing.T, file string, count int) (pods []*deployment) {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip(err)
 	}
+
 	text, _, _ := strings.Cut(deployFile(t, file), "\n---\n")
 	operator := newWalkthrough(t, "")
 	for _, command := range captures(`^#   ((?:oncelog|openssl) .*)`, text) {
 		operator.run(command)
 	}
+
 	type probe struct {
 		HTTPGet struct{ Path string } `yaml:"httpGet"`
 	}
+
 	var workload struct {
 		Spec struct {
 			Template struct {
@@ -204,6 +214,7 @@ func fromKubernetes(t *testing.T, file string, count int) (pods []*deployment) {
 			}
 		}
 	}
+
 	must(t, yaml.Load([]byte(text), &workload))
 	container := workload.Spec.Template.Spec.Containers[0]
 	for range count {
@@ -211,9 +222,11 @@ func fromKubernetes(t *testing.T, file string, count int) (pods []*deployment) {
 		must(t, os.RemoveAll(d.inside("/tmp"))) // the root is read-only
 		d.token = strings.TrimSpace(string(contentOf(t, filepath.Join(operator.dir, "token"))))
 		d.probes = []string{container.Readiness.HTTPGet.Path, container.Liveness.HTTPGet.Path}
+
 		for _, e := range container.Env {
 			d.env[e.Name] = e.Value
 		}
+
 		for _, m := range container.Mounts {
 			if m.Name != "secrets" {
 				must(t, os.MkdirAll(d.inside(m.Path+"/lost+found"), 0o700)) // as on a new volume
@@ -225,6 +238,7 @@ func fromKubernetes(t *testing.T, file string, count int) (pods []*deployment) {
 		}
 		pods = append(pods, d)
 	}
+
 	return pods
 }
 
@@ -266,11 +280,13 @@ func TestDeployedWriterAndStandby(t *testing.T) {
 	service := func(name string) *deployment {
 		return fromCompose(t, "compose-bucket.yaml", name).point("ONCELOG_BUCKET_ENDPOINT", s3.endpoint)
 	}
+
 	step, writer, standby := service("init"), service("oncelog-1"), service("oncelog-2")
 	for _, d := range []*deployment{step, writer, standby} { // the mock's bucket has another name
 		d.env["ONCELOG_BUCKET"] = strings.Replace(d.env["ONCELOG_BUCKET"], "s3://oncelog", mockBucket, 1)
 		d.args = strings.Fields(strings.Replace(strings.Join(d.args, " "), "s3://oncelog", mockBucket, 1))
 	}
+
 	must(t, step.command(step.args...).Run())
 	kill := writer.start()
 	writer.client().oncelog("topic", "create", "payments")
@@ -297,7 +313,8 @@ func TestKafkaDeployedGateways(t *testing.T) {
 		pair[1].takesWebhook(topic, "at-another-gateway")
 
 		path := "/topics/" + topic + "/export.csv"
-		if answer := fetchText(pair[1].url + path + "?ticket=" + pair[0].ticket(path)); !strings.Contains(answer, "200 partition,") {
+		if answer := fetchText(pair[1].url + path + "?ticket=" + pair[0].ticket(path)); !strings.Contains(answer,
+			"200 partition,") {
 			t.Errorf("%s: another gateway's ticket gets %s", topic, answer)
 		}
 		pair[0].client().oncelog("source", "delete", topic)
@@ -307,12 +324,14 @@ func TestKafkaDeployedGateways(t *testing.T) {
 
 func (d *deployment) ticket(path string) string {
 	d.t.Helper()
-	r, err := http.NewRequestWithContext(d.t.Context(), http.MethodPost, d.url+"/tickets", strings.NewReader(`{"path":"`+path+`"}`))
+	r, err := http.NewRequestWithContext(d.t.Context(), http.MethodPost, d.url+"/tickets",
+		strings.NewReader(`{"path":"`+path+`"}`))
 	must(d.t, err)
 	r.Header.Set("Content-Type", "application/json")
 	if d.token != "" {
 		r.Header.Set("Authorization", "Bearer "+d.token)
 	}
+
 	answer, err := http.DefaultClient.Do(r)
 	must(d.t, err)
 	defer answer.Body.Close()
@@ -322,5 +341,6 @@ func (d *deployment) ticket(path string) string {
 	if json.Unmarshal(body, &ticket) != nil || ticket.Ticket == "" {
 		d.t.Fatalf("there is no ticket in %s", body)
 	}
+
 	return ticket.Ticket
 }

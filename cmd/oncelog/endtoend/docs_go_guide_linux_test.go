@@ -52,6 +52,7 @@ func TestGoGuidePrograms(t *testing.T) {
 			g.restart(true)
 			awaitReceipts(min(receipts()+1, int64((round+1)*perRound)))
 		}
+
 		for _, program := range []*exec.Cmd{importer, worker} {
 			_ = program.Process.Kill()
 			if err := program.Wait(); program.ProcessState.Exited() {

@@ -36,9 +36,12 @@ func TestMoveToASecondServer(t *testing.T) {
 
 func TestKafkaMove(t *testing.T) {
 	k, suffix := testCluster(t), "-"+rand.Text()
-	to := newServerProcess(t, "--kafka", k.addresses, "--secret-key-file", fileWith(t, rand.Text()+rand.Text()), "--push-allow", "127.0.0.1")
+	to := newServerProcess(t, "--kafka", k.addresses, "--secret-key-file", fileWith(t, rand.Text()+rand.Text()),
+		"--push-allow", "127.0.0.1")
 	t.Cleanup(func() {
-		for _, topic := range []string{"payments" + suffix, "payments" + suffix + "-failed", "books" + suffix + "-failed", "orders" + suffix} {
+		for _, topic := range []string{
+			"payments" + suffix, "payments" + suffix + "-failed", "books" + suffix + "-failed", "orders" + suffix,
+		} {
 			_ = to.client.DeleteTopic(context.Background(), topic) // a test that fails may not have made it
 		}
 	})
@@ -91,6 +94,7 @@ func (h *ledger) expect(t *testing.T, who string, events []string, repeated stri
 	if got := slices.Sorted(maps.Keys(h.ids)); !slices.Equal(got, slices.Sorted(slices.Values(events))) {
 		t.Errorf("%s has handled %v, want %v", who, got, events)
 	}
+
 	seen := map[string]bool{}
 	for event, ids := range h.ids {
 		want := ids[:1]
@@ -160,6 +164,7 @@ func (m *moving) keepSending() (sent *atomic.Int64, stop func() []string) {
 	var stopped atomic.Bool
 	var running sync.WaitGroup
 	sent = new(atomic.Int64)
+
 	running.Go(func() {
 		for !stopped.Load() {
 			events = append(events, fmt.Sprint("evt_", len(events)))
@@ -168,6 +173,7 @@ func (m *moving) keepSending() (sent *atomic.Int64, stop func() []string) {
 			time.Sleep(20 * time.Millisecond)
 		}
 	})
+
 	stop = func() []string { stopped.Store(true); running.Wait(); return events }
 	m.t.Cleanup(func() { stop() })
 	return sent, stop
@@ -189,7 +195,9 @@ func (m *moving) work(g *serverProcess) {
 					m.giveUp(g, &c.ConsumerClaim, &r)
 				}
 			}
-			_, err = g.client.CommitPosition(ctx, m.topic, m.worker, c.Partition, openapi.CommitRequest{NextOffset: c.NextOffset, Generation: &c.Generation})
+			_, err = g.client.CommitPosition(ctx, m.topic, m.worker, c.Partition, openapi.CommitRequest{
+				NextOffset: c.NextOffset, Generation: &c.Generation,
+			})
 			must(m.t, err)
 		}
 	}
@@ -199,11 +207,14 @@ func (m *moving) work(g *serverProcess) {
 func (m *moving) giveUp(g *serverProcess, c *openapi.ConsumerClaim, r *openapi.StoredRecord) {
 	m.t.Helper()
 	letter := openapi.AppendRecord{Key: r.Key, Value: r.Value, Headers: []openapi.Header{
-		{Name: "oncelog-origin", Value: fmt.Sprintf("%s/%d/%d", m.topic, c.Partition, r.Offset)}, {Name: "oncelog-consumer", Value: m.worker},
+		{Name: "oncelog-origin", Value: fmt.Sprintf("%s/%d/%d", m.topic, c.Partition, r.Offset)},
+		{Name: "oncelog-consumer", Value: m.worker},
 	}}
 	_, err := g.client.Transaction(m.t.Context(), rand.Text(), openapi.TransactionRequest{
 		Appends: []openapi.TransactionAppend{{Topic: m.workerLetters, Records: []openapi.AppendRecord{letter}}},
-		Commits: []openapi.TransactionCommit{{Topic: m.topic, Consumer: m.worker, Partition: int64(c.Partition), NextOffset: r.Offset + 1, Generation: c.Generation}},
+		Commits: []openapi.TransactionCommit{{
+			Topic: m.topic, Consumer: m.worker, Partition: int64(c.Partition), NextOffset: r.Offset + 1, Generation: c.Generation,
+		}},
 	})
 	must(m.t, err)
 }
@@ -239,16 +250,22 @@ func moveServer(t *testing.T, to *serverProcess, suffix string) {
 		t: t, topic: "payments" + suffix, worker: "books" + suffix, workerLetters: "books" + suffix + "-failed",
 		sender: newHookSender(t, "standard"), hookURL: proxy.URL + "/hooks/payments" + suffix, books: newLedger("closed", "late"),
 	}
-	w.real = []string{"http://old:8080", old.url, "http://new:8080", to.url, "https://shop.example/events", receiver.URL, "payments", m.topic, "books", m.worker}
+	w.real = []string{
+		"http://old:8080", old.url, "http://new:8080", to.url, "https://shop.example/events", receiver.URL, "payments",
+		m.topic, "books", m.worker,
+	}
 	w.save("push-secret", hookSecrets[0])
 	w.save("hook-secret", hookSecrets[0])
 
 	// A gateway has none of these settings for a single topic.
-	old.oncelog("topic", "create", m.topic, "--key-expiry", "240h", "--producer-expiry", "240h", "--require-idempotence", "--segment-bytes", "4096")
+	old.oncelog("topic", "create", m.topic, "--key-expiry", "240h", "--producer-expiry", "240h", "--require-idempotence",
+		"--segment-bytes", "4096")
 	old.createTopic(m.topic+"-failed", 1, openapi.TopicConfig{})
 	old.createTopic(m.workerLetters, 1, openapi.TopicConfig{})
 	old.putSource(m.topic, openapi.SourceSettings{Preset: "standard"})
-	old.putPush(m.topic, "shop", openapi.PushRequest{URL: receiver.URL, DeadLetterTopic: m.topic + "-failed", MaxAttempts: new(1)})
+	old.putPush(m.topic, "shop", openapi.PushRequest{
+		URL: receiver.URL, DeadLetterTopic: m.topic + "-failed", MaxAttempts: new(1),
+	})
 	old.oncelog("consumers", "seek", m.topic, m.worker, "--to", "earliest")
 	address.pointAt(old)
 	m.deliver("trimmed")
@@ -280,7 +297,8 @@ func moveServer(t *testing.T, to *serverProcess, suffix string) {
 	w.follow("3. Let the consumers finish")
 	old.restart(true)
 	w.follow("4. Copy the rest")
-	if said := w.run("oncelog copy " + old.url + " " + to.url); strings.Contains(said, " lag ") || strings.Contains(said, " open dead letter") || suffix != "" && !kafkaLacks.MatchString(said) {
+	if said := w.run("oncelog copy " + old.url + " " + to.url); strings.Contains(said, " lag ") ||
+		strings.Contains(said, " open dead letter") || suffix != "" && !kafkaLacks.MatchString(said) {
 		t.Errorf("the last copy says:\n%s", said)
 	}
 	w.follow("5. Start the consumers at the end")
@@ -315,7 +333,8 @@ func relayOutbox(t *testing.T, g *serverProcess, topic string) {
 	query := regexp.MustCompile(`/records\?[^"]*`).FindString(testkit.Pages(t)["move"])
 	g.createTopic(topic, 1, openapi.TopicConfig{})
 	for _, id := range []string{"0", "1", "0", "1", "2"} {
-		answer, err := http.Post(g.url+"/topics/"+topic+query, "application/json", strings.NewReader(`{"id":"`+id+`","customer":"anna"}`))
+		answer, err := http.Post(g.url+"/topics/"+topic+query, "application/json",
+			strings.NewReader(`{"id":"`+id+`","customer":"anna"}`))
 		must(t, err)
 		must(t, answer.Body.Close())
 	}

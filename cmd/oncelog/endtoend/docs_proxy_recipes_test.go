@@ -28,16 +28,19 @@ func needProxy(t *testing.T, name string) {
 	if name != "caddy" {
 		return
 	}
+
 	version := func(text string) []int {
 		v := make([]int, 3)
 		_, _ = fmt.Sscanf(strings.TrimPrefix(text, "v"), "%d.%d.%d", &v[0], &v[1], &v[2]) // zeros are too old
 		return v
 	}
+
 	needed := regexp.MustCompile(`Caddy ([\d.]+) or newer`).FindStringSubmatch(testkit.Pages(t)["proxy"])[1]
 	found, err := exec.Command(name, "version").Output()
 	if err == nil && slices.Compare(version(string(found)), version(needed)) >= 0 {
 		return
 	}
+
 	giveUp := t.Skipf
 	if os.Getenv("ONCELOG_REQUIRE_CADDY") != "" {
 		giveUp = t.Fatalf
@@ -55,6 +58,7 @@ func TestProxyRefusesPathsOutsideThePrefix(t *testing.T) {
 			g := newServerProcess(t)
 			g.createTopic("payments", 1, openapi.TopicConfig{})
 			g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", fileWith(t, "secret"))
+
 			proxy := runProxyRecipe(t, name, 0, "127.0.0.1:8080", g.listen)
 			for path, want := range map[string]int{
 				"/hooks/payments":      http.StatusNotFound,
@@ -65,6 +69,7 @@ func TestProxyRefusesPathsOutsideThePrefix(t *testing.T) {
 					t.Errorf("%s gets %d, want %d", path, status, want)
 				}
 			}
+
 			if got := g.oncelog("consume", "payments"); got != "/log/hooks/payments\n" {
 				t.Errorf("the topic has %q", got)
 			}
@@ -122,7 +127,8 @@ func TestCaddyHoldsARequestDuringATakeover(t *testing.T) {
 
 	sent, answered := make(chan struct{}), make(chan string, 1)
 	markSent := sync.OnceFunc(func() { close(sent) })
-	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { markSent() }})
+	ctx := httptrace.WithClientTrace(t.Context(),
+		&httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { markSent() }})
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, proxy+"/topics/events/records", strings.NewReader("held"))
 	must(t, err)
 	go func() {
@@ -155,6 +161,7 @@ func TestNginxLeavesADeadServerAlone(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}))
 	defer dead.Close()
+
 	g, address := newServerProcess(t), dead.Listener.Addr().String()
 	attemptsWith := func(replacements ...string) int64 {
 		proxy := runProxyRecipe(t, "nginx", 1, append(replacements, "10.0.0.2:8080", g.listen)...)
@@ -168,6 +175,7 @@ func TestNginxLeavesADeadServerAlone(t *testing.T) {
 	if attemptsWith("10.0.0.1:8080", address) == 0 {
 		t.Error("nginx avoids the dead server by itself, so the guide's advice is out of date")
 	}
+
 	advice := regexp.MustCompile("`(server 10.0.0.1:8080 [^`]*)`").FindStringSubmatch(testkit.Pages(t)["proxy"])[1]
 	if n := attemptsWith("server 10.0.0.1:8080 max_fails=0;", strings.Replace(advice, "10.0.0.1:8080", address, 1)); n != 0 {
 		t.Errorf("with %q, nginx has tried the dead server %d times", advice, n)

@@ -24,6 +24,7 @@ func TestREADME(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r := newReader(t)
 	for _, block := range regexp.MustCompile("(?ms)^```(sh|console)\n(.*?)^```$").FindAllStringSubmatch(string(text), -1) {
 		switch commands := block[2]; {
@@ -50,7 +51,10 @@ func TestExamplesInREADME(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, file := range []string{"producer/example/main.go", "openapi/clients/python/example.py", "openapi/clients/typescript/example.ts"} {
+
+	for _, file := range []string{
+		"producer/example/main.go", "openapi/clients/python/example.py", "openapi/clients/typescript/example.ts",
+	} {
 		source, err := os.ReadFile(filepath.Join("../../..", file))
 		if err != nil {
 			t.Fatal(err)
@@ -73,6 +77,7 @@ func TestCurlRetries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var requests atomic.Int32
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		switch requests.Add(1) {
@@ -83,6 +88,7 @@ func TestCurlRetries(t *testing.T) {
 		}
 	}))
 	defer s.Close()
+
 	command := regexp.MustCompile("curl --retry .*").Find(text)
 	newReader(t).run(strings.Replace(string(command), "localhost:8080", s.URL, 1))
 	if n := requests.Load(); n != 3 {

@@ -244,12 +244,14 @@ func workerGets(t *testing.T, g *serverProcess, events ...string) {
 	out, err := worker.StdoutPipe()
 	must(t, err)
 	must(t, worker.Start())
+
 	lines := bufio.NewScanner(out)
 	for _, want := range events {
 		if lines.Scan(); lines.Text() != want {
 			t.Errorf("the worker gets %q, want %q", lines.Text(), want)
 		}
 	}
+
 	must(t, worker.Process.Signal(os.Interrupt)) // it commits, and ends
 	must(t, worker.Wait())
 }
@@ -288,7 +290,8 @@ func TestStepsAfterARestore(t *testing.T) {
 	workerGets(t, old, "2", "3", "4")
 	old.loseMachine()
 
-	if said := w.run("oncelog restore monday.db new-data; cp saved/access.json new-data"); !strings.Contains(said, "erase them again with oncelog erase") {
+	if said := w.run("oncelog restore monday.db new-data; cp saved/access.json new-data"); !strings.Contains(said,
+		"erase them again with oncelog erase") {
 		t.Errorf("restore does not remind of erased records: %s", said)
 	}
 	w.serve([]string{"--data", "new-data"}, "")

@@ -258,6 +258,7 @@ func expectEachKeyOnce(t *testing.T, target *serverProcess, topic string) {
 				count++
 			}
 		}
+
 		return count == *scaleKeys
 	})
 }

@@ -52,6 +52,7 @@ func TestSyslogNG(t *testing.T) {
 			dropped <- struct{}{}
 			panic(http.ErrAbortHandler)
 		}
+
 		w.Header().Set("Connection", "close") // on a reused connection, libcurl would try again without syslog-ng
 		w.WriteHeader(answer.Code)
 		if bytes.Contains(body, []byte(last)) && len(finished) == 0 {
@@ -74,7 +75,8 @@ func TestSyslogNG(t *testing.T) {
 		}
 	}
 	write(slices.Repeat([]string{"a full batch and a half"}, 750)...)
-	wait := startSyslogNG(t, program, dir, strings.NewReplacer("/var/log/app.log", file.Name(), "http://localhost:8080", proxy.URL))
+	wait := startSyslogNG(t, program, dir,
+		strings.NewReplacer("/var/log/app.log", file.Name(), "http://localhost:8080", proxy.URL))
 	for round := 0; round < mostRounds && regrouped.Load() < enough; round++ {
 		wait(dropped)
 		write("the same line", "the same line", fmt.Sprintf(`round %d: "Malmö" \ 🚲`, round))
@@ -93,7 +95,8 @@ func TestSyslogNG(t *testing.T) {
 		got = append(got, value.Message)
 	}
 	if !slices.Equal(got, want) || regrouped.Load() == 0 {
-		t.Errorf("after %d requests with old and new lines, the topic has %d lines, want %d:\n%q", regrouped.Load(), len(got), len(want), got)
+		t.Errorf("after %d requests with old and new lines, the topic has %d lines, want %d:\n%q",
+			regrouped.Load(), len(got), len(want), got)
 	}
 }
 
@@ -105,23 +108,29 @@ func startSyslogNG(t *testing.T, program, dir string, adapt *strings.Replacer) (
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, recipe, _ := strings.Cut(string(page), "```syslog-ng\n")
 	recipe, _, _ = strings.Cut(recipe, "```")
 	if err := os.WriteFile(filepath.Join(dir, "conf"), []byte("@version: 3.38\n"+adapt.Replace(recipe)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), program, "--foreground", "--stderr", "--no-caps", "--cfgfile", filepath.Join(dir, "conf"),
-		"--persist-file", filepath.Join(dir, "persist"), "--pidfile", filepath.Join(dir, "pid"), "--control", filepath.Join(dir, "ctl"))
+
+	cmd := exec.CommandContext(t.Context(), program, "--foreground", "--stderr", "--no-caps", "--cfgfile",
+		filepath.Join(dir, "conf"),
+		"--persist-file", filepath.Join(dir, "persist"), "--pidfile", filepath.Join(dir, "pid"), "--control",
+		filepath.Join(dir, "ctl"))
 	cmd.Env, cmd.Stderr = []string{}, t.Output() // without the variables that name a proxy
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	exited := make(chan struct{})
 	go func() {
 		_ = cmd.Wait()
 		close(exited)
 	}()
 	t.Cleanup(func() { <-exited })
+
 	return func(event <-chan struct{}) {
 		t.Helper()
 		select {

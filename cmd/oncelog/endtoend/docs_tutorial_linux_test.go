@@ -27,7 +27,8 @@ func TestTutorial(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(r.dir, ".curlrc"), []byte("silent\nconnect-to = localhost:8080:"+address+"\n"), 0o600))
 
 	page := testkit.Pages(t)["tutorial"]
-	adapted := strings.NewReplacer("127.0.0.1:8080", address, "/path/to/oncelog", checkout, "go mod tidy", offlineTidy(checkout)).Replace(page)
+	adapted := strings.NewReplacer("127.0.0.1:8080", address, "/path/to/oncelog", checkout, "go mod tidy",
+		offlineTidy(checkout)).Replace(page)
 	var commands []string
 	shown := map[int]string{} // by index in commands
 	for _, m := range codeBlock.FindAllStringSubmatch(adapted, -1) {

@@ -23,13 +23,16 @@ func TestWebhookTutorial(t *testing.T) {
 			t.Skip(err)
 		}
 	}
+
 	r := newReader(t)
 	r.root = t.TempDir()
+
 	// The tutorial must allow its own pushes.
 	r.env = slices.DeleteFunc(r.env, func(v string) bool { return strings.HasPrefix(v, "ONCELOG_PUSH_ALLOW=") })
 	pages := testkit.Pages(t)
 	_, port, _ := strings.Cut(ownAddress(t), ":")
 	shopLog := filepath.Join(r.dir, "shop")
+
 	var printed, shownOfShop string // by the last command, and by the shop so far
 	block := regexp.MustCompile("(?ms)([^\n]*)\n\n```(\\w+)\n(.*?)^```$")
 	for _, m := range block.FindAllStringSubmatch(strings.ReplaceAll(pages["tutorial-webhooks"], "3000", port), -1) {
@@ -55,12 +58,14 @@ func TestWebhookTutorial(t *testing.T) {
 			(&walkthrough{t: t}).compare("the tutorial", text, printed)
 		}
 	}
+
 	if n := strings.Count(shownOfShop, "accepted"); n != 3 {
 		t.Errorf("the shop has accepted %d payments:\n%s", n, shownOfShop)
 	}
 	if got, _ := os.ReadFile(shopLog); !strings.Contains(string(got), "refused evt_2\naccepted evt_2") {
 		t.Errorf("the second customer has waited for the failing one:\n%s", got)
 	}
+
 	for _, m := range shellBlock.FindAllStringSubmatch(pages["dead-letters"], -1) {
 		printed = r.run(m[1])
 	}

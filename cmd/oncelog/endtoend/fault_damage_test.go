@@ -100,13 +100,16 @@ func TestDamagedFile(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("ill", 1, openapi.TopicConfig{})
+
 	for n := range damagedBatches {
 		appendText(t, g, "ill", illValue(n))
 	}
+
 	well := newProbe(t, g, "well", 10)
 	for range 20 {
 		well.must(t)
 	}
+
 	g.stop()
 	for _, d := range damages {
 		t.Run(d.name, func(t *testing.T) {
@@ -117,10 +120,12 @@ func TestDamagedFile(t *testing.T) {
 					t.Errorf("check names batch %d: %v\n%s", n, named, text)
 				}
 			}
+
 			s.start()
 			for n := range damagedBatches {
 				s.readIll(t, n, slices.Contains(d.bad, n))
 			}
+
 			s.streamIll(t, d.bad[0])
 			p := *well
 			p.g = s.serverProcess
@@ -132,6 +137,7 @@ func TestDamagedFile(t *testing.T) {
 			s.stop()
 		})
 	}
+
 	t.Run("truncated", func(t *testing.T) {
 		s := spoiled(t, g, func(file []byte) []byte { return file[:places(file, illExcerpt(5, 12_000))[0]] })
 		if text := checkOf(t, s.data); !strings.Contains(text, "is cut off: it has") {
@@ -168,6 +174,7 @@ func spoiled(t *testing.T, g *serverProcess, spoil func(file []byte) []byte) spo
 			s.kill()
 		}
 	})
+
 	return spoiledServer{s}
 }
 
@@ -202,7 +209,9 @@ func (s spoiledServer) readIll(t *testing.T, n int, bad bool) {
 		t.Errorf("batch %d: %v", n, err)
 	case !bad && (len(list.Records) != 1 || *list.Records[0].ValueText != illValue(n)):
 		t.Errorf("what is read at %d is not what was stored", n)
-	case bad && (!ok || e.Code != producer.CodeRecordsDamaged || e.Status != http.StatusInternalServerError || e.Retryable || e.Outcome != openapi.NotApplied):
+	case bad &&
+		(!ok || e.Code != producer.CodeRecordsDamaged || e.Status != http.StatusInternalServerError || e.Retryable ||
+			e.Outcome != openapi.NotApplied):
 		t.Errorf("damaged batch %d: %v, %v", n, list.Records, err)
 	}
 }
@@ -215,16 +224,19 @@ func (s spoiledServer) streamIll(t *testing.T, bad int) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	req.Header.Set("Accept", "application/x-ndjson")
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	text, err := io.ReadAll(resp.Body) // it may be cut off
 	if resp.StatusCode != http.StatusOK {
 		return
 	}
+
 	lines := strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
 	for n, line := range lines[:min(len(lines), bad)] {
 		if !strings.Contains(line, illValue(n)) {
@@ -246,33 +258,41 @@ func TestDamagedHeader(t *testing.T) {
 		ill.must(t)
 		well.must(t)
 	}
+
 	list, err := g.client.Batches(t.Context(), "ill", 0, 4, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	crc, err := strconv.ParseUint(list.Items[0].CRC, 16, 32)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	g.oncelog("backup", filepath.Join(t.TempDir(), "backup.db")) // for which the file is brought up to date
 	g.kill()                                                     // so that the next start has to replay the history
 	s := spoiled(t, g, func(file []byte) []byte { return spoilHeader(t, file, uint32(crc)) })
-	if text := checkOf(t, s.data); !strings.Contains(text, `topic "ill" partition 0 is out of service: its stored data is damaged: event 4: damaged event`) {
+	if text := checkOf(t, s.data); !strings.Contains(text,
+		`topic "ill" partition 0 is out of service: its stored data is damaged: event 4: damaged event`) {
 		t.Errorf("check: %s", text)
 	}
+
 	s.start()
 	if err := s.client.Ready(t.Context()); err != nil {
 		t.Errorf("one damaged partition keeps the server from being ready: %v", err)
 	}
+
 	p, q := *ill, *well
 	p.g, q.g = s.serverProcess, s.serverProcess
 	e, ok := errors.AsType[*producer.Error](p.send(t.Context()))
-	if !ok || e.Code != producer.CodeRecordsDamaged || e.Status != http.StatusInternalServerError || e.Outcome != openapi.NotApplied || !strings.Contains(e.Detail, "out of service") {
+	if !ok || e.Code != producer.CodeRecordsDamaged || e.Status != http.StatusInternalServerError ||
+		e.Outcome != openapi.NotApplied || !strings.Contains(e.Detail, "out of service") {
 		t.Errorf("append to the damaged partition: %v", e)
 	}
 	if list, err := s.client.Records(t.Context(), "ill", 0, producer.Read{Limit: 4}); err != nil || len(list.Records) != 4 {
 		t.Errorf("what is whole of it: %d records, %v", len(list.Records), err)
 	}
+
 	q.whole(t, 0)
 	q.must(t)
 	q.whole(t, 0)

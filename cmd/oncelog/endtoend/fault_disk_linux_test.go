@@ -24,6 +24,7 @@ func TestDiskFaults(t *testing.T) {
 	g, fs := faultyServer(t, "--reorder-wait", "20ms")
 	p := newProbe(t, g, "probe", 1)
 	p.must(t)
+
 	l := startLoad(t, g, 4, 5*time.Second)
 	for _, c := range []struct {
 		name  string
@@ -46,6 +47,7 @@ func TestDiskFaults(t *testing.T) {
 		} else {
 			fs.Inject(c.fault)
 		}
+
 		switch c.want {
 		case producer.CodeStorageFailed:
 			p.refused(t, 50, http.StatusServiceUnavailable, producer.CodeStorageFailed, openapi.Unknown)
@@ -67,12 +69,14 @@ func TestDiskFaults(t *testing.T) {
 			}
 			fs.Inject()
 		}
+
 		p.must(t)
 		p.whole(t, 0)
 		if t.Failed() {
 			t.Fatalf("after: %s", c.name)
 		}
 	}
+
 	l.progress(t, 20)
 	l.end(t)
 }
@@ -96,6 +100,7 @@ func stoppedForGood(t *testing.T, p *probe) {
 	if err := p.g.client.Ready(t.Context()); err == nil {
 		t.Error("a server that takes no writes says that it is ready")
 	}
+
 	p.whole(t, 0)
 	for n := range crashPartitions {
 		if _, err := p.g.client.Records(t.Context(), "t", n, producer.Read{Limit: 10}); err != nil {
@@ -110,10 +115,12 @@ func TestFsyncFailsForGood(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	g, fs := faultyServer(t)
+
 	p := newProbe(t, g, "probe", 1)
 	for range 10 {
 		p.must(t)
 	}
+
 	g.kill()
 	fs.Inject(faultfs.Fault{Kind: faultfs.Sync, Errno: syscall.EIO})
 	for range 2 {
@@ -123,6 +130,7 @@ func TestFsyncFailsForGood(t *testing.T) {
 		p.whole(t, 0)
 		g.kill()
 	}
+
 	fs.Inject()
 	g.start()
 	p.must(t)

@@ -33,10 +33,13 @@ func transformer() {
 	if err != nil {
 		panic(err)
 	}
+
 	c := consumer.Consumer{Topic: "lines", Name: "transformer", Member: os.Args[2], MaxRecords: 40}
 	err = c.Transact(context.Background(), p, func(_ context.Context, tx *producer.Tx, records []producer.Stored) error {
 		for _, r := range records {
-			if err := tx.Send(producer.Record{Topic: "results", Partition: r.Partition, Value: []byte(transform(string(r.Value)))}); err != nil {
+			if err := tx.Send(producer.Record{
+				Topic: "results", Partition: r.Partition, Value: []byte(transform(string(r.Value))),
+			}); err != nil {
 				return err
 			}
 		}
@@ -99,16 +102,19 @@ func sendRealLines(t *testing.T, g *serverProcess, topic string, partitions int,
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p, err := producer.New(g.url)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	results := make([][]string, partitions)
 	for i, line := range strings.Split(string(text), "\n")[:n] {
 		at := i % partitions
 		p.Send(t.Context(), producer.Record{Topic: topic, Partition: &at, Value: []byte(line)})
 		results[at] = append(results[at], transform(line))
 	}
+
 	if err := p.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -28,6 +28,7 @@ func TestStoreIsFull(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	g := newServerProcess(t, "--max-store-bytes", "6MiB", "--retention-interval", "10ms")
+
 	p := newProbe(t, g, "probe", fullProbe)
 	first := int64(0)
 	for range 3 {
@@ -40,6 +41,7 @@ func TestStoreIsFull(t *testing.T) {
 			}
 		})
 	}
+
 	p.whole(t, first)
 	g.restart(true)
 	p.whole(t, first)
@@ -72,6 +74,7 @@ func smallDisk(t *testing.T) string {
 			t.Errorf("unmount: %v", err)
 		}
 	})
+
 	return dir
 }
 
@@ -84,22 +87,26 @@ func TestOutputIsFull(t *testing.T) {
 	if err := os.WriteFile(ballast, make([]byte, 31<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	var lines strings.Builder
 	for n := range 3000 {
 		fmt.Fprintf(&lines, "%0700d\n", n)
 	}
+
 	p, want := g.run("produce", "t"), lines.String()
 	if _, err := p.in.Write([]byte(want)); err != nil {
 		t.Fatal(err)
 	}
+
 	p.wait(exitOK)
 	out, err := os.OpenFile(filepath.Join(dir, "out"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer out.Close()
+
 	consume := func() *exec.Cmd {
 		c := exec.Command("oncelog", "consume", "t", "--consumer", "c", "--url", g.url)
 		c.Stdout = out
@@ -108,12 +115,14 @@ func TestOutputIsFull(t *testing.T) {
 		}
 		return c
 	}
+
 	if c := consume(); c.Wait() == nil {
 		t.Error("the output is not complete, and the command has not said so")
 	}
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
+
 	c := consume()
 	for {
 		at, err := g.client.Consumer(t.Context(), "t", "c")
@@ -125,6 +134,7 @@ func TestOutputIsFull(t *testing.T) {
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
+
 	if err := errors.Join(c.Process.Signal(os.Interrupt), c.Wait()); err != nil {
 		t.Error(err)
 	}
@@ -144,6 +154,7 @@ func TestDiskIsFull(t *testing.T) {
 	if err := os.WriteFile(ballast, make([]byte, 16<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	g := unstarted(t, "--retention-interval", "10ms")
 	g.data = filepath.Join(dir, "data")
 	g.start()
@@ -152,21 +163,25 @@ func TestDiskIsFull(t *testing.T) {
 	_, err := g.client.Claim(t.Context(), "probe", "c", openapi.ClaimRequest{Member: "m", MaxPartitions: new(0)})
 	must(t, err)
 	p.refused(t, 400, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
+
 	for range 500 { // workers leave room for deletions
 		_, _ = g.client.Claim(t.Context(), "probe", "c", openapi.ClaimRequest{Member: "m"})
 	}
 	must(t, g.client.DeleteTopic(t.Context(), "doomed"))
 	p.whole(t, 0)
 	full := p.next
+
 	freedBy(t, p, func() {
 		if err := os.Remove(ballast); err != nil {
 			t.Fatal(err)
 		}
 	})
+
 	p.refused(t, 400, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
 	if p.next < full+10 {
 		t.Errorf("full with %d records, with 16 MiB more with %d", full, p.next)
 	}
+
 	p.whole(t, 0)
 	g.kill()
 	checkData(t, g.data)

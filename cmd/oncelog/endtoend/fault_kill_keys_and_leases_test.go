@@ -27,12 +27,14 @@ func TestSameKeyThroughKills(t *testing.T) {
 	g.createTopic("t", 3, openapi.TopicConfig{})
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: connections}, Timeout: startTimeout}
 	defer client.CloseIdleConnections()
+
 	url := g.url + "/topics/t/records" // a restart writes g.url again
 	send := func(key int) (where openapi.AppendRecordResponse, err error) {
 		req, err := http.NewRequest(http.MethodPost, url, strings.NewReader(fmt.Sprint("order ", key)))
 		if err != nil {
 			return where, err
 		}
+
 		req.Header.Set("Idempotency-Key", fmt.Sprint("order-", key))
 		resp, err := client.Do(req)
 		if err != nil {
@@ -42,8 +44,10 @@ func TestSameKeyThroughKills(t *testing.T) {
 		if resp.StatusCode != http.StatusOK {
 			return where, errors.New(resp.Status)
 		}
+
 		return where, json.NewDecoder(resp.Body).Decode(&where)
 	}
+
 	for key := range keys {
 		var all sync.WaitGroup
 		places := make([]string, connections)
@@ -58,15 +62,18 @@ func TestSameKeyThroughKills(t *testing.T) {
 				})
 			})
 		}
+
 		time.Sleep(time.Duration(rand.IntN(20)) * time.Millisecond) // the kill is to come at any moment
 		g.restart(true)
 		all.Wait()
+
 		for _, at := range places {
 			if at != places[0] {
 				t.Errorf("key %d is stored at %s, and others were told %s", key, places[0], at)
 			}
 		}
 	}
+
 	if n := g.records("t", 3); n != keys {
 		t.Errorf("%d records are stored with %d keys", n, keys)
 	}
@@ -84,9 +91,12 @@ func TestLeaseOfADeadWorker(t *testing.T) {
 	if _, err := g.client.Append(t.Context(), "t", 0, openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: new("x")}}}); err != nil {
 		t.Fatal(err)
 	}
+
 	claim := func(member string) (producer.Claim, time.Time) {
 		t.Helper()
-		got, err := g.client.Claim(t.Context(), "t", "c", openapi.ClaimRequest{Member: member, TTLMs: new(lease.Milliseconds()), WaitMs: new(int64(20_000))})
+		got, err := g.client.Claim(t.Context(), "t", "c", openapi.ClaimRequest{
+			Member: member, TTLMs: new(lease.Milliseconds()), WaitMs: new(int64(20_000)),
+		})
 		if err != nil || len(got) != 1 {
 			t.Fatalf("%s: %+v, %v", member, got, err)
 		}
@@ -96,6 +106,7 @@ func TestLeaseOfADeadWorker(t *testing.T) {
 		}
 		return got[0], until
 	}
+
 	dead, end := claim("dead")
 	g.restart(true)
 	_, until := claim("next")
@@ -104,10 +115,14 @@ func TestLeaseOfADeadWorker(t *testing.T) {
 	if late < 0 {
 		t.Errorf("the lease was taken away %v before its end", -late)
 	}
-	_, err := g.client.CommitPosition(t.Context(), "t", "c", 0, openapi.CommitRequest{NextOffset: 1, Generation: &dead.Generation})
+
+	_, err := g.client.CommitPosition(t.Context(), "t", "c", 0, openapi.CommitRequest{
+		NextOffset: 1, Generation: &dead.Generation,
+	})
 	if !errors.Is(err, producer.CodeConsumerFenced) {
 		t.Errorf("a late commit: %v", err)
 	}
+
 	_, err = g.client.Transaction(t.Context(), "late", openapi.TransactionRequest{
 		Appends: []openapi.TransactionAppend{{Topic: "results", Records: []openapi.AppendRecord{{ValueText: new("X")}}}},
 		Commits: []openapi.TransactionCommit{{Topic: "t", Consumer: "c", NextOffset: 1, Generation: dead.Generation}},

@@ -76,6 +76,7 @@ func TestProducersThroughKills(t *testing.T) {
 	g := unstarted(t, "--reorder-wait", "20ms")
 	g.program = testedBinary(t)
 	g.start()
+
 	proxy := newBadProxy(t, g.listen, 0.3, s)
 	for round := range *faultsRounds {
 		k := newKillStorm(round, s)
@@ -94,10 +95,12 @@ func (k *killStorm) run(t *testing.T, g *serverProcess, proxy *badProxy) {
 		if i%2 == 1 {
 			url = proxy.url
 		}
+
 		p, err := producer.New(url, k.options()...)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		r := rand.New(rand.NewPCG(k.rand.Uint64(), 0))
 		sending.Go(func() {
 			sent[i] = k.send(p, i, r)
@@ -156,6 +159,7 @@ func (k *killStorm) options() []producer.Option {
 	if k.hurried {
 		request, delivery, backoff = 300*time.Millisecond, 600*time.Millisecond, 50*time.Millisecond
 	}
+
 	options := []producer.Option{
 		producer.WithRequestTimeout(request), producer.WithDeliveryTimeout(delivery),
 		producer.WithBackoff(backoff, 100*time.Millisecond), producer.WithLinger(2 * time.Millisecond),
@@ -165,6 +169,7 @@ func (k *killStorm) options() []producer.Option {
 	if r.IntN(2) == 0 {
 		options = append(options, producer.WithCompression())
 	}
+
 	return options
 }
 
@@ -181,6 +186,7 @@ func (k *killStorm) send(p *producer.Producer, i int, r *rand.Rand) []*sentRecor
 			time.Sleep(time.Duration(r.IntN(60)) * time.Millisecond) // spread over the kills
 		}
 	}
+
 	return sent
 }
 
@@ -198,21 +204,27 @@ func (k *killStorm) read(t *testing.T, g *serverProcess) map[string]storedAt {
 	for n := range k.partitions {
 		last := map[int]int{} // by producer: number of its last record, plus 1
 		for offset, end := int64(0), int64(1); offset < end; {
-			list, err := g.client.Records(t.Context(), k.name, n, producer.Read{Offset: strconv.FormatInt(offset, 10), Limit: 10_000})
+			list, err := g.client.Records(t.Context(), k.name, n, producer.Read{
+				Offset: strconv.FormatInt(offset, 10), Limit: 10_000,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			for _, r := range list.Records {
 				var s sentRecord
 				if r.ValueText == nil || r.Offset != offset {
 					t.Fatalf("%s/%d: record %d where %d was to be", k.name, n, r.Offset, offset)
 				}
-				if _, err := fmt.Sscan(*r.ValueText, &s.producer, &s.partition, &s.number); err != nil || s.partition != n || s.value() != *r.ValueText {
+				if _, err := fmt.Sscan(*r.ValueText, &s.producer, &s.partition, &s.number); err != nil ||
+					s.partition != n || s.value() != *r.ValueText {
 					t.Fatalf("%s/%d: nobody has sent record %d, %.40q", k.name, n, r.Offset, *r.ValueText)
 				}
 				if s.number < last[s.producer] {
-					t.Errorf("%s/%d: record %d of producer %d lies at %d, behind its record %d", k.name, n, s.number, s.producer, offset, last[s.producer]-1)
+					t.Errorf("%s/%d: record %d of producer %d lies at %d, behind its record %d",
+						k.name, n, s.number, s.producer, offset, last[s.producer]-1)
 				}
+
 				last[s.producer] = s.number + 1
 				found[*r.ValueText] = storedAt{n, offset}
 				offset++
@@ -220,6 +232,7 @@ func (k *killStorm) read(t *testing.T, g *serverProcess) map[string]storedAt {
 			end = list.HighWatermark
 		}
 	}
+
 	return found
 }
 

@@ -36,6 +36,7 @@ func TestKills(t *testing.T) {
 			}
 		}
 	}
+
 	l.end(t)
 	t.Logf("%d kills", *killRounds)
 }

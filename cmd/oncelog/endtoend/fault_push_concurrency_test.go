@@ -42,9 +42,11 @@ func newBurst(t *testing.T, g *serverProcess, topic, dead string) *burst {
 	receiver := httptest.NewServer(b)
 	t.Cleanup(receiver.Close)
 	t.Cleanup(func() { b.hold(b.events) })
+
 	for first := 0; first < b.events; first += 100 {
 		g.appendRecords(topic, 0, customerRecords(first, 100, burstCustomers, "")...)
 	}
+
 	g.putPush(topic, "shop", openapi.PushRequest{
 		URL: receiver.URL, Concurrency: new(32), DeadLetterTopic: dead, MaxAttempts: new(2), MaxDelayMs: new(int64(1000)),
 		TimeoutMs: new(int64(300_000)), // a request that is held must not count as a failure
@@ -136,10 +138,12 @@ func TestBurstThroughKills(t *testing.T) {
 func TestBurstThroughTakeovers(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	flags := newStoreInMockS3(t).serving("--push-allow", "127.0.0.1", "--secret-key-file", fileWith(t, commandSecret), "--take-over-after", "0s")
+	flags := newStoreInMockS3(t).serving("--push-allow", "127.0.0.1", "--secret-key-file", fileWith(t, commandSecret),
+		"--take-over-after", "0s")
 	writer := newServerProcess(t, flags...)
 	writer.createTopic("t", 1, openapi.TopicConfig{})
 	writer.createTopic("dead", 1, openapi.TopicConfig{})
+
 	b := newBurst(t, writer, "t", "dead")
 	for _, total := range []int{100, 700} {
 		if b.deliver(total); total == 100 {
@@ -155,7 +159,9 @@ func TestBurstThroughTakeovers(t *testing.T) {
 // lease has to run out.
 func TestKafkaBurst(t *testing.T) {
 	k := testCluster(t)
-	flags := []string{"--kafka", k.addresses, "--secret-key-file", fileWith(t, rand.Text()+rand.Text()), "--push-allow", "127.0.0.1"}
+	flags := []string{
+		"--kafka", k.addresses, "--secret-key-file", fileWith(t, rand.Text()+rand.Text()), "--push-allow", "127.0.0.1",
+	}
 	first, topic := newServerProcess(t, flags...), "burst-"+rand.Text()
 	k.topics(first, 1, topic, topic+"-dead")
 	b := newBurst(t, first, topic, topic+"-dead")
@@ -205,7 +211,9 @@ func TestCommandsOfAConcurrentPush(t *testing.T) {
 	defer forwarding.Wait()
 	defer stop()
 	forwarding.Go(func() {
-		run(ctx, []string{"forward", "t", laptop.URL, "--url", g.url, "--consumer", "shop", "--secret-file", secret, "--skip-after", "1"}, nil, io.Discard, io.Discard)
+		run(ctx, []string{
+			"forward", "t", laptop.URL, "--url", g.url, "--consumer", "shop", "--secret-file", secret, "--skip-after", "1",
+		}, nil, io.Discard, io.Discard)
 	})
 	laptop.gets(asText + "bad")
 	laptop.gets(asText + "three")

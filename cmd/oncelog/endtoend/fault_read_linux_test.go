@@ -25,6 +25,7 @@ func TestReadErrorOfTheDisk(t *testing.T) {
 	const batches, bad = 12, 2
 	g, fs := faultyServer(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	for n := range batches {
 		appendText(t, g, "t", illValue(n))
 	}
@@ -35,10 +36,12 @@ func TestReadErrorOfTheDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	at := bytes.LastIndex(file, illExcerpt(bad, 190_000)) // in a page that holds nothing else
 	if at < 0 {
 		t.Fatal("the batch is not in the file")
 	}
+
 	fs.Inject(faultfs.Fault{Kind: faultfs.Read, Path: "data/oncelog.db", From: int64(at), To: int64(at) + 1, Errno: syscall.EIO})
 	g.start()
 	read := func(offset int) error {
@@ -48,6 +51,7 @@ func TestReadErrorOfTheDisk(t *testing.T) {
 		}
 		return err
 	}
+
 	for n := range batches {
 		err := read(n)
 		e, ok := errors.AsType[*producer.Error](err)
@@ -58,10 +62,12 @@ func TestReadErrorOfTheDisk(t *testing.T) {
 			t.Errorf("the batch that the disk does not give: %v", err)
 		}
 	}
+
 	p.must(t)
 	p.whole(t, 0)
 	appendText(t, g, "t", illValue(batches))
 	fs.Inject()
+
 	for n := range batches + 1 {
 		if err := read(n); err != nil {
 			t.Errorf("batch %d when the disk is well: %v", n, err)

@@ -63,7 +63,8 @@ func TestRealInput(t *testing.T) {
 	if read.n != size || !bytes.Equal(want.Sum(nil), got.Sum(nil)) {
 		t.Errorf("sent %d bytes with SHA-256 %x, read back %d with %x", size, want.Sum(nil), read.n, got.Sum(nil))
 	}
-	t.Logf("%d lines, %d bytes, sent in %v through %d kills, read back identical", lines, size, took.Round(time.Millisecond), kills)
+	t.Logf("%d lines, %d bytes, sent in %v through %d kills, read back identical", lines, size,
+		took.Round(time.Millisecond), kills)
 }
 
 type counter struct {
@@ -85,11 +86,13 @@ func concatenateStandardLibrary(t *testing.T, to string, most int64) (lines, siz
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	out, err := os.Create(to)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer out.Close()
+
 	src := filepath.Join(strings.TrimSpace(string(root)), "src")
 	err = filepath.WalkDir(src, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || filepath.Ext(path) != ".go" {
@@ -98,6 +101,7 @@ func concatenateStandardLibrary(t *testing.T, to string, most int64) (lines, siz
 		if lines >= most {
 			return fs.SkipAll
 		}
+
 		text, err := os.ReadFile(path)
 		if err != nil {
 			return err
@@ -105,11 +109,13 @@ func concatenateStandardLibrary(t *testing.T, to string, most int64) (lines, siz
 		if len(text) > 0 && text[len(text)-1] != '\n' {
 			text = append(text, '\n')
 		}
+
 		for line := range bytes.Lines(text) {
 			if len(line) > defaultLimit { // a table in one line
 				return nil
 			}
 		}
+
 		lines += int64(bytes.Count(text, []byte("\n")))
 		size += int64(len(text))
 		_, err = out.Write(text)
@@ -118,6 +124,7 @@ func concatenateStandardLibrary(t *testing.T, to string, most int64) (lines, siz
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return lines, size
 }
 
@@ -128,6 +135,7 @@ func produceFile(t *testing.T, url, path string) error {
 		return err
 	}
 	defer in.Close()
+
 	cmd := exec.Command("oncelog", "produce", "--raw", "--url", url, "source")
 	cmd.Stdin = in
 	out, err := cmd.CombinedOutput()

@@ -59,7 +59,8 @@ func TestRecoveryOfLargeLog(t *testing.T) {
 	}
 	eventually(t, func() error { return g.logs.find("recovered", &recovered) }) // the line is on its way through a pipe
 	if most := segmentBytes / batchBytes; recovered.Headers > most || recovered.Damaged != 0 {
-		t.Errorf("%d headers were replayed, a segment has %d; %d snapshots were damaged", recovered.Headers, most, recovered.Damaged)
+		t.Errorf("%d headers were replayed, a segment has %d; %d snapshots were damaged",
+			recovered.Headers, most, recovered.Damaged)
 	}
 	t.Logf("a log of %d bytes in %d segments, written in %v; after the kill the start replayed %d headers (%d bytes) in %v and was ready after %v",
 		before.Bytes, len(before.Segments), wrote.Round(time.Millisecond), recovered.Headers, recovered.Bytes,
@@ -73,11 +74,13 @@ func fillLog(t *testing.T, g *serverProcess, topic string, workers, batches, siz
 	_, _ = rand.Read(payload) // never fails
 	var b batch.Builder
 	b.Add(&batch.Record{Value: payload, ValueForm: batch.FormBytes, Timestamp: batch.NoTimestamp})
+
 	body := b.Build().Bytes
 	group, ctx := errgroup.WithContext(t.Context())
 	for range workers {
 		group.Go(func() error { return fillFrom(ctx, g.client, topic, batches, body) })
 	}
+
 	if err := group.Wait(); err != nil {
 		t.Fatal(err)
 	}
@@ -88,6 +91,7 @@ func fillFrom(ctx context.Context, client *producer.Client, topic string, batche
 	if err != nil {
 		return err
 	}
+
 	for n := range batches {
 		s := &producer.Sequence{PID: id.PID, Epoch: id.Epoch, BaseSeq: int64(n)}
 		if err := until(ctx, func() error {
@@ -97,5 +101,6 @@ func fillFrom(ctx context.Context, client *producer.Client, topic string, batche
 			return err
 		}
 	}
+
 	return nil
 }

@@ -27,10 +27,12 @@ func TestStopUnderLoad(t *testing.T) {
 	g.createTopic("half", 1, openapi.TopicConfig{})
 	g.createTopic("quiet", 1, openapi.TopicConfig{})
 	l := startLoad(t, g, 4, 5*time.Second)
+
 	var begun []*halfAppend
 	for range halves {
 		begun = append(begun, beginAppend(t, g, "half"))
 	}
+
 	var waiting errgroup.Group
 	for range polls {
 		waiting.Go(func() error {
@@ -41,6 +43,7 @@ func TestStopUnderLoad(t *testing.T) {
 			return err
 		})
 	}
+
 	g.waitForAtLeast(t, "oncelog_http_requests_in_flight", halves+polls)
 	l.progress(t, 20)
 	for range held { // last, for they do not wait for ever
@@ -50,21 +53,25 @@ func TestStopUnderLoad(t *testing.T) {
 		}
 		waiting.Go(func() error { return g.appendAhead(t.Context(), "quiet", id) })
 	}
+
 	eventually(t, func() error { // those of the load aside
 		p, err := g.client.Partition(t.Context(), "quiet", 0)
 		must(t, err)
 		return unless(p.Parked == held, "%d batches are held", p.Parked)
 	})
+
 	g.signal(syscall.SIGTERM)
 	waitUntilClosed(t, g)
 	if err := waiting.Wait(); err != nil {
 		t.Error(err)
 	}
+
 	for i, a := range begun {
 		if status := a.finish(t); status != http.StatusOK {
 			t.Errorf("append %d in flight was answered with %d", i, status)
 		}
 	}
+
 	if code := g.exitCode(); code != exitOK {
 		t.Errorf("exit code %d", code)
 	}
@@ -73,6 +80,7 @@ func TestStopUnderLoad(t *testing.T) {
 	if err != nil || len(list.Records) != halves {
 		t.Errorf("%d of %d appends in flight are stored, %v", len(list.Records), halves, err)
 	}
+
 	l.progress(t, 20)
 	l.end(t)
 	t.Logf("%d appends in flight, %d held batches and %d long polls were answered", halves, held, polls)
@@ -106,10 +114,12 @@ func (g *serverProcess) metric(t *testing.T, name string) (n int) {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	text, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for line := range strings.SplitSeq(string(text), "\n") {
 		if rest, ok := strings.CutPrefix(line, name+" "); ok {
 			if _, err := fmt.Sscan(rest, &n); err != nil {
@@ -118,6 +128,7 @@ func (g *serverProcess) metric(t *testing.T, name string) (n int) {
 			return n
 		}
 	}
+
 	t.Fatalf("there is no metric %s", name)
 	return 0
 }
@@ -131,6 +142,7 @@ func TestPaused(t *testing.T) {
 	g := newServerProcess(t, "--reorder-wait", "20ms")
 	short := pause.Milliseconds() / 2
 	g.createTopic("short", 1, openapi.TopicConfig{ProducerExpiryMs: &short})
+
 	idle := &probe{g: g, topic: "short", size: 1}
 	l := startLoad(t, g, crashWorkers, pause/5)
 	for i := range pauses {
@@ -139,13 +151,16 @@ func TestPaused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		idle.pid = id.PID
 		if _, err := idle.again(t.Context(), 0); err != nil {
 			t.Fatal(err)
 		}
+
 		g.freeze()
 		time.Sleep(pause) // that is how long it stands still
 		g.thaw()
+
 		// The server may have stopped while it gathered a group, which then has the time before the
 		// pause. A new topic takes a group of its own.
 		g.createTopic(fmt.Sprint("after-", i), 1, openapi.TopicConfig{})
@@ -154,6 +169,7 @@ func TestPaused(t *testing.T) {
 			t.Errorf("a producer that was idle for %v, with an expiry of %d ms: %v", pause, short, err)
 		}
 	}
+
 	l.progress(t, 20)
 	l.end(t)
 	if l.h.duplicates == 0 {

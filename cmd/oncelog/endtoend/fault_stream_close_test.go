@@ -38,6 +38,7 @@ func raceStreams(t *testing.T, url string, disturb func(progress func(url string
 	var over atomic.Bool
 	var all sync.WaitGroup
 	defer func() { cancel(); all.Wait(); r.http.CloseIdleConnections() }()
+
 	for range 6 {
 		all.Go(func() {
 			for !over.Load() && ctx.Err() == nil {
@@ -46,12 +47,14 @@ func raceStreams(t *testing.T, url string, disturb func(progress func(url string
 			}
 		})
 	}
+
 	disturb(func(url string) {
 		r.url.Store(&url)
 		for goal := r.ended.Load() + 10; r.ended.Load() < goal && ctx.Err() == nil; {
 			time.Sleep(time.Millisecond)
 		}
 	})
+
 	over.Store(true)
 	all.Wait()
 	t.Logf("%d streams", r.ended.Load())
@@ -63,6 +66,7 @@ func (r *streamRace) ask(path, value string) (status int, body []byte) {
 	if value != "" {
 		method = http.MethodPost
 	}
+
 	for ; r.ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
 		req, _ := http.NewRequestWithContext(r.ctx, method, *r.url.Load()+path, strings.NewReader(value))
 		req.Header.Set("Idempotency-Key", value)
@@ -75,6 +79,7 @@ func (r *streamRace) ask(path, value string) (status int, body []byte) {
 			return resp.StatusCode, body
 		}
 	}
+
 	return 0, []byte("no answer in time")
 }
 
@@ -98,6 +103,7 @@ func (r *streamRace) run(path string) {
 			}
 		})
 	}
+
 	followed := r.follow(path)
 	all.Wait()
 	stored, want := r.follow(path), slices.Concat(acked[:]...)
@@ -158,11 +164,13 @@ func TestMinIOClosingRacesWithTakeovers(t *testing.T) {
 
 func TestStreamPrefixFlag(t *testing.T) {
 	t.Parallel()
-	g := newServerProcess(t, "--stream-prefix", "chat.", "--stream-prefix", "job-=1d2h, kept.=0s", "--stream-prefix", "brief.=1ms", "--retention-interval", "10ms")
+	g := newServerProcess(t, "--stream-prefix", "chat.", "--stream-prefix", "job-=1d2h, kept.=0s", "--stream-prefix",
+		"brief.=1ms", "--retention-interval", "10ms")
 	limits, err := g.client.Limits(t.Context())
 	if got := fmt.Sprint(limits.StreamPrefixes); err != nil || got != "[{chat. 86400000} {job- 93600000} {kept. 0} {brief. 1}]" {
 		t.Errorf("the prefixes are %s, %v", got, err)
 	}
+
 	g.createTopic("brief.1", 1, openapi.TopicConfig{ExpireAfterMs: new(int64(300))})
 	awaitAnswer(t, g.url+"/topics/brief.1", "unknown-topic")
 	for says, flags := range map[string][]string{
@@ -171,6 +179,7 @@ func TestStreamPrefixFlag(t *testing.T) {
 		"a topic's name":    {"chat.*"},
 		"work with --kafka": {"chat.", "--kafka", ownAddress(t)},
 	} {
-		exitsWith(t, exitUsage, says, append([]string{"serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--stream-prefix"}, flags...)...)
+		exitsWith(t, exitUsage, says,
+			append([]string{"serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--stream-prefix"}, flags...)...)
 	}
 }

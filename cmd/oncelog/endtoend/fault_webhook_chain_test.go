@@ -73,11 +73,16 @@ func TestKafkaWebhooksExactlyOnce(t *testing.T) {
 
 func newChain(t *testing.T, first ...*serverProcess) *chain {
 	t.Helper()
-	c := &chain{t: t, first: first, second: newServerProcess(t), rand: mathrand.New(mathrand.NewPCG(seed(t), 0)), sender: newHookSender(t, "stripe")}
+	c := &chain{
+		t: t, first: first, second: newServerProcess(t), rand: mathrand.New(mathrand.NewPCG(seed(t), 0)),
+		sender: newHookSender(t, "stripe"),
+	}
 	c.second.createTopic(chainTopic, chainPartitions, openapi.TopicConfig{})
 	c.second.putSource(chainTopic, openapi.SourceSettings{Preset: "standard", KeyFrom: "header:oncelog-partition"})
 	first[0].putSource(chainTopic, openapi.SourceSettings{Preset: "stripe", KeyFrom: "body:/account"})
-	first[0].putPush(chainTopic, "second", openapi.PushRequest{URL: c.second.url + "/hooks/" + chainTopic, MaxDelayMs: new(int64(1000))})
+	first[0].putPush(chainTopic, "second", openapi.PushRequest{
+		URL: c.second.url + "/hooks/" + chainTopic, MaxDelayMs: new(int64(1000)),
+	})
 	for _, g := range first {
 		eventually(t, func() error { _, err := g.client.Push(t.Context(), chainTopic, "second"); return err })
 	}
@@ -89,14 +94,17 @@ func (c *chain) run() {
 	rounds := 2 * *chainKills
 	each := (*chainEvents-1)/(rounds*chainAccounts) + 1 // of an account in a round, rounded up
 	plans := c.plan(rounds, each)
+
 	hooks := make([]string, len(c.first))
 	for i, g := range c.first {
 		hooks[i] = g.url + "/hooks/" + chainTopic
 	}
+
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	defer cancel()
+
 	size := each * chainAccounts
 	for round := range rounds {
 		for _, events := range plans[round] {
@@ -111,15 +119,18 @@ func (c *chain) run() {
 				c.endLeases()
 			}
 		}
+
 		sending.Wait()
 		c.awaitSecond((round + 1) * size)
 	}
+
 	eventually(c.t, func() error { // until then, a repeat could still be stored
 		if push, err := c.first[0].client.Consumer(ctx, chainTopic, "second"); err != nil || push.Lag > 0 {
 			return fmt.Errorf("the push has not committed everything: %+v, %w", push, err)
 		}
 		return nil
 	})
+
 	c.check(rounds * each)
 	c.t.Logf("%d events arrived once and in order; each end was killed %d times", rounds*size, *chainKills)
 }
@@ -142,6 +153,7 @@ func (c *chain) plan(rounds, each int) [][chainAccounts][]chainEvent {
 			*list = append(*list, chainEvent{fmt.Sprintf("evt_%d_%d", account, s.n), account, s.n})
 		}
 	}
+
 	return plans
 }
 
@@ -193,7 +205,8 @@ func (c *chain) endLeases() {
 		now, err := client.Consumer(c.t.Context(), chainTopic, "second")
 		for _, p := range now.Partitions {
 			if err == nil && p.Holder != nil {
-				_, err = client.CommitPosition(c.t.Context(), chainTopic, "second", p.Partition, openapi.CommitRequest{NextOffset: p.NextOffset, Rewind: true})
+				_, err = client.CommitPosition(c.t.Context(), chainTopic, "second", p.Partition,
+					openapi.CommitRequest{NextOffset: p.NextOffset, Rewind: true})
 			}
 		}
 		return err
@@ -214,7 +227,8 @@ func (c *chain) check(each int) {
 			next[e.Account]++
 		}
 		if !slices.Equal(events, stored[partition]) {
-			c.t.Errorf("partition %s has %d events; the second log has %d of it, or another order", partition, len(stored[partition]), len(events))
+			c.t.Errorf("partition %s has %d events; the second log has %d of it, or another order",
+				partition, len(stored[partition]), len(events))
 		}
 	}
 	if slices.ContainsFunc(next[:], func(n int) bool { return n != each }) {

@@ -58,6 +58,7 @@ func (g *serverProcess) run(args ...string) *client {
 	if c.pipe, err = c.cmd.StdoutPipe(); err != nil {
 		g.tb.Fatal(err)
 	}
+
 	c.out = bufio.NewReader(c.pipe)
 	if err := c.cmd.Start(); err != nil {
 		g.tb.Fatal(err)
@@ -137,6 +138,7 @@ func exitsIn(t *testing.T, env []string, code int, says string, args ...string) 
 	if cmd.ProcessState.ExitCode() != code || !strings.Contains(stderr.String(), says) {
 		t.Fatalf("oncelog %s: %v, want exit code %d and %q\n%s", strings.Join(args, " "), err, code, says, &stderr)
 	}
+
 	if _, message, _ := strings.Cut(stderr.String(), "oncelog: "); code != exitOK {
 		t.Logf("exit code %d: %s", code, message)
 	}

@@ -93,17 +93,20 @@ func newCitizen(t *testing.T, g *serverProcess) *citizen {
 		if err != nil {
 			return err
 		}
+
 		resp, err := client.Do(req)
 		if err != nil {
 			return err
 		}
 		defer resp.Body.Close()
+
 		answer, err := io.ReadAll(resp.Body)
 		if err == nil && resp.StatusCode != http.StatusOK {
 			err = fmt.Errorf("%s: %s", resp.Status, answer)
 		}
 		return err
 	}
+
 	go func() {
 		defer close(c.done)
 		defer client.CloseIdleConnections()
@@ -113,8 +116,10 @@ func newCitizen(t *testing.T, g *serverProcess) *citizen {
 				return
 			case <-time.After(time.Millisecond): // leaves the processors to the crowd
 			}
+
 			start := time.Now()
-			err := errors.Join(ask("POST", crowdTopic+"/batches", "from a good citizen"), ask("GET", crowdTopic+"/records?offset=-1", ""))
+			err := errors.Join(ask("POST", crowdTopic+"/batches", "from a good citizen"),
+				ask("GET", crowdTopic+"/records?offset=-1", ""))
 			c.mu.Lock()
 			c.took = append(c.took, time.Since(start))
 			c.err = errors.Join(c.err, err)
@@ -126,6 +131,7 @@ func newCitizen(t *testing.T, g *serverProcess) *citizen {
 		}
 	}()
 	t.Cleanup(func() { c.finish(t) })
+
 	return c
 }
 
@@ -144,18 +150,22 @@ func (c *citizen) finish(t *testing.T) {
 		return
 	default:
 	}
+
 	close(c.quit)
 	<-c.done
 	if c.err != nil {
 		t.Errorf("a well-behaved client: %v", c.err)
 	}
+
 	slices.Sort(c.took)
 	if len(c.took) == 0 {
 		t.Error("a well-behaved client was not served")
 		return
 	}
+
 	t.Logf("a well-behaved client meanwhile: %d appends and reads, median %v, p99 %v, slowest %v", len(c.took),
-		c.took[len(c.took)/2].Round(time.Microsecond), c.took[len(c.took)*99/100].Round(time.Microsecond), c.took[len(c.took)-1].Round(time.Microsecond))
+		c.took[len(c.took)/2].Round(time.Microsecond), c.took[len(c.took)*99/100].Round(time.Microsecond),
+		c.took[len(c.took)-1].Round(time.Microsecond))
 }
 
 // beforeTimeouts is less than the shortest time after which the server cuts slow clients off even if

@@ -46,6 +46,7 @@ func onEmulators(t *testing.T, test func(t *testing.T, e *emulated)) {
 			if must(t, err); emulator.Host == "" {
 				t.Skip("this needs an emulator: run bash .ci/clouds/run")
 			}
+
 			t.Parallel()
 			name := strings.ToLower(rand.Text())
 			e := &emulated{t: t, url: scheme + "://" + name + "/orders"}
@@ -54,6 +55,7 @@ func onEmulators(t *testing.T, test func(t *testing.T, e *emulated)) {
 			} else {
 				e.exportAsTheGuide("At Azure", e.makeAzureContainer(emulator, name))
 			}
+
 			e.startRelay(emulator)
 			test(t, e)
 		})
@@ -87,7 +89,9 @@ func serviceAccountKey(t *testing.T, status int) string {
 	private, err := rsa.GenerateKey(rand.Reader, 2048)
 	must(t, err)
 	encoded := pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(private)})
-	return fileWith(t, fmt.Sprintf(`{"type":"service_account","client_email":"a@example.test","private_key":%q,"token_uri":%q}`, encoded, tokens.URL))
+	return fileWith(t,
+		fmt.Sprintf(`{"type":"service_account","client_email":"a@example.test","private_key":%q,"token_uri":%q}`,
+			encoded, tokens.URL))
 }
 
 // makeAzureContainer returns the values of the variables.
@@ -101,7 +105,8 @@ func (e *emulated) makeAzureContainer(emulator *url.URL, name string) map[string
 	must(e.t, err)
 	_, err = client.Create(e.t.Context(), nil)
 	must(e.t, err)
-	signed, err := client.GetSASURL(sas.ContainerPermissions{Read: true, Write: true, Delete: true, List: true}, time.Now().Add(time.Hour), nil)
+	signed, err := client.GetSASURL(sas.ContainerPermissions{Read: true, Write: true, Delete: true, List: true},
+		time.Now().Add(time.Hour), nil)
 	must(e.t, err)
 	_, token, _ := strings.Cut(signed, "?")
 	return map[string]string{"AZURE_STORAGE_ACCOUNT": account, "AZURE_STORAGE_SAS_TOKEN": token}
@@ -129,13 +134,15 @@ func (e *emulated) change(r *http.Response) error {
 		// A success needs its proof: the ETag at Azure, and the object's description at Google.
 		r.Body.Close()
 		r.StatusCode, r.Header = http.StatusCreated, http.Header{"Etag": {`"1"`}}
-		r.Body = io.NopCloser(strings.NewReader(fmt.Sprintf(`{"name":%q,"size":"%d"}`, r.Request.URL.Query().Get("name"), r.Request.ContentLength)))
+		r.Body = io.NopCloser(strings.NewReader(fmt.Sprintf(`{"name":%q,"size":"%d"}`, r.Request.URL.Query().Get("name"),
+			r.Request.ContentLength)))
 	case r.StatusCode == http.StatusNotFound && r.Request.URL.Query().Get("alt") == "media":
 		// This is how Google says it. fake-gcs-server's answer cannot be told from that of a proxy.
 		r.Body.Close()
 		r.Body = io.NopCloser(strings.NewReader("No such object: " + r.Request.URL.Path))
 		r.Header = http.Header{"X-Guploader-Uploadid": {rand.Text()}}
 	}
+
 	return nil
 }
 

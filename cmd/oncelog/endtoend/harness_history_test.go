@@ -44,12 +44,14 @@ func (h *history) add(payloads []string, r openapi.AppendResponse) error {
 	} else if !h.forgetful {
 		return fmt.Errorf("%s: the offset was forgotten after no more than five batches", payloads[0])
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.answers++
 	if r.Duplicate {
 		h.duplicates++
 	}
+
 	for i, p := range payloads {
 		h.acked[p] = base + int64(i)
 		h.fresh = append(h.fresh, confirmed{p, base + int64(i)})
@@ -105,10 +107,12 @@ func (w *crashWorker) run(ctx context.Context) error {
 			w.next[partition] += int64(len(payloads))
 			window.Go(func() error { return w.send(partition, baseSeq, payloads) })
 		}
+
 		if err := window.Wait(); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -134,10 +138,13 @@ func (w *crashWorker) send(partition int, baseSeq int64, payloads []string) erro
 	if err != nil {
 		return fmt.Errorf("pid %d partition %d sequence %d: %w", w.pid, partition, baseSeq, err)
 	}
+
 	return w.h.add(payloads, r)
 }
 
-func (w *crashWorker) sendBinary(ctx context.Context, partition int, baseSeq int64, payloads []string) (openapi.AppendResponse, error) {
+func (w *crashWorker) sendBinary(
+	ctx context.Context, partition int, baseSeq int64, payloads []string,
+) (openapi.AppendResponse, error) {
 	var b batch.Builder
 	for _, p := range payloads {
 		b.Add(&batch.Record{Value: []byte(p), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
@@ -146,7 +153,9 @@ func (w *crashWorker) sendBinary(ctx context.Context, partition int, baseSeq int
 	return w.client.AppendBatch(ctx, "t", partition, s, b.Build().Bytes)
 }
 
-func (w *crashWorker) sendJSON(ctx context.Context, partition int, baseSeq int64, payloads []string) (openapi.AppendResponse, error) {
+func (w *crashWorker) sendJSON(
+	ctx context.Context, partition int, baseSeq int64, payloads []string,
+) (openapi.AppendResponse, error) {
 	r := openapi.AppendRequest{PID: &w.pid, Epoch: new(int64), BaseSeq: &baseSeq}
 	for _, p := range payloads {
 		r.Records = append(r.Records, openapi.AppendRecord{ValueText: &p})

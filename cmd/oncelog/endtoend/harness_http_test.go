@@ -92,9 +92,11 @@ func newFront(t *testing.T, g *serverProcess, harm func(n int, w http.ResponseWr
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f := &front{enter: make(chan struct{}, 100)}
 	pass := httputil.NewSingleHostReverseProxy(target)
 	pass.ErrorLog = log.New(io.Discard, "", 0) // clients go when they are interrupted
+
 	f.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/records") {
 			f.mu.Lock()
@@ -112,6 +114,7 @@ func newFront(t *testing.T, g *serverProcess, harm func(n int, w http.ResponseWr
 		pass.ServeHTTP(w, r)
 	}))
 	t.Cleanup(f.Close)
+
 	return f
 }
 
@@ -125,6 +128,7 @@ func (f *front) pauses(t *testing.T, n int) []time.Duration {
 			t.Fatal("the consumer has stopped reading")
 		}
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var d []time.Duration

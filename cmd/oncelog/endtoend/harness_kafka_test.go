@@ -63,6 +63,7 @@ func (k *cluster) topics(g *serverProcess, partitions int, names ...string) {
 			k.t.Fatal(err)
 		}
 	}
+
 	each(func(name string) error {
 		_, err := g.client.CreateTopic(context.Background(), openapi.CreateTopicRequest{Name: name, Partitions: &partitions})
 		return err
@@ -99,6 +100,7 @@ func (k *cluster) stopLeader(topic string, signal syscall.Signal) string {
 	if err != nil {
 		k.t.Fatal(err)
 	}
+
 	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	var process *os.Process
 	if err == nil {
@@ -110,6 +112,7 @@ func (k *cluster) stopLeader(topic string, signal syscall.Signal) string {
 	if err != nil {
 		k.t.Fatal(err)
 	}
+
 	for deadline := time.Now().Add(patience); process.Signal(syscall.Signal(0)) == nil && time.Now().Before(deadline); {
 		time.Sleep(10 * time.Millisecond)
 	}
@@ -122,6 +125,7 @@ func (k *cluster) restart(topic, broker string) {
 	if out, err := exec.Command("bash", "../../../.ci/kafka", "broker", k.dir, broker).CombinedOutput(); err != nil {
 		k.t.Fatalf("%v\n%s", err, out)
 	}
+
 	for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
 		behind := 0
 		for _, p := range k.partitions(topic) {
@@ -144,6 +148,7 @@ func (k *cluster) consume(records int) *logReader {
 		k.t.Fatal(err)
 	}
 	defer c.Close()
+
 	ctx, cancel := context.WithTimeout(k.t.Context(), startTimeout)
 	defer cancel()
 	whole := newLogReader()
@@ -154,6 +159,7 @@ func (k *cluster) consume(records int) *logReader {
 		}
 		got.EachRecord(func(r *kgo.Record) { whole.take(k.t, int(r.Partition), r.Offset, string(r.Value)) })
 	}
+
 	return whole
 }
 

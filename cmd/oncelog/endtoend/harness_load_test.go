@@ -40,6 +40,7 @@ func startWorkers(t *testing.T, g *serverProcess, h *history, workers int, timeo
 	var ctx context.Context
 	ctx, l.stop = context.WithCancel(context.Background())
 	t.Cleanup(l.stop)
+
 	for i := range workers {
 		w, err := newCrashWorker(t, g, l.h, i, timeout)
 		if err != nil {
@@ -158,13 +159,16 @@ func (p *probe) refused(t *testing.T, most, status int, code producer.Code, outc
 func (p *probe) whole(t *testing.T, from int64) {
 	t.Helper()
 	for offset := from; offset < p.next; {
-		list, err := p.g.client.Records(t.Context(), p.topic, 0, producer.Read{Offset: strconv.FormatInt(offset, 10), Limit: 1000, MaxBytes: 1 << 20})
+		list, err := p.g.client.Records(t.Context(), p.topic, 0, producer.Read{
+			Offset: strconv.FormatInt(offset, 10), Limit: 1000, MaxBytes: 1 << 20,
+		})
 		if err != nil {
 			t.Fatalf("read at %d: %v", offset, err)
 		}
 		if list.HighWatermark < p.next || list.HighWatermark > p.next+1 { // one may be in doubt
 			t.Fatalf("%d records, %d were acknowledged", list.HighWatermark, p.next)
 		}
+
 		for _, r := range list.Records {
 			if r.Offset < p.next && (r.Offset != offset || r.ValueText == nil || *r.ValueText != p.value(offset)) {
 				t.Fatalf("the record at %d is not what was stored at %d", r.Offset, offset)
@@ -175,6 +179,7 @@ func (p *probe) whole(t *testing.T, from int64) {
 	if p.next == 0 {
 		return
 	}
+
 	if r, err := p.again(t.Context(), p.next-1); err != nil || !r.Duplicate || r.BaseOffset == nil || *r.BaseOffset != p.next-1 {
 		t.Fatalf("record %d again: %+v, %v", p.next-1, r, err)
 	}

@@ -36,6 +36,7 @@ func (g *serverProcess) memory() (now, most int64) {
 	if err != nil {
 		return 0, 0
 	}
+
 	kib := func(name string) int64 {
 		m := regexp.MustCompile(name + `:\s+(\d+) kB`).FindSubmatch(text)
 		if m == nil {
@@ -44,6 +45,7 @@ func (g *serverProcess) memory() (now, most int64) {
 		n, _ := strconv.ParseInt(string(m[1]), 10, 64)
 		return n << 10
 	}
+
 	return kib("VmRSS"), kib("VmHWM")
 }
 
@@ -65,15 +67,18 @@ func (g *serverProcess) gauge(t testing.TB, name string) float64 {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	resp, err := client.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	text, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for line := range bytes.Lines(text) {
 		if value, ok := strings.CutPrefix(string(line), name+" "); ok {
 			v, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
@@ -83,6 +88,7 @@ func (g *serverProcess) gauge(t testing.TB, name string) float64 {
 			return v
 		}
 	}
+
 	t.Fatalf("there is no metric %s", name)
 	return 0
 }

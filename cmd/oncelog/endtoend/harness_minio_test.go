@@ -38,6 +38,7 @@ func newPrefixAt(t *testing.T, variable string) *prefixInMinIO {
 	if endpoint == "" {
 		t.Skip("this needs a MinIO: run bash .ci/minio")
 	}
+
 	t.Parallel()
 	user, password := os.Getenv("ONCELOG_TEST_MINIO_USER"), os.Getenv("ONCELOG_TEST_MINIO_PASSWORD")
 	client, err := minio.New(strings.TrimPrefix(endpoint, "http://"), &minio.Options{
@@ -46,7 +47,11 @@ func newPrefixAt(t *testing.T, variable string) *prefixInMinIO {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &prefixInMinIO{t: t, client: client, bucket: strings.ToLower(rand.Text()), endpoint: endpoint, credentials: credentialsFile(t, user, password)}
+
+	p := &prefixInMinIO{
+		t: t, client: client, bucket: strings.ToLower(rand.Text()), endpoint: endpoint,
+		credentials: credentialsFile(t, user, password),
+	}
 	p.url = "s3://" + p.bucket + "/orders"
 	if err := client.MakeBucket(t.Context(), p.bucket, minio.MakeBucketOptions{}); err != nil {
 		t.Fatal(err)
@@ -57,7 +62,8 @@ func newPrefixAt(t *testing.T, variable string) *prefixInMinIO {
 func credentialsFile(t *testing.T, user, password string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "credentials")
-	if err := os.WriteFile(file, fmt.Appendf(nil, "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n", user, password), 0o600); err != nil {
+	if err := os.WriteFile(file,
+		fmt.Appendf(nil, "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n", user, password), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return file

@@ -34,7 +34,9 @@ const mockBucket = "s3://logs"
 
 func newMockS3(t *testing.T) *mockS3 {
 	t.Helper()
-	m := &mockS3{t: t, objects: map[string][]byte{}, parts: map[string]map[int][]byte{}, credentials: credentialsFile(t, "first", "secret")}
+	m := &mockS3{
+		t: t, objects: map[string][]byte{}, parts: map[string]map[int][]byte{}, credentials: credentialsFile(t, "first", "secret"),
+	}
 	s := httptest.NewServer(m)
 	t.Cleanup(s.Close)
 	m.endpoint = s.URL
@@ -64,6 +66,7 @@ func (m *mockS3) load(dir string) {
 	m.t.Helper()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	files := os.DirFS(dir)
 	err := fs.WalkDir(files, ".", func(name string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
@@ -87,6 +90,7 @@ func (m *mockS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		return
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	fail := func(status int, code string) {
@@ -99,9 +103,11 @@ func (m *mockS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+
 	name, query := strings.TrimPrefix(r.URL.Path, "/logs/"), r.URL.Query()
 	content, exists := m.objects[name]
 	w.Header().Set("ETag", `"tag"`)
+
 	switch {
 	case query.Has("uploads") && r.Method == http.MethodGet:
 		fmt.Fprint(w, "<ListMultipartUploadsResult/>")
@@ -140,10 +146,12 @@ func (m *mockS3) list(w io.Writer, prefix, after string) {
 		Key  string
 		Size int
 	}
+
 	var result struct {
 		XMLName  xml.Name `xml:"ListBucketResult"`
 		Contents []object
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(m.objects)) {
 		if strings.HasPrefix(name, prefix) && name > after {
 			result.Contents = append(result.Contents, object{name, len(m.objects[name])})

@@ -69,10 +69,12 @@ func openPage(t *testing.T, g *serverProcess) *page {
 	if browser.err != nil {
 		t.Fatal(browser.err)
 	}
+
 	ctx, cancel := context.WithTimeout(browser.ctx, patience)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx, chromedp.WithNewBrowserContext())
 	t.Cleanup(cancel)
+
 	p := &page{tb: t, ctx: ctx, url: g.url}
 	if err := chromedp.Listen(ctx, p.watch); err != nil {
 		t.Fatal(err)
@@ -86,6 +88,7 @@ func openPage(t *testing.T, g *serverProcess) *page {
 			}
 		}
 	})
+
 	p.screen(1440, 900)
 	p.do(chromedp.Navigate(p.url + "/"))
 	return p
@@ -181,6 +184,7 @@ func (p *page) until(expression string) {
 			return false; // what it looks at is not there yet
 		}
 	})()`
+
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		ok, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](script))
 		if ok && err == nil {
@@ -214,7 +218,8 @@ func (p *page) texts(selector string) []string {
 // click waits until an element is visible, scrolls to it, and clicks it with the mouse.
 func (p *page) click(selector string) {
 	p.tb.Helper()
-	eval[chromedp.Void](p, fmt.Sprintf(`window.hit = false; document.addEventListener("click", e => { window.hit ||= !!e.target.closest(%q) }, true)`, selector))
+	eval[chromedp.Void](p,
+		fmt.Sprintf(`window.hit = false; document.addEventListener("click", e => { window.hit ||= !!e.target.closest(%q) }, true)`, selector))
 	for range 10 { // what has just loaded may push the element away from under the mouse
 		p.do(chromedp.Click(chromedp.CSS(selector)))
 		missed, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](`window.hit === false`))
@@ -253,7 +258,8 @@ func (p *page) theme(name string) {
 // zone sets the user's time zone, and loads the page again.
 func (p *page) zone(name string) {
 	p.tb.Helper()
-	if _, err := chromedp.Call(p.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: name}); err != nil {
+	if _, err := chromedp.Call(p.ctx, emulation.SetTimezoneOverride,
+		emulation.SetTimezoneOverrideParams{TimezoneID: name}); err != nil {
 		p.tb.Fatal(err)
 	}
 	p.do(chromedp.Reload())
@@ -322,6 +328,7 @@ func (p *page) accessible(name string) {
 	if found.Rules < 10 {
 		p.tb.Errorf("%s: only %d rules apply, the page is not there", name, found.Rules)
 	}
+
 	for _, fault := range found.Faults {
 		p.tb.Errorf("%s: %s", name, fault)
 	}
@@ -334,6 +341,7 @@ func (p *page) picture(name string) {
 	if dir == "" {
 		return
 	}
+
 	data, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
 	if err != nil {
 		p.tb.Fatal(err)
@@ -377,6 +385,7 @@ func (p *page) looksRight(name string) {
 	if found := p.texts("main img, main b, #verdict img, #verdict b"); len(found) > 0 {
 		p.tb.Errorf("%s: a user's text became markup: %q", name, found)
 	}
+
 	eval[chromedp.Void](p, axe(p.tb.(*testing.T)))
 	for _, width := range []int64{390, 1440} {
 		for _, theme := range []string{"light", "dark"} {

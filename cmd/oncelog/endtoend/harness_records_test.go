@@ -49,6 +49,7 @@ func (g *serverProcess) appendTexts(topic string, texts ...string) {
 	for _, text := range texts {
 		b.Add(&batch.Record{Value: []byte(text), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
 	}
+
 	resp, err := http.Post(g.url+"/topics/"+topic+"/partitions/0/batches", batch.ContentType, bytes.NewReader(b.Encode().Bytes))
 	if err != nil {
 		g.tb.Error(err)

@@ -39,13 +39,16 @@ func newReader(t *testing.T) *reader {
 			t.Skip(err)
 		}
 	}
+
 	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	dir := t.TempDir()
 	shop := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(shop.Close)
+
 	return &reader{t: t, root: root, dir: dir, shop: shop.URL, env: append(os.Environ(),
 		"GOPROXY=off", "GOTOOLCHAIN=local",
 		"CURL_HOME="+dir, "ONCELOG_DATA="+filepath.Join(dir, "data"), "ONCELOG_PUSH_ALLOW=127.0.0.0/8",
@@ -83,11 +86,13 @@ func (r *reader) serve(commands string) {
 		r.t.Fatal(err)
 	}
 	defer out.Close()
+
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // go run passes no signal on
 	if err := cmd.Start(); err != nil {
 		r.t.Fatal(err)
 	}
+
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -97,6 +102,7 @@ func (r *reader) serve(commands string) {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM)
 		<-ended
 	})
+
 	for {
 		if url, err := os.ReadFile(file); err == nil && len(url) > 0 {
 			r.url = strings.TrimSpace(string(url))
@@ -147,25 +153,30 @@ func (r *reader) waitForPage(well bool) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
+
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	lines := bufio.NewReader(resp.Body)
 	for {
 		line, err := lines.ReadBytes('\n')
 		if err != nil {
 			r.t.Fatalf("the page never says that all is well = %t: %v", well, err)
 		}
+
 		data, ok := bytes.CutPrefix(line, []byte("data: "))
 		if !ok {
 			continue
 		}
+
 		var status openapi.ServerStatus // and of the events between them nothing
 		if err := json.Unmarshal(data, &status); err != nil {
 			r.t.Fatal(err)
 		}
+
 		needed := slices.ContainsFunc(status.Findings, func(f openapi.Finding) bool { return f.Level != "over" })
 		if status.Level != "" && needed != well {
 			return

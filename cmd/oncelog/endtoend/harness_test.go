@@ -101,6 +101,7 @@ func (g *serverProcess) start() {
 	g.launch()
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
+
 	for g.client.Ready(ctx) != nil {
 		select {
 		case <-g.exited:
@@ -124,15 +125,18 @@ func (g *serverProcess) launch() {
 	if err != nil {
 		g.tb.Fatal(err)
 	}
+
 	if err := g.cmd.Start(); err != nil {
 		g.tb.Fatal(err)
 	}
 	g.exited = make(chan struct{})
+
 	go func(cmd *exec.Cmd, exited chan<- struct{}, l *logs) {
 		l.collect(stderr)
 		cmd.Wait() //nolint:errcheck // tests look at the exit code
 		close(exited)
 	}(g.cmd, g.exited, g.logs)
+
 	select {
 	case g.url = <-g.logs.listening:
 	case <-g.exited:
@@ -140,10 +144,12 @@ func (g *serverProcess) launch() {
 	case <-time.After(startTimeout):
 		g.tb.Fatal("the server does not listen")
 	}
+
 	u, err := url.Parse(g.url)
 	if err != nil {
 		g.tb.Fatal(err)
 	}
+
 	g.listen = u.Host
 	if g.client == nil {
 		if g.client, err = producer.NewClient(g.url, g.options...); err != nil {

@@ -17,10 +17,12 @@ func until(ctx context.Context, try func() error) error {
 		if err == nil {
 			return nil
 		}
+
 		e, ok := errors.AsType[*producer.Error](err)
 		if !ok || !e.Retryable {
 			return err
 		}
+
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w; last: %w", ctx.Err(), err)

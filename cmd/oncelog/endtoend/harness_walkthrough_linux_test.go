@@ -69,6 +69,7 @@ func (w *walkthrough) follow(heading string) {
 	if len(blocks) == 0 {
 		w.t.Fatalf("%s.md has no examples under %q", w.page, heading)
 	}
+
 	for _, block := range blocks {
 		for _, step := range prompt.Split(strings.NewReplacer(w.real...).Replace(block[1]), -1)[1:] {
 			command, shown, _ := strings.Cut(step, "\n")
@@ -104,14 +105,17 @@ func (w *walkthrough) serve(flags []string, shown string) (log string) {
 	if lines := logMessage.FindAllStringSubmatch(shown, -1); lines != nil {
 		until = strings.Trim(lines[len(lines)-1][1], `"`)
 	}
+
 	g := unstarted(w.t, slices.Concat(flags, w.serveFlags)...)
 	g.dir = w.dir
 	if at := slices.Index(flags, "--data"); at >= 0 {
 		g.data = filepath.Join(w.dir, flags[at+1])
 	}
+
 	g.launch()
 	w.served = g
 	soon(w.t, startTimeout, "the server logs "+until, func() bool { return g.logs.find(until, &struct{}{}) == nil })
+
 	// The harness needs the log as JSON, and a terminal gets it as text.
 	return strings.NewReplacer(`"msg":"ready"`, " msg=ready ", `"msg":`, " msg=", `",`, `" `).Replace(g.logs.tail(100_000))
 }

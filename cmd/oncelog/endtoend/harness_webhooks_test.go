@@ -24,7 +24,9 @@ var hookSecrets = []string{"whsec_YSBzZWNyZXQgZm9yIHRoZSB0ZXN0cw=="}
 
 func (g *serverProcess) putSource(topic string, s openapi.SourceSettings) {
 	g.tb.Helper()
-	if _, err := g.client.PutSource(context.Background(), topic, openapi.SourceRequest{SourceSettings: s, Secrets: hookSecrets}); err != nil {
+	if _, err := g.client.PutSource(context.Background(), topic, openapi.SourceRequest{
+		SourceSettings: s, Secrets: hookSecrets,
+	}); err != nil {
 		g.tb.Fatal(err)
 	}
 }
@@ -61,6 +63,7 @@ func (s *hookSender) post(url, id, body string, at time.Time) (status int, answe
 	if err != nil {
 		return 0, "", err
 	}
+
 	r.Header = http.Header{"Content-Type": {"application/json"}, "Idempotency-Key": {id}}
 	s.scheme.Sign(r.Header, id, []byte(body), at)
 	resp, err := s.client.Do(r)
@@ -68,6 +71,7 @@ func (s *hookSender) post(url, id, body string, at time.Time) (status int, answe
 		return 0, "", err
 	}
 	defer resp.Body.Close()
+
 	text, err := io.ReadAll(resp.Body)
 	return resp.StatusCode, string(text), err
 }
@@ -97,6 +101,7 @@ func newInbox(t *testing.T) *inbox {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	in.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		if err := scheme.Verify(&signature.Request{Header: r.Header, Body: body}, time.Now()); err != nil {
@@ -112,6 +117,7 @@ func newInbox(t *testing.T) *inbox {
 		}
 	}))
 	t.Cleanup(in.Close)
+
 	return in
 }
 
@@ -157,6 +163,7 @@ func newFaultyHandler(t *testing.T) *faultyHandler {
 		}
 	}))
 	t.Cleanup(h.Close)
+
 	return h
 }
 
@@ -193,6 +200,7 @@ func postGitHubHook(t *testing.T, url, secret, id string) int {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	signature := hmac.New(sha256.New, []byte(secret))
 	signature.Write([]byte(id))
 	r.Header.Set("X-Hub-Signature-256", fmt.Sprintf("sha256=%x", signature.Sum(nil)))
@@ -204,5 +212,6 @@ func postGitHubHook(t *testing.T, url, secret, id string) int {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
+
 	return response.StatusCode
 }

@@ -48,6 +48,7 @@ func TestKafkaCases(t *testing.T) {
 			cases, names = append(cases, c), append(names, c.Name)
 		}
 	}
+
 	k.topics(g, 1, names...)
 	different := otherInKafka()
 	for _, c := range cases {
@@ -95,7 +96,8 @@ func TestKafkaConsole(t *testing.T) {
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	out := k.tool("", "consumer.ConsoleConsumer", "--bootstrap-server", k.addresses, "--topic", "console", "--from-beginning", "--max-messages", "4",
+	out := k.tool("", "consumer.ConsoleConsumer", "--bootstrap-server", k.addresses, "--topic", "console",
+		"--from-beginning", "--max-messages", "4",
 		"--formatter-property", "print.key=true", "--formatter-property", "print.headers=true")
 	want := "trace:é\ttext\t{\"order\":17}\nNO_HEADERS\tnull\ttext\nNO_HEADERS\tnull\t\x00\xff\ncontent-type:application/json\tnull\t42\n"
 	if out != want {
@@ -127,6 +129,7 @@ func TestKafkaLastRecords(t *testing.T) {
 	k := testCluster(t)
 	g := k.gateway()
 	k.topics(g, 2, "last")
+
 	for i := range 5 {
 		records := []openapi.AppendRecord{{Value: fmt.Append(nil, i)}}
 		if _, err := g.client.Transaction(t.Context(), fmt.Sprint("last-", i), openapi.TransactionRequest{Appends: []openapi.TransactionAppend{
@@ -135,7 +138,10 @@ func TestKafkaLastRecords(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for offset, want := range map[string]string{"-1": "4", "-2": "34", "-5": "01234", "-9": "01234", "-99": "01234", "latest": ""} {
+
+	for offset, want := range map[string]string{
+		"-1": "4", "-2": "34", "-5": "01234", "-9": "01234", "-99": "01234", "latest": "",
+	} {
 		got, err := g.client.Records(t.Context(), "last", 0, producer.Read{Offset: offset})
 		values := ""
 		for _, r := range got.Records {
@@ -153,6 +159,7 @@ func TestKafkaRecordsFromATime(t *testing.T) {
 	k := testCluster(t)
 	g := k.gateway()
 	k.topics(g, 1, "times")
+
 	start := time.Now().Add(-time.Hour).Truncate(time.Second)
 	for i, hours := range []int{0, -9, -9, -9, -1} {
 		r := kgo.Record{Topic: "times", Value: fmt.Append(nil, i), Timestamp: start.Add(time.Duration(hours) * time.Hour)}
@@ -160,6 +167,7 @@ func TestKafkaRecordsFromATime(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for hours, want := range map[int]int{-10: 5, -8: 5, -1: 5, 0: 5, 1: 0} {
 		from := start.Add(time.Duration(hours) * time.Hour).Format(time.RFC3339)
 		got, err := g.client.Records(t.Context(), "times", 0, producer.Read{Offset: from})
@@ -177,12 +185,15 @@ func TestKafkaGatewayNamesItself(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	v, err := g.client.Version(t.Context())
 	if err != nil || v.Gateway.Gateway != host || v.Cluster == "" {
 		t.Fatalf("version is %+v, %v; the gateway is %s", v, err, host)
 	}
+
 	metrics, err := g.client.Metrics(t.Context())
-	if want := fmt.Sprintf("oncelog_cluster_info{cluster=%q,gateway=%q} 1", v.Cluster, host); err != nil || !strings.Contains(string(metrics), want) {
+	if want := fmt.Sprintf("oncelog_cluster_info{cluster=%q,gateway=%q} 1", v.Cluster, host); err != nil ||
+		!strings.Contains(string(metrics), want) {
 		t.Errorf("the metrics lack %s, %v", want, err)
 	}
 }
@@ -198,11 +209,13 @@ func TestKafkaUnknownOffset(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	of := &producer.Sequence{PID: p.PID}
 	if _, err := g.client.AppendBatch(t.Context(), "unknown", 0, of, storetest.Batch("x", 1).Bytes); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := g.client.PartitionProducer(t.Context(), "unknown", 0, p.PID); err != nil || got.LastSeq != 0 || got.LastOffset != nil {
+	if got, err := g.client.PartitionProducer(t.Context(), "unknown", 0, p.PID); err != nil || got.LastSeq != 0 ||
+		got.LastOffset != nil {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
@@ -210,7 +223,8 @@ func TestKafkaUnknownOffset(t *testing.T) {
 // tool runs one of Kafka's own programs and returns what it prints.
 func (k *cluster) tool(in, class string, args ...string) string {
 	k.t.Helper()
-	cmd := exec.CommandContext(k.t.Context(), "bash", append([]string{"../../../.ci/kafka", "tool", "org.apache.kafka.tools." + class}, args...)...)
+	cmd := exec.CommandContext(k.t.Context(), "bash",
+		append([]string{"../../../.ci/kafka", "tool", "org.apache.kafka.tools." + class}, args...)...)
 	cmd.Stdin = strings.NewReader(in)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -245,12 +259,14 @@ func TestKafkaCopyTrimmed(t *testing.T) {
 	must(t, err)
 	_, err = c.Next(t.Context(), &work[0])
 	must(t, err)
+
 	// As if the run had been killed between its append and its commit.
 	_, err = from.client.CommitPosition(t.Context(), "trimmed", work[0].Consumer, 0, openapi.CommitRequest{Rewind: true})
 	must(t, err)
 	_, err = from.client.Trim(t.Context(), "trimmed", 0, 2)
 	must(t, err)
-	if said := to.run("copy", from.url, to.url, "trimmed").wait(exitFailure); !strings.Contains(said, "oncelog consumers seek") || appended(t, to, "trimmed") != 5 {
+	if said := to.run("copy", from.url, to.url, "trimmed").wait(exitFailure); !strings.Contains(said,
+		"oncelog consumers seek") || appended(t, to, "trimmed") != 5 {
 		t.Error(said)
 	}
 	must(t, from.client.DeleteTopic(t.Context(), "trimmed"))
@@ -262,6 +278,7 @@ func TestKafkaCopyOfOldRecords(t *testing.T) {
 	t.Parallel()
 	from, to := newServerProcess(t), testCluster(t).gateway()
 	from.createTopic("old", 1, openapi.TopicConfig{})
+
 	text, records := "{"+strings.Repeat("x", 39), make([]openapi.AppendRecord, 10_000)
 	for i := range records {
 		records[i] = openapi.AppendRecord{ValueText: &text, Timestamp: []byte(`"2001-02-03T04:05:06.789Z"`)}
@@ -269,6 +286,7 @@ func TestKafkaCopyOfOldRecords(t *testing.T) {
 	if _, err := from.client.Append(t.Context(), "old", 0, openapi.AppendRequest{Records: records}); err != nil {
 		t.Fatal(err)
 	}
+
 	to.oncelog("copy", from.url, to.url, "old")
 	expectCopy(t, from, to, "old")
 	if err := to.client.DeleteTopic(t.Context(), "old"); err != nil {
@@ -284,12 +302,14 @@ func TestKafkaWithoutABroker(t *testing.T) {
 	if _, err := kadm.NewClient(k.client).CreateTopic(t.Context(), 1, 1, nil, "alone"); err != nil {
 		t.Fatal(err)
 	}
+
 	k.topics(reader, 6, "t") // then every broker also knows the other one
 	var waiting errgroup.Group
 	waiting.Go(func() error {
 		_, err := reader.client.Records(t.Context(), "alone", 0, producer.Read{Offset: producer.Latest, Wait: 10 * time.Second})
 		return err
 	})
+
 	next := make([]int64, 6)
 	round := func(i int) {
 		for p := range next {
@@ -300,6 +320,7 @@ func TestKafkaWithoutABroker(t *testing.T) {
 				got, err = reader.client.Records(t.Context(), "t", p, at)
 				return err
 			})
+
 			if _, err := writer.client.AppendKeyed(t.Context(), "t", p, fmt.Sprint("key", i), storetest.Texts("x").Bytes); err != nil {
 				t.Fatal(err)
 			}
@@ -309,15 +330,18 @@ func TestKafkaWithoutABroker(t *testing.T) {
 			next[p] = got.NextOffset
 		}
 	}
+
 	round(0)
 	broker := k.killLeader("alone")
 	for i := range 5 {
 		round(i + 1)
 	}
+
 	k.topics(reader, 1, "made")
 	if got := k.partitions("made")[0].Replicas; len(got) != 3 {
 		t.Errorf("a topic created without broker %s has the replicas %v", broker, got)
 	}
+
 	k.restart("t", broker)
 	if err := waiting.Wait(); err != nil {
 		t.Errorf("waiting for the topic without a leader: %v", err)

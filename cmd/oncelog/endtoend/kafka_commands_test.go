@@ -22,6 +22,7 @@ func TestKafkaConsumeUntil(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close(t.Context())
+
 	var after []string
 	for _, value := range []string{"old", "new"} {
 		send := func(tx *producer.Tx) error { return tx.Send(producer.Record{Topic: topic, Value: []byte(value)}) }
@@ -30,12 +31,14 @@ func TestKafkaConsumeUntil(t *testing.T) {
 		}
 		after = append(after, timeBetweenArrivals())
 	}
+
 	eventually(t, func() error { // a transaction's records can be read only after its markers
 		if all := g.oncelog("consume", topic, "--until", after[1]); all != "old\nnew\n" {
 			return fmt.Errorf("until the end: %q", all)
 		}
 		return nil
 	})
+
 	if first := g.oncelog("consume", topic, "--until", after[0]); first != "old\n" {
 		t.Errorf("until the time between them: %q", first)
 	}
@@ -47,11 +50,13 @@ func TestKafkaListsSourcesAndPushes(t *testing.T) {
 	if err := os.WriteFile(secret, []byte(strings.Repeat("0123456789abcdef", 4)), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	g := newServerProcess(t, "--kafka", k.addresses, "--secret-key-file", secret, "--push-allow", "127.0.0.0/8")
 	topic := "lists-" + rand.Text()
 	k.topics(g, 1, topic)
 	g.oncelog("source", "set", topic, "--preset", "github", "--secret-file", secret)
 	g.oncelog("push", "set", topic, "shop", g.url)
+
 	for _, command := range []string{"source", "push"} {
 		if listed := g.oncelog(command, "list"); !strings.Contains(listed, topic) {
 			t.Errorf("%s list prints\n%s", command, listed)

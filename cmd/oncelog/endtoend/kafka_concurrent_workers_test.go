@@ -30,6 +30,7 @@ func concurrentWorker() {
 	if err := errors.Join(errClient, errFile); err != nil {
 		panic(err)
 	}
+
 	fmt.Println("ready")
 	c := consumer.Consumer{Topic: os.Args[2], Name: os.Args[2], Member: os.Args[3], Concurrency: 16}
 	err := c.Run(ctx, client, func(_ context.Context, records []producer.Stored) error {
@@ -68,13 +69,16 @@ func shareThroughKills(t *testing.T, g *serverProcess, topic string) {
 		t: t, g: g, topic: topic, file: filepath.Join(t.TempDir(), "handled"),
 		random: rand.New(rand.NewPCG(seed(t), 0)), sent: map[string]int{},
 	}
+
 	if err := os.WriteFile(s.file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for i := range s.programs {
 		s.start(i)
 		defer func() { s.end(i, os.Kill) }()
 	}
+
 	for i := range s.programs {
 		s.feed()
 		if s.end(i, os.Interrupt); !s.programs[i].ProcessState.Success() {
@@ -82,9 +86,11 @@ func shareThroughKills(t *testing.T, g *serverProcess, topic string) {
 		}
 		s.start(i)
 	}
+
 	if repeats := s.awaitAll(); repeats > 0 {
 		t.Errorf("clean stops have repeated %d records", repeats)
 	}
+
 	for round := range 6 {
 		s.feed()
 		if i := round % 3; i < len(s.programs) {
@@ -150,6 +156,7 @@ func (s *sharing) handled() (first, repeats int) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+
 	next := map[string]int{}
 	for line := range strings.Lines(string(text[:bytes.LastIndexByte(text, '\n')+1])) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -163,5 +170,6 @@ func (s *sharing) handled() (first, repeats int) {
 			repeats++
 		}
 	}
+
 	return first, repeats
 }

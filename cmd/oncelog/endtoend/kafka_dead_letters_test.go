@@ -25,7 +25,9 @@ func TestKafkaGatewaysDismissAtTheSameTime(t *testing.T) {
 	}
 	flags := []string{"--kafka", k.addresses, "--secret-key-file", key, "--push-allow", "127.0.0.0/8"}
 	gateways := []*serverProcess{newServerProcess(t, flags...), newServerProcess(t, flags...)}
-	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) }))
+	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusInternalServerError)
+	}))
 	defer target.Close()
 	topic, dead := "letters-"+rand.Text(), "dead-"+rand.Text()
 	k.topics(gateways[0], 1, topic, dead)
@@ -36,7 +38,9 @@ func TestKafkaGatewaysDismissAtTheSameTime(t *testing.T) {
 		}
 		response.Body.Close()
 	}
-	if _, err := gateways[0].client.PutPush(t.Context(), topic, "shop", openapi.PushRequest{URL: target.URL, DeadLetterTopic: dead, MaxAttempts: new(1)}); err != nil {
+	if _, err := gateways[0].client.PutPush(t.Context(), topic, "shop", openapi.PushRequest{
+		URL: target.URL, DeadLetterTopic: dead, MaxAttempts: new(1),
+	}); err != nil {
 		t.Fatal(err)
 	}
 	awaitOpen := func(want int, limit time.Duration) {

@@ -23,6 +23,7 @@ func TestKafkaExports(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close(t.Context())
+
 	transact := func(name string) {
 		t.Helper()
 		if err := p.Transact(t.Context(), func(tx *producer.Tx) error {
@@ -34,6 +35,7 @@ func TestKafkaExports(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	// export waits for a number of lines, because a transaction's records can be read only after its markers.
 	export := func(query string, lines int) (body, cursor string) {
 		t.Helper()
@@ -45,6 +47,7 @@ func TestKafkaExports(t *testing.T) {
 		})
 		return body, cursor
 	}
+
 	transact("anna")
 	first, cursor := export("", 2)
 	transact("bert")
@@ -55,6 +58,7 @@ func TestKafkaExports(t *testing.T) {
 	if again, _ := other.download("/topics/" + topic + "/export.ndjson?until=" + cursor); again != first {
 		t.Errorf("another gateway exports\n%s", again)
 	}
+
 	if printed := other.oncelog("consume", topic, "-o", "json", "--where", "body:/to=anna"); printed != first {
 		t.Errorf("consume prints\n%s", printed)
 	}

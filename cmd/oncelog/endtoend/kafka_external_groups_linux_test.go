@@ -90,12 +90,15 @@ func TestKafkaDeletingAnExternalGroupAsksFirst(t *testing.T) {
 		var output bytes.Buffer
 		code := run(t.Context(), []string{"consumers", "delete", topic, group, "--url", g.url}, test.input, &output, &output)
 
-		warned, asked := strings.Contains(output.String(), "another Kafka application"), strings.Contains(output.String(), "[y/N]")
+		warned, asked := strings.Contains(output.String(), "another Kafka application"), strings.Contains(output.String(),
+			"[y/N]")
 		if warned != test.wantWarning || asked != test.wantQuestion {
-			t.Errorf("%s: the command printed %q, want a warning: %t, and a question: %t", test.name, &output, test.wantWarning, test.wantQuestion)
+			t.Errorf("%s: the command printed %q, want a warning: %t, and a question: %t",
+				test.name, &output, test.wantWarning, test.wantQuestion)
 		}
 		if _, err := g.client.Consumer(t.Context(), topic, group); (err == nil) != test.isKept || (code != exitOK) != test.isKept {
-			t.Errorf("%s: the exit code is %d, and describing the group gets %v; want it kept: %t", test.name, code, err, test.isKept)
+			t.Errorf("%s: the exit code is %d, and describing the group gets %v; want it kept: %t",
+				test.name, code, err, test.isKept)
 		}
 	}
 }

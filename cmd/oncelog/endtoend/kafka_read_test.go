@@ -72,11 +72,13 @@ func TestKafkaBacklogInBatches(t *testing.T) {
 // in the offsets. It returns the number of records.
 func (k *cluster) writeMixedBacklog(g *serverProcess, topic string) (total int) {
 	k.t.Helper()
-	native, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(k.addresses, ",")...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	native, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(k.addresses, ",")...),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		k.t.Fatal(err)
 	}
 	defer native.Close()
+
 	contents := [][]byte{nil, {}, {0xff}, []byte("text é"), []byte(`{"order": 17} `), []byte("\ufeff[1]"), []byte("null")}
 	contentTypes := []string{"", "application/json", "text/csv", "image/png"}
 	for round := range 12 {
@@ -84,9 +86,12 @@ func (k *cluster) writeMixedBacklog(g *serverProcess, topic string) (total int) 
 		for i := range records {
 			records[i] = &kgo.Record{Topic: topic, Key: contents[i%5], Value: contents[i%len(contents)]}
 			if contentType := contentTypes[i%len(contentTypes)]; contentType != "" {
-				records[i].Headers = []kgo.RecordHeader{{Key: "content-type", Value: []byte(contentType)}, {Key: "trace", Value: contents[i%3]}}
+				records[i].Headers = []kgo.RecordHeader{
+					{Key: "content-type", Value: []byte(contentType)}, {Key: "trace", Value: contents[i%3]},
+				}
 			}
 		}
+
 		if err := native.ProduceSync(k.t.Context(), records...).FirstErr(); err != nil {
 			k.t.Fatal(err)
 		}
@@ -98,5 +103,6 @@ func (k *cluster) writeMixedBacklog(g *serverProcess, topic string) (total int) 
 		}
 		total += len(records) + len(one)
 	}
+
 	return total
 }

@@ -62,13 +62,16 @@ func (k *secureCluster) save(path, text string) string {
 // password returns the flags of a login. The file is as Notepad saves it.
 func (k *secureCluster) password(user, password string, more ...string) []string {
 	k.t.Helper()
-	return k.at("sasl", append(more, "--kafka-user", user, "--kafka-password-file", k.save("password", "\xef\xbb\xbf"+password+"\r\n\r\n"))...)
+	return k.at("sasl",
+		append(more, "--kafka-user", user, "--kafka-password-file", k.save("password", "\xef\xbb\xbf"+password+"\r\n\r\n"))...)
 }
 
 // addUser gives this test's user a password for one mechanism, and returns the flags of its login.
 func (k *secureCluster) addUser(mechanism kadm.ScramMechanism) []string {
 	k.t.Helper()
-	done, err := k.admin.AlterUserSCRAMs(k.t.Context(), nil, []kadm.UpsertSCRAM{{User: k.name, Mechanism: mechanism, Iterations: 4096, Password: "secret"}})
+	done, err := k.admin.AlterUserSCRAMs(k.t.Context(), nil, []kadm.UpsertSCRAM{{
+		User: k.name, Mechanism: mechanism, Iterations: 4096, Password: "secret",
+	}})
 	if err != nil || !done.Ok() {
 		k.t.Fatal(err, done.Error())
 	}
@@ -132,15 +135,18 @@ func (c kafkaCall) once(g *serverProcess) error {
 	if err != nil {
 		return err
 	}
+
 	r.Header.Set("Content-Type", "application/json")
 	if c.key != "" {
 		r.Header.Set("Idempotency-Key", c.key)
 	}
+
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	if err == nil && (resp.StatusCode != c.status || !strings.Contains(strings.ReplaceAll(string(body), `\"`, `"`), c.contains)) {
 		err = fmt.Errorf("%.200s: got %d %.500s, want %d with %s", c.request, resp.StatusCode, body, c.status, c.contains)
@@ -166,6 +172,7 @@ func TestSecureKafkaUsualRights(t *testing.T) {
 	topic := k.addTopic(k.name, nil)
 	stamped := k.addTopic(k.name+"-stamped", map[string]*string{"message.timestamp.type": new("LogAppendTime")})
 	roomy := k.addTopic(k.name+"-roomy", map[string]*string{"max.message.bytes": new("4000000")})
+
 	g := newServerProcess(t, k.addUser(kadm.ScramSha512)...)
 	large := ` {"records":[` + strings.Repeat(`{"valueText":"`+strings.Repeat("x", 1<<19)+`"},`, 3) + `{"value":1}]}`
 	g.answersKafkaCalls(
@@ -184,6 +191,7 @@ func TestSecureKafkaUsualRights(t *testing.T) {
 		kafkaCall{"GET /producers", "", 200, `"items"`},
 		kafkaCall{"PUT " + topic + "-new", "", 201, k.name},
 	)
+
 	produce := exec.CommandContext(t.Context(), "oncelog", "produce", k.name+"-new", "--url", g.url)
 	produce.Stdin = strings.NewReader("one\ntwo\n")
 	if out, err := produce.CombinedOutput(); err != nil {
@@ -192,9 +200,11 @@ func TestSecureKafkaUsualRights(t *testing.T) {
 	if got := g.oncelog("consume", k.name+"-new"); got != "one\ntwo\n" {
 		t.Errorf("numbered batches came back as %q", got)
 	}
-	if log := g.logs.tail(10_000); strings.Count(log, "assumed to be Kafka's defaults") != 1 || strings.Contains(log, "can cause lost") {
+	if log := g.logs.tail(10_000); strings.Count(log, "assumed to be Kafka's defaults") != 1 ||
+		strings.Contains(log, "can cause lost") {
 		t.Errorf("there is not exactly one warning about settings:\n%s", log)
 	}
+
 	if log := g.logs.tail(10_000); strings.Count(log, "counts idempotency keys alone") != 1 {
 		t.Errorf("want exactly one warning that the counts of keys are not shared, got:\n%s", log)
 	}
@@ -285,6 +295,7 @@ func TestSecureKafkaRightsForSources(t *testing.T) {
 		kafkaCall{"GET /hooks/" + k.name, "", 404, "unknown-source"},
 		kafkaCall{put, "", 403, `lacks the right Describe on topic "__oncelog-settings"`},
 	)
+
 	k.grant(k.name, aclsNamed().Topics("__oncelog-settings"), kadm.OpRead, kadm.OpWrite, kadm.OpCreate)
 	g.answersKafkaCalls(
 		kafkaCall{put, "", 201, `"secretCount":1`},
@@ -312,7 +323,8 @@ func TestSecureKafkaLogins(t *testing.T) {
 			return k.name, append(k.addUser(kadm.ScramSha256), "--kafka-sasl", "scram-sha-256")
 		},
 		"certificate": func(k *secureCluster) (string, []string) {
-			return "CN=client", k.at("tls", "--kafka-cert", filepath.Join(k.dir, "client.pem"), "--kafka-key", filepath.Join(k.dir, "client.key"))
+			return "CN=client", k.at("tls", "--kafka-cert", filepath.Join(k.dir, "client.pem"), "--kafka-key",
+				filepath.Join(k.dir, "client.key"))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -330,12 +342,16 @@ func TestSecureKafkaRejectedLogins(t *testing.T) {
 	for want, flags := range map[string][]string{
 		"PLAIN: SASL_AUTHENTICATION_FAILED":         k.password("plain", "wrong"),
 		"SCRAM-SHA-512: SASL_AUTHENTICATION_FAILED": k.password("plain", "secret", "--kafka-sasl", "SCRAM-SHA-512"),
-		"OAUTHBEARER: SASL_AUTHENTICATION_FAILED":   k.at("sasl", "--kafka-token-file", k.save("token", unsignedToken("x", -time.Hour))),
-		"begins or ends with a space":               k.password("plain", "secret "),
-		"no SASL login at this port":                {"--kafka", k.addresses, "--kafka-user", "plain", "--kafka-password-file", k.save("password", "secret")},
+		"OAUTHBEARER: SASL_AUTHENTICATION_FAILED": k.at("sasl", "--kafka-token-file",
+			k.save("token", unsignedToken("x", -time.Hour))),
+		"begins or ends with a space": k.password("plain", "secret "),
+		"no SASL login at this port": {
+			"--kafka", k.addresses, "--kafka-user", "plain", "--kafka-password-file", k.save("password", "secret"),
+		},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
-		out, err := exec.CommandContext(ctx, "oncelog", append([]string{"serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, flags...)...).CombinedOutput()
+		out, err := exec.CommandContext(ctx, "oncelog",
+			append([]string{"serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, flags...)...).CombinedOutput()
 		if err == nil || ctx.Err() != nil || !strings.Contains(string(out), want) {
 			t.Errorf("want an end with %q, got %v\n%s", want, err, out)
 		}

@@ -27,10 +27,12 @@ func TestKafkaStorm(t *testing.T) {
 	k.topics(gateways[0], crashPartitions, "t")
 	transport := &http.Transport{MaxIdleConnsPerHost: 100}
 	defer transport.CloseIdleConnections()
+
 	front := &serverProcess{
 		url: gateways[0].url, client: gateways[0].client,
 		options: []producer.ClientOption{producer.WithTransport(&either{gateways, transport})},
 	}
+
 	h := &history{forgetful: true, acked: map[string]int64{}}
 	overtake(t, front, h)
 	l := startWorkers(t, front, h, 8, 30*time.Second)
@@ -43,6 +45,7 @@ func TestKafkaStorm(t *testing.T) {
 		gateway.start()
 		k.restart("t", broker)
 	}
+
 	l.end(t)
 	h.check(t, k.consume(len(h.acked)).found)
 	t.Logf("%d leaders and gateways killed", kills)
@@ -56,6 +59,7 @@ func TestKafkaLeaderless(t *testing.T) {
 	if _, err := kadm.NewClient(k.client).CreateTopic(t.Context(), 1, 1, nil, "alone"); err != nil {
 		t.Fatal(err)
 	}
+
 	k.topics(g, 1, "t")
 	const clients, each = 8, 10
 	stored := make(chan struct{}, clients*each)
@@ -75,9 +79,11 @@ func TestKafkaLeaderless(t *testing.T) {
 				}
 				stored <- struct{}{}
 			}
+
 			return nil
 		})
 	}
+
 	for range clients {
 		<-stored
 	}
@@ -85,6 +91,7 @@ func TestKafkaLeaderless(t *testing.T) {
 	if err := all.Wait(); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, topic := range []string{"t", "alone"} {
 		seen := map[string]int{}
 		for r, err := range g.client.Read(t.Context(), topic, 0, producer.Read{}) {
@@ -99,6 +106,7 @@ func TestKafkaLeaderless(t *testing.T) {
 			t.Errorf("%d of %d records can be read from %s", len(seen), clients*each, topic)
 		}
 	}
+
 	if err := g.client.DeleteTopic(t.Context(), "alone"); err != nil {
 		t.Error(err)
 	}
@@ -116,12 +124,15 @@ func TestKafkaRenewals(t *testing.T) {
 	claims, err := a.client.Claim(t.Context(), "in", "c", openapi.ClaimRequest{Member: "m"})
 	must(t, err)
 	renewal := openapi.CommitRequest{Generation: &claims[0].Generation}
+
 	results := openapi.TransactionRequest{Commits: []openapi.TransactionCommit{
 		{Topic: "in", Consumer: "c", NextOffset: claims[0].NextOffset, Generation: claims[0].Generation},
 	}}
+
 	for n := range int64(100) {
 		results.Appends = append(results.Appends, openapi.TransactionAppend{Topic: "out", Partition: n, Records: one})
 	}
+
 	var renewing errgroup.Group
 	renewing.Go(func() error {
 		for {
@@ -132,6 +143,7 @@ func TestKafkaRenewals(t *testing.T) {
 			time.Sleep(50 * time.Millisecond)
 		}
 	})
+
 	_, err = a.client.Transaction(t.Context(), "results", results)
 	must(t, err)
 	is(t, renewing.Wait(), producer.CodeOffsetBehind)
@@ -145,12 +157,15 @@ func TestKafkaForgottenProducer(t *testing.T) {
 	if _, err := kadm.NewClient(k.client).CreateTopic(t.Context(), 1, 1, nil, "alone"); err != nil {
 		t.Fatal(err)
 	}
+
 	p, err := g.client.AllocateProducer(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	send := func(seq int64) error {
-		_, err := g.client.AppendBatch(t.Context(), "alone", 0, &producer.Sequence{PID: p.PID, BaseSeq: seq}, storetest.Texts("x").Bytes)
+		_, err := g.client.AppendBatch(t.Context(), "alone", 0, &producer.Sequence{PID: p.PID, BaseSeq: seq},
+			storetest.Texts("x").Bytes)
 		return err
 	}
 	if err := send(0); err != nil {
@@ -159,6 +174,7 @@ func TestKafkaForgottenProducer(t *testing.T) {
 	if _, err := g.client.Trim(t.Context(), "alone", 0, 1); err != nil {
 		t.Fatal(err)
 	}
+
 	k.restart("alone", k.stopLeader("alone", syscall.SIGTERM))
 	stored := 0
 	for _, seq := range []int64{2, 1} {
@@ -166,6 +182,7 @@ func TestKafkaForgottenProducer(t *testing.T) {
 			stored++
 		}
 	}
+
 	for _, err := range g.client.Read(t.Context(), "alone", 0, producer.Read{}) {
 		if err != nil {
 			t.Fatal(err)
@@ -186,6 +203,7 @@ func overtake(t *testing.T, g *serverProcess, h *history) {
 	const producers, batches, parallel = 100, 4, 8
 	var all errgroup.Group
 	all.SetLimit(parallel)
+
 	for i := range producers {
 		w, err := newCrashWorker(t, g, h, i, 30*time.Second)
 		if err != nil {
@@ -199,6 +217,7 @@ func overtake(t *testing.T, g *serverProcess, h *history) {
 			return window.Wait()
 		})
 	}
+
 	if err := all.Wait(); err != nil {
 		t.Fatal(err)
 	}

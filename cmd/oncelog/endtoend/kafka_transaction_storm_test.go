@@ -68,6 +68,7 @@ func (s *transactionStorm) send(stop context.Context, p *producer.Producer, send
 			return err
 		}
 	}
+
 	return p.Close(ctx)
 }
 
@@ -75,6 +76,7 @@ func (s *transactionStorm) work(ctx context.Context, p *producer.Producer) {
 	workers := consumer.Consumer{
 		Topic: "input", Name: "storm", Workers: 3, MaxRecords: 20, Lease: 5 * time.Second, Fenced: func(int, error) {},
 	}
+
 	err := workers.Transact(ctx, p, func(_ context.Context, tx *producer.Tx, records []producer.Stored) (err error) {
 		for _, r := range records {
 			err = errors.Join(err, tx.Send(producer.Record{Topic: "output", Partition: r.Partition, Value: r.Value}))

@@ -67,7 +67,8 @@ func TestMinIOOverASlowLink(t *testing.T) {
 		rand.Read(noise)
 		appends.Go(func() {
 			err := until(t.Context(), func() error { // the last ones need longer than an append waits
-				_, err := g.client.AppendKeyed(t.Context(), "orders", 0, fmt.Sprint(i), textBatch(base64.StdEncoding.EncodeToString(noise)))
+				_, err := g.client.AppendKeyed(t.Context(), "orders", 0, fmt.Sprint(i),
+					textBatch(base64.StdEncoding.EncodeToString(noise)))
 				return err
 			})
 			if err != nil {

@@ -39,6 +39,7 @@ func startBlindLoad(t *testing.T, writer *serverProcess, others ...*serverProces
 	ctx, stop := context.WithCancel(context.Background())
 	l := &blindLoad{t: t, stop: stop, told: map[int64]string{}}
 	t.Cleanup(func() { stop(); l.running.Wait() })
+
 	for _, g := range append(others, writer) {
 		client, err := producer.NewClient(g.url, producer.WithRequestTimeout(3*time.Second))
 		if err != nil {
@@ -48,6 +49,7 @@ func startBlindLoad(t *testing.T, writer *serverProcess, others ...*serverProces
 		l.servers = append(l.servers, client)
 		l.running.Go(func() { l.read(ctx, client) })
 	}
+
 	for i := range 8 {
 		pid := int64(-1)
 		if i%2 == 0 {
@@ -75,7 +77,8 @@ func (l *blindLoad) produce(ctx context.Context, number int, pid int64) {
 			if client := l.servers[at%len(l.servers)]; pid < 0 {
 				ack, err = client.AppendKeyed(limited, blindTopic, 0, value, textBatch(value))
 			} else {
-				ack, err = client.AppendBatch(limited, blindTopic, 0, &producer.Sequence{PID: pid, BaseSeq: seq}, textBatch(value))
+				ack, err = client.AppendBatch(limited, blindTopic, 0, &producer.Sequence{PID: pid, BaseSeq: seq},
+					textBatch(value))
 			}
 			if err != nil {
 				at++
@@ -83,11 +86,13 @@ func (l *blindLoad) produce(ctx context.Context, number int, pid int64) {
 			}
 			return err
 		})
+
 		cancel()
 		if err != nil || ack.BaseOffset == nil {
 			l.t.Errorf("record %s: %+v, %v", value, ack, err)
 			return
 		}
+
 		l.tell(*ack.BaseOffset, value)
 		if l.acks.Add(1); ack.Duplicate {
 			l.duplicates.Add(1)
@@ -99,7 +104,9 @@ func (l *blindLoad) read(ctx context.Context, client *producer.Client) {
 	for offset := int64(0); ctx.Err() == nil; {
 		var list openapi.RecordList
 		err := until(ctx, func() (err error) {
-			if list, err = client.Records(ctx, blindTopic, 0, producer.Read{Offset: strconv.FormatInt(offset, 10), Limit: 10_000, Wait: time.Second}); err != nil {
+			if list, err = client.Records(ctx, blindTopic, 0, producer.Read{
+				Offset: strconv.FormatInt(offset, 10), Limit: 10_000, Wait: time.Second,
+			}); err != nil {
 				time.Sleep(20 * time.Millisecond)
 			}
 			return err
@@ -108,6 +115,7 @@ func (l *blindLoad) read(ctx context.Context, client *producer.Client) {
 			l.t.Errorf("read at %d: %v", offset, err)
 			return
 		}
+
 		for _, r := range list.Records {
 			l.tell(r.Offset, *r.ValueText)
 			offset = r.Offset + 1
@@ -140,9 +148,12 @@ func (l *blindLoad) check(writer *serverProcess) {
 	l.t.Helper()
 	l.stop()
 	l.running.Wait()
+
 	stored, end := map[string]bool{}, int64(0)
 	for more := true; more; {
-		list, err := writer.client.Records(l.t.Context(), blindTopic, 0, producer.Read{Offset: strconv.FormatInt(end, 10), Limit: 10_000})
+		list, err := writer.client.Records(l.t.Context(), blindTopic, 0, producer.Read{
+			Offset: strconv.FormatInt(end, 10), Limit: 10_000,
+		})
 		if err != nil {
 			l.t.Fatal(err)
 		}

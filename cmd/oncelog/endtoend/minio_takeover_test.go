@@ -138,7 +138,8 @@ func TestMinIOStandby(t *testing.T) {
 func TestMinIOMakesNoSecretKey(t *testing.T) {
 	g := newStoreInMinIO(t).writer("--push-allow", "127.0.0.1")
 	g.createTopic("orders", 1, openapi.TopicConfig{})
-	exitsWith(t, exitFailure, "--secret-key-file", "source", "set", "orders", "--preset", "standard", "--secret-file", fileWith(t, commandSecret), "--url", g.url)
+	exitsWith(t, exitFailure, "--secret-key-file", "source", "set", "orders", "--preset", "standard", "--secret-file",
+		fileWith(t, commandSecret), "--url", g.url)
 	isMissing(t, filepath.Join(g.data, webhook.KeyFile))
 }
 
@@ -164,12 +165,14 @@ func TestMinIOOutage(t *testing.T) {
 			r.StatusCode = http.StatusServiceUnavailable
 		}
 	}).writer()
+
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	down.Store(true)
 	_, err := g.client.AppendKeyed(t.Context(), "orders", 0, "one", textBatch("one"))
 	if e, ok := errors.AsType[*producer.Error](err); !ok || e.Code != producer.CodeCommitTimeout {
 		t.Errorf("an append at the start of the outage: %v", err)
 	}
+
 	awaitAnswer(t, g.url+"/readyz", `"not-ready"`)
 	awaitAnswer(t, g.url+"/metrics", "oncelog_bucket_outage 1")
 	down.Store(false)
@@ -208,11 +211,13 @@ func TestMinIORestoreAndLeave(t *testing.T) {
 		appendOnce(t, server, "two", 1, hasBoth)
 	}
 
-	if err := p.client.RemoveObject(t.Context(), p.bucket, "orders/log/00000000000000000002", minio.RemoveObjectOptions{}); err != nil {
+	if err := p.client.RemoveObject(t.Context(), p.bucket, "orders/log/00000000000000000002",
+		minio.RemoveObjectOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	p.exits(exitDamaged, p.url, "restore", p.url, filepath.Join(t.TempDir(), "data"))
-	p.exits(exitDamaged, p.url, "serve", "--bucket", p.url, "--data", filepath.Join(t.TempDir(), "data"), "--listen", "127.0.0.1:0", "--take-over-after", "0s")
+	p.exits(exitDamaged, p.url, "serve", "--bucket", p.url, "--data", filepath.Join(t.TempDir(), "data"), "--listen",
+		"127.0.0.1:0", "--take-over-after", "0s")
 }
 
 func TestMinIORefusals(t *testing.T) {

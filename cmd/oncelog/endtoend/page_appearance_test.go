@@ -62,6 +62,7 @@ func (s *sender) play(r *rand.Rand, phase float64, done <-chan struct{}) {
 			_, _ = s.send(0, seq, values...)
 			seq += n
 		}
+
 		select {
 		case <-done:
 			return
@@ -98,15 +99,20 @@ func trouble(g *serverProcess) (waits int64) {
 	b.stored(0, 0, paid)
 	b.stored(1, 0, paid, paid, paid)
 	b.refused(producer.CodeProducerFenced, 0, 1, paid)
+
 	for i := range int64(7) {
 		c.stored(0, 2*i, paid, paid)
 	}
 	c.refused(producer.CodeSequenceReused, 0, 12, paid, `{"order":17,"state":"open"}`)
+
 	go func() {
 		_, _ = c.send(0, 18, paid, paid) // it is held while pictures are taken
 	}()
+
 	for _, consumer := range []string{"billing", "mail"} {
-		if _, err := g.client.Claim(context.Background(), "orders", consumer, openapi.ClaimRequest{Member: "worker-1", TTLMs: new(time.Hour.Milliseconds())}); err != nil {
+		if _, err := g.client.Claim(context.Background(), "orders", consumer, openapi.ClaimRequest{
+			Member: "worker-1", TTLMs: new(time.Hour.Milliseconds()),
+		}); err != nil {
 			g.tb.Fatal(err)
 		}
 	}
@@ -139,11 +145,14 @@ func TestPageLook(t *testing.T) {
 		time.Sleep(length / 3)
 		rough(g)
 		time.Sleep(length - length/3 - 20*time.Second)
-		g.putPush("orders", "warehouse", openapi.PushRequest{URL: customersTarget(t, 60*time.Millisecond), Concurrency: new(16), From: "-8000"})
+		g.putPush("orders", "warehouse", openapi.PushRequest{
+			URL: customersTarget(t, 60*time.Millisecond), Concurrency: new(16), From: "-8000",
+		})
 		time.Sleep(20 * time.Second)
 	} else {
 		time.Sleep(length)
 	}
+
 	p := openPage(t, g)
 	eval[chromedp.Void](p, axe(t))
 	for _, theme := range []string{"light", "dark"} {
@@ -153,19 +162,33 @@ func TestPageLook(t *testing.T) {
 		p.accessible("calm, " + theme)
 		p.picture("calm-1440-" + theme)
 	}
+
 	waits := trouble(g)
 	views := []struct{ name, hash, title, ready string }{
 		{"overview", "#/", "oncelog", `document.querySelectorAll(".urgent li").length >= 3`},
 		{"topics", "#/topics", "Topics – oncelog", `document.querySelector("tbody tr")`},
-		{"topic", "#/topics/orders", "orders – oncelog", `document.querySelector("tbody tr") && document.querySelector(".records li")`},
-		{"partition", "#/topics/refunds/0", "refunds/0 – oncelog", `document.querySelector(".records li") && document.querySelector("details").toggleAttribute("open", true) && (document.querySelector(".records details").open = true) && document.querySelector(".record-more")`},
+		{
+			"topic", "#/topics/orders", "orders – oncelog",
+			`document.querySelector("tbody tr") && document.querySelector(".records li")`,
+		},
+		{
+			"partition", "#/topics/refunds/0", "refunds/0 – oncelog",
+			`document.querySelector(".records li") && document.querySelector("details").toggleAttribute("open", true) && (document.querySelector(".records details").open = true) && document.querySelector(".record-more")`,
+		},
 		{"producers", "#/producers", "Producers – oncelog", `document.querySelector("tbody tr")`},
-		{"producer", fmt.Sprintf("#/producers/%d", waits), fmt.Sprintf("Producer %d – oncelog", waits), `document.querySelector(".blocks .gap") && document.querySelector(".findings li")`},
+		{
+			"producer", fmt.Sprintf("#/producers/%d", waits), fmt.Sprintf("Producer %d – oncelog", waits),
+			`document.querySelector(".blocks .gap") && document.querySelector(".findings li")`,
+		},
 		{"consumers", "#/consumers", "Consumers – oncelog", `document.querySelectorAll("tbody tr").length >= 2`},
 		{"consumer", "#/consumers/orders/billing", "billing – oncelog", `document.querySelectorAll("tbody tr").length === 2`},
-		{"try", "#/try", "Try it – oncelog", `(window.tried ??= document.querySelector("#try-fence").click() ?? true) && document.querySelector("#outcome").textContent.includes("deleted")`},
+		{
+			"try", "#/try", "Try it – oncelog",
+			`(window.tried ??= document.querySelector("#try-fence").click() ?? true) && document.querySelector("#outcome").textContent.includes("deleted")`,
+		},
 		{"nowhere", "#/nowhere", "Page not found – oncelog", `true`},
 	}
+
 	p.refusals.Store(true) // of what is tried
 	for _, width := range []int64{1440, 390} {
 		for _, v := range views {
@@ -191,6 +214,7 @@ func TestPageKeyboard(t *testing.T) {
 	g := newPageServer(t)
 	p := openPage(t, g)
 	p.untilText("#live", "live")
+
 	focus := func() string {
 		return eval[string](p, `document.activeElement.id || document.activeElement.textContent`)
 	}
@@ -198,6 +222,7 @@ func TestPageKeyboard(t *testing.T) {
 	if got := focus(); got != "Skip to the content" {
 		t.Errorf("first comes %q", got)
 	}
+
 	p.do(chromedp.KeyEvent(kb.Enter))
 	p.until(`document.activeElement.id === "main" && location.hash !== "#main"`) // the view is the same
 	eval[chromedp.Void](p, `document.querySelector('.page-nav a').focus()`)
@@ -223,12 +248,16 @@ func TestPageTheme(t *testing.T) {
 	if light == dark {
 		t.Fatalf("both are %s", light)
 	}
-	for _, want := range []struct{ text, ground string }{{"Theme: light", light}, {"Theme: dark", dark}, {"Theme: auto", dark}, {"Theme: light", light}} {
+
+	for _, want := range []struct{ text, ground string }{
+		{"Theme: light", light}, {"Theme: dark", dark}, {"Theme: auto", dark}, {"Theme: light", light},
+	} {
 		p.click("#theme")
 		if got := ground(); got != want.ground || p.text("#theme") != want.text {
 			t.Errorf("%s: %s, want %s: %s", p.text("#theme"), got, want.text, want.ground)
 		}
 	}
+
 	p.do(chromedp.Reload())
 	if got := ground(); got != light || !strings.Contains(p.text("#theme"), "light") {
 		t.Errorf("after a reload: %s", got)

@@ -48,14 +48,16 @@ func TestPageAnnouncesOnlyChangesOfState(t *testing.T) {
 		eval[int](p, `fetch("topics/odrers/records", { method: "POST", body: "1" }).then((r) => r.status)`)
 		p.untilText("#sentence", sentence)
 	}
-	if said := eval[[]string](p, `said`); len(said) == 0 || said[0] != "1 append was refused." || slices.Contains(said, "3 appends were refused.") {
+	if said := eval[[]string](p, `said`); len(said) == 0 || said[0] != "1 append was refused." ||
+		slices.Contains(said, "3 appends were refused.") {
 		t.Errorf("a screen reader says %q", said)
 	}
 
 	g.kill()
 	p.untilText("#sentence", "The server is not responding.")
 	p.until(`said.includes("The server is not responding.") && document.querySelectorAll('[role="alert"]').length === 2`) // the view's and the records'
-	eval[chromedp.Void](p, `{ said.length = 0; window.reads = 0; const real = fetch; window.fetch = (url, options) => { reads += url.includes("/records?"); return real(url, options); }; }`)
+	eval[chromedp.Void](p,
+		`{ said.length = 0; window.reads = 0; const real = fetch; window.fetch = (url, options) => { reads += url.includes("/records?"); return real(url, options); }; }`)
 	p.until(`reads >= 3`)
 	if said := eval[[]string](p, `said`); len(said) > 0 {
 		t.Errorf("while the server stays away, a screen reader says %q", said)

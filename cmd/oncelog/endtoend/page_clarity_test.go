@@ -15,7 +15,9 @@ func TestPageCopiesACommandForThisServer(t *testing.T) {
 	g := newPageServer(t, "--push-allow", "127.0.0.1")
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.createTopic("failed", 1, openapi.TopicConfig{})
-	g.putPush("payments", "-shop", openapi.PushRequest{URL: answeringTarget(t, 0, always(422)), DeadLetterTopic: "failed", MaxAttempts: new(1)})
+	g.putPush("payments", "-shop", openapi.PushRequest{
+		URL: answeringTarget(t, 0, always(422)), DeadLetterTopic: "failed", MaxAttempts: new(1),
+	})
 	g.appendEvents("payments", 1)
 	p := openPage(t, g)
 	p.untilText(".urgent", `Consumer "-shop"Topic "payments"`)
@@ -26,6 +28,7 @@ func TestPageCopiesACommandForThisServer(t *testing.T) {
 	if want := "oncelog dead-letters list --url " + g.url + " -- payments -shop"; command != want {
 		t.Fatalf("the copied command is %q, want %q", command, want)
 	}
+
 	if out, err := exec.Command("sh", "-c", command).CombinedOutput(); err != nil || !strings.Contains(string(out), "422") {
 		t.Errorf("%s: %v\n%s", command, err, out)
 	}

@@ -106,6 +106,7 @@ func TestPageWithStorageBlocked(t *testing.T) {
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
 	p.refusals.Store(true)
+
 	p.reloadWith(`for (const area of ["localStorage", "sessionStorage"]) {
 		Object.defineProperty(window, area, { get() { throw new DOMException("Access is denied", "SecurityError"); } });
 	}`)
@@ -115,6 +116,7 @@ func TestPageWithStorageBlocked(t *testing.T) {
 	if _, err := s.send(0, 0, `2`); err == nil {
 		t.Fatal("a reused sequence was accepted")
 	}
+
 	p.untilText(".urgent", "reused sequence 0")
 	p.click(".urgent .links button")
 	p.untilText(`[data-level="seen"]`, "reused sequence 0")
@@ -144,10 +146,13 @@ func TestPageShowsNothingBeforeTheFirstResponse(t *testing.T) {
 	if got := eval[string](p, `document.querySelector("main").innerText.trim()`); got != "Overview" {
 		t.Errorf("without any data, the page shows %q", got)
 	}
-	for _, hash := range []string{"topics", "topics/t", "topics/t/0", "producers", "producers/0", "consumers", "consumers/t/c", "story/t/0/0"} {
+	for _, hash := range []string{
+		"topics", "topics/t", "topics/t/0", "producers", "producers/0", "consumers", "consumers/t/c", "story/t/0/0",
+	} {
 		eval[chromedp.Void](p, `document.querySelector("main").replaceChildren(); location.hash = "#/`+hash+`"`)
 		p.untilText("main .lost", "The server is not responding.")
-		if eval[bool](p, `[...document.querySelectorAll("main button")].some((b) => b.checkVisibility() && b.textContent === "")`) {
+		if eval[bool](p,
+			`[...document.querySelectorAll("main button")].some((b) => b.checkVisibility() && b.textContent === "")`) {
 			t.Errorf("%s shows an empty button", hash)
 		}
 	}

@@ -20,7 +20,8 @@ func TestPageNamesTheRecordsOfLettersAndAttempts(t *testing.T) {
 	t.Cleanup(target.Close)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.createTopic("payments-failed", 1, openapi.TopicConfig{})
-	g.appendRecords("payments", 0, jsonRecord("evt_0", `{"type":"invoice.paid"}`), jsonRecord("anna", `{"mail":"anna@example.org"}`),
+	g.appendRecords("payments", 0, jsonRecord("evt_0", `{"type":"invoice.paid"}`),
+		jsonRecord("anna", `{"mail":"anna@example.org"}`),
 		textRecord(markup), jsonRecord("evt_3", `{"type":"charge.refunded"}`))
 	g.putPush("payments", "shop", openapi.PushRequest{URL: target.URL, DeadLetterTopic: "payments-failed", MaxAttempts: new(1)})
 	p := openPage(t, g)
@@ -29,12 +30,14 @@ func TestPageNamesTheRecordsOfLettersAndAttempts(t *testing.T) {
 	const letters, attempts = `[aria-label="Open dead letters"] li`, `[aria-label="attempts"] tbody tr`
 	has := func(selector string, want ...string) {
 		t.Helper()
-		p.until(fmt.Sprintf(`[...document.querySelectorAll(%q)].map((e) => e.textContent).sort().join("|") === %q`, selector, strings.Join(want, "|")))
+		p.until(fmt.Sprintf(`[...document.querySelectorAll(%q)].map((e) => e.textContent).sort().join("|") === %q`,
+			selector, strings.Join(want, "|")))
 	}
 	has(letters+" > a", "anna", "evt_0", "p0 #2")
 	has(letters+" .record-about", markup, "invoice.paid", `{"mail":"anna@example.org"}`)
 	has(attempts+".failed a", "anna", "evt_0", "p0 #2")
-	has(attempts+`:not(.failed) :is(a, [data-column="event"], [data-column="answer"])`, "Delivered (200)", "charge.refunded", "evt_3")
+	has(attempts+`:not(.failed) :is(a, [data-column="event"], [data-column="answer"])`, "Delivered (200)",
+		"charge.refunded", "evt_3")
 	p.looksRight("labels")
 
 	if _, err := g.client.Erase(t.Context(), "payments", 0, openapi.EraseRequest{Offsets: []int64{1}}); err != nil {
@@ -59,11 +62,15 @@ func TestPageLinksAStuckConsumerToItsRecord(t *testing.T) {
 	if _, err := g.client.CommitPosition(t.Context(), "orders", "mail", 0, openapi.CommitRequest{NextOffset: 1}); err != nil {
 		t.Fatal(err)
 	}
+
 	claim := func() {
-		if _, err := g.client.Claim(t.Context(), "orders", "mail", openapi.ClaimRequest{Member: "worker", TTLMs: new(int64(300_000))}); err != nil {
+		if _, err := g.client.Claim(t.Context(), "orders", "mail", openapi.ClaimRequest{
+			Member: "worker", TTLMs: new(int64(300_000)),
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	claim()
 	p := openPage(t, g)
 	const story = `a[href="#/story/orders/0/1"]`
@@ -86,25 +93,33 @@ func TestPageShowsHowToRetryAWorkersLetters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	giveUp := fmt.Sprintf(`{
 		"appends": [{"topic": "failed", "partition": 0, "records": [{"valueText": "a refund", "headers": [
 			{"name": "oncelog-origin", "value": "refunds/0/0"}, {"name": "oncelog-error", "value": "KeyError"}]}]}],
-		"commits": [{"topic": "refunds", "consumer": "orders", "partition": 0, "nextOffset": 1, "generation": %d}]}`, claimed[0].Generation)
+		"commits": [{"topic": "refunds", "consumer": "orders", "partition": 0, "nextOffset": 1, "generation": %d}]}`,
+		claimed[0].Generation)
+
 	r, err := http.NewRequest(http.MethodPost, g.url+"/transactions", strings.NewReader(giveUp))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r.Header = http.Header{"Content-Type": {"application/json"}, "Idempotency-Key": {"letter"}}
 	answer, err := http.DefaultClient.Do(r)
 	if err != nil || answer.StatusCode/100 != 2 {
 		t.Fatalf("%+v, %v", answer, err)
 	}
+
 	answer.Body.Close()
 	p := openPage(t, g)
 	p.visit("#/consumers/refunds/orders", "orders – oncelog")
 	p.until(`document.querySelector('[data-language="Python"]')`)
 	p.click(`[data-language="Python"] summary`)
-	for _, words := range []string{`read_topic("failed")`, `== "orders" and`, `list_dead_letters("refunds", "orders")`, `f"refunds/{`, "handle(letter)"} {
+
+	for _, words := range []string{
+		`read_topic("failed")`, `== "orders" and`, `list_dead_letters("refunds", "orders")`, `f"refunds/{`, "handle(letter)",
+	} {
 		p.untilText(`[data-language="Python"] pre`, words)
 	}
 	p.untilText(`[data-language="TypeScript"] pre`, "`refunds/${item.partition}/")

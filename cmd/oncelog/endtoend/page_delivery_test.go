@@ -64,6 +64,7 @@ func (g *serverProcess) runWorker(worker consumer.Consumer, failsFor string) (st
 			return nil
 		})
 	})
+
 	stop = func() { cancel(); running.Wait() }
 	g.tb.Cleanup(stop)
 	return stop
@@ -94,6 +95,7 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 	g := newPageServer(t, "--push-allow", "127.0.0.1", "--stuck-after", "4s")
 	down := httptest.NewServer(nil)
 	down.Close()
+
 	limiter := rate.NewLimiter(20, 20)
 	limited := func(string) int {
 		if limiter.Allow() {
@@ -101,6 +103,7 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 		}
 		return http.StatusTooManyRequests
 	}
+
 	p := openPage(t, g)
 	for _, c := range []struct {
 		topic, url  string
@@ -111,13 +114,36 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 		says        []string
 		omits       string
 	}{
-		{"down", down.URL, 16, 200, nil, "A push's target is not accepting any records.", []string{"accepted nothing since", "No records are being delivered"}, "cus_|same key|seek"},
-		{"broken", answeringTarget(t, 0, always(500)), 16, 200, nil, "A push's target is not accepting any records.", []string{"500 Internal"}, "cus_|same key|seek"},
-		{"limited", answeringTarget(t, 20*time.Millisecond, limited), 16, 4000, nil, "overloaded or rate limiting.", []string{"it accepts about", "push update limited shop --rate"}, "cus_|seek"},
-		{"refunds", answeringTarget(t, 0, notFoundForCus7), 16, 200, nil, "A push is failing for some keys.", []string{`"cus_7" (4 waiting)`, "leaves no copy", "keys failing"}, "Done in"},
-		{"imports", customersTarget(t, 200*time.Millisecond), 16, 2000, func(int) int { return 3 }, "A busy key is slowing down a push.", []string{`"cus_3"`, "will not help"}, "push update"},
-		{"crowded", answeringTarget(t, 0, notFoundForCus7), 16, 22_000, func(i int) int { return 7 + i%2*(1+i%50) }, "A push has too many pending records.", []string{`"cus_7"`, "all later records"}, "only later"},
-		{"payments", customersTarget(t, 200*time.Millisecond), 1, 2000, nil, "A push is behind.", []string{"push update payments shop --concurrency 16", "The lag is falling"}, "Done in"},
+		{
+			"down", down.URL, 16, 200, nil, "A push's target is not accepting any records.", []string{
+				"accepted nothing since", "No records are being delivered",
+			}, "cus_|same key|seek",
+		},
+		{
+			"broken", answeringTarget(t, 0, always(500)), 16, 200, nil, "A push's target is not accepting any records.",
+			[]string{"500 Internal"}, "cus_|same key|seek",
+		},
+		{
+			"limited", answeringTarget(t, 20*time.Millisecond, limited), 16, 4000, nil, "overloaded or rate limiting.",
+			[]string{"it accepts about", "push update limited shop --rate"}, "cus_|seek",
+		},
+		{
+			"refunds", answeringTarget(t, 0, notFoundForCus7), 16, 200, nil, "A push is failing for some keys.",
+			[]string{`"cus_7" (4 waiting)`, "leaves no copy", "keys failing"}, "Done in",
+		},
+		{
+			"imports", customersTarget(t, 200*time.Millisecond), 16, 2000, func(int) int { return 3 },
+			"A busy key is slowing down a push.", []string{`"cus_3"`, "will not help"}, "push update",
+		},
+		{
+			"crowded", answeringTarget(t, 0, notFoundForCus7), 16, 22_000, func(i int) int { return 7 + i%2*(1+i%50) },
+			"A push has too many pending records.", []string{`"cus_7"`, "all later records"}, "only later",
+		},
+		{
+			"payments", customersTarget(t, 200*time.Millisecond), 1, 2000, nil, "A push is behind.", []string{
+				"push update payments shop --concurrency 16", "The lag is falling",
+			}, "Done in",
+		},
 	} {
 		g.createTopic(c.topic, 1, openapi.TopicConfig{})
 		g.putPush(c.topic, "shop", openapi.PushRequest{URL: c.url, Concurrency: &c.concurrency, MaxDelayMs: new(int64(1000))})
@@ -126,15 +152,18 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 		} else {
 			g.appendEventsOf(c.topic, c.events, c.customer)
 		}
+
 		p.untilText(".urgent summary", `"shop" of topic "`+c.topic+`"`)
 		p.untilText("#sentence", c.headline)
 		p.untilText(deliveryRow(c.topic, "shop"), "shop")
+
 		for _, text := range c.says {
 			p.says(text)
 		}
 		if text := eval[string](p, `document.querySelector("main").innerText`); regexp.MustCompile(c.omits).MatchString(text) {
 			t.Errorf("%s: the overview says %s:\n%s", c.topic, c.omits, text)
 		}
+
 		p.looksRight("delivery-" + c.topic)
 		if c.topic == "refunds" {
 			p.click(deliveryRow("refunds", "shop") + " th a")
@@ -148,6 +177,7 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 			g.oncelog("topic", "delete", c.topic)
 		}
 	}
+
 	g.oncelog("push", "pause", "payments", "shop")
 	p.untilText(deliveryRow("payments", "shop"), "paused")
 	p.untilText("#sentence", "Records are waiting for a paused push.")

@@ -19,9 +19,11 @@ func TestPageCombinesConditions(t *testing.T) {
 		jsonRecord("cus_17", `{"type":"invoice.paid","name":"Anna Smith","first name":"Anna"}`),
 		jsonRecord("cus_18", `{"type":"charge.refunded","name":"Bert","note":"a>=b"}`),
 		jsonRecord("cus_17", `{"type":"charge.refunded","name":"Anna"}`))
+
 	p := openPage(t, g)
 	p.refusals.Store(true) // of texts that are no event id
 	p.visit("#/topics/payments", "payments – oncelog")
+
 	for _, c := range []struct {
 		text, understood, summary string
 		offsets                   []int
@@ -33,7 +35,10 @@ func TestPageCombinesConditions(t *testing.T) {
 		{"body:/note=a>=b", "body:/note is a>=b.", "1 match", []int{2}},
 		{"monkey=1", "the text monkey=1 appears anywhere.", "No record contains", nil},
 		{"key=cus_17 from=2999-01-02 12:30", "arrival time is 2999-01-02 12:30:00 or later.", "No match in 4 records.", nil},
-		{"anna smith from=2020-01-02 12:30 body:/type=charge.*", "the text anna smith appears anywhere, and body:/type begins with charge., and the arrival time", "1 match", []int{0}},
+		{
+			"anna smith from=2020-01-02 12:30 body:/type=charge.*",
+			"the text anna smith appears anywhere, and body:/type begins with charge., and the arrival time", "1 match", []int{0},
+		},
 	} {
 		p.search(c.text)
 		p.untilText("#search-understood", c.understood)
@@ -47,11 +52,13 @@ func TestPageCombinesConditions(t *testing.T) {
 			t.Errorf("%s exports %q", c.text, exported)
 		}
 	}
+
 	p.looksRight("conditions")
 	p.search("msg=miss key=cus_17")
 	p.untilText("#search-understood", "the text msg=miss appears anywhere")
 	p.click("#search-as-text button")
 	p.untilText("#search-understood", "the text msg=miss key=cus_17 appears anywhere.")
+
 	for text, note := range map[string]string{
 		"key!=cus_17":                "In key!=cus_17, the operator is not supported. Use =",
 		"key=cus_17 body:/amount>=5": "In body:/amount>=5, the operator is not supported",
@@ -61,7 +68,8 @@ func TestPageCombinesConditions(t *testing.T) {
 	} {
 		p.search(text)
 		p.says(note)
-		if !eval[bool](p, `!document.querySelector("#search-progress") && !document.querySelector("[data-export]").checkVisibility()`) {
+		if !eval[bool](p,
+			`!document.querySelector("#search-progress") && !document.querySelector("[data-export]").checkVisibility()`) {
 			t.Errorf("%s is searched for or can be exported", text)
 		}
 	}
@@ -77,18 +85,24 @@ func TestPageListsEvents(t *testing.T) {
 	pushed := jsonRecord("evt_2", `{"ref":"main"}`)
 	pushed.Headers = []batch.Header{{Name: "x-github-event", Value: "push"}}
 	long := `{"type":"charge.refunded","lines":[` + strings.Repeat("1,", 60) + `"the end"]}`
-	g.appendRecords("payments", 0, jsonRecord("evt_0", `{"type":"invoice.paid"}`), jsonRecord("evt_1", long), pushed, textRecord("plain"))
+	g.appendRecords("payments", 0, jsonRecord("evt_0", `{"type":"invoice.paid"}`), jsonRecord("evt_1", long), pushed,
+		textRecord("plain"))
 	g.putPush("payments", "shop", openapi.PushRequest{
 		URL: target.URL, DeadLetterTopic: "payments-failed", MaxAttempts: new(1), Filter: map[string][]string{"key": {"evt_1"}},
 	})
 	// A letter as a copy from another server leaves it: its record is not the one at its origin.
 	copied := jsonRecord("evt_9", `{"type":"invoice.voided"}`)
-	copied.Headers = []batch.Header{{Name: "oncelog-origin", Value: "payments/0/0"}, {Name: "oncelog-consumer", Value: "shop"}, {Name: "oncelog-error", Value: "500"}}
+	copied.Headers = []batch.Header{
+		{Name: "oncelog-origin", Value: "payments/0/0"}, {Name: "oncelog-consumer", Value: "shop"},
+		{Name: "oncelog-error", Value: "500"},
+	}
 	g.appendRecords("payments-failed", 0, copied)
 
 	p := openPage(t, g)
 	p.untilText(".urgent", "2 open dead letters")
-	want := []string{"oncelog dead-letters list payments shop --url " + g.url, "oncelog push resend payments shop --all --url " + g.url}
+	want := []string{
+		"oncelog dead-letters list payments shop --url " + g.url, "oncelog push resend payments shop --all --url " + g.url,
+	}
 	if got := p.texts(".urgent .inline-command:has(button) code"); !slices.Equal(got, want) {
 		t.Errorf("the commands to copy are %q, want %q", got, want)
 	}
@@ -107,7 +121,8 @@ func TestPageListsEvents(t *testing.T) {
 	p.click("#records-letters a")
 	const differs = `[aria-label="Open dead letters"] li:first-child`
 	p.until(`document.querySelector('` + differs + ` .letter-differs').checkVisibility()`)
-	if got := p.texts(differs + " :is(a[href], button:not([hidden]), .record-about:not(:empty))"); !slices.Equal(got, []string{"Dismiss"}) {
+	if got := p.texts(differs + " :is(a[href], button:not([hidden]), .record-about:not(:empty))"); !slices.Equal(got,
+		[]string{"Dismiss"}) {
 		t.Errorf("the letter of another record has %q", got)
 	}
 	gone, err := g.client.Resend(t.Context(), "payments", "shop", 0, 0)
@@ -119,7 +134,8 @@ func TestPageListsEvents(t *testing.T) {
 
 	p.visit("#/story/payments/0/1", "charge.refunded · evt_1 – oncelog")
 	p.says(`"the end"`)
-	if !eval[bool](p, `{ const payload = document.querySelector(".record-more pre"); payload.scrollHeight <= payload.clientHeight }`) {
+	if !eval[bool](p,
+		`{ const payload = document.querySelector(".record-more pre"); payload.scrollHeight <= payload.clientHeight }`) {
 		t.Error("the story shows only a part of the payload")
 	}
 	p.looksRight("payload")
@@ -142,6 +158,7 @@ func TestPageLimitsIndentation(t *testing.T) {
 	deep := strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000)
 	wide := strings.Repeat("[", 15) + strings.Repeat("0,", 100_000) + "0" + strings.Repeat("]", 15)
 	g.appendRecords("orders", 0, textRecord(deep), textRecord(wide))
+
 	p := openPage(t, g)
 	for offset, value := range []string{deep, wide} {
 		p.visit(fmt.Sprint("#/story/orders/0/", offset), fmt.Sprintf("Story of offset %d – oncelog", offset))

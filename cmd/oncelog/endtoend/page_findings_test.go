@@ -17,21 +17,25 @@ func TestPageShowsRefusals(t *testing.T) {
 	p := openPage(t, g)
 	p.refusals.Store(true)
 	p.untilText("#sentence", "Ready.")
+
 	eval[chromedp.Void](p, `(async () => {
 		await fetch("wp-login.php", { method: "POST" });
 		await fetch("topics/payments/batches", { method: "POST" });
 		await fetch("topics/payments/partitions/0/batches", { method: "POST", headers: { "Content-Type": "application/json" }, body: '{"<b>bold</b> oncelog topic delete":1}' });
 		for (let i = 0; i < 40; i++) await fetch("topics/paymnets/records", { method: "POST", body: "x" });
 	})()`)
+
 	p.untilText("#sentence", "42 appends were refused.")
 	p.untilText(".urgent", `40 appends to topic "paymnets" were refused: 404 unknown-topic.`)
 	p.untilText(".urgent", "<b>bold</b> oncelog topic delete")
 	if commands := strings.Join(p.texts(".inline-command"), " "); strings.Contains(commands, "delete") {
 		t.Errorf("a stranger's text is offered as a command: %s", commands)
 	}
+
 	p.untilText(`[data-total="refused"]`, "42")
 	p.untilText(`[aria-label="Recent events"]`, "One request from an unknown client")
 	eval[chromedp.Void](p, axe(t))
+
 	for _, width := range []int64{1440, 390} {
 		for _, theme := range []string{"light", "dark"} {
 			p.screen(width, 900)
@@ -40,6 +44,7 @@ func TestPageShowsRefusals(t *testing.T) {
 			p.picture(fmt.Sprintf("refusals-%d-%s", width, theme))
 		}
 	}
+
 	p.accessible("refusals")
 	p.until(`(document.querySelector(".urgent .links button")?.click(), document.querySelector("#verdict").dataset.level === "ok")`)
 	p.untilText("#sentence", "Nothing new needs attention.")
@@ -56,6 +61,7 @@ func TestPageSearchesAllTopics(t *testing.T) {
 			}
 		})
 	}
+
 	all.Wait()
 	p := openPage(t, g)
 	p.visit("#/topics", "Topics – oncelog")

@@ -70,14 +70,17 @@ func incident(t *testing.T, events int) (*serverProcess, *page, *brokenHandler) 
 	g, handler := newLockedServer(t, "--push-allow", "127.0.0.1"), &brokenHandler{}
 	target := httptest.NewServer(handler)
 	t.Cleanup(target.Close)
+
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.createTopic("payments-failed", 1, openapi.TopicConfig{})
 	g.putSource("payments", openapi.SourceSettings{Preset: "standard"})
 	g.putPush("payments", "shop", openapi.PushRequest{URL: target.URL, DeadLetterTopic: "payments-failed", MaxAttempts: new(1)})
+
 	sender := newHookSender(t, "standard")
 	for i := range events {
 		sender.expect(http.StatusOK, g.url+"/hooks/payments", fmt.Sprint("evt_", i), paid, time.Now())
 	}
+
 	p := openPage(t, g)
 	p.refusals.Store(true) // of requests without the right token
 	p.useToken(g.token("--scope", "admin", "--name", "anna"))
@@ -90,13 +93,16 @@ func TestPageResendsAnEvent(t *testing.T) {
 	for _, width := range []int64{1440, 390} {
 		t.Run(fmt.Sprint(width), func(t *testing.T) {
 			g, p, handler := incident(t, 1)
-			if _, err := g.client.CommitPosition(t.Context(), "payments", "audit", 0, openapi.CommitRequest{NextOffset: 1}); err != nil {
+			if _, err := g.client.CommitPosition(t.Context(), "payments", "audit", 0,
+				openapi.CommitRequest{NextOffset: 1}); err != nil {
 				t.Fatal(err)
 			}
+
 			step := func(name string) {
 				p.fits(name)
 				p.picture(fmt.Sprintf("incident-%s-%d", name, width))
 			}
+
 			p.screen(width, 900)
 			p.untilText(`[data-level="attention"] #sentence`, "Dead letters are waiting.")
 			p.until(`document.querySelector('[data-total="deadLetters"]').checkVisibility() && !document.querySelector('[data-total="gaps"]').checkVisibility()`)
@@ -113,6 +119,7 @@ func TestPageResendsAnEvent(t *testing.T) {
 			if found := p.texts("main img, main b, #event-found .good"); len(found) > 0 {
 				t.Errorf("the answer became markup, or the story looks like a success: %q", found)
 			}
+
 			step("story")
 			p.press(shop, "Resend")
 			p.untilText("#event-found .note.wait", "has failed again (422)")
@@ -153,7 +160,8 @@ func TestPageListsDeadLetters(t *testing.T) {
 
 	p.press("main", "Move…")
 	p.until(`document.querySelector("#move-offset")`)
-	eval[bool](p, `{ const input = document.querySelector("#move-offset"); input.value = 2; input.dispatchEvent(new Event("input")) }`)
+	eval[bool](p,
+		`{ const input = document.querySelector("#move-offset"); input.value = 2; input.dispatchEvent(new Event("input")) }`)
 	p.untilText("#move-consequence", `The consumer "shop" will receive 2 records again.`)
 	p.looksRight("move")
 	p.press("dialog", "Move")
@@ -165,7 +173,8 @@ func TestPageListsDeadLetters(t *testing.T) {
 	p.useToken(g.token("--scope", "consume", "--name", "ben"))
 	p.visit("#/story/payments/0/0", "evt_0 – oncelog")
 	p.untilText(`[data-consumer="shop"]`, "dismissed")
-	if shown := eval[[]string](p, `[...document.querySelectorAll("main :is(button, samp)")].filter((e) => e.checkVisibility()).map((e) => e.textContent)`); !slices.Equal(shown, []string{"Use another token", "Copy the value"}) {
+	if shown := eval[[]string](p,
+		`[...document.querySelectorAll("main :is(button, samp)")].filter((e) => e.checkVisibility()).map((e) => e.textContent)`); !slices.Equal(shown, []string{"Use another token", "Copy the value"}) {
 		t.Errorf("a reader sees %q", shown)
 	}
 }
@@ -185,7 +194,8 @@ func TestPageDismissesAndErases(t *testing.T) {
 	p.looksRight("story")
 	expectStored := func(want int) {
 		t.Helper()
-		if list, err := g.client.Records(t.Context(), "payments", 0, producer.Read{}); err != nil || len(list.Records) != want || list.Records[0].Offset != 0 {
+		if list, err := g.client.Records(t.Context(), "payments", 0, producer.Read{}); err != nil ||
+			len(list.Records) != want || list.Records[0].Offset != 0 {
 			t.Fatalf("got %+v, %v; want %d records from offset 0", list.Records, err, want)
 		}
 	}
@@ -208,6 +218,7 @@ func TestPageShowsEndsAndOutages(t *testing.T) {
 	if _, err := g.client.CloseTopic(t.Context(), "chat.17"); err != nil {
 		t.Fatal(err)
 	}
+
 	g.createTopic("pulls", 1, openapi.TopicConfig{})
 	g.putSource("pulls", openapi.SourceSettings{Preset: "github"})
 	g.restart(false)

@@ -30,6 +30,7 @@ func lostAnswer(t *testing.T, g *serverProcess) *producer.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pass := httputil.NewSingleHostReverseProxy(target)
 	pass.ErrorLog = log.New(io.Discard, "", 0)
 	lost := false
@@ -42,6 +43,7 @@ func lostAnswer(t *testing.T, g *serverProcess) *producer.Client {
 		pass.ServeHTTP(w, r)
 	}))
 	t.Cleanup(s.Close)
+
 	c, err := producer.NewClient(s.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -128,9 +130,11 @@ func (p *page) sameTotals(g *serverProcess) {
 	p.tb.Helper()
 	metrics := g.metrics()
 	for id, name := range map[string]string{
-		"records": "records_stored", "duplicates": "batches_duplicate", "held": "batches_held", "gaps": "gaps_lasting", "fenced": "batches_fenced", "reused": "batches_reused",
+		"records": "records_stored", "duplicates": "batches_duplicate", "held": "batches_held", "gaps": "gaps_lasting",
+		"fenced": "batches_fenced", "reused": "batches_reused",
 	} {
-		p.until(fmt.Sprintf(`document.querySelector('[data-total=%q]').textContent === %q`, id, commas(metrics["oncelog_"+name+"_total"])))
+		p.until(fmt.Sprintf(`document.querySelector('[data-total=%q]').textContent === %q`, id,
+			commas(metrics["oncelog_"+name+"_total"])))
 	}
 }
 
@@ -142,10 +146,12 @@ func (g *serverProcess) metrics() map[string]int64 {
 		g.tb.Fatal(err)
 	}
 	defer r.Body.Close()
+
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		g.tb.Fatal(err)
 	}
+
 	out := map[string]int64{}
 	for line := range strings.Lines(string(body)) {
 		if name, value, ok := strings.Cut(strings.TrimSpace(line), " "); ok && !strings.Contains(name, "{") {
@@ -154,6 +160,7 @@ func (g *serverProcess) metrics() map[string]int64 {
 			}
 		}
 	}
+
 	return out
 }
 
@@ -185,6 +192,7 @@ func TestPageComesBack(t *testing.T) {
 	p.untilText(".urgent", `Producer 0 left a gap in partition 0 of topic "orders": sequences 1 to 99,999 are missing.`)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if last := p.requests[len(p.requests)-1]; last.Headers["Last-Event-ID"] == nil {
 		t.Errorf("the stream does not say where it was: %v", last.Headers)
 	}
@@ -197,6 +205,7 @@ func openPageBehindProxy(t *testing.T, g *serverProcess) (p *page, setAway func(
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pass, away := httputil.NewSingleHostReverseProxy(target), atomic.Bool{}
 	pass.ErrorLog = log.New(io.Discard, "", 0)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -209,6 +218,7 @@ func openPageBehindProxy(t *testing.T, g *serverProcess) (p *page, setAway func(
 	}))
 	t.Cleanup(s.Close)
 	t.Cleanup(s.CloseClientConnections) // Close waits for event streams
+
 	p = openPage(t, &serverProcess{url: s.URL})
 	p.refusals.Store(true)
 	return p, func(now bool) {
@@ -243,11 +253,13 @@ func TestFollowExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, example, _ := strings.Cut(string(text), "```js\n")
 	example, _, _ = strings.Cut(example, "```")
 	p, setAway := openPageBehindProxy(t, g)
 	s := g.newSender("parcels", 0)
 	s.stored(0, 0, `"one"`)
+
 	eval[chromedp.Void](p, `(() => {
 		window.seen = [];
 		const setTimeout = (f, ms, ...all) => { window.failed = ms > 0; window.setTimeout(f, ms, ...all); };
@@ -256,6 +268,7 @@ func TestFollowExample(t *testing.T) {
 		`+example+`
 		follow();
 	})()`)
+
 	p.until(`seen.join() === "one"`)
 	setAway(true)
 	p.until(`window.failed`)

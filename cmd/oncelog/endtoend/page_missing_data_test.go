@@ -27,7 +27,8 @@ func (p *page) deniesNothing() {
 	if found := denials.FindString(eval[string](p, `document.querySelector("main").innerText`)); found != "" {
 		p.tb.Errorf("%s says %q", at, found)
 	}
-	if eval[bool](p, `[...document.querySelectorAll("table")].some((t) => t.checkVisibility() && t.tBodies[0].rows.length === 0)`) {
+	if eval[bool](p,
+		`[...document.querySelectorAll("table")].some((t) => t.checkVisibility() && t.tBodies[0].rows.length === 0)`) {
 		p.tb.Errorf("%s has an empty table", at)
 	}
 }
@@ -79,7 +80,9 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 	p.press("main", "Use another token")
 	p.untilText("#sentence", "This server requires a token.")
 	for i, rights := range [][]string{{"--scope", "produce"}, {"--scope", "admin", "--topic-prefix", "orders"}} {
-		eval[string](p, fmt.Sprintf(`sessionStorage.setItem("oncelog.token", %q), ""`, g.token(append(rights, "--name", fmt.Sprint("limited", i))...)))
+		eval[string](p,
+			fmt.Sprintf(`sessionStorage.setItem("oncelog.token", %q), ""`,
+				g.token(append(rights, "--name", fmt.Sprint("limited", i))...)))
 		p.do(chromedp.Reload())
 		p.untilText("#sentence", "This token lacks permission to view the status page.")
 		for _, hash := range []string{"#/", "#/topics", "#/topics/payments", "#/producers", "#/consumers", "#/story/orders/0/0"} {
@@ -106,6 +109,7 @@ func refusingProxy(t *testing.T, g *serverProcess) (address string, refuse func(
 	t.Helper()
 	target, err := url.Parse(g.url)
 	must(t, err)
+
 	forward := httputil.NewSingleHostReverseProxy(target)
 	var current atomic.Pointer[refusal]
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -117,6 +121,7 @@ func refusingProxy(t *testing.T, g *serverProcess) (address string, refuse func(
 		forward.ServeHTTP(w, r)
 	}))
 	t.Cleanup(proxy.Close)
+
 	return proxy.URL, func(pattern string, status int, code string) {
 		current.Store(&refusal{regexp.MustCompile(pattern), status, code})
 	}
@@ -139,7 +144,9 @@ func TestPageSaysWhenItCouldNotLook(t *testing.T) {
 	p.says("This server cannot list the producers of a partition.")
 	p.says("is a gateway to a Kafka cluster, so it has no snapshots")
 	p.deniesNothing()
-	for hash, title := range map[string]string{"#/snapshots": "Snapshots", "#/snapshots/orders/0/1": "Snapshot of orders/0 at offset 1"} {
+	for hash, title := range map[string]string{
+		"#/snapshots": "Snapshots", "#/snapshots/orders/0/1": "Snapshot of orders/0 at offset 1",
+	} {
 		p.visit(hash, title+" – oncelog")
 		p.says("is a gateway to a Kafka cluster, so it has no snapshots")
 		p.deniesNothing()
@@ -158,7 +165,8 @@ func TestPageSaysWhenItCouldNotLook(t *testing.T) {
 	p.says("There are no consumers yet.")
 	refuse(`^/(topics|producers)`, http.StatusInternalServerError, "internal")
 	for _, v := range []struct{ hash, title string }{
-		{"#/consumers", "Consumers"}, {"#/topics", "Topics"}, {"#/topics/orders/0", "orders/0"}, {"#/producers", "Producers"}, {"#/producers/0", "Producer 0"},
+		{"#/consumers", "Consumers"}, {"#/topics", "Topics"}, {"#/topics/orders/0", "orders/0"},
+		{"#/producers", "Producers"}, {"#/producers/0", "Producer 0"},
 	} {
 		p.visit(v.hash, v.title+" – oncelog")
 		p.says("The test refuses this.")

@@ -17,10 +17,13 @@ func TestPageShowsWhatAConsumerHasNotFinished(t *testing.T) {
 	}
 	claims, err := g.client.Claim(t.Context(), "orders", "billing", openapi.ClaimRequest{Member: "m"})
 	must(t, err)
-	_, err = g.client.CommitPosition(t.Context(), "orders", "billing", 0, openapi.CommitRequest{NextOffset: 1, Generation: &claims[0].Generation, Done: "2,4"})
+	_, err = g.client.CommitPosition(t.Context(), "orders", "billing", 0, openapi.CommitRequest{
+		NextOffset: 1, Generation: &claims[0].Generation, Done: "2,4",
+	})
 	must(t, err)
 
-	if story := fetchText(g.url + "/topics/orders/story?partition=0&offset=3&brief=true"); !strings.Contains(story, "waiting") || strings.Contains(story, "behind") {
+	if story := fetchText(g.url + "/topics/orders/story?partition=0&offset=3&brief=true"); !strings.Contains(story,
+		"waiting") || strings.Contains(story, "behind") {
 		t.Errorf("a brief story is %s", story)
 	}
 
@@ -38,7 +41,8 @@ func TestPageShowsWhatAConsumerHasNotFinished(t *testing.T) {
 	p.press("main", "Move…")
 	p.untilText("dialog", "2 records are waiting. 2 later records are already processed.")
 	for _, move := range [][2]string{{"1", `"billing" will receive 2 records again.`}, {"3", "This skips 1 record,"}} {
-		eval[bool](p, `{ const input = document.querySelector("#move-offset"); input.value = `+move[0]+`; input.dispatchEvent(new Event("input")) }`)
+		eval[bool](p,
+			`{ const input = document.querySelector("#move-offset"); input.value = `+move[0]+`; input.dispatchEvent(new Event("input")) }`)
 		p.untilText("#move-consequence", move[1])
 	}
 	p.press("dialog", "Move")

@@ -41,16 +41,19 @@ func runProxyRecipeOfPage(t *testing.T, pageName, name string, recipe int, upstr
 		}
 		t.Skip(err)
 	}
+
 	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", pageName+".md"))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	dir, address := t.TempDir(), ownAddress(t)
 	file := filepath.Join(dir, "config")
 	replacements := slices.Concat(upstreams, []string{
 		"listen 80", "listen " + address,
 		"example.com {", fmt.Sprintf("http://%s {\nbind %s", address, strings.Split(address, ":")[0]),
 	})
+
 	settings := strings.NewReplacer(replacements...).Replace(string(regexp.MustCompile("(?s)```"+name+"\n(.*?)```").FindAllSubmatch(page, -1)[recipe][1]))
 	args := []string{"run", "--adapter", "caddyfile", "--config", file}
 	if name == "nginx" {
@@ -62,6 +65,7 @@ func runProxyRecipeOfPage(t *testing.T, pageName, name string, recipe int, upstr
 	} else {
 		settings = "{\nadmin off\n}\n" + settings
 	}
+
 	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -71,6 +75,7 @@ func runProxyRecipeOfPage(t *testing.T, pageName, name string, recipe int, upstr
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = proxy.Wait() }) // the end of the context kills it
+
 	soon(t, time.Minute, name+" listens", func() bool {
 		conn, err := net.Dial("tcp", address)
 		return err == nil && conn.Close() == nil

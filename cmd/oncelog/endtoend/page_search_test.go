@@ -27,8 +27,10 @@ func TestPageSearchesAndExports(t *testing.T) {
 	t.Parallel()
 	g := newLockedServer(t)
 	g.createTopic("orders", 2, openapi.TopicConfig{})
-	g.appendRecords("orders", 0, jsonRecord("anna", `{"type":"invoice.paid","mail":"Anna+shop@example.org"}`), jsonRecord("bert", `{"type":"refund"}`))
-	g.appendRecords("orders", 1, jsonRecord("carl", fmt.Sprintf(`{"type":"invoice.sent","padding":"%s","note":%q}`, strings.Repeat("x", 500), markup)))
+	g.appendRecords("orders", 0, jsonRecord("anna", `{"type":"invoice.paid","mail":"Anna+shop@example.org"}`),
+		jsonRecord("bert", `{"type":"refund"}`))
+	g.appendRecords("orders", 1,
+		jsonRecord("carl", fmt.Sprintf(`{"type":"invoice.sent","padding":"%s","note":%q}`, strings.Repeat("x", 500), markup)))
 	token := g.token("--scope", "produce,consume", "--name", "support")
 	var note batch.Builder
 	note.Add(&batch.Record{Value: []byte("a note"), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
@@ -51,7 +53,8 @@ func TestPageSearchesAndExports(t *testing.T) {
 	if csv := p.download("csv"); strings.Count(csv, "\r\n") != 2 || !strings.Contains(csv, "Anna+shop@") {
 		t.Errorf("the export of the matches is %q", csv)
 	}
-	if !eval[bool](p, `fetch(document.querySelector('[data-export="csv"]').href).then((a) => a.arrayBuffer()).then((b) => new Uint8Array(b)[0] === 0xEF)`) {
+	if !eval[bool](p,
+		`fetch(document.querySelector('[data-export="csv"]').href).then((a) => a.arrayBuffer()).then((b) => new Uint8Array(b)[0] === 0xEF)`) {
 		t.Error("the CSV is not the one for spreadsheets, which begins with a byte order mark")
 	}
 	p.search("body:/type=invoice.*")
@@ -84,7 +87,8 @@ func TestPageSearchesAMillionRecords(t *testing.T) {
 		records := make([]batch.Record, perBatch)
 		for i := range records {
 			n := first + i
-			if records[i] = jsonRecord(fmt.Sprint("order-", n), fmt.Sprintf(`{"order":%d,"mail":"customer%d@example.org"}`, n, n%25_000)); n%25_000 == 24_999 {
+			if records[i] = jsonRecord(fmt.Sprint("order-", n),
+				fmt.Sprintf(`{"order":%d,"mail":"customer%d@example.org"}`, n, n%25_000)); n%25_000 == 24_999 {
 				want = append(want, fmt.Sprintf("p%d #%d", n/perPartition, n%perPartition))
 			}
 		}

@@ -34,6 +34,7 @@ func (g *serverProcess) busy(topic string, partitions int) (stop func()) {
 					return
 				default:
 				}
+
 				n := 1 + r.IntN(4)
 				values := slices.Repeat([]string{fmt.Sprintf(`{"order":%d,"state":"paid"}`, r.IntN(1e6))}, n)
 				if _, err := s.send(0, seq, values...); err != nil {
@@ -50,6 +51,7 @@ func (g *serverProcess) busy(topic string, partitions int) (stop func()) {
 			}
 		})
 	}
+
 	var once sync.Once
 	stop = func() { once.Do(func() { close(done); wg.Wait() }) }
 	g.tb.Cleanup(stop)
@@ -70,7 +72,9 @@ func commas(n int64) string {
 func TestPageViews(t *testing.T) {
 	g := newPageServer(t)
 	stop := g.busy("orders", 3)
-	if _, err := g.client.Claim(t.Context(), "orders", "billing", openapi.ClaimRequest{Member: "worker-1", TTLMs: new(time.Hour.Milliseconds())}); err != nil {
+	if _, err := g.client.Claim(t.Context(), "orders", "billing", openapi.ClaimRequest{
+		Member: "worker-1", TTLMs: new(time.Hour.Milliseconds()),
+	}); err != nil {
 		t.Fatal(err)
 	}
 	p := openPage(t, g)
@@ -101,7 +105,8 @@ func TestPageViews(t *testing.T) {
 	p.untilText(`[data-column="consumers"]`, "1")
 	p.visit("#/topics/orders", "orders – oncelog")
 	for n := range parts {
-		p.until(fmt.Sprintf(`document.querySelectorAll('td[data-column="next"]')[%d]?.textContent === %q`, n, commas(parts[n].NextOffset)))
+		p.until(fmt.Sprintf(`document.querySelectorAll('td[data-column="next"]')[%d]?.textContent === %q`, n,
+			commas(parts[n].NextOffset)))
 	}
 	p.visit("#/consumers", "Consumers – oncelog")
 	p.untilText(`td[data-column="lag"]`, commas(records))
@@ -132,6 +137,7 @@ func TestPageStandsStill(t *testing.T) {
 	for _, topic := range []string{"a", "b", "c"} {
 		g.createTopic(topic, 1, openapi.TopicConfig{})
 	}
+
 	a, c := g.newSender("a", 0), g.newSender("c", 0)
 	a.stored(0, 0, `1`)
 	p := openPage(t, g)
@@ -140,12 +146,14 @@ func TestPageStandsStill(t *testing.T) {
 	p.click(`thead th:nth-child(3) button`) // by records
 	names := `[...document.querySelectorAll("tbody th")].map((e) => e.textContent).join("")`
 	p.until(names + ` === "abc"`)
-	p.do(chromedp.MouseClickXY(700, eval[float64](p, `document.querySelector("tbody tr:last-child").getBoundingClientRect().y + 8`)))
+	p.do(chromedp.MouseClickXY(700,
+		eval[float64](p, `document.querySelector("tbody tr:last-child").getBoundingClientRect().y + 8`)))
 	c.stored(0, 0, `1`, `2`, `3`)
 	p.until(`document.querySelector('tbody tr:last-child [data-column="records"]').textContent === "3"`)
 	if got := eval[string](p, names); got != "abc" {
 		t.Errorf("under the pointer: %s", got)
 	}
+
 	p.do(chromedp.MouseClickXY(700, 5))
 	p.until(names + ` === "cab"`)
 }
@@ -159,6 +167,7 @@ func TestPageRecords(t *testing.T) {
 	for i := range int64(30) {
 		s.stored(0, 2*i, fmt.Sprintf(`{"n":%d}`, i), `[1.0,{}]`)
 	}
+
 	big := `{"id":9007199254740993,"n":1e400,"text":"<b>&amp;</b>"}`
 	s.stored(0, 60, big)
 	p := openPage(t, g)
@@ -168,12 +177,14 @@ func TestPageRecords(t *testing.T) {
 		if got := p.text(".record-value"); got != big {
 			t.Errorf("%s, the newest: %q", view, got)
 		}
-		if got := strings.Join(p.texts(".record-heads:not([hidden]) span"), ", "); !strings.HasSuffix(got, ", Time, Type, Record key, Value") {
+		if got := strings.Join(p.texts(".record-heads:not([hidden]) span"), ", "); !strings.HasSuffix(got,
+			", Time, Type, Record key, Value") {
 			t.Errorf("%s, the heads: %q", view, got)
 		}
 		if tall := eval[float64](p, `document.querySelector(".records").offsetHeight`); tall > 700 {
 			t.Errorf("20 records take %.0f px", tall)
 		}
+
 		p.click(".records summary")
 		p.untilText(".record-more pre", "{\n  \"id\": 9007199254740993,\n  \"n\": 1e400,\n  \"text\": \"<b>&amp;</b>\"\n}")
 		p.untilText(".record-more", "1 record in its batch")
@@ -182,6 +193,7 @@ func TestPageRecords(t *testing.T) {
 		p.until(`document.querySelectorAll(".records li").length === 1`)
 		p.untilText(".record-place", "7")
 	}
+
 	p.visit("#/topics/orders/1", "orders/1 – oncelog")
 	p.search("from=0:00")
 	p.until(`document.querySelector(".record-place")?.textContent === "0"`)
@@ -219,11 +231,13 @@ func TestPageFirstRun(t *testing.T) {
 	if len(commands) != 2 {
 		t.Fatalf("%d commands: %q", len(commands), commands)
 	}
+
 	for _, command := range append(commands, commands[1]) {
 		if out, err := exec.Command("sh", "-c", strings.Replace(command, "curl", "curl -sS --fail-with-body", 1)).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", command, err, out)
 		}
 	}
+
 	p.untilText(`[data-total="duplicates"]`, "1")
 	p.until(`document.querySelector(".first-run").hidden && !document.querySelector(".lanes").hidden`)
 	p.sameTotals(g)
@@ -236,6 +250,7 @@ func TestPageTryIt(t *testing.T) {
 	p := openPage(t, g)
 	p.refusals.Store(true)
 	p.visit("#/try", "Try it – oncelog")
+
 	for _, try := range []struct {
 		id       string
 		verdicts string
@@ -251,10 +266,12 @@ func TestPageTryIt(t *testing.T) {
 		p.click("#try-" + try.id)
 		p.untilText("#outcome", "is now deleted")
 		p.until(`!document.querySelector("#try-` + try.id + `").ariaDisabled`)
-		if got := strings.Join(p.texts(".answer .tag"), " "); got != try.verdicts || !strings.Contains(p.text(".answer:last-child"), try.answer) {
+		if got := strings.Join(p.texts(".answer .tag"), " "); got != try.verdicts ||
+			!strings.Contains(p.text(".answer:last-child"), try.answer) {
 			t.Errorf("%s: %s: %s", try.id, got, p.text(".answer:last-child"))
 		}
 	}
+
 	if list, err := g.client.Topics(t.Context(), producer.Page{Limit: 10}); err != nil || len(list.Items) != 0 {
 		t.Errorf("left behind: %+v, %v", list, err)
 	}
@@ -291,10 +308,12 @@ func fill(t *testing.T, g *serverProcess, topic string) (partitions, producers i
 			t.Fatalf("%s=%s: %v", many, text, err)
 		}
 	}
+
 	g.createTopic(topic, partitions, openapi.TopicConfig{})
 	for range producers { // one after the other, for ids in the order of partitions
 		g.newSender(topic, 0)
 	}
+
 	next := make(chan int64)
 	var wg sync.WaitGroup
 	for range 64 {
@@ -307,6 +326,7 @@ func fill(t *testing.T, g *serverProcess, topic string) (partitions, producers i
 			}
 		})
 	}
+
 	for pid := range int64(producers) {
 		next <- pid
 	}
@@ -346,15 +366,18 @@ func TestPageOfMany(t *testing.T) {
 	p.until(first + ` === "77"`)
 	p.do(chromedp.SendKeys(chromedp.CSS("#filter-producer"), "123"))
 	p.until(first + ` === "123" && document.querySelectorAll("tbody tr").length === 1`)
-	eval[chromedp.Void](p, `(() => { const f = document.querySelector("#filter-producer"); f.value = "shop"; f.dispatchEvent(new Event("input", { bubbles: true })); })()`)
+	eval[chromedp.Void](p,
+		`(() => { const f = document.querySelector("#filter-producer"); f.value = "shop"; f.dispatchEvent(new Event("input", { bubbles: true })); })()`)
 	p.until(first + ` === "shop" && document.querySelectorAll("tbody tr").length === 1`)
-	eval[chromedp.Void](p, `(() => { const s = document.querySelector("#filter-state"); s.value = "refused"; s.dispatchEvent(new Event("input", { bubbles: true })); })()`)
+	eval[chromedp.Void](p,
+		`(() => { const s = document.querySelector("#filter-state"); s.value = "refused"; s.dispatchEvent(new Event("input", { bubbles: true })); })()`)
 	p.untilText("main", "There are no producers to show.")
 	if n := eval[int](p, `document.querySelectorAll("*").length`); n > 3000 {
 		t.Errorf("%d elements on the page", n)
 	}
 	if os.Getenv(many) != "" { // when nothing else keeps the machine busy
-		t.Logf("%d partitions, %d producers: tasks of more than 50 ms: %s", partitions, producers, eval[string](p, `JSON.stringify(window.tasks)`))
+		t.Logf("%d partitions, %d producers: tasks of more than 50 ms: %s", partitions, producers,
+			eval[string](p, `JSON.stringify(window.tasks)`))
 		if took := eval[float64](p, `Math.max(0, ...window.tasks.map(([ms]) => ms))`); took > longestTask {
 			t.Errorf("the page did not answer for %.0f ms", took)
 		}

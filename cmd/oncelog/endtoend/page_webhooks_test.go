@@ -78,7 +78,9 @@ func TestPageShowsAPush(t *testing.T) {
 	t.Cleanup(target.Close)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.newSender("payments", 0).stored(0, 0, paid, paid, paid)
-	g.putPush("payments", "shop", openapi.PushRequest{URL: target.URL + "/a-secret-path", Filter: map[string][]string{"key": {"order-*", markup}}})
+	g.putPush("payments", "shop", openapi.PushRequest{
+		URL: target.URL + "/a-secret-path", Filter: map[string][]string{"key": {"order-*", markup}},
+	})
 
 	p := openPage(t, g)
 	p.untilText(`[data-level="attention"] #sentence`, "A push is blocked.")

@@ -27,27 +27,32 @@ func TestFirstTokenSwitchesAccessOn(t *testing.T) {
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	token := g.token("--scope", "admin")
+
 	eventually(t, func() error {
 		if _, err := g.client.Topic(t.Context(), "t"); !errors.Is(err, producer.CodeUnauthenticated) {
 			return fmt.Errorf("without a token: %w", err)
 		}
 		return nil
 	})
+
 	if _, err := g.as(token).Topic(t.Context(), "t"); err != nil {
 		t.Error(err)
 	}
 	if err := os.Remove(filepath.Join(g.data, "access.json")); err != nil {
 		t.Fatal(err)
 	}
+
 	eventually(t, func() error {
 		var line struct{ Error string }
 		return g.logs.find("cannot reload the access control files", &line)
 	})
+
 	_, err := g.client.Topic(t.Context(), "t")
 	is(t, err, producer.CodeUnauthenticated)
 	if _, err := g.as(token).Topic(t.Context(), "t"); err != nil {
 		t.Error(err)
 	}
+
 	g.stop()
 	out, err := exec.Command("oncelog", "serve", "--data", g.data, "--listen", g.listen).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "is missing, but this server had tokens") {
@@ -104,24 +109,29 @@ func TestRevokeWhileAClientIsBehind(t *testing.T) {
 	t.Parallel()
 	g := newLockedServer(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	const all = 40
 	large := strings.Repeat("x", 1<<20-1)
 	for range all {
 		_, err := g.client.Append(t.Context(), "t", 0, openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: &large}}})
 		must(t, err)
 	}
+
 	spy := g.token("--scope", "consume", "--name", "spy")
 	conn := g.connect()
-	say(t, conn, "GET /topics/t/records HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\nAuthorization: Bearer "+spy+"\r\n\r\n")
+	say(t, conn,
+		"GET /topics/t/records HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\nAuthorization: Bearer "+spy+"\r\n\r\n")
 	in := bufio.NewReader(conn)
 	resp, err := http.ReadResponse(in, nil)
 	must(t, err)
 	defer resp.Body.Close()
+
 	g.admin("token", "revoke", "--name", "spy")
 	soon(t, startTimeout, "the token is refused", func() bool {
 		_, err := g.as(spy).Topic(t.Context(), "t")
 		return errors.Is(err, producer.CodeUnauthenticated)
 	})
+
 	if n, err := io.Copy(io.Discard, resp.Body); err != nil || n >= all<<20 {
 		t.Errorf("it got %d bytes, %v", n, err)
 	}
@@ -133,11 +143,13 @@ func TestTwoPrincipalsAndAKill(t *testing.T) {
 	t.Parallel()
 	g := newLockedServer(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
-	alice, mallory := g.as(g.token("--scope", "produce", "--name", "alice")), g.as(g.token("--scope", "produce", "--name", "mallory"))
+	alice, mallory := g.as(g.token("--scope", "produce", "--name", "alice")), g.as(g.token("--scope", "produce",
+		"--name", "mallory"))
 	id, err := alice.AllocateProducer(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pid := id.PID
 	request := openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: new("x")}}}
 	appendAs := func(c *producer.Client, epoch, seq int64) error {
@@ -145,6 +157,7 @@ func TestTwoPrincipalsAndAKill(t *testing.T) {
 		_, err := c.Append(t.Context(), "t", 0, request)
 		return err
 	}
+
 	for round := range int64(3) {
 		if err := until(t.Context(), func() error { return appendAs(alice, 0, round) }); err != nil {
 			t.Fatalf("round %d: %v", round, err)
@@ -156,6 +169,7 @@ func TestTwoPrincipalsAndAKill(t *testing.T) {
 		g.start()
 		is(t, appendAs(mallory, 1, 0), producer.CodeForbidden)
 	}
+
 	if id, err := mallory.AllocateProducer(t.Context()); err != nil || id.PID == pid {
 		t.Errorf("mallory got %+v, %v", id, err)
 	}
@@ -169,6 +183,7 @@ func TestTokenIsReplacedUnderLoad(t *testing.T) {
 	t.Parallel()
 	g := newLockedServer(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	file := filepath.Join(t.TempDir(), "token")
 	write := func(token string) {
 		t.Helper()
@@ -179,9 +194,11 @@ func TestTokenIsReplacedUnderLoad(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	first := g.token("--scope", "produce", "--name", "orders")
 	write(first)
 	g.restart(false)
+
 	p := g.run("produce", "t", "--token-file", file)
 	lines := 0
 	for round := range 2 {
@@ -189,14 +206,17 @@ func TestTokenIsReplacedUnderLoad(t *testing.T) {
 			fmt.Fprintln(p.in, "line")
 			lines++
 		}
+
 		waitForOffset(t, g, "t", int64(lines), nil)
 		if round == 1 {
 			break
 		}
+
 		next := g.token("--scope", "produce", "--name", "orders")
 		write(next)
 		time.Sleep(1100 * time.Millisecond) // the producer may use what it has read for a second
 		g.admin("token", "revoke", first[len("oncelog_"):][:10])
+
 		eventually(t, func() error {
 			if _, err := g.as(first).Topic(t.Context(), "t"); err == nil {
 				return errors.New("the old token is still taken")
@@ -205,6 +225,7 @@ func TestTokenIsReplacedUnderLoad(t *testing.T) {
 		})
 		first = next
 	}
+
 	p.wait(exitOK)
 	list, err := g.client.Producers(t.Context(), producer.Page{})
 	if err != nil || len(list.Items) != 1 {
@@ -219,16 +240,20 @@ func TestAnonymousStaysOnThisMachine(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "data")
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()
+
 	for _, address := range []string{"0.0.0.0:0", ":0", "[::]:0"} {
 		out, err := exec.CommandContext(ctx, "oncelog", "serve", "--data", data, "--listen", address).CombinedOutput()
 		exit, ok := errors.AsType[*exec.ExitError](err)
-		if !ok || exit.ExitCode() != exitUsage || !strings.Contains(string(out), "there is no access control") || !strings.Contains(string(out), "--insecure") {
+		if !ok || exit.ExitCode() != exitUsage || !strings.Contains(string(out), "there is no access control") ||
+			!strings.Contains(string(out), "--insecure") {
 			t.Errorf("%s: %v\n%s", address, err, out)
 		}
 	}
+
 	if _, err := os.Stat(data); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a server that did not start has made a directory: %v", err)
 	}
+
 	aloud := func(g *serverProcess, words string) {
 		t.Helper()
 		eventually(t, func() error { // the line is on its way through a pipe
@@ -238,11 +263,13 @@ func TestAnonymousStaysOnThisMachine(t *testing.T) {
 			return nil
 		})
 	}
+
 	start := func(flags ...string) *serverProcess {
 		g := &serverProcess{tb: t, data: filepath.Join(t.TempDir(), "data"), listen: "0.0.0.0:0", flags: flags}
 		t.Cleanup(g.finish)
 		return g
 	}
+
 	g := start("--insecure")
 	g.start()
 	aloud(g, "OTHER MACHINES CAN REACH THIS SERVER, AND THERE IS NO ACCESS CONTROL")
@@ -258,16 +285,19 @@ func TestForeignHostOnLoopback(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--allow-host", "log.internal")
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	for host, want := range map[string]int{"evil.example": 403, "log.internal:80": 200, "localhost": 200, "": 200} {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, g.url+"/topics", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		req.Host = host
 		resp, err := http.DefaultClient.Do(req)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		resp.Body.Close()
 		if resp.StatusCode != want {
 			t.Errorf("Host %q: %d, want %d", host, resp.StatusCode, want)
@@ -282,6 +312,7 @@ func TestNoSecretIsLogged(t *testing.T) {
 	g := newLockedServer(t, "--log-level", "debug", "--quota-requests", "100000")
 	token := strings.TrimPrefix(g.env[0], tokenVariable+"=")
 	secret := token[len("oncelog_")+10:]
+
 	var said strings.Builder
 	run := func(in string, args ...string) {
 		t.Helper()
@@ -291,6 +322,7 @@ func TestNoSecretIsLogged(t *testing.T) {
 		out, err := cmd.CombinedOutput()
 		fmt.Fprintf(&said, "%s: %v\n%s", args, err, out)
 	}
+
 	run("", "topic", "create", "t")
 	run("a\nb\n", "produce", "t")
 	run("", "consume", "t")
@@ -300,6 +332,7 @@ func TestNoSecretIsLogged(t *testing.T) {
 	run("", "topic", "delete", "t")
 	run("", "token", "list", "--data", g.data, "--output", "json")
 	run("", "topic", "list", "--url", "http://127.0.0.1:1")
+
 	for _, path := range []string{"/topics?token=" + token, "/events?ticket=" + token, "/nothing"} {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, g.url+path, nil)
 		if err != nil {
@@ -312,14 +345,17 @@ func TestNoSecretIsLogged(t *testing.T) {
 		}
 		resp.Body.Close()
 	}
+
 	g.signal(syscall.SIGHUP)
 	wrong := token[:len(token)-1] + "A"
 	if wrong == token {
 		wrong = token[:len(token)-1] + "B"
 	}
+
 	_, err := g.as(wrong).Topic(t.Context(), "t")
 	is(t, err, producer.CodeUnauthenticated)
 	g.stop()
+
 	for name, text := range map[string]string{"server": g.logs.tail(1 << 20), "clients": said.String(), "error": err.Error()} {
 		if strings.Contains(text, secret[:16]) || strings.Contains(text, secret[10:]) {
 			t.Errorf("the secret is in what the %s said:\n%s", name, text)
@@ -333,11 +369,14 @@ func TestNoSecretIsLogged(t *testing.T) {
 // TestQuotaFlags: the defaults of all principals, and what a token has of its own.
 func TestQuotaFlags(t *testing.T) {
 	t.Parallel()
-	g := &serverProcess{tb: t, data: filepath.Join(t.TempDir(), "data"), listen: "127.0.0.1:0", flags: []string{"--quota-producers", "2"}}
+	g := &serverProcess{
+		tb: t, data: filepath.Join(t.TempDir(), "data"), listen: "127.0.0.1:0", flags: []string{"--quota-producers", "2"},
+	}
 	t.Cleanup(g.finish)
 	plain := g.token("--scope", "produce", "--name", "plain")
 	more := g.token("--scope", "produce", "--name", "more", "--quota-producers", "4", "--quota-requests", "1000")
 	g.start()
+
 	for token, quota := range map[string]int{plain: 2, more: 4} {
 		c := g.as(token)
 		for range quota {

@@ -47,10 +47,12 @@ func TestSlowRequestsMakeRoom(t *testing.T) {
 			if anybody {
 				start = newLockedServer
 			}
+
 			g := start(t, "--max-connections", strconv.Itoa(most))
 			if name == "short answers" {
 				g.createTopic("many", 19, openapi.TopicConfig{})
 			}
+
 			var all sync.WaitGroup
 			for range 3 * most {
 				conn := g.connect()
@@ -58,10 +60,12 @@ func TestSlowRequestsMakeRoom(t *testing.T) {
 				must(t, conn.SetWriteDeadline(time.Now().Add(time.Second)))
 				all.Go(func() { conn.Write([]byte(request)) }) // the server stops taking it
 			}
+
 			all.Wait()
 			if anybody && !g.letsIn() { // or they could keep others out for ever by coming back in time
 				t.Error("they get time")
 			}
+
 			soon(t, beforeTimeouts, "somebody else gets in", func() bool {
 				time.Sleep(50 * time.Millisecond) // or it takes the place of the one before, which was refused
 				return g.letsIn()
@@ -89,39 +93,48 @@ func TestWaitingTakesTurns(t *testing.T) {
 	const most, few = 20, 3
 	g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	poll := func(token string) *net.TCPConn {
 		conn := g.connect()
 		conn.Write([]byte("GET " + crowdPoll + " HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " + token + "\r\n\r\n")) // there may be no room
 		return conn
 	}
+
 	modest, greedy := g.token("--scope", "consume,produce", "--name", "modest"), g.token("--scope", "consume", "--name", "greedy")
 	var waiting []*net.TCPConn
 	for range few {
 		waiting = append(waiting, poll(modest))
 	}
+
 	for range most / 2 {
 		poll(greedy)
 	}
+
 	soon(t, startTimeout, "they wait", func() bool {
 		text, err := g.client.Metrics(t.Context())
 		return err == nil && strings.Contains(string(text), fmt.Sprintf("\noncelog_http_requests_in_flight %d\n", few+most/2+1))
 	})
+
 	for range 10 { // one after the other, the greedy one takes what becomes free
 		for range most {
 			poll(greedy)
 		}
 		soon(t, beforeTimeouts, "somebody else gets in", g.letsIn)
 	}
+
 	eventually(t, func() error { // who waits much can still do something else
 		_, err := g.as(greedy).Topic(t.Context(), "t")
 		return err
 	})
+
 	eventually(t, func() error {
 		_, err := g.as(modest).AppendBatch(t.Context(), "t", 0, nil, storetest.Texts("x").Bytes)
 		return err
 	})
+
 	for i, conn := range waiting {
-		if resp, body, err := hear(conn, bufio.NewReader(conn), startTimeout); err != nil || !strings.Contains(string(body), `"x"`) {
+		if resp, body, err := hear(conn, bufio.NewReader(conn), startTimeout); err != nil ||
+			!strings.Contains(string(body), `"x"`) {
 			t.Errorf("poll %d was cut off: %v, %v", i, resp, err)
 		}
 	}
@@ -133,13 +146,16 @@ func TestOneCallerFollowsMuch(t *testing.T) {
 	const most, partitions = 20, 30
 	g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
 	g.createTopic("t", partitions, openapi.TopicConfig{})
+
 	for n := range partitions {
 		_, err := g.client.AppendBatch(t.Context(), "t", n, nil, storetest.Texts("x").Bytes)
 		must(t, err)
 	}
+
 	reader := g.as(g.token("--scope", "consume", "--name", "reader"))
 	ctx, stop := context.WithTimeout(t.Context(), startTimeout)
 	defer stop()
+
 	var waiting, following sync.WaitGroup
 	for n := range partitions {
 		waiting.Add(1)
@@ -154,6 +170,7 @@ func TestOneCallerFollowsMuch(t *testing.T) {
 			}
 		})
 	}
+
 	waiting.Wait()
 	stop()
 	following.Wait()
@@ -166,6 +183,7 @@ func TestTurnsOfSlowReaders(t *testing.T) {
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	_, err := g.client.AppendBatch(t.Context(), "t", 0, nil, storetest.Texts(strings.Repeat("x", size)).Bytes)
 	must(t, err)
+
 	token := g.token("--scope", "consume", "--name", "reader")
 	read := func(offset string) *net.TCPConn {
 		conn := g.connect()
@@ -173,6 +191,7 @@ func TestTurnsOfSlowReaders(t *testing.T) {
 		must(t, err)
 		return conn
 	}
+
 	slow := map[net.Conn]*bufio.Reader{}
 	for range most / 4 * 3 {
 		conn := read("0")
@@ -180,12 +199,14 @@ func TestTurnsOfSlowReaders(t *testing.T) {
 		_, err := slow[conn].Peek(1) // otherwise a poll could come first, and this read would be the one that is refused
 		must(t, err)
 	}
+
 	soon(t, startTimeout, "the caller has as many connections as it may", func() bool {
 		conn := read("latest")
 		defer conn.Close()
 		resp, _, err := hear(conn, bufio.NewReader(conn), startTimeout)
 		return err == nil && resp.StatusCode == http.StatusServiceUnavailable
 	})
+
 	for conn, r := range slow {
 		if resp, body, err := hear(conn, r, startTimeout); err != nil || len(body) < size {
 			t.Errorf("an answer was cut off after %d bytes: %v, %v", len(body), resp, err)
@@ -200,15 +221,18 @@ func TestTurnsOfSlowStreams(t *testing.T) {
 	const most = 20
 	g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	for range 200 { // more than the system keeps for a client that does not read
 		_, err := g.client.AppendBatch(t.Context(), "t", 0, nil, storetest.Texts(strings.Repeat("x", 64<<10)).Bytes)
 		must(t, err)
 	}
+
 	token := g.token("--scope", "consume", "--name", "reader")
 	for n := range 2 * most {
 		soon(t, beforeTimeouts, fmt.Sprintf("stream %d begins", n), func() bool {
 			conn := g.connect()
-			say(t, conn, "GET /topics/t/partitions/0/records HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\nAuthorization: Bearer "+token+"\r\n\r\n")
+			say(t, conn,
+				"GET /topics/t/partitions/0/records HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\nAuthorization: Bearer "+token+"\r\n\r\n")
 			line, _ := bufio.NewReader(conn).ReadString('\n')
 			return strings.Contains(line, "200")
 		})
@@ -219,16 +243,20 @@ func TestTurnsOfSlowStreams(t *testing.T) {
 func TestSlowReadersGetWholeAnswers(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	for _, read := range []string{"/partitions/0/records?maxBytes=4194304", "/partitions/0/records?key=k", "/records?maxBytes=4194304"} {
+	for _, read := range []string{
+		"/partitions/0/records?maxBytes=4194304", "/partitions/0/records?key=k", "/records?maxBytes=4194304",
+	} {
 		t.Run(read, func(t *testing.T) {
 			t.Parallel()
 			g := crowded(t, "--request-memory", "64MiB")
 			g.createTopic("wide", 20, openapi.TopicConfig{})
+
 			for n := range 140 { // 5 MiB to partition 0, and 4 MiB to the others
 				r := batch.Record{Key: []byte("k"), Value: make([]byte, 64<<10), Timestamp: batch.NoTimestamp}
 				_, err := g.client.AppendBatch(t.Context(), "wide", max(0, n-80)%20, nil, storetest.Records(r).Bytes)
 				must(t, err)
 			}
+
 			slow := map[net.Conn]*bufio.Reader{}
 			for range 20 { // with all that they ask for, there would be room for 6
 				conn := g.connect()
@@ -237,6 +265,7 @@ func TestSlowReadersGetWholeAnswers(t *testing.T) {
 				_, err := slow[conn].Peek(1)
 				must(t, err)
 			}
+
 			for conn, r := range slow {
 				if _, _, err := hear(conn, r, startTimeout); err != nil {
 					t.Error(err)
@@ -253,11 +282,13 @@ func TestConnectionsAreSmall(t *testing.T) {
 	const conns = 200
 	var head strings.Builder
 	head.WriteString("GET /livez HTTP/1.1\r\nHost: localhost\r\n")
+
 	for n := range int64(18_000) {
 		head.WriteString(strconv.FormatInt(36*36*10+n, 36) + ":\r\n")
 	}
 	g := crowded(t)
 	before, _ := g.memory()
+
 	for range conns {
 		g.connect().Write([]byte(head.String())) // it may be refused before its end
 	}
@@ -275,6 +306,7 @@ func TestUnreadListsAreBounded(t *testing.T) {
 	testrun.Long(t)
 	g := newServerProcess(t, "--request-memory", "64MiB")
 	g.createTopic("t", 1024, openapi.TopicConfig{})
+
 	const path = "/topics/t/partitions?limit=1000" // 200 KB
 	for range 400 {
 		conn := g.connect()
@@ -282,9 +314,11 @@ func TestUnreadListsAreBounded(t *testing.T) {
 		_, err := conn.Write([]byte("GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n"))
 		must(t, err)
 	}
+
 	soon(t, beforeTimeouts, "there is no room for more", func() bool {
 		return g.gauge(t, `oncelog_requests_refused_for_memory_total{of="answers"}`) > 0
 	})
+
 	soon(t, beforeTimeouts, "slow clients make room", func() bool {
 		resp, err := http.Get(g.url + path)
 		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
@@ -299,6 +333,7 @@ func TestLogThatNobodyReads(t *testing.T) {
 	read, write, err := os.Pipe()
 	must(t, err)
 	defer read.Close()
+
 	g := unstarted(t, "--log-successes", "-1")
 	cmd := exec.Command("oncelog", "serve", "--data", g.data, "--listen", g.listen, "--log-successes", "-1")
 	cmd.Stderr = write
@@ -307,6 +342,7 @@ func TestLogThatNobodyReads(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 	defer cmd.Process.Kill() //nolint:errcheck // it should have ended
+
 	client := &http.Client{Transport: &http.Transport{}, Timeout: startTimeout}
 	defer client.CloseIdleConnections()
 	ask := func(path string) error {
@@ -317,10 +353,12 @@ func TestLogThatNobodyReads(t *testing.T) {
 		_, err = io.Copy(io.Discard, resp.Body) // so that the connection is used again
 		return errors.Join(err, resp.Body.Close())
 	}
+
 	soon(t, startTimeout, "it listens", func() bool { return ask("/nowhere") == nil })
 	for range 3000 { // lines that neither the pipe nor the server has room for
 		must(t, ask("/nowhere"))
 	}
+
 	lines := make(chan string, 1)
 	var current atomic.Bool
 	go func() {
@@ -333,6 +371,7 @@ func TestLogThatNobodyReads(t *testing.T) {
 		}
 		lines <- text.String()
 	}()
+
 	soon(t, startTimeout, "the log has room again", func() bool { return ask("/latest") == nil && current.Load() })
 	must(t, cmd.Process.Signal(syscall.SIGTERM))
 	must(t, <-ended)
@@ -351,14 +390,17 @@ func TestReaderOfTheLogEnds(t *testing.T) {
 	cmd.Stderr = write
 	must(t, cmd.Start())
 	defer cmd.Process.Kill() //nolint:errcheck // it should have ended
+
 	must(t, write.Close())
 	_, err = read.Read(make([]byte, 1)) // it has begun to log
 	must(t, err)
 	must(t, read.Close())
+
 	soon(t, startTimeout, "it listens", func() bool {
 		resp, err := http.Get("http://" + g.listen + "/readyz")
 		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 	})
+
 	must(t, cmd.Process.Signal(syscall.SIGTERM))
 	must(t, cmd.Wait())
 }

@@ -51,10 +51,12 @@ func (c *caseTarget) do(method, path string, body any) storetest.CaseResult {
 		}
 		reader = bytes.NewReader(text)
 	}
+
 	req, err := http.NewRequestWithContext(c.tb.Context(), method, c.g.url+path, reader)
 	if err != nil {
 		c.tb.Fatal(err)
 	}
+
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("Prefer", "wait=0")
 	resp, err := http.DefaultClient.Do(req)
@@ -62,6 +64,7 @@ func (c *caseTarget) do(method, path string, body any) storetest.CaseResult {
 		c.tb.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	r := storetest.CaseResult{Status: resp.StatusCode}
 	d := json.NewDecoder(resp.Body)
 	d.UseNumber()

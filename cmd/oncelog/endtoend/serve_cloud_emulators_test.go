@@ -70,7 +70,9 @@ func TestEmulatorsRefusals(t *testing.T) {
 		isMissing(t, data)
 
 		secret := base64.StdEncoding.EncodeToString([]byte("not the right one!"))
-		wrong := []string{"AZURE_STORAGE_KEY=" + secret, "AZURE_STORAGE_SAS_TOKEN=sv=2022-11-02&sr=c&sp=rwdl&se=2999-01-01&sig=" + secret}
+		wrong := []string{
+			"AZURE_STORAGE_KEY=" + secret, "AZURE_STORAGE_SAS_TOKEN=sv=2022-11-02&sr=c&sp=rwdl&se=2999-01-01&sig=" + secret,
+		}
 		if strings.HasPrefix(e.url, "gs:") {
 			wrong = []string{"GOOGLE_APPLICATION_CREDENTIALS=" + serviceAccountKey(t, http.StatusBadRequest)}
 		}
@@ -90,7 +92,8 @@ func identityService(asked, status *atomic.Int64) http.HandlerFunc {
 		w.Header().Set("Content-Type", "application/json")
 		switch {
 		case strings.HasSuffix(r.URL.Path, "/openid-configuration"):
-			fmt.Fprintf(w, `{"token_endpoint":"https://%s/tenant/token","authorization_endpoint":"https://%[1]s/tenant/authorize","issuer":"https://%[1]s/tenant/v2.0"}`, r.Host)
+			fmt.Fprintf(w,
+				`{"token_endpoint":"https://%s/tenant/token","authorization_endpoint":"https://%[1]s/tenant/authorize","issuer":"https://%[1]s/tenant/v2.0"}`, r.Host)
 		case status.Load() != http.StatusOK:
 			w.WriteHeader(int(status.Load()))
 			fmt.Fprint(w, `{"error":"invalid_request","error_description":"Identity not found"}`)
@@ -108,11 +111,13 @@ func TestOnlyBucketRoleAsksForAnIdentity(t *testing.T) {
 	plain, secure := httptest.NewServer(identityService(&asked, &status)), httptest.NewTLSServer(identityService(&asked, &status))
 	defer plain.Close()
 	defer secure.Close()
+
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		t.Errorf("a request for %s", r.Host)
 		w.WriteHeader(http.StatusForbidden)
 	}))
 	defer proxy.Close()
+
 	var authorization atomic.Value
 	empty := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		authorization.Store(r.Header.Get("Authorization"))
@@ -120,12 +125,16 @@ func TestOnlyBucketRoleAsksForAnIdentity(t *testing.T) {
 		http.Error(w, `{"error":{"code":404,"message":"The specified bucket does not exist."}}`, http.StatusNotFound)
 	}))
 	defer empty.Close()
+
 	common := []string{
-		"HTTP_PROXY=" + proxy.URL, "HTTPS_PROXY=" + proxy.URL, "NO_PROXY=none", "GCE_METADATA_HOST=" + plain.Listener.Addr().String(),
+		"HTTP_PROXY=" + proxy.URL, "HTTPS_PROXY=" + proxy.URL, "NO_PROXY=none",
+		"GCE_METADATA_HOST=" + plain.Listener.Addr().String(),
 		"IDENTITY_ENDPOINT=" + plain.URL, "IDENTITY_HEADER=stub", "AZURE_AUTHORITY_HOST=" + secure.URL,
-		"SSL_CERT_FILE=" + fileWith(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw}))),
+		"SSL_CERT_FILE=" + fileWith(t,
+			string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw}))),
 		"AZURE_STORAGE_ACCOUNT=acme", "AZURE_STORAGE_KEY=a2V5",
 	}
+
 	for _, c := range []struct {
 		url, token string
 		env        []string
@@ -133,7 +142,11 @@ func TestOnlyBucketRoleAsksForAnIdentity(t *testing.T) {
 		{"gs://logs", "for::", nil},
 		{"az://logs", "for::", nil},
 		{"az://logs", "for:anna:", []string{`AZURE_CLIENT_ID="anna"`}},
-		{"az://logs", "for:anna:pod", []string{"AZURE_CLIENT_ID=anna", "AZURE_TENANT_ID=tenant", "AZURE_FEDERATED_TOKEN_FILE=" + fileWith(t, "pod")}},
+		{
+			"az://logs", "for:anna:pod", []string{
+				"AZURE_CLIENT_ID=anna", "AZURE_TENANT_ID=tenant", "AZURE_FEDERATED_TOKEN_FILE=" + fileWith(t, "pod"),
+			},
+		},
 	} {
 		env, create := slices.Concat(common, c.env), []string{"bucket", "init", c.url, "--bucket-endpoint", empty.URL}
 		asked.Store(0)

@@ -42,6 +42,7 @@ func TestIdleConnections(t *testing.T) {
 	g := crowded(t, "--max-connections", "60000")
 	c := newCitizen(t, g)
 	c.goOn(t, 10)
+
 	before, _ := g.memory()
 	conns := g.crowd(t, n, func(i int, conn net.Conn) {
 		if i%2 == 0 {
@@ -53,16 +54,19 @@ func TestIdleConnections(t *testing.T) {
 		}
 	})
 	defer closeAll(conns)
+
 	c.goOn(t, 100)
 	after, _ := g.memory()
 	t.Logf("%d idle connections: %.1f KiB of memory each", n, float64(after-before)/float64(n)/1024)
 	if each := (after - before) / int64(n); each > 64<<10 {
 		t.Errorf("%d bytes of memory for a connection", each)
 	}
+
 	// They are still good.
 	for i := 1; i < n; i += n / 20 * 2 {
 		say(t, conns[i], "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
-		if resp, _, err := hear(conns[i], bufio.NewReader(conns[i]), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
+		if resp, _, err := hear(conns[i], bufio.NewReader(conns[i]), startTimeout); err != nil ||
+			resp.StatusCode != http.StatusOK {
 			t.Error(resp, err)
 		}
 	}
@@ -86,9 +90,11 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 		working[i] = g.connect()
 		say(t, working[i], "GET "+crowdTopic+"/records?offset=0&waitMs=60000 HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	}
+
 	soon(t, startTimeout, "the long polls are there", func() bool {
 		return g.gauge(t, "oncelog_http_requests_in_flight") == most/2+1
 	})
+
 	idle := make([]*net.TCPConn, 3*most)
 	for i := range idle {
 		idle[i] = g.connect()
@@ -97,6 +103,7 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 			t.Fatalf("connection %d: %v %v", i, resp, err)
 		}
 	}
+
 	// The last ones may be open, and a few before them: the server may note that a connection is
 	// idle after the next one has got its answer.
 	closed, want := 0, len(idle)-most/2-5
@@ -111,6 +118,7 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 	if closed != want {
 		t.Errorf("%d of the %d connections that were idle for longest are closed", closed, want)
 	}
+
 	say(t, idle[len(idle)-1], rawAppend("wakes the long polls"))
 	for i, conn := range working {
 		if resp, _, err := hear(conn, bufio.NewReader(conn), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
@@ -132,6 +140,7 @@ func TestSlowClients(t *testing.T) {
 			t.Fatalf("%v %s", err, body)
 		}
 	}
+
 	c := newCitizen(t, g)
 	heads, bodies, deaf := crowdOf(t, 300), crowdOf(t, 300), crowdOf(t, 40)
 	conns := g.crowd(t, heads+bodies+deaf, func(i int, conn net.Conn) {
@@ -145,14 +154,18 @@ func TestSlowClients(t *testing.T) {
 		}
 	})
 	defer closeAll(conns)
+
 	for range 10 { // of drops
 		for _, conn := range conns[:heads+bodies] {
 			conn.Write([]byte("x")) // it may have been cut off
 		}
 		c.goOn(t, 20)
 	}
-	t.Logf("with %d slow heads, %d slow bodies and %d who do not read: bodies hold %.0f MiB, answers %.0f MiB", heads, bodies, deaf,
-		g.gauge(t, `oncelog_request_memory_bytes{of="bodies"}`)/(1<<20), g.gauge(t, `oncelog_request_memory_bytes{of="answers"}`)/(1<<20))
+
+	t.Logf("with %d slow heads, %d slow bodies and %d who do not read: bodies hold %.0f MiB, answers %.0f MiB", heads,
+		bodies, deaf,
+		g.gauge(t, `oncelog_request_memory_bytes{of="bodies"}`)/(1<<20),
+		g.gauge(t, `oncelog_request_memory_bytes{of="answers"}`)/(1<<20))
 	c.finish(t)
 	closeAll(conns)
 	g.givenBack(t)
@@ -165,6 +178,7 @@ func TestLongPollsAndStreams(t *testing.T) {
 	polls := crowdOf(t, testrun.Size(200, 1000))
 	streams := polls
 	before, _ := g.memory()
+
 	conns := g.crowd(t, polls+streams, func(i int, conn net.Conn) {
 		switch {
 		case i < polls:
@@ -176,12 +190,14 @@ func TestLongPollsAndStreams(t *testing.T) {
 		}
 	})
 	defer closeAll(conns)
+
 	soon(t, startTimeout, "all of them wait", func() bool {
 		return g.gauge(t, "oncelog_http_requests_in_flight") == float64(len(conns)+1)
 	})
 	after, _ := g.memory()
 	c := newCitizen(t, g) // the first thing that it does wakes them all
 	start := time.Now()
+
 	atOnce(len(conns), func(i int) {
 		want := `"offset":0`
 		if i >= polls && i%4 == 0 {
@@ -191,6 +207,7 @@ func TestLongPollsAndStreams(t *testing.T) {
 			t.Errorf("client %d: %v", i, err)
 		}
 	})
+
 	t.Logf("%d long polls and %d event streams: %.1f KiB of memory each; all woken in %v", polls, streams,
 		float64(after-before)/float64(len(conns))/1024, time.Since(start).Round(time.Millisecond))
 	c.goOn(t, 20)
@@ -205,6 +222,7 @@ func hearsOf(conn net.Conn, text string) error {
 	if err := conn.SetReadDeadline(time.Now().Add(startTimeout)); err != nil {
 		return err
 	}
+
 	var got []byte
 	buf := make([]byte, 4<<10)
 	for !bytes.Contains(got, []byte(text)) {
@@ -214,6 +232,7 @@ func hearsOf(conn net.Conn, text string) error {
 			return fmt.Errorf("%w after %q", err, got)
 		}
 	}
+
 	return nil
 }
 
@@ -225,6 +244,7 @@ func TestConnectionStorm(t *testing.T) {
 	c.goOn(t, 5)
 	var stay sync.Map
 	defer stay.Range(func(conn, _ any) bool { conn.(net.Conn).Close(); return true })
+
 	n := crowdOf(t, testrun.Size(1200, 6000))
 	start := time.Now()
 	atOnce(n, func(i int) {
@@ -233,6 +253,7 @@ func TestConnectionStorm(t *testing.T) {
 			t.Error(err)
 			return
 		}
+
 		conn := dialed.(*net.TCPConn)
 		whole := rawAppend(strings.Repeat("v", 1+i%3000))
 		switch i % 6 {
@@ -256,6 +277,7 @@ func TestConnectionStorm(t *testing.T) {
 		}
 		conn.Close()
 	})
+
 	t.Logf("%d connections in %v", n, time.Since(start).Round(time.Millisecond))
 	c.goOn(t, 20)
 	c.finish(t)

@@ -19,6 +19,7 @@ func TestSequencesUsedAgain(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	c := &caseTarget{tb: t, g: g, topic: "t"}
 	send := func(pid, epoch any, seq int, value string) storetest.CaseResult {
 		t.Helper()
@@ -26,12 +27,14 @@ func TestSequencesUsedAgain(t *testing.T) {
 			"pid": pid, "epoch": epoch, "baseSeq": seq, "records": []any{map[string]any{"valueText": value}},
 		})
 	}
+
 	is := func(what string, r storetest.CaseResult, status int, member string, want any) {
 		t.Helper()
 		if r.Status != status || fmt.Sprint(r.Body[member]) != fmt.Sprint(want) {
 			t.Fatalf("%s: %d %v; want %d with %s %v", what, r.Status, r.Body, status, member, want)
 		}
 	}
+
 	for name, claim := range map[string]func() storetest.CaseResult{
 		"id":   c.Producer,
 		"name": func() storetest.CaseResult { return c.do(http.MethodPut, "/producers/script", nil) },
@@ -44,12 +47,16 @@ func TestSequencesUsedAgain(t *testing.T) {
 			offsets = append(offsets, r.Body["baseOffset"])
 			is("another producer", c.post("/topics/t/records", seq), http.StatusOK, "duplicate", false)
 		}
+
 		g.restart(true)
 		is(name+", the same again", send(p["pid"], p["epoch"], 1, "day 1, 1"), http.StatusOK, "baseOffset", nil)
-		is(name+", day 2", send(p["pid"], p["epoch"], 1, "day 2, 1"), http.StatusUnprocessableEntity, "originalOffset", offsets[1])
-		is("trim", c.do(http.MethodDelete, c.path("/records?before=%v", offsets[2]), nil), http.StatusOK, "earliestOffset", offsets[2])
+		is(name+", day 2", send(p["pid"], p["epoch"], 1, "day 2, 1"), http.StatusUnprocessableEntity, "originalOffset",
+			offsets[1])
+		is("trim", c.do(http.MethodDelete, c.path("/records?before=%v", offsets[2]), nil), http.StatusOK,
+			"earliestOffset", offsets[2])
 		is(name+", gone", send(p["pid"], p["epoch"], 1, "day 2, 1"), http.StatusOK, "baseOffset", nil)
-		is(name+", still there", send(p["pid"], p["epoch"], 2, "day 2, 2"), http.StatusUnprocessableEntity, "originalOffset", offsets[2])
+		is(name+", still there", send(p["pid"], p["epoch"], 2, "day 2, 2"), http.StatusUnprocessableEntity,
+			"originalOffset", offsets[2])
 	}
 }
 
@@ -60,18 +67,23 @@ func TestJSONWrittenInAnotherWay(t *testing.T) {
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	c := &caseTarget{tb: t, g: g, topic: "t"}
+
 	pid := c.Producer().Body["pid"]
 	const first, again, other = `{"name":"José","n":1}`, `{ "n": 1.0, "name": "Jos\u00e9" }`, `{"name":"José","n":2}`
 	for name, c := range map[string]struct{ path, body, header string }{
-		"sequences": {c.path("/batches"), fmt.Sprintf(`{"pid":%v,"epoch":0,"baseSeq":0,"records":[{"value":%%s}]}`, pid), "X-Request-Id"},
-		"key":       {"/topics/t/records", "%s", "Idempotency-Key"},
+		"sequences": {
+			c.path("/batches"), fmt.Sprintf(`{"pid":%v,"epoch":0,"baseSeq":0,"records":[{"value":%%s}]}`, pid), "X-Request-Id",
+		},
+		"key": {"/topics/t/records", "%s", "Idempotency-Key"},
 	} {
 		send := func(value string) (status int, body map[string]any) {
 			t.Helper()
-			req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, g.url+c.path, strings.NewReader(fmt.Sprintf(c.body, value)))
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, g.url+c.path,
+				strings.NewReader(fmt.Sprintf(c.body, value)))
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			req.Header.Set("Content-Type", "application/json")
 			req.Header.Set(c.header, "one")
 			resp, err := http.DefaultClient.Do(req)
@@ -82,12 +94,15 @@ func TestJSONWrittenInAnotherWay(t *testing.T) {
 			if err := json.NewDecoder(resp.Body).Decode(&body); err != nil {
 				t.Fatal(err)
 			}
+
 			return resp.StatusCode, body
 		}
+
 		status, want := send(first)
 		if status != http.StatusOK {
 			t.Fatal(name, status, want)
 		}
+
 		g.restart(true)
 		want["duplicate"] = true
 		if status, got := send(again); status != http.StatusOK || fmt.Sprint(got) != fmt.Sprint(want) {

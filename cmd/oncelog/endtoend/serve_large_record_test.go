@@ -30,6 +30,7 @@ func TestLargestRecord(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		r.Header.Set("Accept", batch.ContentType)
 		r.Close = true
 		answer, err := http.DefaultClient.Do(r)
@@ -37,6 +38,7 @@ func TestLargestRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer answer.Body.Close()
+
 		got, err := io.ReadAll(answer.Body)
 		if err != nil || answer.StatusCode != http.StatusOK {
 			t.Fatalf("%s %s: %s, %v: %.300s", method, path, answer.Status, err, got)

@@ -24,6 +24,7 @@ func TestHalfClosed(t *testing.T) {
 	t.Parallel()
 	g := crowded(t)
 	producers := crowdOf(t, 200)
+
 	requests := make([]string, producers)
 	for i := range requests {
 		id, err := g.client.AllocateProducer(t.Context())
@@ -33,6 +34,7 @@ func TestHalfClosed(t *testing.T) {
 		body := fmt.Sprintf(`{"pid":%d,"epoch":%d,"baseSeq":0,"records":[{"value":%d}]}`, id.PID, id.Epoch, i)
 		requests[i] = fmt.Sprintf("POST %s/batches HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", crowdTopic, len(body), body)
 	}
+
 	var answered atomic.Int64
 	ask := func(i int, half bool) (string, error) {
 		conn, err := net.Dial("tcp", g.listen)
@@ -40,18 +42,21 @@ func TestHalfClosed(t *testing.T) {
 			return "", err
 		}
 		defer conn.Close()
+
 		say(t, conn, requests[i])
 		if half {
 			if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
 				return "", err
 			}
 		}
+
 		resp, body, err := hear(conn, bufio.NewReader(conn), startTimeout)
 		if err == nil && resp.StatusCode != http.StatusOK {
 			err = fmt.Errorf("%s: %s", resp.Status, body)
 		}
 		return string(body), err
 	}
+
 	atOnce(producers, func(i int) {
 		switch _, err := ask(i, true); {
 		case err == nil:
@@ -61,6 +66,7 @@ func TestHalfClosed(t *testing.T) {
 			t.Errorf("half closed: %v", err)
 		}
 	})
+
 	var stored atomic.Int64
 	atOnce(producers, func(i int) {
 		body, err := ask(i, false)
@@ -71,6 +77,7 @@ func TestHalfClosed(t *testing.T) {
 			stored.Add(1)
 		}
 	})
+
 	t.Logf("of %d half-closed appends %d were answered and %d stored", producers, answered.Load(), stored.Load())
 	if stored.Load() < answered.Load() {
 		t.Error("what was acknowledged is not there")
@@ -89,22 +96,42 @@ func TestGarbage(t *testing.T) {
 	c := newCitizen(t, g)
 	junk := make([]byte, 64<<10)
 	rand.NewChaCha8([32]byte{1}).Read(junk) //nolint:errcheck // it never fails
+
 	good := "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"
 	kinds := []struct {
 		name, text string
 		status     int // of the last answer, 0: whatever it is
 	}{
-		{"headers above the limit", "GET /livez HTTP/1.1\r\nHost: localhost\r\nX-Long: " + strings.Repeat("h", 70<<10) + "\r\n\r\n", http.StatusRequestHeaderFieldsTooLarge},
-		{"many headers", "GET /livez HTTP/1.1\r\nHost: localhost\r\n" + strings.Repeat("X-Many: h\r\n", 10_000) + "\r\n", http.StatusRequestHeaderFieldsTooLarge},
-		{"headers without an end", "GET /livez HTTP/1.1\r\nHost: localhost\r\nX-Long: " + strings.Repeat("h", 4<<20), http.StatusRequestHeaderFieldsTooLarge},
+		{
+			"headers above the limit",
+			"GET /livez HTTP/1.1\r\nHost: localhost\r\nX-Long: " + strings.Repeat("h", 70<<10) + "\r\n\r\n",
+			http.StatusRequestHeaderFieldsTooLarge,
+		},
+		{
+			"many headers",
+			"GET /livez HTTP/1.1\r\nHost: localhost\r\n" + strings.Repeat("X-Many: h\r\n", 10_000) + "\r\n",
+			http.StatusRequestHeaderFieldsTooLarge,
+		},
+		{
+			"headers without an end", "GET /livez HTTP/1.1\r\nHost: localhost\r\nX-Long: " + strings.Repeat("h", 4<<20),
+			http.StatusRequestHeaderFieldsTooLarge,
+		},
 		{"junk", string(junk), 0},
 		{"junk after a request", good + string(junk), 0},
 		{"another protocol", good + "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03" + string(junk[:500]), http.StatusBadRequest},
-		{"two lengths", "POST " + crowdTopic + "/batches HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nab", http.StatusBadRequest},
-		{"an endless chunk size", "POST " + crowdTopic + "/batches HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n" + strings.Repeat("f", 32<<10), http.StatusBadRequest},
+		{
+			"two lengths",
+			"POST " + crowdTopic + "/batches HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nab",
+			http.StatusBadRequest,
+		},
+		{
+			"an endless chunk size",
+			"POST " + crowdTopic + "/batches HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n" + strings.Repeat("f", 32<<10), http.StatusBadRequest,
+		},
 		{"an append, and junk", rawAppend("stored") + string(junk), 0},
 		{"requests and no reader", strings.Repeat(good, 20_000), -1},
 	}
+
 	n := crowdOf(t, 200)
 	atOnce(n, func(i int) {
 		conn, err := net.Dial("tcp", g.listen)
@@ -113,16 +140,19 @@ func TestGarbage(t *testing.T) {
 			return
 		}
 		defer conn.Close()
+
 		k := kinds[i%len(kinds)]
 		deadline := time.Now().Add(startTimeout)
 		if k.status < 0 {
 			deadline = time.Now().Add(200 * time.Millisecond) // it is not read
 		}
+
 		conn.SetDeadline(deadline)               //nolint:errcheck // it is not closed
 		_, wrote := io.WriteString(conn, k.text) // the server may close before all has been sent
 		if k.status <= 0 {
 			return
 		}
+
 		status := 0
 		for r := bufio.NewReader(conn); ; {
 			resp, _, err := hear(conn, r, startTimeout)
@@ -136,11 +166,13 @@ func TestGarbage(t *testing.T) {
 				break
 			}
 		}
+
 		// A reset can overtake the answer when not everything was read.
 		if status != k.status && wrote == nil && len(k.text) < 1<<20 {
 			t.Errorf("%s: status %d, want %d", k.name, status, k.status)
 		}
 	})
+
 	c.goOn(t, 20)
 	c.finish(t)
 	g.givenBack(t)

@@ -52,6 +52,7 @@ func (a *appender) append(request string, t *tally) {
 		t.fail(err)
 		return
 	}
+
 	resp, body, err := hear(a.conn, a.read, startTimeout)
 	switch {
 	case err != nil:
@@ -107,6 +108,7 @@ func open(all []*appender, request string, rate float64, period time.Duration) (
 			}
 		})
 	}
+
 	start := time.Now()
 	for sent := 0; time.Since(start) < period; time.Sleep(time.Millisecond) {
 		for due := int(time.Since(start).Seconds() * rate); sent < due; sent++ {
@@ -117,6 +119,7 @@ func open(all []*appender, request string, rate float64, period time.Duration) (
 			}
 		}
 	}
+
 	took := time.Since(start)
 	close(arrivals)
 	wait.Wait()
@@ -136,6 +139,7 @@ func TestOverload(t *testing.T) {
 	g := unstarted(t, "--queue-length", strconv.Itoa(queue), "--log-successes", "1")
 	g.program, g.data = plainBinary(t), fs.Dir+"/data"
 	t.Cleanup(func() { fs.Inject() })
+
 	g.start()
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	fs.Inject(faultfs.Fault{Kind: faultfs.Sync, Delay: 100 * time.Millisecond})
@@ -143,6 +147,7 @@ func TestOverload(t *testing.T) {
 	request := rawAppend(strings.Repeat("v", 1000))
 	period := time.Duration(crowdOf(t, 1500)) * time.Millisecond
 	warm, _ := closed(all[:queue], request, 200*time.Millisecond)
+
 	stored, share := warm.stored.Load(), 0.0
 	for range 3 { // the machine may have had something else to do all the same
 		calm, took := closed(all[:queue], request, period)
@@ -159,6 +164,7 @@ func TestOverload(t *testing.T) {
 			t.Logf("a refusal took %v, the slowest hundredth %v", storm.took[len(storm.took)/2].Round(time.Microsecond),
 				storm.took[len(storm.took)*99/100].Round(time.Microsecond))
 		}
+
 		if err := errors.Join(calm.err, storm.err); err != nil {
 			t.Fatalf("%d appends were neither stored nor refused properly: %v", calm.failed.Load()+storm.failed.Load(), err)
 		}
@@ -170,6 +176,7 @@ func TestOverload(t *testing.T) {
 	if *overloadRates && share == 0 {
 		t.Error("goodput went below 80 % of the peak, or the load could not be made")
 	}
+
 	fs.Inject()
 	g.givenBack(t)
 	if p, err := g.client.Partition(t.Context(), "t", 0); err != nil || p.NextOffset != stored {
@@ -189,6 +196,7 @@ func TestTooManyClients(t *testing.T) {
 	if *overloadRates {
 		period = time.Second
 	}
+
 	measure := func() float64 {
 		calm, took := closed(all[:64], request, period)
 		if calm.err != nil {
@@ -196,6 +204,7 @@ func TestTooManyClients(t *testing.T) {
 		}
 		return float64(calm.stored.Load()) / took.Seconds()
 	}
+
 	share, after := 0.0, measure()
 	for range 3 {
 		before := after
@@ -243,6 +252,7 @@ func TestSystemKeepsLittle(t *testing.T) {
 				must(t, conn.SetWriteDeadline(time.Now().Add(5*time.Second)))
 				all.Go(func() { conn.Write(request) }) // the server stops taking it
 			}
+
 			all.Wait()
 			time.Sleep(time.Second) // what has been sent is read meanwhile, or the test finds less
 			sent, received := g.queued(t)
@@ -259,6 +269,7 @@ func (g *serverProcess) queued(t *testing.T) (sent, received int64) {
 	t.Helper()
 	text, err := os.ReadFile("/proc/net/tcp")
 	must(t, err)
+
 	local := fmt.Sprintf(": 0100007F:%04X ", netip.MustParseAddrPort(g.listen).Port())
 	seen := map[string]bool{} // the list may repeat a line while other tests open connections
 	for line := range strings.Lines(string(text)) {
@@ -274,6 +285,7 @@ func (g *serverProcess) queued(t *testing.T) (sent, received int64) {
 			sent, received, seen[remote] = sent+tx, received+rx, true
 		}
 	}
+
 	return sent, received
 }
 
@@ -283,6 +295,7 @@ func TestFarAway(t *testing.T) {
 	const most = 40
 	g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	greedy := g.token("--scope", "consume", "--name", "greedy")
 	fill := func() {
 		for range 2 * most {
@@ -291,11 +304,13 @@ func TestFarAway(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 	}
+
 	fill()
 	far := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
 	conn, err := far.DialContext(t.Context(), "tcp", g.listen)
 	must(t, err)
 	defer conn.Close()
+
 	fill()
 	conn.Write([]byte("GET /limits HTTP/1.1\r\nHost: localhost\r\n\r\n")) // the connection may have been closed
 	if _, _, err := hear(conn, bufio.NewReader(conn), startTimeout); err != nil {

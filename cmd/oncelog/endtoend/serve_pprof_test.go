@@ -19,6 +19,7 @@ func TestProfilesAreServedOnTheirOwnAddress(t *testing.T) {
 	g := newServerProcess(t, "--pprof", "127.0.0.1:0")
 	var line struct{ Address string }
 	must(t, g.logs.find(profilesLogLine, &line))
+
 	for _, c := range []struct {
 		url, host, site string
 		status          int
@@ -42,6 +43,7 @@ func TestProfilesAreServedOnTheirOwnAddress(t *testing.T) {
 		if c.site != "" {
 			req.Header.Set("Sec-Fetch-Site", c.site)
 		}
+
 		resp, err := http.DefaultClient.Do(req)
 		must(t, err)
 		body, err := io.ReadAll(resp.Body)
@@ -66,6 +68,7 @@ func TestProfilesRecipe(t *testing.T) {
 	if !strings.Contains(string(recipe), documented) {
 		t.Fatalf("the recipe is %q", recipe)
 	}
+
 	words := strings.Fields(strings.NewReplacer(documented, line.Address, "seconds=10", "seconds=1", "'", "").Replace(string(recipe)))
 	cmd := exec.CommandContext(t.Context(), words[0], words[1:]...)
 	cmd.Env = append(cmd.Environ(), "PPROF_TMPDIR="+t.TempDir())

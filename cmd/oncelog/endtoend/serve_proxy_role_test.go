@@ -29,15 +29,18 @@ func askThrough(t *testing.T, client *http.Client, method, url string, headers .
 	if method == http.MethodPost {
 		r, err = http.NewRequestWithContext(t.Context(), method, url, strings.NewReader("a record"))
 	}
+
 	must(t, err)
 	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ": ")
 		r.Header.Set(name, value)
 	}
+
 	r.Close = true
 	answer, err := client.Do(r)
 	must(t, err)
 	defer answer.Body.Close()
+
 	body, err := io.ReadAll(answer.Body)
 	must(t, err)
 	return answer, string(body)
@@ -50,6 +53,7 @@ func awaitStatus(t *testing.T, url, words string) {
 		answer, err := http.Get(url + "/events")
 		must(t, err)
 		defer answer.Body.Close()
+
 		var seen []byte
 		for piece := make([]byte, 64<<10); err == nil; {
 			var n int
@@ -59,6 +63,7 @@ func awaitStatus(t *testing.T, url, words string) {
 				return strings.Contains(status, words)
 			}
 		}
+
 		return false
 	})
 }
@@ -116,11 +121,13 @@ func TestRevokedTokenFailsBehindOneAddress(t *testing.T) {
 	s3 := newStoreInMockS3(t)
 	current := filepath.Join(t.TempDir(), "access.json")
 	tokens := unstarted(t)
-	bearer := "Authorization: Bearer " + strings.TrimSpace(tokens.oncelog("token", "create", "--access-file", current, "--scope", "admin", "--name", "old"))
+	bearer := "Authorization: Bearer " + strings.TrimSpace(tokens.oncelog("token", "create", "--access-file", current,
+		"--scope", "admin", "--name", "old"))
 	stale := fileWith(t, string(contentOf(t, current)))
 	tokens.oncelog("token", "revoke", "--access-file", current, "--name", "old")
 
-	writer, standby := newServerProcess(t, s3.serving("--access-file", current)...), unstarted(t, s3.serving("--access-file", stale)...)
+	writer, standby := newServerProcess(t, s3.serving("--access-file", current)...), unstarted(t,
+		s3.serving("--access-file", stale)...)
 	proxy := runProxyRecipe(t, "nginx", 1, "10.0.0.1:8080", writer.listen, "10.0.0.2:8080", standby.listen)
 	standby.launch()
 	awaitAnswer(t, standby.url+"/readyz", "is a standby")
@@ -192,7 +199,8 @@ func TestNginxPassesLongCursorsAndTheScheme(t *testing.T) {
 	for recipe, prefix := range []string{"/log", ""} {
 		address := ownAddress(t)
 		runProxyRecipe(t, "nginx", recipe, "127.0.0.1:8080", upstream, "10.0.0.1:8080", upstream, "10.0.0.2:8080", upstream,
-			"location /", fmt.Sprintf("listen %s ssl; ssl_certificate %s; ssl_certificate_key %s;\nlocation /", address, cert, key))
+			"location /",
+			fmt.Sprintf("listen %s ssl; ssl_certificate %s; ssl_certificate_key %s;\nlocation /", address, cert, key))
 		public := "https://" + address + prefix
 		awaitAnswer(t, "http://"+address, "400 ") // nginx listens, and wants TLS
 		if answer, _ := askThrough(t, client, http.MethodGet, public+"/topics/wide/records"); answer.Header.Get("Next-Cursor") != long {
@@ -201,6 +209,7 @@ func TestNginxPassesLongCursorsAndTheScheme(t *testing.T) {
 		if _, body := askThrough(t, client, http.MethodGet, public+"/topics/wide/records?cursor="+long); !strings.Contains(body, `"code":`) {
 			t.Errorf("recipe %d: a long cursor does not reach the server: %s", recipe, body)
 		}
+
 		stream := fmt.Sprintf("%s/v1/stream/chat/%d", public, recipe)
 		if answer, _ := askThrough(t, client, http.MethodPut, stream); answer.Header.Get("Location") != stream {
 			t.Errorf("recipe %d: %s with Location %q", recipe, answer.Status, answer.Header.Get("Location"))

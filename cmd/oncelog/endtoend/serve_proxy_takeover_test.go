@@ -61,7 +61,8 @@ func pairBehind(t *testing.T, name string) (first, second *serverProcess, proxy 
 	first, second = newServerProcess(t, flags...), unstarted(t, flags...)
 	first.createTopic("events", 1, openapi.TopicConfig{})
 	first.oncelog("source", "set", "events", "--preset", "github", "--secret-file", fileWith(t, "secret"))
-	proxy = runProxyRecipe(t, name, 1, "10.0.0.1:8080", first.listen, "10.0.0.2:8080", second.listen, "lb_try_duration 30s", "lb_try_duration 2m")
+	proxy = runProxyRecipe(t, name, 1, "10.0.0.1:8080", first.listen, "10.0.0.2:8080", second.listen,
+		"lb_try_duration 30s", "lb_try_duration 2m")
 	return first, second, proxy
 }
 

@@ -41,6 +41,7 @@ func (r *rangeReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if r.requests[offset] == 0 && offset < r.newest[key] {
 		r.t.Errorf("offset %d of %s has first come after offset %d", offset, key, r.newest[key])
 	}
+
 	r.requests[offset]++
 	r.newest[key] = max(r.newest[key], offset)
 	if isRefused(offset) {
@@ -63,14 +64,17 @@ func TestPushWithThousandsOfRanges(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	const rounds, each = 3, 4000
-	flags := newStoreInMockS3(t).serving("--push-allow", "127.0.0.1", "--secret-key-file", fileWith(t, commandSecret), "--take-over-after", "0s")
+	flags := newStoreInMockS3(t).serving("--push-allow", "127.0.0.1", "--secret-key-file", fileWith(t, commandSecret),
+		"--take-over-after", "0s")
 	g := newServerProcess(t, flags...)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.createTopic("dead", 1, openapi.TopicConfig{})
 	r := &rangeReceiver{t: t, requests: map[int]int{}, newest: map[string]int{}}
 	target := httptest.NewServer(r)
 	t.Cleanup(target.Close)
-	g.putPush("t", "shop", openapi.PushRequest{URL: target.URL, Concurrency: new(16), DeadLetterTopic: "dead", MaxAttempts: new(1)})
+	g.putPush("t", "shop", openapi.PushRequest{
+		URL: target.URL, Concurrency: new(16), DeadLetterTopic: "dead", MaxAttempts: new(1),
+	})
 	awaitLag := func(want int) {
 		eventually(t, func() error {
 			c, err := g.client.Consumer(t.Context(), "t", "shop")
@@ -83,11 +87,13 @@ func TestPushWithThousandsOfRanges(t *testing.T) {
 		for i := 0; i < each; i += 2 {
 			records[i].Key = []byte("waits")
 		}
+
 		g.appendRecords("t", 0, records...)
 		eventually(t, func() error {
 			n, _ := r.count()
 			return unless(n > round*each/2+each/4, "%d records have come", n)
 		})
+
 		switch round {
 		case 0:
 			g.restart(true)

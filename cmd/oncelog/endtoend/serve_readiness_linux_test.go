@@ -25,10 +25,12 @@ func readiness(t *testing.T, g *serverProcess) string {
 	if status == http.StatusOK {
 		return "ok"
 	}
+
 	var p openapi.Problem
 	if err := json.Unmarshal(body, &p); err != nil {
 		t.Fatalf("status %d: %v: %s", status, err, body)
 	}
+
 	want := map[string]int{"not-ready": 503, "draining": 503, "storage-failed": 503, "storage-full": 507}
 	of, _ := openapi.LookupProblemType(p.Code)
 	if status != want[p.Code] || p.Status != status || p.Detail == "" || (header.Get("Retry-After") != "") != (of.RetryAfter > 0) {
@@ -43,11 +45,13 @@ func fetch(t *testing.T, g *serverProcess, path string) (int, http.Header, []byt
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)
@@ -63,6 +67,7 @@ func becomes(t *testing.T, g *serverProcess, want string) {
 		got := readiness(t, g)
 		return unless(got == want, "/readyz says %s, not %s", got, want)
 	})
+
 	_, _, metrics := fetch(t, g, "/metrics")
 	for _, code := range []string{"not-ready", "draining", "storage-full", "storage-failed"} {
 		unready := 0
@@ -73,6 +78,7 @@ func becomes(t *testing.T, g *serverProcess, want string) {
 			t.Errorf("%s: the metrics have no %s", want, line)
 		}
 	}
+
 	out, err := exec.Command("oncelog", "health", "--url", g.url).CombinedOutput()
 	if (err == nil) != (want == "ok") || want != "ok" && !strings.Contains(string(out), want) {
 		t.Errorf("%s: oncelog health: %v: %s", want, err, out)
@@ -123,6 +129,7 @@ func TestNotify(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer socket.Close()
+
 	t.Setenv("NOTIFY_SOCKET", path)
 	g := newServerProcess(t)
 	told := func() string {
@@ -133,6 +140,7 @@ func TestNotify(t *testing.T) {
 		}
 		return string(b[:n])
 	}
+
 	if got := told(); got != "READY=1" || readiness(t, g) != "ok" {
 		t.Errorf("%q, and it is %s", got, readiness(t, g))
 	}
@@ -152,12 +160,14 @@ func TestDrainDelay(t *testing.T) {
 	if _, _, metrics := fetch(t, g, "/metrics"); !strings.Contains(string(metrics), "oncelog_producers_max 7\n") {
 		t.Error("--max-producers does not reach the store")
 	}
+
 	g.signal(syscall.SIGTERM)
 	becomes(t, g, "draining")
 	half := beginAppend(t, g, "t")
 	if status := half.finish(t); status != http.StatusOK {
 		t.Errorf("an append in the delay is answered with %d", status)
 	}
+
 	g.insist()
 	g.flags = []string{"--drain-delay", "50ms"}
 	g.start()

@@ -18,8 +18,10 @@ func TestRefusalsAreProblems(t *testing.T) {
 		request, code string
 		status        int
 	}{
-		"a large field":          {get + localhost + "X: " + strings.Repeat("x", 70_000) + "\r\n\r\n", "headers-too-large", 431},
-		"a large target":         {"GET /" + strings.Repeat("x", 70_000) + " HTTP/1.1\r\n" + localhost + "\r\n", "headers-too-large", 431},
+		"a large field": {get + localhost + "X: " + strings.Repeat("x", 70_000) + "\r\n\r\n", "headers-too-large", 431},
+		"a large target": {
+			"GET /" + strings.Repeat("x", 70_000) + " HTTP/1.1\r\n" + localhost + "\r\n", "headers-too-large", 431,
+		},
 		"no host":                {get + "\r\n", "malformed-request", 400},
 		"a broken escape":        {"GET /%zz HTTP/1.1\r\n" + localhost + "\r\n", "malformed-request", 400},
 		"an unknown expectation": {get + localhost + "Expect: much\r\n\r\n", "malformed-request", 400},
@@ -36,17 +38,21 @@ func TestRefusalsAreProblems(t *testing.T) {
 						t.Fatal(resp, err)
 					}
 				}
+
 				say(t, conn, c.request)
 				resp, body, err := hear(conn, in, startTimeout)
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				var p openapi.Problem
 				if err := json.Unmarshal(body, &p); err != nil {
 					t.Fatalf("%s: %v", body, err)
 				}
-				if resp.StatusCode != c.status || p.Status != c.status || p.Code != c.code || p.Outcome != openapi.NotApplied || p.Instance == "" ||
-					!resp.Close || p.RequestID == "" || p.RequestID != resp.Header.Get("X-Request-Id") || resp.Header.Get("Content-Type") != "application/problem+json" {
+				if resp.StatusCode != c.status || p.Status != c.status || p.Code != c.code ||
+					p.Outcome != openapi.NotApplied || p.Instance == "" ||
+					!resp.Close || p.RequestID == "" || p.RequestID != resp.Header.Get("X-Request-Id") ||
+					resp.Header.Get("Content-Type") != "application/problem+json" {
 					t.Errorf("used %v: %v %s", used, resp, body)
 				}
 			}

@@ -33,7 +33,8 @@ func TestTokensAreChangedOnlyOnTheWriter(t *testing.T) {
 	if !bytes.Equal(before, contentOf(t, copied)) {
 		t.Error("a refused command has changed the tokens")
 	}
-	exitsWith(t, exitOK, "not shown again", create("--data", standby.data, "--access-file", filepath.Join(t.TempDir(), "other.json"))...)
+	exitsWith(t, exitOK, "not shown again",
+		create("--data", standby.data, "--access-file", filepath.Join(t.TempDir(), "other.json"))...)
 
 	standby.kill() // which must leave no mark behind
 	exitsWith(t, exitOK, "not shown again", create("--data", standby.data)...)

@@ -39,6 +39,7 @@ func beginAppend(t *testing.T, g *serverProcess, topic string) *halfAppend {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
+
 	fmt.Fprintf(conn, "POST /topics/%s/partitions/0/batches HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\n"+
 		"Content-Length: %d\r\nExpect: 100-continue\r\n\r\n", topic, g.listen, len(halfBodyBegin)+len(halfBodyEnd))
 	a := &halfAppend{conn: conn, in: bufio.NewReader(conn)}
@@ -49,6 +50,7 @@ func beginAppend(t *testing.T, g *serverProcess, topic string) *halfAppend {
 	if _, err := a.in.ReadString('\n'); err != nil {
 		t.Fatal(err)
 	}
+
 	fmt.Fprint(conn, halfBodyBegin)
 	return a
 }
@@ -99,6 +101,7 @@ func TestStopDrains(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	poll := make(chan error, 1)
 	go func() {
 		list, err := g.client.Records(t.Context(), "t", 0, producer.Read{Wait: time.Minute})
@@ -107,11 +110,13 @@ func TestStopDrains(t *testing.T) {
 		}
 		poll <- err
 	}()
+
 	g.waitForInFlight(2)
 	half := beginAppend(t, g, "t")
 	g.signal(syscall.SIGTERM)
 	g.signal(syscall.SIGINT) // at once, as when timeout(1) signals the command and its group
 	waitUntilClosed(t, g)
+
 	select {
 	case err := <-poll:
 		if err != nil {
@@ -120,17 +125,20 @@ func TestStopDrains(t *testing.T) {
 	case <-time.After(startTimeout):
 		t.Error("the long poll goes on")
 	}
+
 	if status := half.finish(t); status != http.StatusOK {
 		t.Errorf("the append in flight was answered with %d", status)
 	}
 	if code := g.exitCode(); code != exitOK {
 		t.Errorf("exit code %d", code)
 	}
+
 	g.start()
 	if got := g.oncelog("consume", "t"); got != "begun before the stop\n" {
 		t.Errorf("the log has %q", got)
 	}
-	if list, err := g.client.Snapshots(t.Context(), producer.SnapshotFilter{}, producer.Page{}); err != nil || len(list.Items) != 1 || list.Items[0].Reason != "shutdown" {
+	if list, err := g.client.Snapshots(t.Context(), producer.SnapshotFilter{}, producer.Page{}); err != nil ||
+		len(list.Items) != 1 || list.Items[0].Reason != "shutdown" {
 		t.Errorf("snapshots: %+v, %v", list, err)
 	}
 }
@@ -168,6 +176,7 @@ func TestOneDirectoryOneServer(t *testing.T) {
 			t.Errorf("the file says %q, %v", text, err)
 		}
 	}()
+
 	for _, args := range [][]string{
 		{"serve", "--data", g.data, "--listen", "127.0.0.1:0", "--listen-file", file},
 		{"check", g.data},
@@ -178,6 +187,7 @@ func TestOneDirectoryOneServer(t *testing.T) {
 			t.Errorf("oncelog %v: %v\n%s", args, err, out)
 		}
 	}
+
 	if err := g.client.Ready(t.Context()); err != nil {
 		t.Errorf("the first server was disturbed: %v", err)
 	}

@@ -48,14 +48,17 @@ func newSecureServer(t *testing.T) *secureServer {
 		cert: filepath.Join(dir, "cert.pem"), key: filepath.Join(dir, "key.pem"),
 		serversPEM: filepath.Join(dir, "servers.pem"), usersPEM: filepath.Join(dir, "users.pem"),
 	}
+
 	s.servers.Server().Write(t, s.cert, s.key)
 	certtest.Replace(t, s.serversPEM, s.servers.PEM())
 	certtest.Replace(t, s.usersPEM, s.users.PEM())
+
 	s.serverProcess = &serverProcess{
 		tb: t, data: filepath.Join(t.TempDir(), "data"), listen: ownAddress(t),
 		flags: []string{"--tls-cert", s.cert, "--tls-key", s.key, "--tls-client-ca", s.usersPEM},
 	}
 	t.Cleanup(s.finish)
+
 	root := s.token("--scope", "admin", "--name", "root")
 	authority, err := os.ReadFile(s.serversPEM)
 	must(t, err)
@@ -86,7 +89,8 @@ func TestClientsOverTLS(t *testing.T) {
 	token, caOnly := s.env, s.env[1:]
 	s.env = caOnly
 	byCert := []string{"--client-cert", cert, "--client-key", key}
-	if stderr := s.run(append([]string{"produce", "t"}, byCert...)...).wait(exitFailure); !strings.Contains(stderr, "there is no grant for it") {
+	if stderr := s.run(append([]string{"produce", "t"}, byCert...)...).wait(exitFailure); !strings.Contains(stderr,
+		"there is no grant for it") {
 		t.Errorf("a certificate without a grant: %s", stderr)
 	}
 	s.admin("token", "create", "--certificate", "spiffe://example/orders", "--scope", "produce,consume", "--topic-prefix", "t")
@@ -121,7 +125,8 @@ func TestVeryManyCertificates(t *testing.T) {
 		own := pair
 		own.Cert = bytes.Repeat(pair.Cert, certificates)
 		mine := own.TLS(t)
-		conn, err := tls.Dial("tcp", strings.TrimPrefix(s.url, "https://"), &tls.Config{RootCAs: s.servers.Pool(), Certificates: []tls.Certificate{mine}})
+		conn, err := tls.Dial("tcp", strings.TrimPrefix(s.url, "https://"),
+			&tls.Config{RootCAs: s.servers.Pool(), Certificates: []tls.Certificate{mine}})
 		if err == nil {
 			_, err = conn.Read(make([]byte, 1))
 			conn.Close()
@@ -153,7 +158,8 @@ func TestLateHandshakeMessage(t *testing.T) {
 	t.Parallel()
 	s := newSecureServer(t)
 	var secrets strings.Builder
-	conn, err := tls.Dial("tcp", strings.TrimPrefix(s.url, "https://"), &tls.Config{RootCAs: s.servers.Pool(), KeyLogWriter: &secrets})
+	conn, err := tls.Dial("tcp", strings.TrimPrefix(s.url, "https://"),
+		&tls.Config{RootCAs: s.servers.Pool(), KeyLogWriter: &secrets})
 	must(t, err)
 	defer conn.Close()
 	if conn.ConnectionState().CipherSuite != tls.TLS_AES_128_GCM_SHA256 {
@@ -179,7 +185,8 @@ func TestLateHandshakeMessage(t *testing.T) {
 		_, _ = conn.NetConn().Write(gcm.Seal(slices.Clone(head), nonce, part, head))
 	}
 	must(t, conn.SetReadDeadline(time.Now().Add(30*time.Second)))
-	if _, err := io.ReadAll(conn); errors.Is(err, os.ErrDeadlineExceeded) || err != nil && strings.Contains(err.Error(), "bad record") {
+	if _, err := io.ReadAll(conn); errors.Is(err, os.ErrDeadlineExceeded) ||
+		err != nil && strings.Contains(err.Error(), "bad record") {
 		t.Error(err)
 	}
 }
@@ -202,6 +209,7 @@ func TestCertificateReloadUnderLoad(t *testing.T) {
 	s := newSecureServer(t)
 	s.createTopic("t", 1, openapi.TopicConfig{})
 	ctx, cancel := context.WithCancel(t.Context())
+
 	var wg sync.WaitGroup
 	var requests atomic.Int64
 	load := func(name string, change func(*http.Transport)) {
@@ -211,6 +219,7 @@ func TestCertificateReloadUnderLoad(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		wg.Go(func() {
 			defer transport.CloseIdleConnections()
 			for ctx.Err() == nil {
@@ -223,10 +232,12 @@ func TestCertificateReloadUnderLoad(t *testing.T) {
 			}
 		})
 	}
+
 	for range 2 {
 		load("kept", func(*http.Transport) {})
 		load("new each time", func(t *http.Transport) { t.DisableKeepAlives = true })
 	}
+
 	for round := range 3 {
 		broken := "TLS: the certificates stay as they were"
 		certtest.Replace(t, s.cert, []byte("nothing"))
@@ -241,12 +252,14 @@ func TestCertificateReloadUnderLoad(t *testing.T) {
 		want := pair.TLS(t).Leaf
 		eventually(t, func() error { return s.serves(want) })
 	}
+
 	eventually(t, func() error {
 		if n := requests.Load(); n < 100 && !t.Failed() {
 			return fmt.Errorf("only %d requests were made", n)
 		}
 		return nil
 	})
+
 	cancel()
 	wg.Wait()
 	t.Logf("%d requests through 3 new and 3 broken certificates", requests.Load())
@@ -276,8 +289,11 @@ func TestAuthorityDroppedWhileClientsAreThere(t *testing.T) {
 	s.createTopic("t", 1, openapi.TopicConfig{})
 	s.admin("token", "create", "--certificate", "CN=reader", "--scope", "consume")
 	pair := s.users.Issue(certtest.Template{CommonName: "reader"})
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: s.servers.Pool(), Certificates: []tls.Certificate{pair.TLS(t)}}}
+	transport := &http.Transport{TLSClientConfig: &tls.Config{
+		RootCAs: s.servers.Pool(), Certificates: []tls.Certificate{pair.TLS(t)},
+	}}
 	defer transport.CloseIdleConnections()
+
 	c := &http.Client{Transport: transport, Timeout: time.Minute}
 	get := func(path string) (int, string) {
 		t.Helper()
@@ -292,17 +308,20 @@ func TestAuthorityDroppedWhileClientsAreThere(t *testing.T) {
 		}
 		return resp.StatusCode, string(text)
 	}
+
 	eventually(t, func() error {
 		if status, text := get("/topics/t"); status != 200 {
 			return fmt.Errorf("%d %s", status, text)
 		}
 		return nil
 	})
+
 	polled := make(chan int)
 	go func() {
 		status, _ := get("/topics/t/partitions/0/records?waitMs=60000")
 		polled <- status
 	}()
+
 	s.waitForReads(1)
 	certtest.Replace(t, s.usersPEM, certtest.NewCA(t, "others").PEM())
 	if status := <-polled; status != 401 {
@@ -322,17 +341,20 @@ func (s *secureServer) waitForReads(n int) {
 	want := fmt.Sprintf("\noncelog_http_requests_in_flight %d\n", n+1)
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: s.servers.Pool()}}
 	defer transport.CloseIdleConnections()
+
 	eventually(s.t, func() error {
 		req, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, s.url+"/metrics", nil)
 		if err != nil {
 			return err
 		}
+
 		req.Header.Set("Authorization", "Bearer "+strings.TrimPrefix(s.env[0], tokenVariable+"="))
 		resp, err := (&http.Client{Transport: transport}).Do(req)
 		if err != nil {
 			return err
 		}
 		defer resp.Body.Close()
+
 		text, err := io.ReadAll(resp.Body)
 		if err != nil {
 			return err
@@ -351,7 +373,8 @@ func TestCertificateFindingEndsWithTheRenewal(t *testing.T) {
 		t.Helper()
 		soon(t, startTimeout, "the finding about the certificate comes or goes", func() bool {
 			list, err := s.client.Findings(t.Context())
-			return err == nil && want == slices.ContainsFunc(list.Findings, func(f openapi.Finding) bool { return f.Code == "certificate-expiry" })
+			return err == nil &&
+				want == slices.ContainsFunc(list.Findings, func(f openapi.Finding) bool { return f.Code == "certificate-expiry" })
 		})
 	}
 	awaitFinding(false)

@@ -38,14 +38,17 @@ func newSpanReceiver(t *testing.T) *spanReceiver {
 		if err != nil {
 			t.Error(err)
 		}
+
 		var request collector.ExportTraceServiceRequest
 		if err := proto.Unmarshal(body, &request); err != nil {
 			t.Errorf("%v: %q", err, body)
 		}
+
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.raw.Write(body)
 		c.headers = r.Header
+
 		for _, of := range request.GetResourceSpans() {
 			for _, a := range of.GetResource().GetAttributes() {
 				c.resource[a.GetKey()] = a.GetValue().GetStringValue()
@@ -56,6 +59,7 @@ func newSpanReceiver(t *testing.T) *spanReceiver {
 		}
 		w.Header().Set("Content-Type", "application/x-protobuf")
 	})
+
 	s := httptest.NewServer(mux)
 	t.Cleanup(s.Close)
 	c.url = s.URL
@@ -69,14 +73,17 @@ func traced(t *testing.T, g *serverProcess, method, path, body, id, traceparent 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	req.Header.Set("X-Request-Id", id)
 	if traceparent != "" {
 		req.Header.Set("Traceparent", traceparent)
 	}
+
 	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ": ")
 		req.Header.Set(name, value)
 	}
+
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		t.Fatal(err)
@@ -150,6 +157,7 @@ func TestTraces(t *testing.T) {
 		if s.GetName() != name || s.GetKind() != spanpb.Span_SPAN_KIND_SERVER {
 			t.Errorf("%s: span %q of kind %v, want %q", id, s.GetName(), s.GetKind(), name)
 		}
+
 		line := requestLine(t, g, id)
 		trace, span := hex.EncodeToString(s.GetTraceId()), hex.EncodeToString(s.GetSpanId())
 		if line["trace.id"] != trace || line["span.id"] != span {
@@ -165,7 +173,8 @@ func TestTraces(t *testing.T) {
 	if line := requestLine(t, g, "unsampled"); line["trace.id"] != clientTrace {
 		t.Errorf("the log line of what is not sampled: %v", line)
 	}
-	if c.resource["service.name"] != "oncelog" || c.resource["deployment.environment.name"] != "test" || c.headers.Get("X-Key") != "collectors-own" {
+	if c.resource["service.name"] != "oncelog" || c.resource["deployment.environment.name"] != "test" ||
+		c.headers.Get("X-Key") != "collectors-own" {
 		t.Errorf("resource %v, headers %v", c.resource, c.headers)
 	}
 	for _, secret := range []string{"secret-value", "secret-token", "secret-key", "secret-ticket"} {
@@ -197,6 +206,7 @@ func TestTraceparentWithoutCollector(t *testing.T) {
 			if line := requestLine(t, g, "with"); line["trace.id"] != clientTrace || line["span.id"] != clientSpan {
 				t.Errorf("%v", line)
 			}
+
 			for _, id := range []string{"without", "nonsense"} {
 				if line := requestLine(t, g, id); line["trace.id"] != nil || line["span.id"] != nil {
 					t.Errorf("%v", line)
@@ -231,14 +241,17 @@ func TestLogSuccesses(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--log-successes", "1")
 	start := time.Now()
+
 	for i := range 30 {
 		traced(t, g, "GET", "/topics", "", fmt.Sprintf("good %d", i), "")
 		traced(t, g, "GET", "/topics/none", "", fmt.Sprintf("bad %d", i), "")
 	}
+
 	seconds := int(time.Since(start)/time.Second) + 2 // that have begun
 	g.stop()
 	text := g.logs.tail(1000)
-	if good, bad := strings.Count(text, `"good `), strings.Count(text, `"bad `); good < 1 || good > seconds || bad < 1 || bad > seconds {
+	if good, bad := strings.Count(text, `"good `), strings.Count(text, `"bad `); good < 1 || good > seconds || bad < 1 ||
+		bad > seconds {
 		t.Errorf("%d lines in %d seconds for 30 successes, %d for 30 failures", good, seconds, bad)
 	}
 }
