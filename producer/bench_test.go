@@ -59,9 +59,11 @@ func BenchmarkOneByOne(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
+
 			value, next := string(make([]byte, benchRecordBytes)), make([]int64, partitions)
 			client := &http.Client{Transport: &http.Transport{}}
 			defer client.CloseIdleConnections()
+
 			n := 0
 			measure(b, func() {
 				for b.Loop() {
@@ -103,11 +105,13 @@ func benchmarkSend(b *testing.B, p *producer.Producer) {
 			b.Error(err)
 		}
 	}
+
 	r := producer.Record{Topic: "t", Value: value, ValueFormat: producer.FormatBytes}
 	p.SendFunc(b.Context(), r, done) // allocates the id and looks the topic up
 	if err := p.Flush(b.Context()); err != nil {
 		b.Fatal(err)
 	}
+
 	measure(b, func() {
 		for range b.N { // not Loop: the time ends with the last acknowledgement
 			p.SendFunc(context.Background(), r, done)
@@ -149,12 +153,14 @@ func BenchmarkTransaction(b *testing.B) {
 		}
 		return n
 	}
+
 	var records []openapi.AppendRecord
 	var appends []openapi.TransactionAppend
 	for p := range partitions {
 		records = append(records, openapi.AppendRecord{ValueText: &value})
 		appends = append(appends, openapi.TransactionAppend{Topic: "t", Partition: int64(p), Records: records[:1]})
 	}
+
 	for name, request := range map[string]func() error{
 		"append": func() error {
 			_, err := client.Append(b.Context(), "t", 0, openapi.AppendRequest{Records: records})
@@ -201,6 +207,7 @@ func (yes) RoundTrip(r *http.Request) (*http.Response, error) {
 		body = fmt.Sprintf(`{"topic":"t","partition":0,"baseOffset":%d,"lastOffset":%d,"nextSeq":%d,"duplicate":false,"appendedAt":null}`,
 			x.BaseSeq, end-1, end)
 	}
+
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = io.WriteString(w, body)

@@ -33,27 +33,33 @@ func TestClientTopics(t *testing.T) {
 	if _, created, err := c.PutTopic(ctx, "b", openapi.PutTopicRequest{}); err != nil || created {
 		t.Errorf("put again: %t, %v", created, err)
 	}
+
 	page := ok[openapi.TopicList](t)(c.Topics(ctx, producer.Page{Limit: 1}))
 	if len(page.Items) != 1 || page.NextPageToken == nil {
 		t.Fatalf("page %+v", page)
 	}
+
 	page = ok[openapi.TopicList](t)(c.Topics(ctx, producer.Page{Limit: 1, Token: *page.NextPageToken}))
 	if len(page.Items) != 1 || page.Items[0].Name != "b" {
 		t.Errorf("page %+v", page)
 	}
+
 	grown := ok[openapi.Topic](t)(c.UpdateTopic(ctx, "a", openapi.PutTopicRequest{Partitions: new(3)}, &topic))
 	if got := ok[openapi.Topic](t)(c.Topic(ctx, "a")); got != grown || got.Partitions != 3 {
 		t.Errorf("got %+v, want %+v", got, grown)
 	}
-	if _, err := c.UpdateTopic(ctx, "a", openapi.PutTopicRequest{Partitions: new(4)}, &topic); !errors.Is(err, producer.CodeVersionMismatch) {
+	if _, err := c.UpdateTopic(ctx, "a", openapi.PutTopicRequest{Partitions: new(4)}, &topic); !errors.Is(err,
+		producer.CodeVersionMismatch) {
 		t.Errorf("changed what had changed: %v", err)
 	}
 	if err := c.DeleteTopic(ctx, "a"); err != nil {
 		t.Fatal(err)
 	}
+
 	_, err := c.Topic(ctx, "a/../b")
 	e, _ := errors.AsType[*producer.Error](err)
-	if e == nil || e.Code != producer.CodeUnknownTopic || !e.FromServer || e.Problem == nil || e.RequestID == "" || e.Outcome != openapi.NotApplied {
+	if e == nil || e.Code != producer.CodeUnknownTopic || !e.FromServer || e.Problem == nil || e.RequestID == "" ||
+		e.Outcome != openapi.NotApplied {
 		t.Errorf("got %+v", e)
 	}
 }
@@ -117,6 +123,7 @@ func TestClientPartitionsProducersSnapshots(t *testing.T) {
 			PID: &id.PID, Epoch: &id.Epoch, BaseSeq: &seq, Records: []openapi.AppendRecord{{ValueText: new("v")}},
 		}))
 	}
+
 	if h := ok[openapi.BatchHeaderList](t)(c.Batches(ctx, "a", 0, 1, 1)); len(h.Items) != 1 || h.Items[0].BaseOffset != 1 {
 		t.Errorf("headers %+v", h)
 	}
@@ -129,6 +136,7 @@ func TestClientPartitionsProducersSnapshots(t *testing.T) {
 	if p := ok[openapi.ProducerList](t)(c.Producers(ctx, producer.Page{})); len(p.Items) != 1 {
 		t.Errorf("producers %+v", p)
 	}
+
 	if p := ok[openapi.Producer](t)(c.Producer(ctx, strconv.FormatInt(id.PID, 10))); len(p.Partitions) != 1 {
 		t.Errorf("producer %+v", p)
 	}
@@ -138,16 +146,19 @@ func TestClientPartitionsProducersSnapshots(t *testing.T) {
 	if p := ok[openapi.PartitionProducer](t)(c.PartitionProducer(ctx, "a", 0, id.PID)); p.LastSeq != 2 || len(p.Recent) != 3 {
 		t.Errorf("producer %+v", p)
 	}
+
 	taken := ok[[]openapi.Snapshot](t)(c.TakeSnapshots(ctx, producer.SnapshotFilter{Topic: "a", Partition: new(0)}))
 	if len(taken) != 1 || taken[0].Offset != 3 {
 		t.Fatalf("taken %+v", taken)
 	}
-	if l := ok[openapi.SnapshotList](t)(c.Snapshots(ctx, producer.SnapshotFilter{Topic: "a", Partition: new(0)}, producer.Page{})); len(l.Items) == 0 {
+	if l := ok[openapi.SnapshotList](t)(c.Snapshots(ctx, producer.SnapshotFilter{Topic: "a", Partition: new(0)},
+		producer.Page{})); len(l.Items) == 0 {
 		t.Errorf("snapshots %+v", l)
 	}
 	if d := ok[openapi.SnapshotDetail](t)(c.Snapshot(ctx, "a", 0, 3, producer.Page{})); len(d.Items) != 1 {
 		t.Errorf("snapshot %+v", d)
 	}
+
 	if v := ok[openapi.SnapshotVerification](t)(c.VerifySnapshot(ctx, "a", 0, 3)); !v.Match {
 		t.Errorf("verification %+v", v)
 	}
@@ -160,6 +171,7 @@ func TestClientPartitionsProducersSnapshots(t *testing.T) {
 	if p := ok[openapi.Partition](t)(c.Partition(ctx, "a", 0)); p.EarliestOffset != 3 || p.NextOffset != 3 {
 		t.Errorf("partition %+v", p)
 	}
+
 	if err := c.ExpireProducer(ctx, "a", 0, id.PID); err != nil {
 		t.Error(err)
 	}
@@ -172,6 +184,7 @@ func TestClientPartitionsProducersSnapshots(t *testing.T) {
 	if v := ok[openapi.Version](t)(c.Version(ctx)); v.Version != "1.2.3" {
 		t.Errorf("version %+v", v)
 	}
+
 	if err := c.Ready(ctx); err != nil {
 		t.Error(err)
 	}
@@ -180,6 +193,7 @@ func TestClientPartitionsProducersSnapshots(t *testing.T) {
 func TestFollow(t *testing.T) {
 	c := newClient(t, listen(t))
 	ok[openapi.Topic](t)(c.CreateTopic(t.Context(), openapi.CreateTopicRequest{Name: "a"}))
+
 	// Not under the context of the follower: it may see a record before its append is
 	// answered.
 	add := func(v string) {
@@ -187,9 +201,11 @@ func TestFollow(t *testing.T) {
 			t.Error(err)
 		}
 	}
+
 	add("0")
 	var adding sync.WaitGroup
 	defer adding.Wait()
+
 	ctx, cancel := context.WithCancel(t.Context())
 	n := 0
 	for r, err := range c.Read(ctx, "a", 0, producer.Read{Wait: 25 * time.Second}) {
@@ -206,13 +222,16 @@ func TestFollow(t *testing.T) {
 			cancel()
 			continue
 		}
+
 		next := strconv.Itoa(n)
 		adding.Go(func() { add(next) })
 	}
+
 	cancel()
 	if n != 5 {
 		t.Errorf("followed %d records", n)
 	}
+
 	for _, err := range c.Read(t.Context(), "nothing", 0, producer.Read{Wait: time.Second}) {
 		if !errors.Is(err, producer.CodeUnknownTopic) {
 			t.Error(err)
@@ -227,9 +246,11 @@ func TestFollowFromTheEnd(t *testing.T) {
 		_, err := newClient(t, url).Append(t.Context(), "t", 0, openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: &v}}})
 		return err
 	}
+
 	if err := add("old"); err != nil {
 		t.Fatal(err)
 	}
+
 	lost := false
 	c := newClient(t, url, producer.WithTransport(roundTrip(func(r *http.Request) (*http.Response, error) {
 		res, err := http.DefaultTransport.RoundTrip(r)
@@ -239,6 +260,7 @@ func TestFollowFromTheEnd(t *testing.T) {
 		lost = true
 		return nil, errors.Join(errReset, add("new"), res.Body.Close())
 	})))
+
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	for r, err := range c.Read(ctx, "t", 0, producer.Read{Offset: producer.Latest, Wait: 10 * time.Millisecond}) {
@@ -256,6 +278,7 @@ func TestReadNoticesANewTopic(t *testing.T) {
 		ok[openapi.Topic](t)(c.CreateTopic(ctx, openapi.CreateTopicRequest{Name: "t"}))
 		ok[openapi.AppendResponse](t)(c.Append(ctx, "t", 0, openapi.AppendRequest{Records: records}))
 	}
+
 	record := openapi.AppendRecord{ValueText: new("x")}
 	create(record)
 	next, stop := iter.Pull2(c.Read(ctx, "t", 0, producer.Read{Wait: time.Second}))
@@ -266,6 +289,7 @@ func TestReadNoticesANewTopic(t *testing.T) {
 	if err := c.DeleteTopic(ctx, "t"); err != nil {
 		t.Fatal(err)
 	}
+
 	create(record, record)
 	if r, err, _ := next(); !errors.Is(err, producer.CodePositionLost) {
 		t.Errorf("offset %d, %v", r.Offset, err)
@@ -279,12 +303,14 @@ func TestProtocols(t *testing.T) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = io.WriteString(w, `{"status":"ok"}`)
 	})
+
 	plain := httptest.NewServer(echo)
 	defer plain.Close()
 	secure := httptest.NewUnstartedServer(echo)
 	secure.EnableHTTP2 = true
 	secure.StartTLS()
 	defer secure.Close()
+
 	secureConfig := secure.Client().Transport.(*http.Transport).TLSClientConfig
 	for _, tt := range []struct {
 		url, want string
@@ -327,9 +353,11 @@ func TestForeignAnswers(t *testing.T) {
 				_, _ = io.WriteString(w, tt.body)
 			}))
 			defer ts.Close()
+
 			_, err := newClient(t, ts.URL).Append(t.Context(), "a", 0, openapi.AppendRequest{})
 			e, _ := errors.AsType[*producer.Error](err)
-			if e == nil || e.Code != producer.CodeForeignAnswer || e.Outcome != openapi.Unknown || e.FromServer || e.Retryable != tt.retry || e.Status != tt.status {
+			if e == nil || e.Code != producer.CodeForeignAnswer || e.Outcome != openapi.Unknown || e.FromServer ||
+				e.Retryable != tt.retry || e.Status != tt.status {
 				t.Errorf("got %+v", e)
 			}
 			if name == "proxy's 429" && e.RetryAfter != 3*time.Second {
@@ -347,12 +375,14 @@ func TestLostAnswers(t *testing.T) {
 		}
 		<-release
 	}))
+
 	ts.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	defer ts.Close()
 	defer close(release)
 	c, hasty := newClient(t, ts.URL), newClient(t, ts.URL, producer.WithRequestTimeout(50*time.Millisecond))
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
+
 	for name, tt := range map[string]struct {
 		ctx       context.Context
 		c         *producer.Client
@@ -385,6 +415,7 @@ func TestLostAnswerBeforeARefusal(t *testing.T) {
 			panic(http.ErrAbortHandler)
 		}
 	}))
+
 	ts.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	defer ts.Close()
 	c := newClient(t, ts.URL)
@@ -416,15 +447,19 @@ func TestHeadersAndTokens(t *testing.T) {
 		_, _ = io.WriteString(w, `{"status":"ok"}`)
 	}))
 	defer ts.Close()
+
 	c := newClient(t, ts.URL, producer.WithToken("secret"), producer.WithHeader("X-Tenant", "7"))
 	if err := c.Ready(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if got.Get("Authorization") != "Bearer secret" || got.Get("X-Tenant") != "7" || got.Get("X-Request-Id") == "" || got.Get("User-Agent") != "oncelog-go" {
+	if got.Get("Authorization") != "Bearer secret" || got.Get("X-Tenant") != "7" || got.Get("X-Request-Id") == "" ||
+		got.Get("User-Agent") != "oncelog-go" {
 		t.Errorf("sent %v", got)
 	}
+
 	c = newClient(t, ts.URL, producer.WithTokenFunc(func(context.Context) (string, error) { return "", errors.New("no token") }))
-	if _, err := c.AllocateProducer(t.Context()); producer.OutcomeOf(err) != openapi.NotApplied || !strings.Contains(err.Error(), "no token") {
+	if _, err := c.AllocateProducer(t.Context()); producer.OutcomeOf(err) != openapi.NotApplied ||
+		!strings.Contains(err.Error(), "no token") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -462,5 +497,6 @@ func (pause slowLine) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		line.Close()
 	}()
+
 	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: body, Request: r}, nil
 }

@@ -21,6 +21,7 @@ func TestFollowWaitsForRecords(t *testing.T) {
 		p := w.producer()
 		defer closeProducer(t, p)
 		sendAll(p, 0, 1)
+
 		n := 0
 		for r, err := range p.Client().Follow(t.Context(), "t", 0, producer.Read{}) {
 			if err != nil || r.Offset != int64(n) || *r.ValueText != fmt.Sprint("r", n) {
@@ -31,6 +32,7 @@ func TestFollowWaitsForRecords(t *testing.T) {
 			}
 			sendAll(p, n, 1)
 		}
+
 		var last error
 		for _, last = range p.Client().Follow(t.Context(), "none", 0, producer.Read{}) {
 			n++
@@ -59,12 +61,14 @@ func TestStatsAndHookMethods(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		hook := &resetCounter{}
 		p := w.producer(producer.WithHook(producer.HookFunc(hook)), producer.WithMaxRequests(1), producer.WithMaxInFlight(1))
 		sendAll(p, 0, 3)
 		if s := p.Stats(); s.Sent != 3 || s.BufferedBytes == 0 {
 			t.Errorf("before any answer: %+v", s)
 		}
+
 		closeProducer(t, p)
 		if got, want := p.Stats(), (producer.Stats{Sent: 3, Acked: 2, Duplicates: 1, Failed: 1, Retries: 1}); got != want || hook.resets != 1 {
 			t.Errorf("%+v and %d resets, want %+v and 1", got, hook.resets, want)
@@ -74,15 +78,18 @@ func TestStatsAndHookMethods(t *testing.T) {
 
 func TestMetadataAge(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		p := w.producer(producer.WithMetadataAge(time.Second), producer.WithPartitioner(func(_ producer.Record, n int) int { return n - 1 }))
+		p := w.producer(producer.WithMetadataAge(time.Second),
+			producer.WithPartitioner(func(_ producer.Record, n int) int { return n - 1 }))
 		send := func(value string) {
 			p.Send(t.Context(), producer.Record{Topic: "t", Value: []byte(value)})
 			time.Sleep(2 * time.Second)
 		}
+
 		send("a")
 		if _, err := p.Client().UpdateTopic(t.Context(), "t", openapi.PutTopicRequest{Partitions: new(4)}, nil); err != nil {
 			t.Fatal(err)
 		}
+
 		send("b") // starts the new look-up
 		send("c")
 		closeProducer(t, p)
@@ -98,11 +105,15 @@ func TestCAFileAndProtocol(t *testing.T) {
 	s.EnableHTTP2 = true
 	s.StartTLS()
 	defer s.Close()
+
 	ca := filepath.Join(t.TempDir(), "ca.pem")
 	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for protocol, want := range map[producer.Protocol]string{producer.ProtocolAuto: "2", producer.ProtocolHTTP1: "1", producer.ProtocolHTTP2: "2"} {
+
+	for protocol, want := range map[producer.Protocol]string{
+		producer.ProtocolAuto: "2", producer.ProtocolHTTP1: "1", producer.ProtocolHTTP2: "2",
+	} {
 		c, err := producer.NewClient(s.URL, producer.WithCAFile(ca), producer.WithProtocol(protocol))
 		if err != nil {
 			t.Fatal(err)
@@ -112,7 +123,9 @@ func TestCAFileAndProtocol(t *testing.T) {
 		}
 		c.CloseIdleConnections()
 	}
-	if _, err := producer.NewClient(s.URL, producer.WithCAFile("deprecated.go")); err == nil || !strings.Contains(err.Error(), "no certificate") {
+
+	if _, err := producer.NewClient(s.URL, producer.WithCAFile("deprecated.go")); err == nil ||
+		!strings.Contains(err.Error(), "no certificate") {
 		t.Errorf("a file without certificates: %v", err)
 	}
 }

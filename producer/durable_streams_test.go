@@ -18,12 +18,15 @@ func TestDurableTicketNamesThePathAsABrowserDoes(t *testing.T) {
 	var asked openapi.TicketRequest
 	c, err := producer.NewClient("http://127.0.0.1:1", producer.WithTransport(roundTrip(func(r *http.Request) (*http.Response, error) {
 		body := io.NopCloser(strings.NewReader(`{"ticket":"t","expiresAt":"2026-01-02T03:04:05.678Z"}`))
-		answer := &http.Response{StatusCode: http.StatusCreated, Header: http.Header{"Content-Type": {"application/json"}}, Body: body}
+		answer := &http.Response{
+			StatusCode: http.StatusCreated, Header: http.Header{"Content-Type": {"application/json"}}, Body: body,
+		}
 		return answer, json.NewDecoder(r.Body).Decode(&asked)
 	})))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for stream, want := range map[string]string{
 		"chat/17":              "/v1/stream/chat/17",
 		"/v1/stream/chat/17":   "/v1/stream/chat/17",

@@ -66,11 +66,13 @@ func ExampleProducer_SendFunc() {
 		fmt.Println(err)
 		return
 	}
+
 	for _, v := range []string{"new", "paid", "sent"} {
 		p.SendFunc(ctx, producer.Record{Topic: "orders", Value: []byte(v)}, func(a producer.Ack, err error) {
 			fmt.Println(v, a.Offset, err)
 		})
 	}
+
 	if err := p.Close(ctx); err != nil { // flushes
 		fmt.Println(err)
 		return
@@ -91,6 +93,7 @@ func ExampleError() {
 		fmt.Println(err)
 		return
 	}
+
 	_, err = p.Send(ctx, producer.Record{Topic: "nothing", Value: []byte("v")}).Wait(ctx)
 	switch {
 	case errors.Is(err, producer.CodeUnknownTopic):
@@ -98,6 +101,7 @@ func ExampleError() {
 	case producer.OutcomeOf(err) == openapi.Unknown:
 		fmt.Println("it may be stored")
 	}
+
 	if err := p.Close(ctx); err != nil {
 		fmt.Println(err)
 		return
@@ -120,15 +124,18 @@ func ExampleClient_Append() {
 		fmt.Println(err)
 		return
 	}
+
 	id, err := c.AllocateProducer(ctx)
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
+
 	r := openapi.AppendRequest{
 		PID: &id.PID, Epoch: &id.Epoch, BaseSeq: new(int64(0)),
 		Records: []openapi.AppendRecord{{ValueText: new("paid")}},
 	}
+
 	for range 2 {
 		a, err := c.Append(ctx, "orders", 0, r)
 		if err != nil {
@@ -156,11 +163,13 @@ func ExampleClient_Read() {
 		fmt.Println(err)
 		return
 	}
+
 	records := []openapi.AppendRecord{{ValueText: new("new")}, {ValueText: new("paid")}}
 	if _, err := c.Append(ctx, "orders", 0, openapi.AppendRequest{Records: records}); err != nil {
 		fmt.Println(err)
 		return
 	}
+
 	for r, err := range c.Read(ctx, "orders", 0, producer.Read{}) {
 		if err != nil {
 			fmt.Println(err)
@@ -184,18 +193,21 @@ func ExampleProducer_Transact() {
 		return
 	}
 	defer p.Close(context.WithoutCancel(ctx))
+
 	for _, topic := range []string{"orders", "invoices"} {
 		if _, _, err := p.Client().PutTopic(ctx, topic, openapi.PutTopicRequest{}); err != nil {
 			fmt.Println(err)
 			return
 		}
 	}
+
 	err = p.Transact(ctx, func(tx *producer.Tx) error {
 		if err := tx.Send(producer.Record{Topic: "orders", Value: []byte("order 17")}); err != nil {
 			return err // nothing is stored
 		}
 		return tx.Send(producer.Record{Topic: "invoices", Value: []byte("invoice for order 17")})
 	})
+
 	fmt.Println("error:", err)
 	for r, err := range p.Client().Read(ctx, "invoices", 0, producer.Read{}) {
 		fmt.Println(string(r.Value), err)
@@ -220,6 +232,7 @@ func ExampleWithName() {
 		fmt.Println(err)
 		return
 	}
+
 	run := func(source ...string) error {
 		p, err := producer.New(url, producer.WithName("importer"))
 		if err != nil {
@@ -230,10 +243,12 @@ func ExampleWithName() {
 		}
 		return p.Close(ctx) // a named producer stops at a record that fails, and Close says why
 	}
+
 	if err := errors.Join(run("one", "two"), run("one", "two", "three")); err != nil {
 		fmt.Println(err)
 		return
 	}
+
 	for r, err := range c.Read(ctx, "lines", 0, producer.Read{}) {
 		fmt.Println(r.Offset, string(r.Value), err)
 	}

@@ -21,15 +21,18 @@ func TestC36OnePartitionFails(t *testing.T) {
 		w.decide(func(r request) fate { return fate{lose: r.Partition == 1 && first(r, 0)} })
 		p := w.producer()
 		start := time.Now()
+
 		var fs []producer.Future
 		for i := range 3 {
 			fs = append(fs, p.Send(t.Context(), recTo(i, "x")))
 		}
+
 		wantOffset(t, fs[0], 0, false)
 		wantOffset(t, fs[2], 0, false)
 		if d := time.Since(start); d > 20*time.Millisecond {
 			t.Errorf("the others took %v", d)
 		}
+
 		wantOffset(t, fs[1], 0, false)
 		closeProducer(t, p)
 		w.wantAppends(0, "0:0")
@@ -51,6 +54,7 @@ func TestC38C51ErrorAfterTheCommit(t *testing.T) {
 					}
 					return fate{}
 				})
+
 				p := w.producer()
 				fs := sendAll(p, 0, 2)
 				wantOffset(t, fs[0], 0, true)
@@ -104,6 +108,7 @@ func TestC40CloseInAHurry(t *testing.T) {
 		if err := p.Close(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("close: %v", err)
 		}
+
 		for i, f := range fs { // five were sent, two never
 			want := openapi.Unknown
 			if i >= 5 {
@@ -137,6 +142,7 @@ func TestC48WindowIsASpan(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		p := w.producer()
 		fs := sendAll(p, 0, 8)
 		wantOffsets(t, fs[1:5], 1)
@@ -156,6 +162,7 @@ func TestC49ConcurrentSendersDoNotShareSequences(t *testing.T) {
 		for i := range 20 {
 			go func() { fs <- p.Send(context.Background(), rec(fmt.Sprint("r", i))) }()
 		}
+
 		seen := map[int64]bool{}
 		for range 20 {
 			a, err := (<-fs).Wait(t.Context())
@@ -164,6 +171,7 @@ func TestC49ConcurrentSendersDoNotShareSequences(t *testing.T) {
 			}
 			seen[a.Offset] = true
 		}
+
 		closeProducer(t, p)
 		if got := w.log(0); len(got) != 20 {
 			t.Errorf("%d records stored, want 20", len(got))
@@ -183,6 +191,7 @@ func TestC50GapHereLostAnswerThere(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		p := w.producer()
 		x := p.Send(t.Context(), recTo(1, "x"))
 		wantFailure(t, p.Send(t.Context(), rec("bad")), producer.CodeInvalidArgument, openapi.NotApplied)
@@ -217,6 +226,7 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		p := w.producer()
 		start := time.Now()
 		wantOffset(t, sendAll(p, 0, 1)[0], 0, false)
@@ -233,12 +243,14 @@ func TestBackoffGrows(t *testing.T) {
 		p := w.producer()
 		wantOffset(t, sendAll(p, 0, 1)[0], 0, false)
 		closeProducer(t, p)
+
 		var at []time.Time
 		for _, r := range w.requests {
 			if r.Op == "append" {
 				at = append(at, r.At)
 			}
 		}
+
 		for i := 1; i < len(at); i++ {
 			want := min(100*time.Millisecond<<(i-1), time.Second)
 			got := at[i].Sub(at[i-1]) - time.Millisecond // under way
@@ -265,6 +277,7 @@ func TestRefusedAfterALostAnswer(t *testing.T) {
 			return fate{}
 		}
 	}
+
 	t.Run("stored", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.decide(refuseLater(true))
@@ -276,6 +289,7 @@ func TestRefusedAfterALostAnswer(t *testing.T) {
 			w.wantLog(0, "r0", "r1", "r2")
 		})
 	})
+
 	t.Run("not stored", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.decide(refuseLater(false))
@@ -288,6 +302,7 @@ func TestRefusedAfterALostAnswer(t *testing.T) {
 			w.wantAppends(0, "0:0", "0:0", "1:0", "1:1")
 		})
 	})
+
 	t.Run("not stored, others in flight behind it", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.decide(refuseLater(false))
@@ -313,6 +328,7 @@ func TestFlushWaitsForSplitParts(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		p := w.producer(producer.WithBatchBytes(1<<16), producer.WithLinger(time.Second))
 		done := 0
 		for i := range 9 {
@@ -323,12 +339,14 @@ func TestFlushWaitsForSplitParts(t *testing.T) {
 				done++
 			})
 		}
+
 		if err := p.Flush(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if done != 9 {
 			t.Errorf("flush returned after %d of 9 outcomes", done)
 		}
+
 		closeProducer(t, p)
 		if !p.HoldsNothing() {
 			t.Error("records are still held")
@@ -342,17 +360,20 @@ func TestLearnsTheTopicsLimit(t *testing.T) {
 		if _, err := mustClient(t, w).UpdateTopic(t.Context(), "t", openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: &small}}, nil); err != nil {
 			t.Fatal(err)
 		}
+
 		p := w.producer(producer.WithBatchBytes(1<<16), producer.WithLinger(time.Second))
 		fs := sendAll(p, 0, 300)
 		if err := p.Flush(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+
 		wantOffsets(t, fs, 0)
 		before := len(w.requests)
 		fs = sendAll(p, 300, 300) // four times what a batch may hold
 		if err := p.Flush(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+
 		wantOffsets(t, fs, 300)
 		closeProducer(t, p)
 		for _, r := range w.requests[before:] {
@@ -373,15 +394,18 @@ func TestSendBlocksWhileTheBufferIsFull(t *testing.T) {
 		wantFailure(t, p.Send(t.Context(), rec(string(make([]byte, 4096)))), producer.CodeBlocked, openapi.NotApplied)
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
+
 		wantFailure(t, p.Send(ctx, rec(string(make([]byte, 4096)))), producer.CodeCanceled, openapi.NotApplied)
 		time.Sleep(time.Second)
 		synctest.Wait()
 		c := p.Send(t.Context(), rec("c")) // there may be room by now
+
 		for _, f := range []producer.Future{a, b} {
 			if _, err := f.Wait(t.Context()); err != nil {
 				t.Error(err)
 			}
 		}
+
 		_, _ = c.Wait(t.Context())
 		closeProducer(t, p)
 		if !p.HoldsNothing() {
@@ -471,6 +495,7 @@ func TestTooLargeAfterALostRequestFailsAlone(t *testing.T) {
 				}
 				return refusal
 			})
+
 			p := w.producer()
 			fs := sendAll(p, 0, 4)
 			wantFailure(t, fs[0], code, openapi.Unknown)

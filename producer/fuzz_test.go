@@ -66,6 +66,7 @@ func (c canned) typed(t *testing.T, err error) {
 		}
 		return
 	}
+
 	e := typed(t, err)
 	switch {
 	case e == nil:
@@ -88,6 +89,7 @@ func typed(t *testing.T, err error) *producer.Error {
 		t.Errorf("not typed: %T %v", err, err)
 		return nil
 	}
+
 	switch e.Outcome {
 	case openapi.NotApplied, openapi.Applied, openapi.Unknown:
 	default:
@@ -96,6 +98,7 @@ func typed(t *testing.T, err error) *producer.Error {
 	if e.Code == "" || e.Error() == "" {
 		t.Errorf("no code: %+v", e)
 	}
+
 	return e
 }
 
@@ -110,6 +113,7 @@ func FuzzAppendAnswer(f *testing.F) {
 	} {
 		f.Add(uint16(0), "application/json", []byte(body))
 	}
+
 	f.Fuzz(func(t *testing.T, status uint16, media string, body []byte) {
 		c := newCanned(status, media, "", body)
 		client := c.client(t)
@@ -129,8 +133,14 @@ func FuzzProblem(f *testing.F) {
 		retryAfter string
 		body       string
 	}{
-		{209, "", `{"type":"/problems/out-of-order-sequence","status":409,"code":"out-of-order-sequence","retryable":true,"outcome":"not-applied","requestId":"r","expectedSeq":0,"receivedSeq":5,"lastSeq":null,"currentEpoch":null,"gap":5}`},
-		{209, "", `{"code":"producer-expired","outcome":"not-applied","lastEpoch":0,"lastSeq":0,"expiredAt":"x","action":"bump-epoch"}`},
+		{
+			209, "",
+			`{"type":"/problems/out-of-order-sequence","status":409,"code":"out-of-order-sequence","retryable":true,"outcome":"not-applied","requestId":"r","expectedSeq":0,"receivedSeq":5,"lastSeq":null,"currentEpoch":null,"gap":5}`,
+		},
+		{
+			209, "",
+			`{"code":"producer-expired","outcome":"not-applied","lastEpoch":0,"lastSeq":0,"expiredAt":"x","action":"bump-epoch"}`,
+		},
 		{209, "", `{"code":"producer-expired","outcome":"not-applied","lastEpoch":9007199254740992,"lastSeq":-1}`},
 		{209, "", `{"code":"sequence-reused","outcome":"not-applied","originalOffset":0}`},
 		{204, "", `{"code":"unknown-producer-id","outcome":"not-applied"}`},
@@ -146,6 +156,7 @@ func FuzzProblem(f *testing.F) {
 	} {
 		f.Add(tt.status, tt.retryAfter, []byte(tt.body))
 	}
+
 	f.Fuzz(func(t *testing.T, status uint16, retryAfter string, body []byte) {
 		c := newCanned(status, openapi.ProblemContentType, retryAfter, body)
 		client := c.client(t)
@@ -168,6 +179,7 @@ func FuzzRecords(f *testing.F) {
 	} {
 		f.Add(uint16(0), "application/json", []byte(body))
 	}
+
 	f.Fuzz(func(t *testing.T, status uint16, media string, body []byte) {
 		c := newCanned(status, media, "", body)
 		_, err := c.client(t).Records(t.Context(), "t", 0, producer.Read{})
@@ -183,6 +195,7 @@ func followed(t *testing.T, c canned) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+
 	last, n := int64(math.MinInt64), 0
 	for r, err := range c.client(t).Read(ctx, "t", 0, producer.Read{Wait: 25 * time.Second}) {
 		switch n++; {
@@ -226,6 +239,7 @@ func throughProducer(t *testing.T, c canned, op string) {
 		w.decide(func(r request) fate { // it asks when it has got no answer for so long
 			return fate{loseAnswer: op == "ask" && r.Op == "append" && time.Since(start) < 8*time.Second}
 		})
+
 		way := instead{way: w.network, with: c, op: op, left: new(atomic.Int32)}
 		way.left.Store(2)
 		p := w.producer(short(producer.WithTransport(way))...)
@@ -233,6 +247,7 @@ func throughProducer(t *testing.T, c canned, op string) {
 		_, _ = fs[0].Wait(t.Context())
 		fs = append(fs, sendAll(p, 2, 2)...)
 		_ = p.Close(t.Context()) // the error of a producer that had to stop
+
 		for _, f := range fs {
 			if _, err := f.Wait(t.Context()); err != nil {
 				typed(t, err)
@@ -247,22 +262,28 @@ func throughProducer(t *testing.T, c canned, op string) {
 // FuzzTokenFile: the text of a token file is sent as it stands but for white space around
 // it, or the request fails before it is sent; and no error tells the token.
 func FuzzTokenFile(f *testing.F) {
-	for _, text := range []string{"onc_abc\n", "  token  ", "", "\n", "two\nlines", "ü", "\x00", "a\tb", strings.Repeat("x", 1<<16)} {
+	for _, text := range []string{
+		"onc_abc\n", "  token  ", "", "\n", "two\nlines", "ü", "\x00", "a\tb", strings.Repeat("x", 1<<16),
+	} {
 		f.Add([]byte(text))
 	}
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		path := filepath.Join(t.TempDir(), "token")
 		if err := os.WriteFile(path, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		seen := &lastHeader{next: canned{status: http.StatusOK, media: "application/json", body: []byte(`{"pid":0,"epoch":0}`)}}
 		client, err := producer.NewClient("http://oncelog.test", producer.WithTransport(seen), producer.WithTokenFile(path))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		clean, _ := textfile.Clean(text) // a file that is no text has no token
 		token := strings.TrimSpace(string(clean))
 		_, err = client.AllocateProducer(t.Context())
+
 		switch {
 		case err == nil && (token == "" || seen.authorization != "Bearer "+token):
 			t.Errorf("of %q, %q is sent", text, seen.authorization)

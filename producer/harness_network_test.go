@@ -85,12 +85,14 @@ func (n *network) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		_ = r.Body.Close()
 	}
+
 	at, x, f := n.note(r, body)
 	res, err := n.fly(r, body, x, f)
 	n.mu.Lock()
 	if res != nil {
 		n.requests[at].Answer = res.StatusCode
 	}
+
 	n.mu.Unlock()
 	if f.then != nil {
 		f.then()
@@ -103,6 +105,7 @@ func (n *network) note(r *http.Request, body []byte) (int, request, fate) {
 	x.Body, x.At = body, time.Now()
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	key := fmt.Sprint(x.Op, x.Topic, x.Partition, x.PID, x.Epoch, x.BaseSeq)
 	n.tries[key]++
 	x.Try = n.tries[key]
@@ -111,6 +114,7 @@ func (n *network) note(r *http.Request, body []byte) (int, request, fate) {
 	if n.rule != nil {
 		f = n.rule(x)
 	}
+
 	return len(n.requests) - 1, x, f
 }
 
@@ -121,6 +125,7 @@ func (n *network) fly(r *http.Request, body []byte, x request, f fate) (*http.Re
 		}
 		return nil, r.Context().Err()
 	}
+
 	switch {
 	case f.lose:
 		return nil, errReset
@@ -137,6 +142,7 @@ func (n *network) fly(r *http.Request, body []byte, x request, f fate) (*http.Re
 		_, _ = again.Write(n.last.Body.Bytes())
 		return again.Result(), nil
 	}
+
 	res := n.arrive(r, body)
 	if f.double {
 		res = n.arrive(r, body)
@@ -144,6 +150,7 @@ func (n *network) fly(r *http.Request, body []byte, x request, f fate) (*http.Re
 	if !pause(r.Context(), f.late) {
 		return nil, r.Context().Err()
 	}
+
 	switch {
 	case f.loseAnswer:
 		return nil, errReset
@@ -203,17 +210,21 @@ func problemAnswer(f fate) *http.Response {
 	if !ok {
 		panic("no problem " + f.code)
 	}
+
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", openapi.ProblemContentType)
 	if f.retryAfter != "" {
 		w.Header().Set("Retry-After", f.retryAfter)
 	}
+
 	w.WriteHeader(t.Status)
 	limit := ""
 	if f.limit > 0 {
 		limit = fmt.Sprintf(`,"limit":%d,"actual":%d`, f.limit, f.limit+1)
 	}
-	fmt.Fprintf(w, `{"type":%q,"title":"t","status":%d,"detail":"d","instance":"/","code":%q,"retryable":%t,"outcome":%q,"requestId":"r"%s}`,
+
+	fmt.Fprintf(w,
+		`{"type":%q,"title":"t","status":%d,"detail":"d","instance":"/","code":%q,"retryable":%t,"outcome":%q,"requestId":"r"%s}`,
 		t.Path(), t.Status, t.Code, t.Retryable, t.Outcome, limit)
 	return w.Result()
 }
@@ -222,6 +233,7 @@ func parseRequest(r *http.Request) request {
 	var x request
 	s := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
 	q := r.URL.Query()
+
 	num := func(v string) int64 { n, _ := strconv.ParseInt(v, 10, 64); return n }
 	switch {
 	case s[0] == "producers":
@@ -237,6 +249,7 @@ func parseRequest(r *http.Request) request {
 	if x.Op == "append" {
 		x.PID, x.Epoch, x.BaseSeq = num(q.Get("pid")), num(q.Get("epoch")), num(q.Get("baseSeq"))
 	}
+
 	return x
 }
 
@@ -278,6 +291,7 @@ func (h handled) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 			panic(p)
 		}
 	}()
+
 	in := httptest.NewRequestWithContext(r.Context(), r.Method, r.URL.RequestURI(), r.Body)
 	in.Header = r.Header
 	out := httptest.NewRecorder()

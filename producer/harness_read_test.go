@@ -43,6 +43,7 @@ func (p *pagingProxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	if wantsBatches(r) {
 		p.batchRequests.Add(1)
 	}
+
 	response, err := handled{p.server}.RoundTrip(r)
 	if err != nil || p.intercept == nil {
 		return response, err
@@ -63,7 +64,9 @@ func appendNumbered(tb testing.TB, c *producer.Client, batches, recordsEach int)
 	for i := range batches {
 		var b batch.Builder
 		for j := range recordsEach {
-			b.Add(&batch.Record{Value: fmt.Appendf(nil, "%100d", i*recordsEach+j), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
+			b.Add(&batch.Record{
+				Value: fmt.Appendf(nil, "%100d", i*recordsEach+j), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp,
+			})
 		}
 		_, err := c.AppendBatch(tb.Context(), "t", 0, nil, b.Encode().Bytes)
 		noError(tb, err)

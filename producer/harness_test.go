@@ -110,11 +110,13 @@ func (w *world) log(partition int) []string {
 		if len(r.Batches) == 0 {
 			return out
 		}
+
 		for _, b := range r.Batches {
 			rd, err := batch.NewReader(b.Bytes)
 			if err != nil {
 				w.t.Fatal(err)
 			}
+
 			var rec batch.Record
 			for {
 				ok, err := rd.Next(&rec)
@@ -143,10 +145,12 @@ func (w *world) appends(partition int) []string {
 	w.mu.Lock()
 	sent := slices.Clone(w.requests)
 	w.mu.Unlock()
+
 	// What set out at the same moment is listed by sequence.
 	slices.SortStableFunc(sent, func(a, b request) int {
 		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.BaseSeq, b.BaseSeq))
 	})
+
 	var out []string
 	for _, r := range sent {
 		if r.Op == "append" && r.Partition == partition {
@@ -286,6 +290,7 @@ func listen(t testing.TB) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s.Serve(memory.Open(memory.Options{}))
 	ts := httptest.NewUnstartedServer(http.StripPrefix("/some/base", s))
 	ts.Config.Protocols = new(http.Protocols)

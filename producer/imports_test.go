@@ -9,14 +9,17 @@ import (
 // A program that links the client gets neither the server nor an engine with it.
 func TestImports(t *testing.T) {
 	t.Parallel()
-	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", ".").Output()
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f",
+		"{{if not .Standard}}{{.ImportPath}}{{end}}", ".").Output()
 	if err != nil {
 		t.Skip("no go command:", err)
 	}
+
 	for dep := range strings.FieldsSeq(string(out)) {
 		for _, allowed := range []string{
 			"github.com/oncelog/oncelog/producer", "github.com/oncelog/oncelog/openapi",
-			"github.com/oncelog/oncelog/store/sequence", "github.com/oncelog/oncelog/store/batch", "github.com/oncelog/oncelog/store/textfile",
+			"github.com/oncelog/oncelog/store/sequence", "github.com/oncelog/oncelog/store/batch",
+			"github.com/oncelog/oncelog/store/textfile",
 			"github.com/go-json-experiment/json", "github.com/klauspost/compress", "golang.org/x/sync",
 		} {
 			if dep == allowed || strings.HasPrefix(dep, allowed+"/") {

@@ -28,6 +28,7 @@ func (w *world) withDefaults(longer time.Duration, opts ...producer.Option) (p *
 	if _, err := p.Send(w.t.Context(), recTo(1, "first")).Wait(w.t.Context()); err != nil {
 		w.t.Fatal(err)
 	}
+
 	w.decide(func(request) fate { return fate{late: longer} })
 	start := time.Now()
 	return p, func() (list []departure) {
@@ -95,7 +96,9 @@ func TestSlowLinkGetsSeveralBatches(t *testing.T) {
 			time.Sleep(10 * ms)
 		}
 		wantOffsets(t, sent, 0)
-		wantDepartures(t, departures(), []departure{{0, 1}, {15 * ms, 1}, {25 * ms, 1}, {35 * ms, 1}, {45 * ms, 1}, {201 * ms, 3}}...)
+		wantDepartures(t, departures(), []departure{
+			{0, 1}, {15 * ms, 1}, {25 * ms, 1}, {35 * ms, 1}, {45 * ms, 1}, {201 * ms, 3},
+		}...)
 	})
 }
 

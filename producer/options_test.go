@@ -21,11 +21,13 @@ func TestPartitioner(t *testing.T) {
 		for _, value := range []string{"a", "bb", "c"} {
 			p.Send(t.Context(), producer.Record{Topic: "t", Key: []byte("k"), Value: []byte(value)})
 		}
+
 		p.Send(t.Context(), recTo(0, "named"))
 		_, err := p.Send(t.Context(), producer.Record{Topic: "t", Value: []byte("ddd")}).Wait(t.Context())
 		if !errors.Is(err, producer.CodeInvalidArgument) {
 			t.Errorf("partition 3 of 3: %v", err)
 		}
+
 		closeProducer(t, p)
 		w.wantLog(0, "named")
 		w.wantLog(1, "a", "c")
@@ -41,11 +43,15 @@ func TestLogger(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		var log bytes.Buffer
 		p := w.producer(producer.WithLogger(slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))))
 		sendAll(p, 0, 3)
 		closeProducer(t, p)
-		for _, want := range []string{`DEBUG msg="an append has failed" topic=t`, "WARN msg=", "reason=refused", `ERROR msg="records were given up on"`} {
+
+		for _, want := range []string{
+			`DEBUG msg="an append has failed" topic=t`, "WARN msg=", "reason=refused", `ERROR msg="records were given up on"`,
+		} {
 			if !strings.Contains(log.String(), want) {
 				t.Errorf("the log lacks %s:\n%s", want, &log)
 			}
@@ -59,11 +65,13 @@ func TestHTTPClientAndTokenFileFromWindows(t *testing.T) {
 	if err := os.WriteFile(file, []byte("\xff\xfea\x00b\x00\r\x00\n\x00"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	var got string
 	h := &http.Client{Transport: roundTrip(func(r *http.Request) (*http.Response, error) {
 		got = r.Header.Get("Authorization")
 		return nil, errReset
 	})}
+
 	c, err := producer.NewClient("http://oncelog.test", producer.WithHTTPClient(h), producer.WithTokenFile(file))
 	if err != nil {
 		t.Fatal(err)
@@ -83,12 +91,26 @@ func TestC25RefusedConfigurations(t *testing.T) {
 		{"six in flight", []producer.Option{producer.WithMaxInFlight(6)}, "WithMaxInFlight to at most 5"},
 		{"none in flight", []producer.Option{producer.WithMaxInFlight(0)}, "WithMaxInFlight to 1 or more"},
 		{"exactly once without retries", []producer.Option{producer.WithRetries(0)}, "WithDelivery(AtMostOnce)"},
-		{"at least once without retries", []producer.Option{producer.WithDelivery(producer.AtLeastOnce), producer.WithRetries(0)}, "WithDelivery(AtMostOnce)"},
-		{"at most once with retries", []producer.Option{producer.WithDelivery(producer.AtMostOnce), producer.WithRetries(3)}, "leave out WithRetries"},
+		{
+			"at least once without retries", []producer.Option{
+				producer.WithDelivery(producer.AtLeastOnce), producer.WithRetries(0),
+			}, "WithDelivery(AtMostOnce)",
+		},
+		{
+			"at most once with retries", []producer.Option{
+				producer.WithDelivery(producer.AtMostOnce), producer.WithRetries(3),
+			}, "leave out WithRetries",
+		},
 		{"negative retries", []producer.Option{producer.WithRetries(-2)}, "WithRetries to 0 or more"},
 		{"unknown delivery", []producer.Option{producer.WithDelivery(7)}, "use ExactlyOnce"},
-		{"delivery timeout below request timeout", []producer.Option{producer.WithDeliveryTimeout(10 * time.Second)}, "raise WithDeliveryTimeout"},
-		{"delivery timeout below linger", []producer.Option{producer.WithLinger(91 * time.Second)}, "lower WithRequestTimeout or WithLinger"},
+		{
+			"delivery timeout below request timeout", []producer.Option{producer.WithDeliveryTimeout(10 * time.Second)},
+			"raise WithDeliveryTimeout",
+		},
+		{
+			"delivery timeout below linger", []producer.Option{producer.WithLinger(91 * time.Second)},
+			"lower WithRequestTimeout or WithLinger",
+		},
 		{"no request timeout", []producer.Option{producer.WithRequestTimeout(0)}, "set WithRequestTimeout above 0"},
 		{"negative linger", []producer.Option{producer.WithLinger(-1)}, "linger"},
 		{"backoff", []producer.Option{producer.WithBackoff(2, 1)}, "backoff"},
@@ -97,8 +119,13 @@ func TestC25RefusedConfigurations(t *testing.T) {
 		{"batch beyond the server's", []producer.Option{producer.WithBatchBytes(9 << 20)}, "WithBatchBytes from 1"},
 		{"small buffer", []producer.Option{producer.WithBufferBytes(1000)}, "raise WithBufferBytes"},
 		{"hook", []producer.Option{producer.WithHook(nil)}, "leave the option out"},
-		{"TLS of a foreign transport", []producer.Option{producer.WithTransport(http.DefaultTransport), producer.WithTLSConfig(&tls.Config{})}, "set it on the one given"},
+		{
+			"TLS of a foreign transport", []producer.Option{
+				producer.WithTransport(http.DefaultTransport), producer.WithTLSConfig(&tls.Config{}),
+			}, "set it on the one given",
+		},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			p, err := producer.New("http://localhost", tt.opts...)

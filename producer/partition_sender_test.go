@@ -30,6 +30,7 @@ func TestPartitioners(t *testing.T) {
 				t.Errorf("key %s went to %d, want %d", key, got, want)
 			}
 		}
+
 		// An empty key is a key.
 		if got, want := partitionOf(t, p, producer.Record{Topic: "t", Key: []byte{}}), batch.KeyPartition(nil, 3); got != want {
 			t.Errorf("the empty key went to %d, want %d", got, want)
@@ -37,8 +38,10 @@ func TestPartitioners(t *testing.T) {
 		if got := partitionOf(t, p, producer.Record{Topic: "t", Partition: new(1), Key: []byte("key-0")}); got != 1 {
 			t.Errorf("partition 1 was named, it went to %d", got)
 		}
+
 		closeProducer(t, p)
-		wantFailure(t, p.Send(t.Context(), producer.Record{Topic: "t", Partition: new(-1)}), producer.CodeInvalidArgument, openapi.NotApplied)
+		wantFailure(t, p.Send(t.Context(), producer.Record{Topic: "t", Partition: new(-1)}),
+			producer.CodeInvalidArgument, openapi.NotApplied)
 	})
 }
 
@@ -51,6 +54,7 @@ func TestStickyPartition(t *testing.T) {
 		for range n { // with framing a hundred bytes each: ten make a batch
 			p.Send(t.Context(), producer.Record{Topic: "t", Value: make([]byte, 76)})
 		}
+
 		closeProducer(t, p)
 		seen := map[int]int{}
 		for _, b := range h.done {
@@ -65,9 +69,12 @@ func TestStickyPartition(t *testing.T) {
 func TestUnknownTopic(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer()
-		wantFailure(t, p.Send(t.Context(), producer.Record{Topic: "u", Key: []byte("k")}), producer.CodeUnknownTopic, openapi.NotApplied)
-		wantFailure(t, p.Send(t.Context(), producer.Record{Topic: "u", Partition: new(0)}), producer.CodeUnknownTopic, openapi.NotApplied)
-		wantFailure(t, p.Send(t.Context(), producer.Record{Topic: "t", Partition: new(3)}), producer.CodeUnknownPartition, openapi.NotApplied)
+		wantFailure(t, p.Send(t.Context(), producer.Record{Topic: "u", Key: []byte("k")}), producer.CodeUnknownTopic,
+			openapi.NotApplied)
+		wantFailure(t, p.Send(t.Context(), producer.Record{Topic: "u", Partition: new(0)}), producer.CodeUnknownTopic,
+			openapi.NotApplied)
+		wantFailure(t, p.Send(t.Context(), producer.Record{Topic: "t", Partition: new(3)}),
+			producer.CodeUnknownPartition, openapi.NotApplied)
 		w.recreate("u")
 		if got := partitionOf(t, p, producer.Record{Topic: "u", Key: []byte("k")}); got != batch.KeyPartition([]byte("k"), 3) {
 			t.Errorf("went to %d", got)
@@ -89,6 +96,7 @@ func TestTopicGrows(t *testing.T) {
 				break
 			}
 		}
+
 		p := w.producer()
 		r := producer.Record{Topic: "t", Key: key}
 		if got := partitionOf(t, p, r); got > 2 {
@@ -97,6 +105,7 @@ func TestTopicGrows(t *testing.T) {
 		if _, err := mustClient(t, w).UpdateTopic(t.Context(), "t", openapi.PutTopicRequest{Partitions: new(8)}, nil); err != nil {
 			t.Fatal(err)
 		}
+
 		time.Sleep(10 * time.Minute)
 		partitionOf(t, p, r) // starts the look-up
 		time.Sleep(time.Second)

@@ -19,9 +19,11 @@ func sendLines(t *testing.T, p *producer.Producer, values []string) error {
 	for _, v := range values {
 		all = append(all, p.Send(t.Context(), producer.Record{Topic: "t", Partition: &one, Value: []byte(v)}))
 	}
+
 	if err := p.Flush(t.Context()); err != nil {
 		return err
 	}
+
 	for _, f := range all {
 		if _, err := f.Wait(t.Context()); err != nil {
 			return err
@@ -104,6 +106,7 @@ func TestNamedProducerAfterPartitionsWereAdded(t *testing.T) {
 		if at, err := p.Client().Partition(t.Context(), "t", 0); err != nil || at.NextOffset != end {
 			t.Errorf("%d of %d lines are in partition 0, %v", at.NextOffset, end, err)
 		}
+
 		if _, err := p.Client().UpdateTopic(t.Context(), "t", openapi.PutTopicRequest{Partitions: new(int(end))}, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -115,7 +118,8 @@ func TestNamedProducerThroughLostAnswers(t *testing.T) {
 	for end := int64(50); end <= 200; end += 50 {
 		network := &forgetful{}
 		network.lose.Store(5) // the claim's, and those of batches
-		p := newNamed(t, url, producer.WithTransport(network), producer.WithBatchBytes(200), producer.WithBackoff(time.Millisecond, time.Millisecond))
+		p := newNamed(t, url, producer.WithTransport(network), producer.WithBatchBytes(200),
+			producer.WithBackoff(time.Millisecond, time.Millisecond))
 		if err := sendLines(t, p, lines("file", p.Next("t", 1), end)); err != nil {
 			t.Fatal(err)
 		}
@@ -145,6 +149,7 @@ func TestNamedProducerStopsAtAFailure(t *testing.T) {
 	if _, err := newClient(t, url).UpdateTopic(t.Context(), "t", openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: &limit}}, nil); err != nil {
 		t.Fatal(err)
 	}
+
 	p := newNamed(t, url, producer.WithLinger(0))
 	err := sendLines(t, p, append(lines("file", 0, 3), string(make([]byte, 2000)), "behind"))
 	if !errors.Is(err, producer.CodeTooLarge) {
@@ -153,6 +158,7 @@ func TestNamedProducerStopsAtAFailure(t *testing.T) {
 	if err := sendLines(t, p, []string{"later"}); !errors.Is(err, producer.CodeTooLarge) {
 		t.Errorf("it goes on: %v", err)
 	}
+
 	for r, err := range newClient(t, url).Read(t.Context(), "t", 1, producer.Read{}) {
 		if v := string(r.Value); err != nil || v == "behind" || v == "later" {
 			t.Errorf("%q is stored: %v", v, err)
@@ -183,7 +189,8 @@ func TestNamesThatCannotBeClaimed(t *testing.T) {
 		t.Error(err)
 	}
 	const pausing = time.Second // in the pause after the fourth attempt
-	if _, err := producer.New("http://127.0.0.1:1", producer.WithName("a"), producer.WithMaxBlock(pausing)); !errors.Is(err, producer.CodeUnreachable) {
+	if _, err := producer.New("http://127.0.0.1:1", producer.WithName("a"), producer.WithMaxBlock(pausing)); !errors.Is(err,
+		producer.CodeUnreachable) {
 		t.Error(err)
 	}
 	if _, err := producer.New(url, producer.WithName("a"), producer.WithDelivery(producer.AtLeastOnce)); err == nil {

@@ -20,8 +20,10 @@ func TestAllocationsForEachRecordOfABatch(t *testing.T) {
 	const records = 1000
 	value := []byte(`{"order":17}`)
 	webhook := batch.Record{
-		Value: value, ValueForm: batch.FormRaw, ContentType: "text/plain; charset=utf-8", Headers: []Header{{Name: "event", Value: "paid"}},
+		Value: value, ValueForm: batch.FormRaw, ContentType: "text/plain; charset=utf-8",
+		Headers: []Header{{Name: "event", Value: "paid"}},
 	}
+
 	for name, c := range map[string]struct {
 		record     batch.Record
 		read, scan int
@@ -50,6 +52,7 @@ func FuzzBatchDecoder(f *testing.F) {
 		record := batch.Record{Key: []byte("k"), Value: []byte("\ufeff1"), ValueForm: form, ContentType: "application/json"}
 		f.Add(encodeRepeated(&record, 2), false)
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte, scan bool) {
 		var records int64
 		var failure error

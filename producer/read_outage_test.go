@@ -28,6 +28,7 @@ func (p *impatientProxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), 2*time.Second)
 	defer cancel()
+
 	response, err := handled{p.server}.RoundTrip(r.WithContext(ctx))
 	switch {
 	case r.Context().Err() != nil:
@@ -53,6 +54,7 @@ func (p *impatientProxy) follow(t *testing.T, topic string, partitions int) (sto
 			}
 		})
 	}
+
 	return func() {
 		cancel()
 		loops.Wait()
@@ -99,6 +101,7 @@ func TestReadEndsWithTheLastFailure(t *testing.T) {
 			proxy := &impatientProxy{server: w.handler}
 			c, err := producer.NewClient("http://oncelog.test", producer.WithTransport(proxy))
 			noError(t, err)
+
 			follow := func() (last error) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				defer cancel()
@@ -107,10 +110,12 @@ func TestReadEndsWithTheLastFailure(t *testing.T) {
 				}
 				return last
 			}
+
 			proxy.down.Store(true)
 			if err := follow(); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, errReset) {
 				t.Errorf("%s: got %v", name, err)
 			}
+
 			time.AfterFunc(200*time.Millisecond, func() { proxy.down.Store(false) })
 			if err := follow(); err != context.DeadlineExceeded { //nolint:errorlint // programs may compare with ==
 				t.Errorf("%s, after the server is back: got %v", name, err)
@@ -133,6 +138,7 @@ func TestACanceledLoopGetsNoFurtherRecord(t *testing.T) {
 					cancel()
 				}
 			}
+
 			cancel()
 			if records != cancelAfter || len(errs) != 1 || !errors.Is(errs[0], context.Canceled) {
 				t.Errorf("got %d records and the errors %v, want %d and the cancellation", records, errs, cancelAfter)

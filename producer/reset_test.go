@@ -20,6 +20,7 @@ func TestC16GapAtTheHead(t *testing.T) {
 		if err := w.store.DeleteTopic(t.Context(), "t"); err != nil {
 			t.Fatal(err)
 		}
+
 		w.recreate("t")
 		wantOffsets(t, sendAll(p, 3, 2), 0)
 		closeProducer(t, p)
@@ -46,6 +47,7 @@ func TestGapAfterALostAnswer(t *testing.T) {
 				}
 				return fate{code: code}
 			})
+
 			p := w.producer()
 			wantOffsets(t, sendAll(p, 0, 1), 0)
 			wantFailure(t, sendAll(p, 1, 1)[0], producer.CodeUndecided, openapi.Unknown)
@@ -67,6 +69,7 @@ func TestC17OtherPartitionKeepsEpochUntilDrained(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		p := w.producer()
 		bad := p.Send(t.Context(), recTo(0, "bad"))
 		a := p.Send(t.Context(), recTo(1, "a"))
@@ -93,6 +96,7 @@ func TestC18OtherPartitionStartsAtZero(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		wantFailure(t, p.Send(t.Context(), rec("bad")), producer.CodeInvalidArgument, openapi.NotApplied)
 		synctest.Wait()
 		wantOffset(t, p.Send(t.Context(), recTo(1, "b")), 1, false)
@@ -110,16 +114,19 @@ func TestC19C20FencedIsFatal(t *testing.T) {
 		wantOffset(t, other.Send(t.Context(), rec("other")), 1, false)
 		fs := sendAll(p, 1, 8)
 		wantFailure(t, fs[0], producer.CodeProducerFenced, openapi.NotApplied)
+
 		for _, f := range fs[1:] {
 			if _, err := f.Wait(t.Context()); !errors.Is(err, producer.CodeProducerFenced) {
 				t.Errorf("got %v", err)
 			}
 		}
+
 		before := w.count("append")
 		wantFailure(t, p.Send(t.Context(), rec("late")), producer.CodeProducerFenced, openapi.NotApplied)
 		if err := p.Close(t.Context()); !errors.Is(err, producer.CodeProducerFenced) {
 			t.Errorf("close: %v", err)
 		}
+
 		closeProducer(t, other)
 		if n := w.count("append"); n != before {
 			t.Errorf("%d requests after the fatal error", n-before)
@@ -136,11 +143,13 @@ func TestC20UnauthenticatedIsFatal(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		p := w.producer(producer.WithMaxInFlight(1))
 		fs := sendAll(p, 0, 3)
 		for _, f := range fs {
 			wantFailure(t, f, producer.CodeUnauthenticated, openapi.NotApplied)
 		}
+
 		_ = p.Close(t.Context())
 		w.wantAppends(0, "0:0")
 	})
@@ -179,6 +188,7 @@ func TestC33ExpiredBeforeTheRetry(t *testing.T) {
 			}
 			return fate{lose: first(r, 3)}
 		})
+
 		fs := sendAll(p, 1, 3)
 		wantOffset(t, fs[0], -1, true)
 		wantOffset(t, fs[1], -1, true)
@@ -201,6 +211,7 @@ func TestC32UnknownProducerGetsAnotherID(t *testing.T) {
 		if n := w.count("allocate"); n != 1 {
 			t.Errorf("%d ids allocated, want 1", n)
 		}
+
 		for _, r := range h.resets {
 			if r.Reason != producer.ResetUnknownID || r.OldPID != 4711 || r.PID != 0 {
 				t.Errorf("reset %+v", r)
@@ -252,6 +263,7 @@ func TestC35CancelledCallKeepsItsSequence(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		p := w.producer()
 		a := p.Send(t.Context(), rec("r0"))
 		ctx, cancel := context.WithCancel(t.Context())
@@ -260,6 +272,7 @@ func TestC35CancelledCallKeepsItsSequence(t *testing.T) {
 		if _, err := b.Wait(ctx); !errors.Is(err, context.Canceled) {
 			t.Errorf("wait: %v", err)
 		}
+
 		c := p.Send(t.Context(), rec("r2"))
 		wantOffset(t, a, 0, false)
 		wantOffset(t, c, 2, false)

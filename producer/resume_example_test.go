@@ -22,6 +22,7 @@ func ExampleWithResume() {
 		if _, _, err := p.Client().PutTopic(ctx, "lines", openapi.PutTopicRequest{}); err != nil {
 			return errors.Join(err, p.Close(ctx))
 		}
+
 		for _, line := range input {
 			ack, err := p.Send(ctx, producer.Record{Topic: "lines", Value: []byte(line)}).Wait(ctx)
 			if err != nil {
@@ -31,6 +32,7 @@ func ExampleWithResume() {
 		}
 		return p.Close(ctx)
 	}
+
 	if err := errors.Join(run("one", "two"), run("one", "two", "three")); err != nil {
 		fmt.Println(err)
 	}

@@ -44,6 +44,7 @@ func TestRetryEndsWithTheContextsErrorAndTheLastFailure(t *testing.T) {
 				!strings.Contains(err.Error(), errReset.Error()) {
 				t.Errorf("%s: got %v", name, err)
 			}
+
 			if _, ok := err.(*producer.Error); ok == c.wrapped || producer.OutcomeOf(err) != c.wantOutcome {
 				t.Errorf("%s: got a %T with the outcome %s", name, err, producer.OutcomeOf(err))
 			}

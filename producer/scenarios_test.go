@@ -65,6 +65,7 @@ func TestC04ResendsInOrderOneAtATime(t *testing.T) {
 			most = max(most, open)
 			return fate{then: func() { w.mu.Lock(); open--; w.mu.Unlock() }}
 		})
+
 		var order []int64
 		p := w.producer()
 		for i := range 5 {
@@ -75,6 +76,7 @@ func TestC04ResendsInOrderOneAtATime(t *testing.T) {
 				order = append(order, a.Offset)
 			})
 		}
+
 		closeProducer(t, p)
 		if !slices.Equal(order, []int64{0, 1, 2, 3, 4}) || most != 1 {
 			t.Errorf("reported in order %v, %d resends at a time; want 0 to 4 and 1", order, most)
@@ -121,11 +123,13 @@ func TestC07FailuresInAnyOrderAreResentInOrder(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		p := w.producer()
 		fs := sendAll(p, 0, 3)
 		for i, f := range fs {
 			wantOffset(t, f, int64(i), i == 0)
 		}
+
 		closeProducer(t, p)
 		w.wantAppends(0, "0:0", "0:1", "0:2", "0:0", "0:2")
 	})
@@ -139,6 +143,7 @@ func TestC08AnswerAfterRequestTimeout(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		calls := 0
 		p := w.producer()
 		p.SendFunc(t.Context(), rec("r0"), func(a producer.Ack, err error) {
@@ -147,6 +152,7 @@ func TestC08AnswerAfterRequestTimeout(t *testing.T) {
 				t.Errorf("got %+v, %v", a, err)
 			}
 		})
+
 		closeProducer(t, p)
 		time.Sleep(time.Hour)
 		if calls != 1 {
@@ -165,11 +171,13 @@ func TestC09RestartWithAllAnswersLost(t *testing.T) {
 			}
 			return f
 		})
+
 		h := &hooks{}
 		p := w.producer(producer.WithHook(h.hook))
 		for i, f := range sendAll(p, 0, 5) {
 			wantOffset(t, f, int64(i), true)
 		}
+
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r1", "r2", "r3", "r4")
 		if len(h.resets) > 0 {
@@ -188,16 +196,19 @@ func TestC11TooLargeIsSplit(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		w.decide(func(r request) fate {
 			if first(r, 10) {
 				return fate{code: producer.CodeTooLarge}
 			}
 			return fate{}
 		})
+
 		fs := sendAll(p, 0, 4)
 		if err := p.Flush(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+
 		wantOffsets(t, fs, 10)
 		wantOffset(t, sendAll(p, 4, 1)[0], 14, false)
 		closeProducer(t, p)
@@ -219,6 +230,7 @@ func TestC12TooLargeSingleRecord(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		p := w.producer()
 		fs := sendAll(p, 0, 3)
 		wantFailure(t, fs[0], producer.CodeTooLarge, openapi.NotApplied)
@@ -240,6 +252,7 @@ func TestC13HoleWaitsForEarlierBatches(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		p := w.producer()
 		fs := sendAll(p, 0, 3)
 		wantOffset(t, fs[0], 0, true)
@@ -259,6 +272,7 @@ func TestC14RefusedInTheMiddle(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		h := &hooks{}
 		p := w.producer(producer.WithHook(h.hook))
 		fs := sendAll(p, 0, 5)

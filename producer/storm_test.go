@@ -59,13 +59,17 @@ func (s storm) rule(down []time.Time) func(request) fate {
 				return fate{lose: true}
 			}
 		}
+
 		ms := func(n int) time.Duration { return time.Duration(r.IntN(n)) * time.Millisecond }
 		if x.Op == "append" && r.Float64() < s.refuse {
-			return fate{code: []producer.Code{producer.CodeForbidden, producer.CodeInvalidArgument, producer.CodeTooLarge}[r.IntN(3)]}
+			return fate{code: []producer.Code{
+				producer.CodeForbidden, producer.CodeInvalidArgument, producer.CodeTooLarge,
+			}[r.IntN(3)]}
 		}
 		if r.Float64() >= s.harm {
 			return fate{}
 		}
+
 		switch r.IntN(9) {
 		case 0:
 			return fate{lose: true, delay: ms(50)}
@@ -82,8 +86,12 @@ func (s storm) rule(down []time.Time) func(request) fate {
 		case 6:
 			return fate{statusLate: []int{408, 429, 500, 502, 504}[r.IntN(5)]}
 		case 7:
-			return fate{code: []producer.Code{producer.CodeOverloaded, producer.CodeRateLimited, producer.CodeNotReady}[r.IntN(3)], retryAfter: "1"}
+			return fate{
+				code:       []producer.Code{producer.CodeOverloaded, producer.CodeRateLimited, producer.CodeNotReady}[r.IntN(3)],
+				retryAfter: "1",
+			}
 		}
+
 		return fate{late: ms(3000)}
 	}
 }
@@ -105,14 +113,17 @@ func (s storm) run(w *world) string {
 	for range s.outages {
 		down = append(down, soon())
 	}
+
 	w.decide(s.rule(down))
 	for range s.restarts {
 		time.AfterFunc(time.Until(soon()), w.restart)
 	}
+
 	for range s.expiries {
 		partition, pid := r.IntN(s.partitions), int64(r.IntN(s.producers))
 		time.AfterFunc(time.Until(soon()), func() { _ = w.store.ExpireProducer(context.Background(), w.place(partition), pid) })
 	}
+
 	var mu sync.Mutex
 	var told []outcome
 	var wg sync.WaitGroup
@@ -125,6 +136,7 @@ func (s storm) run(w *world) string {
 			mu.Unlock()
 		})
 	}
+
 	wg.Wait()
 	time.Sleep(time.Hour) // what is still under way arrives
 	return s.check(w, told)
@@ -139,6 +151,7 @@ func (s storm) produce(w *world, i int, r *rand.Rand) []outcome {
 	if s.hurried {
 		opts = append(opts, producer.WithDeliveryTimeout(3*time.Second))
 	}
+
 	p := w.producer(opts...)
 	told := make([]outcome, s.records)
 	var futures []producer.Future
@@ -151,9 +164,11 @@ func (s storm) produce(w *world, i int, r *rand.Rand) []outcome {
 			time.Sleep(time.Duration(r.IntN(600)) * time.Millisecond)
 		}
 	}
+
 	if err := p.Close(context.Background()); err != nil {
 		told = append(told, outcome{err: err, value: "close"})
 	}
+
 	for n, f := range futures {
 		told[n].ack, told[n].err = f.Wait(context.Background())
 	}
@@ -168,6 +183,7 @@ func (s storm) check(w *world, told []outcome) string {
 	for _, o := range told {
 		late[o.value] = o.err != nil && s.refuse > 0
 	}
+
 	at := map[string][]int64{}
 	for partition := range s.partitions {
 		last := map[string]string{} // by producer
@@ -182,6 +198,7 @@ func (s storm) check(w *world, told []outcome) string {
 			last[v[:3]] = v
 		}
 	}
+
 	for _, o := range told {
 		stored := at[o.value]
 		e, _ := errors.AsType[*producer.Error](o.err)
@@ -202,6 +219,7 @@ func (s storm) check(w *world, told []outcome) string {
 			return fmt.Sprintf("%s failed without a reason: %v", o.value, o.err)
 		}
 	}
+
 	return ""
 }
 
@@ -220,7 +238,8 @@ func TestStorm(t *testing.T) {
 		if wrong != "" {
 			for _, x := range trace {
 				if x.Op == "append" || x.Op == "ask" {
-					rt.Logf("%s %s partition %d pid %d %d:%d try %d -> %d", x.At.Format("05.000"), x.Op, x.Partition, x.PID, x.Epoch, x.BaseSeq, x.Try, x.Answer)
+					rt.Logf("%s %s partition %d pid %d %d:%d try %d -> %d", x.At.Format("05.000"), x.Op, x.Partition,
+						x.PID, x.Epoch, x.BaseSeq, x.Try, x.Answer)
 				}
 			}
 			rt.Fatal(wrong)

@@ -21,6 +21,7 @@ func TestC21TimedOutBatchIsProvenByALaterOne(t *testing.T) {
 				lose:       r.Op == "ask",
 			}
 		})
+
 		h := &hooks{}
 		p := w.producer(short(producer.WithHook(h.hook))...)
 		fs := sendAll(p, 0, 2)
@@ -48,6 +49,7 @@ func TestC22TimedOutBatchIsResolvedBeforeAnythingNew(t *testing.T) {
 		if d := time.Since(start); d != 5*time.Second {
 			t.Errorf("reported after %v, want 5s", d)
 		}
+
 		time.Sleep(13 * time.Second)
 		wantOffset(t, sendAll(p, 1, 1)[0], 0, false)
 		closeProducer(t, p)
@@ -67,6 +69,7 @@ func TestC22TimedOutBatchThatIsStored(t *testing.T) {
 		w.decide(func(r request) fate {
 			return fate{loseAnswer: time.Since(start) < 8*time.Second && r.Op != "allocate"}
 		})
+
 		h := &hooks{}
 		p := w.producer(short(producer.WithHook(h.hook))...)
 		wantFailure(t, sendAll(p, 0, 1)[0], producer.CodeDeliveryTimeout, openapi.Unknown)
@@ -89,6 +92,7 @@ func TestTimedOutBatchIsSentAgainForThoseBehindIt(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		p := w.producer(short(producer.WithBackoff(time.Minute, time.Minute))...)
 		a := sendAll(p, 0, 1)[0]
 		time.Sleep(500 * time.Millisecond)
@@ -140,7 +144,9 @@ func TestC26SuccessAfterTimeout(t *testing.T) {
 			}
 			return fate{}
 		})
-		p := w.producer(producer.WithRequestTimeout(8*time.Second), producer.WithDeliveryTimeout(8*time.Second), producer.WithRetries(9))
+
+		p := w.producer(producer.WithRequestTimeout(8*time.Second), producer.WithDeliveryTimeout(8*time.Second),
+			producer.WithRetries(9))
 		outcomes := 0
 		time.Sleep(time.Millisecond)
 		p.SendFunc(t.Context(), rec("r0"), func(a producer.Ack, err error) { outcomes++ })
@@ -150,6 +156,7 @@ func TestC26SuccessAfterTimeout(t *testing.T) {
 		}
 		w.wantLog(0, "r0")
 	})
+
 	inWorld(t, func(t *testing.T, w *world) { // the batch waited first, so that its time is up in mid-request
 		start := time.Now()
 		w.decide(func(r request) fate {
@@ -161,12 +168,15 @@ func TestC26SuccessAfterTimeout(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		h := &hooks{}
-		p := w.producer(producer.WithRequestTimeout(4*time.Second), producer.WithDeliveryTimeout(5*time.Second), producer.WithHook(h.hook))
+		p := w.producer(producer.WithRequestTimeout(4*time.Second), producer.WithDeliveryTimeout(5*time.Second),
+			producer.WithHook(h.hook))
 		wantFailure(t, sendAll(p, 0, 1)[0], producer.CodeDeliveryTimeout, openapi.Unknown)
 		if d := time.Since(start); d != 5*time.Second {
 			t.Errorf("reported after %v", d)
 		}
+
 		wantOffset(t, sendAll(p, 1, 1)[0], 1, false)
 		closeProducer(t, p)
 		w.wantAppends(0, "0:0", "0:1")
@@ -184,6 +194,7 @@ func TestC27AllocationIsTriedAgain(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		p := w.producer()
 		wantOffset(t, sendAll(p, 0, 1)[0], 0, false)
 		closeProducer(t, p)
@@ -216,10 +227,12 @@ func TestC29EpochsExhausted(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		id, err := mustClient(t, w).AllocateProducer(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		p := w.producer()
 		p.SetIdentity(id.PID, producer.MaxEpoch)
 		fs := sendAll(p, 0, 3)

@@ -24,6 +24,7 @@ func TestTokenFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	var got string
 	c, err := producer.NewClient("http://127.0.0.1:1", producer.WithTokenFile(file), producer.WithTransport(roundTrip(func(r *http.Request) (*http.Response, error) {
 		got = r.Header.Get("Authorization")
@@ -32,6 +33,7 @@ func TestTokenFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ask := func(want string) {
 		t.Helper()
 		got = "nothing was sent"
@@ -40,6 +42,7 @@ func TestTokenFile(t *testing.T) {
 			t.Errorf("sent %q, want %q (%v)", got, want, err)
 		}
 	}
+
 	ask("nothing was sent") // there is no file
 	write("\n")
 	ask("nothing was sent")
@@ -50,6 +53,7 @@ func TestTokenFile(t *testing.T) {
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
+
 	ask("Bearer second")
 	write("third")
 	ask("Bearer third")
@@ -64,6 +68,7 @@ func TestTokenIsReplacedWhileAReaderWaits(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	write("old")
 	var sent []string
 	c, err := producer.NewClient("http://127.0.0.1:1", producer.WithTokenFile(file), producer.WithTransport(roundTrip(func(r *http.Request) (*http.Response, error) {
@@ -77,11 +82,13 @@ func TestTokenIsReplacedWhileAReaderWaits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, err := range c.Read(t.Context(), "t", 0, producer.Read{}) {
 		if !errors.Is(err, producer.CodeUnauthenticated) {
 			t.Error(err)
 		}
 	}
+
 	if want := []string{"Bearer old", "Bearer new"}; !slices.Equal(sent, want) {
 		t.Errorf("sent %q, want %q", sent, want)
 	}

@@ -20,6 +20,7 @@ func TestC30C31SequencesExhausted(t *testing.T) {
 	if a.seq.BaseSeq != maxBaseSeq || a.lastSeq() > sequence.Max || l.lane.canSendNewBatch() {
 		t.Fatalf("sent at %d", a.seq.BaseSeq)
 	}
+
 	l.answer(a, "")
 	b := l.admit(1)[0]
 	if (b.seq != Sequence{PID: 7, Epoch: 2, BaseSeq: 0}) {
@@ -46,10 +47,12 @@ func TestCollisionWaitsForEarlierBatches(t *testing.T) {
 		if bs[0].seq != (Sequence{PID: 7, Epoch: 1, BaseSeq: 0}) {
 			t.Fatalf("%s: the undecided batch was renumbered to %+v", code, bs[0].seq)
 		}
+
 		l.answer(bs[0], "")
 		if p := l.plan(); !p.needID {
 			t.Fatalf("%s: planned %+v, want another id", code, p)
 		}
+
 		l.ids.set(openapi.ProducerID{PID: 8})
 		if p := l.plan(); p.resend != bs[2] || (bs[2].seq != Sequence{PID: 8}) {
 			t.Errorf("%s: planned %+v at %+v", code, p, bs[2].seq)
@@ -63,10 +66,18 @@ func TestOverlapAfterALostAnswer(t *testing.T) {
 		found openapi.PartitionProducer
 		want  string
 	}{
-		"stored":          {openapi.PartitionProducer{Epoch: 1, FirstSeq: 0, LastSeq: 1, Recent: []openapi.RememberedBatch{{BaseSeq: 0, LastSeq: 1, BaseOffset: 9}}}, "stored"},
+		"stored": {
+			openapi.PartitionProducer{
+				Epoch: 1, FirstSeq: 0, LastSeq: 1, Recent: []openapi.RememberedBatch{{BaseSeq: 0, LastSeq: 1, BaseOffset: 9}},
+			}, "stored",
+		},
 		"stored long ago": {openapi.PartitionProducer{Epoch: 1, FirstSeq: 5, LastSeq: 9}, "stored"},
-		"another's":       {openapi.PartitionProducer{Epoch: 1, FirstSeq: 0, LastSeq: 1, Recent: []openapi.RememberedBatch{{BaseSeq: 0}, {BaseSeq: 1, LastSeq: 1}}}, "sequence-overlap unknown"},
-		"a higher epoch":  {openapi.PartitionProducer{Epoch: 2}, "producer-fenced unknown"},
+		"another's": {
+			openapi.PartitionProducer{
+				Epoch: 1, FirstSeq: 0, LastSeq: 1, Recent: []openapi.RememberedBatch{{BaseSeq: 0}, {BaseSeq: 1, LastSeq: 1}},
+			}, "sequence-overlap unknown",
+		},
+		"a higher epoch": {openapi.PartitionProducer{Epoch: 2}, "producer-fenced unknown"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLaneTest(t)
@@ -79,6 +90,7 @@ func TestOverlapAfterALostAnswer(t *testing.T) {
 			if p := l.plan(); p.probe != b {
 				t.Fatalf("planned %+v, want to ask", p)
 			}
+
 			l.lane.onProbeResponse(b, tt.found, nil, l.now)
 			l.plan()
 			l.wantOutcome(b, tt.want)
@@ -95,19 +107,24 @@ func TestAskingFails(t *testing.T) {
 	if p := l.plan(); p.probe != b {
 		t.Fatalf("planned %+v, want to ask", p)
 	}
+
 	l.wantOutcome(b, "delivery-timeout unknown")
 	l.lane.onProbeResponse(b, openapi.PartitionProducer{}, &Error{Code: CodeUnreachable, Retryable: true}, l.now)
 	if p := l.plan(); p.probe != nil || p.resend != nil || l.lane.timeUntilNextDeadline(l.now) > 2*time.Second {
 		t.Errorf("planned %+v, want a pause", p)
 	}
+
 	l.now = l.now.Add(2 * time.Second)
 	if p := l.plan(); p.probe != b {
 		t.Fatalf("planned %+v, want to ask", p)
 	}
-	l.lane.onProbeResponse(b, openapi.PartitionProducer{}, &Error{Code: CodeForbidden, Status: 403, FromServer: true, Outcome: openapi.NotApplied}, l.now)
+
+	l.lane.onProbeResponse(b, openapi.PartitionProducer{},
+		&Error{Code: CodeForbidden, Status: 403, FromServer: true, Outcome: openapi.NotApplied}, l.now)
 	if p := l.plan(); p.resend != b {
 		t.Errorf("planned %+v, want to send again", p)
 	}
+
 	l.answer(b, "")
 	l.plan()
 	if !l.lane.canSendNewBatch() || l.lane.nextSeq != 1 {
@@ -154,15 +171,18 @@ func TestSplitInTheMiddle(t *testing.T) {
 	l.answer(bs[0], "")
 	l.answer(bs[1], CodeTooLarge)
 	l.answer(bs[2], CodeOutOfOrderSequence)
+
 	var sent []int64
 	for range 3 {
 		p := l.plan()
 		sent = append(sent, p.resend.seq.BaseSeq)
 		l.answer(p.resend, "")
 	}
+
 	if l.plan(); !slices.Equal(sent, []int64{1, 3, 5}) || len(l.lane.batches) != 0 || l.lane.nextSeq != 7 {
 		t.Errorf("sent %v, next %d", sent, l.lane.nextSeq)
 	}
+
 	// After a lost answer the batch may be stored: it is asked for, and not split.
 	l = newLaneTest(t)
 	b := l.admit(4)[0]
@@ -173,18 +193,24 @@ func TestSplitInTheMiddle(t *testing.T) {
 	if p := l.plan(); p.probe != b {
 		t.Fatalf("planned %+v, want to ask", p)
 	}
-	l.lane.onProbeResponse(b, openapi.PartitionProducer{}, &Error{Code: CodeUnknownProducerID, FromServer: true, Status: 404}, l.now)
+
+	l.lane.onProbeResponse(b, openapi.PartitionProducer{},
+		&Error{Code: CodeUnknownProducerID, FromServer: true, Status: 404}, l.now)
 	first := l.plan().resend
 	if first == nil || first.Count != 2 {
 		t.Fatalf("planned %+v, want the first half", first)
 	}
+
 	// The first request was still on its way, and has stored all of it.
 	second := l.lane.batches[1]
 	l.answer(first, CodeSequenceOverlap)
 	if p := l.plan(); p.probe != first {
 		t.Fatalf("planned %+v, want to ask", p)
 	}
-	l.lane.onProbeResponse(first, openapi.PartitionProducer{Epoch: 1, LastSeq: 3, Recent: []openapi.RememberedBatch{{LastSeq: 3}}}, nil, l.now)
+
+	l.lane.onProbeResponse(first, openapi.PartitionProducer{
+		Epoch: 1, LastSeq: 3, Recent: []openapi.RememberedBatch{{LastSeq: 3}},
+	}, nil, l.now)
 	l.wantOutcome(first, "sequence-overlap unknown")
 	l.wantOutcome(second, "undecided unknown")
 }
@@ -211,10 +237,13 @@ func TestGivenUpBatchesAreNotRenumbered(t *testing.T) {
 	if p := l.plan(); p.probe != bs[0] {
 		t.Fatalf("planned %+v, want to ask", p)
 	}
-	l.lane.onProbeResponse(bs[0], openapi.PartitionProducer{}, &Error{Code: CodeUnknownProducerID, FromServer: true, Status: 404}, l.now)
+
+	l.lane.onProbeResponse(bs[0], openapi.PartitionProducer{},
+		&Error{Code: CodeUnknownProducerID, FromServer: true, Status: 404}, l.now)
 	if p := l.plan(); p.resend != nil || p.probe != nil || len(l.lane.batches) != 0 {
 		t.Errorf("planned %+v, %d in flight; want none", p, len(l.lane.batches))
 	}
+
 	l.wantOutcome(bs[1], "delivery-timeout unknown")
 	if b := l.admit(1)[0]; (b.seq != Sequence{PID: 7, Epoch: 2}) {
 		t.Errorf("goes on at %+v", b.seq)
@@ -227,6 +256,7 @@ func TestFatalAfterALostAnswer(t *testing.T) {
 	outcome := func(o openapi.Outcome) func(*Error) {
 		return func(e *Error) { e.Outcome, e.Problem = o, &openapi.Problem{OriginalOffset: new(int64(7))} }
 	}
+
 	for _, c := range []struct {
 		code   Code
 		change func(*Error)
@@ -269,6 +299,7 @@ func TestJudge(t *testing.T) {
 		"producer-fenced": fatal, "unauthenticated": fatal, "producers-exhausted": fatal,
 		"topic-deleting": retryable,
 	}
+
 	for _, p := range openapi.ProblemTypes() {
 		v, ok := want[p.Code]
 		switch {
@@ -283,14 +314,17 @@ func TestJudge(t *testing.T) {
 			t.Errorf("%s is judged %d, want %d", p.Code, got, v)
 		}
 	}
+
 	if got := classify(&Error{Code: "future", Status: 408, Outcome: openapi.NotApplied, FromServer: true}); got != unknown {
 		t.Errorf("a server's 408 is judged %d, want unknown", got)
 	}
+
 	for _, status := range []int{302, 400, 401, 403, 404, 408, 409, 422, 429, 500, 502, 503, 504} {
 		if got := classify(&Error{Code: CodeForeignAnswer, Status: status, Outcome: openapi.Unknown}); got != unknown {
 			t.Errorf("a proxy's %d is judged %d, want unknown", status, got)
 		}
 	}
+
 	if got := classify(&Error{Code: CodeForeignAnswer, Status: 413, Outcome: openapi.Unknown}); got != batchTooLarge {
 		t.Errorf("a proxy's 413 is judged %d", got)
 	}
@@ -298,6 +332,7 @@ func TestJudge(t *testing.T) {
 	if got := classify(replaced); got != retryable {
 		t.Errorf("after a new token was installed, the answer to the old one is judged %d, want later", got)
 	}
+
 	cut := &Error{Code: CodeForeignAnswer, Status: 413, Outcome: openapi.Unknown, Err: io.ErrUnexpectedEOF}
 	if got := classify(cut); got != unknown {
 		t.Errorf("a 413 that was cut off: %v, want unknown", got)
@@ -309,18 +344,22 @@ func TestCodesAreTheContracts(t *testing.T) {
 	have := []Code{
 		CodeMalformedRequest, CodeInvalidArgument, CodeUnsupportedMediaType, CodeNotAcceptable, CodeNotFound,
 		CodeMethodNotAllowed, CodeHeadersTooLarge, CodeTooLarge, CodeUnauthenticated, CodeForbidden, CodeCrossOrigin,
-		CodeRateLimited, CodeUnknownTopic, CodeUnknownPartition, CodeTopicExists, CodeTopicDeleting, CodeTopicClosed, CodeVersionMismatch,
+		CodeRateLimited, CodeUnknownTopic, CodeUnknownPartition, CodeTopicExists, CodeTopicDeleting, CodeTopicClosed,
+		CodeVersionMismatch,
 		CodeRecordsTrimmed, CodeRecordsDamaged, CodeOffsetOutOfRange, CodeUnknownSnapshot, CodeIdempotenceRequired,
 		CodeUnknownProducerID, CodeProducersExhausted, CodeSequenceReused, CodeSequenceOverlap, CodeOutOfOrderSequence,
 		CodeProducerFenced, CodeProducerExpired, CodeOverloaded, CodeStorageFull, CodeStorageFailed, CodeCommitTimeout,
 		CodeNotReady, CodeDraining, CodeInternal, CodeUnsupported,
-		CodeUnknownKey, CodeKeyReused, CodeOffsetMismatch, CodePositionLost, CodeUnknownConsumer, CodeConsumerFenced, CodeOffsetBehind,
+		CodeUnknownKey, CodeKeyReused, CodeOffsetMismatch, CodePositionLost, CodeUnknownConsumer, CodeConsumerFenced,
+		CodeOffsetBehind,
 		CodeBadSignature, CodeUnknownSource, CodeUnknownPush, CodeConsumerPushed, CodePushPaused, CodeTargetRefused,
 	}
+
 	var want []Code
 	for _, p := range openapi.ProblemTypes() {
 		want = append(want, Code(p.Code))
 	}
+
 	slices.Sort(have)
 	slices.Sort(want)
 	if !slices.Equal(have, want) {

@@ -30,6 +30,7 @@ func values(t *testing.T, url string, partition int) string {
 		}
 		out = append(out, v)
 	}
+
 	return strings.Join(out, " ")
 }
 
@@ -39,17 +40,21 @@ func TestTransact(t *testing.T) {
 	p := newProducer(t, url, producer.WithTransport(network), producer.WithBackoff(time.Millisecond, time.Millisecond))
 	zero, one := 0, 1
 	network.lose.Store(2)
+
 	err := p.Transact(t.Context(), func(tx *producer.Tx) error {
 		return errors.Join(
 			tx.Send(producer.Record{Topic: "t", Partition: &one, Key: []byte("k"), Value: []byte{0xff}}),
 			tx.Send(producer.Record{Topic: "t", Partition: &zero, Value: []byte(`{"a":1}`), ValueFormat: producer.FormatJSON}),
-			tx.Send(producer.Record{Topic: "t", Partition: &one, Key: []byte{0xfe}, Headers: []producer.Header{{Name: "h", Value: "v"}}}),
+			tx.Send(producer.Record{
+				Topic: "t", Partition: &one, Key: []byte{0xfe}, Headers: []producer.Header{{Name: "h", Value: "v"}},
+			}),
 			tx.Send(producer.Record{Topic: "t", Partition: &one, Value: []byte("text"), Timestamp: time.UnixMilli(17)}),
 		)
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if got := values(t, url, 0); got != `:{"a":1}` {
 		t.Errorf("partition 0 has %q", got)
 	}
@@ -62,6 +67,7 @@ func TestTransactAllOrNothing(t *testing.T) {
 	url := served.Topics(t, 2, "t")
 	p := newProducer(t, url)
 	zero, far := 0, 7
+
 	sorry := errors.New("sorry")
 	err := p.Transact(t.Context(), func(tx *producer.Tx) error {
 		return errors.Join(tx.Send(producer.Record{Topic: "t", Value: []byte("a")}), sorry)
@@ -69,6 +75,7 @@ func TestTransactAllOrNothing(t *testing.T) {
 	if !errors.Is(err, sorry) {
 		t.Error(err)
 	}
+
 	err = p.Transact(t.Context(), func(tx *producer.Tx) error {
 		return errors.Join(
 			tx.Send(producer.Record{Topic: "t", Partition: &zero, Value: []byte("a")}),
@@ -78,6 +85,7 @@ func TestTransactAllOrNothing(t *testing.T) {
 	if !errors.Is(err, producer.CodeUnknownPartition) || producer.OutcomeOf(err) != openapi.NotApplied {
 		t.Error(err)
 	}
+
 	err = p.Transact(t.Context(), func(tx *producer.Tx) error {
 		return tx.Send(producer.Record{Topic: "nowhere", Value: []byte("a")})
 	})
@@ -101,6 +109,7 @@ func TestTransactWithoutAnAnswer(t *testing.T) {
 	p := newProducer(t, url, producer.WithTransport(network))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
+
 	zero := 0
 	err := p.Transact(ctx, func(tx *producer.Tx) error {
 		return tx.Send(producer.Record{Topic: "t", Partition: &zero, Value: []byte("a")})
@@ -111,6 +120,7 @@ func TestTransactWithoutAnAnswer(t *testing.T) {
 	if err := p.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := p.Transact(t.Context(), func(tx *producer.Tx) error {
 		return tx.Send(producer.Record{Topic: "t", Partition: &zero, Value: []byte("b")})
 	}); !errors.Is(err, producer.CodeClosed) {
@@ -131,6 +141,7 @@ func TestTransactRefusedAfterALostAnswer(t *testing.T) {
 		_, err = other.UpdateTopic(r.Context(), "t", openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: new(int64(1024))}}, nil)
 		return nil, errors.Join(errReset, err, res.Body.Close())
 	})))
+
 	zero, text := 0, strings.Repeat("a", 2000)
 	err := p.Transact(t.Context(), func(tx *producer.Tx) error {
 		return tx.Send(producer.Record{Topic: "t", Partition: &zero, Value: []byte(text)})
@@ -159,6 +170,7 @@ func TestTxSendCopiesTheValue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if got, want := values(t, url, 0), ":1 :2 :3"; got != want {
 		t.Errorf("stored %q, want %q", got, want)
 	}
@@ -176,6 +188,7 @@ func TestTxSendKeepsTheContentType(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var stored []string
 	for r, err := range p.Client().Read(t.Context(), "t", 0, producer.Read{}) {
 		if err != nil {
@@ -183,6 +196,7 @@ func TestTxSendKeepsTheContentType(t *testing.T) {
 		}
 		stored = append(stored, string(r.Value)+"="+r.ContentType)
 	}
+
 	if got, want := strings.Join(stored, " "), "a,b=text/csv none= malformed="; got != want {
 		t.Errorf("stored %q, want %q", got, want)
 	}

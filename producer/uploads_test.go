@@ -19,12 +19,15 @@ func TestMissingResponsesHoldUpNoOtherPartition(t *testing.T) {
 			}
 			return fate{}
 		})
+
 		p := w.producer()
 		defer closeProducer(t, p)
 		defer w.decide(nil)
+
 		for _, partition := range []int{1, 2} {
 			p.Send(t.Context(), recTo(partition, strings.Repeat("x", 600_000)))
 		}
+
 		for offset, size := range []int{2000, 60_000, 2000, 600_000} {
 			time.Sleep(17 * time.Second)
 			sent := time.Now()
@@ -44,10 +47,12 @@ func TestLargeBatchesArePipelinedOnlyAfterPromptResponses(t *testing.T) {
 			w.decide(func(request) fate { return fate{late: latency} })
 			p := w.producer()
 			defer closeProducer(t, p)
+
 			large := rec(strings.Repeat("x", 200_000))
 			for offset := range int64(3) {
 				wantOffset(t, p.Send(t.Context(), large), offset, false)
 			}
+
 			for range 3 {
 				p.Send(t.Context(), large)
 			}
@@ -73,10 +78,12 @@ func TestBacklogOfLargeBatchesFillsThePipeline(t *testing.T) {
 				_, _ = rand.NewChaCha8([32]byte{}).Read(value[:randomBytes]) // it never fails
 				wantOffset(t, p.Send(t.Context(), rec("first")), 0, false)
 				began := time.Now()
+
 				var futures []producer.Future
 				for range batches {
 					futures = append(futures, p.Send(t.Context(), rec(string(value))))
 				}
+
 				wantOffsets(t, futures, 1)
 				if took := time.Since(began); took > batches/3*roundTrip {
 					t.Errorf("%d batches took %v, with responses after %v", batches, took, roundTrip)

@@ -24,13 +24,16 @@ func TestOlderServerIsNamedAsTheCauseForPushesAndSources(t *testing.T) {
 		}
 		w.Header().Set("Content-Type", "application/problem+json")
 		w.WriteHeader(status)
-		fmt.Fprintf(w, `{"type":"/problems/%s","code":"%[1]s","status":%d,"outcome":"not-applied","errors":[%s]}`, code, status, member)
+		fmt.Fprintf(w, `{"type":"/problems/%s","code":"%[1]s","status":%d,"outcome":"not-applied","errors":[%s]}`, code,
+			status, member)
 	}))
 	defer server.Close()
+
 	client, err := producer.NewClient(server.URL)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, rate := client.PutPush(t.Context(), "t", "c", openapi.PushRequest{URL: "https://shop.test", Rate: 20})
 	_, push := client.UpdatePush(t.Context(), "t", "c", openapi.UpdatePushRequest{}, "filter")
 	_, source := client.UpdateSource(t.Context(), "t", openapi.UpdateSourceRequest{}, "keyFrom")
@@ -39,7 +42,9 @@ func TestOlderServerIsNamedAsTheCauseForPushesAndSources(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	}
-	if _, err := client.UpdatePush(t.Context(), "t", "c", openapi.UpdatePushRequest{Rate: new(1.0)}, "rate"); !errors.Is(err, producer.CodeInvalidArgument) {
+
+	if _, err := client.UpdatePush(t.Context(), "t", "c", openapi.UpdatePushRequest{Rate: new(1.0)}, "rate"); !errors.Is(err,
+		producer.CodeInvalidArgument) {
 		t.Errorf("a member that is set and cleared: %v", err)
 	}
 }

@@ -24,6 +24,7 @@ func TestOverlappingClaimTakesNoLeaseOfItsOwnWorker(t *testing.T) {
 				}
 				return forward(r)
 			})
+
 			v.send(0, "a")
 			w := v.start(consumer.Consumer{Concurrency: concurrency, Lease: 3 * time.Second}, taking(0))
 			time.Sleep(500 * time.Millisecond)
@@ -50,6 +51,7 @@ func TestClaimsStillOverlapAtADistanceButNeverWithALongPoll(t *testing.T) {
 			}
 			return forward(r)
 		})
+
 		v.intercept(`"ttlMs"`, func(r *http.Request, forward sendFunc) (*http.Response, error) {
 			defer claims.Add(-1)
 			if claims.Add(1) > 1 {
@@ -60,11 +62,13 @@ func TestClaimsStillOverlapAtADistanceButNeverWithALongPoll(t *testing.T) {
 			}
 			return forward(r)
 		})
+
 		w := start(taking(0))
 		for partition := range 16 {
 			v.send(partition, "a")
 			time.Sleep(time.Duration(partition) * 20 * time.Millisecond)
 		}
+
 		v.close()
 		v.must(<-w.ended)
 		if overlaps.Load() == 0 {

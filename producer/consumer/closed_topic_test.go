@@ -19,6 +19,7 @@ func TestWorkersReturnAtTheEnd(t *testing.T) {
 		if err := p.CloseTopic(ctx, "in"); err != nil {
 			t.Fatal(err)
 		}
+
 		var mu sync.Mutex
 		got := map[int][]string{}
 		c := consumer.Consumer{Topic: "in", Name: "c", Workers: 6, MaxRecords: 10}
@@ -43,10 +44,12 @@ func TestWorkerComesBeforeItsStream(t *testing.T) {
 		defer cancel()
 		var writer sync.WaitGroup
 		defer writer.Wait()
+
 		writer.Go(func() {
 			time.Sleep(100 * time.Millisecond)
 			p.Send(ctx, producer.Record{Topic: "chat.1", Value: []byte("Hello")})
 		})
+
 		var got string
 		err := consumer.Consumer{Topic: "chat.1", Name: "c"}.Run(ctx, p.Client(), func(ctx context.Context, records []producer.Stored) error {
 			got += string(records[0].Value)

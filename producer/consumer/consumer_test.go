@@ -28,6 +28,7 @@ func TestRun(t *testing.T) {
 		c := consumer.Consumer{Topic: "in", Name: "billing", Workers: 3, MaxRecords: 7}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
+
 		var mu sync.Mutex
 		got, n := map[int][]string{}, 0
 		sorry := errors.New("sorry")
@@ -38,6 +39,7 @@ func TestRun(t *testing.T) {
 				n += 1000
 				return sorry
 			}
+
 			for _, r := range records {
 				got[*r.Partition] = append(got[*r.Partition], string(r.Value))
 				n++
@@ -47,9 +49,11 @@ func TestRun(t *testing.T) {
 			}
 			return nil
 		}
+
 		if err := c.Run(ctx, p.Client(), handle); !errors.Is(err, sorry) {
 			t.Fatal(err)
 		}
+
 		// What was not done comes again, at once: the workers have given back what they held.
 		if err := c.Run(ctx, p.Client(), handle); !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
@@ -70,6 +74,7 @@ func TestLatestCountsOnce(t *testing.T) {
 		defer cancel()
 		const apart = 50 * time.Millisecond // times of arrival are not exact
 		time.Sleep(apart)
+
 		var calls atomic.Int64
 		c := consumer.Consumer{Topic: "in", Name: "c", From: producer.Latest, Retry: func(ctx context.Context, try func() error) error {
 			if calls.Add(1) == 2 {
@@ -81,6 +86,7 @@ func TestLatestCountsOnce(t *testing.T) {
 			}
 			return try()
 		}}
+
 		var got string
 		err := c.Run(ctx, p.Client(), func(_ context.Context, records []producer.Stored) error {
 			got = string(records[0].Value)
@@ -101,6 +107,7 @@ func TestClaimsAreSmall(t *testing.T) {
 		for range 20 {
 			p.Send(t.Context(), producer.Record{Topic: "out", Partition: new(0), Value: make([]byte, size)})
 		}
+
 		if err := p.Flush(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -123,10 +130,12 @@ func TestTrimmed(t *testing.T) {
 		p := serve(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
+
 		told := ""
 		c := consumer.Consumer{Topic: "in", Name: "late", MaxRecords: 5, Trimmed: func(partition int, records int64) {
 			told += fmt.Sprintf("%d in %d", records, partition)
 		}}
+
 		calls := 0
 		err := c.Run(ctx, p.Client(), func(_ context.Context, records []producer.Stored) error {
 			if calls++; calls == 1 {
@@ -183,12 +192,14 @@ func TestSlowHandler(t *testing.T) {
 		c := consumer.Consumer{Topic: "in", Name: "slow", Lease: time.Second}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
+
 		calls := 0
 		err := c.Run(ctx, client, func(held context.Context, records []producer.Stored) error {
 			if calls++; calls > 1 {
 				cancel()
 				return nil
 			}
+
 			partition := *records[0].Partition
 			if err := renewed(ctx, client, "slow", partition); err != nil {
 				return err
@@ -196,6 +207,7 @@ func TestSlowHandler(t *testing.T) {
 			if _, err := client.CommitPosition(ctx, "in", "slow", partition, openapi.CommitRequest{NextOffset: 20}); err != nil {
 				return err
 			}
+
 			<-held.Done()
 			return errors.New("this is of no interest any more")
 		})
@@ -283,6 +295,7 @@ func TestTransact(t *testing.T) {
 			}
 			return ctx.Err()
 		}}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go func() {
@@ -295,6 +308,7 @@ func TestTransact(t *testing.T) {
 				time.Sleep(100 * time.Millisecond)
 			}
 		}()
+
 		err := c.Transact(ctx, p, func(_ context.Context, tx *producer.Tx, records []producer.Stored) error {
 			for _, r := range records {
 				if err := tx.Send(producer.Record{Topic: "out", Partition: r.Partition, Value: r.Value}); err != nil {
@@ -306,6 +320,7 @@ func TestTransact(t *testing.T) {
 		if !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
 		}
+
 		got := map[int][]string{}
 		for partition := range 4 {
 			for r, err := range p.Client().Read(t.Context(), "out", partition, producer.Read{}) {
@@ -357,6 +372,7 @@ func TestSlowResults(t *testing.T) {
 		line := &slowLine{giveUp: cancel}
 		p := serve(t, line)
 		line.client = p.Client()
+
 		calls := 0
 		err := consumer.Consumer{Topic: "in", Name: "far", Lease: time.Second}.Transact(ctx, p, func(context.Context, *producer.Tx, []producer.Stored) error {
 			if calls++; calls > 1 {
@@ -367,6 +383,7 @@ func TestSlowResults(t *testing.T) {
 		if !errors.Is(err, context.Canceled) {
 			t.Error(err)
 		}
+
 		if at, err := p.Client().Consumer(t.Context(), "in", "far"); err != nil || at.Partitions[0].NextOffset != 25 {
 			t.Errorf("%+v, %v", at, err)
 		}
@@ -378,9 +395,12 @@ func TestManyResults(t *testing.T) {
 	testrun.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, &firstLost{})
-		if _, err := p.Client().CreateTopic(t.Context(), openapi.CreateTopicRequest{Name: "wide", Partitions: new(200)}); err != nil {
+		if _, err := p.Client().CreateTopic(t.Context(), openapi.CreateTopicRequest{
+			Name: "wide", Partitions: new(200),
+		}); err != nil {
 			t.Fatal(err)
 		}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		got := map[int][]string{}
@@ -397,13 +417,18 @@ func TestManyResults(t *testing.T) {
 				}
 			}
 		}()
+
 		err := consumer.Consumer{Topic: "in", Name: "grow"}.Transact(ctx, p, func(_ context.Context, tx *producer.Tx, records []producer.Stored) error {
 			for _, r := range records {
-				if err := tx.Send(producer.Record{Topic: "out", Partition: r.Partition, Value: fmt.Appendf(nil, "%-100000s", r.Value)}); err != nil {
+				if err := tx.Send(producer.Record{
+					Topic: "out", Partition: r.Partition, Value: fmt.Appendf(nil, "%-100000s", r.Value),
+				}); err != nil {
 					return err
 				}
 				for n := range 8 {
-					if err := tx.Send(producer.Record{Topic: "wide", Partition: new(int(r.Offset)*8 + n), Value: []byte("x")}); err != nil {
+					if err := tx.Send(producer.Record{
+						Topic: "wide", Partition: new(int(r.Offset)*8 + n), Value: []byte("x"),
+					}); err != nil {
 						return err
 					}
 				}
@@ -425,6 +450,7 @@ func TestLongOutageBeforeACommit(t *testing.T) {
 		p := serve(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
+
 		back := sync.OnceValue(func() time.Time { return time.Now().Add(lease * 3 / 2) })
 		var done atomic.Int64
 		c := consumer.Consumer{Topic: "in", Name: "late", Lease: lease, Retry: func(_ context.Context, try func() error) error {
@@ -433,6 +459,7 @@ func TestLongOutageBeforeACommit(t *testing.T) {
 			}
 			return try()
 		}}
+
 		err := c.Run(ctx, p.Client(), func(_ context.Context, records []producer.Stored) error {
 			if done.Add(int64(len(records))) == 100 {
 				cancel()
@@ -451,7 +478,9 @@ func TestLongOutageBeforeACommit(t *testing.T) {
 // A worker whose commit is given up says that its records may come again, and does not just claim them once more.
 func TestCommitIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for name, why := range map[string]error{"out of time": &producer.Error{Code: producer.CodeUnreachable, Retryable: true}, "stopped": context.Canceled} {
+		for name, why := range map[string]error{
+			"out of time": &producer.Error{Code: producer.CodeUnreachable, Retryable: true}, "stopped": context.Canceled,
+		} {
 			var done atomic.Int64
 			c := consumer.Consumer{Topic: "in", Name: "late", Retry: func(_ context.Context, try func() error) error {
 				if done.Load() > 0 {
@@ -459,11 +488,13 @@ func TestCommitIsGivenUp(t *testing.T) {
 				}
 				return try()
 			}}
+
 			err := c.Run(t.Context(), serve(t).Client(), func(_ context.Context, records []producer.Stored) error {
 				done.Add(int64(len(records)))
 				return nil
 			})
-			if err == nil || errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), fmt.Sprintf("the last %d records may come again", done.Load())) {
+			if err == nil || errors.Is(err, context.Canceled) ||
+				!strings.Contains(err.Error(), fmt.Sprintf("the last %d records may come again", done.Load())) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
@@ -477,6 +508,7 @@ func TestCommitIsGivenUpWhileOthersStop(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		var handlers atomic.Int64
+
 		c := consumer.Consumer{Topic: "in", Name: "late", Workers: 2, Retry: func(_ context.Context, try func() error) error {
 			if ctx.Err() == nil {
 				return try()
@@ -484,6 +516,7 @@ func TestCommitIsGivenUpWhileOthersStop(t *testing.T) {
 			time.Sleep(time.Second) // until the other worker has ended
 			return errors.New("given up")
 		}}
+
 		err := c.Run(ctx, p.Client(), func(working context.Context, _ []producer.Stored) error {
 			if handlers.Add(1) == 2 {
 				cancel()
@@ -511,6 +544,7 @@ func (l *lateClaim) pass(r *http.Request, next http.RoundTripper) (*http.Respons
 		return res, err
 	}
 	defer res.Body.Close()
+
 	body, err := io.ReadAll(res.Body)
 	res.Body = io.NopCloser(bytes.NewReader(body))
 	switch l.claims.Add(1) {
@@ -520,6 +554,7 @@ func (l *lateClaim) pass(r *http.Request, next http.RoundTripper) (*http.Respons
 	case 2:
 		close(l.left)
 	}
+
 	return res, err
 }
 
@@ -542,10 +577,12 @@ func TestRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t)
 		handle := func(context.Context, []producer.Stored) error { return nil }
-		if err := (consumer.Consumer{Topic: "nowhere", Name: "a"}).Run(t.Context(), p.Client(), handle); !errors.Is(err, producer.CodeUnknownTopic) {
+		if err := (consumer.Consumer{Topic: "nowhere", Name: "a"}).Run(t.Context(), p.Client(), handle); !errors.Is(err,
+			producer.CodeUnknownTopic) {
 			t.Error(err)
 		}
-		if err := (consumer.Consumer{Topic: "in", Name: "a", Lease: time.Millisecond}).Run(t.Context(), p.Client(), handle); !errors.Is(err, producer.CodeInvalidArgument) {
+		if err := (consumer.Consumer{Topic: "in", Name: "a", Lease: time.Millisecond}).Run(t.Context(), p.Client(),
+			handle); !errors.Is(err, producer.CodeInvalidArgument) {
 			t.Error(err)
 		}
 	})

@@ -22,11 +22,13 @@ func startServer(ctx context.Context) (p *producer.Producer, stop func()) {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	s.Serve(memory.Open(memory.Options{}))
 	ts := httptest.NewServer(s)
 	if p, err = producer.New(ts.URL); err != nil {
 		log.Fatal(err)
 	}
+
 	_, _, errOrders := p.Client().PutTopic(ctx, "orders", openapi.PutTopicRequest{})
 	_, _, errInvoices := p.Client().PutTopic(ctx, "invoices", openapi.PutTopicRequest{})
 	p.Send(ctx, producer.Record{Topic: "orders", Value: []byte("order 17")})
@@ -34,6 +36,7 @@ func startServer(ctx context.Context) (p *producer.Producer, stop func()) {
 	if err := errors.Join(errOrders, errInvoices, p.CloseTopic(ctx, "orders")); err != nil {
 		log.Fatal(err)
 	}
+
 	return p, func() {
 		_ = p.Close(ctx)
 		ts.Close()

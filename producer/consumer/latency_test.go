@@ -28,10 +28,12 @@ func TestPromptAtADistance(t *testing.T) {
 					delays[n] = time.Since(began) - time.Duration(n)*apart
 					return err
 				})
+
 				for n := range events {
 					v.send(random.IntN(16), strconv.Itoa(n))
 					time.Sleep(apart)
 				}
+
 				v.close()
 				v.must(<-w.ended)
 				later := slices.Sorted(slices.Values(delays[20:]))
@@ -54,6 +56,7 @@ func TestAnEventCostsOneWrite(t *testing.T) {
 			}
 			return d.writes.Load()
 		}
+
 		send(16)
 		most := int64(100)
 		if strings.HasSuffix(t.Name(), "transact") {
@@ -62,11 +65,13 @@ func TestAnEventCostsOneWrite(t *testing.T) {
 		if writes := send(100); writes > most {
 			t.Errorf("100 events have cost the worker %d writes", writes)
 		}
+
 		time.Sleep(10 * time.Second)
 		d.writes.Store(0)
 		time.Sleep(time.Minute)
 		if c, err := v.Consumer(t.Context(), "in", "c"); err != nil || c.Held > 0 || c.Lag > 0 || d.writes.Load() > 0 {
-			t.Errorf("an idle worker holds %d partitions with a lag of %d, and has made %d writes; %v", c.Held, c.Lag, d.writes.Load(), err)
+			t.Errorf("an idle worker holds %d partitions with a lag of %d, and has made %d writes; %v",
+				c.Held, c.Lag, d.writes.Load(), err)
 		}
 		_ = w.stop()
 	})
@@ -79,6 +84,7 @@ func TestBacklogAtADistance(t *testing.T) {
 		v.close()
 		v.moveAway((*distance).bucket)
 		began := time.Now()
+
 		var calls, mostAhead atomic.Int64
 		v.must(<-start(func(_ context.Context, r producer.Stored) error {
 			if calls.Add(1); r.Offset%100 == 99 {
@@ -87,6 +93,7 @@ func TestBacklogAtADistance(t *testing.T) {
 			}
 			return nil
 		}).ended)
+
 		if rate := records / time.Since(began).Seconds(); rate < 2000 || calls.Load() != records {
 			t.Errorf("%d records at %.0f a second", calls.Load(), rate)
 		}
@@ -120,11 +127,13 @@ func TestSlowCallLeavesKeptPartitionsToOthers(t *testing.T) {
 		if c, _ := v.Consumer(t.Context(), "in", "c"); c.Held != 3 {
 			t.Errorf("the worker keeps %d partitions", c.Held)
 		}
+
 		second := v.start(consumer.Consumer{}, taking(0))
 		for p := range 3 {
 			v.send(p, "b")
 			time.Sleep(200 * time.Millisecond)
 		}
+
 		time.Sleep(500 * time.Millisecond)
 		if c, _ := v.Consumer(t.Context(), "in", "c"); c.Lag != 1 {
 			t.Errorf("beside one slow call, the lag is %d", c.Lag)
@@ -148,12 +157,14 @@ func TestSharedTransactionsStoreEachResultOnce(t *testing.T) {
 			}
 			return nil
 		})
+
 		for range 50 {
 			for p := range 4 {
 				v.send(p, "a", "b")
 			}
 			time.Sleep(300 * time.Millisecond)
 		}
+
 		v.close()
 		v.must(<-w.ended)
 		next := map[string]int{}
@@ -164,6 +175,7 @@ func TestSharedTransactionsStoreEachResultOnce(t *testing.T) {
 			}
 			next[partition]++
 		}
+
 		if n := len(v.records("out")); n != 400 {
 			t.Errorf("%d of 400 results", n)
 		}

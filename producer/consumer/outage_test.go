@@ -36,6 +36,7 @@ func (v *virtual) addImpatientProxy() (down *atomic.Bool) {
 		}
 		return response, err
 	}
+
 	return down
 }
 
@@ -57,6 +58,7 @@ func TestWorkersLogEachOutageOnce(t *testing.T) {
 					log.Want("succeed again")
 					time.Sleep(time.Minute)
 				}
+
 				_ = w.stop()
 				log.Want()
 			})
@@ -93,6 +95,7 @@ func TestWorkersLogNeitherRestartsNorIdleLongPolls(t *testing.T) {
 			down.Store(false)
 			time.Sleep(20 * time.Second)
 		}
+
 		_ = w.stop()
 		if got := v.position(0).NextOffset; got != 5 {
 			t.Errorf("the position is %d, want 5", got)
@@ -111,7 +114,8 @@ func TestWaitingForATopicIsNoOutage(t *testing.T) {
 		v.must(err)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := (consumer.Consumer{Topic: "chat.1", Name: "c"}).Run(ctx, client, nil); !errors.Is(err, context.DeadlineExceeded) {
+		if err := (consumer.Consumer{Topic: "chat.1", Name: "c"}).Run(ctx, client, nil); !errors.Is(err,
+			context.DeadlineExceeded) {
 			t.Error(err)
 		}
 		log.Want()
@@ -152,7 +156,8 @@ func TestCommitLostInAnOutageNamesTheCause(t *testing.T) {
 			return nil
 		})
 		time.Sleep(time.Second)
-		if err := w.stop(); !errors.Is(err, errRefused) || errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "may come again") {
+		if err := w.stop(); !errors.Is(err, errRefused) || errors.Is(err, context.Canceled) ||
+			!strings.Contains(err.Error(), "may come again") {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -26,6 +26,7 @@ func TestKeptRecordDoesNotKeepItsNeighbours(t *testing.T) {
 				}
 				return nil
 			}).ended)
+
 			v.calls = nil
 			runtime.GC()
 			for i, other := range others {

@@ -65,7 +65,8 @@ func TestEachCallIsCommittedHoweverMuchIsClaimed(t *testing.T) {
 				workers := consumer.Consumer{Topic: "in", Name: "c", MaxRecords: c.maxRecords}
 				err := workers.Run(t.Context(), b.Client, func(_ context.Context, records []producer.Stored) error {
 					if at := b.committed(t); at != next || records[0].Offset != next {
-						t.Errorf("after %d records, %d are committed, and the next call begins at %d", next, at, records[0].Offset)
+						t.Errorf("after %d records, %d are committed, and the next call begins at %d",
+							next, at, records[0].Offset)
 					}
 					calls, next = calls+1, next+int64(len(records))
 					clear(append(records, producer.Stored{})) // a handler may do with its slice what it likes
@@ -74,7 +75,8 @@ func TestEachCallIsCommittedHoweverMuchIsClaimed(t *testing.T) {
 					return nil
 				})
 				if err != nil || next != backlogRecords || calls != c.calls || int(b.claims.Load()) > c.claims {
-					t.Errorf("%d records in %d calls and %d claims, want %d calls and %d claims; %v", next, calls, b.claims.Load(), c.calls, c.claims, err)
+					t.Errorf("%d records in %d calls and %d claims, want %d calls and %d claims; %v",
+						next, calls, b.claims.Load(), c.calls, c.claims, err)
 				}
 			})
 		})
@@ -117,6 +119,7 @@ func TestRestOfAPageIsDropped(t *testing.T) {
 					}
 					return nil
 				})
+
 				if at := b.committed(t); next != c.next || at != c.committed {
 					t.Errorf("the next call began at %d with %d committed, want %d and %d", next, at, c.next, c.committed)
 				}

@@ -24,6 +24,7 @@ func run(t *testing.T, source, want string) *producer.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s.Serve(memory.Open(memory.Options{}))
 	ts := httptest.NewServer(s)
 	t.Cleanup(ts.Close)
@@ -32,6 +33,7 @@ func run(t *testing.T, source, want string) *producer.Client {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.CloseIdleConnections)
+
 	program := filepath.Join(t.TempDir(), "main.go")
 	if err := os.WriteFile(program, []byte(strings.Replace(source, "http://127.0.0.1:8080", ts.URL, 1)), 0o600); err != nil {
 		t.Fatal(err)
@@ -69,12 +71,14 @@ func check(err error) { if err != nil { panic(err) } }
 func main() {
 ctx := context.Background()
 `)
+
 	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read(t, "../../docs/go.md"), -1) {
 		if !strings.HasPrefix(block[1], "package main") {
 			program.WriteString(block[1])
 		}
 	}
-	run(t, program.String()+"}", "stored at 0\n{\"order\":17}\n12 bytes\noffset 0 duplicate false\noffset 0 duplicate true\n2 stored, 0 left out\n0 stored, 2 left out\nmailed Hello\n")
+	run(t, program.String()+"}",
+		"stored at 0\n{\"order\":17}\n12 bytes\noffset 0 duplicate false\noffset 0 duplicate true\n2 stored, 0 left out\n0 stored, 2 left out\nmailed Hello\n")
 }
 
 // TestGuideClosesAfterASignal ends the context while a record is buffered. The guide's deferred Close must store it.
@@ -89,6 +93,7 @@ p, _ := producer.New("http://127.0.0.1:8080", producer.WithLinger(time.Minute))
 p.Send(ctx, producer.Record{Topic: "orders", Value: []byte("last")})
 stop()
 }`, "")
+
 	if list, err := c.Records(t.Context(), "orders", 0, producer.Read{}); err != nil || len(list.Records) != 1 {
 		t.Errorf("got %+v, %v", list.Records, err)
 	}

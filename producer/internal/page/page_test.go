@@ -29,6 +29,7 @@ func agree[T any](t *testing.T, body []byte) bool {
 		}
 		return false
 	}
+
 	clear(own) // the client uses this memory for the next answer
 	if err := decodeSlowPath(body, &general); err != nil || !reflect.DeepEqual(fast, general) {
 		t.Fatalf("the decoders differ, and the general one says %v, for %.2000q", err, body)
@@ -39,14 +40,17 @@ func agree[T any](t *testing.T, body []byte) bool {
 // everyForm returns a batch with each kind of key and value.
 func everyForm() []byte {
 	texts := []string{
-		"", "a", "seven c", "8 chars.", `"`, `\`, `ends with \`, `{"a":"b\n"}`, "\b\f\n\r\t/", "\x00\x1b\x7f", "é世界😀\u2028\ufffd<&>",
+		"", "a", "seven c", "8 chars.", `"`, `\`, `ends with \`, `{"a":"b\n"}`, "\b\f\n\r\t/", "\x00\x1b\x7f",
+		"é世界😀\u2028\ufffd<&>",
 		"é\"\x01世\\", "null", `],"nextOffset":1}`, "\ufeff{ \"a\": 1 }", strings.Repeat("long é\"", 3000),
 	}
+
 	var b batch.Builder
 	add := func(r batch.Record) {
 		r.Timestamp = []int64{batch.NoTimestamp, batch.NoTimestamp, 0, 1_700_000_000_123, batch.MaxTimestamp}[b.Len()%5]
 		b.Add(&r)
 	}
+
 	add(batch.Record{})
 	for _, text := range texts {
 		v := []byte(text)
@@ -54,11 +58,14 @@ func everyForm() []byte {
 		add(batch.Record{Key: v, KeyForm: batch.FormText, Value: v, ValueForm: batch.FormText})
 		add(batch.Record{Key: v, KeyForm: batch.FormBytes, Value: []byte(text + "\xff"), ValueForm: batch.FormBytes})
 		short := text[:min(len(text), 24)]
-		add(batch.Record{Value: v, ValueForm: batch.FormBytes, Headers: []batch.Header{{Name: "h" + short, Value: short}, {Name: "h" + short}}})
+		add(batch.Record{
+			Value: v, ValueForm: batch.FormBytes, Headers: []batch.Header{{Name: "h" + short, Value: short}, {Name: "h" + short}},
+		})
 		for _, media := range []string{"", "text/plain", "application/json", `image/png; a="b"`} {
 			add(batch.Record{Value: v, ValueForm: batch.FormRaw, ContentType: media})
 		}
 	}
+
 	for _, v := range []string{
 		`0`, `-1.5e+300`, `12345678901234567890123`, `true`, ` false`, `""`, `"\u00e9\ud83d\ude00"`, `[]`, "[null, 1]\n", ` null `,
 		"\t{\r\n \"offset\": 1, \"value\": {\"headers\": [\"]}\"]}} ", strings.Repeat("[", 500) + strings.Repeat("]", 500),
@@ -82,12 +89,14 @@ func TestFastPathTakesWhatTheServerWrites(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer answer.Body.Close()
+
 		text, err := io.ReadAll(answer.Body)
 		if err != nil || answer.StatusCode > 299 {
 			t.Fatalf("%s %s: %v, %s", method, path, err, text)
 		}
 		return text
 	}
+
 	consumers := 0
 	check := func(state string) {
 		for _, values := range []string{"", "base64", "both", "exact"} {
@@ -99,6 +108,7 @@ func TestFastPathTakesWhatTheServerWrites(t *testing.T) {
 					t.Errorf("%s, %s: the fast path declines %.300q", state, query, body)
 				}
 			}
+
 			consumers++
 			for _, member := range []string{"a", "b"} { // the second gets nothing
 				claim := fmt.Appendf(nil, `{"member":%q,"maxPartitions":2,"limit":1000,"values":%q}`, member, values)
@@ -109,6 +119,7 @@ func TestFastPathTakesWhatTheServerWrites(t *testing.T) {
 			}
 		}
 	}
+
 	check("empty")
 	ask("POST", "/partitions/0/batches", batch.ContentType, everyForm())
 	ask("POST", "/partitions/1/batches", batch.ContentType, everyForm())
@@ -130,13 +141,18 @@ func TestDecodersAgreeOnDamagedAnswers(t *testing.T) {
 	if !agree[openapi.RecordList](t, []byte(someList)) || !agree[openapi.ClaimResponse](t, []byte(someClaims)) {
 		t.Fatal("the fast path declines an undamaged answer")
 	}
-	pieces := []string{"", `"`, `\`, `\u`, `\ud800`, `\x`, ",", "]", "}", " ", "\n", "\x00", "\xff", "\xc3", "0", "-", ".5", "null", "99999999999999999999"}
+
+	pieces := []string{
+		"", `"`, `\`, `\u`, `\ud800`, `\x`, ",", "]", "}", " ", "\n", "\x00", "\xff", "\xc3", "0", "-", ".5", "null",
+		"99999999999999999999",
+	}
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, whole := range []string{someList, someClaims} {
 		for at := range len(whole) + 1 {
 			bodies := []string{whole[:at]}
 			for _, piece := range pieces {
-				bodies = append(bodies, whole[:at]+piece+whole[at:], whole[:at]+piece+whole[min(at+1+random.IntN(2), len(whole)):])
+				bodies = append(bodies, whole[:at]+piece+whole[at:],
+					whole[:at]+piece+whole[min(at+1+random.IntN(2), len(whole)):])
 			}
 			for _, body := range bodies {
 				agree[openapi.RecordList](t, []byte(body))
@@ -150,21 +166,27 @@ func TestAnswerArrivesInPieces(t *testing.T) {
 	list := func(sizes ...int) string {
 		var records []string
 		for i, size := range sizes {
-			records = append(records, fmt.Sprintf(`{"offset":%d,"timestamp":"","value":"%s","headers":[]}`, i, strings.Repeat("v", size)))
+			records = append(records,
+				fmt.Sprintf(`{"offset":%d,"timestamp":"","value":"%s","headers":[]}`, i, strings.Repeat("v", size)))
 		}
 		return `{"records":[` + strings.Join(records, ",") + `],"nextOffset":12,"highWatermark":12,"earliestOffset":0}`
 	}
+
 	small := list(slices.Repeat([]int{1, 300}, 500)...)
 	if s := (jsonScanner{source: strings.NewReader(small), received: new(bytes.Buffer)}); !s.decodeFastPath(new(openapi.RecordList)) {
 		t.Error("small records are not decoded as they arrive")
 	}
+
 	var used Decoder
-	for _, body := range []string{small, list(1, 10*readAheadBytes, 1), small + strings.Repeat(" ", 4*readAheadBytes) + "x", small[:len(small)-1]} {
+	for _, body := range []string{
+		small, list(1, 10*readAheadBytes, 1), small + strings.Repeat(" ", 4*readAheadBytes) + "x", small[:len(small)-1],
+	} {
 		var want openapi.RecordList
 		errWant := decodeSlowPath([]byte(body), &want)
 		for _, pieces := range []func(io.Reader) io.Reader{iotest.OneByteReader, iotest.HalfReader, iotest.DataErrReader} {
 			var got openapi.RecordList
-			if err := used.Decode(pieces(strings.NewReader(body)), &got); (err == nil) != (errWant == nil) || !reflect.DeepEqual(got, want) {
+			if err := used.Decode(pieces(strings.NewReader(body)), &got); (err == nil) != (errWant == nil) ||
+				!reflect.DeepEqual(got, want) {
 				t.Errorf("got %d records and %v, want %d and %v", len(got.Records), err, len(want.Records), errWant)
 			}
 		}
@@ -179,7 +201,8 @@ func TestAnswerArrivesInPieces(t *testing.T) {
 func TestOtherLayoutsAreDecoded(t *testing.T) {
 	var list openapi.RecordList
 	body := `{ "nextOffset": 8, "records": [{"headers":[],"valueText":"v","offset":7,"new":1}] }`
-	if err := new(Decoder).Decode(strings.NewReader(body), &list); err != nil || len(list.Records) != 1 || *list.Records[0].ValueText != "v" || list.NextOffset != 8 {
+	if err := new(Decoder).Decode(strings.NewReader(body), &list); err != nil || len(list.Records) != 1 ||
+		*list.Records[0].ValueText != "v" || list.NextOffset != 8 {
 		t.Errorf("got %+v, %v", list, err)
 	}
 }

@@ -36,6 +36,7 @@ func TestSharedCases(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var cases []struct {
 		Name  string
 		Steps []step
@@ -43,10 +44,13 @@ func TestSharedCases(t *testing.T) {
 	if err := json.Unmarshal(data, &cases); err != nil || len(cases) == 0 {
 		t.Fatalf("%d cases, %v", len(cases), err)
 	}
+
 	for _, c := range cases {
 		t.Run(c.Name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := caseRunner{limiter: New(timeout), cancel: map[string]context.CancelFunc{}, inFlight: map[string][]func(bool){}}
+				r := caseRunner{
+					limiter: New(timeout), cancel: map[string]context.CancelFunc{}, inFlight: map[string][]func(bool){},
+				}
 				for _, s := range c.Steps {
 					r.check(t, s)
 				}
@@ -64,10 +68,12 @@ func (r *caseRunner) check(t *testing.T, s step) {
 		}
 		return
 	}
+
 	r.apply(t.Context(), s)
 	synctest.Wait()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	got := map[string]int{}
 	for path, uploads := range r.inFlight {
 		got[path] = len(uploads)

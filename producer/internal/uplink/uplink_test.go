@@ -31,6 +31,7 @@ func burst(t *testing.T, l *Limiter, takes time.Duration) (atOnce, stalled int) 
 			}
 		})
 	}
+
 	uploads.Wait()
 	return atOnce, stalled
 }
