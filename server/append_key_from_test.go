@@ -171,16 +171,6 @@ func TestRetryCompletesAPartlyStoredRequest(t *testing.T) {
 	}
 }
 
-const hookToken = "X-Pass: sesame"
-
-// tokenSource gives the topic t a source that accepts hookToken, with more members.
-func (e *env) tokenSource(members string) {
-	e.t.Helper()
-	if a := e.json("PUT", "/topics/t/source", `{"preset":"token","header":"X-Pass","secrets":["sesame"],`+members+`}`); a.status/100 != 2 {
-		e.t.Fatalf("%s", a.body)
-	}
-}
-
 func TestSourceSpreadsEventsOnlyWithKeyFrom(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, withWebhooks).unchecked()

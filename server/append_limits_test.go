@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"runtime"
 	"strings"
@@ -73,4 +74,21 @@ func TestCopiedRecordCountsOnlyItsValue(t *testing.T) {
 	e.do("POST", fmt.Sprintf(path, true), encode(1000, 1000), binary).problem("malformed-request")
 	e.json("POST", fmt.Sprintf(path, true), `{"records":[{"value":1}]}`).problem("malformed-request")
 	e.do("POST", fmt.Sprintf(path, true), encode(1000), binary).is(200)
+}
+
+// TestRecordAsLargeAsItsTopicAllows uses less memory for reads than the record has.
+func TestRecordAsLargeAsItsTopicAllows(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t, func(o *server.Options) { o.MaxBodyBytes, o.ReadMemory = 12<<20, 1 }).unchecked()
+	p := e.topic("t")
+	body := `"` + strings.Repeat("0123456789", 1<<20+1000) + `"`
+	e.json("POST", "/topics/t/records", body).is(413).mentions("maxBatchBytes", "--max-body-bytes")
+	e.json("PATCH", "/topics/t", `{"maxBatchBytes":33554433}`).problem(invalid)
+	e.json("PATCH", "/topics/t", `{"maxBatchBytes":33554432}`).is(200)
+	e.json("POST", "/topics/t/records", strings.Repeat("1", 12<<20+1)).is(413).mentions("maxBatchBytes", "--max-body-bytes")
+	e.json("POST", "/topics/t/records", body).is(200)
+	want := `"value":` + body + `,"valueBase64":"` + base64.StdEncoding.EncodeToString([]byte(body)) + `"`
+	if got := e.get(p + "/records?values=both").is(200).body; !strings.Contains(string(got), want) {
+		t.Errorf("other bytes came back: %.200s", got)
+	}
 }

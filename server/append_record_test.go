@@ -12,8 +12,6 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-const form = "Content-Type: application/x-www-form-urlencoded" // what curl -d says
-
 // TestOneRecordOfAnyClient: the value comes back in the form that fits what was sent.
 func TestOneRecordOfAnyClient(t *testing.T) {
 	t.Parallel()

@@ -83,15 +83,6 @@ func value(n *int64) int64 {
 	return *n
 }
 
-// instant reads a time of the contract's one form.
-func instant(s string) time.Time {
-	t, err := time.Parse("2006-01-02T15:04:05.000Z", s)
-	if err != nil {
-		panic(err)
-	}
-	return t
-}
-
 func crcOf(s string) uint32 {
 	n, err := strconv.ParseUint(s, 16, 32)
 	if err != nil {

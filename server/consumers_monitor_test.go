@@ -1,10 +1,8 @@
 package server_test
 
 import (
-	"context"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -14,65 +12,6 @@ import (
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/memory"
 )
-
-const stopped = `attention workers-stopped No worker of the consumer "c" asks for records of topic "t": `
-
-func withStuckAfter(o *server.Options) { o.StuckAfter = stuckAfter }
-
-// arrive appends records to partition 0 of the topic t.
-func arrive(t *testing.T, s *server.Server, n int) {
-	t.Helper()
-	appendTo(t, s, 0, newPID(t, s), 0, 0, n, http.StatusOK)
-}
-
-// work is a worker that takes some time for each record. It is killed after a while, or ends by itself when it finds
-// no record within waitMs, unless that is above 0.
-func work(t *testing.T, s *server.Server, consumer string, lasts, each time.Duration, waitMs int) {
-	t.Helper()
-	ctx, kill := context.WithTimeout(t.Context(), lasts)
-	defer kill()
-	defer func() {
-		if p := recover(); p != nil && ctx.Err() == nil { // the server aborts the request of a client that has gone
-			panic(p)
-		}
-	}()
-	at := "/topics/t/consumers/" + consumer
-	for {
-		claim := fmt.Sprintf(`{"member":"m","limit":1,"ttlMs":3000,"waitMs":%d}`, waitMs)
-		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost, at+"/claim", strings.NewReader(claim))
-		r.Header.Set("Content-Type", "application/json")
-		if s.ServeHTTP(w, r); ctx.Err() != nil {
-			return
-		}
-		claims := decode[openapi.ClaimResponse](t, w.Body.String()).Claims
-		if len(claims) == 0 && waitMs == 0 {
-			return
-		}
-		for _, c := range claims {
-			time.Sleep(each)
-			send(s, http.MethodPut, at+"/partitions/0", fmt.Sprintf(`{"nextOffset":%d,"generation":%d}`, c.NextOffset, c.Generation))
-		}
-	}
-}
-
-// another returns a second server on the same store: the first one after a restart, or another gateway.
-func another(t *testing.T, st *memory.Store) *server.Server {
-	t.Helper()
-	s, err := server.New(server.Options{StuckAfter: stuckAfter})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Serve(st)
-	t.Cleanup(s.Drain)
-	return s
-}
-
-func staysCalm(t *testing.T, s *server.Server, d time.Duration) {
-	t.Helper()
-	for end := time.Now().Add(d); time.Now().Before(end) && !t.Failed(); {
-		says(t, diagnosis(t, s), "ok")
-	}
-}
 
 func TestDeadWorker(t *testing.T) {
 	t.Parallel()
@@ -142,15 +81,6 @@ func TestWorkersAreMissedUntilTheyReturnOrAreScheduled(t *testing.T) {
 			t.Error("a new consumer has inherited the mark")
 		}
 	}, withStuckAfter)
-}
-
-func setScheduled(t *testing.T, s *server.Server, consumer string, scheduled bool) {
-	t.Helper()
-	a := send(s, http.MethodPatch, "/topics/t/consumers/"+consumer, fmt.Sprintf(`{"scheduled":%t}`, scheduled))
-	if a.Code != http.StatusOK || decode[openapi.Consumer](t, a.Body.String()).Scheduled != scheduled {
-		t.Fatal(a.Code, a.Body)
-	}
-	time.Sleep(stuckAfter / 2)
 }
 
 func isScheduled(t *testing.T, s *server.Server, consumer string) bool {

@@ -2,50 +2,13 @@ package server_test
 
 import (
 	"fmt"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
 )
-
-const (
-	shop       = "/topics/t/consumers/shop"
-	shopResend = shop + "/push/resend"
-	shopLetter = shop + "/dead-letters"
-)
-
-// brokenShop starts a target that answers 500 until it is mended, and returns the settings of a push to it.
-func brokenShop(t *testing.T) (settings string, mended *atomic.Bool) {
-	t.Helper()
-	mended = new(atomic.Bool)
-	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if !mended.Load() {
-			w.WriteHeader(http.StatusInternalServerError)
-			io.WriteString(w, "<b>no such customer</b>") //nolint:errcheck // the test reads it
-		}
-	}))
-	t.Cleanup(target.Close)
-	return `{"url":"` + target.URL + `","deadLetterTopic":"dead","maxAttempts":1}`, mended
-}
-
-func awaitLetters(t *testing.T, e *env, open int, headers ...string) openapi.DeadLetterList {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
-		list := as[openapi.DeadLetterList](e.get(shopLetter, headers...).is(200))
-		if list.Open == open {
-			return list
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%+v, want %d open letters", list, open)
-		}
-	}
-}
 
 func TestDeadLetterRoutes(t *testing.T) {
 	t.Parallel()

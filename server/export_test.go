@@ -92,3 +92,9 @@ func (s *Server) Awaiting(topic string) int {
 	defer s.topicWaiters.mu.Unlock()
 	return len(s.topicWaiters.waiting[topic])
 }
+
+// Status returns the newest status event, for tests that have no credentials for /events.
+func (s *Server) Status() string { return string(s.monitor.After(0).Status) }
+
+// Routes gives the tests the route table.
+func (s *Server) Routes() chi.Routes { return s.routes.(chi.Routes) }

@@ -1,68 +1,17 @@
 package server_test
 
 import (
-	"encoding/base64"
 	"net/http"
-	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server"
 	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/memory"
-)
-
-// alarmProbe sends requests to a server in a synctest bubble, and checks which findings they leave open.
-type alarmProbe struct {
-	t *testing.T
-	s *server.Server
-}
-
-// request sends a request such as "PUT /topics/t", and expects a status.
-func (p alarmProbe) request(status int, line, body string, headers ...string) {
-	p.t.Helper()
-	method, path, _ := strings.Cut(line, " ")
-	w, r := httptest.NewRecorder(), httptest.NewRequest(method, path, strings.NewReader(body))
-	r.Header.Set("Content-Type", "application/json")
-	for _, header := range headers {
-		name, value, _ := strings.Cut(header, ": ")
-		r.Header.Set(name, value)
-	}
-	if p.s.ServeHTTP(w, r); w.Code != status {
-		p.t.Fatalf("%s: %d %s, want %d", line, w.Code, w.Body, status)
-	}
-}
-
-// expectOpen waits for the next samples, and expects the codes of the findings that need attention. It returns all findings.
-func (p alarmProbe) expectOpen(want string) []openapi.Finding {
-	p.t.Helper()
-	time.Sleep(2 * time.Second)
-	findings := decode[openapi.ServerStatus](p.t, strings.TrimPrefix(p.s.Status(), "event: status\ndata: ")).Findings
-	var open []string
-	for _, f := range findings {
-		if f.Level != "over" {
-			open = append(open, f.Code)
-		}
-	}
-	if got := strings.Join(open, " "); got != want {
-		p.t.Fatalf("open findings are %q, want %q: %+v", got, want, findings)
-	}
-	return findings
-}
-
-func asBasicPassword(bearerHeader string) string {
-	token := strings.TrimPrefix(bearerHeader, "Authorization: Bearer ")
-	return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("x:"+token))
-}
-
-const (
-	postToT = "POST /topics/t/records"
-	postToU = "POST /topics/u/records"
 )
 
 func TestRefusalsEndWithTheirCause(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -138,8 +137,6 @@ func FuzzAppendHeaders(f *testing.F) {
 		}
 	})
 }
-
-func decimal(n int64) string { return strconv.FormatInt(n, 10) }
 
 // FuzzControlBodies: the other requests that have a body answer any, and nothing but a 2xx
 // changes anything.

@@ -17,22 +17,6 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-func newServer(t testing.TB) *server.Server {
-	t.Helper()
-	s, err := server.New(server.Options{MaxBodyBytes: 1 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.Drain)
-	return s
-}
-
-func appendRequest(media string, body []byte) *http.Request {
-	r := httptest.NewRequest(http.MethodPost, "/topics/t/partitions/0/batches", bytes.NewReader(body))
-	r.Header.Set("Content-Type", media)
-	return r
-}
-
 // FuzzJSONBatch: whatever comes, the decoder answers or refuses; what it takes is JSON
 // to other readers too, and decodes to the same batch when it is written out again.
 func FuzzJSONBatch(f *testing.F) {

@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"encoding/base64"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -9,8 +10,6 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/access"
 )
-
-const key17 = "Idempotency-Key: order-17"
 
 func TestIdempotencyKey(t *testing.T) {
 	t.Parallel()
@@ -151,4 +150,16 @@ func TestWebhook(t *testing.T) {
 	l.json("POST", "/topics/hooks/partitions/0/batches", one, basic).problem("unauthenticated")
 	l.get("/topics/hooks/keys/72d3", "Authorization: Bearer "+token).is(200)
 	l.get("/topics/hooks/keys/72d3", l.root).problem("unknown-key") // keys belong to principals
+}
+
+func TestSequenceDecidesBesideIdempotencyKey(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t)
+	p := e.topic("t")
+	e.do("POST", "/producers", "").is(201)
+	for _, seq := range []int{0, 1, 1} {
+		e.do("POST", fmt.Sprintf("%s/batches?pid=0&epoch=0&baseSeq=%d", p, seq), "paid", form, key17).is(200)
+	}
+	e.holdsBytes(p, "paid", "paid")
+	e.get("/topics/t/keys/order-17").problem("unknown-key")
 }

@@ -37,12 +37,6 @@ func appendErr(err error) func(t *testing.T) *answer {
 	}
 }
 
-const one = `{"records":[{"value":1}]}`
-
-func oneAt(pid, epoch, seq string) string {
-	return `{"pid":` + pid + `,"epoch":` + epoch + `,"baseSeq":` + seq + `,"records":[{"value":1}]}`
-}
-
 // TestEveryCodeIsReached makes the server answer with every code of the table.
 func TestEveryCodeIsReached(t *testing.T) {
 	t.Parallel()

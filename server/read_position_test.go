@@ -16,20 +16,6 @@ import (
 	"github.com/oncelog/oncelog/store/bolt"
 )
 
-const stream = "Accept: text/event-stream"
-
-// ids follows a partition for n records, and gives the ids of the events.
-func (e *env) ids(partition string, n int, headers ...string) []string {
-	e.t.Helper()
-	next, resp := e.follow(e.t.Context(), partition+"/records", headers...)
-	defer resp.Body.Close()
-	var ids []string
-	for range n {
-		ids = append(ids, record(e.t, next).id)
-	}
-	return ids
-}
-
 // TestPositionInRecreatedTopic: whoever comes back with a position of the topic that was there
 // before is told so, and not given other records.
 func TestPositionInRecreatedTopic(t *testing.T) {

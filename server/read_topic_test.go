@@ -17,43 +17,6 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-// fillTopic appends n records to each of the partitions, in batches.
-func fillTopic(e *env, topic string, n, size int, partitions ...int) {
-	e.t.Helper()
-	for _, p := range partitions {
-		fill(e, fmt.Sprintf("/topics/%s/partitions/%d", topic, p), n, size)
-	}
-}
-
-// readAll reads a topic to its end, and gives the offsets by partition.
-func readAll(e *env, query string, cursor string) (offsets map[int][]int64, next string, requests int) {
-	e.t.Helper()
-	offsets = map[int][]int64{}
-	for path := "/topics/t/records?" + query + cursor; ; requests++ {
-		a := as[openapi.TopicRecordList](e.get(path).is(200))
-		for _, r := range a.Records {
-			offsets[r.Partition] = append(offsets[r.Partition], r.Offset)
-		}
-		if len(a.Cursor) > 100 {
-			e.t.Errorf("a cursor of %d characters", len(a.Cursor))
-		}
-		path = "/topics/t/records?" + query + "&cursor=" + a.Cursor
-		if a.EndOfTopic {
-			return offsets, a.Cursor, requests + 1
-		}
-		if requests > 1000 {
-			e.t.Fatal("there is no end")
-		}
-	}
-}
-
-func upTo(from, to int64) (all []int64) {
-	for ; from < to; from++ {
-		all = append(all, from)
-	}
-	return all
-}
-
 // TestReadTopicOfLateServer: a reader gets no record twice if one of its requests goes to a server that does
 // not know a new partition yet.
 func TestReadTopicOfLateServer(t *testing.T) {

@@ -120,21 +120,6 @@ func TestIfMatchRace(t *testing.T) {
 	}
 }
 
-// pages walks a list and returns the sizes of its pages.
-func walk[T any](e *env, path string, next func(T) *string) (pages []T) {
-	e.t.Helper()
-	token := ""
-	for {
-		page := as[T](e.get(path + token).is(200))
-		pages = append(pages, page)
-		t := next(page)
-		if t == nil {
-			return pages
-		}
-		token = "&pageToken=" + *t
-	}
-}
-
 func TestTopicPages(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)

@@ -1,7 +1,6 @@
 package server_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -28,10 +27,6 @@ func TestExpectedOffset(t *testing.T) {
 	e.do("POST", p+"/batches?expectedOffset=1", "{\"value\":2}\n", "Content-Type: application/x-ndjson", key17).is(200)
 	e.json("POST", p+"/batches", `{"expectedOffset":2,"records":[{"value":1}]}`).problem("idempotence-required")
 	e.json("POST", p+"/batches?expectedOffset=2", `{"expectedOffset":3,"records":[{"value":1}]}`, key17).problem(malformed)
-}
-
-func txAppend(topic string, partition int, rest string) string {
-	return fmt.Sprintf(`{"topic":%q,"partition":%d,%s"records":[{"value":1}]}`, topic, partition, rest)
 }
 
 func TestTransaction(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -19,35 +18,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server"
-	"github.com/oncelog/oncelog/server/webhook"
-	"github.com/oncelog/oncelog/server/webhook/signature"
 )
-
-const hookSecret = "whsec_YSBzZWNyZXQgZm9yIHRoZSB0ZXN0cw=="
-
-// withWebhooks gives a server a secret key, and lets it push to the tests' own receivers.
-func withWebhooks(o *server.Options) {
-	o.SecretKey, _ = webhook.NewKey(make([]byte, 32))
-	o.PushGuard.Allow = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
-}
-
-func sourceOf(preset string) string {
-	return fmt.Sprintf(`{"preset":%q,"secrets":[%q]}`, preset, hookSecret)
-}
-
-// signedAs returns the headers with which a sender signs a body.
-func signedAs(preset, id, body string, more ...string) []string {
-	sender, err := signature.NewSigner(preset, []string{hookSecret})
-	if err != nil {
-		panic(err)
-	}
-	h := http.Header{}
-	sender.Sign(h, id, []byte(body), time.Now())
-	for name := range h {
-		more = append(more, name+": "+h.Get(name))
-	}
-	return more
-}
 
 func TestHookStoresAnEventOnce(t *testing.T) {
 	t.Parallel()

@@ -137,11 +137,6 @@ func TestTooManyRangesAreRefusedWhileParsing(t *testing.T) {
 	}
 }
 
-// withoutDone is an engine from before positions had done offsets.
-type withoutDone struct{ *memory.Store }
-
-func (withoutDone) UnitParts() []string { return []string{"keys", "transactions"} }
-
 func TestEngineThatWouldDropDoneRefusesIt(t *testing.T) {
 	t.Parallel()
 	e := newEnvOver(t, withoutDone{memory.Open(memory.Options{})})

@@ -1,18 +1,12 @@
 package server_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/access"
 )
-
-// named is a batch of one record of a named producer.
-func named(p openapi.Producer, seq int, value string) string {
-	return fmt.Sprintf(`{"pid":%d,"epoch":%d,"baseSeq":%d,"records":[{"valueText":%q}]}`, p.PID, *p.Epoch, seq, value)
-}
 
 func TestNamedProducer(t *testing.T) {
 	t.Parallel()

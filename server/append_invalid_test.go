@@ -28,11 +28,6 @@ func at(pointers ...string) []string {
 	return pointers
 }
 
-const (
-	malformed = "malformed-request"
-	invalid   = "invalid-argument"
-)
-
 func inRecord(members string) string { return `{"records":[{` + members + `}]}` }
 
 func withIDs(pid, epoch, seq string) string {
@@ -169,13 +164,6 @@ func badOther() []badInput {
 		{name: "bad body on a bad topic", body: "{", headers: []string{"Content-Type: application/json"}, path: "/topics/../partitions/0", code: malformed, pointers: at("")},
 		{name: "unknown pid", body: "x", headers: raw, query: "?pid=7&epoch=0&baseSeq=0", code: "unknown-producer-id"},
 	}
-}
-
-func encoded(r batch.Record) string {
-	var b batch.Builder
-	r.Timestamp = batch.NoTimestamp
-	b.Add(&r)
-	return string(b.Build().Bytes)
 }
 
 func flipped() string {

@@ -64,14 +64,6 @@ func TestRefusalsInManyTopicsAreBounded(t *testing.T) {
 	})
 }
 
-// inCluster is an engine for which looking up a topic is a request to other machines.
-type inCluster struct {
-	*memory.Store
-	store.Clustered
-}
-
-func (inCluster) ClusterID() string { return "c" }
-
 func TestStrangersRaiseNoAlarm(t *testing.T) {
 	t.Parallel()
 	for _, clustered := range []bool{false, true} {

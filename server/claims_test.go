@@ -11,6 +11,43 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
+func TestValuesOfClaims(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t)
+	p := e.topic("t")
+	e.json("POST", "/topics/t/records", "[ 1]").is(200)
+	const claim, both = "/topics/t/consumers/c/claim", `"value":[ 1],"valueBase64":"WyAxXQ=="`
+	e.json("POST", claim, `{"member":"m","values":"base64"}`).is(200).mentions(`Z","valueBase64":"WyAxXQ=="`)
+	e.json("POST", claim, `{"member":"m","values":"both"}`).is(200).mentions(both)
+	e.get(p + "/records?values=both").is(200).mentions(both)
+	e.json("POST", claim, `{"member":"m","values":"hex"}`).problem(malformed)
+}
+
+func TestReadWithinAClaimsTopic(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t)
+	fill := func() {
+		e.topic("t")
+		for range 3 {
+			e.do("POST", "/topics/t/records", "x").is(200)
+		}
+	}
+	fill()
+	cursor := as[openapi.ClaimResponse](e.json("POST", "/topics/t/consumers/c/claim", `{"member":"m","limit":1}`).is(200)).Claims[0].Cursor
+	const read = "/topics/t/partitions/0/records?"
+	for query, first := range map[string]int64{"cursor=": 1, "offset=0&within=": 0, "offset=2&within=": 2} {
+		if got := as[openapi.RecordList](e.get(read + query + cursor).is(200)).Records[0].Offset; got != first {
+			t.Errorf("%s begins at %d, want %d", query, got, first)
+		}
+	}
+	for _, query := range []string{"within=", "offset=latest&within=", "from=earliest&within=", "offset=0&within=x"} {
+		e.get(read + query + cursor).problem("malformed-request")
+	}
+	e.do("DELETE", "/topics/t", "").is(204)
+	fill()
+	e.get(read + "offset=2&within=" + cursor).problem("position-lost")
+}
+
 func (e *env) claimWithKeep(keep string) *answer {
 	return e.json("POST", billing+"/claim", `{"member":"b","keep":`+keep+`}`)
 }

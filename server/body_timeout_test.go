@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -64,54 +63,6 @@ func TestStalledBody(t *testing.T) {
 		}
 	})
 }
-
-// piped is a connection in memory to a handler, for tests in a bubble: its time passes as
-// soon as all wait, so that no machine is too slow for a short timeout.
-func piped(t *testing.T, h http.Handler) net.Conn {
-	t.Helper()
-	here, there := net.Pipe()
-	l := &oneConn{conn: make(chan net.Conn, 1), closed: make(chan struct{})}
-	l.conn <- there
-	done, ended := make(chan struct{}), make(chan struct{})
-	web := &http.Server{Handler: h, ReadHeaderTimeout: time.Minute, ConnState: func(_ net.Conn, state http.ConnState) {
-		if state == http.StateClosed {
-			close(ended)
-		}
-	}}
-	go func() {
-		defer close(done)
-		web.Serve(l) //nolint:errcheck // it ends by Close
-	}()
-	t.Cleanup(func() {
-		here.Close()
-		<-ended
-		web.Close()
-		<-done
-	})
-	return here
-}
-
-// oneConn is a listener that accepts one connection.
-type oneConn struct {
-	conn   chan net.Conn
-	closed chan struct{}
-}
-
-func (l *oneConn) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conn:
-		return c, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *oneConn) Close() error {
-	close(l.closed)
-	return nil
-}
-
-func (l *oneConn) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
 
 // TestUnreadBody: a request whose body nobody wants, and which never comes, is given up in
 // time. What does come later of a refused body is not carried out as a request.

@@ -154,28 +154,3 @@ func TestSpellingsOfGeneratedClients(t *testing.T) {
 	e.do("PATCH", updatedPush, `{"rate":1}`, "Content-Type: application/merge-patch+json").is(200)
 	e.do("PATCH", "/topics/t/source", `{"keepHeaders":null}`, "Content-Type: application/merge-patch+json").is(200)
 }
-
-func TestEmptyTicketCountsAsAbsent(t *testing.T) {
-	t.Parallel()
-	e := newLockedEnv(t)
-	e.topic("t")
-	for _, query := range []string{"?ticket=", "?ticket", "?ticket=&limit=1"} {
-		e.unchecked().get("/topics/t/records"+query, e.root).is(200)
-		e.unchecked().get("/topics/t/records" + query).problem("unauthenticated")
-	}
-}
-
-func TestRefusalsAdviseNeitherLossNorDuplicates(t *testing.T) {
-	t.Parallel()
-	e := newBoltEnv(t)
-	e.topic("t")
-	const batches = "/topics/t/partitions/0/batches"
-	e.do("PUT", "/producers/importer", "")
-	e.json("POST", batches, `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`).is(200)
-	e.do("PUT", "/producers/importer", "")
-	e.json("POST", batches, `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2}]}`).is(422).mentions("all of them from sequence 1")
-	e.json("POST", batches, `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2},{"value":3}]}`).is(409).mentions("all of them from sequence 1")
-
-	e.do("POST", "/topics/t/records", "--a--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=a").is(200)
-	e.do("POST", "/topics/t/records", "--b--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=b").is(422).mentions("new boundary")
-}

@@ -1,11 +1,15 @@
 package server_test
 
 import (
-	"bytes"
+	"context"
+	"encoding/base64"
+	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server"
 	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/store"
@@ -81,9 +85,53 @@ func (l *lockedEnv) topic(name string) string {
 	return "/topics/" + name + "/partitions/0"
 }
 
-// logText is everything that was logged.
-func (e *env) logText() []byte {
-	e.log.mu.Lock()
-	defer e.log.mu.Unlock()
-	return bytes.Clone(e.log.buf.Bytes())
+func (l *lockedEnv) pid(header string) int64 {
+	l.t.Helper()
+	return as[openapi.ProducerID](l.json("POST", "/producers", "", header).is(201)).PID
+}
+
+// change revokes a caller, or only changes its quota.
+func (l *lockedEnv) change(t *testing.T, name, scope string, revoked bool) {
+	t.Helper()
+	if revoked {
+		l.revoke(t, name)
+	} else {
+		l.grant(t, access.Grant{Name: name, Scopes: []string{scope}, Quota: access.Quota{Requests: 1000}})
+	}
+}
+
+// afterChange checks the answer to a request that has waited during a change.
+func (a *answer) afterChange(revoked bool) {
+	a.t.Helper()
+	if revoked {
+		a.problem("unauthenticated")
+	} else if a.status >= 300 {
+		a.t.Errorf("with another quota: %d", a.status)
+	}
+}
+
+// status gives the status of an answer without waiting for its end: some have none.
+func (l *lockedEnv) status(method, path, body, header string) int {
+	l.t.Helper()
+	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
+	defer cancel()
+	r, err := http.NewRequestWithContext(ctx, method, l.url+path, strings.NewReader(body))
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	r.Header.Set("Content-Type", "application/json")
+	if name, value, ok := strings.Cut(header, ": "); ok {
+		r.Header.Set(name, value)
+	}
+	resp, err := l.unchecked().client.Do(r)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	resp.Body.Close()
+	return resp.StatusCode
+}
+
+func asBasicPassword(bearerHeader string) string {
+	token := strings.TrimPrefix(bearerHeader, "Authorization: Bearer ")
+	return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("x:"+token))
 }

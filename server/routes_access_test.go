@@ -1,13 +1,11 @@
 package server_test
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/go-chi/chi/v5"
 
@@ -180,27 +178,6 @@ func TestEveryRouteAsksForItsScope(t *testing.T) {
 	if seen != len(routeAccess) {
 		t.Errorf("%d of the %d routes in routeAccess are there", seen, len(routeAccess))
 	}
-}
-
-// status gives the status of an answer without waiting for its end: some have none.
-func (l *lockedEnv) status(method, path, body, header string) int {
-	l.t.Helper()
-	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
-	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, method, l.url+path, strings.NewReader(body))
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	r.Header.Set("Content-Type", "application/json")
-	if name, value, ok := strings.Cut(header, ": "); ok {
-		r.Header.Set(name, value)
-	}
-	resp, err := l.unchecked().client.Do(r)
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	resp.Body.Close()
-	return resp.StatusCode
 }
 
 // TestRulesAreComplete: the server does not start with a route that nobody has thought

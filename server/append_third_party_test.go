@@ -6,54 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/access"
 )
-
-const (
-	saysJSON   = "Content-Type: application/json"
-	saysNDJSON = "Content-Type: application/x-ndjson"
-	byteOrder  = "\ufeff"
-	byBodyID   = "/topics/t/records?idempotencyKeyFrom=body:/id"
-)
-
-// postTwice delivers a request twice, as its sender may, and fails unless the second time is a duplicate.
-func (e *env) postTwice(path, body string, headers ...string) openapi.AppendRecordResponse {
-	e.t.Helper()
-	first := as[openapi.AppendRecordResponse](e.do("POST", path, body, headers...).is(200))
-	second := as[openapi.AppendRecordResponse](e.do("POST", path, body, headers...).is(200))
-	if first.Duplicate || !second.Duplicate || first.Count != second.Count {
-		e.t.Errorf("%s, %q: %+v, then %+v", path, body, first, second)
-	}
-	return first
-}
-
-// holdsBytes fails unless the records of a partition have exactly these values.
-func (e *env) holdsBytes(partition string, want ...string) {
-	e.t.Helper()
-	var got []string
-	for _, r := range as[openapi.RecordList](e.get(partition + "/records?values=base64").is(200)).Records {
-		value, err := base64.StdEncoding.DecodeString(*r.ValueBase64)
-		if err != nil {
-			e.t.Fatal(err)
-		}
-		got = append(got, string(value))
-	}
-	if d := cmp.Diff(want, got); d != "" {
-		e.t.Errorf("values (-want +got):\n%.2000s", d)
-	}
-}
-
-func (a *answer) mentions(texts ...string) {
-	a.t.Helper()
-	for _, text := range texts {
-		if !strings.Contains(string(a.body), text) {
-			a.t.Errorf("%s is not in %.500s", text, a.body)
-		}
-	}
-}
 
 func TestBodiesOfOtherSenders(t *testing.T) {
 	t.Parallel()

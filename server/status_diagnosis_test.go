@@ -8,40 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/memory"
 )
-
-// diagnosis waits for the next look at the server.
-func diagnosis(t *testing.T, h http.Handler) openapi.ServerStatus {
-	t.Helper()
-	time.Sleep(time.Second)
-	e := listen(t, h, "?history=0")
-	defer e.close()
-	status, _ := e.statusNow(t)
-	return status
-}
-
-// says fails the test unless the server is at a level, and the findings are these: level, code
-// and a part of the sentence.
-func says(t *testing.T, s openapi.ServerStatus, level string, findings ...string) {
-	t.Helper()
-	ok := s.Level == level && s.Sentence != "" && s.Advice != "" && len(s.Findings) == len(findings)
-	for i := range s.Findings {
-		f := &s.Findings[i]
-		if f.Advice == "" || i < len(findings) && !strings.Contains(f.Level+" "+f.Code+" "+f.Sentence, findings[i]) {
-			ok = false
-		}
-	}
-	if !ok {
-		t.Errorf("%+v; want %s, %q", s, level, findings)
-	}
-}
-
-// farAhead is a gap that the memory engine takes for a lasting one.
-const farAhead = 1_000_000
 
 func TestGap(t *testing.T) {
 	t.Parallel()

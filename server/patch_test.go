@@ -2,43 +2,13 @@ package server_test
 
 import (
 	"fmt"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"reflect"
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/oncelog/oncelog/openapi"
-	"github.com/oncelog/oncelog/server/webhook/signature"
 )
-
-const updatedPush = "/topics/t/consumers/c/push"
-
-// signedTarget is a receiver that tells of each request its path, whether it is signed, and two headers.
-func signedTarget(t *testing.T) (url string, got <-chan string) {
-	t.Helper()
-	scheme, err := signature.New("standard", signature.Options{}, []string{hookSecret})
-	if err != nil {
-		t.Fatal(err)
-	}
-	requests := make(chan string, 10)
-	target := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		signed := scheme.Verify(&signature.Request{Header: r.Header, Body: body}, time.Now()) == nil
-		requests <- fmt.Sprint(r.URL.Path, " ", signed, r.Header["Authorization"], r.Header["X-Shop"])
-	}))
-	t.Cleanup(target.Close)
-	return target.URL, requests
-}
-
-// settingsOf leaves out what a push's progress decides.
-func settingsOf(p openapi.Push) openapi.Push {
-	p.Partitions, p.Attempts, p.Limit = nil, nil, 0
-	return p
-}
 
 func TestPushUpdateChangesOnlyWhatIsGiven(t *testing.T) {
 	t.Parallel()

@@ -7,12 +7,19 @@ import (
 	"testing"
 )
 
-// namesCause fails the test unless the response is a problem with the code, and its detail contains the cause.
-func (a *answer) namesCause(code, cause string) {
-	a.t.Helper()
-	if detail := a.problem(code).Detail; !strings.Contains(detail, cause) {
-		a.t.Errorf("%q does not mention %q", detail, cause)
-	}
+func TestRefusalsAdviseNeitherLossNorDuplicates(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t)
+	e.topic("t")
+	const batches = "/topics/t/partitions/0/batches"
+	e.do("PUT", "/producers/importer", "")
+	e.json("POST", batches, `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`).is(200)
+	e.do("PUT", "/producers/importer", "")
+	e.json("POST", batches, `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2}]}`).is(422).mentions("all of them from sequence 1")
+	e.json("POST", batches, `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2},{"value":3}]}`).is(409).mentions("all of them from sequence 1")
+
+	e.do("POST", "/topics/t/records", "--a--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=a").is(200)
+	e.do("POST", "/topics/t/records", "--b--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=b").is(422).mentions("new boundary")
 }
 
 func TestDamagedBatchIsStoredOnlyByTheRecordsRoute(t *testing.T) {

@@ -1,13 +1,9 @@
 package server_test
 
 import (
-	"encoding/base64"
-	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/oncelog/oncelog/openapi"
-	"github.com/oncelog/oncelog/server"
 )
 
 func TestEnvelopesFromTextFiles(t *testing.T) {
@@ -75,55 +71,4 @@ func TestEnvelopeKeepsBytesAndMediaType(t *testing.T) {
 	read.mentions(`"contentType":"application/xml"`, `"value":{"id": 1}`, `"valueText":"{\"a\":1,\"a\":2}","contentType":"application/json"`)
 	e.json("POST", p+"/batches", `{"records":[{"valueText":"\ud83d"}]}`).is(400).mentions("half a surrogate pair")
 	e.json("POST", p+"/batches", `{"records":[{"valueText":"a","contentType":"xml"}]}`).is(400).mentions("/records/0/contentType")
-}
-
-func TestValuesOfClaims(t *testing.T) {
-	t.Parallel()
-	e := newBoltEnv(t)
-	p := e.topic("t")
-	e.json("POST", "/topics/t/records", "[ 1]").is(200)
-	const claim, both = "/topics/t/consumers/c/claim", `"value":[ 1],"valueBase64":"WyAxXQ=="`
-	e.json("POST", claim, `{"member":"m","values":"base64"}`).is(200).mentions(`Z","valueBase64":"WyAxXQ=="`)
-	e.json("POST", claim, `{"member":"m","values":"both"}`).is(200).mentions(both)
-	e.get(p + "/records?values=both").is(200).mentions(both)
-	e.json("POST", claim, `{"member":"m","values":"hex"}`).problem(malformed)
-}
-
-// TestRecordAsLargeAsItsTopicAllows uses less memory for reads than the record has.
-func TestRecordAsLargeAsItsTopicAllows(t *testing.T) {
-	t.Parallel()
-	e := newEnv(t, func(o *server.Options) { o.MaxBodyBytes, o.ReadMemory = 12<<20, 1 }).unchecked()
-	p := e.topic("t")
-	body := `"` + strings.Repeat("0123456789", 1<<20+1000) + `"`
-	e.json("POST", "/topics/t/records", body).is(413).mentions("maxBatchBytes", "--max-body-bytes")
-	e.json("PATCH", "/topics/t", `{"maxBatchBytes":33554433}`).problem(invalid)
-	e.json("PATCH", "/topics/t", `{"maxBatchBytes":33554432}`).is(200)
-	e.json("POST", "/topics/t/records", strings.Repeat("1", 12<<20+1)).is(413).mentions("maxBatchBytes", "--max-body-bytes")
-	e.json("POST", "/topics/t/records", body).is(200)
-	want := `"value":` + body + `,"valueBase64":"` + base64.StdEncoding.EncodeToString([]byte(body)) + `"`
-	if got := e.get(p + "/records?values=both").is(200).body; !strings.Contains(string(got), want) {
-		t.Errorf("other bytes came back: %.200s", got)
-	}
-}
-
-func TestSequenceDecidesBesideIdempotencyKey(t *testing.T) {
-	t.Parallel()
-	e := newBoltEnv(t)
-	p := e.topic("t")
-	e.do("POST", "/producers", "").is(201)
-	for _, seq := range []int{0, 1, 1} {
-		e.do("POST", fmt.Sprintf("%s/batches?pid=0&epoch=0&baseSeq=%d", p, seq), "paid", form, key17).is(200)
-	}
-	e.holdsBytes(p, "paid", "paid")
-	e.get("/topics/t/keys/order-17").problem("unknown-key")
-}
-
-func TestMaxAutoPartitions(t *testing.T) {
-	t.Parallel()
-	e := newBoltEnv(t, func(o *server.Options) { o.AutoCreateTopics, o.MaxAutoPartitions = 2, 5 })
-	e.do("POST", "/topics/a/records", "1").is(200)
-	e.do("POST", "/topics/b/records", "1").is(200)
-	e.do("POST", "/topics/c/records", "1").is(404).mentions("--max-auto-partitions is 5")
-	e.do("DELETE", "/topics/a", "").is(204)
-	e.do("POST", "/topics/c/records", "1").is(200)
 }

@@ -13,8 +13,6 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-const stuckAfter = 10 * time.Second
-
 // failingWorker is a member of the consumer c of the topic t.
 type failingWorker struct {
 	t  *testing.T

@@ -6,10 +6,14 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"reflect"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"go.uber.org/goleak"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server"
@@ -17,6 +21,8 @@ import (
 	"github.com/oncelog/oncelog/store/bolt"
 	"github.com/oncelog/oncelog/store/memory"
 	"github.com/oncelog/oncelog/store/observe"
+	"github.com/oncelog/oncelog/store/storetest"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // env is a server over a store, on a port of its own. All traffic through do is checked
@@ -244,4 +250,103 @@ func (e *env) topic(name string) string {
 func (e *env) records(partition string) openapi.RecordList {
 	e.t.Helper()
 	return as[openapi.RecordList](e.get(partition + "/records?limit=10000").is(http.StatusOK))
+}
+
+// Tests run in parallel, except those that measure the memory of the process, change its
+// settings, or have a short deadline.
+func TestMain(m *testing.M) {
+	// rapid's own default is 100, and each call of the engines' random test goes over HTTP here.
+	testrun.Default("rapid.checks", testrun.Size(5, 15))
+	testrun.Overlap()
+	storetest.InMemory()
+	goleak.VerifyTestMain(m)
+}
+
+// logText is everything that was logged.
+func (e *env) logText() []byte {
+	e.log.mu.Lock()
+	defer e.log.mu.Unlock()
+	return bytes.Clone(e.log.buf.Bytes())
+}
+
+func newBolt(t testing.TB, dir string, o bolt.Options) *bolt.Store {
+	t.Helper()
+	if o.DiskReserve == 0 {
+		o.DiskReserve = -1
+	}
+	st, err := bolt.Open(dir, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := st.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return st
+}
+
+func newServer(t testing.TB) *server.Server {
+	t.Helper()
+	s, err := server.New(server.Options{MaxBodyBytes: 1 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Drain)
+	return s
+}
+
+func (a *answer) mentions(texts ...string) {
+	a.t.Helper()
+	for _, text := range texts {
+		if !strings.Contains(string(a.body), text) {
+			a.t.Errorf("%s is not in %.500s", text, a.body)
+		}
+	}
+}
+
+// namesCause fails the test unless the response is a problem with the code, and its detail contains the cause.
+func (a *answer) namesCause(code, cause string) {
+	a.t.Helper()
+	if detail := a.problem(code).Detail; !strings.Contains(detail, cause) {
+		a.t.Errorf("%q does not mention %q", detail, cause)
+	}
+}
+
+const (
+	malformed = "malformed-request"
+	invalid   = "invalid-argument"
+)
+
+func expectEqual[T any](t *testing.T, want, got T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Fatalf("got %v, want %v", got, want)
+	}
+}
+
+func decimal(n int64) string { return strconv.FormatInt(n, 10) }
+
+// instant reads a time of the contract's one form.
+func instant(s string) time.Time {
+	t, err := time.Parse("2006-01-02T15:04:05.000Z", s)
+	if err != nil {
+		panic(err)
+	}
+	return t
+}
+
+// pages walks a list and returns the sizes of its pages.
+func walk[T any](e *env, path string, next func(T) *string) (pages []T) {
+	e.t.Helper()
+	token := ""
+	for {
+		page := as[T](e.get(path + token).is(200))
+		pages = append(pages, page)
+		t := next(page)
+		if t == nil {
+			return pages
+		}
+		token = "&pageToken=" + *t
+	}
 }

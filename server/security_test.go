@@ -1,0 +1,81 @@
+package server_test
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/server/access"
+)
+
+// TestForeignHost: a name that is not this machine's is refused everywhere, before
+// anything is told.
+func TestForeignHost(t *testing.T) {
+	t.Parallel()
+	control, err := access.New(access.Options{Loopback: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(control.Close)
+	e := newEnv(t, func(o *server.Options) { o.Access = control })
+	e.topic("t")
+	ask := func(path string) *answer {
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, e.url+path, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Host = "evil.example"
+		resp, err := e.client.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		body, _ := io.ReadAll(resp.Body)
+		return &answer{t, resp.StatusCode, resp.Header, body}
+	}
+	for _, path := range []string{"/", "/docs", "/topics", "/metrics", "/events", "/problems", "/nothing"} {
+		ask(path).problem("forbidden")
+	}
+	ask("/livez").is(200)
+	ask("/readyz").is(200)
+	e.get("/topics").is(200)
+}
+
+// TestSecurityHeaders: pages may load from this server only and cannot be framed; nothing
+// can be loaded by a page of another site.
+func TestSecurityHeaders(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	for _, path := range []string{"/", "/docs", "/problems", "/problems/internal"} {
+		a := e.get(path).is(200)
+		csp := a.header.Get("Content-Security-Policy")
+		for _, part := range []string{"frame-ancestors 'none'", "base-uri 'none'", "default-src '"} {
+			if !strings.Contains(csp, part) {
+				t.Errorf("%s: Content-Security-Policy %q lacks %s", path, csp, part)
+			}
+		}
+		for _, hole := range []string{"script-src 'unsafe-inline'", "unsafe-eval", "http:", "https:", "*"} {
+			if strings.Contains(csp, hole) {
+				t.Errorf("%s: Content-Security-Policy %q has %s", path, csp, hole)
+			}
+		}
+		if got := a.header.Get("Referrer-Policy"); got != "no-referrer" {
+			t.Errorf("%s: Referrer-Policy %q", path, got)
+		}
+	}
+	for _, path := range []string{"/", "/topics", "/nothing", "/metrics", "/openapi.json", "/livez"} {
+		a := e.get(path)
+		if got := a.header.Get("Cross-Origin-Resource-Policy"); got != "same-origin" {
+			t.Errorf("%s: Cross-Origin-Resource-Policy %q", path, got)
+		}
+		if a.header.Get("X-Request-Id") == "" || a.header.Get("X-Content-Type-Options") != "nosniff" {
+			t.Errorf("%s: %v", path, a.header)
+		}
+	}
+	l := newLockedEnv(t)
+	if got := l.get("/topics", l.root).is(200).header.Values("Vary"); len(got) != 1 || got[0] != "Authorization" {
+		t.Errorf("Vary %q", got)
+	}
+}

@@ -1,0 +1,49 @@
+package server_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/store/memory"
+)
+
+// TestAutoCreateAsksTheOwner: an append that is refused changes nothing, so it creates no
+// topic; and a producer can create none outside its prefixes.
+func TestAutoCreateAsksTheOwner(t *testing.T) {
+	t.Parallel()
+	l := newLockedEnvOver(t, memory.Open(memory.Options{}), access.Options{}, func(o *server.Options) { o.AutoCreateTopics = 1 })
+	alice, mallory := l.token(t, "alice", "produce", "a."), l.token(t, "mallory", "produce", "a.")
+	pid := l.pid(alice)
+	l.json("POST", "/topics/a.t/partitions/0/batches", batch1(pid, 0, 0), mallory).problem("forbidden")
+	l.json("POST", "/topics/b.t/partitions/0/batches", batch1(pid, 0, 0), alice).problem("forbidden")
+	if list := as[openapi.TopicList](l.get("/topics", l.root).is(200)); len(list.Items) != 0 {
+		t.Errorf("there are topics: %+v", list)
+	}
+	l.json("POST", "/topics/a.t/partitions/0/batches", batch1(pid, 0, 0), alice).is(200)
+}
+
+// TestAutoCreateLeavesRoom: a caller who may only use some topics cannot use up the partitions that appends may create.
+func TestAutoCreateLeavesRoom(t *testing.T) {
+	t.Parallel()
+	l := newLockedEnv(t, func(o *server.Options) { o.AutoCreateTopics = 500 })
+	mallory, alice := l.token(t, "mallory", "produce", "m."), l.token(t, "alice", "produce")
+	for i := range 7 {
+		l.do("POST", fmt.Sprintf("/topics/m.%d/records", i), "1", mallory).is(200)
+	}
+	l.do("POST", "/topics/m.7/records", "1", mallory).problem("unknown-topic")
+	l.do("POST", "/topics/a/records", "1", alice).is(200)
+	l.do("POST", "/topics/b/records", "1", alice).problem("unknown-topic")
+}
+
+func TestMaxAutoPartitions(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t, func(o *server.Options) { o.AutoCreateTopics, o.MaxAutoPartitions = 2, 5 })
+	e.do("POST", "/topics/a/records", "1").is(200)
+	e.do("POST", "/topics/b/records", "1").is(200)
+	e.do("POST", "/topics/c/records", "1").is(404).mentions("--max-auto-partitions is 5")
+	e.do("DELETE", "/topics/a", "").is(204)
+	e.do("POST", "/topics/c/records", "1").is(200)
+}
