@@ -17,6 +17,7 @@ func TestRecordsSentByGETAreNoticed(t *testing.T) {
 	skipping := func(o *server.Options) {
 		o.Now = func() time.Time { return time.Now().Add(time.Duration(skipped.Load())) }
 	}
+
 	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
 		send(s, http.MethodPut, "/topics/logs", "")
 		ask := func(times int, method, query string) {
@@ -26,6 +27,7 @@ func TestRecordsSentByGETAreNoticed(t *testing.T) {
 				}
 			}
 		}
+
 		ask(10, http.MethodGet, "&missingKey=store") // these test the URL
 		ask(10, http.MethodHead, "&msg=hello")
 		ask(9, http.MethodGet, "&msg=hello")

@@ -26,6 +26,7 @@ func TestDamagedBatchIsStoredOnlyByTheRecordsRoute(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	partition := e.topic("t")
+
 	causes := map[string]string{
 		"pid=0&epoch=0&baseSeq=0&records=value":                    "form-encoded",
 		`'{pid:0,epoch:0,baseSeq:0,records:[{value:a}]}'`:          "cmd.exe",
@@ -34,6 +35,7 @@ func TestDamagedBatchIsStoredOnlyByTheRecordsRoute(t *testing.T) {
 		`[{"value":1},{"value":2}]`:                                "Content-Type: application/json",
 		gzipped(t, `{"records":[{"value":1}]}`):                    "Content-Encoding: gzip",
 	}
+
 	for body, cause := range causes {
 		e.do(http.MethodPost, partition+"/batches", body, form).namesCause("unsupported-media-type", cause)
 		e.do(http.MethodPost, "/topics/t/records", body, form).is(http.StatusOK)
@@ -65,7 +67,8 @@ func TestRetryWithConsumedBodyLeavesTheKeyFree(t *testing.T) {
 	}
 	for _, path := range []string{records, partition + "/batches"} {
 		for _, mediaType := range mediaTypes {
-			chunked.do(http.MethodPost, path, "", key, "Content-Type: "+mediaType).namesCause("malformed-request", "already consumed")
+			chunked.do(http.MethodPost, path, "", key, "Content-Type: "+mediaType).namesCause("malformed-request",
+				"already consumed")
 		}
 	}
 	chunked.json(http.MethodPost, records, `{"order":17}`, key).is(http.StatusOK)
@@ -87,18 +90,23 @@ func TestConsumedBodyTakesNoKeyFromAnySource(t *testing.T) {
 	e := newBoltEnv(t, withWebhooks).unchecked()
 	partition := e.topic("t")
 	e.json(http.MethodPost, "/producers", "").is(http.StatusCreated)
-	e.json(http.MethodPut, "/topics/t/source", `{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"header:X-Id"}`).is(http.StatusCreated)
+	e.json(http.MethodPut, "/topics/t/source",
+		`{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"header:X-Id"}`).is(http.StatusCreated)
 	chunked := e.unchecked()
 	chunked.client.Transport = chunkedTransport{}
 	headers := []string{"Content-Type: application/cloudevents+json", "X-Id: 17", "X-Pass: sesame"}
+
 	paths := []string{
 		"/topics/t/records?idempotencyKeyFrom=header:X-Id", "/topics/t/records?idempotencyKeyFrom=digest",
-		"/topics/t/records?idempotencyKeyFrom=body:/id&missingKey=store", partition + "/batches?pid=0&epoch=0&baseSeq=0", "/hooks/t",
+		"/topics/t/records?idempotencyKeyFrom=body:/id&missingKey=store", partition + "/batches?pid=0&epoch=0&baseSeq=0",
+		"/hooks/t",
 	}
+
 	for _, path := range paths {
 		chunked.do(http.MethodPost, path, "", headers...).namesCause("malformed-request", "already consumed")
 		chunked.do(http.MethodPost, path, `{"id":1}`, headers...).is(http.StatusOK)
 	}
+
 	chunked.do(http.MethodPost, paths[0], "", "X-Id: 18", "Content-Type: text/csv").problem("malformed-request")
 	chunked.do(http.MethodPost, paths[0], "", "X-Id: without a media type").namesCause("malformed-request", "already consumed")
 	if got := len(e.records(partition).Records); got != len(paths) {
@@ -111,8 +119,12 @@ func TestLinesThatLostTheirLineBreaksAreRefused(t *testing.T) {
 	e := newBoltEnv(t).unchecked()
 	partition := e.topic("t")
 	const ndjson, lenient = "Content-Type: application/x-ndjson", "/topics/t/records?idempotencyKeyFrom=each:/id&missingKey=store"
-	for _, path := range []string{lenient, "/topics/t/records?idempotencyKeyFrom=each:/id", "/topics/t/records?idempotencyKeyFrom=digest&missingKey=store"} {
-		for _, body := range []string{`{"id":1}{"id":2}`, `{"id":1} {"id":2} {"id":3}`, "\ufeff" + `{"id":1}{"id":2}Traceback{"id":3}`} {
+	for _, path := range []string{
+		lenient, "/topics/t/records?idempotencyKeyFrom=each:/id", "/topics/t/records?idempotencyKeyFrom=digest&missingKey=store",
+	} {
+		for _, body := range []string{
+			`{"id":1}{"id":2}`, `{"id":1} {"id":2} {"id":3}`, "\ufeff" + `{"id":1}{"id":2}Traceback{"id":3}`,
+		} {
 			detail := e.do(http.MethodPost, path, body, ndjson).problem("malformed-request").Detail
 			if !strings.Contains(detail, "--data-binary") || strings.Contains(detail, "missingKey") {
 				t.Errorf("%s: %q is refused with %q", path, body, detail)
@@ -137,6 +149,7 @@ func TestProducerNumbersBesideAJSONBatch(t *testing.T) {
 	e := newBoltEnv(t).unchecked()
 	partition := e.topic("t")
 	e.json(http.MethodPost, "/producers", "").is(http.StatusCreated)
+
 	const query, records = "/batches?pid=0&epoch=0&baseSeq=0", `"records":[{"value":1}]}`
 	headers := []string{"Producer-Id: 0", "Producer-Epoch: 0", "Producer-Seq: 0"}
 	for i, response := range []*answer{
@@ -150,6 +163,7 @@ func TestProducerNumbersBesideAJSONBatch(t *testing.T) {
 			t.Errorf("attempt %d: duplicate is %t", i, duplicate)
 		}
 	}
+
 	const next = `{"pid":0,"epoch":0,"baseSeq":1,`
 	e.json(http.MethodPost, partition+query, next+records).namesCause("malformed-request", "is 1 in the body, but 0")
 	e.json(http.MethodPost, partition+"/batches?expectedOffset=0", next+records).problem("offset-mismatch")
@@ -162,7 +176,9 @@ func TestIntegerErrorsNameTheNotation(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t).unchecked()
 	partition := e.topic("t")
-	for number, cause := range map[string]string{`"17"`: "quotes", "17.0": "decimal point", "4.59949e+09": "exponent", "1E3": "exponent"} {
+	for number, cause := range map[string]string{
+		`"17"`: "quotes", "17.0": "decimal point", "4.59949e+09": "exponent", "1E3": "exponent",
+	} {
 		for _, response := range []*answer{
 			e.json(http.MethodPost, partition+"/batches", `{"pid":`+number+`,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`),
 			e.do(http.MethodPost, partition+"/batches?epoch=0&baseSeq=0&pid="+number, "a"),
@@ -190,6 +206,7 @@ func TestGuessedAppendPathsNameTheRoutes(t *testing.T) {
 		response.namesCause(code, "/topics/{topic}/records")
 		response.namesCause(code, "/topics/{topic}/partitions/{partition}/batches")
 	}
+
 	if detail := e.json(http.MethodPost, "/topics/t/source", "{}").problem("method-not-allowed").Detail; strings.Contains(detail, "append") {
 		t.Errorf("a request that is not an append gets %q", detail)
 	}

@@ -50,6 +50,7 @@ func (e *env) idsByKey() map[string]string {
 			ids[key] += value.ID
 		}
 	}
+
 	return ids
 }
 
@@ -79,6 +80,7 @@ func TestKeyFromAnswersWithTheFirstStoredRecord(t *testing.T) {
 	if keyPartition("anna") == keyPartition("ben") {
 		t.Fatal("the customers share a partition")
 	}
+
 	for _, c := range []struct {
 		body, customer string
 		offset         int64
@@ -110,6 +112,7 @@ func TestKeyFromRefusals(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
 	e.spreadTopic()
+
 	two := order(1, "anna") + order(2, "ben")
 	for _, c := range []struct{ path, body, detail string }{
 		{byCustomer + "&key=k", two, "cannot be combined with key or partition"},
@@ -120,12 +123,16 @@ func TestKeyFromRefusals(t *testing.T) {
 		{"/topics/t/records?keyFrom=header:X-Shop&idempotencyKeyFrom=digest", two, "needs an idempotency key for each line"},
 		{"/topics/t/records?keyFrom=body:/customer", `{"customer":[]}`, "not an object or an array"},
 		{byCustomer, two + "\n" + `{"id":3,"customer":{}}`, "line 4: has no usable record key: body:/customer must be"},
-		{byCustomer, two + order(3, strings.Repeat("x", store.MaxKeyBytes+1)), "line 3: has no usable record key: body:/customer has more than 32768 bytes"},
+		{
+			byCustomer, two + order(3, strings.Repeat("x", store.MaxKeyBytes+1)),
+			"line 3: has no usable record key: body:/customer has more than 32768 bytes",
+		},
 	} {
 		if got := e.do("POST", c.path, c.body, linesType).problem("malformed-request"); !strings.Contains(got.Detail, c.detail) {
 			t.Errorf("%s: %q, want %q", c.path, got.Detail, c.detail)
 		}
 	}
+
 	e.json("PATCH", "/topics/t", fmt.Sprintf(`{"maxBatchBytes":%d}`, len(two))).is(200) // each partition's share would fit
 	if got := e.do("POST", byCustomer, two, linesType).problem("too-large"); *got.Actual != int64(len(two)-2+len("annaben")) {
 		t.Errorf("%+v", got)
@@ -153,9 +160,11 @@ func TestRetryCompletesAPartlyStoredRequest(t *testing.T) {
 		e := newEnvOver(t, engine, withWebhooks).unchecked()
 		e.spreadTopic()
 		e.tokenSource(`"idempotencyKeyFrom":"each:/id","keyFrom":"body:/customer"`)
+
 		post := func() *answer {
 			return e.do("POST", path, order(1, "anna")+order(2, "ben")+order(3, "anna"), linesType, hookToken)
 		}
+
 		for _, c := range []struct {
 			full    string
 			outcome openapi.Outcome
@@ -165,6 +174,7 @@ func TestRetryCompletesAPartlyStoredRequest(t *testing.T) {
 				t.Errorf("%s, with no room for %s: %+v", path, c.full, got)
 			}
 		}
+
 		engine.number.Store(-1)
 		post().counts(t, 1, 2, 0)
 		e.holdsIDs(map[string]string{"anna": "13", "ben": "2"})
@@ -176,7 +186,8 @@ func TestSourceSpreadsEventsOnlyWithKeyFrom(t *testing.T) {
 	e := newEnv(t, withWebhooks).unchecked()
 	e.spreadTopic()
 	e.tokenSource(`"idempotencyKeyFrom":"each:/id","keyFrom":"body:/customer"`)
-	e.do("POST", "/hooks/t", order(1, "anna")+order(2, "ben")+`{"id":"3"}`+"\n"+order(4, "anna")+order(2, "anna"), linesType, hookToken).counts(t, 4, 1, 0)
+	e.do("POST", "/hooks/t", order(1, "anna")+order(2, "ben")+`{"id":"3"}`+"\n"+order(4, "anna")+order(2, "anna"),
+		linesType, hookToken).counts(t, 4, 1, 0)
 	e.holdsIDs(map[string]string{"anna": "14", "ben": "2", "3": "3"})
 
 	e.tokenSource(`"idempotencyKeyFrom":"each:/id"`)

@@ -20,6 +20,7 @@ func TestSmallRequestsDoNotMultiply(t *testing.T) {
 	e.json("PUT", "/topics/t", `{"maxBatchBytes":4194304}`).is(201)
 	e.tokenSource(`"idempotencyKeyFrom":"each:","keyFrom":"header:X-Long"`)
 	const records = "/topics/t/records?"
+
 	longID, manyLines := `{"id":"`+strings.Repeat("é", 1<<20)+`"}`, strings.Repeat("1\n", 8000)
 	long := "X-Long: " + strings.Repeat("k", 12000)
 	for _, c := range []struct{ path, body, header, code string }{
@@ -60,13 +61,18 @@ func TestCopiedRecordCountsOnlyItsValue(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, func(o *server.Options) { o.MaxBodyBytes = 1000 }).unchecked()
 	e.json("PUT", "/topics/t", `{"maxBatchBytes":1000}`).is(201)
+
 	encode := func(valueBytes ...int) string {
 		var b batch.Builder
 		for _, n := range valueBytes {
-			b.Add(&batch.Record{Timestamp: batch.NoTimestamp, Key: []byte("k"), Value: make([]byte, n), Headers: []batch.Header{{Name: "a", Value: "b"}}})
+			b.Add(&batch.Record{
+				Timestamp: batch.NoTimestamp, Key: []byte("k"), Value: make([]byte, n),
+				Headers: []batch.Header{{Name: "a", Value: "b"}},
+			})
 		}
 		return string(b.Encode().Bytes)
 	}
+
 	const path = "/topics/t/partitions/0/batches?copied=%t"
 	binary := "Content-Type: " + batch.ContentType
 	e.do("POST", fmt.Sprintf(path, false), encode(1000), binary).problem("too-large")

@@ -19,7 +19,10 @@ func (a *answer) without(want int64) *answer {
 
 func TestMissingKeyStoresStrayLines(t *testing.T) {
 	t.Parallel()
-	lines := []string{`{"id":1}`, `Traceback:`, `  again`, `  again`, `{}`, `{}`, `{"id":null}`, `{"id":1.5}`, `{"id":2} and more`, "caf\xe9", `{"id":2}`}
+	lines := []string{
+		`{"id":1}`, `Traceback:`, `  again`, `  again`, `{}`, `{}`, `{"id":null}`, `{"id":1.5}`, `{"id":2} and more`,
+		"caf\xe9", `{"id":2}`,
+	}
 	body := strings.Join(lines, "\r\n")
 	for _, path := range []string{eachID + "&missingKey=store", "/hooks/t"} {
 		e := newEnv(t, withWebhooks).unchecked()
@@ -68,6 +71,7 @@ func TestRefusalsNameTheWayOut(t *testing.T) {
 	e := newEnv(t, withWebhooks).unchecked()
 	e.topic("t")
 	e.tokenSource(`"idempotencyKeyFrom":"each:/id"`)
+
 	for _, c := range []struct{ path, mediaType, body, detail string }{
 		{eachID, linesType, "{}", "add missingKey=store"},
 		{eachID + "&missingKey=refuse", linesType, "Traceback:", "add missingKey=store"},

@@ -17,6 +17,7 @@ func TestOneRecordOfAnyClient(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	e.do("PUT", "/topics/t", "").is(201)
+
 	for i, tc := range []struct{ contentType, body, value string }{
 		{form, `{"order":17}`, `"value":{"order":17}`},
 		{"", `{"order":17}`, `"value":{"order":17}`},
@@ -47,6 +48,7 @@ func TestPartitionOfOneRecord(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	e.json("PUT", "/topics/t", `{"partitions":4}`).is(201)
+
 	partition := func(query string) int {
 		t.Helper()
 		return as[openapi.AppendRecordResponse](e.do("POST", "/topics/t/records"+query, "x", form).is(200)).Partition
@@ -54,15 +56,18 @@ func TestPartitionOfOneRecord(t *testing.T) {
 	if got := partition("?partition=3&key=k"); got != 3 {
 		t.Errorf("partition 3 was named, it went to %d", got)
 	}
+
 	for _, key := range []string{"", "order-17", "order-18", "ä"} {
 		if got, want := partition("?key="+key), batch.KeyPartition([]byte(key), 4); got != want {
 			t.Errorf("key %q went to %d, Kafka would choose %d", key, got, want)
 		}
 	}
+
 	var turns []int
 	for range 8 {
 		turns = append(turns, partition(""))
 	}
+
 	slices.Sort(turns)
 	if d := cmp.Diff([]int{0, 0, 1, 1, 2, 2, 3, 3}, turns); d != "" {
 		t.Errorf("without a key: %s", d)
@@ -76,7 +81,8 @@ func TestHeadersOfOneRecord(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	p := e.topic("t")
-	e.do("POST", "/topics/t/records?headers=traceparent,x-none,X-Tenant", "x", form, "Traceparent: 00-1", "X-Tenant: a", "X-Tenant: b", "X-Other: c").is(200)
+	e.do("POST", "/topics/t/records?headers=traceparent,x-none,X-Tenant", "x", form, "Traceparent: 00-1", "X-Tenant: a",
+		"X-Tenant: b", "X-Other: c").is(200)
 	want := []openapi.Header{{Name: "traceparent", Value: "00-1"}, {Name: "X-Tenant", Value: "a"}, {Name: "X-Tenant", Value: "b"}}
 	if d := cmp.Diff(want, e.records(p).Records[0].Headers); d != "" {
 		t.Error(d)
@@ -87,6 +93,7 @@ func TestBadRecord(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	p := e.topic("t")
+
 	for _, tc := range []struct {
 		query, body string
 		code        string
@@ -113,6 +120,7 @@ func TestBadRecord(t *testing.T) {
 			t.Errorf("%.40s %v: %+v", tc.query, tc.headers, got.Errors)
 		}
 	}
+
 	e.do("POST", "/topics/u/records", "x", form).problem("unknown-topic")
 	if n := len(e.records(p).Records); n != 0 {
 		t.Errorf("%d records are stored", n)
@@ -135,6 +143,7 @@ func TestForgottenContentType(t *testing.T) {
 			t.Errorf("%q: %s", header, got.Detail)
 		}
 	}
+
 	e.do("POST", p+"/batches", "paid", form).is(200)
 	e.do("POST", p+"/batches", `{"record":{"records":1}}`, "Content-Type: text/plain").is(200)
 	e.do("POST", p+"/batches", `[{"records":1}]`, "Content-Type: text/plain").is(200)

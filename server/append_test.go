@@ -26,7 +26,8 @@ func TestAppendAnswers(t *testing.T) {
 	const body = `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":1},{"valueText":"two"},{"valueBase64":"Mw=="}]}`
 	first := e.json("POST", p+"/batches", body).is(200)
 	got := as[openapi.AppendResponse](first)
-	if *got.BaseOffset != 0 || *got.LastOffset != 2 || *got.NextSeq != 3 || got.Duplicate || got.Topic != "t" || got.Partition != 0 {
+	if *got.BaseOffset != 0 || *got.LastOffset != 2 || *got.NextSeq != 3 || got.Duplicate || got.Topic != "t" ||
+		got.Partition != 0 {
 		t.Errorf("first answer: %s", first.body)
 	}
 	if first.header.Get("Idempotent-Replayed") != "" {
@@ -56,9 +57,11 @@ func TestForgottenDuplicateHasNullOffsets(t *testing.T) {
 	e := newEnv(t)
 	p := e.topic("t")
 	e.json("POST", "/producers", "").is(201)
+
 	batchAt := func(seq string) *answer {
 		return e.json("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":`+seq+`,"records":[{"value":1}]}`).is(200)
 	}
+
 	for _, seq := range []string{"0", "1", "2", "3", "4", "5"} {
 		batchAt(seq)
 	}
@@ -77,17 +80,22 @@ func TestSameBatchInEveryForm(t *testing.T) {
 	e.json("POST", "/producers", "").is(201)
 	const query = "?pid=0&epoch=0&baseSeq=0"
 	var b batch.Builder
-	b.Add(&batch.Record{Key: []byte("k"), KeyForm: batch.FormText, Value: []byte("v"), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
+	b.Add(&batch.Record{
+		Key: []byte("k"), KeyForm: batch.FormText, Value: []byte("v"), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp,
+	})
 	binary := string(b.Build().Bytes)
 
 	e.json("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"key":"k","valueText":"v"}]}`).is(200)
 	for name, a := range map[string]*answer{
-		"JSON, coded": e.json("POST", p+"/batches", `{"records":[{"keyBase64":"aw==","valueBase64":"dg=="}],"baseSeq":0,"epoch":0,"pid":0}`),
-		"NDJSON":      e.do("POST", p+"/batches"+query, "{\"key\":\"k\",\"valueText\":\"v\"}\n", "Content-Type: application/x-ndjson"),
+		"JSON, coded": e.json("POST", p+"/batches",
+			`{"records":[{"keyBase64":"aw==","valueBase64":"dg=="}],"baseSeq":0,"epoch":0,"pid":0}`),
+		"NDJSON": e.do("POST", p+"/batches"+query, "{\"key\":\"k\",\"valueText\":\"v\"}\n",
+			"Content-Type: application/x-ndjson"),
 		"raw, query":  e.do("POST", p+"/batches"+query, "v", "Content-Type: text/plain", "Record-Key: k"),
 		"raw, header": e.do("POST", p+"/batches", "v", "Producer-Id: 0", "Producer-Epoch: 0", "Producer-Seq: 0", "Record-Key: k"),
-		"both":        e.do("POST", p+"/batches"+query, "v", "Producer-Id: 0", "Producer-Epoch: 0", "Producer-Seq: 0", "Record-Key: k"),
-		"binary":      e.do("POST", p+"/batches"+query, binary, "Content-Type: "+batch.ContentType),
+		"both": e.do("POST", p+"/batches"+query, "v", "Producer-Id: 0", "Producer-Epoch: 0", "Producer-Seq: 0",
+			"Record-Key: k"),
+		"binary": e.do("POST", p+"/batches"+query, binary, "Content-Type: "+batch.ContentType),
 	} {
 		if got := as[openapi.AppendResponse](a.is(200)); !got.Duplicate || *got.BaseOffset != 0 {
 			t.Errorf("%s: %s", name, a.body)
@@ -113,21 +121,26 @@ func TestStoredForms(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked() // blank lines and empty bodies
 	p := e.topic("t")
-	e.do("POST", p+"/batches", "{\"value\":{\"a\":[1,  2]}}\r\n{\"key\":\"\",\"valueText\":\"\",\"headers\":[{\"name\":\"h\",\"value\":\"\"},{\"name\":\"h\",\"value\":\"2\"}]}\n\n", "Content-Type: application/x-ndjson").is(200)
+	e.do("POST", p+"/batches",
+		"{\"value\":{\"a\":[1,  2]}}\r\n{\"key\":\"\",\"valueText\":\"\",\"headers\":[{\"name\":\"h\",\"value\":\"\"},{\"name\":\"h\",\"value\":\"2\"}]}\n\n", "Content-Type: application/x-ndjson").is(200)
+
 	e.json("POST", p+"/batches", `{"records":[
 		{"keyBase64":"AAE=","valueBase64":"","timestamp":1},
 		{"value":null,"timestamp":"2026-01-02T04:04:05.6789+01:00"},
 		{"valueText":"\ud83d\ude00\u0000\n\"","\u006bey":"esc\u0061ped"}]}`).is(200)
+
 	e.do("POST", p+"/batches", "text", "Content-Type: text/plain; charset=utf-8").is(200)
 	e.do("POST", p+"/batches", "\xff", "Content-Type: text/plain").is(200)
 	e.do("POST", p+"/batches", "png", "Content-Type: image/png").is(200)
 	e.do("POST", p+"/batches", " ").is(200)
+
 	var list struct {
 		Records []map[string]json.RawMessage `json:"records"`
 	}
 	if err := json.Unmarshal(e.get(p+"/records").body, &list); err != nil {
 		t.Fatal(err)
 	}
+
 	var got []string
 	for _, r := range list.Records {
 		delete(r, "offset")
@@ -143,6 +156,7 @@ func TestStoredForms(t *testing.T) {
 		}
 		got = append(got, string(b))
 	}
+
 	want := []string{
 		`{"value":{"a":[1,2]}}`, // json.Marshal compacts; TestJSONValueIsKeptAsSent does not
 		`{"headers":[{"name":"h","value":""},{"name":"h","value":"2"}],"key":"","valueText":""}`,
@@ -154,6 +168,7 @@ func TestStoredForms(t *testing.T) {
 		`{"contentType":"image/png","valueBase64":"cG5n"}`,
 		`{"valueBase64":"IA=="}`,
 	}
+
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
 	}
@@ -164,15 +179,18 @@ func TestJSONValueIsKeptAsSent(t *testing.T) {
 	e := newEnv(t).unchecked() // numbers that no float64 holds
 	p := e.topic("t")
 	for _, value := range []string{
-		"{ \"b\" : 1e400,\n\t\"a\":[ ] , \"\\u0061b\": \"\\/\\ud83d\\ude00\" }", "1.0", "-0", "12345678901234567890123", `""`, "true", "[1 , 2]", "\"<&>\u2028\"",
+		"{ \"b\" : 1e400,\n\t\"a\":[ ] , \"\\u0061b\": \"\\/\\ud83d\\ude00\" }", "1.0", "-0", "12345678901234567890123",
+		`""`, "true", "[1 , 2]", "\"<&>\u2028\"",
 	} {
 		e.json("POST", p+"/batches", `{"records":[{"value": `+value+" }]}").is(200)
 		if got := e.get(p + "/records?offset=-1").is(200); !bytes.Contains(got.body, []byte(`"value":`+value+`,"headers"`)) {
 			t.Errorf("sent %s, got %s", value, got.body)
 		}
 	}
+
 	lines := e.get(p+"/records?limit=1", "Accept: application/x-ndjson").is(200)
-	if want := `"value":{"b":1e400,"a":[],"\u0061b":"\/\ud83d\ude00"},`; bytes.Count(lines.body, []byte("\n")) != 1 || !bytes.Contains(lines.body, []byte(want)) {
+	if want := `"value":{"b":1e400,"a":[],"\u0061b":"\/\ud83d\ude00"},`; bytes.Count(lines.body, []byte("\n")) != 1 ||
+		!bytes.Contains(lines.body, []byte(want)) {
 		t.Errorf("a value with line breaks on NDJSON: %q", lines.body)
 	}
 }
@@ -184,7 +202,8 @@ func TestValuesBase64(t *testing.T) {
 	e.json("POST", p+"/batches", `{"records":[{"value":1},{"valueText":"a"},{"value":null}]}`).is(200)
 	got := e.get(p + "/records?values=base64").is(200)
 	list := as[openapi.RecordList](got)
-	if *list.Records[0].ValueBase64 != "MQ==" || *list.Records[1].ValueBase64 != "YQ==" || string(list.Records[2].Value) != "null" {
+	if *list.Records[0].ValueBase64 != "MQ==" || *list.Records[1].ValueBase64 != "YQ==" ||
+		string(list.Records[2].Value) != "null" {
 		t.Errorf("%s", got.body)
 	}
 }
@@ -195,12 +214,16 @@ func TestAutoCreateTopics(t *testing.T) {
 	e.json("POST", "/producers", "").is(201)
 	const record = `"records":[{"value":1}]}`
 	for name, refused := range map[string]struct{ path, body, code string }{
-		"partition":    {"/topics/new/partitions/2/batches", `{` + record, "unknown-partition"},
-		"pid":          {"/topics/new/partitions/0/batches", `{"pid":7,"epoch":0,"baseSeq":0,` + record, "unknown-producer-id"},
-		"sequence":     {"/topics/new/partitions/0/batches", `{"pid":0,"epoch":0,"baseSeq":1,` + record, "out-of-order-sequence"},
-		"condition":    {"/topics/new/partitions/0/batches", `{"pid":0,"epoch":0,"baseSeq":0,"expectedOffset":1,` + record, "offset-mismatch"},
-		"name":         {"/topics/a%20b/partitions/0/batches", `{` + record, "unknown-topic"},
-		"size":         {"/topics/new/partitions/0/batches", `{"records":[{"valueText":"` + strings.Repeat("x", 1<<20+1) + `"}]}`, "too-large"},
+		"partition": {"/topics/new/partitions/2/batches", `{` + record, "unknown-partition"},
+		"pid":       {"/topics/new/partitions/0/batches", `{"pid":7,"epoch":0,"baseSeq":0,` + record, "unknown-producer-id"},
+		"sequence":  {"/topics/new/partitions/0/batches", `{"pid":0,"epoch":0,"baseSeq":1,` + record, "out-of-order-sequence"},
+		"condition": {
+			"/topics/new/partitions/0/batches", `{"pid":0,"epoch":0,"baseSeq":0,"expectedOffset":1,` + record, "offset-mismatch",
+		},
+		"name": {"/topics/a%20b/partitions/0/batches", `{` + record, "unknown-topic"},
+		"size": {
+			"/topics/new/partitions/0/batches", `{"records":[{"valueText":"` + strings.Repeat("x", 1<<20+1) + `"}]}`, "too-large",
+		},
 		"a read":       {"", "", ""},
 		"half a batch": {"/topics/new/partitions/0/batches", `{"pid":0,` + record, "malformed-request"},
 	} {
@@ -245,6 +268,7 @@ func TestPreferNoWait(t *testing.T) {
 	e := newEnv(t)
 	spy := &spyStore{Engine: e.store}
 	e.server.Serve(spy)
+
 	p := e.topic("t")
 	for prefer, want := range map[string]bool{
 		"wait=0": true, `respond-async, Wait="0"`: true, "wait=0;x=1": true, "wait=10": false, "respond-async": false, "": false,

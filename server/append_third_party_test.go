@@ -26,7 +26,10 @@ func TestBodiesOfOtherSenders(t *testing.T) {
 		{"; charset=utf-8;", `{"id":"e"}`, `"value":{"id":"e"}`},
 		{"; utf-8", `{"id":"e"}`, `"value":{"id":"e"}`},
 		{";charset=ISO-8859-1", `{"id":"e"}`, `"value":{"id":"e"}`},
-		{";charset=ISO-8859-1", "{\"id\":\"\xf6\"}", `"valueBase64":"eyJpZCI6IvYifQ==","contentType":"application/json;charset=ISO-8859-1"`},
+		{
+			";charset=ISO-8859-1", "{\"id\":\"\xf6\"}",
+			`"valueBase64":"eyJpZCI6IvYifQ==","contentType":"application/json;charset=ISO-8859-1"`,
+		},
 	} {
 		name := fmt.Sprint("t", i)
 		p := e.topic(name)
@@ -70,11 +73,13 @@ func TestSenderTestsItsURL(t *testing.T) {
 	l.postTwice(byBodyID, `{"id":"secret"}`, saysJSON, basic)
 	e := l.unchecked()
 	e.do("HEAD", byBodyID, "", basic).is(200)
+
 	for _, who := range []string{basic, l.root} {
 		if got := as[openapi.TopicRecordList](e.get(byBodyID+"&challenge=1&from=earliest", who).is(200)); len(got.Records) > 0 {
 			t.Errorf("a test of the URL has read %+v", got)
 		}
 	}
+
 	e.get(byBodyID).problem("unauthenticated")
 	e.get("/topics/t/records", "Authorization: Bearer "+token).problem("forbidden")
 	e.get("/topics/u/records?idempotencyKeyFrom=digest", basic).problem("forbidden")
@@ -85,18 +90,22 @@ func TestIdempotencyKeysOfOtherSenders(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	e.topic("t")
+
 	const records = "/topics/t/records"
 	for _, key := range []string{"report 2026-01-02", "köp", `a"b\c`} {
 		e.postTwice(records, "1", "Idempotency-Key: "+key)
 	}
+
 	e.get("/topics/t/keys/report%202026-01-02").is(200)
 	e.postTwice(records+"?idempotencyKeyFrom=form:Sid", "Body=good+day&Sid=m1", form)
 	e.get("/topics/t/keys/m1").is(200)
 	long := strings.Repeat("x", 300)
 	e.postTwice(byBodyID, `{"id":"`+long+`"}`, saysJSON)
 	e.get("/topics/t/keys/" + long).is(200)
+
 	for _, parts := range [][2]string{{"/a", "1"}, {"/b", "1"}, {"/", "a1"}, {"/a", "a1"}} {
-		e.postTwice(records+"?idempotencyKeyFrom=header:ce-source&idempotencyKeyFrom=header:ce-id", "1", "Ce-Source: "+parts[0], "Ce-Id: "+parts[1])
+		e.postTwice(records+"?idempotencyKeyFrom=header:ce-source&idempotencyKeyFrom=header:ce-id", "1",
+			"Ce-Source: "+parts[0], "Ce-Id: "+parts[1])
 	}
 	e.get("/topics/t/keys/%5B%22%2Fa%22,%221%22%5D").is(200)
 	e.postTwice(records+"?idempotencyKeyFrom=digest", "a")
@@ -111,7 +120,8 @@ func TestLinesOfShippers(t *testing.T) {
 	for i, media := range []string{"x-ndjson", "ndjson", "jsonl; charset=utf-8", "jsonlines", "x-jsonlines"} {
 		name := fmt.Sprint("t", i)
 		p, header := e.topic(name), "Content-Type: application/"+media
-		if got := e.postTwice("/topics/"+name+"/records?idempotencyKeyFrom=digest", body, header); got.Count != 3 || *got.Offset != 0 {
+		if got := e.postTwice("/topics/"+name+"/records?idempotencyKeyFrom=digest", body, header); got.Count != 3 ||
+			*got.Offset != 0 {
 			t.Errorf("%s: %+v", media, got)
 		}
 		e.do("POST", p+"/batches", byteOrder+"{\"value\":1}\r\n\r\n{\"value\":2}\n\n\n", header).is(200)

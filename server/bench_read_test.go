@@ -32,20 +32,24 @@ func newPageStore(b *testing.B, records int, r *batch.Record) *pageStore {
 	if _, err := st.CreateTopic(ctx, "t", 1, store.DefaultConfig()); err != nil {
 		b.Fatal(err)
 	}
+
 	var builder batch.Builder
 	for range records {
 		builder.Add(r)
 	}
+
 	built := builder.Build()
 	for range page / built.PayloadBytes {
 		if _, err := storetest.Append(ctx, st, "", store.Append{Partition: p, Batch: built}); err != nil {
 			b.Fatal(err)
 		}
 	}
+
 	recs, err := st.Read(ctx, store.Read{Partition: p, MaxRecords: store.MaxReadRecords, MaxBytes: page})
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	recs.Bounds.HighWatermark++ // as if there were more
 	return &pageStore{Store: st, page: recs}
 }
@@ -59,9 +63,18 @@ func BenchmarkReadHandler(b *testing.B) {
 		record  batch.Record
 	}{
 		{"text=100x1KiB", 100, batch.Record{Value: bytes.Repeat([]byte("v"), 1<<10), ValueForm: batch.FormText}},
-		{"json=100x200B", 100, batch.Record{Value: []byte(`{"order":17,"items":["` + string(bytes.Repeat([]byte("v"), 168)) + `"],"ok":true}`), ValueForm: batch.FormJSON}},
+		{
+			"json=100x200B", 100, batch.Record{
+				Value:     []byte(`{"order":17,"items":["` + string(bytes.Repeat([]byte("v"), 168)) + `"],"ok":true}`),
+				ValueForm: batch.FormJSON,
+			},
+		},
 		{"bytes=100x1KiB", 100, batch.Record{Value: bytes.Repeat([]byte{0xff}, 1<<10)}},
-		{"raw=1x1KiB", 1, batch.Record{Value: bytes.Repeat([]byte("v"), 1<<10), ValueForm: batch.FormRaw, ContentType: "application/octet-stream"}},
+		{
+			"raw=1x1KiB", 1, batch.Record{
+				Value: bytes.Repeat([]byte("v"), 1<<10), ValueForm: batch.FormRaw, ContentType: "application/octet-stream",
+			},
+		},
 	} {
 		shape.record.Timestamp = batch.NoTimestamp
 		st := newPageStore(b, shape.records, &shape.record)
@@ -77,6 +90,7 @@ func BenchmarkReadHandler(b *testing.B) {
 				w := &discardWriter{header: http.Header{}}
 				b.ReportAllocs()
 				b.SetBytes(payload)
+
 				for b.Loop() {
 					clear(w.header)
 					s.ServeHTTP(w, r)
@@ -98,6 +112,7 @@ func BenchmarkAckHandler(b *testing.B) {
 	r.Header.Set("Content-Type", "application/octet-stream")
 	w := &discardWriter{header: http.Header{}}
 	b.ReportAllocs()
+
 	for b.Loop() {
 		clear(w.header)
 		s.ServeHTTP(w, r)

@@ -23,6 +23,7 @@ func BenchmarkSettings(b *testing.B) {
 				for i := range all {
 					send(e.server, http.MethodPut, fmt.Sprint("/topics/t", i), `{}`)
 				}
+
 				for i := range all {
 					began := time.Now()
 					if a := send(e.server, http.MethodPut, fmt.Sprintf(request[0], i), request[1]); a.Code != http.StatusCreated {
@@ -36,6 +37,7 @@ func BenchmarkSettings(b *testing.B) {
 				}
 				e.server.Drain()
 			}
+
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(last.Seconds()/first.Seconds(), "last/first")
 		})

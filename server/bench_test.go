@@ -47,13 +47,17 @@ func benchBodies() map[string]struct {
 		records = append(records, `{"valueText":"`+value+`"}`)
 		b.Add(&batch.Record{Value: []byte(value), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
 	}
+
 	const query = "pid=0&epoch=0&baseSeq=0"
 	type form = struct {
 		media, query string
 		body         []byte
 	}
+
 	return map[string]form{
-		"json100":   {"application/json", "", fmt.Appendf(nil, `{"pid":0,"epoch":0,"baseSeq":0,"records":[%s]}`, strings.Join(records, ","))},
+		"json100": {
+			"application/json", "", fmt.Appendf(nil, `{"pid":0,"epoch":0,"baseSeq":0,"records":[%s]}`, strings.Join(records, ",")),
+		},
 		"ndjson100": {"application/x-ndjson", query, []byte(strings.Join(records, "\n"))},
 		"binary100": {batch.ContentType, query, b.Build().Bytes},
 		"raw1KiB":   {"application/octet-stream", query, bytes.Repeat([]byte("v"), 1<<10)},
@@ -107,6 +111,7 @@ func BenchmarkAppendHandler(b *testing.B) {
 			w := &discardWriter{header: http.Header{}}
 			b.ReportAllocs()
 			b.SetBytes(int64(len(form.body)))
+
 			for b.Loop() {
 				body.Reset(form.body)
 				r.Body = sent // the server has wrapped it
@@ -129,6 +134,7 @@ func TestAppendAllocations(t *testing.T) {
 	}
 	s := newServer(t)
 	s.Serve(newCountingStore(t))
+
 	limits := map[string]float64{"json100": 24, "ndjson100": 25, "binary100": 26, "raw1KiB": 25}
 	for name, form := range benchBodies() {
 		r := appendRequest(form.media, nil)
@@ -137,6 +143,7 @@ func TestAppendAllocations(t *testing.T) {
 		body := bytes.NewReader(form.body)
 		sent := io.NopCloser(body)
 		r.ContentLength = int64(len(form.body))
+
 		w := &discardWriter{header: http.Header{}}
 		got := math.Inf(1)
 		for range 5 { // a collection of garbage, or another goroutine, may add some
@@ -147,6 +154,7 @@ func TestAppendAllocations(t *testing.T) {
 				s.ServeHTTP(w, r)
 			}))
 		}
+
 		t.Logf("%s: %.0f allocations", name, got)
 		if got > limits[name] {
 			t.Errorf("%s: %.0f allocations, at most %.0f are meant", name, got, limits[name])

@@ -26,17 +26,21 @@ func TestStalledBody(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Drain()
+
 		s.Serve(memory.Open(memory.Options{}))
 		if w := send(s, http.MethodPut, "/topics/t", "{}"); w.Code != http.StatusCreated {
 			t.Fatal(w.Body)
 		}
+
 		conn := piped(t, s)
 		read := bufio.NewReader(conn)
 		ask := func(head, body string) *http.Response {
 			t.Helper()
-			if _, err := fmt.Fprintf(conn, "%s\r\nHost: oncelog\r\nContent-Type: application/octet-stream\r\n%s", head, body); err != nil {
+			if _, err := fmt.Fprintf(conn, "%s\r\nHost: oncelog\r\nContent-Type: application/octet-stream\r\n%s", head,
+				body); err != nil {
 				t.Fatal(err)
 			}
+
 			resp, err := http.ReadResponse(read, nil)
 			if err != nil {
 				t.Fatal(err)
@@ -44,9 +48,11 @@ func TestStalledBody(t *testing.T) {
 			if _, err := io.Copy(io.Discard, resp.Body); err != nil {
 				t.Fatal(err)
 			}
+
 			_ = resp.Body.Close()
 			return resp
 		}
+
 		const appendTo = "POST /topics/t/partitions/0/batches HTTP/1.1"
 		if resp := ask(appendTo, "Content-Length: 5\r\n\r\nwhole"); resp.StatusCode != http.StatusOK {
 			t.Fatalf("a whole body: %s", resp.Status)
@@ -57,6 +63,7 @@ func TestStalledBody(t *testing.T) {
 		if resp := ask(appendTo, "Content-Length: 9\r\n\r\nhalf"); resp.StatusCode != http.StatusServiceUnavailable {
 			t.Fatalf("a body that stalls: %s", resp.Status)
 		}
+
 		list := decode[openapi.RecordList](t, send(s, http.MethodGet, "/topics/t/partitions/0/records", "").Body.String())
 		if list.NextOffset != 1 {
 			t.Errorf("%d records, want the one that came whole", list.NextOffset)
@@ -87,6 +94,7 @@ func TestUnreadBody(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer s.Drain()
+
 				s.Serve(memory.Open(memory.Options{}))
 				if w := send(s, http.MethodPut, "/topics/t", "{}"); w.Code != http.StatusCreated {
 					t.Fatal(w.Body)
@@ -94,12 +102,14 @@ func TestUnreadBody(t *testing.T) {
 				if name == "a refused append" {
 					s.Drain()
 				}
+
 				conn := piped(t, s)
 				start := time.Now()
 				head, headers, _ := strings.Cut(c.head, "\r\n")
 				if headers != "" {
 					headers += "\r\n"
 				}
+
 				fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: oncelog\r\n%sContent-Length: %d\r\n\r\n", head, headers, len(smuggled))
 				late := make(chan struct{})
 				go func() {
@@ -107,17 +117,21 @@ func TestUnreadBody(t *testing.T) {
 					time.Sleep(21 * time.Second)
 					io.WriteString(conn, smuggled) //nolint:errcheck // it should be closed
 				}()
+
 				got, err := io.ReadAll(conn)
 				if err != nil && !errors.Is(err, io.ErrClosedPipe) {
 					t.Fatal(err)
 				}
+
 				took := time.Since(start)
 				<-late
 				if took > 20*time.Second {
 					t.Errorf("it was waited for for %v", took)
 				}
+
 				answers := strings.Count(string(got), "HTTP/1.1 ")
-				if want := min(c.answered, 1); answers != want || want == 1 && !strings.HasPrefix(string(got), fmt.Sprintf("HTTP/1.1 %d ", c.answered)) {
+				if want := min(c.answered, 1); answers != want ||
+					want == 1 && !strings.HasPrefix(string(got), fmt.Sprintf("HTTP/1.1 %d ", c.answered)) {
 					t.Errorf("%d answers: %s", answers, got)
 				}
 			})

@@ -32,6 +32,7 @@ func TestReadWithinAClaimsTopic(t *testing.T) {
 			e.do("POST", "/topics/t/records", "x").is(200)
 		}
 	}
+
 	fill()
 	cursor := as[openapi.ClaimResponse](e.json("POST", "/topics/t/consumers/c/claim", `{"member":"m","limit":1}`).is(200)).Claims[0].Cursor
 	const read = "/topics/t/partitions/0/records?"
@@ -40,6 +41,7 @@ func TestReadWithinAClaimsTopic(t *testing.T) {
 			t.Errorf("%s begins at %d, want %d", query, got, first)
 		}
 	}
+
 	for _, query := range []string{"within=", "offset=latest&within=", "from=earliest&within=", "offset=0&within=x"} {
 		e.get(read + query + cursor).problem("malformed-request")
 	}
@@ -65,6 +67,7 @@ func TestKeepIsValidated(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
 	e.topic("t")
+
 	list := func(length int) string { return "[" + strings.Repeat("1,", length-1) + "1]" }
 	for _, c := range []struct{ keep, code, pointer string }{
 		{list(1025), "invalid-argument", "/keep"},
@@ -78,6 +81,7 @@ func TestKeepIsValidated(t *testing.T) {
 			t.Errorf("pointer: got %v, want %v", got, c.pointer)
 		}
 	}
+
 	e.get(billing).problem("unknown-consumer")
 	for _, keep := range []string{"null", "[]", list(1024)} {
 		e.claimWithKeep(keep).is(200)
@@ -88,6 +92,7 @@ func FuzzKeep(f *testing.F) {
 	for _, seed := range []string{"[1, 2]", "[]", "null", "[0]", "[[1]]", "[1.5]", "{}"} {
 		f.Add(seed)
 	}
+
 	f.Fuzz(func(t *testing.T, keep string) {
 		if !json.Valid([]byte(keep)) {
 			t.Skip("it is not one JSON value")
@@ -95,7 +100,8 @@ func FuzzKeep(f *testing.F) {
 		e := newEnv(t).unchecked()
 		e.topic("t")
 		var numbers []float64
-		isList := json.Unmarshal([]byte(keep), &numbers) == nil && !slices.ContainsFunc(numbers, func(n float64) bool { return n < 1 })
+		isList := json.Unmarshal([]byte(keep), &numbers) == nil &&
+			!slices.ContainsFunc(numbers, func(n float64) bool { return n < 1 })
 		if status := e.claimWithKeep(keep).status; status >= 500 || status == 200 && !isList {
 			t.Errorf("status %d for %s", status, keep)
 		}
@@ -110,11 +116,13 @@ func TestAfterIsValidated(t *testing.T) {
 	if got := e.commitTo(0, `"nextOffset":1,"after":0`).problem("invalid-argument").Errors[0].Pointer; got != "/after" {
 		t.Errorf("pointer: got %v, want /after", got)
 	}
+
 	for after, code := range map[string]string{"-1": "malformed-request", `"0"`: "malformed-request", "0": "consumer-fenced"} {
 		for _, response := range e.commitWithAfter(generation, after) {
 			response.problem(code)
 		}
 	}
+
 	for _, after := range []string{"null", "0"} {
 		for _, response := range e.commitWithAfter(generation, after) {
 			response.is(200)
@@ -130,11 +138,13 @@ func TestEngineWithoutPositionsRefusesKeepAndAfter(t *testing.T) {
 	if got := as[openapi.Limits](e.get("/limits").is(200)).Capabilities; slices.Contains(got, "positions") {
 		t.Errorf("the capabilities are %q", got)
 	}
+
 	e.claimWithKeep("[1]").problem("unsupported")
 	e.claimWithKeep("[]").is(200)
 	for _, response := range e.commitWithAfter(generation, "0") {
 		response.problem("unsupported")
 	}
+
 	for _, response := range e.unchecked().commitWithAfter(generation, "null") {
 		response.is(200)
 	}

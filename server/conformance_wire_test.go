@@ -28,6 +28,7 @@ func errorOf(p *openapi.Problem, err error) *store.Error {
 	if len(p.Errors) > 0 {
 		out.Pointer = p.Errors[0].Pointer
 	}
+
 	switch out.Code {
 	case store.CodeConsumerFenced, store.CodeOffsetBehind:
 		out.Committed = *p.NextOffset
@@ -44,7 +45,9 @@ func errorOf(p *openapi.Problem, err error) *store.Error {
 		out.Sequence = &store.SequenceError{
 			ExpectedSeq: value(p.ExpectedSeq), ReceivedSeq: value(p.ReceivedSeq), LastSeq: p.LastSeq.Value,
 			CurrentEpoch: p.CurrentEpoch.Value, LastEpoch: value(p.LastEpoch), OriginalOffset: -1,
-			Outcome: map[openapi.Outcome]sequence.Outcome{openapi.Applied: sequence.Applied, openapi.Unknown: sequence.Unknown}[p.Outcome],
+			Outcome: map[openapi.Outcome]sequence.Outcome{
+				openapi.Applied: sequence.Applied, openapi.Unknown: sequence.Unknown,
+			}[p.Outcome],
 		}
 		if p.OriginalOffset != nil {
 			out.Sequence.OriginalOffset = *p.OriginalOffset
@@ -53,6 +56,7 @@ func errorOf(p *openapi.Problem, err error) *store.Error {
 			out.Sequence.ExpiredAt = instant(*p.ExpiredAt)
 		}
 	}
+
 	return out
 }
 
@@ -120,7 +124,8 @@ func partitionOf(i openapi.Partition, topicID string) store.PartitionInfo {
 		Bytes:     i.Bytes, Producers: i.Producers,
 		Segments: convert(i.Segments, func(s openapi.Segment) store.Segment {
 			return store.Segment{
-				BaseOffset: s.BaseOffset, NextOffset: s.NextOffset, Bytes: s.Bytes, Batches: s.Batches, CreatedAt: instant(s.CreatedAt),
+				BaseOffset: s.BaseOffset, NextOffset: s.NextOffset, Bytes: s.Bytes, Batches: s.Batches,
+				CreatedAt: instant(s.CreatedAt),
 			}
 		}),
 	}
@@ -150,7 +155,8 @@ func summaryOf(p openapi.ProducerSummary) store.ProducerSummary {
 		ID: p.PID, Epoch: p.Epoch, Partitions: p.Partitions, LastTimestamp: instant(p.LastTimestamp),
 		ExpiresAt: moment(p.ExpiresAt),
 		Newest: store.NewestBatch{
-			Partition: store.Partition{Topic: p.Newest.Topic, Number: p.Newest.Partition}, Seq: p.Newest.LastSeq, Offset: *p.Newest.LastOffset,
+			Partition: store.Partition{Topic: p.Newest.Topic, Number: p.Newest.Partition}, Seq: p.Newest.LastSeq,
+			Offset: *p.Newest.LastOffset,
 		},
 	}
 }

@@ -35,16 +35,19 @@ func TestWorkerThatIgnoresDoneRepeatsNothing(t *testing.T) {
 		if erased != "" {
 			e.json("POST", p+"/erase", `{"offsets":[`+erased+`]}`).is(200)
 		}
+
 		var got, ranges []string
 		for claims := e.claim(`"a"`); len(claims) > 0; claims = e.claim(`"a"`) {
 			c := claims[0]
-			got = append(got, fmt.Sprint(convert(c.Records, func(r openapi.StoredRecord) int64 { return r.Offset }), " to ", c.NextOffset))
+			got = append(got,
+				fmt.Sprint(convert(c.Records, func(r openapi.StoredRecord) int64 { return r.Offset }), " to ", c.NextOffset))
 			ranges = append(ranges, c.Done)
 			e.commitTo(0, done(c)).is(200)
 		}
 		if strings.Join(got, ", ") != want || !slices.Equal(ranges, []string{"3-5,8", "3-5,8", "8"}) {
 			t.Errorf("erased %q: claims %q with done %q; want %s", erased, got, ranges, want)
 		}
+
 		if body := string(e.get(billing).is(200).body); strings.Contains(body, "done") || strings.Contains(body, "oldestWaiting") {
 			t.Errorf("nothing is done and nothing waits: %s", body)
 		}
@@ -57,16 +60,20 @@ func TestRefusalsOfDone(t *testing.T) {
 	e.topic("t")
 	fillTopic(e, "t", 10, 1, 0)
 	c := e.claim(`"a"`)[0]
+
 	pointsAt := func(a *answer, pointer string) {
 		t.Helper()
 		if got := a.problem("invalid-argument"); len(got.Errors) != 1 || got.Errors[0].Pointer != pointer {
 			t.Errorf("%+v, want a pointer to %s", got, pointer)
 		}
 	}
+
 	for _, ranges := range []string{"5,3", "3-5,5", "5-3", "x", "3,", "-1", "3, 5"} {
 		pointsAt(e.commitTo(0, withDone(c, 1, ranges)), "/done")
-		pointsAt(e.json("POST", "/transactions", `{"commits":[{"topic":"t","consumer":"billing","partition":0,`+withDone(c, 1, ranges)+`}]}`), "/commits/0/done")
+		pointsAt(e.json("POST", "/transactions",
+			`{"commits":[{"topic":"t","consumer":"billing","partition":0,`+withDone(c, 1, ranges)+`}]}`), "/commits/0/done")
 	}
+
 	pointsAt(e.commitTo(0, `"nextOffset":1,"done":"3"`), "/done")
 	pointsAt(e.commitTo(0, withDone(c, 1, "3")+`,"rewind":true`), "/done")
 	e.commitTo(0, withDone(c, 1, "10")).problem("offset-out-of-range")
@@ -82,6 +89,7 @@ func TestWorkersLetterWithDoneIsListed(t *testing.T) {
 	defer e.server.Drain()
 	e.json("POST", e.topic("t")+"/batches", `{"records":[{"value":0},{"value":1},{"value":2},{"value":3}]}`).is(200)
 	e.topic("dead")
+
 	c := as[openapi.ClaimResponse](e.json("POST", shop+"/claim", `{"member":"m"}`).is(200)).Claims[0]
 	giveUp := func(key string) *answer {
 		return e.json("POST", "/transactions", `{
@@ -89,6 +97,7 @@ func TestWorkersLetterWithDoneIsListed(t *testing.T) {
 				{"name":"oncelog-origin","value":"t/0/2"},{"name":"oncelog-error","value":"KeyError: x"}]}]}],
 			"commits":[{"topic":"t","consumer":"shop","partition":0,`+withDone(c, 0, "2")+`}]}`, "Idempotency-Key: "+key)
 	}
+
 	giveUp("first").is(200)
 	giveUp("second").problem("offset-behind")
 	if list := awaitLetters(t, e, 1); *list.DeadLetterTopic != "dead" || list.Items[0].Offset != 2 {
@@ -103,9 +112,11 @@ func TestWorkersLettersOfOneTransactionAreListed(t *testing.T) {
 	e.json("POST", e.topic("t")+"/batches", `{"records":[{"value":0},{"value":1},{"value":2},{"value":3}]}`).is(200)
 	e.json("PUT", "/topics/dead", `{"partitions":2}`).is(201)
 	c := as[openapi.ClaimResponse](e.json("POST", shop+"/claim", `{"member":"m"}`).is(200)).Claims[0]
+
 	letter := func(offset int) string {
 		return fmt.Sprintf(`{"value":%d,"headers":[{"name":"oncelog-origin","value":"t/0/%[1]d"},{"name":"oncelog-error","value":"x"}]}`, offset)
 	}
+
 	e.json("POST", "/transactions", `{
 		"appends":[{"topic":"dead","partition":0,"records":[`+letter(3)+`,`+letter(0)+`]},{"topic":"dead","partition":1,"records":[`+letter(2)+`]}],
 		"commits":[{"topic":"t","consumer":"shop","partition":0,`+withDone(c, 0, "0,2-3")+`}]}`, "Idempotency-Key: all").is(200)
@@ -123,13 +134,16 @@ func TestTooManyRangesAreRefusedWhileParsing(t *testing.T) {
 	if most != 10_000 {
 		t.Fatalf("maxDoneRanges is %d", most)
 	}
+
 	var odd []string
 	for i := range most + 1 {
 		odd = append(odd, strconv.FormatInt(2*i+1, 10))
 	}
+
 	commit := withDone(openapi.ConsumerClaim{Generation: 1}, 0, strings.Join(odd, ",")+",never read")
 	for _, a := range []*answer{
-		e.commitTo(0, commit), e.json("POST", "/transactions", `{"commits":[{"topic":"t","consumer":"billing","partition":0,`+commit+`}]}`),
+		e.commitTo(0, commit),
+		e.json("POST", "/transactions", `{"commits":[{"topic":"t","consumer":"billing","partition":0,`+commit+`}]}`),
 	} {
 		if a.problem("invalid-argument"); !strings.Contains(string(a.body), "more than 10000 ranges") {
 			t.Errorf("%s", a.body)
@@ -149,8 +163,10 @@ func TestConsumerTellsArrivalOfOldestWaitingRecord(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	p := e.topic("t")
-	arrival := as[openapi.AppendResponse](e.json("POST", p+"/batches", `{"records":[{"value":1,"timestamp":"2001-01-01T00:00:00Z"}]}`).is(200)).AppendedAt
+	arrival := as[openapi.AppendResponse](e.json("POST", p+"/batches",
+		`{"records":[{"value":1,"timestamp":"2001-01-01T00:00:00Z"}]}`).is(200)).AppendedAt
 	e.commitTo(0, `"nextOffset":0`).is(200)
+
 	for _, c := range []openapi.ConsumerSummary{
 		as[openapi.Consumer](e.get(billing).is(200)).ConsumerSummary,
 		as[openapi.ConsumerList](e.get("/topics/t/consumers?limit=1").is(200)).Items[0],

@@ -28,13 +28,15 @@ func TestDeadWorker(t *testing.T) {
 		staysCalm(t, s, 3*stuckAfter) // it has died, but nothing waits
 		arrive(t, s, 300)
 		staysCalm(t, s, stuckAfter-2*time.Second)
-		if c, d := describe(gateway), diagnosis(t, s).Delivery; c.IdleWorkers != 0 || c.WorkerSeenAt == nil || d.Furthest[0].State != openapi.DeliveryUnattended {
+		if c, d := describe(gateway), diagnosis(t, s).Delivery; c.IdleWorkers != 0 || c.WorkerSeenAt == nil ||
+			d.Furthest[0].State != openapi.DeliveryUnattended {
 			t.Errorf("with a dead worker: %+v, %+v", c, d)
 		}
 		time.Sleep(stuckAfter / 2)
 		says(t, diagnosis(t, s), "attention", stopped+"300 records wait")
 		says(t, diagnosis(t, gateway), "attention", stopped)
-		if metrics := send(s, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics, `oncelog_consumer_oldest_waiting_seconds{consumer="c",topic="t"} 16`+"\n") {
+		if metrics := send(s, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics,
+			`oncelog_consumer_oldest_waiting_seconds{consumer="c",topic="t"} 16`+"\n") {
 			t.Errorf("the metrics lack the age:\n%s", metrics)
 		}
 
@@ -69,7 +71,8 @@ func TestWorkersAreMissedUntilTheyReturnOrAreScheduled(t *testing.T) {
 		setScheduled(t, s, "c", true)
 		says(t, diagnosis(t, s), "ok")
 		says(t, diagnosis(t, gateway), "ok")
-		if metrics := send(gateway, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics, `oncelog_consumer_scheduled{consumer="c",topic="t"} 1`) {
+		if metrics := send(gateway, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics,
+			`oncelog_consumer_scheduled{consumer="c",topic="t"} 1`) {
 			t.Errorf("the metrics lack the mark:\n%s", metrics)
 		}
 		setScheduled(t, gateway, "c", false)
@@ -91,7 +94,9 @@ func isScheduled(t *testing.T, s *server.Server, consumer string) bool {
 func TestMarkNeedsAConsumerAndABoolean(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
-		for body, want := range map[string]int{`{"scheduled":true}`: 404, `{}`: 400, `{"scheduled":null}`: 400, `{"scheduled":"yes"}`: 400} {
+		for body, want := range map[string]int{
+			`{"scheduled":true}`: 404, `{}`: 400, `{"scheduled":null}`: 400, `{"scheduled":"yes"}`: 400,
+		} {
 			if a := send(s, http.MethodPatch, "/topics/t/consumers/c", body); a.Code != want {
 				t.Errorf("%s: %d %s", body, a.Code, a.Body)
 			}
@@ -106,7 +111,9 @@ func TestRefusedClaimIsNoWorker(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		arrive(t, s, 1)
-		if _, err := st.Claim(t.Context(), store.Claim{Topic: "t", Consumer: "c", Member: "m", Principal: "another", TTL: time.Second}); err != nil {
+		if _, err := st.Claim(t.Context(), store.Claim{
+			Topic: "t", Consumer: "c", Member: "m", Principal: "another", TTL: time.Second,
+		}); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 * stuckAfter / time.Second {
@@ -124,18 +131,26 @@ func TestConsumersThatAnOlderReleaseTookForScheduledStaySo(t *testing.T) {
 	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		s.Drain()
 		topic, _ := st.Topic(t.Context(), "t")
-		want := map[string]bool{"nightly": true, "forward-anna": true, "copy-6f1d0b2a9c3e4d58": true, "steady": false, "copy-editor": false}
+		want := map[string]bool{
+			"nightly": true, "forward-anna": true, "copy-6f1d0b2a9c3e4d58": true, "steady": false, "copy-editor": false,
+		}
 		for name := range want {
-			if _, err := st.Claim(t.Context(), store.Claim{Topic: "t", Consumer: name, Member: "m", TTL: time.Second}); err != nil {
+			if _, err := st.Claim(t.Context(), store.Claim{
+				Topic: "t", Consumer: name, Member: "m", TTL: time.Second,
+			}); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		for name, credit := range map[string]int{"nightly": -5000, "steady": 5000} {
 			value := fmt.Appendf(nil, `{"until":"2000-01-01T00:00:00Z","creditMs":%d}`, credit)
-			if err := st.PutSetting(t.Context(), store.Setting{Topic: "t", TopicID: topic.ID, Name: "workers/" + name, Value: value}); err != nil {
+			if err := st.PutSetting(t.Context(), store.Setting{
+				Topic: "t", TopicID: topic.ID, Name: "workers/" + name, Value: value,
+			}); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		restart := func() {
 			t.Helper()
 			s.Drain()
@@ -147,6 +162,7 @@ func TestConsumersThatAnOlderReleaseTookForScheduledStaySo(t *testing.T) {
 				}
 			}
 		}
+
 		restart()
 		work(t, s, "forward-new", time.Second, 0, 0)
 		work(t, s, "nightly", 3*stuckAfter, 0, 25_000)
@@ -164,6 +180,7 @@ func TestSlowWorker(t *testing.T) {
 		go work(t, s, "c", 4*stuckAfter, 200*time.Millisecond, 25_000)
 		staysCalm(t, gateway, stuckAfter-time.Second)
 		time.Sleep(2 * stuckAfter)
+
 		for _, s := range []*server.Server{s, gateway} {
 			d := diagnosis(t, s)
 			says(t, d, "attention", `consumer-behind The consumer "c" of topic "t" is behind`)
@@ -171,11 +188,13 @@ func TestSlowWorker(t *testing.T) {
 				t.Errorf("%+v, %v a second", c, *c.LagPerSecond)
 			}
 		}
+
 		for range 3 * stuckAfter / time.Second { // it dies in the middle
 			if d := diagnosis(t, s); d.Level != "attention" {
 				t.Errorf("records are overdue, but: %+v", d)
 			}
 		}
+
 		says(t, diagnosis(t, s), "attention", stopped)
 		says(t, diagnosis(t, gateway), "attention", stopped)
 	}, withStuckAfter)

@@ -21,7 +21,9 @@ type failingWorker struct {
 
 func (w failingWorker) claim(partitions int) []store.Lease {
 	w.t.Helper()
-	leases, err := w.st.Claim(w.t.Context(), store.Claim{Topic: "t", Consumer: "c", Member: "m", MaxPartitions: partitions, TTL: 3 * time.Second})
+	leases, err := w.st.Claim(w.t.Context(), store.Claim{
+		Topic: "t", Consumer: "c", Member: "m", MaxPartitions: partitions, TTL: 3 * time.Second,
+	})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -61,7 +63,8 @@ func TestStuckConsumer(t *testing.T) {
 		says(t, diagnosis(t, s), "attention", "consumer-behind")
 		w.failsFor(stuckAfter / 2)
 		d := diagnosis(t, s)
-		if says(t, d, "attention", stuck+`0 in partition 1 of topic "t"`); d.Findings[0].Consumer != "c" || *d.Findings[0].Partition != 1 {
+		if says(t, d, "attention", stuck+`0 in partition 1 of topic "t"`); d.Findings[0].Consumer != "c" ||
+			*d.Findings[0].Partition != 1 {
 			t.Errorf("%+v", d.Findings)
 		}
 		time.Sleep(stuckAfter / 2)

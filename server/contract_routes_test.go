@@ -33,6 +33,7 @@ func TestRoutesAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var served []string
 	err = chi.Walk(s.Routes(), func(method, route string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
 		if !isPage(route) {
@@ -43,12 +44,14 @@ func TestRoutesAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var documented []string
 	for path, item := range loadContract(t).doc.Paths.Map() {
 		for method := range item.Operations() {
 			documented = append(documented, method+" "+path)
 		}
 	}
+
 	slices.Sort(served)
 	slices.Sort(documented)
 	if d := cmp.Diff(documented, served); d != "" {

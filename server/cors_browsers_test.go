@@ -28,11 +28,13 @@ func TestEveryIDHasData(t *testing.T) {
 		if last.name != "position" || last.data != `{"cursor":"`+last.id+`"}` {
 			t.Errorf("%s: a heartbeat is %+v", path, last)
 		}
+
 		e.json("POST", "/topics/t/records", `"missed"`).is(200)
 		next, _ = e.follow(t.Context(), path, "Last-Event-ID: "+last.id)
 		if ev := record(t, next); !strings.Contains(ev.data, "missed") {
 			t.Errorf("%s resumes with %s", path, ev.data)
 		}
+
 		bare, _, _ := strings.Cut(path, "?")
 		if body := e.get(bare + "?cursor=" + last.id).is(200).body; !strings.Contains(string(body), "missed") {
 			t.Errorf("%s: the cursor reads %s", path, body)
@@ -70,6 +72,7 @@ func TestOriginsMayReadAndWriteAlike(t *testing.T) {
 	e := newEnv(t, func(o *server.Options) {
 		o.CORSOrigins = []string{"https://*.shop.example", "http://localhost:*", "https://Friend.example"}
 	})
+
 	e.topic("t")
 	for origin, allowed := range map[string]bool{
 		"https://www.shop.example": true, "http://localhost:3000": true, "https://friend.example": true,
@@ -90,9 +93,11 @@ func TestAllowedOriginsMaySendAnyHeaderButNoCredentials(t *testing.T) {
 	const friend, headers = "https://friend.example", "authorization,cache-control,sentry-trace,x-event-id"
 	for _, allowed := range []string{friend, "*"} {
 		e := newEnv(t, func(o *server.Options) { o.CORSOrigins = []string{allowed} }).unchecked()
-		preflight := e.do("OPTIONS", "/topics/t/records", "", "Origin: "+friend, "Access-Control-Request-Method: POST", "Access-Control-Request-Headers: "+headers)
+		preflight := e.do("OPTIONS", "/topics/t/records", "", "Origin: "+friend, "Access-Control-Request-Method: POST",
+			"Access-Control-Request-Headers: "+headers)
 		// The headers must be listed by name, because a browser does not take "*" to include Authorization.
-		if got := preflight.header.Get("Access-Control-Allow-Headers"); !strings.EqualFold(strings.ReplaceAll(got, " ", ""), headers) {
+		if got := preflight.header.Get("Access-Control-Allow-Headers"); !strings.EqualFold(strings.ReplaceAll(got, " ", ""),
+			headers) {
 			t.Errorf("%s: the preflight allows %q", allowed, got)
 		}
 		for _, response := range []*answer{preflight, e.get("/topics", "Origin: "+friend)} {
@@ -111,10 +116,12 @@ func TestIfNoneMatchOnChanges(t *testing.T) {
 	for i := range statuses {
 		all.Go(func() { statuses[i] = e.do("PUT", "/topics/t", "", "If-None-Match: *").status })
 	}
+
 	all.Wait()
 	if slices.Sort(statuses); !slices.Equal(statuses, []int{201, 412, 412, 412, 412, 412, 412, 412}) {
 		t.Errorf("eight requests create one topic: %v", statuses)
 	}
+
 	tag := e.do("PUT", "/topics/t", "", `If-None-Match: "other"`).is(200).header.Get("Etag")
 	e.json("PATCH", "/topics/t", `{"partitions":2}`, "If-None-Match: W/"+tag).problem("version-mismatch")
 	e.do("DELETE", "/topics/t", "", "If-None-Match: *").problem("version-mismatch")

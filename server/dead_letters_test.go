@@ -30,7 +30,8 @@ func TestDeadLetterRoutes(t *testing.T) {
 	}
 	first := as[openapi.DeadLetterList](e.get(shopLetter + "?limit=2").is(200))
 	last := as[openapi.DeadLetterList](e.get(shopLetter + "?limit=2&pageToken=" + *first.NextPageToken).is(200))
-	if len(first.Items) != 2 || len(last.Items) != 1 || last.Items[0].Offset != 2 || last.Open != 3 || last.NextPageToken != nil || !last.Complete {
+	if len(first.Items) != 2 || len(last.Items) != 1 || last.Items[0].Offset != 2 || last.Open != 3 ||
+		last.NextPageToken != nil || !last.Complete {
 		t.Errorf("pages %+v and %+v", first, last)
 	}
 	const gauge = `oncelog_dead_letters_open{consumer="shop",topic="t"} `
@@ -66,7 +67,8 @@ func TestDeadLetterRoutes(t *testing.T) {
 	}
 	for i, want := range []string{"resent", "dismissed", "dead-letter"} {
 		story := as[openapi.Story](e.get(fmt.Sprint("/topics/t/story?eventId=evt_", i)).is(200))
-		if c := story.Consumers[0]; story.Offset != int64(i) || !story.Stored || c.State != want || !c.Push || c.Letter.Answer == nil || c.Attempt == nil {
+		if c := story.Consumers[0]; story.Offset != int64(i) || !story.Stored || c.State != want || !c.Push ||
+			c.Letter.Answer == nil || c.Attempt == nil {
 			t.Errorf("%+v, want %s", story, want)
 		}
 	}
@@ -90,19 +92,23 @@ func TestStoryNamesARecordInOneWay(t *testing.T) {
 	p := e.topic("t")
 	e.json("POST", p+"/batches", one, "Idempotency-Key: first").is(200)
 	e.json("POST", p+"/batches", `{"records":[{"value":1},{"value":2}]}`, "Idempotency-Key: second").is(200)
+
 	for _, query := range []string{
 		"", "partition=0", "offset=0", "eventId=", "eventId=a&idempotencyKey=first", "idempotencyKey=first&offset=0",
 		"eventId=a&owner=b", "partition=0&offset=0&owner=b", "partition=0&offset=-1", "id=a",
 	} {
 		e.get("/topics/t/story?" + query).problem("malformed-request")
 	}
+
 	e.get("/topics/t/story?eventId=first").problem("unknown-key")
 	e.get("/topics/t/story?partition=0&offset=3").problem("offset-out-of-range")
 	e.do("DELETE", p+"/records?before=2", "").is(200)
-	if s := as[openapi.Story](e.get("/topics/t/story?idempotencyKey=second").is(200)); s.Offset != 1 || s.Stored || s.AppendedAt == nil {
+	if s := as[openapi.Story](e.get("/topics/t/story?idempotencyKey=second").is(200)); s.Offset != 1 || s.Stored ||
+		s.AppendedAt == nil {
 		t.Errorf("a trimmed record by its key: %+v", s)
 	}
-	if s := as[openapi.Story](e.get("/topics/t/story?partition=0&offset=2").is(200)); !s.Stored || s.AppendedAt == nil || len(s.Consumers) != 0 {
+	if s := as[openapi.Story](e.get("/topics/t/story?partition=0&offset=2").is(200)); !s.Stored || s.AppendedAt == nil ||
+		len(s.Consumers) != 0 {
 		t.Errorf("a stored record: %+v", s)
 	}
 }
@@ -150,6 +156,7 @@ func TestWorkersDeadLettersAreListed(t *testing.T) {
 	defer e.server.Drain()
 	e.json("POST", e.topic("t")+"/batches", `{"records":[{"value":0},{"value":1},{"value":2},{"value":3}]}`).is(200)
 	e.topic("dead")
+
 	generation := as[openapi.ClaimResponse](e.json("POST", shop+"/claim", `{"member":"m"}`).is(200)).Claims[0].Generation
 	giveUp := func(origin string, next, generation int64) *answer {
 		return e.json("POST", "/transactions", fmt.Sprintf(`{
@@ -158,15 +165,19 @@ func TestWorkersDeadLettersAreListed(t *testing.T) {
 			"commits":[{"topic":"t","consumer":"shop","partition":0,"nextOffset":%d,"generation":%d}]}`, origin, next, generation),
 			fmt.Sprint("Idempotency-Key: ", origin, generation))
 	}
+
 	giveUp("other/0/0", 1, generation).is(200)
 	giveUp("t/0/1", 2, generation+1).problem("consumer-fenced")
 	if list := awaitLetters(t, e, 0); list.DeadLetterTopic != nil || !list.Complete {
 		t.Errorf("before its first letter: %+v", list)
 	}
+
 	giveUp("t/0/1", 2, generation).is(200)
-	if list := awaitLetters(t, e, 1); *list.DeadLetterTopic != "dead" || list.Items[0].Error != "KeyError: x" || list.Items[0].ID != nil {
+	if list := awaitLetters(t, e, 1); *list.DeadLetterTopic != "dead" || list.Items[0].Error != "KeyError: x" ||
+		list.Items[0].ID != nil {
 		t.Errorf("%+v", list)
 	}
+
 	e.json("POST", shopResend, `{"partition":0,"offset":1}`).problem("unknown-push")
 	e.json("POST", shopLetter+"/dismiss", `{"all":true}`).is(200)
 	giveUp("t/0/2", 3, generation).is(200)

@@ -32,6 +32,7 @@ func TestManyMembersAreSmall(t *testing.T) {
 	const ndjson, binary = "Content-Type: application/x-ndjson", "Content-Type: " + batch.ContentType
 	var b batch.Builder
 	b.Add(&batch.Record{Value: []byte(object), ValueForm: batch.FormJSON, Timestamp: batch.NoTimestamp})
+
 	for _, tc := range []struct{ method, path, contentType, body string }{
 		{"POST", "/topics", "", object},
 		{"POST", "/topics/t/partitions/0/batches", "", `{"records":[{"value":` + object + `}]}`},
@@ -45,6 +46,7 @@ func TestManyMembersAreSmall(t *testing.T) {
 		if tc.contentType != "" {
 			headers[0] = tc.contentType
 		}
+
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		got := e.do(tc.method, tc.path, tc.body, headers...)
@@ -52,6 +54,7 @@ func TestManyMembersAreSmall(t *testing.T) {
 		if got.status/100 != 4 {
 			t.Errorf("%s %s: %d", headers[0], tc.path, got.status)
 		}
+
 		times := (after.TotalAlloc - before.TotalAlloc) / uint64(len(tc.body))
 		t.Logf("%s, %s: %d times its length", tc.path, headers[0], times)
 		if times > 18 { // package jsontext alone would need more than 30
@@ -91,6 +94,7 @@ func TestManyMembersAreStored(t *testing.T) {
 	e.json("POST", path, `{"records":[{"value":`+object+`}],"records":[{"value":1}]}`).is(400)
 	e.json("POST", "/topics/t/records", object).is(200)
 	e.json("POST", "/topics/t/records", object[:len(object)-1]+`,"a":2}`).is(200)
+
 	for i, r := range e.records("/topics/t/partitions/0").Records {
 		if doubled := i%2 == 1; (r.ValueText != nil) != doubled {
 			t.Errorf("record %d is stored as JSON: %t", i, r.ValueText == nil)
@@ -104,6 +108,7 @@ func TestDoubledNames(t *testing.T) {
 	names := []string{`"a":`, `"a" : `, `"\u0061":`, `"b":`, `"":`, `"\"":`, `"\\":`}
 	plain := []string{`"a"`, `"}\"{"`, `1`}
 	doubled, valid := 0, 0
+
 	r := rand.New(rand.NewPCG(1, 2))
 	var value func(depth int) string
 	value = func(depth int) string {
@@ -119,11 +124,13 @@ func TestDoubledNames(t *testing.T) {
 		}
 		return `{` + strings.Join(all, ` ,`) + `}`
 	}
+
 	for range 20_000 {
 		text := []byte(value(4))
 		if !jsontext.Value(text).IsValid(jsontext.AllowDuplicateNames(true)) {
 			t.Fatalf("%s", text)
 		}
+
 		want := !jsontext.Value(text).IsValid()
 		if want {
 			doubled++
@@ -145,6 +152,7 @@ func TestLongNamesAreCutOff(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	e.do("PUT", "/topics/t", "").is(201)
+
 	long := strings.Repeat("\x7f", 1<<20)
 	const batches, transactions = "/topics/t/partitions/0/batches", "/transactions"
 	for _, tc := range []struct{ path, body string }{

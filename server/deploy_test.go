@@ -25,11 +25,14 @@ func TestDashboardAndAlertsNameMetricsThatExist(t *testing.T) {
 			exist[name] = labels
 		}
 	}
+
 	exist["up"] = map[string][]string{"job": nil} // Prometheus adds it
+
 	// Only a consumer with a dead-letter topic has this one.
 	exist["oncelog_dead_letters_open"] = map[string][]string{"topic": nil, "consumer": nil}
 	exist["oncelog_consumer_scheduled"] = map[string][]string{"topic": nil, "consumer": nil} // only a scheduled consumer has it
 	exist["oncelog_cluster_info"] = map[string][]string{}                                    // only a gateway has it; TestKafkaDeployedGateways looks for it
+
 	named := map[string]bool{}
 	for _, expr := range append(dashboardQueries(t), alertQueries(t)...) {
 		metrics, faults := exist.faults(expr)
@@ -40,11 +43,14 @@ func TestDashboardAndAlertsNameMetricsThatExist(t *testing.T) {
 			t.Errorf("%s: %s", fault, expr)
 		}
 	}
+
 	unseen := []string{ // by anybody but those who look for one thing
 		"oncelog_build_info", "oncelog_access_grants",
 	}
+
 	for n := range exist { // whoever adds a metric says where it is looked at
-		ofHistogram := exist[n]["le"] == nil && exist[strings.TrimSuffix(strings.TrimSuffix(n, "_sum"), "_count")+"_bucket"] != nil
+		ofHistogram := exist[n]["le"] == nil &&
+			exist[strings.TrimSuffix(strings.TrimSuffix(n, "_sum"), "_count")+"_bucket"] != nil
 		ofBolt := strings.HasPrefix(n, "oncelog_bbolt_") // the dashboard has the few that an operator needs
 		if strings.HasPrefix(n, "oncelog_") && !named[n] && !ofHistogram && !ofBolt && !slices.Contains(unseen, n) {
 			t.Errorf("%s is neither in the dashboard nor in an alert", n)
@@ -59,6 +65,7 @@ func metricsOf(t *testing.T, e *env) exposed {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	all := exposed{}
 	for _, f := range families {
 		labels := map[string][]string{}
@@ -67,6 +74,7 @@ func metricsOf(t *testing.T, e *env) exposed {
 				labels[l.GetName()] = append(labels[l.GetName()], l.GetValue())
 			}
 		}
+
 		all[f.GetName()] = labels
 		if f.GetType() == dto.MetricType_HISTOGRAM {
 			delete(all, f.GetName())
@@ -76,6 +84,7 @@ func metricsOf(t *testing.T, e *env) exposed {
 			all[f.GetName()+"_bucket"] = buckets
 		}
 	}
+
 	return all
 }
 
@@ -105,9 +114,11 @@ func dashboardQueries(t *testing.T) []string {
 			List []struct{ Type, Query string }
 		}
 	}
+
 	if err := json.Unmarshal(readDeploy(t, "dashboard.json"), &d); err != nil {
 		t.Fatal(err)
 	}
+
 	var queries []string
 	ids, taken := map[int]bool{}, map[[2]int]string{}
 	for _, p := range d.Panels {
@@ -115,6 +126,7 @@ func dashboardQueries(t *testing.T) []string {
 			t.Errorf("panel %d %q: its id is taken, or it has no title, or nothing to show", p.ID, p.Title)
 		}
 		ids[p.ID] = true
+
 		for x := p.GridPos.X; x < p.GridPos.X+p.GridPos.W; x++ {
 			for y := p.GridPos.Y; y < p.GridPos.Y+p.GridPos.H; y++ {
 				if other := taken[[2]int{x, y}]; other != "" || x >= 24 {
@@ -123,13 +135,16 @@ func dashboardQueries(t *testing.T) []string {
 				taken[[2]int{x, y}] = p.Title
 			}
 		}
+
 		for _, target := range p.Targets {
 			queries = append(queries, target.Expr)
 		}
 	}
+
 	for _, a := range d.Annotations.List {
 		queries = append(queries, a.Expr)
 	}
+
 	for _, v := range d.Templating.List {
 		if of, ok := strings.CutPrefix(v.Query, "label_values("); ok { // no PromQL, but Grafana's
 			metric, _, _ := strings.Cut(of, ",")
@@ -139,6 +154,7 @@ func dashboardQueries(t *testing.T) []string {
 	if len(queries) < 30 {
 		t.Errorf("%d queries in the dashboard", len(queries))
 	}
+
 	return queries
 }
 
@@ -155,10 +171,12 @@ func alertQueries(t *testing.T) []string {
 			}
 		}
 	}
+
 	if err := yaml.Load(readDeploy(t, "alerts.yaml"), &rules, yaml.WithKnownFields()); err != nil {
 		t.Fatal(err)
 	}
 	tests := string(readDeploy(t, "alerts_test.yaml"))
+
 	var queries []string
 	seen := map[string]bool{}
 	for _, g := range rules.Groups {
@@ -166,6 +184,7 @@ func alertQueries(t *testing.T) []string {
 			if severity := r.Labels["severity"]; severity != "page" && severity != "ticket" || seen[r.Alert] {
 				t.Errorf("alert %q is there twice, or has no severity", r.Alert)
 			}
+
 			for _, text := range []string{"summary", "description"} {
 				if v := r.Annotations[text]; !strings.HasSuffix(v, ".") {
 					t.Errorf("the %s of %s is no sentence: %q", text, r.Alert, v)
@@ -174,6 +193,7 @@ func alertQueries(t *testing.T) []string {
 			if !strings.Contains(tests, `alertname="`+r.Alert+`"`) {
 				t.Errorf("no test in alerts_test.yaml expects %s", r.Alert)
 			}
+
 			seen[r.Alert] = true
 			queries = append(queries, r.Expr)
 		}
@@ -181,5 +201,6 @@ func alertQueries(t *testing.T) []string {
 	if len(queries) < 10 {
 		t.Errorf("%d alerts", len(queries))
 	}
+
 	return queries
 }

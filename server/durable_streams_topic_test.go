@@ -36,19 +36,23 @@ func TestDurableExpiryFollowsTheTopic(t *testing.T) {
 		e.json("PUT", "/topics/ds.old-"+name, // as release 0.4 has created it
 			`{"expireAfterMs":60000,"label":"{\"contentType\":\"text/plain\",\"expiresAt\":\"`+deadline+`\"}"}`).is(201)
 	}
+
 	e.do("PUT", "/v1/stream/ttl", "", asPlain, "Stream-TTL: 60").is(201)
 	changed := map[string]string{"off": "0", "old-off": "0", "longer": "3600000", "old-longer": "3600000", "ttl": "0"}
 	for name, life := range changed {
 		e.json("PATCH", "/topics/ds."+name, `{"expireAfterMs":`+life+`}`).is(200)
 	}
+
 	pass(50 * time.Second)
 	for _, name := range []string{"due", "old-due"} {
 		e.do("POST", "/v1/stream/"+name, "an append does not postpone the deadline", asPlain).is(204)
 		expectEqual(t, deadline, e.do("HEAD", "/v1/stream/"+name, "").is(200).header.Get("Stream-Expires-At"))
 	}
+
 	pass(20 * time.Second)
 	e.get("/v1/stream/due").is(404)
 	e.get("/v1/stream/old-due").is(404)
+
 	for name := range changed {
 		e.get("/v1/stream/" + name).is(200)
 		h := e.do("HEAD", "/v1/stream/"+name, "").is(200).header
@@ -78,6 +82,7 @@ func TestDurableStreamStaysUnderALiveReader(t *testing.T) {
 			e.json("PUT", "/topics/ds.a", `{"expireAfterMs":400}`).is(201)
 			done := make(chan *answer)
 			go func() { done <- e.get("/v1/stream/a?offset=-1&live=" + live) }()
+
 			for range 3 {
 				pass(300 * time.Millisecond)
 				e.until("the reader has renewed the topic", func() bool {
@@ -85,6 +90,7 @@ func TestDurableStreamStaysUnderALiveReader(t *testing.T) {
 					return err == nil && topic.UsedAt.Equal(clock.Now())
 				})
 			}
+
 			e.do("POST", "/v1/stream/a", `"late"`, asJSON, "Stream-Closed: true").is(204)
 			expectEqual(t, true, strings.Contains(string((<-done).body), "late"))
 		})
@@ -148,6 +154,7 @@ func TestDurableEventsJoinWhatAppendsSplit(t *testing.T) {
 		e := newEnv(t, durableStreams).unchecked()
 		offset := e.do("PUT", "/v1/stream/a", "", asPlain).is(201).header.Get("Stream-Next-Offset")
 		var got []string
+
 		var resp *http.Response
 		var lines *bufio.Scanner
 		for i, piece := range pieces {
@@ -157,10 +164,12 @@ func TestDurableEventsJoinWhatAppendsSplit(t *testing.T) {
 				expectEqual(t, nil, err)
 				lines = bufio.NewScanner(resp.Body)
 			}
+
 			headers := []string{asPlain}
 			if i == len(pieces)-1 {
 				headers = append(headers, "Stream-Closed: true")
 			}
+
 			offset = e.do("POST", "/v1/stream/a", piece, headers...).is(204).header.Get("Stream-Next-Offset")
 			var data []string
 			for lines.Scan() && !strings.Contains(lines.Text(), offset) {
@@ -168,6 +177,7 @@ func TestDurableEventsJoinWhatAppendsSplit(t *testing.T) {
 					data = append(data, strings.TrimPrefix(text, " "))
 				}
 			}
+
 			got = append(got, strings.Join(data, "\n"))
 			if reconnects || i == len(pieces)-1 {
 				expectEqual(t, nil, resp.Body.Close())

@@ -38,36 +38,44 @@ func TestReadersSkipHoles(t *testing.T) {
 	tag := e.get(p + "/records?limit=2").is(200).header.Get("ETag")
 	e.erase(p, "11,1,4,5,6,7,1,10", 7)
 	e.erase(p, "1,11", 0)
+
 	for range 2 {
 		for query, want := range map[string]string{
-			"": "0 2 3 8 9 →12", "offset=4": "8 9 →12", "offset=3&limit=2": "3 8 →9", "offset=10": "→12", "offset=10&waitMs=1": "→12",
-			"from=-3": "3 8 9 →12", "offset=-100": "0 2 3 8 9 →12", "from=2000-01-01T00:00:00Z": "0 2 3 8 9 →12",
+			"": "0 2 3 8 9 →12", "offset=4": "8 9 →12", "offset=3&limit=2": "3 8 →9", "offset=10": "→12",
+			"offset=10&waitMs=1": "→12",
+			"from=-3":            "3 8 9 →12", "offset=-100": "0 2 3 8 9 →12", "from=2000-01-01T00:00:00Z": "0 2 3 8 9 →12",
 		} {
 			list := as[openapi.RecordList](e.get(p + "/records?" + query).is(200))
 			if got := offsetsOf(t, list.Records, list.NextOffset); got != want || list.EarliestOffset != 0 {
 				t.Errorf("%s: %s, not %s", query, got, want)
 			}
 		}
+
 		if all := as[openapi.TopicRecordList](e.get("/topics/t/records").is(200)); len(all.Records) != 5 || !all.EndOfTopic {
 			t.Errorf("the topic: %+v", all)
 		}
 		e.get(p+"/records?limit=2", "If-None-Match: "+tag).is(200)
 		headers := as[openapi.BatchHeaderList](e.get(p + "/batches").is(200)).Items
-		if len(headers) != 3 || headers[1].Erased != 4 || headers[2].Erased != 2 || headers[2].Count != 4 || headers[2].CRC != "00000000" {
+		if len(headers) != 3 || headers[1].Erased != 4 || headers[2].Erased != 2 || headers[2].Count != 4 ||
+			headers[2].CRC != "00000000" {
 			t.Errorf("headers: %+v", headers)
 		}
 		e.do("POST", "/tidy", "").is(204)
 	}
+
 	next, _ := e.follow(t.Context(), p+"/records?offset=10")
 	e.json("POST", p+"/batches", `{"records":[{"value":12}]}`).is(200)
 	if ev := record(t, next); !strings.Contains(ev.data, `"offset":12`) {
 		t.Errorf("a stream that begins in a hole: %+v", ev)
 	}
-	if !slices.ContainsFunc(e.log.lines(t), func(l map[string]any) bool { return l["msg"] == "records erased" && l["count"] == 7.0 }) {
+	if !slices.ContainsFunc(e.log.lines(t), func(l map[string]any) bool {
+		return l["msg"] == "records erased" && l["count"] == 7.0
+	}) {
 		t.Error("the log does not have the erasure")
 	}
 	if metrics := string(e.get("/metrics").is(200).body); !strings.Contains(metrics, "\noncelog_erased_records_total 7\n") ||
-		strings.Contains(metrics, "\noncelog_tidy_timestamp_seconds 0\n") || strings.Contains(metrics, "\noncelog_store_allocated_bytes 0\n") {
+		strings.Contains(metrics, "\noncelog_tidy_timestamp_seconds 0\n") ||
+		strings.Contains(metrics, "\noncelog_store_allocated_bytes 0\n") {
 		t.Error(metrics)
 	}
 }
@@ -85,10 +93,12 @@ func TestClaimsSkipHoles(t *testing.T) {
 	if got := offsetsOf(t, c.Records, c.NextOffset); got != "3 →5" || c.Trimmed != 2 {
 		t.Errorf("%s, %d trimmed", got, c.Trimmed)
 	}
+
 	e.commitTo(0, done(c)).is(200)
 	e.erase(p, "5", 1)
 	c = e.claim(`"a"`)[0]
-	if got, lag := offsetsOf(t, c.Records, c.NextOffset), as[openapi.Consumer](e.get(billing).is(200)).Lag; got != "→8" || lag != 3 {
+	if got, lag := offsetsOf(t, c.Records, c.NextOffset), as[openapi.Consumer](e.get(billing).is(200)).Lag; got != "→8" ||
+		lag != 3 {
 		t.Errorf("only holes are left: %s, lag %d", got, lag)
 	}
 	if lag := as[openapi.ConsumerPosition](e.commitTo(0, done(c)).is(200)).Lag; lag != 0 {
@@ -104,10 +114,13 @@ func TestRefusedErasures(t *testing.T) {
 	old := e.get(p + "/records").is(200).header.Get("Next-Cursor")
 	e.do("DELETE", "/topics/t", "").is(204)
 	fill(e, e.topic("t"), 3, 3)
+
 	for body, code := range map[string]string{
-		`{}`: "", `{"offsets":[]}`: "", `{"offsets":null}`: "", `{"offsets":0}`: "", `{"offsets":[0,null]}`: "", `{"offsets":[0,-1]}`: "",
+		`{}`: "", `{"offsets":[]}`: "", `{"offsets":null}`: "", `{"offsets":0}`: "", `{"offsets":[0,null]}`: "",
+		`{"offsets":[0,-1]}`:  "",
 		`{"offsets":[0,1.5]}`: "", `{"offsets":[0,"1"]}`: "", `{"offsets":[0,[1]]}`: "", `{"offsets":[0,9007199254740992]}`: "",
-		`{"offsets":[0],"key":"k"}`: "", `{"offsets":[0],"cursor":""}`: "", `{"offsets":[0` + strings.Repeat(",0", 10_000) + `]}`: "",
+		`{"offsets":[0],"key":"k"}`: "", `{"offsets":[0],"cursor":""}`: "",
+		`{"offsets":[0` + strings.Repeat(",0", 10_000) + `]}`: "",
 		`{"offsets":[0,3]}`: "offset-out-of-range", `{"offsets":[0],"cursor":"` + old + `"}`: "position-lost",
 	} {
 		if code == "" {
@@ -115,11 +128,13 @@ func TestRefusedErasures(t *testing.T) {
 		}
 		e.json("POST", p+"/erase", body).problem(code)
 	}
+
 	e.json("POST", "/topics/t/partitions/1/erase", `{"offsets":[0]}`).problem("unknown-partition")
 	e.json("POST", "/topics/u/partitions/0/erase", `{"offsets":[0]}`).problem("unknown-topic")
 	page := e.get(p + "/records").is(200)
 	if n := len(as[openapi.RecordList](page).Records); n != 3 {
 		t.Errorf("%d of 3 records are left", n)
 	}
-	e.json("POST", p+"/erase", `{"offsets":[0`+strings.Repeat(", 0", 9_999)+`],"cursor":"`+page.header.Get("Next-Cursor")+`"}`).is(200)
+	e.json("POST", p+"/erase",
+		`{"offsets":[0`+strings.Repeat(", 0", 9_999)+`],"cursor":"`+page.header.Get("Next-Cursor")+`"}`).is(200)
 }

@@ -27,10 +27,12 @@ func serveWithClock(t *testing.T, dir string, skew time.Duration, run func(alarm
 			t.Error(err)
 		}
 	}()
+
 	s, err := server.New(server.Options{Now: now, StuckAfter: stuckAfter, DurableStreams: true})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s.Serve(observe.New(st, log, ""))
 	defer s.Drain()
 	run(alarmProbe{t, s})
@@ -45,6 +47,7 @@ func TestAlarmsWorkAfterAStartWithTheClockAhead(t *testing.T) {
 			work(t, p.s, "c", 3*stuckAfter, 0, 25_000) // long enough to store when a worker was seen
 			p.expectOpen("")
 		})
+
 		serveWithClock(t, dir, 0, func(p alarmProbe) {
 			arrive(t, p.s, 1)
 			if f := p.expectOpen("clock-ahead")[0]; !strings.Contains(f.Sentence, "1,000 days ahead") {

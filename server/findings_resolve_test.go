@@ -104,7 +104,8 @@ func TestRefusalsEndWithTheirCause(t *testing.T) {
 			time.Sleep(time.Hour)
 		},
 		"a webhook is redelivered": func(p alarmProbe, _ *memory.Store) {
-			p.request(201, "PUT /topics/t/source", `{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"body:/id"}`)
+			p.request(201, "PUT /topics/t/source",
+				`{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"body:/id"}`)
 			p.request(401, "POST /hooks/t", `{"id":1}`, "X-Pass: old")
 			p.request(200, "POST /hooks/t", `{"id":2}`, "X-Pass: sesame")
 			p.expectOpen("hook-refused")
@@ -217,7 +218,8 @@ func TestProducerFindingsEndWithTheirCause(t *testing.T) {
 			appendTo(t, p.s, 0, 0, 0, 3, 1, http.StatusOK)
 		},
 		"new epoch after a reused sequence": func(t *testing.T, p alarmProbe) {
-			p.request(422, "POST /topics/t/partitions/0/batches", `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":7},{"value":8}]}`)
+			p.request(422, "POST /topics/t/partitions/0/batches",
+				`{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":7},{"value":8}]}`)
 			appendTo(t, p.s, 0, 0, 0, 2, 1, http.StatusOK)
 			p.expectOpen("sequence-reused")
 			appendTo(t, p.s, 0, 0, 1, 0, 1, http.StatusOK)

@@ -55,7 +55,8 @@ func TestRecordsBehindAPauseAreAFinding(t *testing.T) {
 
 		setScheduled(t, s, "c", true)
 		checkFindings(t, s, 200, "no finding needs attention")
-		if metrics := send(s, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics, "\noncelog_consumer_scheduled{") {
+		if metrics := send(s, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics,
+			"\noncelog_consumer_scheduled{") {
 			t.Error("the metrics lack the mark, so an alert would page somebody")
 		}
 		setScheduled(t, s, "c", false)
@@ -117,10 +118,12 @@ func TestFindingsSayThatTheServerCouldNotLook(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Drain()
+
 		checkFindings(t, s, 503, "not-ready")
 		engine := &unlistableStore{Store: st}
 		s.Serve(engine)
 		checkFindings(t, s, 200, "no finding")
+
 		for _, fault := range []*atomic.Bool{&engine.fails, &engine.hangs} {
 			fault.Store(true)
 			time.Sleep(2 * time.Minute)
@@ -143,7 +146,10 @@ func TestFindingsAcceptCacheBustersButNoMisspeltCheck(t *testing.T) {
 		for status, queries := range map[int][]string{
 			503: {"check=true&uptime_kuma_cachebuster=k3x9", "1790000000&check=1", "check=true&any=thing"},
 			200: {"uptime_kuma_cachebuster=k3x9", "1790000000", "_=17", "check=false&v=1790000000"},
-			400: {"chek=true", "Check=1", "check", "check=ture", "verify=true", "chekc=true&_=17", "_=17?check=true", "check%3Dtrue", "check=true?_=17"},
+			400: {
+				"chek=true", "Check=1", "check", "check=ture", "verify=true", "chekc=true&_=17", "_=17?check=true",
+				"check%3Dtrue", "check=true?_=17",
+			},
 		} {
 			for _, query := range queries {
 				p.request(status, "GET /findings?"+query, "")

@@ -23,11 +23,13 @@ func FuzzCodedBody(f *testing.F) {
 		f.Add(true, []byte(gzipped(f, text)))
 		f.Add(false, []byte(zstded(f, text)))
 	}
+
 	f.Add(true, []byte(gzipped(f, "one")+gzipped(f, "two")))
 	f.Add(true, []byte(gzipped(f, "one")+"x"))
 	f.Add(true, []byte("\x1f\x8b\x08\x40"+gzipped(f, "one")[4:])) // a reserved flag
 	f.Add(false, []byte(zstded(f, "one")+zstded(f, "two")))
 	f.Add(false, []byte("\x50\x2a\x4d\x18\x01\x00\x00\x00x")) // a frame to be skipped
+
 	s := newServer(f)
 	f.Fuzz(func(t *testing.T, isGzip bool, body []byte) {
 		r := appendRequest("text/plain", body)
@@ -35,6 +37,7 @@ func FuzzCodedBody(f *testing.F) {
 		if isGzip {
 			coding, decode = "gzip", plainGzip
 		}
+
 		want, errWant := decode(body)
 		r.Header.Set("Content-Encoding", coding)
 		a, err := s.DecodeAppend(r)
@@ -67,6 +70,7 @@ func plainGzip(body []byte) (text []byte, err error) {
 			return text, err
 		}
 	}
+
 	return text, nil
 }
 
@@ -74,7 +78,8 @@ func plainZstd(body []byte) ([]byte, error) {
 	if len(body) == 0 {
 		return nil, io.ErrUnexpectedEOF
 	}
-	r, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(8<<20), zstd.WithDecoderMaxMemory(8<<20)) // as the server says
+	r, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(8<<20),
+		zstd.WithDecoderMaxMemory(8<<20)) // as the server says
 	if err != nil {
 		return nil, err
 	}
@@ -104,11 +109,14 @@ func FuzzAppendHeaders(f *testing.F) {
 	f.Add("9007199254740991", "9007199254740991", "9007199254740991", "ü", "", "application/octet-stream; a=b")
 	f.Add("9007199254740992", "-1", "01", "", "wait", "a/b;")
 	f.Add("1e3", "+1", " 1", "\x00", "=;,", "text/\xff")
+
 	s := newServer(f)
 	f.Fuzz(func(t *testing.T, pid, epoch, seq, key, prefer, media string) {
 		r := appendRequest(media, []byte("v"))
 		given := 0
-		for name, v := range map[string]string{"Producer-Id": pid, "Producer-Epoch": epoch, "Producer-Seq": seq, "Record-Key": key, "Prefer": prefer} {
+		for name, v := range map[string]string{
+			"Producer-Id": pid, "Producer-Epoch": epoch, "Producer-Seq": seq, "Record-Key": key, "Prefer": prefer,
+		} {
 			if v == "" {
 				continue
 			}
@@ -117,6 +125,7 @@ func FuzzAppendHeaders(f *testing.F) {
 				given++
 			}
 		}
+
 		a, err := s.DecodeAppend(r)
 		if err != nil {
 			code, places := server.ProblemCode(err)
@@ -128,6 +137,7 @@ func FuzzAppendHeaders(f *testing.F) {
 		if (a.Producer != nil) != (given == 3) {
 			t.Fatalf("%d headers make the producer %+v", given, a.Producer)
 		}
+
 		if p := a.Producer; p != nil && (decimal(p.ID) != pid || decimal(p.Epoch) != epoch || decimal(p.BaseSeq) != seq) {
 			t.Errorf("%q, %q and %q are taken for %+v", pid, epoch, seq, *p)
 		}
@@ -148,6 +158,7 @@ func FuzzControlBodies(f *testing.F) {
 	} {
 		f.Add([]byte(body))
 	}
+
 	s := newServer(f)
 	s.Serve(newCountingStore(f))
 	topics := func() string {
@@ -155,8 +166,12 @@ func FuzzControlBodies(f *testing.F) {
 		s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/topics?limit=1000", nil))
 		return w.Body.String()
 	}
+
 	f.Fuzz(func(t *testing.T, body []byte) {
-		for _, to := range [][2]string{{"POST", "/topics"}, {"PUT", "/topics/fuzz"}, {"PATCH", "/topics/fuzz"}, {"POST", "/snapshots"}, {"POST", "/tickets"}, {"DELETE", "/topics/fuzz"}} {
+		for _, to := range [][2]string{
+			{"POST", "/topics"}, {"PUT", "/topics/fuzz"}, {"PATCH", "/topics/fuzz"}, {"POST", "/snapshots"},
+			{"POST", "/tickets"}, {"DELETE", "/topics/fuzz"},
+		} {
 			before := topics()
 			r := httptest.NewRequest(to[0], to[1], bytes.NewReader(body))
 			r.Header.Set("Content-Type", "application/json")

@@ -26,6 +26,7 @@ func FuzzJSONBatch(f *testing.F) {
 	f.Add([]byte(oneAt("1", "2", "3")))
 	f.Add([]byte(byteOrder + `{"records":[{"value":["\ud83d"],"key":null},{"valueText":" 1","contentType":"application/json"}]}`))
 	f.Add([]byte(`{"records":[{"key":"k","value":{"a":[1,null]},"headers":[{"name":"h","value":"v"}],"timestamp":"2026-01-02T03:04:05.678Z"},{"keyBase64":"aw==","valueText":"\u00e9\ud83d\ude00"}]}`))
+
 	s := newServer(f)
 	f.Fuzz(func(t *testing.T, body []byte) {
 		a, err := s.DecodeAppend(appendRequest("application/json", body))
@@ -47,6 +48,7 @@ func FuzzNDJSON(f *testing.F) {
 			f.Add([]byte(in.body))
 		}
 	}
+
 	f.Add([]byte("{\"value\":1}\r\n{\"key\":\"k\",\"valueText\":\"v\"}\n\n"))
 	s := newServer(f)
 	f.Fuzz(func(t *testing.T, body []byte) {
@@ -84,6 +86,7 @@ func same(t *testing.T, a, again store.Append, err error) {
 	if d := cmp.Diff(a, again); d != "" {
 		t.Errorf("written out again it is another (-first +again):\n%s", d)
 	}
+
 	parsed, err := batch.Parse(a.Batch.Bytes)
 	if err != nil {
 		t.Fatalf("the decoder made a bad batch: %v", err)
@@ -100,10 +103,12 @@ func rendered(t *testing.T, a store.Append, open, between, end string) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	body := map[string]json.RawMessage{}
 	if p := a.Producer; p != nil {
 		body["pid"], body["epoch"], body["baseSeq"] = marshal(t, p.ID), marshal(t, p.Epoch), marshal(t, p.BaseSeq)
 	}
+
 	var out []string
 	var rec batch.Record
 	for {
@@ -116,6 +121,7 @@ func rendered(t *testing.T, a store.Append, open, between, end string) []byte {
 		}
 		out = append(out, renderedRecord(t, &rec))
 	}
+
 	text := open + strings.Join(out, between) + end
 	members := `"records":` + text
 	for name, v := range body {
@@ -131,6 +137,7 @@ func renderedRecord(t *testing.T, r *batch.Record) string {
 	if r.Timestamp >= 0 {
 		add("timestamp", r.Timestamp)
 	}
+
 	switch {
 	case r.Key == nil:
 	case r.KeyForm == batch.FormText:
@@ -138,6 +145,7 @@ func renderedRecord(t *testing.T, r *batch.Record) string {
 	default:
 		add("keyBase64", base64.StdEncoding.EncodeToString(r.Key))
 	}
+
 	switch {
 	case r.Value == nil:
 		members = append(members, `"value":null`)
@@ -165,6 +173,7 @@ func renderedRecord(t *testing.T, r *batch.Record) string {
 		}
 		add("headers", list)
 	}
+
 	return "{" + strings.Join(members, ",") + "}"
 }
 
@@ -186,15 +195,18 @@ func FuzzAppendHandler(f *testing.F) {
 	f.Add("application/x-ndjson", "zstd", "a=%zz&;", []byte(zstded(f, `{"value":1}`)))
 	s := newServer(f)
 	s.Serve(newCountingStore(f))
+
 	f.Fuzz(func(t *testing.T, media, coding, query string, body []byte) {
 		r := appendRequest(media, body)
 		r.URL.RawQuery = query
 		if coding != "" {
 			r.Header.Set("Content-Encoding", coding)
 		}
+
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, r)
-		if w.Code >= http.StatusInternalServerError || (w.Code != http.StatusOK && w.Header().Get("Content-Type") != "application/problem+json") {
+		if w.Code >= http.StatusInternalServerError ||
+			(w.Code != http.StatusOK && w.Header().Get("Content-Type") != "application/problem+json") {
 			t.Errorf("status %d: %s", w.Code, w.Body)
 		}
 		if !json.Valid(w.Body.Bytes()) {
@@ -205,16 +217,22 @@ func FuzzAppendHandler(f *testing.F) {
 
 // FuzzQuery: every path that takes parameters answers any query.
 func FuzzQuery(f *testing.F) {
-	for _, q := range []string{"offset=-1&limit=1", "pageToken=cDox", "offset=%ff&x", "values=base64&&waitMs=0", "before=1", "a;b"} {
+	for _, q := range []string{
+		"offset=-1&limit=1", "pageToken=cDox", "offset=%ff&x", "values=base64&&waitMs=0", "before=1", "a;b",
+	} {
 		f.Add(q)
 	}
 	s := newServer(f)
 	s.Serve(newCountingStore(f))
+
 	f.Fuzz(func(t *testing.T, query string) {
 		if strings.Contains(query, "wait") {
 			return
 		}
-		for _, path := range []string{"/topics", "/producers", "/snapshots", "/topics/t/partitions/0/records", "/topics/t/partitions/0/batches", "/topics/t/partitions/0/producers"} {
+		for _, path := range []string{
+			"/topics", "/producers", "/snapshots", "/topics/t/partitions/0/records", "/topics/t/partitions/0/batches",
+			"/topics/t/partitions/0/producers",
+		} {
 			r := httptest.NewRequest(http.MethodGet, path, nil)
 			r.URL.RawQuery = query
 			w := httptest.NewRecorder()

@@ -119,14 +119,17 @@ func (l *lockedEnv) status(method, path, body, header string) int {
 	if err != nil {
 		l.t.Fatal(err)
 	}
+
 	r.Header.Set("Content-Type", "application/json")
 	if name, value, ok := strings.Cut(header, ": "); ok {
 		r.Header.Set(name, value)
 	}
+
 	resp, err := l.unchecked().client.Do(r)
 	if err != nil {
 		l.t.Fatal(err)
 	}
+
 	resp.Body.Close()
 	return resp.StatusCode
 }

@@ -44,16 +44,19 @@ func (e *env) follow(ctx context.Context, path string, headers ...string) (next 
 	if err != nil {
 		e.t.Fatal(err)
 	}
+
 	req.Header.Set("Accept", "text/event-stream")
 	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ": ")
 		req.Header.Set(name, value)
 	}
+
 	resp, err = e.client.Do(req)
 	if err != nil {
 		e.t.Fatal(err)
 	}
 	e.t.Cleanup(func() { resp.Body.Close() })
+
 	lines := bufio.NewReader(resp.Body)
 	return func() (ev event, err error) {
 		for {
@@ -61,6 +64,7 @@ func (e *env) follow(ctx context.Context, path string, headers ...string) (next 
 			if err != nil {
 				return ev, err
 			}
+
 			switch field, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), ": "); field {
 			case "id":
 				ev.id = value
@@ -130,11 +134,13 @@ func answerOn(t *testing.T, conn net.Conn, r *bufio.Reader) *answer {
 	if err := conn.SetReadDeadline(time.Now().Add(20 * time.Second)); err != nil {
 		t.Fatal(err)
 	}
+
 	resp, err := http.ReadResponse(r, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)
@@ -149,12 +155,14 @@ func piped(t *testing.T, h http.Handler) net.Conn {
 	here, there := net.Pipe()
 	l := &oneConn{conn: make(chan net.Conn, 1), closed: make(chan struct{})}
 	l.conn <- there
+
 	done, ended := make(chan struct{}), make(chan struct{})
 	web := &http.Server{Handler: h, ReadHeaderTimeout: time.Minute, ConnState: func(_ net.Conn, state http.ConnState) {
 		if state == http.StateClosed {
 			close(ended)
 		}
 	}}
+
 	go func() {
 		defer close(done)
 		web.Serve(l) //nolint:errcheck // it ends by Close
@@ -165,6 +173,7 @@ func piped(t *testing.T, h http.Handler) net.Conn {
 		web.Close()
 		<-done
 	})
+
 	return here
 }
 
@@ -209,6 +218,7 @@ func newOwnSocket(t *testing.T, e *env, way string) *ownSocket {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s := &ownSocket{t: t, address: socket.Addr().String()}
 	o := server.ListenOptions{HTTP2: way == "tls+h2", DrainTimeout: time.Minute}
 	if way != "plain" {
@@ -219,6 +229,7 @@ func newOwnSocket(t *testing.T, e *env, way string) *ownSocket {
 		}
 		s.client = &tls.Config{RootCAs: ca.Pool(), ServerName: "127.0.0.1"}
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() {
@@ -227,6 +238,7 @@ func newOwnSocket(t *testing.T, e *env, way string) *ownSocket {
 			t.Error(err)
 		}
 	}()
+
 	s.stop = func() { cancel(); <-ended }
 	t.Cleanup(s.stop)
 	return s
@@ -239,12 +251,14 @@ func (s *ownSocket) begin(path, protocol, accept string) io.Reader {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+
 	tcp := conn.(*net.TCPConn)
 	s.t.Cleanup(func() { tcp.Close() })
 	_ = tcp.SetReadBuffer(32 << 10)
 	if s.client != nil {
 		conn = tls.Client(conn, s.client)
 	}
+
 	fmt.Fprintf(conn, "GET %s %s\r\nHost: localhost\r\nAccept: %s\r\n\r\n", path, protocol, accept)
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil || resp.StatusCode != http.StatusOK {

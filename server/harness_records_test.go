@@ -192,6 +192,7 @@ func readAll(e *env, query string, cursor string) (offsets map[int][]int64, next
 		if len(a.Cursor) > 100 {
 			e.t.Errorf("a cursor of %d characters", len(a.Cursor))
 		}
+
 		path = "/topics/t/records?" + query + "&cursor=" + a.Cursor
 		if a.EndOfTopic {
 			return offsets, a.Cursor, requests + 1

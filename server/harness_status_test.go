@@ -70,11 +70,13 @@ func listen(t *testing.T, h http.Handler, query string, headers ...string) *even
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	e := &eventStream{header: http.Header{}, cancel: cancel, done: make(chan struct{})}
+
 	r := httptest.NewRequestWithContext(ctx, http.MethodGet, "/events"+query, nil)
 	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ": ")
 		r.Header.Set(name, value)
 	}
+
 	go func() {
 		defer close(e.done)
 		defer func() { // as net/http does
@@ -85,6 +87,7 @@ func listen(t *testing.T, h http.Handler, query string, headers ...string) *even
 		h.ServeHTTP(e, r)
 	}()
 	t.Cleanup(e.close)
+
 	synctest.Wait()
 	return e
 }
@@ -103,6 +106,7 @@ func (e *eventStream) take(t *testing.T) []told {
 	synctest.Wait()
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	var out []told
 	for block := range strings.SplitSeq(e.text.String(), "\n\n") {
 		var ev told
@@ -124,6 +128,7 @@ func (e *eventStream) take(t *testing.T) []told {
 			out = append(out, ev)
 		}
 	}
+
 	e.text.Reset()
 	return out
 }
@@ -172,10 +177,12 @@ func bubble(t *testing.T, f func(t *testing.T, s *server.Server, st *memory.Stor
 		for _, change := range options {
 			change(&o)
 		}
+
 		s, err := server.New(o)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		st := memory.Open(memory.Options{})
 		s.Serve(observe.New(st, slog.New(slog.DiscardHandler), ""))
 		defer s.Drain()
@@ -263,21 +270,26 @@ func work(t *testing.T, s *server.Server, consumer string, lasts, each time.Dura
 			panic(p)
 		}
 	}()
+
 	at := "/topics/t/consumers/" + consumer
 	for {
 		claim := fmt.Sprintf(`{"member":"m","limit":1,"ttlMs":3000,"waitMs":%d}`, waitMs)
-		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost, at+"/claim", strings.NewReader(claim))
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost, at+"/claim",
+			strings.NewReader(claim))
 		r.Header.Set("Content-Type", "application/json")
 		if s.ServeHTTP(w, r); ctx.Err() != nil {
 			return
 		}
+
 		claims := decode[openapi.ClaimResponse](t, w.Body.String()).Claims
 		if len(claims) == 0 && waitMs == 0 {
 			return
 		}
+
 		for _, c := range claims {
 			time.Sleep(each)
-			send(s, http.MethodPut, at+"/partitions/0", fmt.Sprintf(`{"nextOffset":%d,"generation":%d}`, c.NextOffset, c.Generation))
+			send(s, http.MethodPut, at+"/partitions/0",
+				fmt.Sprintf(`{"nextOffset":%d,"generation":%d}`, c.NextOffset, c.Generation))
 		}
 	}
 }
@@ -342,6 +354,7 @@ func (p alarmProbe) expectOpen(want string) []openapi.Finding {
 			open = append(open, f.Code)
 		}
 	}
+
 	if got := strings.Join(open, " "); got != want {
 		p.t.Fatalf("open findings are %q, want %q: %+v", got, want, findings)
 	}

@@ -79,6 +79,7 @@ func newEnvWithoutStore(t testing.TB, options ...with) *env {
 		Logger:  slog.New(slog.NewJSONHandler(e.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		Version: "0.0.0-test", Revision: "abc",
 	}
+
 	for _, f := range options {
 		f(&o)
 	}
@@ -86,6 +87,7 @@ func newEnvWithoutStore(t testing.TB, options ...with) *env {
 	if e.server, err = server.New(o); err != nil {
 		t.Fatal(err)
 	}
+
 	e.url, e.client = newContractServer(t, e.server)
 	t.Cleanup(e.server.Drain) // it would go on sampling its status every second
 	return e
@@ -106,15 +108,18 @@ func (e *env) do(method, path, body string, headers ...string) *answer {
 	if err != nil {
 		e.t.Fatal(err)
 	}
+
 	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ": ")
 		req.Header.Add(name, value)
 	}
+
 	resp, err := e.client.Do(req)
 	if err != nil {
 		e.t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	got, err := io.ReadAll(resp.Body)
 	if err != nil {
 		e.t.Fatal(err)
@@ -172,10 +177,12 @@ func (a *answer) problem(code string) openapi.Problem {
 	if p.Code != code {
 		a.t.Fatalf("code %q, want %q: %s", p.Code, code, a.body)
 	}
+
 	want, ok := openapi.LookupProblemType(code)
 	if !ok {
 		a.t.Fatalf("code %q is not in the table", code)
 	}
+
 	outcome := p.Outcome == want.Outcome || code == "producer-fenced" // which tells what became of the very batch
 	if a.status != want.Status || p.Status != want.Status || p.Type != "/problems/"+code || p.Title != want.Title ||
 		p.Retryable != want.Retryable || !outcome || p.Detail == "" || p.Instance == "" ||
@@ -188,6 +195,7 @@ func (a *answer) problem(code string) openapi.Problem {
 	if hasAfter := a.header.Get("Retry-After") != ""; hasAfter != (want.RetryAfter > 0) {
 		a.t.Fatalf("Retry-After %q", a.header.Get("Retry-After"))
 	}
+
 	return p
 }
 
@@ -274,6 +282,7 @@ func newBolt(t testing.TB, dir string, o bolt.Options) *bolt.Store {
 	if o.DiskReserve == 0 {
 		o.DiskReserve = -1
 	}
+
 	st, err := bolt.Open(dir, o)
 	if err != nil {
 		t.Fatal(err)
@@ -283,6 +292,7 @@ func newBolt(t testing.TB, dir string, o bolt.Options) *bolt.Store {
 			t.Error(err)
 		}
 	})
+
 	return st
 }
 

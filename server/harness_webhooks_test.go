@@ -94,6 +94,7 @@ func signedTarget(t *testing.T) (url string, got <-chan string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	requests := make(chan string, 10)
 	target := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)

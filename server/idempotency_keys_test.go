@@ -20,29 +20,35 @@ func TestIdempotencyKey(t *testing.T) {
 	if first.Duplicate || first.KeyExpiresAt == nil {
 		t.Errorf("%+v", first)
 	}
+
 	// Wherever a repeat goes, and in whatever form, it gets the first answer.
 	e.json("PATCH", "/topics/t", `{"partitions":7,"idempotencyMs":1}`).is(200)
 	other := (first.Partition + 1) % 4
 	again := e.do("POST", "/topics/t/records?partition="+decimal(int64(other)), "x", form, `Idempotency-Key: "order-17"`).is(200)
-	if got := as[openapi.AppendRecordResponse](again); !got.Duplicate || got.Partition != first.Partition || *got.Offset != 0 || *got.KeyExpiresAt != *first.KeyExpiresAt {
+	if got := as[openapi.AppendRecordResponse](again); !got.Duplicate || got.Partition != first.Partition ||
+		*got.Offset != 0 || *got.KeyExpiresAt != *first.KeyExpiresAt {
 		t.Errorf("%+v after %+v", got, first)
 	}
 	if again.header.Get("Idempotent-Replayed") != "true" {
 		t.Error("the header does not say that it is a repeat")
 	}
+
 	batches := "/topics/t/partitions/" + decimal(int64(other)) + "/batches"
 	got := as[openapi.AppendResponse](e.json("POST", batches, `{"records":[{"valueText":"x"}]}`, key17).is(200))
 	if !got.Duplicate || got.Partition != first.Partition || *got.KeyExpiresAt != *first.KeyExpiresAt {
 		t.Errorf("%+v after %+v", got, first)
 	}
+
 	reused := e.do("POST", "/topics/t/records", "y", form, key17).problem("key-reused")
 	if *reused.Partition != first.Partition || *reused.OriginalOffset != 0 {
 		t.Errorf("%+v", reused)
 	}
+
 	found := as[openapi.KeyResponse](e.get("/topics/t/keys/order-17").is(200))
 	if !found.Duplicate || *found.Offset != 0 || *found.BaseOffset != 0 || found.Partition != first.Partition {
 		t.Errorf("%+v", found)
 	}
+
 	e.get("/topics/t/keys/order-18").problem("unknown-key")
 	e.json("PATCH", "/topics/t", `{"idempotencyMs":null}`).is(200)
 	e.do("POST", "/topics/t/records", "s", form, "Idempotency-Key: a/b").is(200)
@@ -68,6 +74,7 @@ func TestSameKeyAtOnce(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	p := e.topic("t")
+
 	var all sync.WaitGroup
 	for range 50 {
 		all.Go(func() {
@@ -76,6 +83,7 @@ func TestSameKeyAtOnce(t *testing.T) {
 			}
 		})
 	}
+
 	all.Wait()
 	if n := len(e.records(p).Records); n != 1 {
 		t.Errorf("%d records", n)
@@ -94,6 +102,7 @@ func TestBadKeys(t *testing.T) {
 			}
 		}
 	}
+
 	e.do("POST", "/topics/t/records", "x", form, key17, key17).problem(malformed)
 	e.do("POST", "/topics/t/records", "x", form, "Idempotency-Key: "+strings.Repeat("k", 255)).is(200)
 	e.get(p+"/records", `Idempotency-Key: ""`).is(200) // it appends nothing
@@ -104,15 +113,18 @@ func TestWebhook(t *testing.T) {
 	l := newLockedEnvOver(t, openBolt(t, t.TempDir()), access.Options{})
 	l.topic("hooks")
 	token := strings.TrimPrefix(l.token(t, "github", "produce", "hooks"), "Authorization: Bearer ")
+
 	basic := "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("x:"+token))
 	post := func(query, body string, headers ...string) *answer {
 		return l.json("POST", "/topics/hooks/records"+query, body, append(headers, basic)...)
 	}
+
 	const delivery = "?idempotencyKeyFrom=header:x-github-delivery&headers=x-github-event"
 	post(delivery, `{"try":1}`, "X-GitHub-Delivery: 72d3", "X-GitHub-Event: push", key17).is(200)
 	if got := as[openapi.AppendRecordResponse](post(delivery, `{"try":2}`, "X-GitHub-Delivery: 72d3").is(200)); !got.Duplicate {
 		t.Errorf("the second try: %+v", got)
 	}
+
 	for _, tc := range []struct {
 		from, body string
 		duplicate  bool
@@ -127,6 +139,7 @@ func TestWebhook(t *testing.T) {
 			t.Errorf("%s of %s: %+v", tc.from, tc.body, got)
 		}
 	}
+
 	for _, tc := range [][2]string{
 		{"body:/id", `{}`},
 		{"body:/id", `[]`},
@@ -141,12 +154,14 @@ func TestWebhook(t *testing.T) {
 	} {
 		post("?idempotencyKeyFrom="+tc[0], tc[1]).problem(malformed)
 	}
+
 	// Only this path takes the password, and asks for it.
 	for path, asks := range map[string]bool{"/topics/hooks/records": true, "/topics/hooks/partitions/0/batches": false} {
 		if got := l.json("POST", path, one).is(401).header.Get("WWW-Authenticate"); strings.Contains(got, "Basic realm=") != asks {
 			t.Errorf("%s: %s", path, got)
 		}
 	}
+
 	l.json("POST", "/topics/hooks/partitions/0/batches", one, basic).problem("unauthenticated")
 	l.get("/topics/hooks/keys/72d3", "Authorization: Bearer "+token).is(200)
 	l.get("/topics/hooks/keys/72d3", l.root).problem("unknown-key") // keys belong to principals

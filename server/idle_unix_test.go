@@ -19,10 +19,12 @@ func BenchmarkIdleWithManyTopics(b *testing.B) {
 		}
 		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 	}
+
 	serverWithTopics(b, 100_000)
 	time.Sleep(8 * time.Second) // for the checkpoint of the last topics
 	runtime.GC()
 	before := used()
+
 	for b.Loop() {
 		time.Sleep(time.Second)
 	}

@@ -33,7 +33,9 @@ func TestMistypedURLsRevealNothing(t *testing.T) {
 		sent++
 	}
 	for _, path := range []string{"/topics/t/records", "/topics/t", "/v1/stream/t", "/hooks/t"} {
-		for _, mark := range []string{"&", "%3F", "%253F", ";", "/", "", "%20", "??", "?limit=1?", "?limit=1;", "?limit=1%26", "?limit=x&"} {
+		for _, mark := range []string{
+			"&", "%3F", "%253F", ";", "/", "", "%20", "??", "?limit=1?", "?limit=1;", "?limit=1%26", "?limit=x&",
+		} {
 			for _, param := range []string{"ticket=" + ticket, "ticket%3D" + ticket, "contains=" + person, "where=key=" + person} {
 				for _, headers := range [][]string{nil, {l.root}, {outsider}} {
 					get(path+mark+param, headers...)

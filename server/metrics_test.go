@@ -27,12 +27,17 @@ func TestMetricsTellWhatTheStatusPageShows(t *testing.T) {
 
 	shown := map[string]map[string]string{ // by the event's part, metrics by member
 		"totals": {
-			"Appends": "oncelog_batches_stored_total", "Records": "oncelog_records_stored_total", "Bytes": "oncelog_stored_bytes_total",
+			"Appends": "oncelog_batches_stored_total", "Records": "oncelog_records_stored_total",
+			"Bytes":      "oncelog_stored_bytes_total",
 			"Duplicates": "oncelog_batches_duplicate_total", "Held": "oncelog_batches_held_total",
-			"Gaps": "oncelog_gaps_lasting_total", "Fenced": "oncelog_batches_fenced_total", "Reused": "oncelog_batches_reused_total",
+			"Gaps": "oncelog_gaps_lasting_total", "Fenced": "oncelog_batches_fenced_total",
+			"Reused":  "oncelog_batches_reused_total",
 			"Refused": "oncelog_appends_refused_total",
 		},
-		"store": {"Bytes": "oncelog_store_size_bytes", "FreeBytes": "oncelog_store_free_bytes", "DiskFreeBytes": "oncelog_disk_free_bytes"},
+		"store": {
+			"Bytes": "oncelog_store_size_bytes", "FreeBytes": "oncelog_store_free_bytes",
+			"DiskFreeBytes": "oncelog_disk_free_bytes",
+		},
 		"event": {"Streams": "oncelog_event_streams", "Parked": "oncelog_batches_parked"},
 	}
 	// TestTotalsOfWebhooks has the first four. The metric for AllocatedBytes leaves out the journal, and RecordBytes has none.
@@ -45,12 +50,15 @@ func TestMetricsTellWhatTheStatusPageShows(t *testing.T) {
 			if field.Kind() != reflect.Int64 || slices.Contains(others, v.Type().Field(i).Name) {
 				continue
 			}
+
 			name, ok := shown[part][v.Type().Field(i).Name]
 			if !ok {
 				t.Errorf("no metric is meant to be what the event calls %s %s", part, v.Type().Field(i).Name)
 				continue
 			}
+
 			moves := strings.HasPrefix(name, "oncelog_disk_") // others write to the disk too
+
 			// No batch is held any more, and the gap is not 30 seconds old yet.
 			mayBeZero := name == "oncelog_batches_parked" || name == "oncelog_gaps_lasting_total"
 			if got := values[name]; got == 0 && !mayBeZero || got != float64(field.Int()) && !moves {
@@ -68,7 +76,10 @@ func TestMetricsTellWhatTheStatusPageShows(t *testing.T) {
 		}
 		_, status = nextEvent(t, e)
 	}
-	for _, name := range []string{"oncelog_commit_duration_seconds", "oncelog_http_request_duration_seconds", "oncelog_producers", "oncelog_producer_tombstones", "oncelog_producers_expired_total"} {
+	for _, name := range []string{
+		"oncelog_commit_duration_seconds", "oncelog_http_request_duration_seconds", "oncelog_producers",
+		"oncelog_producer_tombstones", "oncelog_producers_expired_total",
+	} {
 		if values[name] == 0 {
 			t.Errorf("%s is 0", name)
 		}

@@ -89,6 +89,7 @@ func TestEscapedTextIsSentInPieces(t *testing.T) {
 	if got := as[openapi.RecordList](e.get(p + "/records").is(200)); *got.Records[0].ValueText != text {
 		t.Error("the text has changed")
 	}
+
 	before := liveHeap()
 	for range 10 {
 		stall(t, e, p+"/records")
@@ -104,6 +105,7 @@ func TestIdleStreamsAreSmall(t *testing.T) {
 	p := e.topic("t")
 	e.do("POST", p+"/batches", strings.Repeat("x", 1_000_000), "Content-Type: text/plain").is(200)
 	before := liveHeap()
+
 	for _, path := range []string{p, "/topics/t"} {
 		for range 30 {
 			conn := dial(t, e)
@@ -122,6 +124,7 @@ func TestStalledBodiesAreSmall(t *testing.T) {
 	body := `{"records":[{"value":{"` + strings.Repeat("x", 500_000) + `":1}}]}`
 	head := fmt.Sprintf("POST /topics/none/partitions/0/batches HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n", len(body))
 	before := liveHeap()
+
 	for range 40 {
 		conn := dial(t, e)
 		fmt.Fprint(conn, head, body, head)
@@ -129,6 +132,7 @@ func TestStalledBodiesAreSmall(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if now := min(liveHeap(), liveHeap()); now > before+10<<20 { // pools are empty after two collections
 		t.Errorf("they keep %d bytes", now-before)
 	}
@@ -169,12 +173,14 @@ func TestTinyBatchesCount(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
 	p := e.topic("t")
+
 	for range 3000 {
 		one := store.Append{Partition: store.Partition{Topic: "t"}, Batch: storetest.Texts("x")}
 		if _, err := storetest.Append(t.Context(), e.store, "", one); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	w := &watcher{ResponseRecorder: httptest.NewRecorder(), of: e.server}
 	e.server.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), "GET", "http://localhost"+p+"/records?limit=3000", nil))
 	if w.held < 3000*int64(unsafe.Sizeof(store.StoredBatch{})) {

@@ -19,14 +19,17 @@ func withUnsetMembers(t *testing.T, schema string, set map[string]any) string {
 		Type     string
 		Nullable bool
 	}
+
 	var doc struct {
 		Components struct {
 			Schemas map[string]struct{ Properties map[string]member }
 		}
 	}
+
 	if err := json.Unmarshal(spec.JSON30(), &doc); err != nil {
 		t.Fatal(err)
 	}
+
 	body := map[string]any{}
 	for name, m := range doc.Components.Schemas[schema].Properties {
 		switch {
@@ -41,6 +44,7 @@ func withUnsetMembers(t *testing.T, schema string, set map[string]any) string {
 	if len(body) == 0 {
 		t.Fatalf("%s has no members", schema)
 	}
+
 	maps.Copy(body, set)
 	text, err := json.Marshal(body)
 	if err != nil {
@@ -73,7 +77,8 @@ func TestUnsetMembersChangeNothing(t *testing.T) {
 	} {
 		want := as[map[string]any](e.get(c.path).is(200))
 		want[c.member] = c.value
-		got := as[map[string]any](e.json("PATCH", c.path, withUnsetMembers(t, c.schema, map[string]any{c.member: c.value})).is(200))
+		got := as[map[string]any](e.json("PATCH", c.path,
+			withUnsetMembers(t, c.schema, map[string]any{c.member: c.value})).is(200))
 		for _, progress := range []string{"version", "partitions", "limit"} {
 			delete(got, progress)
 			delete(want, progress)
@@ -95,7 +100,8 @@ func TestClearResetsOnlyWhatItLists(t *testing.T) {
 	e.json("PATCH", "/topics/t/source", `{"clear":["secrets"]}`).is(422).mentions("secrets cannot be cleared")
 
 	want.Rate, want.HeaderNames = 0, []string{"X-New"}
-	push := as[openapi.Push](e.json("PATCH", updatedPush, `{"clear":["rate","headers"],"headers":{"X-New":"n"},"secrets":null}`).is(200))
+	push := as[openapi.Push](e.json("PATCH", updatedPush,
+		`{"clear":["rate","headers"],"headers":{"X-New":"n"},"secrets":null}`).is(200))
 	if got := settingsOf(push); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v\nwant %+v", got, want)
 	}
@@ -146,11 +152,13 @@ func TestSpellingsOfGeneratedClients(t *testing.T) {
 	if got := as[openapi.SnapshotList](e.json("POST", "/snapshots", "null")); len(got.Items) != 3 {
 		t.Errorf("%d snapshots of 3 partitions", len(got.Items))
 	}
+
 	for text, want := range map[string]bool{"1": true, "0": false} {
 		if got := as[openapi.TopicList](e.get("/topics?totals=" + text).is(200)).Items[0].Totals != nil; got != want {
 			t.Errorf("totals=%s counts as %t", text, got)
 		}
 	}
+
 	e.do("PATCH", updatedPush, `{"rate":1}`, "Content-Type: application/merge-patch+json").is(200)
 	e.do("PATCH", "/topics/t/source", `{"keepHeaders":null}`, "Content-Type: application/merge-patch+json").is(200)
 }

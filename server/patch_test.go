@@ -28,8 +28,10 @@ func TestPushUpdateChangesOnlyWhatIsGiven(t *testing.T) {
 	}
 
 	for body, code := range map[string]string{
-		`{}`: "malformed-request", `{"url":null}`: "malformed-request", `{"paused":null}`: "malformed-request", `{"from":"latest"}`: "malformed-request",
-		`{"rte":null}`: "malformed-request", `{"rate":"20"}`: "malformed-request", `{"rate":0.0001}`: "invalid-argument", `{"rate":-1}`: "invalid-argument",
+		`{}`: "malformed-request", `{"url":null}`: "malformed-request", `{"paused":null}`: "malformed-request",
+		`{"from":"latest"}`: "malformed-request",
+		`{"rte":null}`:      "malformed-request", `{"rate":"20"}`: "malformed-request", `{"rate":0.0001}`: "invalid-argument",
+		`{"rate":-1}`:    "invalid-argument",
 		`{"rate":10001}`: "invalid-argument", `{"timeoutMs":5000,"paused":true,"deadLetterTopic":"t"}`: "invalid-argument",
 		`{"headers":{"Host":"x"}}`: "invalid-argument", `{"url":"https://127.0.0.2/","headers":null}`: "target-refused",
 	} {
@@ -38,7 +40,8 @@ func TestPushUpdateChangesOnlyWhatIsGiven(t *testing.T) {
 	is(as[openapi.Push](e.get(updatedPush).is(200)))
 
 	want.Concurrency, want.HeaderNames, want.Filter = 16, []string{"Authorization", "x-shop"}, &map[string][]string{"body:/n": {"1"}}
-	is(as[openapi.Push](e.json("PATCH", updatedPush, `{"concurrency":16,"headers":{"x-shop":"new","x-old":null},"filter":{"key":null}}`).is(200)))
+	is(as[openapi.Push](e.json("PATCH", updatedPush,
+		`{"concurrency":16,"headers":{"x-shop":"new","x-old":null},"filter":{"key":null}}`).is(200)))
 	e.json("POST", "/topics/t/records", `{"n":1}`).is(200)
 	if request := <-got; request != "/hidden true [a] [new]" {
 		t.Errorf("the target got %s", request)
@@ -59,7 +62,8 @@ func TestStoredSecretsDoNotFollowAPushUnasked(t *testing.T) {
 	e.topic("t")
 	e.topic("other")
 	limited := e.token(t, "anna", "admin", "t")
-	e.json("PUT", updatedPush, `{"url":"`+old+`","secrets":["`+hookSecret+`"],"headers":{"Authorization":"a","X-Shop":"s"}}`, e.root).is(201)
+	e.json("PUT", updatedPush,
+		`{"url":"`+old+`","secrets":["`+hookSecret+`"],"headers":{"Authorization":"a","X-Shop":"s"}}`, e.root).is(201)
 	e.json("PATCH", updatedPush, `{"url":"`+old+`/another-path"}`, limited).is(200)
 	e.json("PATCH", updatedPush, `{"url":"`+moved+`"}`, e.root).is(422).mentions("Authorization, X-Shop")
 	e.json("PATCH", updatedPush, `{"url":"`+moved+`","headers":{"X-Shop":"s"}}`, e.root).is(422).mentions("(Authorization)")
@@ -83,6 +87,7 @@ func TestConcurrentUpdatesAreAllKept(t *testing.T) {
 	url, _ := signedTarget(t)
 	e := newBoltEnv(t, withWebhooks)
 	defer e.server.Drain()
+
 	e.topic("t")
 	e.json("PUT", updatedPush, `{"url":"`+url+`"}`).is(201)
 	var want []string
@@ -91,6 +96,7 @@ func TestConcurrentUpdatesAreAllKept(t *testing.T) {
 		want = append(want, string(letter))
 		updating.Go(func() { e.json("PATCH", updatedPush, fmt.Sprintf(`{"headers":{"%c":"1"}}`, letter)).is(200) })
 	}
+
 	updating.Wait()
 	if got := as[openapi.Push](e.get(updatedPush).is(200)).HeaderNames; !slices.Equal(got, want) {
 		t.Errorf("the push has the headers %v", got)
@@ -104,14 +110,16 @@ func TestSourceUpdateChangesOnlyWhatIsGiven(t *testing.T) {
 	defer e.server.Drain()
 	e.topic("t")
 	e.json("PATCH", source, `{"keyFrom":null}`).problem("unknown-source")
-	e.json("PUT", source, `{"preset":"stripe","secrets":["`+hookSecret+`"],"keepHeaders":["X-A","X-B"],"missingKey":"store"}`).is(201)
+	e.json("PUT", source,
+		`{"preset":"stripe","secrets":["`+hookSecret+`"],"keepHeaders":["X-A","X-B"],"missingKey":"store"}`).is(201)
 	for body, code := range map[string]string{
 		`{}`: "malformed-request", `{"secrets":null}`: "malformed-request", `{"preset":null}`: "malformed-request",
 		`{"secrets":[]}`: "invalid-argument", `{"keyFrom":"customer"}`: "invalid-argument",
 	} {
 		e.json("PATCH", source, body).problem(code)
 	}
-	got := as[openapi.Source](e.json("PATCH", source, `{"keyFrom":"body:/customer","missingKey":null,"keepHeaders":["X-C"]}`).is(200))
+	got := as[openapi.Source](e.json("PATCH", source,
+		`{"keyFrom":"body:/customer","missingKey":null,"keepHeaders":["X-C"]}`).is(200))
 	if want := (openapi.SourceSettings{Preset: "stripe", KeyFrom: "body:/customer", KeepHeaders: []string{"X-C"}}); !reflect.DeepEqual(got.SourceSettings, want) {
 		t.Errorf("%+v", got)
 	}

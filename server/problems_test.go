@@ -47,6 +47,7 @@ func TestEveryCodeIsReached(t *testing.T) {
 			return f(e, e.topic("t"))
 		}
 	}
+
 	onBolt := func(f func(e *env, p string) *answer) func(*testing.T) *answer {
 		return func(t *testing.T) *answer {
 			e := newBoltEnv(t)
@@ -55,6 +56,7 @@ func TestEveryCodeIsReached(t *testing.T) {
 			return f(e, p)
 		}
 	}
+
 	cases := map[string]func(t *testing.T) *answer{
 		"unknown-key": onBolt(func(e *env, _ string) *answer { return e.get("/topics/t/keys/other") }),
 		"key-reused":  onBolt(func(e *env, _ string) *answer { return e.do("POST", "/topics/t/records", "other", form, key17) }),
@@ -77,17 +79,21 @@ func TestEveryCodeIsReached(t *testing.T) {
 			e.commitTo(0, `"nextOffset":1`).is(200)
 			return e.commitTo(0, `"nextOffset":0`)
 		}),
-		"malformed-request":      on(func(e *env, p string) *answer { return e.json("POST", p+"/batches", `{`) }),
-		"invalid-argument":       on(func(e *env, p string) *answer { return e.json("POST", p+"/batches", `{"records":[]}`) }),
-		"unsupported-media-type": on(func(e *env, _ string) *answer { return e.do("POST", "/topics", `{}`, "Content-Type: text/plain") }),
+		"malformed-request": on(func(e *env, p string) *answer { return e.json("POST", p+"/batches", `{`) }),
+		"invalid-argument":  on(func(e *env, p string) *answer { return e.json("POST", p+"/batches", `{"records":[]}`) }),
+		"unsupported-media-type": on(func(e *env, _ string) *answer {
+			return e.do("POST", "/topics", `{}`, "Content-Type: text/plain")
+		}),
 		"too-large": on(func(e *env, p string) *answer {
 			return e.do("POST", p+"/batches", strings.Repeat("x", 1<<20+1), "Content-Type: text/plain")
 		}),
 		"not-acceptable":     on(func(e *env, p string) *answer { return e.get(p+"/records", "Accept: image/png") }),
 		"not-found":          on(func(e *env, _ string) *answer { return e.get("/nothing") }),
 		"method-not-allowed": on(func(e *env, _ string) *answer { return e.do("PUT", "/limits", "") }),
-		"headers-too-large":  on(func(e *env, _ string) *answer { return e.get("/limits", "X-Big: "+strings.Repeat("x", 70_000)) }),
-		"version-mismatch":   on(func(e *env, _ string) *answer { return e.do("DELETE", "/topics/t", "", `If-Match: "x"`) }),
+		"headers-too-large": on(func(e *env, _ string) *answer {
+			return e.get("/limits", "X-Big: "+strings.Repeat("x", 70_000))
+		}),
+		"version-mismatch": on(func(e *env, _ string) *answer { return e.do("DELETE", "/topics/t", "", `If-Match: "x"`) }),
 		"cross-origin": on(func(e *env, _ string) *answer {
 			return e.do("DELETE", "/topics/t", "", "Sec-Fetch-Site: cross-site", "Origin: http://evil.example")
 		}),
@@ -158,15 +164,18 @@ func TestEveryCodeIsReached(t *testing.T) {
 			return e.json("POST", e.topic("t")+"/batches", one)
 		},
 	}
+
 	for _, p := range openapi.ProblemTypes() {
 		if slices.Contains(later, p.Code) {
 			continue
 		}
+
 		t.Run(p.Code, func(t *testing.T) {
 			reach, ok := cases[p.Code]
 			if !ok {
 				t.Fatal("no case reaches it")
 			}
+
 			a := reach(t)
 			a.problem(p.Code)
 			sample, err := json.Marshal(p.Sample())
@@ -179,6 +188,7 @@ func TestEveryCodeIsReached(t *testing.T) {
 			delete(cases, p.Code)
 		})
 	}
+
 	for code := range cases {
 		t.Errorf("%s is answered, but is not in the table", code)
 	}
@@ -224,7 +234,8 @@ func TestSequenceProblemMembers(t *testing.T) {
 	}
 	e.do("DELETE", p+"/producers/0", "").is(204)
 	got = post(oneAt("0", "3", "1")).problem("producer-expired")
-	if *got.LastSeq.Value != 0 || *got.LastEpoch != 3 || *got.Action != "bump-epoch" || len(*got.ExpiredAt) != len("2026-01-02T03:04:05.678Z") {
+	if *got.LastSeq.Value != 0 || *got.LastEpoch != 3 || *got.Action != "bump-epoch" ||
+		len(*got.ExpiredAt) != len("2026-01-02T03:04:05.678Z") {
 		t.Errorf("expired: %+v", got)
 	}
 	for _, a := range []*answer{e.get(p + "/producers/0"), e.do("DELETE", p+"/producers/0", "")} {
@@ -241,12 +252,15 @@ func TestFencedBatchLearnsItsFate(t *testing.T) {
 	e := newEnv(t)
 	p := e.topic("t")
 	e.json("POST", "/producers", "").is(201)
+
 	for _, seq := range []string{"0", "1", "2"} {
 		e.json("POST", p+"/batches", oneAt("0", "4", seq)).is(200)
 	}
+
 	for _, seq := range []string{"0", "1", "2"} {
 		e.json("POST", p+"/batches", oneAt("0", "5", seq)).is(200)
 	}
+
 	for seq, want := range map[string]openapi.Outcome{"0": openapi.Unknown, "2": openapi.Applied, "3": openapi.NotApplied} {
 		got := e.json("POST", p+"/batches", oneAt("0", "4", seq)).problem("producer-fenced")
 		if got.Outcome != want || (got.OriginalOffset != nil) != (want == openapi.Applied) {
@@ -271,6 +285,7 @@ func TestPanicIsAProblemAndLogged(t *testing.T) {
 	e := newEnvOver(t, &failingStore{Store: memory.Open(memory.Options{}), append: func(context.Context, store.Append) (store.Ack, error) {
 		panic("oh no")
 	}})
+
 	a := e.json("POST", e.topic("t")+"/batches", one, "X-Request-Id: here")
 	a.problem("internal")
 	var panicked bool
@@ -304,6 +319,7 @@ func TestFailureInTheMiddleCutsTheConnection(t *testing.T) {
 		}
 		return store.Records{}, errors.New("the disk is gone")
 	}})
+
 	p := e.topic("t")
 	e.json("POST", p+"/batches", one).is(200)
 	next, _ := e.follow(t.Context(), p+"/records?offset=0", "X-Request-Id: cut")
@@ -316,6 +332,7 @@ func TestFailureInTheMiddleCutsTheConnection(t *testing.T) {
 			break
 		}
 	}
+
 	for _, line := range e.log.lines(t) {
 		if line["request.id"] == "cut" && line["level"] == "ERROR" && line["error"] == "the disk is gone" {
 			return
@@ -343,6 +360,7 @@ func TestMethodNotAllowedListsMethods(t *testing.T) {
 			t.Errorf("%s: Allow %q, want %q", path, got, want)
 		}
 	}
+
 	e.do("BREW", "/nothing", "").problem("not-found")
 	e.do("BREW", "/limits", "").problem("method-not-allowed")
 }
@@ -357,7 +375,8 @@ func TestProblemPages(t *testing.T) {
 			if !strings.Contains(string(a.body), p.Code) {
 				t.Errorf("%s is not on its page", p.Code)
 			}
-			if csp := a.header.Get("Content-Security-Policy"); !strings.HasPrefix(csp, "default-src 'none'; ") || strings.Contains(csp, "unsafe") {
+			if csp := a.header.Get("Content-Security-Policy"); !strings.HasPrefix(csp, "default-src 'none'; ") ||
+				strings.Contains(csp, "unsafe") {
 				t.Errorf("Content-Security-Policy %q", csp)
 			}
 		}
@@ -393,6 +412,7 @@ func TestRequestsWaitForTheAnnouncement(t *testing.T) {
 			t.Errorf("%d requests were answered during the announcement", n)
 		}
 	})
+
 	for range paths {
 		(<-answers).is(200)
 	}

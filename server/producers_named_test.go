@@ -47,7 +47,8 @@ func TestNamedProducer(t *testing.T) {
 	e.json("POST", p+"/batches", named(second, 3, "b")).is(200)
 	ahead := second
 	ahead.Epoch = new(int64(2))
-	if got := e.json("POST", p+"/batches", named(ahead, 0, "b")).problem("producer-fenced"); strings.Contains(got.Detail, "replaced") {
+	if got := e.json("POST", p+"/batches", named(ahead, 0, "b")).problem("producer-fenced"); strings.Contains(got.Detail,
+		"replaced") {
 		t.Errorf("%+v", got)
 	}
 	if got := pointers(e.do("DELETE", p+"/producers/"+decimal(first.PID), "").problem(invalid)); got[0] != "/pid" {
@@ -65,7 +66,8 @@ func TestNamedProducer(t *testing.T) {
 	e.get("/producers/importer").problem("unknown-producer-id")
 	e.do("DELETE", "/producers/importer", "").problem("unknown-producer-id")
 	e.json("POST", p+"/batches", named(second, 4, "b")).problem("unknown-producer-id")
-	if anew := as[openapi.Producer](e.do("PUT", "/producers/importer", "").is(201)); anew.PID == first.PID || len(anew.Partitions) != 0 {
+	if anew := as[openapi.Producer](e.do("PUT", "/producers/importer", "").is(201)); anew.PID == first.PID ||
+		len(anew.Partitions) != 0 {
 		t.Errorf("%+v", anew)
 	}
 }
@@ -97,6 +99,7 @@ func TestNamesBelongToPrincipals(t *testing.T) {
 	if got := as[openapi.Producer](l.get("/producers/importer", l.root).is(200)); *got.Epoch != 0 {
 		t.Errorf("%+v", got)
 	}
+
 	l.do("DELETE", "/producers/importer", "", l.root).is(204)
 	l.do("PUT", "/producers/importer", "", bob).is(201)
 }
@@ -110,11 +113,13 @@ func TestOwnerOfAnOldName(t *testing.T) {
 	p := e.topic("orders")
 	old := as[openapi.Producer](e.do("PUT", "/producers/importer", "").is(201))
 	e.json("POST", p+"/batches", named(old, 0, "a")).is(200)
+
 	l := newLockedEnvOver(t, st, access.Options{})
 	partner, shop := l.token(t, "partner", "produce", "partner"), l.token(t, "shop", "produce", "orders")
 	for _, method := range []string{"GET", "PUT", "DELETE"} {
 		l.do(method, "/producers/importer", "", partner).problem("forbidden")
 	}
+
 	if got := as[openapi.Producer](l.do("PUT", "/producers/importer", "", shop).is(200)); *got.Partitions[0].NextSeq != 1 {
 		t.Errorf("%+v", got)
 	}

@@ -25,12 +25,14 @@ func selectors(expr string) (found []selector, grouped []string, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	next := func(i int) string {
 		if i+1 < len(tokens) {
 			return tokens[i+1]
 		}
 		return ""
 	}
+
 	for i := 0; i < len(tokens); i++ {
 		word := tokens[i]
 		switch {
@@ -58,6 +60,7 @@ func selectors(expr string) (found []selector, grouped []string, err error) {
 			found = append(found, s)
 		}
 	}
+
 	return found, grouped, nil
 }
 
@@ -68,7 +71,8 @@ func labelMatchers(tokens []string, i int) (found []matcher, end int, err error)
 		if tokens[i] == "," {
 			continue
 		}
-		if i+2 >= len(tokens) || !promWord.MatchString(tokens[i]) || !slices.Contains([]string{"=", "!=", "=~", "!~"}, tokens[i+1]) {
+		if i+2 >= len(tokens) || !promWord.MatchString(tokens[i]) ||
+			!slices.Contains([]string{"=", "!=", "=~", "!~"}, tokens[i+1]) {
 			return nil, i, fmt.Errorf("no matcher of labels: %q", tokens[i])
 		}
 		value := tokens[i+2]
@@ -86,7 +90,8 @@ var (
 	promModifiers = []string{"by", "without", "on", "ignoring", "group_left", "group_right"}
 	promOperators = []string{"and", "or", "unless", "bool", "offset"}
 	promFunctions = []string{
-		"absent", "avg", "changes", "clamp_min", "count", "delta", "deriv", "histogram_quantile", "increase", "max", "max_over_time",
+		"absent", "avg", "changes", "clamp_min", "count", "delta", "deriv", "histogram_quantile", "increase", "max",
+		"max_over_time",
 		"min", "min_over_time", "predict_linear", "rate", "resets", "sum", "time",
 	}
 )
@@ -119,6 +124,7 @@ func (e exposed) faults(expr string) (named, faults []string) {
 	if len(found) == 0 {
 		faults = append(faults, "it is about no metric")
 	}
+
 	labels := map[string]bool{"instance": true} // Prometheus adds it
 	for _, s := range found {
 		named = append(named, s.metric)
@@ -127,9 +133,11 @@ func (e exposed) faults(expr string) (named, faults []string) {
 			faults = append(faults, "there is no metric "+s.metric)
 			continue
 		}
+
 		for label := range of {
 			labels[label] = true
 		}
+
 		for _, m := range s.matchers {
 			values, has := of[m.label]
 			switch {
@@ -141,6 +149,7 @@ func (e exposed) faults(expr string) (named, faults []string) {
 			}
 		}
 	}
+
 	for _, label := range grouped {
 		if !labels[label] {
 			faults = append(faults, "it groups by "+label+", which none of its metrics has")
@@ -157,17 +166,22 @@ func TestSelectors(t *testing.T) {
 		"b_bucket":   {"le": {"1", "+Inf"}},
 		"code:ratio": {},
 	}
+
 	good := map[string][]string{
 		`sum by (code, instance) (rate(a_total{instance=~"$instance",code="x"}[$__rate_interval]))`: {"a_total"},
 		`histogram_quantile(0.99, sum by (le) (rate(b_bucket[5m])) ) > 1e-3 # not c_total`:          {"b_bucket"},
-		"a_total{code!=`y`} > 0 and on (code) b_bucket or code:ratio offset 5m":                     {"a_total", "b_bucket", "code:ratio"},
-		`a_total{code=~"c_total|sum(x)"} - time() < 14 * 86400`:                                     {"a_total"},
+		"a_total{code!=`y`} > 0 and on (code) b_bucket or code:ratio offset 5m": {
+			"a_total", "b_bucket", "code:ratio",
+		},
+		`a_total{code=~"c_total|sum(x)"} - time() < 14 * 86400`: {"a_total"},
 	}
+
 	for expr, want := range good {
 		if named, faults := e.faults(expr); len(faults) > 0 || !slices.Equal(named, want) {
 			t.Errorf("%s: %v, %v", expr, named, faults)
 		}
 	}
+
 	bad := map[string]string{
 		`rate(a_tota1[5m])`:              "there is no metric a_tota1",
 		`rate(a[5m])`:                    "there is no metric a",
@@ -184,6 +198,7 @@ func TestSelectors(t *testing.T) {
 		`sum(a_total) without code > 1`:  "without without labels",
 		`absent(b_bucket{le="1"}) + sum`: "there is no metric sum",
 	}
+
 	for expr, want := range bad {
 		if _, faults := e.faults(expr); !slices.Equal(faults, []string{want}) {
 			t.Errorf("%s: %q, want %q", expr, faults, want)

@@ -22,11 +22,13 @@ func storedBatches(t *testing.T, body []byte) (offsets []int64, values []string)
 		if at < 1_700_000_000_000 {
 			t.Errorf("the batch at offset %d arrived at %d ms", offset, at)
 		}
+
 		n := batch.HeaderLen + binary.BigEndian.Uint32(body[16+8:]) + binary.BigEndian.Uint32(body[16+12:])
 		rd, err := batch.NewReader(body[16 : 16+n])
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var rec batch.Record
 		for ok, err := rd.Next(&rec); ok; ok, err = rd.Next(&rec) {
 			if err != nil {
@@ -37,6 +39,7 @@ func storedBatches(t *testing.T, body []byte) (offsets []int64, values []string)
 		}
 		body = body[16+n:]
 	}
+
 	return offsets, values
 }
 
@@ -46,6 +49,7 @@ func TestReadBatches(t *testing.T) {
 	e := newEnv(t)
 	p := e.topic("t")
 	fill(e, p, 20, 7) // batches at 0, 7 and 14
+
 	accept := []string{"Accept: " + batch.ContentType}
 	for _, c := range []struct {
 		query    string
@@ -61,13 +65,16 @@ func TestReadBatches(t *testing.T) {
 		a := e.get(p+"/records"+c.query, accept...).is(200)
 		offsets, values := storedBatches(t, a.body)
 		if int64(len(offsets)) != c.to-c.from || a.header.Get("Next-Offset") != strconv.FormatInt(c.to, 10) {
-			t.Errorf("%q gives %d records, Next-Offset %s, want %d to %d", c.query, len(offsets), a.header.Get("Next-Offset"), c.from, c.to)
+			t.Errorf("%q gives %d records, Next-Offset %s, want %d to %d",
+				c.query, len(offsets), a.header.Get("Next-Offset"), c.from, c.to)
 		}
+
 		for i, offset := range offsets {
 			if offset != c.from+int64(i) || values[i] != fmt.Sprint(offset) {
 				t.Errorf("%q: record %d has offset %d and value %s", c.query, i, offset, values[i])
 			}
 		}
+
 		if tag := a.header.Get("Etag"); (tag == "") != (c.to == 20) {
 			t.Errorf("%q has the tag %q", c.query, tag)
 		} else if tag != "" {
@@ -84,10 +91,12 @@ func TestReadLargeBatch(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	p := e.topic("t")
+
 	value := make([]byte, 900<<10)
 	for i := range value {
 		value[i] = byte(i * 7)
 	}
+
 	e.do("POST", p+"/batches", string(value), "Content-Type: application/octet-stream").is(200)
 	e.do("POST", p+"/batches", "after", "Content-Type: application/octet-stream").is(200)
 	_, values := storedBatches(t, e.get(p+"/records", "Accept: "+batch.ContentType).is(200).body)
@@ -108,8 +117,10 @@ func TestReadBatchesAcrossWrites(t *testing.T) {
 		e.do("POST", p+"/batches", value, "Content-Type: application/octet-stream").is(200)
 		want = append(want, value)
 	}
+
 	for skip := range 20 {
-		_, got := storedBatches(t, e.get(fmt.Sprintf("%s/records?limit=1000&offset=%d", p, skip*7), "Accept: "+batch.ContentType).is(200).body)
+		_, got := storedBatches(t,
+			e.get(fmt.Sprintf("%s/records?limit=1000&offset=%d", p, skip*7), "Accept: "+batch.ContentType).is(200).body)
 		if !slices.Equal(got, want[skip*7:]) {
 			t.Fatalf("from offset %d on %d values came back, or others", skip*7, len(got))
 		}

@@ -33,16 +33,21 @@ func TestSearchesTakeTurns(t *testing.T) {
 		go func() { <-st.begun; st.end <- struct{}{} }() // lets the append through
 		fill(e, e.topic("busy"), 1, 1)
 		e.do("POST", "/topics/busy/close", "").is(200) // so that event streams end
+
 		var all sync.WaitGroup
 		for range requests {
 			all.Go(func() { e.get(search[0], "Accept: "+search[1]).is(200) })
 		}
+
 		// Each request is on the list once, and a second time while it waits for its turn.
-		e.until("two wait for their turn", func() bool { return len(st.begun) >= searchTurns && e.server.Waiting() == requests+2 })
+		e.until("two wait for their turn", func() bool {
+			return len(st.begun) >= searchTurns && e.server.Waiting() == requests+2
+		})
 		e.get(other + "/records").is(200)
 		if len(st.begun) != searchTurns {
 			t.Errorf("%v: %d searches are at work", search, len(st.begun))
 		}
+
 		close(st.end)
 		all.Wait()
 	}

@@ -36,6 +36,7 @@ func TestSelectRecords(t *testing.T) {
 		{"valueText":"type=refund&to=ZO%C3%8B%40example.org"},
 		{"key":"Zoë@example.org","value":null},
 		{"key":"","value":"anna","headers":[{"name":"reply-to","value":"<zoë@example.org>"}]}]}`).is(200)
+
 	e.do("POST", "/topics/t/close", "").is(200) // so that event streams end
 	for query, want := range map[string][]int64{
 		selecting("where=body:/type=invoice.paid"):                            {0},
@@ -66,7 +67,8 @@ func TestSelectRecords(t *testing.T) {
 		} {
 			body := string(e.get(way.path+"?"+query, "Accept: "+way.accept).is(200).body)
 			got := slices.DeleteFunc(upTo(0, 5), func(offset int64) bool {
-				return !strings.Contains(body, fmt.Sprintf(`"offset":%d,`, offset)) && !strings.Contains(body, fmt.Sprintf("\r\n0,%d,", offset))
+				return !strings.Contains(body, fmt.Sprintf(`"offset":%d,`, offset)) &&
+					!strings.Contains(body, fmt.Sprintf("\r\n0,%d,", offset))
 			})
 			if !slices.Equal(got, want) {
 				t.Errorf("%s?%s as %s: %v, want %v", way.path, query, way.accept, got, want)
@@ -81,7 +83,8 @@ func TestSearchGoesOnAfterAnEmptyPage(t *testing.T) {
 	p := e.topic("t")
 	fill(e, p, 10_500, 500)
 	for _, query := range []string{"contains=10499", "where=body:=10499"} {
-		if first := as[openapi.RecordList](e.get(p + "/records?" + query).is(200)); len(first.Records) != 0 || first.NextOffset != 10_000 {
+		if first := as[openapi.RecordList](e.get(p + "/records?" + query).is(200)); len(first.Records) != 0 ||
+			first.NextOffset != 10_000 {
 			t.Errorf("%s: the first page has %d records, and ends at %d", query, len(first.Records), first.NextOffset)
 		}
 		if found, _, requests := readAll(e, query, ""); !slices.Equal(found[0], []int64{10_499}) || requests != 2 {
@@ -95,6 +98,7 @@ func TestSearchRefusals(t *testing.T) {
 	t.Parallel()
 	spans := tracetest.NewSpanRecorder()
 	e := newEnv(t, func(o *server.Options) { o.Traces = sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)) }).unchecked()
+
 	p := e.topic("t")
 	longest := "secret" + strings.Repeat("x", 1018)
 	for _, path := range []string{p + "/records?", "/topics/t/records?", "/topics/t/export.csv?", "/topics/t/export.ndjson?"} {
@@ -120,12 +124,14 @@ func TestSearchRefusals(t *testing.T) {
 			}
 		}
 	}
+
 	for _, name := range []string{"contains", "where"} {
 		refusal := e.get(p+"/records?"+name+"=key=secret", "Accept: "+batch.ContentType).problem(malformed)
 		if !slices.Equal(pointers(refusal), []string{"/" + name}) {
 			t.Errorf("a binary read with %s: %s", name, refusal.Detail)
 		}
 	}
+
 	told := string(e.logText())
 	for _, span := range spans.Ended() {
 		told += fmt.Sprint(span.Name(), span.Attributes(), span.Events(), span.Status())

@@ -27,6 +27,7 @@ func TestPositionInRecreatedTopic(t *testing.T) {
 	if got := e.ids(p, 2, "Last-Event-ID: "+ids[2]); got[0] != ids[3] || got[1] != ids[4] {
 		t.Errorf("behind %s come %q", ids[2], got)
 	}
+
 	e.do("DELETE", "/topics/t", "").is(204)
 	e.topic("t")
 	for _, n := range []int{0, 8} { // the position is above the end, and below
@@ -38,6 +39,7 @@ func TestPositionInRecreatedTopic(t *testing.T) {
 			t.Errorf("%+v", got)
 		}
 	}
+
 	e.ids(p, 3, "Last-Event-ID: 4") // a bare offset is trusted
 	e.get(p+"/records", stream, "Last-Event-ID: "+ids[4][:len(ids[4])/2]).problem(malformed)
 	e.get(p+"/records", stream, "Last-Event-ID: "+ids[4]+"A").problem(malformed)
@@ -54,7 +56,8 @@ func TestPositionAfterRestore(t *testing.T) {
 	ids := e.ids(p, 5)
 
 	dir := t.TempDir()
-	if report, err := bolt.Restore(t.Context(), dir, bytes.NewReader(copied), bolt.RestoreOptions{}); err != nil || len(report.Problems) > 0 {
+	if report, err := bolt.Restore(t.Context(), dir, bytes.NewReader(copied), bolt.RestoreOptions{}); err != nil ||
+		len(report.Problems) > 0 {
 		t.Fatalf("%v, %+v", err, report)
 	}
 	e = newEnvOver(t, openBolt(t, dir))
@@ -76,7 +79,10 @@ func TestCursorOfAPartition(t *testing.T) {
 	if got := as[openapi.RecordList](e.get(p + next).is(200)); len(got.Records) != 3 || got.Records[0].Offset != 2 {
 		t.Errorf("%+v", got)
 	}
-	for _, bad := range []string{p + next + "&offset=2", p + next + "&from=latest", p + next + "A", "/topics/t/partitions/1" + next} {
+
+	for _, bad := range []string{
+		p + next + "&offset=2", p + next + "&from=latest", p + next + "A", "/topics/t/partitions/1" + next,
+	} {
 		e.get(bad).problem(malformed)
 	}
 	e.do("DELETE", "/topics/t", "").is(204)
@@ -108,6 +114,7 @@ func TestForgedPositions(t *testing.T) {
 	e := newBoltEnv(t)
 	p := e.topic("t")
 	fill(e, p, 3, 1)
+
 	for _, numbers := range [][]uint64{{}, {1 << 63}, {1024, 0}, {0, 1 << 63}, {0, 1 << 53}, {math.MaxUint64, 1}} {
 		b := make([]byte, 13)
 		b[0] = 1
@@ -129,6 +136,7 @@ func TestReadFromTime(t *testing.T) {
 		a := as[openapi.AppendResponse](e.json("POST", p+"/batches", `{"records":[{"value":1},{"value":2}]}`).is(200))
 		times = append(times, *a.AppendedAt)
 	}
+
 	e.do("DELETE", p+"/records?before=3", "").is(200)
 	for i, at := range times {
 		first := int64(2 * i)
@@ -144,12 +152,17 @@ func TestReadFromTime(t *testing.T) {
 			t.Errorf("from %s: offset %d, want %d", at, got.Records[0].Offset, first)
 		}
 	}
-	for from, want := range map[string]int64{"2020-01-02T03:04:05Z": 3, "0001-01-01T00:00:00Z": 3, "2020-01-02T03:04:05+01:00": 3, "earliest": 3, "latest": 18, "-4": 14, "2999-01-01T00:00:00Z": 18} {
+
+	for from, want := range map[string]int64{
+		"2020-01-02T03:04:05Z": 3, "0001-01-01T00:00:00Z": 3, "2020-01-02T03:04:05+01:00": 3, "earliest": 3,
+		"latest": 18, "-4": 14, "2999-01-01T00:00:00Z": 18,
+	} {
 		got := as[openapi.RecordList](e.get(p + "/records?limit=1&from=" + strings.ReplaceAll(from, "+", "%2B")).is(200))
 		if at := got.NextOffset - int64(len(got.Records)); at != want {
 			t.Errorf("from %s: at %d, want %d", from, at, want)
 		}
 	}
+
 	for _, bad := range []string{"from=x", "from=17", "from=2026-01-02", "from=-0", "from=", "from=earliest&offset=3"} {
 		e.unchecked().get(p + "/records?" + bad).problem(malformed)
 	}

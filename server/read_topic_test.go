@@ -45,6 +45,7 @@ func TestReadTopic(t *testing.T) {
 	if got, _, n := readAll(e, "", ""); len(got) != 0 || n != 1 {
 		t.Errorf("an empty topic: %v in %d requests", got, n)
 	}
+
 	fillTopic(e, "t", 50, 7, 0)
 	fillTopic(e, "t", 5, 2, 1, 3)
 	want := map[int][]int64{0: upTo(0, 50), 1: upTo(0, 5), 3: upTo(0, 5)}
@@ -56,6 +57,7 @@ func TestReadTopic(t *testing.T) {
 			t.Errorf("%s: %s", query, d)
 		}
 	}
+
 	// What comes later, and in new partitions, follows on the cursor.
 	e.json("PATCH", "/topics/t", `{"partitions":6}`).is(200)
 	fillTopic(e, "t", 2, 1, 5, 1)
@@ -63,6 +65,7 @@ func TestReadTopic(t *testing.T) {
 	if d := cmp.Diff(map[int][]int64{1: {5, 6}, 5: {0, 1}}, got); d != "" {
 		t.Error(d)
 	}
+
 	got, _, _ = readAll(e, "from=-1", "")
 	if d := cmp.Diff(map[int][]int64{0: {49}, 1: {6}, 3: {4}, 5: {1}}, got); d != "" && len(got) != 4 {
 		t.Error(d)
@@ -76,6 +79,7 @@ func TestBusyPartitionHoldsNobodyUp(t *testing.T) {
 	e.json("PUT", "/topics/t", `{"partitions":3}`).is(201)
 	fillTopic(e, "t", 1000, 500, 0)
 	fillTopic(e, "t", 1, 1, 1, 2)
+
 	seen := map[int]bool{}
 	a := as[openapi.TopicRecordList](e.get("/topics/t/records?limit=10").is(200))
 	for _, r := range a.Records {
@@ -145,6 +149,7 @@ func TestTrimmedDuringRead(t *testing.T) {
 	if len(a.Records) != 1 || a.Records[0].Offset != 2 {
 		t.Fatalf("%+v", a)
 	}
+
 	st.before = 8
 	trimmed := e.get("/topics/t/records?cursor=" + a.Cursor).problem("records-trimmed")
 	if got, _, _ := readAll(e, "", "&cursor="+*trimmed.Cursor); len(got[0]) != 2 {
@@ -170,10 +175,12 @@ func TestRecreatedDuringRead(t *testing.T) {
 		if n > 0 {
 			fill(e, p, n, 1)
 		}
+
 		close(st.next)
 		if got := (<-done).problem("position-lost"); got.NextOffset != nil {
 			t.Errorf("%+v", got)
 		}
+
 		e.do("DELETE", "/topics/two", "").is(204)
 		st.next = make(chan struct{})
 	}
@@ -189,7 +196,8 @@ func TestLongestCursor(t *testing.T) {
 	if len(a.Records) != 1 || len(a.Cursor) > 11_000 {
 		t.Errorf("%d records, a cursor of %d characters", len(a.Records), len(a.Cursor))
 	}
-	if a = as[openapi.TopicRecordList](e.get("/topics/t/records?cursor=" + a.Cursor).is(200)); len(a.Records) != 0 || !a.EndOfTopic {
+	if a = as[openapi.TopicRecordList](e.get("/topics/t/records?cursor=" + a.Cursor).is(200)); len(a.Records) != 0 ||
+		!a.EndOfTopic {
 		t.Errorf("%+v", a)
 	}
 }
@@ -198,10 +206,13 @@ func TestReadByKey(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	e.json("PUT", "/topics/t", `{"partitions":2}`).is(201)
+
 	p := "/topics/t/partitions/0"
 	for i := range 30 {
-		e.json("POST", p+"/batches", fmt.Sprintf(`{"records":[{"key":"k%d","value":%d},{"value":0},{"key":"","value":1}]}`, i%3, i)).is(200)
+		e.json("POST", p+"/batches",
+			fmt.Sprintf(`{"records":[{"key":"k%d","value":%d},{"value":0},{"key":"","value":1}]}`, i%3, i)).is(200)
 	}
+
 	var got []int64
 	for next, requests := int64(0), 0; ; requests++ {
 		a := as[openapi.RecordList](e.get(fmt.Sprintf("%s/records?key=k1&limit=4&offset=%d", p, next)).is(200))
@@ -212,6 +223,7 @@ func TestReadByKey(t *testing.T) {
 			break
 		}
 	}
+
 	var want []int64
 	for i := int64(1); i < 30; i += 3 {
 		want = append(want, 3*i)
@@ -219,6 +231,7 @@ func TestReadByKey(t *testing.T) {
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
 	}
+
 	all, _, _ := readAll(e, "key=k1&limit=3", "")
 	if d := cmp.Diff(map[int][]int64{0: want}, all); d != "" {
 		t.Error(d)
@@ -237,12 +250,14 @@ func TestLinesOverHTTP10(t *testing.T) {
 	p := e.topic("t")
 	fill(e, p, 30, 10)
 	e.json("POST", p+"/batches", `{"records":[{"value":"`+strings.Repeat("large", 20_000)+`"},{"value":1}]}`).is(200)
+
 	for path, field := range map[string]string{p + "/records?offset=": "Next-Offset", "/topics/t/records?cursor=": "Next-Cursor"} {
 		got, next := 0, "0"
 		if field == "Next-Cursor" {
 			next = e.get("/topics/t/records?limit=1", "Accept: application/x-ndjson").header.Get(field)
 			got = 1
 		}
+
 		for requests := 0; got < 32 && requests < 32; requests++ {
 			conn := dial(t, e)
 			fmt.Fprintf(conn, "GET %s%s&limit=20 HTTP/1.0\r\nAccept: application/x-ndjson\r\n\r\n", path, next)
@@ -315,7 +330,8 @@ func TestLongPollOfTopic(t *testing.T) {
 	if a := as[openapi.TopicRecordList]((<-done).is(200)); len(a.Records) != 1 {
 		t.Errorf("%+v", a)
 	}
-	if a := as[openapi.TopicRecordList](e.get("/topics/t/records?from=latest&waitMs=10").is(200)); len(a.Records) != 0 || !a.EndOfTopic {
+	if a := as[openapi.TopicRecordList](e.get("/topics/t/records?from=latest&waitMs=10").is(200)); len(a.Records) != 0 ||
+		!a.EndOfTopic {
 		t.Errorf("%+v", a)
 	}
 }

@@ -48,14 +48,19 @@ func TestOnlyTheWriterAnswersWhatIsMeantForIt(t *testing.T) {
 func TestStatusTellsOfSilenceAndTakeover(t *testing.T) {
 	t.Parallel()
 	writer := func(ago time.Duration, clean bool) fixedReplica {
-		return fixedReplica{Role: store.RoleWriter, Takeover: store.Takeover{At: time.Now().Add(-ago), From: "node-1", Clean: clean}}
+		return fixedReplica{
+			Role: store.RoleWriter, Takeover: store.Takeover{At: time.Now().Add(-ago), From: "node-1", Clean: clean},
+		}
 	}
+
 	for name, c := range map[string]struct {
 		replica            fixedReplica
 		level, says, codes string
 	}{
-		"an idle writer":     {fixedReplica{Role: store.RoleStandby, Silence: 5 * time.Second}, "ok", "Standing by.", ""},
-		"a silent writer":    {fixedReplica{Role: store.RoleStandby, Silence: 8 * time.Second}, "trouble", "silent", "writer-silent"},
+		"an idle writer": {fixedReplica{Role: store.RoleStandby, Silence: 5 * time.Second}, "ok", "Standing by.", ""},
+		"a silent writer": {
+			fixedReplica{Role: store.RoleStandby, Silence: 8 * time.Second}, "trouble", "silent", "writer-silent",
+		},
 		"the first writer":   {fixedReplica{Role: store.RoleWriter}, "ok", "Ready.", ""},
 		"after a crash":      {writer(time.Minute, false), "attention", "has taken over", "took-over"},
 		"after a clean stop": {writer(time.Minute, true), "ok", "has taken over", "took-over"},
@@ -66,10 +71,12 @@ func TestStatusTellsOfSilenceAndTakeover(t *testing.T) {
 		if c.replica.Role == store.RoleStandby {
 			start = newEnvWithoutStore
 		}
+
 		e := start(t, func(o *server.Options) { o.Replica = c.replica })
 		e.server.StandBy()
 		_, status := firstEvents(t, e)
 		e.server.Drain()
+
 		codes := ""
 		for _, f := range status.Findings {
 			codes += f.Code

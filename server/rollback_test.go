@@ -99,7 +99,8 @@ func TestRollbackRefusesLostCursors(t *testing.T) {
 	} {
 		happen()
 		for _, path := range []string{
-			"/topics/t/records?cursor=" + ofTopic, "/topics/t/export.csv?cursor=" + ofTopic, "/topics/t/export.csv?until=" + ofTopic,
+			"/topics/t/records?cursor=" + ofTopic, "/topics/t/export.csv?cursor=" + ofTopic,
+			"/topics/t/export.csv?until=" + ofTopic,
 			secondOfT + "/records?cursor=" + ofPartition, secondOfT + "/records?offset=1&within=" + ofPartition,
 		} {
 			m.get(path).problem("position-lost")
@@ -108,7 +109,8 @@ func TestRollbackRefusesLostCursors(t *testing.T) {
 		m.get(secondOfT+"/records", "Accept: text/event-stream", "Last-Event-ID: "+ofPartition).problem("position-lost")
 		m.json("POST", secondOfT+"/erase", `{"offsets":[2],"cursor":"`+ofPartition+`"}`).problem("position-lost")
 		m.json("PUT", "/topics/t/consumers/c/partitions/1", "{"+commit(8, ofPartition)+"}").problem("consumer-fenced")
-		m.json("POST", "/transactions", `{"commits":[{"topic":"t","consumer":"c","partition":1,`+commit(8, ofPartition)+"}]}").problem("consumer-fenced")
+		m.json("POST", "/transactions",
+			`{"commits":[{"topic":"t","consumer":"c","partition":1,`+commit(8, ofPartition)+"}]}").problem("consumer-fenced")
 
 		m.get("/topics/t/records?cursor=" + kept).is(200)
 		m.json("PUT", "/topics/t/consumers/c/partitions/1", "{"+commit(3, claim.Cursor)+"}").is(200)
@@ -132,7 +134,9 @@ func TestRestartKeepsCursors(t *testing.T) {
 	})
 	var reads []string
 	for range 30 {
-		for _, path := range []string{"records?limit=10000", "records?from=latest", "export.ndjson", "export.ndjson?until=2100-01-01T00:00:00Z"} {
+		for _, path := range []string{
+			"records?limit=10000", "records?from=latest", "export.ndjson", "export.ndjson?until=2100-01-01T00:00:00Z",
+		} {
 			reads = append(reads, "/topics/t/records?limit=1&cursor="+m.cursorOf("/topics/t/"+path))
 		}
 		reads = append(reads, secondOfT+"/records?limit=1&cursor="+record(t, next).id)

@@ -111,11 +111,13 @@ func may(rule, scope, prefix, topic string) bool {
 	if rule == "open" || rule == "any" {
 		return true
 	}
+
 	scopes, about, _ := strings.Cut(rule, " ")
 	has := scope == "admin"
 	for s := range strings.SplitSeq(scopes, ",") {
 		has = has || s == scope
 	}
+
 	switch about {
 	case "topic":
 		return has && strings.HasPrefix(topic, prefix)
@@ -133,6 +135,7 @@ func TestEveryRouteAsksForItsScope(t *testing.T) {
 	l := newLockedEnv(t)
 	l.topic(topic)
 	l.json("POST", "/producers", "", l.root).is(201)
+
 	callers := []struct{ scope, prefix, header string }{}
 	for _, scope := range []string{"produce", "consume", "admin"} {
 		for _, prefix := range []string{"", "orders.", "other."} {
@@ -140,14 +143,19 @@ func TestEveryRouteAsksForItsScope(t *testing.T) {
 			if prefix == "" {
 				prefixes = nil
 			}
-			callers = append(callers, struct{ scope, prefix, header string }{scope, prefix, l.token(t, scope+" "+prefix, scope, prefixes...)})
+			callers = append(callers, struct{ scope, prefix, header string }{
+				scope, prefix, l.token(t, scope+" "+prefix, scope, prefixes...),
+			})
 		}
 	}
-	fill := strings.NewReplacer("{topic}", topic, "{partition}", "0", "{pid}", "0", "{offset}", "0", "{key}", "k", "{consumer}", "c", "{producer}", "0", "{code}", "internal", "{file}", "base.css")
+
+	fill := strings.NewReplacer("{topic}", topic, "{partition}", "0", "{pid}", "0", "{offset}", "0", "{key}", "k",
+		"{consumer}", "c", "{producer}", "0", "{code}", "internal", "{file}", "base.css")
 	bodies := map[string]string{
 		"POST /topics":       fmt.Sprintf(`{"name":%q}`, topic),
 		"POST /transactions": fmt.Sprintf(`{"commits":[{"topic":%q,"consumer":"c","partition":0,"nextOffset":0,"generation":1}]}`, topic),
 	}
+
 	seen := 0
 	err := chi.Walk(l.server.Routes(), func(method, pattern string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
 		route := method + " " + pattern
@@ -156,6 +164,7 @@ func TestEveryRouteAsksForItsScope(t *testing.T) {
 			t.Errorf("%s: who may use it? routeAccess does not say", route)
 			return nil
 		}
+
 		seen++
 		status := func(header string) int { return l.status(method, fill.Replace(pattern), bodies[route], header) }
 		if got := status(""); (got == 401) != (rule != "open") {
@@ -164,6 +173,7 @@ func TestEveryRouteAsksForItsScope(t *testing.T) {
 		if got := status("Authorization: Bearer nonsense"); (got == 401) != (rule != "open") {
 			t.Errorf("%s: with a token that is none %d", route, got)
 		}
+
 		for _, c := range callers {
 			got := status(c.header)
 			if want := may(rule, c.scope, c.prefix, topic); (got != 403) != want || got == 401 {
@@ -238,6 +248,7 @@ func TestListedTopics(t *testing.T) {
 			want[name] = prefix != "b."
 		}
 	}
+
 	caller := l.token(t, "x", "produce", "a.", "c.")
 	seen, path := 0, "/topics?limit=7"
 	for path != "" {
@@ -256,7 +267,9 @@ func TestListedTopics(t *testing.T) {
 	if seen != 60 {
 		t.Errorf("%d topics are listed, 60 may be seen", seen)
 	}
-	if page := as[openapi.TopicList](l.get("/topics", l.token(t, "y", "produce", "z")).is(200)); len(page.Items) != 0 || page.NextPageToken != nil {
+
+	if page := as[openapi.TopicList](l.get("/topics", l.token(t, "y", "produce", "z")).is(200)); len(page.Items) != 0 ||
+		page.NextPageToken != nil {
 		t.Errorf("somebody who may see nothing: %+v", page)
 	}
 }
@@ -266,7 +279,9 @@ func TestUnknownParameters(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
 	e.topic("t")
-	names := strings.NewReplacer("{topic}", "t", "{partition}", "0", "{offset}", "0", "{pid}", "0", "{producer}", "p", "{consumer}", "c", "{key}", "k")
+
+	names := strings.NewReplacer("{topic}", "t", "{partition}", "0", "{offset}", "0", "{pid}", "0", "{producer}", "p",
+		"{consumer}", "c", "{key}", "k")
 	for route, access := range routeAccess {
 		if access == "open" || route == "GET /metrics" {
 			continue

@@ -15,7 +15,9 @@ func TestRoutesWithoutABodyRefuseOne(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	e.do(http.MethodPost, e.topic("t")+"/batches", "kept").is(http.StatusOK)
-	fill := strings.NewReplacer("{topic}", "t", "{partition}", "0", "{offset}", "0", "{pid}", "0", "{producer}", "p", "{consumer}", "c")
+
+	fill := strings.NewReplacer("{topic}", "t", "{partition}", "0", "{offset}", "0", "{pid}", "0", "{producer}", "p",
+		"{consumer}", "c")
 	walked := 0
 	for pattern, item := range loadContract(t).doc.Paths.Map() {
 		for method, operation := range item.Operations() {
@@ -36,6 +38,7 @@ func TestRoutesWithoutABodyRefuseOne(t *testing.T) {
 	if walked < 14 {
 		t.Errorf("only %d operations take no body", walked)
 	}
+
 	if got := e.records("/topics/t/partitions/0"); len(got.Records) != 1 {
 		t.Errorf("the topic has %+v", got)
 	}

@@ -19,6 +19,7 @@ func TestForeignHost(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(control.Close)
+
 	e := newEnv(t, func(o *server.Options) { o.Access = control })
 	e.topic("t")
 	ask := func(path string) *answer {
@@ -35,6 +36,7 @@ func TestForeignHost(t *testing.T) {
 		body, _ := io.ReadAll(resp.Body)
 		return &answer{t, resp.StatusCode, resp.Header, body}
 	}
+
 	for _, path := range []string{"/", "/docs", "/topics", "/metrics", "/events", "/problems", "/nothing"} {
 		ask(path).problem("forbidden")
 	}
@@ -56,15 +58,18 @@ func TestSecurityHeaders(t *testing.T) {
 				t.Errorf("%s: Content-Security-Policy %q lacks %s", path, csp, part)
 			}
 		}
+
 		for _, hole := range []string{"script-src 'unsafe-inline'", "unsafe-eval", "http:", "https:", "*"} {
 			if strings.Contains(csp, hole) {
 				t.Errorf("%s: Content-Security-Policy %q has %s", path, csp, hole)
 			}
 		}
+
 		if got := a.header.Get("Referrer-Policy"); got != "no-referrer" {
 			t.Errorf("%s: Referrer-Policy %q", path, got)
 		}
 	}
+
 	for _, path := range []string{"/", "/topics", "/nothing", "/metrics", "/openapi.json", "/livez"} {
 		a := e.get(path)
 		if got := a.header.Get("Cross-Origin-Resource-Policy"); got != "same-origin" {
@@ -74,6 +79,7 @@ func TestSecurityHeaders(t *testing.T) {
 			t.Errorf("%s: %v", path, a.header)
 		}
 	}
+
 	l := newLockedEnv(t)
 	if got := l.get("/topics", l.root).is(200).header.Values("Vary"); len(got) != 1 || got[0] != "Authorization" {
 		t.Errorf("Vary %q", got)

@@ -19,6 +19,7 @@ func TestGap(t *testing.T) {
 	skipping := func(o *server.Options) {
 		o.Now = func() time.Time { return time.Now().Add(time.Duration(skipped.Load())) }
 	}
+
 	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
 		says(t, diagnosis(t, s), "ok")
 		pid, stranger := newPID(t, s), newPID(t, s)
@@ -30,7 +31,8 @@ func TestGap(t *testing.T) {
 			appendTo(t, s, 1, pid, 0, farAhead, 1, http.StatusConflict)
 		}
 		d := diagnosis(t, s)
-		says(t, d, "ok", `attention out-of-order-sequence Producer 0 left a gap in partition 1 of topic "t": sequences 3 to 999,999 are missing.`)
+		says(t, d, "ok",
+			`attention out-of-order-sequence Producer 0 left a gap in partition 1 of topic "t": sequences 3 to 999,999 are missing.`)
 		if f := d.Findings[0]; f.Topic != "t" || *f.Partition != 1 || *f.PID != pid || f.Times != 5 {
 			t.Errorf("finding %+v", f)
 		}
@@ -64,7 +66,8 @@ func TestGapOfNamedProducer(t *testing.T) {
 	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
 		send(s, http.MethodPut, "/producers/importer", "")
 		appendTo(t, s, 1, 0, 0, farAhead, 1, http.StatusConflict)
-		says(t, diagnosis(t, s), "ok", `attention out-of-order-sequence Producer "importer" left a gap in partition 1 of topic "t"`)
+		says(t, diagnosis(t, s), "ok",
+			`attention out-of-order-sequence Producer "importer" left a gap in partition 1 of topic "t"`)
 		for _, path := range []string{"/producers", "/producers?sort=pid", "/producers/0", "/topics/t/partitions/1/producers"} {
 			appendTo(t, s, 1, 0, 0, 0, 1, http.StatusOK)
 			if body := send(s, http.MethodGet, path, "").Body.String(); !strings.Contains(body, `"name":"importer"`) {
@@ -84,12 +87,15 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("after a duplicate: %+v", d)
 		}
 		appendTo(t, s, 0, pid, 0, 2, 1, http.StatusConflict)
-		says(t, diagnosis(t, s), "ok", `attention producer-fenced An old instance of producer 0 wrote to partition 0 of topic "t".`)
+		says(t, diagnosis(t, s), "ok",
+			`attention producer-fenced An old instance of producer 0 wrote to partition 0 of topic "t".`)
 		reused := `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2},{"value":3}]}`
 		if w := send(s, http.MethodPost, "/topics/t/partitions/0/batches", reused); w.Code != http.StatusUnprocessableEntity {
 			t.Fatal(w.Body)
 		}
-		says(t, diagnosis(t, s), "ok", `attention sequence-reused Producer 0 reused sequences 0 to 1 for other records in partition 0 of topic "t"`, "attention producer-fenced")
+		says(t, diagnosis(t, s), "ok",
+			`attention sequence-reused Producer 0 reused sequences 0 to 1 for other records in partition 0 of topic "t"`,
+			"attention producer-fenced")
 		time.Sleep(6 * time.Minute)
 		says(t, diagnosis(t, s), "ok", "over sequence-reused", "over producer-fenced")
 
@@ -99,7 +105,8 @@ func TestRefusals(t *testing.T) {
 			t.Fatal(err)
 		}
 		appendTo(t, s, 0, pid, 1, 2, 1, http.StatusConflict)
-		says(t, diagnosis(t, s), "ok", `attention producer-expired Producer 0 had expired in partition 0 of topic "t".`, "over sequence-overlap", "over", "over")
+		says(t, diagnosis(t, s), "ok", `attention producer-expired Producer 0 had expired in partition 0 of topic "t".`,
+			"over sequence-overlap", "over", "over")
 	})
 }
 
@@ -111,7 +118,8 @@ func TestTrialIsNotJudged(t *testing.T) {
 		send(s, http.MethodPut, topic, "")
 		newPID(t, s)
 		for _, base := range []string{"0", "0", "1000000"} {
-			send(s, http.MethodPost, topic+"/partitions/0/batches", `{"pid":0,"epoch":0,"baseSeq":`+base+`,"records":[{"value":1}]}`)
+			send(s, http.MethodPost, topic+"/partitions/0/batches",
+				`{"pid":0,"epoch":0,"baseSeq":`+base+`,"records":[{"value":1}]}`)
 		}
 		d := diagnosis(t, s)
 		says(t, d, "ok")
@@ -132,7 +140,8 @@ func (u unreadyStore) Ready() error { return u.err }
 func TestDiagnosisOfTheStore(t *testing.T) {
 	t.Parallel()
 	for code, words := range map[store.Code]string{
-		store.CodeStorageFull: "The storage is full.", store.CodeStorageFailed: "The storage has failed.", store.CodeInternal: "refuses appends",
+		store.CodeStorageFull: "The storage is full.", store.CodeStorageFailed: "The storage has failed.",
+		store.CodeInternal: "refuses appends",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, err := server.New(server.Options{})

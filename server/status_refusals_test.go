@@ -29,8 +29,10 @@ func TestRefusedAppendsAreSeen(t *testing.T) {
 		time.Sleep(time.Second)
 		send(s, http.MethodPost, "/topics/t/record", "1")
 		d := diagnosis(t, s)
-		says(t, d, "attention", `attention not-found One append to topic "t" was refused: 404`, `attention unknown-topic 40 appends to topic "typo" were refused: 404`)
-		if f := d.Findings[1]; f.Topic != "typo" || f.Times != 40 || !strings.Contains(f.Advice, "Create the topic") || d.Sentence != d.Findings[0].Sentence {
+		says(t, d, "attention", `attention not-found One append to topic "t" was refused: 404`,
+			`attention unknown-topic 40 appends to topic "typo" were refused: 404`)
+		if f := d.Findings[1]; f.Topic != "typo" || f.Times != 40 || !strings.Contains(f.Advice, "Create the topic") ||
+			d.Sentence != d.Findings[0].Sentence {
 			t.Errorf("%+v", d)
 		}
 		if _, events := listen(t, s, "?history=1").samples(t); events[0].Totals.Refused != 41 {
@@ -74,6 +76,7 @@ func TestStrangersRaiseNoAlarm(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer s.Drain()
+
 			st := memory.Open(memory.Options{})
 			if _, err := st.CreateTopic(t.Context(), "hooks", 1, store.DefaultConfig()); err != nil {
 				t.Fatal(err)
@@ -83,22 +86,27 @@ func TestStrangersRaiseNoAlarm(t *testing.T) {
 			} else {
 				s.Serve(st)
 			}
+
 			status := func() openapi.ServerStatus {
 				time.Sleep(2 * time.Second)
 				return decode[openapi.ServerStatus](t, strings.TrimPrefix(s.Status(), "event: status\ndata: "))
 			}
+
 			for i := range 100 {
 				for _, path := range []string{"/topics/u%d/records", "/wp-%d.php", "/transactions?%d"} {
 					send(s, http.MethodPost, fmt.Sprintf(path, i), "1")
 				}
 			}
+
 			d := status()
 			says(t, d, "ok", "over strangers 300 requests")
 			if d.Sentence != "Ready." {
 				t.Errorf("strangers have changed the verdict to %q", d.Sentence)
 			}
+
 			send(s, http.MethodPost, "/topics/hooks/records", "1")
-			says(t, status(), "attention", `attention unauthenticated One append to topic "hooks" was refused: 401`, "over strangers 300")
+			says(t, status(), "attention", `attention unauthenticated One append to topic "hooks" was refused: 401`,
+				"over strangers 300")
 		})
 	}
 }
@@ -110,6 +118,7 @@ func TestMetricsOfRefusals(t *testing.T) {
 	l.json("POST", "/topics/t/records", "1").is(401)
 	l.json("POST", "/topics/u/records", "1").is(401)
 	l.json("POST", "/topics/u/records", "1", l.root).is(404)
+
 	text := string(l.get("/metrics", l.root).is(200).body)
 	for _, line := range []string{
 		`oncelog_appends_refused_total{code="unauthenticated"} 1`, `oncelog_appends_refused_total{code="unknown-topic"} 1`,

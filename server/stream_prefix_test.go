@@ -17,13 +17,17 @@ import (
 	"github.com/oncelog/oncelog/store/storetest"
 )
 
-var streamPrefixes = []openapi.StreamPrefix{{Prefix: "chat.", ExpireAfterMs: 60_000}, {Prefix: "chat.kept."}, {Prefix: "c", ExpireAfterMs: 5}}
+var streamPrefixes = []openapi.StreamPrefix{
+	{Prefix: "chat.", ExpireAfterMs: 60_000}, {Prefix: "chat.kept."}, {Prefix: "c", ExpireAfterMs: 5},
+}
 
 func withStreams(o *server.Options) { o.StreamPrefixes = streamPrefixes }
 
 func TestStreamPrefixesAreChecked(t *testing.T) {
 	t.Parallel()
-	for _, wrong := range [][]openapi.StreamPrefix{{{}}, {{Prefix: "chat.*"}}, {{Prefix: "a", ExpireAfterMs: -1}}, {{Prefix: "a"}, {Prefix: "a"}}} {
+	for _, wrong := range [][]openapi.StreamPrefix{
+		{{}}, {{Prefix: "chat.*"}}, {{Prefix: "a", ExpireAfterMs: -1}}, {{Prefix: "a"}, {Prefix: "a"}},
+	} {
 		if _, err := server.New(server.Options{StreamPrefixes: wrong}); err == nil {
 			t.Errorf("%+v is accepted", wrong)
 		}
@@ -36,6 +40,7 @@ func TestStreamPrefixGivesTheDefaults(t *testing.T) {
 	if limits := as[openapi.Limits](e.get("/limits").is(200)); !slices.Equal(limits.StreamPrefixes, streamPrefixes) {
 		t.Errorf("limits: %+v", limits.StreamPrefixes)
 	}
+
 	e.do("POST", "/topics/chat.append/records", "1").is(200)
 	e.json("POST", "/topics/chat.kept.batch/partitions/0/batches", `{"records":[{"value":1}]}`).is(200)
 	e.unchecked().do("POST", "/topics/chat.empty/records?close=true", "", "Content-Type: application/x-ndjson").is(200)
@@ -46,6 +51,7 @@ func TestStreamPrefixGivesTheDefaults(t *testing.T) {
 	e.json("PUT", "/topics/chat.reset", `{"expireAfterMs":7,"label":"x"}`).is(201)
 	e.json("PATCH", "/topics/chat.reset", `{"expireAfterMs":null,"label":null}`).is(200)
 	e.json("PUT", "/topics/chat.wrong", `{"label":"`+strings.Repeat("x", 513)+`"}`).problem("invalid-argument")
+
 	var got []string
 	for _, topic := range as[openapi.TopicList](e.get("/topics").is(200)).Items {
 		got = append(got, fmt.Sprint(topic.Name, topic.Label, " ", topic.Partitions, topic.ExpireAfterMs, topic.ExpiresAt != ""))
@@ -65,11 +71,13 @@ func TestStreamComesBack(t *testing.T) {
 	st := memory.Open(memory.Options{Now: clock.Now})
 	e := newEnvOver(t, st, withStreams, func(o *server.Options) { o.Now = clock.Now })
 	appendOne := func() *answer { return e.do("POST", "/topics/chat.a/records", "1") }
+
 	expire := func() {
 		clock.Add(time.Minute)
 		st.Sweep()
 		e.get("/topics/chat.a").problem("unknown-topic")
 	}
+
 	appendOne().is(200)
 	expire()
 	appendOne().is(200)
@@ -91,6 +99,7 @@ func TestProducerManagesOnlyItsStreams(t *testing.T) {
 	producer, reader := l.token(t, "p", "produce", "chat.a", "chat.kept.", "orders"), l.token(t, "r", "consume")
 	l.topic("orders")
 	l.topic("chat.b")
+
 	for _, c := range []struct{ topic, token string }{{"orders", producer}, {"chat.b", producer}, {"chat.b", reader}} {
 		path := "/topics/" + c.topic
 		l.do("PUT", path, "", c.token).problem("forbidden")
@@ -103,7 +112,10 @@ func TestProducerManagesOnlyItsStreams(t *testing.T) {
 			t.Errorf("%s has changed", c.topic)
 		}
 	}
-	for _, body := range []string{`{"expireAfterMs":0}`, `{"expireAfterMs":60001}`, `{"partitions":2}`, `{"retentionMs":1}`, `{"label":"x"}`} {
+
+	for _, body := range []string{
+		`{"expireAfterMs":0}`, `{"expireAfterMs":60001}`, `{"partitions":2}`, `{"retentionMs":1}`, `{"label":"x"}`,
+	} {
 		l.json("PUT", "/topics/chat.a", body, producer).problem("forbidden")
 	}
 	l.json("POST", "/topics", `{"name":"chat.a"}`, producer).problem("forbidden")
@@ -121,15 +133,18 @@ func TestStreamsAreLimited(t *testing.T) {
 	l := newLockedEnv(t, withStreams, func(o *server.Options) { o.MaxAutoPartitions = 10 })
 	producer := l.token(t, "p", "produce")
 	l.do("PUT", "/topics/chat.first", "", producer).is(201)
+
 	var all sync.WaitGroup
 	for i := range 15 {
 		all.Go(func() { l.do("PUT", fmt.Sprint("/topics/chat.put", i), "", producer) })
 		all.Go(func() { l.do("POST", fmt.Sprint("/topics/chat.append", i, "/records"), "1", producer) })
 	}
+
 	all.Wait()
 	if got := as[openapi.TopicList](l.get("/topics", l.root).is(200)).Items; len(got) != 10 {
 		t.Errorf("there are %d topics", len(got))
 	}
+
 	l.do("PUT", "/topics/chat.more", "", producer).is(422).mentions("--max-auto-partitions is 10")
 	l.do("POST", "/topics/chat.more/records", "1", producer).problem("unknown-topic")
 	l.do("PUT", "/topics/chat.first", "", producer).is(200)

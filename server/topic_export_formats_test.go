@@ -48,6 +48,7 @@ func TestCompressedExport(t *testing.T) {
 	noise := make([]byte, 200_000) // it takes several writes, even when compressed
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
 	e.do("POST", "/topics/t/partitions/0/batches", string(noise), "Content-Type: image/png").is(200)
+
 	for _, c := range []struct{ format, query string }{
 		{"csv", ""}, {"csv", "escape=spreadsheet"}, {"csv", "from=latest"}, {"ndjson", "contains=home"}, {"ndjson", "from=latest"},
 	} {
@@ -56,6 +57,7 @@ func TestCompressedExport(t *testing.T) {
 		if got, err := gunzip(packed.body); err != nil || !bytes.Equal(got, plain.body) {
 			t.Errorf("%v: %d bytes instead of %d, %v", c, len(got), len(plain.body), err)
 		}
+
 		head := e.do("HEAD", path+".gz?"+c.query, "").is(200)
 		for name, want := range map[string]string{
 			"Content-Type": "application/gzip", "Content-Encoding": "", "Next-Cursor": plain.header.Get("Next-Cursor"),
@@ -87,12 +89,14 @@ func TestCompressedExportCountsItsMemory(t *testing.T) {
 	st := newPagedStore()
 	e := newEnvOver(t, st)
 	fill(e, e.topic("t"), 1, 1)
+
 	held := make(chan int64, 2)
 	st.beforeRead(func(context.Context, store.Read) error {
 		_, _, answers, _ := e.server.MemoryHeld()
 		held <- answers
 		return nil
 	})
+
 	e.get(exportPath).is(200)
 	e.get(exportPath + ".gz").is(200)
 	if plain, packed := <-held, <-held; packed-plain != codec.GzipMemory {
@@ -104,7 +108,8 @@ func TestTicketForACompressedExport(t *testing.T) {
 	t.Parallel()
 	l := newLockedEnv(t)
 	l.topic("t")
-	ticket := as[openapi.Ticket](l.json("POST", "/tickets", `{"path":"`+exportPath+`.gz"}`, l.token(t, "reader", "consume", "t")).is(201)).Ticket
+	ticket := as[openapi.Ticket](l.json("POST", "/tickets", `{"path":"`+exportPath+`.gz"}`,
+		l.token(t, "reader", "consume", "t")).is(201)).Ticket
 	l.get(exportPath + ".gz?ticket=" + ticket).is(200)
 	l.get("/topics/t/export.ndjson.gz?ticket=" + ticket).is(401)
 }
@@ -116,11 +121,13 @@ func TestExportForSpreadsheets(t *testing.T) {
 		`{"key":"＝1","value":{"name": "x;=4+4;y",`+"\n\t"+`"n": -1},"headers":[{"name":"h","value":"a;+b"}]},`+
 		`{"key":"a;b, -c","valueText":"x;\"=4+4\r\n @a;\t\t-b"},`+
 		`{"key":"'","value":-0.25}]}`).is(200)
+
 	want := "\ufeff" + csvHeader + strings.Join([]string{
 		`0,0,T,"'＝1",,json,"{""name"":""x\u003b=4+4\u003by"",""n"":-1}",,"[{""name"":""h"",""value"":""a\u003b+b""}]"`,
 		`0,1,T,"a;b, -c",,text,"x;'""=4+4` + "\r\n' @a;'\t'\t'" + `-b",,"[]"`,
 		`0,2,T,"''",,json,"-0.25",,"[]"` + "\r\n",
 	}, "\r\n")
+
 	if got := anyTime.ReplaceAllString(string(e.unchecked().get(exportPath+"?escape=spreadsheet").is(200).body), "T"); got != want {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
@@ -136,21 +143,25 @@ func TestRowsFitIntoACellOfExcel(t *testing.T) {
 		records = append(records, map[string]any{"key": short, "valueText": long, "headers": headers},
 			map[string]any{"value": []string{long}}, map[string]any{"valueBase64": []byte("\xff" + long)})
 	}
+
 	fits := strings.Repeat("語", 29_000)
 	body, _ := json.Marshal(map[string]any{"records": append(records, map[string]any{"valueText": fits})})
 	e := newEnv(t).unchecked()
 	e.do("PUT", "/topics/t", `{"maxBatchBytes":4000000}`, "Content-Type: application/json").is(201)
 	e.json("POST", "/topics/t/partitions/0/batches", string(body)).is(200)
+
 	file := e.get(exportPath + "?escape=spreadsheet").is(200).body
 	for line := range strings.Lines(string(file)) {
 		if n := len(utf16.Encode([]rune(line))); n > 32_700 {
 			t.Errorf("a line has %d characters: %.50s", n, line)
 		}
 	}
+
 	rows, err := csv.NewReader(bytes.NewReader(file)).ReadAll()
 	if err != nil || len(rows) != len(records)+2 || rows[len(rows)-1][6] != fits {
 		t.Fatalf("%d rows, or the last is not whole: %v", len(rows), err)
 	}
+
 	for _, row := range rows[1 : len(rows)-1] {
 		if !strings.HasSuffix(row[6], "… (cut off)") || !utf8.ValidString(row[6]) || !strings.HasPrefix(row[8], "[") {
 			t.Errorf("the record %s does not say that it is cut off, or has lost its headers", row[1])
@@ -177,6 +188,7 @@ func cellsOf(file string, separator rune) (cells []string) {
 			cell, begun = append(cell, r), true
 		}
 	}
+
 	return append(cells, string(cell))
 }
 
@@ -219,7 +231,8 @@ func TestNoSpreadsheetFindsAFormula(t *testing.T) {
 	bare := strings.NewReplacer("'", "", "\r", "") // package csv drops the CR of a CRLF
 	for i, text := range texts {
 		var value []string
-		if err := json.Unmarshal([]byte(rows[2+2*i][6]), &value); err != nil || value[0] != text || bare.Replace(rows[1+2*i][6]) != bare.Replace(text) {
+		if err := json.Unmarshal([]byte(rows[2+2*i][6]), &value); err != nil || value[0] != text ||
+			bare.Replace(rows[1+2*i][6]) != bare.Replace(text) {
 			t.Errorf("%q became %q and %q", text, rows[1+2*i][6], rows[2+2*i][6])
 		}
 	}
@@ -231,12 +244,15 @@ func TestExportUntilATime(t *testing.T) {
 	var today atomic.Int64
 	e := newEnvOver(t, memory.Open(memory.Options{Now: func() time.Time { return day(int(today.Load())) }}))
 	e.json("PUT", "/topics/t", `{"partitions":2}`).is(201)
+
 	for n := 1; n <= 3; n++ {
 		today.Store(int64(n))
 		for partition := range 2 { // their own timestamps do not count
-			e.json("POST", fmt.Sprintf("/topics/t/partitions/%d/batches", partition), `{"records":[{"value":1,"timestamp":"2020-01-01T00:00:00Z"}]}`).is(200)
+			e.json("POST", fmt.Sprintf("/topics/t/partitions/%d/batches", partition),
+				`{"records":[{"value":1,"timestamp":"2020-01-01T00:00:00Z"}]}`).is(200)
 		}
 	}
+
 	at := func(n int) string { return day(n).Format(time.RFC3339) }
 	is := func(query, want string) string {
 		t.Helper()
@@ -246,6 +262,7 @@ func TestExportUntilATime(t *testing.T) {
 		}
 		return cursor
 	}
+
 	second := is("from="+at(2)+"&until="+at(3), "0:1 1:1")
 	is("cursor="+second, "0:2 1:2")
 	is("until=2026-01-02T01:00:00+01:00", "0:0 1:0")
@@ -258,6 +275,7 @@ func TestExportUntilATime(t *testing.T) {
 	if is("until="+at(9), "0:0 0:1 0:2 1:0 1:1 1:2") != is("from=latest", "") {
 		t.Error("a time in the future is not the present end")
 	}
+
 	e.get(exportPath + "?from=" + at(3) + "&until=" + at(2)).problem(malformed)
 	for _, until := range []string{"2026-01-02", "yesterday", "1767312000", ""} {
 		if p := e.get(exportPath + "?until=" + until).problem(malformed); !strings.Contains(p.Detail, "2026-01-02T03:04:05Z") {

@@ -21,6 +21,7 @@ func TestSearchTopics(t *testing.T) {
 	for _, name := range []string{"bank.orders", "shop.Orders", "shop.orders.old", "shop.parcels"} {
 		l.topic(name)
 	}
+
 	search := func(text, token string) (names []string) {
 		for next := ""; ; {
 			page := as[openapi.TopicList](l.get("/topics?limit=1&search="+text+next, token).is(200))
@@ -33,6 +34,7 @@ func TestSearchTopics(t *testing.T) {
 			next = "&pageToken=" + *page.NextPageToken
 		}
 	}
+
 	if got := search("oRder", l.root); !slices.Equal(got, []string{"bank.orders", "shop.Orders", "shop.orders.old"}) {
 		t.Errorf("an admin finds %v", got)
 	}
@@ -60,11 +62,13 @@ func serverWithTopics(b *testing.B, n int) *server.Server {
 			}
 		})
 	}
+
 	all.Wait()
 	s, err := server.New(server.Options{})
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	s.Serve(observe.New(st, slog.New(slog.DiscardHandler), ""))
 	b.Cleanup(s.Drain)
 	return s
@@ -73,7 +77,9 @@ func serverWithTopics(b *testing.B, n int) *server.Server {
 // BenchmarkManyTopics reports how many times longer a request takes with 20,000 topics than with 2,000.
 func BenchmarkManyTopics(b *testing.B) {
 	servers := [...]*server.Server{serverWithTopics(b, 2000), serverWithTopics(b, 20_000)}
-	for _, c := range [][2]string{{"metrics", "/metrics"}, {"page", "/topics?limit=100&totals=true"}, {"search", "/topics?search=none"}} {
+	for _, c := range [][2]string{
+		{"metrics", "/metrics"}, {"page", "/topics?limit=100&totals=true"}, {"search", "/topics?search=none"},
+	} {
 		b.Run(c[0], func(b *testing.B) {
 			var took [len(servers)]time.Duration
 			for b.Loop() {

@@ -43,8 +43,10 @@ func TestTopicLifecycle(t *testing.T) {
 	e.json("PUT", "/topics/orders", `{"partitions":3}`).problem("topic-exists")
 	e.json("PUT", "/topics/orders", `{"partitions":2,"retentionBytes":5}`).problem("topic-exists")
 
-	patched := e.do("PATCH", "/topics/orders", `{"partitions":4,"retentionBytes":null,"requireIdempotence":true}`, "Content-Type: application/merge-patch+json").is(200)
-	if got := as[openapi.Topic](patched); got.Partitions != 4 || got.RetentionBytes != -1 || !got.RequireIdempotence || got.Version != 2 {
+	patched := e.do("PATCH", "/topics/orders", `{"partitions":4,"retentionBytes":null,"requireIdempotence":true}`,
+		"Content-Type: application/merge-patch+json").is(200)
+	if got := as[openapi.Topic](patched); got.Partitions != 4 || got.RetentionBytes != -1 || !got.RequireIdempotence ||
+		got.Version != 2 {
 		t.Errorf("patched: %s", patched.body)
 	}
 	if patched.header.Get("Etag") == tag {
@@ -59,7 +61,8 @@ func TestTopicLifecycle(t *testing.T) {
 		t.Errorf("Accept-Patch %q", a.header.Get("Accept-Patch"))
 	}
 	reset := `{"retentionMs":null,"retentionBytes":null,"segmentBytes":null,"segmentMs":null,"maxBatchBytes":null,"producerExpiryMs":null,"maxProducers":null,"idempotencyMs":null,"requireIdempotence":null}`
-	e.json("PATCH", "/topics/orders", `{"retentionMs":1,"retentionBytes":1,"segmentBytes":2000,"segmentMs":1,"maxBatchBytes":1,"producerExpiryMs":1,"maxProducers":1,"idempotencyMs":1,"requireIdempotence":true}`).is(200)
+	e.json("PATCH", "/topics/orders",
+		`{"retentionMs":1,"retentionBytes":1,"segmentBytes":2000,"segmentMs":1,"maxBatchBytes":1,"producerExpiryMs":1,"maxProducers":1,"idempotencyMs":1,"requireIdempotence":true}`).is(200)
 	after := as[openapi.Topic](e.json("PATCH", "/topics/orders", reset).is(200))
 	want.Partitions, want.RetentionBytes, want.Version = 4, -1, 4
 	if d := cmp.Diff(want, after); d != "" {
@@ -84,6 +87,7 @@ func TestIfMatch(t *testing.T) {
 		e.json("PUT", "/topics/t", `{}`, h).problem("version-mismatch")
 		e.do("DELETE", "/topics/t", "", h).problem("version-mismatch")
 	}
+
 	e.json("PUT", "/topics/u", `{}`, "If-Match: *").problem("version-mismatch")
 	e.json("PUT", "/topics/t", `{}`, `If-Match: "x", `+tag).is(200)
 	next := e.json("PATCH", "/topics/t", `{"retentionMs":1}`, "If-Match: "+tag).is(200).header.Get("Etag")
@@ -97,6 +101,7 @@ func TestIfMatchRace(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
 	tag := e.json("PUT", "/topics/t", `{}`).is(201).header.Get("Etag")
+
 	statuses := make([]int, 8)
 	var wg sync.WaitGroup
 	for i := range statuses {
@@ -108,6 +113,7 @@ func TestIfMatchRace(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	made := 0
 	for _, s := range statuses {
@@ -126,6 +132,7 @@ func TestTopicPages(t *testing.T) {
 	for i := range 5 {
 		e.topic(fmt.Sprintf("t%d", i))
 	}
+
 	var names []string
 	list := walk(e, "/topics?limit=2", func(l openapi.TopicList) *string { return l.NextPageToken })
 	for _, page := range list {
@@ -136,6 +143,7 @@ func TestTopicPages(t *testing.T) {
 	if len(list) != 3 || strings.Join(names, " ") != "t0 t1 t2 t3 t4" {
 		t.Errorf("%d pages: %v", len(list), names)
 	}
+
 	if got := string(newEnv(t).get("/topics").is(200).body); got != "{\"items\":[],\"nextPageToken\":null}\n" {
 		t.Errorf("an empty list is %s", got)
 	}

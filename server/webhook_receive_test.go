@@ -28,13 +28,15 @@ func TestHookWithAToken(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, withWebhooks)
 	partition := e.topic("t")
-	e.json("PUT", "/topics/t/source", `{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"body:/id","keepHeaders":["x-*"]}`).is(201)
+	e.json("PUT", "/topics/t/source",
+		`{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"body:/id","keepHeaders":["x-*"]}`).is(201)
 	e.json("POST", "/hooks/t", `{"id":1}`, "X-Pass: guess").problem("bad-signature")
 	e.postTwice("/hooks/t", `{"id":1}`, saysJSON, "X-Pass: sesame", "X-Event: push")
 	stored, shown := e.get(partition+"/records"), e.get("/topics/t/source")
 	stored.mentions("x-event")
 	shown.mentions(`"eventIdsKeptMs":2678400000`, `"outages":[]`)
-	if all := slices.Concat(stored.body, shown.body, e.logText()); bytes.Contains(all, []byte("sesame")) || bytes.Contains(all, []byte("guess")) {
+	if all := slices.Concat(stored.body, shown.body, e.logText()); bytes.Contains(all, []byte("sesame")) ||
+		bytes.Contains(all, []byte("guess")) {
 		t.Errorf("the token is in %s", all)
 	}
 }
@@ -43,12 +45,15 @@ func TestHookAnswersMetasHandshake(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, withWebhooks)
 	e.topic("t")
-	e.json("PUT", "/topics/t/source", `{"preset":"hmac","header":"X-Hub-Signature-256","secrets":["s"],"idempotencyKeyFrom":"digest","verifyToken":"a b"}`).is(201)
+	e.json("PUT", "/topics/t/source",
+		`{"preset":"hmac","header":"X-Hub-Signature-256","secrets":["s"],"idempotencyKeyFrom":"digest","verifyToken":"a b"}`).is(201)
 	e = e.unchecked()
 	const handshake = "/hooks/t?hub.mode=subscribe&hub.challenge=%3Cb%3E&hub.verify_token="
-	if a := e.get(handshake + "a+b").is(200); string(a.body) != "<b>" || !strings.HasPrefix(a.header.Get("Content-Type"), "text/plain") {
+	if a := e.get(handshake + "a+b").is(200); string(a.body) != "<b>" ||
+		!strings.HasPrefix(a.header.Get("Content-Type"), "text/plain") {
 		t.Errorf("%v %s", a.header, a.body)
 	}
+
 	e.get(handshake + "a").problem("bad-signature")
 	e.get(handshake).problem("bad-signature")
 	e.json("POST", handshake+"a+b", `{}`).problem("bad-signature")
@@ -78,13 +83,16 @@ func TestTotalsOfWebhooks(t *testing.T) {
 		}
 	}))
 	defer target.Close()
+
 	e := newEnv(t, withWebhooks)
 	e.topic("t")
 	e.topic("failed")
 	e.json("PUT", "/topics/t/source", sourceOf("standard")).is(201)
+
 	for _, body := range []string{`"bad"`, `1`, `2`} {
 		e.json("POST", "/hooks/t", body, signedAs("standard", body, body)...).is(200)
 	}
+
 	for range 2 {
 		e.json("POST", "/hooks/t", `3`, signedAs("standard", "id", "4")...).is(401)
 	}
@@ -93,7 +101,8 @@ func TestTotalsOfWebhooks(t *testing.T) {
 	e.json("PUT", "/topics/t/consumers/c/push", `{"url":"`+target.URL+`","deadLetterTopic":"failed","maxAttempts":1}`).is(201)
 	e.until("the push is through", func() bool { return metricValues(t, e)["oncelog_push_attempts_total"] == 3 })
 	event, _ := nextEvent(t, e)
-	if got := event.Totals; got.Delivered != 2 || got.Failed != 0 || got.DeadLetters != 1 || got.HooksRefused != 3 || got.Refused != 0 {
+	if got := event.Totals; got.Delivered != 2 || got.Failed != 0 || got.DeadLetters != 1 || got.HooksRefused != 3 ||
+		got.Refused != 0 {
 		t.Errorf("%+v", got)
 	}
 	e.get("/metrics").mentions("oncelog_hooks_refused_total 3", `oncelog_findings_open{code="hook-refused"} 2`)
@@ -102,7 +111,9 @@ func TestTotalsOfWebhooks(t *testing.T) {
 // floodedEnv has the least memory that a server can have, the topic b, and as many topics a0, a1, … for a stranger.
 func floodedEnv(t *testing.T, topics int, maxBatchBytes int) *env {
 	t.Helper()
-	e := newEnv(t, withWebhooks, func(o *server.Options) { o.BodyMemory, o.MaxBodyBytes, o.SlowAfter = 1, 8<<20, time.Hour }).unchecked()
+	e := newEnv(t, withWebhooks, func(o *server.Options) {
+		o.BodyMemory, o.MaxBodyBytes, o.SlowAfter = 1, 8<<20, time.Hour
+	}).unchecked()
 	e.topic("b")
 	e.json("PUT", "/topics/b/source", sourceOf("standard")).is(201)
 	for i := range topics {
@@ -132,7 +143,10 @@ func TestBombsDoNotBlockTheHooksOfOtherTopics(t *testing.T) {
 	zeros := make([]byte, 9<<20)
 	z.Write(zeros)
 	z.Close()
-	bombs := [][2]string{{"zstd", unsized.String()}, {"zstd", zstded(t, string(zeros[:8<<20]))}, {"gzip", gzipped(t, string(zeros))}}
+
+	bombs := [][2]string{
+		{"zstd", unsized.String()}, {"zstd", zstded(t, string(zeros[:8<<20]))}, {"gzip", gzipped(t, string(zeros))},
+	}
 	for _, limit := range testrun.Size([]int{8 << 20}, []int{1 << 20, 8 << 20}) {
 		const topics = 3
 		e := floodedEnv(t, topics, limit)
@@ -151,6 +165,7 @@ func TestBombsDoNotBlockTheHooksOfOtherTopics(t *testing.T) {
 				}
 			})
 		}
+
 		func() {
 			defer strangers.Wait()
 			defer stop.Store(true)

@@ -35,25 +35,29 @@ func TestHookStoresAnEventOnce(t *testing.T) {
 	}
 	e.get("/topics/t/source/keys/evt_1", reader).problem("unknown-key")
 	first := as[openapi.AppendRecordResponse](e.json("POST", "/hooks/t", event, signedAs("stripe", "", event)...).is(200))
-	ignored := signedAs("stripe", "", resent, "Authorization: Bearer wrong", "Origin: https://other.example", "Sec-Fetch-Site: cross-site")
+	ignored := signedAs("stripe", "", resent, "Authorization: Bearer wrong", "Origin: https://other.example",
+		"Sec-Fetch-Site: cross-site")
 	again := as[openapi.AppendRecordResponse](e.unchecked().json("POST", "/hooks/t/?a=1&a=%", resent, ignored...).is(200))
 	if first.Duplicate || !again.Duplicate || *again.Offset != 0 {
 		t.Errorf("first %+v, again %+v", first, again)
 	}
-	if list := as[openapi.RecordList](e.get(partition+"/records", reader).is(200)); len(list.Records) != 1 || string(list.Records[0].Value) != event || *list.Records[0].Key != "evt_1" {
+	if list := as[openapi.RecordList](e.get(partition+"/records", reader).is(200)); len(list.Records) != 1 ||
+		string(list.Records[0].Value) != event || *list.Records[0].Key != "evt_1" {
 		t.Errorf("stored: %+v", list.Records)
 	}
 	e.get("/topics/t/source/keys/evt_1", reader).is(200)
 	e.get("/topics/t/keys/evt_1", e.root).is(404).mentions("/topics/t/source/keys/")
 
 	shown := e.get("/topics/t/source", e.root).is(200)
-	if s := as[openapi.Source](shown); s.SecretCount != 1 || s.MaxBytes != 1<<20 || len(s.Refusals) != 1 || s.Refusals[0].Code != "bad-signature" {
+	if s := as[openapi.Source](shown); s.SecretCount != 1 || s.MaxBytes != 1<<20 || len(s.Refusals) != 1 ||
+		s.Refusals[0].Code != "bad-signature" {
 		t.Errorf("%+v", s)
 	}
 	if bytes.Contains(slices.Concat(shown.body, e.logText()), []byte(hookSecret[6:])) {
 		t.Error("the secret is in the answer or in the log")
 	}
-	e.get("/metrics", e.root).mentions(`oncelog_hook_requests_total{outcome="duplicate"} 1`, `oncelog_hook_requests_total{outcome="bad-signature"} 1`)
+	e.get("/metrics", e.root).mentions(`oncelog_hook_requests_total{outcome="duplicate"} 1`,
+		`oncelog_hook_requests_total{outcome="bad-signature"} 1`)
 	e.do("DELETE", "/topics/t/source", "", e.root).is(204)
 	e.get("/topics/t/source", e.root).problem("unknown-source")
 	e.json("POST", "/hooks/t", event, signedAs("stripe", "", event)...).problem("unknown-source")
@@ -70,6 +74,7 @@ func TestHookChecksInOrder(t *testing.T) {
 	if p := e.json("POST", "/hooks/t", large).problem("too-large"); *p.Limit != 100 {
 		t.Errorf("%+v", p)
 	}
+
 	packed := func(body string) *answer {
 		var b bytes.Buffer
 		z := gzip.NewWriter(&b)
@@ -77,6 +82,7 @@ func TestHookChecksInOrder(t *testing.T) {
 		z.Close()
 		return e.unchecked().json("POST", "/hooks/t", b.String(), signedAs("standard", "id", body, "Content-Encoding: gzip")...)
 	}
+
 	packed(large).problem("too-large")
 	packed(large[1:]).is(200)
 	e.json("PUT", "/topics/t/source", sourceOf("stripe")).is(200)
@@ -129,9 +135,12 @@ func TestHookAnswersAsEachSenderExpects(t *testing.T) {
 // TestUnverifiedBodiesShareAQuarter: whoever knows a hook's URL cannot take the memory that appends need.
 func TestUnverifiedBodiesShareAQuarter(t *testing.T) {
 	t.Parallel()
-	e := newEnv(t, withWebhooks, func(o *server.Options) { o.BodyMemory, o.MaxBodies, o.SlowAfter = 64<<20, 16, time.Hour }).unchecked()
+	e := newEnv(t, withWebhooks, func(o *server.Options) {
+		o.BodyMemory, o.MaxBodies, o.SlowAfter = 64<<20, 16, time.Hour
+	}).unchecked()
 	e.topic("t")
 	e.json("PUT", "/topics/t/source", sourceOf("standard")).is(201)
+
 	for range 4 { // each counts as a sixteenth
 		conn, err := net.Dial("tcp", strings.TrimPrefix(e.url, "http://"))
 		if err != nil {
@@ -143,6 +152,7 @@ func TestUnverifiedBodiesShareAQuarter(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	e.json("POST", "/hooks/t", `{}`).problem("overloaded")
 	e.json("POST", "/topics/t/records", `{}`).is(200)
 }
@@ -164,8 +174,10 @@ func TestPushIsTheConsumersOnlyWorker(t *testing.T) {
 	e.json("PUT", consumer+"/push", `{"url":"https://127.0.0.2/"}`).problem("target-refused")
 	e.json("PUT", consumer+"/push", `{"url":"https://shop.test/","timeoutMs":1}`).problem("invalid-argument")
 	e.get(consumer).problem("unknown-consumer")
-	made := e.json("PUT", consumer+"/push", `{"url":"`+target.URL+`/hidden","from":"latest","headers":{"Authorization":"hidden"}}`).is(201)
-	if p := as[openapi.Push](made); p.Target != target.URL || p.TimeoutMs != 15_000 || p.Partitions[0].NextOffset != 1 || p.HeaderNames[0] != "Authorization" {
+	made := e.json("PUT", consumer+"/push",
+		`{"url":"`+target.URL+`/hidden","from":"latest","headers":{"Authorization":"hidden"}}`).is(201)
+	if p := as[openapi.Push](made); p.Target != target.URL || p.TimeoutMs != 15_000 || p.Partitions[0].NextOffset != 1 ||
+		p.HeaderNames[0] != "Authorization" {
 		t.Errorf("%+v", p)
 	}
 	e.json("PATCH", "/topics/t", `{"partitions":2}`).is(200)
@@ -176,7 +188,8 @@ func TestPushIsTheConsumersOnlyWorker(t *testing.T) {
 
 	e.json("POST", consumer+"/claim", `{"member":"m"}`).problem("consumer-pushed")
 	e.json("PUT", consumer+"/partitions/0", `{"nextOffset":1,"generation":1}`).problem("consumer-pushed")
-	e.json("POST", "/transactions", `{"commits":[{"topic":"t","consumer":"c","partition":0,"nextOffset":1,"generation":1}]}`).problem("consumer-pushed")
+	e.json("POST", "/transactions",
+		`{"commits":[{"topic":"t","consumer":"c","partition":0,"nextOffset":1,"generation":1}]}`).problem("consumer-pushed")
 	e.do("DELETE", consumer, "").problem("consumer-pushed")
 	e.json("PUT", consumer+"/partitions/0", `{"nextOffset":0,"rewind":true}`).is(200)
 	if got := <-bodies; got != `"before"` {
@@ -185,7 +198,8 @@ func TestPushIsTheConsumersOnlyWorker(t *testing.T) {
 
 	e.json("PATCH", consumer+"/push", `{"paused":true,"url":"x"}`).problem("invalid-argument")
 	paused := e.json("PATCH", consumer+"/push", `{"paused":true}`).is(200)
-	if p := as[openapi.Push](paused); !p.Paused || *p.Attempts[len(p.Attempts)-1].Status != 200 || bytes.Contains(slices.Concat(made.body, paused.body, e.logText()), []byte("hidden")) {
+	if p := as[openapi.Push](paused); !p.Paused || *p.Attempts[len(p.Attempts)-1].Status != 200 ||
+		bytes.Contains(slices.Concat(made.body, paused.body, e.logText()), []byte("hidden")) {
 		t.Errorf("%s", paused.body)
 	}
 	e.do("DELETE", consumer+"/push", "").is(204)
