@@ -11,16 +11,6 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// visibleCommands returns the commands below a node that the help shows, each before its subcommands.
-func visibleCommands(parent *kong.Node) (all []*kong.Node) {
-	for _, command := range parent.Children {
-		if !command.Hidden {
-			all = append(append(all, command), visibleCommands(command)...)
-		}
-	}
-	return all
-}
-
 func TestExamplesInHelpAreValid(t *testing.T) {
 	for path, lines := range examples {
 		for _, line := range lines {

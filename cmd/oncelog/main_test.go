@@ -20,10 +20,3 @@ const (
 	// defaultLimit is a topic's maxBatchBytes unless it is set.
 	defaultLimit = 1 << 20
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}

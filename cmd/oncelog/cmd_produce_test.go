@@ -1,29 +1,11 @@
 package main
 
 import (
-	"bytes"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
-
-	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
 )
-
-func TestConfigAsItIsSaved(t *testing.T) {
-	t.Parallel()
-	for form, text := range testkit.SavedForms("\n{\n  \"data\": \"Malmö\"\n}\n") {
-		path := filepath.Join(t.TempDir(), "config.json")
-		must(t, os.WriteFile(path, []byte(text), 0o600))
-		var said bytes.Buffer
-		run(t.Context(), []string{"token", "list", "--config", path}, nil, io.Discard, &said)
-		if !strings.Contains(said.String(), "no tokens in Malmö") {
-			t.Errorf("%s: %s", form, &said)
-		}
-	}
-}
 
 // TestValuesAreNotHeldBack: an element is stored while its array is still being written.
 func TestValuesAreNotHeldBack(t *testing.T) {

@@ -1,0 +1,36 @@
+package keyindex
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"slices"
+	"testing"
+)
+
+// FuzzKeyEntry: whatever entry a table takes, each of its keys comes out in order, with an entry of its own record.
+func FuzzKeyEntry(f *testing.F) {
+	following := sha256.Sum256(nil)
+	f.Add((&Entry{At: 1, TTL: 2, Ranges: []Range{{3, 4, 5}, {6, 7, 8}}}).Append(nil))
+	f.Add((&Entry{At: 1, TTL: 2, Ranges: []Range{{300, 127, 1}}, OfRecord: true, Following: following[:]}).Append(nil))
+	f.Fuzz(func(t *testing.T, entry []byte) {
+		var table Table
+		var all Entry
+		table.Add(Hash{}, entry)
+		if all.Decode(entry) != nil {
+			return
+		}
+		hashes := slices.Concat(make([]byte, HashLen), all.Following)
+		var last []byte
+		for h, own := range table.sortedByHash() {
+			var e Entry
+			if e.Decode(own) != nil { // its offset is beyond the highest
+				continue
+			}
+			nth := e.Ranges[0].Offset - all.Ranges[0].Offset
+			if bytes.Compare(last, h[:]) >= 0 || e.At != all.At || e.TTL != all.TTL || len(e.Following) > 0 || Hash(hashes[nth*HashLen:]) != h {
+				t.Errorf("after %x, %x has %+v", last, h, e)
+			}
+			last = h[:]
+		}
+	})
+}
