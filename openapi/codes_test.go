@@ -18,7 +18,8 @@ func TestProblemTypes(t *testing.T) {
 	codes := make([]string, len(all))
 	for i, p := range all {
 		codes[i] = p.Code
-		if !kebab.MatchString(p.Code) || p.Status < 400 || http.StatusText(p.Status) == "" || p.Title == "" || p.Meaning == "" || p.Do == "" || p.RetrySafe() == "" {
+		if !kebab.MatchString(p.Code) || p.Status < 400 || http.StatusText(p.Status) == "" || p.Title == "" ||
+			p.Meaning == "" || p.Do == "" || p.RetrySafe() == "" {
 			t.Errorf("incomplete: %+v", p)
 		}
 		if !slices.Contains([]openapi.Outcome{openapi.NotApplied, openapi.Applied, openapi.Unknown}, p.Outcome) {
@@ -27,6 +28,7 @@ func TestProblemTypes(t *testing.T) {
 		if p.Path() != "/problems/"+p.Code {
 			t.Errorf("path %q", p.Path())
 		}
+
 		// Retry-After only makes sense if a retry can succeed.
 		if p.RetryAfter > 0 && !p.Retryable {
 			t.Errorf("%s says when to retry, and that there is no use in it", p.Code)
@@ -41,6 +43,7 @@ func TestProblemTypes(t *testing.T) {
 	if len(all) != 51 {
 		t.Errorf("%d codes; the contract's list is closed at 51", len(all))
 	}
+
 	if _, ok := openapi.LookupProblemType("no-such-code"); ok {
 		t.Error("found what is not there")
 	}
@@ -50,7 +53,8 @@ func TestProblemTypes(t *testing.T) {
 func TestSamples(t *testing.T) {
 	for _, p := range openapi.ProblemTypes() {
 		s := p.Sample()
-		if s.Type != p.Path() || s.Title != p.Title || s.Status != p.Status || s.Code != p.Code || s.Retryable != p.Retryable || s.Outcome != p.Outcome {
+		if s.Type != p.Path() || s.Title != p.Title || s.Status != p.Status || s.Code != p.Code ||
+			s.Retryable != p.Retryable || s.Outcome != p.Outcome {
 			t.Errorf("%s: %+v", p.Code, s)
 		}
 		if s.Detail == "" || s.RequestID == "" || !strings.HasPrefix(s.Instance, "/") {
@@ -68,17 +72,23 @@ func TestTexts(t *testing.T) {
 				t.Errorf("%s: %q", p.Code, line)
 			}
 		}
+
 		body, err := json.Marshal(p.Example)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var members map[string]any
 		if err := json.Unmarshal(body, &members); err != nil {
 			t.Fatal(err)
 		}
-		for _, known := range []string{"type", "title", "status", "detail", "instance", "code", "retryable", "outcome", "requestId"} {
+
+		for _, known := range []string{
+			"type", "title", "status", "detail", "instance", "code", "retryable", "outcome", "requestId",
+		} {
 			delete(members, known)
 		}
+
 		for name := range members {
 			if !strings.Contains(text, name) {
 				t.Errorf("%s says nothing of its member %s", p.Code, name)

@@ -14,6 +14,7 @@ func TestEraseRefusesInvisibleEnds(t *testing.T) {
 			{searchFlags: searchFlags{Where: []string{"key=" + text + "*"}}},
 		}
 	}
+
 	for _, r := range "\r\x00\u00a0\u00ad\ufeff\u200b\u200c\u200d\u200e\u200f\u061c\u202a\u202c\u2060\u2069\u2800\u3164\ufe0f" {
 		for _, c := range slices.Concat(commands("anna"+string(r)), commands(string(r)+"anna")) {
 			if err := c.Validate(); err == nil || !strings.Contains(err.Error(), "invisible character (U+") {
@@ -26,7 +27,10 @@ func TestEraseRefusesInvisibleEnds(t *testing.T) {
 			}
 		}
 	}
-	for text, warns := range map[string]bool{"علی\u200cرضا": false, "ශ්\u200dරී": false, "anna❤\ufe0f": false, "Zoe\u0308": false, "anna@\u200bexample.org": true} {
+
+	for text, warns := range map[string]bool{
+		"علی\u200cرضا": false, "ශ්\u200dරී": false, "anna❤\ufe0f": false, "Zoe\u0308": false, "anna@\u200bexample.org": true,
+	} {
 		for _, c := range commands(text) {
 			var warning strings.Builder
 			if c.warnAboutInvisibleRunes(&warning); c.Validate() != nil || warning.Len() > 0 != warns {

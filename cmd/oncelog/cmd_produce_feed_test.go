@@ -31,17 +31,21 @@ func TestTypedLineDoesNotLinger(t *testing.T) {
 				time.Sleep(step.pause)
 			}
 		}()
+
 		var sent []time.Duration
 		start := time.Now()
-		err := new(produceCmd).startInputReader(in, 1<<20).forwardRecordsToSink(t.Context(), &stdio{in: in, err: io.Discard}, recordSink{
-			onRecord: func(*input.Record) error { return nil },
-			onIdle: func() error {
-				sent = append(sent, time.Since(start))
-				time.Sleep(request)
-				return nil
-			},
-		})
-		if want := []time.Duration{0, 2 * request, 3*request + linger, 6*request + linger}; err != nil || !slices.Equal(sent, want) {
+		err := new(produceCmd).startInputReader(in, 1<<20).forwardRecordsToSink(t.Context(),
+			&stdio{in: in, err: io.Discard}, recordSink{
+				onRecord: func(*input.Record) error { return nil },
+				onIdle: func() error {
+					sent = append(sent, time.Since(start))
+					time.Sleep(request)
+					return nil
+				},
+			})
+
+		if want := []time.Duration{0, 2 * request, 3*request + linger, 6*request + linger}; err != nil ||
+			!slices.Equal(sent, want) {
 			t.Errorf("lines were sent after %v, want %v; %v", sent, want, err)
 		}
 	})

@@ -17,9 +17,12 @@ func TestMemoryDefaults(t *testing.T) {
 	if got := requestMemoryLimit(0); got < 64<<20 || got > 512<<20 {
 		t.Errorf("request memory %d", got)
 	}
-	if got := [3]int64{maxBodyBytes(5, 1), maxBodyBytes(0, 256<<20), maxBodyBytes(0, 1<<40)}; got != [3]int64{5, 4 << 20, 16 << 20} {
+	if got := [3]int64{maxBodyBytes(5, 1), maxBodyBytes(0, 256<<20), maxBodyBytes(0, 1<<40)}; got != [3]int64{
+		5, 4 << 20, 16 << 20,
+	} {
 		t.Errorf("bodies of %d bytes", got)
 	}
+
 	if got := [2]int64{maxProducers(new(int64(5))), maxProducers(new(int64(0)))}; got != [2]int64{5, 0} {
 		t.Errorf("%d producers", got)
 	}
@@ -32,6 +35,7 @@ func TestMemoryDefaults(t *testing.T) {
 	if got := maxConnections(math.MaxInt32); int64(got) > host.OpenFiles()/4*3 {
 		t.Errorf("%d connections, although only %d files can be open", got, host.OpenFiles())
 	}
+
 	if got := maxConnections(0); got < 1 || got > 65536 || int64(got) > host.OpenFiles() {
 		t.Errorf("%d connections", got)
 	}

@@ -44,6 +44,7 @@ func FuzzPlaces(f *testing.F) {
 		"form:a form digest digest:a each each: each:/id each:digest each:id part:t :") {
 		f.Add(place)
 	}
+
 	f.Fuzz(func(t *testing.T, place string) {
 		settings := openapi.SourceSettings{Preset: "github", IdempotencyKeyFrom: place}
 		server := webhook.CheckSource(&openapi.SourceRequest{SourceSettings: settings, Secrets: []string{"secret"}})
@@ -51,7 +52,8 @@ func FuzzPlaces(f *testing.F) {
 			t.Errorf("a source may have it: %v", err)
 		}
 		_, server = push.NewTarget(openapi.PushRequest{URL: "https://example.org", Filter: map[string][]string{place: {"a"}}})
-		if err := filterCondition(place + "=a").validate("--filter"); err != nil && server == nil && !strings.Contains(place, "=") {
+		if err := filterCondition(place + "=a").validate("--filter"); err != nil && server == nil &&
+			!strings.Contains(place, "=") {
 			t.Errorf("a push may have it: %v", err)
 		}
 	})

@@ -24,7 +24,8 @@ func TestLargeLinesWait(t *testing.T) {
 func TestDurations(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]time.Duration{
-		"7d": 7 * day, "1d12h": 36 * time.Hour, "90m": 90 * time.Minute, "1.5s": 1500 * time.Millisecond, "0s": 0, "-1h": -time.Hour,
+		"7d": 7 * day, "1d12h": 36 * time.Hour, "90m": 90 * time.Minute, "1.5s": 1500 * time.Millisecond, "0s": 0,
+		"-1h": -time.Hour,
 	} {
 		if got, err := parseDuration(text); err != nil || got != want {
 			t.Errorf("%q: %v, %v", text, got, err)
@@ -33,6 +34,7 @@ func TestDurations(t *testing.T) {
 			t.Errorf("%v is written as %q", want, formatDuration(want))
 		}
 	}
+
 	for _, text := range []string{"", "d", "7", "7 d", "1.5d", "soon", "12h7d", "99999d"} {
 		if got, err := parseDuration(text); err == nil {
 			t.Errorf("%q was taken for %v", text, got)
@@ -50,13 +52,17 @@ func TestByteSize(t *testing.T) {
 			t.Errorf("%q: %d, %v", text, got, err)
 		}
 	}
+
 	for _, text := range []string{"", "-1", "1.5MiB", "1MB", "1K", "MiB", "9223372036854775808", "8388608TiB", "1 000"} {
 		var got byteSize
 		if err := got.UnmarshalText([]byte(text)); err == nil {
 			t.Errorf("%q was taken for %d", text, got)
 		}
 	}
-	for size, want := range map[byteSize]string{0: "0B", 1023: "1023B", 1024: "1KiB", 1536: "1.5KiB", 16 << 20: "16MiB", 1<<30 + 1: "1.0GiB"} {
+
+	for size, want := range map[byteSize]string{
+		0: "0B", 1023: "1023B", 1024: "1KiB", 1536: "1.5KiB", 16 << 20: "16MiB", 1<<30 + 1: "1.0GiB",
+	} {
 		if got := size.String(); got != want {
 			t.Errorf("%d: %q, not %q", int64(size), got, want)
 		}

@@ -90,10 +90,12 @@ func TestBodiesBecomeThePinnedRecords(t *testing.T) {
 			got.WriteString(rig.send(way, body))
 		}
 	}
+
 	const file = "testdata/pinned.txt"
 	if *renewPinned {
 		must(t, os.WriteFile(file, []byte(got.String()), 0o600))
 	}
+
 	want, err := os.ReadFile(file)
 	must(t, err)
 	gotLines, wantLines := strings.Split(got.String(), "\n"), strings.Split(string(want), "\n")
@@ -149,17 +151,21 @@ func (rig *pinnedRig) send(way pinnedWay, body pinnedBody) string {
 	case way.query != "":
 		out = "records?" + way.query + ": " + rig.do(http.MethodPost, "/topics/t/records?"+way.query, body)
 	case way.source != "":
-		rig.do(http.MethodPut, "/topics/t/source", pinnedBody{typeJSON, `{"preset":"token","header":"X-Pass","secrets":["sesame"],` + way.source + "}"})
+		rig.do(http.MethodPut, "/topics/t/source", pinnedBody{
+			typeJSON, `{"preset":"token","header":"X-Pass","secrets":["sesame"],` + way.source + "}",
+		})
 		out = "source " + way.source + ": " + rig.do(http.MethodPost, "/hooks/t", body)
 	default:
 		out = "produce " + way.flags + ": " + rig.produce(way.flags, body.text)
 	}
+
 	rig.mu.Lock()
 	defer rig.mu.Unlock()
 	var lines []string
 	for i := range rig.units {
 		lines = append(lines, pinnedRecords(rig.t, &rig.units[i], way)...)
 	}
+
 	rig.units = nil
 	if way.flags == "" || strings.Contains(way.flags, "--key-from") { // partitions are committed in any order
 		slices.SortStableFunc(lines, func(a, b string) int { return strings.Compare(a[:len("\tp0")], b[:len("\tp0")]) })
@@ -172,13 +178,15 @@ func (rig *pinnedRig) send(way pinnedWay, body pinnedBody) string {
 
 // do sends a request, and describes the answer.
 func (rig *pinnedRig) do(method, path string, body pinnedBody) string {
-	r, w := httptest.NewRequestWithContext(rig.t.Context(), method, "http://localhost"+path, strings.NewReader(body.text)), httptest.NewRecorder()
+	r, w := httptest.NewRequestWithContext(rig.t.Context(), method, "http://localhost"+path,
+		strings.NewReader(body.text)), httptest.NewRecorder()
 	if method == http.MethodPost {
 		r.Header = http.Header{"X-Pass": {"sesame"}, "X-Shop": {"north"}, "Idempotency-Key": {`"once"`}}
 	}
 	if body.contentType != "" {
 		r.Header.Set("Content-Type", body.contentType)
 	}
+
 	rig.server.ServeHTTP(w, r)
 	switch {
 	case method != http.MethodPost && w.Code >= http.StatusBadRequest:
@@ -190,6 +198,7 @@ func (rig *pinnedRig) do(method, path string, body pinnedBody) string {
 		must(rig.t, json.Unmarshal(w.Body.Bytes(), &p))
 		return fmt.Sprintf("%d %s", w.Code, p.Detail)
 	}
+
 	var a struct{ Count, Duplicates, WithoutKey json.RawMessage }
 	must(rig.t, json.Unmarshal(w.Body.Bytes(), &a))
 	return fmt.Sprintf("count=%s duplicates=%s withoutKey=%s", a.Count, a.Duplicates, a.WithoutKey)
@@ -203,7 +212,8 @@ func (rig *pinnedRig) produce(flags, text string) string {
 	defer in.Close()
 	must(rig.t, os.WriteFile(in.Name(), []byte(text), 0o600))
 	var said strings.Builder
-	code := run(rig.t.Context(), append([]string{"produce", "t", "--url", rig.url}, strings.Fields(flags)...), in, io.Discard, &said)
+	code := run(rig.t.Context(), append([]string{"produce", "t", "--url", rig.url}, strings.Fields(flags)...), in,
+		io.Discard, &said)
 	_, failure, _ := strings.Cut(said.String(), "not all lines are stored")
 	failure, _, _ = strings.Cut(failure, " [") // the id of the request follows
 	return fmt.Sprintf("exit %d%s", code, strings.TrimSpace(failure))
@@ -215,7 +225,10 @@ func pinnedRecords(t *testing.T, u *store.Unit, way pinnedWay) (lines []string) 
 	a := &u.Appends[0]
 	records, err := batch.NewReader(a.Batch.Bytes)
 	must(t, err)
-	forms := map[batch.Form]string{batch.FormBytes: "bytes", batch.FormText: "text", batch.FormJSON: "json", batch.FormRaw: "raw:"}
+
+	forms := map[batch.Form]string{
+		batch.FormBytes: "bytes", batch.FormText: "text", batch.FormJSON: "json", batch.FormRaw: "raw:",
+	}
 	for i := range records.Len() {
 		var r batch.Record
 		_, err := records.Next(&r)
@@ -235,17 +248,22 @@ func pinnedRecords(t *testing.T, u *store.Unit, way pinnedWay) (lines []string) 
 		if len(r.Headers) > 0 {
 			line += fmt.Sprintf(" headers=%v", r.Headers)
 		}
+
 		switch {
 		case u.Key != nil:
-			line += fmt.Sprintf(" id=%q anyPayload=%t kept=%v digest=%x", u.Key.Text, u.Key.AnyPayload, u.Key.AtLeast, a.Batch.Digest)
+			line += fmt.Sprintf(" id=%q anyPayload=%t kept=%v digest=%x", u.Key.Text, u.Key.AnyPayload, u.Key.AtLeast,
+				a.Batch.Digest)
 		case u.RecordKeys != nil:
 			line += fmt.Sprintf(" ownID=%q kept=%v digest=%x", u.RecordKeys.Texts[i], u.RecordKeys.AtLeast, a.Batch.Digest)
 		}
 		if a.Producer == nil { // a producer's batches depend on timing
 			line += fmt.Sprintf(" owner=%q counted=%d", u.Principal, a.Batch.PayloadBytes)
 		}
-		lines = append(lines, strings.NewReplacer(" digest="+strings.Repeat("00", len(a.Batch.Digest)), "", " kept=0s", "", ` owner=""`, "").Replace(line)+"\n")
+		lines = append(lines,
+			strings.NewReplacer(" digest="+strings.Repeat("00", len(a.Batch.Digest)), "", " kept=0s", "", ` owner=""`,
+				"").Replace(line)+"\n")
 	}
+
 	return lines
 }
 

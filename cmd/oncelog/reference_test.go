@@ -90,6 +90,7 @@ func (r *reference) topicSettings(t *testing.T, flags []*kong.Flag) {
 	t.Helper()
 	r.WriteString("## Topic settings\n\nConfigure a topic with these flags of `topic create` and `topic update`, or with the JSON fields of a topic in the HTTP API. " +
 		"In JSON, durations are in milliseconds, sizes are in bytes, and `unlimited` is -1.\n\n| JSON name | Flag | Default | Meaning |\n|---|---|---|---|\n")
+
 	for member, value := range reflect.ValueOf(openapi.TopicSettings(store.DefaultConfig())).Fields() {
 		field, _ := reflect.TypeFor[topicFlags]().FieldByName(member.Name)
 		f := flags[slices.IndexFunc(flags, func(f *kong.Flag) bool { return f.Name == field.Tag.Get("name") })]
@@ -101,6 +102,7 @@ func (r *reference) topicSettings(t *testing.T, flags []*kong.Flag) {
 		if byDefault == "" {
 			byDefault = "none"
 		}
+
 		meaning := strings.TrimSuffix(f.Help, " Default "+byDefault+".")
 		fmt.Fprintf(r, "| `%s` | `%s` | %s | %s |\n", name, flagName(f), byDefault, markdown(meaning))
 		r.explained[flagLine(f)] = "Topic settings"
@@ -117,10 +119,12 @@ func (r *reference) command(command *kong.Node) {
 		}
 		fmt.Fprintf(r, "`oncelog %s`\n\n", usage)
 	}
+
 	summary := command.Help
 	if page := manualPages[command.Path()]; page != "" {
 		summary += fmt.Sprintf(" See [%s](%s).", page, page)
 	}
+
 	detail, _, _ := strings.Cut(command.Detail, "Manual: ")
 	r.paragraphs(summary + "\n\n" + strings.Replace(detail, "For example:\n\n", "", 1))
 	for _, argument := range command.Positional {
@@ -163,9 +167,11 @@ func (r *reference) flags(heading string, flags []*kong.Flag) {
 			places, names[place] = appendOnce(places, place), append(names[place], "`--"+f.Name+"`")
 		}
 	}
+
 	for _, place := range places {
 		lines[""] += fmt.Sprintf("- %s: see %s.\n", strings.Join(names[place], ", "), linkTo(place))
 	}
+
 	for _, title := range titles {
 		if title != "" {
 			r.endList()

@@ -39,6 +39,7 @@ func TestTablesAreCleanAndJSONKeepsItsContent(t *testing.T) {
 		Text string `json:"text"`
 		Last string `json:"last"`
 	}
+
 	items := []item{{hostileText, "end"}}
 	var table, line bytes.Buffer
 	errTable := writeItems(newStdio(nil, &table, nil), outputFlags{}, items, "text last")
@@ -47,6 +48,7 @@ func TestTablesAreCleanAndJSONKeepsItsContent(t *testing.T) {
 	if err := errors.Join(errTable, errJSON, json.Unmarshal(line.Bytes(), &read)); err != nil || read != items[0] {
 		t.Errorf("%s is read as %q: %v", &line, read, err)
 	}
+
 	rows := strings.Split(table.String(), "\n")
 	if len(rows) != 3 || strings.Index(rows[0], "LAST") != strings.Index(rows[1], "end") {
 		t.Errorf("the table is not one row in two columns:\n%s", &table)
@@ -66,7 +68,9 @@ func TestExplainPutsJoinedErrorsOnOneLine(t *testing.T) {
 
 func TestShellWordsSurviveAShell(t *testing.T) {
 	t.Parallel()
-	words := []string{"", "plain-1.0", "two words", "it's", `"$(echo no)" \n *`, "~", "=ls", "a;b", "größe", "\xff7'\\", hostileText}
+	words := []string{
+		"", "plain-1.0", "two words", "it's", `"$(echo no)" \n *`, "~", "=ls", "a;b", "größe", "\xff7'\\", hostileText,
+	}
 	script := `printf '%s\0'`
 	for _, word := range words {
 		script += " " + shellQuote(word)
@@ -77,6 +81,7 @@ func TestShellWordsSurviveAShell(t *testing.T) {
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("bash is not installed")
 	}
+
 	got, err := exec.Command("bash", "-c", script).Output()
 	if want := strings.Join(words, "\x00") + "\x00"; err != nil || string(got) != want {
 		t.Errorf("%s prints %q, not %q: %v", script, got, want, err)

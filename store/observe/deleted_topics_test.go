@@ -23,11 +23,13 @@ func TestProducersOfDeletedTopicsAreForgotten(t *testing.T) {
 			r.gives("", appendOf(store.Partition{Topic: topic}, id, 0, 0, "a", 1))
 		}
 	}
+
 	remove := func(topic string) {
 		if err := inner.DeleteTopic(t.Context(), topic); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	short, both, successor := r.pid(), r.pid(), r.pid()
 	write("lasting", both)
 	write("stream", short, both)
@@ -35,10 +37,12 @@ func TestProducersOfDeletedTopicsAreForgotten(t *testing.T) {
 	write("again")
 	remove("again")
 	write("again", successor)
+
 	for n := range 1024 {
 		write(strconv.Itoa(n))
 		remove(strconv.Itoa(n))
 	}
+
 	for _, c := range []struct {
 		id    int64
 		where *store.Partition

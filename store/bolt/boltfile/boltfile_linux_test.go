@@ -18,6 +18,7 @@ func TestReplacedWhileItWaits(t *testing.T) {
 	if err := create(t, path+".new", "new").Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	var db *bbolt.DB
 	done := make(chan error, 1)
 	go func() {
@@ -25,6 +26,7 @@ func TestReplacedWhileItWaits(t *testing.T) {
 		db, _, err = boltfile.Check(path, &bbolt.Options{})
 		done <- err
 	}()
+
 	for opened(t, path) < 2 { // by old, and by Check, which waits
 	}
 	if err := os.Rename(path+".new", path); err != nil {
@@ -37,6 +39,7 @@ func TestReplacedWhileItWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
+
 	err := db.View(func(tx *bbolt.Tx) error {
 		if tx.Bucket([]byte("new")) == nil {
 			t.Error("it is the old file")

@@ -29,6 +29,7 @@ func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	fs, file := faultfs.New(t), oldBytes("format3")
 	write(t, filepath.Join(fs.Below, fileName), file)
+
 	for writes := 0; ; writes++ {
 		fs.Inject(faultfs.Fault{Kind: faultfs.Write, After: writes, Errno: syscall.ENOSPC})
 		err := upgradeOnly(t.Context(), fs.Dir)
@@ -47,7 +48,8 @@ func TestCopyInsteadOfLink(t *testing.T) {
 	t.Parallel()
 	dir, file := oldDir(t, nil, nil)
 	kept := filepath.Join(dir, oldFileBackupName)
-	if err := copyFile(filepath.Join(dir, fileName), kept+".part", kept); err != nil || string(must(os.ReadFile(kept))) != string(file) || len(entries(dir)) != 2 {
+	if err := copyFile(filepath.Join(dir, fileName), kept+".part", kept); err != nil ||
+		string(must(os.ReadFile(kept))) != string(file) || len(entries(dir)) != 2 {
 		t.Error(err, entries(dir))
 	}
 }
@@ -62,10 +64,12 @@ func TestPowerLoss(t *testing.T) {
 	if err := errors.Join(f.Sync(), f.Close(), journal.SyncDir(fs.Dir)); err != nil {
 		t.Fatal(err)
 	}
+
 	start := fs.Position()
 	if err := upgradeOnly(t.Context(), fs.Dir); err != nil {
 		t.Fatal(err)
 	}
+
 	var disk faultfs.Disk
 	random := rand.New(rand.NewPCG(1, 2))
 	for i, e := range fs.Events() {
@@ -81,6 +85,7 @@ func TestPowerLoss(t *testing.T) {
 			t.Errorf("after %s of %s, these are left: %v", e.Kind, e.Path, left)
 		}
 	}
+
 	// The record has no renames. If the last step has reached the disk, the new file must be complete there.
 	for range 100 {
 		dir := t.TempDir()

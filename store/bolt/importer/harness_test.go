@@ -24,7 +24,9 @@ import (
 // file. They have what a server cannot be made to write on request: a tail, a base snapshot, dropped tombstones,
 // and rows that are waiting to be deleted.
 
-var options = bolt.Options{Now: func() time.Time { return time.Date(2026, 1, 3, 3, 4, 5, 0, time.UTC) }, DiskReserve: -1, RetentionInterval: time.Hour}
+var options = bolt.Options{
+	Now: func() time.Time { return time.Date(2026, 1, 3, 3, 4, 5, 0, time.UTC) }, DiskReserve: -1, RetentionInterval: time.Hour,
+}
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -82,15 +84,19 @@ func wantWhole(t *testing.T, dir, name string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, want := view(t.Context(), s), strings.Split(strings.TrimSpace(string(must(os.ReadFile(filepath.Join("testdata", name+".txt"))))), "\n")
+
+	got, want := view(t.Context(), s), strings.Split(strings.TrimSpace(string(must(os.ReadFile(filepath.Join("testdata",
+		name+".txt"))))), "\n")
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	for i, line := range want {
 		if i >= len(got) || got[i] != line {
 			t.Fatalf("line %d is %q, want %q", i+1, got[min(i, len(got)-1)], line)
 		}
 	}
+
 	if report := must(bolt.Check(dir, nil)); len(got) > len(want) || len(report.Problems) > 0 {
 		t.Errorf("more than there was: %q; problems: %q", got[len(want):], report.Problems)
 	}
@@ -100,37 +106,54 @@ func view(ctx context.Context, s *bolt.Store) (lines []string) {
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	var one batch.Builder
 	one.Add(&batch.Record{Timestamp: batch.NoTimestamp})
+
 	probe := one.Build()
 	for _, t := range must(s.Topics(ctx, "", 100)) {
 		c := t.Config
 		say("topic %s %s, version %d, created %d, {RetentionMs:%d RetentionBytes:%d SegmentBytes:%d SegmentMs:%d MaxBatchBytes:%d ProducerExpiryMs:%d MaxProducers:%d RequireIdempotence:%t}",
-			t.Name, t.ID, t.Version, t.CreatedAt.UnixMilli(), c.RetentionMs, c.RetentionBytes, c.SegmentBytes, c.SegmentMs, c.MaxBatchBytes, c.ProducerExpiryMs, c.MaxProducers, c.RequireIdempotence)
+			t.Name, t.ID, t.Version, t.CreatedAt.UnixMilli(), c.RetentionMs, c.RetentionBytes, c.SegmentBytes,
+			c.SegmentMs, c.MaxBatchBytes, c.ProducerExpiryMs, c.MaxProducers, c.RequireIdempotence)
+
 		for n := range t.Partitions {
 			p := store.Partition{Topic: t.Name, Number: n}
 			info := must(s.Partition(ctx, p))
-			say(" partition %d: %d to %d, %d bytes, %d producers", n, info.Earliest, info.HighWatermark, info.Bytes, info.Producers)
+			say(" partition %d: %d to %d, %d bytes, %d producers", n, info.Earliest, info.HighWatermark, info.Bytes,
+				info.Producers)
+
 			for _, g := range info.Segments {
-				say("  segment %d to %d, %d bytes in %d batches, since %d", g.BaseOffset, g.NextOffset, g.Bytes, g.Batches, g.CreatedAt.UnixMilli())
+				say("  segment %d to %d, %d bytes in %d batches, since %d", g.BaseOffset, g.NextOffset, g.Bytes,
+					g.Batches, g.CreatedAt.UnixMilli())
 			}
-			for _, b := range must(s.Read(ctx, store.Read{Partition: p, Offset: info.Earliest, MaxRecords: 1000, MaxBytes: 1 << 20})).Batches {
-				say("  batch %d to %d at %d, crc %08x, sha256 %.8x", b.BaseOffset, b.LastOffset, b.AppendedAt.UnixMilli(), b.CRC, sha256.Sum256(b.Bytes))
+
+			for _, b := range must(s.Read(ctx, store.Read{
+				Partition: p, Offset: info.Earliest, MaxRecords: 1000, MaxBytes: 1 << 20,
+			})).Batches {
+				say("  batch %d to %d at %d, crc %08x, sha256 %.8x", b.BaseOffset, b.LastOffset,
+					b.AppendedAt.UnixMilli(), b.CRC, sha256.Sum256(b.Bytes))
 				if b.Producer != nil {
-					lines[len(lines)-1] += fmt.Sprintf(" by {ID:%d Epoch:%d BaseSeq:%d}", b.Producer.ID, b.Producer.Epoch, b.Producer.BaseSeq)
+					lines[len(lines)-1] += fmt.Sprintf(" by {ID:%d Epoch:%d BaseSeq:%d}", b.Producer.ID,
+						b.Producer.Epoch, b.Producer.BaseSeq)
 				}
 			}
+
 			for _, pr := range must(s.PartitionProducers(ctx, p, -1, 100)) {
 				var window []int64
 				for _, b := range pr.Recent {
 					window = append(window, b.BaseOffset)
 				}
-				say("  producer %d: epoch %d, next %d, last %d, expires %d, window %v", pr.ID, pr.Epoch, pr.NextSeq, pr.LastTimestamp.UnixMilli(), pr.ExpiresAt.UnixMilli(), window)
+				say("  producer %d: epoch %d, next %d, last %d, expires %d, window %v", pr.ID, pr.Epoch, pr.NextSeq,
+					pr.LastTimestamp.UnixMilli(), pr.ExpiresAt.UnixMilli(), window)
 			}
+
 			for _, sn := range must(s.Snapshots(ctx, store.SnapshotFilter{Topic: t.Name, Partition: &n})) {
 				say("  snapshot at %d, %s at %d, %d producers", sn.Offset, sn.Reason, sn.CreatedAt.UnixMilli(), sn.Producers)
 			}
+
 			for id := range int64(7) {
 				for _, epoch := range []int64{0, 1, 3, 5} { // with a sequence so far ahead that nothing is stored
-					_, err := s.Commit(ctx, store.Unit{Appends: []store.Append{{Partition: p, Batch: probe, Producer: &store.ProducerSeq{ID: id, Epoch: epoch, BaseSeq: 1 << 30}}}})
+					_, err := s.Commit(ctx, store.Unit{Appends: []store.Append{{
+						Partition: p, Batch: probe, Producer: &store.ProducerSeq{ID: id, Epoch: epoch, BaseSeq: 1 << 30},
+					}}})
 					if code := store.CodeOf(err); code != store.CodeOutOfOrderSequence {
 						say("  append %d/%d: %s", id, epoch, code)
 					}
@@ -138,6 +161,7 @@ func view(ctx context.Context, s *bolt.Store) (lines []string) {
 			}
 		}
 	}
+
 	return lines
 }
 

@@ -32,6 +32,7 @@ func TestNothingAgesByAJump(t *testing.T) {
 	if at := c.After(first, 5000); at != first+day.Milliseconds()+5000 {
 		t.Errorf("five seconds have passed after %d ms", at-first)
 	}
+
 	m.start = m.start.Add(day)
 	if c = m.clock(c.Row()); c.Age(first, c.Now()) != 1000+(15*time.Minute).Milliseconds() {
 		t.Errorf("after a day without a server, the age is %d ms", c.Age(first, c.Now()))

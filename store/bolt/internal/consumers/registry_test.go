@@ -42,12 +42,14 @@ func TestLeaseExpiry(t *testing.T) {
 	if !p.LeaseHeld(clk, 1499) || p.LeaseHeld(clk, 1500) {
 		t.Error("the lease does not expire at 1500")
 	}
+
 	for endedAt, want := range map[int64]int64{1200: 1200, 9000: 1500} {
 		ended := leased()
 		if ended.EndLease(clk, endedAt); ended.LeaseHeld(clk, 1000) || ended.LeaseEnd(clk) != want {
 			t.Errorf("a lease that is released at %d has ended at %d, want %d", endedAt, ended.LeaseEnd(clk), want)
 		}
 	}
+
 	clk.Set(clock.Row{Jumps: []clock.Jump{{At: 61_200, Excess: 60_000}}})
 	if !p.LeaseHeld(clk, 61_499) || p.LeaseEnd(clk) != 61_500 {
 		t.Errorf("after the wall clock has jumped by a minute, the lease ends at %d", p.LeaseEnd(clk))
@@ -58,7 +60,8 @@ func TestOnlyTheLatestGenerationMayCommit(t *testing.T) {
 	t.Parallel()
 	p := leased()
 	for generation, fenced := range map[int64]bool{0: false, 6: true, 7: false, 8: true} {
-		if err := p.CheckGeneration(generation); (err != nil) != fenced || fenced && store.CodeOf(err) != store.CodeConsumerFenced {
+		if err := p.CheckGeneration(generation); (err != nil) != fenced ||
+			fenced && store.CodeOf(err) != store.CodeConsumerFenced {
 			t.Errorf("generation %d: %v", generation, err)
 		}
 	}
@@ -68,6 +71,7 @@ func TestCommitRenewsOrEndsTheLease(t *testing.T) {
 	t.Parallel()
 	r, c := newTestRegistry(0), New("c")
 	r.Apply(c, 0, leased())
+
 	for generation, wantEnd := range map[int64]int64{7: 1900, 0: 1400} {
 		p := c.Position(0)
 		r.Commit(c, &p, &store.PositionCommit{NextOffset: 11, Generation: generation}, 0, 1400)
@@ -75,6 +79,7 @@ func TestCommitRenewsOrEndsTheLease(t *testing.T) {
 			t.Errorf("generation %d: got %+v, want offset 11 and a lease that ends at %d", generation, p, wantEnd)
 		}
 	}
+
 	if p := c.Position(0); p.Next != 10 {
 		t.Errorf("the consumer is at offset %d before the commit is durable", p.Next)
 	}
@@ -121,14 +126,17 @@ func TestMemoryFollowsTheOwner(t *testing.T) {
 	r, c := newTestRegistry(0), New("c")
 	const partitions = 3
 	r.Apply(c, partitions-1, Position{})
+
 	owned := c.WithOwner("anna", partitions)
 	for i := range partitions {
 		r.Apply(c, i, owned.Position(i))
 	}
+
 	r.Apply(c, 0, Position{}) // a row without an owner, as an admin's commit may write
 	if want := partitions + overheadPositions; c.Owner() != "anna" || r.memory != want || r.memoryByOwner["anna"] != want {
 		t.Errorf("the consumer of %q is counted as %d and %v, want %d for anna", c.Owner(), r.memory, r.memoryByOwner, want)
 	}
+
 	freed := c.Freed()
 	if r.Remove(c); r.memory != 0 || r.memoryByOwner["anna"] != 0 || !isClosed(freed) {
 		t.Errorf("after the deletion, the memory is %d and %v, and woken is %v", r.memory, r.memoryByOwner, isClosed(freed))
@@ -146,9 +154,11 @@ func TestMemoryLimit(t *testing.T) {
 		last = New(fmt.Sprint(i))
 		r.Apply(last, 0, leased())
 	}
+
 	if err := r.CheckRoomForConsumer("ben"); err != nil {
 		t.Errorf("anna has locked ben out: %v", err)
 	}
+
 	p := last.Position(0)
 	for ranges, fits := range map[int64]bool{0: true, 10: true, 1000: false} {
 		commit := &store.PositionCommit{NextOffset: 10, Generation: 7}
@@ -170,8 +180,10 @@ func TestGenerationsSkipOnceAfterAPossibleRollback(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		commit(41)
 		r.StartIssuing(mayBeRolledBack)
+
 		// The skip is random, and may be 0. NextGeneration changes nothing, so it can be asked twice.
 		first := max(r.NextGeneration(0), r.NextGeneration(0))
 		if first < 42 || (first > 42) != mayBeRolledBack {
@@ -180,6 +192,7 @@ func TestGenerationsSkipOnceAfterAPossibleRollback(t *testing.T) {
 		if got := r.NextGeneration(first); got != first+1 {
 			t.Errorf("in one commit group, generation %d follows %d", got, first)
 		}
+
 		commit(first)
 		if got := r.NextGeneration(0); got != first+1 {
 			t.Errorf("in the next commit group, generation %d follows %d", got, first)

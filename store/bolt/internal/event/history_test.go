@@ -27,7 +27,9 @@ func openHistory(t *testing.T, events []Event) *bbolt.DB {
 	var rows []row.Row
 	for uid, events := range map[uint64][]Event{testUID - 1: testHistory, testUID: events, testUID + 1: testHistory} {
 		for _, e := range events {
-			rows = append(rows, row.Row{Bucket: row.InHistory, Key: row.EventKey(uid, e.Offset, e.Number), Value: e.AppendEncoded(nil)})
+			rows = append(rows, row.Row{
+				Bucket: row.InHistory, Key: row.EventKey(uid, e.Offset, e.Number), Value: e.AppendEncoded(nil),
+			})
 		}
 	}
 	db := rowtest.Open(t)
@@ -67,15 +69,18 @@ func TestBatchLookupsSkipOtherEvents(t *testing.T) {
 				t.Errorf("offset %d is in event %d (%v), want %d", offset, e.Number, err, want)
 			}
 		}
+
 		if e, err := FindBatch(tx, testUID, 5); err == nil {
 			t.Errorf("the end offset is in event %d", e.Number)
 		}
+
 		c := NewCursor(tx, testUID)
 		for _, offset := range []int64{0, 3, 0} {
 			if e, err := c.BatchAt(offset); err != nil || e.Kind != KindBatch || e.Offset != offset {
 				t.Errorf("the batch at offset %d: %+v, %v", offset, e, err)
 			}
 		}
+
 		if e, err := c.BatchAt(1); err == nil {
 			t.Errorf("event %d begins inside a batch", e.Number)
 		}

@@ -69,6 +69,7 @@ func TestRolledBackDeletionLeavesTheQueueAlone(t *testing.T) {
 	t.Parallel()
 	var q Queue
 	q.Add(&row.Changes{}, wholePartition(1))
+
 	errRollBack := errors.New("roll back")
 	err := openFilled(t).Update(func(tx *bbolt.Tx) error {
 		if _, err := q.Ranges().Collect(tx, (rowsPerPartition+1)*RowOverheadBytes); err != nil {

@@ -12,6 +12,7 @@ func FuzzKeyEntry(f *testing.F) {
 	following := sha256.Sum256(nil)
 	f.Add((&Entry{At: 1, TTL: 2, Ranges: []Range{{3, 4, 5}, {6, 7, 8}}}).Append(nil))
 	f.Add((&Entry{At: 1, TTL: 2, Ranges: []Range{{300, 127, 1}}, OfRecord: true, Following: following[:]}).Append(nil))
+
 	f.Fuzz(func(t *testing.T, entry []byte) {
 		var table Table
 		var all Entry
@@ -19,6 +20,7 @@ func FuzzKeyEntry(f *testing.F) {
 		if all.Decode(entry) != nil {
 			return
 		}
+
 		hashes := slices.Concat(make([]byte, HashLen), all.Following)
 		var last []byte
 		for h, own := range table.sortedByHash() {
@@ -27,7 +29,8 @@ func FuzzKeyEntry(f *testing.F) {
 				continue
 			}
 			nth := e.Ranges[0].Offset - all.Ranges[0].Offset
-			if bytes.Compare(last, h[:]) >= 0 || e.At != all.At || e.TTL != all.TTL || len(e.Following) > 0 || Hash(hashes[nth*HashLen:]) != h {
+			if bytes.Compare(last, h[:]) >= 0 || e.At != all.At || e.TTL != all.TTL || len(e.Following) > 0 ||
+				Hash(hashes[nth*HashLen:]) != h {
 				t.Errorf("after %x, %x has %+v", last, h, e)
 			}
 			last = h[:]

@@ -54,10 +54,13 @@ func check(t *testing.T, err error) {
 
 // load replaces the index by what the file has, as a start does.
 func (b *bench) load() error {
-	c := clock.New(func() time.Time { return time.UnixMilli(b.now) }, func() time.Duration { return time.Duration(b.now) * time.Millisecond })
+	c := clock.New(func() time.Time { return time.UnixMilli(b.now) }, func() time.Duration {
+		return time.Duration(b.now) * time.Millisecond
+	})
 	c.Start(clock.Row{})
 	b.Index = keyindex.New(keyindex.Env{
-		View: b.db.View, Transact: b.transact, Failed: func() error { return nil }, FreeBytes: func() int64 { return math.MaxInt64 },
+		View: b.db.View, Transact: b.transact, Failed: func() error { return nil },
+		FreeBytes: func() int64 { return math.MaxInt64 },
 		Discarded: func([]byte) bool { return false }, FlushBytes: perFlush * 32, Clock: c, Log: slog.New(slog.DiscardHandler),
 	})
 	return b.db.View(b.Load)
@@ -80,10 +83,12 @@ func (b *bench) add(count int, ttl int64) {
 		b.Add(hashOf(b.keys), e.Append(nil))
 		b.keys++
 	}
+
 	rows, flush := b.TakeRows()
 	if flush != nil {
 		rows = append(rows, flush.Rows()...)
 	}
+
 	check(b.t, b.db.Update(func(tx *bbolt.Tx) (err error) {
 		for _, r := range rows {
 			if r.Value == nil {
@@ -114,6 +119,7 @@ func (b *bench) expect(first int) {
 			b.t.Fatalf("key %d of %d has the entry %+v", n, b.keys, e)
 		}
 	}
+
 	check(b.t, b.db.View(func(tx *bbolt.Tx) error {
 		b.Check(tx, func() error { return nil }, func([]byte) error { return nil }, b.t.Errorf)
 		return nil
@@ -127,6 +133,7 @@ func TestKeysSurviveFlushesMergesAndStarts(t *testing.T) {
 		b.add(perFlush, hour)
 		b.tend()
 	}
+
 	b.add(3, hour)
 	for range 2 {
 		if st := b.Stats(); st.Depth != 2 || st.InMemory != 3 || st.MostFilters > 3*7 {
@@ -187,17 +194,20 @@ func TestDamagedFilter(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	b.add(perFlush, hour)
+
 	check(t, b.db.Update(func(tx *bbolt.Tx) error {
 		rows := row.InKeys.Of(tx).Cursor()
 		rows.First() // the header of the only slice
 		key, filter := rows.Next()
 		return row.InKeys.Of(tx).Put(bytes.Clone(key), make([]byte, len(filter)))
 	}))
+
 	errLoad := b.load()
 	_, err := b.Search([]keyindex.Hash{hashOf(0)}, 0, func(int, []byte) {})
 	if errLoad == nil || !b.Damaged() || store.CodeOf(err) != store.CodeRecordsDamaged {
 		t.Errorf("load: %v; search: %v", errLoad, err)
 	}
+
 	check(t, errors.Join(keyindex.Mend(b.db), b.load()))
 	b.expect(0)
 }

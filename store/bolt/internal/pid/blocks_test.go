@@ -16,6 +16,7 @@ func TestNoIDIsIssuedTwice(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(40) {
 		s := newTestStore(t, seed)
+
 		// As in the store, a disk that may be rolled back always asks for the gap, and otherwise some clients do.
 		mayBeRolledBack := seed%2 == 0
 		issued, owners := map[int64]bool{}, map[int64]string{}
@@ -49,6 +50,7 @@ func TestNoIDIsIssuedTwice(t *testing.T) {
 				}
 			}
 		}
+
 		for id, want := range owners {
 			if got, _, err := s.Owner(id); got != want || err != nil {
 				t.Fatalf("seed %d: ID %d belongs to %q (%v), want %q", seed, id, got, err, want)
@@ -72,6 +74,7 @@ func TestOnlyIssuedIDsHaveAnOwner(t *testing.T) {
 			t.Errorf("ben uses ID %d: got %v, want the code %q", id, err, want)
 		}
 	}
+
 	if next := s.newID("anna", true); next != afterGap+1 {
 		t.Errorf("ID %d follows %d, although one gap per startup is enough", next, afterGap)
 	}

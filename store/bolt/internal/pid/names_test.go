@@ -24,6 +24,7 @@ func (s *testStore) claim(name, principal string) (*Named[int], error) {
 func TestClaimsKeepTheIDAndRaiseTheEpoch(t *testing.T) {
 	t.Parallel()
 	s := newTestStore(t, 1)
+
 	// The first claim is made without access control, so the second one makes anna the owner.
 	for epoch, principal := range []string{"", "anna", "anna"} {
 		n, err := s.claim("billing", principal)
@@ -31,11 +32,13 @@ func TestClaimsKeepTheIDAndRaiseTheEpoch(t *testing.T) {
 			t.Fatalf("got %+v and %v, want %+v", n, err, want)
 		}
 	}
+
 	for _, principal := range []string{"", "ben"} {
 		if _, err := s.claim("billing", principal); store.CodeOf(err) != store.CodeForbidden {
 			t.Errorf("%q claims anna's name: %v", principal, err)
 		}
 	}
+
 	if owner, isNamed, err := s.Owner(0); owner != "anna" || !isNamed || err != nil {
 		t.Errorf("the ID has the owner %q, named %v, error %v", owner, isNamed, err)
 	}
@@ -57,6 +60,7 @@ func TestDeletingANameInvalidatesItsID(t *testing.T) {
 	if n, err := s.claim("billing", "anna"); err != nil || n.ID == old.ID {
 		t.Errorf("the name was created again as %+v, %v", n, err)
 	}
+
 	if _, err := s.CheckOwner(old.ID, "anna"); store.CodeOf(err) != store.CodeUnknownProducerID {
 		t.Errorf("the old ID: %v", err)
 	}
@@ -69,6 +73,7 @@ func TestPartitionsOfANameSurviveAClaim(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, p := range []int{3, 1, 2, 3} {
 		s.AddPartition(n.ID, p)
 	}
@@ -76,6 +81,7 @@ func TestPartitionsOfANameSurviveAClaim(t *testing.T) {
 	if _, err := s.claim("billing", ""); err != nil {
 		t.Fatal(err)
 	}
+
 	s.RemovePartition(n.ID, 2)
 	if got, want := s.ByID(n.ID).Partitions(), []int{1, 3}; !slices.Equal(got, want) {
 		t.Errorf("got the partitions %v, want %v", got, want)

@@ -62,7 +62,10 @@ func (p *testPartition) appendBatch(id int64, count int32, newEpoch bool) {
 			seq.BaseSeq = 0
 		}
 	}
-	e := event.Event{Kind: event.KindBatch, Count: count, Producer: seq, Named: isNamed(id), Digest: sequence.Digest{byte(len(p.events))}}
+
+	e := event.Event{
+		Kind: event.KindBatch, Count: count, Producer: seq, Named: isNamed(id), Digest: sequence.Digest{byte(len(p.events))},
+	}
 	if v := sequence.Check(&st, e.Attempt()); v.Kind != sequence.Append {
 		p.t.Fatalf("the batch %+v would be refused: %v", seq, v.Kind)
 	}
@@ -81,7 +84,9 @@ func (p *testPartition) checkpoint(diskFull bool, meanwhile func()) {
 	changes, obsolete := p.pending, slices.Clone(p.garbage.Ranges())
 	var rows []row.Row
 	for _, e := range p.events[p.savedEvents:] {
-		rows = append(rows, row.Row{Bucket: row.InHistory, Key: row.EventKey(testUID, e.Offset, e.Number), Value: e.AppendEncoded(nil)})
+		rows = append(rows, row.Row{
+			Bucket: row.InHistory, Key: row.EventKey(testUID, e.Offset, e.Number), Value: e.AppendEncoded(nil),
+		})
 	}
 	p.pending, p.savedEvents, p.savedFirstOffset = row.Changes{}, len(p.events), p.firstOffset
 
@@ -93,6 +98,7 @@ func (p *testPartition) checkpoint(diskFull bool, meanwhile func()) {
 			p.snapshots.Discard(sn)
 			continue
 		}
+
 		err := sn.Encode(testUID, func(key, value []byte) error {
 			rows = append(rows, row.Row{Bucket: row.InChunks, Key: key, Value: value})
 			return nil
@@ -100,6 +106,7 @@ func (p *testPartition) checkpoint(diskFull bool, meanwhile func()) {
 		if err != nil {
 			p.t.Fatal(err)
 		}
+
 		rows = append(rows, row.Row{Bucket: row.InSnapshots, Key: row.OffsetKey(testUID, sn.Offset), Value: row.Encode(sn.Meta)})
 		p.snapshots.MarkSaved(p.output(), sn)
 	}
@@ -117,6 +124,7 @@ func (p *testPartition) restart() (damaged []int64) {
 	p.snapshots, p.pending, p.garbage = Snapshots{}, row.Changes{}, garbage.Queue{}
 	rowtest.View(p.t, p.db, p.garbage.Load)
 	rowtest.Load(p.t, p.db, row.InSnapshots, func(k, v []byte) error { return p.snapshots.Load(row.OffsetOf(k), v) })
+
 	rowtest.View(p.t, p.db, func(tx *bbolt.Tx) error {
 		warn := func(offset int64, _ error) { damaged = append(damaged, offset) }
 		table, _, err := p.snapshots.Recover(tx, testUID, p.savedFirstOffset, uint64(p.savedEvents), warn)
@@ -125,6 +133,7 @@ func (p *testPartition) restart() (damaged []int64) {
 		}
 		return err
 	})
+
 	for _, e := range p.events[p.savedEvents:] {
 		p.state.Apply(&e)
 	}

@@ -23,9 +23,11 @@ func TestHolesBeforeAndAfterPacking(t *testing.T) {
 			cache Cache
 			left  []int64
 		)
+
 		for offset := range int64(60) {
 			left = append(left, offset)
 		}
+
 		for len(left) > 0 {
 			if at := rnd.IntN(len(left)); rnd.IntN(12) == 0 {
 				holes, left = holes.WithAllBelow(left[at/4]), left[at/4:]
@@ -35,7 +37,8 @@ func TestHolesBeforeAndAfterPacking(t *testing.T) {
 			if rnd.IntN(8) == 0 {
 				s.pack(holes, [][]Batch{s.batches[:2], s.batches[2:]}[rnd.IntN(2)])
 			}
-			if got, err := s.read(holes, &cache); err != nil || !slices.Equal(got, left) || holes.Count(Span{0, 60}) != int64(len(left)) {
+			if got, err := s.read(holes, &cache); err != nil || !slices.Equal(got, left) ||
+				holes.Count(Span{0, 60}) != int64(len(left)) {
 				t.Fatalf("seed %d: %v, %v; want %v", seed, got, err, left)
 			}
 		}
@@ -79,6 +82,7 @@ func TestPageBetweenManyHoles(t *testing.T) {
 	for offset := b.From; offset < b.To; offset += 3 {
 		holes = holes.With(Span{offset, offset + 1})
 	}
+
 	for _, state := range []string{"before packing", "after packing"} {
 		var parts []Part
 		allocations := testing.AllocsPerRun(1, func() {

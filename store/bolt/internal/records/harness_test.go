@@ -30,18 +30,22 @@ func newShelf(t *testing.T, size int, counts ...int64) *shelf {
 	tx, err := db.Begin(true)
 	check(t, err)
 	t.Cleanup(func() { check(t, errors.Join(tx.Rollback(), db.Close())) })
+
 	check(t, row.MakeBuckets(tx))
 	s, next := &shelf{t: t, tx: tx}, int64(0)
 	for _, count := range counts {
 		var b batch.Builder
 		for offset := next; offset < next+count; offset++ {
-			b.Add(&batch.Record{Value: append(strconv.AppendInt(nil, offset, 10), make([]byte, size)...), Timestamp: batch.NoTimestamp})
+			b.Add(&batch.Record{
+				Value: append(strconv.AppendInt(nil, offset, 10), make([]byte, size)...), Timestamp: batch.NoTimestamp,
+			})
 		}
 		encoded := b.Encode().Bytes
 		check(t, Put(row.InBatches.Of(tx), row.OffsetKey(uid, next), encoded))
 		s.batches = append(s.batches, Batch{Span{next, next + count}, int64(len(encoded)), batch.CRC(encoded)})
 		next += count
 	}
+
 	return s
 }
 
@@ -64,6 +68,7 @@ func (s *shelf) pack(holes Holes, batches []Batch) {
 			run.Add(parts)
 		}
 	}
+
 	check(s.t, Delete(row.InBatches.Of(s.tx), uid, Span{batches[0].From, batches[len(batches)-1].To}))
 	if pack := run.Pack(); pack != nil {
 		check(s.t, Put(row.InBatches.Of(s.tx), row.OffsetKey(uid, run.First), pack))
@@ -81,6 +86,7 @@ func (s *shelf) read(holes Holes, cache *Cache) (offsets []int64, err error) {
 		if err != nil {
 			return offsets, err
 		}
+
 		for _, p := range parts {
 			reader, err := batch.NewReader(p.Bytes)
 			check(s.t, err)
@@ -96,5 +102,6 @@ func (s *shelf) read(holes Holes, cache *Cache) (offsets []int64, err error) {
 	if cache != nil {
 		cache.Put(rows.LastPack())
 	}
+
 	return offsets, nil
 }

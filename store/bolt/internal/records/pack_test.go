@@ -30,15 +30,18 @@ func FuzzPack(f *testing.F) {
 	for _, v := range []string{"a", "b", "c"} {
 		b.Add(&batch.Record{Value: []byte(v), Timestamp: batch.NoTimestamp})
 	}
+
 	var r Run
 	r.Add([]Part{{Span{0, 3}, b.Encode().Bytes}, {Span{5, 8}, b.Encode().Bytes}})
 	f.Add(r.contents)
 	f.Add(r.contents[:30])
+
 	f.Fuzz(func(t *testing.T, contents []byte) {
 		p, err := decompressPack(1, 0, (&Run{contents: contents}).Pack())
 		if err != nil {
 			return
 		}
+
 		left, _ := Holes{}.With(Span{1, 2}).With(Span{5, 6}).Cut(p.Parts)
 		for _, parts := range [][]Part{p.Parts, left} {
 			end := int64(0)

@@ -59,6 +59,7 @@ func TestEventsAndRolls(t *testing.T) {
 	if err := l.FinishLoading(); err != nil || l.Len() != 4 || l.Bytes() != 300 {
 		t.Errorf("the list has %d segments and %d bytes: %v", l.Len(), l.Bytes(), err)
 	}
+
 	for offset, want := range map[int64]int64{-1: 0, 9: 0, 10: 10, 99: 30} {
 		if got := l.At(offset).Base; got != want {
 			t.Errorf("offset %d is in segment %d, want %d", offset, got, want)
@@ -94,7 +95,8 @@ func TestTrimDropsOnlyWholeClosedSegments(t *testing.T) {
 			t.Errorf("a trim to %d drops the segments %v, want %v", earliest, got, want)
 		}
 		if l.Earliest() != earliest || l.FirstOffset() != int64(10*len(want)) {
-			t.Errorf("after a trim to %d, the earliest offset is %d and the first segment %d", earliest, l.Earliest(), l.FirstOffset())
+			t.Errorf("after a trim to %d, the earliest offset is %d and the first segment %d",
+				earliest, l.Earliest(), l.FirstOffset())
 		}
 	}
 }

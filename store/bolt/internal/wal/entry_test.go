@@ -42,7 +42,10 @@ var examples = []struct {
 	},
 	{
 		"tombstone limit",
-		Entry{Type: TypeEvent, UID: 7, Event: event.Event{Kind: event.KindTombstoneLimit, Offset: 3, Number: 4, At: 9, Tombstones: 6}},
+		Entry{
+			Type: TypeEvent, UID: 7,
+			Event: event.Event{Kind: event.KindTombstoneLimit, Offset: 3, Number: 4, At: 9, Tombstones: 6},
+		},
 		"\x01\x07\x03\x04" + "\x03\x09\x06",
 	},
 	{"snapshot", Entry{Type: TypeSnapshot, UID: 7, Event: event.Event{At: 9}, Reason: "roll"}, "\x02\x07\x09\x04roll"},
@@ -94,6 +97,7 @@ func withNumbersFrom(n int64, e Entry) Entry {
 	if e.Producer != nil {
 		e.Producer = &store.ProducerSeq{ID: n + 5, Epoch: n + 6, BaseSeq: n + 7}
 	}
+
 	return e
 }
 
