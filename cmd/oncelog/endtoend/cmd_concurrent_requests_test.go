@@ -21,6 +21,8 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
+// This file is about commands that make many requests at once, to be quick at a distance.
+
 // gathering returns a function that blocks its callers until so many have come. If they do not come, the test fails.
 func gathering(t *testing.T, callers int64) (arrive func()) {
 	t.Helper()

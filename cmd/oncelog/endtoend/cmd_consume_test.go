@@ -12,12 +12,6 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// frontRead is a read of records.
-type frontRead struct {
-	path string
-	at   time.Time
-}
-
 // TestConsumeFollowsAddedPartitions expects records of partitions that came later, from the first on.
 func TestConsumeFollowsAddedPartitions(t *testing.T) {
 	testrun.Long(t)

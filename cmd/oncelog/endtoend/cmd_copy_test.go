@@ -1,7 +1,6 @@
 package endtoend
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -417,24 +416,6 @@ func produceMixed(t *testing.T, g *serverProcess, n int) {
 		fmt.Fprintf(c.in, "%d:%s\n", i, strings.Repeat("x", i%200))
 	}
 	c.wait(exitOK)
-}
-
-// appended is the number of records that a topic has had.
-func appended(t *testing.T, g *serverProcess, topic string) (n int64) {
-	t.Helper()
-	d, err := g.client.Topic(t.Context(), topic)
-	for i := range d.Partitions {
-		p, err := g.client.Partition(t.Context(), topic, i)
-		if err != nil {
-			t.Fatal(err)
-		}
-		n += p.NextOffset
-	}
-	if err != nil && !errors.Is(err, producer.CodeUnknownTopic) {
-		t.Fatal(err)
-	}
-
-	return n
 }
 
 // expectCopy compares all records of a topic.

@@ -2,7 +2,6 @@ package endtoend
 
 import (
 	"flag"
-	"math"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -11,11 +10,6 @@ import (
 )
 
 var killRounds = flag.Int("kill.rounds", testrun.Size(10, 25), "rounds of TestKills")
-
-const (
-	crashWorkers    = 5
-	crashPartitions = 3
-)
 
 // TestKills appends from many producers while the server is killed again and again:
 // nothing that was confirmed may be lost, nothing may be there twice, and there may be
@@ -40,12 +34,3 @@ func TestKills(t *testing.T) {
 	l.end(t)
 	t.Logf("%d kills", *killRounds)
 }
-
-// confirmed is a record and where it is said to be.
-type confirmed struct {
-	payload string
-	offset  int64
-}
-
-// unknownOffset is below 0 for every record of a batch.
-const unknownOffset = int64(math.MinInt32)

@@ -192,3 +192,10 @@ func fileWith(t *testing.T, content string) string {
 	}
 	return file
 }
+
+func contentOf(t *testing.T, file string) []byte {
+	t.Helper()
+	b, err := os.ReadFile(file)
+	must(t, err)
+	return b
+}

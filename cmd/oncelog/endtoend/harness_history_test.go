@@ -215,3 +215,17 @@ func (l *logReader) take(t *testing.T, partition int, offset int64, value string
 	at.next[pid]++
 	l.found[value] = offset
 }
+
+const (
+	crashWorkers    = 5
+	crashPartitions = 3
+)
+
+// confirmed is a record and where it is said to be.
+type confirmed struct {
+	payload string
+	offset  int64
+}
+
+// unknownOffset is below 0 for every record of a batch.
+const unknownOffset = int64(math.MinInt32)

@@ -8,7 +8,6 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -35,13 +34,6 @@ func awaitAnswer(t *testing.T, url, words string) {
 	})
 }
 
-func contentOf(t *testing.T, file string) []byte {
-	t.Helper()
-	b, err := os.ReadFile(file)
-	must(t, err)
-	return b
-}
-
 // download returns the body and the cursor of an export.
 func (g *serverProcess) download(path string) (body, cursor string) {
 	g.tb.Helper()
@@ -56,8 +48,6 @@ func (g *serverProcess) download(path string) (body, cursor string) {
 	}
 	return string(all), resp.Header.Get("Next-Cursor")
 }
-
-// This file is about commands that make many requests at once, to be quick at a distance.
 
 // proxyOf returns the URL of a proxy that shows each request to before, which may answer it instead of the server.
 func proxyOf(t *testing.T, g *serverProcess, before func(http.ResponseWriter, *http.Request) (answered bool)) string {
@@ -136,4 +126,10 @@ func (f *front) pauses(t *testing.T, n int) []time.Duration {
 		d = append(d, f.reads[i+1].at.Sub(f.reads[i].at))
 	}
 	return d
+}
+
+// frontRead is a read of records.
+type frontRead struct {
+	path string
+	at   time.Time
 }

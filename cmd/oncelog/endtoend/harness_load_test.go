@@ -3,6 +3,7 @@ package endtoend
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -195,3 +196,5 @@ func seed(t *testing.T) uint64 {
 	t.Logf("-faults.seed=%d", s)
 	return s
 }
+
+var faultsSeed = flag.Uint64("faults.seed", 0, "seed of the tests with random faults; 0: another one each time")

@@ -3,6 +3,7 @@ package endtoend
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -64,8 +65,6 @@ func (g *serverProcess) appendTexts(topic string, texts ...string) {
 func jsonRecord(key, value string) batch.Record {
 	return batch.Record{Key: []byte(key), KeyForm: batch.FormText, Value: []byte(value), ValueForm: batch.FormJSON}
 }
-
-const asText = "text/plain; charset=utf-8 "
 
 // records is how many records a topic has.
 func (g *serverProcess) records(topic string, partitions int) (n int64) {
@@ -188,4 +187,22 @@ func (s *sender) refused(code producer.Code, epoch, baseSeq int64, values ...str
 	if _, err := s.sendBy(client, epoch, baseSeq, values...); err == nil || !strings.Contains(err.Error(), string(code)) {
 		s.g.tb.Fatalf("got %v, want %s", err, code)
 	}
+}
+
+// appended is the number of records that a topic has had.
+func appended(t *testing.T, g *serverProcess, topic string) (n int64) {
+	t.Helper()
+	d, err := g.client.Topic(t.Context(), topic)
+	for i := range d.Partitions {
+		p, err := g.client.Partition(t.Context(), topic, i)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n += p.NextOffset
+	}
+	if err != nil && !errors.Is(err, producer.CodeUnknownTopic) {
+		t.Fatal(err)
+	}
+
+	return n
 }

@@ -215,3 +215,5 @@ func postGitHubHook(t *testing.T, url, secret, id string) int {
 
 	return response.StatusCode
 }
+
+const asText = "text/plain; charset=utf-8 "
