@@ -24,7 +24,7 @@ func BenchmarkDeadLetters(b *testing.B) {
 			g.storeLetters(letters)
 			g.restart(false)
 			began := time.Now()
-			g.awaitOpen("t", letters)
+			g.awaitOpenDeadLetters("t", letters)
 			load := time.Since(began)
 			longestPause := g.watchEvents()
 

@@ -198,7 +198,7 @@ func startPostgres(b *testing.B) string {
 		}
 	}
 
-	_, port, _ := net.SplitHostPort(ownAddress(b))
+	_, port, _ := net.SplitHostPort(reserveAddress(b))
 	program("initdb", "--no-sync", "--auth=trust", "--username=bench", "--encoding=UTF8", "--locale=C")
 	program("pg_ctl", "start", "-l", filepath.Join(dir, "log"), "-o",
 		"-h 127.0.0.1 -k '' -c shared_buffers=1GB -c fsync=off -p "+port)

@@ -103,7 +103,7 @@ func startRedis(b *testing.B) (port string) {
 		b.Skip("redis-server is not installed")
 	}
 
-	address := ownAddress(b)
+	address := reserveAddress(b)
 	host, port, _ := net.SplitHostPort(address)
 	cmd := exec.CommandContext(b.Context(), "redis-server", "--bind", host, "--port", port, "--dir", b.TempDir(),
 		"--save", "", "--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0")
@@ -151,7 +151,7 @@ func BenchmarkAppendsAgainstRelease(b *testing.B) {
 
 	for _, keys := range []string{"--keys=false", "--keys=true"} {
 		b.Run(keys[2:], func(b *testing.B) {
-			today, release := newServerProcess(b), unstarted(b)
+			today, release := newServerProcess(b), newUnstartedServer(b)
 			release.program = program
 			release.start()
 

@@ -115,7 +115,7 @@ func (l *layout) must(err error) {
 // server starts a server with the topics t0, t1 and so on, which have records of 1 KiB in each partition. It also returns
 // the URL by which the measured client reaches it.
 func (l *layout) server(topics, partitions, records int) (g *serverProcess, url string) {
-	g = unstarted(l.b, "--push-allow", "127.0.0.1", "--stream-prefix", "answer.")
+	g = newUnstartedServer(l.b, "--push-allow", "127.0.0.1", "--stream-prefix", "answer.")
 	if g.program = l.program; l.far == "bucket" {
 		l.giveBucket(g)
 	}
@@ -287,7 +287,7 @@ func prepareResend(l *layout, count int) func() {
 	g.putPush("t0", "shop", openapi.PushRequest{
 		URL: target.URL, Concurrency: new(16), MaxAttempts: new(1), DeadLetterTopic: "dead",
 	})
-	g.awaitOpen("t0", count)
+	g.awaitOpenDeadLetters("t0", count)
 	mended.Store(true)
 	return func() { l.run(l.command("push", "resend", "t0", "shop", "--all", "--url", url)) }
 }

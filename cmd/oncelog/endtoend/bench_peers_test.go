@@ -70,7 +70,7 @@ func BenchmarkDurableAgainstRelease(b *testing.B) {
 // BenchmarkDurableFirstWrite measures a producer's first write after a restart, in a stream of 60,000 records and in one
 // that is ten times as long.
 func BenchmarkDurableFirstWrite(b *testing.B) {
-	g := unstarted(b, "--durable-streams")
+	g := newUnstartedServer(b, "--durable-streams")
 	g.program = os.Getenv("ONCELOG_PROGRAM")
 	g.start()
 
@@ -205,7 +205,7 @@ func lineWith(c *bufio.Reader, prefix, has, lacks string) error {
 
 func keyedRacer(b *testing.B, name, program string) racer {
 	b.Helper()
-	g := unstarted(b)
+	g := newUnstartedServer(b)
 	g.program = program
 	g.start()
 	g.createTopic("t", 1, openapi.TopicConfig{})
@@ -222,7 +222,7 @@ func keyedRacer(b *testing.B, name, program string) racer {
 
 func durableRacer(b *testing.B, name, program string) racer {
 	b.Helper()
-	g := unstarted(b, "--durable-streams")
+	g := newUnstartedServer(b, "--durable-streams")
 	g.program = program
 	g.start()
 
@@ -266,7 +266,7 @@ func redisRacer(b *testing.B) racer {
 // natsRacer runs a NATS server with one stream, which syncs before it answers.
 func natsRacer(b *testing.B) racer {
 	b.Helper()
-	address, dir := ownAddress(b), b.TempDir()
+	address, dir := reserveAddress(b), b.TempDir()
 	config := filepath.Join(dir, "nats.conf")
 	if err := os.WriteFile(config,
 		fmt.Appendf(nil, "listen: %q\njetstream { store_dir: %q, sync_interval: always }\n", address, dir), 0o600); err != nil {

@@ -56,7 +56,7 @@ func BenchmarkProduceFile(b *testing.B) {
 
 	// rate starts a new server each time, so that the background work after one turn does not slow down the next.
 	rate := func(server string, store func(*serverProcess)) float64 {
-		g := &serverProcess{tb: b, data: filepath.Join(b.TempDir(), "data"), listen: ownAddress(b), program: server}
+		g := &serverProcess{tb: b, data: filepath.Join(b.TempDir(), "data"), listen: reserveAddress(b), program: server}
 		g.start()
 		defer os.RemoveAll(g.data)
 		defer g.kill()

@@ -18,7 +18,7 @@ import (
 // of the server; "": today's.
 func withBacklog(b *testing.B, program string, events int) *serverProcess {
 	b.Helper()
-	g := unstarted(b, "--push-allow", "127.0.0.1")
+	g := newUnstartedServer(b, "--push-allow", "127.0.0.1")
 	g.program = program
 	g.start()
 	g.createTopic("t", 1, openapi.TopicConfig{})

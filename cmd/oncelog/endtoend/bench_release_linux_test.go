@@ -26,7 +26,7 @@ func raceRelease(b *testing.B, prepare, work func(*serverProcess)) {
 		b.Skip("ONCELOG_RELEASE does not name the program of a release")
 	}
 
-	today, release := newServerProcess(b), unstarted(b)
+	today, release := newServerProcess(b), newUnstartedServer(b)
 	release.program = program
 	release.start()
 

@@ -198,7 +198,7 @@ func BenchmarkTidySizes(b *testing.B) {
 			batches, payload := someBatches(scaled(c.appends), c.records, c.event)
 			g := loadedServer(b, batches, c.records == 1, len(batches))
 			b.ReportMetric(g.packAll().Seconds(), "s/tidying")
-			allocated := int64(g.gauge(b, "oncelog_store_allocated_bytes"))
+			allocated := int64(g.metricValue(b, "oncelog_store_allocated_bytes"))
 			b.ReportMetric(float64(allocated)/float64(payload*len(batches)), "bytes/byte")
 			b.ReportMetric(float64(allocated)/(1<<20), "MiB")
 		})
@@ -236,9 +236,9 @@ func BenchmarkTidyReads(b *testing.B) {
 	}
 
 	g.restart(false) // the first round comes ten seconds later
-	size := int64(g.gauge(b, "oncelog_store_allocated_bytes"))
+	size := int64(g.metricValue(b, "oncelog_store_allocated_bytes"))
 	plainBinary, plainJSON := best(true), best(false)
-	if int64(g.gauge(b, "oncelog_store_allocated_bytes")) < size {
+	if int64(g.metricValue(b, "oncelog_store_allocated_bytes")) < size {
 		b.Fatal("a round has come too early; lower -tidy.scale")
 	}
 
@@ -308,7 +308,7 @@ func BenchmarkTidyHighestRate(b *testing.B) {
 	rates := map[string]float64{}
 	for i, program := range []string{*tidyRelease, "", "", *tidyRelease} {
 		b.Run(strconv.Itoa(i), func(b *testing.B) {
-			g := unstarted(b)
+			g := newUnstartedServer(b)
 			g.program = program
 			g.start()
 			g.createTopic("t", 1, openapi.TopicConfig{})

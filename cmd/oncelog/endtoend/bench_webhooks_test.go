@@ -96,9 +96,9 @@ func BenchmarkWebhookPush(b *testing.B) {
 
 	body := kibEvent("evt_1")
 	for partition := range partitions {
-		s := g.newSender("t", partition)
+		s := g.newManualProducer("t", partition)
 		for seq := int64(0); seq < events/partitions; seq += 10 {
-			s.stored(0, seq, slices.Repeat([]string{body}, 10)...)
+			s.mustSend(0, seq, slices.Repeat([]string{body}, 10)...)
 		}
 	}
 
@@ -152,12 +152,12 @@ func BenchmarkWebhookDelay(b *testing.B) {
 			arrived := make(chan time.Time, 1)
 			g.putPush("t", "shop", openapi.PushRequest{URL: promptTarget(b, func() { arrived <- time.Now() })})
 
-			s := g.newSender("t", 0)
+			s := g.newManualProducer("t", 0)
 			var appends, delays []time.Duration
 			for seq := int64(0); b.Loop(); seq++ {
 				time.Sleep(idle)
 				began := time.Now()
-				s.stored(0, seq, kibEvent("evt_1"))
+				s.mustSend(0, seq, kibEvent("evt_1"))
 				answered := time.Now()
 				appends, delays = append(appends, answered.Sub(began)), append(delays, (<-arrived).Sub(answered))
 			}

@@ -65,7 +65,7 @@ func TestRestoreUnpacksCompressedBackups(t *testing.T) {
 		}
 
 		var said bytes.Buffer
-		code := run(t.Context(), []string{"restore", source, filepath.Join(dir, "data")}, bytes.NewReader(c.content),
+		code := runCommand(t.Context(), []string{"restore", source, filepath.Join(dir, "data")}, bytes.NewReader(c.content),
 			&said, &said)
 
 		if code != c.code || !strings.Contains(said.String(), c.says) {
@@ -86,7 +86,7 @@ func TestBackupDealsWithTheFilesOfKilledRuns(t *testing.T) {
 		must(t, os.WriteFile(filepath.Join(dir, file), nil, 0o600))
 	}
 
-	code, _, said := g.pipe("", "backup", filepath.Join(dir, "nightly.db"))
+	code, _, said := g.runWithInput("", "backup", filepath.Join(dir, "nightly.db"))
 
 	left, err := filepath.Glob(filepath.Join(dir, "*.part"))
 	must(t, err)
@@ -104,10 +104,10 @@ func TestCheckNamesSnapshotsThatItCannotVerify(t *testing.T) {
 	for _, isTrimmed := range []bool{false, true} {
 		g := newServerProcess(t)
 		g.createTopic("orders", 1, openapi.TopicConfig{})
-		g.mustPipe("a\n", "produce", "orders")
+		g.mustRunWithInput("a\n", "produce", "orders")
 		_, err := g.client.Roll(t.Context(), "orders", 0)
 		must(t, err)
-		g.mustPipe("b\n", "produce", "orders")
+		g.mustRunWithInput("b\n", "produce", "orders")
 		if isTrimmed {
 			g.oncelog("topic", "trim", "orders", "--before", "1")
 		}

@@ -152,7 +152,7 @@ func TestBackupUnderLoad(t *testing.T) {
 
 	g.oncelog("verify")
 	for i, file := range files {
-		h := unstarted(t)
+		h := newUnstartedServer(t)
 		h.oncelog("restore", file, h.data)
 		h.start()
 		h.oncelog("verify")

@@ -39,7 +39,7 @@ func TestBenchNumbersAgree(t *testing.T) {
 			t.Fatalf("%v: %s", err, out)
 		}
 
-		held := g.records(topic, 3)
+		held := g.countRecords(topic, 3)
 		a := r.Appends
 		if a.Requests < 4 || a.Records != a.Requests*int64(size) || a.Bytes != 100*a.Records || a.Records > held ||
 			a.Refused != 0 {
@@ -74,9 +74,9 @@ func TestBenchClaimsAndNewTopics(t *testing.T) {
 	}
 }
 
-// behind is a proxy in front of the server that may change the nth answer to an append, and
+// newRewritingProxy is a proxy in front of the server that may change the nth answer to an append, and
 // the others if n is 0.
-func (g *serverProcess) behind(change func(n int64, r *http.Response, body string) string) *httputil.ReverseProxy {
+func (g *serverProcess) newRewritingProxy(change func(n int64, r *http.Response, body string) string) *httputil.ReverseProxy {
 	g.tb.Helper()
 	to, err := url.Parse(g.url)
 	if err != nil {
@@ -151,7 +151,7 @@ func TestBenchFindsWrongAnswers(t *testing.T) {
 		"a record is there twice":   {holds(1), atTheEnd},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := httptest.NewServer(g.behind(c.change))
+			s := httptest.NewServer(g.newRewritingProxy(c.change))
 			defer s.Close()
 			duration := "1h"
 			if c.want == atTheEnd {
@@ -171,7 +171,7 @@ func TestBenchFindsWrongAnswers(t *testing.T) {
 func TestBenchSendsRefusedBatchesAgain(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
-	s := httptest.NewServer(g.behind(func(n int64, r *http.Response, body string) string {
+	s := httptest.NewServer(g.newRewritingProxy(func(n int64, r *http.Response, body string) string {
 		if n > 0 && n <= 3 {
 			r.StatusCode = http.StatusGatewayTimeout
 			return `{"code":"commit-timeout","retryable":true,"outcome":"unknown"}`
@@ -192,7 +192,7 @@ func TestBenchSendsRefusedBatchesAgain(t *testing.T) {
 func TestBenchCredentials(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
-	proxy := g.behind(func(_ int64, _ *http.Response, body string) string { return body })
+	proxy := g.newRewritingProxy(func(_ int64, _ *http.Response, body string) string { return body })
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer secret" {
 			http.Error(w, r.Method+" "+r.URL.Path+" without the token", http.StatusUnauthorized)
@@ -232,7 +232,7 @@ func TestBenchInterrupted(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	appended := make(chan struct{})
-	s := httptest.NewServer(g.behind(func(n int64, _ *http.Response, body string) string {
+	s := httptest.NewServer(g.newRewritingProxy(func(n int64, _ *http.Response, body string) string {
 		if n == 100 {
 			close(appended)
 		}

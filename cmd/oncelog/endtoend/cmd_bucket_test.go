@@ -39,10 +39,10 @@ func TestBucketUsage(t *testing.T) {
 		"--at needs":             {"restore", "backup.db", data, "--at", "2026-01-02T03:04:05Z"},
 		"--damaged is for a bac": {"restore", url, data, "--damaged"},
 	} {
-		exitsWith(t, exitUsage, says, append(args, "--bucket-endpoint", endpoint.URL)...)
+		wantExit(t, exitUsage, says, append(args, "--bucket-endpoint", endpoint.URL)...)
 	}
 
-	exitsWith(t, exitFailure, "there is no store", "bucket", "leave", data)
+	wantExit(t, exitFailure, "there is no store", "bucket", "leave", data)
 	isMissing(t, data)
 }
 
@@ -50,7 +50,7 @@ func TestExpiredKeyIsNamedAndRenewed(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	s3 := newStoreInMockS3(t)
-	g := newServerProcess(t, s3.serving()...)
+	g := newServerProcess(t, s3.withServeFlags()...)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 
 	s3.setRefusal(func(r *http.Request) (int, string) {
@@ -60,40 +60,40 @@ func TestExpiredKeyIsNamedAndRenewed(t *testing.T) {
 		return 0, ""
 	})
 
-	awaitAnswer(t, g.url+"/readyz", "the credentials for the bucket have expired")
+	awaitResponse(t, g.url+"/readyz", "the credentials for the bucket have expired")
 	if err := os.Rename(credentialsFile(t, "second", "secret"), s3.credentials); err != nil {
 		t.Fatal(err)
 	}
 
-	awaitAnswer(t, g.url+"/readyz", "200 ")
+	awaitResponse(t, g.url+"/readyz", "200 ")
 	appendOnce(t, g, "one", 0, false)
 }
 
 func TestBucketInitIfNotExists(t *testing.T) {
 	t.Parallel()
 	s3 := newMockS3(t)
-	step := s3.reaching("bucket", "init", "--if-not-exists", mockBucket)
+	step := s3.withBucketFlags("bucket", "init", "--if-not-exists", mockBucket)
 	change := func(do func()) {
 		s3.mu.Lock()
 		defer s3.mu.Unlock()
 		do()
 	}
-	exitsWith(t, exitOK, "has an empty store", step...)
+	wantExit(t, exitOK, "has an empty store", step...)
 	s3.setRefusal(func(r *http.Request) (int, string) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			t.Errorf("%s %s changes the bucket", r.Method, r.URL)
 		}
 		return 0, ""
 	})
-	exitsWith(t, exitOK, "already has a store", step...)
-	exitsWith(t, exitFailure, "not empty", s3.reaching("bucket", "init", mockBucket)...)
-	exitsWith(t, exitUsage, "cannot be combined",
-		s3.reaching("bucket", "init", "--if-not-exists", "--from", t.TempDir(), mockBucket)...)
+	wantExit(t, exitOK, "already has a store", step...)
+	wantExit(t, exitFailure, "not empty", s3.withBucketFlags("bucket", "init", mockBucket)...)
+	wantExit(t, exitUsage, "cannot be combined",
+		s3.withBucketFlags("bucket", "init", "--if-not-exists", "--from", t.TempDir(), mockBucket)...)
 
 	change(func() {
 		maps.DeleteFunc(s3.objects, func(name string, _ []byte) bool { return strings.HasPrefix(name, "base") })
 	})
-	exitsWith(t, exitFailure, "init has not finished", step...)
+	wantExit(t, exitFailure, "init has not finished", step...)
 	change(func() { s3.objects = map[string][]byte{"photo.jpg": nil} })
-	exitsWith(t, exitFailure, `it has "photo.jpg"`, step...)
+	wantExit(t, exitFailure, `it has "photo.jpg"`, step...)
 }

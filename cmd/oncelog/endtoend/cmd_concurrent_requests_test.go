@@ -71,7 +71,7 @@ func TestCommandsAskAtOnce(t *testing.T) {
 		{"topic trim t0 --before latest --url URL", `^(POST|DELETE) `, ""},
 	} {
 		held, arrive, seen := regexp.MustCompile(c.held), gathering(t, n), new(atomic.Bool)
-		proxy := proxyOf(t, g, func(_ http.ResponseWriter, r *http.Request) bool {
+		proxy := startInterceptingProxy(t, g, func(_ http.ResponseWriter, r *http.Request) bool {
 			if held.MatchString(r.Method + " " + r.URL.Path) {
 				seen.Store(true)
 				arrive()
@@ -139,14 +139,14 @@ func TestImportSpreadsItsLines(t *testing.T) {
 		}
 
 		arrive := gathering(t, 4)
-		proxy := proxyOf(t, g, func(_ http.ResponseWriter, r *http.Request) bool {
+		proxy := startInterceptingProxy(t, g, func(_ http.ResponseWriter, r *http.Request) bool {
 			if r.Method == http.MethodPost {
 				arrive()
 			}
 			return false
 		})
 
-		code, said := importFile(t, fileWith(t, input), topic, "--idempotency-key-from=each:/id",
+		code, said := importFile(t, writeTempFile(t, input), topic, "--idempotency-key-from=each:/id",
 			"--key-from=body:/customer", "--batch-bytes=5200", "--url", proxy)
 		if got := g.oncelog("consume", topic); code != c.code || code != exitOK && !strings.Contains(said, "line 61 ") ||
 			got != strings.Join(want, "") {
@@ -185,9 +185,9 @@ func TestPageResendsAtOnce(t *testing.T) {
 	resendsInOrder(t, g, func(letters int) {
 		p := openPage(t, g)
 		p.visit("#/consumers/t/shop", "shop – oncelog")
-		p.untilText("#letters-open", fmt.Sprint(letters, " open"))
-		p.press(`[aria-label="Dead letters"]`, "Resend all")
-		p.untilText("#letters-report", fmt.Sprintf("%d of %[1]d dead letters were delivered.", letters))
+		p.waitForText("#letters-open", fmt.Sprint(letters, " open"))
+		p.clickButton(`[aria-label="Dead letters"]`, "Resend all")
+		p.waitForText("#letters-report", fmt.Sprintf("%d of %[1]d dead letters were delivered.", letters))
 	})
 }
 
@@ -200,7 +200,7 @@ func resendsInOrder(t *testing.T, g *serverProcess, resendAll func(letters int))
 	g.createTopic("dead", 1, openapi.TopicConfig{})
 	g.appendRecords("t", 0, customerRecords(0, letters, customers, "")...)
 	g.putPush("t", "shop", openapi.PushRequest{URL: newFaultyHandler(t).URL, DeadLetterTopic: "dead", MaxAttempts: new(1)})
-	g.awaitOpen("t", letters)
+	g.awaitOpenDeadLetters("t", letters)
 
 	var mu sync.Mutex
 	got, busy, arrive := map[string][]int{}, map[string]bool{}, gathering(t, concurrency)
@@ -223,7 +223,7 @@ func resendsInOrder(t *testing.T, g *serverProcess, resendAll func(letters int))
 	defer target.Close()
 	g.putPush("t", "shop", openapi.PushRequest{URL: target.URL, DeadLetterTopic: "dead", Concurrency: new(concurrency)})
 	resendAll(letters)
-	g.awaitOpen("t", 0)
+	g.awaitOpenDeadLetters("t", 0)
 	mu.Lock()
 	defer mu.Unlock()
 	for key, events := range got {

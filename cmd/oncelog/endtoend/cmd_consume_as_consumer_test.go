@@ -18,7 +18,7 @@ func TestConsumeAsConsumer(t *testing.T) {
 
 	produce := func(from, to int) (lines []string) {
 		for n := from; n < to; n++ {
-			p := g.run("produce", "t", "--partition", fmt.Sprint(n%3))
+			p := g.startCommand("produce", "t", "--partition", fmt.Sprint(n%3))
 			line := fmt.Sprint("line ", n)
 			fmt.Fprintln(p.in, line)
 			p.wait(exitOK)
@@ -29,7 +29,7 @@ func TestConsumeAsConsumer(t *testing.T) {
 
 	expect := func(want []string, args ...string) {
 		t.Helper()
-		c := g.run(append([]string{"consume", "t", "--consumer", "billing"}, args...)...)
+		c := g.startCommand(append([]string{"consume", "t", "--consumer", "billing"}, args...)...)
 		var got []string
 		for range want {
 			line, err := c.out.ReadString('\n')
@@ -56,7 +56,7 @@ func TestConsumeAsConsumer(t *testing.T) {
 		t.Errorf("%+v, %v", at, err)
 	}
 
-	json := g.run("consume", "t", "--consumer", "other", "--from", "-1", "--output", "json")
+	json := g.startCommand("consume", "t", "--consumer", "other", "--from", "-1", "--output", "json")
 	for range 3 {
 		line, err := json.out.ReadString('\n')
 		if err != nil || !strings.HasPrefix(line, `{"partition":`) || !strings.Contains(line, `"valueText":"line `) {

@@ -47,7 +47,7 @@ func TestConsumeSelects(t *testing.T) {
 		"--consumer c --contains anna", "--consumer c --where key=a", "--consumer c --cursor x",
 		"--cursor x --from earliest", "--cursor x --partition 0", "--where to", "--contains=",
 	} {
-		if code := run(t.Context(), append([]string{"consume", "t", "--url", g.url}, strings.Fields(flags)...), nil,
+		if code := runCommand(t.Context(), append([]string{"consume", "t", "--url", g.url}, strings.Fields(flags)...), nil,
 			io.Discard, io.Discard); code != exitUsage {
 			t.Errorf("%s: exit code %d", flags, code)
 		}
@@ -75,7 +75,7 @@ func TestExportRestoresExactBytes(t *testing.T) {
 		}
 	}
 
-	restore := g.run("produce", "copy", "--input", "json")
+	restore := g.startCommand("produce", "copy", "--input", "json")
 	fmt.Fprint(restore.in, exported)
 	restore.wait(exitOK)
 	if copied, _ := g.download("/topics/copy/export.ndjson"); copied != exported {

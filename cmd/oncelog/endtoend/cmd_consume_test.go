@@ -19,12 +19,12 @@ func TestConsumeFollowsAddedPartitions(t *testing.T) {
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 
-	follow := g.run("consume", "t", "--follow")
+	follow := g.startCommand("consume", "t", "--follow")
 	line := func(partition int) {
-		p := g.run("produce", "t", "--partition", fmt.Sprint(partition))
+		p := g.startCommand("produce", "t", "--partition", fmt.Sprint(partition))
 		fmt.Fprintln(p.in, "line", partition)
 		p.wait(exitOK)
-		follow.expectLine(fmt.Sprint("line ", partition))
+		follow.wantLine(fmt.Sprint("line ", partition))
 	}
 
 	line(0)
@@ -46,13 +46,13 @@ func TestConsumeNoticesLostRecords(t *testing.T) {
 	} {
 		g.createTopic(topic, 1, openapi.TopicConfig{})
 		produce := func(lines string) {
-			p := g.run("produce", topic)
+			p := g.startCommand("produce", topic)
 			fmt.Fprint(p.in, lines)
 			p.wait(exitOK)
 		}
 
 		produce("old\n")
-		f := newFront(t, g, func(n int, _ http.ResponseWriter, _ *http.Request) bool {
+		f := newReadProxy(t, g, func(n int, _ http.ResponseWriter, _ *http.Request) bool {
 			switch {
 			case n != 2:
 			case topic == "trimmed":
@@ -66,8 +66,8 @@ func TestConsumeNoticesLostRecords(t *testing.T) {
 			return false
 		})
 
-		follow := g.run("consume", topic, "--follow", c.flag, "--url", f.URL)
-		follow.expectLine("old")
+		follow := g.startCommand("consume", topic, "--follow", c.flag, "--url", f.URL)
+		follow.wantLine("old")
 		stop := time.AfterFunc(startTimeout, func() { follow.cmd.Process.Kill() }) //nolint:errcheck // it has ended
 		if stderr := follow.wait(exitFailure); !strings.Contains(stderr, c.want) {
 			t.Error(stderr)
@@ -85,7 +85,7 @@ func TestConsumeNoticesANewTopic(t *testing.T) {
 		appendForms(t, g, topic, 0)
 		appendForms(t, g, topic, 1)
 
-		f := newFront(t, g, func(n int, _ http.ResponseWriter, _ *http.Request) bool {
+		f := newReadProxy(t, g, func(n int, _ http.ResponseWriter, _ *http.Request) bool {
 			if n == 2 {
 				g.oncelog("topic", "delete", topic)
 				g.createTopic(topic, 2, openapi.TopicConfig{})
@@ -96,7 +96,7 @@ func TestConsumeNoticesANewTopic(t *testing.T) {
 			return false
 		})
 
-		if said := g.run("consume", topic, "--url", f.URL).wait(exitFailure); !strings.Contains(said, want) {
+		if said := g.startCommand("consume", topic, "--url", f.URL).wait(exitFailure); !strings.Contains(said, want) {
 			t.Error(said)
 		}
 	}
@@ -109,15 +109,15 @@ func TestConsumePausesAfterEmptyAnswers(t *testing.T) {
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 
-	f := newFront(t, g, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
+	f := newReadProxy(t, g, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
 		q := r.URL.Query()
 		q.Del("waitMs")
 		r.URL.RawQuery = q.Encode()
 		return false
 	})
 
-	follow := g.run("consume", "t", "--follow", "--url", f.URL)
-	for i, d := range f.pauses(t, 5)[1:] { // the first read only finds out where to begin
+	follow := g.startCommand("consume", "t", "--follow", "--url", f.URL)
+	for i, d := range f.awaitReadIntervals(t, 5)[1:] { // the first read only finds out where to begin
 		if d < 100*time.Millisecond {
 			t.Errorf("read %d came %v after the one before it", i+3, d)
 		}
@@ -136,7 +136,7 @@ func TestConsumeSaysThatItTries(t *testing.T) {
 	g.createTopic("t", 2, openapi.TopicConfig{})
 
 	failed := make(chan struct{})
-	f := newFront(t, g, func(n int, w http.ResponseWriter, _ *http.Request) bool {
+	f := newReadProxy(t, g, func(n int, w http.ResponseWriter, _ *http.Request) bool {
 		if n > failures {
 			return false
 		}
@@ -147,13 +147,13 @@ func TestConsumeSaysThatItTries(t *testing.T) {
 		return true
 	})
 
-	follow := g.run("consume", "t", "--follow", "--url", f.URL)
+	follow := g.startCommand("consume", "t", "--follow", "--url", f.URL)
 	<-failed
 	for i := range 2 {
-		p := g.run("produce", "t", "--partition", fmt.Sprint(i))
+		p := g.startCommand("produce", "t", "--partition", fmt.Sprint(i))
 		fmt.Fprintln(p.in, "line", i)
 		p.wait(exitOK)
-		follow.expectLine(fmt.Sprint("line ", i))
+		follow.wantLine(fmt.Sprint("line ", i))
 	}
 
 	said := strings.Split(strings.TrimSuffix(follow.interrupt(exitOK), "\n"), "\n")
@@ -184,9 +184,9 @@ func TestProduceSaysThatItWaits(t *testing.T) {
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.kill()
-	p := g.run("produce", "t")
+	p := g.startCommand("produce", "t")
 	p.in.Close()
-	p.expectSaid("retrying for up to 2m")
+	p.awaitStderr("retrying for up to 2m")
 	g.start()
 	if said := p.wait(exitOK); !strings.Contains(said, "refused") || !strings.Contains(said, "the server answers again") {
 		t.Error(said)

@@ -25,7 +25,7 @@ func TestConsumeUntil(t *testing.T) {
 
 	consume := func(flags string) (code int, values []string, said string) {
 		var out, errs bytes.Buffer
-		code = run(t.Context(), append([]string{"consume", "t", "--url", g.url}, strings.Fields(flags)...), nil, &out, &errs)
+		code = runCommand(t.Context(), append([]string{"consume", "t", "--url", g.url}, strings.Fields(flags)...), nil, &out, &errs)
 		return code, slices.Sorted(slices.Values(strings.Fields(out.String()))), errs.String()
 	}
 
@@ -34,7 +34,7 @@ func TestConsumeUntil(t *testing.T) {
 	store := func(day string) string {
 		for _, partition := range []string{"0", "1"} {
 			line := strings.NewReader(`{"timestamp":"2001-01-01T00:00:00Z","valueText":"` + day + partition + `"}`)
-			if code := run(t.Context(), []string{"produce", "t", "-i", "json", "--partition", partition, "--url", g.url},
+			if code := runCommand(t.Context(), []string{"produce", "t", "-i", "json", "--partition", partition, "--url", g.url},
 				line, io.Discard, io.Discard); code != exitOK {
 				t.Fatalf("produce: exit code %d", code)
 			}

@@ -45,11 +45,11 @@ func TestCopyStopsAfterItsTargetWasRolledBack(t *testing.T) {
 	from.appendCustomers(0, 10, 5)
 	to.oncelog("copy", from.url, to.url)
 	rollBack()
-	to.run("copy", from.url, to.url).wait(exitFailure) // although there is nothing new to copy
+	to.startCommand("copy", from.url, to.url).wait(exitFailure) // although there is nothing new to copy
 
 	from.oncelog("topic", "erase", "t", "--partition", "0", "--offset", "14")
 	from.appendCustomers(0, 15, 5)
-	why, advice, _ := strings.Cut(to.run("copy", from.url, to.url).wait(exitFailure), "run: oncelog ")
+	why, advice, _ := strings.Cut(to.startCommand("copy", from.url, to.url).wait(exitFailure), "run: oncelog ")
 	if !strings.Contains(why, "the first of them is at offset 10 ") {
 		t.Fatal(why)
 	}
@@ -69,21 +69,21 @@ func TestCopyStopsIfItsTargetIsRolledBackDuringTheRun(t *testing.T) {
 	work, err := c.Plan(t.Context())
 	must(t, err)
 
-	justBeforeTheAppend := proxyOf(t, to, func(_ http.ResponseWriter, r *http.Request) bool {
+	justBeforeTheAppend := startInterceptingProxy(t, to, func(_ http.ResponseWriter, r *http.Request) bool {
 		if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/batches") {
 			rollBack()
 		}
 		return false
 	})
-	if said := to.run("copy", from.url, justBeforeTheAppend).wait(exitFailure); !strings.Contains(said,
+	if said := to.startCommand("copy", from.url, justBeforeTheAppend).wait(exitFailure); !strings.Contains(said,
 		"stored after the gap") || strings.Contains(said, "delete") {
 		t.Error(said)
 	}
-	to.run("copy", from.url, to.url).wait(exitFailure) // that batch does not hide the gap
+	to.startCommand("copy", from.url, to.url).wait(exitFailure) // that batch does not hide the gap
 
 	rollBackAgain()
 	if _, err := c.Next(t.Context(), &work[0]); err == nil || !strings.Contains(err.Error(), "has lost records") ||
-		appended(t, to, "t") != 8 {
+		countAppended(t, to, "t") != 8 {
 		t.Errorf("a plan from before the rollback went on: %v", err)
 	}
 }
@@ -106,7 +106,7 @@ func TestCopyTakesNoDeletionOrSeekForARollback(t *testing.T) {
 	} {
 		from.appendCustomers(0, 10+5*i, 5)
 		c.on.oncelog(strings.Fields(c.command)...)
-		if said := to.run("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "could not check") {
+		if said := to.startCommand("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "could not check") {
 			t.Errorf("after %s: %s", c.command, said)
 		}
 	}
@@ -120,7 +120,7 @@ func TestCopyOfAnEmptiedPartitionWarnsOnlyAfterARollback(t *testing.T) {
 			from, to := newServerProcess(t), newServerProcess(t)
 			expectWarning := func(want bool) {
 				t.Helper()
-				said := to.run("copy", from.url, to.url).wait(exitOK)
+				said := to.startCommand("copy", from.url, to.url).wait(exitOK)
 				if strings.Contains(said, "rolled back") != want {
 					t.Errorf("want a warning: %v, but copy says: %s", want, said)
 				}
@@ -149,7 +149,7 @@ func TestCopyKeepsOneMarkerForATopic(t *testing.T) {
 	t.Parallel()
 	from, to := copiedOnce(t)
 	markers := make(chan string, 10)
-	proxy := proxyOf(t, to, func(_ http.ResponseWriter, r *http.Request) bool {
+	proxy := startInterceptingProxy(t, to, func(_ http.ResponseWriter, r *http.Request) bool {
 		if r.Method == http.MethodPut && strings.HasPrefix(r.URL.Path, "/producers/copied-") {
 			markers <- r.URL.Path
 		}
@@ -202,11 +202,11 @@ func TestCopyAfterTheMoveClaimsNoLoss(t *testing.T) {
 	from, to := trimmedSource(t), newServerProcess(t)
 	to.oncelog("copy", from.url, to.url)
 	appendNumbered(t, to, "live", manyRecords)
-	if said := to.run("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "could not check") {
+	if said := to.startCommand("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "could not check") {
 		t.Errorf("the copied records are still there, but: %s", said)
 	}
 	to.oncelog("topic", "trim", "t", "--before", "200")
-	if said := to.run("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "could not check") {
+	if said := to.startCommand("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "could not check") {
 		t.Errorf("the copied records are only trimmed, but: %s", said)
 	}
 }
@@ -228,7 +228,7 @@ func TestCopyFindsALossFarFromTheEnd(t *testing.T) {
 			to.oncelog("copy", from.url, to.url)
 			rollBack()
 			appendNumbered(t, to, "live", c.live)
-			said := to.run("copy", from.url, to.url).wait(exitFailure)
+			said := to.startCommand("copy", from.url, to.url).wait(exitFailure)
 			if !strings.Contains(said, fmt.Sprintf("the first of them is at offset %d ", 2*manyRecords+100+c.kept)) ||
 				strings.Contains(said, "delete") {
 				t.Error(said)
@@ -247,7 +247,7 @@ func TestCopyFindsALossAfterTheSourceHasTrimmedAllThatSurvived(t *testing.T) {
 	to.oncelog("copy", from.url, to.url)
 	rollBack()
 	from.oncelog("topic", "trim", "t", "--before", "-5")
-	if said := to.run("copy", from.url, to.url).wait(exitFailure); !strings.Contains(said, "has lost records") {
+	if said := to.startCommand("copy", from.url, to.url).wait(exitFailure); !strings.Contains(said, "has lost records") {
 		t.Error(said)
 	}
 }
@@ -259,7 +259,7 @@ func TestCopyDoesNotAdviseDeletingOthersRecords(t *testing.T) {
 		g.createTopic("t", 1, openapi.TopicConfig{})
 		appendNumbered(t, g, g.url, 1)
 	}
-	if said := to.run("copy", from.url, to.url).wait(exitFailure); !strings.Contains(said, "consumers seek") ||
+	if said := to.startCommand("copy", from.url, to.url).wait(exitFailure); !strings.Contains(said, "consumers seek") ||
 		strings.Contains(said, "delete") {
 		t.Error(said)
 	}

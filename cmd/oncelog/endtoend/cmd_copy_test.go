@@ -27,7 +27,7 @@ func TestCopyThroughKills(t *testing.T) {
 
 func copyThroughKills(t *testing.T, from, to *serverProcess) {
 	t.Helper()
-	r := rand.New(rand.NewPCG(seed(t), 0))
+	r := rand.New(rand.NewPCG(randomSeed(t), 0))
 	retention, small := int64(1<<40), int64(8<<10)
 	from.createTopic("mixed", 3, openapi.TopicConfig{RetentionBytes: &retention, MaxBatchBytes: &small})
 	appendForms(t, from, "mixed", 1)
@@ -37,7 +37,7 @@ func copyThroughKills(t *testing.T, from, to *serverProcess) {
 	}
 
 	for round := range 6 {
-		c := to.run("copy", from.url, to.url, "mixed")
+		c := to.startCommand("copy", from.url, to.url, "mixed")
 		if round > 0 {
 			produceMixed(t, from, 1000)
 		}
@@ -54,7 +54,7 @@ func copyThroughKills(t *testing.T, from, to *serverProcess) {
 			t.Fatal(err)
 		}
 		c.cmd.Wait() //nolint:errcheck // it was killed
-		t.Logf("killed after %d of %d records", appended(t, to, "mixed"), appended(t, from, "mixed"))
+		t.Logf("killed after %d of %d records", countAppended(t, to, "mixed"), countAppended(t, from, "mixed"))
 	}
 
 	to.oncelog("copy", from.url, to.url)
@@ -75,7 +75,7 @@ func TestCopyNoticesANewSource(t *testing.T) {
 	}
 
 	create()
-	f := newFront(t, from, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
+	f := newReadProxy(t, from, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Query().Get("offset") == "0" {
 			from.oncelog("topic", "delete", "t")
 			create()
@@ -83,8 +83,8 @@ func TestCopyNoticesANewSource(t *testing.T) {
 		return false
 	})
 
-	if said := to.run("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(said, "position-lost") ||
-		appended(t, to, "t") > 0 {
+	if said := to.startCommand("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(said, "position-lost") ||
+		countAppended(t, to, "t") > 0 {
 		t.Error(said)
 	}
 }
@@ -108,8 +108,8 @@ func TestCopyAfterARestore(t *testing.T) {
 			g.oncelog("restore", file, g.data)
 			g.start()
 			appendForms(t, from, "t", 0)
-			_, advice, _ := strings.Cut(to.run("copy", from.url, to.url).wait(exitFailure), "run: oncelog ")
-			from.oncelog(strings.Fields(strings.Replace(advice, "OFFSET", fmt.Sprint(appended(t, to, "t")), 1))...)
+			_, advice, _ := strings.Cut(to.startCommand("copy", from.url, to.url).wait(exitFailure), "run: oncelog ")
+			from.oncelog(strings.Fields(strings.Replace(advice, "OFFSET", fmt.Sprint(countAppended(t, to, "t")), 1))...)
 			to.oncelog("copy", from.url, to.url)
 			expectCopy(t, from, to, "t")
 		})
@@ -121,14 +121,14 @@ func TestCopyNoticesANewTarget(t *testing.T) {
 	from, to := newServerProcess(t), newServerProcess(t)
 	from.createTopic("t", 1, openapi.TopicConfig{})
 	appendForms(t, from, "t", 0)
-	f := newFront(t, from, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
-		if r.URL.Query().Has("cursor") && appended(t, to, "t") > 0 {
+	f := newReadProxy(t, from, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Query().Has("cursor") && countAppended(t, to, "t") > 0 {
 			to.oncelog("topic", "delete", "t")
 			to.createTopic("t", 1, openapi.TopicConfig{})
 		}
 		return false
 	})
-	if said := to.run("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(said, "created again during the copy") {
+	if said := to.startCommand("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(said, "created again during the copy") {
 		t.Error(said)
 	}
 
@@ -137,7 +137,7 @@ func TestCopyNoticesANewTarget(t *testing.T) {
 	must(t, err)
 	to.oncelog("topic", "delete", "t")
 	to.createTopic("t", 1, openapi.TopicConfig{})
-	if _, err := c.Next(t.Context(), &work[0]); err == nil || appended(t, to, "t") > 0 {
+	if _, err := c.Next(t.Context(), &work[0]); err == nil || countAppended(t, to, "t") > 0 {
 		t.Errorf("it went on: %v", err)
 	}
 }
@@ -160,7 +160,7 @@ func TestCopyGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	half := appended(t, from, "t") / 2
+	half := countAppended(t, from, "t") / 2
 	appendForms(t, from, "t", 0)
 	if _, err := from.client.CommitPosition(t.Context(), "t", "copy-"+topic.ID, 0,
 		openapi.CommitRequest{NextOffset: half, Rewind: true}); err != nil {
@@ -264,7 +264,7 @@ func TestCopyTrimmed(t *testing.T) {
 		if _, err := from.client.Trim(t.Context(), "t", 0, trim); err != nil {
 			t.Fatal(err)
 		}
-		if said := to.run("copy", from.url, to.url).wait(0); !strings.Contains(said, "t/0: records may be missing") {
+		if said := to.startCommand("copy", from.url, to.url).wait(0); !strings.Contains(said, "t/0: records may be missing") {
 			t.Error(said)
 		}
 		if got := storedRecords(t, to, "t", 0); !reflect.DeepEqual(got, want) {
@@ -300,7 +300,7 @@ func TestCopyBack(t *testing.T) {
 	appendForms(t, next, "t", 1)
 
 	for range 2 {
-		if said := old.run("copy", next.url, old.url).wait(exitFailure); !strings.Contains(said,
+		if said := old.startCommand("copy", next.url, old.url).wait(exitFailure); !strings.Contains(said,
 			"oncelog consumers seek t copy-") {
 			t.Error(said)
 		}
@@ -315,7 +315,7 @@ func TestCopyBack(t *testing.T) {
 	next.oncelog("consumers", "seek", "t", "copy-"+topic.ID, "--partition", "1", "--to", "5")
 	old.oncelog("copy", next.url, old.url)
 	expectCopy(t, next, old, "t")
-	next.run("copy", old.url, next.url).wait(exitFailure) // the position of the first copy would double what came back
+	next.startCommand("copy", old.url, next.url).wait(exitFailure) // the position of the first copy would double what came back
 	expectCopy(t, old, next, "t")
 }
 
@@ -328,8 +328,8 @@ func TestCopyOutlastsItsKeys(t *testing.T) {
 	appendForms(t, from, "t", 0)
 
 	var once sync.Once
-	f := newFront(t, from, func(_ int, w http.ResponseWriter, r *http.Request) (away bool) {
-		if r.Method == http.MethodPut && appended(t, to, "t") > 0 {
+	f := newReadProxy(t, from, func(_ int, w http.ResponseWriter, r *http.Request) (away bool) {
+		if r.Method == http.MethodPut && countAppended(t, to, "t") > 0 {
 			once.Do(func() {
 				time.Sleep(1500 * time.Millisecond)
 				w.WriteHeader(http.StatusBadGateway)
@@ -348,11 +348,11 @@ func TestCopyOutlastsItsKeys(t *testing.T) {
 func TestCopyBySomebodyElse(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	from, to := newServerProcess(t), newLockedServer(t)
+	from, to := newServerProcess(t), newServerWithAuth(t)
 	from.createTopic("t", 1, openapi.TopicConfig{})
 	appendForms(t, from, "t", 0)
-	first := to.token("--scope", "admin", "--name", "first")
-	c := transfer.Copier{Source: from.client, Target: to.as(first)}
+	first := to.createToken("--scope", "admin", "--name", "first")
+	c := transfer.Copier{Source: from.client, Target: to.clientWithToken(first)}
 	work, err := c.Plan(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -365,11 +365,11 @@ func TestCopyBySomebodyElse(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	to.run("copy", from.url, to.url).wait(exitFailure)
+	to.startCommand("copy", from.url, to.url).wait(exitFailure)
 	expectCopy(t, from, to, "t")
 	root := to.env
-	to.env = []string{tokenVariable + "=" + to.token("--scope", "consume", "--name", "reader")}
-	if said := to.run("copy", from.url, to.url).wait(exitFailure); !strings.HasPrefix(said,
+	to.env = []string{tokenVariable + "=" + to.createToken("--scope", "consume", "--name", "reader")}
+	if said := to.startCommand("copy", from.url, to.url).wait(exitFailure); !strings.HasPrefix(said,
 		"oncelog: this needs the scope produce") {
 		t.Error(said)
 	}
@@ -411,7 +411,7 @@ func appendForms(t *testing.T, g *serverProcess, topic string, partition int) {
 // produceMixed appends n records to the partitions of a topic.
 func produceMixed(t *testing.T, g *serverProcess, n int) {
 	t.Helper()
-	c := g.run("produce", "mixed", "--key-separator", ":", "--batch-bytes", "2KiB")
+	c := g.startCommand("produce", "mixed", "--key-separator", ":", "--batch-bytes", "2KiB")
 	for i := range n {
 		fmt.Fprintf(c.in, "%d:%s\n", i, strings.Repeat("x", i%200))
 	}

@@ -20,22 +20,22 @@ func TestCopyResendsNoOtherRecord(t *testing.T) {
 		from.createTopic(topic, 1, openapi.TopicConfig{})
 		from.appendRecords(topic, 0, textRecord("old"), textRecord("poison"), textRecord("shipped"))
 		from.putPush(topic, "shop", push)
-		from.awaitOpen(topic, 3)
-		from.prints(0, "dead-letters dismiss "+topic+" shop --partition 0 --offset 0")
+		from.awaitOpenDeadLetters(topic, 3)
+		from.wantOutputContains(0, "dead-letters dismiss "+topic+" shop --partition 0 --offset 0")
 	}
-	from.prints(0, "topic trim shifted --before 1")
+	from.wantOutputContains(0, "topic trim shifted --before 1")
 	to.oncelog("copy", from.url, to.url)
-	h.mend()
+	h.repair()
 	push.From = "latest"
 	to.putPush("shifted", "shop", push)
 	to.putPush("kept", "shop", push)
 
-	to.prints(1, "push resend shifted shop --all", "offset 1  gone  the record at this offset is not the dead letter's",
+	to.wantOutputContains(1, "push resend shifted shop --all", "offset 1  gone  the record at this offset is not the dead letter's",
 		"offset 2  gone  the dead letter's offset is beyond", "0 of 3")
-	to.prints(0, "dead-letters list shifted shop", "DIFFERS", "cannot be resent")
-	to.prints(0, "story shifted --partition 0 --offset 1 -o json", `"state":"passed","letter":null`)
-	to.awaitOpen("shifted", 3)
-	to.prints(0, "push resend kept shop --all", "offset 1  accepted")
+	to.wantOutputContains(0, "dead-letters list shifted shop", "DIFFERS", "cannot be resent")
+	to.wantOutputContains(0, "story shifted --partition 0 --offset 1 -o json", `"state":"passed","letter":null`)
+	to.awaitOpenDeadLetters("shifted", 3)
+	to.wantOutputContains(0, "push resend kept shop --all", "offset 1  accepted")
 	if accepted, newIDs := h.progress(); accepted != 3 || newIDs != 0 {
 		t.Errorf("%d records were accepted, %d of them under a new id", accepted, newIDs)
 	}
@@ -43,8 +43,8 @@ func TestCopyResendsNoOtherRecord(t *testing.T) {
 
 func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
 	t.Parallel()
-	from, to := newLockedServer(t), newServerProcess(t)
-	from.oncelog("source", "set", "hooks", "--preset", "github", "--secret-file", fileWith(t, "secret"))
+	from, to := newServerWithAuth(t), newServerProcess(t)
+	from.oncelog("source", "set", "hooks", "--preset", "github", "--secret-file", writeTempFile(t, "secret"))
 	if status := postGitHubHook(t, from.url+"/hooks/hooks", "secret", "1"); status != http.StatusOK {
 		t.Fatal(status)
 	}
@@ -54,7 +54,7 @@ func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
 	from.oncelog("topic", "create", "other", "--label", "two\nlines")
 
 	for _, args := range []string{"produce other", "produce other --name nightly"} {
-		importer := from.run(strings.Fields(args)...)
+		importer := from.startCommand(strings.Fields(args)...)
 		fmt.Fprintln(importer.in, "line")
 		importer.wait(exitOK)
 	}
@@ -65,7 +65,7 @@ func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
 
 	copySays := func(want ...string) {
 		t.Helper()
-		said := from.run("copy", from.url, to.url).wait(exitOK)
+		said := from.startCommand("copy", from.url, to.url).wait(exitOK)
 		if _, said, _ = strings.Cut(said, " copied\n"); said != strings.Join(want, "\n")+"\n" {
 			t.Errorf("copy says:\n%s", said)
 		}
@@ -85,12 +85,12 @@ func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
 	)
 
 	to.oncelog("consumers", "seek", "hooks", "finished", "--to", "latest")
-	if said := from.run("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "finished") {
+	if said := from.startCommand("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "finished") {
 		t.Errorf("copy names a consumer that both servers have:\n%s", said)
 	}
 
 	must(t, to.client.DeleteTopic(t.Context(), "hooks"))
-	from.env = []string{tokenVariable + "=" + from.token("--scope", "consume", "--name", "reader", "--topic-prefix", "hooks")}
+	from.env = []string{tokenVariable + "=" + from.createToken("--scope", "consume", "--name", "reader", "--topic-prefix", "hooks")}
 	copySays(
 		"Not checked, so more may be left behind:",
 		"hooks: sources, pushes, dead letters and other callers' consumers, because the token may not look at them; it needs the scope admin",

@@ -21,34 +21,34 @@ func TestCommandsOfTheDayAfter(t *testing.T) {
 	t.Parallel()
 	h, g := newFaultyHandler(t), newServerProcess(t, "--push-allow", "127.0.0.1")
 	g.createTopic("dead", 1, openapi.TopicConfig{})
-	g.prints(0, "source set t --preset standard --secret-file "+fileWith(t, commandSecret))
-	g.prints(0, "push set t shop "+h.URL+" --dead-letter-topic dead --max-attempts 1")
+	g.wantOutputContains(0, "source set t --preset standard --secret-file "+writeTempFile(t, commandSecret))
+	g.wantOutputContains(0, "push set t shop "+h.URL+" --dead-letter-topic dead --max-attempts 1")
 
 	for _, id := range []string{"evt_0", "evt_1", "evt_2"} {
 		statusOf(t, "POST", g.url+"/hooks/t", id, "text/plain", id)
 	}
-	g.awaitOpen("t", 3)
-	g.prints(0, "dead-letters list t shop", "msg_", "500", "no such customer")
-	g.prints(0, "story t evt_1", "dead-letter", "no such customer")
-	g.prints(1, "story t evt_9", "unknown-key")
-	g.prints(1, "story t --idempotency-key evt_1", "unknown-key")
+	g.awaitOpenDeadLetters("t", 3)
+	g.wantOutputContains(0, "dead-letters list t shop", "msg_", "500", "no such customer")
+	g.wantOutputContains(0, "story t evt_1", "dead-letter", "no such customer")
+	g.wantOutputContains(1, "story t evt_9", "unknown-key")
+	g.wantOutputContains(1, "story t --idempotency-key evt_1", "unknown-key")
 
 	for _, wrong := range []string{
 		"story t", "story t evt_1 --partition 0 --offset 1", "story t --offset 1", "story t evt_1 --owner anna",
 		"push resend t shop", "push resend t shop --all --partition 0 --offset 0", "dead-letters dismiss t shop",
 		"dead-letters dismiss t shop --partition 0",
 	} {
-		g.prints(2, wrong)
+		g.wantOutputContains(2, wrong)
 	}
 
-	g.prints(1, "push resend t shop --all", "offset 0  failed", "offset 2  failed", "no such customer", "0 of 3")
-	g.prints(0, "dead-letters dismiss t shop --partition 0 --offset 0 -o json", `{"dismissed":1}`)
-	h.mend()
-	g.prints(0, "push resend t shop --partition 0 --offset 1 -o json", `"offset":1,"result":"accepted"`)
-	g.prints(0, "push resend t shop --all", "offset 2  accepted")
-	g.prints(0, "push resend t shop --all", "no dead letter is open")
-	g.prints(0, "story t --partition 0 --offset 2", "resent", "delivered")
-	g.prints(0, "story t --partition 0 --offset 0 -o json", `"state":"dismissed"`)
+	g.wantOutputContains(1, "push resend t shop --all", "offset 0  failed", "offset 2  failed", "no such customer", "0 of 3")
+	g.wantOutputContains(0, "dead-letters dismiss t shop --partition 0 --offset 0 -o json", `{"dismissed":1}`)
+	h.repair()
+	g.wantOutputContains(0, "push resend t shop --partition 0 --offset 1 -o json", `"offset":1,"result":"accepted"`)
+	g.wantOutputContains(0, "push resend t shop --all", "offset 2  accepted")
+	g.wantOutputContains(0, "push resend t shop --all", "no dead letter is open")
+	g.wantOutputContains(0, "story t --partition 0 --offset 2", "resent", "delivered")
+	g.wantOutputContains(0, "story t --partition 0 --offset 0 -o json", `"state":"dismissed"`)
 	if accepted, newIDs := h.progress(); accepted != 2 || newIDs != 0 {
 		t.Errorf("%d records were accepted, %d of them under a new id", accepted, newIDs)
 	}
@@ -65,7 +65,7 @@ func TestLettersOfOneCustomer(t *testing.T) {
 	}
 	g.appendRecords("t", 0, textRecord("without a key"))
 	g.putPush("t", "shop", openapi.PushRequest{URL: h.URL, DeadLetterTopic: "dead", MaxAttempts: new(1)})
-	g.awaitOpen("t", 7)
+	g.awaitOpenDeadLetters("t", 7)
 
 	first, err := g.client.DeadLettersOfKey(t.Context(), "t", "shop", "cus_7", producer.Page{Limit: 1})
 	if err != nil || first.Open != 2 || first.Items[0].Offset != 0 || first.NextPageToken == nil {
@@ -80,8 +80,8 @@ func TestLettersOfOneCustomer(t *testing.T) {
 	}
 
 	for _, wrong := range []string{"--key=", "--key a --key b", "--key a --partition 0 --offset 0"} {
-		g.prints(2, "dead-letters dismiss t shop "+wrong)
-		g.prints(2, "push resend t shop "+wrong)
+		g.wantOutputContains(2, "dead-letters dismiss t shop "+wrong)
+		g.wantOutputContains(2, "push resend t shop "+wrong)
 	}
 	if _, err := g.client.DeadLettersOfKey(t.Context(), "t", "shop", "", producer.Page{}); !errors.Is(err,
 		producer.CodeMalformedRequest) {
@@ -97,12 +97,12 @@ func TestLettersOfOneCustomer(t *testing.T) {
 		}
 	}
 
-	g.prints(0, "dead-letters dismiss t shop -o json --all --key "+odd, `{"dismissed":2}`)
-	g.awaitOpen("t", 5) // not those between the two
-	h.mend()
-	g.prints(0, "push resend t shop --key cus_7", "offset 0  accepted", "offset 3  accepted")
-	g.prints(0, "push resend t shop --key cus_7", `no dead letter with the key "cus_7" is open`)
-	g.awaitOpen("t", 3)
+	g.wantOutputContains(0, "dead-letters dismiss t shop -o json --all --key "+odd, `{"dismissed":2}`)
+	g.awaitOpenDeadLetters("t", 5) // not those between the two
+	h.repair()
+	g.wantOutputContains(0, "push resend t shop --key cus_7", "offset 0  accepted", "offset 3  accepted")
+	g.wantOutputContains(0, "push resend t shop --key cus_7", `no dead letter with the key "cus_7" is open`)
+	g.awaitOpenDeadLetters("t", 3)
 }
 
 func TestResendLettersOfRelease03(t *testing.T) {
@@ -144,13 +144,13 @@ func TestResendThroughKills(t *testing.T) {
 		g.appendRecords("t", partition, slices.Repeat([]batch.Record{textRecord("event")}, letters/partitions)...)
 	}
 	g.putPush("t", "shop", openapi.PushRequest{URL: h.URL, DeadLetterTopic: "dead", MaxAttempts: new(1)})
-	g.awaitOpen("t", letters)
-	h.mend()
+	g.awaitOpenDeadLetters("t", letters)
+	h.repair()
 
 	args := []string{"push", "resend", "t", "shop", "--all", "--url", g.url}
 	for kill := 1; kill <= kills; kill++ {
 		exited := make(chan int, 1)
-		go func() { exited <- run(t.Context(), args, nil, io.Discard, io.Discard) }()
+		go func() { exited <- runCommand(t.Context(), args, nil, io.Discard, io.Discard) }()
 		eventually(t, func() error {
 			if accepted, _ := h.progress(); accepted < kill*letters/(2*kills) {
 				return fmt.Errorf("only %d records were resent before kill %d", accepted, kill)
@@ -165,9 +165,9 @@ func TestResendThroughKills(t *testing.T) {
 		g.start()
 	}
 
-	g.prints(0, "push resend t shop --all")
+	g.wantOutputContains(0, "push resend t shop --all")
 	g.restart(true)
-	g.awaitOpen("t", 0)
+	g.awaitOpenDeadLetters("t", 0)
 	if accepted, newIDs := h.progress(); accepted != letters || newIDs != 0 || len(h.accepted) > letters+kills {
 		t.Errorf("%d requests for %d records, %d of them under a new id", len(h.accepted), accepted, newIDs)
 	}
@@ -176,12 +176,12 @@ func TestResendThroughKills(t *testing.T) {
 func TestKafkaDeadLetters(t *testing.T) {
 	k, h := testCluster(t), newFaultyHandler(t)
 	flags := []string{
-		"--kafka", k.addresses, "--secret-key-file", fileWith(t, rand.Text()+rand.Text()), "--push-allow", "127.0.0.1",
+		"--kafka", k.addresses, "--secret-key-file", writeTempFile(t, rand.Text()+rand.Text()), "--push-allow", "127.0.0.1",
 	}
 	a, b := newServerProcess(t, flags...), newServerProcess(t, flags...)
 	topic := "letters-" + rand.Text()
 	dead := topic + "-dead"
-	k.topics(a, 1, topic, dead)
+	k.createTopics(a, 1, topic, dead)
 	if _, err := a.client.UpdateTopic(t.Context(), dead, openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: new(int64(2000))}}, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -189,25 +189,25 @@ func TestKafkaDeadLetters(t *testing.T) {
 	large.Key, large.Headers = []byte("k"), []batch.Header{{Name: "own", Value: "header"}}
 	a.appendRecords(topic, 0, textRecord("zero"), large, textRecord("two"), textRecord("three"))
 	a.putPush(topic, "shop", openapi.PushRequest{URL: h.URL, DeadLetterTopic: dead, MaxAttempts: new(1)})
-	b.awaitOpen(topic, 4)
+	b.awaitOpenDeadLetters(topic, 4)
 	stored, err := b.client.Records(t.Context(), dead, 0, producer.Read{})
 	if short := fmt.Sprint(stored.Records[1].Headers); err != nil || !strings.Contains(short, "oncelog-omitted true") ||
 		strings.Contains(short, "own") {
 		t.Fatalf("the large record's letter has %s: %v", short, err)
 	}
 
-	h.mend()
-	b.prints(1, "story "+topic+" evt_1", "unsupported")
-	b.prints(0, "story "+topic+" --partition 0 --offset 1", "dead-letter", "no such customer")
-	b.prints(0, "push resend "+topic+" shop --partition 0 --offset 1", "accepted")
-	b.prints(0, "dead-letters dismiss "+topic+" shop --partition 0 --offset 3 -o json", `{"dismissed":1}`)
-	a.awaitOpen(topic, 2)
-	a.prints(0, "topic trim "+topic+" --before 2")
-	a.prints(1, "push resend "+topic+" shop --partition 0 --offset 1", "gone")
-	a.prints(0, "push resend "+topic+" shop --all", "offset 0  accepted", "offset 2  accepted")
+	h.repair()
+	b.wantOutputContains(1, "story "+topic+" evt_1", "unsupported")
+	b.wantOutputContains(0, "story "+topic+" --partition 0 --offset 1", "dead-letter", "no such customer")
+	b.wantOutputContains(0, "push resend "+topic+" shop --partition 0 --offset 1", "accepted")
+	b.wantOutputContains(0, "dead-letters dismiss "+topic+" shop --partition 0 --offset 3 -o json", `{"dismissed":1}`)
+	a.awaitOpenDeadLetters(topic, 2)
+	a.wantOutputContains(0, "topic trim "+topic+" --before 2")
+	a.wantOutputContains(1, "push resend "+topic+" shop --partition 0 --offset 1", "gone")
+	a.wantOutputContains(0, "push resend "+topic+" shop --all", "offset 0  accepted", "offset 2  accepted")
 	b.restart(true)
-	b.awaitOpen(topic, 0)
-	b.prints(0, "story "+topic+" --partition 0 --offset 2", "resent")
+	b.awaitOpenDeadLetters(topic, 0)
+	b.wantOutputContains(0, "story "+topic+" --partition 0 --offset 2", "resent")
 	if accepted, newIDs := h.progress(); accepted != 3 || newIDs != 0 {
 		t.Errorf("%d records were accepted, %d of them under a new id", accepted, newIDs)
 	}

@@ -15,9 +15,9 @@ import (
 )
 
 // startDemo starts the demo with dir as its temporary directory, and waits until it has printed its URL.
-func startDemo(t *testing.T, listen, dir string) (cmd *exec.Cmd, url string, out *said) {
+func startDemo(t *testing.T, listen, dir string) (cmd *exec.Cmd, url string, out *syncBuffer) {
 	t.Helper()
-	cmd, out = exec.Command("oncelog", "demo", "--listen", listen), new(said)
+	cmd, out = exec.Command("oncelog", "demo", "--listen", listen), new(syncBuffer)
 	cmd.Env = append(os.Environ(), "TMPDIR="+dir, "ONCELOG_KAFKA=not-for-the-demo:9092")
 	cmd.Stdout, cmd.Stderr = out, out
 	must(t, cmd.Start())
@@ -26,7 +26,7 @@ func startDemo(t *testing.T, listen, dir string) (cmd *exec.Cmd, url string, out
 		_ = cmd.Wait()
 	})
 
-	soon(t, startTimeout, "the demo prints its address", func() bool {
+	waitUntil(t, startTimeout, "the demo prints its address", func() bool {
 		url = regexp.MustCompile(`http://\S+`).FindString(out.String())
 		return url != ""
 	})
@@ -53,16 +53,16 @@ func TestPageOfTheDemo(t *testing.T) {
 	}
 
 	p := openPage(t, &serverProcess{url: url})
-	p.untilText("#demo", "All traffic and faults are simulated.")
+	p.waitForText("#demo", "All traffic and faults are simulated.")
 	for _, event := range []string{"arrived more than once", "now closed", "It is fenced"} {
-		p.untilText(`[aria-label="Recent events"]`, event)
+		p.waitForText(`[aria-label="Recent events"]`, event)
 	}
 
-	p.untilText(`[data-total="fenced"]`, "1")
+	p.waitForText(`[data-total="fenced"]`, "1")
 	p.click(`#demo [href$="snapshots"]`)
-	p.says("sensors/0 at offset")
+	p.waitForMainText("sensors/0 at offset")
 	p.visit("#/", "oncelog")
-	p.looksRight("demo")
+	p.checkAppearance("demo")
 }
 
 // TestDemo: the demo shows duplicates, held batches, a gap, a fenced producer, transactions, a consumer

@@ -47,7 +47,7 @@ func TestEraseAsks(t *testing.T) {
 		code         int
 	}{{"", "anna\n", exitFailure}, {"no", "anna\n", exitFailure}, {"Y", "", exitOK}} {
 		var said bytes.Buffer
-		code := run(t.Context(), []string{"erase", "--contains", "anna", "--url", g.url}, typedOnTerminal(t, c.answer),
+		code := runCommand(t.Context(), []string{"erase", "--contains", "anna", "--url", g.url}, typedOnTerminal(t, c.answer),
 			&said, &said)
 		if left := g.oncelog("consume", "t"); code != c.code || left != c.left ||
 			!strings.Contains(said.String(), "Erase 1 record for good? [y/N]") {

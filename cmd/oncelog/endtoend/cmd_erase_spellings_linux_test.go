@@ -37,7 +37,7 @@ func runPrinted(t *testing.T, said, more string) string {
 func (g *serverProcess) eraseAt(args ...string) string {
 	g.tb.Helper()
 	var said bytes.Buffer
-	if code := run(g.tb.Context(), append([]string{"erase", "--url", g.url}, args...), nil, &said, &said); code != exitOK {
+	if code := runCommand(g.tb.Context(), append([]string{"erase", "--url", g.url}, args...), nil, &said, &said); code != exitOK {
 		g.tb.Fatalf("erase %q: exit code %d\n%s", args, code, &said)
 	}
 	return said.String()

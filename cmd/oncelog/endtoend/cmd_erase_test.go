@@ -49,8 +49,8 @@ func (g *serverProcess) appendCustomers(partition, from, count int) openapi.Appe
 	return ack
 }
 
-// kept returns those of some records that are in a file of a directory.
-func kept(t *testing.T, dir string, numbers ...int) (found []int) {
+// recordsOnDisk returns those of some records that are in a file of a directory.
+func recordsOnDisk(t *testing.T, dir string, numbers ...int) (found []int) {
 	t.Helper()
 	files, _ := filepath.Glob(filepath.Join(dir, "*"))
 	var content []byte
@@ -77,7 +77,7 @@ func TestEraseCustomer(t *testing.T) {
 	g.oncelog("topic", "trim", "t", "--partition", "1", "--before", "3") // record 11 stays on the disk with its batch
 
 	for _, flags := range []string{"", "--offset 1", "--key c1 --offset 1 --partition 0", "--key=", "--partition 0 --offset -1"} {
-		g.run(append([]string{"topic", "erase", "t"}, strings.Fields(flags)...)...).wait(exitUsage)
+		g.startCommand(append([]string{"topic", "erase", "t"}, strings.Fields(flags)...)...).wait(exitUsage)
 	}
 
 	for _, c := range [][2]string{
@@ -92,7 +92,7 @@ func TestEraseCustomer(t *testing.T) {
 	}
 
 	g.oncelog("tidy")
-	if found := kept(t, g.data, 0, 1, 2, 6, 9, 11, 12, 16, 17, 18); fmt.Sprint(found) != "[2 18]" {
+	if found := recordsOnDisk(t, g.data, 0, 1, 2, 6, 9, 11, 12, 16, 17, 18); fmt.Sprint(found) != "[2 18]" {
 		t.Errorf("the data directory has the records %v", found)
 	}
 	if ack := g.appendCustomers(0, 0, 10); !ack.Duplicate || len(storedRecords(t, g, "t", 0)) != 6 {
@@ -127,7 +127,7 @@ func TestPushSkipsHoles(t *testing.T) {
 	}))
 	defer target.Close()
 
-	g.oncelog("push", "set", "t", "c", target.URL, "--secret-file", fileWith(t, commandSecret), "--from", "earliest")
+	g.oncelog("push", "set", "t", "c", target.URL, "--secret-file", writeTempFile(t, commandSecret), "--from", "earliest")
 	eventually(t, func() error {
 		if len(refused) == 0 {
 			return errors.New("record 2 has not been sent")
@@ -158,7 +158,7 @@ func TestCopyWithHoles(t *testing.T) {
 	from.createTopic("t", 1, openapi.TopicConfig{})
 	from.appendCustomers(0, 0, 10)
 	from.oncelog("topic", "erase", "t", "--partition", "0", "--offset", "0,4,9")
-	if said := to.run("copy", from.url, to.url).wait(exitOK); !strings.Contains(said, "7 records copied") {
+	if said := to.startCommand("copy", from.url, to.url).wait(exitOK); !strings.Contains(said, "7 records copied") {
 		t.Error(said)
 	}
 	expectCopy(t, from, to, "t")
@@ -178,7 +178,7 @@ func TestCopyWithHoles(t *testing.T) {
 		t.Fatal(err)
 	}
 	from.oncelog("topic", "trim", "t", "--before", "15")
-	if said := to.run("copy", from.url, to.url).wait(exitFailure); !strings.Contains(said, "consumers seek") ||
+	if said := to.startCommand("copy", from.url, to.url).wait(exitFailure); !strings.Contains(said, "consumers seek") ||
 		len(storedRecords(t, to, "t", 0)) != 15 {
 		t.Error(said)
 	}
@@ -212,8 +212,8 @@ func TestKillsDuringRounds(t *testing.T) {
 		client, start, ended := g.client, time.Now(), make(chan error, 1)
 		go func() { ended <- client.Tidy(t.Context()) }()
 		if kill%4 == 0 { // to learn how long a round takes
-			if err := <-ended; err != nil || len(kept(t, g.data, gone...)) > 0 {
-				t.Fatalf("tidy: %v; the files have %v", err, kept(t, g.data, gone...))
+			if err := <-ended; err != nil || len(recordsOnDisk(t, g.data, gone...)) > 0 {
+				t.Fatalf("tidy: %v; the files have %v", err, recordsOnDisk(t, g.data, gone...))
 			}
 			took = time.Since(start)
 			continue
@@ -242,7 +242,7 @@ func TestKillsDuringRounds(t *testing.T) {
 	backups := t.TempDir()
 	g.oncelog("backup", filepath.Join(backups, "new.db"))
 	g.oncelog("tidy")
-	if found := append(kept(t, g.data, gone...), kept(t, backups, gone...)...); len(found) > 0 {
+	if found := append(recordsOnDisk(t, g.data, gone...), recordsOnDisk(t, backups, gone...)...); len(found) > 0 {
 		t.Errorf("the files have %v", found)
 	}
 }

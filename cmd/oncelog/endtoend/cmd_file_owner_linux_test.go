@@ -168,7 +168,7 @@ func TestServerDropsRoot(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("takes root")
 	}
-	g := unstarted(t)
+	g := newUnstartedServer(t)
 	must(t, errors.Join(os.Mkdir(g.data, 0o700), os.Chown(g.data, 54321, 0)))
 	g.start()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", g.cmd.Process.Pid))
@@ -185,7 +185,7 @@ func TestServerOfRootKeepsItsDirectory(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("takes root")
 	}
-	g := unstarted(t, "--listen-file", "url")
+	g := newUnstartedServer(t, "--listen-file", "url")
 	g.dir = filepath.Dir(g.data)
 	elsewhere := t.TempDir()
 	must(t, errors.Join(os.Mkdir(g.data, 0o700), os.Chown(g.dir, 54321, 54321)))
@@ -264,7 +264,7 @@ func TestTokensThatTheServerMayNotRead(t *testing.T) {
 	}
 
 	const user = 54321
-	g := unstarted(t)
+	g := newUnstartedServer(t)
 	must(t, errors.Join(os.Mkdir(g.data, 0o700), os.Chown(g.data, user, user)))
 	g.start()
 	made, file := filepath.Join(t.TempDir(), "access.json"), filepath.Join(g.data, "access.json")
@@ -279,7 +279,7 @@ func TestTokensThatTheServerMayNotRead(t *testing.T) {
 		eventually(t, func() error {
 			_, err := client.Topics(t.Context(), producer.Page{})
 			obeyed := owner == user && err == nil || owner == 0 && errors.Is(err, producer.CodeUnauthenticated)
-			return unless(obeyed, "the file belongs to user %d: %v", owner, err)
+			return errorUnless(obeyed, "the file belongs to user %d: %v", owner, err)
 		})
 	}
 }

@@ -18,9 +18,9 @@ import (
 func (g *serverProcess) awaitFindings(t *testing.T, code int, words string) string {
 	t.Helper()
 	var out strings.Builder
-	soon(t, startTimeout, "oncelog findings prints "+words, func() bool {
+	waitUntil(t, startTimeout, "oncelog findings prints "+words, func() bool {
 		out.Reset()
-		return run(t.Context(), []string{"findings", "--url", g.url}, nil, &out, &out) == code &&
+		return runCommand(t.Context(), []string{"findings", "--url", g.url}, nil, &out, &out) == code &&
 			strings.Contains(out.String(), words)
 	})
 	return out.String()
@@ -40,7 +40,7 @@ func (g *serverProcess) runAdvised(t *testing.T, text, pattern string) {
 func (g *serverProcess) runWithURL(t *testing.T, line string) string {
 	t.Helper()
 	var out strings.Builder
-	if code := run(t.Context(), slices.Insert(strings.Fields(line), 2, "--url", g.url), nil, &out, &out); code != 0 {
+	if code := runCommand(t.Context(), slices.Insert(strings.Fields(line), 2, "--url", g.url), nil, &out, &out); code != 0 {
 		t.Fatalf("oncelog %s exits with %d: %s", line, code, &out)
 	}
 	return out.String()
@@ -96,7 +96,7 @@ func TestFindingsCommandFailsIfTheServerCouldNotLook(t *testing.T) {
 	}))
 	defer s.Close()
 	var out strings.Builder
-	if code := run(t.Context(), []string{"findings", "--url", s.URL}, nil, &out, &out); code != 1 ||
+	if code := runCommand(t.Context(), []string{"findings", "--url", s.URL}, nil, &out, &out); code != 1 ||
 		!strings.Contains(out.String(), "could not look") {
 		t.Errorf("it exits with %d: %s", code, &out)
 	}
@@ -104,7 +104,7 @@ func TestFindingsCommandFailsIfTheServerCouldNotLook(t *testing.T) {
 
 func TestPortForWebhooksRevealsOnlyWhetherItIsReady(t *testing.T) {
 	t.Parallel()
-	hooks := ownAddress(t)
+	hooks := reserveAddress(t)
 	g := newServerProcess(t, "--hooks-listen", hooks, "--drain-delay", "10m")
 	defer g.kill()
 
@@ -116,7 +116,7 @@ func TestPortForWebhooksRevealsOnlyWhetherItIsReady(t *testing.T) {
 
 	answers := func(status string) {
 		t.Helper()
-		awaitAnswer(t, "http://"+hooks+"/readyz", status)
+		awaitResponse(t, "http://"+hooks+"/readyz", status)
 		if answer := fetchText("http://" + hooks + "/readyz"); strings.Contains(answer, "{") {
 			t.Errorf("the answer has a body: %s", answer)
 		}
@@ -139,7 +139,7 @@ func TestPageShowsAnOutageBesideADeadLetterAndThenAPause(t *testing.T) {
 		}
 	}
 	arrive(2)
-	soon(t, startTimeout, "two records are delivered", func() bool {
+	waitUntil(t, startTimeout, "two records are delivered", func() bool {
 		c, err := g.client.Consumer(t.Context(), "payments", "-shop")
 		return err == nil && c.Lag == 0
 	})
@@ -148,22 +148,22 @@ func TestPageShowsAnOutageBesideADeadLetterAndThenAPause(t *testing.T) {
 	g.awaitFindings(t, 3, "2 open dead letters")
 	g.runWithURL(t, "dead-letters dismiss --partition 0 --offset 2 -- payments -shop")
 	p := openPage(t, g)
-	p.untilText("#sentence", "Dead letters are waiting.")
+	p.waitForText("#sentence", "Dead letters are waiting.")
 
 	status.Store(http.StatusBadGateway)
 	arrive(50)
-	p.untilText("#sentence", "A push's target is not accepting any records.")
-	p.looksRight("outage-and-letter")
+	p.waitForText("#sentence", "A push's target is not accepting any records.")
+	p.checkAppearance("outage-and-letter")
 
 	g.runWithURL(t, "push pause -- payments -shop")
-	p.untilText("#sentence", "Records are waiting for a paused push.")
-	p.untilText(".urgent .inline-command:has(button)", "oncelog push resume --url "+g.url+" -- payments -shop")
-	p.looksRight("left-paused")
+	p.waitForText("#sentence", "Records are waiting for a paused push.")
+	p.waitForText(".urgent .inline-command:has(button)", "oncelog push resume --url "+g.url+" -- payments -shop")
+	p.checkAppearance("left-paused")
 
 	// The states must come without the view's regular loads, which can be 15 seconds apart.
 	eval[int](p, `{ const real = setTimeout; window.setTimeout = (f, ms) => (ms < 2000 ? real(f, ms) : 0); 0 }`)
 	eval[string](p, `location.hash = "#/topics/payments?q=key%3Dcus_*"`)
-	p.until(`[...document.querySelectorAll(".record-mark")].map((e) => e.textContent.replace("-shop: ", "")).join() ===
+	p.waitUntil(`[...document.querySelectorAll(".record-mark")].map((e) => e.textContent.replace("-shop: ", "")).join() ===
 		"delivered,delivered,dismissed,dead letter" + ",waiting".repeat(50)`)
-	p.looksRight("search-states")
+	p.checkAppearance("search-states")
 }

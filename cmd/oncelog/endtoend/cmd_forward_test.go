@@ -32,9 +32,9 @@ func startForward(t *testing.T, g *serverProcess, target string, flags ...string
 	ctx, stop := context.WithCancel(context.Background())
 	exited := make(chan int, 1)
 	args := append([]string{
-		"forward", "t", target, "--url", g.url, "--consumer", "c", "--secret-file", fileWith(t, commandSecret),
+		"forward", "t", target, "--url", g.url, "--consumer", "c", "--secret-file", writeTempFile(t, commandSecret),
 	}, flags...)
-	go func() { exited <- run(ctx, args, nil, out, out) }()
+	go func() { exited <- runCommand(ctx, args, nil, out, out) }()
 	t.Cleanup(func() {
 		defer out.Close()
 		if stop(); <-exited != exitOK {
@@ -66,18 +66,18 @@ func TestForwardSkipsNothingAfterARestore(t *testing.T) {
 	g.oncelog("backup", backup) // without the consumer
 	startForward(t, g, in.URL)
 	g.appendRecords("t", 0, textRecord("lost"), textRecord("lost"))
-	in.gets(asText + "lost")
+	in.awaitDelivery(textContentTypePrefix + "lost")
 	g.stop()
 
 	// It gets a record at another address, before forward can create its consumer again.
-	restored := unstarted(t)
+	restored := newUnstartedServer(t)
 	g.oncelog("restore", backup, restored.data)
 	restored.start()
 	restored.appendRecords("t", 0, textRecord("after"))
 	restored.stop()
 	g.data, restored.data = restored.data, g.data
 	g.start()
-	in.gets(asText+"after", asText+"lost")
+	in.awaitDelivery(textContentTypePrefix+"after", textContentTypePrefix+"lost")
 }
 
 func TestTwoForwardsSendEachRecordOnce(t *testing.T) {
@@ -88,7 +88,7 @@ func TestTwoForwardsSendEachRecordOnce(t *testing.T) {
 	startForward(t, g, in.URL)
 	for n := range 24 {
 		g.appendRecords("t", n%4, textRecord(fmt.Sprint(n)))
-		in.gets(asText + fmt.Sprint(n))
+		in.awaitDelivery(textContentTypePrefix + fmt.Sprint(n))
 	}
 }
 
@@ -98,7 +98,7 @@ func TestStoryOfARecordThatForwardSkipped(t *testing.T) {
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	startForward(t, g, in.URL, "--skip-after", "1")
 	g.appendRecords("t", 0, textRecord("first"), textRecord("bad"), textRecord("last"))
-	in.gets(asText+"last", asText+"first", asText+"bad")
+	in.awaitDelivery(textContentTypePrefix+"last", textContentTypePrefix+"first", textContentTypePrefix+"bad")
 	for offset, want := range []string{"handled", "skipped"} {
 		if story := g.oncelog("story", "t", "--partition", "0", "--offset", fmt.Sprint(offset)); !strings.Contains(story, want) {
 			t.Errorf("record %d is not %s:\n%s", offset, want, story)
@@ -113,19 +113,19 @@ func TestForwardFollowsANewTopicOfTheSameName(t *testing.T) {
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	f := startForward(t, g, in.URL)
 	g.appendRecords("t", 0, textRecord("old"))
-	in.gets(asText + "old")
+	in.awaitDelivery(textContentTypePrefix + "old")
 	if err := g.client.DeleteTopic(t.Context(), "t"); err != nil {
 		t.Fatal(err)
 	}
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.appendRecords("t", 0, textRecord("new"))
-	id := in.gets(asText + "new")
+	id := in.awaitDelivery(textContentTypePrefix + "new")
 	f.says("created again")
 
 	// The id is the one that the record has from now on, and not made of the old topic's.
 	g.oncelog("consumers", "seek", "t", "c", "--to", "earliest")
 	startForward(t, g, in.URL)
-	if again := in.gets(asText + "new"); again != id {
+	if again := in.awaitDelivery(textContentTypePrefix + "new"); again != id {
 		t.Errorf("the id went from %s to %s", id, again)
 	}
 }
@@ -138,14 +138,14 @@ func TestForwardReportsFencingAndTrims(t *testing.T) {
 	in.hangs.Store(true)
 	f := startForward(t, g, in.URL, "--timeout", "6s")
 	g.appendRecords("t", 0, textRecord("slow"), textRecord("bad"), textRecord("trimmed"), textRecord("last"))
-	in.gets(asText + "slow")
+	in.awaitDelivery(textContentTypePrefix + "slow")
 	in.hangs.Store(false)
 	g.oncelog("consumers", "seek", "t", "c", "--to", "4") // with nothing to claim, only a commit can show that
 	f.says("fenced")
 	g.oncelog("consumers", "seek", "t", "c", "--to", "1")
-	in.gets(asText + "bad")
+	in.awaitDelivery(textContentTypePrefix + "bad")
 	g.oncelog("topic", "trim", "t", "--before", "3")
-	in.gets(asText+"last", asText+"bad")
+	in.awaitDelivery(textContentTypePrefix+"last", textContentTypePrefix+"bad")
 	f.says("2 records were deleted")
 }
 
@@ -157,6 +157,6 @@ func TestForwardTrustsAPrivateAuthority(t *testing.T) {
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.appendRecords("t", 0, textRecord("a"))
 	startForward(t, g, target.URL, "--from", "earliest", "--consumer", "other").says("--ca-file")
-	authority := fileWith(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: target.Certificate().Raw})))
+	authority := writeTempFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: target.Certificate().Raw})))
 	startForward(t, g, target.URL, "--from", "earliest", "--ca-file", authority).says("200 OK")
 }

@@ -16,16 +16,16 @@ func TestConsumeFollows(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 2, openapi.TopicConfig{})
-	follow := g.run("consume", "t", "--follow", "--from", "latest")
+	follow := g.startCommand("consume", "t", "--follow", "--from", "latest")
 
 	// Its place is "latest" until it has seen a record, so wait for its long poll.
 	g.waitForInFlight(2)
 	for i, crash := range []bool{true, false, true} {
 		line := fmt.Sprintf("line %d", i)
-		p := g.run("produce", "t", "--partition", fmt.Sprint(i%2))
+		p := g.startCommand("produce", "t", "--partition", fmt.Sprint(i%2))
 		fmt.Fprintln(p.in, line)
 		p.wait(exitOK)
-		follow.expectLine(line)
+		follow.wantLine(line)
 		g.restart(crash)
 	}
 
@@ -46,7 +46,7 @@ func TestProduceGivesUp(t *testing.T) {
 		t.Parallel()
 		g := newServerProcess(t)
 		g.createTopic("t", 1, openapi.TopicConfig{})
-		p := g.run("produce", "t", "--give-up-after", "5s")
+		p := g.startCommand("produce", "t", "--give-up-after", "5s")
 		fmt.Fprint(p.in, "a\nb\n")
 		waitForOffset(t, g, "t", 2, nil)
 		g.waitForInFlight(1) // so that the producer is told, too
@@ -63,7 +63,7 @@ func TestProduceGivesUp(t *testing.T) {
 		t.Parallel()
 		g := newServerProcess(t)
 		g.createTopic("t", 1, openapi.TopicConfig{})
-		p := g.run("produce", "t")
+		p := g.startCommand("produce", "t")
 		fmt.Fprint(p.in, "a\nb\n")
 		waitForOffset(t, g, "t", 2, nil)
 		g.waitForInFlight(1) // a deletion before the answer would leave the outcome of those two unknown
@@ -83,7 +83,7 @@ func TestProduceGivesUp(t *testing.T) {
 		t.Parallel()
 		g := newServerProcess(t, "--max-store-bytes", "2MiB")
 		g.createTopic("t", 1, openapi.TopicConfig{})
-		p := g.run("produce", "t", "--give-up-after", "2s")
+		p := g.startCommand("produce", "t", "--give-up-after", "2s")
 		for n := range int64(20_000) {
 			fmt.Fprintln(p.in, incompressibleText(n, 1000))
 		}
@@ -101,7 +101,7 @@ func TestProduceInterrupted(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
-	p := g.run("produce", "t")
+	p := g.startCommand("produce", "t")
 	fmt.Fprint(p.in, "a\nb\n")
 	waitForOffset(t, g, "t", 2, nil)
 	if err := p.cmd.Process.Signal(syscall.SIGINT); err != nil {
@@ -121,7 +121,7 @@ func TestProduceWaitsForServer(t *testing.T) {
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.kill()
-	p := g.run("produce", "t")
+	p := g.startCommand("produce", "t")
 	fmt.Fprint(p.in, "a\nb\n")
 	p.in.Close()
 	g.start()

@@ -21,7 +21,7 @@ func TestProduceEach(t *testing.T) {
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	produce := func(input string, code int, said string, more ...string) {
 		t.Helper()
-		if got, _, out := g.pipe(input, append([]string{"produce", "t", "--idempotency-key-from", "each:/id"}, more...)...); got != code || !strings.Contains(out, said) {
+		if got, _, out := g.runWithInput(input, append([]string{"produce", "t", "--idempotency-key-from", "each:/id"}, more...)...); got != code || !strings.Contains(out, said) {
 			t.Errorf("%q: exit %d and %q, want %d and %q", input, got, out, code, said)
 		}
 	}
@@ -40,7 +40,7 @@ func TestProduceEach(t *testing.T) {
 
 	produce(strings.Repeat(a, 20_000), exitOK, "20000 duplicates left out") // more than a request may have
 
-	running := g.run("produce", "t", "--idempotency-key-from", "each:digest")
+	running := g.startCommand("produce", "t", "--idempotency-key-from", "each:digest")
 	fmt.Fprintln(running.in, `"a line of a pipe that stays open"`)
 	stored, err := g.client.Records(t.Context(), "t", 0, producer.Read{Offset: "4", Wait: 30 * time.Second})
 	if err != nil || len(stored.Records) != 1 {

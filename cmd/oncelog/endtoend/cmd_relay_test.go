@@ -9,7 +9,7 @@ import (
 
 func TestRelayNeedsOnlyTheScopesOfItsHelp(t *testing.T) {
 	t.Parallel()
-	source, target := newLockedServer(t), newLockedServer(t)
+	source, target := newServerWithAuth(t), newServerWithAuth(t)
 	appendText := func(topic, text string) {
 		_, err := source.client.Append(t.Context(), topic, 0, openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: &text}}})
 		must(t, err)
@@ -18,8 +18,8 @@ func TestRelayNeedsOnlyTheScopesOfItsHelp(t *testing.T) {
 		source.createTopic(topic, 1, openapi.TopicConfig{})
 		appendText(topic, "of "+topic)
 	}
-	env := []string{tokenVariable + "=" + source.token("--scope", "consume", "--name", "relay")}
-	targetToken := fileWith(t, target.token("--scope", "produce", "--name", "relay"))
+	env := []string{tokenVariable + "=" + source.createToken("--scope", "consume", "--name", "relay")}
+	targetToken := writeTempFile(t, target.createToken("--scope", "produce", "--name", "relay"))
 	args := []string{"relay", source.url, target.url, "orders", "refunds", "--name", "front", "--to-token-file", targetToken}
 
 	refused := startRelay(t, env, args...)

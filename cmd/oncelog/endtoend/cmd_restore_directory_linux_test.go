@@ -23,7 +23,7 @@ func TestRestoreTakesADirectory(t *testing.T) {
 		t.Helper()
 		var said strings.Builder
 		to := filepath.Join(t.TempDir(), "nothing")
-		code := run(t.Context(), []string{"restore", from, to}, nil, io.Discard, &said)
+		code := runCommand(t.Context(), []string{"restore", from, to}, nil, io.Discard, &said)
 		if _, err := os.Stat(to); code != want || !strings.Contains(said.String(), cause) || err == nil {
 			t.Errorf("exit code %d, want %d with %q and no directory: %s", code, want, cause, &said)
 		}
@@ -33,7 +33,7 @@ func TestRestoreTakesADirectory(t *testing.T) {
 	g.putSource("t", openapi.SourceSettings{Preset: "github"}) // its secret needs the key
 	g.appendTexts("t", "a", "b")
 	g.kill()
-	token := g.token("--scope", "admin")
+	token := g.createToken("--scope", "admin")
 
 	before := checksumsIn(t, old)
 	g.oncelog("restore", old, restored)
@@ -47,7 +47,7 @@ func TestRestoreTakesADirectory(t *testing.T) {
 	}
 	g.data = restored
 	g.start()
-	if p, err := g.as(token).Partition(t.Context(), "t", 0); err != nil || p.NextOffset != 2 {
+	if p, err := g.clientWithToken(token).Partition(t.Context(), "t", 0); err != nil || p.NextOffset != 2 {
 		t.Errorf("the restored partition is %+v, %v", p, err)
 	}
 	g.stop()
@@ -65,7 +65,7 @@ func TestRestoreWithUnreadableDirectories(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.stop()
-	g.token("--scope", "admin")
+	g.createToken("--scope", "admin")
 
 	for target, wantRestored := range map[string]bool{"below": true, ".": false} {
 		unreadable := t.TempDir()

@@ -32,7 +32,7 @@ func TestScripts(t *testing.T) {
 				return os.ErrInvalid
 			}
 			env.Values["gateway"] = &serverProcess{
-				tb: tb, data: filepath.Join(env.WorkDir, "data"), listen: ownAddress(tb), dir: env.WorkDir,
+				tb: tb, data: filepath.Join(env.WorkDir, "data"), listen: reserveAddress(tb), dir: env.WorkDir,
 			}
 			return nil
 		},
@@ -56,7 +56,7 @@ func serverCommand(ts *testscript.TestScript, neg bool, args []string) {
 		g.start()
 		ts.Setenv("ONCELOG_URL", g.url)
 		if first {
-			ts.Defer(g.finish)
+			ts.Defer(g.cleanUp)
 		}
 	case "stop":
 		g.stop()

@@ -17,7 +17,7 @@ func TestSeekRefusesToDropAWaitingRecord(t *testing.T) {
 	g.oncelog("topic", "create", "t", "--partitions", "2")
 
 	for partition := range 2 {
-		g.mustPipe("0\n1\n2\n3\n", "produce", "t", "--partition", strconv.Itoa(partition))
+		g.mustRunWithInput("0\n1\n2\n3\n", "produce", "t", "--partition", strconv.Itoa(partition))
 	}
 	claims, err := g.client.Claim(t.Context(), "t", "c", openapi.ClaimRequest{Member: "m", MaxPartitions: new(2)})
 	if err != nil || len(claims) != 2 {
@@ -45,7 +45,7 @@ func TestSeekRefusesToDropAWaitingRecord(t *testing.T) {
 
 	var said string
 	for _, place := range []string{"2999-01-01T00:00:00Z", "-2"} {
-		said = g.run("consumers", "seek", "t", "c", "--to="+place).wait(exitFailure)
+		said = g.startCommand("consumers", "seek", "t", "c", "--to="+place).wait(exitFailure)
 		stands(`0 "1-3", 4`)
 	}
 
@@ -56,12 +56,12 @@ func TestSeekRefusesToDropAWaitingRecord(t *testing.T) {
 	}
 
 	for _, offer := range offers[1:] {
-		if said := g.run(strings.Fields(offer[2])...).wait(0); !strings.Contains(said, "the seek "+offer[1]) {
+		if said := g.startCommand(strings.Fields(offer[2])...).wait(0); !strings.Contains(said, "the seek "+offer[1]) {
 			t.Errorf("%s says: %s", offer[2], said)
 		}
 	}
 
 	stands(`2 "2-3", 2`)
-	g.prints(0, "story t --partition 0 --offset 0", "skipped")
-	g.prints(0, "story t --partition 0 --offset 1", "handled")
+	g.wantOutputContains(0, "story t --partition 0 --offset 0", "skipped")
+	g.wantOutputContains(0, "story t --partition 0 --offset 1", "handled")
 }

@@ -18,7 +18,7 @@ func TestVerifyMissesNoTopic(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
-	p := g.run("produce", "t")
+	p := g.startCommand("produce", "t")
 	fmt.Fprintln(p.in, "x")
 	p.wait(exitOK)
 	g.stop()
@@ -28,12 +28,12 @@ func TestVerifyMissesNoTopic(t *testing.T) {
 	defer g.stop()
 
 	for _, format := range []string{"text", "json"} {
-		v := g.run("verify", "--output", format)
+		v := g.startCommand("verify", "--output", format)
 		if said := v.wait(exitDamaged); said != "oncelog: 1 problem found\n" {
 			t.Error(said)
 		}
 	}
-	g.run("verify", "t").wait(exitDamaged)
+	g.startCommand("verify", "t").wait(exitDamaged)
 }
 
 // flipTopic changes a bit in the row of a topic, or changes it back.
@@ -60,17 +60,17 @@ func TestSnapshotWithoutItsLogIsNeitherAMatchNorAFailure(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{SegmentBytes: new(int64(1024))})
-	s := g.newSender("t", 0)
+	s := g.newManualProducer("t", 0)
 	for seq := range int64(3) { // each batch fills a segment
-		s.stored(0, seq, `"`+strings.Repeat("x", 1024)+`"`)
+		s.mustSend(0, seq, `"`+strings.Repeat("x", 1024)+`"`)
 	}
-	g.says(0, "snapshots verify t", `t +0 +1 +true`, `t +0 +2 +true`)
+	g.wantOutputMatches(0, "snapshots verify t", `t +0 +1 +true`, `t +0 +2 +true`)
 
 	_, err := g.client.Trim(t.Context(), "t", 0, 1)
 	must(t, err)
 	g.restart(false)
 
-	g.says(0, "snapshots verify t", `t +0 +1 +- .*cannot be verified`, `t +0 +2 +true`)
-	g.says(0, "snapshots verify t --offset 1 -o json", `"match":null,"differences":\[\],"note":"cannot be verified`)
-	g.says(0, "verify t", `2 snapshots agree; 1 snapshot cannot be verified`)
+	g.wantOutputMatches(0, "snapshots verify t", `t +0 +1 +- .*cannot be verified`, `t +0 +2 +true`)
+	g.wantOutputMatches(0, "snapshots verify t --offset 1 -o json", `"match":null,"differences":\[\],"note":"cannot be verified`)
+	g.wantOutputMatches(0, "verify t", `2 snapshots agree; 1 snapshot cannot be verified`)
 }

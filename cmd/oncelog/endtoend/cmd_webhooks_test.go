@@ -39,7 +39,7 @@ func statusOf(t *testing.T, method, url, id, media, body string) int {
 
 func TestTwoCommandsVerifyStoreAndDeliver(t *testing.T) {
 	t.Parallel()
-	in, secret := newInbox(t), fileWith(t, "\ufeff"+commandSecret+"\r\n\r\n")
+	in, secret := newInbox(t), writeTempFile(t, "\ufeff"+commandSecret+"\r\n\r\n")
 	g := newServerProcess(t, "--push-allow", "127.0.0.1/32,192.0.2.1", "--hooks-listen", "127.0.0.1:0")
 	g.oncelog("source", "set", "payments", "--preset", "standard", "--secret-file", secret)
 	g.oncelog("push", "set", "payments", "shop", in.URL, "--secret-file", secret)
@@ -52,11 +52,11 @@ func TestTwoCommandsVerifyStoreAndDeliver(t *testing.T) {
 			t.Errorf("%s on the port for webhooks: %d, want %d", path, got, want)
 		}
 	}
-	in.gets("text/plain one")
+	in.awaitDelivery("text/plain one")
 	if out := g.oncelog("source", "find", "payments", "evt_1"); !strings.Contains(out, "payments") {
 		t.Errorf("found: %s", out)
 	}
-	if code := run(t.Context(), []string{"source", "find", "payments", "evt_2", "--url", g.url}, nil, io.Discard,
+	if code := runCommand(t.Context(), []string{"source", "find", "payments", "evt_2", "--url", g.url}, nil, io.Discard,
 		io.Discard); code != 1 {
 		t.Errorf("an unknown event exits with %d", code)
 	}
@@ -64,10 +64,10 @@ func TestTwoCommandsVerifyStoreAndDeliver(t *testing.T) {
 	// A crash in the middle of a request: it comes again at once, with the same id.
 	in.hangs.Store(true)
 	statusOf(t, "POST", g.url+"/hooks/payments", "evt_2", "text/plain", "two")
-	first := in.gets("text/plain two")
+	first := in.awaitDelivery("text/plain two")
 	in.hangs.Store(false)
 	g.restart(true)
-	if again := in.gets("text/plain two", "text/plain one"); again != first {
+	if again := in.awaitDelivery("text/plain two", "text/plain one"); again != first {
 		t.Errorf("the id went from %s to %s", first, again)
 	}
 	if out := g.oncelog("push", "pause", "payments", "shop") + g.oncelog("push", "show", "payments", "shop"); !strings.Contains(out, "request") {
@@ -79,13 +79,13 @@ func TestTwoCommandsVerifyStoreAndDeliver(t *testing.T) {
 
 func TestRestoreNeedsTheKeyAndPausesPushes(t *testing.T) {
 	t.Parallel()
-	in, secret, backup := newInbox(t), fileWith(t, commandSecret), filepath.Join(t.TempDir(), "backup")
+	in, secret, backup := newInbox(t), writeTempFile(t, commandSecret), filepath.Join(t.TempDir(), "backup")
 	g := newServerProcess(t, "--push-allow", "127.0.0.1")
 	g.oncelog("source", "set", "t", "--preset", "standard", "--secret-file", secret)
 	g.oncelog("push", "set", "t", "c", in.URL, "--secret-file", secret)
 	g.oncelog("backup", backup)
 
-	restored := unstarted(t, "--push-allow", "127.0.0.1")
+	restored := newUnstartedServer(t, "--push-allow", "127.0.0.1")
 	g.oncelog("restore", backup, restored.data)
 	restored.start()
 	if got := statusOf(t, "POST", restored.url+"/hooks/t", "1", "text/plain", "one"); got != 503 {
@@ -101,7 +101,7 @@ func TestRestoreNeedsTheKeyAndPausesPushes(t *testing.T) {
 		t.Fatalf("%+v, %v", p, err)
 	}
 	restored.oncelog("push", "resume", "t", "c")
-	in.gets("text/plain one")
+	in.awaitDelivery("text/plain one")
 }
 
 func TestForwardSendsWhatArrivedMeanwhile(t *testing.T) {
@@ -116,10 +116,10 @@ func TestForwardSendsWhatArrivedMeanwhile(t *testing.T) {
 		var out, problems bytes.Buffer
 		exited := make(chan int, 1)
 		args := []string{
-			"forward", "t", in.URL, "--url", g.url, "--consumer", "c", "--secret-file", fileWith(t, commandSecret),
+			"forward", "t", in.URL, "--url", g.url, "--consumer", "c", "--secret-file", writeTempFile(t, commandSecret),
 			"--skip-after", "1",
 		}
-		go func() { exited <- run(ctx, args, nil, &out, &problems) }()
+		go func() { exited <- runCommand(ctx, args, nil, &out, &problems) }()
 		during()
 		if stop(); <-exited != 0 {
 			t.Errorf("forward failed: %s", &problems)
@@ -135,23 +135,23 @@ func TestForwardSendsWhatArrivedMeanwhile(t *testing.T) {
 			}
 		}
 		add("application/json", ` {"a": 1} `)
-		in.gets(`application/json  {"a": 1} `)
+		in.awaitDelivery(`application/json  {"a": 1} `)
 	})
 
 	add("text/plain", "bad")
 	add("", "text")
 	out := forward(func() {
-		in.gets("text/plain bad", `application/json  {"a": 1} `)
-		in.gets("text/plain; charset=utf-8 text")
+		in.awaitDelivery("text/plain bad", `application/json  {"a": 1} `)
+		in.awaitDelivery("text/plain; charset=utf-8 text")
 		g.restart(false)
 		add("image/png", "\x89")
-		in.gets("image/png \x89", "text/plain bad", "text/plain; charset=utf-8 text") // the restart may come before their commit
+		in.awaitDelivery("image/png \x89", "text/plain bad", "text/plain; charset=utf-8 text") // the restart may come before their commit
 	})
 	if !strings.Contains(out, "400 Bad Request") || !strings.Contains(out, "skipped") {
 		t.Errorf("it printed:\n%s", out)
 	}
 
-	if code := run(t.Context(), []string{"forward", "absent", in.URL, "--url", g.url}, nil, io.Discard, io.Discard); code != 1 {
+	if code := runCommand(t.Context(), []string{"forward", "absent", in.URL, "--url", g.url}, nil, io.Discard, io.Discard); code != 1 {
 		t.Errorf("an unknown topic exits with %d", code)
 	}
 }

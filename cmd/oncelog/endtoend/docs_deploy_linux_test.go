@@ -35,7 +35,7 @@ type deployment struct {
 
 func deployFile(t *testing.T, name string) string {
 	t.Helper()
-	return string(contentOf(t, filepath.Join("..", "..", "..", "docs", "deploy", name)))
+	return string(mustReadFile(t, filepath.Join("..", "..", "..", "docs", "deploy", name)))
 }
 
 // captures returns what the group of a pattern matches, in each line that has it.
@@ -112,7 +112,7 @@ func (d *deployment) start() (kill func()) {
 	if strings.HasPrefix(d.env["ONCELOG_LISTEN"], "0.0.0.0:") && d.token == "" && !slices.Contains(d.args, "--insecure") {
 		d.t.Fatal("a server for other machines needs a token or --insecure")
 	}
-	address := ownAddress(d.t)
+	address := reserveAddress(d.t)
 	d.env["ONCELOG_LISTEN"], d.env["ONCELOG_DISK_RESERVE"] = address, "0"
 	d.url = "http://" + strings.Replace(address, "127.0.0.1", "localhost", 1)
 	server := d.command(d.args...)
@@ -125,7 +125,7 @@ func (d *deployment) start() (kill func()) {
 	d.t.Cleanup(kill)
 
 	for _, path := range append([]string{"/livez"}, d.probes...) {
-		awaitAnswer(d.t, d.url+path, "200 ")
+		awaitResponse(d.t, d.url+path, "200 ")
 	}
 	return kill
 }
@@ -133,15 +133,15 @@ func (d *deployment) start() (kill func()) {
 // client returns what runs commands against the server, once that is ready.
 func (d *deployment) client() *serverProcess {
 	d.t.Helper()
-	awaitAnswer(d.t, d.url+"/readyz", "200 ")
+	awaitResponse(d.t, d.url+"/readyz", "200 ")
 	return &serverProcess{tb: d.t, url: d.url, env: []string{"ONCELOG_TOKEN=" + d.token}}
 }
 
 func (d *deployment) setSource(topic string) {
 	d.t.Helper()
-	d.client().oncelog("source", "set", topic, "--preset", "github", "--secret-file", fileWith(d.t, "secret"))
+	d.client().oncelog("source", "set", topic, "--preset", "github", "--secret-file", writeTempFile(d.t, "secret"))
 	if d.token != "" {
-		awaitAnswer(d.t, d.url+"/topics", "401 ")
+		awaitResponse(d.t, d.url+"/topics", "401 ")
 	}
 }
 
@@ -149,10 +149,10 @@ func (d *deployment) setSource(topic string) {
 func (d *deployment) takesWebhook(topic, id string) {
 	d.t.Helper()
 	client := d.client()
-	soon(d.t, startTimeout, "a webhook is accepted", func() bool {
+	waitUntil(d.t, startTimeout, "a webhook is accepted", func() bool {
 		return postGitHubHook(d.t, d.url+"/hooks/"+topic, "secret", id) == http.StatusOK
 	})
-	soon(d.t, startTimeout, "the webhook can be read", func() bool {
+	waitUntil(d.t, startTimeout, "the webhook can be read", func() bool {
 		return strings.Contains(client.oncelog("consume", topic), id)
 	})
 }
@@ -220,7 +220,7 @@ func fromKubernetes(t *testing.T, file string, count int) (pods []*deployment) {
 	for range count {
 		d := fromImage(t)
 		must(t, os.RemoveAll(d.inside("/tmp"))) // the root is read-only
-		d.token = strings.TrimSpace(string(contentOf(t, filepath.Join(operator.dir, "token"))))
+		d.token = strings.TrimSpace(string(mustReadFile(t, filepath.Join(operator.dir, "token"))))
 		d.probes = []string{container.Readiness.HTTPGet.Path, container.Liveness.HTTPGet.Path}
 
 		for _, e := range container.Env {
@@ -233,7 +233,7 @@ func fromKubernetes(t *testing.T, file string, count int) (pods []*deployment) {
 				continue
 			}
 			for _, name := range captures(`--from-file=(\S+)`, text) {
-				d.mount(m.Path+"/"+name, contentOf(t, filepath.Join(operator.dir, name)))
+				d.mount(m.Path+"/"+name, mustReadFile(t, filepath.Join(operator.dir, name)))
 			}
 		}
 		pods = append(pods, d)
@@ -300,12 +300,12 @@ func TestDeployedWriterAndStandby(t *testing.T) {
 
 func TestKafkaDeployedGateways(t *testing.T) {
 	k := testCluster(t)
-	admin := k.gateway()
+	admin := k.startGateway()
 	for topic, pair := range map[string][]*deployment{
 		"deployed-compose":    {fromCompose(t, "compose.yaml", "oncelog-1"), fromCompose(t, "compose.yaml", "oncelog-2")},
 		"deployed-kubernetes": fromKubernetes(t, "kubernetes.yaml", 2),
 	} {
-		k.topics(admin, 1, topic)
+		k.createTopics(admin, 1, topic)
 		for _, d := range pair {
 			d.point("ONCELOG_KAFKA", k.addresses).start()
 		}
@@ -319,7 +319,7 @@ func TestKafkaDeployedGateways(t *testing.T) {
 		}
 		pair[0].client().oncelog("source", "delete", topic)
 	}
-	awaitAnswer(t, admin.url+"/metrics", "oncelog_cluster_info{") // the alerts know a gateway by it
+	awaitResponse(t, admin.url+"/metrics", "oncelog_cluster_info{") // the alerts know a gateway by it
 }
 
 func (d *deployment) ticket(path string) string {

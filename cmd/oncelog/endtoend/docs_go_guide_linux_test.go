@@ -22,7 +22,7 @@ func TestGoGuidePrograms(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	const rounds, perRound = 6, 3000
-	r, g := newReader(t), newServerProcess(t)
+	r, g := newDocShell(t), newServerProcess(t)
 	page := strings.ReplaceAll(testkit.Pages(t)["go"], "http://127.0.0.1:8080", g.url)
 	r.buildPrograms(page)
 	r.run(shellBlock.FindStringSubmatch(page)[1], "ONCELOG_URL="+g.url)
@@ -38,7 +38,7 @@ func TestGoGuidePrograms(t *testing.T) {
 		return partition.NextOffset
 	}
 	awaitReceipts := func(n int64) {
-		soon(t, startTimeout, fmt.Sprint("there are ", n, " receipts"), func() bool { return receipts() >= n })
+		waitUntil(t, startTimeout, fmt.Sprint("there are ", n, " receipts"), func() bool { return receipts() >= n })
 	}
 	r.startProgram("receipts")
 	for round := range rounds {
@@ -72,7 +72,7 @@ func TestGoGuidePrograms(t *testing.T) {
 		t.Fatalf("%d lines have become %d purchases and %d receipts", len(purchases), n, receipts())
 	}
 	var printed []string
-	soon(t, startTimeout, "the reader has printed all receipts", func() bool {
+	waitUntil(t, startTimeout, "the reader has printed all receipts", func() bool {
 		printed = regexp.MustCompile(`receipt for .*\n`).FindAllString(r.outputOf("receipts"), -1)
 		return len(printed) >= len(want)
 	})
@@ -85,7 +85,7 @@ func TestGoGuidePrograms(t *testing.T) {
 
 // buildPrograms saves the programs of a page in a new module, under the names that the page gives, and builds them into
 // its folder bin. The reader then works in that module.
-func (r *reader) buildPrograms(page string) {
+func (r *docShell) buildPrograms(page string) {
 	r.t.Helper()
 	checkout := r.root
 	r.root = r.t.TempDir()
@@ -99,7 +99,7 @@ func (r *reader) buildPrograms(page string) {
 }
 
 // startProgram starts a program that buildPrograms has built. It ends with the test at the latest.
-func (r *reader) startProgram(name string) (program *exec.Cmd, input io.Writer) {
+func (r *docShell) startProgram(name string) (program *exec.Cmd, input io.Writer) {
 	r.t.Helper()
 	out, err := os.Create(filepath.Join(r.dir, name+".out"))
 	must(r.t, err)
@@ -114,7 +114,7 @@ func (r *reader) startProgram(name string) (program *exec.Cmd, input io.Writer) 
 }
 
 // outputOf returns what the latest run of a program has printed.
-func (r *reader) outputOf(name string) string {
+func (r *docShell) outputOf(name string) string {
 	r.t.Helper()
 	text, err := os.ReadFile(filepath.Join(r.dir, name+".out"))
 	must(r.t, err)

@@ -13,41 +13,41 @@ func TestGuidesToOperationAndBackup(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	g, w := newServerProcess(t), newWalkthrough(t, "operation")
-	w.talkTo(g)
+	w.useServer(g)
 	w.run("oncelog topic create payments && echo 1 | oncelog produce payments")
 	workerGets(t, g, "1")
-	w.follow("In a terminal")
+	w.runSection("In a terminal")
 	w.page = "backup"
 	for _, heading := range []string{"Make one", "Restore it", "Check the data"} {
-		w.follow(heading)
+		w.runSection(heading)
 	}
 }
 
 func TestMinIOGuideToTheBucket(t *testing.T) {
-	w := bucketWalkthrough(newPrefix(t), "bucket")
-	w.follow("Set it up")
-	w.real = append(w.real, "127.0.0.1:8081", ownAddress(t))
+	w := bucketWalkthrough(newMinIOPrefix(t), "bucket")
+	w.runSection("Set it up")
+	w.replacements = append(w.replacements, "127.0.0.1:8081", reserveAddress(t))
 	w.page = "failover"
-	w.follow("A standby")
+	w.runSection("A standby")
 	w.page = "bucket"
 	w.atThisMoment()
-	w.follow("Go back in time")
+	w.runSection("Go back in time")
 }
 
 // TestProducersGuide: the guide's commands get the answers that it shows, even if the server is killed after each one.
 func TestProducersGuide(t *testing.T) {
 	t.Parallel()
 	page := testkit.Pages(t)["producers"]
-	r, g := newReader(t), newServerProcess(t)
+	r, g := newDocShell(t), newServerProcess(t)
 	r.url = g.url
-	r.directCurl()
+	r.redirectCurl()
 	for _, step := range regexp.MustCompile("(?m)^```sh\n[^`]*```\n|^\\$ .*\n.*\n").FindAllString(page, -1) {
 		if block := shellBlock.FindStringSubmatch(step); block != nil {
 			r.run(block[1])
 			r.variables += regexp.MustCompile(`(?m)^pid=.*\n`).FindString(block[1]) // run keeps only constants
 			continue
 		}
-		r.prove(step)
+		r.checkTranscript(step)
 		g.restart(true)
 	}
 	if got := strings.Join(strings.Fields(g.oncelog("consume", "scans")), " "); got != `"a" "b" "c" "d"` {
@@ -56,5 +56,5 @@ func TestProducersGuide(t *testing.T) {
 
 	example := regexp.MustCompile("Of (\\d+) partitions, `(\\w+)` gets (\\d+)").FindStringSubmatch(page)
 	g.oncelog("topic", "create", "spread", "--partitions", example[1])
-	r.prove("$ curl 'localhost:8080/topics/spread/records?key=" + example[2] + "' -d 1\n" + `{…"partition":` + example[3] + ",…}")
+	r.checkTranscript("$ curl 'localhost:8080/topics/spread/records?key=" + example[2] + "' -d 1\n" + `{…"partition":` + example[3] + ",…}")
 }

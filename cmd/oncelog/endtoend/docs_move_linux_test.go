@@ -36,7 +36,7 @@ func TestMoveToASecondServer(t *testing.T) {
 
 func TestKafkaMove(t *testing.T) {
 	k, suffix := testCluster(t), "-"+rand.Text()
-	to := newServerProcess(t, "--kafka", k.addresses, "--secret-key-file", fileWith(t, rand.Text()+rand.Text()),
+	to := newServerProcess(t, "--kafka", k.addresses, "--secret-key-file", writeTempFile(t, rand.Text()+rand.Text()),
 		"--push-allow", "127.0.0.1")
 	t.Cleanup(func() {
 		for _, topic := range []string{
@@ -228,7 +228,7 @@ func (m *moving) lag(g *serverProcess, consumer string) int64 {
 
 func (m *moving) awaitPush(g *serverProcess) {
 	m.t.Helper()
-	soon(m.t, startTimeout, "the push has no lag", func() bool { return m.lag(g, "shop") == 0 })
+	waitUntil(m.t, startTimeout, "the push has no lag", func() bool { return m.lag(g, "shop") == 0 })
 }
 
 func (m *moving) hasOpen(g *serverProcess, consumer string, want int) {
@@ -250,12 +250,12 @@ func moveServer(t *testing.T, to *serverProcess, suffix string) {
 		t: t, topic: "payments" + suffix, worker: "books" + suffix, workerLetters: "books" + suffix + "-failed",
 		sender: newHookSender(t, "standard"), hookURL: proxy.URL + "/hooks/payments" + suffix, books: newLedger("closed", "late"),
 	}
-	w.real = []string{
+	w.replacements = []string{
 		"http://old:8080", old.url, "http://new:8080", to.url, "https://shop.example/events", receiver.URL, "payments",
 		m.topic, "books", m.worker,
 	}
-	w.save("push-secret", hookSecrets[0])
-	w.save("hook-secret", hookSecrets[0])
+	w.writeFile("push-secret", hookSecrets[0])
+	w.writeFile("hook-secret", hookSecrets[0])
 
 	// A gateway has none of these settings for a single topic.
 	old.oncelog("topic", "create", m.topic, "--key-expiry", "240h", "--producer-expiry", "240h", "--require-idempotence",
@@ -284,32 +284,32 @@ func moveServer(t *testing.T, to *serverProcess, suffix string) {
 	sent, stopSending := m.keepSending()
 	awaitMore := func() {
 		before := sent.Load()
-		soon(t, startTimeout, "more events arrive", func() bool { return sent.Load() >= before+3 })
+		waitUntil(t, startTimeout, "more events arrive", func() bool { return sent.Load() >= before+3 })
 	}
 	awaitMore()
-	w.follow("1. Copy while the old server runs")
+	w.runSection("1. Copy while the old server runs")
 	to.restart(true)
 	awaitMore()
 	address.pointAt(nil)
 	m.work(old)
 	m.awaitPush(old)
 	shop.mend("open")
-	w.follow("3. Let the consumers finish")
+	w.runSection("3. Let the consumers finish")
 	old.restart(true)
-	w.follow("4. Copy the rest")
+	w.runSection("4. Copy the rest")
 	if said := w.run("oncelog copy " + old.url + " " + to.url); strings.Contains(said, " lag ") ||
 		strings.Contains(said, " open dead letter") || suffix != "" && !kafkaLacks.MatchString(said) {
 		t.Errorf("the last copy says:\n%s", said)
 	}
-	w.follow("5. Start the consumers at the end")
+	w.runSection("5. Start the consumers at the end")
 	if said := w.run("oncelog copy " + old.url + " " + to.url); strings.Contains(said, "the consumer ") {
 		t.Errorf("a consumer is still missing:\n%s", said)
 	}
 	m.hasOpen(to, "shop", 2)
-	w.follow("6. Close the copied dead letters")
-	w.follow("7. Start the writers")
+	w.runSection("6. Close the copied dead letters")
+	w.runSection("7. Start the writers")
 	old.stop()
-	soon(t, startTimeout, "the sender has been refused", func() bool { return address.refused.Load() > 0 })
+	waitUntil(t, startTimeout, "the sender has been refused", func() bool { return address.refused.Load() > 0 })
 	address.pointAt(to)
 
 	m.deliver("repeated") // as if the old server's answer had been lost

@@ -57,7 +57,7 @@ func TestProxyRefusesPathsOutsideThePrefix(t *testing.T) {
 			needProxy(t, name)
 			g := newServerProcess(t)
 			g.createTopic("payments", 1, openapi.TopicConfig{})
-			g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", fileWith(t, "secret"))
+			g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", writeTempFile(t, "secret"))
 
 			proxy := runProxyRecipe(t, name, 0, "127.0.0.1:8080", g.listen)
 			for path, want := range map[string]int{
@@ -84,10 +84,10 @@ func TestCaddyRefusesNoWebhookDuringARestart(t *testing.T) {
 	t.Parallel()
 	needProxy(t, "caddy")
 	advice := regexp.MustCompile("Start the server with `([^`]*)`").FindStringSubmatch(testkit.Pages(t)["proxy"])[1]
-	hooks := ownAddress(t)
+	hooks := reserveAddress(t)
 	g := newServerProcess(t, append(strings.Fields(advice), "--hooks-listen", hooks)...)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
-	g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", fileWith(t, "secret"))
+	g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", writeTempFile(t, "secret"))
 	// So that a slow machine changes nothing, Caddy asks more often and holds requests for longer.
 	proxy := runProxyRecipe(t, "caddy", 0, "127.0.0.1:8080", hooks,
 		"health_interval 1s", "health_interval 100ms", "lb_try_duration 30s", "lb_try_duration 2m")
@@ -122,7 +122,7 @@ func TestCaddyHoldsARequestDuringATakeover(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	first, second, proxy := pairBehind(t, "caddy")
-	awaitAnswer(t, proxy+"/readyz", "200 ")
+	awaitResponse(t, proxy+"/readyz", "200 ")
 	first.stop()
 
 	sent, answered := make(chan struct{}), make(chan string, 1)
@@ -186,7 +186,7 @@ func TestNginxLeavesADeadServerAlone(t *testing.T) {
 func TestNginxWaitsForABackup(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
-	slow := strings.TrimPrefix(proxyOf(t, g, func(_ http.ResponseWriter, r *http.Request) bool {
+	slow := strings.TrimPrefix(startInterceptingProxy(t, g, func(_ http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Path != "/backup" {
 			<-r.Context().Done()
 			return true

@@ -25,11 +25,11 @@ func TestREADME(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r := newReader(t)
+	r := newDocShell(t)
 	for _, block := range regexp.MustCompile("(?ms)^```(sh|console)\n(.*?)^```$").FindAllStringSubmatch(string(text), -1) {
 		switch commands := block[2]; {
 		case block[1] == "console":
-			r.prove(commands)
+			r.checkTranscript(commands)
 		case strings.HasPrefix(commands, "go run "):
 			r.serve(commands)
 		case strings.HasPrefix(commands, "go "):
@@ -41,7 +41,7 @@ func TestREADME(t *testing.T) {
 			}
 		}
 	}
-	r.waitForPage(true)
+	r.awaitHealth(true)
 }
 
 // TestExamplesInREADME: the code is that of the examples, which have tests of their own.
@@ -90,7 +90,7 @@ func TestCurlRetries(t *testing.T) {
 	defer s.Close()
 
 	command := regexp.MustCompile("curl --retry .*").Find(text)
-	newReader(t).run(strings.Replace(string(command), "localhost:8080", s.URL, 1))
+	newDocShell(t).run(strings.Replace(string(command), "localhost:8080", s.URL, 1))
 	if n := requests.Load(); n != 3 {
 		t.Errorf("%s\nsends %d requests", command, n)
 	}

@@ -25,23 +25,23 @@ import (
 // The tests in this file follow docs/recovery.md, and check that its steps do what it promises.
 
 // bucketWalkthrough follows a guide whose s3://logs/orders is p, and whose s3://new-logs is an unused prefix beside it.
-func bucketWalkthrough(p *prefixInMinIO, page string) *walkthrough {
+func bucketWalkthrough(p *minioPrefix, page string) *walkthrough {
 	w := newWalkthrough(p.t, page)
-	w.real = []string{"s3://logs/orders", p.url, "s3://new-logs/", "s3://" + p.bucket + "/new-"}
+	w.replacements = []string{"s3://logs/orders", p.url, "s3://new-logs/", "s3://" + p.bucket + "/new-"}
 	w.env = append(w.env, "ONCELOG_BUCKET_ENDPOINT="+p.endpoint, "ONCELOG_BUCKET_CREDENTIALS_FILE="+p.credentials)
-	w.serveFlags = p.reaching()
+	w.serveFlags = p.withBucketFlags()
 	return w
 }
 
 // shopWithBucket starts a writer in oncelog-data, whose topic payments has a source and the event 1.
-func shopWithBucket(t *testing.T) (*prefixInMinIO, *walkthrough, *serverProcess) {
+func shopWithBucket(t *testing.T) (*minioPrefix, *walkthrough, *serverProcess) {
 	t.Helper()
 	p := newStoreInMinIO(t)
 	w := bucketWalkthrough(p, "recovery")
-	g := p.server("--secret-key-file", w.save("secret.key", strings.Repeat("k", 32)))
+	g := p.newUnstartedServer("--secret-key-file", w.writeFile("secret.key", strings.Repeat("k", 32)))
 	g.data = filepath.Join(w.dir, "oncelog-data")
 	g.start()
-	g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", fileWith(t, "secret"))
+	g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", writeTempFile(t, "secret"))
 	deliverEvents(t, g, "1")
 	return p, w, g
 }
@@ -64,14 +64,14 @@ func hasEvents(t *testing.T, g *serverProcess, want string) {
 
 // atThisMoment lets the time in the guide's examples be now.
 func (w *walkthrough) atThisMoment() {
-	w.real = append(w.real, "2026-01-02T03:04:05Z", time.Now().UTC().Format(time.RFC3339Nano))
+	w.replacements = append(w.replacements, "2026-01-02T03:04:05Z", time.Now().UTC().Format(time.RFC3339Nano))
 	time.Sleep(10 * time.Millisecond)
 }
 
 func TestMinIORecoveryOfALostMachine(t *testing.T) {
 	_, w, g := shopWithBucket(t)
 	g.loseMachine()
-	w.follow("A machine is lost")
+	w.runSection("A machine is lost")
 	deliverEvents(t, w.served, "1", "2")
 	hasEvents(t, w.served, "1 2")
 }
@@ -105,14 +105,14 @@ func TestMinIORecoveryOfOneTopic(t *testing.T) {
 	w, target := bucketWalkthrough(p, "recovery"), httptest.NewServer(shop)
 	defer target.Close()
 	w.serveFlags = []string{"--push-allow", "127.0.0.1"}
-	g := p.writer("--push-allow", "127.0.0.1", "--secret-key-file", w.save("secret.key", strings.Repeat("k", 32)))
-	w.talkTo(g)
+	g := p.startWriter("--push-allow", "127.0.0.1", "--secret-key-file", w.writeFile("secret.key", strings.Repeat("k", 32)))
+	w.useServer(g)
 	caughtUp := func(url string) string {
 		return "timeout 60 sh -c 'until oncelog consumers list payments --url " + url + ` | grep -E "shop +0"; do sleep 0.1; done'`
 	}
-	g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", w.save("hook-secret", "secret"))
+	g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", w.writeFile("hook-secret", "secret"))
 	g.createTopic("payments-failed", 1, openapi.TopicConfig{})
-	g.oncelog("push", "set", "payments", "shop", target.URL, "--secret-file", w.save("push-secret", commandSecret),
+	g.oncelog("push", "set", "payments", "shop", target.URL, "--secret-file", w.writeFile("push-secret", commandSecret),
 		"--dead-letter-topic", "payments-failed", "--max-attempts", "1")
 	deliverEvents(t, g, "1", "poison", "3")
 	w.run(caughtUp(g.url))
@@ -124,10 +124,10 @@ func TestMinIORecoveryOfOneTopic(t *testing.T) {
 	g.createTopic("newer", 1, openapi.TopicConfig{})
 	shop.mended.Store(true)
 
-	rescue := ownAddress(t)
-	w.real = append(w.real, "oncelog consumers list payments --url http://127.0.0.1:8081", caughtUp("http://"+rescue),
+	rescue := reserveAddress(t)
+	w.replacements = append(w.replacements, "oncelog consumers list payments --url http://127.0.0.1:8081", caughtUp("http://"+rescue),
 		"127.0.0.1:8080", g.listen, "127.0.0.1:8081", rescue, "https://shop.example/events", target.URL)
-	w.follow("Get one topic back")
+	w.runSection("Get one topic back")
 	w.served.stop()
 	deliverEvents(t, g, "5")
 	w.run(caughtUp(g.url))
@@ -150,20 +150,20 @@ func TestMinIORecoveryByGoingBackInTime(t *testing.T) {
 	w.atThisMoment()
 	deliverEvents(t, g, "regretted")
 	g.stop()
-	w.follow("Go back in time")
+	w.runSection("Go back in time")
 	deliverEvents(t, w.served, "1", "2")
 
 	p.url += "-2"
-	standby := p.standby()
+	standby := p.startStandby()
 	w.served.stop()
-	awaitAnswer(t, standby.url+"/readyz", "200 ")
+	awaitResponse(t, standby.url+"/readyz", "200 ")
 	hasEvents(t, standby, "1 2")
 }
 
 func TestMinIORecoveryOfALostBucket(t *testing.T) {
 	_, w, g := shopWithBucket(t)
 	g.kill()
-	w.follow("The bucket is lost")
+	w.runSection("The bucket is lost")
 	deliverEvents(t, w.served, "2", "1")
 	hasEvents(t, w.served, "1 2")
 	w.served.stop() // before the check of the directory, which g has too
@@ -174,13 +174,13 @@ func TestMinIORecoveryFromABackup(t *testing.T) {
 	g.oncelog("backup", filepath.Join(w.dir, "monday.db"))
 	token := strings.TrimSpace(w.run("oncelog token create --access-file saved/access.json --scope admin 2>/dev/null"))
 	g.loseMachine()
-	w.follow("Only a backup is left")
+	w.runSection("Only a backup is left")
 
 	p.url = "s3://" + p.bucket + "/new-orders"
-	standby := p.standby()
+	standby := p.startStandby()
 	w.served.stop()
-	awaitAnswer(t, standby.url+"/readyz", "200 ")
-	awaitAnswer(t, standby.url+"/topics", "401 ")
+	awaitResponse(t, standby.url+"/readyz", "200 ")
+	awaitResponse(t, standby.url+"/topics", "401 ")
 	standby.env = []string{"ONCELOG_TOKEN=" + token}
 	hasEvents(t, standby, "1")
 }
@@ -188,34 +188,34 @@ func TestMinIORecoveryFromABackup(t *testing.T) {
 func TestMinIORecoveryFromAFullDisk(t *testing.T) {
 	p := newStoreInMinIO(t)
 	w, disk := bucketWalkthrough(p, "recovery"), smallDisk(t)
-	key := w.save("secret.key", strings.Repeat("k", 32))
-	writer := p.server("--secret-key-file", key, "--disk-reserve", "1MiB")
+	key := w.writeFile("secret.key", strings.Repeat("k", 32))
+	writer := p.newUnstartedServer("--secret-key-file", key, "--disk-reserve", "1MiB")
 	writer.data = filepath.Join(disk, "data")
 	writer.start()
-	writer.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", fileWith(t, "secret"))
+	writer.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", writeTempFile(t, "secret"))
 	deliverEvents(t, writer, "1")
-	standby := p.standby("--secret-key-file", key)
+	standby := p.startStandby("--secret-key-file", key)
 
 	ballast := filepath.Join(disk, "another program's log")
 	if os.WriteFile(ballast, make([]byte, 32<<20), 0o600) == nil {
 		t.Fatal("the disk is not full")
 	}
-	awaitAnswer(t, writer.url+"/readyz", "storage-full")
+	awaitResponse(t, writer.url+"/readyz", "storage-full")
 	full := time.Now()
 	if status := postGitHubHook(t, writer.url+"/hooks/payments", "secret", "2"); status != http.StatusInsufficientStorage {
 		t.Fatalf("a webhook gets %d", status)
 	}
 
-	w.real = append(w.real, "10.0.0.1:8080", writer.listen, "10.0.0.2:8080", standby.listen)
-	w.instead = map[string]func(){
+	w.replacements = append(w.replacements, "10.0.0.1:8080", writer.listen, "10.0.0.2:8080", standby.listen)
+	w.stubs = map[string]func(){
 		"systemctl stop oncelog": writer.stop,
 		"systemctl start oncelog": func() {
 			must(t, os.Remove(ballast))
 			writer.launch()
-			awaitAnswer(t, writer.url+"/readyz", "is a standby")
+			awaitResponse(t, writer.url+"/readyz", "is a standby")
 		},
 	}
-	w.follow("The writer's disk is full")
+	w.runSection("The writer's disk is full")
 	awaitStatus(t, standby.url, "which had stopped") // so the standby did not have to wait for silence
 	listsOutageFrom(t, standby, full)
 	deliverEvents(t, standby, "1", "2")
@@ -261,7 +261,7 @@ func TestStepsAfterARestore(t *testing.T) {
 	t.Parallel()
 	const annasOld, annasNew = "old:anna@example.org", "new:anna@example.org"
 	w, shop := newWalkthrough(t, "recovery"), newInbox(t)
-	w.serveFlags = []string{"--push-allow", "127.0.0.0/8", "--secret-key-file", w.save("secret.key", strings.Repeat("k", 32))}
+	w.serveFlags = []string{"--push-allow", "127.0.0.0/8", "--secret-key-file", w.writeFile("secret.key", strings.Repeat("k", 32))}
 	token := func(name string) string {
 		return strings.TrimSpace(w.run("oncelog token create --data old-data --scope admin --name " + name + " 2>/dev/null"))
 	}
@@ -270,8 +270,8 @@ func TestStepsAfterARestore(t *testing.T) {
 	w.serve([]string{"--data", "old-data"}, "")
 	old := w.served
 	old.env = admin
-	old.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", fileWith(t, "secret"))
-	old.oncelog("push", "set", "payments", "shop", shop.URL, "--secret-file", fileWith(t, commandSecret))
+	old.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", writeTempFile(t, "secret"))
+	old.oncelog("push", "set", "payments", "shop", shop.URL, "--secret-file", writeTempFile(t, commandSecret))
 	old.oncelog("push", "pause", "payments", "shop")
 	deliverEvents(t, old, "1")
 	workerGets(t, old, "1")
@@ -285,7 +285,7 @@ func TestStepsAfterARestore(t *testing.T) {
 	old.oncelog("push", "resume", "payments", "shop")
 	ids := map[string]string{}
 	for _, event := range []string{"1", "2", "3", "4"} {
-		ids[event] = shop.gets("application/json " + event)
+		ids[event] = shop.awaitDelivery("application/json " + event)
 	}
 	workerGets(t, old, "2", "3", "4")
 	old.loseMachine()
@@ -297,28 +297,28 @@ func TestStepsAfterARestore(t *testing.T) {
 	w.serve([]string{"--data", "new-data"}, "")
 	g := w.served
 	g.env = admin
-	w.talkTo(g)
+	w.useServer(g)
 	hasEvents(t, g, "1 "+annasOld+" 2")
 
-	w.follow("1. Revoke tokens again")
-	soon(t, startTimeout, "the token is refused", func() bool {
+	w.runSection("1. Revoke tokens again")
+	waitUntil(t, startTimeout, "the token is refused", func() bool {
 		answer, _ := askThrough(t, http.DefaultClient, http.MethodGet, g.url+"/topics", "Authorization: Bearer "+contractor)
 		return answer.StatusCode == http.StatusUnauthorized
 	})
-	w.follow("2. Have the senders redeliver")
+	w.runSection("2. Have the senders redeliver")
 	listsOutageFrom(t, g, lostAt)
 	deliverEvents(t, g, "2", "4", annasNew, "3") // more than was lost, and in another order
-	w.follow("3. Erase again")
+	w.runSection("3. Erase again")
 	hasEvents(t, g, "1 2 4 3")
 	if len(shop.got) > 0 {
 		t.Fatalf("the paused push has sent %s", <-shop.got)
 	}
-	w.follow("4. Resume the pushes")
+	w.runSection("4. Resume the pushes")
 	for _, event := range []string{"1", "2", "4", "3"} {
-		if id := shop.gets("application/json " + event); id != ids[event] {
+		if id := shop.awaitDelivery("application/json " + event); id != ids[event] {
 			t.Errorf("the event %s had the webhook-id %s, and now has %s", event, ids[event], id)
 		}
 	}
-	w.follow("5. Start the workers")
+	w.runSection("5. Start the workers")
 	workerGets(t, g, "2", "4", "3")
 }

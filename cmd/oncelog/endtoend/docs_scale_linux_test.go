@@ -40,7 +40,7 @@ func TestScaleRecipe(t *testing.T) {
 
 func TestKafkaScaleRecipe(t *testing.T) {
 	k, topic := testCluster(t), "orders-"+rand.Text()
-	gateway := k.gateway()
+	gateway := k.startGateway()
 	t.Cleanup(func() { _ = gateway.client.DeleteTopic(context.Background(), topic) }) // a failed test may lack it
 	k.logHeap("at the start")
 
@@ -56,7 +56,7 @@ func TestKafkaScaleRecipe(t *testing.T) {
 
 // logHeap logs the first broker's heap after a full garbage collection, if Java's jcmd is installed.
 func (k *cluster) logHeap(when string) {
-	pid := strings.TrimSpace(string(contentOf(k.t, filepath.Join(k.dir, "0.pid"))))
+	pid := strings.TrimSpace(string(mustReadFile(k.t, filepath.Join(k.dir, "0.pid"))))
 	// The histogram collects garbage first, and its last line has the number of objects and their bytes.
 	histogram, err := exec.CommandContext(k.t.Context(), "jcmd", pid, "GC.class_histogram").Output()
 	if total := captures(`^Total +\d+ +(\d+)`, string(histogram)); err == nil && len(total) == 1 {
@@ -71,8 +71,8 @@ func runScaleRecipe(t *testing.T, target *serverProcess, topic string) {
 	proxy := runProxyRecipeOfPage(t, "scale", "nginx", 0, addresses...)
 
 	w := newWalkthrough(t, "scale")
-	w.real = append(addresses, "gateway:8080", target.listen, "orders", topic, "front-", "front-"+topic+"-")
-	w.follow("1. Create the topic on each server")
+	w.replacements = append(addresses, "gateway:8080", target.listen, "orders", topic, "front-", "front-"+topic+"-")
+	w.runSection("1. Create the topic on each server")
 	relays := startRelaysOfPage(w)
 
 	restarts := []func(){
@@ -94,7 +94,7 @@ func runScaleRecipe(t *testing.T, target *serverProcess, topic string) {
 
 	for _, r := range relays {
 		t.Logf("a relay's peak memory: %s", captures(`^VmHWM:\s*(.*)`,
-			string(contentOf(t, fmt.Sprintf("/proc/%d/status", r.cmd.Process.Pid))))[0])
+			string(mustReadFile(t, fmt.Sprintf("/proc/%d/status", r.cmd.Process.Pid))))[0])
 	}
 	if answer := fetchText(proxy + "/producers"); !strings.HasPrefix(answer, "404 ") {
 		t.Errorf("the proxy responds to a route for producers with %s, want 404", answer)
@@ -104,7 +104,7 @@ func runScaleRecipe(t *testing.T, target *serverProcess, topic string) {
 // startRelaysOfPage starts the page's relays, and waits for the line that it shows of each.
 func startRelaysOfPage(w *walkthrough) (relays []*relayProcess) {
 	w.t.Helper()
-	page := strings.NewReplacer(w.real...).Replace(testkit.Pages(w.t)[w.page])
+	page := strings.NewReplacer(w.replacements...).Replace(testkit.Pages(w.t)[w.page])
 	for _, example := range captures(`^\$ oncelog (relay .*\n.*)`, page) {
 		command, shown, _ := strings.Cut(example, "\n")
 		r := startRelay(w.t, nil, strings.Fields(command)...)
@@ -194,7 +194,7 @@ func sendRound(ctx context.Context, url string, sender, first, end int) error {
 }
 
 func postUntilStored(ctx context.Context, url string, header http.Header, body []byte) error {
-	for deadline := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(longTimeout); ; time.Sleep(20 * time.Millisecond) {
 		r, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 		if err != nil {
 			return err
@@ -220,7 +220,7 @@ func postUntilStored(ctx context.Context, url string, header http.Header, body [
 // awaitRelay waits until a server's only consumer has relayed all its records. There must be some.
 func awaitRelay(t *testing.T, source *serverProcess, r *relayProcess, topic string) {
 	t.Helper()
-	soon(t, patience, "the relay has no lag", func() bool {
+	waitUntil(t, longTimeout, "the relay has no lag", func() bool {
 		if !r.running() {
 			t.Fatal("a relay has stopped by itself")
 		}
@@ -242,7 +242,7 @@ func expectEachKeyOnce(t *testing.T, target *serverProcess, topic string) {
 	seen, count := make([]bool, *scaleKeys), 0
 	var next [4]int64
 
-	soon(t, patience, "the target has all records", func() bool {
+	waitUntil(t, longTimeout, "the target has all records", func() bool {
 		for partition := range next {
 			from := producer.Read{Offset: strconv.FormatInt(next[partition], 10)}
 			for record, err := range target.client.Scan(t.Context(), topic, partition, from) {

@@ -20,7 +20,7 @@ var codeBlock = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
 func TestTutorial(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	r, address := newReader(t), ownAddress(t)
+	r, address := newDocShell(t), reserveAddress(t)
 	checkout := r.root
 	r.root = t.TempDir()
 	r.env = append(r.env, "ONCELOG_LISTEN="+address, "ONCELOG_URL=http://"+address)

@@ -24,13 +24,13 @@ func TestWebhookTutorial(t *testing.T) {
 		}
 	}
 
-	r := newReader(t)
+	r := newDocShell(t)
 	r.root = t.TempDir()
 
 	// The tutorial must allow its own pushes.
 	r.env = slices.DeleteFunc(r.env, func(v string) bool { return strings.HasPrefix(v, "ONCELOG_PUSH_ALLOW=") })
 	pages := testkit.Pages(t)
-	_, port, _ := strings.Cut(ownAddress(t), ":")
+	_, port, _ := strings.Cut(reserveAddress(t), ":")
 	shopLog := filepath.Join(r.dir, "shop")
 
 	var printed, shownOfShop string // by the last command, and by the shop so far
@@ -53,9 +53,9 @@ func TestWebhookTutorial(t *testing.T) {
 				}
 				return nil
 			})
-			r.waitForPage(!strings.Contains(text, "refused"))
+			r.awaitHealth(!strings.Contains(text, "refused"))
 		default:
-			(&walkthrough{t: t}).compare("the tutorial", text, printed)
+			(&walkthrough{t: t}).wantShownLines("the tutorial", text, printed)
 		}
 	}
 
@@ -80,7 +80,7 @@ func sameLines(a, b string) bool {
 }
 
 // leaveRunning starts commands as if in another terminal. They write to a file, and end with the test.
-func (r *reader) leaveRunning(commands, log string) {
+func (r *docShell) leaveRunning(commands, log string) {
 	r.t.Helper()
 	out, err := os.Create(log)
 	must(r.t, err)

@@ -36,7 +36,7 @@ func illExcerpt(n, at int) []byte { return []byte(illValue(n)[at:][:16]) }
 // middle finds sectors that hold nothing but the middle of a batch, wherever the file has copies of it.
 func middle(t *testing.T, file []byte, n int) (sectors [][]byte) {
 	t.Helper()
-	for _, at := range places(file, illExcerpt(n, 125_000)) {
+	for _, at := range indexesOf(file, illExcerpt(n, 125_000)) {
 		start := at/boltfile.PageSize*boltfile.PageSize + sectorSize // the first one has the header of the page
 		sectors = append(sectors, file[start:start+sectorSize])
 	}
@@ -46,8 +46,8 @@ func middle(t *testing.T, file []byte, n int) (sectors [][]byte) {
 	return sectors
 }
 
-// places lists where a text is in a file.
-func places(file, text []byte) (at []int) {
+// indexesOf lists where a text is in a file.
+func indexesOf(file, text []byte) (at []int) {
 	for from := 0; ; from++ {
 		i := bytes.Index(file[from:], text)
 		if i < 0 {
@@ -107,7 +107,7 @@ func TestDamagedFile(t *testing.T) {
 
 	well := newProbe(t, g, "well", 10)
 	for range 20 {
-		well.must(t)
+		well.mustSend(t)
 	}
 
 	g.stop()
@@ -129,9 +129,9 @@ func TestDamagedFile(t *testing.T) {
 			s.streamIll(t, d.bad[0])
 			p := *well
 			p.g = s.serverProcess
-			p.whole(t, 0)
-			p.must(t)
-			p.whole(t, 0)
+			p.wantAllStored(t, 0)
+			p.mustSend(t)
+			p.wantAllStored(t, 0)
 			appendText(t, s.serverProcess, "ill", illValue(damagedBatches))
 			s.readIll(t, damagedBatches, false)
 			s.stop()
@@ -139,7 +139,7 @@ func TestDamagedFile(t *testing.T) {
 	}
 
 	t.Run("truncated", func(t *testing.T) {
-		s := spoiled(t, g, func(file []byte) []byte { return file[:places(file, illExcerpt(5, 12_000))[0]] })
+		s := spoiled(t, g, func(file []byte) []byte { return file[:indexesOf(file, illExcerpt(5, 12_000))[0]] })
 		if text := checkOf(t, s.data); !strings.Contains(text, "is cut off: it has") {
 			t.Errorf("check: %s", text)
 		}
@@ -164,7 +164,7 @@ func spoiled(t *testing.T, g *serverProcess, spoil func(file []byte) []byte) spo
 	path := filepath.Join(s.data, "oncelog.db")
 	file, errRead := os.ReadFile(path)
 	if err = errors.Join(err, errRead); err == nil {
-		err = os.WriteFile(path, spoil(written(file)), 0o600)
+		err = os.WriteFile(path, spoil(trimUnwritten(file)), 0o600)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -178,8 +178,8 @@ func spoiled(t *testing.T, g *serverProcess, spoil func(file []byte) []byte) spo
 	return spoiledServer{s}
 }
 
-// written leaves out the end of a file that was never written to, which is long.
-func written(file []byte) []byte {
+// trimUnwritten leaves out the end of a file that was never written to, which is long.
+func trimUnwritten(file []byte) []byte {
 	const step = 1 << 20
 	nothing := make([]byte, step)
 	for len(file) > 2*step && bytes.Equal(file[len(file)-step:], nothing) {
@@ -255,8 +255,8 @@ func TestDamagedHeader(t *testing.T) {
 	g := newServerProcess(t)
 	ill, well := newProbe(t, g, "ill", 10), newProbe(t, g, "well", 11) // other checksums
 	for range 5 {
-		ill.must(t)
-		well.must(t)
+		ill.mustSend(t)
+		well.mustSend(t)
 	}
 
 	list, err := g.client.Batches(t.Context(), "ill", 0, 4, 1)
@@ -293,9 +293,9 @@ func TestDamagedHeader(t *testing.T) {
 		t.Errorf("what is whole of it: %d records, %v", len(list.Records), err)
 	}
 
-	q.whole(t, 0)
-	q.must(t)
-	q.whole(t, 0)
+	q.wantAllStored(t, 0)
+	q.mustSend(t)
+	q.wantAllStored(t, 0)
 }
 
 // spoilHeader changes the header of the batch with a checksum, wherever the file has
@@ -303,7 +303,7 @@ func TestDamagedHeader(t *testing.T) {
 func spoilHeader(t *testing.T, file []byte, crc uint32) []byte {
 	t.Helper()
 	changed := 0
-	for _, at := range places(file, binary.BigEndian.AppendUint32(nil, crc)) {
+	for _, at := range indexesOf(file, binary.BigEndian.AppendUint32(nil, crc)) {
 		if at < 16 || string(file[at-16:at-14]) != "OL" { // not in the batch itself
 			file[at] ^= 1
 			changed++

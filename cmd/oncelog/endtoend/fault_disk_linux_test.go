@@ -21,9 +21,9 @@ import (
 func TestDiskFaults(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g, fs := faultyServer(t, "--reorder-wait", "20ms")
+	g, fs := newServerOnFaultyDisk(t, "--reorder-wait", "20ms")
 	p := newProbe(t, g, "probe", 1)
-	p.must(t)
+	p.mustSend(t)
 
 	l := startLoad(t, g, 4, 5*time.Second)
 	for _, c := range []struct {
@@ -41,7 +41,7 @@ func TestDiskFaults(t *testing.T) {
 		{"no space at fsync", faultfs.Fault{Kind: faultfs.Sync, Times: 1, Errno: syscall.ENOSPC}, producer.CodeStorageFailed},
 		{"slow fsync", faultfs.Fault{Kind: faultfs.Sync, Delay: 100 * time.Millisecond}, ""},
 	} {
-		l.progress(t, 20)
+		l.awaitBatches(t, 20)
 		if c.want == producer.CodeStorageFailed {
 			fs.Inject(inJournal(c.fault)...)
 		} else {
@@ -50,17 +50,17 @@ func TestDiskFaults(t *testing.T) {
 
 		switch c.want {
 		case producer.CodeStorageFailed:
-			p.refused(t, 50, http.StatusServiceUnavailable, producer.CodeStorageFailed, openapi.Unknown)
+			p.sendUntilRefused(t, 50, http.StatusServiceUnavailable, producer.CodeStorageFailed, openapi.Unknown)
 			fs.Inject() // the disk works again, but nobody knows what is on it
 			stoppedForGood(t, p)
 			restartAfterFailure(t, g)
 		case producer.CodeStorageFull:
-			p.refused(t, 50, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
-			p.whole(t, 0)
+			p.sendUntilRefused(t, 50, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
+			p.wantAllStored(t, 0)
 			fs.Inject()
 		default:
 			start := time.Now()
-			p.must(t)
+			p.mustSend(t)
 			if took := time.Since(start); took < c.fault.Delay {
 				t.Errorf("%s: acknowledged after %v, the fsync takes %v", c.name, took, c.fault.Delay)
 			}
@@ -70,15 +70,15 @@ func TestDiskFaults(t *testing.T) {
 			fs.Inject()
 		}
 
-		p.must(t)
-		p.whole(t, 0)
+		p.mustSend(t)
+		p.wantAllStored(t, 0)
 		if t.Failed() {
 			t.Fatalf("after: %s", c.name)
 		}
 	}
 
-	l.progress(t, 20)
-	l.end(t)
+	l.awaitBatches(t, 20)
+	l.stopAndCheck(t)
 }
 
 // inJournal aims a fault at the files of the journal. One that happens once could otherwise
@@ -95,13 +95,13 @@ func inJournal(f faultfs.Fault) (faults []faultfs.Fault) {
 func stoppedForGood(t *testing.T, p *probe) {
 	t.Helper()
 	for range 3 {
-		p.refused(t, 1, http.StatusServiceUnavailable, producer.CodeStorageFailed, openapi.Unknown)
+		p.sendUntilRefused(t, 1, http.StatusServiceUnavailable, producer.CodeStorageFailed, openapi.Unknown)
 	}
 	if err := p.g.client.Ready(t.Context()); err == nil {
 		t.Error("a server that takes no writes says that it is ready")
 	}
 
-	p.whole(t, 0)
+	p.wantAllStored(t, 0)
 	for n := range crashPartitions {
 		if _, err := p.g.client.Records(t.Context(), "t", n, producer.Read{Limit: 10}); err != nil {
 			t.Errorf("read of partition %d: %v", n, err)
@@ -114,11 +114,11 @@ func stoppedForGood(t *testing.T, p *probe) {
 func TestFsyncFailsForGood(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g, fs := faultyServer(t)
+	g, fs := newServerOnFaultyDisk(t)
 
 	p := newProbe(t, g, "probe", 1)
 	for range 10 {
-		p.must(t)
+		p.mustSend(t)
 	}
 
 	g.kill()
@@ -126,20 +126,20 @@ func TestFsyncFailsForGood(t *testing.T) {
 	for range 2 {
 		g.launch()
 		waitUntilOpen(t, g, "probe")
-		p.refused(t, 1, http.StatusServiceUnavailable, producer.CodeStorageFailed, openapi.Unknown)
-		p.whole(t, 0)
+		p.sendUntilRefused(t, 1, http.StatusServiceUnavailable, producer.CodeStorageFailed, openapi.Unknown)
+		p.wantAllStored(t, 0)
 		g.kill()
 	}
 
 	fs.Inject()
 	g.start()
-	p.must(t)
-	p.whole(t, 0)
+	p.mustSend(t)
+	p.wantAllStored(t, 0)
 }
 
 func TestWarningAboutUnreliableLocks(t *testing.T) {
 	t.Parallel()
-	onFUSE, _ := faultyServer(t) // Its data directory does not exist before the server starts.
+	onFUSE, _ := newServerOnFaultyDisk(t) // Its data directory does not exist before the server starts.
 	local := newServerProcess(t)
 	for server, want := range map[*serverProcess]bool{onFUSE: true, local: false} {
 		server.stop()

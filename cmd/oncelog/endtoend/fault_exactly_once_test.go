@@ -53,7 +53,7 @@ func transformer() {
 func TestExactlyOnceFromEndToEnd(t *testing.T) {
 	t.Parallel()
 	const workers, partitions = 3, 5
-	r := rand.New(rand.NewPCG(seed(t), 0))
+	r := rand.New(rand.NewPCG(randomSeed(t), 0))
 	g := newServerProcess(t)
 	g.createTopic("lines", partitions, openapi.TopicConfig{})
 	g.createTopic("results", partitions, openapi.TopicConfig{})
@@ -126,7 +126,7 @@ func waitForRecords(t *testing.T, g *serverProcess, topic string, partitions int
 	t.Helper()
 	last, since := int64(-1), time.Now()
 	for time.Since(since) < startTimeout {
-		stored := g.records(topic, partitions)
+		stored := g.countRecords(topic, partitions)
 		if stored >= n {
 			return
 		}

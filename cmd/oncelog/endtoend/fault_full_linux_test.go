@@ -32,8 +32,8 @@ func TestStoreIsFull(t *testing.T) {
 	p := newProbe(t, g, "probe", fullProbe)
 	first := int64(0)
 	for range 3 {
-		p.refused(t, 400, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
-		p.whole(t, first)
+		p.sendUntilRefused(t, 400, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
+		p.wantAllStored(t, first)
 		first = p.next
 		freedBy(t, p, func() {
 			if _, err := g.client.Trim(t.Context(), p.topic, 0, first); err != nil {
@@ -42,9 +42,9 @@ func TestStoreIsFull(t *testing.T) {
 		})
 	}
 
-	p.whole(t, first)
+	p.wantAllStored(t, first)
 	g.restart(true)
-	p.whole(t, first)
+	p.wantAllStored(t, first)
 }
 
 // freedBy makes room and expects the probe to be taken again.
@@ -53,7 +53,7 @@ func freedBy(t *testing.T, p *probe, free func()) {
 	free()
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()
-	if err := until(ctx, func() error { return p.send(ctx) }); err != nil {
+	if err := retryTransient(ctx, func() error { return p.send(ctx) }); err != nil {
 		t.Fatalf("there is room and nothing is taken: %v", err)
 	}
 }
@@ -95,7 +95,7 @@ func TestOutputIsFull(t *testing.T) {
 		fmt.Fprintf(&lines, "%0700d\n", n)
 	}
 
-	p, want := g.run("produce", "t"), lines.String()
+	p, want := g.startCommand("produce", "t"), lines.String()
 	if _, err := p.in.Write([]byte(want)); err != nil {
 		t.Fatal(err)
 	}
@@ -155,20 +155,20 @@ func TestDiskIsFull(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	g := unstarted(t, "--retention-interval", "10ms")
+	g := newUnstartedServer(t, "--retention-interval", "10ms")
 	g.data = filepath.Join(dir, "data")
 	g.start()
 	g.createTopic("doomed", 1, openapi.TopicConfig{})
 	p := newProbe(t, g, "probe", fullProbe)
 	_, err := g.client.Claim(t.Context(), "probe", "c", openapi.ClaimRequest{Member: "m", MaxPartitions: new(0)})
 	must(t, err)
-	p.refused(t, 400, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
+	p.sendUntilRefused(t, 400, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
 
 	for range 500 { // workers leave room for deletions
 		_, _ = g.client.Claim(t.Context(), "probe", "c", openapi.ClaimRequest{Member: "m"})
 	}
 	must(t, g.client.DeleteTopic(t.Context(), "doomed"))
-	p.whole(t, 0)
+	p.wantAllStored(t, 0)
 	full := p.next
 
 	freedBy(t, p, func() {
@@ -177,17 +177,17 @@ func TestDiskIsFull(t *testing.T) {
 		}
 	})
 
-	p.refused(t, 400, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
+	p.sendUntilRefused(t, 400, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
 	if p.next < full+10 {
 		t.Errorf("full with %d records, with 16 MiB more with %d", full, p.next)
 	}
 
-	p.whole(t, 0)
+	p.wantAllStored(t, 0)
 	g.kill()
 	checkData(t, g.data)
 	g.flags = append(g.flags, "--disk-reserve", "64MiB")
 	g.launch()
 	waitUntilOpen(t, g, "probe")
-	p.refused(t, 1, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
-	p.whole(t, 0)
+	p.sendUntilRefused(t, 1, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
+	p.wantAllStored(t, 0)
 }

@@ -74,7 +74,7 @@ func TestSameKeyThroughKills(t *testing.T) {
 		}
 	}
 
-	if n := g.records("t", 3); n != keys {
+	if n := g.countRecords("t", 3); n != keys {
 		t.Errorf("%d records are stored with %d keys", n, keys)
 	}
 }
@@ -127,7 +127,7 @@ func TestLeaseOfADeadWorker(t *testing.T) {
 		Appends: []openapi.TransactionAppend{{Topic: "results", Records: []openapi.AppendRecord{{ValueText: new("X")}}}},
 		Commits: []openapi.TransactionCommit{{Topic: "t", Consumer: "c", NextOffset: 1, Generation: dead.Generation}},
 	})
-	if !errors.Is(err, producer.CodeConsumerFenced) || g.records("results", 1) != 0 {
+	if !errors.Is(err, producer.CodeConsumerFenced) || g.countRecords("results", 1) != 0 {
 		t.Errorf("late results: %v", err)
 	}
 }

@@ -72,8 +72,8 @@ func TestKafkaNamedProduceThroughKills(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k, topic := testCluster(t), "killed-"+name
-			g := k.gateway()
-			k.topics(g, importPartitions, topic)
+			g := k.startGateway()
+			k.createTopics(g, importPartitions, topic)
 			importThroughKills(t, g, topic, command)
 		})
 	}
@@ -97,7 +97,7 @@ func importThroughKills(t *testing.T, g *serverProcess, topic string, command im
 		must(t, importer.Start())
 		_, err = io.WriteString(in, text)
 		must(t, err)
-		soon(t, 2*time.Minute, "lines are stored", func() bool { return storedUnderName(t, g, name) > before })
+		waitUntil(t, 2*time.Minute, "lines are stored", func() bool { return storedUnderName(t, g, name) > before })
 
 		if kills.importer {
 			must(t, importer.Process.Kill())
@@ -142,7 +142,7 @@ func expectImported(t *testing.T, g *serverProcess, topic, text string) {
 		// Kafka shows a transaction's records only some time after it has acknowledged the commit.
 		eventually(t, func() error {
 			got := g.oncelog("consume", topic, "--partition", strconv.Itoa(n))
-			return unless(got == want[n].String(), "partition %d differs: %d bytes for %d", n, len(got), want[n].Len())
+			return errorUnless(got == want[n].String(), "partition %d differs: %d bytes for %d", n, len(got), want[n].Len())
 		})
 	}
 }

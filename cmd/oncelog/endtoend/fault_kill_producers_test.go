@@ -72,9 +72,9 @@ func (s *sentRecord) value() string {
 func TestProducersThroughKills(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	s := seed(t)
-	g := unstarted(t, "--reorder-wait", "20ms")
-	g.program = testedBinary(t)
+	s := randomSeed(t)
+	g := newUnstartedServer(t, "--reorder-wait", "20ms")
+	g.program = raceBinaryIfEnabled(t)
 	g.start()
 
 	proxy := newBadProxy(t, g.listen, 0.3, s)

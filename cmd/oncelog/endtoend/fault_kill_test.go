@@ -21,7 +21,7 @@ func TestKills(t *testing.T) {
 	reader := newLogReader()
 	for round := range *killRounds {
 		time.Sleep(time.Duration(1+rand.IntN(40)) * time.Millisecond) // the kill is to come at any moment
-		confirmed := l.h.confirmedSince()
+		confirmed := l.h.takeNewlyConfirmed()
 		g.restart(true)
 		reader.read(t, g)
 		for _, c := range confirmed {
@@ -31,6 +31,6 @@ func TestKills(t *testing.T) {
 		}
 	}
 
-	l.end(t)
+	l.stopAndCheck(t)
 	t.Logf("%d kills", *killRounds)
 }

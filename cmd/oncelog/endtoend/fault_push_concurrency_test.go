@@ -93,7 +93,7 @@ func (b *burst) deliver(total int) {
 	eventually(b.t, func() error {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		return unless(len(b.accepted) == total, "%d of %d events are accepted", len(b.accepted), total)
+		return errorUnless(len(b.accepted) == total, "%d of %d events are accepted", len(b.accepted), total)
 	})
 }
 
@@ -102,7 +102,7 @@ func (b *burst) awaitRanges(g *serverProcess) {
 	b.t.Helper()
 	eventually(b.t, func() error {
 		p, err := g.client.Push(b.t.Context(), b.topic, "shop")
-		return cmp.Or(err, unless(err == nil && p.Partitions[0].Done != "", "no ranges in %+v", p.Partitions))
+		return cmp.Or(err, errorUnless(err == nil && p.Partitions[0].Done != "", "no ranges in %+v", p.Partitions))
 	})
 }
 
@@ -113,7 +113,7 @@ func (b *burst) finish(g *serverProcess) {
 	b.hold(b.events) // repeats are answered too
 	eventually(b.t, func() error {
 		c, err := g.client.Consumer(b.t.Context(), b.topic, "shop")
-		return cmp.Or(err, unless(c.Lag == 0, "the lag is %d", c.Lag))
+		return cmp.Or(err, errorUnless(c.Lag == 0, "the lag is %d", c.Lag))
 	})
 	if letters := strings.Fields(g.oncelog("consume", b.dead)); !slices.Equal(letters, []string{"7", "307", "607", "907"}) {
 		b.t.Errorf("the dead letters are those of the events %v", letters)
@@ -138,7 +138,7 @@ func TestBurstThroughKills(t *testing.T) {
 func TestBurstThroughTakeovers(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	flags := newStoreInMockS3(t).serving("--push-allow", "127.0.0.1", "--secret-key-file", fileWith(t, commandSecret),
+	flags := newStoreInMockS3(t).withServeFlags("--push-allow", "127.0.0.1", "--secret-key-file", writeTempFile(t, commandSecret),
 		"--take-over-after", "0s")
 	writer := newServerProcess(t, flags...)
 	writer.createTopic("t", 1, openapi.TopicConfig{})
@@ -160,10 +160,10 @@ func TestBurstThroughTakeovers(t *testing.T) {
 func TestKafkaBurst(t *testing.T) {
 	k := testCluster(t)
 	flags := []string{
-		"--kafka", k.addresses, "--secret-key-file", fileWith(t, rand.Text()+rand.Text()), "--push-allow", "127.0.0.1",
+		"--kafka", k.addresses, "--secret-key-file", writeTempFile(t, rand.Text()+rand.Text()), "--push-allow", "127.0.0.1",
 	}
 	first, topic := newServerProcess(t, flags...), "burst-"+rand.Text()
-	k.topics(first, 1, topic, topic+"-dead")
+	k.createTopics(first, 1, topic, topic+"-dead")
 	b := newBurst(t, first, topic, topic+"-dead")
 	b.deliver(100)
 	b.awaitRanges(first)
@@ -177,10 +177,10 @@ func TestKafkaBurst(t *testing.T) {
 
 func TestCommandsOfAConcurrentPush(t *testing.T) {
 	t.Parallel()
-	in, secret, g := newInbox(t), fileWith(t, commandSecret), newServerProcess(t, "--push-allow", "127.0.0.1")
+	in, secret, g := newInbox(t), writeTempFile(t, commandSecret), newServerProcess(t, "--push-allow", "127.0.0.1")
 	set := func(wantCode int, says string, flags ...string) {
 		t.Helper()
-		code, _, said := g.pipe("", append([]string{"push", "set", "t", "shop", in.URL, "--secret-file", secret}, flags...)...)
+		code, _, said := g.runWithInput("", append([]string{"push", "set", "t", "shop", in.URL, "--secret-file", secret}, flags...)...)
 		if code != wantCode || !strings.Contains(said, says) || says == "" && said != "" {
 			t.Errorf("with %v, the exit code is %d, and it says %q", flags, code, said)
 		}
@@ -199,7 +199,7 @@ func TestCommandsOfAConcurrentPush(t *testing.T) {
 	want := regexp.MustCompile(`(?s)CONCURRENCY +LIMIT +RATE +OLDEST_WAITING\n.* 4 +4 +- +\w+s\n.*LAG +DONE_AHEAD +UNDER_WAY +FAILING.*\n0 +0 +1 +2 +0 +1 .*Last failure:.* cus_[^\x1b]+7 +400`)
 	eventually(t, func() error {
 		shown := g.oncelog("push", "show", "t", "shop")
-		return unless(want.MatchString(shown), "push show prints:\n%s", shown)
+		return errorUnless(want.MatchString(shown), "push show prints:\n%s", shown)
 	})
 
 	// forward takes the consumer over, and skips what is done.
@@ -211,10 +211,10 @@ func TestCommandsOfAConcurrentPush(t *testing.T) {
 	defer forwarding.Wait()
 	defer stop()
 	forwarding.Go(func() {
-		run(ctx, []string{
+		runCommand(ctx, []string{
 			"forward", "t", laptop.URL, "--url", g.url, "--consumer", "shop", "--secret-file", secret, "--skip-after", "1",
 		}, nil, io.Discard, io.Discard)
 	})
-	laptop.gets(asText + "bad")
-	laptop.gets(asText + "three")
+	laptop.awaitDelivery(textContentTypePrefix + "bad")
+	laptop.awaitDelivery(textContentTypePrefix + "three")
 }

@@ -23,14 +23,14 @@ func TestReadErrorOfTheDisk(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	const batches, bad = 12, 2
-	g, fs := faultyServer(t)
+	g, fs := newServerOnFaultyDisk(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 
 	for n := range batches {
 		appendText(t, g, "t", illValue(n))
 	}
 	p := newProbe(t, g, "probe", 1)
-	p.must(t)
+	p.mustSend(t)
 	g.stop()
 	file, err := os.ReadFile(filepath.Join(fs.Below, "data", "oncelog.db"))
 	if err != nil {
@@ -63,8 +63,8 @@ func TestReadErrorOfTheDisk(t *testing.T) {
 		}
 	}
 
-	p.must(t)
-	p.whole(t, 0)
+	p.mustSend(t)
+	p.wantAllStored(t, 0)
 	appendText(t, g, "t", illValue(batches))
 	fs.Inject()
 

@@ -94,7 +94,7 @@ func fillFrom(ctx context.Context, client *producer.Client, topic string, batche
 
 	for n := range batches {
 		s := &producer.Sequence{PID: id.PID, Epoch: id.Epoch, BaseSeq: int64(n)}
-		if err := until(ctx, func() error {
+		if err := retryTransient(ctx, func() error {
 			_, err := client.AppendBatch(ctx, topic, 0, s, body)
 			return err
 		}); err != nil {

@@ -45,7 +45,7 @@ func TestStopUnderLoad(t *testing.T) {
 	}
 
 	g.waitForAtLeast(t, "oncelog_http_requests_in_flight", halves+polls)
-	l.progress(t, 20)
+	l.awaitBatches(t, 20)
 	for range held { // last, for they do not wait for ever
 		id, err := g.client.AllocateProducer(t.Context())
 		if err != nil {
@@ -57,7 +57,7 @@ func TestStopUnderLoad(t *testing.T) {
 	eventually(t, func() error { // those of the load aside
 		p, err := g.client.Partition(t.Context(), "quiet", 0)
 		must(t, err)
-		return unless(p.Parked == held, "%d batches are held", p.Parked)
+		return errorUnless(p.Parked == held, "%d batches are held", p.Parked)
 	})
 
 	g.signal(syscall.SIGTERM)
@@ -81,8 +81,8 @@ func TestStopUnderLoad(t *testing.T) {
 		t.Errorf("%d of %d appends in flight are stored, %v", len(list.Records), halves, err)
 	}
 
-	l.progress(t, 20)
-	l.end(t)
+	l.awaitBatches(t, 20)
+	l.stopAndCheck(t)
 	t.Logf("%d appends in flight, %d held batches and %d long polls were answered", halves, held, polls)
 }
 
@@ -103,7 +103,7 @@ func (g *serverProcess) appendAhead(ctx context.Context, topic string, id openap
 // waitForAtLeast waits until a metric without labels has at least a value.
 func (g *serverProcess) waitForAtLeast(t *testing.T, name string, want int) {
 	t.Helper()
-	eventually(t, func() error { return unless(g.metric(t, name) >= want, "%s is never %d", name, want) })
+	eventually(t, func() error { return errorUnless(g.metric(t, name) >= want, "%s is never %d", name, want) })
 }
 
 // metric reads a metric without labels.
@@ -146,14 +146,14 @@ func TestPaused(t *testing.T) {
 	idle := &probe{g: g, topic: "short", size: 1}
 	l := startLoad(t, g, crashWorkers, pause/5)
 	for i := range pauses {
-		l.progress(t, 20)
+		l.awaitBatches(t, 20)
 		id, err := g.client.AllocateProducer(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		idle.pid = id.PID
-		if _, err := idle.again(t.Context(), 0); err != nil {
+		if _, err := idle.sendSequence(t.Context(), 0); err != nil {
 			t.Fatal(err)
 		}
 
@@ -164,14 +164,14 @@ func TestPaused(t *testing.T) {
 		// The server may have stopped while it gathered a group, which then has the time before the
 		// pause. A new topic takes a group of its own.
 		g.createTopic(fmt.Sprint("after-", i), 1, openapi.TopicConfig{})
-		_, err = idle.again(t.Context(), 1)
+		_, err = idle.sendSequence(t.Context(), 1)
 		if e, ok := err.(*producer.Error); !ok || e.Code != producer.CodeProducerExpired {
 			t.Errorf("a producer that was idle for %v, with an expiry of %d ms: %v", pause, short, err)
 		}
 	}
 
-	l.progress(t, 20)
-	l.end(t)
+	l.awaitBatches(t, 20)
+	l.stopAndCheck(t)
 	if l.h.duplicates == 0 {
 		t.Error("nothing was sent twice")
 	}

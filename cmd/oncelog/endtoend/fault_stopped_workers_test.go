@@ -55,7 +55,7 @@ func TestKafkaStoppedWorkersAreMissedAtEveryGateway(t *testing.T) {
 	k, topic := testCluster(t), "stopped-"+rand.Text()
 	other := newServerProcess(t, "--kafka", k.addresses, "--stuck-after", "1s")
 	g := newServerProcess(t, "--kafka", k.addresses, "--stuck-after", "1s")
-	k.topics(other, 1, topic)
+	k.createTopics(other, 1, topic)
 	g.workAndStop(topic)
 	g.awaitStoppedWorkers()
 	g.kill()

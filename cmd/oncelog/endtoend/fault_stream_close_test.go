@@ -147,7 +147,7 @@ func TestClosingRacesWithKills(t *testing.T) {
 // TestMinIOClosingRacesWithTakeovers is the same for servers that take over from a writer, which is killed or still answers.
 func TestMinIOClosingRacesWithTakeovers(t *testing.T) {
 	p, flags := newStoreInMinIO(t), []string{"--stream-prefix", "chat.", "--take-over-after", "0s"}
-	writer := p.writer(flags...)
+	writer := p.startWriter(flags...)
 	raceStreams(t, writer.url, func(progress func(string)) {
 		for _, kill := range []bool{true, false, true, false} {
 			progress(writer.url)
@@ -155,7 +155,7 @@ func TestMinIOClosingRacesWithTakeovers(t *testing.T) {
 				writer.kill()
 			}
 			replaced := writer
-			writer = p.writer(flags...)
+			writer = p.startWriter(flags...)
 			replaced.exitCode()
 		}
 		progress(writer.url)
@@ -172,14 +172,14 @@ func TestStreamPrefixFlag(t *testing.T) {
 	}
 
 	g.createTopic("brief.1", 1, openapi.TopicConfig{ExpireAfterMs: new(int64(300))})
-	awaitAnswer(t, g.url+"/topics/brief.1", "unknown-topic")
+	awaitResponse(t, g.url+"/topics/brief.1", "unknown-topic")
 	for says, flags := range map[string][]string{
 		"is not a time":     {"chat.=soon"},
 		"at least 1ms":      {"chat.=-1s"},
 		"a topic's name":    {"chat.*"},
-		"work with --kafka": {"chat.", "--kafka", ownAddress(t)},
+		"work with --kafka": {"chat.", "--kafka", reserveAddress(t)},
 	} {
-		exitsWith(t, exitUsage, says,
+		wantExit(t, exitUsage, says,
 			append([]string{"serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--stream-prefix"}, flags...)...)
 	}
 }

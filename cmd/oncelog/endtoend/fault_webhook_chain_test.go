@@ -67,14 +67,14 @@ func TestKafkaWebhooksExactlyOnce(t *testing.T) {
 	}
 	flags := []string{"--kafka", k.addresses, "--secret-key-file", key, "--push-allow", "127.0.0.1"}
 	a, b := newServerProcess(t, flags...), newServerProcess(t, flags...)
-	k.topics(a, chainPartitions, chainTopic)
+	k.createTopics(a, chainPartitions, chainTopic)
 	newChain(t, a, b).run()
 }
 
 func newChain(t *testing.T, first ...*serverProcess) *chain {
 	t.Helper()
 	c := &chain{
-		t: t, first: first, second: newServerProcess(t), rand: mathrand.New(mathrand.NewPCG(seed(t), 0)),
+		t: t, first: first, second: newServerProcess(t), rand: mathrand.New(mathrand.NewPCG(randomSeed(t), 0)),
 		sender: newHookSender(t, "stripe"),
 	}
 	c.second.createTopic(chainTopic, chainPartitions, openapi.TopicConfig{})

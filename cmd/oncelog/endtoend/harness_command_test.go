@@ -17,49 +17,49 @@ import (
 	"time"
 )
 
-// client is a client command that is under way.
-type client struct {
-	tb     testing.TB
-	cmd    *exec.Cmd
-	in     io.WriteCloser
-	pipe   io.ReadCloser // standard output
-	out    *bufio.Reader
-	stderr said
+// commandProcess is a client command that is under way.
+type commandProcess struct {
+	tb         testing.TB
+	cmd        *exec.Cmd
+	in         io.WriteCloser
+	stdoutPipe io.ReadCloser // standard output
+	out        *bufio.Reader
+	stderr     syncBuffer
 }
 
-// said is what a process has written so far.
-type said struct {
+// syncBuffer is what a process has written so far.
+type syncBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (s *said) Write(p []byte) (int, error) {
+func (s *syncBuffer) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.text.Write(p)
 }
 
-func (s *said) String() string {
+func (s *syncBuffer) String() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.text.String()
 }
 
-// run starts a client command against the server.
-func (g *serverProcess) run(args ...string) *client {
+// startCommand starts a client command against the server.
+func (g *serverProcess) startCommand(args ...string) *commandProcess {
 	g.tb.Helper()
-	c := &client{tb: g.tb, cmd: exec.Command("oncelog", args...)}
+	c := &commandProcess{tb: g.tb, cmd: exec.Command("oncelog", args...)}
 	c.cmd.Env = append(append(os.Environ(), "ONCELOG_URL="+g.url), g.env...)
 	c.cmd.Stderr = &c.stderr
 	var err error
 	if c.in, err = c.cmd.StdinPipe(); err != nil {
 		g.tb.Fatal(err)
 	}
-	if c.pipe, err = c.cmd.StdoutPipe(); err != nil {
+	if c.stdoutPipe, err = c.cmd.StdoutPipe(); err != nil {
 		g.tb.Fatal(err)
 	}
 
-	c.out = bufio.NewReader(c.pipe)
+	c.out = bufio.NewReader(c.stdoutPipe)
 	if err := c.cmd.Start(); err != nil {
 		g.tb.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func (g *serverProcess) run(args ...string) *client {
 }
 
 // wait expects the command to end with a code and returns its standard error.
-func (c *client) wait(code int) string {
+func (c *commandProcess) wait(code int) string {
 	c.tb.Helper()
 	c.in.Close()
 	c.cmd.Wait() //nolint:errcheck // the code says it
@@ -78,9 +78,9 @@ func (c *client) wait(code int) string {
 	return c.stderr.String()
 }
 
-func (c *client) expectLine(want string) {
+func (c *commandProcess) wantLine(want string) {
 	c.tb.Helper()
-	late := time.AfterFunc(startTimeout, func() { c.pipe.Close() })
+	late := time.AfterFunc(startTimeout, func() { c.stdoutPipe.Close() })
 	defer late.Stop()
 	got, err := c.out.ReadString('\n')
 	if err != nil || got != want+"\n" {
@@ -88,16 +88,16 @@ func (c *client) expectLine(want string) {
 	}
 }
 
-// expectSaid waits until the command has said something on standard error.
-func (c *client) expectSaid(words string) {
+// awaitStderr waits until the command has said something on standard error.
+func (c *commandProcess) awaitStderr(words string) {
 	c.tb.Helper()
 	eventually(c.tb, func() error {
-		return unless(strings.Contains(c.stderr.String(), words), "%v has not said %q, but %q", c.cmd.Args, words, &c.stderr)
+		return errorUnless(strings.Contains(c.stderr.String(), words), "%v has not said %q, but %q", c.cmd.Args, words, &c.stderr)
 	})
 }
 
 // interrupt ends the command as Ctrl+C does and returns its standard error.
-func (c *client) interrupt(code int) string {
+func (c *commandProcess) interrupt(code int) string {
 	c.tb.Helper()
 	if err := c.cmd.Process.Signal(syscall.SIGINT); err != nil {
 		c.tb.Fatal(err)
@@ -119,14 +119,14 @@ func (g *serverProcess) oncelog(args ...string) string {
 	return string(out)
 }
 
-// exitsWith runs a command in a process of its own, and expects an exit code and some words on standard error.
-func exitsWith(t *testing.T, code int, says string, args ...string) {
+// wantExit runs a command in a process of its own, and expects an exit code and some words on standard error.
+func wantExit(t *testing.T, code int, says string, args ...string) {
 	t.Helper()
-	exitsIn(t, nil, code, says, args...)
+	wantExitWithEnv(t, nil, code, says, args...)
 }
 
-// exitsIn is exitsWith with more variables, and returns standard error. The machine's own credentials stay out.
-func exitsIn(t *testing.T, env []string, code int, says string, args ...string) string {
+// wantExitWithEnv is wantExit with more variables, and returns standard error. The machine's own credentials stay out.
+func wantExitWithEnv(t *testing.T, env []string, code int, says string, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()
@@ -145,27 +145,27 @@ func exitsIn(t *testing.T, env []string, code int, says string, args ...string) 
 	return stderr.String()
 }
 
-// pipe runs a client command in this process, with the given input.
-func (g *serverProcess) pipe(input string, args ...string) (code int, stdout, stderr string) {
+// runWithInput runs a client command in this process, with the given input.
+func (g *serverProcess) runWithInput(input string, args ...string) (code int, stdout, stderr string) {
 	var out, said bytes.Buffer
-	code = run(g.tb.Context(), append(args, "--url", g.url), strings.NewReader(input), &out, &said)
+	code = runCommand(g.tb.Context(), append(args, "--url", g.url), strings.NewReader(input), &out, &said)
 	return code, out.String(), said.String()
 }
 
-// mustPipe is pipe for a command that must succeed.
-func (g *serverProcess) mustPipe(input string, args ...string) string {
+// mustRunWithInput is pipe for a command that must succeed.
+func (g *serverProcess) mustRunWithInput(input string, args ...string) string {
 	g.tb.Helper()
-	code, out, said := g.pipe(input, args...)
+	code, out, said := g.runWithInput(input, args...)
 	if code != exitOK {
 		g.tb.Fatalf("%v ended with code %d: %s", args, code, said)
 	}
 	return out
 }
 
-// says runs a command, and expects its exit code and a match for each pattern in what it prints.
-func (g *serverProcess) says(wantCode int, line string, patterns ...string) {
+// wantOutputMatches runs a command, and expects its exit code and a match for each pattern in what it prints.
+func (g *serverProcess) wantOutputMatches(wantCode int, line string, patterns ...string) {
 	g.tb.Helper()
-	code, out, said := g.pipe("", strings.Fields(line)...)
+	code, out, said := g.runWithInput("", strings.Fields(line)...)
 	for _, pattern := range patterns {
 		if code != wantCode || !regexp.MustCompile(pattern).MatchString(said+out) {
 			g.tb.Errorf("%s: exit %d, and no %s in:\n%s%s", line, code, pattern, said, out)
@@ -173,18 +173,18 @@ func (g *serverProcess) says(wantCode int, line string, patterns ...string) {
 	}
 }
 
-// prints runs a command, and expects its exit code and some texts in its output.
-func (g *serverProcess) prints(code int, command string, texts ...string) {
+// wantOutputContains runs a command, and expects its exit code and some texts in its output.
+func (g *serverProcess) wantOutputContains(code int, command string, texts ...string) {
 	g.tb.Helper()
 	var out bytes.Buffer
-	got := run(context.Background(), append(strings.Fields(command), "--url", g.url), nil, &out, &out)
+	got := runCommand(context.Background(), append(strings.Fields(command), "--url", g.url), nil, &out, &out)
 	if got != code || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out.String(), text) }) {
 		g.tb.Fatalf("oncelog %s: exit code %d, want %d and %q\n%s", command, got, code, texts, &out)
 	}
 }
 
-// fileWith returns the path of a new file.
-func fileWith(t *testing.T, content string) string {
+// writeTempFile returns the path of a new file.
+func writeTempFile(t *testing.T, content string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
@@ -193,7 +193,7 @@ func fileWith(t *testing.T, content string) string {
 	return file
 }
 
-func contentOf(t *testing.T, file string) []byte {
+func mustReadFile(t *testing.T, file string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(file)
 	must(t, err)

@@ -20,13 +20,13 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-const crowdTopic = "/topics/t/partitions/0"
+const crowdPartitionPath = "/topics/t/partitions/0"
 
-// crowded is a server as users have it, with a topic t, for tests in which many clients
+// newCrowdServer is a server as users have it, with a topic t, for tests in which many clients
 // behave badly.
-func crowded(t *testing.T, flags ...string) *serverProcess {
+func newCrowdServer(t *testing.T, flags ...string) *serverProcess {
 	t.Helper()
-	g := unstarted(t, append(flags, "--log-successes", "1")...)
+	g := newUnstartedServer(t, append(flags, "--log-successes", "1")...)
 	g.program = plainBinary(t)
 	g.start()
 	g.createTopic("t", 1, openapi.TopicConfig{})
@@ -47,16 +47,16 @@ func (g *serverProcess) connect() *net.TCPConn {
 	return c.(*net.TCPConn)
 }
 
-// say sends text on a connection.
-func say(tb testing.TB, c io.Writer, text string) {
+// writeRaw sends text on a connection.
+func writeRaw(tb testing.TB, c io.Writer, text string) {
 	tb.Helper()
 	if _, err := io.WriteString(c, text); err != nil {
 		tb.Error(err)
 	}
 }
 
-// hear reads one answer from a connection.
-func hear(c net.Conn, r *bufio.Reader, within time.Duration) (*http.Response, []byte, error) {
+// readResponse reads one answer from a connection.
+func readResponse(c net.Conn, r *bufio.Reader, within time.Duration) (*http.Response, []byte, error) {
 	if err := c.SetReadDeadline(time.Now().Add(within)); err != nil {
 		return nil, nil, err
 	}
@@ -69,25 +69,25 @@ func hear(c net.Conn, r *bufio.Reader, within time.Duration) (*http.Response, []
 	return resp, body, err
 }
 
-// rawAppend is a request that appends one record with the value.
-func rawAppend(value string) string {
-	return fmt.Sprintf("POST %s/batches HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/octet-stream\r\nContent-Length: %d\r\n\r\n%s", crowdTopic, len(value), value)
+// rawAppendRequest is a request that appends one record with the value.
+func rawAppendRequest(value string) string {
+	return fmt.Sprintf("POST %s/batches HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/octet-stream\r\nContent-Length: %d\r\n\r\n%s", crowdPartitionPath, len(value), value)
 }
 
-// citizen appends and reads all the time, one request after the other, as well-behaved
+// politeClient appends and reads all the time, one request after the other, as well-behaved
 // clients do. Nothing it asks for may fail.
-type citizen struct {
+type politeClient struct {
 	quit, done chan struct{}
 	served     atomic.Int64
 	mu         sync.Mutex
-	took       []time.Duration
+	latencies  []time.Duration
 	err        error
 }
 
-func newCitizen(t *testing.T, g *serverProcess) *citizen {
+func startPoliteClient(t *testing.T, g *serverProcess) *politeClient {
 	t.Helper()
-	c := &citizen{quit: make(chan struct{}), done: make(chan struct{})}
-	client := &http.Client{Transport: &http.Transport{}, Timeout: beforeTimeouts}
+	c := &politeClient{quit: make(chan struct{}), done: make(chan struct{})}
+	client := &http.Client{Transport: &http.Transport{}, Timeout: belowSlowClientTimeout}
 	ask := func(method, path, body string) error {
 		req, err := http.NewRequest(method, g.url+path, strings.NewReader(body))
 		if err != nil {
@@ -118,10 +118,10 @@ func newCitizen(t *testing.T, g *serverProcess) *citizen {
 			}
 
 			start := time.Now()
-			err := errors.Join(ask("POST", crowdTopic+"/batches", "from a good citizen"),
-				ask("GET", crowdTopic+"/records?offset=-1", ""))
+			err := errors.Join(ask("POST", crowdPartitionPath+"/batches", "from a good citizen"),
+				ask("GET", crowdPartitionPath+"/records?offset=-1", ""))
 			c.mu.Lock()
-			c.took = append(c.took, time.Since(start))
+			c.latencies = append(c.latencies, time.Since(start))
 			c.err = errors.Join(c.err, err)
 			c.mu.Unlock()
 			c.served.Add(1)
@@ -130,20 +130,20 @@ func newCitizen(t *testing.T, g *serverProcess) *citizen {
 			}
 		}
 	}()
-	t.Cleanup(func() { c.finish(t) })
+	t.Cleanup(func() { c.stopAndCheck(t) })
 
 	return c
 }
 
-// goOn waits until so many more requests have been answered.
-func (c *citizen) goOn(t *testing.T, n int64) {
+// awaitRounds waits until so many more requests have been answered.
+func (c *politeClient) awaitRounds(t *testing.T, n int64) {
 	t.Helper()
 	want := c.served.Load() + n
-	soon(t, startTimeout, "the good citizen is served", func() bool { return c.served.Load() >= want })
+	waitUntil(t, startTimeout, "the good citizen is served", func() bool { return c.served.Load() >= want })
 }
 
-// finish ends it, and fails unless every request was answered well and in time.
-func (c *citizen) finish(t *testing.T) {
+// stopAndCheck ends it, and fails unless every request was answered well and in time.
+func (c *politeClient) stopAndCheck(t *testing.T) {
 	t.Helper()
 	select {
 	case <-c.quit:
@@ -157,27 +157,27 @@ func (c *citizen) finish(t *testing.T) {
 		t.Errorf("a well-behaved client: %v", c.err)
 	}
 
-	slices.Sort(c.took)
-	if len(c.took) == 0 {
+	slices.Sort(c.latencies)
+	if len(c.latencies) == 0 {
 		t.Error("a well-behaved client was not served")
 		return
 	}
 
-	t.Logf("a well-behaved client meanwhile: %d appends and reads, median %v, p99 %v, slowest %v", len(c.took),
-		c.took[len(c.took)/2].Round(time.Microsecond), c.took[len(c.took)*99/100].Round(time.Microsecond),
-		c.took[len(c.took)-1].Round(time.Microsecond))
+	t.Logf("a well-behaved client meanwhile: %d appends and reads, median %v, p99 %v, slowest %v", len(c.latencies),
+		c.latencies[len(c.latencies)/2].Round(time.Microsecond), c.latencies[len(c.latencies)*99/100].Round(time.Microsecond),
+		c.latencies[len(c.latencies)-1].Round(time.Microsecond))
 }
 
-// beforeTimeouts is less than the shortest time after which the server cuts slow clients off even if
+// belowSlowClientTimeout is less than the shortest time after which the server cuts slow clients off even if
 // nobody needs the room.
-const beforeTimeouts = 25 * time.Second
+const belowSlowClientTimeout = 25 * time.Second
 
 // socketBuffer is what the server lets the system keep of a connection in each direction, in bytes.
 const socketBuffer = 128 << 10
 
-// crowdOf is how many clients of a kind a test has: n, or so many times n as the environment
+// crowdSize is how many clients of a kind a test has: n, or so many times n as the environment
 // variable ONCELOG_CLIENTS says.
-func crowdOf(t *testing.T, n int) int {
+func crowdSize(t *testing.T, n int) int {
 	t.Helper()
 	if text := os.Getenv("ONCELOG_CLIENTS"); text != "" {
 		times, err := strconv.Atoi(text)
@@ -189,8 +189,8 @@ func crowdOf(t *testing.T, n int) int {
 	return n
 }
 
-// atOnce runs f for 0 … n−1, some at a time.
-func atOnce(n int, f func(i int)) {
+// runConcurrently runs f for 0 … n−1, some at a time.
+func runConcurrently(n int, f func(i int)) {
 	var next atomic.Int64
 	var all sync.WaitGroup
 	for range 64 {

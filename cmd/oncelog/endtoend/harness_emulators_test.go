@@ -25,20 +25,20 @@ import (
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
 )
 
-// emulated is a prefix in a bucket of the test's own, in an emulator of Google or Azure, behind a relay that can have faults.
-type emulated struct {
+// emulatedBucket is a prefix in a bucket of the test's own, in an emulator of Google or Azure, behind a relay that can have faults.
+type emulatedBucket struct {
 	t        *testing.T
 	url      string
 	endpoint string
 	env      []string // with the credentials
 
-	dropEvery       atomic.Int64 // of so many writes, one is carried out but not answered; 0: none
-	writes, dropped atomic.Int64
-	ignoring        atomic.Bool // a write whose condition fails is answered as a success
+	dropEvery        atomic.Int64 // of so many writes, one is carried out but not answered; 0: none
+	writes, dropped  atomic.Int64
+	ignoreConditions atomic.Bool // a write whose condition fails is answered as a success
 }
 
-// onEmulators runs a test with an empty bucket in each emulator, or skips it if there is none.
-func onEmulators(t *testing.T, test func(t *testing.T, e *emulated)) {
+// forEachEmulator runs a test with an empty bucket in each emulator, or skips it if there is none.
+func forEachEmulator(t *testing.T, test func(t *testing.T, e *emulatedBucket)) {
 	t.Parallel()
 	for scheme, variable := range map[string]string{"gs": "ONCELOG_TEST_FAKE_GCS", "az": "ONCELOG_TEST_AZURITE"} {
 		t.Run(scheme, func(t *testing.T) {
@@ -49,21 +49,21 @@ func onEmulators(t *testing.T, test func(t *testing.T, e *emulated)) {
 
 			t.Parallel()
 			name := strings.ToLower(rand.Text())
-			e := &emulated{t: t, url: scheme + "://" + name + "/orders"}
+			e := &emulatedBucket{t: t, url: scheme + "://" + name + "/orders"}
 			if scheme == "gs" {
-				e.exportAsTheGuide("At Google", e.makeGoogleBucket(emulator, name))
+				e.setEnvFromGuide("At Google", e.makeGoogleBucket(emulator, name))
 			} else {
-				e.exportAsTheGuide("At Azure", e.makeAzureContainer(emulator, name))
+				e.setEnvFromGuide("At Azure", e.makeAzureContainer(emulator, name))
 			}
 
-			e.startRelay(emulator)
+			e.startProxy(emulator)
 			test(t, e)
 		})
 	}
 }
 
-// exportAsTheGuide sets the variables that a section of docs/bucket.md exports, with real values for those printed there.
-func (e *emulated) exportAsTheGuide(section string, values map[string]string) {
+// setEnvFromGuide sets the variables that a section of docs/bucket.md exports, with real values for those printed there.
+func (e *emulatedBucket) setEnvFromGuide(section string, values map[string]string) {
 	_, text, _ := strings.Cut(testkit.Pages(e.t)["bucket"], "### "+section+"\n")
 	for setting := range strings.FieldsSeq(regexp.MustCompile(`(?m)^export (.*)`).FindStringSubmatch(text)[1]) {
 		name, _, _ := strings.Cut(setting, "=")
@@ -72,7 +72,7 @@ func (e *emulated) exportAsTheGuide(section string, values map[string]string) {
 }
 
 // makeGoogleBucket returns the values of the variables. The emulator checks no token, but the key gets one from a stub.
-func (e *emulated) makeGoogleBucket(emulator *url.URL, name string) map[string]string {
+func (e *emulatedBucket) makeGoogleBucket(emulator *url.URL, name string) map[string]string {
 	made, err := http.Post(emulator.String()+"/storage/v1/b", "application/json", strings.NewReader(`{"name":"`+name+`"}`))
 	must(e.t, err)
 	made.Body.Close()
@@ -89,13 +89,13 @@ func serviceAccountKey(t *testing.T, status int) string {
 	private, err := rsa.GenerateKey(rand.Reader, 2048)
 	must(t, err)
 	encoded := pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(private)})
-	return fileWith(t,
+	return writeTempFile(t,
 		fmt.Sprintf(`{"type":"service_account","client_email":"a@example.test","private_key":%q,"token_uri":%q}`,
 			encoded, tokens.URL))
 }
 
 // makeAzureContainer returns the values of the variables.
-func (e *emulated) makeAzureContainer(emulator *url.URL, name string) map[string]string {
+func (e *emulatedBucket) makeAzureContainer(emulator *url.URL, name string) map[string]string {
 	account, key := path.Base(emulator.Path), os.Getenv("ONCELOG_TEST_AZURITE_KEY")
 	signer, err := container.NewSharedKeyCredential(account, key)
 	must(e.t, err)
@@ -112,25 +112,25 @@ func (e *emulated) makeAzureContainer(emulator *url.URL, name string) map[string
 	return map[string]string{"AZURE_STORAGE_ACCOUNT": account, "AZURE_STORAGE_SAS_TOKEN": token}
 }
 
-func (e *emulated) startRelay(emulator *url.URL) {
+func (e *emulatedBucket) startProxy(emulator *url.URL) {
 	transport := &http.Transport{MaxIdleConnsPerHost: 32}
 	relay := httptest.NewServer(&httputil.ReverseProxy{
 		Rewrite:        func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = emulator.Scheme, emulator.Host },
 		Transport:      transport,
-		ModifyResponse: e.change,
+		ModifyResponse: e.injectFaults,
 		ErrorHandler:   func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 	})
 	e.t.Cleanup(func() { relay.Close(); transport.CloseIdleConnections() })
 	e.endpoint = relay.URL + emulator.Path
 }
 
-func (e *emulated) change(r *http.Response) error {
+func (e *emulatedBucket) injectFaults(r *http.Response) error {
 	isWrite := r.Request.Method == http.MethodPost || r.Request.Method == http.MethodPut
 	switch every := e.dropEvery.Load(); {
 	case isWrite && every > 0 && e.writes.Add(1)%every == 0:
 		e.dropped.Add(1)
 		return io.ErrClosedPipe
-	case e.ignoring.Load() && (r.StatusCode == http.StatusPreconditionFailed || r.StatusCode == http.StatusConflict):
+	case e.ignoreConditions.Load() && (r.StatusCode == http.StatusPreconditionFailed || r.StatusCode == http.StatusConflict):
 		// A success needs its proof: the ETag at Azure, and the object's description at Google.
 		r.Body.Close()
 		r.StatusCode, r.Header = http.StatusCreated, http.Header{"Etag": {`"1"`}}
@@ -146,15 +146,15 @@ func (e *emulated) change(r *http.Response) error {
 	return nil
 }
 
-// exits runs a command that reaches the bucket, and returns its standard error.
-func (e *emulated) exits(code int, says string, args ...string) string {
+// wantExit runs a command that reaches the bucket, and returns its standard error.
+func (e *emulatedBucket) wantExit(code int, says string, args ...string) string {
 	e.t.Helper()
-	return exitsIn(e.t, e.env, code, says, append(args, "--bucket-endpoint", e.endpoint)...)
+	return wantExitWithEnv(e.t, e.env, code, says, append(args, "--bucket-endpoint", e.endpoint)...)
 }
 
-// server returns a server of the store that has not been started.
-func (e *emulated) server(flags ...string) *serverProcess {
-	g := unstarted(e.t, append(flags, "--bucket", e.url, "--bucket-every", "10ms", "--bucket-endpoint", e.endpoint)...)
+// newUnstartedServer returns a server of the store that has not been started.
+func (e *emulatedBucket) newUnstartedServer(flags ...string) *serverProcess {
+	g := newUnstartedServer(e.t, append(flags, "--bucket", e.url, "--bucket-every", "10ms", "--bucket-endpoint", e.endpoint)...)
 	g.serverEnv = e.env
 	return g
 }

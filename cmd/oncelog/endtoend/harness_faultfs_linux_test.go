@@ -13,11 +13,11 @@ import (
 // serveFaults is what a process that was started to serve a disk with faults does.
 func serveFaults() { faultfs.Serve() }
 
-// faultyServer is a server whose data lies on a disk that fails when it is told to.
-func faultyServer(t *testing.T, flags ...string) (*serverProcess, *faultfs.FS) {
+// newServerOnFaultyDisk is a server whose data lies on a disk that fails when it is told to.
+func newServerOnFaultyDisk(t *testing.T, flags ...string) (*serverProcess, *faultfs.FS) {
 	t.Helper()
 	fs := faultfs.New(t)
-	g := unstarted(t, flags...)
+	g := newUnstartedServer(t, flags...)
 	g.data = filepath.Join(fs.Dir, "data")
 	t.Cleanup(func() { fs.Inject() }) // before the server is stopped
 	g.start()
@@ -43,7 +43,7 @@ func waitUntilOpen(t *testing.T, g *serverProcess, topic string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()
-	if err := until(ctx, func() error {
+	if err := retryTransient(ctx, func() error {
 		_, err := g.client.Partition(ctx, topic, 0)
 		return err
 	}); err != nil {

@@ -20,16 +20,16 @@ import (
 
 // history is what the workers have been told.
 type history struct {
-	forgetful  bool // the server may no longer know where a repeated batch is
-	mu         sync.Mutex
-	acked      map[string]int64 // payload → offset
-	fresh      []confirmed
-	answers    int
-	duplicates int
+	mayForgetOffsets bool // the server may no longer know where a repeated batch is
+	mu               sync.Mutex
+	acked            map[string]int64 // payload → offset
+	fresh            []confirmed
+	responses        int
+	duplicates       int
 }
 
-// confirmedSince gives what has been confirmed since the last call.
-func (h *history) confirmedSince() []confirmed {
+// takeNewlyConfirmed gives what has been confirmed since the last call.
+func (h *history) takeNewlyConfirmed() []confirmed {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	fresh := h.fresh
@@ -41,13 +41,13 @@ func (h *history) add(payloads []string, r openapi.AppendResponse) error {
 	base := unknownOffset
 	if r.BaseOffset != nil {
 		base = *r.BaseOffset
-	} else if !h.forgetful {
+	} else if !h.mayForgetOffsets {
 		return fmt.Errorf("%s: the offset was forgotten after no more than five batches", payloads[0])
 	}
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.answers++
+	h.responses++
 	if r.Duplicate {
 		h.duplicates++
 	}
@@ -127,7 +127,7 @@ func (w *crashWorker) send(partition int, baseSeq int64, payloads []string) erro
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	var r openapi.AppendResponse
-	err := until(ctx, func() (err error) {
+	err := retryTransient(ctx, func() (err error) {
 		if w.binary {
 			r, err = w.sendBinary(ctx, partition, baseSeq, payloads)
 		} else {
@@ -197,14 +197,14 @@ func (l *logReader) read(t *testing.T, g *serverProcess) {
 				if r.ValueText == nil {
 					t.Fatalf("partition %d: record %d is no text", n, r.Offset)
 				}
-				l.take(t, n, r.Offset, *r.ValueText)
+				l.checkNext(t, n, r.Offset, *r.ValueText)
 			}
 		}
 	}
 }
 
-// take takes the next record of a partition.
-func (l *logReader) take(t *testing.T, partition int, offset int64, value string) {
+// checkNext takes the next record of a partition.
+func (l *logReader) checkNext(t *testing.T, partition int, offset int64, value string) {
 	t.Helper()
 	at := &l.parts[partition]
 	pid, rest, _ := strings.Cut(value, "/")

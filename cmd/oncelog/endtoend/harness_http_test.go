@@ -25,12 +25,12 @@ func fetchText(url string) string {
 	return fmt.Sprintf("%d %s", resp.StatusCode, body)
 }
 
-// awaitAnswer asks until the answer has some words.
-func awaitAnswer(t *testing.T, url, words string) {
+// awaitResponse asks until the answer has some words.
+func awaitResponse(t *testing.T, url, words string) {
 	t.Helper()
 	eventually(t, func() error {
 		got := fetchText(url)
-		return unless(strings.Contains(got, words), "%s does not say %q, but %s", url, words, got)
+		return errorUnless(strings.Contains(got, words), "%s does not say %q, but %s", url, words, got)
 	})
 }
 
@@ -49,8 +49,8 @@ func (g *serverProcess) download(path string) (body, cursor string) {
 	return string(all), resp.Header.Get("Next-Cursor")
 }
 
-// proxyOf returns the URL of a proxy that shows each request to before, which may answer it instead of the server.
-func proxyOf(t *testing.T, g *serverProcess, before func(http.ResponseWriter, *http.Request) (answered bool)) string {
+// startInterceptingProxy returns the URL of a proxy that shows each request to before, which may answer it instead of the server.
+func startInterceptingProxy(t *testing.T, g *serverProcess, before func(http.ResponseWriter, *http.Request) (answered bool)) string {
 	t.Helper()
 	target, err := url.Parse(g.url)
 	must(t, err)
@@ -65,36 +65,36 @@ func proxyOf(t *testing.T, g *serverProcess, before func(http.ResponseWriter, *h
 	return s.URL
 }
 
-// front is a proxy in front of a server that notes when reads of records come, and can
+// readProxy is a proxy in front of a server that notes when reads of records come, and can
 // harm them.
-type front struct {
+type readProxy struct {
 	*httptest.Server
-	mu    sync.Mutex
-	reads []frontRead
-	enter chan struct{} // has a token for each read, as far as there is room
+	mu      sync.Mutex
+	reads   []proxiedRead
+	arrived chan struct{} // has a token for each read, as far as there is room
 }
 
-// newFront starts one. harm is called for the n-th read of records, counted from 1, and
+// newReadProxy starts one. harm is called for the n-th read of records, counted from 1, and
 // reports whether it has answered it.
-func newFront(t *testing.T, g *serverProcess, harm func(n int, w http.ResponseWriter, r *http.Request) bool) *front {
+func newReadProxy(t *testing.T, g *serverProcess, harm func(n int, w http.ResponseWriter, r *http.Request) bool) *readProxy {
 	t.Helper()
 	target, err := url.Parse(g.url)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	f := &front{enter: make(chan struct{}, 100)}
+	f := &readProxy{arrived: make(chan struct{}, 100)}
 	pass := httputil.NewSingleHostReverseProxy(target)
 	pass.ErrorLog = log.New(io.Discard, "", 0) // clients go when they are interrupted
 
 	f.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/records") {
 			f.mu.Lock()
-			f.reads = append(f.reads, frontRead{r.URL.Path, time.Now()})
+			f.reads = append(f.reads, proxiedRead{r.URL.Path, time.Now()})
 			n := len(f.reads)
 			f.mu.Unlock()
 			select {
-			case f.enter <- struct{}{}:
+			case f.arrived <- struct{}{}:
 			default:
 			}
 			if harm(n, w, r) {
@@ -108,12 +108,12 @@ func newFront(t *testing.T, g *serverProcess, harm func(n int, w http.ResponseWr
 	return f
 }
 
-// pauses waits for n reads more than one, and returns the times between them.
-func (f *front) pauses(t *testing.T, n int) []time.Duration {
+// awaitReadIntervals waits for n reads more than one, and returns the times between them.
+func (f *readProxy) awaitReadIntervals(t *testing.T, n int) []time.Duration {
 	t.Helper()
 	for range n + 1 {
 		select {
-		case <-f.enter:
+		case <-f.arrived:
 		case <-time.After(startTimeout):
 			t.Fatal("the consumer has stopped reading")
 		}
@@ -128,8 +128,8 @@ func (f *front) pauses(t *testing.T, n int) []time.Duration {
 	return d
 }
 
-// frontRead is a read of records.
-type frontRead struct {
+// proxiedRead is a read of records.
+type proxiedRead struct {
 	path string
 	at   time.Time
 }

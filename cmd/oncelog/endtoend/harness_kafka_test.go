@@ -45,14 +45,14 @@ func testCluster(t *testing.T) *cluster {
 	return k
 }
 
-// gateway starts a gateway to the cluster.
-func (k *cluster) gateway() *serverProcess {
+// startGateway starts a gateway to the cluster.
+func (k *cluster) startGateway() *serverProcess {
 	k.t.Helper()
 	return newServerProcess(k.t, "--kafka", k.addresses)
 }
 
-// topics creates topics, which end with the test. All at once, as every broker has to know them.
-func (k *cluster) topics(g *serverProcess, partitions int, names ...string) {
+// createTopics creates topics, which end with the test. All at once, as every broker has to know them.
+func (k *cluster) createTopics(g *serverProcess, partitions int, names ...string) {
 	k.t.Helper()
 	each := func(do func(name string) error) {
 		var all errgroup.Group
@@ -113,20 +113,20 @@ func (k *cluster) stopLeader(topic string, signal syscall.Signal) string {
 		k.t.Fatal(err)
 	}
 
-	for deadline := time.Now().Add(patience); process.Signal(syscall.Signal(0)) == nil && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(longTimeout); process.Signal(syscall.Signal(0)) == nil && time.Now().Before(deadline); {
 		time.Sleep(10 * time.Millisecond)
 	}
 	return broker
 }
 
-// restart starts a broker again, and waits until every broker has every record.
-func (k *cluster) restart(topic, broker string) {
+// restartBroker starts a broker again, and waits until every broker has every record.
+func (k *cluster) restartBroker(topic, broker string) {
 	k.t.Helper()
 	if out, err := exec.Command("bash", "../../../.ci/kafka", "broker", k.dir, broker).CombinedOutput(); err != nil {
 		k.t.Fatalf("%v\n%s", err, out)
 	}
 
-	for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(longTimeout); ; time.Sleep(50 * time.Millisecond) {
 		behind := 0
 		for _, p := range k.partitions(topic) {
 			behind += len(p.Replicas) - len(p.ISR)
@@ -157,19 +157,19 @@ func (k *cluster) consume(records int) *logReader {
 		if err := got.Err(); err != nil {
 			k.t.Fatalf("after %d of %d records: %v", len(whole.found), records, err)
 		}
-		got.EachRecord(func(r *kgo.Record) { whole.take(k.t, int(r.Partition), r.Offset, string(r.Value)) })
+		got.EachRecord(func(r *kgo.Record) { whole.checkNext(k.t, int(r.Partition), r.Offset, string(r.Value)) })
 	}
 
 	return whole
 }
 
-// either sends each request to any of several gateways, and loses some of the answers.
-type either struct {
+// randomGatewayTransport sends each request to any of several gateways, and loses some of the answers.
+type randomGatewayTransport struct {
 	gateways []*serverProcess
 	http.RoundTripper
 }
 
-func (e *either) RoundTrip(r *http.Request) (*http.Response, error) {
+func (e *randomGatewayTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	const lost = 0.02
 	r = r.Clone(r.Context())
 	r.URL.Host = e.gateways[rand.IntN(len(e.gateways))].listen

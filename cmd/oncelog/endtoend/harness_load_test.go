@@ -52,20 +52,20 @@ func startWorkers(t *testing.T, g *serverProcess, h *history, workers int, timeo
 	return l
 }
 
-// progress waits until so many more batches have been acknowledged.
-func (l *load) progress(t *testing.T, batches int) {
+// awaitBatches waits until so many more batches have been acknowledged.
+func (l *load) awaitBatches(t *testing.T, batches int) {
 	t.Helper()
-	from := l.h.count()
-	for deadline := time.Now().Add(startTimeout); l.h.count() < from+batches; time.Sleep(time.Millisecond) {
+	from := l.h.responseCount()
+	for deadline := time.Now().Add(startTimeout); l.h.responseCount() < from+batches; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d batches have been acknowledged, not %d", l.h.count()-from, batches)
+			t.Fatalf("%d batches have been acknowledged, not %d", l.h.responseCount()-from, batches)
 		}
 	}
 }
 
-// end ends the load when every batch has been acknowledged, and expects each record to be
+// stopAndCheck ends the load when every batch has been acknowledged, and expects each record to be
 // there once, where its answer said.
-func (l *load) end(t *testing.T) {
+func (l *load) stopAndCheck(t *testing.T) {
 	t.Helper()
 	l.stop()
 	if err := l.workers.Wait(); err != nil {
@@ -74,13 +74,13 @@ func (l *load) end(t *testing.T) {
 	whole := newLogReader()
 	whole.read(t, l.g)
 	l.h.check(t, whole.found)
-	t.Logf("%d records, acknowledged by %d answers of which %d were duplicates", len(whole.found), l.h.answers, l.h.duplicates)
+	t.Logf("%d records, acknowledged by %d answers of which %d were duplicates", len(whole.found), l.h.responses, l.h.duplicates)
 }
 
-func (h *history) count() int {
+func (h *history) responseCount() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.answers
+	return h.responses
 }
 
 // probe is one producer in a topic of its own, which asks how the server takes writes.
@@ -104,7 +104,7 @@ func newProbe(t *testing.T, g *serverProcess, topic string, size int) *probe {
 
 // send appends the next record, or the same again if the last one was not acknowledged.
 func (p *probe) send(ctx context.Context) error {
-	r, err := p.again(ctx, p.next)
+	r, err := p.sendSequence(ctx, p.next)
 	if err != nil {
 		return err
 	}
@@ -121,25 +121,25 @@ func (p *probe) value(seq int64) string {
 	return incompressibleText(seq, max(0, p.size-len(digits))) + digits
 }
 
-// again sends the record of a sequence.
-func (p *probe) again(ctx context.Context, seq int64) (openapi.AppendResponse, error) {
+// sendSequence sends the record of a sequence.
+func (p *probe) sendSequence(ctx context.Context, seq int64) (openapi.AppendResponse, error) {
 	value := p.value(seq)
 	return p.g.client.Append(ctx, p.topic, 0, openapi.AppendRequest{
 		PID: &p.pid, Epoch: new(int64), BaseSeq: &seq, Records: []openapi.AppendRecord{{ValueText: &value}},
 	})
 }
 
-// must sends and expects success.
-func (p *probe) must(t *testing.T) {
+// mustSend sends and expects success.
+func (p *probe) mustSend(t *testing.T) {
 	t.Helper()
 	if err := p.send(t.Context()); err != nil {
 		t.Fatalf("record %d: %v", p.next, err)
 	}
 }
 
-// refused sends until it is refused, at most so often, and expects the status and the
+// sendUntilRefused sends until it is refused, at most so often, and expects the status and the
 // code.
-func (p *probe) refused(t *testing.T, most, status int, code producer.Code, outcome openapi.Outcome) {
+func (p *probe) sendUntilRefused(t *testing.T, most, status int, code producer.Code, outcome openapi.Outcome) {
 	t.Helper()
 	for range most {
 		err := p.send(t.Context())
@@ -155,9 +155,9 @@ func (p *probe) refused(t *testing.T, most, status int, code producer.Code, outc
 	t.Fatalf("%d appends were taken, %s was to come", most, code)
 }
 
-// whole expects the records from a sequence on to be there once, each in its place, and a
+// wantAllStored expects the records from a sequence on to be there once, each in its place, and a
 // repeat of the last one to be found.
-func (p *probe) whole(t *testing.T, from int64) {
+func (p *probe) wantAllStored(t *testing.T, from int64) {
 	t.Helper()
 	for offset := from; offset < p.next; {
 		list, err := p.g.client.Records(t.Context(), p.topic, 0, producer.Read{
@@ -181,13 +181,13 @@ func (p *probe) whole(t *testing.T, from int64) {
 		return
 	}
 
-	if r, err := p.again(t.Context(), p.next-1); err != nil || !r.Duplicate || r.BaseOffset == nil || *r.BaseOffset != p.next-1 {
+	if r, err := p.sendSequence(t.Context(), p.next-1); err != nil || !r.Duplicate || r.BaseOffset == nil || *r.BaseOffset != p.next-1 {
 		t.Fatalf("record %d again: %+v, %v", p.next-1, r, err)
 	}
 }
 
-// seed is that of the flag, or a new one. It is in the output of the test.
-func seed(t *testing.T) uint64 {
+// randomSeed is that of the flag, or a new one. It is in the output of the test.
+func randomSeed(t *testing.T) uint64 {
 	t.Helper()
 	s := *faultsSeed
 	if s == 0 {

@@ -25,7 +25,7 @@ func (g *serverProcess) waitForInFlight(n int) {
 		}
 		defer resp.Body.Close()
 		text, err := io.ReadAll(resp.Body)
-		return cmp.Or(err, unless(bytes.Contains(text, []byte(want)), "there are never %d requests in flight", n))
+		return cmp.Or(err, errorUnless(bytes.Contains(text, []byte(want)), "there are never %d requests in flight", n))
 	})
 }
 
@@ -49,8 +49,8 @@ func (g *serverProcess) memory() (now, most int64) {
 	return kib("VmRSS"), kib("VmHWM")
 }
 
-// bounded logs the most memory that the server has had, and fails when it is above limit.
-func (g *serverProcess) bounded(t *testing.T, what string, limit int64) {
+// wantPeakMemoryAtMost logs the most memory that the server has had, and fails when it is above limit.
+func (g *serverProcess) wantPeakMemoryAtMost(t *testing.T, what string, limit int64) {
 	t.Helper()
 	_, most := g.memory()
 	t.Logf("%s: the server has had %d MiB of memory at most", what, most>>20)
@@ -59,8 +59,8 @@ func (g *serverProcess) bounded(t *testing.T, what string, limit int64) {
 	}
 }
 
-// gauge is the value of a metric, with its labels as they are written.
-func (g *serverProcess) gauge(t testing.TB, name string) float64 {
+// metricValue is the value of a metric, with its labels as they are written.
+func (g *serverProcess) metricValue(t testing.TB, name string) float64 {
 	t.Helper()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: startTimeout}
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, g.url+"/metrics", http.NoBody)
@@ -93,12 +93,12 @@ func (g *serverProcess) gauge(t testing.TB, name string) float64 {
 	return 0
 }
 
-// givenBack fails unless requests hold no memory any more, soon.
-func (g *serverProcess) givenBack(t *testing.T) {
+// awaitRequestMemoryReleased fails unless requests hold no memory any more, soon.
+func (g *serverProcess) awaitRequestMemoryReleased(t *testing.T) {
 	t.Helper()
 	for _, of := range []string{"bodies", "answers"} {
-		soon(t, startTimeout, of+" hold no memory any more", func() bool {
-			return g.gauge(t, `oncelog_request_memory_bytes{of="`+of+`"}`) == 0
+		waitUntil(t, startTimeout, of+" hold no memory any more", func() bool {
+			return g.metricValue(t, `oncelog_request_memory_bytes{of="`+of+`"}`) == 0
 		})
 	}
 }

@@ -16,8 +16,8 @@ import (
 	keys "github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// prefixInMinIO is a prefix in a bucket of the test's own.
-type prefixInMinIO struct {
+// minioPrefix is a prefix in a bucket of the test's own.
+type minioPrefix struct {
 	t           *testing.T
 	client      *minio.Client
 	bucket, url string
@@ -25,14 +25,14 @@ type prefixInMinIO struct {
 	credentials string // a file
 }
 
-// newPrefix makes a bucket without a store. The test runs beside others, or is skipped if there is no MinIO.
-func newPrefix(t *testing.T) *prefixInMinIO {
+// newMinIOPrefix makes a bucket without a store. The test runs beside others, or is skipped if there is no MinIO.
+func newMinIOPrefix(t *testing.T) *minioPrefix {
 	t.Helper()
-	return newPrefixAt(t, "ONCELOG_TEST_MINIO")
+	return newMinIOPrefixAt(t, "ONCELOG_TEST_MINIO")
 }
 
-// newPrefixAt is newPrefix for the MinIO whose URL is in a variable.
-func newPrefixAt(t *testing.T, variable string) *prefixInMinIO {
+// newMinIOPrefixAt is newMinIOPrefix for the MinIO whose URL is in a variable.
+func newMinIOPrefixAt(t *testing.T, variable string) *minioPrefix {
 	t.Helper()
 	endpoint := os.Getenv(variable)
 	if endpoint == "" {
@@ -48,7 +48,7 @@ func newPrefixAt(t *testing.T, variable string) *prefixInMinIO {
 		t.Fatal(err)
 	}
 
-	p := &prefixInMinIO{
+	p := &minioPrefix{
 		t: t, client: client, bucket: strings.ToLower(rand.Text()), endpoint: endpoint,
 		credentials: credentialsFile(t, user, password),
 	}
@@ -69,48 +69,48 @@ func credentialsFile(t *testing.T, user, password string) string {
 	return file
 }
 
-// newStoreInMinIO is newPrefix with an empty store.
-func newStoreInMinIO(t *testing.T) *prefixInMinIO {
+// newStoreInMinIO is newMinIOPrefix with an empty store.
+func newStoreInMinIO(t *testing.T) *minioPrefix {
 	t.Helper()
-	p := newPrefix(t)
-	p.exits(exitOK, "has an empty store", "bucket", "init", p.url)
+	p := newMinIOPrefix(t)
+	p.wantExit(exitOK, "has an empty store", "bucket", "init", p.url)
 	return p
 }
 
-// reaching adds the flags for reaching the bucket.
-func (p *prefixInMinIO) reaching(args ...string) []string {
+// withBucketFlags adds the flags for reaching the bucket.
+func (p *minioPrefix) withBucketFlags(args ...string) []string {
 	return append(args, "--bucket-endpoint", p.endpoint, "--bucket-credentials-file", p.credentials)
 }
 
-// server returns a server of the store that has not been started.
-func (p *prefixInMinIO) server(flags ...string) *serverProcess {
-	return unstarted(p.t, p.reaching(append([]string{"--bucket", p.url, "--bucket-every", "10ms"}, flags...)...)...)
+// newUnstartedServer returns a server of the store that has not been started.
+func (p *minioPrefix) newUnstartedServer(flags ...string) *serverProcess {
+	return newUnstartedServer(p.t, p.withBucketFlags(append([]string{"--bucket", p.url, "--bucket-every", "10ms"}, flags...)...)...)
 }
 
-func (p *prefixInMinIO) writer(flags ...string) *serverProcess {
+func (p *minioPrefix) startWriter(flags ...string) *serverProcess {
 	p.t.Helper()
-	g := p.server(flags...)
+	g := p.newUnstartedServer(flags...)
 	g.start()
 	return g
 }
 
-// standby starts a server and waits until it has caught up.
-func (p *prefixInMinIO) standby(flags ...string) *serverProcess {
+// startStandby starts a server and waits until it has caught up.
+func (p *minioPrefix) startStandby(flags ...string) *serverProcess {
 	p.t.Helper()
-	g := p.server(flags...)
+	g := p.newUnstartedServer(flags...)
 	g.launch()
-	awaitAnswer(p.t, g.url+"/readyz", "is a standby")
+	awaitResponse(p.t, g.url+"/readyz", "is a standby")
 	return g
 }
 
-// exits runs a command that reaches the bucket.
-func (p *prefixInMinIO) exits(code int, says string, args ...string) {
+// wantExit runs a command that reaches the bucket.
+func (p *minioPrefix) wantExit(code int, says string, args ...string) {
 	p.t.Helper()
-	exitsWith(p.t, code, says, p.reaching(args...)...)
+	wantExit(p.t, code, says, p.withBucketFlags(args...)...)
 }
 
-// through returns the same prefix behind a proxy that can change the answers.
-func (p *prefixInMinIO) through(change func(*http.Response)) *prefixInMinIO {
+// behindProxy returns the same prefix behind a proxy that can change the answers.
+func (p *minioPrefix) behindProxy(change func(*http.Response)) *minioPrefix {
 	to, err := url.Parse(p.endpoint)
 	if err != nil {
 		p.t.Fatal(err)
@@ -126,7 +126,7 @@ func (p *prefixInMinIO) through(change func(*http.Response)) *prefixInMinIO {
 }
 
 // objects lists the names of all objects in the bucket.
-func (p *prefixInMinIO) objects() (names []string) {
+func (p *minioPrefix) objects() (names []string) {
 	p.t.Helper()
 	for o := range p.client.ListObjectsIter(p.t.Context(), p.bucket, minio.ListObjectsOptions{Recursive: true}) {
 		if o.Err != nil {

@@ -47,18 +47,18 @@ func newMockS3(t *testing.T) *mockS3 {
 func newStoreInMockS3(t *testing.T) *mockS3 {
 	t.Helper()
 	m := newMockS3(t)
-	exitsWith(t, exitOK, "has an empty store", m.reaching("bucket", "init", mockBucket)...)
+	wantExit(t, exitOK, "has an empty store", m.withBucketFlags("bucket", "init", mockBucket)...)
 	return m
 }
 
-// reaching adds the flags for reaching the bucket.
-func (m *mockS3) reaching(args ...string) []string {
+// withBucketFlags adds the flags for reaching the bucket.
+func (m *mockS3) withBucketFlags(args ...string) []string {
 	return append(args, "--bucket-endpoint", m.endpoint, "--bucket-credentials-file", m.credentials)
 }
 
-// serving adds the flags of a server of the store.
-func (m *mockS3) serving(flags ...string) []string {
-	return m.reaching(append(flags, "--bucket", mockBucket, "--bucket-every", "1ms")...)
+// withServeFlags adds the flags of a server of the store.
+func (m *mockS3) withServeFlags(flags ...string) []string {
+	return m.withBucketFlags(append(flags, "--bucket", mockBucket, "--bucket-every", "1ms")...)
 }
 
 // load stores the files of a directory as objects.

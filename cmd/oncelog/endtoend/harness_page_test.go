@@ -31,18 +31,18 @@ type page struct {
 	tb  testing.TB
 	ctx context.Context // the browser's own
 	url string
-	// refusals are allowed to be on the console: browsers put answers above 399 there,
+	// allowFailedRequests are allowed to be on the console: browsers put answers above 399 there,
 	// and connections that fail. It counts for the whole test: the first may come before openPage returns.
-	refusals atomic.Bool
+	allowFailedRequests atomic.Bool
 
 	mu       sync.Mutex
 	faults   []string
 	requests []*network.Request // of GET /events
 }
 
-// patience bounds a whole test, on a machine that has much else to do. Nothing waits
+// longTimeout bounds a whole test, on a machine that has much else to do. Nothing waits
 // longer than it must.
-const patience = 5 * time.Minute
+const longTimeout = 5 * time.Minute
 
 // browser is the same for all tests, because to start one takes longer than most of them.
 var browser struct {
@@ -70,7 +70,7 @@ func openPage(t *testing.T, g *serverProcess) *page {
 		t.Fatal(browser.err)
 	}
 
-	ctx, cancel := context.WithTimeout(browser.ctx, patience)
+	ctx, cancel := context.WithTimeout(browser.ctx, longTimeout)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx, chromedp.WithNewBrowserContext())
 	t.Cleanup(cancel)
@@ -83,13 +83,13 @@ func openPage(t *testing.T, g *serverProcess) *page {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		for _, f := range p.faults {
-			if !p.refusals.Load() || !strings.HasPrefix(f, "log: Failed to load resource") {
+			if !p.allowFailedRequests.Load() || !strings.HasPrefix(f, "log: Failed to load resource") {
 				t.Error(f)
 			}
 		}
 	})
 
-	p.screen(1440, 900)
+	p.setViewport(1440, 900)
 	p.do(chromedp.Navigate(p.url + "/"))
 	return p
 }
@@ -98,7 +98,7 @@ func openPage(t *testing.T, g *serverProcess) *page {
 // starts nothing. A tab takes seconds of processor time, so it is for long runs, and for taking pictures.
 func newPageServer(t *testing.T, flags ...string) *serverProcess {
 	t.Helper()
-	if os.Getenv(screenshots) == "" {
+	if os.Getenv(screenshotsVariable) == "" {
 		testrun.Long(t)
 	}
 	findChromium(t)
@@ -126,21 +126,21 @@ func findChromium(t *testing.T) string {
 func (p *page) watch(event any) {
 	switch e := event.(type) {
 	case *runtime.EventExceptionThrown:
-		p.fault("exception: %s %+v", e.ExceptionDetails.Text, e.ExceptionDetails.Exception)
+		p.addFault("exception: %s %+v", e.ExceptionDetails.Text, e.ExceptionDetails.Exception)
 	case *runtime.EventConsoleAPICalled:
 		if e.Type == runtime.ConsoleAPICalledTypeError || e.Type == runtime.ConsoleAPICalledTypeWarning {
-			p.fault("console: %s %s", e.Type, e.Args[0].Value)
+			p.addFault("console: %s %s", e.Type, e.Args[0].Value)
 		}
 	case *log.EventEntryAdded:
 		if strings.Contains(e.Entry.Text, "status of 404") && slices.Contains([]string{"source", "push"}, path.Base(e.Entry.URL)) {
 			return // that is how the page learns that there is none
 		}
 		if e.Entry.Level == log.EntryLevelError || e.Entry.Level == log.EntryLevelWarning {
-			p.fault("log: %s %s", e.Entry.Text, e.Entry.URL)
+			p.addFault("log: %s %s", e.Entry.Text, e.Entry.URL)
 		}
 	case *network.EventRequestWillBeSent:
 		if !strings.HasPrefix(e.Request.URL, p.url+"/") && !strings.HasPrefix(e.Request.URL, "data:") {
-			p.fault("a request to %s", e.Request.URL)
+			p.addFault("a request to %s", e.Request.URL)
 		}
 		if strings.HasPrefix(e.Request.URL, p.url+"/events") {
 			p.mu.Lock()
@@ -150,7 +150,7 @@ func (p *page) watch(event any) {
 	}
 }
 
-func (p *page) fault(format string, args ...any) {
+func (p *page) addFault(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.faults = append(p.faults, fmt.Sprintf(format, args...))
@@ -173,9 +173,9 @@ func eval[T any](p *page, script string) T {
 	return value
 }
 
-// until waits until an expression holds. The page may go to another address meanwhile, which ends
+// waitUntil waits until an expression holds. The page may go to another address meanwhile, which ends
 // scripts that run in it, so each look is a script of its own.
-func (p *page) until(expression string) {
+func (p *page) waitUntil(expression string) {
 	p.tb.Helper()
 	script := `(() => {
 		try {
@@ -197,10 +197,10 @@ func (p *page) until(expression string) {
 	p.tb.Fatalf("never: %s\nThe page says:\n%s", expression, eval[string](p, `document.querySelector("main").innerText`))
 }
 
-// untilText waits until an element has a text in it.
-func (p *page) untilText(selector, words string) {
+// waitForText waits until an element has a text in it.
+func (p *page) waitForText(selector, words string) {
 	p.tb.Helper()
-	p.until(fmt.Sprintf(`document.querySelector(%q)?.textContent.includes(%q)`, selector, words))
+	p.waitUntil(fmt.Sprintf(`document.querySelector(%q)?.textContent.includes(%q)`, selector, words))
 }
 
 // text is that of an element.
@@ -235,17 +235,17 @@ func (p *page) visit(hash, title string) {
 	p.tb.Helper()
 	eval[chromedp.Void](p, fmt.Sprintf(`location.hash = %q`, hash))
 	// Before it stands whether somebody is needed.
-	p.until(fmt.Sprintf(`document.title.replace(/^(✕|\(\d+\)) /, "") === %q && document.querySelector("h1")`, title))
+	p.waitUntil(fmt.Sprintf(`document.title.replace(/^(✕|\(\d+\)) /, "") === %q && document.querySelector("h1")`, title))
 }
 
-// screen sets the size of the window.
-func (p *page) screen(width, height int64) {
+// setViewport sets the size of the window.
+func (p *page) setViewport(width, height int64) {
 	p.tb.Helper()
 	p.do(chromedp.EmulateViewport(width, height))
 }
 
-// theme is what the system of the user has chosen, light or dark.
-func (p *page) theme(name string) {
+// setTheme is what the system of the user has chosen, light or dark.
+func (p *page) setTheme(name string) {
 	p.tb.Helper()
 	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: name}},
@@ -255,8 +255,8 @@ func (p *page) theme(name string) {
 	}
 }
 
-// zone sets the user's time zone, and loads the page again.
-func (p *page) zone(name string) {
+// setTimeZone sets the user's time zone, and loads the page again.
+func (p *page) setTimeZone(name string) {
 	p.tb.Helper()
 	if _, err := chromedp.Call(p.ctx, emulation.SetTimezoneOverride,
 		emulation.SetTimezoneOverrideParams{TimezoneID: name}); err != nil {
@@ -265,8 +265,8 @@ func (p *page) zone(name string) {
 	p.do(chromedp.Reload())
 }
 
-// axe is the accessibility checker of Deque, unmodified; its license lies beside it.
-func axe(t *testing.T) string {
+// axeScript is the accessibility checker of Deque, unmodified; its license lies beside it.
+func axeScript(t *testing.T) string {
 	t.Helper()
 	script, err := os.ReadFile(filepath.Join("..", "..", "..", "web", "testdata", "axe-core", "axe.min.js"))
 	if err != nil {
@@ -278,33 +278,33 @@ func axe(t *testing.T) string {
 // useToken gives the page the token that it asks for.
 func (p *page) useToken(token string) {
 	p.tb.Helper()
-	p.untilText("#sentence", "This server requires a token.")
+	p.waitForText("#sentence", "This server requires a token.")
 	eval[string](p, `document.querySelector("#token").value = "`+token+`"`)
 	p.click("main form button")
-	p.untilText("#live", "live")
+	p.waitForText("#live", "live")
 }
 
-// press clicks the visible button with a name inside an element.
-func (p *page) press(within, name string) {
+// clickButton clicks the visible button with a name inside an element.
+func (p *page) clickButton(within, name string) {
 	p.tb.Helper()
-	p.until(fmt.Sprintf(`(document.querySelector("[data-press]")?.removeAttribute("data-press"),
+	p.waitUntil(fmt.Sprintf(`(document.querySelector("[data-press]")?.removeAttribute("data-press"),
 		[...document.querySelectorAll(%q)].find((b) => b.textContent === %q && b.checkVisibility()).toggleAttribute("data-press"))`, within+" button", name))
 	p.click("[data-press]")
 }
 
 const (
-	// screenshots is the directory that pictures of the views are written to, if it is
+	// screenshotsVariable is the directory that pictures of the views are written to, if it is
 	// set. docs/status-light.png and status-dark.png are the upper part of calm-…
 	// of a scene of five minutes:
 	//
 	//	ONCELOG_SCREENSHOTS=/tmp/pictures ONCELOG_SCENE=5m10s go test -run TestPageLook -timeout 20m ./cmd/oncelog/endtoend
-	screenshots = "ONCELOG_SCREENSHOTS"
-	// sceneTime is for how long the scene is played before the first picture.
-	sceneTime = "ONCELOG_SCENE"
+	screenshotsVariable = "ONCELOG_SCREENSHOTS"
+	// sceneTimeVariable is for how long the scene is played before the first picture.
+	sceneTimeVariable = "ONCELOG_SCENE"
 )
 
-// fits fails when the page is wider than the window.
-func (p *page) fits(name string) {
+// wantNoOverflow fails when the page is wider than the window.
+func (p *page) wantNoOverflow(name string) {
 	p.tb.Helper()
 	wide := eval[[]string](p, `document.documentElement.scrollWidth <= innerWidth ? [] :
 		[...document.querySelectorAll("body *")].filter((e) => e.getBoundingClientRect().right > innerWidth + 1)
@@ -314,8 +314,8 @@ func (p *page) fits(name string) {
 	}
 }
 
-// accessible fails when the checker finds a serious or critical fault.
-func (p *page) accessible(name string) {
+// wantAccessible fails when the checker finds a serious or critical fault.
+func (p *page) wantAccessible(name string) {
 	p.tb.Helper()
 	found := eval[struct {
 		Rules  int      `json:"rules"`
@@ -334,10 +334,10 @@ func (p *page) accessible(name string) {
 	}
 }
 
-// picture writes what the page looks like, if there is a directory for pictures.
-func (p *page) picture(name string) {
+// saveScreenshot writes what the page looks like, if there is a directory for pictures.
+func (p *page) saveScreenshot(name string) {
 	p.tb.Helper()
-	dir := os.Getenv(screenshots)
+	dir := os.Getenv(screenshotsVariable)
 	if dir == "" {
 		return
 	}
@@ -357,43 +357,43 @@ func (p *page) picture(name string) {
 // search puts a text into the search box of the records, and presses Enter.
 func (p *page) search(text string) {
 	p.tb.Helper()
-	p.until(`document.querySelector("#records-search")`)
+	p.waitUntil(`document.querySelector("#records-search")`)
 	eval[string](p, fmt.Sprintf(`document.querySelector("#records-search").value = %q`, text))
 	p.do(chromedp.SendKeys(chromedp.CSS("#records-search"), kb.Enter))
 }
 
-// finds waits until the search has ended with a summary, and the list has the records at these positions.
-func (p *page) finds(summary string, positions ...string) {
+// wantSearchResults waits until the search has ended with a summary, and the list has the records at these positions.
+func (p *page) wantSearchResults(summary string, positions ...string) {
 	p.tb.Helper()
 	// On a slow machine, a search for half of a typed text can end with the same summary, and is then replaced.
 	eventually(p.tb, func() error {
-		p.untilText("#search-progress", summary)
+		p.waitForText("#search-progress", summary)
 		got := p.texts("#search-results .record-place")
-		return unless(slices.Equal(got, positions), "%s The list has %q, want %q", summary, got, positions)
+		return errorUnless(slices.Equal(got, positions), "%s The list has %q, want %q", summary, got, positions)
 	})
 }
 
-// says waits until a user can read words in the view.
-func (p *page) says(words string) {
+// waitForMainText waits until a user can read words in the view.
+func (p *page) waitForMainText(words string) {
 	p.tb.Helper()
-	p.until(fmt.Sprintf(`document.querySelector("main").innerText.includes(%q)`, words))
+	p.waitUntil(fmt.Sprintf(`document.querySelector("main").innerText.includes(%q)`, words))
 }
 
-// looksRight checks a view at both widths and in both themes.
-func (p *page) looksRight(name string) {
+// checkAppearance checks a view at both widths and in both themes.
+func (p *page) checkAppearance(name string) {
 	p.tb.Helper()
 	if found := p.texts("main img, main b, #verdict img, #verdict b"); len(found) > 0 {
 		p.tb.Errorf("%s: a user's text became markup: %q", name, found)
 	}
 
-	eval[chromedp.Void](p, axe(p.tb.(*testing.T)))
+	eval[chromedp.Void](p, axeScript(p.tb.(*testing.T)))
 	for _, width := range []int64{390, 1440} {
 		for _, theme := range []string{"light", "dark"} {
-			p.screen(width, 900)
-			p.theme(theme)
-			p.fits(name)
-			p.picture(fmt.Sprintf("%s-%d-%s", name, width, theme))
+			p.setViewport(width, 900)
+			p.setTheme(theme)
+			p.wantNoOverflow(name)
+			p.saveScreenshot(fmt.Sprintf("%s-%d-%s", name, width, theme))
 		}
 	}
-	p.accessible(name)
+	p.wantAccessible(name)
 }

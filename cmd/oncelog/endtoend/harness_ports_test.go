@@ -11,18 +11,18 @@ import (
 // port 0, and below those that the scripts in .ci use.
 const firstTestPort, lastTestPort = 10_000, 27_999
 
-// ownAddress returns an address that stays reserved until the test ends, even while nothing listens on it. Without
+// reserveAddress returns an address that stays reserved until the test ends, even while nothing listens on it. Without
 // that, another test could take the port while this one restarts its server.
 //
 // The reservation is a UDP socket with the same port number, so it also holds against other processes. The tests of the
 // Python and TypeScript clients run at the same time, and reserve their ports in the same way.
-func ownAddress(tb testing.TB) string {
+func reserveAddress(tb testing.TB) string {
 	tb.Helper()
 	watchSources()
 	var err error
 	for range 100 {
 		address := fmt.Sprintf("127.0.0.1:%d", firstTestPort+rand.IntN(lastTestPort-firstTestPort+1))
-		if err = reserve(tb, address); err == nil {
+		if err = tryReserve(tb, address); err == nil {
 			return address
 		}
 	}
@@ -30,8 +30,8 @@ func ownAddress(tb testing.TB) string {
 	return ""
 }
 
-// reserve reserves an address until the test ends. It fails if another test has reserved it, or a program listens on it.
-func reserve(tb testing.TB, address string) error {
+// tryReserve reserves an address until the test ends. It fails if another test has reserved it, or a program listens on it.
+func tryReserve(tb testing.TB, address string) error {
 	tb.Helper()
 	reservation, err := net.ListenPacket("udp", address)
 	if err != nil {
@@ -49,7 +49,7 @@ func TestAddressStaysReservedWhileItsServerIsDown(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.stop()
-	if reserve(t, g.listen) == nil {
+	if tryReserve(t, g.listen) == nil {
 		t.Errorf("%s was reserved twice", g.listen)
 	}
 	g.start()

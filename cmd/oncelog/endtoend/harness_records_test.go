@@ -66,8 +66,8 @@ func jsonRecord(key, value string) batch.Record {
 	return batch.Record{Key: []byte(key), KeyForm: batch.FormText, Value: []byte(value), ValueForm: batch.FormJSON}
 }
 
-// records is how many records a topic has.
-func (g *serverProcess) records(topic string, partitions int) (n int64) {
+// countRecords is how many records a topic has.
+func (g *serverProcess) countRecords(topic string, partitions int) (n int64) {
 	g.tb.Helper()
 	for partition := range partitions {
 		p, err := g.client.Partition(context.Background(), topic, partition)
@@ -119,26 +119,26 @@ func customerRecords(first, events, customers int, filler string) (records []bat
 	return records
 }
 
-// sender is a producer that a test plays, request by request.
-type sender struct {
+// manualProducer is a producer that a test plays, request by request.
+type manualProducer struct {
 	g         *serverProcess
 	topic     string
 	partition int
 	pid       int64
 }
 
-// smallIDs drops the client's wish for a random producer id, so that tests can name the producers 0, 1 and 2.
-type smallIDs struct{}
+// sequentialIDTransport drops the client's wish for a random producer id, so that tests can name the producers 0, 1 and 2.
+type sequentialIDTransport struct{}
 
-func (smallIDs) RoundTrip(r *http.Request) (*http.Response, error) {
+func (sequentialIDTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Del("Prefer")
 	return (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
 }
 
-func (g *serverProcess) newSender(topic string, partition int) *sender {
+func (g *serverProcess) newManualProducer(topic string, partition int) *manualProducer {
 	g.tb.Helper()
-	client, err := producer.NewClient(g.url, append(slices.Clip(g.options), producer.WithTransport(smallIDs{}))...)
+	client, err := producer.NewClient(g.url, append(slices.Clip(g.options), producer.WithTransport(sequentialIDTransport{}))...)
 	if err != nil {
 		g.tb.Fatal(err)
 	}
@@ -146,15 +146,15 @@ func (g *serverProcess) newSender(topic string, partition int) *sender {
 	if err != nil {
 		g.tb.Fatal(err)
 	}
-	return &sender{g: g, topic: topic, partition: partition, pid: id.PID}
+	return &manualProducer{g: g, topic: topic, partition: partition, pid: id.PID}
 }
 
 // send appends a batch of JSON values.
-func (s *sender) send(epoch, baseSeq int64, values ...string) (openapi.AppendResponse, error) {
-	return s.sendBy(s.g.client, epoch, baseSeq, values...)
+func (s *manualProducer) send(epoch, baseSeq int64, values ...string) (openapi.AppendResponse, error) {
+	return s.sendWith(s.g.client, epoch, baseSeq, values...)
 }
 
-func (s *sender) sendBy(client *producer.Client, epoch, baseSeq int64, values ...string) (openapi.AppendResponse, error) {
+func (s *manualProducer) sendWith(client *producer.Client, epoch, baseSeq int64, values ...string) (openapi.AppendResponse, error) {
 	var b batch.Builder
 	for i, v := range values {
 		b.Add(&batch.Record{
@@ -166,8 +166,8 @@ func (s *sender) sendBy(client *producer.Client, epoch, baseSeq int64, values ..
 	return client.AppendBatch(context.Background(), s.topic, s.partition, seq, b.Build().Bytes)
 }
 
-// stored sends a batch that must be taken.
-func (s *sender) stored(epoch, baseSeq int64, values ...string) openapi.AppendResponse {
+// mustSend sends a batch that must be taken.
+func (s *manualProducer) mustSend(epoch, baseSeq int64, values ...string) openapi.AppendResponse {
 	s.g.tb.Helper()
 	r, err := s.send(epoch, baseSeq, values...)
 	if err != nil {
@@ -176,21 +176,21 @@ func (s *sender) stored(epoch, baseSeq int64, values ...string) openapi.AppendRe
 	return r
 }
 
-// refused sends a batch that must be refused with a code, without a wait for those before it.
-func (s *sender) refused(code producer.Code, epoch, baseSeq int64, values ...string) {
+// wantRefused sends a batch that must be refused with a code, without a wait for those before it.
+func (s *manualProducer) wantRefused(code producer.Code, epoch, baseSeq int64, values ...string) {
 	s.g.tb.Helper()
 	client, err := producer.NewClient(s.g.url, producer.WithHeader("Prefer", "wait=0"))
 	if err != nil {
 		s.g.tb.Fatal(err)
 	}
 	defer client.CloseIdleConnections()
-	if _, err := s.sendBy(client, epoch, baseSeq, values...); err == nil || !strings.Contains(err.Error(), string(code)) {
+	if _, err := s.sendWith(client, epoch, baseSeq, values...); err == nil || !strings.Contains(err.Error(), string(code)) {
 		s.g.tb.Fatalf("got %v, want %s", err, code)
 	}
 }
 
-// appended is the number of records that a topic has had.
-func appended(t *testing.T, g *serverProcess, topic string) (n int64) {
+// countAppended is the number of records that a topic has had.
+func countAppended(t *testing.T, g *serverProcess, topic string) (n int64) {
 	t.Helper()
 	d, err := g.client.Topic(t.Context(), topic)
 	for i := range d.Partitions {

@@ -18,7 +18,7 @@ type relayProcess struct {
 	exited chan struct{}
 }
 
-// startRelay runs oncelog with args, which begin with "relay", and with env added to its variables.
+// startProxy runs oncelog with args, which begin with "relay", and with env added to its variables.
 func startRelay(tb testing.TB, env []string, args ...string) *relayProcess {
 	tb.Helper()
 	r := &relayProcess{tb: tb, args: args, env: env, log: filepath.Join(tb.TempDir(), "relay.log")}
@@ -71,7 +71,7 @@ func (r *relayProcess) running() bool {
 // exitCode waits for the relay to end.
 func (r *relayProcess) exitCode() int {
 	r.tb.Helper()
-	eventually(r.tb, func() error { return unless(!r.running(), "the relay does not end") })
+	eventually(r.tb, func() error { return errorUnless(!r.running(), "the relay does not end") })
 	return r.cmd.ProcessState.ExitCode()
 }
 
@@ -82,7 +82,9 @@ func (r *relayProcess) output() string {
 
 func (r *relayProcess) awaitOutput(text string) {
 	r.tb.Helper()
-	eventually(r.tb, func() error { return unless(strings.Contains(r.output(), text), "the relay does not print %q", text) })
+	eventually(r.tb, func() error {
+		return errorUnless(strings.Contains(r.output(), text), "the relay does not print %q", text)
+	})
 }
 
 // awaitValues waits until `oncelog consume` prints exactly want.
@@ -90,6 +92,6 @@ func (g *serverProcess) awaitValues(topic, want string) {
 	g.tb.Helper()
 	eventually(g.tb, func() error {
 		got := g.oncelog("consume", topic)
-		return unless(got == want, "topic %s has %q, want %q", topic, got, want)
+		return errorUnless(got == want, "topic %s has %q, want %q", topic, got, want)
 	})
 }

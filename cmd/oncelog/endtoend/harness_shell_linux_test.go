@@ -20,8 +20,8 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// reader does what a page says.
-type reader struct {
+// docShell does what a page says.
+type docShell struct {
 	t    *testing.T
 	root string
 	dir  string
@@ -32,7 +32,7 @@ type reader struct {
 	variables string // and functions, which earlier blocks have set
 }
 
-func newReader(t *testing.T) *reader {
+func newDocShell(t *testing.T) *docShell {
 	t.Helper()
 	for _, program := range []string{"bash", "curl", "go"} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -49,14 +49,14 @@ func newReader(t *testing.T) *reader {
 	shop := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(shop.Close)
 
-	return &reader{t: t, root: root, dir: dir, shop: shop.URL, env: append(os.Environ(),
+	return &docShell{t: t, root: root, dir: dir, shop: shop.URL, env: append(os.Environ(),
 		"GOPROXY=off", "GOTOOLCHAIN=local",
 		"CURL_HOME="+dir, "ONCELOG_DATA="+filepath.Join(dir, "data"), "ONCELOG_PUSH_ALLOW=127.0.0.0/8",
 	)}
 }
 
 // run runs a block, and returns what it wrote.
-func (r *reader) run(commands string, env ...string) string {
+func (r *docShell) run(commands string, env ...string) string {
 	r.t.Helper()
 	cmd := r.command(commands, env...)
 	out, err := cmd.CombinedOutput()
@@ -68,7 +68,7 @@ func (r *reader) run(commands string, env ...string) string {
 	return string(out)
 }
 
-func (r *reader) command(commands string, env ...string) *exec.Cmd {
+func (r *docShell) command(commands string, env ...string) *exec.Cmd {
 	script := strings.ReplaceAll(r.variables+commands, "https://shop.example", r.shop)
 	cmd := exec.CommandContext(r.t.Context(), "bash", "-euc", script)
 	cmd.Dir, cmd.Env = r.root, append(slices.Clone(r.env), env...)
@@ -76,7 +76,7 @@ func (r *reader) command(commands string, env ...string) *exec.Cmd {
 }
 
 // serve starts the server, which ends with the test.
-func (r *reader) serve(commands string) {
+func (r *docShell) serve(commands string) {
 	r.t.Helper()
 	file := filepath.Join(r.dir, "url")
 	cmd := r.command(commands, "ONCELOG_LISTEN=127.0.0.1:0", "ONCELOG_LISTEN_FILE="+file)
@@ -116,11 +116,11 @@ func (r *reader) serve(commands string) {
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
-	r.directCurl()
+	r.redirectCurl()
 }
 
-// directCurl makes curl find localhost:8080 at r.url.
-func (r *reader) directCurl() {
+// redirectCurl makes curl find localhost:8080 at r.url.
+func (r *docShell) redirectCurl() {
 	r.t.Helper()
 	curl := "silent\nshow-error\nconnect-to = localhost:8080:" + strings.TrimPrefix(r.url, "http://") + "\n"
 	if err := os.WriteFile(filepath.Join(r.dir, ".curlrc"), []byte(curl), 0o600); err != nil {
@@ -128,8 +128,8 @@ func (r *reader) directCurl() {
 	}
 }
 
-// prove runs the commands behind each $, and compares what they write.
-func (r *reader) prove(text string) {
+// checkTranscript runs the commands behind each $, and compares what they write.
+func (r *docShell) checkTranscript(text string) {
 	r.t.Helper()
 	for _, step := range strings.Split(text, "$ ")[1:] {
 		command, want, answered := strings.Cut(step, "\n{")
@@ -144,8 +144,8 @@ func (r *reader) prove(text string) {
 	}
 }
 
-// waitForPage waits until the status page says that all is well, or that it is not.
-func (r *reader) waitForPage(well bool) {
+// awaitHealth waits until the status page says that all is well, or that it is not.
+func (r *docShell) awaitHealth(well bool) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(r.t.Context(), startTimeout)
 	defer cancel()

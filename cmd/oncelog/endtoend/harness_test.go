@@ -41,7 +41,7 @@ type serverProcess struct {
 	client *producer.Client
 	cmd    *exec.Cmd
 	exited chan struct{}
-	logs   *logs
+	logs   *serverLog
 }
 
 const startTimeout = time.Minute
@@ -49,21 +49,21 @@ const startTimeout = time.Minute
 // newServerProcess starts a server in a fresh data directory.
 func newServerProcess(tb testing.TB, flags ...string) *serverProcess {
 	tb.Helper()
-	g := unstarted(tb, flags...)
+	g := newUnstartedServer(tb, flags...)
 	g.start()
 	return g
 }
 
-// unstarted sets up a server with a fresh data directory, but does not start it.
-func unstarted(tb testing.TB, flags ...string) *serverProcess {
+// newUnstartedServer sets up a server with a fresh data directory, but does not start it.
+func newUnstartedServer(tb testing.TB, flags ...string) *serverProcess {
 	tb.Helper()
-	g := &serverProcess{tb: tb, data: filepath.Join(tb.TempDir(), "data"), listen: ownAddress(tb), flags: flags}
-	tb.Cleanup(g.finish)
+	g := &serverProcess{tb: tb, data: filepath.Join(tb.TempDir(), "data"), listen: reserveAddress(tb), flags: flags}
+	tb.Cleanup(g.cleanUp)
 	return g
 }
 
-// finish ends what still runs and checks what it leaves behind.
-func (g *serverProcess) finish() {
+// cleanUp ends what still runs and checks what it leaves behind.
+func (g *serverProcess) cleanUp() {
 	if g.running() {
 		g.stop()
 	}
@@ -120,7 +120,7 @@ func (g *serverProcess) launch() {
 	g.cmd = exec.Command(cmp.Or(g.program, "oncelog"), args...)
 	g.cmd.Dir = g.dir
 	g.cmd.Env = append(g.cmd.Environ(), g.serverEnv...)
-	g.logs = &logs{listening: make(chan string, 1)}
+	g.logs = &serverLog{listening: make(chan string, 1)}
 	stderr, err := g.cmd.StderrPipe()
 	if err != nil {
 		g.tb.Fatal(err)
@@ -131,7 +131,7 @@ func (g *serverProcess) launch() {
 	}
 	g.exited = make(chan struct{})
 
-	go func(cmd *exec.Cmd, exited chan<- struct{}, l *logs) {
+	go func(cmd *exec.Cmd, exited chan<- struct{}, l *serverLog) {
 		l.collect(stderr)
 		cmd.Wait() //nolint:errcheck // tests look at the exit code
 		close(exited)
@@ -182,8 +182,8 @@ func (g *serverProcess) signal(s os.Signal) {
 	}
 }
 
-// insist asks the process again to stop, until it ends at once, with code 1.
-func (g *serverProcess) insist() {
+// forceStop asks the process again to stop, until it ends at once, with code 1.
+func (g *serverProcess) forceStop() {
 	g.tb.Helper()
 	for g.cmd.Process.Signal(syscall.SIGTERM) == nil {
 		select {
@@ -227,15 +227,15 @@ func (g *serverProcess) createTopic(name string, partitions int, c openapi.Topic
 	}
 }
 
-// logs are the log lines of a process.
-type logs struct {
+// serverLog are the log lines of a process.
+type serverLog struct {
 	listening chan string
 
 	mu    sync.Mutex
 	lines []string
 }
 
-func (l *logs) collect(r interface{ Read([]byte) (int, error) }) {
+func (l *serverLog) collect(r interface{ Read([]byte) (int, error) }) {
 	s := bufio.NewScanner(r)
 	s.Buffer(nil, 1<<20)
 	for s.Scan() {
@@ -249,14 +249,14 @@ func (l *logs) collect(r interface{ Read([]byte) (int, error) }) {
 	}
 }
 
-func (l *logs) tail(n int) string {
+func (l *serverLog) tail(n int) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Join(l.lines[max(0, len(l.lines)-n):], "\n")
 }
 
 // find decodes the last line with a message into out.
-func (l *logs) find(message string, out any) error {
+func (l *serverLog) find(message string, out any) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, text := range slices.Backward(l.lines) {
@@ -272,10 +272,10 @@ func (l *logs) find(message string, out any) error {
 func (g *serverProcess) loseMachine() {
 	g.tb.Helper()
 	g.kill()
-	g.loseDirectory()
+	g.removeDataDir()
 }
 
-func (g *serverProcess) loseDirectory() {
+func (g *serverProcess) removeDataDir() {
 	g.tb.Helper()
 	if err := os.RemoveAll(g.data); err != nil {
 		g.tb.Fatal(err)

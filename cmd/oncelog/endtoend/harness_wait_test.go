@@ -10,8 +10,8 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// until tries again what a killed or starting server has left open.
-func until(ctx context.Context, try func() error) error {
+// retryTransient tries again what a killed or starting server has left open.
+func retryTransient(ctx context.Context, try func() error) error {
 	for {
 		err := try()
 		if err == nil {
@@ -43,24 +43,24 @@ func eventually(t testing.TB, try func() error) {
 	t.Fatal(err)
 }
 
-// unless returns an error for [eventually] unless a condition holds.
-func unless(holds bool, format string, args ...any) error {
+// errorUnless returns an error for [eventually] unless a condition holds.
+func errorUnless(holds bool, format string, args ...any) error {
 	if holds {
 		return nil
 	}
 	return fmt.Errorf(format, args...)
 }
 
-// is expects an error of a code.
-func is(t *testing.T, err error, code producer.Code) {
+// wantErrorCode expects an error of a code.
+func wantErrorCode(t *testing.T, err error, code producer.Code) {
 	t.Helper()
 	if !errors.Is(err, code) {
 		t.Fatalf("got %v, want %s", err, code)
 	}
 }
 
-// soon waits until ok. It asks less often as time goes on, to leave the processors to other tests.
-func soon(t *testing.T, within time.Duration, what string, ok func() bool) {
+// waitUntil waits until ok. It asks less often as time goes on, to leave the processors to other tests.
+func waitUntil(t *testing.T, within time.Duration, what string, ok func() bool) {
 	t.Helper()
 	for start := time.Now(); !ok(); time.Sleep(2*time.Millisecond + min(time.Since(start)/4, 50*time.Millisecond)) {
 		if time.Since(start) > within {

@@ -18,10 +18,10 @@ type walkthrough struct {
 	page string
 	dir  string   // the working directory of commands and servers
 	env  []string // of commands
-	// real has pairs of a text in the guide, such as an address, and what stands for it in this test.
-	real []string
-	// instead has what to do for commands that cannot be run, such as those of systemd.
-	instead map[string]func()
+	// replacements has pairs of a text in the guide, such as an address, and what stands for it in this test.
+	replacements []string
+	// stubs has what to do for commands that cannot be run, such as those of systemd.
+	stubs map[string]func()
 	// serveFlags are added to each oncelog serve. served is the server that the last one has started.
 	serveFlags []string
 	served     *serverProcess
@@ -36,12 +36,12 @@ func newWalkthrough(t *testing.T, page string) *walkthrough {
 	}
 	w := &walkthrough{t: t, page: page, dir: t.TempDir()}
 	w.env = append(os.Environ(), "CURL_HOME="+w.dir, "no_proxy=*")
-	w.save(".curlrc", "silent\nshow-error\n")
+	w.writeFile(".curlrc", "silent\nshow-error\n")
 	return w
 }
 
-// save writes a file in the working directory, and returns its path.
-func (w *walkthrough) save(name, content string) string {
+// writeFile writes a file in the working directory, and returns its path.
+func (w *walkthrough) writeFile(name, content string) string {
 	w.t.Helper()
 	path := filepath.Join(w.dir, name)
 	must(w.t, os.MkdirAll(filepath.Dir(path), 0o700))
@@ -49,8 +49,8 @@ func (w *walkthrough) save(name, content string) string {
 	return path
 }
 
-// talkTo makes g the server that commands use by default.
-func (w *walkthrough) talkTo(g *serverProcess) {
+// useServer makes g the server that commands use by default.
+func (w *walkthrough) useServer(g *serverProcess) {
 	w.env = append(append(w.env, "ONCELOG_URL="+g.url), g.env...)
 }
 
@@ -61,8 +61,8 @@ var (
 	prompt       = regexp.MustCompile(`(?m)^\$ `)
 )
 
-// follow runs the examples between a heading and the next one.
-func (w *walkthrough) follow(heading string) {
+// runSection runs the examples between a heading and the next one.
+func (w *walkthrough) runSection(heading string) {
 	w.t.Helper()
 	_, section, _ := strings.Cut(testkit.Pages(w.t)[w.page], "# "+heading+"\n")
 	blocks := consoleBlock.FindAllStringSubmatch(anyHeading.Split(section, 2)[0], -1)
@@ -71,12 +71,12 @@ func (w *walkthrough) follow(heading string) {
 	}
 
 	for _, block := range blocks {
-		for _, step := range prompt.Split(strings.NewReplacer(w.real...).Replace(block[1]), -1)[1:] {
+		for _, step := range prompt.Split(strings.NewReplacer(w.replacements...).Replace(block[1]), -1)[1:] {
 			command, shown, _ := strings.Cut(step, "\n")
 			if flags, ok := strings.CutPrefix(command, "oncelog serve "); ok {
-				w.compare(command, shown, w.serve(strings.Fields(flags), shown))
+				w.wantShownLines(command, shown, w.serve(strings.Fields(flags), shown))
 			} else {
-				w.compare(command, shown, w.run(command))
+				w.wantShownLines(command, shown, w.run(command))
 			}
 		}
 	}
@@ -85,7 +85,7 @@ func (w *walkthrough) follow(heading string) {
 // run returns what a command prints.
 func (w *walkthrough) run(command string) string {
 	w.t.Helper()
-	if do := w.instead[command]; do != nil {
+	if do := w.stubs[command]; do != nil {
 		do()
 		return ""
 	}
@@ -106,7 +106,7 @@ func (w *walkthrough) serve(flags []string, shown string) (log string) {
 		until = strings.Trim(lines[len(lines)-1][1], `"`)
 	}
 
-	g := unstarted(w.t, slices.Concat(flags, w.serveFlags)...)
+	g := newUnstartedServer(w.t, slices.Concat(flags, w.serveFlags)...)
 	g.dir = w.dir
 	if at := slices.Index(flags, "--data"); at >= 0 {
 		g.data = filepath.Join(w.dir, flags[at+1])
@@ -114,15 +114,15 @@ func (w *walkthrough) serve(flags []string, shown string) (log string) {
 
 	g.launch()
 	w.served = g
-	soon(w.t, startTimeout, "the server logs "+until, func() bool { return g.logs.find(until, &struct{}{}) == nil })
+	waitUntil(w.t, startTimeout, "the server logs "+until, func() bool { return g.logs.find(until, &struct{}{}) == nil })
 
 	// The harness needs the log as JSON, and a terminal gets it as text.
 	return strings.NewReplacer(`"msg":"ready"`, " msg=ready ", `"msg":`, " msg=", `",`, `" `).Replace(g.logs.tail(100_000))
 }
 
-// compare expects each line that the guide shows among the lines that were printed. … stands for any text, and the
+// wantShownLines expects each line that the guide shows among the lines that were printed. … stands for any text, and the
 // widths of columns do not matter.
-func (w *walkthrough) compare(command, shown, printed string) {
+func (w *walkthrough) wantShownLines(command, shown, printed string) {
 	w.t.Helper()
 	for line := range strings.Lines(shown) {
 		pattern := regexp.QuoteMeta(strings.Join(strings.Fields(line), " "))

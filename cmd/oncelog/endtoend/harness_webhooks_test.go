@@ -76,7 +76,7 @@ func (s *hookSender) post(url, id, body string, at time.Time) (status int, answe
 	return resp.StatusCode, string(text), err
 }
 
-func (s *hookSender) expect(want int, url, id, body string, at time.Time) {
+func (s *hookSender) wantStatus(want int, url, id, body string, at time.Time) {
 	s.tb.Helper()
 	if status, answer, err := s.post(url, id, body, at); status != want || err != nil {
 		s.tb.Fatalf("%s: got %d, want %d: %s %v", id, status, want, answer, err)
@@ -121,8 +121,8 @@ func newInbox(t *testing.T) *inbox {
 	return in
 }
 
-// gets waits for a request with the type and the body, and returns its id. It skips repeats of an earlier one.
-func (in *inbox) gets(want string, repeats ...string) string {
+// awaitDelivery waits for a request with the type and the body, and returns its id. It skips repeats of an earlier one.
+func (in *inbox) awaitDelivery(want string, repeats ...string) string {
 	in.t.Helper()
 	for {
 		select {
@@ -143,7 +143,7 @@ type faultyHandler struct {
 	*httptest.Server
 
 	mu       sync.Mutex
-	mended   bool
+	repaired bool
 	refused  map[string]bool // ids
 	accepted []string        // ids
 }
@@ -155,7 +155,7 @@ func newFaultyHandler(t *testing.T) *faultyHandler {
 		io.Copy(io.Discard, r.Body) //nolint:errcheck // the sender may be killed
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		if id := r.Header.Get("Webhook-Id"); h.mended {
+		if id := r.Header.Get("Webhook-Id"); h.repaired {
 			h.accepted = append(h.accepted, id)
 		} else {
 			h.refused[id] = true
@@ -167,10 +167,10 @@ func newFaultyHandler(t *testing.T) *faultyHandler {
 	return h
 }
 
-func (h *faultyHandler) mend() {
+func (h *faultyHandler) repair() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.mended = true
+	h.repaired = true
 }
 
 // progress returns how many different records were accepted, and how many of those had an id that was never refused.
@@ -181,8 +181,8 @@ func (h *faultyHandler) progress() (accepted, newIDs int) {
 	return len(ids), len(slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return h.refused[id] }))
 }
 
-// awaitOpen waits until the consumer shop has a number of open letters.
-func (g *serverProcess) awaitOpen(topic string, open int) {
+// awaitOpenDeadLetters waits until the consumer shop has a number of open letters.
+func (g *serverProcess) awaitOpenDeadLetters(topic string, open int) {
 	g.tb.Helper()
 	eventually(g.tb, func() error {
 		list, err := g.client.DeadLetters(context.Background(), topic, "shop", producer.Page{Limit: 1})
@@ -216,4 +216,4 @@ func postGitHubHook(t *testing.T, url, secret, id string) int {
 	return response.StatusCode
 }
 
-const asText = "text/plain; charset=utf-8 "
+const textContentTypePrefix = "text/plain; charset=utf-8 "

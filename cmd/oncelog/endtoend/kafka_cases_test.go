@@ -40,7 +40,7 @@ func otherInKafka() map[string]string {
 // TestKafkaCases plays the cases of the append rule against a gateway.
 func TestKafkaCases(t *testing.T) {
 	k := testCluster(t)
-	g := k.gateway()
+	g := k.startGateway()
 	var cases []storetest.Case
 	var names []string
 	for _, file := range storetest.CaseFiles() {
@@ -49,7 +49,7 @@ func TestKafkaCases(t *testing.T) {
 		}
 	}
 
-	k.topics(g, 1, names...)
+	k.createTopics(g, 1, names...)
 	different := otherInKafka()
 	for _, c := range cases {
 		t.Run(c.Name, func(t *testing.T) {
@@ -85,8 +85,8 @@ func (c *kafkaCase) Expire(int64) storetest.CaseResult {
 func TestKafkaConsole(t *testing.T) {
 	t.Parallel()
 	k := testCluster(t)
-	g := k.gateway()
-	k.topics(g, 1, "console")
+	g := k.startGateway()
+	k.createTopics(g, 1, "console")
 	text, blob := "text", "AP8="
 	if _, err := g.client.Append(t.Context(), "console", 0, openapi.AppendRequest{Records: []openapi.AppendRecord{
 		{Value: []byte(`{"order":17}`), Key: &text, Headers: []openapi.Header{{Name: "trace", Value: "é"}}},
@@ -127,8 +127,8 @@ func TestKafkaConsole(t *testing.T) {
 // TestKafkaLastRecords reads the last records of a partition in which Kafka has put a marker after each of them.
 func TestKafkaLastRecords(t *testing.T) {
 	k := testCluster(t)
-	g := k.gateway()
-	k.topics(g, 2, "last")
+	g := k.startGateway()
+	k.createTopics(g, 2, "last")
 
 	for i := range 5 {
 		records := []openapi.AppendRecord{{Value: fmt.Append(nil, i)}}
@@ -157,8 +157,8 @@ func TestKafkaLastRecords(t *testing.T) {
 func TestKafkaRecordsFromATime(t *testing.T) {
 	t.Parallel()
 	k := testCluster(t)
-	g := k.gateway()
-	k.topics(g, 1, "times")
+	g := k.startGateway()
+	k.createTopics(g, 1, "times")
 
 	start := time.Now().Add(-time.Hour).Truncate(time.Second)
 	for i, hours := range []int{0, -9, -9, -9, -1} {
@@ -180,7 +180,7 @@ func TestKafkaRecordsFromATime(t *testing.T) {
 // TestKafkaGatewayNamesItself shows which server has answered, and which cluster has the records.
 func TestKafkaGatewayNamesItself(t *testing.T) {
 	t.Parallel()
-	g := testCluster(t).gateway()
+	g := testCluster(t).startGateway()
 	host, err := os.Hostname()
 	if err != nil {
 		t.Fatal(err)
@@ -203,8 +203,8 @@ func TestKafkaGatewayNamesItself(t *testing.T) {
 func TestKafkaUnknownOffset(t *testing.T) {
 	t.Parallel()
 	k := testCluster(t)
-	g := k.gateway()
-	k.topics(g, 1, "unknown")
+	g := k.startGateway()
+	k.createTopics(g, 1, "unknown")
 	p, err := g.client.AllocateProducer(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -238,7 +238,7 @@ func (k *cluster) tool(in, class string, args ...string) string {
 // TestKafkaCopy moves a topic from a server to a cluster while both are killed, and back.
 func TestKafkaCopy(t *testing.T) {
 	t.Parallel()
-	from, through, back := newServerProcess(t), testCluster(t).gateway(), newServerProcess(t)
+	from, through, back := newServerProcess(t), testCluster(t).startGateway(), newServerProcess(t)
 	copyThroughKills(t, from, through)
 	back.oncelog("copy", through.url, back.url, "mixed")
 	expectCopy(t, from, back, "mixed")
@@ -251,7 +251,7 @@ func TestKafkaCopy(t *testing.T) {
 // command does not guess where that batch has ended.
 func TestKafkaCopyTrimmed(t *testing.T) {
 	t.Parallel()
-	from, to := testCluster(t).gateway(), newServerProcess(t)
+	from, to := testCluster(t).startGateway(), newServerProcess(t)
 	from.createTopic("trimmed", 1, openapi.TopicConfig{})
 	appendForms(t, from, "trimmed", 0)
 	c := transfer.Copier{Source: from.client, Target: to.client}
@@ -265,8 +265,8 @@ func TestKafkaCopyTrimmed(t *testing.T) {
 	must(t, err)
 	_, err = from.client.Trim(t.Context(), "trimmed", 0, 2)
 	must(t, err)
-	if said := to.run("copy", from.url, to.url, "trimmed").wait(exitFailure); !strings.Contains(said,
-		"oncelog consumers seek") || appended(t, to, "trimmed") != 5 {
+	if said := to.startCommand("copy", from.url, to.url, "trimmed").wait(exitFailure); !strings.Contains(said,
+		"oncelog consumers seek") || countAppended(t, to, "trimmed") != 5 {
 		t.Error(said)
 	}
 	must(t, from.client.DeleteTopic(t.Context(), "trimmed"))
@@ -276,7 +276,7 @@ func TestKafkaCopyTrimmed(t *testing.T) {
 // text that looks like JSON.
 func TestKafkaCopyOfOldRecords(t *testing.T) {
 	t.Parallel()
-	from, to := newServerProcess(t), testCluster(t).gateway()
+	from, to := newServerProcess(t), testCluster(t).startGateway()
 	from.createTopic("old", 1, openapi.TopicConfig{})
 
 	text, records := "{"+strings.Repeat("x", 39), make([]openapi.AppendRecord, 10_000)
@@ -298,12 +298,12 @@ func TestKafkaCopyOfOldRecords(t *testing.T) {
 // their ends, waited for, and created with all their replicas.
 func TestKafkaWithoutABroker(t *testing.T) {
 	k := testCluster(t)
-	reader, writer := k.gateway(), k.gateway()
+	reader, writer := k.startGateway(), k.startGateway()
 	if _, err := kadm.NewClient(k.client).CreateTopic(t.Context(), 1, 1, nil, "alone"); err != nil {
 		t.Fatal(err)
 	}
 
-	k.topics(reader, 6, "t") // then every broker also knows the other one
+	k.createTopics(reader, 6, "t") // then every broker also knows the other one
 	var waiting errgroup.Group
 	waiting.Go(func() error {
 		_, err := reader.client.Records(t.Context(), "alone", 0, producer.Read{Offset: producer.Latest, Wait: 10 * time.Second})
@@ -337,12 +337,12 @@ func TestKafkaWithoutABroker(t *testing.T) {
 		round(i + 1)
 	}
 
-	k.topics(reader, 1, "made")
+	k.createTopics(reader, 1, "made")
 	if got := k.partitions("made")[0].Replicas; len(got) != 3 {
 		t.Errorf("a topic created without broker %s has the replicas %v", broker, got)
 	}
 
-	k.restart("t", broker)
+	k.restartBroker("t", broker)
 	if err := waiting.Wait(); err != nil {
 		t.Errorf("waiting for the topic without a leader: %v", err)
 	}

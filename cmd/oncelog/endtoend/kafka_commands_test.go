@@ -15,8 +15,8 @@ import (
 func TestKafkaConsumeUntil(t *testing.T) {
 	t.Parallel()
 	k := testCluster(t)
-	g, topic := k.gateway(), "until-"+rand.Text()
-	k.topics(g, 1, topic)
+	g, topic := k.startGateway(), "until-"+rand.Text()
+	k.createTopics(g, 1, topic)
 	p, err := producer.New(g.url)
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func TestKafkaListsSourcesAndPushes(t *testing.T) {
 
 	g := newServerProcess(t, "--kafka", k.addresses, "--secret-key-file", secret, "--push-allow", "127.0.0.0/8")
 	topic := "lists-" + rand.Text()
-	k.topics(g, 1, topic)
+	k.createTopics(g, 1, topic)
 	g.oncelog("source", "set", topic, "--preset", "github", "--secret-file", secret)
 	g.oncelog("push", "set", topic, "shop", g.url)
 

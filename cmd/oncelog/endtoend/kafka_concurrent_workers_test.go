@@ -46,8 +46,8 @@ func concurrentWorker() {
 // The scenarios in openapi/clients/tests/workers do the same with a disk.
 func TestKafkaConcurrentWorkers(t *testing.T) {
 	k := testCluster(t)
-	g := k.gateway()
-	k.topics(g, 2, "mails")
+	g := k.startGateway()
+	k.createTopics(g, 2, "mails")
 	shareThroughKills(t, g, "mails")
 }
 
@@ -67,7 +67,7 @@ func shareThroughKills(t *testing.T, g *serverProcess, topic string) {
 	t.Helper()
 	s := &sharing{
 		t: t, g: g, topic: topic, file: filepath.Join(t.TempDir(), "handled"),
-		random: rand.New(rand.NewPCG(seed(t), 0)), sent: map[string]int{},
+		random: rand.New(rand.NewPCG(randomSeed(t), 0)), sent: map[string]int{},
 	}
 
 	if err := os.WriteFile(s.file, nil, 0o600); err != nil {
@@ -134,12 +134,12 @@ func (s *sharing) feed() {
 		s.g.appendRecords(s.topic, partition, records...)
 		s.total += len(records)
 	}
-	soon(s.t, 2*time.Minute, "the programs go on", func() bool { first, _ := s.handled(); return first > before+100 })
+	waitUntil(s.t, 2*time.Minute, "the programs go on", func() bool { first, _ := s.handled(); return first > before+100 })
 }
 
 // awaitAll waits until all records are handled and committed, and returns the number of repeats.
 func (s *sharing) awaitAll() (repeats int) {
-	soon(s.t, 2*time.Minute, "all is committed", func() bool {
+	waitUntil(s.t, 2*time.Minute, "all is committed", func() bool {
 		c, err := s.g.client.Consumer(s.t.Context(), s.topic, s.topic)
 		return err == nil && c.Lag == 0
 	})

@@ -30,7 +30,7 @@ func TestKafkaGatewaysDismissAtTheSameTime(t *testing.T) {
 	}))
 	defer target.Close()
 	topic, dead := "letters-"+rand.Text(), "dead-"+rand.Text()
-	k.topics(gateways[0], 1, topic, dead)
+	k.createTopics(gateways[0], 1, topic, dead)
 	for range letters {
 		response, err := http.Post(gateways[0].url+"/topics/"+topic+"/records", "text/plain", strings.NewReader("record"))
 		if err != nil || response.StatusCode/100 != 2 {
@@ -57,7 +57,7 @@ func TestKafkaGatewaysDismissAtTheSameTime(t *testing.T) {
 			}
 		}
 	}
-	awaitOpen(letters, patience)
+	awaitOpen(letters, longTimeout)
 
 	var all errgroup.Group
 	for offset := range int64(letters) {

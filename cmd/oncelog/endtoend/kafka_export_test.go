@@ -15,9 +15,9 @@ import (
 func TestKafkaExports(t *testing.T) {
 	t.Parallel()
 	k := testCluster(t)
-	g, other := k.gateway(), k.gateway()
+	g, other := k.startGateway(), k.startGateway()
 	topic := "export-" + rand.Text()
-	k.topics(g, 2, topic)
+	k.createTopics(g, 2, topic)
 	p, err := producer.New(g.url)
 	if err != nil {
 		t.Fatal(err)
@@ -62,7 +62,7 @@ func TestKafkaExports(t *testing.T) {
 	if printed := other.oncelog("consume", topic, "-o", "json", "--where", "body:/to=anna"); printed != first {
 		t.Errorf("consume prints\n%s", printed)
 	}
-	if said := g.run("erase", "--contains", "anna", "--yes").wait(exitFailure); !strings.Contains(said, "cannot erase") {
+	if said := g.startCommand("erase", "--contains", "anna", "--yes").wait(exitFailure); !strings.Contains(said, "cannot erase") {
 		t.Error(said)
 	}
 }

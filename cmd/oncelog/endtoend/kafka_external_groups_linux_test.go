@@ -29,7 +29,7 @@ func TestKafkaExternalGroupRaisesNoFinding(t *testing.T) {
 	t.Parallel()
 	k := testCluster(t)
 	g, topic := newServerProcess(t, "--kafka", k.addresses, "--stuck-after", "2s"), "shared-"+rand.Text()
-	k.topics(g, 1, topic)
+	k.createTopics(g, 1, topic)
 	g.appendTexts(topic, "a", "b", "c")
 	external, ours := "console-"+topic, "ours-"+topic
 	k.commitAsAnotherApplication(external, topic)
@@ -65,8 +65,8 @@ func TestKafkaExternalGroupRaisesNoFinding(t *testing.T) {
 func TestKafkaDeletingAnExternalGroupAsksFirst(t *testing.T) {
 	t.Parallel()
 	k := testCluster(t)
-	g, topic := k.gateway(), "shared-"+rand.Text()
-	k.topics(g, 1, topic)
+	g, topic := k.startGateway(), "shared-"+rand.Text()
+	k.createTopics(g, 1, topic)
 	g.appendTexts(topic, "a")
 
 	for _, test := range []struct {
@@ -88,7 +88,7 @@ func TestKafkaDeletingAnExternalGroupAsksFirst(t *testing.T) {
 		}
 
 		var output bytes.Buffer
-		code := run(t.Context(), []string{"consumers", "delete", topic, group, "--url", g.url}, test.input, &output, &output)
+		code := runCommand(t.Context(), []string{"consumers", "delete", topic, group, "--url", g.url}, test.input, &output, &output)
 
 		warned, asked := strings.Contains(output.String(), "another Kafka application"), strings.Contains(output.String(),
 			"[y/N]")

@@ -32,8 +32,8 @@ func TestKafkaBacklogInBatches(t *testing.T) {
 	t.Parallel()
 	const topic = "backlog-in-batches"
 	k := testCluster(t)
-	g := k.gateway()
-	k.topics(g, 2, topic)
+	g := k.startGateway()
+	k.createTopics(g, 2, topic)
 	total := k.writeMixedBacklog(g, topic)
 
 	pages := pageCounter{}

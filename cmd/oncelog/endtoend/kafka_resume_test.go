@@ -18,8 +18,8 @@ func TestKafkaResume(t *testing.T) {
 	t.Parallel()
 	const topic, partitions, total = "resumed", 3, 1200
 	k := testCluster(t)
-	g := k.gateway()
-	k.topics(g, partitions, topic)
+	g := k.startGateway()
+	k.createTopics(g, partitions, topic)
 	name := "importer-" + rand.Text()
 	record := func(prefix string, n int) producer.Record {
 		return producer.Record{Topic: topic, Key: fmt.Append(nil, "k", n%37), Value: fmt.Append(nil, prefix, n)}
@@ -68,7 +68,7 @@ func TestKafkaResume(t *testing.T) {
 				must(t, err)
 				got = append(got, string(r.Value))
 			}
-			return unless(slices.Equal(got, want[partition]), "partition %d has %q, want %q", partition, got, want[partition])
+			return errorUnless(slices.Equal(got, want[partition]), "partition %d has %q, want %q", partition, got, want[partition])
 		})
 	}
 }

@@ -24,29 +24,29 @@ var stormTime = flag.Duration("storm.time", 10*time.Second, "how long TestKafkaS
 func TestKafkaStorm(t *testing.T) {
 	k := testCluster(t)
 	gateways := k.stormGateways()
-	k.topics(gateways[0], crashPartitions, "t")
+	k.createTopics(gateways[0], crashPartitions, "t")
 	transport := &http.Transport{MaxIdleConnsPerHost: 100}
 	defer transport.CloseIdleConnections()
 
 	front := &serverProcess{
 		url: gateways[0].url, client: gateways[0].client,
-		options: []producer.ClientOption{producer.WithTransport(&either{gateways, transport})},
+		options: []producer.ClientOption{producer.WithTransport(&randomGatewayTransport{gateways, transport})},
 	}
 
-	h := &history{forgetful: true, acked: map[string]int64{}}
+	h := &history{mayForgetOffsets: true, acked: map[string]int64{}}
 	overtake(t, front, h)
 	l := startWorkers(t, front, h, 8, 30*time.Second)
 	kills := 0
 	for start := time.Now(); time.Since(start) < *stormTime; kills++ {
-		l.progress(t, 50)
+		l.awaitBatches(t, 50)
 		broker, gateway := k.killLeader("t"), gateways[kills%2]
 		gateway.kill()
-		l.progress(t, 50) // without them
+		l.awaitBatches(t, 50) // without them
 		gateway.start()
-		k.restart("t", broker)
+		k.restartBroker("t", broker)
 	}
 
-	l.end(t)
+	l.stopAndCheck(t)
 	h.check(t, k.consume(len(h.acked)).found)
 	t.Logf("%d leaders and gateways killed", kills)
 }
@@ -55,12 +55,12 @@ func TestKafkaStorm(t *testing.T) {
 // topic for a deleted one, and then nobody can read the records (KAFKA-20734).
 func TestKafkaLeaderless(t *testing.T) {
 	k := testCluster(t)
-	g := k.gateway()
+	g := k.startGateway()
 	if _, err := kadm.NewClient(k.client).CreateTopic(t.Context(), 1, 1, nil, "alone"); err != nil {
 		t.Fatal(err)
 	}
 
-	k.topics(g, 1, "t")
+	k.createTopics(g, 1, "t")
 	const clients, each = 8, 10
 	stored := make(chan struct{}, clients*each)
 	var all errgroup.Group
@@ -87,7 +87,7 @@ func TestKafkaLeaderless(t *testing.T) {
 	for range clients {
 		<-stored
 	}
-	k.restart("t", k.stopLeader("alone", syscall.SIGTERM))
+	k.restartBroker("t", k.stopLeader("alone", syscall.SIGTERM))
 	if err := all.Wait(); err != nil {
 		t.Fatal(err)
 	}
@@ -115,9 +115,9 @@ func TestKafkaLeaderless(t *testing.T) {
 // TestKafkaRenewals renews a lease by one gateway while the worker's results are being stored by another.
 func TestKafkaRenewals(t *testing.T) {
 	k := testCluster(t)
-	a, b := k.gateway(), k.gateway()
-	k.topics(a, 1, "in")
-	k.topics(a, 100, "out")
+	a, b := k.startGateway(), k.startGateway()
+	k.createTopics(a, 1, "in")
+	k.createTopics(a, 100, "out")
 	one := []openapi.AppendRecord{{ValueText: new("x")}}
 	_, err := a.client.Append(t.Context(), "in", 0, openapi.AppendRequest{Records: one})
 	must(t, err)
@@ -146,14 +146,14 @@ func TestKafkaRenewals(t *testing.T) {
 
 	_, err = a.client.Transaction(t.Context(), "results", results)
 	must(t, err)
-	is(t, renewing.Wait(), producer.CodeOffsetBehind)
+	wantErrorCode(t, renewing.Wait(), producer.CodeOffsetBehind)
 }
 
 // TestKafkaForgottenProducer restarts a broker with an empty partition, which makes it forget the producers. Then a batch
 // must not overtake the one before it, which would count as a duplicate and never be stored.
 func TestKafkaForgottenProducer(t *testing.T) {
 	k := testCluster(t)
-	g := k.gateway()
+	g := k.startGateway()
 	if _, err := kadm.NewClient(k.client).CreateTopic(t.Context(), 1, 1, nil, "alone"); err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +175,7 @@ func TestKafkaForgottenProducer(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	k.restart("alone", k.stopLeader("alone", syscall.SIGTERM))
+	k.restartBroker("alone", k.stopLeader("alone", syscall.SIGTERM))
 	stored := 0
 	for _, seq := range []int64{2, 1} {
 		if err := send(seq); err == nil {

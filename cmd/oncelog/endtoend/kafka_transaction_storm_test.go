@@ -22,10 +22,10 @@ import (
 // stormGateways starts two gateways. If ONCELOG_RELEASE names the program of a release, the second runs that.
 func (k *cluster) stormGateways() []*serverProcess {
 	k.t.Helper()
-	second := unstarted(k.t, "--kafka", k.addresses)
+	second := newUnstartedServer(k.t, "--kafka", k.addresses)
 	second.program = os.Getenv("ONCELOG_RELEASE")
 	second.start()
-	return []*serverProcess{k.gateway(), second}
+	return []*serverProcess{k.startGateway(), second}
 }
 
 const (
@@ -138,10 +138,10 @@ func (s *transactionStorm) checkTopic(k *cluster, topic string) {
 func TestKafkaStormOfTransactions(t *testing.T) {
 	k := testCluster(t)
 	gateways := k.stormGateways()
-	k.topics(gateways[0], stormPartitions, "input", "output")
+	k.createTopics(gateways[0], stormPartitions, "input", "output")
 	transport := &http.Transport{MaxIdleConnsPerHost: 100}
 	defer transport.CloseIdleConnections()
-	storm := &transactionStorm{t: t, url: gateways[0].url, transport: &either{gateways, transport}}
+	storm := &transactionStorm{t: t, url: gateways[0].url, transport: &randomGatewayTransport{gateways, transport}}
 
 	var senders errgroup.Group
 	sending, stopSending := context.WithCancel(t.Context())
@@ -167,7 +167,7 @@ func TestKafkaStormOfTransactions(t *testing.T) {
 		gateway.kill()
 		storm.awaitProgress() // without them
 		gateway.start()
-		k.restart("input", broker)
+		k.restartBroker("input", broker)
 	}
 
 	stopSending()

@@ -18,9 +18,9 @@ import (
 )
 
 func TestMinIOWithTwoPoolsIsRefused(t *testing.T) {
-	p := newPrefixAt(t, "ONCELOG_TEST_MINIO_POOLS")
+	p := newMinIOPrefixAt(t, "ONCELOG_TEST_MINIO_POOLS")
 	for i := range 25 {
-		p.exits(exitFailure, "several pools", "bucket", "init", p.url+strconv.Itoa(i))
+		p.wantExit(exitFailure, "several pools", "bucket", "init", p.url+strconv.Itoa(i))
 	}
 	if left := p.objects(); len(left) > 0 {
 		t.Errorf("the probes have left %v", left)
@@ -57,16 +57,16 @@ func TestMinIOOverASlowLink(t *testing.T) {
 	t.Cleanup(slow.Close)
 	far := *p
 	far.endpoint = slow.URL
-	g := far.writer()
+	g := far.startWriter()
 	g.createTopic("orders", 1, openapi.TopicConfig{})
-	standby := p.standby()
+	standby := p.startStandby()
 
 	var appends sync.WaitGroup
 	for i := range 16 {
 		noise := make([]byte, 750<<10)
 		rand.Read(noise)
 		appends.Go(func() {
-			err := until(t.Context(), func() error { // the last ones need longer than an append waits
+			err := retryTransient(t.Context(), func() error { // the last ones need longer than an append waits
 				_, err := g.client.AppendKeyed(t.Context(), "orders", 0, fmt.Sprint(i),
 					textBatch(base64.StdEncoding.EncodeToString(noise)))
 				return err
@@ -80,6 +80,6 @@ func TestMinIOOverASlowLink(t *testing.T) {
 	if g.logs.find("the bucket cannot be used; requests are refused until it can", new(any)) == nil {
 		t.Error("the writer took the slow link for an outage")
 	}
-	awaitAnswer(t, standby.url+"/readyz", "is a standby")
+	awaitResponse(t, standby.url+"/readyz", "is a standby")
 	standby.stop()
 }

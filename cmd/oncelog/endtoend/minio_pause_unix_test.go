@@ -13,14 +13,14 @@ import (
 func TestMinIOPausedWriterWakesUp(t *testing.T) {
 	const silence = 10 * time.Second
 	p := newStoreInMinIO(t)
-	old := p.writer()
-	next := p.standby("--take-over-after", silence.String())
+	old := p.startWriter()
+	next := p.startStandby("--take-over-after", silence.String())
 	l := startBlindLoad(t, old, next)
 	l.await(100)
 
 	old.freeze()
 	paused := time.Now()
-	awaitAnswer(t, next.url+"/readyz", "200 ")
+	awaitResponse(t, next.url+"/readyz", "200 ")
 	t.Logf("the takeover took the silence and %v", (time.Since(paused) - silence).Round(time.Millisecond))
 	l.await(100)
 	if _, err := next.client.AppendKeyed(t.Context(), blindTopic, 0, "1-0", textBatch("1-0")); err != nil {
@@ -42,7 +42,7 @@ func TestMinIOPausedWriterWakesUp(t *testing.T) {
 
 	// Its journal has records that the bucket never got. It drops them, follows, and leads again after a clean stop.
 	old.launch()
-	awaitAnswer(t, old.url+"/readyz", "is a standby")
+	awaitResponse(t, old.url+"/readyz", "is a standby")
 	next.stop()
 	l.await(100)
 	l.check(old)

@@ -53,7 +53,7 @@ func startBlindLoad(t *testing.T, writer *serverProcess, others ...*serverProces
 	for i := range 8 {
 		pid := int64(-1)
 		if i%2 == 0 {
-			pid = writer.newSender(blindTopic, 0).pid
+			pid = writer.newManualProducer(blindTopic, 0).pid
 		}
 		l.running.Go(func() { l.produce(ctx, i, pid) })
 	}
@@ -73,7 +73,7 @@ func (l *blindLoad) produce(ctx context.Context, number int, pid int64) {
 		value := fmt.Sprintf("%d-%d", number, seq)
 		limited, cancel := context.WithTimeout(l.t.Context(), startTimeout)
 		var ack openapi.AppendResponse
-		err := until(limited, func() (err error) {
+		err := retryTransient(limited, func() (err error) {
 			if client := l.servers[at%len(l.servers)]; pid < 0 {
 				ack, err = client.AppendKeyed(limited, blindTopic, 0, value, textBatch(value))
 			} else {
@@ -103,7 +103,7 @@ func (l *blindLoad) produce(ctx context.Context, number int, pid int64) {
 func (l *blindLoad) read(ctx context.Context, client *producer.Client) {
 	for offset := int64(0); ctx.Err() == nil; {
 		var list openapi.RecordList
-		err := until(ctx, func() (err error) {
+		err := retryTransient(ctx, func() (err error) {
 			if list, err = client.Records(ctx, blindTopic, 0, producer.Read{
 				Offset: strconv.FormatInt(offset, 10), Limit: 10_000, Wait: time.Second,
 			}); err != nil {
@@ -172,8 +172,8 @@ func (l *blindLoad) check(writer *serverProcess) {
 }
 
 func TestMinIOLosesTheMachine(t *testing.T) {
-	g := newStoreInMinIO(t).writer("--take-over-after", "0s")
-	r := rand.New(rand.NewPCG(seed(t), 0))
+	g := newStoreInMinIO(t).startWriter("--take-over-after", "0s")
+	r := rand.New(rand.NewPCG(randomSeed(t), 0))
 	l := startBlindLoad(t, g)
 	for range *minioLosses {
 		l.await(16 + r.Int64N(48))

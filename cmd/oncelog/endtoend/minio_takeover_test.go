@@ -38,29 +38,29 @@ func isMissing(t *testing.T, path string) {
 
 // A server with a history gets a bucket, and then loses its directory.
 func TestMinIOKeepsTokensConsumersAndKeys(t *testing.T) {
-	p := newPrefix(t)
-	g := unstarted(t)
+	p := newMinIOPrefix(t)
+	g := newUnstartedServer(t)
 	token := strings.TrimSpace(g.oncelog("token", "create", "--data", g.data, "--scope", "admin", "--name", "ops"))
 	g.options = []producer.ClientOption{producer.WithToken(token)}
 	g.start()
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	appendOnce(t, g, "before", 0, false)
-	p.exits(exitFailure, "in use", "bucket", "init", p.url, "--from", g.data)
+	p.wantExit(exitFailure, "in use", "bucket", "init", p.url, "--from", g.data)
 	g.stop()
-	p.exits(exitOK, "has the store of", "bucket", "init", p.url, "--from", g.data)
-	exitsWith(t, exitFailure, "oncelog bucket leave", "serve", "--data", g.data, "--listen", "127.0.0.1:0")
+	p.wantExit(exitOK, "has the store of", "bucket", "init", p.url, "--from", g.data)
+	wantExit(t, exitFailure, "oncelog bucket leave", "serve", "--data", g.data, "--listen", "127.0.0.1:0")
 
-	g.flags = p.reaching("--bucket", p.url, "--take-over-after", "0s")
+	g.flags = p.withBucketFlags("--bucket", p.url, "--take-over-after", "0s")
 	g.start()
 	appendOnce(t, g, "after", 1, false)
-	s := g.newSender("orders", 0)
-	s.stored(0, 0, "1")
+	s := g.newManualProducer("orders", 0)
+	s.mustSend(0, 0, "1")
 	if _, err := g.client.CommitPosition(t.Context(), "orders", "mailer", 0, openapi.CommitRequest{NextOffset: 2}); err != nil {
 		t.Fatal(err)
 	}
-	witness := p.standby("--take-over-after", "never")
+	witness := p.startStandby("--take-over-after", "never")
 	later := strings.TrimSpace(g.oncelog("token", "create", "--data", g.data, "--scope", "consume"))
-	awaitAnswer(t, witness.url+"/version", "401 ")
+	awaitResponse(t, witness.url+"/version", "401 ")
 	withLater := func(g *serverProcess) error {
 		client, err := producer.NewClient(g.url, producer.WithToken(later))
 		if err == nil {
@@ -81,7 +81,7 @@ func TestMinIOKeepsTokensConsumersAndKeys(t *testing.T) {
 	}
 	appendOnce(t, g, "before", 0, true)
 	appendOnce(t, g, "after", 1, true)
-	if ack := s.stored(0, 0, "1"); !ack.Duplicate || *ack.BaseOffset != 2 {
+	if ack := s.mustSend(0, 0, "1"); !ack.Duplicate || *ack.BaseOffset != 2 {
 		t.Errorf("the producer's retry: %+v", ack)
 	}
 	if c, err := g.client.Consumer(t.Context(), "orders", "mailer"); err != nil || c.Partitions[0].NextOffset != 2 {
@@ -103,28 +103,28 @@ func TestMinIOKeepsTokensConsumersAndKeys(t *testing.T) {
 func TestMinIOStandby(t *testing.T) {
 	p := newStoreInMinIO(t)
 	in := newInbox(t)
-	flags := []string{"--secret-key-file", fileWith(t, strings.Repeat("k", 32)), "--push-allow", "127.0.0.1"}
-	first := p.writer(flags...)
+	flags := []string{"--secret-key-file", writeTempFile(t, strings.Repeat("k", 32)), "--push-allow", "127.0.0.1"}
+	first := p.startWriter(flags...)
 	first.createTopic("orders", 1, openapi.TopicConfig{})
-	first.oncelog("push", "set", "orders", "mailer", in.URL, "--secret-file", fileWith(t, commandSecret))
+	first.oncelog("push", "set", "orders", "mailer", in.URL, "--secret-file", writeTempFile(t, commandSecret))
 
 	listenFile := filepath.Join(t.TempDir(), "url")
-	second := p.standby(append(flags, "--listen-file", listenFile)...)
+	second := p.startStandby(append(flags, "--listen-file", listenFile)...)
 	for path, want := range map[string]string{
 		"/livez": "200 ", "/": "200 ", "/topics": `"not-ready"`, "/metrics": `role="standby"} 1`,
 	} {
-		awaitAnswer(t, second.url+path, want)
+		awaitResponse(t, second.url+path, want)
 	}
 	appendOnce(t, first, "one", 0, false)
 	if got := <-in.got; !strings.HasSuffix(got, " one") {
 		t.Errorf("the target got %q", got)
 	}
 	isMissing(t, listenFile)
-	p.standby().stop()
+	p.startStandby().stop()
 
 	first.stop()
 	stopped := time.Now()
-	awaitAnswer(t, second.url+"/readyz", "200 ")
+	awaitResponse(t, second.url+"/readyz", "200 ")
 	t.Logf("the takeover after a clean stop took %v", time.Since(stopped).Round(time.Millisecond))
 	if text, err := os.ReadFile(listenFile); string(text) != second.url+"\n" {
 		t.Errorf("--listen-file has %q, %v", text, err)
@@ -136,35 +136,35 @@ func TestMinIOStandby(t *testing.T) {
 }
 
 func TestMinIOMakesNoSecretKey(t *testing.T) {
-	g := newStoreInMinIO(t).writer("--push-allow", "127.0.0.1")
+	g := newStoreInMinIO(t).startWriter("--push-allow", "127.0.0.1")
 	g.createTopic("orders", 1, openapi.TopicConfig{})
-	exitsWith(t, exitFailure, "--secret-key-file", "source", "set", "orders", "--preset", "standard", "--secret-file",
-		fileWith(t, commandSecret), "--url", g.url)
+	wantExit(t, exitFailure, "--secret-key-file", "source", "set", "orders", "--preset", "standard", "--secret-file",
+		writeTempFile(t, commandSecret), "--url", g.url)
 	isMissing(t, filepath.Join(g.data, webhook.KeyFile))
 }
 
 func TestMinIOPage(t *testing.T) {
 	findChromium(t)
 	p := newStoreInMinIO(t)
-	writer := p.writer("--secret-key-file", fileWith(t, strings.Repeat("k", 32)))
-	openPage(t, writer).untilText("#bucket", "Second copy in "+p.url+": up to date")
-	page := openPage(t, p.standby())
-	page.refusals.Store(true) // it asks for the topics
-	page.untilText("#sentence", "Standing by.")
-	page.untilText("#bucket", writer.listen)
+	writer := p.startWriter("--secret-key-file", writeTempFile(t, strings.Repeat("k", 32)))
+	openPage(t, writer).waitForText("#bucket", "Second copy in "+p.url+": up to date")
+	page := openPage(t, p.startStandby())
+	page.allowFailedRequests.Store(true) // it asks for the topics
+	page.waitForText("#sentence", "Standing by.")
+	page.waitForText("#bucket", writer.listen)
 
 	writer.createTopic("orders", 1, openapi.TopicConfig{})
 	writer.putSource("orders", openapi.SourceSettings{Preset: "standard"})
-	page.untilText("#sentence", "The secret key does not match.") // the standby has none
+	page.waitForText("#sentence", "The secret key does not match.") // the standby has none
 }
 
 func TestMinIOOutage(t *testing.T) {
 	var down atomic.Bool
-	g := newStoreInMinIO(t).through(func(r *http.Response) {
+	g := newStoreInMinIO(t).behindProxy(func(r *http.Response) {
 		if down.Load() {
 			r.StatusCode = http.StatusServiceUnavailable
 		}
-	}).writer()
+	}).startWriter()
 
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	down.Store(true)
@@ -173,34 +173,34 @@ func TestMinIOOutage(t *testing.T) {
 		t.Errorf("an append at the start of the outage: %v", err)
 	}
 
-	awaitAnswer(t, g.url+"/readyz", `"not-ready"`)
-	awaitAnswer(t, g.url+"/metrics", "oncelog_bucket_outage 1")
+	awaitResponse(t, g.url+"/readyz", `"not-ready"`)
+	awaitResponse(t, g.url+"/metrics", "oncelog_bucket_outage 1")
 	down.Store(false)
-	awaitAnswer(t, g.url+"/readyz", "200 ")
+	awaitResponse(t, g.url+"/readyz", "200 ")
 	appendOnce(t, g, "one", 0, true)
 }
 
 func TestMinIORestoreAndLeave(t *testing.T) {
 	p := newStoreInMinIO(t)
-	g := p.writer()
+	g := p.startWriter()
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	appendOnce(t, g, "one", 0, false)
 	time.Sleep(2 * time.Millisecond) // times may be rounded
 	between := time.Now().Format(time.RFC3339Nano)
 	time.Sleep(2 * time.Millisecond)
 	appendOnce(t, g, "two", 1, false)
-	exitsWith(t, exitFailure, "in use", "bucket", "leave", g.data)
+	wantExit(t, exitFailure, "in use", "bucket", "leave", g.data)
 	g.stop()
 
 	before := p.objects()
-	then, all := unstarted(t), unstarted(t)
-	p.exits(exitFailure, "before the oldest base", "restore", p.url, then.data, "--at", "2020-01-02T03:04:05Z")
-	p.exits(exitOK, "restored to", "restore", p.url, then.data, "--at", between)
-	p.exits(exitOK, "restored to", "restore", p.url, all.data)
-	p.exits(exitFailure, all.data, "restore", p.url, all.data)
-	p.exits(exitFailure, all.data, "serve", "--bucket", p.url, "--data", all.data, "--listen", "127.0.0.1:0")
-	exitsWith(t, exitOK, "has left its bucket", "bucket", "leave", g.data)
-	exitsWith(t, exitFailure, "no bucket to leave", "bucket", "leave", g.data)
+	then, all := newUnstartedServer(t), newUnstartedServer(t)
+	p.wantExit(exitFailure, "before the oldest base", "restore", p.url, then.data, "--at", "2020-01-02T03:04:05Z")
+	p.wantExit(exitOK, "restored to", "restore", p.url, then.data, "--at", between)
+	p.wantExit(exitOK, "restored to", "restore", p.url, all.data)
+	p.wantExit(exitFailure, all.data, "restore", p.url, all.data)
+	p.wantExit(exitFailure, all.data, "serve", "--bucket", p.url, "--data", all.data, "--listen", "127.0.0.1:0")
+	wantExit(t, exitOK, "has left its bucket", "bucket", "leave", g.data)
+	wantExit(t, exitFailure, "no bucket to leave", "bucket", "leave", g.data)
 	if after := p.objects(); !slices.Equal(before, after) {
 		t.Errorf("the bucket had %v, and now has %v", before, after)
 	}
@@ -215,16 +215,16 @@ func TestMinIORestoreAndLeave(t *testing.T) {
 		minio.RemoveObjectOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	p.exits(exitDamaged, p.url, "restore", p.url, filepath.Join(t.TempDir(), "data"))
-	p.exits(exitDamaged, p.url, "serve", "--bucket", p.url, "--data", filepath.Join(t.TempDir(), "data"), "--listen",
+	p.wantExit(exitDamaged, p.url, "restore", p.url, filepath.Join(t.TempDir(), "data"))
+	p.wantExit(exitDamaged, p.url, "serve", "--bucket", p.url, "--data", filepath.Join(t.TempDir(), "data"), "--listen",
 		"127.0.0.1:0", "--take-over-after", "0s")
 }
 
 func TestMinIORefusals(t *testing.T) {
-	p := newPrefix(t)
+	p := newMinIOPrefix(t)
 	data := filepath.Join(t.TempDir(), "data")
 	serve := []string{"serve", "--bucket", p.url, "--data", data, "--listen", "127.0.0.1:0"}
-	ignoring := p.through(func(r *http.Response) {
+	ignoring := p.behindProxy(func(r *http.Response) {
 		if r.StatusCode == http.StatusPreconditionFailed {
 			r.Body.Close()
 			r.StatusCode, r.Header, r.Body = http.StatusOK, http.Header{"Etag": {`"1"`}}, http.NoBody
@@ -233,19 +233,19 @@ func TestMinIORefusals(t *testing.T) {
 	stranger := *p
 	stranger.credentials = credentialsFile(t, "somebody", "with a wrong secret")
 
-	p.exits(exitMissing, "no store", serve...)
-	p.exits(exitMissing, "no store", "restore", p.url, data)
-	p.exits(exitMissing, "no-such-bucket", "bucket", "init", "s3://no-such-bucket/orders")
-	stranger.exits(exitFailure, p.url, "bucket", "init", p.url)
-	ignoring.exits(exitFailure, "If-None-Match", "bucket", "init", p.url)
+	p.wantExit(exitMissing, "no store", serve...)
+	p.wantExit(exitMissing, "no store", "restore", p.url, data)
+	p.wantExit(exitMissing, "no-such-bucket", "bucket", "init", "s3://no-such-bucket/orders")
+	stranger.wantExit(exitFailure, p.url, "bucket", "init", p.url)
+	ignoring.wantExit(exitFailure, "If-None-Match", "bucket", "init", p.url)
 	if left := p.objects(); len(left) > 0 {
 		t.Errorf("refused commands have left %v", left)
 	}
 
-	p.exits(exitOK, "has an empty store", "bucket", "init", p.url)
+	p.wantExit(exitOK, "has an empty store", "bucket", "init", p.url)
 	before := p.objects()
-	p.exits(exitFailure, p.url, "bucket", "init", p.url)
-	ignoring.exits(exitFailure, "If-None-Match", serve...)
+	p.wantExit(exitFailure, p.url, "bucket", "init", p.url)
+	ignoring.wantExit(exitFailure, "If-None-Match", serve...)
 	isMissing(t, data)
 	if after := p.objects(); !slices.Equal(before, after) {
 		t.Errorf("the bucket had %v, and now has %v", before, after)

@@ -19,7 +19,7 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-const paid = `{"order":17,"state":"paid","amount":129.9}`
+const paidOrderJSON = `{"order":17,"state":"paid","amount":129.9}`
 
 // play is what a healthy day looks like: producers that write at their pace, some of whose
 // batches come twice or overtake each other.
@@ -30,23 +30,23 @@ func play(g *serverProcess) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	for i := range 8 {
-		s := g.newSender([]string{"orders", "payments"}[i/5], i%2)
+		s := g.newManualProducer([]string{"orders", "payments"}[i/5], i%2)
 		wg.Go(func() { s.play(rand.New(rand.NewPCG(1, uint64(i))), float64(i), done) })
 	}
 	g.tb.Cleanup(func() { close(done); wg.Wait() })
 }
 
-func (s *sender) play(r *rand.Rand, phase float64, done <-chan struct{}) {
+func (s *manualProducer) play(r *rand.Rand, phase float64, done <-chan struct{}) {
 	began := time.Now()
 	for seq := int64(0); ; {
 		n := int64(1 + r.IntN(6))
-		values := slices.Repeat([]string{paid}, int(n))
+		values := slices.Repeat([]string{paidOrderJSON}, int(n))
 		switch r.IntN(60) {
 		case 0: // overtakes
 			ahead := make(chan struct{})
 			go func() {
 				defer close(ahead)
-				_, _ = s.send(0, seq+n, paid)
+				_, _ = s.send(0, seq+n, paidOrderJSON)
 			}()
 			select {
 			case <-done:
@@ -81,32 +81,32 @@ func wave(t time.Duration, phase float64) float64 {
 // that is fenced off, and a gap that is filled.
 func rough(g *serverProcess) {
 	g.tb.Helper()
-	a, b := g.newSender("orders", 0), g.newSender("payments", 0)
-	a.stored(0, 0, paid)
-	a.stored(1, 0, paid)
-	a.refused(producer.CodeProducerFenced, 0, 1, paid)
-	b.refused(producer.CodeOutOfOrderSequence, 0, 20_000, paid)
-	b.stored(0, 0, paid)
+	a, b := g.newManualProducer("orders", 0), g.newManualProducer("payments", 0)
+	a.mustSend(0, 0, paidOrderJSON)
+	a.mustSend(1, 0, paidOrderJSON)
+	a.wantRefused(producer.CodeProducerFenced, 0, 1, paidOrderJSON)
+	b.wantRefused(producer.CodeOutOfOrderSequence, 0, 20_000, paidOrderJSON)
+	b.mustSend(0, 0, paidOrderJSON)
 }
 
 // trouble adds everything that can go wrong. It gives a producer that waits for a batch.
 func trouble(g *serverProcess) (waits int64) {
 	g.tb.Helper()
 	g.createTopic("refunds", 1, openapi.TopicConfig{})
-	a, b, c := g.newSender("refunds", 0), g.newSender("refunds", 0), g.newSender("refunds", 0)
-	a.stored(0, 0, paid)
-	a.refused(producer.CodeOutOfOrderSequence, 0, 20_000, paid)
-	b.stored(0, 0, paid)
-	b.stored(1, 0, paid, paid, paid)
-	b.refused(producer.CodeProducerFenced, 0, 1, paid)
+	a, b, c := g.newManualProducer("refunds", 0), g.newManualProducer("refunds", 0), g.newManualProducer("refunds", 0)
+	a.mustSend(0, 0, paidOrderJSON)
+	a.wantRefused(producer.CodeOutOfOrderSequence, 0, 20_000, paidOrderJSON)
+	b.mustSend(0, 0, paidOrderJSON)
+	b.mustSend(1, 0, paidOrderJSON, paidOrderJSON, paidOrderJSON)
+	b.wantRefused(producer.CodeProducerFenced, 0, 1, paidOrderJSON)
 
 	for i := range int64(7) {
-		c.stored(0, 2*i, paid, paid)
+		c.mustSend(0, 2*i, paidOrderJSON, paidOrderJSON)
 	}
-	c.refused(producer.CodeSequenceReused, 0, 12, paid, `{"order":17,"state":"open"}`)
+	c.wantRefused(producer.CodeSequenceReused, 0, 12, paidOrderJSON, `{"order":17,"state":"open"}`)
 
 	go func() {
-		_, _ = c.send(0, 18, paid, paid) // it is held while pictures are taken
+		_, _ = c.send(0, 18, paidOrderJSON, paidOrderJSON) // it is held while pictures are taken
 	}()
 
 	for _, consumer := range []string{"billing", "mail"} {
@@ -122,7 +122,7 @@ func trouble(g *serverProcess) (waits int64) {
 // sceneLength is how long the scene is played before the first picture.
 func sceneLength(t *testing.T) time.Duration {
 	t.Helper()
-	text := os.Getenv(sceneTime)
+	text := os.Getenv(sceneTimeVariable)
 	if text == "" {
 		return 3 * time.Second
 	}
@@ -154,13 +154,13 @@ func TestPageLook(t *testing.T) {
 	}
 
 	p := openPage(t, g)
-	eval[chromedp.Void](p, axe(t))
+	eval[chromedp.Void](p, axeScript(t))
 	for _, theme := range []string{"light", "dark"} {
-		p.theme(theme)
+		p.setTheme(theme)
 		// What rough has left is marked as seen.
-		p.until(`(document.querySelector(".urgent .links button")?.click(), document.querySelector("#sentence").textContent === "Nothing lost, nothing doubled.")`)
-		p.accessible("calm, " + theme)
-		p.picture("calm-1440-" + theme)
+		p.waitUntil(`(document.querySelector(".urgent .links button")?.click(), document.querySelector("#sentence").textContent === "Nothing lost, nothing doubled.")`)
+		p.wantAccessible("calm, " + theme)
+		p.saveScreenshot("calm-1440-" + theme)
 	}
 
 	waits := trouble(g)
@@ -189,20 +189,20 @@ func TestPageLook(t *testing.T) {
 		{"nowhere", "#/nowhere", "Page not found – oncelog", `true`},
 	}
 
-	p.refusals.Store(true) // of what is tried
+	p.allowFailedRequests.Store(true) // of what is tried
 	for _, width := range []int64{1440, 390} {
 		for _, v := range views {
-			p.screen(width, 900)
+			p.setViewport(width, 900)
 			eval[chromedp.Void](p, `delete window.tried`)
 			p.visit(v.hash, v.title)
-			p.until(v.ready)
+			p.waitUntil(v.ready)
 			for _, theme := range []string{"light", "dark"} {
-				p.theme(theme)
-				p.fits(v.name)
+				p.setTheme(theme)
+				p.wantNoOverflow(v.name)
 				if width > 390 || theme == "light" { // colours do not depend on the width
-					p.accessible(v.name + ", " + theme)
+					p.wantAccessible(v.name + ", " + theme)
 				}
-				p.picture(fmt.Sprintf("%s-%d-%s", v.name, width, theme))
+				p.saveScreenshot(fmt.Sprintf("%s-%d-%s", v.name, width, theme))
 			}
 		}
 	}
@@ -213,7 +213,7 @@ func TestPageLook(t *testing.T) {
 func TestPageKeyboard(t *testing.T) {
 	g := newPageServer(t)
 	p := openPage(t, g)
-	p.untilText("#live", "live")
+	p.waitForText("#live", "live")
 
 	focus := func() string {
 		return eval[string](p, `document.activeElement.id || document.activeElement.textContent`)
@@ -224,10 +224,10 @@ func TestPageKeyboard(t *testing.T) {
 	}
 
 	p.do(chromedp.KeyEvent(kb.Enter))
-	p.until(`document.activeElement.id === "main" && location.hash !== "#main"`) // the view is the same
+	p.waitUntil(`document.activeElement.id === "main" && location.hash !== "#main"`) // the view is the same
 	eval[chromedp.Void](p, `document.querySelector('.page-nav a').focus()`)
 	p.do(chromedp.KeyEvent(kb.Tab), chromedp.KeyEvent(kb.Enter))
-	p.until(`document.title === "Topics – oncelog"`)
+	p.waitUntil(`document.title === "Topics – oncelog"`)
 	if got := eval[string](p, `document.activeElement.tagName + " " + document.activeElement.textContent`); got != "H1 Topics" {
 		t.Errorf("the focus is on %q", got)
 	}
@@ -241,9 +241,9 @@ func TestPageTheme(t *testing.T) {
 	g := newPageServer(t)
 	p := openPage(t, g)
 	ground := func() string { return eval[string](p, `getComputedStyle(document.body).backgroundColor`) }
-	p.theme("light")
+	p.setTheme("light")
 	light := ground()
-	p.theme("dark")
+	p.setTheme("dark")
 	dark := ground()
 	if light == dark {
 		t.Fatalf("both are %s", light)

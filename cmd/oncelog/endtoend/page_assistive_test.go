@@ -28,7 +28,7 @@ func (p *page) recordAnnouncements() {
 // pressEnterOn moves the focus to the visible button with a name inside an element, and presses Enter.
 func (p *page) pressEnterOn(within, name string) {
 	p.tb.Helper()
-	p.until(fmt.Sprintf(`([...document.querySelectorAll(%q)].find((b) => b.textContent === %q && b.checkVisibility()).focus(), true)`, within+" button", name))
+	p.waitUntil(fmt.Sprintf(`([...document.querySelectorAll(%q)].find((b) => b.textContent === %q && b.checkVisibility()).focus(), true)`, within+" button", name))
 	p.do(chromedp.KeyEvent(kb.Enter))
 }
 
@@ -37,16 +37,16 @@ func (p *page) pressEnterOn(within, name string) {
 func TestPageAnnouncesOnlyChangesOfState(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
-	g.newSender("orders", 0).stored(0, 0, paid)
+	g.newManualProducer("orders", 0).mustSend(0, 0, paidOrderJSON)
 	p := openPage(t, g)
-	p.refusals.Store(true)
+	p.allowFailedRequests.Store(true)
 	p.visit("#/topics/orders", "orders – oncelog")
-	p.untilText("#sentence", "Nothing lost")
-	p.until(`document.querySelector(".records li")`)
+	p.waitForText("#sentence", "Nothing lost")
+	p.waitUntil(`document.querySelector(".records li")`)
 	p.recordAnnouncements()
 	for _, sentence := range []string{"1 append was refused.", "2 appends were refused.", "3 appends were refused."} {
 		eval[int](p, `fetch("topics/odrers/records", { method: "POST", body: "1" }).then((r) => r.status)`)
-		p.untilText("#sentence", sentence)
+		p.waitForText("#sentence", sentence)
 	}
 	if said := eval[[]string](p, `said`); len(said) == 0 || said[0] != "1 append was refused." ||
 		slices.Contains(said, "3 appends were refused.") {
@@ -54,11 +54,11 @@ func TestPageAnnouncesOnlyChangesOfState(t *testing.T) {
 	}
 
 	g.kill()
-	p.untilText("#sentence", "The server is not responding.")
-	p.until(`said.includes("The server is not responding.") && document.querySelectorAll('[role="alert"]').length === 2`) // the view's and the records'
+	p.waitForText("#sentence", "The server is not responding.")
+	p.waitUntil(`said.includes("The server is not responding.") && document.querySelectorAll('[role="alert"]').length === 2`) // the view's and the records'
 	eval[chromedp.Void](p,
 		`{ said.length = 0; window.reads = 0; const real = fetch; window.fetch = (url, options) => { reads += url.includes("/records?"); return real(url, options); }; }`)
-	p.until(`reads >= 3`)
+	p.waitUntil(`reads >= 3`)
 	if said := eval[[]string](p, `said`); len(said) > 0 {
 		t.Errorf("while the server stays away, a screen reader says %q", said)
 	}
@@ -66,18 +66,18 @@ func TestPageAnnouncesOnlyChangesOfState(t *testing.T) {
 
 // TestPageKeepsTheFocus: the focus stays nearby when its button is busy, removed or hidden.
 func TestPageKeepsTheFocus(t *testing.T) {
-	_, p, _ := incident(t, 2)
+	_, p, _ := startIncident(t, 2)
 	const letters = `[aria-label="Dead letters"]`
 	p.visit("#/consumers/payments/shop", "shop – oncelog")
 	p.pressEnterOn(letters+" li", "Dismiss")
-	p.untilText("#letters-open", "1 open")
-	p.until(`document.activeElement.matches(".cases li") && document.activeElement.textContent.includes("evt_1")`)
+	p.waitForText("#letters-open", "1 open")
+	p.waitUntil(`document.activeElement.matches(".cases li") && document.activeElement.textContent.includes("evt_1")`)
 	p.pressEnterOn(letters+" li", "Dismiss")
-	p.until(fmt.Sprintf(`document.activeElement.matches(%q)`, letters))
+	p.waitUntil(fmt.Sprintf(`document.activeElement.matches(%q)`, letters))
 
 	p.visit("#/try", "Try it – oncelog")
 	p.pressEnterOn("main", "Leave a gap")
-	p.untilText("#outcome", "is now deleted")
+	p.waitForText("#outcome", "is now deleted")
 	if got := eval[string](p, `document.activeElement.id`); got != "try-gap" {
 		t.Errorf("after an example has run, the focus is on %q", got)
 	}

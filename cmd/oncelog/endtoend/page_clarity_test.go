@@ -16,14 +16,14 @@ func TestPageCopiesACommandForThisServer(t *testing.T) {
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.createTopic("failed", 1, openapi.TopicConfig{})
 	g.putPush("payments", "-shop", openapi.PushRequest{
-		URL: answeringTarget(t, 0, always(422)), DeadLetterTopic: "failed", MaxAttempts: new(1),
+		URL: answeringTarget(t, 0, alwaysStatus(422)), DeadLetterTopic: "failed", MaxAttempts: new(1),
 	})
 	g.appendEvents("payments", 1)
 	p := openPage(t, g)
-	p.untilText(".urgent", `Consumer "-shop"Topic "payments"`)
-	p.untilText(".urgent", "oncelog dead-letters list")
+	p.waitForText(".urgent", `Consumer "-shop"Topic "payments"`)
+	p.waitForText(".urgent", "oncelog dead-letters list")
 	eval[chromedp.Void](p, `{ document.execCommand = () => { window.copied = document.querySelector("textarea").value; }; }`)
-	p.press(".urgent", "Copy")
+	p.clickButton(".urgent", "Copy")
 	command := eval[string](p, `copied`)
 	if want := "oncelog dead-letters list --url " + g.url + " -- payments -shop"; command != want {
 		t.Fatalf("the copied command is %q, want %q", command, want)
@@ -39,12 +39,12 @@ func TestPageSaysThatItMeasuresRates(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
-	p.untilText("#live", "live")
+	p.waitForText("#live", "live")
 	eval[chromedp.Void](p, `new MutationObserver(() => window.rates?.add(document.querySelector('td[data-column="rate"]')?.textContent))
 		.observe(document.body, { subtree: true, childList: true })`)
 	eval[chromedp.Void](p, `{ window.rates = new Set([undefined]); }`)
 	p.visit("#/topics", "Topics – oncelog")
-	p.until(`[...rates].join() === ",measuring…,0"`)
+	p.waitUntil(`[...rates].join() === ",measuring…,0"`)
 }
 
 // TestPageRefusesAnAmbiguousDate: in much of the world, 05-03-2026 is not in May.
@@ -53,7 +53,7 @@ func TestPageRefusesAnAmbiguousDate(t *testing.T) {
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
 	p.visit("#/topics/orders?q=from=05-03-2026", "orders – oncelog")
-	p.says("Nothing was searched. In from=05-03-2026, enter a time such as")
+	p.waitForMainText("Nothing was searched. In from=05-03-2026, enter a time such as")
 	p.search("from=2026-03-05")
-	p.says("the arrival time is 2026-03-05 00:00:00 or later")
+	p.waitForMainText("the arrival time is 2026-03-05 00:00:00 or later")
 }

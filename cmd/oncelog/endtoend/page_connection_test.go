@@ -49,52 +49,52 @@ func (p *page) setWindowState(state cdpbrowser.WindowState) {
 func TestPageNoticesAFrozenServer(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
-	g.newSender("orders", 0).stored(0, 0, paid)
+	g.newManualProducer("orders", 0).mustSend(0, 0, paidOrderJSON)
 	p := openPage(t, g)
 	p.reloadWith(fastTimers)
-	p.until(`document.body.innerText.includes("No recent events.")`)
+	p.waitUntil(`document.body.innerText.includes("No recent events.")`)
 
 	g.freeze()
 	defer g.thaw()
-	p.untilText("#sentence", "The server is not responding.")
-	p.untilText("#live", "no response")
-	p.until(`document.title === "✕ oncelog" && !document.body.innerText.includes("No recent events.")`)
-	p.picture("frozen")
+	p.waitForText("#sentence", "The server is not responding.")
+	p.waitForText("#live", "no response")
+	p.waitUntil(`document.title === "✕ oncelog" && !document.body.innerText.includes("No recent events.")`)
+	p.saveScreenshot("frozen")
 	p.visit("#/topics", "Topics – oncelog")
-	p.untilText("main .lost", "The server is not responding.")
+	p.waitForText("main .lost", "The server is not responding.")
 
 	g.thaw()
-	p.untilText("#live", "live")
-	p.untilText("main", "orders")
+	p.waitForText("#live", "live")
+	p.waitForText("main", "orders")
 }
 
 func TestPagePollsWhileHidden(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
-	p.refusals.Store(true)
+	p.allowFailedRequests.Store(true)
 	p.reloadWith(fastTimers)
-	p.untilText(`[data-fact="Open streams"]`, "1")
+	p.waitForText(`[data-fact="Open streams"]`, "1")
 
 	p.setWindowState(cdpbrowser.WindowStateMinimized)
-	p.until(`document.hidden`)
-	p.untilText(`[data-fact="Open streams"]`, "0")
-	g.newSender("orders", 0).refused(producer.CodeOutOfOrderSequence, 0, 100_000, paid)
-	p.until(`document.title === "(1) oncelog"`)
+	p.waitUntil(`document.hidden`)
+	p.waitForText(`[data-fact="Open streams"]`, "0")
+	g.newManualProducer("orders", 0).wantRefused(producer.CodeOutOfOrderSequence, 0, 100_000, paidOrderJSON)
+	p.waitUntil(`document.title === "(1) oncelog"`)
 	g.kill()
-	p.until(`document.title === "✕ oncelog"`)
+	p.waitUntil(`document.title === "✕ oncelog"`)
 
 	g.start()
 	p.setWindowState(cdpbrowser.WindowStateNormal)
-	p.untilText("#live", "live")
-	p.untilText(`[data-fact="Open streams"]`, "1")
+	p.waitForText("#live", "live")
+	p.waitForText(`[data-fact="Open streams"]`, "1")
 }
 
 // The title is all that can be seen of a background tab, so it also counts the findings about consumers.
 func TestPageTitleCountsDeadLetters(t *testing.T) {
-	_, p, _ := incident(t, 1)
-	p.untilText("#sentence", "Dead letters are waiting.")
-	p.until(`/^\(\d+\) oncelog$/.test(document.title)`)
+	_, p, _ := startIncident(t, 1)
+	p.waitForText("#sentence", "Dead letters are waiting.")
+	p.waitUntil(`/^\(\d+\) oncelog$/.test(document.title)`)
 }
 
 // A browser that blocks cookies throws as soon as a script names either kind of storage.
@@ -102,24 +102,24 @@ func TestPageWithStorageBlocked(t *testing.T) {
 	testrun.Long(t)
 	findChromium(t)
 	t.Parallel()
-	g := newLockedServer(t)
+	g := newServerWithAuth(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
-	p.refusals.Store(true)
+	p.allowFailedRequests.Store(true)
 
 	p.reloadWith(`for (const area of ["localStorage", "sessionStorage"]) {
 		Object.defineProperty(window, area, { get() { throw new DOMException("Access is denied", "SecurityError"); } });
 	}`)
-	p.useToken(g.token("--scope", "consume", "--name", "screen"))
-	s := g.newSender("orders", 0)
-	s.stored(0, 0, `1`)
+	p.useToken(g.createToken("--scope", "consume", "--name", "screen"))
+	s := g.newManualProducer("orders", 0)
+	s.mustSend(0, 0, `1`)
 	if _, err := s.send(0, 0, `2`); err == nil {
 		t.Fatal("a reused sequence was accepted")
 	}
 
-	p.untilText(".urgent", "reused sequence 0")
+	p.waitForText(".urgent", "reused sequence 0")
 	p.click(".urgent .links button")
-	p.untilText(`[data-level="seen"]`, "reused sequence 0")
+	p.waitForText(`[data-level="seen"]`, "reused sequence 0")
 }
 
 func TestPageShowsNothingBeforeTheFirstResponse(t *testing.T) {
@@ -139,10 +139,10 @@ func TestPageShowsNothingBeforeTheFirstResponse(t *testing.T) {
 	t.Cleanup(front.Close)
 	t.Cleanup(front.CloseClientConnections) // Close would wait for the event stream.
 	p := openPage(t, &serverProcess{url: front.URL})
-	p.refusals.Store(true)
+	p.allowFailedRequests.Store(true)
 
-	p.untilText("#sentence", "The server is not responding.")
-	p.picture("unreachable")
+	p.waitForText("#sentence", "The server is not responding.")
+	p.saveScreenshot("unreachable")
 	if got := eval[string](p, `document.querySelector("main").innerText.trim()`); got != "Overview" {
 		t.Errorf("without any data, the page shows %q", got)
 	}
@@ -150,7 +150,7 @@ func TestPageShowsNothingBeforeTheFirstResponse(t *testing.T) {
 		"topics", "topics/t", "topics/t/0", "producers", "producers/0", "consumers", "consumers/t/c", "story/t/0/0",
 	} {
 		eval[chromedp.Void](p, `document.querySelector("main").replaceChildren(); location.hash = "#/`+hash+`"`)
-		p.untilText("main .lost", "The server is not responding.")
+		p.waitForText("main .lost", "The server is not responding.")
 		if eval[bool](p,
 			`[...document.querySelectorAll("main button")].some((b) => b.checkVisibility() && b.textContent === "")`) {
 			t.Errorf("%s shows an empty button", hash)
@@ -159,14 +159,14 @@ func TestPageShowsNothingBeforeTheFirstResponse(t *testing.T) {
 
 	reachable.Store(true)
 	p.visit("#/", "oncelog")
-	p.untilText("#sentence", "Ready.")
-	p.until(`document.querySelector('[aria-label="The server"]').checkVisibility()`)
+	p.waitForText("#sentence", "Ready.")
+	p.waitUntil(`document.querySelector('[aria-label="The server"]').checkVisibility()`)
 }
 
 func TestPageNavigationAt320Pixels(t *testing.T) {
 	p := openPage(t, newPageServer(t))
-	p.screen(320, 640)
-	p.untilText("#sentence", "Ready.")
+	p.setViewport(320, 640)
+	p.waitForText("#sentence", "Ready.")
 	crowded := eval[[]string](p, `document.fonts.ready.then(() => [...document.querySelectorAll(".page-nav a + a")].filter((link) => {
 		const [left, right] = [link.previousElementSibling, link].map((a) => a.getBoundingClientRect());
 		return left.top === right.top && right.left - left.right < 6;
@@ -174,6 +174,6 @@ func TestPageNavigationAt320Pixels(t *testing.T) {
 	if len(crowded) > 0 {
 		t.Errorf("%q are too close to the link before them", crowded)
 	}
-	p.fits("overview")
-	p.picture("overview-320")
+	p.wantNoOverflow("overview")
+	p.saveScreenshot("overview-320")
 }

@@ -25,12 +25,12 @@ func TestPageNamesTheRecordsOfLettersAndAttempts(t *testing.T) {
 		textRecord(markup), jsonRecord("evt_3", `{"type":"charge.refunded"}`))
 	g.putPush("payments", "shop", openapi.PushRequest{URL: target.URL, DeadLetterTopic: "payments-failed", MaxAttempts: new(1)})
 	p := openPage(t, g)
-	p.refusals.Store(true) // of the trimmed record
+	p.allowFailedRequests.Store(true) // of the trimmed record
 	p.visit("#/consumers/payments/shop", "shop – oncelog")
 	const letters, attempts = `[aria-label="Open dead letters"] li`, `[aria-label="attempts"] tbody tr`
 	has := func(selector string, want ...string) {
 		t.Helper()
-		p.until(fmt.Sprintf(`[...document.querySelectorAll(%q)].map((e) => e.textContent).sort().join("|") === %q`,
+		p.waitUntil(fmt.Sprintf(`[...document.querySelectorAll(%q)].map((e) => e.textContent).sort().join("|") === %q`,
 			selector, strings.Join(want, "|")))
 	}
 	has(letters+" > a", "anna", "evt_0", "p0 #2")
@@ -38,14 +38,14 @@ func TestPageNamesTheRecordsOfLettersAndAttempts(t *testing.T) {
 	has(attempts+".failed a", "anna", "evt_0", "p0 #2")
 	has(attempts+`:not(.failed) :is(a, [data-column="event"], [data-column="answer"])`, "Delivered (200)",
 		"charge.refunded", "evt_3")
-	p.looksRight("labels")
+	p.checkAppearance("labels")
 
 	if _, err := g.client.Erase(t.Context(), "payments", 0, openapi.EraseRequest{Offsets: []int64{1}}); err != nil {
 		t.Fatal(err)
 	}
-	p.until(`!document.querySelector("main").textContent.includes("anna")`)
+	p.waitUntil(`!document.querySelector("main").textContent.includes("anna")`)
 	p.click(letters + ` a[href="#/story/payments/0/1"]`)
-	p.untilText(".story-head", "It has since been erased.")
+	p.waitForText(".story-head", "It has since been erased.")
 	if text := p.text("main"); strings.Contains(text, "anna") {
 		t.Errorf("the story of the erased record says %q", text)
 	}
@@ -74,14 +74,14 @@ func TestPageLinksAStuckConsumerToItsRecord(t *testing.T) {
 	claim()
 	p := openPage(t, g)
 	const story = `a[href="#/story/orders/0/1"]`
-	p.until(`document.querySelector('.urgent ` + story + `')`)
+	p.waitUntil(`document.querySelector('.urgent ` + story + `')`)
 	p.visit("#/consumers/orders/mail", "mail – oncelog")
-	p.untilText("#consumer-findings", "is stuck at offset 1")
-	p.untilText("#consumer-findings", "no sign of life")
+	p.waitForText("#consumer-findings", "is stuck at offset 1")
+	p.waitForText("#consumer-findings", "no sign of life")
 	claim()
-	p.untilText("#consumer-findings .inline-command:not(:has(button))", "oncelog consumers seek") // it lacks its arguments
+	p.waitForText("#consumer-findings .inline-command:not(:has(button))", "oncelog consumers seek") // it lacks its arguments
 	p.click("#consumer-findings " + story)
-	p.untilText(".story .record-value", "poison")
+	p.waitForText(".story .record-value", "poison")
 }
 
 func TestPageShowsHowToRetryAWorkersLetters(t *testing.T) {
@@ -114,14 +114,14 @@ func TestPageShowsHowToRetryAWorkersLetters(t *testing.T) {
 	answer.Body.Close()
 	p := openPage(t, g)
 	p.visit("#/consumers/refunds/orders", "orders – oncelog")
-	p.until(`document.querySelector('[data-language="Python"]')`)
+	p.waitUntil(`document.querySelector('[data-language="Python"]')`)
 	p.click(`[data-language="Python"] summary`)
 
 	for _, words := range []string{
 		`read_topic("failed")`, `== "orders" and`, `list_dead_letters("refunds", "orders")`, `f"refunds/{`, "handle(letter)",
 	} {
-		p.untilText(`[data-language="Python"] pre`, words)
+		p.waitForText(`[data-language="Python"] pre`, words)
 	}
-	p.untilText(`[data-language="TypeScript"] pre`, "`refunds/${item.partition}/")
-	p.looksRight("retry")
+	p.waitForText(`[data-language="TypeScript"] pre`, "`refunds/${item.partition}/")
+	p.checkAppearance("retry")
 }

@@ -35,10 +35,10 @@ func answeringTarget(t *testing.T, takes time.Duration, status func(key string) 
 // customersTarget returns the URL of a target that knows every customer.
 func customersTarget(t *testing.T, takes time.Duration) string {
 	t.Helper()
-	return answeringTarget(t, takes, always(http.StatusOK))
+	return answeringTarget(t, takes, alwaysStatus(http.StatusOK))
 }
 
-func always(status int) func(string) int { return func(string) int { return status } }
+func alwaysStatus(status int) func(string) int { return func(string) int { return status } }
 
 func notFoundForCus7(key string) int {
 	if key == "cus_7" {
@@ -120,7 +120,7 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 			}, "cus_|same key|seek",
 		},
 		{
-			"broken", answeringTarget(t, 0, always(500)), 16, 200, nil, "A push's target is not accepting any records.",
+			"broken", answeringTarget(t, 0, alwaysStatus(500)), 16, 200, nil, "A push's target is not accepting any records.",
 			[]string{"500 Internal"}, "cus_|same key|seek",
 		},
 		{
@@ -153,24 +153,24 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 			g.appendEventsOf(c.topic, c.events, c.customer)
 		}
 
-		p.untilText(".urgent summary", `"shop" of topic "`+c.topic+`"`)
-		p.untilText("#sentence", c.headline)
-		p.untilText(deliveryRow(c.topic, "shop"), "shop")
+		p.waitForText(".urgent summary", `"shop" of topic "`+c.topic+`"`)
+		p.waitForText("#sentence", c.headline)
+		p.waitForText(deliveryRow(c.topic, "shop"), "shop")
 
 		for _, text := range c.says {
-			p.says(text)
+			p.waitForMainText(text)
 		}
 		if text := eval[string](p, `document.querySelector("main").innerText`); regexp.MustCompile(c.omits).MatchString(text) {
 			t.Errorf("%s: the overview says %s:\n%s", c.topic, c.omits, text)
 		}
 
-		p.looksRight("delivery-" + c.topic)
+		p.checkAppearance("delivery-" + c.topic)
 		if c.topic == "refunds" {
 			p.click(deliveryRow("refunds", "shop") + " th a")
-			p.untilText("#push-obstacles", `Offset 7 of partition 0 is failing. Its key is "cus_7".`)
-			p.untilText("#push-obstacles", "(404)")
-			p.until(`[...document.querySelectorAll("#push-load dd:not([data-fact='In flight'])")].map((e) => e.textContent).join() === "16,16,1,189"`)
-			p.looksRight("delivery-failing-push")
+			p.waitForText("#push-obstacles", `Offset 7 of partition 0 is failing. Its key is "cus_7".`)
+			p.waitForText("#push-obstacles", "(404)")
+			p.waitUntil(`[...document.querySelectorAll("#push-load dd:not([data-fact='In flight'])")].map((e) => e.textContent).join() === "16,16,1,189"`)
+			p.checkAppearance("delivery-failing-push")
 			p.visit("#/", "oncelog")
 		}
 		if c.topic != "payments" {
@@ -179,10 +179,10 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 	}
 
 	g.oncelog("push", "pause", "payments", "shop")
-	p.untilText(deliveryRow("payments", "shop"), "paused")
-	p.untilText("#sentence", "Records are waiting for a paused push.")
+	p.waitForText(deliveryRow("payments", "shop"), "paused")
+	p.waitForText("#sentence", "Records are waiting for a paused push.")
 	g.oncelog("consumers", "update", "payments", "shop", "--scheduled")
-	p.untilText(`[data-level="ok"] #sentence`, "Nothing lost")
+	p.waitForText(`[data-level="ok"] #sentence`, "Nothing lost")
 }
 
 func TestPageOverviewTellsHowWorkersDo(t *testing.T) {
@@ -194,13 +194,13 @@ func TestPageOverviewTellsHowWorkersDo(t *testing.T) {
 	stopWorker := g.startWorker("orders", "ledger")
 	g.appendEvents("orders", 20)
 	p := openPage(t, g)
-	p.untilText("#delivery-summary", "All 2 consumers are up to date.")
-	p.untilText(`[data-level="ok"] #sentence`, "Nothing lost")
-	p.looksRight("delivery-healthy")
+	p.waitForText("#delivery-summary", "All 2 consumers are up to date.")
+	p.waitForText(`[data-level="ok"] #sentence`, "Nothing lost")
+	p.checkAppearance("delivery-healthy")
 	p.visit("#/consumers", "Consumers – oncelog")
-	p.says("1 idle worker")
+	p.waitForMainText("1 idle worker")
 	p.visit("#/consumers/refunds/accounts", "accounts – oncelog")
-	p.says("This server has made no delivery attempts")
+	p.waitForMainText("This server has made no delivery attempts")
 	if text := eval[string](p, `document.querySelector("main").innerText`); strings.Contains(text, "Recent attempts") {
 		t.Errorf("a heading without attempts:\n%s", text)
 	}
@@ -208,26 +208,26 @@ func TestPageOverviewTellsHowWorkersDo(t *testing.T) {
 
 	stopWorker()
 	g.appendEvents("orders", 300)
-	p.untilText("#sentence", "A consumer has no worker.")
-	p.untilText(".urgent summary", "300 records wait")
-	p.untilText(deliveryRow("orders", "ledger"), "No worker has polled since")
-	p.looksRight("delivery-dead")
+	p.waitForText("#sentence", "A consumer has no worker.")
+	p.waitForText(".urgent summary", "300 records wait")
+	p.waitForText(deliveryRow("orders", "ledger"), "No worker has polled since")
+	p.checkAppearance("delivery-dead")
 	p.click(".urgent .links > button")
-	p.untilText(`[data-level="ok"] #sentence`, "Nothing lost")
-	p.untilText(deliveryRow("orders", "ledger"), "scheduled")
+	p.waitForText(`[data-level="ok"] #sentence`, "Nothing lost")
+	p.waitForText(deliveryRow("orders", "ledger"), "scheduled")
 	p.visit("#/consumers", "Consumers – oncelog")
-	p.says("worker last seen")
-	p.looksRight("delivery-consumers")
+	p.waitForMainText("worker last seen")
+	p.checkAppearance("delivery-consumers")
 	p.visit("#/consumers/orders/ledger", "ledger – oncelog")
-	p.untilText("#consumer-schedule", "This consumer is marked as scheduled")
-	p.looksRight("delivery-scheduled")
+	p.waitForText("#consumer-schedule", "This consumer is marked as scheduled")
+	p.checkAppearance("delivery-scheduled")
 	g.oncelog("consumers", "update", "orders", "ledger", "--no-scheduled")
 	p.visit("#/", "oncelog")
-	p.untilText("#sentence", "A consumer has no worker.")
+	p.waitForText("#sentence", "A consumer has no worker.")
 
 	g.runWorker(consumer.Consumer{Topic: "orders", Name: "ledger", Concurrency: 16, RetryDelay: time.Second}, "cus_7")
-	p.untilText("#sentence", "A consumer is stuck.")
-	p.untilText(".urgent details[open]", "finished later records, but not this one")
-	p.untilText(deliveryRow("orders", "ledger"), "stuck")
-	p.looksRight("delivery-worker-fails")
+	p.waitForText("#sentence", "A consumer is stuck.")
+	p.waitForText(".urgent details[open]", "finished later records, but not this one")
+	p.waitForText(deliveryRow("orders", "ledger"), "stuck")
+	p.checkAppearance("delivery-worker-fails")
 }

@@ -21,7 +21,7 @@ func TestPageCombinesConditions(t *testing.T) {
 		jsonRecord("cus_17", `{"type":"charge.refunded","name":"Anna"}`))
 
 	p := openPage(t, g)
-	p.refusals.Store(true) // of texts that are no event id
+	p.allowFailedRequests.Store(true) // of texts that are no event id
 	p.visit("#/topics/payments", "payments – oncelog")
 
 	for _, c := range []struct {
@@ -41,23 +41,23 @@ func TestPageCombinesConditions(t *testing.T) {
 		},
 	} {
 		p.search(c.text)
-		p.untilText("#search-understood", c.understood)
+		p.waitForText("#search-understood", c.understood)
 		var want []string
 		for _, offset := range c.offsets {
 			want = append(want, fmt.Sprint("p0 #", offset))
 		}
-		p.until(`document.querySelector("progress").hidden`)
-		p.finds(c.summary, want...)
+		p.waitUntil(`document.querySelector("progress").hidden`)
+		p.wantSearchResults(c.summary, want...)
 		if exported := p.download("ndjson"); strings.Count(exported, "\n") != len(want) {
 			t.Errorf("%s exports %q", c.text, exported)
 		}
 	}
 
-	p.looksRight("conditions")
+	p.checkAppearance("conditions")
 	p.search("msg=miss key=cus_17")
-	p.untilText("#search-understood", "the text msg=miss appears anywhere")
+	p.waitForText("#search-understood", "the text msg=miss appears anywhere")
 	p.click("#search-as-text button")
-	p.untilText("#search-understood", "the text msg=miss key=cus_17 appears anywhere.")
+	p.waitForText("#search-understood", "the text msg=miss key=cus_17 appears anywhere.")
 
 	for text, note := range map[string]string{
 		"key!=cus_17":                "In key!=cus_17, the operator is not supported. Use =",
@@ -67,7 +67,7 @@ func TestPageCombinesConditions(t *testing.T) {
 		"from=17":                    "To start at an offset, search on a partition's page",
 	} {
 		p.search(text)
-		p.says(note)
+		p.waitForMainText(note)
 		if !eval[bool](p,
 			`!document.querySelector("#search-progress") && !document.querySelector("[data-export]").checkVisibility()`) {
 			t.Errorf("%s is searched for or can be exported", text)
@@ -99,54 +99,54 @@ func TestPageListsEvents(t *testing.T) {
 	g.appendRecords("payments-failed", 0, copied)
 
 	p := openPage(t, g)
-	p.untilText(".urgent", "2 open dead letters")
+	p.waitForText(".urgent", "2 open dead letters")
 	want := []string{
 		"oncelog dead-letters list payments shop --url " + g.url, "oncelog push resend payments shop --all --url " + g.url,
 	}
 	if got := p.texts(".urgent .inline-command:has(button) code"); !slices.Equal(got, want) {
 		t.Errorf("the commands to copy are %q, want %q", got, want)
 	}
-	p.until(`[...document.querySelectorAll(".urgent .inline-command .flag")].some((flag) =>
+	p.waitUntil(`[...document.querySelectorAll(".urgent .inline-command .flag")].some((flag) =>
 		flag.textContent === "--all" && getComputedStyle(flag).whiteSpace === "nowrap")`)
-	p.looksRight("commands")
+	p.checkAppearance("commands")
 
 	p.visit("#/topics/payments", "payments – oncelog")
 	const marked = `[...document.querySelectorAll(".records li:has(.record-mark .tag) .record-key")].map((e) => e.textContent).join()`
-	p.until(marked + ` === "evt_1" && !document.querySelector("[data-unsure]")`)
+	p.waitUntil(marked + ` === "evt_1" && !document.querySelector("[data-unsure]")`)
 	if got, want := p.texts(".record-type"), []string{"", "push", "charge.refunded", "invoice.paid"}; !slices.Equal(got, want) {
 		t.Errorf("the types are %q, want %q", got, want)
 	}
-	p.looksRight("events")
+	p.checkAppearance("events")
 
 	p.click("#records-letters a")
 	const differs = `[aria-label="Open dead letters"] li:first-child`
-	p.until(`document.querySelector('` + differs + ` .letter-differs').checkVisibility()`)
+	p.waitUntil(`document.querySelector('` + differs + ` .letter-differs').checkVisibility()`)
 	if got := p.texts(differs + " :is(a[href], button:not([hidden]), .record-about:not(:empty))"); !slices.Equal(got,
 		[]string{"Dismiss"}) {
 		t.Errorf("the letter of another record has %q", got)
 	}
 	gone, err := g.client.Resend(t.Context(), "payments", "shop", 0, 0)
 	must(t, err)
-	p.press("main", "Resend all")
-	p.says("Offset 0 of partition 0 was not sent: " + gone.Reason + ".")
-	p.says("Offset 1 of partition 0 has failed again")
-	p.looksRight("differs")
+	p.clickButton("main", "Resend all")
+	p.waitForMainText("Offset 0 of partition 0 was not sent: " + gone.Reason + ".")
+	p.waitForMainText("Offset 1 of partition 0 has failed again")
+	p.checkAppearance("differs")
 
 	p.visit("#/story/payments/0/1", "charge.refunded · evt_1 – oncelog")
-	p.says(`"the end"`)
+	p.waitForMainText(`"the end"`)
 	if !eval[bool](p,
 		`{ const payload = document.querySelector(".record-more pre"); payload.scrollHeight <= payload.clientHeight }`) {
 		t.Error("the story shows only a part of the payload")
 	}
-	p.looksRight("payload")
+	p.checkAppearance("payload")
 
 	p.visit("#/topics/payments/0", "payments/0 – oncelog")
-	p.until(marked + ` === "evt_1"`)
+	p.waitUntil(marked + ` === "evt_1"`)
 	handler.mend()
 	g.oncelog("push", "resend", "payments", "shop", "--partition", "0", "--offset", "1")
-	p.until(marked + ` === ""`)
+	p.waitUntil(marked + ` === ""`)
 	p.search("plain")
-	p.finds("1 match", "3")
+	p.wantSearchResults("1 match", "3")
 	if eval[bool](p, `document.querySelector(".type-head").checkVisibility()`) {
 		t.Error("no listed record has a type, but the column is there")
 	}
@@ -162,7 +162,7 @@ func TestPageLimitsIndentation(t *testing.T) {
 	p := openPage(t, g)
 	for offset, value := range []string{deep, wide} {
 		p.visit(fmt.Sprint("#/story/orders/0/", offset), fmt.Sprintf("Story of offset %d – oncelog", offset))
-		p.until(`document.querySelector(".record-more pre")`)
+		p.waitUntil(`document.querySelector(".record-more pre")`)
 		if n := eval[int](p, `document.querySelector(".record-more pre").textContent.length`); n > len(value)+1000 {
 			t.Fatalf("%d bytes have become %d", len(value), n)
 		}

@@ -15,8 +15,8 @@ func TestPageShowsRefusals(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
-	p.refusals.Store(true)
-	p.untilText("#sentence", "Ready.")
+	p.allowFailedRequests.Store(true)
+	p.waitForText("#sentence", "Ready.")
 
 	eval[chromedp.Void](p, `(async () => {
 		await fetch("wp-login.php", { method: "POST" });
@@ -25,29 +25,29 @@ func TestPageShowsRefusals(t *testing.T) {
 		for (let i = 0; i < 40; i++) await fetch("topics/paymnets/records", { method: "POST", body: "x" });
 	})()`)
 
-	p.untilText("#sentence", "42 appends were refused.")
-	p.untilText(".urgent", `40 appends to topic "paymnets" were refused: 404 unknown-topic.`)
-	p.untilText(".urgent", "<b>bold</b> oncelog topic delete")
+	p.waitForText("#sentence", "42 appends were refused.")
+	p.waitForText(".urgent", `40 appends to topic "paymnets" were refused: 404 unknown-topic.`)
+	p.waitForText(".urgent", "<b>bold</b> oncelog topic delete")
 	if commands := strings.Join(p.texts(".inline-command"), " "); strings.Contains(commands, "delete") {
 		t.Errorf("a stranger's text is offered as a command: %s", commands)
 	}
 
-	p.untilText(`[data-total="refused"]`, "42")
-	p.untilText(`[aria-label="Recent events"]`, "One request from an unknown client")
-	eval[chromedp.Void](p, axe(t))
+	p.waitForText(`[data-total="refused"]`, "42")
+	p.waitForText(`[aria-label="Recent events"]`, "One request from an unknown client")
+	eval[chromedp.Void](p, axeScript(t))
 
 	for _, width := range []int64{1440, 390} {
 		for _, theme := range []string{"light", "dark"} {
-			p.screen(width, 900)
-			p.theme(theme)
-			p.fits("refusals")
-			p.picture(fmt.Sprintf("refusals-%d-%s", width, theme))
+			p.setViewport(width, 900)
+			p.setTheme(theme)
+			p.wantNoOverflow("refusals")
+			p.saveScreenshot(fmt.Sprintf("refusals-%d-%s", width, theme))
 		}
 	}
 
-	p.accessible("refusals")
-	p.until(`(document.querySelector(".urgent .links button")?.click(), document.querySelector("#verdict").dataset.level === "ok")`)
-	p.untilText("#sentence", "Nothing new needs attention.")
+	p.wantAccessible("refusals")
+	p.waitUntil(`(document.querySelector(".urgent .links button")?.click(), document.querySelector("#verdict").dataset.level === "ok")`)
+	p.waitForText("#sentence", "Nothing new needs attention.")
 }
 
 // TestPageSearchesAllTopics: the page loads 1,000 topics at most.
@@ -65,10 +65,10 @@ func TestPageSearchesAllTopics(t *testing.T) {
 	all.Wait()
 	p := openPage(t, g)
 	p.visit("#/topics", "Topics – oncelog")
-	p.untilText("main", "Showing the first 100.")
+	p.waitForText("main", "Showing the first 100.")
 	search := chromedp.CSS(`[aria-label="Search topics"]`)
 	p.do(chromedp.SendKeys(search, "R-49-20"))
-	p.until(`document.querySelector("tbody").rows.length === 1 && document.querySelector("tbody th").textContent === "customer-49-20"`)
+	p.waitUntil(`document.querySelector("tbody").rows.length === 1 && document.querySelector("tbody th").textContent === "customer-49-20"`)
 	p.do(chromedp.SendKeys(search, "x"))
-	p.untilText("main", "Nothing matches.")
+	p.waitForText("main", "Nothing matches.")
 }

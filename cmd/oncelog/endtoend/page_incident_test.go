@@ -60,14 +60,14 @@ func (b *brokenHandler) expectResent(t *testing.T, places ...int) {
 	})
 }
 
-// incident starts a server with tokens, on which the push shop has given up the events evt_0, evt_1 and so on of the
+// startIncident starts a server with tokens, on which the push shop has given up the events evt_0, evt_1 and so on of the
 // topic payments. The page shows it to an admin.
-func incident(t *testing.T, events int) (*serverProcess, *page, *brokenHandler) {
+func startIncident(t *testing.T, events int) (*serverProcess, *page, *brokenHandler) {
 	t.Helper()
 	testrun.Long(t)
 	findChromium(t)
 	t.Parallel()
-	g, handler := newLockedServer(t, "--push-allow", "127.0.0.1"), &brokenHandler{}
+	g, handler := newServerWithAuth(t, "--push-allow", "127.0.0.1"), &brokenHandler{}
 	target := httptest.NewServer(handler)
 	t.Cleanup(target.Close)
 
@@ -78,12 +78,12 @@ func incident(t *testing.T, events int) (*serverProcess, *page, *brokenHandler) 
 
 	sender := newHookSender(t, "standard")
 	for i := range events {
-		sender.expect(http.StatusOK, g.url+"/hooks/payments", fmt.Sprint("evt_", i), paid, time.Now())
+		sender.wantStatus(http.StatusOK, g.url+"/hooks/payments", fmt.Sprint("evt_", i), paidOrderJSON, time.Now())
 	}
 
 	p := openPage(t, g)
-	p.refusals.Store(true) // of requests without the right token
-	p.useToken(g.token("--scope", "admin", "--name", "anna"))
+	p.allowFailedRequests.Store(true) // of requests without the right token
+	p.useToken(g.createToken("--scope", "admin", "--name", "anna"))
 	return g, p, handler
 }
 
@@ -92,87 +92,87 @@ func TestPageResendsAnEvent(t *testing.T) {
 	t.Parallel()
 	for _, width := range []int64{1440, 390} {
 		t.Run(fmt.Sprint(width), func(t *testing.T) {
-			g, p, handler := incident(t, 1)
+			g, p, handler := startIncident(t, 1)
 			if _, err := g.client.CommitPosition(t.Context(), "payments", "audit", 0,
 				openapi.CommitRequest{NextOffset: 1}); err != nil {
 				t.Fatal(err)
 			}
 
 			step := func(name string) {
-				p.fits(name)
-				p.picture(fmt.Sprintf("incident-%s-%d", name, width))
+				p.wantNoOverflow(name)
+				p.saveScreenshot(fmt.Sprintf("incident-%s-%d", name, width))
 			}
 
-			p.screen(width, 900)
-			p.untilText(`[data-level="attention"] #sentence`, "Dead letters are waiting.")
-			p.until(`document.querySelector('[data-total="deadLetters"]').checkVisibility() && !document.querySelector('[data-total="gaps"]').checkVisibility()`)
-			p.until(`document.querySelector('[data-total="failed"]').checkVisibility()`) // the only attempt has failed
+			p.setViewport(width, 900)
+			p.waitForText(`[data-level="attention"] #sentence`, "Dead letters are waiting.")
+			p.waitUntil(`document.querySelector('[data-total="deadLetters"]').checkVisibility() && !document.querySelector('[data-total="gaps"]').checkVisibility()`)
+			p.waitUntil(`document.querySelector('[data-total="failed"]').checkVisibility()`) // the only attempt has failed
 			step("amber")
 			p.click(`.urgent a[href="#/topics/payments"]`)
-			p.untilText(`[data-fact="Event id retention"]`, "31 d")
-			p.untilText(`[aria-label="consumers"]`, "a push")
+			p.waitForText(`[data-fact="Event id retention"]`, "31 d")
+			p.waitForText(`[aria-label="consumers"]`, "a push")
 			p.findEvent("evt_0", " arrived on ")
 			const shop = `#event-found [data-consumer="shop"]`
-			p.untilText(shop+" .tag.wait", "dead letter")
-			p.untilText(shop+" samp", handlerSays)
-			p.untilText(`#event-found [data-consumer="audit"] .tag:not(.good)`, "skipped")
+			p.waitForText(shop+" .tag.wait", "dead letter")
+			p.waitForText(shop+" samp", handlerSays)
+			p.waitForText(`#event-found [data-consumer="audit"] .tag:not(.good)`, "skipped")
 			if found := p.texts("main img, main b, #event-found .good"); len(found) > 0 {
 				t.Errorf("the answer became markup, or the story looks like a success: %q", found)
 			}
 
 			step("story")
-			p.press(shop, "Resend")
-			p.untilText("#event-found .note.wait", "has failed again (422)")
+			p.clickButton(shop, "Resend")
+			p.waitForText("#event-found .note.wait", "has failed again (422)")
 			handler.mend()
-			p.press(shop, "Resend")
-			p.untilText(shop+" .tag.good", "resent")
-			p.untilText(shop, "Delivered")
+			p.clickButton(shop, "Resend")
+			p.waitForText(shop+" .tag.good", "resent")
+			p.waitForText(shop, "Delivered")
 			handler.expectResent(t, 0)
 			step("resent")
 			p.visit("#/", "oncelog")
-			p.until(`document.querySelector("#verdict").dataset.level === "ok"`)
+			p.waitUntil(`document.querySelector("#verdict").dataset.level === "ok"`)
 			step("green")
 		})
 	}
 }
 
 func TestPageListsDeadLetters(t *testing.T) {
-	g, p, handler := incident(t, 4)
+	g, p, handler := startIncident(t, 4)
 	const letters = `[aria-label="Dead letters"]`
 	p.visit("#/consumers/payments/shop", "shop – oncelog")
-	p.untilText("#letters-open", "4 open")
-	p.untilText("#push-state", "has dead letters")
-	p.untilText(letters+" li samp", handlerSays)
-	p.looksRight("letters")
+	p.waitForText("#letters-open", "4 open")
+	p.waitForText("#push-state", "has dead letters")
+	p.waitForText(letters+" li samp", handlerSays)
+	p.checkAppearance("letters")
 
-	p.press(letters+" li:first-child", "Dismiss")
-	p.untilText("#letters-open", "3 open")
-	p.press(letters, "Dismiss all…")
-	p.untilText("dialog", `Dismiss 3 dead letters of "shop"?`)
-	p.press("dialog", "Cancel")
+	p.clickButton(letters+" li:first-child", "Dismiss")
+	p.waitForText("#letters-open", "3 open")
+	p.clickButton(letters, "Dismiss all…")
+	p.waitForText("dialog", `Dismiss 3 dead letters of "shop"?`)
+	p.clickButton("dialog", "Cancel")
 	handler.mend()
-	p.press(letters+" li:last-child", "Resend")
-	p.untilText("#letters-open", "2 open")
-	p.press(letters, "Resend all")
-	p.untilText("#letters-report", "2 of 2 dead letters were delivered.")
-	p.untilText("#push-state", "up to date")
+	p.clickButton(letters+" li:last-child", "Resend")
+	p.waitForText("#letters-open", "2 open")
+	p.clickButton(letters, "Resend all")
+	p.waitForText("#letters-report", "2 of 2 dead letters were delivered.")
+	p.waitForText("#push-state", "up to date")
 	handler.expectResent(t, 3, 1, 2)
 
-	p.press("main", "Move…")
-	p.until(`document.querySelector("#move-offset")`)
+	p.clickButton("main", "Move…")
+	p.waitUntil(`document.querySelector("#move-offset")`)
 	eval[bool](p,
 		`{ const input = document.querySelector("#move-offset"); input.value = 2; input.dispatchEvent(new Event("input")) }`)
-	p.untilText("#move-consequence", `The consumer "shop" will receive 2 records again.`)
-	p.looksRight("move")
-	p.press("dialog", "Move")
+	p.waitForText("#move-consequence", `The consumer "shop" will receive 2 records again.`)
+	p.checkAppearance("move")
+	p.clickButton("dialog", "Move")
 	handler.expectResent(t, 3, 1, 2, 2, 3)
 
 	// Without admin, there are neither answers nor buttons.
 	eval[chromedp.Void](p, `sessionStorage.clear()`)
 	p.do(chromedp.Reload())
-	p.useToken(g.token("--scope", "consume", "--name", "ben"))
+	p.useToken(g.createToken("--scope", "consume", "--name", "ben"))
 	p.visit("#/story/payments/0/0", "evt_0 – oncelog")
-	p.untilText(`[data-consumer="shop"]`, "dismissed")
+	p.waitForText(`[data-consumer="shop"]`, "dismissed")
 	if shown := eval[[]string](p,
 		`[...document.querySelectorAll("main :is(button, samp)")].filter((e) => e.checkVisibility()).map((e) => e.textContent)`); !slices.Equal(shown, []string{"Use another token", "Copy the value"}) {
 		t.Errorf("a reader sees %q", shown)
@@ -180,18 +180,18 @@ func TestPageListsDeadLetters(t *testing.T) {
 }
 
 func TestPageDismissesAndErases(t *testing.T) {
-	g, p, _ := incident(t, 2)
+	g, p, _ := startIncident(t, 2)
 	p.visit("#/consumers/payments/shop", "shop – oncelog")
-	p.untilText("#letters-open", "2 open")
-	p.press("main", "Dismiss all…")
-	p.press("dialog", "Dismiss all")
-	p.untilText("#letters-report", "2 dead letters were dismissed.")
+	p.waitForText("#letters-open", "2 open")
+	p.clickButton("main", "Dismiss all…")
+	p.clickButton("dialog", "Dismiss all")
+	p.waitForText("#letters-report", "2 dead letters were dismissed.")
 
 	p.visit("#/topics/payments", "payments – oncelog")
-	p.until(`document.querySelectorAll(".records li").length === 2`)
+	p.waitUntil(`document.querySelectorAll(".records li").length === 2`)
 	p.click(`.records a[href="#/story/payments/0/1"]`)
-	p.untilText(".story .record-value", "paid")
-	p.looksRight("story")
+	p.waitForText(".story .record-value", "paid")
+	p.checkAppearance("story")
 	expectStored := func(want int) {
 		t.Helper()
 		if list, err := g.client.Records(t.Context(), "payments", 0, producer.Read{}); err != nil ||
@@ -199,22 +199,22 @@ func TestPageDismissesAndErases(t *testing.T) {
 			t.Fatalf("got %+v, %v; want %d records from offset 0", list.Records, err, want)
 		}
 	}
-	p.press("main", "Erase…")
-	p.untilText("dialog", "Its dead letter contains a copy")
-	p.picture("erase")
-	p.press("dialog", "Cancel")
+	p.clickButton("main", "Erase…")
+	p.waitForText("dialog", "Its dead letter contains a copy")
+	p.saveScreenshot("erase")
+	p.clickButton("dialog", "Cancel")
 	expectStored(2)
-	p.press("main", "Erase…")
-	p.press("dialog", "Erase")
-	p.untilText(".story-head", "It has since been erased.")
-	p.until(`!document.querySelector(".story .record-value") && document.querySelector(".story-foot").hidden`)
+	p.clickButton("main", "Erase…")
+	p.clickButton("dialog", "Erase")
+	p.waitForText(".story-head", "It has since been erased.")
+	p.waitUntil(`!document.querySelector(".story .record-value") && document.querySelector(".story-foot").hidden`)
 	expectStored(1)
 }
 
 func TestPageShowsEndsAndOutages(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("chat.17", 1, openapi.TopicConfig{ExpireAfterMs: new((24 * time.Hour).Milliseconds())})
-	g.newSender("chat.17", 0).stored(0, 0, paid)
+	g.newManualProducer("chat.17", 0).mustSend(0, 0, paidOrderJSON)
 	if _, err := g.client.CloseTopic(t.Context(), "chat.17"); err != nil {
 		t.Fatal(err)
 	}
@@ -223,14 +223,14 @@ func TestPageShowsEndsAndOutages(t *testing.T) {
 	g.putSource("pulls", openapi.SourceSettings{Preset: "github"})
 	g.restart(false)
 	p := openPage(t, g)
-	p.untilText(`[data-level="attention"] #sentence`, "Webhooks may have been missed.")
-	p.until(`["Data size", "Disk used"].every((name) => /^[1-9].*B$/.test(document.querySelector('[data-fact="' + name + '"]').textContent))`)
+	p.waitForText(`[data-level="attention"] #sentence`, "Webhooks may have been missed.")
+	p.waitUntil(`["Data size", "Disk used"].every((name) => /^[1-9].*B$/.test(document.querySelector('[data-fact="' + name + '"]').textContent))`)
 	p.visit("#/topics", "Topics – oncelog")
-	p.untilText("tbody tr .tag", "closed, expires in 24 h")
-	p.looksRight("closed-list")
+	p.waitForText("tbody tr .tag", "closed, expires in 24 h")
+	p.checkAppearance("closed-list")
 	p.visit("#/topics/chat.17", "chat.17 – oncelog")
-	p.untilText("#topic-end", "It accepts no more records. It expires in 24 h")
+	p.waitForText("#topic-end", "It accepts no more records. It expires in 24 h")
 	p.visit("#/topics/pulls", "pulls – oncelog")
-	p.until(`document.querySelector(".outages li").checkVisibility()`)
-	p.looksRight("outages")
+	p.waitUntil(`document.querySelector(".outages li").checkVisibility()`)
+	p.checkAppearance("outages")
 }

@@ -59,22 +59,22 @@ func TestPageShowsWhatHappens(t *testing.T) {
 	g := newPageServer(t, "--reorder-wait", "29s")
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
-	p.untilText("#sentence", "Ready.")
+	p.waitForText("#sentence", "Ready.")
 
-	s := g.newSender("orders", 0)
+	s := g.newManualProducer("orders", 0)
 	// A lost answer: the client knows nothing and sends the same again.
 	direct := g.client
 	g.client = lostAnswer(t, g)
 	if _, err := s.send(0, 0, `1`, `2`); err == nil {
 		t.Fatal("the answer was not lost")
 	}
-	if again := s.stored(0, 0, `1`, `2`); !again.Duplicate || *again.BaseOffset != 0 {
+	if again := s.mustSend(0, 0, `1`, `2`); !again.Duplicate || *again.BaseOffset != 0 {
 		t.Fatalf("retry: %+v", again)
 	}
 	g.client = direct
-	p.untilText(`[data-total="duplicates"]`, "1")
-	p.untilText("main", "1 batch arrived more than once. Only the first copy is stored.")
-	p.untilText("#sentence", "Nothing lost, nothing doubled.")
+	p.waitForText(`[data-total="duplicates"]`, "1")
+	p.waitForText("main", "1 batch arrived more than once. Only the first copy is stored.")
+	p.waitForText("#sentence", "Nothing lost, nothing doubled.")
 
 	// An overtaking request is held, and committed when its predecessor comes.
 	p.visit("#/producers/0", "Producer 0 – oncelog")
@@ -83,44 +83,44 @@ func TestPageShowsWhatHappens(t *testing.T) {
 		_, err := s.send(0, 4, `5`)
 		ahead <- err
 	}()
-	p.untilText(".blocks .held", "4early")
-	p.untilText(".blocks .gap", "2–3missing")
-	s.stored(0, 2, `3`, `4`)
+	p.waitForText(".blocks .held", "4early")
+	p.waitForText(".blocks .gap", "2–3missing")
+	s.mustSend(0, 2, `3`, `4`)
 	if err := <-ahead; err != nil {
 		t.Fatal(err)
 	}
-	p.untilText(".blocks .next", "5next")
+	p.waitForText(".blocks .next", "5next")
 	p.visit("#/", "oncelog")
-	p.untilText(`[data-total="held"]`, "1")
+	p.waitForText(`[data-total="held"]`, "1")
 
 	// A dropped batch: nobody sends what is missing. However often the next one is refused, it is
 	// one gap, and the server itself is well.
 	for range 3 {
-		s.refused(producer.CodeOutOfOrderSequence, 0, 100_000, `9`)
+		s.wantRefused(producer.CodeOutOfOrderSequence, 0, 100_000, `9`)
 	}
-	p.untilText(".urgent", `Producer 0 left a gap in partition 0 of topic "orders": sequences 5 to 99,999 are missing.`)
-	p.untilText("#sentence", "1 producer needs attention.")
-	p.until(`document.title === "(1) oncelog" && document.querySelector("#verdict").dataset.level === "attention"`)
+	p.waitForText(".urgent", `Producer 0 left a gap in partition 0 of topic "orders": sequences 5 to 99,999 are missing.`)
+	p.waitForText("#sentence", "1 producer needs attention.")
+	p.waitUntil(`document.title === "(1) oncelog" && document.querySelector("#verdict").dataset.level === "attention"`)
 	if testrun.Size(false, true) { // the gap counts after 30 seconds
-		p.untilText(`[data-total="gaps"]`, "1")
-		p.untilText(`[data-total="refused"]`, "1") // it includes gaps, as the producer's page does
+		p.waitForText(`[data-total="gaps"]`, "1")
+		p.waitForText(`[data-total="refused"]`, "1") // it includes gaps, as the producer's page does
 	}
 	p.click(".urgent .links button")
-	p.until(`document.title === "oncelog" && document.querySelector(".urgent").hidden && document.querySelector("#verdict").dataset.level === "ok"`)
-	p.untilText(`[data-level="seen"]`, "left a gap")
+	p.waitUntil(`document.title === "oncelog" && document.querySelector(".urgent").hidden && document.querySelector("#verdict").dataset.level === "ok"`)
+	p.waitForText(`[data-level="seen"]`, "left a gap")
 	p.do(chromedp.Reload())
-	p.untilText(`[data-level="seen"]`, "left a gap") // seen is seen
-	s.stored(0, 5, `6`)
-	p.untilText("main", "The gap is closed.")
+	p.waitForText(`[data-level="seen"]`, "left a gap") // seen is seen
+	s.mustSend(0, 5, `6`)
+	p.waitForText("main", "The gap is closed.")
 
 	// A new instance fences the old one; a sequence is used for other records.
-	s.stored(1, 0, `10`)
-	s.refused(producer.CodeProducerFenced, 0, 6, `7`)
-	s.refused(producer.CodeSequenceReused, 1, 0, `11`)
-	p.untilText(".urgent", `reused sequence 0 for other records in partition 0 of topic "orders"`)
-	p.untilText(".urgent", `An old instance of producer 0 wrote to partition 0 of topic "orders".`)
-	p.untilText(`[data-total="refused"]`, fmt.Sprint(2+g.metrics()["oncelog_gaps_lasting_total"]))
-	p.untilText(`.lane:has([data-total="latency"]) dt`, "Max commit time")
+	s.mustSend(1, 0, `10`)
+	s.wantRefused(producer.CodeProducerFenced, 0, 6, `7`)
+	s.wantRefused(producer.CodeSequenceReused, 1, 0, `11`)
+	p.waitForText(".urgent", `reused sequence 0 for other records in partition 0 of topic "orders"`)
+	p.waitForText(".urgent", `An old instance of producer 0 wrote to partition 0 of topic "orders".`)
+	p.waitForText(`[data-total="refused"]`, fmt.Sprint(2+g.metrics()["oncelog_gaps_lasting_total"]))
+	p.waitForText(`.lane:has([data-total="latency"]) dt`, "Max commit time")
 	p.sameTotals(g)
 }
 
@@ -133,8 +133,8 @@ func (p *page) sameTotals(g *serverProcess) {
 		"records": "records_stored", "duplicates": "batches_duplicate", "held": "batches_held", "gaps": "gaps_lasting",
 		"fenced": "batches_fenced", "reused": "batches_reused",
 	} {
-		p.until(fmt.Sprintf(`document.querySelector('[data-total=%q]').textContent === %q`, id,
-			commas(metrics["oncelog_"+name+"_total"])))
+		p.waitUntil(fmt.Sprintf(`document.querySelector('[data-total=%q]').textContent === %q`, id,
+			formatWithCommas(metrics["oncelog_"+name+"_total"])))
 	}
 }
 
@@ -171,25 +171,25 @@ func TestPageComesBack(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
-	p.refusals.Store(true)
-	p.untilText("#live", "live")
-	s := g.newSender("orders", 0)
-	s.stored(0, 0, `1`)
-	s.stored(0, 0, `1`)
-	p.untilText(`[data-total="duplicates"]`, "1")
+	p.allowFailedRequests.Store(true)
+	p.waitForText("#live", "live")
+	s := g.newManualProducer("orders", 0)
+	s.mustSend(0, 0, `1`)
+	s.mustSend(0, 0, `1`)
+	p.waitForText(`[data-total="duplicates"]`, "1")
 	g.kill()
-	p.untilText("#sentence", "The server is not responding.")
-	p.until(`document.title === "✕ oncelog"`)
+	p.waitForText("#sentence", "The server is not responding.")
+	p.waitUntil(`document.title === "✕ oncelog"`)
 	g.start()
-	p.untilText("#live", "live")
-	p.untilText("#sentence", "Ready.")
-	s.stored(0, 0, `1`)
-	p.untilText(`[data-total="duplicates"]`, "1") // known again after the kill
-	s.refused(producer.CodeOutOfOrderSequence, 0, 100_000, `9`)
+	p.waitForText("#live", "live")
+	p.waitForText("#sentence", "Ready.")
+	s.mustSend(0, 0, `1`)
+	p.waitForText(`[data-total="duplicates"]`, "1") // known again after the kill
+	s.wantRefused(producer.CodeOutOfOrderSequence, 0, 100_000, `9`)
 	g.kill()
 	g.start()
-	p.untilText("#live", "live")
-	p.untilText(".urgent", `Producer 0 left a gap in partition 0 of topic "orders": sequences 1 to 99,999 are missing.`)
+	p.waitForText("#live", "live")
+	p.waitForText(".urgent", `Producer 0 left a gap in partition 0 of topic "orders": sequences 1 to 99,999 are missing.`)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -220,7 +220,7 @@ func openPageBehindProxy(t *testing.T, g *serverProcess) (p *page, setAway func(
 	t.Cleanup(s.CloseClientConnections) // Close waits for event streams
 
 	p = openPage(t, &serverProcess{url: s.URL})
-	p.refusals.Store(true)
+	p.allowFailedRequests.Store(true)
 	return p, func(now bool) {
 		away.Store(now)
 		s.CloseClientConnections()
@@ -233,12 +233,12 @@ func TestPageBehindAProxy(t *testing.T) {
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p, setAway := openPageBehindProxy(t, g)
 	p.visit("#/topics", "Topics – oncelog")
-	p.untilText("main", "orders")
+	p.waitForText("main", "orders")
 	setAway(true)
-	p.untilText("main .lost", "The server is not responding.")
+	p.waitForText("main .lost", "The server is not responding.")
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	setAway(false)
-	p.untilText("main", "payments")
+	p.waitForText("main", "payments")
 }
 
 // TestFollowExample: the example in the docs gets each record once, also with a token, through failures and
@@ -247,7 +247,7 @@ func TestFollowExample(t *testing.T) {
 	testrun.Long(t)
 	findChromium(t)
 	t.Parallel()
-	g := newLockedServer(t)
+	g := newServerWithAuth(t)
 	g.createTopic("parcels", 1, openapi.TopicConfig{})
 	text, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "http.md"))
 	if err != nil {
@@ -257,33 +257,33 @@ func TestFollowExample(t *testing.T) {
 	_, example, _ := strings.Cut(string(text), "```js\n")
 	example, _, _ = strings.Cut(example, "```")
 	p, setAway := openPageBehindProxy(t, g)
-	s := g.newSender("parcels", 0)
-	s.stored(0, 0, `"one"`)
+	s := g.newManualProducer("parcels", 0)
+	s.mustSend(0, 0, `"one"`)
 
 	eval[chromedp.Void](p, `(() => {
 		window.seen = [];
 		const setTimeout = (f, ms, ...all) => { window.failed = ms > 0; window.setTimeout(f, ms, ...all); };
-		const fetch = (url) => window.fetch(url, { headers: { Authorization: "Bearer `+g.token("--scope", "consume")+`" } });
+		const fetch = (url) => window.fetch(url, { headers: { Authorization: "Bearer `+g.createToken("--scope", "consume")+`" } });
 		const console = { log: (records) => seen.push(...records.map((r) => r.value)) };
 		`+example+`
 		follow();
 	})()`)
 
-	p.until(`seen.join() === "one"`)
+	p.waitUntil(`seen.join() === "one"`)
 	setAway(true)
-	p.until(`window.failed`)
-	s.stored(0, 1, `"two"`)
+	p.waitUntil(`window.failed`)
+	s.mustSend(0, 1, `"two"`)
 	setAway(false)
-	p.until(`seen.join() === "one,two"`)
+	p.waitUntil(`seen.join() === "one,two"`)
 	g.restart(false)
-	s.stored(0, 2, `"three"`)
-	p.until(`seen.join() === "one,two,three"`)
+	s.mustSend(0, 2, `"three"`)
+	p.waitUntil(`seen.join() === "one,two,three"`)
 	setAway(true)
-	s.stored(0, 3, `"four"`)
+	s.mustSend(0, 3, `"four"`)
 	g.oncelog("topic", "trim", "parcels", "--partition", "0", "--before", "4")
-	s.stored(0, 4, `"five"`)
+	s.mustSend(0, 4, `"five"`)
 	setAway(false)
-	p.until(`seen.join() === "one,two,three,five"`)
+	p.waitUntil(`seen.join() === "one,two,three,five"`)
 }
 
 // TestPageWithToken: a server with access control is looked at with a token.
@@ -291,18 +291,18 @@ func TestPageWithToken(t *testing.T) {
 	testrun.Long(t)
 	findChromium(t)
 	t.Parallel()
-	g := newLockedServer(t)
-	token := g.token("--scope", "consume", "--name", "screen")
+	g := newServerWithAuth(t)
+	token := g.createToken("--scope", "consume", "--name", "screen")
 	p := openPage(t, g)
-	p.refusals.Store(true)
-	p.untilText("#sentence", "This server requires a token.")
+	p.allowFailedRequests.Store(true)
+	p.waitForText("#sentence", "This server requires a token.")
 	eval[string](p, `document.querySelector("#token").value = "nonsense…"`)
 	p.click("main form button")
-	p.untilText("#sentence", "The server does not accept this token.")
+	p.waitForText("#sentence", "The server does not accept this token.")
 	eval[string](p, `document.querySelector("#token").value = "`+token+`"`)
 	p.click("main form button")
-	p.untilText("#live", "live")
-	p.untilText("#sentence", "Ready.")
+	p.waitForText("#live", "live")
+	p.waitForText("#sentence", "Ready.")
 	p.visit("#/topics", "Topics – oncelog")
-	p.untilText("main", "There are no topics yet.")
+	p.waitForText("main", "There are no topics yet.")
 }

@@ -34,15 +34,15 @@ func (p *page) deniesNothing() {
 }
 
 func TestPageSaysWhatATokenCannotSee(t *testing.T) {
-	g, p, _ := incident(t, 1)
+	g, p, _ := startIncident(t, 1)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
-	g.newSender("orders", 0).stored(0, 0, paid)
+	g.newManualProducer("orders", 0).mustSend(0, 0, paidOrderJSON)
 	_, err := g.client.CommitPosition(t.Context(), "orders", "billing", 0, openapi.CommitRequest{NextOffset: 1})
 	must(t, err)
-	p.untilText("#sentence", "Dead letters are waiting.")
+	p.waitForText("#sentence", "Dead letters are waiting.")
 	eval[chromedp.Void](p, `sessionStorage.clear()`)
 	p.do(chromedp.Reload())
-	p.useToken(g.token("--scope", "consume", "--name", "ben"))
+	p.useToken(g.createToken("--scope", "consume", "--name", "ben"))
 
 	const needsAdmin = "needs a token with the admin scope. Use another token"
 	for _, v := range []struct{ name, hash, title, words string }{
@@ -53,48 +53,48 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 		{"story", "#/story/orders/0/0", "order-0", "Erase buttons, the page "},
 	} {
 		p.visit(v.hash, v.title+" – oncelog")
-		p.says(v.words + needsAdmin)
-		p.until(`!document.querySelector("[data-unsure]")`)
+		p.waitForMainText(v.words + needsAdmin)
+		p.waitUntil(`!document.querySelector("[data-unsure]")`)
 		p.deniesNothing()
-		p.picture("reader-" + v.name)
+		p.saveScreenshot("reader-" + v.name)
 	}
 	p.visit("#/topics/payments?q=a-key", "payments – oncelog")
-	p.says("no such idempotency key under your token's name")
+	p.waitForMainText("no such idempotency key under your token's name")
 	p.search("")
-	p.untilText(".record-mark", "dead letter")
+	p.waitForText(".record-mark", "dead letter")
 
 	const refused = "needs the scope admin; the caller has consume. What this means Use another token"
 	p.visit("#/try", "Try it – oncelog")
 	p.click("#try-key")
-	p.says(refused)
+	p.waitForMainText(refused)
 	p.visit("#/topics/orders/0", "orders/0 – oncelog")
-	p.press("main", "Take a snapshot")
-	p.says(refused)
+	p.clickButton("main", "Take a snapshot")
+	p.waitForMainText(refused)
 
 	_, err = g.client.ClaimProducer(t.Context(), "importer")
 	must(t, err)
 	p.visit("#/producers/importer", "Producer importer – oncelog")
-	p.says("belongs to somebody else. This needs a token with the admin scope.")
+	p.waitForMainText("belongs to somebody else. This needs a token with the admin scope.")
 	p.deniesNothing()
 
-	p.press("main", "Use another token")
-	p.untilText("#sentence", "This server requires a token.")
+	p.clickButton("main", "Use another token")
+	p.waitForText("#sentence", "This server requires a token.")
 	for i, rights := range [][]string{{"--scope", "produce"}, {"--scope", "admin", "--topic-prefix", "orders"}} {
 		eval[string](p,
 			fmt.Sprintf(`sessionStorage.setItem("oncelog.token", %q), ""`,
-				g.token(append(rights, "--name", fmt.Sprint("limited", i))...)))
+				g.createToken(append(rights, "--name", fmt.Sprint("limited", i))...)))
 		p.do(chromedp.Reload())
-		p.untilText("#sentence", "This token lacks permission to view the status page.")
+		p.waitForText("#sentence", "This token lacks permission to view the status page.")
 		for _, hash := range []string{"#/", "#/topics", "#/topics/payments", "#/producers", "#/consumers", "#/story/orders/0/0"} {
 			p.visit(hash, "Use another token – oncelog")
-			p.says("the consume or admin scope, and without a topic prefix")
+			p.waitForMainText("the consume or admin scope, and without a topic prefix")
 			p.deniesNothing()
 		}
 	}
-	p.looksRight("token")
-	eval[string](p, fmt.Sprintf(`document.querySelector("#token").value = %q`, g.token("--scope", "admin", "--name", "carl")))
-	p.press("main", "Sign in")
-	p.until(`document.querySelector('[data-consumer="billing"]') && document.querySelector(".needs-admin").hidden`)
+	p.checkAppearance("token")
+	eval[string](p, fmt.Sprintf(`document.querySelector("#token").value = %q`, g.createToken("--scope", "admin", "--name", "carl")))
+	p.clickButton("main", "Sign in")
+	p.waitUntil(`document.querySelector('[data-consumer="billing"]') && document.querySelector(".needs-admin").hidden`)
 }
 
 // refusal makes a proxy answer the requests whose URL matches a pattern with a problem.
@@ -133,43 +133,43 @@ func TestPageSaysWhenItCouldNotLook(t *testing.T) {
 	g.appendRecords("orders", 0, textRecord("old"))
 	address, refuse := refusingProxy(t, g)
 	p := openPage(t, &serverProcess{url: address})
-	p.refusals.Store(true)
+	p.allowFailedRequests.Store(true)
 
 	refuse(`/story\?(eventId|idempotencyKey)=|/0/producers|^/snapshots`, http.StatusNotImplemented, "unsupported") // like a gateway
 	p.visit("#/topics/orders?q=order-17", "orders – oncelog")
-	p.says("This server cannot look up event ids and idempotency keys.")
-	p.finds("No record contains this text (1 searched).")
-	p.picture("unsupported")
+	p.waitForMainText("This server cannot look up event ids and idempotency keys.")
+	p.wantSearchResults("No record contains this text (1 searched).")
+	p.saveScreenshot("unsupported")
 	p.visit("#/topics/orders/0", "orders/0 – oncelog")
-	p.says("This server cannot list the producers of a partition.")
-	p.says("is a gateway to a Kafka cluster, so it has no snapshots")
+	p.waitForMainText("This server cannot list the producers of a partition.")
+	p.waitForMainText("is a gateway to a Kafka cluster, so it has no snapshots")
 	p.deniesNothing()
 	for hash, title := range map[string]string{
 		"#/snapshots": "Snapshots", "#/snapshots/orders/0/1": "Snapshot of orders/0 at offset 1",
 	} {
 		p.visit(hash, title+" – oncelog")
-		p.says("is a gateway to a Kafka cluster, so it has no snapshots")
+		p.waitForMainText("is a gateway to a Kafka cluster, so it has no snapshots")
 		p.deniesNothing()
 	}
 
 	refuse(`/story\?`, http.StatusServiceUnavailable, "overloaded")
 	p.visit("#/topics/orders?q=order-17", "orders – oncelog")
-	p.says("The text could not be looked up")
+	p.waitForMainText("The text could not be looked up")
 
 	refuse(`/partitions\?`, http.StatusServiceUnavailable, "overloaded")
 	p.search("key=anna")
-	p.says("Nothing was searched.")
+	p.waitForMainText("Nothing was searched.")
 
 	// What the view has said before must not stand once it can no longer look.
 	p.visit("#/consumers", "Consumers – oncelog")
-	p.says("There are no consumers yet.")
+	p.waitForMainText("There are no consumers yet.")
 	refuse(`^/(topics|producers)`, http.StatusInternalServerError, "internal")
 	for _, v := range []struct{ hash, title string }{
 		{"#/consumers", "Consumers"}, {"#/topics", "Topics"}, {"#/topics/orders/0", "orders/0"},
 		{"#/producers", "Producers"}, {"#/producers/0", "Producer 0"},
 	} {
 		p.visit(v.hash, v.title+" – oncelog")
-		p.says("The test refuses this.")
+		p.waitForMainText("The test refuses this.")
 		p.deniesNothing()
 	}
 }
@@ -187,11 +187,11 @@ func TestPageTellsOfARestore(t *testing.T) {
 	must(t, err)
 
 	p := openPage(t, g)
-	p.zone("Asia/Kolkata")
-	p.untilText(`[data-level="attention"] #sentence`, "The store was restored from a backup.")
-	p.untilText("#zone", "Asia/")
+	p.setTimeZone("Asia/Kolkata")
+	p.waitForText(`[data-level="attention"] #sentence`, "The store was restored from a backup.")
+	p.waitForText("#zone", "Asia/")
 	local := eval[string](p, fmt.Sprintf(`new Date(Date.parse(%q) + 5.5 * 3600_000).toISOString()`, topic.RestoredAt))
-	p.says("restored from a backup at " + strings.Replace(local[:19], "T", " ", 1) + ".")
-	p.says(`"After a restore" in docs/recovery.md`)
-	p.looksRight("restored")
+	p.waitForMainText("restored from a backup at " + strings.Replace(local[:19], "T", " ", 1) + ".")
+	p.waitForMainText(`"After a restore" in docs/recovery.md`)
+	p.checkAppearance("restored")
 }

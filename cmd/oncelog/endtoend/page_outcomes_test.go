@@ -30,26 +30,26 @@ func TestPageShowsWhatAConsumerHasNotFinished(t *testing.T) {
 	p := openPage(t, g)
 	const marks = `[...document.querySelectorAll(".record-mark")].map((e) => e.dataset.offset + e.textContent).sort().join()`
 	p.visit("#/topics/orders?q=key%3Dcus_7", "orders – oncelog")
-	p.until(marks + ` === "0billing: handled,1billing: waiting,3billing: waiting"`)
-	p.looksRight("unfinished")
+	p.waitUntil(marks + ` === "0billing: handled,1billing: waiting,3billing: waiting"`)
+	p.checkAppearance("unfinished")
 
 	eval[string](p, `location.hash = "#/story/orders/0/3"`)
-	p.untilText(`[data-consumer="billing"] a[href="#/story/orders/0/1"]`, "offset 1")
-	p.looksRight("behind")
+	p.waitForText(`[data-consumer="billing"] a[href="#/story/orders/0/1"]`, "offset 1")
+	p.checkAppearance("behind")
 
 	p.visit("#/consumers/orders/billing", "billing – oncelog")
-	p.press("main", "Move…")
-	p.untilText("dialog", "2 records are waiting. 2 later records are already processed.")
+	p.clickButton("main", "Move…")
+	p.waitForText("dialog", "2 records are waiting. 2 later records are already processed.")
 	for _, move := range [][2]string{{"1", `"billing" will receive 2 records again.`}, {"3", "This skips 1 record,"}} {
 		eval[bool](p,
 			`{ const input = document.querySelector("#move-offset"); input.value = `+move[0]+`; input.dispatchEvent(new Event("input")) }`)
-		p.untilText("#move-consequence", move[1])
+		p.waitForText("#move-consequence", move[1])
 	}
-	p.press("dialog", "Move")
-	p.until(`!document.querySelector("dialog")`)
+	p.clickButton("dialog", "Move")
+	p.waitUntil(`!document.querySelector("dialog")`)
 
 	p.visit("#/topics/orders?q=key%3Dcus_7", "orders – oncelog")
-	p.until(marks + ` === "0billing: handled,1billing: skipped,3billing: waiting"`)
+	p.waitUntil(marks + ` === "0billing: handled,1billing: skipped,3billing: waiting"`)
 	eval[string](p, `location.hash = "#/story/orders/0/2"`)
-	p.untilText(`[data-consumer="billing"] .tag.good`, "handled")
+	p.waitForText(`[data-consumer="billing"] .tag.good`, "handled")
 }

@@ -47,7 +47,7 @@ func runProxyRecipeOfPage(t *testing.T, pageName, name string, recipe int, upstr
 		t.Fatal(err)
 	}
 
-	dir, address := t.TempDir(), ownAddress(t)
+	dir, address := t.TempDir(), reserveAddress(t)
 	file := filepath.Join(dir, "config")
 	replacements := slices.Concat(upstreams, []string{
 		"listen 80", "listen " + address,
@@ -76,7 +76,7 @@ func runProxyRecipeOfPage(t *testing.T, pageName, name string, recipe int, upstr
 	}
 	t.Cleanup(func() { _ = proxy.Wait() }) // the end of the context kills it
 
-	soon(t, time.Minute, name+" listens", func() bool {
+	waitUntil(t, time.Minute, name+" listens", func() bool {
 		conn, err := net.Dial("tcp", address)
 		return err == nil && conn.Close() == nil
 	})
@@ -89,9 +89,9 @@ func TestPagesBelowAPrefix(t *testing.T) {
 	for _, name := range []string{"nginx", "caddy"} {
 		t.Run(name, func(t *testing.T) {
 			p := openPage(t, &serverProcess{url: behindProxy(t, newPageServer(t), name)})
-			p.refusals.Store(true)
-			p.untilText("#live", "live")
-			p.untilText(".first-run", p.url+"/topics/orders")
+			p.allowFailedRequests.Store(true)
+			p.waitForText("#live", "live")
+			p.waitForText(".first-run", p.url+"/topics/orders")
 
 			got := eval[string](p, `(async () => {
 				const created = await fetch("topics/orders", { method: "PUT" });
@@ -104,25 +104,25 @@ func TestPagesBelowAPrefix(t *testing.T) {
 				t.Errorf("got %s, want %s", got, want)
 			}
 			p.click(`.page-nav a[href$="#/topics"]`)
-			p.untilText(`.page-nav [aria-current]`, "Topics")
+			p.waitForText(`.page-nav [aria-current]`, "Topics")
 			p.click("tbody a")
-			p.untilText(".record-value", "paid")
+			p.waitForText(".record-value", "paid")
 
 			p.visit("#/topics/none", "none – oncelog")
 			p.click("main .lost a")
-			p.untilText(".code", "unknown-topic")
-			p.until(`getComputedStyle(document.body).fontFamily.includes("Geist")`)
+			p.waitForText(".code", "unknown-topic")
+			p.waitUntil(`getComputedStyle(document.body).fontFamily.includes("Geist")`)
 
 			p.click(`.page-nav a[href$="docs"]`)
 			p.click(`a[href="#/topics/createTopic"]`)
 			p.click(".is-open .try-out__btn")
 			p.click(".is-open .execute")
-			p.untilText(".is-open .live-responses-table", "201")
+			p.waitForText(".is-open .live-responses-table", "201")
 
 			p.do(chromedp.Navigate(p.url + "/no/such/page"))
-			p.untilText("h1", "Page not found")
+			p.waitForText("h1", "Page not found")
 			p.click("main a")
-			p.until(`location.pathname === "/log/" && document.body.dataset.view === "overview"`)
+			p.waitUntil(`location.pathname === "/log/" && document.body.dataset.view === "overview"`)
 		})
 	}
 }

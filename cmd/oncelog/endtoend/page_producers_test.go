@@ -12,32 +12,32 @@ import (
 func TestPageMarksProducersAndExplainsTheirCounters(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
-	healthy, reusing := g.newSender("orders", 0), g.newSender("orders", 0)
-	healthy.stored(0, 0, paid)
-	reusing.stored(0, 0, paid)
+	healthy, reusing := g.newManualProducer("orders", 0), g.newManualProducer("orders", 0)
+	healthy.mustSend(0, 0, paidOrderJSON)
+	reusing.mustSend(0, 0, paidOrderJSON)
 	g.restart(false)
-	reusing.refused(producer.CodeSequenceReused, 0, 0, `"another record"`)
+	reusing.wantRefused(producer.CodeSequenceReused, 0, 0, `"another record"`)
 
 	p := openPage(t, g)
-	p.untilText("#sentence", "1 producer needs attention.")
-	p.says("Duplicate batches")
-	p.looksRight("overview-batches")
+	p.waitForText("#sentence", "1 producer needs attention.")
+	p.waitForMainText("Duplicate batches")
+	p.checkAppearance("overview-batches")
 
 	const note = "batches, not records, since the server started"
 	p.visit("#/producers", "Producers – oncelog")
-	p.untilText("tbody .tag", "needs attention")
+	p.waitForText("tbody .tag", "needs attention")
 	if got := p.texts("tbody th:has(.tag) a"); !slices.Equal(got, []string{"1"}) {
 		t.Errorf("the producers %q are marked, want only 1", got)
 	}
-	p.says(note)
-	p.looksRight("producers-marked")
+	p.waitForMainText(note)
+	p.checkAppearance("producers-marked")
 
-	reusing.stored(1, 0, paid) // a new epoch ends the finding
-	p.until(`!document.querySelector("tbody .tag")`)
+	reusing.mustSend(1, 0, paidOrderJSON) // a new epoch ends the finding
+	p.waitUntil(`!document.querySelector("tbody .tag")`)
 
 	p.visit("#/producers/0", "Producer 0 – oncelog")
-	p.says(note)
-	p.until(`document.querySelector('[aria-label="Bookmarks"]').hidden`)
+	p.waitForMainText(note)
+	p.waitUntil(`document.querySelector('[aria-label="Bookmarks"]').hidden`)
 }
 
 func TestPageShowsBookmarksAsText(t *testing.T) {
@@ -50,18 +50,18 @@ func TestPageShowsBookmarksAsText(t *testing.T) {
 	marking, err := producer.NewClient(g.url, producer.WithHeader("Producer-Bookmark", bookmark))
 	must(t, err)
 	defer marking.CloseIdleConnections()
-	s := &sender{g: g, topic: "orders", pid: claim.PID}
-	_, err = s.sendBy(marking, *claim.Epoch, 0, paid, paid)
+	s := &manualProducer{g: g, topic: "orders", pid: claim.PID}
+	_, err = s.sendWith(marking, *claim.Epoch, 0, paidOrderJSON, paidOrderJSON)
 	must(t, err)
 
 	p := openPage(t, g)
 	p.visit(fmt.Sprint("#/producers/", claim.PID), "Producer importer – oncelog")
-	p.untilText(".bookmarks code", bookmark)
+	p.waitForText(".bookmarks code", bookmark)
 	if got := p.text(".bookmarks p"); got != "Stored with sequence 1." {
 		t.Errorf("the note of a current bookmark is %q", got)
 	}
 
-	s.stored(*claim.Epoch, 2, paid)
-	p.untilText(".bookmarks p", "It is stale")
-	p.looksRight("bookmarks")
+	s.mustSend(*claim.Epoch, 2, paidOrderJSON)
+	p.waitForText(".bookmarks p", "It is stale")
+	p.checkAppearance("bookmarks")
 }

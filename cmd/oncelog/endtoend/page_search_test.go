@@ -17,7 +17,7 @@ import (
 func (p *page) download(format string) string {
 	p.tb.Helper()
 	link := fmt.Sprintf(`document.querySelector('[data-export="%s"]')`, format)
-	p.until(link + `.checkVisibility()`)
+	p.waitUntil(link + `.checkVisibility()`)
 	return eval[string](p, `fetch(`+link+`.href).then((answer) => answer.text())`)
 }
 
@@ -25,31 +25,31 @@ func TestPageSearchesAndExports(t *testing.T) {
 	testrun.Long(t)
 	findChromium(t)
 	t.Parallel()
-	g := newLockedServer(t)
+	g := newServerWithAuth(t)
 	g.createTopic("orders", 2, openapi.TopicConfig{})
 	g.appendRecords("orders", 0, jsonRecord("anna", `{"type":"invoice.paid","mail":"Anna+shop@example.org"}`),
 		jsonRecord("bert", `{"type":"refund"}`))
 	g.appendRecords("orders", 1,
 		jsonRecord("carl", fmt.Sprintf(`{"type":"invoice.sent","padding":"%s","note":%q}`, strings.Repeat("x", 500), markup)))
-	token := g.token("--scope", "produce,consume", "--name", "support")
+	token := g.createToken("--scope", "produce,consume", "--name", "support")
 	var note batch.Builder
 	note.Add(&batch.Record{Value: []byte("a note"), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
-	if _, err := g.as(token).AppendKeyed(t.Context(), "orders", 1, "note-17", note.Encode().Bytes); err != nil {
+	if _, err := g.clientWithToken(token).AppendKeyed(t.Context(), "orders", 1, "note-17", note.Encode().Bytes); err != nil {
 		t.Fatal(err)
 	}
 	p := openPage(t, g)
-	p.refusals.Store(true) // of texts that are no event id
+	p.allowFailedRequests.Store(true) // of texts that are no event id
 	p.useToken(token)
 
 	p.visit("#/topics/orders", "orders – oncelog")
-	p.until(`document.querySelector(".view .panel").ariaLabel === "Records" && document.querySelectorAll(".records li").length === 4`)
+	p.waitUntil(`document.querySelector(".view .panel").ariaLabel === "Records" && document.querySelectorAll(".records li").length === 4`)
 	if all := p.download("ndjson"); strings.Count(all, "\n") != 4 {
 		t.Errorf("the export of all records is %q", all)
 	}
 
 	p.do(chromedp.SendKeys(chromedp.CSS("#records-search"), "anna+SHOP@")) // without Enter
-	p.finds("1 match in 4 records.", "p0 #0")
-	p.untilText("mark", "Anna+shop@")
+	p.wantSearchResults("1 match in 4 records.", "p0 #0")
+	p.waitForText("mark", "Anna+shop@")
 	if csv := p.download("csv"); strings.Count(csv, "\r\n") != 2 || !strings.Contains(csv, "Anna+shop@") {
 		t.Errorf("the export of the matches is %q", csv)
 	}
@@ -58,24 +58,24 @@ func TestPageSearchesAndExports(t *testing.T) {
 		t.Error("the CSV is not the one for spreadsheets, which begins with a byte order mark")
 	}
 	p.search("body:/type=invoice.*")
-	p.finds("2 matches in 4 records.", "p0 #0", "p1 #0")
+	p.wantSearchResults("2 matches in 4 records.", "p0 #0", "p1 #0")
 	p.do(chromedp.Reload()) // the fragment has the search
-	p.finds("2 matches in 4 records.", "p0 #0", "p1 #0")
+	p.wantSearchResults("2 matches in 4 records.", "p0 #0", "p1 #0")
 	p.visit("#/topics/orders?q=anna+shop", "orders – oncelog")
-	p.finds("1 match in 4 records.", "p0 #0")
+	p.wantSearchResults("1 match in 4 records.", "p0 #0")
 
 	p.visit("#/topics/orders?q="+url.PathEscape(markup), "orders – oncelog")
-	p.finds("1 match in 4 records.", "p1 #0")
+	p.wantSearchResults("1 match in 4 records.", "p1 #0")
 	p.search("<img src=x>")
-	p.untilText("mark", "<img src=x>") // far into the value
-	p.looksRight("search")
+	p.waitForText("mark", "<img src=x>") // far into the value
+	p.checkAppearance("search")
 
 	p.search("note-17")
-	p.untilText("#event-found", "at offset 1 of orders/1.")
+	p.waitForText("#event-found", "at offset 1 of orders/1.")
 	p.search("body:type=x")
-	p.untilText(`[aria-label="Records"] [role="alert"]`, "body:")
+	p.waitForText(`[aria-label="Records"] [role="alert"]`, "body:")
 	p.search("")
-	p.until(`location.hash === "#/topics/orders" && document.querySelectorAll(".records li").length === 4`)
+	p.waitUntil(`location.hash === "#/topics/orders" && document.querySelectorAll(".records li").length === 4`)
 }
 
 func TestPageSearchesAMillionRecords(t *testing.T) {
@@ -95,8 +95,8 @@ func TestPageSearchesAMillionRecords(t *testing.T) {
 		g.appendRecords("orders", first/perPartition, records...)
 	}
 	p := openPage(t, g)
-	p.refusals.Store(true) // of texts that are no event id
-	p.screen(390, 844)
+	p.allowFailedRequests.Store(true) // of texts that are no event id
+	p.setViewport(390, 844)
 	p.visit("#/topics/orders", "orders – oncelog")
 	// The script presses Stop at the first match, because the test's mouse could be slower than the search.
 	eval[chromedp.Void](p, `new MutationObserver((_, observer) => {
@@ -106,16 +106,16 @@ func TestPageSearchesAMillionRecords(t *testing.T) {
 		}
 	}).observe(document.querySelector("main"), { childList: true, subtree: true })`)
 	p.search("customer24999@")
-	p.untilText("#search-progress", "Stopped: ")
-	p.untilText("#search-progress", " of 1,000,000 records.")
+	p.waitForText("#search-progress", "Stopped: ")
+	p.waitForText("#search-progress", " of 1,000,000 records.")
 	if share := eval[float64](p, `document.querySelector("progress").value`); share <= 0 || share >= 0.5 {
 		t.Errorf("the progress is %v after the first match", share)
 	}
-	p.fits("stopped search")
-	p.picture("search-stopped-390")
-	p.press("main", "Continue")
-	p.finds("40 matches in 1,000,000 records.", want...)
+	p.wantNoOverflow("stopped search")
+	p.saveScreenshot("search-stopped-390")
+	p.clickButton("main", "Continue")
+	p.wantSearchResults("40 matches in 1,000,000 records.", want...)
 
 	p.search("example.org") // every record matches, so the search pauses
-	p.untilText("#search-progress", "Stopped: 100 matches in 100 of 1,000,000 records.")
+	p.waitForText("#search-progress", "Stopped: 100 matches in 100 of 1,000,000 records.")
 }

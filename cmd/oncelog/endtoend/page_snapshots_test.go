@@ -23,41 +23,41 @@ func (g *serverProcess) takeSnapshots() {
 func TestPageSnapshots(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 2, openapi.TopicConfig{})
-	s := g.newSender("orders", 1)
+	s := g.newManualProducer("orders", 1)
 	for i := range int64(6) {
-		s.stored(0, 2*i, paid, paid)
+		s.mustSend(0, 2*i, paidOrderJSON, paidOrderJSON)
 	}
 	claim, err := g.client.ClaimProducer(t.Context(), "importer")
 	must(t, err)
-	(&sender{g: g, topic: "orders", partition: 1, pid: claim.PID}).stored(*claim.Epoch, 0, paid)
+	(&manualProducer{g: g, topic: "orders", partition: 1, pid: claim.PID}).mustSend(*claim.Epoch, 0, paidOrderJSON)
 	p := openPage(t, g)
 	p.click(`.page-nav [href$="snapshots"]`)
-	p.says("There are no snapshots yet.")
-	p.press("main", "Take snapshots")
-	p.says("orders/1 at offset 13")
-	p.looksRight("snapshots")
+	p.waitForMainText("There are no snapshots yet.")
+	p.clickButton("main", "Take snapshots")
+	p.waitForMainText("orders/1 at offset 13")
+	p.checkAppearance("snapshots")
 
-	s.stored(0, 12, paid) // The snapshot must not show this batch.
+	s.mustSend(0, 12, paidOrderJSON) // The snapshot must not show this batch.
 	p.click(`[href="#/snapshots/orders/1/13"]`)
-	p.says("importer")
-	p.says(fmt.Sprintf("id %d", claim.PID))
+	p.waitForMainText("importer")
+	p.waitForMainText(fmt.Sprintf("id %d", claim.PID))
 	want := []string{"2–3offset 2", "4–5offset 4", "6–7offset 6", "8–9offset 8", "10–11offset 10", "12next"}
 	if got := p.texts(".lines > li:first-child .blocks li"); !slices.Equal(got, want) {
 		t.Errorf("the batches of the first producer are %q, want %q", got, want)
 	}
-	p.press("main", "Verify")
-	p.untilText("#verification", "The snapshot matches the log.")
-	p.looksRight("snapshot")
+	p.clickButton("main", "Verify")
+	p.waitForText("#verification", "The snapshot matches the log.")
+	p.checkAppearance("snapshot")
 
 	// A real server has no wrong snapshot to show, so the response is replaced.
 	eval[bool](p, `{ const real = fetch; window.fetch = (url, options) => (url.endsWith("/verify")
 		? Promise.resolve(Response.json({ match: false, differences: ["producer 7 is in the log and not in the snapshot"] })) : real(url, options)); true }`)
-	p.press("main", "Verify")
-	p.untilText("#verification", "does not match the log:producer 7 is in the log")
+	p.clickButton("main", "Verify")
+	p.waitForText("#verification", "does not match the log:producer 7 is in the log")
 
-	p.refusals.Store(true)
+	p.allowFailedRequests.Store(true)
 	p.visit("#/snapshots/orders/1/5", "Snapshot of orders/1 at offset 5 – oncelog")
-	p.says("has no snapshot at offset 5")
+	p.waitForMainText("has no snapshot at offset 5")
 	p.deniesNothing()
 }
 
@@ -67,24 +67,24 @@ func TestPageSnapshotsInPages(t *testing.T) {
 	g.createTopic("orders", 60, openapi.TopicConfig{})
 	g.takeSnapshots()
 	for range 51 {
-		g.newSender("orders", 50).stored(0, 0, paid)
+		g.newManualProducer("orders", 50).mustSend(0, 0, paidOrderJSON)
 	}
 	g.takeSnapshots()
 	p := openPage(t, g)
 	showsRows := func(selector string, n int, first string) {
 		t.Helper()
-		p.until(fmt.Sprintf(`document.querySelectorAll(%q).length === %d && document.querySelector(%[1]q).textContent === %[3]q`, selector, n, first))
+		p.waitUntil(fmt.Sprintf(`document.querySelectorAll(%q).length === %d && document.querySelector(%[1]q).textContent === %[3]q`, selector, n, first))
 	}
 	p.visit("#/snapshots", "Snapshots – oncelog")
 	showsRows(snapshotLinks, 50, "orders/0 at offset 0")
-	p.press("main", "Next page")
+	p.clickButton("main", "Next page")
 	showsRows(snapshotLinks, 10, "orders/50 at offset 51")
-	p.press("main", "Previous page")
+	p.clickButton("main", "Previous page")
 	showsRows(snapshotLinks, 50, "orders/0 at offset 0")
 
 	p.visit("#/snapshots/orders/50/51", "Snapshot of orders/50 at offset 51 – oncelog")
 	showsRows(".lines a", 50, "Producer 0")
-	p.press("main", "Next page")
+	p.clickButton("main", "Next page")
 	showsRows(".lines a", 1, "Producer 50")
 }
 
@@ -94,15 +94,15 @@ func TestPageDrawsSegments(t *testing.T) {
 	g.createTopic("orders", 1, openapi.TopicConfig{SegmentBytes: new(int64(1024))})
 	p := openPage(t, g)
 	p.visit("#/topics/orders/0", "orders/0 – oncelog")
-	p.untilText("#replay", "No snapshot is listed yet.")
-	s := g.newSender("orders", 0)
+	p.waitForText("#replay", "No snapshot is listed yet.")
+	s := g.newManualProducer("orders", 0)
 	for i := range int64(40) {
-		s.stored(0, i, paid)
+		s.mustSend(0, i, paidOrderJSON)
 	}
-	p.press("main", "Take a snapshot")
-	p.untilText("#replay", "a restart would replay no appends")
-	s.stored(0, 40, paid, paid)
-	p.untilText("#replay", "2 records were appended after the latest snapshot.")
+	p.clickButton("main", "Take a snapshot")
+	p.waitForText("#replay", "a restart would replay no appends")
+	s.mustSend(0, 40, paidOrderJSON, paidOrderJSON)
+	p.waitForText("#replay", "2 records were appended after the latest snapshot.")
 
 	state, err := g.client.Partition(t.Context(), "orders", 0)
 	must(t, err)
@@ -117,19 +117,19 @@ func TestPageDrawsSegments(t *testing.T) {
 	if !slices.EqualFunc(positions, list.Items, func(at float64, s openapi.Snapshot) bool { return int64(at+0.5) == s.Offset }) {
 		t.Errorf("the marks are at %.1f, and the snapshots are %+v", positions, list.Items)
 	}
-	p.looksRight("segments")
+	p.checkAppearance("segments")
 
 	// Once the records before a snapshot are gone, the server has nothing to compare it with.
 	second := state.Segments[1].BaseOffset
 	_, err = g.client.Trim(t.Context(), "orders", 0, second)
 	must(t, err)
 	g.takeSnapshots() // its checkpoint deletes the history of the trimmed records
-	p.refusals.Store(true)
-	p.untilText(".strip-ends", fmt.Sprint("offset ", second))
+	p.allowFailedRequests.Store(true)
+	p.waitForText(".strip-ends", fmt.Sprint("offset ", second))
 	p.click(".snapshot-mark")
-	p.untilText("h1", fmt.Sprint("at offset ", second))
-	p.press("main", "Verify")
-	p.untilText("#verification", "cannot be verified")
+	p.waitForText("h1", fmt.Sprint("at offset ", second))
+	p.clickButton("main", "Verify")
+	p.waitForText("#verification", "cannot be verified")
 	if got := p.text(`.page-nav [aria-current]`); !strings.Contains(got, "Snapshots") {
 		t.Errorf("the current tab is %q", got)
 	}

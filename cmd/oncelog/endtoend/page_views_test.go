@@ -25,7 +25,7 @@ func (g *serverProcess) busy(topic string, partitions int) (stop func()) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	for i := range 2 * partitions {
-		s := g.newSender(topic, i%partitions)
+		s := g.newManualProducer(topic, i%partitions)
 		r := rand.New(rand.NewPCG(1, uint64(i)))
 		wg.Go(func() {
 			for seq := int64(0); ; {
@@ -58,8 +58,8 @@ func (g *serverProcess) busy(topic string, partitions int) (stop func()) {
 	return stop
 }
 
-// commas writes a number as the page does.
-func commas(n int64) string {
+// formatWithCommas writes a number as the page does.
+func formatWithCommas(n int64) string {
 	s := strconv.FormatInt(n, 10)
 	for i := len(s) - 3; i > 0; i -= 3 {
 		s = s[:i] + "," + s[i:]
@@ -78,7 +78,7 @@ func TestPageViews(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := openPage(t, g)
-	p.until(`Number(document.querySelector('[data-total="records"]').textContent.replaceAll(",", "")) > 0`)
+	p.waitUntil(`Number(document.querySelector('[data-total="records"]').textContent.replaceAll(",", "")) > 0`)
 	for _, v := range []struct{ hash, title, shows string }{
 		{"#/topics", "Topics", `[data-column="name"]`},
 		{"#/topics/orders", "orders", `.records li`},
@@ -88,7 +88,7 @@ func TestPageViews(t *testing.T) {
 		{"#/try", "Try it", "#try-again"},
 	} {
 		p.visit(v.hash, v.title+" – oncelog")
-		p.until(fmt.Sprintf(`document.querySelector(%q)`, v.shows))
+		p.waitUntil(fmt.Sprintf(`document.querySelector(%q)`, v.shows))
 	}
 	stop()
 	parts := make([]openapi.Partition, 3)
@@ -101,20 +101,20 @@ func TestPageViews(t *testing.T) {
 		records += parts[n].NextOffset
 	}
 	p.visit("#/topics", "Topics – oncelog")
-	p.untilText(`[data-column="records"]`, commas(records))
-	p.untilText(`[data-column="consumers"]`, "1")
+	p.waitForText(`[data-column="records"]`, formatWithCommas(records))
+	p.waitForText(`[data-column="consumers"]`, "1")
 	p.visit("#/topics/orders", "orders – oncelog")
 	for n := range parts {
-		p.until(fmt.Sprintf(`document.querySelectorAll('td[data-column="next"]')[%d]?.textContent === %q`, n,
-			commas(parts[n].NextOffset)))
+		p.waitUntil(fmt.Sprintf(`document.querySelectorAll('td[data-column="next"]')[%d]?.textContent === %q`, n,
+			formatWithCommas(parts[n].NextOffset)))
 	}
 	p.visit("#/consumers", "Consumers – oncelog")
-	p.untilText(`td[data-column="lag"]`, commas(records))
-	p.untilText(`td[data-column="holders"]`, "worker-1")
-	p.untilText(`td[data-column="committed"]`, "never")
+	p.waitForText(`td[data-column="lag"]`, formatWithCommas(records))
+	p.waitForText(`td[data-column="holders"]`, "worker-1")
+	p.waitForText(`td[data-column="committed"]`, "never")
 	p.click(`th[data-column="name"] a`)
-	p.until(`document.title === "billing – oncelog"`)
-	p.until(`[...document.querySelectorAll('td[data-column="holder"]')].map((e) => e.textContent).sort().join() === "no worker,no worker,worker-1"`)
+	p.waitUntil(`document.title === "billing – oncelog"`)
+	p.waitUntil(`[...document.querySelectorAll('td[data-column="holder"]')].map((e) => e.textContent).sort().join() === "no worker,no worker,worker-1"`)
 
 	list, err := g.client.Producers(t.Context(), producer.Page{Limit: 100})
 	if err != nil {
@@ -122,10 +122,10 @@ func TestPageViews(t *testing.T) {
 	}
 	p.visit("#/producers", "Producers – oncelog")
 	p.click("thead button")
-	p.until(`document.querySelector("thead th").ariaSort === "ascending"`)
+	p.waitUntil(`document.querySelector("thead th").ariaSort === "ascending"`)
 	for i, s := range list.Items {
-		p.until(fmt.Sprintf(`["pid", "accepted", "duplicate"].map((c) => document.querySelectorAll('tbody [data-column="' + c + '"]')[%d].textContent).join(" ") === %q`,
-			i, commas(s.PID)+" "+commas(s.Counters.Accepted)+" "+commas(s.Counters.Duplicate)))
+		p.waitUntil(fmt.Sprintf(`["pid", "accepted", "duplicate"].map((c) => document.querySelectorAll('tbody [data-column="' + c + '"]')[%d].textContent).join(" ") === %q`,
+			i, formatWithCommas(s.PID)+" "+formatWithCommas(s.Counters.Accepted)+" "+formatWithCommas(s.Counters.Duplicate)))
 	}
 	p.visit("#/", "oncelog")
 	p.sameTotals(g)
@@ -138,24 +138,24 @@ func TestPageStandsStill(t *testing.T) {
 		g.createTopic(topic, 1, openapi.TopicConfig{})
 	}
 
-	a, c := g.newSender("a", 0), g.newSender("c", 0)
-	a.stored(0, 0, `1`)
+	a, c := g.newManualProducer("a", 0), g.newManualProducer("c", 0)
+	a.mustSend(0, 0, `1`)
 	p := openPage(t, g)
 	p.visit("#/topics", "Topics – oncelog")
-	p.until(`document.querySelectorAll("tbody tr").length === 3`)
+	p.waitUntil(`document.querySelectorAll("tbody tr").length === 3`)
 	p.click(`thead th:nth-child(3) button`) // by records
 	names := `[...document.querySelectorAll("tbody th")].map((e) => e.textContent).join("")`
-	p.until(names + ` === "abc"`)
+	p.waitUntil(names + ` === "abc"`)
 	p.do(chromedp.MouseClickXY(700,
 		eval[float64](p, `document.querySelector("tbody tr:last-child").getBoundingClientRect().y + 8`)))
-	c.stored(0, 0, `1`, `2`, `3`)
-	p.until(`document.querySelector('tbody tr:last-child [data-column="records"]').textContent === "3"`)
+	c.mustSend(0, 0, `1`, `2`, `3`)
+	p.waitUntil(`document.querySelector('tbody tr:last-child [data-column="records"]').textContent === "3"`)
 	if got := eval[string](p, names); got != "abc" {
 		t.Errorf("under the pointer: %s", got)
 	}
 
 	p.do(chromedp.MouseClickXY(700, 5))
-	p.until(names + ` === "cab"`)
+	p.waitUntil(names + ` === "cab"`)
 }
 
 // TestPageRecords: values are shown as they were sent, whatever JSON.parse would make of
@@ -163,17 +163,17 @@ func TestPageStandsStill(t *testing.T) {
 func TestPageRecords(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 2, openapi.TopicConfig{})
-	s := g.newSender("orders", 1)
+	s := g.newManualProducer("orders", 1)
 	for i := range int64(30) {
-		s.stored(0, 2*i, fmt.Sprintf(`{"n":%d}`, i), `[1.0,{}]`)
+		s.mustSend(0, 2*i, fmt.Sprintf(`{"n":%d}`, i), `[1.0,{}]`)
 	}
 
 	big := `{"id":9007199254740993,"n":1e400,"text":"<b>&amp;</b>"}`
-	s.stored(0, 60, big)
+	s.mustSend(0, 60, big)
 	p := openPage(t, g)
 	for _, view := range []string{"orders/1", "orders"} {
 		p.visit("#/topics/"+view, view+" – oncelog")
-		p.until(`document.querySelectorAll(".records li").length === 20`)
+		p.waitUntil(`document.querySelectorAll(".records li").length === 20`)
 		if got := p.text(".record-value"); got != big {
 			t.Errorf("%s, the newest: %q", view, got)
 		}
@@ -186,37 +186,37 @@ func TestPageRecords(t *testing.T) {
 		}
 
 		p.click(".records summary")
-		p.untilText(".record-more pre", "{\n  \"id\": 9007199254740993,\n  \"n\": 1e400,\n  \"text\": \"<b>&amp;</b>\"\n}")
-		p.untilText(".record-more", "1 record in its batch")
-		p.untilText(".record-more", "producer 0, epoch 0, sequence 60")
+		p.waitForText(".record-more pre", "{\n  \"id\": 9007199254740993,\n  \"n\": 1e400,\n  \"text\": \"<b>&amp;</b>\"\n}")
+		p.waitForText(".record-more", "1 record in its batch")
+		p.waitForText(".record-more", "producer 0, epoch 0, sequence 60")
 		p.search("key=order-7")
-		p.until(`document.querySelectorAll(".records li").length === 1`)
-		p.untilText(".record-place", "7")
+		p.waitUntil(`document.querySelectorAll(".records li").length === 1`)
+		p.waitForText(".record-place", "7")
 	}
 
 	p.visit("#/topics/orders/1", "orders/1 – oncelog")
 	p.search("from=0:00")
-	p.until(`document.querySelector(".record-place")?.textContent === "0"`)
+	p.waitUntil(`document.querySelector(".record-place")?.textContent === "0"`)
 	p.search("from=7")
-	p.until(`[...document.querySelectorAll(".record-place")].map((e) => e.textContent).join(" ").startsWith("7 8 9 ")`)
+	p.waitUntil(`[...document.querySelectorAll(".record-place")].map((e) => e.textContent).join(" ").startsWith("7 8 9 ")`)
 	p.search("")
-	p.press("main", "Show older records")
-	p.until(`document.querySelectorAll(".records li").length === 40`)
+	p.clickButton("main", "Show older records")
+	p.waitUntil(`document.querySelectorAll(".records li").length === 40`)
 }
 
 // TestPageRecordsOfANewTopic: the page goes on with a topic that is deleted and created again while it is open.
 func TestPageRecordsOfANewTopic(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
-	g.newSender("orders", 0).stored(0, 0, `"old"`)
+	g.newManualProducer("orders", 0).mustSend(0, 0, `"old"`)
 	p := openPage(t, g)
-	p.refusals.Store(true)
+	p.allowFailedRequests.Store(true)
 	p.visit("#/topics/orders", "orders – oncelog")
-	p.untilText(".record-value", "old")
+	p.waitForText(".record-value", "old")
 	must(t, g.client.DeleteTopic(t.Context(), "orders"))
 	g.createTopic("orders", 1, openapi.TopicConfig{})
-	g.newSender("orders", 0).stored(0, 0, `"new"`)
-	p.untilText(".record-value", "new")
+	g.newManualProducer("orders", 0).mustSend(0, 0, `"new"`)
+	p.waitForText(".record-value", "new")
 }
 
 // TestPageFirstRun: a server without topics offers the commands of a first append, and no empty
@@ -224,9 +224,9 @@ func TestPageRecordsOfANewTopic(t *testing.T) {
 func TestPageFirstRun(t *testing.T) {
 	g := newPageServer(t)
 	p := openPage(t, g)
-	p.until(`!document.querySelector(".first-run").hidden && document.querySelector(".lanes").hidden`)
-	p.screen(390, 900)
-	p.fits("the first run")
+	p.waitUntil(`!document.querySelector(".first-run").hidden && document.querySelector(".lanes").hidden`)
+	p.setViewport(390, 900)
+	p.wantNoOverflow("the first run")
 	commands := p.texts(".first-run pre")
 	if len(commands) != 2 {
 		t.Fatalf("%d commands: %q", len(commands), commands)
@@ -238,8 +238,8 @@ func TestPageFirstRun(t *testing.T) {
 		}
 	}
 
-	p.untilText(`[data-total="duplicates"]`, "1")
-	p.until(`document.querySelector(".first-run").hidden && !document.querySelector(".lanes").hidden`)
+	p.waitForText(`[data-total="duplicates"]`, "1")
+	p.waitUntil(`document.querySelector(".first-run").hidden && !document.querySelector(".lanes").hidden`)
 	p.sameTotals(g)
 }
 
@@ -248,7 +248,7 @@ func TestPageFirstRun(t *testing.T) {
 func TestPageTryIt(t *testing.T) {
 	g := newPageServer(t)
 	p := openPage(t, g)
-	p.refusals.Store(true)
+	p.allowFailedRequests.Store(true)
 	p.visit("#/try", "Try it – oncelog")
 
 	for _, try := range []struct {
@@ -264,8 +264,8 @@ func TestPageTryIt(t *testing.T) {
 		{"fence", "stored stored refused", `"code": "producer-fenced"`},
 	} {
 		p.click("#try-" + try.id)
-		p.untilText("#outcome", "is now deleted")
-		p.until(`!document.querySelector("#try-` + try.id + `").ariaDisabled`)
+		p.waitForText("#outcome", "is now deleted")
+		p.waitUntil(`!document.querySelector("#try-` + try.id + `").ariaDisabled`)
 		if got := strings.Join(p.texts(".answer .tag"), " "); got != try.verdicts ||
 			!strings.Contains(p.text(".answer:last-child"), try.answer) {
 			t.Errorf("%s: %s: %s", try.id, got, p.text(".answer:last-child"))
@@ -277,19 +277,19 @@ func TestPageTryIt(t *testing.T) {
 	}
 	p.visit("#/", "oncelog")
 	time.Sleep(1100 * time.Millisecond) // the server has looked at itself
-	p.untilText("#sentence", "Ready.")
+	p.waitForText("#sentence", "Ready.")
 }
 
 // TestPageOfNowhere: whoever mistypes an address gets a page, with the way back.
 func TestPageOfNowhere(t *testing.T) {
 	g := newPageServer(t)
 	p := openPage(t, g)
-	p.refusals.Store(true)
+	p.allowFailedRequests.Store(true)
 	p.visit("#/nowhere", "Page not found – oncelog")
 	p.do(chromedp.Navigate(p.url + "/topcis"))
-	p.untilText("h1", "Page not found")
+	p.waitForText("h1", "Page not found")
 	p.click("main a")
-	p.until(`location.pathname === "/" && document.querySelector("#sentence").textContent === "Ready."`)
+	p.waitUntil(`location.pathname === "/" && document.querySelector("#sentence").textContent === "Ready."`)
 }
 
 // many is how much TestPageOfMany puts on the page, "1000x10000" say: partitions, producers.
@@ -299,8 +299,8 @@ const many = "ONCELOG_MANY"
 // time, with so much on it. Up to 200 ms a page is felt to answer at once.
 const longestTask = 200
 
-// fill creates a topic and lets producers write to it. It gives their number.
-func fill(t *testing.T, g *serverProcess, topic string) (partitions, producers int) {
+// createAndFillTopic creates a topic and lets producers write to it. It gives their number.
+func createAndFillTopic(t *testing.T, g *serverProcess, topic string) (partitions, producers int) {
 	t.Helper()
 	partitions, producers = 120, 130
 	if text := os.Getenv(many); text != "" {
@@ -311,7 +311,7 @@ func fill(t *testing.T, g *serverProcess, topic string) (partitions, producers i
 
 	g.createTopic(topic, partitions, openapi.TopicConfig{})
 	for range producers { // one after the other, for ids in the order of partitions
-		g.newSender(topic, 0)
+		g.newManualProducer(topic, 0)
 	}
 
 	next := make(chan int64)
@@ -319,7 +319,7 @@ func fill(t *testing.T, g *serverProcess, topic string) (partitions, producers i
 	for range 64 {
 		wg.Go(func() {
 			for pid := range next {
-				s := &sender{g: g, topic: topic, partition: int(pid) % partitions, pid: pid}
+				s := &manualProducer{g: g, topic: topic, partition: int(pid) % partitions, pid: pid}
 				if _, err := s.send(0, 0, `1`); err != nil {
 					t.Error(err)
 				}
@@ -339,15 +339,15 @@ func fill(t *testing.T, g *serverProcess, topic string) (partitions, producers i
 // much there is.
 func TestPageOfMany(t *testing.T) {
 	g := newPageServer(t)
-	partitions, producers := fill(t, g, "orders")
-	again := &sender{g: g, topic: "orders", partition: 77 % partitions, pid: 77}
-	again.stored(0, 0, `1`)
+	partitions, producers := createAndFillTopic(t, g, "orders")
+	again := &manualProducer{g: g, topic: "orders", partition: 77 % partitions, pid: 77}
+	again.mustSend(0, 0, `1`)
 	shop, err := g.client.ClaimProducer(t.Context(), "shop")
 	if err != nil {
 		t.Fatal(err)
 	}
-	named := &sender{g: g, topic: "orders", pid: shop.PID}
-	named.stored(0, 0, `1`)
+	named := &manualProducer{g: g, topic: "orders", pid: shop.PID}
+	named.mustSend(0, 0, `1`)
 	p := openPage(t, g)
 	eval[chromedp.Void](p, `(() => {
 		window.tasks = [];
@@ -355,23 +355,23 @@ func TestPageOfMany(t *testing.T) {
 	})()`)
 	p.visit("#/topics/orders", "orders – oncelog")
 	rows := `document.querySelectorAll('[aria-label="partitions"] tbody tr').length`
-	p.until(rows + ` === 100`)
+	p.waitUntil(rows + ` === 100`)
 	p.do(chromedp.SendKeys(chromedp.CSS(`[aria-label="Search partitions"]`), "77"))
-	p.until(`document.querySelector('[aria-label="partitions"] tbody th').textContent === "77"`)
+	p.waitUntil(`document.querySelector('[aria-label="partitions"] tbody th').textContent === "77"`)
 
 	p.visit("#/producers", "Producers – oncelog")
 	first := `document.querySelector("tbody th").textContent`
-	p.until(`document.querySelectorAll("tbody tr").length === 100`)
+	p.waitUntil(`document.querySelectorAll("tbody tr").length === 100`)
 	eval[chromedp.Void](p, `[...document.querySelectorAll("thead button")].find((b) => b.textContent === "Duplicates").click()`)
-	p.until(first + ` === "77"`)
+	p.waitUntil(first + ` === "77"`)
 	p.do(chromedp.SendKeys(chromedp.CSS("#filter-producer"), "123"))
-	p.until(first + ` === "123" && document.querySelectorAll("tbody tr").length === 1`)
+	p.waitUntil(first + ` === "123" && document.querySelectorAll("tbody tr").length === 1`)
 	eval[chromedp.Void](p,
 		`(() => { const f = document.querySelector("#filter-producer"); f.value = "shop"; f.dispatchEvent(new Event("input", { bubbles: true })); })()`)
-	p.until(first + ` === "shop" && document.querySelectorAll("tbody tr").length === 1`)
+	p.waitUntil(first + ` === "shop" && document.querySelectorAll("tbody tr").length === 1`)
 	eval[chromedp.Void](p,
 		`(() => { const s = document.querySelector("#filter-state"); s.value = "refused"; s.dispatchEvent(new Event("input", { bubbles: true })); })()`)
-	p.untilText("main", "There are no producers to show.")
+	p.waitForText("main", "There are no producers to show.")
 	if n := eval[int](p, `document.querySelectorAll("*").length`); n > 3000 {
 		t.Errorf("%d elements on the page", n)
 	}

@@ -24,7 +24,7 @@ const markup = `<img src=x><b>"bold"/&amp;?#%</b>`
 func (p *page) findEvent(id, words string) {
 	p.tb.Helper()
 	p.search(id)
-	p.untilText("#event-found", id+words)
+	p.waitForText("#event-found", id+words)
 }
 
 func TestPageShowsASource(t *testing.T) {
@@ -33,38 +33,38 @@ func TestPageShowsASource(t *testing.T) {
 	g.putSource("payments", openapi.SourceSettings{Preset: "standard", KeyFrom: "body:/" + markup})
 	sender := newHookSender(t, "standard")
 	hook, body := g.url+"/hooks/payments", fmt.Sprintf(`{"note":%q}`, markup)
-	sender.expect(http.StatusOK, hook, "evt_1", paid, time.Now())
-	sender.expect(http.StatusOK, hook, markup, body, time.Now())
-	sender.expect(http.StatusUnauthorized, hook, "evt_2", paid, time.Now().Add(-time.Hour))
+	sender.wantStatus(http.StatusOK, hook, "evt_1", paidOrderJSON, time.Now())
+	sender.wantStatus(http.StatusOK, hook, markup, body, time.Now())
+	sender.wantStatus(http.StatusUnauthorized, hook, "evt_2", paidOrderJSON, time.Now().Add(-time.Hour))
 	for range 2 {
-		newHookSender(t, "github").expect(http.StatusUnauthorized, hook, "evt_2", paid, time.Now())
+		newHookSender(t, "github").wantStatus(http.StatusUnauthorized, hook, "evt_2", paidOrderJSON, time.Now())
 	}
-	sender.expect(http.StatusNotFound, g.url+"/hooks/paymnets", "evt_2", paid, time.Now())
+	sender.wantStatus(http.StatusNotFound, g.url+"/hooks/paymnets", "evt_2", paidOrderJSON, time.Now())
 
 	p := openPage(t, g)
-	p.refusals.Store(true) // of the event that is not there
-	p.untilText(`[data-level="attention"] #sentence`, "Webhooks were refused.")
-	p.untilText(".urgent", `3 webhooks were refused for topic "payments"`)
-	p.untilText(".urgent", "/hooks/paymnets")
-	p.looksRight("hook-refused")
+	p.allowFailedRequests.Store(true) // of the event that is not there
+	p.waitForText(`[data-level="attention"] #sentence`, "Webhooks were refused.")
+	p.waitForText(".urgent", `3 webhooks were refused for topic "payments"`)
+	p.waitForText(".urgent", "/hooks/paymnets")
+	p.checkAppearance("hook-refused")
 	eval[chromedp.Void](p, `document.querySelectorAll(".urgent details").forEach((d) => { d.open = true })`)
 	p.click(`.urgent a[href="#/topics/payments"]`)
-	p.untilText(".refusals li:first-child", "signed as for the preset github")
-	p.untilText(".refusals li:first-child", "2 times")
-	p.untilText(".refusals li:last-child", "in the past")
-	p.untilText(`[data-fact="Record key"]`, markup)
+	p.waitForText(".refusals li:first-child", "signed as for the preset github")
+	p.waitForText(".refusals li:first-child", "2 times")
+	p.waitForText(".refusals li:last-child", "in the past")
+	p.waitForText(`[data-fact="Record key"]`, markup)
 	p.search("evt_2")
-	p.finds("No record contains this text (2 searched).")
-	p.untilText("#event-found", "remembers no such event id")
+	p.wantSearchResults("No record contains this text (2 searched).")
+	p.waitForText("#event-found", "remembers no such event id")
 	p.findEvent(markup, " arrived on ")
-	p.untilText("#event-found", "at offset 1 of payments/0.")
-	p.untilText("#event-found .record-value", body)
-	p.looksRight("source")
+	p.waitForText("#event-found", "at offset 1 of payments/0.")
+	p.waitForText("#event-found .record-value", body)
+	p.checkAppearance("source")
 
 	if err := g.client.DeleteSource(t.Context(), "payments"); err != nil {
 		t.Fatal(err)
 	}
-	p.until(`document.querySelector('[aria-label="Source"]').hidden`)
+	p.waitUntil(`document.querySelector('[aria-label="Source"]').hidden`)
 }
 
 func TestPageShowsAPush(t *testing.T) {
@@ -77,37 +77,37 @@ func TestPageShowsAPush(t *testing.T) {
 	}))
 	t.Cleanup(target.Close)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
-	g.newSender("payments", 0).stored(0, 0, paid, paid, paid)
+	g.newManualProducer("payments", 0).mustSend(0, 0, paidOrderJSON, paidOrderJSON, paidOrderJSON)
 	g.putPush("payments", "shop", openapi.PushRequest{
 		URL: target.URL + "/a-secret-path", Filter: map[string][]string{"key": {"order-*", markup}},
 	})
 
 	p := openPage(t, g)
-	p.untilText(`[data-level="attention"] #sentence`, "A push is blocked.")
-	p.untilText(".urgent", "Offset 1 of partition 0")
-	p.untilText(".urgent", "That leaves no copy")
-	p.untilText(".urgent .inline-command:has(button) code", "oncelog push resume payments shop")
+	p.waitForText(`[data-level="attention"] #sentence`, "A push is blocked.")
+	p.waitForText(".urgent", "Offset 1 of partition 0")
+	p.waitForText(".urgent", "That leaves no copy")
+	p.waitForText(".urgent .inline-command:has(button) code", "oncelog push resume payments shop")
 	p.click(`.urgent a[href="#/consumers/payments/shop"]`)
-	p.untilText("#push-state", "blocked")
-	p.untilText("#push-obstacles", "Offset 1 blocks partition 0, where 2 records are waiting.")
-	p.untilText(`[aria-label="attempts"] tbody tr:first-child`, "500")
-	p.untilText(`[aria-label="attempts"] tbody tr:last-child`, "200")
-	p.untilText(`[aria-label="Push"]`, fmt.Sprintf(`key is "order-*" or %q`, markup))
+	p.waitForText("#push-state", "blocked")
+	p.waitForText("#push-obstacles", "Offset 1 blocks partition 0, where 2 records are waiting.")
+	p.waitForText(`[aria-label="attempts"] tbody tr:first-child`, "500")
+	p.waitForText(`[aria-label="attempts"] tbody tr:last-child`, "200")
+	p.waitForText(`[aria-label="Push"]`, fmt.Sprintf(`key is "order-*" or %q`, markup))
 	if text := p.text("main"); !strings.Contains(text, target.URL) || strings.Contains(text, "a-secret-path") {
 		t.Errorf("the page must show the target's origin, and no more: %s", text)
 	}
-	p.looksRight("push")
+	p.checkAppearance("push")
 
 	p.click("#push-pause")
-	p.untilText("#push-state", "paused")
+	p.waitForText("#push-state", "paused")
 	if push, err := g.client.Push(t.Context(), "payments", "shop"); err != nil || !push.Paused {
 		t.Fatalf("after a click on Pause: %+v, %v", push, err)
 	}
 	mended.Store(true)
-	p.untilText("#push-pause", "Resume")
+	p.waitForText("#push-pause", "Resume")
 	p.click("#push-pause")
-	p.untilText("#push-state", "up to date")
-	p.until(`document.querySelector("#verdict").dataset.level === "ok"`)
+	p.waitForText("#push-state", "up to date")
+	p.waitUntil(`document.querySelector("#verdict").dataset.level === "ok"`)
 }
 
 func TestPageShowsAWrongSecretKey(t *testing.T) {
@@ -120,8 +120,8 @@ func TestPageShowsAWrongSecretKey(t *testing.T) {
 	}
 	g.start()
 	p := openPage(t, g)
-	p.untilText(`[data-level="attention"] #sentence`, "The secret key does not match.")
-	p.untilText(".urgent", `cannot decrypt the source of topic "payments"`)
+	p.waitForText(`[data-level="attention"] #sentence`, "The secret key does not match.")
+	p.waitForText(".urgent", `cannot decrypt the source of topic "payments"`)
 }
 
 // TestPageFindsEventsWithoutAdmin: the page advises a token with the scope consume, which may not read settings.
@@ -129,17 +129,17 @@ func TestPageFindsEventsWithoutAdmin(t *testing.T) {
 	testrun.Long(t)
 	findChromium(t)
 	t.Parallel()
-	g := newLockedServer(t)
+	g := newServerWithAuth(t)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.putSource("payments", openapi.SourceSettings{Preset: "standard"})
-	newHookSender(t, "standard").expect(http.StatusOK, g.url+"/hooks/payments", "evt_1", paid, time.Now())
+	newHookSender(t, "standard").wantStatus(http.StatusOK, g.url+"/hooks/payments", "evt_1", paidOrderJSON, time.Now())
 	p := openPage(t, g)
-	p.refusals.Store(true)
-	p.useToken(g.token("--scope", "consume", "--name", "consume"))
+	p.allowFailedRequests.Store(true)
+	p.useToken(g.createToken("--scope", "consume", "--name", "consume"))
 	p.visit("#/topics/payments", "payments – oncelog")
-	p.until(`document.querySelector(".needs-admin").checkVisibility()`)
+	p.waitUntil(`document.querySelector(".needs-admin").checkVisibility()`)
 	p.findEvent("evt_1", " arrived on ")
 	p.click(".needs-admin button")
-	p.useToken(g.token("--scope", "admin", "--name", "admin"))
-	p.untilText(`[data-fact="Preset"]`, "standard")
+	p.useToken(g.createToken("--scope", "admin", "--name", "admin"))
+	p.waitForText(`[data-fact="Preset"]`, "standard")
 }

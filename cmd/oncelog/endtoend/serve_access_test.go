@@ -26,7 +26,7 @@ func TestFirstTokenSwitchesAccessOn(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
-	token := g.token("--scope", "admin")
+	token := g.createToken("--scope", "admin")
 
 	eventually(t, func() error {
 		if _, err := g.client.Topic(t.Context(), "t"); !errors.Is(err, producer.CodeUnauthenticated) {
@@ -35,7 +35,7 @@ func TestFirstTokenSwitchesAccessOn(t *testing.T) {
 		return nil
 	})
 
-	if _, err := g.as(token).Topic(t.Context(), "t"); err != nil {
+	if _, err := g.clientWithToken(token).Topic(t.Context(), "t"); err != nil {
 		t.Error(err)
 	}
 	if err := os.Remove(filepath.Join(g.data, "access.json")); err != nil {
@@ -48,8 +48,8 @@ func TestFirstTokenSwitchesAccessOn(t *testing.T) {
 	})
 
 	_, err := g.client.Topic(t.Context(), "t")
-	is(t, err, producer.CodeUnauthenticated)
-	if _, err := g.as(token).Topic(t.Context(), "t"); err != nil {
+	wantErrorCode(t, err, producer.CodeUnauthenticated)
+	if _, err := g.clientWithToken(token).Topic(t.Context(), "t"); err != nil {
 		t.Error(err)
 	}
 
@@ -64,17 +64,17 @@ func TestFirstTokenSwitchesAccessOn(t *testing.T) {
 // seconds and without a restart; a command line made with the token gets no further.
 func TestRevokeWhileClientsWait(t *testing.T) {
 	t.Parallel()
-	g := newLockedServer(t)
+	g := newServerWithAuth(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
-	spy := g.token("--scope", "consume", "--name", "spy", "--topic-prefix", "t")
+	spy := g.createToken("--scope", "consume", "--name", "spy", "--topic-prefix", "t")
 	rootEnv := g.env
 	g.env = []string{tokenVariable + "=" + spy}
-	follow := g.run("consume", "t", "--follow")
+	follow := g.startCommand("consume", "t", "--follow")
 	g.env = rootEnv
-	p := g.run("produce", "t")
+	p := g.startCommand("produce", "t")
 	fmt.Fprintln(p.in, "before")
 	p.wait(exitOK)
-	follow.expectLine("before")
+	follow.wantLine("before")
 
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, g.url+"/topics/t/partitions/0/records", nil)
 	if err != nil {
@@ -88,26 +88,26 @@ func TestRevokeWhileClientsWait(t *testing.T) {
 	}
 	defer resp.Body.Close()
 
-	g.admin("token", "revoke", "--name", "spy")
+	g.runOnDataDir("token", "revoke", "--name", "spy")
 	if stderr := follow.wait(exitFailure); !strings.Contains(stderr, "unauthenticated") {
 		t.Errorf("the consumer said %q", stderr)
 	}
-	p = g.run("produce", "t")
+	p = g.startCommand("produce", "t")
 	fmt.Fprintln(p.in, "after")
 	p.wait(exitOK)
 	text, err := io.ReadAll(resp.Body)
 	if err != nil || !strings.Contains(string(text), "before") || strings.Contains(string(text), "after") {
 		t.Errorf("the stream: %q, %v", text, err)
 	}
-	_, err = g.as(spy).Topic(t.Context(), "t")
-	is(t, err, producer.CodeUnauthenticated)
+	_, err = g.clientWithToken(spy).Topic(t.Context(), "t")
+	wantErrorCode(t, err, producer.CodeUnauthenticated)
 }
 
 // TestRevokeWhileAClientIsBehind: an event stream ends although there is more to send.
 func TestRevokeWhileAClientIsBehind(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newLockedServer(t)
+	g := newServerWithAuth(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 
 	const all = 40
@@ -117,18 +117,18 @@ func TestRevokeWhileAClientIsBehind(t *testing.T) {
 		must(t, err)
 	}
 
-	spy := g.token("--scope", "consume", "--name", "spy")
+	spy := g.createToken("--scope", "consume", "--name", "spy")
 	conn := g.connect()
-	say(t, conn,
+	writeRaw(t, conn,
 		"GET /topics/t/records HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\nAuthorization: Bearer "+spy+"\r\n\r\n")
 	in := bufio.NewReader(conn)
 	resp, err := http.ReadResponse(in, nil)
 	must(t, err)
 	defer resp.Body.Close()
 
-	g.admin("token", "revoke", "--name", "spy")
-	soon(t, startTimeout, "the token is refused", func() bool {
-		_, err := g.as(spy).Topic(t.Context(), "t")
+	g.runOnDataDir("token", "revoke", "--name", "spy")
+	waitUntil(t, startTimeout, "the token is refused", func() bool {
+		_, err := g.clientWithToken(spy).Topic(t.Context(), "t")
 		return errors.Is(err, producer.CodeUnauthenticated)
 	})
 
@@ -141,9 +141,9 @@ func TestRevokeWhileAClientIsBehind(t *testing.T) {
 // before or after.
 func TestTwoPrincipalsAndAKill(t *testing.T) {
 	t.Parallel()
-	g := newLockedServer(t)
+	g := newServerWithAuth(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
-	alice, mallory := g.as(g.token("--scope", "produce", "--name", "alice")), g.as(g.token("--scope", "produce",
+	alice, mallory := g.clientWithToken(g.createToken("--scope", "produce", "--name", "alice")), g.clientWithToken(g.createToken("--scope", "produce",
 		"--name", "mallory"))
 	id, err := alice.AllocateProducer(t.Context())
 	if err != nil {
@@ -159,15 +159,15 @@ func TestTwoPrincipalsAndAKill(t *testing.T) {
 	}
 
 	for round := range int64(3) {
-		if err := until(t.Context(), func() error { return appendAs(alice, 0, round) }); err != nil {
+		if err := retryTransient(t.Context(), func() error { return appendAs(alice, 0, round) }); err != nil {
 			t.Fatalf("round %d: %v", round, err)
 		}
-		is(t, appendAs(mallory, 0, round+1), producer.CodeForbidden)
-		is(t, appendAs(mallory, 1, 0), producer.CodeForbidden)
-		is(t, appendAs(g.client, 1, 0), producer.CodeForbidden)
+		wantErrorCode(t, appendAs(mallory, 0, round+1), producer.CodeForbidden)
+		wantErrorCode(t, appendAs(mallory, 1, 0), producer.CodeForbidden)
+		wantErrorCode(t, appendAs(g.client, 1, 0), producer.CodeForbidden)
 		g.kill()
 		g.start()
-		is(t, appendAs(mallory, 1, 0), producer.CodeForbidden)
+		wantErrorCode(t, appendAs(mallory, 1, 0), producer.CodeForbidden)
 	}
 
 	if id, err := mallory.AllocateProducer(t.Context()); err != nil || id.PID == pid {
@@ -181,7 +181,7 @@ func TestTwoPrincipalsAndAKill(t *testing.T) {
 func TestTokenIsReplacedUnderLoad(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g := newLockedServer(t)
+	g := newServerWithAuth(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 
 	file := filepath.Join(t.TempDir(), "token")
@@ -195,11 +195,11 @@ func TestTokenIsReplacedUnderLoad(t *testing.T) {
 		}
 	}
 
-	first := g.token("--scope", "produce", "--name", "orders")
+	first := g.createToken("--scope", "produce", "--name", "orders")
 	write(first)
 	g.restart(false)
 
-	p := g.run("produce", "t", "--token-file", file)
+	p := g.startCommand("produce", "t", "--token-file", file)
 	lines := 0
 	for round := range 2 {
 		for range 20 {
@@ -212,13 +212,13 @@ func TestTokenIsReplacedUnderLoad(t *testing.T) {
 			break
 		}
 
-		next := g.token("--scope", "produce", "--name", "orders")
+		next := g.createToken("--scope", "produce", "--name", "orders")
 		write(next)
 		time.Sleep(1100 * time.Millisecond) // the producer may use what it has read for a second
-		g.admin("token", "revoke", first[len("oncelog_"):][:10])
+		g.runOnDataDir("token", "revoke", first[len("oncelog_"):][:10])
 
 		eventually(t, func() error {
-			if _, err := g.as(first).Topic(t.Context(), "t"); err == nil {
+			if _, err := g.clientWithToken(first).Topic(t.Context(), "t"); err == nil {
 				return errors.New("the old token is still taken")
 			}
 			return nil
@@ -266,7 +266,7 @@ func TestAnonymousStaysOnThisMachine(t *testing.T) {
 
 	start := func(flags ...string) *serverProcess {
 		g := &serverProcess{tb: t, data: filepath.Join(t.TempDir(), "data"), listen: "0.0.0.0:0", flags: flags}
-		t.Cleanup(g.finish)
+		t.Cleanup(g.cleanUp)
 		return g
 	}
 
@@ -274,7 +274,7 @@ func TestAnonymousStaysOnThisMachine(t *testing.T) {
 	g.start()
 	aloud(g, "OTHER MACHINES CAN REACH THIS SERVER, AND THERE IS NO ACCESS CONTROL")
 	g = start()
-	g.token("--scope", "admin")
+	g.createToken("--scope", "admin")
 	g.start()
 	aloud(g, "TOKENS TRAVEL UNENCRYPTED")
 }
@@ -309,7 +309,7 @@ func TestForeignHostOnLoopback(t *testing.T) {
 // neither the server nor any client command has written it anywhere.
 func TestNoSecretIsLogged(t *testing.T) {
 	t.Parallel()
-	g := newLockedServer(t, "--log-level", "debug", "--quota-requests", "100000")
+	g := newServerWithAuth(t, "--log-level", "debug", "--quota-requests", "100000")
 	token := strings.TrimPrefix(g.env[0], tokenVariable+"=")
 	secret := token[len("oncelog_")+10:]
 
@@ -352,8 +352,8 @@ func TestNoSecretIsLogged(t *testing.T) {
 		wrong = token[:len(token)-1] + "B"
 	}
 
-	_, err := g.as(wrong).Topic(t.Context(), "t")
-	is(t, err, producer.CodeUnauthenticated)
+	_, err := g.clientWithToken(wrong).Topic(t.Context(), "t")
+	wantErrorCode(t, err, producer.CodeUnauthenticated)
 	g.stop()
 
 	for name, text := range map[string]string{"server": g.logs.tail(1 << 20), "clients": said.String(), "error": err.Error()} {
@@ -372,20 +372,20 @@ func TestQuotaFlags(t *testing.T) {
 	g := &serverProcess{
 		tb: t, data: filepath.Join(t.TempDir(), "data"), listen: "127.0.0.1:0", flags: []string{"--quota-producers", "2"},
 	}
-	t.Cleanup(g.finish)
-	plain := g.token("--scope", "produce", "--name", "plain")
-	more := g.token("--scope", "produce", "--name", "more", "--quota-producers", "4", "--quota-requests", "1000")
+	t.Cleanup(g.cleanUp)
+	plain := g.createToken("--scope", "produce", "--name", "plain")
+	more := g.createToken("--scope", "produce", "--name", "more", "--quota-producers", "4", "--quota-requests", "1000")
 	g.start()
 
 	for token, quota := range map[string]int{plain: 2, more: 4} {
-		c := g.as(token)
+		c := g.clientWithToken(token)
 		for range quota {
 			if _, err := c.AllocateProducer(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		}
 		_, err := c.AllocateProducer(t.Context())
-		is(t, err, producer.CodeRateLimited)
+		wantErrorCode(t, err, producer.CodeRateLimited)
 		if e, ok := errors.AsType[*producer.Error](err); !ok || e.RetryAfter < time.Minute || !e.Retryable {
 			t.Errorf("the refusal is %+v", err)
 		}

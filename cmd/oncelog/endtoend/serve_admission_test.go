@@ -32,7 +32,7 @@ func TestSlowRequestsMakeRoom(t *testing.T) {
 	t.Parallel()
 	const most = 20
 	for name, request := range map[string]string{
-		"bodies":            strings.TrimSuffix(rawAppend("never comes"), "comes"),
+		"bodies":            strings.TrimSuffix(rawAppendRequest("never comes"), "comes"),
 		"answers":           strings.Repeat("GET /openapi.json HTTP/1.1\r\nHost: localhost\r\n\r\n", 100),
 		"short answers":     strings.Repeat("GET /topics/many/partitions HTTP/1.1\r\nHost: localhost\r\n\r\n", 300), // of 3,960 bytes
 		"bodies of OPTIONS": "OPTIONS * HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n",                   // net/http reads them
@@ -42,10 +42,10 @@ func TestSlowRequestsMakeRoom(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			start := crowded
+			start := newCrowdServer
 			anybody := strings.HasPrefix(name, "bodies") || strings.HasPrefix(name, "answers") // can send these without a token
 			if anybody {
-				start = newLockedServer
+				start = newServerWithAuth
 			}
 
 			g := start(t, "--max-connections", strconv.Itoa(most))
@@ -62,36 +62,36 @@ func TestSlowRequestsMakeRoom(t *testing.T) {
 			}
 
 			all.Wait()
-			if anybody && !g.letsIn() { // or they could keep others out for ever by coming back in time
+			if anybody && !g.servesNewConnection() { // or they could keep others out for ever by coming back in time
 				t.Error("they get time")
 			}
 
-			soon(t, beforeTimeouts, "somebody else gets in", func() bool {
+			waitUntil(t, belowSlowClientTimeout, "somebody else gets in", func() bool {
 				time.Sleep(50 * time.Millisecond) // or it takes the place of the one before, which was refused
-				return g.letsIn()
+				return g.servesNewConnection()
 			})
 		})
 	}
 }
 
-const crowdPoll = crowdTopic + "/records?offset=latest&waitMs=60000"
+const crowdPoll = crowdPartitionPath + "/records?offset=latest&waitMs=60000"
 
-// letsIn reports whether a new connection gets an answer.
-func (g *serverProcess) letsIn() bool {
+// servesNewConnection reports whether a new connection gets an answer.
+func (g *serverProcess) servesNewConnection() bool {
 	conn, err := net.Dial("tcp", g.listen)
 	if err != nil {
 		return false
 	}
 	defer conn.Close()
 	conn.Write([]byte("GET /limits HTTP/1.1\r\nHost: localhost\r\n\r\n")) // it may have been closed
-	_, _, err = hear(conn, bufio.NewReader(conn), 5*time.Second)
+	_, _, err = readResponse(conn, bufio.NewReader(conn), 5*time.Second)
 	return err == nil
 }
 
 // TestWaitingTakesTurns: whoever has the most requests that wait makes room, and nobody else.
 func TestWaitingTakesTurns(t *testing.T) {
 	const most, few = 20, 3
-	g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
+	g := newServerWithAuth(t, "--max-connections", strconv.Itoa(most))
 	g.createTopic("t", 1, openapi.TopicConfig{})
 
 	poll := func(token string) *net.TCPConn {
@@ -100,7 +100,7 @@ func TestWaitingTakesTurns(t *testing.T) {
 		return conn
 	}
 
-	modest, greedy := g.token("--scope", "consume,produce", "--name", "modest"), g.token("--scope", "consume", "--name", "greedy")
+	modest, greedy := g.createToken("--scope", "consume,produce", "--name", "modest"), g.createToken("--scope", "consume", "--name", "greedy")
 	var waiting []*net.TCPConn
 	for range few {
 		waiting = append(waiting, poll(modest))
@@ -110,7 +110,7 @@ func TestWaitingTakesTurns(t *testing.T) {
 		poll(greedy)
 	}
 
-	soon(t, startTimeout, "they wait", func() bool {
+	waitUntil(t, startTimeout, "they wait", func() bool {
 		text, err := g.client.Metrics(t.Context())
 		return err == nil && strings.Contains(string(text), fmt.Sprintf("\noncelog_http_requests_in_flight %d\n", few+most/2+1))
 	})
@@ -119,21 +119,21 @@ func TestWaitingTakesTurns(t *testing.T) {
 		for range most {
 			poll(greedy)
 		}
-		soon(t, beforeTimeouts, "somebody else gets in", g.letsIn)
+		waitUntil(t, belowSlowClientTimeout, "somebody else gets in", g.servesNewConnection)
 	}
 
 	eventually(t, func() error { // who waits much can still do something else
-		_, err := g.as(greedy).Topic(t.Context(), "t")
+		_, err := g.clientWithToken(greedy).Topic(t.Context(), "t")
 		return err
 	})
 
 	eventually(t, func() error {
-		_, err := g.as(modest).AppendBatch(t.Context(), "t", 0, nil, storetest.Texts("x").Bytes)
+		_, err := g.clientWithToken(modest).AppendBatch(t.Context(), "t", 0, nil, storetest.Texts("x").Bytes)
 		return err
 	})
 
 	for i, conn := range waiting {
-		if resp, body, err := hear(conn, bufio.NewReader(conn), startTimeout); err != nil ||
+		if resp, body, err := readResponse(conn, bufio.NewReader(conn), startTimeout); err != nil ||
 			!strings.Contains(string(body), `"x"`) {
 			t.Errorf("poll %d was cut off: %v, %v", i, resp, err)
 		}
@@ -144,7 +144,7 @@ func TestWaitingTakesTurns(t *testing.T) {
 func TestOneCallerFollowsMuch(t *testing.T) {
 	t.Parallel()
 	const most, partitions = 20, 30
-	g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
+	g := newServerWithAuth(t, "--max-connections", strconv.Itoa(most))
 	g.createTopic("t", partitions, openapi.TopicConfig{})
 
 	for n := range partitions {
@@ -152,7 +152,7 @@ func TestOneCallerFollowsMuch(t *testing.T) {
 		must(t, err)
 	}
 
-	reader := g.as(g.token("--scope", "consume", "--name", "reader"))
+	reader := g.clientWithToken(g.createToken("--scope", "consume", "--name", "reader"))
 	ctx, stop := context.WithTimeout(t.Context(), startTimeout)
 	defer stop()
 
@@ -179,12 +179,12 @@ func TestOneCallerFollowsMuch(t *testing.T) {
 // TestTurnsOfSlowReaders: polls do not cut off answers of the same caller that are on their way.
 func TestTurnsOfSlowReaders(t *testing.T) {
 	const most, size = 20, 1 << 20
-	g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
+	g := newServerWithAuth(t, "--max-connections", strconv.Itoa(most))
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	_, err := g.client.AppendBatch(t.Context(), "t", 0, nil, storetest.Texts(strings.Repeat("x", size)).Bytes)
 	must(t, err)
 
-	token := g.token("--scope", "consume", "--name", "reader")
+	token := g.createToken("--scope", "consume", "--name", "reader")
 	read := func(offset string) *net.TCPConn {
 		conn := g.connect()
 		_, err := conn.Write([]byte("GET /topics/t/partitions/0/records?offset=" + offset + " HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " + token + "\r\n\r\n"))
@@ -200,15 +200,15 @@ func TestTurnsOfSlowReaders(t *testing.T) {
 		must(t, err)
 	}
 
-	soon(t, startTimeout, "the caller has as many connections as it may", func() bool {
+	waitUntil(t, startTimeout, "the caller has as many connections as it may", func() bool {
 		conn := read("latest")
 		defer conn.Close()
-		resp, _, err := hear(conn, bufio.NewReader(conn), startTimeout)
+		resp, _, err := readResponse(conn, bufio.NewReader(conn), startTimeout)
 		return err == nil && resp.StatusCode == http.StatusServiceUnavailable
 	})
 
 	for conn, r := range slow {
-		if resp, body, err := hear(conn, r, startTimeout); err != nil || len(body) < size {
+		if resp, body, err := readResponse(conn, r, startTimeout); err != nil || len(body) < size {
 			t.Errorf("an answer was cut off after %d bytes: %v, %v", len(body), resp, err)
 		}
 	}
@@ -219,7 +219,7 @@ func TestTurnsOfSlowStreams(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	const most = 20
-	g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
+	g := newServerWithAuth(t, "--max-connections", strconv.Itoa(most))
 	g.createTopic("t", 1, openapi.TopicConfig{})
 
 	for range 200 { // more than the system keeps for a client that does not read
@@ -227,11 +227,11 @@ func TestTurnsOfSlowStreams(t *testing.T) {
 		must(t, err)
 	}
 
-	token := g.token("--scope", "consume", "--name", "reader")
+	token := g.createToken("--scope", "consume", "--name", "reader")
 	for n := range 2 * most {
-		soon(t, beforeTimeouts, fmt.Sprintf("stream %d begins", n), func() bool {
+		waitUntil(t, belowSlowClientTimeout, fmt.Sprintf("stream %d begins", n), func() bool {
 			conn := g.connect()
-			say(t, conn,
+			writeRaw(t, conn,
 				"GET /topics/t/partitions/0/records HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\nAuthorization: Bearer "+token+"\r\n\r\n")
 			line, _ := bufio.NewReader(conn).ReadString('\n')
 			return strings.Contains(line, "200")
@@ -248,7 +248,7 @@ func TestSlowReadersGetWholeAnswers(t *testing.T) {
 	} {
 		t.Run(read, func(t *testing.T) {
 			t.Parallel()
-			g := crowded(t, "--request-memory", "64MiB")
+			g := newCrowdServer(t, "--request-memory", "64MiB")
 			g.createTopic("wide", 20, openapi.TopicConfig{})
 
 			for n := range 140 { // 5 MiB to partition 0, and 4 MiB to the others
@@ -260,14 +260,14 @@ func TestSlowReadersGetWholeAnswers(t *testing.T) {
 			slow := map[net.Conn]*bufio.Reader{}
 			for range 20 { // with all that they ask for, there would be room for 6
 				conn := g.connect()
-				say(t, conn, "GET /topics/wide"+read+" HTTP/1.1\r\nHost: localhost\r\n\r\n")
+				writeRaw(t, conn, "GET /topics/wide"+read+" HTTP/1.1\r\nHost: localhost\r\n\r\n")
 				slow[conn] = bufio.NewReader(conn)
 				_, err := slow[conn].Peek(1)
 				must(t, err)
 			}
 
 			for conn, r := range slow {
-				if _, _, err := hear(conn, r, startTimeout); err != nil {
+				if _, _, err := readResponse(conn, r, startTimeout); err != nil {
 					t.Error(err)
 				}
 			}
@@ -286,7 +286,7 @@ func TestConnectionsAreSmall(t *testing.T) {
 	for n := range int64(18_000) {
 		head.WriteString(strconv.FormatInt(36*36*10+n, 36) + ":\r\n")
 	}
-	g := crowded(t)
+	g := newCrowdServer(t)
 	before, _ := g.memory()
 
 	for range conns {
@@ -315,11 +315,11 @@ func TestUnreadListsAreBounded(t *testing.T) {
 		must(t, err)
 	}
 
-	soon(t, beforeTimeouts, "there is no room for more", func() bool {
-		return g.gauge(t, `oncelog_requests_refused_for_memory_total{of="answers"}`) > 0
+	waitUntil(t, belowSlowClientTimeout, "there is no room for more", func() bool {
+		return g.metricValue(t, `oncelog_requests_refused_for_memory_total{of="answers"}`) > 0
 	})
 
-	soon(t, beforeTimeouts, "slow clients make room", func() bool {
+	waitUntil(t, belowSlowClientTimeout, "slow clients make room", func() bool {
 		resp, err := http.Get(g.url + path)
 		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 	})
@@ -334,7 +334,7 @@ func TestLogThatNobodyReads(t *testing.T) {
 	must(t, err)
 	defer read.Close()
 
-	g := unstarted(t, "--log-successes", "-1")
+	g := newUnstartedServer(t, "--log-successes", "-1")
 	cmd := exec.Command("oncelog", "serve", "--data", g.data, "--listen", g.listen, "--log-successes", "-1")
 	cmd.Stderr = write
 	must(t, cmd.Start())
@@ -354,7 +354,7 @@ func TestLogThatNobodyReads(t *testing.T) {
 		return errors.Join(err, resp.Body.Close())
 	}
 
-	soon(t, startTimeout, "it listens", func() bool { return ask("/nowhere") == nil })
+	waitUntil(t, startTimeout, "it listens", func() bool { return ask("/nowhere") == nil })
 	for range 3000 { // lines that neither the pipe nor the server has room for
 		must(t, ask("/nowhere"))
 	}
@@ -372,7 +372,7 @@ func TestLogThatNobodyReads(t *testing.T) {
 		lines <- text.String()
 	}()
 
-	soon(t, startTimeout, "the log has room again", func() bool { return ask("/latest") == nil && current.Load() })
+	waitUntil(t, startTimeout, "the log has room again", func() bool { return ask("/latest") == nil && current.Load() })
 	must(t, cmd.Process.Signal(syscall.SIGTERM))
 	must(t, <-ended)
 	if text := <-lines; !strings.Contains(text, "log lines were lost") || !strings.Contains(text, `"stopped"`) {
@@ -385,7 +385,7 @@ func TestReaderOfTheLogEnds(t *testing.T) {
 	t.Parallel()
 	read, write, err := os.Pipe()
 	must(t, err)
-	g := unstarted(t)
+	g := newUnstartedServer(t)
 	cmd := exec.Command("oncelog", "serve", "--data", g.data, "--listen", g.listen)
 	cmd.Stderr = write
 	must(t, cmd.Start())
@@ -396,7 +396,7 @@ func TestReaderOfTheLogEnds(t *testing.T) {
 	must(t, err)
 	must(t, read.Close())
 
-	soon(t, startTimeout, "it listens", func() bool {
+	waitUntil(t, startTimeout, "it listens", func() bool {
 		resp, err := http.Get("http://" + g.listen + "/readyz")
 		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 	})

@@ -16,13 +16,13 @@ import (
 )
 
 func TestEmulatorsLoseNothingInATakeover(t *testing.T) {
-	onEmulators(t, func(t *testing.T, e *emulated) {
+	forEachEmulator(t, func(t *testing.T, e *emulatedBucket) {
 		e.dropEvery.Store(7)
-		e.exits(exitOK, "has an empty store", "bucket", "init", e.url)
-		first, second := e.server(), e.server("--take-over-after", "10s")
+		e.wantExit(exitOK, "has an empty store", "bucket", "init", e.url)
+		first, second := e.newUnstartedServer(), e.newUnstartedServer("--take-over-after", "10s")
 		first.start()
 		second.launch()
-		awaitAnswer(t, second.url+"/readyz", "is a standby")
+		awaitResponse(t, second.url+"/readyz", "is a standby")
 		l := startBlindLoad(t, first, second)
 		before := e.dropped.Load()
 		for e.dropped.Load() < before+5 {
@@ -30,22 +30,22 @@ func TestEmulatorsLoseNothingInATakeover(t *testing.T) {
 		}
 
 		first.loseMachine()
-		awaitAnswer(t, second.url+"/readyz", "200 ")
+		awaitResponse(t, second.url+"/readyz", "200 ")
 		l.await(200)
 		l.check(second)
 		if metrics := fetchText(second.url + "/metrics"); !strings.Contains(metrics, `bucket="`+e.url+`"`) {
 			t.Errorf("the metrics do not name %s", e.url)
 		}
 
-		restored := unstarted(t)
-		e.exits(exitOK, "restored to", "restore", e.url, restored.data)
+		restored := newUnstartedServer(t)
+		e.wantExit(exitOK, "restored to", "restore", e.url, restored.data)
 		restored.start()
 		l.check(restored)
 	})
 }
 
 func TestEmulatorsRefusals(t *testing.T) {
-	onEmulators(t, func(t *testing.T, e *emulated) {
+	forEachEmulator(t, func(t *testing.T, e *emulatedBucket) {
 		data := filepath.Join(t.TempDir(), "data")
 		serve := func(url string) []string {
 			return []string{"serve", "--bucket", url, "--data", data, "--listen", "127.0.0.1:0"}
@@ -54,19 +54,19 @@ func TestEmulatorsRefusals(t *testing.T) {
 		e.env = append(e.env, "AZURE_STORAGE_SAS_TOKEN=", "AZURE_STORAGE_KEY="+os.Getenv("ONCELOG_TEST_AZURITE_KEY"))
 		missing := e.url[:len("gs://")] + "no-such-bucket/orders"
 		for _, args := range [][]string{{"bucket", "init", missing}, serve(missing), {"restore", missing, data}} {
-			e.exits(exitMissing, "the bucket does not exist", args...)
+			e.wantExit(exitMissing, "the bucket does not exist", args...)
 		}
-		e.exits(exitMissing, "no store", serve(e.url)...)
-		e.exits(exitMissing, "no store", "restore", e.url, data)
-		e.exits(exitUsage, "--bucket-region is only for s3://", "bucket", "init", e.url, "--bucket-region", "eu")
+		e.wantExit(exitMissing, "no store", serve(e.url)...)
+		e.wantExit(exitMissing, "no store", "restore", e.url, data)
+		e.wantExit(exitUsage, "--bucket-region is only for s3://", "bucket", "init", e.url, "--bucket-region", "eu")
 
-		e.ignoring.Store(true)
-		e.exits(exitFailure, "ignores the condition", "bucket", "init", e.url)
-		e.ignoring.Store(false)
-		e.exits(exitOK, "has an empty store", "bucket", "init", e.url)
-		e.exits(exitOK, "already has a store", "bucket", "init", e.url, "--if-not-exists")
-		e.ignoring.Store(true)
-		e.exits(exitFailure, "ignores the condition", serve(e.url)...)
+		e.ignoreConditions.Store(true)
+		e.wantExit(exitFailure, "ignores the condition", "bucket", "init", e.url)
+		e.ignoreConditions.Store(false)
+		e.wantExit(exitOK, "has an empty store", "bucket", "init", e.url)
+		e.wantExit(exitOK, "already has a store", "bucket", "init", e.url, "--if-not-exists")
+		e.ignoreConditions.Store(true)
+		e.wantExit(exitFailure, "ignores the condition", serve(e.url)...)
 		isMissing(t, data)
 
 		secret := base64.StdEncoding.EncodeToString([]byte("not the right one!"))
@@ -78,7 +78,7 @@ func TestEmulatorsRefusals(t *testing.T) {
 		}
 		for _, setting := range wrong {
 			e.env = append(e.env, setting)
-			if said := e.exits(exitFailure, "refused the credentials", serve(e.url)...); strings.Contains(said, secret) {
+			if said := e.wantExit(exitFailure, "refused the credentials", serve(e.url)...); strings.Contains(said, secret) {
 				t.Errorf("the secret is in %s", said)
 			}
 		}
@@ -130,7 +130,7 @@ func TestOnlyBucketRoleAsksForAnIdentity(t *testing.T) {
 		"HTTP_PROXY=" + proxy.URL, "HTTPS_PROXY=" + proxy.URL, "NO_PROXY=none",
 		"GCE_METADATA_HOST=" + plain.Listener.Addr().String(),
 		"IDENTITY_ENDPOINT=" + plain.URL, "IDENTITY_HEADER=stub", "AZURE_AUTHORITY_HOST=" + secure.URL,
-		"SSL_CERT_FILE=" + fileWith(t,
+		"SSL_CERT_FILE=" + writeTempFile(t,
 			string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw}))),
 		"AZURE_STORAGE_ACCOUNT=acme", "AZURE_STORAGE_KEY=a2V5",
 	}
@@ -144,21 +144,21 @@ func TestOnlyBucketRoleAsksForAnIdentity(t *testing.T) {
 		{"az://logs", "for:anna:", []string{`AZURE_CLIENT_ID="anna"`}},
 		{
 			"az://logs", "for:anna:pod", []string{
-				"AZURE_CLIENT_ID=anna", "AZURE_TENANT_ID=tenant", "AZURE_FEDERATED_TOKEN_FILE=" + fileWith(t, "pod"),
+				"AZURE_CLIENT_ID=anna", "AZURE_TENANT_ID=tenant", "AZURE_FEDERATED_TOKEN_FILE=" + writeTempFile(t, "pod"),
 			},
 		},
 	} {
 		env, create := slices.Concat(common, c.env), []string{"bucket", "init", c.url, "--bucket-endpoint", empty.URL}
 		asked.Store(0)
 		status.Store(http.StatusOK)
-		if exitsIn(t, env, exitMissing, "does not exist", create...); asked.Load() > 0 {
+		if wantExitWithEnv(t, env, exitMissing, "does not exist", create...); asked.Load() > 0 {
 			t.Errorf("%s %v asks for an identity without --bucket-role", c.url, c.env)
 		}
 		create = append(create, "--bucket-role")
-		if exitsIn(t, env, exitMissing, "does not exist", create...); authorization.Load() != "Bearer "+c.token {
+		if wantExitWithEnv(t, env, exitMissing, "does not exist", create...); authorization.Load() != "Bearer "+c.token {
 			t.Errorf("%s %v sends %q", c.url, c.env, authorization.Load())
 		}
 		status.Store(http.StatusForbidden)
-		exitsIn(t, env, exitFailure, "Identity not found", create...)
+		wantExitWithEnv(t, env, exitFailure, "Identity not found", create...)
 	}
 }

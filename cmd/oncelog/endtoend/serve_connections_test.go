@@ -22,7 +22,7 @@ import (
 func (g *serverProcess) crowd(t *testing.T, n int, greet func(i int, conn net.Conn)) []net.Conn {
 	t.Helper()
 	conns := make([]net.Conn, n)
-	atOnce(n, func(i int) {
+	runConcurrently(n, func(i int) {
 		conn, err := net.Dial("tcp", g.listen)
 		if err != nil {
 			t.Error(err)
@@ -38,24 +38,24 @@ func (g *serverProcess) crowd(t *testing.T, n int, greet func(i int, conn net.Co
 // request and half from the start.
 func TestIdleConnections(t *testing.T) {
 	testrun.Long(t)
-	n := min(crowdOf(t, testrun.Size(2000, 10_000)), int(min(60_000, host.OpenFiles()/4*3))-200)
-	g := crowded(t, "--max-connections", "60000")
-	c := newCitizen(t, g)
-	c.goOn(t, 10)
+	n := min(crowdSize(t, testrun.Size(2000, 10_000)), int(min(60_000, host.OpenFiles()/4*3))-200)
+	g := newCrowdServer(t, "--max-connections", "60000")
+	c := startPoliteClient(t, g)
+	c.awaitRounds(t, 10)
 
 	before, _ := g.memory()
 	conns := g.crowd(t, n, func(i int, conn net.Conn) {
 		if i%2 == 0 {
 			return
 		}
-		say(t, conn, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
-		if resp, _, err := hear(conn, bufio.NewReader(conn), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
+		writeRaw(t, conn, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		if resp, _, err := readResponse(conn, bufio.NewReader(conn), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
 			t.Error(resp, err)
 		}
 	})
 	defer closeAll(conns)
 
-	c.goOn(t, 100)
+	c.awaitRounds(t, 100)
 	after, _ := g.memory()
 	t.Logf("%d idle connections: %.1f KiB of memory each", n, float64(after-before)/float64(n)/1024)
 	if each := (after - before) / int64(n); each > 64<<10 {
@@ -64,8 +64,8 @@ func TestIdleConnections(t *testing.T) {
 
 	// They are still good.
 	for i := 1; i < n; i += n / 20 * 2 {
-		say(t, conns[i], "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
-		if resp, _, err := hear(conns[i], bufio.NewReader(conns[i]), startTimeout); err != nil ||
+		writeRaw(t, conns[i], "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		if resp, _, err := readResponse(conns[i], bufio.NewReader(conns[i]), startTimeout); err != nil ||
 			resp.StatusCode != http.StatusOK {
 			t.Error(resp, err)
 		}
@@ -84,22 +84,22 @@ func closeAll(conns []net.Conn) {
 // been idle for longest go, and those that work stay.
 func TestIdleConnectionsMakeRoom(t *testing.T) {
 	const most = 20
-	g := crowded(t, "--max-connections", strconv.Itoa(most))
+	g := newCrowdServer(t, "--max-connections", strconv.Itoa(most))
 	working := make([]*net.TCPConn, most/2)
 	for i := range working {
 		working[i] = g.connect()
-		say(t, working[i], "GET "+crowdTopic+"/records?offset=0&waitMs=60000 HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		writeRaw(t, working[i], "GET "+crowdPartitionPath+"/records?offset=0&waitMs=60000 HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	}
 
-	soon(t, startTimeout, "the long polls are there", func() bool {
-		return g.gauge(t, "oncelog_http_requests_in_flight") == most/2+1
+	waitUntil(t, startTimeout, "the long polls are there", func() bool {
+		return g.metricValue(t, "oncelog_http_requests_in_flight") == most/2+1
 	})
 
 	idle := make([]*net.TCPConn, 3*most)
 	for i := range idle {
 		idle[i] = g.connect()
-		say(t, idle[i], "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
-		if resp, _, err := hear(idle[i], bufio.NewReader(idle[i]), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
+		writeRaw(t, idle[i], "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		if resp, _, err := readResponse(idle[i], bufio.NewReader(idle[i]), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
 			t.Fatalf("connection %d: %v %v", i, resp, err)
 		}
 	}
@@ -119,9 +119,9 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 		t.Errorf("%d of the %d connections that were idle for longest are closed", closed, want)
 	}
 
-	say(t, idle[len(idle)-1], rawAppend("wakes the long polls"))
+	writeRaw(t, idle[len(idle)-1], rawAppendRequest("wakes the long polls"))
 	for i, conn := range working {
-		if resp, _, err := hear(conn, bufio.NewReader(conn), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
+		if resp, _, err := readResponse(conn, bufio.NewReader(conn), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
 			t.Errorf("long poll %d: %v %v", i, resp, err)
 		}
 	}
@@ -131,26 +131,26 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 // byte, and some who never read their answers.
 func TestSlowClients(t *testing.T) {
 	testrun.Long(t)
-	g := crowded(t, "--request-memory", "128MiB")
+	g := newCrowdServer(t, "--request-memory", "128MiB")
 	value := strings.Repeat("v", 1<<20)
 	for range 24 {
 		conn := g.connect()
-		say(t, conn, rawAppend(value))
-		if resp, body, err := hear(conn, bufio.NewReader(conn), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
+		writeRaw(t, conn, rawAppendRequest(value))
+		if resp, body, err := readResponse(conn, bufio.NewReader(conn), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
 			t.Fatalf("%v %s", err, body)
 		}
 	}
 
-	c := newCitizen(t, g)
-	heads, bodies, deaf := crowdOf(t, 300), crowdOf(t, 300), crowdOf(t, 40)
+	c := startPoliteClient(t, g)
+	heads, bodies, deaf := crowdSize(t, 300), crowdSize(t, 300), crowdSize(t, 40)
 	conns := g.crowd(t, heads+bodies+deaf, func(i int, conn net.Conn) {
 		switch {
 		case i < heads:
-			say(t, conn, "GET /topics HTTP/1.1\r\nHost: localhost\r\nX-Drip: ")
+			writeRaw(t, conn, "GET /topics HTTP/1.1\r\nHost: localhost\r\nX-Drip: ")
 		case i < heads+bodies:
-			say(t, conn, strings.TrimSuffix(rawAppend(value[:60<<10]), value[:10<<10]))
+			writeRaw(t, conn, strings.TrimSuffix(rawAppendRequest(value[:60<<10]), value[:10<<10]))
 		default:
-			say(t, conn, "GET "+crowdTopic+"/records?offset=0&maxBytes=33554432&limit=10000 HTTP/1.1\r\nHost: localhost\r\n\r\n")
+			writeRaw(t, conn, "GET "+crowdPartitionPath+"/records?offset=0&maxBytes=33554432&limit=10000 HTTP/1.1\r\nHost: localhost\r\n\r\n")
 		}
 	})
 	defer closeAll(conns)
@@ -159,46 +159,46 @@ func TestSlowClients(t *testing.T) {
 		for _, conn := range conns[:heads+bodies] {
 			conn.Write([]byte("x")) // it may have been cut off
 		}
-		c.goOn(t, 20)
+		c.awaitRounds(t, 20)
 	}
 
 	t.Logf("with %d slow heads, %d slow bodies and %d who do not read: bodies hold %.0f MiB, answers %.0f MiB", heads,
 		bodies, deaf,
-		g.gauge(t, `oncelog_request_memory_bytes{of="bodies"}`)/(1<<20),
-		g.gauge(t, `oncelog_request_memory_bytes{of="answers"}`)/(1<<20))
-	c.finish(t)
+		g.metricValue(t, `oncelog_request_memory_bytes{of="bodies"}`)/(1<<20),
+		g.metricValue(t, `oncelog_request_memory_bytes{of="answers"}`)/(1<<20))
+	c.stopAndCheck(t)
 	closeAll(conns)
-	g.givenBack(t)
-	g.bounded(t, "slow clients", 500<<20)
+	g.awaitRequestMemoryReleased(t)
+	g.wantPeakMemoryAtMost(t, "slow clients", 500<<20)
 }
 
 // TestLongPollsAndStreams: hundreds of each, or a thousand in a long run, wait for one record.
 func TestLongPollsAndStreams(t *testing.T) {
-	g := crowded(t)
-	polls := crowdOf(t, testrun.Size(200, 1000))
+	g := newCrowdServer(t)
+	polls := crowdSize(t, testrun.Size(200, 1000))
 	streams := polls
 	before, _ := g.memory()
 
 	conns := g.crowd(t, polls+streams, func(i int, conn net.Conn) {
 		switch {
 		case i < polls:
-			say(t, conn, "GET "+crowdTopic+"/records?offset=0&waitMs=60000 HTTP/1.1\r\nHost: localhost\r\n\r\n")
+			writeRaw(t, conn, "GET "+crowdPartitionPath+"/records?offset=0&waitMs=60000 HTTP/1.1\r\nHost: localhost\r\n\r\n")
 		case i%4 == 0: // the status page's
-			say(t, conn, "GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
+			writeRaw(t, conn, "GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
 		default:
-			say(t, conn, "GET "+crowdTopic+"/records HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n")
+			writeRaw(t, conn, "GET "+crowdPartitionPath+"/records HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n")
 		}
 	})
 	defer closeAll(conns)
 
-	soon(t, startTimeout, "all of them wait", func() bool {
-		return g.gauge(t, "oncelog_http_requests_in_flight") == float64(len(conns)+1)
+	waitUntil(t, startTimeout, "all of them wait", func() bool {
+		return g.metricValue(t, "oncelog_http_requests_in_flight") == float64(len(conns)+1)
 	})
 	after, _ := g.memory()
-	c := newCitizen(t, g) // the first thing that it does wakes them all
+	c := startPoliteClient(t, g) // the first thing that it does wakes them all
 	start := time.Now()
 
-	atOnce(len(conns), func(i int) {
+	runConcurrently(len(conns), func(i int) {
 		want := `"offset":0`
 		if i >= polls && i%4 == 0 {
 			want = `"records":`
@@ -210,11 +210,11 @@ func TestLongPollsAndStreams(t *testing.T) {
 
 	t.Logf("%d long polls and %d event streams: %.1f KiB of memory each; all woken in %v", polls, streams,
 		float64(after-before)/float64(len(conns))/1024, time.Since(start).Round(time.Millisecond))
-	c.goOn(t, 20)
-	c.finish(t)
+	c.awaitRounds(t, 20)
+	c.stopAndCheck(t)
 	closeAll(conns)
-	g.givenBack(t)
-	g.bounded(t, "long polls and streams", 400<<20)
+	g.awaitRequestMemoryReleased(t)
+	g.wantPeakMemoryAtMost(t, "long polls and streams", 400<<20)
 }
 
 // hearsOf reads until it has read text.
@@ -239,15 +239,15 @@ func hearsOf(conn net.Conn, text string) error {
 // TestConnectionStorm: thousands of clients come and go, with a reset, in the middle of a
 // request, in the middle of a body, before the answer, or not at all.
 func TestConnectionStorm(t *testing.T) {
-	g := crowded(t)
-	c := newCitizen(t, g)
-	c.goOn(t, 5)
+	g := newCrowdServer(t)
+	c := startPoliteClient(t, g)
+	c.awaitRounds(t, 5)
 	var stay sync.Map
 	defer stay.Range(func(conn, _ any) bool { conn.(net.Conn).Close(); return true })
 
-	n := crowdOf(t, testrun.Size(1200, 6000))
+	n := crowdSize(t, testrun.Size(1200, 6000))
 	start := time.Now()
-	atOnce(n, func(i int) {
+	runConcurrently(n, func(i int) {
 		dialed, err := net.Dial("tcp", g.listen)
 		if err != nil {
 			t.Error(err)
@@ -255,33 +255,33 @@ func TestConnectionStorm(t *testing.T) {
 		}
 
 		conn := dialed.(*net.TCPConn)
-		whole := rawAppend(strings.Repeat("v", 1+i%3000))
+		whole := rawAppendRequest(strings.Repeat("v", 1+i%3000))
 		switch i % 6 {
 		case 0: // nothing is said
 		case 1:
 			conn.SetLinger(0) //nolint:errcheck // it closes with a reset
-			say(t, conn, whole)
+			writeRaw(t, conn, whole)
 		case 2:
-			say(t, conn, whole[:30])
+			writeRaw(t, conn, whole[:30])
 		case 3:
-			say(t, conn, whole[:len(whole)-1])
+			writeRaw(t, conn, whole[:len(whole)-1])
 		case 4:
-			say(t, conn, whole)
-			if resp, body, err := hear(conn, bufio.NewReader(conn), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
+			writeRaw(t, conn, whole)
+			if resp, body, err := readResponse(conn, bufio.NewReader(conn), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
 				t.Errorf("%v %s", err, body)
 			}
 		default: // half open for the time being
 			stay.Store(conn, nil)
-			say(t, conn, whole[:len(whole)-1])
+			writeRaw(t, conn, whole[:len(whole)-1])
 			return
 		}
 		conn.Close()
 	})
 
 	t.Logf("%d connections in %v", n, time.Since(start).Round(time.Millisecond))
-	c.goOn(t, 20)
-	c.finish(t)
+	c.awaitRounds(t, 20)
+	c.stopAndCheck(t)
 	stay.Range(func(conn, _ any) bool { conn.(net.Conn).Close(); return true })
-	g.givenBack(t)
-	g.bounded(t, "connection storm", 400<<20)
+	g.awaitRequestMemoryReleased(t)
+	g.wantPeakMemoryAtMost(t, "connection storm", 400<<20)
 }

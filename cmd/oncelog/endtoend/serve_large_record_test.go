@@ -61,7 +61,7 @@ func TestLargestRecord(t *testing.T) {
 	holdsItOnce(g, "after a crash")
 	backup := filepath.Join(t.TempDir(), "backup")
 	g.oncelog("backup", backup)
-	restored := unstarted(t, flags...)
+	restored := newUnstartedServer(t, flags...)
 	restored.oncelog("restore", backup, restored.data)
 	restored.start()
 	holdsItOnce(restored, "after a restore")

@@ -22,8 +22,8 @@ import (
 // it has sent is stored or not, as with any lost answer, and sending it again tells.
 func TestHalfClosed(t *testing.T) {
 	t.Parallel()
-	g := crowded(t)
-	producers := crowdOf(t, 200)
+	g := newCrowdServer(t)
+	producers := crowdSize(t, 200)
 
 	requests := make([]string, producers)
 	for i := range requests {
@@ -32,7 +32,7 @@ func TestHalfClosed(t *testing.T) {
 			t.Fatal(err)
 		}
 		body := fmt.Sprintf(`{"pid":%d,"epoch":%d,"baseSeq":0,"records":[{"value":%d}]}`, id.PID, id.Epoch, i)
-		requests[i] = fmt.Sprintf("POST %s/batches HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", crowdTopic, len(body), body)
+		requests[i] = fmt.Sprintf("POST %s/batches HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", crowdPartitionPath, len(body), body)
 	}
 
 	var answered atomic.Int64
@@ -43,21 +43,21 @@ func TestHalfClosed(t *testing.T) {
 		}
 		defer conn.Close()
 
-		say(t, conn, requests[i])
+		writeRaw(t, conn, requests[i])
 		if half {
 			if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
 				return "", err
 			}
 		}
 
-		resp, body, err := hear(conn, bufio.NewReader(conn), startTimeout)
+		resp, body, err := readResponse(conn, bufio.NewReader(conn), startTimeout)
 		if err == nil && resp.StatusCode != http.StatusOK {
 			err = fmt.Errorf("%s: %s", resp.Status, body)
 		}
 		return string(body), err
 	}
 
-	atOnce(producers, func(i int) {
+	runConcurrently(producers, func(i int) {
 		switch _, err := ask(i, true); {
 		case err == nil:
 			answered.Add(1)
@@ -68,7 +68,7 @@ func TestHalfClosed(t *testing.T) {
 	})
 
 	var stored atomic.Int64
-	atOnce(producers, func(i int) {
+	runConcurrently(producers, func(i int) {
 		body, err := ask(i, false)
 		if err != nil {
 			t.Error(err)
@@ -85,15 +85,15 @@ func TestHalfClosed(t *testing.T) {
 	if p, err := g.client.Partition(t.Context(), "t", 0); err != nil || p.NextOffset != int64(producers) {
 		t.Errorf("%v: %d records, want one of each of %d producers", err, p.NextOffset, producers)
 	}
-	g.givenBack(t)
+	g.awaitRequestMemoryReleased(t)
 }
 
 // TestGarbage: headers without an end, and all that is no HTTP, behind a good request or by
 // itself, or good requests without an end and nobody who reads the answers.
 func TestGarbage(t *testing.T) {
 	testrun.Long(t)
-	g := crowded(t)
-	c := newCitizen(t, g)
+	g := newCrowdServer(t)
+	c := startPoliteClient(t, g)
 	junk := make([]byte, 64<<10)
 	rand.NewChaCha8([32]byte{1}).Read(junk) //nolint:errcheck // it never fails
 
@@ -121,19 +121,19 @@ func TestGarbage(t *testing.T) {
 		{"another protocol", good + "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03" + string(junk[:500]), http.StatusBadRequest},
 		{
 			"two lengths",
-			"POST " + crowdTopic + "/batches HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nab",
+			"POST " + crowdPartitionPath + "/batches HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nab",
 			http.StatusBadRequest,
 		},
 		{
 			"an endless chunk size",
-			"POST " + crowdTopic + "/batches HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n" + strings.Repeat("f", 32<<10), http.StatusBadRequest,
+			"POST " + crowdPartitionPath + "/batches HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n" + strings.Repeat("f", 32<<10), http.StatusBadRequest,
 		},
-		{"an append, and junk", rawAppend("stored") + string(junk), 0},
+		{"an append, and junk", rawAppendRequest("stored") + string(junk), 0},
 		{"requests and no reader", strings.Repeat(good, 20_000), -1},
 	}
 
-	n := crowdOf(t, 200)
-	atOnce(n, func(i int) {
+	n := crowdSize(t, 200)
+	runConcurrently(n, func(i int) {
 		conn, err := net.Dial("tcp", g.listen)
 		if err != nil {
 			t.Error(err)
@@ -155,7 +155,7 @@ func TestGarbage(t *testing.T) {
 
 		status := 0
 		for r := bufio.NewReader(conn); ; {
-			resp, _, err := hear(conn, r, startTimeout)
+			resp, _, err := readResponse(conn, r, startTimeout)
 			if err != nil {
 				if errors.Is(err, os.ErrDeadlineExceeded) {
 					t.Errorf("%s: the connection stays open", k.name)
@@ -173,8 +173,8 @@ func TestGarbage(t *testing.T) {
 		}
 	})
 
-	c.goOn(t, 20)
-	c.finish(t)
-	g.givenBack(t)
-	g.bounded(t, "garbage", 300<<20)
+	c.awaitRounds(t, 20)
+	c.stopAndCheck(t)
+	g.awaitRequestMemoryReleased(t)
+	g.wantPeakMemoryAtMost(t, "garbage", 300<<20)
 }

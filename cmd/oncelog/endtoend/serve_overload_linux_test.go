@@ -53,7 +53,7 @@ func (a *appender) append(request string, t *tally) {
 		return
 	}
 
-	resp, body, err := hear(a.conn, a.read, startTimeout)
+	resp, body, err := readResponse(a.conn, a.read, startTimeout)
 	switch {
 	case err != nil:
 		t.fail(err)
@@ -136,7 +136,7 @@ func TestOverload(t *testing.T) {
 	testrun.Long(t)
 	const queue, factor = 32, 10
 	fs := faultfs.New(t)
-	g := unstarted(t, "--queue-length", strconv.Itoa(queue), "--log-successes", "1")
+	g := newUnstartedServer(t, "--queue-length", strconv.Itoa(queue), "--log-successes", "1")
 	g.program, g.data = plainBinary(t), fs.Dir+"/data"
 	t.Cleanup(func() { fs.Inject() })
 
@@ -144,8 +144,8 @@ func TestOverload(t *testing.T) {
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	fs.Inject(faultfs.Fault{Kind: faultfs.Sync, Delay: 100 * time.Millisecond})
 	all := appenders(t, g, 600)
-	request := rawAppend(strings.Repeat("v", 1000))
-	period := time.Duration(crowdOf(t, 1500)) * time.Millisecond
+	request := rawAppendRequest(strings.Repeat("v", 1000))
+	period := time.Duration(crowdSize(t, 1500)) * time.Millisecond
 	warm, _ := closed(all[:queue], request, 200*time.Millisecond)
 
 	stored, share := warm.stored.Load(), 0.0
@@ -178,20 +178,20 @@ func TestOverload(t *testing.T) {
 	}
 
 	fs.Inject()
-	g.givenBack(t)
+	g.awaitRequestMemoryReleased(t)
 	if p, err := g.client.Partition(t.Context(), "t", 0); err != nil || p.NextOffset != stored {
 		t.Errorf("%v: %d records, and %d were acknowledged", err, p.NextOffset, stored)
 	}
-	g.bounded(t, "overload", 400<<20)
+	g.wantPeakMemoryAtMost(t, "overload", 400<<20)
 }
 
 // TestTooManyClients: with ten times the connections that it takes to keep the server busy
 // all its processors have to do, it stores as much as with those.
 func TestTooManyClients(t *testing.T) {
 	testrun.Long(t)
-	g := crowded(t)
+	g := newCrowdServer(t)
 	all := appenders(t, g, 640)
-	request := rawAppend(strings.Repeat("v", 1000))
+	request := rawAppendRequest(strings.Repeat("v", 1000))
 	period := 200 * time.Millisecond
 	if *overloadRates {
 		period = time.Second
@@ -225,7 +225,7 @@ func TestTooManyClients(t *testing.T) {
 	if *overloadRates && share < 0.8 {
 		t.Errorf("goodput went down to %.0f %% of the peak", 100*share)
 	}
-	g.givenBack(t)
+	g.awaitRequestMemoryReleased(t)
 }
 
 // TestSystemKeepsLittle: what the system keeps of connections counts as the server's memory in a container.
@@ -243,7 +243,7 @@ func TestSystemKeepsLittle(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
+			g := newServerWithAuth(t, "--max-connections", strconv.Itoa(most))
 			request := []byte(request)
 			var all sync.WaitGroup
 			for range 5 * most {
@@ -293,10 +293,10 @@ func (g *serverProcess) queued(t *testing.T) (sent, received int64) {
 // long polls, again and again.
 func TestFarAway(t *testing.T) {
 	const most = 40
-	g := newLockedServer(t, "--max-connections", strconv.Itoa(most))
+	g := newServerWithAuth(t, "--max-connections", strconv.Itoa(most))
 	g.createTopic("t", 1, openapi.TopicConfig{})
 
-	greedy := g.token("--scope", "consume", "--name", "greedy")
+	greedy := g.createToken("--scope", "consume", "--name", "greedy")
 	fill := func() {
 		for range 2 * most {
 			conn := g.connect()
@@ -313,7 +313,7 @@ func TestFarAway(t *testing.T) {
 
 	fill()
 	conn.Write([]byte("GET /limits HTTP/1.1\r\nHost: localhost\r\n\r\n")) // the connection may have been closed
-	if _, _, err := hear(conn, bufio.NewReader(conn), startTimeout); err != nil {
+	if _, _, err := readResponse(conn, bufio.NewReader(conn), startTimeout); err != nil {
 		t.Errorf("the connection was replaced: %v", err)
 	}
 }

@@ -49,7 +49,7 @@ func askThrough(t *testing.T, client *http.Client, method, url string, headers .
 // awaitStatus waits until the status that a server sends to its page contains some words.
 func awaitStatus(t *testing.T, url, words string) {
 	t.Helper()
-	soon(t, startTimeout, url+" says "+words, func() bool {
+	waitUntil(t, startTimeout, url+" says "+words, func() bool {
 		answer, err := http.Get(url + "/events")
 		must(t, err)
 		defer answer.Body.Close()
@@ -72,14 +72,14 @@ func awaitStatus(t *testing.T, url, words string) {
 func TestOneAddressShowsOnlyTheWriter(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	flags := newStoreInMockS3(t).serving("--take-over-after", "15s")
-	writer, standby := unstarted(t, flags...), unstarted(t, flags...)
+	flags := newStoreInMockS3(t).withServeFlags("--take-over-after", "15s")
+	writer, standby := newUnstartedServer(t, flags...), newUnstartedServer(t, flags...)
 	proxy := runProxyRecipe(t, "nginx", 1, "10.0.0.1:8080", writer.listen, "10.0.0.2:8080", standby.listen)
 	writer.start()
 	standby.launch()
-	awaitAnswer(t, standby.url+"/readyz", "is a standby")
+	awaitResponse(t, standby.url+"/readyz", "is a standby")
 	for range 4 {
-		awaitAnswer(t, proxy+"/livez", "200 ")
+		awaitResponse(t, proxy+"/livez", "200 ")
 		if metrics := fetchText(proxy + "/metrics"); !strings.Contains(metrics, `role="writer"} 1`) {
 			t.Fatalf("these are not the writer's metrics: %.300s", metrics)
 		}
@@ -91,7 +91,7 @@ func TestOneAddressShowsOnlyTheWriter(t *testing.T) {
 		t.Errorf("the standby answers %s", body)
 	}
 	awaitStatus(t, standby.url, `"level":"trouble","sentence":"The writer is silent."`)
-	awaitAnswer(t, proxy+"/readyz", "200 ")
+	awaitResponse(t, proxy+"/readyz", "200 ")
 	awaitStatus(t, proxy, `"level":"attention","sentence":"This server has taken over`)
 
 	standby.restart(false)
@@ -102,16 +102,16 @@ func TestPageOfAStandbyThatTakesOver(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	findChromium(t)
-	flags := newStoreInMockS3(t).serving()
-	writer, standby := newServerProcess(t, flags...), unstarted(t, flags...)
+	flags := newStoreInMockS3(t).withServeFlags()
+	writer, standby := newServerProcess(t, flags...), newUnstartedServer(t, flags...)
 	standby.launch()
-	awaitAnswer(t, standby.url+"/readyz", "is a standby")
+	awaitResponse(t, standby.url+"/readyz", "is a standby")
 	p := openPage(t, standby)
-	p.refusals.Store(true) // it asks for the topics
-	p.untilText("#sentence", "Standing by.")
+	p.allowFailedRequests.Store(true) // it asks for the topics
+	p.waitForText("#sentence", "Standing by.")
 	writer.stop()
-	p.untilText("#sentence", "This server has taken over")
-	p.untilText("#advice", writer.listen)
+	p.waitForText("#sentence", "This server has taken over")
+	p.waitForText("#advice", writer.listen)
 }
 
 // A standby keeps its own --access-file, so it never learns that the writer has revoked a token.
@@ -120,17 +120,17 @@ func TestRevokedTokenFailsBehindOneAddress(t *testing.T) {
 	t.Parallel()
 	s3 := newStoreInMockS3(t)
 	current := filepath.Join(t.TempDir(), "access.json")
-	tokens := unstarted(t)
+	tokens := newUnstartedServer(t)
 	bearer := "Authorization: Bearer " + strings.TrimSpace(tokens.oncelog("token", "create", "--access-file", current,
 		"--scope", "admin", "--name", "old"))
-	stale := fileWith(t, string(contentOf(t, current)))
+	stale := writeTempFile(t, string(mustReadFile(t, current)))
 	tokens.oncelog("token", "revoke", "--access-file", current, "--name", "old")
 
-	writer, standby := newServerProcess(t, s3.serving("--access-file", current)...), unstarted(t,
-		s3.serving("--access-file", stale)...)
+	writer, standby := newServerProcess(t, s3.withServeFlags("--access-file", current)...), newUnstartedServer(t,
+		s3.withServeFlags("--access-file", stale)...)
 	proxy := runProxyRecipe(t, "nginx", 1, "10.0.0.1:8080", writer.listen, "10.0.0.2:8080", standby.listen)
 	standby.launch()
-	awaitAnswer(t, standby.url+"/readyz", "is a standby")
+	awaitResponse(t, standby.url+"/readyz", "is a standby")
 	for range 4 {
 		if answer, _ := askThrough(t, http.DefaultClient, http.MethodGet, proxy+"/metrics", bearer); answer.StatusCode != http.StatusUnauthorized {
 			t.Fatalf("a revoked token gets %s", answer.Status)
@@ -141,11 +141,11 @@ func TestRevokedTokenFailsBehindOneAddress(t *testing.T) {
 func TestStoredAppendIsNeverCalledNotApplied(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	flags := newStoreInMockS3(t).serving()
-	writer, standby := newServerProcess(t, flags...), unstarted(t, flags...)
+	flags := newStoreInMockS3(t).withServeFlags()
+	writer, standby := newServerProcess(t, flags...), newUnstartedServer(t, flags...)
 	writer.createTopic("t", 1, openapi.TopicConfig{})
 	standby.launch()
-	awaitAnswer(t, standby.url+"/readyz", "is a standby")
+	awaitResponse(t, standby.url+"/readyz", "is a standby")
 
 	// To nginx, this is a writer that dies after it has stored the append.
 	target, err := url.Parse(writer.url)
@@ -197,12 +197,12 @@ func TestNginxPassesLongCursorsAndTheScheme(t *testing.T) {
 	upstream := front.Listener.Addr().String()
 
 	for recipe, prefix := range []string{"/log", ""} {
-		address := ownAddress(t)
+		address := reserveAddress(t)
 		runProxyRecipe(t, "nginx", recipe, "127.0.0.1:8080", upstream, "10.0.0.1:8080", upstream, "10.0.0.2:8080", upstream,
 			"location /",
 			fmt.Sprintf("listen %s ssl; ssl_certificate %s; ssl_certificate_key %s;\nlocation /", address, cert, key))
 		public := "https://" + address + prefix
-		awaitAnswer(t, "http://"+address, "400 ") // nginx listens, and wants TLS
+		awaitResponse(t, "http://"+address, "400 ") // nginx listens, and wants TLS
 		if answer, _ := askThrough(t, client, http.MethodGet, public+"/topics/wide/records"); answer.Header.Get("Next-Cursor") != long {
 			t.Errorf("recipe %d: a long cursor in the answer gets %s", recipe, answer.Status)
 		}

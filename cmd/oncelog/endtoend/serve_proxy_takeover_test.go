@@ -22,7 +22,7 @@ func TestTakeoverBehindAProxy(t *testing.T) {
 			t.Parallel()
 			first, second, proxy := pairBehind(t, name)
 			second.launch()
-			awaitAnswer(t, second.url+"/readyz", "is a standby")
+			awaitResponse(t, second.url+"/readyz", "is a standby")
 
 			var sent strings.Builder
 			send := func(when string, standby *serverProcess) {
@@ -40,10 +40,10 @@ func TestTakeoverBehindAProxy(t *testing.T) {
 			}
 			send("beside a standby", second)
 			first.stop()
-			awaitAnswer(t, second.url+"/readyz", "200 ")
+			awaitResponse(t, second.url+"/readyz", "200 ")
 			send("after the takeover", nil)
 			first.launch()
-			awaitAnswer(t, first.url+"/readyz", "is a standby")
+			awaitResponse(t, first.url+"/readyz", "is a standby")
 			send("when the old writer is back", first)
 			if got := second.oncelog("consume", "events"); got != sent.String() {
 				t.Errorf("the topic has %q, want %q", got, &sent)
@@ -57,10 +57,10 @@ func TestTakeoverBehindAProxy(t *testing.T) {
 func pairBehind(t *testing.T, name string) (first, second *serverProcess, proxy string) {
 	t.Helper()
 	needProxy(t, name)
-	flags := newStoreInMockS3(t).serving("--secret-key-file", fileWith(t, strings.Repeat("k", 32)), "--take-over-after", "1h")
-	first, second = newServerProcess(t, flags...), unstarted(t, flags...)
+	flags := newStoreInMockS3(t).withServeFlags("--secret-key-file", writeTempFile(t, strings.Repeat("k", 32)), "--take-over-after", "1h")
+	first, second = newServerProcess(t, flags...), newUnstartedServer(t, flags...)
 	first.createTopic("events", 1, openapi.TopicConfig{})
-	first.oncelog("source", "set", "events", "--preset", "github", "--secret-file", fileWith(t, "secret"))
+	first.oncelog("source", "set", "events", "--preset", "github", "--secret-file", writeTempFile(t, "secret"))
 	proxy = runProxyRecipe(t, name, 1, "10.0.0.1:8080", first.listen, "10.0.0.2:8080", second.listen,
 		"lb_try_duration 30s", "lb_try_duration 2m")
 	return first, second, proxy
@@ -78,5 +78,5 @@ func awaitHealthChecks(t *testing.T, standby *serverProcess) {
 		return n
 	}
 	before := count()
-	soon(t, startTimeout, "Caddy checks the standby twice", func() bool { return count() >= before+2 })
+	waitUntil(t, startTimeout, "Caddy checks the standby twice", func() bool { return count() >= before+2 })
 }

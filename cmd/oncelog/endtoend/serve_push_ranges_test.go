@@ -64,7 +64,7 @@ func TestPushWithThousandsOfRanges(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	const rounds, each = 3, 4000
-	flags := newStoreInMockS3(t).serving("--push-allow", "127.0.0.1", "--secret-key-file", fileWith(t, commandSecret),
+	flags := newStoreInMockS3(t).withServeFlags("--push-allow", "127.0.0.1", "--secret-key-file", writeTempFile(t, commandSecret),
 		"--take-over-after", "0s")
 	g := newServerProcess(t, flags...)
 	g.createTopic("t", 1, openapi.TopicConfig{})
@@ -78,7 +78,7 @@ func TestPushWithThousandsOfRanges(t *testing.T) {
 	awaitLag := func(want int) {
 		eventually(t, func() error {
 			c, err := g.client.Consumer(t.Context(), "t", "shop")
-			return cmp.Or(err, unless(c.Lag == int64(want), "the lag is %d, want %d", c.Lag, want))
+			return cmp.Or(err, errorUnless(c.Lag == int64(want), "the lag is %d, want %d", c.Lag, want))
 		})
 	}
 
@@ -91,7 +91,7 @@ func TestPushWithThousandsOfRanges(t *testing.T) {
 		g.appendRecords("t", 0, records...)
 		eventually(t, func() error {
 			n, _ := r.count()
-			return unless(n > round*each/2+each/4, "%d records have come", n)
+			return errorUnless(n > round*each/2+each/4, "%d records have come", n)
 		})
 
 		switch round {

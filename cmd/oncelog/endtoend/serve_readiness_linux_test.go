@@ -65,7 +65,7 @@ func becomes(t *testing.T, g *serverProcess, want string) {
 	t.Helper()
 	eventually(t, func() error {
 		got := readiness(t, g)
-		return unless(got == want, "/readyz says %s, not %s", got, want)
+		return errorUnless(got == want, "/readyz says %s, not %s", got, want)
 	})
 
 	_, _, metrics := fetch(t, g, "/metrics")
@@ -93,10 +93,10 @@ func becomes(t *testing.T, g *serverProcess, want string) {
 func TestReadiness(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	g, fs := faultyServer(t)
+	g, fs := newServerOnFaultyDisk(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	p := newProbe(t, g, "probe", 1)
-	p.must(t)
+	p.mustSend(t)
 	becomes(t, g, "ok")
 	g.kill()
 
@@ -107,14 +107,14 @@ func TestReadiness(t *testing.T) {
 	becomes(t, g, "ok")
 
 	fs.Inject(faultfs.Fault{Kind: faultfs.Write, Errno: syscall.ENOSPC})
-	p.refused(t, 50, http.StatusInsufficientStorage, "storage-full", openapi.NotApplied)
+	p.sendUntilRefused(t, 50, http.StatusInsufficientStorage, "storage-full", openapi.NotApplied)
 	becomes(t, g, "storage-full")
 	fs.Inject()
-	p.must(t)
+	p.mustSend(t)
 	becomes(t, g, "ok")
 
 	fs.Inject(faultfs.Fault{Kind: faultfs.Sync, Times: 1, Errno: syscall.EIO})
-	p.refused(t, 50, http.StatusServiceUnavailable, "storage-failed", openapi.Unknown)
+	p.sendUntilRefused(t, 50, http.StatusServiceUnavailable, "storage-failed", openapi.Unknown)
 	fs.Inject() // the disk works again, but nobody knows what is on it
 	becomes(t, g, "storage-failed")
 	restartAfterFailure(t, g)
@@ -168,7 +168,7 @@ func TestDrainDelay(t *testing.T) {
 		t.Errorf("an append in the delay is answered with %d", status)
 	}
 
-	g.insist()
+	g.forceStop()
 	g.flags = []string{"--drain-delay", "50ms"}
 	g.start()
 	start := time.Now()

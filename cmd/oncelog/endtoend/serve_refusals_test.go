@@ -33,14 +33,14 @@ func TestRefusalsAreProblems(t *testing.T) {
 				if used {
 					conn = g.connect()
 					in.Reset(conn)
-					say(t, conn, get+localhost+"\r\n")
-					if resp, _, err := hear(conn, in, startTimeout); err != nil || resp.StatusCode != 200 {
+					writeRaw(t, conn, get+localhost+"\r\n")
+					if resp, _, err := readResponse(conn, in, startTimeout); err != nil || resp.StatusCode != 200 {
 						t.Fatal(resp, err)
 					}
 				}
 
-				say(t, conn, c.request)
-				resp, body, err := hear(conn, in, startTimeout)
+				writeRaw(t, conn, c.request)
+				resp, body, err := readResponse(conn, in, startTimeout)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -73,7 +73,7 @@ func TestStrangersDoNotDelayAStop(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	conn := g.connect()
-	say(t, conn, "OPTIONS * HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n")
+	writeRaw(t, conn, "OPTIONS * HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n")
 	if _, err := conn.Read(make([]byte, 1)); err != nil { // the server waits for the body
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func waitUntilClosed(t *testing.T, g *serverProcess) {
 		if err == nil {
 			conn.Close()
 		}
-		return unless(err != nil, "the server goes on listening")
+		return errorUnless(err != nil, "the server goes on listening")
 	})
 }
 
@@ -151,7 +151,7 @@ func TestStopTwice(t *testing.T) {
 	beginAppend(t, g, "t")
 	g.signal(syscall.SIGTERM)
 	waitUntilClosed(t, g)
-	g.insist()
+	g.forceStop()
 }
 
 // TestDrainTimeout expects a request that never ends not to keep the server from

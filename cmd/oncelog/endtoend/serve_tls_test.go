@@ -54,12 +54,12 @@ func newSecureServer(t *testing.T) *secureServer {
 	certtest.Replace(t, s.usersPEM, s.users.PEM())
 
 	s.serverProcess = &serverProcess{
-		tb: t, data: filepath.Join(t.TempDir(), "data"), listen: ownAddress(t),
+		tb: t, data: filepath.Join(t.TempDir(), "data"), listen: reserveAddress(t),
 		flags: []string{"--tls-cert", s.cert, "--tls-key", s.key, "--tls-client-ca", s.usersPEM},
 	}
-	t.Cleanup(s.finish)
+	t.Cleanup(s.cleanUp)
 
-	root := s.token("--scope", "admin", "--name", "root")
+	root := s.createToken("--scope", "admin", "--name", "root")
 	authority, err := os.ReadFile(s.serversPEM)
 	must(t, err)
 	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: x509.NewCertPool()}
@@ -79,7 +79,7 @@ func TestClientsOverTLS(t *testing.T) {
 		t.Fatalf("the URL is %s", s.url)
 	}
 	s.oncelog("topic", "create", "t")
-	p := s.run("produce", "t")
+	p := s.startCommand("produce", "t")
 	fmt.Fprintln(p.in, "by token")
 	p.wait(exitOK)
 
@@ -89,11 +89,11 @@ func TestClientsOverTLS(t *testing.T) {
 	token, caOnly := s.env, s.env[1:]
 	s.env = caOnly
 	byCert := []string{"--client-cert", cert, "--client-key", key}
-	if stderr := s.run(append([]string{"produce", "t"}, byCert...)...).wait(exitFailure); !strings.Contains(stderr,
+	if stderr := s.startCommand(append([]string{"produce", "t"}, byCert...)...).wait(exitFailure); !strings.Contains(stderr,
 		"there is no grant for it") {
 		t.Errorf("a certificate without a grant: %s", stderr)
 	}
-	s.admin("token", "create", "--certificate", "spiffe://example/orders", "--scope", "produce,consume", "--topic-prefix", "t")
+	s.runOnDataDir("token", "create", "--certificate", "spiffe://example/orders", "--scope", "produce,consume", "--topic-prefix", "t")
 	eventually(t, func() error {
 		cmd := exec.Command("oncelog", append([]string{"consume", "t", "--url", s.url, "--ca-file", s.serversPEM}, byCert...)...)
 		out, err := cmd.Output()
@@ -102,11 +102,11 @@ func TestClientsOverTLS(t *testing.T) {
 		}
 		return err
 	})
-	p = s.run(append([]string{"produce", "t"}, byCert...)...)
+	p = s.startCommand(append([]string{"produce", "t"}, byCert...)...)
 	fmt.Fprintln(p.in, "by certificate")
 	p.wait(exitOK)
 	s.env = token[:1] // the token, and no authority
-	if stderr := s.run("consume", "t", "--give-up-after", "1s").wait(exitFailure); !strings.Contains(stderr, "certificate") {
+	if stderr := s.startCommand("consume", "t", "--give-up-after", "1s").wait(exitFailure); !strings.Contains(stderr, "certificate") {
 		t.Errorf("a server that nobody vouches for: %s", stderr)
 	}
 	s.env = token
@@ -287,7 +287,7 @@ func TestAuthorityDroppedWhileClientsAreThere(t *testing.T) {
 	t.Parallel()
 	s := newSecureServer(t)
 	s.createTopic("t", 1, openapi.TopicConfig{})
-	s.admin("token", "create", "--certificate", "CN=reader", "--scope", "consume")
+	s.runOnDataDir("token", "create", "--certificate", "CN=reader", "--scope", "consume")
 	pair := s.users.Issue(certtest.Template{CommonName: "reader"})
 	transport := &http.Transport{TLSClientConfig: &tls.Config{
 		RootCAs: s.servers.Pool(), Certificates: []tls.Certificate{pair.TLS(t)},
@@ -371,7 +371,7 @@ func TestCertificateFindingEndsWithTheRenewal(t *testing.T) {
 	s := newSecureServer(t)
 	awaitFinding := func(want bool) {
 		t.Helper()
-		soon(t, startTimeout, "the finding about the certificate comes or goes", func() bool {
+		waitUntil(t, startTimeout, "the finding about the certificate comes or goes", func() bool {
 			list, err := s.client.Findings(t.Context())
 			return err == nil &&
 				want == slices.ContainsFunc(list.Findings, func(f openapi.Finding) bool { return f.Code == "certificate-expiry" })

@@ -27,7 +27,7 @@ func TestRetentionBelowOneSegmentIsWarnedOf(t *testing.T) {
 		{"update fitted --segment-bytes 8MiB", "--segment-bytes"},
 		{"update fitted --segment-age 1d", "--segment-age"},
 	} {
-		said := g.run(strings.Fields("topic " + c.command)...).wait(exitOK)
+		said := g.startCommand(strings.Fields("topic " + c.command)...).wait(exitOK)
 		if (said == "") != (c.names == "") || !strings.Contains(said, c.names) || strings.Count(said, "\n") > 1 {
 			t.Errorf("topic %s said %q, want one warning about %q", c.command, said, c.names)
 		}
@@ -54,7 +54,7 @@ func TestAdviceOnRetentionFreesAFullStore(t *testing.T) {
 	}
 	g.awaitFindings(t, 3, "--segment-bytes")
 
-	said := g.run("topic", "update", "t", "--retention-bytes", "2MiB", "--segment-bytes", "1MiB").wait(exitOK)
+	said := g.startCommand("topic", "update", "t", "--retention-bytes", "2MiB", "--segment-bytes", "1MiB").wait(exitOK)
 	_, command, _ := strings.Cut(said, "run: oncelog ")
 	words := strings.Fields(command)
 	if !slices.Contains(words, "-N") {
@@ -67,8 +67,8 @@ func TestAdviceOnRetentionFreesAFullStore(t *testing.T) {
 
 func TestServerWarnsOnceOfTicketsThatARestartEnds(t *testing.T) {
 	t.Parallel()
-	for warnings, flags := range [][]string{{"--secret-key-file", fileWith(t, strings.Repeat("k", 32))}, nil} {
-		g := newServerProcess(t, newStoreInMockS3(t).serving(flags...)...)
+	for warnings, flags := range [][]string{{"--secret-key-file", writeTempFile(t, strings.Repeat("k", 32))}, nil} {
+		g := newServerProcess(t, newStoreInMockS3(t).withServeFlags(flags...)...)
 		for range 2 {
 			answer, err := http.Post(g.url+"/tickets", "application/json", strings.NewReader(`{"path":"/topics/t/records"}`))
 			must(t, err)
