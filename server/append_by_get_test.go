@@ -18,11 +18,11 @@ func TestRecordsSentByGETAreNoticed(t *testing.T) {
 		o.Now = func() time.Time { return time.Now().Add(time.Duration(skipped.Load())) }
 	}
 
-	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
-		send(s, http.MethodPut, "/topics/logs", "")
+	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+		serveJSON(s, http.MethodPut, "/topics/logs", "")
 		ask := func(times int, method, query string) {
 			for range times {
-				if w := send(s, method, "/topics/logs/records?idempotencyKeyFrom=digest"+query, ""); w.Code != http.StatusOK {
+				if w := serveJSON(s, method, "/topics/logs/records?idempotencyKeyFrom=digest"+query, ""); w.Code != http.StatusOK {
 					t.Fatal(w.Body)
 				}
 			}
@@ -33,10 +33,10 @@ func TestRecordsSentByGETAreNoticed(t *testing.T) {
 		ask(9, http.MethodGet, "&msg=hello")
 		skipped.Store(int64(61 * time.Minute))
 		ask(9, http.MethodGet, "&msg=hello")
-		says(t, diagnosis(t, s), "ok")
+		wantFindings(t, nextStatus(t, s), "ok")
 		ask(1, http.MethodGet, "&msg=hello")
-		says(t, diagnosis(t, s), "attention", `append-by-get 10 GET requests to topic "logs"`)
+		wantFindings(t, nextStatus(t, s), "attention", `append-by-get 10 GET requests to topic "logs"`)
 		ask(2, http.MethodGet, "&msg=hello")
-		says(t, diagnosis(t, s), "attention", `append-by-get 12 GET requests to topic "logs"`)
+		wantFindings(t, nextStatus(t, s), "attention", `append-by-get 12 GET requests to topic "logs"`)
 	}, skipping)
 }

@@ -10,22 +10,22 @@ import (
 func TestRefusalsAdviseNeitherLossNorDuplicates(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.topic("t")
+	e.createTopic("t")
 	const batches = "/topics/t/partitions/0/batches"
 	e.do("PUT", "/producers/importer", "")
-	e.json("POST", batches, `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`).is(200)
+	e.doJSON("POST", batches, `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`).wantStatus(200)
 	e.do("PUT", "/producers/importer", "")
-	e.json("POST", batches, `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2}]}`).is(422).mentions("all of them from sequence 1")
-	e.json("POST", batches, `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2},{"value":3}]}`).is(409).mentions("all of them from sequence 1")
+	e.doJSON("POST", batches, `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2}]}`).wantStatus(422).wantBodyContains("all of them from sequence 1")
+	e.doJSON("POST", batches, `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2},{"value":3}]}`).wantStatus(409).wantBodyContains("all of them from sequence 1")
 
-	e.do("POST", "/topics/t/records", "--a--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=a").is(200)
-	e.do("POST", "/topics/t/records", "--b--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=b").is(422).mentions("new boundary")
+	e.do("POST", "/topics/t/records", "--a--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=a").wantStatus(200)
+	e.do("POST", "/topics/t/records", "--b--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=b").wantStatus(422).wantBodyContains("new boundary")
 }
 
 func TestDamagedBatchIsStoredOnlyByTheRecordsRoute(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	partition := e.topic("t")
+	partition := e.createTopic("t")
 
 	causes := map[string]string{
 		"pid=0&epoch=0&baseSeq=0&records=value":                    "form-encoded",
@@ -37,10 +37,10 @@ func TestDamagedBatchIsStoredOnlyByTheRecordsRoute(t *testing.T) {
 	}
 
 	for body, cause := range causes {
-		e.do(http.MethodPost, partition+"/batches", body, form).namesCause("unsupported-media-type", cause)
-		e.do(http.MethodPost, "/topics/t/records", body, form).is(http.StatusOK)
+		e.do(http.MethodPost, partition+"/batches", body, contentTypeForm).wantProblemDetail("unsupported-media-type", cause)
+		e.do(http.MethodPost, "/topics/t/records", body, contentTypeForm).wantStatus(http.StatusOK)
 	}
-	if got := len(e.records(partition).Records); got != len(causes) {
+	if got := len(e.readRecords(partition).Records); got != len(causes) {
 		t.Errorf("the topic has %d records, want %d", got, len(causes))
 	}
 }
@@ -57,7 +57,7 @@ func (chunkedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestRetryWithConsumedBodyLeavesTheKeyFree(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
-	partition := e.topic("t")
+	partition := e.createTopic("t")
 	chunked := e.unchecked()
 	chunked.client.Transport = chunkedTransport{}
 	const records, key = "/topics/t/records", "Idempotency-Key: order-17"
@@ -67,20 +67,20 @@ func TestRetryWithConsumedBodyLeavesTheKeyFree(t *testing.T) {
 	}
 	for _, path := range []string{records, partition + "/batches"} {
 		for _, mediaType := range mediaTypes {
-			chunked.do(http.MethodPost, path, "", key, "Content-Type: "+mediaType).namesCause("malformed-request",
+			chunked.do(http.MethodPost, path, "", key, "Content-Type: "+mediaType).wantProblemDetail("malformed-request",
 				"already consumed")
 		}
 	}
-	chunked.json(http.MethodPost, records, `{"order":17}`, key).is(http.StatusOK)
+	chunked.doJSON(http.MethodPost, records, `{"order":17}`, key).wantStatus(http.StatusOK)
 
 	// An empty body is stored if it has a length, or no key. Empty NDJSON is accepted, but holds no record.
-	e.json(http.MethodPost, records, "", "Idempotency-Key: with-length").is(http.StatusOK)
-	chunked.json(http.MethodPost, records, "").is(http.StatusOK)
+	e.doJSON(http.MethodPost, records, "", "Idempotency-Key: with-length").wantStatus(http.StatusOK)
+	chunked.doJSON(http.MethodPost, records, "").wantStatus(http.StatusOK)
 	for _, lines := range []string{"", "17\n"} {
 		headers := []string{"Idempotency-Key: lines", "Content-Type: application/jsonl"}
-		chunked.do(http.MethodPost, records, lines, headers...).is(http.StatusOK)
+		chunked.do(http.MethodPost, records, lines, headers...).wantStatus(http.StatusOK)
 	}
-	if got := len(e.records(partition).Records); got != 4 {
+	if got := len(e.readRecords(partition).Records); got != 4 {
 		t.Errorf("the topic has %d records, want 4", got)
 	}
 }
@@ -88,10 +88,10 @@ func TestRetryWithConsumedBodyLeavesTheKeyFree(t *testing.T) {
 func TestConsumedBodyTakesNoKeyFromAnySource(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t, withWebhooks).unchecked()
-	partition := e.topic("t")
-	e.json(http.MethodPost, "/producers", "").is(http.StatusCreated)
-	e.json(http.MethodPut, "/topics/t/source",
-		`{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"header:X-Id"}`).is(http.StatusCreated)
+	partition := e.createTopic("t")
+	e.doJSON(http.MethodPost, "/producers", "").wantStatus(http.StatusCreated)
+	e.doJSON(http.MethodPut, "/topics/t/source",
+		`{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"header:X-Id"}`).wantStatus(http.StatusCreated)
 	chunked := e.unchecked()
 	chunked.client.Transport = chunkedTransport{}
 	headers := []string{"Content-Type: application/cloudevents+json", "X-Id: 17", "X-Pass: sesame"}
@@ -103,13 +103,14 @@ func TestConsumedBodyTakesNoKeyFromAnySource(t *testing.T) {
 	}
 
 	for _, path := range paths {
-		chunked.do(http.MethodPost, path, "", headers...).namesCause("malformed-request", "already consumed")
-		chunked.do(http.MethodPost, path, `{"id":1}`, headers...).is(http.StatusOK)
+		chunked.do(http.MethodPost, path, "", headers...).wantProblemDetail("malformed-request", "already consumed")
+		chunked.do(http.MethodPost, path, `{"id":1}`, headers...).wantStatus(http.StatusOK)
 	}
 
-	chunked.do(http.MethodPost, paths[0], "", "X-Id: 18", "Content-Type: text/csv").problem("malformed-request")
-	chunked.do(http.MethodPost, paths[0], "", "X-Id: without a media type").namesCause("malformed-request", "already consumed")
-	if got := len(e.records(partition).Records); got != len(paths) {
+	chunked.do(http.MethodPost, paths[0], "", "X-Id: 18", "Content-Type: text/csv").wantProblem("malformed-request")
+	chunked.do(http.MethodPost, paths[0], "", "X-Id: without a media type").wantProblemDetail("malformed-request",
+		"already consumed")
+	if got := len(e.readRecords(partition).Records); got != len(paths) {
 		t.Errorf("the topic has %d records, want %d", got, len(paths))
 	}
 }
@@ -117,7 +118,7 @@ func TestConsumedBodyTakesNoKeyFromAnySource(t *testing.T) {
 func TestLinesThatLostTheirLineBreaksAreRefused(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t).unchecked()
-	partition := e.topic("t")
+	partition := e.createTopic("t")
 	const ndjson, lenient = "Content-Type: application/x-ndjson", "/topics/t/records?idempotencyKeyFrom=each:/id&missingKey=store"
 	for _, path := range []string{
 		lenient, "/topics/t/records?idempotencyKeyFrom=each:/id", "/topics/t/records?idempotencyKeyFrom=digest&missingKey=store",
@@ -125,7 +126,7 @@ func TestLinesThatLostTheirLineBreaksAreRefused(t *testing.T) {
 		for _, body := range []string{
 			`{"id":1}{"id":2}`, `{"id":1} {"id":2} {"id":3}`, "\ufeff" + `{"id":1}{"id":2}Traceback{"id":3}`,
 		} {
-			detail := e.do(http.MethodPost, path, body, ndjson).problem("malformed-request").Detail
+			detail := e.do(http.MethodPost, path, body, ndjson).wantProblem("malformed-request").Detail
 			if !strings.Contains(detail, "--data-binary") || strings.Contains(detail, "missingKey") {
 				t.Errorf("%s: %q is refused with %q", path, body, detail)
 			}
@@ -137,9 +138,9 @@ func TestLinesThatLostTheirLineBreaksAreRefused(t *testing.T) {
 		// These have a line break, so nothing has removed any.
 		`{"id":1}{"id":2}` + "\n" + `{"id":3}`, `{"id":1}{"id":2}` + "\r\n", "{}{} is not a valid template\n",
 	} {
-		e.do(http.MethodPost, lenient, body, ndjson).is(http.StatusOK)
+		e.do(http.MethodPost, lenient, body, ndjson).wantStatus(http.StatusOK)
 	}
-	if got := len(e.records(partition).Records); got != 9 {
+	if got := len(e.readRecords(partition).Records); got != 9 {
 		t.Errorf("the topic has %d records, want 9", got)
 	}
 }
@@ -147,27 +148,27 @@ func TestLinesThatLostTheirLineBreaksAreRefused(t *testing.T) {
 func TestProducerNumbersBesideAJSONBatch(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t).unchecked()
-	partition := e.topic("t")
-	e.json(http.MethodPost, "/producers", "").is(http.StatusCreated)
+	partition := e.createTopic("t")
+	e.doJSON(http.MethodPost, "/producers", "").wantStatus(http.StatusCreated)
 
 	const query, records = "/batches?pid=0&epoch=0&baseSeq=0", `"records":[{"value":1}]}`
 	headers := []string{"Producer-Id: 0", "Producer-Epoch: 0", "Producer-Seq: 0"}
-	for i, response := range []*answer{
-		e.json(http.MethodPost, partition+query+"&expectedOffset=0", "{"+records),
-		e.json(http.MethodPost, partition+"/batches", "{"+records, headers...),
-		e.json(http.MethodPost, partition+query, `{"pid":0,"epoch":0,"baseSeq":0,`+records, headers...),
-		e.json(http.MethodPost, partition+query, `{"pid":null,"epoch":null,"baseSeq":null,`+records),
-		e.json(http.MethodPost, partition+"/batches?baseSeq=0", `{"pid":0,"epoch":0,`+records),
+	for i, response := range []*response{
+		e.doJSON(http.MethodPost, partition+query+"&expectedOffset=0", "{"+records),
+		e.doJSON(http.MethodPost, partition+"/batches", "{"+records, headers...),
+		e.doJSON(http.MethodPost, partition+query, `{"pid":0,"epoch":0,"baseSeq":0,`+records, headers...),
+		e.doJSON(http.MethodPost, partition+query, `{"pid":null,"epoch":null,"baseSeq":null,`+records),
+		e.doJSON(http.MethodPost, partition+"/batches?baseSeq=0", `{"pid":0,"epoch":0,`+records),
 	} {
-		if duplicate := response.is(http.StatusOK).header.Get("Idempotent-Replayed") != ""; duplicate != (i > 0) {
+		if duplicate := response.wantStatus(http.StatusOK).header.Get("Idempotent-Replayed") != ""; duplicate != (i > 0) {
 			t.Errorf("attempt %d: duplicate is %t", i, duplicate)
 		}
 	}
 
 	const next = `{"pid":0,"epoch":0,"baseSeq":1,`
-	e.json(http.MethodPost, partition+query, next+records).namesCause("malformed-request", "is 1 in the body, but 0")
-	e.json(http.MethodPost, partition+"/batches?expectedOffset=0", next+records).problem("offset-mismatch")
-	if got := len(e.records(partition).Records); got != 1 {
+	e.doJSON(http.MethodPost, partition+query, next+records).wantProblemDetail("malformed-request", "is 1 in the body, but 0")
+	e.doJSON(http.MethodPost, partition+"/batches?expectedOffset=0", next+records).wantProblem("offset-mismatch")
+	if got := len(e.readRecords(partition).Records); got != 1 {
 		t.Errorf("the topic has %d records, want 1", got)
 	}
 }
@@ -175,19 +176,19 @@ func TestProducerNumbersBesideAJSONBatch(t *testing.T) {
 func TestIntegerErrorsNameTheNotation(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t).unchecked()
-	partition := e.topic("t")
+	partition := e.createTopic("t")
 	for number, cause := range map[string]string{
 		`"17"`: "quotes", "17.0": "decimal point", "4.59949e+09": "exponent", "1E3": "exponent",
 	} {
-		for _, response := range []*answer{
-			e.json(http.MethodPost, partition+"/batches", `{"pid":`+number+`,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`),
+		for _, response := range []*response{
+			e.doJSON(http.MethodPost, partition+"/batches", `{"pid":`+number+`,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`),
 			e.do(http.MethodPost, partition+"/batches?epoch=0&baseSeq=0&pid="+number, "a"),
 			e.do(http.MethodPost, partition+"/batches?epoch=0&baseSeq=0", "a", "Producer-Id: "+number),
-			e.json(http.MethodPut, "/topics/t/consumers/c/partitions/0", `{"nextOffset":`+number+`}`),
-			e.json(http.MethodPost, partition+"/erase", `{"offsets":[`+number+`]}`),
+			e.doJSON(http.MethodPut, "/topics/t/consumers/c/partitions/0", `{"nextOffset":`+number+`}`),
+			e.doJSON(http.MethodPost, partition+"/erase", `{"offsets":[`+number+`]}`),
 			e.get(partition + "/producers/" + number),
 		} {
-			response.namesCause("malformed-request", cause)
+			response.wantProblemDetail("malformed-request", cause)
 		}
 	}
 }
@@ -202,12 +203,12 @@ func TestGuessedAppendPathsNameTheRoutes(t *testing.T) {
 		"/topics/t/batches":               "not-found",
 		"/v3/clusters/c/topics/t/records": "not-found",
 	} {
-		response := e.json(http.MethodPost, path, `{"records":[{"value":1}]}`)
-		response.namesCause(code, "/topics/{topic}/records")
-		response.namesCause(code, "/topics/{topic}/partitions/{partition}/batches")
+		response := e.doJSON(http.MethodPost, path, `{"records":[{"value":1}]}`)
+		response.wantProblemDetail(code, "/topics/{topic}/records")
+		response.wantProblemDetail(code, "/topics/{topic}/partitions/{partition}/batches")
 	}
 
-	if detail := e.json(http.MethodPost, "/topics/t/source", "{}").problem("method-not-allowed").Detail; strings.Contains(detail, "append") {
+	if detail := e.doJSON(http.MethodPost, "/topics/t/source", "{}").wantProblem("method-not-allowed").Detail; strings.Contains(detail, "append") {
 		t.Errorf("a request that is not an append gets %q", detail)
 	}
 }
@@ -215,12 +216,12 @@ func TestGuessedAppendPathsNameTheRoutes(t *testing.T) {
 func TestFirstOfARepeatedPreferenceCounts(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
-	batches := e.topic("t") + "/batches"
+	batches := e.createTopic("t") + "/batches"
 
 	for prefer, want := range map[string]string{
 		"wait=0, wait=5": "wait=0", `return=minimal, Wait = "0"; a=b`: "wait=0", "WAIT=5, wait=0": "",
 	} {
-		response := e.json(http.MethodPost, batches, `{"records":[{"value":1}]}`, "Prefer: "+prefer).is(http.StatusOK)
+		response := e.doJSON(http.MethodPost, batches, `{"records":[{"value":1}]}`, "Prefer: "+prefer).wantStatus(http.StatusOK)
 		if got := response.header.Get("Preference-Applied"); got != want {
 			t.Errorf("%s: the server applied %q, want %q", prefer, got, want)
 		}

@@ -69,8 +69,8 @@ func badJSON() []badInput {
 			name: "unknown in a header", body: inRecord(`"value":1,"headers":[{"name":"a","value":"b","c":1}]`),
 			code: malformed, pointers: at("/records/0/headers/0/c"),
 		},
-		{name: "trailing data", body: one + `{}`, code: malformed, pointers: at("")},
-		{name: "trailing garbage", body: one + `x`, code: malformed, pointers: at("")},
+		{name: "trailing data", body: oneRecordBatch + `{}`, code: malformed, pointers: at("")},
+		{name: "trailing garbage", body: oneRecordBatch + `x`, code: malformed, pointers: at("")},
 		{name: "no records", body: `{}`, code: malformed, pointers: at("/records")},
 		{name: "records null", body: `{"records":null}`, code: malformed, pointers: at("/records")},
 		{name: "empty records", body: `{"records":[]}`, code: invalid, pointers: at("/records")},
@@ -189,18 +189,21 @@ func badJSON() []badInput {
 			code: invalid, pointers: at("/records/0/timestamp", "/records/1/headers/0/name"),
 		},
 		{
-			name: "query differs from JSON", body: oneAt("0", "0", "0"), query: "?pid=0&epoch=0&baseSeq=1",
+			name: "query differs from JSON", body: batchWithRawIDs("0", "0", "0"), query: "?pid=0&epoch=0&baseSeq=1",
 			code: malformed, pointers: at("baseSeq"),
 		},
 		{
-			name: "header differs from JSON", body: oneAt("0", "0", "0"), headers: []string{"Producer-Id: 1"},
+			name: "header differs from JSON", body: batchWithRawIDs("0", "0", "0"), headers: []string{"Producer-Id: 1"},
 			code: malformed, pointers: at("pid"),
 		},
 		{
 			name: "header half given with JSON", body: `{"records":[{"value":1}]}`, headers: []string{"Producer-Id: 0"},
 			code: malformed, pointers: at("epoch", "baseSeq"),
 		},
-		{name: "key header with JSON", body: one, headers: []string{"Record-Key: k"}, code: malformed, pointers: at("Record-Key")},
+		{
+			name: "key header with JSON", body: oneRecordBatch, headers: []string{"Record-Key: k"}, code: malformed,
+			pointers: at("Record-Key"),
+		},
 	}
 }
 
@@ -278,43 +281,45 @@ func badOther() []badInput {
 		{name: "no batch", body: "OLx", headers: binary, code: malformed, pointers: at("")},
 		{name: "batch with a flipped bit", body: flipped(), headers: binary, code: malformed, pointers: at("")},
 		{
-			name: "batch with an empty header name", body: encoded(batch.Record{Headers: []batch.Header{{}}}),
+			name: "batch with an empty header name", body: encodeBatch(batch.Record{Headers: []batch.Header{{}}}),
 			headers: binary, code: invalid, pointers: at("/records/0/headers/0/name"),
 		},
 		{
 			name: "batch with JSON of doubled names",
-			body: encoded(batch.Record{Value: []byte(`{"a":1,"a":2}`), ValueForm: batch.FormJSON}), headers: binary,
+			body: encodeBatch(batch.Record{Value: []byte(`{"a":1,"a":2}`), ValueForm: batch.FormJSON}), headers: binary,
 			code: malformed, pointers: at("/records/0/value"),
 		},
 		{
 			name: "batch with JSON of half a surrogate",
-			body: encoded(batch.Record{Value: []byte(`"\ud800"`), ValueForm: batch.FormJSON}), headers: binary,
+			body: encodeBatch(batch.Record{Value: []byte(`"\ud800"`), ValueForm: batch.FormJSON}), headers: binary,
 			code: malformed, pointers: at("/records/0/value"),
 		},
 		{
 			name: "batch with deep JSON",
-			body: encoded(batch.Record{
+			body: encodeBatch(batch.Record{
 				Value: []byte(strings.Repeat("[", 501) + strings.Repeat("]", 501)), ValueForm: batch.FormJSON,
 			}), headers: binary, code: invalid, pointers: at("/records/0/value"),
 		},
 		{
 			name: "batch with a long key",
-			body: encoded(batch.Record{Key: make([]byte, 32<<10+1), KeyForm: batch.FormText}), headers: binary,
+			body: encodeBatch(batch.Record{Key: make([]byte, 32<<10+1), KeyForm: batch.FormText}), headers: binary,
 			code: invalid, pointers: at("/records/0/key"),
 		},
 		{
-			name:    "batch with a long media type",
-			body:    encoded(batch.Record{Value: []byte("x"), ValueForm: batch.FormRaw, ContentType: strings.Repeat("x", 257)}),
+			name: "batch with a long media type",
+			body: encodeBatch(batch.Record{
+				Value: []byte("x"), ValueForm: batch.FormRaw, ContentType: strings.Repeat("x", 257),
+			}),
 			headers: binary, code: invalid, pointers: at("/records/0/contentType"),
 		},
 		{name: "media type malformed", body: "x", headers: []string{"Content-Type: ;;"}, code: "unsupported-media-type"},
 		{name: "media type without a slash", body: "x", headers: []string{"Content-Type: json"}, code: "unsupported-media-type"},
 		{
-			name: "media type doubled", body: one,
+			name: "media type doubled", body: oneRecordBatch,
 			headers: []string{"Content-Type: application/json", "Content-Type: text/plain"}, code: "unsupported-media-type",
 		},
 		{
-			name: "JSON in another charset", body: one,
+			name: "JSON in another charset", body: oneRecordBatch,
 			headers: []string{"Content-Type: application/json; charset=utf-16"}, code: "unsupported-media-type",
 		},
 		{name: "coding unknown", body: "x", headers: header("Content-Encoding: br"), code: "unsupported-media-type"},
@@ -361,7 +366,7 @@ func badOther() []badInput {
 }
 
 func flipped() string {
-	b := []byte(encoded(batch.Record{Value: []byte("x")}))
+	b := []byte(encodeBatch(batch.Record{Value: []byte("x")}))
 	b[len(b)-1] ^= 1
 	return string(b)
 }
@@ -371,9 +376,9 @@ func flipped() string {
 func TestBadInput(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked() // the document knows these as bad, too
-	p := e.topic("t")
-	e.json("POST", "/producers", "").is(201)
-	e.json("POST", p+"/batches", oneAt("0", "0", "0")).is(200)
+	p := e.createTopic("t")
+	e.doJSON("POST", "/producers", "").wantStatus(201)
+	e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "0", "0")).wantStatus(200)
 
 	before := state(e, p)
 	for _, in := range append(badJSON(), badOther()...) {
@@ -391,8 +396,8 @@ func TestBadInput(t *testing.T) {
 			}
 
 			a := e.do("POST", path+"/batches"+in.query, in.body, headers...)
-			got := a.problem(in.code)
-			if d := cmp.Diff(in.pointers, pointers(got)); d != "" && in.pointers != nil {
+			got := a.wantProblem(in.code)
+			if d := cmp.Diff(in.pointers, errorPointers(got)); d != "" && in.pointers != nil {
 				t.Errorf("pointers (-want +got):\n%s%s", d, a.body)
 			}
 			if in.code == "unsupported-media-type" && strings.HasPrefix(in.name, "coding") &&
@@ -411,7 +416,7 @@ func state(e *env, p string) []string {
 	e.t.Helper()
 	var out []string
 	for _, path := range []string{p, p + "/records", p + "/batches", "/topics", "/snapshots", "/producers/0"} {
-		out = append(out, withoutCounters(e.get(path).is(200).body))
+		out = append(out, withoutCounters(e.get(path).wantStatus(200).body))
 	}
 	return out
 }
@@ -428,8 +433,8 @@ func withoutCounters(body []byte) string {
 func TestBadTopicBodies(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
-	e.topic("t")
-	before := string(e.get("/topics").is(200).body)
+	e.createTopic("t")
+	before := string(e.get("/topics").wantStatus(200).body)
 
 	for _, in := range []struct {
 		method, path, body, code string
@@ -472,13 +477,13 @@ func TestBadTopicBodies(t *testing.T) {
 		{"POST", "/snapshots", `{"topic":"t","partition":-1}`, malformed, at("/partition")},
 		{"POST", "/snapshots", `{"topic":"t","partition":1024}`, invalid, at("/partition")},
 	} {
-		a := e.json(in.method, in.path, in.body)
-		if d := cmp.Diff(in.pointers, pointers(a.problem(in.code))); d != "" {
+		a := e.doJSON(in.method, in.path, in.body)
+		if d := cmp.Diff(in.pointers, errorPointers(a.wantProblem(in.code))); d != "" {
 			t.Errorf("%s %s %s: pointers (-want +got):\n%s", in.method, in.path, in.body, d)
 		}
 	}
 
-	if after := string(e.get("/topics").is(200).body); after != before {
+	if after := string(e.get("/topics").wantStatus(200).body); after != before {
 		t.Errorf("topics before and after:\n%s%s", before, after)
 	}
 }
@@ -486,7 +491,7 @@ func TestBadTopicBodies(t *testing.T) {
 func TestBadQueries(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
-	p := e.topic("t")
+	p := e.createTopic("t")
 	for path, pointer := range map[string]string{
 		"/topics?limit=0":                      "limit",
 		"/topics?limit=1001":                   "limit",
@@ -520,14 +525,14 @@ func TestBadQueries(t *testing.T) {
 		p + "/producers?limit=1&limit=1":       "limit",
 		p + "/producers/-1":                    "pid",
 	} {
-		if got := pointers(e.get(path).problem(malformed)); len(got) != 1 || got[0] != "/"+pointer {
+		if got := errorPointers(e.get(path).wantProblem(malformed)); len(got) != 1 || got[0] != "/"+pointer {
 			t.Errorf("%s: pointers %q, want %q", path, got, pointer)
 		}
 	}
 
-	e.do("DELETE", p+"/records", "").problem(malformed)
-	e.do("DELETE", p+"/records?before=latest", "").problem(malformed)
-	if got := e.get("/topics/..").problem("unknown-topic"); !json.Valid([]byte(`"`+got.Instance+`"`)) ||
+	e.do("DELETE", p+"/records", "").wantProblem(malformed)
+	e.do("DELETE", p+"/records?before=latest", "").wantProblem(malformed)
+	if got := e.get("/topics/..").wantProblem("unknown-topic"); !json.Valid([]byte(`"`+got.Instance+`"`)) ||
 		got.Instance != "/topics/.." {
 		t.Errorf("instance %q", got.Instance)
 	}
@@ -537,7 +542,7 @@ func TestBadQueries(t *testing.T) {
 func TestHelpfulDetails(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	p := e.topic("t")
+	p := e.createTopic("t")
 	for body, want := range map[string]string{
 		`{"order":17}`:               `unknown member "order"; expected one of records, pid, epoch, baseSeq, expectedOffset, bookmark`,
 		`{"record":[]}`:              `unknown member "record"; did you mean "records"?`,
@@ -545,7 +550,7 @@ func TestHelpfulDetails(t *testing.T) {
 		`[{"value":1}]`:              "the body must be an object",
 		``:                           `the body is empty; expected {"records": [{"value": …}]}`,
 	} {
-		if got := e.json("POST", p+"/batches", body).problem(malformed).Detail; got != want {
+		if got := e.doJSON("POST", p+"/batches", body).wantProblem(malformed).Detail; got != want {
 			t.Errorf("%s: %s", body, got)
 		}
 	}
@@ -556,16 +561,16 @@ func TestHelpfulDetails(t *testing.T) {
 		"{\"value\":1}\n{\"value\":2":   "line 2: is not valid JSON: unexpected EOF",
 		"{\"value\":1,\"key\":5}":       "line 1, key: must be a string",
 	} {
-		got := e.do("POST", p+"/batches", body, "Content-Type: application/x-ndjson").problem(malformed)
+		got := e.do("POST", p+"/batches", body, "Content-Type: application/x-ndjson").wantProblem(malformed)
 		if got.Detail != want || !strings.HasPrefix(got.Errors[0].Pointer, "/records/") {
 			t.Errorf("%q: %s %+v", body, got.Detail, got.Errors)
 		}
 	}
 
-	if got := e.get(p + "/records?ofset=3").problem(malformed).Detail; got != `unknown parameter "ofset"; did you mean "offset"?` {
+	if got := e.get(p + "/records?ofset=3").wantProblem(malformed).Detail; got != `unknown parameter "ofset"; did you mean "offset"?` {
 		t.Error(got)
 	}
-	if got := e.get("/topics/t/partitions/1").problem("unknown-partition").Detail; got != "topic t has 1 partition, number 0; there is no 1" {
+	if got := e.get("/topics/t/partitions/1").wantProblem("unknown-partition").Detail; got != "topic t has 1 partition, number 0; there is no 1" {
 		t.Error(got)
 	}
 
@@ -573,7 +578,7 @@ func TestHelpfulDetails(t *testing.T) {
 		`{"partitions":2}`:                  "topic t exists with 1 partition, not 2; change it with PATCH or oncelog topic update",
 		`{"partitions":1,"segmentMs":5000}`: "topic t exists with segmentMs 604800000, not 5000; change it with PATCH or oncelog topic update",
 	} {
-		if got := e.json("PUT", "/topics/t", body).problem("topic-exists").Detail; got != want {
+		if got := e.doJSON("PUT", "/topics/t", body).wantProblem("topic-exists").Detail; got != want {
 			t.Errorf("%s: %s", body, got)
 		}
 	}
@@ -584,7 +589,7 @@ func TestHelpfulDetails(t *testing.T) {
 		`{"name":"x","partitons":2}`:          `unknown member "partitons"; did you mean "partitions"?`,
 		``:                                    `the body is empty; expected {"name": …}`,
 	} {
-		if got := e.json("POST", "/topics", body).problem(malformed).Detail; got != want {
+		if got := e.doJSON("POST", "/topics", body).wantProblem(malformed).Detail; got != want {
 			t.Errorf("%s: %s", body, got)
 		}
 	}

@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	byCustomer = eachID + "&keyFrom=body:/customer"
+	byCustomer = keyPerRecordPath + "&keyFrom=body:/customer"
 	spread     = 8
 )
 
 func (e *env) spreadTopic() {
 	e.t.Helper()
-	e.json("PUT", "/topics/t", fmt.Sprintf(`{"partitions":%d}`, spread)).is(201)
+	e.doJSON("PUT", "/topics/t", fmt.Sprintf(`{"partitions":%d}`, spread)).wantStatus(201)
 }
 
 func keyPartition(key string) int { return batch.KeyPartition([]byte(key), spread) }
@@ -38,7 +38,7 @@ func (e *env) idsByKey() map[string]string {
 	e.t.Helper()
 	ids := map[string]string{}
 	for n := range spread {
-		for _, r := range e.records(fmt.Sprint("/topics/t/partitions/", n)).Records {
+		for _, r := range e.readRecords(fmt.Sprint("/topics/t/partitions/", n)).Records {
 			var value struct{ ID string }
 			_ = json.Unmarshal(r.Value, &value)
 			key := fmt.Sprint("none in ", n)
@@ -67,8 +67,8 @@ func TestKeyFromSpreadsRecords(t *testing.T) {
 	e.spreadTopic()
 	body := order(1, "anna") + order(2, "ben") + `{"id":"3"}` + "\n" + order(4, "anna") + `{"id":"5","customer":null}` + "\n" +
 		`{"id":"6","customer":17}` + "\n" + order(7, "") + order(2, "anna") + order(1, "only a repeat")
-	e.do("POST", byCustomer+"&foreign=1", body, linesType).counts(t, 7, 2, 0)
-	e.do("POST", byCustomer, body, linesType).counts(t, 0, 9, -1)
+	e.do("POST", byCustomer+"&foreign=1", body, contentTypeNDJSON).wantCounts(t, 7, 2, 0)
+	e.do("POST", byCustomer, body, contentTypeNDJSON).wantCounts(t, 0, 9, -1)
 	e.holdsIDs(map[string]string{"anna": "14", "ben": "2", "17": "6", "": "7", fmt.Sprint("none in ", keyPartition("1")): "35"})
 }
 
@@ -89,7 +89,7 @@ func TestKeyFromAnswersWithTheFirstStoredRecord(t *testing.T) {
 		{order(1, "anna") + order(2, "ben") + order(4, "ben") + order(5, "anna"), "ben", 2},
 		{order(1, "anna") + order(6, "anna") + order(7, "ben"), "anna", 2},
 	} {
-		got := as[openapi.AppendRecordResponse](e.do("POST", byCustomer, c.body, linesType).is(200))
+		got := decodeBody[openapi.AppendRecordResponse](e.do("POST", byCustomer, c.body, contentTypeNDJSON).wantStatus(200))
 		if got.Partition != keyPartition(c.customer) || *got.Offset != c.offset {
 			t.Errorf("%q: partition %d, offset %d", c.body, got.Partition, *got.Offset)
 		}
@@ -102,7 +102,7 @@ func TestKeyFromOfOneRecord(t *testing.T) {
 	e.spreadTopic()
 	const path = "/topics/t/records?keyFrom="
 	e.postTwice(path+"body:/customer", order(1, "anna"), "Idempotency-Key: a")
-	e.postTwice(path+"body:/customer&idempotencyKeyFrom=body:/id", order(2, "anna"), linesType)
+	e.postTwice(path+"body:/customer&idempotencyKeyFrom=body:/id", order(2, "anna"), contentTypeNDJSON)
 	e.postTwice(path+"header:X-Shop", order(3, "anna"), "Idempotency-Key: b", "X-Shop: north")
 	e.postTwice(path+"body:/other", order(4, "anna"), "Idempotency-Key: c")
 	e.holdsIDs(map[string]string{"anna": "12", "north": "3", fmt.Sprint("none in ", keyPartition("c")): "4"})
@@ -117,8 +117,8 @@ func TestKeyFromRefusals(t *testing.T) {
 	for _, c := range []struct{ path, body, detail string }{
 		{byCustomer + "&key=k", two, "cannot be combined with key or partition"},
 		{byCustomer + "&partition=0", two, "cannot be combined with key or partition"},
-		{eachID + "&keyFrom=/customer", two, "keyFrom: must be header:NAME"},
-		{eachID + "&keyFrom=header:Authorization", two, "holds credentials"},
+		{keyPerRecordPath + "&keyFrom=/customer", two, "keyFrom: must be header:NAME"},
+		{keyPerRecordPath + "&keyFrom=header:Authorization", two, "holds credentials"},
 		{"/topics/t/records?keyFrom=body:/customer", two, "needs an idempotency key for each line"},
 		{"/topics/t/records?keyFrom=header:X-Shop&idempotencyKeyFrom=digest", two, "needs an idempotency key for each line"},
 		{"/topics/t/records?keyFrom=body:/customer", `{"customer":[]}`, "not an object or an array"},
@@ -128,13 +128,13 @@ func TestKeyFromRefusals(t *testing.T) {
 			"line 3: has no usable record key: body:/customer has more than 32768 bytes",
 		},
 	} {
-		if got := e.do("POST", c.path, c.body, linesType).problem("malformed-request"); !strings.Contains(got.Detail, c.detail) {
+		if got := e.do("POST", c.path, c.body, contentTypeNDJSON).wantProblem("malformed-request"); !strings.Contains(got.Detail, c.detail) {
 			t.Errorf("%s: %q, want %q", c.path, got.Detail, c.detail)
 		}
 	}
 
-	e.json("PATCH", "/topics/t", fmt.Sprintf(`{"maxBatchBytes":%d}`, len(two))).is(200) // each partition's share would fit
-	if got := e.do("POST", byCustomer, two, linesType).problem("too-large"); *got.Actual != int64(len(two)-2+len("annaben")) {
+	e.doJSON("PATCH", "/topics/t", fmt.Sprintf(`{"maxBatchBytes":%d}`, len(two))).wantStatus(200) // each partition's share would fit
+	if got := e.do("POST", byCustomer, two, contentTypeNDJSON).wantProblem("too-large"); *got.Actual != int64(len(two)-2+len("annaben")) {
 		t.Errorf("%+v", got)
 	}
 	e.holdsIDs(map[string]string{})
@@ -157,12 +157,12 @@ func TestRetryCompletesAPartlyStoredRequest(t *testing.T) {
 	t.Parallel()
 	for _, path := range []string{byCustomer, "/hooks/t"} {
 		engine := &fullPartition{Store: memory.Open(memory.Options{})}
-		e := newEnvOver(t, engine, withWebhooks).unchecked()
+		e := newEnvWithStore(t, engine, withWebhooks).unchecked()
 		e.spreadTopic()
-		e.tokenSource(`"idempotencyKeyFrom":"each:/id","keyFrom":"body:/customer"`)
+		e.putTokenSource(`"idempotencyKeyFrom":"each:/id","keyFrom":"body:/customer"`)
 
-		post := func() *answer {
-			return e.do("POST", path, order(1, "anna")+order(2, "ben")+order(3, "anna"), linesType, hookToken)
+		post := func() *response {
+			return e.do("POST", path, order(1, "anna")+order(2, "ben")+order(3, "anna"), contentTypeNDJSON, hookToken)
 		}
 
 		for _, c := range []struct {
@@ -170,13 +170,13 @@ func TestRetryCompletesAPartlyStoredRequest(t *testing.T) {
 			outcome openapi.Outcome
 		}{{"anna", openapi.NotApplied}, {"ben", openapi.Unknown}, {"ben", openapi.NotApplied}} {
 			engine.number.Store(int64(keyPartition(c.full)))
-			if got := as[openapi.Problem](post().is(507)); got.Outcome != c.outcome || got.Code != "storage-full" {
+			if got := decodeBody[openapi.Problem](post().wantStatus(507)); got.Outcome != c.outcome || got.Code != "storage-full" {
 				t.Errorf("%s, with no room for %s: %+v", path, c.full, got)
 			}
 		}
 
 		engine.number.Store(-1)
-		post().counts(t, 1, 2, 0)
+		post().wantCounts(t, 1, 2, 0)
 		e.holdsIDs(map[string]string{"anna": "13", "ben": "2"})
 	}
 }
@@ -185,13 +185,13 @@ func TestSourceSpreadsEventsOnlyWithKeyFrom(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, withWebhooks).unchecked()
 	e.spreadTopic()
-	e.tokenSource(`"idempotencyKeyFrom":"each:/id","keyFrom":"body:/customer"`)
+	e.putTokenSource(`"idempotencyKeyFrom":"each:/id","keyFrom":"body:/customer"`)
 	e.do("POST", "/hooks/t", order(1, "anna")+order(2, "ben")+`{"id":"3"}`+"\n"+order(4, "anna")+order(2, "anna"),
-		linesType, hookToken).counts(t, 4, 1, 0)
+		contentTypeNDJSON, hookToken).wantCounts(t, 4, 1, 0)
 	e.holdsIDs(map[string]string{"anna": "14", "ben": "2", "3": "3"})
 
-	e.tokenSource(`"idempotencyKeyFrom":"each:/id"`)
-	e.json("POST", "/hooks/t", `[{"id":"a"},{"id":"b"},{"id":"c"},{"id":"d"}]`, hookToken).is(200)
+	e.putTokenSource(`"idempotencyKeyFrom":"each:/id"`)
+	e.doJSON("POST", "/hooks/t", `[{"id":"a"},{"id":"b"},{"id":"c"},{"id":"d"}]`, hookToken).wantStatus(200)
 	values := e.storedValues(fmt.Sprint("/topics/t/partitions/", keyPartition("a")))
 	if !slices.Equal(values[max(len(values)-4, 0):], []string{`{"id":"a"}`, `{"id":"b"}`, `{"id":"c"}`, `{"id":"d"}`}) {
 		t.Errorf("without keyFrom, the partition of the first event has %q", values)
@@ -205,7 +205,7 @@ func TestKeyFromLooksInEachRecordWithEitherSelector(t *testing.T) {
 		e := newBoltEnv(t).unchecked()
 		e.spreadTopic()
 
-		e.do("POST", eachID+"&keyFrom="+selector, order(1, "anna")+order(2, "bert"), linesType).is(200)
+		e.do("POST", keyPerRecordPath+"&keyFrom="+selector, order(1, "anna")+order(2, "bert"), contentTypeNDJSON).wantStatus(200)
 
 		if got := e.idsByKey(); len(got) != 2 || got["anna"] == "" || got["bert"] == "" {
 			t.Errorf("with keyFrom=%s, the ids by key are %v, want one for anna and one for bert", selector, got)

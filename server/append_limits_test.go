@@ -17,8 +17,8 @@ import (
 func TestSmallRequestsDoNotMultiply(t *testing.T) {
 	testrun.Long(t)
 	e := newEnv(t, withWebhooks).unchecked()
-	e.json("PUT", "/topics/t", `{"maxBatchBytes":4194304}`).is(201)
-	e.tokenSource(`"idempotencyKeyFrom":"each:","keyFrom":"header:X-Long"`)
+	e.doJSON("PUT", "/topics/t", `{"maxBatchBytes":4194304}`).wantStatus(201)
+	e.putTokenSource(`"idempotencyKeyFrom":"each:","keyFrom":"header:X-Long"`)
 	const records = "/topics/t/records?"
 
 	longID, manyLines := `{"id":"`+strings.Repeat("é", 1<<20)+`"}`, strings.Repeat("1\n", 8000)
@@ -32,35 +32,35 @@ func TestSmallRequestsDoNotMultiply(t *testing.T) {
 		{records + "headers=a", manyLines, "A: ", "invalid-argument"},
 		{"/hooks/t", manyLines, long, "too-large"},
 	} {
-		headers := []string{linesType, hookToken, c.header}
+		headers := []string{contentTypeNDJSON, hookToken, c.header}
 		for c.header == "A: " && len(headers) < 1500 {
 			headers = append(headers, c.header)
 		}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		e.do("POST", c.path, c.body, headers...).problem(c.code)
+		e.do("POST", c.path, c.body, headers...).wantProblem(c.code)
 		runtime.ReadMemStats(&after)
 		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 12<<20 {
 			t.Errorf("%.70s allocated %d MiB", c.path, allocated>>20)
 		}
 	}
-	e.holdsBytes("/topics/t/partitions/0")
+	e.wantValues("/topics/t/partitions/0")
 }
 
 // TestSizeIsCheckedBeforeKeysAreSought: these bodies have no id, which the server would have to search them to find out.
 func TestSizeIsCheckedBeforeKeysAreSought(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	e.json("PUT", "/topics/t", `{"maxBatchBytes":5}`).is(201)
+	e.doJSON("PUT", "/topics/t", `{"maxBatchBytes":5}`).wantStatus(201)
 	for _, kind := range []string{"each", "body"} {
-		e.json("POST", "/topics/t/records?idempotencyKeyFrom="+kind+":/a&idempotencyKeyFrom="+kind+":/b", `{"c":1}`).problem("too-large")
+		e.doJSON("POST", "/topics/t/records?idempotencyKeyFrom="+kind+":/a&idempotencyKeyFrom="+kind+":/b", `{"c":1}`).wantProblem("too-large")
 	}
 }
 
 func TestCopiedRecordCountsOnlyItsValue(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, func(o *server.Options) { o.MaxBodyBytes = 1000 }).unchecked()
-	e.json("PUT", "/topics/t", `{"maxBatchBytes":1000}`).is(201)
+	e.doJSON("PUT", "/topics/t", `{"maxBatchBytes":1000}`).wantStatus(201)
 
 	encode := func(valueBytes ...int) string {
 		var b batch.Builder
@@ -75,26 +75,27 @@ func TestCopiedRecordCountsOnlyItsValue(t *testing.T) {
 
 	const path = "/topics/t/partitions/0/batches?copied=%t"
 	binary := "Content-Type: " + batch.ContentType
-	e.do("POST", fmt.Sprintf(path, false), encode(1000), binary).problem("too-large")
-	e.do("POST", fmt.Sprintf(path, true), encode(1001), binary).problem("too-large")
-	e.do("POST", fmt.Sprintf(path, true), encode(1000, 1000), binary).problem("malformed-request")
-	e.json("POST", fmt.Sprintf(path, true), `{"records":[{"value":1}]}`).problem("malformed-request")
-	e.do("POST", fmt.Sprintf(path, true), encode(1000), binary).is(200)
+	e.do("POST", fmt.Sprintf(path, false), encode(1000), binary).wantProblem("too-large")
+	e.do("POST", fmt.Sprintf(path, true), encode(1001), binary).wantProblem("too-large")
+	e.do("POST", fmt.Sprintf(path, true), encode(1000, 1000), binary).wantProblem("malformed-request")
+	e.doJSON("POST", fmt.Sprintf(path, true), `{"records":[{"value":1}]}`).wantProblem("malformed-request")
+	e.do("POST", fmt.Sprintf(path, true), encode(1000), binary).wantStatus(200)
 }
 
 // TestRecordAsLargeAsItsTopicAllows uses less memory for reads than the record has.
 func TestRecordAsLargeAsItsTopicAllows(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, func(o *server.Options) { o.MaxBodyBytes, o.ReadMemory = 12<<20, 1 }).unchecked()
-	p := e.topic("t")
+	p := e.createTopic("t")
 	body := `"` + strings.Repeat("0123456789", 1<<20+1000) + `"`
-	e.json("POST", "/topics/t/records", body).is(413).mentions("maxBatchBytes", "--max-body-bytes")
-	e.json("PATCH", "/topics/t", `{"maxBatchBytes":33554433}`).problem(invalid)
-	e.json("PATCH", "/topics/t", `{"maxBatchBytes":33554432}`).is(200)
-	e.json("POST", "/topics/t/records", strings.Repeat("1", 12<<20+1)).is(413).mentions("maxBatchBytes", "--max-body-bytes")
-	e.json("POST", "/topics/t/records", body).is(200)
+	e.doJSON("POST", "/topics/t/records", body).wantStatus(413).wantBodyContains("maxBatchBytes", "--max-body-bytes")
+	e.doJSON("PATCH", "/topics/t", `{"maxBatchBytes":33554433}`).wantProblem(invalid)
+	e.doJSON("PATCH", "/topics/t", `{"maxBatchBytes":33554432}`).wantStatus(200)
+	e.doJSON("POST", "/topics/t/records", strings.Repeat("1", 12<<20+1)).wantStatus(413).wantBodyContains("maxBatchBytes",
+		"--max-body-bytes")
+	e.doJSON("POST", "/topics/t/records", body).wantStatus(200)
 	want := `"value":` + body + `,"valueBase64":"` + base64.StdEncoding.EncodeToString([]byte(body)) + `"`
-	if got := e.get(p + "/records?values=both").is(200).body; !strings.Contains(string(got), want) {
+	if got := e.get(p + "/records?values=both").wantStatus(200).body; !strings.Contains(string(got), want) {
 		t.Errorf("other bytes came back: %.200s", got)
 	}
 }

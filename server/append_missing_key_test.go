@@ -9,9 +9,9 @@ import (
 )
 
 // without expects the number of records that had no idempotency key.
-func (a *answer) without(want int64) *answer {
+func (a *response) without(want int64) *response {
 	a.t.Helper()
-	if got := as[openapi.AppendRecordResponse](a.is(200)).WithoutKey; got == nil || *got != want {
+	if got := decodeBody[openapi.AppendRecordResponse](a.wantStatus(200)).WithoutKey; got == nil || *got != want {
 		a.t.Errorf("%s; want %d without a key", a.body, want)
 	}
 	return a
@@ -23,21 +23,22 @@ func TestMissingKeyStoresStrayLines(t *testing.T) {
 		`{"id":1}`, `Traceback:`, `  again`, `  again`, `{}`, `{}`, `{"id":null}`, `{"id":1.5}`, `{"id":2} and more`,
 		"caf\xe9", `{"id":2}`,
 	}
+
 	body := strings.Join(lines, "\r\n")
-	for _, path := range []string{eachID + "&missingKey=store", "/hooks/t"} {
+	for _, path := range []string{keyPerRecordPath + "&missingKey=store", "/hooks/t"} {
 		e := newEnv(t, withWebhooks).unchecked()
-		p := e.topic("t")
-		e.tokenSource(`"idempotencyKeyFrom":"each:/id","missingKey":"store"`)
-		e.do("POST", path, body, linesType, hookToken).without(9).counts(t, 11, 0, 0)
-		e.do("POST", path, body, linesType, hookToken).without(9).counts(t, 0, 11, -1)
-		e.json("POST", path, `[{"id":1},{}]`, hookToken).without(1).counts(t, 1, 1, 11) // regrouped
-		e.json("POST", path, `{"id":3}`, hookToken).without(0).counts(t, 1, 0, 12)
-		e.json("POST", path, `[]`, hookToken).without(0).counts(t, 0, 0, -1)
-		e.json("POST", path, "{\"id\":4}\nTraceback:", hookToken).problem("malformed-request")
+		p := e.createTopic("t")
+		e.putTokenSource(`"idempotencyKeyFrom":"each:/id","missingKey":"store"`)
+		e.do("POST", path, body, contentTypeNDJSON, hookToken).without(9).wantCounts(t, 11, 0, 0)
+		e.do("POST", path, body, contentTypeNDJSON, hookToken).without(9).wantCounts(t, 0, 11, -1)
+		e.doJSON("POST", path, `[{"id":1},{}]`, hookToken).without(1).wantCounts(t, 1, 1, 11) // regrouped
+		e.doJSON("POST", path, `{"id":3}`, hookToken).without(0).wantCounts(t, 1, 0, 12)
+		e.doJSON("POST", path, `[]`, hookToken).without(0).wantCounts(t, 0, 0, -1)
+		e.doJSON("POST", path, "{\"id\":4}\nTraceback:", hookToken).wantProblem("malformed-request")
 		if got := e.storedValues(p); !slices.Equal(got, append(slices.Clone(lines), `{}`, `{"id":3}`)) {
 			t.Errorf("%s has stored %q", path, got)
 		}
-		e.get(p+"/records").mentions(`"valueText":"  again"`, `"valueBase64":"Y2Fm6Q=="`)
+		e.get(p+"/records").wantBodyContains(`"valueText":"  again"`, `"valueBase64":"Y2Fm6Q=="`)
 	}
 }
 
@@ -45,13 +46,13 @@ func TestMissingKeyOfAWholeRequest(t *testing.T) {
 	t.Parallel()
 	for _, path := range []string{"/topics/t/records?idempotencyKeyFrom=body:/id&missingKey=store", "/hooks/t"} {
 		e := newEnv(t, withWebhooks)
-		p := e.topic("t")
-		e.tokenSource(`"idempotencyKeyFrom":"body:/id","missingKey":"store"`)
+		p := e.createTopic("t")
+		e.putTokenSource(`"idempotencyKeyFrom":"body:/id","missingKey":"store"`)
 		for _, body := range []string{`{"n":1}`, `{"n":2}`, `{"n":1}`} {
-			e.json("POST", path, body, hookToken).without(1)
+			e.doJSON("POST", path, body, hookToken).without(1)
 		}
-		e.json("POST", path, `{"id":1}`, hookToken).without(0)
-		e.holdsBytes(p, `{"n":1}`, `{"n":2}`, `{"id":1}`)
+		e.doJSON("POST", path, `{"id":1}`, hookToken).without(0)
+		e.wantValues(p, `{"n":1}`, `{"n":2}`, `{"id":1}`)
 	}
 }
 
@@ -59,42 +60,42 @@ func TestMissingKeyOfAWholeRequest(t *testing.T) {
 func TestSubstituteKeysKeepSendersApart(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	e.topic("t")
-	const path = eachID + "&idempotencyKeyFrom=header:X-Shop&missingKey=store"
-	e.json("POST", path, `{}`, "X-Shop: a").counts(t, 1, 0, 0)
-	e.json("POST", path, `{}`, "X-Shop: b").counts(t, 1, 0, 1)
-	e.json("POST", path, `{}`, "X-Shop: a").counts(t, 0, 1, -1)
+	e.createTopic("t")
+	const path = keyPerRecordPath + "&idempotencyKeyFrom=header:X-Shop&missingKey=store"
+	e.doJSON("POST", path, `{}`, "X-Shop: a").wantCounts(t, 1, 0, 0)
+	e.doJSON("POST", path, `{}`, "X-Shop: b").wantCounts(t, 1, 0, 1)
+	e.doJSON("POST", path, `{}`, "X-Shop: a").wantCounts(t, 0, 1, -1)
 }
 
 func TestRefusalsNameTheWayOut(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, withWebhooks).unchecked()
-	e.topic("t")
-	e.tokenSource(`"idempotencyKeyFrom":"each:/id"`)
+	e.createTopic("t")
+	e.putTokenSource(`"idempotencyKeyFrom":"each:/id"`)
 
 	for _, c := range []struct{ path, mediaType, body, detail string }{
-		{eachID, linesType, "{}", "add missingKey=store"},
-		{eachID + "&missingKey=refuse", linesType, "Traceback:", "add missingKey=store"},
-		{"/topics/t/records?idempotencyKeyFrom=body:/id", saysJSON, "{}", "add missingKey=store"},
-		{"/hooks/t", saysJSON, "[{}]", "--missing-key store"},
-		{eachID, saysJSON, "{\"id\":1}\nTraceback:", "line 2: is not valid JSON"},
-		{eachID, "Content-Type: application/x-protobuf", "\n{\n\x02\x08\x01", "use digest instead"},
-		{eachID + "&missingKey=keep", saysJSON, "{}", "must be refuse or store"},
-		{"/topics/t/records?missingKey=store", saysJSON, "{}", "needs idempotencyKeyFrom"},
+		{keyPerRecordPath, contentTypeNDJSON, "{}", "add missingKey=store"},
+		{keyPerRecordPath + "&missingKey=refuse", contentTypeNDJSON, "Traceback:", "add missingKey=store"},
+		{"/topics/t/records?idempotencyKeyFrom=body:/id", contentTypeJSON, "{}", "add missingKey=store"},
+		{"/hooks/t", contentTypeJSON, "[{}]", "--missing-key store"},
+		{keyPerRecordPath, contentTypeJSON, "{\"id\":1}\nTraceback:", "line 2: is not valid JSON"},
+		{keyPerRecordPath, "Content-Type: application/x-protobuf", "\n{\n\x02\x08\x01", "use digest instead"},
+		{keyPerRecordPath + "&missingKey=keep", contentTypeJSON, "{}", "must be refuse or store"},
+		{"/topics/t/records?missingKey=store", contentTypeJSON, "{}", "needs idempotencyKeyFrom"},
 	} {
-		if got := e.do("POST", c.path, c.body, c.mediaType, hookToken).problem("malformed-request"); !strings.Contains(got.Detail, c.detail) {
+		if got := e.do("POST", c.path, c.body, c.mediaType, hookToken).wantProblem("malformed-request"); !strings.Contains(got.Detail, c.detail) {
 			t.Errorf("%s, %q: %q, want %q", c.path, c.body, got.Detail, c.detail)
 		}
 	}
-	e.json("PUT", "/topics/t/source", `{"preset":"stripe","secrets":["s"],"missingKey":"keep"}`).problem("invalid-argument")
+	e.doJSON("PUT", "/topics/t/source", `{"preset":"stripe","secrets":["s"],"missingKey":"keep"}`).wantProblem("invalid-argument")
 }
 
 func TestLinesLabelledAsJSON(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
-	p := e.topic("t")
-	e.json("POST", eachID, "\xef\xbb\xbf\n{\"id\":1}\r\n\r\n{\"id\":2}\r\n").counts(t, 2, 0, 0)
-	e.json("POST", eachID, "{\n\"id\":3}\n\n").counts(t, 1, 0, 2)
-	e.json("POST", eachID, "{\n\"id\":4}\n{\"id\":5}").problem("malformed-request")
-	e.holdsBytes(p, `{"id":1}`, `{"id":2}`, "{\n\"id\":3}\n\n")
+	p := e.createTopic("t")
+	e.doJSON("POST", keyPerRecordPath, "\xef\xbb\xbf\n{\"id\":1}\r\n\r\n{\"id\":2}\r\n").wantCounts(t, 2, 0, 0)
+	e.doJSON("POST", keyPerRecordPath, "{\n\"id\":3}\n\n").wantCounts(t, 1, 0, 2)
+	e.doJSON("POST", keyPerRecordPath, "{\n\"id\":4}\n{\"id\":5}").wantProblem("malformed-request")
+	e.wantValues(p, `{"id":1}`, `{"id":2}`, "{\n\"id\":3}\n\n")
 }

@@ -16,15 +16,15 @@ import (
 func TestOneRecordOfAnyClient(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.do("PUT", "/topics/t", "").is(201)
+	e.do("PUT", "/topics/t", "").wantStatus(201)
 
 	for i, tc := range []struct{ contentType, body, value string }{
-		{form, `{"order":17}`, `"value":{"order":17}`},
+		{contentTypeForm, `{"order":17}`, `"value":{"order":17}`},
 		{"", `{"order":17}`, `"value":{"order":17}`},
-		{form, `a=1&b=2`, `"valueText":"a=1&b=2"`},
-		{form, `{"a":1,"a":2}`, `"valueText":"{\"a\":1,\"a\":2}"`},
-		{form, "\xff\x00", `"valueBase64":"/wA="`},
-		{form, `null`, `"value":null`},
+		{contentTypeForm, `a=1&b=2`, `"valueText":"a=1&b=2"`},
+		{contentTypeForm, `{"a":1,"a":2}`, `"valueText":"{\"a\":1,\"a\":2}"`},
+		{contentTypeForm, "\xff\x00", `"valueBase64":"/wA="`},
+		{contentTypeForm, `null`, `"value":null`},
 		{"Content-Type: application/json", ` {"records":[]} `, `"value": {"records":[]} `},
 		{"Content-Type: text/plain", `{"records":[]}`, `"valueText":"{\"records\":[]}","contentType":"text/plain"`},
 		{"Content-Type: image/png", "\x89PNG", `"valueBase64":"iVBORw==","contentType":"image/png"`},
@@ -33,11 +33,11 @@ func TestOneRecordOfAnyClient(t *testing.T) {
 		if tc.contentType != "" {
 			headers = append(headers, tc.contentType)
 		}
-		got := as[openapi.AppendRecordResponse](e.do("POST", "/topics/t/records", tc.body, headers...).is(200))
+		got := decodeBody[openapi.AppendRecordResponse](e.do("POST", "/topics/t/records", tc.body, headers...).wantStatus(200))
 		if got.Topic != "t" || got.Partition != 0 || *got.Offset != int64(i) || got.Duplicate || got.AppendedAt == nil {
 			t.Errorf("%q: %+v", tc.body, got)
 		}
-		read := string(e.get(fmt.Sprintf("/topics/t/partitions/0/records?offset=%d", i)).is(200).body)
+		read := string(e.get(fmt.Sprintf("/topics/t/partitions/0/records?offset=%d", i)).wantStatus(200).body)
 		if !strings.Contains(read, tc.value) {
 			t.Errorf("%q came back as %s", tc.body, read)
 		}
@@ -47,11 +47,11 @@ func TestOneRecordOfAnyClient(t *testing.T) {
 func TestPartitionOfOneRecord(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.json("PUT", "/topics/t", `{"partitions":4}`).is(201)
+	e.doJSON("PUT", "/topics/t", `{"partitions":4}`).wantStatus(201)
 
 	partition := func(query string) int {
 		t.Helper()
-		return as[openapi.AppendRecordResponse](e.do("POST", "/topics/t/records"+query, "x", form).is(200)).Partition
+		return decodeBody[openapi.AppendRecordResponse](e.do("POST", "/topics/t/records"+query, "x", contentTypeForm).wantStatus(200)).Partition
 	}
 	if got := partition("?partition=3&key=k"); got != 3 {
 		t.Errorf("partition 3 was named, it went to %d", got)
@@ -72,7 +72,7 @@ func TestPartitionOfOneRecord(t *testing.T) {
 	if d := cmp.Diff([]int{0, 0, 1, 1, 2, 2, 3, 3}, turns); d != "" {
 		t.Errorf("without a key: %s", d)
 	}
-	if got := e.records("/topics/t/partitions/3").Records[0]; *got.Key != "k" {
+	if got := e.readRecords("/topics/t/partitions/3").Records[0]; *got.Key != "k" {
 		t.Errorf("%+v", got)
 	}
 }
@@ -80,11 +80,11 @@ func TestPartitionOfOneRecord(t *testing.T) {
 func TestHeadersOfOneRecord(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
-	e.do("POST", "/topics/t/records?headers=traceparent,x-none,X-Tenant", "x", form, "Traceparent: 00-1", "X-Tenant: a",
-		"X-Tenant: b", "X-Other: c").is(200)
+	p := e.createTopic("t")
+	e.do("POST", "/topics/t/records?headers=traceparent,x-none,X-Tenant", "x", contentTypeForm, "Traceparent: 00-1", "X-Tenant: a",
+		"X-Tenant: b", "X-Other: c").wantStatus(200)
 	want := []openapi.Header{{Name: "traceparent", Value: "00-1"}, {Name: "X-Tenant", Value: "a"}, {Name: "X-Tenant", Value: "b"}}
-	if d := cmp.Diff(want, e.records(p).Records[0].Headers); d != "" {
+	if d := cmp.Diff(want, e.readRecords(p).Records[0].Headers); d != "" {
 		t.Error(d)
 	}
 }
@@ -92,7 +92,7 @@ func TestHeadersOfOneRecord(t *testing.T) {
 func TestBadRecord(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
+	p := e.createTopic("t")
 
 	for _, tc := range []struct {
 		query, body string
@@ -113,16 +113,16 @@ func TestBadRecord(t *testing.T) {
 		{"?headers=x-*-id", "x", malformed, "/headers", nil},
 		{"?nothing=1", "x", malformed, "/nothing", nil},
 		{"", "x", "unsupported-media-type", "", []string{"Content-Type: " + batch.ContentType}},
-		{"", strings.Repeat("x", 1<<20+1), "too-large", "", []string{form}},
+		{"", strings.Repeat("x", 1<<20+1), "too-large", "", []string{contentTypeForm}},
 	} {
-		got := e.do("POST", "/topics/t/records"+tc.query, tc.body, tc.headers...).problem(tc.code)
+		got := e.do("POST", "/topics/t/records"+tc.query, tc.body, tc.headers...).wantProblem(tc.code)
 		if tc.pointer != "" && (len(got.Errors) == 0 || got.Errors[0].Pointer != tc.pointer) {
 			t.Errorf("%.40s %v: %+v", tc.query, tc.headers, got.Errors)
 		}
 	}
 
-	e.do("POST", "/topics/u/records", "x", form).problem("unknown-topic")
-	if n := len(e.records(p).Records); n != 0 {
+	e.do("POST", "/topics/u/records", "x", contentTypeForm).wantProblem("unknown-topic")
+	if n := len(e.readRecords(p).Records); n != 0 {
 		t.Errorf("%d records are stored", n)
 	}
 }
@@ -132,32 +132,32 @@ func TestBadRecord(t *testing.T) {
 func TestForgottenContentType(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
-	for _, header := range []string{form, "Content-Type: text/plain", ""} {
+	p := e.createTopic("t")
+	for _, header := range []string{contentTypeForm, "Content-Type: text/plain", ""} {
 		var headers []string
 		if header != "" {
 			headers = []string{header}
 		}
-		got := e.do("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`, headers...).problem("unsupported-media-type")
+		got := e.do("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`, headers...).wantProblem("unsupported-media-type")
 		if !strings.Contains(got.Detail, "Content-Type: application/json") {
 			t.Errorf("%q: %s", header, got.Detail)
 		}
 	}
 
-	e.do("POST", p+"/batches", "paid", form).is(200)
-	e.do("POST", p+"/batches", `{"record":{"records":1}}`, "Content-Type: text/plain").is(200)
-	e.do("POST", p+"/batches", `[{"records":1}]`, "Content-Type: text/plain").is(200)
-	e.do("POST", p+"/batches", `{"records":1`, "Content-Type: text/plain").is(200)
+	e.do("POST", p+"/batches", "paid", contentTypeForm).wantStatus(200)
+	e.do("POST", p+"/batches", `{"record":{"records":1}}`, "Content-Type: text/plain").wantStatus(200)
+	e.do("POST", p+"/batches", `[{"records":1}]`, "Content-Type: text/plain").wantStatus(200)
+	e.do("POST", p+"/batches", `{"records":1`, "Content-Type: text/plain").wantStatus(200)
 }
 
 func TestPutTopicWithoutBody(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.do("PUT", "/topics/t", "").is(201)
-	e.do("PUT", "/topics/t", "").is(200)
-	e.json("PATCH", "/topics/t", `{"partitions":3}`).is(200)
-	if got := as[openapi.Topic](e.do("PUT", "/topics/t", "").is(200)); got.Partitions != 3 {
+	e.do("PUT", "/topics/t", "").wantStatus(201)
+	e.do("PUT", "/topics/t", "").wantStatus(200)
+	e.doJSON("PATCH", "/topics/t", `{"partitions":3}`).wantStatus(200)
+	if got := decodeBody[openapi.Topic](e.do("PUT", "/topics/t", "").wantStatus(200)); got.Partitions != 3 {
 		t.Errorf("%+v", got)
 	}
-	e.json("PUT", "/topics/t", `{}`).problem("topic-exists")
+	e.doJSON("PUT", "/topics/t", `{}`).wantProblem("topic-exists")
 }

@@ -18,14 +18,14 @@ import (
 func TestAppendAnswers(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	p := e.topic("t")
-	if got := string(e.json("POST", "/producers", "").is(201).body); got != "{\"pid\":0,\"epoch\":0}\n" {
+	p := e.createTopic("t")
+	if got := string(e.doJSON("POST", "/producers", "").wantStatus(201).body); got != "{\"pid\":0,\"epoch\":0}\n" {
 		t.Fatalf("first producer: %s", got)
 	}
 
 	const body = `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":1},{"valueText":"two"},{"valueBase64":"Mw=="}]}`
-	first := e.json("POST", p+"/batches", body).is(200)
-	got := as[openapi.AppendResponse](first)
+	first := e.doJSON("POST", p+"/batches", body).wantStatus(200)
+	got := decodeBody[openapi.AppendResponse](first)
 	if *got.BaseOffset != 0 || *got.LastOffset != 2 || *got.NextSeq != 3 || got.Duplicate || got.Topic != "t" ||
 		got.Partition != 0 {
 		t.Errorf("first answer: %s", first.body)
@@ -34,7 +34,7 @@ func TestAppendAnswers(t *testing.T) {
 		t.Error("a first append is said to be replayed")
 	}
 
-	again := e.json("POST", p+"/batches", body).is(200)
+	again := e.doJSON("POST", p+"/batches", body).wantStatus(200)
 	want := strings.Replace(string(first.body), `"duplicate":false`, `"duplicate":true`, 1)
 	if d := cmp.Diff(want, string(again.body)); d != "" {
 		t.Errorf("a duplicate's answer is not that of the first time (-want +got):\n%s", d)
@@ -43,11 +43,11 @@ func TestAppendAnswers(t *testing.T) {
 		t.Error("a duplicate lacks Idempotent-Replayed")
 	}
 
-	plain := e.json("POST", p+"/batches", `{"records":[{"value":null}]}`).is(200)
+	plain := e.doJSON("POST", p+"/batches", `{"records":[{"value":null}]}`).wantStatus(200)
 	if bytes.Contains(plain.body, []byte("nextSeq")) {
 		t.Errorf("a plain append has nextSeq: %s", plain.body)
 	}
-	if n := e.records(p).NextOffset; n != 4 {
+	if n := e.readRecords(p).NextOffset; n != 4 {
 		t.Errorf("%d records stored, want 4", n)
 	}
 }
@@ -55,11 +55,11 @@ func TestAppendAnswers(t *testing.T) {
 func TestForgottenDuplicateHasNullOffsets(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	p := e.topic("t")
-	e.json("POST", "/producers", "").is(201)
+	p := e.createTopic("t")
+	e.doJSON("POST", "/producers", "").wantStatus(201)
 
-	batchAt := func(seq string) *answer {
-		return e.json("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":`+seq+`,"records":[{"value":1}]}`).is(200)
+	batchAt := func(seq string) *response {
+		return e.doJSON("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":`+seq+`,"records":[{"value":1}]}`).wantStatus(200)
 	}
 
 	for _, seq := range []string{"0", "1", "2", "3", "4", "5"} {
@@ -76,8 +76,8 @@ func TestForgottenDuplicateHasNullOffsets(t *testing.T) {
 func TestSameBatchInEveryForm(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	p := e.topic("t")
-	e.json("POST", "/producers", "").is(201)
+	p := e.createTopic("t")
+	e.doJSON("POST", "/producers", "").wantStatus(201)
 	const query = "?pid=0&epoch=0&baseSeq=0"
 	var b batch.Builder
 	b.Add(&batch.Record{
@@ -85,9 +85,9 @@ func TestSameBatchInEveryForm(t *testing.T) {
 	})
 	binary := string(b.Build().Bytes)
 
-	e.json("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"key":"k","valueText":"v"}]}`).is(200)
-	for name, a := range map[string]*answer{
-		"JSON, coded": e.json("POST", p+"/batches",
+	e.doJSON("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"key":"k","valueText":"v"}]}`).wantStatus(200)
+	for name, a := range map[string]*response{
+		"JSON, coded": e.doJSON("POST", p+"/batches",
 			`{"records":[{"keyBase64":"aw==","valueBase64":"dg=="}],"baseSeq":0,"epoch":0,"pid":0}`),
 		"NDJSON": e.do("POST", p+"/batches"+query, "{\"key\":\"k\",\"valueText\":\"v\"}\n",
 			"Content-Type: application/x-ndjson"),
@@ -97,7 +97,7 @@ func TestSameBatchInEveryForm(t *testing.T) {
 			"Record-Key: k"),
 		"binary": e.do("POST", p+"/batches"+query, binary, "Content-Type: "+batch.ContentType),
 	} {
-		if got := as[openapi.AppendResponse](a.is(200)); !got.Duplicate || *got.BaseOffset != 0 {
+		if got := decodeBody[openapi.AppendResponse](a.wantStatus(200)); !got.Duplicate || *got.BaseOffset != 0 {
 			t.Errorf("%s: %s", name, a.body)
 		}
 	}
@@ -107,11 +107,11 @@ func TestSameBatchInEveryForm(t *testing.T) {
 func TestEmptyBytes(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	p := e.topic("t")
+	p := e.createTopic("t")
 	runtime.GC()
 	runtime.GC() // after two of them, no decoder is left from earlier requests
-	e.json("POST", p+"/batches", `{"records":[{"keyBase64":"","valueBase64":""}]}`).is(200)
-	r := as[openapi.RecordList](e.get(p + "/records").is(200)).Records[0]
+	e.doJSON("POST", p+"/batches", `{"records":[{"keyBase64":"","valueBase64":""}]}`).wantStatus(200)
+	r := decodeBody[openapi.RecordList](e.get(p + "/records").wantStatus(200)).Records[0]
 	if r.KeyBase64 == nil || r.ValueBase64 == nil {
 		t.Errorf("%+v", r)
 	}
@@ -120,19 +120,19 @@ func TestEmptyBytes(t *testing.T) {
 func TestStoredForms(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked() // blank lines and empty bodies
-	p := e.topic("t")
+	p := e.createTopic("t")
 	e.do("POST", p+"/batches",
-		"{\"value\":{\"a\":[1,  2]}}\r\n{\"key\":\"\",\"valueText\":\"\",\"headers\":[{\"name\":\"h\",\"value\":\"\"},{\"name\":\"h\",\"value\":\"2\"}]}\n\n", "Content-Type: application/x-ndjson").is(200)
+		"{\"value\":{\"a\":[1,  2]}}\r\n{\"key\":\"\",\"valueText\":\"\",\"headers\":[{\"name\":\"h\",\"value\":\"\"},{\"name\":\"h\",\"value\":\"2\"}]}\n\n", "Content-Type: application/x-ndjson").wantStatus(200)
 
-	e.json("POST", p+"/batches", `{"records":[
+	e.doJSON("POST", p+"/batches", `{"records":[
 		{"keyBase64":"AAE=","valueBase64":"","timestamp":1},
 		{"value":null,"timestamp":"2026-01-02T04:04:05.6789+01:00"},
-		{"valueText":"\ud83d\ude00\u0000\n\"","\u006bey":"esc\u0061ped"}]}`).is(200)
+		{"valueText":"\ud83d\ude00\u0000\n\"","\u006bey":"esc\u0061ped"}]}`).wantStatus(200)
 
-	e.do("POST", p+"/batches", "text", "Content-Type: text/plain; charset=utf-8").is(200)
-	e.do("POST", p+"/batches", "\xff", "Content-Type: text/plain").is(200)
-	e.do("POST", p+"/batches", "png", "Content-Type: image/png").is(200)
-	e.do("POST", p+"/batches", " ").is(200)
+	e.do("POST", p+"/batches", "text", "Content-Type: text/plain; charset=utf-8").wantStatus(200)
+	e.do("POST", p+"/batches", "\xff", "Content-Type: text/plain").wantStatus(200)
+	e.do("POST", p+"/batches", "png", "Content-Type: image/png").wantStatus(200)
+	e.do("POST", p+"/batches", " ").wantStatus(200)
 
 	var list struct {
 		Records []map[string]json.RawMessage `json:"records"`
@@ -177,18 +177,19 @@ func TestStoredForms(t *testing.T) {
 func TestJSONValueIsKeptAsSent(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked() // numbers that no float64 holds
-	p := e.topic("t")
+	p := e.createTopic("t")
 	for _, value := range []string{
 		"{ \"b\" : 1e400,\n\t\"a\":[ ] , \"\\u0061b\": \"\\/\\ud83d\\ude00\" }", "1.0", "-0", "12345678901234567890123",
 		`""`, "true", "[1 , 2]", "\"<&>\u2028\"",
 	} {
-		e.json("POST", p+"/batches", `{"records":[{"value": `+value+" }]}").is(200)
-		if got := e.get(p + "/records?offset=-1").is(200); !bytes.Contains(got.body, []byte(`"value":`+value+`,"headers"`)) {
+		e.doJSON("POST", p+"/batches", `{"records":[{"value": `+value+" }]}").wantStatus(200)
+		if got := e.get(p + "/records?offset=-1").wantStatus(200); !bytes.Contains(got.body,
+			[]byte(`"value":`+value+`,"headers"`)) {
 			t.Errorf("sent %s, got %s", value, got.body)
 		}
 	}
 
-	lines := e.get(p+"/records?limit=1", "Accept: application/x-ndjson").is(200)
+	lines := e.get(p+"/records?limit=1", "Accept: application/x-ndjson").wantStatus(200)
 	if want := `"value":{"b":1e400,"a":[],"\u0061b":"\/\ud83d\ude00"},`; bytes.Count(lines.body, []byte("\n")) != 1 ||
 		!bytes.Contains(lines.body, []byte(want)) {
 		t.Errorf("a value with line breaks on NDJSON: %q", lines.body)
@@ -198,10 +199,10 @@ func TestJSONValueIsKeptAsSent(t *testing.T) {
 func TestValuesBase64(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	p := e.topic("t")
-	e.json("POST", p+"/batches", `{"records":[{"value":1},{"valueText":"a"},{"value":null}]}`).is(200)
-	got := e.get(p + "/records?values=base64").is(200)
-	list := as[openapi.RecordList](got)
+	p := e.createTopic("t")
+	e.doJSON("POST", p+"/batches", `{"records":[{"value":1},{"valueText":"a"},{"value":null}]}`).wantStatus(200)
+	got := e.get(p + "/records?values=base64").wantStatus(200)
+	list := decodeBody[openapi.RecordList](got)
 	if *list.Records[0].ValueBase64 != "MQ==" || *list.Records[1].ValueBase64 != "YQ==" ||
 		string(list.Records[2].Value) != "null" {
 		t.Errorf("%s", got.body)
@@ -211,7 +212,7 @@ func TestValuesBase64(t *testing.T) {
 func TestAutoCreateTopics(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, func(o *server.Options) { o.AutoCreateTopics = 2 })
-	e.json("POST", "/producers", "").is(201)
+	e.doJSON("POST", "/producers", "").wantStatus(201)
 	const record = `"records":[{"value":1}]}`
 	for name, refused := range map[string]struct{ path, body, code string }{
 		"partition": {"/topics/new/partitions/2/batches", `{` + record, "unknown-partition"},
@@ -228,48 +229,48 @@ func TestAutoCreateTopics(t *testing.T) {
 		"half a batch": {"/topics/new/partitions/0/batches", `{"pid":0,` + record, "malformed-request"},
 	} {
 		if refused.path == "" {
-			e.get("/topics/new/partitions/0/records").problem("unknown-topic")
+			e.get("/topics/new/partitions/0/records").wantProblem("unknown-topic")
 			continue
 		}
-		e.json("POST", refused.path, refused.body).problem(refused.code)
-		if got := string(e.get("/topics").is(200).body); !strings.HasPrefix(got, `{"items":[]`) {
+		e.doJSON("POST", refused.path, refused.body).wantProblem(refused.code)
+		if got := string(e.get("/topics").wantStatus(200).body); !strings.HasPrefix(got, `{"items":[]`) {
 			t.Fatalf("a refused append (%s) created a topic: %s", name, got)
 		}
 	}
-	e.do("POST", "/topics/a%20b/records?partition=2", "x").problem("unknown-topic")
-	e.do("POST", "/topics/new/records", strings.Repeat("x", 1<<20+1)).problem("too-large")
+	e.do("POST", "/topics/a%20b/records?partition=2", "x").wantProblem("unknown-topic")
+	e.do("POST", "/topics/new/records", strings.Repeat("x", 1<<20+1)).wantProblem("too-large")
 	if n := e.server.Turns(); n != 0 {
 		t.Errorf("a refused append left the names of %d topics in memory", n)
 	}
-	e.json("POST", "/topics/new/partitions/1/batches", `{"pid":0,"epoch":0,"baseSeq":0,`+record).is(200)
-	if got := as[openapi.Topic](e.get("/topics/new").is(200)); got.Partitions != 2 {
+	e.doJSON("POST", "/topics/new/partitions/1/batches", `{"pid":0,"epoch":0,"baseSeq":0,`+record).wantStatus(200)
+	if got := decodeBody[openapi.Topic](e.get("/topics/new").wantStatus(200)); got.Partitions != 2 {
 		t.Errorf("created with %d partitions", got.Partitions)
 	}
 
-	e.do("DELETE", "/topics/new", "").is(204)
-	e.json("POST", "/topics/new/partitions/1/batches", `{"pid":0,"epoch":0,"baseSeq":0,`+record).problem("unknown-topic") // a late retry
-	e.json("PUT", "/topics/new", `{}`).is(201)
+	e.do("DELETE", "/topics/new", "").wantStatus(204)
+	e.doJSON("POST", "/topics/new/partitions/1/batches", `{"pid":0,"epoch":0,"baseSeq":0,`+record).wantProblem("unknown-topic") // a late retry
+	e.doJSON("PUT", "/topics/new", `{}`).wantStatus(201)
 	for _, name := range []string{"a", "b", "c", "d"} {
-		e.json("PUT", "/topics/"+name, `{"partitions":1023}`).is(201)
+		e.doJSON("PUT", "/topics/"+name, `{"partitions":1023}`).wantStatus(201)
 	}
-	e.json("POST", "/topics/last/partitions/0/batches", `{`+record).is(200)
-	e.json("POST", "/topics/more/partitions/0/batches", `{`+record).problem("unknown-topic")
+	e.doJSON("POST", "/topics/last/partitions/0/batches", `{`+record).wantStatus(200)
+	e.doJSON("POST", "/topics/more/partitions/0/batches", `{`+record).wantProblem("unknown-topic")
 }
 
 func TestIdempotenceRequired(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	e.json("PUT", "/topics/t", `{"requireIdempotence":true}`).is(201)
-	e.json("POST", "/topics/t/partitions/0/batches", `{"records":[{"value":1}]}`).problem("idempotence-required")
+	e.doJSON("PUT", "/topics/t", `{"requireIdempotence":true}`).wantStatus(201)
+	e.doJSON("POST", "/topics/t/partitions/0/batches", `{"records":[{"value":1}]}`).wantProblem("idempotence-required")
 }
 
 func TestPreferNoWait(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	spy := &spyStore{Engine: e.store}
+	spy := &mayHoldSpy{Engine: e.store}
 	e.server.Serve(spy)
 
-	p := e.topic("t")
+	p := e.createTopic("t")
 	for prefer, want := range map[string]bool{
 		"wait=0": true, `respond-async, Wait="0"`: true, "wait=0;x=1": true, "wait=10": false, "respond-async": false, "": false,
 	} {
@@ -277,7 +278,7 @@ func TestPreferNoWait(t *testing.T) {
 		if prefer != "" {
 			headers = append(headers, "Prefer: "+prefer)
 		}
-		a := e.json("POST", p+"/batches", `{"records":[{"value":1}]}`, headers...).is(200)
+		a := e.doJSON("POST", p+"/batches", `{"records":[{"value":1}]}`, headers...).wantStatus(200)
 		if spy.mayHold == want || (a.header.Get("Preference-Applied") == "wait=0") != want {
 			t.Errorf("Prefer %q: may be held: %v, Preference-Applied %q", prefer, spy.mayHold, a.header.Get("Preference-Applied"))
 		}
@@ -287,14 +288,14 @@ func TestPreferNoWait(t *testing.T) {
 func TestContentTypeParameters(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	p := e.topic("t")
+	p := e.createTopic("t")
 	for _, ct := range []string{"application/json; charset=utf-8", "Application/JSON;charset=UTF-8"} {
-		e.do("POST", p+"/batches", `{"records":[{"value":1}]}`, "Content-Type: "+ct).is(200)
+		e.do("POST", p+"/batches", `{"records":[{"value":1}]}`, "Content-Type: "+ct).wantStatus(200)
 	}
-	for _, r := range e.records(p).Records {
+	for _, r := range e.readRecords(p).Records {
 		if string(r.Value) != "1" {
 			t.Errorf("taken as something else than JSON: %+v", r)
 		}
 	}
-	e.do("POST", p+"/batches", "x", "Content-Type: application/merge-patch+json").is(http.StatusOK)
+	e.do("POST", p+"/batches", "x", "Content-Type: application/merge-patch+json").wantStatus(http.StatusOK)
 }

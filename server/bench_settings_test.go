@@ -14,19 +14,19 @@ func BenchmarkSettings(b *testing.B) {
 	const all, compared = 1000, 100
 	for kind, request := range map[string][2]string{
 		"pushes":  {"/topics/t0/consumers/c%d/push", `{"url":"http://127.0.0.1:1/"}`}, // without records, nothing is sent
-		"sources": {"/topics/t%d/source", sourceOf("github")},
+		"sources": {"/topics/t%d/source", sourceSettings("github")},
 	} {
 		b.Run(kind, func(b *testing.B) {
 			var first, last time.Duration
 			for b.Loop() {
 				e := newBoltEnv(b, withWebhooks)
 				for i := range all {
-					send(e.server, http.MethodPut, fmt.Sprint("/topics/t", i), `{}`)
+					serveJSON(e.server, http.MethodPut, fmt.Sprint("/topics/t", i), `{}`)
 				}
 
 				for i := range all {
 					began := time.Now()
-					if a := send(e.server, http.MethodPut, fmt.Sprintf(request[0], i), request[1]); a.Code != http.StatusCreated {
+					if a := serveJSON(e.server, http.MethodPut, fmt.Sprintf(request[0], i), request[1]); a.Code != http.StatusCreated {
 						b.Fatal(a.Body)
 					}
 					if i < compared {

@@ -28,11 +28,11 @@ func TestStalledBody(t *testing.T) {
 		defer s.Drain()
 
 		s.Serve(memory.Open(memory.Options{}))
-		if w := send(s, http.MethodPut, "/topics/t", "{}"); w.Code != http.StatusCreated {
+		if w := serveJSON(s, http.MethodPut, "/topics/t", "{}"); w.Code != http.StatusCreated {
 			t.Fatal(w.Body)
 		}
 
-		conn := piped(t, s)
+		conn := dialInMemory(t, s)
 		read := bufio.NewReader(conn)
 		ask := func(head, body string) *http.Response {
 			t.Helper()
@@ -64,7 +64,8 @@ func TestStalledBody(t *testing.T) {
 			t.Fatalf("a body that stalls: %s", resp.Status)
 		}
 
-		list := decode[openapi.RecordList](t, send(s, http.MethodGet, "/topics/t/partitions/0/records", "").Body.String())
+		list := decodeJSON[openapi.RecordList](t,
+			serveJSON(s, http.MethodGet, "/topics/t/partitions/0/records", "").Body.String())
 		if list.NextOffset != 1 {
 			t.Errorf("%d records, want the one that came whole", list.NextOffset)
 		}
@@ -96,14 +97,14 @@ func TestUnreadBody(t *testing.T) {
 				defer s.Drain()
 
 				s.Serve(memory.Open(memory.Options{}))
-				if w := send(s, http.MethodPut, "/topics/t", "{}"); w.Code != http.StatusCreated {
+				if w := serveJSON(s, http.MethodPut, "/topics/t", "{}"); w.Code != http.StatusCreated {
 					t.Fatal(w.Body)
 				}
 				if name == "a refused append" {
 					s.Drain()
 				}
 
-				conn := piped(t, s)
+				conn := dialInMemory(t, s)
 				start := time.Now()
 				head, headers, _ := strings.Cut(c.head, "\r\n")
 				if headers != "" {

@@ -14,59 +14,60 @@ import (
 func TestValuesOfClaims(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
-	e.json("POST", "/topics/t/records", "[ 1]").is(200)
+	p := e.createTopic("t")
+	e.doJSON("POST", "/topics/t/records", "[ 1]").wantStatus(200)
 	const claim, both = "/topics/t/consumers/c/claim", `"value":[ 1],"valueBase64":"WyAxXQ=="`
-	e.json("POST", claim, `{"member":"m","values":"base64"}`).is(200).mentions(`Z","valueBase64":"WyAxXQ=="`)
-	e.json("POST", claim, `{"member":"m","values":"both"}`).is(200).mentions(both)
-	e.get(p + "/records?values=both").is(200).mentions(both)
-	e.json("POST", claim, `{"member":"m","values":"hex"}`).problem(malformed)
+	e.doJSON("POST", claim, `{"member":"m","values":"base64"}`).wantStatus(200).wantBodyContains(`Z","valueBase64":"WyAxXQ=="`)
+	e.doJSON("POST", claim, `{"member":"m","values":"both"}`).wantStatus(200).wantBodyContains(both)
+	e.get(p + "/records?values=both").wantStatus(200).wantBodyContains(both)
+	e.doJSON("POST", claim, `{"member":"m","values":"hex"}`).wantProblem(malformed)
 }
 
 func TestReadWithinAClaimsTopic(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	fill := func() {
-		e.topic("t")
+		e.createTopic("t")
 		for range 3 {
-			e.do("POST", "/topics/t/records", "x").is(200)
+			e.do("POST", "/topics/t/records", "x").wantStatus(200)
 		}
 	}
 
 	fill()
-	cursor := as[openapi.ClaimResponse](e.json("POST", "/topics/t/consumers/c/claim", `{"member":"m","limit":1}`).is(200)).Claims[0].Cursor
+	cursor := decodeBody[openapi.ClaimResponse](e.doJSON("POST", "/topics/t/consumers/c/claim",
+		`{"member":"m","limit":1}`).wantStatus(200)).Claims[0].Cursor
 	const read = "/topics/t/partitions/0/records?"
 	for query, first := range map[string]int64{"cursor=": 1, "offset=0&within=": 0, "offset=2&within=": 2} {
-		if got := as[openapi.RecordList](e.get(read + query + cursor).is(200)).Records[0].Offset; got != first {
+		if got := decodeBody[openapi.RecordList](e.get(read + query + cursor).wantStatus(200)).Records[0].Offset; got != first {
 			t.Errorf("%s begins at %d, want %d", query, got, first)
 		}
 	}
 
 	for _, query := range []string{"within=", "offset=latest&within=", "from=earliest&within=", "offset=0&within=x"} {
-		e.get(read + query + cursor).problem("malformed-request")
+		e.get(read + query + cursor).wantProblem("malformed-request")
 	}
-	e.do("DELETE", "/topics/t", "").is(204)
+	e.do("DELETE", "/topics/t", "").wantStatus(204)
 	fill()
-	e.get(read + "offset=2&within=" + cursor).problem("position-lost")
+	e.get(read + "offset=2&within=" + cursor).wantProblem("position-lost")
 }
 
-func (e *env) claimWithKeep(keep string) *answer {
-	return e.json("POST", billing+"/claim", `{"member":"b","keep":`+keep+`}`)
+func (e *env) claimWithKeep(keep string) *response {
+	return e.doJSON("POST", billingPath+"/claim", `{"member":"b","keep":`+keep+`}`)
 }
 
 // commitWithAfter sends the same commit by itself and in a transaction, and returns both responses.
-func (e *env) commitWithAfter(generation int64, after string) []*answer {
+func (e *env) commitWithAfter(generation int64, after string) []*response {
 	fields := fmt.Sprintf(`"nextOffset":1,"generation":%d,"after":%s`, generation, after)
-	return []*answer{
+	return []*response{
 		e.commitTo(0, fields),
-		e.json("POST", "/transactions", `{"commits":[{"topic":"t","consumer":"billing","partition":0,`+fields+`}]}`),
+		e.doJSON("POST", "/transactions", `{"commits":[{"topic":"t","consumer":"billing","partition":0,`+fields+`}]}`),
 	}
 }
 
 func TestKeepIsValidated(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
-	e.topic("t")
+	e.createTopic("t")
 
 	list := func(length int) string { return "[" + strings.Repeat("1,", length-1) + "1]" }
 	for _, c := range []struct{ keep, code, pointer string }{
@@ -77,14 +78,14 @@ func TestKeepIsValidated(t *testing.T) {
 		{`["1"]`, "malformed-request", "/keep/0"},
 		{"1", "malformed-request", "/keep"},
 	} {
-		if got := e.claimWithKeep(c.keep).problem(c.code).Errors[0].Pointer; got != c.pointer {
+		if got := e.claimWithKeep(c.keep).wantProblem(c.code).Errors[0].Pointer; got != c.pointer {
 			t.Errorf("pointer: got %v, want %v", got, c.pointer)
 		}
 	}
 
-	e.get(billing).problem("unknown-consumer")
+	e.get(billingPath).wantProblem("unknown-consumer")
 	for _, keep := range []string{"null", "[]", list(1024)} {
-		e.claimWithKeep(keep).is(200)
+		e.claimWithKeep(keep).wantStatus(200)
 	}
 }
 
@@ -98,7 +99,7 @@ func FuzzKeep(f *testing.F) {
 			t.Skip("it is not one JSON value")
 		}
 		e := newEnv(t).unchecked()
-		e.topic("t")
+		e.createTopic("t")
 		var numbers []float64
 		isList := json.Unmarshal([]byte(keep), &numbers) == nil &&
 			!slices.ContainsFunc(numbers, func(n float64) bool { return n < 1 })
@@ -111,41 +112,41 @@ func FuzzKeep(f *testing.F) {
 func TestAfterIsValidated(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
-	e.json("POST", e.topic("t")+"/batches", one).is(200)
+	e.doJSON("POST", e.createTopic("t")+"/batches", oneRecordBatch).wantStatus(200)
 	generation := e.claim(`"a"`)[0].Generation
-	if got := e.commitTo(0, `"nextOffset":1,"after":0`).problem("invalid-argument").Errors[0].Pointer; got != "/after" {
+	if got := e.commitTo(0, `"nextOffset":1,"after":0`).wantProblem("invalid-argument").Errors[0].Pointer; got != "/after" {
 		t.Errorf("pointer: got %v, want /after", got)
 	}
 
 	for after, code := range map[string]string{"-1": "malformed-request", `"0"`: "malformed-request", "0": "consumer-fenced"} {
 		for _, response := range e.commitWithAfter(generation, after) {
-			response.problem(code)
+			response.wantProblem(code)
 		}
 	}
 
 	for _, after := range []string{"null", "0"} {
 		for _, response := range e.commitWithAfter(generation, after) {
-			response.is(200)
+			response.wantStatus(200)
 		}
 	}
 }
 
 func TestEngineWithoutPositionsRefusesKeepAndAfter(t *testing.T) {
 	t.Parallel()
-	e := newEnvOver(t, withoutDone{memory.Open(memory.Options{})})
-	e.json("POST", e.topic("t")+"/batches", one).is(200)
+	e := newEnvWithStore(t, storeWithoutDone{memory.Open(memory.Options{})})
+	e.doJSON("POST", e.createTopic("t")+"/batches", oneRecordBatch).wantStatus(200)
 	generation := e.claim(`"a"`)[0].Generation
-	if got := as[openapi.Limits](e.get("/limits").is(200)).Capabilities; slices.Contains(got, "positions") {
+	if got := decodeBody[openapi.Limits](e.get("/limits").wantStatus(200)).Capabilities; slices.Contains(got, "positions") {
 		t.Errorf("the capabilities are %q", got)
 	}
 
-	e.claimWithKeep("[1]").problem("unsupported")
-	e.claimWithKeep("[]").is(200)
+	e.claimWithKeep("[1]").wantProblem("unsupported")
+	e.claimWithKeep("[]").wantStatus(200)
 	for _, response := range e.commitWithAfter(generation, "0") {
-		response.problem("unsupported")
+		response.wantProblem("unsupported")
 	}
 
 	for _, response := range e.unchecked().commitWithAfter(generation, "null") {
-		response.is(200)
+		response.wantStatus(200)
 	}
 }

@@ -53,7 +53,7 @@ func errorOf(p *openapi.Problem, err error) *store.Error {
 			out.Sequence.OriginalOffset = *p.OriginalOffset
 		}
 		if p.ExpiredAt != nil {
-			out.Sequence.ExpiredAt = instant(*p.ExpiredAt)
+			out.Sequence.ExpiredAt = mustParseTime(*p.ExpiredAt)
 		}
 	}
 
@@ -75,7 +75,7 @@ func ackOf(a openapi.AppendResponse) store.Ack {
 // moment is a time that may be absent.
 func moment(s *string) (t time.Time) {
 	if s != nil {
-		t = instant(*s)
+		t = mustParseTime(*s)
 	}
 	return t
 }
@@ -112,7 +112,7 @@ func topicOf(t openapi.Topic) store.Topic {
 		return store.Topic{}
 	}
 	return store.Topic{
-		Name: t.Name, ID: t.ID, Partitions: t.Partitions, Version: t.Version, CreatedAt: instant(t.CreatedAt),
+		Name: t.Name, ID: t.ID, Partitions: t.Partitions, Version: t.Version, CreatedAt: mustParseTime(t.CreatedAt),
 		Config: store.Config(t.TopicSettings),
 	}
 }
@@ -125,7 +125,7 @@ func partitionOf(i openapi.Partition, topicID string) store.PartitionInfo {
 		Segments: convert(i.Segments, func(s openapi.Segment) store.Segment {
 			return store.Segment{
 				BaseOffset: s.BaseOffset, NextOffset: s.NextOffset, Bytes: s.Bytes, Batches: s.Batches,
-				CreatedAt: instant(s.CreatedAt),
+				CreatedAt: mustParseTime(s.CreatedAt),
 			}
 		}),
 	}
@@ -133,7 +133,8 @@ func partitionOf(i openapi.Partition, topicID string) store.PartitionInfo {
 
 func headerOf(h openapi.BatchHeader) store.BatchHeader {
 	out := store.BatchHeader{
-		BaseOffset: h.BaseOffset, LastOffset: h.LastOffset, Bytes: h.Bytes, AppendedAt: instant(h.AppendedAt), CRC: crcOf(h.CRC),
+		BaseOffset: h.BaseOffset, LastOffset: h.LastOffset, Bytes: h.Bytes, AppendedAt: mustParseTime(h.AppendedAt),
+		CRC: crcOf(h.CRC),
 	}
 	if h.PID != nil {
 		out.Producer = &store.ProducerSeq{ID: *h.PID, Epoch: *h.Epoch, BaseSeq: *h.BaseSeq}
@@ -144,7 +145,7 @@ func headerOf(h openapi.BatchHeader) store.BatchHeader {
 func stateOf(p openapi.PartitionProducer) store.ProducerState {
 	return store.ProducerState{
 		Partition: store.Partition{Topic: p.Topic, Number: p.Partition}, ID: p.PID, Epoch: p.Epoch,
-		FirstSeq: p.FirstSeq, NextSeq: p.LastSeq + 1, LastOffset: *p.LastOffset, LastTimestamp: instant(p.LastTimestamp),
+		FirstSeq: p.FirstSeq, NextSeq: p.LastSeq + 1, LastOffset: *p.LastOffset, LastTimestamp: mustParseTime(p.LastTimestamp),
 		ExpiresAt: moment(p.ExpiresAt),
 		Recent:    convert(p.Recent, func(b openapi.RememberedBatch) store.RecentBatch { return store.RecentBatch(b) }),
 	}
@@ -152,7 +153,7 @@ func stateOf(p openapi.PartitionProducer) store.ProducerState {
 
 func summaryOf(p openapi.ProducerSummary) store.ProducerSummary {
 	return store.ProducerSummary{
-		ID: p.PID, Epoch: p.Epoch, Partitions: p.Partitions, LastTimestamp: instant(p.LastTimestamp),
+		ID: p.PID, Epoch: p.Epoch, Partitions: p.Partitions, LastTimestamp: mustParseTime(p.LastTimestamp),
 		ExpiresAt: moment(p.ExpiresAt),
 		Newest: store.NewestBatch{
 			Partition: store.Partition{Topic: p.Newest.Topic, Number: p.Newest.Partition}, Seq: p.Newest.LastSeq,
@@ -163,7 +164,7 @@ func summaryOf(p openapi.ProducerSummary) store.ProducerSummary {
 
 func snapshotOf(s openapi.Snapshot) store.Snapshot {
 	return store.Snapshot{
-		Partition: store.Partition{Topic: s.Topic, Number: s.Partition}, Offset: s.Offset, CreatedAt: instant(s.CreatedAt),
+		Partition: store.Partition{Topic: s.Topic, Number: s.Partition}, Offset: s.Offset, CreatedAt: mustParseTime(s.CreatedAt),
 		Reason: store.SnapshotReason(s.Reason), Producers: s.Producers, Bytes: s.Bytes, CRC: crcOf(s.CRC),
 	}
 }

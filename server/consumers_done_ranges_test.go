@@ -26,14 +26,14 @@ func TestWorkerThatIgnoresDoneRepeatsNothing(t *testing.T) {
 		"3,8": "[2] to 3, [6 7] to 8, [9] to 10",
 	} {
 		e := newEnv(t)
-		p := e.topic("t")
+		p := e.createTopic("t")
 		fillTopic(e, "t", 10, 1, 0)
-		at := as[openapi.ConsumerPosition](e.commitTo(0, withDone(e.claim(`"a"`)[0], 2, "3-4,5,8-8")).is(200))
+		at := decodeBody[openapi.ConsumerPosition](e.commitTo(0, withDone(e.claim(`"a"`)[0], 2, "3-4,5,8-8")).wantStatus(200))
 		if at.NextOffset != 2 || at.Done != "3-5,8" || at.Lag != 4 {
 			t.Errorf("%+v", at)
 		}
 		if erased != "" {
-			e.json("POST", p+"/erase", `{"offsets":[`+erased+`]}`).is(200)
+			e.doJSON("POST", p+"/erase", `{"offsets":[`+erased+`]}`).wantStatus(200)
 		}
 
 		var got, ranges []string
@@ -42,13 +42,14 @@ func TestWorkerThatIgnoresDoneRepeatsNothing(t *testing.T) {
 			got = append(got,
 				fmt.Sprint(convert(c.Records, func(r openapi.StoredRecord) int64 { return r.Offset }), " to ", c.NextOffset))
 			ranges = append(ranges, c.Done)
-			e.commitTo(0, done(c)).is(200)
+			e.commitTo(0, commitFields(c)).wantStatus(200)
 		}
 		if strings.Join(got, ", ") != want || !slices.Equal(ranges, []string{"3-5,8", "3-5,8", "8"}) {
 			t.Errorf("erased %q: claims %q with done %q; want %s", erased, got, ranges, want)
 		}
 
-		if body := string(e.get(billing).is(200).body); strings.Contains(body, "done") || strings.Contains(body, "oldestWaiting") {
+		if body := string(e.get(billingPath).wantStatus(200).body); strings.Contains(body, "done") ||
+			strings.Contains(body, "oldestWaiting") {
 			t.Errorf("nothing is done and nothing waits: %s", body)
 		}
 	}
@@ -57,50 +58,50 @@ func TestWorkerThatIgnoresDoneRepeatsNothing(t *testing.T) {
 func TestRefusalsOfDone(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	e.topic("t")
+	e.createTopic("t")
 	fillTopic(e, "t", 10, 1, 0)
 	c := e.claim(`"a"`)[0]
 
-	pointsAt := func(a *answer, pointer string) {
+	pointsAt := func(a *response, pointer string) {
 		t.Helper()
-		if got := a.problem("invalid-argument"); len(got.Errors) != 1 || got.Errors[0].Pointer != pointer {
+		if got := a.wantProblem("invalid-argument"); len(got.Errors) != 1 || got.Errors[0].Pointer != pointer {
 			t.Errorf("%+v, want a pointer to %s", got, pointer)
 		}
 	}
 
 	for _, ranges := range []string{"5,3", "3-5,5", "5-3", "x", "3,", "-1", "3, 5"} {
 		pointsAt(e.commitTo(0, withDone(c, 1, ranges)), "/done")
-		pointsAt(e.json("POST", "/transactions",
+		pointsAt(e.doJSON("POST", "/transactions",
 			`{"commits":[{"topic":"t","consumer":"billing","partition":0,`+withDone(c, 1, ranges)+`}]}`), "/commits/0/done")
 	}
 
 	pointsAt(e.commitTo(0, `"nextOffset":1,"done":"3"`), "/done")
 	pointsAt(e.commitTo(0, withDone(c, 1, "3")+`,"rewind":true`), "/done")
-	e.commitTo(0, withDone(c, 1, "10")).problem("offset-out-of-range")
-	if at := as[openapi.Consumer](e.get(billing).is(200)).Partitions[0]; at.NextOffset != 0 || at.Done != "" {
+	e.commitTo(0, withDone(c, 1, "10")).wantProblem("offset-out-of-range")
+	if at := decodeBody[openapi.Consumer](e.get(billingPath).wantStatus(200)).Partitions[0]; at.NextOffset != 0 || at.Done != "" {
 		t.Errorf("a refused commit has changed the position: %+v", at)
 	}
-	e.commitTo(0, withDone(c, 1, "")).is(200)
+	e.commitTo(0, withDone(c, 1, "")).wantStatus(200)
 }
 
 func TestWorkersLetterWithDoneIsListed(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	defer e.server.Drain()
-	e.json("POST", e.topic("t")+"/batches", `{"records":[{"value":0},{"value":1},{"value":2},{"value":3}]}`).is(200)
-	e.topic("dead")
+	e.doJSON("POST", e.createTopic("t")+"/batches", `{"records":[{"value":0},{"value":1},{"value":2},{"value":3}]}`).wantStatus(200)
+	e.createTopic("dead")
 
-	c := as[openapi.ClaimResponse](e.json("POST", shop+"/claim", `{"member":"m"}`).is(200)).Claims[0]
-	giveUp := func(key string) *answer {
-		return e.json("POST", "/transactions", `{
+	c := decodeBody[openapi.ClaimResponse](e.doJSON("POST", shopPath+"/claim", `{"member":"m"}`).wantStatus(200)).Claims[0]
+	giveUp := func(key string) *response {
+		return e.doJSON("POST", "/transactions", `{
 			"appends":[{"topic":"dead","partition":0,"records":[{"value":2,"headers":[
 				{"name":"oncelog-origin","value":"t/0/2"},{"name":"oncelog-error","value":"KeyError: x"}]}]}],
 			"commits":[{"topic":"t","consumer":"shop","partition":0,`+withDone(c, 0, "2")+`}]}`, "Idempotency-Key: "+key)
 	}
 
-	giveUp("first").is(200)
-	giveUp("second").problem("offset-behind")
-	if list := awaitLetters(t, e, 1); *list.DeadLetterTopic != "dead" || list.Items[0].Offset != 2 {
+	giveUp("first").wantStatus(200)
+	giveUp("second").wantProblem("offset-behind")
+	if list := waitForDeadLetters(t, e, 1); *list.DeadLetterTopic != "dead" || list.Items[0].Offset != 2 {
 		t.Errorf("%+v", list)
 	}
 }
@@ -109,18 +110,18 @@ func TestWorkersLettersOfOneTransactionAreListed(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	defer e.server.Drain()
-	e.json("POST", e.topic("t")+"/batches", `{"records":[{"value":0},{"value":1},{"value":2},{"value":3}]}`).is(200)
-	e.json("PUT", "/topics/dead", `{"partitions":2}`).is(201)
-	c := as[openapi.ClaimResponse](e.json("POST", shop+"/claim", `{"member":"m"}`).is(200)).Claims[0]
+	e.doJSON("POST", e.createTopic("t")+"/batches", `{"records":[{"value":0},{"value":1},{"value":2},{"value":3}]}`).wantStatus(200)
+	e.doJSON("PUT", "/topics/dead", `{"partitions":2}`).wantStatus(201)
+	c := decodeBody[openapi.ClaimResponse](e.doJSON("POST", shopPath+"/claim", `{"member":"m"}`).wantStatus(200)).Claims[0]
 
 	letter := func(offset int) string {
 		return fmt.Sprintf(`{"value":%d,"headers":[{"name":"oncelog-origin","value":"t/0/%[1]d"},{"name":"oncelog-error","value":"x"}]}`, offset)
 	}
 
-	e.json("POST", "/transactions", `{
+	e.doJSON("POST", "/transactions", `{
 		"appends":[{"topic":"dead","partition":0,"records":[`+letter(3)+`,`+letter(0)+`]},{"topic":"dead","partition":1,"records":[`+letter(2)+`]}],
-		"commits":[{"topic":"t","consumer":"shop","partition":0,`+withDone(c, 0, "0,2-3")+`}]}`, "Idempotency-Key: all").is(200)
-	list := awaitLetters(t, e, 3)
+		"commits":[{"topic":"t","consumer":"shop","partition":0,`+withDone(c, 0, "0,2-3")+`}]}`, "Idempotency-Key: all").wantStatus(200)
+	list := waitForDeadLetters(t, e, 3)
 	if got := convert(list.Items, func(l openapi.DeadLetter) int64 { return l.Offset }); !slices.Equal(got, []int64{0, 2, 3}) {
 		t.Errorf("%+v", list)
 	}
@@ -129,8 +130,8 @@ func TestWorkersLettersOfOneTransactionAreListed(t *testing.T) {
 func TestTooManyRangesAreRefusedWhileParsing(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	e.topic("t") // empty, so an engine would say that the offsets are out of range
-	most := as[openapi.Limits](e.get("/limits").is(200)).MaxDoneRanges
+	e.createTopic("t") // empty, so an engine would say that the offsets are out of range
+	most := decodeBody[openapi.Limits](e.get("/limits").wantStatus(200)).MaxDoneRanges
 	if most != 10_000 {
 		t.Fatalf("maxDoneRanges is %d", most)
 	}
@@ -141,11 +142,11 @@ func TestTooManyRangesAreRefusedWhileParsing(t *testing.T) {
 	}
 
 	commit := withDone(openapi.ConsumerClaim{Generation: 1}, 0, strings.Join(odd, ",")+",never read")
-	for _, a := range []*answer{
+	for _, a := range []*response{
 		e.commitTo(0, commit),
-		e.json("POST", "/transactions", `{"commits":[{"topic":"t","consumer":"billing","partition":0,`+commit+`}]}`),
+		e.doJSON("POST", "/transactions", `{"commits":[{"topic":"t","consumer":"billing","partition":0,`+commit+`}]}`),
 	} {
-		if a.problem("invalid-argument"); !strings.Contains(string(a.body), "more than 10000 ranges") {
+		if a.wantProblem("invalid-argument"); !strings.Contains(string(a.body), "more than 10000 ranges") {
 			t.Errorf("%s", a.body)
 		}
 	}
@@ -153,23 +154,23 @@ func TestTooManyRangesAreRefusedWhileParsing(t *testing.T) {
 
 func TestEngineThatWouldDropDoneRefusesIt(t *testing.T) {
 	t.Parallel()
-	e := newEnvOver(t, withoutDone{memory.Open(memory.Options{})})
-	e.topic("t")
+	e := newEnvWithStore(t, storeWithoutDone{memory.Open(memory.Options{})})
+	e.createTopic("t")
 	fillTopic(e, "t", 10, 1, 0)
-	e.commitTo(0, withDone(e.claim(`"a"`)[0], 1, "3")).problem("unsupported")
+	e.commitTo(0, withDone(e.claim(`"a"`)[0], 1, "3")).wantProblem("unsupported")
 }
 
 func TestConsumerTellsArrivalOfOldestWaitingRecord(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
-	arrival := as[openapi.AppendResponse](e.json("POST", p+"/batches",
-		`{"records":[{"value":1,"timestamp":"2001-01-01T00:00:00Z"}]}`).is(200)).AppendedAt
-	e.commitTo(0, `"nextOffset":0`).is(200)
+	p := e.createTopic("t")
+	arrival := decodeBody[openapi.AppendResponse](e.doJSON("POST", p+"/batches",
+		`{"records":[{"value":1,"timestamp":"2001-01-01T00:00:00Z"}]}`).wantStatus(200)).AppendedAt
+	e.commitTo(0, `"nextOffset":0`).wantStatus(200)
 
 	for _, c := range []openapi.ConsumerSummary{
-		as[openapi.Consumer](e.get(billing).is(200)).ConsumerSummary,
-		as[openapi.ConsumerList](e.get("/topics/t/consumers?limit=1").is(200)).Items[0],
+		decodeBody[openapi.Consumer](e.get(billingPath).wantStatus(200)).ConsumerSummary,
+		decodeBody[openapi.ConsumerList](e.get("/topics/t/consumers?limit=1").wantStatus(200)).Items[0],
 	} {
 		if c.OldestWaitingAt == nil || *c.OldestWaitingAt != *arrival {
 			t.Errorf("%+v; the record arrived at %s", c, *arrival)

@@ -15,44 +15,44 @@ import (
 
 func TestDeadWorker(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
-		gateway := another(t, st)
+	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+		gateway := newServerOnStore(t, st)
 		describe := func(s *server.Server) openapi.Consumer {
-			return decode[openapi.Consumer](t, send(s, http.MethodGet, "/topics/t/consumers/c", "").Body.String())
+			return decodeJSON[openapi.Consumer](t, serveJSON(s, http.MethodGet, "/topics/t/consumers/c", "").Body.String())
 		}
-		go work(t, s, "c", 3*stuckAfter, 0, 25_000)
-		staysCalm(t, s, 2*stuckAfter)
-		if c, d := describe(s), diagnosis(t, s).Delivery; c.IdleWorkers != 1 || d.Consumers != 1 || d.Behind != 0 || !d.Complete {
+		go runWorker(t, s, "c", 3*stuckAfter, 0, 25_000)
+		wantNoFindingsFor(t, s, 2*stuckAfter)
+		if c, d := describe(s), nextStatus(t, s).Delivery; c.IdleWorkers != 1 || d.Consumers != 1 || d.Behind != 0 || !d.Complete {
 			t.Errorf("with an idle worker: %+v, %+v", c, d)
 		}
-		staysCalm(t, s, 3*stuckAfter) // it has died, but nothing waits
-		arrive(t, s, 300)
-		staysCalm(t, s, stuckAfter-2*time.Second)
-		if c, d := describe(gateway), diagnosis(t, s).Delivery; c.IdleWorkers != 0 || c.WorkerSeenAt == nil ||
+		wantNoFindingsFor(t, s, 3*stuckAfter) // it has died, but nothing waits
+		appendRecords(t, s, 300)
+		wantNoFindingsFor(t, s, stuckAfter-2*time.Second)
+		if c, d := describe(gateway), nextStatus(t, s).Delivery; c.IdleWorkers != 0 || c.WorkerSeenAt == nil ||
 			d.Furthest[0].State != openapi.DeliveryUnattended {
 			t.Errorf("with a dead worker: %+v, %+v", c, d)
 		}
 		time.Sleep(stuckAfter / 2)
-		says(t, diagnosis(t, s), "attention", stopped+"300 records wait")
-		says(t, diagnosis(t, gateway), "attention", stopped)
-		if metrics := send(s, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics,
+		wantFindings(t, nextStatus(t, s), "attention", workersStoppedFinding+"300 records wait")
+		wantFindings(t, nextStatus(t, gateway), "attention", workersStoppedFinding)
+		if metrics := serveJSON(s, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics,
 			`oncelog_consumer_oldest_waiting_seconds{consumer="c",topic="t"} 16`+"\n") {
 			t.Errorf("the metrics lack the age:\n%s", metrics)
 		}
 
 		s.Drain()
-		s = another(t, st)
-		staysCalm(t, s, stuckAfter-time.Second) // workers need some time to come back
+		s = newServerOnStore(t, st)
+		wantNoFindingsFor(t, s, stuckAfter-time.Second) // workers need some time to come back
 		time.Sleep(stuckAfter / 2)
-		says(t, diagnosis(t, s), "attention", stopped)
+		wantFindings(t, nextStatus(t, s), "attention", workersStoppedFinding)
 
-		work(t, s, "c", time.Minute, 0, 0)
+		runWorker(t, s, "c", time.Minute, 0, 0)
 		time.Sleep(stuckAfter / 2)
-		says(t, diagnosis(t, gateway), "ok")
+		wantFindings(t, nextStatus(t, gateway), "ok")
 
-		send(s, http.MethodDelete, "/topics/t/consumers/c", "")
+		serveJSON(s, http.MethodDelete, "/topics/t/consumers/c", "")
 		time.Sleep(stuckAfter / 2)
-		if settings, _, _ := st.Settings(t.Context()); len(settings) != 0 || diagnosis(t, s).Delivery != nil {
+		if settings, _, _ := st.Settings(t.Context()); len(settings) != 0 || nextStatus(t, s).Delivery != nil {
 			t.Errorf("the deleted consumer has left %+v", settings)
 		}
 	}, withStuckAfter)
@@ -60,27 +60,27 @@ func TestDeadWorker(t *testing.T) {
 
 func TestWorkersAreMissedUntilTheyReturnOrAreScheduled(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
-		gateway := another(t, st)
+	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+		gateway := newServerOnStore(t, st)
 		for range 3 { // however briefly it runs, and however often it has died
-			work(t, s, "c", time.Second, 0, 25_000)
-			arrive(t, s, 1)
+			runWorker(t, s, "c", time.Second, 0, 25_000)
+			appendRecords(t, s, 1)
 			time.Sleep(40 * stuckAfter)
-			says(t, diagnosis(t, s), "attention", stopped+"1 record has waited")
+			wantFindings(t, nextStatus(t, s), "attention", workersStoppedFinding+"1 record has waited")
 		}
 		setScheduled(t, s, "c", true)
-		says(t, diagnosis(t, s), "ok")
-		says(t, diagnosis(t, gateway), "ok")
-		if metrics := send(gateway, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics,
+		wantFindings(t, nextStatus(t, s), "ok")
+		wantFindings(t, nextStatus(t, gateway), "ok")
+		if metrics := serveJSON(gateway, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics,
 			`oncelog_consumer_scheduled{consumer="c",topic="t"} 1`) {
 			t.Errorf("the metrics lack the mark:\n%s", metrics)
 		}
 		setScheduled(t, gateway, "c", false)
-		says(t, diagnosis(t, s), "attention", stopped)
+		wantFindings(t, nextStatus(t, s), "attention", workersStoppedFinding)
 
 		setScheduled(t, s, "c", true)
-		send(s, http.MethodDelete, "/topics/t/consumers/c", "")
-		if work(t, s, "c", time.Second, 0, 0); isScheduled(t, s, "c") || isScheduled(t, gateway, "c") {
+		serveJSON(s, http.MethodDelete, "/topics/t/consumers/c", "")
+		if runWorker(t, s, "c", time.Second, 0, 0); isScheduled(t, s, "c") || isScheduled(t, gateway, "c") {
 			t.Error("a new consumer has inherited the mark")
 		}
 	}, withStuckAfter)
@@ -88,16 +88,17 @@ func TestWorkersAreMissedUntilTheyReturnOrAreScheduled(t *testing.T) {
 
 func isScheduled(t *testing.T, s *server.Server, consumer string) bool {
 	t.Helper()
-	return decode[openapi.Consumer](t, send(s, http.MethodGet, "/topics/t/consumers/"+consumer, "").Body.String()).Scheduled
+	return decodeJSON[openapi.Consumer](t,
+		serveJSON(s, http.MethodGet, "/topics/t/consumers/"+consumer, "").Body.String()).Scheduled
 }
 
 func TestMarkNeedsAConsumerAndABoolean(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		for body, want := range map[string]int{
 			`{"scheduled":true}`: 404, `{}`: 400, `{"scheduled":null}`: 400, `{"scheduled":"yes"}`: 400,
 		} {
-			if a := send(s, http.MethodPatch, "/topics/t/consumers/c", body); a.Code != want {
+			if a := serveJSON(s, http.MethodPatch, "/topics/t/consumers/c", body); a.Code != want {
 				t.Errorf("%s: %d %s", body, a.Code, a.Body)
 			}
 		}
@@ -109,26 +110,27 @@ func TestMarkNeedsAConsumerAndABoolean(t *testing.T) {
 
 func TestRefusedClaimIsNoWorker(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
-		arrive(t, s, 1)
+	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+		appendRecords(t, s, 1)
 		if _, err := st.Claim(t.Context(), store.Claim{
 			Topic: "t", Consumer: "c", Member: "m", Principal: "another", TTL: time.Second,
 		}); err != nil {
 			t.Fatal(err)
 		}
+
 		for range 2 * stuckAfter / time.Second {
-			if a := send(s, http.MethodPost, "/topics/t/consumers/c/claim", `{"member":"m","waitMs":1000}`); a.Code != http.StatusForbidden {
+			if a := serveJSON(s, http.MethodPost, "/topics/t/consumers/c/claim", `{"member":"m","waitMs":1000}`); a.Code != http.StatusForbidden {
 				t.Fatal(a.Code, a.Body)
 			}
 			time.Sleep(time.Second)
 		}
-		says(t, diagnosis(t, s), "attention", stopped)
+		wantFindings(t, nextStatus(t, s), "attention", workersStoppedFinding)
 	}, withStuckAfter)
 }
 
 func TestConsumersThatAnOlderReleaseTookForScheduledStaySo(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		s.Drain()
 		topic, _ := st.Topic(t.Context(), "t")
 		want := map[string]bool{
@@ -154,7 +156,7 @@ func TestConsumersThatAnOlderReleaseTookForScheduledStaySo(t *testing.T) {
 		restart := func() {
 			t.Helper()
 			s.Drain()
-			s = another(t, st)
+			s = newServerOnStore(t, st)
 			time.Sleep(stuckAfter)
 			for name, scheduled := range want {
 				if isScheduled(t, s, name) != scheduled {
@@ -164,8 +166,8 @@ func TestConsumersThatAnOlderReleaseTookForScheduledStaySo(t *testing.T) {
 		}
 
 		restart()
-		work(t, s, "forward-new", time.Second, 0, 0)
-		work(t, s, "nightly", 3*stuckAfter, 0, 25_000)
+		runWorker(t, s, "forward-new", time.Second, 0, 0)
+		runWorker(t, s, "nightly", 3*stuckAfter, 0, 25_000)
 		setScheduled(t, s, "forward-anna", false)
 		want["forward-new"], want["forward-anna"] = false, false
 		restart()
@@ -174,45 +176,45 @@ func TestConsumersThatAnOlderReleaseTookForScheduledStaySo(t *testing.T) {
 
 func TestSlowWorker(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
-		gateway := another(t, st)
-		arrive(t, s, 500)
-		go work(t, s, "c", 4*stuckAfter, 200*time.Millisecond, 25_000)
-		staysCalm(t, gateway, stuckAfter-time.Second)
+	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+		gateway := newServerOnStore(t, st)
+		appendRecords(t, s, 500)
+		go runWorker(t, s, "c", 4*stuckAfter, 200*time.Millisecond, 25_000)
+		wantNoFindingsFor(t, gateway, stuckAfter-time.Second)
 		time.Sleep(2 * stuckAfter)
 
 		for _, s := range []*server.Server{s, gateway} {
-			d := diagnosis(t, s)
-			says(t, d, "attention", `consumer-behind The consumer "c" of topic "t" is behind`)
+			d := nextStatus(t, s)
+			wantFindings(t, d, "attention", `consumer-behind The consumer "c" of topic "t" is behind`)
 			if c := d.Delivery.Furthest[0]; c.State != openapi.DeliveryActive || *c.LagPerSecond < -5.1 || *c.LagPerSecond > -4.9 {
 				t.Errorf("%+v, %v a second", c, *c.LagPerSecond)
 			}
 		}
 
 		for range 3 * stuckAfter / time.Second { // it dies in the middle
-			if d := diagnosis(t, s); d.Level != "attention" {
+			if d := nextStatus(t, s); d.Level != "attention" {
 				t.Errorf("records are overdue, but: %+v", d)
 			}
 		}
 
-		says(t, diagnosis(t, s), "attention", stopped)
-		says(t, diagnosis(t, gateway), "attention", stopped)
+		wantFindings(t, nextStatus(t, s), "attention", workersStoppedFinding)
+		wantFindings(t, nextStatus(t, gateway), "attention", workersStoppedFinding)
 	}, withStuckAfter)
 }
 
 func TestScheduledConsumerIsNoFinding(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
-		work(t, s, "nightly", time.Second, 0, 0)
+	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+		runWorker(t, s, "nightly", time.Second, 0, 0)
 		setScheduled(t, s, "nightly", true)
 		for range 2 {
-			arrive(t, s, 100)
-			staysCalm(t, s, 3*stuckAfter)
-			if c := diagnosis(t, s).Delivery.Furthest[0]; c.State != openapi.DeliveryUnattended || !c.Scheduled {
+			appendRecords(t, s, 100)
+			wantNoFindingsFor(t, s, 3*stuckAfter)
+			if c := nextStatus(t, s).Delivery.Furthest[0]; c.State != openapi.DeliveryUnattended || !c.Scheduled {
 				t.Errorf("%+v", c)
 			}
-			go work(t, s, "nightly", time.Hour, 200*time.Millisecond, 0)
-			staysCalm(t, s, 3*stuckAfter)
+			go runWorker(t, s, "nightly", time.Hour, 200*time.Millisecond, 0)
+			wantNoFindingsFor(t, s, 3*stuckAfter)
 		}
 	}, withStuckAfter)
 }

@@ -43,7 +43,7 @@ func (w failingWorker) holdsFor(d time.Duration, s *server.Server, l store.Lease
 	w.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
 		commit := fmt.Sprintf(`{"nextOffset":%d,"generation":%d}`, offset, l.Generation)
-		if a := send(s, http.MethodPut, "/topics/t/consumers/c/partitions/1", commit); a.Code != http.StatusOK {
+		if a := serveJSON(s, http.MethodPut, "/topics/t/consumers/c/partitions/1", commit); a.Code != http.StatusOK {
 			w.t.Fatal(a.Body)
 		}
 	}
@@ -52,37 +52,37 @@ func (w failingWorker) holdsFor(d time.Duration, s *server.Server, l store.Lease
 func TestStuckConsumer(t *testing.T) {
 	t.Parallel()
 	const stuck = `attention consumer-stuck The consumer "c" is stuck at offset `
-	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		w := failingWorker{t, st}
 		appendTo(t, s, 1, newPID(t, s), 0, 0, 3, http.StatusOK)
 		w.claim(1) // and dies
 		time.Sleep(2 * stuckAfter)
-		says(t, diagnosis(t, s), "attention", stopped)
+		wantFindings(t, nextStatus(t, s), "attention", workersStoppedFinding)
 
 		w.failsFor(stuckAfter - 2*time.Second)
-		says(t, diagnosis(t, s), "attention", "consumer-behind")
+		wantFindings(t, nextStatus(t, s), "attention", "consumer-behind")
 		w.failsFor(stuckAfter / 2)
-		d := diagnosis(t, s)
-		if says(t, d, "attention", stuck+`0 in partition 1 of topic "t"`); d.Findings[0].Consumer != "c" ||
+		d := nextStatus(t, s)
+		if wantFindings(t, d, "attention", stuck+`0 in partition 1 of topic "t"`); d.Findings[0].Consumer != "c" ||
 			*d.Findings[0].Partition != 1 {
 			t.Errorf("%+v", d.Findings)
 		}
 		time.Sleep(stuckAfter / 2)
-		says(t, diagnosis(t, s), "attention", stuck)
+		wantFindings(t, nextStatus(t, s), "attention", stuck)
 		time.Sleep(stuckAfter)
-		says(t, diagnosis(t, s), "attention", stopped)
+		wantFindings(t, nextStatus(t, s), "attention", workersStoppedFinding)
 
 		l, moved := w.claim(1)[0], time.Now()
 		w.holdsFor(stuckAfter*3/2, s, l, 1)
-		says(t, diagnosis(t, s), "attention", stuck+"1")
+		wantFindings(t, nextStatus(t, s), "attention", stuck+"1")
 		var c openapi.Consumer
-		err := json.Unmarshal(send(s, http.MethodGet, "/topics/t/consumers/c", "").Body.Bytes(), &c)
+		err := json.Unmarshal(serveJSON(s, http.MethodGet, "/topics/t/consumers/c", "").Body.Bytes(), &c)
 		if want := moved.UTC().Format("2006-01-02T15:04:05.000Z"); err != nil || *c.CommittedAt != want {
 			t.Errorf("the last commit is at %s, but the position moved at %s; %v", *c.CommittedAt, want, err)
 		}
 		w.holdsFor(stuckAfter/2, s, l, 2)
-		says(t, diagnosis(t, s), "attention", "consumer-behind") // no longer stuck, but the last record is old
-		w.holdsFor(2*stuckAfter, s, l, 3)                        // the end
-		says(t, diagnosis(t, s), "ok")
+		wantFindings(t, nextStatus(t, s), "attention", "consumer-behind") // no longer stuck, but the last record is old
+		w.holdsFor(2*stuckAfter, s, l, 3)                                 // the end
+		wantFindings(t, nextStatus(t, s), "ok")
 	}, func(o *server.Options) { o.StuckAfter = stuckAfter })
 }

@@ -15,10 +15,10 @@ import (
 func TestEveryIDHasData(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, func(o *server.Options) { o.Heartbeat = 5 * time.Millisecond })
-	p := e.topic("t")
+	p := e.createTopic("t")
 	for _, path := range []string{p + "/records?offset=latest", "/topics/t/records?from=latest"} {
-		next, _ := e.follow(t.Context(), path)
-		var last event
+		next, _ := e.openEventStream(t.Context(), path)
+		var last sseEvent
 		for range 3 {
 			var err error
 			if last, err = next(); err != nil || last.id == "" || last.data == "" {
@@ -29,14 +29,14 @@ func TestEveryIDHasData(t *testing.T) {
 			t.Errorf("%s: a heartbeat is %+v", path, last)
 		}
 
-		e.json("POST", "/topics/t/records", `"missed"`).is(200)
-		next, _ = e.follow(t.Context(), path, "Last-Event-ID: "+last.id)
-		if ev := record(t, next); !strings.Contains(ev.data, "missed") {
+		e.doJSON("POST", "/topics/t/records", `"missed"`).wantStatus(200)
+		next, _ = e.openEventStream(t.Context(), path, "Last-Event-ID: "+last.id)
+		if ev := nextRecordEvent(t, next); !strings.Contains(ev.data, "missed") {
 			t.Errorf("%s resumes with %s", path, ev.data)
 		}
 
 		bare, _, _ := strings.Cut(path, "?")
-		if body := e.get(bare + "?cursor=" + last.id).is(200).body; !strings.Contains(string(body), "missed") {
+		if body := e.get(bare + "?cursor=" + last.id).wantStatus(200).body; !strings.Contains(string(body), "missed") {
 			t.Errorf("%s: the cursor reads %s", path, body)
 		}
 	}
@@ -46,13 +46,13 @@ func TestAnswersBelowAPrefix(t *testing.T) {
 	t.Parallel()
 	for field, prefix := range map[string]string{"/log/": "/log", "//other.example": ""} {
 		e, header := newEnv(t), "X-Forwarded-Prefix: "+field
-		if got := e.do("PUT", "/topics/t", "", header).is(201).header.Get("Location"); got != prefix+"/topics/t" {
+		if got := e.do("PUT", "/topics/t", "", header).wantStatus(201).header.Get("Location"); got != prefix+"/topics/t" {
 			t.Errorf("%s: the topic is at %s", field, got)
 		}
-		if got := e.do("POST", "/producers", "", header).is(201).header.Get("Location"); got != prefix+"/producers/0" {
+		if got := e.do("POST", "/producers", "", header).wantStatus(201).header.Get("Location"); got != prefix+"/producers/0" {
 			t.Errorf("%s: the producer is at %s", field, got)
 		}
-		p := as[openapi.Problem](e.unchecked().get("/topics/u", header).is(404))
+		p := decodeBody[openapi.Problem](e.unchecked().get("/topics/u", header).wantStatus(404))
 		if p.Type != prefix+"/problems/unknown-topic" || p.Instance != prefix+"/topics/u" {
 			t.Errorf("%s: type %s, instance %s", field, p.Type, p.Instance)
 		}
@@ -61,7 +61,7 @@ func TestAnswersBelowAPrefix(t *testing.T) {
 
 func TestOneFieldForEachChallenge(t *testing.T) {
 	t.Parallel()
-	got := newLockedEnv(t).json("POST", "/topics/t/records", "1").is(401).header.Values("WWW-Authenticate")
+	got := newAuthEnv(t).doJSON("POST", "/topics/t/records", "1").wantStatus(401).header.Values("WWW-Authenticate")
 	if !slices.Equal(got, []string{`Basic realm="oncelog"`, `Bearer realm="oncelog"`}) {
 		t.Errorf("%q", got)
 	}
@@ -73,7 +73,7 @@ func TestOriginsMayReadAndWriteAlike(t *testing.T) {
 		o.CORSOrigins = []string{"https://*.shop.example", "http://localhost:*", "https://Friend.example"}
 	})
 
-	e.topic("t")
+	e.createTopic("t")
 	for origin, allowed := range map[string]bool{
 		"https://www.shop.example": true, "http://localhost:3000": true, "https://friend.example": true,
 		"https://shop.example": false, "https://myshop.example": false, "http://www.shop.example": false,
@@ -81,7 +81,7 @@ func TestOriginsMayReadAndWriteAlike(t *testing.T) {
 	} {
 		asked := e.unchecked().do("OPTIONS", "/topics/t/records", "", "Origin: "+origin,
 			"Access-Control-Request-Method: POST", "Access-Control-Request-Headers: baggage,traceparent,tracestate")
-		wrote := e.json("POST", "/topics/t/records", "1", "Origin: "+origin, "Sec-Fetch-Site: cross-site")
+		wrote := e.doJSON("POST", "/topics/t/records", "1", "Origin: "+origin, "Sec-Fetch-Site: cross-site")
 		if (asked.header.Get("Access-Control-Allow-Origin") == origin) != allowed || (wrote.status == 200) != allowed {
 			t.Errorf("%s: preflight %v, write %d", origin, asked.header, wrote.status)
 		}
@@ -95,12 +95,14 @@ func TestAllowedOriginsMaySendAnyHeaderButNoCredentials(t *testing.T) {
 		e := newEnv(t, func(o *server.Options) { o.CORSOrigins = []string{allowed} }).unchecked()
 		preflight := e.do("OPTIONS", "/topics/t/records", "", "Origin: "+friend, "Access-Control-Request-Method: POST",
 			"Access-Control-Request-Headers: "+headers)
+
 		// The headers must be listed by name, because a browser does not take "*" to include Authorization.
 		if got := preflight.header.Get("Access-Control-Allow-Headers"); !strings.EqualFold(strings.ReplaceAll(got, " ", ""),
 			headers) {
 			t.Errorf("%s: the preflight allows %q", allowed, got)
 		}
-		for _, response := range []*answer{preflight, e.get("/topics", "Origin: "+friend)} {
+
+		for _, response := range []*response{preflight, e.get("/topics", "Origin: "+friend)} {
 			if response.header.Get("Access-Control-Allow-Credentials") != "" {
 				t.Errorf("%s: credentials are allowed: %v", allowed, response.header)
 			}
@@ -122,10 +124,10 @@ func TestIfNoneMatchOnChanges(t *testing.T) {
 		t.Errorf("eight requests create one topic: %v", statuses)
 	}
 
-	tag := e.do("PUT", "/topics/t", "", `If-None-Match: "other"`).is(200).header.Get("Etag")
-	e.json("PATCH", "/topics/t", `{"partitions":2}`, "If-None-Match: W/"+tag).problem("version-mismatch")
-	e.do("DELETE", "/topics/t", "", "If-None-Match: *").problem("version-mismatch")
-	if got := e.get("/topics/t").is(200).header.Get("Etag"); got != tag {
+	tag := e.do("PUT", "/topics/t", "", `If-None-Match: "other"`).wantStatus(200).header.Get("Etag")
+	e.doJSON("PATCH", "/topics/t", `{"partitions":2}`, "If-None-Match: W/"+tag).wantProblem("version-mismatch")
+	e.do("DELETE", "/topics/t", "", "If-None-Match: *").wantProblem("version-mismatch")
+	if got := e.get("/topics/t").wantStatus(200).header.Get("Etag"); got != tag {
 		t.Errorf("the topic went from %s to %s", tag, got)
 	}
 }

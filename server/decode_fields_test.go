@@ -27,7 +27,7 @@ func manyMembers(n int) string {
 // TestManyMembersAreSmall: a body takes memory in proportion to its length, whatever it contains.
 func TestManyMembersAreSmall(t *testing.T) {
 	e := newBoltEnv(t)
-	e.do("PUT", "/topics/t", "").is(201)
+	e.do("PUT", "/topics/t", "").wantStatus(201)
 	object := manyMembers(testrun.Size(250_000, 1_000_000))
 	const ndjson, binary = "Content-Type: application/x-ndjson", "Content-Type: " + batch.ContentType
 	var b batch.Builder
@@ -39,7 +39,7 @@ func TestManyMembersAreSmall(t *testing.T) {
 		{"POST", "/topics/t/partitions/0/batches", ndjson, `{"value":` + object + `}`},
 		{"POST", "/topics/t/partitions/0/batches", binary, string(b.Build().Bytes)},
 		{"POST", "/topics/t/records", "", object},
-		{"POST", "/topics/t/records", form, object},
+		{"POST", "/topics/t/records", contentTypeForm, object},
 		{"POST", "/transactions", "", `{"commits":[` + object + `]}`},
 	} {
 		headers := []string{"Content-Type: application/json"}
@@ -67,14 +67,14 @@ func TestManyMembersAreSmall(t *testing.T) {
 // if it is given very often.
 func TestHeaderNamedOften(t *testing.T) {
 	e := newBoltEnv(t)
-	e.do("PUT", "/topics/t", "").is(201)
+	e.do("PUT", "/topics/t", "").wantStatus(201)
 	for status, fields := range map[int][]string{
 		200: {"X: \xff" + strings.Repeat("a", 7500)},
 		422: slices.Repeat([]string{"X: "}, 490), // net/http takes up to 500
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		e.do("POST", "/topics/t/records?headers="+strings.Repeat("x,", 3500)+"x", "v", fields...).is(status)
+		e.do("POST", "/topics/t/records?headers="+strings.Repeat("x,", 3500)+"x", "v", fields...).wantStatus(status)
 		runtime.ReadMemStats(&after)
 		if n := after.TotalAlloc - before.TotalAlloc; n > 8<<20 {
 			t.Errorf("%d fields: %d MiB were allocated", len(fields), n>>20)
@@ -86,16 +86,16 @@ func TestHeaderNamedOften(t *testing.T) {
 func TestManyMembersAreStored(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.do("PUT", "/topics/t", "").is(201)
+	e.do("PUT", "/topics/t", "").wantStatus(201)
 	object := manyMembers(20_000)
 	const path = "/topics/t/partitions/0/batches"
-	e.json("POST", path, `{"records":[{"value":`+object+`}]}`).is(200)
-	e.json("POST", path, `{"records":[{"value":`+object[:len(object)-1]+`,"a":2}}]}`).is(200)
-	e.json("POST", path, `{"records":[{"value":`+object+`}],"records":[{"value":1}]}`).is(400)
-	e.json("POST", "/topics/t/records", object).is(200)
-	e.json("POST", "/topics/t/records", object[:len(object)-1]+`,"a":2}`).is(200)
+	e.doJSON("POST", path, `{"records":[{"value":`+object+`}]}`).wantStatus(200)
+	e.doJSON("POST", path, `{"records":[{"value":`+object[:len(object)-1]+`,"a":2}}]}`).wantStatus(200)
+	e.doJSON("POST", path, `{"records":[{"value":`+object+`}],"records":[{"value":1}]}`).wantStatus(400)
+	e.doJSON("POST", "/topics/t/records", object).wantStatus(200)
+	e.doJSON("POST", "/topics/t/records", object[:len(object)-1]+`,"a":2}`).wantStatus(200)
 
-	for i, r := range e.records("/topics/t/partitions/0").Records {
+	for i, r := range e.readRecords("/topics/t/partitions/0").Records {
 		if doubled := i%2 == 1; (r.ValueText != nil) != doubled {
 			t.Errorf("record %d is stored as JSON: %t", i, r.ValueText == nil)
 		}
@@ -151,7 +151,7 @@ func TestDoubledNames(t *testing.T) {
 func TestLongNamesAreCutOff(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.do("PUT", "/topics/t", "").is(201)
+	e.do("PUT", "/topics/t", "").wantStatus(201)
 
 	long := strings.Repeat("\x7f", 1<<20)
 	const batches, transactions = "/topics/t/partitions/0/batches", "/transactions"

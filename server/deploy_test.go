@@ -18,7 +18,7 @@ import (
 // TestDashboardAndAlertsNameMetricsThatExist: a metric that is renamed would leave an empty
 // graph, and an alert that never comes.
 func TestDashboardAndAlertsNameMetricsThatExist(t *testing.T) {
-	e := populated(t)
+	e := newEnvWithAllMetrics(t)
 	exist := metricsOf(t, e)
 	for name, labels := range metricsOf(t, newEnvWithoutStore(t, withReplica(store.RoleWriter, ""))) {
 		if strings.HasPrefix(name, "oncelog_bucket_") {

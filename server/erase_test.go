@@ -12,7 +12,7 @@ import (
 // erase erases offsets, and expects the count.
 func (e *env) erase(p, offsets string, want int) {
 	e.t.Helper()
-	if got := as[openapi.EraseResponse](e.json("POST", p+"/erase", `{"offsets":[`+offsets+`]}`).is(200)).Erased; got != want {
+	if got := decodeBody[openapi.EraseResponse](e.doJSON("POST", p+"/erase", `{"offsets":[`+offsets+`]}`).wantStatus(200)).Erased; got != want {
 		e.t.Errorf("erasing %s counts %d, not %d", offsets, got, want)
 	}
 }
@@ -33,9 +33,9 @@ func offsetsOf(t testing.TB, records []openapi.StoredRecord, next int64) (out st
 func TestReadersSkipHoles(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
-	fill(e, p, 12, 4)
-	tag := e.get(p + "/records?limit=2").is(200).header.Get("ETag")
+	p := e.createTopic("t")
+	fillPartition(e, p, 12, 4)
+	tag := e.get(p + "/records?limit=2").wantStatus(200).header.Get("ETag")
 	e.erase(p, "11,1,4,5,6,7,1,10", 7)
 	e.erase(p, "1,11", 0)
 
@@ -45,27 +45,28 @@ func TestReadersSkipHoles(t *testing.T) {
 			"offset=10&waitMs=1": "→12",
 			"from=-3":            "3 8 9 →12", "offset=-100": "0 2 3 8 9 →12", "from=2000-01-01T00:00:00Z": "0 2 3 8 9 →12",
 		} {
-			list := as[openapi.RecordList](e.get(p + "/records?" + query).is(200))
+			list := decodeBody[openapi.RecordList](e.get(p + "/records?" + query).wantStatus(200))
 			if got := offsetsOf(t, list.Records, list.NextOffset); got != want || list.EarliestOffset != 0 {
 				t.Errorf("%s: %s, not %s", query, got, want)
 			}
 		}
 
-		if all := as[openapi.TopicRecordList](e.get("/topics/t/records").is(200)); len(all.Records) != 5 || !all.EndOfTopic {
+		if all := decodeBody[openapi.TopicRecordList](e.get("/topics/t/records").wantStatus(200)); len(all.Records) != 5 ||
+			!all.EndOfTopic {
 			t.Errorf("the topic: %+v", all)
 		}
-		e.get(p+"/records?limit=2", "If-None-Match: "+tag).is(200)
-		headers := as[openapi.BatchHeaderList](e.get(p + "/batches").is(200)).Items
+		e.get(p+"/records?limit=2", "If-None-Match: "+tag).wantStatus(200)
+		headers := decodeBody[openapi.BatchHeaderList](e.get(p + "/batches").wantStatus(200)).Items
 		if len(headers) != 3 || headers[1].Erased != 4 || headers[2].Erased != 2 || headers[2].Count != 4 ||
 			headers[2].CRC != "00000000" {
 			t.Errorf("headers: %+v", headers)
 		}
-		e.do("POST", "/tidy", "").is(204)
+		e.do("POST", "/tidy", "").wantStatus(204)
 	}
 
-	next, _ := e.follow(t.Context(), p+"/records?offset=10")
-	e.json("POST", p+"/batches", `{"records":[{"value":12}]}`).is(200)
-	if ev := record(t, next); !strings.Contains(ev.data, `"offset":12`) {
+	next, _ := e.openEventStream(t.Context(), p+"/records?offset=10")
+	e.doJSON("POST", p+"/batches", `{"records":[{"value":12}]}`).wantStatus(200)
+	if ev := nextRecordEvent(t, next); !strings.Contains(ev.data, `"offset":12`) {
 		t.Errorf("a stream that begins in a hole: %+v", ev)
 	}
 	if !slices.ContainsFunc(e.log.lines(t), func(l map[string]any) bool {
@@ -73,7 +74,7 @@ func TestReadersSkipHoles(t *testing.T) {
 	}) {
 		t.Error("the log does not have the erasure")
 	}
-	if metrics := string(e.get("/metrics").is(200).body); !strings.Contains(metrics, "\noncelog_erased_records_total 7\n") ||
+	if metrics := string(e.get("/metrics").wantStatus(200).body); !strings.Contains(metrics, "\noncelog_erased_records_total 7\n") ||
 		strings.Contains(metrics, "\noncelog_tidy_timestamp_seconds 0\n") ||
 		strings.Contains(metrics, "\noncelog_store_allocated_bytes 0\n") {
 		t.Error(metrics)
@@ -84,24 +85,24 @@ func TestReadersSkipHoles(t *testing.T) {
 func TestClaimsSkipHoles(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
-	fill(e, p, 8, 4)
-	e.commitTo(0, `"nextOffset":0`).is(200)
+	p := e.createTopic("t")
+	fillPartition(e, p, 8, 4)
+	e.commitTo(0, `"nextOffset":0`).wantStatus(200)
 	e.erase(p, "1,4,6,7", 4)
-	e.do("DELETE", p+"/records?before=3", "").is(200)
+	e.do("DELETE", p+"/records?before=3", "").wantStatus(200)
 	c := e.claim(`"a","limit":1`)[0]
 	if got := offsetsOf(t, c.Records, c.NextOffset); got != "3 →5" || c.Trimmed != 2 {
 		t.Errorf("%s, %d trimmed", got, c.Trimmed)
 	}
 
-	e.commitTo(0, done(c)).is(200)
+	e.commitTo(0, commitFields(c)).wantStatus(200)
 	e.erase(p, "5", 1)
 	c = e.claim(`"a"`)[0]
-	if got, lag := offsetsOf(t, c.Records, c.NextOffset), as[openapi.Consumer](e.get(billing).is(200)).Lag; got != "→8" ||
+	if got, lag := offsetsOf(t, c.Records, c.NextOffset), decodeBody[openapi.Consumer](e.get(billingPath).wantStatus(200)).Lag; got != "→8" ||
 		lag != 3 {
 		t.Errorf("only holes are left: %s, lag %d", got, lag)
 	}
-	if lag := as[openapi.ConsumerPosition](e.commitTo(0, done(c)).is(200)).Lag; lag != 0 {
+	if lag := decodeBody[openapi.ConsumerPosition](e.commitTo(0, commitFields(c)).wantStatus(200)).Lag; lag != 0 {
 		t.Errorf("lag %d after the commit", lag)
 	}
 }
@@ -109,11 +110,11 @@ func TestClaimsSkipHoles(t *testing.T) {
 func TestRefusedErasures(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
-	p := e.topic("t")
-	fill(e, p, 3, 3)
-	old := e.get(p + "/records").is(200).header.Get("Next-Cursor")
-	e.do("DELETE", "/topics/t", "").is(204)
-	fill(e, e.topic("t"), 3, 3)
+	p := e.createTopic("t")
+	fillPartition(e, p, 3, 3)
+	old := e.get(p + "/records").wantStatus(200).header.Get("Next-Cursor")
+	e.do("DELETE", "/topics/t", "").wantStatus(204)
+	fillPartition(e, e.createTopic("t"), 3, 3)
 
 	for body, code := range map[string]string{
 		`{}`: "", `{"offsets":[]}`: "", `{"offsets":null}`: "", `{"offsets":0}`: "", `{"offsets":[0,null]}`: "",
@@ -126,15 +127,15 @@ func TestRefusedErasures(t *testing.T) {
 		if code == "" {
 			code = "malformed-request"
 		}
-		e.json("POST", p+"/erase", body).problem(code)
+		e.doJSON("POST", p+"/erase", body).wantProblem(code)
 	}
 
-	e.json("POST", "/topics/t/partitions/1/erase", `{"offsets":[0]}`).problem("unknown-partition")
-	e.json("POST", "/topics/u/partitions/0/erase", `{"offsets":[0]}`).problem("unknown-topic")
-	page := e.get(p + "/records").is(200)
-	if n := len(as[openapi.RecordList](page).Records); n != 3 {
+	e.doJSON("POST", "/topics/t/partitions/1/erase", `{"offsets":[0]}`).wantProblem("unknown-partition")
+	e.doJSON("POST", "/topics/u/partitions/0/erase", `{"offsets":[0]}`).wantProblem("unknown-topic")
+	page := e.get(p + "/records").wantStatus(200)
+	if n := len(decodeBody[openapi.RecordList](page).Records); n != 3 {
 		t.Errorf("%d of 3 records are left", n)
 	}
-	e.json("POST", p+"/erase",
-		`{"offsets":[0`+strings.Repeat(", 0", 9_999)+`],"cursor":"`+page.header.Get("Next-Cursor")+`"}`).is(200)
+	e.doJSON("POST", p+"/erase",
+		`{"offsets":[0`+strings.Repeat(", 0", 9_999)+`],"cursor":"`+page.header.Get("Next-Cursor")+`"}`).wantStatus(200)
 }

@@ -52,7 +52,7 @@ func TestOnlyLongWaitsForCheckpointsFailTheHealthCheck(t *testing.T) {
 			expectAfter := func(pause time.Duration, fails bool) {
 				t.Helper()
 				time.Sleep(pause)
-				got := send(s, http.MethodGet, "/findings?check=true", "")
+				got := serveJSON(s, http.MethodGet, "/findings?check=true", "")
 				named := strings.Contains(got.Body.String(), "checkpoints-slow")
 				if (got.Code != http.StatusOK) != fails || named != fails {
 					t.Errorf("%s, after another %v: %d %s", name, pause, got.Code, got.Body)
@@ -63,7 +63,7 @@ func TestOnlyLongWaitsForCheckpointsFailTheHealthCheck(t *testing.T) {
 			expectAfter(62*second, false)
 
 			want := "oncelog_checkpoint_wait_seconds_total " + c.metric + "\n"
-			if !strings.Contains(send(s, http.MethodGet, "/metrics", "").Body.String(), want) {
+			if !strings.Contains(serveJSON(s, http.MethodGet, "/metrics", "").Body.String(), want) {
 				t.Errorf("%s: the metrics lack %q", name, want)
 			}
 		})

@@ -15,7 +15,7 @@ import (
 )
 
 // serveWithClock serves a data directory during run, on a machine whose clock is off by skew.
-func serveWithClock(t *testing.T, dir string, skew time.Duration, run func(alarmProbe)) {
+func serveWithClock(t *testing.T, dir string, skew time.Duration, run func(findingsProbe)) {
 	t.Helper()
 	log, now := slog.New(slog.DiscardHandler), func() time.Time { return time.Now().Add(skew) }
 	st, err := bolt.Open(dir, bolt.Options{Now: now, Logger: log})
@@ -35,36 +35,36 @@ func serveWithClock(t *testing.T, dir string, skew time.Duration, run func(alarm
 
 	s.Serve(observe.New(st, log, ""))
 	defer s.Drain()
-	run(alarmProbe{t, s})
+	run(findingsProbe{t, s})
 }
 
 func TestAlarmsWorkAfterAStartWithTheClockAhead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		serveWithClock(t, dir, 1000*24*time.Hour, func(p alarmProbe) {
+		serveWithClock(t, dir, 1000*24*time.Hour, func(p findingsProbe) {
 			p.request(201, "PUT /topics/t", "")
-			work(t, p.s, "c", 3*stuckAfter, 0, 25_000) // long enough to store when a worker was seen
-			p.expectOpen("")
+			runWorker(t, p.s, "c", 3*stuckAfter, 0, 25_000) // long enough to store when a worker was seen
+			p.wantOpen("")
 		})
 
-		serveWithClock(t, dir, 0, func(p alarmProbe) {
-			arrive(t, p.s, 1)
-			if f := p.expectOpen("clock-ahead")[0]; !strings.Contains(f.Sentence, "1,000 days ahead") {
+		serveWithClock(t, dir, 0, func(p findingsProbe) {
+			appendRecords(t, p.s, 1)
+			if f := p.wantOpen("clock-ahead")[0]; !strings.Contains(f.Sentence, "1,000 days ahead") {
 				t.Error(f.Sentence)
 			}
 			time.Sleep(98 * time.Second)
-			c := decode[openapi.Consumer](t, send(p.s, http.MethodGet, "/topics/t/consumers/c", "").Body.String())
-			if waited := time.Since(instant(*c.OldestWaitingAt)).Round(time.Second); waited != 90*time.Second {
+			c := decodeJSON[openapi.Consumer](t, serveJSON(p.s, http.MethodGet, "/topics/t/consumers/c", "").Body.String())
+			if waited := time.Since(mustParseTime(*c.OldestWaitingAt)).Round(time.Second); waited != 90*time.Second {
 				t.Errorf("the record has waited %v, want 100 s by a clock that runs 10%% slower", waited)
 			}
 			appendTo(t, p.s, 0, newPID(t, p.s), 0, farAhead, 1, http.StatusConflict)
-			p.expectOpen("workers-stopped clock-ahead out-of-order-sequence")
+			p.wantOpen("workers-stopped clock-ahead out-of-order-sequence")
 
 			p.request(204, "DELETE /topics/t", "")
 			p.request(201, "PUT /topics/t", "")
 			time.Sleep(stuckAfter) // Findings about consumers change only with the next scan.
-			p.expectOpen("clock-ahead")
+			p.wantOpen("clock-ahead")
 		})
 	})
 }
@@ -73,12 +73,12 @@ func TestClockFindingEndsAsTheMachineCatchesUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		serveWithClock(t, dir, 5*time.Minute+10*time.Second, func(p alarmProbe) { p.request(201, "PUT /topics/t", "") })
-		serveWithClock(t, dir, 0, func(p alarmProbe) {
+		serveWithClock(t, dir, 5*time.Minute+10*time.Second, func(p findingsProbe) { p.request(201, "PUT /topics/t", "") })
+		serveWithClock(t, dir, 0, func(p findingsProbe) {
 			time.Sleep(90 * time.Second)
-			p.expectOpen("clock-ahead")
+			p.wantOpen("clock-ahead")
 			time.Sleep(10 * time.Second)
-			p.expectOpen("")
+			p.wantOpen("")
 		})
 	})
 }
@@ -87,8 +87,8 @@ func TestReadsRenewAStreamWhileTheClockIsAhead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		serveWithClock(t, dir, time.Hour, func(p alarmProbe) { p.request(201, "PUT /topics/t", "") })
-		serveWithClock(t, dir, 0, func(p alarmProbe) {
+		serveWithClock(t, dir, time.Hour, func(p findingsProbe) { p.request(201, "PUT /topics/t", "") })
+		serveWithClock(t, dir, 0, func(p findingsProbe) {
 			p.request(201, "PUT /v1/stream/chat", "", "Stream-TTL: 10")
 			for range 10 {
 				time.Sleep(5 * time.Second)

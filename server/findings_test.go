@@ -17,45 +17,46 @@ import (
 // checkFindings fails the test unless an uptime monitor gets a status, and both it and the list have some words.
 func checkFindings(t *testing.T, s *server.Server, status int, words string) openapi.FindingList {
 	t.Helper()
-	if a := send(s, http.MethodGet, "/findings?check=true", ""); a.Code != status || !strings.Contains(a.Body.String(), words) {
+	if a := serveJSON(s, http.MethodGet, "/findings?check=true", ""); a.Code != status ||
+		!strings.Contains(a.Body.String(), words) {
 		t.Errorf("the check gets %d %s, want %d and %q", a.Code, a.Body, status, words)
 	}
-	if a := send(s, http.MethodHead, "/findings?check=true", ""); a.Code != status {
+	if a := serveJSON(s, http.MethodHead, "/findings?check=true", ""); a.Code != status {
 		t.Errorf("HEAD gets %d, want %d", a.Code, status)
 	}
-	a := send(s, http.MethodGet, "/findings", "")
+	a := serveJSON(s, http.MethodGet, "/findings", "")
 	if a.Code != http.StatusOK || !strings.Contains(a.Body.String(), words) {
 		t.Fatalf("the list is %d %s, want %q", a.Code, a.Body, words)
 	}
-	return decode[openapi.FindingList](t, a.Body.String())
+	return decodeJSON[openapi.FindingList](t, a.Body.String())
 }
 
 func TestFindingsFitTheirDescription(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	e.get("/findings?check=yes").problem("malformed-request")
-	e.get("/findings").is(200)
-	newEnvWithoutStore(t).get("/findings?check=true").problem("not-ready")
+	e.get("/findings?check=yes").wantProblem("malformed-request")
+	e.get("/findings").wantStatus(200)
+	newEnvWithoutStore(t).get("/findings?check=true").wantProblem("not-ready")
 }
 
 func TestRecordsBehindAPauseAreAFinding(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
 		const push, paused = "/topics/t/consumers/c/push", `1 finding needs attention: push-left-paused in topic \"t\"`
-		send(s, http.MethodPut, push, `{"url":"http://127.0.0.1:1"}`) // it is paused before there is anything to send
-		if a := send(s, http.MethodPatch, push, `{"paused":true}`); a.Code != http.StatusOK {
+		serveJSON(s, http.MethodPut, push, `{"url":"http://127.0.0.1:1"}`) // it is paused before there is anything to send
+		if a := serveJSON(s, http.MethodPatch, push, `{"paused":true}`); a.Code != http.StatusOK {
 			t.Fatal(a.Code, a.Body)
 		}
-		staysCalm(t, s, 2*stuckAfter)
-		arrive(t, s, 3)
-		staysCalm(t, s, stuckAfter-2*time.Second)
+		wantNoFindingsFor(t, s, 2*stuckAfter)
+		appendRecords(t, s, 3)
+		wantNoFindingsFor(t, s, stuckAfter-2*time.Second)
 		time.Sleep(stuckAfter)
-		says(t, diagnosis(t, s), "attention", " is paused: 3 records wait")
+		wantFindings(t, nextStatus(t, s), "attention", " is paused: 3 records wait")
 		checkFindings(t, s, 503, paused)
 
 		setScheduled(t, s, "c", true)
 		checkFindings(t, s, 200, "no finding needs attention")
-		if metrics := send(s, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics,
+		if metrics := serveJSON(s, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics,
 			"\noncelog_consumer_scheduled{") {
 			t.Error("the metrics lack the mark, so an alert would page somebody")
 		}
@@ -66,13 +67,13 @@ func TestRecordsBehindAPauseAreAFinding(t *testing.T) {
 
 func TestFindingsDoNotWaitForTheNextRegularLook(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
 		checkFindings(t, s, 200, `"findings":[]`)
-		work(t, s, "c", time.Second, 0, 0)
-		arrive(t, s, 1)
+		runWorker(t, s, "c", time.Second, 0, 0)
+		appendRecords(t, s, 1)
 		time.Sleep(7 * time.Minute)
 		checkFindings(t, s, 503, "workers-stopped")
-		work(t, s, "c", time.Second, 0, 0)
+		runWorker(t, s, "c", time.Second, 0, 0)
 		time.Sleep(6 * time.Second)
 		checkFindings(t, s, 200, "no finding")
 	})
@@ -81,7 +82,7 @@ func TestFindingsDoNotWaitForTheNextRegularLook(t *testing.T) {
 // A producer's trouble does not change the level of the server, but the page shows that it needs attention.
 func TestFindingsCountProducers(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
 		pid := newPID(t, s)
 		appendTo(t, s, 0, pid, 0, 0, 1, http.StatusOK)
 		appendTo(t, s, 0, pid, 0, farAhead, 1, http.StatusConflict)
@@ -111,8 +112,8 @@ func (u *unlistableStore) Consumers(ctx context.Context, topic string) ([]string
 
 func TestFindingsSayThatTheServerCouldNotLook(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, first *server.Server, st *memory.Store) {
-		work(t, first, "c", time.Second, 0, 0)
+	runInBubble(t, func(t *testing.T, first *server.Server, st *memory.Store) {
+		runWorker(t, first, "c", time.Second, 0, 0)
 		s, err := server.New(server.Options{StuckAfter: stuckAfter})
 		if err != nil {
 			t.Fatal(err)
@@ -139,10 +140,11 @@ func TestFindingsSayThatTheServerCouldNotLook(t *testing.T) {
 
 func TestFindingsAcceptCacheBustersButNoMisspeltCheck(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
-		p := alarmProbe{t, s}
+	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+		p := findingsProbe{t, s}
 		p.request(404, postToU, "1")
-		p.expectOpen("unknown-topic")
+		p.wantOpen("unknown-topic")
+
 		for status, queries := range map[int][]string{
 			503: {"check=true&uptime_kuma_cachebuster=k3x9", "1790000000&check=1", "check=true&any=thing"},
 			200: {"uptime_kuma_cachebuster=k3x9", "1790000000", "_=17", "check=false&v=1790000000"},
@@ -160,8 +162,8 @@ func TestFindingsAcceptCacheBustersButNoMisspeltCheck(t *testing.T) {
 
 func TestFindingsAcceptATokenAsPassword(t *testing.T) {
 	t.Parallel()
-	l := newLockedEnv(t)
-	l.get("/findings", asBasicPassword(l.root)).is(200)
-	l.get("/findings", asBasicPassword("wrong")).problem("unauthenticated")
-	l.get("/findings", asBasicPassword(l.token(t, "sender", "produce"))).problem("forbidden")
+	l := newAuthEnv(t)
+	l.get("/findings", asBasicPassword(l.root)).wantStatus(200)
+	l.get("/findings", asBasicPassword("wrong")).wantProblem("unauthenticated")
+	l.get("/findings", asBasicPassword(l.token(t, "sender", "produce"))).wantProblem("forbidden")
 }

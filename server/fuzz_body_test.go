@@ -21,13 +21,13 @@ import (
 func FuzzCodedBody(f *testing.F) {
 	for _, text := range []string{"", "v", strings.Repeat("long ", 5000)} {
 		f.Add(true, []byte(gzipped(f, text)))
-		f.Add(false, []byte(zstded(f, text)))
+		f.Add(false, []byte(zstdCompressed(f, text)))
 	}
 
 	f.Add(true, []byte(gzipped(f, "one")+gzipped(f, "two")))
 	f.Add(true, []byte(gzipped(f, "one")+"x"))
 	f.Add(true, []byte("\x1f\x8b\x08\x40"+gzipped(f, "one")[4:])) // a reserved flag
-	f.Add(false, []byte(zstded(f, "one")+zstded(f, "two")))
+	f.Add(false, []byte(zstdCompressed(f, "one")+zstdCompressed(f, "two")))
 	f.Add(false, []byte("\x50\x2a\x4d\x18\x01\x00\x00\x00x")) // a frame to be skipped
 
 	s := newServer(f)

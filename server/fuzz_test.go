@@ -23,8 +23,8 @@ func FuzzJSONBatch(f *testing.F) {
 	for _, in := range badJSON() {
 		f.Add([]byte(in.body))
 	}
-	f.Add([]byte(oneAt("1", "2", "3")))
-	f.Add([]byte(byteOrder + `{"records":[{"value":["\ud83d"],"key":null},{"valueText":" 1","contentType":"application/json"}]}`))
+	f.Add([]byte(batchWithRawIDs("1", "2", "3")))
+	f.Add([]byte(byteOrderMark + `{"records":[{"value":["\ud83d"],"key":null},{"valueText":" 1","contentType":"application/json"}]}`))
 	f.Add([]byte(`{"records":[{"key":"k","value":{"a":[1,null]},"headers":[{"name":"h","value":"v"}],"timestamp":"2026-01-02T03:04:05.678Z"},{"keyBase64":"aw==","valueText":"\u00e9\ud83d\ude00"}]}`))
 
 	s := newServer(f)
@@ -33,7 +33,7 @@ func FuzzJSONBatch(f *testing.F) {
 		if refused(t, err) {
 			return
 		}
-		if !json.Valid(bytes.TrimPrefix(body, []byte(byteOrder))) || !utf8.Valid(body) {
+		if !json.Valid(bytes.TrimPrefix(body, []byte(byteOrderMark))) || !utf8.Valid(body) {
 			t.Errorf("took what is not JSON: %q", body)
 		}
 		again, err := s.DecodeAppend(appendRequest("application/json", rendered(t, a, "[", ",", "]")))
@@ -189,10 +189,10 @@ func marshal(t *testing.T, v any) json.RawMessage {
 // FuzzAppendHandler throws anything at the whole handler. It never panics, never
 // answers 5xx, and what it refuses is a problem.
 func FuzzAppendHandler(f *testing.F) {
-	f.Add("application/json", "", "", []byte(one))
+	f.Add("application/json", "", "", []byte(oneRecordBatch))
 	f.Add("text/plain; charset=x", "gzip", "pid=0&epoch=0&baseSeq=0", []byte(gzipped(f, "v")))
-	f.Add(batch.ContentType, "", "pid=0", []byte(encoded(batch.Record{Value: []byte("v")})))
-	f.Add("application/x-ndjson", "zstd", "a=%zz&;", []byte(zstded(f, `{"value":1}`)))
+	f.Add(batch.ContentType, "", "pid=0", []byte(encodeBatch(batch.Record{Value: []byte("v")})))
+	f.Add("application/x-ndjson", "zstd", "a=%zz&;", []byte(zstdCompressed(f, `{"value":1}`)))
 	s := newServer(f)
 	s.Serve(newCountingStore(f))
 
@@ -229,6 +229,7 @@ func FuzzQuery(f *testing.F) {
 		if strings.Contains(query, "wait") {
 			return
 		}
+
 		for _, path := range []string{
 			"/topics", "/producers", "/snapshots", "/topics/t/partitions/0/records", "/topics/t/partitions/0/batches",
 			"/topics/t/partitions/0/producers",

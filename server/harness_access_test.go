@@ -16,22 +16,24 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-// lockedEnv is an env that lets callers in by tokens. Its root may do everything.
-type lockedEnv struct {
+// authEnv is an env whose server requires tokens.
+type authEnv struct {
 	*env
 	control *access.Control
 	file    access.File
-	root    string // header
+	root    string // the Authorization header of an admin, who may do everything
 }
 
-func newLockedEnv(t testing.TB, options ...with) *lockedEnv {
+// newAuthEnv returns an authEnv with the memory engine.
+func newAuthEnv(t testing.TB, options ...serverOption) *authEnv {
 	t.Helper()
-	return newLockedEnvOver(t, memory.Open(memory.Options{}), access.Options{}, options...)
+	return newAuthEnvWithStore(t, memory.Open(memory.Options{}), access.Options{}, options...)
 }
 
-func newLockedEnvOver(t testing.TB, st store.Engine, o access.Options, options ...with) *lockedEnv {
+// newAuthEnvWithStore returns an authEnv that serves st.
+func newAuthEnvWithStore(t testing.TB, st store.Engine, o access.Options, options ...serverOption) *authEnv {
 	t.Helper()
-	l := &lockedEnv{file: access.File{Path: filepath.Join(t.TempDir(), access.FileName)}}
+	l := &authEnv{file: access.File{Path: filepath.Join(t.TempDir(), access.FileName)}}
 	l.root = l.token(t, "root", "admin")
 	o.File = l.file.Path
 	var err error
@@ -40,17 +42,18 @@ func newLockedEnvOver(t testing.TB, st store.Engine, o access.Options, options .
 	}
 	t.Cleanup(l.control.Close)
 	options = append(options, func(o *server.Options) { o.Access = l.control })
-	l.env = newEnvOver(t, st, options...)
+	l.env = newEnvWithStore(t, st, options...)
 	return l
 }
 
-// token makes a token and gives the header that sends it.
-func (l *lockedEnv) token(t testing.TB, name, scope string, prefixes ...string) string {
+// token creates a token with one scope and returns its Authorization header.
+func (l *authEnv) token(t testing.TB, name, scope string, prefixes ...string) string {
 	t.Helper()
 	return l.grant(t, access.Grant{Name: name, Scopes: []string{scope}, TopicPrefixes: prefixes})
 }
 
-func (l *lockedEnv) grant(t testing.TB, g access.Grant) string {
+// grant creates a token for g and returns its Authorization header.
+func (l *authEnv) grant(t testing.TB, g access.Grant) string {
 	t.Helper()
 	token, _, err := l.file.CreateToken(g, time.Now())
 	if err != nil {
@@ -60,7 +63,8 @@ func (l *lockedEnv) grant(t testing.TB, g access.Grant) string {
 	return "Authorization: Bearer " + token
 }
 
-func (l *lockedEnv) revoke(t testing.TB, name string) {
+// revoke revokes all tokens of the named principal.
+func (l *authEnv) revoke(t testing.TB, name string) {
 	t.Helper()
 	if _, err := l.file.Revoke(func(g access.Grant) bool { return g.Name == name }); err != nil {
 		t.Fatal(err)
@@ -68,7 +72,8 @@ func (l *lockedEnv) revoke(t testing.TB, name string) {
 	l.reload(t)
 }
 
-func (l *lockedEnv) reload(t testing.TB) {
+// reload makes the server read the access file again, if it has been started.
+func (l *authEnv) reload(t testing.TB) {
 	t.Helper()
 	if l.control == nil {
 		return
@@ -78,20 +83,21 @@ func (l *lockedEnv) reload(t testing.TB) {
 	}
 }
 
-// topic creates a topic as root.
-func (l *lockedEnv) topic(name string) string {
+// createTopic creates a topic as root and returns the path of its partition.
+func (l *authEnv) createTopic(name string) string {
 	l.t.Helper()
-	l.json("PUT", "/topics/"+name, `{}`, l.root).is(201)
+	l.doJSON("PUT", "/topics/"+name, `{}`, l.root).wantStatus(201)
 	return "/topics/" + name + "/partitions/0"
 }
 
-func (l *lockedEnv) pid(header string) int64 {
+// newPID allocates a producer id with the given Authorization header.
+func (l *authEnv) newPID(header string) int64 {
 	l.t.Helper()
-	return as[openapi.ProducerID](l.json("POST", "/producers", "", header).is(201)).PID
+	return decodeBody[openapi.ProducerID](l.doJSON("POST", "/producers", "", header).wantStatus(201)).PID
 }
 
-// change revokes a caller, or only changes its quota.
-func (l *lockedEnv) change(t *testing.T, name, scope string, revoked bool) {
+// revokeOrChangeQuota revokes a principal's tokens if revoked is set, and otherwise changes only its quota.
+func (l *authEnv) revokeOrChangeQuota(t *testing.T, name, scope string, revoked bool) {
 	t.Helper()
 	if revoked {
 		l.revoke(t, name)
@@ -100,18 +106,18 @@ func (l *lockedEnv) change(t *testing.T, name, scope string, revoked bool) {
 	}
 }
 
-// afterChange checks the answer to a request that has waited during a change.
-func (a *answer) afterChange(revoked bool) {
+// wantRefusedIfRevoked checks the response to a request that was waiting during revokeOrChangeQuota.
+func (a *response) wantRefusedIfRevoked(revoked bool) {
 	a.t.Helper()
 	if revoked {
-		a.problem("unauthenticated")
+		a.wantProblem("unauthenticated")
 	} else if a.status >= 300 {
-		a.t.Errorf("with another quota: %d", a.status)
+		a.t.Errorf("status = %d after a change of quota, want success", a.status)
 	}
 }
 
-// status gives the status of an answer without waiting for its end: some have none.
-func (l *lockedEnv) status(method, path, body, header string) int {
+// statusOf returns the status of a response without reading its body, since streams do not end.
+func (l *authEnv) statusOf(method, path, body, header string) int {
 	l.t.Helper()
 	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
 	defer cancel()
@@ -134,6 +140,7 @@ func (l *lockedEnv) status(method, path, body, header string) int {
 	return resp.StatusCode
 }
 
+// asBasicPassword converts a Bearer header to a Basic header with the token as its password.
 func asBasicPassword(bearerHeader string) string {
 	token := strings.TrimPrefix(bearerHeader, "Authorization: Bearer ")
 	return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("x:"+token))

@@ -18,10 +18,10 @@ import (
 	"github.com/oncelog/oncelog/server/access/certtest"
 )
 
-const stream = "Accept: text/event-stream"
+const acceptEventStream = "Accept: text/event-stream"
 
-// waiting returns a function that waits until so many requests have called Engine.Wait.
-func (e *env) waiting() func(n int) {
+// spyOnWaits returns a function that blocks until n more requests have called Engine.Wait.
+func (e *env) spyOnWaits() func(n int) {
 	w := &waitSpy{Engine: e.store, called: make(chan struct{}, 100)}
 	e.server.Serve(w)
 	return func(n int) {
@@ -34,11 +34,13 @@ func (e *env) waiting() func(n int) {
 	}
 }
 
-// event is one of an event stream.
-type event struct{ id, name, data, comment string }
+// sseEvent is a server-sent event.
+type sseEvent struct{ id, name, data, comment string }
 
-// follow opens an event stream.
-func (e *env) follow(ctx context.Context, path string, headers ...string) (next func() (event, error), resp *http.Response) {
+// openEventStream opens an event stream, and returns a function that reads its next event.
+func (e *env) openEventStream(
+	ctx context.Context, path string, headers ...string,
+) (next func() (sseEvent, error), resp *http.Response) {
 	e.t.Helper()
 	req, err := http.NewRequestWithContext(ctx, "GET", e.url+path, nil)
 	if err != nil {
@@ -58,7 +60,7 @@ func (e *env) follow(ctx context.Context, path string, headers ...string) (next 
 	e.t.Cleanup(func() { resp.Body.Close() })
 
 	lines := bufio.NewReader(resp.Body)
-	return func() (ev event, err error) {
+	return func() (ev sseEvent, err error) {
 		for {
 			line, err := lines.ReadString('\n')
 			if err != nil {
@@ -82,8 +84,8 @@ func (e *env) follow(ctx context.Context, path string, headers ...string) (next 
 	}, resp
 }
 
-// record skips comments and named events, as onmessage does.
-func record(t testing.TB, next func() (event, error)) event {
+// nextRecordEvent returns the next record. It skips comments and named events, as a browser's onmessage does.
+func nextRecordEvent(t testing.TB, next func() (sseEvent, error)) sseEvent {
 	t.Helper()
 	for {
 		ev, err := next()
@@ -96,28 +98,28 @@ func record(t testing.TB, next func() (event, error)) event {
 	}
 }
 
-// ids follows a partition for n records, and gives the ids of the events.
-func (e *env) ids(partition string, n int, headers ...string) []string {
+// eventIDs reads n records of a partition as an event stream, and returns the ids of the events.
+func (e *env) eventIDs(partition string, n int, headers ...string) []string {
 	e.t.Helper()
-	next, resp := e.follow(e.t.Context(), partition+"/records", headers...)
+	next, resp := e.openEventStream(e.t.Context(), partition+"/records", headers...)
 	defer resp.Body.Close()
 	var ids []string
 	for range n {
-		ids = append(ids, record(e.t, next).id)
+		ids = append(ids, nextRecordEvent(e.t, next).id)
 	}
 	return ids
 }
 
-// waitsFor sends a request in the background, and returns when the server has it.
-func (e *env) waitsFor(path string, headers ...string) <-chan *answer {
+// startLongPoll sends a GET request in the background, and returns once it is waiting in the server.
+func (e *env) startLongPoll(path string, headers ...string) <-chan *response {
 	e.t.Helper()
-	before, answered := e.server.Waiting(), make(chan *answer, 1)
-	go func() { answered <- e.get(path, headers...) }()
-	e.until("the request waits", func() bool { return e.server.Waiting() > before })
-	return answered
+	before, responses := e.server.Waiting(), make(chan *response, 1)
+	go func() { responses <- e.get(path, headers...) }()
+	e.waitFor("the request waits", func() bool { return e.server.Waiting() > before })
+	return responses
 }
 
-// dial opens a connection of its own to the server.
+// dial opens a TCP connection to the server, and closes it when the test ends.
 func dial(t *testing.T, e *env) net.Conn {
 	t.Helper()
 	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", strings.TrimPrefix(e.url, "http://"))
@@ -128,8 +130,8 @@ func dial(t *testing.T, e *env) net.Conn {
 	return conn
 }
 
-// answerOn reads one answer from a connection.
-func answerOn(t *testing.T, conn net.Conn, r *bufio.Reader) *answer {
+// readResponse reads one response from a connection.
+func readResponse(t *testing.T, conn net.Conn, r *bufio.Reader) *response {
 	t.Helper()
 	if err := conn.SetReadDeadline(time.Now().Add(20 * time.Second)); err != nil {
 		t.Fatal(err)
@@ -145,16 +147,16 @@ func answerOn(t *testing.T, conn net.Conn, r *bufio.Reader) *answer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &answer{t, resp.StatusCode, resp.Header, body}
+	return &response{t, resp.StatusCode, resp.Header, body}
 }
 
-// piped is a connection in memory to a handler, for tests in a bubble: its time passes as
-// soon as all wait, so that no machine is too slow for a short timeout.
-func piped(t *testing.T, h http.Handler) net.Conn {
+// dialInMemory returns an in-memory connection to h, for tests in a synctest bubble. Time advances there only when
+// all goroutines are blocked, so a slow machine cannot exceed a short timeout.
+func dialInMemory(t *testing.T, h http.Handler) net.Conn {
 	t.Helper()
-	here, there := net.Pipe()
-	l := &oneConn{conn: make(chan net.Conn, 1), closed: make(chan struct{})}
-	l.conn <- there
+	clientConn, serverConn := net.Pipe()
+	l := &singleConnListener{conn: make(chan net.Conn, 1), closed: make(chan struct{})}
+	l.conn <- serverConn
 
 	done, ended := make(chan struct{}), make(chan struct{})
 	web := &http.Server{Handler: h, ReadHeaderTimeout: time.Minute, ConnState: func(_ net.Conn, state http.ConnState) {
@@ -165,25 +167,25 @@ func piped(t *testing.T, h http.Handler) net.Conn {
 
 	go func() {
 		defer close(done)
-		web.Serve(l) //nolint:errcheck // it ends by Close
+		web.Serve(l) //nolint:errcheck // Close ends it with an error
 	}()
 	t.Cleanup(func() {
-		here.Close()
+		clientConn.Close()
 		<-ended
 		web.Close()
 		<-done
 	})
 
-	return here
+	return clientConn
 }
 
-// oneConn is a listener that accepts one connection.
-type oneConn struct {
+// singleConnListener is a listener that accepts one connection.
+type singleConnListener struct {
 	conn   chan net.Conn
 	closed chan struct{}
 }
 
-func (l *oneConn) Accept() (net.Conn, error) {
+func (l *singleConnListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conn:
 		return c, nil
@@ -192,36 +194,38 @@ func (l *oneConn) Accept() (net.Conn, error) {
 	}
 }
 
-func (l *oneConn) Close() error {
+func (l *singleConnListener) Close() error {
 	close(l.closed)
 	return nil
 }
 
-func (l *oneConn) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
+func (l *singleConnListener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
 
+// readerFunc adapts a function to io.Reader.
 type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
-// ownSocket is a second address of an env's server. Unlike the first, it has the connections of [server.Server.Listen].
-type ownSocket struct {
+// listenSocket is a second address of an env's server. Unlike the first, it is served by [server.Server.Listen].
+type listenSocket struct {
 	t       *testing.T
 	address string
-	client  *tls.Config // nil: no TLS
-	stop    func()      // returns when Listen has
+	client  *tls.Config // nil without TLS
+	stop    func()      // stops Listen and waits until it has returned
 }
 
-// newOwnSocket serves e on an ownSocket. way is plain, tls, or tls+h2, which takes other code also for HTTP/1.
-func newOwnSocket(t *testing.T, e *env, way string) *ownSocket {
+// newListenSocket serves e on a listenSocket. mode is plain, tls or tls+h2. The last runs different code even for
+// HTTP/1.
+func newListenSocket(t *testing.T, e *env, mode string) *listenSocket {
 	t.Helper()
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	s := &ownSocket{t: t, address: socket.Addr().String()}
-	o := server.ListenOptions{HTTP2: way == "tls+h2", DrainTimeout: time.Minute}
-	if way != "plain" {
+	s := &listenSocket{t: t, address: socket.Addr().String()}
+	o := server.ListenOptions{HTTP2: mode == "tls+h2", DrainTimeout: time.Minute}
+	if mode != "plain" {
 		ca, cert, key := certtest.NewCA(t, "ca"), filepath.Join(t.TempDir(), "cert"), filepath.Join(t.TempDir(), "key")
 		ca.Server().Write(t, cert, key)
 		if o.TLS, err = access.NewTLS(access.TLSOptions{Cert: cert, Key: key}); err != nil {
@@ -244,8 +248,8 @@ func newOwnSocket(t *testing.T, e *env, way string) *ownSocket {
 	return s
 }
 
-// begin sends a GET request, and reads only the header of the answer.
-func (s *ownSocket) begin(path, protocol, accept string) io.Reader {
+// startGet sends a GET request, reads only the response's header, and returns the unread body.
+func (s *listenSocket) startGet(path, protocol, accept string) io.Reader {
 	s.t.Helper()
 	conn, err := net.Dial("tcp", s.address)
 	if err != nil {
@@ -262,7 +266,7 @@ func (s *ownSocket) begin(path, protocol, accept string) io.Reader {
 	fmt.Fprintf(conn, "GET %s %s\r\nHost: localhost\r\nAccept: %s\r\n\r\n", path, protocol, accept)
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil || resp.StatusCode != http.StatusOK {
-		s.t.Fatalf("%s: %v, %v", path, resp, err)
+		s.t.Fatalf("GET %s = %v, %v; want status 200", path, resp, err)
 	}
 	return resp.Body
 }

@@ -18,29 +18,41 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
+// Request headers.
 const (
-	saysJSON   = "Content-Type: application/json"
-	saysNDJSON = "Content-Type: application/x-ndjson"
-	byteOrder  = "\ufeff"
-	byBodyID   = "/topics/t/records?idempotencyKeyFrom=body:/id"
+	contentTypeJSON   = "Content-Type: application/json"
+	contentTypeNDJSON = "Content-Type: application/x-ndjson"
+	contentTypePlain  = "Content-Type: text/plain"
+	contentTypeForm   = "Content-Type: application/x-www-form-urlencoded" // the default of curl -d
+	orderKeyHeader    = "Idempotency-Key: order-17"
 )
 
-// postTwice delivers a request twice, as its sender may, and fails unless the second time is a duplicate.
+// Paths of appends that take their idempotency keys from the field id.
+const (
+	keyFromBodyPath  = "/topics/t/records?idempotencyKeyFrom=body:/id"
+	keyPerRecordPath = "/topics/t/records?idempotencyKeyFrom=each:/id"
+)
+
+const byteOrderMark = "\ufeff"
+
+// postTwice sends a request twice, as a retrying client does, and fails the test unless only the second is a
+// duplicate. It returns the first response.
 func (e *env) postTwice(path, body string, headers ...string) openapi.AppendRecordResponse {
 	e.t.Helper()
-	first := as[openapi.AppendRecordResponse](e.do("POST", path, body, headers...).is(200))
-	second := as[openapi.AppendRecordResponse](e.do("POST", path, body, headers...).is(200))
+	first := decodeBody[openapi.AppendRecordResponse](e.do("POST", path, body, headers...).wantStatus(200))
+	second := decodeBody[openapi.AppendRecordResponse](e.do("POST", path, body, headers...).wantStatus(200))
 	if first.Duplicate || !second.Duplicate || first.Count != second.Count {
-		e.t.Errorf("%s, %q: %+v, then %+v", path, body, first, second)
+		e.t.Errorf("POST %s with %q: got %+v and then %+v, want an original and then its duplicate",
+			path, body, first, second)
 	}
 	return first
 }
 
-// holdsBytes fails unless the records of a partition have exactly these values.
-func (e *env) holdsBytes(partition string, want ...string) {
+// wantValues fails the test unless the records of a partition have exactly these values.
+func (e *env) wantValues(partition string, want ...string) {
 	e.t.Helper()
 	var got []string
-	for _, r := range as[openapi.RecordList](e.get(partition + "/records?values=base64").is(200)).Records {
+	for _, r := range decodeBody[openapi.RecordList](e.get(partition + "/records?values=base64").wantStatus(200)).Records {
 		value, err := base64.StdEncoding.DecodeString(*r.ValueBase64)
 		if err != nil {
 			e.t.Fatal(err)
@@ -52,53 +64,58 @@ func (e *env) holdsBytes(partition string, want ...string) {
 	}
 }
 
-const (
-	eachID    = "/topics/t/records?idempotencyKeyFrom=each:/id"
-	linesType = "Content-Type: application/x-ndjson"
-)
-
-// counts expects the answer to an append with a key for each record. An offset of −1 stands for null.
-func (a *answer) counts(t *testing.T, stored, leftOut, offset int64) {
+// wantCounts checks the response to an append with an idempotency key for each record. An offset of -1 stands for
+// null.
+func (a *response) wantCounts(t *testing.T, stored, duplicates, offset int64) {
 	t.Helper()
-	got := as[openapi.AppendRecordResponse](a.is(200))
-	duplicate := stored == 0 && leftOut > 0
-	if got.Count != stored || got.Duplicates == nil || *got.Duplicates != leftOut || got.Duplicate != duplicate ||
-		(got.Offset == nil) != (offset < 0) || got.Offset != nil && *got.Offset != offset ||
-		(a.header.Get("Idempotent-Replayed") == "true") != duplicate {
-		t.Errorf("%s; want %d stored at %d, and %d left out", a.body, stored, offset, leftOut)
+	got := decodeBody[openapi.AppendRecordResponse](a.wantStatus(200))
+	if got.Count != stored {
+		t.Errorf("count = %d, want %d: %s", got.Count, stored, a.body)
+	}
+	if got.Duplicates == nil || *got.Duplicates != duplicates {
+		t.Errorf("got %s, want %d duplicates", a.body, duplicates)
+	}
+	if (got.Offset == nil) != (offset < 0) || got.Offset != nil && *got.Offset != offset {
+		t.Errorf("got %s, want offset %d (-1 for null)", a.body, offset)
+	}
+
+	allDuplicates := stored == 0 && duplicates > 0
+	if got.Duplicate != allDuplicates {
+		t.Errorf("duplicate = %t, want %t: %s", got.Duplicate, allDuplicates, a.body)
+	}
+	if replayed := a.header.Get("Idempotent-Replayed") == "true"; replayed != allDuplicates {
+		t.Errorf("Idempotent-Replayed = %t, want %t: %s", replayed, allDuplicates, a.body)
 	}
 }
 
 // storedValues returns the bytes of the values in a partition.
 func (e *env) storedValues(partition string) (values []string) {
-	for _, r := range as[openapi.RecordList](e.get(partition + "/records?values=base64").is(200)).Records {
+	for _, r := range decodeBody[openapi.RecordList](e.get(partition + "/records?values=base64").wantStatus(200)).Records {
 		value, _ := base64.StdEncoding.DecodeString(*r.ValueBase64)
 		values = append(values, string(value))
 	}
 	return values
 }
 
-const form = "Content-Type: application/x-www-form-urlencoded" // what curl -d says
+const oneRecordBatch = `{"records":[{"value":1}]}`
 
-const key17 = "Idempotency-Key: order-17"
-
-const one = `{"records":[{"value":1}]}`
-
-func oneAt(pid, epoch, seq string) string {
+// batchWithRawIDs returns a batch of one record. The producer's numbers are JSON text, so they may be invalid.
+func batchWithRawIDs(pid, epoch, seq string) string {
 	return `{"pid":` + pid + `,"epoch":` + epoch + `,"baseSeq":` + seq + `,"records":[{"value":1}]}`
 }
 
-// batch1 is a batch of one record.
-func batch1(pid, epoch, seq int64) string {
+// producerBatch returns an idempotent producer's batch of one record.
+func producerBatch(pid, epoch, seq int64) string {
 	return fmt.Sprintf(`{"pid":%d,"epoch":%d,"baseSeq":%d,"records":[{"value":1}]}`, pid, epoch, seq)
 }
 
-// named is a batch of one record of a named producer.
-func named(p openapi.Producer, seq int, value string) string {
+// namedProducerBatch returns a named producer's batch of one record.
+func namedProducerBatch(p openapi.Producer, seq int, value string) string {
 	return fmt.Sprintf(`{"pid":%d,"epoch":%d,"baseSeq":%d,"records":[{"valueText":%q}]}`, p.PID, *p.Epoch, seq, value)
 }
 
-func records(n int) string {
+// jsonRecords returns n JSON records, separated by commas.
+func jsonRecords(n int) string {
 	s := `{"value":1}`
 	for range n - 1 {
 		s += `,{"value":1}`
@@ -106,17 +123,20 @@ func records(n int) string {
 	return s
 }
 
-func encoded(r batch.Record) string {
+// encodeBatch returns a binary batch that contains only r, without a timestamp.
+func encodeBatch(r batch.Record) string {
 	var b batch.Builder
 	r.Timestamp = batch.NoTimestamp
 	b.Add(&r)
 	return string(b.Build().Bytes)
 }
 
+// txAppend returns one append of a transaction. rest is empty, or has further JSON fields that end with a comma.
 func txAppend(topic string, partition int, rest string) string {
 	return fmt.Sprintf(`{"topic":%q,"partition":%d,%s"records":[{"value":1}]}`, topic, partition, rest)
 }
 
+// appendRequest returns a request that appends body to partition 0 of the topic t.
 func appendRequest(media string, body []byte) *http.Request {
 	r := httptest.NewRequest(http.MethodPost, "/topics/t/partitions/0/batches", bytes.NewReader(body))
 	r.Header.Set("Content-Type", media)
@@ -136,7 +156,7 @@ func gzipped(t testing.TB, s string) string {
 	return b.String()
 }
 
-func zstded(t testing.TB, s string) string {
+func zstdCompressed(t testing.TB, s string) string {
 	t.Helper()
 	w, err := zstd.NewWriter(nil)
 	if err != nil {
@@ -146,27 +166,29 @@ func zstded(t testing.TB, s string) string {
 	return string(w.EncodeAll([]byte(s), nil))
 }
 
-// fill appends n records with the values 0 … n−1 in batches of the size.
-func fill(e *env, p string, n, size int) {
+// fillPartition appends n records with the values 0 to n-1 to the partition p, in batches of the given size.
+func fillPartition(e *env, p string, n, size int) {
 	e.t.Helper()
 	for i := 0; i < n; i += size {
 		var records []string
 		for j := i; j < min(i+size, n); j++ {
 			records = append(records, fmt.Sprintf(`{"value":%d}`, j))
 		}
-		e.json("POST", p+"/batches", `{"records":[`+strings.Join(records, ",")+`]}`).is(200)
+		e.doJSON("POST", p+"/batches", `{"records":[`+strings.Join(records, ",")+`]}`).wantStatus(200)
 	}
 }
 
-// values are the offsets and values of a list, which must agree.
-func values(t testing.TB, list openapi.RecordList) (from, to int64) {
+// checkedOffsetRange returns the range of offsets in list. It fails the test unless the offsets are consecutive and
+// each record's value equals its offset.
+func checkedOffsetRange(t testing.TB, list openapi.RecordList) (from, to int64) {
 	t.Helper()
 	if len(list.Records) == 0 {
 		return list.NextOffset, list.NextOffset
 	}
 	for i, r := range list.Records {
 		if string(r.Value) != fmt.Sprint(r.Offset) || r.Offset != list.Records[0].Offset+int64(i) {
-			t.Errorf("record %d at offset %d holds %s", i, r.Offset, r.Value)
+			t.Errorf("record %d has offset %d and value %s, want %d for both",
+				i, r.Offset, r.Value, list.Records[0].Offset+int64(i))
 		}
 	}
 	return list.Records[0].Offset, list.Records[len(list.Records)-1].Offset + 1
@@ -176,21 +198,22 @@ func values(t testing.TB, list openapi.RecordList) (from, to int64) {
 func fillTopic(e *env, topic string, n, size int, partitions ...int) {
 	e.t.Helper()
 	for _, p := range partitions {
-		fill(e, fmt.Sprintf("/topics/%s/partitions/%d", topic, p), n, size)
+		fillPartition(e, fmt.Sprintf("/topics/%s/partitions/%d", topic, p), n, size)
 	}
 }
 
-// readAll reads a topic to its end, and gives the offsets by partition.
-func readAll(e *env, query string, cursor string) (offsets map[int][]int64, next string, requests int) {
+// readWholeTopic reads the topic t to its end. It returns the offsets by partition, the last cursor and the number
+// of requests.
+func readWholeTopic(e *env, query string, cursor string) (offsets map[int][]int64, next string, requests int) {
 	e.t.Helper()
 	offsets = map[int][]int64{}
 	for path := "/topics/t/records?" + query + cursor; ; requests++ {
-		a := as[openapi.TopicRecordList](e.get(path).is(200))
+		a := decodeBody[openapi.TopicRecordList](e.get(path).wantStatus(200))
 		for _, r := range a.Records {
 			offsets[r.Partition] = append(offsets[r.Partition], r.Offset)
 		}
 		if len(a.Cursor) > 100 {
-			e.t.Errorf("a cursor of %d characters", len(a.Cursor))
+			e.t.Errorf("the cursor has %d characters, want at most 100", len(a.Cursor))
 		}
 
 		path = "/topics/t/records?" + query + "&cursor=" + a.Cursor
@@ -198,36 +221,41 @@ func readAll(e *env, query string, cursor string) (offsets map[int][]int64, next
 			return offsets, a.Cursor, requests + 1
 		}
 		if requests > 1000 {
-			e.t.Fatal("there is no end")
+			e.t.Fatal("the end of the topic was not reached after 1000 requests")
 		}
 	}
 }
 
-func upTo(from, to int64) (all []int64) {
+// offsetRange returns the offsets in [from, to).
+func offsetRange(from, to int64) (all []int64) {
 	for ; from < to; from++ {
 		all = append(all, from)
 	}
 	return all
 }
 
-const billing = "/topics/t/consumers/billing"
+const billingPath = "/topics/t/consumers/billing"
 
-func (e *env) claim(members string, headers ...string) []openapi.ConsumerClaim {
+// claim claims records for the consumer billing. fields is the JSON value of "member", and any further fields.
+func (e *env) claim(fields string, headers ...string) []openapi.ConsumerClaim {
 	e.t.Helper()
-	return as[openapi.ClaimResponse](e.json("POST", billing+"/claim", `{"member":`+members+`}`, headers...).is(200)).Claims
+	return decodeBody[openapi.ClaimResponse](e.doJSON("POST", billingPath+"/claim", `{"member":`+fields+`}`, headers...).wantStatus(200)).Claims
 }
 
-func (e *env) commitTo(partition int, members string) *answer {
+// commitTo commits a position of the consumer billing. fields is the body without its braces.
+func (e *env) commitTo(partition int, fields string) *response {
 	e.t.Helper()
-	return e.json("PUT", fmt.Sprintf("%s/partitions/%d", billing, partition), `{`+members+`}`)
+	return e.doJSON("PUT", fmt.Sprintf("%s/partitions/%d", billingPath, partition), `{`+fields+`}`)
 }
 
-// done commits all of a claim.
-func done(c openapi.ConsumerClaim) string {
+// commitFields returns the JSON fields that commit the whole claim.
+func commitFields(c openapi.ConsumerClaim) string {
 	return fmt.Sprintf(`"nextOffset":%d,"generation":%d`, c.NextOffset, c.Generation)
 }
 
 func (e *env) isClosed(topic string, headers ...string) bool {
 	e.t.Helper()
-	return as[openapi.Topic](e.get("/topics/"+topic, headers...).is(200)).ClosedAt != ""
+	return decodeBody[openapi.Topic](e.get("/topics/"+topic, headers...).wantStatus(200)).ClosedAt != ""
 }
+
+// The protocol's own suite runs in .ci/durable-streams. These tests are about how streams and topics fit together.

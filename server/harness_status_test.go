@@ -20,13 +20,13 @@ import (
 	"github.com/oncelog/oncelog/store/observe"
 )
 
-// These tests run in a bubble where time passes as soon as all wait, so requests go to
-// the handler without a network.
+// The functions in this file are for tests in a synctest bubble, where time advances as soon as all goroutines
+// are blocked. Requests therefore go directly to the handler, without a network.
 
-const samples = time.Second // the time between two events
+const sampleInterval = time.Second // the time between two samples of GET /events
 
-// eventStream is a client of GET /events.
-type eventStream struct {
+// statusStream is a client of GET /events. It is also the ResponseWriter to which the handler writes.
+type statusStream struct {
 	status int
 	header http.Header
 	cancel context.CancelFunc
@@ -35,14 +35,14 @@ type eventStream struct {
 	mu       sync.Mutex
 	text     strings.Builder
 	deadline time.Time
-	stuck    bool // takes nothing any more
+	stuck    bool // if set, writes block until their deadline
 }
 
-func (e *eventStream) Header() http.Header { return e.header }
+func (e *statusStream) Header() http.Header { return e.header }
 
-func (e *eventStream) WriteHeader(status int) { e.status = status }
+func (e *statusStream) WriteHeader(status int) { e.status = status }
 
-func (e *eventStream) Write(b []byte) (int, error) {
+func (e *statusStream) Write(b []byte) (int, error) {
 	e.mu.Lock()
 	stuck, left := e.stuck, time.Until(e.deadline)
 	if !stuck {
@@ -56,20 +56,20 @@ func (e *eventStream) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (e *eventStream) SetWriteDeadline(t time.Time) error {
+func (e *statusStream) SetWriteDeadline(t time.Time) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.deadline = t
 	return nil
 }
 
-func (e *eventStream) Flush() {}
+func (e *statusStream) Flush() {}
 
-// listen opens a stream, which ends with the test.
-func listen(t *testing.T, h http.Handler, query string, headers ...string) *eventStream {
+// openStatusStream opens GET /events. The stream is closed when the test ends.
+func openStatusStream(t *testing.T, h http.Handler, query string, headers ...string) *statusStream {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	e := &eventStream{header: http.Header{}, cancel: cancel, done: make(chan struct{})}
+	e := &statusStream{header: http.Header{}, cancel: cancel, done: make(chan struct{})}
 
 	r := httptest.NewRequestWithContext(ctx, http.MethodGet, "/events"+query, nil)
 	for _, h := range headers {
@@ -79,8 +79,8 @@ func listen(t *testing.T, h http.Handler, query string, headers ...string) *even
 
 	go func() {
 		defer close(e.done)
-		defer func() { // as net/http does
-			if p := recover(); p != nil && p != http.ErrAbortHandler { //nolint:errorlint // it is passed as it is
+		defer func() { // Ignore ErrAbortHandler, as net/http does.
+			if p := recover(); p != nil && p != http.ErrAbortHandler { //nolint:errorlint // it is never wrapped
 				panic(p)
 			}
 		}()
@@ -92,24 +92,24 @@ func listen(t *testing.T, h http.Handler, query string, headers ...string) *even
 	return e
 }
 
-func (e *eventStream) close() {
+func (e *statusStream) close() {
 	e.cancel()
 	<-e.done
 }
 
-// told is an event that has come.
-type told struct{ id, name, data string }
+// statusEvent is an event that a statusStream has received.
+type statusEvent struct{ id, name, data string }
 
-// take gives the events that have come since the last time.
-func (e *eventStream) take(t *testing.T) []told {
+// takeEvents returns the events that have arrived since the previous call.
+func (e *statusStream) takeEvents(t *testing.T) []statusEvent {
 	t.Helper()
 	synctest.Wait()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
-	var out []told
+	var out []statusEvent
 	for block := range strings.SplitSeq(e.text.String(), "\n\n") {
-		var ev told
+		var ev statusEvent
 		for line := range strings.SplitSeq(block, "\n") {
 			name, value, _ := strings.Cut(line, ": ")
 			switch name {
@@ -121,7 +121,7 @@ func (e *eventStream) take(t *testing.T) []told {
 				ev.data = value
 			case "retry", "":
 			default:
-				t.Fatalf("line %q", line)
+				t.Fatalf("unexpected line %q in the event stream", line)
 			}
 		}
 		if ev.data != "" {
@@ -133,44 +133,45 @@ func (e *eventStream) take(t *testing.T) []told {
 	return out
 }
 
-// samples gives the events without a name that have come.
-func (e *eventStream) samples(t *testing.T) (ids []string, events []openapi.ServerEvent) {
+// takeSamples is like takeEvents, but returns only the samples, which are the events without a name.
+func (e *statusStream) takeSamples(t *testing.T) (ids []string, events []openapi.ServerEvent) {
 	t.Helper()
-	for _, ev := range e.take(t) {
+	for _, ev := range e.takeEvents(t) {
 		if ev.name != "" {
 			continue
 		}
 		ids = append(ids, ev.id)
-		events = append(events, decode[openapi.ServerEvent](t, ev.data))
+		events = append(events, decodeJSON[openapi.ServerEvent](t, ev.data))
 	}
 	return ids, events
 }
 
-// statusNow gives what was said last of how the server is doing, and how often it was said.
-func (e *eventStream) statusNow(t *testing.T) (last openapi.ServerStatus, times int) {
+// takeStatus is like takeEvents, but returns only the last status event and the number of status events.
+func (e *statusStream) takeStatus(t *testing.T) (last openapi.ServerStatus, times int) {
 	t.Helper()
-	for _, ev := range e.take(t) {
+	for _, ev := range e.takeEvents(t) {
 		if ev.name == "status" {
-			last = decode[openapi.ServerStatus](t, ev.data)
+			last = decodeJSON[openapi.ServerStatus](t, ev.data)
 			times++
 		}
 	}
 	return last, times
 }
 
-func decode[T any](t *testing.T, data string) T {
+// decodeJSON decodes data into a T. An unknown field stops the test.
+func decodeJSON[T any](t *testing.T, data string) T {
 	t.Helper()
 	var v T
 	d := json.NewDecoder(strings.NewReader(data))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&v); err != nil {
-		t.Fatalf("%v in %s", err, data)
+		t.Fatalf("decoding %T: %v: %s", v, err, data)
 	}
 	return v
 }
 
-// bubble runs a test with a server over a store.
-func bubble(t *testing.T, f func(t *testing.T, s *server.Server, st *memory.Store), options ...with) {
+// runInBubble runs f in a synctest bubble, with a server whose memory store has the topic t with two partitions.
+func runInBubble(t *testing.T, f func(t *testing.T, s *server.Server, st *memory.Store), options ...serverOption) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		var o server.Options
@@ -186,15 +187,16 @@ func bubble(t *testing.T, f func(t *testing.T, s *server.Server, st *memory.Stor
 		st := memory.Open(memory.Options{})
 		s.Serve(observe.New(st, slog.New(slog.DiscardHandler), ""))
 		defer s.Drain()
-		time.Sleep(samples / 2) // so that nothing happens at the very time of an event
-		if w := send(s, http.MethodPut, "/topics/t", `{"partitions":2}`); w.Code != http.StatusCreated {
-			t.Fatal(w.Body)
+		time.Sleep(sampleInterval / 2) // Keep the test's actions from coinciding with a sample.
+		if w := serveJSON(s, http.MethodPut, "/topics/t", `{"partitions":2}`); w.Code != http.StatusCreated {
+			t.Fatalf("creating the topic: status = %d, want 201: %s", w.Code, w.Body)
 		}
 		f(t, s, st)
 	})
 }
 
-func send(h http.Handler, method, path, body string) *httptest.ResponseRecorder {
+// serveJSON passes a JSON request directly to h. It asks the server not to hold an out-of-order batch.
+func serveJSON(h http.Handler, method, path, body string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("Prefer", "wait=0")
@@ -203,99 +205,113 @@ func send(h http.Handler, method, path, body string) *httptest.ResponseRecorder 
 	return w
 }
 
-// appendTo appends n records and expects a status.
+// appendTo appends n records to a partition of the topic t, and stops the test unless the response has the given
+// status.
 func appendTo(t *testing.T, h http.Handler, partition int, pid, epoch, base int64, n, status int) {
 	t.Helper()
-	w := send(h, http.MethodPost, fmt.Sprintf("/topics/t/partitions/%d/batches", partition),
-		fmt.Sprintf(`{"pid":%d,"epoch":%d,"baseSeq":%d,"records":[%s]}`, pid, epoch, base, records(n)))
+	w := serveJSON(h, http.MethodPost, fmt.Sprintf("/topics/t/partitions/%d/batches", partition),
+		fmt.Sprintf(`{"pid":%d,"epoch":%d,"baseSeq":%d,"records":[%s]}`, pid, epoch, base, jsonRecords(n)))
 	if w.Code != status {
-		t.Fatalf("append: %d %s", w.Code, w.Body)
+		t.Fatalf("append: status = %d, want %d: %s", w.Code, status, w.Body)
 	}
 }
 
+// newPID allocates a producer id.
 func newPID(t *testing.T, h http.Handler) int64 {
 	t.Helper()
-	return decode[openapi.ProducerID](t, send(h, http.MethodPost, "/producers", "").Body.String()).PID
+	return decodeJSON[openapi.ProducerID](t, serveJSON(h, http.MethodPost, "/producers", "").Body.String()).PID
 }
 
-// diagnosis waits for the next look at the server.
-func diagnosis(t *testing.T, h http.Handler) openapi.ServerStatus {
+// nextStatus waits for the server's next sample and returns its status.
+func nextStatus(t *testing.T, h http.Handler) openapi.ServerStatus {
 	t.Helper()
 	time.Sleep(time.Second)
-	e := listen(t, h, "?history=0")
+	e := openStatusStream(t, h, "?history=0")
 	defer e.close()
-	status, _ := e.statusNow(t)
+	status, _ := e.takeStatus(t)
 	return status
 }
 
-// says fails the test unless the server is at a level, and the findings are these: level, code
-// and a part of the sentence.
-func says(t *testing.T, s openapi.ServerStatus, level string, findings ...string) {
+// wantFindings fails the test unless the status has the given level and exactly the given findings, in order. Each
+// wanted finding is a substring of "LEVEL CODE SENTENCE".
+func wantFindings(t *testing.T, s openapi.ServerStatus, level string, findings ...string) {
 	t.Helper()
-	ok := s.Level == level && s.Sentence != "" && s.Advice != "" && len(s.Findings) == len(findings)
+	if s.Level != level {
+		t.Errorf("level = %q, want %q: %+v", s.Level, level, s)
+	}
+	if s.Sentence == "" || s.Advice == "" {
+		t.Errorf("got status %+v, want a sentence and advice", s)
+	}
+	if len(s.Findings) != len(findings) {
+		t.Errorf("got %d findings, want %d (%q): %+v", len(s.Findings), len(findings), findings, s.Findings)
+	}
+
 	for i := range s.Findings {
 		f := &s.Findings[i]
-		if f.Advice == "" || i < len(findings) && !strings.Contains(f.Level+" "+f.Code+" "+f.Sentence, findings[i]) {
-			ok = false
+		got := f.Level + " " + f.Code + " " + f.Sentence
+		if i < len(findings) && !strings.Contains(got, findings[i]) {
+			t.Errorf("finding %d = %q, want it to contain %q", i, got, findings[i])
 		}
-	}
-	if !ok {
-		t.Errorf("%+v; want %s, %q", s, level, findings)
+		if f.Advice == "" {
+			t.Errorf("finding %q has no advice", got)
+		}
 	}
 }
 
-// farAhead is a gap that the memory engine takes for a lasting one.
+// farAhead is a sequence gap so large that the memory engine considers it permanent.
 const farAhead = 1_000_000
 
 const stuckAfter = 10 * time.Second
 
-const stopped = `attention workers-stopped No worker of the consumer "c" asks for records of topic "t": `
+// workersStoppedFinding is the start of the finding that the consumer c has no workers.
+const workersStoppedFinding = `attention workers-stopped No worker of the consumer "c" asks for records of topic "t": `
 
 func withStuckAfter(o *server.Options) { o.StuckAfter = stuckAfter }
 
-// arrive appends records to partition 0 of the topic t.
-func arrive(t *testing.T, s *server.Server, n int) {
+// appendRecords appends n records to partition 0 of the topic t, as a new producer.
+func appendRecords(t *testing.T, s *server.Server, n int) {
 	t.Helper()
 	appendTo(t, s, 0, newPID(t, s), 0, 0, n, http.StatusOK)
 }
 
-// work is a worker that takes some time for each record. It is killed after a while, or ends by itself when it finds
-// no record within waitMs, unless that is above 0.
-func work(t *testing.T, s *server.Server, consumer string, lasts, each time.Duration, waitMs int) {
+// runWorker claims and commits one record at a time, and takes perRecord for each. The worker is killed after
+// lifetime. If waitMs is 0, it also ends as soon as it finds no record.
+func runWorker(t *testing.T, s *server.Server, consumer string, lifetime, perRecord time.Duration, waitMs int) {
 	t.Helper()
-	ctx, kill := context.WithTimeout(t.Context(), lasts)
+	ctx, kill := context.WithTimeout(t.Context(), lifetime)
 	defer kill()
 	defer func() {
-		if p := recover(); p != nil && ctx.Err() == nil { // the server aborts the request of a client that has gone
+		if p := recover(); p != nil && ctx.Err() == nil { // The server aborts a disconnected client's request.
 			panic(p)
 		}
 	}()
 
-	at := "/topics/t/consumers/" + consumer
+	path := "/topics/t/consumers/" + consumer
 	for {
 		claim := fmt.Sprintf(`{"member":"m","limit":1,"ttlMs":3000,"waitMs":%d}`, waitMs)
-		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost, at+"/claim",
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost, path+"/claim",
 			strings.NewReader(claim))
 		r.Header.Set("Content-Type", "application/json")
 		if s.ServeHTTP(w, r); ctx.Err() != nil {
 			return
 		}
 
-		claims := decode[openapi.ClaimResponse](t, w.Body.String()).Claims
+		claims := decodeJSON[openapi.ClaimResponse](t, w.Body.String()).Claims
 		if len(claims) == 0 && waitMs == 0 {
 			return
 		}
 
 		for _, c := range claims {
-			time.Sleep(each)
-			send(s, http.MethodPut, at+"/partitions/0",
+			time.Sleep(perRecord)
+			serveJSON(s, http.MethodPut, path+"/partitions/0",
 				fmt.Sprintf(`{"nextOffset":%d,"generation":%d}`, c.NextOffset, c.Generation))
 		}
 	}
 }
 
-// another returns a second server on the same store: the first one after a restart, or another gateway.
-func another(t *testing.T, st *memory.Store) *server.Server {
+// newServerOnStore returns a second server on the same store. It stands for the first one after a restart, or for
+// another gateway.
+func newServerOnStore(t *testing.T, st *memory.Store) *server.Server {
 	t.Helper()
 	s, err := server.New(server.Options{StuckAfter: stuckAfter})
 	if err != nil {
@@ -306,30 +322,32 @@ func another(t *testing.T, st *memory.Store) *server.Server {
 	return s
 }
 
-func staysCalm(t *testing.T, s *server.Server, d time.Duration) {
+// wantNoFindingsFor fails the test if the server reports a finding during the next d.
+func wantNoFindingsFor(t *testing.T, s *server.Server, d time.Duration) {
 	t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end) && !t.Failed(); {
-		says(t, diagnosis(t, s), "ok")
+		wantFindings(t, nextStatus(t, s), "ok")
 	}
 }
 
+// setScheduled sets whether a consumer is scheduled, and then waits for half of stuckAfter.
 func setScheduled(t *testing.T, s *server.Server, consumer string, scheduled bool) {
 	t.Helper()
-	a := send(s, http.MethodPatch, "/topics/t/consumers/"+consumer, fmt.Sprintf(`{"scheduled":%t}`, scheduled))
-	if a.Code != http.StatusOK || decode[openapi.Consumer](t, a.Body.String()).Scheduled != scheduled {
-		t.Fatal(a.Code, a.Body)
+	a := serveJSON(s, http.MethodPatch, "/topics/t/consumers/"+consumer, fmt.Sprintf(`{"scheduled":%t}`, scheduled))
+	if a.Code != http.StatusOK || decodeJSON[openapi.Consumer](t, a.Body.String()).Scheduled != scheduled {
+		t.Fatalf("PATCH consumer: got %d %s, want 200 with scheduled = %t", a.Code, a.Body, scheduled)
 	}
 	time.Sleep(stuckAfter / 2)
 }
 
-// alarmProbe sends requests to a server in a synctest bubble, and checks which findings they leave open.
-type alarmProbe struct {
+// findingsProbe sends requests to a server in a synctest bubble, and checks which findings they leave open.
+type findingsProbe struct {
 	t *testing.T
 	s *server.Server
 }
 
 // request sends a request such as "PUT /topics/t", and expects a status.
-func (p alarmProbe) request(status int, line, body string, headers ...string) {
+func (p findingsProbe) request(status int, line, body string, headers ...string) {
 	p.t.Helper()
 	method, path, _ := strings.Cut(line, " ")
 	w, r := httptest.NewRecorder(), httptest.NewRequest(method, path, strings.NewReader(body))
@@ -339,15 +357,16 @@ func (p alarmProbe) request(status int, line, body string, headers ...string) {
 		r.Header.Set(name, value)
 	}
 	if p.s.ServeHTTP(w, r); w.Code != status {
-		p.t.Fatalf("%s: %d %s, want %d", line, w.Code, w.Body, status)
+		p.t.Fatalf("%s: status = %d, want %d: %s", line, w.Code, status, w.Body)
 	}
 }
 
-// expectOpen waits for the next samples, and expects the codes of the findings that need attention. It returns all findings.
-func (p alarmProbe) expectOpen(want string) []openapi.Finding {
+// wantOpen waits for the next samples, and checks the codes of the open findings, separated by spaces. It returns
+// all findings.
+func (p findingsProbe) wantOpen(want string) []openapi.Finding {
 	p.t.Helper()
 	time.Sleep(2 * time.Second)
-	findings := decode[openapi.ServerStatus](p.t, strings.TrimPrefix(p.s.Status(), "event: status\ndata: ")).Findings
+	findings := decodeJSON[openapi.ServerStatus](p.t, strings.TrimPrefix(p.s.Status(), "event: status\ndata: ")).Findings
 	var open []string
 	for _, f := range findings {
 		if f.Level != "over" {
@@ -361,6 +380,7 @@ func (p alarmProbe) expectOpen(want string) []openapi.Finding {
 	return findings
 }
 
+// Request lines for findingsProbe.request.
 const (
 	postToT = "POST /topics/t/records"
 	postToU = "POST /topics/u/records"

@@ -25,7 +25,7 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// env is a server over a store, on a port of its own. All traffic through do is checked
+// env is a server with a store, listening on its own port. All requests and responses that go through do are checked
 // against the OpenAPI document.
 type env struct {
 	t      testing.TB
@@ -33,18 +33,20 @@ type env struct {
 	client *http.Client
 	server *server.Server
 	store  store.Engine
-	log    *logLines
+	log    *logBuffer
 }
 
-// with changes the options of a new env.
-type with func(o *server.Options)
+// serverOption changes the options of a test's server.
+type serverOption func(o *server.Options)
 
-func newEnv(t testing.TB, options ...with) *env {
+// newEnv returns an env with the memory engine.
+func newEnv(t testing.TB, options ...serverOption) *env {
 	t.Helper()
-	return newEnvOver(t, memory.Open(memory.Options{}), options...)
+	return newEnvWithStore(t, memory.Open(memory.Options{}), options...)
 }
 
-func newEnvOver(t testing.TB, st store.Engine, options ...with) *env {
+// newEnvWithStore returns an env that serves st.
+func newEnvWithStore(t testing.TB, st store.Engine, options ...serverOption) *env {
 	t.Helper()
 	e := newEnvWithoutStore(t, options...)
 	e.store = observe.New(st, slog.New(slog.DiscardHandler), "")
@@ -52,12 +54,13 @@ func newEnvOver(t testing.TB, st store.Engine, options ...with) *env {
 	return e
 }
 
-// newBoltEnv is an env over the engine that oncelog has by default.
-func newBoltEnv(t testing.TB, options ...with) *env {
+// newBoltEnv returns an env with the default engine, bolt.
+func newBoltEnv(t testing.TB, options ...serverOption) *env {
 	t.Helper()
-	return newEnvOver(t, openBolt(t, t.TempDir()), options...)
+	return newEnvWithStore(t, openBolt(t, t.TempDir()), options...)
 }
 
+// openBolt opens a bolt store in dir, without a disk reserve, and closes it when the test ends.
 func openBolt(t testing.TB, dir string) *bolt.Store {
 	t.Helper()
 	st, err := bolt.Open(dir, bolt.Options{DiskReserve: -1})
@@ -66,15 +69,16 @@ func openBolt(t testing.TB, dir string) *bolt.Store {
 	}
 	t.Cleanup(func() {
 		if err := st.Close(); err != nil {
-			t.Errorf("close: %v", err)
+			t.Errorf("closing the store: %v", err)
 		}
 	})
 	return st
 }
 
-func newEnvWithoutStore(t testing.TB, options ...with) *env {
+// newEnvWithoutStore returns an env whose server listens, but has not been given a store yet.
+func newEnvWithoutStore(t testing.TB, options ...serverOption) *env {
 	t.Helper()
-	e := &env{t: t, log: &logLines{}}
+	e := &env{t: t, log: &logBuffer{}}
 	o := server.Options{
 		Logger:  slog.New(slog.NewJSONHandler(e.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		Version: "0.0.0-test", Revision: "abc",
@@ -89,20 +93,12 @@ func newEnvWithoutStore(t testing.TB, options ...with) *env {
 	}
 
 	e.url, e.client = newContractServer(t, e.server)
-	t.Cleanup(e.server.Drain) // it would go on sampling its status every second
+	t.Cleanup(e.server.Drain) // Otherwise it keeps sampling its status every second.
 	return e
 }
 
-// answer is a response that has been read to its end.
-type answer struct {
-	t      testing.TB
-	status int
-	header http.Header
-	body   []byte
-}
-
-// do sends a request. Headers are "Name: value".
-func (e *env) do(method, path, body string, headers ...string) *answer {
+// do sends a request and reads the response. Each header has the form "Name: value".
+func (e *env) do(method, path, body string, headers ...string) *response {
 	e.t.Helper()
 	req, err := http.NewRequestWithContext(e.t.Context(), method, e.url+path, strings.NewReader(body))
 	if err != nil {
@@ -124,115 +120,60 @@ func (e *env) do(method, path, body string, headers ...string) *answer {
 	if err != nil {
 		e.t.Fatal(err)
 	}
-	return &answer{e.t, resp.StatusCode, resp.Header, got}
+	return &response{e.t, resp.StatusCode, resp.Header, got}
 }
 
-// until waits for something that must happen soon.
-func (e *env) until(what string, is func() bool) {
+// waitFor fails the test unless the condition becomes true within a minute.
+func (e *env) waitFor(what string, condition func() bool) {
 	e.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !is(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			e.t.Errorf("not within a minute: %s", what)
-			return
-		}
+	if !poll(time.Minute, time.Millisecond, condition) {
+		e.t.Errorf("timed out after a minute waiting until %s", what)
 	}
 }
 
-// unchecked is the env with a client that does not look at the document, for traffic
-// that the checks there cannot read.
+// poll calls condition at the given interval, and reports whether it returned true before the timeout.
+func poll(timeout, interval time.Duration, condition func() bool) bool {
+	for deadline := time.Now().Add(timeout); !condition(); time.Sleep(interval) {
+		if time.Now().After(deadline) {
+			return false
+		}
+	}
+	return true
+}
+
+// unchecked returns a copy of e whose client does not check traffic against the OpenAPI document. It is for traffic
+// that those checks cannot parse.
 func (e *env) unchecked() *env {
 	c := *e
 	c.client = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	return &c
 }
 
-// json sends a JSON body, get none.
-func (e *env) json(method, path, body string, headers ...string) *answer {
+// doJSON sends a request with a JSON body.
+func (e *env) doJSON(method, path, body string, headers ...string) *response {
 	e.t.Helper()
 	return e.do(method, path, body, append(headers, "Content-Type: application/json")...)
 }
 
-func (e *env) get(path string, headers ...string) *answer {
+func (e *env) get(path string, headers ...string) *response {
 	e.t.Helper()
 	return e.do(http.MethodGet, path, "", headers...)
 }
 
-// is fails the test unless the answer has the status.
-func (a *answer) is(status int) *answer {
-	a.t.Helper()
-	if a.status != status {
-		a.t.Fatalf("status %d, want %d: %s", a.status, status, a.body)
-	}
-	return a
-}
-
-// problem fails the test unless the answer is a problem of the code, complete in the
-// members that every problem has, and returns it.
-func (a *answer) problem(code string) openapi.Problem {
-	a.t.Helper()
-	var p openapi.Problem
-	if err := json.Unmarshal(a.body, &p); err != nil {
-		a.t.Fatalf("status %d, no problem but %q", a.status, a.body)
-	}
-	if p.Code != code {
-		a.t.Fatalf("code %q, want %q: %s", p.Code, code, a.body)
-	}
-
-	want, ok := openapi.LookupProblemType(code)
-	if !ok {
-		a.t.Fatalf("code %q is not in the table", code)
-	}
-
-	outcome := p.Outcome == want.Outcome || code == "producer-fenced" // which tells what became of the very batch
-	if a.status != want.Status || p.Status != want.Status || p.Type != "/problems/"+code || p.Title != want.Title ||
-		p.Retryable != want.Retryable || !outcome || p.Detail == "" || p.Instance == "" ||
-		p.RequestID == "" || p.RequestID != a.header.Get("X-Request-Id") {
-		a.t.Fatalf("status %d, the problem is incomplete or not as in the table: %s", a.status, a.body)
-	}
-	if got := a.header.Get("Content-Type"); got != openapi.ProblemContentType {
-		a.t.Fatalf("Content-Type %q", got)
-	}
-	if hasAfter := a.header.Get("Retry-After") != ""; hasAfter != (want.RetryAfter > 0) {
-		a.t.Fatalf("Retry-After %q", a.header.Get("Retry-After"))
-	}
-
-	return p
-}
-
-// pointers lists where the problem points to.
-func pointers(p openapi.Problem) []string {
-	var out []string
-	for _, e := range p.Errors {
-		out = append(out, e.Pointer)
-	}
-	return out
-}
-
-// as decodes the body, which must have no members that T has not.
-func as[T any](a *answer) T {
-	a.t.Helper()
-	var v T
-	d := json.NewDecoder(bytes.NewReader(a.body))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&v); err != nil {
-		a.t.Fatalf("%v: %s", err, a.body)
-	}
-	return v
-}
-
-// logLines are the lines that a JSON handler has written.
-type logLines struct {
+// logBuffer collects the output of a JSON log handler. It is safe for concurrent use.
+type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 }
 
-func (l *logLines) Write(p []byte) (int, error) {
+func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.Write(p)
 }
 
-func (l *logLines) lines(t testing.TB) []map[string]any {
+// lines returns the decoded log lines.
+func (l *logBuffer) lines(t testing.TB) []map[string]any {
 	t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -247,37 +188,38 @@ func (l *logLines) lines(t testing.TB) []map[string]any {
 	return out
 }
 
-// topic creates a topic with a partition and returns the partition's path.
-func (e *env) topic(name string) string {
+// createTopic creates a topic with one partition and returns the partition's path.
+func (e *env) createTopic(name string) string {
 	e.t.Helper()
-	e.json(http.MethodPut, "/topics/"+name, `{}`).is(http.StatusCreated)
+	e.doJSON(http.MethodPut, "/topics/"+name, `{}`).wantStatus(http.StatusCreated)
 	return "/topics/" + name + "/partitions/0"
 }
 
-// records reads everything of a partition.
-func (e *env) records(partition string) openapi.RecordList {
+// readRecords reads all records of a partition.
+func (e *env) readRecords(partition string) openapi.RecordList {
 	e.t.Helper()
-	return as[openapi.RecordList](e.get(partition + "/records?limit=10000").is(http.StatusOK))
+	return decodeBody[openapi.RecordList](e.get(partition + "/records?limit=10000").wantStatus(http.StatusOK))
 }
 
 // Tests run in parallel, except those that measure the memory of the process, change its
 // settings, or have a short deadline.
 func TestMain(m *testing.M) {
-	// rapid's own default is 100, and each call of the engines' random test goes over HTTP here.
+	// Run fewer than rapid's default of 100 checks, since each call of the engines' random test goes over HTTP here.
 	testrun.Default("rapid.checks", testrun.Size(5, 15))
 	testrun.Overlap()
 	storetest.InMemory()
 	goleak.VerifyTestMain(m)
 }
 
-// logText is everything that was logged.
+// logText returns everything that the server has logged.
 func (e *env) logText() []byte {
 	e.log.mu.Lock()
 	defer e.log.mu.Unlock()
 	return bytes.Clone(e.log.buf.Bytes())
 }
 
-func newBolt(t testing.TB, dir string, o bolt.Options) *bolt.Store {
+// openBoltWithOptions is like openBolt, but takes options.
+func openBoltWithOptions(t testing.TB, dir string, o bolt.Options) *bolt.Store {
 	t.Helper()
 	if o.DiskReserve == 0 {
 		o.DiskReserve = -1
@@ -296,6 +238,7 @@ func newBolt(t testing.TB, dir string, o bolt.Options) *bolt.Store {
 	return st
 }
 
+// newServer returns a server without a store or a listener, which accepts bodies of up to 1 MiB.
 func newServer(t testing.TB) *server.Server {
 	t.Helper()
 	s, err := server.New(server.Options{MaxBodyBytes: 1 << 20})
@@ -306,28 +249,6 @@ func newServer(t testing.TB) *server.Server {
 	return s
 }
 
-func (a *answer) mentions(texts ...string) {
-	a.t.Helper()
-	for _, text := range texts {
-		if !strings.Contains(string(a.body), text) {
-			a.t.Errorf("%s is not in %.500s", text, a.body)
-		}
-	}
-}
-
-// namesCause fails the test unless the response is a problem with the code, and its detail contains the cause.
-func (a *answer) namesCause(code, cause string) {
-	a.t.Helper()
-	if detail := a.problem(code).Detail; !strings.Contains(detail, cause) {
-		a.t.Errorf("%q does not mention %q", detail, cause)
-	}
-}
-
-const (
-	malformed = "malformed-request"
-	invalid   = "invalid-argument"
-)
-
 func expectEqual[T any](t *testing.T, want, got T) {
 	t.Helper()
 	if !reflect.DeepEqual(got, want) {
@@ -337,8 +258,8 @@ func expectEqual[T any](t *testing.T, want, got T) {
 
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }
 
-// instant reads a time of the contract's one form.
-func instant(s string) time.Time {
+// mustParseTime parses a time in the only format that the API uses in responses.
+func mustParseTime(s string) time.Time {
 	t, err := time.Parse("2006-01-02T15:04:05.000Z", s)
 	if err != nil {
 		panic(err)
@@ -346,12 +267,12 @@ func instant(s string) time.Time {
 	return t
 }
 
-// pages walks a list and returns the sizes of its pages.
-func walk[T any](e *env, path string, next func(T) *string) (pages []T) {
+// listPages requests all pages of a list and returns them. next returns a page's token for the next page.
+func listPages[T any](e *env, path string, next func(T) *string) (pages []T) {
 	e.t.Helper()
 	token := ""
 	for {
-		page := as[T](e.get(path + token).is(200))
+		page := decodeBody[T](e.get(path + token).wantStatus(200))
 		pages = append(pages, page)
 		t := next(page)
 		if t == nil {

@@ -18,18 +18,19 @@ import (
 
 const hookSecret = "whsec_YSBzZWNyZXQgZm9yIHRoZSB0ZXN0cw=="
 
-// withWebhooks gives a server a secret key, and lets it push to the tests' own receivers.
+// withWebhooks gives a server a secret key, and lets it push to receivers on the loopback address.
 func withWebhooks(o *server.Options) {
 	o.SecretKey, _ = webhook.NewKey(make([]byte, 32))
 	o.PushGuard.Allow = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
 }
 
-func sourceOf(preset string) string {
+// sourceSettings returns the JSON settings of a webhook source with the given preset and hookSecret.
+func sourceSettings(preset string) string {
 	return fmt.Sprintf(`{"preset":%q,"secrets":[%q]}`, preset, hookSecret)
 }
 
-// signedAs returns the headers with which a sender signs a body.
-func signedAs(preset, id, body string, more ...string) []string {
+// signedHeaders returns more, followed by the headers with which the preset's sender signs body.
+func signedHeaders(preset, id, body string, more ...string) []string {
 	sender, err := signature.NewSigner(preset, []string{hookSecret})
 	if err != nil {
 		panic(err)
@@ -44,51 +45,57 @@ func signedAs(preset, id, body string, more ...string) []string {
 
 const hookToken = "X-Pass: sesame"
 
-// tokenSource gives the topic t a source that accepts hookToken, with more members.
-func (e *env) tokenSource(members string) {
+// putTokenSource gives the topic t a webhook source that accepts hookToken. fields are further JSON fields of its
+// settings.
+func (e *env) putTokenSource(fields string) {
 	e.t.Helper()
-	if a := e.json("PUT", "/topics/t/source", `{"preset":"token","header":"X-Pass","secrets":["sesame"],`+members+`}`); a.status/100 != 2 {
-		e.t.Fatalf("%s", a.body)
+	settings := `{"preset":"token","header":"X-Pass","secrets":["sesame"],` + fields + `}`
+	if a := e.doJSON("PUT", "/topics/t/source", settings); a.status/100 != 2 {
+		e.t.Fatalf("PUT source: status = %d, want success: %s", a.status, a.body)
 	}
 }
 
 const (
-	shop       = "/topics/t/consumers/shop"
-	shopResend = shop + "/push/resend"
-	shopLetter = shop + "/dead-letters"
+	shopPath            = "/topics/t/consumers/shop"
+	shopResendPath      = shopPath + "/push/resend"
+	shopDeadLettersPath = shopPath + "/dead-letters"
 )
 
-// brokenShop starts a target that answers 500 until it is mended, and returns the settings of a push to it.
-func brokenShop(t *testing.T) (settings string, mended *atomic.Bool) {
+// startFailingTarget starts a push target that responds with 500 until fixed is set, and returns the settings of a
+// push to it.
+func startFailingTarget(t *testing.T) (settings string, fixed *atomic.Bool) {
 	t.Helper()
-	mended = new(atomic.Bool)
+	fixed = new(atomic.Bool)
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if !mended.Load() {
+		if !fixed.Load() {
 			w.WriteHeader(http.StatusInternalServerError)
 			io.WriteString(w, "<b>no such customer</b>") //nolint:errcheck // the test reads it
 		}
 	}))
 	t.Cleanup(target.Close)
-	return `{"url":"` + target.URL + `","deadLetterTopic":"dead","maxAttempts":1}`, mended
+	return `{"url":"` + target.URL + `","deadLetterTopic":"dead","maxAttempts":1}`, fixed
 }
 
-func awaitLetters(t *testing.T, e *env, open int, headers ...string) openapi.DeadLetterList {
+// waitForDeadLetters waits until the consumer shop has the given number of open dead letters, and returns their
+// list.
+func waitForDeadLetters(t *testing.T, e *env, open int, headers ...string) openapi.DeadLetterList {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
-		list := as[openapi.DeadLetterList](e.get(shopLetter, headers...).is(200))
-		if list.Open == open {
-			return list
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%+v, want %d open letters", list, open)
-		}
+	var list openapi.DeadLetterList
+	reached := poll(time.Minute, 5*time.Millisecond, func() bool {
+		list = decodeBody[openapi.DeadLetterList](e.get(shopDeadLettersPath, headers...).wantStatus(200))
+		return list.Open == open
+	})
+	if !reached {
+		t.Fatalf("got %d open dead letters, want %d: %+v", list.Open, open, list)
 	}
+	return list
 }
 
-const updatedPush = "/topics/t/consumers/c/push"
+const pushPath = "/topics/t/consumers/c/push"
 
-// signedTarget is a receiver that tells of each request its path, whether it is signed, and two headers.
-func signedTarget(t *testing.T) (url string, got <-chan string) {
+// startVerifyingTarget starts a push target. For each request it reports the path, whether the signature is valid,
+// and the headers Authorization and X-Shop.
+func startVerifyingTarget(t *testing.T) (url string, got <-chan string) {
 	t.Helper()
 	scheme, err := signature.New("standard", signature.Options{}, []string{hookSecret})
 	if err != nil {
@@ -105,8 +112,8 @@ func signedTarget(t *testing.T) (url string, got <-chan string) {
 	return target.URL, requests
 }
 
-// settingsOf leaves out what a push's progress decides.
-func settingsOf(p openapi.Push) openapi.Push {
+// withoutProgress returns p without the fields that change as the push makes progress.
+func withoutProgress(p openapi.Push) openapi.Push {
 	p.Partitions, p.Attempts, p.Limit = nil, nil, 0
 	return p
 }

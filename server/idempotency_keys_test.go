@@ -14,18 +14,20 @@ import (
 func TestIdempotencyKey(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.json("PUT", "/topics/t", `{"partitions":4,"requireIdempotence":true}`).is(201)
-	e.do("POST", "/topics/t/records", "x", form).problem("idempotence-required")
-	first := as[openapi.AppendRecordResponse](e.do("POST", "/topics/t/records", "x", form, key17).is(200))
+	e.doJSON("PUT", "/topics/t", `{"partitions":4,"requireIdempotence":true}`).wantStatus(201)
+	e.do("POST", "/topics/t/records", "x", contentTypeForm).wantProblem("idempotence-required")
+	first := decodeBody[openapi.AppendRecordResponse](e.do("POST", "/topics/t/records", "x", contentTypeForm,
+		orderKeyHeader).wantStatus(200))
 	if first.Duplicate || first.KeyExpiresAt == nil {
 		t.Errorf("%+v", first)
 	}
 
 	// Wherever a repeat goes, and in whatever form, it gets the first answer.
-	e.json("PATCH", "/topics/t", `{"partitions":7,"idempotencyMs":1}`).is(200)
+	e.doJSON("PATCH", "/topics/t", `{"partitions":7,"idempotencyMs":1}`).wantStatus(200)
 	other := (first.Partition + 1) % 4
-	again := e.do("POST", "/topics/t/records?partition="+decimal(int64(other)), "x", form, `Idempotency-Key: "order-17"`).is(200)
-	if got := as[openapi.AppendRecordResponse](again); !got.Duplicate || got.Partition != first.Partition ||
+	again := e.do("POST", "/topics/t/records?partition="+decimal(int64(other)), "x", contentTypeForm,
+		`Idempotency-Key: "order-17"`).wantStatus(200)
+	if got := decodeBody[openapi.AppendRecordResponse](again); !got.Duplicate || got.Partition != first.Partition ||
 		*got.Offset != 0 || *got.KeyExpiresAt != *first.KeyExpiresAt {
 		t.Errorf("%+v after %+v", got, first)
 	}
@@ -34,58 +36,60 @@ func TestIdempotencyKey(t *testing.T) {
 	}
 
 	batches := "/topics/t/partitions/" + decimal(int64(other)) + "/batches"
-	got := as[openapi.AppendResponse](e.json("POST", batches, `{"records":[{"valueText":"x"}]}`, key17).is(200))
+	got := decodeBody[openapi.AppendResponse](e.doJSON("POST", batches, `{"records":[{"valueText":"x"}]}`,
+		orderKeyHeader).wantStatus(200))
 	if !got.Duplicate || got.Partition != first.Partition || *got.KeyExpiresAt != *first.KeyExpiresAt {
 		t.Errorf("%+v after %+v", got, first)
 	}
 
-	reused := e.do("POST", "/topics/t/records", "y", form, key17).problem("key-reused")
+	reused := e.do("POST", "/topics/t/records", "y", contentTypeForm, orderKeyHeader).wantProblem("key-reused")
 	if *reused.Partition != first.Partition || *reused.OriginalOffset != 0 {
 		t.Errorf("%+v", reused)
 	}
 
-	found := as[openapi.KeyResponse](e.get("/topics/t/keys/order-17").is(200))
+	found := decodeBody[openapi.KeyResponse](e.get("/topics/t/keys/order-17").wantStatus(200))
 	if !found.Duplicate || *found.Offset != 0 || *found.BaseOffset != 0 || found.Partition != first.Partition {
 		t.Errorf("%+v", found)
 	}
 
-	e.get("/topics/t/keys/order-18").problem("unknown-key")
-	e.json("PATCH", "/topics/t", `{"idempotencyMs":null}`).is(200)
-	e.do("POST", "/topics/t/records", "s", form, "Idempotency-Key: a/b").is(200)
-	e.get("/topics/t/keys/a%2Fb").is(200)
+	e.get("/topics/t/keys/order-18").wantProblem("unknown-key")
+	e.doJSON("PATCH", "/topics/t", `{"idempotencyMs":null}`).wantStatus(200)
+	e.do("POST", "/topics/t/records", "s", contentTypeForm, "Idempotency-Key: a/b").wantStatus(200)
+	e.get("/topics/t/keys/a%2Fb").wantStatus(200)
 }
 
 // TestRefusalUsesNoKeyUp: the same key may be tried again.
 func TestRefusalUsesNoKeyUp(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.do("POST", "/topics/t/records", "x", form, key17).problem("unknown-topic")
-	p := e.topic("t")
-	e.do("POST", "/topics/t/records", strings.Repeat("x", 1<<20+1), form, key17).problem("too-large")
-	e.json("POST", p+"/batches", `{"records":[{"value":1},{"value":2}]}`, key17).is(200)
-	if got := as[openapi.KeyResponse](e.get("/topics/t/keys/order-17").is(200)); got.Offset != nil || *got.LastOffset != 1 {
+	e.do("POST", "/topics/t/records", "x", contentTypeForm, orderKeyHeader).wantProblem("unknown-topic")
+	p := e.createTopic("t")
+	e.do("POST", "/topics/t/records", strings.Repeat("x", 1<<20+1), contentTypeForm, orderKeyHeader).wantProblem("too-large")
+	e.doJSON("POST", p+"/batches", `{"records":[{"value":1},{"value":2}]}`, orderKeyHeader).wantStatus(200)
+	if got := decodeBody[openapi.KeyResponse](e.get("/topics/t/keys/order-17").wantStatus(200)); got.Offset != nil ||
+		*got.LastOffset != 1 {
 		t.Errorf("%+v", got)
 	}
 	// A repeat that cannot say where its records begin has no single offset, but the first one.
-	e.do("POST", "/topics/t/records", "x", form, key17).problem("key-reused")
+	e.do("POST", "/topics/t/records", "x", contentTypeForm, orderKeyHeader).wantProblem("key-reused")
 }
 
 func TestSameKeyAtOnce(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
+	p := e.createTopic("t")
 
 	var all sync.WaitGroup
 	for range 50 {
 		all.Go(func() {
-			if a := e.do("POST", "/topics/t/records", `{"order":17}`, form, key17); a.status != 200 {
+			if a := e.do("POST", "/topics/t/records", `{"order":17}`, contentTypeForm, orderKeyHeader); a.status != 200 {
 				t.Errorf("%s", a.body)
 			}
 		})
 	}
 
 	all.Wait()
-	if n := len(e.records(p).Records); n != 1 {
+	if n := len(e.readRecords(p).Records); n != 1 {
 		t.Errorf("%d records", n)
 	}
 }
@@ -93,35 +97,35 @@ func TestSameKeyAtOnce(t *testing.T) {
 func TestBadKeys(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
+	p := e.createTopic("t")
 	for _, key := range []string{`""`, strings.Repeat("k", 256)} {
 		for _, path := range []string{"/topics/t/records", p + "/batches"} {
-			got := e.do("POST", path, "x", "Content-Type: text/plain", "Idempotency-Key: "+key).problem(malformed)
-			if pointers(got)[0] != "/Idempotency-Key" {
+			got := e.do("POST", path, "x", "Content-Type: text/plain", "Idempotency-Key: "+key).wantProblem(malformed)
+			if errorPointers(got)[0] != "/Idempotency-Key" {
 				t.Errorf("%q: %+v", key, got)
 			}
 		}
 	}
 
-	e.do("POST", "/topics/t/records", "x", form, key17, key17).problem(malformed)
-	e.do("POST", "/topics/t/records", "x", form, "Idempotency-Key: "+strings.Repeat("k", 255)).is(200)
-	e.get(p+"/records", `Idempotency-Key: ""`).is(200) // it appends nothing
+	e.do("POST", "/topics/t/records", "x", contentTypeForm, orderKeyHeader, orderKeyHeader).wantProblem(malformed)
+	e.do("POST", "/topics/t/records", "x", contentTypeForm, "Idempotency-Key: "+strings.Repeat("k", 255)).wantStatus(200)
+	e.get(p+"/records", `Idempotency-Key: ""`).wantStatus(200) // it appends nothing
 }
 
 func TestWebhook(t *testing.T) {
 	t.Parallel()
-	l := newLockedEnvOver(t, openBolt(t, t.TempDir()), access.Options{})
-	l.topic("hooks")
+	l := newAuthEnvWithStore(t, openBolt(t, t.TempDir()), access.Options{})
+	l.createTopic("hooks")
 	token := strings.TrimPrefix(l.token(t, "github", "produce", "hooks"), "Authorization: Bearer ")
 
 	basic := "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("x:"+token))
-	post := func(query, body string, headers ...string) *answer {
-		return l.json("POST", "/topics/hooks/records"+query, body, append(headers, basic)...)
+	post := func(query, body string, headers ...string) *response {
+		return l.doJSON("POST", "/topics/hooks/records"+query, body, append(headers, basic)...)
 	}
 
 	const delivery = "?idempotencyKeyFrom=header:x-github-delivery&headers=x-github-event"
-	post(delivery, `{"try":1}`, "X-GitHub-Delivery: 72d3", "X-GitHub-Event: push", key17).is(200)
-	if got := as[openapi.AppendRecordResponse](post(delivery, `{"try":2}`, "X-GitHub-Delivery: 72d3").is(200)); !got.Duplicate {
+	post(delivery, `{"try":1}`, "X-GitHub-Delivery: 72d3", "X-GitHub-Event: push", orderKeyHeader).wantStatus(200)
+	if got := decodeBody[openapi.AppendRecordResponse](post(delivery, `{"try":2}`, "X-GitHub-Delivery: 72d3").wantStatus(200)); !got.Duplicate {
 		t.Errorf("the second try: %+v", got)
 	}
 
@@ -134,7 +138,7 @@ func TestWebhook(t *testing.T) {
 		{"body:/events/1/id", `{"events":[{"id":1},{"id":123456789012345678901}]}`, false},
 		{"body:/a~1b", `{"a/b":123456789012345678901}`, true},
 	} {
-		got := as[openapi.AppendRecordResponse](post("?idempotencyKeyFrom="+tc.from, tc.body).is(200))
+		got := decodeBody[openapi.AppendRecordResponse](post("?idempotencyKeyFrom="+tc.from, tc.body).wantStatus(200))
 		if got.Duplicate != tc.duplicate {
 			t.Errorf("%s of %s: %+v", tc.from, tc.body, got)
 		}
@@ -152,29 +156,30 @@ func TestWebhook(t *testing.T) {
 		{"header:", `{}`},
 		{"query:id", `{}`},
 	} {
-		post("?idempotencyKeyFrom="+tc[0], tc[1]).problem(malformed)
+		post("?idempotencyKeyFrom="+tc[0], tc[1]).wantProblem(malformed)
 	}
 
 	// Only this path takes the password, and asks for it.
 	for path, asks := range map[string]bool{"/topics/hooks/records": true, "/topics/hooks/partitions/0/batches": false} {
-		if got := l.json("POST", path, one).is(401).header.Get("WWW-Authenticate"); strings.Contains(got, "Basic realm=") != asks {
+		if got := l.doJSON("POST", path, oneRecordBatch).wantStatus(401).header.Get("WWW-Authenticate"); strings.Contains(got,
+			"Basic realm=") != asks {
 			t.Errorf("%s: %s", path, got)
 		}
 	}
 
-	l.json("POST", "/topics/hooks/partitions/0/batches", one, basic).problem("unauthenticated")
-	l.get("/topics/hooks/keys/72d3", "Authorization: Bearer "+token).is(200)
-	l.get("/topics/hooks/keys/72d3", l.root).problem("unknown-key") // keys belong to principals
+	l.doJSON("POST", "/topics/hooks/partitions/0/batches", oneRecordBatch, basic).wantProblem("unauthenticated")
+	l.get("/topics/hooks/keys/72d3", "Authorization: Bearer "+token).wantStatus(200)
+	l.get("/topics/hooks/keys/72d3", l.root).wantProblem("unknown-key") // keys belong to principals
 }
 
 func TestSequenceDecidesBesideIdempotencyKey(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
-	e.do("POST", "/producers", "").is(201)
+	p := e.createTopic("t")
+	e.do("POST", "/producers", "").wantStatus(201)
 	for _, seq := range []int{0, 1, 1} {
-		e.do("POST", fmt.Sprintf("%s/batches?pid=0&epoch=0&baseSeq=%d", p, seq), "paid", form, key17).is(200)
+		e.do("POST", fmt.Sprintf("%s/batches?pid=0&epoch=0&baseSeq=%d", p, seq), "paid", contentTypeForm, orderKeyHeader).wantStatus(200)
 	}
-	e.holdsBytes(p, "paid", "paid")
-	e.get("/topics/t/keys/order-17").problem("unknown-key")
+	e.wantValues(p, "paid", "paid")
+	e.get("/topics/t/keys/order-17").wantProblem("unknown-key")
 }

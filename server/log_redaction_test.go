@@ -16,12 +16,12 @@ import (
 func TestMistypedURLsRevealNothing(t *testing.T) {
 	t.Parallel()
 	spans := tracetest.NewSpanRecorder()
-	l := newLockedEnv(t, func(o *server.Options) {
+	l := newAuthEnv(t, func(o *server.Options) {
 		o.SuccessLines, o.DurableStreams = -1, true
 		o.Traces = sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))
 	})
-	l.topic("t")
-	ticket := as[map[string]any](l.json(http.MethodPost, "/tickets", `{"path":"/topics/t/records"}`, l.root))["ticket"].(string)
+	l.createTopic("t")
+	ticket := decodeBody[map[string]any](l.doJSON(http.MethodPost, "/tickets", `{"path":"/topics/t/records"}`, l.root))["ticket"].(string)
 	const person = "annabelle"
 	outsider := l.token(t, "outsider", "consume", "other.")
 
@@ -48,8 +48,8 @@ func TestMistypedURLsRevealNothing(t *testing.T) {
 	get("/topics/t/records?contains=50%"+person, l.root)
 	get("/topics/t/records?contains=ben&"+person, l.root)
 	get("/topics/t/keys/"+person, l.root)
-	e.until("all requests are logged", func() bool { return strings.Count(string(l.logText()), `"mistyped"`) == sent })
-	e.until("all spans have ended", func() bool { return len(spans.Ended()) == len(spans.Started()) })
+	e.waitFor("all requests are logged", func() bool { return strings.Count(string(l.logText()), `"mistyped"`) == sent })
+	e.waitFor("all spans have ended", func() bool { return len(spans.Ended()) == len(spans.Started()) })
 
 	lines := strings.Split(string(l.logText()), "\n")
 	for _, span := range spans.Ended() {
@@ -72,8 +72,8 @@ func TestLogShowsWhatIsSafeOfAURL(t *testing.T) {
 	long := "/topics/" + strings.Repeat("t", 100)
 	e.get(long)
 	e.get("/topics/t/records&ticket=x")
-	e.json(http.MethodPut, "/topics/t", `{"partitons":1}`)
+	e.doJSON(http.MethodPut, "/topics/t", `{"partitons":1}`)
 	for _, want := range []string{`"path":"` + long + `"`, `"path":"/topics/t/records…"`, "partitons"} {
-		e.until("the log has "+want, func() bool { return strings.Contains(string(e.logText()), want) })
+		e.waitFor("the log has "+want, func() bool { return strings.Contains(string(e.logText()), want) })
 	}
 }

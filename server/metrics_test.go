@@ -15,8 +15,8 @@ import (
 // status page, none of which is left at nothing by what has happened.
 func TestMetricsTellWhatTheStatusPageShows(t *testing.T) {
 	t.Parallel()
-	e := populated(t)
-	event, status := nextEvent(t, e)
+	e := newEnvWithAllMetrics(t)
+	event, status := currentSampleAndStatus(t, e)
 	problems, err := testutil.GatherAndLint(e.server.Registry())
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +74,7 @@ func TestMetricsTellWhatTheStatusPageShows(t *testing.T) {
 		} else if tries == 0 {
 			t.Fatalf("%v findings, on the status page %v", told, n)
 		}
-		_, status = nextEvent(t, e)
+		_, status = currentSampleAndStatus(t, e)
 	}
 	for _, name := range []string{
 		"oncelog_commit_duration_seconds", "oncelog_http_request_duration_seconds", "oncelog_producers",

@@ -47,12 +47,12 @@ func stall(t *testing.T, e *env, path string, headers ...string) net.Conn {
 // TestShortAnswersThatBlock: a short answer can block, too, and must not keep the memory of what was searched for it.
 func TestShortAnswersThatBlock(t *testing.T) {
 	t.Parallel()
-	for _, header := range []string{stream, "Expect: 100-continue\r\nContent-Length: 1"} {
+	for _, header := range []string{acceptEventStream, "Expect: 100-continue\r\nContent-Length: 1"} {
 		e := newEnv(t, func(o *server.Options) { o.SlowAfter, o.WriteTimeout = time.Millisecond, time.Hour })
-		p := e.topic("t")
-		fill(e, p, 10, 10)
+		p := e.createTopic("t")
+		fillPartition(e, p, 10, 10)
 		stall(t, e, p+"/records?key=none", header)
-		e.until("the memory is free, with "+header, func() bool {
+		e.waitFor("the memory is free, with "+header, func() bool {
 			e.server.MakeRoom(1000)
 			_, _, held, _ := e.server.MemoryHeld()
 			return held == 0
@@ -64,9 +64,9 @@ func TestShortAnswersThatBlock(t *testing.T) {
 func TestUnreadMetricsCount(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
-	e.topic("t")
+	e.createTopic("t")
 	for i := range 1000 {
-		e.json("PUT", fmt.Sprintf("/topics/t/consumers/c%0240d/partitions/0", i), `{"nextOffset":0}`).is(200)
+		e.doJSON("PUT", fmt.Sprintf("/topics/t/consumers/c%0240d/partitions/0", i), `{"nextOffset":0}`).wantStatus(200)
 	}
 	stall(t, e, "/metrics")
 	if _, _, held, _ := e.server.MemoryHeld(); held < 250_000 {
@@ -84,9 +84,9 @@ func liveHeap() uint64 {
 // TestEscapedTextIsSentInPieces: as a whole, it would take several times the memory that is counted for it.
 func TestEscapedTextIsSentInPieces(t *testing.T) {
 	e := newEnv(t).unchecked()
-	p, text := e.topic("t"), strings.Repeat("\x01\x02\x03\x04\x05\x06\x07\"€", 90_000)
-	e.do("POST", p+"/batches", text, "Content-Type: text/plain").is(200)
-	if got := as[openapi.RecordList](e.get(p + "/records").is(200)); *got.Records[0].ValueText != text {
+	p, text := e.createTopic("t"), strings.Repeat("\x01\x02\x03\x04\x05\x06\x07\"€", 90_000)
+	e.do("POST", p+"/batches", text, "Content-Type: text/plain").wantStatus(200)
+	if got := decodeBody[openapi.RecordList](e.get(p + "/records").wantStatus(200)); *got.Records[0].ValueText != text {
 		t.Error("the text has changed")
 	}
 
@@ -102,20 +102,20 @@ func TestEscapedTextIsSentInPieces(t *testing.T) {
 // TestIdleStreamsAreSmall: a stream keeps neither what it has read nor what it has written.
 func TestIdleStreamsAreSmall(t *testing.T) {
 	e := newBoltEnv(t).unchecked()
-	p := e.topic("t")
-	e.do("POST", p+"/batches", strings.Repeat("x", 1_000_000), "Content-Type: text/plain").is(200)
+	p := e.createTopic("t")
+	e.do("POST", p+"/batches", strings.Repeat("x", 1_000_000), "Content-Type: text/plain").wantStatus(200)
 	before := liveHeap()
 
 	for _, path := range []string{p, "/topics/t"} {
 		for range 30 {
 			conn := dial(t, e)
-			fmt.Fprintf(conn, "GET %s/records HTTP/1.1\r\nHost: localhost\r\n%s\r\n\r\n", path, stream)
+			fmt.Fprintf(conn, "GET %s/records HTTP/1.1\r\nHost: localhost\r\n%s\r\n\r\n", path, acceptEventStream)
 			if _, err := io.CopyN(io.Discard, conn, 1_000_000); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	e.until("the buffers are free", func() bool { return liveHeap() < before+15<<20 })
+	e.waitFor("the buffers are free", func() bool { return liveHeap() < before+15<<20 })
 }
 
 // TestStalledBodiesAreSmall: a request that waits for its body keeps nothing of earlier requests in memory.
@@ -156,9 +156,9 @@ func TestRequestLinesAreNotKept(t *testing.T) {
 // TestUnreadAnswersCutOffNobodyElse: somebody who never reads their answers does not push out another's slow download.
 func TestUnreadAnswersCutOffNobodyElse(t *testing.T) {
 	t.Parallel()
-	l := newLockedEnv(t, func(o *server.Options) { o.ReadMemory, o.SlowAfter = 16<<20, time.Millisecond })
-	p, modest, greedy := l.topic("t"), l.token(t, "modest", "admin"), l.token(t, "greedy", "consume")
-	l.do("POST", p+"/batches", strings.Repeat("x", 1_000_000), modest, "Content-Type: text/plain").is(200)
+	l := newAuthEnv(t, func(o *server.Options) { o.ReadMemory, o.SlowAfter = 16<<20, time.Millisecond })
+	p, modest, greedy := l.createTopic("t"), l.token(t, "modest", "admin"), l.token(t, "greedy", "consume")
+	l.do("POST", p+"/batches", strings.Repeat("x", 1_000_000), modest, "Content-Type: text/plain").wantStatus(200)
 	slow := stall(t, l.env, p+"/records", modest)
 	for range 40 {
 		stall(t, l.env, p+"/records", greedy)
@@ -172,7 +172,7 @@ func TestUnreadAnswersCutOffNobodyElse(t *testing.T) {
 func TestTinyBatchesCount(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
-	p := e.topic("t")
+	p := e.createTopic("t")
 
 	for range 3000 {
 		one := store.Append{Partition: store.Partition{Topic: "t"}, Batch: storetest.Texts("x")}
@@ -204,9 +204,9 @@ func (w *watcher) WriteHeader(status int) {
 func TestOneAnswerLeavesRoom(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, func(o *server.Options) { o.ReadMemory = 16 << 20 }).unchecked()
-	p := e.topic("t")
+	p := e.createTopic("t")
 	for range 15 {
-		e.do("POST", p+"/batches", strings.Repeat("x", 1_000_000), "Content-Type: text/plain").is(200)
+		e.do("POST", p+"/batches", strings.Repeat("x", 1_000_000), "Content-Type: text/plain").wantStatus(200)
 	}
 	stall(t, e, p+"/records?maxBytes=15000000")
 	if _, _, held, all := e.server.MemoryHeld(); held > all/2 {

@@ -56,14 +56,14 @@ func withUnsetMembers(t *testing.T, schema string, set map[string]any) string {
 // newSettingsEnv returns a server where the topic t, its source and its paused push all have settings to lose.
 func newSettingsEnv(t *testing.T) *env {
 	t.Helper()
-	url, _ := signedTarget(t)
+	url, _ := startVerifyingTarget(t)
 	e := newBoltEnv(t, withWebhooks)
 	t.Cleanup(e.server.Drain)
-	e.json("PUT", "/topics/t", `{"partitions":2,"retentionMs":86400000,"requireIdempotence":true}`).is(201)
-	e.json("PUT", "/topics/t/source", `{"preset":"stripe","secrets":["`+hookSecret+`"],"keepHeaders":["X-A"]}`).is(201)
-	e.json("PUT", updatedPush, `{"url":"`+url+`","secrets":["`+hookSecret+`"],"rate":5,"headers":{"X-Shop":"s"},
-		"filter":{"header:X-Event":["paid"],"body:/Type":["a"]}}`).is(201)
-	e.json("PATCH", updatedPush, `{"paused":true}`).is(200)
+	e.doJSON("PUT", "/topics/t", `{"partitions":2,"retentionMs":86400000,"requireIdempotence":true}`).wantStatus(201)
+	e.doJSON("PUT", "/topics/t/source", `{"preset":"stripe","secrets":["`+hookSecret+`"],"keepHeaders":["X-A"]}`).wantStatus(201)
+	e.doJSON("PUT", pushPath, `{"url":"`+url+`","secrets":["`+hookSecret+`"],"rate":5,"headers":{"X-Shop":"s"},
+		"filter":{"header:X-Event":["paid"],"body:/Type":["a"]}}`).wantStatus(201)
+	e.doJSON("PATCH", pushPath, `{"paused":true}`).wantStatus(200)
 	return e
 }
 
@@ -73,12 +73,12 @@ func TestUnsetMembersChangeNothing(t *testing.T) {
 	for _, c := range []struct{ path, schema, member, value string }{
 		{"/topics/t", "UpdateTopicRequest", "label", "new"},
 		{"/topics/t/source", "UpdateSourceRequest", "keyFrom", "body:/id"},
-		{updatedPush, "PausePushRequest", "preset", "stripe"},
+		{pushPath, "PausePushRequest", "preset", "stripe"},
 	} {
-		want := as[map[string]any](e.get(c.path).is(200))
+		want := decodeBody[map[string]any](e.get(c.path).wantStatus(200))
 		want[c.member] = c.value
-		got := as[map[string]any](e.json("PATCH", c.path,
-			withUnsetMembers(t, c.schema, map[string]any{c.member: c.value})).is(200))
+		got := decodeBody[map[string]any](e.doJSON("PATCH", c.path,
+			withUnsetMembers(t, c.schema, map[string]any{c.member: c.value})).wantStatus(200))
 		for _, progress := range []string{"version", "partitions", "limit"} {
 			delete(got, progress)
 			delete(want, progress)
@@ -92,23 +92,24 @@ func TestUnsetMembersChangeNothing(t *testing.T) {
 func TestClearResetsOnlyWhatItLists(t *testing.T) {
 	t.Parallel()
 	e := newSettingsEnv(t)
-	want := settingsOf(as[openapi.Push](e.get(updatedPush).is(200)))
-	e.json("PATCH", updatedPush, `{"clear":["filter","secret"]}`).is(422).mentions("did you mean")
-	e.json("PATCH", updatedPush, `{"clear":["url"]}`).is(422).mentions("url cannot be cleared")
-	e.json("PATCH", updatedPush, `{"clear":["rate"],"rate":1}`).is(422).mentions("both set and cleared")
-	e.json("PATCH", updatedPush, `{"clear":[],"filter":null}`).is(400).mentions("changes nothing")
-	e.json("PATCH", "/topics/t/source", `{"clear":["secrets"]}`).is(422).mentions("secrets cannot be cleared")
+	want := withoutProgress(decodeBody[openapi.Push](e.get(pushPath).wantStatus(200)))
+	e.doJSON("PATCH", pushPath, `{"clear":["filter","secret"]}`).wantStatus(422).wantBodyContains("did you mean")
+	e.doJSON("PATCH", pushPath, `{"clear":["url"]}`).wantStatus(422).wantBodyContains("url cannot be cleared")
+	e.doJSON("PATCH", pushPath, `{"clear":["rate"],"rate":1}`).wantStatus(422).wantBodyContains("both set and cleared")
+	e.doJSON("PATCH", pushPath, `{"clear":[],"filter":null}`).wantStatus(400).wantBodyContains("changes nothing")
+	e.doJSON("PATCH", "/topics/t/source", `{"clear":["secrets"]}`).wantStatus(422).wantBodyContains("secrets cannot be cleared")
 
 	want.Rate, want.HeaderNames = 0, []string{"X-New"}
-	push := as[openapi.Push](e.json("PATCH", updatedPush,
-		`{"clear":["rate","headers"],"headers":{"X-New":"n"},"secrets":null}`).is(200))
-	if got := settingsOf(push); !reflect.DeepEqual(got, want) {
+	push := decodeBody[openapi.Push](e.doJSON("PATCH", pushPath,
+		`{"clear":["rate","headers"],"headers":{"X-New":"n"},"secrets":null}`).wantStatus(200))
+	if got := withoutProgress(push); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v\nwant %+v", got, want)
 	}
-	if got := as[openapi.Source](e.json("PATCH", "/topics/t/source", `{"clear":["keepHeaders"]}`).is(200)); len(got.KeepHeaders) > 0 {
+	if got := decodeBody[openapi.Source](e.doJSON("PATCH", "/topics/t/source", `{"clear":["keepHeaders"]}`).wantStatus(200)); len(got.KeepHeaders) > 0 {
 		t.Errorf("the source keeps %v", got.KeepHeaders)
 	}
-	topic := as[openapi.Topic](e.json("PATCH", "/topics/t", `{"clear":["retentionMs"],"requireIdempotence":null}`).is(200))
+	topic := decodeBody[openapi.Topic](e.doJSON("PATCH", "/topics/t",
+		`{"clear":["retentionMs"],"requireIdempotence":null}`).wantStatus(200))
 	if topic.RetentionMs != -1 || !topic.RequireIdempotence {
 		t.Errorf("the topic has %+v", topic.TopicSettings)
 	}
@@ -124,7 +125,7 @@ func TestFilterUpdateIgnoresTheCaseOfHeaders(t *testing.T) {
 		{`{"header:x-event":["sent"],"body:/type":null}`, map[string][]string{"header:x-event": {"sent"}, "body:/Type": {"a"}}},
 		{`{"header:X-EVENT":null}`, map[string][]string{"body:/Type": {"a"}}},
 	} {
-		if got := as[openapi.Push](e.json("PATCH", updatedPush, `{"filter":`+step.change+`}`).is(200)).Filter; !reflect.DeepEqual(got, &step.want) {
+		if got := decodeBody[openapi.Push](e.doJSON("PATCH", pushPath, `{"filter":`+step.change+`}`).wantStatus(200)).Filter; !reflect.DeepEqual(got, &step.want) {
 			t.Errorf("after %s, the filter is %v", step.change, got)
 		}
 	}
@@ -134,9 +135,10 @@ func TestHugeSettingsAreRefused(t *testing.T) {
 	t.Parallel()
 	e := newSettingsEnv(t)
 	huge := `{"secrets":[` + strings.Repeat(`"a",`, 1<<18) + `"a"]}`
-	for _, path := range []string{updatedPush, "/topics/t/source"} {
+	for _, path := range []string{pushPath, "/topics/t/source"} {
 		for _, method := range []string{"PUT", "PATCH"} {
-			if p := e.json(method, path, huge).problem("too-large"); *p.Limit != 1<<20 || strings.Contains(p.Detail, "raise") {
+			if p := e.doJSON(method, path, huge).wantProblem("too-large"); *p.Limit != 1<<20 ||
+				strings.Contains(p.Detail, "raise") {
 				t.Errorf("%s %s: %s", method, path, p.Detail)
 			}
 		}
@@ -146,19 +148,19 @@ func TestHugeSettingsAreRefused(t *testing.T) {
 func TestSpellingsOfGeneratedClients(t *testing.T) {
 	t.Parallel()
 	e := newSettingsEnv(t).unchecked()
-	e.json("PUT", "/topics/new", "null\n").is(201)
-	e.json("PUT", "/topics/t", "null").is(200) // like no body, it accepts any settings
-	e.json("PUT", "/topics/t", "{}").problem("topic-exists")
-	if got := as[openapi.SnapshotList](e.json("POST", "/snapshots", "null")); len(got.Items) != 3 {
+	e.doJSON("PUT", "/topics/new", "null\n").wantStatus(201)
+	e.doJSON("PUT", "/topics/t", "null").wantStatus(200) // like no body, it accepts any settings
+	e.doJSON("PUT", "/topics/t", "{}").wantProblem("topic-exists")
+	if got := decodeBody[openapi.SnapshotList](e.doJSON("POST", "/snapshots", "null")); len(got.Items) != 3 {
 		t.Errorf("%d snapshots of 3 partitions", len(got.Items))
 	}
 
 	for text, want := range map[string]bool{"1": true, "0": false} {
-		if got := as[openapi.TopicList](e.get("/topics?totals=" + text).is(200)).Items[0].Totals != nil; got != want {
+		if got := decodeBody[openapi.TopicList](e.get("/topics?totals=" + text).wantStatus(200)).Items[0].Totals != nil; got != want {
 			t.Errorf("totals=%s counts as %t", text, got)
 		}
 	}
 
-	e.do("PATCH", updatedPush, `{"rate":1}`, "Content-Type: application/merge-patch+json").is(200)
-	e.do("PATCH", "/topics/t/source", `{"keepHeaders":null}`, "Content-Type: application/merge-patch+json").is(200)
+	e.do("PATCH", pushPath, `{"rate":1}`, "Content-Type: application/merge-patch+json").wantStatus(200)
+	e.do("PATCH", "/topics/t/source", `{"keepHeaders":null}`, "Content-Type: application/merge-patch+json").wantStatus(200)
 }

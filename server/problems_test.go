@@ -27,141 +27,145 @@ var later = []string{
 }
 
 // appendErr answers appends with err.
-func appendErr(err error) func(t *testing.T) *answer {
-	return func(t *testing.T) *answer {
+func appendErr(err error) func(t *testing.T) *response {
+	return func(t *testing.T) *response {
 		st := memory.Open(memory.Options{})
-		e := newEnvOver(t, &failingStore{Store: st, append: func(context.Context, store.Append) (store.Ack, error) {
+		e := newEnvWithStore(t, &failingStore{Store: st, append: func(context.Context, store.Append) (store.Ack, error) {
 			return store.Ack{}, err
 		}})
-		return e.json("POST", e.topic("t")+"/batches", one)
+		return e.doJSON("POST", e.createTopic("t")+"/batches", oneRecordBatch)
 	}
 }
 
 // TestEveryCodeIsReached makes the server answer with every code of the table.
 func TestEveryCodeIsReached(t *testing.T) {
 	t.Parallel()
-	on := func(f func(e *env, p string) *answer) func(*testing.T) *answer {
-		return func(t *testing.T) *answer {
+	on := func(f func(e *env, p string) *response) func(*testing.T) *response {
+		return func(t *testing.T) *response {
 			e := newEnv(t)
-			e.json("POST", "/producers", "").is(201)
-			return f(e, e.topic("t"))
+			e.doJSON("POST", "/producers", "").wantStatus(201)
+			return f(e, e.createTopic("t"))
 		}
 	}
 
-	onBolt := func(f func(e *env, p string) *answer) func(*testing.T) *answer {
-		return func(t *testing.T) *answer {
+	onBolt := func(f func(e *env, p string) *response) func(*testing.T) *response {
+		return func(t *testing.T) *response {
 			e := newBoltEnv(t)
-			p := e.topic("t")
-			e.json("POST", p+"/batches", one, key17).is(200)
+			p := e.createTopic("t")
+			e.doJSON("POST", p+"/batches", oneRecordBatch, orderKeyHeader).wantStatus(200)
 			return f(e, p)
 		}
 	}
 
-	cases := map[string]func(t *testing.T) *answer{
-		"unknown-key": onBolt(func(e *env, _ string) *answer { return e.get("/topics/t/keys/other") }),
-		"key-reused":  onBolt(func(e *env, _ string) *answer { return e.do("POST", "/topics/t/records", "other", form, key17) }),
-		"offset-mismatch": onBolt(func(e *env, p string) *answer {
+	cases := map[string]func(t *testing.T) *response{
+		"unknown-key": onBolt(func(e *env, _ string) *response { return e.get("/topics/t/keys/other") }),
+		"key-reused": onBolt(func(e *env, _ string) *response {
+			return e.do("POST", "/topics/t/records", "other", contentTypeForm, orderKeyHeader)
+		}),
+		"offset-mismatch": onBolt(func(e *env, p string) *response {
 			return e.do("POST", p+"/batches?expectedOffset=0", "x", "Content-Type: text/plain", "Idempotency-Key: x")
 		}),
-		"position-lost": onBolt(func(e *env, p string) *answer {
-			id := e.ids(p, 1)[0]
-			e.do("DELETE", "/topics/t", "").is(204)
-			e.topic("t")
-			return e.get(p+"/records", stream, "Last-Event-ID: "+id)
+		"position-lost": onBolt(func(e *env, p string) *response {
+			id := e.eventIDs(p, 1)[0]
+			e.do("DELETE", "/topics/t", "").wantStatus(204)
+			e.createTopic("t")
+			return e.get(p+"/records", acceptEventStream, "Last-Event-ID: "+id)
 		}),
-		"unknown-consumer": onBolt(func(e *env, _ string) *answer { return e.get(billing) }),
-		"consumer-fenced": onBolt(func(e *env, _ string) *answer {
+		"unknown-consumer": onBolt(func(e *env, _ string) *response { return e.get(billingPath) }),
+		"consumer-fenced": onBolt(func(e *env, _ string) *response {
 			c := e.claim(`"a"`)[0]
 			e.claim(`"a"`)
-			return e.commitTo(0, done(c))
+			return e.commitTo(0, commitFields(c))
 		}),
-		"offset-behind": onBolt(func(e *env, _ string) *answer {
-			e.commitTo(0, `"nextOffset":1`).is(200)
+		"offset-behind": onBolt(func(e *env, _ string) *response {
+			e.commitTo(0, `"nextOffset":1`).wantStatus(200)
 			return e.commitTo(0, `"nextOffset":0`)
 		}),
-		"malformed-request": on(func(e *env, p string) *answer { return e.json("POST", p+"/batches", `{`) }),
-		"invalid-argument":  on(func(e *env, p string) *answer { return e.json("POST", p+"/batches", `{"records":[]}`) }),
-		"unsupported-media-type": on(func(e *env, _ string) *answer {
+		"malformed-request": on(func(e *env, p string) *response { return e.doJSON("POST", p+"/batches", `{`) }),
+		"invalid-argument":  on(func(e *env, p string) *response { return e.doJSON("POST", p+"/batches", `{"records":[]}`) }),
+		"unsupported-media-type": on(func(e *env, _ string) *response {
 			return e.do("POST", "/topics", `{}`, "Content-Type: text/plain")
 		}),
-		"too-large": on(func(e *env, p string) *answer {
+		"too-large": on(func(e *env, p string) *response {
 			return e.do("POST", p+"/batches", strings.Repeat("x", 1<<20+1), "Content-Type: text/plain")
 		}),
-		"not-acceptable":     on(func(e *env, p string) *answer { return e.get(p+"/records", "Accept: image/png") }),
-		"not-found":          on(func(e *env, _ string) *answer { return e.get("/nothing") }),
-		"method-not-allowed": on(func(e *env, _ string) *answer { return e.do("PUT", "/limits", "") }),
-		"headers-too-large": on(func(e *env, _ string) *answer {
+		"not-acceptable":     on(func(e *env, p string) *response { return e.get(p+"/records", "Accept: image/png") }),
+		"not-found":          on(func(e *env, _ string) *response { return e.get("/nothing") }),
+		"method-not-allowed": on(func(e *env, _ string) *response { return e.do("PUT", "/limits", "") }),
+		"headers-too-large": on(func(e *env, _ string) *response {
 			return e.get("/limits", "X-Big: "+strings.Repeat("x", 70_000))
 		}),
-		"version-mismatch": on(func(e *env, _ string) *answer { return e.do("DELETE", "/topics/t", "", `If-Match: "x"`) }),
-		"cross-origin": on(func(e *env, _ string) *answer {
+		"version-mismatch": on(func(e *env, _ string) *response { return e.do("DELETE", "/topics/t", "", `If-Match: "x"`) }),
+		"cross-origin": on(func(e *env, _ string) *response {
 			return e.do("DELETE", "/topics/t", "", "Sec-Fetch-Site: cross-site", "Origin: http://evil.example")
 		}),
-		"unknown-topic":     on(func(e *env, _ string) *answer { return e.get("/topics/u") }),
-		"unknown-partition": on(func(e *env, _ string) *answer { return e.get("/topics/t/partitions/1") }),
-		"topic-exists":      on(func(e *env, _ string) *answer { return e.json("POST", "/topics", `{"name":"t"}`) }),
-		"records-trimmed": on(func(e *env, p string) *answer {
-			e.json("POST", p+"/batches", one).is(200)
-			e.do("DELETE", p+"/records?before=1", "").is(200)
+		"unknown-topic":     on(func(e *env, _ string) *response { return e.get("/topics/u") }),
+		"unknown-partition": on(func(e *env, _ string) *response { return e.get("/topics/t/partitions/1") }),
+		"topic-exists":      on(func(e *env, _ string) *response { return e.doJSON("POST", "/topics", `{"name":"t"}`) }),
+		"records-trimmed": on(func(e *env, p string) *response {
+			e.doJSON("POST", p+"/batches", oneRecordBatch).wantStatus(200)
+			e.do("DELETE", p+"/records?before=1", "").wantStatus(200)
 			return e.get(p + "/records?offset=0")
 		}),
-		"offset-out-of-range": on(func(e *env, p string) *answer { return e.get(p + "/records?offset=1") }),
-		"unknown-snapshot":    on(func(e *env, _ string) *answer { return e.get("/snapshots/t/0/9") }),
-		"idempotence-required": on(func(e *env, p string) *answer {
-			e.json("PATCH", "/topics/t", `{"requireIdempotence":true}`).is(200)
-			return e.json("POST", p+"/batches", one)
+		"offset-out-of-range": on(func(e *env, p string) *response { return e.get(p + "/records?offset=1") }),
+		"unknown-snapshot":    on(func(e *env, _ string) *response { return e.get("/snapshots/t/0/9") }),
+		"idempotence-required": on(func(e *env, p string) *response {
+			e.doJSON("PATCH", "/topics/t", `{"requireIdempotence":true}`).wantStatus(200)
+			return e.doJSON("POST", p+"/batches", oneRecordBatch)
 		}),
-		"unknown-producer-id": on(func(e *env, p string) *answer { return e.json("POST", p+"/batches", oneAt("99", "0", "0")) }),
-		"sequence-reused": on(func(e *env, p string) *answer {
-			e.json("POST", p+"/batches", oneAt("0", "0", "0")).is(200)
-			return e.json("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":2}]}`)
+		"unknown-producer-id": on(func(e *env, p string) *response {
+			return e.doJSON("POST", p+"/batches", batchWithRawIDs("99", "0", "0"))
 		}),
-		"sequence-overlap": on(func(e *env, p string) *answer {
-			e.json("POST", p+"/batches", oneAt("0", "0", "0")).is(200)
-			return e.json("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":1},{"value":2}]}`)
+		"sequence-reused": on(func(e *env, p string) *response {
+			e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "0", "0")).wantStatus(200)
+			return e.doJSON("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":2}]}`)
 		}),
-		"out-of-order-sequence": on(func(e *env, p string) *answer {
-			return e.json("POST", p+"/batches", oneAt("0", "0", "3"), "Prefer: wait=0")
+		"sequence-overlap": on(func(e *env, p string) *response {
+			e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "0", "0")).wantStatus(200)
+			return e.doJSON("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":1},{"value":2}]}`)
 		}),
-		"producer-fenced": on(func(e *env, p string) *answer {
-			e.json("POST", p+"/batches", oneAt("0", "5", "0")).is(200)
-			return e.json("POST", p+"/batches", oneAt("0", "4", "1"))
+		"out-of-order-sequence": on(func(e *env, p string) *response {
+			return e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "0", "3"), "Prefer: wait=0")
 		}),
-		"producer-expired": on(func(e *env, p string) *answer {
-			e.json("POST", p+"/batches", oneAt("0", "0", "0")).is(200)
-			e.do("DELETE", p+"/producers/0", "").is(204)
-			return e.json("POST", p+"/batches", oneAt("0", "0", "1"))
+		"producer-fenced": on(func(e *env, p string) *response {
+			e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "5", "0")).wantStatus(200)
+			return e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "4", "1"))
 		}),
-		"not-ready": func(t *testing.T) *answer { return newEnvWithoutStore(t).get("/topics") },
-		"draining": on(func(e *env, p string) *answer {
+		"producer-expired": on(func(e *env, p string) *response {
+			e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "0", "0")).wantStatus(200)
+			e.do("DELETE", p+"/producers/0", "").wantStatus(204)
+			return e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "0", "1"))
+		}),
+		"not-ready": func(t *testing.T) *response { return newEnvWithoutStore(t).get("/topics") },
+		"draining": on(func(e *env, p string) *response {
 			e.server.Drain()
-			return e.json("POST", p+"/batches", one)
+			return e.doJSON("POST", p+"/batches", oneRecordBatch)
 		}),
 		// What only a disk in trouble, or a race, brings about.
 		"overloaded":     appendErr(store.Errorf(store.CodeOverloaded, "full")),
 		"storage-full":   appendErr(store.Errorf(store.CodeStorageFull, "full")),
 		"storage-failed": appendErr(&store.Error{Code: store.CodeStorageFailed, Err: errors.New("fsync: EIO")}),
-		"unsupported":    on(func(e *env, _ string) *answer { return e.get("/backup") }),
+		"unsupported":    on(func(e *env, _ string) *response { return e.get("/backup") }),
 		"topic-closed":   appendErr(store.TopicClosed("t")),
 		"topic-deleting": appendErr(store.Errorf(store.CodeTopicDeleting, "going")),
 		"internal":       appendErr(errors.New("secret path /var/x")),
-		"records-damaged": func(t *testing.T) *answer {
-			e := newEnvOver(t, &failingStore{Store: memory.Open(memory.Options{}), read: func() (store.Records, error) {
+		"records-damaged": func(t *testing.T) *response {
+			e := newEnvWithStore(t, &failingStore{Store: memory.Open(memory.Options{}), read: func() (store.Records, error) {
 				return store.Records{}, store.Errorf(store.CodeRecordsDamaged, "CRC")
 			}})
-			return e.get(e.topic("t") + "/records")
+			return e.get(e.createTopic("t") + "/records")
 		},
-		"producers-exhausted": func(t *testing.T) *answer {
-			return newEnvOver(t, &failingStore{Store: memory.Open(memory.Options{}), allocate: func() (store.ProducerID, error) {
+		"producers-exhausted": func(t *testing.T) *response {
+			return newEnvWithStore(t, &failingStore{Store: memory.Open(memory.Options{}), allocate: func() (store.ProducerID, error) {
 				return store.ProducerID{}, store.Errorf(store.CodeProducersExhausted, "no id is left")
-			}}).json("POST", "/producers", "")
+			}}).doJSON("POST", "/producers", "")
 		},
-		"commit-timeout": func(t *testing.T) *answer {
-			e := newEnvOver(t, &failingStore{Store: memory.Open(memory.Options{}), append: func(ctx context.Context, _ store.Append) (store.Ack, error) {
+		"commit-timeout": func(t *testing.T) *response {
+			e := newEnvWithStore(t, &failingStore{Store: memory.Open(memory.Options{}), append: func(ctx context.Context, _ store.Append) (store.Ack, error) {
 				<-ctx.Done()
 				return store.Ack{}, ctx.Err()
 			}}, func(o *server.Options) { o.CommitTimeout = time.Millisecond })
-			return e.json("POST", e.topic("t")+"/batches", one)
+			return e.doJSON("POST", e.createTopic("t")+"/batches", oneRecordBatch)
 		},
 	}
 
@@ -177,7 +181,7 @@ func TestEveryCodeIsReached(t *testing.T) {
 			}
 
 			a := reach(t)
-			a.problem(p.Code)
+			a.wantProblem(p.Code)
 			sample, err := json.Marshal(p.Sample())
 			if err != nil {
 				t.Fatal(err)
@@ -206,40 +210,40 @@ func memberNames(t *testing.T, object []byte) []string {
 func TestSequenceProblemMembers(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	p := e.topic("t")
-	e.json("POST", "/producers", "").is(201)
-	post := func(body string) *answer { return e.json("POST", p+"/batches", body) }
+	p := e.createTopic("t")
+	e.doJSON("POST", "/producers", "").wantStatus(201)
+	post := func(body string) *response { return e.doJSON("POST", p+"/batches", body) }
 
-	got := post(oneAt("0", "0", "2")).problem("out-of-order-sequence")
+	got := post(batchWithRawIDs("0", "0", "2")).wantProblem("out-of-order-sequence")
 	if *got.ExpectedSeq != 0 || *got.ReceivedSeq != 2 || *got.Gap != 2 || !got.LastSeq.Present || got.LastSeq.Value != nil ||
 		!got.CurrentEpoch.Present || got.CurrentEpoch.Value != nil {
 		t.Errorf("unknown producer: %+v", got)
 	}
-	post(oneAt("0", "3", "0")).is(200)
-	got = post(oneAt("0", "3", "9")).problem("out-of-order-sequence")
+	post(batchWithRawIDs("0", "3", "0")).wantStatus(200)
+	got = post(batchWithRawIDs("0", "3", "9")).wantProblem("out-of-order-sequence")
 	if *got.ExpectedSeq != 1 || *got.ReceivedSeq != 9 || *got.Gap != 8 || *got.LastSeq.Value != 0 || *got.CurrentEpoch.Value != 3 {
 		t.Errorf("gap: %+v", got)
 	}
-	got = post(oneAt("0", "2", "1")).problem("producer-fenced")
+	got = post(batchWithRawIDs("0", "2", "1")).wantProblem("producer-fenced")
 	if *got.CurrentEpoch.Value != 3 || got.Outcome != openapi.NotApplied || got.OriginalOffset != nil {
 		t.Errorf("fenced: %+v", got)
 	}
-	got = post(`{"pid":0,"epoch":3,"baseSeq":0,"records":[{"value":2}]}`).problem("sequence-reused")
+	got = post(`{"pid":0,"epoch":3,"baseSeq":0,"records":[{"value":2}]}`).wantProblem("sequence-reused")
 	if *got.OriginalOffset != 0 {
 		t.Errorf("reused: %+v", got)
 	}
-	got = post(`{"pid":0,"epoch":3,"baseSeq":0,"records":[{"value":1},{"value":1}]}`).problem("sequence-overlap")
+	got = post(`{"pid":0,"epoch":3,"baseSeq":0,"records":[{"value":1},{"value":1}]}`).wantProblem("sequence-overlap")
 	if *got.ExpectedSeq != 1 || *got.ReceivedSeq != 0 {
 		t.Errorf("overlap: %+v", got)
 	}
-	e.do("DELETE", p+"/producers/0", "").is(204)
-	got = post(oneAt("0", "3", "1")).problem("producer-expired")
+	e.do("DELETE", p+"/producers/0", "").wantStatus(204)
+	got = post(batchWithRawIDs("0", "3", "1")).wantProblem("producer-expired")
 	if *got.LastSeq.Value != 0 || *got.LastEpoch != 3 || *got.Action != "bump-epoch" ||
 		len(*got.ExpiredAt) != len("2026-01-02T03:04:05.678Z") {
 		t.Errorf("expired: %+v", got)
 	}
-	for _, a := range []*answer{e.get(p + "/producers/0"), e.do("DELETE", p+"/producers/0", "")} {
-		left := a.problem("unknown-producer-id")
+	for _, a := range []*response{e.get(p + "/producers/0"), e.do("DELETE", p+"/producers/0", "")} {
+		left := a.wantProblem("unknown-producer-id")
 		if *left.LastSeq.Value != 0 || *left.LastEpoch != 3 || *left.ExpiredAt != *got.ExpiredAt || left.Action != nil {
 			t.Errorf("what is left of it: %+v", left)
 		}
@@ -250,19 +254,19 @@ func TestSequenceProblemMembers(t *testing.T) {
 func TestFencedBatchLearnsItsFate(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	p := e.topic("t")
-	e.json("POST", "/producers", "").is(201)
+	p := e.createTopic("t")
+	e.doJSON("POST", "/producers", "").wantStatus(201)
 
 	for _, seq := range []string{"0", "1", "2"} {
-		e.json("POST", p+"/batches", oneAt("0", "4", seq)).is(200)
+		e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "4", seq)).wantStatus(200)
 	}
 
 	for _, seq := range []string{"0", "1", "2"} {
-		e.json("POST", p+"/batches", oneAt("0", "5", seq)).is(200)
+		e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "5", seq)).wantStatus(200)
 	}
 
 	for seq, want := range map[string]openapi.Outcome{"0": openapi.Unknown, "2": openapi.Applied, "3": openapi.NotApplied} {
-		got := e.json("POST", p+"/batches", oneAt("0", "4", seq)).problem("producer-fenced")
+		got := e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "4", seq)).wantProblem("producer-fenced")
 		if got.Outcome != want || (got.OriginalOffset != nil) != (want == openapi.Applied) {
 			t.Errorf("sequence %s: %+v, want %s", seq, got, want)
 		}
@@ -282,16 +286,16 @@ func TestInternalKeepsItsSecret(t *testing.T) {
 
 func TestPanicIsAProblemAndLogged(t *testing.T) {
 	t.Parallel()
-	e := newEnvOver(t, &failingStore{Store: memory.Open(memory.Options{}), append: func(context.Context, store.Append) (store.Ack, error) {
+	e := newEnvWithStore(t, &failingStore{Store: memory.Open(memory.Options{}), append: func(context.Context, store.Append) (store.Ack, error) {
 		panic("oh no")
 	}})
 
-	a := e.json("POST", e.topic("t")+"/batches", one, "X-Request-Id: here")
-	a.problem("internal")
+	a := e.doJSON("POST", e.createTopic("t")+"/batches", oneRecordBatch, "X-Request-Id: here")
+	a.wantProblem("internal")
 	var panicked bool
 	for _, line := range e.log.lines(t) {
 		if line["msg"] == "panic in a handler" {
-			panicked = line["request.id"] == "here" && strings.Contains(line["stack"].(string), "faults_test.go")
+			panicked = line["request.id"] == "here" && strings.Contains(line["stack"].(string), "harness_stores_test.go")
 		}
 	}
 	if !panicked {
@@ -301,11 +305,11 @@ func TestPanicIsAProblemAndLogged(t *testing.T) {
 
 func TestBytesThatAreNoBatchAreAnInternalProblem(t *testing.T) {
 	t.Parallel()
-	e := newEnvOver(t, &failingStore{Store: memory.Open(memory.Options{}), read: func() (store.Records, error) {
+	e := newEnvWithStore(t, &failingStore{Store: memory.Open(memory.Options{}), read: func() (store.Records, error) {
 		// The engine has promised to have checked them.
 		return store.Records{Bounds: store.Bounds{HighWatermark: 1}, Batches: []store.StoredBatch{{Bytes: nil}}}, nil
 	}})
-	e.get(e.topic("t") + "/records").problem("internal")
+	e.get(e.createTopic("t") + "/records").wantProblem("internal")
 }
 
 // What fails when an answer has begun must not look like the end of the answer.
@@ -313,16 +317,16 @@ func TestFailureInTheMiddleCutsTheConnection(t *testing.T) {
 	t.Parallel()
 	st := memory.Open(memory.Options{})
 	reads := 0
-	e := newEnvOver(t, &failingStore{Store: st, read: func() (store.Records, error) {
+	e := newEnvWithStore(t, &failingStore{Store: st, read: func() (store.Records, error) {
 		if reads++; reads == 1 {
 			return store.Records{}, nil
 		}
 		return store.Records{}, errors.New("the disk is gone")
 	}})
 
-	p := e.topic("t")
-	e.json("POST", p+"/batches", one).is(200)
-	next, _ := e.follow(t.Context(), p+"/records?offset=0", "X-Request-Id: cut")
+	p := e.createTopic("t")
+	e.doJSON("POST", p+"/batches", oneRecordBatch).wantStatus(200)
+	next, _ := e.openEventStream(t.Context(), p+"/records?offset=0", "X-Request-Id: cut")
 	for {
 		_, err := next()
 		if errors.Is(err, io.EOF) {
@@ -353,7 +357,7 @@ func TestMethodNotAllowedListsMethods(t *testing.T) {
 		"/topics/a%2Fb":                  "GET, HEAD, PUT, PATCH, DELETE",
 	} {
 		a := e.do("OPTIONS", path, "")
-		if detail := a.problem("method-not-allowed").Detail; !strings.HasSuffix(detail, "only "+want) { // curl shows no headers
+		if detail := a.wantProblem("method-not-allowed").Detail; !strings.HasSuffix(detail, "only "+want) { // curl shows no headers
 			t.Errorf("%s: %s", path, detail)
 		}
 		if got := a.header.Get("Allow"); got != want {
@@ -361,17 +365,17 @@ func TestMethodNotAllowedListsMethods(t *testing.T) {
 		}
 	}
 
-	e.do("BREW", "/nothing", "").problem("not-found")
-	e.do("BREW", "/limits", "").problem("method-not-allowed")
+	e.do("BREW", "/nothing", "").wantProblem("not-found")
+	e.do("BREW", "/limits", "").wantProblem("method-not-allowed")
 }
 
 func TestProblemPages(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	index := e.get("/problems").is(200)
+	index := e.get("/problems").wantStatus(200)
 	for _, p := range openapi.ProblemTypes() {
-		page := e.get(p.Path()).is(200)
-		for _, a := range []*answer{index, page} {
+		page := e.get(p.Path()).wantStatus(200)
+		for _, a := range []*response{index, page} {
 			if !strings.Contains(string(a.body), p.Code) {
 				t.Errorf("%s is not on its page", p.Code)
 			}
@@ -381,28 +385,28 @@ func TestProblemPages(t *testing.T) {
 			}
 		}
 	}
-	e.get("/problems/none").problem("not-found")
+	e.get("/problems/none").wantProblem("not-found")
 }
 
 func TestNotReadyUntilServe(t *testing.T) {
 	t.Parallel()
 	e := newEnvWithoutStore(t)
 	for _, path := range []string{"/topics", "/readyz", "/limits", "/topics/t/partitions/0/records", "/snapshots"} {
-		e.get(path).problem("not-ready")
+		e.get(path).wantProblem("not-ready")
 	}
-	e.json("POST", "/topics/t/partitions/0/batches", "{").problem("not-ready")
+	e.doJSON("POST", "/topics/t/partitions/0/batches", "{").wantProblem("not-ready")
 	for _, path := range []string{"/livez", "/version", "/metrics", "/openapi.json", "/openapi.yaml", "/problems"} {
-		e.get(path).is(200)
+		e.get(path).wantStatus(200)
 	}
 	e.server.Serve(memory.Open(memory.Options{}))
-	e.get("/readyz").is(200)
+	e.get("/readyz").wantStatus(200)
 }
 
 func TestRequestsWaitForTheAnnouncement(t *testing.T) {
 	t.Parallel()
 	e := newEnvWithoutStore(t)
 	paths := []string{"/readyz", "/topics"}
-	answers := make(chan *answer, len(paths))
+	answers := make(chan *response, len(paths))
 	e.server.ServeAndAnnounce(memory.Open(memory.Options{}), func() {
 		for _, path := range paths {
 			go func() { answers <- e.get(path) }()
@@ -414,27 +418,27 @@ func TestRequestsWaitForTheAnnouncement(t *testing.T) {
 	})
 
 	for range paths {
-		(<-answers).is(200)
+		(<-answers).wantStatus(200)
 	}
 }
 
 func TestDrain(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	p := e.topic("t")
+	p := e.createTopic("t")
 	e.server.Drain()
 	e.server.Drain()
-	e.json("POST", p+"/batches", one).problem("draining")
-	e.get("/readyz").problem("draining")
-	e.get(p+"/records", "Accept: text/event-stream").problem("draining")
-	e.get(p + "/records?waitMs=60000").is(200) // at once
-	e.get("/livez").is(http.StatusOK)
+	e.doJSON("POST", p+"/batches", oneRecordBatch).wantProblem("draining")
+	e.get("/readyz").wantProblem("draining")
+	e.get(p+"/records", "Accept: text/event-stream").wantProblem("draining")
+	e.get(p + "/records?waitMs=60000").wantStatus(200) // at once
+	e.get("/livez").wantStatus(http.StatusOK)
 }
 
 func TestReadyzSaysWhy(t *testing.T) {
 	t.Parallel()
-	e := newEnvOver(t, &failingStore{Store: memory.Open(memory.Options{}), ready: func() error {
+	e := newEnvWithStore(t, &failingStore{Store: memory.Open(memory.Options{}), ready: func() error {
 		return store.Errorf(store.CodeStorageFull, "the disk is full")
 	}})
-	e.get("/readyz").problem("storage-full")
+	e.get("/readyz").wantProblem("storage-full")
 }

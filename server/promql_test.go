@@ -79,6 +79,7 @@ func labelMatchers(tokens []string, i int) (found []matcher, end int, err error)
 		found = append(found, matcher{tokens[i], tokens[i+1], strings.Trim(value, value[:1])})
 		i += 2
 	}
+
 	return found, i, nil
 }
 

@@ -47,8 +47,8 @@ func storedBatches(t *testing.T, body []byte) (offsets []int64, values []string)
 func TestReadBatches(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	p := e.topic("t")
-	fill(e, p, 20, 7) // batches at 0, 7 and 14
+	p := e.createTopic("t")
+	fillPartition(e, p, 20, 7) // batches at 0, 7 and 14
 
 	accept := []string{"Accept: " + batch.ContentType}
 	for _, c := range []struct {
@@ -62,7 +62,7 @@ func TestReadBatches(t *testing.T) {
 		{"?offset=7&maxBytes=1", 7, 14},
 		{"?offset=20", 20, 20},
 	} {
-		a := e.get(p+"/records"+c.query, accept...).is(200)
+		a := e.get(p+"/records"+c.query, accept...).wantStatus(200)
 		offsets, values := storedBatches(t, a.body)
 		if int64(len(offsets)) != c.to-c.from || a.header.Get("Next-Offset") != strconv.FormatInt(c.to, 10) {
 			t.Errorf("%q gives %d records, Next-Offset %s, want %d to %d",
@@ -78,8 +78,8 @@ func TestReadBatches(t *testing.T) {
 		if tag := a.header.Get("Etag"); (tag == "") != (c.to == 20) {
 			t.Errorf("%q has the tag %q", c.query, tag)
 		} else if tag != "" {
-			e.get(p+"/records"+c.query, append(accept, "If-None-Match: "+tag)...).is(304)
-			if other := e.get(p + "/records" + c.query).is(200).header.Get("Etag"); other == tag {
+			e.get(p+"/records"+c.query, append(accept, "If-None-Match: "+tag)...).wantStatus(304)
+			if other := e.get(p + "/records" + c.query).wantStatus(200).header.Get("Etag"); other == tag {
 				t.Errorf("%q has the same tag as JSON", c.query)
 			}
 		}
@@ -90,16 +90,16 @@ func TestReadBatches(t *testing.T) {
 func TestReadLargeBatch(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	p := e.topic("t")
+	p := e.createTopic("t")
 
 	value := make([]byte, 900<<10)
 	for i := range value {
 		value[i] = byte(i * 7)
 	}
 
-	e.do("POST", p+"/batches", string(value), "Content-Type: application/octet-stream").is(200)
-	e.do("POST", p+"/batches", "after", "Content-Type: application/octet-stream").is(200)
-	_, values := storedBatches(t, e.get(p+"/records", "Accept: "+batch.ContentType).is(200).body)
+	e.do("POST", p+"/batches", string(value), "Content-Type: application/octet-stream").wantStatus(200)
+	e.do("POST", p+"/batches", "after", "Content-Type: application/octet-stream").wantStatus(200)
+	_, values := storedBatches(t, e.get(p+"/records", "Accept: "+batch.ContentType).wantStatus(200).body)
 	if len(values) != 2 || values[0] != string(value) || values[1] != "after" {
 		t.Errorf("%d values came back, or not as they were sent", len(values))
 	}
@@ -110,17 +110,17 @@ func TestReadLargeBatch(t *testing.T) {
 func TestReadBatchesAcrossWrites(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	p := e.topic("t")
+	p := e.createTopic("t")
 	var want []string
 	for i := range 300 { // 70 to 1,566 bytes, more than 200 KiB in all
 		value := strings.Repeat("v", 5*i+40)
-		e.do("POST", p+"/batches", value, "Content-Type: application/octet-stream").is(200)
+		e.do("POST", p+"/batches", value, "Content-Type: application/octet-stream").wantStatus(200)
 		want = append(want, value)
 	}
 
 	for skip := range 20 {
 		_, got := storedBatches(t,
-			e.get(fmt.Sprintf("%s/records?limit=1000&offset=%d", p, skip*7), "Accept: "+batch.ContentType).is(200).body)
+			e.get(fmt.Sprintf("%s/records?limit=1000&offset=%d", p, skip*7), "Accept: "+batch.ContentType).wantStatus(200).body)
 		if !slices.Equal(got, want[skip*7:]) {
 			t.Fatalf("from offset %d on %d values came back, or others", skip*7, len(got))
 		}

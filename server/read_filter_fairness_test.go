@@ -27,23 +27,23 @@ func TestSearchesTakeTurns(t *testing.T) {
 	t.Parallel()
 	const requests = searchTurns + 2
 	for _, search := range searches {
-		st := &busyStore{memory.Open(memory.Options{}), make(chan struct{}, 10*requests), make(chan struct{})}
-		e := newEnvOver(t, st).unchecked()
-		other := e.topic("other")
+		st := &blockingStore{memory.Open(memory.Options{}), make(chan struct{}, 10*requests), make(chan struct{})}
+		e := newEnvWithStore(t, st).unchecked()
+		other := e.createTopic("other")
 		go func() { <-st.begun; st.end <- struct{}{} }() // lets the append through
-		fill(e, e.topic("busy"), 1, 1)
-		e.do("POST", "/topics/busy/close", "").is(200) // so that event streams end
+		fillPartition(e, e.createTopic("busy"), 1, 1)
+		e.do("POST", "/topics/busy/close", "").wantStatus(200) // so that event streams end
 
 		var all sync.WaitGroup
 		for range requests {
-			all.Go(func() { e.get(search[0], "Accept: "+search[1]).is(200) })
+			all.Go(func() { e.get(search[0], "Accept: "+search[1]).wantStatus(200) })
 		}
 
 		// Each request is on the list once, and a second time while it waits for its turn.
-		e.until("two wait for their turn", func() bool {
+		e.waitFor("two wait for their turn", func() bool {
 			return len(st.begun) >= searchTurns && e.server.Waiting() == requests+2
 		})
-		e.get(other + "/records").is(200)
+		e.get(other + "/records").wantStatus(200)
 		if len(st.begun) != searchTurns {
 			t.Errorf("%v: %d searches are at work", search, len(st.begun))
 		}
@@ -57,12 +57,12 @@ func TestSearchesTakeTurns(t *testing.T) {
 func TestStalledSearchesHoldNoTurn(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, func(o *server.Options) { o.WriteTimeout = time.Hour }).unchecked()
-	e.do("POST", e.topic("busy")+"/batches", strings.Repeat("x", 1_000_000), "Content-Type: text/plain").is(200)
-	s := newOwnSocket(t, e, "plain")
+	e.do("POST", e.createTopic("busy")+"/batches", strings.Repeat("x", 1_000_000), "Content-Type: text/plain").wantStatus(200)
+	s := newListenSocket(t, e, "plain")
 	for _, search := range searches {
 		for range searchTurns {
-			s.begin(search[0], "HTTP/1.1", search[1])
+			s.startGet(search[0], "HTTP/1.1", search[1])
 		}
 	}
-	e.get("/topics/busy/records?contains=y").is(200)
+	e.get("/topics/busy/records?contains=y").wantStatus(200)
 }

@@ -29,15 +29,15 @@ func selecting(parameters ...string) string {
 func TestSelectRecords(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	p := e.topic("t")
-	e.json("POST", p+"/batches", `{"records":[
+	p := e.createTopic("t")
+	e.doJSON("POST", p+"/batches", `{"records":[
 		{"key":"anna","value":{"type":"invoice.paid","n":1.50,"ok":true,"to":"zo\u00eb\u0040example.org"}},
 		{"key":"bert","value":{"type":"invoice.voided","n":1.5,"ok":null,"sum":"a=b"},"headers":[{"name":"Shop","value":"x"},{"name":"shop","value":"y"}]},
 		{"valueText":"type=refund&to=ZO%C3%8B%40example.org"},
 		{"key":"Zoë@example.org","value":null},
-		{"key":"","value":"anna","headers":[{"name":"reply-to","value":"<zoë@example.org>"}]}]}`).is(200)
+		{"key":"","value":"anna","headers":[{"name":"reply-to","value":"<zoë@example.org>"}]}]}`).wantStatus(200)
 
-	e.do("POST", "/topics/t/close", "").is(200) // so that event streams end
+	e.do("POST", "/topics/t/close", "").wantStatus(200) // so that event streams end
 	for query, want := range map[string][]int64{
 		selecting("where=body:/type=invoice.paid"):                            {0},
 		selecting("where=body:/type=invoice"):                                 nil,
@@ -65,8 +65,8 @@ func TestSelectRecords(t *testing.T) {
 			{"/topics/t/export.ndjson", "*/*"},
 			{"/topics/t/export.csv", "*/*"},
 		} {
-			body := string(e.get(way.path+"?"+query, "Accept: "+way.accept).is(200).body)
-			got := slices.DeleteFunc(upTo(0, 5), func(offset int64) bool {
+			body := string(e.get(way.path+"?"+query, "Accept: "+way.accept).wantStatus(200).body)
+			got := slices.DeleteFunc(offsetRange(0, 5), func(offset int64) bool {
 				return !strings.Contains(body, fmt.Sprintf(`"offset":%d,`, offset)) &&
 					!strings.Contains(body, fmt.Sprintf("\r\n0,%d,", offset))
 			})
@@ -80,14 +80,15 @@ func TestSelectRecords(t *testing.T) {
 func TestSearchGoesOnAfterAnEmptyPage(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
-	p := e.topic("t")
-	fill(e, p, 10_500, 500)
+	p := e.createTopic("t")
+	fillPartition(e, p, 10_500, 500)
+
 	for _, query := range []string{"contains=10499", "where=body:=10499"} {
-		if first := as[openapi.RecordList](e.get(p + "/records?" + query).is(200)); len(first.Records) != 0 ||
+		if first := decodeBody[openapi.RecordList](e.get(p + "/records?" + query).wantStatus(200)); len(first.Records) != 0 ||
 			first.NextOffset != 10_000 {
 			t.Errorf("%s: the first page has %d records, and ends at %d", query, len(first.Records), first.NextOffset)
 		}
-		if found, _, requests := readAll(e, query, ""); !slices.Equal(found[0], []int64{10_499}) || requests != 2 {
+		if found, _, requests := readWholeTopic(e, query, ""); !slices.Equal(found[0], []int64{10_499}) || requests != 2 {
 			t.Errorf("%s: %v in %d requests", query, found, requests)
 		}
 	}
@@ -99,10 +100,10 @@ func TestSearchRefusals(t *testing.T) {
 	spans := tracetest.NewSpanRecorder()
 	e := newEnv(t, func(o *server.Options) { o.Traces = sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)) }).unchecked()
 
-	p := e.topic("t")
+	p := e.createTopic("t")
 	longest := "secret" + strings.Repeat("x", 1018)
 	for _, path := range []string{p + "/records?", "/topics/t/records?", "/topics/t/export.csv?", "/topics/t/export.ndjson?"} {
-		e.get(path + "contains=" + longest + "&where=key=" + longest).is(200)
+		e.get(path + "contains=" + longest + "&where=key=" + longest).wantStatus(200)
 		for query, cause := range map[string]string{
 			"contains=":                        "contains: must not be empty",
 			"contains=secret&contains=secret":  "contains: is given more than once",
@@ -119,15 +120,15 @@ func TestSearchRefusals(t *testing.T) {
 			"contains%3Dsecret":                "unknown parameter",
 			"contains=secret&from=the+morning": "from: must be",
 		} {
-			if got := e.get(path + query).problem(malformed).Detail; !strings.Contains(got, cause) {
+			if got := e.get(path + query).wantProblem(malformed).Detail; !strings.Contains(got, cause) {
 				t.Errorf("%s%.40s: %q, want %q", path, query, got, cause)
 			}
 		}
 	}
 
 	for _, name := range []string{"contains", "where"} {
-		refusal := e.get(p+"/records?"+name+"=key=secret", "Accept: "+batch.ContentType).problem(malformed)
-		if !slices.Equal(pointers(refusal), []string{"/" + name}) {
+		refusal := e.get(p+"/records?"+name+"=key=secret", "Accept: "+batch.ContentType).wantProblem(malformed)
+		if !slices.Equal(errorPointers(refusal), []string{"/" + name}) {
 			t.Errorf("a binary read with %s: %s", name, refusal.Detail)
 		}
 	}

@@ -21,73 +21,74 @@ import (
 func TestPositionInRecreatedTopic(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
-	fill(e, p, 5, 5)
-	ids := e.ids(p, 5)
-	if got := e.ids(p, 2, "Last-Event-ID: "+ids[2]); got[0] != ids[3] || got[1] != ids[4] {
+	p := e.createTopic("t")
+	fillPartition(e, p, 5, 5)
+	ids := e.eventIDs(p, 5)
+	if got := e.eventIDs(p, 2, "Last-Event-ID: "+ids[2]); got[0] != ids[3] || got[1] != ids[4] {
 		t.Errorf("behind %s come %q", ids[2], got)
 	}
 
-	e.do("DELETE", "/topics/t", "").is(204)
-	e.topic("t")
+	e.do("DELETE", "/topics/t", "").wantStatus(204)
+	e.createTopic("t")
 	for _, n := range []int{0, 8} { // the position is above the end, and below
 		if n > 0 {
-			fill(e, p, n, n)
+			fillPartition(e, p, n, n)
 		}
-		got := e.get(p+"/records", stream, "Last-Event-ID: "+ids[4]).problem("position-lost")
+		got := e.get(p+"/records", acceptEventStream, "Last-Event-ID: "+ids[4]).wantProblem("position-lost")
 		if *got.EarliestOffset != 0 || *got.NextOffset != int64(n) {
 			t.Errorf("%+v", got)
 		}
 	}
 
-	e.ids(p, 3, "Last-Event-ID: 4") // a bare offset is trusted
-	e.get(p+"/records", stream, "Last-Event-ID: "+ids[4][:len(ids[4])/2]).problem(malformed)
-	e.get(p+"/records", stream, "Last-Event-ID: "+ids[4]+"A").problem(malformed)
+	e.eventIDs(p, 3, "Last-Event-ID: 4") // a bare offset is trusted
+	e.get(p+"/records", acceptEventStream, "Last-Event-ID: "+ids[4][:len(ids[4])/2]).wantProblem(malformed)
+	e.get(p+"/records", acceptEventStream, "Last-Event-ID: "+ids[4]+"A").wantProblem(malformed)
 }
 
 // TestPositionAfterRestore: what came before the backup goes on, what came after it is lost.
 func TestPositionAfterRestore(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
-	fill(e, p, 3, 1)
-	copied := e.unchecked().get("/backup").is(200).body
-	fill(e, p, 2, 1)
-	ids := e.ids(p, 5)
+	p := e.createTopic("t")
+	fillPartition(e, p, 3, 1)
+	copied := e.unchecked().get("/backup").wantStatus(200).body
+	fillPartition(e, p, 2, 1)
+	ids := e.eventIDs(p, 5)
 
 	dir := t.TempDir()
 	if report, err := bolt.Restore(t.Context(), dir, bytes.NewReader(copied), bolt.RestoreOptions{}); err != nil ||
 		len(report.Problems) > 0 {
 		t.Fatalf("%v, %+v", err, report)
 	}
-	e = newEnvOver(t, openBolt(t, dir))
-	fill(e, p, 4, 1) // others, at the same offsets
-	e.get(p+"/records", stream, "Last-Event-ID: "+ids[4]).problem("position-lost")
-	e.get(p+"/records", stream, "Last-Event-ID: "+ids[3]).problem("position-lost")
-	e.ids(p, 4, "Last-Event-ID: "+ids[2])
-	e.get(p + "/records?cursor=" + ids[3]).problem("position-lost")
-	e.get(p + "/records?cursor=" + ids[2]).is(200)
+	e = newEnvWithStore(t, openBolt(t, dir))
+	fillPartition(e, p, 4, 1) // others, at the same offsets
+	e.get(p+"/records", acceptEventStream, "Last-Event-ID: "+ids[4]).wantProblem("position-lost")
+	e.get(p+"/records", acceptEventStream, "Last-Event-ID: "+ids[3]).wantProblem("position-lost")
+	e.eventIDs(p, 4, "Last-Event-ID: "+ids[2])
+	e.get(p + "/records?cursor=" + ids[3]).wantProblem("position-lost")
+	e.get(p + "/records?cursor=" + ids[2]).wantStatus(200)
 }
 
 // TestCursorOfAPartition: readers that poll one partition are as safe as event streams.
 func TestCursorOfAPartition(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
-	fill(e, p, 5, 5)
-	next := "/records?cursor=" + e.get(p+"/records?limit=2").is(200).header.Get("Next-Cursor")
-	if got := as[openapi.RecordList](e.get(p + next).is(200)); len(got.Records) != 3 || got.Records[0].Offset != 2 {
+	p := e.createTopic("t")
+	fillPartition(e, p, 5, 5)
+	next := "/records?cursor=" + e.get(p+"/records?limit=2").wantStatus(200).header.Get("Next-Cursor")
+	if got := decodeBody[openapi.RecordList](e.get(p + next).wantStatus(200)); len(got.Records) != 3 ||
+		got.Records[0].Offset != 2 {
 		t.Errorf("%+v", got)
 	}
 
 	for _, bad := range []string{
 		p + next + "&offset=2", p + next + "&from=latest", p + next + "A", "/topics/t/partitions/1" + next,
 	} {
-		e.get(bad).problem(malformed)
+		e.get(bad).wantProblem(malformed)
 	}
-	e.do("DELETE", "/topics/t", "").is(204)
-	fill(e, e.topic("t"), 5, 5)
-	e.get(p + next).problem("position-lost")
+	e.do("DELETE", "/topics/t", "").wantStatus(204)
+	fillPartition(e, e.createTopic("t"), 5, 5)
+	e.get(p + next).wantProblem("position-lost")
 }
 
 // TestCursorBeyondTheEnd: a file that is copied back, instead of restored, does not know that it is old.
@@ -100,11 +101,11 @@ func TestCursorBeyondTheEnd(t *testing.T) {
 		if err := errors.Join(err, st.Close(), os.CopyFS(dir, os.DirFS(live))); err != nil {
 			t.Fatal(err)
 		}
-		e := newEnvOver(t, openBolt(t, live))
-		e.json("PATCH", "/topics/t", `{"partitions":2}`).is(200)
+		e := newEnvWithStore(t, openBolt(t, live))
+		e.doJSON("PATCH", "/topics/t", `{"partitions":2}`).wantStatus(200)
 		fillTopic(e, "t", 3, 1, partition)
-		cursor := as[openapi.TopicRecordList](e.get("/topics/t/records").is(200)).Cursor
-		newEnvOver(t, openBolt(t, dir)).get("/topics/t/records?cursor=" + cursor).problem("position-lost")
+		cursor := decodeBody[openapi.TopicRecordList](e.get("/topics/t/records").wantStatus(200)).Cursor
+		newEnvWithStore(t, openBolt(t, dir)).get("/topics/t/records?cursor=" + cursor).wantProblem("position-lost")
 	}
 }
 
@@ -112,8 +113,8 @@ func TestCursorBeyondTheEnd(t *testing.T) {
 func TestForgedPositions(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
-	fill(e, p, 3, 1)
+	p := e.createTopic("t")
+	fillPartition(e, p, 3, 1)
 
 	for _, numbers := range [][]uint64{{}, {1 << 63}, {1024, 0}, {0, 1 << 63}, {0, 1 << 53}, {math.MaxUint64, 1}} {
 		b := make([]byte, 13)
@@ -122,22 +123,22 @@ func TestForgedPositions(t *testing.T) {
 			b = binary.AppendUvarint(b, n)
 		}
 		forged := base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)))
-		e.get("/topics/t/records?cursor=" + forged).problem(malformed)
-		e.get(p+"/records", stream, "Last-Event-ID: "+forged).problem(malformed)
+		e.get("/topics/t/records?cursor=" + forged).wantProblem(malformed)
+		e.get(p+"/records", acceptEventStream, "Last-Event-ID: "+forged).wantProblem(malformed)
 	}
 }
 
 func TestReadFromTime(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
+	p := e.createTopic("t")
 	var times []string
 	for range 9 {
-		a := as[openapi.AppendResponse](e.json("POST", p+"/batches", `{"records":[{"value":1},{"value":2}]}`).is(200))
+		a := decodeBody[openapi.AppendResponse](e.doJSON("POST", p+"/batches", `{"records":[{"value":1},{"value":2}]}`).wantStatus(200))
 		times = append(times, *a.AppendedAt)
 	}
 
-	e.do("DELETE", p+"/records?before=3", "").is(200)
+	e.do("DELETE", p+"/records?before=3", "").wantStatus(200)
 	for i, at := range times {
 		first := int64(2 * i)
 		for j := range i { // batches may have come in the same millisecond
@@ -147,7 +148,7 @@ func TestReadFromTime(t *testing.T) {
 			}
 		}
 		first = max(first, 3)
-		got := as[openapi.RecordList](e.get(p + "/records?from=" + at).is(200))
+		got := decodeBody[openapi.RecordList](e.get(p + "/records?from=" + at).wantStatus(200))
 		if got.Records[0].Offset != first {
 			t.Errorf("from %s: offset %d, want %d", at, got.Records[0].Offset, first)
 		}
@@ -157,13 +158,13 @@ func TestReadFromTime(t *testing.T) {
 		"2020-01-02T03:04:05Z": 3, "0001-01-01T00:00:00Z": 3, "2020-01-02T03:04:05+01:00": 3, "earliest": 3,
 		"latest": 18, "-4": 14, "2999-01-01T00:00:00Z": 18,
 	} {
-		got := as[openapi.RecordList](e.get(p + "/records?limit=1&from=" + strings.ReplaceAll(from, "+", "%2B")).is(200))
+		got := decodeBody[openapi.RecordList](e.get(p + "/records?limit=1&from=" + strings.ReplaceAll(from, "+", "%2B")).wantStatus(200))
 		if at := got.NextOffset - int64(len(got.Records)); at != want {
 			t.Errorf("from %s: at %d, want %d", from, at, want)
 		}
 	}
 
 	for _, bad := range []string{"from=x", "from=17", "from=2026-01-02", "from=-0", "from=", "from=earliest&offset=3"} {
-		e.unchecked().get(p + "/records?" + bad).problem(malformed)
+		e.unchecked().get(p + "/records?" + bad).wantProblem(malformed)
 	}
 }

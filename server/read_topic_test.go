@@ -21,17 +21,17 @@ import (
 // not know a new partition yet.
 func TestReadTopicOfLateServer(t *testing.T) {
 	t.Parallel()
-	late := &lateStore{Store: memory.Open(memory.Options{})}
-	e := newEnvOver(t, late)
-	e.json("PUT", "/topics/t", `{"partitions":3}`).is(201)
+	late := &staleMetadataStore{Store: memory.Open(memory.Options{})}
+	e := newEnvWithStore(t, late)
+	e.doJSON("PUT", "/topics/t", `{"partitions":3}`).wantStatus(201)
 	fillTopic(e, "t", 5, 1, 0, 1, 2)
-	_, cursor, _ := readAll(e, "", "")
+	_, cursor, _ := readWholeTopic(e, "", "")
 	fillTopic(e, "t", 1, 1, 0, 1, 2)
 	late.unknown = 2
-	first, cursor, _ := readAll(e, "waitMs=1", "&cursor="+cursor)
-	_, cursor, _ = readAll(e, "waitMs=1", "&cursor="+cursor)
+	first, cursor, _ := readWholeTopic(e, "waitMs=1", "&cursor="+cursor)
+	_, cursor, _ = readWholeTopic(e, "waitMs=1", "&cursor="+cursor)
 	late.unknown = 0
-	rest, _, _ := readAll(e, "", "&cursor="+cursor)
+	rest, _, _ := readWholeTopic(e, "", "&cursor="+cursor)
 	maps.Copy(rest, first)
 	if diff := cmp.Diff(map[int][]int64{0: {5}, 1: {5}, 2: {5}}, rest); diff != "" {
 		t.Error(diff)
@@ -41,32 +41,32 @@ func TestReadTopicOfLateServer(t *testing.T) {
 func TestReadTopic(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.json("PUT", "/topics/t", `{"partitions":4}`).is(201)
-	if got, _, n := readAll(e, "", ""); len(got) != 0 || n != 1 {
+	e.doJSON("PUT", "/topics/t", `{"partitions":4}`).wantStatus(201)
+	if got, _, n := readWholeTopic(e, "", ""); len(got) != 0 || n != 1 {
 		t.Errorf("an empty topic: %v in %d requests", got, n)
 	}
 
 	fillTopic(e, "t", 50, 7, 0)
 	fillTopic(e, "t", 5, 2, 1, 3)
-	want := map[int][]int64{0: upTo(0, 50), 1: upTo(0, 5), 3: upTo(0, 5)}
+	want := map[int][]int64{0: offsetRange(0, 50), 1: offsetRange(0, 5), 3: offsetRange(0, 5)}
 	var cursor string
 	for _, query := range []string{"", "limit=1", "limit=7", "maxBytes=1", "maxBytes=20&limit=100", "limit=10000"} {
 		var got map[int][]int64
-		got, cursor, _ = readAll(e, query, "")
+		got, cursor, _ = readWholeTopic(e, query, "")
 		if d := cmp.Diff(want, got); d != "" {
 			t.Errorf("%s: %s", query, d)
 		}
 	}
 
 	// What comes later, and in new partitions, follows on the cursor.
-	e.json("PATCH", "/topics/t", `{"partitions":6}`).is(200)
+	e.doJSON("PATCH", "/topics/t", `{"partitions":6}`).wantStatus(200)
 	fillTopic(e, "t", 2, 1, 5, 1)
-	got, _, _ := readAll(e, "", "&cursor="+cursor)
+	got, _, _ := readWholeTopic(e, "", "&cursor="+cursor)
 	if d := cmp.Diff(map[int][]int64{1: {5, 6}, 5: {0, 1}}, got); d != "" {
 		t.Error(d)
 	}
 
-	got, _, _ = readAll(e, "from=-1", "")
+	got, _, _ = readWholeTopic(e, "from=-1", "")
 	if d := cmp.Diff(map[int][]int64{0: {49}, 1: {6}, 3: {4}, 5: {1}}, got); d != "" && len(got) != 4 {
 		t.Error(d)
 	}
@@ -76,12 +76,12 @@ func TestReadTopic(t *testing.T) {
 func TestBusyPartitionHoldsNobodyUp(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.json("PUT", "/topics/t", `{"partitions":3}`).is(201)
+	e.doJSON("PUT", "/topics/t", `{"partitions":3}`).wantStatus(201)
 	fillTopic(e, "t", 1000, 500, 0)
 	fillTopic(e, "t", 1, 1, 1, 2)
 
 	seen := map[int]bool{}
-	a := as[openapi.TopicRecordList](e.get("/topics/t/records?limit=10").is(200))
+	a := decodeBody[openapi.TopicRecordList](e.get("/topics/t/records?limit=10").wantStatus(200))
 	for _, r := range a.Records {
 		seen[r.Partition] = true
 	}
@@ -93,31 +93,31 @@ func TestBusyPartitionHoldsNobodyUp(t *testing.T) {
 func TestTopicCursors(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.json("PUT", "/topics/t", `{"partitions":2}`).is(201)
+	e.doJSON("PUT", "/topics/t", `{"partitions":2}`).wantStatus(201)
 	fillTopic(e, "t", 10, 1, 0, 1)
-	first := as[openapi.TopicRecordList](e.get("/topics/t/records?limit=4").is(200)).Cursor
+	first := decodeBody[openapi.TopicRecordList](e.get("/topics/t/records?limit=4").wantStatus(200)).Cursor
 	at := "/topics/t/records?cursor="
-	e.get(at + first[:len(first)/2]).problem(malformed)
-	e.get(at + "17").problem(malformed)
-	e.get(at + first + "&from=latest").problem(malformed)
+	e.get(at + first[:len(first)/2]).wantProblem(malformed)
+	e.get(at + "17").wantProblem(malformed)
+	e.get(at + first + "&from=latest").wantProblem(malformed)
 
 	// The position of one partition says nothing about the others.
-	id := e.ids("/topics/t/partitions/1", 1)[0]
-	e.get(at + id).problem(malformed)
-	e.get("/topics/t/records", stream, "Last-Event-ID: "+id).problem(malformed)
+	id := e.eventIDs("/topics/t/partitions/1", 1)[0]
+	e.get(at + id).wantProblem(malformed)
+	e.get("/topics/t/records", acceptEventStream, "Last-Event-ID: "+id).wantProblem(malformed)
 
 	// Retention has been faster: the cursor of the answer goes on after the gap.
-	e.do("DELETE", "/topics/t/partitions/1/records?before=8", "").is(200)
-	trimmed := e.get(at + first).problem("records-trimmed")
-	got, _, _ := readAll(e, "", "&cursor="+*trimmed.Cursor)
-	if d := cmp.Diff(map[int][]int64{0: upTo(2, 10), 1: {8, 9}}, got); d != "" {
+	e.do("DELETE", "/topics/t/partitions/1/records?before=8", "").wantStatus(200)
+	trimmed := e.get(at + first).wantProblem("records-trimmed")
+	got, _, _ := readWholeTopic(e, "", "&cursor="+*trimmed.Cursor)
+	if d := cmp.Diff(map[int][]int64{0: offsetRange(2, 10), 1: {8, 9}}, got); d != "" {
 		t.Error(d)
 	}
-	e.topic("other")
-	e.get("/topics/other/records?cursor=" + first).problem("position-lost")
-	e.do("DELETE", "/topics/t", "").is(204)
-	e.topic("t")
-	if got := e.get(at + first).problem("position-lost"); got.NextOffset != nil {
+	e.createTopic("other")
+	e.get("/topics/other/records?cursor=" + first).wantProblem("position-lost")
+	e.do("DELETE", "/topics/t", "").wantStatus(204)
+	e.createTopic("t")
+	if got := e.get(at + first).wantProblem("position-lost"); got.NextOffset != nil {
 		t.Errorf("%+v", got)
 	}
 }
@@ -126,13 +126,13 @@ func TestTopicCursors(t *testing.T) {
 func TestCursorAndTrimmedNewPartition(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.json("PUT", "/topics/t", `{"partitions":1}`).is(201)
-	cursor := as[openapi.TopicRecordList](e.get("/topics/t/records").is(200)).Cursor
-	e.json("PATCH", "/topics/t", `{"partitions":2}`).is(200)
+	e.doJSON("PUT", "/topics/t", `{"partitions":1}`).wantStatus(201)
+	cursor := decodeBody[openapi.TopicRecordList](e.get("/topics/t/records").wantStatus(200)).Cursor
+	e.doJSON("PATCH", "/topics/t", `{"partitions":2}`).wantStatus(200)
 	fillTopic(e, "t", 10, 1, 1)
-	e.do("DELETE", "/topics/t/partitions/1/records?before=8", "").is(200)
-	trimmed := e.get("/topics/t/records?cursor=" + cursor).problem("records-trimmed")
-	if got, _, _ := readAll(e, "", "&cursor="+*trimmed.Cursor); !slices.Equal(got[1], []int64{8, 9}) {
+	e.do("DELETE", "/topics/t/partitions/1/records?before=8", "").wantStatus(200)
+	trimmed := e.get("/topics/t/records?cursor=" + cursor).wantProblem("records-trimmed")
+	if got, _, _ := readWholeTopic(e, "", "&cursor="+*trimmed.Cursor); !slices.Equal(got[1], []int64{8, 9}) {
 		t.Error(got)
 	}
 }
@@ -141,18 +141,18 @@ func TestCursorAndTrimmedNewPartition(t *testing.T) {
 func TestTrimmedDuringRead(t *testing.T) {
 	t.Parallel()
 	st := &trimmingStore{Store: memory.Open(memory.Options{})}
-	e := newEnvOver(t, st)
-	e.topic("t")
+	e := newEnvWithStore(t, st)
+	e.createTopic("t")
 	fillTopic(e, "t", 10, 1, 0)
 	st.before = 2
-	a := as[openapi.TopicRecordList](e.get("/topics/t/records?limit=1").is(200))
+	a := decodeBody[openapi.TopicRecordList](e.get("/topics/t/records?limit=1").wantStatus(200))
 	if len(a.Records) != 1 || a.Records[0].Offset != 2 {
 		t.Fatalf("%+v", a)
 	}
 
 	st.before = 8
-	trimmed := e.get("/topics/t/records?cursor=" + a.Cursor).problem("records-trimmed")
-	if got, _, _ := readAll(e, "", "&cursor="+*trimmed.Cursor); len(got[0]) != 2 {
+	trimmed := e.get("/topics/t/records?cursor=" + a.Cursor).wantProblem("records-trimmed")
+	if got, _, _ := readWholeTopic(e, "", "&cursor="+*trimmed.Cursor); len(got[0]) != 2 {
 		t.Errorf("%v", got)
 	}
 }
@@ -160,28 +160,28 @@ func TestTrimmedDuringRead(t *testing.T) {
 // TestRecreatedDuringRead: a read that waits for its turn or for memory may find another topic of the same name.
 func TestRecreatedDuringRead(t *testing.T) {
 	t.Parallel()
-	st := &pausedStore{busyStore{memory.Open(memory.Options{}), make(chan struct{}), nil}, make(chan struct{})}
-	e := newEnvOver(t, st)
+	st := &pausedStore{blockingStore{memory.Open(memory.Options{}), make(chan struct{}), nil}, make(chan struct{})}
+	e := newEnvWithStore(t, st)
 	for _, n := range []int{0, 9} { // the position is above the end, and below
-		p := e.topic("two")
-		fill(e, p, 3, 1)
-		cursor := as[openapi.TopicRecordList](e.get("/topics/two/records?from=latest").is(200)).Cursor
-		fill(e, p, 1, 1)
-		done := make(chan *answer)
+		p := e.createTopic("two")
+		fillPartition(e, p, 3, 1)
+		cursor := decodeBody[openapi.TopicRecordList](e.get("/topics/two/records?from=latest").wantStatus(200)).Cursor
+		fillPartition(e, p, 1, 1)
+		done := make(chan *response)
 		go func() { done <- e.get("/topics/two/records?cursor=" + cursor) }()
 		<-st.begun
-		e.do("DELETE", "/topics/two", "").is(204)
-		e.topic("two")
+		e.do("DELETE", "/topics/two", "").wantStatus(204)
+		e.createTopic("two")
 		if n > 0 {
-			fill(e, p, n, 1)
+			fillPartition(e, p, n, 1)
 		}
 
 		close(st.next)
-		if got := (<-done).problem("position-lost"); got.NextOffset != nil {
+		if got := (<-done).wantProblem("position-lost"); got.NextOffset != nil {
 			t.Errorf("%+v", got)
 		}
 
-		e.do("DELETE", "/topics/two", "").is(204)
+		e.do("DELETE", "/topics/two", "").wantStatus(204)
 		st.next = make(chan struct{})
 	}
 }
@@ -190,13 +190,13 @@ func TestRecreatedDuringRead(t *testing.T) {
 func TestLongestCursor(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.json("PUT", "/topics/t", `{"partitions":1024}`).is(201)
+	e.doJSON("PUT", "/topics/t", `{"partitions":1024}`).wantStatus(201)
 	fillTopic(e, "t", 1, 1, 1000)
-	a := as[openapi.TopicRecordList](e.get("/topics/t/records").is(200))
+	a := decodeBody[openapi.TopicRecordList](e.get("/topics/t/records").wantStatus(200))
 	if len(a.Records) != 1 || len(a.Cursor) > 11_000 {
 		t.Errorf("%d records, a cursor of %d characters", len(a.Records), len(a.Cursor))
 	}
-	if a = as[openapi.TopicRecordList](e.get("/topics/t/records?cursor=" + a.Cursor).is(200)); len(a.Records) != 0 ||
+	if a = decodeBody[openapi.TopicRecordList](e.get("/topics/t/records?cursor=" + a.Cursor).wantStatus(200)); len(a.Records) != 0 ||
 		!a.EndOfTopic {
 		t.Errorf("%+v", a)
 	}
@@ -205,17 +205,17 @@ func TestLongestCursor(t *testing.T) {
 func TestReadByKey(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.json("PUT", "/topics/t", `{"partitions":2}`).is(201)
+	e.doJSON("PUT", "/topics/t", `{"partitions":2}`).wantStatus(201)
 
 	p := "/topics/t/partitions/0"
 	for i := range 30 {
-		e.json("POST", p+"/batches",
-			fmt.Sprintf(`{"records":[{"key":"k%d","value":%d},{"value":0},{"key":"","value":1}]}`, i%3, i)).is(200)
+		e.doJSON("POST", p+"/batches",
+			fmt.Sprintf(`{"records":[{"key":"k%d","value":%d},{"value":0},{"key":"","value":1}]}`, i%3, i)).wantStatus(200)
 	}
 
 	var got []int64
 	for next, requests := int64(0), 0; ; requests++ {
-		a := as[openapi.RecordList](e.get(fmt.Sprintf("%s/records?key=k1&limit=4&offset=%d", p, next)).is(200))
+		a := decodeBody[openapi.RecordList](e.get(fmt.Sprintf("%s/records?key=k1&limit=4&offset=%d", p, next)).wantStatus(200))
 		for _, r := range a.Records {
 			got = append(got, r.Offset)
 		}
@@ -232,14 +232,14 @@ func TestReadByKey(t *testing.T) {
 		t.Error(d)
 	}
 
-	all, _, _ := readAll(e, "key=k1&limit=3", "")
+	all, _, _ := readWholeTopic(e, "key=k1&limit=3", "")
 	if d := cmp.Diff(map[int][]int64{0: want}, all); d != "" {
 		t.Error(d)
 	}
-	if a := as[openapi.RecordList](e.get(p + "/records?key=").is(200)); len(a.Records) != 30 {
+	if a := decodeBody[openapi.RecordList](e.get(p + "/records?key=").wantStatus(200)); len(a.Records) != 30 {
 		t.Errorf("%d records have the empty key", len(a.Records))
 	}
-	e.get(p+"/records?key=k", "Accept: application/vnd.oncelog.batch").problem(malformed)
+	e.get(p+"/records?key=k", "Accept: application/vnd.oncelog.batch").wantProblem(malformed)
 }
 
 // TestLinesOverHTTP10: a proxy that speaks HTTP/1.0 must notice if the answer is cut off. Otherwise its client takes
@@ -247,9 +247,9 @@ func TestReadByKey(t *testing.T) {
 func TestLinesOverHTTP10(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	p := e.topic("t")
-	fill(e, p, 30, 10)
-	e.json("POST", p+"/batches", `{"records":[{"value":"`+strings.Repeat("large", 20_000)+`"},{"value":1}]}`).is(200)
+	p := e.createTopic("t")
+	fillPartition(e, p, 30, 10)
+	e.doJSON("POST", p+"/batches", `{"records":[{"value":"`+strings.Repeat("large", 20_000)+`"},{"value":1}]}`).wantStatus(200)
 
 	for path, field := range map[string]string{p + "/records?offset=": "Next-Offset", "/topics/t/records?cursor=": "Next-Cursor"} {
 		got, next := 0, "0"
@@ -280,21 +280,21 @@ func TestLinesOverHTTP10(t *testing.T) {
 func TestTopicInOtherForms(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.json("PUT", "/topics/t", `{"partitions":2}`).is(201)
-	e.json("POST", "/topics/t/partitions/1/batches", "{\"records\":[{\"value\":{\n\"a\":1}},{\"value\":2}]}").is(200)
-	lines := e.get("/topics/t/records?limit=1", "Accept: application/x-ndjson").is(200)
+	e.doJSON("PUT", "/topics/t", `{"partitions":2}`).wantStatus(201)
+	e.doJSON("POST", "/topics/t/partitions/1/batches", "{\"records\":[{\"value\":{\n\"a\":1}},{\"value\":2}]}").wantStatus(200)
+	lines := e.get("/topics/t/records?limit=1", "Accept: application/x-ndjson").wantStatus(200)
 	if got := string(lines.body); strings.Count(got, "\n") != 1 || !strings.HasPrefix(got, `{"partition":1,"offset":0,`) {
 		t.Errorf("%s", got)
 	}
-	rest := as[openapi.TopicRecordList](e.get("/topics/t/records?cursor=" + lines.header.Get("Next-Cursor")).is(200))
+	rest := decodeBody[openapi.TopicRecordList](e.get("/topics/t/records?cursor=" + lines.header.Get("Next-Cursor")).wantStatus(200))
 	if len(rest.Records) != 1 || rest.Records[0].Offset != 1 {
 		t.Errorf("%+v", rest)
 	}
-	e.get("/topics/t/records", "Accept: application/vnd.oncelog.batch").problem("not-acceptable")
+	e.get("/topics/t/records", "Accept: application/vnd.oncelog.batch").wantProblem("not-acceptable")
 
-	next, _ := e.follow(t.Context(), "/topics/t/records")
+	next, _ := e.openEventStream(t.Context(), "/topics/t/records")
 	event := func() (a openapi.TopicRecordList, id string) {
-		ev := record(t, next)
+		ev := nextRecordEvent(t, next)
 		if err := json.Unmarshal([]byte(ev.data), &a); err != nil {
 			t.Fatal(err)
 		}
@@ -308,11 +308,11 @@ func TestTopicInOtherForms(t *testing.T) {
 	if second, _ := event(); len(second.Records) != 1 || second.Records[0].Partition != 0 {
 		t.Errorf("%+v", second)
 	}
-	next, _ = e.follow(t.Context(), "/topics/t/records", "Last-Event-ID: "+id)
+	next, _ = e.openEventStream(t.Context(), "/topics/t/records", "Last-Event-ID: "+id)
 	if again, _ := event(); len(again.Records) != 1 || again.Records[0].Partition != 0 {
 		t.Errorf("%+v", again)
 	}
-	next, _ = e.follow(t.Context(), "/topics/t/records?limit=1") // of each answer
+	next, _ = e.openEventStream(t.Context(), "/topics/t/records?limit=1") // of each answer
 	for range 3 {
 		if one, _ := event(); len(one.Records) != 1 {
 			t.Fatalf("%+v", one)
@@ -323,14 +323,14 @@ func TestTopicInOtherForms(t *testing.T) {
 func TestLongPollOfTopic(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.json("PUT", "/topics/t", `{"partitions":2}`).is(201)
-	done := make(chan *answer)
+	e.doJSON("PUT", "/topics/t", `{"partitions":2}`).wantStatus(201)
+	done := make(chan *response)
 	go func() { done <- e.get("/topics/t/records?waitMs=60000") }()
 	fillTopic(e, "t", 1, 1, 1)
-	if a := as[openapi.TopicRecordList]((<-done).is(200)); len(a.Records) != 1 {
+	if a := decodeBody[openapi.TopicRecordList]((<-done).wantStatus(200)); len(a.Records) != 1 {
 		t.Errorf("%+v", a)
 	}
-	if a := as[openapi.TopicRecordList](e.get("/topics/t/records?from=latest&waitMs=10").is(200)); len(a.Records) != 0 ||
+	if a := decodeBody[openapi.TopicRecordList](e.get("/topics/t/records?from=latest&waitMs=10").wantStatus(200)); len(a.Records) != 0 ||
 		!a.EndOfTopic {
 		t.Errorf("%+v", a)
 	}

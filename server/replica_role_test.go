@@ -17,15 +17,15 @@ func TestOnlyTheWriterAnswersWhatIsMeantForIt(t *testing.T) {
 	t.Parallel()
 	refuses := func(e *env, method, path string, headers ...string) {
 		t.Helper()
-		a := e.unchecked().do(method, path, "", headers...).is(http.StatusServiceUnavailable)
-		if p := as[openapi.Problem](a); p.Code != "not-ready" || p.Outcome != openapi.Unknown || !p.Retryable {
+		a := e.unchecked().do(method, path, "", headers...).wantStatus(http.StatusServiceUnavailable)
+		if p := decodeBody[openapi.Problem](a); p.Code != "not-ready" || p.Outcome != openapi.Unknown || !p.Retryable {
 			t.Errorf("%s %s: %s", method, path, a.body)
 		}
 	}
 	starting := newEnvWithoutStore(t, withReplica(store.RoleStarting, ""))
 	standby := newEnvWithoutStore(t, withReplica(store.RoleStandby, ""))
 	standby.server.StandBy()
-	replaced := newLockedEnv(t, withReplica(store.RoleStopped, "")) // it wants a token, and gets none
+	replaced := newAuthEnv(t, withReplica(store.RoleStopped, "")) // it wants a token, and gets none
 	for _, e := range []*env{starting, standby, replaced.env} {
 		for _, path := range []string{"/", "/livez", "/readyz", "/metrics", "/events", "/version", "/topics", "/nowhere"} {
 			refuses(e, http.MethodGet, path, forWriter)
@@ -34,15 +34,15 @@ func TestOnlyTheWriterAnswersWhatIsMeantForIt(t *testing.T) {
 			refuses(e, http.MethodPost, path, forWriter)
 		}
 		refuses(e, http.MethodGet, "/livez", "Oncelog-Role: Writer, writer")
-		e.get("/livez").is(http.StatusOK)
+		e.get("/livez").wantStatus(http.StatusOK)
 	}
 	if metrics := string(standby.get("/metrics").body); !strings.Contains(metrics, "oncelog_stranger_requests_total 0") {
 		t.Error("the standby takes the proxy for a stranger")
 	}
 
-	newEnv(t, withReplica(store.RoleWriter, "")).get("/topics", forWriter).is(http.StatusOK)
-	newEnv(t).get("/topics", forWriter).is(http.StatusOK)
-	newEnvWithoutStore(t).get("/livez", forWriter).is(http.StatusOK) // without a bucket it is the writer from its start
+	newEnv(t, withReplica(store.RoleWriter, "")).get("/topics", forWriter).wantStatus(http.StatusOK)
+	newEnv(t).get("/topics", forWriter).wantStatus(http.StatusOK)
+	newEnvWithoutStore(t).get("/livez", forWriter).wantStatus(http.StatusOK) // without a bucket it is the writer from its start
 }
 
 func TestStatusTellsOfSilenceAndTakeover(t *testing.T) {
@@ -74,7 +74,7 @@ func TestStatusTellsOfSilenceAndTakeover(t *testing.T) {
 
 		e := start(t, func(o *server.Options) { o.Replica = c.replica })
 		e.server.StandBy()
-		_, status := firstEvents(t, e)
+		_, status := firstSampleAndStatus(t, e)
 		e.server.Drain()
 
 		codes := ""

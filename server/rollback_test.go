@@ -28,7 +28,7 @@ func newMachine(t *testing.T) *machine {
 	t.Helper()
 	m := &machine{}
 	m.start(t, t.TempDir())
-	m.json("PUT", "/topics/t", `{"partitions":2}`).is(201)
+	m.doJSON("PUT", "/topics/t", `{"partitions":2}`).wantStatus(201)
 	return m
 }
 
@@ -38,7 +38,7 @@ func (m *machine) now() time.Time {
 
 func (m *machine) start(tb testing.TB, dir string) {
 	tb.Helper()
-	m.env, m.dir = newEnvOver(tb, newBolt(tb, dir, bolt.Options{Now: m.now})), dir
+	m.env, m.dir = newEnvWithStore(tb, openBoltWithOptions(tb, dir, bolt.Options{Now: m.now})), dir
 }
 
 func (m *machine) stop() {
@@ -64,11 +64,11 @@ func (m *machine) snapshot() string {
 }
 
 func (m *machine) add(count int) {
-	m.json("POST", secondOfT+"/batches", `{"records":[`+strings.Repeat(`{"value":1},`, count-1)+`{"value":1}]}`).is(200)
+	m.doJSON("POST", secondOfT+"/batches", `{"records":[`+strings.Repeat(`{"value":1},`, count-1)+`{"value":1}]}`).wantStatus(200)
 }
 
 func (m *machine) cursorOf(path string) string {
-	return m.unchecked().get(path, "Accept: application/x-ndjson").is(200).header.Get("Next-Cursor")
+	return m.unchecked().get(path, "Accept: application/x-ndjson").wantStatus(200).header.Get("Next-Cursor")
 }
 
 func (m *machine) reportsRollback() bool {
@@ -79,7 +79,8 @@ func TestRollbackRefusesLostCursors(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	m.add(3)
-	claim := as[openapi.ClaimResponse](m.json("POST", "/topics/t/consumers/c/claim", `{"member":"w","ttlMs":3600000}`).is(200)).Claims[0]
+	claim := decodeBody[openapi.ClaimResponse](m.doJSON("POST", "/topics/t/consumers/c/claim",
+		`{"member":"w","ttlMs":3600000}`).wantStatus(200)).Claims[0]
 	kept, snapshot := m.cursorOf("/topics/t/records"), m.snapshot()
 	m.add(5)
 	ofTopic, ofPartition := m.cursorOf("/topics/t/records"), m.cursorOf(secondOfT+"/records")
@@ -92,8 +93,8 @@ func TestRollbackRefusesLostCursors(t *testing.T) {
 		func() {}, // the cursors lie beyond the end
 		func() { m.add(8) },
 		func() {
-			m.json("POST", secondOfT+"/erase", `{"offsets":[7]}`).is(200)
-			m.do("POST", "/tidy", "").is(204)
+			m.doJSON("POST", secondOfT+"/erase", `{"offsets":[7]}`).wantStatus(200)
+			m.do("POST", "/tidy", "").wantStatus(204)
 		},
 		func() { m.restartOn(m.dir) },
 	} {
@@ -103,20 +104,20 @@ func TestRollbackRefusesLostCursors(t *testing.T) {
 			"/topics/t/export.csv?until=" + ofTopic,
 			secondOfT + "/records?cursor=" + ofPartition, secondOfT + "/records?offset=1&within=" + ofPartition,
 		} {
-			m.get(path).problem("position-lost")
+			m.get(path).wantProblem("position-lost")
 		}
-		m.get("/topics/t/records", "Accept: text/event-stream", "Last-Event-ID: "+ofTopic).problem("position-lost")
-		m.get(secondOfT+"/records", "Accept: text/event-stream", "Last-Event-ID: "+ofPartition).problem("position-lost")
-		m.json("POST", secondOfT+"/erase", `{"offsets":[2],"cursor":"`+ofPartition+`"}`).problem("position-lost")
-		m.json("PUT", "/topics/t/consumers/c/partitions/1", "{"+commit(8, ofPartition)+"}").problem("consumer-fenced")
-		m.json("POST", "/transactions",
-			`{"commits":[{"topic":"t","consumer":"c","partition":1,`+commit(8, ofPartition)+"}]}").problem("consumer-fenced")
+		m.get("/topics/t/records", "Accept: text/event-stream", "Last-Event-ID: "+ofTopic).wantProblem("position-lost")
+		m.get(secondOfT+"/records", "Accept: text/event-stream", "Last-Event-ID: "+ofPartition).wantProblem("position-lost")
+		m.doJSON("POST", secondOfT+"/erase", `{"offsets":[2],"cursor":"`+ofPartition+`"}`).wantProblem("position-lost")
+		m.doJSON("PUT", "/topics/t/consumers/c/partitions/1", "{"+commit(8, ofPartition)+"}").wantProblem("consumer-fenced")
+		m.doJSON("POST", "/transactions",
+			`{"commits":[{"topic":"t","consumer":"c","partition":1,`+commit(8, ofPartition)+"}]}").wantProblem("consumer-fenced")
 
-		m.get("/topics/t/records?cursor=" + kept).is(200)
-		m.json("PUT", "/topics/t/consumers/c/partitions/1", "{"+commit(3, claim.Cursor)+"}").is(200)
+		m.get("/topics/t/records?cursor=" + kept).wantStatus(200)
+		m.doJSON("PUT", "/topics/t/consumers/c/partitions/1", "{"+commit(3, claim.Cursor)+"}").wantStatus(200)
 	}
-	m.until("the rollback is a finding", m.reportsRollback)
-	m.json("PUT", "/topics/t/consumers/c/partitions/1", "{"+commit(3, "no cursor")+"}").problem("malformed-request")
+	m.waitFor("the rollback is a finding", m.reportsRollback)
+	m.doJSON("PUT", "/topics/t/consumers/c/partitions/1", "{"+commit(3, "no cursor")+"}").wantProblem("malformed-request")
 }
 
 // A cursor that was made beside appends must not have a time from before its last record.
@@ -124,7 +125,7 @@ func TestRestartKeepsCursors(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	m.add(1)
-	next, stream := m.unchecked().follow(t.Context(), secondOfT+"/records")
+	next, stream := m.unchecked().openEventStream(t.Context(), secondOfT+"/records")
 	var appends sync.WaitGroup
 	var enough atomic.Bool
 	appends.Go(func() {
@@ -139,14 +140,14 @@ func TestRestartKeepsCursors(t *testing.T) {
 		} {
 			reads = append(reads, "/topics/t/records?limit=1&cursor="+m.cursorOf("/topics/t/"+path))
 		}
-		reads = append(reads, secondOfT+"/records?limit=1&cursor="+record(t, next).id)
+		reads = append(reads, secondOfT+"/records?limit=1&cursor="+nextRecordEvent(t, next).id)
 	}
 	enough.Store(true)
 	appends.Wait()
 	stream.Body.Close()
-	m.json("PATCH", "/topics/t", `{"label":"a change of the topic keeps its time"}`).is(200)
+	m.doJSON("PATCH", "/topics/t", `{"label":"a change of the topic keeps its time"}`).wantStatus(200)
 	idle := m.cursorOf("/topics/t/records?from=latest")
-	end := m.records(secondOfT).NextOffset
+	end := m.readRecords(secondOfT).NextOffset
 
 	m.restartOn(m.dir)
 	if now := m.cursorOf("/topics/t/records?cursor=" + idle); now != idle {
@@ -154,10 +155,10 @@ func TestRestartKeepsCursors(t *testing.T) {
 	}
 	m.add(1)
 	for _, path := range reads {
-		m.get(path).is(200)
+		m.get(path).wantStatus(200)
 	}
-	m.do("DELETE", fmt.Sprint(secondOfT, "/records?before=", end), "").is(200)
-	m.get("/topics/t/records?cursor=" + idle).is(200)
+	m.do("DELETE", fmt.Sprint(secondOfT, "/records?before=", end), "").wantStatus(200)
+	m.get("/topics/t/records?cursor=" + idle).wantStatus(200)
 	if m.reportsRollback() {
 		t.Error("a restart is reported as a rollback")
 	}
@@ -167,25 +168,25 @@ func TestRollbackIssuesNoIDAgain(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	newID := func(headers ...string) int64 {
-		return as[openapi.ProducerID](m.json("POST", "/producers", "", headers...).is(201)).PID
+		return decodeBody[openapi.ProducerID](m.doJSON("POST", "/producers", "", headers...).wantStatus(201)).PID
 	}
-	appendAs := func(id int64) *answer {
-		return m.json("POST", secondOfT+"/batches", fmt.Sprintf(`{"pid":%d,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`, id))
+	appendAs := func(id int64) *response {
+		return m.doJSON("POST", secondOfT+"/batches", fmt.Sprintf(`{"pid":%d,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`, id))
 	}
 	first, random := newID(), newID("Prefer: wait=5, Random-ID")
 	if after := newID("Prefer: random-id"); first != 0 || random < 1<<29 || after != random+1 {
 		t.Errorf("a new store issues %d, and on request %d and %d", first, random, after)
 	}
-	appendAs(first).is(200)
+	appendAs(first).wantStatus(200)
 
 	snapshot := m.snapshot()
 	lost := newID()
 	m.restartOn(snapshot)
-	appendAs(newID()).is(200)
-	appendAs(random).is(200)
-	appendAs(lost).problem("unknown-producer-id")
+	appendAs(newID()).wantStatus(200)
+	appendAs(random).wantStatus(200)
+	appendAs(lost).wantProblem("unknown-producer-id")
 
-	named := as[openapi.Producer](newMachine(t).json("PUT", "/producers/job", "", "Prefer: random-id").is(201))
+	named := decodeBody[openapi.Producer](newMachine(t).doJSON("PUT", "/producers/job", "", "Prefer: random-id").wantStatus(201))
 	if named.PID < 1<<29 {
 		t.Errorf("a name gets the id %d, which another new store would issue too", named.PID)
 	}
@@ -193,10 +194,10 @@ func TestRollbackIssuesNoIDAgain(t *testing.T) {
 
 // claimBoth appends a record to each partition of the topic, and claims both.
 func (m *machine) claimBoth() []openapi.ConsumerClaim {
-	m.json("POST", "/topics/t/partitions/0/batches", one).is(200)
+	m.doJSON("POST", "/topics/t/partitions/0/batches", oneRecordBatch).wantStatus(200)
 	m.add(1)
-	response := m.json("POST", "/topics/t/consumers/c/claim", `{"member":"w","maxPartitions":2,"ttlMs":3600000}`).is(200)
-	claims := as[openapi.ClaimResponse](response).Claims
+	response := m.doJSON("POST", "/topics/t/consumers/c/claim", `{"member":"w","maxPartitions":2,"ttlMs":3600000}`).wantStatus(200)
+	claims := decodeBody[openapi.ClaimResponse](response).Claims
 	if n := len(claims); n != 2 {
 		m.t.Fatalf("got %d leases, want 2", n)
 	}
@@ -204,13 +205,13 @@ func (m *machine) claimBoth() []openapi.ConsumerClaim {
 }
 
 // commitWithin commits the records of some claims in one transaction, each with the same cursor.
-func (m *machine) commitWithin(cursor string, claims ...openapi.ConsumerClaim) *answer {
+func (m *machine) commitWithin(cursor string, claims ...openapi.ConsumerClaim) *response {
 	commits := make([]string, len(claims))
 	for i, c := range claims {
 		const format = `{"topic":"t","consumer":"c","partition":%d,"nextOffset":%d,"generation":%d,"within":%q}`
 		commits[i] = fmt.Sprintf(format, c.Partition, c.NextOffset, c.Generation, cursor)
 	}
-	return m.json("POST", "/transactions", `{"commits":[`+strings.Join(commits, ",")+`]}`)
+	return m.doJSON("POST", "/transactions", `{"commits":[`+strings.Join(commits, ",")+`]}`)
 }
 
 func TestTransactionChecksEachCommitInItsOwnPartition(t *testing.T) {
@@ -224,13 +225,13 @@ func TestTransactionChecksEachCommitInItsOwnPartition(t *testing.T) {
 	m.restartOn(snapshot)
 	m.add(8)
 
-	if got := m.commitWithin(cursor, intact, rolledBack).problem("consumer-fenced").Errors[0].Pointer; got != "/commits/1" {
+	if got := m.commitWithin(cursor, intact, rolledBack).wantProblem("consumer-fenced").Errors[0].Pointer; got != "/commits/1" {
 		t.Errorf("pointer: got %v, want /commits/1", got)
 	}
-	if got := m.commitWithin(cursor, rolledBack, intact).problem("consumer-fenced").Errors[0].Pointer; got != "/commits/0" {
+	if got := m.commitWithin(cursor, rolledBack, intact).wantProblem("consumer-fenced").Errors[0].Pointer; got != "/commits/0" {
 		t.Errorf("pointer: got %v, want /commits/0", got)
 	}
-	m.commitWithin(cursor, intact).is(200)
+	m.commitWithin(cursor, intact).wantStatus(200)
 }
 
 func TestRollbackIssuesNoGenerationAgain(t *testing.T) {
@@ -244,8 +245,8 @@ func TestRollbackIssuesNoGenerationAgain(t *testing.T) {
 	m.restartOn(snapshot)
 	current := m.claimBoth()
 
-	m.commitWithin("", lost[0]).problem("consumer-fenced")
-	m.commitWithin("", current[0]).is(200)
+	m.commitWithin("", lost[0]).wantProblem("consumer-fenced")
+	m.commitWithin("", current[0]).wantStatus(200)
 	if got := m.claimBoth()[0].Generation; got != current[0].Generation+2 {
 		t.Errorf("only the first generation after startup skips: got %v, want %v", got, current[0].Generation+2)
 	}
@@ -262,14 +263,14 @@ func TestRollbackIsNoticedIfTheSnapshotWasBootedEarly(t *testing.T) {
 	lost, intact := original.cursorOf(secondOfT+"/records"), original.cursorOf("/topics/t/partitions/0/records")
 	m.add(8)
 
-	m.get("/topics/t/partitions/0/records?cursor=" + intact).is(200)
-	m.get(secondOfT + "/records?cursor=" + lost).problem("position-lost")
-	m.commitWithin(lost, claims[1]).problem("consumer-fenced")
+	m.get("/topics/t/partitions/0/records?cursor=" + intact).wantStatus(200)
+	m.get(secondOfT + "/records?cursor=" + lost).wantProblem("position-lost")
+	m.commitWithin(lost, claims[1]).wantProblem("consumer-fenced")
 
 	// This cursor is newer than every record of the second machine, and only its second partition is beyond the end.
 	original.add(8)
 	newest := original.cursorOf("/topics/t/records")
-	m.get("/topics/t/records?cursor=" + newest).problem("position-lost")
+	m.get("/topics/t/records?cursor=" + newest).wantProblem("position-lost")
 }
 
 // lookupCounter is an engine that counts how often batch headers are looked up.
@@ -289,19 +290,19 @@ func TestOnlyCursorsFromBeforeStartupCostALookup(t *testing.T) {
 	m.add(1)
 	old := m.cursorOf(secondOfT + "/records")
 	m.stop()
-	engine := &lookupCounter{Store: newBolt(t, m.dir, bolt.Options{Now: m.now})}
-	m.env = newEnvOver(t, engine)
-	m.get(secondOfT + "/records?cursor=" + old).is(200) // the topic has not changed
+	engine := &lookupCounter{Store: openBoltWithOptions(t, m.dir, bolt.Options{Now: m.now})}
+	m.env = newEnvWithStore(t, engine)
+	m.get(secondOfT + "/records?cursor=" + old).wantStatus(200) // the topic has not changed
 	m.add(1)
 	recent := m.cursorOf(secondOfT + "/records")
-	m.json("PATCH", "/topics/t", `{"label":"a change of the topic keeps its first arrival"}`).is(200)
+	m.doJSON("PATCH", "/topics/t", `{"label":"a change of the topic keeps its first arrival"}`).wantStatus(200)
 	m.add(1)
 
-	m.get(secondOfT + "/records?cursor=" + recent).is(200)
+	m.get(secondOfT + "/records?cursor=" + recent).wantStatus(200)
 	if got := engine.lookups.Load(); got != 0 {
 		t.Errorf("lookups: got %v, want 0", got)
 	}
-	m.get(secondOfT + "/records?cursor=" + old).is(200)
+	m.get(secondOfT + "/records?cursor=" + old).wantStatus(200)
 	if got := engine.lookups.Load(); got != 1 {
 		t.Errorf("lookups: got %v, want 1", got)
 	}

@@ -132,9 +132,9 @@ func may(rule, scope, prefix, topic string) bool {
 func TestEveryRouteAsksForItsScope(t *testing.T) {
 	t.Parallel()
 	const topic = "orders.eu"
-	l := newLockedEnv(t)
-	l.topic(topic)
-	l.json("POST", "/producers", "", l.root).is(201)
+	l := newAuthEnv(t)
+	l.createTopic(topic)
+	l.doJSON("POST", "/producers", "", l.root).wantStatus(201)
 
 	callers := []struct{ scope, prefix, header string }{}
 	for _, scope := range []string{"produce", "consume", "admin"} {
@@ -166,7 +166,7 @@ func TestEveryRouteAsksForItsScope(t *testing.T) {
 		}
 
 		seen++
-		status := func(header string) int { return l.status(method, fill.Replace(pattern), bodies[route], header) }
+		status := func(header string) int { return l.statusOf(method, fill.Replace(pattern), bodies[route], header) }
 		if got := status(""); (got == 401) != (rule != "open") {
 			t.Errorf("%s: without a token %d", route, got)
 		}
@@ -208,43 +208,43 @@ func TestRulesAreComplete(t *testing.T) {
 // TestScopesInQueryAndBody: where the topic is not in the path.
 func TestScopesInQueryAndBody(t *testing.T) {
 	t.Parallel()
-	l := newLockedEnv(t)
-	l.topic("orders.eu")
-	l.topic("other")
+	l := newAuthEnv(t)
+	l.createTopic("orders.eu")
+	l.createTopic("other")
 	admin, reader := l.token(t, "a", "admin", "orders."), l.token(t, "c", "consume", "orders.")
 
-	l.json("POST", "/topics", `{"name":"orders.us"}`, admin).is(201)
-	l.json("POST", "/topics", `{"name":"invoices"}`, admin).problem("forbidden")
-	l.get("/topics/invoices", l.root).problem("unknown-topic")
-	l.json("POST", "/topics", `{"name":"other"}`, admin).problem("forbidden") // not: it exists
+	l.doJSON("POST", "/topics", `{"name":"orders.us"}`, admin).wantStatus(201)
+	l.doJSON("POST", "/topics", `{"name":"invoices"}`, admin).wantProblem("forbidden")
+	l.get("/topics/invoices", l.root).wantProblem("unknown-topic")
+	l.doJSON("POST", "/topics", `{"name":"other"}`, admin).wantProblem("forbidden") // not: it exists
 
-	l.json("POST", "/snapshots", `{"topic":"orders.eu"}`, admin).is(201)
-	l.json("POST", "/snapshots", `{"topic":"other"}`, admin).problem("forbidden")
-	l.json("POST", "/snapshots", `{}`, admin).problem("forbidden")
-	l.json("POST", "/snapshots", ``, admin).problem("forbidden")
+	l.doJSON("POST", "/snapshots", `{"topic":"orders.eu"}`, admin).wantStatus(201)
+	l.doJSON("POST", "/snapshots", `{"topic":"other"}`, admin).wantProblem("forbidden")
+	l.doJSON("POST", "/snapshots", `{}`, admin).wantProblem("forbidden")
+	l.doJSON("POST", "/snapshots", ``, admin).wantProblem("forbidden")
 
-	l.get("/snapshots?topic=orders.eu", reader).is(200)
-	l.get("/snapshots?topic=other", reader).problem("forbidden")
-	l.get("/snapshots", reader).problem("forbidden")
-	l.unchecked().get("/snapshots?topic=orders.eu&topic=other", reader).problem("forbidden")
-	l.get("/producers?topic=orders.eu", reader).is(200)
-	l.get("/producers?topic=other", reader).problem("forbidden")
+	l.get("/snapshots?topic=orders.eu", reader).wantStatus(200)
+	l.get("/snapshots?topic=other", reader).wantProblem("forbidden")
+	l.get("/snapshots", reader).wantProblem("forbidden")
+	l.unchecked().get("/snapshots?topic=orders.eu&topic=other", reader).wantProblem("forbidden")
+	l.get("/producers?topic=orders.eu", reader).wantStatus(200)
+	l.get("/producers?topic=other", reader).wantProblem("forbidden")
 
 	// A name is compared as it is stored, however it is written in the path.
-	l.unchecked().get("/topics/%6frders.eu", reader).is(200)
-	l.unchecked().get("/topics/%6fther", reader).problem("forbidden")
-	l.unchecked().get("/topics/orders.%2f..%2fother", reader).problem("unknown-topic")
+	l.unchecked().get("/topics/%6frders.eu", reader).wantStatus(200)
+	l.unchecked().get("/topics/%6fther", reader).wantProblem("forbidden")
+	l.unchecked().get("/topics/orders.%2f..%2fother", reader).wantProblem("unknown-topic")
 }
 
 // TestListedTopics: a list shows what the caller may see, page by page, and nothing else.
 func TestListedTopics(t *testing.T) {
 	t.Parallel()
-	l := newLockedEnv(t)
+	l := newAuthEnv(t)
 	want := map[string]bool{}
 	for i := range 30 {
 		for _, prefix := range []string{"a.", "b.", "c."} {
 			name := fmt.Sprintf("%s%02d", prefix, i)
-			l.topic(name)
+			l.createTopic(name)
 			want[name] = prefix != "b."
 		}
 	}
@@ -252,7 +252,7 @@ func TestListedTopics(t *testing.T) {
 	caller := l.token(t, "x", "produce", "a.", "c.")
 	seen, path := 0, "/topics?limit=7"
 	for path != "" {
-		page := as[openapi.TopicList](l.get(path, caller).is(200))
+		page := decodeBody[openapi.TopicList](l.get(path, caller).wantStatus(200))
 		for _, topic := range page.Items {
 			if !want[topic.Name] {
 				t.Errorf("%s is listed", topic.Name)
@@ -268,7 +268,7 @@ func TestListedTopics(t *testing.T) {
 		t.Errorf("%d topics are listed, 60 may be seen", seen)
 	}
 
-	if page := as[openapi.TopicList](l.get("/topics", l.token(t, "y", "produce", "z")).is(200)); len(page.Items) != 0 ||
+	if page := decodeBody[openapi.TopicList](l.get("/topics", l.token(t, "y", "produce", "z")).wantStatus(200)); len(page.Items) != 0 ||
 		page.NextPageToken != nil {
 		t.Errorf("somebody who may see nothing: %+v", page)
 	}
@@ -278,7 +278,7 @@ func TestListedTopics(t *testing.T) {
 func TestUnknownParameters(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
-	e.topic("t")
+	e.createTopic("t")
 
 	names := strings.NewReplacer("{topic}", "t", "{partition}", "0", "{offset}", "0", "{pid}", "0", "{producer}", "p",
 		"{consumer}", "c", "{key}", "k")
@@ -287,7 +287,7 @@ func TestUnknownParameters(t *testing.T) {
 			continue
 		}
 		method, path, _ := strings.Cut(names.Replace(route), " ")
-		if got := pointers(e.do(method, path+"?x=1", "", "Content-Type: text/plain").problem(malformed)); !slices.Contains(got, "/x") {
+		if got := errorPointers(e.do(method, path+"?x=1", "", "Content-Type: text/plain").wantProblem(malformed)); !slices.Contains(got, "/x") {
 			t.Errorf("%s: %q", route, got)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 func TestRoutesWithoutABodyRefuseOne(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
-	e.do(http.MethodPost, e.topic("t")+"/batches", "kept").is(http.StatusOK)
+	e.do(http.MethodPost, e.createTopic("t")+"/batches", "kept").wantStatus(http.StatusOK)
 
 	fill := strings.NewReplacer("{topic}", "t", "{partition}", "0", "{offset}", "0", "{pid}", "0", "{producer}", "p",
 		"{consumer}", "c")
@@ -29,29 +29,30 @@ func TestRoutesWithoutABodyRefuseOne(t *testing.T) {
 			if strings.HasSuffix(path, "/records") {
 				path += "?before=1"
 			}
-			if p := e.json(method, path, `{"dryRun":true}`).problem("malformed-request"); !strings.Contains(p.Detail, "dryRun") {
+			if p := e.doJSON(method, path, `{"dryRun":true}`).wantProblem("malformed-request"); !strings.Contains(p.Detail,
+				"dryRun") {
 				t.Errorf("%s %s: %s", method, path, p.Detail)
 			}
-			e.do(method, path, "dryRun=true", "Content-Type: application/x-www-form-urlencoded").problem("unsupported-media-type")
+			e.do(method, path, "dryRun=true", "Content-Type: application/x-www-form-urlencoded").wantProblem("unsupported-media-type")
 		}
 	}
 	if walked < 14 {
 		t.Errorf("only %d operations take no body", walked)
 	}
 
-	if got := e.records("/topics/t/partitions/0"); len(got.Records) != 1 {
+	if got := e.readRecords("/topics/t/partitions/0"); len(got.Records) != 1 {
 		t.Errorf("the topic has %+v", got)
 	}
-	e.do(http.MethodPost, "/topics/t/records", "it is still open").is(http.StatusOK)
+	e.do(http.MethodPost, "/topics/t/records", "it is still open").wantStatus(http.StatusOK)
 }
 
 // Closing and deleting have a second rule for topics under a stream prefix.
 func TestStreamTopicsRefuseABodyToo(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, func(o *server.Options) { o.StreamPrefixes = []openapi.StreamPrefix{{Prefix: "answer."}} })
-	e.topic("answer.1")
-	e.json(http.MethodPost, "/topics/answer.1/close", `{"dryRun":true}`).problem("malformed-request")
-	e.json(http.MethodDelete, "/topics/answer.1", `{"dryRun":true}`).problem("malformed-request")
+	e.createTopic("answer.1")
+	e.doJSON(http.MethodPost, "/topics/answer.1/close", `{"dryRun":true}`).wantProblem("malformed-request")
+	e.doJSON(http.MethodDelete, "/topics/answer.1", `{"dryRun":true}`).wantProblem("malformed-request")
 }
 
 func TestBodiesWithoutMembersPass(t *testing.T) {
@@ -59,9 +60,9 @@ func TestBodiesWithoutMembersPass(t *testing.T) {
 	e := newEnv(t).unchecked()
 	for _, mediaType := range []string{"application/json", "text/plain", "application/x-www-form-urlencoded"} {
 		for _, body := range []string{"", "\n", "{}", "\ufeff{ }\r\n", "null"} {
-			e.topic("t")
-			e.do(http.MethodPost, "/topics/t/close", body, "Content-Type: "+mediaType).is(http.StatusOK)
-			e.do(http.MethodDelete, "/topics/t", body, "Content-Type: "+mediaType).is(http.StatusNoContent)
+			e.createTopic("t")
+			e.do(http.MethodPost, "/topics/t/close", body, "Content-Type: "+mediaType).wantStatus(http.StatusOK)
+			e.do(http.MethodDelete, "/topics/t", body, "Content-Type: "+mediaType).wantStatus(http.StatusNoContent)
 		}
 	}
 }

@@ -21,8 +21,8 @@ func TestForeignHost(t *testing.T) {
 	t.Cleanup(control.Close)
 
 	e := newEnv(t, func(o *server.Options) { o.Access = control })
-	e.topic("t")
-	ask := func(path string) *answer {
+	e.createTopic("t")
+	ask := func(path string) *response {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, e.url+path, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -34,15 +34,15 @@ func TestForeignHost(t *testing.T) {
 		}
 		defer resp.Body.Close()
 		body, _ := io.ReadAll(resp.Body)
-		return &answer{t, resp.StatusCode, resp.Header, body}
+		return &response{t, resp.StatusCode, resp.Header, body}
 	}
 
 	for _, path := range []string{"/", "/docs", "/topics", "/metrics", "/events", "/problems", "/nothing"} {
-		ask(path).problem("forbidden")
+		ask(path).wantProblem("forbidden")
 	}
-	ask("/livez").is(200)
-	ask("/readyz").is(200)
-	e.get("/topics").is(200)
+	ask("/livez").wantStatus(200)
+	ask("/readyz").wantStatus(200)
+	e.get("/topics").wantStatus(200)
 }
 
 // TestSecurityHeaders: pages may load from this server only and cannot be framed; nothing
@@ -51,7 +51,7 @@ func TestSecurityHeaders(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	for _, path := range []string{"/", "/docs", "/problems", "/problems/internal"} {
-		a := e.get(path).is(200)
+		a := e.get(path).wantStatus(200)
 		csp := a.header.Get("Content-Security-Policy")
 		for _, part := range []string{"frame-ancestors 'none'", "base-uri 'none'", "default-src '"} {
 			if !strings.Contains(csp, part) {
@@ -80,8 +80,8 @@ func TestSecurityHeaders(t *testing.T) {
 		}
 	}
 
-	l := newLockedEnv(t)
-	if got := l.get("/topics", l.root).is(200).header.Values("Vary"); len(got) != 1 || got[0] != "Authorization" {
+	l := newAuthEnv(t)
+	if got := l.get("/topics", l.root).wantStatus(200).header.Values("Vary"); len(got) != 1 || got[0] != "Authorization" {
 		t.Errorf("Vary %q", got)
 	}
 }

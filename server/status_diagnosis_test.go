@@ -20,18 +20,18 @@ func TestGap(t *testing.T) {
 		o.Now = func() time.Time { return time.Now().Add(time.Duration(skipped.Load())) }
 	}
 
-	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
-		says(t, diagnosis(t, s), "ok")
+	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+		wantFindings(t, nextStatus(t, s), "ok")
 		pid, stranger := newPID(t, s), newPID(t, s)
 		appendTo(t, s, 1, pid, 0, 0, 3, http.StatusOK)
 		appendTo(t, s, 1, pid, 0, 4, 1, http.StatusConflict)
-		says(t, diagnosis(t, s), "ok") // what is missing may be on its way
+		wantFindings(t, nextStatus(t, s), "ok") // what is missing may be on its way
 
 		for range 5 {
 			appendTo(t, s, 1, pid, 0, farAhead, 1, http.StatusConflict)
 		}
-		d := diagnosis(t, s)
-		says(t, d, "ok",
+		d := nextStatus(t, s)
+		wantFindings(t, d, "ok",
 			`attention out-of-order-sequence Producer 0 left a gap in partition 1 of topic "t": sequences 3 to 999,999 are missing.`)
 		if f := d.Findings[0]; f.Topic != "t" || *f.Partition != 1 || *f.PID != pid || f.Times != 5 {
 			t.Errorf("finding %+v", f)
@@ -41,36 +41,38 @@ func TestGap(t *testing.T) {
 			appendTo(t, s, 1, pid, 0, 0, 3, http.StatusOK)
 		}
 		time.Sleep(time.Hour)
-		says(t, diagnosis(t, s), "ok", "attention out-of-order-sequence")
+		wantFindings(t, nextStatus(t, s), "ok", "attention out-of-order-sequence")
 		appendTo(t, s, 1, pid, 0, 3, 1, http.StatusOK)
-		says(t, diagnosis(t, s), "ok", "over out-of-order-sequence")
+		wantFindings(t, nextStatus(t, s), "ok", "over out-of-order-sequence")
 
 		// A producer that the partition does not know gives the gap up for a new epoch.
 		appendTo(t, s, 0, stranger, 2, farAhead, 1, http.StatusConflict)
-		says(t, diagnosis(t, s), "ok", "attention out-of-order-sequence Producer 1", "over out-of-order-sequence Producer 0")
+		wantFindings(t, nextStatus(t, s), "ok", "attention out-of-order-sequence Producer 1",
+			"over out-of-order-sequence Producer 0")
 		appendTo(t, s, 0, stranger, 3, 0, 1, http.StatusOK)
-		says(t, diagnosis(t, s), "ok", "over out-of-order-sequence Producer 1", "over")
+		wantFindings(t, nextStatus(t, s), "ok", "over out-of-order-sequence Producer 1", "over")
 
 		skipped.Store(int64(25 * time.Hour))
-		says(t, diagnosis(t, s), "ok")
+		wantFindings(t, nextStatus(t, s), "ok")
 		skipped.Store(0) // back to the time of the engine, which dates the refusals
 		appendTo(t, s, 0, stranger, 3, farAhead, 1, http.StatusConflict)
-		says(t, diagnosis(t, s), "ok", "attention out-of-order-sequence Producer 1", "over out-of-order-sequence Producer 0")
-		send(s, http.MethodDelete, "/topics/t", "")
-		says(t, diagnosis(t, s), "ok")
+		wantFindings(t, nextStatus(t, s), "ok", "attention out-of-order-sequence Producer 1",
+			"over out-of-order-sequence Producer 0")
+		serveJSON(s, http.MethodDelete, "/topics/t", "")
+		wantFindings(t, nextStatus(t, s), "ok")
 	}, skipping)
 }
 
 func TestGapOfNamedProducer(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
-		send(s, http.MethodPut, "/producers/importer", "")
+	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+		serveJSON(s, http.MethodPut, "/producers/importer", "")
 		appendTo(t, s, 1, 0, 0, farAhead, 1, http.StatusConflict)
-		says(t, diagnosis(t, s), "ok",
+		wantFindings(t, nextStatus(t, s), "ok",
 			`attention out-of-order-sequence Producer "importer" left a gap in partition 1 of topic "t"`)
 		for _, path := range []string{"/producers", "/producers?sort=pid", "/producers/0", "/topics/t/partitions/1/producers"} {
 			appendTo(t, s, 1, 0, 0, 0, 1, http.StatusOK)
-			if body := send(s, http.MethodGet, path, "").Body.String(); !strings.Contains(body, `"name":"importer"`) {
+			if body := serveJSON(s, http.MethodGet, path, "").Body.String(); !strings.Contains(body, `"name":"importer"`) {
 				t.Errorf("%s: %s", path, body)
 			}
 		}
@@ -79,33 +81,33 @@ func TestGapOfNamedProducer(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		pid := newPID(t, s)
 		appendTo(t, s, 0, pid, 1, 0, 2, http.StatusOK)
 		appendTo(t, s, 0, pid, 1, 0, 2, http.StatusOK)
-		if d := diagnosis(t, s); !strings.Contains(d.Advice, "One duplicate") || len(d.Findings) != 0 {
+		if d := nextStatus(t, s); !strings.Contains(d.Advice, "One duplicate") || len(d.Findings) != 0 {
 			t.Errorf("after a duplicate: %+v", d)
 		}
 		appendTo(t, s, 0, pid, 0, 2, 1, http.StatusConflict)
-		says(t, diagnosis(t, s), "ok",
+		wantFindings(t, nextStatus(t, s), "ok",
 			`attention producer-fenced An old instance of producer 0 wrote to partition 0 of topic "t".`)
 		reused := `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2},{"value":3}]}`
-		if w := send(s, http.MethodPost, "/topics/t/partitions/0/batches", reused); w.Code != http.StatusUnprocessableEntity {
+		if w := serveJSON(s, http.MethodPost, "/topics/t/partitions/0/batches", reused); w.Code != http.StatusUnprocessableEntity {
 			t.Fatal(w.Body)
 		}
-		says(t, diagnosis(t, s), "ok",
+		wantFindings(t, nextStatus(t, s), "ok",
 			`attention sequence-reused Producer 0 reused sequences 0 to 1 for other records in partition 0 of topic "t"`,
 			"attention producer-fenced")
 		time.Sleep(6 * time.Minute)
-		says(t, diagnosis(t, s), "ok", "over sequence-reused", "over producer-fenced")
+		wantFindings(t, nextStatus(t, s), "ok", "over sequence-reused", "over producer-fenced")
 
 		appendTo(t, s, 0, pid, 1, 1, 4, http.StatusConflict)
-		says(t, diagnosis(t, s), "ok", "attention sequence-overlap", "over", "over")
+		wantFindings(t, nextStatus(t, s), "ok", "attention sequence-overlap", "over", "over")
 		if err := st.ExpireProducer(t.Context(), store.Partition{Topic: "t"}, pid); err != nil {
 			t.Fatal(err)
 		}
 		appendTo(t, s, 0, pid, 1, 2, 1, http.StatusConflict)
-		says(t, diagnosis(t, s), "ok", `attention producer-expired Producer 0 had expired in partition 0 of topic "t".`,
+		wantFindings(t, nextStatus(t, s), "ok", `attention producer-expired Producer 0 had expired in partition 0 of topic "t".`,
 			"over sequence-overlap", "over", "over")
 	})
 }
@@ -113,16 +115,16 @@ func TestRefusals(t *testing.T) {
 // TestTrialIsNotJudged: what is tried out in a topic of its own is no finding, and counts nowhere.
 func TestTrialIsNotJudged(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
 		topic := "/topics/" + store.TrialPrefix + "1"
-		send(s, http.MethodPut, topic, "")
+		serveJSON(s, http.MethodPut, topic, "")
 		newPID(t, s)
 		for _, base := range []string{"0", "0", "1000000"} {
-			send(s, http.MethodPost, topic+"/partitions/0/batches",
+			serveJSON(s, http.MethodPost, topic+"/partitions/0/batches",
 				`{"pid":0,"epoch":0,"baseSeq":`+base+`,"records":[{"value":1}]}`)
 		}
-		d := diagnosis(t, s)
-		says(t, d, "ok")
+		d := nextStatus(t, s)
+		wantFindings(t, d, "ok")
 		if d.Sentence != "Ready." {
 			t.Errorf("the server says %q", d.Sentence)
 		}
@@ -150,8 +152,8 @@ func TestDiagnosisOfTheStore(t *testing.T) {
 			}
 			defer s.Drain()
 			s.Serve(unreadyStore{memory.Open(memory.Options{}), store.Errorf(code, "no")})
-			says(t, diagnosis(t, s), "trouble", "trouble "+string(code)+" ")
-			if d := diagnosis(t, s); !strings.Contains(d.Sentence, words) {
+			wantFindings(t, nextStatus(t, s), "trouble", "trouble "+string(code)+" ")
+			if d := nextStatus(t, s); !strings.Contains(d.Sentence, words) {
 				t.Errorf("%s: %q", code, d.Sentence)
 			}
 		})
@@ -189,7 +191,7 @@ func TestDiagnosisOfResources(t *testing.T) {
 			}
 			defer s.Drain()
 			s.Serve(statsStore{memory.Open(memory.Options{}), change})
-			says(t, diagnosis(t, s), "attention", "attention "+code)
+			wantFindings(t, nextStatus(t, s), "attention", "attention "+code)
 		})
 	}
 }

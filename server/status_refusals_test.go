@@ -16,47 +16,47 @@ import (
 
 func TestRefusedAppendsAreSeen(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
-		send(s, http.MethodPost, "/topics/t/records", "1")
-		send(s, http.MethodGet, "/topics/typo/records", "")
-		send(s, http.MethodPost, "/topics/t/consumers/c/claim", "{")
-		send(s, http.MethodPost, "/topics/"+store.TrialPrefix+"1/records", "1")
-		says(t, diagnosis(t, s), "ok")
+	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+		serveJSON(s, http.MethodPost, "/topics/t/records", "1")
+		serveJSON(s, http.MethodGet, "/topics/typo/records", "")
+		serveJSON(s, http.MethodPost, "/topics/t/consumers/c/claim", "{")
+		serveJSON(s, http.MethodPost, "/topics/"+store.TrialPrefix+"1/records", "1")
+		wantFindings(t, nextStatus(t, s), "ok")
 
 		for range 40 {
-			send(s, http.MethodPost, "/topics/typo/records", "1")
+			serveJSON(s, http.MethodPost, "/topics/typo/records", "1")
 		}
 		time.Sleep(time.Second)
-		send(s, http.MethodPost, "/topics/t/record", "1")
-		d := diagnosis(t, s)
-		says(t, d, "attention", `attention not-found One append to topic "t" was refused: 404`,
+		serveJSON(s, http.MethodPost, "/topics/t/record", "1")
+		d := nextStatus(t, s)
+		wantFindings(t, d, "attention", `attention not-found One append to topic "t" was refused: 404`,
 			`attention unknown-topic 40 appends to topic "typo" were refused: 404`)
 		if f := d.Findings[1]; f.Topic != "typo" || f.Times != 40 || !strings.Contains(f.Advice, "Create the topic") ||
 			d.Sentence != d.Findings[0].Sentence {
 			t.Errorf("%+v", d)
 		}
-		if _, events := listen(t, s, "?history=1").samples(t); events[0].Totals.Refused != 41 {
+		if _, events := openStatusStream(t, s, "?history=1").takeSamples(t); events[0].Totals.Refused != 41 {
 			t.Errorf("totals %+v", events[0].Totals)
 		}
 
 		time.Sleep(time.Hour)
-		d = diagnosis(t, s)
-		says(t, d, "ok", "over not-found", "over unknown-topic")
+		d = nextStatus(t, s)
+		wantFindings(t, d, "ok", "over not-found", "over unknown-topic")
 		if strings.Contains(d.Sentence, "Nothing lost") {
 			t.Errorf("after refusals: %s", d.Sentence)
 		}
-		send(s, http.MethodPost, "/topics/typo/records", "1")
-		says(t, diagnosis(t, s), "attention", "attention unknown-topic One append", "over not-found")
+		serveJSON(s, http.MethodPost, "/topics/typo/records", "1")
+		wantFindings(t, nextStatus(t, s), "attention", "attention unknown-topic One append", "over not-found")
 	})
 }
 
 func TestRefusalsInManyTopicsAreBounded(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
 		for i := range 500 {
-			send(s, http.MethodPost, fmt.Sprintf("/topics/u%d/records", i), "1")
+			serveJSON(s, http.MethodPost, fmt.Sprintf("/topics/u%d/records", i), "1")
 		}
-		findings, sum := diagnosis(t, s).Findings, int64(0)
+		findings, sum := nextStatus(t, s).Findings, int64(0)
 		for _, f := range findings {
 			sum += f.Times
 		}
@@ -69,7 +69,7 @@ func TestRefusalsInManyTopicsAreBounded(t *testing.T) {
 func TestStrangersRaiseNoAlarm(t *testing.T) {
 	t.Parallel()
 	for _, clustered := range []bool{false, true} {
-		control := newLockedEnv(t).control
+		control := newAuthEnv(t).control
 		synctest.Test(t, func(t *testing.T) {
 			s, err := server.New(server.Options{Access: control})
 			if err != nil {
@@ -82,30 +82,30 @@ func TestStrangersRaiseNoAlarm(t *testing.T) {
 				t.Fatal(err)
 			}
 			if clustered {
-				s.Serve(inCluster{Store: st})
+				s.Serve(clusteredStore{Store: st})
 			} else {
 				s.Serve(st)
 			}
 
 			status := func() openapi.ServerStatus {
 				time.Sleep(2 * time.Second)
-				return decode[openapi.ServerStatus](t, strings.TrimPrefix(s.Status(), "event: status\ndata: "))
+				return decodeJSON[openapi.ServerStatus](t, strings.TrimPrefix(s.Status(), "event: status\ndata: "))
 			}
 
 			for i := range 100 {
 				for _, path := range []string{"/topics/u%d/records", "/wp-%d.php", "/transactions?%d"} {
-					send(s, http.MethodPost, fmt.Sprintf(path, i), "1")
+					serveJSON(s, http.MethodPost, fmt.Sprintf(path, i), "1")
 				}
 			}
 
 			d := status()
-			says(t, d, "ok", "over strangers 300 requests")
+			wantFindings(t, d, "ok", "over strangers 300 requests")
 			if d.Sentence != "Ready." {
 				t.Errorf("strangers have changed the verdict to %q", d.Sentence)
 			}
 
-			send(s, http.MethodPost, "/topics/hooks/records", "1")
-			says(t, status(), "attention", `attention unauthenticated One append to topic "hooks" was refused: 401`,
+			serveJSON(s, http.MethodPost, "/topics/hooks/records", "1")
+			wantFindings(t, status(), "attention", `attention unauthenticated One append to topic "hooks" was refused: 401`,
 				"over strangers 300")
 		})
 	}
@@ -113,13 +113,13 @@ func TestStrangersRaiseNoAlarm(t *testing.T) {
 
 func TestMetricsOfRefusals(t *testing.T) {
 	t.Parallel()
-	l := newLockedEnv(t)
-	l.topic("t")
-	l.json("POST", "/topics/t/records", "1").is(401)
-	l.json("POST", "/topics/u/records", "1").is(401)
-	l.json("POST", "/topics/u/records", "1", l.root).is(404)
+	l := newAuthEnv(t)
+	l.createTopic("t")
+	l.doJSON("POST", "/topics/t/records", "1").wantStatus(401)
+	l.doJSON("POST", "/topics/u/records", "1").wantStatus(401)
+	l.doJSON("POST", "/topics/u/records", "1", l.root).wantStatus(404)
 
-	text := string(l.get("/metrics", l.root).is(200).body)
+	text := string(l.get("/metrics", l.root).wantStatus(200).body)
 	for _, line := range []string{
 		`oncelog_appends_refused_total{code="unauthenticated"} 1`, `oncelog_appends_refused_total{code="unknown-topic"} 1`,
 		`oncelog_appends_refused_total{code="too-large"} 0`, `oncelog_stranger_requests_total 1`,

@@ -37,23 +37,24 @@ func TestStreamPrefixesAreChecked(t *testing.T) {
 func TestStreamPrefixGivesTheDefaults(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, withStreams, func(o *server.Options) { o.AutoCreateTopics = 3 })
-	if limits := as[openapi.Limits](e.get("/limits").is(200)); !slices.Equal(limits.StreamPrefixes, streamPrefixes) {
+	if limits := decodeBody[openapi.Limits](e.get("/limits").wantStatus(200)); !slices.Equal(limits.StreamPrefixes,
+		streamPrefixes) {
 		t.Errorf("limits: %+v", limits.StreamPrefixes)
 	}
 
-	e.do("POST", "/topics/chat.append/records", "1").is(200)
-	e.json("POST", "/topics/chat.kept.batch/partitions/0/batches", `{"records":[{"value":1}]}`).is(200)
-	e.unchecked().do("POST", "/topics/chat.empty/records?close=true", "", "Content-Type: application/x-ndjson").is(200)
-	e.do("POST", "/topics/other/records", "1").is(200)
-	e.do("PUT", "/topics/chat.put", "").is(201)
-	e.json("POST", "/topics", `{"name":"chat.post","partitions":2}`).is(201)
-	e.json("PUT", "/topics/chat.never", `{"expireAfterMs":0}`).is(201)
-	e.json("PUT", "/topics/chat.reset", `{"expireAfterMs":7,"label":"x"}`).is(201)
-	e.json("PATCH", "/topics/chat.reset", `{"expireAfterMs":null,"label":null}`).is(200)
-	e.json("PUT", "/topics/chat.wrong", `{"label":"`+strings.Repeat("x", 513)+`"}`).problem("invalid-argument")
+	e.do("POST", "/topics/chat.append/records", "1").wantStatus(200)
+	e.doJSON("POST", "/topics/chat.kept.batch/partitions/0/batches", `{"records":[{"value":1}]}`).wantStatus(200)
+	e.unchecked().do("POST", "/topics/chat.empty/records?close=true", "", "Content-Type: application/x-ndjson").wantStatus(200)
+	e.do("POST", "/topics/other/records", "1").wantStatus(200)
+	e.do("PUT", "/topics/chat.put", "").wantStatus(201)
+	e.doJSON("POST", "/topics", `{"name":"chat.post","partitions":2}`).wantStatus(201)
+	e.doJSON("PUT", "/topics/chat.never", `{"expireAfterMs":0}`).wantStatus(201)
+	e.doJSON("PUT", "/topics/chat.reset", `{"expireAfterMs":7,"label":"x"}`).wantStatus(201)
+	e.doJSON("PATCH", "/topics/chat.reset", `{"expireAfterMs":null,"label":null}`).wantStatus(200)
+	e.doJSON("PUT", "/topics/chat.wrong", `{"label":"`+strings.Repeat("x", 513)+`"}`).wantProblem("invalid-argument")
 
 	var got []string
-	for _, topic := range as[openapi.TopicList](e.get("/topics").is(200)).Items {
+	for _, topic := range decodeBody[openapi.TopicList](e.get("/topics").wantStatus(200)).Items {
 		got = append(got, fmt.Sprint(topic.Name, topic.Label, " ", topic.Partitions, topic.ExpireAfterMs, topic.ExpiresAt != ""))
 	}
 	if want := []string{
@@ -69,46 +70,47 @@ func TestStreamComesBack(t *testing.T) {
 	t.Parallel()
 	clock := storetest.NewClock()
 	st := memory.Open(memory.Options{Now: clock.Now})
-	e := newEnvOver(t, st, withStreams, func(o *server.Options) { o.Now = clock.Now })
-	appendOne := func() *answer { return e.do("POST", "/topics/chat.a/records", "1") }
+	e := newEnvWithStore(t, st, withStreams, func(o *server.Options) { o.Now = clock.Now })
+	appendOne := func() *response { return e.do("POST", "/topics/chat.a/records", "1") }
 
 	expire := func() {
 		clock.Add(time.Minute)
 		st.Sweep()
-		e.get("/topics/chat.a").problem("unknown-topic")
+		e.get("/topics/chat.a").wantProblem("unknown-topic")
 	}
 
-	appendOne().is(200)
+	appendOne().wantStatus(200)
 	expire()
-	appendOne().is(200)
-	e.do("DELETE", "/topics/chat.a", "").is(204)
-	appendOne().problem("unknown-topic")
-	e.do("PUT", "/topics/chat.a", "").is(201)
+	appendOne().wantStatus(200)
+	e.do("DELETE", "/topics/chat.a", "").wantStatus(204)
+	appendOne().wantProblem("unknown-topic")
+	e.do("PUT", "/topics/chat.a", "").wantStatus(201)
 	expire()
-	appendOne().is(200)
-	e.do("DELETE", "/topics/chat.a", "").is(204)
+	appendOne().wantStatus(200)
+	e.do("DELETE", "/topics/chat.a", "").wantStatus(204)
 	clock.Add(9*time.Minute + time.Second) // more than ten minutes after the first DELETE
-	appendOne().problem("unknown-topic")
+	appendOne().wantProblem("unknown-topic")
 	clock.Add(time.Minute)
-	appendOne().is(200)
+	appendOne().wantStatus(200)
 }
 
 func TestProducerManagesOnlyItsStreams(t *testing.T) {
 	t.Parallel()
-	l := newLockedEnv(t, withStreams)
+	l := newAuthEnv(t, withStreams)
 	producer, reader := l.token(t, "p", "produce", "chat.a", "chat.kept.", "orders"), l.token(t, "r", "consume")
-	l.topic("orders")
-	l.topic("chat.b")
+	l.createTopic("orders")
+	l.createTopic("chat.b")
 
 	for _, c := range []struct{ topic, token string }{{"orders", producer}, {"chat.b", producer}, {"chat.b", reader}} {
 		path := "/topics/" + c.topic
-		l.do("PUT", path, "", c.token).problem("forbidden")
-		l.do("POST", path+"/close", "", c.token).problem("forbidden")
-		l.do("POST", path+"/records?close=true", "1", c.token).problem("forbidden")
-		l.unchecked().do("POST", path+"/records?close=true", "", c.token, "Content-Type: application/x-ndjson").problem("forbidden")
-		l.json("POST", path+"/partitions/0/batches?close=true", `{"records":[{"value":1}]}`, c.token).problem("forbidden")
-		l.do("DELETE", path, "", c.token).problem("forbidden")
-		if l.isClosed(c.topic, l.root) || as[openapi.Partition](l.get(path+"/partitions/0", l.root).is(200)).NextOffset != 0 {
+		l.do("PUT", path, "", c.token).wantProblem("forbidden")
+		l.do("POST", path+"/close", "", c.token).wantProblem("forbidden")
+		l.do("POST", path+"/records?close=true", "1", c.token).wantProblem("forbidden")
+		l.unchecked().do("POST", path+"/records?close=true", "", c.token, "Content-Type: application/x-ndjson").wantProblem("forbidden")
+		l.doJSON("POST", path+"/partitions/0/batches?close=true", `{"records":[{"value":1}]}`, c.token).wantProblem("forbidden")
+		l.do("DELETE", path, "", c.token).wantProblem("forbidden")
+		if l.isClosed(c.topic, l.root) ||
+			decodeBody[openapi.Partition](l.get(path+"/partitions/0", l.root).wantStatus(200)).NextOffset != 0 {
 			t.Errorf("%s has changed", c.topic)
 		}
 	}
@@ -116,23 +118,23 @@ func TestProducerManagesOnlyItsStreams(t *testing.T) {
 	for _, body := range []string{
 		`{"expireAfterMs":0}`, `{"expireAfterMs":60001}`, `{"partitions":2}`, `{"retentionMs":1}`, `{"label":"x"}`,
 	} {
-		l.json("PUT", "/topics/chat.a", body, producer).problem("forbidden")
+		l.doJSON("PUT", "/topics/chat.a", body, producer).wantProblem("forbidden")
 	}
-	l.json("POST", "/topics", `{"name":"chat.a"}`, producer).problem("forbidden")
-	l.json("PUT", "/topics/chat.a", `{"expireAfterMs":59999}`, producer).is(201)
-	l.json("PUT", "/topics/chat.kept.a", `{"expireAfterMs":600000}`, producer).is(201)
-	l.json("PATCH", "/topics/chat.a", `{"expireAfterMs":5}`, producer).problem("forbidden")
-	l.do("POST", "/topics/chat.a/close", "", producer).is(200)
-	l.do("POST", "/topics/chat.a2/records?close=true", "1", producer).is(200)
-	l.do("DELETE", "/topics/chat.a", "", producer).is(204)
+	l.doJSON("POST", "/topics", `{"name":"chat.a"}`, producer).wantProblem("forbidden")
+	l.doJSON("PUT", "/topics/chat.a", `{"expireAfterMs":59999}`, producer).wantStatus(201)
+	l.doJSON("PUT", "/topics/chat.kept.a", `{"expireAfterMs":600000}`, producer).wantStatus(201)
+	l.doJSON("PATCH", "/topics/chat.a", `{"expireAfterMs":5}`, producer).wantProblem("forbidden")
+	l.do("POST", "/topics/chat.a/close", "", producer).wantStatus(200)
+	l.do("POST", "/topics/chat.a2/records?close=true", "1", producer).wantStatus(200)
+	l.do("DELETE", "/topics/chat.a", "", producer).wantStatus(204)
 }
 
 // TestStreamsAreLimited: however many requests come at once, exactly as many topics are created as there is room for.
 func TestStreamsAreLimited(t *testing.T) {
 	t.Parallel()
-	l := newLockedEnv(t, withStreams, func(o *server.Options) { o.MaxAutoPartitions = 10 })
+	l := newAuthEnv(t, withStreams, func(o *server.Options) { o.MaxAutoPartitions = 10 })
 	producer := l.token(t, "p", "produce")
-	l.do("PUT", "/topics/chat.first", "", producer).is(201)
+	l.do("PUT", "/topics/chat.first", "", producer).wantStatus(201)
 
 	var all sync.WaitGroup
 	for i := range 15 {
@@ -141,14 +143,14 @@ func TestStreamsAreLimited(t *testing.T) {
 	}
 
 	all.Wait()
-	if got := as[openapi.TopicList](l.get("/topics", l.root).is(200)).Items; len(got) != 10 {
+	if got := decodeBody[openapi.TopicList](l.get("/topics", l.root).wantStatus(200)).Items; len(got) != 10 {
 		t.Errorf("there are %d topics", len(got))
 	}
 
-	l.do("PUT", "/topics/chat.more", "", producer).is(422).mentions("--max-auto-partitions is 10")
-	l.do("POST", "/topics/chat.more/records", "1", producer).problem("unknown-topic")
-	l.do("PUT", "/topics/chat.first", "", producer).is(200)
-	l.do("PUT", "/topics/chat.more", "", l.root).is(201)
+	l.do("PUT", "/topics/chat.more", "", producer).wantStatus(422).wantBodyContains("--max-auto-partitions is 10")
+	l.do("POST", "/topics/chat.more/records", "1", producer).wantProblem("unknown-topic")
+	l.do("PUT", "/topics/chat.first", "", producer).wantStatus(200)
+	l.do("PUT", "/topics/chat.more", "", l.root).wantStatus(201)
 }
 
 // slowCreation finishes no creation of a topic before several have begun.
@@ -175,13 +177,13 @@ func TestStreamsAreCreatedSideBySide(t *testing.T) {
 	t.Parallel()
 	st := &slowCreation{Store: memory.Open(memory.Options{}), all: make(chan struct{})}
 	st.missing.Store(3)
-	e := newEnvOver(t, st, withStreams)
-	answers := make(chan *answer)
+	e := newEnvWithStore(t, st, withStreams)
+	answers := make(chan *response)
 	for i := range 3 {
 		go func() { answers <- e.do("POST", fmt.Sprint("/topics/chat.", i, "/records"), "1") }()
 	}
 	for range 3 {
-		(<-answers).is(200)
+		(<-answers).wantStatus(200)
 	}
 }
 
@@ -189,20 +191,20 @@ func TestFollowerComesFirst(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t, withStreams)
 	const topic, partition = "/topics/chat.a/records?", "/topics/chat.a/partitions/0/records?"
-	followers := map[<-chan *answer]string{}
+	followers := map[<-chan *response]string{}
 	for path, want := range map[string]string{
 		topic: "abc", topic + "from=latest&": "abc", partition + "offset=latest&": "abc", partition + "offset=-1&": "abc",
 		partition + "from=2999-01-01T00:00:00Z&": "abc", partition + "offset=2&": "c",
 	} {
-		followers[e.waitsFor(path+"waitMs=60000")] = want
+		followers[e.startLongPoll(path+"waitMs=60000")] = want
 	}
-	followers[e.unchecked().waitsFor(topic+"from=latest&waitMs=60000", "Accept: text/event-stream")] = "abc"
-	followers[e.unchecked().waitsFor(partition+"waitMs=60000", "Accept: text/event-stream")] = "abc"
-	e.until("all wait for the topic", func() bool { return e.server.Awaiting("chat.a") == len(followers) })
-	e.get("/topics/chat.a").problem("unknown-topic")
-	e.unchecked().do("POST", topic+"close=true", "\"a\"\n\"b\"\n\"c\"", "Content-Type: application/x-ndjson").is(200)
+	followers[e.unchecked().startLongPoll(topic+"from=latest&waitMs=60000", "Accept: text/event-stream")] = "abc"
+	followers[e.unchecked().startLongPoll(partition+"waitMs=60000", "Accept: text/event-stream")] = "abc"
+	e.waitFor("all wait for the topic", func() bool { return e.server.Awaiting("chat.a") == len(followers) })
+	e.get("/topics/chat.a").wantProblem("unknown-topic")
+	e.unchecked().do("POST", topic+"close=true", "\"a\"\n\"b\"\n\"c\"", "Content-Type: application/x-ndjson").wantStatus(200)
 	for answered, want := range followers {
-		got, body := "", string((<-answered).is(200).body)
+		got, body := "", string((<-answered).wantStatus(200).body)
 		for _, after := range strings.Split(body, `"value":"`)[1:] {
 			got += after[:1]
 		}
@@ -211,23 +213,23 @@ func TestFollowerComesFirst(t *testing.T) {
 		}
 	}
 
-	cursor := as[openapi.TopicRecordList](e.get(topic).is(200)).Cursor
-	e.do("DELETE", "/topics/chat.a", "").is(204)
+	cursor := decodeBody[openapi.TopicRecordList](e.get(topic).wantStatus(200)).Cursor
+	e.do("DELETE", "/topics/chat.a", "").wantStatus(204)
 	began := time.Now()
-	if e.get(topic + "waitMs=50").problem("unknown-topic"); time.Since(began) < 50*time.Millisecond {
+	if e.get(topic + "waitMs=50").wantProblem("unknown-topic"); time.Since(began) < 50*time.Millisecond {
 		t.Error("the read has not waited")
 	}
 	for _, path := range []string{topic, partition} {
-		e.get(path + "waitMs=60000&cursor=" + cursor).problem("unknown-topic")
-		e.get(path+"waitMs=60000", "Accept: text/event-stream", "Last-Event-ID: "+cursor).problem("unknown-topic")
+		e.get(path + "waitMs=60000&cursor=" + cursor).wantProblem("unknown-topic")
+		e.get(path+"waitMs=60000", "Accept: text/event-stream", "Last-Event-ID: "+cursor).wantProblem("unknown-topic")
 	}
-	e.get("/topics/orders/records?waitMs=60000").problem("unknown-topic")
+	e.get("/topics/orders/records?waitMs=60000").wantProblem("unknown-topic")
 	if time.Since(began) >= time.Minute {
 		t.Error("a read has waited for a topic that cannot come")
 	}
-	interrupted := e.waitsFor(topic + "waitMs=60000")
+	interrupted := e.startLongPoll(topic + "waitMs=60000")
 	e.server.Drain()
-	(<-interrupted).problem("draining")
+	(<-interrupted).wantProblem("draining")
 }
 
 // A stop can come before the first record, and an answer can be empty.
@@ -237,14 +239,14 @@ func TestClosingCreatesAStream(t *testing.T) {
 		o.StreamPrefixes = []openapi.StreamPrefix{{Prefix: "chat.", ExpireAfterMs: 100_000}}
 		o.AutoCreateTopics = 1
 	})
-	closed := as[openapi.Topic](e.do("POST", "/topics/chat.1/close", "").is(200))
+	closed := decodeBody[openapi.Topic](e.do("POST", "/topics/chat.1/close", "").wantStatus(200))
 	expectEqual(t, int64(100_000), closed.ExpireAfterMs)
-	expectEqual(t, "true", e.get("/topics/chat.1/records").is(200).header.Get("Topic-Closed"))
-	e.do("POST", "/topics/chat.1/records", "late", asPlain).is(409)
+	expectEqual(t, "true", e.get("/topics/chat.1/records").wantStatus(200).header.Get("Topic-Closed"))
+	e.do("POST", "/topics/chat.1/records", "late", contentTypePlain).wantStatus(409)
 
-	e.do("DELETE", "/topics/chat.1", "").is(204)
-	e.do("POST", "/topics/chat.1/close", "").is(404)
-	e.do("POST", "/topics/chat.2/close", "", `If-Match: "a-1"`).is(404)
-	e.do("POST", "/topics/other/close", "").is(404)
-	expectEqual(t, 0, len(as[openapi.TopicList](e.get("/topics")).Items))
+	e.do("DELETE", "/topics/chat.1", "").wantStatus(204)
+	e.do("POST", "/topics/chat.1/close", "").wantStatus(404)
+	e.do("POST", "/topics/chat.2/close", "", `If-Match: "a-1"`).wantStatus(404)
+	e.do("POST", "/topics/other/close", "").wantStatus(404)
+	expectEqual(t, 0, len(decodeBody[openapi.TopicList](e.get("/topics")).Items))
 }

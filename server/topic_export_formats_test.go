@@ -43,22 +43,22 @@ func gunzip(file []byte) ([]byte, error) {
 
 func TestCompressedExport(t *testing.T) {
 	t.Parallel()
-	e := newEnvOver(t, newPagedStore())
+	e := newEnvWithStore(t, newPagedStore())
 	fillWithEveryForm(e)
 	noise := make([]byte, 200_000) // it takes several writes, even when compressed
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
-	e.do("POST", "/topics/t/partitions/0/batches", string(noise), "Content-Type: image/png").is(200)
+	e.do("POST", "/topics/t/partitions/0/batches", string(noise), "Content-Type: image/png").wantStatus(200)
 
 	for _, c := range []struct{ format, query string }{
 		{"csv", ""}, {"csv", "escape=spreadsheet"}, {"csv", "from=latest"}, {"ndjson", "contains=home"}, {"ndjson", "from=latest"},
 	} {
 		path := "/topics/t/export." + c.format
-		plain, packed := e.get(path+"?"+c.query).is(200), e.get(path+".gz?"+c.query, "Accept-Encoding: gzip").is(200)
+		plain, packed := e.get(path+"?"+c.query).wantStatus(200), e.get(path+".gz?"+c.query, "Accept-Encoding: gzip").wantStatus(200)
 		if got, err := gunzip(packed.body); err != nil || !bytes.Equal(got, plain.body) {
 			t.Errorf("%v: %d bytes instead of %d, %v", c, len(got), len(plain.body), err)
 		}
 
-		head := e.do("HEAD", path+".gz?"+c.query, "").is(200)
+		head := e.do("HEAD", path+".gz?"+c.query, "").wantStatus(200)
 		for name, want := range map[string]string{
 			"Content-Type": "application/gzip", "Content-Encoding": "", "Next-Cursor": plain.header.Get("Next-Cursor"),
 			"Content-Disposition": `attachment; filename="t.` + c.format + `.gz"`,
@@ -68,15 +68,15 @@ func TestCompressedExport(t *testing.T) {
 			}
 		}
 	}
-	e.get("/topics/nowhere/export.csv.gz").problem("unknown-topic")
+	e.get("/topics/nowhere/export.csv.gz").wantProblem("unknown-topic")
 }
 
 // TestEveryCutOfACompressedExportIsNoticed includes the cuts between two pages.
 func TestEveryCutOfACompressedExportIsNoticed(t *testing.T) {
 	t.Parallel()
-	e := newEnvOver(t, newPagedStore())
-	fill(e, e.topic("t"), 3, 1)
-	file := e.get(exportPath + ".gz").is(200).body
+	e := newEnvWithStore(t, newPagedStore())
+	fillPartition(e, e.createTopic("t"), 3, 1)
+	file := e.get(exportPath + ".gz").wantStatus(200).body
 	for n := range file {
 		if _, err := gunzip(file[:n]); err == nil {
 			t.Errorf("%d of %d bytes look complete", n, len(file))
@@ -87,8 +87,8 @@ func TestEveryCutOfACompressedExportIsNoticed(t *testing.T) {
 func TestCompressedExportCountsItsMemory(t *testing.T) {
 	t.Parallel()
 	st := newPagedStore()
-	e := newEnvOver(t, st)
-	fill(e, e.topic("t"), 1, 1)
+	e := newEnvWithStore(t, st)
+	fillPartition(e, e.createTopic("t"), 1, 1)
 
 	held := make(chan int64, 2)
 	st.beforeRead(func(context.Context, store.Read) error {
@@ -97,8 +97,8 @@ func TestCompressedExportCountsItsMemory(t *testing.T) {
 		return nil
 	})
 
-	e.get(exportPath).is(200)
-	e.get(exportPath + ".gz").is(200)
+	e.get(exportPath).wantStatus(200)
+	e.get(exportPath + ".gz").wantStatus(200)
 	if plain, packed := <-held, <-held; packed-plain != codec.GzipMemory {
 		t.Errorf("a page counts as %d bytes, and as %d with a compressor", plain, packed)
 	}
@@ -106,21 +106,21 @@ func TestCompressedExportCountsItsMemory(t *testing.T) {
 
 func TestTicketForACompressedExport(t *testing.T) {
 	t.Parallel()
-	l := newLockedEnv(t)
-	l.topic("t")
-	ticket := as[openapi.Ticket](l.json("POST", "/tickets", `{"path":"`+exportPath+`.gz"}`,
-		l.token(t, "reader", "consume", "t")).is(201)).Ticket
-	l.get(exportPath + ".gz?ticket=" + ticket).is(200)
-	l.get("/topics/t/export.ndjson.gz?ticket=" + ticket).is(401)
+	l := newAuthEnv(t)
+	l.createTopic("t")
+	ticket := decodeBody[openapi.Ticket](l.doJSON("POST", "/tickets", `{"path":"`+exportPath+`.gz"}`,
+		l.token(t, "reader", "consume", "t")).wantStatus(201)).Ticket
+	l.get(exportPath + ".gz?ticket=" + ticket).wantStatus(200)
+	l.get("/topics/t/export.ndjson.gz?ticket=" + ticket).wantStatus(401)
 }
 
 func TestExportForSpreadsheets(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	e.json("POST", e.topic("t")+"/batches", `{"records":[`+
+	e.doJSON("POST", e.createTopic("t")+"/batches", `{"records":[`+
 		`{"key":"＝1","value":{"name": "x;=4+4;y",`+"\n\t"+`"n": -1},"headers":[{"name":"h","value":"a;+b"}]},`+
 		`{"key":"a;b, -c","valueText":"x;\"=4+4\r\n @a;\t\t-b"},`+
-		`{"key":"'","value":-0.25}]}`).is(200)
+		`{"key":"'","value":-0.25}]}`).wantStatus(200)
 
 	want := "\ufeff" + csvHeader + strings.Join([]string{
 		`0,0,T,"'＝1",,json,"{""name"":""x\u003b=4+4\u003by"",""n"":-1}",,"[{""name"":""h"",""value"":""a\u003b+b""}]"`,
@@ -128,7 +128,8 @@ func TestExportForSpreadsheets(t *testing.T) {
 		`0,2,T,"''",,json,"-0.25",,"[]"` + "\r\n",
 	}, "\r\n")
 
-	if got := anyTime.ReplaceAllString(string(e.unchecked().get(exportPath+"?escape=spreadsheet").is(200).body), "T"); got != want {
+	if got := anyTime.ReplaceAllString(string(e.unchecked().get(exportPath+"?escape=spreadsheet").wantStatus(200).body),
+		"T"); got != want {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 }
@@ -147,10 +148,10 @@ func TestRowsFitIntoACellOfExcel(t *testing.T) {
 	fits := strings.Repeat("語", 29_000)
 	body, _ := json.Marshal(map[string]any{"records": append(records, map[string]any{"valueText": fits})})
 	e := newEnv(t).unchecked()
-	e.do("PUT", "/topics/t", `{"maxBatchBytes":4000000}`, "Content-Type: application/json").is(201)
-	e.json("POST", "/topics/t/partitions/0/batches", string(body)).is(200)
+	e.do("PUT", "/topics/t", `{"maxBatchBytes":4000000}`, "Content-Type: application/json").wantStatus(201)
+	e.doJSON("POST", "/topics/t/partitions/0/batches", string(body)).wantStatus(200)
 
-	file := e.get(exportPath + "?escape=spreadsheet").is(200).body
+	file := e.get(exportPath + "?escape=spreadsheet").wantStatus(200).body
 	for line := range strings.Lines(string(file)) {
 		if n := len(utf16.Encode([]rune(line))); n > 32_700 {
 			t.Errorf("a line has %d characters: %.50s", n, line)
@@ -211,13 +212,13 @@ func TestNoSpreadsheetFindsAFormula(t *testing.T) {
 	}
 	body, _ := json.MarshalIndent(map[string]any{"records": records}, "", "\t")
 	e := newEnv(t).unchecked()
-	e.json("POST", e.topic("t")+"/batches", string(body)).is(200)
+	e.doJSON("POST", e.createTopic("t")+"/batches", string(body)).wantStatus(200)
 	hasFormula := func(file []byte, separator rune) bool {
 		return slices.ContainsFunc(cellsOf(string(file), separator), func(cell string) bool {
 			return strings.IndexAny(strings.TrimLeft(cell, " \t"), signs) == 0
 		})
 	}
-	unguarded, file := e.get(exportPath+"?escape=none").is(200).body, e.get(exportPath+"?escape=spreadsheet").is(200).body
+	unguarded, file := e.get(exportPath+"?escape=none").wantStatus(200).body, e.get(exportPath+"?escape=spreadsheet").wantStatus(200).body
 	for _, separator := range ",;\t" {
 		if !hasFormula(unguarded, separator) || hasFormula(file, separator) {
 			t.Errorf("split at %q, there is a formula with the guard, or none without it", separator)
@@ -242,14 +243,14 @@ func TestExportUntilATime(t *testing.T) {
 	t.Parallel()
 	day := func(n int) time.Time { return time.Date(2026, 1, n, 0, 0, 0, 0, time.UTC) }
 	var today atomic.Int64
-	e := newEnvOver(t, memory.Open(memory.Options{Now: func() time.Time { return day(int(today.Load())) }}))
-	e.json("PUT", "/topics/t", `{"partitions":2}`).is(201)
+	e := newEnvWithStore(t, memory.Open(memory.Options{Now: func() time.Time { return day(int(today.Load())) }}))
+	e.doJSON("PUT", "/topics/t", `{"partitions":2}`).wantStatus(201)
 
 	for n := 1; n <= 3; n++ {
 		today.Store(int64(n))
 		for partition := range 2 { // their own timestamps do not count
-			e.json("POST", fmt.Sprintf("/topics/t/partitions/%d/batches", partition),
-				`{"records":[{"value":1,"timestamp":"2020-01-01T00:00:00Z"}]}`).is(200)
+			e.doJSON("POST", fmt.Sprintf("/topics/t/partitions/%d/batches", partition),
+				`{"records":[{"value":1,"timestamp":"2020-01-01T00:00:00Z"}]}`).wantStatus(200)
 		}
 	}
 
@@ -257,7 +258,8 @@ func TestExportUntilATime(t *testing.T) {
 	is := func(query, want string) string {
 		t.Helper()
 		got, cursor := exported(e, query)
-		if head := e.do("HEAD", exportPath+"?"+query, "").is(200).header.Get("Next-Cursor"); got != want || head != cursor {
+		if head := e.do("HEAD", exportPath+"?"+query, "").wantStatus(200).header.Get("Next-Cursor"); got != want ||
+			head != cursor {
 			t.Errorf("%s: %q, want %q; it ends at %s, and HEAD says %s", query, got, want, cursor, head)
 		}
 		return cursor
@@ -276,9 +278,9 @@ func TestExportUntilATime(t *testing.T) {
 		t.Error("a time in the future is not the present end")
 	}
 
-	e.get(exportPath + "?from=" + at(3) + "&until=" + at(2)).problem(malformed)
+	e.get(exportPath + "?from=" + at(3) + "&until=" + at(2)).wantProblem(malformed)
 	for _, until := range []string{"2026-01-02", "yesterday", "1767312000", ""} {
-		if p := e.get(exportPath + "?until=" + until).problem(malformed); !strings.Contains(p.Detail, "2026-01-02T03:04:05Z") {
+		if p := e.get(exportPath + "?until=" + until).wantProblem(malformed); !strings.Contains(p.Detail, "2026-01-02T03:04:05Z") {
 			t.Errorf("%q: %s", until, p.Detail)
 		}
 	}

@@ -17,14 +17,14 @@ import (
 
 func TestSearchTopics(t *testing.T) {
 	t.Parallel()
-	l := newLockedEnv(t)
+	l := newAuthEnv(t)
 	for _, name := range []string{"bank.orders", "shop.Orders", "shop.orders.old", "shop.parcels"} {
-		l.topic(name)
+		l.createTopic(name)
 	}
 
 	search := func(text, token string) (names []string) {
 		for next := ""; ; {
-			page := as[openapi.TopicList](l.get("/topics?limit=1&search="+text+next, token).is(200))
+			page := decodeBody[openapi.TopicList](l.get("/topics?limit=1&search="+text+next, token).wantStatus(200))
 			for _, topic := range page.Items {
 				names = append(names, topic.Name)
 			}
@@ -85,7 +85,7 @@ func BenchmarkManyTopics(b *testing.B) {
 			for b.Loop() {
 				for i, s := range servers {
 					start := time.Now()
-					if w := send(s, http.MethodGet, c[1], ""); w.Code != http.StatusOK {
+					if w := serveJSON(s, http.MethodGet, c[1], ""); w.Code != http.StatusOK {
 						b.Fatal(w.Body)
 					}
 					took[i] += time.Since(start)

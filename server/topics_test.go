@@ -14,9 +14,9 @@ import (
 func TestTopicLifecycle(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	created := e.json("POST", "/topics", `{"name":"orders","partitions":3,"retentionMs":-1,"retentionBytes":5}`).is(201)
+	created := e.doJSON("POST", "/topics", `{"name":"orders","partitions":3,"retentionMs":-1,"retentionBytes":5}`).wantStatus(201)
 	tag := created.header.Get("Etag")
-	topic := as[openapi.Topic](created)
+	topic := decodeBody[openapi.Topic](created)
 	if created.header.Get("Location") != "/topics/orders" || tag != `"`+topic.ID+`-1"` {
 		t.Errorf("Location %q, ETag %q", created.header.Get("Location"), tag)
 	}
@@ -31,48 +31,48 @@ func TestTopicLifecycle(t *testing.T) {
 	if d := cmp.Diff(want, topic); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
 	}
-	if got := e.get("/topics/orders").is(200); string(got.body) != string(created.body) || got.header.Get("Etag") != tag {
+	if got := e.get("/topics/orders").wantStatus(200); string(got.body) != string(created.body) || got.header.Get("Etag") != tag {
 		t.Errorf("%s", got.body)
 	}
-	e.get("/topics/orders", "If-None-Match: "+tag).is(304)
-	e.json("POST", "/topics", `{"name":"orders"}`).problem("topic-exists")
+	e.get("/topics/orders", "If-None-Match: "+tag).wantStatus(304)
+	e.doJSON("POST", "/topics", `{"name":"orders"}`).wantProblem("topic-exists")
 
-	if got := e.json("PUT", "/topics/orders", `{"partitions":3,"retentionBytes":5}`).is(200); string(got.body) != string(created.body) {
+	if got := e.doJSON("PUT", "/topics/orders", `{"partitions":3,"retentionBytes":5}`).wantStatus(200); string(got.body) != string(created.body) {
 		t.Errorf("confirmed: %s", got.body)
 	}
-	e.json("PUT", "/topics/orders", `{"partitions":3}`).problem("topic-exists")
-	e.json("PUT", "/topics/orders", `{"partitions":2,"retentionBytes":5}`).problem("topic-exists")
+	e.doJSON("PUT", "/topics/orders", `{"partitions":3}`).wantProblem("topic-exists")
+	e.doJSON("PUT", "/topics/orders", `{"partitions":2,"retentionBytes":5}`).wantProblem("topic-exists")
 
 	patched := e.do("PATCH", "/topics/orders", `{"partitions":4,"retentionBytes":null,"requireIdempotence":true}`,
-		"Content-Type: application/merge-patch+json").is(200)
-	if got := as[openapi.Topic](patched); got.Partitions != 4 || got.RetentionBytes != -1 || !got.RequireIdempotence ||
+		"Content-Type: application/merge-patch+json").wantStatus(200)
+	if got := decodeBody[openapi.Topic](patched); got.Partitions != 4 || got.RetentionBytes != -1 || !got.RequireIdempotence ||
 		got.Version != 2 {
 		t.Errorf("patched: %s", patched.body)
 	}
 	if patched.header.Get("Etag") == tag {
 		t.Error("the tag stayed")
 	}
-	got := e.json("PATCH", "/topics/orders", `{"partitions":3}`).problem("invalid-argument")
-	if d := cmp.Diff(at("/partitions"), pointers(got)); d != "" {
+	got := e.doJSON("PATCH", "/topics/orders", `{"partitions":3}`).wantProblem("invalid-argument")
+	if d := cmp.Diff(at("/partitions"), errorPointers(got)); d != "" {
 		t.Error(d)
 	}
-	e.json("PATCH", "/topics/orders", `{"partitions":null}`).problem("invalid-argument")
+	e.doJSON("PATCH", "/topics/orders", `{"partitions":null}`).wantProblem("invalid-argument")
 	if a := e.do("PATCH", "/topics/orders", `{}`, "Content-Type: text/plain"); a.header.Get("Accept-Patch") != "application/json, application/merge-patch+json" {
 		t.Errorf("Accept-Patch %q", a.header.Get("Accept-Patch"))
 	}
 	reset := `{"retentionMs":null,"retentionBytes":null,"segmentBytes":null,"segmentMs":null,"maxBatchBytes":null,"producerExpiryMs":null,"maxProducers":null,"idempotencyMs":null,"requireIdempotence":null}`
-	e.json("PATCH", "/topics/orders",
-		`{"retentionMs":1,"retentionBytes":1,"segmentBytes":2000,"segmentMs":1,"maxBatchBytes":1,"producerExpiryMs":1,"maxProducers":1,"idempotencyMs":1,"requireIdempotence":true}`).is(200)
-	after := as[openapi.Topic](e.json("PATCH", "/topics/orders", reset).is(200))
+	e.doJSON("PATCH", "/topics/orders",
+		`{"retentionMs":1,"retentionBytes":1,"segmentBytes":2000,"segmentMs":1,"maxBatchBytes":1,"producerExpiryMs":1,"maxProducers":1,"idempotencyMs":1,"requireIdempotence":true}`).wantStatus(200)
+	after := decodeBody[openapi.Topic](e.doJSON("PATCH", "/topics/orders", reset).wantStatus(200))
 	want.Partitions, want.RetentionBytes, want.Version = 4, -1, 4
 	if d := cmp.Diff(want, after); d != "" {
 		t.Errorf("reset by nulls (-want +got):\n%s", d)
 	}
 
-	e.do("DELETE", "/topics/orders", "").is(204)
-	e.get("/topics/orders").problem("unknown-topic")
-	e.do("DELETE", "/topics/orders", "").problem("unknown-topic")
-	if again := as[openapi.Topic](e.json("PUT", "/topics/orders", `{}`).is(201)); again.ID == topic.ID {
+	e.do("DELETE", "/topics/orders", "").wantStatus(204)
+	e.get("/topics/orders").wantProblem("unknown-topic")
+	e.do("DELETE", "/topics/orders", "").wantProblem("unknown-topic")
+	if again := decodeBody[openapi.Topic](e.doJSON("PUT", "/topics/orders", `{}`).wantStatus(201)); again.ID == topic.ID {
 		t.Error("a topic created again has the old id")
 	}
 }
@@ -80,27 +80,27 @@ func TestTopicLifecycle(t *testing.T) {
 func TestIfMatch(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	tag := e.json("PUT", "/topics/t", `{}`).is(201).header.Get("Etag")
+	tag := e.doJSON("PUT", "/topics/t", `{}`).wantStatus(201).header.Get("Etag")
 	for _, stale := range []string{`"x"`, "W/" + tag, strings.Trim(tag, `"`)} {
 		h := "If-Match: " + stale
-		e.json("PATCH", "/topics/t", `{"retentionMs":1}`, h).problem("version-mismatch")
-		e.json("PUT", "/topics/t", `{}`, h).problem("version-mismatch")
-		e.do("DELETE", "/topics/t", "", h).problem("version-mismatch")
+		e.doJSON("PATCH", "/topics/t", `{"retentionMs":1}`, h).wantProblem("version-mismatch")
+		e.doJSON("PUT", "/topics/t", `{}`, h).wantProblem("version-mismatch")
+		e.do("DELETE", "/topics/t", "", h).wantProblem("version-mismatch")
 	}
 
-	e.json("PUT", "/topics/u", `{}`, "If-Match: *").problem("version-mismatch")
-	e.json("PUT", "/topics/t", `{}`, `If-Match: "x", `+tag).is(200)
-	next := e.json("PATCH", "/topics/t", `{"retentionMs":1}`, "If-Match: "+tag).is(200).header.Get("Etag")
-	e.json("PATCH", "/topics/t", `{"retentionMs":2}`, "If-Match: "+tag).problem("version-mismatch")
-	e.do("DELETE", "/topics/t", "", "If-Match: "+tag).problem("version-mismatch")
-	e.do("DELETE", "/topics/t", "", "If-Match: "+next).is(204)
+	e.doJSON("PUT", "/topics/u", `{}`, "If-Match: *").wantProblem("version-mismatch")
+	e.doJSON("PUT", "/topics/t", `{}`, `If-Match: "x", `+tag).wantStatus(200)
+	next := e.doJSON("PATCH", "/topics/t", `{"retentionMs":1}`, "If-Match: "+tag).wantStatus(200).header.Get("Etag")
+	e.doJSON("PATCH", "/topics/t", `{"retentionMs":2}`, "If-Match: "+tag).wantProblem("version-mismatch")
+	e.do("DELETE", "/topics/t", "", "If-Match: "+tag).wantProblem("version-mismatch")
+	e.do("DELETE", "/topics/t", "", "If-Match: "+next).wantStatus(204)
 }
 
 // Of many changes on one tag, one is made.
 func TestIfMatchRace(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
-	tag := e.json("PUT", "/topics/t", `{}`).is(201).header.Get("Etag")
+	tag := e.doJSON("PUT", "/topics/t", `{}`).wantStatus(201).header.Get("Etag")
 
 	statuses := make([]int, 8)
 	var wg sync.WaitGroup
@@ -109,7 +109,7 @@ func TestIfMatchRace(t *testing.T) {
 			if i%2 == 0 {
 				statuses[i] = e.do("DELETE", "/topics/t", "", "If-Match: "+tag).status
 			} else {
-				statuses[i] = e.json("PATCH", "/topics/t", fmt.Sprintf(`{"retentionMs":%d}`, i), "If-Match: "+tag).status
+				statuses[i] = e.doJSON("PATCH", "/topics/t", fmt.Sprintf(`{"retentionMs":%d}`, i), "If-Match: "+tag).status
 			}
 		})
 	}
@@ -130,11 +130,11 @@ func TestTopicPages(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	for i := range 5 {
-		e.topic(fmt.Sprintf("t%d", i))
+		e.createTopic(fmt.Sprintf("t%d", i))
 	}
 
 	var names []string
-	list := walk(e, "/topics?limit=2", func(l openapi.TopicList) *string { return l.NextPageToken })
+	list := listPages(e, "/topics?limit=2", func(l openapi.TopicList) *string { return l.NextPageToken })
 	for _, page := range list {
 		for _, item := range page.Items {
 			names = append(names, item.Name)
@@ -144,7 +144,7 @@ func TestTopicPages(t *testing.T) {
 		t.Errorf("%d pages: %v", len(list), names)
 	}
 
-	if got := string(newEnv(t).get("/topics").is(200).body); got != "{\"items\":[],\"nextPageToken\":null}\n" {
+	if got := string(newEnv(t).get("/topics").wantStatus(200).body); got != "{\"items\":[],\"nextPageToken\":null}\n" {
 		t.Errorf("an empty list is %s", got)
 	}
 }

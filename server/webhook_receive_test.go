@@ -27,14 +27,14 @@ import (
 func TestHookWithAToken(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, withWebhooks)
-	partition := e.topic("t")
-	e.json("PUT", "/topics/t/source",
-		`{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"body:/id","keepHeaders":["x-*"]}`).is(201)
-	e.json("POST", "/hooks/t", `{"id":1}`, "X-Pass: guess").problem("bad-signature")
-	e.postTwice("/hooks/t", `{"id":1}`, saysJSON, "X-Pass: sesame", "X-Event: push")
+	partition := e.createTopic("t")
+	e.doJSON("PUT", "/topics/t/source",
+		`{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"body:/id","keepHeaders":["x-*"]}`).wantStatus(201)
+	e.doJSON("POST", "/hooks/t", `{"id":1}`, "X-Pass: guess").wantProblem("bad-signature")
+	e.postTwice("/hooks/t", `{"id":1}`, contentTypeJSON, "X-Pass: sesame", "X-Event: push")
 	stored, shown := e.get(partition+"/records"), e.get("/topics/t/source")
-	stored.mentions("x-event")
-	shown.mentions(`"eventIdsKeptMs":2678400000`, `"outages":[]`)
+	stored.wantBodyContains("x-event")
+	shown.wantBodyContains(`"eventIdsKeptMs":2678400000`, `"outages":[]`)
 	if all := slices.Concat(stored.body, shown.body, e.logText()); bytes.Contains(all, []byte("sesame")) ||
 		bytes.Contains(all, []byte("guess")) {
 		t.Errorf("the token is in %s", all)
@@ -44,20 +44,20 @@ func TestHookWithAToken(t *testing.T) {
 func TestHookAnswersMetasHandshake(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, withWebhooks)
-	e.topic("t")
-	e.json("PUT", "/topics/t/source",
-		`{"preset":"hmac","header":"X-Hub-Signature-256","secrets":["s"],"idempotencyKeyFrom":"digest","verifyToken":"a b"}`).is(201)
+	e.createTopic("t")
+	e.doJSON("PUT", "/topics/t/source",
+		`{"preset":"hmac","header":"X-Hub-Signature-256","secrets":["s"],"idempotencyKeyFrom":"digest","verifyToken":"a b"}`).wantStatus(201)
 	e = e.unchecked()
 	const handshake = "/hooks/t?hub.mode=subscribe&hub.challenge=%3Cb%3E&hub.verify_token="
-	if a := e.get(handshake + "a+b").is(200); string(a.body) != "<b>" ||
+	if a := e.get(handshake + "a+b").wantStatus(200); string(a.body) != "<b>" ||
 		!strings.HasPrefix(a.header.Get("Content-Type"), "text/plain") {
 		t.Errorf("%v %s", a.header, a.body)
 	}
 
-	e.get(handshake + "a").problem("bad-signature")
-	e.get(handshake).problem("bad-signature")
-	e.json("POST", handshake+"a+b", `{}`).problem("bad-signature")
-	if a := e.get("/hooks/t?hub.challenge=1").is(200); len(a.body) > 0 {
+	e.get(handshake + "a").wantProblem("bad-signature")
+	e.get(handshake).wantProblem("bad-signature")
+	e.doJSON("POST", handshake+"a+b", `{}`).wantProblem("bad-signature")
+	if a := e.get("/hooks/t?hub.challenge=1").wantStatus(200); len(a.body) > 0 {
 		t.Errorf("without the token: %s", a.body)
 	}
 }
@@ -65,14 +65,15 @@ func TestHookAnswersMetasHandshake(t *testing.T) {
 func TestTwilioCallbackWithoutItsTokenIsStoredOnce(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, withWebhooks).unchecked()
-	partition := e.topic("t")
-	e.json("PUT", "/topics/t/source", `{"preset":"twilio","secrets":["token"],"publicUrl":"https://log.example/t"}`).is(201)
+	partition := e.createTopic("t")
+	e.doJSON("PUT", "/topics/t/source", `{"preset":"twilio","secrets":["token"],"publicUrl":"https://log.example/t"}`).wantStatus(201)
 	for _, sid := range []string{"1", "2", "1"} {
 		mac := hmac.New(sha1.New, []byte("token"))
 		mac.Write([]byte("https://log.example/tSid" + sid))
-		e.do("POST", "/hooks/t", "Sid="+sid, form, "X-Twilio-Signature: "+base64.StdEncoding.EncodeToString(mac.Sum(nil))).is(200)
+		e.do("POST", "/hooks/t", "Sid="+sid, contentTypeForm,
+			"X-Twilio-Signature: "+base64.StdEncoding.EncodeToString(mac.Sum(nil))).wantStatus(200)
 	}
-	e.holdsBytes(partition, "Sid=1", "Sid=2")
+	e.wantValues(partition, "Sid=1", "Sid=2")
 }
 
 func TestTotalsOfWebhooks(t *testing.T) {
@@ -85,27 +86,27 @@ func TestTotalsOfWebhooks(t *testing.T) {
 	defer target.Close()
 
 	e := newEnv(t, withWebhooks)
-	e.topic("t")
-	e.topic("failed")
-	e.json("PUT", "/topics/t/source", sourceOf("standard")).is(201)
+	e.createTopic("t")
+	e.createTopic("failed")
+	e.doJSON("PUT", "/topics/t/source", sourceSettings("standard")).wantStatus(201)
 
 	for _, body := range []string{`"bad"`, `1`, `2`} {
-		e.json("POST", "/hooks/t", body, signedAs("standard", body, body)...).is(200)
+		e.doJSON("POST", "/hooks/t", body, signedHeaders("standard", body, body)...).wantStatus(200)
 	}
 
 	for range 2 {
-		e.json("POST", "/hooks/t", `3`, signedAs("standard", "id", "4")...).is(401)
+		e.doJSON("POST", "/hooks/t", `3`, signedHeaders("standard", "id", "4")...).wantStatus(401)
 	}
-	e.json("POST", "/hooks/typo", `3`, "Linear-Signature: 00").is(404)
-	e.json("POST", "/hooks/t", `"a scanner"`).is(401)
-	e.json("PUT", "/topics/t/consumers/c/push", `{"url":"`+target.URL+`","deadLetterTopic":"failed","maxAttempts":1}`).is(201)
-	e.until("the push is through", func() bool { return metricValues(t, e)["oncelog_push_attempts_total"] == 3 })
-	event, _ := nextEvent(t, e)
+	e.doJSON("POST", "/hooks/typo", `3`, "Linear-Signature: 00").wantStatus(404)
+	e.doJSON("POST", "/hooks/t", `"a scanner"`).wantStatus(401)
+	e.doJSON("PUT", "/topics/t/consumers/c/push", `{"url":"`+target.URL+`","deadLetterTopic":"failed","maxAttempts":1}`).wantStatus(201)
+	e.waitFor("the push is through", func() bool { return metricValues(t, e)["oncelog_push_attempts_total"] == 3 })
+	event, _ := currentSampleAndStatus(t, e)
 	if got := event.Totals; got.Delivered != 2 || got.Failed != 0 || got.DeadLetters != 1 || got.HooksRefused != 3 ||
 		got.Refused != 0 {
 		t.Errorf("%+v", got)
 	}
-	e.get("/metrics").mentions("oncelog_hooks_refused_total 3", `oncelog_findings_open{code="hook-refused"} 2`)
+	e.get("/metrics").wantBodyContains("oncelog_hooks_refused_total 3", `oncelog_findings_open{code="hook-refused"} 2`)
 }
 
 // floodedEnv has the least memory that a server can have, the topic b, and as many topics a0, a1, … for a stranger.
@@ -114,11 +115,11 @@ func floodedEnv(t *testing.T, topics int, maxBatchBytes int) *env {
 	e := newEnv(t, withWebhooks, func(o *server.Options) {
 		o.BodyMemory, o.MaxBodyBytes, o.SlowAfter = 1, 8<<20, time.Hour
 	}).unchecked()
-	e.topic("b")
-	e.json("PUT", "/topics/b/source", sourceOf("standard")).is(201)
+	e.createTopic("b")
+	e.doJSON("PUT", "/topics/b/source", sourceSettings("standard")).wantStatus(201)
 	for i := range topics {
-		e.json("PUT", fmt.Sprint("/topics/a", i), fmt.Sprintf(`{"maxBatchBytes":%d}`, maxBatchBytes)).is(201)
-		e.json("PUT", fmt.Sprint("/topics/a", i, "/source"), sourceOf("standard")).is(201)
+		e.doJSON("PUT", fmt.Sprint("/topics/a", i), fmt.Sprintf(`{"maxBatchBytes":%d}`, maxBatchBytes)).wantStatus(201)
+		e.doJSON("PUT", fmt.Sprint("/topics/a", i, "/source"), sourceSettings("standard")).wantStatus(201)
 	}
 	return e
 }
@@ -127,12 +128,12 @@ func floodedEnv(t *testing.T, topics int, maxBatchBytes int) *env {
 func (e *env) takesHooksAndAppends(rounds int) {
 	e.t.Helper()
 	large := `"` + strings.Repeat("x", 500<<10) + `"`
-	packed := zstded(e.t, large)
+	packed := zstdCompressed(e.t, large)
 	for i := range rounds {
-		e.json("POST", "/hooks/b", `{}`, signedAs("standard", fmt.Sprint("small", i), `{}`)...).is(200)
-		e.json("POST", "/hooks/b", large, signedAs("standard", "large", large)...).is(200)
-		e.json("POST", "/hooks/b", packed, signedAs("standard", "packed", large, "Content-Encoding: zstd")...).is(200)
-		e.json("POST", "/topics/b/records", large).is(200)
+		e.doJSON("POST", "/hooks/b", `{}`, signedHeaders("standard", fmt.Sprint("small", i), `{}`)...).wantStatus(200)
+		e.doJSON("POST", "/hooks/b", large, signedHeaders("standard", "large", large)...).wantStatus(200)
+		e.doJSON("POST", "/hooks/b", packed, signedHeaders("standard", "packed", large, "Content-Encoding: zstd")...).wantStatus(200)
+		e.doJSON("POST", "/topics/b/records", large).wantStatus(200)
 	}
 }
 
@@ -145,7 +146,7 @@ func TestBombsDoNotBlockTheHooksOfOtherTopics(t *testing.T) {
 	z.Close()
 
 	bombs := [][2]string{
-		{"zstd", unsized.String()}, {"zstd", zstded(t, string(zeros[:8<<20]))}, {"gzip", gzipped(t, string(zeros))},
+		{"zstd", unsized.String()}, {"zstd", zstdCompressed(t, string(zeros[:8<<20]))}, {"gzip", gzipped(t, string(zeros))},
 	}
 	for _, limit := range testrun.Size([]int{8 << 20}, []int{1 << 20, 8 << 20}) {
 		const topics = 3
@@ -182,7 +183,8 @@ func TestBombIsUnpackedOnlyToTheTopicsLimit(t *testing.T) {
 	e.slowBody("a0", 10, 0) // so that no body of the topic may have more than a quarter
 	for size, status := range map[int]int{1000: 200, 1001: 413, 8 << 20: 413} {
 		body := strings.Repeat("1", size)
-		e.json("POST", "/hooks/a0", zstded(t, body), signedAs("standard", "id", body, "Content-Encoding: zstd")...).is(status)
+		e.doJSON("POST", "/hooks/a0", zstdCompressed(t, body),
+			signedHeaders("standard", "id", body, "Content-Encoding: zstd")...).wantStatus(status)
 	}
 }
 
@@ -212,12 +214,12 @@ func TestSlowBodiesDoNotBlockTheHooksOfOtherTopics(t *testing.T) {
 		for i := range c.connections {
 			e.slowBody(fmt.Sprint("a", i%c.topics), c.length, c.sent)
 		}
-		e.until("the stranger holds three eighths and one body at most", func() bool {
+		e.waitFor("the stranger holds three eighths and one body at most", func() bool {
 			held, limit, _, _ := e.server.MemoryHeld()
 			return held <= limit/8*3+int64(c.length)
 		})
 		e.takesHooksAndAppends(1)
-		if refusals := as[openapi.Source](e.get("/topics/b/source")).Refusals; len(refusals) > 0 {
+		if refusals := decodeBody[openapi.Source](e.get("/topics/b/source")).Refusals; len(refusals) > 0 {
 			t.Errorf("%+v: %+v", c, refusals)
 		}
 	}
@@ -228,8 +230,8 @@ func TestBodyThatIsCutOffIsARefusal(t *testing.T) {
 	e := floodedEnv(t, 1, 1000)
 	e.slowBody("a0", 10, 1)
 	e.server.SetSlowAfter(0)
-	e.until("it is listed", func() bool {
+	e.waitFor("it is listed", func() bool {
 		e.server.MakeRoom(100)
-		return len(as[openapi.Source](e.get("/topics/a0/source")).Refusals) == 1
+		return len(decodeBody[openapi.Source](e.get("/topics/a0/source")).Refusals) == 1
 	})
 }
