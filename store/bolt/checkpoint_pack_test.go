@@ -14,13 +14,6 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
-func (r *rig) succeed(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
-}
-
 // expectRows takes a checkpoint, and compares the rows of all records: "P3" is a pack at offset 3, and "O3" a batch.
 func (r *rig) expectRows(want string) {
 	r.t.Helper()

@@ -2,9 +2,13 @@ package bolt_test
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"go.etcd.io/bbolt"
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt"
@@ -77,4 +81,66 @@ func TestSeekWakesClaimThatKeepsAnExpiredLease(t *testing.T) {
 			t.Fatalf("got %d leases, want 1", n)
 		}
 	})
+}
+
+// TestClaimIsCancelledInTheQueue: a member that has hung up gets no lease. It would never learn of the lease, and the
+// partition would wait until that has ended.
+func TestClaimIsCancelledInTheQueue(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	r.must(plain(r.topic("t", nil), 1))
+	connected, hangUp := context.WithCancel(ctx)
+	release, answered := r.Block(), make(chan []store.Lease)
+	go func() {
+		leases, _ := r.Claim(connected, store.Claim{Topic: "t", Consumer: "c", Member: "gone", MaxPartitions: 1, TTL: time.Hour})
+		answered <- leases
+	}()
+	r.until("the claim is queued", func() bool { return r.Queued() == 1 })
+	hangUp()
+	release()
+	leases := <-answered
+	if len(leases) > 0 {
+		t.Errorf("the cancelled claim has got %+v", leases)
+	}
+	if err := r.claiming(store.Claim{Member: "next"}, &leases)(); err != nil || len(leases) != 1 {
+		t.Errorf("the next claim: %+v, %v", leases, err)
+	}
+}
+
+// TestClaimSkipsDamagedPartition: nobody can commit a position in a partition that is out of service. A worker with its
+// lease would fail again and again, and not get to the other partitions.
+func TestClaimSkipsDamagedPartition(t *testing.T) {
+	t.Parallel()
+	r := rigIn(t, t.TempDir(), bolt.Options{})
+	if _, err := r.CreateTopic(ctx, "t", 2, store.DefaultConfig()); err != nil {
+		t.Fatal(err)
+	}
+	for n := range 2 {
+		r.must(plain(store.Partition{Topic: "t", Number: n}, 1))
+		r.must(plain(store.Partition{Topic: "t", Number: n}, 1))
+	}
+	if _, err := r.Trim(ctx, store.Partition{Topic: "t"}, 1); err != nil { // so that partition 0 has a row to damage
+		t.Fatal(err)
+	}
+	r.close()
+	r.edit(func(tx *bbolt.Tx) error {
+		rows := tx.Bucket([]byte("partitions"))
+		key, _ := rows.Cursor().First()
+		return rows.Put(slices.Clone(key), []byte("damaged"))
+	})
+	r.open()
+	defer r.close()
+	var got []string
+	for _, member := range []string{"anna", "bert"} {
+		var leases []store.Lease
+		if err := r.claiming(store.Claim{Member: member}, &leases)(); err != nil {
+			t.Fatal(err)
+		}
+		for _, lease := range leases {
+			got = append(got, fmt.Sprint(member, " has ", lease.Partition))
+		}
+	}
+	if want := []string{"anna has 1"}; !slices.Equal(got, want) || r.Stats().OutOfService != 1 {
+		t.Errorf("%q, want %q; %d partitions are out of service", got, want, r.Stats().OutOfService)
+	}
 }

@@ -1,52 +1,13 @@
 package bolt_test
 
 import (
-	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt"
 )
-
-// inOneGroup queues calls in order while the committer is blocked, and returns their errors. They must share one write.
-func (r *rig) inOneGroup(calls ...func() error) []store.Code {
-	r.t.Helper()
-	commits, release := r.Stats().Commits, r.Block()
-	codes := make([]store.Code, len(calls))
-	var all sync.WaitGroup
-	for i, call := range calls {
-		all.Go(func() { codes[i] = store.CodeOf(call()) })
-		r.until("it is queued", func() bool { return r.Queued() > i })
-	}
-	release()
-	all.Wait()
-	if n := r.Stats().Commits - commits; n != 1 {
-		r.t.Errorf("%d writes for one group", n)
-	}
-	return codes
-}
-
-// claiming returns a call that claims one partition of topic t without waiting, and notes the leases.
-func (r *rig) claiming(c store.Claim, leases *[]store.Lease) func() error {
-	return func() (err error) {
-		expired, cancel := context.WithTimeout(ctx, 0)
-		defer cancel()
-		c.Topic, c.Consumer, c.MaxPartitions, c.TTL = "t", "c", 1, time.Hour
-		*leases, err = r.Claim(expired, c)
-		return err
-	}
-}
-
-func (r *rig) committing(u store.Unit) func() error {
-	return func() error {
-		_, err := r.Commit(ctx, u)
-		return err
-	}
-}
 
 func TestNewTopicsShareAGroup(t *testing.T) {
 	t.Parallel()

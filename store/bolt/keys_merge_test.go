@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,60 +18,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/oncelog/oncelog/store"
-	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/bolt"
 	"github.com/oncelog/oncelog/store/storetest"
 )
-
-// numberedRecords returns a unit of records whose keys are the numbers from one up to another.
-func numberedRecords(p store.Partition, from, to int) store.Unit {
-	keys := &store.RecordKeys{Texts: make([]string, 0, to-from)}
-	var b batch.Builder
-	for n := from; n < to; n++ {
-		keys.Texts = append(keys.Texts, strconv.Itoa(n))
-		b.Add(&batch.Record{Timestamp: batch.NoTimestamp, Value: []byte("x")})
-	}
-	return store.Unit{RecordKeys: keys, Appends: []store.Append{{Partition: p, Batch: b.Encode()}}}
-}
-
-// numbered commits numberedRecords, and returns how many were left out.
-func (r *rig) numbered(p store.Partition, from, to int) (known int) {
-	r.t.Helper()
-	acks, err := r.Commit(ctx, numberedRecords(p, from, to))
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	return int(acks[0].DuplicateRecords)
-}
-
-// knows expects the keys from one number up to another to be known.
-func (r *rig) knows(p store.Partition, from, to int) {
-	r.t.Helper()
-	if known := r.numbered(p, from, to); known != to-from {
-		r.t.Errorf("%d of the keys from %d to %d of %s are known", known, from, to, p.Topic)
-	}
-}
-
-func (r *rig) tend() {
-	r.t.Helper()
-	if err := r.TendKeys(); err != nil {
-		r.t.Fatal(err)
-	}
-}
-
-// perSlice is how many keys of records become a slice in these tests.
-const perSlice = 50
-
-func smallSlices(o bolt.Options) bolt.Options { return bolt.WithSliceKeys(o, perSlice/2) }
-
-// flushes stores the keys of some slices, numbered from that of the first, and has each flushed. Nothing is merged.
-func (r *rig) flushes(p store.Partition, first, count int) {
-	r.t.Helper()
-	for n := first; n < first+count; n++ {
-		r.numbered(p, n*perSlice, (n+1)*perSlice)
-		r.slice()
-	}
-}
 
 // TestLookUpsStayShort: merges keep the filters that a look-up tries few, and lose no key while others look for it.
 func TestLookUpsStayShort(t *testing.T) {

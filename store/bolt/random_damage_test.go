@@ -2,10 +2,8 @@ package bolt_test
 
 import (
 	"bytes"
-	"encoding/binary"
 	"flag"
 	"fmt"
-	"hash/fnv"
 	"maps"
 	"math/rand/v2"
 	"strings"
@@ -201,32 +199,6 @@ func (d *damaged) damage(rnd *rand.Rand) bool {
 	}
 	d.what = d.file + ": " + d.what
 	return !bytes.Equal(d.bytes, was)
-}
-
-// inUse returns the part of a file that is in use.
-func inUse(name string, b []byte) []byte {
-	if name == "oncelog.db" {
-		meta, _ := newestMeta(b)
-		return b[:binary.NativeEndian.Uint64(meta[56:])*boltfile.PageSize]
-	}
-	size, used := pageLen(name), len(bytes.TrimRight(b, "\x00"))
-	return b[:(used+size-1)/size*size]
-}
-
-// newestMeta returns bbolt's newest meta page, and the other one, or nil if that is damaged.
-func newestMeta(file []byte) (newest, other []byte) {
-	for _, page := range [][]byte{file[:80], file[boltfile.PageSize : boltfile.PageSize+80]} {
-		sum := fnv.New64a()
-		sum.Write(page[16:72])
-		switch id := binary.NativeEndian.Uint64(page[64:]); {
-		case sum.Sum64() != binary.NativeEndian.Uint64(page[72:]):
-		case newest == nil || id > binary.NativeEndian.Uint64(newest[64:]):
-			newest, other = page, newest
-		default:
-			other = page
-		}
-	}
-	return newest, other
 }
 
 // examine checks, opens and reads a damaged store, twice.

@@ -1,0 +1,158 @@
+package bolt_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/bolt"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
+)
+
+// TestConsumerOfGrownTopic: a consumer also belongs to its owner in partitions that were added later.
+func TestConsumerOfGrownTopic(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	p := r.topic("t", nil)
+	commit := func(principal string, partition int) error {
+		p.Number = partition
+		_, err := r.Commit(ctx, store.Unit{Principal: principal, Positions: []store.PositionCommit{{Partition: p, Consumer: "c"}}})
+		return err
+	}
+	if err := commit("alice", 0); err != nil {
+		t.Fatal(err)
+	}
+	_, err := r.UpdateTopic(ctx, "t", func(t store.Topic) (store.Topic, error) { t.Partitions = 3; return t, nil })
+	if err := errors.Join(err, commit("alice", 2)); err != nil {
+		t.Fatal(err)
+	}
+	r.must(plain(store.Partition{Topic: "t", Number: 1}, 1))
+	leases, err := r.Claim(ctx, store.Claim{Topic: "t", Consumer: "c", Member: "m", Principal: "alice", MaxPartitions: 1, TTL: time.Minute})
+	if err != nil || len(leases) != 1 {
+		t.Error(leases, err)
+	}
+	if err := commit("bob", 1); store.CodeOf(err) != store.CodeForbidden {
+		t.Errorf("somebody else: %v", err)
+	}
+	r.restart(r.crash)
+}
+
+// TestStartAboveTheEnd: the start of a new consumer was worked out for a longer topic of the same name.
+func TestStartAboveTheEnd(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	p := r.topic("t", nil)
+	r.must(plain(p, 1))
+	if _, err := r.Claim(ctx, store.Claim{Topic: "t", Consumer: "c", Member: "m", Start: []int64{9}}); err != nil {
+		t.Fatal(err)
+	}
+	if c, err := r.Consumer(ctx, "t", "c"); err != nil || c.Partitions[0].NextOffset != 1 {
+		t.Errorf("%+v, %v, want it to start at the end", c, err)
+	}
+}
+
+// TestConsumerGetsAnOwner: a consumer from before there was access control belongs to the first who uses
+// it, even if an admin changes it in the same group.
+func TestConsumerGetsAnOwner(t *testing.T) {
+	t.Parallel()
+	for _, partitions := range []int{1, 3} {
+		r := newRig(t, bolt.Options{})
+		if _, err := r.CreateTopic(ctx, "t", partitions, store.DefaultConfig()); err != nil {
+			t.Fatal(err)
+		}
+		commit := func(principal string, partition int) error {
+			at := store.PositionCommit{Partition: store.Partition{Topic: "t", Number: partition}, Consumer: "c"}
+			_, err := r.Commit(ctx, store.Unit{Principal: principal, Admin: principal == "root", Positions: []store.PositionCommit{at}})
+			return err
+		}
+		if err := commit("", 0); err != nil {
+			t.Fatal(err)
+		}
+		release, results := r.Block(), make(chan error, 2)
+		for i, commits := range []func() error{
+			func() error { return commit("root", partitions-1) },
+			func() error { return commit("alice", 0) },
+		} {
+			go func() { results <- commits() }()
+			r.until("it is queued", func() bool { return r.Queued() == i+1 })
+		}
+		release()
+		if err := errors.Join(<-results, <-results); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			if c, err := r.Consumer(ctx, "t", "c"); err != nil || c.Owner != "alice" {
+				t.Errorf("%+v, %v", c, err)
+			}
+			if err := commit("bob", partitions/2); store.CodeOf(err) != store.CodeForbidden {
+				t.Errorf("somebody else: %v", err)
+			}
+			r.restart(r.crash)
+		}
+	}
+}
+
+// TestManyNewConsumers: they come in groups that the journal can take.
+func TestManyNewConsumers(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	const partitions, consumers = 125, 800 // with more partitions they would be slow, and only a few would be queued
+	if _, err := r.CreateTopic(ctx, "t", partitions, store.DefaultConfig()); err != nil {
+		t.Fatal(err)
+	}
+	release, results := r.Block(), make(chan error, consumers)
+	for i := range consumers {
+		go func() {
+			at := store.PositionCommit{Partition: store.Partition{Topic: "t"}, Consumer: fmt.Sprint("c", i)}
+			_, err := r.Commit(ctx, store.Unit{Positions: []store.PositionCommit{at}})
+			results <- err
+		}()
+	}
+	r.until("they are queued", func() bool { return r.Queued() == consumers })
+	before := r.Stats().Commits
+	release()
+	for range consumers {
+		if err := <-results; err != nil {
+			t.Error(err)
+		}
+	}
+	if n := r.Stats().Commits - before; n < 5 {
+		t.Errorf("written in %d groups", n)
+	}
+}
+
+// TestPositionsAreBounded: one principal cannot fill the memory with consumers of many partitions, nor keep others from
+// having some.
+func TestPositionsAreBounded(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	r := newRig(t, bolt.Options{MaxProducers: 1})
+	if _, err := r.CreateTopic(ctx, "wide", store.MaxPartitions, store.DefaultConfig()); err != nil {
+		t.Fatal(err)
+	}
+	r.topic("narrow", nil)
+	create := func(owner, topic, name string) bool {
+		_, err := r.Commit(ctx, store.Unit{Principal: owner, Positions: []store.PositionCommit{{Partition: store.Partition{Topic: topic}, Consumer: name}}})
+		if err != nil && store.CodeOf(err) != store.CodeInvalidArgument {
+			t.Fatal(err)
+		}
+		return err == nil
+	}
+	n := 0
+	for n < 100 && create("greedy", "wide", fmt.Sprint("c", n)) {
+		n++
+	}
+	r.restart(r.crash)
+	if n != 85 || create("greedy", "narrow", "more") || !create("greedy", "wide", "c0") || !create("modest", "narrow", "its") {
+		t.Errorf("after %d consumers, the wrong ones were refused", n)
+	}
+	if err := r.DeleteConsumer(ctx, "wide", "c0", "greedy"); err != nil || !create("greedy", "wide", "again") {
+		t.Errorf("deleting a consumer has made no room: %v", err)
+	}
+	if err := r.DeleteTopic(ctx, "wide"); err != nil || !create("greedy", "narrow", "more") {
+		t.Errorf("deleting the topic has made no room: %v", err)
+	}
+}
