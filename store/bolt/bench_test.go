@@ -28,6 +28,7 @@ func BenchmarkCommit(b *testing.B) {
 	if _, err := s.CreateTopic(ctx, "t", 1, store.DefaultConfig()); err != nil {
 		b.Fatal(err)
 	}
+
 	var builder batch.Builder
 	builder.Add(&batch.Record{Timestamp: batch.NoTimestamp, ValueForm: batch.FormBytes, Value: make([]byte, 1<<10)})
 	u := store.Unit{Appends: []store.Append{{Partition: store.Partition{Topic: "t"}, Batch: builder.Build()}}}

@@ -20,7 +20,9 @@ func (r *rig) startClaim(member string, keep ...int64) <-chan []store.Lease {
 	go func() {
 		waiting, cancel := context.WithTimeout(r.t.Context(), time.Minute)
 		defer cancel()
-		leases, err := r.Claim(waiting, store.Claim{Topic: "t", Consumer: "c", Member: member, MaxPartitions: 1, TTL: 10 * time.Second, Keep: keep})
+		leases, err := r.Claim(waiting, store.Claim{
+			Topic: "t", Consumer: "c", Member: member, MaxPartitions: 1, TTL: 10 * time.Second, Keep: keep,
+		})
 		if err != nil {
 			r.t.Error(err)
 		}
@@ -58,6 +60,7 @@ func TestWaitingClaimWithKeepDoesNotDelayTakeover(t *testing.T) {
 		if len(keeping) > 0 {
 			t.Error("the claim has taken the lease that it should keep")
 		}
+
 		if n := len(<-other); n != 1 {
 			t.Errorf("got %d leases, want 1", n)
 		}
@@ -72,7 +75,9 @@ func TestSeekWakesClaimThatKeepsAnExpiredLease(t *testing.T) {
 		r, generation := newRigWithLease(t)
 		keeping := r.startClaim("holder.1", generation)
 		time.Sleep(20 * time.Second)
-		_, err := r.Commit(ctx, store.Unit{Positions: []store.PositionCommit{{Partition: store.Partition{Topic: "t"}, Consumer: "c"}}})
+		_, err := r.Commit(ctx, store.Unit{Positions: []store.PositionCommit{{
+			Partition: store.Partition{Topic: "t"}, Consumer: "c",
+		}}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -89,12 +94,14 @@ func TestClaimIsCancelledInTheQueue(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
 	r.must(plain(r.topic("t", nil), 1))
+
 	connected, hangUp := context.WithCancel(ctx)
 	release, answered := r.Block(), make(chan []store.Lease)
 	go func() {
 		leases, _ := r.Claim(connected, store.Claim{Topic: "t", Consumer: "c", Member: "gone", MaxPartitions: 1, TTL: time.Hour})
 		answered <- leases
 	}()
+
 	r.until("the claim is queued", func() bool { return r.Queued() == 1 })
 	hangUp()
 	release()
@@ -115,6 +122,7 @@ func TestClaimSkipsDamagedPartition(t *testing.T) {
 	if _, err := r.CreateTopic(ctx, "t", 2, store.DefaultConfig()); err != nil {
 		t.Fatal(err)
 	}
+
 	for n := range 2 {
 		r.must(plain(store.Partition{Topic: "t", Number: n}, 1))
 		r.must(plain(store.Partition{Topic: "t", Number: n}, 1))
@@ -122,12 +130,14 @@ func TestClaimSkipsDamagedPartition(t *testing.T) {
 	if _, err := r.Trim(ctx, store.Partition{Topic: "t"}, 1); err != nil { // so that partition 0 has a row to damage
 		t.Fatal(err)
 	}
+
 	r.close()
 	r.edit(func(tx *bbolt.Tx) error {
 		rows := tx.Bucket([]byte("partitions"))
 		key, _ := rows.Cursor().First()
 		return rows.Put(slices.Clone(key), []byte("damaged"))
 	})
+
 	r.open()
 	defer r.close()
 	var got []string
@@ -140,6 +150,7 @@ func TestClaimSkipsDamagedPartition(t *testing.T) {
 			got = append(got, fmt.Sprint(member, " has ", lease.Partition))
 		}
 	}
+
 	if want := []string{"anna has 1"}; !slices.Equal(got, want) || r.Stats().OutOfService != 1 {
 		t.Errorf("%q, want %q; %d partitions are out of service", got, want, r.Stats().OutOfService)
 	}

@@ -45,14 +45,17 @@ func TestClockJumps(t *testing.T) {
 	m := &machine{wall: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}
 	o := bolt.Options{}
 	m.start(&o)
+
 	r := newRig(t, o)
 	p := r.topic("t", func(c *store.Config) {
 		c.ProducerExpiryMs, c.RetentionMs, c.SegmentMs = expiry.Milliseconds(), retention.Milliseconds(), segment.Milliseconds()
 	})
+
 	type producer struct {
 		pid, epoch, next int64
 		last             machine
 	}
+
 	all := []*producer{{pid: r.pid()}, {pid: r.pid()}, {pid: r.pid()}, {pid: r.pid()}}
 	var records []machine // when each was stored
 	var latest time.Time
@@ -115,6 +118,7 @@ func TestClockJumps(t *testing.T) {
 			}
 		}
 	}
+
 	t.Log(counts, "jumps:", m.sets, "trimmed:", r.ends(p).Earliest)
 	if counts["expired"] == 0 || r.ends(p).Earliest == 0 {
 		t.Error("nothing has expired")
@@ -132,6 +136,7 @@ func TestClockOfBusyStore(t *testing.T) {
 	pid := r.pid()
 	r.must(app(p, pid, 0, 0, 1))
 	m.wall = m.wall.Add(-24 * time.Hour)
+
 	for range 70_000 {
 		m.passed += time.Millisecond
 		if _, err := r.Partition(ctx, p); err != nil {

@@ -27,14 +27,17 @@ func TestCompact(t *testing.T) {
 	if _, _, err := bolt.Compact(ctx, t.TempDir(), nil); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("of nothing: %v", err)
 	}
+
 	for range 20 {
 		r.must(plain(p, 500<<10))
 		r.must(plain(doomed, 500<<10))
 	}
+
 	_, err := r.Trim(ctx, p, r.ends(p).HighWatermark-2)
 	if err = errors.Join(err, r.DeleteTopic(ctx, "doomed")); err != nil {
 		t.Fatal(err)
 	}
+
 	delete(r.stored, doomed)
 	for _, end := range []func(){r.close, r.crash} {
 		end()
@@ -43,6 +46,7 @@ func TestCompact(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		steps := 0
 		for ; ; steps++ {
 			cancelled, cancel := context.WithCancel(ctx)
@@ -52,23 +56,28 @@ func TestCompact(t *testing.T) {
 					cancel()
 				}
 			})
+
 			cancel()
 			if err == nil {
 				break
 			}
-			if now, errNow := os.Stat(path); !errors.Is(err, context.Canceled) || errNow != nil || !os.SameFile(before, now) || len(names(t, r.dir)) != 4 {
+			if now, errNow := os.Stat(path); !errors.Is(err, context.Canceled) || errNow != nil ||
+				!os.SameFile(before, now) || len(names(t, r.dir)) != 4 {
 				t.Fatalf("ended after %d steps: %v, %v, %v", steps, err, errNow, names(t, r.dir))
 			}
 		}
+
 		after, err := os.Stat(path)
 		if err != nil || steps < 8 || before.Size() < 16<<20 || after.Size() > 6<<20 {
 			t.Errorf("%d steps: %d bytes became %d, %v", steps, before.Size(), after.Size(), err)
 		}
+
 		r.restart(func() {})
 		r.again(app(p, pid, 0, 4, 1))
 		for range 20 {
 			r.must(plain(p, 500<<10))
 		}
+
 		if _, err := r.Trim(ctx, p, r.ends(p).HighWatermark-2); err != nil {
 			t.Fatal(err)
 		}

@@ -46,6 +46,7 @@ func testConformance(t *testing.T) {
 			RetentionInterval: time.Hour, // the suite says when
 			MaxProducers:      b.MaxProducers, MaxTombstones: b.MaxTombstones,
 		}}
+
 		o.options = bolt.WithSliceKeys(o.options, 4)
 		t.Cleanup(func() { // after the last engine was closed
 			rep, err := bolt.Check(o.dir, nil)
@@ -55,6 +56,7 @@ func testConformance(t *testing.T) {
 		})
 		return o.open(t)
 	}
+
 	storetest.Run(t, storetest.Factory{
 		Open: func(t testing.TB, clock *storetest.Clock) store.Engine {
 			t.Helper()

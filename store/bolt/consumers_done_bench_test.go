@@ -55,7 +55,10 @@ func scatteredPosition(b *testing.B, r *rig) (commit func()) {
 	const records = store.MaxBatchRecords
 	p := r.topic("t", nil)
 	r.must(store.Append{Partition: p, Batch: storetest.Batch("", records)})
-	c := store.PositionCommit{Partition: p, Consumer: "c", Generation: leaseOf(b, r.Store, p).Generation, Done: scattered(offsets.MaxStoredRanges - 1)}
+
+	c := store.PositionCommit{
+		Partition: p, Consumer: "c", Generation: leaseOf(b, r.Store, p).Generation, Done: scattered(offsets.MaxStoredRanges - 1),
+	}
 	next := int64(2 * offsets.MaxStoredRanges)
 	commit = func() {
 		if _, err := r.Commit(ctx, store.Unit{Positions: []store.PositionCommit{c}}); err != nil {
@@ -63,6 +66,7 @@ func scatteredPosition(b *testing.B, r *rig) (commit func()) {
 		}
 		c.Done, next = offsets.Of(offsets.Range{First: next, Last: next}), min(next+1, records-1)
 	}
+
 	commit()
 	return commit
 }
@@ -73,6 +77,7 @@ func appendsInASecond(b *testing.B, s *bolt.Store, p store.Partition, meanwhile 
 	second, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	var all sync.WaitGroup
+
 	var appends atomic.Int64
 	u := store.Unit{Appends: []store.Append{{Partition: p, Batch: storetest.Batch("a record", 1)}}}
 	for range 16 {
@@ -85,6 +90,7 @@ func appendsInASecond(b *testing.B, s *bolt.Store, p store.Partition, meanwhile 
 			}
 		})
 	}
+
 	meanwhile(second)
 	all.Wait()
 	return appends.Load()

@@ -34,7 +34,9 @@ func TestBackupKeepsDone(t *testing.T) {
 	r := newRig(t, bolt.Options{})
 	p := r.topic("t", nil)
 	r.must(store.Append{Partition: p, Batch: storetest.Batch("r", 10)})
-	c := store.PositionCommit{Partition: p, Consumer: "c", NextOffset: 1, Generation: leaseOf(t, r.Store, p).Generation, Done: scattered(3)}
+	c := store.PositionCommit{
+		Partition: p, Consumer: "c", NextOffset: 1, Generation: leaseOf(t, r.Store, p).Generation, Done: scattered(3),
+	}
 	if _, err := r.Commit(ctx, store.Unit{Positions: []store.PositionCommit{c}}); err != nil {
 		t.Fatal(err)
 	}
@@ -87,6 +89,7 @@ func TestDoneCountsAsMemoryOfConsumers(t *testing.T) {
 	p := r.topic("t", nil)
 	r.must(store.Append{Partition: p, Batch: storetest.Batch("r", 1000)})
 	generation := leaseOf(t, r.Store, p).Generation
+
 	commit := func(c store.PositionCommit, want store.Code) {
 		t.Helper()
 		c.Partition = p
@@ -94,6 +97,7 @@ func TestDoneCountsAsMemoryOfConsumers(t *testing.T) {
 			t.Fatalf("%.60s: %v, want %q", c, err, want)
 		}
 	}
+
 	commit(store.PositionCommit{Consumer: "c", Generation: generation, Done: scattered(400)}, "")
 	r.restart(r.crash)
 	commit(store.PositionCommit{Consumer: "c", Generation: generation, Done: scattered(401)}, store.CodeInvalidArgument)

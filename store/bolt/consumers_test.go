@@ -18,9 +18,12 @@ func TestConsumerOfGrownTopic(t *testing.T) {
 	p := r.topic("t", nil)
 	commit := func(principal string, partition int) error {
 		p.Number = partition
-		_, err := r.Commit(ctx, store.Unit{Principal: principal, Positions: []store.PositionCommit{{Partition: p, Consumer: "c"}}})
+		_, err := r.Commit(ctx, store.Unit{
+			Principal: principal, Positions: []store.PositionCommit{{Partition: p, Consumer: "c"}},
+		})
 		return err
 	}
+
 	if err := commit("alice", 0); err != nil {
 		t.Fatal(err)
 	}
@@ -28,8 +31,11 @@ func TestConsumerOfGrownTopic(t *testing.T) {
 	if err := errors.Join(err, commit("alice", 2)); err != nil {
 		t.Fatal(err)
 	}
+
 	r.must(plain(store.Partition{Topic: "t", Number: 1}, 1))
-	leases, err := r.Claim(ctx, store.Claim{Topic: "t", Consumer: "c", Member: "m", Principal: "alice", MaxPartitions: 1, TTL: time.Minute})
+	leases, err := r.Claim(ctx, store.Claim{
+		Topic: "t", Consumer: "c", Member: "m", Principal: "alice", MaxPartitions: 1, TTL: time.Minute,
+	})
 	if err != nil || len(leases) != 1 {
 		t.Error(leases, err)
 	}
@@ -62,14 +68,19 @@ func TestConsumerGetsAnOwner(t *testing.T) {
 		if _, err := r.CreateTopic(ctx, "t", partitions, store.DefaultConfig()); err != nil {
 			t.Fatal(err)
 		}
+
 		commit := func(principal string, partition int) error {
 			at := store.PositionCommit{Partition: store.Partition{Topic: "t", Number: partition}, Consumer: "c"}
-			_, err := r.Commit(ctx, store.Unit{Principal: principal, Admin: principal == "root", Positions: []store.PositionCommit{at}})
+			_, err := r.Commit(ctx, store.Unit{
+				Principal: principal, Admin: principal == "root", Positions: []store.PositionCommit{at},
+			})
 			return err
 		}
+
 		if err := commit("", 0); err != nil {
 			t.Fatal(err)
 		}
+
 		release, results := r.Block(), make(chan error, 2)
 		for i, commits := range []func() error{
 			func() error { return commit("root", partitions-1) },
@@ -78,10 +89,12 @@ func TestConsumerGetsAnOwner(t *testing.T) {
 			go func() { results <- commits() }()
 			r.until("it is queued", func() bool { return r.Queued() == i+1 })
 		}
+
 		release()
 		if err := errors.Join(<-results, <-results); err != nil {
 			t.Fatal(err)
 		}
+
 		for range 2 {
 			if c, err := r.Consumer(ctx, "t", "c"); err != nil || c.Owner != "alice" {
 				t.Errorf("%+v, %v", c, err)
@@ -103,6 +116,7 @@ func TestManyNewConsumers(t *testing.T) {
 	if _, err := r.CreateTopic(ctx, "t", partitions, store.DefaultConfig()); err != nil {
 		t.Fatal(err)
 	}
+
 	release, results := r.Block(), make(chan error, consumers)
 	for i := range consumers {
 		go func() {
@@ -111,14 +125,17 @@ func TestManyNewConsumers(t *testing.T) {
 			results <- err
 		}()
 	}
+
 	r.until("they are queued", func() bool { return r.Queued() == consumers })
 	before := r.Stats().Commits
 	release()
+
 	for range consumers {
 		if err := <-results; err != nil {
 			t.Error(err)
 		}
 	}
+
 	if n := r.Stats().Commits - before; n < 5 {
 		t.Errorf("written in %d groups", n)
 	}
@@ -133,18 +150,23 @@ func TestPositionsAreBounded(t *testing.T) {
 	if _, err := r.CreateTopic(ctx, "wide", store.MaxPartitions, store.DefaultConfig()); err != nil {
 		t.Fatal(err)
 	}
+
 	r.topic("narrow", nil)
 	create := func(owner, topic, name string) bool {
-		_, err := r.Commit(ctx, store.Unit{Principal: owner, Positions: []store.PositionCommit{{Partition: store.Partition{Topic: topic}, Consumer: name}}})
+		_, err := r.Commit(ctx, store.Unit{
+			Principal: owner, Positions: []store.PositionCommit{{Partition: store.Partition{Topic: topic}, Consumer: name}},
+		})
 		if err != nil && store.CodeOf(err) != store.CodeInvalidArgument {
 			t.Fatal(err)
 		}
 		return err == nil
 	}
+
 	n := 0
 	for n < 100 && create("greedy", "wide", fmt.Sprint("c", n)) {
 		n++
 	}
+
 	r.restart(r.crash)
 	if n != 85 || create("greedy", "narrow", "more") || !create("greedy", "wide", "c0") || !create("modest", "narrow", "its") {
 		t.Errorf("after %d consumers, the wrong ones were refused", n)

@@ -12,7 +12,9 @@ import (
 // keyed stores a record with a key, and reports whether it was there already.
 func (r *rig) keyed(p store.Partition, key string) (repeat bool) {
 	r.t.Helper()
-	acks, err := r.Commit(ctx, store.Unit{Key: &store.Key{Text: key}, Appends: []store.Append{{Partition: p, Batch: storetest.Texts(key)}}})
+	acks, err := r.Commit(ctx, store.Unit{
+		Key: &store.Key{Text: key}, Appends: []store.Append{{Partition: p, Batch: storetest.Texts(key)}},
+	})
 	if err != nil {
 		r.t.Fatal(err)
 	}

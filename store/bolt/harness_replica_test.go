@@ -56,11 +56,13 @@ func (l *memoryLog) follow(t *testing.T, dir string, o bolt.Options) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for slot := max(f.Attachment().Place.Slot, 1); slot <= uint64(len(l.groups)); slot++ {
 		if err := f.Follow(bolt.Place{Slot: slot}, l.groups[slot-1:slot], nil); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}

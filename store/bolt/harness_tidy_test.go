@@ -30,7 +30,9 @@ type ledger struct {
 }
 
 func (r *rig) ledger(topic string, size int, segmentBytes int64) *ledger {
-	return &ledger{r: r, size: size, erased: map[int64]bool{}, p: r.topic(topic, func(c *store.Config) { c.SegmentBytes = segmentBytes })}
+	return &ledger{
+		r: r, size: size, erased: map[int64]bool{}, p: r.topic(topic, func(c *store.Config) { c.SegmentBytes = segmentBytes }),
+	}
 }
 
 func (l *ledger) batch(count int) store.Append {
@@ -77,6 +79,7 @@ func (l *ledger) read(s *bolt.Store, from int64, limit int) (offsets []int64, er
 		if err != nil || from == got.Bounds.HighWatermark {
 			return offsets, err
 		}
+
 		for _, b := range got.Batches {
 			values, err := storetest.Values(b.Bytes)
 			for i, v := range values {
@@ -129,6 +132,7 @@ func (l *ledger) in(content []byte, offsets ...int64) (found []int64) {
 			starts[[sample]byte(part)], first[int(part[0])<<8|int(part[1])] = offset, true
 		}
 	}
+
 	for i := 0; i+sample <= len(content); i++ {
 		if first[int(content[i])<<8|int(content[i+1])] {
 			if offset, ok := starts[[sample]byte(content[i:])]; ok && !seen[offset] {

@@ -57,11 +57,13 @@ func manyKeys(b *testing.B, r *rig, workers, keysPerUnit int, unit func(firstKey
 				}
 			})
 		}
+
 		all.Wait()
 		filters = max(filters, r.Slices().MostFilters)
 		r.tend()
 		return float64(processorTime() - before)
 	}
+
 	first, middle, last := useUpTo(b.N/10), useUpTo(b.N/10*9), useUpTo(b.N)
 	b.StopTimer()
 	_, pages := r.KeyBytes()
@@ -93,6 +95,7 @@ func BenchmarkShortKeys(b *testing.B) {
 		clock := storetest.NewClock()
 		r := rigIn(b, b.TempDir(), bolt.Options{Now: clock.Now})
 		short := r.topic("short", func(c *store.Config) { c.IdempotencyMs = 1000 })
+
 		hooks := r.topic("hooks", func(c *store.Config) { c.IdempotencyMs = 31 * 24 * time.Hour.Milliseconds() })
 		second, most := 0, 0
 		for pages := 0; second < seconds || pages > free && second < 3*3600; second++ {
@@ -108,6 +111,7 @@ func BenchmarkShortKeys(b *testing.B) {
 			_, pages = r.KeyBytes()
 			most = max(most, pages)
 		}
+
 		r.close()
 		b.ReportMetric(float64(most)/(1<<20), "most-MiB")
 		b.ReportMetric(float64(second-seconds)/60, "minutes-until-free")

@@ -28,6 +28,7 @@ func TestPowerLossInAMerge(t *testing.T) {
 	if st := r.Slices(); st.Depth != 1 {
 		t.Fatalf("nothing was merged: %+v", st)
 	}
+
 	r.crash()
 	var disk faultfs.Disk
 	rnd, parent := rand.New(rand.NewPCG(40, 2)), t.TempDir()
@@ -59,12 +60,14 @@ func TestNoRoomForAMerge(t *testing.T) {
 	if err := r.Sweep(ctx); err != nil {
 		t.Fatal(err)
 	}
+
 	r.WaitForMerger()
 	r.knows(p, 0, 8*perSlice)
 	r.must(plain(p, 1))
 	if st := r.Slices(); st.Count != 8 || st.Depth != 0 {
 		t.Errorf("without room: %+v", st)
 	}
+
 	r.fs.Inject()
 	clock.Add(time.Minute)
 	r.tend()
@@ -84,6 +87,7 @@ func TestAppendsDoNotWaitForAMerge(t *testing.T) {
 	if err := r.Sweep(ctx); err != nil {
 		t.Fatal(err)
 	}
+
 	for n := range 20 {
 		r.numbered(p, 7*perSlice, 8*perSlice+n+1)
 	}

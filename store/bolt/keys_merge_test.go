@@ -28,6 +28,7 @@ func TestLookUpsStayShort(t *testing.T) {
 	const slices = 80
 	r := newRig(t, smallSlices(bolt.Options{}))
 	p := r.topic("t", nil)
+
 	var stored atomic.Int64
 	var looking errgroup.Group
 	looking.Go(func() error {
@@ -40,6 +41,7 @@ func TestLookUpsStayShort(t *testing.T) {
 		}
 		return nil
 	})
+
 	for n := range slices {
 		r.flushes(p, n, 1)
 		stored.Add(perSlice)
@@ -47,6 +49,7 @@ func TestLookUpsStayShort(t *testing.T) {
 			t.Error(err)
 		}
 	}
+
 	if err := looking.Wait(); err != nil {
 		t.Error(err)
 	}
@@ -54,6 +57,7 @@ func TestLookUpsStayShort(t *testing.T) {
 	if st := r.Slices(); st.Depth != 2 || st.MostFilters > 3*7 {
 		t.Errorf("%+v", st)
 	}
+
 	r.knows(p, 0, slices*perSlice)
 	r.restart(r.crash)
 	r.knows(p, 0, slices*perSlice)
@@ -66,6 +70,7 @@ func TestKeysAgainstAModel(t *testing.T) {
 	t.Parallel()
 	rnd, clock := rand.New(rand.NewPCG(40, 1)), storetest.NewClock()
 	r := newRig(t, smallSlices(bolt.Options{Now: clock.Now}))
+
 	p := r.topic("t", func(c *store.Config) { c.IdempotencyMs = 1000 })
 	expires := map[int]time.Time{}
 	for step := range 400 {
@@ -78,10 +83,12 @@ func TestKeysAgainstAModel(t *testing.T) {
 				expires[from+n] = clock.Now().Add(lifetime)
 			}
 		}
+
 		u.RecordKeys.AtLeast = lifetime
 		if acks, err := r.Commit(ctx, u); err != nil || int(acks[0].DuplicateRecords) != want {
 			t.Fatalf("step %d: %+v, %v; want %d left out", step, acks, err, want)
 		}
+
 		clock.Add(time.Duration(rnd.IntN(90)) * time.Second)
 		if err := errors.Join(r.Checkpoint(), r.Sweep(ctx)); err != nil {
 			t.Fatal(err)
@@ -90,6 +97,7 @@ func TestKeysAgainstAModel(t *testing.T) {
 			r.restart([]func(){r.crash, r.close}[rnd.IntN(2)])
 		}
 	}
+
 	if st := r.Slices(); st.Depth == 0 {
 		t.Errorf("nothing was merged: %+v", st)
 	}
@@ -108,6 +116,7 @@ func TestMergeKeepsTheNewerEntry(t *testing.T) {
 	if known := r.numbered(p, -5, 0); known > 0 {
 		t.Errorf("%d keys have not expired", known)
 	}
+
 	r.flushes(p, 1, 7)
 	if r.tend(); r.Slices().Depth != 1 {
 		t.Fatalf("nothing was merged: %+v", r.Slices())
@@ -121,6 +130,7 @@ func TestShortKeysBesideLongOnes(t *testing.T) {
 	const rounds, short, longKey = 10, 1000, 100 // bytes at most
 	clock := storetest.NewClock()
 	r := newRig(t, bolt.WithSliceKeys(bolt.Options{Now: clock.Now}, 2*short))
+
 	p := r.topic("short", func(c *store.Config) { c.IdempotencyMs = 1000 })
 	hooks := r.topic("hooks", func(c *store.Config) { c.IdempotencyMs = 31 * 24 * time.Hour.Milliseconds() })
 	for n := range rounds {
@@ -128,6 +138,7 @@ func TestShortKeysBesideLongOnes(t *testing.T) {
 		r.numbered(hooks, n, n+1)
 		r.tend()
 	}
+
 	if recent, slices := r.KeysInMemory(); recent < short || slices == 0 {
 		t.Fatalf("%d recent keys and %d slices; the test needs both", recent, slices)
 	}
@@ -154,14 +165,17 @@ func TestSlicesOfFormat2(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	unpacker, err := gzip.NewReader(bytes.NewReader(packed))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	file, err := io.ReadAll(unpacker)
 	if err = errors.Join(err, os.WriteFile(filepath.Join(dir, "oncelog.db"), file, 0o600)); err != nil {
 		t.Fatal(err)
 	}
+
 	clock.Add(3 * time.Second)
 	r := rigIn(t, dir, bolt.WithSliceKeys(bolt.Options{Now: clock.Now}, 10))
 	short, long := store.Partition{Topic: "short"}, store.Partition{Topic: "long"}
@@ -177,12 +191,14 @@ func TestSlicesOfFormat2(t *testing.T) {
 		r.tend()
 		r.restart(r.crash)
 	}
+
 	before, _ := r.KeyBytes()
 	clock.Add(time.Minute)
 	r.tend()
 	if after, _ := r.KeyBytes(); after > before*2/3 {
 		t.Errorf("the keys took %d bytes, and take %d after half of them have expired", before, after)
 	}
+
 	r.knows(long, 0, keys)
 	r.close()
 	r.check()
@@ -200,12 +216,14 @@ func TestFollowerMerges(t *testing.T) {
 	if err := log.base.load(dir); err != nil {
 		t.Fatal(err)
 	}
+
 	hurried := o
 	hurried.Steady = func() time.Duration { ticks += time.Minute; return ticks } // so that each slot is followed by maintenance
 	f, err := bolt.OpenFollower(dir, hurried)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for n := range log.groups {
 		for _, groups := range [][]bolt.Group{log.groups[n : n+1], nil} {
 			if err := f.Follow(bolt.Place{Slot: uint64(n + 1)}, groups, nil); err != nil {
@@ -214,6 +232,7 @@ func TestFollowerMerges(t *testing.T) {
 			f.Slices()
 		}
 	}
+
 	if st := f.Slices(); st.Depth == 0 {
 		t.Errorf("%+v", st)
 	}
@@ -246,6 +265,7 @@ func TestMergeMeetsDamage(t *testing.T) {
 	r.damageSlice(2)
 	r.open()
 	defer r.close()
+
 	r.tend()
 	if _, err := r.Commit(ctx, numberedRecords(p, 0, 1)); store.CodeOf(err) != store.CodeRecordsDamaged {
 		t.Errorf("a key of the damaged row: %v", err)
@@ -266,9 +286,11 @@ func TestRestoreRewritesASlice(t *testing.T) {
 		r.close()
 		r.damageSlice(kind)
 		dir := filepath.Join(t.TempDir(), "data")
-		if rep, err := bolt.Restore(ctx, dir, bytes.NewReader(r.files()["oncelog.db"]), bolt.RestoreOptions{Damaged: true}); err != nil || len(rep.Problems) == 0 {
+		if rep, err := bolt.Restore(ctx, dir, bytes.NewReader(r.files()["oncelog.db"]),
+			bolt.RestoreOptions{Damaged: true}); err != nil || len(rep.Problems) == 0 {
 			t.Fatalf("restore: %+v, %v", rep, err)
 		}
+
 		next := rigIn(t, dir, r.opts)
 		next.knows(p, 0, 2*perSlice)
 		next.close()

@@ -19,6 +19,7 @@ func TestKeysUnderLoad(t *testing.T) {
 	t.Parallel()
 	const workers, each, inSlice = 8, 100, 50
 	r := newRig(t, bolt.WithSliceKeys(bolt.Options{QueueLength: 2}, inSlice))
+
 	p := r.topic("t", nil)
 	value := storetest.Texts(strings.Repeat("x", 64<<10)) // so that there are checkpoints
 	all := func(repeat bool) {
@@ -27,7 +28,9 @@ func TestKeysUnderLoad(t *testing.T) {
 		for w := range workers {
 			work.Go(func() error {
 				for i := range each {
-					u := store.Unit{Key: &store.Key{Text: fmt.Sprintf("%d/%d", w, i)}, Appends: []store.Append{{Partition: p, Batch: value}}}
+					u := store.Unit{
+						Key: &store.Key{Text: fmt.Sprintf("%d/%d", w, i)}, Appends: []store.Append{{Partition: p, Batch: value}},
+					}
 					acks, err := r.Commit(ctx, u)
 					for ; store.CodeOf(err) == store.CodeOverloaded; acks, err = r.Commit(ctx, u) {
 						runtime.Gosched()
@@ -39,10 +42,12 @@ func TestKeysUnderLoad(t *testing.T) {
 				return nil
 			})
 		}
+
 		if err := work.Wait(); err != nil {
 			t.Error(err)
 		}
 	}
+
 	all(false)
 	for range 1000 {
 		if keys, _ := r.KeysInMemory(); keys < inSlice {
@@ -52,6 +57,7 @@ func TestKeysUnderLoad(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if keys, slices := r.KeysInMemory(); keys >= inSlice {
 		t.Errorf("%d keys are still in memory, beside %d slices", keys, slices)
 	}
@@ -68,6 +74,7 @@ func TestLongKeys(t *testing.T) {
 	if _, err := r.CreateTopic(ctx, "t", partitions, store.DefaultConfig()); err != nil {
 		t.Fatal(err)
 	}
+
 	for i := range keys {
 		u := store.Unit{Key: &store.Key{Text: fmt.Sprint(i)}}
 		for n := range partitions {
@@ -77,11 +84,13 @@ func TestLongKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for range 10 {
 		if err := r.Checkpoint(); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if keys, _ := r.KeysInMemory(); keys > 0 {
 		t.Errorf("%d keys are still in memory", keys)
 	}
@@ -110,6 +119,7 @@ func TestKeyIsFlushedWhileItsRetryWaits(t *testing.T) {
 			if _, err := r.Commit(ctx, unit); err != nil {
 				t.Fatal(err)
 			}
+
 			r.keyed(p, "so that there are enough keys for a slice")
 			unit.Caller = beforeQueueing(func() {
 				r.slice()
@@ -117,6 +127,7 @@ func TestKeyIsFlushedWhileItsRetryWaits(t *testing.T) {
 					t.Fatalf("%d keys are still in memory", inMemory)
 				}
 			})
+
 			if acks, err := r.Commit(ctx, unit); err != nil || !acks[0].Duplicate {
 				t.Errorf("the retry: %+v, %v", acks, err)
 			}
@@ -132,6 +143,7 @@ func TestKeyCoversOnlyWhatWasStored(t *testing.T) {
 	if _, err := r.CreateTopic(ctx, "t", 2, store.DefaultConfig()); err != nil {
 		t.Fatal(err)
 	}
+
 	first, second, other := store.Partition{Topic: "t"}, store.Partition{Topic: "t", Number: 1}, r.topic("other", nil)
 	r.keyed(first, "of a unit")
 	for _, p := range []store.Partition{first, other} {
@@ -140,10 +152,12 @@ func TestKeyCoversOnlyWhatWasStored(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	var leases []store.Lease
 	if err := r.claiming(store.Claim{Member: "m"}, &leases)(); err != nil || len(leases) != 1 {
 		t.Fatal(leases, err)
 	}
+
 	for name, unit := range map[string]store.Unit{
 		"a second append to the topic": {
 			Key: &store.Key{Text: "of a unit", AnyPayload: true}, Appends: []store.Append{plain(first, 1), plain(second, 1)},

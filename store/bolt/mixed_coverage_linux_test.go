@@ -48,11 +48,13 @@ func TestMixedLeavesNothingOut(t *testing.T) {
 	t.Parallel()
 	fset := token.NewFileSet()
 	storePackage, _ := checkTypes(t, fset, "../*.go", nil)
+
 	_, uses := checkTypes(t, fset, "mixed*_test.go", storePackage)
 	used := map[types.Object]bool{}
 	for _, object := range uses {
 		used[object] = true
 	}
+
 	operations := operationsOf(storePackage)
 	for name, object := range operations {
 		if _, excused := mixedExcuses[name]; !used[object] && !excused {
@@ -61,6 +63,7 @@ func TestMixedLeavesNothingOut(t *testing.T) {
 			t.Errorf("TestMixed uses store.%s; remove it from mixedExcuses", name)
 		}
 	}
+
 	for name := range mixedExcuses {
 		if operations[name] == nil {
 			t.Errorf("there is no store.%s; remove it from mixedExcuses", name)
@@ -76,6 +79,7 @@ func operationsOf(pkg *types.Package) map[string]types.Object {
 		if !isType || !declared.Exported() {
 			continue
 		}
+
 		switch typ := declared.Type().Underlying().(type) {
 		case *types.Interface:
 			for method := range typ.ExplicitMethods() {
@@ -89,12 +93,15 @@ func operationsOf(pkg *types.Package) map[string]types.Object {
 			}
 		}
 	}
+
 	return all
 }
 
 // checkTypes resolves the names in the files that match a pattern. They can import only package store, because loading
 // all imports would take seconds. That causes many type errors, but the names of store are resolved nevertheless.
-func checkTypes(t *testing.T, fset *token.FileSet, pattern string, storePackage *types.Package) (*types.Package, map[*ast.Ident]types.Object) {
+func checkTypes(
+	t *testing.T, fset *token.FileSet, pattern string, storePackage *types.Package,
+) (*types.Package, map[*ast.Ident]types.Object) {
 	t.Helper()
 	paths, _ := filepath.Glob(pattern)
 	var files []*ast.File
@@ -108,6 +115,7 @@ func checkTypes(t *testing.T, fset *token.FileSet, pattern string, storePackage 
 		}
 		files = append(files, file)
 	}
+
 	config, info := types.Config{Importer: onlyStore{storePackage}, Error: func(error) {}}, types.Info{Uses: map[*ast.Ident]types.Object{}}
 	pkg, _ := config.Check(pattern, fset, files, &info)
 	return pkg, info.Uses

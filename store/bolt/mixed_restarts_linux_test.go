@@ -53,12 +53,14 @@ func (m *mixedRun) cutPower() {
 	for _, c := range m.clients {
 		calls[c] = &lastCall{}
 	}
+
 	m.besideChores(func() {
 		m.eachClient(func(c *mixedClient) {
 			c.makeLastCall(calls[c])
 			calls[c].answered = disk.Position()
 		})
 	})
+
 	m.rig.crash()
 	m.disk = nil
 	events, image := disk.Events(), faultfs.Disk{}
@@ -67,6 +69,7 @@ func (m *mixedRun) cutPower() {
 		if i > 0 {
 			m.rig.crash()
 		}
+
 		for ; applied < moment; applied++ {
 			image.Apply(events[applied])
 		}
@@ -74,6 +77,7 @@ func (m *mixedRun) cutPower() {
 		if err := image.Cut(dir, m.rnd); err != nil {
 			m.t.Fatal(err)
 		}
+
 		m.start(filepath.Join(dir, "data"))
 		m.eachClient(func(c *mixedClient) { c.recoverCall(calls[c], calls[c].answered <= moment) })
 		m.compare("after a power cut")
@@ -88,6 +92,7 @@ func (m *mixedRun) momentsToCut(events []faultfs.Event, begun int, calls map[*mi
 	for _, call := range calls {
 		answered = max(answered, call.answered)
 	}
+
 	for _, end := range []int{answered, answered, len(events), len(events)} {
 		moment := begun + m.rnd.IntN(end-begun+1)
 		for moment < len(events) && !syncs(&events[moment]) {
@@ -95,6 +100,7 @@ func (m *mixedRun) momentsToCut(events []faultfs.Event, begun int, calls map[*mi
 		}
 		moments = append(moments, moment)
 	}
+
 	slices.Sort(moments)
 	return moments
 }

@@ -80,6 +80,7 @@ func readSparse(path string) (content []byte, err error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	for end := int64(0); ; {
 		start, err := f.Seek(end, unix.SEEK_DATA)
 		if errors.Is(err, unix.ENXIO) {
@@ -91,6 +92,7 @@ func readSparse(path string) (content []byte, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		content = append(content, make([]byte, end-start)...)
 		if _, err := f.ReadAt(content[len(content)-int(end-start):], start); err != nil {
 			return nil, err
@@ -106,9 +108,11 @@ func marksIn(content []byte) map[string]bool {
 			marks[string(text[at:min(at+markLen, len(text))])] = true
 		}
 	}
+
 	collect(content)
 	decoder := packDecoders.Get().(*zstd.Decoder)
 	defer packDecoders.Put(decoder)
+
 	for _, at := range indexesOf(content, "P\x28\xb5\x2f\xfd") { // a pack is a P and a zstd frame; see FORMAT.md
 		text, whole := unpackFrame(decoder, content[at+1:])
 		if !whole {
@@ -167,6 +171,7 @@ func leafRows(content []byte) map[string][]byte {
 			}
 		}
 	}
+
 	return rows
 }
 

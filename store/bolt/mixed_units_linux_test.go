@@ -34,12 +34,15 @@ func (c *mixedClient) send(u store.Unit) {
 		own.Appends, own.Positions = slices.Clone(u.Appends), slices.Clone(u.Positions)
 		for i, a := range own.Appends {
 			if a.Producer != nil {
-				own.Appends[i].Producer = &store.ProducerSeq{ID: s.producers[a.Producer.ID], Epoch: a.Producer.Epoch, BaseSeq: a.Producer.BaseSeq}
+				own.Appends[i].Producer = &store.ProducerSeq{
+					ID: s.producers[a.Producer.ID], Epoch: a.Producer.Epoch, BaseSeq: a.Producer.BaseSeq,
+				}
 			}
 			if a.Write != nil {
 				own.Appends[i].Write = checkedBy(s, a.Partition.Topic, *a.Write)
 			}
 		}
+
 		for i, p := range own.Positions {
 			if p.Generation > 0 {
 				own.Positions[i].Generation = s.generations[p.Generation-1]
@@ -47,6 +50,7 @@ func (c *mixedClient) send(u store.Unit) {
 		}
 		sent.units[s] = own
 	}
+
 	c.sent = append(c.sent, sent)
 	c.commit(sent)
 }
@@ -67,6 +71,7 @@ func (c *mixedClient) commit(sent sentUnit) {
 	if c.last == nil && c.oneIn(4) {
 		copies = 3
 	}
+
 	c.noteRecords(sent.what, new(sent.units[c.model]))
 	c.both(fmt.Sprintf("%d times %s", copies, sent.what), func(s *mixedSide) (any, error) {
 		answers := make([]string, copies)
@@ -146,6 +151,7 @@ func (c *mixedClient) newNumbered(p store.Partition) store.Append {
 	a, i := c.newAppend(p), c.rnd.IntN(mixedProducers)
 	state, err := c.model.PartitionProducer(ctx, p, c.model.producers[i])
 	a.Producer = &store.ProducerSeq{ID: int64(i), Epoch: state.Epoch, BaseSeq: state.NextSeq}
+
 	switch {
 	case i == namedProducer: // its sequences go on over epochs
 		a.Producer.Epoch = c.epochs[i]
@@ -153,6 +159,7 @@ func (c *mixedClient) newNumbered(p store.Partition) store.Append {
 		c.epochs[i] += oneOf[int64](c, 0, 1, 1)
 		a.Producer.Epoch, a.Producer.BaseSeq = c.epochs[i], 0
 	}
+
 	switch {
 	case c.oneIn(10):
 		a.Producer.BaseSeq = max(a.Producer.BaseSeq+oneOf[int64](c, -2, -1, 1), 0)
@@ -209,12 +216,14 @@ func (c *mixedClient) position() store.PositionCommit {
 	if len(c.leases) == 0 {
 		return c.positionByHand()
 	}
+
 	i := c.recent(len(c.leases))
 	lease := c.leases[i]
 	commit := store.PositionCommit{
 		Partition: store.Partition{Topic: lease.topic, Number: lease.Partition}, Consumer: lease.consumer,
 		NextOffset: lease.NextOffset + c.rnd.Int64N(4), Generation: int64(i) + 1,
 	}
+
 	for range oneOf(c, 0, 0, 1, 2) {
 		first := lease.NextOffset + c.rnd.Int64N(6)
 		commit.Done = commit.Done.Union(offsets.Of(offsets.Range{First: first, Last: first + c.rnd.Int64N(2)}))
@@ -227,7 +236,9 @@ func (c *mixedClient) position() store.PositionCommit {
 
 func (c *mixedClient) positionByHand() store.PositionCommit {
 	p := c.partition()
-	return store.PositionCommit{Partition: p, Consumer: oneOf(c, mixedConsumers...), NextOffset: c.offset(p), Rewind: c.oneIn(2), Handled: c.oneIn(3)}
+	return store.PositionCommit{
+		Partition: p, Consumer: oneOf(c, mixedConsumers...), NextOffset: c.offset(p), Rewind: c.oneIn(2), Handled: c.oneIn(3),
+	}
 }
 
 func (c *mixedClient) commitPosition() {
@@ -256,6 +267,7 @@ func (c *mixedClient) deadLetter() {
 	if c.claim(); len(c.leases) == i {
 		return
 	}
+
 	lease := c.leases[i]
 	p := store.Partition{Topic: lease.topic, Number: lease.Partition}
 	offset := lease.NextOffset
@@ -267,6 +279,7 @@ func (c *mixedClient) deadLetter() {
 	if c.oneIn(2) {
 		c.eraseOffsets(p, offset)
 	}
+
 	origin := batch.Header{Name: "oncelog-origin", Value: fmt.Sprintf("%s/%d/%d", p.Topic, p.Number, offset)}
 	c.send(store.Unit{Appends: []store.Append{c.newAppend(c.partition(), origin)}, Positions: []store.PositionCommit{commit}})
 }

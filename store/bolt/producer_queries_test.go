@@ -16,22 +16,27 @@ func TestAppendsBesideLists(t *testing.T) {
 	if _, err := r.CreateTopic(ctx, "t", partitions, store.DefaultConfig()); err != nil {
 		t.Fatal(err)
 	}
+
 	pids := make([]int64, 500)
 	for i := range pids {
 		pids[i] = r.pid()
 	}
+
 	for n := range partitions {
 		r.crowd(store.Partition{Topic: "t", Number: n}, pids, 0)
 	}
+
 	for range 100 { // because something else may slow down an append
 		listed := make(chan time.Duration, 1)
 		go func() {
 			start := time.Now()
-			if all, err := r.Producers(ctx, "", -1, len(pids)); err != nil || len(all) != len(pids) || all[0].Partitions != partitions {
+			if all, err := r.Producers(ctx, "", -1, len(pids)); err != nil || len(all) != len(pids) ||
+				all[0].Partitions != partitions {
 				t.Errorf("%d producers, %v", len(all), err)
 			}
 			listed <- time.Since(start)
 		}()
+
 		slowest, list := time.Duration(0), time.Duration(0)
 		for list == 0 {
 			start := time.Now()
@@ -57,6 +62,7 @@ func TestListsReadWhatTheyShow(t *testing.T) {
 	if _, err := r.CreateTopic(ctx, "t", partitions, store.DefaultConfig()); err != nil {
 		t.Fatal(err)
 	}
+
 	for n := range partitions {
 		pids := make([]int64, each)
 		for i := range pids {
@@ -64,11 +70,13 @@ func TestListsReadWhatTheyShow(t *testing.T) {
 		}
 		r.crowd(store.Partition{Topic: "t", Number: n}, pids, 0)
 	}
+
 	allocations := testing.AllocsPerRun(10, func() {
 		if all, err := r.Producers(ctx, "", -1, page); err != nil || len(all) != page {
 			t.Errorf("%d producers, %v", len(all), err)
 		}
 	})
+
 	t.Logf("%.0f allocations", allocations)
 	if allocations > partitions*page/2 {
 		t.Errorf("%.0f allocations", allocations)

@@ -32,6 +32,7 @@ func TestRandomDamage(t *testing.T) {
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano())
 	}
+
 	t.Logf("-damage.seed %d", seed)
 	d := newDamaged(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
@@ -89,6 +90,7 @@ func newDamaged(t *testing.T) *damaged {
 			pids[p] = d.pid()
 		}
 	}
+
 	scratch := d.topic("scratch", nil)
 	fill := func(count int) {
 		for range count {
@@ -101,6 +103,7 @@ func newDamaged(t *testing.T) *damaged {
 				next[p] += 2
 			}
 		}
+
 		other := d.pid()
 		for _, p := range parts {
 			d.must(app(p, other, 0, 0, 1))
@@ -109,6 +112,7 @@ func newDamaged(t *testing.T) *damaged {
 			}
 		}
 	}
+
 	state := func(old map[string][]byte) {
 		s := damagedState{files: d.files(), old: old, want: map[store.Partition]expected{}}
 		d.open()
@@ -119,11 +123,13 @@ func newDamaged(t *testing.T) *damaged {
 			}
 			s.want[p] = e
 		}
+
 		d.crash()
 		d.put(s.files)
 		d.open()
 		d.states = append(d.states, s)
 	}
+
 	fill(15)
 	d.crash()
 	old := d.files()
@@ -132,12 +138,14 @@ func newDamaged(t *testing.T) *damaged {
 	if _, err := d.Trim(ctx, store.Partition{Topic: "beta"}, 30); err != nil {
 		t.Fatal(err)
 	}
+
 	d.close()
 	state(old)
 	fill(5)
 	if err := d.Checkpoint(); err != nil {
 		t.Fatal(err)
 	}
+
 	fill(5)
 	d.must(plain(scratch, 1)) // damage to the last frame cannot be told from a torn one
 	d.crash()
@@ -162,6 +170,7 @@ func (d *damaged) damage(rnd *rand.Rand) bool {
 	d.bytes = bytes.Clone(was)
 	size := pageLen(d.file)
 	pages := len(was) / size
+
 	n := rnd.IntN(pages)
 	page := func(n int) []byte { return d.bytes[n*size : (n+1)*size] }
 	switch rnd.IntN(8) {
@@ -197,6 +206,7 @@ func (d *damaged) damage(rnd *rand.Rand) bool {
 		d.what = fmt.Sprintf("cut off at byte %d", end)
 		d.bytes = d.bytes[:end]
 	}
+
 	d.what = d.file + ": " + d.what
 	return !bytes.Equal(d.bytes, was)
 }
@@ -211,6 +221,7 @@ func (d *damaged) examine() {
 	if found {
 		d.counts["found"]++
 	}
+
 	want := maps.Clone(d.now.want)
 	for start := range 2 {
 		s, err := bolt.Open(d.dir, d.opts)
@@ -221,6 +232,7 @@ func (d *damaged) examine() {
 			}
 			return
 		}
+
 		faults := int(s.Stats().OutOfService)
 		for p, e := range want {
 			faults += d.read(s, p, &e)
@@ -230,6 +242,7 @@ func (d *damaged) examine() {
 		if faults > 0 && !found {
 			d.t.Errorf("%s: start %d: check finds nothing, the engine %d faults", d.what, start, faults)
 		}
+
 		_ = s.Close() // it may have read a damaged page
 		if d.t.Failed() {
 			d.t.Logf("check: %+v, %v", rep, err)
@@ -253,26 +266,32 @@ func (d *damaged) read(s *bolt.Store, p store.Partition, e *expected) (faults in
 			d.t.Errorf("%s: %v: read at %d: %d batches, %v", d.what, p, offset, len(got.Batches), err)
 			return faults
 		}
+
 		b := got.Batches[0]
 		if string(b.Bytes) != e.batches[b.BaseOffset] || b.LastOffset < offset || b.BaseOffset > offset {
-			d.t.Errorf("%s: %v: read at %d gives a batch of %d to %d that is not what was stored", d.what, p, offset, b.BaseOffset, b.LastOffset)
+			d.t.Errorf("%s: %v: read at %d gives a batch of %d to %d that is not what was stored",
+				d.what, p, offset, b.BaseOffset, b.LastOffset)
 		}
+
 		d.counts["read"]++
 		offset = b.LastOffset
 	}
+
 	return faults
 }
 
 // goOn expects a partition in service to know its producer and to accept the next batch.
 func (d *damaged) goOn(s *bolt.Store, p store.Partition, e *expected) (faults int) {
 	info, err := s.Partition(ctx, p)
-	if code := store.CodeOf(err); code == store.CodeRecordsDamaged || code == store.CodeUnknownTopic && s.Stats().OutOfService > 0 || info.Damage != "" {
+	if code := store.CodeOf(err); code == store.CodeRecordsDamaged ||
+		code == store.CodeUnknownTopic && s.Stats().OutOfService > 0 || info.Damage != "" {
 		return 1
 	}
 	if err != nil || info.Earliest != e.Earliest || info.HighWatermark != e.HighWatermark {
 		d.t.Errorf("%s: %v: %+v, %v; want %+v", d.what, p, info.Bounds, err, e.Bounds)
 		return 0
 	}
+
 	a := app(p, e.pid, 0, e.next, 1)
 	acks, err := s.Commit(ctx, store.Unit{Appends: []store.Append{a}})
 	switch {
@@ -284,6 +303,7 @@ func (d *damaged) goOn(s *bolt.Store, p store.Partition, e *expected) (faults in
 		d.t.Errorf("%s: %v: append at %d: %+v, %v", d.what, p, e.HighWatermark, acks, err)
 		return 0
 	}
+
 	e.batches = maps.Clone(e.batches)
 	e.batches[e.HighWatermark] = string(a.Batch.Bytes)
 	e.HighWatermark++

@@ -19,10 +19,12 @@ func TestRandomUse(t *testing.T) {
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
+
 	for round := range uint64(5) {
 		rnd := rand.New(rand.NewPCG(seed, round))
 		o := bolt.Options{MaxProducers: 12, MaxTombstones: 5}
 		o = bolt.WithEnoughFree(bolt.WithSliceKeys(o, 6), 1+rnd.IntN(2)<<20) // garbage stays, or is deleted
+
 		u := user{rig: newRig(t, o), rnd: rnd, keys: map[string]int64{}}
 		for range 600 {
 			if err := u.step(); err != nil {
@@ -94,6 +96,7 @@ func (u *user) step() error {
 	default:
 		return u.transact()
 	}
+
 	return nil
 }
 
@@ -101,7 +104,9 @@ func (u *user) step() error {
 func (u *user) withKey() error {
 	p := u.parts[u.rnd.IntN(len(u.parts))]
 	key := fmt.Sprint(p.Topic, "/", u.rnd.IntN(40))
-	acks, err := u.Commit(ctx, store.Unit{Key: &store.Key{Text: key}, Appends: []store.Append{{Partition: p, Batch: storetest.Texts(key)}}})
+	acks, err := u.Commit(ctx, store.Unit{
+		Key: &store.Key{Text: key}, Appends: []store.Append{{Partition: p, Batch: storetest.Texts(key)}},
+	})
 	if err != nil {
 		return err
 	}
@@ -119,11 +124,13 @@ func (u *user) transact() error {
 	for _, i := range u.rnd.Perm(len(u.parts))[:1+u.rnd.IntN(min(3, len(u.parts)))] {
 		appends = append(appends, app(u.parts[i], pr.pid, pr.epoch, pr.next[u.parts[i]], 1+u.rnd.IntN(3)))
 	}
+
 	acks, err := u.commit(appends...)
 	if code := store.CodeOf(err); code == store.CodeProducerExpired || code == store.CodeOutOfOrderSequence {
 		pr.epoch, pr.next = pr.epoch+1, map[store.Partition]int64{}
 		return nil
 	}
+
 	for i, ack := range acks {
 		if ack.Duplicate {
 			return fmt.Errorf("%+v was never sent: %+v", appends[i].Producer, ack)

@@ -21,6 +21,7 @@ func TestReadersBesideCheckpoints(t *testing.T) {
 	r := newRig(t, bolt.Options{})
 	p := r.topic("t", func(c *store.Config) { c.SegmentBytes = 8 << 10 })
 	count := testrun.Size(750, 3000)
+
 	var over atomic.Bool
 	var work errgroup.Group
 	work.Go(func() error { // the value of a record is its offset
@@ -31,13 +32,17 @@ func TestReadersBesideCheckpoints(t *testing.T) {
 			for i := range values {
 				values[i] = fmt.Sprintf("%0*d", 10+next%300, next+i)
 			}
-			if _, err := r.Commit(ctx, store.Unit{Appends: []store.Append{{Partition: p, Batch: storetest.Texts(values...)}}}); err != nil {
+			if _, err := r.Commit(ctx, store.Unit{Appends: []store.Append{{
+				Partition: p, Batch: storetest.Texts(values...),
+			}}}); err != nil {
 				return err
 			}
 			next += n
 		}
+
 		return nil
 	})
+
 	work.Go(func() error {
 		for !over.Load() {
 			if err := r.Checkpoint(); err != nil {
@@ -51,8 +56,10 @@ func TestReadersBesideCheckpoints(t *testing.T) {
 				return err
 			}
 		}
+
 		return nil
 	})
+
 	var reads, trimmed atomic.Int64
 	for range 3 {
 		work.Go(func() error {
@@ -70,9 +77,11 @@ func TestReadersBesideCheckpoints(t *testing.T) {
 				}
 				reads.Add(1)
 			}
+
 			return nil
 		})
 	}
+
 	if err := work.Wait(); err != nil {
 		t.Error(err)
 	}
@@ -86,6 +95,7 @@ func readFrom(s *bolt.Store, p store.Partition, offset, to int64) error {
 		if err != nil {
 			return err
 		}
+
 		for i, b := range got.Batches {
 			if i == 0 && b.BaseOffset > offset || i > 0 && b.BaseOffset != offset {
 				return fmt.Errorf("a batch at %d, want %d", b.BaseOffset, offset)
@@ -94,6 +104,7 @@ func readFrom(s *bolt.Store, p store.Partition, offset, to int64) error {
 			if err != nil {
 				return err
 			}
+
 			for n, v := range values {
 				if want := fmt.Sprintf("%0*d", len(v), b.BaseOffset+int64(n)); v != want {
 					return fmt.Errorf("offset %d holds %q", b.BaseOffset+int64(n), v)
@@ -102,5 +113,6 @@ func readFrom(s *bolt.Store, p store.Partition, offset, to int64) error {
 			offset = b.LastOffset + 1
 		}
 	}
+
 	return nil
 }

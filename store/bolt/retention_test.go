@@ -23,6 +23,7 @@ func TestDeletedTopicLeavesNothing(t *testing.T) {
 	if err := r.DeleteTopic(ctx, "t"); err != nil {
 		t.Fatal(err)
 	}
+
 	delete(r.stored, p)
 	r.restart(r.close)
 	if n := r.Stats().OutOfService; n != 0 {
@@ -31,14 +32,17 @@ func TestDeletedTopicLeavesNothing(t *testing.T) {
 	if copied := r.restored(r.copied()); copied.Stats().OutOfService != 0 {
 		t.Errorf("a restored store has parts out of service: %s", &copied.log)
 	}
+
 	r.close()
 	r.opts = bolt.WithEnoughFree(r.opts, 1<<20)
 	r.open()
+
 	for range 5 {
 		if err := r.Checkpoint(); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	r.close()
 	r.edit(func(tx *bbolt.Tx) error {
 		for _, name := range []string{"batches", "history", "segments", "snapshots", "chunks", "partitions", "garbage"} {
@@ -60,6 +64,7 @@ func TestGarbageKeepsUp(t *testing.T) {
 	if _, err := r.CreateTopic(ctx, "t", partitions, store.DefaultConfig()); err != nil {
 		t.Fatal(err)
 	}
+
 	for round := range int64(10) {
 		for range batches {
 			var u store.Unit
@@ -70,15 +75,18 @@ func TestGarbageKeepsUp(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		for n := range partitions {
 			if _, err := r.Trim(ctx, store.Partition{Topic: "t", Number: n}, (round+1)*batches); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		if err := r.Checkpoint(); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	r.close()
 	r.edit(func(tx *bbolt.Tx) error {
 		if n := tx.Bucket([]byte("history")).Stats().KeyN; n > 3*partitions*batches {
@@ -109,6 +117,7 @@ func TestShortListOfGarbage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if n := r.Garbage(); n > 4096 {
 		t.Errorf("%d ranges are to be deleted", n)
 	}
@@ -123,6 +132,7 @@ func TestIdleStoreWritesNothing(t *testing.T) {
 	if err := errors.Join(r.Sweep(ctx), r.Checkpoint()); err != nil {
 		t.Fatal(err)
 	}
+
 	before := r.Writes()
 	for range 5 {
 		clock.Add(time.Minute)
@@ -130,6 +140,7 @@ func TestIdleStoreWritesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if n := r.Writes() - before; n > 0 {
 		t.Errorf("%d writes to the file", n)
 	}

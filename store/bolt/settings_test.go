@@ -24,25 +24,30 @@ func TestSettingsStayWithTheirTopic(t *testing.T) {
 			t.Fatal("the setting was not stored", err)
 		}
 	}
+
 	if err := r.DeleteTopic(ctx, "deleted"); err != nil {
 		t.Fatal(err)
 	}
+
 	expect := func(when string, in *rig) {
 		t.Helper()
 		if all, _, err := in.Settings(ctx); err != nil || !reflect.DeepEqual(all, []store.Setting{kept}) {
 			t.Errorf("after %s: %d settings, %v", when, len(all), err)
 		}
 	}
+
 	r.restart(r.crash)
 	expect("a kill", r)
 	expect("a restore", r.restored(r.copied()))
 	r.close()
+
 	r.edit(func(tx *bbolt.Tx) error {
 		if n := tx.Bucket([]byte("settings")).Stats().KeyN; n != 1 {
 			t.Errorf("the file has %d settings", n)
 		}
 		return nil
 	})
+
 	if _, _, err := bolt.Compact(ctx, r.dir, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -57,11 +62,13 @@ func TestSettingsShareAGroup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	put := func(name, value string) func() error {
 		return func() error {
 			return r.PutSetting(ctx, store.Setting{Topic: "t", TopicID: topic.ID, Name: name, Value: []byte(value)})
 		}
 	}
+
 	r.inOneGroup(put("a", "1"), put("b", "1"), put("a", "2"), put("b", ""))
 	for range 2 {
 		if all, _, err := r.Settings(ctx); err != nil || len(all) != 1 || string(all[0].Value) != "2" {

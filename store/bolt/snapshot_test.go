@@ -57,6 +57,7 @@ func TestManyProducers(t *testing.T) {
 		if err != nil || sn.Producers != len(pids) {
 			t.Fatalf("%+v, %v", sn, err)
 		}
+
 		for _, st := range page {
 			if st.ID != pids[seen] {
 				t.Fatalf("producer %d of the snapshot is %d, want %d", seen, st.ID, pids[seen])
@@ -117,10 +118,12 @@ func TestRollsWithManyProducers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
 	p := r.topic("t", func(c *store.Config) { c.MaxProducers = 1 << 30 })
+
 	pids := make([]int64, 100_000)
 	for i := range pids {
 		pids[i] = r.pid()
 	}
+
 	r.crowd(p, pids, 0)
 	for i, want := range []int{1, 1, 1, 2} {
 		if _, err := r.Roll(ctx, p); err != nil {
@@ -131,6 +134,7 @@ func TestRollsWithManyProducers(t *testing.T) {
 		}
 		r.crowd(p, pids[:4000], int64(i+1))
 	}
+
 	r.restart(r.crash)
 	r.crowd(p, pids[4000:5000], 1)
 }
@@ -146,12 +150,14 @@ func TestOneVerificationAtATime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	release := r.BlockVerify()
 	waiting, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer cancel()
 	if _, err := r.VerifySnapshot(waiting, p, taken[0].Offset); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("beside another verification: %v", err)
 	}
+
 	release()
 	r.verify(p)
 }
@@ -162,10 +168,12 @@ func TestSnapshotHoldsNobodyUp(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
 	p := r.topic("t", func(c *store.Config) { c.MaxProducers = 1 << 30 })
+
 	pids := make([]int64, 2100)
 	for i := range pids {
 		pids[i] = r.pid()
 	}
+
 	r.crowd(p, pids, 0)
 	release := r.Block()
 	done := make(chan error, 1)
@@ -173,6 +181,7 @@ func TestSnapshotHoldsNobodyUp(t *testing.T) {
 		_, err := r.TakeSnapshots(ctx, store.SnapshotFilter{})
 		done <- err
 	}()
+
 	for {
 		for r.Queued() == 0 && len(done) == 0 {
 			runtime.Gosched()
@@ -180,17 +189,20 @@ func TestSnapshotHoldsNobodyUp(t *testing.T) {
 		if n := r.OpenTx(); n > 0 {
 			t.Errorf("%d read transactions are open", n)
 		}
+
 		next := make(chan func())
 		go func() { next <- r.Block() }()
 		for r.Queued() < 2 && len(done) == 0 {
 			runtime.Gosched()
 		}
+
 		release()
 		release = <-next
 		if len(done) > 0 {
 			break
 		}
 	}
+
 	release()
 	if err := <-done; err != nil {
 		t.Error(err)
@@ -203,10 +215,12 @@ func TestUnlistedSnapshot(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
 	p := r.topic("t", func(c *store.Config) { c.MaxProducers = 1 << 30 })
+
 	pids := make([]int64, 2100)
 	for i := range pids {
 		pids[i] = r.pid()
 	}
+
 	r.crowd(p, pids, 0)
 	if _, err := r.Roll(ctx, p); err != nil {
 		t.Fatal(err)
@@ -214,6 +228,7 @@ func TestUnlistedSnapshot(t *testing.T) {
 	if err := r.Sweep(ctx); err != nil { // which writes the snapshot
 		t.Fatal(err)
 	}
+
 	list, err := r.Snapshots(ctx, store.SnapshotFilter{})
 	if err != nil || len(list) != 1 {
 		t.Fatal(list, err)
@@ -221,11 +236,13 @@ func TestUnlistedSnapshot(t *testing.T) {
 	if err := r.DeleteSnapshot(ctx, p, list[0].Offset); err != nil {
 		t.Fatal(err)
 	}
+
 	r.restart(r.crash)
 	r.crowd(p, pids[:1], 1)
 	if _, err := r.TakeSnapshots(ctx, store.SnapshotFilter{}); err != nil {
 		t.Fatal(err)
 	}
+
 	r.restart(r.crash)
 	if list, err := r.Snapshots(ctx, store.SnapshotFilter{}); err != nil || len(list) != 1 {
 		t.Errorf("%+v, %v; want the one that was asked for", list, err)

@@ -46,6 +46,7 @@ func TestStreamProducersShareOneSync(t *testing.T) {
 		if err := errors.Join(r.commitInOneGroup(appends...)...); err != nil {
 			t.Fatal(err)
 		}
+
 		// The store may also have saved its clock in the meantime.
 		if syncs := r.Stats().Commits - before; syncs > 2 {
 			t.Errorf("round %d took %d syncs", round, syncs)
@@ -58,8 +59,10 @@ func TestStreamProducersShareOneSync(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		if state := r.writerState(p, "63"); state.Seq != round || r.ends(p).HighWatermark != 64*(round+1) {
-			t.Errorf("after round %d, a producer has the state %+v, and the stream ends at %d", round, state, r.ends(p).HighWatermark)
+			t.Errorf("after round %d, a producer has the state %+v, and the stream ends at %d",
+				round, state, r.ends(p).HighWatermark)
 		}
 	}
 }
@@ -78,13 +81,16 @@ func TestLateStreamWriteIsStoredOnce(t *testing.T) {
 			_, err := r.Commit(attempt, store.Unit{Appends: []store.Append{a}})
 			result <- err
 		}()
+
 		r.until("it is queued", func() bool { return r.Queued() > 0 })
 		finishGroup := r.PauseGroup(release)
 		giveUp()
 		if err := <-result; !errors.Is(err, context.Canceled) {
 			t.Errorf("the first attempt: %v", err)
 		}
+
 		retry := r.start(a)
+
 		// Another producer's write gives the retry time to get as far as it can.
 		other := r.start(r.nextWrite(p, "q"))
 		r.until("the other write is queued", func() bool { return r.Queued() > 0 })
@@ -95,6 +101,7 @@ func TestLateStreamWriteIsStoredOnce(t *testing.T) {
 		if err := <-retry; store.CodeOf(err) != store.CodeVersionMismatch {
 			t.Errorf("the retry: %v", err)
 		}
+
 		_ = r.refused(a, store.CodeVersionMismatch)
 		if end := r.ends(p).HighWatermark; end != 2*(round+1) {
 			t.Fatalf("after round %d, the stream ends at %d", round, end)
@@ -140,10 +147,12 @@ func TestNewProducersInOneGroupRespectTheLimit(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
 	p := r.topic("ds.a", func(c *store.Config) { c.MaxBatchBytes = store.MaxPayloadBytes })
+
 	ids := make([]string, store.MaxWriters-1)
 	for i := range ids {
 		ids[i] = strconv.Itoa(i)
 	}
+
 	r.must(copiedWrites(p, ids[:store.MaxBatchRecords]...))
 	r.must(copiedWrites(p, ids[store.MaxBatchRecords:]...))
 	errs := r.commitInOneGroup(r.nextWrite(p, "17"), r.nextWrite(p, "last"), r.nextWrite(p, "one more"), r.nextWrite(p, "18"))

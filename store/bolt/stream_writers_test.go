@@ -20,7 +20,9 @@ func copiedWrites(p store.Partition, producers ...string) store.Append {
 	records := make([]batch.Record, len(producers))
 	for i, id := range producers {
 		w := store.Write{Producer: id}
-		records[i] = batch.Record{Timestamp: batch.NoTimestamp, Value: []byte("of " + id), ValueForm: batch.FormText, Headers: w.Headers()}
+		records[i] = batch.Record{
+			Timestamp: batch.NoTimestamp, Value: []byte("of " + id), ValueForm: batch.FormText, Headers: w.Headers(),
+		}
 	}
 	return store.Append{Partition: p, Batch: storetest.Records(records...)}
 }
@@ -66,6 +68,7 @@ func TestWritesInOneGroup(t *testing.T) {
 	release := r.Block()
 	group := r.behind(a, b)
 	release()
+
 	for _, done := range group {
 		codes[store.CodeOf(<-done)]++
 	}
@@ -88,6 +91,7 @@ func TestCheckpointKeepsANewerWriter(t *testing.T) {
 	if err = errors.Join(err, finish()); err != nil {
 		t.Fatal(err)
 	}
+
 	if state := r.writerState(p, "p"); state.Seq != 1 {
 		t.Errorf("after the checkpoint, the producer has the state %+v", state)
 	}
@@ -97,10 +101,12 @@ func TestWritersAreLimited(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
 	p := r.topic("ds.a", func(c *store.Config) { c.MaxBatchBytes = store.MaxPayloadBytes })
+
 	ids := make([]string, store.MaxWriters-1)
 	for i := range ids {
 		ids[i] = strconv.Itoa(i)
 	}
+
 	r.must(copiedWrites(p, ids[:store.MaxBatchRecords]...))
 	r.must(copiedWrites(p, ids[store.MaxBatchRecords-5000:]...)) // those that it has twice count once
 	r.must(r.firstWrite(p, "last"))
@@ -119,6 +125,7 @@ func TestWritersOfDamagedRecords(t *testing.T) {
 	for _, id := range []string{"before", "damaged", "after"} {
 		r.must(copiedWrites(p, id))
 	}
+
 	r.close()
 	r.flipIn("batches", "of damaged")
 	r.open()
@@ -141,9 +148,11 @@ func TestDamagedWriter(t *testing.T) {
 	r.must(r.firstWrite(p, "p"))
 	r.close()
 	r.flipIn("writers", "\x00")
-	if report, err := bolt.Check(r.dir, nil); err != nil || !strings.Contains(strings.Join(report.Problems, "\n"), "the state of 0 can be read") {
+	if report, err := bolt.Check(r.dir, nil); err != nil ||
+		!strings.Contains(strings.Join(report.Problems, "\n"), "the state of 0 can be read") {
 		t.Errorf("check: %+v, %v", report, err)
 	}
+
 	r.open()
 	if state, err := r.WriterState(ctx, p.Topic, "p"); store.CodeOf(err) != store.CodeRecordsDamaged {
 		t.Errorf("state %+v, %v", state, err)

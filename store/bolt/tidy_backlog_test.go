@@ -22,6 +22,7 @@ func TestBackupBesideRound(t *testing.T) {
 	l := r.ledger("t", 100, 64<<20)
 	l.add(4, 10)
 	l.erase(1)
+
 	tidied, purged, goOn := make(chan error, 1), make(chan error, 1), make(chan struct{})
 	err := r.View(func(*bbolt.Tx) error { // the round cannot punch while this is open
 		go func() { tidied <- r.Tidy(ctx) }()
@@ -34,11 +35,13 @@ func TestBackupBesideRound(t *testing.T) {
 		time.Sleep(moment)
 		return nil
 	})
+
 	time.Sleep(moment)
 	close(goOn)
 	if err := errors.Join(err, <-tidied, <-purged); err != nil {
 		t.Fatal(err)
 	}
+
 	l.erase(21)
 	l.expectGone("a backup", r.copied())
 	r.tidy()
@@ -55,7 +58,8 @@ func (r *rig) forgetErasures(upkeep, format string) {
 		described, err := bolt.Reseal([]byte("store"), meta.Get([]byte("store")), func(row []byte) []byte {
 			return bytes.Replace(row, fmt.Appendf(nil, `"format":%d`, bolt.Format), []byte(`"format":`+format), 1)
 		})
-		return errors.Join(err, rows.Put(bytes.Clone(uid), sealed(string(uid), []byte(upkeep))), meta.Put([]byte("store"), described))
+		return errors.Join(err, rows.Put(bytes.Clone(uid), sealed(string(uid), []byte(upkeep))),
+			meta.Put([]byte("store"), described))
 	})
 }
 
@@ -74,6 +78,7 @@ func withUnfinishedErasures(t *testing.T) (*rig, *ledger) {
 	if rep := r.check(); len(rep.Notes) > 0 {
 		t.Errorf("erasures that wait for a round are noted: %q", rep.Notes)
 	}
+
 	return r, l
 }
 
@@ -82,13 +87,16 @@ func TestUpgradeFinishesErasures(t *testing.T) {
 	t.Parallel()
 	r, l := withUnfinishedErasures(t)
 	r.forgetErasures(`{"packed":270}`, "3")
-	if notes := r.check().Notes; len(notes) != 1 || !strings.Contains(notes[0], "records: 4, first offset: 7") || !strings.Contains(notes[0], "upgrade") {
+	if notes := r.check().Notes; len(notes) != 1 || !strings.Contains(notes[0], "records: 4, first offset: 7") ||
+		!strings.Contains(notes[0], "upgrade") {
 		t.Errorf("check notes %q", notes)
 	}
+
 	restored := r.restored(r.files()["oncelog.db"])
 	r.open()
 	r.restart(r.crash) // between the upgrade and the first round
 	defer r.close()
+
 	for _, upgraded := range []*rig{r, restored} {
 		upgraded.tidy()
 		l.expectGone("the data directory", onDisk(t, upgraded.dir))

@@ -29,12 +29,14 @@ func TestNoRoomDuringRound(t *testing.T) {
 		if err == nil {
 			break
 		}
+
 		if failures++; store.CodeOf(err) != store.CodeStorageFull {
 			t.Fatalf("a full disk after %d writes: %v", skip, err)
 		}
 		if failures%3 == 0 {
 			r.restart(r.crash)
 		}
+
 		r.tidy()
 		l.expect(r.Store)
 		l.expectGone("the data directory", onDisk(t, r.dir))
@@ -57,6 +59,7 @@ func TestSlowSeeks(t *testing.T) {
 	if r.WriterIsLocked() { // a checkpoint cannot show it, because FUSE locks the file during a seek
 		t.Error("checkpoints have to wait meanwhile")
 	}
+
 	r.fs.Inject()
 	if err := <-tidied; err != nil {
 		t.Fatal(err)

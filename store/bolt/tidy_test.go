@@ -55,18 +55,22 @@ func TestRemovedRecordsLeaveAllFiles(t *testing.T) {
 			if found, packs := l.in(onDisk(t, r.dir), 5, 400, 690, 701), r.packs(); len(found) != 4 || len(packs) != 2 {
 				t.Fatalf("at first, the files have the offsets %v, and packs at %v", found, packs)
 			}
+
 			l.trim(295)
 			l.erase(292, 400, 401, 690, 701)
 			if err := r.DeleteTopic(ctx, "doomed"); err != nil {
 				t.Fatal(err)
 			}
+
 			doomed.earliest = doomed.next
 			backup := r.copied()
 			r.tidy()
+
 			for what, content := range map[string][]byte{"the backup": backup, "the data directory": onDisk(t, r.dir)} {
 				l.expectGone(what, content)
 				doomed.expectGone(what, content)
 			}
+
 			l.expect(r.Store)
 			l.expect(r.restored(backup).Store)
 			r.restart(r.crash)
@@ -84,6 +88,7 @@ func TestTrimmedRecordsLeaveTheFirstBatch(t *testing.T) {
 	l.trim(1)
 	l.erase(1)
 	l.expectGone("a backup", r.copied())
+
 	got, err := r.ReadAfter(store.Read{Partition: l.p, Offset: 4, MaxRecords: 10, MaxBytes: 1 << 20}, func() {
 		l.trim(3)
 		r.tidy()
@@ -91,6 +96,7 @@ func TestTrimmedRecordsLeaveTheFirstBatch(t *testing.T) {
 	if err != nil || len(got.Batches) != 1 || got.Batches[0].BaseOffset != 3 {
 		t.Errorf("a read that a trim has overtaken: %+v, %v", got.Batches, err)
 	}
+
 	l.expectGone("the data directory", onDisk(t, r.dir))
 	r.restart(r.crash)
 	l.expect(r.Store)
@@ -108,6 +114,7 @@ func TestCompactionTidies(t *testing.T) {
 	if _, _, err := bolt.Compact(ctx, r.dir, nil); err != nil {
 		t.Fatal(err)
 	}
+
 	l.expectGone("the data directory", onDisk(t, r.dir))
 	r.open()
 	l.expect(r.Store)
@@ -120,6 +127,7 @@ func TestRandomTidying(t *testing.T) {
 		rnd, r := rand.New(rand.NewPCG(seed, 39)), newRig(t, bolt.Options{})
 		l := r.ledger("t", 600, 700<<10)
 		l.add(1, 1)
+
 		for range testrun.Size(40, 100) {
 			switch rnd.IntN(12) {
 			case 0, 1, 2:
@@ -158,6 +166,7 @@ func TestReadsDuringErasures(t *testing.T) {
 	l := r.ledger("t", 100, 64<<20)
 	l.add(2, 2)
 	r.tidy()
+
 	for offset := range int64(3) { // part of a batch, the rest of its pack, and so on
 		got, err := r.ReadAfter(store.Read{Partition: l.p, MaxRecords: 10, MaxBytes: 1 << 20}, func() {
 			l.erase(offset)
@@ -178,6 +187,7 @@ func TestPackingIsInvisible(t *testing.T) {
 		r.must(plain(p, []int{10, 9000, 40_000, 300_000}[i%3+i%50/49]))
 		r.must(app(p, pid, 0, int64(2*i), 2))
 	}
+
 	look := func() string {
 		headers, err := r.Headers(ctx, p, 0, 1000)
 		info, errInfo := r.Partition(ctx, p)
@@ -186,17 +196,20 @@ func TestPackingIsInvisible(t *testing.T) {
 		}
 		return fmt.Sprint(headers, err, info, errInfo)
 	}
+
 	before := look()
 	r.tidy()
 	if look() != before {
 		t.Error("headers or the description have changed")
 	}
+
 	r.expect()
 	r.again(app(p, pid, 0, 598, 2))
 	st := r.Stats()
 	if size := r.measure("store_allocated_bytes"); runtime.GOOS == "linux" && size > st.RecordBytes/5 || st.RecordBytes < 5<<20 {
 		t.Errorf("%d bytes of records take %d", st.RecordBytes, size)
 	}
+
 	r.tidy()
 	writes := r.Writes()
 	if r.tidy(); r.Writes() != writes {
@@ -212,6 +225,7 @@ func TestPunchingWaitsForReaders(t *testing.T) {
 	l, other := r.ledger("t", 1000, 64<<20), r.topic("other", nil)
 	l.add(10, 10)
 	r.tidy()
+
 	tidied := make(chan error, 1)
 	err := r.View(func(tx *bbolt.Tx) error {
 		l.trim(l.next)
@@ -220,6 +234,7 @@ func TestPunchingWaitsForReaders(t *testing.T) {
 			first, errFirst := os.ReadFile(filepath.Join(r.dir, "journal.0"))
 			return errFirst == nil && r.Garbage() == 0 && len(l.in(first, 0)) == 0
 		})
+
 		for range 10 {
 			r.must(plain(other, 10))
 			if err := r.Checkpoint(); err != nil {
@@ -227,6 +242,7 @@ func TestPunchingWaitsForReaders(t *testing.T) {
 			}
 			time.Sleep(5 * time.Millisecond)
 		}
+
 		var rows []byte
 		err := tx.Bucket([]byte("batches")).ForEach(func(_, v []byte) error { rows = append(rows, v...); return nil })
 		if found := l.in(rows, l.removed()...); len(found) != 100 || len(tidied) > 0 {
@@ -234,6 +250,7 @@ func TestPunchingWaitsForReaders(t *testing.T) {
 		}
 		return err
 	})
+
 	if err := errors.Join(err, <-tidied); err != nil {
 		t.Fatal(err)
 	}
@@ -250,6 +267,7 @@ func TestRoundsStartByThemselves(t *testing.T) {
 	if err := r.Purge(); err != nil {
 		t.Fatal(err)
 	}
+
 	l.erase(17)
 	r.opts = bolt.WithoutRounds(bolt.WithRoundEvery(r.opts, 5*time.Millisecond))
 	r.restart(r.crash)
@@ -270,6 +288,7 @@ func TestFullStoreIsTrimmed(t *testing.T) {
 	if err := errors.Join(r.Checkpoint(), r.Sweep(ctx)); err != nil {
 		t.Fatal(err)
 	}
+
 	r.refused(l.batch(1), store.CodeStorageFull)
 	l.erase(2400)
 	l.trim(2050)
@@ -277,6 +296,7 @@ func TestFullStoreIsTrimmed(t *testing.T) {
 	if r.measure("tidy_timestamp_seconds") > 0 && r.measure("erased_records_total") != 1 {
 		t.Error("the erasure was not counted")
 	}
+
 	l.add(1, 1)
 	l.expect(r.Store)
 }
@@ -296,6 +316,7 @@ func TestNoPackingOnFullDisk(t *testing.T) {
 	if packs := r.packs(); len(packs) > 0 {
 		t.Errorf("the full disk has got packs at %v", packs)
 	}
+
 	r.opts.DiskReserve = -1
 	r.restart(r.close)
 	if r.tidy(); len(r.packs()) == 0 {
@@ -315,26 +336,32 @@ func TestDamagedPack(t *testing.T) {
 	if rep, err := bolt.Check(r.dir, nil); err != nil || len(rep.Problems) != 1 || !strings.Contains(rep.Problems[0], "pack") {
 		t.Fatalf("check: %+v, %v", rep, err)
 	}
+
 	r.open()
 	l.erase(3, packs[1]+3)
 	if err := r.Tidy(ctx); store.CodeOf(err) != store.CodeRecordsDamaged || len(l.in(onDisk(t, r.dir), 3)) > 0 {
 		t.Errorf("tidy: %v, or the intact pack has not been rewritten", err)
 	}
+
 	dir := filepath.Join(t.TempDir(), "data")
-	if rep, err := bolt.Restore(ctx, dir, bytes.NewReader(r.copied()), bolt.RestoreOptions{Damaged: true}); err != nil || len(rep.Problems) != 1 {
+	if rep, err := bolt.Restore(ctx, dir, bytes.NewReader(r.copied()), bolt.RestoreOptions{Damaged: true}); err != nil ||
+		len(rep.Problems) != 1 {
 		t.Fatalf("restore: %+v, %v", rep, err)
 	}
+
 	restored := rigIn(t, dir, bolt.Options{})
 	defer restored.close()
 	for _, s := range []*bolt.Store{r.Store, restored.Store} {
 		before, err := l.read(s, 0, 50)
 		_, errLast := l.read(s, packs[2]-1, 50)
 		after, errAfter := l.read(s, packs[2], 50)
-		if int64(len(before)) != packs[1]-1 || store.CodeOf(err) != store.CodeRecordsDamaged || store.CodeOf(errLast) != store.CodeRecordsDamaged ||
+		if int64(len(before)) != packs[1]-1 || store.CodeOf(err) != store.CodeRecordsDamaged ||
+			store.CodeOf(errLast) != store.CodeRecordsDamaged ||
 			int64(len(after)) != l.next-packs[2] || errAfter != nil {
 			t.Errorf("%d records before the pack, %d after it: %v, %v, %v", len(before), len(after), err, errLast, errAfter)
 		}
 	}
+
 	for offset := packs[1]; offset < packs[2]; offset += 10 {
 		l.erase(offset, offset+1, offset+2, offset+3, offset+4, offset+5, offset+6, offset+7, offset+8, offset+9)
 	}
@@ -350,21 +377,25 @@ func TestDamagedBatchIsNotPacked(t *testing.T) {
 	l := r.ledger("t", 500, 64<<20)
 	l.add(120, 10)
 	r.spoil(50)
+
 	r.edit(func(tx *bbolt.Tx) error {
 		b := tx.Bucket([]byte("batches"))
 		first, _ := b.Cursor().First()
 		return b.Delete(append(bytes.Clone(first[:15]), 100))
 	})
+
 	r.open()
 	r.tidy()
 	if packs := r.packs(); len(packs) != 3 || packs[1] != 60 {
 		t.Errorf("packs at %v", packs)
 	}
+
 	for from, want := range map[int64]int{0: 50, 60: 40} {
 		if got, err := l.read(r.Store, from, 50); len(got) != want || store.CodeOf(err) != store.CodeRecordsDamaged {
 			t.Errorf("from %d: %d records, %v", from, len(got), err)
 		}
 	}
+
 	r.close()
 	if rep, err := bolt.Check(r.dir, nil); err != nil || len(rep.Problems) != 2 {
 		t.Errorf("check: %+v, %v", rep, err)
@@ -381,19 +412,23 @@ func TestFollowerTidies(t *testing.T) {
 	if !r.ErasedAt().IsZero() {
 		t.Error("a trim counts as an erasure")
 	}
+
 	l.erase(100, 399)
 	if last := log.groups[len(log.groups)-1]; !last.Reshapes || r.ErasedAt().IsZero() {
 		t.Errorf("the group of the erasure reshapes: %v; erased at %v", last.Reshapes, r.ErasedAt())
 	}
+
 	base, err := r.Base(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	l.expectGone("a base", readBase(t, base).content)
 	dir := t.TempDir()
 	if err := errors.Join(base.Close(), log.base.load(dir)); err != nil {
 		t.Fatal(err)
 	}
+
 	f, err := bolt.OpenFollower(dir, bolt.WithRoundEvery(bolt.Options{}, time.Millisecond))
 	for i := 0; err == nil && i < len(log.groups); i++ {
 		err = f.Follow(bolt.Place{Slot: uint64(i + 1)}, log.groups[i:i+1], nil)
@@ -404,6 +439,7 @@ func TestFollowerTidies(t *testing.T) {
 	if err := errors.Join(f.Tidy(ctx), f.Close()); err != nil {
 		t.Fatal(err)
 	}
+
 	l.expectGone("the follower", onDisk(t, dir))
 	erasedAt := r.ErasedAt()
 	r.close()
