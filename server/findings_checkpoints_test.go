@@ -55,7 +55,8 @@ func TestOnlyLongWaitsForCheckpointsFailTheHealthCheck(t *testing.T) {
 				got := serveJSON(s, http.MethodGet, "/findings?check=true", "")
 				named := strings.Contains(got.Body.String(), "checkpoints-slow")
 				if (got.Code != http.StatusOK) != fails || named != fails {
-					t.Errorf("%s, after another %v: %d %s", name, pause, got.Code, got.Body)
+					t.Errorf("%s, after another %v: got %d %s, want failing with checkpoints-slow: %t",
+						name, pause, got.Code, got.Body, fails)
 				}
 			}
 			expectAfter(50*second, false)

@@ -51,13 +51,15 @@ func TestAlarmsWorkAfterAStartWithTheClockAhead(t *testing.T) {
 		serveWithClock(t, dir, 0, func(p findingsProbe) {
 			appendRecords(t, p.s, 1)
 			if f := p.wantOpen("clock-ahead")[0]; !strings.Contains(f.Sentence, "1,000 days ahead") {
-				t.Error(f.Sentence)
+				t.Errorf("sentence = %q, want it to say 1,000 days ahead", f.Sentence)
 			}
+
 			time.Sleep(98 * time.Second)
 			c := decodeJSON[openapi.Consumer](t, serveJSON(p.s, http.MethodGet, "/topics/t/consumers/c", "").Body.String())
 			if waited := time.Since(mustParseTime(*c.OldestWaitingAt)).Round(time.Second); waited != 90*time.Second {
-				t.Errorf("the record has waited %v, want 100 s by a clock that runs 10%% slower", waited)
+				t.Errorf("the record has waited %v, want 90s, which is 100s on a clock that runs 10%% slower", waited)
 			}
+
 			appendTo(t, p.s, 0, newPID(t, p.s), 0, farAhead, 1, http.StatusConflict)
 			p.wantOpen("workers-stopped clock-ahead out-of-order-sequence")
 

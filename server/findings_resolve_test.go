@@ -118,7 +118,7 @@ func TestRefusalsEndWithTheirCause(t *testing.T) {
 				p := findingsProbe{t, s}
 				run(p, st)
 				if listed := p.wantOpen(""); len(listed) != 1 {
-					t.Errorf("the finding should stay listed: %+v", listed)
+					t.Errorf("got findings %+v, want the resolved finding to stay listed", listed)
 				}
 			}, withWebhooks)
 		})
@@ -136,6 +136,7 @@ func TestOnlyLastingAuthenticationFailuresNeedAttention(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer s.Drain()
+
 			st := memory.Open(memory.Options{})
 			if _, err := st.CreateTopic(t.Context(), "t", 1, store.DefaultConfig()); err != nil {
 				t.Fatal(err)
@@ -146,7 +147,7 @@ func TestOnlyLastingAuthenticationFailuresNeedAttention(t *testing.T) {
 			p.request(401, postToT, "1")
 			p.request(200, postToT, "1", basic)
 			if listed := p.wantOpen(""); len(listed) != 0 {
-				t.Errorf("a Basic challenge is listed: %+v", listed)
+				t.Errorf("got findings %+v after a Basic challenge, want none", listed)
 			}
 
 			p.request(401, postToT, "1")

@@ -14,19 +14,21 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-// checkFindings fails the test unless an uptime monitor gets a status, and both it and the list have some words.
+// checkFindings fails the test unless an uptime monitor's check gets the given status, and both its response and the
+// list of findings contain words. It returns the list.
 func checkFindings(t *testing.T, s *server.Server, status int, words string) openapi.FindingList {
 	t.Helper()
 	if a := serveJSON(s, http.MethodGet, "/findings?check=true", ""); a.Code != status ||
 		!strings.Contains(a.Body.String(), words) {
-		t.Errorf("the check gets %d %s, want %d and %q", a.Code, a.Body, status, words)
+		t.Errorf("GET of the check = %d %s, want %d and %q", a.Code, a.Body, status, words)
 	}
 	if a := serveJSON(s, http.MethodHead, "/findings?check=true", ""); a.Code != status {
-		t.Errorf("HEAD gets %d, want %d", a.Code, status)
+		t.Errorf("HEAD of the check = %d, want %d", a.Code, status)
 	}
+
 	a := serveJSON(s, http.MethodGet, "/findings", "")
 	if a.Code != http.StatusOK || !strings.Contains(a.Body.String(), words) {
-		t.Fatalf("the list is %d %s, want %q", a.Code, a.Body, words)
+		t.Fatalf("GET /findings = %d %s, want 200 and %q", a.Code, a.Body, words)
 	}
 	return decodeJSON[openapi.FindingList](t, a.Body.String())
 }
@@ -43,10 +45,12 @@ func TestRecordsBehindAPauseAreAFinding(t *testing.T) {
 	t.Parallel()
 	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
 		const push, paused = "/topics/t/consumers/c/push", `1 finding needs attention: push-left-paused in topic \"t\"`
-		serveJSON(s, http.MethodPut, push, `{"url":"http://127.0.0.1:1"}`) // it is paused before there is anything to send
+		// The push is paused before there is anything to send.
+		serveJSON(s, http.MethodPut, push, `{"url":"http://127.0.0.1:1"}`)
 		if a := serveJSON(s, http.MethodPatch, push, `{"paused":true}`); a.Code != http.StatusOK {
-			t.Fatal(a.Code, a.Body)
+			t.Fatalf("pausing the push = %d %s, want 200", a.Code, a.Body)
 		}
+
 		wantNoFindingsFor(t, s, 2*stuckAfter)
 		appendRecords(t, s, 3)
 		wantNoFindingsFor(t, s, stuckAfter-2*time.Second)
@@ -56,10 +60,11 @@ func TestRecordsBehindAPauseAreAFinding(t *testing.T) {
 
 		setScheduled(t, s, "c", true)
 		checkFindings(t, s, 200, "no finding needs attention")
-		if metrics := serveJSON(s, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics,
-			"\noncelog_consumer_scheduled{") {
-			t.Error("the metrics lack the mark, so an alert would page somebody")
+		metrics := serveJSON(s, http.MethodGet, "/metrics", "").Body.String()
+		if !strings.Contains(metrics, "\noncelog_consumer_scheduled{") {
+			t.Error("the metrics lack oncelog_consumer_scheduled, so an alert would fire for a scheduled consumer")
 		}
+
 		setScheduled(t, s, "c", false)
 		checkFindings(t, s, 503, paused)
 	}, withStuckAfter, withWebhooks)
@@ -73,13 +78,14 @@ func TestFindingsDoNotWaitForTheNextRegularLook(t *testing.T) {
 		appendRecords(t, s, 1)
 		time.Sleep(7 * time.Minute)
 		checkFindings(t, s, 503, "workers-stopped")
+
 		runWorker(t, s, "c", time.Second, 0, 0)
 		time.Sleep(6 * time.Second)
 		checkFindings(t, s, 200, "no finding")
 	})
 }
 
-// A producer's trouble does not change the level of the server, but the page shows that it needs attention.
+// A producer's finding does not change the server's level, but it fails the check until it is resolved.
 func TestFindingsCountProducers(t *testing.T) {
 	t.Parallel()
 	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
@@ -88,6 +94,7 @@ func TestFindingsCountProducers(t *testing.T) {
 		appendTo(t, s, 0, pid, 0, farAhead, 1, http.StatusConflict)
 		time.Sleep(time.Second)
 		checkFindings(t, s, 503, "out-of-order-sequence")
+
 		appendTo(t, s, 0, pid, 0, 1, 1, http.StatusOK)
 		time.Sleep(time.Second)
 		checkFindings(t, s, 200, `"level":"over"`)
@@ -121,6 +128,7 @@ func TestFindingsSayThatTheServerCouldNotLook(t *testing.T) {
 		defer s.Drain()
 
 		checkFindings(t, s, 503, "not-ready")
+
 		engine := &unlistableStore{Store: st}
 		s.Serve(engine)
 		checkFindings(t, s, 200, "no finding")
@@ -129,7 +137,8 @@ func TestFindingsSayThatTheServerCouldNotLook(t *testing.T) {
 			fault.Store(true)
 			time.Sleep(2 * time.Minute)
 			if list := checkFindings(t, s, 503, "could not look"); list.Complete || list.Open != 0 {
-				t.Errorf("%+v", list)
+				t.Errorf("got complete %t and %d open findings, want an incomplete list with 0",
+					list.Complete, list.Open)
 			}
 			fault.Store(false)
 			time.Sleep(stuckAfter)

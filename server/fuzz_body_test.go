@@ -16,8 +16,8 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// FuzzCodedBody: a body that is compressed is taken exactly when another decoder takes it,
-// and means the same.
+// FuzzCodedBody checks that the server accepts a compressed body exactly when a reference decoder does, and that both
+// decode it to the same bytes.
 func FuzzCodedBody(f *testing.F) {
 	for _, text := range []string{"", "v", strings.Repeat("long ", 5000)} {
 		f.Add(true, []byte(gzipped(f, text)))
@@ -42,19 +42,19 @@ func FuzzCodedBody(f *testing.F) {
 		r.Header.Set("Content-Encoding", coding)
 		a, err := s.DecodeAppend(r)
 		if code, _ := server.ProblemCode(err); code == "too-large" || len(want) > 1<<20 {
-			return // what the other decoder makes of it is not known in full
+			return // the reference decoder's output may be truncated
 		}
 		if refused(t, err) != (errWant != nil) {
-			t.Fatalf("%s of %x: %v, another decoder says %v", coding, body, err, errWant)
+			t.Fatalf("%s of %x: got error %v, but the reference decoder returns %v", coding, body, err, errWant)
 		}
 		if err == nil && !bytes.Equal(onlyValue(t, a.Batch.Bytes), want) {
-			t.Fatalf("%s of %x is taken for something else", coding, body)
+			t.Fatalf("%s of %x: the decoded value differs from the reference decoder's %x", coding, body, want)
 		}
 	})
 }
 
-// plainGzip decodes one member after the other. Unlike the server, the standard library takes flags
-// that RFC 1952 reserves, and says must be refused.
+// plainGzip decodes the members of a gzip file one at a time. It checks their flags itself, because the standard
+// library accepts reserved flags, which RFC 1952 and the server refuse.
 func plainGzip(body []byte) (text []byte, err error) {
 	in, z := bytes.NewReader(body), new(gzip.Reader)
 	for first := true; first || in.Len() > 0; first = false {
@@ -79,7 +79,7 @@ func plainZstd(body []byte) ([]byte, error) {
 		return nil, io.ErrUnexpectedEOF
 	}
 	r, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(8<<20),
-		zstd.WithDecoderMaxMemory(8<<20)) // as the server says
+		zstd.WithDecoderMaxMemory(8<<20)) // the server's limits
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func plainZstd(body []byte) ([]byte, error) {
 	return r.DecodeAll(body, nil)
 }
 
-// onlyValue is the value of the one record of a batch.
+// onlyValue returns the value of a batch's only record.
 func onlyValue(t *testing.T, b []byte) []byte {
 	t.Helper()
 	rd, err := batch.NewReader(b)
@@ -96,13 +96,13 @@ func onlyValue(t *testing.T, b []byte) []byte {
 	}
 	var rec batch.Record
 	if ok, err := rd.Next(&rec); !ok || err != nil {
-		t.Fatalf("no record: %v", err)
+		t.Fatalf("Next = %t, %v; want a record", ok, err)
 	}
 	return bytes.Clone(rec.Value)
 }
 
-// FuzzAppendHeaders: what headers say of the producer is taken as it stands or refused.
-// Numbers have one spelling.
+// FuzzAppendHeaders checks that the producer's headers are either refused or decoded exactly. Each number has only one
+// valid spelling.
 func FuzzAppendHeaders(f *testing.F) {
 	f.Add("7", "0", "12", "key", "wait=0", "text/plain")
 	f.Add("", "", "", "", "respond-async, WAIT=\"0\"", "")
@@ -128,28 +128,31 @@ func FuzzAppendHeaders(f *testing.F) {
 
 		a, err := s.DecodeAppend(r)
 		if err != nil {
-			code, places := server.ProblemCode(err)
-			if code != "unsupported-media-type" && len(places) == 0 {
-				t.Errorf("refused without a place: %v", err)
+			code, pointers := server.ProblemCode(err)
+			if code != "unsupported-media-type" && len(pointers) == 0 {
+				t.Errorf("got %v, want an error that points to a header", err)
 			}
 			return
 		}
 		if (a.Producer != nil) != (given == 3) {
-			t.Fatalf("%d headers make the producer %+v", given, a.Producer)
+			t.Fatalf("got producer %+v from %d producer headers, want one only from all 3", a.Producer, given)
 		}
 
-		if p := a.Producer; p != nil && (decimal(p.ID) != pid || decimal(p.Epoch) != epoch || decimal(p.BaseSeq) != seq) {
-			t.Errorf("%q, %q and %q are taken for %+v", pid, epoch, seq, *p)
+		if p := a.Producer; p != nil {
+			if decimal(p.ID) != pid || decimal(p.Epoch) != epoch || decimal(p.BaseSeq) != seq {
+				t.Errorf("got producer %+v, want id %q, epoch %q and sequence %q", *p, pid, epoch, seq)
+			}
 		}
+
 		w := httptest.NewRecorder()
-		if s.ServeHTTP(w, r.Clone(t.Context())); !json.Valid(w.Body.Bytes()) { // not ready, and still whole
-			t.Errorf("not JSON: %s", w.Body)
+		if s.ServeHTTP(w, r.Clone(t.Context())); !json.Valid(w.Body.Bytes()) { // not-ready must be valid JSON too
+			t.Errorf("body = %s, want valid JSON", w.Body)
 		}
 	})
 }
 
-// FuzzControlBodies: the other requests that have a body answer any, and nothing but a 2xx
-// changes anything.
+// FuzzControlBodies checks that the other routes with a body respond to any body without a 5xx, and that only a 2xx
+// changes the topics.
 func FuzzControlBodies(f *testing.F) {
 	for _, body := range []string{
 		`{"name":"t","partitions":2}`, `{"name":"..","retentionMs":-1}`, `{"partitions":null,"segmentBytes":1024}`,
@@ -178,10 +181,10 @@ func FuzzControlBodies(f *testing.F) {
 			w := httptest.NewRecorder()
 			s.ServeHTTP(w, r)
 			if w.Code >= http.StatusInternalServerError || w.Body.Len() > 0 && !json.Valid(w.Body.Bytes()) {
-				t.Errorf("%s %s: status %d: %s", to[0], to[1], w.Code, w.Body)
+				t.Errorf("%s %s = %d %s, want a status below 500 and JSON or no body", to[0], to[1], w.Code, w.Body)
 			}
 			if w.Code >= http.StatusMultipleChoices && topics() != before {
-				t.Errorf("%s %s: answered with %d and has changed something", to[0], to[1], w.Code)
+				t.Errorf("%s %s changed the topics, want no change with status %d", to[0], to[1], w.Code)
 			}
 			if w.Code == http.StatusCreated && to[0] == "POST" && to[1] == "/topics" {
 				r := httptest.NewRequest(http.MethodDelete, w.Header().Get("Location"), nil)

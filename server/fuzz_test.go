@@ -17,8 +17,8 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// FuzzJSONBatch: whatever comes, the decoder answers or refuses; what it takes is JSON
-// to other readers too, and decodes to the same batch when it is written out again.
+// FuzzJSONBatch checks that the decoder accepts or refuses any input. What it accepts must be valid JSON, and must
+// decode to the same batch after it has been encoded again.
 func FuzzJSONBatch(f *testing.F) {
 	for _, in := range badJSON() {
 		f.Add([]byte(in.body))
@@ -34,14 +34,15 @@ func FuzzJSONBatch(f *testing.F) {
 			return
 		}
 		if !json.Valid(bytes.TrimPrefix(body, []byte(byteOrderMark))) || !utf8.Valid(body) {
-			t.Errorf("took what is not JSON: %q", body)
+			t.Errorf("the decoder accepted %q, want it to refuse invalid JSON", body)
 		}
+
 		again, err := s.DecodeAppend(appendRequest("application/json", rendered(t, a, "[", ",", "]")))
 		same(t, a, again, err)
 	})
 }
 
-// FuzzNDJSON is FuzzJSONBatch for the other form.
+// FuzzNDJSON is like FuzzJSONBatch, but for NDJSON.
 func FuzzNDJSON(f *testing.F) {
 	for _, in := range badOther() {
 		if in.headers[0] == "Content-Type: application/x-ndjson" {
@@ -57,14 +58,15 @@ func FuzzNDJSON(f *testing.F) {
 			return
 		}
 		if lines := strings.Count(string(body), "\n") + 1; int(a.Batch.Count) > lines {
-			t.Errorf("%d records on %d lines", a.Batch.Count, lines)
+			t.Errorf("got %d records from %d lines, want at most one for each line", a.Batch.Count, lines)
 		}
+
 		again, err := s.DecodeAppend(appendRequest("application/json", rendered(t, a, "[", ",", "]")))
 		same(t, a, again, err)
 	})
 }
 
-// refused reports whether the decoder refused, which it may do in these ways only.
+// decoderRefused reports whether the decoder returned an error. It fails the test if that is not a proper refusal.
 func refused(t *testing.T, err error) bool {
 	if err == nil {
 		return false
@@ -73,18 +75,20 @@ func refused(t *testing.T, err error) bool {
 	switch {
 	case code == malformed && len(errs) > 0, code == invalid && len(errs) > 0, code == "too-large":
 	default:
-		t.Errorf("refused with code %q, places %v: %v", code, errs, err)
+		t.Errorf("got code %q with pointers %v (%v), want too-large, or a client error with pointers", code, errs, err)
 	}
 	return true
 }
 
+// wantSameAppend fails the test unless again, the result of encoding and decoding a, equals it, and a's batch agrees
+// with its bytes. err is the error of the second decoding.
 func same(t *testing.T, a, again store.Append, err error) {
 	t.Helper()
 	if err != nil {
-		t.Fatalf("written out again it is refused: %v", err)
+		t.Fatalf("decoding the re-encoded batch: %v", err)
 	}
 	if d := cmp.Diff(a, again); d != "" {
-		t.Errorf("written out again it is another (-first +again):\n%s", d)
+		t.Errorf("the re-encoded batch differs (-first +again):\n%s", d)
 	}
 
 	parsed, err := batch.Parse(a.Batch.Bytes)
@@ -92,11 +96,11 @@ func same(t *testing.T, a, again store.Append, err error) {
 		t.Fatalf("the decoder made a bad batch: %v", err)
 	}
 	if d := cmp.Diff(a.Batch, parsed); d != "" {
-		t.Errorf("the batch says something else than its bytes (-batch +bytes):\n%s", d)
+		t.Errorf("the batch's fields differ from its bytes (-batch +bytes):\n%s", d)
 	}
 }
 
-// rendered writes a batch as a JSON body, without any code of the server.
+// renderBatchAsJSON encodes a batch as a JSON body, without using any of the server's code.
 func rendered(t *testing.T, a store.Append, open, between, end string) []byte {
 	t.Helper()
 	rd, err := batch.NewReader(a.Batch.Bytes)
@@ -186,13 +190,14 @@ func marshal(t *testing.T, v any) json.RawMessage {
 	return b
 }
 
-// FuzzAppendHandler throws anything at the whole handler. It never panics, never
-// answers 5xx, and what it refuses is a problem.
+// FuzzAppendHandler sends arbitrary requests to the whole handler. It must not panic or respond with a 5xx, and each
+// refusal must be a problem.
 func FuzzAppendHandler(f *testing.F) {
 	f.Add("application/json", "", "", []byte(oneRecordBatch))
 	f.Add("text/plain; charset=x", "gzip", "pid=0&epoch=0&baseSeq=0", []byte(gzipped(f, "v")))
 	f.Add(batch.ContentType, "", "pid=0", []byte(encodeBatch(batch.Record{Value: []byte("v")})))
 	f.Add("application/x-ndjson", "zstd", "a=%zz&;", []byte(zstdCompressed(f, `{"value":1}`)))
+
 	s := newServer(f)
 	s.Serve(newCountingStore(f))
 
@@ -207,21 +212,22 @@ func FuzzAppendHandler(f *testing.F) {
 		s.ServeHTTP(w, r)
 		if w.Code >= http.StatusInternalServerError ||
 			(w.Code != http.StatusOK && w.Header().Get("Content-Type") != "application/problem+json") {
-			t.Errorf("status %d: %s", w.Code, w.Body)
+			t.Errorf("got %d %s, want 200 or a problem with a status below 500", w.Code, w.Body)
 		}
 		if !json.Valid(w.Body.Bytes()) {
-			t.Errorf("not JSON: %s", w.Body)
+			t.Errorf("body = %s, want valid JSON", w.Body)
 		}
 	})
 }
 
-// FuzzQuery: every path that takes parameters answers any query.
+// FuzzQuery checks that the routes with parameters respond to any query with JSON, and without a 5xx.
 func FuzzQuery(f *testing.F) {
 	for _, q := range []string{
 		"offset=-1&limit=1", "pageToken=cDox", "offset=%ff&x", "values=base64&&waitMs=0", "before=1", "a;b",
 	} {
 		f.Add(q)
 	}
+
 	s := newServer(f)
 	s.Serve(newCountingStore(f))
 
@@ -239,7 +245,7 @@ func FuzzQuery(f *testing.F) {
 			w := httptest.NewRecorder()
 			s.ServeHTTP(w, r)
 			if w.Code >= http.StatusInternalServerError || !json.Valid(w.Body.Bytes()) {
-				t.Errorf("%s: status %d: %s", path, w.Code, w.Body)
+				t.Errorf("GET %s = %d %s, want JSON and a status below 500", path, w.Code, w.Body)
 			}
 		}
 	})

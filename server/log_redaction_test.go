@@ -12,7 +12,7 @@ import (
 	"github.com/oncelog/oncelog/server"
 )
 
-// TestMistypedURLsRevealNothing puts a ticket, and a text that is searched for, wherever a page may put them by mistake.
+// Neither the log nor a trace may contain a ticket or a search text, wherever a page puts them in a URL by mistake.
 func TestMistypedURLsRevealNothing(t *testing.T) {
 	t.Parallel()
 	spans := tracetest.NewSpanRecorder()
@@ -21,17 +21,20 @@ func TestMistypedURLsRevealNothing(t *testing.T) {
 		o.Traces = sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))
 	})
 	l.createTopic("t")
-	ticket := decodeBody[map[string]any](l.doJSON(http.MethodPost, "/tickets", `{"path":"/topics/t/records"}`, l.root))["ticket"].(string)
+	issued := l.doJSON(http.MethodPost, "/tickets", `{"path":"/topics/t/records"}`, l.root)
+	ticket := decodeBody[map[string]any](issued)["ticket"].(string)
 	const person = "annabelle"
 	outsider := l.token(t, "outsider", "consume", "other.")
 
 	e, sent := l.unchecked(), 0
 	e.client = &http.Client{Transport: &http.Transport{}} // it keeps its connection
 	defer e.client.CloseIdleConnections()
+
 	get := func(url string, headers ...string) {
 		e.get(url, append(headers, "X-Request-Id: mistyped")...)
 		sent++
 	}
+
 	for _, path := range []string{"/topics/t/records", "/topics/t", "/v1/stream/t", "/hooks/t"} {
 		for _, mark := range []string{
 			"&", "%3F", "%253F", ";", "/", "", "%20", "??", "?limit=1?", "?limit=1;", "?limit=1%26", "?limit=x&",
@@ -43,11 +46,13 @@ func TestMistypedURLsRevealNothing(t *testing.T) {
 			}
 		}
 	}
+
 	get("/topics/t/records/" + ticket)
 	get("/topics/t/records?"+ticket, l.root)
 	get("/topics/t/records?contains=50%"+person, l.root)
 	get("/topics/t/records?contains=ben&"+person, l.root)
 	get("/topics/t/keys/"+person, l.root)
+
 	e.waitFor("all requests are logged", func() bool { return strings.Count(string(l.logText()), `"mistyped"`) == sent })
 	e.waitFor("all spans have ended", func() bool { return len(spans.Ended()) == len(spans.Started()) })
 
@@ -59,9 +64,10 @@ func TestMistypedURLsRevealNothing(t *testing.T) {
 		}
 		lines = append(lines, line)
 	}
+
 	for _, line := range lines {
 		if strings.Contains(line, ticket) || strings.Contains(line, person) {
-			t.Fatalf("revealed: %s", line)
+			t.Fatalf("got a log line or span with the ticket or the search text: %s", line)
 		}
 	}
 }
@@ -70,9 +76,11 @@ func TestLogShowsWhatIsSafeOfAURL(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
 	long := "/topics/" + strings.Repeat("t", 100)
+
 	e.get(long)
 	e.get("/topics/t/records&ticket=x")
 	e.doJSON(http.MethodPut, "/topics/t", `{"partitons":1}`)
+
 	for _, want := range []string{`"path":"` + long + `"`, `"path":"/topics/t/records…"`, "partitons"} {
 		e.waitFor("the log has "+want, func() bool { return strings.Contains(string(e.logText()), want) })
 	}

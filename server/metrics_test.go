@@ -11,8 +11,8 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// TestMetricsTellWhatTheStatusPageShows: under names by convention, every number of the
-// status page, none of which is left at nothing by what has happened.
+// Every number on the status page has a metric with the same value and a conventional name. The set-up makes them
+// nonzero, so that the comparison means something.
 func TestMetricsTellWhatTheStatusPageShows(t *testing.T) {
 	t.Parallel()
 	e := newEnvWithAllMetrics(t)
@@ -22,10 +22,10 @@ func TestMetricsTellWhatTheStatusPageShows(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range problems {
-		t.Errorf("%s: %s", p.Metric, p.Text)
+		t.Errorf("lint problem in %s: %s", p.Metric, p.Text)
 	}
 
-	shown := map[string]map[string]string{ // by the event's part, metrics by member
+	shown := map[string]map[string]string{ // metric names, by part of the event and by field
 		"totals": {
 			"Appends": "oncelog_batches_stored_total", "Records": "oncelog_records_stored_total",
 			"Bytes":      "oncelog_stored_bytes_total",
@@ -40,9 +40,11 @@ func TestMetricsTellWhatTheStatusPageShows(t *testing.T) {
 		},
 		"event": {"Streams": "oncelog_event_streams", "Parked": "oncelog_batches_parked"},
 	}
-	// TestTotalsOfWebhooks has the first four. The metric for AllocatedBytes leaves out the journal, and RecordBytes has none.
+	// TestTotalsOfWebhooks covers the first four. The metric for AllocatedBytes leaves out the journal, and RecordBytes
+	// has none.
 	others := []string{"HooksRefused", "Delivered", "Failed", "DeadLetters", "AllocatedBytes", "RecordBytes"}
 	values := metricValues(t, e)
+
 	for part, of := range map[string]any{"totals": event.Totals, "store": event.Store, "event": event} {
 		v := reflect.ValueOf(of)
 		for i := range v.NumField() {
@@ -53,35 +55,41 @@ func TestMetricsTellWhatTheStatusPageShows(t *testing.T) {
 
 			name, ok := shown[part][v.Type().Field(i).Name]
 			if !ok {
-				t.Errorf("no metric is meant to be what the event calls %s %s", part, v.Type().Field(i).Name)
+				t.Errorf("the test knows no metric for the field %s.%s", part, v.Type().Field(i).Name)
 				continue
 			}
 
-			moves := strings.HasPrefix(name, "oncelog_disk_") // others write to the disk too
+			mayDiffer := strings.HasPrefix(name, "oncelog_disk_") // other processes write to the disk too
 
 			// No batch is held any more, and the gap is not 30 seconds old yet.
 			mayBeZero := name == "oncelog_batches_parked" || name == "oncelog_gaps_lasting_total"
-			if got := values[name]; got == 0 && !mayBeZero || got != float64(field.Int()) && !moves {
-				t.Errorf("%s is %v, on the status page %d", name, got, field.Int())
+			got := values[name]
+			if got == 0 && !mayBeZero {
+				t.Errorf("%s = 0, want a nonzero value", name)
+			}
+			if got != float64(field.Int()) && !mayDiffer {
+				t.Errorf("%s = %v, want %d as on the status page", name, got, field.Int())
 			}
 		}
 	}
+
 	for tries := 10; ; tries-- { // a slow disk is a finding that comes and goes
 		needed := slices.DeleteFunc(status.Findings, func(f openapi.Finding) bool { return f.Level == "over" })
 		n, told := float64(len(needed)), metricValues(t, e)["oncelog_findings"]
 		if n > 0 && told == n {
 			break
 		} else if tries == 0 {
-			t.Fatalf("%v findings, on the status page %v", told, n)
+			t.Fatalf("oncelog_findings = %v, want the status page's %v, and more than 0", told, n)
 		}
 		_, status = currentSampleAndStatus(t, e)
 	}
+
 	for _, name := range []string{
 		"oncelog_commit_duration_seconds", "oncelog_http_request_duration_seconds", "oncelog_producers",
 		"oncelog_producer_tombstones", "oncelog_producers_expired_total",
 	} {
 		if values[name] == 0 {
-			t.Errorf("%s is 0", name)
+			t.Errorf("%s = 0, want a nonzero value", name)
 		}
 	}
 }
