@@ -20,19 +20,43 @@ func TestPartition(t *testing.T) {
 	e.doJSON("POST", "/producers", "").wantStatus(201)
 	e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "0", "0")).wantStatus(200)
 	fillPartition(e, p, 4, 2)
+
 	got := decodeBody[openapi.Partition](e.get(p).wantStatus(200))
-	if got.Topic != "t" || got.Partition != 0 || got.EarliestOffset != 0 || got.NextOffset != 5 || got.Producers != 1 ||
-		len(got.Segments) != 1 ||
-		got.Segments[0].Batches != 3 || got.Segments[0].NextOffset != 5 || got.Bytes != got.Segments[0].Bytes {
-		t.Errorf("%+v", got)
+	if got.Topic != "t" {
+		t.Errorf("Topic = %q, want %q", got.Topic, "t")
+	}
+	if got.Partition != 0 {
+		t.Errorf("Partition = %d, want 0", got.Partition)
+	}
+	if got.EarliestOffset != 0 {
+		t.Errorf("EarliestOffset = %d, want 0", got.EarliestOffset)
+	}
+	if got.NextOffset != 5 {
+		t.Errorf("NextOffset = %d, want 5", got.NextOffset)
+	}
+	if got.Producers != 1 {
+		t.Errorf("Producers = %d, want 1", got.Producers)
+	}
+	if len(got.Segments) != 1 {
+		t.Fatalf("len(Segments) = %d, want 1", len(got.Segments))
+	}
+	if got.Segments[0].Batches != 3 {
+		t.Errorf("Segments[0].Batches = %d, want 3", got.Segments[0].Batches)
+	}
+	if got.Segments[0].NextOffset != 5 {
+		t.Errorf("Segments[0].NextOffset = %d, want 5", got.Segments[0].NextOffset)
+	}
+	if got.Bytes != got.Segments[0].Bytes {
+		t.Errorf("Bytes = %v, want %v", got.Bytes, got.Segments[0].Bytes)
 	}
 
 	rolled := decodeBody[openapi.Partition](e.do("POST", p+"/roll", "").wantStatus(200))
 	if len(rolled.Segments) != 2 || rolled.Segments[1].BaseOffset != 5 {
-		t.Errorf("rolled: %+v", rolled)
+		t.Errorf("after a roll: got segments %+v, want 2, the second at offset 5", rolled.Segments)
 	}
-	if again := decodeBody[openapi.Partition](e.doJSON("POST", p+"/roll", "{}").wantStatus(200)); len(again.Segments) != 2 {
-		t.Errorf("an empty segment was rolled: %+v", again)
+	again := decodeBody[openapi.Partition](e.doJSON("POST", p+"/roll", "{}").wantStatus(200))
+	if len(again.Segments) != 2 {
+		t.Errorf("after rolling an empty segment: got %d segments, want still 2", len(again.Segments))
 	}
 
 	e.do("POST", p+"/roll", `{"x":1}`, "Content-Type: text/plain").wantProblem("unsupported-media-type")
@@ -46,15 +70,33 @@ func TestBatchHeaders(t *testing.T) {
 	e.doJSON("POST", "/producers", "").wantStatus(201)
 	e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "2", "0")).wantStatus(200)
 	fillPartition(e, p, 6, 2)
+
 	all := decodeBody[openapi.BatchHeaderList](e.get(p + "/batches").wantStatus(200))
 	if len(all.Items) != 4 || all.NextOffset != 7 || all.HighWatermark != 7 {
-		t.Fatalf("%+v", all)
+		t.Fatalf("got %+v, want 4 batches, and next offset and high watermark 7", all)
 	}
 
 	first := all.Items[0]
-	if *first.PID != 0 || *first.Epoch != 2 || *first.BaseSeq != 0 || first.Count != 1 || len(first.CRC) != 8 ||
-		all.Items[1].PID != nil || all.Items[1].Count != 2 {
-		t.Errorf("%+v", all.Items[:2])
+	if *first.PID != 0 {
+		t.Errorf("first.PID = %d, want 0", *first.PID)
+	}
+	if *first.Epoch != 2 {
+		t.Errorf("first.Epoch = %d, want 2", *first.Epoch)
+	}
+	if *first.BaseSeq != 0 {
+		t.Errorf("first.BaseSeq = %d, want 0", *first.BaseSeq)
+	}
+	if first.Count != 1 {
+		t.Errorf("first.Count = %d, want 1", first.Count)
+	}
+	if len(first.CRC) != 8 {
+		t.Errorf("len(first.CRC) = %d, want 8", len(first.CRC))
+	}
+	if all.Items[1].PID != nil {
+		t.Errorf("all.Items[1].PID = %v, want nil", *all.Items[1].PID)
+	}
+	if all.Items[1].Count != 2 {
+		t.Errorf("all.Items[1].Count = %d, want 2", all.Items[1].Count)
 	}
 
 	for query, want := range map[string][3]int64{ // first offset, batches, next
@@ -66,7 +108,7 @@ func TestBatchHeaders(t *testing.T) {
 			base = got.Items[0].BaseOffset
 		}
 		if d := cmp.Diff(want, [3]int64{base, int64(len(got.Items)), got.NextOffset}); d != "" {
-			t.Errorf("%s: %s", query, d)
+			t.Errorf("%s: first offset, batches and next offset (-want +got):\n%s", query, d)
 		}
 	}
 	e.get(p + "/batches?offset=8").wantProblem("offset-out-of-range")
@@ -82,21 +124,26 @@ func TestTrim(t *testing.T) {
 
 	trim := func(before string) int64 {
 		t.Helper()
-		return decodeBody[openapi.TrimResponse](e.do("DELETE", p+"/records?before="+before, "").wantStatus(200)).EarliestOffset
+		return decodeBody[openapi.TrimResponse](
+			e.do("DELETE", p+"/records?before="+before, "").wantStatus(200)).EarliestOffset
 	}
 
 	for _, step := range [][2]any{{"2", int64(2)}, {"1", int64(2)}, {"2", int64(2)}, {"0", int64(2)}, {"5", int64(5)}} {
 		if got := trim(step[0].(string)); got != step[1] {
-			t.Errorf("trim before %s: earliest %d", step[0], got)
+			t.Errorf("trim before %s: earliest offset = %d, want %d", step[0], got, step[1])
 		}
 	}
 
 	if got := e.do("DELETE", p+"/records?before=6", "").wantProblem("offset-out-of-range"); *got.NextOffset != 5 {
-		t.Errorf("%+v", got)
+		t.Errorf("trim beyond the end: NextOffset = %d, want 5", *got.NextOffset)
 	}
-	if got := decodeBody[openapi.AppendResponse](e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "0", "0")).wantStatus(200)); !got.Duplicate ||
-		*got.BaseOffset != 0 {
-		t.Errorf("trimming forgot the producer: %+v", got)
+	got := decodeBody[openapi.AppendResponse](
+		e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "0", "0")).wantStatus(200))
+	if !got.Duplicate {
+		t.Error("retry after the trim: Duplicate = false, want true")
+	}
+	if *got.BaseOffset != 0 {
+		t.Errorf("retry after the trim: BaseOffset = %d, want 0", *got.BaseOffset)
 	}
 }
 
@@ -107,52 +154,81 @@ func TestProducers(t *testing.T) {
 	for i := range 5 {
 		got := e.do("POST", "/producers", "").wantStatus(201)
 		if want := fmt.Sprintf("/producers/%d", i); got.header.Get("Location") != want {
-			t.Errorf("Location %q", got.header.Get("Location"))
+			t.Errorf("Location = %q, want %q", got.header.Get("Location"), want)
 		}
 		pid := fmt.Sprint(i)
 		e.doJSON("POST", p+"/batches", batchWithRawIDs(pid, "0", "0")).wantStatus(200)
 	}
+
 	e.doJSON("POST", q+"/batches", batchWithRawIDs("1", "4", "0")).wantStatus(200)
 	e.doJSON("POST", q+"/batches", batchWithRawIDs("1", "4", "0")).wantStatus(200)
-	e.doJSON("POST", q+"/batches", batchWithRawIDs("1", "4", "9"), "Prefer: wait=0").wantProblem("out-of-order-sequence")
+	e.doJSON("POST", q+"/batches", batchWithRawIDs("1", "4", "9"), "Prefer: wait=0").
+		wantProblem("out-of-order-sequence")
 	e.doJSON("POST", q+"/batches", batchWithRawIDs("1", "3", "0")).wantProblem("producer-fenced")
-	e.doJSON("POST", q+"/batches", `{"pid":1,"epoch":4,"baseSeq":0,"records":[{"value":2}]}`).wantProblem("sequence-reused")
+	e.doJSON("POST", q+"/batches", `{"pid":1,"epoch":4,"baseSeq":0,"records":[{"value":2}]}`).
+		wantProblem("sequence-reused")
 
 	pages := listPages(e, "/producers?limit=2", func(l openapi.ProducerList) *string { return l.NextPageToken })
 	if len(pages) != 3 || len(pages[2].Items) != 1 {
-		t.Errorf("%d pages", len(pages))
+		t.Errorf("got pages %+v, want 3, the last with one producer", pages)
 	}
 	one := pages[0].Items[1]
-	if one.PID != 1 || one.Epoch != 4 || one.Partitions != 2 ||
-		one.Counters != (openapi.ProducerCounters{Accepted: 2, Duplicate: 1, OutOfOrder: 1, Fenced: 1, Reused: 1}) {
-		t.Errorf("%+v", one)
+	if one.PID != 1 {
+		t.Errorf("one.PID = %d, want 1", one.PID)
 	}
-	if pages := listPages(e, p+"/producers?limit=3", func(l openapi.PartitionProducerList) *string {
+	if one.Epoch != 4 {
+		t.Errorf("one.Epoch = %d, want 4", one.Epoch)
+	}
+	if one.Partitions != 2 {
+		t.Errorf("one.Partitions = %d, want 2", one.Partitions)
+	}
+	if one.Counters != (openapi.ProducerCounters{Accepted: 2, Duplicate: 1, OutOfOrder: 1, Fenced: 1, Reused: 1}) {
+		t.Errorf("one.Counters = %+v, want %+v",
+			one.Counters, (openapi.ProducerCounters{Accepted: 2, Duplicate: 1, OutOfOrder: 1, Fenced: 1, Reused: 1}))
+	}
+
+	pagesOfP := listPages(e, p+"/producers?limit=3", func(l openapi.PartitionProducerList) *string {
 		return l.NextPageToken
-	}); len(pages) != 2 || pages[1].Items[1].PID != 4 {
-		t.Errorf("%+v", pages)
+	})
+	if len(pagesOfP) != 2 || pagesOfP[1].Items[1].PID != 4 {
+		t.Errorf("got pages %+v, want 2 that end with producer 4", pagesOfP)
 	}
+
 	both := decodeBody[openapi.Producer](e.get("/producers/1").wantStatus(200))
-	if both.PID != 1 || len(both.Partitions) != 2 || both.Partitions[0].Topic != "a" || both.Partitions[1].Topic != "b" {
-		t.Errorf("%+v", both)
+	if both.PID != 1 {
+		t.Errorf("both.PID = %d, want 1", both.PID)
+	}
+	if len(both.Partitions) != 2 {
+		t.Fatalf("len(both.Partitions) = %d, want 2", len(both.Partitions))
+	}
+	if both.Partitions[0].Topic != "a" {
+		t.Errorf("both.Partitions[0].Topic = %q, want %q", both.Partitions[0].Topic, "a")
+	}
+	if both.Partitions[1].Topic != "b" {
+		t.Errorf("both.Partitions[1].Topic = %q, want %q", both.Partitions[1].Topic, "b")
 	}
 	state := decodeBody[openapi.PartitionProducer](e.get(q + "/producers/1").wantStatus(200))
 	if d := cmp.Diff(both.Partitions[1], state); d != "" {
-		t.Error(d)
+		t.Errorf("the producer's state differs (-by producer +by partition):\n%s", d)
 	}
-	if d := cmp.Diff([]openapi.RememberedBatch{{BaseSeq: 0, LastSeq: 0, BaseOffset: 0}}, state.Recent); d != "" ||
-		state.FirstSeq != 0 || state.LastSeq != 0 || *state.LastOffset != 0 {
-		t.Errorf("%+v", state)
+	if d := cmp.Diff([]openapi.RememberedBatch{{BaseSeq: 0, LastSeq: 0, BaseOffset: 0}}, state.Recent); d != "" {
+		t.Errorf("recent batches (-want +got):\n%s", d)
 	}
+	if state.FirstSeq != 0 || state.LastSeq != 0 || *state.LastOffset != 0 {
+		t.Errorf("got sequences %d to %d and last offset %d, want all 0", state.FirstSeq, state.LastSeq, *state.LastOffset)
+	}
+
 	e.do("DELETE", q+"/producers/1", "").wantStatus(204)
 	e.get(q + "/producers/1").wantProblem("unknown-producer-id")
 	if left := decodeBody[openapi.Producer](e.get("/producers/1").wantStatus(200)); len(left.Partitions) != 1 {
-		t.Errorf("%+v", left)
+		t.Errorf("after the deletion: got partitions %+v, want 1", left.Partitions)
 	}
+
 	e.get("/producers/5").wantProblem("unknown-producer-id")
 	e.do("POST", "/producers", "").wantStatus(201)
-	if got := string(e.get("/producers/5").wantStatus(200).body); got != "{\"pid\":5,\"partitions\":[],\"rejected\":[]}\n" {
-		t.Errorf("%s", got)
+	got := string(e.get("/producers/5").wantStatus(200).body)
+	if got != "{\"pid\":5,\"partitions\":[],\"rejected\":[]}\n" {
+		t.Errorf("an unused producer = %s, want pid 5 with empty lists", got)
 	}
 }
 
@@ -166,17 +242,32 @@ func TestSnapshots(t *testing.T) {
 		e.do("POST", "/producers", "").wantStatus(201)
 		e.doJSON("POST", p+"/batches", batchWithRawIDs(fmt.Sprint(i), "0", "0")).wantStatus(200)
 	}
-	if got := decodeBody[openapi.SnapshotsTaken](e.doJSON("POST", "/snapshots", `{"topic":"a","partition":0}`).wantStatus(201)); len(got.Items) != 1 ||
-		got.Items[0].Offset != 3 || got.Items[0].Reason != "request" || got.Items[0].Producers != 3 || len(got.Items[0].CRC) != 8 {
-		t.Errorf("%+v", got)
+
+	got := decodeBody[openapi.SnapshotsTaken](
+		e.doJSON("POST", "/snapshots", `{"topic":"a","partition":0}`).wantStatus(201))
+	if len(got.Items) != 1 {
+		t.Fatalf("snapshot of a partition: len(Items) = %d, want 1", len(got.Items))
 	}
-	if got := decodeBody[openapi.SnapshotsTaken](e.doJSON("POST", "/snapshots", `{"topic":"b"}`).wantStatus(201)); len(got.Items) != 2 {
-		t.Errorf("%+v", got)
+	if got.Items[0].Offset != 3 {
+		t.Errorf("snapshot of a partition: Items[0].Offset = %d, want 3", got.Items[0].Offset)
+	}
+	if got.Items[0].Reason != "request" {
+		t.Errorf("snapshot of a partition: Items[0].Reason = %q, want %q", got.Items[0].Reason, "request")
+	}
+	if got.Items[0].Producers != 3 {
+		t.Errorf("snapshot of a partition: Items[0].Producers = %d, want 3", got.Items[0].Producers)
+	}
+	if len(got.Items[0].CRC) != 8 {
+		t.Errorf("snapshot of a partition: len(Items[0].CRC) = %d, want 8", len(got.Items[0].CRC))
+	}
+	got = decodeBody[openapi.SnapshotsTaken](e.doJSON("POST", "/snapshots", `{"topic":"b"}`).wantStatus(201))
+	if len(got.Items) != 2 {
+		t.Errorf("got %d snapshots of topic b, want 2", len(got.Items))
 	}
 
 	e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "0", "1")).wantStatus(200)
 	if got := decodeBody[openapi.SnapshotsTaken](e.do("POST", "/snapshots", "").wantStatus(201)); len(got.Items) != 3 {
-		t.Errorf("all: %+v", got)
+		t.Errorf("got %d snapshots of all topics, want 3", len(got.Items))
 	}
 
 	var offsets []int64
@@ -186,20 +277,32 @@ func TestSnapshots(t *testing.T) {
 	}
 
 	if d := cmp.Diff([]int64{3, 4, 0, 0}, offsets); d != "" {
-		t.Error(d)
+		t.Errorf("offsets of the snapshots (-want +got):\n%s", d)
 	}
-	if got := decodeBody[openapi.SnapshotList](e.get("/snapshots?topic=b&partition=1").wantStatus(200)); len(got.Items) != 1 ||
-		got.Items[0].Partition != 1 {
-		t.Errorf("%+v", got)
+	listed := decodeBody[openapi.SnapshotList](e.get("/snapshots?topic=b&partition=1").wantStatus(200))
+	if len(listed.Items) != 1 || listed.Items[0].Partition != 1 {
+		t.Errorf("got snapshots %+v, want one of partition 1", listed.Items)
 	}
 
 	details := listPages(e, "/snapshots/a/0/3?limit=2", func(d openapi.SnapshotDetail) *string { return d.NextPageToken })
-	if len(details) != 2 || details[0].Producers != 3 || details[1].Items[0].PID != 2 ||
-		details[1].Items[0].LastSeq != 0 || len(details[1].Items[0].Recent) != 1 {
-		t.Errorf("%+v", details)
+	if len(details) != 2 {
+		t.Fatalf("len(details) = %d, want 2", len(details))
 	}
-	if got := string(e.do("POST", "/snapshots/a/0/3/verify", "").wantStatus(200).body); got != "{\"match\":true,\"differences\":[]}\n" {
-		t.Errorf("%s", got)
+	if details[0].Producers != 3 {
+		t.Errorf("details[0].Producers = %d, want 3", details[0].Producers)
+	}
+	if details[1].Items[0].PID != 2 {
+		t.Errorf("details[1].Items[0].PID = %d, want 2", details[1].Items[0].PID)
+	}
+	if details[1].Items[0].LastSeq != 0 {
+		t.Errorf("details[1].Items[0].LastSeq = %d, want 0", details[1].Items[0].LastSeq)
+	}
+	if len(details[1].Items[0].Recent) != 1 {
+		t.Errorf("len(details[1].Items[0].Recent) = %d, want 1", len(details[1].Items[0].Recent))
+	}
+	verified := string(e.do("POST", "/snapshots/a/0/3/verify", "").wantStatus(200).body)
+	if verified != "{\"match\":true,\"differences\":[]}\n" {
+		t.Errorf("verify = %s, want a match without differences", verified)
 	}
 
 	e.do("DELETE", "/snapshots/a/0/3", "").wantStatus(204)
@@ -229,10 +332,12 @@ func TestPartitionList(t *testing.T) {
 		var numbers []int
 		token := ""
 		for {
-			page := decodeBody[openapi.PartitionList](e.get("/topics/a/partitions?limit=" + limit + token).wantStatus(http.StatusOK))
+			page := decodeBody[openapi.PartitionList](
+				e.get("/topics/a/partitions?limit=" + limit + token).wantStatus(http.StatusOK))
 			for _, p := range page.Items {
 				numbers = append(numbers, p.Partition)
-				alone := decodeBody[openapi.Partition](e.get("/topics/a/partitions/" + strconv.Itoa(p.Partition)).wantStatus(http.StatusOK))
+				alone := decodeBody[openapi.Partition](
+					e.get("/topics/a/partitions/" + strconv.Itoa(p.Partition)).wantStatus(http.StatusOK))
 				if d := cmp.Diff(alone, p); d != "" {
 					t.Errorf("alone (-) and in the list (+):\n%s", d)
 				}
@@ -243,7 +348,7 @@ func TestPartitionList(t *testing.T) {
 			token = "&pageToken=" + url.QueryEscape(*page.NextPageToken)
 		}
 		if !slices.Equal(numbers, []int{0, 1, 2, 3, 4, 5, 6}) {
-			t.Errorf("by pages of %s: %v", limit, numbers)
+			t.Errorf("in pages of %s: got partitions %v, want 0 to 6", limit, numbers)
 		}
 	}
 
@@ -260,7 +365,8 @@ func TestTopicTotals(t *testing.T) {
 
 	for range 2 {
 		for _, path := range []string{"/topics/a/partitions/0", "/topics/a/partitions/1"} {
-			e.doJSON(http.MethodPost, path+"/batches", `{"records":[{"value":1},{"value":2}]}`).wantStatus(http.StatusOK)
+			e.doJSON(http.MethodPost, path+"/batches", `{"records":[{"value":1},{"value":2}]}`).
+				wantStatus(http.StatusOK)
 		}
 	}
 
@@ -272,13 +378,17 @@ func TestTopicTotals(t *testing.T) {
 	}
 
 	want := []*openapi.TopicTotals{{Records: 5, Appended: 8, Bytes: bytes}, {}}
-	if d := cmp.Diff(want, []*openapi.TopicTotals{list[0].Totals, list[1].Totals}); d != "" || bytes == 0 {
-		t.Errorf("totals: %s", d)
+	if d := cmp.Diff(want, []*openapi.TopicTotals{list[0].Totals, list[1].Totals}); d != "" {
+		t.Errorf("totals (-want +got):\n%s", d)
+	}
+	if bytes == 0 {
+		t.Error("the partitions have 0 bytes, want more")
 	}
 
 	for _, query := range []string{"", "?totals=false"} {
-		if list := decodeBody[openapi.TopicList](e.get("/topics" + query).wantStatus(http.StatusOK)); list.Items[0].Totals != nil {
-			t.Errorf("%q: totals that nobody asked for", query)
+		list := decodeBody[openapi.TopicList](e.get("/topics" + query).wantStatus(http.StatusOK))
+		if list.Items[0].Totals != nil {
+			t.Errorf("%q: got totals %+v, want none", query, list.Items[0].Totals)
 		}
 	}
 	e.get("/topics?totals=yes").wantProblem("malformed-request")

@@ -11,8 +11,8 @@ import (
 	"github.com/oncelog/oncelog/openapi/spec"
 )
 
-// withUnsetMembers returns a body as the least careful of the generated clients write it: with null, false or [] for
-// the members that their user has not set.
+// bodyWithUnsetFields returns a body as the least careful generated clients write it: with null, false or [] for the
+// fields that their user has not set.
 func withUnsetMembers(t *testing.T, schema string, set map[string]any) string {
 	t.Helper()
 	type member struct {
@@ -42,7 +42,7 @@ func withUnsetMembers(t *testing.T, schema string, set map[string]any) string {
 		}
 	}
 	if len(body) == 0 {
-		t.Fatalf("%s has no members", schema)
+		t.Fatalf("%s has no nullable, boolean or array field, want some", schema)
 	}
 
 	maps.Copy(body, set)
@@ -60,7 +60,8 @@ func newSettingsEnv(t *testing.T) *env {
 	e := newBoltEnv(t, withWebhooks)
 	t.Cleanup(e.server.Drain)
 	e.doJSON("PUT", "/topics/t", `{"partitions":2,"retentionMs":86400000,"requireIdempotence":true}`).wantStatus(201)
-	e.doJSON("PUT", "/topics/t/source", `{"preset":"stripe","secrets":["`+hookSecret+`"],"keepHeaders":["X-A"]}`).wantStatus(201)
+	e.doJSON("PUT", "/topics/t/source", `{"preset":"stripe","secrets":["`+hookSecret+`"],"keepHeaders":["X-A"]}`).
+		wantStatus(201)
 	e.doJSON("PUT", pushPath, `{"url":"`+url+`","secrets":["`+hookSecret+`"],"rate":5,"headers":{"X-Shop":"s"},
 		"filter":{"header:X-Event":["paid"],"body:/Type":["a"]}}`).wantStatus(201)
 	e.doJSON("PATCH", pushPath, `{"paused":true}`).wantStatus(200)
@@ -97,7 +98,8 @@ func TestClearResetsOnlyWhatItLists(t *testing.T) {
 	e.doJSON("PATCH", pushPath, `{"clear":["url"]}`).wantStatus(422).wantBodyContains("url cannot be cleared")
 	e.doJSON("PATCH", pushPath, `{"clear":["rate"],"rate":1}`).wantStatus(422).wantBodyContains("both set and cleared")
 	e.doJSON("PATCH", pushPath, `{"clear":[],"filter":null}`).wantStatus(400).wantBodyContains("changes nothing")
-	e.doJSON("PATCH", "/topics/t/source", `{"clear":["secrets"]}`).wantStatus(422).wantBodyContains("secrets cannot be cleared")
+	e.doJSON("PATCH", "/topics/t/source", `{"clear":["secrets"]}`).wantStatus(422).
+		wantBodyContains("secrets cannot be cleared")
 
 	want.Rate, want.HeaderNames = 0, []string{"X-New"}
 	push := decodeBody[openapi.Push](e.doJSON("PATCH", pushPath,
@@ -105,13 +107,18 @@ func TestClearResetsOnlyWhatItLists(t *testing.T) {
 	if got := withoutProgress(push); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v\nwant %+v", got, want)
 	}
-	if got := decodeBody[openapi.Source](e.doJSON("PATCH", "/topics/t/source", `{"clear":["keepHeaders"]}`).wantStatus(200)); len(got.KeepHeaders) > 0 {
-		t.Errorf("the source keeps %v", got.KeepHeaders)
+	got := decodeBody[openapi.Source](
+		e.doJSON("PATCH", "/topics/t/source", `{"clear":["keepHeaders"]}`).wantStatus(200))
+	if len(got.KeepHeaders) > 0 {
+		t.Errorf("KeepHeaders = %v, want none", got.KeepHeaders)
 	}
 	topic := decodeBody[openapi.Topic](e.doJSON("PATCH", "/topics/t",
 		`{"clear":["retentionMs"],"requireIdempotence":null}`).wantStatus(200))
-	if topic.RetentionMs != -1 || !topic.RequireIdempotence {
-		t.Errorf("the topic has %+v", topic.TopicSettings)
+	if topic.RetentionMs != -1 {
+		t.Errorf("topic.RetentionMs = %v, want %v", topic.RetentionMs, -1)
+	}
+	if !topic.RequireIdempotence {
+		t.Error("topic.RequireIdempotence = false, want true")
 	}
 }
 
@@ -125,8 +132,10 @@ func TestFilterUpdateIgnoresTheCaseOfHeaders(t *testing.T) {
 		{`{"header:x-event":["sent"],"body:/type":null}`, map[string][]string{"header:x-event": {"sent"}, "body:/Type": {"a"}}},
 		{`{"header:X-EVENT":null}`, map[string][]string{"body:/Type": {"a"}}},
 	} {
-		if got := decodeBody[openapi.Push](e.doJSON("PATCH", pushPath, `{"filter":`+step.change+`}`).wantStatus(200)).Filter; !reflect.DeepEqual(got, &step.want) {
-			t.Errorf("after %s, the filter is %v", step.change, got)
+		got := decodeBody[openapi.Push](
+			e.doJSON("PATCH", pushPath, `{"filter":`+step.change+`}`).wantStatus(200)).Filter
+		if !reflect.DeepEqual(got, &step.want) {
+			t.Errorf("after %s: filter = %v, want %v", step.change, got, step.want)
 		}
 	}
 }
@@ -137,9 +146,10 @@ func TestHugeSettingsAreRefused(t *testing.T) {
 	huge := `{"secrets":[` + strings.Repeat(`"a",`, 1<<18) + `"a"]}`
 	for _, path := range []string{pushPath, "/topics/t/source"} {
 		for _, method := range []string{"PUT", "PATCH"} {
-			if p := e.doJSON(method, path, huge).wantProblem("too-large"); *p.Limit != 1<<20 ||
-				strings.Contains(p.Detail, "raise") {
-				t.Errorf("%s %s: %s", method, path, p.Detail)
+			p := e.doJSON(method, path, huge).wantProblem("too-large")
+			if *p.Limit != 1<<20 || strings.Contains(p.Detail, "raise") {
+				t.Errorf("%s %s: got limit %d and detail %q, want 1 MiB and no advice to raise it",
+					method, path, *p.Limit, p.Detail)
 			}
 		}
 	}
@@ -152,15 +162,17 @@ func TestSpellingsOfGeneratedClients(t *testing.T) {
 	e.doJSON("PUT", "/topics/t", "null").wantStatus(200) // like no body, it accepts any settings
 	e.doJSON("PUT", "/topics/t", "{}").wantProblem("topic-exists")
 	if got := decodeBody[openapi.SnapshotList](e.doJSON("POST", "/snapshots", "null")); len(got.Items) != 3 {
-		t.Errorf("%d snapshots of 3 partitions", len(got.Items))
+		t.Errorf("got %d snapshots, want one for each of the 3 partitions", len(got.Items))
 	}
 
 	for text, want := range map[string]bool{"1": true, "0": false} {
-		if got := decodeBody[openapi.TopicList](e.get("/topics?totals=" + text).wantStatus(200)).Items[0].Totals != nil; got != want {
-			t.Errorf("totals=%s counts as %t", text, got)
+		got := decodeBody[openapi.TopicList](e.get("/topics?totals=" + text).wantStatus(200)).Items[0].Totals != nil
+		if got != want {
+			t.Errorf("totals=%s counts as %t, want %t", text, got, want)
 		}
 	}
 
 	e.do("PATCH", pushPath, `{"rate":1}`, "Content-Type: application/merge-patch+json").wantStatus(200)
-	e.do("PATCH", "/topics/t/source", `{"keepHeaders":null}`, "Content-Type: application/merge-patch+json").wantStatus(200)
+	e.do("PATCH", "/topics/t/source", `{"keepHeaders":null}`, "Content-Type: application/merge-patch+json").
+		wantStatus(200)
 }

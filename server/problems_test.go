@@ -20,13 +20,13 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-// later are the codes of access control and of webhooks, which have their own tests.
-var later = []string{
+// codesTestedElsewhere are the codes of access control and of webhooks, which have their own tests.
+var codesTestedElsewhere = []string{
 	"unauthenticated", "forbidden", "rate-limited",
 	"bad-signature", "unknown-source", "unknown-push", "consumer-pushed", "push-paused", "target-refused",
 }
 
-// appendErr answers appends with err.
+// appendErr returns a function that appends to a store which fails with err, and returns the response.
 func appendErr(err error) func(t *testing.T) *response {
 	return func(t *testing.T) *response {
 		st := memory.Open(memory.Options{})
@@ -37,7 +37,7 @@ func appendErr(err error) func(t *testing.T) *response {
 	}
 }
 
-// TestEveryCodeIsReached makes the server answer with every code of the table.
+// The server can be made to respond with every code in the table of problem types.
 func TestEveryCodeIsReached(t *testing.T) {
 	t.Parallel()
 	on := func(f func(e *env, p string) *response) func(*testing.T) *response {
@@ -141,7 +141,7 @@ func TestEveryCodeIsReached(t *testing.T) {
 			e.server.Drain()
 			return e.doJSON("POST", p+"/batches", oneRecordBatch)
 		}),
-		// What only a disk in trouble, or a race, brings about.
+		// Only a failing disk or a race causes these.
 		"overloaded":     appendErr(store.Errorf(store.CodeOverloaded, "full")),
 		"storage-full":   appendErr(store.Errorf(store.CodeStorageFull, "full")),
 		"storage-failed": appendErr(&store.Error{Code: store.CodeStorageFailed, Err: errors.New("fsync: EIO")}),
@@ -170,14 +170,14 @@ func TestEveryCodeIsReached(t *testing.T) {
 	}
 
 	for _, p := range openapi.ProblemTypes() {
-		if slices.Contains(later, p.Code) {
+		if slices.Contains(codesTestedElsewhere, p.Code) {
 			continue
 		}
 
 		t.Run(p.Code, func(t *testing.T) {
 			reach, ok := cases[p.Code]
 			if !ok {
-				t.Fatal("no case reaches it")
+				t.Fatal("the test has no case for this code")
 			}
 
 			a := reach(t)
@@ -187,14 +187,14 @@ func TestEveryCodeIsReached(t *testing.T) {
 				t.Fatal(err)
 			}
 			if d := cmp.Diff(memberNames(t, sample), memberNames(t, a.body)); d != "" {
-				t.Errorf("the sample on the code's page (-) and the answer (+) have other members:\n%s", d)
+				t.Errorf("the fields differ (-sample on the code's page +response):\n%s", d)
 			}
 			delete(cases, p.Code)
 		})
 	}
 
 	for code := range cases {
-		t.Errorf("%s is answered, but is not in the table", code)
+		t.Errorf("the test has a case for %s, which is not in the table of problem types", code)
 	}
 }
 
@@ -215,42 +215,103 @@ func TestSequenceProblemMembers(t *testing.T) {
 	post := func(body string) *response { return e.doJSON("POST", p+"/batches", body) }
 
 	got := post(batchWithRawIDs("0", "0", "2")).wantProblem("out-of-order-sequence")
-	if *got.ExpectedSeq != 0 || *got.ReceivedSeq != 2 || *got.Gap != 2 || !got.LastSeq.Present || got.LastSeq.Value != nil ||
-		!got.CurrentEpoch.Present || got.CurrentEpoch.Value != nil {
-		t.Errorf("unknown producer: %+v", got)
+	if *got.ExpectedSeq != 0 {
+		t.Errorf("unknown producer: ExpectedSeq = %d, want 0", *got.ExpectedSeq)
 	}
+	if *got.ReceivedSeq != 2 {
+		t.Errorf("unknown producer: ReceivedSeq = %d, want 2", *got.ReceivedSeq)
+	}
+	if *got.Gap != 2 {
+		t.Errorf("unknown producer: Gap = %d, want 2", *got.Gap)
+	}
+	if !got.LastSeq.Present {
+		t.Error("unknown producer: LastSeq.Present = false, want true")
+	}
+	if got.LastSeq.Value != nil {
+		t.Errorf("unknown producer: LastSeq.Value = %v, want nil", *got.LastSeq.Value)
+	}
+	if !got.CurrentEpoch.Present {
+		t.Error("unknown producer: CurrentEpoch.Present = false, want true")
+	}
+	if got.CurrentEpoch.Value != nil {
+		t.Errorf("unknown producer: CurrentEpoch.Value = %v, want nil", *got.CurrentEpoch.Value)
+	}
+
 	post(batchWithRawIDs("0", "3", "0")).wantStatus(200)
 	got = post(batchWithRawIDs("0", "3", "9")).wantProblem("out-of-order-sequence")
-	if *got.ExpectedSeq != 1 || *got.ReceivedSeq != 9 || *got.Gap != 8 || *got.LastSeq.Value != 0 || *got.CurrentEpoch.Value != 3 {
-		t.Errorf("gap: %+v", got)
+	if *got.ExpectedSeq != 1 {
+		t.Errorf("gap: ExpectedSeq = %d, want 1", *got.ExpectedSeq)
 	}
+	if *got.ReceivedSeq != 9 {
+		t.Errorf("gap: ReceivedSeq = %d, want 9", *got.ReceivedSeq)
+	}
+	if *got.Gap != 8 {
+		t.Errorf("gap: Gap = %d, want 8", *got.Gap)
+	}
+	if *got.LastSeq.Value != 0 {
+		t.Errorf("gap: LastSeq.Value = %d, want 0", *got.LastSeq.Value)
+	}
+	if *got.CurrentEpoch.Value != 3 {
+		t.Errorf("gap: CurrentEpoch.Value = %d, want 3", *got.CurrentEpoch.Value)
+	}
+
 	got = post(batchWithRawIDs("0", "2", "1")).wantProblem("producer-fenced")
-	if *got.CurrentEpoch.Value != 3 || got.Outcome != openapi.NotApplied || got.OriginalOffset != nil {
-		t.Errorf("fenced: %+v", got)
+	if *got.CurrentEpoch.Value != 3 {
+		t.Errorf("fenced: CurrentEpoch.Value = %d, want 3", *got.CurrentEpoch.Value)
 	}
+	if got.Outcome != openapi.NotApplied {
+		t.Errorf("fenced: Outcome = %v, want %v", got.Outcome, openapi.NotApplied)
+	}
+	if got.OriginalOffset != nil {
+		t.Errorf("fenced: OriginalOffset = %v, want nil", *got.OriginalOffset)
+	}
+
 	got = post(`{"pid":0,"epoch":3,"baseSeq":0,"records":[{"value":2}]}`).wantProblem("sequence-reused")
 	if *got.OriginalOffset != 0 {
-		t.Errorf("reused: %+v", got)
+		t.Errorf("reused: OriginalOffset = %d, want 0", *got.OriginalOffset)
 	}
+
 	got = post(`{"pid":0,"epoch":3,"baseSeq":0,"records":[{"value":1},{"value":1}]}`).wantProblem("sequence-overlap")
-	if *got.ExpectedSeq != 1 || *got.ReceivedSeq != 0 {
-		t.Errorf("overlap: %+v", got)
+	if *got.ExpectedSeq != 1 {
+		t.Errorf("overlap: ExpectedSeq = %d, want 1", *got.ExpectedSeq)
 	}
+	if *got.ReceivedSeq != 0 {
+		t.Errorf("overlap: ReceivedSeq = %d, want 0", *got.ReceivedSeq)
+	}
+
 	e.do("DELETE", p+"/producers/0", "").wantStatus(204)
 	got = post(batchWithRawIDs("0", "3", "1")).wantProblem("producer-expired")
-	if *got.LastSeq.Value != 0 || *got.LastEpoch != 3 || *got.Action != "bump-epoch" ||
-		len(*got.ExpiredAt) != len("2026-01-02T03:04:05.678Z") {
-		t.Errorf("expired: %+v", got)
+	if *got.LastSeq.Value != 0 {
+		t.Errorf("expired: LastSeq.Value = %d, want 0", *got.LastSeq.Value)
 	}
+	if *got.LastEpoch != 3 {
+		t.Errorf("expired: LastEpoch = %d, want 3", *got.LastEpoch)
+	}
+	if *got.Action != "bump-epoch" {
+		t.Errorf("expired: Action = %q, want %q", *got.Action, "bump-epoch")
+	}
+	if len(*got.ExpiredAt) != len("2026-01-02T03:04:05.678Z") {
+		t.Errorf("expired: len(*ExpiredAt) = %v, want %v", len(*got.ExpiredAt), len("2026-01-02T03:04:05.678Z"))
+	}
+
 	for _, a := range []*response{e.get(p + "/producers/0"), e.do("DELETE", p+"/producers/0", "")} {
 		left := a.wantProblem("unknown-producer-id")
-		if *left.LastSeq.Value != 0 || *left.LastEpoch != 3 || *left.ExpiredAt != *got.ExpiredAt || left.Action != nil {
-			t.Errorf("what is left of it: %+v", left)
+		if *left.LastSeq.Value != 0 {
+			t.Errorf("tombstone: left.LastSeq.Value = %d, want 0", *left.LastSeq.Value)
+		}
+		if *left.LastEpoch != 3 {
+			t.Errorf("tombstone: left.LastEpoch = %d, want 3", *left.LastEpoch)
+		}
+		if *left.ExpiredAt != *got.ExpiredAt {
+			t.Errorf("tombstone: left.ExpiredAt = %v, want %v", *left.ExpiredAt, *got.ExpiredAt)
+		}
+		if left.Action != nil {
+			t.Errorf("tombstone: left.Action = %v, want nil", *left.Action)
 		}
 	}
 }
 
-// TestFencedBatchLearnsItsFate: whether it was stored before the newer epoch came.
+// The response to a fenced batch says whether it was stored before the newer epoch began.
 func TestFencedBatchLearnsItsFate(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
@@ -268,10 +329,10 @@ func TestFencedBatchLearnsItsFate(t *testing.T) {
 	for seq, want := range map[string]openapi.Outcome{"0": openapi.Unknown, "2": openapi.Applied, "3": openapi.NotApplied} {
 		got := e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "4", seq)).wantProblem("producer-fenced")
 		if got.Outcome != want || (got.OriginalOffset != nil) != (want == openapi.Applied) {
-			t.Errorf("sequence %s: %+v, want %s", seq, got, want)
+			t.Errorf("sequence %s: got %+v, want outcome %s, and an original offset only if applied", seq, got, want)
 		}
 		if got.OriginalOffset != nil && *got.OriginalOffset != 2 {
-			t.Errorf("sequence %s: original offset %d", seq, *got.OriginalOffset)
+			t.Errorf("sequence %s: OriginalOffset = %d, want 2", seq, *got.OriginalOffset)
 		}
 	}
 }
@@ -280,7 +341,7 @@ func TestInternalKeepsItsSecret(t *testing.T) {
 	t.Parallel()
 	a := appendErr(errors.New("secret path /var/x"))(t)
 	if strings.Contains(string(a.body), "secret") {
-		t.Errorf("the cause went to the client: %s", a.body)
+		t.Errorf("body = %s, want it to hide the cause", a.body)
 	}
 }
 
@@ -292,6 +353,7 @@ func TestPanicIsAProblemAndLogged(t *testing.T) {
 
 	a := e.doJSON("POST", e.createTopic("t")+"/batches", oneRecordBatch, "X-Request-Id: here")
 	a.wantProblem("internal")
+
 	var panicked bool
 	for _, line := range e.log.lines(t) {
 		if line["msg"] == "panic in a handler" {
@@ -299,20 +361,20 @@ func TestPanicIsAProblemAndLogged(t *testing.T) {
 		}
 	}
 	if !panicked {
-		t.Errorf("no log line with id and stack: %v", e.log.lines(t))
+		t.Errorf("got log %v, want a panic with the request id and the stack", e.log.lines(t))
 	}
 }
 
 func TestBytesThatAreNoBatchAreAnInternalProblem(t *testing.T) {
 	t.Parallel()
 	e := newEnvWithStore(t, &failingStore{Store: memory.Open(memory.Options{}), read: func() (store.Records, error) {
-		// The engine has promised to have checked them.
+		// An engine must return only valid batches, so this is an internal error.
 		return store.Records{Bounds: store.Bounds{HighWatermark: 1}, Batches: []store.StoredBatch{{Bytes: nil}}}, nil
 	}})
 	e.get(e.createTopic("t") + "/records").wantProblem("internal")
 }
 
-// What fails when an answer has begun must not look like the end of the answer.
+// A failure after a response has begun must not look like the end of the response.
 func TestFailureInTheMiddleCutsTheConnection(t *testing.T) {
 	t.Parallel()
 	st := memory.Open(memory.Options{})
@@ -330,7 +392,7 @@ func TestFailureInTheMiddleCutsTheConnection(t *testing.T) {
 	for {
 		_, err := next()
 		if errors.Is(err, io.EOF) {
-			t.Fatal("the stream ended as if all was well")
+			t.Fatal("the stream ended with EOF, want a broken connection")
 		}
 		if err != nil {
 			break
@@ -342,7 +404,7 @@ func TestFailureInTheMiddleCutsTheConnection(t *testing.T) {
 			return
 		}
 	}
-	t.Errorf("not in the log: %v", e.log.lines(t))
+	t.Errorf("got log %v, want the request's error", e.log.lines(t))
 }
 
 func TestMethodNotAllowedListsMethods(t *testing.T) {
@@ -357,8 +419,9 @@ func TestMethodNotAllowedListsMethods(t *testing.T) {
 		"/topics/a%2Fb":                  "GET, HEAD, PUT, PATCH, DELETE",
 	} {
 		a := e.do("OPTIONS", path, "")
-		if detail := a.wantProblem("method-not-allowed").Detail; !strings.HasSuffix(detail, "only "+want) { // curl shows no headers
-			t.Errorf("%s: %s", path, detail)
+		// The detail lists them too, because curl shows no headers.
+		if detail := a.wantProblem("method-not-allowed").Detail; !strings.HasSuffix(detail, "only "+want) {
+			t.Errorf("%s: detail = %q, want it to end with %q", path, detail, "only "+want)
 		}
 		if got := a.header.Get("Allow"); got != want {
 			t.Errorf("%s: Allow %q, want %q", path, got, want)
@@ -381,7 +444,7 @@ func TestProblemPages(t *testing.T) {
 			}
 			if csp := a.header.Get("Content-Security-Policy"); !strings.HasPrefix(csp, "default-src 'none'; ") ||
 				strings.Contains(csp, "unsafe") {
-				t.Errorf("Content-Security-Policy %q", csp)
+				t.Errorf("Content-Security-Policy = %q, want default-src 'none' and nothing unsafe", csp)
 			}
 		}
 	}
@@ -398,6 +461,7 @@ func TestNotReadyUntilServe(t *testing.T) {
 	for _, path := range []string{"/livez", "/version", "/metrics", "/openapi.json", "/openapi.yaml", "/problems"} {
 		e.get(path).wantStatus(200)
 	}
+
 	e.server.Serve(memory.Open(memory.Options{}))
 	e.get("/readyz").wantStatus(200)
 }
@@ -413,7 +477,7 @@ func TestRequestsWaitForTheAnnouncement(t *testing.T) {
 		}
 		time.Sleep(200 * time.Millisecond)
 		if n := len(answers); n > 0 {
-			t.Errorf("%d requests were answered during the announcement", n)
+			t.Errorf("got %d responses during the announcement, want 0", n)
 		}
 	})
 

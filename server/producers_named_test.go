@@ -12,63 +12,91 @@ func TestNamedProducer(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	p := e.createTopic("t")
+
 	first := decodeBody[openapi.Producer](e.do("PUT", "/producers/importer", "").wantStatus(201))
-	if first.Name != "importer" || *first.Epoch != 0 || len(first.Partitions) != 0 {
-		t.Errorf("%+v", first)
+	if first.Name != "importer" {
+		t.Errorf("first.Name = %q, want %q", first.Name, "importer")
 	}
+	if *first.Epoch != 0 {
+		t.Errorf("first.Epoch = %d, want 0", *first.Epoch)
+	}
+	if len(first.Partitions) != 0 {
+		t.Errorf("len(first.Partitions) = %d, want 0", len(first.Partitions))
+	}
+
 	for seq := range 3 {
 		e.doJSON("POST", p+"/batches", namedProducerBatch(first, seq, "a")).wantStatus(200)
 	}
+
 	second := decodeBody[openapi.Producer](e.do("PUT", "/producers/importer", "").wantStatus(200))
 	if second.PID != first.PID || *second.Epoch != 1 || len(second.Partitions) != 1 {
-		t.Fatalf("%+v", second)
+		t.Fatalf("second claim = %+v, want pid %d, epoch 1 and one partition", second, first.PID)
 	}
 	for _, partition := range []string{p, e.createTopic("new")} { // the claim counts before the first batch, too
-		if got := e.doJSON("POST", partition+"/batches", namedProducerBatch(second, 4, "a"), "Prefer: wait=0").wantProblem("out-of-order-sequence"); *got.CurrentEpoch.Value != 1 {
-			t.Errorf("%+v", got)
+		got := e.doJSON("POST", partition+"/batches", namedProducerBatch(second, 4, "a"), "Prefer: wait=0").
+			wantProblem("out-of-order-sequence")
+		if *got.CurrentEpoch.Value != 1 {
+			t.Errorf("%s: CurrentEpoch = %d, want 1", partition, *got.CurrentEpoch.Value)
 		}
 	}
+
 	at := second.Partitions[0]
-	if *at.NextSeq != 3 || *at.LastOffset != 2 || at.ExpiresAt != nil {
-		t.Errorf("%+v", at)
+	if *at.NextSeq != 3 {
+		t.Errorf("at.NextSeq = %d, want 3", *at.NextSeq)
 	}
-	// The one before is fenced, and learns what became of its batches.
-	if got := e.doJSON("POST", p+"/batches", namedProducerBatch(first, 3, "a")).wantProblem("producer-fenced"); got.Outcome != openapi.NotApplied {
-		t.Errorf("%+v", got)
+	if *at.LastOffset != 2 {
+		t.Errorf("at.LastOffset = %d, want 2", *at.LastOffset)
 	}
-	if got := e.doJSON("POST", p+"/batches", namedProducerBatch(first, 2, "a")).wantProblem("producer-fenced"); got.Outcome != openapi.Applied {
-		t.Errorf("%+v", got)
+	if at.ExpiresAt != nil {
+		t.Errorf("at.ExpiresAt = %v, want nil", *at.ExpiresAt)
 	}
-	// Sequences go on; what an earlier epoch stored is a duplicate only as the same batch.
-	if got := decodeBody[openapi.AppendResponse](e.doJSON("POST", p+"/batches", namedProducerBatch(second, 2, "a")).wantStatus(200)); !got.Duplicate {
-		t.Errorf("%+v", got)
+
+	// The previous instance is fenced, and learns whether its batches were stored.
+	got := e.doJSON("POST", p+"/batches", namedProducerBatch(first, 3, "a")).wantProblem("producer-fenced")
+	if got.Outcome != openapi.NotApplied {
+		t.Errorf("new batch: Outcome = %v, want %v", got.Outcome, openapi.NotApplied)
+	}
+	got = e.doJSON("POST", p+"/batches", namedProducerBatch(first, 2, "a")).wantProblem("producer-fenced")
+	if got.Outcome != openapi.Applied {
+		t.Errorf("stored batch: Outcome = %v, want %v", got.Outcome, openapi.Applied)
+	}
+
+	// Sequences continue across epochs. A sequence of an earlier epoch is a duplicate only with the same records.
+	retried := e.doJSON("POST", p+"/batches", namedProducerBatch(second, 2, "a")).wantStatus(200)
+	if got := decodeBody[openapi.AppendResponse](retried); !got.Duplicate {
+		t.Errorf("retry in the new epoch = %+v, want a duplicate", got)
 	}
 	e.doJSON("POST", p+"/batches", namedProducerBatch(second, 2, "other file")).wantProblem("sequence-reused")
 	e.doJSON("POST", p+"/batches", namedProducerBatch(second, 3, "b")).wantStatus(200)
+
 	ahead := second
 	ahead.Epoch = new(int64(2))
-	if got := e.doJSON("POST", p+"/batches", namedProducerBatch(ahead, 0, "b")).wantProblem("producer-fenced"); strings.Contains(got.Detail,
-		"replaced") {
-		t.Errorf("%+v", got)
+	got = e.doJSON("POST", p+"/batches", namedProducerBatch(ahead, 0, "b")).wantProblem("producer-fenced")
+	if strings.Contains(got.Detail, "replaced") {
+		t.Errorf("unclaimed epoch: detail = %q, want it not to say replaced", got.Detail)
 	}
 	if got := errorPointers(e.do("DELETE", p+"/producers/"+decimal(first.PID), "").wantProblem(invalid)); got[0] != "/pid" {
-		t.Errorf("%q", got)
+		t.Errorf("error pointers = %q, want /pid first", got)
 	}
 
 	seen := decodeBody[openapi.Producer](e.get("/producers/importer").wantStatus(200))
-	if *seen.Epoch != 1 || *seen.Partitions[0].NextSeq != 4 {
-		t.Errorf("looking at it claimed it, or shows something else: %+v", seen)
+	if *seen.Epoch != 1 {
+		t.Errorf("a GET must not claim the name: seen.Epoch = %d, want 1", *seen.Epoch)
+	}
+	if *seen.Partitions[0].NextSeq != 4 {
+		t.Errorf("a GET must not claim the name: seen.Partitions[0].NextSeq = %d, want 4", *seen.Partitions[0].NextSeq)
 	}
 	e.get("/producers").wantStatus(200)
 	e.get("/producers?sort=expiresAt").wantStatus(200)
 	e.get("/producers/" + decimal(first.PID)).wantStatus(200)
+
 	e.do("DELETE", "/producers/importer", "").wantStatus(204)
 	e.get("/producers/importer").wantProblem("unknown-producer-id")
 	e.do("DELETE", "/producers/importer", "").wantProblem("unknown-producer-id")
 	e.doJSON("POST", p+"/batches", namedProducerBatch(second, 4, "b")).wantProblem("unknown-producer-id")
-	if anew := decodeBody[openapi.Producer](e.do("PUT", "/producers/importer", "").wantStatus(201)); anew.PID == first.PID ||
-		len(anew.Partitions) != 0 {
-		t.Errorf("%+v", anew)
+	anew := decodeBody[openapi.Producer](e.do("PUT", "/producers/importer", "").wantStatus(201))
+	if anew.PID == first.PID || len(anew.Partitions) != 0 {
+		t.Errorf("claim after the deletion = %+v, want a new pid without partitions", anew)
 	}
 }
 
@@ -78,7 +106,7 @@ func TestBadNames(t *testing.T) {
 	for _, name := range []string{"12", "007", "a%20b", "..", "a%2Fb"} {
 		for _, method := range []string{"PUT", "DELETE"} {
 			if got := errorPointers(e.do(method, "/producers/"+name, "").wantProblem(invalid)); got[0] != "/producer" {
-				t.Errorf("%s %s: %q", method, name, got)
+				t.Errorf("%s %s: error pointers = %q, want /producer first", method, name, got)
 			}
 		}
 	}
@@ -91,21 +119,22 @@ func TestNamesBelongToPrincipals(t *testing.T) {
 	t.Parallel()
 	l := newAuthEnvWithStore(t, openBolt(t, t.TempDir()), access.Options{})
 	alice, bob := l.token(t, "alice", "produce"), l.token(t, "bob", "produce")
+
 	l.do("PUT", "/producers/importer", "", alice).wantStatus(201)
 	l.do("PUT", "/producers/importer", "", bob).wantProblem("forbidden")
 	l.get("/producers/importer", bob).wantProblem("forbidden")
 	l.do("DELETE", "/producers/importer", "", bob).wantProblem("forbidden")
 	l.do("PUT", "/producers/importer", "", l.root).wantProblem("forbidden")
 	if got := decodeBody[openapi.Producer](l.get("/producers/importer", l.root).wantStatus(200)); *got.Epoch != 0 {
-		t.Errorf("%+v", got)
+		t.Errorf("after the refused claims: Epoch = %d, want 0", *got.Epoch)
 	}
 
 	l.do("DELETE", "/producers/importer", "", l.root).wantStatus(204)
 	l.do("PUT", "/producers/importer", "", bob).wantStatus(201)
 }
 
-// TestOwnerOfAnOldName: one from before there was access control goes to the first principal that claims it,
-// but not to one that may not use the topics. Whoever deleted it could have all its records stored again.
+// A name from before access control was enabled goes to the first principal that claims it, unless that principal may
+// not use its topics. A principal that deleted the name could cause all its records to be stored again.
 func TestOwnerOfAnOldName(t *testing.T) {
 	t.Parallel()
 	st := openBolt(t, t.TempDir())
@@ -120,7 +149,8 @@ func TestOwnerOfAnOldName(t *testing.T) {
 		l.do(method, "/producers/importer", "", partner).wantProblem("forbidden")
 	}
 
-	if got := decodeBody[openapi.Producer](l.do("PUT", "/producers/importer", "", shop).wantStatus(200)); *got.Partitions[0].NextSeq != 1 {
-		t.Errorf("%+v", got)
+	got := decodeBody[openapi.Producer](l.do("PUT", "/producers/importer", "", shop).wantStatus(200))
+	if *got.Partitions[0].NextSeq != 1 {
+		t.Errorf("Partitions[0].NextSeq = %d, want 1", *got.Partitions[0].NextSeq)
 	}
 }
