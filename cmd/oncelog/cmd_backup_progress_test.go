@@ -32,11 +32,13 @@ func TestBackupFollowsTheServersCopy(t *testing.T) {
 	engine, err := bolt.Open(t.TempDir(), bolt.Options{DiskReserve: -1})
 	must(t, err)
 	defer engine.Close()
+
 	s, err := server.New(server.Options{})
 	must(t, err)
 	defer s.Drain()
 	web := httptest.NewServer(s)
 	defer web.Close()
+
 	paused, resume := context.WithTimeout(t.Context(), time.Minute)
 	defer resume()
 	s.Serve(pausedBackups{engine, paused.Done()})
@@ -48,6 +50,7 @@ func TestBackupFollowsTheServersCopy(t *testing.T) {
 		_, err := client.Backup(t.Context(), io.Discard, nil)
 		finished <- err
 	}()
+
 	var shown [2]int64
 	pollServerCopy(paused, client, func(done, total int64) {
 		defer resume()
@@ -57,15 +60,15 @@ func TestBackupFollowsTheServersCopy(t *testing.T) {
 		must(t, err)
 		defer plain.Body.Close()
 		if got := plain.Header.Get("Backup-Progress"); got != "" {
-			t.Errorf("a request that does not ask for the progress gets %s", got)
+			t.Errorf("a request that does not ask for the progress got Backup-Progress %q, want none", got)
 		}
 	})
 	must(t, <-finished)
 
-	if shown != [2]int64{5 << 30, 8 << 30} {
-		t.Errorf("during the copy, the progress is %d", shown)
+	if want := [2]int64{5 << 30, 8 << 30}; shown != want {
+		t.Errorf("during the copy, the progress is %d, want %d", shown, want)
 	}
 	if done, total, err := client.BackupProgress(t.Context()); done != 0 || total != 0 || err != nil {
-		t.Errorf("after the copy, the progress is %d of %d: %v", done, total, err)
+		t.Errorf("after the copy, BackupProgress = %d of %d, %v; want 0 of 0", done, total, err)
 	}
 }

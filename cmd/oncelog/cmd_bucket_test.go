@@ -10,13 +10,17 @@ func TestLongTransfersReportWithoutATerminal(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	steps := &bucketTransferProgress{std: &stdio{err: &out}}
+
 	for _, step := range []string{"loading the base", "replaying the log"} {
 		steps.update(step, 1, 3<<20) // too soon for a line
 		steps.lastReport = time.Now().Add(-progressLogInterval)
 		steps.update(step, 2<<20, 3<<20)
 	}
 	steps.finish()
-	if want := "oncelog: loading the base: 2 of 3 MiB\noncelog: replaying the log: 2097152 of 3145728 slots\n"; out.String() != want {
-		t.Errorf("got %q", &out)
+
+	const want = "oncelog: loading the base: 2 of 3 MiB\n" +
+		"oncelog: replaying the log: 2097152 of 3145728 slots\n"
+	if out.String() != want {
+		t.Errorf("got the report %q, want %q", &out, want)
 	}
 }

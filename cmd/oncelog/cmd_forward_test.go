@@ -1,8 +1,6 @@
 package main
 
-import (
-	"testing"
-)
+import "testing"
 
 func TestForwardCompletesItsTarget(t *testing.T) {
 	t.Parallel()
@@ -17,7 +15,7 @@ func TestForwardCompletesItsTarget(t *testing.T) {
 		"http:/a typo, which is refused": "http:/a typo, which is refused",
 	} {
 		if got := normalizeTargetURL(given); got != want {
-			t.Errorf("%s: %s, want %s", given, got, want)
+			t.Errorf("normalizeTargetURL(%q) = %q, want %q", given, got, want)
 		}
 	}
 }

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-func TestProduceKeepsPaceWithItsLine(t *testing.T) {
+// With 60 s of records in flight and 50 s allowed, the sender waits until 10 s of records have been acknowledged.
+func TestProduceThrottlesToTheAckRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const perSecond = 50_000
 		d := &recordSender{
@@ -21,9 +22,10 @@ func TestProduceKeepsPaceWithItsLine(t *testing.T) {
 		}()
 
 		d.throttleToAckRate()
+
 		if waited := time.Since(d.startedAt); waited < 10*time.Second || waited > 12*time.Second {
-			t.Errorf("with 60 s of records under way, of which 50 s are allowed, it waited %v", waited)
+			t.Errorf("the sender waited %v, want 10s to 12s", waited)
 		}
-		time.Sleep(time.Minute) // until the line has ended
+		time.Sleep(time.Minute) // Let the goroutine that acknowledges records end.
 	})
 }

@@ -12,8 +12,9 @@ import (
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/input"
 )
 
+// A line that arrives alone is sent at once. Lines that arrive during a request, or in bulk, first wait for more.
 func TestTypedLineDoesNotLinger(t *testing.T) {
-	const request = time.Second
+	const request = time.Second // how long each request takes
 	synctest.Test(t, func(t *testing.T) {
 		in, typed := io.Pipe()
 		go func() {
@@ -44,9 +45,12 @@ func TestTypedLineDoesNotLinger(t *testing.T) {
 				},
 			})
 
-		if want := []time.Duration{0, 2 * request, 3*request + linger, 6*request + linger}; err != nil ||
-			!slices.Equal(sent, want) {
-			t.Errorf("lines were sent after %v, want %v; %v", sent, want, err)
+		if err != nil {
+			t.Errorf("forwardRecordsToSink = %v, want nil", err)
+		}
+		want := []time.Duration{0, 2 * request, 3*request + linger, 6*request + linger}
+		if !slices.Equal(sent, want) {
+			t.Errorf("lines were sent after %v, want %v", sent, want)
 		}
 	})
 }
@@ -72,15 +76,35 @@ func TestInterruptJustAfterTheEndOfAPipeIsNoSuccess(t *testing.T) {
 				lines = append(lines, string(l.Value))
 				return nil
 			}}
-			err := new(produceCmd).startInputReader(in, 1<<20).forwardRecordsToSink(ctx, &stdio{in: in, err: io.Discard}, sink)
+			std := &stdio{in: in, err: io.Discard}
+			err := new(produceCmd).startInputReader(in, 1<<20).forwardRecordsToSink(ctx, std, sink)
 
 			want := []string{"whole", "cut o"}
 			if isInterrupted {
 				want = want[:1]
 			}
-			if (err != nil) != isInterrupted || !slices.Equal(lines, want) {
-				t.Errorf("interrupted %v: got %q and the error %v, want %q", isInterrupted, lines, err, want)
+			if !slices.Equal(lines, want) {
+				t.Errorf("interrupted %t: got the lines %q, want %q", isInterrupted, lines, want)
+			}
+			if (err != nil) != isInterrupted {
+				t.Errorf("interrupted %t: got the error %v, want one only after an interrupt", isInterrupted, err)
 			}
 		})
 	}
+}
+
+// While the server accepts no records, only a bounded amount of input is read ahead, even if its lines are large.
+func TestReadAheadOfLargeLinesIsBounded(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		in := strings.Repeat("short\n", 10) + strings.Repeat(strings.Repeat("x", 100_000)+"\n", 10)
+
+		p := (&produceCmd{}).startInputReader(strings.NewReader(in), defaultLimit)
+		defer close(p.done)
+		synctest.Wait()
+
+		if n := p.consumed.Load(); n > 2*maxChunkBytes {
+			t.Errorf("%d bytes were read ahead, want at most %d", n, 2*maxChunkBytes)
+		}
+	})
 }

@@ -32,29 +32,35 @@ func TestOperatorsInConditions(t *testing.T) {
 		{"body:/html=<p>*", "", false},
 		{"body:/text=!deploy*", "", false},
 	} {
-		if operator, isClear := c.condition.findUnsupportedOperator(); operator != c.operator || isClear != c.isClear {
-			t.Errorf("%s has %q (clear: %t), want %q (%t)", c.condition, operator, isClear, c.operator, c.isClear)
+		operator, isClear := c.condition.findUnsupportedOperator()
+		if operator != c.operator || isClear != c.isClear {
+			t.Errorf("%s has the operator %q (clear: %t), want %q (%t)",
+				c.condition, operator, isClear, c.operator, c.isClear)
 		}
 	}
 }
 
-// FuzzPlaces: the command refuses no place that the server takes.
+// FuzzPlaces checks that the command refuses no place that the server accepts.
 func FuzzPlaces(f *testing.F) {
-	for place := range strings.FieldsSeq("key body body: body:/a~0~1/0 body:a body:/~ body:/\xff header:X header: header:COOKIE " +
-		"form:a form digest digest:a each each: each:/id each:digest each:id part:t :") {
+	const seeds = "key body body: body:/a~0~1/0 body:a body:/~ body:/\xff header:X header: header:COOKIE " +
+		"form:a form digest digest:a each each: each:/id each:digest each:id part:t :"
+	for place := range strings.FieldsSeq(seeds) {
 		f.Add(place)
 	}
 
 	f.Fuzz(func(t *testing.T, place string) {
 		settings := openapi.SourceSettings{Preset: "github", IdempotencyKeyFrom: place}
-		server := webhook.CheckSource(&openapi.SourceRequest{SourceSettings: settings, Secrets: []string{"secret"}})
-		if err := (&webhookSourceFlags{IdempotencyKeyFrom: place}).validateFieldSelectors(); err != nil && server == nil {
-			t.Errorf("a source may have it: %v", err)
+		serverErr := webhook.CheckSource(&openapi.SourceRequest{SourceSettings: settings, Secrets: []string{"secret"}})
+		err := (&webhookSourceFlags{IdempotencyKeyFrom: place}).validateFieldSelectors()
+		if err != nil && serverErr == nil {
+			t.Errorf("the server accepts %q for a source, but the command refuses it: %v", place, err)
 		}
-		_, server = push.NewTarget(openapi.PushRequest{URL: "https://example.org", Filter: map[string][]string{place: {"a"}}})
-		if err := filterCondition(place + "=a").validate("--filter"); err != nil && server == nil &&
-			!strings.Contains(place, "=") {
-			t.Errorf("a push may have it: %v", err)
+
+		filter := map[string][]string{place: {"a"}}
+		_, serverErr = push.NewTarget(openapi.PushRequest{URL: "https://example.org", Filter: filter})
+		err = filterCondition(place + "=a").validate("--filter")
+		if err != nil && serverErr == nil && !strings.Contains(place, "=") {
+			t.Errorf("the server accepts %q in a push's filter, but the command refuses it: %v", place, err)
 		}
 	})
 }

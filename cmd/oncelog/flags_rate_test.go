@@ -19,7 +19,7 @@ func TestRateIsReadAsPeopleTypeIt(t *testing.T) {
 	} {
 		var r requestsPerSecond
 		if err := r.UnmarshalText([]byte(text)); err != nil || r.String() != want {
-			t.Errorf("%q: got %v, %v, want %s", text, r, err, want)
+			t.Errorf("%q is read as %v, %v; want %s", text, r, err, want)
 		}
 	}
 }
@@ -34,14 +34,16 @@ func TestUnclearRateIsRefused(t *testing.T) {
 		"is not between": {"10001", "0.0009", "1/h", "1000000/m"},
 	} {
 		for _, text := range texts {
-			if err := new(requestsPerSecond).UnmarshalText([]byte(text)); err == nil || !strings.Contains(err.Error(), why) {
-				t.Errorf("%q: got %v, want %q", text, err, why)
+			err := new(requestsPerSecond).UnmarshalText([]byte(text))
+			if err == nil || !strings.Contains(err.Error(), why) {
+				t.Errorf("%q: got %v, want an error with %q", text, err, why)
 			}
 		}
 	}
 }
 
-// A rate that is accepted is one that the server takes, and what push show prints for it can be typed again.
+// FuzzRate checks that an accepted rate is within the server's range, and that push show prints it in a form that can
+// be typed again.
 func FuzzRate(f *testing.F) {
 	for _, text := range []string{"20", "100/m", "5,000 per hour", "1/1000s", "7/13s", "1e-3", "0/d"} {
 		f.Add(text)
@@ -52,11 +54,12 @@ func FuzzRate(f *testing.F) {
 		if r.UnmarshalText([]byte(text)) != nil {
 			return
 		}
+
 		if inRange := r == 0 || r >= minRate && r <= maxRate; !inRange {
-			t.Fatalf("%q is read as %v", text, float64(r))
+			t.Fatalf("%q is read as %v, want 0, or %v to %v", text, float64(r), minRate, maxRate)
 		}
 		if err := again.UnmarshalText([]byte(r.String())); err != nil || math.Abs(float64(r-again)) > 1e-8 {
-			t.Fatalf("%q is printed as %v, which is read as %v, %v", text, r, float64(again), err)
+			t.Fatalf("%q is printed as %v, which is read as %v, %v; want %v", text, r, float64(again), err, float64(r))
 		}
 	})
 }

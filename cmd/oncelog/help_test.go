@@ -15,8 +15,12 @@ func TestExamplesInHelpAreValid(t *testing.T) {
 	for path, lines := range examples {
 		for _, line := range lines {
 			args, _, _ := strings.Cut(strings.ReplaceAll(strings.TrimPrefix(line, "oncelog "), "\\\n", ""), "<")
-			if command, warnings, err := parseLine(args); err != nil || warnings != "" || command.Selected().Path() != path {
-				t.Errorf("%s: %s: %v %s", path, line, err, warnings)
+
+			command, warnings, err := parseLine(args)
+			if err != nil || warnings != "" {
+				t.Errorf("%s: %q has the error %v and the warnings %q, want neither", path, line, err, warnings)
+			} else if got := command.Selected().Path(); got != path {
+				t.Errorf("%q is an example of %s, want %s", line, got, path)
 			}
 		}
 	}
@@ -26,10 +30,10 @@ func TestHelpLinksToPagesThatExist(t *testing.T) {
 	commands := visibleCommands(commandModel(t))
 	for path, page := range manualPages {
 		if !slices.ContainsFunc(commands, func(c *kong.Node) bool { return c.Path() == path }) {
-			t.Errorf("there is no command %s", path)
+			t.Errorf("manualPages has %q, which is not a visible command", path)
 		}
 		if _, err := os.Stat("../../docs/" + page); err != nil {
-			t.Errorf("%s: %v", path, err)
+			t.Errorf("the help of %s links to a missing page: %v", path, err)
 		}
 	}
 }
@@ -46,10 +50,11 @@ func TestCommandsAreListedUnderOneHeading(t *testing.T) {
 	t.Parallel()
 	var help strings.Builder
 	run(t.Context(), []string{"--help"}, nil, &help, io.Discard)
+
 	section := regexp.MustCompile(`(?m)^Commands:\n(( .*)?\n)*`).FindString(help.String())
 	for _, command := range []string{"demo", "topic", "bucket"} {
 		if !strings.Contains(section, "\n  "+command+" ") {
-			t.Errorf("%s is not in the section:\n%s", command, section)
+			t.Errorf("%s is not listed under the heading Commands:\n%s", command, section)
 		}
 	}
 }
@@ -58,7 +63,8 @@ func TestDemoLinksToTheTutorialForWebhooks(t *testing.T) {
 	t.Parallel()
 	var help strings.Builder
 	run(t.Context(), []string{"demo", "--help"}, nil, &help, io.Discard)
-	if !strings.Contains(help.String(), "docs/tutorial-webhooks.md") {
-		t.Error(help.String())
+
+	if want := "docs/tutorial-webhooks.md"; !strings.Contains(help.String(), want) {
+		t.Errorf("the help does not link to %s:\n%s", want, &help)
 	}
 }

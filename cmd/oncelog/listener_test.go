@@ -15,17 +15,17 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-// TestListenFileAgreesWithReadyz: a script that waits for the file must not get not-ready, and one that waits for
-// /readyz must find the file.
+// A script that waits for the listen file must find the server ready, and one that waits for /readyz must find the
+// file.
 func TestListenFileAgreesWithReadyz(t *testing.T) {
 	t.Parallel()
 	for range 10 {
-		watchStart(t)
+		compareFileWithReadyz(t)
 	}
 }
 
-// watchStart starts a server, and compares its file with /readyz as fast as it can until the server is ready.
-func watchStart(t *testing.T) {
+// compareFileWithReadyz starts a server, and compares its file with /readyz in a tight loop until it is ready.
+func compareFileWithReadyz(t *testing.T) {
 	t.Helper()
 	ctx, stop := context.WithTimeout(t.Context(), startTimeout)
 	file := filepath.Join(t.TempDir(), "url")
@@ -34,10 +34,14 @@ func watchStart(t *testing.T) {
 	defer l.close()
 	handler, err := server.New(server.Options{})
 	must(t, err)
-	open := func(context.Context, *server.Server) (store.Engine, error) { return memory.Open(memory.Options{}), nil }
+
+	open := func(context.Context, *server.Server) (store.Engine, error) {
+		return memory.Open(memory.Options{}), nil
+	}
 	ended := make(chan error)
 	go func() {
-		ended <- (&serveCmd{DrainTimeout: time.Minute}).serve(ctx, slog.New(slog.DiscardHandler), handler, open, l, nil, nil)
+		command := &serveCmd{DrainTimeout: time.Minute}
+		ended <- command.serve(ctx, slog.New(slog.DiscardHandler), handler, open, l, nil, nil)
 	}()
 	defer func() {
 		stop()
@@ -49,17 +53,18 @@ func watchStart(t *testing.T) {
 		return err == nil
 	}
 	for ctx.Err() == nil {
-		before := written()
-		answer := httptest.NewRecorder()
-		handler.ServeHTTP(answer, httptest.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1/readyz", nil))
-		switch ready := answer.Code == http.StatusOK; {
+		writtenBefore := written()
+		response := httptest.NewRecorder()
+		handler.ServeHTTP(response, httptest.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1/readyz", nil))
+
+		switch ready := response.Code == http.StatusOK; {
 		case ready && !written():
 			t.Fatal("the server is ready, but there is no file")
 		case ready:
 			return
-		case before:
-			t.Fatalf("the file is there, but /readyz says %s", answer.Body)
+		case writtenBefore:
+			t.Fatalf("the file exists, but /readyz responds with %s", response.Body)
 		}
 	}
-	t.Fatal("the server does not become ready")
+	t.Fatalf("the server was not ready within %v", startTimeout)
 }

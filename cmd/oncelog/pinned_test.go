@@ -26,10 +26,11 @@ import (
 
 var renewPinned = flag.Bool("pinned.renew", false, "write testdata/pinned.txt instead of comparing with it")
 
-// pinnedWay is a way from a body to records. It has either a query, or the settings of a source, or flags of produce.
-type pinnedWay struct{ query, source, flags string }
+// A pinnedRoute is one way in which a body becomes records. It has either the query of an append, the settings of a
+// source, or the flags of produce.
+type pinnedRoute struct{ query, source, flags string }
 
-var pinnedWays = []pinnedWay{
+var pinnedRoutes = []pinnedRoute{
 	{query: "key=k&headers=X-Shop"},
 	{query: "idempotencyKeyFrom=body:/id&keyFrom=body:/c"},
 	{query: "idempotencyKeyFrom=header:X-Shop&idempotencyKeyFrom=body:/id&missingKey=store"},
@@ -76,18 +77,18 @@ var pinnedBodies = []pinnedBody{
 	{"no type", `{"id":"a"}`},
 }
 
-// TestBodiesBecomeThePinnedRecords sends the same bodies along every way on which a body becomes records, and compares
-// what reaches the engine with testdata/pinned.txt. If an idempotency key or a digest in that file changed, a request
-// that is retried across an upgrade would be stored twice or be refused. So renew the file only to add cases, or to
-// reword an error.
+// TestBodiesBecomeThePinnedRecords sends the same bodies along every route, and compares what reaches the engine with
+// testdata/pinned.txt. If an idempotency key or a digest in that file changed, a request that is retried across an
+// upgrade would be stored twice or be refused. So renew the file only to add cases, or to reword an error.
 func TestBodiesBecomeThePinnedRecords(t *testing.T) {
 	t.Parallel()
 	rig := newPinnedRig(t)
+
 	var got strings.Builder
 	for _, body := range pinnedBodies {
 		fmt.Fprintf(&got, "=== %s as %q\n", pinnedText(body.text), body.contentType)
-		for _, way := range pinnedWays {
-			got.WriteString(rig.send(way, body))
+		for _, route := range pinnedRoutes {
+			got.WriteString(rig.send(route, body))
 		}
 	}
 
@@ -105,11 +106,11 @@ func TestBodiesBecomeThePinnedRecords(t *testing.T) {
 		}
 	}
 	if len(gotLines) != len(wantLines) {
-		t.Errorf("%d lines, and %s has %d", len(gotLines), file, len(wantLines))
+		t.Errorf("got %d lines, want the %d of %s", len(gotLines), len(wantLines), file)
 	}
 }
 
-// pinnedRig is a server whose engine notes the units that it is asked to commit.
+// A pinnedRig is a server whose engine records the units that it is asked to commit.
 type pinnedRig struct {
 	*memory.Store
 	t      *testing.T
@@ -127,6 +128,7 @@ func newPinnedRig(t *testing.T) *pinnedRig {
 	must(t, err)
 	rig.server, err = server.New(server.Options{Logger: slog.New(slog.DiscardHandler), SecretKey: key})
 	must(t, err)
+
 	rig.server.Serve(rig)
 	listening := httptest.NewServer(rig.server)
 	t.Cleanup(listening.Close)
@@ -143,43 +145,45 @@ func (rig *pinnedRig) Commit(ctx context.Context, u store.Unit) ([]store.Ack, er
 }
 
 // send sends a body to a new topic, and describes the outcome and the records.
-func (rig *pinnedRig) send(way pinnedWay, body pinnedBody) string {
+func (rig *pinnedRig) send(route pinnedRoute, body pinnedBody) string {
 	rig.do(http.MethodPut, "/topics/t", pinnedBody{typeJSON, `{"partitions":8}`})
 	defer rig.do(http.MethodDelete, "/topics/t", pinnedBody{})
+
 	var out string
 	switch {
-	case way.query != "":
-		out = "records?" + way.query + ": " + rig.do(http.MethodPost, "/topics/t/records?"+way.query, body)
-	case way.source != "":
+	case route.query != "":
+		out = "records?" + route.query + ": " + rig.do(http.MethodPost, "/topics/t/records?"+route.query, body)
+	case route.source != "":
 		rig.do(http.MethodPut, "/topics/t/source", pinnedBody{
-			typeJSON, `{"preset":"token","header":"X-Pass","secrets":["sesame"],` + way.source + "}",
+			typeJSON, `{"preset":"token","header":"X-Pass","secrets":["sesame"],` + route.source + "}",
 		})
-		out = "source " + way.source + ": " + rig.do(http.MethodPost, "/hooks/t", body)
+		out = "source " + route.source + ": " + rig.do(http.MethodPost, "/hooks/t", body)
 	default:
-		out = "produce " + way.flags + ": " + rig.produce(way.flags, body.text)
+		out = "produce " + route.flags + ": " + rig.produce(route.flags, body.text)
 	}
 
 	rig.mu.Lock()
 	defer rig.mu.Unlock()
 	var lines []string
 	for i := range rig.units {
-		lines = append(lines, pinnedRecords(rig.t, &rig.units[i], way)...)
+		lines = append(lines, pinnedRecords(rig.t, &rig.units[i], route)...)
 	}
-
 	rig.units = nil
-	if way.flags == "" || strings.Contains(way.flags, "--key-from") { // partitions are committed in any order
-		slices.SortStableFunc(lines, func(a, b string) int { return strings.Compare(a[:len("\tp0")], b[:len("\tp0")]) })
+
+	if route.flags == "" || strings.Contains(route.flags, "--key-from") { // partitions are committed in any order
+		slices.SortStableFunc(lines, func(a, b string) int {
+			return strings.Compare(a[:len("\tp0")], b[:len("\tp0")])
+		})
 	}
-	if way.flags == "--key-from body:/c" {
+	if route.flags == "--key-from body:/c" {
 		slices.Sort(lines)
 	}
 	return out + "\n" + strings.Join(lines, "")
 }
 
-// do sends a request, and describes the answer.
+// do sends a request. For a POST, it returns a description of the response. Any other request must succeed.
 func (rig *pinnedRig) do(method, path string, body pinnedBody) string {
-	r, w := httptest.NewRequestWithContext(rig.t.Context(), method, "http://localhost"+path,
-		strings.NewReader(body.text)), httptest.NewRecorder()
+	r := httptest.NewRequestWithContext(rig.t.Context(), method, "http://localhost"+path, strings.NewReader(body.text))
 	if method == http.MethodPost {
 		r.Header = http.Header{"X-Pass": {"sesame"}, "X-Shop": {"north"}, "Idempotency-Key": {`"once"`}}
 	}
@@ -187,10 +191,11 @@ func (rig *pinnedRig) do(method, path string, body pinnedBody) string {
 		r.Header.Set("Content-Type", body.contentType)
 	}
 
+	w := httptest.NewRecorder()
 	rig.server.ServeHTTP(w, r)
 	switch {
 	case method != http.MethodPost && w.Code >= http.StatusBadRequest:
-		rig.t.Fatalf("%s %s: %s", method, path, w.Body)
+		rig.t.Fatalf("%s %s: got status %d, want success: %s", method, path, w.Code, w.Body)
 	case method != http.MethodPost:
 		return ""
 	case w.Code != http.StatusOK:
@@ -211,16 +216,18 @@ func (rig *pinnedRig) produce(flags, text string) string {
 	must(rig.t, err)
 	defer in.Close()
 	must(rig.t, os.WriteFile(in.Name(), []byte(text), 0o600))
-	var said strings.Builder
-	code := run(rig.t.Context(), append([]string{"produce", "t", "--url", rig.url}, strings.Fields(flags)...), in,
-		io.Discard, &said)
-	_, failure, _ := strings.Cut(said.String(), "not all lines are stored")
+
+	var stderr strings.Builder
+	args := append([]string{"produce", "t", "--url", rig.url}, strings.Fields(flags)...)
+	code := run(rig.t.Context(), args, in, io.Discard, &stderr)
+
+	_, failure, _ := strings.Cut(stderr.String(), "not all lines are stored")
 	failure, _, _ = strings.Cut(failure, " [") // the id of the request follows
 	return fmt.Sprintf("exit %d%s", code, strings.TrimSpace(failure))
 }
 
 // pinnedRecords returns a line for each record of a unit.
-func pinnedRecords(t *testing.T, u *store.Unit, way pinnedWay) (lines []string) {
+func pinnedRecords(t *testing.T, u *store.Unit, route pinnedRoute) (lines []string) {
 	t.Helper()
 	a := &u.Appends[0]
 	records, err := batch.NewReader(a.Batch.Bytes)
@@ -229,12 +236,16 @@ func pinnedRecords(t *testing.T, u *store.Unit, way pinnedWay) (lines []string) 
 	forms := map[batch.Form]string{
 		batch.FormBytes: "bytes", batch.FormText: "text", batch.FormJSON: "json", batch.FormRaw: "raw:",
 	}
+	zeroDigest := " digest=" + strings.Repeat("00", len(a.Batch.Digest))
+	omitDefaults := strings.NewReplacer(zeroDigest, "", " kept=0s", "", ` owner=""`, "")
+
 	for i := range records.Len() {
 		var r batch.Record
 		_, err := records.Next(&r)
 		must(t, err)
+
 		line := fmt.Sprintf("\tp%d", a.Partition.Number)
-		if r.Key == nil && way.flags == "--key-from body:/c" { // the client chooses at random
+		if r.Key == nil && route.flags == "--key-from body:/c" { // the client chooses at random
 			line = "\tp?"
 		}
 		if r.Value == nil {
@@ -259,15 +270,13 @@ func pinnedRecords(t *testing.T, u *store.Unit, way pinnedWay) (lines []string) 
 		if a.Producer == nil { // a producer's batches depend on timing
 			line += fmt.Sprintf(" owner=%q counted=%d", u.Principal, a.Batch.PayloadBytes)
 		}
-		lines = append(lines,
-			strings.NewReplacer(" digest="+strings.Repeat("00", len(a.Batch.Digest)), "", " kept=0s", "", ` owner=""`,
-				"").Replace(line)+"\n")
+		lines = append(lines, omitDefaults.Replace(line)+"\n")
 	}
 
 	return lines
 }
 
-// pinnedText quotes a text. Of a long one, it gives the beginning and a digest.
+// pinnedText quotes a text. It shortens a long one to its beginning and a digest.
 func pinnedText(text string) string {
 	if len(text) <= 80 {
 		return fmt.Sprintf("%+q", text)

@@ -25,6 +25,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 	if *renew {
 		must(t, os.WriteFile(file, []byte(want), 0o644))
 	}
+
 	got, err := os.ReadFile(file)
 	must(t, err)
 	if strings.ReplaceAll(string(got), "\r\n", "\n") != want {
@@ -38,14 +39,15 @@ type reference struct {
 	explained map[string]string // the heading under which each flag is explained, by the flag's line
 }
 
-// markdown keeps the signs in a help text from being taken for markup.
+// markdown escapes the characters of a help text that Markdown would take for markup.
 var markdown = strings.NewReplacer("*", `\*`, "<", `\<`, "|", `\|`, "~", `\~`).Replace
 
 func writeReference(t *testing.T, root *kong.Node) string {
 	t.Helper()
 	r := &reference{explained: map[string]string{}}
 	fmt.Fprintf(r, "# Reference of commands\n\n<!-- Generated from the help. To renew it: %s -->\n\n", renewReference)
-	r.WriteString("This page lists all commands and flags, as `oncelog help COMMAND` prints them, and [the settings of a topic](#topic-settings).\n\n")
+	r.WriteString("This page lists all commands and flags, as `oncelog help COMMAND` prints them, " +
+		"and [the settings of a topic](#topic-settings).\n\n")
 	r.contents(root)
 	general, _, _ := strings.Cut(root.Detail, "\n\noncelog help")
 	r.paragraphs(general)
@@ -54,12 +56,14 @@ func writeReference(t *testing.T, root *kong.Node) string {
 	flagsOf := func(path string) []*kong.Flag {
 		return commands[slices.IndexFunc(commands, func(c *kong.Node) bool { return c.Path() == path })].Flags
 	}
-	r.WriteString("## Shared flags\n\nEvery command takes the general flags. Commands that connect to a server also take the connection flags, " +
+	r.WriteString("## Shared flags\n\nEvery command takes the general flags. " +
+		"Commands that connect to a server also take the connection flags, " +
 		"and commands shown with `[-o json]` take `--output`.\n\n" +
 		"If a flag's description ends with an environment variable in parentheses, " +
 		"you can also set the flag through that variable or in the `--config` file.\n\n")
 	r.flags("Shared flags", slices.Concat(root.Flags, flagsOf("topic list")))
 	r.topicSettings(t, flagsOf("topic create"))
+
 	for _, command := range commands {
 		r.command(command)
 	}
@@ -88,13 +92,15 @@ func (r *reference) contents(root *kong.Node) {
 // topicSettings writes the table of a topic's settings. It checks that the help gives each default as the store has it.
 func (r *reference) topicSettings(t *testing.T, flags []*kong.Flag) {
 	t.Helper()
-	r.WriteString("## Topic settings\n\nConfigure a topic with these flags of `topic create` and `topic update`, or with the JSON fields of a topic in the HTTP API. " +
-		"In JSON, durations are in milliseconds, sizes are in bytes, and `unlimited` is -1.\n\n| JSON name | Flag | Default | Meaning |\n|---|---|---|---|\n")
+	r.WriteString("## Topic settings\n\nConfigure a topic with these flags of `topic create` and `topic update`, " +
+		"or with the JSON fields of a topic in the HTTP API. " +
+		"In JSON, durations are in milliseconds, sizes are in bytes, and `unlimited` is -1.\n\n" +
+		"| JSON name | Flag | Default | Meaning |\n|---|---|---|---|\n")
 
-	for member, value := range reflect.ValueOf(openapi.TopicSettings(store.DefaultConfig())).Fields() {
-		field, _ := reflect.TypeFor[topicFlags]().FieldByName(member.Name)
+	for setting, value := range reflect.ValueOf(openapi.TopicSettings(store.DefaultConfig())).Fields() {
+		field, _ := reflect.TypeFor[topicFlags]().FieldByName(setting.Name)
 		f := flags[slices.IndexFunc(flags, func(f *kong.Flag) bool { return f.Name == field.Tag.Get("name") })]
-		name, _, _ := strings.Cut(member.Tag.Get("json"), ",")
+		name, _, _ := strings.Cut(setting.Tag.Get("json"), ",")
 		byDefault := formatSettingValue(field.Tag, value)
 		if value.CanInt() && !strings.Contains(f.Help, "Default "+byDefault) {
 			t.Errorf("the help of --%s lacks the default %s", f.Name, byDefault)
@@ -151,25 +157,25 @@ func (r *reference) paragraphs(text string) {
 
 // flags explains the flags under a heading, by group. For those that are explained already, it links there.
 func (r *reference) flags(heading string, flags []*kong.Flag) {
-	titles, places := []string{""}, []string(nil)
+	titles, sections := []string{""}, []string(nil)
 	lines, names := map[string]string{}, map[string][]string{}
 	for _, f := range flags {
 		line, title := flagLine(f), ""
 		if f.Group != nil {
 			title = f.Group.Title
 		}
-		switch place := r.explained[line]; {
-		case f.Hidden, place == "Shared flags":
-		case place == "" || len(line) < 100 && place != "Topic settings": // a link would be no shorter
+		switch section := r.explained[line]; {
+		case f.Hidden, section == "Shared flags":
+		case section == "" || len(line) < 100 && section != "Topic settings": // a link would be no shorter
 			titles, lines[title] = appendOnce(titles, title), lines[title]+line
 			r.explained[line] = heading
 		default:
-			places, names[place] = appendOnce(places, place), append(names[place], "`--"+f.Name+"`")
+			sections, names[section] = appendOnce(sections, section), append(names[section], "`--"+f.Name+"`")
 		}
 	}
 
-	for _, place := range places {
-		lines[""] += fmt.Sprintf("- %s: see %s.\n", strings.Join(names[place], ", "), linkTo(place))
+	for _, section := range sections {
+		lines[""] += fmt.Sprintf("- %s: see %s.\n", strings.Join(names[section], ", "), linkTo(section))
 	}
 
 	for _, title := range titles {

@@ -27,8 +27,12 @@ func TestCleanerKeepsEachMessageOnOneLine(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		n, err := fmt.Fprint(newStdio(nil, &out, nil).out, given)
-		if err != nil || n != len(given) || out.String() != want {
-			t.Errorf("%q is printed as %q, not %q: %d, %v", given, &out, want, n, err)
+
+		if err != nil || n != len(given) {
+			t.Errorf("printing %q returned %d, %v; want %d, nil", given, n, err, len(given))
+		}
+		if out.String() != want {
+			t.Errorf("%q is printed as %q, want %q", given, &out, want)
 		}
 	}
 }
@@ -44,16 +48,18 @@ func TestTablesAreCleanAndJSONKeepsItsContent(t *testing.T) {
 	var table, line bytes.Buffer
 	errTable := writeItems(newStdio(nil, &table, nil), outputFlags{}, items, "text last")
 	errJSON := writeItems(newStdio(nil, &line, nil), outputFlags{outputJSON}, items, "")
+
 	var read item
 	if err := errors.Join(errTable, errJSON, json.Unmarshal(line.Bytes(), &read)); err != nil || read != items[0] {
-		t.Errorf("%s is read as %q: %v", &line, read, err)
+		t.Errorf("%s is read as %q, %v; want %q", &line, read, err, items[0])
 	}
 
 	rows := strings.Split(table.String(), "\n")
 	if len(rows) != 3 || strings.Index(rows[0], "LAST") != strings.Index(rows[1], "end") {
-		t.Errorf("the table is not one row in two columns:\n%s", &table)
+		t.Errorf("got this table, want a heading and one row in two aligned columns:\n%s", &table)
 	}
-	if all := strings.ReplaceAll(table.String()+line.String(), "\n", ""); strings.ContainsFunc(all, isTerminalControlRune) {
+	all := strings.ReplaceAll(table.String()+line.String(), "\n", "")
+	if strings.ContainsFunc(all, isTerminalControlRune) {
 		t.Errorf("control characters are printed: %q", all)
 	}
 }
@@ -61,8 +67,11 @@ func TestTablesAreCleanAndJSONKeepsItsContent(t *testing.T) {
 func TestExplainPutsJoinedErrorsOnOneLine(t *testing.T) {
 	t.Parallel()
 	refusal := &producer.Error{FromServer: true, Code: producer.CodeUnsupported, Detail: "one\ntwo", RequestID: "r"}
-	if got, want := formatError(errors.Join(refusal, errors.New("three"))), "one two [unsupported, request r]; three"; got != want {
-		t.Errorf("got %q, want %q", got, want)
+
+	got := formatError(errors.Join(refusal, errors.New("three")))
+
+	if want := "one two [unsupported, request r]; three"; got != want {
+		t.Errorf("formatError = %q, want %q", got, want)
 	}
 }
 
@@ -75,15 +84,16 @@ func TestShellWordsSurviveAShell(t *testing.T) {
 	for _, word := range words {
 		script += " " + shellQuote(word)
 	}
-	if sanitizeLine(script) != script {
-		t.Errorf("printing changes %q", script)
+
+	if got := sanitizeLine(script); got != script {
+		t.Errorf("sanitizeLine(%q) = %q, want it unchanged", script, got)
 	}
+
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("bash is not installed")
 	}
-
 	got, err := exec.Command("bash", "-c", script).Output()
 	if want := strings.Join(words, "\x00") + "\x00"; err != nil || string(got) != want {
-		t.Errorf("%s prints %q, not %q: %v", script, got, want, err)
+		t.Errorf("%s prints %q, %v; want %q", script, got, err, want)
 	}
 }

@@ -19,10 +19,12 @@ func TestUnsupportedVariablesAreNamed(t *testing.T) {
 	} {
 		t.Run(c.value, func(t *testing.T) {
 			t.Setenv(c.name, c.value)
+
 			var lines bytes.Buffer
 			warnAboutUnsupportedOTelVars(t.Context(), slog.New(slog.NewTextHandler(&lines, nil)))
+
 			if strings.Contains(lines.String(), c.name) != c.warns {
-				t.Errorf("the log says %q", &lines)
+				t.Errorf("got the log %q, want a warning about %s: %t", &lines, c.name, c.warns)
 			}
 		})
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/oncelog/oncelog/store/observe"
 )
 
-// TestProducersOfDeletedTopicsAreForgotten: streams come and go in any number.
+// Any number of streams may be created and deleted, so their producers' counters must not accumulate.
 func TestProducersOfDeletedTopicsAreForgotten(t *testing.T) {
 	t.Parallel()
 	inner := memory.Open(memory.Options{})
@@ -20,7 +20,7 @@ func TestProducersOfDeletedTopicsAreForgotten(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, id := range ids {
-			r.gives("", appendOf(store.Partition{Topic: topic}, id, 0, 0, "a", 1))
+			r.wantCommit("", appendOf(store.Partition{Topic: topic}, id, 0, 0, "a", 1))
 		}
 	}
 
@@ -30,7 +30,7 @@ func TestProducersOfDeletedTopicsAreForgotten(t *testing.T) {
 		}
 	}
 
-	short, both, successor := r.pid(), r.pid(), r.pid()
+	short, both, successor := r.newProducer(), r.newProducer(), r.newProducer()
 	write("lasting", both)
 	write("stream", short, both)
 	remove("stream")

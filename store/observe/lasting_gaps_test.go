@@ -15,9 +15,9 @@ import (
 // leaveGap stores sequence 0 of a new producer. Its sequence 3 then waits in vain for 1 and 2.
 func (r *rig) leaveGap() (pid int64) {
 	r.t.Helper()
-	pid = r.pid()
-	r.gives("", appendOf(p, pid, 0, 0, "a", 1))
-	r.in(r.t.Context(), store.CodeOutOfOrderSequence, appendOf(p, pid, 0, 3, "a", 1))
+	pid = r.newProducer()
+	r.wantCommit("", appendOf(p, pid, 0, 0, "a", 1))
+	r.wantCommitWith(r.t.Context(), store.CodeOutOfOrderSequence, appendOf(p, pid, 0, 3, "a", 1))
 	return pid
 }
 
@@ -36,11 +36,11 @@ func (r *rig) expectGapsAfter(wait time.Duration, passing, lasting int64) {
 func TestGapThatIsClosedInTimeIsPassing(t *testing.T) {
 	for name, closeGap := range map[string]func(r *rig, pid int64) error{
 		"by its batches": func(r *rig, pid int64) error {
-			r.gives("", appendOf(p, pid, 0, 1, "a", 2))
+			r.wantCommit("", appendOf(p, pid, 0, 1, "a", 2))
 			return nil
 		},
 		"by a new epoch": func(r *rig, pid int64) error {
-			r.gives("", appendOf(p, pid, 1, 0, "a", 1))
+			r.wantCommit("", appendOf(p, pid, 1, 0, "a", 1))
 			return nil
 		},
 		"through another gateway": func(r *rig, pid int64) error {
@@ -53,7 +53,7 @@ func TestGapThatIsClosedInTimeIsPassing(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(r *rig) {
+			withRig(t, func(r *rig) {
 				pid := r.leaveGap()
 				time.Sleep(25 * time.Second)
 
@@ -68,14 +68,14 @@ func TestGapThatIsClosedInTimeIsPassing(t *testing.T) {
 }
 
 func TestGapThatStaysOpenIsLasting(t *testing.T) {
-	bubble(t, func(r *rig) {
+	withRig(t, func(r *rig) {
 		pid := r.leaveGap()
-		r.gives("", appendOf(p, pid, 0, 1, "a", 1)) // sequence 2 is still missing
+		r.wantCommit("", appendOf(p, pid, 0, 1, "a", 1)) // sequence 2 is still missing
 
 		r.expectGapsAfter(29*time.Second, 0, 0)
 		r.expectGapsAfter(2*time.Second, 0, 1)
 
-		r.in(r.t.Context(), store.CodeOutOfOrderSequence, appendOf(p, pid, 0, 3, "a", 1))
+		r.wantCommitWith(r.t.Context(), store.CodeOutOfOrderSequence, appendOf(p, pid, 0, 3, "a", 1))
 		r.expectGapsAfter(time.Minute, 0, 1)
 	})
 }
@@ -88,7 +88,7 @@ func (keepOpen) Close() error { return nil }
 func (e keepOpen) Unwrap() store.Engine { return e.Engine }
 
 func TestYoungGapIsWatchedAfterARestart(t *testing.T) {
-	bubble(t, func(r *rig) {
+	withRig(t, func(r *rig) {
 		inner, file := keepOpen{r.Unwrap()}, filepath.Join(t.TempDir(), "gaps.json")
 		restart := func() {
 			r.Engine = observe.New(inner, slog.New(slog.NewTextHandler(&r.log, nil)), file)

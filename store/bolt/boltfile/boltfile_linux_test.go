@@ -10,12 +10,12 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
 )
 
-// TestReplacedWhileItWaits: a compaction may replace the file while others wait for its lock. They must
-// get the new file: the old one does not fit the journal, which a server may have continued since.
-func TestReplacedWhileItWaits(t *testing.T) {
+// A compaction may replace the file while another process waits for its lock. That process must get the new file,
+// because the old one does not match the journal, which a server may have continued since.
+func TestFileReplacedWhileWaitingForItsLock(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "db")
-	old := create(t, path, "old")
-	if err := create(t, path+".new", "new").Close(); err != nil {
+	old := createLocked(t, path, "old")
+	if err := createLocked(t, path+".new", "new").Close(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -27,8 +27,9 @@ func TestReplacedWhileItWaits(t *testing.T) {
 		done <- err
 	}()
 
-	for opened(t, path) < 2 { // by old, and by Check, which waits
+	for openCount(t, path) < 2 { // Wait until Check has opened the old file too, and waits for its lock.
 	}
+
 	if err := os.Rename(path+".new", path); err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +43,7 @@ func TestReplacedWhileItWaits(t *testing.T) {
 
 	err := db.View(func(tx *bbolt.Tx) error {
 		if tx.Bucket([]byte("new")) == nil {
-			t.Error("it is the old file")
+			t.Error("Check opened the old file, want the new one")
 		}
 		return nil
 	})
@@ -51,27 +52,33 @@ func TestReplacedWhileItWaits(t *testing.T) {
 	}
 }
 
-// create makes a file with one bucket, and keeps it locked.
-func create(t *testing.T, path, bucket string) *bbolt.DB {
+// createLocked makes a file with one bucket, and keeps it locked.
+func createLocked(t *testing.T, path, bucket string) *bbolt.DB {
 	t.Helper()
 	db, err := bbolt.Open(path, 0o600, nil)
-	if err == nil {
-		err = db.Update(func(tx *bbolt.Tx) error { _, err := tx.CreateBucket([]byte(bucket)); return err })
+	if err != nil {
+		t.Fatal(err)
 	}
+
+	err = db.Update(func(tx *bbolt.Tx) error {
+		_, err := tx.CreateBucket([]byte(bucket))
+		return err
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return db
 }
 
-// opened returns how many times this process has the file open.
-func opened(t *testing.T, path string) (n int) {
+// openCount returns how many times this process has the file open.
+func openCount(t *testing.T, path string) (n int) {
 	t.Helper()
 	const dir = "/proc/self/fd"
 	all, err := os.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, f := range all {
 		if to, err := os.Readlink(filepath.Join(dir, f.Name())); err == nil && to == path {
 			n++

@@ -28,7 +28,7 @@ func upgradeOnly(ctx context.Context, dir string) error {
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	fs, file := faultfs.New(t), oldBytes("format3")
-	write(t, filepath.Join(fs.Below, fileName), file)
+	writeFile(t, filepath.Join(fs.Below, fileName), file)
 
 	for writes := 0; ; writes++ {
 		fs.Inject(faultfs.Fault{Kind: faultfs.Write, After: writes, Errno: syscall.ENOSPC})
@@ -37,20 +37,26 @@ func TestFullDisk(t *testing.T) {
 			break
 		}
 		if err == nil || !strings.Contains(err.Error(), "needs room for a second copy") {
-			t.Fatalf("after %d writes: %v", writes, err)
+			t.Fatalf("with a full disk after %d writes: got %v, want an error about room for a copy", writes, err)
 		}
 		wantUnchanged(t, fs.Below, file)
 	}
-	wantWhole(t, fs.Below, "format3")
+
+	wantUpgraded(t, fs.Below, "format3")
 }
 
 func TestCopyInsteadOfLink(t *testing.T) {
 	t.Parallel()
 	dir, file := oldDir(t, nil, nil)
 	kept := filepath.Join(dir, oldFileBackupName)
-	if err := copyFile(filepath.Join(dir, fileName), kept+".part", kept); err != nil ||
-		string(must(os.ReadFile(kept))) != string(file) || len(entries(dir)) != 2 {
-		t.Error(err, entries(dir))
+
+	if err := copyFile(filepath.Join(dir, fileName), kept+".part", kept); err != nil {
+		t.Fatal(err)
+	}
+
+	wantFile(t, kept, file)
+	if got := fileNames(dir); len(got) != 2 {
+		t.Errorf("the directory has %v, want only the file and its copy", got)
 	}
 }
 
@@ -73,20 +79,22 @@ func TestPowerLoss(t *testing.T) {
 	var disk faultfs.Disk
 	random := rand.New(rand.NewPCG(1, 2))
 	for i, e := range fs.Events() {
-		if disk.Apply(e); i < start || e.Kind == faultfs.Write && i%4 > 0 {
+		disk.Apply(e)
+		if i < start || e.Kind == faultfs.Write && i%4 > 0 { // Skip the set-up, and three of four writes.
 			continue
 		}
+
 		dir := t.TempDir()
 		if err := disk.Cut(dir, random); err != nil {
 			t.Fatal(err)
 		}
-		wantWhole(t, dir, "format3")
+		wantUpgraded(t, dir, "format3")
 		if left := must(filepath.Glob(filepath.Join(dir, workDirPattern))); len(left) > 0 {
-			t.Errorf("after %s of %s, these are left: %v", e.Kind, e.Path, left)
+			t.Errorf("after %s of %s, the work directories %v are left, want none", e.Kind, e.Path, left)
 		}
 	}
 
-	// The record has no renames. If the last step has reached the disk, the new file must be complete there.
+	// The recording has no renames. If the last step has reached the disk, the new file must be complete there.
 	for range 100 {
 		dir := t.TempDir()
 		if err := disk.Cut(dir, random); err != nil {
@@ -96,9 +104,9 @@ func TestPowerLoss(t *testing.T) {
 			if err := os.Rename(fresh[0], filepath.Join(dir, fileName)); err != nil {
 				t.Fatal(err)
 			}
-			wantWhole(t, dir, "format3")
+			wantUpgraded(t, dir, "format3")
 			return
 		}
 	}
-	t.Error("there never was a new file")
+	t.Error("none of the 100 power losses left a new file, want at least one")
 }

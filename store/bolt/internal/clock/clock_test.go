@@ -25,17 +25,19 @@ func TestNothingAgesByAJump(t *testing.T) {
 	m := &machine{start: time.Unix(1e9, 0)}
 	c := m.clock(clock.Row{})
 	first := c.Now()
+
 	m.start, m.passed = m.start.Add(day), time.Second
 	if age := c.Age(first, c.Now()); age != 1000 {
-		t.Errorf("one second and a jump make %d ms", age)
+		t.Errorf("after one second and a jump, the age is %d ms, want 1000", age)
 	}
 	if at := c.After(first, 5000); at != first+day.Milliseconds()+5000 {
-		t.Errorf("five seconds have passed after %d ms", at-first)
+		t.Errorf("five seconds end after %d ms on the wall clock, want a day and 5000 ms", at-first)
 	}
 
 	m.start = m.start.Add(day)
-	if c = m.clock(c.Row()); c.Age(first, c.Now()) != 1000+(15*time.Minute).Milliseconds() {
-		t.Errorf("after a day without a server, the age is %d ms", c.Age(first, c.Now()))
+	c = m.clock(c.Row())
+	if got, want := c.Age(first, c.Now()), 1000+(15*time.Minute).Milliseconds(); got != want {
+		t.Errorf("after a day without a server, the age is %d ms, want %d", got, want)
 	}
 }
 
@@ -44,8 +46,9 @@ func TestArrivalTimesNeverGoBack(t *testing.T) {
 	m := &machine{start: time.Unix(1e9, 0)}
 	c := m.clock(clock.Row{})
 	first := c.Now()
+
 	m.start, m.passed = m.start.Add(-time.Hour), 10*time.Second
 	if passed := c.Now() - first; passed != 9000 {
-		t.Errorf("while the wall clock is behind, ten seconds count as %d ms", passed)
+		t.Errorf("while the wall clock is behind, ten seconds count as %d ms, want 9000", passed)
 	}
 }

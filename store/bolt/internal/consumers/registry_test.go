@@ -39,20 +39,21 @@ func isClosed(ch <-chan struct{}) bool {
 func TestLeaseExpiry(t *testing.T) {
 	t.Parallel()
 	clk, p := clock.New(nil, nil), leased()
-	if !p.LeaseHeld(clk, 1499) || p.LeaseHeld(clk, 1500) {
-		t.Error("the lease does not expire at 1500")
+	if before, at := p.LeaseHeld(clk, 1499), p.LeaseHeld(clk, 1500); !before || at {
+		t.Errorf("the lease is held at 1499: %t, and at 1500: %t; want true and false", before, at)
 	}
 
 	for endedAt, want := range map[int64]int64{1200: 1200, 9000: 1500} {
 		ended := leased()
-		if ended.EndLease(clk, endedAt); ended.LeaseHeld(clk, 1000) || ended.LeaseEnd(clk) != want {
+		ended.EndLease(clk, endedAt)
+		if ended.LeaseHeld(clk, 1000) || ended.LeaseEnd(clk) != want {
 			t.Errorf("a lease that is released at %d has ended at %d, want %d", endedAt, ended.LeaseEnd(clk), want)
 		}
 	}
 
 	clk.Set(clock.Row{Jumps: []clock.Jump{{At: 61_200, Excess: 60_000}}})
 	if !p.LeaseHeld(clk, 61_499) || p.LeaseEnd(clk) != 61_500 {
-		t.Errorf("after the wall clock has jumped by a minute, the lease ends at %d", p.LeaseEnd(clk))
+		t.Errorf("after the wall clock has jumped by a minute, the lease ends at %d, want 61500", p.LeaseEnd(clk))
 	}
 }
 
@@ -60,9 +61,9 @@ func TestOnlyTheLatestGenerationMayCommit(t *testing.T) {
 	t.Parallel()
 	p := leased()
 	for generation, fenced := range map[int64]bool{0: false, 6: true, 7: false, 8: true} {
-		if err := p.CheckGeneration(generation); (err != nil) != fenced ||
-			fenced && store.CodeOf(err) != store.CodeConsumerFenced {
-			t.Errorf("generation %d: %v", generation, err)
+		err := p.CheckGeneration(generation)
+		if (err != nil) != fenced || fenced && store.CodeOf(err) != store.CodeConsumerFenced {
+			t.Errorf("CheckGeneration(%d) = %v, want fenced: %t", generation, err, fenced)
 		}
 	}
 }
@@ -81,7 +82,7 @@ func TestCommitRenewsOrEndsTheLease(t *testing.T) {
 	}
 
 	if p := c.Position(0); p.Next != 10 {
-		t.Errorf("the consumer is at offset %d before the commit is durable", p.Next)
+		t.Errorf("before the commit is durable, the consumer is at offset %d, want 10", p.Next)
 	}
 }
 
@@ -90,6 +91,7 @@ func TestLagOmitsCompletedAndTrimmedOffsets(t *testing.T) {
 	r, c := newTestRegistry(0), New("c")
 	r.Apply(c, 0, leased())
 	p := c.Position(0)
+
 	for earliest := range int64(21) {
 		if got, want := p.Describe(0, earliest, 20, r.clock, 1000).Lag, p.Progress().Lag(earliest, 20); got != want {
 			t.Errorf("from offset %d on, the lag is %d, want %d", earliest, got, want)
@@ -114,9 +116,12 @@ func TestWhichChangesWakeWaitingMembers(t *testing.T) {
 		r, c, p := newTestRegistry(0), New("c"), leased()
 		r.Apply(c, 0, p)
 		freed := c.Freed()
+
 		change.edit(&p)
-		if r.Apply(c, 0, p); isClosed(freed) != change.wakes {
-			t.Errorf("%s: woken is %v", name, isClosed(freed))
+		r.Apply(c, 0, p)
+
+		if woken := isClosed(freed); woken != change.wakes {
+			t.Errorf("%s: woken is %t, want %t", name, woken, change.wakes)
 		}
 	}
 }
@@ -133,13 +138,20 @@ func TestMemoryFollowsTheOwner(t *testing.T) {
 	}
 
 	r.Apply(c, 0, Position{}) // a row without an owner, as an admin's commit may write
-	if want := partitions + overheadPositions; c.Owner() != "anna" || r.memory != want || r.memoryByOwner["anna"] != want {
-		t.Errorf("the consumer of %q is counted as %d and %v, want %d for anna", c.Owner(), r.memory, r.memoryByOwner, want)
+	if got := c.Owner(); got != "anna" {
+		t.Errorf("the owner is %q, want anna", got)
+	}
+	if want := partitions + overheadPositions; r.memory != want || r.memoryByOwner["anna"] != want {
+		t.Errorf("the memory is %d, and by owner %v; want %d, all for anna", r.memory, r.memoryByOwner, want)
 	}
 
 	freed := c.Freed()
-	if r.Remove(c); r.memory != 0 || r.memoryByOwner["anna"] != 0 || !isClosed(freed) {
-		t.Errorf("after the deletion, the memory is %d and %v, and woken is %v", r.memory, r.memoryByOwner, isClosed(freed))
+	r.Remove(c)
+	if r.memory != 0 || r.memoryByOwner["anna"] != 0 {
+		t.Errorf("after the deletion, the memory is %d, and by owner %v; want 0", r.memory, r.memoryByOwner)
+	}
+	if !isClosed(freed) {
+		t.Error("the deletion did not wake the waiting members")
 	}
 }
 
@@ -149,14 +161,14 @@ func TestMemoryLimit(t *testing.T) {
 	var last *Consumer
 	for i := 0; r.CheckRoomForConsumer("anna") == nil; i++ {
 		if i == 1000 {
-			t.Fatal("the limit is never reached")
+			t.Fatal("anna has 1000 consumers, want the limit to be reached earlier")
 		}
 		last = New(fmt.Sprint(i))
 		r.Apply(last, 0, leased())
 	}
 
 	if err := r.CheckRoomForConsumer("ben"); err != nil {
-		t.Errorf("anna has locked ben out: %v", err)
+		t.Errorf("with anna at her limit, ben's first consumer got %v, want nil", err)
 	}
 
 	p := last.Position(0)
@@ -166,7 +178,7 @@ func TestMemoryLimit(t *testing.T) {
 			commit.Done = commit.Done.Union(offsets.Of(offsets.Range{First: 20 + 2*i, Last: 20 + 2*i}))
 		}
 		if err := r.CheckRoomForCommit(last, &p, commit); (err == nil) != fits {
-			t.Errorf("a commit of %d ranges: %v", ranges, err)
+			t.Errorf("a commit of %d ranges got %v, want it to fit: %t", ranges, err, fits)
 		}
 	}
 }
@@ -187,15 +199,16 @@ func TestGenerationsSkipOnceAfterAPossibleRollback(t *testing.T) {
 		// The skip is random, and may be 0. NextGeneration changes nothing, so it can be asked twice.
 		first := max(r.NextGeneration(0), r.NextGeneration(0))
 		if first < 42 || (first > 42) != mayBeRolledBack {
-			t.Errorf("rolled back %v: generation %d follows 41", mayBeRolledBack, first)
+			t.Errorf("rolled back %t: generation %d follows 41, want more than 42 after a rollback, and else 42",
+				mayBeRolledBack, first)
 		}
 		if got := r.NextGeneration(first); got != first+1 {
-			t.Errorf("in one commit group, generation %d follows %d", got, first)
+			t.Errorf("in the same commit group, the next generation is %d, want %d", got, first+1)
 		}
 
 		commit(first)
 		if got := r.NextGeneration(0); got != first+1 {
-			t.Errorf("in the next commit group, generation %d follows %d", got, first)
+			t.Errorf("in the next commit group, the next generation is %d, want %d", got, first+1)
 		}
 	}
 }

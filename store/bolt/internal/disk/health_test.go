@@ -20,6 +20,7 @@ func TestReady(t *testing.T) {
 				t.Errorf("%s: got %v, want the code %q", when, err, want)
 			}
 		}
+
 		h.BeginJournalWrite(time.Now())
 		expect("during a write", "")
 		time.Sleep(slowDiskThreshold + time.Second)
@@ -37,7 +38,7 @@ func TestReady(t *testing.T) {
 		time.Sleep(time.Hour)
 		expect("long after a failed write", store.CodeStorageFailed)
 		if err := h.HandleWriteError(ErrNoSpace); !errors.Is(err, cause) {
-			t.Errorf("a full disk hides the earlier failure: %v", err)
+			t.Errorf("a later full disk is reported as %v, want the earlier failure %q", err, cause)
 		}
 	})
 }

@@ -71,18 +71,18 @@ func TestBatchLookupsSkipOtherEvents(t *testing.T) {
 		}
 
 		if e, err := FindBatch(tx, testUID, 5); err == nil {
-			t.Errorf("the end offset is in event %d", e.Number)
+			t.Errorf("FindBatch found the end offset in event %d, want an error", e.Number)
 		}
 
 		c := NewCursor(tx, testUID)
 		for _, offset := range []int64{0, 3, 0} {
 			if e, err := c.BatchAt(offset); err != nil || e.Kind != KindBatch || e.Offset != offset {
-				t.Errorf("the batch at offset %d: %+v, %v", offset, e, err)
+				t.Errorf("BatchAt(%d) = %+v, %v; want the batch at that offset", offset, e, err)
 			}
 		}
 
 		if e, err := c.BatchAt(1); err == nil {
-			t.Errorf("event %d begins inside a batch", e.Number)
+			t.Errorf("BatchAt(1) = event %d, want an error for an offset inside a batch", e.Number)
 		}
 		return nil
 	})

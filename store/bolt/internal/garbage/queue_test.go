@@ -92,6 +92,7 @@ func TestRangesAddedDuringACheckpointStay(t *testing.T) {
 	q.Add(&running, wholePartition(1))
 	end := q.Next()
 	q.Add(&next, wholePartition(2))
+
 	if got := q.Ranges().CountSaved(&next); got != 1 {
 		t.Errorf("%d ranges count as saved, want 1", got)
 	}

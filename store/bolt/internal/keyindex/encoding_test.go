@@ -21,7 +21,7 @@ func TestEntriesKeepLargeNumbers(t *testing.T) {
 			var got Entry
 			err := got.Decode(want.Append(nil))
 			if err != nil || got.At != want.At || got.TTL != want.TTL || !slices.Equal(got.Ranges, want.Ranges) {
-				t.Errorf("%+v became %+v, %v", want, got, err)
+				t.Errorf("decoded %+v, %v; want %+v", got, err, want)
 			}
 		}
 	}
@@ -37,7 +37,7 @@ func TestSharedEntriesKeepLargeNumbers(t *testing.T) {
 
 		var got Entry
 		if err := got.Decode(table.Get(second)); err != nil || got.Ranges[0].Offset != n {
-			t.Errorf("the key of offset %d has %+v, %v", n, got, err)
+			t.Errorf("the second key has the entry %+v, %v; want offset %d", got, err, n)
 		}
 	}
 }
@@ -53,7 +53,7 @@ func TestSortedRunsKeepLargeNumbers(t *testing.T) {
 		got := &sortedRun{number: serialNumberFromRowKey(want.dataRowPrefix())}
 		rowtest.View(t, db, got.loadHeaderAndBloomFilter)
 		if !reflect.DeepEqual(got, want) {
-			t.Errorf("%+v became %+v", want, got)
+			t.Errorf("loaded %+v, want %+v", got, want)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// FuzzKeyEntry: whatever entry a table takes, each of its keys comes out in order, with an entry of its own record.
+// FuzzKeyEntry checks that a table returns the keys of any valid entry in order, each with an entry for its own record.
 func FuzzKeyEntry(f *testing.F) {
 	following := sha256.Sum256(nil)
 	f.Add((&Entry{At: 1, TTL: 2, Ranges: []Range{{3, 4, 5}, {6, 7, 8}}}).Append(nil))
@@ -28,10 +28,16 @@ func FuzzKeyEntry(f *testing.F) {
 			if e.Decode(own) != nil { // its offset is beyond the highest
 				continue
 			}
+
+			if bytes.Compare(last, h[:]) >= 0 {
+				t.Errorf("the hash %x follows %x, want ascending order", h, last)
+			}
+			if e.At != all.At || e.TTL != all.TTL || len(e.Following) > 0 {
+				t.Errorf("%x has the entry %+v, want the times of %+v and no following keys", h, e, all)
+			}
 			nth := e.Ranges[0].Offset - all.Ranges[0].Offset
-			if bytes.Compare(last, h[:]) >= 0 || e.At != all.At || e.TTL != all.TTL || len(e.Following) > 0 ||
-				Hash(hashes[nth*HashLen:]) != h {
-				t.Errorf("after %x, %x has %+v", last, h, e)
+			if want := Hash(hashes[nth*HashLen:]); h != want {
+				t.Errorf("record %d has the hash %x, want %x", nth, h, want)
 			}
 			last = h[:]
 		}

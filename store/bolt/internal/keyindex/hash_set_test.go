@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestHashSet compares it with a map while it grows and is reset, with hashes of which many have the same tag.
+// TestHashSet compares a Set with a map while it grows and is reset. Many of the hashes have the same tag.
 func TestHashSet(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(40, 3))
@@ -18,9 +18,11 @@ func TestHashSet(t *testing.T) {
 			if !known {
 				want, numbers[h] = -1, len(numbers)
 			}
+
 			found := set.indexOf(&h)
 			if number, added := set.Add(&h); found != want || number != numbers[h] || added == known {
-				t.Fatalf("%x: found %d, then %d, %v; want %d, then %d", h, found, number, added, want, numbers[h])
+				t.Fatalf("%x: indexOf = %d, and Add = %d, %t; want %d, and %d, %t",
+					h, found, number, added, want, numbers[h], !known)
 			}
 		}
 		set.reset()

@@ -24,72 +24,80 @@ const (
 	hour     = 3_600_000
 )
 
-// bench is an index in a bare bbolt file. It plays the part of the store.
-type bench struct {
+// A testIndex drives an Index as the store does, in a bare bbolt file.
+type testIndex struct {
 	*keyindex.Index
 	t      *testing.T
 	db     *bbolt.DB
 	now    int64
 	keys   int // how many were added
-	writes int // how many more transactions of the merger have room
+	writes int // how many more transactions of the merger succeed before the disk is full
 }
 
-func newBench(t *testing.T) *bench {
+func newTestIndex(t *testing.T) *testIndex {
 	t.Helper()
 	db, err := bbolt.Open(filepath.Join(t.TempDir(), "db"), 0o600, &bbolt.Options{NoSync: true})
-	check(t, err)
-	t.Cleanup(func() { check(t, db.Close()) })
-	check(t, db.Update(row.MakeBuckets))
-	b := &bench{t: t, db: db, now: 1000, writes: math.MaxInt}
-	check(t, b.load())
-	return b
+	must(t, err)
+	t.Cleanup(func() { must(t, db.Close()) })
+	must(t, db.Update(row.MakeBuckets))
+
+	ix := &testIndex{t: t, db: db, now: 1000, writes: math.MaxInt}
+	must(t, ix.load())
+	return ix
 }
 
-func check(t *testing.T, err error) {
+func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// load replaces the index by what the file has, as a start does.
-func (b *bench) load() error {
-	c := clock.New(func() time.Time { return time.UnixMilli(b.now) }, func() time.Duration {
-		return time.Duration(b.now) * time.Millisecond
-	})
+// load replaces the index by what the file has, as startup does.
+func (ix *testIndex) load() error {
+	c := clock.New(
+		func() time.Time { return time.UnixMilli(ix.now) },
+		func() time.Duration { return time.Duration(ix.now) * time.Millisecond },
+	)
 	c.Start(clock.Row{})
-	b.Index = keyindex.New(keyindex.Env{
-		View: b.db.View, Transact: b.transact, Failed: func() error { return nil },
-		FreeBytes: func() int64 { return math.MaxInt64 },
-		Discarded: func([]byte) bool { return false }, FlushBytes: perFlush * 32, Clock: c, Log: slog.New(slog.DiscardHandler),
+
+	ix.Index = keyindex.New(keyindex.Env{
+		View:       ix.db.View,
+		Transact:   ix.transact,
+		Failed:     func() error { return nil },
+		FreeBytes:  func() int64 { return math.MaxInt64 },
+		Discarded:  func([]byte) bool { return false },
+		FlushBytes: perFlush * 32,
+		Clock:      c,
+		Log:        slog.New(slog.DiscardHandler),
 	})
-	return b.db.View(b.Load)
+	return ix.db.View(ix.Load)
 }
 
-func (b *bench) transact(fn func(*bbolt.Tx) error) error {
-	if b.writes--; b.writes < 0 {
+func (ix *testIndex) transact(fn func(*bbolt.Tx) error) error {
+	if ix.writes--; ix.writes < 0 {
 		return journal.ErrNoSpace
 	}
-	return b.db.Update(fn)
+	return ix.db.Update(fn)
 }
 
 func hashOf(n int) keyindex.Hash { return keyindex.NewScope("", "topic").Hash(strconv.Itoa(n)) }
 
 // add adds keys whose entries have their numbers as offsets, and takes a checkpoint.
-func (b *bench) add(count int, ttl int64) {
-	b.t.Helper()
+func (ix *testIndex) add(count int, ttl int64) {
+	ix.t.Helper()
 	for range count {
-		e := keyindex.Entry{At: b.now, TTL: ttl, Ranges: []keyindex.Range{{UID: 1, Offset: int64(b.keys), Count: 1}}}
-		b.Add(hashOf(b.keys), e.Append(nil))
-		b.keys++
+		e := keyindex.Entry{At: ix.now, TTL: ttl, Ranges: []keyindex.Range{{UID: 1, Offset: int64(ix.keys), Count: 1}}}
+		ix.Add(hashOf(ix.keys), e.Append(nil))
+		ix.keys++
 	}
 
-	rows, flush := b.TakeRows()
+	rows, flush := ix.TakeRows()
 	if flush != nil {
 		rows = append(rows, flush.Rows()...)
 	}
 
-	check(b.t, b.db.Update(func(tx *bbolt.Tx) (err error) {
+	must(ix.t, ix.db.Update(func(tx *bbolt.Tx) (err error) {
 		for _, r := range rows {
 			if r.Value == nil {
 				err = errors.Join(err, r.Bucket.Of(tx).Delete(r.Key))
@@ -99,115 +107,129 @@ func (b *bench) add(count int, ttl int64) {
 		}
 		return err
 	}))
-	b.Release()
+	ix.Release()
 }
 
-func (b *bench) tend() {
-	b.SetTime(b.now)
-	b.Tend(b.t.Context())
+func (ix *testIndex) tend() {
+	ix.SetTime(ix.now)
+	ix.Tend(ix.t.Context())
 }
 
-// expect looks up all keys, and one more. Exactly those from first on must be found, with their own entries.
-func (b *bench) expect(first int) {
-	b.t.Helper()
-	for n := range b.keys + 1 {
-		entry := b.InMemory(hashOf(n))
-		_, err := b.Search([]keyindex.Hash{hashOf(n)}, 0, func(_ int, found []byte) { entry = bytes.Clone(found) })
-		check(b.t, err)
+// wantKeysFrom looks up all keys, and one more. Exactly those from first on must be found, with their own entries.
+func (ix *testIndex) wantKeysFrom(first int) {
+	ix.t.Helper()
+	for n := range ix.keys + 1 {
+		entry := ix.InMemory(hashOf(n))
+		_, err := ix.Search([]keyindex.Hash{hashOf(n)}, 0, func(_ int, found []byte) { entry = bytes.Clone(found) })
+		must(ix.t, err)
+
 		var e keyindex.Entry
-		if found := e.Decode(entry) == nil; found != (first <= n && n < b.keys) || found && e.Ranges[0].Offset != int64(n) {
-			b.t.Fatalf("key %d of %d has the entry %+v", n, b.keys, e)
+		found, wantFound := e.Decode(entry) == nil, first <= n && n < ix.keys
+		if found != wantFound {
+			ix.t.Fatalf("key %d of %d: found is %t, want %t", n, ix.keys, found, wantFound)
+		}
+		if found && e.Ranges[0].Offset != int64(n) {
+			ix.t.Fatalf("key %d of %d has the entry %+v, want offset %d", n, ix.keys, e, n)
 		}
 	}
 
-	check(b.t, b.db.View(func(tx *bbolt.Tx) error {
-		b.Check(tx, func() error { return nil }, func([]byte) error { return nil }, b.t.Errorf)
+	must(ix.t, ix.db.View(func(tx *bbolt.Tx) error {
+		ix.Check(tx, func() error { return nil }, func([]byte) error { return nil }, ix.t.Errorf)
 		return nil
 	}))
 }
 
-func TestKeysSurviveFlushesMergesAndStarts(t *testing.T) {
+func TestKeysSurviveFlushesMergesAndRestarts(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
+	ix := newTestIndex(t)
 	for range 80 {
-		b.add(perFlush, hour)
-		b.tend()
+		ix.add(perFlush, hour)
+		ix.tend()
 	}
+	ix.add(3, hour)
 
-	b.add(3, hour)
 	for range 2 {
-		if st := b.Stats(); st.Depth != 2 || st.InMemory != 3 || st.MostFilters > 3*7 {
-			t.Errorf("the shape of the index: %+v", st)
+		if st := ix.Stats(); st.Depth != 2 || st.InMemory != 3 || st.MostFilters > 3*7 {
+			t.Errorf("the index has %+v, want a depth of 2, 3 keys in memory and at most 21 filters", st)
 		}
-		b.expect(0)
-		check(t, b.load())
+		ix.wantKeysFrom(0)
+		must(t, ix.load())
 	}
 }
 
-// TestSearchGoesOn: the committer searches only what was flushed while a request waited.
-func TestSearchGoesOn(t *testing.T) {
+// A second search covers only what was flushed since the first. The commit loop does this for a request that waited.
+func TestSecondSearchCoversOnlyNewRuns(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
+	ix := newTestIndex(t)
 	var found [2]int
 	hashes, count := []keyindex.Hash{hashOf(0), hashOf(perFlush)}, func(i int, _ []byte) { found[i]++ }
-	b.add(perFlush, hour)
-	covered, err := b.Search(hashes, 0, count)
-	check(t, err)
-	b.add(perFlush, hour)
-	if _, err := b.Search(hashes, covered, count); err != nil || found != [2]int{1, 1} {
-		t.Errorf("the keys were found %v times: %v", found, err)
+
+	ix.add(perFlush, hour)
+	covered, err := ix.Search(hashes, 0, count)
+	must(t, err)
+
+	ix.add(perFlush, hour)
+	if _, err := ix.Search(hashes, covered, count); err != nil || found != [2]int{1, 1} {
+		t.Errorf("the keys were found %v times, with the error %v; want each once", found, err)
 	}
 }
 
-func TestExpiredSlicesLeave(t *testing.T) {
+func TestExpiredRunsAreDeleted(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	b.add(perFlush, hour)
-	b.add(perFlush, 24*hour)
-	b.now += 2 * hour
-	b.expect(perFlush)
-	b.tend()
-	if check(t, b.load()); b.Stats().Count != 1 {
-		t.Errorf("the file has %+v", b.Stats())
+	ix := newTestIndex(t)
+	ix.add(perFlush, hour)
+	ix.add(perFlush, 24*hour)
+
+	ix.now += 2 * hour
+	ix.wantKeysFrom(perFlush)
+
+	ix.tend()
+	must(t, ix.load())
+	if st := ix.Stats(); st.Count != 1 {
+		t.Errorf("the file has %+v, want one sorted run", st)
 	}
-	b.expect(perFlush)
+	ix.wantKeysFrom(perFlush)
 }
 
-// TestInterruptedMerge lets the disk run full at each transaction of a merge in turn. No key is lost, also after a start.
+// The disk fills up at each transaction of a merge in turn. No key may be lost, before or after a restart.
 func TestInterruptedMerge(t *testing.T) {
 	t.Parallel()
 	for writes := range 10 {
-		b := newBench(t)
+		ix := newTestIndex(t)
 		for range 8 {
-			b.add(perFlush, hour)
+			ix.add(perFlush, hour)
 		}
-		b.writes = writes
-		b.tend()
-		b.expect(0)
-		check(t, b.load())
-		b.expect(0)
+
+		ix.writes = writes
+		ix.tend()
+		ix.wantKeysFrom(0)
+		must(t, ix.load())
+		ix.wantKeysFrom(0)
 	}
 }
 
-// TestDamagedFilter: a key that may have been lost must not pass for a new one. Mend makes the filter again.
+// With a damaged Bloom filter, a key that may have been lost must not pass for a new one. Mend rebuilds the filter.
 func TestDamagedFilter(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	b.add(perFlush, hour)
+	ix := newTestIndex(t)
+	ix.add(perFlush, hour)
 
-	check(t, b.db.Update(func(tx *bbolt.Tx) error {
+	must(t, ix.db.Update(func(tx *bbolt.Tx) error {
 		rows := row.InKeys.Of(tx).Cursor()
-		rows.First() // the header of the only slice
+		rows.First() // the header of the only sorted run
 		key, filter := rows.Next()
 		return row.InKeys.Of(tx).Put(bytes.Clone(key), make([]byte, len(filter)))
 	}))
 
-	errLoad := b.load()
-	_, err := b.Search([]keyindex.Hash{hashOf(0)}, 0, func(int, []byte) {})
-	if errLoad == nil || !b.Damaged() || store.CodeOf(err) != store.CodeRecordsDamaged {
-		t.Errorf("load: %v; search: %v", errLoad, err)
+	errLoad := ix.load()
+	_, err := ix.Search([]keyindex.Hash{hashOf(0)}, 0, func(int, []byte) {})
+	if errLoad == nil || !ix.Damaged() {
+		t.Errorf("Load = %v, and Damaged = %t; want an error and true", errLoad, ix.Damaged())
+	}
+	if store.CodeOf(err) != store.CodeRecordsDamaged {
+		t.Errorf("Search = %v, want the code %q", err, store.CodeRecordsDamaged)
 	}
 
-	check(t, errors.Join(keyindex.Mend(b.db), b.load()))
-	b.expect(0)
+	must(t, errors.Join(keyindex.Mend(ix.db), ix.load()))
+	ix.wantKeysFrom(0)
 }

@@ -71,7 +71,7 @@ func expectLeavesWithinFile(t *testing.T, file, from []byte) {
 	leaves := Tree{File: file, PageSize: testPageSize, Root: 2}.Leaves(from, nil, limit)
 	isOutside := func(id uint64) bool { return id < 2 || id >= uint64(len(file)/testPageSize) }
 	if len(leaves) > limit || slices.ContainsFunc(leaves, isOutside) {
-		t.Fatalf("a file of %d bytes has the leaves %v", len(file), leaves)
+		t.Fatalf("got the leaves %v, want at most %d within the file of %d bytes", leaves, limit, len(file))
 	}
 }
 

@@ -76,7 +76,7 @@ func TestOnlyIssuedIDsHaveAnOwner(t *testing.T) {
 	}
 
 	if next := s.newID("anna", true); next != afterGap+1 {
-		t.Errorf("ID %d follows %d, although one gap per startup is enough", next, afterGap)
+		t.Errorf("the next ID is %d, want %d, because one gap per startup is enough", next, afterGap+1)
 	}
 }
 
@@ -85,7 +85,7 @@ func TestConcurrentCallersShareOneNewBlock(t *testing.T) {
 	s := newTestStore(t, 1)
 	s.apply(s.reserve("anna", false)...)
 	if rows := s.reserve("anna", false); len(rows) > 0 {
-		t.Errorf("the second caller reserves %d more rows", len(rows))
+		t.Errorf("the second caller reserves %d more rows, want none", len(rows))
 	}
 }
 
@@ -94,22 +94,26 @@ func TestStopIssuingBelow(t *testing.T) {
 	s := newTestStore(t, 1)
 	s.newID("anna", false)
 	floor := s.newID("ben", false) + 1
+
 	s.StopIssuingBelow(floor)
+
 	if id := s.newID("anna", false); id < floor {
-		t.Errorf("anna got ID %d, which is below %d", id, floor)
+		t.Errorf("anna got ID %d, want at least %d", id, floor)
 	}
 	if id := s.newID("ben", false); id != floor {
-		t.Errorf("ben got ID %d, although his block could still issue %d", id, floor)
+		t.Errorf("ben got ID %d, want %d, which his block can still issue", id, floor)
 	}
 }
 
+// If the last block is corrupt, its end is unknown, so no further ID is safe to issue.
 func TestCorruptLastBlockStopsIssuing(t *testing.T) {
 	t.Parallel()
 	s := newTestStore(t, 1)
 	s.newID("anna", false)
 	s.restart(0)
+
 	if _, err := s.Reserve("anna", true); store.CodeOf(err) != store.CodeProducersExhausted {
-		t.Errorf("got %v, although the end of the last block is unknown", err)
+		t.Errorf("Reserve = %v, want the code %q", err, store.CodeProducersExhausted)
 	}
 }
 
@@ -117,12 +121,15 @@ func TestLastID(t *testing.T) {
 	t.Parallel()
 	s := newTestStore(t, 1)
 	s.apply(encodeBlock(0, sequence.Max, ownerSkipped))
+
 	if id := s.newID("anna", true); id != sequence.Max {
 		t.Errorf("got ID %d, want the last one", id)
 	}
+
 	_, ok := s.Issue("anna", true)
 	if _, err := s.Reserve("anna", true); ok || store.CodeOf(err) != store.CodeProducersExhausted {
-		t.Errorf("after the last ID: issued %v, error %v", ok, err)
+		t.Errorf("after the last ID, Issue = %t and Reserve = %v; want false and the code %q",
+			ok, err, store.CodeProducersExhausted)
 	}
 }
 
@@ -139,13 +146,13 @@ func TestRestoreSkipsTheIDsOfTheOriginal(t *testing.T) {
 	restored.MarkAllIssued()
 
 	if id := restored.newID("anna", false); id <= after {
-		t.Errorf("the restored store issues ID %d, and the original has reached %d", id, after)
+		t.Errorf("the restored store issues ID %d, want one above the original's %d", id, after)
 	}
 	if _, err := restored.CheckOwner(before, "anna"); err != nil {
-		t.Errorf("an ID from before the backup: %v", err)
+		t.Errorf("an ID from before the backup got %v, want nil", err)
 	}
 	if _, err := restored.CheckOwner(after, "ben"); store.CodeOf(err) != store.CodeUnknownProducerID {
-		t.Errorf("an ID from after the backup: %v", err)
+		t.Errorf("an ID from after the backup got %v, want the code %q", err, store.CodeUnknownProducerID)
 	}
 }
 
@@ -162,7 +169,7 @@ func TestRandomIDNeverComesFromAnOlderBlock(t *testing.T) {
 	predictable := int64(len(owners)) * store.ProducerBlockSize
 	for _, owner := range owners {
 		if id := s.newID(owner, true); id < predictable {
-			t.Errorf("%q got the ID %d, which a new store also issues", owner, id)
+			t.Errorf("%q got the ID %d, which a new store also issues; want at least %d", owner, id, predictable)
 		}
 	}
 }

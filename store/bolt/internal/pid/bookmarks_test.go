@@ -11,10 +11,12 @@ func TestBookmarkEncodingMatchesTheFormat(t *testing.T) {
 	t.Parallel()
 	const wantKey = "\x00\x00\x00\x01\x00\x00\x00\x02" + "\x00\x00\x00\x03\x00\x00\x00\x04"
 	if got := (BookmarkKey{UID: 1<<32 + 2, ID: 3<<32 + 4}).Encode(); string(got) != wantKey {
-		t.Errorf("the key is %q", got)
+		t.Errorf("the key is %q, want %q", got, wantKey)
 	}
-	if got := (Bookmark{NextSeq: 300, Text: "line=7"}).Encode(); string(got) != "\xac\x02line=7" {
-		t.Errorf("the value is %q", got)
+
+	const wantValue = "\xac\x02line=7"
+	if got := (Bookmark{NextSeq: 300, Text: "line=7"}).Encode(); string(got) != wantValue {
+		t.Errorf("the value is %q, want %q", got, wantValue)
 	}
 }
 
@@ -33,12 +35,12 @@ func TestBookmarkStaysInMemoryUntilSaved(t *testing.T) {
 
 	checkpoint(Bookmark{NextSeq: 1, Text: "b"})
 	if got := unsaved.Get(key); got != latest {
-		t.Errorf("after a checkpoint of an older bookmark, memory has %+v", got)
+		t.Errorf("after a checkpoint of an older bookmark, memory has %+v, want %+v", got, latest)
 	}
 
 	checkpoint(latest)
 	if unsaved.byKey != nil {
-		t.Errorf("after a checkpoint of the latest bookmark, memory has %+v", unsaved.byKey)
+		t.Errorf("after a checkpoint of the latest bookmark, memory has %+v, want nothing", unsaved.byKey)
 	}
 }
 
@@ -52,7 +54,7 @@ func FuzzBookmark(f *testing.F) {
 			return
 		}
 		if second, err := decodeBookmark(first.Encode()); err != nil || second != first || first.Text == "" {
-			t.Errorf("%+v became %+v, %v", first, second, err)
+			t.Errorf("after a round trip, got %+v, %v; want %+v, with a text", second, err, first)
 		}
 	})
 }

@@ -35,15 +35,15 @@ func TestClaimsKeepTheIDAndRaiseTheEpoch(t *testing.T) {
 
 	for _, principal := range []string{"", "ben"} {
 		if _, err := s.claim("billing", principal); store.CodeOf(err) != store.CodeForbidden {
-			t.Errorf("%q claims anna's name: %v", principal, err)
+			t.Errorf("%q claims anna's name: got %v, want the code %q", principal, err, store.CodeForbidden)
 		}
 	}
 
 	if owner, isNamed, err := s.Owner(0); owner != "anna" || !isNamed || err != nil {
-		t.Errorf("the ID has the owner %q, named %v, error %v", owner, isNamed, err)
+		t.Errorf("Owner = %q, named %t, %v; want anna's named producer", owner, isNamed, err)
 	}
 	if s.NameCount("") != 0 || s.NameCount("anna") != 1 {
-		t.Errorf("the names are counted as %v", s.nameCountByOwner)
+		t.Errorf("the names are counted as %v, want only one for anna", s.nameCountByOwner)
 	}
 }
 
@@ -54,15 +54,16 @@ func TestDeletingANameInvalidatesItsID(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := s.ApplyNameRow("billing", nil); err != nil || s.NameCount("anna") != 0 {
-		t.Fatalf("after the deletion, anna has %d names: %v", s.NameCount("anna"), err)
-	}
-	if n, err := s.claim("billing", "anna"); err != nil || n.ID == old.ID {
-		t.Errorf("the name was created again as %+v, %v", n, err)
+		t.Fatalf("the deletion returned %v and left anna %d names, want nil and 0", err, s.NameCount("anna"))
 	}
 
+	if n, err := s.claim("billing", "anna"); err != nil || n.ID == old.ID {
+		t.Errorf("the name was created again as %+v, %v; want another ID than %d", n, err, old.ID)
+	}
 	if _, err := s.CheckOwner(old.ID, "anna"); store.CodeOf(err) != store.CodeUnknownProducerID {
-		t.Errorf("the old ID: %v", err)
+		t.Errorf("the old ID got %v, want the code %q", err, store.CodeUnknownProducerID)
 	}
 }
 

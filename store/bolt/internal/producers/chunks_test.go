@@ -36,7 +36,7 @@ func TestSnapshotsKeepLargeNumbers(t *testing.T) {
 
 		for _, id := range []int64{live, expired} {
 			if state := got.Get(id); state != want.Get(id) || state.NextSeq() != n+5 {
-				t.Errorf("producer %d: %+v became %+v", id, want.Get(id), state)
+				t.Errorf("producer %d is %+v, want %+v with the next sequence %d", id, state, want.Get(id), n+5)
 			}
 		}
 	}

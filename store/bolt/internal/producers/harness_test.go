@@ -64,7 +64,8 @@ func (p *testPartition) appendBatch(id int64, count int32, newEpoch bool) {
 	}
 
 	e := event.Event{
-		Kind: event.KindBatch, Count: count, Producer: seq, Named: isNamed(id), Digest: sequence.Digest{byte(len(p.events))},
+		Kind: event.KindBatch, Count: count, Producer: seq, Named: isNamed(id),
+		Digest: sequence.Digest{byte(len(p.events))},
 	}
 	if v := sequence.Check(&st, e.Attempt()); v.Kind != sequence.Append {
 		p.t.Fatalf("the batch %+v would be refused: %v", seq, v.Kind)
@@ -107,9 +108,11 @@ func (p *testPartition) checkpoint(diskFull bool, meanwhile func()) {
 			p.t.Fatal(err)
 		}
 
-		rows = append(rows, row.Row{Bucket: row.InSnapshots, Key: row.OffsetKey(testUID, sn.Offset), Value: row.Encode(sn.Meta)})
+		key := row.OffsetKey(testUID, sn.Offset)
+		rows = append(rows, row.Row{Bucket: row.InSnapshots, Key: key, Value: row.Encode(sn.Meta)})
 		p.snapshots.MarkSaved(p.output(), sn)
 	}
+
 	rowtest.Update(p.t, p.db, func(tx *bbolt.Tx) error {
 		errWrite := errors.Join(changes.Write(tx), row.Put(tx, rows))
 		left, err := obsolete.Collect(tx, 1<<40)

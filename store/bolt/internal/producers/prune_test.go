@@ -30,7 +30,7 @@ func TestHistoryCoversAtMostTwiceTheRetention(t *testing.T) {
 
 			rowtest.View(t, p.db, func(tx *bbolt.Tx) error {
 				if events := row.InHistory.Of(tx).Stats().KeyN; events > 2*retained {
-					t.Fatalf("with %d batches retained, the history has %d events", retained, events)
+					t.Fatalf("the history has %d events, want at most twice the %d retained", events, retained)
 				}
 				return nil
 			})
@@ -49,7 +49,8 @@ func TestTheNextBaseIsNotListedAgain(t *testing.T) {
 	p.snapshots.Hide(p.output(), p.endOffset)
 
 	if listed := p.snapshots.Listed(0); len(listed) != maxListedSnapshots-1 {
-		t.Errorf("after a deletion, %d snapshots are listed, from offset %d", len(listed), listed[0].Offset)
+		t.Errorf("after a deletion, %d snapshots are listed, from offset %d; want %d",
+			len(listed), listed[0].Offset, maxListedSnapshots-1)
 	}
 }
 

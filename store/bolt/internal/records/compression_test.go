@@ -21,13 +21,13 @@ func TestPacerCompressesSteadyLoadButNoBurst(t *testing.T) {
 	}
 
 	if n := compressedOf100(130 * time.Millisecond); n != 100 {
-		t.Errorf("at 30 MiB/s, %d of 100 checkpoints compress", n)
+		t.Errorf("at 30 MiB/s, %d of 100 checkpoints compress, want all", n)
 	}
 	if n := compressedOf100(30 * time.Millisecond); n != 0 {
-		t.Errorf("in a burst, %d of 100 checkpoints compress", n)
+		t.Errorf("in a burst, %d of 100 checkpoints compress, want none", n)
 	}
 	if n := compressedOf100(130 * time.Millisecond); n < 90 {
-		t.Errorf("after the burst, %d of 100 checkpoints compress", n)
+		t.Errorf("after the burst, %d of 100 checkpoints compress, want at least 90", n)
 	}
 }
 
@@ -45,13 +45,13 @@ func TestBackoffSkipsOnlyDataThatDoesNotCompress(t *testing.T) {
 	}
 
 	if n := attemptsOf1000(RunBytes, RunBytes, RunBytes/4); n != 1000 {
-		t.Errorf("%d attempts for mixed data", n)
+		t.Errorf("got %d attempts for mixed data, want 1000", n)
 	}
 	if n := attemptsOf1000(RunBytes); n > 100 {
-		t.Errorf("%d attempts for random data", n)
+		t.Errorf("got %d attempts for random data, want at most 100", n)
 	}
 	if n := attemptsOf1000(RunBytes / 4); n < 1000-maxSkipBytes/RunBytes {
-		t.Errorf("%d attempts once the data compresses again", n)
+		t.Errorf("got %d attempts once the data compresses again, want at least %d", n, 1000-maxSkipBytes/RunBytes)
 	}
 }
 
@@ -74,12 +74,13 @@ func TestProgressNeverHidesAnUncompressedBatch(t *testing.T) {
 		for at, done := range isDone {
 			isSkipped := p.NextGap(int64(at)).From > int64(at)
 			if isSkipped != done && (isSkipped || !mayHaveForgotten) {
-				t.Fatalf("offset %d is done: %v, but the progress is %v", at, done, p)
+				t.Fatalf("offset %d: skipped is %t, want %t; the progress is %v", at, isSkipped, done, p)
 			}
 		}
 	}
+
 	if len(p.Ranges) != maxProgressRanges {
-		t.Errorf("%d ranges are kept", len(p.Ranges))
+		t.Errorf("%d ranges are kept, want %d", len(p.Ranges), maxProgressRanges)
 	}
 }
 
@@ -95,7 +96,7 @@ func TestNewestPacksEvictOnlyEachOther(t *testing.T) {
 
 	for offset, want := range map[int64]bool{0: true, 1: false, 70: true, 100: true} {
 		if got := c.get(1, Span{offset, offset + 1}) != nil; got != want {
-			t.Errorf("the pack at offset %d is cached: %v", offset, got)
+			t.Errorf("the pack at offset %d: cached is %t, want %t", offset, got, want)
 		}
 	}
 }

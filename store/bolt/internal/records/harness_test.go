@@ -15,24 +15,24 @@ import (
 
 const uid = 7
 
-// shelf is a partition in a write transaction. The value of each record begins with its offset.
-type shelf struct {
+// A testPartition is a partition in a write transaction. The value of each record begins with its offset.
+type testPartition struct {
 	t       *testing.T
 	tx      *bbolt.Tx
 	batches []Batch
 }
 
-// newShelf stores batches with the given numbers of records, each of which has about size bytes.
-func newShelf(t *testing.T, size int, counts ...int64) *shelf {
+// newTestPartition stores batches with the given numbers of records, each of which has about size bytes.
+func newTestPartition(t *testing.T, size int, counts ...int64) *testPartition {
 	t.Helper()
 	db, err := bbolt.Open(filepath.Join(t.TempDir(), "db"), 0o600, &bbolt.Options{NoSync: true})
-	check(t, err)
+	must(t, err)
 	tx, err := db.Begin(true)
-	check(t, err)
-	t.Cleanup(func() { check(t, errors.Join(tx.Rollback(), db.Close())) })
+	must(t, err)
+	t.Cleanup(func() { must(t, errors.Join(tx.Rollback(), db.Close())) })
 
-	check(t, row.MakeBuckets(tx))
-	s, next := &shelf{t: t, tx: tx}, int64(0)
+	must(t, row.MakeBuckets(tx))
+	s, next := &testPartition{t: t, tx: tx}, int64(0)
 	for _, count := range counts {
 		var b batch.Builder
 		for offset := next; offset < next+count; offset++ {
@@ -41,7 +41,7 @@ func newShelf(t *testing.T, size int, counts ...int64) *shelf {
 			})
 		}
 		encoded := b.Encode().Bytes
-		check(t, Put(row.InBatches.Of(tx), row.OffsetKey(uid, next), encoded))
+		must(t, Put(row.InBatches.Of(tx), row.OffsetKey(uid, next), encoded))
 		s.batches = append(s.batches, Batch{Span{next, next + count}, int64(len(encoded)), batch.CRC(encoded)})
 		next += count
 	}
@@ -49,7 +49,7 @@ func newShelf(t *testing.T, size int, counts ...int64) *shelf {
 	return s
 }
 
-func check(t *testing.T, err error) {
+func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -57,26 +57,26 @@ func check(t *testing.T, err error) {
 }
 
 // pack replaces the rows of some batches by a pack without the holes.
-func (s *shelf) pack(holes Holes, batches []Batch) {
+func (s *testPartition) pack(holes Holes, batches []Batch) {
 	s.t.Helper()
 	var run Run
 	rows := NewCursor(s.tx, uid, nil)
 	for _, b := range batches {
 		if holes.Count(b.Span) > 0 {
 			parts, err := rows.Parts(b, holes, b.Span)
-			check(s.t, err)
+			must(s.t, err)
 			run.Add(parts)
 		}
 	}
 
-	check(s.t, Delete(row.InBatches.Of(s.tx), uid, Span{batches[0].From, batches[len(batches)-1].To}))
+	must(s.t, Delete(row.InBatches.Of(s.tx), uid, Span{batches[0].From, batches[len(batches)-1].To}))
 	if pack := run.Pack(); pack != nil {
-		check(s.t, Put(row.InBatches.Of(s.tx), row.OffsetKey(uid, run.First), pack))
+		must(s.t, Put(row.InBatches.Of(s.tx), row.OffsetKey(uid, run.First), pack))
 	}
 }
 
-// read returns the offsets that the values of all records name.
-func (s *shelf) read(holes Holes, cache *Cache) (offsets []int64, err error) {
+// read returns the offsets of all records outside the holes. It checks that each record's value names its offset.
+func (s *testPartition) read(holes Holes, cache *Cache) (offsets []int64, err error) {
 	rows := NewCursor(s.tx, uid, cache)
 	for _, b := range s.batches {
 		if holes.Count(b.Span) == 0 {
@@ -89,11 +89,12 @@ func (s *shelf) read(holes Holes, cache *Cache) (offsets []int64, err error) {
 
 		for _, p := range parts {
 			reader, err := batch.NewReader(p.Bytes)
-			check(s.t, err)
+			must(s.t, err)
 			for at := p.From; at < p.To; at++ {
 				var r batch.Record
-				if _, err := reader.Next(&r); err != nil || string(bytes.TrimRight(r.Value, "\x00")) != strconv.FormatInt(at, 10) {
-					s.t.Fatalf("offset %d has the value %.10q, %v", at, r.Value, err)
+				_, err := reader.Next(&r)
+				if err != nil || string(bytes.TrimRight(r.Value, "\x00")) != strconv.FormatInt(at, 10) {
+					s.t.Fatalf("offset %d has the value %.10q, %v; want that offset", at, r.Value, err)
 				}
 				offsets = append(offsets, at)
 			}

@@ -19,12 +19,13 @@ func TestPacksKeepLargeNumbers(t *testing.T) {
 
 		pack, err := decompressPack(1, run.First, run.Pack())
 		if err != nil || pack.Span != (Span{n - 1, n + 1}) {
-			t.Errorf("the pack around offset %d became %+v, %v", n, pack, err)
+			t.Errorf("got the pack %+v, %v; want the span %v", pack, err, Span{n - 1, n + 1})
 		}
 	}
 }
 
-// FuzzPack gives any contents a valid frame. What is accepted has its parts in order, and can be cut without a panic.
+// FuzzPack wraps any contents in a valid frame. An accepted pack must have its parts in order, and cutting it must not
+// panic.
 func FuzzPack(f *testing.F) {
 	var b batch.Builder
 	for _, v := range []string{"a", "b", "c"} {
@@ -46,8 +47,11 @@ func FuzzPack(f *testing.F) {
 		for _, parts := range [][]Part{p.Parts, left} {
 			end := int64(0)
 			for _, part := range parts {
-				if part.From < end || part.To-part.From != int64(batch.Count(part.Bytes)) || part.To <= part.From {
-					t.Fatalf("a part has the offsets %v after %d", part.Span, end)
+				if part.From < end || part.To <= part.From {
+					t.Fatalf("a part has the span %v, want a non-empty one from offset %d on", part.Span, end)
+				}
+				if count := int64(batch.Count(part.Bytes)); part.To-part.From != count {
+					t.Fatalf("the part %v has %d records, want one for each offset", part.Span, count)
 				}
 				end = part.To
 			}

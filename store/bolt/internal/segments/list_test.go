@@ -53,11 +53,12 @@ func TestEventsAndRolls(t *testing.T) {
 	l := threeSegments(t)
 	l.Apply(&event.Event{Kind: event.KindExpiry, Number: 3, Offset: 30, At: 3500})
 	applyRow(t, l, l.Active().Successor(4000))
+
 	if want := (Segment{Base: 30, Row: Row{CreatedAt: 4000, Next: 30, LastAt: 3000, Events: 4}}); *l.Active() != want {
 		t.Errorf("the active segment is %+v, want %+v", *l.Active(), want)
 	}
 	if err := l.FinishLoading(); err != nil || l.Len() != 4 || l.Bytes() != 300 {
-		t.Errorf("the list has %d segments and %d bytes: %v", l.Len(), l.Bytes(), err)
+		t.Errorf("FinishLoading = %v, with %d segments and %d bytes; want nil, 4 and 300", err, l.Len(), l.Bytes())
 	}
 
 	for offset, want := range map[int64]int64{-1: 0, 9: 0, 10: 10, 99: 30} {
@@ -81,8 +82,9 @@ func TestMustRollBefore(t *testing.T) {
 		"the segment is too old": {used, 1, 1500, true},
 		"the segment is empty":   {empty, 999, 9999, false},
 	} {
-		if got := (&Segment{Row: c.segment}).MustRollBefore(c.batchBytes, config, clockWith(), c.now); got != c.want {
-			t.Errorf("%s: got %v", name, got)
+		segment := &Segment{Row: c.segment}
+		if got := segment.MustRollBefore(c.batchBytes, config, clockWith(), c.now); got != c.want {
+			t.Errorf("%s: MustRollBefore = %t, want %t", name, got, c.want)
 		}
 	}
 }
@@ -95,8 +97,8 @@ func TestTrimDropsOnlyWholeClosedSegments(t *testing.T) {
 			t.Errorf("a trim to %d drops the segments %v, want %v", earliest, got, want)
 		}
 		if l.Earliest() != earliest || l.FirstOffset() != int64(10*len(want)) {
-			t.Errorf("after a trim to %d, the earliest offset is %d and the first segment %d",
-				earliest, l.Earliest(), l.FirstOffset())
+			t.Errorf("after a trim, the earliest offset is %d and the first segment %d, want %d and %d",
+				l.Earliest(), l.FirstOffset(), earliest, 10*len(want))
 		}
 	}
 }
@@ -120,7 +122,8 @@ func TestRetention(t *testing.T) {
 		"size spares the active segment":    {keep, 0, long, nil, false, 20},
 	} {
 		config := &store.Config{RetentionMs: c.retentionMs, RetentionBytes: c.retentionBytes, SegmentMs: c.segmentMs}
-		if roll, before := threeSegments(t).Retention(config, clockWith(c.jumps...), 4000); roll != c.roll || before != c.before {
+		roll, before := threeSegments(t).Retention(config, clockWith(c.jumps...), 4000)
+		if roll != c.roll || before != c.before {
 			t.Errorf("%s: roll %v and delete before %d, want %v and %d", name, roll, before, c.roll, c.before)
 		}
 	}
@@ -134,10 +137,11 @@ func TestNextRetentionTime(t *testing.T) {
 			t.Errorf("with a retention of %d ms: got %d, want %d", retentionMs, got, want)
 		}
 	}
+
 	applyRow(t, l, l.Active().Successor(4000))
 	l.Trim(30)
 	if got := l.NextRetentionTime(&store.Config{SegmentMs: 5000, RetentionMs: 4000}, clockWith()); got != math.MaxInt64 {
-		t.Errorf("an empty partition is due at %d", got)
+		t.Errorf("an empty partition is due at %d, want never", got)
 	}
 }
 
@@ -158,8 +162,10 @@ func TestFinishLoadingNoticesAMissingRow(t *testing.T) {
 		for _, seg := range c.segments {
 			applyRow(t, &l, seg)
 		}
+
 		if err := l.FinishLoading(); err == nil || l.Len() == 0 {
-			t.Errorf("without %s: %d segments and the error %v", name, l.Len(), err)
+			t.Errorf("without %s: FinishLoading = %v, with %d segments; want an error and at least one",
+				name, err, l.Len())
 		}
 	}
 }

@@ -31,7 +31,8 @@ var examples = []struct {
 		"batch of a named producer",
 		Entry{Type: TypeEvent, UID: 7, Event: event.Event{
 			Kind: event.KindBatch, At: 9, Count: 1, Length: 1, Batch: []byte("a"),
-			Named: true, Producer: &store.ProducerSeq{ID: 4, Epoch: 5, BaseSeq: 6}, Digest: sequence.Digest([]byte(sixteenBytes)),
+			Named: true, Producer: &store.ProducerSeq{ID: 4, Epoch: 5, BaseSeq: 6},
+			Digest: sequence.Digest([]byte(sixteenBytes)),
 		}},
 		"\x01\x07\x00\x00" + "\x01\x09\x03\x01\x01\x00\x00\x00\x00" + "\x04\x05\x06" + sixteenBytes + "a",
 	},
@@ -51,7 +52,11 @@ var examples = []struct {
 	{"snapshot", Entry{Type: TypeSnapshot, UID: 7, Event: event.Event{At: 9}, Reason: "roll"}, "\x02\x07\x09\x04roll"},
 	{"put", Entry{Type: TypePut, Bucket: row.InNames, Key: []byte("k"), Value: []byte("{}")}, "\x03\x0a\x01k\x02{}"},
 	{"delete", Entry{Type: TypeDelete, Bucket: row.InNames, Key: []byte("k")}, "\x04\x0a\x01k"},
-	{"idempotency key", Entry{Type: TypeKey, Key: []byte(sixteenBytes), Value: []byte("v")}, "\x05" + sixteenBytes + "\x01v"},
+	{
+		"idempotency key",
+		Entry{Type: TypeKey, Key: []byte(sixteenBytes), Value: []byte("v")},
+		"\x05" + sixteenBytes + "\x01v",
+	},
 }
 
 func TestEncodingMatchesTheFormat(t *testing.T) {
@@ -60,10 +65,14 @@ func TestEncodingMatchesTheFormat(t *testing.T) {
 		if got := c.entry.AppendEncoded(nil); string(got) != c.encoded {
 			t.Errorf("%s: encoded as %q, want %q", c.name, got, c.encoded)
 		}
+
 		var got Entry
 		input := row.Reader{Rest: []byte(c.encoded + "next")}
-		if err := got.DecodeFrom(&input); err != nil || !reflect.DeepEqual(got, c.entry) || string(input.Rest) != "next" {
-			t.Errorf("%s: decoded as %+v, with the error %v and the rest %q", c.name, got, err, input.Rest)
+		if err := got.DecodeFrom(&input); err != nil || !reflect.DeepEqual(got, c.entry) {
+			t.Errorf("%s: decoded as %+v, %v; want %+v", c.name, got, err, c.entry)
+		}
+		if string(input.Rest) != "next" {
+			t.Errorf("%s: the rest of the input is %q, want %q", c.name, input.Rest, "next")
 		}
 	}
 }
@@ -77,7 +86,7 @@ func TestEntriesKeepLargeNumbers(t *testing.T) {
 			var got Entry
 			input := row.Reader{Rest: want.AppendEncoded(nil)}
 			if err := got.DecodeFrom(&input); err != nil || !reflect.DeepEqual(got, want) {
-				t.Errorf("%s: %+v became %+v, %v", c.name, want, got, err)
+				t.Errorf("%s: decoded as %+v, %v; want %+v", c.name, got, err, want)
 			}
 		}
 	}
@@ -122,8 +131,10 @@ func FuzzEntry(f *testing.F) {
 		if first.DecodeFrom(&row.Reader{Rest: input}) != nil {
 			return
 		}
-		if err := second.DecodeFrom(&row.Reader{Rest: first.AppendEncoded(nil)}); err != nil || !reflect.DeepEqual(first, second) {
-			t.Errorf("%+v became %+v, %v", first, second, err)
+
+		err := second.DecodeFrom(&row.Reader{Rest: first.AppendEncoded(nil)})
+		if err != nil || !reflect.DeepEqual(first, second) {
+			t.Errorf("after a round trip, got %+v, %v; want %+v", second, err, first)
 		}
 	})
 }
