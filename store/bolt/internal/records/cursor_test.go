@@ -52,10 +52,10 @@ func TestMissingRecordsAreAnError(t *testing.T) {
 	t.Parallel()
 	for name, lose := range map[string]func(*testPartition){
 		"a batch": func(s *testPartition) {
-			must(t, Delete(row.InBatches.Of(s.tx), uid, s.batches[1].Span))
+			mustSucceed(t, Delete(row.InBatches.Of(s.tx), uid, s.batches[1].Span))
 		},
 		"a piece": func(s *testPartition) {
-			must(t, row.InBatches.Of(s.tx).Delete(append(row.OffsetKey(uid, 2), 0, 0, 0, 1)))
+			mustSucceed(t, row.InBatches.Of(s.tx).Delete(append(row.OffsetKey(uid, 2), 0, 0, 0, 1)))
 		},
 		"a part of a pack": func(s *testPartition) {
 			s.pack(Holes{}.With(Span{20, 21}), s.batches)
@@ -75,7 +75,7 @@ func TestCutRefusesADamagedBatch(t *testing.T) {
 	t.Parallel()
 	s := newTestPartition(t, 10, 3)
 	parts, err := NewCursor(s.tx, uid, nil).Parts(s.batches[0], Holes{}, s.batches[0].Span)
-	must(t, err)
+	mustSucceed(t, err)
 	damaged := bytes.Clone(parts[0].Bytes)
 	damaged[len(damaged)-2] ^= 1
 
@@ -101,7 +101,7 @@ func TestPageBetweenManyHoles(t *testing.T) {
 			rows := NewCursor(s.tx, uid, cache)
 			var err error
 			parts, err = rows.Parts(b, holes, holes.Page(b.Span, 3002, 4))
-			must(t, err)
+			mustSucceed(t, err)
 			cache.Put(rows.LastPack())
 		})
 

@@ -26,12 +26,12 @@ type testPartition struct {
 func newTestPartition(t *testing.T, size int, counts ...int64) *testPartition {
 	t.Helper()
 	db, err := bbolt.Open(filepath.Join(t.TempDir(), "db"), 0o600, &bbolt.Options{NoSync: true})
-	must(t, err)
+	mustSucceed(t, err)
 	tx, err := db.Begin(true)
-	must(t, err)
-	t.Cleanup(func() { must(t, errors.Join(tx.Rollback(), db.Close())) })
+	mustSucceed(t, err)
+	t.Cleanup(func() { mustSucceed(t, errors.Join(tx.Rollback(), db.Close())) })
 
-	must(t, row.MakeBuckets(tx))
+	mustSucceed(t, row.MakeBuckets(tx))
 	s, next := &testPartition{t: t, tx: tx}, int64(0)
 	for _, count := range counts {
 		var b batch.Builder
@@ -41,7 +41,7 @@ func newTestPartition(t *testing.T, size int, counts ...int64) *testPartition {
 			})
 		}
 		encoded := b.Encode().Bytes
-		must(t, Put(row.InBatches.Of(tx), row.OffsetKey(uid, next), encoded))
+		mustSucceed(t, Put(row.InBatches.Of(tx), row.OffsetKey(uid, next), encoded))
 		s.batches = append(s.batches, Batch{Span{next, next + count}, int64(len(encoded)), batch.CRC(encoded)})
 		next += count
 	}
@@ -49,7 +49,7 @@ func newTestPartition(t *testing.T, size int, counts ...int64) *testPartition {
 	return s
 }
 
-func must(t *testing.T, err error) {
+func mustSucceed(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -64,14 +64,14 @@ func (s *testPartition) pack(holes Holes, batches []Batch) {
 	for _, b := range batches {
 		if holes.Count(b.Span) > 0 {
 			parts, err := rows.Parts(b, holes, b.Span)
-			must(s.t, err)
+			mustSucceed(s.t, err)
 			run.Add(parts)
 		}
 	}
 
-	must(s.t, Delete(row.InBatches.Of(s.tx), uid, Span{batches[0].From, batches[len(batches)-1].To}))
+	mustSucceed(s.t, Delete(row.InBatches.Of(s.tx), uid, Span{batches[0].From, batches[len(batches)-1].To}))
 	if pack := run.Pack(); pack != nil {
-		must(s.t, Put(row.InBatches.Of(s.tx), row.OffsetKey(uid, run.First), pack))
+		mustSucceed(s.t, Put(row.InBatches.Of(s.tx), row.OffsetKey(uid, run.First), pack))
 	}
 }
 
@@ -89,7 +89,7 @@ func (s *testPartition) read(holes Holes, cache *Cache) (offsets []int64, err er
 
 		for _, p := range parts {
 			reader, err := batch.NewReader(p.Bytes)
-			must(s.t, err)
+			mustSucceed(s.t, err)
 			for at := p.From; at < p.To; at++ {
 				var r batch.Record
 				_, err := reader.Next(&r)
