@@ -9,7 +9,8 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// createToken makes a token for the server's directory. If the server runs, it has read it.
+// createToken creates a token in the server's data directory. If the server is running, createToken waits until the
+// server accepts the token, which can take a second.
 func (g *serverProcess) createToken(args ...string) string {
 	g.tb.Helper()
 	token := strings.TrimSpace(g.runOnDataDir(append([]string{"token", "create"}, args...)...))
@@ -20,7 +21,8 @@ func (g *serverProcess) createToken(args ...string) string {
 	return token
 }
 
-// runOnDataDir runs a command on the server's directory, whether or not the server runs.
+// runOnDataDir runs a command on the server's data directory, whether or not the server is running, and returns its
+// standard output.
 func (g *serverProcess) runOnDataDir(args ...string) string {
 	g.tb.Helper()
 	cmd := exec.Command("oncelog", append(args, "--data", g.data)...)
@@ -33,8 +35,7 @@ func (g *serverProcess) runOnDataDir(args ...string) string {
 	return string(out)
 }
 
-// newServerWithAuth starts a server that requires tokens. Its client and its client commands
-// have a token that may do everything.
+// newServerWithAuth starts a server that requires tokens. Its client and its client commands use an admin token.
 func newServerWithAuth(t *testing.T, flags ...string) *serverProcess {
 	t.Helper()
 	g := newUnstartedServer(t, flags...)
@@ -45,7 +46,7 @@ func newServerWithAuth(t *testing.T, flags ...string) *serverProcess {
 	return g
 }
 
-// clientWithToken is a client of the server with a token.
+// clientWithToken returns a client of the server that authenticates with token.
 func (g *serverProcess) clientWithToken(token string) *producer.Client {
 	g.tb.Helper()
 	c, err := producer.NewClient(g.url, producer.WithToken(token))

@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// commandProcess is a client command that is under way.
+// commandProcess is a running client command, such as `oncelog consume`.
 type commandProcess struct {
 	tb         testing.TB
 	cmd        *exec.Cmd
@@ -27,7 +27,7 @@ type commandProcess struct {
 	stderr     syncBuffer
 }
 
-// syncBuffer is what a process has written so far.
+// syncBuffer is a buffer that a test can read while a process writes to it.
 type syncBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -63,36 +63,38 @@ func (g *serverProcess) startCommand(args ...string) *commandProcess {
 	if err := c.cmd.Start(); err != nil {
 		g.tb.Fatal(err)
 	}
-	g.tb.Cleanup(func() { c.cmd.Process.Kill() }) //nolint:errcheck // it has ended, mostly
+	g.tb.Cleanup(func() { c.cmd.Process.Kill() }) //nolint:errcheck // it has usually exited already
 	return c
 }
 
-// wait expects the command to end with a code and returns its standard error.
+// wait closes the command's input, expects it to exit with code, and returns its standard error.
 func (c *commandProcess) wait(code int) string {
 	c.tb.Helper()
 	c.in.Close()
-	c.cmd.Wait() //nolint:errcheck // the code says it
+	c.cmd.Wait() //nolint:errcheck // the exit code is checked below
 	if got := c.cmd.ProcessState.ExitCode(); got != code {
-		c.tb.Errorf("%v ended with code %d, not %d\n%s", c.cmd.Args, got, code, &c.stderr)
+		c.tb.Errorf("%v exited with code %d, want %d\n%s", c.cmd.Args, got, code, &c.stderr)
 	}
 	return c.stderr.String()
 }
 
+// wantLine reads the next line of standard output and compares it with want.
 func (c *commandProcess) wantLine(want string) {
 	c.tb.Helper()
 	late := time.AfterFunc(startTimeout, func() { c.stdoutPipe.Close() })
 	defer late.Stop()
 	got, err := c.out.ReadString('\n')
 	if err != nil || got != want+"\n" {
-		c.tb.Fatalf("got %q where %q was to be: %v", got, want, err)
+		c.tb.Fatalf("got line %q and error %v, want %q", got, err, want)
 	}
 }
 
-// awaitStderr waits until the command has said something on standard error.
+// awaitStderr waits until the command's standard error contains words.
 func (c *commandProcess) awaitStderr(words string) {
 	c.tb.Helper()
 	eventually(c.tb, func() error {
-		return errorUnless(strings.Contains(c.stderr.String(), words), "%v has not said %q, but %q", c.cmd.Args, words, &c.stderr)
+		return errorUnless(strings.Contains(c.stderr.String(), words), "%v: got stderr %q, want %q in it", c.cmd.Args,
+			&c.stderr, words)
 	})
 }
 
@@ -105,7 +107,7 @@ func (c *commandProcess) interrupt(code int) string {
 	return c.wait(code)
 }
 
-// oncelog runs a client command against the server and returns what it prints.
+// oncelog runs a client command against the server, expects it to succeed, and returns its standard output.
 func (g *serverProcess) oncelog(args ...string) string {
 	g.tb.Helper()
 	cmd := exec.Command("oncelog", args...)
@@ -119,14 +121,15 @@ func (g *serverProcess) oncelog(args ...string) string {
 	return string(out)
 }
 
-// wantExit runs a command in a process of its own, and expects an exit code and some words on standard error.
-func wantExit(t *testing.T, code int, says string, args ...string) {
+// wantExit runs oncelog, and expects the exit code and that standard error contains wantStderr.
+func wantExit(t *testing.T, code int, wantStderr string, args ...string) {
 	t.Helper()
-	wantExitWithEnv(t, nil, code, says, args...)
+	wantExitWithEnv(t, nil, code, wantStderr, args...)
 }
 
-// wantExitWithEnv is wantExit with more variables, and returns standard error. The machine's own credentials stay out.
-func wantExitWithEnv(t *testing.T, env []string, code int, says string, args ...string) string {
+// wantExitWithEnv is wantExit with additional environment variables, and returns standard error. It removes the
+// machine's own cloud credentials from the environment.
+func wantExitWithEnv(t *testing.T, env []string, code int, wantStderr string, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()
@@ -135,8 +138,8 @@ func wantExitWithEnv(t *testing.T, env []string, code int, says string, args ...
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	err := cmd.Run()
-	if cmd.ProcessState.ExitCode() != code || !strings.Contains(stderr.String(), says) {
-		t.Fatalf("oncelog %s: %v, want exit code %d and %q\n%s", strings.Join(args, " "), err, code, says, &stderr)
+	if cmd.ProcessState.ExitCode() != code || !strings.Contains(stderr.String(), wantStderr) {
+		t.Fatalf("oncelog %s: %v, want exit code %d and %q\n%s", strings.Join(args, " "), err, code, wantStderr, &stderr)
 	}
 
 	if _, message, _ := strings.Cut(stderr.String(), "oncelog: "); code != exitOK {
@@ -145,35 +148,36 @@ func wantExitWithEnv(t *testing.T, env []string, code int, says string, args ...
 	return stderr.String()
 }
 
-// runWithInput runs a client command in this process, with the given input.
+// runWithInput runs a client command against the server, with input as its standard input.
 func (g *serverProcess) runWithInput(input string, args ...string) (code int, stdout, stderr string) {
-	var out, said bytes.Buffer
-	code = runCommand(g.tb.Context(), append(args, "--url", g.url), strings.NewReader(input), &out, &said)
-	return code, out.String(), said.String()
+	var out, errOut bytes.Buffer
+	code = runCommand(g.tb.Context(), append(args, "--url", g.url), strings.NewReader(input), &out, &errOut)
+	return code, out.String(), errOut.String()
 }
 
-// mustRunWithInput is pipe for a command that must succeed.
+// mustRunWithInput is runWithInput for a command that must succeed. It returns the standard output.
 func (g *serverProcess) mustRunWithInput(input string, args ...string) string {
 	g.tb.Helper()
-	code, out, said := g.runWithInput(input, args...)
+	code, out, stderr := g.runWithInput(input, args...)
 	if code != exitOK {
-		g.tb.Fatalf("%v ended with code %d: %s", args, code, said)
+		g.tb.Fatalf("%v exited with code %d, want %d: %s", args, code, exitOK, stderr)
 	}
 	return out
 }
 
-// wantOutputMatches runs a command, and expects its exit code and a match for each pattern in what it prints.
+// wantOutputMatches runs a command line, and expects the exit code and that the output matches each pattern.
 func (g *serverProcess) wantOutputMatches(wantCode int, line string, patterns ...string) {
 	g.tb.Helper()
-	code, out, said := g.runWithInput("", strings.Fields(line)...)
+	code, out, stderr := g.runWithInput("", strings.Fields(line)...)
 	for _, pattern := range patterns {
-		if code != wantCode || !regexp.MustCompile(pattern).MatchString(said+out) {
-			g.tb.Errorf("%s: exit %d, and no %s in:\n%s%s", line, code, pattern, said, out)
+		if code != wantCode || !regexp.MustCompile(pattern).MatchString(stderr+out) {
+			g.tb.Errorf("%s: got exit code %d, want %d and a match for %s in:\n%s%s",
+				line, code, wantCode, pattern, stderr, out)
 		}
 	}
 }
 
-// wantOutputContains runs a command, and expects its exit code and some texts in its output.
+// wantOutputContains runs a command line, and expects the exit code and that the output contains each text.
 func (g *serverProcess) wantOutputContains(code int, command string, texts ...string) {
 	g.tb.Helper()
 	var out bytes.Buffer
@@ -183,7 +187,7 @@ func (g *serverProcess) wantOutputContains(code int, command string, texts ...st
 	}
 }
 
-// writeTempFile returns the path of a new file.
+// writeTempFile writes content to a temporary file and returns its path.
 func writeTempFile(t *testing.T, content string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "file")

@@ -22,8 +22,7 @@ import (
 
 const crowdPartitionPath = "/topics/t/partitions/0"
 
-// newCrowdServer is a server as users have it, with a topic t, for tests in which many clients
-// behave badly.
+// newCrowdServer starts a server with the topic t, for tests in which many clients misbehave.
 func newCrowdServer(t *testing.T, flags ...string) *serverProcess {
 	t.Helper()
 	g := newUnstartedServer(t, append(flags, "--log-successes", "1")...)
@@ -47,7 +46,7 @@ func (g *serverProcess) connect() *net.TCPConn {
 	return c.(*net.TCPConn)
 }
 
-// writeRaw sends text on a connection.
+// writeRaw writes text to a connection.
 func writeRaw(tb testing.TB, c io.Writer, text string) {
 	tb.Helper()
 	if _, err := io.WriteString(c, text); err != nil {
@@ -55,7 +54,7 @@ func writeRaw(tb testing.TB, c io.Writer, text string) {
 	}
 }
 
-// readResponse reads one answer from a connection.
+// readResponse reads one HTTP response and its body from a connection.
 func readResponse(c net.Conn, r *bufio.Reader, within time.Duration) (*http.Response, []byte, error) {
 	if err := c.SetReadDeadline(time.Now().Add(within)); err != nil {
 		return nil, nil, err
@@ -69,13 +68,13 @@ func readResponse(c net.Conn, r *bufio.Reader, within time.Duration) (*http.Resp
 	return resp, body, err
 }
 
-// rawAppendRequest is a request that appends one record with the value.
+// rawAppendRequest returns the text of an HTTP request that appends one record with the given value.
 func rawAppendRequest(value string) string {
 	return fmt.Sprintf("POST %s/batches HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/octet-stream\r\nContent-Length: %d\r\n\r\n%s", crowdPartitionPath, len(value), value)
 }
 
-// politeClient appends and reads all the time, one request after the other, as well-behaved
-// clients do. Nothing it asks for may fail.
+// politeClient is a well-behaved client that appends and reads in a loop, one request at a time. None of its requests
+// may fail, whatever other clients do.
 type politeClient struct {
 	quit, done chan struct{}
 	served     atomic.Int64
@@ -100,9 +99,9 @@ func startPoliteClient(t *testing.T, g *serverProcess) *politeClient {
 		}
 		defer resp.Body.Close()
 
-		answer, err := io.ReadAll(resp.Body)
+		text, err := io.ReadAll(resp.Body)
 		if err == nil && resp.StatusCode != http.StatusOK {
-			err = fmt.Errorf("%s: %s", resp.Status, answer)
+			err = fmt.Errorf("%s: %s", resp.Status, text)
 		}
 		return err
 	}
@@ -114,7 +113,7 @@ func startPoliteClient(t *testing.T, g *serverProcess) *politeClient {
 			select {
 			case <-c.quit:
 				return
-			case <-time.After(time.Millisecond): // leaves the processors to the crowd
+			case <-time.After(time.Millisecond): // leaves CPU time for the other clients
 			}
 
 			start := time.Now()
@@ -135,14 +134,14 @@ func startPoliteClient(t *testing.T, g *serverProcess) *politeClient {
 	return c
 }
 
-// awaitRounds waits until so many more requests have been answered.
+// awaitRounds waits until the client has completed n more rounds of an append and a read.
 func (c *politeClient) awaitRounds(t *testing.T, n int64) {
 	t.Helper()
 	want := c.served.Load() + n
-	waitUntil(t, startTimeout, "the good citizen is served", func() bool { return c.served.Load() >= want })
+	waitUntil(t, startTimeout, "the well-behaved client is served", func() bool { return c.served.Load() >= want })
 }
 
-// stopAndCheck ends it, and fails unless every request was answered well and in time.
+// stopAndCheck stops the client, and fails the test unless every request succeeded in time.
 func (c *politeClient) stopAndCheck(t *testing.T) {
 	t.Helper()
 	select {
@@ -154,12 +153,12 @@ func (c *politeClient) stopAndCheck(t *testing.T) {
 	close(c.quit)
 	<-c.done
 	if c.err != nil {
-		t.Errorf("a well-behaved client: %v", c.err)
+		t.Errorf("a request of the well-behaved client failed: %v", c.err)
 	}
 
 	slices.Sort(c.latencies)
 	if len(c.latencies) == 0 {
-		t.Error("a well-behaved client was not served")
+		t.Error("the well-behaved client completed no request")
 		return
 	}
 
@@ -168,15 +167,14 @@ func (c *politeClient) stopAndCheck(t *testing.T) {
 		c.latencies[len(c.latencies)-1].Round(time.Microsecond))
 }
 
-// belowSlowClientTimeout is less than the shortest time after which the server cuts slow clients off even if
-// nobody needs the room.
+// belowSlowClientTimeout is less than the shortest timeout after which the server disconnects slow clients even if it
+// has spare capacity.
 const belowSlowClientTimeout = 25 * time.Second
 
-// socketBuffer is what the server lets the system keep of a connection in each direction, in bytes.
+// socketBuffer is the size in bytes to which the server limits a connection's kernel buffer in each direction.
 const socketBuffer = 128 << 10
 
-// crowdSize is how many clients of a kind a test has: n, or so many times n as the environment
-// variable ONCELOG_CLIENTS says.
+// crowdSize returns the number of clients that a test uses: n, multiplied by ONCELOG_CLIENTS if that is set.
 func crowdSize(t *testing.T, n int) int {
 	t.Helper()
 	if text := os.Getenv("ONCELOG_CLIENTS"); text != "" {
@@ -189,7 +187,7 @@ func crowdSize(t *testing.T, n int) int {
 	return n
 }
 
-// runConcurrently runs f for 0 … n−1, some at a time.
+// runConcurrently calls f for each i from 0 to n-1, on 64 goroutines.
 func runConcurrently(n int, f func(i int)) {
 	var next atomic.Int64
 	var all sync.WaitGroup

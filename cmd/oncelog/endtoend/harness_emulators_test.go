@@ -25,19 +25,21 @@ import (
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
 )
 
-// emulatedBucket is a prefix in a bucket of the test's own, in an emulator of Google or Azure, behind a relay that can have faults.
+// emulatedBucket is a prefix in a fresh bucket of an emulator of Google Cloud Storage or Azure Blob Storage. It is
+// reached through a proxy that can inject faults.
 type emulatedBucket struct {
 	t        *testing.T
 	url      string
 	endpoint string
 	env      []string // with the credentials
 
-	dropEvery        atomic.Int64 // of so many writes, one is carried out but not answered; 0: none
+	dropEvery        atomic.Int64 // every nth write is carried out but gets no response; 0 disables this
 	writes, dropped  atomic.Int64
-	ignoreConditions atomic.Bool // a write whose condition fails is answered as a success
+	ignoreConditions atomic.Bool // a write whose precondition fails is reported as a success
 }
 
-// forEachEmulator runs a test with an empty bucket in each emulator, or skips it if there is none.
+// forEachEmulator runs test as a subtest with an empty bucket in each emulator. It skips emulators that are not
+// running.
 func forEachEmulator(t *testing.T, test func(t *testing.T, e *emulatedBucket)) {
 	t.Parallel()
 	for scheme, variable := range map[string]string{"gs": "ONCELOG_TEST_FAKE_GCS", "az": "ONCELOG_TEST_AZURITE"} {
@@ -62,7 +64,8 @@ func forEachEmulator(t *testing.T, test func(t *testing.T, e *emulatedBucket)) {
 	}
 }
 
-// setEnvFromGuide sets the variables that a section of docs/bucket.md exports, with real values for those printed there.
+// setEnvFromGuide sets the variables that a section of docs/bucket.md exports, with real values in place of the
+// examples.
 func (e *emulatedBucket) setEnvFromGuide(section string, values map[string]string) {
 	_, text, _ := strings.Cut(testkit.Pages(e.t)["bucket"], "### "+section+"\n")
 	for setting := range strings.FieldsSeq(regexp.MustCompile(`(?m)^export (.*)`).FindStringSubmatch(text)[1]) {
@@ -71,7 +74,8 @@ func (e *emulatedBucket) setEnvFromGuide(section string, values map[string]strin
 	}
 }
 
-// makeGoogleBucket returns the values of the variables. The emulator checks no token, but the key gets one from a stub.
+// makeGoogleBucket creates a bucket and returns the environment variables for it. The emulator checks no token, but the
+// client needs one, which it gets from a stub.
 func (e *emulatedBucket) makeGoogleBucket(emulator *url.URL, name string) map[string]string {
 	made, err := http.Post(emulator.String()+"/storage/v1/b", "application/json", strings.NewReader(`{"name":"`+name+`"}`))
 	must(e.t, err)
@@ -79,7 +83,7 @@ func (e *emulatedBucket) makeGoogleBucket(emulator *url.URL, name string) map[st
 	return map[string]string{"GOOGLE_APPLICATION_CREDENTIALS": serviceAccountKey(e.t, http.StatusOK)}
 }
 
-// serviceAccountKey returns the file of a key whose requests for a token are answered with a status.
+// serviceAccountKey returns the path of a service account key whose token endpoint responds with status.
 func serviceAccountKey(t *testing.T, status int) string {
 	t.Helper()
 	var asked, answer atomic.Int64
@@ -94,7 +98,7 @@ func serviceAccountKey(t *testing.T, status int) string {
 			encoded, tokens.URL))
 }
 
-// makeAzureContainer returns the values of the variables.
+// makeAzureContainer creates a container and returns the environment variables for it.
 func (e *emulatedBucket) makeAzureContainer(emulator *url.URL, name string) map[string]string {
 	account, key := path.Base(emulator.Path), os.Getenv("ONCELOG_TEST_AZURITE_KEY")
 	signer, err := container.NewSharedKeyCredential(account, key)
@@ -131,13 +135,13 @@ func (e *emulatedBucket) injectFaults(r *http.Response) error {
 		e.dropped.Add(1)
 		return io.ErrClosedPipe
 	case e.ignoreConditions.Load() && (r.StatusCode == http.StatusPreconditionFailed || r.StatusCode == http.StatusConflict):
-		// A success needs its proof: the ETag at Azure, and the object's description at Google.
+		// A successful response needs an ETag at Azure, and the object's metadata at Google.
 		r.Body.Close()
 		r.StatusCode, r.Header = http.StatusCreated, http.Header{"Etag": {`"1"`}}
 		r.Body = io.NopCloser(strings.NewReader(fmt.Sprintf(`{"name":%q,"size":"%d"}`, r.Request.URL.Query().Get("name"),
 			r.Request.ContentLength)))
 	case r.StatusCode == http.StatusNotFound && r.Request.URL.Query().Get("alt") == "media":
-		// This is how Google says it. fake-gcs-server's answer cannot be told from that of a proxy.
+		// Imitate Google's 404, because fake-gcs-server's cannot be told from that of a proxy.
 		r.Body.Close()
 		r.Body = io.NopCloser(strings.NewReader("No such object: " + r.Request.URL.Path))
 		r.Header = http.Header{"X-Guploader-Uploadid": {rand.Text()}}
@@ -146,10 +150,10 @@ func (e *emulatedBucket) injectFaults(r *http.Response) error {
 	return nil
 }
 
-// wantExit runs a command that reaches the bucket, and returns its standard error.
-func (e *emulatedBucket) wantExit(code int, says string, args ...string) string {
+// wantExit runs a command on the bucket, checks its exit code and standard error, and returns the latter.
+func (e *emulatedBucket) wantExit(code int, wantStderr string, args ...string) string {
 	e.t.Helper()
-	return wantExitWithEnv(e.t, e.env, code, says, append(args, "--bucket-endpoint", e.endpoint)...)
+	return wantExitWithEnv(e.t, e.env, code, wantStderr, append(args, "--bucket-endpoint", e.endpoint)...)
 }
 
 // newUnstartedServer returns a server of the store that has not been started.

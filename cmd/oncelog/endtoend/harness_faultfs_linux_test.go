@@ -10,10 +10,10 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/faultfs"
 )
 
-// serveFaults is what a process that was started to serve a disk with faults does.
+// serveFaults serves the fault-injecting file system if this process was started for that purpose.
 func serveFaults() { faultfs.Serve() }
 
-// newServerOnFaultyDisk is a server whose data lies on a disk that fails when it is told to.
+// newServerOnFaultyDisk starts a server whose data directory is on a file system into which the test can inject faults.
 func newServerOnFaultyDisk(t *testing.T, flags ...string) (*serverProcess, *faultfs.FS) {
 	t.Helper()
 	fs := faultfs.New(t)
@@ -24,12 +24,12 @@ func newServerOnFaultyDisk(t *testing.T, flags ...string) (*serverProcess, *faul
 	return g, fs
 }
 
-// restartAfterFailure ends the server, checks what it leaves, and starts it again.
+// restartAfterFailure stops a server whose disk has failed, checks its data, and starts it again.
 func restartAfterFailure(t *testing.T, g *serverProcess) {
 	t.Helper()
 	g.signal(syscall.SIGTERM)
-	if code := g.exitCode(); code != exitFailure { // the snapshot at the end could not be taken
-		t.Errorf("a server that has failed ends with code %d", code)
+	if code := g.exitCode(); code != exitFailure { // it cannot take its final snapshot
+		t.Errorf("the failed server exited with code %d, want %d", code, exitFailure)
 	}
 	if out, err := exec.Command("oncelog", "check", g.data).CombinedOutput(); err != nil {
 		t.Errorf("oncelog check: %v\n%s", err, out)
@@ -37,8 +37,7 @@ func restartAfterFailure(t *testing.T, g *serverProcess) {
 	g.start()
 }
 
-// waitUntilOpen waits until the server, which may not be ready to take writes, has opened
-// its store.
+// waitUntilOpen waits until the server has opened its store. The server may still refuse writes.
 func waitUntilOpen(t *testing.T, g *serverProcess, topic string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)

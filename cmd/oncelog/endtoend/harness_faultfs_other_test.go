@@ -2,5 +2,5 @@
 
 package endtoend
 
-// serveFaults does nothing: disks with faults are for Linux.
+// serveFaults does nothing: the fault-injecting file system needs Linux.
 func serveFaults() {}

@@ -2,9 +2,7 @@
 
 package endtoend
 
-import (
-	"syscall"
-)
+import "syscall"
 
 // freeze stops the process without ending it, and waits until that has taken effect.
 func (g *serverProcess) freeze() {

@@ -18,7 +18,7 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// history is what the workers have been told.
+// history records the acknowledgements that the workers have received.
 type history struct {
 	mayForgetOffsets bool // the server may no longer know where a repeated batch is
 	mu               sync.Mutex
@@ -28,7 +28,7 @@ type history struct {
 	duplicates       int
 }
 
-// takeNewlyConfirmed gives what has been confirmed since the last call.
+// takeNewlyConfirmed returns the records that have been acknowledged since the last call.
 func (h *history) takeNewlyConfirmed() []confirmed {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -59,16 +59,16 @@ func (h *history) add(payloads []string, r openapi.AppendResponse) error {
 	return nil
 }
 
-// check compares what is in the log with what was confirmed. All workers have got an
-// answer for all that they sent, so both are the same.
+// check compares the records found in the log with the acknowledged ones. The two must be equal, because the workers
+// have retried every batch until it was acknowledged.
 func (h *history) check(t *testing.T, found map[string]int64) {
 	t.Helper()
 	if len(found) != len(h.acked) {
-		t.Errorf("%d records are there, %d were confirmed", len(found), len(h.acked))
+		t.Errorf("got %d records in the log, want the %d that were acknowledged", len(found), len(h.acked))
 	}
 	for p, offset := range h.acked {
 		if at, ok := found[p]; !ok || at != offset && offset >= 0 {
-			t.Errorf("%s was confirmed at %d, it is at %d (%v)", p, offset, at, ok)
+			t.Errorf("record %s: got offset %d (found: %t), want the acknowledged offset %d", p, at, ok, offset)
 		}
 	}
 }
@@ -90,7 +90,7 @@ func newCrashWorker(t *testing.T, g *serverProcess, h *history, i int, timeout t
 		return nil, err
 	}
 	t.Cleanup(client.CloseIdleConnections)
-	id, err := g.client.AllocateProducer(t.Context()) // which has more patience
+	id, err := g.client.AllocateProducer(t.Context()) // g.client has a longer timeout
 	return &crashWorker{client: client, pid: id.PID, binary: i%2 == 0, h: h}, err
 }
 
@@ -116,13 +116,13 @@ func (w *crashWorker) run(ctx context.Context) error {
 	return nil
 }
 
-// payload is the record of a sequence.
+// payload returns the value of the record with the given sequence number.
 func (w *crashWorker) payload(partition int, seq int64) string {
 	return fmt.Sprintf("%d/%d/%d", w.pid, partition, seq)
 }
 
-// send sends one batch until it is confirmed; it goes on when the test winds up, so
-// that nothing is left open.
+// send sends one batch until it is acknowledged. It continues after the load is stopped, so that no batch is left with
+// an unknown outcome.
 func (w *crashWorker) send(partition int, baseSeq int64, payloads []string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
@@ -181,7 +181,7 @@ func newLogReader() *logReader {
 	return l
 }
 
-// read reads each partition up to its end as it is at the first answer.
+// read reads each partition up to the high watermark of the first response.
 func (l *logReader) read(t *testing.T, g *serverProcess) {
 	t.Helper()
 	for n := range l.parts {
@@ -195,7 +195,7 @@ func (l *logReader) read(t *testing.T, g *serverProcess) {
 			end = min(end, list.HighWatermark)
 			for _, r := range list.Records {
 				if r.ValueText == nil {
-					t.Fatalf("partition %d: record %d is no text", n, r.Offset)
+					t.Fatalf("partition %d: record %d has no text value", n, r.Offset)
 				}
 				l.checkNext(t, n, r.Offset, *r.ValueText)
 			}
@@ -203,13 +203,14 @@ func (l *logReader) read(t *testing.T, g *serverProcess) {
 	}
 }
 
-// checkNext takes the next record of a partition.
+// checkNext checks that a record is the next one of its partition and of its producer, and remembers it.
 func (l *logReader) checkNext(t *testing.T, partition int, offset int64, value string) {
 	t.Helper()
 	at := &l.parts[partition]
 	pid, rest, _ := strings.Cut(value, "/")
 	if want := fmt.Sprintf("%d/%d", partition, at.next[pid]); rest != want || offset != at.offset {
-		t.Fatalf("partition %d offset %d: %s/%s where %s/%s was to be, at %d", partition, offset, pid, rest, pid, want, at.offset)
+		t.Fatalf("partition %d: got %s/%s at offset %d, want %s/%s at offset %d",
+			partition, pid, rest, offset, pid, want, at.offset)
 	}
 	at.offset++
 	at.next[pid]++
@@ -221,11 +222,12 @@ const (
 	crashPartitions = 3
 )
 
-// confirmed is a record and where it is said to be.
+// confirmed is a record with its acknowledged offset.
 type confirmed struct {
 	payload string
 	offset  int64
 }
 
-// unknownOffset is below 0 for every record of a batch.
+// unknownOffset stands for a base offset that the server has forgotten. It is so low that the offsets of all records of
+// the batch are negative.
 const unknownOffset = int64(math.MinInt32)

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// fetchText returns the status and the body of the answer to a GET, or the error as text.
+// fetchText returns the status and the body of the response to a GET, or the error as text.
 func fetchText(url string) string {
 	resp, err := http.Get(url)
 	if err != nil {
@@ -25,12 +25,12 @@ func fetchText(url string) string {
 	return fmt.Sprintf("%d %s", resp.StatusCode, body)
 }
 
-// awaitResponse asks until the answer has some words.
+// awaitResponse polls url until the result of fetchText contains words.
 func awaitResponse(t *testing.T, url, words string) {
 	t.Helper()
 	eventually(t, func() error {
 		got := fetchText(url)
-		return errorUnless(strings.Contains(got, words), "%s does not say %q, but %s", url, words, got)
+		return errorUnless(strings.Contains(got, words), "GET %s = %s, want %q in it", url, got, words)
 	})
 }
 
@@ -44,13 +44,16 @@ func (g *serverProcess) download(path string) (body, cursor string) {
 	defer resp.Body.Close()
 	all, err := io.ReadAll(resp.Body)
 	if err != nil || resp.StatusCode != http.StatusOK {
-		g.tb.Fatalf("%s: %s, %v", path, resp.Status, err)
+		g.tb.Fatalf("GET %s: got %s and error %v, want 200 OK", path, resp.Status, err)
 	}
 	return string(all), resp.Header.Get("Next-Cursor")
 }
 
-// startInterceptingProxy returns the URL of a proxy that shows each request to before, which may answer it instead of the server.
-func startInterceptingProxy(t *testing.T, g *serverProcess, before func(http.ResponseWriter, *http.Request) (answered bool)) string {
+// startInterceptingProxy starts a proxy for the server and returns its URL. The proxy first passes each request to
+// before, which may respond in place of the server.
+func startInterceptingProxy(
+	t *testing.T, g *serverProcess, before func(http.ResponseWriter, *http.Request) (responded bool),
+) string {
 	t.Helper()
 	target, err := url.Parse(g.url)
 	must(t, err)
@@ -65,18 +68,17 @@ func startInterceptingProxy(t *testing.T, g *serverProcess, before func(http.Res
 	return s.URL
 }
 
-// readProxy is a proxy in front of a server that notes when reads of records come, and can
-// harm them.
+// readProxy is a proxy that records when reads of records arrive, and can make them fail.
 type readProxy struct {
 	*httptest.Server
 	mu      sync.Mutex
 	reads   []proxiedRead
-	arrived chan struct{} // has a token for each read, as far as there is room
+	arrived chan struct{} // receives a value for each read, unless it is full
 }
 
-// newReadProxy starts one. harm is called for the n-th read of records, counted from 1, and
-// reports whether it has answered it.
-func newReadProxy(t *testing.T, g *serverProcess, harm func(n int, w http.ResponseWriter, r *http.Request) bool) *readProxy {
+// newReadProxy starts a readProxy for the server. It calls intercept for the nth read of records, counted from 1, and
+// forwards the read unless intercept reports that it has responded.
+func newReadProxy(t *testing.T, g *serverProcess, intercept func(n int, w http.ResponseWriter, r *http.Request) bool) *readProxy {
 	t.Helper()
 	target, err := url.Parse(g.url)
 	if err != nil {
@@ -85,7 +87,7 @@ func newReadProxy(t *testing.T, g *serverProcess, harm func(n int, w http.Respon
 
 	f := &readProxy{arrived: make(chan struct{}, 100)}
 	pass := httputil.NewSingleHostReverseProxy(target)
-	pass.ErrorLog = log.New(io.Discard, "", 0) // clients go when they are interrupted
+	pass.ErrorLog = log.New(io.Discard, "", 0) // interrupted clients disconnect
 
 	f.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/records") {
@@ -97,7 +99,7 @@ func newReadProxy(t *testing.T, g *serverProcess, harm func(n int, w http.Respon
 			case f.arrived <- struct{}{}:
 			default:
 			}
-			if harm(n, w, r) {
+			if intercept(n, w, r) {
 				return
 			}
 		}
@@ -108,7 +110,7 @@ func newReadProxy(t *testing.T, g *serverProcess, harm func(n int, w http.Respon
 	return f
 }
 
-// awaitReadIntervals waits for n reads more than one, and returns the times between them.
+// awaitReadIntervals waits for n+1 reads and returns the n intervals between them.
 func (f *readProxy) awaitReadIntervals(t *testing.T, n int) []time.Duration {
 	t.Helper()
 	for range n + 1 {
@@ -128,7 +130,7 @@ func (f *readProxy) awaitReadIntervals(t *testing.T, n int) []time.Duration {
 	return d
 }
 
-// proxiedRead is a read of records.
+// proxiedRead is a read of records that has reached a readProxy.
 type proxiedRead struct {
 	path string
 	at   time.Time

@@ -51,7 +51,8 @@ func (k *cluster) startGateway() *serverProcess {
 	return newServerProcess(k.t, "--kafka", k.addresses)
 }
 
-// createTopics creates topics, which end with the test. All at once, as every broker has to know them.
+// createTopics creates topics and deletes them when the test ends. It does so concurrently, because each request waits
+// until every broker knows of the change.
 func (k *cluster) createTopics(g *serverProcess, partitions int, names ...string) {
 	k.t.Helper()
 	each := func(do func(name string) error) {
@@ -71,7 +72,7 @@ func (k *cluster) createTopics(g *serverProcess, partitions int, names ...string
 	k.t.Cleanup(func() { each(func(name string) error { return g.client.DeleteTopic(context.Background(), name) }) })
 }
 
-// partitions asks the cluster who leads and who follows.
+// partitions returns the leader and the replicas of each partition of a topic.
 func (k *cluster) partitions(topic string) []kmsg.MetadataResponseTopicPartition {
 	k.t.Helper()
 	of := kmsg.NewMetadataRequestTopic()
@@ -85,13 +86,14 @@ func (k *cluster) partitions(topic string) []kmsg.MetadataResponseTopicPartition
 	return a.Topics[0].Partitions
 }
 
-// killLeader kills the broker that leads a partition, and returns its number.
+// killLeader kills the leader of a random partition of the topic, and returns the broker's id.
 func (k *cluster) killLeader(topic string) string {
 	k.t.Helper()
 	return k.stopLeader(topic, syscall.SIGKILL)
 }
 
-// stopLeader ends the broker that leads a partition with a signal, and returns its number.
+// stopLeader sends a signal to the leader of a random partition of the topic, waits for it to exit, and returns the
+// broker's id.
 func (k *cluster) stopLeader(topic string, signal syscall.Signal) string {
 	k.t.Helper()
 	all := k.partitions(topic)
@@ -119,28 +121,23 @@ func (k *cluster) stopLeader(topic string, signal syscall.Signal) string {
 	return broker
 }
 
-// restartBroker starts a broker again, and waits until every broker has every record.
+// restartBroker starts a broker again, and waits until all replicas of the topic are in sync.
 func (k *cluster) restartBroker(topic, broker string) {
 	k.t.Helper()
 	if out, err := exec.Command("bash", "../../../.ci/kafka", "broker", k.dir, broker).CombinedOutput(); err != nil {
 		k.t.Fatalf("%v\n%s", err, out)
 	}
 
-	for deadline := time.Now().Add(longTimeout); ; time.Sleep(50 * time.Millisecond) {
+	must(k.t, poll(longTimeout, func() error {
 		behind := 0
 		for _, p := range k.partitions(topic) {
 			behind += len(p.Replicas) - len(p.ISR)
 		}
-		if behind == 0 {
-			return
-		}
-		if time.Now().After(deadline) {
-			k.t.Fatalf("%d replicas are still behind", behind)
-		}
-	}
+		return errorUnless(behind == 0, "got %d replicas that are out of sync, want none", behind)
+	}))
 }
 
-// consume reads topic t as any program does that speaks Kafka, up to so many records.
+// consume reads at least the given number of records from topic t with an ordinary Kafka client.
 func (k *cluster) consume(records int) *logReader {
 	k.t.Helper()
 	c, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(k.addresses, ",")...), kgo.ConsumeTopics("t"))
@@ -163,7 +160,7 @@ func (k *cluster) consume(records int) *logReader {
 	return whole
 }
 
-// randomGatewayTransport sends each request to any of several gateways, and loses some of the answers.
+// randomGatewayTransport sends each request to a random gateway, and drops 2% of the responses.
 type randomGatewayTransport struct {
 	gateways []*serverProcess
 	http.RoundTripper
@@ -176,7 +173,7 @@ func (e *randomGatewayTransport) RoundTrip(r *http.Request) (*http.Response, err
 	resp, err := e.RoundTripper.RoundTrip(r)
 	if err == nil && rand.Float64() < lost {
 		resp.Body.Close()
-		return nil, errors.New("the answer is lost")
+		return nil, errors.New("the response was dropped")
 	}
 	return resp, err
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// load is producers that append to the partitions of topic t, and send again what they get
-// no answer for or what may be sent again, whatever happens to the server.
+// load is a set of producers that append to the partitions of topic t. They retry after timeouts and retryable errors,
+// whatever happens to the server.
 type load struct {
 	g       *serverProcess
 	h       *history
@@ -25,16 +25,16 @@ type load struct {
 	workers errgroup.Group
 }
 
-// startLoad creates the topic and starts so many workers, which wait so long for an answer.
+// startLoad creates topic t and starts workers with the given request timeout.
 func startLoad(t *testing.T, g *serverProcess, workers int, timeout time.Duration) *load {
 	t.Helper()
-	// Small segments, so that faults also meet rolls and their snapshots.
+	// Small segments, so that faults also hit segment rolls and their snapshots.
 	segment := int64(64 << 10)
 	g.createTopic("t", crashPartitions, openapi.TopicConfig{SegmentBytes: &segment})
 	return startWorkers(t, g, &history{acked: map[string]int64{}}, workers, timeout)
 }
 
-// startWorkers is startLoad for a topic that is there.
+// startWorkers is startLoad for a topic that already exists.
 func startWorkers(t *testing.T, g *serverProcess, h *history, workers int, timeout time.Duration) *load {
 	t.Helper()
 	l := &load{g: g, h: h}
@@ -52,19 +52,18 @@ func startWorkers(t *testing.T, g *serverProcess, h *history, workers int, timeo
 	return l
 }
 
-// awaitBatches waits until so many more batches have been acknowledged.
+// awaitBatches waits until the given number of further batches has been acknowledged.
 func (l *load) awaitBatches(t *testing.T, batches int) {
 	t.Helper()
 	from := l.h.responseCount()
-	for deadline := time.Now().Add(startTimeout); l.h.responseCount() < from+batches; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d batches have been acknowledged, not %d", l.h.responseCount()-from, batches)
-		}
-	}
+	eventually(t, func() error {
+		got := l.h.responseCount() - from
+		return errorUnless(got >= batches, "got %d acknowledged batches, want %d", got, batches)
+	})
 }
 
-// stopAndCheck ends the load when every batch has been acknowledged, and expects each record to be
-// there once, where its answer said.
+// stopAndCheck stops the load once every batch has been acknowledged. It expects each record to be stored exactly once,
+// at the acknowledged offset.
 func (l *load) stopAndCheck(t *testing.T) {
 	t.Helper()
 	l.stop()
@@ -74,7 +73,8 @@ func (l *load) stopAndCheck(t *testing.T) {
 	whole := newLogReader()
 	whole.read(t, l.g)
 	l.h.check(t, whole.found)
-	t.Logf("%d records, acknowledged by %d answers of which %d were duplicates", len(whole.found), l.h.responses, l.h.duplicates)
+	t.Logf("%d records, acknowledged by %d responses of which %d were duplicates", len(whole.found), l.h.responses,
+		l.h.duplicates)
 }
 
 func (h *history) responseCount() int {
@@ -83,7 +83,7 @@ func (h *history) responseCount() int {
 	return h.responses
 }
 
-// probe is one producer in a topic of its own, which asks how the server takes writes.
+// probe is a producer with its own topic, with which a test finds out whether the server accepts writes.
 type probe struct {
 	g     *serverProcess
 	topic string
@@ -109,19 +109,19 @@ func (p *probe) send(ctx context.Context) error {
 		return err
 	}
 	if r.BaseOffset == nil || *r.BaseOffset != p.next {
-		return fmt.Errorf("record %d is said to be at %v", p.next, r.BaseOffset)
+		return fmt.Errorf("record %d: got base offset %v, want %d", p.next, r.BaseOffset, p.next)
 	}
 	p.next++
 	return nil
 }
 
-// value is the record of a sequence.
+// value returns the value of the record with the given sequence number.
 func (p *probe) value(seq int64) string {
 	digits := strconv.FormatInt(seq, 10)
 	return incompressibleText(seq, max(0, p.size-len(digits))) + digits
 }
 
-// sendSequence sends the record of a sequence.
+// sendSequence sends the record with the given sequence number.
 func (p *probe) sendSequence(ctx context.Context, seq int64) (openapi.AppendResponse, error) {
 	value := p.value(seq)
 	return p.g.client.Append(ctx, p.topic, 0, openapi.AppendRequest{
@@ -129,7 +129,7 @@ func (p *probe) sendSequence(ctx context.Context, seq int64) (openapi.AppendResp
 	})
 }
 
-// mustSend sends and expects success.
+// mustSend sends the next record and expects it to be stored.
 func (p *probe) mustSend(t *testing.T) {
 	t.Helper()
 	if err := p.send(t.Context()); err != nil {
@@ -137,8 +137,8 @@ func (p *probe) mustSend(t *testing.T) {
 	}
 }
 
-// sendUntilRefused sends until it is refused, at most so often, and expects the status and the
-// code.
+// sendUntilRefused sends up to most records, and expects one to be refused with a retryable error that has the given
+// status, code and outcome.
 func (p *probe) sendUntilRefused(t *testing.T, most, status int, code producer.Code, outcome openapi.Outcome) {
 	t.Helper()
 	for range most {
@@ -152,11 +152,11 @@ func (p *probe) sendUntilRefused(t *testing.T, most, status int, code producer.C
 		}
 		return
 	}
-	t.Fatalf("%d appends were taken, %s was to come", most, code)
+	t.Fatalf("all %d appends succeeded, want one to fail with %s", most, code)
 }
 
-// wantAllStored expects the records from a sequence on to be there once, each in its place, and a
-// repeat of the last one to be found.
+// wantAllStored expects each record from sequence number from onwards to be stored once and in order, and a retry of
+// the last one to be recognized as a duplicate.
 func (p *probe) wantAllStored(t *testing.T, from int64) {
 	t.Helper()
 	for offset := from; offset < p.next; {
@@ -166,13 +166,13 @@ func (p *probe) wantAllStored(t *testing.T, from int64) {
 		if err != nil {
 			t.Fatalf("read at %d: %v", offset, err)
 		}
-		if list.HighWatermark < p.next || list.HighWatermark > p.next+1 { // one may be in doubt
-			t.Fatalf("%d records, %d were acknowledged", list.HighWatermark, p.next)
+		if list.HighWatermark < p.next || list.HighWatermark > p.next+1 { // one append may have an unknown outcome
+			t.Fatalf("got high watermark %d, want %d or one more", list.HighWatermark, p.next)
 		}
 
 		for _, r := range list.Records {
 			if r.Offset < p.next && (r.Offset != offset || r.ValueText == nil || *r.ValueText != p.value(offset)) {
-				t.Fatalf("the record at %d is not what was stored at %d", r.Offset, offset)
+				t.Fatalf("got a wrong record at offset %d, want the one that was stored at offset %d", r.Offset, offset)
 			}
 			offset = r.Offset + 1
 		}
@@ -181,12 +181,13 @@ func (p *probe) wantAllStored(t *testing.T, from int64) {
 		return
 	}
 
-	if r, err := p.sendSequence(t.Context(), p.next-1); err != nil || !r.Duplicate || r.BaseOffset == nil || *r.BaseOffset != p.next-1 {
-		t.Fatalf("record %d again: %+v, %v", p.next-1, r, err)
+	if r, err := p.sendSequence(t.Context(), p.next-1); err != nil || !r.Duplicate || r.BaseOffset == nil ||
+		*r.BaseOffset != p.next-1 {
+		t.Fatalf("retry of record %d = %+v, %v, want a duplicate at its original offset", p.next-1, r, err)
 	}
 }
 
-// randomSeed is that of the flag, or a new one. It is in the output of the test.
+// randomSeed returns the value of -faults.seed, or a random seed if that is not set, and logs it.
 func randomSeed(t *testing.T) uint64 {
 	t.Helper()
 	s := *faultsSeed

@@ -13,8 +13,7 @@ import (
 	"testing"
 )
 
-// waitForInFlight waits until the server is answering n requests, that for its metrics
-// included.
+// waitForInFlight waits until the server has n requests in flight, including the one that fetches its metrics.
 func (g *serverProcess) waitForInFlight(n int) {
 	g.tb.Helper()
 	want := fmt.Sprintf("\noncelog_http_requests_in_flight %d\n", n)
@@ -25,13 +24,13 @@ func (g *serverProcess) waitForInFlight(n int) {
 		}
 		defer resp.Body.Close()
 		text, err := io.ReadAll(resp.Body)
-		return cmp.Or(err, errorUnless(bytes.Contains(text, []byte(want)), "there are never %d requests in flight", n))
+		return cmp.Or(err, errorUnless(bytes.Contains(text, []byte(want)), "the metrics do not show %d requests in flight", n))
 	})
 }
 
-// memory is the memory that the server's process has, and the most it has had since forget,
-// in bytes; 0 where the system does not tell.
-func (g *serverProcess) memory() (now, most int64) {
+// memory returns the current and the peak resident memory of the server in bytes, or zeros on a system that does not
+// report them.
+func (g *serverProcess) memory() (current, peak int64) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", g.cmd.Process.Pid))
 	if err != nil {
 		return 0, 0
@@ -49,17 +48,17 @@ func (g *serverProcess) memory() (now, most int64) {
 	return kib("VmRSS"), kib("VmHWM")
 }
 
-// wantPeakMemoryAtMost logs the most memory that the server has had, and fails when it is above limit.
+// wantPeakMemoryAtMost logs the server's peak memory, and fails the test if it exceeds limit.
 func (g *serverProcess) wantPeakMemoryAtMost(t *testing.T, what string, limit int64) {
 	t.Helper()
-	_, most := g.memory()
-	t.Logf("%s: the server has had %d MiB of memory at most", what, most>>20)
-	if most > limit {
-		t.Errorf("%s: %d MiB of memory, %d are meant to be enough", what, most>>20, limit>>20)
+	_, peak := g.memory()
+	t.Logf("%s: the server's peak memory is %d MiB", what, peak>>20)
+	if peak > limit {
+		t.Errorf("%s: got a peak memory of %d MiB, want at most %d MiB", what, peak>>20, limit>>20)
 	}
 }
 
-// metricValue is the value of a metric, with its labels as they are written.
+// metricValue returns the value of a metric. The name includes the labels, exactly as /metrics prints them.
 func (g *serverProcess) metricValue(t testing.TB, name string) float64 {
 	t.Helper()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: startTimeout}
@@ -93,11 +92,11 @@ func (g *serverProcess) metricValue(t testing.TB, name string) float64 {
 	return 0
 }
 
-// awaitRequestMemoryReleased fails unless requests hold no memory any more, soon.
+// awaitRequestMemoryReleased waits until neither request bodies nor responses hold any memory.
 func (g *serverProcess) awaitRequestMemoryReleased(t *testing.T) {
 	t.Helper()
 	for _, of := range []string{"bodies", "answers"} {
-		waitUntil(t, startTimeout, of+" hold no memory any more", func() bool {
+		waitUntil(t, startTimeout, of+" hold no memory", func() bool {
 			return g.metricValue(t, `oncelog_request_memory_bytes{of="`+of+`"}`) == 0
 		})
 	}

@@ -16,22 +16,23 @@ import (
 	keys "github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// minioPrefix is a prefix in a bucket of the test's own.
+// minioPrefix is a prefix in a fresh MinIO bucket.
 type minioPrefix struct {
 	t           *testing.T
 	client      *minio.Client
 	bucket, url string
 	endpoint    string
-	credentials string // a file
+	credentials string // path of the credentials file
 }
 
-// newMinIOPrefix makes a bucket without a store. The test runs beside others, or is skipped if there is no MinIO.
+// newMinIOPrefix creates a bucket without a store and marks the test as parallel. It skips the test if there is no
+// MinIO.
 func newMinIOPrefix(t *testing.T) *minioPrefix {
 	t.Helper()
 	return newMinIOPrefixAt(t, "ONCELOG_TEST_MINIO")
 }
 
-// newMinIOPrefixAt is newMinIOPrefix for the MinIO whose URL is in a variable.
+// newMinIOPrefixAt is newMinIOPrefix for the MinIO whose URL is in the given environment variable.
 func newMinIOPrefixAt(t *testing.T, variable string) *minioPrefix {
 	t.Helper()
 	endpoint := os.Getenv(variable)
@@ -77,14 +78,15 @@ func newStoreInMinIO(t *testing.T) *minioPrefix {
 	return p
 }
 
-// withBucketFlags adds the flags for reaching the bucket.
+// withBucketFlags appends the flags for the bucket's endpoint and credentials to args.
 func (p *minioPrefix) withBucketFlags(args ...string) []string {
 	return append(args, "--bucket-endpoint", p.endpoint, "--bucket-credentials-file", p.credentials)
 }
 
 // newUnstartedServer returns a server of the store that has not been started.
 func (p *minioPrefix) newUnstartedServer(flags ...string) *serverProcess {
-	return newUnstartedServer(p.t, p.withBucketFlags(append([]string{"--bucket", p.url, "--bucket-every", "10ms"}, flags...)...)...)
+	return newUnstartedServer(p.t,
+		p.withBucketFlags(append([]string{"--bucket", p.url, "--bucket-every", "10ms"}, flags...)...)...)
 }
 
 func (p *minioPrefix) startWriter(flags ...string) *serverProcess {
@@ -103,13 +105,13 @@ func (p *minioPrefix) startStandby(flags ...string) *serverProcess {
 	return g
 }
 
-// wantExit runs a command that reaches the bucket.
-func (p *minioPrefix) wantExit(code int, says string, args ...string) {
+// wantExit runs a command on the bucket, and checks its exit code and standard error.
+func (p *minioPrefix) wantExit(code int, wantStderr string, args ...string) {
 	p.t.Helper()
-	wantExit(p.t, code, says, p.withBucketFlags(args...)...)
+	wantExit(p.t, code, wantStderr, p.withBucketFlags(args...)...)
 }
 
-// behindProxy returns the same prefix behind a proxy that can change the answers.
+// behindProxy returns the same prefix behind a proxy that passes each response to change.
 func (p *minioPrefix) behindProxy(change func(*http.Response)) *minioPrefix {
 	to, err := url.Parse(p.endpoint)
 	if err != nil {
@@ -120,9 +122,9 @@ func (p *minioPrefix) behindProxy(change func(*http.Response)) *minioPrefix {
 	proxy.ModifyResponse = func(r *http.Response) error { change(r); return nil }
 	s := httptest.NewServer(proxy)
 	p.t.Cleanup(s.Close)
-	behind := *p
-	behind.endpoint = s.URL
-	return &behind
+	proxied := *p
+	proxied.endpoint = s.URL
+	return &proxied
 }
 
 // objects lists the names of all objects in the bucket.

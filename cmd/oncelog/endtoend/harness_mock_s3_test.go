@@ -18,7 +18,8 @@ import (
 	"time"
 )
 
-// mockS3 is as much of S3 as oncelog uses, for tests that need no MinIO. It has one bucket, and checks no signatures.
+// mockS3 implements the part of S3 that oncelog uses, for tests that need no MinIO. It has one bucket and checks no
+// signatures.
 type mockS3 struct {
 	t                     *testing.T
 	endpoint, credentials string
@@ -51,12 +52,12 @@ func newStoreInMockS3(t *testing.T) *mockS3 {
 	return m
 }
 
-// withBucketFlags adds the flags for reaching the bucket.
+// withBucketFlags appends the flags for the bucket's endpoint and credentials to args.
 func (m *mockS3) withBucketFlags(args ...string) []string {
 	return append(args, "--bucket-endpoint", m.endpoint, "--bucket-credentials-file", m.credentials)
 }
 
-// withServeFlags adds the flags of a server of the store.
+// withServeFlags appends the flags that make a server use the store in the bucket.
 func (m *mockS3) withServeFlags(flags ...string) []string {
 	return m.withBucketFlags(append(flags, "--bucket", mockBucket, "--bucket-every", "1ms")...)
 }

@@ -24,15 +24,14 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// page is the status page of a server in a real browser. When the test ends, it must
-// not have written an error to the console, broken its policy, or asked another machine
-// for anything.
+// page is a server's status page in a real browser. The test fails if the page writes an error to the console, violates
+// its content security policy, or sends a request to another host.
 type page struct {
 	tb  testing.TB
 	ctx context.Context // the browser's own
 	url string
-	// allowFailedRequests are allowed to be on the console: browsers put answers above 399 there,
-	// and connections that fail. It counts for the whole test: the first may come before openPage returns.
+	// allowFailedRequests tolerates the console errors that browsers log for failed connections and for statuses above
+	// 399. It applies to the whole test, because the first such error may come before openPage returns.
 	allowFailedRequests atomic.Bool
 
 	mu       sync.Mutex
@@ -40,11 +39,10 @@ type page struct {
 	requests []*network.Request // of GET /events
 }
 
-// longTimeout bounds a whole test, on a machine that has much else to do. Nothing waits
-// longer than it must.
+// longTimeout limits a whole browser test, and other slow operations. It is generous enough for a busy machine.
 const longTimeout = 5 * time.Minute
 
-// browser is the same for all tests, because to start one takes longer than most of them.
+// browser is shared by all tests, because starting one takes longer than most tests do.
 var browser struct {
 	once sync.Once
 	ctx  context.Context // the browser's own
@@ -52,7 +50,7 @@ var browser struct {
 	stop func()
 }
 
-// openPage shows the page of the server in a tab that shares nothing with others.
+// openPage opens the server's status page in a tab that shares no state with other tabs.
 func openPage(t *testing.T, g *serverProcess) *page {
 	t.Helper()
 	program := findChromium(t)
@@ -94,8 +92,8 @@ func openPage(t *testing.T, g *serverProcess) *page {
 	return p
 }
 
-// newPageServer starts a server for a test with a browser, which runs beside others. Without a browser it
-// starts nothing. A tab takes seconds of processor time, so it is for long runs, and for taking pictures.
+// newPageServer starts a server for a browser test and marks the test as parallel. A tab takes seconds of CPU time, so
+// the test is skipped except in long runs and when screenshots are taken. It is also skipped without a browser.
 func newPageServer(t *testing.T, flags ...string) *serverProcess {
 	t.Helper()
 	if os.Getenv(screenshotsVariable) == "" {
@@ -106,8 +104,8 @@ func newPageServer(t *testing.T, flags ...string) *serverProcess {
 	return newServerProcess(t, flags...)
 }
 
-// findChromium finds a browser. Without one the test is skipped, but not where one has
-// to be.
+// findChromium returns the path of a browser. If there is none, it skips the test, or fails it if
+// ONCELOG_REQUIRE_BROWSER is set.
 func findChromium(t *testing.T) string {
 	t.Helper()
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
@@ -122,7 +120,7 @@ func findChromium(t *testing.T) string {
 	return ""
 }
 
-// watch notes what the page does that it must not. Breaches of its policy are log entries.
+// watch records the browser events that fail the test. Violations of the content security policy arrive as log entries.
 func (p *page) watch(event any) {
 	switch e := event.(type) {
 	case *runtime.EventExceptionThrown:
@@ -133,7 +131,7 @@ func (p *page) watch(event any) {
 		}
 	case *log.EventEntryAdded:
 		if strings.Contains(e.Entry.Text, "status of 404") && slices.Contains([]string{"source", "push"}, path.Base(e.Entry.URL)) {
-			return // that is how the page learns that there is none
+			return // the page learns from a 404 that there is no source or push
 		}
 		if e.Entry.Level == log.EntryLevelError || e.Entry.Level == log.EntryLevelWarning {
 			p.addFault("log: %s %s", e.Entry.Text, e.Entry.URL)
@@ -163,7 +161,7 @@ func (p *page) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// eval runs JavaScript on a page, and waits for its promise if it gives one.
+// eval runs JavaScript on a page and returns the result. If that is a promise, eval waits for it.
 func eval[T any](p *page, script string) T {
 	p.tb.Helper()
 	value, err := chromedp.Run(p.ctx, chromedp.Evaluate[T](script, chromedp.EvalAwaitPromise))
@@ -173,43 +171,46 @@ func eval[T any](p *page, script string) T {
 	return value
 }
 
-// waitUntil waits until an expression holds. The page may go to another address meanwhile, which ends
-// scripts that run in it, so each look is a script of its own.
+// waitUntil waits until a JavaScript expression is true. Each attempt is a separate script, because the page may
+// navigate meanwhile, which ends running scripts.
 func (p *page) waitUntil(expression string) {
 	p.tb.Helper()
 	script := `(() => {
 		try {
 			return Boolean(` + expression + `);
 		} catch {
-			return false; // what it looks at is not there yet
+			return false; // the element does not exist yet
 		}
 	})()`
 
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	err := poll(time.Minute, func() error {
 		ok, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](script))
 		if ok && err == nil {
-			return
+			return nil
 		}
 		if p.ctx.Err() != nil {
 			p.tb.Fatal(err)
 		}
+		return fmt.Errorf("still waiting until %s", expression)
+	})
+	if err != nil {
+		p.tb.Fatalf("%v\nThe page shows:\n%s", err, eval[string](p, `document.querySelector("main").innerText`))
 	}
-	p.tb.Fatalf("never: %s\nThe page says:\n%s", expression, eval[string](p, `document.querySelector("main").innerText`))
 }
 
-// waitForText waits until an element has a text in it.
+// waitForText waits until the text of an element contains words.
 func (p *page) waitForText(selector, words string) {
 	p.tb.Helper()
 	p.waitUntil(fmt.Sprintf(`document.querySelector(%q)?.textContent.includes(%q)`, selector, words))
 }
 
-// text is that of an element.
+// text returns the text of the first element that matches selector.
 func (p *page) text(selector string) string {
 	p.tb.Helper()
 	return eval[string](p, fmt.Sprintf(`document.querySelector(%q)?.textContent ?? "(nothing)"`, selector))
 }
 
-// texts are those of all elements.
+// texts returns the texts of all elements that match selector.
 func (p *page) texts(selector string) []string {
 	p.tb.Helper()
 	return eval[[]string](p, fmt.Sprintf(`[...document.querySelectorAll(%q)].map((e) => e.textContent)`, selector))
@@ -220,21 +221,21 @@ func (p *page) click(selector string) {
 	p.tb.Helper()
 	eval[chromedp.Void](p,
 		fmt.Sprintf(`window.hit = false; document.addEventListener("click", e => { window.hit ||= !!e.target.closest(%q) }, true)`, selector))
-	for range 10 { // what has just loaded may push the element away from under the mouse
+	for range 10 { // content that has just loaded may move the element away from the mouse
 		p.do(chromedp.Click(chromedp.CSS(selector)))
 		missed, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](`window.hit === false`))
-		if err != nil || !missed { // it may have led to another page, even at this moment
+		if err != nil || !missed { // an error means that the click has started a navigation
 			return
 		}
 	}
-	p.tb.Fatalf("the mouse does not reach %s", selector)
+	p.tb.Fatalf("every click missed %s", selector)
 }
 
-// visit goes to a view, as a link would, and waits until it has its title.
+// visit navigates to a view, as a link would, and waits until the page has the given title.
 func (p *page) visit(hash, title string) {
 	p.tb.Helper()
 	eval[chromedp.Void](p, fmt.Sprintf(`location.hash = %q`, hash))
-	// Before it stands whether somebody is needed.
+	// The title may have a prefix that signals problems.
 	p.waitUntil(fmt.Sprintf(`document.title.replace(/^(✕|\(\d+\)) /, "") === %q && document.querySelector("h1")`, title))
 }
 
@@ -244,7 +245,7 @@ func (p *page) setViewport(width, height int64) {
 	p.do(chromedp.EmulateViewport(width, height))
 }
 
-// setTheme is what the system of the user has chosen, light or dark.
+// setTheme sets the user's preferred color scheme, "light" or "dark".
 func (p *page) setTheme(name string) {
 	p.tb.Helper()
 	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
@@ -265,7 +266,8 @@ func (p *page) setTimeZone(name string) {
 	p.do(chromedp.Reload())
 }
 
-// axeScript is the accessibility checker of Deque, unmodified; its license lies beside it.
+// axeScript returns the source of axe-core, Deque's accessibility checker. The file is unmodified, and its license is
+// next to it.
 func axeScript(t *testing.T) string {
 	t.Helper()
 	script, err := os.ReadFile(filepath.Join("..", "..", "..", "web", "testdata", "axe-core", "axe.min.js"))
@@ -275,7 +277,7 @@ func axeScript(t *testing.T) string {
 	return string(script)
 }
 
-// useToken gives the page the token that it asks for.
+// useToken enters a token into the page's sign-in form.
 func (p *page) useToken(token string) {
 	p.tb.Helper()
 	p.waitForText("#sentence", "This server requires a token.")
@@ -284,7 +286,7 @@ func (p *page) useToken(token string) {
 	p.waitForText("#live", "live")
 }
 
-// clickButton clicks the visible button with a name inside an element.
+// clickButton clicks the visible button with the given name inside the element that within selects.
 func (p *page) clickButton(within, name string) {
 	p.tb.Helper()
 	p.waitUntil(fmt.Sprintf(`(document.querySelector("[data-press]")?.removeAttribute("data-press"),
@@ -293,17 +295,16 @@ func (p *page) clickButton(within, name string) {
 }
 
 const (
-	// screenshotsVariable is the directory that pictures of the views are written to, if it is
-	// set. docs/status-light.png and status-dark.png are the upper part of calm-…
-	// of a scene of five minutes:
+	// screenshotsVariable names the directory to which screenshots of the views are written, if it is set.
+	// docs/status-light.png and status-dark.png are the upper part of the calm-… screenshots after five minutes:
 	//
 	//	ONCELOG_SCREENSHOTS=/tmp/pictures ONCELOG_SCENE=5m10s go test -run TestPageLook -timeout 20m ./cmd/oncelog/endtoend
 	screenshotsVariable = "ONCELOG_SCREENSHOTS"
-	// sceneTimeVariable is for how long the scene is played before the first picture.
+	// sceneTimeVariable sets how long the simulated traffic runs before the first screenshot.
 	sceneTimeVariable = "ONCELOG_SCENE"
 )
 
-// wantNoOverflow fails when the page is wider than the window.
+// wantNoOverflow fails the test if the page is wider than the window.
 func (p *page) wantNoOverflow(name string) {
 	p.tb.Helper()
 	wide := eval[[]string](p, `document.documentElement.scrollWidth <= innerWidth ? [] :
@@ -314,7 +315,7 @@ func (p *page) wantNoOverflow(name string) {
 	}
 }
 
-// wantAccessible fails when the checker finds a serious or critical fault.
+// wantAccessible fails the test if axe-core finds a serious or critical violation.
 func (p *page) wantAccessible(name string) {
 	p.tb.Helper()
 	found := eval[struct {
@@ -326,7 +327,7 @@ func (p *page) wantAccessible(name string) {
 			.map((v) => v.impact + ": " + v.id + ": " + v.nodes.map((n) => n.html + " " + n.failureSummary).slice(0, 3).join("\n")),
 	}))`)
 	if found.Rules < 10 {
-		p.tb.Errorf("%s: only %d rules apply, the page is not there", name, found.Rules)
+		p.tb.Errorf("%s: got %d passing accessibility rules, want at least 10; the page may be empty", name, found.Rules)
 	}
 
 	for _, fault := range found.Faults {
@@ -334,7 +335,7 @@ func (p *page) wantAccessible(name string) {
 	}
 }
 
-// saveScreenshot writes what the page looks like, if there is a directory for pictures.
+// saveScreenshot saves a screenshot if ONCELOG_SCREENSHOTS names a directory.
 func (p *page) saveScreenshot(name string) {
 	p.tb.Helper()
 	dir := os.Getenv(screenshotsVariable)
@@ -362,7 +363,7 @@ func (p *page) search(text string) {
 	p.do(chromedp.SendKeys(chromedp.CSS("#records-search"), kb.Enter))
 }
 
-// wantSearchResults waits until the search has ended with a summary, and the list has the records at these positions.
+// wantSearchResults waits until the search has ended with the summary, and lists the records at the given positions.
 func (p *page) wantSearchResults(summary string, positions ...string) {
 	p.tb.Helper()
 	// On a slow machine, a search for half of a typed text can end with the same summary, and is then replaced.
@@ -373,13 +374,13 @@ func (p *page) wantSearchResults(summary string, positions ...string) {
 	})
 }
 
-// waitForMainText waits until a user can read words in the view.
+// waitForMainText waits until the visible text of the view contains words.
 func (p *page) waitForMainText(words string) {
 	p.tb.Helper()
 	p.waitUntil(fmt.Sprintf(`document.querySelector("main").innerText.includes(%q)`, words))
 }
 
-// checkAppearance checks a view at both widths and in both themes.
+// checkAppearance checks a view's escaping and accessibility, and its layout at two widths and in both themes.
 func (p *page) checkAppearance(name string) {
 	p.tb.Helper()
 	if found := p.texts("main img, main b, #verdict img, #verdict b"); len(found) > 0 {

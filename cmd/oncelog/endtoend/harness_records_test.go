@@ -18,7 +18,7 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// appendText appends one record of a text, without a producer id.
+// appendText appends one text record without a producer id.
 func appendText(t *testing.T, g *serverProcess, topic, text string) {
 	t.Helper()
 	if _, err := g.client.Append(t.Context(), topic, 0, openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: &text}}}); err != nil {
@@ -58,7 +58,7 @@ func (g *serverProcess) appendTexts(topic string, texts ...string) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		g.tb.Errorf("append to %s: %s", topic, resp.Status)
+		g.tb.Errorf("append to %s: got %s, want 200 OK", topic, resp.Status)
 	}
 }
 
@@ -66,7 +66,7 @@ func jsonRecord(key, value string) batch.Record {
 	return batch.Record{Key: []byte(key), KeyForm: batch.FormText, Value: []byte(value), ValueForm: batch.FormJSON}
 }
 
-// countRecords is how many records a topic has.
+// countRecords returns the number of records that have been appended to a topic's first partitions.
 func (g *serverProcess) countRecords(topic string, partitions int) (n int64) {
 	g.tb.Helper()
 	for partition := range partitions {
@@ -79,8 +79,8 @@ func (g *serverProcess) countRecords(topic string, partitions int) (n int64) {
 	return n
 }
 
-// waitForOffset waits until a partition has so many records. It fails when whoever
-// writes them has ended before.
+// waitForOffset waits until the next offset of partition 0 is at least offset. It fails the test if the producer
+// reports on done before that.
 func waitForOffset(t *testing.T, g *serverProcess, topic string, offset int64, done chan error) {
 	t.Helper()
 	for ; ; time.Sleep(2 * time.Millisecond) {
@@ -93,7 +93,7 @@ func waitForOffset(t *testing.T, g *serverProcess, topic string, offset int64, d
 			return
 		}
 		if ended {
-			t.Fatalf("the producer has ended at offset %d: %v", p.NextOffset, <-done)
+			t.Fatalf("the producer ended at offset %d, want at least %d: %v", p.NextOffset, offset, <-done)
 		}
 	}
 }
@@ -109,7 +109,7 @@ func incompressibleText(seed int64, length int) string {
 	return string(text)
 }
 
-// customerRecords returns events of customers that take turns. The value of each begins with its number.
+// customerRecords returns events whose keys cycle through the customers. Each value begins with the event's number.
 func customerRecords(first, events, customers int, filler string) (records []batch.Record) {
 	for n := first; n < first+events; n++ {
 		r := textRecord(strconv.Itoa(n) + filler)
@@ -119,7 +119,7 @@ func customerRecords(first, events, customers int, filler string) (records []bat
 	return records
 }
 
-// manualProducer is a producer that a test plays, request by request.
+// manualProducer is an idempotent producer whose epoch and sequence numbers the test chooses for each request.
 type manualProducer struct {
 	g         *serverProcess
 	topic     string
@@ -127,7 +127,8 @@ type manualProducer struct {
 	pid       int64
 }
 
-// sequentialIDTransport drops the client's wish for a random producer id, so that tests can name the producers 0, 1 and 2.
+// sequentialIDTransport removes the client's preference for a random producer id, so that producers get the ids 0, 1,
+// 2.
 type sequentialIDTransport struct{}
 
 func (sequentialIDTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -154,7 +155,9 @@ func (s *manualProducer) send(epoch, baseSeq int64, values ...string) (openapi.A
 	return s.sendWith(s.g.client, epoch, baseSeq, values...)
 }
 
-func (s *manualProducer) sendWith(client *producer.Client, epoch, baseSeq int64, values ...string) (openapi.AppendResponse, error) {
+func (s *manualProducer) sendWith(
+	client *producer.Client, epoch, baseSeq int64, values ...string,
+) (openapi.AppendResponse, error) {
 	var b batch.Builder
 	for i, v := range values {
 		b.Add(&batch.Record{
@@ -166,7 +169,7 @@ func (s *manualProducer) sendWith(client *producer.Client, epoch, baseSeq int64,
 	return client.AppendBatch(context.Background(), s.topic, s.partition, seq, b.Build().Bytes)
 }
 
-// mustSend sends a batch that must be taken.
+// mustSend sends a batch that must be accepted.
 func (s *manualProducer) mustSend(epoch, baseSeq int64, values ...string) openapi.AppendResponse {
 	s.g.tb.Helper()
 	r, err := s.send(epoch, baseSeq, values...)
@@ -176,7 +179,7 @@ func (s *manualProducer) mustSend(epoch, baseSeq int64, values ...string) openap
 	return r
 }
 
-// wantRefused sends a batch that must be refused with a code, without a wait for those before it.
+// wantRefused sends a batch and expects the error code. It asks the server not to wait for earlier batches.
 func (s *manualProducer) wantRefused(code producer.Code, epoch, baseSeq int64, values ...string) {
 	s.g.tb.Helper()
 	client, err := producer.NewClient(s.g.url, producer.WithHeader("Prefer", "wait=0"))
@@ -189,7 +192,7 @@ func (s *manualProducer) wantRefused(code producer.Code, epoch, baseSeq int64, v
 	}
 }
 
-// countAppended is the number of records that a topic has had.
+// countAppended returns the number of records ever appended to a topic, or 0 if the topic does not exist.
 func countAppended(t *testing.T, g *serverProcess, topic string) (n int64) {
 	t.Helper()
 	d, err := g.client.Topic(t.Context(), topic)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A relayProcess is an `oncelog relay` that can be killed and started again. It ends with the test.
+// relayProcess is an `oncelog relay` process that can be killed and started again. It is killed when the test ends.
 type relayProcess struct {
 	tb     testing.TB
 	args   []string
@@ -71,7 +71,7 @@ func (r *relayProcess) running() bool {
 // exitCode waits for the relay to end.
 func (r *relayProcess) exitCode() int {
 	r.tb.Helper()
-	eventually(r.tb, func() error { return errorUnless(!r.running(), "the relay does not end") })
+	eventually(r.tb, func() error { return errorUnless(!r.running(), "the relay has not exited") })
 	return r.cmd.ProcessState.ExitCode()
 }
 
@@ -83,7 +83,7 @@ func (r *relayProcess) output() string {
 func (r *relayProcess) awaitOutput(text string) {
 	r.tb.Helper()
 	eventually(r.tb, func() error {
-		return errorUnless(strings.Contains(r.output(), text), "the relay does not print %q", text)
+		return errorUnless(strings.Contains(r.output(), text), "the relay has not printed %q", text)
 	})
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// docShell does what a page says.
+// docShell runs the shell blocks of a documentation page, as a reader would in one terminal.
 type docShell struct {
 	t    *testing.T
 	root string
@@ -29,7 +29,7 @@ type docShell struct {
 	url  string
 	shop string // stands in for shop.example
 
-	variables string // and functions, which earlier blocks have set
+	variables string // definitions of variables and functions from earlier blocks
 }
 
 func newDocShell(t *testing.T) *docShell {
@@ -55,7 +55,7 @@ func newDocShell(t *testing.T) *docShell {
 	)}
 }
 
-// run runs a block, and returns what it wrote.
+// run runs a block and returns its output.
 func (r *docShell) run(commands string, env ...string) string {
 	r.t.Helper()
 	cmd := r.command(commands, env...)
@@ -63,7 +63,7 @@ func (r *docShell) run(commands string, env ...string) string {
 	if err != nil {
 		r.t.Fatalf("%v:\n%s\n%.2000s", err, commands, out)
 	}
-	// The reader stays in one shell.
+	// Keep the definitions for later blocks, as a single shell would.
 	r.variables += strings.Join(regexp.MustCompile(`(?ms)^(\w+=\S+|\w+\(\) \{\n.*?^\}|\w+\(\) \{ [^\n]*)\n`).FindAllString(commands, -1), "")
 	return string(out)
 }
@@ -75,7 +75,7 @@ func (r *docShell) command(commands string, env ...string) *exec.Cmd {
 	return cmd
 }
 
-// serve starts the server, which ends with the test.
+// serve runs a block that starts a server, and waits until that listens. The server is stopped when the test ends.
 func (r *docShell) serve(commands string) {
 	r.t.Helper()
 	file := filepath.Join(r.dir, "url")
@@ -88,7 +88,7 @@ func (r *docShell) serve(commands string) {
 	defer out.Close()
 
 	cmd.Stdout, cmd.Stderr = out, out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // go run passes no signal on
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // go run does not forward signals
 	if err := cmd.Start(); err != nil {
 		r.t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func (r *docShell) serve(commands string) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = cmd.Wait() // go run has its own opinion of SIGTERM
+		_ = cmd.Wait() // go run reports SIGTERM as a failure
 	}()
 	r.t.Cleanup(func() {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM)
@@ -112,14 +112,14 @@ func (r *docShell) serve(commands string) {
 		select {
 		case <-ended:
 			text, _ := os.ReadFile(log)
-			r.t.Fatalf("the server does not start:\n%s", text)
+			r.t.Fatalf("the server exited while starting:\n%s", text)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
 	r.redirectCurl()
 }
 
-// redirectCurl makes curl find localhost:8080 at r.url.
+// redirectCurl makes curl connect to r.url instead of localhost:8080.
 func (r *docShell) redirectCurl() {
 	r.t.Helper()
 	curl := "silent\nshow-error\nconnect-to = localhost:8080:" + strings.TrimPrefix(r.url, "http://") + "\n"
@@ -128,7 +128,7 @@ func (r *docShell) redirectCurl() {
 	}
 }
 
-// checkTranscript runs the commands behind each $, and compares what they write.
+// checkTranscript runs the command after each "$ ", and compares its output with the JSON that follows it, if any.
 func (r *docShell) checkTranscript(text string) {
 	r.t.Helper()
 	for _, step := range strings.Split(text, "$ ")[1:] {
@@ -139,12 +139,13 @@ func (r *docShell) checkTranscript(text string) {
 		}
 		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta("{"+strings.TrimSpace(want)), "…", ".*") + "\\s*$"
 		if out := r.run(command); !regexp.MustCompile(pattern).MatchString(out) {
-			r.t.Errorf("%s\nwrites %s\nnot    {%s", command, out, want)
+			r.t.Errorf("%s\ngot  %s\nwant {%s", command, out, want)
 		}
 	}
 }
 
-// awaitHealth waits until the status page says that all is well, or that it is not.
+// awaitHealth waits until the status page's event stream reports no current finding if well is true, or at least one if
+// it is false.
 func (r *docShell) awaitHealth(well bool) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(r.t.Context(), startTimeout)
@@ -164,7 +165,7 @@ func (r *docShell) awaitHealth(well bool) {
 	for {
 		line, err := lines.ReadBytes('\n')
 		if err != nil {
-			r.t.Fatalf("the page never says that all is well = %t: %v", well, err)
+			r.t.Fatalf("the event stream ended before it reported healthy = %t: %v", well, err)
 		}
 
 		data, ok := bytes.CutPrefix(line, []byte("data: "))
@@ -172,13 +173,13 @@ func (r *docShell) awaitHealth(well bool) {
 			continue
 		}
 
-		var status openapi.ServerStatus // and of the events between them nothing
+		var status openapi.ServerStatus // stays empty for other kinds of events
 		if err := json.Unmarshal(data, &status); err != nil {
 			r.t.Fatal(err)
 		}
 
-		needed := slices.ContainsFunc(status.Findings, func(f openapi.Finding) bool { return f.Level != "over" })
-		if status.Level != "" && needed != well {
+		hasFindings := slices.ContainsFunc(status.Findings, func(f openapi.Finding) bool { return f.Level != "over" })
+		if status.Level != "" && hasFindings != well {
 			return
 		}
 	}

@@ -21,21 +21,21 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// serverProcess is an `oncelog serve` process with its own data directory. When the test ends, it
-// is stopped, and `oncelog check` must find nothing in the directory.
+// serverProcess is an `oncelog serve` process with its own data directory. When the test ends, the server is stopped,
+// and `oncelog check` must find no damage in the directory.
 type serverProcess struct {
 	tb     testing.TB
 	data   string
-	listen string // an address; if its port is 0, the one of the first start is taken again
+	listen string // address; with port 0, restarts reuse the port of the first start
 	flags  []string
-	dir    string // working directory; "": that of the test
-	// program is the server's, "": the command as users have it.
+	dir    string // working directory; empty for the test's own
+	// program is the server's binary. If it is empty, oncelog is looked up in PATH.
 	program string
-	// serverEnv is added to the server's variables.
+	// serverEnv is added to the server's environment.
 	serverEnv []string
 
-	options []producer.ClientOption // of client
-	env     []string                // of client commands
+	options []producer.ClientOption // used to create client
+	env     []string                // added to the environment of client commands
 
 	url    string
 	client *producer.Client
@@ -44,6 +44,7 @@ type serverProcess struct {
 	logs   *serverLog
 }
 
+// startTimeout limits how long tests wait for a server to start or stop, and is the default for other waits.
 const startTimeout = time.Minute
 
 // newServerProcess starts a server in a fresh data directory.
@@ -62,7 +63,7 @@ func newUnstartedServer(tb testing.TB, flags ...string) *serverProcess {
 	return g
 }
 
-// cleanUp ends what still runs and checks what it leaves behind.
+// cleanUp stops the server if it still runs, prints its log if the test has failed, and checks its data.
 func (g *serverProcess) cleanUp() {
 	if g.running() {
 		g.stop()
@@ -75,7 +76,7 @@ func (g *serverProcess) cleanUp() {
 	}
 }
 
-// checkData fails the test when `oncelog check` finds something.
+// checkData fails the test if `oncelog check` finds damage in dir.
 func checkData(tb testing.TB, dir string) {
 	tb.Helper()
 	if out, err := exec.Command("oncelog", "check", dir).CombinedOutput(); err != nil {
@@ -105,7 +106,7 @@ func (g *serverProcess) start() {
 	for g.client.Ready(ctx) != nil {
 		select {
 		case <-g.exited:
-			g.tb.Fatalf("the server has ended: %v\n%s", g.cmd.ProcessState, g.logs.tail(40))
+			g.tb.Fatalf("the server exited while starting: %v\n%s", g.cmd.ProcessState, g.logs.tail(40))
 		case <-ctx.Done():
 			g.tb.Fatalf("the server is not ready after %v\n%s", startTimeout, g.logs.tail(40))
 		case <-time.After(2 * time.Millisecond):
@@ -140,9 +141,9 @@ func (g *serverProcess) launch() {
 	select {
 	case g.url = <-g.logs.listening:
 	case <-g.exited:
-		g.tb.Fatalf("the server has ended: %v\n%s", g.cmd.ProcessState, g.logs.tail(40))
+		g.tb.Fatalf("the server exited while starting: %v\n%s", g.cmd.ProcessState, g.logs.tail(40))
 	case <-time.After(startTimeout):
-		g.tb.Fatal("the server does not listen")
+		g.tb.Fatalf("the server is not listening after %v", startTimeout)
 	}
 
 	u, err := url.Parse(g.url)
@@ -159,19 +160,19 @@ func (g *serverProcess) launch() {
 	}
 }
 
-// kill ends the process as loss of power would, save for what the kernel still holds.
+// kill sends SIGKILL and waits for the process to exit. Unlike a power loss, this keeps the page cache.
 func (g *serverProcess) kill() {
 	g.tb.Helper()
 	g.signal(syscall.SIGKILL)
 	<-g.exited
 }
 
-// stop asks the process to end and expects it to do so properly.
+// stop sends SIGTERM and expects the process to exit with code 0.
 func (g *serverProcess) stop() {
 	g.tb.Helper()
 	g.signal(syscall.SIGTERM)
 	if code := g.exitCode(); code != exitOK {
-		g.tb.Errorf("the server ended with code %d\n%s", code, g.logs.tail(40))
+		g.tb.Errorf("the server exited with code %d, want %d\n%s", code, exitOK, g.logs.tail(40))
 	}
 }
 
@@ -182,7 +183,7 @@ func (g *serverProcess) signal(s os.Signal) {
 	}
 }
 
-// forceStop asks the process again to stop, until it ends at once, with code 1.
+// forceStop repeats SIGTERM until the server abandons its graceful shutdown, and expects exit code 1.
 func (g *serverProcess) forceStop() {
 	g.tb.Helper()
 	for g.cmd.Process.Signal(syscall.SIGTERM) == nil {
@@ -192,23 +193,22 @@ func (g *serverProcess) forceStop() {
 		}
 	}
 	if code := g.exitCode(); code != exitFailure {
-		g.tb.Errorf("exit code %d", code)
+		g.tb.Errorf("the server exited with code %d after repeated SIGTERM, want %d", code, exitFailure)
 	}
 }
 
-// exitCode waits for the end of the process.
+// exitCode waits for the process to exit and returns its exit code.
 func (g *serverProcess) exitCode() int {
 	g.tb.Helper()
 	select {
 	case <-g.exited:
 	case <-time.After(startTimeout):
-		g.tb.Fatal("the server does not end")
+		g.tb.Fatalf("the server has not exited after %v", startTimeout)
 	}
 	return g.cmd.ProcessState.ExitCode()
 }
 
-// restart ends the process, cleanly or not, and starts it again on the same data and
-// port.
+// restart kills or stops the process, and starts it again with the same data directory and port.
 func (g *serverProcess) restart(crash bool) {
 	g.tb.Helper()
 	if crash {
@@ -227,7 +227,7 @@ func (g *serverProcess) createTopic(name string, partitions int, c openapi.Topic
 	}
 }
 
-// serverLog are the log lines of a process.
+// serverLog collects the log lines of a server process.
 type serverLog struct {
 	listening chan string
 
@@ -255,7 +255,7 @@ func (l *serverLog) tail(n int) string {
 	return strings.Join(l.lines[max(0, len(l.lines)-n):], "\n")
 }
 
-// find decodes the last line with a message into out.
+// find decodes the last line that has the given message into out.
 func (l *serverLog) find(message string, out any) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -268,7 +268,7 @@ func (l *serverLog) find(message string, out any) error {
 	return fmt.Errorf("there is no log line %q", message)
 }
 
-// loseMachine kills the server and deletes its directory.
+// loseMachine simulates the loss of the server's machine: it kills the server and deletes its data directory.
 func (g *serverProcess) loseMachine() {
 	g.tb.Helper()
 	g.kill()

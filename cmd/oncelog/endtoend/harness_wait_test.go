@@ -10,7 +10,8 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// retryTransient tries again what a killed or starting server has left open.
+// retryTransient calls try until it succeeds, fails with an error that is not retryable, or ctx ends. It is for
+// requests to a server that is being killed or is starting. It does not fail the test, so any goroutine may call it.
 func retryTransient(ctx context.Context, try func() error) error {
 	for {
 		err := try()
@@ -31,19 +32,38 @@ func retryTransient(ctx context.Context, try func() error) error {
 	}
 }
 
-// eventually tries again until try gives nil: a server looks at its files every second.
-func eventually(t testing.TB, try func() error) {
-	t.Helper()
-	var err error
-	for deadline := time.Now().Add(startTimeout); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if err = try(); err == nil {
-			return
+// poll calls try until it returns nil. If that does not happen within timeout, poll returns the last error. The pauses
+// grow with the time spent, to leave CPU time for other tests.
+func poll(timeout time.Duration, try func() error) error {
+	start := time.Now()
+	for {
+		err := try()
+		if err == nil {
+			return nil
+		}
+
+		time.Sleep(2*time.Millisecond + min(time.Since(start)/20, 50*time.Millisecond))
+		if time.Since(start) >= timeout {
+			return fmt.Errorf("timed out after %v: %w", timeout, err)
 		}
 	}
-	t.Fatal(err)
 }
 
-// errorUnless returns an error for [eventually] unless a condition holds.
+// eventually fails the test unless try returns nil within startTimeout.
+func eventually(t testing.TB, try func() error) {
+	t.Helper()
+	if err := poll(startTimeout, try); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// waitUntil fails the test unless ok returns true within timeout. what describes the condition.
+func waitUntil(t *testing.T, timeout time.Duration, what string, ok func() bool) {
+	t.Helper()
+	must(t, poll(timeout, func() error { return errorUnless(ok(), "still waiting until %s", what) }))
+}
+
+// errorUnless returns nil if the condition holds, and otherwise the formatted error. It is meant for [eventually].
 func errorUnless(holds bool, format string, args ...any) error {
 	if holds {
 		return nil
@@ -51,21 +71,11 @@ func errorUnless(holds bool, format string, args ...any) error {
 	return fmt.Errorf(format, args...)
 }
 
-// wantErrorCode expects an error of a code.
+// wantErrorCode fails the test unless err has the given code.
 func wantErrorCode(t *testing.T, err error, code producer.Code) {
 	t.Helper()
 	if !errors.Is(err, code) {
 		t.Fatalf("got %v, want %s", err, code)
-	}
-}
-
-// waitUntil waits until ok. It asks less often as time goes on, to leave the processors to other tests.
-func waitUntil(t *testing.T, within time.Duration, what string, ok func() bool) {
-	t.Helper()
-	for start := time.Now(); !ok(); time.Sleep(2*time.Millisecond + min(time.Since(start)/4, 50*time.Millisecond)) {
-		if time.Since(start) > within {
-			t.Fatalf("not within %v: %s", within, what)
-		}
 	}
 }
 

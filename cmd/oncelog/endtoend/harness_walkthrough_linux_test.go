@@ -12,7 +12,7 @@ import (
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
 )
 
-// walkthrough types the console examples of a guide, and compares what they print with what the guide shows.
+// walkthrough runs the console examples of a guide, and compares their output with what the guide shows.
 type walkthrough struct {
 	t    *testing.T
 	page string
@@ -20,7 +20,7 @@ type walkthrough struct {
 	env  []string // of commands
 	// replacements has pairs of a text in the guide, such as an address, and what stands for it in this test.
 	replacements []string
-	// stubs has what to do for commands that cannot be run, such as those of systemd.
+	// stubs has substitutes for commands that cannot be run, such as those of systemd.
 	stubs map[string]func()
 	// serveFlags are added to each oncelog serve. served is the server that the last one has started.
 	serveFlags []string
@@ -82,7 +82,7 @@ func (w *walkthrough) runSection(heading string) {
 	}
 }
 
-// run returns what a command prints.
+// run runs a command, or its stub, and returns the output.
 func (w *walkthrough) run(command string) string {
 	w.t.Helper()
 	if do := w.stubs[command]; do != nil {
@@ -101,9 +101,9 @@ func (w *walkthrough) run(command string) string {
 // serve starts a server, and waits for the last log line that the guide shows of it.
 func (w *walkthrough) serve(flags []string, shown string) (log string) {
 	w.t.Helper()
-	until := "ready"
+	message := "ready"
 	if lines := logMessage.FindAllStringSubmatch(shown, -1); lines != nil {
-		until = strings.Trim(lines[len(lines)-1][1], `"`)
+		message = strings.Trim(lines[len(lines)-1][1], `"`)
 	}
 
 	g := newUnstartedServer(w.t, slices.Concat(flags, w.serveFlags)...)
@@ -114,7 +114,7 @@ func (w *walkthrough) serve(flags []string, shown string) (log string) {
 
 	g.launch()
 	w.served = g
-	waitUntil(w.t, startTimeout, "the server logs "+until, func() bool { return g.logs.find(until, &struct{}{}) == nil })
+	waitUntil(w.t, startTimeout, "the server logs "+message, func() bool { return g.logs.find(message, &struct{}{}) == nil })
 
 	// The harness needs the log as JSON, and a terminal gets it as text.
 	return strings.NewReplacer(`"msg":"ready"`, " msg=ready ", `"msg":`, " msg=", `",`, `" `).Replace(g.logs.tail(100_000))
@@ -127,7 +127,7 @@ func (w *walkthrough) wantShownLines(command, shown, printed string) {
 	for line := range strings.Lines(shown) {
 		pattern := regexp.QuoteMeta(strings.Join(strings.Fields(line), " "))
 		if !regexp.MustCompile("(?m)^" + strings.NewReplacer("…", ".*", " ", " +").Replace(pattern) + " *$").MatchString(printed) {
-			w.t.Errorf("%s\nprints\n%s\nwithout the line\n%s", command, printed, line)
+			w.t.Errorf("%s\ngot\n%s\nwant the line\n%s", command, printed, line)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (g *serverProcess) putPush(topic, consumer string, p openapi.PushRequest) {
 	}
 }
 
-// hookSender sends signed webhooks over connections that it keeps.
+// hookSender sends signed webhooks over persistent connections.
 type hookSender struct {
 	tb     testing.TB
 	scheme *signature.Scheme
@@ -57,8 +57,9 @@ func newHookSender(tb testing.TB, preset string) *hookSender {
 	return s
 }
 
-// post sends JSON that is signed at a time. The id is also its Idempotency-Key, so the URL may be that of …/records.
-func (s *hookSender) post(url, id, body string, at time.Time) (status int, answer string, err error) {
+// post sends a JSON body, signed as of the time at. The id is also the Idempotency-Key, so url may also be a …/records
+// endpoint.
+func (s *hookSender) post(url, id, body string, at time.Time) (status int, response string, err error) {
 	r, err := http.NewRequest(http.MethodPost, url, strings.NewReader(body))
 	if err != nil {
 		return 0, "", err
@@ -78,14 +79,14 @@ func (s *hookSender) post(url, id, body string, at time.Time) (status int, answe
 
 func (s *hookSender) wantStatus(want int, url, id, body string, at time.Time) {
 	s.tb.Helper()
-	if status, answer, err := s.post(url, id, body, at); status != want || err != nil {
-		s.tb.Fatalf("%s: got %d, want %d: %s %v", id, status, want, answer, err)
+	if status, response, err := s.post(url, id, body, at); status != want || err != nil {
+		s.tb.Fatalf("%s: got %d, want %d: %s %v", id, status, want, response, err)
 	}
 }
 
 const commandSecret = "whsec_YSBzZWNyZXQgZm9yIHRoZSB0ZXN0cw=="
 
-// inbox is a target that checks signatures. It refuses the body "bad".
+// inbox is a push target that verifies signatures. It refuses the body "bad".
 type inbox struct {
 	*httptest.Server
 	t     *testing.T
@@ -121,7 +122,8 @@ func newInbox(t *testing.T) *inbox {
 	return in
 }
 
-// awaitDelivery waits for a request with the type and the body, and returns its id. It skips repeats of an earlier one.
+// awaitDelivery waits for a request whose content type and body are want, and returns its Webhook-Id. It skips the
+// redeliveries that are listed in repeats.
 func (in *inbox) awaitDelivery(want string, repeats ...string) string {
 	in.t.Helper()
 	for {
@@ -138,7 +140,7 @@ func (in *inbox) awaitDelivery(want string, repeats ...string) string {
 	}
 }
 
-// faultyHandler is a target that answers 500 until it is mended.
+// faultyHandler is a push target that responds with 500 until it is repaired.
 type faultyHandler struct {
 	*httptest.Server
 
@@ -181,19 +183,19 @@ func (h *faultyHandler) progress() (accepted, newIDs int) {
 	return len(ids), len(slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return h.refused[id] }))
 }
 
-// awaitOpenDeadLetters waits until the consumer shop has a number of open letters.
+// awaitOpenDeadLetters waits until the consumer shop has the given number of open dead letters.
 func (g *serverProcess) awaitOpenDeadLetters(topic string, open int) {
 	g.tb.Helper()
 	eventually(g.tb, func() error {
 		list, err := g.client.DeadLetters(context.Background(), topic, "shop", producer.Page{Limit: 1})
 		if err == nil && (list.Open != open || !list.Complete) {
-			err = fmt.Errorf("%+v, want %d open letters", list, open)
+			err = fmt.Errorf("got %+v, want a complete list of %d open dead letters", list, open)
 		}
 		return err
 	})
 }
 
-// postGitHubHook sends an event whose body is its id, and returns the status of the answer.
+// postGitHubHook sends a GitHub webhook whose body is its id, and returns the status of the response.
 func postGitHubHook(t *testing.T, url, secret, id string) int {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(id))
@@ -216,4 +218,5 @@ func postGitHubHook(t *testing.T, url, secret, id string) int {
 	return response.StatusCode
 }
 
+// textContentTypePrefix is what inbox puts before the body of a text delivery.
 const textContentTypePrefix = "text/plain; charset=utf-8 "
