@@ -1,13 +1,11 @@
 package consumer_test
 
 import (
-	"context"
 	"net/http"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/consumer"
 )
 
@@ -15,7 +13,7 @@ import (
 // and the other would take that partition over when the lease expires, because its "keep" cannot list that lease.
 func TestOverlappingClaimTakesNoLeaseOfItsOwnWorker(t *testing.T) {
 	for _, concurrency := range []int{1, 4} {
-		withVirtual(t, 2, func(t *testing.T, v *virtual) {
+		withVirtual(t, 2, func(t *testing.T, v *virtualServer) {
 			var commitsFail atomic.Bool
 			v.intercept(`"generation"`, func(r *http.Request, forward sendFunc) (*http.Response, error) {
 				time.Sleep(50 * time.Millisecond)
@@ -26,7 +24,8 @@ func TestOverlappingClaimTakesNoLeaseOfItsOwnWorker(t *testing.T) {
 			})
 
 			v.send(0, "a")
-			w := v.start(consumer.Consumer{Concurrency: concurrency, Lease: 3 * time.Second}, taking(0))
+
+			w := v.start(consumer.Consumer{Concurrency: concurrency, Lease: 3 * time.Second}, sleepingHandler(0))
 			time.Sleep(500 * time.Millisecond)
 			commitsFail.Store(true)
 			v.send(1, "b")
@@ -39,9 +38,9 @@ func TestOverlappingClaimTakesNoLeaseOfItsOwnWorker(t *testing.T) {
 	}
 }
 
-func TestClaimsStillOverlapAtADistanceButNeverWithALongPoll(t *testing.T) {
-	eachKind(t, 16, func(t *testing.T, v *virtual, start func(func(context.Context, producer.Stored) error) running) {
-		v.moveAway((*distance).bucket)
+func TestClaimsOverlapWithSlowWritesButNeverWithALongPoll(t *testing.T) {
+	forEachWorkerKind(t, 16, func(t *testing.T, v *virtualServer, start func(recordHandler) runningWorker) {
+		v.addLatency((*writeLatency).bucket)
 		var claims, longPolls, overlaps atomic.Int64
 		v.intercept(`"waitMs":5000`, func(r *http.Request, forward sendFunc) (*http.Response, error) {
 			longPolls.Add(1)
@@ -63,7 +62,7 @@ func TestClaimsStillOverlapAtADistanceButNeverWithALongPoll(t *testing.T) {
 			return forward(r)
 		})
 
-		w := start(taking(0))
+		w := start(sleepingHandler(0))
 		for partition := range 16 {
 			v.send(partition, "a")
 			time.Sleep(time.Duration(partition) * 20 * time.Millisecond)
@@ -72,7 +71,7 @@ func TestClaimsStillOverlapAtADistanceButNeverWithALongPoll(t *testing.T) {
 		v.close()
 		v.must(<-w.ended)
 		if overlaps.Load() == 0 {
-			t.Error("no claims have overlapped")
+			t.Error("got no overlapping claims, want at least one")
 		}
 	})
 }

@@ -33,7 +33,7 @@ func TestWorkersReturnAtTheEnd(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		expectInOrder(t, got)
+		wantInOrder(t, got)
 	})
 }
 
@@ -51,12 +51,13 @@ func TestWorkerComesBeforeItsStream(t *testing.T) {
 		})
 
 		var got string
-		err := consumer.Consumer{Topic: "chat.1", Name: "c"}.Run(ctx, p.Client(), func(ctx context.Context, records []producer.Stored) error {
+		c := consumer.Consumer{Topic: "chat.1", Name: "c"}
+		err := c.Run(ctx, p.Client(), func(ctx context.Context, records []producer.Stored) error {
 			got += string(records[0].Value)
 			return p.CloseTopic(ctx, "chat.1")
 		})
 		if err != nil || got != "Hello" {
-			t.Errorf("got %q, %v", got, err)
+			t.Errorf("the handler got %q and Run = %v, want Hello and nil", got, err)
 		}
 	})
 }

@@ -31,13 +31,13 @@ func TestRun(t *testing.T) {
 
 		var mu sync.Mutex
 		got, n := map[int][]string{}, 0
-		sorry := errors.New("sorry")
+		errHandler := errors.New("sorry")
 		handle := func(_ context.Context, records []producer.Stored) error {
 			mu.Lock()
 			defer mu.Unlock()
 			if n >= 50 && n < 1000 {
 				n += 1000
-				return sorry
+				return errHandler
 			}
 
 			for _, r := range records {
@@ -50,24 +50,25 @@ func TestRun(t *testing.T) {
 			return nil
 		}
 
-		if err := c.Run(ctx, p.Client(), handle); !errors.Is(err, sorry) {
-			t.Fatal(err)
+		if err := c.Run(ctx, p.Client(), handle); !errors.Is(err, errHandler) {
+			t.Fatalf("got %v, want %v", err, errHandler)
 		}
 
-		// What was not done comes again, at once: the workers have given back what they held.
+		// The unhandled records are delivered again at once, because the workers have released their leases.
 		if err := c.Run(ctx, p.Client(), handle); !errors.Is(err, context.Canceled) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want %v", err, context.Canceled)
 		}
-		expectInOrder(t, got)
+		wantInOrder(t, got)
 		at, err := p.Client().Consumer(t.Context(), "in", "billing")
 		if err != nil || at.Lag != 0 || at.Held != 0 {
-			t.Errorf("%+v, %v", at, err)
+			t.Errorf("Consumer = %+v, %v, want no lag and no leases", at, err)
 		}
 	})
 }
 
-// TestLatestCountsOnce: the consumer may be lost while a worker runs. What has arrived since its start must not be skipped.
-func TestLatestCountsOnce(t *testing.T) {
+// The server may lose a consumer while its worker runs. The worker must not start from Latest again, which would
+// skip the records that have arrived since it started.
+func TestLatestAppliesOnlyAtTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t)
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -76,7 +77,8 @@ func TestLatestCountsOnce(t *testing.T) {
 		time.Sleep(apart)
 
 		var calls atomic.Int64
-		c := consumer.Consumer{Topic: "in", Name: "c", From: producer.Latest, Retry: func(ctx context.Context, try func() error) error {
+		c := consumer.Consumer{Topic: "in", Name: "c", From: producer.Latest}
+		c.Retry = func(ctx context.Context, try func() error) error {
 			if calls.Add(1) == 2 {
 				time.Sleep(apart)
 				p.Send(ctx, producer.Record{Topic: "in", Value: []byte("new")})
@@ -85,7 +87,7 @@ func TestLatestCountsOnce(t *testing.T) {
 				}
 			}
 			return try()
-		}}
+		}
 
 		var got string
 		err := c.Run(ctx, p.Client(), func(_ context.Context, records []producer.Stored) error {
@@ -94,12 +96,12 @@ func TestLatestCountsOnce(t *testing.T) {
 			return nil
 		})
 		if got != "new" {
-			t.Errorf("%q, %v", got, err)
+			t.Errorf("the handler got %q (Run = %v), want the new record", got, err)
 		}
 	})
 }
 
-// TestClaimsAreSmall: records arrive before the lease ends, even if many workers share a slow line.
+// Claims are small, so that their records arrive before the lease ends, even if many workers share a slow link.
 func TestClaimsAreSmall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t)
@@ -115,7 +117,7 @@ func TestClaimsAreSmall(t *testing.T) {
 		c := consumer.Consumer{Topic: "out", Name: "far"}
 		if err := c.Run(t.Context(), p.Client(), func(_ context.Context, records []producer.Stored) error {
 			if n := len(records) * size; n > 256<<10 {
-				t.Errorf("a claim has %d bytes", n)
+				t.Errorf("a claim has %d bytes, want at most 256 KiB", n)
 			}
 			return enough
 		}); !errors.Is(err, enough) {
@@ -124,16 +126,16 @@ func TestClaimsAreSmall(t *testing.T) {
 	})
 }
 
-// Records that are deleted before they are done are not skipped in silence.
-func TestTrimmed(t *testing.T) {
+// Records that are deleted before they are handled are reported to Trimmed.
+func TestTrimmedRecordsAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 
-		told := ""
+		reported := ""
 		c := consumer.Consumer{Topic: "in", Name: "late", MaxRecords: 5, Trimmed: func(partition int, records int64) {
-			told += fmt.Sprintf("%d in %d", records, partition)
+			reported += fmt.Sprintf("%d in %d", records, partition)
 		}}
 
 		calls := 0
@@ -143,19 +145,19 @@ func TestTrimmed(t *testing.T) {
 				_, err := p.Client().Trim(ctx, "in", (*last.Partition+1)%4, 8)
 				return err
 			}
-			if told != "" {
+			if reported != "" {
 				cancel()
 			}
 			return nil
 		})
-		if !errors.Is(err, context.Canceled) || told != "8 in 1" {
-			t.Errorf("told %q, %v", told, err)
+		if !errors.Is(err, context.Canceled) || reported != "8 in 1" {
+			t.Errorf("Trimmed got %q and Run = %v, want 8 in 1 and context.Canceled", reported, err)
 		}
 	})
 }
 
-// renewed waits until the lease of a partition is renewed.
-func renewed(ctx context.Context, client *producer.Client, name string, partition int) error {
+// awaitRenewal waits until the lease of a partition is renewed.
+func awaitRenewal(ctx context.Context, client *producer.Client, name string, partition int) error {
 	for first := ""; ; time.Sleep(10 * time.Millisecond) {
 		at, err := client.Consumer(ctx, "in", name)
 		if err != nil {
@@ -172,10 +174,10 @@ func renewed(ctx context.Context, client *producer.Client, name string, partitio
 	}
 }
 
-// silent never answers the first commit.
-type silent struct{ commits atomic.Int64 }
+// hangFirstCommit is a fault that never responds to the first commit.
+type hangFirstCommit struct{ commits atomic.Int64 }
 
-func (s *silent) pass(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+func (s *hangFirstCommit) pass(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 	if r.Method == http.MethodPut && s.commits.Add(1) == 1 {
 		<-r.Context().Done()
 		return nil, r.Context().Err()
@@ -183,11 +185,11 @@ func (s *silent) pass(r *http.Request, next http.RoundTripper) (*http.Response, 
 	return next.RoundTrip(r)
 }
 
-// The lease of a slow handler is renewed, also if an answer never comes, until somebody else takes the
-// partition.
-func TestSlowHandler(t *testing.T) {
+// The lease of a slow handler is renewed, even if one renewal gets no response, until a seek takes the partition
+// away.
+func TestSlowHandlerKeepsItsLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := serve(t, &silent{})
+		p := serve(t, &hangFirstCommit{})
 		client := p.Client()
 		c := consumer.Consumer{Topic: "in", Name: "slow", Lease: time.Second}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -201,18 +203,19 @@ func TestSlowHandler(t *testing.T) {
 			}
 
 			partition := *records[0].Partition
-			if err := renewed(ctx, client, "slow", partition); err != nil {
+			if err := awaitRenewal(ctx, client, "slow", partition); err != nil {
 				return err
 			}
-			if _, err := client.CommitPosition(ctx, "in", "slow", partition, openapi.CommitRequest{NextOffset: 20}); err != nil {
+			seek := openapi.CommitRequest{NextOffset: 20}
+			if _, err := client.CommitPosition(ctx, "in", "slow", partition, seek); err != nil {
 				return err
 			}
 
 			<-held.Done()
-			return errors.New("this is of no interest any more")
+			return errors.New("an error after the loss of the lease is ignored")
 		})
 		if !errors.Is(err, context.Canceled) {
-			t.Error(err)
+			t.Errorf("got %v, want %v", err, context.Canceled)
 		}
 	})
 }
@@ -222,38 +225,42 @@ func TestSlowHandlerIsStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := serve(t).Client()
 		ctx, cancel := context.WithCancel(t.Context())
-		err := consumer.Consumer{Topic: "in", Name: "slow", Lease: time.Second}.Run(ctx, client, func(_ context.Context, records []producer.Stored) error {
+		c := consumer.Consumer{Topic: "in", Name: "slow", Lease: time.Second}
+
+		err := c.Run(ctx, client, func(_ context.Context, records []producer.Stored) error {
 			cancel()
-			return renewed(t.Context(), client, "slow", *records[0].Partition)
+			return awaitRenewal(t.Context(), client, "slow", *records[0].Partition)
 		})
 		if !errors.Is(err, context.Canceled) {
-			t.Error(err)
+			t.Errorf("got %v, want %v", err, context.Canceled)
 		}
 	})
 }
 
-// A handler may sort its records. What it has not done comes again all the same.
+// A handler may sort its records. That must not make the worker commit records that were not handled.
 func TestRecordsBelongToTheHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		client, sorry := serve(t).Client(), errors.New("sorry")
-		err := consumer.Consumer{Topic: "in", Name: "slow", Lease: time.Second}.Run(t.Context(), client, func(ctx context.Context, records []producer.Stored) error {
+		client, errHandler := serve(t).Client(), errors.New("sorry")
+		c := consumer.Consumer{Topic: "in", Name: "slow", Lease: time.Second}
+
+		err := c.Run(t.Context(), client, func(ctx context.Context, records []producer.Stored) error {
 			partition := *records[0].Partition
 			slices.Reverse(records)
-			return cmp.Or(renewed(ctx, client, "slow", partition), sorry)
+			return cmp.Or(awaitRenewal(ctx, client, "slow", partition), errHandler)
 		})
-		if !errors.Is(err, sorry) {
-			t.Fatal(err)
+		if !errors.Is(err, errHandler) {
+			t.Fatalf("got %v, want %v", err, errHandler)
 		}
 		if at, err := client.Consumer(t.Context(), "in", "slow"); err != nil || at.Lag != 100 {
-			t.Errorf("%+v, %v", at, err)
+			t.Errorf("Consumer = %+v, %v, want a lag of 100", at, err)
 		}
 	})
 }
 
-// away cannot be reached for the first commits.
-type away struct{ commits atomic.Int64 }
+// refuseFirstCommits is a fault that refuses the connections of the first three commits.
+type refuseFirstCommits struct{ commits atomic.Int64 }
 
-func (a *away) pass(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+func (a *refuseFirstCommits) pass(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 	if r.Method == http.MethodPut && a.commits.Add(1) <= 3 {
 		return nil, errors.New("connection refused")
 	}
@@ -263,22 +270,24 @@ func (a *away) pass(r *http.Request, next http.RoundTripper) (*http.Response, er
 // An outage that is shorter than the lease does not cost a slow handler its partition.
 func TestShortOutageDuringASlowHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		client := serve(t, &away{}).Client()
+		client := serve(t, &refuseFirstCommits{}).Client()
 		ctx, cancel := context.WithCancel(t.Context())
-		err := consumer.Consumer{Topic: "in", Name: "slow", Lease: time.Second}.Run(ctx, client, func(_ context.Context, records []producer.Stored) error {
+		c := consumer.Consumer{Topic: "in", Name: "slow", Lease: time.Second}
+
+		err := c.Run(ctx, client, func(_ context.Context, records []producer.Stored) error {
 			defer cancel()
-			return renewed(t.Context(), client, "slow", *records[0].Partition)
+			return awaitRenewal(t.Context(), client, "slow", *records[0].Partition)
 		})
 		if !errors.Is(err, context.Canceled) {
-			t.Error(err)
+			t.Errorf("got %v, want %v", err, context.Canceled)
 		}
 	})
 }
 
-// forgetful loses every third answer to what changes something.
-type forgetful struct{ n atomic.Int64 }
+// dropEveryThirdResponse is a fault that drops every third response to a write.
+type dropEveryThirdResponse struct{ n atomic.Int64 }
 
-func (f *forgetful) pass(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+func (f *dropEveryThirdResponse) pass(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 	res, err := next.RoundTrip(r)
 	if err == nil && r.Method != http.MethodGet && f.n.Add(1)%3 == 0 {
 		_ = res.Body.Close()
@@ -289,12 +298,13 @@ func (f *forgetful) pass(r *http.Request, next http.RoundTripper) (*http.Respons
 
 func TestTransact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := serve(t, &forgetful{})
-		c := consumer.Consumer{Topic: "in", Name: "copy", Workers: 3, MaxRecords: 4, Retry: func(ctx context.Context, try func() error) error {
+		p := serve(t, &dropEveryThirdResponse{})
+		c := consumer.Consumer{Topic: "in", Name: "copy", Workers: 3, MaxRecords: 4}
+		c.Retry = func(ctx context.Context, try func() error) error {
 			for ctx.Err() == nil && try() != nil {
 			}
 			return ctx.Err()
-		}}
+		}
 
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -318,7 +328,7 @@ func TestTransact(t *testing.T) {
 			return nil
 		})
 		if !errors.Is(err, context.Canceled) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want %v", err, context.Canceled)
 		}
 
 		got := map[int][]string{}
@@ -330,14 +340,14 @@ func TestTransact(t *testing.T) {
 				got[partition] = append(got[partition], string(r.Value))
 			}
 		}
-		expectInOrder(t, got)
+		wantInOrder(t, got)
 	})
 }
 
-// firstLost loses the first answer to a transaction.
-type firstLost struct{ sync.Once }
+// dropFirstTransactionResponse is a fault that drops the response to the first transaction.
+type dropFirstTransactionResponse struct{ sync.Once }
 
-func (f *firstLost) pass(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+func (f *dropFirstTransactionResponse) pass(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 	res, err := next.RoundTrip(r)
 	if err == nil && r.URL.Path == "/transactions" {
 		f.Do(func() {
@@ -348,15 +358,15 @@ func (f *firstLost) pass(r *http.Request, next http.RoundTripper) (*http.Respons
 	return res, err
 }
 
-// slowLine sends a transaction only when the lease has been renewed meanwhile.
-type slowLine struct {
+// delayTransactions is a fault that holds back each transaction until the lease has been renewed.
+type delayTransactions struct {
 	client *producer.Client
 	giveUp func()
 }
 
-func (s *slowLine) pass(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+func (s *delayTransactions) pass(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 	if r.URL.Path == "/transactions" {
-		if err := renewed(r.Context(), s.client, "far", 0); err != nil {
+		if err := awaitRenewal(r.Context(), s.client, "far", 0); err != nil {
 			s.giveUp()
 			return nil, err
 		}
@@ -364,37 +374,38 @@ func (s *slowLine) pass(r *http.Request, next http.RoundTripper) (*http.Response
 	return next.RoundTrip(r)
 }
 
-// The lease is renewed until the results are stored. Otherwise another worker would begin again, and so on for ever.
-func TestSlowResults(t *testing.T) {
+// The lease is renewed until the results are stored. Otherwise another worker would begin again, and so on forever.
+func TestLeaseIsRenewedUntilResultsAreStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		line := &slowLine{giveUp: cancel}
-		p := serve(t, line)
-		line.client = p.Client()
+		transport := &delayTransactions{giveUp: cancel}
+		p := serve(t, transport)
+		transport.client = p.Client()
 
 		calls := 0
-		err := consumer.Consumer{Topic: "in", Name: "far", Lease: time.Second}.Transact(ctx, p, func(context.Context, *producer.Tx, []producer.Stored) error {
+		c := consumer.Consumer{Topic: "in", Name: "far", Lease: time.Second}
+		err := c.Transact(ctx, p, func(context.Context, *producer.Tx, []producer.Stored) error {
 			if calls++; calls > 1 {
 				cancel()
 			}
 			return nil
 		})
 		if !errors.Is(err, context.Canceled) {
-			t.Error(err)
+			t.Errorf("got %v, want %v", err, context.Canceled)
 		}
 
 		if at, err := p.Client().Consumer(t.Context(), "in", "far"); err != nil || at.Partitions[0].NextOffset != 25 {
-			t.Errorf("%+v, %v", at, err)
+			t.Errorf("Consumer = %+v, %v, want partition 0 at offset 25", at, err)
 		}
 	})
 }
 
 // Results that are too large for one transaction, or go to too many partitions, are stored in several.
-func TestManyResults(t *testing.T) {
+func TestLargeResultsAreSplitIntoTransactions(t *testing.T) {
 	testrun.Long(t)
 	synctest.Test(t, func(t *testing.T) {
-		p := serve(t, &firstLost{})
+		p := serve(t, &dropFirstTransactionResponse{})
 		if _, err := p.Client().CreateTopic(t.Context(), openapi.CreateTopicRequest{
 			Name: "wide", Partitions: new(200),
 		}); err != nil {
@@ -411,14 +422,16 @@ func TestManyResults(t *testing.T) {
 					if err != nil {
 						return
 					}
-					if got[partition] = append(got[partition], strings.TrimSpace(string(r.Value))); len(got[partition]) == 25 {
+					got[partition] = append(got[partition], strings.TrimSpace(string(r.Value)))
+					if len(got[partition]) == 25 {
 						break
 					}
 				}
 			}
 		}()
 
-		err := consumer.Consumer{Topic: "in", Name: "grow"}.Transact(ctx, p, func(_ context.Context, tx *producer.Tx, records []producer.Stored) error {
+		c := consumer.Consumer{Topic: "in", Name: "grow"}
+		err := c.Transact(ctx, p, func(_ context.Context, tx *producer.Tx, records []producer.Stored) error {
 			for _, r := range records {
 				if err := tx.Send(producer.Record{
 					Topic: "out", Partition: r.Partition, Value: fmt.Appendf(nil, "%-100000s", r.Value),
@@ -432,18 +445,18 @@ func TestManyResults(t *testing.T) {
 						return err
 					}
 				}
-				clear(r.Value) // the next call gets it as it was
+				clear(r.Value) // A later call must get the original value.
 			}
 			return nil
 		})
 		if !errors.Is(err, context.Canceled) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want %v", err, context.Canceled)
 		}
-		expectInOrder(t, got)
+		wantInOrder(t, got)
 	})
 }
 
-// What is done does not come again if the server cannot be reached for longer than the lease.
+// Handled records are not delivered again, even if the server is unreachable for longer than the lease.
 func TestLongOutageBeforeACommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const lease = time.Second
@@ -453,12 +466,13 @@ func TestLongOutageBeforeACommit(t *testing.T) {
 
 		back := sync.OnceValue(func() time.Time { return time.Now().Add(lease * 3 / 2) })
 		var done atomic.Int64
-		c := consumer.Consumer{Topic: "in", Name: "late", Lease: lease, Retry: func(_ context.Context, try func() error) error {
+		c := consumer.Consumer{Topic: "in", Name: "late", Lease: lease}
+		c.Retry = func(_ context.Context, try func() error) error {
 			if done.Load() == 25 {
 				time.Sleep(time.Until(back()))
 			}
 			return try()
-		}}
+		}
 
 		err := c.Run(ctx, p.Client(), func(_ context.Context, records []producer.Stored) error {
 			if done.Add(int64(len(records))) == 100 {
@@ -467,10 +481,10 @@ func TestLongOutageBeforeACommit(t *testing.T) {
 			return nil
 		})
 		if !errors.Is(err, context.Canceled) {
-			t.Error(err)
+			t.Errorf("got %v, want %v", err, context.Canceled)
 		}
 		if at, err := p.Client().Consumer(t.Context(), "in", "late"); err != nil || at.Lag != 0 {
-			t.Errorf("%d records come again, %v", at.Lag, err)
+			t.Errorf("got a lag of %d (%v), want 0", at.Lag, err)
 		}
 	})
 }
@@ -482,26 +496,29 @@ func TestCommitIsGivenUp(t *testing.T) {
 			"out of time": &producer.Error{Code: producer.CodeUnreachable, Retryable: true}, "stopped": context.Canceled,
 		} {
 			var done atomic.Int64
-			c := consumer.Consumer{Topic: "in", Name: "late", Retry: func(_ context.Context, try func() error) error {
+			c := consumer.Consumer{Topic: "in", Name: "late"}
+			c.Retry = func(_ context.Context, try func() error) error {
 				if done.Load() > 0 {
 					return why
 				}
 				return try()
-			}}
+			}
 
 			err := c.Run(t.Context(), serve(t).Client(), func(_ context.Context, records []producer.Stored) error {
 				done.Add(int64(len(records)))
 				return nil
 			})
-			if err == nil || errors.Is(err, context.Canceled) ||
-				!strings.Contains(err.Error(), fmt.Sprintf("the last %d records may come again", done.Load())) {
-				t.Errorf("%s: %v", name, err)
+
+			want := fmt.Sprintf("the last %d records may come again", done.Load())
+			if err == nil || errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: Run = %v, want an error that says %q and is not context.Canceled", name, err, want)
 			}
 		}
 	})
 }
 
-// Another worker, whose handler only returns that ctx has ended, does not hide that.
+// The error of an abandoned commit is not hidden by another worker, whose handler returns only its context's
+// error.
 func TestCommitIsGivenUpWhileOthersStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t)
@@ -509,13 +526,14 @@ func TestCommitIsGivenUpWhileOthersStop(t *testing.T) {
 		defer cancel()
 		var handlers atomic.Int64
 
-		c := consumer.Consumer{Topic: "in", Name: "late", Workers: 2, Retry: func(_ context.Context, try func() error) error {
+		c := consumer.Consumer{Topic: "in", Name: "late", Workers: 2}
+		c.Retry = func(_ context.Context, try func() error) error {
 			if ctx.Err() == nil {
 				return try()
 			}
 			time.Sleep(time.Second) // until the other worker has ended
 			return errors.New("given up")
-		}}
+		}
 
 		err := c.Run(ctx, p.Client(), func(working context.Context, _ []producer.Stored) error {
 			if handlers.Add(1) == 2 {
@@ -526,12 +544,12 @@ func TestCommitIsGivenUpWhileOthersStop(t *testing.T) {
 			return working.Err()
 		})
 		if err == nil || !strings.Contains(err.Error(), "may come again") {
-			t.Error(err)
+			t.Errorf("Run = %v, want an error that says that records may come again", err)
 		}
 	})
 }
 
-// lateClaim delivers the answer to the first claim only after the worker has been stopped and has left.
+// lateClaim delivers the response to the first claim only after the worker has been stopped and has left.
 type lateClaim struct {
 	stop   func()
 	left   chan struct{}
@@ -558,32 +576,36 @@ func (l *lateClaim) pass(r *http.Request, next http.RoundTripper) (*http.Respons
 	return res, err
 }
 
-// A worker that is stopped leaves what it was about to get to others, and does not do it as well.
+// A worker that is stopped during a claim leaves the claimed records to other workers, and does not handle them.
 func TestStoppedDuringAClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		p := serve(t, &lateClaim{stop: cancel, left: make(chan struct{})})
-		err := consumer.Consumer{Topic: "in", Name: "a"}.Run(ctx, p.Client(), func(context.Context, []producer.Stored) error {
-			t.Error("it does records that others get")
+		c := consumer.Consumer{Topic: "in", Name: "a"}
+
+		err := c.Run(ctx, p.Client(), func(context.Context, []producer.Stored) error {
+			t.Error("the handler was called after the worker had released its records")
 			return nil
 		})
 		if !errors.Is(err, context.Canceled) {
-			t.Error(err)
+			t.Errorf("got %v, want %v", err, context.Canceled)
 		}
 	})
 }
 
-func TestRefused(t *testing.T) {
+func TestRunRefusesUnknownTopicAndShortLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t)
 		handle := func(context.Context, []producer.Stored) error { return nil }
-		if err := (consumer.Consumer{Topic: "nowhere", Name: "a"}).Run(t.Context(), p.Client(), handle); !errors.Is(err,
-			producer.CodeUnknownTopic) {
-			t.Error(err)
+
+		unknownTopic := consumer.Consumer{Topic: "nowhere", Name: "a"}
+		if err := unknownTopic.Run(t.Context(), p.Client(), handle); !errors.Is(err, producer.CodeUnknownTopic) {
+			t.Errorf("got %v, want %v", err, producer.CodeUnknownTopic)
 		}
-		if err := (consumer.Consumer{Topic: "in", Name: "a", Lease: time.Millisecond}).Run(t.Context(), p.Client(),
-			handle); !errors.Is(err, producer.CodeInvalidArgument) {
-			t.Error(err)
+
+		shortLease := consumer.Consumer{Topic: "in", Name: "a", Lease: time.Millisecond}
+		if err := shortLease.Run(t.Context(), p.Client(), handle); !errors.Is(err, producer.CodeInvalidArgument) {
+			t.Errorf("got %v, want %v", err, producer.CodeInvalidArgument)
 		}
 	})
 }

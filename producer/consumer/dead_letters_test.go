@@ -25,9 +25,9 @@ func header(r *producer.Stored, name string) string {
 	return ""
 }
 
-func TestLetterIsACopy(t *testing.T) {
+func TestDeadLetterIsACopy(t *testing.T) {
 	for _, concurrency := range []int{1, 4} {
-		withVirtual(t, 1, func(t *testing.T, v *virtual) {
+		withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
 			_, err := v.Append(t.Context(), "in", 0, openapi.AppendRequest{Records: []openapi.AppendRecord{
 				{
 					Key: new("k"), ValueText: new("text"),
@@ -39,9 +39,9 @@ func TestLetterIsACopy(t *testing.T) {
 				{ValueText: new("a,b"), ContentType: new("text/csv")},
 				{Key: new("gone"), Value: []byte("null")},
 			}})
-
 			v.must(err)
 			v.close()
+
 			c := consumer.Consumer{Topic: "in", Name: "c", Concurrency: concurrency, DeadLetterTopic: "out", MaxAttempts: 2}
 			v.must(c.Run(t.Context(), v.Client, func(_ context.Context, records []producer.Stored) error {
 				clear(records[0].Value)
@@ -55,21 +55,29 @@ func TestLetterIsACopy(t *testing.T) {
 
 			for i, r := range v.records("in") {
 				l := letters[string(rune('0'+i))]
-				if !bytes.Equal(l.Key, r.Key) || !bytes.Equal(l.Value, r.Value) || (l.Value == nil) != (r.Value == nil) ||
-					l.ValueFormat != r.ValueFormat || l.ContentType != r.ContentType || header(&l, "trace") != header(&r, "trace") ||
-					header(&l, "oncelog-error") != "sorry" || header(&l, "oncelog-consumer") != "c" {
-					t.Errorf("the letter of %+v is %+v", r.Record, l.Record)
+				sameValue := bytes.Equal(l.Value, r.Value) && (l.Value == nil) == (r.Value == nil)
+				sameFormat := l.ValueFormat == r.ValueFormat && l.ContentType == r.ContentType
+				if !bytes.Equal(l.Key, r.Key) || !sameValue || !sameFormat {
+					t.Errorf("got the dead letter %+v, want a copy of %+v", l.Record, r.Record)
+				}
+
+				for name, want := range map[string]string{
+					"trace": header(&r, "trace"), "oncelog-error": "sorry", "oncelog-consumer": "c",
+				} {
+					if got := header(&l, name); got != want {
+						t.Errorf("dead letter %d has the header %s: %q, want %q", i, name, got, want)
+					}
 				}
 			}
 		})
 	}
 }
 
-func TestLettersShareATransaction(t *testing.T) {
-	withVirtual(t, 1, func(t *testing.T, v *virtual) {
+func TestDeadLettersShareATransaction(t *testing.T) {
+	withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
 		v.send(0, keys(400, 400)...)
 		v.close()
-		v.moveAway((*distance).bucket)
+		v.addLatency((*writeLatency).bucket)
 
 		var transactions atomic.Int64
 		serve := v.serve
@@ -80,7 +88,8 @@ func TestLettersShareATransaction(t *testing.T) {
 			return serve(r)
 		}
 
-		v.must(<-v.start(consumer.Consumer{Concurrency: 16, DeadLetterTopic: "out", MaxAttempts: 1}, func(_ context.Context, r producer.Stored) error {
+		c := consumer.Consumer{Concurrency: 16, DeadLetterTopic: "out", MaxAttempts: 1}
+		v.must(<-v.start(c, func(_ context.Context, r producer.Stored) error {
 			if time.Sleep(time.Millisecond); r.Offset%4 == 0 {
 				return errors.New("sorry")
 			}
@@ -88,13 +97,13 @@ func TestLettersShareATransaction(t *testing.T) {
 		}).ended)
 
 		if letters := len(v.records("out")); letters != 100 || transactions.Load() > 5 {
-			t.Errorf("%d letters in %d transactions", letters, transactions.Load())
+			t.Errorf("got %d dead letters in %d transactions, want 100 in at most 5", letters, transactions.Load())
 		}
 	})
 }
 
-func TestRetriesWithoutALetterTopicGoOnForEver(t *testing.T) {
-	withVirtual(t, 1, func(t *testing.T, v *virtual) {
+func TestRetriesNeverEndWithoutADeadLetterTopic(t *testing.T) {
+	withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
 		v.send(0, "a", "b")
 		var attempts []time.Time
 		w := v.start(consumer.Consumer{MaxAttempts: 2}, func(context.Context, producer.Stored) error {
@@ -103,24 +112,27 @@ func TestRetriesWithoutALetterTopicGoOnForEver(t *testing.T) {
 		})
 
 		time.Sleep(5 * time.Minute)
-		if err := w.stop(); !errors.Is(err, context.Canceled) || slices.Contains(v.called(0), 1) || len(attempts) < 9 {
-			t.Fatalf("%v after calls with %v", err, v.called(0))
+		if err := w.stop(); !errors.Is(err, context.Canceled) {
+			t.Fatalf("Run = %v, want context.Canceled", err)
+		}
+		if slices.Contains(v.called(0), 1) || len(attempts) < 9 {
+			t.Fatalf("the handler got the offsets %v, want only offset 0, at least 9 times", v.called(0))
 		}
 
 		for i, want := range []float64{1, 2, 4, 8, 16, 32, 60, 60} {
 			if delay := attempts[i+1].Sub(attempts[i]).Seconds(); delay < 0.8*want || delay > 1.2*want {
-				t.Errorf("delay %d is %.1f s", i+1, delay)
+				t.Errorf("delay %d is %.1f s, want %.0f s ± 20%%", i+1, delay, want)
 			}
 		}
 	})
 }
 
-func TestLetterTopicIsChecked(t *testing.T) {
-	withVirtual(t, 1, func(t *testing.T, v *virtual) {
+func TestDeadLetterTopicIsChecked(t *testing.T) {
+	withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
 		for topic, want := range map[string]string{"in": "must differ", "nowhere": "unknown-topic"} {
-			if err := <-v.start(consumer.Consumer{DeadLetterTopic: topic}, taking(0)).ended; err == nil ||
-				!strings.Contains(err.Error(), want) {
-				t.Errorf("%v, want %q", err, want)
+			err := <-v.start(consumer.Consumer{DeadLetterTopic: topic}, sleepingHandler(0)).ended
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("Run = %v, want an error that says %q", err, want)
 			}
 		}
 	})

@@ -15,8 +15,8 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-// startServer stands for a server somewhere else. Its topic "orders" has two records and is closed, so workers stop at its
-// end. Its topic "invoices" is empty.
+// startServer starts a server that stands in for a remote one. Its topic "orders" has two records and is closed,
+// so workers stop at its end. Its topic "invoices" is empty.
 func startServer(ctx context.Context) (p *producer.Producer, stop func()) {
 	s, err := server.New(server.Options{})
 	if err != nil {

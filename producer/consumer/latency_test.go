@@ -15,11 +15,11 @@ import (
 	"github.com/oncelog/oncelog/producer/consumer"
 )
 
-func TestPromptAtADistance(t *testing.T) {
-	for name, written := range map[string]func(*distance) time.Time{"bucket": (*distance).bucket, "kafka": (*distance).kafka} {
+func TestDeliveryIsPromptWithSlowWrites(t *testing.T) {
+	for name, written := range map[string]func(*writeLatency) time.Time{"bucket": (*writeLatency).bucket, "kafka": (*writeLatency).kafka} {
 		t.Run(name, func(t *testing.T) {
-			eachKind(t, 16, func(t *testing.T, v *virtual, start func(func(context.Context, producer.Stored) error) running) {
-				v.moveAway(written)
+			forEachWorkerKind(t, 16, func(t *testing.T, v *virtualServer, start func(recordHandler) runningWorker) {
+				v.addLatency(written)
 				const events, apart = 60, 50 * time.Millisecond
 				var delays [events]time.Duration
 				began, random := time.Now(), rand.New(rand.NewPCG(1, 0))
@@ -38,7 +38,7 @@ func TestPromptAtADistance(t *testing.T) {
 				v.must(<-w.ended)
 				later := slices.Sorted(slices.Values(delays[20:]))
 				if median := later[len(later)/2]; median > 200*time.Millisecond { // the append takes another 100
-					t.Errorf("after the first second, the median delay is %v", median)
+					t.Errorf("after the first second, the median delay is %v, want at most 200ms", median)
 				}
 			})
 		})
@@ -46,8 +46,8 @@ func TestPromptAtADistance(t *testing.T) {
 }
 
 func TestAnEventCostsOneWrite(t *testing.T) {
-	eachKind(t, 16, func(t *testing.T, v *virtual, start func(func(context.Context, producer.Stored) error) running) {
-		d, w := v.moveAway((*distance).bucket), start(taking(0))
+	forEachWorkerKind(t, 16, func(t *testing.T, v *virtualServer, start func(recordHandler) runningWorker) {
+		d, w := v.addLatency((*writeLatency).bucket), start(sleepingHandler(0))
 		send := func(events int) (writes int64) {
 			d.writes.Store(0)
 			for n := range events {
@@ -63,26 +63,26 @@ func TestAnEventCostsOneWrite(t *testing.T) {
 			most = 125 // a transaction with results cannot take renewals along
 		}
 		if writes := send(100); writes > most {
-			t.Errorf("100 events have cost the worker %d writes", writes)
+			t.Errorf("100 events cost the worker %d writes, want at most %d", writes, most)
 		}
 
 		time.Sleep(10 * time.Second)
 		d.writes.Store(0)
 		time.Sleep(time.Minute)
 		if c, err := v.Consumer(t.Context(), "in", "c"); err != nil || c.Held > 0 || c.Lag > 0 || d.writes.Load() > 0 {
-			t.Errorf("an idle worker holds %d partitions with a lag of %d, and has made %d writes; %v",
+			t.Errorf("an idle worker holds %d partitions with a lag of %d, and has made %d writes (%v), want all 0",
 				c.Held, c.Lag, d.writes.Load(), err)
 		}
 		_ = w.stop()
 	})
 }
 
-func TestBacklogAtADistance(t *testing.T) {
-	eachKind(t, 1, func(t *testing.T, v *virtual, start func(func(context.Context, producer.Stored) error) running) {
+func TestBacklogThroughputWithSlowWrites(t *testing.T) {
+	forEachWorkerKind(t, 1, func(t *testing.T, v *virtualServer, start func(recordHandler) runningWorker) {
 		const records, takes = 6000, 25 * time.Millisecond // for each hundred
 		v.send(0, keys(records, 100)...)
 		v.close()
-		v.moveAway((*distance).bucket)
+		v.addLatency((*writeLatency).bucket)
 		began := time.Now()
 
 		var calls, mostAhead atomic.Int64
@@ -95,22 +95,23 @@ func TestBacklogAtADistance(t *testing.T) {
 		}).ended)
 
 		if rate := records / time.Since(began).Seconds(); rate < 2000 || calls.Load() != records {
-			t.Errorf("%d records at %.0f a second", calls.Load(), rate)
+			t.Errorf("handled %d records at %.0f a second, want %d at 2000 or more", calls.Load(), rate, records)
 		}
 		if !strings.HasSuffix(t.Name(), "concurrent") && mostAhead.Load() > 1000 {
-			t.Errorf("a crash would have repeated %d records", mostAhead.Load())
+			t.Errorf("a crash would have repeated %d records, want at most 1000", mostAhead.Load())
 		}
 	})
 }
 
 func TestMaxRecordsLimitsWhatACrashRepeats(t *testing.T) {
-	withVirtual(t, 1, func(t *testing.T, v *virtual) {
+	withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
 		v.send(0, keys(200, 1)...)
 		v.close()
-		v.moveAway((*distance).bucket)
+		v.addLatency((*writeLatency).bucket)
+
 		v.must(<-v.start(consumer.Consumer{MaxRecords: 10}, func(_ context.Context, r producer.Stored) error {
 			if at := v.position(0).NextOffset; r.Offset >= at+10 {
-				t.Errorf("record %d is handled at the position %d", r.Offset, at)
+				t.Errorf("record %d is handled at the committed position %d, want it less than 10 ahead", r.Offset, at)
 			}
 			return nil
 		}).ended)
@@ -118,17 +119,17 @@ func TestMaxRecordsLimitsWhatACrashRepeats(t *testing.T) {
 }
 
 func TestSlowCallLeavesKeptPartitionsToOthers(t *testing.T) {
-	withVirtual(t, 3, func(t *testing.T, v *virtual) {
+	withVirtual(t, 3, func(t *testing.T, v *virtualServer) {
 		for p := range 3 {
 			v.send(p, "a")
 		}
 		first := v.start(consumer.Consumer{}, hangingAt(1))
 		time.Sleep(time.Second)
 		if c, _ := v.Consumer(t.Context(), "in", "c"); c.Held != 3 {
-			t.Errorf("the worker keeps %d partitions", c.Held)
+			t.Errorf("the worker keeps %d partitions, want 3", c.Held)
 		}
 
-		second := v.start(consumer.Consumer{}, taking(0))
+		second := v.start(consumer.Consumer{}, sleepingHandler(0))
 		for p := range 3 {
 			v.send(p, "b")
 			time.Sleep(200 * time.Millisecond)
@@ -136,19 +137,20 @@ func TestSlowCallLeavesKeptPartitionsToOthers(t *testing.T) {
 
 		time.Sleep(500 * time.Millisecond)
 		if c, _ := v.Consumer(t.Context(), "in", "c"); c.Lag != 1 {
-			t.Errorf("beside one slow call, the lag is %d", c.Lag)
+			t.Errorf("beside one slow call, the lag is %d, want 1", c.Lag)
 		}
 		_, _ = first.stop(), second.stop()
 	})
 }
 
-// A transaction has records of several partitions. Each result is stored once, although calls fail after they have sent theirs,
-// and leases are lost.
+// A transaction has records of several partitions. Each result is stored once, although handler calls fail after
+// they have sent their results, and leases are lost.
 func TestSharedTransactionsStoreEachResultOnce(t *testing.T) {
-	withVirtual(t, 4, func(t *testing.T, v *virtual) {
-		v.moveAway((*distance).bucket)
+	withVirtual(t, 4, func(t *testing.T, v *virtualServer) {
+		v.addLatency((*writeLatency).bucket)
 		random := rand.New(rand.NewPCG(1, 0))
-		w := v.startTransact(consumer.Consumer{RetryDelay: time.Millisecond, Fenced: func(int, error) {}}, func(ctx context.Context, r producer.Stored) error {
+		c := consumer.Consumer{RetryDelay: time.Millisecond, Fenced: func(int, error) {}}
+		w := v.startTransact(c, func(ctx context.Context, r producer.Stored) error {
 			switch random.IntN(40) {
 			case 0:
 				return errors.New("sorry")
@@ -171,13 +173,13 @@ func TestSharedTransactionsStoreEachResultOnce(t *testing.T) {
 		for _, r := range v.records("out") {
 			partition, offset, _ := strings.Cut(string(r.Value), "/")
 			if offset != strconv.Itoa(next[partition]) {
-				t.Fatalf("after %d results of its partition came %s", next[partition], r.Value)
+				t.Fatalf("got the result %s, want %s/%d", r.Value, partition, next[partition])
 			}
 			next[partition]++
 		}
 
 		if n := len(v.records("out")); n != 400 {
-			t.Errorf("%d of 400 results", n)
+			t.Errorf("got %d results, want 400", n)
 		}
 	})
 }

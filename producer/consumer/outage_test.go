@@ -21,8 +21,8 @@ import (
 
 var errRefused = errors.New("connection refused")
 
-// addImpatientProxy answers 504 if the server is silent for two seconds. While down is set, all requests fail.
-func (v *virtual) addImpatientProxy() (down *atomic.Bool) {
+// addImpatientProxy responds with 504 if the server is silent for two seconds. While down is set, all requests fail.
+func (v *virtualServer) addImpatientProxy() (down *atomic.Bool) {
 	down, serve := new(atomic.Bool), v.serve
 	v.serve = func(r *http.Request) (*http.Response, error) {
 		if down.Load() {
@@ -44,9 +44,9 @@ func TestWorkersLogEachOutageOnce(t *testing.T) {
 	// With a slow handler, the outage begins during a call, and its commit or transaction fails.
 	for name, handlerTakes := range map[string]time.Duration{"idle": 0, "busy": time.Second} {
 		t.Run(name, func(t *testing.T) {
-			eachKind(t, 1, func(t *testing.T, v *virtual, start func(func(context.Context, producer.Stored) error) running) {
+			forEachWorkerKind(t, 1, func(t *testing.T, v *virtualServer, start func(recordHandler) runningWorker) {
 				log, down := logtest.Capture(t), v.addImpatientProxy()
-				w := start(taking(handlerTakes))
+				w := start(sleepingHandler(handlerTakes))
 				for range 2 {
 					v.send(0, "a")
 					time.Sleep(500 * time.Millisecond)
@@ -68,10 +68,11 @@ func TestWorkersLogEachOutageOnce(t *testing.T) {
 
 // A worker with a backlog sends no lease request, so only its transaction can notice the outage.
 func TestStalledTransactionIsLogged(t *testing.T) {
-	withVirtual(t, 1, func(t *testing.T, v *virtual) {
+	withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
 		log, down := logtest.Capture(t), v.addImpatientProxy()
 		v.send(0, keys(10, 1)...)
 		v.close()
+
 		w := v.startTransact(consumer.Consumer{MaxRecords: 1}, func(_ context.Context, r producer.Stored) error {
 			down.Store(r.Offset == 0)
 			return nil
@@ -85,9 +86,9 @@ func TestStalledTransactionIsLogged(t *testing.T) {
 }
 
 func TestWorkersLogNeitherRestartsNorIdleLongPolls(t *testing.T) {
-	eachKind(t, 2, func(t *testing.T, v *virtual, start func(func(context.Context, producer.Stored) error) running) {
+	forEachWorkerKind(t, 2, func(t *testing.T, v *virtualServer, start func(recordHandler) runningWorker) {
 		log, down := logtest.Capture(t), v.addImpatientProxy()
-		w := start(taking(0))
+		w := start(sleepingHandler(0))
 		for range 5 {
 			v.send(0, "a")
 			down.Store(true)
@@ -107,16 +108,17 @@ func TestWorkersLogNeitherRestartsNorIdleLongPolls(t *testing.T) {
 func TestWaitingForATopicIsNoOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		options := server.Options{StreamPrefixes: []openapi.StreamPrefix{{Prefix: "chat."}}}
-		v := &virtual{t: t, serve: served.InBubble(t, memory.Open(memory.Options{}), options).RoundTrip}
+		v := &virtualServer{t: t, serve: served.InBubble(t, memory.Open(memory.Options{}), options).RoundTrip}
 		v.addImpatientProxy()
 		log := logtest.Capture(t)
 		client, err := producer.NewClient(served.BubbleURL, producer.WithTransport(v))
 		v.must(err)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := (consumer.Consumer{Topic: "chat.1", Name: "c"}).Run(ctx, client, nil); !errors.Is(err,
-			context.DeadlineExceeded) {
-			t.Error(err)
+
+		c := consumer.Consumer{Topic: "chat.1", Name: "c"}
+		if err := c.Run(ctx, client, nil); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v, want %v", err, context.DeadlineExceeded)
 		}
 		log.Want()
 	})
@@ -129,13 +131,14 @@ func TestRunEndsWithTheLastFailure(t *testing.T) {
 		"a dead-letter topic": {DeadLetterTopic: "out"},
 		"its own policy":      {Retry: producer.Retry},
 	} {
-		withVirtual(t, 1, func(t *testing.T, v *virtual) {
+		withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
 			log := logtest.Capture(t)
 			v.addImpatientProxy().Store(true)
-			w := v.start(c, taking(0))
+			w := v.start(c, sleepingHandler(0))
 			time.Sleep(time.Minute)
 			if err := w.stop(); !errors.Is(err, context.Canceled) || !errors.Is(err, errRefused) {
-				t.Errorf("%s: got %v", name, err)
+				t.Errorf("%s: Run = %v, want an error that wraps both the cancellation and the refused connection",
+					name, err)
 			}
 			if c.Retry != nil {
 				log.Want()
@@ -148,30 +151,37 @@ func TestRunEndsWithTheLastFailure(t *testing.T) {
 
 // Callers treat context.Canceled as a clean shutdown, so a lost commit must not match it.
 func TestCommitLostInAnOutageNamesTheCause(t *testing.T) {
-	withVirtual(t, 1, func(t *testing.T, v *virtual) {
+	withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
 		down := v.addImpatientProxy()
 		v.send(0, "a")
+
 		w := v.start(consumer.Consumer{}, func(context.Context, producer.Stored) error {
 			down.Store(true)
 			return nil
 		})
 		time.Sleep(time.Second)
-		if err := w.stop(); !errors.Is(err, errRefused) || errors.Is(err, context.Canceled) ||
-			!strings.Contains(err.Error(), "may come again") {
-			t.Errorf("got %v", err)
+
+		err := w.stop()
+		if !errors.Is(err, errRefused) || errors.Is(err, context.Canceled) {
+			t.Fatalf("Run = %v, want an error that wraps the refused connection and not the cancellation", err)
+		}
+		if !strings.Contains(err.Error(), "may come again") {
+			t.Errorf("Run = %v, want an error that says that records may come again", err)
 		}
 	})
 }
 
 func TestTrimmedRecordsAreLoggedByDefault(t *testing.T) {
-	eachKind(t, 1, func(t *testing.T, v *virtual, start func(func(context.Context, producer.Stored) error) running) {
+	forEachWorkerKind(t, 1, func(t *testing.T, v *virtualServer, start func(recordHandler) runningWorker) {
 		log := logtest.Capture(t)
 		v.send(0, keys(5, 5)...)
 		v.must(v.seek(t.Context(), 0, 1))
 		_, err := v.Trim(t.Context(), "in", 0, 4)
 		v.must(err)
 		v.close()
-		v.must(<-start(taking(0)).ended)
-		log.Want(`level=WARN msg="oncelog: retention has deleted records before they were handled" topic=in consumer=c partition=0 records=3`)
+
+		v.must(<-start(sleepingHandler(0)).ended)
+		log.Want(`level=WARN msg="oncelog: retention has deleted records before they were handled" ` +
+			`topic=in consumer=c partition=0 records=3`)
 	})
 }

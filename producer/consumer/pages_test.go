@@ -13,7 +13,7 @@ import (
 
 func TestKeptRecordDoesNotKeepItsNeighbours(t *testing.T) {
 	for _, concurrency := range []int{1, 4} {
-		withVirtual(t, 1, func(t *testing.T, v *virtual) {
+		withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
 			v.send(0, keys(600, 1)...) // with Concurrency, the last ones come from a read, and not from the claim
 			v.close()
 			var kept []producer.Stored

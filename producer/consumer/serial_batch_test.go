@@ -16,7 +16,7 @@ import (
 
 // backlog is a virtual server whose closed topic has one partition with backlogRecords.
 type backlog struct {
-	*virtual
+	*virtualServer
 	claims atomic.Int64
 }
 
@@ -24,9 +24,9 @@ const backlogRecords = 3050
 
 func withBacklog(t *testing.T, f func(t *testing.T, b *backlog)) {
 	t.Helper()
-	withVirtual(t, 1, func(t *testing.T, v *virtual) {
+	withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
 		t.Helper()
-		b, serve := &backlog{virtual: v}, v.serve
+		b, serve := &backlog{virtualServer: v}, v.serve
 		v.serve = func(r *http.Request) (*http.Response, error) {
 			if strings.HasSuffix(r.URL.Path, "/claim") {
 				b.claims.Add(1)
@@ -63,20 +63,24 @@ func TestEachCallIsCommittedHoweverMuchIsClaimed(t *testing.T) {
 			withBacklog(t, func(t *testing.T, b *backlog) {
 				calls, next := 0, int64(0)
 				workers := consumer.Consumer{Topic: "in", Name: "c", MaxRecords: c.maxRecords}
+
 				err := workers.Run(t.Context(), b.Client, func(_ context.Context, records []producer.Stored) error {
 					if at := b.committed(t); at != next || records[0].Offset != next {
-						t.Errorf("after %d records, %d are committed, and the next call begins at %d",
+						t.Errorf("after %d records, %d are committed, and the next call begins at %d, want all equal",
 							next, at, records[0].Offset)
 					}
 					calls, next = calls+1, next+int64(len(records))
-					clear(append(records, producer.Stored{})) // a handler may do with its slice what it likes
+					clear(append(records, producer.Stored{})) // A handler may modify its slice.
 					clear(records)
 					time.Sleep(c.takes)
 					return nil
 				})
-				if err != nil || next != backlogRecords || calls != c.calls || int(b.claims.Load()) > c.claims {
-					t.Errorf("%d records in %d calls and %d claims, want %d calls and %d claims; %v",
-						next, calls, b.claims.Load(), c.calls, c.claims, err)
+
+				if err != nil || next != backlogRecords {
+					t.Errorf("Run = %v after %d records, want nil after %d", err, next, backlogRecords)
+				}
+				if claims := int(b.claims.Load()); calls != c.calls || claims > c.claims {
+					t.Errorf("got %d calls and %d claims, want %d and at most %d", calls, claims, c.calls, c.claims)
 				}
 			})
 		})
@@ -85,13 +89,13 @@ func TestEachCallIsCommittedHoweverMuchIsClaimed(t *testing.T) {
 
 // The first read has the records from 100 to 1099. Each case does something in the call that begins at 400.
 func TestRestOfAPageIsDropped(t *testing.T) {
-	sorry := errors.New("sorry")
+	errHandler := errors.New("sorry")
 	for name, c := range map[string]struct {
 		do        func(ctx context.Context, b *backlog, stop func()) error
 		next      int64 // where the next call begins; 0: there is none
 		committed int64 // before that call, or at the end
 	}{
-		"the handler fails":     {func(context.Context, *backlog, func()) error { return sorry }, 0, 400},
+		"the handler fails":     {func(context.Context, *backlog, func()) error { return errHandler }, 0, 400},
 		"the worker is stopped": {func(_ context.Context, _ *backlog, stop func()) error { stop(); return nil }, 0, 500},
 		"the position is moved": {func(ctx context.Context, b *backlog, _ func()) error {
 			_, err := b.CommitPosition(ctx, "in", "c", 0, openapi.CommitRequest{NextOffset: 2000})
@@ -115,7 +119,7 @@ func TestRestOfAPageIsDropped(t *testing.T) {
 						return c.do(ctx, b, stop)
 					case first > 400:
 						next = first
-						return sorry
+						return errHandler
 					}
 					return nil
 				})
