@@ -27,12 +27,12 @@ func TestAppendStoresARecordOnce(t *testing.T) {
 		r := producer.Record{Topic: "t", Value: []byte("a")}
 		original := producer.Ack{Partition: batch.KeyPartition([]byte("order-17"), 3), Duplicate: true}
 
-		w.decide(func(r request) fate { return fate{loseAnswer: r.Op == "append" && r.Try == 1} })
+		w.setFaults(func(r request) fault { return fault{loseResponse: r.Op == "append" && r.Try == 1} })
 		wantAppended(t, first, r, "order-17", original)
 		wantAppended(t, second, r, "order-17", original)
 
 		_, err := second.Append(t.Context(), producer.Record{Topic: "t", Value: []byte("b")}, "order-17")
-		wantErrorSaying(t, err, producer.CodeKeyReused)
+		wantErrorContaining(t, err, producer.CodeKeyReused)
 
 		if err := second.CloseTopic(t.Context(), "t"); err != nil {
 			t.Fatal(err)
@@ -93,11 +93,11 @@ func TestAppendReportsAnUnknownOutcomeAfterALostResponse(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer()
 		defer closeProducer(t, p)
-		w.decide(func(r request) fate {
+		w.setFaults(func(r request) fault {
 			if r.Try == 1 {
-				return fate{loseAnswer: true}
+				return fault{loseResponse: true}
 			}
-			return fate{code: producer.CodeForbidden}
+			return fault{code: producer.CodeForbidden}
 		})
 
 		_, err := p.Append(t.Context(), rec("a"), "order-17")

@@ -21,13 +21,12 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// One operation of these benchmarks is one record of 100 bytes, acknowledged, which
-// means durable: the server in the same process, behind a socket, keeps it in a bbolt
-// file. Allocations are those of client and server together, but for
-// BenchmarkSendClientAlone.
+// One operation of these benchmarks is one durably acknowledged record of 100 bytes. The server runs in the same
+// process, behind a socket, and stores the record in a bbolt file. Allocations are those of client and server
+// together, except in BenchmarkSendClientAlone.
 const benchRecordBytes = 100
 
-// BenchmarkSend sends by a Producer with its default options.
+// BenchmarkSend measures a Producer with its default options.
 func BenchmarkSend(b *testing.B) {
 	for _, partitions := range []int{1, 8} {
 		b.Run(fmt.Sprintf("partitions=%d", partitions), func(b *testing.B) {
@@ -40,17 +39,17 @@ func BenchmarkSend(b *testing.B) {
 	}
 }
 
-// BenchmarkSendClientAlone is BenchmarkSend without a server: what the client costs.
+// BenchmarkSendClientAlone is BenchmarkSend without a server, so it measures only the client's cost.
 func BenchmarkSendClientAlone(b *testing.B) {
-	p, err := producer.New("http://oncelog.test", producer.WithTransport(yes{}))
+	p, err := producer.New("http://oncelog.test", producer.WithTransport(acceptingTransport{}))
 	if err != nil {
 		b.Fatal(err)
 	}
 	benchmarkSend(b, p)
 }
 
-// BenchmarkOneByOne is what a loop by hand makes of the same: a request a record, the
-// next one when it is answered.
+// BenchmarkOneByOne measures a hand-written loop for comparison. It sends one request for each record, and waits
+// for the response before it sends the next.
 func BenchmarkOneByOne(b *testing.B) {
 	for _, partitions := range []int{1, 8} {
 		b.Run(fmt.Sprintf("partitions=%d", partitions), func(b *testing.B) {
@@ -69,7 +68,8 @@ func BenchmarkOneByOne(b *testing.B) {
 				for b.Loop() {
 					at := n % partitions
 					body, err := json.Marshal(openapi.AppendRequest{
-						PID: &id.PID, Epoch: &id.Epoch, BaseSeq: &next[at], Records: []openapi.AppendRecord{{ValueText: &value}},
+						PID: &id.PID, Epoch: &id.Epoch, BaseSeq: &next[at],
+						Records: []openapi.AppendRecord{{ValueText: &value}},
 					})
 					if err != nil {
 						b.Fatal(err)
@@ -90,9 +90,9 @@ func post(b *testing.B, client *http.Client, url string, body []byte) {
 		b.Fatal(err)
 	}
 	defer resp.Body.Close()
-	var answer openapi.AppendResponse
-	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil || resp.StatusCode > 299 {
-		b.Fatal(resp.Status, err)
+	var response openapi.AppendResponse
+	if err := json.NewDecoder(resp.Body).Decode(&response); err != nil || resp.StatusCode > 299 {
+		b.Fatalf("got the status %s and the error %v, want a valid 2xx response", resp.Status, err)
 	}
 	_, _ = io.Copy(io.Discard, resp.Body)
 }
@@ -107,13 +107,13 @@ func benchmarkSend(b *testing.B, p *producer.Producer) {
 	}
 
 	r := producer.Record{Topic: "t", Value: value, ValueFormat: producer.FormatBytes}
-	p.SendFunc(b.Context(), r, done) // allocates the id and looks the topic up
+	p.SendFunc(b.Context(), r, done) // allocates the ID and looks the topic up
 	if err := p.Flush(b.Context()); err != nil {
 		b.Fatal(err)
 	}
 
 	measure(b, func() {
-		for range b.N { // not Loop: the time ends with the last acknowledgement
+		for range b.N { // With b.Loop, the timer would stop before the last acknowledgement.
 			p.SendFunc(context.Background(), r, done)
 		}
 		if err := p.Close(context.Background()); err != nil {
@@ -122,16 +122,18 @@ func benchmarkSend(b *testing.B, p *producer.Producer) {
 	})
 }
 
-// measure runs f, which does b.N operations, and reports records a second and
-// allocations a record; ReportAllocs would round those down to whole ones.
+// measure runs f, which does b.N operations, and reports records per second and allocations per record.
+// ReportAllocs would round the allocations down to a whole number.
 func measure(b *testing.B, f func()) {
 	b.Helper()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
+
 	b.ResetTimer()
 	f()
 	took := b.Elapsed()
 	runtime.ReadMemStats(&after)
+
 	n := float64(b.N)
 	b.ReportMetric(n/took.Seconds(), "records/s")
 	b.ReportMetric(float64(after.Mallocs-before.Mallocs)/n, "allocs/record")
@@ -149,7 +151,7 @@ func BenchmarkTransaction(b *testing.B) {
 		_, after, found := strings.Cut(string(text), "\noncelog_commits_total ")
 		n, errNumber := strconv.ParseFloat(strings.SplitN(after, "\n", 2)[0], 64)
 		if err := errors.Join(err, errNumber); err != nil || !found {
-			b.Fatal(found, err)
+			b.Fatalf("reading oncelog_commits_total: found %t, error %v", found, err)
 		}
 		return n
 	}
@@ -183,10 +185,10 @@ func BenchmarkTransaction(b *testing.B) {
 	}
 }
 
-// yes answers every request at once, and stores nothing.
-type yes struct{}
+// An acceptingTransport acknowledges every request at once, and stores nothing.
+type acceptingTransport struct{}
 
-func (yes) RoundTrip(r *http.Request) (*http.Response, error) {
+func (acceptingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	x := parseRequest(r)
 	var body string
 	switch x.Op {
@@ -204,7 +206,8 @@ func (yes) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		end := x.BaseSeq + int64(sent.Count)
-		body = fmt.Sprintf(`{"topic":"t","partition":0,"baseOffset":%d,"lastOffset":%d,"nextSeq":%d,"duplicate":false,"appendedAt":null}`,
+		body = fmt.Sprintf(`{"topic":"t","partition":0,"baseOffset":%d,"lastOffset":%d,`+
+			`"nextSeq":%d,"duplicate":false,"appendedAt":null}`,
 			x.BaseSeq, end-1, end)
 	}
 

@@ -20,12 +20,13 @@ func TestFollowWaitsForRecords(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer()
 		defer closeProducer(t, p)
+
 		sendAll(p, 0, 1)
 
 		n := 0
 		for r, err := range p.Client().Follow(t.Context(), "t", 0, producer.Read{}) {
 			if err != nil || r.Offset != int64(n) || *r.ValueText != fmt.Sprint("r", n) {
-				t.Fatalf("record %d: %+v, %v", n, r, err)
+				t.Fatalf("got %+v, %v, want record %d", r, err, n)
 			}
 			if n++; n == 3 {
 				break
@@ -38,7 +39,7 @@ func TestFollowWaitsForRecords(t *testing.T) {
 			n++
 		}
 		if n != 4 || !errors.Is(last, producer.CodeUnknownTopic) {
-			t.Errorf("%d results, the last one %v", n, last)
+			t.Errorf("got %d results that end with %v, want 4 that end with unknown-topic", n, last)
 		}
 	})
 }
@@ -52,26 +53,31 @@ func (c *resetCounter) OnReset(producer.Reset) { c.resets++ }
 
 func TestStatsAndHookMethods(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
+		w.setFaults(func(r request) fault {
 			switch {
-			case first(r, 0):
-				return fate{loseAnswer: true}
-			case first(r, 1):
-				return fate{code: producer.CodeInvalidArgument}
+			case isFirstTry(r, 0):
+				return fault{loseResponse: true}
+			case isFirstTry(r, 1):
+				return fault{code: producer.CodeInvalidArgument}
 			}
-			return fate{}
+			return fault{}
 		})
 
 		hook := &resetCounter{}
 		p := w.producer(producer.WithHook(producer.HookFunc(hook)), producer.WithMaxRequests(1), producer.WithMaxInFlight(1))
+
 		sendAll(p, 0, 3)
 		if s := p.Stats(); s.Sent != 3 || s.BufferedBytes == 0 {
-			t.Errorf("before any answer: %+v", s)
+			t.Errorf("Stats before any response = %+v, want 3 records sent and some bytes buffered", s)
 		}
 
 		closeProducer(t, p)
-		if got, want := p.Stats(), (producer.Stats{Sent: 3, Acked: 2, Duplicates: 1, Failed: 1, Retries: 1}); got != want || hook.resets != 1 {
-			t.Errorf("%+v and %d resets, want %+v and 1", got, hook.resets, want)
+		want := producer.Stats{Sent: 3, Acked: 2, Duplicates: 1, Failed: 1, Retries: 1}
+		if got := p.Stats(); got != want {
+			t.Errorf("Stats = %+v, want %+v", got, want)
+		}
+		if hook.resets != 1 {
+			t.Errorf("got %d resets, want 1", hook.resets)
 		}
 	})
 }
@@ -86,7 +92,8 @@ func TestMetadataAge(t *testing.T) {
 		}
 
 		send("a")
-		if _, err := p.Client().UpdateTopic(t.Context(), "t", openapi.PutTopicRequest{Partitions: new(4)}, nil); err != nil {
+		update := openapi.PutTopicRequest{Partitions: new(4)}
+		if _, err := p.Client().UpdateTopic(t.Context(), "t", update, nil); err != nil {
 			t.Fatal(err)
 		}
 
@@ -107,7 +114,8 @@ func TestCAFileAndProtocol(t *testing.T) {
 	defer s.Close()
 
 	ca := filepath.Join(t.TempDir(), "ca.pem")
-	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}), 0o600); err != nil {
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
+	if err := os.WriteFile(ca, certificate, 0o600); err != nil {
 		t.Fatal(err)
 	}
 
@@ -126,6 +134,6 @@ func TestCAFileAndProtocol(t *testing.T) {
 
 	if _, err := producer.NewClient(s.URL, producer.WithCAFile("deprecated.go")); err == nil ||
 		!strings.Contains(err.Error(), "no certificate") {
-		t.Errorf("a file without certificates: %v", err)
+		t.Errorf("NewClient = %v, want an error that says that the CA file has no certificate", err)
 	}
 }

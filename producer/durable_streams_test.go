@@ -16,13 +16,14 @@ import (
 func TestDurableTicketNamesThePathAsABrowserDoes(t *testing.T) {
 	t.Parallel()
 	var asked openapi.TicketRequest
-	c, err := producer.NewClient("http://127.0.0.1:1", producer.WithTransport(roundTrip(func(r *http.Request) (*http.Response, error) {
+	transport := roundTrip(func(r *http.Request) (*http.Response, error) {
 		body := io.NopCloser(strings.NewReader(`{"ticket":"t","expiresAt":"2026-01-02T03:04:05.678Z"}`))
-		answer := &http.Response{
+		response := &http.Response{
 			StatusCode: http.StatusCreated, Header: http.Header{"Content-Type": {"application/json"}}, Body: body,
 		}
-		return answer, json.NewDecoder(r.Body).Decode(&asked)
-	})))
+		return response, json.NewDecoder(r.Body).Decode(&asked)
+	})
+	c, err := producer.NewClient("http://127.0.0.1:1", producer.WithTransport(transport))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,8 +35,11 @@ func TestDurableTicketNamesThePathAsABrowserDoes(t *testing.T) {
 		"100%25?":              "/v1/stream/100%25%3F",
 	} {
 		ticket, err := c.DurableTicket(t.Context(), stream, time.Minute)
-		if err != nil || ticket.Ticket != "t" || asked.Path != want || *asked.TTLMs != 60_000 {
-			t.Errorf("%s: asked for %+v, got %+v, %v", stream, asked, ticket, err)
+		if err != nil || ticket.Ticket != "t" {
+			t.Fatalf("DurableTicket(%q) = %+v, %v, want the ticket t", stream, ticket, err)
+		}
+		if asked.Path != want || *asked.TTLMs != 60_000 {
+			t.Errorf("DurableTicket(%q) sent %+v, want the path %s and a TTL of 60000 ms", stream, asked, want)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-// startServer stands for a server somewhere else.
+// startServer starts a server that stands in for a remote one.
 func startServer() (url string, stop func()) {
 	s, err := server.New(server.Options{})
 	if err != nil {
@@ -109,7 +109,7 @@ func ExampleError() {
 	// Output: no such topic, outcome not-applied
 }
 
-// The low level: the same append twice is stored once.
+// With the low-level client, an append that is sent twice is stored once.
 func ExampleClient_Append() {
 	url, stop := startServer()
 	defer stop()

@@ -18,47 +18,51 @@ import (
 
 func TestC36OnePartitionFails(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate { return fate{lose: r.Partition == 1 && first(r, 0)} })
+		w.setFaults(func(r request) fault { return fault{loseRequest: r.Partition == 1 && isFirstTry(r, 0)} })
 		p := w.producer()
+
 		start := time.Now()
 
-		var fs []producer.Future
+		var futures []producer.Future
 		for i := range 3 {
-			fs = append(fs, p.Send(t.Context(), recTo(i, "x")))
+			futures = append(futures, p.Send(t.Context(), recTo(i, "x")))
 		}
 
-		wantOffset(t, fs[0], 0, false)
-		wantOffset(t, fs[2], 0, false)
+		wantOffset(t, futures[0], 0, false)
+		wantOffset(t, futures[2], 0, false)
 		if d := time.Since(start); d > 20*time.Millisecond {
-			t.Errorf("the others took %v", d)
+			t.Errorf("the other partitions took %v, want at most 20ms", d)
 		}
 
-		wantOffset(t, fs[1], 0, false)
+		wantOffset(t, futures[1], 0, false)
+
 		closeProducer(t, p)
 		w.wantAppends(0, "0:0")
 		w.wantAppends(1, "0:0", "0:0")
 	})
 }
 
-// C38 and C51: an error that came after the commit looks like one before it.
+// C38 and C51: an error after the commit looks the same as one before it, so the producer must retry both.
 func TestC38C51ErrorAfterTheCommit(t *testing.T) {
 	for _, status := range []int{408, 429, 500, 502, 503, 504, 507} {
 		t.Run(fmt.Sprint(status), func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				w.decide(func(r request) fate {
+				w.setFaults(func(r request) fault {
 					switch {
-					case first(r, 0):
-						return fate{statusLate: status}
-					case first(r, 1):
-						return fate{status: status}
+					case isFirstTry(r, 0):
+						return fault{statusAfterCommit: status}
+					case isFirstTry(r, 1):
+						return fault{status: status}
 					}
-					return fate{}
+					return fault{}
 				})
 
 				p := w.producer()
-				fs := sendAll(p, 0, 2)
-				wantOffset(t, fs[0], 0, true)
-				wantOffset(t, fs[1], 1, false)
+
+				futures := sendAll(p, 0, 2)
+				wantOffset(t, futures[0], 0, true)
+				wantOffset(t, futures[1], 1, false)
+
 				closeProducer(t, p)
 				w.wantLog(0, "r0", "r1")
 			})
@@ -66,17 +70,19 @@ func TestC38C51ErrorAfterTheCommit(t *testing.T) {
 	}
 }
 
-// C39: every request in flight times out; they are sent again by sequence.
+// C39: every request in flight times out, and they are sent again in the order of their sequences.
 func TestC39AllInFlightTimeOut(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
+		w.setFaults(func(r request) fault {
 			if r.Op == "append" && r.Try == 1 {
-				return fate{delay: time.Hour}
+				return fault{delay: time.Hour}
 			}
-			return fate{}
+			return fault{}
 		})
 		p := w.producer()
+
 		wantOffsets(t, sendAll(p, 0, 5), 0)
+
 		closeProducer(t, p)
 		w.wantAppends(0, "0:0", "0:1", "0:2", "0:3", "0:4", "0:0", "0:1", "0:2", "0:3", "0:4")
 		time.Sleep(2 * time.Hour)
@@ -87,29 +93,31 @@ func TestC39AllInFlightTimeOut(t *testing.T) {
 func TestC40CloseFlushes(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer(producer.WithLinger(time.Hour), producer.WithDeliveryTimeout(3*time.Hour), producer.WithBatchBytes(1<<16))
+
 		start := time.Now()
-		fs := sendAll(p, 0, 50)
+		futures := sendAll(p, 0, 50)
 		closeProducer(t, p)
-		wantOffsets(t, fs, 0)
+		wantOffsets(t, futures, 0)
 		if d := time.Since(start); d > time.Second {
-			t.Errorf("closing took %v", d)
+			t.Errorf("Close took %v, want at most 1s", d)
 		}
 		wantFailure(t, sendAll(p, 0, 1)[0], producer.CodeClosed, openapi.NotApplied)
 	})
 }
 
-func TestC40CloseInAHurry(t *testing.T) {
+func TestC40CloseWithADeadline(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate { return fate{lose: r.Op == "append"} })
+		w.setFaults(func(r request) fault { return fault{loseRequest: r.Op == "append"} })
 		p := w.producer()
-		fs := sendAll(p, 0, 7)
+
+		futures := sendAll(p, 0, 7)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		if err := p.Close(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("close: %v", err)
+			t.Errorf("Close: got %v, want %v", err, context.DeadlineExceeded)
 		}
 
-		for i, f := range fs { // five were sent, two never
+		for i, f := range futures { // Only the first five were sent.
 			want := openapi.Unknown
 			if i >= 5 {
 				want = openapi.NotApplied
@@ -121,35 +129,39 @@ func TestC40CloseInAHurry(t *testing.T) {
 
 func TestC41FirstBatchesOvertaken(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
-			return fate{delay: map[bool]time.Duration{true: 100 * time.Millisecond}[first(r, 0)]}
+		w.setFaults(func(r request) fault {
+			return fault{delay: map[bool]time.Duration{true: 100 * time.Millisecond}[isFirstTry(r, 0)]}
 		})
 		p := w.producer()
+
 		wantOffsets(t, sendAll(p, 0, 2), 0)
+
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r1")
 		w.wantAppends(0, "0:0", "0:1", "0:1")
 	})
 }
 
-// C48: the window is a span. B1 is stored but unanswered, B2 to B5 are acknowledged:
-// B6 has to wait.
+// C48: the window is a span of sequences. The first batch is stored but has no response yet. Although the next
+// four are acknowledged, the sixth has to wait.
 func TestC48WindowIsASpan(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
-			if first(r, 0) {
-				return fate{late: 10 * time.Second, loseAnswer: true}
+		w.setFaults(func(r request) fault {
+			if isFirstTry(r, 0) {
+				return fault{responseDelay: 10 * time.Second, loseResponse: true}
 			}
-			return fate{}
+			return fault{}
 		})
 
 		p := w.producer()
-		fs := sendAll(p, 0, 8)
-		wantOffsets(t, fs[1:5], 1)
+
+		futures := sendAll(p, 0, 8)
+		wantOffsets(t, futures[1:5], 1)
 		time.Sleep(5 * time.Second)
 		w.wantAppends(0, "0:0", "0:1", "0:2", "0:3", "0:4")
-		wantOffset(t, fs[0], 0, true)
-		wantOffsets(t, fs[5:], 5)
+		wantOffset(t, futures[0], 0, true)
+		wantOffsets(t, futures[5:], 5)
+
 		closeProducer(t, p)
 		w.wantAppends(0, "0:0", "0:1", "0:2", "0:3", "0:4", "0:0", "0:5", "0:6", "0:7")
 	})
@@ -158,16 +170,17 @@ func TestC48WindowIsASpan(t *testing.T) {
 func TestC49ConcurrentSendersDoNotShareSequences(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer()
-		fs := make(chan producer.Future, 20)
+
+		futures := make(chan producer.Future, 20)
 		for i := range 20 {
-			go func() { fs <- p.Send(context.Background(), rec(fmt.Sprint("r", i))) }()
+			go func() { futures <- p.Send(context.Background(), rec(fmt.Sprint("r", i))) }()
 		}
 
 		seen := map[int64]bool{}
 		for range 20 {
-			a, err := (<-fs).Wait(t.Context())
+			a, err := (<-futures).Wait(t.Context())
 			if err != nil || seen[a.Offset] || a.Duplicate {
-				t.Errorf("got %+v, %v", a, err)
+				t.Errorf("Wait = %+v, %v, want a new offset and no duplicate", a, err)
 			}
 			seen[a.Offset] = true
 		}
@@ -179,17 +192,17 @@ func TestC49ConcurrentSendersDoNotShareSequences(t *testing.T) {
 	})
 }
 
-// C50: P1 has a gap while an answer for P2 is lost; P2's batch keeps its epoch.
-func TestC50GapHereLostAnswerThere(t *testing.T) {
+// C50: partition 0 has a gap while a response for partition 1 is lost. The batch of partition 1 keeps its epoch.
+func TestC50GapAndLostResponseInDifferentPartitions(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
+		w.setFaults(func(r request) fault {
 			switch {
-			case r.Partition == 0 && first(r, 0):
-				return fate{code: producer.CodeInvalidArgument}
-			case r.Partition == 1 && first(r, 0):
-				return fate{loseAnswer: true}
+			case r.Partition == 0 && isFirstTry(r, 0):
+				return fault{code: producer.CodeInvalidArgument}
+			case r.Partition == 1 && isFirstTry(r, 0):
+				return fault{loseResponse: true}
 			}
-			return fate{}
+			return fault{}
 		})
 
 		p := w.producer()
@@ -197,6 +210,7 @@ func TestC50GapHereLostAnswerThere(t *testing.T) {
 		wantFailure(t, p.Send(t.Context(), rec("bad")), producer.CodeInvalidArgument, openapi.NotApplied)
 		wantOffset(t, p.Send(t.Context(), rec("good")), 0, false)
 		wantOffset(t, x, 0, true)
+
 		closeProducer(t, p)
 		w.wantLog(1, "x")
 		w.wantAppends(1, "0:0", "0:0")
@@ -205,12 +219,14 @@ func TestC50GapHereLostAnswerThere(t *testing.T) {
 
 func TestDoubledAndDelayedRequests(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
-			return fate{double: r.Op == "append", delay: time.Duration(r.BaseSeq%3) * 7 * time.Millisecond}
+		w.setFaults(func(r request) fault {
+			return fault{double: r.Op == "append", delay: time.Duration(r.BaseSeq%3) * 7 * time.Millisecond}
 		})
 		p := w.producer()
-		fs := sendAll(p, 0, 20)
-		wantOffsets(t, fs, 0)
+
+		futures := sendAll(p, 0, 20)
+		wantOffsets(t, futures, 0)
+
 		closeProducer(t, p)
 		if got := w.log(0); len(got) != 20 {
 			t.Errorf("%d records stored, want 20", len(got))
@@ -220,18 +236,19 @@ func TestDoubledAndDelayedRequests(t *testing.T) {
 
 func TestRetryAfterIsHonoured(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
-			if first(r, 0) {
-				return fate{code: producer.CodeRateLimited, retryAfter: "7"}
+		w.setFaults(func(r request) fault {
+			if isFirstTry(r, 0) {
+				return fault{code: producer.CodeRateLimited, retryAfter: "7"}
 			}
-			return fate{}
+			return fault{}
 		})
 
 		p := w.producer()
+
 		start := time.Now()
 		wantOffset(t, sendAll(p, 0, 1)[0], 0, false)
 		if d := time.Since(start); d < 7*time.Second || d > 8*time.Second {
-			t.Errorf("it took %v, want 7s and a little", d)
+			t.Errorf("the append took %v, want 7s to 8s", d)
 		}
 		closeProducer(t, p)
 	})
@@ -239,8 +256,9 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 
 func TestBackoffGrows(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate { return fate{lose: r.Op == "append" && r.Try < 8} })
+		w.setFaults(func(r request) fault { return fault{loseRequest: r.Op == "append" && r.Try < 8} })
 		p := w.producer()
+
 		wantOffset(t, sendAll(p, 0, 1)[0], 0, false)
 		closeProducer(t, p)
 
@@ -253,38 +271,40 @@ func TestBackoffGrows(t *testing.T) {
 
 		for i := 1; i < len(at); i++ {
 			want := min(100*time.Millisecond<<(i-1), time.Second)
-			got := at[i].Sub(at[i-1]) - time.Millisecond // under way
+			got := at[i].Sub(at[i-1]) - time.Millisecond // The request itself takes a millisecond.
 			if got < want*79/100 || got > want*121/100 {
-				t.Errorf("wait %d is %v, want %v and at most a fifth more or less", i, got, want)
+				t.Errorf("backoff %d is %v, want %v ± 20%%", i, got, want)
 			}
 		}
 	})
 }
 
-// A refusal after a lost answer says nothing of what the lost request did.
-func TestRefusedAfterALostAnswer(t *testing.T) {
-	refuseLater := func(stored bool) func(request) fate {
-		return func(r request) fate {
+// A refusal after a lost response says nothing of what the lost request did.
+func TestRefusedAfterALostResponse(t *testing.T) {
+	refuseLater := func(stored bool) func(request) fault {
+		return func(r request) fault {
 			switch {
 			case r.Op != "append" || r.BaseSeq != 0 || r.Epoch != 0:
 			case r.Try == 1 && stored:
-				return fate{loseAnswer: true}
+				return fault{loseResponse: true}
 			case r.Try == 1:
-				return fate{lose: true}
+				return fault{loseRequest: true}
 			default:
-				return fate{code: producer.CodeForbidden}
+				return fault{code: producer.CodeForbidden}
 			}
-			return fate{}
+			return fault{}
 		}
 	}
 
 	t.Run("stored", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
-			w.decide(refuseLater(true))
+			w.setFaults(refuseLater(true))
 			p := w.producer()
-			fs := sendAll(p, 0, 3)
-			wantOffset(t, fs[0], 0, true)
-			wantOffsets(t, fs[1:], 1)
+
+			futures := sendAll(p, 0, 3)
+			wantOffset(t, futures[0], 0, true)
+			wantOffsets(t, futures[1:], 1)
+
 			closeProducer(t, p)
 			w.wantLog(0, "r0", "r1", "r2")
 		})
@@ -292,11 +312,13 @@ func TestRefusedAfterALostAnswer(t *testing.T) {
 
 	t.Run("not stored", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
-			w.decide(refuseLater(false))
+			w.setFaults(refuseLater(false))
 			p := w.producer(producer.WithMaxInFlight(1))
-			fs := sendAll(p, 0, 3)
-			wantFailure(t, fs[0], producer.CodeForbidden, openapi.Unknown)
-			wantOffsets(t, fs[1:], 0)
+
+			futures := sendAll(p, 0, 3)
+			wantFailure(t, futures[0], producer.CodeForbidden, openapi.Unknown)
+			wantOffsets(t, futures[1:], 0)
+
 			closeProducer(t, p)
 			w.wantLog(0, "r1", "r2")
 			w.wantAppends(0, "0:0", "0:0", "1:0", "1:1")
@@ -305,12 +327,14 @@ func TestRefusedAfterALostAnswer(t *testing.T) {
 
 	t.Run("not stored, others in flight behind it", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
-			w.decide(refuseLater(false))
+			w.setFaults(refuseLater(false))
 			p := w.producer(producer.WithMaxInFlight(2))
-			fs := sendAll(p, 0, 3)
-			wantFailure(t, fs[0], producer.CodeForbidden, openapi.Unknown)
-			wantFailure(t, fs[1], producer.CodeUndecided, openapi.Unknown)
-			wantOffset(t, fs[2], 0, false)
+
+			futures := sendAll(p, 0, 3)
+			wantFailure(t, futures[0], producer.CodeForbidden, openapi.Unknown)
+			wantFailure(t, futures[1], producer.CodeUndecided, openapi.Unknown)
+			wantOffset(t, futures[2], 0, false)
+
 			closeProducer(t, p)
 			w.wantLog(0, "r2")
 		})
@@ -319,14 +343,14 @@ func TestRefusedAfterALostAnswer(t *testing.T) {
 
 func TestFlushWaitsForSplitParts(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
+		w.setFaults(func(r request) fault {
 			switch {
-			case first(r, 0):
-				return fate{code: producer.CodeTooLarge}
+			case isFirstTry(r, 0):
+				return fault{code: producer.CodeTooLarge}
 			case r.Op == "append" && r.Try < 3:
-				return fate{late: 500 * time.Millisecond}
+				return fault{responseDelay: 500 * time.Millisecond}
 			}
-			return fate{}
+			return fault{}
 		})
 
 		p := w.producer(producer.WithBatchBytes(1<<16), producer.WithLinger(time.Second))
@@ -334,7 +358,7 @@ func TestFlushWaitsForSplitParts(t *testing.T) {
 		for i := range 9 {
 			p.SendFunc(t.Context(), rec(fmt.Sprint("r", i)), func(a producer.Ack, err error) {
 				if err != nil || a.Offset != int64(i) {
-					t.Errorf("record %d: %+v, %v", i, a, err)
+					t.Errorf("got %+v, %v, want offset %d", a, err, i)
 				}
 				done++
 			})
@@ -344,40 +368,38 @@ func TestFlushWaitsForSplitParts(t *testing.T) {
 			t.Fatal(err)
 		}
 		if done != 9 {
-			t.Errorf("flush returned after %d of 9 outcomes", done)
+			t.Errorf("Flush returned after %d callbacks, want 9", done)
 		}
 
 		closeProducer(t, p)
 		if !p.HoldsNothing() {
-			t.Error("records are still held")
+			t.Error("buffer space is still reserved after Close")
 		}
 	})
 }
 
 func TestLearnsTheTopicsLimit(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		small := int64(300)
-		if _, err := mustClient(t, w).UpdateTopic(t.Context(), "t", openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: &small}}, nil); err != nil {
-			t.Fatal(err)
-		}
+		w.limitBatches(300)
 
 		p := w.producer(producer.WithBatchBytes(1<<16), producer.WithLinger(time.Second))
-		fs := sendAll(p, 0, 300)
+
+		futures := sendAll(p, 0, 300)
 		if err := p.Flush(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 
-		wantOffsets(t, fs, 0)
+		wantOffsets(t, futures, 0)
 		before := len(w.requests)
-		fs = sendAll(p, 300, 300) // four times what a batch may hold
+		futures = sendAll(p, 300, 300) // four times what a batch may hold
 		if err := p.Flush(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 
-		wantOffsets(t, fs, 300)
+		wantOffsets(t, futures, 300)
 		closeProducer(t, p)
 		for _, r := range w.requests[before:] {
-			if r.Answer == 413 {
+			if r.Status == 413 {
 				t.Errorf("a batch at %d was too large after the limit was known", r.BaseSeq)
 			}
 		}
@@ -386,7 +408,7 @@ func TestLearnsTheTopicsLimit(t *testing.T) {
 
 func TestSendBlocksWhileTheBufferIsFull(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate { return fate{late: time.Second} })
+		w.setFaults(func(r request) fault { return fault{responseDelay: time.Second} })
 		p := w.producer(producer.WithBufferBytes(2<<20), producer.WithMaxBlock(500*time.Millisecond))
 		big := make([]byte, 1<<20-100)
 		a := p.Send(t.Context(), producer.Record{Topic: "t", Partition: new(0), Value: big})
@@ -398,7 +420,7 @@ func TestSendBlocksWhileTheBufferIsFull(t *testing.T) {
 		wantFailure(t, p.Send(ctx, rec(string(make([]byte, 4096)))), producer.CodeCanceled, openapi.NotApplied)
 		time.Sleep(time.Second)
 		synctest.Wait()
-		c := p.Send(t.Context(), rec("c")) // there may be room by now
+		c := p.Send(t.Context(), rec("c")) // There may be buffer space by now.
 
 		for _, f := range []producer.Future{a, b} {
 			if _, err := f.Wait(t.Context()); err != nil {
@@ -409,7 +431,7 @@ func TestSendBlocksWhileTheBufferIsFull(t *testing.T) {
 		_, _ = c.Wait(t.Context())
 		closeProducer(t, p)
 		if !p.HoldsNothing() {
-			t.Error("records are still held")
+			t.Error("buffer space is still reserved after Close")
 		}
 	})
 }
@@ -419,10 +441,12 @@ func TestSendBlocksWhileTheBufferIsFull(t *testing.T) {
 func TestLostResponseIsRememberedAfterAnotherFailure(t *testing.T) {
 	for _, forgotten := range []producer.Code{producer.CodeUnknownProducerID, producer.CodeOutOfOrderSequence} {
 		inWorld(t, func(t *testing.T, w *world) {
-			w.decide(inTurn(fate{loseAnswer: true}, fate{code: producer.CodeTopicDeleting}, fate{code: forgotten}))
+			w.setFaults(faultsInOrder(fault{loseResponse: true}, fault{code: producer.CodeTopicDeleting}, fault{code: forgotten}))
 			p := w.producer()
+
 			wantFailure(t, sendAll(p, 0, 1)[0], producer.CodeUndecided, openapi.Unknown)
 			wantOffset(t, sendAll(p, 1, 1)[0], 1, false)
+
 			closeProducer(t, p)
 			w.wantLog(0, "r0", "r1")
 		})
@@ -433,9 +457,10 @@ func TestLostResponseIsRememberedAfterAnotherFailure(t *testing.T) {
 // and each future must still find its own result.
 func TestFuturesOfABatchThatIsSplitTwice(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		tooLarge := fate{code: producer.CodeTooLarge}
-		w.decide(inTurn(tooLarge, fate{}, tooLarge))
+		tooLarge := fault{code: producer.CodeTooLarge}
+		w.setFaults(faultsInOrder(tooLarge, fault{}, tooLarge))
 		p := w.producer(producer.WithBatchBytes(1<<16), producer.WithLinger(time.Second))
+
 		futures := sendAll(p, 0, 8)
 		closeProducer(t, p)
 		w.wantAppends(0, "0:0", "0:0", "0:4", "0:4", "0:6")
@@ -456,14 +481,14 @@ func TestGivingUpAfterARetryableRefusalIsUnknown(t *testing.T) {
 			t.Run(name+"/"+string(code), func(t *testing.T) {
 				inWorld(t, func(t *testing.T, w *world) {
 					var refused []byte
-					w.decide(func(r request) fate {
+					w.setFaults(func(r request) fault {
 						if r.Op != "append" {
-							return fate{}
+							return fault{}
 						}
 						refused = r.Body
-						return fate{code: code}
+						return fault{code: code}
 					})
-					p := w.producer(short(options...)...)
+					p := w.producer(shortTimeouts(options...)...)
 					_, err := sendAll(p, 0, 1)[0].Wait(t.Context())
 					closeProducer(t, p)
 
@@ -481,25 +506,27 @@ func TestGivingUpAfterARetryableRefusalIsUnknown(t *testing.T) {
 }
 
 func TestTooLargeAfterALostRequestFailsAlone(t *testing.T) {
-	for code, refusal := range map[producer.Code]fate{
+	for code, refusal := range map[producer.Code]fault{
 		producer.CodeTooLarge:      {code: producer.CodeTooLarge},
 		producer.CodeForeignAnswer: {status: http.StatusRequestEntityTooLarge},
 	} {
 		inWorld(t, func(t *testing.T, w *world) {
-			w.decide(func(r request) fate {
+			w.setFaults(func(r request) fault {
 				switch {
 				case r.Op != "append" || r.BaseSeq != 0 || r.Epoch != 0:
-					return fate{}
+					return fault{}
 				case r.Try == 1:
-					return fate{lose: true}
+					return fault{loseRequest: true}
 				}
 				return refusal
 			})
 
 			p := w.producer()
-			fs := sendAll(p, 0, 4)
-			wantFailure(t, fs[0], code, openapi.Unknown)
-			wantOffsets(t, fs[1:], 0)
+
+			futures := sendAll(p, 0, 4)
+			wantFailure(t, futures[0], code, openapi.Unknown)
+			wantOffsets(t, futures[1:], 0)
+
 			closeProducer(t, p)
 			w.wantLog(0, "r1", "r2", "r3")
 		})

@@ -22,20 +22,20 @@ import (
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
-// canned is a server that has one answer for everything.
-type canned struct {
+// A cannedResponse is a transport that gives the same response to every request.
+type cannedResponse struct {
 	status     int
 	media      string
 	retryAfter string
 	body       []byte
 }
 
-// newCanned makes any number a status that a server may send, 200 to 599.
-func newCanned(status uint16, media, retryAfter string, body []byte) canned {
-	return canned{status: 200 + int(status)%400, media: media, retryAfter: retryAfter, body: body}
+// newCannedResponse maps any number to a status that a server may send, from 200 to 599.
+func newCannedResponse(status uint16, media, retryAfter string, body []byte) cannedResponse {
+	return cannedResponse{status: 200 + int(status)%400, media: media, retryAfter: retryAfter, body: body}
 }
 
-func (c canned) RoundTrip(r *http.Request) (*http.Response, error) {
+func (c cannedResponse) RoundTrip(r *http.Request) (*http.Response, error) {
 	h := http.Header{}
 	h["Content-Type"] = []string{c.media}
 	if c.retryAfter != "" {
@@ -47,7 +47,7 @@ func (c canned) RoundTrip(r *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-func (c canned) client(t *testing.T) *producer.Client {
+func (c cannedResponse) client(t *testing.T) *producer.Client {
 	t.Helper()
 	client, err := producer.NewClient("http://oncelog.test", producer.WithTransport(c))
 	if err != nil {
@@ -56,54 +56,55 @@ func (c canned) client(t *testing.T) *producer.Client {
 	return client
 }
 
-// typed checks that an error says all that a caller decides by. What is not 2xx is an
-// error, and what is taken is JSON to other readers too.
-func (c canned) typed(t *testing.T, err error) {
+// checkResult checks that an error has all the fields that a caller decides by. Without an error, the response must
+// have a 2xx status, and its body must be valid JSON for other parsers too.
+func (c cannedResponse) checkResult(t *testing.T, err error) {
 	t.Helper()
 	if err == nil {
 		if c.status > 299 || !json.Valid(c.body) {
-			t.Errorf("took %d %q", c.status, c.body)
+			t.Errorf("the client accepted status %d with the body %q, want an error", c.status, c.body)
 		}
 		return
 	}
 
-	e := typed(t, err)
+	e := wantTypedError(t, err)
 	switch {
 	case e == nil:
 	case e.Op == "" || e.RequestID == "" || e.Status != c.status:
-		t.Errorf("lacks operation, request id or status: %+v", e)
+		t.Errorf("got %+v, want an operation, a request ID and the status %d", e, c.status)
 	case e.FromServer != (e.Problem != nil), e.FromServer && c.media == "text/html", e.FromServer && c.status < 300:
-		t.Errorf("from the server %t, problem %+v", e.FromServer, e.Problem)
+		t.Errorf("FromServer = %t with the problem %+v, want both or neither, and neither for HTML or 2xx",
+			e.FromServer, e.Problem)
 	case !e.FromServer && e.Code != producer.CodeForeignAnswer:
-		t.Errorf("nobody from oncelog has said %q", e.Code)
+		t.Errorf("got the code %q for a foreign response, want %q", e.Code, producer.CodeForeignAnswer)
 	case e.RetryAfter < 0 || e.RetryAfter > time.Hour:
-		t.Errorf("retry after %v", e.RetryAfter)
+		t.Errorf("RetryAfter = %v, want 0 to 1h", e.RetryAfter)
 	}
 }
 
-// typed checks that err is an [*producer.Error] with a code and one of the outcomes.
-func typed(t *testing.T, err error) *producer.Error {
+// wantTypedError checks that err is an [*producer.Error] with a code and one of the outcomes.
+func wantTypedError(t *testing.T, err error) *producer.Error {
 	t.Helper()
 	e, ok := errors.AsType[*producer.Error](err)
 	if !ok {
-		t.Errorf("not typed: %T %v", err, err)
+		t.Errorf("got the %T %v, want a *producer.Error", err, err)
 		return nil
 	}
 
 	switch e.Outcome {
 	case openapi.NotApplied, openapi.Applied, openapi.Unknown:
 	default:
-		t.Errorf("outcome %q", e.Outcome)
+		t.Errorf("got the outcome %q, want not-applied, applied or unknown", e.Outcome)
 	}
 	if e.Code == "" || e.Error() == "" {
-		t.Errorf("no code: %+v", e)
+		t.Errorf("got %+v, want a code and a message", e)
 	}
 
 	return e
 }
 
-// FuzzAppendAnswer: whatever answers an append, the client takes it or gives a typed
-// error, and a Producer that meets with it ends with an outcome for every record.
+// FuzzAppendAnswer checks that the client either accepts a response to an append or returns a typed error, and
+// that a Producer which gets the response reports an outcome for every record.
 func FuzzAppendAnswer(f *testing.F) {
 	for _, body := range []string{
 		`{"topic":"t","partition":0,"baseOffset":0,"lastOffset":0,"nextSeq":1,"duplicate":false,"appendedAt":"2026-01-02T03:04:05.678Z"}`,
@@ -115,18 +116,18 @@ func FuzzAppendAnswer(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, status uint16, media string, body []byte) {
-		c := newCanned(status, media, "", body)
+		c := newCannedResponse(status, media, "", body)
 		client := c.client(t)
 		_, err := client.Append(t.Context(), "t", 0, openapi.AppendRequest{})
-		c.typed(t, err)
+		c.checkResult(t, err)
 		_, err = client.AppendBatch(t.Context(), "t", 0, &producer.Sequence{}, body)
-		c.typed(t, err)
-		throughProducer(t, c, "append")
+		c.checkResult(t, err)
+		checkProducer(t, c, "append")
 	})
 }
 
-// FuzzProblem: whatever a refusal says, it is a typed error, and a Producer ends with
-// an outcome for every record.
+// FuzzProblem checks that any error response becomes a typed error, and that a Producer which gets the response
+// reports an outcome for every record.
 func FuzzProblem(f *testing.F) {
 	for _, tt := range []struct {
 		status     uint16
@@ -158,18 +159,18 @@ func FuzzProblem(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, status uint16, retryAfter string, body []byte) {
-		c := newCanned(status, openapi.ProblemContentType, retryAfter, body)
+		c := newCannedResponse(status, openapi.ProblemContentType, retryAfter, body)
 		client := c.client(t)
 		_, err := client.AppendBatch(t.Context(), "t", 0, nil, nil)
-		c.typed(t, err)
+		c.checkResult(t, err)
 		_, err = client.PartitionProducer(t.Context(), "t", 0, 0)
-		c.typed(t, err)
-		throughProducer(t, c, "append")
-		throughProducer(t, c, "ask")
+		c.checkResult(t, err)
+		checkProducer(t, c, "append")
+		checkProducer(t, c, "probe")
 	})
 }
 
-// FuzzRecords: whatever answers a read, the client takes it or gives a typed error.
+// FuzzRecords checks that the client either accepts a response to a read or returns a typed error.
 func FuzzRecords(f *testing.F) {
 	for _, body := range []string{
 		`{"records":[{"offset":0,"timestamp":"2026-01-02T03:04:05.678Z","key":"k","valueText":"v","headers":[{"name":"h","value":"w"}]}],"nextOffset":1,"highWatermark":1,"earliestOffset":0}`,
@@ -181,17 +182,17 @@ func FuzzRecords(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, status uint16, media string, body []byte) {
-		c := newCanned(status, media, "", body)
+		c := newCannedResponse(status, media, "", body)
 		_, err := c.client(t).Records(t.Context(), "t", 0, producer.Read{})
-		c.typed(t, err)
+		c.checkResult(t, err)
 		synctest.Test(t, func(t *testing.T) {
-			followed(t, c)
+			checkFollower(t, c)
 		})
 	})
 }
 
-// followed expects a follower to neither spin nor go back, whatever it is answered.
-func followed(t *testing.T, c canned) {
+// checkFollower checks that a follower which always gets the response c neither spins nor goes back.
+func checkFollower(t *testing.T, c cannedResponse) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -201,9 +202,9 @@ func followed(t *testing.T, c canned) {
 		switch n++; {
 		case errors.Is(err, context.DeadlineExceeded):
 		case err != nil:
-			typed(t, err)
+			wantTypedError(t, err)
 		case r.Offset <= last:
-			t.Fatalf("record %d follows %d", r.Offset, last)
+			t.Fatalf("got offset %d after %d, want increasing offsets", r.Offset, last)
 		case n > 10_000:
 			return
 		}
@@ -211,17 +212,17 @@ func followed(t *testing.T, c canned) {
 	}
 }
 
-// instead puts an answer in the place of the first ones to an operation.
-type instead struct {
-	way  *network
-	with canned
-	op   string
-	left *atomic.Int32
+// A replacingTransport replaces the first responses to one operation with a canned one.
+type replacingTransport struct {
+	transport *network
+	with      cannedResponse
+	op        string
+	left      *atomic.Int32
 }
 
-func (i instead) RoundTrip(r *http.Request) (*http.Response, error) {
+func (i replacingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if parseRequest(r).Op != i.op || i.left.Add(-1) < 0 {
-		return i.way.RoundTrip(r)
+		return i.transport.RoundTrip(r)
 	}
 	if r.Body != nil {
 		_ = r.Body.Close()
@@ -229,38 +230,39 @@ func (i instead) RoundTrip(r *http.Request) (*http.Response, error) {
 	return i.with.RoundTrip(r)
 }
 
-// throughProducer has a Producer meet with the answer twice: to its appends, or to
-// the question what has become of them.
-func throughProducer(t *testing.T, c canned, op string) {
+// checkProducer gives a Producer the response c twice: either to its appends, or to the probes that ask whether
+// they are stored.
+func checkProducer(t *testing.T, c cannedResponse, op string) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		start := time.Now()
-		w.decide(func(r request) fate { // it asks when it has got no answer for so long
-			return fate{loseAnswer: op == "ask" && r.Op == "append" && time.Since(start) < 8*time.Second}
+		w.setFaults(func(r request) fault { // The producer probes once it has had no response for this long.
+			return fault{loseResponse: op == "probe" && r.Op == "append" && time.Since(start) < 8*time.Second}
 		})
 
-		way := instead{way: w.network, with: c, op: op, left: new(atomic.Int32)}
-		way.left.Store(2)
-		p := w.producer(short(producer.WithTransport(way))...)
-		fs := sendAll(p, 0, 2)
-		_, _ = fs[0].Wait(t.Context())
-		fs = append(fs, sendAll(p, 2, 2)...)
+		transport := replacingTransport{transport: w.network, with: c, op: op, left: new(atomic.Int32)}
+		transport.left.Store(2)
+		p := w.producer(shortTimeouts(producer.WithTransport(transport))...)
+
+		futures := sendAll(p, 0, 2)
+		_, _ = futures[0].Wait(t.Context())
+		futures = append(futures, sendAll(p, 2, 2)...)
 		_ = p.Close(t.Context()) // the error of a producer that had to stop
 
-		for _, f := range fs {
+		for _, f := range futures {
 			if _, err := f.Wait(t.Context()); err != nil {
-				typed(t, err)
+				wantTypedError(t, err)
 			}
 		}
-		if way.left.Load() == 2 {
-			t.Error("it has not met with the answer")
+		if transport.left.Load() == 2 {
+			t.Error("the producer never got the canned response")
 		}
 	})
 }
 
-// FuzzTokenFile: the text of a token file is sent as it stands but for white space around
-// it, or the request fails before it is sent; and no error tells the token.
+// FuzzTokenFile checks that a token file's text is either sent unchanged, except for surrounding white space, or
+// makes the request fail before it is sent. No error may reveal the token.
 func FuzzTokenFile(f *testing.F) {
 	for _, text := range []string{
 		"onc_abc\n", "  token  ", "", "\n", "two\nlines", "ü", "\x00", "a\tb", strings.Repeat("x", 1<<16),
@@ -274,7 +276,7 @@ func FuzzTokenFile(f *testing.F) {
 			t.Fatal(err)
 		}
 
-		seen := &lastHeader{next: canned{status: http.StatusOK, media: "application/json", body: []byte(`{"pid":0,"epoch":0}`)}}
+		seen := &authorizationRecorder{next: cannedResponse{status: http.StatusOK, media: "application/json", body: []byte(`{"pid":0,"epoch":0}`)}}
 		client, err := producer.NewClient("http://oncelog.test", producer.WithTransport(seen), producer.WithTokenFile(path))
 		if err != nil {
 			t.Fatal(err)
@@ -286,22 +288,22 @@ func FuzzTokenFile(f *testing.F) {
 
 		switch {
 		case err == nil && (token == "" || seen.authorization != "Bearer "+token):
-			t.Errorf("of %q, %q is sent", text, seen.authorization)
+			t.Errorf("for the file %q, the client sent %q, want its non-empty token", text, seen.authorization)
 		case err != nil && seen.authorization != "":
-			t.Errorf("it is sent and fails: %v", err)
+			t.Errorf("the token was sent, but the request failed: %v", err)
 		case err != nil && len(token) > 3 && strings.Contains(err.Error(), token):
-			t.Errorf("the error tells the token %q: %v", token, err)
+			t.Errorf("the error reveals the token %q: %v", token, err)
 		}
 	})
 }
 
-// lastHeader notes what a request is sent with.
-type lastHeader struct {
-	next          canned
+// An authorizationRecorder is a transport that keeps the Authorization header of the latest request.
+type authorizationRecorder struct {
+	next          cannedResponse
 	authorization string
 }
 
-func (l *lastHeader) RoundTrip(r *http.Request) (*http.Response, error) {
+func (l *authorizationRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	l.authorization = r.Header.Get("Authorization")
 	return l.next.RoundTrip(r)
 }

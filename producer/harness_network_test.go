@@ -18,45 +18,45 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// request is one that a producer has made, as the network saw it.
+// A request is a producer's HTTP request, as the network saw it.
 type request struct {
-	Op        string // append, ask, allocate, topic
+	Op        string // append, probe, allocate, topic
 	Topic     string
 	Partition int
 	PID       int64
 	Epoch     int64
 	BaseSeq   int64
-	Try       int // 1 for the first with the same members above
+	Try       int // 1 for the first request with the same values in the fields above
 	Body      []byte
 	At        time.Time
-	// Answer is the status that the producer saw, 0 for a lost answer.
-	Answer int
+	// Status is the status code that the producer saw, or 0 if it got no response.
+	Status int
 }
 
-// fate is what the network does to a request. The zero value delivers it.
-type fate struct {
-	lose       bool          // the request never arrives
-	loseAnswer bool          // it arrives, its answer does not
-	double     bool          // it arrives twice, one after the other; the second answer counts
-	delay      time.Duration // it arrives so much later
-	late       time.Duration // its answer arrives so much later
-	swap       bool          // it gets the last answer that went to another request
-	status     int           // answered by a proxy, in HTML, without arriving
-	statusLate int           // answered by a proxy, in HTML, after arriving
-	code       producer.Code // answered with this problem, without arriving
-	limit      int64         // of that problem
-	retryAfter string        // header of such answers
-	then       func()        // called when it has been dealt with
+// A fault is what the network does to a request. The zero value delivers it normally.
+type fault struct {
+	loseRequest       bool          // the request never arrives
+	loseResponse      bool          // the request arrives, but its response does not
+	double            bool          // the request arrives twice, and the producer gets the second response
+	delay             time.Duration // delays the request
+	responseDelay     time.Duration // delays the response
+	wrongResponse     bool          // the producer gets the previous request's response
+	status            int           // a proxy responds in HTML, and does not forward the request
+	statusAfterCommit int           // a proxy responds in HTML, after it has forwarded the request
+	code              producer.Code // the response is this problem, and the request never arrives
+	limit             int64         // the "limit" field of that problem
+	retryAfter        string        // the Retry-After header of a proxy's response or a problem
+	then              func()        // is called at the end of the round trip
 }
 
 var errReset = errors.New("connection reset by peer")
 
-// network is the way from a producer to a server in the same process: an
-// http.RoundTripper without sockets, so that it works under virtual time.
+// A network connects a producer to a server in the same process, and injects faults. It uses no sockets, so it
+// works under virtual time.
 type network struct {
 	mu       sync.Mutex
 	handler  http.Handler
-	rule     func(request) fate
+	rule     func(request) fault
 	requests []request
 	tries    map[string]int
 	last     *httptest.ResponseRecorder
@@ -68,13 +68,14 @@ func (n *network) serve(h http.Handler) {
 	n.handler = h
 }
 
-func (n *network) decide(rule func(request) fate) {
+// setFaults sets the rule that chooses the fault of each request. A nil rule delivers all requests.
+func (n *network) setFaults(rule func(request) fault) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.rule = rule
 }
 
-// RoundTrip lets a request take its way. Requests that set out at the same moment
+// RoundTrip records a request and applies its fault. Requests that are sent at the same moment
 // arrive in the order of their sequences, a millisecond apart.
 func (n *network) RoundTrip(r *http.Request) (*http.Response, error) {
 	var body []byte
@@ -86,21 +87,23 @@ func (n *network) RoundTrip(r *http.Request) (*http.Response, error) {
 		_ = r.Body.Close()
 	}
 
-	at, x, f := n.note(r, body)
-	res, err := n.fly(r, body, x, f)
+	at, x, f := n.recordRequest(r, body)
+	res, err := n.transmit(r, body, x, f)
+
 	n.mu.Lock()
 	if res != nil {
-		n.requests[at].Answer = res.StatusCode
+		n.requests[at].Status = res.StatusCode
 	}
-
 	n.mu.Unlock()
+
 	if f.then != nil {
 		f.then()
 	}
 	return res, err
 }
 
-func (n *network) note(r *http.Request, body []byte) (int, request, fate) {
+// recordRequest adds a request to the list, and returns its index, its description and its fault.
+func (n *network) recordRequest(r *http.Request, body []byte) (int, request, fault) {
 	x := parseRequest(r)
 	x.Body, x.At = body, time.Now()
 	n.mu.Lock()
@@ -110,7 +113,8 @@ func (n *network) note(r *http.Request, body []byte) (int, request, fate) {
 	n.tries[key]++
 	x.Try = n.tries[key]
 	n.requests = append(n.requests, x)
-	var f fate
+
+	var f fault
 	if n.rule != nil {
 		f = n.rule(x)
 	}
@@ -118,23 +122,23 @@ func (n *network) note(r *http.Request, body []byte) (int, request, fate) {
 	return len(n.requests) - 1, x, f
 }
 
-func (n *network) fly(r *http.Request, body []byte, x request, f fate) (*http.Response, error) {
+func (n *network) transmit(r *http.Request, body []byte, x request, f fault) (*http.Response, error) {
 	if !pause(r.Context(), f.delay+time.Duration(1+x.BaseSeq%64)*time.Millisecond) {
-		if f.delay > 0 { // it is on its way all the same
-			go n.arriveLater(r, body, f.delay)
+		if f.delay > 0 { // A delayed request still arrives after its caller has given up.
+			go n.deliverLater(r, body, f.delay)
 		}
 		return nil, r.Context().Err()
 	}
 
 	switch {
-	case f.lose:
+	case f.loseRequest:
 		return nil, errReset
 	case f.status != 0:
-		return page(f.status, f.retryAfter), nil
+		return proxyResponse(f.status, f.retryAfter), nil
 	case f.code != "":
-		return problemAnswer(f), nil
+		return problemResponse(f), nil
 	}
-	if f.swap {
+	if f.wrongResponse {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		again := httptest.NewRecorder()
@@ -143,45 +147,48 @@ func (n *network) fly(r *http.Request, body []byte, x request, f fate) (*http.Re
 		return again.Result(), nil
 	}
 
-	res := n.arrive(r, body)
+	res := n.deliver(r, body)
 	if f.double {
-		res = n.arrive(r, body)
+		res = n.deliver(r, body)
 	}
-	if !pause(r.Context(), f.late) {
+	if !pause(r.Context(), f.responseDelay) {
 		return nil, r.Context().Err()
 	}
 
 	switch {
-	case f.loseAnswer:
+	case f.loseResponse:
 		return nil, errReset
-	case f.statusLate != 0:
-		return page(f.statusLate, f.retryAfter), nil
+	case f.statusAfterCommit != 0:
+		return proxyResponse(f.statusAfterCommit, f.retryAfter), nil
 	}
 	return res, nil
 }
 
-func (n *network) arriveLater(r *http.Request, body []byte, d time.Duration) {
+func (n *network) deliverLater(r *http.Request, body []byte, d time.Duration) {
 	time.Sleep(d)
-	n.arrive(r, body)
+	n.deliver(r, body)
 }
 
-func (n *network) arrive(r *http.Request, body []byte) *http.Response {
+func (n *network) deliver(r *http.Request, body []byte) *http.Response {
 	n.mu.Lock()
 	h := n.handler
 	n.mu.Unlock()
+
 	in := httptest.NewRequest(r.Method, r.URL.RequestURI(), bytes.NewReader(body))
 	in.Header = r.Header.Clone()
 	out := httptest.NewRecorder()
 	h.ServeHTTP(out, in)
+
 	n.mu.Lock()
 	n.last = out
 	n.mu.Unlock()
+
 	res := out.Result()
 	res.Request = r
 	return res
 }
 
-// pause waits for d unless ctx ends, which it reports by false.
+// pause waits for d. It returns false if ctx ends first.
 func pause(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
@@ -194,7 +201,8 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-func page(status int, retryAfter string) *http.Response {
+// proxyResponse returns an HTML error page, as a proxy would send it.
+func proxyResponse(status int, retryAfter string) *http.Response {
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", "text/html")
 	if retryAfter != "" {
@@ -205,10 +213,11 @@ func page(status int, retryAfter string) *http.Response {
 	return w.Result()
 }
 
-func problemAnswer(f fate) *http.Response {
+// problemResponse returns the server's response for the problem code of f.
+func problemResponse(f fault) *http.Response {
 	t, ok := openapi.LookupProblemType(string(f.code))
 	if !ok {
-		panic("no problem " + f.code)
+		panic("unknown problem code " + f.code)
 	}
 
 	w := httptest.NewRecorder()
@@ -224,7 +233,8 @@ func problemAnswer(f fate) *http.Response {
 	}
 
 	fmt.Fprintf(w,
-		`{"type":%q,"title":"t","status":%d,"detail":"d","instance":"/","code":%q,"retryable":%t,"outcome":%q,"requestId":"r"%s}`,
+		`{"type":%q,"title":"t","status":%d,"detail":"d","instance":"/","code":%q,`+
+			`"retryable":%t,"outcome":%q,"requestId":"r"%s}`,
 		t.Path(), t.Status, t.Code, t.Retryable, t.Outcome, limit)
 	return w.Result()
 }
@@ -243,7 +253,7 @@ func parseRequest(r *http.Request) request {
 	case len(s) > 4:
 		x.Op, x.Topic, x.Partition = "append", s[1], int(num(s[3]))
 		if s[4] == "producers" {
-			x.Op, x.PID = "ask", num(s[5])
+			x.Op, x.PID = "probe", num(s[5])
 		}
 	}
 	if x.Op == "append" {
@@ -257,32 +267,32 @@ type roundTrip func(*http.Request) (*http.Response, error)
 
 func (f roundTrip) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// forgetful is a network that loses answers to appends, commits and claims.
-type forgetful struct{ lose atomic.Int64 }
+// A responseDropper is a transport that drops the next responses to appends, commits and claims.
+type responseDropper struct{ remaining atomic.Int64 }
 
-func (f *forgetful) RoundTrip(r *http.Request) (*http.Response, error) {
+func (f *responseDropper) RoundTrip(r *http.Request) (*http.Response, error) {
 	res, err := http.DefaultTransport.RoundTrip(r)
-	if err == nil && r.Method != http.MethodGet && f.lose.Add(-1) >= 0 {
+	if err == nil && r.Method != http.MethodGet && f.remaining.Add(-1) >= 0 {
 		_ = res.Body.Close()
 		return nil, errReset
 	}
 	return res, err
 }
 
-// inTurn returns a rule that gives the appends these fates, one each, and delivers all other requests.
-func inTurn(fates ...fate) func(request) fate {
-	return func(r request) (next fate) {
-		if r.Op == "append" && len(fates) > 0 {
-			next, fates = fates[0], fates[1:]
+// faultsInOrder returns a rule that gives the appends these faults, one each, and delivers all other requests.
+func faultsInOrder(faults ...fault) func(request) fault {
+	return func(r request) (next fault) {
+		if r.Op == "append" && len(faults) > 0 {
+			next, faults = faults[0], faults[1:]
 		}
 		return next
 	}
 }
 
-// handled is a transport to a server in the same process. Unlike the world's network, it takes no time.
-type handled struct{ http.Handler }
+// A handlerTransport calls a server in the same process. Unlike a network, it takes no time.
+type handlerTransport struct{ http.Handler }
 
-func (h handled) RoundTrip(r *http.Request) (_ *http.Response, err error) {
+func (h handlerTransport) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 	defer func() {
 		// The server aborts its response if the request is cancelled.
 		if p := recover(); p == http.ErrAbortHandler { //nolint:errorlint // net/http compares it like this too

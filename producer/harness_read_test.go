@@ -44,7 +44,7 @@ func (p *pagingProxy) RoundTrip(r *http.Request) (*http.Response, error) {
 		p.batchRequests.Add(1)
 	}
 
-	response, err := handled{p.server}.RoundTrip(r)
+	response, err := handlerTransport{p.server}.RoundTrip(r)
 	if err != nil || p.intercept == nil {
 		return response, err
 	}
@@ -110,8 +110,9 @@ func (b smallBacklog) readAll(t *testing.T, r producer.Read) (all []producer.Sto
 	return all
 }
 
-// firstBatch returns the length of the first batch in a binary answer.
-func firstBatch(body []byte) int {
+// firstBatchLength returns the length of the first batch in a binary response.
+func firstBatchLength(body []byte) int {
 	const prefix = 16
-	return prefix + batch.HeaderLen + int(binary.BigEndian.Uint32(body[prefix+8:])+binary.BigEndian.Uint32(body[prefix+12:]))
+	return prefix + batch.HeaderLen +
+		int(binary.BigEndian.Uint32(body[prefix+8:])+binary.BigEndian.Uint32(body[prefix+12:]))
 }

@@ -26,14 +26,14 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// world is a server over the model store, with a network before it.
+// A world is a server with an in-memory store, behind a network that can inject faults.
 type world struct {
 	*network
 	t     testing.TB
 	store *memory.Store
 }
 
-// inWorld runs a scenario under virtual time: topic "t" with 3 partitions.
+// inWorld runs a test under virtual time, in a world whose topic "t" has 3 partitions.
 func inWorld(t *testing.T, f func(t *testing.T, w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { f(t, newWorld(t)) })
@@ -42,14 +42,14 @@ func inWorld(t *testing.T, f func(t *testing.T, w *world)) {
 func newWorld(t testing.TB) *world {
 	t.Helper()
 	w := &world{network: &network{tries: map[string]int{}}, t: t}
-	w.renew()
+	w.replaceStore()
 	return w
 }
 
-// renew replaces the server by one that knows nothing but the empty topic.
-func (w *world) renew() { w.renewWith(memory.Options{}) }
+// replaceStore starts a new server on a new store, which has only the empty topic "t".
+func (w *world) replaceStore() { w.replaceStoreWith(memory.Options{}) }
 
-func (w *world) renewWith(o memory.Options) {
+func (w *world) replaceStoreWith(o memory.Options) {
 	w.store = memory.Open(o)
 	if _, err := w.store.CreateTopic(w.t.Context(), "t", 3, store.DefaultConfig()); err != nil {
 		w.t.Fatal(err)
@@ -87,7 +87,7 @@ func recTo(partition int, value string) producer.Record {
 	return producer.Record{Topic: "t", Partition: &partition, Value: []byte(value)}
 }
 
-// sendAll sends r0, r1, … to partition 0.
+// sendAll sends n records to partition 0. If from is 0, their values are "r0", "r1" and so on.
 func sendAll(p *producer.Producer, from, n int) []producer.Future {
 	var out []producer.Future
 	for i := range n {
@@ -96,7 +96,7 @@ func sendAll(p *producer.Producer, from, n int) []producer.Future {
 	return out
 }
 
-// log gives the values in a partition.
+// log returns the values in a partition.
 func (w *world) log(partition int) []string {
 	w.t.Helper()
 	out := []string{}
@@ -146,7 +146,7 @@ func (w *world) appends(partition int) []string {
 	sent := slices.Clone(w.requests)
 	w.mu.Unlock()
 
-	// What set out at the same moment is listed by sequence.
+	// Requests that were sent at the same moment are listed by sequence.
 	slices.SortStableFunc(sent, func(a, b request) int {
 		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.BaseSeq, b.BaseSeq))
 	})
@@ -184,7 +184,7 @@ func wantOffset(t testing.TB, f producer.Future, offset int64, duplicate bool) {
 	t.Helper()
 	a, err := f.Wait(context.Background())
 	if err != nil {
-		t.Errorf("want offset %d, got error %v", offset, err)
+		t.Errorf("got the error %v, want offset %d", err, offset)
 		return
 	}
 	if a.Offset != offset || a.Duplicate != duplicate {
@@ -198,7 +198,7 @@ func wantFailure(t testing.TB, f producer.Future, code producer.Code, outcome op
 	a, err := f.Wait(context.Background())
 	e, ok := errors.AsType[*producer.Error](err)
 	if !ok {
-		t.Errorf("want %s, got %+v, %v", code, a, err)
+		t.Errorf("Wait = %+v, %v, want %s", a, err, code)
 		return nil
 	}
 	if !errors.Is(err, code) || e.Outcome != outcome {
@@ -207,9 +207,9 @@ func wantFailure(t testing.TB, f producer.Future, code producer.Code, outcome op
 	return e
 }
 
-func wantOffsets(t testing.TB, fs []producer.Future, from int64) {
+func wantOffsets(t testing.TB, futures []producer.Future, from int64) {
 	t.Helper()
-	for i, f := range fs {
+	for i, f := range futures {
 		a, err := f.Wait(context.Background())
 		if err != nil || a.Offset != from+int64(i) {
 			t.Errorf("record %d: got offset %d, %v, want %d", i, a.Offset, err, from+int64(i))
@@ -220,19 +220,19 @@ func wantOffsets(t testing.TB, fs []producer.Future, from int64) {
 func closeProducer(t testing.TB, p *producer.Producer) {
 	t.Helper()
 	if err := p.Close(context.Background()); err != nil {
-		t.Errorf("close: %v", err)
+		t.Errorf("Close = %v, want nil", err)
 	}
 }
 
-// hooks records what a producer tells.
-type hooks struct {
+// A hookRecorder collects the events that a producer passes to its hook.
+type hookRecorder struct {
 	mu     sync.Mutex
 	resets []producer.Reset
 	done   []producer.BatchOutcome
 	tries  []producer.Attempt
 }
 
-func (h *hooks) hook(event any) {
+func (h *hookRecorder) hook(event any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch e := event.(type) {
@@ -245,7 +245,7 @@ func (h *hooks) hook(event any) {
 	}
 }
 
-func (h *hooks) reasons() []producer.ResetReason {
+func (h *hookRecorder) reasons() []producer.ResetReason {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var out []producer.ResetReason
@@ -255,11 +255,11 @@ func (h *hooks) reasons() []producer.ResetReason {
 	return out
 }
 
-func (w *world) place(partition int) store.Partition {
+func (w *world) partition(partition int) store.Partition {
 	return store.Partition{Topic: "t", Number: partition}
 }
 
-func (w *world) recreate(topic string) {
+func (w *world) createTopic(topic string) {
 	w.t.Helper()
 	if _, err := w.store.CreateTopic(context.Background(), topic, 3, store.DefaultConfig()); err != nil {
 		w.t.Fatal(err)
@@ -276,14 +276,14 @@ func mustClient(t testing.TB, w *world) *producer.Client {
 }
 
 func TestMain(m *testing.M) {
-	// rapid's own default is 100. What the command line says comes later, and counts.
+	// rapid's own default is 100. A flag on the command line overrides this value.
 	testrun.Default("rapid.checks", testrun.Size(5, 15))
 	testrun.Overlap()
 	goleak.VerifyTestMain(m)
 }
 
-// listen serves a new oncelog below /some/base of a real socket, which fails whatever
-// ignores the path of the URL, by HTTP/1.1 and HTTP/2.
+// listen starts a server for HTTP/1.1 and HTTP/2 on a real socket, and returns its URL. The server is mounted at
+// /some/base, so a client that ignores the URL's path fails.
 func listen(t testing.TB) string {
 	t.Helper()
 	s, err := server.New(server.Options{Version: "1.2.3"})
@@ -311,7 +311,8 @@ func newClient(t testing.TB, url string, opts ...producer.ClientOption) *produce
 	return c
 }
 
-func ok[T any](t testing.TB) func(T, error) T {
+// must returns a function that unwraps the result of a call, and ends the test if the call has failed.
+func must[T any](t testing.TB) func(T, error) T {
 	t.Helper()
 	return func(v T, err error) T {
 		t.Helper()
@@ -322,21 +323,19 @@ func ok[T any](t testing.TB) func(T, error) T {
 	}
 }
 
-// The names of these tests are those of the scenarios that the design lists: C01 to
-// C51, batches B1 to B5 of one record each with sequences 0 to 4.
-
-func first(r request, baseSeq int64) bool {
+// isFirstTry reports whether r is the first attempt to append the batch at baseSeq in epoch 0.
+func isFirstTry(r request, baseSeq int64) bool {
 	return r.Op == "append" && r.BaseSeq == baseSeq && r.Epoch == 0 && r.Try == 1
 }
 
-// short gives a producer little time.
-func short(opts ...producer.Option) []producer.Option {
+// shortTimeouts returns a request timeout of 1 s and a delivery timeout of 5 s, followed by opts.
+func shortTimeouts(opts ...producer.Option) []producer.Option {
 	return append([]producer.Option{
 		producer.WithRequestTimeout(time.Second), producer.WithDeliveryTimeout(5 * time.Second),
 	}, opts...)
 }
 
-// lines returns the lines from first up to end of a source.
+// lines returns the numbered lines of a source, from first up to but not including end.
 func lines(source string, first, end int64) []string {
 	var out []string
 	for n := first; n < end; n++ {
@@ -353,6 +352,7 @@ func streamProducer(t *testing.T, options ...producer.Option) (context.Context, 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = p.Close(context.Background()) })
+
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
 	return ctx, p
@@ -387,14 +387,14 @@ func (w *world) limitBatches(maxBytes int64) {
 	w.updateTopic(openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: &maxBytes}})
 }
 
-func wantErrorSaying(t *testing.T, err error, code producer.Code, phrases ...string) {
+func wantErrorContaining(t *testing.T, err error, code producer.Code, phrases ...string) {
 	t.Helper()
 	if !errors.Is(err, code) {
 		t.Fatalf("got %v, want %s", err, code)
 	}
 	for _, phrase := range phrases {
 		if !strings.Contains(err.Error(), phrase) {
-			t.Errorf("the error does not say %q: %v", phrase, err)
+			t.Errorf("got the error %q, want it to contain %q", err, phrase)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // A program that links the client gets neither the server nor an engine with it.
-func TestImports(t *testing.T) {
+func TestClientImportsNeitherServerNorEngine(t *testing.T) {
 	t.Parallel()
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f",
 		"{{if not .Standard}}{{.ImportPath}}{{end}}", ".").Output()
@@ -28,7 +28,7 @@ func TestImports(t *testing.T) {
 			}
 		}
 		if dep != "" {
-			t.Errorf("it links %s", dep)
+			t.Errorf("the package imports %s, which is not among the allowed dependencies", dep)
 		}
 	}
 }

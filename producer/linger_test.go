@@ -11,15 +11,17 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// departure is a batch that has set out: how long after the start of a test, and with how many records.
-type departure struct {
+// A sentBatch says how long after the start of a test a batch was sent, and with how many records.
+type sentBatch struct {
 	after   time.Duration
 	records int
 }
 
-// withDefaults returns a producer that has no other options than those given, and already has its id. Each answer takes
-// a millisecond or more, and so much longer. departures lists the batches of partition 0.
-func (w *world) withDefaults(longer time.Duration, opts ...producer.Option) (p *producer.Producer, departures func() []departure) {
+// defaultProducer returns a producer that has no other options than those given, and already has its ID. Each
+// response takes at least a millisecond, plus extraLatency. sentBatches lists the batches of partition 0.
+func (w *world) defaultProducer(
+	extraLatency time.Duration, opts ...producer.Option,
+) (p *producer.Producer, sentBatches func() []sentBatch) {
 	w.t.Helper()
 	p, err := producer.New("http://oncelog.test", append(opts, producer.WithTransport(w.network))...)
 	if err != nil {
@@ -29,66 +31,68 @@ func (w *world) withDefaults(longer time.Duration, opts ...producer.Option) (p *
 		w.t.Fatal(err)
 	}
 
-	w.decide(func(request) fate { return fate{late: longer} })
+	w.setFaults(func(request) fault { return fault{responseDelay: extraLatency} })
 	start := time.Now()
-	return p, func() (list []departure) {
+	return p, func() (list []sentBatch) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		for _, r := range w.requests {
 			if sent, err := batch.Parse(r.Body); err == nil && r.Partition == 0 && !r.At.Before(start) {
-				list = append(list, departure{r.At.Sub(start), int(sent.Count)})
+				list = append(list, sentBatch{r.At.Sub(start), int(sent.Count)})
 			}
 		}
 		return list
 	}
 }
 
-func wantDepartures(t *testing.T, got []departure, want ...departure) {
+func wantSentBatches(t *testing.T, got []sentBatch, want ...sentBatch) {
 	t.Helper()
 	if !slices.Equal(got, want) {
-		t.Errorf("the batches set out as %v, want %v", got, want)
+		t.Errorf("sent the batches %v, want %v", got, want)
 	}
 }
 
 func TestLoneRecordIsSentAtOnce(t *testing.T) {
 	for _, mode := range []producer.Delivery{producer.ExactlyOnce, producer.AtLeastOnce, producer.AtMostOnce} {
 		inWorld(t, func(t *testing.T, w *world) {
-			p, departures := w.withDefaults(0, producer.WithDelivery(mode))
+			p, sentBatches := w.defaultProducer(0, producer.WithDelivery(mode))
 			defer closeProducer(t, p)
+
 			wantOffsets(t, sendAll(p, 0, 1), 0)
 			wantOffsets(t, sendAll(p, 1, 1), 1)
-			wantDepartures(t, departures(), departure{0, 1}, departure{time.Millisecond, 1})
+			wantSentBatches(t, sentBatches(), sentBatch{0, 1}, sentBatch{time.Millisecond, 1})
 		})
 	}
 }
 
 func TestBurstSharesTheNextBatch(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		p, departures := w.withDefaults(2 * time.Millisecond)
+		p, sentBatches := w.defaultProducer(2 * time.Millisecond)
 		defer closeProducer(t, p)
+
 		sendAll(p, 0, 1)
 		synctest.Wait()
 		wantOffsets(t, sendAll(p, 1, 500), 1)
-		wantDepartures(t, departures(), departure{0, 1}, departure{3 * time.Millisecond, 500})
+		wantSentBatches(t, sentBatches(), sentBatch{0, 1}, sentBatch{3 * time.Millisecond, 500})
 	})
 }
 
 func TestAnotherPartitionDoesNotDelayARecord(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		p, departures := w.withDefaults(time.Second)
+		p, sentBatches := w.defaultProducer(time.Second)
 		defer closeProducer(t, p)
 		p.Send(t.Context(), recTo(1, "under way"))
 		synctest.Wait()
 		wantOffsets(t, sendAll(p, 0, 1), 0)
-		wantDepartures(t, departures(), departure{0, 1})
+		wantSentBatches(t, sentBatches(), sentBatch{0, 1})
 	})
 }
 
-// Over a slow link, a batch waits for 5 ms and not for the answer, until five are under way.
+// Over a slow link, a batch waits for 5 ms and not for the response, until five are in flight.
 func TestSlowLinkGetsSeveralBatches(t *testing.T) {
 	const ms = time.Millisecond
 	inWorld(t, func(t *testing.T, w *world) {
-		p, departures := w.withDefaults(200 * ms)
+		p, sentBatches := w.defaultProducer(200 * ms)
 		defer closeProducer(t, p)
 		var sent []producer.Future
 		for i := range 8 {
@@ -96,30 +100,31 @@ func TestSlowLinkGetsSeveralBatches(t *testing.T) {
 			time.Sleep(10 * ms)
 		}
 		wantOffsets(t, sent, 0)
-		wantDepartures(t, departures(), []departure{
+		wantSentBatches(t, sentBatches(), []sentBatch{
 			{0, 1}, {15 * ms, 1}, {25 * ms, 1}, {35 * ms, 1}, {45 * ms, 1}, {201 * ms, 3},
 		}...)
 	})
 }
 
-func TestWithLingerWaitsEvenIfNothingIsUnderWay(t *testing.T) {
+func TestWithLingerWaitsEvenIfNothingIsInFlight(t *testing.T) {
 	const linger = 5 * time.Millisecond
 	inWorld(t, func(t *testing.T, w *world) {
-		p, departures := w.withDefaults(0, producer.WithLinger(linger))
+		p, sentBatches := w.defaultProducer(0, producer.WithLinger(linger))
 		defer closeProducer(t, p)
+
 		sendAll(p, 0, 1)
-		time.Sleep(linger + time.Millisecond/2) // the answer comes while the second record lingers
+		time.Sleep(linger + time.Millisecond/2) // the response comes while the second record lingers
 		wantOffsets(t, sendAll(p, 1, 1), 1)
-		wantDepartures(t, departures(), departure{linger, 1}, departure{2*linger + time.Millisecond/2, 1})
+		wantSentBatches(t, sentBatches(), sentBatch{linger, 1}, sentBatch{2*linger + time.Millisecond/2, 1})
 	})
 }
 
 func TestRepeatedBatchWaitsUntilItIsComplete(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		p, _ := w.withDefaults(0, producer.WithName("n"), producer.WithLinger(time.Second))
+		p, _ := w.defaultProducer(0, producer.WithName("n"), producer.WithLinger(time.Second))
 		sendAll(p, 0, 3)
 		closeProducer(t, p)
-		p, departures := w.withDefaults(0, producer.WithName("n"))
+		p, sentBatches := w.defaultProducer(0, producer.WithName("n"))
 		defer closeProducer(t, p)
 		var sent []producer.Future
 		for i := p.Next("t", 0); i < 4; i++ {
@@ -127,6 +132,6 @@ func TestRepeatedBatchWaitsUntilItIsComplete(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		wantOffsets(t, sent, 0)
-		wantDepartures(t, departures(), departure{2 * time.Second, 3}, departure{3 * time.Second, 1})
+		wantSentBatches(t, sentBatches(), sentBatch{2 * time.Second, 3}, sentBatch{3 * time.Second, 1})
 	})
 }

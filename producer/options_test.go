@@ -18,6 +18,7 @@ import (
 func TestPartitioner(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer(producer.WithPartitioner(func(r producer.Record, _ int) int { return len(r.Value) }))
+
 		for _, value := range []string{"a", "bb", "c"} {
 			p.Send(t.Context(), producer.Record{Topic: "t", Key: []byte("k"), Value: []byte(value)})
 		}
@@ -25,7 +26,7 @@ func TestPartitioner(t *testing.T) {
 		p.Send(t.Context(), recTo(0, "named"))
 		_, err := p.Send(t.Context(), producer.Record{Topic: "t", Value: []byte("ddd")}).Wait(t.Context())
 		if !errors.Is(err, producer.CodeInvalidArgument) {
-			t.Errorf("partition 3 of 3: %v", err)
+			t.Errorf("partition 3 of 3: got %v, want %v", err, producer.CodeInvalidArgument)
 		}
 
 		closeProducer(t, p)
@@ -37,15 +38,16 @@ func TestPartitioner(t *testing.T) {
 
 func TestLogger(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
-			if first(r, 1) {
-				return fate{code: producer.CodeInvalidArgument}
+		w.setFaults(func(r request) fault {
+			if isFirstTry(r, 1) {
+				return fault{code: producer.CodeInvalidArgument}
 			}
-			return fate{}
+			return fault{}
 		})
 
 		var log bytes.Buffer
 		p := w.producer(producer.WithLogger(slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))))
+
 		sendAll(p, 0, 3)
 		closeProducer(t, p)
 
@@ -77,11 +79,11 @@ func TestHTTPClientAndTokenFileFromWindows(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := c.Ready(t.Context()); !errors.Is(err, errReset) || got != "Bearer ab" {
-		t.Errorf("sent %q: %v", got, err)
+		t.Errorf("sent the header %q and got %v, want Bearer ab and the transport's error", got, err)
 	}
 }
 
-// C25: a promise that cannot be kept is refused, with words on what to change.
+// C25: New refuses options whose guarantees it cannot keep, and its error says what to change.
 func TestC25RefusedConfigurations(t *testing.T) {
 	tests := []struct {
 		name string
@@ -147,7 +149,7 @@ func TestAllowedConfigurations(t *testing.T) {
 	} {
 		p, err := producer.New("https://localhost/base", opts...)
 		if err != nil {
-			t.Errorf("%v", err)
+			t.Errorf("New = %v, want nil", err)
 			continue
 		}
 		closeProducer(t, p)
@@ -157,7 +159,7 @@ func TestAllowedConfigurations(t *testing.T) {
 func TestRefusedURLs(t *testing.T) {
 	for _, url := range []string{"", "localhost:8080", "ftp://x", "http://", "http://x?y=1", "http://x#f", "http://[::1"} {
 		if _, err := producer.NewClient(url); err == nil {
-			t.Errorf("%q was taken", url)
+			t.Errorf("NewClient(%q) succeeded, want an error", url)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 // loseRequestsFor loses all requests of one operation for a while.
 func (w *world) loseRequestsFor(op string, d time.Duration) {
 	until := time.Now().Add(d)
-	w.decide(func(r request) fate { return fate{lose: r.Op == op && r.At.Before(until)} })
+	w.setFaults(func(r request) fault { return fault{loseRequest: r.Op == op && r.At.Before(until)} })
 }
 
 func TestProducerLogsEachOutageOnce(t *testing.T) {
@@ -25,6 +25,7 @@ func TestProducerLogsEachOutageOnce(t *testing.T) {
 				sendThroughOutage := func(lasts time.Duration, opts ...producer.Option) {
 					w.loseRequestsFor(op, lasts)
 					p := w.producer(opts...)
+
 					for _, r := range keyedInput(9) {
 						p.Send(t.Context(), r)
 					}

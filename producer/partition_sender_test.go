@@ -24,6 +24,7 @@ func partitionOf(t *testing.T, p *producer.Producer, r producer.Record) int {
 func TestPartitioners(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer()
+
 		for i := range 30 {
 			key := fmt.Append(nil, "key-", i)
 			if got, want := partitionOf(t, p, producer.Record{Topic: "t", Key: key}), batch.KeyPartition(key, 3); got != want {
@@ -36,7 +37,7 @@ func TestPartitioners(t *testing.T) {
 			t.Errorf("the empty key went to %d, want %d", got, want)
 		}
 		if got := partitionOf(t, p, producer.Record{Topic: "t", Partition: new(1), Key: []byte("key-0")}); got != 1 {
-			t.Errorf("partition 1 was named, it went to %d", got)
+			t.Errorf("a record that names partition 1 went to %d", got)
 		}
 
 		closeProducer(t, p)
@@ -48,7 +49,7 @@ func TestPartitioners(t *testing.T) {
 // Records without a key stay together for a batch, and reach all partitions.
 func TestStickyPartition(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		h := &hooks{}
+		h := &hookRecorder{}
 		p := w.producer(producer.WithBatchBytes(1000), producer.WithLinger(time.Second), producer.WithHook(h.hook))
 		const n = 3000
 		for range n { // with framing a hundred bytes each: ten make a batch
@@ -61,7 +62,8 @@ func TestStickyPartition(t *testing.T) {
 			seen[b.Partition] += b.Records
 		}
 		if len(h.done) > n/8 || len(seen) != 3 || min(seen[0], seen[1], seen[2]) < n/6 {
-			t.Errorf("%d batches, records by partition %v", len(h.done), seen)
+			t.Errorf("got %d batches with %v records by partition, want at most %d, and at least %d records in each of 3",
+				len(h.done), seen, n/8, n/6)
 		}
 	})
 }
@@ -69,24 +71,27 @@ func TestStickyPartition(t *testing.T) {
 func TestUnknownTopic(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer()
+
 		wantFailure(t, p.Send(t.Context(), producer.Record{Topic: "u", Key: []byte("k")}), producer.CodeUnknownTopic,
 			openapi.NotApplied)
 		wantFailure(t, p.Send(t.Context(), producer.Record{Topic: "u", Partition: new(0)}), producer.CodeUnknownTopic,
 			openapi.NotApplied)
 		wantFailure(t, p.Send(t.Context(), producer.Record{Topic: "t", Partition: new(3)}),
 			producer.CodeUnknownPartition, openapi.NotApplied)
-		w.recreate("u")
-		if got := partitionOf(t, p, producer.Record{Topic: "u", Key: []byte("k")}); got != batch.KeyPartition([]byte("k"), 3) {
-			t.Errorf("went to %d", got)
+
+		w.createTopic("u")
+		want := batch.KeyPartition([]byte("k"), 3)
+		if got := partitionOf(t, p, producer.Record{Topic: "u", Key: []byte("k")}); got != want {
+			t.Errorf("the record went to partition %d, want %d", got, want)
 		}
 		if a, err := p.Send(t.Context(), producer.Record{Topic: "u", Partition: new(0)}).Wait(t.Context()); err != nil {
-			t.Errorf("%+v, %v", a, err)
+			t.Errorf("Send after the topic was created = %+v, %v, want success", a, err)
 		}
 		closeProducer(t, p)
 	})
 }
 
-// A topic that grows gets its new partitions used after a while.
+// The producer uses a topic's new partitions once it has refreshed its metadata.
 func TestTopicGrows(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var key []byte
@@ -100,32 +105,31 @@ func TestTopicGrows(t *testing.T) {
 		p := w.producer()
 		r := producer.Record{Topic: "t", Key: key}
 		if got := partitionOf(t, p, r); got > 2 {
-			t.Fatal(got)
+			t.Fatalf("the record went to partition %d, want one of the first 3", got)
 		}
-		if _, err := mustClient(t, w).UpdateTopic(t.Context(), "t", openapi.PutTopicRequest{Partitions: new(8)}, nil); err != nil {
-			t.Fatal(err)
-		}
+		w.updateTopic(openapi.PutTopicRequest{Partitions: new(8)})
 
 		time.Sleep(10 * time.Minute)
 		partitionOf(t, p, r) // starts the look-up
 		time.Sleep(time.Second)
 		if got := partitionOf(t, p, r); got <= 2 {
-			t.Errorf("still goes to %d", got)
+			t.Errorf("the record still goes to partition %d, want a new one", got)
 		}
 		closeProducer(t, p)
 	})
 }
 
-func TestTopicThatDoesNotCome(t *testing.T) {
+func TestSendGivesUpWaitingForMetadata(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate { return fate{lose: r.Op == "topic"} })
+		w.setFaults(func(r request) fault { return fault{loseRequest: r.Op == "topic"} })
 		p := w.producer(producer.WithMaxBlock(3 * time.Second))
+
 		start := time.Now()
 		wantFailure(t, p.Send(t.Context(), producer.Record{Topic: "t"}), producer.CodeBlocked, openapi.NotApplied)
 		if d := time.Since(start); d != 3*time.Second {
-			t.Errorf("blocked for %v", d)
+			t.Errorf("Send blocked for %v, want 3s", d)
 		}
-		w.decide(nil)
+		w.setFaults(nil)
 		partitionOf(t, p, producer.Record{Topic: "t"})
 		closeProducer(t, p)
 	})

@@ -37,8 +37,8 @@ func newNamed(t *testing.T, url string, options ...producer.Option) *producer.Pr
 	return newProducer(t, url, append(options, producer.WithName("importer"))...)
 }
 
-// expectStored compares partition 1 of the topic.
-func expectStored(t *testing.T, url string, want []string) {
+// wantStored checks the values in partition 1 of the topic.
+func wantStored(t *testing.T, url string, want []string) {
 	t.Helper()
 	var got []string
 	for r, err := range newClient(t, url).Read(t.Context(), "t", 1, producer.Read{}) {
@@ -48,51 +48,52 @@ func expectStored(t *testing.T, url string, want []string) {
 		got = append(got, string(r.Value))
 	}
 	if fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Errorf("stored are %q, not %q", got, want)
+		t.Errorf("partition 1 holds %q, want %q", got, want)
 	}
 }
 
-func TestNamedProducerGoesOn(t *testing.T) {
+func TestNamedProducerContinuesAfterItsStoredRecords(t *testing.T) {
 	url := served.Topics(t, 2, "t")
 	// Small batches, of which more are stored than the server remembers.
 	small := producer.WithBatchBytes(200)
 	first := newNamed(t, url, small)
 	if n := first.Next("t", 1); n != 0 {
-		t.Errorf("a new name goes on at %d", n)
+		t.Errorf("Next = %d for a new name, want 0", n)
 	}
 	if err := sendLines(t, first, lines("file", 0, 100)); err != nil {
 		t.Fatal(err)
 	}
 
-	h := &hooks{}
+	h := &hookRecorder{}
 	second := newNamed(t, url, producer.WithHook(h.hook)) // with larger batches
 	n := second.Next("t", 1)
 	if n <= 0 || n >= 100 {
-		t.Fatalf("it goes on at %d", n)
+		t.Fatalf("Next = %d in the second run, want 1 to 99", n)
 	}
 	if err := sendLines(t, second, lines("file", n, 150)); err != nil {
 		t.Fatal(err)
 	}
-	expectStored(t, url, lines("file", 0, 150))
+	wantStored(t, url, lines("file", 0, 150))
 	if b := h.done[0]; !b.Duplicate || int64(b.Records) != 100-n || h.done[1].Duplicate {
-		t.Errorf("%+v was stored before, want the last %d of 100 records", b, 100-n)
+		t.Errorf("the first batch is %+v, want it to be the only duplicate, with the last %d of 100 records", b, 100-n)
 	}
 	if got := second.Next("t", 1); got != 150 { // the source may have grown meanwhile
-		t.Errorf("after 150 records it goes on at %d", got)
+		t.Errorf("Next = %d, want 150", got)
 	}
 
-	// The first is fenced, and stops.
+	// The first producer is fenced, and stops.
 	if err := sendLines(t, first, []string{"late"}); !errors.Is(err, producer.CodeProducerFenced) {
-		t.Errorf("the producer before sends: %v", err)
+		t.Errorf("sending with the first producer: got %v, want %v", err, producer.CodeProducerFenced)
 	}
-	// One that has no source just adds.
+
+	// A producer that does not call Next appends after the stored records.
 	if err := sendLines(t, newNamed(t, url), []string{"event"}); err != nil {
 		t.Fatal(err)
 	}
-	expectStored(t, url, append(lines("file", 0, 150), "event"))
+	wantStored(t, url, append(lines("file", 0, 150), "event"))
 }
 
-// A program that names no partition stores no line again when the topic gets more of them.
+// A program that names no partition stores no line again when the topic gets more partitions.
 func TestNamedProducerAfterPartitionsWereAdded(t *testing.T) {
 	url := served.Topics(t, 1, "t")
 	for end := int64(10); end <= 30; end += 10 {
@@ -104,27 +105,28 @@ func TestNamedProducerAfterPartitionsWereAdded(t *testing.T) {
 			t.Fatal(err)
 		}
 		if at, err := p.Client().Partition(t.Context(), "t", 0); err != nil || at.NextOffset != end {
-			t.Errorf("%d of %d lines are in partition 0, %v", at.NextOffset, end, err)
+			t.Errorf("partition 0 has %d lines (%v), want %d", at.NextOffset, err, end)
 		}
 
-		if _, err := p.Client().UpdateTopic(t.Context(), "t", openapi.PutTopicRequest{Partitions: new(int(end))}, nil); err != nil {
+		update := openapi.PutTopicRequest{Partitions: new(int(end))}
+		if _, err := p.Client().UpdateTopic(t.Context(), "t", update, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-func TestNamedProducerThroughLostAnswers(t *testing.T) {
+func TestNamedProducerThroughLostResponses(t *testing.T) {
 	url := served.Topics(t, 2, "t")
 	for end := int64(50); end <= 200; end += 50 {
-		network := &forgetful{}
-		network.lose.Store(5) // the claim's, and those of batches
+		network := &responseDropper{}
+		network.remaining.Store(5) // the response to the claim, and four responses to batches
 		p := newNamed(t, url, producer.WithTransport(network), producer.WithBatchBytes(200),
 			producer.WithBackoff(time.Millisecond, time.Millisecond))
 		if err := sendLines(t, p, lines("file", p.Next("t", 1), end)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	expectStored(t, url, lines("file", 0, 200))
+	wantStored(t, url, lines("file", 0, 200))
 }
 
 func TestAnotherSourceUnderTheSameName(t *testing.T) {
@@ -136,37 +138,38 @@ func TestAnotherSourceUnderTheSameName(t *testing.T) {
 		p := newNamed(t, url, producer.WithBatchBytes(100))
 		err := sendLines(t, p, lines("other", p.Next("t", 1), end))
 		if !errors.Is(err, producer.CodeSequenceReused) && !errors.Is(err, producer.CodeSequenceOverlap) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want sequence-reused or sequence-overlap", name, err)
 		}
 	}
-	expectStored(t, url, lines("file", 0, 10))
+	wantStored(t, url, lines("file", 0, 10))
 }
 
-// A hole would shift the records behind it to other places in the sequence.
+// Skipping a failed record would shift the sequences of all later records.
 func TestNamedProducerStopsAtAFailure(t *testing.T) {
 	url := served.Topics(t, 2, "t")
 	limit := int64(1000)
-	if _, err := newClient(t, url).UpdateTopic(t.Context(), "t", openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: &limit}}, nil); err != nil {
+	update := openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: &limit}}
+	if _, err := newClient(t, url).UpdateTopic(t.Context(), "t", update, nil); err != nil {
 		t.Fatal(err)
 	}
 
 	p := newNamed(t, url, producer.WithLinger(0))
 	err := sendLines(t, p, append(lines("file", 0, 3), string(make([]byte, 2000)), "behind"))
 	if !errors.Is(err, producer.CodeTooLarge) {
-		t.Error(err)
+		t.Errorf("got %v, want %v", err, producer.CodeTooLarge)
 	}
 	if err := sendLines(t, p, []string{"later"}); !errors.Is(err, producer.CodeTooLarge) {
-		t.Errorf("it goes on: %v", err)
+		t.Errorf("sending after the failure: got %v, want %v", err, producer.CodeTooLarge)
 	}
 
 	for r, err := range newClient(t, url).Read(t.Context(), "t", 1, producer.Read{}) {
 		if v := string(r.Value); err != nil || v == "behind" || v == "later" {
-			t.Errorf("%q is stored: %v", v, err)
+			t.Errorf("read %q, %v, want only records from before the failure", v, err)
 		}
 	}
 }
 
-// A record that is not even sent would leave a hole as well.
+// A record that is not even sent would shift the later sequences as well.
 func TestNamedProducerStopsAtARecordThatItDoesNotTake(t *testing.T) {
 	url := served.Topics(t, 2, "t")
 	p := newNamed(t, url)
@@ -174,26 +177,27 @@ func TestNamedProducerStopsAtARecordThatItDoesNotTake(t *testing.T) {
 	before := p.Send(t.Context(), producer.Record{Topic: "t", Partition: new(1), Value: []byte("before")})
 	p.Send(t.Context(), producer.Record{Topic: "t", Partition: new(1), Value: []byte("{"), ValueFormat: producer.FormatJSON})
 	if err := sendLines(t, p, []string{"behind"}); !errors.Is(err, producer.CodeInvalidArgument) {
-		t.Errorf("it goes on: %v", err)
+		t.Errorf("sending after the failure: got %v, want %v", err, producer.CodeInvalidArgument)
 	}
 	if _, err := before.Wait(t.Context()); err != nil {
 		t.Error(err)
 	}
-	expectStored(t, url, []string{"before"})
+	wantStored(t, url, []string{"before"})
 }
 
 func TestNamesThatCannotBeClaimed(t *testing.T) {
 	t.Parallel()
 	url := served.Topics(t, 2, "t")
 	if _, err := producer.New(url, producer.WithName("12")); !errors.Is(err, producer.CodeInvalidArgument) {
-		t.Error(err)
+		t.Errorf("got %v, want %v", err, producer.CodeInvalidArgument)
 	}
-	const pausing = time.Second // in the pause after the fourth attempt
-	if _, err := producer.New("http://127.0.0.1:1", producer.WithName("a"), producer.WithMaxBlock(pausing)); !errors.Is(err,
-		producer.CodeUnreachable) {
-		t.Error(err)
+
+	const maxBlock = time.Second // ends in the backoff after the fourth attempt
+	_, err := producer.New("http://127.0.0.1:1", producer.WithName("a"), producer.WithMaxBlock(maxBlock))
+	if !errors.Is(err, producer.CodeUnreachable) {
+		t.Errorf("got %v, want %v", err, producer.CodeUnreachable)
 	}
 	if _, err := producer.New(url, producer.WithName("a"), producer.WithDelivery(producer.AtLeastOnce)); err == nil {
-		t.Error("a name is taken without sequences")
+		t.Error("New accepted a name with AtLeastOnce, want an error")
 	}
 }

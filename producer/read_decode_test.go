@@ -57,15 +57,18 @@ func FuzzBatchDecoder(f *testing.F) {
 		var records int64
 		var failure error
 		d := batchDecoder{scan: scan}
-		complete := d.yieldRecords(t.Context(), []StoredBatch{{Bytes: data, AppendedAt: time.UnixMilli(1)}}, 0, func(r Stored, err error) bool {
+		batches := []StoredBatch{{Bytes: data, AppendedAt: time.UnixMilli(1)}}
+		complete := d.yieldRecords(t.Context(), batches, 0, func(r Stored, err error) bool {
 			if failure != nil || err == nil && r.Offset != records {
-				t.Fatalf("got offset %d after %d records and the error %v", r.Offset, records, failure)
+				t.Fatalf("got offset %d after %d records and the error %v, want consecutive offsets until an error",
+					r.Offset, records, failure)
 			}
 			records, failure = records+1, err
 			return true
 		})
 		if complete == errors.Is(failure, CodeForeignAnswer) || complete && records != int64(batch.Count(data)) {
-			t.Errorf("got %d records and the error %v; complete: %t", records, failure, complete)
+			t.Errorf("got %d records and the error %v; complete: %t; want either all records or an error",
+				records, failure, complete)
 		}
 	})
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/oncelog/oncelog/server"
 )
 
-// An impatientProxy answers 504 if the server is silent for two seconds. While it is down, all requests fail.
+// An impatientProxy responds with 504 if the server is silent for two seconds. While it is down, all requests fail.
 type impatientProxy struct {
 	server http.Handler
 	down   atomic.Bool
@@ -29,12 +29,12 @@ func (p *impatientProxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), 2*time.Second)
 	defer cancel()
 
-	response, err := handled{p.server}.RoundTrip(r.WithContext(ctx))
+	response, err := handlerTransport{p.server}.RoundTrip(r.WithContext(ctx))
 	switch {
 	case r.Context().Err() != nil:
 		return nil, r.Context().Err()
 	case ctx.Err() != nil:
-		return page(http.StatusGatewayTimeout, ""), nil
+		return proxyResponse(http.StatusGatewayTimeout, ""), nil
 	}
 	return response, err
 }
@@ -49,7 +49,7 @@ func (p *impatientProxy) follow(t *testing.T, topic string, partitions int) (sto
 		loops.Go(func() {
 			for _, err := range c.Read(ctx, topic, partition, producer.Read{Wait: 20 * time.Second}) {
 				if !errors.Is(err, context.Canceled) {
-					t.Errorf("partition %d: %v", partition, err)
+					t.Errorf("partition %d: got %v, want only the cancellation", partition, err)
 				}
 			}
 		})
@@ -113,12 +113,12 @@ func TestReadEndsWithTheLastFailure(t *testing.T) {
 
 			proxy.down.Store(true)
 			if err := follow(); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, errReset) {
-				t.Errorf("%s: got %v", name, err)
+				t.Errorf("%s: got %v, want an error that wraps both the deadline and the connection reset", name, err)
 			}
 
 			time.AfterFunc(200*time.Millisecond, func() { proxy.down.Store(false) })
 			if err := follow(); err != context.DeadlineExceeded { //nolint:errorlint // programs may compare with ==
-				t.Errorf("%s, after the server is back: got %v", name, err)
+				t.Errorf("%s, after the server is back: got %v, want exactly context.DeadlineExceeded", name, err)
 			}
 		})
 	}

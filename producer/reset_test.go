@@ -14,44 +14,48 @@ import (
 
 func TestC16GapAtTheHead(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		h := &hooks{}
+		h := &hookRecorder{}
 		p := w.producer(producer.WithHook(h.hook))
+
 		wantOffsets(t, sendAll(p, 0, 3), 0)
 		if err := w.store.DeleteTopic(t.Context(), "t"); err != nil {
 			t.Fatal(err)
 		}
 
-		w.recreate("t")
+		w.createTopic("t")
 		wantOffsets(t, sendAll(p, 3, 2), 0)
+
 		closeProducer(t, p)
 		w.wantLog(0, "r3", "r4")
 		if got := h.reasons(); !slices.Equal(got, []producer.ResetReason{producer.ResetGap}) {
-			t.Errorf("resets for %v", got)
+			t.Errorf("got resets for %v, want one for a gap", got)
 		}
 		if got := w.appends(0); !slices.Equal(got[len(got)-2:], []string{"1:0", "1:1"}) {
-			t.Errorf("sent %q", got)
+			t.Errorf("sent %q, want it to end with 1:0 and 1:1", got)
 		}
 	})
 }
 
-// A server that has forgotten the producer may still have the batch whose answer was lost.
-func TestGapAfterALostAnswer(t *testing.T) {
+// A server that has forgotten the producer may still have the batch whose response was lost.
+func TestGapAfterALostResponse(t *testing.T) {
 	for _, code := range []producer.Code{producer.CodeOutOfOrderSequence, producer.CodeUnknownProducerID} {
 		inWorld(t, func(t *testing.T, w *world) {
-			w.decide(func(r request) fate {
+			w.setFaults(func(r request) fault {
 				switch {
 				case r.BaseSeq == 0:
-					return fate{}
+					return fault{}
 				case r.Try == 1:
-					return fate{loseAnswer: true}
+					return fault{loseResponse: true}
 				}
-				return fate{code: code}
+				return fault{code: code}
 			})
 
 			p := w.producer()
+
 			wantOffsets(t, sendAll(p, 0, 1), 0)
 			wantFailure(t, sendAll(p, 1, 1)[0], producer.CodeUndecided, openapi.Unknown)
 			wantOffsets(t, sendAll(p, 2, 1), 2)
+
 			closeProducer(t, p)
 			w.wantLog(0, "r0", "r1", "r2")
 		})
@@ -60,14 +64,14 @@ func TestGapAfterALostAnswer(t *testing.T) {
 
 func TestC17OtherPartitionKeepsEpochUntilDrained(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
+		w.setFaults(func(r request) fault {
 			switch {
-			case r.Partition == 0 && first(r, 0):
-				return fate{code: producer.CodeInvalidArgument}
+			case r.Partition == 0 && isFirstTry(r, 0):
+				return fault{code: producer.CodeInvalidArgument}
 			case r.Partition == 1 && r.Epoch == 0 && r.Try == 1:
-				return fate{loseAnswer: true, late: time.Second}
+				return fault{loseResponse: true, responseDelay: time.Second}
 			}
-			return fate{}
+			return fault{}
 		})
 
 		p := w.producer()
@@ -75,11 +79,12 @@ func TestC17OtherPartitionKeepsEpochUntilDrained(t *testing.T) {
 		a := p.Send(t.Context(), recTo(1, "a"))
 		b := p.Send(t.Context(), recTo(1, "b"))
 		wantFailure(t, bad, producer.CodeInvalidArgument, openapi.NotApplied)
-		synctest.Wait()                         // the epoch rises after the failure is told
+		synctest.Wait()                         // the epoch rises after the failure is reported
 		c := p.Send(t.Context(), recTo(1, "c")) // while a and b are undecided
 		wantOffset(t, a, 0, true)
 		wantOffset(t, b, 1, true)
 		wantOffset(t, c, 2, false)
+
 		closeProducer(t, p)
 		w.wantLog(1, "a", "b", "c")
 		w.wantAppends(1, "0:0", "0:1", "0:0", "0:1", "1:0")
@@ -89,17 +94,19 @@ func TestC17OtherPartitionKeepsEpochUntilDrained(t *testing.T) {
 func TestC18OtherPartitionStartsAtZero(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer()
+
 		wantOffset(t, p.Send(t.Context(), recTo(1, "a")), 0, false)
-		w.decide(func(r request) fate {
-			if r.Partition == 0 && first(r, 0) {
-				return fate{code: producer.CodeInvalidArgument}
+		w.setFaults(func(r request) fault {
+			if r.Partition == 0 && isFirstTry(r, 0) {
+				return fault{code: producer.CodeInvalidArgument}
 			}
-			return fate{}
+			return fault{}
 		})
 
 		wantFailure(t, p.Send(t.Context(), rec("bad")), producer.CodeInvalidArgument, openapi.NotApplied)
 		synctest.Wait()
 		wantOffset(t, p.Send(t.Context(), recTo(1, "b")), 1, false)
+
 		closeProducer(t, p)
 		w.wantAppends(1, "0:0", "1:0")
 	})
@@ -108,28 +115,29 @@ func TestC18OtherPartitionStartsAtZero(t *testing.T) {
 func TestC19C20FencedIsFatal(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer()
+
 		wantOffset(t, sendAll(p, 0, 1)[0], 0, false)
-		other := w.producer() // takes over the id
+		other := w.producer() // takes over the ID
 		other.SetIdentity(0, 1)
 		wantOffset(t, other.Send(t.Context(), rec("other")), 1, false)
-		fs := sendAll(p, 1, 8)
-		wantFailure(t, fs[0], producer.CodeProducerFenced, openapi.NotApplied)
+		futures := sendAll(p, 1, 8)
+		wantFailure(t, futures[0], producer.CodeProducerFenced, openapi.NotApplied)
 
-		for _, f := range fs[1:] {
+		for _, f := range futures[1:] {
 			if _, err := f.Wait(t.Context()); !errors.Is(err, producer.CodeProducerFenced) {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want %v", err, producer.CodeProducerFenced)
 			}
 		}
 
 		before := w.count("append")
 		wantFailure(t, p.Send(t.Context(), rec("late")), producer.CodeProducerFenced, openapi.NotApplied)
 		if err := p.Close(t.Context()); !errors.Is(err, producer.CodeProducerFenced) {
-			t.Errorf("close: %v", err)
+			t.Errorf("Close: got %v, want %v", err, producer.CodeProducerFenced)
 		}
 
 		closeProducer(t, other)
 		if n := w.count("append"); n != before {
-			t.Errorf("%d requests after the fatal error", n-before)
+			t.Errorf("got %d appends after the fatal error, want none", n-before)
 		}
 		w.wantLog(0, "r0", "other")
 	})
@@ -137,16 +145,17 @@ func TestC19C20FencedIsFatal(t *testing.T) {
 
 func TestC20UnauthenticatedIsFatal(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
+		w.setFaults(func(r request) fault {
 			if r.Op == "append" {
-				return fate{code: producer.CodeUnauthenticated}
+				return fault{code: producer.CodeUnauthenticated}
 			}
-			return fate{}
+			return fault{}
 		})
 
 		p := w.producer(producer.WithMaxInFlight(1))
-		fs := sendAll(p, 0, 3)
-		for _, f := range fs {
+
+		futures := sendAll(p, 0, 3)
+		for _, f := range futures {
 			wantFailure(t, f, producer.CodeUnauthenticated, openapi.NotApplied)
 		}
 
@@ -157,42 +166,46 @@ func TestC20UnauthenticatedIsFatal(t *testing.T) {
 
 func TestC32ExpiredGoesOnUnderNextEpoch(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		h := &hooks{}
+		h := &hookRecorder{}
 		p := w.producer(producer.WithHook(h.hook))
+
 		wantOffsets(t, sendAll(p, 0, 2), 0)
-		if err := w.store.ExpireProducer(context.Background(), w.place(0), 0); err != nil {
+		if err := w.store.ExpireProducer(context.Background(), w.partition(0), 0); err != nil {
 			t.Fatal(err)
 		}
 		wantOffsets(t, sendAll(p, 2, 5), 2)
+
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r1", "r2", "r3", "r4", "r5", "r6")
 		if got := h.reasons(); !slices.Equal(got, []producer.ResetReason{producer.ResetExpired}) {
-			t.Errorf("resets for %v", got)
+			t.Errorf("got resets for %v, want one for an expiry", got)
 		}
 	})
 }
 
-// The append is stored, its answer lost, and then the state expires: the tombstone
-// tells that the batch was stored, so it is not written again.
+// An append is stored, its response is lost, and then the producer's state expires. The tombstone shows that the
+// batch is stored, so it is not written again.
 func TestC33ExpiredBeforeTheRetry(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer()
+
 		wantOffset(t, sendAll(p, 0, 1)[0], 0, false)
-		w.decide(func(r request) fate {
-			if first(r, 1) || first(r, 2) {
-				f := fate{loseAnswer: true}
+		w.setFaults(func(r request) fault {
+			if isFirstTry(r, 1) || isFirstTry(r, 2) {
+				f := fault{loseResponse: true}
 				if r.BaseSeq == 2 {
-					f.then = func() { _ = w.store.ExpireProducer(context.Background(), w.place(0), 0) }
+					f.then = func() { _ = w.store.ExpireProducer(context.Background(), w.partition(0), 0) }
 				}
 				return f
 			}
-			return fate{lose: first(r, 3)}
+			return fault{loseRequest: isFirstTry(r, 3)}
 		})
 
-		fs := sendAll(p, 1, 3)
-		wantOffset(t, fs[0], -1, true)
-		wantOffset(t, fs[1], -1, true)
-		wantOffset(t, fs[2], 3, false)
+		futures := sendAll(p, 1, 3)
+		wantOffset(t, futures[0], -1, true)
+		wantOffset(t, futures[1], -1, true)
+		wantOffset(t, futures[2], 3, false)
+
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r1", "r2", "r3")
 	})
@@ -200,21 +213,22 @@ func TestC33ExpiredBeforeTheRetry(t *testing.T) {
 
 func TestC32UnknownProducerGetsAnotherID(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		h := &hooks{}
+		h := &hookRecorder{}
 		p := w.producer(producer.WithHook(h.hook))
 		p.SetIdentity(4711, 3)
 		a, b := sendAll(p, 0, 3), p.Send(t.Context(), recTo(1, "x"))
 		wantOffsets(t, a, 0)
 		wantOffset(t, b, 0, false)
+
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r1", "r2")
 		if n := w.count("allocate"); n != 1 {
-			t.Errorf("%d ids allocated, want 1", n)
+			t.Errorf("%d producer IDs were allocated, want 1", n)
 		}
 
 		for _, r := range h.resets {
 			if r.Reason != producer.ResetUnknownID || r.OldPID != 4711 || r.PID != 0 {
-				t.Errorf("reset %+v", r)
+				t.Errorf("got the reset %+v, want one from the unknown ID 4711 to ID 0", r)
 			}
 		}
 	})
@@ -227,9 +241,9 @@ func TestC34SharedIdentityIsFound(t *testing.T) {
 		q.SetIdentity(0, 0)
 		e := wantFailure(t, q.Send(t.Context(), rec("q0")), producer.CodeSequenceReused, openapi.NotApplied)
 		if e.Problem == nil || e.Problem.OriginalOffset == nil || *e.Problem.OriginalOffset != 0 {
-			t.Errorf("problem %+v", e.Problem)
+			t.Errorf("got the problem %+v, want the original offset 0", e.Problem)
 		}
-		wantOffset(t, q.Send(t.Context(), rec("q1")), 1, false) // under an id of its own
+		wantOffset(t, q.Send(t.Context(), rec("q1")), 1, false) // under an ID of its own
 		wantOffset(t, p.Send(t.Context(), rec("p1")), 2, false)
 		closeProducer(t, p)
 		closeProducer(t, q)
@@ -237,19 +251,21 @@ func TestC34SharedIdentityIsFound(t *testing.T) {
 	})
 }
 
-// When access control is switched on, the producer ids from before belong to nobody.
+// When access control is switched on, no principal owns the producer IDs that were issued before.
 func TestForbiddenIDIsReplaced(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer()
+
 		wantOffset(t, p.Send(t.Context(), rec("a")), 0, false)
-		w.decide(func(r request) fate {
+		w.setFaults(func(r request) fault {
 			if r.Op == "append" && r.PID == 0 {
-				return fate{code: producer.CodeForbidden}
+				return fault{code: producer.CodeForbidden}
 			}
-			return fate{}
+			return fault{}
 		})
 		wantFailure(t, p.Send(t.Context(), rec("b")), producer.CodeForbidden, openapi.NotApplied)
 		wantOffset(t, p.Send(t.Context(), rec("c")), 1, false)
+
 		closeProducer(t, p)
 		w.wantLog(0, "a", "c")
 	})
@@ -257,11 +273,11 @@ func TestForbiddenIDIsReplaced(t *testing.T) {
 
 func TestC35CancelledCallKeepsItsSequence(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
+		w.setFaults(func(r request) fault {
 			if r.Op == "append" && r.BaseSeq == 1 && r.Try < 3 {
-				return fate{lose: true}
+				return fault{loseRequest: true}
 			}
-			return fate{}
+			return fault{}
 		})
 
 		p := w.producer()
@@ -270,13 +286,14 @@ func TestC35CancelledCallKeepsItsSequence(t *testing.T) {
 		b := p.Send(ctx, rec("r1"))
 		cancel()
 		if _, err := b.Wait(ctx); !errors.Is(err, context.Canceled) {
-			t.Errorf("wait: %v", err)
+			t.Errorf("Wait: got %v, want %v", err, context.Canceled)
 		}
 
 		c := p.Send(t.Context(), rec("r2"))
 		wantOffset(t, a, 0, false)
 		wantOffset(t, c, 2, false)
 		wantOffset(t, b, 1, false)
+
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r1", "r2")
 	})

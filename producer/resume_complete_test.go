@@ -30,16 +30,17 @@ func TestResumeSurvivesAMistakenRunUnderItsName(t *testing.T) {
 					log.Want("has not reached")
 				}
 				for _, count := range []int{0, 2} {
-					wantErrorSaying(t, w.importAll(keylessInput(count)), producer.CodeSequenceOverlap, "ended too early")
+					wantErrorContaining(t, w.importAll(keylessInput(count)), producer.CodeSequenceOverlap, "ended too early")
 				}
 
-				p := w.resuming()
+				p := w.newImporter()
 				for _, r := range keylessInput(4) {
 					p.Send(t.Context(), r)
 				}
 				if err := p.CloseTopic(t.Context(), "t"); err != nil {
 					t.Errorf("CloseTopic returned %v, want nil", err)
 				}
+
 				closeProducer(t, p)
 				w.wantLog(0, "r0", "r1", "r2", "r3")
 			})
@@ -50,11 +51,11 @@ func TestResumeSurvivesAMistakenRunUnderItsName(t *testing.T) {
 func TestResumeLogsTheErrorOfCloseOnce(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		log := logtest.Capture(t)
-		p := w.resuming()
+		p := w.newImporter()
 		p.Send(t.Context(), producer.Record{Topic: "misspelt", Value: []byte("a")})
 
 		for range 2 {
-			wantErrorSaying(t, p.Close(t.Context()), producer.CodeUnknownTopic)
+			wantErrorContaining(t, p.Close(t.Context()), producer.CodeUnknownTopic)
 		}
 		log.Want("misspelt")
 	})
@@ -83,9 +84,10 @@ func TestResumeAsksForMissingPartitions(t *testing.T) {
 			input[i].Topic = "small"
 		}
 		unchecked := producer.WithUncheckedResume()
-		wantErrorSaying(t, w.importAll(input, unchecked), producer.CodeUnknownPartition, "3 partitions", "add partitions")
+		wantErrorContaining(t, w.importAll(input, unchecked), producer.CodeUnknownPartition, "3 partitions", "add partitions")
 
-		if _, err := client.UpdateTopic(t.Context(), "small", openapi.PutTopicRequest{Partitions: new(3)}, nil); err != nil {
+		update := openapi.PutTopicRequest{Partitions: new(3)}
+		if _, err := client.UpdateTopic(t.Context(), "small", update, nil); err != nil {
 			t.Fatal(err)
 		}
 		w.mustImport(input, unchecked)

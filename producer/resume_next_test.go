@@ -24,8 +24,8 @@ func TestNextExplainsAWaitThatCannotEnd(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		logged.Want(`or use WithResume" topic=t partition=0 records=2 required=5`)
 		_, err := first.Wait(t.Context())
-		wantErrorSaying(t, err, producer.CodeDeliveryTimeout, "after Next", "only 2 of its 5 records", "WithResume")
-		wantErrorSaying(t, p.Close(t.Context()), producer.CodeDeliveryTimeout, "after Next")
+		wantErrorContaining(t, err, producer.CodeDeliveryTimeout, "after Next", "only 2 of its 5 records", "WithResume")
+		wantErrorContaining(t, p.Close(t.Context()), producer.CodeDeliveryTimeout, "after Next")
 		logged.Want()
 	})
 }
@@ -36,14 +36,14 @@ func TestNextExplainsAnEarlyFlush(t *testing.T) {
 		sendAll(p, 0, 2)
 		time.Sleep(5 * time.Second)
 		logged.Want() // The program's own logger gets the warning.
-		wantErrorSaying(t, p.Close(t.Context()), producer.CodeSequenceOverlap, "after Next", "only 2 of its 5 records", "Flush")
+		wantErrorContaining(t, p.Close(t.Context()), producer.CodeSequenceOverlap, "after Next", "only 2 of its 5 records", "Flush")
 	})
 }
 
 func TestNextDoesNotWarnOfACompleteBatch(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		logged, p := logtest.Capture(t), w.restartWithNext()
-		w.decide(func(request) fate { return fate{late: 10 * time.Second} })
+		w.setFaults(func(request) fault { return fault{responseDelay: 10 * time.Second} })
 		wantOffsets(t, sendAll(p, 0, 6), 0)
 		closeProducer(t, p)
 		logged.Want()

@@ -40,13 +40,19 @@ func TestRetryEndsWithTheContextsErrorAndTheLastFailure(t *testing.T) {
 				}
 				return c.retry(ctx)
 			})
-			if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, errReset) || !errors.Is(err, producer.CodeUnreachable) ||
-				!strings.Contains(err.Error(), errReset.Error()) {
-				t.Errorf("%s: got %v", name, err)
+
+			for _, want := range []error{context.DeadlineExceeded, errReset, producer.CodeUnreachable} {
+				if !errors.Is(err, want) {
+					t.Fatalf("%s: got %v, want it to wrap %v", name, err, want)
+				}
+			}
+			if !strings.Contains(err.Error(), errReset.Error()) {
+				t.Errorf("%s: got %q, want it to contain %q", name, err, errReset)
 			}
 
 			if _, ok := err.(*producer.Error); ok == c.wrapped || producer.OutcomeOf(err) != c.wantOutcome {
-				t.Errorf("%s: got a %T with the outcome %s", name, err, producer.OutcomeOf(err))
+				t.Errorf("%s: got a %T with the outcome %s, want the outcome %s (wrapped: %t)",
+					name, err, producer.OutcomeOf(err), c.wantOutcome, c.wrapped)
 			}
 			if errors.Is(failure, context.DeadlineExceeded) {
 				t.Errorf("%s: the caller's error was modified", name)

@@ -10,27 +10,34 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
+// The numbers C01 to C51 in the names of tests, here and in other files, are those of the design's scenarios. In them,
+// B1 to B5 are batches of one record each, with the sequences 0 to 4.
+
 func TestC01FiveInFlight(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer()
-		fs := sendAll(p, 0, 5)
-		for i, f := range fs {
+
+		futures := sendAll(p, 0, 5)
+		for i, f := range futures {
 			wantOffset(t, f, int64(i), false)
 		}
+
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r1", "r2", "r3", "r4")
 		w.wantAppends(0, "0:0", "0:1", "0:2", "0:3", "0:4")
 	})
 }
 
-func TestC02AnswerLostAfterAppend(t *testing.T) {
+func TestC02ResponseLostAfterAppend(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate { return fate{loseAnswer: first(r, 1)} })
+		w.setFaults(func(r request) fault { return fault{loseResponse: isFirstTry(r, 1)} })
 		p := w.producer()
-		fs := sendAll(p, 0, 5)
-		for i, f := range fs {
+
+		futures := sendAll(p, 0, 5)
+		for i, f := range futures {
 			wantOffset(t, f, int64(i), i == 1)
 		}
+
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r1", "r2", "r3", "r4")
 	})
@@ -38,15 +45,17 @@ func TestC02AnswerLostAfterAppend(t *testing.T) {
 
 func TestC03RequestLostBeforeAppend(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate { return fate{lose: first(r, 1)} })
-		h := &hooks{}
+		w.setFaults(func(r request) fault { return fault{loseRequest: isFirstTry(r, 1)} })
+		h := &hookRecorder{}
 		p := w.producer(producer.WithHook(h.hook))
+
 		wantOffsets(t, sendAll(p, 0, 5), 0)
+
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r1", "r2", "r3", "r4")
 		w.wantAppends(0, "0:0", "0:1", "0:2", "0:3", "0:4", "0:1", "0:2", "0:3", "0:4")
 		if len(h.resets) > 0 {
-			t.Errorf("resets %v, want none", h.resets)
+			t.Errorf("got the resets %v, want none", h.resets)
 		}
 	})
 }
@@ -54,20 +63,21 @@ func TestC03RequestLostBeforeAppend(t *testing.T) {
 func TestC04ResendsInOrderOneAtATime(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		open, most := 0, 0
-		w.decide(func(r request) fate {
+		w.setFaults(func(r request) fault {
 			if r.Op != "append" {
-				return fate{}
+				return fault{}
 			}
 			if r.Try == 1 {
-				return fate{status: map[bool]int{true: 503}[r.BaseSeq == 0]}
+				return fault{status: map[bool]int{true: 503}[r.BaseSeq == 0]}
 			}
 			open++
 			most = max(most, open)
-			return fate{then: func() { w.mu.Lock(); open--; w.mu.Unlock() }}
+			return fault{then: func() { w.mu.Lock(); open--; w.mu.Unlock() }}
 		})
 
 		var order []int64
 		p := w.producer()
+
 		for i := range 5 {
 			p.SendFunc(t.Context(), rec(fmt.Sprint("r", i)), func(a producer.Ack, err error) {
 				if err != nil {
@@ -87,11 +97,13 @@ func TestC04ResendsInOrderOneAtATime(t *testing.T) {
 
 func TestC05BreakWithAllAppended(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate { return fate{loseAnswer: r.Op == "append" && r.Try == 1} })
+		w.setFaults(func(r request) fault { return fault{loseResponse: r.Op == "append" && r.Try == 1} })
 		p := w.producer()
+
 		for i, f := range sendAll(p, 0, 5) {
 			wantOffset(t, f, int64(i), true)
 		}
+
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r1", "r2", "r3", "r4")
 	})
@@ -99,14 +111,16 @@ func TestC05BreakWithAllAppended(t *testing.T) {
 
 func TestC06BreakWithTwoAppended(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
+		w.setFaults(func(r request) fault {
 			lost := r.Op == "append" && r.Try == 1
-			return fate{loseAnswer: lost && r.BaseSeq < 2, lose: lost && r.BaseSeq >= 2}
+			return fault{loseResponse: lost && r.BaseSeq < 2, loseRequest: lost && r.BaseSeq >= 2}
 		})
 		p := w.producer()
+
 		for i, f := range sendAll(p, 0, 5) {
 			wantOffset(t, f, int64(i), i < 2)
 		}
+
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r1", "r2", "r3", "r4")
 	})
@@ -114,19 +128,20 @@ func TestC06BreakWithTwoAppended(t *testing.T) {
 
 func TestC07FailuresInAnyOrderAreResentInOrder(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
-			switch { // B3's answer fails before B1's
-			case first(r, 2):
-				return fate{lose: true}
-			case first(r, 0):
-				return fate{loseAnswer: true, late: 50 * time.Millisecond}
+		w.setFaults(func(r request) fault {
+			switch { // B3 fails before B1 does.
+			case isFirstTry(r, 2):
+				return fault{loseRequest: true}
+			case isFirstTry(r, 0):
+				return fault{loseResponse: true, responseDelay: 50 * time.Millisecond}
 			}
-			return fate{}
+			return fault{}
 		})
 
 		p := w.producer()
-		fs := sendAll(p, 0, 3)
-		for i, f := range fs {
+
+		futures := sendAll(p, 0, 3)
+		for i, f := range futures {
 			wantOffset(t, f, int64(i), i == 0)
 		}
 
@@ -135,13 +150,13 @@ func TestC07FailuresInAnyOrderAreResentInOrder(t *testing.T) {
 	})
 }
 
-func TestC08AnswerAfterRequestTimeout(t *testing.T) {
+func TestC08ResponseAfterRequestTimeout(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
-			if first(r, 0) {
-				return fate{delay: 40 * time.Second} // arrives after the timeout, and is too late
+		w.setFaults(func(r request) fault {
+			if isFirstTry(r, 0) {
+				return fault{delay: 40 * time.Second} // The request arrives after its timeout.
 			}
-			return fate{}
+			return fault{}
 		})
 
 		calls := 0
@@ -149,7 +164,7 @@ func TestC08AnswerAfterRequestTimeout(t *testing.T) {
 		p.SendFunc(t.Context(), rec("r0"), func(a producer.Ack, err error) {
 			calls++
 			if err != nil || a.Offset != 0 {
-				t.Errorf("got %+v, %v", a, err)
+				t.Errorf("got %+v, %v, want offset 0", a, err)
 			}
 		})
 
@@ -162,18 +177,19 @@ func TestC08AnswerAfterRequestTimeout(t *testing.T) {
 	})
 }
 
-func TestC09RestartWithAllAnswersLost(t *testing.T) {
+func TestC09RestartWithAllResponsesLost(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
-			f := fate{loseAnswer: r.Op == "append" && r.Try == 1}
-			if first(r, 4) {
+		w.setFaults(func(r request) fault {
+			f := fault{loseResponse: r.Op == "append" && r.Try == 1}
+			if isFirstTry(r, 4) {
 				f.then = w.restart
 			}
 			return f
 		})
 
-		h := &hooks{}
+		h := &hookRecorder{}
 		p := w.producer(producer.WithHook(h.hook))
+
 		for i, f := range sendAll(p, 0, 5) {
 			wantOffset(t, f, int64(i), true)
 		}
@@ -181,7 +197,7 @@ func TestC09RestartWithAllAnswersLost(t *testing.T) {
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r1", "r2", "r3", "r4")
 		if len(h.resets) > 0 {
-			t.Errorf("resets %v, want none", h.resets)
+			t.Errorf("got the resets %v, want none", h.resets)
 		}
 	})
 }
@@ -189,6 +205,7 @@ func TestC09RestartWithAllAnswersLost(t *testing.T) {
 func TestC11TooLargeIsSplit(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer(producer.WithBatchBytes(1<<16), producer.WithLinger(time.Second))
+
 		for range 10 { // sequences 0 to 9
 			f := p.Send(t.Context(), rec("x"))
 			_ = p.Flush(t.Context())
@@ -197,19 +214,19 @@ func TestC11TooLargeIsSplit(t *testing.T) {
 			}
 		}
 
-		w.decide(func(r request) fate {
-			if first(r, 10) {
-				return fate{code: producer.CodeTooLarge}
+		w.setFaults(func(r request) fault {
+			if isFirstTry(r, 10) {
+				return fault{code: producer.CodeTooLarge}
 			}
-			return fate{}
+			return fault{}
 		})
 
-		fs := sendAll(p, 0, 4)
+		futures := sendAll(p, 0, 4)
 		if err := p.Flush(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 
-		wantOffsets(t, fs, 10)
+		wantOffsets(t, futures, 10)
 		wantOffset(t, sendAll(p, 4, 1)[0], 14, false)
 		closeProducer(t, p)
 		got := w.appends(0)[10:]
@@ -217,47 +234,51 @@ func TestC11TooLargeIsSplit(t *testing.T) {
 			t.Errorf("sent %q, want %q", got, want)
 		}
 		if got := w.log(0)[10:]; !slices.Equal(got, []string{"r0", "r1", "r2", "r3", "r4"}) {
-			t.Errorf("the log ends with %q", got)
+			t.Errorf("the log ends with %q, want r0 to r4", got)
 		}
 	})
 }
 
 func TestC12TooLargeSingleRecord(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
-			if first(r, 0) {
-				return fate{code: producer.CodeTooLarge}
+		w.setFaults(func(r request) fault {
+			if isFirstTry(r, 0) {
+				return fault{code: producer.CodeTooLarge}
 			}
-			return fate{}
+			return fault{}
 		})
 
 		p := w.producer()
-		fs := sendAll(p, 0, 3)
-		wantFailure(t, fs[0], producer.CodeTooLarge, openapi.NotApplied)
-		wantOffsets(t, fs[1:], 0)
+
+		futures := sendAll(p, 0, 3)
+		wantFailure(t, futures[0], producer.CodeTooLarge, openapi.NotApplied)
+		wantOffsets(t, futures[1:], 0)
+
 		closeProducer(t, p)
 		w.wantLog(0, "r1", "r2")
 		w.wantAppends(0, "0:0", "0:1", "0:2", "1:0", "1:1")
 	})
 }
 
-func TestC13HoleWaitsForEarlierBatches(t *testing.T) {
+func TestC13GapWaitsForEarlierBatches(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
+		w.setFaults(func(r request) fault {
 			switch {
 			case r.Op == "append" && r.Epoch == 0 && r.BaseSeq == 0 && r.Try < 4:
-				return fate{loseAnswer: true} // stored, and nobody knows
-			case first(r, 1):
-				return fate{code: producer.CodeInvalidArgument}
+				return fault{loseResponse: true} // The batch is stored, but the producer does not know.
+			case isFirstTry(r, 1):
+				return fault{code: producer.CodeInvalidArgument}
 			}
-			return fate{}
+			return fault{}
 		})
 
 		p := w.producer()
-		fs := sendAll(p, 0, 3)
-		wantOffset(t, fs[0], 0, true)
-		wantFailure(t, fs[1], producer.CodeInvalidArgument, openapi.NotApplied)
-		wantOffset(t, fs[2], 1, false)
+
+		futures := sendAll(p, 0, 3)
+		wantOffset(t, futures[0], 0, true)
+		wantFailure(t, futures[1], producer.CodeInvalidArgument, openapi.NotApplied)
+		wantOffset(t, futures[2], 1, false)
+
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r2")
 		w.wantAppends(0, "0:0", "0:1", "0:2", "0:0", "0:0", "0:0", "1:0")
@@ -266,38 +287,44 @@ func TestC13HoleWaitsForEarlierBatches(t *testing.T) {
 
 func TestC14RefusedInTheMiddle(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
-			if first(r, 1) {
-				return fate{code: producer.CodeInvalidArgument}
+		w.setFaults(func(r request) fault {
+			if isFirstTry(r, 1) {
+				return fault{code: producer.CodeInvalidArgument}
 			}
-			return fate{}
+			return fault{}
 		})
 
-		h := &hooks{}
+		h := &hookRecorder{}
 		p := w.producer(producer.WithHook(h.hook))
-		fs := sendAll(p, 0, 5)
-		wantOffset(t, fs[0], 0, false)
-		wantFailure(t, fs[1], producer.CodeInvalidArgument, openapi.NotApplied)
-		wantOffsets(t, fs[2:], 1)
+
+		futures := sendAll(p, 0, 5)
+		wantOffset(t, futures[0], 0, false)
+		wantFailure(t, futures[1], producer.CodeInvalidArgument, openapi.NotApplied)
+		wantOffsets(t, futures[2:], 1)
+
 		closeProducer(t, p)
 		w.wantLog(0, "r0", "r2", "r3", "r4")
 		w.wantAppends(0, "0:0", "0:1", "0:2", "0:3", "0:4", "1:0", "1:1", "1:2")
 		if got := h.reasons(); !slices.Equal(got, []producer.ResetReason{producer.ResetRefused}) {
-			t.Errorf("resets for %v", got)
+			t.Errorf("got resets for %v, want one for a refusal", got)
 		}
 	})
 }
 
 func TestC15OutOfOrderBehindUndecided(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate { return fate{delay: map[bool]time.Duration{true: time.Second}[first(r, 1)]} })
-		h := &hooks{}
+		w.setFaults(func(r request) fault {
+			return fault{delay: map[bool]time.Duration{true: time.Second}[isFirstTry(r, 1)]}
+		})
+		h := &hookRecorder{}
 		p := w.producer(producer.WithHook(h.hook))
+
 		wantOffsets(t, sendAll(p, 0, 3), 0)
+
 		closeProducer(t, p)
 		w.wantAppends(0, "0:0", "0:1", "0:2", "0:2")
 		if len(h.resets) > 0 {
-			t.Errorf("resets %v, want none", h.resets)
+			t.Errorf("got the resets %v, want none", h.resets)
 		}
 	})
 }

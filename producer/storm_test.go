@@ -16,87 +16,87 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// storm is one run of the property: several producers, several partitions, and a
-// network and a server that do their worst.
+// A storm is one run of TestStorm: several producers write to several partitions, while the network fails and the
+// server restarts and expires them.
 type storm struct {
-	seed       uint64
-	producers  int
-	partitions int
-	records    int // of each producer
-	inFlight   int
-	batchBytes int
-	harm       float64 // share of the requests that something happens to
-	refuse     float64 // share of the appends that are refused for good
-	outages    int     // times of 4 s in which nothing gets through
-	expiries   int     // times that a partition forgets a producer
-	restarts   int
-	hurried    bool // a delivery timeout that outages and delays exceed
+	seed         uint64
+	producers    int
+	partitions   int
+	records      int // of each producer
+	inFlight     int
+	batchBytes   int
+	faultRate    float64 // share of the requests that get a fault
+	refuse       float64 // share of the appends that are refused permanently
+	outages      int     // number of 4 s periods in which all requests are lost
+	expiries     int     // how often a partition forgets a producer
+	restarts     int
+	shortTimeout bool // a delivery timeout that outages and delays exceed
 }
 
 func drawStorm(t *rapid.T) storm {
 	return storm{
-		seed:       rapid.Uint64().Draw(t, "seed"),
-		producers:  rapid.IntRange(1, 3).Draw(t, "producers"),
-		partitions: rapid.IntRange(1, 3).Draw(t, "partitions"),
-		records:    rapid.IntRange(1, 60).Draw(t, "records"),
-		inFlight:   rapid.IntRange(1, 5).Draw(t, "inFlight"),
-		batchBytes: rapid.SampledFrom([]int{1, 100, 1000}).Draw(t, "batchBytes"),
-		harm:       rapid.SampledFrom([]float64{0, 0.1, 0.3, 0.6}).Draw(t, "harm"),
-		refuse:     rapid.SampledFrom([]float64{0, 0, 0.05}).Draw(t, "refuse"),
-		outages:    rapid.IntRange(0, 3).Draw(t, "outages"),
-		expiries:   rapid.IntRange(0, 3).Draw(t, "expiries"),
-		restarts:   rapid.IntRange(0, 3).Draw(t, "restarts"),
-		hurried:    rapid.Bool().Draw(t, "hurried"),
+		seed:         rapid.Uint64().Draw(t, "seed"),
+		producers:    rapid.IntRange(1, 3).Draw(t, "producers"),
+		partitions:   rapid.IntRange(1, 3).Draw(t, "partitions"),
+		records:      rapid.IntRange(1, 60).Draw(t, "records"),
+		inFlight:     rapid.IntRange(1, 5).Draw(t, "inFlight"),
+		batchBytes:   rapid.SampledFrom([]int{1, 100, 1000}).Draw(t, "batchBytes"),
+		faultRate:    rapid.SampledFrom([]float64{0, 0.1, 0.3, 0.6}).Draw(t, "harm"),
+		refuse:       rapid.SampledFrom([]float64{0, 0, 0.05}).Draw(t, "refuse"),
+		outages:      rapid.IntRange(0, 3).Draw(t, "outages"),
+		expiries:     rapid.IntRange(0, 3).Draw(t, "expiries"),
+		restarts:     rapid.IntRange(0, 3).Draw(t, "restarts"),
+		shortTimeout: rapid.Bool().Draw(t, "hurried"),
 	}
 }
 
-// rule is what befalls each request. It is called under the network's lock.
-func (s storm) rule(down []time.Time) func(request) fate {
+// rule returns the function that chooses each request's fault. That function is called under the network's lock.
+func (s storm) rule(down []time.Time) func(request) fault {
 	r := rand.New(rand.NewPCG(s.seed, 1))
-	return func(x request) fate {
+	return func(x request) fault {
 		for _, at := range down {
 			if d := time.Since(at); d >= 0 && d < 4*time.Second {
-				return fate{lose: true}
+				return fault{loseRequest: true}
 			}
 		}
 
 		ms := func(n int) time.Duration { return time.Duration(r.IntN(n)) * time.Millisecond }
 		if x.Op == "append" && r.Float64() < s.refuse {
-			return fate{code: []producer.Code{
+			return fault{code: []producer.Code{
 				producer.CodeForbidden, producer.CodeInvalidArgument, producer.CodeTooLarge,
 			}[r.IntN(3)]}
 		}
-		if r.Float64() >= s.harm {
-			return fate{}
+		if r.Float64() >= s.faultRate {
+			return fault{}
 		}
 
 		switch r.IntN(9) {
 		case 0:
-			return fate{lose: true, delay: ms(50)}
+			return fault{loseRequest: true, delay: ms(50)}
 		case 1:
-			return fate{loseAnswer: true, delay: ms(50)}
+			return fault{loseResponse: true, delay: ms(50)}
 		case 2:
-			return fate{double: true, delay: ms(100)}
+			return fault{double: true, delay: ms(100)}
 		case 3:
-			return fate{delay: ms(300)}
+			return fault{delay: ms(300)}
 		case 4:
-			return fate{delay: ms(5000)} // beyond the request timeout, and still arriving
+			return fault{delay: ms(5000)} // beyond the request timeout, and still arriving
 		case 5:
-			return fate{status: 503}
+			return fault{status: 503}
 		case 6:
-			return fate{statusLate: []int{408, 429, 500, 502, 504}[r.IntN(5)]}
+			return fault{statusAfterCommit: []int{408, 429, 500, 502, 504}[r.IntN(5)]}
 		case 7:
-			return fate{
+			return fault{
 				code:       []producer.Code{producer.CodeOverloaded, producer.CodeRateLimited, producer.CodeNotReady}[r.IntN(3)],
 				retryAfter: "1",
 			}
 		}
 
-		return fate{late: ms(3000)}
+		return fault{responseDelay: ms(3000)}
 	}
 }
 
-// outcome is what was told of one record.
+// outcome is what the producer reported for one record.
 type outcome struct {
 	value     string
 	partition int
@@ -104,7 +104,7 @@ type outcome struct {
 	err       error
 }
 
-// run lets the storm pass and returns what is wrong, "" when nothing is.
+// run runs the storm, and returns the first violation, or "" if there is none.
 func (s storm) run(w *world) string {
 	r := rand.New(rand.NewPCG(s.seed, 2))
 	start := time.Now()
@@ -114,32 +114,34 @@ func (s storm) run(w *world) string {
 		down = append(down, soon())
 	}
 
-	w.decide(s.rule(down))
+	w.setFaults(s.rule(down))
 	for range s.restarts {
 		time.AfterFunc(time.Until(soon()), w.restart)
 	}
 
 	for range s.expiries {
 		partition, pid := r.IntN(s.partitions), int64(r.IntN(s.producers))
-		time.AfterFunc(time.Until(soon()), func() { _ = w.store.ExpireProducer(context.Background(), w.place(partition), pid) })
+		time.AfterFunc(time.Until(soon()), func() {
+			_ = w.store.ExpireProducer(context.Background(), w.partition(partition), pid)
+		})
 	}
 
 	var mu sync.Mutex
-	var told []outcome
+	var reported []outcome
 	var wg sync.WaitGroup
 	for i := range s.producers {
 		seed := r.Uint64()
 		wg.Go(func() {
 			got := s.produce(w, i, rand.New(rand.NewPCG(seed, 3)))
 			mu.Lock()
-			told = append(told, got...)
+			reported = append(reported, got...)
 			mu.Unlock()
 		})
 	}
 
 	wg.Wait()
-	time.Sleep(time.Hour) // what is still under way arrives
-	return s.check(w, told)
+	time.Sleep(time.Hour) // Delayed requests arrive.
+	return s.check(w, reported)
 }
 
 func (s storm) produce(w *world, i int, r *rand.Rand) []outcome {
@@ -148,15 +150,15 @@ func (s storm) produce(w *world, i int, r *rand.Rand) []outcome {
 		producer.WithLinger(2 * time.Millisecond), producer.WithRequestTimeout(2 * time.Second),
 		producer.WithDeliveryTimeout(10 * time.Minute),
 	}
-	if s.hurried {
+	if s.shortTimeout {
 		opts = append(opts, producer.WithDeliveryTimeout(3*time.Second))
 	}
 
 	p := w.producer(opts...)
-	told := make([]outcome, s.records)
+	reported := make([]outcome, s.records)
 	var futures []producer.Future
-	for n := range told {
-		o := &told[n]
+	for n := range reported {
+		o := &reported[n]
 		o.partition = r.IntN(s.partitions)
 		o.value = fmt.Sprintf("%d-%d-%04d", i, o.partition, n)
 		futures = append(futures, p.Send(context.Background(), recTo(o.partition, o.value)))
@@ -166,21 +168,21 @@ func (s storm) produce(w *world, i int, r *rand.Rand) []outcome {
 	}
 
 	if err := p.Close(context.Background()); err != nil {
-		told = append(told, outcome{err: err, value: "close"})
+		reported = append(reported, outcome{err: err, value: "close"})
 	}
 
 	for n, f := range futures {
-		told[n].ack, told[n].err = f.Wait(context.Background())
+		reported[n].ack, reported[n].err = f.Wait(context.Background())
 	}
-	return told
+	return reported
 }
 
-// check holds the logs against what was told.
-func (s storm) check(w *world, told []outcome) string {
-	// Who is forbidden to use a producer id goes on with another one. That does not keep a request under the old
-	// one from arriving late.
+// check compares the partitions' records with the reported outcomes.
+func (s storm) check(w *world, reported []outcome) string {
+	// A producer that is forbidden to use its ID continues with another one. A request under the old ID may still
+	// arrive late, and so out of order.
 	late := map[string]bool{}
-	for _, o := range told {
+	for _, o := range reported {
 		late[o.value] = o.err != nil && s.refuse > 0
 	}
 
@@ -193,29 +195,29 @@ func (s storm) check(w *world, told []outcome) string {
 				continue
 			}
 			if v < last[v[:3]] {
-				return fmt.Sprintf("partition %d: %s lies behind %s", partition, v, last[v[:3]])
+				return fmt.Sprintf("partition %d: %s is stored after %s, but was sent before it", partition, v, last[v[:3]])
 			}
 			last[v[:3]] = v
 		}
 	}
 
-	for _, o := range told {
+	for _, o := range reported {
 		stored := at[o.value]
 		e, _ := errors.AsType[*producer.Error](o.err)
 		switch {
 		case len(stored) > 1:
-			return fmt.Sprintf("%s is stored %d times, told %+v, %v", o.value, len(stored), o.ack, o.err)
+			return fmt.Sprintf("%s is stored %d times, and was reported as %+v, %v", o.value, len(stored), o.ack, o.err)
 		case o.err == nil && len(stored) == 0:
 			return fmt.Sprintf("%s was acknowledged with %+v and is not stored", o.value, o.ack)
 		case o.err == nil && o.ack.Offset >= 0 && o.ack.Offset != stored[0]:
 			return fmt.Sprintf("%s was acknowledged at %d and is at %d", o.value, o.ack.Offset, stored[0])
 		case o.err != nil && e == nil:
-			return fmt.Sprintf("%s failed with %v", o.value, o.err)
+			return fmt.Sprintf("%s failed with %v, want a *producer.Error", o.value, o.err)
 		case e != nil && e.Outcome == openapi.NotApplied && len(stored) > 0:
-			return fmt.Sprintf("%s is stored, told %v", o.value, o.err)
+			return fmt.Sprintf("%s is stored, but was reported as not applied: %v", o.value, o.err)
 		case e != nil && e.Outcome != openapi.NotApplied && e.Outcome != openapi.Unknown:
-			return fmt.Sprintf("%s has the outcome %q", o.value, e.Outcome)
-		case e != nil && s.refuse == 0 && !s.hurried:
+			return fmt.Sprintf("%s has the outcome %q, want not-applied or unknown", o.value, e.Outcome)
+		case e != nil && s.refuse == 0 && !s.shortTimeout:
 			return fmt.Sprintf("%s failed without a reason: %v", o.value, o.err)
 		}
 	}
@@ -237,9 +239,9 @@ func TestStorm(t *testing.T) {
 		})
 		if wrong != "" {
 			for _, x := range trace {
-				if x.Op == "append" || x.Op == "ask" {
+				if x.Op == "append" || x.Op == "probe" {
 					rt.Logf("%s %s partition %d pid %d %d:%d try %d -> %d", x.At.Format("05.000"), x.Op, x.Partition,
-						x.PID, x.Epoch, x.BaseSeq, x.Try, x.Answer)
+						x.PID, x.Epoch, x.BaseSeq, x.Try, x.Status)
 				}
 			}
 			rt.Fatal(wrong)

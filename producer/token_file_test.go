@@ -14,8 +14,7 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// TestTokenFile: each request has the token that is in the file, and the last one that could be
-// read when it has none.
+// Each request has the token that is in the file. If the file has none, the last token that was read is used.
 func TestTokenFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	write := func(text string) {
@@ -26,15 +25,16 @@ func TestTokenFile(t *testing.T) {
 	}
 
 	var got string
-	c, err := producer.NewClient("http://127.0.0.1:1", producer.WithTokenFile(file), producer.WithTransport(roundTrip(func(r *http.Request) (*http.Response, error) {
+	transport := roundTrip(func(r *http.Request) (*http.Response, error) {
 		got = r.Header.Get("Authorization")
 		return nil, http.ErrServerClosed
-	})))
+	})
+	c, err := producer.NewClient("http://127.0.0.1:1", producer.WithTokenFile(file), producer.WithTransport(transport))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	ask := func(want string) {
+	wantHeader := func(want string) {
 		t.Helper()
 		got = "nothing was sent"
 		_, err := c.Limits(t.Context())
@@ -43,23 +43,23 @@ func TestTokenFile(t *testing.T) {
 		}
 	}
 
-	ask("nothing was sent") // there is no file
+	wantHeader("nothing was sent") // there is no file
 	write("\n")
-	ask("nothing was sent")
+	wantHeader("nothing was sent")
 	write("first\n")
-	ask("Bearer first")
+	wantHeader("Bearer first")
 	write("second")
-	ask("Bearer second")
+	wantHeader("Bearer second")
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
 
-	ask("Bearer second")
+	wantHeader("Bearer second")
 	write("third")
-	ask("Bearer third")
+	wantHeader("Bearer third")
 }
 
-// TestTokenIsReplacedWhileAReaderWaits: the old token may be revoked, and the reader goes on with the new one.
+// If the old token is revoked during a read, the reader continues with the new one.
 func TestTokenIsReplacedWhileAReaderWaits(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	write := func(token string) {
@@ -71,21 +71,22 @@ func TestTokenIsReplacedWhileAReaderWaits(t *testing.T) {
 
 	write("old")
 	var sent []string
-	c, err := producer.NewClient("http://127.0.0.1:1", producer.WithTokenFile(file), producer.WithTransport(roundTrip(func(r *http.Request) (*http.Response, error) {
+	transport := roundTrip(func(r *http.Request) (*http.Response, error) {
 		sent = append(sent, r.Header.Get("Authorization"))
 		write("new")
 		return &http.Response{
 			StatusCode: http.StatusUnauthorized, Header: http.Header{"Content-Type": {openapi.ProblemContentType}},
 			Body: io.NopCloser(strings.NewReader(`{"code":"unauthenticated","outcome":"not-applied"}`)),
 		}, nil
-	})))
+	})
+	c, err := producer.NewClient("http://127.0.0.1:1", producer.WithTokenFile(file), producer.WithTransport(transport))
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	for _, err := range c.Read(t.Context(), "t", 0, producer.Read{}) {
 		if !errors.Is(err, producer.CodeUnauthenticated) {
-			t.Error(err)
+			t.Errorf("got %v, want %v", err, producer.CodeUnauthenticated)
 		}
 	}
 

@@ -10,58 +10,59 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// C30 and C31, where sequences do not wrap: the last ones are left unused and the
-// next epoch begins.
+// C30 and C31: sequences do not wrap around. The last ones stay unused, and the next epoch begins.
 func TestC30C31SequencesExhausted(t *testing.T) {
-	l := newLaneTest(t)
-	l.admit()
-	l.lane.nextSeq = maxBaseSeq
-	a := l.admit(3)[0]
-	if a.seq.BaseSeq != maxBaseSeq || a.lastSeq() > sequence.Max || l.lane.canSendNewBatch() {
-		t.Fatalf("sent at %d", a.seq.BaseSeq)
+	tr := newTrackerTest(t)
+	tr.admit()
+	tr.tracker.nextSeq = maxBaseSeq
+	a := tr.admit(3)[0]
+	if a.seq.BaseSeq != maxBaseSeq || a.lastSeq() > sequence.Max || tr.tracker.canSendNewBatch() {
+		t.Fatalf("sent the sequences %d to %d, want a last batch of the epoch at %d",
+			a.seq.BaseSeq, a.lastSeq(), maxBaseSeq)
 	}
 
-	l.answer(a, "")
-	b := l.admit(1)[0]
+	tr.respond(a, "")
+	b := tr.admit(1)[0]
 	if (b.seq != Sequence{PID: 7, Epoch: 2, BaseSeq: 0}) {
-		t.Errorf("goes on at %+v", b.seq)
+		t.Errorf("the next batch has %+v, want ID 7, epoch 2 and sequence 0", b.seq)
 	}
-	if last := l.resets[len(l.resets)-1]; last.Reason != ResetExhausted {
-		t.Errorf("got %+v", last)
+	if last := tr.resets[len(tr.resets)-1]; last.Reason != ResetExhausted {
+		t.Errorf("the last reset is %+v, want one for exhausted sequences", last)
 	}
 }
 
 // A collision in the middle must not renumber an earlier batch that is undecided.
 func TestCollisionWaitsForEarlierBatches(t *testing.T) {
 	for _, code := range []Code{CodeSequenceReused, CodeSequenceOverlap} {
-		l := newLaneTest(t)
-		bs := l.admit(1, 1, 1)
-		l.lose(bs[0])
-		l.answer(bs[1], code)
-		l.answer(bs[2], CodeOutOfOrderSequence)
-		l.wantOutcome(bs[1], string(code)+" not-applied")
-		l.now = l.now.Add(time.Second)
-		if p := l.plan(); p.resend != bs[0] || p.needID {
+		tr := newTrackerTest(t)
+		batches := tr.admit(1, 1, 1)
+		tr.loseResponse(batches[0])
+		tr.respond(batches[1], code)
+		tr.respond(batches[2], CodeOutOfOrderSequence)
+		tr.wantOutcome(batches[1], string(code)+" not-applied")
+		tr.now = tr.now.Add(time.Second)
+		if p := tr.plan(); p.resend != batches[0] || p.needID {
 			t.Fatalf("%s: planned %+v, want the first batch to be sent again", code, p)
 		}
-		if bs[0].seq != (Sequence{PID: 7, Epoch: 1, BaseSeq: 0}) {
-			t.Fatalf("%s: the undecided batch was renumbered to %+v", code, bs[0].seq)
+		if batches[0].seq != (Sequence{PID: 7, Epoch: 1, BaseSeq: 0}) {
+			t.Fatalf("%s: the undecided batch was renumbered to %+v", code, batches[0].seq)
 		}
 
-		l.answer(bs[0], "")
-		if p := l.plan(); !p.needID {
+		tr.respond(batches[0], "")
+		if p := tr.plan(); !p.needID {
 			t.Fatalf("%s: planned %+v, want another id", code, p)
 		}
 
-		l.ids.set(openapi.ProducerID{PID: 8})
-		if p := l.plan(); p.resend != bs[2] || (bs[2].seq != Sequence{PID: 8}) {
-			t.Errorf("%s: planned %+v at %+v", code, p, bs[2].seq)
+		tr.ids.set(openapi.ProducerID{PID: 8})
+		if p := tr.plan(); p.resend != batches[2] || (batches[2].seq != Sequence{PID: 8}) {
+			t.Errorf("%s: planned %+v at %+v, want the third batch at sequence 0 of ID 8", code, p, batches[2].seq)
 		}
 	}
 }
 
-// An overlap after a lost answer: the state tells whether it was this batch.
-func TestOverlapAfterALostAnswer(t *testing.T) {
+// If the retry of a batch with a lost response overlaps stored sequences, the producer's state on the server shows
+// whether they are those of this batch.
+func TestOverlapAfterALostResponse(t *testing.T) {
 	for name, tt := range map[string]struct {
 		found openapi.PartitionProducer
 		want  string
@@ -80,148 +81,149 @@ func TestOverlapAfterALostAnswer(t *testing.T) {
 		"a higher epoch": {openapi.PartitionProducer{Epoch: 2}, "producer-fenced unknown"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newLaneTest(t)
-			b := l.admit(2)[0]
-			l.lose(b)
-			l.now = l.now.Add(time.Second)
-			l.plan()
-			l.answer(b, CodeSequenceOverlap)
-			l.wantOutcome(b, "")
-			if p := l.plan(); p.probe != b {
-				t.Fatalf("planned %+v, want to ask", p)
+			tr := newTrackerTest(t)
+			b := tr.admit(2)[0]
+			tr.loseResponse(b)
+			tr.now = tr.now.Add(time.Second)
+			tr.plan()
+			tr.respond(b, CodeSequenceOverlap)
+			tr.wantOutcome(b, "")
+			if p := tr.plan(); p.probe != b {
+				t.Fatalf("planned %+v, want a probe", p)
 			}
 
-			l.lane.onProbeResponse(b, tt.found, nil, l.now)
-			l.plan()
-			l.wantOutcome(b, tt.want)
+			tr.tracker.onProbeResponse(b, tt.found, nil, tr.now)
+			tr.plan()
+			tr.wantOutcome(b, tt.want)
 		})
 	}
 }
 
-// What must not be asked is sent again; what cannot be asked for is asked for later.
-func TestAskingFails(t *testing.T) {
-	l := newLaneTest(t)
-	b := l.admit(1)[0]
-	l.lose(b)
-	l.now = l.now.Add(2 * time.Minute)
-	if p := l.plan(); p.probe != b {
-		t.Fatalf("planned %+v, want to ask", p)
+// A probe that fails temporarily is repeated later. If probes are forbidden, the batch is sent again instead.
+func TestFailedProbeIsRepeatedOrReplacedByARetry(t *testing.T) {
+	tr := newTrackerTest(t)
+	b := tr.admit(1)[0]
+	tr.loseResponse(b)
+	tr.now = tr.now.Add(2 * time.Minute)
+	if p := tr.plan(); p.probe != b {
+		t.Fatalf("planned %+v, want a probe", p)
 	}
 
-	l.wantOutcome(b, "delivery-timeout unknown")
-	l.lane.onProbeResponse(b, openapi.PartitionProducer{}, &Error{Code: CodeUnreachable, Retryable: true}, l.now)
-	if p := l.plan(); p.probe != nil || p.resend != nil || l.lane.timeUntilNextDeadline(l.now) > 2*time.Second {
+	tr.wantOutcome(b, "delivery-timeout unknown")
+	tr.tracker.onProbeResponse(b, openapi.PartitionProducer{}, &Error{Code: CodeUnreachable, Retryable: true}, tr.now)
+	if p := tr.plan(); p.probe != nil || p.resend != nil || tr.tracker.timeUntilNextDeadline(tr.now) > 2*time.Second {
 		t.Errorf("planned %+v, want a pause", p)
 	}
 
-	l.now = l.now.Add(2 * time.Second)
-	if p := l.plan(); p.probe != b {
-		t.Fatalf("planned %+v, want to ask", p)
+	tr.now = tr.now.Add(2 * time.Second)
+	if p := tr.plan(); p.probe != b {
+		t.Fatalf("planned %+v, want a probe", p)
 	}
 
-	l.lane.onProbeResponse(b, openapi.PartitionProducer{},
-		&Error{Code: CodeForbidden, Status: 403, FromServer: true, Outcome: openapi.NotApplied}, l.now)
-	if p := l.plan(); p.resend != b {
+	tr.tracker.onProbeResponse(b, openapi.PartitionProducer{},
+		&Error{Code: CodeForbidden, Status: 403, FromServer: true, Outcome: openapi.NotApplied}, tr.now)
+	if p := tr.plan(); p.resend != b {
 		t.Errorf("planned %+v, want to send again", p)
 	}
 
-	l.answer(b, "")
-	l.plan()
-	if !l.lane.canSendNewBatch() || l.lane.nextSeq != 1 {
-		t.Errorf("the partition does not go on")
+	tr.respond(b, "")
+	tr.plan()
+	if !tr.tracker.canSendNewBatch() || tr.tracker.nextSeq != 1 {
+		t.Errorf("canSendNewBatch = %t at sequence %d, want true at 1", tr.tracker.canSendNewBatch(), tr.tracker.nextSeq)
 	}
 }
 
 // A gap is evidence only if the batch was the lowest when it was sent.
 func TestGapIsJudgedByWhatWasKnownWhenSent(t *testing.T) {
-	l := newLaneTest(t)
-	bs := l.admit(1, 1)
-	l.answer(bs[0], "")
-	l.plan() // bs[1] is the lowest now, but was not
-	l.answer(bs[1], CodeOutOfOrderSequence)
-	if p := l.plan(); p.resend != bs[1] || bs[1].seq.Epoch != 1 {
-		t.Fatalf("planned %+v, epoch %d", p, bs[1].seq.Epoch)
+	tr := newTrackerTest(t)
+	batches := tr.admit(1, 1)
+	tr.respond(batches[0], "")
+	tr.plan() // bs[1] is the lowest now, but was not
+	tr.respond(batches[1], CodeOutOfOrderSequence)
+	if p := tr.plan(); p.resend != batches[1] || batches[1].seq.Epoch != 1 {
+		t.Fatalf("planned %+v in epoch %d, want a retry in epoch 1", p, batches[1].seq.Epoch)
 	}
-	l.answer(bs[1], CodeOutOfOrderSequence)
-	if p := l.plan(); p.resend != bs[1] || (bs[1].seq != Sequence{PID: 7, Epoch: 2}) {
-		t.Errorf("planned %+v at %+v, want the next epoch", p, bs[1].seq)
+	tr.respond(batches[1], CodeOutOfOrderSequence)
+	if p := tr.plan(); p.resend != batches[1] || (batches[1].seq != Sequence{PID: 7, Epoch: 2}) {
+		t.Errorf("planned %+v at %+v, want the next epoch", p, batches[1].seq)
 	}
 }
 
-// Resets that do not help come ever more slowly.
+// The pause between resets grows while they do not help.
 func TestResetsBackOff(t *testing.T) {
-	l := newLaneTest(t)
-	b := l.admit(1)[0]
-	start := l.now
+	tr := newTrackerTest(t)
+	b := tr.admit(1)[0]
+	start := tr.now
 	for range 10 {
-		l.answer(b, CodeProducerExpired)
-		for p := l.plan(); p.resend == nil; p = l.plan() {
-			l.now = l.now.Add(l.lane.timeUntilNextDeadline(l.now))
+		tr.respond(b, CodeProducerExpired)
+		for p := tr.plan(); p.resend == nil; p = tr.plan() {
+			tr.now = tr.now.Add(tr.tracker.timeUntilNextDeadline(tr.now))
 		}
 	}
-	if d := l.now.Sub(start); d < 3*time.Second {
-		t.Errorf("ten resets in %v", d)
+	if d := tr.now.Sub(start); d < 3*time.Second {
+		t.Errorf("ten resets took %v, want at least 3s", d)
 	}
 }
 
-// A split keeps the sequences, and what was in flight behind it its own.
+// The parts of a split batch keep their sequences, and so do the later batches in flight.
 func TestSplitInTheMiddle(t *testing.T) {
-	l := newLaneTest(t)
-	bs := l.admit(1, 4, 2)
-	l.answer(bs[0], "")
-	l.answer(bs[1], CodeTooLarge)
-	l.answer(bs[2], CodeOutOfOrderSequence)
+	tr := newTrackerTest(t)
+	batches := tr.admit(1, 4, 2)
+	tr.respond(batches[0], "")
+	tr.respond(batches[1], CodeTooLarge)
+	tr.respond(batches[2], CodeOutOfOrderSequence)
 
 	var sent []int64
 	for range 3 {
-		p := l.plan()
+		p := tr.plan()
 		sent = append(sent, p.resend.seq.BaseSeq)
-		l.answer(p.resend, "")
+		tr.respond(p.resend, "")
 	}
 
-	if l.plan(); !slices.Equal(sent, []int64{1, 3, 5}) || len(l.lane.batches) != 0 || l.lane.nextSeq != 7 {
-		t.Errorf("sent %v, next %d", sent, l.lane.nextSeq)
+	if tr.plan(); !slices.Equal(sent, []int64{1, 3, 5}) || len(tr.tracker.batches) != 0 || tr.tracker.nextSeq != 7 {
+		t.Errorf("sent %v, with %d batches left and next sequence %d, want [1 3 5], 0 and 7",
+			sent, len(tr.tracker.batches), tr.tracker.nextSeq)
 	}
 
-	// After a lost answer the batch may be stored: it is asked for, and not split.
-	l = newLaneTest(t)
-	b := l.admit(4)[0]
-	l.lose(b)
-	l.now = l.now.Add(time.Second)
-	l.plan()
-	l.answer(b, CodeTooLarge)
-	if p := l.plan(); p.probe != b {
-		t.Fatalf("planned %+v, want to ask", p)
+	// After a lost response the batch may be stored, so the tracker probes before it splits the batch.
+	tr = newTrackerTest(t)
+	b := tr.admit(4)[0]
+	tr.loseResponse(b)
+	tr.now = tr.now.Add(time.Second)
+	tr.plan()
+	tr.respond(b, CodeTooLarge)
+	if p := tr.plan(); p.probe != b {
+		t.Fatalf("planned %+v, want a probe", p)
 	}
 
-	l.lane.onProbeResponse(b, openapi.PartitionProducer{},
-		&Error{Code: CodeUnknownProducerID, FromServer: true, Status: 404}, l.now)
-	first := l.plan().resend
+	tr.tracker.onProbeResponse(b, openapi.PartitionProducer{},
+		&Error{Code: CodeUnknownProducerID, FromServer: true, Status: 404}, tr.now)
+	first := tr.plan().resend
 	if first == nil || first.Count != 2 {
 		t.Fatalf("planned %+v, want the first half", first)
 	}
 
 	// The first request was still on its way, and has stored all of it.
-	second := l.lane.batches[1]
-	l.answer(first, CodeSequenceOverlap)
-	if p := l.plan(); p.probe != first {
-		t.Fatalf("planned %+v, want to ask", p)
+	second := tr.tracker.batches[1]
+	tr.respond(first, CodeSequenceOverlap)
+	if p := tr.plan(); p.probe != first {
+		t.Fatalf("planned %+v, want a probe", p)
 	}
 
-	l.lane.onProbeResponse(first, openapi.PartitionProducer{
+	tr.tracker.onProbeResponse(first, openapi.PartitionProducer{
 		Epoch: 1, LastSeq: 3, Recent: []openapi.RememberedBatch{{LastSeq: 3}},
-	}, nil, l.now)
-	l.wantOutcome(first, "sequence-overlap unknown")
-	l.wantOutcome(second, "undecided unknown")
+	}, nil, tr.now)
+	tr.wantOutcome(first, "sequence-overlap unknown")
+	tr.wantOutcome(second, "undecided unknown")
 }
 
-// An expired state of a higher epoch is somebody else's.
+// An expired state of a higher epoch belongs to another instance of the producer.
 func TestExpiredUnderAHigherEpochIsFatal(t *testing.T) {
-	l := newLaneTest(t)
-	b := l.admit(1)[0]
-	l.answer(b, CodeProducerExpired, func(e *Error) { e.Problem = &openapi.Problem{LastEpoch: new(int64(9))} })
-	l.wantOutcome(b, "producer-expired not-applied")
-	if l.stopped == nil {
+	tr := newTrackerTest(t)
+	b := tr.admit(1)[0]
+	tr.respond(b, CodeProducerExpired, func(e *Error) { e.Problem = &openapi.Problem{LastEpoch: new(int64(9))} })
+	tr.wantOutcome(b, "producer-expired not-applied")
+	if tr.stopped == nil {
 		t.Error("the producer goes on, want a fatal error")
 	}
 }
@@ -229,30 +231,30 @@ func TestExpiredUnderAHigherEpochIsFatal(t *testing.T) {
 // Batches that were given up on are never sent again under new sequences: the old ones
 // may yet arrive.
 func TestGivenUpBatchesAreNotRenumbered(t *testing.T) {
-	l := newLaneTest(t)
-	bs := l.admit(1, 1)
-	l.lose(bs[0])
-	l.lose(bs[1])
-	l.now = l.now.Add(time.Hour)
-	if p := l.plan(); p.probe != bs[0] {
-		t.Fatalf("planned %+v, want to ask", p)
+	tr := newTrackerTest(t)
+	batches := tr.admit(1, 1)
+	tr.loseResponse(batches[0])
+	tr.loseResponse(batches[1])
+	tr.now = tr.now.Add(time.Hour)
+	if p := tr.plan(); p.probe != batches[0] {
+		t.Fatalf("planned %+v, want a probe", p)
 	}
 
-	l.lane.onProbeResponse(bs[0], openapi.PartitionProducer{},
-		&Error{Code: CodeUnknownProducerID, FromServer: true, Status: 404}, l.now)
-	if p := l.plan(); p.resend != nil || p.probe != nil || len(l.lane.batches) != 0 {
-		t.Errorf("planned %+v, %d in flight; want none", p, len(l.lane.batches))
+	tr.tracker.onProbeResponse(batches[0], openapi.PartitionProducer{},
+		&Error{Code: CodeUnknownProducerID, FromServer: true, Status: 404}, tr.now)
+	if p := tr.plan(); p.resend != nil || p.probe != nil || len(tr.tracker.batches) != 0 {
+		t.Errorf("planned %+v, %d in flight; want none", p, len(tr.tracker.batches))
 	}
 
-	l.wantOutcome(bs[1], "delivery-timeout unknown")
-	if b := l.admit(1)[0]; (b.seq != Sequence{PID: 7, Epoch: 2}) {
-		t.Errorf("goes on at %+v", b.seq)
+	tr.wantOutcome(batches[1], "delivery-timeout unknown")
+	if b := tr.admit(1)[0]; (b.seq != Sequence{PID: 7, Epoch: 2}) {
+		t.Errorf("the next batch has %+v, want ID 7, epoch 2 and sequence 0", b.seq)
 	}
 }
 
-// The end of everything does not tell what an earlier request has done, unless it comes from
-// a newer epoch: then the answer says what became of the batch.
-func TestFatalAfterALostAnswer(t *testing.T) {
+// A fatal error does not tell what an earlier request has done. The exception is fencing by a newer epoch, whose
+// response says what became of the batch.
+func TestFatalAfterALostResponse(t *testing.T) {
 	outcome := func(o openapi.Outcome) func(*Error) {
 		return func(e *Error) { e.Outcome, e.Problem = o, &openapi.Problem{OriginalOffset: new(int64(7))} }
 	}
@@ -267,32 +269,34 @@ func TestFatalAfterALostAnswer(t *testing.T) {
 		{CodeProducerFenced, outcome(openapi.Unknown), "producer-fenced unknown"},
 		{CodeProducerFenced, outcome(openapi.Applied), "stored"},
 	} {
-		l := newLaneTest(t)
-		bs := l.admit(1, 1)
-		l.lose(bs[0])
-		l.now = l.now.Add(time.Second)
-		l.plan()
-		l.answer(bs[0], c.code, c.change)
-		l.lane.failAllBatches(&Error{Code: c.code})
-		l.wantOutcome(bs[0], c.want)
-		l.wantOutcome(bs[1], string(c.code)+" unknown")
+		tr := newTrackerTest(t)
+		batches := tr.admit(1, 1)
+		tr.loseResponse(batches[0])
+		tr.now = tr.now.Add(time.Second)
+		tr.plan()
+		tr.respond(batches[0], c.code, c.change)
+		tr.tracker.failAllBatches(&Error{Code: c.code})
+		tr.wantOutcome(batches[0], c.want)
+		tr.wantOutcome(batches[1], string(c.code)+" unknown")
 	}
 }
 
 // A connection that was refused cannot have stored anything.
-func TestNeverReached(t *testing.T) {
-	l := newLaneTest(t)
-	b := l.admit(1)[0]
-	l.lane.onResponse(b, batchResult{err: &Error{Code: CodeUnreachable, Retryable: true, Outcome: openapi.NotApplied}}, l.now)
-	l.now = l.now.Add(time.Hour)
-	l.plan()
-	l.wantOutcome(b, "delivery-timeout not-applied")
-	if b := l.admit(1)[0]; (b.seq != Sequence{PID: 7, Epoch: 2}) {
-		t.Errorf("goes on at %+v", b.seq)
+func TestRefusedConnectionIsNotApplied(t *testing.T) {
+	tr := newTrackerTest(t)
+	b := tr.admit(1)[0]
+	refused := &Error{Code: CodeUnreachable, Retryable: true, Outcome: openapi.NotApplied}
+
+	tr.tracker.onResponse(b, batchResult{err: refused}, tr.now)
+	tr.now = tr.now.Add(time.Hour)
+	tr.plan()
+	tr.wantOutcome(b, "delivery-timeout not-applied")
+	if b := tr.admit(1)[0]; (b.seq != Sequence{PID: 7, Epoch: 2}) {
+		t.Errorf("the next batch has %+v, want ID 7, epoch 2 and sequence 0", b.seq)
 	}
 }
 
-func TestJudge(t *testing.T) {
+func TestClassify(t *testing.T) {
 	want := map[string]errorClass{
 		"out-of-order-sequence": outOfOrder, "too-large": batchTooLarge, "producer-expired": producerExpired,
 		"unknown-producer-id": unknownProducerID, "sequence-reused": sequenceConflict, "sequence-overlap": sequenceConflict,
@@ -311,26 +315,26 @@ func TestJudge(t *testing.T) {
 		}
 		e := &Error{Code: Code(p.Code), Status: p.Status, Retryable: p.Retryable, Outcome: p.Outcome, FromServer: true}
 		if got := classify(e); got != v {
-			t.Errorf("%s is judged %d, want %d", p.Code, got, v)
+			t.Errorf("%s is classified as %d, want %d", p.Code, got, v)
 		}
 	}
 
 	if got := classify(&Error{Code: "future", Status: 408, Outcome: openapi.NotApplied, FromServer: true}); got != unknown {
-		t.Errorf("a server's 408 is judged %d, want unknown", got)
+		t.Errorf("a server's 408 is classified as %d, want unknown", got)
 	}
 
 	for _, status := range []int{302, 400, 401, 403, 404, 408, 409, 422, 429, 500, 502, 503, 504} {
 		if got := classify(&Error{Code: CodeForeignAnswer, Status: status, Outcome: openapi.Unknown}); got != unknown {
-			t.Errorf("a proxy's %d is judged %d, want unknown", status, got)
+			t.Errorf("a proxy's %d is classified as %d, want unknown", status, got)
 		}
 	}
 
 	if got := classify(&Error{Code: CodeForeignAnswer, Status: 413, Outcome: openapi.Unknown}); got != batchTooLarge {
-		t.Errorf("a proxy's 413 is judged %d", got)
+		t.Errorf("a proxy's 413 is classified as %d, want batchTooLarge", got)
 	}
 	replaced := &Error{Code: CodeUnauthenticated, Status: 401, Outcome: openapi.NotApplied, FromServer: true, Retryable: true}
 	if got := classify(replaced); got != retryable {
-		t.Errorf("after a new token was installed, the answer to the old one is judged %d, want later", got)
+		t.Errorf("after a new token was installed, the response to the old one is classified as %d, want retryable", got)
 	}
 
 	cut := &Error{Code: CodeForeignAnswer, Status: 413, Outcome: openapi.Unknown, Err: io.ErrUnexpectedEOF}
@@ -339,8 +343,8 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// Every code of the contract has a constant, and no other has.
-func TestCodesAreTheContracts(t *testing.T) {
+// The error code constants are exactly the problem types of the API.
+func TestCodesMatchTheAPI(t *testing.T) {
 	have := []Code{
 		CodeMalformedRequest, CodeInvalidArgument, CodeUnsupportedMediaType, CodeNotAcceptable, CodeNotFound,
 		CodeMethodNotAllowed, CodeHeadersTooLarge, CodeTooLarge, CodeUnauthenticated, CodeForbidden, CodeCrossOrigin,
@@ -363,6 +367,6 @@ func TestCodesAreTheContracts(t *testing.T) {
 	slices.Sort(have)
 	slices.Sort(want)
 	if !slices.Equal(have, want) {
-		t.Errorf("constants %v\nthe contract has %v", have, want)
+		t.Errorf("got the constants %v\nwant the API's codes %v", have, want)
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/oncelog/oncelog/producer/internal/served"
 )
 
-// values reads a partition of the topic.
-func values(t *testing.T, url string, partition int) string {
+// storedRecords returns a partition's records in the form "key:value/header=value", separated by spaces.
+func storedRecords(t *testing.T, url string, partition int) string {
 	t.Helper()
 	var out []string
 	for r, err := range newClient(t, url).Read(t.Context(), "t", partition, producer.Read{}) {
@@ -36,10 +36,10 @@ func values(t *testing.T, url string, partition int) string {
 
 func TestTransact(t *testing.T) {
 	url := served.Topics(t, 2, "t")
-	network := &forgetful{}
+	network := &responseDropper{}
 	p := newProducer(t, url, producer.WithTransport(network), producer.WithBackoff(time.Millisecond, time.Millisecond))
 	zero, one := 0, 1
-	network.lose.Store(2)
+	network.remaining.Store(2)
 
 	err := p.Transact(t.Context(), func(tx *producer.Tx) error {
 		return errors.Join(
@@ -55,11 +55,11 @@ func TestTransact(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if got := values(t, url, 0); got != `:{"a":1}` {
-		t.Errorf("partition 0 has %q", got)
+	if got, want := storedRecords(t, url, 0), `:{"a":1}`; got != want {
+		t.Errorf("partition 0 has %q, want %q", got, want)
 	}
-	if got := values(t, url, 1); got != "k:\xff \xfe:nil/h=v :text" {
-		t.Errorf("partition 1 has %q", got)
+	if got, want := storedRecords(t, url, 1), "k:\xff \xfe:nil/h=v :text"; got != want {
+		t.Errorf("partition 1 has %q, want %q", got, want)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestTransactAllOrNothing(t *testing.T) {
 		return errors.Join(tx.Send(producer.Record{Topic: "t", Value: []byte("a")}), sorry)
 	})
 	if !errors.Is(err, sorry) {
-		t.Error(err)
+		t.Errorf("got %v, want %v", err, sorry)
 	}
 
 	err = p.Transact(t.Context(), func(tx *producer.Tx) error {
@@ -83,29 +83,29 @@ func TestTransactAllOrNothing(t *testing.T) {
 		)
 	})
 	if !errors.Is(err, producer.CodeUnknownPartition) || producer.OutcomeOf(err) != openapi.NotApplied {
-		t.Error(err)
+		t.Errorf("Transact = %v, want unknown-partition with the outcome not-applied", err)
 	}
 
 	err = p.Transact(t.Context(), func(tx *producer.Tx) error {
 		return tx.Send(producer.Record{Topic: "nowhere", Value: []byte("a")})
 	})
 	if !errors.Is(err, producer.CodeUnknownTopic) {
-		t.Error(err)
+		t.Errorf("got %v, want %v", err, producer.CodeUnknownTopic)
 	}
 	if err := p.Transact(t.Context(), func(*producer.Tx) error { return nil }); err != nil {
-		t.Errorf("nothing to commit: %v", err)
+		t.Errorf("empty Transact = %v, want nil", err)
 	}
-	if got := values(t, url, 0) + values(t, url, 1); got != "" {
-		t.Errorf("%q is stored", got)
+	if got := storedRecords(t, url, 0) + storedRecords(t, url, 1); got != "" {
+		t.Errorf("the topic holds %q, want nothing", got)
 	}
 }
 
-// A transaction that may be stored says so.
-func TestTransactWithoutAnAnswer(t *testing.T) {
+// A transaction that gets no response may be stored, so its outcome is unknown.
+func TestTransactWithoutAResponse(t *testing.T) {
 	t.Parallel()
 	url := served.Topics(t, 2, "t")
-	network := &forgetful{}
-	network.lose.Store(1 << 30)
+	network := &responseDropper{}
+	network.remaining.Store(1 << 30)
 	p := newProducer(t, url, producer.WithTransport(network))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
@@ -115,7 +115,7 @@ func TestTransactWithoutAnAnswer(t *testing.T) {
 		return tx.Send(producer.Record{Topic: "t", Partition: &zero, Value: []byte("a")})
 	})
 	if err == nil || producer.OutcomeOf(err) != openapi.Unknown {
-		t.Error(err)
+		t.Errorf("Transact = %v, want an error with the outcome unknown", err)
 	}
 	if err := p.Close(t.Context()); err != nil {
 		t.Fatal(err)
@@ -128,8 +128,8 @@ func TestTransactWithoutAnAnswer(t *testing.T) {
 	}
 }
 
-// If an answer was lost, a later refusal does not say what became of the first request.
-func TestTransactRefusedAfterALostAnswer(t *testing.T) {
+// If a response was lost, a later refusal does not say what became of the first request.
+func TestTransactRefusedAfterALostResponse(t *testing.T) {
 	url := served.Topics(t, 1, "t")
 	other, lost := newClient(t, url), false
 	p := newProducer(t, url, producer.WithTransport(roundTrip(func(r *http.Request) (*http.Response, error) {
@@ -138,7 +138,8 @@ func TestTransactRefusedAfterALostAnswer(t *testing.T) {
 			return res, err
 		}
 		lost = true
-		_, err = other.UpdateTopic(r.Context(), "t", openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: new(int64(1024))}}, nil)
+		lowerLimit := openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: new(int64(1024))}}
+		_, err = other.UpdateTopic(r.Context(), "t", lowerLimit, nil)
 		return nil, errors.Join(errReset, err, res.Body.Close())
 	})))
 
@@ -147,10 +148,10 @@ func TestTransactRefusedAfterALostAnswer(t *testing.T) {
 		return tx.Send(producer.Record{Topic: "t", Partition: &zero, Value: []byte(text)})
 	})
 	if !errors.Is(err, producer.CodeTooLarge) || producer.OutcomeOf(err) != openapi.Unknown {
-		t.Error(err)
+		t.Errorf("Transact = %v, want too-large with the outcome unknown", err)
 	}
-	if got := values(t, url, 0); got != ":"+text {
-		t.Errorf("%d bytes are stored", len(got))
+	if got := storedRecords(t, url, 0); got != ":"+text {
+		t.Errorf("the partition holds %d bytes, want the transaction's record once", len(got))
 	}
 }
 
@@ -171,7 +172,7 @@ func TestTxSendCopiesTheValue(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if got, want := values(t, url, 0), ":1 :2 :3"; got != want {
+	if got, want := storedRecords(t, url, 0), ":1 :2 :3"; got != want {
 		t.Errorf("stored %q, want %q", got, want)
 	}
 }
@@ -209,13 +210,13 @@ func TestOutcomeOfATransactionAfterARetryableRefusal(t *testing.T) {
 		producer.CodeInvalidArgument: openapi.NotApplied,
 	} {
 		inWorld(t, func(t *testing.T, w *world) {
-			w.decide(func(r request) fate {
+			w.setFaults(func(r request) fault {
 				if r.Try == 1 {
-					return fate{code: producer.CodeNotReady}
+					return fault{code: producer.CodeNotReady}
 				}
-				return fate{code: last, retryAfter: "60"}
+				return fault{code: last, retryAfter: "60"}
 			})
-			p := w.producer(short()...)
+			p := w.producer(shortTimeouts()...)
 			err := p.Transact(t.Context(), func(tx *producer.Tx) error { return tx.Send(rec("r0")) })
 			closeProducer(t, p)
 			if !errors.Is(err, last) || producer.OutcomeOf(err) != want {

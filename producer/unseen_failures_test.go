@@ -45,6 +45,7 @@ func TestCloseWarnsOfRecordsThatItDrops(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		log := logtest.Capture(t)
 		p := w.producer()
+
 		sendAll(p, 0, 3)
 
 		ended, end := context.WithCancel(t.Context())
@@ -91,8 +92,10 @@ func TestCloseIsQuietIfErrorsAreHandled(t *testing.T) {
 				log := logtest.Capture(t)
 				w.limitBatches(100)
 				p := w.producer(c.options...)
+
 				c.program(p)
 				_ = p.Close(ctx)
+
 				log.Want()
 			})
 		})

@@ -13,16 +13,16 @@ import (
 // partition must not wait for them, neither before nor after those requests time out. The clock is virtual.
 func TestMissingResponsesHoldUpNoOtherPartition(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.decide(func(r request) fate {
+		w.setFaults(func(r request) fault {
 			if r.Partition > 0 {
-				return fate{late: time.Hour}
+				return fault{responseDelay: time.Hour}
 			}
-			return fate{}
+			return fault{}
 		})
 
 		p := w.producer()
 		defer closeProducer(t, p)
-		defer w.decide(nil)
+		defer w.setFaults(nil)
 
 		for _, partition := range []int{1, 2} {
 			p.Send(t.Context(), recTo(partition, strings.Repeat("x", 600_000)))
@@ -33,7 +33,7 @@ func TestMissingResponsesHoldUpNoOtherPartition(t *testing.T) {
 			sent := time.Now()
 			wantOffset(t, p.Send(t.Context(), rec(strings.Repeat("x", size))), int64(offset), false)
 			if took := time.Since(sent); took > time.Second {
-				t.Errorf("record %d took %v", offset, took)
+				t.Errorf("record %d took %v, want at most 1s", offset, took)
 			}
 		}
 	})
@@ -44,7 +44,7 @@ func TestMissingResponsesHoldUpNoOtherPartition(t *testing.T) {
 func TestLargeBatchesArePipelinedOnlyAfterPromptResponses(t *testing.T) {
 	for latency, want := range map[time.Duration]int{10 * time.Second: 1, time.Second: 2} {
 		inWorld(t, func(t *testing.T, w *world) {
-			w.decide(func(request) fate { return fate{late: latency} })
+			w.setFaults(func(request) fault { return fault{responseDelay: latency} })
 			p := w.producer()
 			defer closeProducer(t, p)
 
@@ -71,7 +71,7 @@ func TestBacklogOfLargeBatchesFillsThePipeline(t *testing.T) {
 	for name, randomBytes := range map[string]int{"incompressible": batchBytes, "a fifth": 100_000, "a fiftieth": 10_000} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				w.decide(func(request) fate { return fate{late: roundTrip} })
+				w.setFaults(func(request) fault { return fault{responseDelay: roundTrip} })
 				p := w.producer(producer.WithCompression())
 				defer closeProducer(t, p)
 				value := make([]byte, batchBytes)
@@ -86,7 +86,8 @@ func TestBacklogOfLargeBatchesFillsThePipeline(t *testing.T) {
 
 				wantOffsets(t, futures, 1)
 				if took := time.Since(began); took > batches/3*roundTrip {
-					t.Errorf("%d batches took %v, with responses after %v", batches, took, roundTrip)
+					t.Errorf("%d batches took %v, with responses after %v, want at most %v",
+						batches, took, roundTrip, batches/3*roundTrip)
 				}
 			})
 		})

@@ -11,7 +11,7 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// The stub answers as release 0.7 does.
+// The stub responds as release 0.7 does.
 func TestOlderServerIsNamedAsTheCauseForPushesAndSources(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -39,12 +39,12 @@ func TestOlderServerIsNamedAsTheCauseForPushesAndSources(t *testing.T) {
 	_, source := client.UpdateSource(t.Context(), "t", openapi.UpdateSourceRequest{}, "keyFrom")
 	for _, err := range []error{rate, push, source} {
 		if !errors.Is(err, producer.CodeUnsupported) {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want %v", err, producer.CodeUnsupported)
 		}
 	}
 
-	if _, err := client.UpdatePush(t.Context(), "t", "c", openapi.UpdatePushRequest{Rate: new(1.0)}, "rate"); !errors.Is(err,
-		producer.CodeInvalidArgument) {
-		t.Errorf("a member that is set and cleared: %v", err)
+	_, err = client.UpdatePush(t.Context(), "t", "c", openapi.UpdatePushRequest{Rate: new(1.0)}, "rate")
+	if !errors.Is(err, producer.CodeInvalidArgument) {
+		t.Errorf("a field that is set and cleared: got %v, want %v", err, producer.CodeInvalidArgument)
 	}
 }

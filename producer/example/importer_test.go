@@ -27,8 +27,11 @@ func TestGuideImporterOnAGrowingFile(t *testing.T) {
 		command := exec.CommandContext(t.Context(), importer)
 		command.Stdin = strings.NewReader(file[:size])
 		out, err := command.CombinedOutput()
-		if cutOff := size > 0 && size < len(file); (err != nil) != cutOff || strings.Contains(string(out), "last line") != cutOff {
-			t.Fatalf("with %d bytes: %v, printed %q", size, err, out)
+
+		cutOff := size > 0 && size < len(file)
+		if (err != nil) != cutOff || strings.Contains(string(out), "last line") != cutOff {
+			t.Fatalf("with %d bytes: got %v and the output %q, want a failure about the last line: %t",
+				size, err, out, cutOff)
 		}
 	}
 
@@ -44,12 +47,12 @@ func TestGuideImporterOnAGrowingFile(t *testing.T) {
 		}
 		got = append(got, string(record.Value))
 	}
-	if !slices.Equal(got, []string{"anna,17", "ben,2500", long}) {
-		t.Errorf("the topic has %.20q", got)
+	if want := []string{"anna,17", "ben,2500", long}; !slices.Equal(got, want) {
+		t.Errorf("the topic has %.20q, want %.20q", got, want)
 	}
 }
 
-// buildGuideImporter builds the importer as the guide prints it, but for the address, and returns its path.
+// buildGuideImporter builds the importer as the guide prints it, except for the address, and returns its path.
 func buildGuideImporter(t *testing.T, url string) string {
 	t.Helper()
 	page := strings.ReplaceAll(read(t, "../../docs/go.md"), "http://127.0.0.1:8080", url)
@@ -61,7 +64,7 @@ func buildGuideImporter(t *testing.T, url string) string {
 		t.Fatal(err)
 	}
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, source).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("go build: %v\n%s", err, out)
 	}
 	return program
 }

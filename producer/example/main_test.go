@@ -16,7 +16,7 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// run runs a program as written, but for the address, and returns a client of its server.
+// run runs a program as written, except for the address, and returns a client of its server.
 func run(t *testing.T, source, want string) *producer.Client {
 	t.Helper()
 	testrun.Long(t)
@@ -39,7 +39,7 @@ func run(t *testing.T, source, want string) *producer.Client {
 		t.Fatal(err)
 	}
 	if out, err := exec.CommandContext(t.Context(), "go", "run", program).CombinedOutput(); err != nil || string(out) != want {
-		t.Fatalf("%v, printed %q, want %q", err, out, want)
+		t.Fatalf("go run: got %v and the output %q, want %q", err, out, want)
 	}
 	return c
 }
@@ -57,7 +57,7 @@ func TestExample(t *testing.T) {
 	c := run(t, read(t, "main.go"), "0 anna {\"order\":17}\n")
 	list, err := c.Records(t.Context(), "orders", 0, producer.Read{})
 	if err != nil || len(list.Records) != 1 || string(list.Records[0].Value) != `{"order":17}` {
-		t.Errorf("other clients do not read the value as JSON: %+v, %v", list.Records, err)
+		t.Errorf("Records = %+v, %v, want one record whose value other clients read as JSON", list.Records, err)
 	}
 }
 
@@ -78,7 +78,8 @@ ctx := context.Background()
 		}
 	}
 	run(t, program.String()+"}",
-		"stored at 0\n{\"order\":17}\n12 bytes\noffset 0 duplicate false\noffset 0 duplicate true\n2 stored, 0 left out\n0 stored, 2 left out\nmailed Hello\n")
+		"stored at 0\n{\"order\":17}\n12 bytes\noffset 0 duplicate false\noffset 0 duplicate true\n"+
+			"2 stored, 0 left out\n0 stored, 2 left out\nmailed Hello\n")
 }
 
 // TestGuideClosesAfterASignal ends the context while a record is buffered. The guide's deferred Close must store it.
@@ -95,6 +96,6 @@ stop()
 }`, "")
 
 	if list, err := c.Records(t.Context(), "orders", 0, producer.Read{}); err != nil || len(list.Records) != 1 {
-		t.Errorf("got %+v, %v", list.Records, err)
+		t.Errorf("Records = %+v, %v, want the one buffered record", list.Records, err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 const noTime = batch.NoTimestamp
 
 // vectors lists records, each with the checksum of the list up to it. Never change one: servers have stored checksums
-// of this kind, and every import under way would fail.
+// of this kind, and every import in flight would fail.
 var vectors = []struct {
 	record batch.Record
 	sum    bookmark.Checksum
@@ -66,10 +66,13 @@ var texts = map[string]bookmark.Bookmark{
 	"go1 partition=2":         {Routing: bookmark.Routing{Pinned: true, Partition: 2}},
 }
 
-func TestText(t *testing.T) {
+func TestParseAndString(t *testing.T) {
 	for text, want := range texts {
-		if got := bookmark.Parse(text); got != want || want.String() != text {
-			t.Errorf("%q is read as %#v, and written as %q", text, got, want)
+		if got := bookmark.Parse(text); got != want {
+			t.Errorf("Parse(%q) = %#v, want %#v", text, got, want)
+		}
+		if got := want.String(); got != text {
+			t.Errorf("String of %#v = %q, want %q", want, got, text)
 		}
 	}
 }
@@ -80,14 +83,14 @@ func TestParseIgnoresOtherTexts(t *testing.T) {
 		"go1 hash=4 partition=1",
 	} {
 		if got := bookmark.Parse(text); got != (bookmark.Bookmark{}) {
-			t.Errorf("%q is read as %#v", text, got)
+			t.Errorf("Parse(%q) = %#v, want an empty bookmark", text, got)
 		}
 	}
 }
 
 func TestParseTakesOnlyTheRoutingOfOtherClients(t *testing.T) {
 	if got := bookmark.Parse("json1 hash=4 crc=1a2b3c4d"); got.String() != "go1 hash=4" {
-		t.Errorf("got %#v", got)
+		t.Errorf("Parse = %#v, want only the routing hash=4", got)
 	}
 }
 
@@ -99,8 +102,11 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		got := bookmark.Parse(text)
 		foreignChecksum := got.HasChecksum && !strings.HasPrefix(text, "go1 ")
-		if foreignChecksum || got.KeyPartitions < 0 || got.Partition < 0 || bookmark.Parse(got.String()) != got {
-			t.Errorf("%q is read as %#v", text, got)
+		if foreignChecksum || got.KeyPartitions < 0 || got.Partition < 0 {
+			t.Errorf("Parse(%q) = %#v, want no foreign checksum and no negative number", text, got)
+		}
+		if again := bookmark.Parse(got.String()); again != got {
+			t.Errorf("Parse(%q) = %#v, want %#v", got.String(), again, got)
 		}
 	})
 }

@@ -18,9 +18,10 @@ func TestConnectionBehavesLikeTCP(t *testing.T) {
 		want := func(err, want error) {
 			t.Helper()
 			if !errors.Is(err, want) {
-				t.Fatalf("%v, want %v", err, want)
+				t.Fatalf("got %v, want %v", err, want)
 			}
 		}
+
 		l := memnet.Listen()
 		var server net.Conn
 		go func() { server, _ = l.Accept() }()
@@ -32,10 +33,10 @@ func TestConnectionBehavesLikeTCP(t *testing.T) {
 		_, err = client.Read(make([]byte, 1))
 		want(err, os.ErrDeadlineExceeded)
 
-		_, err = client.Write([]byte("last words")) // nobody reads yet
+		_, err = client.Write([]byte("last words")) // The server does not read yet.
 		want(errors.Join(err, client.Close()), nil)
 		if got, err := io.ReadAll(server); string(got) != "last words" || err != nil {
-			t.Fatalf("read %q: %v", got, err)
+			t.Fatalf("ReadAll = %q, %v, want the bytes written before Close", got, err)
 		}
 		_, err = server.Write([]byte("too late"))
 		want(err, syscall.EPIPE)

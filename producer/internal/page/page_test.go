@@ -18,21 +18,22 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// agree fails unless the fast path either declines, or gives what the general decoder gives. It reports whether it took the body.
-func agree[T any](t *testing.T, body []byte) bool {
+// checkDecodersAgree fails unless the fast path either declines the body, or gives the same result as the general
+// decoder. It reports whether the fast path accepted the body.
+func checkDecodersAgree[T any](t *testing.T, body []byte) bool {
 	t.Helper()
 	var fast, general, untouched T
 	own := bytes.Clone(body)
 	if s := newBytesScanner(own); !s.decodeFastPath(&fast) {
 		if !bytes.Equal(own, body) || !reflect.DeepEqual(fast, untouched) {
-			t.Fatalf("the fast path has declined %.300q, but has changed something", body)
+			t.Fatalf("the fast path has declined %.300q, but has modified the body or the result", body)
 		}
 		return false
 	}
 
-	clear(own) // the client uses this memory for the next answer
+	clear(own) // the client uses this memory for the next response
 	if err := decodeSlowPath(body, &general); err != nil || !reflect.DeepEqual(fast, general) {
-		t.Fatalf("the decoders differ, and the general one says %v, for %.2000q", err, body)
+		t.Fatalf("the fast path's result differs from the general decoder's (error %v) for %.2000q", err, body)
 	}
 	return true
 }
@@ -76,23 +77,23 @@ func everyForm() []byte {
 }
 
 // If the server's layout changes, results stay right, but reading becomes several times as slow. So this test also
-// fails if the fast path declines an answer.
+// fails if the fast path declines a response.
 func TestFastPathTakesWhatTheServerWrites(t *testing.T) {
 	topic := served.Topics(t, 2, "t") + "/topics/t"
 	defer http.DefaultClient.CloseIdleConnections()
-	ask := func(method, path, media string, body []byte) []byte {
+	send := func(method, path, media string, body []byte) []byte {
 		t.Helper()
 		r, _ := http.NewRequestWithContext(t.Context(), method, topic+path, bytes.NewReader(body))
 		r.Header.Set("Content-Type", media)
-		answer, err := http.DefaultClient.Do(r)
+		response, err := http.DefaultClient.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer answer.Body.Close()
+		defer response.Body.Close()
 
-		text, err := io.ReadAll(answer.Body)
-		if err != nil || answer.StatusCode > 299 {
-			t.Fatalf("%s %s: %v, %s", method, path, err, text)
+		text, err := io.ReadAll(response.Body)
+		if err != nil || response.StatusCode > 299 {
+			t.Fatalf("%s %s: got %v and the body %s, want a 2xx response", method, path, err, text)
 		}
 		return text
 	}
@@ -104,7 +105,7 @@ func TestFastPathTakesWhatTheServerWrites(t *testing.T) {
 				if values != "" {
 					query += "&values=" + values
 				}
-				if body := ask("GET", "/partitions/0/records?"+query, "", nil); !agree[openapi.RecordList](t, body) {
+				if body := send("GET", "/partitions/0/records?"+query, "", nil); !checkDecodersAgree[openapi.RecordList](t, body) {
 					t.Errorf("%s, %s: the fast path declines %.300q", state, query, body)
 				}
 			}
@@ -112,8 +113,8 @@ func TestFastPathTakesWhatTheServerWrites(t *testing.T) {
 			consumers++
 			for _, member := range []string{"a", "b"} { // the second gets nothing
 				claim := fmt.Appendf(nil, `{"member":%q,"maxPartitions":2,"limit":1000,"values":%q}`, member, values)
-				body := ask("POST", fmt.Sprintf("/consumers/c%d/claim", consumers), "application/json", claim)
-				if !agree[openapi.ClaimResponse](t, body) {
+				body := send("POST", fmt.Sprintf("/consumers/c%d/claim", consumers), "application/json", claim)
+				if !checkDecodersAgree[openapi.ClaimResponse](t, body) {
 					t.Errorf("%s, %s: the fast path declines %.300q", state, claim, body)
 				}
 			}
@@ -121,12 +122,12 @@ func TestFastPathTakesWhatTheServerWrites(t *testing.T) {
 	}
 
 	check("empty")
-	ask("POST", "/partitions/0/batches", batch.ContentType, everyForm())
-	ask("POST", "/partitions/1/batches", batch.ContentType, everyForm())
+	send("POST", "/partitions/0/batches", batch.ContentType, everyForm())
+	send("POST", "/partitions/1/batches", batch.ContentType, everyForm())
 	check("whole")
-	ask("DELETE", "/partitions/0/records?before=3", "", nil)
-	ask("POST", "/partitions/0/erase", "application/json", []byte(`{"offsets":[5,6,40]}`))
-	ask("POST", "/close", "", nil)
+	send("DELETE", "/partitions/0/records?before=3", "", nil)
+	send("POST", "/partitions/0/erase", "application/json", []byte(`{"offsets":[5,6,40]}`))
+	send("POST", "/close", "", nil)
 	check("trimmed, erased and closed")
 }
 
@@ -137,9 +138,9 @@ const (
 	someClaims = `{"claims":[{"partition":1,"generation":2,` + someRecords + `,"nextOffset":12,"trimmed":0,"expiresAt":"x","done":"14-16","cursor":"AQ"}],"finished":true}` + "\n"
 )
 
-func TestDecodersAgreeOnDamagedAnswers(t *testing.T) {
-	if !agree[openapi.RecordList](t, []byte(someList)) || !agree[openapi.ClaimResponse](t, []byte(someClaims)) {
-		t.Fatal("the fast path declines an undamaged answer")
+func TestDecodersAgreeOnDamagedResponses(t *testing.T) {
+	if !checkDecodersAgree[openapi.RecordList](t, []byte(someList)) || !checkDecodersAgree[openapi.ClaimResponse](t, []byte(someClaims)) {
+		t.Fatal("the fast path declines an undamaged response")
 	}
 
 	pieces := []string{
@@ -155,14 +156,14 @@ func TestDecodersAgreeOnDamagedAnswers(t *testing.T) {
 					whole[:at]+piece+whole[min(at+1+random.IntN(2), len(whole)):])
 			}
 			for _, body := range bodies {
-				agree[openapi.RecordList](t, []byte(body))
-				agree[openapi.ClaimResponse](t, []byte(body))
+				checkDecodersAgree[openapi.RecordList](t, []byte(body))
+				checkDecodersAgree[openapi.ClaimResponse](t, []byte(body))
 			}
 		}
 	}
 }
 
-func TestAnswerArrivesInPieces(t *testing.T) {
+func TestResponseArrivesInPieces(t *testing.T) {
 	list := func(sizes ...int) string {
 		var records []string
 		for i, size := range sizes {
@@ -173,7 +174,8 @@ func TestAnswerArrivesInPieces(t *testing.T) {
 	}
 
 	small := list(slices.Repeat([]int{1, 300}, 500)...)
-	if s := (jsonScanner{source: strings.NewReader(small), received: new(bytes.Buffer)}); !s.decodeFastPath(new(openapi.RecordList)) {
+	s := jsonScanner{source: strings.NewReader(small), received: new(bytes.Buffer)}
+	if !s.decodeFastPath(new(openapi.RecordList)) {
 		t.Error("small records are not decoded as they arrive")
 	}
 
@@ -192,18 +194,18 @@ func TestAnswerArrivesInPieces(t *testing.T) {
 		}
 		broken := io.MultiReader(strings.NewReader(body), iotest.ErrReader(io.ErrClosedPipe))
 		if err := new(Decoder).Decode(broken, new(openapi.RecordList)); !errors.Is(err, io.ErrClosedPipe) {
-			t.Errorf("a broken connection gives %v", err)
+			t.Errorf("Decode on a broken connection: got %v, want %v", err, io.ErrClosedPipe)
 		}
 	}
 }
 
-// Another release or a proxy may order the members differently, add some, or indent them.
+// Another release or a proxy may order the fields differently, add some, or indent them.
 func TestOtherLayoutsAreDecoded(t *testing.T) {
 	var list openapi.RecordList
 	body := `{ "nextOffset": 8, "records": [{"headers":[],"valueText":"v","offset":7,"new":1}] }`
-	if err := new(Decoder).Decode(strings.NewReader(body), &list); err != nil || len(list.Records) != 1 ||
-		*list.Records[0].ValueText != "v" || list.NextOffset != 8 {
-		t.Errorf("got %+v, %v", list, err)
+	err := new(Decoder).Decode(strings.NewReader(body), &list)
+	if err != nil || len(list.Records) != 1 || *list.Records[0].ValueText != "v" || list.NextOffset != 8 {
+		t.Errorf("Decode = %+v, %v, want one record with the value v, and next offset 8", list, err)
 	}
 }
 
@@ -211,7 +213,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte(someList))
 	f.Add([]byte(someClaims))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		agree[openapi.RecordList](t, body)
-		agree[openapi.ClaimResponse](t, body)
+		checkDecodersAgree[openapi.RecordList](t, body)
+		checkDecodersAgree[openapi.ClaimResponse](t, body)
 	})
 }

@@ -42,7 +42,7 @@ func TestSharedCases(t *testing.T) {
 		Steps []step
 	}
 	if err := json.Unmarshal(data, &cases); err != nil || len(cases) == 0 {
-		t.Fatalf("%d cases, %v", len(cases), err)
+		t.Fatalf("got %d cases and %v, want at least one case", len(cases), err)
 	}
 
 	for _, c := range cases {
@@ -64,7 +64,7 @@ func (r *caseRunner) check(t *testing.T, s step) {
 	time.Sleep(time.Duration(s.After) * time.Second)
 	if s.Call == "canSpare" {
 		if got := r.limiter.CanSpare(s.Bytes, 0); got != s.Want {
-			t.Fatalf("%+v: got %t", s, got)
+			t.Fatalf("step %+v: CanSpare = %t, want %t", s, got, s.Want)
 		}
 		return
 	}
@@ -79,7 +79,7 @@ func (r *caseRunner) check(t *testing.T, s step) {
 		got[path] = len(uploads)
 	}
 	if !maps.Equal(got, s.InFlight) {
-		t.Fatalf("%+v: got %v", s, got)
+		t.Fatalf("step %+v: got the uploads %v in flight, want %v", s, got, s.InFlight)
 	}
 }
 
