@@ -10,7 +10,7 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/faultfs"
 )
 
-// A checkpoint that finds the disk full deletes obsolete rows to make room, although a backup has yet to copy them. That
+// A checkpoint that finds the disk full deletes obsolete rows to make space, although a backup has yet to copy them. That
 // backup must fail, because it would lack records.
 func TestBackupGivesWayToADeletionInAFullStore(t *testing.T) {
 	r := newFaultRig(t, bolt.WithBackupReads(bolt.Options{}, 16<<10))
@@ -28,12 +28,12 @@ func TestBackupGivesWayToADeletionInAFullStore(t *testing.T) {
 		r.fs.Inject(faultfs.Fault{Kind: faultfs.Write, Path: "data/oncelog.db", Times: 1, Errno: syscall.ENOSPC})
 		r.succeed(r.Checkpoint())
 		if r.fs.Struck() == 0 {
-			t.Error("no write of the checkpoint has failed, want one")
+			t.Error("no write of the checkpoint failed, want one failure")
 		}
 	})
 
 	if store.CodeOf(err) != store.CodeStorageFull || !strings.Contains(err.Error(), "appends need the space") {
 		t.Fatalf("the backup ended with %v, want storage-full because appends need the space", err)
 	}
-	l.expect(r.restored(r.copied()).Store)
+	l.expect(r.restore(r.takeBackup()).Store)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/oncelog/oncelog/store/bolt"
 )
 
-// heap returns how much memory is in use.
-func heap() int64 {
+// heapInUse returns how much memory is in use.
+func heapInUse() int64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)

@@ -36,13 +36,13 @@ func (r *rig) expectRows(want string) {
 func TestCheckpointPacksEndAtSegmentsAndLargeBatches(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.WithPackingCheckpoints(bolt.Options{}))
-	p := r.topic("t", nil)
+	p := r.createTopic("t", nil)
 	for _, size := range []int{1000, 1000, 300 << 10, 1000, 1000} {
-		r.must(plain(p, size))
+		r.mustAppend(plain(p, size))
 	}
 	_, err := r.Roll(ctx, p)
 	r.succeed(err)
-	r.must(plain(p, 1000))
+	r.mustAppend(plain(p, 1000))
 	r.ledger("random", 1000, 1<<20).add(2, 10)
 
 	r.expectRows("P0 P2 P3 P5 O0 O10")
@@ -59,12 +59,12 @@ func TestCheckpointPacksEndAtSegmentsAndLargeBatches(t *testing.T) {
 func TestCheckpointPacksEndAtEachOfSeveralRolls(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.WithPackingCheckpoints(bolt.Options{}))
-	p := r.topic("t", nil)
-	r.must(plain(p, 1000))
+	p := r.createTopic("t", nil)
+	r.mustAppend(plain(p, 1000))
 	r.succeed(r.Checkpoint()) // so that the next checkpoint begins inside a segment
 	for range 4 {
-		r.must(plain(p, 1000))
-		r.must(plain(p, 1000))
+		r.mustAppend(plain(p, 1000))
+		r.mustAppend(plain(p, 1000))
 		_, err := r.Roll(ctx, p)
 		r.succeed(err)
 	}
@@ -90,10 +90,10 @@ func TestCheckpointsLeaveBurstsAndTricklesToTidying(t *testing.T) {
 		Steady:            func() time.Duration { return time.Duration(seconds.Load()) * time.Second },
 	}, time.Hour)
 	r.open()
-	p := r.topic("t", nil)
+	p := r.createTopic("t", nil)
 	appendTwo := func(size int, duration int64) {
-		r.must(plain(p, size))
-		r.must(plain(p, size))
+		r.mustAppend(plain(p, size))
+		r.mustAppend(plain(p, size))
 		seconds.Add(duration)
 	}
 
@@ -115,21 +115,21 @@ func TestCheckpointsLeaveBurstsAndTricklesToTidying(t *testing.T) {
 func TestWaitForACheckpointShowsWhileItLasts(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	a := plain(r.topic("t", nil), 1<<20-1000)
+	a := plain(r.createTopic("t", nil), 1<<20-1000)
 	finish := r.BeginCheckpoint()
 	for range 32 {
-		r.must(a)
+		r.mustAppend(a)
 	}
 	if waited := r.Stats().CheckpointWait; waited != 0 {
-		t.Errorf("appends have waited for %v, although there was room", waited)
+		t.Errorf("appends waited for %v, want no wait while there is space", waited)
 	}
 
-	r.must(a)
-	r.until("the wait shows", func() bool { return r.Stats().CheckpointWait > 0 })
+	r.mustAppend(a)
+	r.waitUntil("the wait shows", func() bool { return r.Stats().CheckpointWait > 0 })
 	r.succeed(finish())
 
-	r.must(plain(store.Partition{Topic: "t"}, 1))
+	r.mustAppend(plain(store.Partition{Topic: "t"}, 1))
 	if before, after := r.Stats().CheckpointWait, r.Stats().CheckpointWait; after != before {
-		t.Errorf("the wait still grows, from %v to %v", before, after)
+		t.Errorf("the wait grew from %v to %v after the checkpoint, want no change", before, after)
 	}
 }

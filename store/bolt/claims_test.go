@@ -14,7 +14,8 @@ import (
 	"github.com/oncelog/oncelog/store/bolt"
 )
 
-// startClaim starts a claim for a lease of ten seconds, and returns when it has ended or is waiting. It needs a synctest bubble.
+// startClaim starts a claim for a lease of ten seconds, and returns when it has ended or is waiting. It needs a
+// synctest bubble.
 func (r *rig) startClaim(member string, keep ...int64) <-chan []store.Lease {
 	result := make(chan []store.Lease, 1)
 	go func() {
@@ -88,12 +89,12 @@ func TestSeekWakesClaimThatKeepsAnExpiredLease(t *testing.T) {
 	})
 }
 
-// TestClaimIsCancelledInTheQueue: a member that has hung up gets no lease. It would never learn of the lease, and the
-// partition would wait until that has ended.
+// TestClaimIsCancelledInTheQueue checks that a member that has disconnected gets no lease. It would never learn of the
+// lease, and the partition would wait until the lease has expired.
 func TestClaimIsCancelledInTheQueue(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	r.must(plain(r.topic("t", nil), 1))
+	r.mustAppend(plain(r.createTopic("t", nil), 1))
 
 	connected, hangUp := context.WithCancel(ctx)
 	release, answered := r.Block(), make(chan []store.Lease)
@@ -102,37 +103,37 @@ func TestClaimIsCancelledInTheQueue(t *testing.T) {
 		answered <- leases
 	}()
 
-	r.until("the claim is queued", func() bool { return r.Queued() == 1 })
+	r.waitUntil("the claim is queued", func() bool { return r.Queued() == 1 })
 	hangUp()
 	release()
 	leases := <-answered
 	if len(leases) > 0 {
-		t.Errorf("the cancelled claim has got %+v", leases)
+		t.Errorf("the cancelled claim got %+v, want no lease", leases)
 	}
 	if err := r.claiming(store.Claim{Member: "next"}, &leases)(); err != nil || len(leases) != 1 {
-		t.Errorf("the next claim: %+v, %v", leases, err)
+		t.Errorf("the next Claim = %+v, %v; want one lease", leases, err)
 	}
 }
 
-// TestClaimSkipsDamagedPartition: nobody can commit a position in a partition that is out of service. A worker with its
-// lease would fail again and again, and not get to the other partitions.
+// TestClaimSkipsDamagedPartition checks that a partition that is out of service is not leased. No position can be
+// committed there, so a worker with its lease would fail repeatedly and never reach the other partitions.
 func TestClaimSkipsDamagedPartition(t *testing.T) {
 	t.Parallel()
-	r := rigIn(t, t.TempDir(), bolt.Options{})
+	r := newRigIn(t, t.TempDir(), bolt.Options{})
 	if _, err := r.CreateTopic(ctx, "t", 2, store.DefaultConfig()); err != nil {
 		t.Fatal(err)
 	}
 
 	for n := range 2 {
-		r.must(plain(store.Partition{Topic: "t", Number: n}, 1))
-		r.must(plain(store.Partition{Topic: "t", Number: n}, 1))
+		r.mustAppend(plain(store.Partition{Topic: "t", Number: n}, 1))
+		r.mustAppend(plain(store.Partition{Topic: "t", Number: n}, 1))
 	}
 	if _, err := r.Trim(ctx, store.Partition{Topic: "t"}, 1); err != nil { // so that partition 0 has a row to damage
 		t.Fatal(err)
 	}
 
 	r.close()
-	r.edit(func(tx *bbolt.Tx) error {
+	r.editFile(func(tx *bbolt.Tx) error {
 		rows := tx.Bucket([]byte("partitions"))
 		key, _ := rows.Cursor().First()
 		return rows.Put(slices.Clone(key), []byte("damaged"))
@@ -151,7 +152,10 @@ func TestClaimSkipsDamagedPartition(t *testing.T) {
 		}
 	}
 
-	if want := []string{"anna has 1"}; !slices.Equal(got, want) || r.Stats().OutOfService != 1 {
-		t.Errorf("%q, want %q; %d partitions are out of service", got, want, r.Stats().OutOfService)
+	if want := []string{"anna has 1"}; !slices.Equal(got, want) {
+		t.Errorf("got leases %q, want %q", got, want)
+	}
+	if n := r.Stats().OutOfService; n != 1 {
+		t.Errorf("%d partitions are out of service, want 1", n)
 	}
 }

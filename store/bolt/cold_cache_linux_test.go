@@ -21,7 +21,7 @@ func newRigOnDisk(t *testing.T, o bolt.Options) *rig {
 		t.Skip("there is no directory on a disk:", err)
 	}
 
-	r := rigIn(t, dir, o)
+	r := newRigIn(t, dir, o)
 	t.Cleanup(func() {
 		r.close()
 		os.RemoveAll(dir)
@@ -62,8 +62,11 @@ func TestColdScansPrefetch(t *testing.T) {
 	if read < mibPerTopic<<20/2 {
 		t.Skip("the file stays in memory")
 	}
-	if faults > maxFaultsPerMiB*mibPerTopic || read > mibPerTopic<<20*5/4 {
-		t.Errorf("reading %d MiB took %d faults and %d bytes", mibPerTopic, faults, read)
+	if faults > maxFaultsPerMiB*mibPerTopic {
+		t.Errorf("reading %d MiB took %d page faults, want at most %d per MiB", mibPerTopic, faults, maxFaultsPerMiB)
+	}
+	if read > mibPerTopic<<20*5/4 {
+		t.Errorf("reading %d MiB took %d bytes from the disk, want at most a quarter more", mibPerTopic, read)
 	}
 
 	_, read = r.whileCold(func() {
@@ -71,15 +74,15 @@ func TestColdScansPrefetch(t *testing.T) {
 		r.succeed(err)
 	})
 	if read > 320<<10 {
-		t.Errorf("%d bytes were read for a record of 64 KiB", read)
+		t.Errorf("%d bytes were read for a record of 64 KiB, want at most 320 KiB", read)
 	}
 
 	if _, read = r.whileCold(func() { r.succeed(r.Tidy(ctx)) }); read > mibPerTopic<<20/2 {
 		t.Errorf("tidying has read %d bytes, although checkpoints had left it nothing to compress", read)
 	}
 
-	if faults, _ = r.whileCold(func() { r.copied() }); faults > 2*maxFaultsPerMiB*mibPerTopic {
-		t.Errorf("a backup took %d faults", faults)
+	if faults, _ = r.whileCold(func() { r.takeBackup() }); faults > 2*maxFaultsPerMiB*mibPerTopic {
+		t.Errorf("a backup took %d page faults, want at most %d", faults, 2*maxFaultsPerMiB*mibPerTopic)
 	}
 
 	faults, _ = r.whileCold(func() {
@@ -87,7 +90,7 @@ func TestColdScansPrefetch(t *testing.T) {
 		r.succeed(r.Purge())
 	})
 	if faults > maxFaultsPerMiB*mibPerTopic {
-		t.Errorf("a deletion took %d faults", faults)
+		t.Errorf("a deletion took %d page faults, want at most %d", faults, maxFaultsPerMiB*mibPerTopic)
 	}
 }
 
@@ -95,9 +98,9 @@ func TestDeletionReturnsSpaceAsItGoes(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	r := newRig(t, bolt.WithEnoughFree(bolt.WithPunchEvery(bolt.Options{}, 8<<20), 1))
-	a := plain(r.topic("t", nil), 512<<10)
+	a := plain(r.createTopic("t", nil), 512<<10)
 	for range 160 {
-		r.must(a)
+		r.mustAppend(a)
 	}
 	r.succeed(r.Checkpoint())
 
@@ -105,7 +108,7 @@ func TestDeletionReturnsSpaceAsItGoes(t *testing.T) {
 	r.succeed(r.Purge()) // leaves out the last step of tidying, which returns all free space
 
 	if returned := r.Stats().ReturnedBytes; returned < 48<<20 {
-		t.Errorf("only %d of 80 MiB have been returned", returned>>20)
+		t.Errorf("%d of 80 MiB have been returned, want at least 48", returned>>20)
 	}
 }
 
@@ -118,5 +121,5 @@ func TestSpaceComesBackBetweenPasses(t *testing.T) {
 
 	r.succeed(r.DeleteTopic(ctx, "t"))
 
-	r.until("the space is back", func() bool { return r.Stats().ReturnedBytes > before+2<<20 })
+	r.waitUntil("the space is back", func() bool { return r.Stats().ReturnedBytes > before+2<<20 })
 }

@@ -12,7 +12,7 @@ import (
 func TestNewTopicsShareAGroup(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	old := r.topic("old", nil)
+	old := r.createTopic("old", nil)
 
 	create := func(name string, partitions int) func() error {
 		return func() error {
@@ -26,22 +26,22 @@ func TestNewTopicsShareAGroup(t *testing.T) {
 		create("c", 1),
 	)
 	if want := []store.Code{"", "", "", store.CodeTopicExists, ""}; !slices.Equal(codes, want) {
-		t.Errorf("%q, want %q", codes, want)
+		t.Errorf("got codes %q, want %q", codes, want)
 	}
 
-	r.topic("later", nil)
+	r.createTopic("later", nil)
 	for name, partitions := range map[string]int{"a": 2, "b": 3, "c": 1, "later": 1} {
 		for n := range partitions { // each is a partition of its own
-			if offset := r.must(plain(store.Partition{Topic: name, Number: n}, n)); offset != 0 {
-				t.Errorf("the first record of %s/%d is at %d", name, n, offset)
+			if offset := r.mustAppend(plain(store.Partition{Topic: name, Number: n}, n)); offset != 0 {
+				t.Errorf("the first record of %s/%d is at offset %d, want 0", name, n, offset)
 			}
 		}
 	}
 	r.restart(r.crash)
 }
 
-// TestClaimsShareAGroup: each claim sees the consumer, the leases, the positions and the records of the requests
-// before it.
+// TestClaimsShareAGroup checks that each claim sees the consumer, the leases, the positions and the records of the
+// requests before it.
 func TestClaimsShareAGroup(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
@@ -51,8 +51,8 @@ func TestClaimsShareAGroup(t *testing.T) {
 
 	part := func(n int) store.Partition { return store.Partition{Topic: "t", Number: n} }
 	for n := range 2 {
-		r.must(plain(part(n), 1))
-		r.must(plain(part(n), 1))
+		r.mustAppend(plain(part(n), 1))
+		r.mustAppend(plain(part(n), 1))
 	}
 
 	var got [5][]store.Lease
@@ -66,7 +66,7 @@ func TestClaimsShareAGroup(t *testing.T) {
 	)
 
 	if want := []store.Code{"", store.CodeForbidden, "", "", "", ""}; !slices.Equal(codes, want) {
-		t.Errorf("%q, want %q", codes, want)
+		t.Errorf("got codes %q, want %q", codes, want)
 	}
 
 	describe := func() (out []string) {
@@ -91,28 +91,32 @@ func TestClaimsShareAGroup(t *testing.T) {
 	}
 
 	codes = r.inOneGroup(commit(0, 1, 1), r.claiming(store.Claim{Principal: "alice", Member: "a"}, &got[0]), commit(0, 2, 1))
-	if want := []store.Code{"", "", store.CodeConsumerFenced}; !slices.Equal(codes, want) || describe()[0] != "0@1#4" {
-		t.Errorf("%q, want %q; lease %s", codes, want, describe()[0])
+	if want := []store.Code{"", "", store.CodeConsumerFenced}; !slices.Equal(codes, want) {
+		t.Errorf("got codes %q, want %q", codes, want)
+	}
+	if lease := describe()[0]; lease != "0@1#4" {
+		t.Errorf("got lease %s, want 0@1#4", lease)
 	}
 
 	r.restart(r.crash)
 	c, err := r.Consumer(ctx, "t", "c")
 	if err != nil || c.Owner != "alice" {
-		t.Fatalf("%+v, %v", c, err)
+		t.Fatalf("Consumer = %+v, %v; want the owner alice", c, err)
 	}
 
 	for i, holder := range []string{"a", "b", "c"} {
 		if c.Partitions[i].Holder != holder {
-			t.Errorf("%+v, want holder %s", c.Partitions[i], holder)
+			t.Errorf("got %+v, want holder %s", c.Partitions[i], holder)
 		}
 	}
 }
 
-// TestOwnerlessConsumerGetsOneOwner: of two principals that claim it in one group, the first gets it.
+// TestOwnerlessConsumerGetsOneOwner checks that if two principals claim a consumer without an owner in one commit
+// group, the first becomes its owner.
 func TestOwnerlessConsumerGetsOneOwner(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	r.topic("t", nil)
+	r.createTopic("t", nil)
 	var none [3][]store.Lease
 	if err := r.claiming(store.Claim{Member: "m"}, &none[0])(); err != nil {
 		t.Fatal(err)
@@ -125,6 +129,6 @@ func TestOwnerlessConsumerGetsOneOwner(t *testing.T) {
 	)
 
 	if want := []store.Code{"", store.CodeForbidden, store.CodeForbidden}; !slices.Equal(codes, want) {
-		t.Errorf("%q, want %q", codes, want)
+		t.Errorf("got codes %q, want %q", codes, want)
 	}
 }

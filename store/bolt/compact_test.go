@@ -13,27 +13,27 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestCompact: a compaction frees the space of deleted data and changes nothing else, whether the store
-// was closed or killed. If it is interrupted, the old file stays.
+// TestCompact checks that a compaction frees the space of deleted data and changes nothing else, whether the store was
+// closed or killed. If it is interrupted, the old file stays.
 func TestCompact(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	r := newRig(t, bolt.WithEnoughFree(bolt.Options{}, 1)) // so that garbage is there
-	p, doomed := r.topic("t", func(c *store.Config) { c.SegmentBytes = 1 << 20 }), r.topic("doomed", nil)
-	pid := r.history(p)
+	p, doomed := r.createTopic("t", func(c *store.Config) { c.SegmentBytes = 1 << 20 }), r.createTopic("doomed", nil)
+	pid := r.writeHistory(p)
 	if _, _, err := bolt.Compact(ctx, r.dir, nil); !errors.Is(err, bolt.ErrInUse) {
-		t.Errorf("of a store in use: %v", err)
+		t.Errorf("Compact of a store in use = %v, want ErrInUse", err)
 	}
 	if _, _, err := bolt.Compact(ctx, t.TempDir(), nil); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("of nothing: %v", err)
+		t.Errorf("Compact of an empty directory = %v, want ErrNotExist", err)
 	}
 
 	for range 20 {
-		r.must(plain(p, 500<<10))
-		r.must(plain(doomed, 500<<10))
+		r.mustAppend(plain(p, 500<<10))
+		r.mustAppend(plain(doomed, 500<<10))
 	}
 
-	_, err := r.Trim(ctx, p, r.ends(p).HighWatermark-2)
+	_, err := r.Trim(ctx, p, r.bounds(p).HighWatermark-2)
 	if err = errors.Join(err, r.DeleteTopic(ctx, "doomed")); err != nil {
 		t.Fatal(err)
 	}
@@ -61,24 +61,33 @@ func TestCompact(t *testing.T) {
 			if err == nil {
 				break
 			}
-			if now, errNow := os.Stat(path); !errors.Is(err, context.Canceled) || errNow != nil ||
-				!os.SameFile(before, now) || len(names(t, r.dir)) != 4 {
-				t.Fatalf("ended after %d steps: %v, %v, %v", steps, err, errNow, names(t, r.dir))
+			if !errors.Is(err, context.Canceled) {
+				t.Fatalf("Compact cancelled after %d steps = %v, want context.Canceled", steps, err)
+			}
+			if now, err := os.Stat(path); err != nil || !os.SameFile(before, now) {
+				t.Fatalf("cancelled after %d steps: the old file is gone (%v), want it kept", steps, err)
+			}
+			if left := fileNames(t, r.dir); len(left) != 4 {
+				t.Fatalf("cancelled after %d steps: the directory has %v, want only the store's 4 files", steps, left)
 			}
 		}
 
 		after, err := os.Stat(path)
-		if err != nil || steps < 8 || before.Size() < 16<<20 || after.Size() > 6<<20 {
-			t.Errorf("%d steps: %d bytes became %d, %v", steps, before.Size(), after.Size(), err)
+		r.succeed(err)
+		if steps < 8 {
+			t.Errorf("the compaction took %d steps, want at least 8", steps)
+		}
+		if before.Size() < 16<<20 || after.Size() > 6<<20 {
+			t.Errorf("%d bytes became %d, want at least 16 MiB to become at most 6 MiB", before.Size(), after.Size())
 		}
 
 		r.restart(func() {})
-		r.again(app(p, pid, 0, 4, 1))
+		r.expectDuplicate(idempotent(p, pid, 0, 4, 1))
 		for range 20 {
-			r.must(plain(p, 500<<10))
+			r.mustAppend(plain(p, 500<<10))
 		}
 
-		if _, err := r.Trim(ctx, p, r.ends(p).HighWatermark-2); err != nil {
+		if _, err := r.Trim(ctx, p, r.bounds(p).HighWatermark-2); err != nil {
 			t.Fatal(err)
 		}
 		if err := r.Checkpoint(); err != nil {

@@ -10,20 +10,20 @@ import (
 	"github.com/oncelog/oncelog/store/storetest"
 )
 
-// opened is an engine that can be opened again.
-type opened struct {
+// reopenable is an engine that can be opened again.
+type reopenable struct {
 	*bolt.Store
 	dir     string
 	options bolt.Options
 }
 
-func (o *opened) open(t testing.TB) *opened {
+func (o *reopenable) open(t testing.TB) *reopenable {
 	t.Helper()
 	s, err := bolt.Open(o.dir, o.options)
 	if err != nil {
 		t.Fatal(err)
 	}
-	next := &opened{Store: s, dir: o.dir, options: o.options}
+	next := &reopenable{Store: s, dir: o.dir, options: o.options}
 	t.Cleanup(func() {
 		if err := next.Close(); err != nil {
 			t.Errorf("close: %v", err)
@@ -41,7 +41,7 @@ func testConformance(t *testing.T) {
 	t.Helper()
 	open := func(t testing.TB, clock *storetest.Clock, b storetest.Bounds) store.Engine {
 		t.Helper()
-		o := opened{dir: t.TempDir(), options: bolt.Options{
+		o := reopenable{dir: t.TempDir(), options: bolt.Options{
 			Now: clock.Now, DiskReserve: -1,
 			RetentionInterval: time.Hour, // the suite says when
 			MaxProducers:      b.MaxProducers, MaxTombstones: b.MaxTombstones,
@@ -51,7 +51,7 @@ func testConformance(t *testing.T) {
 		t.Cleanup(func() { // after the last engine was closed
 			rep, err := bolt.Check(o.dir, nil)
 			if err != nil || len(rep.Problems) > 0 {
-				t.Errorf("check: %+v, %v", rep, err)
+				t.Errorf("Check = %+v, %v; want no problems", rep, err)
 			}
 		})
 		return o.open(t)
@@ -65,7 +65,7 @@ func testConformance(t *testing.T) {
 		OpenBounded: open,
 		Reopen: func(t testing.TB, s store.Engine, kill bool) store.Engine {
 			t.Helper()
-			o := s.(*opened)
+			o := s.(*reopenable)
 			end := o.Close
 			if kill {
 				end = o.Crash
@@ -77,7 +77,7 @@ func testConformance(t *testing.T) {
 		},
 		Sweep: func(t testing.TB, s store.Engine) {
 			t.Helper()
-			o := s.(*opened)
+			o := s.(*reopenable)
 			if err := errors.Join(o.Sweep(t.Context()), o.Checkpoint()); err != nil {
 				t.Fatal(err)
 			}

@@ -14,14 +14,14 @@ import (
 	"github.com/oncelog/oncelog/store/storetest"
 )
 
-// BenchmarkAppendsBesideRanges reports the share of their rate that appends keep while a position of another topic, with
-// nearly the most ranges, is committed. A push commits such a position every four seconds, and once for each group of dead
-// letters. Each iteration takes a second without commits and a second with them.
+// BenchmarkAppendsBesideRanges reports the share of their rate that appends keep while a position of another topic,
+// with nearly the most ranges, is committed. A push commits such a position every four seconds, and once for each group
+// of dead letters. Each iteration takes a second without commits and a second with them.
 func BenchmarkAppendsBesideRanges(b *testing.B) {
 	for _, perSecond := range []int{1, 50} {
 		b.Run(fmt.Sprintf("commits=%d", perSecond), func(b *testing.B) {
 			r := newRig(b, bolt.Options{})
-			other, commit := r.topic("other", nil), scatteredPosition(b, r)
+			other, commit := r.createTopic("other", nil), scatteredPosition(b, r)
 			var alone, beside int64
 			for b.Loop() {
 				alone += appendsInASecond(b, r.Store, other, func(context.Context) {})
@@ -53,8 +53,8 @@ func BenchmarkCommitWithManyRanges(b *testing.B) {
 func scatteredPosition(b *testing.B, r *rig) (commit func()) {
 	b.Helper()
 	const records = store.MaxBatchRecords
-	p := r.topic("t", nil)
-	r.must(store.Append{Partition: p, Batch: storetest.Batch("", records)})
+	p := r.createTopic("t", nil)
+	r.mustAppend(store.Append{Partition: p, Batch: storetest.Batch("", records)})
 
 	c := store.PositionCommit{
 		Partition: p, Consumer: "c", Generation: leaseOf(b, r.Store, p).Generation, Done: scattered(offsets.MaxStoredRanges - 1),

@@ -24,7 +24,7 @@ func leaseOf(t testing.TB, s *bolt.Store, p store.Partition) store.Lease {
 	t.Helper()
 	leases, err := s.Claim(ctx, store.Claim{Topic: p.Topic, Consumer: "c", Member: "m", MaxPartitions: 1, TTL: time.Hour})
 	if err != nil || len(leases) != 1 {
-		t.Fatal(leases, err)
+		t.Fatalf("Claim = %+v, %v; want one lease", leases, err)
 	}
 	return leases[0]
 }
@@ -32,28 +32,28 @@ func leaseOf(t testing.TB, s *bolt.Store, p store.Partition) store.Lease {
 func TestBackupKeepsDone(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	p := r.topic("t", nil)
-	r.must(store.Append{Partition: p, Batch: storetest.Batch("r", 10)})
+	p := r.createTopic("t", nil)
+	r.mustAppend(store.Append{Partition: p, Batch: storetest.Batch("r", 10)})
 	c := store.PositionCommit{
 		Partition: p, Consumer: "c", NextOffset: 1, Generation: leaseOf(t, r.Store, p).Generation, Done: scattered(3),
 	}
 	if _, err := r.Commit(ctx, store.Unit{Positions: []store.PositionCommit{c}}); err != nil {
 		t.Fatal(err)
 	}
-	if l := leaseOf(t, r.restored(r.copied()).Store, p); l.NextOffset != 2 || l.Done != c.Done {
-		t.Errorf("after the restore: %+v", l)
+	if l := leaseOf(t, r.restore(r.takeBackup()).Store, p); l.NextOffset != 2 || l.Done != c.Done {
+		t.Errorf("lease after the restore = %+v, want next offset 2 and done offsets %v", l, c.Done)
 	}
 }
 
 func TestBackupKeepsThePast(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	p := r.topic("t", nil)
-	r.must(store.Append{Partition: p, Batch: storetest.Batch("r", 10)})
+	p := r.createTopic("t", nil)
+	r.mustAppend(store.Append{Partition: p, Batch: storetest.Batch("r", 10)})
 	skipScattered(t, r, p, 3)
-	c, err := r.restored(r.copied()).Consumer(ctx, "t", "c")
+	c, err := r.restore(r.takeBackup()).Consumer(ctx, "t", "c")
 	if err != nil || c.Partitions[0].Past != (store.Past{Kept: true, Handled: scattered(3)}) {
-		t.Errorf("after the restore: %+v, %v", c, err)
+		t.Errorf("Consumer after the restore = %+v, %v; want a past with the 3 handled offsets", c, err)
 	}
 }
 
@@ -68,13 +68,14 @@ func skipScattered(t *testing.T, r *rig, p store.Partition, n int64) {
 	}
 }
 
-// TestPastCountsAsMemoryOfConsumers: a seek works when that memory is full, but most of what it passes is forgotten.
+// TestPastCountsAsMemoryOfConsumers checks that a seek works when the memory for consumers is full, although most of
+// the ranges that it passes are forgotten.
 func TestPastCountsAsMemoryOfConsumers(t *testing.T) {
 	t.Parallel()
 	for positions, want := range map[int]int{12: 10, 16: 400} { // a consumer counts as 9, and 400 ranges as 3
 		r := newRig(t, bolt.WithPositions(bolt.Options{}, positions))
-		p := r.topic("t", nil)
-		r.must(store.Append{Partition: p, Batch: storetest.Batch("r", 1000)})
+		p := r.createTopic("t", nil)
+		r.mustAppend(store.Append{Partition: p, Batch: storetest.Batch("r", 1000)})
 		skipScattered(t, r, p, 400)
 		if c, err := r.Consumer(ctx, "t", "c"); err != nil || c.Partitions[0].Past.Handled.Len() != want {
 			t.Errorf("with room for %d positions: %+v, %v; want %d ranges", positions, c, err, want)
@@ -82,12 +83,13 @@ func TestPastCountsAsMemoryOfConsumers(t *testing.T) {
 	}
 }
 
-// TestDoneCountsAsMemoryOfConsumers: when that memory is full, a position can still move, and have a few ranges.
+// TestDoneCountsAsMemoryOfConsumers checks that a position can still move, and have a few ranges, when the memory for
+// consumers is full.
 func TestDoneCountsAsMemoryOfConsumers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.WithPositions(bolt.Options{}, 12)) // a consumer of one partition counts as 9
-	p := r.topic("t", nil)
-	r.must(store.Append{Partition: p, Batch: storetest.Batch("r", 1000)})
+	p := r.createTopic("t", nil)
+	r.mustAppend(store.Append{Partition: p, Batch: storetest.Batch("r", 1000)})
 	generation := leaseOf(t, r.Store, p).Generation
 
 	commit := func(c store.PositionCommit, want store.Code) {

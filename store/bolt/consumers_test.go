@@ -11,11 +11,11 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestConsumerOfGrownTopic: a consumer also belongs to its owner in partitions that were added later.
+// TestConsumerOfGrownTopic checks that a consumer also belongs to its owner in partitions that were added later.
 func TestConsumerOfGrownTopic(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	p := r.topic("t", nil)
+	p := r.createTopic("t", nil)
 	commit := func(principal string, partition int) error {
 		p.Number = partition
 		_, err := r.Commit(ctx, store.Unit{
@@ -32,35 +32,36 @@ func TestConsumerOfGrownTopic(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r.must(plain(store.Partition{Topic: "t", Number: 1}, 1))
+	r.mustAppend(plain(store.Partition{Topic: "t", Number: 1}, 1))
 	leases, err := r.Claim(ctx, store.Claim{
 		Topic: "t", Consumer: "c", Member: "m", Principal: "alice", MaxPartitions: 1, TTL: time.Minute,
 	})
 	if err != nil || len(leases) != 1 {
-		t.Error(leases, err)
+		t.Errorf("Claim = %+v, %v; want one lease", leases, err)
 	}
 	if err := commit("bob", 1); store.CodeOf(err) != store.CodeForbidden {
-		t.Errorf("somebody else: %v", err)
+		t.Errorf("commit by another principal = %v, want forbidden", err)
 	}
 	r.restart(r.crash)
 }
 
-// TestStartAboveTheEnd: the start of a new consumer was worked out for a longer topic of the same name.
+// TestStartAboveTheEnd checks that a new consumer starts at the end if its start offset lies beyond it. That happens if
+// the offset was computed for a longer topic of the same name.
 func TestStartAboveTheEnd(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	p := r.topic("t", nil)
-	r.must(plain(p, 1))
+	p := r.createTopic("t", nil)
+	r.mustAppend(plain(p, 1))
 	if _, err := r.Claim(ctx, store.Claim{Topic: "t", Consumer: "c", Member: "m", Start: []int64{9}}); err != nil {
 		t.Fatal(err)
 	}
 	if c, err := r.Consumer(ctx, "t", "c"); err != nil || c.Partitions[0].NextOffset != 1 {
-		t.Errorf("%+v, %v, want it to start at the end", c, err)
+		t.Errorf("Consumer = %+v, %v; want it to start at the end, offset 1", c, err)
 	}
 }
 
-// TestConsumerGetsAnOwner: a consumer from before there was access control belongs to the first who uses
-// it, even if an admin changes it in the same group.
+// TestConsumerGetsAnOwner checks that a consumer created without access control belongs to the first principal that
+// uses it, even if an admin changes it in the same commit group.
 func TestConsumerGetsAnOwner(t *testing.T) {
 	t.Parallel()
 	for _, partitions := range []int{1, 3} {
@@ -87,7 +88,7 @@ func TestConsumerGetsAnOwner(t *testing.T) {
 			func() error { return commit("alice", 0) },
 		} {
 			go func() { results <- commits() }()
-			r.until("it is queued", func() bool { return r.Queued() == i+1 })
+			r.waitUntil("it is queued", func() bool { return r.Queued() == i+1 })
 		}
 
 		release()
@@ -97,17 +98,17 @@ func TestConsumerGetsAnOwner(t *testing.T) {
 
 		for range 2 {
 			if c, err := r.Consumer(ctx, "t", "c"); err != nil || c.Owner != "alice" {
-				t.Errorf("%+v, %v", c, err)
+				t.Errorf("Consumer = %+v, %v; want the owner alice", c, err)
 			}
 			if err := commit("bob", partitions/2); store.CodeOf(err) != store.CodeForbidden {
-				t.Errorf("somebody else: %v", err)
+				t.Errorf("commit by another principal = %v, want forbidden", err)
 			}
 			r.restart(r.crash)
 		}
 	}
 }
 
-// TestManyNewConsumers: they come in groups that the journal can take.
+// TestManyNewConsumers checks that many new consumers are split into commit groups that fit into the journal.
 func TestManyNewConsumers(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -126,7 +127,7 @@ func TestManyNewConsumers(t *testing.T) {
 		}()
 	}
 
-	r.until("they are queued", func() bool { return r.Queued() == consumers })
+	r.waitUntil("they are queued", func() bool { return r.Queued() == consumers })
 	before := r.Stats().Commits
 	release()
 
@@ -137,12 +138,12 @@ func TestManyNewConsumers(t *testing.T) {
 	}
 
 	if n := r.Stats().Commits - before; n < 5 {
-		t.Errorf("written in %d groups", n)
+		t.Errorf("the consumers were written in %d groups, want at least 5", n)
 	}
 }
 
-// TestPositionsAreBounded: one principal cannot fill the memory with consumers of many partitions, nor keep others from
-// having some.
+// TestPositionsAreBounded checks that one principal cannot fill the memory with consumers of many partitions, nor keep
+// others from having some.
 func TestPositionsAreBounded(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -151,7 +152,7 @@ func TestPositionsAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r.topic("narrow", nil)
+	r.createTopic("narrow", nil)
 	create := func(owner, topic, name string) bool {
 		_, err := r.Commit(ctx, store.Unit{
 			Principal: owner, Positions: []store.PositionCommit{{Partition: store.Partition{Topic: topic}, Consumer: name}},
@@ -168,13 +169,23 @@ func TestPositionsAreBounded(t *testing.T) {
 	}
 
 	r.restart(r.crash)
-	if n != 85 || create("greedy", "narrow", "more") || !create("greedy", "wide", "c0") || !create("modest", "narrow", "its") {
-		t.Errorf("after %d consumers, the wrong ones were refused", n)
+	if n != 85 {
+		t.Errorf("one principal created %d consumers, want 85", n)
 	}
+	if create("greedy", "narrow", "more") {
+		t.Error("a new consumer beyond the limit was accepted, want it refused")
+	}
+	if !create("greedy", "wide", "c0") {
+		t.Error("a commit of an existing consumer was refused, want it accepted")
+	}
+	if !create("modest", "narrow", "its") {
+		t.Error("another principal's consumer was refused, want it accepted")
+	}
+
 	if err := r.DeleteConsumer(ctx, "wide", "c0", "greedy"); err != nil || !create("greedy", "wide", "again") {
-		t.Errorf("deleting a consumer has made no room: %v", err)
+		t.Errorf("DeleteConsumer = %v, want success and then capacity for a new consumer", err)
 	}
 	if err := r.DeleteTopic(ctx, "wide"); err != nil || !create("greedy", "narrow", "more") {
-		t.Errorf("deleting the topic has made no room: %v", err)
+		t.Errorf("DeleteTopic = %v, want success and then capacity for a new consumer", err)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/oncelog/oncelog/store/storetest"
 )
 
-// keyed stores a record with a key, and reports whether it was there already.
-func (r *rig) keyed(p store.Partition, key string) (repeat bool) {
+// appendKeyed stores a record with a key, and reports whether it was there already.
+func (r *rig) appendKeyed(p store.Partition, key string) (repeat bool) {
 	r.t.Helper()
 	acks, err := r.Commit(ctx, store.Unit{
 		Key: &store.Key{Text: key}, Appends: []store.Append{{Partition: p, Batch: storetest.Texts(key)}},
@@ -21,8 +21,8 @@ func (r *rig) keyed(p store.Partition, key string) (repeat bool) {
 	return acks[0].Duplicate
 }
 
-// slice waits until a slice of keys has been written.
-func (r *rig) slice() {
+// awaitNewSlice waits until a slice of keys has been written.
+func (r *rig) awaitNewSlice() {
 	r.t.Helper()
 	for _, before := r.KeysInMemory(); ; {
 		if err := r.Checkpoint(); err != nil {
@@ -45,8 +45,8 @@ func numberedRecords(p store.Partition, from, to int) store.Unit {
 	return store.Unit{RecordKeys: keys, Appends: []store.Append{{Partition: p, Batch: b.Encode()}}}
 }
 
-// numbered commits numberedRecords, and returns how many were left out.
-func (r *rig) numbered(p store.Partition, from, to int) (known int) {
+// appendRecordKeys commits numberedRecords, and returns how many were left out.
+func (r *rig) appendRecordKeys(p store.Partition, from, to int) (known int) {
 	r.t.Helper()
 	acks, err := r.Commit(ctx, numberedRecords(p, from, to))
 	if err != nil {
@@ -55,15 +55,15 @@ func (r *rig) numbered(p store.Partition, from, to int) (known int) {
 	return int(acks[0].DuplicateRecords)
 }
 
-// knows expects the keys from one number up to another to be known.
-func (r *rig) knows(p store.Partition, from, to int) {
+// expectKeysKnown expects the keys from one number up to another to be known.
+func (r *rig) expectKeysKnown(p store.Partition, from, to int) {
 	r.t.Helper()
-	if known := r.numbered(p, from, to); known != to-from {
-		r.t.Errorf("%d of the keys from %d to %d of %s are known", known, from, to, p.Topic)
+	if known := r.appendRecordKeys(p, from, to); known != to-from {
+		r.t.Errorf("%d of the keys from %d to %d of %s are known, want all", known, from, to, p.Topic)
 	}
 }
 
-func (r *rig) tend() {
+func (r *rig) maintainKeys() {
 	r.t.Helper()
 	if err := r.TendKeys(); err != nil {
 		r.t.Fatal(err)
@@ -75,11 +75,11 @@ const perSlice = 50
 
 func smallSlices(o bolt.Options) bolt.Options { return bolt.WithSliceKeys(o, perSlice/2) }
 
-// flushes stores the keys of some slices, numbered from that of the first, and has each flushed. Nothing is merged.
-func (r *rig) flushes(p store.Partition, first, count int) {
+// flushSlices stores the keys of count slices, beginning with slice number first, and flushes each. Nothing is merged.
+func (r *rig) flushSlices(p store.Partition, first, count int) {
 	r.t.Helper()
 	for n := first; n < first+count; n++ {
-		r.numbered(p, n*perSlice, (n+1)*perSlice)
-		r.slice()
+		r.appendRecordKeys(p, n*perSlice, (n+1)*perSlice)
+		r.awaitNewSlice()
 	}
 }

@@ -18,7 +18,7 @@ type faultRig struct {
 func newFaultRig(t *testing.T, o bolt.Options) *faultRig {
 	t.Helper()
 	fs := faultfs.New(t)
-	r := &faultRig{rig: rigIn(t, filepath.Join(fs.Dir, "data"), o), fs: fs}
+	r := &faultRig{rig: newRigIn(t, filepath.Join(fs.Dir, "data"), o), fs: fs}
 	t.Cleanup(func() {
 		fs.Inject()
 		_ = r.Close() // it may have failed
@@ -27,11 +27,11 @@ func newFaultRig(t *testing.T, o bolt.Options) *faultRig {
 	return r
 }
 
-// fail closes an engine that has failed, and repairs the disk.
-func (r *faultRig) fail() {
+// closeFailed closes an engine that has failed, and repairs the disk.
+func (r *faultRig) closeFailed() {
 	r.t.Helper()
 	if err := r.Close(); store.CodeOf(err) != store.CodeStorageFailed {
-		r.t.Errorf("close: %v", err)
+		r.t.Errorf("Close = %v, want storage-failed", err)
 	}
 	r.fs.Inject()
 }

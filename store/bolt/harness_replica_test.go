@@ -85,7 +85,7 @@ func newLeader(t *testing.T, o bolt.Options) (*rig, *memoryLog) {
 func (l *memoryLog) lead(t *testing.T, dir string, o bolt.Options) *rig {
 	t.Helper()
 	o.Replica = l
-	r := rigIn(t, dir, o)
+	r := newRigIn(t, dir, o)
 	t.Cleanup(func() { _ = r.Close() }) // some are abandoned
 	return r
 }

@@ -31,7 +31,8 @@ type ledger struct {
 
 func (r *rig) ledger(topic string, size int, segmentBytes int64) *ledger {
 	return &ledger{
-		r: r, size: size, erased: map[int64]bool{}, p: r.topic(topic, func(c *store.Config) { c.SegmentBytes = segmentBytes }),
+		r: r, size: size, erased: map[int64]bool{},
+		p: r.createTopic(topic, func(c *store.Config) { c.SegmentBytes = segmentBytes }),
 	}
 }
 
@@ -107,11 +108,11 @@ func (l *ledger) expect(s *bolt.Store) {
 		}
 	}
 	if got, err := l.read(s, l.earliest, 50); err != nil || !slices.Equal(got, want) {
-		l.r.t.Fatalf("%v has %d records, not %d: %v", l.p, len(got), len(want), err)
+		l.r.t.Fatalf("%v: read %d records, %v; want the %d that are left", l.p, len(got), err, len(want))
 	}
 }
 
-// removed returns the offsets whose bytes must be gone after a round.
+// removed returns the offsets whose bytes must be gone after a tidying pass.
 func (l *ledger) removed() (offsets []int64) {
 	for offset := range l.next {
 		if offset < l.earliest || l.erased[offset] {
@@ -121,8 +122,8 @@ func (l *ledger) removed() (offsets []int64) {
 	return offsets
 }
 
-// in returns those of some offsets whose values are in content. The end of a piece may cut one in two.
-func (l *ledger) in(content []byte, offsets ...int64) (found []int64) {
+// findIn returns those of some offsets whose values are in content. The end of a piece may cut one in two.
+func (l *ledger) findIn(content []byte, offsets ...int64) (found []int64) {
 	const sample = 8
 	starts, seen := map[[sample]byte]int64{}, map[int64]bool{}
 	var first [1 << 16]bool
@@ -146,7 +147,7 @@ func (l *ledger) in(content []byte, offsets ...int64) (found []int64) {
 // expectGone expects content to have none of the records that were removed.
 func (l *ledger) expectGone(what string, content []byte) {
 	l.r.t.Helper()
-	if found := l.in(content, l.removed()...); len(found) > 0 {
+	if found := l.findIn(content, l.removed()...); len(found) > 0 {
 		l.r.t.Fatalf("%s has %d removed records of %v, such as offset %d", what, len(found), l.p, found[0])
 	}
 }

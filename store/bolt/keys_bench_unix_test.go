@@ -18,10 +18,10 @@ import (
 
 // BenchmarkManyKeys uses b.N idempotency keys, in transactions that each use one in a hundred topics; see manyKeys.
 func BenchmarkManyKeys(b *testing.B) {
-	r := rigIn(b, b.TempDir(), bolt.Options{RetentionInterval: time.Second})
+	r := newRigIn(b, b.TempDir(), bolt.Options{RetentionInterval: time.Second})
 	var appends []store.Append
 	for n := range store.MaxAppends {
-		appends = append(appends, store.Append{Partition: r.topic(fmt.Sprint("t", n), nil), Batch: storetest.Texts("x")})
+		appends = append(appends, store.Append{Partition: r.createTopic(fmt.Sprint("t", n), nil), Batch: storetest.Texts("x")})
 	}
 	manyKeys(b, r, 64, store.MaxAppends, func(n int) store.Unit {
 		return store.Unit{Key: &store.Key{Text: fmt.Sprint("order-", n)}, Appends: appends}
@@ -31,8 +31,8 @@ func BenchmarkManyKeys(b *testing.B) {
 // BenchmarkManyRecordKeys stores b.N records of one byte with a key each, so nearly all the work is that of the index.
 func BenchmarkManyRecordKeys(b *testing.B) {
 	const perUnit = 500
-	r := rigIn(b, b.TempDir(), bolt.Options{RetentionInterval: time.Second})
-	p := r.topic("t", nil)
+	r := newRigIn(b, b.TempDir(), bolt.Options{RetentionInterval: time.Second})
+	p := r.createTopic("t", nil)
 	manyKeys(b, r, 8, perUnit, func(n int) store.Unit { return numberedRecords(p, n, n+perUnit) })
 }
 
@@ -60,7 +60,7 @@ func manyKeys(b *testing.B, r *rig, workers, keysPerUnit int, unit func(firstKey
 
 		all.Wait()
 		filters = max(filters, r.Slices().MostFilters)
-		r.tend()
+		r.maintainKeys()
 		return float64(processorTime() - before)
 	}
 
@@ -70,10 +70,10 @@ func manyKeys(b *testing.B, r *rig, workers, keysPerUnit int, unit func(firstKey
 	r.close()
 	r.Store = nil
 	runtime.GC() // pools are emptied only by the second one
-	before, start := heap(), time.Now()
+	before, start := heapInUse(), time.Now()
 	r.open()
 	b.ReportMetric(time.Since(start).Seconds(), "s/start")
-	b.ReportMetric(float64(heap()-before)/float64(b.N), "memory-B/key")
+	b.ReportMetric(float64(heapInUse()-before)/float64(b.N), "memory-B/key")
 	b.ReportMetric(float64(pages)/float64(b.N), "disk-B/key")
 	b.ReportMetric(first*10/float64(b.N), "cpu-ns/key-at-first")
 	b.ReportMetric(float64(filters), "filters")
@@ -93,16 +93,16 @@ func BenchmarkShortKeys(b *testing.B) {
 	const seconds, perSecond, free = 60, 35_000, 256 << 10
 	for b.Loop() {
 		clock := storetest.NewClock()
-		r := rigIn(b, b.TempDir(), bolt.Options{Now: clock.Now})
-		short := r.topic("short", func(c *store.Config) { c.IdempotencyMs = 1000 })
+		r := newRigIn(b, b.TempDir(), bolt.Options{Now: clock.Now})
+		short := r.createTopic("short", func(c *store.Config) { c.IdempotencyMs = 1000 })
 
-		hooks := r.topic("hooks", func(c *store.Config) { c.IdempotencyMs = 31 * 24 * time.Hour.Milliseconds() })
+		hooks := r.createTopic("hooks", func(c *store.Config) { c.IdempotencyMs = 31 * 24 * time.Hour.Milliseconds() })
 		second, most := 0, 0
 		for pages := 0; second < seconds || pages > free && second < 3*3600; second++ {
 			if second < seconds {
-				r.numbered(short, second*perSecond, (second+1)*perSecond)
+				r.appendRecordKeys(short, second*perSecond, (second+1)*perSecond)
 			}
-			r.numbered(hooks, second, second+1)
+			r.appendRecordKeys(hooks, second, second+1)
 			clock.Add(time.Second)
 			if err := r.Sweep(ctx); err != nil {
 				b.Fatal(err)

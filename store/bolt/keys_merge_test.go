@@ -22,12 +22,13 @@ import (
 	"github.com/oncelog/oncelog/store/storetest"
 )
 
-// TestLookUpsStayShort: merges keep the filters that a look-up tries few, and lose no key while others look for it.
+// TestLookUpsStayShort checks that merges limit the number of filters that a look-up tries, and lose no key during
+// concurrent look-ups.
 func TestLookUpsStayShort(t *testing.T) {
 	t.Parallel()
 	const slices = 80
 	r := newRig(t, smallSlices(bolt.Options{}))
-	p := r.topic("t", nil)
+	p := r.createTopic("t", nil)
 
 	var stored atomic.Int64
 	var looking errgroup.Group
@@ -43,7 +44,7 @@ func TestLookUpsStayShort(t *testing.T) {
 	})
 
 	for n := range slices {
-		r.flushes(p, n, 1)
+		r.flushSlices(p, n, 1)
 		stored.Add(perSlice)
 		if err := r.Sweep(ctx); err != nil {
 			t.Error(err)
@@ -53,15 +54,15 @@ func TestLookUpsStayShort(t *testing.T) {
 	if err := looking.Wait(); err != nil {
 		t.Error(err)
 	}
-	r.tend()
+	r.maintainKeys()
 	if st := r.Slices(); st.Depth != 2 || st.MostFilters > 3*7 {
-		t.Errorf("%+v", st)
+		t.Errorf("slices = %+v, want depth 2 and at most 21 filters for a look-up", st)
 	}
 
-	r.knows(p, 0, slices*perSlice)
+	r.expectKeysKnown(p, 0, slices*perSlice)
 	r.restart(r.crash)
-	r.knows(p, 0, slices*perSlice)
-	r.restored(r.copied()).knows(p, 0, slices*perSlice)
+	r.expectKeysKnown(p, 0, slices*perSlice)
+	r.restore(r.takeBackup()).expectKeysKnown(p, 0, slices*perSlice)
 }
 
 // TestKeysAgainstAModel uses keys of three lifetimes again and again, while time passes and the store is restarted, also
@@ -71,7 +72,7 @@ func TestKeysAgainstAModel(t *testing.T) {
 	rnd, clock := rand.New(rand.NewPCG(40, 1)), storetest.NewClock()
 	r := newRig(t, smallSlices(bolt.Options{Now: clock.Now}))
 
-	p := r.topic("t", func(c *store.Config) { c.IdempotencyMs = 1000 })
+	p := r.createTopic("t", func(c *store.Config) { c.IdempotencyMs = 1000 })
 	expires := map[int]time.Time{}
 	for step := range 400 {
 		from, lifetime := rnd.IntN(3000), []time.Duration{time.Minute, time.Hour, 5 * time.Hour}[rnd.IntN(3)]
@@ -99,61 +100,63 @@ func TestKeysAgainstAModel(t *testing.T) {
 	}
 
 	if st := r.Slices(); st.Depth == 0 {
-		t.Errorf("nothing was merged: %+v", st)
+		t.Errorf("slices = %+v, want at least one merge", st)
 	}
 }
 
-// TestMergeKeepsTheNewerEntry: a key that has expired and was used again is in two slices.
+// TestMergeKeepsTheNewerEntry merges two slices that both have a key, because it expired and was used again.
 func TestMergeKeepsTheNewerEntry(t *testing.T) {
 	t.Parallel()
 	clock := storetest.NewClock()
 	r := newRig(t, smallSlices(bolt.Options{Now: clock.Now}))
-	p := r.topic("t", func(c *store.Config) { c.IdempotencyMs = time.Hour.Milliseconds() })
-	r.numbered(p, -5, 0)
+	p := r.createTopic("t", func(c *store.Config) { c.IdempotencyMs = time.Hour.Milliseconds() })
+	r.appendRecordKeys(p, -5, 0)
 	clock.Add(50 * time.Minute)
-	r.flushes(p, 0, 1)
+	r.flushSlices(p, 0, 1)
 	clock.Add(10 * time.Minute)
-	if known := r.numbered(p, -5, 0); known > 0 {
-		t.Errorf("%d keys have not expired", known)
+	if known := r.appendRecordKeys(p, -5, 0); known > 0 {
+		t.Errorf("%d keys are still known, want all expired", known)
 	}
 
-	r.flushes(p, 1, 7)
-	if r.tend(); r.Slices().Depth != 1 {
-		t.Fatalf("nothing was merged: %+v", r.Slices())
+	r.flushSlices(p, 1, 7)
+	if r.maintainKeys(); r.Slices().Depth != 1 {
+		t.Fatalf("slices = %+v, want depth 1 after a merge", r.Slices())
 	}
-	r.knows(p, -5, 8*perSlice)
+	r.expectKeysKnown(p, -5, 8*perSlice)
 }
 
-// TestShortKeysBesideLongOnes: keys that have expired do not stay because of others, in slices or among the recent ones.
+// TestShortKeysBesideLongOnes checks that keys that have expired do not stay because of others, in slices or among the
+// recent ones.
 func TestShortKeysBesideLongOnes(t *testing.T) {
 	t.Parallel()
 	const rounds, short, longKey = 10, 1000, 100 // bytes at most
 	clock := storetest.NewClock()
 	r := newRig(t, bolt.WithSliceKeys(bolt.Options{Now: clock.Now}, 2*short))
 
-	p := r.topic("short", func(c *store.Config) { c.IdempotencyMs = 1000 })
-	hooks := r.topic("hooks", func(c *store.Config) { c.IdempotencyMs = 31 * 24 * time.Hour.Milliseconds() })
+	p := r.createTopic("short", func(c *store.Config) { c.IdempotencyMs = 1000 })
+	hooks := r.createTopic("hooks", func(c *store.Config) { c.IdempotencyMs = 31 * 24 * time.Hour.Milliseconds() })
 	for n := range rounds {
-		r.numbered(p, n*short, (n+1)*short)
-		r.numbered(hooks, n, n+1)
-		r.tend()
+		r.appendRecordKeys(p, n*short, (n+1)*short)
+		r.appendRecordKeys(hooks, n, n+1)
+		r.maintainKeys()
 	}
 
 	if recent, slices := r.KeysInMemory(); recent < short || slices == 0 {
 		t.Fatalf("%d recent keys and %d slices; the test needs both", recent, slices)
 	}
 	clock.Add(11 * time.Minute)
-	r.tend()
+	r.maintainKeys()
 	if rows, _ := r.KeyBytes(); rows > 3*rounds*longKey {
-		t.Errorf("%d keys take %d bytes", rounds, rows)
+		t.Errorf("%d keys take %d bytes, want at most %d", rounds, rows, 3*rounds*longKey)
 	}
 	if recent, _ := r.KeysInMemory(); recent > 0 {
-		t.Errorf("%d keys are in memory", recent)
+		t.Errorf("%d keys are in memory, want none", recent)
 	}
-	r.knows(hooks, 0, rounds)
+	r.expectKeysKnown(hooks, 0, rounds)
 }
 
-// TestSlicesOfFormat2: they are searched as they are, and then merged into slices that keep lifetimes apart.
+// TestSlicesOfFormat2 checks that slices of format 2 are searched as they are, and then merged into slices that keep
+// lifetimes apart.
 //
 // Release 0.3 wrote the file with slices of ten keys, at the time of storetest.NewClock. The topics "short" and "long"
 // have the keys 0 to 52, for a minute and for a week. An expired slice waits to be deleted.
@@ -177,40 +180,40 @@ func TestSlicesOfFormat2(t *testing.T) {
 	}
 
 	clock.Add(3 * time.Second)
-	r := rigIn(t, dir, bolt.WithSliceKeys(bolt.Options{Now: clock.Now}, 10))
+	r := newRigIn(t, dir, bolt.WithSliceKeys(bolt.Options{Now: clock.Now}, 10))
 	short, long := store.Partition{Topic: "short"}, store.Partition{Topic: "long"}
 	for _, old := range []int{10, 0} {
 		if st := r.Slices(); st.Old != old {
-			t.Errorf("%+v, want %d old ones", st, old)
+			t.Errorf("slices = %+v, want %d old ones", st, old)
 		}
-		r.knows(short, 0, keys)
-		r.knows(long, 0, keys)
-		if !r.keyed(long, "7") { // which compares the payload
-			t.Error("a retry is stored again")
+		r.expectKeysKnown(short, 0, keys)
+		r.expectKeysKnown(long, 0, keys)
+		if !r.appendKeyed(long, "7") { // which compares the payload
+			t.Error("a retry was stored again, want a duplicate")
 		}
-		r.tend()
+		r.maintainKeys()
 		r.restart(r.crash)
 	}
 
 	before, _ := r.KeyBytes()
 	clock.Add(time.Minute)
-	r.tend()
+	r.maintainKeys()
 	if after, _ := r.KeyBytes(); after > before*2/3 {
-		t.Errorf("the keys took %d bytes, and take %d after half of them have expired", before, after)
+		t.Errorf("the keys took %d bytes, and %d after half of them expired; want at most two thirds", before, after)
 	}
 
-	r.knows(long, 0, keys)
+	r.expectKeysKnown(long, 0, keys)
 	r.close()
 	r.check()
 }
 
-// TestFollowerMerges: a standby does not take over with more filters than its leader had.
+// TestFollowerMerges checks that a standby does not take over with more filters than its leader had.
 func TestFollowerMerges(t *testing.T) {
 	t.Parallel()
 	o := smallSlices(bolt.Options{DiskReserve: -1})
 	leader, log := newLeader(t, o)
-	p := leader.topic("t", nil)
-	leader.flushes(p, 0, 30)
+	p := leader.createTopic("t", nil)
+	leader.flushSlices(p, 0, 30)
 	leader.close()
 	dir, ticks := t.TempDir(), time.Duration(0)
 	if err := log.base.load(dir); err != nil {
@@ -234,18 +237,18 @@ func TestFollowerMerges(t *testing.T) {
 	}
 
 	if st := f.Slices(); st.Depth == 0 {
-		t.Errorf("%+v", st)
+		t.Errorf("the follower's slices = %+v, want at least one merge", st)
 	}
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
-	log.lead(t, dir, o).knows(p, 0, 30*perSlice)
+	log.lead(t, dir, o).expectKeysKnown(p, 0, 30*perSlice)
 }
 
 // damageSlice flips a bit in the first row of a kind of the first slice: 0 is its header, 1 its filter, and 2 its keys.
 func (r *rig) damageSlice(kind byte) {
 	r.t.Helper()
-	r.edit(func(tx *bbolt.Tx) error {
+	r.editFile(func(tx *bbolt.Tx) error {
 		b := tx.Bucket([]byte("keys"))
 		first, _ := b.Cursor().Seek([]byte{3})
 		k, v := b.Cursor().Seek(append(bytes.Clone(first[:9]), kind))
@@ -255,44 +258,48 @@ func (r *rig) damageSlice(kind byte) {
 	})
 }
 
-// TestMergeMeetsDamage: a merge does not make keys that cannot be read look unknown, and the others go on.
-func TestMergeMeetsDamage(t *testing.T) {
+// TestMergeWithADamagedSlice checks that a merge does not make keys that cannot be read look unknown, and the others go
+// on.
+func TestMergeWithADamagedSlice(t *testing.T) {
 	t.Parallel()
-	r := rigIn(t, t.TempDir(), smallSlices(bolt.Options{}))
-	p := r.topic("t", nil)
-	r.flushes(p, 0, 16)
+	r := newRigIn(t, t.TempDir(), smallSlices(bolt.Options{}))
+	p := r.createTopic("t", nil)
+	r.flushSlices(p, 0, 16)
 	r.close()
 	r.damageSlice(2)
 	r.open()
 	defer r.close()
 
-	r.tend()
+	r.maintainKeys()
 	if _, err := r.Commit(ctx, numberedRecords(p, 0, 1)); store.CodeOf(err) != store.CodeRecordsDamaged {
-		t.Errorf("a key of the damaged row: %v", err)
+		t.Errorf("Commit with a key of the damaged row = %v, want records-damaged", err)
 	}
-	if st := r.Slices(); st.Depth != 1 || !strings.Contains(r.log.String(), "cannot be read") {
-		t.Errorf("%+v, and the log has: %s", st, r.log.String())
+	if st := r.Slices(); st.Depth != 1 {
+		t.Errorf("slices = %+v, want depth 1 after a merge", st)
 	}
-	r.must(plain(p, 1))
+	if logged := r.log.String(); !strings.Contains(logged, "cannot be read") {
+		t.Errorf("the log has %q, want a message that keys cannot be read", logged)
+	}
+	r.mustAppend(plain(p, 1))
 }
 
-// TestRestoreRewritesASlice: no key is lost with the header or the filter of its slice.
+// TestRestoreRewritesASlice checks that no key is lost with the header or the filter of its slice.
 func TestRestoreRewritesASlice(t *testing.T) {
 	t.Parallel()
 	for kind := range byte(2) {
-		r := rigIn(t, t.TempDir(), smallSlices(bolt.Options{}))
-		p := r.topic("t", nil)
-		r.flushes(p, 0, 2)
+		r := newRigIn(t, t.TempDir(), smallSlices(bolt.Options{}))
+		p := r.createTopic("t", nil)
+		r.flushSlices(p, 0, 2)
 		r.close()
 		r.damageSlice(kind)
 		dir := filepath.Join(t.TempDir(), "data")
-		if rep, err := bolt.Restore(ctx, dir, bytes.NewReader(r.files()["oncelog.db"]),
-			bolt.RestoreOptions{Damaged: true}); err != nil || len(rep.Problems) == 0 {
-			t.Fatalf("restore: %+v, %v", rep, err)
+		rep, err := bolt.Restore(ctx, dir, bytes.NewReader(r.readFiles()["oncelog.db"]), bolt.RestoreOptions{Damaged: true})
+		if err != nil || len(rep.Problems) == 0 {
+			t.Fatalf("Restore = %+v, %v; want success with problems", rep, err)
 		}
 
-		next := rigIn(t, dir, r.opts)
-		next.knows(p, 0, 2*perSlice)
+		next := newRigIn(t, dir, r.opts)
+		next.expectKeysKnown(p, 0, 2*perSlice)
 		next.close()
 		next.check()
 	}

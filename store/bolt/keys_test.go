@@ -14,13 +14,13 @@ import (
 	"github.com/oncelog/oncelog/store/storetest"
 )
 
-// TestKeysUnderLoad: no key is lost on its way to a slice, even if the queue is often full.
+// TestKeysUnderLoad checks that no key is lost on its way to a slice, even if the queue is often full.
 func TestKeysUnderLoad(t *testing.T) {
 	t.Parallel()
 	const workers, each, inSlice = 8, 100, 50
 	r := newRig(t, bolt.WithSliceKeys(bolt.Options{QueueLength: 2}, inSlice))
 
-	p := r.topic("t", nil)
+	p := r.createTopic("t", nil)
 	value := storetest.Texts(strings.Repeat("x", 64<<10)) // so that there are checkpoints
 	all := func(repeat bool) {
 		t.Helper()
@@ -36,7 +36,7 @@ func TestKeysUnderLoad(t *testing.T) {
 						runtime.Gosched()
 					}
 					if err != nil || acks[0].Duplicate != repeat {
-						return fmt.Errorf("key %s: %+v, %w", u.Key.Text, acks, err)
+						return fmt.Errorf("key %s: got %+v, %w; want duplicate = %t", u.Key.Text, acks, err, repeat)
 					}
 				}
 				return nil
@@ -59,14 +59,14 @@ func TestKeysUnderLoad(t *testing.T) {
 	}
 
 	if keys, slices := r.KeysInMemory(); keys >= inSlice {
-		t.Errorf("%d keys are still in memory, beside %d slices", keys, slices)
+		t.Errorf("%d keys are in memory beside %d slices, want fewer than %d", keys, slices, inSlice)
 	}
 	all(true)
 	r.restart(r.crash)
 	all(true)
 }
 
-// TestLongKeys: keys of large transactions take up as little memory as others.
+// TestLongKeys checks that keys of large transactions take up as little memory as others.
 func TestLongKeys(t *testing.T) {
 	t.Parallel()
 	const partitions, keys = 100, 200
@@ -92,7 +92,7 @@ func TestLongKeys(t *testing.T) {
 	}
 
 	if keys, _ := r.KeysInMemory(); keys > 0 {
-		t.Errorf("%d keys are still in memory", keys)
+		t.Errorf("%d keys are still in memory, want none", keys)
 	}
 }
 
@@ -104,8 +104,8 @@ func (run beforeQueueing) StillMay(*store.Unit) error {
 	return nil
 }
 
-// TestKeyIsFlushedWhileItsRetryWaits: a retry searches the slices while its key is still in memory, and the key then moves
-// into a new slice. If the committer looked only into memory, it would store the retry again.
+// TestKeyIsFlushedWhileItsRetryWaits lets a retry search the slices while its key is still in memory, and then moves
+// the key into a new slice. If the committer looked only in memory, it would store the retry again.
 func TestKeyIsFlushedWhileItsRetryWaits(t *testing.T) {
 	t.Parallel()
 	for name, unit := range map[string]store.Unit{
@@ -114,29 +114,29 @@ func TestKeyIsFlushedWhileItsRetryWaits(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, bolt.WithSliceKeys(bolt.Options{}, 1))
-			p := r.topic("t", nil)
+			p := r.createTopic("t", nil)
 			unit.Appends = []store.Append{{Partition: p, Batch: storetest.Batch("record", 3)}}
 			if _, err := r.Commit(ctx, unit); err != nil {
 				t.Fatal(err)
 			}
 
-			r.keyed(p, "so that there are enough keys for a slice")
+			r.appendKeyed(p, "so that there are enough keys for a slice")
 			unit.Caller = beforeQueueing(func() {
-				r.slice()
+				r.awaitNewSlice()
 				if inMemory, _ := r.KeysInMemory(); inMemory > 0 {
-					t.Fatalf("%d keys are still in memory", inMemory)
+					t.Fatalf("%d keys are still in memory, want none", inMemory)
 				}
 			})
 
 			if acks, err := r.Commit(ctx, unit); err != nil || !acks[0].Duplicate {
-				t.Errorf("the retry: %+v, %v", acks, err)
+				t.Errorf("retry = %+v, %v; want a duplicate", acks, err)
 			}
 		})
 	}
 }
 
-// TestKeyCoversOnlyWhatWasStored: a unit with more parts than were stored under its key is refused. If it were answered as
-// a duplicate, its client would take the other parts for stored.
+// TestKeyCoversOnlyWhatWasStored checks that a unit with more parts than were stored under its key is refused. If it
+// were reported as a duplicate, its client would assume that the other parts are stored.
 func TestKeyCoversOnlyWhatWasStored(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
@@ -144,8 +144,8 @@ func TestKeyCoversOnlyWhatWasStored(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	first, second, other := store.Partition{Topic: "t"}, store.Partition{Topic: "t", Number: 1}, r.topic("other", nil)
-	r.keyed(first, "of a unit")
+	first, second, other := store.Partition{Topic: "t"}, store.Partition{Topic: "t", Number: 1}, r.createTopic("other", nil)
+	r.appendKeyed(first, "of a unit")
 	for _, p := range []store.Partition{first, other} {
 		keys := &store.RecordKeys{Texts: []string{"of a record"}}
 		if _, err := r.Commit(ctx, store.Unit{RecordKeys: keys, Appends: []store.Append{plain(p, 1)}}); err != nil {
@@ -155,7 +155,7 @@ func TestKeyCoversOnlyWhatWasStored(t *testing.T) {
 
 	var leases []store.Lease
 	if err := r.claiming(store.Claim{Member: "m"}, &leases)(); err != nil || len(leases) != 1 {
-		t.Fatal(leases, err)
+		t.Fatalf("Claim = %+v, %v; want one lease", leases, err)
 	}
 
 	for name, unit := range map[string]store.Unit{
@@ -171,23 +171,24 @@ func TestKeyCoversOnlyWhatWasStored(t *testing.T) {
 		},
 	} {
 		if acks, err := r.Commit(ctx, unit); store.CodeOf(err) != store.CodeKeyReused {
-			t.Errorf("%s: %+v, %v", name, acks, err)
+			t.Errorf("%s: Commit = %+v, %v; want key-reused", name, acks, err)
 		}
 	}
 }
 
-// TestKeyWithoutAppends: a key belongs to the topics that a unit appends to, so beside positions alone it has no effect.
+// TestKeyWithoutAppends checks that a key has no effect on a unit with only positions, because a key belongs to the
+// topics that a unit appends to.
 func TestKeyWithoutAppends(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	p := r.topic("t", nil)
+	p := r.createTopic("t", nil)
 	for next := int64(1); next <= 2; next++ {
-		r.must(plain(p, 1))
+		r.mustAppend(plain(p, 1))
 		_, errCommit := r.Commit(ctx, store.Unit{
 			Key: &store.Key{Text: "k"}, Positions: []store.PositionCommit{{Partition: p, Consumer: "c", NextOffset: next}},
 		})
 		if c, err := r.Consumer(ctx, "t", "c"); errors.Join(errCommit, err) != nil || c.Partitions[0].NextOffset != next {
-			t.Fatalf("after a commit of %d: %+v, %v, %v", next, c, errCommit, err)
+			t.Fatalf("Commit = %v, and Consumer = %+v, %v; want next offset %d", errCommit, c, err, next)
 		}
 	}
 }

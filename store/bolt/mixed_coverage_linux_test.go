@@ -116,7 +116,8 @@ func checkTypes(
 		files = append(files, file)
 	}
 
-	config, info := types.Config{Importer: onlyStore{storePackage}, Error: func(error) {}}, types.Info{Uses: map[*ast.Ident]types.Object{}}
+	config := types.Config{Importer: onlyStore{storePackage}, Error: func(error) {}}
+	info := types.Info{Uses: map[*ast.Ident]types.Object{}}
 	pkg, _ := config.Check(pattern, fset, files, &info)
 	return pkg, info.Uses
 }

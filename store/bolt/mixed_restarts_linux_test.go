@@ -38,7 +38,7 @@ func (m *mixedRun) start(dir string) {
 	if m.log != nil {
 		m.log.follow(m.t, dir, m.rig.opts)
 	}
-	m.rig = rigIn(m.t, dir, m.rig.opts)
+	m.rig = newRigIn(m.t, dir, m.rig.opts)
 	for _, c := range m.clients {
 		c.engine.mixedStore = m.rig.Store
 	}
@@ -95,7 +95,7 @@ func (m *mixedRun) momentsToCut(events []faultfs.Event, begun int, calls map[*mi
 
 	for _, end := range []int{answered, answered, len(events), len(events)} {
 		moment := begun + m.rnd.IntN(end-begun+1)
-		for moment < len(events) && !syncs(&events[moment]) {
+		for moment < len(events) && !isSync(&events[moment]) {
 			moment++
 		}
 		moments = append(moments, moment)
@@ -110,7 +110,7 @@ type lastCall struct {
 	what     string
 	call     mixedCall
 	before   string // what the model showed before it
-	answered int    // the position in the disk's record by which the client had its answer
+	answered int    // the position in the disk's record by which the client had its response
 }
 
 // makeLastCall runs an operation that can be repeated after a power cut, and notes its call.
@@ -120,8 +120,8 @@ func (c *mixedClient) makeLastCall(note *lastCall) {
 	c.last = nil
 }
 
-// recoverCall repeats the last call if it had no answer and the power cut has undone it. If the engine shows neither the
-// state before the call nor that after it, the next comparison fails.
+// recoverCall repeats the last call if it had no response and the power cut has undone it. If the engine shows neither
+// the state before the call nor that after it, the next comparison fails.
 func (c *mixedClient) recoverCall(last *lastCall, answered bool) {
 	if !answered && c.describe(c.engine) == last.before {
 		c.history = append(c.history, "after the power cut, again: "+last.what)

@@ -74,14 +74,14 @@ func (c *mixedClient) commit(sent sentUnit) {
 
 	c.noteRecords(sent.what, new(sent.units[c.model]))
 	c.both(fmt.Sprintf("%d times %s", copies, sent.what), func(s *mixedSide) (any, error) {
-		answers := make([]string, copies)
+		responses := make([]string, copies)
 		var all sync.WaitGroup
-		for i := range answers {
-			all.Go(func() { answers[i] = show(s.Commit(ctx, sent.units[s])) })
+		for i := range responses {
+			all.Go(func() { responses[i] = show(s.Commit(ctx, sent.units[s])) })
 		}
 		all.Wait()
-		slices.Sort(answers)
-		return answers, nil
+		slices.Sort(responses)
+		return responses, nil
 	})
 }
 
@@ -210,8 +210,8 @@ func (c *mixedClient) transact() {
 	}
 }
 
-// position draws a commit under one of the client's leases, which may have been replaced since. If the client has no lease
-// yet, the position is set by hand.
+// position draws a commit under one of the client's leases, which may have been replaced since. If the client has no
+// lease yet, the position is set by hand.
 func (c *mixedClient) position() store.PositionCommit {
 	if len(c.leases) == 0 {
 		return c.positionByHand()

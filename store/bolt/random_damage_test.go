@@ -34,7 +34,7 @@ func TestRandomDamage(t *testing.T) {
 	}
 
 	t.Logf("-damage.seed %d", seed)
-	d := newDamaged(t)
+	d := newDamagedStore(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	for round := range *damageRounds {
 		if d.damage(rnd) {
@@ -48,12 +48,12 @@ func TestRandomDamage(t *testing.T) {
 	t.Log(d.counts)
 }
 
-// damaged is a store that the test damages.
-type damaged struct {
+// damagedStore is a store that the test damages.
+type damagedStore struct {
 	*rig
 	states []damagedState
 	now    *damagedState
-	what   string // has been done to it
+	what   string // describes the damage
 	file   string
 	bytes  []byte
 	counts map[string]int
@@ -62,20 +62,20 @@ type damaged struct {
 // damagedState is a store that was closed or killed.
 type damagedState struct {
 	files, old map[string][]byte // now, and at an earlier time
-	want       map[store.Partition]expected
+	want       map[store.Partition]partitionContents
 }
 
-// expected is the contents of a partition.
-type expected struct {
+// partitionContents is the contents of a partition.
+type partitionContents struct {
 	store.Bounds
 	batches map[int64]string
 	pid     int64
 	next    int64
 }
 
-func newDamaged(t *testing.T) *damaged {
+func newDamagedStore(t *testing.T) *damagedStore {
 	t.Helper()
-	d := &damaged{rig: rigIn(t, t.TempDir(), bolt.Options{}), counts: map[string]int{}}
+	d := &damagedStore{rig: newRigIn(t, t.TempDir(), bolt.Options{}), counts: map[string]int{}}
 	pids, next := map[store.Partition]int64{}, map[store.Partition]int64{}
 	var parts []store.Partition
 	for _, name := range []string{"alpha", "beta"} {
@@ -87,26 +87,26 @@ func newDamaged(t *testing.T) *damaged {
 		for n := range 2 {
 			p := store.Partition{Topic: name, Number: n}
 			parts = append(parts, p)
-			pids[p] = d.pid()
+			pids[p] = d.newPID()
 		}
 	}
 
-	scratch := d.topic("scratch", nil)
+	scratch := d.createTopic("scratch", nil)
 	fill := func(count int) {
 		for range count {
 			for _, p := range parts {
-				a := app(p, pids[p], 0, next[p], 2)
+				a := idempotent(p, pids[p], 0, next[p], 2)
 				if next[p]%14 == 0 {
 					a.Batch = storetest.Texts(strings.Repeat(fmt.Sprint(next[p], p), 2000), "short")
 				}
-				d.must(a)
+				d.mustAppend(a)
 				next[p] += 2
 			}
 		}
 
-		other := d.pid()
+		other := d.newPID()
 		for _, p := range parts {
-			d.must(app(p, other, 0, 0, 1))
+			d.mustAppend(idempotent(p, other, 0, 0, 1))
 			if err := d.ExpireProducer(ctx, p, other); err != nil {
 				t.Fatal(err)
 			}
@@ -114,10 +114,10 @@ func newDamaged(t *testing.T) *damaged {
 	}
 
 	state := func(old map[string][]byte) {
-		s := damagedState{files: d.files(), old: old, want: map[store.Partition]expected{}}
+		s := damagedState{files: d.readFiles(), old: old, want: map[store.Partition]partitionContents{}}
 		d.open()
 		for _, p := range parts {
-			e := expected{Bounds: d.ends(p), batches: map[int64]string{}, pid: pids[p], next: next[p]}
+			e := partitionContents{Bounds: d.bounds(p), batches: map[int64]string{}, pid: pids[p], next: next[p]}
 			for _, b := range d.stored[p] {
 				e.batches[b.base] = string(b.Batch.Bytes)
 			}
@@ -125,14 +125,14 @@ func newDamaged(t *testing.T) *damaged {
 		}
 
 		d.crash()
-		d.put(s.files)
+		d.replaceFiles(s.files)
 		d.open()
 		d.states = append(d.states, s)
 	}
 
 	fill(15)
 	d.crash()
-	old := d.files()
+	old := d.readFiles()
 	d.open()
 	fill(10)
 	if _, err := d.Trim(ctx, store.Partition{Topic: "beta"}, 30); err != nil {
@@ -147,7 +147,7 @@ func newDamaged(t *testing.T) *damaged {
 	}
 
 	fill(5)
-	d.must(plain(scratch, 1)) // damage to the last frame cannot be told from a torn one
+	d.mustAppend(plain(scratch, 1)) // damage to the last frame cannot be told from a torn one
 	d.crash()
 	state(old)
 	d.crash()
@@ -163,7 +163,7 @@ func pageLen(name string) int {
 }
 
 // damage damages a file, and reports whether anything has changed.
-func (d *damaged) damage(rnd *rand.Rand) bool {
+func (d *damagedStore) damage(rnd *rand.Rand) bool {
 	d.now = &d.states[rnd.IntN(len(d.states))]
 	d.file = []string{"oncelog.db", "oncelog.db", "journal.0", "journal.1", "journal.2"}[rnd.IntN(5)]
 	was, old := d.now.files[d.file], d.now.old[d.file]
@@ -212,10 +212,10 @@ func (d *damaged) damage(rnd *rand.Rand) bool {
 }
 
 // examine checks, opens and reads a damaged store, twice.
-func (d *damaged) examine() {
+func (d *damagedStore) examine() {
 	d.counts["damages"]++
 	d.log.b.Reset()
-	d.put(d.now.files, map[string][]byte{d.file: d.bytes})
+	d.replaceFiles(d.now.files, map[string][]byte{d.file: d.bytes})
 	rep, err := bolt.Check(d.dir, nil)
 	found := err != nil || len(rep.Problems) > 0
 	if found {
@@ -228,7 +228,7 @@ func (d *damaged) examine() {
 		if err != nil {
 			d.counts["refused"]++
 			if !found {
-				d.t.Errorf("%s: start %d: check finds nothing and the engine says %v", d.what, start, err)
+				d.t.Errorf("%s: start %d: Check found nothing, but Open = %v", d.what, start, err)
 			}
 			return
 		}
@@ -236,11 +236,11 @@ func (d *damaged) examine() {
 		faults := int(s.Stats().OutOfService)
 		for p, e := range want {
 			faults += d.read(s, p, &e)
-			faults += d.goOn(s, p, &e)
+			faults += d.appendNext(s, p, &e)
 			want[p] = e
 		}
 		if faults > 0 && !found {
-			d.t.Errorf("%s: start %d: check finds nothing, the engine %d faults", d.what, start, faults)
+			d.t.Errorf("%s: start %d: Check found nothing, but the engine had %d faults", d.what, start, faults)
 		}
 
 		_ = s.Close() // it may have read a damaged page
@@ -254,7 +254,7 @@ func (d *damaged) examine() {
 
 // read reads every batch of a partition and returns how many cannot be read. The others must be as they
 // were stored.
-func (d *damaged) read(s *bolt.Store, p store.Partition, e *expected) (faults int) {
+func (d *damagedStore) read(s *bolt.Store, p store.Partition, e *partitionContents) (faults int) {
 	for offset := e.Earliest; offset < e.HighWatermark; offset++ {
 		got, err := s.Read(ctx, store.Read{Partition: p, Offset: offset, MaxRecords: 1, MaxBytes: 1})
 		switch code := store.CodeOf(err); {
@@ -263,7 +263,7 @@ func (d *damaged) read(s *bolt.Store, p store.Partition, e *expected) (faults in
 			faults++
 			continue
 		case err != nil || len(got.Batches) == 0:
-			d.t.Errorf("%s: %v: read at %d: %d batches, %v", d.what, p, offset, len(got.Batches), err)
+			d.t.Errorf("%s: %v: Read at %d = %d batches, %v; want a batch or records-damaged", d.what, p, offset, len(got.Batches), err)
 			return faults
 		}
 
@@ -280,11 +280,12 @@ func (d *damaged) read(s *bolt.Store, p store.Partition, e *expected) (faults in
 	return faults
 }
 
-// goOn expects a partition in service to know its producer and to accept the next batch.
-func (d *damaged) goOn(s *bolt.Store, p store.Partition, e *expected) (faults int) {
+// appendNext expects a partition in service to know its producer and to accept the next batch.
+func (d *damagedStore) appendNext(s *bolt.Store, p store.Partition, e *partitionContents) (faults int) {
 	info, err := s.Partition(ctx, p)
-	if code := store.CodeOf(err); code == store.CodeRecordsDamaged ||
-		code == store.CodeUnknownTopic && s.Stats().OutOfService > 0 || info.Damage != "" {
+	code := store.CodeOf(err)
+	topicIsDamaged := code == store.CodeUnknownTopic && s.Stats().OutOfService > 0
+	if code == store.CodeRecordsDamaged || topicIsDamaged || info.Damage != "" {
 		return 1
 	}
 	if err != nil || info.Earliest != e.Earliest || info.HighWatermark != e.HighWatermark {
@@ -292,7 +293,7 @@ func (d *damaged) goOn(s *bolt.Store, p store.Partition, e *expected) (faults in
 		return 0
 	}
 
-	a := app(p, e.pid, 0, e.next, 1)
+	a := idempotent(p, e.pid, 0, e.next, 1)
 	acks, err := s.Commit(ctx, store.Unit{Appends: []store.Append{a}})
 	switch {
 	case store.CodeOf(err) == store.CodeStorageFailed: // of a checkpoint, which has read a damaged page
@@ -300,7 +301,7 @@ func (d *damaged) goOn(s *bolt.Store, p store.Partition, e *expected) (faults in
 	case store.CodeOf(err) == store.CodeForbidden && s.Stats().OutOfService > 0: // the owner of the id is damaged
 		return 1
 	case err != nil || acks[0].Duplicate || acks[0].BaseOffset != e.HighWatermark:
-		d.t.Errorf("%s: %v: append at %d: %+v, %v", d.what, p, e.HighWatermark, acks, err)
+		d.t.Errorf("%s: %v: want a new batch at %d, got %+v, %v", d.what, p, e.HighWatermark, acks, err)
 		return 0
 	}
 

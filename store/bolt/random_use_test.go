@@ -25,7 +25,7 @@ func TestRandomUse(t *testing.T) {
 		o := bolt.Options{MaxProducers: 12, MaxTombstones: 5}
 		o = bolt.WithEnoughFree(bolt.WithSliceKeys(o, 6), 1+rnd.IntN(2)<<20) // garbage stays, or is deleted
 
-		u := user{rig: newRig(t, o), rnd: rnd, keys: map[string]int64{}}
+		u := randomUser{rig: newRig(t, o), rnd: rnd, keys: map[string]int64{}}
 		for range 600 {
 			if err := u.step(); err != nil {
 				t.Error(err)
@@ -34,12 +34,12 @@ func TestRandomUse(t *testing.T) {
 				t.FailNow()
 			}
 		}
-		u.restored(u.copied()).expect()
+		u.restore(u.takeBackup()).expect()
 	}
 }
 
-// user runs random operations.
-type user struct {
+// randomUser runs random operations.
+type randomUser struct {
 	*rig
 	rnd          *rand.Rand
 	made         int // topics
@@ -54,11 +54,11 @@ type randomProducer struct {
 	next       map[store.Partition]int64
 }
 
-func (u *user) step() error {
+func (u *randomUser) step() error {
 	switch n := u.rnd.IntN(40); {
 	case n == 0 || len(u.parts) == 0:
 		u.made++
-		u.parts = append(u.parts, u.topic(fmt.Sprint("t", u.made), func(c *store.Config) {
+		u.parts = append(u.parts, u.createTopic(fmt.Sprint("t", u.made), func(c *store.Config) {
 			c.SegmentBytes, c.MaxProducers = store.MinSegmentBytes, 4
 		}))
 	case n == 1:
@@ -68,10 +68,10 @@ func (u *user) step() error {
 		delete(u.stored, p)
 		return u.DeleteTopic(ctx, p.Topic)
 	case n < 4 || len(u.producers) == 0:
-		u.producers = append(u.producers, &randomProducer{pid: u.pid(), next: map[store.Partition]int64{}})
+		u.producers = append(u.producers, &randomProducer{pid: u.newPID(), next: map[store.Partition]int64{}})
 	case n < 6:
 		p := u.parts[u.rnd.IntN(len(u.parts))]
-		_, err := u.Trim(ctx, p, u.rnd.Int64N(u.ends(p).HighWatermark+1))
+		_, err := u.Trim(ctx, p, u.rnd.Int64N(u.bounds(p).HighWatermark+1))
 		return err
 	case n == 6 && !u.keepsRunning:
 		u.restart(u.crash)
@@ -101,7 +101,7 @@ func (u *user) step() error {
 }
 
 // withKey uses an idempotency key, which may be an old one.
-func (u *user) withKey() error {
+func (u *randomUser) withKey() error {
 	p := u.parts[u.rnd.IntN(len(u.parts))]
 	key := fmt.Sprint(p.Topic, "/", u.rnd.IntN(40))
 	acks, err := u.Commit(ctx, store.Unit{
@@ -111,18 +111,18 @@ func (u *user) withKey() error {
 		return err
 	}
 	if at, used := u.keys[key]; used != acks[0].Duplicate || used && at != acks[0].BaseOffset {
-		return fmt.Errorf("key %s, used %v at %d: %+v", key, used, at, acks[0])
+		return fmt.Errorf("key %s (used before: %v, at offset %d): got the contradicting %+v", key, used, at, acks[0])
 	}
 	u.keys[key] = acks[0].BaseOffset
 	return nil
 }
 
 // transact appends to some partitions at once.
-func (u *user) transact() error {
+func (u *randomUser) transact() error {
 	pr := u.producers[u.rnd.IntN(len(u.producers))]
 	var appends []store.Append
 	for _, i := range u.rnd.Perm(len(u.parts))[:1+u.rnd.IntN(min(3, len(u.parts)))] {
-		appends = append(appends, app(u.parts[i], pr.pid, pr.epoch, pr.next[u.parts[i]], 1+u.rnd.IntN(3)))
+		appends = append(appends, idempotent(u.parts[i], pr.pid, pr.epoch, pr.next[u.parts[i]], 1+u.rnd.IntN(3)))
 	}
 
 	acks, err := u.commit(appends...)
@@ -133,7 +133,7 @@ func (u *user) transact() error {
 
 	for i, ack := range acks {
 		if ack.Duplicate {
-			return fmt.Errorf("%+v was never sent: %+v", appends[i].Producer, ack)
+			return fmt.Errorf("first append of %+v = %+v, want no duplicate", appends[i].Producer, ack)
 		}
 		pr.next[appends[i].Partition] = ack.NextSeq
 	}

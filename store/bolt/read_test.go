@@ -14,12 +14,12 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestReadersBesideCheckpoints: while batches move from memory to the file and old ones are trimmed,
-// each read finds all records from its offset on, without a gap.
+// TestReadersBesideCheckpoints checks that while batches move from memory to the file and old ones are trimmed, each
+// read finds all records from its offset on, without a gap.
 func TestReadersBesideCheckpoints(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	p := r.topic("t", func(c *store.Config) { c.SegmentBytes = 8 << 10 })
+	p := r.createTopic("t", func(c *store.Config) { c.SegmentBytes = 8 << 10 })
 	count := testrun.Size(750, 3000)
 
 	var over atomic.Bool

@@ -34,20 +34,20 @@ func TestNoBucketGrowsThroughTurnsOfRetention(t *testing.T) {
 	clock := storetest.NewClock()
 	options := bolt.Options{Now: clock.Now, MaxTombstones: 10}
 	r := newRig(t, bolt.WithPackingCheckpoints(bolt.WithSliceKeys(options, 4)))
-	p := r.topic("t", func(c *store.Config) {
+	p := r.createTopic("t", func(c *store.Config) {
 		c.SegmentMs = time.Minute.Milliseconds()
 		c.RetentionMs = segmentsPerTurn * c.SegmentMs
 		c.ProducerExpiryMs = 5 * c.SegmentMs
 		c.IdempotencyMs = 5 * c.SegmentMs
 	})
-	steady := r.pid()
+	steady := r.newPID()
 
 	var halves [2][row.Buckets]int
 	for segment := range int64(2 * turnsPerHalf * segmentsPerTurn) {
-		r.must(app(p, steady, 0, 10*segment, 10))
-		erased := r.must(app(p, r.pid(), 0, 0, 1))
+		r.mustAppend(idempotent(p, steady, 0, 10*segment, 10))
+		erased := r.mustAppend(idempotent(p, r.newPID(), 0, 0, 1))
 		for i := range 5 {
-			r.keyed(p, fmt.Sprint(segment, "/", i))
+			r.appendKeyed(p, fmt.Sprint(segment, "/", i))
 		}
 		_, err := r.Erase(ctx, store.Erasure{Partition: p, Offsets: []int64{erased}})
 		r.succeed(err)
@@ -69,7 +69,7 @@ func TestNoBucketGrowsThroughTurnsOfRetention(t *testing.T) {
 	for b := range row.Buckets {
 		// A leak would double the size. Numbers that get more digits explain a little growth.
 		if first, second := halves[0][b], halves[1][b]; second > first+first/3 {
-			t.Errorf("bucket %s has grown from %d to %d bytes", b, first, second)
+			t.Errorf("bucket %s grew from %d to %d bytes, want at most a third more", b, first, second)
 		}
 	}
 }
@@ -83,6 +83,6 @@ func TestLargeDeletionWritesLessThanItDeletes(t *testing.T) {
 		written += deleted / bytesPerFreelistByte
 	}
 	if written > total/4 {
-		t.Errorf("deleting %d GiB writes %d GiB of freelists", total>>30, written>>30)
+		t.Errorf("deleting %d GiB writes %d GiB of freelists, want at most a quarter of that", total>>30, written>>30)
 	}
 }

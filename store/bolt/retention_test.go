@@ -13,13 +13,13 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestDeletedTopicLeavesNothing: the data of a deleted topic does not affect a start, and is deleted
-// when its space is needed.
+// TestDeletedTopicLeavesNothing checks that the data of a deleted topic does not affect recovery, and is deleted when
+// its space is needed.
 func TestDeletedTopicLeavesNothing(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.WithEnoughFree(bolt.Options{}, 1))
-	p := r.topic("t", nil)
-	r.history(p)
+	p := r.createTopic("t", nil)
+	r.writeHistory(p)
 	if err := r.DeleteTopic(ctx, "t"); err != nil {
 		t.Fatal(err)
 	}
@@ -27,9 +27,9 @@ func TestDeletedTopicLeavesNothing(t *testing.T) {
 	delete(r.stored, p)
 	r.restart(r.close)
 	if n := r.Stats().OutOfService; n != 0 {
-		t.Errorf("%d out of service: %s", n, &r.log)
+		t.Errorf("%d partitions are out of service, want none; log: %s", n, &r.log)
 	}
-	if copied := r.restored(r.copied()); copied.Stats().OutOfService != 0 {
+	if copied := r.restore(r.takeBackup()); copied.Stats().OutOfService != 0 {
 		t.Errorf("a restored store has parts out of service: %s", &copied.log)
 	}
 
@@ -44,10 +44,10 @@ func TestDeletedTopicLeavesNothing(t *testing.T) {
 	}
 
 	r.close()
-	r.edit(func(tx *bbolt.Tx) error {
+	r.editFile(func(tx *bbolt.Tx) error {
 		for _, name := range []string{"batches", "history", "segments", "snapshots", "chunks", "partitions", "garbage"} {
 			if k, _ := tx.Bucket([]byte(name)).Cursor().First(); k != nil {
-				t.Errorf("%s has row %x", name, k)
+				t.Errorf("bucket %s has row %x, want it empty", name, k)
 			}
 		}
 		return nil
@@ -55,7 +55,7 @@ func TestDeletedTopicLeavesNothing(t *testing.T) {
 	r.open()
 }
 
-// TestGarbageKeepsUp: old data is deleted as fast as new data arrives, even if the batches are small.
+// TestGarbageKeepsUp checks that old data is deleted as fast as new data arrives, even if the batches are small.
 func TestGarbageKeepsUp(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -88,25 +88,24 @@ func TestGarbageKeepsUp(t *testing.T) {
 	}
 
 	r.close()
-	r.edit(func(tx *bbolt.Tx) error {
+	r.editFile(func(tx *bbolt.Tx) error {
 		if n := tx.Bucket([]byte("history")).Stats().KeyN; n > 3*partitions*batches {
-			t.Errorf("%d rows are still there, from more than three rounds", n)
+			t.Errorf("%d history rows are left, want at most those of three rounds", n)
 		}
 		return nil
 	})
 	r.open()
 }
 
-// TestShortListOfGarbage: the list of data to delete does not grow without limit while the file has
-// room.
-func TestShortListOfGarbage(t *testing.T) {
+// TestGarbageListIsBounded checks that the list of data to delete does not grow without limit while the file has room.
+func TestGarbageListIsBounded(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.WithEnoughFree(bolt.Options{}, 1))
-	p := r.topic("t", func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })
+	p := r.createTopic("t", func(c *store.Config) { c.SegmentBytes = store.MinSegmentBytes })
 	for range 10 {
 		var all []chan error
 		for range 1000 {
-			all = append(all, r.start(plain(p, store.MinSegmentBytes)))
+			all = append(all, r.startAppend(plain(p, store.MinSegmentBytes)))
 		}
 		for _, done := range all {
 			if err := <-done; err != nil {
@@ -119,16 +118,16 @@ func TestShortListOfGarbage(t *testing.T) {
 	}
 
 	if n := r.Garbage(); n > 4096 {
-		t.Errorf("%d ranges are to be deleted", n)
+		t.Errorf("%d ranges await deletion, want at most 4096", n)
 	}
 }
 
-// TestIdleStoreWritesNothing except the time, now and then.
+// TestIdleStoreWritesNothing checks that an idle store writes nothing, apart from occasionally saving the time.
 func TestIdleStoreWritesNothing(t *testing.T) {
 	t.Parallel()
 	clock := storetest.NewClock()
 	r := newRig(t, bolt.Options{Now: clock.Now})
-	r.must(plain(r.topic("t", nil), 1))
+	r.mustAppend(plain(r.createTopic("t", nil), 1))
 	if err := errors.Join(r.Sweep(ctx), r.Checkpoint()); err != nil {
 		t.Fatal(err)
 	}
@@ -142,6 +141,6 @@ func TestIdleStoreWritesNothing(t *testing.T) {
 	}
 
 	if n := r.Writes() - before; n > 0 {
-		t.Errorf("%d writes to the file", n)
+		t.Errorf("got %d writes to the bbolt file, want none", n)
 	}
 }

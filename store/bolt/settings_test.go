@@ -11,8 +11,8 @@ import (
 	"github.com/oncelog/oncelog/store/bolt"
 )
 
-// TestSettingsStayWithTheirTopic: they survive a kill, a compaction, a backup and a restore, and those of a deleted
-// topic leave the file with the next checkpoint.
+// TestSettingsStayWithTheirTopic checks that settings survive a kill, a compaction, a backup and a restore, and that
+// those of a deleted topic leave the bbolt file with the next checkpoint.
 func TestSettingsStayWithTheirTopic(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
@@ -20,9 +20,9 @@ func TestSettingsStayWithTheirTopic(t *testing.T) {
 	for _, name := range []string{"deleted", "kept"} {
 		topic, err := r.CreateTopic(ctx, name, 2, store.DefaultConfig())
 		kept = store.Setting{Topic: name, TopicID: topic.ID, Name: strings.Repeat("n", bbolt.MaxKeySize), Value: []byte{0, 0xff}}
-		if err != nil || r.PutSetting(ctx, kept) != nil || r.Checkpoint() != nil {
-			t.Fatal("the setting was not stored", err)
-		}
+		r.succeed(err)
+		r.succeed(r.PutSetting(ctx, kept))
+		r.succeed(r.Checkpoint())
 	}
 
 	if err := r.DeleteTopic(ctx, "deleted"); err != nil {
@@ -32,18 +32,18 @@ func TestSettingsStayWithTheirTopic(t *testing.T) {
 	expect := func(when string, in *rig) {
 		t.Helper()
 		if all, _, err := in.Settings(ctx); err != nil || !reflect.DeepEqual(all, []store.Setting{kept}) {
-			t.Errorf("after %s: %d settings, %v", when, len(all), err)
+			t.Errorf("after %s: got %d settings, %v; want only that of the kept topic", when, len(all), err)
 		}
 	}
 
 	r.restart(r.crash)
 	expect("a kill", r)
-	expect("a restore", r.restored(r.copied()))
+	expect("a restore", r.restore(r.takeBackup()))
 	r.close()
 
-	r.edit(func(tx *bbolt.Tx) error {
+	r.editFile(func(tx *bbolt.Tx) error {
 		if n := tx.Bucket([]byte("settings")).Stats().KeyN; n != 1 {
-			t.Errorf("the file has %d settings", n)
+			t.Errorf("the file has %d settings, want 1", n)
 		}
 		return nil
 	})
@@ -72,7 +72,7 @@ func TestSettingsShareAGroup(t *testing.T) {
 	r.inOneGroup(put("a", "1"), put("b", "1"), put("a", "2"), put("b", ""))
 	for range 2 {
 		if all, _, err := r.Settings(ctx); err != nil || len(all) != 1 || string(all[0].Value) != "2" {
-			t.Errorf("%+v, %v", all, err)
+			t.Errorf("Settings = %+v, %v; want one with the value 2", all, err)
 		}
 		r.restart(r.crash)
 	}

@@ -49,7 +49,7 @@ func TestDeletedRecordsThatABackupKeepsDoNotFillTheStore(t *testing.T) {
 				t.Fatalf("only %d bytes were appended during the backup, want more than the limit", appended)
 			}
 			l.replaceRecords() // the rows still await deletion, and still do not count
-			r.restored(content)
+			r.restore(content)
 		})
 	}
 }
@@ -57,9 +57,9 @@ func TestDeletedRecordsThatABackupKeepsDoNotFillTheStore(t *testing.T) {
 func TestLimitHoldsDuringABackup(t *testing.T) {
 	t.Parallel()
 	r := newLimitedRig(t, bolt.Options{})
-	compressible := r.topic("compressible", nil)
+	compressible := r.createTopic("compressible", nil)
 	for range 20 {
-		r.must(plain(compressible, 500<<10))
+		r.mustAppend(plain(compressible, 500<<10))
 	}
 	l := r.ledger("t", 50<<10, 1<<30)
 
@@ -85,9 +85,9 @@ func TestExpiredKeysThatABackupKeepsDoNotCount(t *testing.T) {
 	var ahead atomic.Int64
 	now := func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 	r := newLimitedRig(t, bolt.WithSliceKeys(bolt.Options{Now: now}, 200))
-	p := r.topic("keyed", func(c *store.Config) { c.IdempotencyMs = time.Hour.Milliseconds() })
+	p := r.createTopic("keyed", func(c *store.Config) { c.IdempotencyMs = time.Hour.Milliseconds() })
 	for i := range 300 {
-		r.keyed(p, fmt.Sprint(i))
+		r.appendKeyed(p, fmt.Sprint(i))
 	}
 	r.succeed(r.Checkpoint())
 	r.succeed(r.Checkpoint())
@@ -100,7 +100,7 @@ func TestExpiredKeysThatABackupKeepsDoNotCount(t *testing.T) {
 		checked = true
 
 		ahead.Add(int64(2 * time.Hour))
-		r.until("the keys have expired", func() bool {
+		r.waitUntil("the keys have expired", func() bool {
 			r.succeed(r.Sweep(ctx))
 			return r.RetiredKeyBytes() > 0
 		})
@@ -110,7 +110,7 @@ func TestExpiredKeysThatABackupKeepsDoNotCount(t *testing.T) {
 	})
 	r.succeed(err)
 
-	r.until("the keys are deleted after the backup", func() bool {
+	r.waitUntil("the keys are deleted after the backup", func() bool {
 		r.succeed(r.Sweep(ctx))
 		return r.RetiredKeyBytes() == 0
 	})

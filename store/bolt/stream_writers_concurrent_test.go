@@ -25,7 +25,7 @@ func (r *rig) nextWrite(p store.Partition, producer string) store.Append {
 func (r *rig) commitInOneGroup(appends ...store.Append) (errs []error) {
 	r.t.Helper()
 	release := r.Block()
-	group := r.behind(appends...)
+	group := r.enqueue(appends...)
 	release()
 	for _, done := range group {
 		errs = append(errs, <-done)
@@ -36,7 +36,7 @@ func (r *rig) commitInOneGroup(appends ...store.Append) (errs []error) {
 func TestStreamProducersShareOneSync(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	p := r.topic("ds.a", nil)
+	p := r.createTopic("ds.a", nil)
 	appends := make([]store.Append, 64)
 	for round := range int64(3) { // the producers are new, then in memory, and then only in the file
 		for i := range appends {
@@ -49,7 +49,7 @@ func TestStreamProducersShareOneSync(t *testing.T) {
 
 		// The store may also have saved its clock in the meantime.
 		if syncs := r.Stats().Commits - before; syncs > 2 {
-			t.Errorf("round %d took %d syncs", round, syncs)
+			t.Errorf("round %d took %d syncs, want at most 2", round, syncs)
 		}
 		if round == 1 {
 			r.crash()
@@ -60,9 +60,11 @@ func TestStreamProducersShareOneSync(t *testing.T) {
 			}
 		}
 
-		if state := r.writerState(p, "63"); state.Seq != round || r.ends(p).HighWatermark != 64*(round+1) {
-			t.Errorf("after round %d, a producer has the state %+v, and the stream ends at %d",
-				round, state, r.ends(p).HighWatermark)
+		if state := r.writerState(p, "63"); state.Seq != round {
+			t.Errorf("a producer has the state %+v, want sequence %d", state, round)
+		}
+		if end, want := r.bounds(p).HighWatermark, 64*(round+1); end != want {
+			t.Errorf("after round %d, the stream ends at %d, want %d", round, end, want)
 		}
 	}
 }
@@ -72,7 +74,7 @@ func TestStreamProducersShareOneSync(t *testing.T) {
 func TestLateStreamWriteIsStoredOnce(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	p := r.topic("ds.a", nil)
+	p := r.createTopic("ds.a", nil)
 	for round := range int64(2) { // the producer is new, and then known
 		a := r.nextWrite(p, "p")
 		attempt, giveUp := context.WithCancel(ctx)
@@ -82,29 +84,29 @@ func TestLateStreamWriteIsStoredOnce(t *testing.T) {
 			result <- err
 		}()
 
-		r.until("it is queued", func() bool { return r.Queued() > 0 })
+		r.waitUntil("it is queued", func() bool { return r.Queued() > 0 })
 		finishGroup := r.PauseGroup(release)
 		giveUp()
 		if err := <-result; !errors.Is(err, context.Canceled) {
-			t.Errorf("the first attempt: %v", err)
+			t.Errorf("the first attempt = %v, want context.Canceled", err)
 		}
 
-		retry := r.start(a)
+		retry := r.startAppend(a)
 
 		// Another producer's write gives the retry time to get as far as it can.
-		other := r.start(r.nextWrite(p, "q"))
-		r.until("the other write is queued", func() bool { return r.Queued() > 0 })
+		other := r.startAppend(r.nextWrite(p, "q"))
+		r.waitUntil("the other write is queued", func() bool { return r.Queued() > 0 })
 		finishGroup()
 		if err := errors.Join(r.Checkpoint(), <-other); err != nil {
 			t.Fatal(err)
 		}
 		if err := <-retry; store.CodeOf(err) != store.CodeVersionMismatch {
-			t.Errorf("the retry: %v", err)
+			t.Errorf("the retry = %v, want version-mismatch", err)
 		}
 
-		_ = r.refused(a, store.CodeVersionMismatch)
-		if end := r.ends(p).HighWatermark; end != 2*(round+1) {
-			t.Fatalf("after round %d, the stream ends at %d", round, end)
+		_ = r.expectRefused(a, store.CodeVersionMismatch)
+		if end := r.bounds(p).HighWatermark; end != 2*(round+1) {
+			t.Fatalf("after round %d, the stream ends at %d, want %d", round, end, 2*(round+1))
 		}
 	}
 }
@@ -113,13 +115,13 @@ func TestLateStreamWriteIsStoredOnce(t *testing.T) {
 func TestCheckpointDoesNotRefuseAQueuedStreamWrite(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	p := r.topic("ds.a", nil)
-	r.must(r.nextWrite(p, "p"))
+	p := r.createTopic("ds.a", nil)
+	r.mustAppend(r.nextWrite(p, "p"))
 	second := r.nextWrite(p, "p")
-	r.must(r.nextWrite(p, "q"))
+	r.mustAppend(r.nextWrite(p, "q"))
 	finish := r.BeginCheckpoint()
 	release := r.Block()
-	queued := r.behind(second)
+	queued := r.enqueue(second)
 	err := finish()
 	release()
 	if err = errors.Join(err, <-queued[0]); err != nil {
@@ -131,32 +133,32 @@ func TestCheckpointDoesNotRefuseAQueuedStreamWrite(t *testing.T) {
 func TestStreamWriteThatIsNotQueuedUnlocksItsProducer(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{QueueLength: 1})
-	p := r.topic("ds.a", nil)
+	p := r.createTopic("ds.a", nil)
 	a := r.nextWrite(p, "p")
 	release := r.Block()
-	queued := r.behind(r.nextWrite(p, "q"))
-	_ = r.refused(a, store.CodeOverloaded)
+	queued := r.enqueue(r.nextWrite(p, "q"))
+	_ = r.expectRefused(a, store.CodeOverloaded)
 	release()
 	if err := <-queued[0]; err != nil {
 		t.Fatal(err)
 	}
-	r.must(a)
+	r.mustAppend(a)
 }
 
 func TestNewProducersInOneGroupRespectTheLimit(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	p := r.topic("ds.a", func(c *store.Config) { c.MaxBatchBytes = store.MaxPayloadBytes })
+	p := r.createTopic("ds.a", func(c *store.Config) { c.MaxBatchBytes = store.MaxPayloadBytes })
 
 	ids := make([]string, store.MaxWriters-1)
 	for i := range ids {
 		ids[i] = strconv.Itoa(i)
 	}
 
-	r.must(copiedWrites(p, ids[:store.MaxBatchRecords]...))
-	r.must(copiedWrites(p, ids[store.MaxBatchRecords:]...))
+	r.mustAppend(copiedWrites(p, ids[:store.MaxBatchRecords]...))
+	r.mustAppend(copiedWrites(p, ids[store.MaxBatchRecords:]...))
 	errs := r.commitInOneGroup(r.nextWrite(p, "17"), r.nextWrite(p, "last"), r.nextWrite(p, "one more"), r.nextWrite(p, "18"))
 	if errors.Join(errs[0], errs[1], errs[3]) != nil || store.CodeOf(errs[2]) != store.CodeInvalidArgument {
-		t.Errorf("outcomes %v", errs)
+		t.Errorf("got %v, want invalid-argument for the third write only", errs)
 	}
 }

@@ -43,10 +43,10 @@ func (r *rig) firstWrite(p store.Partition, producer string) store.Append {
 	return a
 }
 
-// flipIn damages the first row of a bucket that has a text.
-func (r *rig) flipIn(bucket, text string) {
+// corruptRowWith damages the first row of a bucket that has a text.
+func (r *rig) corruptRowWith(bucket, text string) {
 	r.t.Helper()
-	r.edit(func(tx *bbolt.Tx) error {
+	r.editFile(func(tx *bbolt.Tx) error {
 		c := tx.Bucket([]byte(bucket)).Cursor()
 		k, v := c.First()
 		for k != nil && !bytes.Contains(v, []byte(text)) {
@@ -62,18 +62,18 @@ func (r *rig) flipIn(bucket, text string) {
 func TestWritesInOneGroup(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	p := r.topic("ds.a", nil)
+	p := r.createTopic("ds.a", nil)
 	a, b := r.firstWrite(p, "p"), r.firstWrite(p, "q")
 	codes := map[store.Code]int{}
 	release := r.Block()
-	group := r.behind(a, b)
+	group := r.enqueue(a, b)
 	release()
 
 	for _, done := range group {
 		codes[store.CodeOf(<-done)]++
 	}
-	if codes[store.CodeVersionMismatch] != 1 || r.ends(p).HighWatermark != 1 {
-		t.Errorf("outcomes %v, and the stream ends at %d", codes, r.ends(p).HighWatermark)
+	if codes[store.CodeVersionMismatch] != 1 || r.bounds(p).HighWatermark != 1 {
+		t.Errorf("got codes %v and the stream ends at %d; want one version-mismatch and the end at 1", codes, r.bounds(p).HighWatermark)
 	}
 }
 
@@ -82,8 +82,8 @@ func TestWritesInOneGroup(t *testing.T) {
 func TestCheckpointKeepsANewerWriter(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	p := r.topic("ds.a", nil)
-	r.must(r.firstWrite(p, "p"))
+	p := r.createTopic("ds.a", nil)
+	r.mustAppend(r.firstWrite(p, "p"))
 	second := r.firstWrite(p, "p")
 	second.Write.Seq = 1
 	finish := r.BeginCheckpoint()
@@ -93,44 +93,44 @@ func TestCheckpointKeepsANewerWriter(t *testing.T) {
 	}
 
 	if state := r.writerState(p, "p"); state.Seq != 1 {
-		t.Errorf("after the checkpoint, the producer has the state %+v", state)
+		t.Errorf("after the checkpoint, the producer has the state %+v, want sequence 1", state)
 	}
 }
 
 func TestWritersAreLimited(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	p := r.topic("ds.a", func(c *store.Config) { c.MaxBatchBytes = store.MaxPayloadBytes })
+	p := r.createTopic("ds.a", func(c *store.Config) { c.MaxBatchBytes = store.MaxPayloadBytes })
 
 	ids := make([]string, store.MaxWriters-1)
 	for i := range ids {
 		ids[i] = strconv.Itoa(i)
 	}
 
-	r.must(copiedWrites(p, ids[:store.MaxBatchRecords]...))
-	r.must(copiedWrites(p, ids[store.MaxBatchRecords-5000:]...)) // those that it has twice count once
-	r.must(r.firstWrite(p, "last"))
+	r.mustAppend(copiedWrites(p, ids[:store.MaxBatchRecords]...))
+	r.mustAppend(copiedWrites(p, ids[store.MaxBatchRecords-5000:]...)) // those that it has twice count once
+	r.mustAppend(r.firstWrite(p, "last"))
 	r.close()
 	r.check()
 	r.open()
-	_ = r.refused(r.firstWrite(p, "one more"), store.CodeInvalidArgument)
-	r.must(r.firstWrite(p, "17"))
+	_ = r.expectRefused(r.firstWrite(p, "one more"), store.CodeInvalidArgument)
+	r.mustAppend(r.firstWrite(p, "17"))
 }
 
 // Damage must not make a retry pass for a new write. But it must not keep an operator from trimming it away, either.
 func TestWritersOfDamagedRecords(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	p := r.topic("ds.a", nil)
+	p := r.createTopic("ds.a", nil)
 	for _, id := range []string{"before", "damaged", "after"} {
-		r.must(copiedWrites(p, id))
+		r.mustAppend(copiedWrites(p, id))
 	}
 
 	r.close()
-	r.flipIn("batches", "of damaged")
+	r.corruptRowWith("batches", "of damaged")
 	r.open()
 	if state, err := r.WriterState(ctx, p.Topic, "damaged"); store.CodeOf(err) != store.CodeRecordsDamaged {
-		t.Fatalf("state %+v, %v", state, err)
+		t.Fatalf("WriterState = %+v, %v; want records-damaged", state, err)
 	}
 	if _, err := r.Trim(ctx, p, 3); err != nil {
 		t.Fatal(err)
@@ -142,20 +142,20 @@ func TestWritersOfDamagedRecords(t *testing.T) {
 
 func TestDamagedWriter(t *testing.T) {
 	t.Parallel()
-	r := rigIn(t, t.TempDir(), bolt.Options{})
+	r := newRigIn(t, t.TempDir(), bolt.Options{})
 	t.Cleanup(r.close)
-	p := r.topic("ds.a", nil)
-	r.must(r.firstWrite(p, "p"))
+	p := r.createTopic("ds.a", nil)
+	r.mustAppend(r.firstWrite(p, "p"))
 	r.close()
-	r.flipIn("writers", "\x00")
+	r.corruptRowWith("writers", "\x00")
 	if report, err := bolt.Check(r.dir, nil); err != nil ||
 		!strings.Contains(strings.Join(report.Problems, "\n"), "the state of 0 can be read") {
-		t.Errorf("check: %+v, %v", report, err)
+		t.Errorf("Check = %+v, %v; want a problem with the state of the writers", report, err)
 	}
 
 	r.open()
 	if state, err := r.WriterState(ctx, p.Topic, "p"); store.CodeOf(err) != store.CodeRecordsDamaged {
-		t.Errorf("state %+v, %v", state, err)
+		t.Errorf("WriterState = %+v, %v; want records-damaged", state, err)
 	}
-	r.must(r.firstWrite(p, "another"))
+	r.mustAppend(r.firstWrite(p, "another"))
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestNoRoomDuringRound lets the disk run full at each write of a round in turn. The round says so, nothing is lost, and
-// the next one finishes its work.
-func TestNoRoomDuringRound(t *testing.T) {
+// TestFullDiskDuringTidying lets the disk run full at each write of a tidying pass in turn. The pass says so, nothing
+// is lost, and the next one finishes its work.
+func TestFullDiskDuringTidying(t *testing.T) {
 	testrun.Long(t)
 	r := newFaultRig(t, bolt.Options{})
 	l := r.ledger("t", 1000, 400<<10)
@@ -31,7 +31,7 @@ func TestNoRoomDuringRound(t *testing.T) {
 		}
 
 		if failures++; store.CodeOf(err) != store.CodeStorageFull {
-			t.Fatalf("a full disk after %d writes: %v", skip, err)
+			t.Fatalf("Tidy with a full disk after %d writes = %v, want storage-full", skip, err)
 		}
 		if failures%3 == 0 {
 			r.restart(r.crash)
@@ -39,14 +39,14 @@ func TestNoRoomDuringRound(t *testing.T) {
 
 		r.tidy()
 		l.expect(r.Store)
-		l.expectGone("the data directory", onDisk(t, r.dir))
+		l.expectGone("the data directory", readDataDir(t, r.dir))
 	}
 	if failures < 10 {
-		t.Errorf("only %d rounds have failed", failures)
+		t.Errorf("%d passes failed, want at least 10", failures)
 	}
 }
 
-// TestSlowSeeks: checkpoints go on while a round looks for data, which is slow on OpenZFS.
+// TestSlowSeeks checks that checkpoints go on while a tidying pass looks for data, which is slow on OpenZFS.
 func TestSlowSeeks(t *testing.T) {
 	r := newFaultRig(t, bolt.Options{})
 	l := r.ledger("t", 1000, 64<<20)
@@ -55,14 +55,14 @@ func TestSlowSeeks(t *testing.T) {
 	r.fs.Inject(faultfs.Fault{Kind: faultfs.Seek, Path: "data/oncelog.db", Delay: time.Hour})
 	tidied := make(chan error, 1)
 	go func() { tidied <- r.Tidy(ctx) }()
-	r.until("the round looks for data", func() bool { return r.fs.Struck() > 0 })
+	r.waitUntil("tidying looks for data", func() bool { return r.fs.Struck() > 0 })
 	if r.WriterIsLocked() { // a checkpoint cannot show it, because FUSE locks the file during a seek
-		t.Error("checkpoints have to wait meanwhile")
+		t.Error("the bbolt file is locked for writing during the seek, want checkpoints to go on")
 	}
 
 	r.fs.Inject()
 	if err := <-tidied; err != nil {
 		t.Fatal(err)
 	}
-	l.expectGone("the data directory", onDisk(t, r.dir))
+	l.expectGone("the data directory", readDataDir(t, r.dir))
 }

@@ -39,8 +39,8 @@ func (r *rig) packs() (offsets []int64) {
 	return offsets
 }
 
-// TestRemovedRecordsLeaveAllFiles: after a round, neither the file, nor the journal, nor a backup has a record that was
-// erased, trimmed or deleted, whether it was in a pack, in a row of its own, or only in the journal.
+// TestRemovedRecordsLeaveAllFiles checks that after a tidying pass, neither the file, nor the journal, nor a backup has
+// a record that was erased, trimmed or deleted, whether it was in a pack, in a row of its own, or only in the journal.
 func TestRemovedRecordsLeaveAllFiles(t *testing.T) {
 	t.Parallel()
 	for name, o := range map[string]bolt.Options{"punched": {}, "overwritten": bolt.WithoutHoles(bolt.Options{})} {
@@ -52,8 +52,8 @@ func TestRemovedRecordsLeaveAllFiles(t *testing.T) {
 			doomed.add(3, 1)
 			r.tidy()
 			l.add(3, 1)
-			if found, packs := l.in(onDisk(t, r.dir), 5, 400, 690, 701), r.packs(); len(found) != 4 || len(packs) != 2 {
-				t.Fatalf("at first, the files have the offsets %v, and packs at %v", found, packs)
+			if found, packs := l.findIn(readDataDir(t, r.dir), 5, 400, 690, 701), r.packs(); len(found) != 4 || len(packs) != 2 {
+				t.Fatalf("at first, the files have the offsets %v and packs at %v; want 4 offsets and 2 packs", found, packs)
 			}
 
 			l.trim(295)
@@ -63,23 +63,24 @@ func TestRemovedRecordsLeaveAllFiles(t *testing.T) {
 			}
 
 			doomed.earliest = doomed.next
-			backup := r.copied()
+			backup := r.takeBackup()
 			r.tidy()
 
-			for what, content := range map[string][]byte{"the backup": backup, "the data directory": onDisk(t, r.dir)} {
+			for what, content := range map[string][]byte{"the backup": backup, "the data directory": readDataDir(t, r.dir)} {
 				l.expectGone(what, content)
 				doomed.expectGone(what, content)
 			}
 
 			l.expect(r.Store)
-			l.expect(r.restored(backup).Store)
+			l.expect(r.restore(backup).Store)
 			r.restart(r.crash)
 			l.expect(r.Store)
 		})
 	}
 }
 
-// TestTrimmedRecordsLeaveTheFirstBatch, also if the start moves on within that batch, or during a read.
+// TestTrimmedRecordsLeaveTheFirstBatch checks that trimmed records leave a partly trimmed batch, also if the earliest
+// offset advances within that batch, or during a read.
 func TestTrimmedRecordsLeaveTheFirstBatch(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
@@ -87,22 +88,23 @@ func TestTrimmedRecordsLeaveTheFirstBatch(t *testing.T) {
 	l.add(1, 5)
 	l.trim(1)
 	l.erase(1)
-	l.expectGone("a backup", r.copied())
+	l.expectGone("a backup", r.takeBackup())
 
 	got, err := r.ReadAfter(store.Read{Partition: l.p, Offset: 4, MaxRecords: 10, MaxBytes: 1 << 20}, func() {
 		l.trim(3)
 		r.tidy()
 	})
 	if err != nil || len(got.Batches) != 1 || got.Batches[0].BaseOffset != 3 {
-		t.Errorf("a read that a trim has overtaken: %+v, %v", got.Batches, err)
+		t.Errorf("Read during a trim = %+v, %v; want one batch at offset 3", got.Batches, err)
 	}
 
-	l.expectGone("the data directory", onDisk(t, r.dir))
+	l.expectGone("the data directory", readDataDir(t, r.dir))
 	r.restart(r.crash)
 	l.expect(r.Store)
 }
 
-// TestCompactionTidies: it does not copy what was erased or trimmed just before the store was closed.
+// TestCompactionTidies checks that a compaction does not copy what was erased or trimmed just before the store was
+// closed.
 func TestCompactionTidies(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
@@ -115,12 +117,12 @@ func TestCompactionTidies(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	l.expectGone("the data directory", onDisk(t, r.dir))
+	l.expectGone("the data directory", readDataDir(t, r.dir))
 	r.open()
 	l.expect(r.Store)
 }
 
-// TestRandomTidying mixes all that a round depends on, beside readers.
+// TestRandomTidying randomly mixes all operations that affect tidying, with concurrent readers.
 func TestRandomTidying(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(testrun.Size(1, 3)) {
@@ -144,22 +146,23 @@ func TestRandomTidying(t *testing.T) {
 			case 7:
 				r.restart([]func(){r.crash, r.close}[rnd.IntN(2)])
 			case 8:
-				l.expectGone("a backup", r.copied())
+				l.expectGone("a backup", r.takeBackup())
 			default:
 				var readers errgroup.Group
 				readers.Go(func() error { _, err := l.read(r.Store, l.earliest, 3); return err })
 				r.tidy()
 				if err := readers.Wait(); err != nil {
-					t.Fatalf("seed %d: a read during a round: %v", seed, err)
+					t.Fatalf("seed %d: a read during a tidying pass: %v", seed, err)
 				}
-				l.expectGone(fmt.Sprint("seed ", seed, ": the data directory"), onDisk(t, r.dir))
+				l.expectGone(fmt.Sprint("seed ", seed, ": the data directory"), readDataDir(t, r.dir))
 				l.expect(r.Store)
 			}
 		}
 	}
 }
 
-// TestReadsDuringErasures: a read that began before an erasure may find the record gone from the file. That is no damage.
+// TestReadsDuringErasures checks that a read that began before an erasure does not report damage when it finds the
+// record gone from the bbolt file.
 func TestReadsDuringErasures(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
@@ -173,19 +176,19 @@ func TestReadsDuringErasures(t *testing.T) {
 			r.tidy()
 		})
 		if err != nil || len(got.Batches) == 0 || got.Batches[0].BaseOffset < offset {
-			t.Errorf("while offset %d is erased: %d batches, %v", offset, len(got.Batches), err)
+			t.Errorf("Read while offset %d is erased = %d batches, %v; want batches from that offset on", offset, len(got.Batches), err)
 		}
 	}
 }
 
-// TestPackingIsInvisible: reads, headers and descriptions stay the same, and the file takes less space.
+// TestPackingIsInvisible checks that reads, headers and descriptions stay the same, and the file takes less space.
 func TestPackingIsInvisible(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	p, pid := r.topic("t", func(c *store.Config) { c.SegmentBytes = 3 << 20 }), r.pid()
+	p, pid := r.createTopic("t", func(c *store.Config) { c.SegmentBytes = 3 << 20 }), r.newPID()
 	for i := range 300 {
-		r.must(plain(p, []int{10, 9000, 40_000, 300_000}[i%3+i%50/49]))
-		r.must(app(p, pid, 0, int64(2*i), 2))
+		r.mustAppend(plain(p, []int{10, 9000, 40_000, 300_000}[i%3+i%50/49]))
+		r.mustAppend(idempotent(p, pid, 0, int64(2*i), 2))
 	}
 
 	look := func() string {
@@ -204,25 +207,28 @@ func TestPackingIsInvisible(t *testing.T) {
 	}
 
 	r.expect()
-	r.again(app(p, pid, 0, 598, 2))
+	r.expectDuplicate(idempotent(p, pid, 0, 598, 2))
 	st := r.Stats()
-	if size := r.measure("store_allocated_bytes"); runtime.GOOS == "linux" && size > st.RecordBytes/5 || st.RecordBytes < 5<<20 {
-		t.Errorf("%d bytes of records take %d", st.RecordBytes, size)
+	if st.RecordBytes < 5<<20 {
+		t.Errorf("got %d bytes of records, want at least 5 MiB", st.RecordBytes)
+	}
+	if size := r.measure("store_allocated_bytes"); runtime.GOOS == "linux" && size > st.RecordBytes/5 {
+		t.Errorf("%d bytes of records take %d on disk, want at most a fifth", st.RecordBytes, size)
 	}
 
 	r.tidy()
 	writes := r.Writes()
 	if r.tidy(); r.Writes() != writes {
-		t.Error("a round with nothing to do has written to the file")
+		t.Error("a tidying pass with nothing to do has written to the file")
 	}
 	r.restart(r.crash)
 }
 
-// TestPunchingWaitsForReaders: an old transaction keeps its pages, and holds up the round but no checkpoint.
+// TestPunchingWaitsForReaders checks that an old transaction keeps its pages, and holds up the pass but no checkpoint.
 func TestPunchingWaitsForReaders(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-	l, other := r.ledger("t", 1000, 64<<20), r.topic("other", nil)
+	l, other := r.ledger("t", 1000, 64<<20), r.createTopic("other", nil)
 	l.add(10, 10)
 	r.tidy()
 
@@ -230,13 +236,13 @@ func TestPunchingWaitsForReaders(t *testing.T) {
 	err := r.View(func(tx *bbolt.Tx) error {
 		l.trim(l.next)
 		go func() { tidied <- r.Tidy(ctx) }()
-		r.until("the journal is wiped", func() bool {
+		r.waitUntil("the journal is wiped", func() bool {
 			first, errFirst := os.ReadFile(filepath.Join(r.dir, "journal.0"))
-			return errFirst == nil && r.Garbage() == 0 && len(l.in(first, 0)) == 0
+			return errFirst == nil && r.Garbage() == 0 && len(l.findIn(first, 0)) == 0
 		})
 
 		for range 10 {
-			r.must(plain(other, 10))
+			r.mustAppend(plain(other, 10))
 			if err := r.Checkpoint(); err != nil {
 				return err
 			}
@@ -245,8 +251,8 @@ func TestPunchingWaitsForReaders(t *testing.T) {
 
 		var rows []byte
 		err := tx.Bucket([]byte("batches")).ForEach(func(_, v []byte) error { rows = append(rows, v...); return nil })
-		if found := l.in(rows, l.removed()...); len(found) != 100 || len(tidied) > 0 {
-			t.Errorf("the reader sees %d of 100 records; rounds that have ended: %d", len(found), len(tidied))
+		if found := l.findIn(rows, l.removed()...); len(found) != 100 || len(tidied) > 0 {
+			t.Errorf("the reader sees %d records and %d passes have ended; want 100 records and no pass", len(found), len(tidied))
 		}
 		return err
 	})
@@ -254,11 +260,12 @@ func TestPunchingWaitsForReaders(t *testing.T) {
 	if err := errors.Join(err, <-tidied); err != nil {
 		t.Fatal(err)
 	}
-	l.expectGone("the data directory", onDisk(t, r.dir))
+	l.expectGone("the data directory", readDataDir(t, r.dir))
 }
 
-// TestRoundsStartByThemselves, and go on with what was left when the store was killed.
-func TestRoundsStartByThemselves(t *testing.T) {
+// TestTidyingStartsAutomatically checks that tidying passes start automatically, and finish what was left when the store
+// was killed.
+func TestTidyingStartsAutomatically(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
 	l := r.ledger("t", 1000, 64<<20)
@@ -271,15 +278,16 @@ func TestRoundsStartByThemselves(t *testing.T) {
 	l.erase(17)
 	r.opts = bolt.WithoutRounds(bolt.WithRoundEvery(r.opts, 5*time.Millisecond))
 	r.restart(r.crash)
-	r.until("a round has ended", func() bool { return r.measure("tidy_timestamp_seconds") > 0 })
-	l.expectGone("the data directory", onDisk(t, r.dir))
+	r.waitUntil("a tidying pass has ended", func() bool { return r.measure("tidy_timestamp_seconds") > 0 })
+	l.expectGone("the data directory", readDataDir(t, r.dir))
 	packs := len(r.packs())
 	l.add(30, 10)
-	r.until("the new run is packed", func() bool { return len(r.packs()) > packs })
+	r.waitUntil("the new run is packed", func() bool { return len(r.packs()) > packs })
 	l.expect(r.Store)
 }
 
-// TestFullStoreIsTrimmed: a trim within a segment makes room without waiting for the next round, and erasures work before.
+// TestFullStoreIsTrimmed checks that a trim within a segment makes space without waiting for the next pass, and
+// erasures work before.
 func TestFullStoreIsTrimmed(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.WithRoundEvery(bolt.Options{MaxBytes: 2 << 20}, time.Hour))
@@ -289,10 +297,10 @@ func TestFullStoreIsTrimmed(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r.refused(l.batch(1), store.CodeStorageFull)
+	r.expectRefused(l.batch(1), store.CodeStorageFull)
 	l.erase(2400)
 	l.trim(2050)
-	r.until("there is room", func() bool { return r.Ready() == nil })
+	r.waitUntil("there is room", func() bool { return r.Ready() == nil })
 	if r.measure("tidy_timestamp_seconds") > 0 && r.measure("erased_records_total") != 1 {
 		t.Error("the erasure was not counted")
 	}
@@ -301,7 +309,7 @@ func TestFullStoreIsTrimmed(t *testing.T) {
 	l.expect(r.Store)
 }
 
-// TestNoPackingOnFullDisk: erased records still leave, and packing goes on when there is room again.
+// TestNoPackingOnFullDisk checks that erased records still leave, and packing goes on when there is space again.
 func TestNoPackingOnFullDisk(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
@@ -312,9 +320,9 @@ func TestNoPackingOnFullDisk(t *testing.T) {
 	r.restart(r.close)
 	l.erase(300)
 	r.tidy()
-	l.expectGone("the data directory", onDisk(t, r.dir))
+	l.expectGone("the data directory", readDataDir(t, r.dir))
 	if packs := r.packs(); len(packs) > 0 {
-		t.Errorf("the full disk has got packs at %v", packs)
+		t.Errorf("got packs at %v on a full disk, want none", packs)
 	}
 
 	r.opts.DiskReserve = -1
@@ -324,7 +332,8 @@ func TestNoPackingOnFullDisk(t *testing.T) {
 	}
 }
 
-// TestDamagedPack: it takes its run with it, and no more. Erasing the whole run repairs the partition.
+// TestDamagedPack checks that a damaged pack loses only its own run of batches. Erasing the whole run repairs the
+// partition.
 func TestDamagedPack(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
@@ -332,33 +341,40 @@ func TestDamagedPack(t *testing.T) {
 	l.add(90, 10)
 	r.tidy()
 	packs := r.packs()
-	r.spoil(packs[1])
+	r.corruptBatch(packs[1])
 	if rep, err := bolt.Check(r.dir, nil); err != nil || len(rep.Problems) != 1 || !strings.Contains(rep.Problems[0], "pack") {
-		t.Fatalf("check: %+v, %v", rep, err)
+		t.Fatalf("Check = %+v, %v; want one problem with a pack", rep, err)
 	}
 
 	r.open()
 	l.erase(3, packs[1]+3)
-	if err := r.Tidy(ctx); store.CodeOf(err) != store.CodeRecordsDamaged || len(l.in(onDisk(t, r.dir), 3)) > 0 {
-		t.Errorf("tidy: %v, or the intact pack has not been rewritten", err)
+	if err := r.Tidy(ctx); store.CodeOf(err) != store.CodeRecordsDamaged {
+		t.Errorf("Tidy = %v, want records-damaged", err)
+	}
+	if len(l.findIn(readDataDir(t, r.dir), 3)) > 0 {
+		t.Error("the erased offset 3 is still on disk, want its intact pack rewritten")
 	}
 
 	dir := filepath.Join(t.TempDir(), "data")
-	if rep, err := bolt.Restore(ctx, dir, bytes.NewReader(r.copied()), bolt.RestoreOptions{Damaged: true}); err != nil ||
+	if rep, err := bolt.Restore(ctx, dir, bytes.NewReader(r.takeBackup()), bolt.RestoreOptions{Damaged: true}); err != nil ||
 		len(rep.Problems) != 1 {
-		t.Fatalf("restore: %+v, %v", rep, err)
+		t.Fatalf("Restore = %+v, %v; want one problem", rep, err)
 	}
 
-	restored := rigIn(t, dir, bolt.Options{})
+	restored := newRigIn(t, dir, bolt.Options{})
 	defer restored.close()
 	for _, s := range []*bolt.Store{r.Store, restored.Store} {
 		before, err := l.read(s, 0, 50)
 		_, errLast := l.read(s, packs[2]-1, 50)
 		after, errAfter := l.read(s, packs[2], 50)
-		if int64(len(before)) != packs[1]-1 || store.CodeOf(err) != store.CodeRecordsDamaged ||
-			store.CodeOf(errLast) != store.CodeRecordsDamaged ||
-			int64(len(after)) != l.next-packs[2] || errAfter != nil {
-			t.Errorf("%d records before the pack, %d after it: %v, %v, %v", len(before), len(after), err, errLast, errAfter)
+		if int64(len(before)) != packs[1]-1 || store.CodeOf(err) != store.CodeRecordsDamaged {
+			t.Errorf("read %d records before the pack, %v; want %d, and records-damaged", len(before), err, packs[1]-1)
+		}
+		if store.CodeOf(errLast) != store.CodeRecordsDamaged {
+			t.Errorf("read of the pack's last record = %v, want records-damaged", errLast)
+		}
+		if int64(len(after)) != l.next-packs[2] || errAfter != nil {
+			t.Errorf("read %d records after the pack, %v; want %d", len(after), errAfter, l.next-packs[2])
 		}
 	}
 
@@ -366,19 +382,20 @@ func TestDamagedPack(t *testing.T) {
 		l.erase(offset, offset+1, offset+2, offset+3, offset+4, offset+5, offset+6, offset+7, offset+8, offset+9)
 	}
 	r.tidy()
-	l.expectGone("the data directory", onDisk(t, r.dir))
+	l.expectGone("the data directory", readDataDir(t, r.dir))
 	l.expect(r.Store)
 }
 
-// TestDamagedBatchIsNotPacked: it stays damaged, and a row that is missing after a pack does not pass for a hole.
+// TestDamagedBatchIsNotPacked checks that a damaged batch stays damaged, and that a row that is missing after a pack is
+// not mistaken for a hole.
 func TestDamagedBatchIsNotPacked(t *testing.T) {
 	t.Parallel()
-	r := rigIn(t, t.TempDir(), bolt.Options{})
+	r := newRigIn(t, t.TempDir(), bolt.Options{})
 	l := r.ledger("t", 500, 64<<20)
 	l.add(120, 10)
-	r.spoil(50)
+	r.corruptBatch(50)
 
-	r.edit(func(tx *bbolt.Tx) error {
+	r.editFile(func(tx *bbolt.Tx) error {
 		b := tx.Bucket([]byte("batches"))
 		first, _ := b.Cursor().First()
 		return b.Delete(append(bytes.Clone(first[:15]), 100))
@@ -387,22 +404,23 @@ func TestDamagedBatchIsNotPacked(t *testing.T) {
 	r.open()
 	r.tidy()
 	if packs := r.packs(); len(packs) != 3 || packs[1] != 60 {
-		t.Errorf("packs at %v", packs)
+		t.Errorf("got packs at %v, want 3 with the second at 60", packs)
 	}
 
 	for from, want := range map[int64]int{0: 50, 60: 40} {
 		if got, err := l.read(r.Store, from, 50); len(got) != want || store.CodeOf(err) != store.CodeRecordsDamaged {
-			t.Errorf("from %d: %d records, %v", from, len(got), err)
+			t.Errorf("from offset %d: read %d records, %v; want %d, and records-damaged", from, len(got), err, want)
 		}
 	}
 
 	r.close()
 	if rep, err := bolt.Check(r.dir, nil); err != nil || len(rep.Problems) != 2 {
-		t.Errorf("check: %+v, %v", rep, err)
+		t.Errorf("Check = %+v, %v; want 2 problems", rep, err)
 	}
 }
 
-// TestFollowerTidies: it erases what the leader does, in its own rounds. A base has no erased record.
+// TestFollowerTidies checks that a follower erases what the leader does, in its own tidying passes. A base has no
+// erased record.
 func TestFollowerTidies(t *testing.T) {
 	t.Parallel()
 	r, log := newLeader(t, bolt.Options{})
@@ -415,7 +433,7 @@ func TestFollowerTidies(t *testing.T) {
 
 	l.erase(100, 399)
 	if last := log.groups[len(log.groups)-1]; !last.Reshapes || r.ErasedAt().IsZero() {
-		t.Errorf("the group of the erasure reshapes: %v; erased at %v", last.Reshapes, r.ErasedAt())
+		t.Errorf("the erasure's group has Reshapes = %v, and ErasedAt = %v; want true and a time", last.Reshapes, r.ErasedAt())
 	}
 
 	base, err := r.Base(ctx)
@@ -440,11 +458,11 @@ func TestFollowerTidies(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	l.expectGone("the follower", onDisk(t, dir))
+	l.expectGone("the follower", readDataDir(t, dir))
 	erasedAt := r.ErasedAt()
 	r.close()
 	next := log.lead(t, dir, bolt.Options{})
 	if l.expect(next.Store); !next.ErasedAt().Equal(erasedAt) {
-		t.Errorf("the follower has the last erasure at %v, the leader at %v", next.ErasedAt(), erasedAt)
+		t.Errorf("the follower has the last erasure at %v, want the leader's %v", next.ErasedAt(), erasedAt)
 	}
 }
