@@ -29,18 +29,21 @@ func TestRefusalsEndWithTheirCause(t *testing.T) {
 			p.wantOpen("unknown-topic")
 			p.request(200, postToU, "2")
 		},
+
 		"the handler never read the body": func(p findingsProbe, _ *memory.Store) {
 			large := `"` + strings.Repeat("x", 100_000) + `"`
 			p.request(404, "POST /topics/t/record", large)
 			p.wantOpen("not-found")
 			p.request(200, postToT, large)
 		},
+
 		"the key is sent again": func(p findingsProbe, _ *memory.Store) {
 			p.request(400, postToT+"?partition=x", "1", keyA)
 			p.request(200, postToT, "1", keyB)
 			p.wantOpen("malformed-request")
 			p.request(200, postToT, "2", keyA)
 		},
+
 		"the record key is the same": func(p findingsProbe, _ *memory.Store) {
 			p.request(400, postToT+"?idempotencyKeyFrom=header:X-Id&key=back", "1")
 			p.request(200, postToT+"?idempotencyKeyFrom=header:X-Id&key=front", "1", "X-Id: 1")
@@ -50,12 +53,14 @@ func TestRefusalsEndWithTheirCause(t *testing.T) {
 			p.wantOpen("malformed-request")
 			p.request(200, postToT+"?keyFrom=header%3Ax-door", "1", "X-Door: back")
 		},
+
 		"the record key moves from a header to the URL": func(p findingsProbe, _ *memory.Store) {
 			p.request(400, postToT, "1", "Record-Key: back door")
 			p.request(200, postToT, "1")
 			p.wantOpen("malformed-request")
 			p.request(200, postToT+"?key=back+door", "1")
 		},
+
 		"the key in a selected header is sent again": func(p findingsProbe, _ *memory.Store) {
 			const byID = postToT + "?idempotencyKeyFrom=header:X-Shop&idempotencyKeyFrom=header:X-Id"
 			p.request(400, byID+"&partition=x", "1", "X-Shop: a", "X-Id: 1")
@@ -64,6 +69,7 @@ func TestRefusalsEndWithTheirCause(t *testing.T) {
 			p.wantOpen("malformed-request")
 			p.request(200, byID, "2", "X-Shop: a", "X-Id: 1")
 		},
+
 		"a header is only a part of the key": func(p findingsProbe, _ *memory.Store) {
 			const byID = postToT + "?idempotencyKeyFrom=header:X-Shop&idempotencyKeyFrom=body:/id"
 			p.request(400, byID+"&partition=x", `{"id":1}`, "X-Shop: a")
@@ -71,6 +77,7 @@ func TestRefusalsEndWithTheirCause(t *testing.T) {
 			p.wantOpen("malformed-request")
 			p.request(200, byID, `{"id":1}`, "X-Shop: a")
 		},
+
 		"a reused key is replaced": func(p findingsProbe, _ *memory.Store) {
 			p.request(200, postToT, "1", keyA)
 			p.request(422, postToT, "2", keyA)
@@ -78,10 +85,12 @@ func TestRefusalsEndWithTheirCause(t *testing.T) {
 			p.wantOpen("key-reused")
 			p.request(200, postToT, "2", keyB)
 		},
+
 		"the topic is deleted": func(p findingsProbe, _ *memory.Store) {
 			p.request(400, postToT+"?partition=x", "1")
 			p.request(204, "DELETE /topics/t", "")
 		},
+
 		"the topic is deleted elsewhere": func(p findingsProbe, st *memory.Store) {
 			p.request(400, postToT+"?partition=x", "1")
 			p.wantOpen("malformed-request")
@@ -89,11 +98,13 @@ func TestRefusalsEndWithTheirCause(t *testing.T) {
 				p.t.Fatal(err)
 			}
 		},
+
 		"only time ends it if the topic never existed": func(p findingsProbe, _ *memory.Store) {
 			p.request(400, postToU+"?partition=x", "1")
 			p.wantOpen("malformed-request")
 			time.Sleep(time.Hour)
 		},
+
 		"only time ends it after too many": func(p findingsProbe, _ *memory.Store) {
 			for range 1000 {
 				p.request(404, "POST /topics/t/record", "1")
@@ -103,6 +114,7 @@ func TestRefusalsEndWithTheirCause(t *testing.T) {
 			p.wantOpen("not-found")
 			time.Sleep(time.Hour)
 		},
+
 		"a webhook is redelivered": func(p findingsProbe, _ *memory.Store) {
 			p.request(201, "PUT /topics/t/source",
 				`{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"body:/id"}`)
@@ -192,11 +204,13 @@ func TestProducerFindingsEndWithTheirCause(t *testing.T) {
 			p.wantOpen(gap)
 			p.request(204, deleteProducer, "")
 		},
+
 		"expired after a gap": func(t *testing.T, p findingsProbe) {
 			appendTo(t, p.s, 0, 0, 0, farAhead, 1, http.StatusConflict)
 			p.wantOpen(gap)
 			p.request(200, "PATCH /topics/t", `{"producerExpiryMs":1000}`)
 		},
+
 		"name deleted before its first batch": func(t *testing.T, p findingsProbe) {
 			named := decodeJSON[map[string]any](t, serveJSON(p.s, http.MethodPut, "/producers/importer", "").Body.String())
 			pid, _ := named["pid"].(float64)
@@ -204,6 +218,7 @@ func TestProducerFindingsEndWithTheirCause(t *testing.T) {
 			p.wantOpen(gap)
 			p.request(204, "DELETE /producers/importer", "")
 		},
+
 		"new epoch after expiry": func(t *testing.T, p findingsProbe) {
 			p.request(204, deleteProducer, "")
 			appendTo(t, p.s, 0, 0, 0, 2, 1, http.StatusConflict)
@@ -212,12 +227,14 @@ func TestProducerFindingsEndWithTheirCause(t *testing.T) {
 			p.wantOpen(gap + " producer-expired") // the tombstone is older than this gap
 			appendTo(t, p.s, 0, 0, 1, 0, 1, http.StatusOK)
 		},
+
 		"overlapping sequences are stored": func(t *testing.T, p findingsProbe) {
 			appendTo(t, p.s, 0, 0, 0, 1, 3, http.StatusConflict)
 			appendTo(t, p.s, 0, 0, 0, 2, 1, http.StatusOK)
 			p.wantOpen("sequence-overlap")
 			appendTo(t, p.s, 0, 0, 0, 3, 1, http.StatusOK)
 		},
+
 		"new epoch after a reused sequence": func(t *testing.T, p findingsProbe) {
 			p.request(422, "POST /topics/t/partitions/0/batches",
 				`{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":7},{"value":8}]}`)
@@ -225,6 +242,7 @@ func TestProducerFindingsEndWithTheirCause(t *testing.T) {
 			p.wantOpen("sequence-reused")
 			appendTo(t, p.s, 0, 0, 1, 0, 1, http.StatusOK)
 		},
+
 		"deleted after fencing": func(t *testing.T, p findingsProbe) {
 			appendTo(t, p.s, 0, 0, 1, 0, 1, http.StatusOK)
 			appendTo(t, p.s, 0, 0, 0, 2, 1, http.StatusConflict)

@@ -33,7 +33,7 @@ func checkFindings(t *testing.T, s *server.Server, status int, words string) ope
 	return decodeJSON[openapi.FindingList](t, a.Body.String())
 }
 
-func TestFindingsFitTheirDescription(t *testing.T) {
+func TestFindingsMatchTheOpenAPIDocument(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	e.get("/findings?check=yes").wantProblem("malformed-request")
@@ -70,7 +70,7 @@ func TestRecordsBehindAPauseAreAFinding(t *testing.T) {
 	}, withStuckAfter, withWebhooks)
 }
 
-func TestFindingsDoNotWaitForTheNextRegularLook(t *testing.T) {
+func TestFindingsDoNotWaitForTheNextScan(t *testing.T) {
 	t.Parallel()
 	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
 		checkFindings(t, s, 200, `"findings":[]`)
@@ -117,7 +117,7 @@ func (u *unlistableStore) Consumers(ctx context.Context, topic string) ([]string
 	return u.Store.Consumers(ctx, topic)
 }
 
-func TestFindingsSayThatTheServerCouldNotLook(t *testing.T) {
+func TestFindingsReportAFailedScan(t *testing.T) {
 	t.Parallel()
 	runInBubble(t, func(t *testing.T, first *server.Server, st *memory.Store) {
 		runWorker(t, first, "c", time.Second, 0, 0)

@@ -44,7 +44,7 @@ func FuzzCodedBody(f *testing.F) {
 		if code, _ := server.ProblemCode(err); code == "too-large" || len(want) > 1<<20 {
 			return // the reference decoder's output may be truncated
 		}
-		if refused(t, err) != (errWant != nil) {
+		if decoderRefused(t, err) != (errWant != nil) {
 			t.Fatalf("%s of %x: got error %v, but the reference decoder returns %v", coding, body, err, errWant)
 		}
 		if err == nil && !bytes.Equal(onlyValue(t, a.Batch.Bytes), want) {

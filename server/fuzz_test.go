@@ -30,15 +30,15 @@ func FuzzJSONBatch(f *testing.F) {
 	s := newServer(f)
 	f.Fuzz(func(t *testing.T, body []byte) {
 		a, err := s.DecodeAppend(appendRequest("application/json", body))
-		if refused(t, err) {
+		if decoderRefused(t, err) {
 			return
 		}
 		if !json.Valid(bytes.TrimPrefix(body, []byte(byteOrderMark))) || !utf8.Valid(body) {
 			t.Errorf("the decoder accepted %q, want it to refuse invalid JSON", body)
 		}
 
-		again, err := s.DecodeAppend(appendRequest("application/json", rendered(t, a, "[", ",", "]")))
-		same(t, a, again, err)
+		again, err := s.DecodeAppend(appendRequest("application/json", renderBatchAsJSON(t, a, "[", ",", "]")))
+		wantSameAppend(t, a, again, err)
 	})
 }
 
@@ -54,20 +54,20 @@ func FuzzNDJSON(f *testing.F) {
 	s := newServer(f)
 	f.Fuzz(func(t *testing.T, body []byte) {
 		a, err := s.DecodeAppend(appendRequest("application/x-ndjson", body))
-		if refused(t, err) {
+		if decoderRefused(t, err) {
 			return
 		}
 		if lines := strings.Count(string(body), "\n") + 1; int(a.Batch.Count) > lines {
 			t.Errorf("got %d records from %d lines, want at most one for each line", a.Batch.Count, lines)
 		}
 
-		again, err := s.DecodeAppend(appendRequest("application/json", rendered(t, a, "[", ",", "]")))
-		same(t, a, again, err)
+		again, err := s.DecodeAppend(appendRequest("application/json", renderBatchAsJSON(t, a, "[", ",", "]")))
+		wantSameAppend(t, a, again, err)
 	})
 }
 
 // decoderRefused reports whether the decoder returned an error. It fails the test if that is not a proper refusal.
-func refused(t *testing.T, err error) bool {
+func decoderRefused(t *testing.T, err error) bool {
 	if err == nil {
 		return false
 	}
@@ -82,7 +82,7 @@ func refused(t *testing.T, err error) bool {
 
 // wantSameAppend fails the test unless again, the result of encoding and decoding a, equals it, and a's batch agrees
 // with its bytes. err is the error of the second decoding.
-func same(t *testing.T, a, again store.Append, err error) {
+func wantSameAppend(t *testing.T, a, again store.Append, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatalf("decoding the re-encoded batch: %v", err)
@@ -101,7 +101,7 @@ func same(t *testing.T, a, again store.Append, err error) {
 }
 
 // renderBatchAsJSON encodes a batch as a JSON body, without using any of the server's code.
-func rendered(t *testing.T, a store.Append, open, between, end string) []byte {
+func renderBatchAsJSON(t *testing.T, a store.Append, open, between, end string) []byte {
 	t.Helper()
 	rd, err := batch.NewReader(a.Batch.Bytes)
 	if err != nil {
@@ -127,17 +127,17 @@ func rendered(t *testing.T, a store.Append, open, between, end string) []byte {
 	}
 
 	text := open + strings.Join(out, between) + end
-	members := `"records":` + text
+	fields := `"records":` + text
 	for name, v := range body {
-		members += `,"` + name + `":` + string(v)
+		fields += `,"` + name + `":` + string(v)
 	}
-	return []byte("{" + members + "}")
+	return []byte("{" + fields + "}")
 }
 
 func renderedRecord(t *testing.T, r *batch.Record) string {
 	t.Helper()
-	var members []string
-	add := func(name string, v any) { members = append(members, `"`+name+`":`+string(marshal(t, v))) }
+	var fields []string
+	add := func(name string, v any) { fields = append(fields, `"`+name+`":`+string(marshal(t, v))) }
 	if r.Timestamp >= 0 {
 		add("timestamp", r.Timestamp)
 	}
@@ -152,7 +152,7 @@ func renderedRecord(t *testing.T, r *batch.Record) string {
 
 	switch {
 	case r.Value == nil:
-		members = append(members, `"value":null`)
+		fields = append(fields, `"value":null`)
 	case r.ValueForm == batch.FormText:
 		add("valueText", string(r.Value))
 	case r.ValueForm == batch.FormBytes:
@@ -164,7 +164,7 @@ func renderedRecord(t *testing.T, r *batch.Record) string {
 		add("valueText", string(r.Value))
 		add("contentType", "application/json")
 	default:
-		members = append(members, `"value":`+string(r.Value))
+		fields = append(fields, `"value":`+string(r.Value))
 	}
 	if len(r.Headers) > 0 {
 		type header struct {
@@ -178,7 +178,7 @@ func renderedRecord(t *testing.T, r *batch.Record) string {
 		add("headers", list)
 	}
 
-	return "{" + strings.Join(members, ",") + "}"
+	return "{" + strings.Join(fields, ",") + "}"
 }
 
 func marshal(t *testing.T, v any) json.RawMessage {

@@ -81,7 +81,7 @@ func TestIdempotencyKey(t *testing.T) {
 }
 
 // After a refusal, the same key may be tried again.
-func TestRefusalUsesNoKeyUp(t *testing.T) {
+func TestRefusalDoesNotUseUpTheKey(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	e.do("POST", "/topics/t/records", "x", contentTypeForm, orderKeyHeader).wantProblem("unknown-topic")
@@ -101,7 +101,7 @@ func TestRefusalUsesNoKeyUp(t *testing.T) {
 	e.do("POST", "/topics/t/records", "x", contentTypeForm, orderKeyHeader).wantProblem("key-reused")
 }
 
-func TestSameKeyAtOnce(t *testing.T) {
+func TestConcurrentAppendsWithOneKeyStoreOnce(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	p := e.createTopic("t")
@@ -142,7 +142,7 @@ func TestBadKeys(t *testing.T) {
 	e.get(p+"/records", `Idempotency-Key: ""`).wantStatus(200) // it appends nothing
 }
 
-func TestWebhook(t *testing.T) {
+func TestIdempotencyKeyFromWebhookRequests(t *testing.T) {
 	t.Parallel()
 	l := newAuthEnvWithStore(t, openBolt(t, t.TempDir()), access.Options{})
 	l.createTopic("hooks")

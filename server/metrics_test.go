@@ -13,7 +13,7 @@ import (
 
 // Every number on the status page has a metric with the same value and a conventional name. The set-up makes them
 // nonzero, so that the comparison means something.
-func TestMetricsTellWhatTheStatusPageShows(t *testing.T) {
+func TestMetricsMatchTheStatusPage(t *testing.T) {
 	t.Parallel()
 	e := newEnvWithAllMetrics(t)
 	event, status := currentSampleAndStatus(t, e)
@@ -75,11 +75,11 @@ func TestMetricsTellWhatTheStatusPageShows(t *testing.T) {
 
 	for tries := 10; ; tries-- { // a slow disk is a finding that comes and goes
 		needed := slices.DeleteFunc(status.Findings, func(f openapi.Finding) bool { return f.Level == "over" })
-		n, told := float64(len(needed)), metricValues(t, e)["oncelog_findings"]
-		if n > 0 && told == n {
+		n, reported := float64(len(needed)), metricValues(t, e)["oncelog_findings"]
+		if n > 0 && reported == n {
 			break
 		} else if tries == 0 {
-			t.Fatalf("oncelog_findings = %v, want the status page's %v, and more than 0", told, n)
+			t.Fatalf("oncelog_findings = %v, want the status page's %v, and more than 0", reported, n)
 		}
 		_, status = currentSampleAndStatus(t, e)
 	}

@@ -33,7 +33,7 @@ func (l *oneShotListener) Accept() (conn net.Conn, err error) {
 
 // startStalledGet sends a GET request and reads one byte of the response. The connection has no buffer, so it behaves
 // like one whose buffer is full.
-func stall(t *testing.T, e *env, path string, headers ...string) net.Conn {
+func startStalledGet(t *testing.T, e *env, path string, headers ...string) net.Conn {
 	t.Helper()
 	client, conn := net.Pipe()
 	t.Cleanup(func() { client.Close() })
@@ -46,14 +46,14 @@ func stall(t *testing.T, e *env, path string, headers ...string) net.Conn {
 }
 
 // Even a short response can block. It must not keep the memory of the records that were searched for it.
-func TestShortAnswersThatBlock(t *testing.T) {
+func TestBlockedShortResponsesHoldNoReadMemory(t *testing.T) {
 	t.Parallel()
 	for _, header := range []string{acceptEventStream, "Expect: 100-continue\r\nContent-Length: 1"} {
 		e := newEnv(t, func(o *server.Options) { o.SlowAfter, o.WriteTimeout = time.Millisecond, time.Hour })
 		p := e.createTopic("t")
 		fillPartition(e, p, 10, 10)
 
-		stall(t, e, p+"/records?key=none", header)
+		startStalledGet(t, e, p+"/records?key=none", header)
 		e.waitFor("the memory is free, with "+header, func() bool {
 			e.server.MakeRoom(1000)
 			_, _, held, _ := e.server.MemoryHeld()
@@ -71,7 +71,7 @@ func TestUnreadMetricsCount(t *testing.T) {
 		e.doJSON("PUT", fmt.Sprintf("/topics/t/consumers/c%0240d/partitions/0", i), `{"nextOffset":0}`).wantStatus(200)
 	}
 
-	stall(t, e, "/metrics")
+	startStalledGet(t, e, "/metrics")
 	if _, _, held, _ := e.server.MemoryHeld(); held < 250_000 {
 		t.Errorf("the response counts as %d bytes, want at least 250,000", held)
 	}
@@ -95,7 +95,7 @@ func TestEscapedTextIsSentInPieces(t *testing.T) {
 
 	before := liveHeap()
 	for range 10 {
-		stall(t, e, p+"/records")
+		startStalledGet(t, e, p+"/records")
 	}
 	if now := liveHeap(); now > before+25<<20 {
 		t.Errorf("10 stalled responses take %d bytes, want at most 25 MiB", now-before)
@@ -160,15 +160,15 @@ func TestRequestLinesAreNotKept(t *testing.T) {
 }
 
 // A principal that never reads its responses does not cause another principal's slow download to be cut off.
-func TestUnreadAnswersCutOffNobodyElse(t *testing.T) {
+func TestUnreadResponsesDoNotCutOffOtherPrincipals(t *testing.T) {
 	t.Parallel()
 	l := newAuthEnv(t, func(o *server.Options) { o.ReadMemory, o.SlowAfter = 16<<20, time.Millisecond })
 	p, modest, greedy := l.createTopic("t"), l.token(t, "modest", "admin"), l.token(t, "greedy", "consume")
 	l.do("POST", p+"/batches", strings.Repeat("x", 1_000_000), modest, "Content-Type: text/plain").wantStatus(200)
 
-	slow := stall(t, l.env, p+"/records", modest)
+	slow := startStalledGet(t, l.env, p+"/records", modest)
 	for range 40 {
-		stall(t, l.env, p+"/records", greedy)
+		startStalledGet(t, l.env, p+"/records", greedy)
 	}
 
 	if _, err := io.CopyN(io.Discard, slow, 1_000_000); err != nil {
@@ -189,7 +189,7 @@ func TestTinyBatchesCount(t *testing.T) {
 		}
 	}
 
-	w := &watcher{ResponseRecorder: httptest.NewRecorder(), of: e.server}
+	w := &heldMemoryRecorder{ResponseRecorder: httptest.NewRecorder(), of: e.server}
 	e.server.ServeHTTP(w,
 		httptest.NewRequestWithContext(t.Context(), "GET", "http://localhost"+p+"/records?limit=3000", nil))
 	if w.held < 3000*int64(unsafe.Sizeof(store.StoredBatch{})) {
@@ -198,19 +198,19 @@ func TestTinyBatchesCount(t *testing.T) {
 }
 
 // heldMemoryRecorder records how much read memory is counted when a response begins.
-type watcher struct {
+type heldMemoryRecorder struct {
 	*httptest.ResponseRecorder
 	of   *server.Server
 	held int64
 }
 
-func (w *watcher) WriteHeader(status int) {
+func (w *heldMemoryRecorder) WriteHeader(status int) {
 	_, _, w.held, _ = w.of.MemoryHeld()
 	w.ResponseRecorder.WriteHeader(status)
 }
 
 // However much a read asks for, it gets only a part of the memory.
-func TestOneAnswerLeavesRoom(t *testing.T) {
+func TestOneResponseTakesAtMostHalfTheMemory(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, func(o *server.Options) { o.ReadMemory = 16 << 20 }).unchecked()
 	p := e.createTopic("t")
@@ -218,7 +218,7 @@ func TestOneAnswerLeavesRoom(t *testing.T) {
 		e.do("POST", p+"/batches", strings.Repeat("x", 1_000_000), "Content-Type: text/plain").wantStatus(200)
 	}
 
-	stall(t, e, p+"/records?maxBytes=15000000")
+	startStalledGet(t, e, p+"/records?maxBytes=15000000")
 	if _, _, held, all := e.server.MemoryHeld(); held > all/2 {
 		t.Errorf("one response holds %d of %d bytes, want at most half", held, all)
 	}

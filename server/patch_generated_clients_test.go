@@ -13,16 +13,16 @@ import (
 
 // bodyWithUnsetFields returns a body as the least careful generated clients write it: with null, false or [] for the
 // fields that their user has not set.
-func withUnsetMembers(t *testing.T, schema string, set map[string]any) string {
+func bodyWithUnsetFields(t *testing.T, schema string, set map[string]any) string {
 	t.Helper()
-	type member struct {
+	type field struct {
 		Type     string
 		Nullable bool
 	}
 
 	var doc struct {
 		Components struct {
-			Schemas map[string]struct{ Properties map[string]member }
+			Schemas map[string]struct{ Properties map[string]field }
 		}
 	}
 
@@ -68,18 +68,18 @@ func newSettingsEnv(t *testing.T) *env {
 	return e
 }
 
-func TestUnsetMembersChangeNothing(t *testing.T) {
+func TestUnsetFieldsChangeNothing(t *testing.T) {
 	t.Parallel()
 	e := newSettingsEnv(t)
-	for _, c := range []struct{ path, schema, member, value string }{
+	for _, c := range []struct{ path, schema, field, value string }{
 		{"/topics/t", "UpdateTopicRequest", "label", "new"},
 		{"/topics/t/source", "UpdateSourceRequest", "keyFrom", "body:/id"},
 		{pushPath, "PausePushRequest", "preset", "stripe"},
 	} {
 		want := decodeBody[map[string]any](e.get(c.path).wantStatus(200))
-		want[c.member] = c.value
+		want[c.field] = c.value
 		got := decodeBody[map[string]any](e.doJSON("PATCH", c.path,
-			withUnsetMembers(t, c.schema, map[string]any{c.member: c.value})).wantStatus(200))
+			bodyWithUnsetFields(t, c.schema, map[string]any{c.field: c.value})).wantStatus(200))
 		for _, progress := range []string{"version", "partitions", "limit"} {
 			delete(got, progress)
 			delete(want, progress)

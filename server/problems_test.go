@@ -156,12 +156,14 @@ func TestEveryCodeIsReached(t *testing.T) {
 			return e.get(e.createTopic("t") + "/records")
 		},
 		"producers-exhausted": func(t *testing.T) *response {
-			return newEnvWithStore(t, &failingStore{Store: memory.Open(memory.Options{}), allocate: func() (store.ProducerID, error) {
+			st := memory.Open(memory.Options{})
+			return newEnvWithStore(t, &failingStore{Store: st, allocate: func() (store.ProducerID, error) {
 				return store.ProducerID{}, store.Errorf(store.CodeProducersExhausted, "no id is left")
 			}}).doJSON("POST", "/producers", "")
 		},
 		"commit-timeout": func(t *testing.T) *response {
-			e := newEnvWithStore(t, &failingStore{Store: memory.Open(memory.Options{}), append: func(ctx context.Context, _ store.Append) (store.Ack, error) {
+			st := memory.Open(memory.Options{})
+			e := newEnvWithStore(t, &failingStore{Store: st, append: func(ctx context.Context, _ store.Append) (store.Ack, error) {
 				<-ctx.Done()
 				return store.Ack{}, ctx.Err()
 			}}, func(o *server.Options) { o.CommitTimeout = time.Millisecond })
@@ -186,7 +188,7 @@ func TestEveryCodeIsReached(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if d := cmp.Diff(memberNames(t, sample), memberNames(t, a.body)); d != "" {
+			if d := cmp.Diff(jsonFieldNames(t, sample), jsonFieldNames(t, a.body)); d != "" {
 				t.Errorf("the fields differ (-sample on the code's page +response):\n%s", d)
 			}
 			delete(cases, p.Code)
@@ -198,16 +200,16 @@ func TestEveryCodeIsReached(t *testing.T) {
 	}
 }
 
-func memberNames(t *testing.T, object []byte) []string {
+func jsonFieldNames(t *testing.T, object []byte) []string {
 	t.Helper()
-	var members map[string]any
-	if err := json.Unmarshal(object, &members); err != nil {
+	var fields map[string]any
+	if err := json.Unmarshal(object, &fields); err != nil {
 		t.Fatal(err)
 	}
-	return slices.Sorted(maps.Keys(members))
+	return slices.Sorted(maps.Keys(fields))
 }
 
-func TestSequenceProblemMembers(t *testing.T) {
+func TestSequenceProblemFields(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	p := e.createTopic("t")
@@ -312,7 +314,7 @@ func TestSequenceProblemMembers(t *testing.T) {
 }
 
 // The response to a fenced batch says whether it was stored before the newer epoch began.
-func TestFencedBatchLearnsItsFate(t *testing.T) {
+func TestFencedBatchReportsItsOutcome(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	p := e.createTopic("t")
@@ -337,7 +339,7 @@ func TestFencedBatchLearnsItsFate(t *testing.T) {
 	}
 }
 
-func TestInternalKeepsItsSecret(t *testing.T) {
+func TestInternalErrorHidesItsCause(t *testing.T) {
 	t.Parallel()
 	a := appendErr(errors.New("secret path /var/x"))(t)
 	if strings.Contains(string(a.body), "secret") {
@@ -347,7 +349,8 @@ func TestInternalKeepsItsSecret(t *testing.T) {
 
 func TestPanicIsAProblemAndLogged(t *testing.T) {
 	t.Parallel()
-	e := newEnvWithStore(t, &failingStore{Store: memory.Open(memory.Options{}), append: func(context.Context, store.Append) (store.Ack, error) {
+	st := memory.Open(memory.Options{})
+	e := newEnvWithStore(t, &failingStore{Store: st, append: func(context.Context, store.Append) (store.Ack, error) {
 		panic("oh no")
 	}})
 
@@ -470,19 +473,19 @@ func TestRequestsWaitForTheAnnouncement(t *testing.T) {
 	t.Parallel()
 	e := newEnvWithoutStore(t)
 	paths := []string{"/readyz", "/topics"}
-	answers := make(chan *response, len(paths))
+	responses := make(chan *response, len(paths))
 	e.server.ServeAndAnnounce(memory.Open(memory.Options{}), func() {
 		for _, path := range paths {
-			go func() { answers <- e.get(path) }()
+			go func() { responses <- e.get(path) }()
 		}
 		time.Sleep(200 * time.Millisecond)
-		if n := len(answers); n > 0 {
+		if n := len(responses); n > 0 {
 			t.Errorf("got %d responses during the announcement, want 0", n)
 		}
 	})
 
 	for range paths {
-		(<-answers).wantStatus(200)
+		(<-responses).wantStatus(200)
 	}
 }
 

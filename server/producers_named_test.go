@@ -100,7 +100,7 @@ func TestNamedProducer(t *testing.T) {
 	}
 }
 
-func TestBadNames(t *testing.T) {
+func TestInvalidProducerNames(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t).unchecked()
 	for _, name := range []string{"12", "007", "a%20b", "..", "a%2Fb"} {

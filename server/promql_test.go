@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// selector is a metric that a PromQL expression names, with what it asks of its labels.
+// selector is a metric that a PromQL expression names, with its label matchers.
 type selector struct {
 	metric   string
 	matchers []matcher
@@ -16,10 +16,9 @@ type selector struct {
 
 type matcher struct{ label, operator, value string }
 
-// selectors are what an expression is about: its metrics, and the labels by which it
-// groups. It is a lexer with a little memory: what is a metric in PromQL follows from what
-// stands beside a word. A word that it cannot place is an error, and so is a function that
-// it does not know, for it could be a metric with a slip.
+// selectors returns the metrics of an expression, and the labels by which it groups. It needs no full parser, because
+// the neighbouring tokens show whether a word is a metric. A word that it cannot classify is an error. So is an unknown
+// function, which could be a misspelt metric.
 func selectors(expr string) (found []selector, grouped []string, err error) {
 	tokens, err := lex(expr)
 	if err != nil {
@@ -64,8 +63,7 @@ func selectors(expr string) (found []selector, grouped []string, err error) {
 	return found, grouped, nil
 }
 
-// labelMatchers reads what stands in braces, from tokens[i] on, and gives the place of the
-// one that closes.
+// labelMatchers parses the matchers that begin at tokens[i], and returns them with the index of the closing brace.
 func labelMatchers(tokens []string, i int) (found []matcher, end int, err error) {
 	for ; i < len(tokens) && tokens[i] != "}"; i++ {
 		if tokens[i] == "," {
@@ -92,12 +90,11 @@ var (
 	promOperators = []string{"and", "or", "unless", "bool", "offset"}
 	promFunctions = []string{
 		"absent", "avg", "changes", "clamp_min", "count", "delta", "deriv", "histogram_quantile", "increase", "max",
-		"max_over_time",
-		"min", "min_over_time", "predict_linear", "rate", "resets", "sum", "time",
+		"max_over_time", "min", "min_over_time", "predict_linear", "rate", "resets", "sum", "time",
 	}
 )
 
-// lex splits an expression, without white space and comments.
+// lex splits an expression into tokens, and drops white space and comments.
 func lex(expr string) ([]string, error) {
 	var tokens []string
 	for rest := expr; rest != ""; {
@@ -113,10 +110,11 @@ func lex(expr string) ([]string, error) {
 	return tokens, nil
 }
 
-// exposed are the metrics of a server: by name, the values of each label.
+// exposed holds a server's metrics: for each name, the values of each label.
 type exposed map[string]map[string][]string
 
-// faults says what of an expression the server does not have.
+// faults returns the metrics that an expression names, and describes each metric, label or value in it that the server
+// does not export.
 func (e exposed) faults(expr string) (named, faults []string) {
 	found, grouped, err := selectors(expr)
 	if err != nil {
@@ -159,7 +157,7 @@ func (e exposed) faults(expr string) (named, faults []string) {
 	return named, faults
 }
 
-// TestSelectors: the check of the dashboard and the alerts finds what is wrong with them.
+// The check of the dashboard and the alerts accepts valid expressions, and finds each kind of mistake.
 func TestSelectors(t *testing.T) {
 	t.Parallel()
 	e := exposed{
@@ -179,7 +177,7 @@ func TestSelectors(t *testing.T) {
 
 	for expr, want := range good {
 		if named, faults := e.faults(expr); len(faults) > 0 || !slices.Equal(named, want) {
-			t.Errorf("%s: %v, %v", expr, named, faults)
+			t.Errorf("%s: got metrics %v and faults %v, want %v and no faults", expr, named, faults, want)
 		}
 	}
 
@@ -202,7 +200,7 @@ func TestSelectors(t *testing.T) {
 
 	for expr, want := range bad {
 		if _, faults := e.faults(expr); !slices.Equal(faults, []string{want}) {
-			t.Errorf("%s: %q, want %q", expr, faults, want)
+			t.Errorf("%s: got faults %q, want %q", expr, faults, want)
 		}
 	}
 }

@@ -11,16 +11,16 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// storedBatches decodes a read of batches: the value and offset of every record.
+// storedBatches decodes a binary read, and returns the offset and value of every record.
 func storedBatches(t *testing.T, body []byte) (offsets []int64, values []string) {
 	t.Helper()
 	for len(body) > 0 {
 		if len(body) < 16+batch.HeaderLen {
-			t.Fatalf("%d bytes are left, less than a batch", len(body))
+			t.Fatalf("%d bytes are left, want at least a prefix and a batch header", len(body))
 		}
 		offset, at := int64(binary.BigEndian.Uint64(body)), binary.BigEndian.Uint64(body[8:])
 		if at < 1_700_000_000_000 {
-			t.Errorf("the batch at offset %d arrived at %d ms", offset, at)
+			t.Errorf("the batch at offset %d arrived at %d ms, want a recent time", offset, at)
 		}
 
 		n := batch.HeaderLen + binary.BigEndian.Uint32(body[16+8:]) + binary.BigEndian.Uint32(body[16+12:])
@@ -43,7 +43,7 @@ func storedBatches(t *testing.T, body []byte) (offsets []int64, values []string)
 	return offsets, values
 }
 
-// A read of batches gives them whole, as they are stored, and says where to go on.
+// A binary read returns whole batches as they are stored, and the offset at which to continue.
 func TestReadBatches(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
@@ -71,22 +71,23 @@ func TestReadBatches(t *testing.T) {
 
 		for i, offset := range offsets {
 			if offset != c.from+int64(i) || values[i] != fmt.Sprint(offset) {
-				t.Errorf("%q: record %d has offset %d and value %s", c.query, i, offset, values[i])
+				t.Errorf("%q: record %d has offset %d and value %s, want both %d",
+					c.query, i, offset, values[i], c.from+int64(i))
 			}
 		}
 
 		if tag := a.header.Get("Etag"); (tag == "") != (c.to == 20) {
-			t.Errorf("%q has the tag %q", c.query, tag)
+			t.Errorf("%q: ETag = %q, want one only if the read stops before the end", c.query, tag)
 		} else if tag != "" {
 			e.get(p+"/records"+c.query, append(accept, "If-None-Match: "+tag)...).wantStatus(304)
 			if other := e.get(p + "/records" + c.query).wantStatus(200).header.Get("Etag"); other == tag {
-				t.Errorf("%q has the same tag as JSON", c.query)
+				t.Errorf("%q: ETag = %s in binary and in JSON, want different tags", c.query, tag)
 			}
 		}
 	}
 }
 
-// A batch longer than what is written at once comes whole.
+// A batch that needs several writes arrives whole.
 func TestReadLargeBatch(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
@@ -99,14 +100,14 @@ func TestReadLargeBatch(t *testing.T) {
 
 	e.do("POST", p+"/batches", string(value), "Content-Type: application/octet-stream").wantStatus(200)
 	e.do("POST", p+"/batches", "after", "Content-Type: application/octet-stream").wantStatus(200)
+
 	_, values := storedBatches(t, e.get(p+"/records", "Accept: "+batch.ContentType).wantStatus(200).body)
 	if len(values) != 2 || values[0] != string(value) || values[1] != "after" {
-		t.Errorf("%d values came back, or not as they were sent", len(values))
+		t.Errorf("got %d values, want the 2 that were appended, unchanged", len(values))
 	}
 }
 
-// However batches and their prefixes meet the size of what is written at once, nothing is
-// lost between two writes.
+// No bytes are lost between two writes, wherever the boundary falls in a batch or its prefix.
 func TestReadBatchesAcrossWrites(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
@@ -120,9 +121,11 @@ func TestReadBatchesAcrossWrites(t *testing.T) {
 
 	for skip := range 20 {
 		_, got := storedBatches(t,
-			e.get(fmt.Sprintf("%s/records?limit=1000&offset=%d", p, skip*7), "Accept: "+batch.ContentType).wantStatus(200).body)
+			e.get(fmt.Sprintf("%s/records?limit=1000&offset=%d", p, skip*7), "Accept: "+batch.ContentType).
+				wantStatus(200).body)
 		if !slices.Equal(got, want[skip*7:]) {
-			t.Fatalf("from offset %d on %d values came back, or others", skip*7, len(got))
+			t.Fatalf("from offset %d: got %d values, want the %d that were appended, unchanged",
+				skip*7, len(got), len(want[skip*7:]))
 		}
 	}
 }

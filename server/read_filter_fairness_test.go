@@ -13,7 +13,7 @@ import (
 // searchTurns is how many searches of one caller the server works on at once.
 const searchTurns = 8
 
-// searches are the ways to search the topic busy, each with its Accept.
+// searches are the ways to search the topic busy: a path and an Accept header.
 var searches = [][2]string{
 	{"/topics/busy/records?contains=x", "application/json"},
 	{"/topics/busy/records?contains=x", "text/event-stream"},
@@ -22,7 +22,7 @@ var searches = [][2]string{
 	{"/topics/busy/export.csv?contains=x", "*/*"},
 }
 
-// TestSearchesTakeTurns: that holds without access control too, and other reads do not wait behind them.
+// Concurrent searches are limited even without access control, and other reads do not wait behind them.
 func TestSearchesTakeTurns(t *testing.T) {
 	t.Parallel()
 	const requests = searchTurns + 2
@@ -39,13 +39,13 @@ func TestSearchesTakeTurns(t *testing.T) {
 			all.Go(func() { e.get(search[0], "Accept: "+search[1]).wantStatus(200) })
 		}
 
-		// Each request is on the list once, and a second time while it waits for its turn.
+		// Waiting counts each request once, and a second time while it waits for its turn.
 		e.waitFor("two wait for their turn", func() bool {
 			return len(st.begun) >= searchTurns && e.server.Waiting() == requests+2
 		})
 		e.get(other + "/records").wantStatus(200)
 		if len(st.begun) != searchTurns {
-			t.Errorf("%v: %d searches are at work", search, len(st.begun))
+			t.Errorf("%v: %d searches are running, want %d", search, len(st.begun), searchTurns)
 		}
 
 		close(st.end)
@@ -53,16 +53,19 @@ func TestSearchesTakeTurns(t *testing.T) {
 	}
 }
 
-// TestStalledSearchesHoldNoTurn: otherwise the last request would wait for ever.
+// A search whose client does not read gives up its turn. Otherwise the last request would wait forever.
 func TestStalledSearchesHoldNoTurn(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, func(o *server.Options) { o.WriteTimeout = time.Hour }).unchecked()
-	e.do("POST", e.createTopic("busy")+"/batches", strings.Repeat("x", 1_000_000), "Content-Type: text/plain").wantStatus(200)
+	e.do("POST", e.createTopic("busy")+"/batches", strings.Repeat("x", 1_000_000), "Content-Type: text/plain").
+		wantStatus(200)
+
 	s := newListenSocket(t, e, "plain")
 	for _, search := range searches {
 		for range searchTurns {
 			s.startGet(search[0], "HTTP/1.1", search[1])
 		}
 	}
+
 	e.get("/topics/busy/records?contains=y").wantStatus(200)
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// selecting returns a query with parameters that are written as NAME=VALUE.
-func selecting(parameters ...string) string {
+// encodeQuery returns a query string with parameters that are given as NAME=VALUE.
+func encodeQuery(parameters ...string) string {
 	q := url.Values{}
 	for _, p := range parameters {
 		name, value, _ := strings.Cut(p, "=")
@@ -25,7 +25,7 @@ func selecting(parameters ...string) string {
 	return q.Encode()
 }
 
-// TestSelectRecords asks each way of reading for the same records.
+// Every way of reading selects the same records for a filter.
 func TestSelectRecords(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
@@ -39,22 +39,22 @@ func TestSelectRecords(t *testing.T) {
 
 	e.do("POST", "/topics/t/close", "").wantStatus(200) // so that event streams end
 	for query, want := range map[string][]int64{
-		selecting("where=body:/type=invoice.paid"):                            {0},
-		selecting("where=body:/type=invoice"):                                 nil,
-		selecting("where=body:/type=invoice.*"):                               {0, 1},
-		selecting("where=body:/type=refund", "where=body:/type=invoice.paid"): {0, 2},
-		selecting("where=body:/type=*", "where=key=b*"):                       {1},
-		selecting("where=body:/n=1.5"):                                        {1},
-		selecting("where=body:/ok=true"):                                      {0},
-		selecting("where=body:/ok=null"):                                      nil,
-		selecting("where=body:/sum=a=b"):                                      {1},
-		selecting("where=body:/to=zoë@example.org"):                           {0},
-		selecting("where=header:SHOP=y"):                                      {1},
-		selecting("where=key="):                                               {4},
-		selecting("contains=zoë@example.org"):                                 {0, 2, 3, 4},
-		selecting("contains=reply-to"):                                        nil,
-		selecting("contains=zoë@", "key=anna"):                                {0},
-		selecting("contains=zoë@", "where=body:/type=refund"):                 {2},
+		encodeQuery("where=body:/type=invoice.paid"):                            {0},
+		encodeQuery("where=body:/type=invoice"):                                 nil,
+		encodeQuery("where=body:/type=invoice.*"):                               {0, 1},
+		encodeQuery("where=body:/type=refund", "where=body:/type=invoice.paid"): {0, 2},
+		encodeQuery("where=body:/type=*", "where=key=b*"):                       {1},
+		encodeQuery("where=body:/n=1.5"):                                        {1},
+		encodeQuery("where=body:/ok=true"):                                      {0},
+		encodeQuery("where=body:/ok=null"):                                      nil,
+		encodeQuery("where=body:/sum=a=b"):                                      {1},
+		encodeQuery("where=body:/to=zoë@example.org"):                           {0},
+		encodeQuery("where=header:SHOP=y"):                                      {1},
+		encodeQuery("where=key="):                                               {4},
+		encodeQuery("contains=zoë@example.org"):                                 {0, 2, 3, 4},
+		encodeQuery("contains=reply-to"):                                        nil,
+		encodeQuery("contains=zoë@", "key=anna"):                                {0},
+		encodeQuery("contains=zoë@", "where=body:/type=refund"):                 {2},
 	} {
 		for _, way := range []struct{ path, accept string }{
 			{p + "/records", "application/json"},
@@ -71,34 +71,38 @@ func TestSelectRecords(t *testing.T) {
 					!strings.Contains(body, fmt.Sprintf("\r\n0,%d,", offset))
 			})
 			if !slices.Equal(got, want) {
-				t.Errorf("%s?%s as %s: %v, want %v", way.path, query, way.accept, got, want)
+				t.Errorf("%s?%s as %s: got offsets %v, want %v", way.path, query, way.accept, got, want)
 			}
 		}
 	}
 }
 
-func TestSearchGoesOnAfterAnEmptyPage(t *testing.T) {
+func TestSearchContinuesAfterAnEmptyPage(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
 	p := e.createTopic("t")
 	fillPartition(e, p, 10_500, 500)
 
 	for _, query := range []string{"contains=10499", "where=body:=10499"} {
-		if first := decodeBody[openapi.RecordList](e.get(p + "/records?" + query).wantStatus(200)); len(first.Records) != 0 ||
-			first.NextOffset != 10_000 {
-			t.Errorf("%s: the first page has %d records, and ends at %d", query, len(first.Records), first.NextOffset)
+		first := decodeBody[openapi.RecordList](e.get(p + "/records?" + query).wantStatus(200))
+		if len(first.Records) != 0 || first.NextOffset != 10_000 {
+			t.Errorf("%s: the first page has %d records and ends at %d, want 0 and 10,000",
+				query, len(first.Records), first.NextOffset)
 		}
-		if found, _, requests := readWholeTopic(e, query, ""); !slices.Equal(found[0], []int64{10_499}) || requests != 2 {
-			t.Errorf("%s: %v in %d requests", query, found, requests)
+		found, _, requests := readWholeTopic(e, query, "")
+		if !slices.Equal(found[0], []int64{10_499}) || requests != 2 {
+			t.Errorf("%s: got %v in %d requests, want offset 10,499 in 2", query, found, requests)
 		}
 	}
 }
 
-// TestSearchRefusals: the client learns the cause, and neither the log nor a trace has the text.
+// The client learns why a search was refused, and neither the log nor a trace contains the search text.
 func TestSearchRefusals(t *testing.T) {
 	t.Parallel()
 	spans := tracetest.NewSpanRecorder()
-	e := newEnv(t, func(o *server.Options) { o.Traces = sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)) }).unchecked()
+	e := newEnv(t, func(o *server.Options) {
+		o.Traces = sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))
+	}).unchecked()
 
 	p := e.createTopic("t")
 	longest := "secret" + strings.Repeat("x", 1018)
@@ -121,7 +125,7 @@ func TestSearchRefusals(t *testing.T) {
 			"contains=secret&from=the+morning": "from: must be",
 		} {
 			if got := e.get(path + query).wantProblem(malformed).Detail; !strings.Contains(got, cause) {
-				t.Errorf("%s%.40s: %q, want %q", path, query, got, cause)
+				t.Errorf("%s%.40s: detail = %q, want it to contain %q", path, query, got, cause)
 			}
 		}
 	}
@@ -129,15 +133,18 @@ func TestSearchRefusals(t *testing.T) {
 	for _, name := range []string{"contains", "where"} {
 		refusal := e.get(p+"/records?"+name+"=key=secret", "Accept: "+batch.ContentType).wantProblem(malformed)
 		if !slices.Equal(errorPointers(refusal), []string{"/" + name}) {
-			t.Errorf("a binary read with %s: %s", name, refusal.Detail)
+			t.Errorf("binary read: error pointers = %q, want /%s: %s", errorPointers(refusal), name, refusal.Detail)
 		}
 	}
 
-	told := string(e.logText())
+	recorded := string(e.logText())
 	for _, span := range spans.Ended() {
-		told += fmt.Sprint(span.Name(), span.Attributes(), span.Events(), span.Status())
+		recorded += fmt.Sprint(span.Name(), span.Attributes(), span.Events(), span.Status())
 	}
-	if strings.Contains(told, "secret") || !strings.Contains(told, "malformed-request") || len(spans.Ended()) == 0 {
-		t.Errorf("the log and the traces have a search text, or lack the refusals:\n%s", told)
+	if strings.Contains(recorded, "secret") {
+		t.Errorf("the log or a trace contains a search text:\n%s", recorded)
+	}
+	if !strings.Contains(recorded, "malformed-request") || len(spans.Ended()) == 0 {
+		t.Errorf("got %d spans and this text, want spans and the refusals:\n%s", len(spans.Ended()), recorded)
 	}
 }

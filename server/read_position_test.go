@@ -16,8 +16,7 @@ import (
 	"github.com/oncelog/oncelog/store/bolt"
 )
 
-// TestPositionInRecreatedTopic: whoever comes back with a position of the topic that was there
-// before is told so, and not given other records.
+// A reader with a position in an earlier topic of the same name gets position-lost, not other records.
 func TestPositionInRecreatedTopic(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
@@ -25,7 +24,7 @@ func TestPositionInRecreatedTopic(t *testing.T) {
 	fillPartition(e, p, 5, 5)
 	ids := e.eventIDs(p, 5)
 	if got := e.eventIDs(p, 2, "Last-Event-ID: "+ids[2]); got[0] != ids[3] || got[1] != ids[4] {
-		t.Errorf("behind %s come %q", ids[2], got)
+		t.Errorf("after %s: got ids %q, want %q", ids[2], got, ids[3:])
 	}
 
 	e.do("DELETE", "/topics/t", "").wantStatus(204)
@@ -35,8 +34,11 @@ func TestPositionInRecreatedTopic(t *testing.T) {
 			fillPartition(e, p, n, n)
 		}
 		got := e.get(p+"/records", acceptEventStream, "Last-Event-ID: "+ids[4]).wantProblem("position-lost")
-		if *got.EarliestOffset != 0 || *got.NextOffset != int64(n) {
-			t.Errorf("%+v", got)
+		if *got.EarliestOffset != 0 {
+			t.Errorf("EarliestOffset = %d, want 0", *got.EarliestOffset)
+		}
+		if *got.NextOffset != int64(n) {
+			t.Errorf("NextOffset = %v, want %v", *got.NextOffset, int64(n))
 		}
 	}
 
@@ -45,7 +47,7 @@ func TestPositionInRecreatedTopic(t *testing.T) {
 	e.get(p+"/records", acceptEventStream, "Last-Event-ID: "+ids[4]+"A").wantProblem(malformed)
 }
 
-// TestPositionAfterRestore: what came before the backup goes on, what came after it is lost.
+// After a restore, positions from before the backup still work, and later ones are lost.
 func TestPositionAfterRestore(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
@@ -58,10 +60,12 @@ func TestPositionAfterRestore(t *testing.T) {
 	dir := t.TempDir()
 	if report, err := bolt.Restore(t.Context(), dir, bytes.NewReader(copied), bolt.RestoreOptions{}); err != nil ||
 		len(report.Problems) > 0 {
-		t.Fatalf("%v, %+v", err, report)
+		t.Fatalf("Restore = %+v, %v; want no problems", report, err)
 	}
+
 	e = newEnvWithStore(t, openBolt(t, dir))
-	fillPartition(e, p, 4, 1) // others, at the same offsets
+	fillPartition(e, p, 4, 1) // other records, at the same offsets
+
 	e.get(p+"/records", acceptEventStream, "Last-Event-ID: "+ids[4]).wantProblem("position-lost")
 	e.get(p+"/records", acceptEventStream, "Last-Event-ID: "+ids[3]).wantProblem("position-lost")
 	e.eventIDs(p, 4, "Last-Event-ID: "+ids[2])
@@ -69,16 +73,20 @@ func TestPositionAfterRestore(t *testing.T) {
 	e.get(p + "/records?cursor=" + ids[2]).wantStatus(200)
 }
 
-// TestCursorOfAPartition: readers that poll one partition are as safe as event streams.
+// A cursor protects readers that poll one partition as an event id protects event streams.
 func TestCursorOfAPartition(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	p := e.createTopic("t")
 	fillPartition(e, p, 5, 5)
+
 	next := "/records?cursor=" + e.get(p+"/records?limit=2").wantStatus(200).header.Get("Next-Cursor")
-	if got := decodeBody[openapi.RecordList](e.get(p + next).wantStatus(200)); len(got.Records) != 3 ||
-		got.Records[0].Offset != 2 {
-		t.Errorf("%+v", got)
+	got := decodeBody[openapi.RecordList](e.get(p + next).wantStatus(200))
+	if len(got.Records) != 3 {
+		t.Fatalf("len(Records) = %d, want 3", len(got.Records))
+	}
+	if got.Records[0].Offset != 2 {
+		t.Errorf("Records[0].Offset = %d, want 2", got.Records[0].Offset)
 	}
 
 	for _, bad := range []string{
@@ -86,12 +94,13 @@ func TestCursorOfAPartition(t *testing.T) {
 	} {
 		e.get(bad).wantProblem(malformed)
 	}
+
 	e.do("DELETE", "/topics/t", "").wantStatus(204)
 	fillPartition(e, e.createTopic("t"), 5, 5)
 	e.get(p + next).wantProblem("position-lost")
 }
 
-// TestCursorBeyondTheEnd: a file that is copied back, instead of restored, does not know that it is old.
+// A file that was copied back, instead of restored, has no mark of that. A cursor beyond its end is still refused.
 func TestCursorBeyondTheEnd(t *testing.T) {
 	t.Parallel()
 	for partition := range 2 { // one that the copy has, and one that it lacks
@@ -101,6 +110,7 @@ func TestCursorBeyondTheEnd(t *testing.T) {
 		if err := errors.Join(err, st.Close(), os.CopyFS(dir, os.DirFS(live))); err != nil {
 			t.Fatal(err)
 		}
+
 		e := newEnvWithStore(t, openBolt(t, live))
 		e.doJSON("PATCH", "/topics/t", `{"partitions":2}`).wantStatus(200)
 		fillTopic(e, "t", 3, 1, partition)
@@ -109,7 +119,7 @@ func TestCursorBeyondTheEnd(t *testing.T) {
 	}
 }
 
-// TestForgedPositions: a checksum is no secret.
+// A client can compute a valid checksum, so the server must also check the numbers in a position.
 func TestForgedPositions(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
@@ -134,7 +144,8 @@ func TestReadFromTime(t *testing.T) {
 	p := e.createTopic("t")
 	var times []string
 	for range 9 {
-		a := decodeBody[openapi.AppendResponse](e.doJSON("POST", p+"/batches", `{"records":[{"value":1},{"value":2}]}`).wantStatus(200))
+		a := decodeBody[openapi.AppendResponse](
+			e.doJSON("POST", p+"/batches", `{"records":[{"value":1},{"value":2}]}`).wantStatus(200))
 		times = append(times, *a.AppendedAt)
 	}
 
@@ -150,7 +161,7 @@ func TestReadFromTime(t *testing.T) {
 		first = max(first, 3)
 		got := decodeBody[openapi.RecordList](e.get(p + "/records?from=" + at).wantStatus(200))
 		if got.Records[0].Offset != first {
-			t.Errorf("from %s: offset %d, want %d", at, got.Records[0].Offset, first)
+			t.Errorf("from %s: got offset %d, want %d", at, got.Records[0].Offset, first)
 		}
 	}
 
@@ -158,9 +169,10 @@ func TestReadFromTime(t *testing.T) {
 		"2020-01-02T03:04:05Z": 3, "0001-01-01T00:00:00Z": 3, "2020-01-02T03:04:05+01:00": 3, "earliest": 3,
 		"latest": 18, "-4": 14, "2999-01-01T00:00:00Z": 18,
 	} {
-		got := decodeBody[openapi.RecordList](e.get(p + "/records?limit=1&from=" + strings.ReplaceAll(from, "+", "%2B")).wantStatus(200))
+		got := decodeBody[openapi.RecordList](
+			e.get(p + "/records?limit=1&from=" + strings.ReplaceAll(from, "+", "%2B")).wantStatus(200))
 		if at := got.NextOffset - int64(len(got.Records)); at != want {
-			t.Errorf("from %s: at %d, want %d", from, at, want)
+			t.Errorf("from %s: got offset %d, want %d", from, at, want)
 		}
 	}
 

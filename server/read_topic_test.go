@@ -17,9 +17,8 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-// TestReadTopicOfLateServer: a reader gets no record twice if one of its requests goes to a server that does
-// not know a new partition yet.
-func TestReadTopicOfLateServer(t *testing.T) {
+// A reader gets no record twice if one of its requests goes to a server that does not know a new partition yet.
+func TestReadTopicWithStaleMetadata(t *testing.T) {
 	t.Parallel()
 	late := &staleMetadataStore{Store: memory.Open(memory.Options{})}
 	e := newEnvWithStore(t, late)
@@ -27,14 +26,16 @@ func TestReadTopicOfLateServer(t *testing.T) {
 	fillTopic(e, "t", 5, 1, 0, 1, 2)
 	_, cursor, _ := readWholeTopic(e, "", "")
 	fillTopic(e, "t", 1, 1, 0, 1, 2)
+
 	late.unknown = 2
 	first, cursor, _ := readWholeTopic(e, "waitMs=1", "&cursor="+cursor)
 	_, cursor, _ = readWholeTopic(e, "waitMs=1", "&cursor="+cursor)
+
 	late.unknown = 0
 	rest, _, _ := readWholeTopic(e, "", "&cursor="+cursor)
 	maps.Copy(rest, first)
 	if diff := cmp.Diff(map[int][]int64{0: {5}, 1: {5}, 2: {5}}, rest); diff != "" {
-		t.Error(diff)
+		t.Errorf("offsets by partition (-want +got):\n%s", diff)
 	}
 }
 
@@ -43,7 +44,7 @@ func TestReadTopic(t *testing.T) {
 	e := newBoltEnv(t)
 	e.doJSON("PUT", "/topics/t", `{"partitions":4}`).wantStatus(201)
 	if got, _, n := readWholeTopic(e, "", ""); len(got) != 0 || n != 1 {
-		t.Errorf("an empty topic: %v in %d requests", got, n)
+		t.Errorf("empty topic: got %v in %d requests, want nothing in 1", got, n)
 	}
 
 	fillTopic(e, "t", 50, 7, 0)
@@ -54,26 +55,26 @@ func TestReadTopic(t *testing.T) {
 		var got map[int][]int64
 		got, cursor, _ = readWholeTopic(e, query, "")
 		if d := cmp.Diff(want, got); d != "" {
-			t.Errorf("%s: %s", query, d)
+			t.Errorf("%s: offsets by partition (-want +got):\n%s", query, d)
 		}
 	}
 
-	// What comes later, and in new partitions, follows on the cursor.
+	// The cursor continues with later records, including those of new partitions.
 	e.doJSON("PATCH", "/topics/t", `{"partitions":6}`).wantStatus(200)
 	fillTopic(e, "t", 2, 1, 5, 1)
 	got, _, _ := readWholeTopic(e, "", "&cursor="+cursor)
 	if d := cmp.Diff(map[int][]int64{1: {5, 6}, 5: {0, 1}}, got); d != "" {
-		t.Error(d)
+		t.Errorf("offsets after the cursor (-want +got):\n%s", d)
 	}
 
 	got, _, _ = readWholeTopic(e, "from=-1", "")
 	if d := cmp.Diff(map[int][]int64{0: {49}, 1: {6}, 3: {4}, 5: {1}}, got); d != "" && len(got) != 4 {
-		t.Error(d)
+		t.Errorf("offsets with from=-1 (-want +got):\n%s", d)
 	}
 }
 
-// TestBusyPartitionHoldsNobodyUp: the others are read within a few answers.
-func TestBusyPartitionHoldsNobodyUp(t *testing.T) {
+// A partition with many records does not keep the others out of a response.
+func TestBusyPartitionDoesNotStarveOthers(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	e.doJSON("PUT", "/topics/t", `{"partitions":3}`).wantStatus(201)
@@ -86,7 +87,8 @@ func TestBusyPartitionHoldsNobodyUp(t *testing.T) {
 		seen[r.Partition] = true
 	}
 	if len(seen) != 3 || len(a.Records) > 10 {
-		t.Errorf("%d records of the partitions %v", len(a.Records), slices.Sorted(maps.Keys(seen)))
+		t.Errorf("got %d records of the partitions %v, want at most 10 of all 3",
+			len(a.Records), slices.Sorted(maps.Keys(seen)))
 	}
 }
 
@@ -106,23 +108,24 @@ func TestTopicCursors(t *testing.T) {
 	e.get(at + id).wantProblem(malformed)
 	e.get("/topics/t/records", acceptEventStream, "Last-Event-ID: "+id).wantProblem(malformed)
 
-	// Retention has been faster: the cursor of the answer goes on after the gap.
+	// If retention has overtaken the reader, the problem's cursor resumes after the gap.
 	e.do("DELETE", "/topics/t/partitions/1/records?before=8", "").wantStatus(200)
 	trimmed := e.get(at + first).wantProblem("records-trimmed")
 	got, _, _ := readWholeTopic(e, "", "&cursor="+*trimmed.Cursor)
 	if d := cmp.Diff(map[int][]int64{0: offsetRange(2, 10), 1: {8, 9}}, got); d != "" {
-		t.Error(d)
+		t.Errorf("offsets after the gap (-want +got):\n%s", d)
 	}
+
 	e.createTopic("other")
 	e.get("/topics/other/records?cursor=" + first).wantProblem("position-lost")
 	e.do("DELETE", "/topics/t", "").wantStatus(204)
 	e.createTopic("t")
 	if got := e.get(at + first).wantProblem("position-lost"); got.NextOffset != nil {
-		t.Errorf("%+v", got)
+		t.Errorf("NextOffset = %d, want none for a whole topic", *got.NextOffset)
 	}
 }
 
-// TestCursorAndTrimmedNewPartition: a reader learns what it has missed, also in a partition that it has never seen.
+// A reader learns that it has missed records, even in a partition that it has never seen.
 func TestCursorAndTrimmedNewPartition(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
@@ -133,11 +136,11 @@ func TestCursorAndTrimmedNewPartition(t *testing.T) {
 	e.do("DELETE", "/topics/t/partitions/1/records?before=8", "").wantStatus(200)
 	trimmed := e.get("/topics/t/records?cursor=" + cursor).wantProblem("records-trimmed")
 	if got, _, _ := readWholeTopic(e, "", "&cursor="+*trimmed.Cursor); !slices.Equal(got[1], []int64{8, 9}) {
-		t.Error(got)
+		t.Errorf("got offsets %v, want 8 and 9 in partition 1", got)
 	}
 }
 
-// TestTrimmedDuringRead: a read that trimming overtakes begins later, or says where to go on.
+// A read that a trim overtakes begins later if it has no cursor. Otherwise it says where to resume.
 func TestTrimmedDuringRead(t *testing.T) {
 	t.Parallel()
 	st := &trimmingStore{Store: memory.Open(memory.Options{})}
@@ -147,17 +150,17 @@ func TestTrimmedDuringRead(t *testing.T) {
 	st.before = 2
 	a := decodeBody[openapi.TopicRecordList](e.get("/topics/t/records?limit=1").wantStatus(200))
 	if len(a.Records) != 1 || a.Records[0].Offset != 2 {
-		t.Fatalf("%+v", a)
+		t.Fatalf("got records %+v, want only offset 2", a.Records)
 	}
 
 	st.before = 8
 	trimmed := e.get("/topics/t/records?cursor=" + a.Cursor).wantProblem("records-trimmed")
 	if got, _, _ := readWholeTopic(e, "", "&cursor="+*trimmed.Cursor); len(got[0]) != 2 {
-		t.Errorf("%v", got)
+		t.Errorf("got offsets %v, want the 2 that are left", got)
 	}
 }
 
-// TestRecreatedDuringRead: a read that waits for its turn or for memory may find another topic of the same name.
+// A read that has waited for its turn or for memory may find another topic of the same name.
 func TestRecreatedDuringRead(t *testing.T) {
 	t.Parallel()
 	st := &pausedStore{blockingStore{memory.Open(memory.Options{}), make(chan struct{}), nil}, make(chan struct{})}
@@ -178,7 +181,7 @@ func TestRecreatedDuringRead(t *testing.T) {
 
 		close(st.next)
 		if got := (<-done).wantProblem("position-lost"); got.NextOffset != nil {
-			t.Errorf("%+v", got)
+			t.Errorf("NextOffset = %d, want none for a whole topic", *got.NextOffset)
 		}
 
 		e.do("DELETE", "/topics/two", "").wantStatus(204)
@@ -186,7 +189,7 @@ func TestRecreatedDuringRead(t *testing.T) {
 	}
 }
 
-// TestLongestCursor goes into a URL.
+// The cursor of a topic with the most partitions fits into a URL.
 func TestLongestCursor(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
@@ -194,11 +197,15 @@ func TestLongestCursor(t *testing.T) {
 	fillTopic(e, "t", 1, 1, 1000)
 	a := decodeBody[openapi.TopicRecordList](e.get("/topics/t/records").wantStatus(200))
 	if len(a.Records) != 1 || len(a.Cursor) > 11_000 {
-		t.Errorf("%d records, a cursor of %d characters", len(a.Records), len(a.Cursor))
+		t.Errorf("got %d records and a cursor of %d characters, want 1 and at most 11,000",
+			len(a.Records), len(a.Cursor))
 	}
-	if a = decodeBody[openapi.TopicRecordList](e.get("/topics/t/records?cursor=" + a.Cursor).wantStatus(200)); len(a.Records) != 0 ||
-		!a.EndOfTopic {
-		t.Errorf("%+v", a)
+	a = decodeBody[openapi.TopicRecordList](e.get("/topics/t/records?cursor=" + a.Cursor).wantStatus(200))
+	if len(a.Records) != 0 {
+		t.Errorf("after the cursor: len(a.Records) = %d, want 0", len(a.Records))
+	}
+	if !a.EndOfTopic {
+		t.Error("after the cursor: a.EndOfTopic = false, want true")
 	}
 }
 
@@ -210,12 +217,14 @@ func TestReadByKey(t *testing.T) {
 	p := "/topics/t/partitions/0"
 	for i := range 30 {
 		e.doJSON("POST", p+"/batches",
-			fmt.Sprintf(`{"records":[{"key":"k%d","value":%d},{"value":0},{"key":"","value":1}]}`, i%3, i)).wantStatus(200)
+			fmt.Sprintf(`{"records":[{"key":"k%d","value":%d},{"value":0},{"key":"","value":1}]}`, i%3, i)).
+			wantStatus(200)
 	}
 
 	var got []int64
 	for next, requests := int64(0), 0; ; requests++ {
-		a := decodeBody[openapi.RecordList](e.get(fmt.Sprintf("%s/records?key=k1&limit=4&offset=%d", p, next)).wantStatus(200))
+		a := decodeBody[openapi.RecordList](
+			e.get(fmt.Sprintf("%s/records?key=k1&limit=4&offset=%d", p, next)).wantStatus(200))
 		for _, r := range a.Records {
 			got = append(got, r.Offset)
 		}
@@ -229,29 +238,33 @@ func TestReadByKey(t *testing.T) {
 		want = append(want, 3*i)
 	}
 	if d := cmp.Diff(want, got); d != "" {
-		t.Error(d)
+		t.Errorf("offsets in the partition (-want +got):\n%s", d)
 	}
 
 	all, _, _ := readWholeTopic(e, "key=k1&limit=3", "")
 	if d := cmp.Diff(map[int][]int64{0: want}, all); d != "" {
-		t.Error(d)
+		t.Errorf("offsets in the topic (-want +got):\n%s", d)
 	}
 	if a := decodeBody[openapi.RecordList](e.get(p + "/records?key=").wantStatus(200)); len(a.Records) != 30 {
-		t.Errorf("%d records have the empty key", len(a.Records))
+		t.Errorf("got %d records with the empty key, want 30", len(a.Records))
 	}
 	e.get(p+"/records?key=k", "Accept: application/vnd.oncelog.batch").wantProblem(malformed)
 }
 
-// TestLinesOverHTTP10: a proxy that speaks HTTP/1.0 must notice if the answer is cut off. Otherwise its client takes
-// the lines that it has got for all, and goes on after the others.
+// A proxy that speaks HTTP/1.0 must be able to notice a truncated response. Otherwise its client would take the lines
+// that it received for the whole page, and skip the rest.
 func TestLinesOverHTTP10(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	p := e.createTopic("t")
 	fillPartition(e, p, 30, 10)
-	e.doJSON("POST", p+"/batches", `{"records":[{"value":"`+strings.Repeat("large", 20_000)+`"},{"value":1}]}`).wantStatus(200)
+	e.doJSON("POST", p+"/batches", `{"records":[{"value":"`+strings.Repeat("large", 20_000)+`"},{"value":1}]}`).
+		wantStatus(200)
 
-	for path, field := range map[string]string{p + "/records?offset=": "Next-Offset", "/topics/t/records?cursor=": "Next-Cursor"} {
+	for path, field := range map[string]string{
+		p + "/records?offset=":      "Next-Offset",
+		"/topics/t/records?cursor=": "Next-Cursor",
+	} {
 		got, next := 0, "0"
 		if field == "Next-Cursor" {
 			next = e.get("/topics/t/records?limit=1", "Accept: application/x-ndjson").header.Get(field)
@@ -267,12 +280,13 @@ func TestLinesOverHTTP10(t *testing.T) {
 			}
 			lines, err := io.ReadAll(resp.Body)
 			if err != nil || resp.ContentLength != int64(len(lines)) {
-				t.Fatalf("%v, %d bytes, Content-Length %d", err, len(lines), resp.ContentLength)
+				t.Fatalf("got %d bytes and error %v, want the %d of Content-Length",
+					len(lines), err, resp.ContentLength)
 			}
 			got, next = got+strings.Count(string(lines), "\n"), resp.Header.Get(field)
 		}
 		if got != 32 {
-			t.Errorf("%s: %d records", path, got)
+			t.Errorf("%s: got %d records, want 32", path, got)
 		}
 	}
 }
@@ -281,14 +295,20 @@ func TestTopicInOtherForms(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	e.doJSON("PUT", "/topics/t", `{"partitions":2}`).wantStatus(201)
-	e.doJSON("POST", "/topics/t/partitions/1/batches", "{\"records\":[{\"value\":{\n\"a\":1}},{\"value\":2}]}").wantStatus(200)
+	e.doJSON("POST", "/topics/t/partitions/1/batches", "{\"records\":[{\"value\":{\n\"a\":1}},{\"value\":2}]}").
+		wantStatus(200)
+
 	lines := e.get("/topics/t/records?limit=1", "Accept: application/x-ndjson").wantStatus(200)
 	if got := string(lines.body); strings.Count(got, "\n") != 1 || !strings.HasPrefix(got, `{"partition":1,"offset":0,`) {
-		t.Errorf("%s", got)
+		t.Errorf("NDJSON = %s, want one line with partition 1 and offset 0", got)
 	}
-	rest := decodeBody[openapi.TopicRecordList](e.get("/topics/t/records?cursor=" + lines.header.Get("Next-Cursor")).wantStatus(200))
-	if len(rest.Records) != 1 || rest.Records[0].Offset != 1 {
-		t.Errorf("%+v", rest)
+	rest := decodeBody[openapi.TopicRecordList](
+		e.get("/topics/t/records?cursor=" + lines.header.Get("Next-Cursor")).wantStatus(200))
+	if len(rest.Records) != 1 {
+		t.Fatalf("after Next-Cursor: len(rest.Records) = %d, want 1", len(rest.Records))
+	}
+	if rest.Records[0].Offset != 1 {
+		t.Errorf("after Next-Cursor: rest.Records[0].Offset = %d, want 1", rest.Records[0].Offset)
 	}
 	e.get("/topics/t/records", "Accept: application/vnd.oncelog.batch").wantProblem("not-acceptable")
 
@@ -300,22 +320,29 @@ func TestTopicInOtherForms(t *testing.T) {
 		}
 		return a, ev.id
 	}
+
 	first, id := event()
-	if len(first.Records) != 2 || first.Cursor != id {
-		t.Errorf("%+v, id %s", first, id)
+	if len(first.Records) != 2 {
+		t.Errorf("first event: len(first.Records) = %d, want 2", len(first.Records))
 	}
+	if first.Cursor != id {
+		t.Errorf("first event: first.Cursor = %v, want %v", first.Cursor, id)
+	}
+
 	fillTopic(e, "t", 1, 1, 0)
 	if second, _ := event(); len(second.Records) != 1 || second.Records[0].Partition != 0 {
-		t.Errorf("%+v", second)
+		t.Errorf("second event = %+v, want one record of partition 0", second)
 	}
+
 	next, _ = e.openEventStream(t.Context(), "/topics/t/records", "Last-Event-ID: "+id)
 	if again, _ := event(); len(again.Records) != 1 || again.Records[0].Partition != 0 {
-		t.Errorf("%+v", again)
+		t.Errorf("after reconnecting: got %+v, want one record of partition 0", again)
 	}
-	next, _ = e.openEventStream(t.Context(), "/topics/t/records?limit=1") // of each answer
+
+	next, _ = e.openEventStream(t.Context(), "/topics/t/records?limit=1") // the limit applies to each event
 	for range 3 {
 		if one, _ := event(); len(one.Records) != 1 {
-			t.Fatalf("%+v", one)
+			t.Fatalf("got %d records in an event, want 1", len(one.Records))
 		}
 	}
 }
@@ -328,10 +355,13 @@ func TestLongPollOfTopic(t *testing.T) {
 	go func() { done <- e.get("/topics/t/records?waitMs=60000") }()
 	fillTopic(e, "t", 1, 1, 1)
 	if a := decodeBody[openapi.TopicRecordList]((<-done).wantStatus(200)); len(a.Records) != 1 {
-		t.Errorf("%+v", a)
+		t.Errorf("got %d records, want 1", len(a.Records))
 	}
-	if a := decodeBody[openapi.TopicRecordList](e.get("/topics/t/records?from=latest&waitMs=10").wantStatus(200)); len(a.Records) != 0 ||
-		!a.EndOfTopic {
-		t.Errorf("%+v", a)
+	a := decodeBody[openapi.TopicRecordList](e.get("/topics/t/records?from=latest&waitMs=10").wantStatus(200))
+	if len(a.Records) != 0 {
+		t.Errorf("after the timeout: len(a.Records) = %d, want 0", len(a.Records))
+	}
+	if !a.EndOfTopic {
+		t.Error("after the timeout: a.EndOfTopic = false, want true")
 	}
 }

@@ -13,19 +13,21 @@ import (
 
 const forWriter = "Oncelog-Role: writer"
 
-func TestOnlyTheWriterAnswersWhatIsMeantForIt(t *testing.T) {
+func TestOnlyTheWriterServesRequestsForTheWriter(t *testing.T) {
 	t.Parallel()
 	refuses := func(e *env, method, path string, headers ...string) {
 		t.Helper()
 		a := e.unchecked().do(method, path, "", headers...).wantStatus(http.StatusServiceUnavailable)
 		if p := decodeBody[openapi.Problem](a); p.Code != "not-ready" || p.Outcome != openapi.Unknown || !p.Retryable {
-			t.Errorf("%s %s: %s", method, path, a.body)
+			t.Errorf("%s %s = %s, want a retryable not-ready with an unknown outcome", method, path, a.body)
 		}
 	}
+
 	starting := newEnvWithoutStore(t, withReplica(store.RoleStarting, ""))
 	standby := newEnvWithoutStore(t, withReplica(store.RoleStandby, ""))
 	standby.server.StandBy()
-	replaced := newAuthEnv(t, withReplica(store.RoleStopped, "")) // it wants a token, and gets none
+	replaced := newAuthEnv(t, withReplica(store.RoleStopped, "")) // it requires a token, and gets none
+
 	for _, e := range []*env{starting, standby, replaced.env} {
 		for _, path := range []string{"/", "/livez", "/readyz", "/metrics", "/events", "/version", "/topics", "/nowhere"} {
 			refuses(e, http.MethodGet, path, forWriter)
@@ -36,13 +38,16 @@ func TestOnlyTheWriterAnswersWhatIsMeantForIt(t *testing.T) {
 		refuses(e, http.MethodGet, "/livez", "Oncelog-Role: Writer, writer")
 		e.get("/livez").wantStatus(http.StatusOK)
 	}
-	if metrics := string(standby.get("/metrics").body); !strings.Contains(metrics, "oncelog_stranger_requests_total 0") {
-		t.Error("the standby takes the proxy for a stranger")
+
+	metrics := string(standby.get("/metrics").body)
+	if !strings.Contains(metrics, "oncelog_stranger_requests_total 0") {
+		t.Error("oncelog_stranger_requests_total is not 0, want the standby not to count the proxy's requests")
 	}
 
 	newEnv(t, withReplica(store.RoleWriter, "")).get("/topics", forWriter).wantStatus(http.StatusOK)
 	newEnv(t).get("/topics", forWriter).wantStatus(http.StatusOK)
-	newEnvWithoutStore(t).get("/livez", forWriter).wantStatus(http.StatusOK) // without a bucket it is the writer from its start
+	// Without a bucket, a server is the writer from startup.
+	newEnvWithoutStore(t).get("/livez", forWriter).wantStatus(http.StatusOK)
 }
 
 func TestStatusTellsOfSilenceAndTakeover(t *testing.T) {
@@ -54,8 +59,8 @@ func TestStatusTellsOfSilenceAndTakeover(t *testing.T) {
 	}
 
 	for name, c := range map[string]struct {
-		replica            fixedReplica
-		level, says, codes string
+		replica                fixedReplica
+		level, wantText, codes string
 	}{
 		"an idle writer": {fixedReplica{Role: store.RoleStandby, Silence: 5 * time.Second}, "ok", "Standing by.", ""},
 		"a silent writer": {
@@ -81,8 +86,8 @@ func TestStatusTellsOfSilenceAndTakeover(t *testing.T) {
 		for _, f := range status.Findings {
 			codes += f.Code
 		}
-		if status.Level != c.level || !strings.Contains(status.Sentence, c.says) || codes != c.codes {
-			t.Errorf("%s: %+v", name, status)
+		if status.Level != c.level || !strings.Contains(status.Sentence, c.wantText) || codes != c.codes {
+			t.Errorf("%s: status = %+v, want level %s, %q and the findings %q", name, status, c.level, c.wantText, c.codes)
 		}
 	}
 }

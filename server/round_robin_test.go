@@ -5,17 +5,17 @@ import (
 	"testing"
 )
 
-// TestRoundRobinForgetsIdleTopics: its memory is bounded, and a busy topic keeps its turn among any number of others.
+// The partitioner's memory is bounded, and a busy topic keeps its rotation among any number of others.
 func TestRoundRobinForgetsIdleTopics(t *testing.T) {
 	t.Parallel()
 	var r roundRobinPartitioner
 	for i := range 5 * roundRobinGenerationSize {
 		r.nextPartition(strconv.Itoa(i), 2)
 		if got := r.nextPartition("busy", 3); got != i%3 {
-			t.Fatalf("record %d goes to partition %d", i, got)
+			t.Fatalf("record %d went to partition %d, want %d", i, got, i%3)
 		}
 	}
 	if n := len(r.young) + len(r.old); n > 2*roundRobinGenerationSize {
-		t.Errorf("it remembers %d topics", n)
+		t.Errorf("the partitioner remembers %d topics, want at most %d", n, 2*roundRobinGenerationSize)
 	}
 }

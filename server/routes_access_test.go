@@ -13,11 +13,11 @@ import (
 	"github.com/oncelog/oncelog/server"
 )
 
-// routeAccess says in the test's own words who may use each route. It is written down
-// apart from the server's table, so that both have to be wrong for a hole.
+// routeAccess says who may use each route. It is independent of the server's table, so that a route is left open
+// only if both are wrong.
 //
-// open: nobody is asked. any: whoever has a token. Else the scopes, and what they must
-// cover: some (any topic will do), topic (that of the path), all.
+// "open" needs no token, and "any" needs any token. The other rules list scopes, and the topics that the scope must
+// cover: "some" (any topic), "topic" (the one in the path) or "all".
 var routeAccess = map[string]string{
 	"GET /":                 "open",
 	"GET /static/{file}":    "open",
@@ -40,11 +40,11 @@ var routeAccess = map[string]string{
 
 	"POST /producers":              "produce some",
 	"GET /producers":               "consume all",
-	"GET /producers/{producer}":    "consume all", // of an id that somebody else has
+	"GET /producers/{producer}":    "consume all", // for another principal's id
 	"PUT /producers/{producer}":    "produce some",
 	"DELETE /producers/{producer}": "produce some",
 
-	"GET /producers/{producer}/bookmarks": "consume all", // of an id that somebody else has
+	"GET /producers/{producer}/bookmarks": "consume all", // for another principal's id
 
 	"POST /topics":           "admin topic",
 	"GET /topics/{topic}":    "produce,consume topic",
@@ -69,7 +69,7 @@ var routeAccess = map[string]string{
 	"POST /topics/{topic}/partitions/{partition}/erase":             "admin topic",
 	"POST /topics/{topic}/partitions/{partition}/roll":              "admin topic",
 	"GET /topics/{topic}/partitions/{partition}/producers":          "consume topic",
-	"GET /topics/{topic}/partitions/{partition}/producers/{pid}":    "consume topic", // of somebody else
+	"GET /topics/{topic}/partitions/{partition}/producers/{pid}":    "consume topic", // for another principal's id
 	"DELETE /topics/{topic}/partitions/{partition}/producers/{pid}": "admin topic",
 
 	"GET /topics/{topic}/consumers":                                   "consume topic",
@@ -106,8 +106,9 @@ var routeAccess = map[string]string{
 	"POST /snapshots/{topic}/{partition}/{offset}/verify": "admin topic",
 }
 
-// may is what routeAccess says of a caller with one scope, and a prefix or "" for all.
-func may(rule, scope, prefix, topic string) bool {
+// ruleAllows reports whether a rule of routeAccess admits a caller with one scope and one topic prefix. The empty
+// prefix covers all topics.
+func ruleAllows(rule, scope, prefix, topic string) bool {
 	if rule == "open" || rule == "any" {
 		return true
 	}
@@ -127,8 +128,7 @@ func may(rule, scope, prefix, topic string) bool {
 	return has
 }
 
-// TestEveryRouteAsksForItsScope goes over every route of the router with every kind of
-// caller. A route that this test does not know fails it.
+// Every route of the router is tried with every kind of caller. A route that routeAccess lacks fails the test.
 func TestEveryRouteAsksForItsScope(t *testing.T) {
 	t.Parallel()
 	const topic = "orders.eu"
@@ -152,8 +152,9 @@ func TestEveryRouteAsksForItsScope(t *testing.T) {
 	fill := strings.NewReplacer("{topic}", topic, "{partition}", "0", "{pid}", "0", "{offset}", "0", "{key}", "k",
 		"{consumer}", "c", "{producer}", "0", "{code}", "internal", "{file}", "base.css")
 	bodies := map[string]string{
-		"POST /topics":       fmt.Sprintf(`{"name":%q}`, topic),
-		"POST /transactions": fmt.Sprintf(`{"commits":[{"topic":%q,"consumer":"c","partition":0,"nextOffset":0,"generation":1}]}`, topic),
+		"POST /topics": fmt.Sprintf(`{"name":%q}`, topic),
+		"POST /transactions": fmt.Sprintf(`{"commits":[{"topic":%q,"consumer":"c","partition":0,"nextOffset":0,"generation":1}]}`,
+			topic),
 	}
 
 	seen := 0
@@ -161,23 +162,23 @@ func TestEveryRouteAsksForItsScope(t *testing.T) {
 		route := method + " " + pattern
 		rule, ok := routeAccess[route]
 		if !ok {
-			t.Errorf("%s: who may use it? routeAccess does not say", route)
+			t.Errorf("%s has no rule in routeAccess", route)
 			return nil
 		}
 
 		seen++
 		status := func(header string) int { return l.statusOf(method, fill.Replace(pattern), bodies[route], header) }
 		if got := status(""); (got == 401) != (rule != "open") {
-			t.Errorf("%s: without a token %d", route, got)
+			t.Errorf("%s without a token = %d, want 401 unless the route is open (rule %q)", route, got, rule)
 		}
 		if got := status("Authorization: Bearer nonsense"); (got == 401) != (rule != "open") {
-			t.Errorf("%s: with a token that is none %d", route, got)
+			t.Errorf("%s with an invalid token = %d, want 401 unless the route is open (rule %q)", route, got, rule)
 		}
 
 		for _, c := range callers {
 			got := status(c.header)
-			if want := may(rule, c.scope, c.prefix, topic); (got != 403) != want || got == 401 {
-				t.Errorf("%s: %s for %q* gets %d; may: %t", route, c.scope, c.prefix, got, want)
+			if want := ruleAllows(rule, c.scope, c.prefix, topic); (got != 403) != want || got == 401 {
+				t.Errorf("%s with scope %s for %q* = %d, want allowed: %t", route, c.scope, c.prefix, got, want)
 			}
 		}
 		return nil
@@ -186,26 +187,26 @@ func TestEveryRouteAsksForItsScope(t *testing.T) {
 		t.Fatal(err)
 	}
 	if seen != len(routeAccess) {
-		t.Errorf("%d of the %d routes in routeAccess are there", seen, len(routeAccess))
+		t.Errorf("the router has %d of the routes in routeAccess, want all %d", seen, len(routeAccess))
 	}
 }
 
-// TestRulesAreComplete: the server does not start with a route that nobody has thought
-// about, nor with a rule for nothing.
+// The server does not start with a route that has no access rule, nor with a rule that has no route.
 func TestRulesAreComplete(t *testing.T) {
 	t.Parallel()
 	if err := server.CheckRules(nil); err != nil {
-		t.Errorf("the routes that there are: %v", err)
+		t.Errorf("CheckRules of the real routes = %v, want nil", err)
 	}
+
 	err := server.CheckRules(func(routes chi.Router, guarded func(method, pattern string)) {
 		guarded("GET", "/secrets")
 	})
 	if err == nil || !strings.Contains(err.Error(), "GET /secrets") {
-		t.Errorf("a route without a rule: %v", err)
+		t.Errorf("CheckRules of a route without a rule = %v, want an error that names it", err)
 	}
 }
 
-// TestScopesInQueryAndBody: where the topic is not in the path.
+// Scopes also apply where the topic is in the query or the body, instead of the path.
 func TestScopesInQueryAndBody(t *testing.T) {
 	t.Parallel()
 	l := newAuthEnv(t)
@@ -216,7 +217,7 @@ func TestScopesInQueryAndBody(t *testing.T) {
 	l.doJSON("POST", "/topics", `{"name":"orders.us"}`, admin).wantStatus(201)
 	l.doJSON("POST", "/topics", `{"name":"invoices"}`, admin).wantProblem("forbidden")
 	l.get("/topics/invoices", l.root).wantProblem("unknown-topic")
-	l.doJSON("POST", "/topics", `{"name":"other"}`, admin).wantProblem("forbidden") // not: it exists
+	l.doJSON("POST", "/topics", `{"name":"other"}`, admin).wantProblem("forbidden") // not topic-exists
 
 	l.doJSON("POST", "/snapshots", `{"topic":"orders.eu"}`, admin).wantStatus(201)
 	l.doJSON("POST", "/snapshots", `{"topic":"other"}`, admin).wantProblem("forbidden")
@@ -236,7 +237,7 @@ func TestScopesInQueryAndBody(t *testing.T) {
 	l.unchecked().get("/topics/orders.%2f..%2fother", reader).wantProblem("unknown-topic")
 }
 
-// TestListedTopics: a list shows what the caller may see, page by page, and nothing else.
+// The pages of the topic list show exactly the topics that the caller may see.
 func TestListedTopics(t *testing.T) {
 	t.Parallel()
 	l := newAuthEnv(t)
@@ -255,7 +256,7 @@ func TestListedTopics(t *testing.T) {
 		page := decodeBody[openapi.TopicList](l.get(path, caller).wantStatus(200))
 		for _, topic := range page.Items {
 			if !want[topic.Name] {
-				t.Errorf("%s is listed", topic.Name)
+				t.Errorf("%s is listed, want it hidden", topic.Name)
 			}
 			seen++
 		}
@@ -265,16 +266,17 @@ func TestListedTopics(t *testing.T) {
 		}
 	}
 	if seen != 60 {
-		t.Errorf("%d topics are listed, 60 may be seen", seen)
+		t.Errorf("got %d topics, want 60", seen)
 	}
 
-	if page := decodeBody[openapi.TopicList](l.get("/topics", l.token(t, "y", "produce", "z")).wantStatus(200)); len(page.Items) != 0 ||
-		page.NextPageToken != nil {
-		t.Errorf("somebody who may see nothing: %+v", page)
+	outsider := l.token(t, "y", "produce", "z")
+	page := decodeBody[openapi.TopicList](l.get("/topics", outsider).wantStatus(200))
+	if len(page.Items) != 0 || page.NextPageToken != nil {
+		t.Errorf("a caller that may see no topic got %+v, want an empty last page", page)
 	}
 }
 
-// TestUnknownParameters: every route refuses a parameter that it does not know, those without any too.
+// Every route refuses an unknown parameter, including the routes that take none.
 func TestUnknownParameters(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
@@ -287,8 +289,9 @@ func TestUnknownParameters(t *testing.T) {
 			continue
 		}
 		method, path, _ := strings.Cut(names.Replace(route), " ")
-		if got := errorPointers(e.do(method, path+"?x=1", "", "Content-Type: text/plain").wantProblem(malformed)); !slices.Contains(got, "/x") {
-			t.Errorf("%s: %q", route, got)
+		got := errorPointers(e.do(method, path+"?x=1", "", "Content-Type: text/plain").wantProblem(malformed))
+		if !slices.Contains(got, "/x") {
+			t.Errorf("%s: error pointers = %q, want /x among them", route, got)
 		}
 	}
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/oncelog/oncelog/server"
 )
 
-// TestRoutesWithoutABodyRefuseOne walks all operations that change something and for which the OpenAPI document
-// describes no body.
+// Every operation that changes something refuses a body if the OpenAPI document describes none.
 func TestRoutesWithoutABodyRefuseOne(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
@@ -29,19 +28,20 @@ func TestRoutesWithoutABodyRefuseOne(t *testing.T) {
 			if strings.HasSuffix(path, "/records") {
 				path += "?before=1"
 			}
-			if p := e.doJSON(method, path, `{"dryRun":true}`).wantProblem("malformed-request"); !strings.Contains(p.Detail,
-				"dryRun") {
-				t.Errorf("%s %s: %s", method, path, p.Detail)
+			p := e.doJSON(method, path, `{"dryRun":true}`).wantProblem("malformed-request")
+			if !strings.Contains(p.Detail, "dryRun") {
+				t.Errorf("%s %s: detail = %q, want it to name dryRun", method, path, p.Detail)
 			}
-			e.do(method, path, "dryRun=true", "Content-Type: application/x-www-form-urlencoded").wantProblem("unsupported-media-type")
+			e.do(method, path, "dryRun=true", "Content-Type: application/x-www-form-urlencoded").
+				wantProblem("unsupported-media-type")
 		}
 	}
 	if walked < 14 {
-		t.Errorf("only %d operations take no body", walked)
+		t.Errorf("found %d operations without a body, want at least 14", walked)
 	}
 
 	if got := e.readRecords("/topics/t/partitions/0"); len(got.Records) != 1 {
-		t.Errorf("the topic has %+v", got)
+		t.Errorf("got records %+v, want the one that was appended", got.Records)
 	}
 	e.do(http.MethodPost, "/topics/t/records", "it is still open").wantStatus(http.StatusOK)
 }
@@ -55,7 +55,7 @@ func TestStreamTopicsRefuseABodyToo(t *testing.T) {
 	e.doJSON(http.MethodDelete, "/topics/answer.1", `{"dryRun":true}`).wantProblem("malformed-request")
 }
 
-func TestBodiesWithoutMembersPass(t *testing.T) {
+func TestBodiesWithoutFieldsAreAccepted(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
 	for _, mediaType := range []string{"application/json", "text/plain", "application/x-www-form-urlencoded"} {

@@ -10,8 +10,7 @@ import (
 	"github.com/oncelog/oncelog/server/access"
 )
 
-// TestForeignHost: a name that is not this machine's is refused everywhere, before
-// anything is told.
+// A Host that is not this machine's is refused on every path except the health checks, before anything is revealed.
 func TestForeignHost(t *testing.T) {
 	t.Parallel()
 	control, err := access.New(access.Options{Loopback: true})
@@ -22,7 +21,8 @@ func TestForeignHost(t *testing.T) {
 
 	e := newEnv(t, func(o *server.Options) { o.Access = control })
 	e.createTopic("t")
-	ask := func(path string) *response {
+
+	getWithForeignHost := func(path string) *response {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, e.url+path, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -38,15 +38,14 @@ func TestForeignHost(t *testing.T) {
 	}
 
 	for _, path := range []string{"/", "/docs", "/topics", "/metrics", "/events", "/problems", "/nothing"} {
-		ask(path).wantProblem("forbidden")
+		getWithForeignHost(path).wantProblem("forbidden")
 	}
-	ask("/livez").wantStatus(200)
-	ask("/readyz").wantStatus(200)
+	getWithForeignHost("/livez").wantStatus(200)
+	getWithForeignHost("/readyz").wantStatus(200)
 	e.get("/topics").wantStatus(200)
 }
 
-// TestSecurityHeaders: pages may load from this server only and cannot be framed; nothing
-// can be loaded by a page of another site.
+// Pages may load only from this server and cannot be framed. A page of another site can load nothing.
 func TestSecurityHeaders(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
@@ -55,33 +54,34 @@ func TestSecurityHeaders(t *testing.T) {
 		csp := a.header.Get("Content-Security-Policy")
 		for _, part := range []string{"frame-ancestors 'none'", "base-uri 'none'", "default-src '"} {
 			if !strings.Contains(csp, part) {
-				t.Errorf("%s: Content-Security-Policy %q lacks %s", path, csp, part)
+				t.Errorf("%s: Content-Security-Policy = %q, want it to contain %s", path, csp, part)
 			}
 		}
 
 		for _, hole := range []string{"script-src 'unsafe-inline'", "unsafe-eval", "http:", "https:", "*"} {
 			if strings.Contains(csp, hole) {
-				t.Errorf("%s: Content-Security-Policy %q has %s", path, csp, hole)
+				t.Errorf("%s: Content-Security-Policy = %q, want it without %s", path, csp, hole)
 			}
 		}
 
 		if got := a.header.Get("Referrer-Policy"); got != "no-referrer" {
-			t.Errorf("%s: Referrer-Policy %q", path, got)
+			t.Errorf("%s: Referrer-Policy = %q, want no-referrer", path, got)
 		}
 	}
 
 	for _, path := range []string{"/", "/topics", "/nothing", "/metrics", "/openapi.json", "/livez"} {
 		a := e.get(path)
 		if got := a.header.Get("Cross-Origin-Resource-Policy"); got != "same-origin" {
-			t.Errorf("%s: Cross-Origin-Resource-Policy %q", path, got)
+			t.Errorf("%s: Cross-Origin-Resource-Policy = %q, want same-origin", path, got)
 		}
 		if a.header.Get("X-Request-Id") == "" || a.header.Get("X-Content-Type-Options") != "nosniff" {
-			t.Errorf("%s: %v", path, a.header)
+			t.Errorf("%s: got headers %v, want an X-Request-Id and nosniff", path, a.header)
 		}
 	}
 
 	l := newAuthEnv(t)
-	if got := l.get("/topics", l.root).wantStatus(200).header.Values("Vary"); len(got) != 1 || got[0] != "Authorization" {
-		t.Errorf("Vary %q", got)
+	got := l.get("/topics", l.root).wantStatus(200).header.Values("Vary")
+	if len(got) != 1 || got[0] != "Authorization" {
+		t.Errorf("Vary = %q, want only Authorization", got)
 	}
 }

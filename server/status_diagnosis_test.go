@@ -13,9 +13,9 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-func TestGap(t *testing.T) {
+func TestSequenceGapFinding(t *testing.T) {
 	t.Parallel()
-	var skipped atomic.Int64 // sleeping for a day would have the server sample each of its seconds
+	var skipped atomic.Int64 // sleeping for a day would make the server take a sample for each second
 	skipping := func(o *server.Options) {
 		o.Now = func() time.Time { return time.Now().Add(time.Duration(skipped.Load())) }
 	}
@@ -25,27 +25,40 @@ func TestGap(t *testing.T) {
 		pid, stranger := newPID(t, s), newPID(t, s)
 		appendTo(t, s, 1, pid, 0, 0, 3, http.StatusOK)
 		appendTo(t, s, 1, pid, 0, 4, 1, http.StatusConflict)
-		wantFindings(t, nextStatus(t, s), "ok") // what is missing may be on its way
+		wantFindings(t, nextStatus(t, s), "ok") // the missing batch may still be in flight
 
 		for range 5 {
 			appendTo(t, s, 1, pid, 0, farAhead, 1, http.StatusConflict)
 		}
-		d := nextStatus(t, s)
-		wantFindings(t, d, "ok",
+
+		status := nextStatus(t, s)
+		wantFindings(t, status, "ok",
 			`attention out-of-order-sequence Producer 0 left a gap in partition 1 of topic "t": sequences 3 to 999,999 are missing.`)
-		if f := d.Findings[0]; f.Topic != "t" || *f.Partition != 1 || *f.PID != pid || f.Times != 5 {
-			t.Errorf("finding %+v", f)
+		f := status.Findings[0]
+		if f.Topic != "t" {
+			t.Errorf("f.Topic = %q, want %q", f.Topic, "t")
 		}
-		// Neither time nor a flood of duplicates pushes it out.
+		if *f.Partition != 1 {
+			t.Errorf("f.Partition = %d, want 1", *f.Partition)
+		}
+		if *f.PID != pid {
+			t.Errorf("f.PID = %v, want %v", *f.PID, pid)
+		}
+		if f.Times != 5 {
+			t.Errorf("f.Times = %d, want 5", f.Times)
+		}
+
+		// Neither time nor a flood of duplicates removes the finding.
 		for range 600 {
 			appendTo(t, s, 1, pid, 0, 0, 3, http.StatusOK)
 		}
+
 		time.Sleep(time.Hour)
 		wantFindings(t, nextStatus(t, s), "ok", "attention out-of-order-sequence")
 		appendTo(t, s, 1, pid, 0, 3, 1, http.StatusOK)
 		wantFindings(t, nextStatus(t, s), "ok", "over out-of-order-sequence")
 
-		// A producer that the partition does not know gives the gap up for a new epoch.
+		// A new epoch also resolves the gap of a producer that the partition does not know.
 		appendTo(t, s, 0, stranger, 2, farAhead, 1, http.StatusConflict)
 		wantFindings(t, nextStatus(t, s), "ok", "attention out-of-order-sequence Producer 1",
 			"over out-of-order-sequence Producer 0")
@@ -73,27 +86,30 @@ func TestGapOfNamedProducer(t *testing.T) {
 		for _, path := range []string{"/producers", "/producers?sort=pid", "/producers/0", "/topics/t/partitions/1/producers"} {
 			appendTo(t, s, 1, 0, 0, 0, 1, http.StatusOK)
 			if body := serveJSON(s, http.MethodGet, path, "").Body.String(); !strings.Contains(body, `"name":"importer"`) {
-				t.Errorf("%s: %s", path, body)
+				t.Errorf("%s = %s, want the producer's name", path, body)
 			}
 		}
 	})
 }
 
-func TestRefusals(t *testing.T) {
+func TestProducerRefusalsAreFindings(t *testing.T) {
 	t.Parallel()
 	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		pid := newPID(t, s)
 		appendTo(t, s, 0, pid, 1, 0, 2, http.StatusOK)
 		appendTo(t, s, 0, pid, 1, 0, 2, http.StatusOK)
-		if d := nextStatus(t, s); !strings.Contains(d.Advice, "One duplicate") || len(d.Findings) != 0 {
-			t.Errorf("after a duplicate: %+v", d)
+		if status := nextStatus(t, s); !strings.Contains(status.Advice, "One duplicate") || len(status.Findings) != 0 {
+			t.Errorf("after a duplicate: status = %+v, want advice about one duplicate, and no findings", status)
 		}
+
 		appendTo(t, s, 0, pid, 0, 2, 1, http.StatusConflict)
 		wantFindings(t, nextStatus(t, s), "ok",
 			`attention producer-fenced An old instance of producer 0 wrote to partition 0 of topic "t".`)
+
 		reused := `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2},{"value":3}]}`
-		if w := serveJSON(s, http.MethodPost, "/topics/t/partitions/0/batches", reused); w.Code != http.StatusUnprocessableEntity {
-			t.Fatal(w.Body)
+		w := serveJSON(s, http.MethodPost, "/topics/t/partitions/0/batches", reused)
+		if w.Code != http.StatusUnprocessableEntity {
+			t.Fatalf("reused sequences = %d %s, want 422", w.Code, w.Body)
 		}
 		wantFindings(t, nextStatus(t, s), "ok",
 			`attention sequence-reused Producer 0 reused sequences 0 to 1 for other records in partition 0 of topic "t"`,
@@ -112,8 +128,8 @@ func TestRefusals(t *testing.T) {
 	})
 }
 
-// TestTrialIsNotJudged: what is tried out in a topic of its own is no finding, and counts nowhere.
-func TestTrialIsNotJudged(t *testing.T) {
+// Requests to a trial topic cause no finding, and are not counted.
+func TestTrialTopicsCauseNoFindings(t *testing.T) {
 	t.Parallel()
 	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
 		topic := "/topics/" + store.TrialPrefix + "1"
@@ -123,15 +139,16 @@ func TestTrialIsNotJudged(t *testing.T) {
 			serveJSON(s, http.MethodPost, topic+"/partitions/0/batches",
 				`{"pid":0,"epoch":0,"baseSeq":`+base+`,"records":[{"value":1}]}`)
 		}
-		d := nextStatus(t, s)
-		wantFindings(t, d, "ok")
-		if d.Sentence != "Ready." {
-			t.Errorf("the server says %q", d.Sentence)
+
+		status := nextStatus(t, s)
+		wantFindings(t, status, "ok")
+		if status.Sentence != "Ready." {
+			t.Errorf("sentence = %q, want %q", status.Sentence, "Ready.")
 		}
 	})
 }
 
-// unreadyStore takes no appends.
+// unreadyStore reports that it accepts no appends.
 type unreadyStore struct {
 	*memory.Store
 	err error
@@ -153,14 +170,14 @@ func TestDiagnosisOfTheStore(t *testing.T) {
 			defer s.Drain()
 			s.Serve(unreadyStore{memory.Open(memory.Options{}), store.Errorf(code, "no")})
 			wantFindings(t, nextStatus(t, s), "trouble", "trouble "+string(code)+" ")
-			if d := nextStatus(t, s); !strings.Contains(d.Sentence, words) {
-				t.Errorf("%s: %q", code, d.Sentence)
+			if status := nextStatus(t, s); !strings.Contains(status.Sentence, words) {
+				t.Errorf("%s: sentence = %q, want it to contain %q", code, status.Sentence, words)
 			}
 		})
 	}
 }
 
-// statsStore is a store that tells other numbers.
+// statsStore is a store whose statistics a test can change.
 type statsStore struct {
 	*memory.Store
 	change func(*store.Stats)

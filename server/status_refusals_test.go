@@ -31,20 +31,23 @@ func TestRefusedAppendsAreSeen(t *testing.T) {
 		d := nextStatus(t, s)
 		wantFindings(t, d, "attention", `attention not-found One append to topic "t" was refused: 404`,
 			`attention unknown-topic 40 appends to topic "typo" were refused: 404`)
-		if f := d.Findings[1]; f.Topic != "typo" || f.Times != 40 || !strings.Contains(f.Advice, "Create the topic") ||
-			d.Sentence != d.Findings[0].Sentence {
-			t.Errorf("%+v", d)
+		if f := d.Findings[1]; f.Topic != "typo" || f.Times != 40 || !strings.Contains(f.Advice, "Create the topic") {
+			t.Errorf("finding = %+v, want topic typo, 40 times, and the advice to create it", f)
+		}
+		if d.Sentence != d.Findings[0].Sentence {
+			t.Errorf("sentence = %q, want the first finding's, %q", d.Sentence, d.Findings[0].Sentence)
 		}
 		if _, events := openStatusStream(t, s, "?history=1").takeSamples(t); events[0].Totals.Refused != 41 {
-			t.Errorf("totals %+v", events[0].Totals)
+			t.Errorf("Totals.Refused = %d, want 41", events[0].Totals.Refused)
 		}
 
 		time.Sleep(time.Hour)
 		d = nextStatus(t, s)
 		wantFindings(t, d, "ok", "over not-found", "over unknown-topic")
 		if strings.Contains(d.Sentence, "Nothing lost") {
-			t.Errorf("after refusals: %s", d.Sentence)
+			t.Errorf("sentence = %q, want no claim that nothing was lost after refusals", d.Sentence)
 		}
+
 		serveJSON(s, http.MethodPost, "/topics/typo/records", "1")
 		wantFindings(t, nextStatus(t, s), "attention", "attention unknown-topic One append", "over not-found")
 	})
@@ -56,12 +59,13 @@ func TestRefusalsInManyTopicsAreBounded(t *testing.T) {
 		for i := range 500 {
 			serveJSON(s, http.MethodPost, fmt.Sprintf("/topics/u%d/records", i), "1")
 		}
+
 		findings, sum := nextStatus(t, s).Findings, int64(0)
 		for _, f := range findings {
 			sum += f.Times
 		}
 		if len(findings) != 51 || sum != 500 {
-			t.Errorf("%d findings count %d refusals", len(findings), sum)
+			t.Errorf("got %d findings with %d refusals, want 51 with 500", len(findings), sum)
 		}
 	})
 }
@@ -101,7 +105,7 @@ func TestStrangersRaiseNoAlarm(t *testing.T) {
 			d := status()
 			wantFindings(t, d, "ok", "over strangers 300 requests")
 			if d.Sentence != "Ready." {
-				t.Errorf("strangers have changed the verdict to %q", d.Sentence)
+				t.Errorf("after strangers' requests: sentence = %q, want %q", d.Sentence, "Ready.")
 			}
 
 			serveJSON(s, http.MethodPost, "/topics/hooks/records", "1")
@@ -125,7 +129,7 @@ func TestMetricsOfRefusals(t *testing.T) {
 		`oncelog_appends_refused_total{code="too-large"} 0`, `oncelog_stranger_requests_total 1`,
 	} {
 		if !strings.Contains(text, line+"\n") {
-			t.Errorf("no line %s", line)
+			t.Errorf("the metrics lack the line %s", line)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func TestStreamPrefixesAreChecked(t *testing.T) {
 		{{}}, {{Prefix: "chat.*"}}, {{Prefix: "a", ExpireAfterMs: -1}}, {{Prefix: "a"}, {Prefix: "a"}},
 	} {
 		if _, err := server.New(server.Options{StreamPrefixes: wrong}); err == nil {
-			t.Errorf("%+v is accepted", wrong)
+			t.Errorf("New accepted %+v, want an error", wrong)
 		}
 	}
 }
@@ -37,14 +37,15 @@ func TestStreamPrefixesAreChecked(t *testing.T) {
 func TestStreamPrefixGivesTheDefaults(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, withStreams, func(o *server.Options) { o.AutoCreateTopics = 3 })
-	if limits := decodeBody[openapi.Limits](e.get("/limits").wantStatus(200)); !slices.Equal(limits.StreamPrefixes,
-		streamPrefixes) {
-		t.Errorf("limits: %+v", limits.StreamPrefixes)
+	limits := decodeBody[openapi.Limits](e.get("/limits").wantStatus(200))
+	if !slices.Equal(limits.StreamPrefixes, streamPrefixes) {
+		t.Errorf("StreamPrefixes = %+v, want %+v", limits.StreamPrefixes, streamPrefixes)
 	}
 
 	e.do("POST", "/topics/chat.append/records", "1").wantStatus(200)
 	e.doJSON("POST", "/topics/chat.kept.batch/partitions/0/batches", `{"records":[{"value":1}]}`).wantStatus(200)
-	e.unchecked().do("POST", "/topics/chat.empty/records?close=true", "", "Content-Type: application/x-ndjson").wantStatus(200)
+	e.unchecked().do("POST", "/topics/chat.empty/records?close=true", "", "Content-Type: application/x-ndjson").
+		wantStatus(200)
 	e.do("POST", "/topics/other/records", "1").wantStatus(200)
 	e.do("PUT", "/topics/chat.put", "").wantStatus(201)
 	e.doJSON("POST", "/topics", `{"name":"chat.post","partitions":2}`).wantStatus(201)
@@ -57,16 +58,17 @@ func TestStreamPrefixGivesTheDefaults(t *testing.T) {
 	for _, topic := range decodeBody[openapi.TopicList](e.get("/topics").wantStatus(200)).Items {
 		got = append(got, fmt.Sprint(topic.Name, topic.Label, " ", topic.Partitions, topic.ExpireAfterMs, topic.ExpiresAt != ""))
 	}
-	if want := []string{
+	want := []string{
 		"chat.append 1 60000 true", "chat.empty 1 60000 true", "chat.kept.batch 1 0 false", "chat.never 1 0 false",
 		"chat.post 2 60000 true", "chat.put 1 60000 true", "chat.reset 1 60000 true", "other 3 0 false",
-	}; !slices.Equal(got, want) {
-		t.Errorf("topics: %q", got)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("topics = %q, want %q", got, want)
 	}
 }
 
-// TestStreamComesBack: an append creates a stream again after its expiry, but not soon after a DELETE.
-func TestStreamComesBack(t *testing.T) {
+// An append creates a stream again after its expiry, but not soon after a DELETE.
+func TestAppendRecreatesAStream(t *testing.T) {
 	t.Parallel()
 	clock := storetest.NewClock()
 	st := memory.Open(memory.Options{Now: clock.Now})
@@ -106,12 +108,14 @@ func TestProducerManagesOnlyItsStreams(t *testing.T) {
 		l.do("PUT", path, "", c.token).wantProblem("forbidden")
 		l.do("POST", path+"/close", "", c.token).wantProblem("forbidden")
 		l.do("POST", path+"/records?close=true", "1", c.token).wantProblem("forbidden")
-		l.unchecked().do("POST", path+"/records?close=true", "", c.token, "Content-Type: application/x-ndjson").wantProblem("forbidden")
-		l.doJSON("POST", path+"/partitions/0/batches?close=true", `{"records":[{"value":1}]}`, c.token).wantProblem("forbidden")
+		l.unchecked().do("POST", path+"/records?close=true", "", c.token, "Content-Type: application/x-ndjson").
+			wantProblem("forbidden")
+		l.doJSON("POST", path+"/partitions/0/batches?close=true", `{"records":[{"value":1}]}`, c.token).
+			wantProblem("forbidden")
 		l.do("DELETE", path, "", c.token).wantProblem("forbidden")
 		if l.isClosed(c.topic, l.root) ||
 			decodeBody[openapi.Partition](l.get(path+"/partitions/0", l.root).wantStatus(200)).NextOffset != 0 {
-			t.Errorf("%s has changed", c.topic)
+			t.Errorf("%s is closed or has records, want it unchanged", c.topic)
 		}
 	}
 
@@ -120,6 +124,7 @@ func TestProducerManagesOnlyItsStreams(t *testing.T) {
 	} {
 		l.doJSON("PUT", "/topics/chat.a", body, producer).wantProblem("forbidden")
 	}
+
 	l.doJSON("POST", "/topics", `{"name":"chat.a"}`, producer).wantProblem("forbidden")
 	l.doJSON("PUT", "/topics/chat.a", `{"expireAfterMs":59999}`, producer).wantStatus(201)
 	l.doJSON("PUT", "/topics/chat.kept.a", `{"expireAfterMs":600000}`, producer).wantStatus(201)
@@ -129,7 +134,7 @@ func TestProducerManagesOnlyItsStreams(t *testing.T) {
 	l.do("DELETE", "/topics/chat.a", "", producer).wantStatus(204)
 }
 
-// TestStreamsAreLimited: however many requests come at once, exactly as many topics are created as there is room for.
+// However many requests arrive at once, exactly as many topics are created as the limit allows.
 func TestStreamsAreLimited(t *testing.T) {
 	t.Parallel()
 	l := newAuthEnv(t, withStreams, func(o *server.Options) { o.MaxAutoPartitions = 10 })
@@ -144,7 +149,7 @@ func TestStreamsAreLimited(t *testing.T) {
 
 	all.Wait()
 	if got := decodeBody[openapi.TopicList](l.get("/topics", l.root).wantStatus(200)).Items; len(got) != 10 {
-		t.Errorf("there are %d topics", len(got))
+		t.Errorf("got %d topics, want 10", len(got))
 	}
 
 	l.do("PUT", "/topics/chat.more", "", producer).wantStatus(422).wantBodyContains("--max-auto-partitions is 10")
@@ -153,14 +158,16 @@ func TestStreamsAreLimited(t *testing.T) {
 	l.do("PUT", "/topics/chat.more", "", l.root).wantStatus(201)
 }
 
-// slowCreation finishes no creation of a topic before several have begun.
-type slowCreation struct {
+// creationBarrierStore finishes no creation of a topic before several have begun.
+type creationBarrierStore struct {
 	*memory.Store
 	missing atomic.Int64
 	all     chan struct{}
 }
 
-func (s *slowCreation) CreateTopic(ctx context.Context, name string, partitions int, c store.Config) (store.Topic, error) {
+func (s *creationBarrierStore) CreateTopic(
+	ctx context.Context, name string, partitions int, c store.Config,
+) (store.Topic, error) {
 	if s.missing.Add(-1) == 0 {
 		close(s.all)
 	}
@@ -172,22 +179,24 @@ func (s *slowCreation) CreateTopic(ctx context.Context, name string, partitions 
 	}
 }
 
-// TestStreamsAreCreatedSideBySide: otherwise each would need a sync of its own.
-func TestStreamsAreCreatedSideBySide(t *testing.T) {
+// Streams are created concurrently. Otherwise each would need its own sync.
+func TestStreamsAreCreatedConcurrently(t *testing.T) {
 	t.Parallel()
-	st := &slowCreation{Store: memory.Open(memory.Options{}), all: make(chan struct{})}
+	st := &creationBarrierStore{Store: memory.Open(memory.Options{}), all: make(chan struct{})}
 	st.missing.Store(3)
 	e := newEnvWithStore(t, st, withStreams)
-	answers := make(chan *response)
+
+	responses := make(chan *response)
 	for i := range 3 {
-		go func() { answers <- e.do("POST", fmt.Sprint("/topics/chat.", i, "/records"), "1") }()
+		go func() { responses <- e.do("POST", fmt.Sprint("/topics/chat.", i, "/records"), "1") }()
 	}
+
 	for range 3 {
-		(<-answers).wantStatus(200)
+		(<-responses).wantStatus(200)
 	}
 }
 
-func TestFollowerComesFirst(t *testing.T) {
+func TestReadWaitsForAStreamToBeCreated(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t, withStreams)
 	const topic, partition = "/topics/chat.a/records?", "/topics/chat.a/partitions/0/records?"
@@ -198,13 +207,17 @@ func TestFollowerComesFirst(t *testing.T) {
 	} {
 		followers[e.startLongPoll(path+"waitMs=60000")] = want
 	}
+
 	followers[e.unchecked().startLongPoll(topic+"from=latest&waitMs=60000", "Accept: text/event-stream")] = "abc"
 	followers[e.unchecked().startLongPoll(partition+"waitMs=60000", "Accept: text/event-stream")] = "abc"
 	e.waitFor("all wait for the topic", func() bool { return e.server.Awaiting("chat.a") == len(followers) })
+
 	e.get("/topics/chat.a").wantProblem("unknown-topic")
-	e.unchecked().do("POST", topic+"close=true", "\"a\"\n\"b\"\n\"c\"", "Content-Type: application/x-ndjson").wantStatus(200)
-	for answered, want := range followers {
-		got, body := "", string((<-answered).wantStatus(200).body)
+	e.unchecked().do("POST", topic+"close=true", "\"a\"\n\"b\"\n\"c\"", "Content-Type: application/x-ndjson").
+		wantStatus(200)
+
+	for done, want := range followers {
+		got, body := "", string((<-done).wantStatus(200).body)
 		for _, after := range strings.Split(body, `"value":"`)[1:] {
 			got += after[:1]
 		}
@@ -215,9 +228,10 @@ func TestFollowerComesFirst(t *testing.T) {
 
 	cursor := decodeBody[openapi.TopicRecordList](e.get(topic).wantStatus(200)).Cursor
 	e.do("DELETE", "/topics/chat.a", "").wantStatus(204)
+
 	began := time.Now()
 	if e.get(topic + "waitMs=50").wantProblem("unknown-topic"); time.Since(began) < 50*time.Millisecond {
-		t.Error("the read has not waited")
+		t.Errorf("the read returned after %v, want it to wait 50ms", time.Since(began))
 	}
 	for _, path := range []string{topic, partition} {
 		e.get(path + "waitMs=60000&cursor=" + cursor).wantProblem("unknown-topic")
@@ -225,14 +239,15 @@ func TestFollowerComesFirst(t *testing.T) {
 	}
 	e.get("/topics/orders/records?waitMs=60000").wantProblem("unknown-topic")
 	if time.Since(began) >= time.Minute {
-		t.Error("a read has waited for a topic that cannot come")
+		t.Errorf("the reads took %v, want none to wait for a topic that cannot appear", time.Since(began))
 	}
+
 	interrupted := e.startLongPoll(topic + "waitMs=60000")
 	e.server.Drain()
 	(<-interrupted).wantProblem("draining")
 }
 
-// A stop can come before the first record, and an answer can be empty.
+// Closing creates a stream, because a stop can come before the first record, and a chat's answer can be empty.
 func TestClosingCreatesAStream(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, func(o *server.Options) {

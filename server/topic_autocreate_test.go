@@ -10,24 +10,25 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-// TestAutoCreateAsksTheOwner: an append that is refused changes nothing, so it creates no
-// topic; and a producer can create none outside its prefixes.
-func TestAutoCreateAsksTheOwner(t *testing.T) {
+// A refused append changes nothing, so it creates no topic. A producer can create none outside its prefixes.
+func TestRefusedAppendCreatesNoTopic(t *testing.T) {
 	t.Parallel()
 	l := newAuthEnvWithStore(t, memory.Open(memory.Options{}), access.Options{}, func(o *server.Options) {
 		o.AutoCreateTopics = 1
 	})
 	alice, mallory := l.token(t, "alice", "produce", "a."), l.token(t, "mallory", "produce", "a.")
 	pid := l.newPID(alice)
+
 	l.doJSON("POST", "/topics/a.t/partitions/0/batches", producerBatch(pid, 0, 0), mallory).wantProblem("forbidden")
 	l.doJSON("POST", "/topics/b.t/partitions/0/batches", producerBatch(pid, 0, 0), alice).wantProblem("forbidden")
 	if list := decodeBody[openapi.TopicList](l.get("/topics", l.root).wantStatus(200)); len(list.Items) != 0 {
-		t.Errorf("there are topics: %+v", list)
+		t.Errorf("got topics %+v, want none", list.Items)
 	}
+
 	l.doJSON("POST", "/topics/a.t/partitions/0/batches", producerBatch(pid, 0, 0), alice).wantStatus(200)
 }
 
-// TestAutoCreateLeavesRoom: a caller who may only use some topics cannot use up the partitions that appends may create.
+// A caller that may use only some topics cannot use up the partitions that appends may create.
 func TestAutoCreateLeavesRoom(t *testing.T) {
 	t.Parallel()
 	l := newAuthEnv(t, func(o *server.Options) { o.AutoCreateTopics = 500 })

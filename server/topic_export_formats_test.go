@@ -53,9 +53,11 @@ func TestCompressedExport(t *testing.T) {
 		{"csv", ""}, {"csv", "escape=spreadsheet"}, {"csv", "from=latest"}, {"ndjson", "contains=home"}, {"ndjson", "from=latest"},
 	} {
 		path := "/topics/t/export." + c.format
-		plain, packed := e.get(path+"?"+c.query).wantStatus(200), e.get(path+".gz?"+c.query, "Accept-Encoding: gzip").wantStatus(200)
+		plain := e.get(path + "?" + c.query).wantStatus(200)
+		packed := e.get(path+".gz?"+c.query, "Accept-Encoding: gzip").wantStatus(200)
 		if got, err := gunzip(packed.body); err != nil || !bytes.Equal(got, plain.body) {
-			t.Errorf("%v: %d bytes instead of %d, %v", c, len(got), len(plain.body), err)
+			t.Errorf("%v: gunzip = %d bytes, %v; want the %d bytes of the plain export",
+				c, len(got), err, len(plain.body))
 		}
 
 		head := e.do("HEAD", path+".gz?"+c.query, "").wantStatus(200)
@@ -64,14 +66,15 @@ func TestCompressedExport(t *testing.T) {
 			"Content-Disposition": `attachment; filename="t.` + c.format + `.gz"`,
 		} {
 			if packed.header.Get(name) != want || head.header.Get(name) != want {
-				t.Errorf("%v: %s is %q, and after HEAD %q", c, name, packed.header.Get(name), head.header.Get(name))
+				t.Errorf("%v: %s = %q for GET and %q for HEAD, want %q",
+					c, name, packed.header.Get(name), head.header.Get(name), want)
 			}
 		}
 	}
 	e.get("/topics/nowhere/export.csv.gz").wantProblem("unknown-topic")
 }
 
-// TestEveryCutOfACompressedExportIsNoticed includes the cuts between two pages.
+// A compressed export that is truncated anywhere, even between two pages, fails to decompress.
 func TestEveryCutOfACompressedExportIsNoticed(t *testing.T) {
 	t.Parallel()
 	e := newEnvWithStore(t, newPagedStore())
@@ -79,7 +82,7 @@ func TestEveryCutOfACompressedExportIsNoticed(t *testing.T) {
 	file := e.get(exportPath + ".gz").wantStatus(200).body
 	for n := range file {
 		if _, err := gunzip(file[:n]); err == nil {
-			t.Errorf("%d of %d bytes look complete", n, len(file))
+			t.Errorf("gunzip accepted %d of %d bytes, want an error", n, len(file))
 		}
 	}
 }
@@ -92,15 +95,16 @@ func TestCompressedExportCountsItsMemory(t *testing.T) {
 
 	held := make(chan int64, 2)
 	st.beforeRead(func(context.Context, store.Read) error {
-		_, _, answers, _ := e.server.MemoryHeld()
-		held <- answers
+		_, _, responses, _ := e.server.MemoryHeld()
+		held <- responses
 		return nil
 	})
 
 	e.get(exportPath).wantStatus(200)
 	e.get(exportPath + ".gz").wantStatus(200)
 	if plain, packed := <-held, <-held; packed-plain != codec.GzipMemory {
-		t.Errorf("a page counts as %d bytes, and as %d with a compressor", plain, packed)
+		t.Errorf("a page counts as %d bytes, and as %d with a compressor; want %d more",
+			plain, packed, codec.GzipMemory)
 	}
 }
 
@@ -128,13 +132,14 @@ func TestExportForSpreadsheets(t *testing.T) {
 		`0,2,T,"''",,json,"-0.25",,"[]"` + "\r\n",
 	}, "\r\n")
 
-	if got := anyTime.ReplaceAllString(string(e.unchecked().get(exportPath+"?escape=spreadsheet").wantStatus(200).body),
-		"T"); got != want {
+	file := string(e.unchecked().get(exportPath + "?escape=spreadsheet").wantStatus(200).body)
+	if got := anyTime.ReplaceAllString(file, "T"); got != want {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 }
 
-// TestRowsFitIntoACellOfExcel: Excel would put the rest into new rows, where any character can begin a formula.
+// A whole row must fit into one cell of Excel. It would put the rest into new rows, where any character can begin a
+// formula.
 func TestRowsFitIntoACellOfExcel(t *testing.T) {
 	t.Parallel()
 	var records []map[string]any
@@ -154,23 +159,28 @@ func TestRowsFitIntoACellOfExcel(t *testing.T) {
 	file := e.get(exportPath + "?escape=spreadsheet").wantStatus(200).body
 	for line := range strings.Lines(string(file)) {
 		if n := len(utf16.Encode([]rune(line))); n > 32_700 {
-			t.Errorf("a line has %d characters: %.50s", n, line)
+			t.Errorf("got a line of %d characters, want at most 32,700: %.50s", n, line)
 		}
 	}
 
 	rows, err := csv.NewReader(bytes.NewReader(file)).ReadAll()
 	if err != nil || len(rows) != len(records)+2 || rows[len(rows)-1][6] != fits {
-		t.Fatalf("%d rows, or the last is not whole: %v", len(rows), err)
+		t.Fatalf("got %d rows and error %v, want %d rows with the last value whole", len(rows), err, len(records)+2)
 	}
 
 	for _, row := range rows[1 : len(rows)-1] {
-		if !strings.HasSuffix(row[6], "… (cut off)") || !utf8.ValidString(row[6]) || !strings.HasPrefix(row[8], "[") {
-			t.Errorf("the record %s does not say that it is cut off, or has lost its headers", row[1])
+		if !strings.HasSuffix(row[6], "… (cut off)") || !utf8.ValidString(row[6]) {
+			t.Errorf("record %s: the value ends with %q, want valid UTF-8 that is marked as cut off",
+				row[1], row[6][max(0, len(row[6])-50):])
+		}
+		if !strings.HasPrefix(row[8], "[") {
+			t.Errorf("record %s: headers = %.50q, want a list", row[1], row[8])
 		}
 	}
 }
 
-// cellsOf splits a file as a spreadsheet does: quotes count only at the start of a cell, and the cell goes on after them.
+// cellsOf splits a file as a spreadsheet does: a quote counts only at the start of a cell, and the cell continues after
+// the closing quote.
 func cellsOf(file string, separator rune) (cells []string) {
 	var cell []rune
 	var begun, quoted, justClosed bool
@@ -193,7 +203,7 @@ func cellsOf(file string, separator rune) (cells []string) {
 	return append(cells, string(cell))
 }
 
-// TestNoSpreadsheetFindsAFormula stores random texts in every part of a record, and splits the export in three ways.
+// With random texts in every part of a record, no cell begins a formula, whichever separator a spreadsheet uses.
 func TestNoSpreadsheetFindsAFormula(t *testing.T) {
 	t.Parallel()
 	const signs = "=+-@＝＋－＠"
@@ -210,31 +220,39 @@ func TestNoSpreadsheetFindsAFormula(t *testing.T) {
 			map[string]any{"key": text, "valueText": text, "headers": []map[string]string{{"name": "h" + text, "value": text}}},
 			map[string]any{"value": []string{text}})
 	}
+
 	body, _ := json.MarshalIndent(map[string]any{"records": records}, "", "\t")
 	e := newEnv(t).unchecked()
 	e.doJSON("POST", e.createTopic("t")+"/batches", string(body)).wantStatus(200)
+
 	hasFormula := func(file []byte, separator rune) bool {
 		return slices.ContainsFunc(cellsOf(string(file), separator), func(cell string) bool {
 			return strings.IndexAny(strings.TrimLeft(cell, " \t"), signs) == 0
 		})
 	}
-	unguarded, file := e.get(exportPath+"?escape=none").wantStatus(200).body, e.get(exportPath+"?escape=spreadsheet").wantStatus(200).body
+
+	unguarded := e.get(exportPath + "?escape=none").wantStatus(200).body
+	file := e.get(exportPath + "?escape=spreadsheet").wantStatus(200).body
 	for _, separator := range ",;\t" {
-		if !hasFormula(unguarded, separator) || hasFormula(file, separator) {
-			t.Errorf("split at %q, there is a formula with the guard, or none without it", separator)
+		if !hasFormula(unguarded, separator) {
+			t.Errorf("split at %q: got no formula with escape=none, want the test's data to have some", separator)
+		}
+		if hasFormula(file, separator) {
+			t.Errorf("split at %q: got a formula with escape=spreadsheet, want none", separator)
 		}
 	}
 
 	rows, err := csv.NewReader(bytes.NewReader(file)).ReadAll()
 	if err != nil || len(rows) != 1+len(records) {
-		t.Fatalf("%d rows, %v", len(rows), err)
+		t.Fatalf("got %d rows and error %v, want %d rows", len(rows), err, 1+len(records))
 	}
+
 	bare := strings.NewReplacer("'", "", "\r", "") // package csv drops the CR of a CRLF
 	for i, text := range texts {
 		var value []string
 		if err := json.Unmarshal([]byte(rows[2+2*i][6]), &value); err != nil || value[0] != text ||
 			bare.Replace(rows[1+2*i][6]) != bare.Replace(text) {
-			t.Errorf("%q became %q and %q", text, rows[1+2*i][6], rows[2+2*i][6])
+			t.Errorf("got %q as text and %q as JSON, want both to keep %q", rows[1+2*i][6], rows[2+2*i][6], text)
 		}
 	}
 }
@@ -255,33 +273,37 @@ func TestExportUntilATime(t *testing.T) {
 	}
 
 	at := func(n int) string { return day(n).Format(time.RFC3339) }
-	is := func(query, want string) string {
+	wantExport := func(query, want string) string {
 		t.Helper()
-		got, cursor := exported(e, query)
-		if head := e.do("HEAD", exportPath+"?"+query, "").wantStatus(200).header.Get("Next-Cursor"); got != want ||
-			head != cursor {
-			t.Errorf("%s: %q, want %q; it ends at %s, and HEAD says %s", query, got, want, cursor, head)
+		got, cursor := exportedOffsets(e, query)
+		head := e.do("HEAD", exportPath+"?"+query, "").wantStatus(200).header.Get("Next-Cursor")
+		if got != want {
+			t.Errorf("%s: got records %q, want %q", query, got, want)
+		}
+		if head != cursor {
+			t.Errorf("%s: Next-Cursor of HEAD = %s, want %s as for GET", query, head, cursor)
 		}
 		return cursor
 	}
 
-	second := is("from="+at(2)+"&until="+at(3), "0:1 1:1")
-	is("cursor="+second, "0:2 1:2")
-	is("until=2026-01-02T01:00:00+01:00", "0:0 1:0")
-	is("until="+url.QueryEscape("2026-01-02 00:00:00.001 +0000 UTC"), "0:0 0:1 1:0 1:1")
-	is("until=0001-01-01T00:00:00Z", "")
-	is("from=latest&until="+at(2), "")
-	if end := is("cursor="+second+"&until="+at(1), ""); end != second {
-		t.Error("a time before the cursor leads back, so the next export repeats records")
+	second := wantExport("from="+at(2)+"&until="+at(3), "0:1 1:1")
+	wantExport("cursor="+second, "0:2 1:2")
+	wantExport("until=2026-01-02T01:00:00+01:00", "0:0 1:0")
+	wantExport("until="+url.QueryEscape("2026-01-02 00:00:00.001 +0000 UTC"), "0:0 0:1 1:0 1:1")
+	wantExport("until=0001-01-01T00:00:00Z", "")
+	wantExport("from=latest&until="+at(2), "")
+	if end := wantExport("cursor="+second+"&until="+at(1), ""); end != second {
+		t.Errorf("until before the cursor: Next-Cursor = %s, want %s, or the next export repeats records", end, second)
 	}
-	if is("until="+at(9), "0:0 0:1 0:2 1:0 1:1 1:2") != is("from=latest", "") {
-		t.Error("a time in the future is not the present end")
+	if wantExport("until="+at(9), "0:0 0:1 0:2 1:0 1:1 1:2") != wantExport("from=latest", "") {
+		t.Error("until in the future and from=latest give different cursors, want the current end for both")
 	}
 
 	e.get(exportPath + "?from=" + at(3) + "&until=" + at(2)).wantProblem(malformed)
 	for _, until := range []string{"2026-01-02", "yesterday", "1767312000", ""} {
-		if p := e.get(exportPath + "?until=" + until).wantProblem(malformed); !strings.Contains(p.Detail, "2026-01-02T03:04:05Z") {
-			t.Errorf("%q: %s", until, p.Detail)
+		p := e.get(exportPath + "?until=" + until).wantProblem(malformed)
+		if !strings.Contains(p.Detail, "2026-01-02T03:04:05Z") {
+			t.Errorf("until=%q: detail = %q, want an example of a valid time", until, p.Detail)
 		}
 	}
 }

@@ -36,13 +36,13 @@ func TestSearchTopics(t *testing.T) {
 	}
 
 	if got := search("oRder", l.root); !slices.Equal(got, []string{"bank.orders", "shop.Orders", "shop.orders.old"}) {
-		t.Errorf("an admin finds %v", got)
+		t.Errorf("an admin found %v, want the 3 topics of orders", got)
 	}
 	if got := search("order", l.token(t, "bank", "consume", "bank.")); !slices.Equal(got, []string{"bank.orders"}) {
-		t.Errorf("a caller with a prefix finds %v", got)
+		t.Errorf("a caller with a prefix found %v, want only bank.orders", got)
 	}
 	if got := search("none", l.root); got != nil {
-		t.Errorf("found %v", got)
+		t.Errorf("found %v, want nothing", got)
 	}
 }
 
@@ -86,7 +86,7 @@ func BenchmarkManyTopics(b *testing.B) {
 				for i, s := range servers {
 					start := time.Now()
 					if w := serveJSON(s, http.MethodGet, c[1], ""); w.Code != http.StatusOK {
-						b.Fatal(w.Body)
+						b.Fatalf("status = %d, want 200: %s", w.Code, w.Body)
 					}
 					took[i] += time.Since(start)
 				}

@@ -14,12 +14,15 @@ import (
 func TestTopicLifecycle(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
-	created := e.doJSON("POST", "/topics", `{"name":"orders","partitions":3,"retentionMs":-1,"retentionBytes":5}`).wantStatus(201)
+	created := e.doJSON("POST", "/topics", `{"name":"orders","partitions":3,"retentionMs":-1,"retentionBytes":5}`).
+		wantStatus(201)
 	tag := created.header.Get("Etag")
 	topic := decodeBody[openapi.Topic](created)
 	if created.header.Get("Location") != "/topics/orders" || tag != `"`+topic.ID+`-1"` {
-		t.Errorf("Location %q, ETag %q", created.header.Get("Location"), tag)
+		t.Errorf("got Location %q and ETag %q, want /topics/orders and version 1 of %s",
+			created.header.Get("Location"), tag, topic.ID)
 	}
+
 	want := openapi.Topic{
 		Name: "orders", ID: topic.ID, Partitions: 3, Version: 1, CreatedAt: topic.CreatedAt,
 		TopicSettings: openapi.TopicSettings{
@@ -31,35 +34,51 @@ func TestTopicLifecycle(t *testing.T) {
 	if d := cmp.Diff(want, topic); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
 	}
-	if got := e.get("/topics/orders").wantStatus(200); string(got.body) != string(created.body) || got.header.Get("Etag") != tag {
-		t.Errorf("%s", got.body)
+
+	read := e.get("/topics/orders").wantStatus(200)
+	if string(read.body) != string(created.body) || read.header.Get("Etag") != tag {
+		t.Errorf("GET = %s with ETag %s, want %s with %s", read.body, read.header.Get("Etag"), created.body, tag)
 	}
 	e.get("/topics/orders", "If-None-Match: "+tag).wantStatus(304)
 	e.doJSON("POST", "/topics", `{"name":"orders"}`).wantProblem("topic-exists")
 
-	if got := e.doJSON("PUT", "/topics/orders", `{"partitions":3,"retentionBytes":5}`).wantStatus(200); string(got.body) != string(created.body) {
-		t.Errorf("confirmed: %s", got.body)
+	confirmed := e.doJSON("PUT", "/topics/orders", `{"partitions":3,"retentionBytes":5}`).wantStatus(200)
+	if string(confirmed.body) != string(created.body) {
+		t.Errorf("PUT with the same settings = %s, want %s", confirmed.body, created.body)
 	}
 	e.doJSON("PUT", "/topics/orders", `{"partitions":3}`).wantProblem("topic-exists")
 	e.doJSON("PUT", "/topics/orders", `{"partitions":2,"retentionBytes":5}`).wantProblem("topic-exists")
 
 	patched := e.do("PATCH", "/topics/orders", `{"partitions":4,"retentionBytes":null,"requireIdempotence":true}`,
 		"Content-Type: application/merge-patch+json").wantStatus(200)
-	if got := decodeBody[openapi.Topic](patched); got.Partitions != 4 || got.RetentionBytes != -1 || !got.RequireIdempotence ||
-		got.Version != 2 {
-		t.Errorf("patched: %s", patched.body)
+	got := decodeBody[openapi.Topic](patched)
+	if got.Partitions != 4 {
+		t.Errorf("after PATCH: Partitions = %d, want 4", got.Partitions)
 	}
+	if got.RetentionBytes != -1 {
+		t.Errorf("after PATCH: RetentionBytes = %v, want %v", got.RetentionBytes, -1)
+	}
+	if !got.RequireIdempotence {
+		t.Error("after PATCH: RequireIdempotence = false, want true")
+	}
+	if got.Version != 2 {
+		t.Errorf("after PATCH: Version = %d, want 2", got.Version)
+	}
+
 	if patched.header.Get("Etag") == tag {
-		t.Error("the tag stayed")
+		t.Errorf("ETag = %s after PATCH, want a new one", tag)
 	}
-	got := e.doJSON("PATCH", "/topics/orders", `{"partitions":3}`).wantProblem("invalid-argument")
-	if d := cmp.Diff(at("/partitions"), errorPointers(got)); d != "" {
-		t.Error(d)
+
+	refused := e.doJSON("PATCH", "/topics/orders", `{"partitions":3}`).wantProblem("invalid-argument")
+	if d := cmp.Diff(at("/partitions"), errorPointers(refused)); d != "" {
+		t.Errorf("error pointers (-want +got):\n%s", d)
 	}
 	e.doJSON("PATCH", "/topics/orders", `{"partitions":null}`).wantProblem("invalid-argument")
-	if a := e.do("PATCH", "/topics/orders", `{}`, "Content-Type: text/plain"); a.header.Get("Accept-Patch") != "application/json, application/merge-patch+json" {
-		t.Errorf("Accept-Patch %q", a.header.Get("Accept-Patch"))
+	a := e.do("PATCH", "/topics/orders", `{}`, "Content-Type: text/plain")
+	if got := a.header.Get("Accept-Patch"); got != "application/json, application/merge-patch+json" {
+		t.Errorf("Accept-Patch = %q, want JSON and JSON merge patch", got)
 	}
+
 	reset := `{"retentionMs":null,"retentionBytes":null,"segmentBytes":null,"segmentMs":null,"maxBatchBytes":null,"producerExpiryMs":null,"maxProducers":null,"idempotencyMs":null,"requireIdempotence":null}`
 	e.doJSON("PATCH", "/topics/orders",
 		`{"retentionMs":1,"retentionBytes":1,"segmentBytes":2000,"segmentMs":1,"maxBatchBytes":1,"producerExpiryMs":1,"maxProducers":1,"idempotencyMs":1,"requireIdempotence":true}`).wantStatus(200)
@@ -73,7 +92,7 @@ func TestTopicLifecycle(t *testing.T) {
 	e.get("/topics/orders").wantProblem("unknown-topic")
 	e.do("DELETE", "/topics/orders", "").wantProblem("unknown-topic")
 	if again := decodeBody[openapi.Topic](e.doJSON("PUT", "/topics/orders", `{}`).wantStatus(201)); again.ID == topic.ID {
-		t.Error("a topic created again has the old id")
+		t.Errorf("the recreated topic has the old id %s, want a new one", again.ID)
 	}
 }
 
@@ -96,7 +115,7 @@ func TestIfMatch(t *testing.T) {
 	e.do("DELETE", "/topics/t", "", "If-Match: "+next).wantStatus(204)
 }
 
-// Of many changes on one tag, one is made.
+// Of many concurrent changes with the same If-Match, exactly one succeeds.
 func TestIfMatchRace(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
@@ -122,7 +141,7 @@ func TestIfMatchRace(t *testing.T) {
 		}
 	}
 	if made != 1 {
-		t.Errorf("%d changes were made: %v", made, statuses)
+		t.Errorf("%d changes succeeded, want 1; statuses: %v", made, statuses)
 	}
 }
 
@@ -141,10 +160,10 @@ func TestTopicPages(t *testing.T) {
 		}
 	}
 	if len(list) != 3 || strings.Join(names, " ") != "t0 t1 t2 t3 t4" {
-		t.Errorf("%d pages: %v", len(list), names)
+		t.Errorf("got %v in %d pages, want t0 to t4 in 3", names, len(list))
 	}
 
 	if got := string(newEnv(t).get("/topics").wantStatus(200).body); got != "{\"items\":[],\"nextPageToken\":null}\n" {
-		t.Errorf("an empty list is %s", got)
+		t.Errorf("empty list = %s, want empty items and a null token", got)
 	}
 }

@@ -18,16 +18,22 @@ func TestExpectedOffset(t *testing.T) {
 	const first = `{"pid":0,"epoch":0,"baseSeq":0,"expectedOffset":0,"records":[{"value":1}]}`
 	e.doJSON("POST", p+"/batches", first).wantStatus(200)
 	if got := decodeBody[openapi.AppendResponse](e.doJSON("POST", p+"/batches", first).wantStatus(200)); !got.Duplicate {
-		t.Errorf("a repeat of a conditional append: %+v", got)
-	}
-	if got := e.do("POST", p+"/batches?pid=0&epoch=0&baseSeq=1&expectedOffset=0", "x", "Content-Type: text/plain").wantProblem("offset-mismatch"); *got.NextOffset != 1 {
-		t.Errorf("%+v", got)
+		t.Errorf("retry of a conditional append = %+v, want a duplicate", got)
 	}
 
-	e.do("POST", p+"/batches?expectedOffset=1", "{\"value\":2}\n", "Content-Type: application/x-ndjson", orderKeyHeader).wantStatus(200)
-	e.do("POST", p+"/batches?expectedOffset=1", "{\"value\":2}\n", "Content-Type: application/x-ndjson", orderKeyHeader).wantStatus(200)
+	got := e.do("POST", p+"/batches?pid=0&epoch=0&baseSeq=1&expectedOffset=0", "x", "Content-Type: text/plain").
+		wantProblem("offset-mismatch")
+	if *got.NextOffset != 1 {
+		t.Errorf("NextOffset = %d, want 1", *got.NextOffset)
+	}
+
+	e.do("POST", p+"/batches?expectedOffset=1", "{\"value\":2}\n", "Content-Type: application/x-ndjson", orderKeyHeader).
+		wantStatus(200)
+	e.do("POST", p+"/batches?expectedOffset=1", "{\"value\":2}\n", "Content-Type: application/x-ndjson", orderKeyHeader).
+		wantStatus(200)
 	e.doJSON("POST", p+"/batches", `{"expectedOffset":2,"records":[{"value":1}]}`).wantProblem("idempotence-required")
-	e.doJSON("POST", p+"/batches?expectedOffset=2", `{"expectedOffset":3,"records":[{"value":1}]}`, orderKeyHeader).wantProblem(malformed)
+	e.doJSON("POST", p+"/batches?expectedOffset=2", `{"expectedOffset":3,"records":[{"value":1}]}`, orderKeyHeader).
+		wantProblem(malformed)
 }
 
 func TestTransaction(t *testing.T) {
@@ -36,32 +42,43 @@ func TestTransaction(t *testing.T) {
 	e.doJSON("PUT", "/topics/a", `{"partitions":2}`).wantStatus(201)
 	b := e.createTopic("b")
 	e.doJSON("POST", "/producers", "").wantStatus(201)
-	body := `{"pid":0,"epoch":0,"appends":[` + txAppend("b", 0, `"baseSeq":0,`) + `,` + txAppend("a", 1,
-		`"baseSeq":0,"expectedOffset":0,`) + `]}`
+	body := `{"pid":0,"epoch":0,"appends":[` + txAppend("b", 0, `"baseSeq":0,`) + `,` +
+		txAppend("a", 1, `"baseSeq":0,"expectedOffset":0,`) + `]}`
 	first := decodeBody[openapi.TransactionResponse](e.doJSON("POST", "/transactions", body).wantStatus(200))
-	if first.Duplicate || len(first.Appends) != 2 || first.Appends[0].Topic != "b" || *first.Appends[1].NextSeq != 1 {
-		t.Errorf("%+v", first)
+	if first.Duplicate {
+		t.Error("first.Duplicate = true, want false")
+	}
+	if len(first.Appends) != 2 {
+		t.Fatalf("len(first.Appends) = %d, want 2", len(first.Appends))
+	}
+	if first.Appends[0].Topic != "b" {
+		t.Errorf("first.Appends[0].Topic = %q, want %q", first.Appends[0].Topic, "b")
+	}
+	if *first.Appends[1].NextSeq != 1 {
+		t.Errorf("first.Appends[1].NextSeq = %d, want 1", *first.Appends[1].NextSeq)
 	}
 
 	again := decodeBody[openapi.TransactionResponse](e.doJSON("POST", "/transactions", body).wantStatus(200))
 	first.Duplicate, first.Appends[0].Duplicate, first.Appends[1].Duplicate = true, true, true
 	if d := cmp.Diff(first, again); d != "" {
-		t.Error(d)
+		t.Errorf("retry (-want +got):\n%s", d)
 	}
 
 	// One part was stored before, the other is new.
 	torn := e.doJSON("POST", "/transactions",
-		`{"pid":0,"epoch":0,"appends":[`+txAppend("a", 0, `"baseSeq":0,`)+`,`+txAppend("b", 0, `"baseSeq":0,`)+`]}`).wantProblem("sequence-overlap")
+		`{"pid":0,"epoch":0,"appends":[`+txAppend("a", 0, `"baseSeq":0,`)+`,`+txAppend("b", 0, `"baseSeq":0,`)+`]}`).
+		wantProblem("sequence-overlap")
 	if errorPointers(torn)[0] != "/appends/1" {
-		t.Errorf("%+v", torn)
+		t.Errorf("error pointers = %q, want /appends/1 first", errorPointers(torn))
 	}
 
-	ahead := e.doJSON("POST", "/transactions", `{"pid":0,"epoch":0,"appends":[`+txAppend("b", 0, `"baseSeq":2,`)+`]}`).wantProblem("out-of-order-sequence")
+	ahead := e.doJSON("POST", "/transactions", `{"pid":0,"epoch":0,"appends":[`+txAppend("b", 0, `"baseSeq":2,`)+`]}`).
+		wantProblem("out-of-order-sequence")
 	if errorPointers(ahead)[0] != "/appends/0" {
-		t.Errorf("%+v", ahead)
+		t.Errorf("error pointers = %q, want /appends/0 first", errorPointers(ahead))
 	}
 	if n := len(e.readRecords(b).Records) + len(e.readRecords("/topics/a/partitions/0").Records); n != 1 {
-		t.Errorf("%d records", n)
+		t.Errorf("got %d records, want 1", n)
 	}
 }
 
@@ -72,15 +89,17 @@ func TestTransactionWithKey(t *testing.T) {
 	e.createTopic("b")
 	body := `{"appends":[` + txAppend("b", 0, "") + `,` + txAppend("a", 1, "") + `,` + txAppend("a", 0, "") + `]}`
 	e.doJSON("POST", "/transactions", body, orderKeyHeader).wantStatus(200)
-	if got := decodeBody[openapi.TransactionResponse](e.doJSON("POST", "/transactions", body, orderKeyHeader).wantStatus(200)); !got.Duplicate ||
-		got.Appends[1].Partition != 1 || got.Appends[0].KeyExpiresAt == nil {
-		t.Errorf("%+v", got)
+	got := decodeBody[openapi.TransactionResponse](
+		e.doJSON("POST", "/transactions", body, orderKeyHeader).wantStatus(200))
+	if !got.Duplicate || got.Appends[1].Partition != 1 || got.Appends[0].KeyExpiresAt == nil {
+		t.Errorf("retry = %+v, want a duplicate with a key expiry, and its second append in partition 1", got)
 	}
 	if got := decodeBody[openapi.KeyResponse](e.get("/topics/a/keys/order-17").wantStatus(200)); got.Partition != 1 {
-		t.Errorf("%+v", got)
+		t.Errorf("the key's partition = %d, want 1", got.Partition)
 	}
 
-	e.doJSON("POST", "/transactions", `{"appends":[`+txAppend("b", 0, "")+`]}`, orderKeyHeader).wantProblem("key-reused")
+	e.doJSON("POST", "/transactions", `{"appends":[`+txAppend("b", 0, "")+`]}`, orderKeyHeader).
+		wantProblem("key-reused")
 	e.do("POST", "/topics/a/records", "x", contentTypeForm, orderKeyHeader).wantProblem("key-reused")
 }
 
@@ -91,7 +110,7 @@ func TestBadTransactions(t *testing.T) {
 	e.doJSON("POST", "/producers", "").wantStatus(201)
 
 	good := txAppend("a", 0, `"baseSeq":0,`)
-	commit := func(members string) string { return `{"commits":[{"topic":"a","consumer":"c",` + members + `}]}` }
+	commit := func(fields string) string { return `{"commits":[{"topic":"a","consumer":"c",` + fields + `}]}` }
 	for _, tc := range []struct{ body, code, pointer string }{
 		{`{}`, invalid, "/appends"},
 		{`{"appends":[],"commits":[]}`, invalid, "/appends"},
@@ -125,13 +144,13 @@ func TestBadTransactions(t *testing.T) {
 	} {
 		got := e.doJSON("POST", "/transactions", tc.body).wantProblem(tc.code)
 		if len(got.Errors) == 0 || got.Errors[0].Pointer != tc.pointer {
-			t.Errorf("%s: %+v, want %s", tc.body, got.Errors, tc.pointer)
+			t.Errorf("%s: errors = %+v, want %s first", tc.body, got.Errors, tc.pointer)
 		}
 	}
 
 	e.doJSON("POST", "/transactions", `{"pid":0,"epoch":0,"appends":[`+good+`]}`, orderKeyHeader).wantProblem(malformed)
 	for _, many := range []string{
-		`"appends":[` + strings.Repeat(good+",", 100) + good, // each beyond the limit is a waste of memory
+		`"appends":[` + strings.Repeat(good+",", 100) + good, // decoding more than the limit would waste memory
 		`"commits":[` + strings.Repeat(`{"topic":"a","consumer":"c","partition":0,"nextOffset":0,"generation":1},`, 1000) + `"never read"`,
 	} {
 		e.unchecked().doJSON("POST", "/transactions", `{"pid":0,"epoch":0,`+many+`]}`).wantProblem(invalid)
@@ -139,7 +158,7 @@ func TestBadTransactions(t *testing.T) {
 
 	e.do("POST", "/transactions", `{}`, contentTypeForm).wantProblem("unsupported-media-type")
 	if n := len(e.readRecords("/topics/a/partitions/0").Records); n != 0 {
-		t.Errorf("%d records are stored", n)
+		t.Errorf("got %d records, want 0", n)
 	}
 }
 

@@ -29,15 +29,18 @@ func TestHookWithAToken(t *testing.T) {
 	e := newEnv(t, withWebhooks)
 	partition := e.createTopic("t")
 	e.doJSON("PUT", "/topics/t/source",
-		`{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"body:/id","keepHeaders":["x-*"]}`).wantStatus(201)
+		`{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"body:/id","keepHeaders":["x-*"]}`).
+		wantStatus(201)
+
 	e.doJSON("POST", "/hooks/t", `{"id":1}`, "X-Pass: guess").wantProblem("bad-signature")
 	e.postTwice("/hooks/t", `{"id":1}`, contentTypeJSON, "X-Pass: sesame", "X-Event: push")
+
 	stored, shown := e.get(partition+"/records"), e.get("/topics/t/source")
 	stored.wantBodyContains("x-event")
 	shown.wantBodyContains(`"eventIdsKeptMs":2678400000`, `"outages":[]`)
 	if all := slices.Concat(stored.body, shown.body, e.logText()); bytes.Contains(all, []byte("sesame")) ||
 		bytes.Contains(all, []byte("guess")) {
-		t.Errorf("the token is in %s", all)
+		t.Errorf("got %s, want no token in the records, the source or the log", all)
 	}
 }
 
@@ -46,19 +49,20 @@ func TestHookAnswersMetasHandshake(t *testing.T) {
 	e := newEnv(t, withWebhooks)
 	e.createTopic("t")
 	e.doJSON("PUT", "/topics/t/source",
-		`{"preset":"hmac","header":"X-Hub-Signature-256","secrets":["s"],"idempotencyKeyFrom":"digest","verifyToken":"a b"}`).wantStatus(201)
+		`{"preset":"hmac","header":"X-Hub-Signature-256","secrets":["s"],"idempotencyKeyFrom":"digest","verifyToken":"a b"}`).
+		wantStatus(201)
 	e = e.unchecked()
 	const handshake = "/hooks/t?hub.mode=subscribe&hub.challenge=%3Cb%3E&hub.verify_token="
 	if a := e.get(handshake + "a+b").wantStatus(200); string(a.body) != "<b>" ||
 		!strings.HasPrefix(a.header.Get("Content-Type"), "text/plain") {
-		t.Errorf("%v %s", a.header, a.body)
+		t.Errorf("handshake = %s with headers %v, want the challenge as plain text", a.body, a.header)
 	}
 
 	e.get(handshake + "a").wantProblem("bad-signature")
 	e.get(handshake).wantProblem("bad-signature")
 	e.doJSON("POST", handshake+"a+b", `{}`).wantProblem("bad-signature")
 	if a := e.get("/hooks/t?hub.challenge=1").wantStatus(200); len(a.body) > 0 {
-		t.Errorf("without the token: %s", a.body)
+		t.Errorf("without the token: body = %s, want none", a.body)
 	}
 }
 
@@ -66,7 +70,9 @@ func TestTwilioCallbackWithoutItsTokenIsStoredOnce(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, withWebhooks).unchecked()
 	partition := e.createTopic("t")
-	e.doJSON("PUT", "/topics/t/source", `{"preset":"twilio","secrets":["token"],"publicUrl":"https://log.example/t"}`).wantStatus(201)
+	e.doJSON("PUT", "/topics/t/source", `{"preset":"twilio","secrets":["token"],"publicUrl":"https://log.example/t"}`).
+		wantStatus(201)
+
 	for _, sid := range []string{"1", "2", "1"} {
 		mac := hmac.New(sha1.New, []byte("token"))
 		mac.Write([]byte("https://log.example/tSid" + sid))
@@ -99,17 +105,32 @@ func TestTotalsOfWebhooks(t *testing.T) {
 	}
 	e.doJSON("POST", "/hooks/typo", `3`, "Linear-Signature: 00").wantStatus(404)
 	e.doJSON("POST", "/hooks/t", `"a scanner"`).wantStatus(401)
-	e.doJSON("PUT", "/topics/t/consumers/c/push", `{"url":"`+target.URL+`","deadLetterTopic":"failed","maxAttempts":1}`).wantStatus(201)
-	e.waitFor("the push is through", func() bool { return metricValues(t, e)["oncelog_push_attempts_total"] == 3 })
+	e.doJSON("PUT", "/topics/t/consumers/c/push", `{"url":"`+target.URL+`","deadLetterTopic":"failed","maxAttempts":1}`).
+		wantStatus(201)
+
+	e.waitFor("the push has made all its attempts", func() bool { return metricValues(t, e)["oncelog_push_attempts_total"] == 3 })
 	event, _ := currentSampleAndStatus(t, e)
-	if got := event.Totals; got.Delivered != 2 || got.Failed != 0 || got.DeadLetters != 1 || got.HooksRefused != 3 ||
-		got.Refused != 0 {
-		t.Errorf("%+v", got)
+	got := event.Totals
+	if got.Delivered != 2 {
+		t.Errorf("Delivered = %d, want 2", got.Delivered)
+	}
+	if got.Failed != 0 {
+		t.Errorf("Failed = %d, want 0", got.Failed)
+	}
+	if got.DeadLetters != 1 {
+		t.Errorf("DeadLetters = %d, want 1", got.DeadLetters)
+	}
+	if got.HooksRefused != 3 {
+		t.Errorf("HooksRefused = %d, want 3", got.HooksRefused)
+	}
+	if got.Refused != 0 {
+		t.Errorf("Refused = %d, want 0", got.Refused)
 	}
 	e.get("/metrics").wantBodyContains("oncelog_hooks_refused_total 3", `oncelog_findings_open{code="hook-refused"} 2`)
 }
 
-// floodedEnv has the least memory that a server can have, the topic b, and as many topics a0, a1, … for a stranger.
+// floodedEnv returns a server with the least possible body memory. It has the topic b, and the topics a0, a1, … for a
+// stranger to flood.
 func floodedEnv(t *testing.T, topics int, maxBatchBytes int) *env {
 	t.Helper()
 	e := newEnv(t, withWebhooks, func(o *server.Options) {
@@ -124,15 +145,16 @@ func floodedEnv(t *testing.T, topics int, maxBatchBytes int) *env {
 	return e
 }
 
-// takesHooksAndAppends sends small, large and compressed events to b.
-func (e *env) takesHooksAndAppends(rounds int) {
+// wantHooksAndAppendsAccepted sends small, large and compressed events to b, and expects each to be stored.
+func (e *env) wantHooksAndAppendsAccepted(rounds int) {
 	e.t.Helper()
 	large := `"` + strings.Repeat("x", 500<<10) + `"`
 	packed := zstdCompressed(e.t, large)
 	for i := range rounds {
 		e.doJSON("POST", "/hooks/b", `{}`, signedHeaders("standard", fmt.Sprint("small", i), `{}`)...).wantStatus(200)
 		e.doJSON("POST", "/hooks/b", large, signedHeaders("standard", "large", large)...).wantStatus(200)
-		e.doJSON("POST", "/hooks/b", packed, signedHeaders("standard", "packed", large, "Content-Encoding: zstd")...).wantStatus(200)
+		e.doJSON("POST", "/hooks/b", packed, signedHeaders("standard", "packed", large, "Content-Encoding: zstd")...).
+			wantStatus(200)
 		e.doJSON("POST", "/topics/b/records", large).wantStatus(200)
 	}
 }
@@ -171,12 +193,12 @@ func TestBombsDoNotBlockTheHooksOfOtherTopics(t *testing.T) {
 			defer strangers.Wait()
 			defer stop.Store(true)
 			started.Wait()
-			e.takesHooksAndAppends(testrun.Size(1, 20))
+			e.wantHooksAndAppendsAccepted(testrun.Size(1, 20))
 		}()
 	}
 }
 
-// TestBombIsUnpackedOnlyToTheTopicsLimit: the server's limit is far higher.
+// A body is decompressed only up to the topic's limit, although the server's limit is far higher.
 func TestBombIsUnpackedOnlyToTheTopicsLimit(t *testing.T) {
 	t.Parallel()
 	e := floodedEnv(t, 1, 1000)
@@ -218,9 +240,9 @@ func TestSlowBodiesDoNotBlockTheHooksOfOtherTopics(t *testing.T) {
 			held, limit, _, _ := e.server.MemoryHeld()
 			return held <= limit/8*3+int64(c.length)
 		})
-		e.takesHooksAndAppends(1)
+		e.wantHooksAndAppendsAccepted(1)
 		if refusals := decodeBody[openapi.Source](e.get("/topics/b/source")).Refusals; len(refusals) > 0 {
-			t.Errorf("%+v: %+v", c, refusals)
+			t.Errorf("%+v: got refusals %+v for topic b, want none", c, refusals)
 		}
 	}
 }
@@ -230,7 +252,7 @@ func TestBodyThatIsCutOffIsARefusal(t *testing.T) {
 	e := floodedEnv(t, 1, 1000)
 	e.slowBody("a0", 10, 1)
 	e.server.SetSlowAfter(0)
-	e.waitFor("it is listed", func() bool {
+	e.waitFor("the refusal is listed", func() bool {
 		e.server.MakeRoom(100)
 		return len(decodeBody[openapi.Source](e.get("/topics/a0/source")).Refusals) == 1
 	})
