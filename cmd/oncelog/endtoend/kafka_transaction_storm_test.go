@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -26,6 +27,20 @@ func (k *cluster) stormGateways() []*serverProcess {
 	second.program = os.Getenv("ONCELOG_RELEASE")
 	second.start()
 	return []*serverProcess{k.startGateway(), second}
+}
+
+// dialWithFailover connects to another gateway if one is down, as a load balancer would. The clients would otherwise
+// spend most of the storm backing off.
+func dialWithFailover(gateways []*serverProcess) func(context.Context, string, string) (net.Conn, error) {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		for _, g := range gateways {
+			if err != nil && g.listen != address {
+				conn, err = new(net.Dialer).DialContext(ctx, network, g.listen)
+			}
+		}
+		return conn, err
+	}
 }
 
 const (
@@ -91,7 +106,9 @@ func (s *transactionStorm) work(ctx context.Context, p *producer.Producer) {
 
 func (s *transactionStorm) awaitProgress() {
 	s.t.Helper()
-	target := s.handled.Load() + 200
+	target, start := s.handled.Load()+200, time.Now()
+	defer func() { s.t.Logf("200 more records took %v", time.Since(start).Round(time.Millisecond)) }()
+
 	for deadline := time.Now().Add(2 * time.Minute); s.handled.Load() < target; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			s.t.Fatalf("the workers are stuck at %d records, want %d", s.handled.Load(), target)
@@ -139,7 +156,7 @@ func TestKafkaStormOfTransactions(t *testing.T) {
 	k := testCluster(t)
 	gateways := k.stormGateways()
 	k.createTopics(gateways[0], stormPartitions, "input", "output")
-	transport := &http.Transport{MaxIdleConnsPerHost: 100}
+	transport := &http.Transport{MaxIdleConnsPerHost: 100, DialContext: dialWithFailover(gateways)}
 	defer transport.CloseIdleConnections()
 	storm := &transactionStorm{t: t, url: gateways[0].url, transport: &randomGatewayTransport{gateways, transport}}
 
