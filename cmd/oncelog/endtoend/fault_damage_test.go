@@ -23,20 +23,20 @@ import (
 )
 
 const (
-	damagedBatches = 6 // of topic "ill", each of some pages
+	damagedBatches = 6 // batches in topic "ill", of several pages each
 	sectorSize     = 4096
 )
 
-// illValue is the record of a batch. It takes some pages.
-func illValue(n int) string { return incompressibleText(int64(n), 260_000) }
+// multiPageValue returns the value of the only record in batch n. It spans several pages.
+func multiPageValue(n int) string { return incompressibleText(int64(n), 260_000) }
 
-// illExcerpt returns a few bytes by which to find a position of that record in the file.
-func illExcerpt(n, at int) []byte { return []byte(illValue(n)[at:][:16]) }
+// multiPageExcerpt returns a few bytes of batch n's value, with which a test can find that position in the file.
+func multiPageExcerpt(n, at int) []byte { return []byte(multiPageValue(n)[at:][:16]) }
 
-// middle finds sectors that hold nothing but the middle of a batch, wherever the file has copies of it.
-func middle(t *testing.T, file []byte, n int) (sectors [][]byte) {
+// middleSectors returns a sector from the middle of batch n for each copy of the batch in the file.
+func middleSectors(t *testing.T, file []byte, n int) (sectors [][]byte) {
 	t.Helper()
-	for _, at := range indexesOf(file, illExcerpt(n, 125_000)) {
+	for _, at := range indexesOf(file, multiPageExcerpt(n, 125_000)) {
 		start := at/boltfile.PageSize*boltfile.PageSize + sectorSize // the first one has the header of the page
 		sectors = append(sectors, file[start:start+sectorSize])
 	}
@@ -46,7 +46,7 @@ func middle(t *testing.T, file []byte, n int) (sectors [][]byte) {
 	return sectors
 }
 
-// indexesOf lists where a text is in a file.
+// indexesOf returns every position of text in file.
 func indexesOf(file, text []byte) (at []int) {
 	for from := 0; ; from++ {
 		i := bytes.Index(file[from:], text)
@@ -58,25 +58,25 @@ func indexesOf(file, text []byte) (at []int) {
 	}
 }
 
-// damages are what may happen to a file, with the batches that it hits.
-var damages = []struct {
+// fileDamages lists ways to damage the bbolt file, and the batches that each of them affects.
+var fileDamages = []struct {
 	name  string
 	spoil func(t *testing.T, file []byte)
 	bad   []int
 }{
 	{"flipped bit", func(t *testing.T, file []byte) {
-		for _, p := range middle(t, file, 2) {
+		for _, p := range middleSectors(t, file, 2) {
 			p[1234] ^= 4
 		}
 	}, []int{2}},
 	{"torn sector", func(t *testing.T, file []byte) {
-		for _, p := range middle(t, file, 2) { // parts of it are as they were before
+		for _, p := range middleSectors(t, file, 2) { // parts of it are as they were before
 			clear(p[512:1024])
 			clear(p[2048:3584])
 		}
 	}, []int{2}},
 	{"swapped sectors", func(t *testing.T, file []byte) {
-		a, b := middle(t, file, 1), middle(t, file, 4)
+		a, b := middleSectors(t, file, 1), middleSectors(t, file, 4)
 		wasA, wasB := bytes.Clone(a[0]), bytes.Clone(b[0])
 		for _, p := range a {
 			copy(p, wasB)
@@ -86,15 +86,14 @@ var damages = []struct {
 		}
 	}, []int{1, 4}},
 	{"lost sector", func(t *testing.T, file []byte) {
-		for _, p := range middle(t, file, damagedBatches-1) {
+		for _, p := range middleSectors(t, file, damagedBatches-1) {
 			clear(p)
 		}
 	}, []int{damagedBatches - 1}},
 }
 
-// TestDamagedFile damages the file of a server: `oncelog check` names each batch that is
-// damaged, and no other; the server says so to whoever reads one, in each form of reading,
-// and gives all others as they were stored; everything else goes on.
+// TestDamagedFile fileDamages a server's bbolt file. `oncelog check` must name exactly the damaged batches. The server
+// must report the damage in each form of reading, return the other batches unchanged, and otherwise keep working.
 func TestDamagedFile(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -102,7 +101,7 @@ func TestDamagedFile(t *testing.T) {
 	g.createTopic("ill", 1, openapi.TopicConfig{})
 
 	for n := range damagedBatches {
-		appendText(t, g, "ill", illValue(n))
+		appendText(t, g, "ill", multiPageValue(n))
 	}
 
 	well := newProbe(t, g, "well", 10)
@@ -111,74 +110,70 @@ func TestDamagedFile(t *testing.T) {
 	}
 
 	g.stop()
-	for _, d := range damages {
+	for _, d := range fileDamages {
 		t.Run(d.name, func(t *testing.T) {
-			s := spoiled(t, g, func(file []byte) []byte { d.spoil(t, file); return file })
-			text := checkOf(t, s.data)
+			s := newDamagedServer(t, g, func(file []byte) []byte { d.spoil(t, file); return file })
+			text := wantCheckFindsDamage(t, s.data)
 			for n := range damagedBatches {
-				if named := strings.Contains(text, fmt.Sprintf(`topic "ill" partition 0: the batch at offset %d:`, n)); named != slices.Contains(d.bad, n) {
-					t.Errorf("check names batch %d: %v\n%s", n, named, text)
+				named := strings.Contains(text, fmt.Sprintf(`topic "ill" partition 0: the batch at offset %d:`, n))
+				if want := slices.Contains(d.bad, n); named != want {
+					t.Errorf("check names batch %d: got %t, want %t\n%s", n, named, want, text)
 				}
 			}
 
 			s.start()
 			for n := range damagedBatches {
-				s.readIll(t, n, slices.Contains(d.bad, n))
+				s.checkBatchRead(t, n, slices.Contains(d.bad, n))
 			}
 
-			s.streamIll(t, d.bad[0])
+			s.checkStreamStopsAt(t, d.bad[0])
 			p := *well
 			p.g = s.serverProcess
 			p.wantAllStored(t, 0)
 			p.mustSend(t)
 			p.wantAllStored(t, 0)
-			appendText(t, s.serverProcess, "ill", illValue(damagedBatches))
-			s.readIll(t, damagedBatches, false)
+			appendText(t, s.serverProcess, "ill", multiPageValue(damagedBatches))
+			s.checkBatchRead(t, damagedBatches, false)
 			s.stop()
 		})
 	}
 
 	t.Run("truncated", func(t *testing.T) {
-		s := spoiled(t, g, func(file []byte) []byte { return file[:indexesOf(file, illExcerpt(5, 12_000))[0]] })
-		if text := checkOf(t, s.data); !strings.Contains(text, "is cut off: it has") {
-			t.Errorf("check: %s", text)
+		s := newDamagedServer(t, g, func(file []byte) []byte { return file[:indexesOf(file, multiPageExcerpt(5, 12_000))[0]] })
+		if text := wantCheckFindsDamage(t, s.data); !strings.Contains(text, "is cut off: it has") {
+			t.Errorf("check printed %q, want it to say that the file is cut off", text)
 		}
+
 		ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 		defer cancel()
 		out, err := exec.CommandContext(ctx, "oncelog", "serve", "--data", s.data, "--listen", "127.0.0.1:0").CombinedOutput()
 		exit, ok := errors.AsType[*exec.ExitError](err)
 		if !ok || exit.ExitCode() != exitFailure || !strings.Contains(string(out), "is cut off") {
-			t.Errorf("serve: %v\n%s", err, out)
+			t.Errorf("serve ended with %v, want exit code %d and \"is cut off\"\n%s", err, exitFailure, out)
 		}
 	})
 }
 
-// spoiledServer is a server on a damaged copy of another one's data. What it leaves is
-// not checked.
-type spoiledServer struct{ *serverProcess }
+// damagedServer is a server on a damaged copy of another server's data. Its data is not checked when the test ends.
+type damagedServer struct{ *serverProcess }
 
-func spoiled(t *testing.T, g *serverProcess, spoil func(file []byte) []byte) spoiledServer {
+func newDamagedServer(t *testing.T, g *serverProcess, spoil func(file []byte) []byte) damagedServer {
 	t.Helper()
 	s := &serverProcess{tb: t, data: t.TempDir(), listen: "127.0.0.1:0"}
-	err := os.CopyFS(s.data, os.DirFS(g.data))
+	must(t, os.CopyFS(s.data, os.DirFS(g.data)))
+
 	path := filepath.Join(s.data, "oncelog.db")
-	file, errRead := os.ReadFile(path)
-	if err = errors.Join(err, errRead); err == nil {
-		err = os.WriteFile(path, spoil(trimUnwritten(file)), 0o600)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(path, spoil(trimUnwritten(mustReadFile(t, path))), 0o600))
 	t.Cleanup(func() {
 		if s.running() {
 			s.kill()
 		}
 	})
 
-	return spoiledServer{s}
+	return damagedServer{s}
 }
 
-// trimUnwritten leaves out the end of a file that was never written to, which is long.
+// trimUnwritten drops the long run of zeros at the end of a file.
 func trimUnwritten(file []byte) []byte {
 	const step = 1 << 20
 	nothing := make([]byte, step)
@@ -188,37 +183,37 @@ func trimUnwritten(file []byte) []byte {
 	return file
 }
 
-// checkOf expects `oncelog check` to find damage and gives what it says.
-func checkOf(t *testing.T, data string) string {
+// wantCheckFindsDamage expects `oncelog check` to find damage, and returns its output.
+func wantCheckFindsDamage(t *testing.T, data string) string {
 	t.Helper()
 	out, err := exec.Command("oncelog", "check", data).CombinedOutput()
 	exit, ok := errors.AsType[*exec.ExitError](err)
 	if !ok || exit.ExitCode() != exitDamaged {
-		t.Errorf("check: %v\n%s", err, out)
+		t.Errorf("check ended with %v, want exit code %d\n%s", err, exitDamaged, out)
 	}
 	return string(out)
 }
 
-// readIll reads one batch of topic "ill", which is damaged or not.
-func (s spoiledServer) readIll(t *testing.T, n int, bad bool) {
+// checkBatchRead reads batch n of topic "ill". It expects records-damaged if bad is set, and otherwise the stored value.
+func (s damagedServer) checkBatchRead(t *testing.T, n int, bad bool) {
 	t.Helper()
 	list, err := s.client.Records(t.Context(), "ill", 0, producer.Read{Offset: strconv.Itoa(n), Limit: 1})
 	e, ok := errors.AsType[*producer.Error](err)
 	switch {
 	case !bad && err != nil:
-		t.Errorf("batch %d: %v", n, err)
-	case !bad && (len(list.Records) != 1 || *list.Records[0].ValueText != illValue(n)):
-		t.Errorf("what is read at %d is not what was stored", n)
-	case bad &&
-		(!ok || e.Code != producer.CodeRecordsDamaged || e.Status != http.StatusInternalServerError || e.Retryable ||
-			e.Outcome != openapi.NotApplied):
-		t.Errorf("damaged batch %d: %v, %v", n, list.Records, err)
+		t.Errorf("reading undamaged batch %d: %v", n, err)
+	case !bad && (len(list.Records) != 1 || *list.Records[0].ValueText != multiPageValue(n)):
+		t.Errorf("offset %d: got %d records, want one with the stored value", n, len(list.Records))
+	case bad && (!ok || e.Code != producer.CodeRecordsDamaged):
+		t.Errorf("damaged batch %d: got %v and error %v, want records-damaged", n, list.Records, err)
+	case bad && (e.Status != http.StatusInternalServerError || e.Retryable || e.Outcome != openapi.NotApplied):
+		t.Errorf("damaged batch %d: got status %d, retryable %t and outcome %s, want 500, false and not-applied",
+			n, e.Status, e.Retryable, e.Outcome)
 	}
 }
 
-// streamIll reads topic "ill" as a stream: what comes before the damage comes, as it was
-// stored, and nothing of or after it.
-func (s spoiledServer) streamIll(t *testing.T, bad int) {
+// checkStreamStopsAt reads topic "ill" as a stream. It expects the records before offset bad unchanged, and no others.
+func (s damagedServer) checkStreamStopsAt(t *testing.T, bad int) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.url+"/topics/ill/partitions/0/records", nil)
 	if err != nil {
@@ -239,21 +234,21 @@ func (s spoiledServer) streamIll(t *testing.T, bad int) {
 
 	lines := strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
 	for n, line := range lines[:min(len(lines), bad)] {
-		if !strings.Contains(line, illValue(n)) {
+		if !strings.Contains(line, multiPageValue(n)) {
 			t.Errorf("line %d of the stream is not record %d", n, n)
 		}
 	}
 	if len(lines) > bad || err == nil && resp.StatusCode == http.StatusOK && len(lines) == damagedBatches {
-		t.Errorf("the stream has %d records, that at %d is damaged", len(lines), bad)
+		t.Errorf("the stream has %d records, want it to end before the damaged offset %d", len(lines), bad)
 	}
 }
 
-// TestDamagedHeader damages what a start needs of one partition. That one takes nothing
-// and says why; what is whole of it is read; the other one goes on.
+// TestDamagedHeader fileDamages a batch header that recovery needs. That partition must refuse appends and say why, its
+// intact records must stay readable, and the other partition must keep working.
 func TestDamagedHeader(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
-	ill, well := newProbe(t, g, "ill", 10), newProbe(t, g, "well", 11) // other checksums
+	ill, well := newProbe(t, g, "ill", 10), newProbe(t, g, "well", 11) // different sizes give different checksums
 	for range 5 {
 		ill.mustSend(t)
 		well.mustSend(t)
@@ -269,12 +264,12 @@ func TestDamagedHeader(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	g.oncelog("backup", filepath.Join(t.TempDir(), "backup.db")) // for which the file is brought up to date
+	g.oncelog("backup", filepath.Join(t.TempDir(), "backup.db")) // brings the bbolt file up to date
 	g.kill()                                                     // so that the next start has to replay the history
-	s := spoiled(t, g, func(file []byte) []byte { return spoilHeader(t, file, uint32(crc)) })
-	if text := checkOf(t, s.data); !strings.Contains(text,
+	s := newDamagedServer(t, g, func(file []byte) []byte { return corruptBatchHeader(t, file, uint32(crc)) })
+	if text := wantCheckFindsDamage(t, s.data); !strings.Contains(text,
 		`topic "ill" partition 0 is out of service: its stored data is damaged: event 4: damaged event`) {
-		t.Errorf("check: %s", text)
+		t.Errorf("check printed %q, want it to say that the partition is out of service", text)
 	}
 
 	s.start()
@@ -285,12 +280,14 @@ func TestDamagedHeader(t *testing.T) {
 	p, q := *ill, *well
 	p.g, q.g = s.serverProcess, s.serverProcess
 	e, ok := errors.AsType[*producer.Error](p.send(t.Context()))
-	if !ok || e.Code != producer.CodeRecordsDamaged || e.Status != http.StatusInternalServerError ||
-		e.Outcome != openapi.NotApplied || !strings.Contains(e.Detail, "out of service") {
-		t.Errorf("append to the damaged partition: %v", e)
+	switch {
+	case !ok || e.Code != producer.CodeRecordsDamaged || e.Status != http.StatusInternalServerError:
+		t.Errorf("append to the damaged partition = %v, want 500 records-damaged", e)
+	case e.Outcome != openapi.NotApplied || !strings.Contains(e.Detail, "out of service"):
+		t.Errorf("got outcome %s and detail %q, want not-applied and \"out of service\"", e.Outcome, e.Detail)
 	}
 	if list, err := s.client.Records(t.Context(), "ill", 0, producer.Read{Limit: 4}); err != nil || len(list.Records) != 4 {
-		t.Errorf("what is whole of it: %d records, %v", len(list.Records), err)
+		t.Errorf("got %d intact records and error %v, want 4 records", len(list.Records), err)
 	}
 
 	q.wantAllStored(t, 0)
@@ -298,9 +295,8 @@ func TestDamagedHeader(t *testing.T) {
 	q.wantAllStored(t, 0)
 }
 
-// spoilHeader changes the header of the batch with a checksum, wherever the file has
-// copies of it.
-func spoilHeader(t *testing.T, file []byte, crc uint32) []byte {
+// corruptBatchHeader flips a bit in every stored copy of the header of the batch with the given checksum.
+func corruptBatchHeader(t *testing.T, file []byte, crc uint32) []byte {
 	t.Helper()
 	changed := 0
 	for _, at := range indexesOf(file, binary.BigEndian.AppendUint32(nil, crc)) {

@@ -14,10 +14,9 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestDiskFaults lets the disk of a busy server fail in each way in turn. Whatever it is:
-// clients get the code of the contract, reads go on, a duplicate is recognised, and in the
-// end each record that was acknowledged is there once, and those of all others too, for
-// their producers have sent them again.
+// TestDiskFaults injects one kind of disk fault after another into a busy server. Each time, clients get the
+// documented error code, reads keep working, and duplicates are recognised. In the end every record is stored once,
+// including the unacknowledged ones, because their producers have sent them again.
 func TestDiskFaults(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -52,7 +51,7 @@ func TestDiskFaults(t *testing.T) {
 		case producer.CodeStorageFailed:
 			p.sendUntilRefused(t, 50, http.StatusServiceUnavailable, producer.CodeStorageFailed, openapi.Unknown)
 			fs.Inject() // the disk works again, but nobody knows what is on it
-			stoppedForGood(t, p)
+			wantWritesStopped(t, p)
 			restartAfterFailure(t, g)
 		case producer.CodeStorageFull:
 			p.sendUntilRefused(t, 50, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
@@ -62,10 +61,10 @@ func TestDiskFaults(t *testing.T) {
 			start := time.Now()
 			p.mustSend(t)
 			if took := time.Since(start); took < c.fault.Delay {
-				t.Errorf("%s: acknowledged after %v, the fsync takes %v", c.name, took, c.fault.Delay)
+				t.Errorf("%s: acknowledged after %v, want at least the fsync's %v", c.name, took, c.fault.Delay)
 			}
 			if fs.Struck() == 0 {
-				t.Errorf("%s: nothing has failed", c.name)
+				t.Errorf("%s: the fault was never triggered", c.name)
 			}
 			fs.Inject()
 		}
@@ -73,7 +72,7 @@ func TestDiskFaults(t *testing.T) {
 		p.mustSend(t)
 		p.wantAllStored(t, 0)
 		if t.Failed() {
-			t.Fatalf("after: %s", c.name)
+			t.Fatalf("stopping after the fault %q", c.name)
 		}
 	}
 
@@ -81,8 +80,8 @@ func TestDiskFaults(t *testing.T) {
 	l.stopAndCheck(t)
 }
 
-// inJournal aims a fault at the files of the journal. One that happens once could otherwise
-// strike a file that the server can do without, such as gaps.json.
+// inJournal limits a fault to the journal's files. A one-time fault could otherwise hit a file that the server can
+// do without, such as gaps.json.
 func inJournal(f faultfs.Fault) (faults []faultfs.Fault) {
 	for _, f.Path = range []string{"data/journal.0", "data/journal.1", "data/journal.2"} {
 		faults = append(faults, f)
@@ -90,9 +89,8 @@ func inJournal(f faultfs.Fault) (faults []faultfs.Fault) {
 	return faults
 }
 
-// stoppedForGood expects a server that has failed to take no writes, to say so, and to
-// give what is stored.
-func stoppedForGood(t *testing.T, p *probe) {
+// wantWritesStopped expects a failed server to refuse writes, to report that it is not ready, and to serve reads.
+func wantWritesStopped(t *testing.T, p *probe) {
 	t.Helper()
 	for range 3 {
 		p.sendUntilRefused(t, 1, http.StatusServiceUnavailable, producer.CodeStorageFailed, openapi.Unknown)
@@ -109,9 +107,9 @@ func stoppedForGood(t *testing.T, p *probe) {
 	}
 }
 
-// TestFsyncFailsForGood expects a server on a disk that syncs nothing any more to give what
-// is stored, to take nothing, and to be as before when the disk has been replaced.
-func TestFsyncFailsForGood(t *testing.T) {
+// TestFsyncFailsPermanently checks that a server whose every fsync fails serves reads and refuses writes, and that it
+// recovers once the disk works again.
+func TestFsyncFailsPermanently(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	g, fs := newServerOnFaultyDisk(t)

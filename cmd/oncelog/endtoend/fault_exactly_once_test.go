@@ -71,10 +71,12 @@ func TestExactlyOnceFromEndToEnd(t *testing.T) {
 		processes[i].Process.Kill() //nolint:errcheck // it may have ended, which the lines show
 		processes[i].Wait()         //nolint:errcheck // it was killed
 	}
+
 	for i := range workers {
 		start(i)
 		defer func() { kill(i) }()
 	}
+
 	for k := range *endToEndKills {
 		waitForRecords(t, g, "results", partitions, *endToEndLines*k/(*endToEndKills+1)+r.Int64N(100))
 		if i := int(k % (workers + 1)); i < workers {
@@ -84,16 +86,16 @@ func TestExactlyOnceFromEndToEnd(t *testing.T) {
 			g.restart(true)
 		}
 	}
+
 	waitForRecords(t, g, "results", partitions, *endToEndLines)
 	for partition := range partitions {
 		if got := storedValues(t, g, "results", partition); !slices.Equal(got, want[partition]) {
-			t.Errorf("partition %d: %d lines became %d, or others", partition, len(want[partition]), len(got))
+			t.Errorf("partition %d: got %d lines that differ from the %d expected", partition, len(got), len(want[partition]))
 		}
 	}
 }
 
-// sendRealLines sends lines of the standard library's source and returns what is to become of
-// them in each partition.
+// sendRealLines sends n lines of the standard library's source, and returns the expected results by partition.
 func sendRealLines(t *testing.T, g *serverProcess, topic string, partitions int, n int64) [][]string {
 	t.Helper()
 	source := filepath.Join(t.TempDir(), "source.txt")
@@ -135,7 +137,7 @@ func waitForRecords(t *testing.T, g *serverProcess, topic string, partitions int
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	t.Fatalf("topic %s has %d records, and no more come", topic, last)
+	t.Fatalf("topic %s is stuck at %d records, want %d", topic, last, n)
 }
 
 func storedValues(t *testing.T, g *serverProcess, topic string, partition int) (values []string) {

@@ -18,24 +18,23 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// fullProbe is the size of the records that fill a store.
-const fullProbe = 200_000
+// fillerRecordBytes is the size of the records that fill a store.
+const fillerRecordBytes = 200_000
 
-// TestStoreIsFull fills a store up to --max-store-bytes and expects appends to be refused
-// with storage-full, reads to go on and duplicates to be recognised; appends are taken again
-// when records have been trimmed, without a restart.
+// TestStoreIsFull fills a store up to --max-store-bytes. Appends must then fail with storage-full, while reads and
+// duplicate detection keep working. After a trim, appends must succeed again without a restart.
 func TestStoreIsFull(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	g := newServerProcess(t, "--max-store-bytes", "6MiB", "--retention-interval", "10ms")
 
-	p := newProbe(t, g, "probe", fullProbe)
+	p := newProbe(t, g, "probe", fillerRecordBytes)
 	first := int64(0)
 	for range 3 {
 		p.sendUntilRefused(t, 400, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
 		p.wantAllStored(t, first)
 		first = p.next
-		freedBy(t, p, func() {
+		wantAppendAfterFreeing(t, p, func() {
 			if _, err := g.client.Trim(t.Context(), p.topic, 0, first); err != nil {
 				t.Fatal(err)
 			}
@@ -47,14 +46,14 @@ func TestStoreIsFull(t *testing.T) {
 	p.wantAllStored(t, first)
 }
 
-// freedBy makes room and expects the probe to be taken again.
-func freedBy(t *testing.T, p *probe, free func()) {
+// wantAppendAfterFreeing calls free to release space, and expects the probe's next append to succeed.
+func wantAppendAfterFreeing(t *testing.T, p *probe, free func()) {
 	t.Helper()
 	free()
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()
 	if err := retryTransient(ctx, func() error { return p.send(ctx) }); err != nil {
-		t.Fatalf("there is room and nothing is taken: %v", err)
+		t.Fatalf("append after space was freed = %v, want success", err)
 	}
 }
 
@@ -117,7 +116,7 @@ func TestOutputIsFull(t *testing.T) {
 	}
 
 	if c := consume(); c.Wait() == nil {
-		t.Error("the output is not complete, and the command has not said so")
+		t.Error("consume succeeded on a full disk, want an error")
 	}
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
@@ -139,13 +138,12 @@ func TestOutputIsFull(t *testing.T) {
 		t.Error(err)
 	}
 	if got, err := os.ReadFile(out.Name()); err != nil || string(got) != want {
-		t.Errorf("%d bytes are printed, not the %d that are stored, %v", len(got), len(want), err)
+		t.Errorf("got %d bytes of output and error %v, want the %d stored bytes", len(got), err, len(want))
 	}
 }
 
-// TestDiskIsFull fills a real file system, small and in memory, to its last byte. The room
-// is given back by deleting a file that lies beside the store. A server that is to keep a
-// reserve takes nothing there, and reads all the same.
+// TestDiskIsFull fills a small tmpfs to its last byte, and then frees space by deleting a file next to the store. A
+// server whose --disk-reserve exceeds the free space refuses appends, but still serves reads.
 func TestDiskIsFull(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -159,19 +157,19 @@ func TestDiskIsFull(t *testing.T) {
 	g.data = filepath.Join(dir, "data")
 	g.start()
 	g.createTopic("doomed", 1, openapi.TopicConfig{})
-	p := newProbe(t, g, "probe", fullProbe)
+	p := newProbe(t, g, "probe", fillerRecordBytes)
 	_, err := g.client.Claim(t.Context(), "probe", "c", openapi.ClaimRequest{Member: "m", MaxPartitions: new(0)})
 	must(t, err)
 	p.sendUntilRefused(t, 400, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
 
-	for range 500 { // workers leave room for deletions
+	for range 500 { // claims must leave enough space for a deletion
 		_, _ = g.client.Claim(t.Context(), "probe", "c", openapi.ClaimRequest{Member: "m"})
 	}
 	must(t, g.client.DeleteTopic(t.Context(), "doomed"))
 	p.wantAllStored(t, 0)
 	full := p.next
 
-	freedBy(t, p, func() {
+	wantAppendAfterFreeing(t, p, func() {
 		if err := os.Remove(ballast); err != nil {
 			t.Fatal(err)
 		}
@@ -179,10 +177,11 @@ func TestDiskIsFull(t *testing.T) {
 
 	p.sendUntilRefused(t, 400, http.StatusInsufficientStorage, producer.CodeStorageFull, openapi.NotApplied)
 	if p.next < full+10 {
-		t.Errorf("full with %d records, with 16 MiB more with %d", full, p.next)
+		t.Errorf("with 16 MiB more, the disk is full at %d records, want at least %d", p.next, full+10)
 	}
 
 	p.wantAllStored(t, 0)
+
 	g.kill()
 	checkData(t, g.data)
 	g.flags = append(g.flags, "--disk-reserve", "64MiB")

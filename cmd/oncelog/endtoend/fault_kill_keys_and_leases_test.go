@@ -16,9 +16,8 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestSameKeyThroughKills has 50 connections send the same record with the same Idempotency-Key,
-// again and again until they get an answer, while the server is killed. It is stored once, and all
-// hear where.
+// TestSameKeyThroughKills has 50 connections retry the same record with the same Idempotency-Key while the server is
+// killed. The record must be stored once, and every response must give the same position.
 func TestSameKeyThroughKills(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -75,12 +74,12 @@ func TestSameKeyThroughKills(t *testing.T) {
 	}
 
 	if n := g.countRecords("t", 3); n != keys {
-		t.Errorf("%d records are stored with %d keys", n, keys)
+		t.Errorf("got %d records, want %d, one for each key", n, keys)
 	}
 }
 
-// TestLeaseOfADeadWorker: others get its partition when the lease ends, not before, also if the
-// server dies meanwhile. What it does after that is refused.
+// TestLeaseOfADeadWorker checks that another worker gets a dead worker's partition only when the lease ends, even if
+// the server crashes meanwhile. Later commits and transactions of the first worker are refused.
 func TestLeaseOfADeadWorker(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -88,7 +87,8 @@ func TestLeaseOfADeadWorker(t *testing.T) {
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.createTopic("results", 1, openapi.TopicConfig{})
-	if _, err := g.client.Append(t.Context(), "t", 0, openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: new("x")}}}); err != nil {
+	request := openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: new("x")}}}
+	if _, err := g.client.Append(t.Context(), "t", 0, request); err != nil {
 		t.Fatal(err)
 	}
 
@@ -98,7 +98,7 @@ func TestLeaseOfADeadWorker(t *testing.T) {
 			Member: member, TTLMs: new(lease.Milliseconds()), WaitMs: new(int64(20_000)),
 		})
 		if err != nil || len(got) != 1 {
-			t.Fatalf("%s: %+v, %v", member, got, err)
+			t.Fatalf("Claim as %s = %+v, %v, want one partition", member, got, err)
 		}
 		until, err := time.Parse(time.RFC3339, got[0].ExpiresAt)
 		if err != nil {
@@ -120,14 +120,17 @@ func TestLeaseOfADeadWorker(t *testing.T) {
 		NextOffset: 1, Generation: &dead.Generation,
 	})
 	if !errors.Is(err, producer.CodeConsumerFenced) {
-		t.Errorf("a late commit: %v", err)
+		t.Errorf("late CommitPosition = %v, want consumer-fenced", err)
 	}
 
 	_, err = g.client.Transaction(t.Context(), "late", openapi.TransactionRequest{
 		Appends: []openapi.TransactionAppend{{Topic: "results", Records: []openapi.AppendRecord{{ValueText: new("X")}}}},
 		Commits: []openapi.TransactionCommit{{Topic: "t", Consumer: "c", NextOffset: 1, Generation: dead.Generation}},
 	})
-	if !errors.Is(err, producer.CodeConsumerFenced) || g.countRecords("results", 1) != 0 {
-		t.Errorf("late results: %v", err)
+	if !errors.Is(err, producer.CodeConsumerFenced) {
+		t.Errorf("late Transaction = %v, want consumer-fenced", err)
+	}
+	if n := g.countRecords("results", 1); n != 0 {
+		t.Errorf("the late transaction stored %d records, want 0", n)
 	}
 }

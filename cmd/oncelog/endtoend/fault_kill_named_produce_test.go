@@ -61,7 +61,7 @@ func TestNamedProduceThroughKills(t *testing.T) {
 			g := newServerProcess(t)
 			g.createTopic("t", importPartitions, openapi.TopicConfig{})
 			importThroughKills(t, g, "t", command)
-			g.oncelog("verify", "t") // the sequence goes on over epochs
+			g.oncelog("verify", "t") // the sequence continues across epochs
 		})
 	}
 }
@@ -107,7 +107,7 @@ func importThroughKills(t *testing.T, g *serverProcess, topic string, command im
 		}
 		must(t, in.Close())
 		if err := importer.Wait(); err != nil && !kills.importer {
-			t.Fatalf("round %d: %v", round, err)
+			t.Fatalf("round %d: the importer ended with %v, want success", round, err)
 		}
 	}
 	expectImported(t, g, topic, text)
@@ -115,7 +115,7 @@ func importThroughKills(t *testing.T, g *serverProcess, topic string, command im
 	changed := exec.CommandContext(t.Context(), args[0], args[1:]...)
 	changed.Stdin = strings.NewReader(strings.Replace(text, "k0,0", "k0,7", 1))
 	if said, err := changed.CombinedOutput(); err == nil || !bytes.Contains(said, []byte("differ")) {
-		t.Errorf("an input with another first line ends with %v: %s", err, said)
+		t.Errorf("import with a changed first line = %v, want an error with \"differ\": %s", err, said)
 	}
 }
 
@@ -142,7 +142,8 @@ func expectImported(t *testing.T, g *serverProcess, topic, text string) {
 		// Kafka shows a transaction's records only some time after it has acknowledged the commit.
 		eventually(t, func() error {
 			got := g.oncelog("consume", topic, "--partition", strconv.Itoa(n))
-			return errorUnless(got == want[n].String(), "partition %d differs: %d bytes for %d", n, len(got), want[n].Len())
+			return errorUnless(got == want[n].String(), "partition %d differs: got %d bytes, want %d",
+				n, len(got), want[n].Len())
 		})
 	}
 }

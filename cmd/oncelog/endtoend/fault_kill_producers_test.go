@@ -22,14 +22,14 @@ var faultsRounds = flag.Int("faults.rounds", 4, "rounds of TestProducersThroughK
 // killStorm is one round: several producers send to several partitions of one topic,
 // directly and through a proxy, while the server is killed.
 type killStorm struct {
-	name       string
-	rand       *rand.Rand
-	producers  int
-	partitions int
-	records    int // of each producer
-	kills      int
-	hurried    bool // delivery timeouts end while the server is down
-	oversized  bool // some records are refused for good, as they are beyond the topic's limit
+	name          string
+	rand          *rand.Rand
+	producers     int
+	partitions    int
+	records       int // of each producer
+	kills         int
+	shortTimeouts bool // delivery timeouts end while the server is down
+	oversized     bool // some records are refused permanently, because they exceed the topic's limit
 }
 
 const (
@@ -43,11 +43,11 @@ func newKillStorm(round int, seed uint64) *killStorm {
 		name: fmt.Sprintf("storm-%d", round), rand: r,
 		producers: 2 + r.IntN(3), partitions: 1 + r.IntN(3), records: 150 + r.IntN(250), kills: 1 + r.IntN(2),
 		// Every combination in four rounds.
-		hurried: round%2 == 1, oversized: round%4 >= 2,
+		shortTimeouts: round%2 == 1, oversized: round%4 >= 2,
 	}
 }
 
-// sentRecord is a record and what was told of it.
+// sentRecord is a record and the result that its producer reported.
 type sentRecord struct {
 	producer, partition, number int
 	oversized                   bool
@@ -65,10 +65,9 @@ func (s *sentRecord) value() string {
 	return v + strings.Repeat("x", n)
 }
 
-// TestProducersThroughKills expects of every record of every producer: acknowledged, it
-// is stored once, at that offset, and in the order of the sends to its partition;
-// reported as not applied, it is not there; reported as unknown, it is there at most
-// once, and in its place.
+// TestProducersThroughKills checks each record's reported result against the log. An acknowledged record is stored
+// once, at the reported offset, in the order of the sends to its partition. A not-applied record is absent. A record
+// with an unknown outcome is stored at most once, and in order.
 func TestProducersThroughKills(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -109,20 +108,23 @@ func (k *killStorm) run(t *testing.T, g *serverProcess, proxy *badProxy) {
 			}
 		})
 	}
+
 	for range k.kills {
 		time.Sleep(time.Duration(50+k.rand.IntN(300)) * time.Millisecond) // the kill is to come at any moment
-		if k.hurried {                                                    // kill it before it can be asked again for what it has stored
+		if k.shortTimeouts {
+			// Kill the server before the producer can retry a batch whose response was lost.
 			select {
 			case <-proxy.lost:
 			case <-time.After(time.Second): // there may be nothing more to send
 			}
 		}
 		g.kill()
-		if k.hurried {
-			time.Sleep(time.Duration(300+k.rand.IntN(1000)) * time.Millisecond) // an outage that some do not sit out
+		if k.shortTimeouts {
+			time.Sleep(time.Duration(300+k.rand.IntN(1000)) * time.Millisecond) // longer than some delivery timeouts
 		}
 		g.start()
 	}
+
 	sending.Wait()
 	proxy.late.Wait()
 
@@ -145,18 +147,20 @@ func (k *killStorm) run(t *testing.T, g *serverProcess, proxy *badProxy) {
 			}
 		}
 	}
+
 	if acked == 0 {
 		t.Errorf("%s: not one record was acknowledged", k.name)
 	}
-	t.Logf("%s: %d producers × %d partitions, %d kills, hurried %t, oversized %t: %d records stored (%d duplicates), %d not, %d unknown",
-		k.name, k.producers, k.partitions, k.kills, k.hurried, k.oversized, acked, duplicates, refused, unknown)
+	t.Logf("%s: %d producers × %d partitions, %d kills, shortTimeouts %t, oversized %t: "+
+		"%d records stored (%d duplicates), %d not applied, %d unknown",
+		k.name, k.producers, k.partitions, k.kills, k.shortTimeouts, k.oversized, acked, duplicates, refused, unknown)
 }
 
-// options draws how a producer is set up.
+// options returns random options for a producer.
 func (k *killStorm) options() []producer.Option {
 	r := k.rand
 	request, delivery, backoff := 5*time.Second, 2*time.Minute, 5*time.Millisecond
-	if k.hurried {
+	if k.shortTimeouts {
 		request, delivery, backoff = 300*time.Millisecond, 600*time.Millisecond, 50*time.Millisecond
 	}
 
@@ -214,14 +218,14 @@ func (k *killStorm) read(t *testing.T, g *serverProcess) map[string]storedAt {
 			for _, r := range list.Records {
 				var s sentRecord
 				if r.ValueText == nil || r.Offset != offset {
-					t.Fatalf("%s/%d: record %d where %d was to be", k.name, n, r.Offset, offset)
+					t.Fatalf("%s/%d: got offset %d, want a text record at offset %d", k.name, n, r.Offset, offset)
 				}
 				if _, err := fmt.Sscan(*r.ValueText, &s.producer, &s.partition, &s.number); err != nil ||
 					s.partition != n || s.value() != *r.ValueText {
-					t.Fatalf("%s/%d: nobody has sent record %d, %.40q", k.name, n, r.Offset, *r.ValueText)
+					t.Fatalf("%s/%d: offset %d has %.40q, which no producer sent", k.name, n, r.Offset, *r.ValueText)
 				}
 				if s.number < last[s.producer] {
-					t.Errorf("%s/%d: record %d of producer %d lies at %d, behind its record %d",
+					t.Errorf("%s/%d: record %d of producer %d is at offset %d, want it before its record %d",
 						k.name, n, s.number, s.producer, offset, last[s.producer]-1)
 				}
 
@@ -236,7 +240,7 @@ func (k *killStorm) read(t *testing.T, g *serverProcess) map[string]storedAt {
 	return found
 }
 
-// check holds what was told of a record against the log.
+// check compares the reported result of a record with the log.
 func (k *killStorm) check(t *testing.T, s *sentRecord, stored map[string]storedAt) {
 	t.Helper()
 	at, there := stored[s.value()]
@@ -249,15 +253,15 @@ func (k *killStorm) check(t *testing.T, s *sentRecord, stored map[string]storedA
 		t.Errorf("%s was acknowledged with %+v and is at %+v", who, s.ack, at)
 	case s.err == nil:
 	case !typed:
-		t.Errorf("%s failed with %v", who, s.err)
+		t.Errorf("%s failed with %v, want a *producer.Error", who, s.err)
 	case e.Outcome == openapi.NotApplied && there:
-		t.Errorf("%s is at %+v, told %v", who, at, e)
+		t.Errorf("%s is stored at %+v, but was reported as not applied: %v", who, at, e)
 	case e.Outcome != openapi.NotApplied && e.Outcome != openapi.Unknown:
-		t.Errorf("%s has the outcome %q: %v", who, e.Outcome, e)
-	case s.oversized && e.Code != producer.CodeTooLarge && e.Code != producer.CodeUndecided && !k.hurried:
-		t.Errorf("%s is beyond the limit and failed with %v", who, e)
-	case !s.oversized && !k.hurried && (!k.oversized || e.Code != producer.CodeUndecided):
-		// Undecided: one that was refused in front of it, after an answer had been lost.
-		t.Errorf("%s failed without a reason: %v", who, e)
+		t.Errorf("%s has the outcome %q, want not-applied or unknown: %v", who, e.Outcome, e)
+	case s.oversized && e.Code != producer.CodeTooLarge && e.Code != producer.CodeUndecided && !k.shortTimeouts:
+		t.Errorf("%s is oversized and failed with %v, want too-large or undecided", who, e)
+	case !s.oversized && !k.shortTimeouts && (!k.oversized || e.Code != producer.CodeUndecided):
+		// A record may be undecided if an earlier one was refused after a response had been lost.
+		t.Errorf("%s failed with %v, want success", who, e)
 	}
 }

@@ -11,9 +11,8 @@ import (
 
 var killRounds = flag.Int("kill.rounds", testrun.Size(10, 25), "rounds of TestKills")
 
-// TestKills appends from many producers while the server is killed again and again:
-// nothing that was confirmed may be lost, nothing may be there twice, and there may be
-// no gap, neither in offsets nor in a producer's sequence.
+// TestKills appends from many producers while the server is killed repeatedly. No confirmed record may be lost or
+// stored twice, and neither the offsets nor a producer's sequence may have a gap.
 func TestKills(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--reorder-wait", "20ms")
@@ -26,7 +25,7 @@ func TestKills(t *testing.T) {
 		reader.read(t, g)
 		for _, c := range confirmed {
 			if at, ok := reader.found[c.payload]; !ok || at != c.offset {
-				t.Errorf("round %d: %s was confirmed at %d, it is at %d (%v)", round, c.payload, c.offset, at, ok)
+				t.Errorf("round %d: %s is at offset %d (found: %t), want %d", round, c.payload, at, ok, c.offset)
 			}
 		}
 	}

@@ -32,7 +32,7 @@ type burst struct {
 
 	mu       sync.Mutex
 	accepted map[int]bool // by offset
-	holdAt   int          // once this many are accepted, requests for the other customers get no answer
+	holdAt   int          // once this many are accepted, requests for the other customers get no response
 }
 
 // newBurst stores the events in a topic with one partition, and sets the push shop. Nothing is accepted yet.
@@ -93,11 +93,11 @@ func (b *burst) deliver(total int) {
 	eventually(b.t, func() error {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		return errorUnless(len(b.accepted) == total, "%d of %d events are accepted", len(b.accepted), total)
+		return errorUnless(len(b.accepted) == total, "got %d accepted events, want %d", len(b.accepted), total)
 	})
 }
 
-// awaitRanges waits until the position has ranges, which the next server must then go by.
+// awaitRanges waits until the position has done ranges, which the next server must then respect.
 func (b *burst) awaitRanges(g *serverProcess) {
 	b.t.Helper()
 	eventually(b.t, func() error {
@@ -106,17 +106,19 @@ func (b *burst) awaitRanges(g *serverProcess) {
 	})
 }
 
-// finish expects that all other customers get all their events, and that each of the failing one's has one letter.
+// finish expects the other customers to get all their events, and one dead letter for each event of the failing one.
 func (b *burst) finish(g *serverProcess) {
 	b.t.Helper()
 	b.deliver(b.events - b.events/burstCustomers)
 	b.hold(b.events) // repeats are answered too
 	eventually(b.t, func() error {
 		c, err := g.client.Consumer(b.t.Context(), b.topic, "shop")
-		return cmp.Or(err, errorUnless(c.Lag == 0, "the lag is %d", c.Lag))
+		return cmp.Or(err, errorUnless(c.Lag == 0, "the lag is %d, want 0", c.Lag))
 	})
-	if letters := strings.Fields(g.oncelog("consume", b.dead)); !slices.Equal(letters, []string{"7", "307", "607", "907"}) {
-		b.t.Errorf("the dead letters are those of the events %v", letters)
+
+	want := []string{"7", "307", "607", "907"}
+	if got := strings.Fields(g.oncelog("consume", b.dead)); !slices.Equal(got, want) {
+		b.t.Errorf("got dead letters for the events %v, want %v", got, want)
 	}
 }
 
@@ -127,7 +129,8 @@ func TestBurstThroughKills(t *testing.T) {
 	g.createTopic("dead", 1, openapi.TopicConfig{})
 	b := newBurst(t, g, "t", "dead")
 	for _, total := range []int{100, 500, 1000} {
-		if b.deliver(total); total == 100 {
+		b.deliver(total)
+		if total == 100 {
 			b.awaitRanges(g)
 		}
 		g.restart(true)
@@ -146,7 +149,8 @@ func TestBurstThroughTakeovers(t *testing.T) {
 
 	b := newBurst(t, writer, "t", "dead")
 	for _, total := range []int{100, 700} {
-		if b.deliver(total); total == 100 {
+		b.deliver(total)
+		if total == 100 {
 			b.awaitRanges(writer)
 		}
 		writer.kill()
@@ -165,12 +169,15 @@ func TestKafkaBurst(t *testing.T) {
 	first, topic := newServerProcess(t, flags...), "burst-"+rand.Text()
 	k.createTopics(first, 1, topic, topic+"-dead")
 	b := newBurst(t, first, topic, topic+"-dead")
+
 	b.deliver(100)
 	b.awaitRanges(first)
+
 	second := newServerProcess(t, flags...)
 	first.stop()
 	b.deliver(700)
 	second.kill()
+
 	first.start()
 	b.finish(first)
 }
@@ -178,13 +185,16 @@ func TestKafkaBurst(t *testing.T) {
 func TestCommandsOfAConcurrentPush(t *testing.T) {
 	t.Parallel()
 	in, secret, g := newInbox(t), writeTempFile(t, commandSecret), newServerProcess(t, "--push-allow", "127.0.0.1")
-	set := func(wantCode int, says string, flags ...string) {
+	set := func(wantCode int, wantStderr string, flags ...string) {
 		t.Helper()
-		code, _, said := g.runWithInput("", append([]string{"push", "set", "t", "shop", in.URL, "--secret-file", secret}, flags...)...)
-		if code != wantCode || !strings.Contains(said, says) || says == "" && said != "" {
-			t.Errorf("with %v, the exit code is %d, and it says %q", flags, code, said)
+		args := append([]string{"push", "set", "t", "shop", in.URL, "--secret-file", secret}, flags...)
+		code, _, stderr := g.runWithInput("", args...)
+		stderrOK := strings.Contains(stderr, wantStderr) && (wantStderr != "" || stderr == "")
+		if code != wantCode || !stderrOK {
+			t.Errorf("push set %v: got exit code %d and %q, want %d and %q", flags, code, stderr, wantCode, wantStderr)
 		}
 	}
+
 	g.oncelog("source", "set", "t", "--preset", "standard", "--secret-file", secret)
 	set(exitFailure, "concurrency", "--concurrency", "65")
 	set(exitFailure, "concurrency", "--concurrency", "0")
@@ -196,16 +206,18 @@ func TestCommandsOfAConcurrentPush(t *testing.T) {
 	bad := textRecord("bad")
 	bad.Key = []byte("cus_\x1b7")
 	g.appendRecords("t", 0, bad, textRecord("one"), textRecord("two"))
-	want := regexp.MustCompile(`(?s)CONCURRENCY +LIMIT +RATE +OLDEST_WAITING\n.* 4 +4 +- +\w+s\n.*LAG +DONE_AHEAD +UNDER_WAY +FAILING.*\n0 +0 +1 +2 +0 +1 .*Last failure:.* cus_[^\x1b]+7 +400`)
+	want := regexp.MustCompile(`(?s)CONCURRENCY +LIMIT +RATE +OLDEST_WAITING\n.* 4 +4 +- +\w+s\n` +
+		`.*LAG +DONE_AHEAD +UNDER_WAY +FAILING.*\n0 +0 +1 +2 +0 +1 .*Last failure:.* cus_[^\x1b]+7 +400`)
 	eventually(t, func() error {
 		shown := g.oncelog("push", "show", "t", "shop")
-		return errorUnless(want.MatchString(shown), "push show prints:\n%s", shown)
+		return errorUnless(want.MatchString(shown), "push show printed:\n%s\nwant a match for %s", shown, want)
 	})
 
 	// forward takes the consumer over, and skips what is done.
 	g.oncelog("push", "delete", "t", "shop")
 	g.appendRecords("t", 0, textRecord("three"))
 	laptop := newInbox(t)
+
 	ctx, stop := context.WithCancel(t.Context())
 	var forwarding sync.WaitGroup
 	defer forwarding.Wait()
@@ -215,6 +227,7 @@ func TestCommandsOfAConcurrentPush(t *testing.T) {
 			"forward", "t", laptop.URL, "--url", g.url, "--consumer", "shop", "--secret-file", secret, "--skip-after", "1",
 		}, nil, io.Discard, io.Discard)
 	})
+
 	laptop.awaitDelivery(textContentTypePrefix + "bad")
 	laptop.awaitDelivery(textContentTypePrefix + "three")
 }

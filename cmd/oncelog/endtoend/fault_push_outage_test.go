@@ -8,8 +8,9 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestPushGoesOnAfterAnOutageOfTheBucket does not ask how soon. That the push does not wait for its own lease to run out
-// is tested on a simulated clock, by TestPushGoesOnRightAfterAnOutage in package webhook.
+// TestPushGoesOnAfterAnOutageOfTheBucket checks that delivery resumes, but not how soon.
+// TestPushGoesOnRightAfterAnOutage in package webhook uses a simulated clock to check that the push does not wait
+// for its own lease to expire.
 func TestPushGoesOnAfterAnOutageOfTheBucket(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -19,8 +20,10 @@ func TestPushGoesOnAfterAnOutageOfTheBucket(t *testing.T) {
 	g.oncelog("push", "set", "t", "c", in.URL, "--secret-file", writeTempFile(t, commandSecret))
 	g.appendRecords("t", 0, textRecord("before"))
 	in.awaitDelivery(textContentTypePrefix + "before")
+
 	s3.setRefusal(func(*http.Request) (int, string) { return http.StatusServiceUnavailable, "SlowDown" })
 	awaitResponse(t, g.url+"/readyz", "not-ready")
+
 	s3.setRefusal(nil)
 	awaitResponse(t, g.url+"/readyz", "200 ")
 	g.appendRecords("t", 0, textRecord("after"))

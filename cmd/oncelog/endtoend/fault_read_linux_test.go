@@ -16,9 +16,9 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestReadErrorOfTheDisk makes the disk refuse the page in which a batch lies: a read of it
-// says so, and never gives other bytes; all other batches and partitions are read and
-// written as ever; and when the disk gives the page again so does the server.
+// TestReadErrorOfTheDisk makes reads of one page fail. Reading the batch in that page must return an error, and
+// never wrong bytes. Other batches and partitions must keep working, and the batch must be readable again once the
+// disk recovers.
 func TestReadErrorOfTheDisk(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -27,17 +27,18 @@ func TestReadErrorOfTheDisk(t *testing.T) {
 	g.createTopic("t", 1, openapi.TopicConfig{})
 
 	for n := range batches {
-		appendText(t, g, "t", illValue(n))
+		appendText(t, g, "t", multiPageValue(n))
 	}
 	p := newProbe(t, g, "probe", 1)
 	p.mustSend(t)
 	g.stop()
+
 	file, err := os.ReadFile(filepath.Join(fs.Below, "data", "oncelog.db"))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	at := bytes.LastIndex(file, illExcerpt(bad, 190_000)) // in a page that holds nothing else
+	at := bytes.LastIndex(file, multiPageExcerpt(bad, 190_000)) // in a page that holds nothing else
 	if at < 0 {
 		t.Fatal("the batch is not in the file")
 	}
@@ -46,8 +47,8 @@ func TestReadErrorOfTheDisk(t *testing.T) {
 	g.start()
 	read := func(offset int) error {
 		list, err := g.client.Records(t.Context(), "t", 0, producer.Read{Offset: strconv.Itoa(offset), Limit: 1})
-		if err == nil && (len(list.Records) != 1 || *list.Records[0].ValueText != illValue(offset)) {
-			t.Errorf("what is read at %d is not what was stored", offset)
+		if err == nil && (len(list.Records) != 1 || *list.Records[0].ValueText != multiPageValue(offset)) {
+			t.Errorf("offset %d: got %d records, want one with the stored value", offset, len(list.Records))
 		}
 		return err
 	}
@@ -57,20 +58,20 @@ func TestReadErrorOfTheDisk(t *testing.T) {
 		e, ok := errors.AsType[*producer.Error](err)
 		switch {
 		case n != bad && err != nil:
-			t.Errorf("batch %d: %v", n, err)
+			t.Errorf("reading unaffected batch %d: %v", n, err)
 		case n == bad && (!ok || e.Code != producer.CodeStorageFailed || e.Status != http.StatusServiceUnavailable):
-			t.Errorf("the batch that the disk does not give: %v", err)
+			t.Errorf("reading the affected batch = %v, want 503 storage-failed", err)
 		}
 	}
 
 	p.mustSend(t)
 	p.wantAllStored(t, 0)
-	appendText(t, g, "t", illValue(batches))
+	appendText(t, g, "t", multiPageValue(batches))
 	fs.Inject()
 
 	for n := range batches + 1 {
 		if err := read(n); err != nil {
-			t.Errorf("batch %d when the disk is well: %v", n, err)
+			t.Errorf("reading batch %d after the disk has recovered: %v", n, err)
 		}
 	}
 }

@@ -17,18 +17,18 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestRealInput sends the source of the standard library, real text that every Go
-// machine has, with `oncelog produce` while the server is killed, and expects
-// `oncelog consume` to give it back byte for byte.
+// TestRealInput sends the standard library's source, which is real text that every Go installation has, with
+// `oncelog produce` while the server is killed. `oncelog consume` must return it byte for byte.
 func TestRealInput(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	const kills, leastLines = 6, 100_000
+	const kills, minLines = 6, 100_000
 	source := filepath.Join(t.TempDir(), "source.txt")
-	lines, size := concatenateStandardLibrary(t, source, testrun.Size[int64](leastLines, 4*leastLines))
-	if lines < leastLines {
-		t.Fatalf("the standard library has %d lines, %d are needed", lines, leastLines)
+	lines, size := concatenateStandardLibrary(t, source, testrun.Size[int64](minLines, 4*minLines))
+	if lines < minLines {
+		t.Fatalf("the standard library has %d lines, %d are needed", lines, minLines)
 	}
+
 	g := newServerProcess(t)
 	segment := size / 4
 	g.createTopic("source", 1, openapi.TopicConfig{SegmentBytes: &segment})
@@ -54,12 +54,14 @@ func TestRealInput(t *testing.T) {
 	if _, err := io.Copy(want, f); err != nil {
 		t.Fatal(err)
 	}
+
 	read := &counter{w: got}
 	cmd := exec.Command("oncelog", "consume", "--url", g.url, "source")
 	cmd.Stdout, cmd.Stderr = read, os.Stderr
 	if err := cmd.Run(); err != nil {
 		t.Fatal(err)
 	}
+
 	if read.n != size || !bytes.Equal(want.Sum(nil), got.Sum(nil)) {
 		t.Errorf("sent %d bytes with SHA-256 %x, read back %d with %x", size, want.Sum(nil), read.n, got.Sum(nil))
 	}
@@ -67,6 +69,7 @@ func TestRealInput(t *testing.T) {
 		took.Round(time.Millisecond), kills)
 }
 
+// counter counts the bytes written to w.
 type counter struct {
 	w io.Writer
 	n int64
@@ -78,9 +81,9 @@ func (c *counter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// concatenateStandardLibrary writes all .go files below GOROOT/src into one file that
-// ends with a line feed, save for those with a line that does not fit into a record. It stops at most lines.
-func concatenateStandardLibrary(t *testing.T, to string, most int64) (lines, size int64) {
+// concatenateStandardLibrary joins the .go files below GOROOT/src into one file that ends with a line feed. It skips
+// files with a line too long for a record, and stops once it has written maxLines lines.
+func concatenateStandardLibrary(t *testing.T, to string, maxLines int64) (lines, size int64) {
 	t.Helper()
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
@@ -98,7 +101,7 @@ func concatenateStandardLibrary(t *testing.T, to string, most int64) (lines, siz
 		if err != nil || d.IsDir() || filepath.Ext(path) != ".go" {
 			return err
 		}
-		if lines >= most {
+		if lines >= maxLines {
 			return fs.SkipAll
 		}
 

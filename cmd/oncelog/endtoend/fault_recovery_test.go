@@ -17,8 +17,8 @@ import (
 
 var recoveryMiB = flag.Int("recovery.mib", 32, "size of the log of TestRecoveryOfLargeLog")
 
-// TestRecoveryOfLargeLog kills a server with a log of many segments and expects the next
-// start to replay the headers of one at most.
+// TestRecoveryOfLargeLog kills a server whose log has many segments. Recovery must replay the batch headers of at
+// most one segment.
 func TestRecoveryOfLargeLog(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -29,6 +29,7 @@ func TestRecoveryOfLargeLog(t *testing.T) {
 	batches, segmentBytes := *recoveryMiB, int64(*recoveryMiB)<<20/16
 	g := newServerProcess(t)
 	g.createTopic("large", 1, openapi.TopicConfig{SegmentBytes: &segmentBytes})
+
 	start := time.Now()
 	fillLog(t, g, "large", workers, batches/workers, batchBytes)
 	wrote := time.Since(start)
@@ -36,6 +37,7 @@ func TestRecoveryOfLargeLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	g.kill()
 	start = time.Now()
 	g.start()
@@ -46,11 +48,13 @@ func TestRecoveryOfLargeLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	if after.NextOffset != before.NextOffset || after.Producers != workers || len(after.Segments) != len(before.Segments) {
-		t.Errorf("before the kill %+v, after it %+v", before, after)
+		t.Errorf("after the kill, got %+v, want the next offset and segments of %+v, and %d producers",
+			after, before, workers)
 	}
 	if before.Bytes < int64(batches)*batchBytes {
-		t.Errorf("the log has %d bytes", before.Bytes)
+		t.Errorf("the log has %d bytes, want at least %d", before.Bytes, int64(batches)*batchBytes)
 	}
+
 	var recovered struct {
 		Headers  int64  `json:"replayed.headers"`
 		Bytes    int64  `json:"replayed.bytes"`
@@ -59,10 +63,12 @@ func TestRecoveryOfLargeLog(t *testing.T) {
 	}
 	eventually(t, func() error { return g.logs.find("recovered", &recovered) }) // the line is on its way through a pipe
 	if most := segmentBytes / batchBytes; recovered.Headers > most || recovered.Damaged != 0 {
-		t.Errorf("%d headers were replayed, a segment has %d; %d snapshots were damaged",
-			recovered.Headers, most, recovered.Damaged)
+		t.Errorf("got %d replayed headers and %d damaged snapshots, want at most %d and 0",
+			recovered.Headers, recovered.Damaged, most)
 	}
-	t.Logf("a log of %d bytes in %d segments, written in %v; after the kill the start replayed %d headers (%d bytes) in %v and was ready after %v",
+
+	t.Logf("a log of %d bytes in %d segments, written in %v; "+
+		"recovery replayed %d headers (%d bytes) in %v and was ready after %v",
 		before.Bytes, len(before.Segments), wrote.Round(time.Millisecond), recovered.Headers, recovered.Bytes,
 		recovered.Duration, ready.Round(time.Millisecond))
 }

@@ -17,9 +17,9 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestStopUnderLoad ends a busy server with SIGTERM: each append that it has begun to read
-// is carried out and answered, so are batches that are held for their predecessors, and long
-// polls; and what the other clients had under way is stored once in the end.
+// TestStopUnderLoad sends SIGTERM to a busy server. It must finish every append that it has begun to read, and
+// respond to long polls and to batches that wait for their predecessors. What the other clients had in flight must
+// be stored once in the end.
 func TestStopUnderLoad(t *testing.T) {
 	testrun.Long(t)
 	const halves, held, polls = 40, 8, 8
@@ -38,7 +38,7 @@ func TestStopUnderLoad(t *testing.T) {
 		waiting.Go(func() error {
 			list, err := g.client.Records(t.Context(), "quiet", 0, producer.Read{Wait: time.Minute})
 			if err == nil && len(list.Records) > 0 {
-				err = fmt.Errorf("the long poll has %d records", len(list.Records))
+				err = fmt.Errorf("the long poll returned %d records, want 0", len(list.Records))
 			}
 			return err
 		})
@@ -46,7 +46,7 @@ func TestStopUnderLoad(t *testing.T) {
 
 	g.waitForAtLeast(t, "oncelog_http_requests_in_flight", halves+polls)
 	l.awaitBatches(t, 20)
-	for range held { // last, for they do not wait for ever
+	for range held { // these come last, because they wait only for --reorder-wait
 		id, err := g.client.AllocateProducer(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -54,10 +54,10 @@ func TestStopUnderLoad(t *testing.T) {
 		waiting.Go(func() error { return g.appendAhead(t.Context(), "quiet", id) })
 	}
 
-	eventually(t, func() error { // those of the load aside
+	eventually(t, func() error { // this partition has no batches of the background load
 		p, err := g.client.Partition(t.Context(), "quiet", 0)
 		must(t, err)
-		return errorUnless(p.Parked == held, "%d batches are held", p.Parked)
+		return errorUnless(p.Parked == held, "got %d parked batches, want %d", p.Parked, held)
 	})
 
 	g.signal(syscall.SIGTERM)
@@ -68,17 +68,18 @@ func TestStopUnderLoad(t *testing.T) {
 
 	for i, a := range begun {
 		if status := a.finish(t); status != http.StatusOK {
-			t.Errorf("append %d in flight was answered with %d", i, status)
+			t.Errorf("append %d in flight: got status %d, want 200", i, status)
 		}
 	}
 
 	if code := g.exitCode(); code != exitOK {
-		t.Errorf("exit code %d", code)
+		t.Errorf("got exit code %d, want %d", code, exitOK)
 	}
+
 	g.start()
 	list, err := g.client.Records(t.Context(), "half", 0, producer.Read{Limit: 1000})
 	if err != nil || len(list.Records) != halves {
-		t.Errorf("%d of %d appends in flight are stored, %v", len(list.Records), halves, err)
+		t.Errorf("got %d records and error %v, want the %d appends that were in flight", len(list.Records), err, halves)
 	}
 
 	l.awaitBatches(t, 20)
@@ -86,8 +87,8 @@ func TestStopUnderLoad(t *testing.T) {
 	t.Logf("%d appends in flight, %d held batches and %d long polls were answered", halves, held, polls)
 }
 
-// appendAhead sends a batch that has to wait for its predecessor, and expects to be told so
-// when the server stops.
+// appendAhead sends a batch that has to wait for its predecessor, and expects a retryable refusal when the server
+// stops.
 func (g *serverProcess) appendAhead(ctx context.Context, topic string, id openapi.ProducerID) error {
 	seq, value := int64(1), "ahead"
 	_, err := g.client.Append(ctx, topic, 0, openapi.AppendRequest{
@@ -95,7 +96,7 @@ func (g *serverProcess) appendAhead(ctx context.Context, topic string, id openap
 	})
 	e, ok := err.(*producer.Error)
 	if !ok || !e.FromServer || !e.Retryable || e.Outcome != openapi.NotApplied {
-		return fmt.Errorf("a batch that was held when the server stopped: %w", err)
+		return fmt.Errorf("parked batch: got %w, want a retryable, not-applied error from the server", err)
 	}
 	return nil
 }
@@ -103,7 +104,10 @@ func (g *serverProcess) appendAhead(ctx context.Context, topic string, id openap
 // waitForAtLeast waits until a metric without labels has at least a value.
 func (g *serverProcess) waitForAtLeast(t *testing.T, name string, want int) {
 	t.Helper()
-	eventually(t, func() error { return errorUnless(g.metric(t, name) >= want, "%s is never %d", name, want) })
+	eventually(t, func() error {
+		got := g.metric(t, name)
+		return errorUnless(got >= want, "%s = %d, want at least %d", name, got, want)
+	})
 }
 
 // metric reads a metric without labels.
@@ -133,9 +137,9 @@ func (g *serverProcess) metric(t *testing.T, name string) (n int) {
 	return 0
 }
 
-// TestPaused stops a busy server as a debugger or a suspended machine does, and lets it go
-// on. Clients have given up waiting and have sent the same again meanwhile, so it finds
-// each batch several times. All is stored once. The time that a producer is idle goes on.
+// TestPaused freezes a busy server, as a debugger or a suspended machine does, and then resumes it. Clients time out
+// and retry meanwhile, so the server receives batches several times, but must store each once. The pause counts
+// towards a producer's expiry.
 func TestPaused(t *testing.T) {
 	testrun.Long(t)
 	const pauses, pause = 5, 150 * time.Millisecond
@@ -166,13 +170,13 @@ func TestPaused(t *testing.T) {
 		g.createTopic(fmt.Sprint("after-", i), 1, openapi.TopicConfig{})
 		_, err = idle.sendSequence(t.Context(), 1)
 		if e, ok := err.(*producer.Error); !ok || e.Code != producer.CodeProducerExpired {
-			t.Errorf("a producer that was idle for %v, with an expiry of %d ms: %v", pause, short, err)
+			t.Errorf("append after %v with an expiry of %d ms = %v, want producer-expired", pause, short, err)
 		}
 	}
 
 	l.awaitBatches(t, 20)
 	l.stopAndCheck(t)
 	if l.h.duplicates == 0 {
-		t.Error("nothing was sent twice")
+		t.Error("got no duplicates, want the pauses to cause retries")
 	}
 }

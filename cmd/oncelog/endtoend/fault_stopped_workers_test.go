@@ -11,16 +11,16 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// awaitStoppedWorkers waits until the server says of one consumer that its workers have stopped.
+// awaitStoppedWorkers waits until the server has one open workers-stopped finding.
 func (g *serverProcess) awaitStoppedWorkers() {
 	g.tb.Helper()
 	eventually(g.tb, func() error {
-		answer, err := http.Get(g.url + "/metrics")
+		resp, err := http.Get(g.url + "/metrics")
 		if err != nil {
 			return err
 		}
-		defer answer.Body.Close()
-		text, err := io.ReadAll(answer.Body)
+		defer resp.Body.Close()
+		text, err := io.ReadAll(resp.Body)
 		if err == nil && !strings.Contains(string(text), `oncelog_findings_open{code="workers-stopped"} 1`+"\n") {
 			err = errors.New("there is no finding workers-stopped")
 		}
@@ -46,6 +46,7 @@ func TestStoppedWorkersAreMissedAfterAKill(t *testing.T) {
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	g.workAndStop("orders")
 	g.awaitStoppedWorkers()
+
 	g.kill()
 	g.start()
 	g.awaitStoppedWorkers()
@@ -56,6 +57,7 @@ func TestKafkaStoppedWorkersAreMissedAtEveryGateway(t *testing.T) {
 	other := newServerProcess(t, "--kafka", k.addresses, "--stuck-after", "1s")
 	g := newServerProcess(t, "--kafka", k.addresses, "--stuck-after", "1s")
 	k.createTopics(other, 1, topic)
+
 	g.workAndStop(topic)
 	g.awaitStoppedWorkers()
 	g.kill()

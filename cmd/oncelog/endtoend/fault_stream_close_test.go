@@ -18,7 +18,7 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// streamRace writes, closes and follows one stream after the other, whatever happens to the server.
+// streamRace writes, closes and follows one stream after another, and retries through server failures.
 type streamRace struct {
 	t       *testing.T
 	ctx     context.Context // bounds the retries of the whole test
@@ -28,8 +28,8 @@ type streamRace struct {
 	ended   atomic.Int64
 }
 
-// raceStreams runs races at a server until disturb returns. disturb calls progress to let some streams end, at this URL
-// from then on.
+// raceStreams runs races against a server until disturb returns. disturb calls progress to direct the races to a URL
+// and wait until ten more streams have ended.
 func raceStreams(t *testing.T, url string, disturb func(progress func(url string))) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -60,7 +60,7 @@ func raceStreams(t *testing.T, url string, disturb func(progress func(url string
 	t.Logf("%d streams", r.ended.Load())
 }
 
-// ask repeats a request until the answer is final. A value is posted with itself as its idempotency key.
+// ask repeats a request until it gets a status below 500. A value is posted with itself as its idempotency key.
 func (r *streamRace) ask(path, value string) (status int, body []byte) {
 	method := http.MethodGet
 	if value != "" {
@@ -80,7 +80,7 @@ func (r *streamRace) ask(path, value string) (status int, body []byte) {
 		}
 	}
 
-	return 0, []byte("no answer in time")
+	return 0, []byte("no response in time")
 }
 
 // run lets several writers append until the stream is closed. The first one closes it with its fifth record.
@@ -95,7 +95,7 @@ func (r *streamRace) run(path string) {
 				status, body := r.ask(fmt.Sprint(path, "?close=", value == last), value)
 				if status != http.StatusOK {
 					if !strings.Contains(string(body), `"topic-closed"`) {
-						r.t.Errorf("%s: append %s: %d %s", path, value, status, body)
+						r.t.Errorf("%s: append %s: got %d %s, want 200 or topic-closed", path, value, status, body)
 					}
 					return
 				}
@@ -107,19 +107,24 @@ func (r *streamRace) run(path string) {
 	followed := r.follow(path)
 	all.Wait()
 	stored, want := r.follow(path), slices.Concat(acked[:]...)
-	if !slices.Equal(followed, stored) || slices.Index(stored, last) != len(stored)-1 ||
-		!slices.Equal(slices.Sorted(slices.Values(stored)), slices.Sorted(slices.Values(want))) {
-		r.t.Errorf("%s: acknowledged %q, stored %q, followed to the end %q", path, want, stored, followed)
+	if !slices.Equal(followed, stored) {
+		r.t.Errorf("%s: the follower got %q, want the stored %q", path, followed, stored)
+	}
+	if slices.Index(stored, last) != len(stored)-1 {
+		r.t.Errorf("%s: stored %q, want %q only at the end", path, stored, last)
+	}
+	if !slices.Equal(slices.Sorted(slices.Values(stored)), slices.Sorted(slices.Values(want))) {
+		r.t.Errorf("%s: stored %q, want the acknowledged %q in any order", path, stored, want)
 	}
 }
 
-// follow returns the values of a stream up to the answer that says that it is closed.
+// follow returns the values of a stream up to the response that says that it is closed.
 func (r *streamRace) follow(path string) (values []string) {
 	for cursor := ""; ; {
 		status, body := r.ask(path+"?waitMs=60000&untilClosed=true"+cursor, "")
 		var list openapi.TopicRecordList
 		if status != http.StatusOK || json.Unmarshal(body, &list) != nil {
-			r.t.Errorf("%s: read: %d %s", path, status, body)
+			r.t.Errorf("%s: read: got %d %s, want 200 and a list of records", path, status, body)
 			return values
 		}
 		for _, record := range list.Records {
@@ -131,7 +136,8 @@ func (r *streamRace) follow(path string) (values []string) {
 	}
 }
 
-// TestClosingRacesWithKills: nothing is stored after the end, and no reader sees the end before the last record.
+// TestClosingRacesWithKills checks that nothing is stored after a stream is closed, and that no reader sees the end
+// before the last record.
 func TestClosingRacesWithKills(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -167,19 +173,21 @@ func TestStreamPrefixFlag(t *testing.T) {
 	g := newServerProcess(t, "--stream-prefix", "chat.", "--stream-prefix", "job-=1d2h, kept.=0s", "--stream-prefix",
 		"brief.=1ms", "--retention-interval", "10ms")
 	limits, err := g.client.Limits(t.Context())
-	if got := fmt.Sprint(limits.StreamPrefixes); err != nil || got != "[{chat. 86400000} {job- 93600000} {kept. 0} {brief. 1}]" {
-		t.Errorf("the prefixes are %s, %v", got, err)
+	const want = "[{chat. 86400000} {job- 93600000} {kept. 0} {brief. 1}]"
+	if got := fmt.Sprint(limits.StreamPrefixes); err != nil || got != want {
+		t.Errorf("got prefixes %s and error %v, want %s", got, err, want)
 	}
 
 	g.createTopic("brief.1", 1, openapi.TopicConfig{ExpireAfterMs: new(int64(300))})
 	awaitResponse(t, g.url+"/topics/brief.1", "unknown-topic")
-	for says, flags := range map[string][]string{
+
+	for wantStderr, flags := range map[string][]string{
 		"is not a time":     {"chat.=soon"},
 		"at least 1ms":      {"chat.=-1s"},
 		"a topic's name":    {"chat.*"},
 		"work with --kafka": {"chat.", "--kafka", reserveAddress(t)},
 	} {
-		wantExit(t, exitUsage, says,
+		wantExit(t, exitUsage, wantStderr,
 			append([]string{"serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--stream-prefix"}, flags...)...)
 	}
 }

@@ -65,6 +65,7 @@ func TestKafkaWebhooksExactlyOnce(t *testing.T) {
 	if err := os.WriteFile(key, []byte(rand.Text()+rand.Text()), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	flags := []string{"--kafka", k.addresses, "--secret-key-file", key, "--push-allow", "127.0.0.1"}
 	a, b := newServerProcess(t, flags...), newServerProcess(t, flags...)
 	k.createTopics(a, chainPartitions, chainTopic)
@@ -77,19 +78,21 @@ func newChain(t *testing.T, first ...*serverProcess) *chain {
 		t: t, first: first, second: newServerProcess(t), rand: mathrand.New(mathrand.NewPCG(randomSeed(t), 0)),
 		sender: newHookSender(t, "stripe"),
 	}
+
 	c.second.createTopic(chainTopic, chainPartitions, openapi.TopicConfig{})
 	c.second.putSource(chainTopic, openapi.SourceSettings{Preset: "standard", KeyFrom: "header:oncelog-partition"})
 	first[0].putSource(chainTopic, openapi.SourceSettings{Preset: "stripe", KeyFrom: "body:/account"})
 	first[0].putPush(chainTopic, "second", openapi.PushRequest{
 		URL: c.second.url + "/hooks/" + chainTopic, MaxDelayMs: new(int64(1000)),
 	})
+
 	for _, g := range first {
 		eventually(t, func() error { _, err := g.client.Push(t.Context(), chainTopic, "second"); return err })
 	}
 	return c
 }
 
-// run sends the events in rounds. Each has one kill, which comes while events are on their way in and out.
+// run sends the events in rounds. Each round kills one server while events are in flight.
 func (c *chain) run() {
 	rounds := 2 * *chainKills
 	each := (*chainEvents-1)/(rounds*chainAccounts) + 1 // of an account in a round, rounded up
@@ -157,17 +160,17 @@ func (c *chain) plan(rounds, each int) [][chainAccounts][]chainEvent {
 	return plans
 }
 
-// send sends each event until the answer is 200, as a sender does.
+// send sends each event until it gets status 200, as a webhook sender does.
 func (c *chain) send(ctx context.Context, hooks []string, events []chainEvent) {
 	for _, e := range events {
 		body, _ := json.Marshal(e)
 		for ctx.Err() == nil {
-			status, answer, err := c.sender.post(hooks[mathrand.IntN(len(hooks))], e.ID, string(body), time.Now())
+			status, response, err := c.sender.post(hooks[mathrand.IntN(len(hooks))], e.ID, string(body), time.Now())
 			if err == nil && status == http.StatusOK {
 				break
 			}
 			if err == nil && status < http.StatusInternalServerError {
-				c.t.Errorf("%s was refused: %s", e.ID, answer)
+				c.t.Errorf("%s was refused: %s", e.ID, response)
 				return
 			}
 			time.Sleep(5 * time.Millisecond)
@@ -197,8 +200,8 @@ func (c *chain) awaitSecond(want int) {
 	}
 }
 
-// endLeases saves the 30 seconds that the leases of a killed gateway last, by setting each position to where it is.
-// That also fences the other gateway, and may go back a little, so it only adds repeats.
+// endLeases avoids the 30-second wait for a killed gateway's leases by committing each position again. That also
+// fences the other gateway and may rewind a little, which only causes more repeats.
 func (c *chain) endLeases() {
 	client := c.first[0].client
 	eventually(c.t, func() error {
@@ -218,6 +221,7 @@ func (c *chain) check(each int) {
 	c.t.Helper()
 	stored := c.read(c.first[0], func(r *producer.Stored) string { return strconv.Itoa(*r.Partition) })
 	arrived := c.read(c.second, func(r *producer.Stored) string { return string(r.Key) })
+
 	var next [chainAccounts]int
 	for partition, events := range arrived {
 		for _, e := range events {
