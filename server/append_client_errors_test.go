@@ -12,14 +12,19 @@ func TestRefusalsAdviseNeitherLossNorDuplicates(t *testing.T) {
 	e := newBoltEnv(t)
 	e.createTopic("t")
 	const batches = "/topics/t/partitions/0/batches"
+
 	e.do("PUT", "/producers/importer", "")
 	e.doJSON("POST", batches, `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`).wantStatus(200)
 	e.do("PUT", "/producers/importer", "")
-	e.doJSON("POST", batches, `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2}]}`).wantStatus(422).wantBodyContains("all of them from sequence 1")
-	e.doJSON("POST", batches, `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2},{"value":3}]}`).wantStatus(409).wantBodyContains("all of them from sequence 1")
+	e.doJSON("POST", batches, `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2}]}`).wantStatus(422).
+		wantBodyContains("all of them from sequence 1")
+	e.doJSON("POST", batches, `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2},{"value":3}]}`).wantStatus(409).
+		wantBodyContains("all of them from sequence 1")
 
-	e.do("POST", "/topics/t/records", "--a--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=a").wantStatus(200)
-	e.do("POST", "/topics/t/records", "--b--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=b").wantStatus(422).wantBodyContains("new boundary")
+	e.do("POST", "/topics/t/records", "--a--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=a").
+		wantStatus(200)
+	e.do("POST", "/topics/t/records", "--b--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=b").
+		wantStatus(422).wantBodyContains("new boundary")
 }
 
 func TestDamagedBatchIsStoredOnlyByTheRecordsRoute(t *testing.T) {
@@ -37,7 +42,8 @@ func TestDamagedBatchIsStoredOnlyByTheRecordsRoute(t *testing.T) {
 	}
 
 	for body, cause := range causes {
-		e.do(http.MethodPost, partition+"/batches", body, contentTypeForm).wantProblemDetail("unsupported-media-type", cause)
+		e.do(http.MethodPost, partition+"/batches", body, contentTypeForm).
+			wantProblemDetail("unsupported-media-type", cause)
 		e.do(http.MethodPost, "/topics/t/records", body, contentTypeForm).wantStatus(http.StatusOK)
 	}
 	if got := len(e.readRecords(partition).Records); got != len(causes) {
@@ -65,6 +71,7 @@ func TestRetryWithConsumedBodyLeavesTheKeyFree(t *testing.T) {
 		"application/json", "Application/JSON; charset=utf-8", "application/cloudevents+json",
 		"text/csv", "text/plain", "application/octet-stream",
 	}
+
 	for _, path := range []string{records, partition + "/batches"} {
 		for _, mediaType := range mediaTypes {
 			chunked.do(http.MethodPost, path, "", key, "Content-Type: "+mediaType).wantProblemDetail("malformed-request",
@@ -119,7 +126,11 @@ func TestLinesThatLostTheirLineBreaksAreRefused(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t).unchecked()
 	partition := e.createTopic("t")
-	const ndjson, lenient = "Content-Type: application/x-ndjson", "/topics/t/records?idempotencyKeyFrom=each:/id&missingKey=store"
+	const (
+		ndjson  = "Content-Type: application/x-ndjson"
+		lenient = "/topics/t/records?idempotencyKeyFrom=each:/id&missingKey=store"
+	)
+
 	for _, path := range []string{
 		lenient, "/topics/t/records?idempotencyKeyFrom=each:/id", "/topics/t/records?idempotencyKeyFrom=digest&missingKey=store",
 	} {
@@ -128,7 +139,7 @@ func TestLinesThatLostTheirLineBreaksAreRefused(t *testing.T) {
 		} {
 			detail := e.do(http.MethodPost, path, body, ndjson).wantProblem("malformed-request").Detail
 			if !strings.Contains(detail, "--data-binary") || strings.Contains(detail, "missingKey") {
-				t.Errorf("%s: %q is refused with %q", path, body, detail)
+				t.Errorf("%s with %q: detail = %q, want advice to use --data-binary and not missingKey", path, body, detail)
 			}
 		}
 	}
@@ -140,6 +151,7 @@ func TestLinesThatLostTheirLineBreaksAreRefused(t *testing.T) {
 	} {
 		e.do(http.MethodPost, lenient, body, ndjson).wantStatus(http.StatusOK)
 	}
+
 	if got := len(e.readRecords(partition).Records); got != 9 {
 		t.Errorf("the topic has %d records, want 9", got)
 	}
@@ -161,12 +173,13 @@ func TestProducerNumbersBesideAJSONBatch(t *testing.T) {
 		e.doJSON(http.MethodPost, partition+"/batches?baseSeq=0", `{"pid":0,"epoch":0,`+records),
 	} {
 		if duplicate := response.wantStatus(http.StatusOK).header.Get("Idempotent-Replayed") != ""; duplicate != (i > 0) {
-			t.Errorf("attempt %d: duplicate is %t", i, duplicate)
+			t.Errorf("attempt %d: duplicate = %t, want %t", i, duplicate, i > 0)
 		}
 	}
 
 	const next = `{"pid":0,"epoch":0,"baseSeq":1,`
-	e.doJSON(http.MethodPost, partition+query, next+records).wantProblemDetail("malformed-request", "is 1 in the body, but 0")
+	e.doJSON(http.MethodPost, partition+query, next+records).
+		wantProblemDetail("malformed-request", "is 1 in the body, but 0")
 	e.doJSON(http.MethodPost, partition+"/batches?expectedOffset=0", next+records).wantProblem("offset-mismatch")
 	if got := len(e.readRecords(partition).Records); got != 1 {
 		t.Errorf("the topic has %d records, want 1", got)
@@ -208,8 +221,9 @@ func TestGuessedAppendPathsNameTheRoutes(t *testing.T) {
 		response.wantProblemDetail(code, "/topics/{topic}/partitions/{partition}/batches")
 	}
 
-	if detail := e.doJSON(http.MethodPost, "/topics/t/source", "{}").wantProblem("method-not-allowed").Detail; strings.Contains(detail, "append") {
-		t.Errorf("a request that is not an append gets %q", detail)
+	detail := e.doJSON(http.MethodPost, "/topics/t/source", "{}").wantProblem("method-not-allowed").Detail
+	if strings.Contains(detail, "append") {
+		t.Errorf("detail = %q, want no advice on appends for a request that is not one", detail)
 	}
 }
 
@@ -221,7 +235,8 @@ func TestFirstOfARepeatedPreferenceCounts(t *testing.T) {
 	for prefer, want := range map[string]string{
 		"wait=0, wait=5": "wait=0", `return=minimal, Wait = "0"; a=b`: "wait=0", "WAIT=5, wait=0": "",
 	} {
-		response := e.doJSON(http.MethodPost, batches, `{"records":[{"value":1}]}`, "Prefer: "+prefer).wantStatus(http.StatusOK)
+		response := e.doJSON(http.MethodPost, batches, `{"records":[{"value":1}]}`, "Prefer: "+prefer).
+			wantStatus(http.StatusOK)
 		if got := response.header.Get("Preference-Applied"); got != want {
 			t.Errorf("%s: the server applied %q, want %q", prefer, got, want)
 		}

@@ -16,11 +16,12 @@ type badInput struct {
 	pointers         []string
 	headers          []string
 	query            string
-	path             string // of the partition, if not that of the topic t
+	path             string // the partition's path, if it is not that of the topic t
 }
 
+// at returns the expected JSON pointers. It prefixes the names of parameters and headers with a slash.
 func at(pointers ...string) []string {
-	for i, p := range pointers { // names of parameters and header fields get a slash
+	for i, p := range pointers {
 		if p != "" && p[0] != '/' {
 			pointers[i] = "/" + p
 		}
@@ -28,27 +29,30 @@ func at(pointers ...string) []string {
 	return pointers
 }
 
-func inRecord(members string) string { return `{"records":[{` + members + `}]}` }
+// inRecord returns a batch of one record with the given JSON fields.
+func inRecord(fields string) string { return `{"records":[{` + fields + `}]}` }
 
-func withIDs(pid, epoch, seq string) string {
+func batchWithProducer(pid, epoch, seq string) string {
 	return `{"pid":` + pid + `,"epoch":` + epoch + `,"baseSeq":` + seq + `,"records":[{"value":1}]}`
 }
 
+// badJSON returns invalid appends of JSON batches.
 func badJSON() []badInput {
 	long := func(n int) string { return strings.Repeat("k", n) }
+
 	return []badInput{
 		{name: "pid alone", body: `{"pid":0,"records":[{"value":1}]}`, code: malformed, pointers: at("/epoch", "/baseSeq")},
 		{name: "no pid", body: `{"epoch":0,"baseSeq":0,"records":[{"value":1}]}`, code: malformed, pointers: at("/pid")},
 		{name: "no baseSeq, and empty", body: `{"epoch":0,"pid":0,"records":[]}`, code: malformed, pointers: at("/baseSeq")},
-		{name: "negative", body: withIDs("-1", "0", "0"), code: malformed, pointers: at("/pid")},
-		{name: "minus zero", body: withIDs("0", "-0", "0"), code: malformed, pointers: at("/epoch")},
-		{name: "fraction", body: withIDs("0", "0", "1.5"), code: malformed, pointers: at("/baseSeq")},
-		{name: "whole fraction", body: withIDs("0", "0", "1.0"), code: malformed, pointers: at("/baseSeq")},
-		{name: "exponent", body: withIDs("1e3", "0", "0"), code: malformed, pointers: at("/pid")},
-		{name: "above 2^53-1", body: withIDs("0", "9007199254740992", "0"), code: malformed, pointers: at("/epoch")},
-		{name: "far above", body: withIDs("0", "18446744073709551617", "0"), code: malformed, pointers: at("/epoch")},
-		{name: "a string number", body: withIDs(`"0"`, "0", "0"), code: malformed, pointers: at("/pid")},
-		{name: "null", body: withIDs("null", "0", "0"), code: malformed, pointers: at("/pid")},
+		{name: "negative", body: batchWithProducer("-1", "0", "0"), code: malformed, pointers: at("/pid")},
+		{name: "minus zero", body: batchWithProducer("0", "-0", "0"), code: malformed, pointers: at("/epoch")},
+		{name: "fraction", body: batchWithProducer("0", "0", "1.5"), code: malformed, pointers: at("/baseSeq")},
+		{name: "whole fraction", body: batchWithProducer("0", "0", "1.0"), code: malformed, pointers: at("/baseSeq")},
+		{name: "exponent", body: batchWithProducer("1e3", "0", "0"), code: malformed, pointers: at("/pid")},
+		{name: "above 2^53-1", body: batchWithProducer("0", "9007199254740992", "0"), code: malformed, pointers: at("/epoch")},
+		{name: "far above", body: batchWithProducer("0", "18446744073709551617", "0"), code: malformed, pointers: at("/epoch")},
+		{name: "a string number", body: batchWithProducer(`"0"`, "0", "0"), code: malformed, pointers: at("/pid")},
+		{name: "null", body: batchWithProducer("null", "0", "0"), code: malformed, pointers: at("/pid")},
 		{
 			name: "sequences past 2^53-1",
 			body: `{"pid":0,"epoch":0,"baseSeq":9007199254740991,"records":[{"value":1},{"value":2}]}`, code: invalid,
@@ -132,7 +136,9 @@ func badJSON() []badInput {
 		},
 		{
 			name: "too many headers",
-			body: inRecord(`"value":1,"headers":[` + strings.Repeat(`{"name":"a","value":""},`, 64) + `{"name":"a","value":""}]`), code: invalid, pointers: at("/records/0/headers"),
+			body: inRecord(`"value":1,"headers":[` + strings.Repeat(`{"name":"a","value":""},`, 64) +
+				`{"name":"a","value":""}]`),
+			code: invalid, pointers: at("/records/0/headers"),
 		},
 		{
 			name: "header without value", body: inRecord(`"value":1,"headers":[{"name":"a"}]`), code: malformed,
@@ -207,6 +213,7 @@ func badJSON() []badInput {
 	}
 }
 
+// badOther returns invalid appends in the other formats, and those with invalid queries, headers or paths.
 func badOther() []badInput {
 	ndjson := []string{"Content-Type: application/x-ndjson"}
 	raw := []string{"Content-Type: text/plain"}
@@ -279,7 +286,7 @@ func badOther() []badInput {
 			code: invalid, pointers: at("Content-Type"),
 		},
 		{name: "no batch", body: "OLx", headers: binary, code: malformed, pointers: at("")},
-		{name: "batch with a flipped bit", body: flipped(), headers: binary, code: malformed, pointers: at("")},
+		{name: "batch with a flipped bit", body: corruptBatch(), headers: binary, code: malformed, pointers: at("")},
 		{
 			name: "batch with an empty header name", body: encodeBatch(batch.Record{Headers: []batch.Header{{}}}),
 			headers: binary, code: invalid, pointers: at("/records/0/headers/0/name"),
@@ -365,22 +372,21 @@ func badOther() []badInput {
 	}
 }
 
-func flipped() string {
+func corruptBatch() string {
 	b := []byte(encodeBatch(batch.Record{Value: []byte("x")}))
 	b[len(b)-1] ^= 1
 	return string(b)
 }
 
-// TestBadInput holds each row to its code, to naming what is at fault, and to changing
-// nothing at all.
+// Each invalid append gets its problem code, points to what is at fault, and changes nothing.
 func TestBadInput(t *testing.T) {
 	t.Parallel()
-	e := newEnv(t).unchecked() // the document knows these as bad, too
+	e := newEnv(t).unchecked() // The contract rejects these requests too.
 	p := e.createTopic("t")
 	e.doJSON("POST", "/producers", "").wantStatus(201)
 	e.doJSON("POST", p+"/batches", batchWithRawIDs("0", "0", "0")).wantStatus(200)
 
-	before := state(e, p)
+	before := clientVisibleState(e, p)
 	for _, in := range append(badJSON(), badOther()...) {
 		t.Run(in.name, func(t *testing.T) {
 			e := *e
@@ -402,17 +408,17 @@ func TestBadInput(t *testing.T) {
 			}
 			if in.code == "unsupported-media-type" && strings.HasPrefix(in.name, "coding") &&
 				a.header.Get("Accept-Encoding") != "gzip, zstd" {
-				t.Errorf("Accept-Encoding %q", a.header.Get("Accept-Encoding"))
+				t.Errorf("Accept-Encoding = %q, want gzip and zstd", a.header.Get("Accept-Encoding"))
 			}
-			if d := cmp.Diff(before, state(&e, p)); d != "" {
-				t.Errorf("it changed something (-before +after):\n%s", d)
+			if d := cmp.Diff(before, clientVisibleState(&e, p)); d != "" {
+				t.Errorf("the refused request changed the state (-before +after):\n%s", d)
 			}
 		})
 	}
 }
 
-// state is everything that a client can see of a partition and its topic.
-func state(e *env, p string) []string {
+// clientVisibleState returns everything that a client can see of a partition and its topic.
+func clientVisibleState(e *env, p string) []string {
 	e.t.Helper()
 	var out []string
 	for _, path := range []string{p, p + "/records", p + "/batches", "/topics", "/snapshots", "/producers/0"} {
@@ -421,7 +427,7 @@ func state(e *env, p string) []string {
 	return out
 }
 
-// withoutCounters drops what counts refusals, which refusals do change.
+// withoutCounters cuts off the counters, since refusals do change them.
 func withoutCounters(body []byte) string {
 	s := string(body)
 	if i := strings.Index(s, `"counters"`); i >= 0 {
@@ -484,7 +490,7 @@ func TestBadTopicBodies(t *testing.T) {
 	}
 
 	if after := string(e.get("/topics").wantStatus(200).body); after != before {
-		t.Errorf("topics before and after:\n%s%s", before, after)
+		t.Errorf("topics = %s, want them unchanged: %s", after, before)
 	}
 }
 
@@ -534,11 +540,11 @@ func TestBadQueries(t *testing.T) {
 	e.do("DELETE", p+"/records?before=latest", "").wantProblem(malformed)
 	if got := e.get("/topics/..").wantProblem("unknown-topic"); !json.Valid([]byte(`"`+got.Instance+`"`)) ||
 		got.Instance != "/topics/.." {
-		t.Errorf("instance %q", got.Instance)
+		t.Errorf("instance = %q, want /topics/..", got.Instance)
 	}
 }
 
-// TestHelpfulDetails: the first mistakes of a newcomer are answered with what to write instead.
+// The responses to a newcomer's first mistakes say what to write instead.
 func TestHelpfulDetails(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
@@ -551,7 +557,7 @@ func TestHelpfulDetails(t *testing.T) {
 		``:                           `the body is empty; expected {"records": [{"value": …}]}`,
 	} {
 		if got := e.doJSON("POST", p+"/batches", body).wantProblem(malformed).Detail; got != want {
-			t.Errorf("%s: %s", body, got)
+			t.Errorf("%s: detail = %q, want %q", body, got, want)
 		}
 	}
 
@@ -562,16 +568,22 @@ func TestHelpfulDetails(t *testing.T) {
 		"{\"value\":1,\"key\":5}":       "line 1, key: must be a string",
 	} {
 		got := e.do("POST", p+"/batches", body, "Content-Type: application/x-ndjson").wantProblem(malformed)
-		if got.Detail != want || !strings.HasPrefix(got.Errors[0].Pointer, "/records/") {
-			t.Errorf("%q: %s %+v", body, got.Detail, got.Errors)
+		if got.Detail != want {
+			t.Errorf("%q: detail = %q, want %q", body, got.Detail, want)
+		}
+		if !strings.HasPrefix(got.Errors[0].Pointer, "/records/") {
+			t.Errorf("%q: errors = %+v, want a pointer into /records/", body, got.Errors)
 		}
 	}
 
-	if got := e.get(p + "/records?ofset=3").wantProblem(malformed).Detail; got != `unknown parameter "ofset"; did you mean "offset"?` {
-		t.Error(got)
+	detail := e.get(p + "/records?ofset=3").wantProblem(malformed).Detail
+	if want := `unknown parameter "ofset"; did you mean "offset"?`; detail != want {
+		t.Errorf("detail = %q, want %q", detail, want)
 	}
-	if got := e.get("/topics/t/partitions/1").wantProblem("unknown-partition").Detail; got != "topic t has 1 partition, number 0; there is no 1" {
-		t.Error(got)
+
+	detail = e.get("/topics/t/partitions/1").wantProblem("unknown-partition").Detail
+	if want := "topic t has 1 partition, number 0; there is no 1"; detail != want {
+		t.Errorf("detail = %q, want %q", detail, want)
 	}
 
 	for body, want := range map[string]string{
@@ -579,7 +591,7 @@ func TestHelpfulDetails(t *testing.T) {
 		`{"partitions":1,"segmentMs":5000}`: "topic t exists with segmentMs 604800000, not 5000; change it with PATCH or oncelog topic update",
 	} {
 		if got := e.doJSON("PUT", "/topics/t", body).wantProblem("topic-exists").Detail; got != want {
-			t.Errorf("%s: %s", body, got)
+			t.Errorf("%s: detail = %q, want %q", body, got, want)
 		}
 	}
 
@@ -590,7 +602,7 @@ func TestHelpfulDetails(t *testing.T) {
 		``:                                    `the body is empty; expected {"name": …}`,
 	} {
 		if got := e.doJSON("POST", "/topics", body).wantProblem(malformed).Detail; got != want {
-			t.Errorf("%s: %s", body, got)
+			t.Errorf("%s: detail = %q, want %q", body, got, want)
 		}
 	}
 }

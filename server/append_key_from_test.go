@@ -16,35 +16,35 @@ import (
 )
 
 const (
-	byCustomer = keyPerRecordPath + "&keyFrom=body:/customer"
-	spread     = 8
+	keyFromCustomerPath = keyPerRecordPath + "&keyFrom=body:/customer"
+	spreadPartitions    = 8
 )
 
-func (e *env) spreadTopic() {
+func (e *env) createSpreadTopic() {
 	e.t.Helper()
-	e.doJSON("PUT", "/topics/t", fmt.Sprintf(`{"partitions":%d}`, spread)).wantStatus(201)
+	e.doJSON("PUT", "/topics/t", fmt.Sprintf(`{"partitions":%d}`, spreadPartitions)).wantStatus(201)
 }
 
-func keyPartition(key string) int { return batch.KeyPartition([]byte(key), spread) }
+func keyPartition(key string) int { return batch.KeyPartition([]byte(key), spreadPartitions) }
 
-// order returns a line with an id and a customer.
-func order(id any, customer string) string {
+// orderLine returns a line with an id and a customer.
+func orderLine(id any, customer string) string {
 	return fmt.Sprintf(`{"id":"%v","customer":%q}`+"\n", id, customer)
 }
 
-// idsByKey returns the ids in the topic t for each record key, in their order. Records without a key are under "none in" and
-// their partition. It fails if a record is not in the partition of its key.
+// idsByKey returns the concatenated ids in the topic t for each record key. Records without a key are listed under
+// "none in" and their partition. It fails the test if a record is not in the partition of its key.
 func (e *env) idsByKey() map[string]string {
 	e.t.Helper()
 	ids := map[string]string{}
-	for n := range spread {
+	for n := range spreadPartitions {
 		for _, r := range e.readRecords(fmt.Sprint("/topics/t/partitions/", n)).Records {
 			var value struct{ ID string }
 			_ = json.Unmarshal(r.Value, &value)
 			key := fmt.Sprint("none in ", n)
 			if r.Key != nil {
 				if key = *r.Key; keyPartition(key) != n {
-					e.t.Errorf("the key %q is in partition %d", key, n)
+					e.t.Errorf("key %q is in partition %d, want %d", key, n, keyPartition(key))
 				}
 			}
 			ids[key] += value.ID
@@ -54,7 +54,7 @@ func (e *env) idsByKey() map[string]string {
 	return ids
 }
 
-func (e *env) holdsIDs(want map[string]string) {
+func (e *env) wantIDsByKey(want map[string]string) {
 	e.t.Helper()
 	if got := e.idsByKey(); fmt.Sprint(got) != fmt.Sprint(want) {
 		e.t.Errorf("the topic has %v, want %v", got, want)
@@ -64,34 +64,39 @@ func (e *env) holdsIDs(want map[string]string) {
 func TestKeyFromSpreadsRecords(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t).unchecked()
-	e.spreadTopic()
-	body := order(1, "anna") + order(2, "ben") + `{"id":"3"}` + "\n" + order(4, "anna") + `{"id":"5","customer":null}` + "\n" +
-		`{"id":"6","customer":17}` + "\n" + order(7, "") + order(2, "anna") + order(1, "only a repeat")
-	e.do("POST", byCustomer+"&foreign=1", body, contentTypeNDJSON).wantCounts(t, 7, 2, 0)
-	e.do("POST", byCustomer, body, contentTypeNDJSON).wantCounts(t, 0, 9, -1)
-	e.holdsIDs(map[string]string{"anna": "14", "ben": "2", "17": "6", "": "7", fmt.Sprint("none in ", keyPartition("1")): "35"})
+	e.createSpreadTopic()
+	body := orderLine(1, "anna") + orderLine(2, "ben") + `{"id":"3"}` + "\n" + orderLine(4, "anna") +
+		`{"id":"5","customer":null}` + "\n" +
+		`{"id":"6","customer":17}` + "\n" + orderLine(7, "") + orderLine(2, "anna") + orderLine(1, "only a repeat")
+
+	e.do("POST", keyFromCustomerPath+"&foreign=1", body, contentTypeNDJSON).wantCounts(t, 7, 2, 0)
+	e.do("POST", keyFromCustomerPath, body, contentTypeNDJSON).wantCounts(t, 0, 9, -1)
+	e.wantIDsByKey(map[string]string{"anna": "14", "ben": "2", "17": "6", "": "7", fmt.Sprint("none in ", keyPartition("1")): "35"})
 }
 
-// TestKeyFromAnswersWithTheFirstStoredRecord: in the second request, that record is not in the first partition that gets one.
-func TestKeyFromAnswersWithTheFirstStoredRecord(t *testing.T) {
+// The response names the first record that was stored. In the second request, that record is not in the first
+// partition that gets one.
+func TestKeyFromReportsTheFirstStoredRecord(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t).unchecked()
-	e.spreadTopic()
+	e.createSpreadTopic()
 	if keyPartition("anna") == keyPartition("ben") {
-		t.Fatal("the customers share a partition")
+		t.Fatal("both customers hash to one partition, but the test needs two")
 	}
 
 	for _, c := range []struct {
 		body, customer string
 		offset         int64
 	}{
-		{order(1, "anna") + order(2, "ben") + order(3, "ben"), "anna", 0},
-		{order(1, "anna") + order(2, "ben") + order(4, "ben") + order(5, "anna"), "ben", 2},
-		{order(1, "anna") + order(6, "anna") + order(7, "ben"), "anna", 2},
+		{orderLine(1, "anna") + orderLine(2, "ben") + orderLine(3, "ben"), "anna", 0},
+		{orderLine(1, "anna") + orderLine(2, "ben") + orderLine(4, "ben") + orderLine(5, "anna"), "ben", 2},
+		{orderLine(1, "anna") + orderLine(6, "anna") + orderLine(7, "ben"), "anna", 2},
 	} {
-		got := decodeBody[openapi.AppendRecordResponse](e.do("POST", byCustomer, c.body, contentTypeNDJSON).wantStatus(200))
+		appended := e.do("POST", keyFromCustomerPath, c.body, contentTypeNDJSON).wantStatus(200)
+		got := decodeBody[openapi.AppendRecordResponse](appended)
 		if got.Partition != keyPartition(c.customer) || *got.Offset != c.offset {
-			t.Errorf("%q: partition %d, offset %d", c.body, got.Partition, *got.Offset)
+			t.Errorf("%q: got partition %d and offset %d, want %d and %d",
+				c.body, got.Partition, *got.Offset, keyPartition(c.customer), c.offset)
 		}
 	}
 }
@@ -99,54 +104,59 @@ func TestKeyFromAnswersWithTheFirstStoredRecord(t *testing.T) {
 func TestKeyFromOfOneRecord(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
-	e.spreadTopic()
+	e.createSpreadTopic()
 	const path = "/topics/t/records?keyFrom="
-	e.postTwice(path+"body:/customer", order(1, "anna"), "Idempotency-Key: a")
-	e.postTwice(path+"body:/customer&idempotencyKeyFrom=body:/id", order(2, "anna"), contentTypeNDJSON)
-	e.postTwice(path+"header:X-Shop", order(3, "anna"), "Idempotency-Key: b", "X-Shop: north")
-	e.postTwice(path+"body:/other", order(4, "anna"), "Idempotency-Key: c")
-	e.holdsIDs(map[string]string{"anna": "12", "north": "3", fmt.Sprint("none in ", keyPartition("c")): "4"})
+
+	e.postTwice(path+"body:/customer", orderLine(1, "anna"), "Idempotency-Key: a")
+	e.postTwice(path+"body:/customer&idempotencyKeyFrom=body:/id", orderLine(2, "anna"), contentTypeNDJSON)
+	e.postTwice(path+"header:X-Shop", orderLine(3, "anna"), "Idempotency-Key: b", "X-Shop: north")
+	e.postTwice(path+"body:/other", orderLine(4, "anna"), "Idempotency-Key: c")
+
+	e.wantIDsByKey(map[string]string{"anna": "12", "north": "3", fmt.Sprint("none in ", keyPartition("c")): "4"})
 }
 
 func TestKeyFromRefusals(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
-	e.spreadTopic()
+	e.createSpreadTopic()
 
-	two := order(1, "anna") + order(2, "ben")
+	two := orderLine(1, "anna") + orderLine(2, "ben")
 	for _, c := range []struct{ path, body, detail string }{
-		{byCustomer + "&key=k", two, "cannot be combined with key or partition"},
-		{byCustomer + "&partition=0", two, "cannot be combined with key or partition"},
+		{keyFromCustomerPath + "&key=k", two, "cannot be combined with key or partition"},
+		{keyFromCustomerPath + "&partition=0", two, "cannot be combined with key or partition"},
 		{keyPerRecordPath + "&keyFrom=/customer", two, "keyFrom: must be header:NAME"},
 		{keyPerRecordPath + "&keyFrom=header:Authorization", two, "holds credentials"},
 		{"/topics/t/records?keyFrom=body:/customer", two, "needs an idempotency key for each line"},
 		{"/topics/t/records?keyFrom=header:X-Shop&idempotencyKeyFrom=digest", two, "needs an idempotency key for each line"},
 		{"/topics/t/records?keyFrom=body:/customer", `{"customer":[]}`, "not an object or an array"},
-		{byCustomer, two + "\n" + `{"id":3,"customer":{}}`, "line 4: has no usable record key: body:/customer must be"},
+		{keyFromCustomerPath, two + "\n" + `{"id":3,"customer":{}}`, "line 4: has no usable record key: body:/customer must be"},
 		{
-			byCustomer, two + order(3, strings.Repeat("x", store.MaxKeyBytes+1)),
+			keyFromCustomerPath, two + orderLine(3, strings.Repeat("x", store.MaxKeyBytes+1)),
 			"line 3: has no usable record key: body:/customer has more than 32768 bytes",
 		},
 	} {
-		if got := e.do("POST", c.path, c.body, contentTypeNDJSON).wantProblem("malformed-request"); !strings.Contains(got.Detail, c.detail) {
-			t.Errorf("%s: %q, want %q", c.path, got.Detail, c.detail)
+		got := e.do("POST", c.path, c.body, contentTypeNDJSON).wantProblem("malformed-request")
+		if !strings.Contains(got.Detail, c.detail) {
+			t.Errorf("%s: detail = %q, want it to contain %q", c.path, got.Detail, c.detail)
 		}
 	}
 
-	e.doJSON("PATCH", "/topics/t", fmt.Sprintf(`{"maxBatchBytes":%d}`, len(two))).wantStatus(200) // each partition's share would fit
-	if got := e.do("POST", byCustomer, two, contentTypeNDJSON).wantProblem("too-large"); *got.Actual != int64(len(two)-2+len("annaben")) {
-		t.Errorf("%+v", got)
+	// The limit applies to the whole request, although each partition's share would fit.
+	e.doJSON("PATCH", "/topics/t", fmt.Sprintf(`{"maxBatchBytes":%d}`, len(two))).wantStatus(200)
+	got := e.do("POST", keyFromCustomerPath, two, contentTypeNDJSON).wantProblem("too-large")
+	if want := int64(len(two) - 2 + len("annaben")); *got.Actual != want {
+		t.Errorf("actual = %d, want %d", *got.Actual, want)
 	}
-	e.holdsIDs(map[string]string{})
+	e.wantIDsByKey(map[string]string{})
 }
 
-// fullPartition is an engine that refuses the appends to one partition; −1: to none.
-type fullPartition struct {
+// fullPartitionStore is an engine that refuses appends to the partition with the given number, or to none if it is -1.
+type fullPartitionStore struct {
 	*memory.Store
 	number atomic.Int64
 }
 
-func (s *fullPartition) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
+func (s *fullPartitionStore) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
 	if int64(u.Appends[0].Partition.Number) == s.number.Load() {
 		return nil, store.Errorf(store.CodeStorageFull, "the disk is full")
 	}
@@ -155,14 +165,14 @@ func (s *fullPartition) Commit(ctx context.Context, u store.Unit) ([]store.Ack, 
 
 func TestRetryCompletesAPartlyStoredRequest(t *testing.T) {
 	t.Parallel()
-	for _, path := range []string{byCustomer, "/hooks/t"} {
-		engine := &fullPartition{Store: memory.Open(memory.Options{})}
+	for _, path := range []string{keyFromCustomerPath, "/hooks/t"} {
+		engine := &fullPartitionStore{Store: memory.Open(memory.Options{})}
 		e := newEnvWithStore(t, engine, withWebhooks).unchecked()
-		e.spreadTopic()
+		e.createSpreadTopic()
 		e.putTokenSource(`"idempotencyKeyFrom":"each:/id","keyFrom":"body:/customer"`)
 
 		post := func() *response {
-			return e.do("POST", path, order(1, "anna")+order(2, "ben")+order(3, "anna"), contentTypeNDJSON, hookToken)
+			return e.do("POST", path, orderLine(1, "anna")+orderLine(2, "ben")+orderLine(3, "anna"), contentTypeNDJSON, hookToken)
 		}
 
 		for _, c := range []struct {
@@ -170,42 +180,45 @@ func TestRetryCompletesAPartlyStoredRequest(t *testing.T) {
 			outcome openapi.Outcome
 		}{{"anna", openapi.NotApplied}, {"ben", openapi.Unknown}, {"ben", openapi.NotApplied}} {
 			engine.number.Store(int64(keyPartition(c.full)))
-			if got := decodeBody[openapi.Problem](post().wantStatus(507)); got.Outcome != c.outcome || got.Code != "storage-full" {
-				t.Errorf("%s, with no room for %s: %+v", path, c.full, got)
+			got := decodeBody[openapi.Problem](post().wantStatus(507))
+			if got.Outcome != c.outcome || got.Code != "storage-full" {
+				t.Errorf("%s, with the partition of %s full: got %+v, want storage-full with the outcome %v",
+					path, c.full, got, c.outcome)
 			}
 		}
 
 		engine.number.Store(-1)
 		post().wantCounts(t, 1, 2, 0)
-		e.holdsIDs(map[string]string{"anna": "13", "ben": "2"})
+		e.wantIDsByKey(map[string]string{"anna": "13", "ben": "2"})
 	}
 }
 
 func TestSourceSpreadsEventsOnlyWithKeyFrom(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, withWebhooks).unchecked()
-	e.spreadTopic()
+	e.createSpreadTopic()
+
 	e.putTokenSource(`"idempotencyKeyFrom":"each:/id","keyFrom":"body:/customer"`)
-	e.do("POST", "/hooks/t", order(1, "anna")+order(2, "ben")+`{"id":"3"}`+"\n"+order(4, "anna")+order(2, "anna"),
+	e.do("POST", "/hooks/t", orderLine(1, "anna")+orderLine(2, "ben")+`{"id":"3"}`+"\n"+orderLine(4, "anna")+orderLine(2, "anna"),
 		contentTypeNDJSON, hookToken).wantCounts(t, 4, 1, 0)
-	e.holdsIDs(map[string]string{"anna": "14", "ben": "2", "3": "3"})
+	e.wantIDsByKey(map[string]string{"anna": "14", "ben": "2", "3": "3"})
 
 	e.putTokenSource(`"idempotencyKeyFrom":"each:/id"`)
 	e.doJSON("POST", "/hooks/t", `[{"id":"a"},{"id":"b"},{"id":"c"},{"id":"d"}]`, hookToken).wantStatus(200)
 	values := e.storedValues(fmt.Sprint("/topics/t/partitions/", keyPartition("a")))
 	if !slices.Equal(values[max(len(values)-4, 0):], []string{`{"id":"a"}`, `{"id":"b"}`, `{"id":"c"}`, `{"id":"d"}`}) {
-		t.Errorf("without keyFrom, the partition of the first event has %q", values)
+		t.Errorf("without keyFrom, the partition of the first event has %q, want it to end with all four", values)
 	}
 }
 
-// The manual says that body: is enough for a record key. each: has always been accepted too.
+// The manual says that body: is enough for a record key, but each: is accepted too.
 func TestKeyFromLooksInEachRecordWithEitherSelector(t *testing.T) {
 	t.Parallel()
 	for _, selector := range []string{"body:/customer", "each:/customer"} {
 		e := newBoltEnv(t).unchecked()
-		e.spreadTopic()
+		e.createSpreadTopic()
 
-		e.do("POST", keyPerRecordPath+"&keyFrom="+selector, order(1, "anna")+order(2, "bert"), contentTypeNDJSON).wantStatus(200)
+		e.do("POST", keyPerRecordPath+"&keyFrom="+selector, orderLine(1, "anna")+orderLine(2, "bert"), contentTypeNDJSON).wantStatus(200)
 
 		if got := e.idsByKey(); len(got) != 2 || got["anna"] == "" || got["bert"] == "" {
 			t.Errorf("with keyFrom=%s, the ids by key are %v, want one for anna and one for bert", selector, got)

@@ -12,9 +12,9 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestSmallRequestsDoNotMultiply: each of these requests asks the server to repeat something for each part of a key or each
-// record. It is refused before that work is done. The test is not parallel, because it counts all allocations.
-func TestSmallRequestsDoNotMultiply(t *testing.T) {
+// Each of these small requests asks the server to repeat some work for each part of a key or for each record. It is
+// refused before that work is done. The test is not parallel, because it counts all allocations.
+func TestSmallRequestsDoNotAmplifyWork(t *testing.T) {
 	testrun.Long(t)
 	e := newEnv(t, withWebhooks).unchecked()
 	e.doJSON("PUT", "/topics/t", `{"maxBatchBytes":4194304}`).wantStatus(201)
@@ -36,24 +36,27 @@ func TestSmallRequestsDoNotMultiply(t *testing.T) {
 		for c.header == "A: " && len(headers) < 1500 {
 			headers = append(headers, c.header)
 		}
+
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		e.do("POST", c.path, c.body, headers...).wantProblem(c.code)
 		runtime.ReadMemStats(&after)
 		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 12<<20 {
-			t.Errorf("%.70s allocated %d MiB", c.path, allocated>>20)
+			t.Errorf("%.70s allocated %d MiB, want at most 12", c.path, allocated>>20)
 		}
 	}
+
 	e.wantValues("/topics/t/partitions/0")
 }
 
-// TestSizeIsCheckedBeforeKeysAreSought: these bodies have no id, which the server would have to search them to find out.
+// These bodies have no id. They are refused for their size, before the server searches them for one.
 func TestSizeIsCheckedBeforeKeysAreSought(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	e.doJSON("PUT", "/topics/t", `{"maxBatchBytes":5}`).wantStatus(201)
 	for _, kind := range []string{"each", "body"} {
-		e.doJSON("POST", "/topics/t/records?idempotencyKeyFrom="+kind+":/a&idempotencyKeyFrom="+kind+":/b", `{"c":1}`).wantProblem("too-large")
+		e.doJSON("POST", "/topics/t/records?idempotencyKeyFrom="+kind+":/a&idempotencyKeyFrom="+kind+":/b", `{"c":1}`).
+			wantProblem("too-large")
 	}
 }
 
@@ -82,20 +85,22 @@ func TestCopiedRecordCountsOnlyItsValue(t *testing.T) {
 	e.do("POST", fmt.Sprintf(path, true), encode(1000), binary).wantStatus(200)
 }
 
-// TestRecordAsLargeAsItsTopicAllows uses less memory for reads than the record has.
+// The largest record that a topic allows can be stored and read, even if it exceeds the memory for reads.
 func TestRecordAsLargeAsItsTopicAllows(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, func(o *server.Options) { o.MaxBodyBytes, o.ReadMemory = 12<<20, 1 }).unchecked()
 	p := e.createTopic("t")
 	body := `"` + strings.Repeat("0123456789", 1<<20+1000) + `"`
+
 	e.doJSON("POST", "/topics/t/records", body).wantStatus(413).wantBodyContains("maxBatchBytes", "--max-body-bytes")
 	e.doJSON("PATCH", "/topics/t", `{"maxBatchBytes":33554433}`).wantProblem(invalid)
 	e.doJSON("PATCH", "/topics/t", `{"maxBatchBytes":33554432}`).wantStatus(200)
 	e.doJSON("POST", "/topics/t/records", strings.Repeat("1", 12<<20+1)).wantStatus(413).wantBodyContains("maxBatchBytes",
 		"--max-body-bytes")
+
 	e.doJSON("POST", "/topics/t/records", body).wantStatus(200)
 	want := `"value":` + body + `,"valueBase64":"` + base64.StdEncoding.EncodeToString([]byte(body)) + `"`
 	if got := e.get(p + "/records?values=both").wantStatus(200).body; !strings.Contains(string(got), want) {
-		t.Errorf("other bytes came back: %.200s", got)
+		t.Errorf("got %.200s, want the value that was appended, as JSON and in base64", got)
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// without expects the number of records that had no idempotency key.
-func (a *response) without(want int64) *response {
+// wantWithoutKey checks the number of records that had no idempotency key.
+func (a *response) wantWithoutKey(want int64) *response {
 	a.t.Helper()
 	if got := decodeBody[openapi.AppendRecordResponse](a.wantStatus(200)).WithoutKey; got == nil || *got != want {
-		a.t.Errorf("%s; want %d without a key", a.body, want)
+		a.t.Errorf("got %s, want %d records without a key", a.body, want)
 	}
 	return a
 }
@@ -28,15 +28,16 @@ func TestMissingKeyStoresStrayLines(t *testing.T) {
 	for _, path := range []string{keyPerRecordPath + "&missingKey=store", "/hooks/t"} {
 		e := newEnv(t, withWebhooks).unchecked()
 		p := e.createTopic("t")
+
 		e.putTokenSource(`"idempotencyKeyFrom":"each:/id","missingKey":"store"`)
-		e.do("POST", path, body, contentTypeNDJSON, hookToken).without(9).wantCounts(t, 11, 0, 0)
-		e.do("POST", path, body, contentTypeNDJSON, hookToken).without(9).wantCounts(t, 0, 11, -1)
-		e.doJSON("POST", path, `[{"id":1},{}]`, hookToken).without(1).wantCounts(t, 1, 1, 11) // regrouped
-		e.doJSON("POST", path, `{"id":3}`, hookToken).without(0).wantCounts(t, 1, 0, 12)
-		e.doJSON("POST", path, `[]`, hookToken).without(0).wantCounts(t, 0, 0, -1)
+		e.do("POST", path, body, contentTypeNDJSON, hookToken).wantWithoutKey(9).wantCounts(t, 11, 0, 0)
+		e.do("POST", path, body, contentTypeNDJSON, hookToken).wantWithoutKey(9).wantCounts(t, 0, 11, -1)
+		e.doJSON("POST", path, `[{"id":1},{}]`, hookToken).wantWithoutKey(1).wantCounts(t, 1, 1, 11) // regrouped
+		e.doJSON("POST", path, `{"id":3}`, hookToken).wantWithoutKey(0).wantCounts(t, 1, 0, 12)
+		e.doJSON("POST", path, `[]`, hookToken).wantWithoutKey(0).wantCounts(t, 0, 0, -1)
 		e.doJSON("POST", path, "{\"id\":4}\nTraceback:", hookToken).wantProblem("malformed-request")
 		if got := e.storedValues(p); !slices.Equal(got, append(slices.Clone(lines), `{}`, `{"id":3}`)) {
-			t.Errorf("%s has stored %q", path, got)
+			t.Errorf("%s stored %q, want each line once and then the two new JSON records", path, got)
 		}
 		e.get(p+"/records").wantBodyContains(`"valueText":"  again"`, `"valueBase64":"Y2Fm6Q=="`)
 	}
@@ -49,14 +50,14 @@ func TestMissingKeyOfAWholeRequest(t *testing.T) {
 		p := e.createTopic("t")
 		e.putTokenSource(`"idempotencyKeyFrom":"body:/id","missingKey":"store"`)
 		for _, body := range []string{`{"n":1}`, `{"n":2}`, `{"n":1}`} {
-			e.doJSON("POST", path, body, hookToken).without(1)
+			e.doJSON("POST", path, body, hookToken).wantWithoutKey(1)
 		}
-		e.doJSON("POST", path, `{"id":1}`, hookToken).without(0)
+		e.doJSON("POST", path, `{"id":1}`, hookToken).wantWithoutKey(0)
 		e.wantValues(p, `{"n":1}`, `{"n":2}`, `{"id":1}`)
 	}
 }
 
-// TestSubstituteKeysKeepSendersApart: two shops send the same line without an id, and neither is the other's retry.
+// Two shops send the same line without an id, and neither counts as the other's retry.
 func TestSubstituteKeysKeepSendersApart(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
@@ -67,7 +68,7 @@ func TestSubstituteKeysKeepSendersApart(t *testing.T) {
 	e.doJSON("POST", path, `{}`, "X-Shop: a").wantCounts(t, 0, 1, -1)
 }
 
-func TestRefusalsNameTheWayOut(t *testing.T) {
+func TestMissingKeyRefusalsNameTheRemedy(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, withWebhooks).unchecked()
 	e.createTopic("t")
@@ -83,11 +84,13 @@ func TestRefusalsNameTheWayOut(t *testing.T) {
 		{keyPerRecordPath + "&missingKey=keep", contentTypeJSON, "{}", "must be refuse or store"},
 		{"/topics/t/records?missingKey=store", contentTypeJSON, "{}", "needs idempotencyKeyFrom"},
 	} {
-		if got := e.do("POST", c.path, c.body, c.mediaType, hookToken).wantProblem("malformed-request"); !strings.Contains(got.Detail, c.detail) {
-			t.Errorf("%s, %q: %q, want %q", c.path, c.body, got.Detail, c.detail)
+		got := e.do("POST", c.path, c.body, c.mediaType, hookToken).wantProblem("malformed-request")
+		if !strings.Contains(got.Detail, c.detail) {
+			t.Errorf("%s, %q: detail = %q, want it to contain %q", c.path, c.body, got.Detail, c.detail)
 		}
 	}
-	e.doJSON("PUT", "/topics/t/source", `{"preset":"stripe","secrets":["s"],"missingKey":"keep"}`).wantProblem("invalid-argument")
+	e.doJSON("PUT", "/topics/t/source", `{"preset":"stripe","secrets":["s"],"missingKey":"keep"}`).
+		wantProblem("invalid-argument")
 }
 
 func TestLinesLabelledAsJSON(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// TestOneRecordOfAnyClient: the value comes back in the form that fits what was sent.
-func TestOneRecordOfAnyClient(t *testing.T) {
+// A value is read back in the form that fits what was sent.
+func TestSingleRecordKeepsItsForm(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	e.do("PUT", "/topics/t", "").wantStatus(201)
@@ -33,13 +33,19 @@ func TestOneRecordOfAnyClient(t *testing.T) {
 		if tc.contentType != "" {
 			headers = append(headers, tc.contentType)
 		}
-		got := decodeBody[openapi.AppendRecordResponse](e.do("POST", "/topics/t/records", tc.body, headers...).wantStatus(200))
-		if got.Topic != "t" || got.Partition != 0 || *got.Offset != int64(i) || got.Duplicate || got.AppendedAt == nil {
-			t.Errorf("%q: %+v", tc.body, got)
+
+		appended := e.do("POST", "/topics/t/records", tc.body, headers...).wantStatus(200)
+		got := decodeBody[openapi.AppendRecordResponse](appended)
+		if got.Topic != "t" || got.Partition != 0 || *got.Offset != int64(i) {
+			t.Errorf("%q: got %+v, want offset %d in partition 0 of t", tc.body, got, i)
 		}
+		if got.Duplicate || got.AppendedAt == nil {
+			t.Errorf("%q: got %+v, want a new record with appendedAt", tc.body, got)
+		}
+
 		read := string(e.get(fmt.Sprintf("/topics/t/partitions/0/records?offset=%d", i)).wantStatus(200).body)
 		if !strings.Contains(read, tc.value) {
-			t.Errorf("%q came back as %s", tc.body, read)
+			t.Errorf("%q was read as %s, want %s", tc.body, read, tc.value)
 		}
 	}
 }
@@ -51,10 +57,12 @@ func TestPartitionOfOneRecord(t *testing.T) {
 
 	partition := func(query string) int {
 		t.Helper()
-		return decodeBody[openapi.AppendRecordResponse](e.do("POST", "/topics/t/records"+query, "x", contentTypeForm).wantStatus(200)).Partition
+		appended := e.do("POST", "/topics/t/records"+query, "x", contentTypeForm).wantStatus(200)
+		return decodeBody[openapi.AppendRecordResponse](appended).Partition
 	}
+
 	if got := partition("?partition=3&key=k"); got != 3 {
-		t.Errorf("partition 3 was named, it went to %d", got)
+		t.Errorf("partition = %d, want the requested partition 3", got)
 	}
 
 	for _, key := range []string{"", "order-17", "order-18", "ä"} {
@@ -63,17 +71,17 @@ func TestPartitionOfOneRecord(t *testing.T) {
 		}
 	}
 
-	var turns []int
+	var partitions []int
 	for range 8 {
-		turns = append(turns, partition(""))
+		partitions = append(partitions, partition(""))
+	}
+	slices.Sort(partitions)
+	if d := cmp.Diff([]int{0, 0, 1, 1, 2, 2, 3, 3}, partitions); d != "" {
+		t.Errorf("partitions of records without a key (-want +got):\n%s", d)
 	}
 
-	slices.Sort(turns)
-	if d := cmp.Diff([]int{0, 0, 1, 1, 2, 2, 3, 3}, turns); d != "" {
-		t.Errorf("without a key: %s", d)
-	}
 	if got := e.readRecords("/topics/t/partitions/3").Records[0]; *got.Key != "k" {
-		t.Errorf("%+v", got)
+		t.Errorf("first record of partition 3 has the key %q, want k", *got.Key)
 	}
 }
 
@@ -81,11 +89,13 @@ func TestHeadersOfOneRecord(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	p := e.createTopic("t")
+
 	e.do("POST", "/topics/t/records?headers=traceparent,x-none,X-Tenant", "x", contentTypeForm, "Traceparent: 00-1", "X-Tenant: a",
 		"X-Tenant: b", "X-Other: c").wantStatus(200)
+
 	want := []openapi.Header{{Name: "traceparent", Value: "00-1"}, {Name: "X-Tenant", Value: "a"}, {Name: "X-Tenant", Value: "b"}}
 	if d := cmp.Diff(want, e.readRecords(p).Records[0].Headers); d != "" {
-		t.Error(d)
+		t.Errorf("headers (-want +got):\n%s", d)
 	}
 }
 
@@ -117,18 +127,18 @@ func TestBadRecord(t *testing.T) {
 	} {
 		got := e.do("POST", "/topics/t/records"+tc.query, tc.body, tc.headers...).wantProblem(tc.code)
 		if tc.pointer != "" && (len(got.Errors) == 0 || got.Errors[0].Pointer != tc.pointer) {
-			t.Errorf("%.40s %v: %+v", tc.query, tc.headers, got.Errors)
+			t.Errorf("%.40s %v: errors = %+v, want a pointer to %s", tc.query, tc.headers, got.Errors, tc.pointer)
 		}
 	}
 
 	e.do("POST", "/topics/u/records", "x", contentTypeForm).wantProblem("unknown-topic")
 	if n := len(e.readRecords(p).Records); n != 0 {
-		t.Errorf("%d records are stored", n)
+		t.Errorf("got %d records, want none", n)
 	}
 }
 
-// TestForgottenContentType: a batch that would become one record is refused, because without its
-// producer id it would be stored once for each try.
+// A batch without its Content-Type is refused. As a single record it would have no producer id, and would be stored
+// again on each retry.
 func TestForgottenContentType(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
@@ -138,9 +148,10 @@ func TestForgottenContentType(t *testing.T) {
 		if header != "" {
 			headers = []string{header}
 		}
-		got := e.do("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`, headers...).wantProblem("unsupported-media-type")
+		got := e.do("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`, headers...).
+			wantProblem("unsupported-media-type")
 		if !strings.Contains(got.Detail, "Content-Type: application/json") {
-			t.Errorf("%q: %s", header, got.Detail)
+			t.Errorf("%q: detail = %q, want it to name the missing Content-Type", header, got.Detail)
 		}
 	}
 
@@ -157,7 +168,7 @@ func TestPutTopicWithoutBody(t *testing.T) {
 	e.do("PUT", "/topics/t", "").wantStatus(200)
 	e.doJSON("PATCH", "/topics/t", `{"partitions":3}`).wantStatus(200)
 	if got := decodeBody[openapi.Topic](e.do("PUT", "/topics/t", "").wantStatus(200)); got.Partitions != 3 {
-		t.Errorf("%+v", got)
+		t.Errorf("got %d partitions, want 3", got.Partitions)
 	}
 	e.doJSON("PUT", "/topics/t", `{}`).wantProblem("topic-exists")
 }

@@ -15,29 +15,31 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-func TestAppendAnswers(t *testing.T) {
+func TestAppendResponses(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	p := e.createTopic("t")
 	if got := string(e.doJSON("POST", "/producers", "").wantStatus(201).body); got != "{\"pid\":0,\"epoch\":0}\n" {
-		t.Fatalf("first producer: %s", got)
+		t.Fatalf("first producer = %s, want pid 0 and epoch 0", got)
 	}
 
 	const body = `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":1},{"valueText":"two"},{"valueBase64":"Mw=="}]}`
 	first := e.doJSON("POST", p+"/batches", body).wantStatus(200)
 	got := decodeBody[openapi.AppendResponse](first)
-	if *got.BaseOffset != 0 || *got.LastOffset != 2 || *got.NextSeq != 3 || got.Duplicate || got.Topic != "t" ||
-		got.Partition != 0 {
-		t.Errorf("first answer: %s", first.body)
+	if *got.BaseOffset != 0 || *got.LastOffset != 2 || *got.NextSeq != 3 {
+		t.Errorf("first response = %s, want offsets 0 to 2 and nextSeq 3", first.body)
+	}
+	if got.Duplicate || got.Topic != "t" || got.Partition != 0 {
+		t.Errorf("first response = %s, want a new batch in partition 0 of t", first.body)
 	}
 	if first.header.Get("Idempotent-Replayed") != "" {
-		t.Error("a first append is said to be replayed")
+		t.Error("the first response has Idempotent-Replayed, want it only for duplicates")
 	}
 
 	again := e.doJSON("POST", p+"/batches", body).wantStatus(200)
 	want := strings.Replace(string(first.body), `"duplicate":false`, `"duplicate":true`, 1)
 	if d := cmp.Diff(want, string(again.body)); d != "" {
-		t.Errorf("a duplicate's answer is not that of the first time (-want +got):\n%s", d)
+		t.Errorf("response to a duplicate (-want +got):\n%s", d)
 	}
 	if again.header.Get("Idempotent-Replayed") != "true" {
 		t.Error("a duplicate lacks Idempotent-Replayed")
@@ -45,7 +47,7 @@ func TestAppendAnswers(t *testing.T) {
 
 	plain := e.doJSON("POST", p+"/batches", `{"records":[{"value":null}]}`).wantStatus(200)
 	if bytes.Contains(plain.body, []byte("nextSeq")) {
-		t.Errorf("a plain append has nextSeq: %s", plain.body)
+		t.Errorf("response to a plain append = %s, want no nextSeq", plain.body)
 	}
 	if n := e.readRecords(p).NextOffset; n != 4 {
 		t.Errorf("%d records stored, want 4", n)
@@ -61,23 +63,25 @@ func TestForgottenDuplicateHasNullOffsets(t *testing.T) {
 	batchAt := func(seq string) *response {
 		return e.doJSON("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":`+seq+`,"records":[{"value":1}]}`).wantStatus(200)
 	}
-
 	for _, seq := range []string{"0", "1", "2", "3", "4", "5"} {
 		batchAt(seq)
 	}
+
 	got := string(batchAt("0").body)
-	const want = `{"topic":"t","partition":0,"baseOffset":null,"lastOffset":null,"nextSeq":1,"duplicate":true,"appendedAt":null}` + "\n"
+	const want = `{"topic":"t","partition":0,"baseOffset":null,"lastOffset":null,"nextSeq":1,` +
+		`"duplicate":true,"appendedAt":null}` + "\n"
 	if got != want {
 		t.Errorf("got %s want %s", got, want)
 	}
 }
 
-// A retry is recognised whatever form carries it: what the client said is the same.
+// A retry is recognised in every format, because the records are the same.
 func TestSameBatchInEveryForm(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	p := e.createTopic("t")
 	e.doJSON("POST", "/producers", "").wantStatus(201)
+
 	const query = "?pid=0&epoch=0&baseSeq=0"
 	var b batch.Builder
 	b.Add(&batch.Record{
@@ -85,7 +89,8 @@ func TestSameBatchInEveryForm(t *testing.T) {
 	})
 	binary := string(b.Build().Bytes)
 
-	e.doJSON("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"key":"k","valueText":"v"}]}`).wantStatus(200)
+	e.doJSON("POST", p+"/batches", `{"pid":0,"epoch":0,"baseSeq":0,"records":[{"key":"k","valueText":"v"}]}`).
+		wantStatus(200)
 	for name, a := range map[string]*response{
 		"JSON, coded": e.doJSON("POST", p+"/batches",
 			`{"records":[{"keyBase64":"aw==","valueBase64":"dg=="}],"baseSeq":0,"epoch":0,"pid":0}`),
@@ -98,7 +103,7 @@ func TestSameBatchInEveryForm(t *testing.T) {
 		"binary": e.do("POST", p+"/batches"+query, binary, "Content-Type: "+batch.ContentType),
 	} {
 		if got := decodeBody[openapi.AppendResponse](a.wantStatus(200)); !got.Duplicate || *got.BaseOffset != 0 {
-			t.Errorf("%s: %s", name, a.body)
+			t.Errorf("%s: got %s, want a duplicate of offset 0", name, a.body)
 		}
 	}
 }
@@ -108,21 +113,24 @@ func TestEmptyBytes(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	p := e.createTopic("t")
+
 	runtime.GC()
-	runtime.GC() // after two of them, no decoder is left from earlier requests
+	runtime.GC() // Two collections empty the pool of decoders from earlier requests.
 	e.doJSON("POST", p+"/batches", `{"records":[{"keyBase64":"","valueBase64":""}]}`).wantStatus(200)
+
 	r := decodeBody[openapi.RecordList](e.get(p + "/records").wantStatus(200)).Records[0]
 	if r.KeyBase64 == nil || r.ValueBase64 == nil {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v, want an empty keyBase64 and an empty valueBase64", r)
 	}
 }
 
 func TestStoredForms(t *testing.T) {
 	t.Parallel()
-	e := newEnv(t).unchecked() // blank lines and empty bodies
+	e := newEnv(t).unchecked() // The contract allows neither blank lines nor empty bodies.
 	p := e.createTopic("t")
-	e.do("POST", p+"/batches",
-		"{\"value\":{\"a\":[1,  2]}}\r\n{\"key\":\"\",\"valueText\":\"\",\"headers\":[{\"name\":\"h\",\"value\":\"\"},{\"name\":\"h\",\"value\":\"2\"}]}\n\n", "Content-Type: application/x-ndjson").wantStatus(200)
+	const lines = "{\"value\":{\"a\":[1,  2]}}\r\n" +
+		`{"key":"","valueText":"","headers":[{"name":"h","value":""},{"name":"h","value":"2"}]}` + "\n\n"
+	e.do("POST", p+"/batches", lines, "Content-Type: application/x-ndjson").wantStatus(200)
 
 	e.doJSON("POST", p+"/batches", `{"records":[
 		{"keyBase64":"AAE=","valueBase64":"","timestamp":1},
@@ -170,13 +178,13 @@ func TestStoredForms(t *testing.T) {
 	}
 
 	if d := cmp.Diff(want, got); d != "" {
-		t.Errorf("(-want +got):\n%s", d)
+		t.Errorf("records (-want +got):\n%s", d)
 	}
 }
 
 func TestJSONValueIsKeptAsSent(t *testing.T) {
 	t.Parallel()
-	e := newEnv(t).unchecked() // numbers that no float64 holds
+	e := newEnv(t).unchecked() // The contract checks cannot parse numbers beyond float64.
 	p := e.createTopic("t")
 	for _, value := range []string{
 		"{ \"b\" : 1e400,\n\t\"a\":[ ] , \"\\u0061b\": \"\\/\\ud83d\\ude00\" }", "1.0", "-0", "12345678901234567890123",
@@ -192,7 +200,7 @@ func TestJSONValueIsKeptAsSent(t *testing.T) {
 	lines := e.get(p+"/records?limit=1", "Accept: application/x-ndjson").wantStatus(200)
 	if want := `"value":{"b":1e400,"a":[],"\u0061b":"\/\ud83d\ude00"},`; bytes.Count(lines.body, []byte("\n")) != 1 ||
 		!bytes.Contains(lines.body, []byte(want)) {
-		t.Errorf("a value with line breaks on NDJSON: %q", lines.body)
+		t.Errorf("NDJSON = %q, want one line that contains %s", lines.body, want)
 	}
 }
 
@@ -201,11 +209,12 @@ func TestValuesBase64(t *testing.T) {
 	e := newEnv(t)
 	p := e.createTopic("t")
 	e.doJSON("POST", p+"/batches", `{"records":[{"value":1},{"valueText":"a"},{"value":null}]}`).wantStatus(200)
+
 	got := e.get(p + "/records?values=base64").wantStatus(200)
 	list := decodeBody[openapi.RecordList](got)
 	if *list.Records[0].ValueBase64 != "MQ==" || *list.Records[1].ValueBase64 != "YQ==" ||
 		string(list.Records[2].Value) != "null" {
-		t.Errorf("%s", got.body)
+		t.Errorf("got %s, want the values MQ== and YQ== in base64, and then null", got.body)
 	}
 }
 
@@ -237,18 +246,23 @@ func TestAutoCreateTopics(t *testing.T) {
 			t.Fatalf("a refused append (%s) created a topic: %s", name, got)
 		}
 	}
+
 	e.do("POST", "/topics/a%20b/records?partition=2", "x").wantProblem("unknown-topic")
 	e.do("POST", "/topics/new/records", strings.Repeat("x", 1<<20+1)).wantProblem("too-large")
 	if n := e.server.Turns(); n != 0 {
-		t.Errorf("a refused append left the names of %d topics in memory", n)
-	}
-	e.doJSON("POST", "/topics/new/partitions/1/batches", `{"pid":0,"epoch":0,"baseSeq":0,`+record).wantStatus(200)
-	if got := decodeBody[openapi.Topic](e.get("/topics/new").wantStatus(200)); got.Partitions != 2 {
-		t.Errorf("created with %d partitions", got.Partitions)
+		t.Errorf("after refused appends, the round robin tracks %d topics, want 0", n)
 	}
 
+	e.doJSON("POST", "/topics/new/partitions/1/batches", `{"pid":0,"epoch":0,"baseSeq":0,`+record).wantStatus(200)
+	if got := decodeBody[openapi.Topic](e.get("/topics/new").wantStatus(200)); got.Partitions != 2 {
+		t.Errorf("the new topic has %d partitions, want 2", got.Partitions)
+	}
+
+	// A late retry does not create a deleted topic again.
 	e.do("DELETE", "/topics/new", "").wantStatus(204)
-	e.doJSON("POST", "/topics/new/partitions/1/batches", `{"pid":0,"epoch":0,"baseSeq":0,`+record).wantProblem("unknown-topic") // a late retry
+	e.doJSON("POST", "/topics/new/partitions/1/batches", `{"pid":0,"epoch":0,"baseSeq":0,`+record).
+		wantProblem("unknown-topic")
+
 	e.doJSON("PUT", "/topics/new", `{}`).wantStatus(201)
 	for _, name := range []string{"a", "b", "c", "d"} {
 		e.doJSON("PUT", "/topics/"+name, `{"partitions":1023}`).wantStatus(201)
@@ -279,8 +293,11 @@ func TestPreferNoWait(t *testing.T) {
 			headers = append(headers, "Prefer: "+prefer)
 		}
 		a := e.doJSON("POST", p+"/batches", `{"records":[{"value":1}]}`, headers...).wantStatus(200)
-		if spy.mayHold == want || (a.header.Get("Preference-Applied") == "wait=0") != want {
-			t.Errorf("Prefer %q: may be held: %v, Preference-Applied %q", prefer, spy.mayHold, a.header.Get("Preference-Applied"))
+		if spy.mayHold == want {
+			t.Errorf("Prefer %q: MayHold = %t, want %t", prefer, spy.mayHold, !want)
+		}
+		if got := a.header.Get("Preference-Applied"); (got == "wait=0") != want {
+			t.Errorf("Prefer %q: Preference-Applied = %q, want wait=0: %t", prefer, got, want)
 		}
 	}
 }
@@ -294,7 +311,7 @@ func TestContentTypeParameters(t *testing.T) {
 	}
 	for _, r := range e.readRecords(p).Records {
 		if string(r.Value) != "1" {
-			t.Errorf("taken as something else than JSON: %+v", r)
+			t.Errorf("got %+v, want the JSON value 1", r)
 		}
 	}
 	e.do("POST", p+"/batches", "x", "Content-Type: application/merge-patch+json").wantStatus(http.StatusOK)

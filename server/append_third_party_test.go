@@ -14,7 +14,8 @@ func TestBodiesOfOtherSenders(t *testing.T) {
 	t.Parallel()
 	const raw = `,"contentType":"application/json"`
 	deep := strings.Repeat("[", 600) + strings.Repeat("]", 600)
-	e := newBoltEnv(t).unchecked() // the checks cannot read such bodies
+	e := newBoltEnv(t).unchecked() // The contract checks cannot parse such bodies.
+
 	for i, tc := range []struct{ parameters, body, read string }{
 		{"", `{"text":"cut \ud83d","id":"e"}`, `"valueText":"{\"text\":\"cut \\ud83d\",\"id\":\"e\"}"` + raw},
 		{"", `{"a":1,"a":2,"id":"e"}`, `"valueText":"{\"a\":1,\"a\":2,\"id\":\"e\"}"` + raw},
@@ -35,6 +36,7 @@ func TestBodiesOfOtherSenders(t *testing.T) {
 		p := e.createTopic(name)
 		e.postTwice("/topics/"+name+"/records?idempotencyKeyFrom=body:/id", tc.body, contentTypeJSON+tc.parameters)
 		e.wantValues(p, tc.body)
+
 		read := e.get(p + "/records").wantStatus(200)
 		decodeBody[openapi.RecordList](read)
 		read.wantBodyContains(tc.read)
@@ -55,7 +57,7 @@ func TestEmptyBodyIsARecord(t *testing.T) {
 
 func TestURLsOfOtherSenders(t *testing.T) {
 	t.Parallel()
-	e := newBoltEnv(t).unchecked() // the document has neither the slash nor the senders' parameters
+	e := newBoltEnv(t).unchecked() // The contract has neither the trailing slash nor the senders' parameters.
 	p := e.createTopic("t")
 	e.postTwice(keyFromBodyPath+"&bodySHA256=0a1b&pid=7&a=%zz;b"+strings.Repeat("&tag=x", 30), `{"id":1}`, contentTypeJSON)
 	e.postTwice("/topics/t/records/?idempotencyKeyFrom=body:/id", `{"id":2}`, contentTypeJSON)
@@ -71,13 +73,16 @@ func TestSenderTestsItsURL(t *testing.T) {
 	l.createTopic("t")
 	token := strings.TrimPrefix(l.token(t, "shop", "produce", "t"), "Authorization: Bearer ")
 	basic := "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("x:"+token))
+
 	l.postTwice(keyFromBodyPath, `{"id":"secret"}`, contentTypeJSON, basic)
 	e := l.unchecked()
 	e.do("HEAD", keyFromBodyPath, "", basic).wantStatus(200)
 
 	for _, who := range []string{basic, l.root} {
-		if got := decodeBody[openapi.TopicRecordList](e.get(keyFromBodyPath+"&challenge=1&from=earliest", who).wantStatus(200)); len(got.Records) > 0 {
-			t.Errorf("a test of the URL has read %+v", got)
+		read := e.get(keyFromBodyPath+"&challenge=1&from=earliest", who).wantStatus(200)
+		got := decodeBody[openapi.TopicRecordList](read)
+		if len(got.Records) > 0 {
+			t.Errorf("a test of the URL returned %+v, want no records", got)
 		}
 	}
 
@@ -100,6 +105,7 @@ func TestIdempotencyKeysOfOtherSenders(t *testing.T) {
 	e.get("/topics/t/keys/report%202026-01-02").wantStatus(200)
 	e.postTwice(records+"?idempotencyKeyFrom=form:Sid", "Body=good+day&Sid=m1", contentTypeForm)
 	e.get("/topics/t/keys/m1").wantStatus(200)
+
 	long := strings.Repeat("x", 300)
 	e.postTwice(keyFromBodyPath, `{"id":"`+long+`"}`, contentTypeJSON)
 	e.get("/topics/t/keys/" + long).wantStatus(200)
@@ -109,21 +115,22 @@ func TestIdempotencyKeysOfOtherSenders(t *testing.T) {
 			"Ce-Source: "+parts[0], "Ce-Id: "+parts[1])
 	}
 	e.get("/topics/t/keys/%5B%22%2Fa%22,%221%22%5D").wantStatus(200)
+
 	e.postTwice(records+"?idempotencyKeyFrom=digest", "a")
 	e.postTwice(records+"?idempotencyKeyFrom=digest", "b")
 	e.doJSON("POST", keyFromBodyPath, `{"ID":"e1"}`).wantStatus(400).wantBodyContains("/id: is missing")
 }
 
-func TestLinesOfShippers(t *testing.T) {
+func TestNDJSONFromLogShippers(t *testing.T) {
 	t.Parallel()
-	e := newBoltEnv(t).unchecked() // the checks take all NDJSON for record objects
+	e := newBoltEnv(t).unchecked() // The contract expects record objects in all NDJSON.
 	const body = byteOrderMark + "{\"message\": \"a\"}\r\n\r\n  \n" + `{"m":"\ud83d","value":2}` + "\n\"c\""
 	for i, media := range []string{"x-ndjson", "ndjson", "jsonl; charset=utf-8", "jsonlines", "x-jsonlines"} {
 		name := fmt.Sprint("t", i)
 		p, header := e.createTopic(name), "Content-Type: application/"+media
 		if got := e.postTwice("/topics/"+name+"/records?idempotencyKeyFrom=digest", body, header); got.Count != 3 ||
 			*got.Offset != 0 {
-			t.Errorf("%s: %+v", media, got)
+			t.Errorf("%s: got %+v, want 3 records from offset 0", media, got)
 		}
 		e.do("POST", p+"/batches", byteOrderMark+"{\"value\":1}\r\n\r\n{\"value\":2}\n\n\n", header).wantStatus(200)
 		e.wantValues(p, `{"message": "a"}`, `{"m":"\ud83d","value":2}`, `"c"`, "1", "2")
@@ -133,16 +140,21 @@ func TestLinesOfShippers(t *testing.T) {
 	p := e.createTopic("t")
 	e.do("POST", "/topics/t/records", "1\n\n{\n", contentTypeNDJSON).wantStatus(400).wantBodyContains("line 3")
 	e.do("POST", "/topics/t/records", "{}{}", contentTypeNDJSON).wantStatus(400).wantBodyContains("--data-binary")
-	e.do("POST", keyFromBodyPath, "{\"id\":1}\n{\"id\":2}\n", contentTypeNDJSON).wantStatus(400).wantBodyContains("digest")
-	e.do("POST", "/topics/t/records?key="+strings.Repeat("k", 8000), strings.Repeat("1\n", 60000), contentTypeNDJSON).wantStatus(413).wantBodyContains("of each line")
+	e.do("POST", keyFromBodyPath, "{\"id\":1}\n{\"id\":2}\n", contentTypeNDJSON).wantStatus(400).
+		wantBodyContains("digest")
+	e.do("POST", "/topics/t/records?key="+strings.Repeat("k", 8000), strings.Repeat("1\n", 60000), contentTypeNDJSON).
+		wantStatus(413).wantBodyContains("of each line")
 	e.do("POST", "/topics/t/records", "\n", contentTypeNDJSON).wantStatus(200).wantBodyContains(`"count":0`)
 	e.wantValues(p)
 
-	// The headers of a request are no part of its payload.
-	e.do("POST", "/topics/t/records?key=k&headers=x-try", "1\n2\n", contentTypeNDJSON, orderKeyHeader, "X-Try: 1").wantStatus(200)
-	e.do("POST", "/topics/t/records?key=k&headers=x-try", "1\n2\n", contentTypeNDJSON, orderKeyHeader, "X-Try: 2").wantStatus(200).wantBodyContains(`"duplicate":true`)
-	e.do("POST", "/topics/t/records?key=k&headers=x-try", "1\n3\n", contentTypeNDJSON, orderKeyHeader, "X-Try: 3").wantProblem("key-reused")
+	// The headers of a request are not part of its payload, so a retry may change them.
+	e.do("POST", "/topics/t/records?key=k&headers=x-try", "1\n2\n", contentTypeNDJSON, orderKeyHeader, "X-Try: 1").
+		wantStatus(200)
+	e.do("POST", "/topics/t/records?key=k&headers=x-try", "1\n2\n", contentTypeNDJSON, orderKeyHeader, "X-Try: 2").
+		wantStatus(200).wantBodyContains(`"duplicate":true`)
+	e.do("POST", "/topics/t/records?key=k&headers=x-try", "1\n3\n", contentTypeNDJSON, orderKeyHeader, "X-Try: 3").
+		wantProblem("key-reused")
 	if got := e.readRecords(p).Records; len(got) != 2 || *got[1].Key != "k" || got[1].Headers[0].Value != "1" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want two records with the key k and the header of the first attempt", got)
 	}
 }
