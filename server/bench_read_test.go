@@ -14,8 +14,7 @@ import (
 	"github.com/oncelog/oncelog/store/storetest"
 )
 
-// pageStore answers every read with the same page of batches, so that only the server is
-// measured.
+// pageStore returns the same page of batches for every read, so that only the server is measured.
 type pageStore struct {
 	*memory.Store
 	page store.Records
@@ -23,7 +22,7 @@ type pageStore struct {
 
 func (s *pageStore) Read(context.Context, store.Read) (store.Records, error) { return s.page, nil }
 
-// newPageStore has a page of about 1 MiB: batches of so many records like r.
+// newPageStore returns a pageStore whose page has about 1 MiB. Each batch has the given number of copies of r.
 func newPageStore(b *testing.B, records int, r *batch.Record) *pageStore {
 	b.Helper()
 	const page = 1 << 20
@@ -54,8 +53,8 @@ func newPageStore(b *testing.B, records int, r *batch.Record) *pageStore {
 	return &pageStore{Store: st, page: recs}
 }
 
-// BenchmarkReadHandler is a page of a read the whole way through the router, without the
-// network and without the engine. The bytes are those of the values.
+// BenchmarkReadHandler reads a page through the router, without the network and the engine. The throughput counts the
+// bytes of the values.
 func BenchmarkReadHandler(b *testing.B) {
 	for _, shape := range []struct {
 		name    string
@@ -95,7 +94,7 @@ func BenchmarkReadHandler(b *testing.B) {
 					clear(w.header)
 					s.ServeHTTP(w, r)
 					if w.status != http.StatusOK {
-						b.Fatalf("status %d", w.status)
+						b.Fatalf("status = %d, want 200", w.status)
 					}
 				}
 			})
@@ -103,8 +102,7 @@ func BenchmarkReadHandler(b *testing.B) {
 	}
 }
 
-// BenchmarkAckHandler is an append of which the body is next to nothing: routing, headers
-// and the answer.
+// BenchmarkAckHandler appends an empty body, so it measures routing, headers and the response.
 func BenchmarkAckHandler(b *testing.B) {
 	s := newServer(b)
 	s.Serve(newCountingStore(b))
@@ -117,7 +115,7 @@ func BenchmarkAckHandler(b *testing.B) {
 		clear(w.header)
 		s.ServeHTTP(w, r)
 		if w.status != http.StatusOK {
-			b.Fatalf("status %d", w.status)
+			b.Fatalf("status = %d, want 200", w.status)
 		}
 	}
 }
@@ -129,16 +127,17 @@ func BenchmarkDuplicateHandler(b *testing.B) {
 	r := httptest.NewRequest(http.MethodPost, "/topics/t/partitions/0/batches?pid=0&epoch=0&baseSeq=0", http.NoBody)
 	w := &discardWriter{header: http.Header{}}
 	b.ReportAllocs()
+
 	for b.Loop() {
 		clear(w.header)
 		s.ServeHTTP(w, r)
 		if w.header.Get("Idempotent-Replayed") != "true" {
-			b.Fatalf("status %d, %v", w.status, w.header)
+			b.Fatalf("got status %d and headers %v, want Idempotent-Replayed", w.status, w.header)
 		}
 	}
 }
 
-// duplicateStore takes every batch for one that it has.
+// duplicateStore reports every batch as a duplicate.
 type duplicateStore struct{ *countingStore }
 
 func (*duplicateStore) Append(context.Context, store.Append) (store.Ack, error) {

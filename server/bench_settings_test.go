@@ -26,8 +26,9 @@ func BenchmarkSettings(b *testing.B) {
 
 				for i := range all {
 					began := time.Now()
-					if a := serveJSON(e.server, http.MethodPut, fmt.Sprintf(request[0], i), request[1]); a.Code != http.StatusCreated {
-						b.Fatal(a.Body)
+					a := serveJSON(e.server, http.MethodPut, fmt.Sprintf(request[0], i), request[1])
+					if a.Code != http.StatusCreated {
+						b.Fatalf("status = %d, want 201: %s", a.Code, a.Body)
 					}
 					if i < compared {
 						first += time.Since(began)

@@ -34,11 +34,14 @@ func (s *countingStore) Commit(_ context.Context, u store.Unit) ([]store.Ack, er
 	return []store.Ack{{LastOffset: n - 1, NextSeq: n, AppendedAt: time.UnixMilli(1767323045678)}}, nil
 }
 
-// benchBodies are 100 records of 200 bytes in each form, and one raw record of 1 KiB.
-func benchBodies() map[string]struct {
+// benchBody is the body of an append, with its media type and query.
+type benchBody struct {
 	media, query string
 	body         []byte
-} {
+}
+
+// benchBodies returns 100 records of 200 bytes in each format, and one raw record of 1 KiB.
+func benchBodies() map[string]benchBody {
 	const n = 100
 	value := strings.Repeat("v", 200)
 	var records []string
@@ -49,12 +52,7 @@ func benchBodies() map[string]struct {
 	}
 
 	const query = "pid=0&epoch=0&baseSeq=0"
-	type form = struct {
-		media, query string
-		body         []byte
-	}
-
-	return map[string]form{
+	return map[string]benchBody{
 		"json100": {
 			"application/json", "", fmt.Appendf(nil, `{"pid":0,"epoch":0,"baseSeq":0,"records":[%s]}`, strings.Join(records, ",")),
 		},
@@ -97,7 +95,7 @@ func BenchmarkDecodeAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkAppendHandler is the whole way through the router, without the network.
+// BenchmarkAppendHandler appends through the router, without the network.
 func BenchmarkAppendHandler(b *testing.B) {
 	s := newServer(b)
 	s.Serve(newCountingStore(b))
@@ -118,16 +116,15 @@ func BenchmarkAppendHandler(b *testing.B) {
 				clear(w.header)
 				s.ServeHTTP(w, r)
 				if w.status != http.StatusOK {
-					b.Fatalf("status %d", w.status)
+					b.Fatalf("status = %d, want 200", w.status)
 				}
 			}
 		})
 	}
 }
 
-// TestAppendAllocations keeps the hot path from growing: the numbers are those measured,
-// rounded up. A record in a JSON batch costs none, nor does a client's trace while no line
-// is written and nobody collects spans.
+// TestAppendAllocations limits the allocations of the hot path to the measured numbers, rounded up. A record in a JSON
+// batch needs none. Neither does a client's trace, as long as nothing is logged and no spans are collected.
 func TestAppendAllocations(t *testing.T) {
 	if raceDetector {
 		t.Skip("the race detector empties pools at random")
@@ -146,7 +143,7 @@ func TestAppendAllocations(t *testing.T) {
 
 		w := &discardWriter{header: http.Header{}}
 		got := math.Inf(1)
-		for range 5 { // a collection of garbage, or another goroutine, may add some
+		for range 5 { // A garbage collection or another goroutine may add allocations to one run.
 			got = min(got, testing.AllocsPerRun(20, func() {
 				body.Reset(form.body)
 				r.Body = sent
@@ -157,7 +154,7 @@ func TestAppendAllocations(t *testing.T) {
 
 		t.Logf("%s: %.0f allocations", name, got)
 		if got > limits[name] {
-			t.Errorf("%s: %.0f allocations, at most %.0f are meant", name, got, limits[name])
+			t.Errorf("%s: got %.0f allocations, want at most %.0f", name, got, limits[name])
 		}
 	}
 }

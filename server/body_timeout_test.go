@@ -16,8 +16,8 @@ import (
 	"github.com/oncelog/oncelog/store/memory"
 )
 
-// A body that stalls is refused in time, and nothing of it is stored. The deadline ends
-// with the body: a connection goes on to serve requests that take longer than it.
+// A body that stalls is refused at its deadline, and nothing of it is stored. The deadline ends with the body, so
+// later requests on the same connection may take longer.
 func TestStalledBody(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -29,12 +29,12 @@ func TestStalledBody(t *testing.T) {
 
 		s.Serve(memory.Open(memory.Options{}))
 		if w := serveJSON(s, http.MethodPut, "/topics/t", "{}"); w.Code != http.StatusCreated {
-			t.Fatal(w.Body)
+			t.Fatalf("creating the topic: status = %d, want 201: %s", w.Code, w.Body)
 		}
 
 		conn := dialInMemory(t, s)
 		read := bufio.NewReader(conn)
-		ask := func(head, body string) *http.Response {
+		send := func(head, body string) *http.Response {
 			t.Helper()
 			if _, err := fmt.Fprintf(conn, "%s\r\nHost: oncelog\r\nContent-Type: application/octet-stream\r\n%s", head,
 				body); err != nil {
@@ -54,32 +54,33 @@ func TestStalledBody(t *testing.T) {
 		}
 
 		const appendTo = "POST /topics/t/partitions/0/batches HTTP/1.1"
-		if resp := ask(appendTo, "Content-Length: 5\r\n\r\nwhole"); resp.StatusCode != http.StatusOK {
-			t.Fatalf("a whole body: %s", resp.Status)
+		if resp := send(appendTo, "Content-Length: 5\r\n\r\nwhole"); resp.StatusCode != http.StatusOK {
+			t.Fatalf("complete body: status = %s, want 200", resp.Status)
 		}
-		if resp := ask("GET /topics/t/partitions/0/records?offset=1&waitMs=600 HTTP/1.1", "\r\n"); resp.StatusCode != http.StatusOK {
-			t.Fatalf("a long poll after it: %s", resp.Status)
+		resp := send("GET /topics/t/partitions/0/records?offset=1&waitMs=600 HTTP/1.1", "\r\n")
+		if resp.StatusCode != http.StatusOK {
+			t.Fatalf("long poll beyond the body's deadline: status = %s, want 200", resp.Status)
 		}
-		if resp := ask(appendTo, "Content-Length: 9\r\n\r\nhalf"); resp.StatusCode != http.StatusServiceUnavailable {
-			t.Fatalf("a body that stalls: %s", resp.Status)
+		if resp := send(appendTo, "Content-Length: 9\r\n\r\nhalf"); resp.StatusCode != http.StatusServiceUnavailable {
+			t.Fatalf("stalled body: status = %s, want 503", resp.Status)
 		}
 
 		list := decodeJSON[openapi.RecordList](t,
 			serveJSON(s, http.MethodGet, "/topics/t/partitions/0/records", "").Body.String())
 		if list.NextOffset != 1 {
-			t.Errorf("%d records, want the one that came whole", list.NextOffset)
+			t.Errorf("got %d records, want only the complete one", list.NextOffset)
 		}
 	})
 }
 
-// TestUnreadBody: a request whose body nobody wants, and which never comes, is given up in
-// time. What does come later of a refused body is not carried out as a request.
+// The server does not wait beyond the timeout for a body that it does not need. If the body arrives later, it is not
+// executed as a request.
 func TestUnreadBody(t *testing.T) {
 	t.Parallel()
 	const smuggled = "GET /version HTTP/1.1\r\nHost: oncelog\r\n\r\n"
 	for name, c := range map[string]struct {
-		head     string
-		answered int // 0: not at all
+		head       string
+		wantStatus int // 0 for no response
 	}{
 		"a probe":           {"GET /livez", 0},
 		"a refused append":  {"POST /topics/t/partitions/0/batches", http.StatusServiceUnavailable},
@@ -98,7 +99,7 @@ func TestUnreadBody(t *testing.T) {
 
 				s.Serve(memory.Open(memory.Options{}))
 				if w := serveJSON(s, http.MethodPut, "/topics/t", "{}"); w.Code != http.StatusCreated {
-					t.Fatal(w.Body)
+					t.Fatalf("creating the topic: status = %d, want 201: %s", w.Code, w.Body)
 				}
 				if name == "a refused append" {
 					s.Drain()
@@ -127,13 +128,14 @@ func TestUnreadBody(t *testing.T) {
 				took := time.Since(start)
 				<-late
 				if took > 20*time.Second {
-					t.Errorf("it was waited for for %v", took)
+					t.Errorf("the connection was closed after %v, want at most 20s", took)
 				}
 
-				answers := strings.Count(string(got), "HTTP/1.1 ")
-				if want := min(c.answered, 1); answers != want ||
-					want == 1 && !strings.HasPrefix(string(got), fmt.Sprintf("HTTP/1.1 %d ", c.answered)) {
-					t.Errorf("%d answers: %s", answers, got)
+				responses := strings.Count(string(got), "HTTP/1.1 ")
+				if want := min(c.wantStatus, 1); responses != want {
+					t.Errorf("got %d responses, want %d: %s", responses, want, got)
+				} else if want == 1 && !strings.HasPrefix(string(got), fmt.Sprintf("HTTP/1.1 %d ", c.wantStatus)) {
+					t.Errorf("got %s, want status %d", got, c.wantStatus)
 				}
 			})
 		})

@@ -16,8 +16,10 @@ func TestValuesOfClaims(t *testing.T) {
 	e := newBoltEnv(t)
 	p := e.createTopic("t")
 	e.doJSON("POST", "/topics/t/records", "[ 1]").wantStatus(200)
+
 	const claim, both = "/topics/t/consumers/c/claim", `"value":[ 1],"valueBase64":"WyAxXQ=="`
-	e.doJSON("POST", claim, `{"member":"m","values":"base64"}`).wantStatus(200).wantBodyContains(`Z","valueBase64":"WyAxXQ=="`)
+	e.doJSON("POST", claim, `{"member":"m","values":"base64"}`).wantStatus(200).
+		wantBodyContains(`Z","valueBase64":"WyAxXQ=="`)
 	e.doJSON("POST", claim, `{"member":"m","values":"both"}`).wantStatus(200).wantBodyContains(both)
 	e.get(p + "/records?values=both").wantStatus(200).wantBodyContains(both)
 	e.doJSON("POST", claim, `{"member":"m","values":"hex"}`).wantProblem(malformed)
@@ -36,9 +38,11 @@ func TestReadWithinAClaimsTopic(t *testing.T) {
 	fill()
 	cursor := decodeBody[openapi.ClaimResponse](e.doJSON("POST", "/topics/t/consumers/c/claim",
 		`{"member":"m","limit":1}`).wantStatus(200)).Claims[0].Cursor
+
 	const read = "/topics/t/partitions/0/records?"
 	for query, first := range map[string]int64{"cursor=": 1, "offset=0&within=": 0, "offset=2&within=": 2} {
-		if got := decodeBody[openapi.RecordList](e.get(read + query + cursor).wantStatus(200)).Records[0].Offset; got != first {
+		got := decodeBody[openapi.RecordList](e.get(read + query + cursor).wantStatus(200)).Records[0].Offset
+		if got != first {
 			t.Errorf("%s begins at %d, want %d", query, got, first)
 		}
 	}
@@ -46,6 +50,7 @@ func TestReadWithinAClaimsTopic(t *testing.T) {
 	for _, query := range []string{"within=", "offset=latest&within=", "from=earliest&within=", "offset=0&within=x"} {
 		e.get(read + query + cursor).wantProblem("malformed-request")
 	}
+
 	e.do("DELETE", "/topics/t", "").wantStatus(204)
 	fill()
 	e.get(read + "offset=2&within=" + cursor).wantProblem("position-lost")
@@ -100,11 +105,12 @@ func FuzzKeep(f *testing.F) {
 		}
 		e := newEnv(t).unchecked()
 		e.createTopic("t")
+
 		var numbers []float64
 		isList := json.Unmarshal([]byte(keep), &numbers) == nil &&
 			!slices.ContainsFunc(numbers, func(n float64) bool { return n < 1 })
 		if status := e.claimWithKeep(keep).status; status >= 500 || status == 200 && !isList {
-			t.Errorf("status %d for %s", status, keep)
+			t.Errorf("keep %s: status = %d, want no 5xx, and 200 only for a list of positive numbers", keep, status)
 		}
 	})
 }
@@ -114,6 +120,7 @@ func TestAfterIsValidated(t *testing.T) {
 	e := newEnv(t).unchecked()
 	e.doJSON("POST", e.createTopic("t")+"/batches", oneRecordBatch).wantStatus(200)
 	generation := e.claim(`"a"`)[0].Generation
+
 	if got := e.commitTo(0, `"nextOffset":1,"after":0`).wantProblem("invalid-argument").Errors[0].Pointer; got != "/after" {
 		t.Errorf("pointer: got %v, want /after", got)
 	}
@@ -137,7 +144,7 @@ func TestEngineWithoutPositionsRefusesKeepAndAfter(t *testing.T) {
 	e.doJSON("POST", e.createTopic("t")+"/batches", oneRecordBatch).wantStatus(200)
 	generation := e.claim(`"a"`)[0].Generation
 	if got := decodeBody[openapi.Limits](e.get("/limits").wantStatus(200)).Capabilities; slices.Contains(got, "positions") {
-		t.Errorf("the capabilities are %q", got)
+		t.Errorf("capabilities = %q, want them without positions", got)
 	}
 
 	e.claimWithKeep("[1]").wantProblem("unsupported")

@@ -13,17 +13,17 @@ import (
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
-// wire translates a client's error into the engine's that caused it.
-func wire(err error) error {
+// toStoreError converts a client's error back into the engine's error that caused it.
+func toStoreError(err error) error {
 	if e, ok := errors.AsType[*producer.Error](err); ok && e.Problem != nil {
-		return errorOf(e.Problem, err)
+		return problemToStoreError(e.Problem, err)
 	}
 	return err
 }
 
-func errorOf(p *openapi.Problem, err error) *store.Error {
+func problemToStoreError(p *openapi.Problem, err error) *store.Error {
 	out := &store.Error{
-		Code: store.Code(p.Code), Detail: p.Detail, Err: err, Limit: value(p.Limit), Actual: value(p.Actual),
+		Code: store.Code(p.Code), Detail: p.Detail, Err: err, Limit: valueOrZero(p.Limit), Actual: valueOrZero(p.Actual),
 	}
 	if len(p.Errors) > 0 {
 		out.Pointer = p.Errors[0].Pointer
@@ -38,13 +38,15 @@ func errorOf(p *openapi.Problem, err error) *store.Error {
 		return out
 	}
 	if p.EarliestOffset != nil || p.NextOffset != nil {
-		out.Bounds = &store.Bounds{Earliest: value(p.EarliestOffset), HighWatermark: value(p.NextOffset)}
+		out.Bounds = &store.Bounds{Earliest: valueOrZero(p.EarliestOffset), HighWatermark: valueOrZero(p.NextOffset)}
 	}
-	if p.ExpectedSeq != nil || p.ReceivedSeq != nil || p.LastSeq.Present || p.CurrentEpoch.Present ||
-		p.LastEpoch != nil || p.OriginalOffset != nil || out.Code == store.CodeProducerFenced {
+
+	hasSequence := p.ExpectedSeq != nil || p.ReceivedSeq != nil || p.LastSeq.Present
+	hasEpoch := p.CurrentEpoch.Present || p.LastEpoch != nil
+	if hasSequence || hasEpoch || p.OriginalOffset != nil || out.Code == store.CodeProducerFenced {
 		out.Sequence = &store.SequenceError{
-			ExpectedSeq: value(p.ExpectedSeq), ReceivedSeq: value(p.ReceivedSeq), LastSeq: p.LastSeq.Value,
-			CurrentEpoch: p.CurrentEpoch.Value, LastEpoch: value(p.LastEpoch), OriginalOffset: -1,
+			ExpectedSeq: valueOrZero(p.ExpectedSeq), ReceivedSeq: valueOrZero(p.ReceivedSeq), LastSeq: p.LastSeq.Value,
+			CurrentEpoch: p.CurrentEpoch.Value, LastEpoch: valueOrZero(p.LastEpoch), OriginalOffset: -1,
 			Outcome: map[openapi.Outcome]sequence.Outcome{
 				openapi.Applied: sequence.Applied, openapi.Unknown: sequence.Unknown,
 			}[p.Outcome],
@@ -68,19 +70,19 @@ func ackOf(a openapi.AppendResponse) store.Ack {
 	if a.NextSeq != nil {
 		ack.NextSeq = *a.NextSeq
 	}
-	ack.AppendedAt, ack.KeyExpiresAt = moment(a.AppendedAt), moment(a.KeyExpiresAt)
+	ack.AppendedAt, ack.KeyExpiresAt = parseOptionalTime(a.AppendedAt), parseOptionalTime(a.KeyExpiresAt)
 	return ack
 }
 
-// moment is a time that may be absent.
-func moment(s *string) (t time.Time) {
+// parseOptionalTime parses a time, and returns the zero time for nil.
+func parseOptionalTime(s *string) (t time.Time) {
 	if s != nil {
 		t = mustParseTime(*s)
 	}
 	return t
 }
 
-func value(n *int64) int64 {
+func valueOrZero(n *int64) int64 {
 	if n == nil {
 		return 0
 	}
@@ -95,13 +97,13 @@ func crcOf(s string) uint32 {
 	return uint32(n)
 }
 
-// wireConfig sets every member, so none can be missing from openapi.TopicConfig.
+// wireConfig converts a config through JSON. It sets every field, so it panics if openapi.TopicConfig lacks one.
 func wireConfig(c store.Config) (out openapi.TopicConfig) {
 	b, err := json.Marshal(openapi.TopicSettings(c))
-	if err == nil {
-		err = json.Unmarshal(b, &out, json.RejectUnknownMembers(true))
-	}
 	if err != nil {
+		panic(err)
+	}
+	if err := json.Unmarshal(b, &out, json.RejectUnknownMembers(true)); err != nil {
 		panic(err)
 	}
 	return out
@@ -122,7 +124,7 @@ func partitionOf(i openapi.Partition, topicID string) store.PartitionInfo {
 		Partition: store.Partition{Topic: i.Topic, Number: i.Partition},
 		Bounds:    store.Bounds{Earliest: i.EarliestOffset, HighWatermark: i.NextOffset, TopicID: topicID},
 		Bytes:     i.Bytes, Producers: i.Producers,
-		Segments: convert(i.Segments, func(s openapi.Segment) store.Segment {
+		Segments: convertEach(i.Segments, func(s openapi.Segment) store.Segment {
 			return store.Segment{
 				BaseOffset: s.BaseOffset, NextOffset: s.NextOffset, Bytes: s.Bytes, Batches: s.Batches,
 				CreatedAt: mustParseTime(s.CreatedAt),
@@ -146,15 +148,15 @@ func stateOf(p openapi.PartitionProducer) store.ProducerState {
 	return store.ProducerState{
 		Partition: store.Partition{Topic: p.Topic, Number: p.Partition}, ID: p.PID, Epoch: p.Epoch,
 		FirstSeq: p.FirstSeq, NextSeq: p.LastSeq + 1, LastOffset: *p.LastOffset, LastTimestamp: mustParseTime(p.LastTimestamp),
-		ExpiresAt: moment(p.ExpiresAt),
-		Recent:    convert(p.Recent, func(b openapi.RememberedBatch) store.RecentBatch { return store.RecentBatch(b) }),
+		ExpiresAt: parseOptionalTime(p.ExpiresAt),
+		Recent:    convertEach(p.Recent, func(b openapi.RememberedBatch) store.RecentBatch { return store.RecentBatch(b) }),
 	}
 }
 
 func summaryOf(p openapi.ProducerSummary) store.ProducerSummary {
 	return store.ProducerSummary{
 		ID: p.PID, Epoch: p.Epoch, Partitions: p.Partitions, LastTimestamp: mustParseTime(p.LastTimestamp),
-		ExpiresAt: moment(p.ExpiresAt),
+		ExpiresAt: parseOptionalTime(p.ExpiresAt),
 		Newest: store.NewestBatch{
 			Partition: store.Partition{Topic: p.Newest.Topic, Number: p.Newest.Partition}, Seq: p.Newest.LastSeq,
 			Offset: *p.Newest.LastOffset,

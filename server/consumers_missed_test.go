@@ -22,11 +22,11 @@ func trimBefore(t *testing.T, st *memory.Store, offset int64) {
 	}
 }
 
-// askConsumerC sends a request about the consumer c of the topic t, which must succeed.
-func askConsumerC(t *testing.T, s *server.Server, method, path, body string) {
+// requestConsumerC sends a request about the consumer c of the topic t, which must succeed.
+func requestConsumerC(t *testing.T, s *server.Server, method, path, body string) {
 	t.Helper()
 	if a := serveJSON(s, method, "/topics/t/consumers/c"+path, body); a.Code/100 != 2 {
-		t.Fatal(a.Code, a.Body)
+		t.Fatalf("%s %s: status = %d, want 2xx: %s", method, path, a.Code, a.Body)
 	}
 }
 
@@ -34,18 +34,18 @@ func TestRecordsThatAStoppedConsumerMissesAreCountedOnce(t *testing.T) {
 	t.Parallel()
 	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		appendRecords(t, s, 2)
-		askConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":1}`)
+		requestConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":1}`)
 		trimBefore(t, st, 2)
 		time.Sleep(stuckAfter) // several scans
 		wantFindings(t, nextStatus(t, s), "attention", "attention records-missed 1 record was"+missedByC+" it.")
 
 		appendRecords(t, s, 3)
 		trimBefore(t, st, 4)
-		runWorker(t, s, "c", time.Second, 0, 0) // which moves on before the next scan
+		runWorker(t, s, "c", time.Second, 0, 0) // It moves on before the next scan.
 		time.Sleep(stuckAfter)
 		wantFindings(t, nextStatus(t, s), "attention", "attention records-missed 3 records were"+missedByC+" them.")
 
-		askConsumerC(t, s, http.MethodDelete, "", "")
+		requestConsumerC(t, s, http.MethodDelete, "", "")
 		wantFindings(t, nextStatus(t, s), "ok", "over records-missed")
 	}, withStuckAfter)
 }
@@ -54,12 +54,13 @@ func TestScheduledConsumerReportsMissedRecordsWhenItRuns(t *testing.T) {
 	t.Parallel()
 	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		appendRecords(t, s, 4)
-		askConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":1}`)
-		askConsumerC(t, s, http.MethodPatch, "", `{"scheduled":true}`)
+		requestConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":1}`)
+		requestConsumerC(t, s, http.MethodPatch, "", `{"scheduled":true}`)
 		trimBefore(t, st, 3)
 		wantNoFindingsFor(t, s, stuckAfter)
+
 		for range 2 { // a worker that crashes before its commit sees the same gap again
-			askConsumerC(t, s, http.MethodPost, "/claim", `{"member":"m","ttlMs":3000}`)
+			requestConsumerC(t, s, http.MethodPost, "/claim", `{"member":"m","ttlMs":3000}`)
 		}
 		wantFindings(t, nextStatus(t, s), "attention", "attention records-missed 2 records were"+missedByC)
 
@@ -89,7 +90,7 @@ func TestSeekToDeletedRecordsIsNoFinding(t *testing.T) {
 	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		appendRecords(t, s, 4)
 		trimBefore(t, st, 4)
-		askConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":0,"rewind":true}`)
+		requestConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":0,"rewind":true}`)
 		wantNoFindingsFor(t, s, stuckAfter)
 		appendRecords(t, s, 1)
 		runWorker(t, s, "c", time.Second, 0, 0)
@@ -112,14 +113,16 @@ func TestPushReportsItsMissedRecordsItself(t *testing.T) {
 	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		appendRecords(t, s, 1)
 		runWorker(t, s, "c", time.Second, 0, 0)
-		askConsumerC(t, s, http.MethodPut, "/push", `{"url":"http://127.0.0.1:1"}`) // it is paused before there is anything to send
-		askConsumerC(t, s, http.MethodPatch, "/push", `{"paused":true}`)
+		// The push is paused before there is anything to send.
+		requestConsumerC(t, s, http.MethodPut, "/push", `{"url":"http://127.0.0.1:1"}`)
+		requestConsumerC(t, s, http.MethodPatch, "/push", `{"paused":true}`)
 		appendRecords(t, s, 2)
 		trimBefore(t, st, 3)
 		time.Sleep(stuckAfter)
+
 		for _, f := range nextStatus(t, s).Findings {
 			if f.Code != "push-trimmed" {
-				t.Errorf("%+v", f)
+				t.Errorf("got the finding %+v, want only push-trimmed", f)
 			}
 		}
 	}, withStuckAfter, withWebhooks)
@@ -129,7 +132,7 @@ func TestRestartReportsOnlyNewlyMissedRecords(t *testing.T) {
 	t.Parallel()
 	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		appendRecords(t, s, 4)
-		askConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":1}`)
+		requestConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":1}`)
 		trimBefore(t, st, 4)
 		time.Sleep(stuckAfter)
 		wantFindings(t, nextStatus(t, s), "attention", "attention records-missed 3 records were")
@@ -143,9 +146,9 @@ func TestRestartReportsOnlyNewlyMissedRecords(t *testing.T) {
 		time.Sleep(stuckAfter)
 		wantFindings(t, nextStatus(t, s), "attention", "attention records-missed 2 records were")
 
-		askConsumerC(t, s, http.MethodDelete, "", "")
+		requestConsumerC(t, s, http.MethodDelete, "", "")
 		if left, _, err := st.Settings(t.Context()); err != nil || len(left) > 0 {
-			t.Errorf("the deleted consumer leaves the settings %q: %v", left, err)
+			t.Errorf("Settings = %q, %v; want none after the consumer is deleted", left, err)
 		}
 	}, withStuckAfter)
 }
@@ -155,7 +158,7 @@ func TestSeekToDeletedRecordsIsNoFindingAfterARestart(t *testing.T) {
 	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		appendRecords(t, s, 4)
 		trimBefore(t, st, 3)
-		askConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":0,"rewind":true}`)
+		requestConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":0,"rewind":true}`)
 
 		s.Drain()
 		s = newServerOnStore(t, st)
@@ -168,9 +171,9 @@ func TestSeekToDeletedRecordsHidesNoLoss(t *testing.T) {
 	t.Parallel()
 	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		appendRecords(t, s, 5)
-		askConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":3}`)
+		requestConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":3}`)
 		trimBefore(t, st, 5)
-		askConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":0,"rewind":true}`)
+		requestConsumerC(t, s, http.MethodPut, "/partitions/0", `{"nextOffset":0,"rewind":true}`)
 
 		time.Sleep(stuckAfter)
 		wantFindings(t, nextStatus(t, s), "attention", "attention records-missed 2 records were")

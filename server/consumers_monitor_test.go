@@ -20,24 +20,32 @@ func TestDeadWorker(t *testing.T) {
 		describe := func(s *server.Server) openapi.Consumer {
 			return decodeJSON[openapi.Consumer](t, serveJSON(s, http.MethodGet, "/topics/t/consumers/c", "").Body.String())
 		}
+
 		go runWorker(t, s, "c", 3*stuckAfter, 0, 25_000)
 		wantNoFindingsFor(t, s, 2*stuckAfter)
-		if c, d := describe(s), nextStatus(t, s).Delivery; c.IdleWorkers != 1 || d.Consumers != 1 || d.Behind != 0 || !d.Complete {
-			t.Errorf("with an idle worker: %+v, %+v", c, d)
+		if c := describe(s); c.IdleWorkers != 1 {
+			t.Errorf("with an idle worker: consumer = %+v, want 1 idle worker", c)
 		}
-		wantNoFindingsFor(t, s, 3*stuckAfter) // it has died, but nothing waits
+		if d := nextStatus(t, s).Delivery; d.Consumers != 1 || d.Behind != 0 || !d.Complete {
+			t.Errorf("with an idle worker: delivery = %+v, want a complete scan of 1 consumer that is not behind", d)
+		}
+
+		wantNoFindingsFor(t, s, 3*stuckAfter) // The worker has died, but no records are waiting.
 		appendRecords(t, s, 300)
 		wantNoFindingsFor(t, s, stuckAfter-2*time.Second)
-		if c, d := describe(gateway), nextStatus(t, s).Delivery; c.IdleWorkers != 0 || c.WorkerSeenAt == nil ||
-			d.Furthest[0].State != openapi.DeliveryUnattended {
-			t.Errorf("with a dead worker: %+v, %+v", c, d)
+		if c := describe(gateway); c.IdleWorkers != 0 || c.WorkerSeenAt == nil {
+			t.Errorf("with a dead worker: consumer = %+v, want no idle worker, but workerSeenAt", c)
 		}
+		if d := nextStatus(t, s).Delivery; d.Furthest[0].State != openapi.DeliveryUnattended {
+			t.Errorf("with a dead worker: delivery = %+v, want an unattended consumer", d)
+		}
+
 		time.Sleep(stuckAfter / 2)
 		wantFindings(t, nextStatus(t, s), "attention", workersStoppedFinding+"300 records wait")
 		wantFindings(t, nextStatus(t, gateway), "attention", workersStoppedFinding)
 		if metrics := serveJSON(s, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics,
 			`oncelog_consumer_oldest_waiting_seconds{consumer="c",topic="t"} 16`+"\n") {
-			t.Errorf("the metrics lack the age:\n%s", metrics)
+			t.Errorf("want an oldest waiting record of 16 seconds in the metrics:\n%s", metrics)
 		}
 
 		s.Drain()
@@ -52,8 +60,11 @@ func TestDeadWorker(t *testing.T) {
 
 		serveJSON(s, http.MethodDelete, "/topics/t/consumers/c", "")
 		time.Sleep(stuckAfter / 2)
-		if settings, _, _ := st.Settings(t.Context()); len(settings) != 0 || nextStatus(t, s).Delivery != nil {
-			t.Errorf("the deleted consumer has left %+v", settings)
+		if settings, _, _ := st.Settings(t.Context()); len(settings) != 0 {
+			t.Errorf("settings = %+v, want none after the consumer is deleted", settings)
+		}
+		if d := nextStatus(t, s).Delivery; d != nil {
+			t.Errorf("delivery = %+v, want none after the consumer is deleted", d)
 		}
 	}, withStuckAfter)
 }
@@ -62,26 +73,29 @@ func TestWorkersAreMissedUntilTheyReturnOrAreScheduled(t *testing.T) {
 	t.Parallel()
 	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		gateway := newServerOnStore(t, st)
-		for range 3 { // however briefly it runs, and however often it has died
+		for range 3 { // The finding appears however briefly the worker ran, and however often it has died.
 			runWorker(t, s, "c", time.Second, 0, 25_000)
 			appendRecords(t, s, 1)
 			time.Sleep(40 * stuckAfter)
 			wantFindings(t, nextStatus(t, s), "attention", workersStoppedFinding+"1 record has waited")
 		}
+
 		setScheduled(t, s, "c", true)
 		wantFindings(t, nextStatus(t, s), "ok")
 		wantFindings(t, nextStatus(t, gateway), "ok")
 		if metrics := serveJSON(gateway, http.MethodGet, "/metrics", "").Body.String(); !strings.Contains(metrics,
 			`oncelog_consumer_scheduled{consumer="c",topic="t"} 1`) {
-			t.Errorf("the metrics lack the mark:\n%s", metrics)
+			t.Errorf("want the consumer to be scheduled in the metrics:\n%s", metrics)
 		}
+
 		setScheduled(t, gateway, "c", false)
 		wantFindings(t, nextStatus(t, s), "attention", workersStoppedFinding)
 
 		setScheduled(t, s, "c", true)
 		serveJSON(s, http.MethodDelete, "/topics/t/consumers/c", "")
-		if runWorker(t, s, "c", time.Second, 0, 0); isScheduled(t, s, "c") || isScheduled(t, gateway, "c") {
-			t.Error("a new consumer has inherited the mark")
+		runWorker(t, s, "c", time.Second, 0, 0)
+		if isScheduled(t, s, "c") || isScheduled(t, gateway, "c") {
+			t.Error("the new consumer is scheduled, want it not to inherit that from the deleted one")
 		}
 	}, withStuckAfter)
 }
@@ -92,18 +106,18 @@ func isScheduled(t *testing.T, s *server.Server, consumer string) bool {
 		serveJSON(s, http.MethodGet, "/topics/t/consumers/"+consumer, "").Body.String()).Scheduled
 }
 
-func TestMarkNeedsAConsumerAndABoolean(t *testing.T) {
+func TestSchedulingNeedsAConsumerAndABoolean(t *testing.T) {
 	t.Parallel()
 	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		for body, want := range map[string]int{
 			`{"scheduled":true}`: 404, `{}`: 400, `{"scheduled":null}`: 400, `{"scheduled":"yes"}`: 400,
 		} {
 			if a := serveJSON(s, http.MethodPatch, "/topics/t/consumers/c", body); a.Code != want {
-				t.Errorf("%s: %d %s", body, a.Code, a.Body)
+				t.Errorf("%s: status = %d, want %d: %s", body, a.Code, want, a.Body)
 			}
 		}
 		if settings, _, _ := st.Settings(t.Context()); len(settings) != 0 {
-			t.Errorf("%+v", settings)
+			t.Errorf("settings = %+v, want none after refused requests", settings)
 		}
 	})
 }
@@ -119,8 +133,9 @@ func TestRefusedClaimIsNoWorker(t *testing.T) {
 		}
 
 		for range 2 * stuckAfter / time.Second {
-			if a := serveJSON(s, http.MethodPost, "/topics/t/consumers/c/claim", `{"member":"m","waitMs":1000}`); a.Code != http.StatusForbidden {
-				t.Fatal(a.Code, a.Body)
+			a := serveJSON(s, http.MethodPost, "/topics/t/consumers/c/claim", `{"member":"m","waitMs":1000}`)
+			if a.Code != http.StatusForbidden {
+				t.Fatalf("status = %d, want 403: %s", a.Code, a.Body)
 			}
 			time.Sleep(time.Second)
 		}
@@ -128,7 +143,7 @@ func TestRefusedClaimIsNoWorker(t *testing.T) {
 	}, withStuckAfter)
 }
 
-func TestConsumersThatAnOlderReleaseTookForScheduledStaySo(t *testing.T) {
+func TestScheduledConsumersOfOlderReleasesStayScheduled(t *testing.T) {
 	t.Parallel()
 	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		s.Drain()
@@ -160,7 +175,7 @@ func TestConsumersThatAnOlderReleaseTookForScheduledStaySo(t *testing.T) {
 			time.Sleep(stuckAfter)
 			for name, scheduled := range want {
 				if isScheduled(t, s, name) != scheduled {
-					t.Errorf("%s: want scheduled to be %t", name, scheduled)
+					t.Errorf("%s: scheduled = %t, want %t", name, !scheduled, scheduled)
 				}
 			}
 		}
@@ -186,14 +201,18 @@ func TestSlowWorker(t *testing.T) {
 		for _, s := range []*server.Server{s, gateway} {
 			d := nextStatus(t, s)
 			wantFindings(t, d, "attention", `consumer-behind The consumer "c" of topic "t" is behind`)
-			if c := d.Delivery.Furthest[0]; c.State != openapi.DeliveryActive || *c.LagPerSecond < -5.1 || *c.LagPerSecond > -4.9 {
-				t.Errorf("%+v, %v a second", c, *c.LagPerSecond)
+			c := d.Delivery.Furthest[0]
+			if c.State != openapi.DeliveryActive {
+				t.Errorf("consumer = %+v, want it to be active", c)
+			}
+			if *c.LagPerSecond < -5.1 || *c.LagPerSecond > -4.9 {
+				t.Errorf("lagPerSecond = %v, want about -5", *c.LagPerSecond)
 			}
 		}
 
-		for range 3 * stuckAfter / time.Second { // it dies in the middle
+		for range 3 * stuckAfter / time.Second { // The worker dies during this loop.
 			if d := nextStatus(t, s); d.Level != "attention" {
-				t.Errorf("records are overdue, but: %+v", d)
+				t.Errorf("status = %+v, want the level attention while records are overdue", d)
 			}
 		}
 
@@ -211,7 +230,7 @@ func TestScheduledConsumerIsNoFinding(t *testing.T) {
 			appendRecords(t, s, 100)
 			wantNoFindingsFor(t, s, 3*stuckAfter)
 			if c := nextStatus(t, s).Delivery.Furthest[0]; c.State != openapi.DeliveryUnattended || !c.Scheduled {
-				t.Errorf("%+v", c)
+				t.Errorf("consumer = %+v, want it to be unattended and scheduled", c)
 			}
 			go runWorker(t, s, "nightly", time.Hour, 200*time.Millisecond, 0)
 			wantNoFindingsFor(t, s, 3*stuckAfter)

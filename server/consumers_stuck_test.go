@@ -30,21 +30,21 @@ func (w failingWorker) claim(partitions int) []store.Lease {
 	return leases
 }
 
-// failsFor takes the partition each second, and gives it back at once.
-func (w failingWorker) failsFor(d time.Duration) {
+// failFor claims the partition each second, and releases it at once.
+func (w failingWorker) failFor(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
 		w.claim(1)
 		w.claim(0)
 	}
 }
 
-// holdsFor renews a lease each second, at an offset.
-func (w failingWorker) holdsFor(d time.Duration, s *server.Server, l store.Lease, offset int) {
+// holdFor renews a lease each second by committing the same offset.
+func (w failingWorker) holdFor(d time.Duration, s *server.Server, l store.Lease, offset int) {
 	w.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
 		commit := fmt.Sprintf(`{"nextOffset":%d,"generation":%d}`, offset, l.Generation)
 		if a := serveJSON(s, http.MethodPut, "/topics/t/consumers/c/partitions/1", commit); a.Code != http.StatusOK {
-			w.t.Fatal(a.Body)
+			w.t.Fatalf("commit: status = %d, want 200: %s", a.Code, a.Body)
 		}
 	}
 }
@@ -55,34 +55,37 @@ func TestStuckConsumer(t *testing.T) {
 	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		w := failingWorker{t, st}
 		appendTo(t, s, 1, newPID(t, s), 0, 0, 3, http.StatusOK)
-		w.claim(1) // and dies
+		w.claim(1) // The worker then dies.
 		time.Sleep(2 * stuckAfter)
 		wantFindings(t, nextStatus(t, s), "attention", workersStoppedFinding)
 
-		w.failsFor(stuckAfter - 2*time.Second)
+		w.failFor(stuckAfter - 2*time.Second)
 		wantFindings(t, nextStatus(t, s), "attention", "consumer-behind")
-		w.failsFor(stuckAfter / 2)
+		w.failFor(stuckAfter / 2)
 		d := nextStatus(t, s)
-		if wantFindings(t, d, "attention", stuck+`0 in partition 1 of topic "t"`); d.Findings[0].Consumer != "c" ||
-			*d.Findings[0].Partition != 1 {
-			t.Errorf("%+v", d.Findings)
+		wantFindings(t, d, "attention", stuck+`0 in partition 1 of topic "t"`)
+		if d.Findings[0].Consumer != "c" || *d.Findings[0].Partition != 1 {
+			t.Errorf("findings = %+v, want the consumer c and partition 1", d.Findings)
 		}
+
 		time.Sleep(stuckAfter / 2)
 		wantFindings(t, nextStatus(t, s), "attention", stuck)
 		time.Sleep(stuckAfter)
 		wantFindings(t, nextStatus(t, s), "attention", workersStoppedFinding)
 
 		l, moved := w.claim(1)[0], time.Now()
-		w.holdsFor(stuckAfter*3/2, s, l, 1)
+		w.holdFor(stuckAfter*3/2, s, l, 1)
 		wantFindings(t, nextStatus(t, s), "attention", stuck+"1")
 		var c openapi.Consumer
 		err := json.Unmarshal(serveJSON(s, http.MethodGet, "/topics/t/consumers/c", "").Body.Bytes(), &c)
 		if want := moved.UTC().Format("2006-01-02T15:04:05.000Z"); err != nil || *c.CommittedAt != want {
-			t.Errorf("the last commit is at %s, but the position moved at %s; %v", *c.CommittedAt, want, err)
+			t.Errorf("committedAt = %s, %v; want %s, when the position last moved", *c.CommittedAt, err, want)
 		}
-		w.holdsFor(stuckAfter/2, s, l, 2)
+
+		w.holdFor(stuckAfter/2, s, l, 2)
 		wantFindings(t, nextStatus(t, s), "attention", "consumer-behind") // no longer stuck, but the last record is old
-		w.holdsFor(2*stuckAfter, s, l, 3)                                 // the end
+
+		w.holdFor(2*stuckAfter, s, l, 3) // This is the end of the partition.
 		wantFindings(t, nextStatus(t, s), "ok")
 	}, func(o *server.Options) { o.StuckAfter = stuckAfter })
 }

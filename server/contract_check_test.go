@@ -7,19 +7,22 @@ import (
 	"testing"
 )
 
-// TestContractNoticesWhatIsWrong holds made-up exchanges against the document, so that
-// the checks on all other tests' traffic are known to bite.
-func TestContractNoticesWhatIsWrong(t *testing.T) {
+// This test checks made-up exchanges against the OpenAPI document. It shows that the checks on all other tests'
+// traffic can fail.
+func TestContractDetectsViolations(t *testing.T) {
 	t.Parallel()
 	const (
-		batches  = "/topics/t/partitions/0/batches"
-		good     = `{"records":[{"value":1}]}`
-		stored   = `{"topic":"t","partition":0,"baseOffset":0,"lastOffset":0,"duplicate":false,"appendedAt":"2026-01-02T03:04:05.678Z"}`
+		batches = "/topics/t/partitions/0/batches"
+		good    = `{"records":[{"value":1}]}`
+		stored  = `{"topic":"t","partition":0,"baseOffset":0,"lastOffset":0,"duplicate":false,` +
+			`"appendedAt":"2026-01-02T03:04:05.678Z"}`
 		jsonType = "application/json"
 		records  = "/topics/t/partitions/0/records"
 		list     = `{"records":[],"nextOffset":0,"highWatermark":0,"earliestOffset":0}`
-		fenced   = `{"type":"/problems/producer-fenced","title":"A newer epoch has replaced this one","status":409,"detail":"d","instance":"/i","code":"producer-fenced","retryable":false,"outcome":"not-applied","requestId":"r","currentEpoch":1}`
-		problem  = "application/problem+json"
+		fenced   = `{"type":"/problems/producer-fenced","title":"A newer epoch has replaced this one","status":409,` +
+			`"detail":"d","instance":"/i","code":"producer-fenced","retryable":false,"outcome":"not-applied",` +
+			`"requestId":"r","currentEpoch":1}`
+		problem = "application/problem+json"
 	)
 
 	for _, tc := range []struct {
@@ -89,13 +92,13 @@ func TestContractNoticesWhatIsWrong(t *testing.T) {
 			resp.Header.Set("X-Request-Id", "r")
 			errs := loadContract(t).check(r, []byte(tc.sent), resp, []byte(tc.got), true)
 			if (len(errs) == 0) != tc.ok {
-				t.Errorf("found %v", errs)
+				t.Errorf("violations = %v, want valid = %t", errs, tc.ok)
 			}
 
 			resp.Header.Del("X-Request-Id")
 			if errs := loadContract(t).check(r, []byte(tc.sent), resp, []byte(tc.got), true); len(errs) == 0 &&
 				tc.path != "/nowhere" {
-				t.Error("a response without a request id is not noticed")
+				t.Error("a response without a request id passed the check, want a violation")
 			}
 		})
 	}

@@ -12,12 +12,12 @@ import (
 	"github.com/oncelog/oncelog/server"
 )
 
-// pages are served beside the API, and are no operations of it.
+// pages are the routes that are served beside the API, and are not operations of it.
 var pages = []string{
 	"/", "/docs", "/problems", "/problems/{code}", "/static/{file}", "/openapi.json", "/openapi-3.0.json", "/openapi.yaml",
 }
 
-// isPage reports whether one of them is at a path.
+// isPage reports whether path matches one of the pages.
 func isPage(path string) bool {
 	return slices.ContainsFunc(pages, func(p string) bool {
 		folder, _, open := strings.Cut(p, "{")
@@ -25,8 +25,7 @@ func isPage(path string) bool {
 	})
 }
 
-// TestRoutesAreDocumented fails for a path that is served and not in the document, and
-// for one that is in the document and not served.
+// The served routes and the routes in the OpenAPI document are the same.
 func TestRoutesAreDocumented(t *testing.T) {
 	t.Parallel()
 	s, err := server.New(server.Options{})
