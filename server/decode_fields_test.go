@@ -15,8 +15,8 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// manyMembers is an object with n members, each with another name.
-func manyMembers(n int) string {
+// objectWithFields returns a JSON object with n fields that all have different names.
+func objectWithFields(n int) string {
 	var b strings.Builder
 	for i := range n {
 		b.WriteString(`,"` + strconv.FormatInt(int64(i), 36) + `":1`)
@@ -24,11 +24,11 @@ func manyMembers(n int) string {
 	return "{" + b.String()[1:] + "}"
 }
 
-// TestManyMembersAreSmall: a body takes memory in proportion to its length, whatever it contains.
-func TestManyMembersAreSmall(t *testing.T) {
+// A body takes memory in proportion to its length, whatever it contains.
+func TestManyFieldsTakeLittleMemory(t *testing.T) {
 	e := newBoltEnv(t)
 	e.do("PUT", "/topics/t", "").wantStatus(201)
-	object := manyMembers(testrun.Size(250_000, 1_000_000))
+	object := objectWithFields(testrun.Size(250_000, 1_000_000))
 	const ndjson, binary = "Content-Type: application/x-ndjson", "Content-Type: " + batch.ContentType
 	var b batch.Builder
 	b.Add(&batch.Record{Value: []byte(object), ValueForm: batch.FormJSON, Timestamp: batch.NoTimestamp})
@@ -52,20 +52,19 @@ func TestManyMembersAreSmall(t *testing.T) {
 		got := e.do(tc.method, tc.path, tc.body, headers...)
 		runtime.ReadMemStats(&after)
 		if got.status/100 != 4 {
-			t.Errorf("%s %s: %d", headers[0], tc.path, got.status)
+			t.Errorf("%s, %s: status = %d, want 4xx", tc.path, headers[0], got.status)
 		}
 
 		times := (after.TotalAlloc - before.TotalAlloc) / uint64(len(tc.body))
 		t.Logf("%s, %s: %d times its length", tc.path, headers[0], times)
 		if times > 18 { // package jsontext alone would need more than 30
-			t.Errorf("%s, %s: allocates %d times its length", tc.path, headers[0], times)
+			t.Errorf("%s, %s: allocated %d times the body's length, want at most 18", tc.path, headers[0], times)
 		}
 	}
 }
 
-// TestHeaderNamedOften: a header field takes little memory, however often the query names it, and also
-// if it is given very often.
-func TestHeaderNamedOften(t *testing.T) {
+// A header takes little memory, however often the query names it or the request repeats it.
+func TestRepeatedHeaderTakesLittleMemory(t *testing.T) {
 	e := newBoltEnv(t)
 	e.do("PUT", "/topics/t", "").wantStatus(201)
 	for status, fields := range map[int][]string{
@@ -77,17 +76,18 @@ func TestHeaderNamedOften(t *testing.T) {
 		e.do("POST", "/topics/t/records?headers="+strings.Repeat("x,", 3500)+"x", "v", fields...).wantStatus(status)
 		runtime.ReadMemStats(&after)
 		if n := after.TotalAlloc - before.TotalAlloc; n > 8<<20 {
-			t.Errorf("%d fields: %d MiB were allocated", len(fields), n>>20)
+			t.Errorf("%d fields: allocated %d MiB, want at most 8", len(fields), n>>20)
 		}
 	}
 }
 
-// TestManyMembersAreStored: a doubled name is found among very many.
-func TestManyMembersAreStored(t *testing.T) {
+// A duplicate name is found among very many fields. Such a value is stored as text rather than as JSON.
+func TestDuplicateNameAmongManyFields(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	e.do("PUT", "/topics/t", "").wantStatus(201)
-	object := manyMembers(20_000)
+	object := objectWithFields(20_000)
+
 	const path = "/topics/t/partitions/0/batches"
 	e.doJSON("POST", path, `{"records":[{"value":`+object+`}]}`).wantStatus(200)
 	e.doJSON("POST", path, `{"records":[{"value":`+object[:len(object)-1]+`,"a":2}}]}`).wantStatus(200)
@@ -97,13 +97,13 @@ func TestManyMembersAreStored(t *testing.T) {
 
 	for i, r := range e.readRecords("/topics/t/partitions/0").Records {
 		if doubled := i%2 == 1; (r.ValueText != nil) != doubled {
-			t.Errorf("record %d is stored as JSON: %t", i, r.ValueText == nil)
+			t.Errorf("record %d: stored as text = %t, want %t", i, r.ValueText != nil, doubled)
 		}
 	}
 }
 
-// TestDoubledNames compares with package jsontext.
-func TestDoubledNames(t *testing.T) {
+// The check for duplicate names agrees with package jsontext on random values.
+func TestDuplicateNamesAgreeWithJSONText(t *testing.T) {
 	t.Parallel()
 	names := []string{`"a":`, `"a" : `, `"\u0061":`, `"b":`, `"":`, `"\"":`, `"\\":`}
 	plain := []string{`"a"`, `"}\"{"`, `1`}
@@ -128,7 +128,7 @@ func TestDoubledNames(t *testing.T) {
 	for range 20_000 {
 		text := []byte(value(4))
 		if !jsontext.Value(text).IsValid(jsontext.AllowDuplicateNames(true)) {
-			t.Fatalf("%s", text)
+			t.Fatalf("the generated text is not valid JSON: %s", text)
 		}
 
 		want := !jsontext.Value(text).IsValid()
@@ -138,16 +138,16 @@ func TestDoubledNames(t *testing.T) {
 			valid++
 		}
 		if got := server.DoublesNames(text); got != want {
-			t.Fatalf("%s: %v", text, got)
+			t.Fatalf("DoublesNames(%s) = %t, want %t", text, got, want)
 		}
 	}
 	if doubled < 1000 || valid < 1000 {
-		t.Errorf("%d doubled, %d not", doubled, valid)
+		t.Errorf("generated %d values with duplicate names and %d without, want at least 1000 of each", doubled, valid)
 	}
 }
 
-// TestLongNamesAreCutOff: an answer does not repeat names that are as long as the body. Few requests could
-// use up the memory, as a compressed body takes the client nothing.
+// A response does not repeat names that are as long as the body. Otherwise a few requests could use up the memory, and
+// a compressed body costs the client almost nothing.
 func TestLongNamesAreCutOff(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
@@ -174,7 +174,8 @@ func TestLongNamesAreCutOff(t *testing.T) {
 		}
 		got := e.do("POST", tc.path, strings.ReplaceAll(tc.body, "LONG", long), headers...)
 		if got.status/100 != 4 || len(got.body) > 16<<10 {
-			t.Errorf("%s %s: %d with %d bytes", tc.path, tc.body, got.status, len(got.body))
+			t.Errorf("%s %s: got status %d with %d bytes, want 4xx with at most 16 KiB",
+				tc.path, tc.body, got.status, len(got.body))
 		}
 	}
 }

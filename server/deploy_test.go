@@ -15,8 +15,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// TestDashboardAndAlertsNameMetricsThatExist: a metric that is renamed would leave an empty
-// graph, and an alert that never comes.
+// The dashboard and the alerts use only metrics that exist. A renamed metric would leave an empty graph, or an alert
+// that never fires.
 func TestDashboardAndAlertsNameMetricsThatExist(t *testing.T) {
 	e := newEnvWithAllMetrics(t)
 	exist := metricsOf(t, e)
@@ -30,8 +30,10 @@ func TestDashboardAndAlertsNameMetricsThatExist(t *testing.T) {
 
 	// Only a consumer with a dead-letter topic has this one.
 	exist["oncelog_dead_letters_open"] = map[string][]string{"topic": nil, "consumer": nil}
-	exist["oncelog_consumer_scheduled"] = map[string][]string{"topic": nil, "consumer": nil} // only a scheduled consumer has it
-	exist["oncelog_cluster_info"] = map[string][]string{}                                    // only a gateway has it; TestKafkaDeployedGateways looks for it
+	// Only a scheduled consumer has this one.
+	exist["oncelog_consumer_scheduled"] = map[string][]string{"topic": nil, "consumer": nil}
+	// Only a gateway has this one. TestKafkaDeployedGateways checks it.
+	exist["oncelog_cluster_info"] = map[string][]string{}
 
 	named := map[string]bool{}
 	for _, expr := range append(dashboardQueries(t), alertQueries(t)...) {
@@ -40,25 +42,24 @@ func TestDashboardAndAlertsNameMetricsThatExist(t *testing.T) {
 			named[n] = true
 		}
 		for _, fault := range faults {
-			t.Errorf("%s: %s", fault, expr)
+			t.Errorf("invalid query %s: %s", expr, fault)
 		}
 	}
 
-	unseen := []string{ // by anybody but those who look for one thing
-		"oncelog_build_info", "oncelog_access_grants",
-	}
-
-	for n := range exist { // whoever adds a metric says where it is looked at
+	// Every metric must be in the dashboard or in an alert, except these, which are only for specific queries.
+	unseen := []string{"oncelog_build_info", "oncelog_access_grants"}
+	for n := range exist {
 		ofHistogram := exist[n]["le"] == nil &&
 			exist[strings.TrimSuffix(strings.TrimSuffix(n, "_sum"), "_count")+"_bucket"] != nil
 		ofBolt := strings.HasPrefix(n, "oncelog_bbolt_") // the dashboard has the few that an operator needs
-		if strings.HasPrefix(n, "oncelog_") && !named[n] && !ofHistogram && !ofBolt && !slices.Contains(unseen, n) {
+		exempt := ofHistogram || ofBolt || slices.Contains(unseen, n)
+		if strings.HasPrefix(n, "oncelog_") && !named[n] && !exempt {
 			t.Errorf("%s is neither in the dashboard nor in an alert", n)
 		}
 	}
 }
 
-// metricsOf are all metrics of a server. A histogram counts as its three series.
+// metricsOf returns all metrics of a server. A histogram counts as its three series.
 func metricsOf(t *testing.T, e *env) exposed {
 	t.Helper()
 	families, err := e.server.Registry().Gather()
@@ -88,7 +89,7 @@ func metricsOf(t *testing.T, e *env) exposed {
 	return all
 }
 
-func readDeploy(t *testing.T, file string) []byte {
+func readDeployFile(t *testing.T, file string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("..", "docs", "deploy", file))
 	if err != nil {
@@ -97,8 +98,7 @@ func readDeploy(t *testing.T, file string) []byte {
 	return b
 }
 
-// dashboardQueries are the expressions of all panels. Ids must differ and panels not
-// overlap.
+// dashboardQueries returns the dashboard's expressions. It checks that panels have unique ids and do not overlap.
 func dashboardQueries(t *testing.T) []string {
 	t.Helper()
 	var d struct {
@@ -114,23 +114,28 @@ func dashboardQueries(t *testing.T) []string {
 			List []struct{ Type, Query string }
 		}
 	}
-
-	if err := json.Unmarshal(readDeploy(t, "dashboard.json"), &d); err != nil {
+	if err := json.Unmarshal(readDeployFile(t, "dashboard.json"), &d); err != nil {
 		t.Fatal(err)
 	}
 
 	var queries []string
 	ids, taken := map[int]bool{}, map[[2]int]string{}
 	for _, p := range d.Panels {
-		if ids[p.ID] || p.Title == "" || (p.Type == "row") != (len(p.Targets) == 0) {
-			t.Errorf("panel %d %q: its id is taken, or it has no title, or nothing to show", p.ID, p.Title)
+		if ids[p.ID] {
+			t.Errorf("panel %q has the id %d, which another panel has too", p.Title, p.ID)
+		}
+		if p.Title == "" {
+			t.Errorf("panel %d has no title", p.ID)
+		}
+		if (p.Type == "row") != (len(p.Targets) == 0) {
+			t.Errorf("%s panel %q has %d queries, want none for a row and some otherwise", p.Type, p.Title, len(p.Targets))
 		}
 		ids[p.ID] = true
 
 		for x := p.GridPos.X; x < p.GridPos.X+p.GridPos.W; x++ {
 			for y := p.GridPos.Y; y < p.GridPos.Y+p.GridPos.H; y++ {
 				if other := taken[[2]int{x, y}]; other != "" || x >= 24 {
-					t.Fatalf("panel %q lies on %q, or outside", p.Title, other)
+					t.Fatalf("panel %q overlaps %q or exceeds the 24 columns, at (%d, %d)", p.Title, other, x, y)
 				}
 				taken[[2]int{x, y}] = p.Title
 			}
@@ -146,20 +151,20 @@ func dashboardQueries(t *testing.T) []string {
 	}
 
 	for _, v := range d.Templating.List {
-		if of, ok := strings.CutPrefix(v.Query, "label_values("); ok { // no PromQL, but Grafana's
+		if of, ok := strings.CutPrefix(v.Query, "label_values("); ok { // This is Grafana's function, not PromQL.
 			metric, _, _ := strings.Cut(of, ",")
 			queries = append(queries, metric)
 		}
 	}
 	if len(queries) < 30 {
-		t.Errorf("%d queries in the dashboard", len(queries))
+		t.Errorf("the dashboard has %d queries, want at least 30", len(queries))
 	}
 
 	return queries
 }
 
-// alertQueries are the expressions of all alerts. Each says what is the matter, how urgent
-// it is and what to do, and there is a test of when it fires.
+// alertQueries returns the expressions of all alerts. It checks that each has a severity, a summary, a description,
+// and a test of when it fires.
 func alertQueries(t *testing.T) []string {
 	t.Helper()
 	var rules struct {
@@ -171,23 +176,25 @@ func alertQueries(t *testing.T) []string {
 			}
 		}
 	}
-
-	if err := yaml.Load(readDeploy(t, "alerts.yaml"), &rules, yaml.WithKnownFields()); err != nil {
+	if err := yaml.Load(readDeployFile(t, "alerts.yaml"), &rules, yaml.WithKnownFields()); err != nil {
 		t.Fatal(err)
 	}
-	tests := string(readDeploy(t, "alerts_test.yaml"))
+	tests := string(readDeployFile(t, "alerts_test.yaml"))
 
 	var queries []string
 	seen := map[string]bool{}
 	for _, g := range rules.Groups {
 		for _, r := range g.Rules {
-			if severity := r.Labels["severity"]; severity != "page" && severity != "ticket" || seen[r.Alert] {
-				t.Errorf("alert %q is there twice, or has no severity", r.Alert)
+			if severity := r.Labels["severity"]; severity != "page" && severity != "ticket" {
+				t.Errorf("alert %q has the severity %q, want page or ticket", r.Alert, severity)
+			}
+			if seen[r.Alert] {
+				t.Errorf("alert %q is defined twice", r.Alert)
 			}
 
 			for _, text := range []string{"summary", "description"} {
 				if v := r.Annotations[text]; !strings.HasSuffix(v, ".") {
-					t.Errorf("the %s of %s is no sentence: %q", text, r.Alert, v)
+					t.Errorf("the %s of %s is %q, want a sentence with a full stop", text, r.Alert, v)
 				}
 			}
 			if !strings.Contains(tests, `alertname="`+r.Alert+`"`) {
@@ -199,7 +206,7 @@ func alertQueries(t *testing.T) []string {
 		}
 	}
 	if len(queries) < 10 {
-		t.Errorf("%d alerts", len(queries))
+		t.Errorf("got %d alerts, want at least 10", len(queries))
 	}
 
 	return queries

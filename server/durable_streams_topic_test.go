@@ -15,12 +15,15 @@ import (
 
 // These tests are about what the server's own routes may do to a Durable Stream, and the protocol to a topic.
 
-// streamsWithClock returns a server for streams, and a function that lets time pass and expired topics go.
-func streamsWithClock(t *testing.T, options ...serverOption) (e *env, clock *storetest.Clock, pass func(time.Duration)) {
+// newStreamsEnvWithClock returns a server for streams, its clock, and a function that advances the clock and deletes expired
+// topics.
+func newStreamsEnvWithClock(
+	t *testing.T, options ...serverOption,
+) (e *env, clock *storetest.Clock, advance func(time.Duration)) {
 	t.Helper()
 	clock = storetest.NewClock()
 	st := memory.Open(memory.Options{Now: clock.Now})
-	e = newEnvWithStore(t, st, append(options, durableStreams, func(o *server.Options) { o.Now = clock.Now })...).unchecked()
+	e = newEnvWithStore(t, st, append(options, withDurableStreams, func(o *server.Options) { o.Now = clock.Now })...).unchecked()
 	return e, clock, func(d time.Duration) {
 		clock.Add(d)
 		st.Sweep()
@@ -29,7 +32,7 @@ func streamsWithClock(t *testing.T, options ...serverOption) (e *env, clock *sto
 
 func TestDurableExpiryFollowsTheTopic(t *testing.T) {
 	t.Parallel()
-	e, clock, pass := streamsWithClock(t)
+	e, clock, advance := newStreamsEnvWithClock(t)
 	deadline := clock.Now().Add(time.Minute).Format(time.RFC3339Nano)
 	for _, name := range []string{"due", "off", "longer"} {
 		e.do("PUT", "/v1/stream/"+name, "", contentTypePlain, "Stream-Expires-At: "+deadline).wantStatus(201)
@@ -43,13 +46,13 @@ func TestDurableExpiryFollowsTheTopic(t *testing.T) {
 		e.doJSON("PATCH", "/topics/ds."+name, `{"expireAfterMs":`+life+`}`).wantStatus(200)
 	}
 
-	pass(50 * time.Second)
+	advance(50 * time.Second)
 	for _, name := range []string{"due", "old-due"} {
 		e.do("POST", "/v1/stream/"+name, "an append does not postpone the deadline", contentTypePlain).wantStatus(204)
 		expectEqual(t, deadline, e.do("HEAD", "/v1/stream/"+name, "").wantStatus(200).header.Get("Stream-Expires-At"))
 	}
 
-	pass(20 * time.Second)
+	advance(20 * time.Second)
 	e.get("/v1/stream/due").wantStatus(404)
 	e.get("/v1/stream/old-due").wantStatus(404)
 
@@ -60,31 +63,34 @@ func TestDurableExpiryFollowsTheTopic(t *testing.T) {
 	}
 }
 
-// Under a stream prefix, the topic of the longest TTL cannot get the tenth that saves most renewals.
+// A topic usually outlives its TTL by a tenth, which saves most renewals. With the longest TTL that a stream prefix
+// allows, it has no such margin, so each read must renew it.
 func TestDurableReadsRestartTheLongestTTL(t *testing.T) {
 	t.Parallel()
-	e, _, pass := streamsWithClock(t)
-	e.doJSON("PUT", "/topics/ds.a", `{"expireAfterMs":100000,"label":"{\"contentType\":\"text/plain\",\"ttl\":100}"}`).wantStatus(201)
-	pass(9 * time.Second)
+	e, _, advance := newStreamsEnvWithClock(t)
+	e.doJSON("PUT", "/topics/ds.a", `{"expireAfterMs":100000,"label":"{\"contentType\":\"text/plain\",\"ttl\":100}"}`).
+		wantStatus(201)
+
+	advance(9 * time.Second)
 	e.get("/v1/stream/a").wantStatus(200)
-	pass(99 * time.Second)
+	advance(99 * time.Second)
 	e.do("HEAD", "/v1/stream/a", "").wantStatus(200)
-	pass(time.Second)
+	advance(time.Second)
 	e.do("HEAD", "/v1/stream/a", "").wantStatus(404)
 }
 
-func TestDurableStreamStaysUnderALiveReader(t *testing.T) {
+func TestDurableLiveReaderPreventsExpiry(t *testing.T) {
 	t.Parallel()
 	for _, live := range []string{"sse", "long-poll"} {
 		t.Run(live, func(t *testing.T) {
 			t.Parallel()
-			e, clock, pass := streamsWithClock(t)
+			e, clock, advance := newStreamsEnvWithClock(t)
 			e.doJSON("PUT", "/topics/ds.a", `{"expireAfterMs":400}`).wantStatus(201)
 			done := make(chan *response)
 			go func() { done <- e.get("/v1/stream/a?offset=-1&live=" + live) }()
 
 			for range 3 {
-				pass(300 * time.Millisecond)
+				advance(300 * time.Millisecond)
 				e.waitFor("the reader has renewed the topic", func() bool {
 					topic, err := e.store.Topic(t.Context(), "ds.a")
 					return err == nil && topic.UsedAt.Equal(clock.Now())
@@ -92,14 +98,14 @@ func TestDurableStreamStaysUnderALiveReader(t *testing.T) {
 			}
 
 			e.do("POST", "/v1/stream/a", `"late"`, contentTypeJSON, "Stream-Closed: true").wantStatus(204)
-			expectEqual(t, true, strings.Contains(string((<-done).body), "late"))
+			(<-done).wantBodyContains("late")
 		})
 	}
 }
 
 func TestDurableTypeCannotBeChanged(t *testing.T) {
 	t.Parallel()
-	e := newEnv(t, durableStreams).unchecked()
+	e := newEnv(t, withDurableStreams).unchecked()
 	const asText = `{"label":"{\"contentType\":\"text/plain\"}"}`
 	e.do("PUT", "/v1/stream/a", "one", contentTypePlain).wantStatus(201)
 	e.doJSON("PATCH", "/topics/ds.a", `{"label":"support chat"}`).wantStatus(422)
@@ -116,10 +122,11 @@ func TestDurableTypeCannotBeChanged(t *testing.T) {
 
 func TestDurableProducerCannotEndAnOrdinaryTopic(t *testing.T) {
 	t.Parallel()
-	l := newAuthEnv(t, durableStreams, func(o *server.Options) {
+	l := newAuthEnv(t, withDurableStreams, func(o *server.Options) {
 		o.StreamPrefixes = []openapi.StreamPrefix{{Prefix: "ds.chat."}}
 	})
 	writer, e := l.token(t, "writer", "produce", "ds."), l.unchecked()
+
 	e.do("PUT", "/topics/ds.orders", "", l.root).wantStatus(201)
 	e.do("POST", "/v1/stream/orders", "1", contentTypeJSON, writer).wantStatus(204)
 	e.do("POST", "/v1/stream/orders", "", "Stream-Closed: true", writer).wantStatus(403)
@@ -137,13 +144,14 @@ func TestDurableProducerCannotEndAnOrdinaryTopic(t *testing.T) {
 
 func TestDurableTakesFullBatchesAndCountsRefusals(t *testing.T) {
 	t.Parallel()
-	e := newEnv(t, durableStreams, func(o *server.Options) { o.MaxBodyBytes = 2 << 20 }).unchecked()
+	e := newEnv(t, withDurableStreams, func(o *server.Options) { o.MaxBodyBytes = 2 << 20 }).unchecked()
 	e.do("PUT", "/v1/stream/a", "", contentTypePlain).wantStatus(201)
 	expectEqual(t, 2<<20, decodeBody[openapi.Topic](e.get("/topics/ds.a")).MaxBatchBytes)
 	e.do("POST", "/v1/stream/a", strings.Repeat("x", 1<<20+1000), contentTypePlain).wantStatus(204)
+
 	e.doJSON("PATCH", "/topics/ds.a", `{"maxBatchBytes":1}`).wantStatus(200)
 	e.do("POST", "/v1/stream/a", "xx", contentTypePlain).wantStatus(413)
-	expectEqual(t, true, strings.Contains(string(e.get("/metrics").body), `_total{code="too-large"} 1`))
+	e.get("/metrics").wantBodyContains(`_total{code="too-large"} 1`)
 }
 
 // The reader keeps up with the writer, in one connection or with a new one for each append.
@@ -151,7 +159,7 @@ func TestDurableEventsJoinWhatAppendsSplit(t *testing.T) {
 	t.Parallel()
 	pieces := []string{"caf\xc3", "\xa9\r", "\n \xf0", "\x9f", "\x98", "\x80\r", "\n", "end\xc3"}
 	for _, reconnects := range []bool{false, true} {
-		e := newEnv(t, durableStreams).unchecked()
+		e := newEnv(t, withDurableStreams).unchecked()
 		offset := e.do("PUT", "/v1/stream/a", "", contentTypePlain).wantStatus(201).header.Get("Stream-Next-Offset")
 		var got []string
 

@@ -9,33 +9,36 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// erase erases offsets, and expects the count.
+// erase erases the given offsets of the partition p, and checks how many records the response counts.
 func (e *env) erase(p, offsets string, want int) {
 	e.t.Helper()
-	if got := decodeBody[openapi.EraseResponse](e.doJSON("POST", p+"/erase", `{"offsets":[`+offsets+`]}`).wantStatus(200)).Erased; got != want {
-		e.t.Errorf("erasing %s counts %d, not %d", offsets, got, want)
+	erased := e.doJSON("POST", p+"/erase", `{"offsets":[`+offsets+`]}`).wantStatus(200)
+	got := decodeBody[openapi.EraseResponse](erased).Erased
+	if got != want {
+		e.t.Errorf("erasing %s: erased = %d, want %d", offsets, got, want)
 	}
 }
 
-// offsetsOf lists the offsets of a page from fill, and then where it ends.
-func offsetsOf(t testing.TB, records []openapi.StoredRecord, next int64) (out string) {
+// formatPageOffsets formats the offsets of records from fillPartition, followed by the next offset.
+func formatPageOffsets(t testing.TB, records []openapi.StoredRecord, next int64) (out string) {
 	t.Helper()
 	for _, r := range records {
 		if string(r.Value) != fmt.Sprint(r.Offset) {
-			t.Errorf("offset %d has the value %s", r.Offset, r.Value)
+			t.Errorf("offset %d has the value %s, want its offset", r.Offset, r.Value)
 		}
 		out += fmt.Sprint(r.Offset, " ")
 	}
 	return fmt.Sprint(out, "→", next)
 }
 
-// TestReadersSkipHoles, before and after the bytes have left the store.
-func TestReadersSkipHoles(t *testing.T) {
+// Reads skip erased records, both before and after compaction has removed their bytes.
+func TestReadersSkipErasedRecords(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	p := e.createTopic("t")
 	fillPartition(e, p, 12, 4)
 	tag := e.get(p + "/records?limit=2").wantStatus(200).header.Get("ETag")
+
 	e.erase(p, "11,1,4,5,6,7,1,10", 7)
 	e.erase(p, "1,11", 0)
 
@@ -46,20 +49,29 @@ func TestReadersSkipHoles(t *testing.T) {
 			"from=-3":            "3 8 9 →12", "offset=-100": "0 2 3 8 9 →12", "from=2000-01-01T00:00:00Z": "0 2 3 8 9 →12",
 		} {
 			list := decodeBody[openapi.RecordList](e.get(p + "/records?" + query).wantStatus(200))
-			if got := offsetsOf(t, list.Records, list.NextOffset); got != want || list.EarliestOffset != 0 {
-				t.Errorf("%s: %s, not %s", query, got, want)
+			if got := formatPageOffsets(t, list.Records, list.NextOffset); got != want {
+				t.Errorf("%s: offsets = %s, want %s", query, got, want)
+			}
+			if list.EarliestOffset != 0 {
+				t.Errorf("%s: earliestOffset = %d, want 0", query, list.EarliestOffset)
 			}
 		}
 
 		if all := decodeBody[openapi.TopicRecordList](e.get("/topics/t/records").wantStatus(200)); len(all.Records) != 5 ||
 			!all.EndOfTopic {
-			t.Errorf("the topic: %+v", all)
+			t.Errorf("topic read = %+v, want 5 records and the end of the topic", all)
 		}
+
 		e.get(p+"/records?limit=2", "If-None-Match: "+tag).wantStatus(200)
 		headers := decodeBody[openapi.BatchHeaderList](e.get(p + "/batches").wantStatus(200)).Items
-		if len(headers) != 3 || headers[1].Erased != 4 || headers[2].Erased != 2 || headers[2].Count != 4 ||
-			headers[2].CRC != "00000000" {
-			t.Errorf("headers: %+v", headers)
+		if len(headers) != 3 {
+			t.Fatalf("batches = %+v, want 3", headers)
+		}
+		if headers[1].Erased != 4 || headers[2].Erased != 2 {
+			t.Errorf("batches = %+v, want 4 erased records in the second and 2 in the third", headers)
+		}
+		if headers[2].Count != 4 || headers[2].CRC != "00000000" {
+			t.Errorf("third batch = %+v, want count 4 and a zero CRC", headers[2])
 		}
 		e.do("POST", "/tidy", "").wantStatus(204)
 	}
@@ -67,22 +79,29 @@ func TestReadersSkipHoles(t *testing.T) {
 	next, _ := e.openEventStream(t.Context(), p+"/records?offset=10")
 	e.doJSON("POST", p+"/batches", `{"records":[{"value":12}]}`).wantStatus(200)
 	if ev := nextRecordEvent(t, next); !strings.Contains(ev.data, `"offset":12`) {
-		t.Errorf("a stream that begins in a hole: %+v", ev)
+		t.Errorf("first event of a stream that starts at an erased record = %+v, want offset 12", ev)
 	}
+
 	if !slices.ContainsFunc(e.log.lines(t), func(l map[string]any) bool {
 		return l["msg"] == "records erased" && l["count"] == 7.0
 	}) {
-		t.Error("the log does not have the erasure")
+		t.Error("the log has no line \"records erased\" with the count 7")
 	}
-	if metrics := string(e.get("/metrics").wantStatus(200).body); !strings.Contains(metrics, "\noncelog_erased_records_total 7\n") ||
-		strings.Contains(metrics, "\noncelog_tidy_timestamp_seconds 0\n") ||
-		strings.Contains(metrics, "\noncelog_store_allocated_bytes 0\n") {
-		t.Error(metrics)
+
+	metrics := string(e.get("/metrics").wantStatus(200).body)
+	if !strings.Contains(metrics, "\noncelog_erased_records_total 7\n") {
+		t.Errorf("want 7 erased records in the metrics:\n%s", metrics)
+	}
+	if strings.Contains(metrics, "\noncelog_tidy_timestamp_seconds 0\n") {
+		t.Error("oncelog_tidy_timestamp_seconds = 0, want the time of the last compaction")
+	}
+	if strings.Contains(metrics, "\noncelog_store_allocated_bytes 0\n") {
+		t.Error("oncelog_store_allocated_bytes = 0, want more")
 	}
 }
 
-// TestClaimsSkipHoles: they count as lag until they are committed, and never as trimmed.
-func TestClaimsSkipHoles(t *testing.T) {
+// Claims skip erased records. Those count as lag until they are committed, and never as trimmed.
+func TestClaimsSkipErasedRecords(t *testing.T) {
 	t.Parallel()
 	e := newBoltEnv(t)
 	p := e.createTopic("t")
@@ -90,20 +109,23 @@ func TestClaimsSkipHoles(t *testing.T) {
 	e.commitTo(0, `"nextOffset":0`).wantStatus(200)
 	e.erase(p, "1,4,6,7", 4)
 	e.do("DELETE", p+"/records?before=3", "").wantStatus(200)
+
 	c := e.claim(`"a","limit":1`)[0]
-	if got := offsetsOf(t, c.Records, c.NextOffset); got != "3 →5" || c.Trimmed != 2 {
-		t.Errorf("%s, %d trimmed", got, c.Trimmed)
+	if got := formatPageOffsets(t, c.Records, c.NextOffset); got != "3 →5" || c.Trimmed != 2 {
+		t.Errorf("got offsets %s and %d trimmed, want 3 →5 and 2", got, c.Trimmed)
 	}
 
 	e.commitTo(0, commitFields(c)).wantStatus(200)
 	e.erase(p, "5", 1)
 	c = e.claim(`"a"`)[0]
-	if got, lag := offsetsOf(t, c.Records, c.NextOffset), decodeBody[openapi.Consumer](e.get(billingPath).wantStatus(200)).Lag; got != "→8" ||
-		lag != 3 {
-		t.Errorf("only holes are left: %s, lag %d", got, lag)
+	if got := formatPageOffsets(t, c.Records, c.NextOffset); got != "→8" {
+		t.Errorf("with only erased records left: offsets = %s, want →8", got)
+	}
+	if lag := decodeBody[openapi.Consumer](e.get(billingPath).wantStatus(200)).Lag; lag != 3 {
+		t.Errorf("with only erased records left: lag = %d, want 3", lag)
 	}
 	if lag := decodeBody[openapi.ConsumerPosition](e.commitTo(0, commitFields(c)).wantStatus(200)).Lag; lag != 0 {
-		t.Errorf("lag %d after the commit", lag)
+		t.Errorf("lag after the commit = %d, want 0", lag)
 	}
 }
 
@@ -132,9 +154,10 @@ func TestRefusedErasures(t *testing.T) {
 
 	e.doJSON("POST", "/topics/t/partitions/1/erase", `{"offsets":[0]}`).wantProblem("unknown-partition")
 	e.doJSON("POST", "/topics/u/partitions/0/erase", `{"offsets":[0]}`).wantProblem("unknown-topic")
+
 	page := e.get(p + "/records").wantStatus(200)
 	if n := len(decodeBody[openapi.RecordList](page).Records); n != 3 {
-		t.Errorf("%d of 3 records are left", n)
+		t.Errorf("got %d records after refused erasures, want 3", n)
 	}
 	e.doJSON("POST", p+"/erase",
 		`{"offsets":[0`+strings.Repeat(", 0", 9_999)+`],"cursor":"`+page.header.Get("Next-Cursor")+`"}`).wantStatus(200)

@@ -18,7 +18,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// Registry gives the tests the metrics to lint.
+// Registry returns the registry of the server's metrics.
 func (s *Server) Registry() *prometheus.Registry { return s.monitor.Registry }
 
 // DecodeAppend reads the body of an append.
@@ -30,8 +30,7 @@ func (s *Server) DecodeAppend(r *http.Request) (a store.Append, err error) {
 	return a, err
 }
 
-// ProblemCode returns the code and places of a problem that the server has found, ""
-// for any other error.
+// ProblemCode returns the code and the field errors of a problem, or "" for any other error.
 func ProblemCode(err error) (string, []openapi.MemberError) {
 	p, ok := errors.AsType[*problem.Error](err)
 	if !ok {
@@ -40,8 +39,7 @@ func ProblemCode(err error) (string, []openapi.MemberError) {
 	return string(p.Code), p.Errors
 }
 
-// CheckRules registers the routes that there are, and those that more adds, as a new
-// server does.
+// CheckRules registers the existing routes as a new server does, and then those that more adds.
 func CheckRules(more func(routes chi.Router, guarded func(method, pattern string))) error {
 	s, err := New(Options{})
 	if err != nil || more == nil {
@@ -52,17 +50,17 @@ func CheckRules(more func(routes chi.Router, guarded func(method, pattern string
 	return err
 }
 
-// MemoryHeld returns what bodies and answers are counted to hold, and what they may.
-func (s *Server) MemoryHeld() (bodies, bodiesLimit, answers, answersLimit int64) {
+// MemoryHeld returns the memory that is reserved for bodies and for responses, and the limit of each.
+func (s *Server) MemoryHeld() (bodies, bodiesLimit, responses, responsesLimit int64) {
 	bodiesLimit, bodies, _, _ = s.requests.Bodies.Stats()
-	answersLimit, answers, _, _ = s.requests.Answers.Stats()
-	return bodies, bodiesLimit, answers, answersLimit
+	responsesLimit, responses, _, _ = s.requests.Answers.Stats()
+	return bodies, bodiesLimit, responses, responsesLimit
 }
 
-// SetSlowAfter changes for how long a client may keep others waiting with its body.
+// SetSlowAfter sets how long a client's slow body may keep others waiting.
 func (s *Server) SetSlowAfter(d time.Duration) { s.requests.Bodies.SetSlowAfter(d) }
 
-// WhileDecoding calls do in the middle of decoding each body of a type.
+// WhileDecoding calls do while decoding each body that has the same type as body.
 func (s *Server) WhileDecoding(body any, do func()) {
 	s.validate.RegisterStructValidation(func(validator.StructLevel) { do() }, body)
 }
@@ -73,10 +71,10 @@ func (s *Server) LockTopic(name string) (unlock func()) {
 	return unlock
 }
 
-// DoublesNames reports whether an object in a valid text has two members with the same name.
+// DoublesNames reports whether an object in valid JSON text has two fields with the same name.
 func DoublesNames(text []byte) bool { return !place.Strict(text) }
 
-// Turns returns the number of topics for which the server remembers whose turn it is.
+// Turns returns the number of topics for which the server remembers the next round-robin partition.
 func (s *Server) Turns() int {
 	s.roundRobin.mu.Lock()
 	defer s.roundRobin.mu.Unlock()
@@ -96,5 +94,5 @@ func (s *Server) Awaiting(topic string) int {
 // Status returns the newest status event, for tests that have no credentials for /events.
 func (s *Server) Status() string { return string(s.monitor.After(0).Status) }
 
-// Routes gives the tests the route table.
+// Routes returns the route table.
 func (s *Server) Routes() chi.Routes { return s.routes.(chi.Routes) }
