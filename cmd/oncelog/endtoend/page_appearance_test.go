@@ -21,28 +21,30 @@ import (
 
 const paidOrderJSON = `{"order":17,"state":"paid","amount":129.9}`
 
-// play is what a healthy day looks like: producers that write at their pace, some of whose
-// batches come twice or overtake each other.
-func play(g *serverProcess) {
+// simulateTraffic creates two topics and simulates healthy traffic until the test ends. Some of the producers' batches are sent
+// twice or out of order.
+func simulateTraffic(g *serverProcess) {
 	g.tb.Helper()
 	g.createTopic("orders", 2, openapi.TopicConfig{})
 	g.createTopic("payments", 2, openapi.TopicConfig{})
+
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	for i := range 8 {
 		s := g.newManualProducer([]string{"orders", "payments"}[i/5], i%2)
-		wg.Go(func() { s.play(rand.New(rand.NewPCG(1, uint64(i))), float64(i), done) })
+		wg.Go(func() { s.simulateTraffic(rand.New(rand.NewPCG(1, uint64(i))), float64(i), done) })
 	}
 	g.tb.Cleanup(func() { close(done); wg.Wait() })
 }
 
-func (s *manualProducer) play(r *rand.Rand, phase float64, done <-chan struct{}) {
+// simulateTraffic sends batches at random intervals until done is closed. It ignores errors, because it only provides traffic.
+func (s *manualProducer) simulateTraffic(r *rand.Rand, phase float64, done <-chan struct{}) {
 	began := time.Now()
 	for seq := int64(0); ; {
 		n := int64(1 + r.IntN(6))
 		values := slices.Repeat([]string{paidOrderJSON}, int(n))
 		switch r.IntN(60) {
-		case 0: // overtakes
+		case 0: // a later batch overtakes this one
 			ahead := make(chan struct{})
 			go func() {
 				defer close(ahead)
@@ -55,7 +57,7 @@ func (s *manualProducer) play(r *rand.Rand, phase float64, done <-chan struct{})
 			_, _ = s.send(0, seq, values...)
 			<-ahead
 			seq += n + 1
-		case 1, 2, 3, 4: // comes again
+		case 1, 2, 3, 4: // the batch is sent twice
 			_, _ = s.send(0, seq, values...)
 			fallthrough
 		default:
@@ -63,23 +65,24 @@ func (s *manualProducer) play(r *rand.Rand, phase float64, done <-chan struct{})
 			seq += n
 		}
 
+		pause := r.ExpFloat64() * trafficPauseFactor(time.Since(began), phase) * float64(150*time.Millisecond)
 		select {
 		case <-done:
 			return
-		case <-time.After(time.Duration(r.ExpFloat64() * wave(time.Since(began), phase) * float64(150*time.Millisecond))):
+		case <-time.After(time.Duration(pause)):
 		}
 	}
 }
 
-// wave makes traffic come and go.
-func wave(t time.Duration, phase float64) float64 {
+// trafficPauseFactor returns a factor for the pause between batches, which makes the traffic rise and fall over time.
+func trafficPauseFactor(t time.Duration, phase float64) float64 {
 	s := t.Seconds()
 	return math.Exp(0.5*math.Sin(s/23+phase/9) + 0.35*math.Sin(s/7+phase/5))
 }
 
-// rough is what is long over when the pictures of a long scene are taken: an old instance
-// that is fenced off, and a gap that is filled.
-func rough(g *serverProcess) {
+// causePastProblems causes problems that are long over when the screenshots of a long scene are taken: an old instance is fenced,
+// and a gap is left and then filled.
+func causePastProblems(g *serverProcess) {
 	g.tb.Helper()
 	a, b := g.newManualProducer("orders", 0), g.newManualProducer("payments", 0)
 	a.mustSend(0, 0, paidOrderJSON)
@@ -89,8 +92,9 @@ func rough(g *serverProcess) {
 	b.mustSend(0, 0, paidOrderJSON)
 }
 
-// trouble adds everything that can go wrong. It gives a producer that waits for a batch.
-func trouble(g *serverProcess) (waits int64) {
+// causeCurrentProblems causes every kind of producer problem, and adds two consumers. It returns the id of a producer that has a
+// batch held while an earlier one is missing.
+func causeCurrentProblems(g *serverProcess) (waitingPID int64) {
 	g.tb.Helper()
 	g.createTopic("refunds", 1, openapi.TopicConfig{})
 	a, b, c := g.newManualProducer("refunds", 0), g.newManualProducer("refunds", 0), g.newManualProducer("refunds", 0)
@@ -104,9 +108,8 @@ func trouble(g *serverProcess) (waits int64) {
 		c.mustSend(0, 2*i, paidOrderJSON, paidOrderJSON)
 	}
 	c.wantRefused(producer.CodeSequenceReused, 0, 12, paidOrderJSON, `{"order":17,"state":"open"}`)
-
 	go func() {
-		_, _ = c.send(0, 18, paidOrderJSON, paidOrderJSON) // it is held while pictures are taken
+		_, _ = c.send(0, 18, paidOrderJSON, paidOrderJSON) // held while the screenshots are taken
 	}()
 
 	for _, consumer := range []string{"billing", "mail"} {
@@ -119,7 +122,7 @@ func trouble(g *serverProcess) (waits int64) {
 	return c.pid
 }
 
-// sceneLength is how long the scene is played before the first picture.
+// sceneLength returns how long the simulated traffic runs before the first screenshot.
 func sceneLength(t *testing.T) time.Duration {
 	t.Helper()
 	text := os.Getenv(sceneTimeVariable)
@@ -133,20 +136,21 @@ func sceneLength(t *testing.T) time.Duration {
 	return d
 }
 
-// TestPageLook shows every view to a checker of accessibility, in both themes and at two
-// widths, and holds it to the width of the window. It can also take pictures.
+// TestPageLook checks that every view is accessible and fits the window, in both themes and at two widths. It also
+// takes the screenshots, if ONCELOG_SCREENSHOTS is set.
 func TestPageLook(t *testing.T) {
 	g := newPageServer(t, "--reorder-wait", "29s", "--push-allow", "127.0.0.1")
-	play(g)
-	t.Cleanup(g.kill) // to stop it would take until the end of what is held
+	simulateTraffic(g)
+	t.Cleanup(g.kill) // a clean stop would wait for the held batch
+
 	if length := sceneLength(t); length > 2*time.Minute {
-		g.putPush("payments", "shop", openapi.PushRequest{URL: customersTarget(t, 0), Concurrency: new(16)})
+		g.putPush("payments", "shop", openapi.PushRequest{URL: acceptingPushTarget(t, 0), Concurrency: new(16)})
 		g.startWorker("orders", "ledger")
 		time.Sleep(length / 3)
-		rough(g)
+		causePastProblems(g)
 		time.Sleep(length - length/3 - 20*time.Second)
 		g.putPush("orders", "warehouse", openapi.PushRequest{
-			URL: customersTarget(t, 60*time.Millisecond), Concurrency: new(16), From: "-8000",
+			URL: acceptingPushTarget(t, 60*time.Millisecond), Concurrency: new(16), From: "-8000",
 		})
 		time.Sleep(20 * time.Second)
 	} else {
@@ -157,13 +161,13 @@ func TestPageLook(t *testing.T) {
 	eval[chromedp.Void](p, axeScript(t))
 	for _, theme := range []string{"light", "dark"} {
 		p.setTheme(theme)
-		// What rough has left is marked as seen.
+		// Mark the findings about the past problems as seen.
 		p.waitUntil(`(document.querySelector(".urgent .links button")?.click(), document.querySelector("#sentence").textContent === "Nothing lost, nothing doubled.")`)
 		p.wantAccessible("calm, " + theme)
 		p.saveScreenshot("calm-1440-" + theme)
 	}
 
-	waits := trouble(g)
+	waitingPID := causeCurrentProblems(g)
 	views := []struct{ name, hash, title, ready string }{
 		{"overview", "#/", "oncelog", `document.querySelectorAll(".urgent li").length >= 3`},
 		{"topics", "#/topics", "Topics – oncelog", `document.querySelector("tbody tr")`},
@@ -177,7 +181,7 @@ func TestPageLook(t *testing.T) {
 		},
 		{"producers", "#/producers", "Producers – oncelog", `document.querySelector("tbody tr")`},
 		{
-			"producer", fmt.Sprintf("#/producers/%d", waits), fmt.Sprintf("Producer %d – oncelog", waits),
+			"producer", fmt.Sprintf("#/producers/%d", waitingPID), fmt.Sprintf("Producer %d – oncelog", waitingPID),
 			`document.querySelector(".blocks .gap") && document.querySelector(".findings li")`,
 		},
 		{"consumers", "#/consumers", "Consumers – oncelog", `document.querySelectorAll("tbody tr").length >= 2`},
@@ -189,7 +193,7 @@ func TestPageLook(t *testing.T) {
 		{"nowhere", "#/nowhere", "Page not found – oncelog", `true`},
 	}
 
-	p.allowFailedRequests.Store(true) // of what is tried
+	p.allowFailedRequests.Store(true) // the example in the view "try" is refused on purpose
 	for _, width := range []int64{1440, 390} {
 		for _, v := range views {
 			p.setViewport(width, 900)
@@ -208,8 +212,8 @@ func TestPageLook(t *testing.T) {
 	}
 }
 
-// TestPageKeyboard: without a mouse one gets to the content, to a view, and is told where
-// one is.
+// With the keyboard alone, a user can skip to the content and open a view. The page then focuses the view's heading
+// and marks it in the navigation.
 func TestPageKeyboard(t *testing.T) {
 	g := newPageServer(t)
 	p := openPage(t, g)
@@ -220,7 +224,7 @@ func TestPageKeyboard(t *testing.T) {
 	}
 	p.do(chromedp.KeyEvent(kb.Tab))
 	if got := focus(); got != "Skip to the content" {
-		t.Errorf("first comes %q", got)
+		t.Errorf("the first Tab focuses %q, want the skip link", got)
 	}
 
 	p.do(chromedp.KeyEvent(kb.Enter))
@@ -229,37 +233,39 @@ func TestPageKeyboard(t *testing.T) {
 	p.do(chromedp.KeyEvent(kb.Tab), chromedp.KeyEvent(kb.Enter))
 	p.waitUntil(`document.title === "Topics – oncelog"`)
 	if got := eval[string](p, `document.activeElement.tagName + " " + document.activeElement.textContent`); got != "H1 Topics" {
-		t.Errorf("the focus is on %q", got)
+		t.Errorf("the focus is on %q, want the heading Topics", got)
 	}
 	if got := p.text(`.page-nav [aria-current="page"]`); got != "Topics" {
-		t.Errorf("the current view is %q", got)
+		t.Errorf("the current view is %q, want Topics", got)
 	}
 }
 
-// TestPageTheme: the page follows the system until another theme is chosen, and keeps it.
+// The page follows the system's theme until the user chooses another, and keeps that choice after a reload.
 func TestPageTheme(t *testing.T) {
 	g := newPageServer(t)
 	p := openPage(t, g)
-	ground := func() string { return eval[string](p, `getComputedStyle(document.body).backgroundColor`) }
+	background := func() string { return eval[string](p, `getComputedStyle(document.body).backgroundColor`) }
+
 	p.setTheme("light")
-	light := ground()
+	light := background()
 	p.setTheme("dark")
-	dark := ground()
+	dark := background()
 	if light == dark {
-		t.Fatalf("both are %s", light)
+		t.Fatalf("both themes have the background %s, want different ones", light)
 	}
 
-	for _, want := range []struct{ text, ground string }{
+	for _, want := range []struct{ text, background string }{
 		{"Theme: light", light}, {"Theme: dark", dark}, {"Theme: auto", dark}, {"Theme: light", light},
 	} {
 		p.click("#theme")
-		if got := ground(); got != want.ground || p.text("#theme") != want.text {
-			t.Errorf("%s: %s, want %s: %s", p.text("#theme"), got, want.text, want.ground)
+		if got := background(); got != want.background || p.text("#theme") != want.text {
+			t.Errorf("got %q with the background %s, want %q with %s", p.text("#theme"), got, want.text, want.background)
 		}
 	}
 
 	p.do(chromedp.Reload())
-	if got := ground(); got != light || !strings.Contains(p.text("#theme"), "light") {
-		t.Errorf("after a reload: %s", got)
+	if got := background(); got != light || !strings.Contains(p.text("#theme"), "light") {
+		t.Errorf("after a reload, got %q with the background %s, want the light theme with %s",
+			p.text("#theme"), got, light)
 	}
 }

@@ -38,19 +38,21 @@ func TestPageAnnouncesOnlyChangesOfState(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	g.newManualProducer("orders", 0).mustSend(0, 0, paidOrderJSON)
+
 	p := openPage(t, g)
 	p.allowFailedRequests.Store(true)
 	p.visit("#/topics/orders", "orders – oncelog")
 	p.waitForText("#sentence", "Nothing lost")
 	p.waitUntil(`document.querySelector(".records li")`)
 	p.recordAnnouncements()
+
 	for _, sentence := range []string{"1 append was refused.", "2 appends were refused.", "3 appends were refused."} {
 		eval[int](p, `fetch("topics/odrers/records", { method: "POST", body: "1" }).then((r) => r.status)`)
 		p.waitForText("#sentence", sentence)
 	}
 	if said := eval[[]string](p, `said`); len(said) == 0 || said[0] != "1 append was refused." ||
 		slices.Contains(said, "3 appends were refused.") {
-		t.Errorf("a screen reader says %q", said)
+		t.Errorf("a screen reader says %q, want the first refusal first, and not the third", said)
 	}
 
 	g.kill()
@@ -60,7 +62,7 @@ func TestPageAnnouncesOnlyChangesOfState(t *testing.T) {
 		`{ said.length = 0; window.reads = 0; const real = fetch; window.fetch = (url, options) => { reads += url.includes("/records?"); return real(url, options); }; }`)
 	p.waitUntil(`reads >= 3`)
 	if said := eval[[]string](p, `said`); len(said) > 0 {
-		t.Errorf("while the server stays away, a screen reader says %q", said)
+		t.Errorf("while the server stays down, a screen reader says %q, want nothing", said)
 	}
 }
 

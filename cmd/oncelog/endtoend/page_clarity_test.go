@@ -16,21 +16,23 @@ func TestPageCopiesACommandForThisServer(t *testing.T) {
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.createTopic("failed", 1, openapi.TopicConfig{})
 	g.putPush("payments", "-shop", openapi.PushRequest{
-		URL: answeringTarget(t, 0, alwaysStatus(422)), DeadLetterTopic: "failed", MaxAttempts: new(1),
+		URL: respondingPushTarget(t, 0, alwaysStatus(422)), DeadLetterTopic: "failed", MaxAttempts: new(1),
 	})
 	g.appendEvents("payments", 1)
+
 	p := openPage(t, g)
 	p.waitForText(".urgent", `Consumer "-shop"Topic "payments"`)
 	p.waitForText(".urgent", "oncelog dead-letters list")
 	eval[chromedp.Void](p, `{ document.execCommand = () => { window.copied = document.querySelector("textarea").value; }; }`)
 	p.clickButton(".urgent", "Copy")
+
 	command := eval[string](p, `copied`)
 	if want := "oncelog dead-letters list --url " + g.url + " -- payments -shop"; command != want {
 		t.Fatalf("the copied command is %q, want %q", command, want)
 	}
 
 	if out, err := exec.Command("sh", "-c", command).CombinedOutput(); err != nil || !strings.Contains(string(out), "422") {
-		t.Errorf("%s: %v\n%s", command, err, out)
+		t.Errorf("%s = %v, want success and a dead letter with the status 422; output:\n%s", command, err, out)
 	}
 }
 
@@ -38,6 +40,7 @@ func TestPageCopiesACommandForThisServer(t *testing.T) {
 func TestPageSaysThatItMeasuresRates(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
+
 	p := openPage(t, g)
 	p.waitForText("#live", "live")
 	eval[chromedp.Void](p, `new MutationObserver(() => window.rates?.add(document.querySelector('td[data-column="rate"]')?.textContent))

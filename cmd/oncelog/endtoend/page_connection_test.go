@@ -50,6 +50,7 @@ func TestPageNoticesAFrozenServer(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	g.newManualProducer("orders", 0).mustSend(0, 0, paidOrderJSON)
+
 	p := openPage(t, g)
 	p.reloadWith(fastTimers)
 	p.waitUntil(`document.body.innerText.includes("No recent events.")`)
@@ -71,6 +72,7 @@ func TestPageNoticesAFrozenServer(t *testing.T) {
 func TestPagePollsWhileHidden(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
+
 	p := openPage(t, g)
 	p.allowFailedRequests.Store(true)
 	p.reloadWith(fastTimers)
@@ -81,6 +83,7 @@ func TestPagePollsWhileHidden(t *testing.T) {
 	p.waitForText(`[data-fact="Open streams"]`, "0")
 	g.newManualProducer("orders", 0).wantRefused(producer.CodeOutOfOrderSequence, 0, 100_000, paidOrderJSON)
 	p.waitUntil(`document.title === "(1) oncelog"`)
+
 	g.kill()
 	p.waitUntil(`document.title === "✕ oncelog"`)
 
@@ -111,6 +114,7 @@ func TestPageWithStorageBlocked(t *testing.T) {
 		Object.defineProperty(window, area, { get() { throw new DOMException("Access is denied", "SecurityError"); } });
 	}`)
 	p.useToken(g.createToken("--scope", "consume", "--name", "screen"))
+
 	s := g.newManualProducer("orders", 0)
 	s.mustSend(0, 0, `1`)
 	if _, err := s.send(0, 0, `2`); err == nil {
@@ -138,13 +142,14 @@ func TestPageShowsNothingBeforeTheFirstResponse(t *testing.T) {
 	}))
 	t.Cleanup(front.Close)
 	t.Cleanup(front.CloseClientConnections) // Close would wait for the event stream.
+
 	p := openPage(t, &serverProcess{url: front.URL})
 	p.allowFailedRequests.Store(true)
 
 	p.waitForText("#sentence", "The server is not responding.")
 	p.saveScreenshot("unreachable")
 	if got := eval[string](p, `document.querySelector("main").innerText.trim()`); got != "Overview" {
-		t.Errorf("without any data, the page shows %q", got)
+		t.Errorf("without any data, the page shows %q, want only the heading Overview", got)
 	}
 	for _, hash := range []string{
 		"topics", "topics/t", "topics/t/0", "producers", "producers/0", "consumers", "consumers/t/c", "story/t/0/0",
@@ -167,6 +172,7 @@ func TestPageNavigationAt320Pixels(t *testing.T) {
 	p := openPage(t, newPageServer(t))
 	p.setViewport(320, 640)
 	p.waitForText("#sentence", "Ready.")
+
 	crowded := eval[[]string](p, `document.fonts.ready.then(() => [...document.querySelectorAll(".page-nav a + a")].filter((link) => {
 		const [left, right] = [link.previousElementSibling, link].map((a) => a.getBoundingClientRect());
 		return left.top === right.top && right.left - left.right < 6;

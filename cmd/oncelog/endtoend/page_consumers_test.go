@@ -18,25 +18,28 @@ func TestPageNamesTheRecordsOfLettersAndAttempts(t *testing.T) {
 		}
 	}))
 	t.Cleanup(target.Close)
+
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.createTopic("payments-failed", 1, openapi.TopicConfig{})
 	g.appendRecords("payments", 0, jsonRecord("evt_0", `{"type":"invoice.paid"}`),
 		jsonRecord("anna", `{"mail":"anna@example.org"}`),
 		textRecord(markup), jsonRecord("evt_3", `{"type":"charge.refunded"}`))
 	g.putPush("payments", "shop", openapi.PushRequest{URL: target.URL, DeadLetterTopic: "payments-failed", MaxAttempts: new(1)})
+
 	p := openPage(t, g)
-	p.allowFailedRequests.Store(true) // of the trimmed record
+	p.allowFailedRequests.Store(true) // the page asks for a trimmed record
 	p.visit("#/consumers/payments/shop", "shop – oncelog")
 	const letters, attempts = `[aria-label="Open dead letters"] li`, `[aria-label="attempts"] tbody tr`
-	has := func(selector string, want ...string) {
+	waitForTexts := func(selector string, want ...string) {
 		t.Helper()
 		p.waitUntil(fmt.Sprintf(`[...document.querySelectorAll(%q)].map((e) => e.textContent).sort().join("|") === %q`,
 			selector, strings.Join(want, "|")))
 	}
-	has(letters+" > a", "anna", "evt_0", "p0 #2")
-	has(letters+" .record-about", markup, "invoice.paid", `{"mail":"anna@example.org"}`)
-	has(attempts+".failed a", "anna", "evt_0", "p0 #2")
-	has(attempts+`:not(.failed) :is(a, [data-column="event"], [data-column="answer"])`, "Delivered (200)",
+
+	waitForTexts(letters+" > a", "anna", "evt_0", "p0 #2")
+	waitForTexts(letters+" .record-about", markup, "invoice.paid", `{"mail":"anna@example.org"}`)
+	waitForTexts(attempts+".failed a", "anna", "evt_0", "p0 #2")
+	waitForTexts(attempts+`:not(.failed) :is(a, [data-column="event"], [data-column="answer"])`, "Delivered (200)",
 		"charge.refunded", "evt_3")
 	p.checkAppearance("labels")
 
@@ -47,12 +50,12 @@ func TestPageNamesTheRecordsOfLettersAndAttempts(t *testing.T) {
 	p.click(letters + ` a[href="#/story/payments/0/1"]`)
 	p.waitForText(".story-head", "It has since been erased.")
 	if text := p.text("main"); strings.Contains(text, "anna") {
-		t.Errorf("the story of the erased record says %q", text)
+		t.Errorf("the story of the erased record says %q, want no trace of its key or value", text)
 	}
 
 	g.oncelog("topic", "trim", "payments", "--partition", "0", "--before", "1")
 	p.visit("#/consumers/payments/shop", "shop – oncelog")
-	has(letters+" > a", "evt_0", "p0 #1", "p0 #2") // from the copy
+	waitForTexts(letters+" > a", "evt_0", "p0 #1", "p0 #2") // evt_0 now comes from the dead letter's copy
 }
 
 func TestPageLinksAStuckConsumerToItsRecord(t *testing.T) {
@@ -70,11 +73,12 @@ func TestPageLinksAStuckConsumerToItsRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-
 	claim()
+
 	p := openPage(t, g)
 	const story = `a[href="#/story/orders/0/1"]`
 	p.waitUntil(`document.querySelector('.urgent ` + story + `')`)
+
 	p.visit("#/consumers/orders/mail", "mail – oncelog")
 	p.waitForText("#consumer-findings", "is stuck at offset 1")
 	p.waitForText("#consumer-findings", "no sign of life")
@@ -89,7 +93,8 @@ func TestPageShowsHowToRetryAWorkersLetters(t *testing.T) {
 	g.createTopic("refunds", 1, openapi.TopicConfig{})
 	g.createTopic("failed", 1, openapi.TopicConfig{})
 	g.appendRecords("refunds", 0, textRecord("a refund"))
-	claimed, err := g.client.Claim(t.Context(), "refunds", "orders", openapi.ClaimRequest{Member: "worker"}) // a name that the example has too
+	// The consumer has a name that also occurs in the page's example code.
+	claimed, err := g.client.Claim(t.Context(), "refunds", "orders", openapi.ClaimRequest{Member: "worker"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,14 +109,13 @@ func TestPageShowsHowToRetryAWorkersLetters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-
 	r.Header = http.Header{"Content-Type": {"application/json"}, "Idempotency-Key": {"letter"}}
-	answer, err := http.DefaultClient.Do(r)
-	if err != nil || answer.StatusCode/100 != 2 {
-		t.Fatalf("%+v, %v", answer, err)
+	response, err := http.DefaultClient.Do(r)
+	if err != nil || response.StatusCode/100 != 2 {
+		t.Fatalf("POST /transactions = %+v, %v; want a 2xx status", response, err)
 	}
+	response.Body.Close()
 
-	answer.Body.Close()
 	p := openPage(t, g)
 	p.visit("#/consumers/refunds/orders", "orders – oncelog")
 	p.waitUntil(`document.querySelector('[data-language="Python"]')`)

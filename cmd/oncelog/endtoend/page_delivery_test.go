@@ -21,8 +21,8 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// answeringTarget returns the URL of a target that takes its time, and then answers with the status for the record's key.
-func answeringTarget(t *testing.T, takes time.Duration, status func(key string) int) string {
+// respondingPushTarget returns the URL of a push target that responds after a delay, with the status for the record's key.
+func respondingPushTarget(t *testing.T, takes time.Duration, status func(key string) int) string {
 	t.Helper()
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		time.Sleep(takes)
@@ -32,10 +32,10 @@ func answeringTarget(t *testing.T, takes time.Duration, status func(key string) 
 	return target.URL
 }
 
-// customersTarget returns the URL of a target that knows every customer.
-func customersTarget(t *testing.T, takes time.Duration) string {
+// acceptingPushTarget returns the URL of a push target that accepts every record after a delay.
+func acceptingPushTarget(t *testing.T, takes time.Duration) string {
 	t.Helper()
-	return answeringTarget(t, takes, alwaysStatus(http.StatusOK))
+	return respondingPushTarget(t, takes, alwaysStatus(http.StatusOK))
 }
 
 func alwaysStatus(status int) func(string) int { return func(string) int { return status } }
@@ -76,6 +76,7 @@ func (g *serverProcess) appendEvents(topic string, n int) {
 	g.appendEventsOf(topic, n, func(i int) int { return i % 50 })
 }
 
+// appendEventsOf appends n events. The key of event i is that of customer(i).
 func (g *serverProcess) appendEventsOf(topic string, n int, customer func(i int) int) {
 	g.tb.Helper()
 	events := make([]batch.Record, n)
@@ -87,11 +88,12 @@ func (g *serverProcess) appendEventsOf(topic string, n int, customer func(i int)
 	}
 }
 
+// deliveryRow returns the selector of a consumer's row in the overview.
 func deliveryRow(topic, name string) string {
 	return fmt.Sprintf(`.delivery tr:has(a[href="#/consumers/%s/%s"])`, topic, name)
 }
 
-func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
+func TestPageOverviewExplainsDelayedPushes(t *testing.T) {
 	g := newPageServer(t, "--push-allow", "127.0.0.1", "--stuck-after", "4s")
 	down := httptest.NewServer(nil)
 	down.Close()
@@ -111,8 +113,8 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 		events      int
 		customer    func(i int) int // nil: one of 50
 		headline    string
-		says        []string
-		omits       string
+		wantTexts   []string
+		unwanted    string // a regular expression
 	}{
 		{
 			"down", down.URL, 16, 200, nil, "A push's target is not accepting any records.", []string{
@@ -120,27 +122,27 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 			}, "cus_|same key|seek",
 		},
 		{
-			"broken", answeringTarget(t, 0, alwaysStatus(500)), 16, 200, nil, "A push's target is not accepting any records.",
+			"broken", respondingPushTarget(t, 0, alwaysStatus(500)), 16, 200, nil, "A push's target is not accepting any records.",
 			[]string{"500 Internal"}, "cus_|same key|seek",
 		},
 		{
-			"limited", answeringTarget(t, 20*time.Millisecond, limited), 16, 4000, nil, "overloaded or rate limiting.",
+			"limited", respondingPushTarget(t, 20*time.Millisecond, limited), 16, 4000, nil, "overloaded or rate limiting.",
 			[]string{"it accepts about", "push update limited shop --rate"}, "cus_|seek",
 		},
 		{
-			"refunds", answeringTarget(t, 0, notFoundForCus7), 16, 200, nil, "A push is failing for some keys.",
+			"refunds", respondingPushTarget(t, 0, notFoundForCus7), 16, 200, nil, "A push is failing for some keys.",
 			[]string{`"cus_7" (4 waiting)`, "leaves no copy", "keys failing"}, "Done in",
 		},
 		{
-			"imports", customersTarget(t, 200*time.Millisecond), 16, 2000, func(int) int { return 3 },
+			"imports", acceptingPushTarget(t, 200*time.Millisecond), 16, 2000, func(int) int { return 3 },
 			"A busy key is slowing down a push.", []string{`"cus_3"`, "will not help"}, "push update",
 		},
 		{
-			"crowded", answeringTarget(t, 0, notFoundForCus7), 16, 22_000, func(i int) int { return 7 + i%2*(1+i%50) },
+			"crowded", respondingPushTarget(t, 0, notFoundForCus7), 16, 22_000, func(i int) int { return 7 + i%2*(1+i%50) },
 			"A push has too many pending records.", []string{`"cus_7"`, "all later records"}, "only later",
 		},
 		{
-			"payments", customersTarget(t, 200*time.Millisecond), 1, 2000, nil, "A push is behind.", []string{
+			"payments", acceptingPushTarget(t, 200*time.Millisecond), 1, 2000, nil, "A push is behind.", []string{
 				"push update payments shop --concurrency 16", "The lag is falling",
 			}, "Done in",
 		},
@@ -156,12 +158,12 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 		p.waitForText(".urgent summary", `"shop" of topic "`+c.topic+`"`)
 		p.waitForText("#sentence", c.headline)
 		p.waitForText(deliveryRow(c.topic, "shop"), "shop")
-
-		for _, text := range c.says {
+		for _, text := range c.wantTexts {
 			p.waitForMainText(text)
 		}
-		if text := eval[string](p, `document.querySelector("main").innerText`); regexp.MustCompile(c.omits).MatchString(text) {
-			t.Errorf("%s: the overview says %s:\n%s", c.topic, c.omits, text)
+		text := eval[string](p, `document.querySelector("main").innerText`)
+		if regexp.MustCompile(c.unwanted).MatchString(text) {
+			t.Errorf("%s: want no match for %q in the overview, got:\n%s", c.topic, c.unwanted, text)
 		}
 
 		p.checkAppearance("delivery-" + c.topic)
@@ -185,24 +187,26 @@ func TestPageOverviewTellsWhatHoldsAPushUp(t *testing.T) {
 	p.waitForText(`[data-level="ok"] #sentence`, "Nothing lost")
 }
 
-func TestPageOverviewTellsHowWorkersDo(t *testing.T) {
+func TestPageOverviewShowsWorkerStatus(t *testing.T) {
 	g := newPageServer(t, "--push-allow", "127.0.0.1", "--stuck-after", "4s")
 	for _, topic := range []string{"refunds", "orders"} {
 		g.createTopic(topic, 1, openapi.TopicConfig{})
 	}
-	g.putPush("refunds", "accounts", openapi.PushRequest{URL: customersTarget(t, 0)})
+	g.putPush("refunds", "accounts", openapi.PushRequest{URL: acceptingPushTarget(t, 0)})
 	stopWorker := g.startWorker("orders", "ledger")
 	g.appendEvents("orders", 20)
+
 	p := openPage(t, g)
 	p.waitForText("#delivery-summary", "All 2 consumers are up to date.")
 	p.waitForText(`[data-level="ok"] #sentence`, "Nothing lost")
 	p.checkAppearance("delivery-healthy")
+
 	p.visit("#/consumers", "Consumers – oncelog")
 	p.waitForMainText("1 idle worker")
 	p.visit("#/consumers/refunds/accounts", "accounts – oncelog")
 	p.waitForMainText("This server has made no delivery attempts")
 	if text := eval[string](p, `document.querySelector("main").innerText`); strings.Contains(text, "Recent attempts") {
-		t.Errorf("a heading without attempts:\n%s", text)
+		t.Errorf("want no heading for recent attempts while there are none, got:\n%s", text)
 	}
 	p.visit("#/", "oncelog")
 
@@ -212,6 +216,7 @@ func TestPageOverviewTellsHowWorkersDo(t *testing.T) {
 	p.waitForText(".urgent summary", "300 records wait")
 	p.waitForText(deliveryRow("orders", "ledger"), "No worker has polled since")
 	p.checkAppearance("delivery-dead")
+
 	p.click(".urgent .links > button")
 	p.waitForText(`[data-level="ok"] #sentence`, "Nothing lost")
 	p.waitForText(deliveryRow("orders", "ledger"), "scheduled")
@@ -221,6 +226,7 @@ func TestPageOverviewTellsHowWorkersDo(t *testing.T) {
 	p.visit("#/consumers/orders/ledger", "ledger – oncelog")
 	p.waitForText("#consumer-schedule", "This consumer is marked as scheduled")
 	p.checkAppearance("delivery-scheduled")
+
 	g.oncelog("consumers", "update", "orders", "ledger", "--no-scheduled")
 	p.visit("#/", "oncelog")
 	p.waitForText("#sentence", "A consumer has no worker.")

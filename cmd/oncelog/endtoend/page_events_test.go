@@ -21,7 +21,7 @@ func TestPageCombinesConditions(t *testing.T) {
 		jsonRecord("cus_17", `{"type":"charge.refunded","name":"Anna"}`))
 
 	p := openPage(t, g)
-	p.allowFailedRequests.Store(true) // of texts that are no event id
+	p.allowFailedRequests.Store(true) // the page also looks each text up as an event id
 	p.visit("#/topics/payments", "payments – oncelog")
 
 	for _, c := range []struct {
@@ -49,7 +49,7 @@ func TestPageCombinesConditions(t *testing.T) {
 		p.waitUntil(`document.querySelector("progress").hidden`)
 		p.wantSearchResults(c.summary, want...)
 		if exported := p.download("ndjson"); strings.Count(exported, "\n") != len(want) {
-			t.Errorf("%s exports %q", c.text, exported)
+			t.Errorf("the search %s exports %q, want %d lines", c.text, exported, len(want))
 		}
 	}
 
@@ -70,7 +70,7 @@ func TestPageCombinesConditions(t *testing.T) {
 		p.waitForMainText(note)
 		if !eval[bool](p,
 			`!document.querySelector("#search-progress") && !document.querySelector("[data-export]").checkVisibility()`) {
-			t.Errorf("%s is searched for or can be exported", text)
+			t.Errorf("the invalid search %s was started or can be exported, want neither", text)
 		}
 	}
 }
@@ -82,6 +82,7 @@ func TestPageListsEvents(t *testing.T) {
 	t.Cleanup(target.Close)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.createTopic("payments-failed", 1, openapi.TopicConfig{})
+
 	pushed := jsonRecord("evt_2", `{"ref":"main"}`)
 	pushed.Headers = []batch.Header{{Name: "x-github-event", Value: "push"}}
 	long := `{"type":"charge.refunded","lines":[` + strings.Repeat("1,", 60) + `"the end"]}`
@@ -90,7 +91,7 @@ func TestPageListsEvents(t *testing.T) {
 	g.putPush("payments", "shop", openapi.PushRequest{
 		URL: target.URL, DeadLetterTopic: "payments-failed", MaxAttempts: new(1), Filter: map[string][]string{"key": {"evt_1"}},
 	})
-	// A letter as a copy from another server leaves it: its record is not the one at its origin.
+	// Copying from another server can leave a dead letter whose origin points to a different record.
 	copied := jsonRecord("evt_9", `{"type":"invoice.voided"}`)
 	copied.Headers = []batch.Header{
 		{Name: "oncelog-origin", Value: "payments/0/0"}, {Name: "oncelog-consumer", Value: "shop"},
@@ -123,8 +124,9 @@ func TestPageListsEvents(t *testing.T) {
 	p.waitUntil(`document.querySelector('` + differs + ` .letter-differs').checkVisibility()`)
 	if got := p.texts(differs + " :is(a[href], button:not([hidden]), .record-about:not(:empty))"); !slices.Equal(got,
 		[]string{"Dismiss"}) {
-		t.Errorf("the letter of another record has %q", got)
+		t.Errorf("the dead letter of a different record offers %q, want only Dismiss", got)
 	}
+
 	gone, err := g.client.Resend(t.Context(), "payments", "shop", 0, 0)
 	must(t, err)
 	p.clickButton("main", "Resend all")
@@ -142,9 +144,10 @@ func TestPageListsEvents(t *testing.T) {
 
 	p.visit("#/topics/payments/0", "payments/0 – oncelog")
 	p.waitUntil(marked + ` === "evt_1"`)
-	handler.mend()
+	handler.repair()
 	g.oncelog("push", "resend", "payments", "shop", "--partition", "0", "--offset", "1")
 	p.waitUntil(marked + ` === ""`)
+
 	p.search("plain")
 	p.wantSearchResults("1 match", "3")
 	if eval[bool](p, `document.querySelector(".type-head").checkVisibility()`) {
@@ -164,7 +167,7 @@ func TestPageLimitsIndentation(t *testing.T) {
 		p.visit(fmt.Sprint("#/story/orders/0/", offset), fmt.Sprintf("Story of offset %d – oncelog", offset))
 		p.waitUntil(`document.querySelector(".record-more pre")`)
 		if n := eval[int](p, `document.querySelector(".record-more pre").textContent.length`); n > len(value)+1000 {
-			t.Fatalf("%d bytes have become %d", len(value), n)
+			t.Fatalf("a value of %d bytes is shown with %d characters, want at most 1000 more", len(value), n)
 		}
 		if strings.Join(strings.Fields(p.text(".record-more pre")), "") != value {
 			t.Errorf("the value at offset %d is not shown whole", offset)

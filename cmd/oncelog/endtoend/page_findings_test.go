@@ -29,9 +29,8 @@ func TestPageShowsRefusals(t *testing.T) {
 	p.waitForText(".urgent", `40 appends to topic "paymnets" were refused: 404 unknown-topic.`)
 	p.waitForText(".urgent", "<b>bold</b> oncelog topic delete")
 	if commands := strings.Join(p.texts(".inline-command"), " "); strings.Contains(commands, "delete") {
-		t.Errorf("a stranger's text is offered as a command: %s", commands)
+		t.Errorf("got the commands %q, want none made from the text of a refused request", commands)
 	}
-
 	p.waitForText(`[data-total="refused"]`, "42")
 	p.waitForText(`[aria-label="Recent events"]`, "One request from an unknown client")
 	eval[chromedp.Void](p, axeScript(t))
@@ -44,13 +43,12 @@ func TestPageShowsRefusals(t *testing.T) {
 			p.saveScreenshot(fmt.Sprintf("refusals-%d-%s", width, theme))
 		}
 	}
-
 	p.wantAccessible("refusals")
 	p.waitUntil(`(document.querySelector(".urgent .links button")?.click(), document.querySelector("#verdict").dataset.level === "ok")`)
 	p.waitForText("#sentence", "Nothing new needs attention.")
 }
 
-// TestPageSearchesAllTopics: the page loads 1,000 topics at most.
+// The search finds a topic beyond the 1,000 that the page loads at most.
 func TestPageSearchesAllTopics(t *testing.T) {
 	g := newPageServer(t)
 	var all sync.WaitGroup
@@ -61,11 +59,12 @@ func TestPageSearchesAllTopics(t *testing.T) {
 			}
 		})
 	}
-
 	all.Wait()
+
 	p := openPage(t, g)
 	p.visit("#/topics", "Topics – oncelog")
 	p.waitForText("main", "Showing the first 100.")
+
 	search := chromedp.CSS(`[aria-label="Search topics"]`)
 	p.do(chromedp.SendKeys(search, "R-49-20"))
 	p.waitUntil(`document.querySelector("tbody").rows.length === 1 && document.querySelector("tbody th").textContent === "customer-49-20"`)

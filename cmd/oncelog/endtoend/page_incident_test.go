@@ -16,41 +16,41 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// brokenHandler is a push's target that refuses all records, with markup in its answer, until it is mended.
+// brokenHandler is a push target that refuses all records, with markup in its response, until it is repaired.
 type brokenHandler struct {
 	mu                sync.Mutex
-	mended            bool
+	repaired          bool
 	refused, accepted []string // ids
 }
 
-const handlerSays = "no customer " + markup + " in the database, so the payment cannot be booked"
+const brokenHandlerResponse = "no customer " + markup + " in the database, so the payment cannot be booked"
 
 func (b *brokenHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if id := r.Header.Get("Webhook-Id"); b.mended {
+	if id := r.Header.Get("Webhook-Id"); b.repaired {
 		b.accepted = append(b.accepted, id)
 	} else {
 		b.refused = append(b.refused, id)
 		w.WriteHeader(http.StatusUnprocessableEntity)
-		fmt.Fprint(w, handlerSays)
+		fmt.Fprint(w, brokenHandlerResponse)
 	}
 }
 
-func (b *brokenHandler) mend() {
+func (b *brokenHandler) repair() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.mended = true
+	b.repaired = true
 }
 
-// expectResent waits until it has accepted exactly the records that it had refused at these places, under the same ids.
-func (b *brokenHandler) expectResent(t *testing.T, places ...int) {
+// wantResent waits until the handler has accepted exactly the ids at these indexes of its list of refused ids.
+func (b *brokenHandler) wantResent(t *testing.T, indexes ...int) {
 	t.Helper()
 	eventually(t, func() error {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		var want []string
-		for _, i := range places {
+		for _, i := range indexes {
 			want = append(want, b.refused[i])
 		}
 		if !slices.Equal(b.accepted, want) {
@@ -60,8 +60,8 @@ func (b *brokenHandler) expectResent(t *testing.T, places ...int) {
 	})
 }
 
-// startIncident starts a server with tokens, on which the push shop has given up the events evt_0, evt_1 and so on of the
-// topic payments. The page shows it to an admin.
+// startIncident starts a server with access control, on which the push "shop" has made dead letters of the events
+// evt_0, evt_1 and so on in the topic "payments". It opens the page with an admin's token.
 func startIncident(t *testing.T, events int) (*serverProcess, *page, *brokenHandler) {
 	t.Helper()
 	testrun.Long(t)
@@ -82,7 +82,7 @@ func startIncident(t *testing.T, events int) (*serverProcess, *page, *brokenHand
 	}
 
 	p := openPage(t, g)
-	p.allowFailedRequests.Store(true) // of requests without the right token
+	p.allowFailedRequests.Store(true) // requests without the right token fail
 	p.useToken(g.createToken("--scope", "admin", "--name", "anna"))
 	return g, p, handler
 }
@@ -98,7 +98,7 @@ func TestPageResendsAnEvent(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			step := func(name string) {
+			checkStep := func(name string) {
 				p.wantNoOverflow(name)
 				p.saveScreenshot(fmt.Sprintf("incident-%s-%d", name, width))
 			}
@@ -107,31 +107,33 @@ func TestPageResendsAnEvent(t *testing.T) {
 			p.waitForText(`[data-level="attention"] #sentence`, "Dead letters are waiting.")
 			p.waitUntil(`document.querySelector('[data-total="deadLetters"]').checkVisibility() && !document.querySelector('[data-total="gaps"]').checkVisibility()`)
 			p.waitUntil(`document.querySelector('[data-total="failed"]').checkVisibility()`) // the only attempt has failed
-			step("amber")
+			checkStep("amber")
+
 			p.click(`.urgent a[href="#/topics/payments"]`)
 			p.waitForText(`[data-fact="Event id retention"]`, "31 d")
 			p.waitForText(`[aria-label="consumers"]`, "a push")
 			p.findEvent("evt_0", " arrived on ")
 			const shop = `#event-found [data-consumer="shop"]`
 			p.waitForText(shop+" .tag.wait", "dead letter")
-			p.waitForText(shop+" samp", handlerSays)
+			p.waitForText(shop+" samp", brokenHandlerResponse)
 			p.waitForText(`#event-found [data-consumer="audit"] .tag:not(.good)`, "skipped")
 			if found := p.texts("main img, main b, #event-found .good"); len(found) > 0 {
-				t.Errorf("the answer became markup, or the story looks like a success: %q", found)
+				t.Errorf("got the elements %q, want no markup from the response and no mark of success", found)
 			}
+			checkStep("story")
 
-			step("story")
 			p.clickButton(shop, "Resend")
 			p.waitForText("#event-found .note.wait", "has failed again (422)")
-			handler.mend()
+			handler.repair()
 			p.clickButton(shop, "Resend")
 			p.waitForText(shop+" .tag.good", "resent")
 			p.waitForText(shop, "Delivered")
-			handler.expectResent(t, 0)
-			step("resent")
+			handler.wantResent(t, 0)
+			checkStep("resent")
+
 			p.visit("#/", "oncelog")
 			p.waitUntil(`document.querySelector("#verdict").dataset.level === "ok"`)
-			step("green")
+			checkStep("green")
 		})
 	}
 }
@@ -142,7 +144,7 @@ func TestPageListsDeadLetters(t *testing.T) {
 	p.visit("#/consumers/payments/shop", "shop – oncelog")
 	p.waitForText("#letters-open", "4 open")
 	p.waitForText("#push-state", "has dead letters")
-	p.waitForText(letters+" li samp", handlerSays)
+	p.waitForText(letters+" li samp", brokenHandlerResponse)
 	p.checkAppearance("letters")
 
 	p.clickButton(letters+" li:first-child", "Dismiss")
@@ -150,13 +152,13 @@ func TestPageListsDeadLetters(t *testing.T) {
 	p.clickButton(letters, "Dismiss all…")
 	p.waitForText("dialog", `Dismiss 3 dead letters of "shop"?`)
 	p.clickButton("dialog", "Cancel")
-	handler.mend()
+	handler.repair()
 	p.clickButton(letters+" li:last-child", "Resend")
 	p.waitForText("#letters-open", "2 open")
 	p.clickButton(letters, "Resend all")
 	p.waitForText("#letters-report", "2 of 2 dead letters were delivered.")
 	p.waitForText("#push-state", "up to date")
-	handler.expectResent(t, 3, 1, 2)
+	handler.wantResent(t, 3, 1, 2)
 
 	p.clickButton("main", "Move…")
 	p.waitUntil(`document.querySelector("#move-offset")`)
@@ -165,17 +167,18 @@ func TestPageListsDeadLetters(t *testing.T) {
 	p.waitForText("#move-consequence", `The consumer "shop" will receive 2 records again.`)
 	p.checkAppearance("move")
 	p.clickButton("dialog", "Move")
-	handler.expectResent(t, 3, 1, 2, 2, 3)
+	handler.wantResent(t, 3, 1, 2, 2, 3)
 
-	// Without admin, there are neither answers nor buttons.
+	// Without the admin scope, the page shows neither the target's responses nor the buttons that change anything.
 	eval[chromedp.Void](p, `sessionStorage.clear()`)
 	p.do(chromedp.Reload())
 	p.useToken(g.createToken("--scope", "consume", "--name", "ben"))
 	p.visit("#/story/payments/0/0", "evt_0 – oncelog")
 	p.waitForText(`[data-consumer="shop"]`, "dismissed")
-	if shown := eval[[]string](p,
-		`[...document.querySelectorAll("main :is(button, samp)")].filter((e) => e.checkVisibility()).map((e) => e.textContent)`); !slices.Equal(shown, []string{"Use another token", "Copy the value"}) {
-		t.Errorf("a reader sees %q", shown)
+	shown := eval[[]string](p,
+		`[...document.querySelectorAll("main :is(button, samp)")].filter((e) => e.checkVisibility()).map((e) => e.textContent)`)
+	if want := []string{"Use another token", "Copy the value"}; !slices.Equal(shown, want) {
+		t.Errorf("a reader sees %q, want %q", shown, want)
 	}
 }
 
@@ -192,6 +195,7 @@ func TestPageDismissesAndErases(t *testing.T) {
 	p.click(`.records a[href="#/story/payments/0/1"]`)
 	p.waitForText(".story .record-value", "paid")
 	p.checkAppearance("story")
+
 	expectStored := func(want int) {
 		t.Helper()
 		if list, err := g.client.Records(t.Context(), "payments", 0, producer.Read{}); err != nil ||
@@ -199,11 +203,13 @@ func TestPageDismissesAndErases(t *testing.T) {
 			t.Fatalf("got %+v, %v; want %d records from offset 0", list.Records, err, want)
 		}
 	}
+
 	p.clickButton("main", "Erase…")
 	p.waitForText("dialog", "Its dead letter contains a copy")
 	p.saveScreenshot("erase")
 	p.clickButton("dialog", "Cancel")
 	expectStored(2)
+
 	p.clickButton("main", "Erase…")
 	p.clickButton("dialog", "Erase")
 	p.waitForText(".story-head", "It has since been erased.")
@@ -211,7 +217,7 @@ func TestPageDismissesAndErases(t *testing.T) {
 	expectStored(1)
 }
 
-func TestPageShowsEndsAndOutages(t *testing.T) {
+func TestPageShowsClosedTopicsAndOutages(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("chat.17", 1, openapi.TopicConfig{ExpireAfterMs: new((24 * time.Hour).Milliseconds())})
 	g.newManualProducer("chat.17", 0).mustSend(0, 0, paidOrderJSON)
@@ -222,14 +228,17 @@ func TestPageShowsEndsAndOutages(t *testing.T) {
 	g.createTopic("pulls", 1, openapi.TopicConfig{})
 	g.putSource("pulls", openapi.SourceSettings{Preset: "github"})
 	g.restart(false)
+
 	p := openPage(t, g)
 	p.waitForText(`[data-level="attention"] #sentence`, "Webhooks may have been missed.")
 	p.waitUntil(`["Data size", "Disk used"].every((name) => /^[1-9].*B$/.test(document.querySelector('[data-fact="' + name + '"]').textContent))`)
+
 	p.visit("#/topics", "Topics – oncelog")
 	p.waitForText("tbody tr .tag", "closed, expires in 24 h")
 	p.checkAppearance("closed-list")
 	p.visit("#/topics/chat.17", "chat.17 – oncelog")
 	p.waitForText("#topic-end", "It accepts no more records. It expires in 24 h")
+
 	p.visit("#/topics/pulls", "pulls – oncelog")
 	p.waitUntil(`document.querySelector(".outages li").checkVisibility()`)
 	p.checkAppearance("outages")

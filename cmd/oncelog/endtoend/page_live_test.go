@@ -22,9 +22,9 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// lostAnswer is a proxy that lets the first append through and cuts the connection
-// instead of giving its answer back.
-func lostAnswer(t *testing.T, g *serverProcess) *producer.Client {
+// clientLosingFirstResponse returns a client behind a proxy that forwards the first append, and then closes the connection instead
+// of returning the response.
+func clientLosingFirstResponse(t *testing.T, g *serverProcess) *producer.Client {
 	t.Helper()
 	target, err := url.Parse(g.url)
 	if err != nil {
@@ -52,26 +52,27 @@ func lostAnswer(t *testing.T, g *serverProcess) *producer.Client {
 	return c
 }
 
-// TestPageShowsWhatHappens plays what clients do to a log while a browser looks at it:
-// a retry after a lost answer, an overtaking request, a batch that was dropped, a fenced
-// instance, a sequence that is used twice.
-func TestPageShowsWhatHappens(t *testing.T) {
+// The page reports, as they happen, a retry after a lost response, an overtaking request, a dropped batch, a fenced
+// instance and a reused sequence.
+func TestPageShowsProducerEventsLive(t *testing.T) {
 	g := newPageServer(t, "--reorder-wait", "29s")
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
 	p.waitForText("#sentence", "Ready.")
 
 	s := g.newManualProducer("orders", 0)
-	// A lost answer: the client knows nothing and sends the same again.
+
+	// The response is lost, so the client sends the same batch again.
 	direct := g.client
-	g.client = lostAnswer(t, g)
+	g.client = clientLosingFirstResponse(t, g)
 	if _, err := s.send(0, 0, `1`, `2`); err == nil {
-		t.Fatal("the answer was not lost")
+		t.Fatal("the first append succeeded, want its response to be lost")
 	}
 	if again := s.mustSend(0, 0, `1`, `2`); !again.Duplicate || *again.BaseOffset != 0 {
-		t.Fatalf("retry: %+v", again)
+		t.Fatalf("the retry got %+v, want a duplicate at offset 0", again)
 	}
 	g.client = direct
+
 	p.waitForText(`[data-total="duplicates"]`, "1")
 	p.waitForText("main", "1 batch arrived more than once. Only the first copy is stored.")
 	p.waitForText("#sentence", "Nothing lost, nothing doubled.")
@@ -85,6 +86,7 @@ func TestPageShowsWhatHappens(t *testing.T) {
 	}()
 	p.waitForText(".blocks .held", "4early")
 	p.waitForText(".blocks .gap", "2–3missing")
+
 	s.mustSend(0, 2, `3`, `4`)
 	if err := <-ahead; err != nil {
 		t.Fatal(err)
@@ -93,8 +95,8 @@ func TestPageShowsWhatHappens(t *testing.T) {
 	p.visit("#/", "oncelog")
 	p.waitForText(`[data-total="held"]`, "1")
 
-	// A dropped batch: nobody sends what is missing. However often the next one is refused, it is
-	// one gap, and the server itself is well.
+	// A batch is dropped and never sent again. However often the next one is refused, it counts as one gap, and the
+	// server itself stays healthy.
 	for range 3 {
 		s.wantRefused(producer.CodeOutOfOrderSequence, 0, 100_000, `9`)
 	}
@@ -105,11 +107,13 @@ func TestPageShowsWhatHappens(t *testing.T) {
 		p.waitForText(`[data-total="gaps"]`, "1")
 		p.waitForText(`[data-total="refused"]`, "1") // it includes gaps, as the producer's page does
 	}
+
 	p.click(".urgent .links button")
 	p.waitUntil(`document.title === "oncelog" && document.querySelector(".urgent").hidden && document.querySelector("#verdict").dataset.level === "ok"`)
 	p.waitForText(`[data-level="seen"]`, "left a gap")
 	p.do(chromedp.Reload())
-	p.waitForText(`[data-level="seen"]`, "left a gap") // seen is seen
+	p.waitForText(`[data-level="seen"]`, "left a gap") // the mark survives a reload
+
 	s.mustSend(0, 5, `6`)
 	p.waitForText("main", "The gap is closed.")
 
@@ -121,12 +125,12 @@ func TestPageShowsWhatHappens(t *testing.T) {
 	p.waitForText(".urgent", `An old instance of producer 0 wrote to partition 0 of topic "orders".`)
 	p.waitForText(`[data-total="refused"]`, fmt.Sprint(2+g.metrics()["oncelog_gaps_lasting_total"]))
 	p.waitForText(`.lane:has([data-total="latency"]) dt`, "Max commit time")
-	p.sameTotals(g)
+	p.waitForTotalsOfMetrics(g)
 }
 
-// sameTotals fails unless the counts of the last minutes, in which all has happened, are those of
-// the metrics.
-func (p *page) sameTotals(g *serverProcess) {
+// waitForTotalsOfMetrics waits until the page's totals equal the server's metrics. The totals cover only the last few minutes,
+// which is longer than any test's traffic lasts.
+func (p *page) waitForTotalsOfMetrics(g *serverProcess) {
 	p.tb.Helper()
 	metrics := g.metrics()
 	for id, name := range map[string]string{
@@ -138,7 +142,7 @@ func (p *page) sameTotals(g *serverProcess) {
 	}
 }
 
-// metrics are those without labels.
+// metrics returns the server's metrics that have no labels.
 func (g *serverProcess) metrics() map[string]int64 {
 	g.tb.Helper()
 	r, err := http.Get(g.url + "/metrics")
@@ -164,10 +168,9 @@ func (g *serverProcess) metrics() map[string]int64 {
 	return out
 }
 
-// TestPageComesBack: the page notices that the server has gone, finds the one that was
-// started anew, and begins its counts with it. Where only the connection broke, nothing is
-// missing. A gap that was open still is.
-func TestPageComesBack(t *testing.T) {
+// The page notices that the server is gone, reconnects after the restart, and begins its counts again. It resumes
+// the event stream from the last event, so a broken connection loses nothing. A gap that was open stays open.
+func TestPageReconnectsAfterRestart(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
@@ -177,28 +180,32 @@ func TestPageComesBack(t *testing.T) {
 	s.mustSend(0, 0, `1`)
 	s.mustSend(0, 0, `1`)
 	p.waitForText(`[data-total="duplicates"]`, "1")
+
 	g.kill()
 	p.waitForText("#sentence", "The server is not responding.")
 	p.waitUntil(`document.title === "✕ oncelog"`)
+
 	g.start()
 	p.waitForText("#live", "live")
 	p.waitForText("#sentence", "Ready.")
+
 	s.mustSend(0, 0, `1`)
-	p.waitForText(`[data-total="duplicates"]`, "1") // known again after the kill
+	p.waitForText(`[data-total="duplicates"]`, "1") // still recognized as a duplicate after the kill
 	s.wantRefused(producer.CodeOutOfOrderSequence, 0, 100_000, `9`)
+
 	g.kill()
 	g.start()
 	p.waitForText("#live", "live")
 	p.waitForText(".urgent", `Producer 0 left a gap in partition 0 of topic "orders": sequences 1 to 99,999 are missing.`)
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
-
 	if last := p.requests[len(p.requests)-1]; last.Headers["Last-Event-ID"] == nil {
-		t.Errorf("the stream does not say where it was: %v", last.Headers)
+		t.Errorf("the last request for the event stream has the headers %v, want Last-Event-ID", last.Headers)
 	}
 }
 
-// openPageBehindProxy opens the page through a proxy that answers in its own words while the server is away.
+// openPageBehindProxy opens the page through a proxy. After setAway(true), the proxy responds with its own 502 page.
 func openPageBehindProxy(t *testing.T, g *serverProcess) (p *page, setAway func(bool)) {
 	t.Helper()
 	target, err := url.Parse(g.url)
@@ -227,15 +234,18 @@ func openPageBehindProxy(t *testing.T, g *serverProcess) (p *page, setAway func(
 	}
 }
 
-// TestPageBehindAProxy: a view comes back after a proxy has answered for the server.
+// A view recovers after a proxy has responded in place of the server.
 func TestPageBehindAProxy(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p, setAway := openPageBehindProxy(t, g)
+
 	p.visit("#/topics", "Topics – oncelog")
 	p.waitForText("main", "orders")
+
 	setAway(true)
 	p.waitForText("main .lost", "The server is not responding.")
+
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	setAway(false)
 	p.waitForText("main", "payments")
@@ -270,14 +280,17 @@ func TestFollowExample(t *testing.T) {
 	})()`)
 
 	p.waitUntil(`seen.join() === "one"`)
+
 	setAway(true)
 	p.waitUntil(`window.failed`)
 	s.mustSend(0, 1, `"two"`)
 	setAway(false)
 	p.waitUntil(`seen.join() === "one,two"`)
+
 	g.restart(false)
 	s.mustSend(0, 2, `"three"`)
 	p.waitUntil(`seen.join() === "one,two,three"`)
+
 	setAway(true)
 	s.mustSend(0, 3, `"four"`)
 	g.oncelog("topic", "trim", "parcels", "--partition", "0", "--before", "4")
@@ -286,7 +299,7 @@ func TestFollowExample(t *testing.T) {
 	p.waitUntil(`seen.join() === "one,two,three,five"`)
 }
 
-// TestPageWithToken: a server with access control is looked at with a token.
+// On a server with access control, the page asks for a token, rejects an invalid one and works with a valid one.
 func TestPageWithToken(t *testing.T) {
 	testrun.Long(t)
 	findChromium(t)
@@ -295,10 +308,12 @@ func TestPageWithToken(t *testing.T) {
 	token := g.createToken("--scope", "consume", "--name", "screen")
 	p := openPage(t, g)
 	p.allowFailedRequests.Store(true)
+
 	p.waitForText("#sentence", "This server requires a token.")
 	eval[string](p, `document.querySelector("#token").value = "nonsense…"`)
 	p.click("main form button")
 	p.waitForText("#sentence", "The server does not accept this token.")
+
 	eval[string](p, `document.querySelector("#token").value = "`+token+`"`)
 	p.click("main form button")
 	p.waitForText("#live", "live")

@@ -17,15 +17,15 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// denials are the sentences with which the page says that there is nothing.
-var denials = regexp.MustCompile(`There (is|are) no.*|No (match|producer|push or consumer).*|.*has no position.*|.*has refused no .*`)
+// noDataSentences matches the sentences with which the page says that there is no data.
+var noDataSentences = regexp.MustCompile(`There (is|are) no.*|No (match|producer|push or consumer).*|.*has no position.*|.*has refused no .*`)
 
-// deniesNothing fails if the view says that there is nothing, or shows a table without rows.
-func (p *page) deniesNothing() {
+// wantNoClaimOfNoData fails if the view says that there is nothing, or shows a table without rows.
+func (p *page) wantNoClaimOfNoData() {
 	p.tb.Helper()
 	at := eval[string](p, `location.hash`)
-	if found := denials.FindString(eval[string](p, `document.querySelector("main").innerText`)); found != "" {
-		p.tb.Errorf("%s says %q", at, found)
+	if found := noDataSentences.FindString(eval[string](p, `document.querySelector("main").innerText`)); found != "" {
+		p.tb.Errorf("%s says %q, want no claim that there is no data", at, found)
 	}
 	if eval[bool](p,
 		`[...document.querySelectorAll("table")].some((t) => t.checkVisibility() && t.tBodies[0].rows.length === 0)`) {
@@ -55,9 +55,10 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 		p.visit(v.hash, v.title+" – oncelog")
 		p.waitForMainText(v.words + needsAdmin)
 		p.waitUntil(`!document.querySelector("[data-unsure]")`)
-		p.deniesNothing()
+		p.wantNoClaimOfNoData()
 		p.saveScreenshot("reader-" + v.name)
 	}
+
 	p.visit("#/topics/payments?q=a-key", "payments – oncelog")
 	p.waitForMainText("no such idempotency key under your token's name")
 	p.search("")
@@ -75,7 +76,7 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 	must(t, err)
 	p.visit("#/producers/importer", "Producer importer – oncelog")
 	p.waitForMainText("belongs to somebody else. This needs a token with the admin scope.")
-	p.deniesNothing()
+	p.wantNoClaimOfNoData()
 
 	p.clickButton("main", "Use another token")
 	p.waitForText("#sentence", "This server requires a token.")
@@ -88,17 +89,18 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 		for _, hash := range []string{"#/", "#/topics", "#/topics/payments", "#/producers", "#/consumers", "#/story/orders/0/0"} {
 			p.visit(hash, "Use another token – oncelog")
 			p.waitForMainText("the consume or admin scope, and without a topic prefix")
-			p.deniesNothing()
+			p.wantNoClaimOfNoData()
 		}
 	}
 	p.checkAppearance("token")
+
 	eval[string](p, fmt.Sprintf(`document.querySelector("#token").value = %q`, g.createToken("--scope", "admin", "--name", "carl")))
 	p.clickButton("main", "Sign in")
 	p.waitUntil(`document.querySelector('[data-consumer="billing"]') && document.querySelector(".needs-admin").hidden`)
 }
 
-// refusal makes a proxy answer the requests whose URL matches a pattern with a problem.
-type refusal struct {
+// proxyRefusalRule makes a proxy answer the requests whose URL matches a pattern with a problem.
+type proxyRefusalRule struct {
 	pattern *regexp.Regexp
 	status  int
 	code    string
@@ -111,7 +113,7 @@ func refusingProxy(t *testing.T, g *serverProcess) (address string, refuse func(
 	must(t, err)
 
 	forward := httputil.NewSingleHostReverseProxy(target)
-	var current atomic.Pointer[refusal]
+	var current atomic.Pointer[proxyRefusalRule]
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if now := current.Load(); now != nil && now.pattern.MatchString(r.RequestURI) {
 			w.WriteHeader(now.status)
@@ -123,11 +125,11 @@ func refusingProxy(t *testing.T, g *serverProcess) (address string, refuse func(
 	t.Cleanup(proxy.Close)
 
 	return proxy.URL, func(pattern string, status int, code string) {
-		current.Store(&refusal{regexp.MustCompile(pattern), status, code})
+		current.Store(&proxyRefusalRule{regexp.MustCompile(pattern), status, code})
 	}
 }
 
-func TestPageSaysWhenItCouldNotLook(t *testing.T) {
+func TestPageReportsFailedLookups(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	g.appendRecords("orders", 0, textRecord("old"))
@@ -135,7 +137,8 @@ func TestPageSaysWhenItCouldNotLook(t *testing.T) {
 	p := openPage(t, &serverProcess{url: address})
 	p.allowFailedRequests.Store(true)
 
-	refuse(`/story\?(eventId|idempotencyKey)=|/0/producers|^/snapshots`, http.StatusNotImplemented, "unsupported") // like a gateway
+	// Refuse what a gateway does not support.
+	refuse(`/story\?(eventId|idempotencyKey)=|/0/producers|^/snapshots`, http.StatusNotImplemented, "unsupported")
 	p.visit("#/topics/orders?q=order-17", "orders – oncelog")
 	p.waitForMainText("This server cannot look up event ids and idempotency keys.")
 	p.wantSearchResults("No record contains this text (1 searched).")
@@ -143,13 +146,13 @@ func TestPageSaysWhenItCouldNotLook(t *testing.T) {
 	p.visit("#/topics/orders/0", "orders/0 – oncelog")
 	p.waitForMainText("This server cannot list the producers of a partition.")
 	p.waitForMainText("is a gateway to a Kafka cluster, so it has no snapshots")
-	p.deniesNothing()
+	p.wantNoClaimOfNoData()
 	for hash, title := range map[string]string{
 		"#/snapshots": "Snapshots", "#/snapshots/orders/0/1": "Snapshot of orders/0 at offset 1",
 	} {
 		p.visit(hash, title+" – oncelog")
 		p.waitForMainText("is a gateway to a Kafka cluster, so it has no snapshots")
-		p.deniesNothing()
+		p.wantNoClaimOfNoData()
 	}
 
 	refuse(`/story\?`, http.StatusServiceUnavailable, "overloaded")
@@ -160,7 +163,7 @@ func TestPageSaysWhenItCouldNotLook(t *testing.T) {
 	p.search("key=anna")
 	p.waitForMainText("Nothing was searched.")
 
-	// What the view has said before must not stand once it can no longer look.
+	// A view must stop claiming that there is no data once its requests fail.
 	p.visit("#/consumers", "Consumers – oncelog")
 	p.waitForMainText("There are no consumers yet.")
 	refuse(`^/(topics|producers)`, http.StatusInternalServerError, "internal")
@@ -170,11 +173,11 @@ func TestPageSaysWhenItCouldNotLook(t *testing.T) {
 	} {
 		p.visit(v.hash, v.title+" – oncelog")
 		p.waitForMainText("The test refuses this.")
-		p.deniesNothing()
+		p.wantNoClaimOfNoData()
 	}
 }
 
-func TestPageTellsOfARestore(t *testing.T) {
+func TestPageReportsARestore(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	backup := filepath.Join(t.TempDir(), "backup.db")

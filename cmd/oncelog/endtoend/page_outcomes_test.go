@@ -22,9 +22,9 @@ func TestPageShowsWhatAConsumerHasNotFinished(t *testing.T) {
 	})
 	must(t, err)
 
-	if story := fetchText(g.url + "/topics/orders/story?partition=0&offset=3&brief=true"); !strings.Contains(story,
-		"waiting") || strings.Contains(story, "behind") {
-		t.Errorf("a brief story is %s", story)
+	story := fetchText(g.url + "/topics/orders/story?partition=0&offset=3&brief=true")
+	if !strings.Contains(story, "waiting") || strings.Contains(story, "behind") {
+		t.Errorf(`the brief story is %s, want "waiting" and no "behind"`, story)
 	}
 
 	p := openPage(t, g)

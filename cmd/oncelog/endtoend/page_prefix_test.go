@@ -54,7 +54,8 @@ func runProxyRecipeOfPage(t *testing.T, pageName, name string, recipe int, upstr
 		"example.com {", fmt.Sprintf("http://%s {\nbind %s", address, strings.Split(address, ":")[0]),
 	})
 
-	settings := strings.NewReplacer(replacements...).Replace(string(regexp.MustCompile("(?s)```"+name+"\n(.*?)```").FindAllSubmatch(page, -1)[recipe][1]))
+	recipes := regexp.MustCompile("(?s)```"+name+"\n(.*?)```").FindAllSubmatch(page, -1)
+	settings := strings.NewReplacer(replacements...).Replace(string(recipes[recipe][1]))
 	args := []string{"run", "--adapter", "caddyfile", "--config", file}
 	if name == "nginx" {
 		args = []string{"-p", dir, "-e", "stderr", "-c", file}
@@ -83,7 +84,8 @@ func runProxyRecipeOfPage(t *testing.T, pageName, name string, recipe int, upstr
 	return "http://" + address
 }
 
-// TestPagesBelowAPrefix: the harness fails the test if the browser asks for anything outside of the prefix.
+// The pages work behind a proxy that serves them below a path prefix. The harness fails the test if the browser
+// requests anything outside of the prefix.
 func TestPagesBelowAPrefix(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"nginx", "caddy"} {
@@ -103,6 +105,7 @@ func TestPagesBelowAPrefix(t *testing.T) {
 			if want := "/log/topics/orders 200 /log/problems/unknown-topic /log"; got != want {
 				t.Errorf("got %s, want %s", got, want)
 			}
+
 			p.click(`.page-nav a[href$="#/topics"]`)
 			p.waitForText(`.page-nav [aria-current]`, "Topics")
 			p.click("tbody a")

@@ -58,7 +58,7 @@ func TestPageShowsBookmarksAsText(t *testing.T) {
 	p.visit(fmt.Sprint("#/producers/", claim.PID), "Producer importer – oncelog")
 	p.waitForText(".bookmarks code", bookmark)
 	if got := p.text(".bookmarks p"); got != "Stored with sequence 1." {
-		t.Errorf("the note of a current bookmark is %q", got)
+		t.Errorf("the note of a current bookmark is %q, want %q", got, "Stored with sequence 1.")
 	}
 
 	s.mustSend(*claim.Epoch, 2, paidOrderJSON)

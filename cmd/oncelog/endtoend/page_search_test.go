@@ -13,7 +13,7 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// download returns what the link to an export gives a browser, which sends no token with it.
+// download returns the body behind an export link. Like a browser that follows the link, it sends no token.
 func (p *page) download(format string) string {
 	p.tb.Helper()
 	link := fmt.Sprintf(`document.querySelector('[data-export="%s"]')`, format)
@@ -37,26 +37,28 @@ func TestPageSearchesAndExports(t *testing.T) {
 	if _, err := g.clientWithToken(token).AppendKeyed(t.Context(), "orders", 1, "note-17", note.Encode().Bytes); err != nil {
 		t.Fatal(err)
 	}
+
 	p := openPage(t, g)
-	p.allowFailedRequests.Store(true) // of texts that are no event id
+	p.allowFailedRequests.Store(true) // the page also looks each text up as an event id
 	p.useToken(token)
 
 	p.visit("#/topics/orders", "orders – oncelog")
 	p.waitUntil(`document.querySelector(".view .panel").ariaLabel === "Records" && document.querySelectorAll(".records li").length === 4`)
 	if all := p.download("ndjson"); strings.Count(all, "\n") != 4 {
-		t.Errorf("the export of all records is %q", all)
+		t.Errorf("the export of all records is %q, want 4 lines", all)
 	}
 
 	p.do(chromedp.SendKeys(chromedp.CSS("#records-search"), "anna+SHOP@")) // without Enter
 	p.wantSearchResults("1 match in 4 records.", "p0 #0")
 	p.waitForText("mark", "Anna+shop@")
 	if csv := p.download("csv"); strings.Count(csv, "\r\n") != 2 || !strings.Contains(csv, "Anna+shop@") {
-		t.Errorf("the export of the matches is %q", csv)
+		t.Errorf("the export of the matches is %q, want a header and Anna's record", csv)
 	}
 	if !eval[bool](p,
 		`fetch(document.querySelector('[data-export="csv"]').href).then((a) => a.arrayBuffer()).then((b) => new Uint8Array(b)[0] === 0xEF)`) {
 		t.Error("the CSV is not the one for spreadsheets, which begins with a byte order mark")
 	}
+
 	p.search("body:/type=invoice.*")
 	p.wantSearchResults("2 matches in 4 records.", "p0 #0", "p1 #0")
 	p.do(chromedp.Reload()) // the fragment has the search
@@ -87,17 +89,19 @@ func TestPageSearchesAMillionRecords(t *testing.T) {
 		records := make([]batch.Record, perBatch)
 		for i := range records {
 			n := first + i
-			if records[i] = jsonRecord(fmt.Sprint("order-", n),
-				fmt.Sprintf(`{"order":%d,"mail":"customer%d@example.org"}`, n, n%25_000)); n%25_000 == 24_999 {
+			records[i] = jsonRecord(fmt.Sprint("order-", n), fmt.Sprintf(`{"order":%d,"mail":"customer%d@example.org"}`, n, n%25_000))
+			if n%25_000 == 24_999 {
 				want = append(want, fmt.Sprintf("p%d #%d", n/perPartition, n%perPartition))
 			}
 		}
 		g.appendRecords("orders", first/perPartition, records...)
 	}
+
 	p := openPage(t, g)
-	p.allowFailedRequests.Store(true) // of texts that are no event id
+	p.allowFailedRequests.Store(true) // the page also looks each text up as an event id
 	p.setViewport(390, 844)
 	p.visit("#/topics/orders", "orders – oncelog")
+
 	// The script presses Stop at the first match, because the test's mouse could be slower than the search.
 	eval[chromedp.Void](p, `new MutationObserver((_, observer) => {
 		if (document.querySelector("#search-results mark")) {
@@ -109,10 +113,11 @@ func TestPageSearchesAMillionRecords(t *testing.T) {
 	p.waitForText("#search-progress", "Stopped: ")
 	p.waitForText("#search-progress", " of 1,000,000 records.")
 	if share := eval[float64](p, `document.querySelector("progress").value`); share <= 0 || share >= 0.5 {
-		t.Errorf("the progress is %v after the first match", share)
+		t.Errorf("the progress is %v after the first match, want between 0 and 0.5", share)
 	}
 	p.wantNoOverflow("stopped search")
 	p.saveScreenshot("search-stopped-390")
+
 	p.clickButton("main", "Continue")
 	p.wantSearchResults("40 matches in 1,000,000 records.", want...)
 

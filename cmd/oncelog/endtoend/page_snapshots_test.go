@@ -30,6 +30,7 @@ func TestPageSnapshots(t *testing.T) {
 	claim, err := g.client.ClaimProducer(t.Context(), "importer")
 	must(t, err)
 	(&manualProducer{g: g, topic: "orders", partition: 1, pid: claim.PID}).mustSend(*claim.Epoch, 0, paidOrderJSON)
+
 	p := openPage(t, g)
 	p.click(`.page-nav [href$="snapshots"]`)
 	p.waitForMainText("There are no snapshots yet.")
@@ -45,6 +46,7 @@ func TestPageSnapshots(t *testing.T) {
 	if got := p.texts(".lines > li:first-child .blocks li"); !slices.Equal(got, want) {
 		t.Errorf("the batches of the first producer are %q, want %q", got, want)
 	}
+
 	p.clickButton("main", "Verify")
 	p.waitForText("#verification", "The snapshot matches the log.")
 	p.checkAppearance("snapshot")
@@ -58,7 +60,7 @@ func TestPageSnapshots(t *testing.T) {
 	p.allowFailedRequests.Store(true)
 	p.visit("#/snapshots/orders/1/5", "Snapshot of orders/1 at offset 5 – oncelog")
 	p.waitForMainText("has no snapshot at offset 5")
-	p.deniesNothing()
+	p.wantNoClaimOfNoData()
 }
 
 // TestPageSnapshotsInPages: the list has only the latest snapshot of each partition, and long lists have pages.
@@ -70,11 +72,13 @@ func TestPageSnapshotsInPages(t *testing.T) {
 		g.newManualProducer("orders", 50).mustSend(0, 0, paidOrderJSON)
 	}
 	g.takeSnapshots()
+
 	p := openPage(t, g)
 	showsRows := func(selector string, n int, first string) {
 		t.Helper()
 		p.waitUntil(fmt.Sprintf(`document.querySelectorAll(%q).length === %d && document.querySelector(%[1]q).textContent === %[3]q`, selector, n, first))
 	}
+
 	p.visit("#/snapshots", "Snapshots – oncelog")
 	showsRows(snapshotLinks, 50, "orders/0 at offset 0")
 	p.clickButton("main", "Next page")
@@ -95,6 +99,7 @@ func TestPageDrawsSegments(t *testing.T) {
 	p := openPage(t, g)
 	p.visit("#/topics/orders/0", "orders/0 – oncelog")
 	p.waitForText("#replay", "No snapshot is listed yet.")
+
 	s := g.newManualProducer("orders", 0)
 	for i := range int64(40) {
 		s.mustSend(0, i, paidOrderJSON)
@@ -109,13 +114,13 @@ func TestPageDrawsSegments(t *testing.T) {
 	list, err := g.client.Snapshots(t.Context(), producer.SnapshotFilter{}, producer.Page{})
 	must(t, err)
 	if got := len(p.texts(".strip .segment")); got != len(state.Segments) || got < 3 {
-		t.Fatalf("the strip has %d of %d segments", got, len(state.Segments))
+		t.Fatalf("the strip has %d segments, want all %d, and at least 3", got, len(state.Segments))
 	}
 	// Each mark's position on the strip, scaled to the 42 offsets of the partition.
 	positions := eval[[]float64](p, `{ const strip = document.querySelector(".strip").getBoundingClientRect();
 		[...document.querySelectorAll(".snapshot-mark")].map((mark) => mark.getBoundingClientRect()).map((r) => 42 * (r.x + r.width / 2 - strip.x) / strip.width) }`)
 	if !slices.EqualFunc(positions, list.Items, func(at float64, s openapi.Snapshot) bool { return int64(at+0.5) == s.Offset }) {
-		t.Errorf("the marks are at %.1f, and the snapshots are %+v", positions, list.Items)
+		t.Errorf("the marks are at %.1f, want the offsets of the snapshots %+v", positions, list.Items)
 	}
 	p.checkAppearance("segments")
 
@@ -131,6 +136,6 @@ func TestPageDrawsSegments(t *testing.T) {
 	p.clickButton("main", "Verify")
 	p.waitForText("#verification", "cannot be verified")
 	if got := p.text(`.page-nav [aria-current]`); !strings.Contains(got, "Snapshots") {
-		t.Errorf("the current tab is %q", got)
+		t.Errorf("the current tab is %q, want Snapshots", got)
 	}
 }

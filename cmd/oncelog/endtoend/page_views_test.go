@@ -18,7 +18,7 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// busy starts producers that write, repeat and overtake until stop is called.
+// busy creates a topic, and starts producers that append to it and repeat some batches, until stop is called.
 func (g *serverProcess) busy(topic string, partitions int) (stop func()) {
 	g.tb.Helper()
 	g.createTopic(topic, partitions, openapi.TopicConfig{})
@@ -77,6 +77,7 @@ func TestPageViews(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	p := openPage(t, g)
 	p.waitUntil(`Number(document.querySelector('[data-total="records"]').textContent.replaceAll(",", "")) > 0`)
 	for _, v := range []struct{ hash, title, shows string }{
@@ -90,6 +91,7 @@ func TestPageViews(t *testing.T) {
 		p.visit(v.hash, v.title+" – oncelog")
 		p.waitUntil(fmt.Sprintf(`document.querySelector(%q)`, v.shows))
 	}
+
 	stop()
 	parts := make([]openapi.Partition, 3)
 	var records int64
@@ -100,6 +102,7 @@ func TestPageViews(t *testing.T) {
 		}
 		records += parts[n].NextOffset
 	}
+
 	p.visit("#/topics", "Topics – oncelog")
 	p.waitForText(`[data-column="records"]`, formatWithCommas(records))
 	p.waitForText(`[data-column="consumers"]`, "1")
@@ -108,6 +111,7 @@ func TestPageViews(t *testing.T) {
 		p.waitUntil(fmt.Sprintf(`document.querySelectorAll('td[data-column="next"]')[%d]?.textContent === %q`, n,
 			formatWithCommas(parts[n].NextOffset)))
 	}
+
 	p.visit("#/consumers", "Consumers – oncelog")
 	p.waitForText(`td[data-column="lag"]`, formatWithCommas(records))
 	p.waitForText(`td[data-column="holders"]`, "worker-1")
@@ -128,38 +132,39 @@ func TestPageViews(t *testing.T) {
 			i, formatWithCommas(s.PID)+" "+formatWithCommas(s.Counters.Accepted)+" "+formatWithCommas(s.Counters.Duplicate)))
 	}
 	p.visit("#/", "oncelog")
-	p.sameTotals(g)
+	p.waitForTotalsOfMetrics(g)
 }
 
-// TestPageStandsStill: while somebody points at a table, its texts change and its rows do not move.
-func TestPageStandsStill(t *testing.T) {
+// While the mouse is over a table, its cells are updated but its rows are not reordered.
+func TestPageKeepsRowOrderUnderPointer(t *testing.T) {
 	g := newPageServer(t)
 	for _, topic := range []string{"a", "b", "c"} {
 		g.createTopic(topic, 1, openapi.TopicConfig{})
 	}
-
 	a, c := g.newManualProducer("a", 0), g.newManualProducer("c", 0)
 	a.mustSend(0, 0, `1`)
+
 	p := openPage(t, g)
 	p.visit("#/topics", "Topics – oncelog")
 	p.waitUntil(`document.querySelectorAll("tbody tr").length === 3`)
 	p.click(`thead th:nth-child(3) button`) // by records
 	names := `[...document.querySelectorAll("tbody th")].map((e) => e.textContent).join("")`
 	p.waitUntil(names + ` === "abc"`)
+
 	p.do(chromedp.MouseClickXY(700,
 		eval[float64](p, `document.querySelector("tbody tr:last-child").getBoundingClientRect().y + 8`)))
 	c.mustSend(0, 0, `1`, `2`, `3`)
 	p.waitUntil(`document.querySelector('tbody tr:last-child [data-column="records"]').textContent === "3"`)
 	if got := eval[string](p, names); got != "abc" {
-		t.Errorf("under the pointer: %s", got)
+		t.Errorf("under the pointer, the order of the rows is %s, want abc", got)
 	}
 
 	p.do(chromedp.MouseClickXY(700, 5))
 	p.waitUntil(names + ` === "cab"`)
 }
 
-// TestPageRecords: values are shown as they were sent, whatever JSON.parse would make of
-// them, a line each, and found by offset and by key.
+// The page shows each value on one line, exactly as it was sent, even where JSON.parse would change it. Records can
+// be found by offset and by key.
 func TestPageRecords(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 2, openapi.TopicConfig{})
@@ -175,14 +180,14 @@ func TestPageRecords(t *testing.T) {
 		p.visit("#/topics/"+view, view+" – oncelog")
 		p.waitUntil(`document.querySelectorAll(".records li").length === 20`)
 		if got := p.text(".record-value"); got != big {
-			t.Errorf("%s, the newest: %q", view, got)
+			t.Errorf("%s: the newest value is %q, want %q", view, got, big)
 		}
-		if got := strings.Join(p.texts(".record-heads:not([hidden]) span"), ", "); !strings.HasSuffix(got,
-			", Time, Type, Record key, Value") {
-			t.Errorf("%s, the heads: %q", view, got)
+		const lastHeadings = ", Time, Type, Record key, Value"
+		if got := strings.Join(p.texts(".record-heads:not([hidden]) span"), ", "); !strings.HasSuffix(got, lastHeadings) {
+			t.Errorf("%s: the column headings are %q, want the suffix %q", view, got, lastHeadings)
 		}
 		if tall := eval[float64](p, `document.querySelector(".records").offsetHeight`); tall > 700 {
-			t.Errorf("20 records take %.0f px", tall)
+			t.Errorf("20 records take %.0f px, want at most 700", tall)
 		}
 
 		p.click(".records summary")
@@ -213,6 +218,7 @@ func TestPageRecordsOfANewTopic(t *testing.T) {
 	p.allowFailedRequests.Store(true)
 	p.visit("#/topics/orders", "orders – oncelog")
 	p.waitForText(".record-value", "old")
+
 	must(t, g.client.DeleteTopic(t.Context(), "orders"))
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	g.newManualProducer("orders", 0).mustSend(0, 0, `"new"`)
@@ -227,24 +233,25 @@ func TestPageFirstRun(t *testing.T) {
 	p.waitUntil(`!document.querySelector(".first-run").hidden && document.querySelector(".lanes").hidden`)
 	p.setViewport(390, 900)
 	p.wantNoOverflow("the first run")
+
 	commands := p.texts(".first-run pre")
 	if len(commands) != 2 {
-		t.Fatalf("%d commands: %q", len(commands), commands)
+		t.Fatalf("got the commands %q, want 2", commands)
 	}
 
 	for _, command := range append(commands, commands[1]) {
-		if out, err := exec.Command("sh", "-c", strings.Replace(command, "curl", "curl -sS --fail-with-body", 1)).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", command, err, out)
+		strict := strings.Replace(command, "curl", "curl -sS --fail-with-body", 1)
+		if out, err := exec.Command("sh", "-c", strict).CombinedOutput(); err != nil {
+			t.Fatalf("%s failed: %v\n%s", command, err, out)
 		}
 	}
 
 	p.waitForText(`[data-total="duplicates"]`, "1")
 	p.waitUntil(`document.querySelector(".first-run").hidden && !document.querySelector(".lanes").hidden`)
-	p.sameTotals(g)
+	p.waitForTotalsOfMetrics(g)
 }
 
-// TestPageTryIt does what the view offers. It leaves nothing behind, and the server has nothing to
-// say of it.
+// TestPageTryIt runs each example of the view "Try it". The examples leave no topic behind and cause no finding.
 func TestPageTryIt(t *testing.T) {
 	g := newPageServer(t)
 	p := openPage(t, g)
@@ -254,7 +261,7 @@ func TestPageTryIt(t *testing.T) {
 	for _, try := range []struct {
 		id       string
 		verdicts string
-		answer   string
+		response string
 	}{
 		{"key", "stored duplicate", "Idempotency-Key: order-17"},
 		{"key-reuse", "stored refused", `"code": "key-reused"`},
@@ -266,22 +273,25 @@ func TestPageTryIt(t *testing.T) {
 		p.click("#try-" + try.id)
 		p.waitForText("#outcome", "is now deleted")
 		p.waitUntil(`!document.querySelector("#try-` + try.id + `").ariaDisabled`)
-		if got := strings.Join(p.texts(".answer .tag"), " "); got != try.verdicts ||
-			!strings.Contains(p.text(".answer:last-child"), try.answer) {
-			t.Errorf("%s: %s: %s", try.id, got, p.text(".answer:last-child"))
+		if got := strings.Join(p.texts(".answer .tag"), " "); got != try.verdicts {
+			t.Errorf("%s: got the verdicts %q, want %q", try.id, got, try.verdicts)
+		}
+		if got := p.text(".answer:last-child"); !strings.Contains(got, try.response) {
+			t.Errorf("%s: the last response is %q, want it to contain %q", try.id, got, try.response)
 		}
 	}
 
 	if list, err := g.client.Topics(t.Context(), producer.Page{Limit: 10}); err != nil || len(list.Items) != 0 {
-		t.Errorf("left behind: %+v, %v", list, err)
+		t.Errorf("Topics = %+v, %v; want none left", list, err)
 	}
+
 	p.visit("#/", "oncelog")
-	time.Sleep(1100 * time.Millisecond) // the server has looked at itself
+	time.Sleep(1100 * time.Millisecond) // until the server has updated its findings
 	p.waitForText("#sentence", "Ready.")
 }
 
-// TestPageOfNowhere: whoever mistypes an address gets a page, with the way back.
-func TestPageOfNowhere(t *testing.T) {
+// A mistyped address shows a page with a link back to the overview.
+func TestPageNotFoundLinksToOverview(t *testing.T) {
 	g := newPageServer(t)
 	p := openPage(t, g)
 	p.allowFailedRequests.Store(true)
@@ -292,20 +302,20 @@ func TestPageOfNowhere(t *testing.T) {
 	p.waitUntil(`location.pathname === "/" && document.querySelector("#sentence").textContent === "Ready."`)
 }
 
-// many is how much TestPageOfMany puts on the page, "1000x10000" say: partitions, producers.
-const many = "ONCELOG_MANY"
+// pageSizeVariable names the variable that sets the size of TestPageWithManyPartitionsAndProducers as partitions x producers, such as "1000x10000".
+const pageSizeVariable = "ONCELOG_MANY"
 
-// longestTask is how many milliseconds of the browser's main thread the page may take at a
-// time, with so much on it. Up to 200 ms a page is felt to answer at once.
-const longestTask = 200
+// longestPageTaskMs is how many milliseconds the page may block the browser's main thread at a time. Up to 200 ms, a page
+// feels responsive.
+const longestPageTaskMs = 200
 
-// createAndFillTopic creates a topic and lets producers write to it. It gives their number.
+// createAndFillTopic creates a topic, has each of many producers append one record, and returns both counts.
 func createAndFillTopic(t *testing.T, g *serverProcess, topic string) (partitions, producers int) {
 	t.Helper()
 	partitions, producers = 120, 130
-	if text := os.Getenv(many); text != "" {
+	if text := os.Getenv(pageSizeVariable); text != "" {
 		if _, err := fmt.Sscanf(text, "%dx%d", &partitions, &producers); err != nil {
-			t.Fatalf("%s=%s: %v", many, text, err)
+			t.Fatalf("%s=%s: %v", pageSizeVariable, text, err)
 		}
 	}
 
@@ -335,9 +345,8 @@ func createAndFillTopic(t *testing.T, g *serverProcess, topic string) (partition
 	return partitions, producers
 }
 
-// TestPageOfMany: lists are paged by the server, so the page stays small and quick, however
-// much there is.
-func TestPageOfMany(t *testing.T) {
+// The server paginates the lists, so the page stays small and fast with many partitions and producers.
+func TestPageWithManyPartitionsAndProducers(t *testing.T) {
 	g := newPageServer(t)
 	partitions, producers := createAndFillTopic(t, g, "orders")
 	again := &manualProducer{g: g, topic: "orders", partition: 77 % partitions, pid: 77}
@@ -348,11 +357,13 @@ func TestPageOfMany(t *testing.T) {
 	}
 	named := &manualProducer{g: g, topic: "orders", pid: shop.PID}
 	named.mustSend(0, 0, `1`)
+
 	p := openPage(t, g)
 	eval[chromedp.Void](p, `(() => {
 		window.tasks = [];
 		new PerformanceObserver((l) => l.getEntries().forEach((e) => window.tasks.push([e.duration, location.hash]))).observe({ type: "longtask" });
 	})()`)
+
 	p.visit("#/topics/orders", "orders – oncelog")
 	rows := `document.querySelectorAll('[aria-label="partitions"] tbody tr').length`
 	p.waitUntil(rows + ` === 100`)
@@ -373,13 +384,14 @@ func TestPageOfMany(t *testing.T) {
 		`(() => { const s = document.querySelector("#filter-state"); s.value = "refused"; s.dispatchEvent(new Event("input", { bubbles: true })); })()`)
 	p.waitForText("main", "There are no producers to show.")
 	if n := eval[int](p, `document.querySelectorAll("*").length`); n > 3000 {
-		t.Errorf("%d elements on the page", n)
+		t.Errorf("the page has %d elements, want at most 3000", n)
 	}
-	if os.Getenv(many) != "" { // when nothing else keeps the machine busy
+
+	if os.Getenv(pageSizeVariable) != "" { // when nothing else keeps the machine busy
 		t.Logf("%d partitions, %d producers: tasks of more than 50 ms: %s", partitions, producers,
 			eval[string](p, `JSON.stringify(window.tasks)`))
-		if took := eval[float64](p, `Math.max(0, ...window.tasks.map(([ms]) => ms))`); took > longestTask {
-			t.Errorf("the page did not answer for %.0f ms", took)
+		if took := eval[float64](p, `Math.max(0, ...window.tasks.map(([ms]) => ms))`); took > longestPageTaskMs {
+			t.Errorf("the page blocked the main thread for %.0f ms, want at most %d", took, longestPageTaskMs)
 		}
 	}
 }

@@ -17,10 +17,10 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// markup would show if the page parsed it.
+// markup is a text that would become HTML elements if the page failed to escape it.
 const markup = `<img src=x><b>"bold"/&amp;?#%</b>`
 
-// findEvent types an event id into the search, and waits for words in the answer.
+// findEvent searches for an event id, and waits until the result has that id followed by words.
 func (p *page) findEvent(id, words string) {
 	p.tb.Helper()
 	p.search(id)
@@ -42,7 +42,7 @@ func TestPageShowsASource(t *testing.T) {
 	sender.wantStatus(http.StatusNotFound, g.url+"/hooks/paymnets", "evt_2", paidOrderJSON, time.Now())
 
 	p := openPage(t, g)
-	p.allowFailedRequests.Store(true) // of the event that is not there
+	p.allowFailedRequests.Store(true) // the page looks up an event that does not exist
 	p.waitForText(`[data-level="attention"] #sentence`, "Webhooks were refused.")
 	p.waitForText(".urgent", `3 webhooks were refused for topic "payments"`)
 	p.waitForText(".urgent", "/hooks/paymnets")
@@ -53,6 +53,7 @@ func TestPageShowsASource(t *testing.T) {
 	p.waitForText(".refusals li:first-child", "2 times")
 	p.waitForText(".refusals li:last-child", "in the past")
 	p.waitForText(`[data-fact="Record key"]`, markup)
+
 	p.search("evt_2")
 	p.wantSearchResults("No record contains this text (2 searched).")
 	p.waitForText("#event-found", "remembers no such event id")
@@ -69,13 +70,14 @@ func TestPageShowsASource(t *testing.T) {
 
 func TestPageShowsAPush(t *testing.T) {
 	g := newPageServer(t, "--push-allow", "127.0.0.1")
-	var mended atomic.Bool
+	var repaired atomic.Bool
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Oncelog-Offset") != "0" && !mended.Load() {
+		if r.Header.Get("Oncelog-Offset") != "0" && !repaired.Load() {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
 	}))
 	t.Cleanup(target.Close)
+
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.newManualProducer("payments", 0).mustSend(0, 0, paidOrderJSON, paidOrderJSON, paidOrderJSON)
 	g.putPush("payments", "shop", openapi.PushRequest{
@@ -94,16 +96,17 @@ func TestPageShowsAPush(t *testing.T) {
 	p.waitForText(`[aria-label="attempts"] tbody tr:last-child`, "200")
 	p.waitForText(`[aria-label="Push"]`, fmt.Sprintf(`key is "order-*" or %q`, markup))
 	if text := p.text("main"); !strings.Contains(text, target.URL) || strings.Contains(text, "a-secret-path") {
-		t.Errorf("the page must show the target's origin, and no more: %s", text)
+		t.Errorf("the page says %q, want the target's origin without its path", text)
 	}
 	p.checkAppearance("push")
 
 	p.click("#push-pause")
 	p.waitForText("#push-state", "paused")
 	if push, err := g.client.Push(t.Context(), "payments", "shop"); err != nil || !push.Paused {
-		t.Fatalf("after a click on Pause: %+v, %v", push, err)
+		t.Fatalf("after a click on Pause, Push = %+v, %v; want it paused", push, err)
 	}
-	mended.Store(true)
+
+	repaired.Store(true)
 	p.waitForText("#push-pause", "Resume")
 	p.click("#push-pause")
 	p.waitForText("#push-state", "up to date")
@@ -114,11 +117,13 @@ func TestPageShowsAWrongSecretKey(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.putSource("payments", openapi.SourceSettings{Preset: "standard"})
+
 	g.stop()
 	if err := os.Remove(filepath.Join(g.data, "secret.key")); err != nil {
 		t.Fatal(err)
 	}
 	g.start()
+
 	p := openPage(t, g)
 	p.waitForText(`[data-level="attention"] #sentence`, "The secret key does not match.")
 	p.waitForText(".urgent", `cannot decrypt the source of topic "payments"`)
@@ -133,12 +138,14 @@ func TestPageFindsEventsWithoutAdmin(t *testing.T) {
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.putSource("payments", openapi.SourceSettings{Preset: "standard"})
 	newHookSender(t, "standard").wantStatus(http.StatusOK, g.url+"/hooks/payments", "evt_1", paidOrderJSON, time.Now())
+
 	p := openPage(t, g)
 	p.allowFailedRequests.Store(true)
 	p.useToken(g.createToken("--scope", "consume", "--name", "consume"))
 	p.visit("#/topics/payments", "payments – oncelog")
 	p.waitUntil(`document.querySelector(".needs-admin").checkVisibility()`)
 	p.findEvent("evt_1", " arrived on ")
+
 	p.click(".needs-admin button")
 	p.useToken(g.createToken("--scope", "admin", "--name", "admin"))
 	p.waitForText(`[data-fact="Preset"]`, "standard")
