@@ -21,8 +21,9 @@ func BenchmarkDeadLetters(b *testing.B) {
 	for _, letters := range []int{10, 100_000} {
 		b.Run(fmt.Sprint(letters), func(b *testing.B) {
 			g, ctx := newServerProcess(b, "--push-allow", "127.0.0.1"), b.Context()
-			g.storeLetters(letters)
+			g.storeDeadLetters(letters)
 			g.restart(false)
+
 			began := time.Now()
 			g.awaitOpenDeadLetters("t", letters)
 			load := time.Since(began)
@@ -38,7 +39,7 @@ func BenchmarkDeadLetters(b *testing.B) {
 			}
 
 			for b.Loop() {
-				offset = (offset + 7919) % int64(letters) // all over the list, so that each mark is a run of its own
+				offset = (offset + 7919) % int64(letters) // scattered, so that the dismissed offsets do not merge into ranges
 				measure("story", func() (any, error) { return g.client.Story(ctx, "t", producer.StoryOf{Offset: offset}) })
 				measure("list", func() (any, error) { return g.client.DeadLetters(ctx, "t", "shop", producer.Page{}) })
 				measure("dismiss", func() (any, error) { return g.client.DismissDeadLetter(ctx, "t", "shop", 0, offset) })
@@ -56,8 +57,8 @@ func BenchmarkDeadLetters(b *testing.B) {
 	}
 }
 
-// storeLetters gives the topic t records, a paused push, and a dead letter with a full answer for each record.
-func (g *serverProcess) storeLetters(count int) {
+// storeDeadLetters gives the topic t records, a paused push, and for each record a dead letter with a long response.
+func (g *serverProcess) storeDeadLetters(count int) {
 	g.tb.Helper()
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.createTopic("dead", 1, openapi.TopicConfig{})

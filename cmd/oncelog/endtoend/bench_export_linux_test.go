@@ -31,7 +31,7 @@ const exportMatches = 40
 // and more is faster. Run it with -benchtime 1x. It needs curl and zstd, and Postgres for the CSV.
 func BenchmarkExport(b *testing.B) {
 	n := *exportRecords
-	g, values := exportedTopic(b, n)
+	g, values := startServerForExport(b, n)
 	curl := func(path string) string { return "curl -fsS '" + g.url + "/topics/t/" + path + "'" }
 	b.Run("csv", func(b *testing.B) {
 		psql := startPostgres(b)
@@ -43,7 +43,8 @@ func BenchmarkExport(b *testing.B) {
 			psql+` -c 'COPY t TO STDOUT (FORMAT csv, HEADER)' | wc -l`, n+1)
 	})
 
-	b.Run("gzip", func(b *testing.B) { // curl unpacks neither file, and each command counts one answer with the status 200
+	// curl decompresses neither file, and each command counts one response with the status 200.
+	b.Run("gzip", func(b *testing.B) {
 		const count = " -o /dev/null -w '%{http_code}\\n' | grep -c 200"
 		compareSpeeds(b, "plain", curl("export.csv.gz")+count, curl("export.csv")+count, 1)
 	})
@@ -62,7 +63,7 @@ func BenchmarkExport(b *testing.B) {
 	})
 
 	b.Run("memory", func(b *testing.B) {
-		tenth, _ := exportedTopic(b, n/10)
+		tenth, _ := startServerForExport(b, n/10)
 		// Both servers export equally many records. After one export of the small topic, the server has not yet made
 		// enough garbage for its first collection (see heapBallastBytes), and so would seem to need less.
 		small, large := tenth.memoryOfExports(b, 10), g.memoryOfExports(b, 1)
@@ -73,8 +74,9 @@ func BenchmarkExport(b *testing.B) {
 	})
 }
 
-// exportedTopic returns a tidied server with n JSON records of 100 bytes in the topic t, and a file of zstd with their values.
-func exportedTopic(b *testing.B, n int) (g *serverProcess, valuesFile string) {
+// startServerForExport returns a tidied server with n JSON records of 100 bytes in the topic t, and a zstd file of their
+// values.
+func startServerForExport(b *testing.B, n int) (g *serverProcess, valuesFile string) {
 	b.Helper()
 	g = newServerProcess(b)
 	g.createTopic("t", 1, openapi.TopicConfig{})
@@ -116,22 +118,25 @@ func compareSpeeds(b *testing.B, other, ours, theirs string, count int) {
 			best[i] = min(best[i], timeCommand(b, command, fmt.Sprintln(count)))
 		}
 	}
+
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(float64(*exportRecords)/best[0].Seconds(), "records/s")
 	b.ReportMetric(float64(*exportRecords)/best[1].Seconds(), other+"-records/s")
 	b.ReportMetric(best[1].Seconds()/best[0].Seconds(), "speed/"+other)
 }
 
+// timeCommand returns how long a shell command takes. The command must succeed and print want.
 func timeCommand(b *testing.B, command, want string) time.Duration {
 	b.Helper()
 	start := time.Now()
-	if out, err := exec.Command("bash", "-o", "pipefail", "-c", command).CombinedOutput(); err != nil || string(out) != want {
-		b.Fatalf("%s: %v\n%s", command, err, out)
+	out, err := exec.Command("bash", "-o", "pipefail", "-c", command).CombinedOutput()
+	if err != nil || string(out) != want {
+		b.Fatalf("%s = %q, %v; want %q", command, out, err, want)
 	}
 	return time.Since(start)
 }
 
-// memoryOfExports restarts the server, and returns the most MiB that it has during some exports in a row. That leaves
+// memoryOfExports restarts the server, and returns its peak memory in MiB during several exports in a row. That leaves
 // out the pages of its mapped file, which belong to the kernel's cache.
 func (g *serverProcess) memoryOfExports(b *testing.B, times int) (most float64) {
 	b.Helper()
@@ -161,7 +166,7 @@ func (g *serverProcess) anonymousMemory() float64 {
 	return kib / 1024
 }
 
-// startPostgres starts an instance of its own, and returns the command line of a psql that talks to it.
+// startPostgres starts a private instance of Postgres, and returns the command line of a psql that connects to it.
 func startPostgres(b *testing.B) string {
 	b.Helper()
 	installed, _ := filepath.Glob("/usr/lib/postgresql/*/bin")
@@ -194,7 +199,7 @@ func startPostgres(b *testing.B) string {
 		cmd := exec.Command(filepath.Join(bin, name), append(args, "-D", dir)...)
 		cmd.Dir, cmd.SysProcAttr = dir, &as
 		if out, err := cmd.CombinedOutput(); err != nil {
-			b.Fatalf("%s: %v\n%s", name, err, out)
+			b.Fatalf("%s failed: %v\n%s", name, err, out)
 		}
 	}
 

@@ -14,8 +14,8 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// closedBacklog fills the topic t with thousands of small records that have 1,000 keys, and closes it.
-func closedBacklog(b *testing.B, g *serverProcess, thousands int) {
+// fillAndCloseBacklog fills the topic t with thousands of small records that have 1,000 keys, and closes it.
+func fillAndCloseBacklog(b *testing.B, g *serverProcess, thousands int) {
 	b.Helper()
 	records := make([]batch.Record, 1000)
 	for i := range records {
@@ -30,12 +30,12 @@ func closedBacklog(b *testing.B, g *serverProcess, thousands int) {
 	}
 }
 
-// BenchmarkGoWorker works off one partition with 64 calls at once that take 200 ms each, which allows 320 a second.
+// BenchmarkGoWorker consumes one partition with 64 concurrent calls of 200 ms each, which allows 320 records a second.
 func BenchmarkGoWorker(b *testing.B) {
 	const thousands = 3
 	g, runs := newServerProcess(b), 0
 	g.createTopic("t", 1, openapi.TopicConfig{})
-	closedBacklog(b, g, thousands)
+	fillAndCloseBacklog(b, g, thousands)
 
 	for b.Loop() {
 		runs++
@@ -47,6 +47,7 @@ func BenchmarkGoWorker(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+
 	b.ReportMetric(float64(runs*thousands*1000)/b.Elapsed().Seconds(), "records/s")
 }
 
@@ -54,7 +55,7 @@ func BenchmarkGoWorker(b *testing.B) {
 // release's consume --consumer, with that release's server.
 func BenchmarkGoWorkerAgainstRelease(b *testing.B) {
 	runs := 0
-	raceRelease(b, func(g *serverProcess) { closedBacklog(b, g, 50) }, func(g *serverProcess) {
+	compareWithRelease(b, func(g *serverProcess) { fillAndCloseBacklog(b, g, 50) }, func(g *serverProcess) {
 		runs++
 		cmd := exec.Command(cmp.Or(g.program, "oncelog"), "consume", "t", "--url", g.url, "--consumer",
 			strconv.Itoa(runs), "--follow")

@@ -30,8 +30,8 @@ const (
 	eachRecords     = 1_000_000 // of one round
 )
 
-// BenchmarkEachAgainstRedis stores new records with an idempotency key each, in turn here and in a stream of Redis that
-// syncs before it answers. It needs redis-server and redis-benchmark, 8.6 or later.
+// BenchmarkEachAgainstRedis stores new records with an idempotency key each, alternately in oncelog and in a Redis
+// stream that syncs before it responds. It needs redis-server and redis-benchmark, 8.6 or later.
 func BenchmarkEachAgainstRedis(b *testing.B) {
 	port := startRedis(b)
 	g := newServerProcess(b)
@@ -72,7 +72,7 @@ func sendEach(address string, requests int, ids *atomic.Int64) error {
 	}
 	defer conn.Close()
 
-	body, answers := request[len(request)-eachPerRequest*len(line):], bufio.NewReader(conn)
+	body, responses := request[len(request)-eachPerRequest*len(line):], bufio.NewReader(conn)
 	for range requests {
 		first := 1e11 + ids.Add(eachPerRequest) // which has idLen digits
 		for i := range eachPerRequest {
@@ -82,13 +82,13 @@ func sendEach(address string, requests int, ids *atomic.Int64) error {
 			return err
 		}
 
-		resp, err := http.ReadResponse(answers, nil)
+		resp, err := http.ReadResponse(responses, nil)
 		if err != nil {
 			return err
 		}
-		if answer, err := io.ReadAll(resp.Body); err != nil ||
-			!bytes.Contains(answer, fmt.Appendf(nil, `"count":%d,"duplicates":0`, eachPerRequest)) {
-			return fmt.Errorf("not all were stored: %s, %w", answer, err)
+		if text, err := io.ReadAll(resp.Body); err != nil ||
+			!bytes.Contains(text, fmt.Appendf(nil, `"count":%d,"duplicates":0`, eachPerRequest)) {
+			return fmt.Errorf("got %s, %w; want %d records stored and no duplicates", text, err, eachPerRequest)
 		}
 	}
 
@@ -122,7 +122,7 @@ func startRedis(b *testing.B) (port string) {
 	return port
 }
 
-// redisRate has redis-benchmark store one round, and returns the records for each second.
+// redisRate has redis-benchmark store one round, and returns the records per second.
 func redisRate(b *testing.B, port string) float64 {
 	b.Helper()
 	out, err := exec.CommandContext(b.Context(), "redis-benchmark", "-h", "127.0.0.1", "-p", port, "--csv", "-r", "2000000000",
@@ -131,7 +131,7 @@ func redisRate(b *testing.B, port string) float64 {
 
 	rows, errRows := csv.NewReader(bytes.NewReader(out)).ReadAll()
 	if err != nil || errRows != nil || len(rows) != 2 {
-		b.Fatalf("redis-benchmark: %v, %v: %s", err, errRows, out)
+		b.Fatalf("redis-benchmark = %q, %v (CSV error: %v); want a header and one row", out, err, errRows)
 	}
 
 	rate, err := strconv.ParseFloat(rows[1][1], 64)
@@ -159,8 +159,8 @@ func BenchmarkAppendsAgainstRelease(b *testing.B) {
 			for b.Loop() {
 				for _, g := range []*serverProcess{today, release, release, today} {
 					var r benchReport
-					if err := json.Unmarshal([]byte(g.oncelog("bench", keys, "--duration", "2s", "--output", "json")),
-						&r); err != nil {
+					output := g.oncelog("bench", keys, "--duration", "2s", "--output", "json")
+					if err := json.Unmarshal([]byte(output), &r); err != nil {
 						b.Fatal(err)
 					}
 					appends[g] += float64(r.Appends.Requests)

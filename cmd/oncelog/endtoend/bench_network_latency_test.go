@@ -24,12 +24,13 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// distancePaths are the rows of the table. Each prepares a new server, and returns the work to time.
+// distancePaths are the operations that BenchmarkDistance measures. Each prepares a new server, and returns the work
+// to time.
 var distancePaths = []struct {
 	name    string
 	count   int
 	unit    string // of a rate; "": the result is the time for each
-	prepare func(l *layout, count int) (work func())
+	prepare func(l *latencySetup, count int) (work func())
 }{
 	{"append", 10, "", prepareAppends},
 	{"append-to-push", 10, "", preparePushes},
@@ -37,11 +38,13 @@ var distancePaths = []struct {
 	{"produce-ids", 20_000, "records/s", prepareImport},
 	{"resend", 200, "letters/s", prepareResend},
 	{"consume-consumer", 10_000, "records/s", prepareConsumer},
-	{"copy-records", 10_000, "records/s", func(l *layout, records int) func() { return prepareCopy(l, 1, records) }},
-	{"copy-topics", 32, "topics/s", func(l *layout, topics int) func() { return prepareCopy(l, topics, 5) }},
+	{"copy-records", 10_000, "records/s", func(l *latencySetup, records int) func() { return prepareCopy(l, 1, records) }},
+	{"copy-topics", 32, "topics/s", func(l *latencySetup, topics int) func() { return prepareCopy(l, topics, 5) }},
 	{"erase", 32, "topics/s", prepareErase},
-	{"seek", 1, "", func(l *layout, _ int) func() { return onPartitions(l, "consumers", "seek", "t0", "app", "--to=latest") }},
-	{"consume", 1, "", func(l *layout, _ int) func() { return onPartitions(l, "consume", "t0") }},
+	{"seek", 1, "", func(l *latencySetup, _ int) func() {
+		return prepareCommandOnPartitions(l, "consumers", "seek", "t0", "app", "--to=latest")
+	}},
+	{"consume", 1, "", func(l *latencySetup, _ int) func() { return prepareCommandOnPartitions(l, "consume", "t0") }},
 }
 
 // BenchmarkDistance measures each path with the client, and with the bucket, 40 ms away. The bucket needs a MinIO.
@@ -51,10 +54,11 @@ func BenchmarkDistance(b *testing.B) {
 			b.Run(path.name+"/"+far, func(b *testing.B) {
 				var took time.Duration
 				for b.Loop() {
-					took += (&layout{b: b, far: far}).time(path.prepare, path.count)
+					took += (&latencySetup{b: b, far: far}).time(path.prepare, path.count)
 				}
 				each := took.Seconds() / float64(b.N*path.count)
-				if b.ReportMetric(0, "ns/op"); path.unit == "" {
+				b.ReportMetric(0, "ns/op")
+				if path.unit == "" {
 					b.ReportMetric(1000*each, "ms")
 				} else {
 					b.ReportMetric(1/each, path.unit)
@@ -77,7 +81,7 @@ func BenchmarkCommandsAgainstRelease(b *testing.B) {
 			took := map[string]time.Duration{}
 			for b.Loop() {
 				for _, program := range []string{"", release, release, ""} {
-					took[program] += (&layout{b: b, program: program}).time(path.prepare, path.count)
+					took[program] += (&latencySetup{b: b, program: program}).time(path.prepare, path.count)
 				}
 			}
 			b.ReportMetric(0, "ns/op")
@@ -86,15 +90,16 @@ func BenchmarkCommandsAgainstRelease(b *testing.B) {
 	}
 }
 
-// layout is where the servers of one run are.
-type layout struct {
+// latencySetup starts the servers of one run, and adds network latency in front of the part that far names.
+type latencySetup struct {
 	b       *testing.B
 	program string // of servers and commands; "": today's
 	far     string // client, bucket, or "" for nothing
 	servers []*serverProcess
 }
 
-func (l *layout) time(prepare func(*layout, int) func(), count int) time.Duration {
+// time prepares the work, returns how long it takes, and stops the servers.
+func (l *latencySetup) time(prepare func(*latencySetup, int) func(), count int) time.Duration {
 	work := prepare(l, count)
 	began := time.Now()
 	work()
@@ -105,7 +110,7 @@ func (l *layout) time(prepare func(*layout, int) func(), count int) time.Duratio
 	return took
 }
 
-func (l *layout) must(err error) {
+func (l *latencySetup) must(err error) {
 	l.b.Helper()
 	if err != nil {
 		l.b.Fatal(err)
@@ -114,10 +119,11 @@ func (l *layout) must(err error) {
 
 // server starts a server with the topics t0, t1 and so on, which have records of 1 KiB in each partition. It also returns
 // the URL by which the measured client reaches it.
-func (l *layout) server(topics, partitions, records int) (g *serverProcess, url string) {
+func (l *latencySetup) server(topics, partitions, records int) (g *serverProcess, url string) {
 	g = newUnstartedServer(l.b, "--push-allow", "127.0.0.1", "--stream-prefix", "answer.")
-	if g.program = l.program; l.far == "bucket" {
-		l.giveBucket(g)
+	g.program = l.program
+	if l.far == "bucket" {
+		l.useDistantBucket(g)
 	}
 
 	g.start()
@@ -149,9 +155,10 @@ func (l *layout) server(topics, partitions, records int) (g *serverProcess, url 
 	return g, g.url
 }
 
-// giveBucket gives a server that has not started an empty store in a bucket that is far away.
-func (l *layout) giveBucket(g *serverProcess) {
-	endpoint, user, password := os.Getenv("ONCELOG_TEST_MINIO"), os.Getenv("ONCELOG_TEST_MINIO_USER"), os.Getenv("ONCELOG_TEST_MINIO_PASSWORD")
+// useDistantBucket gives a server that has not started an empty store in a bucket that is far away.
+func (l *latencySetup) useDistantBucket(g *serverProcess) {
+	endpoint := os.Getenv("ONCELOG_TEST_MINIO")
+	user, password := os.Getenv("ONCELOG_TEST_MINIO_USER"), os.Getenv("ONCELOG_TEST_MINIO_PASSWORD")
 	if endpoint == "" {
 		l.b.Skip("this needs a MinIO: run it under bash .ci/minio --")
 	}
@@ -174,22 +181,22 @@ func (l *layout) giveBucket(g *serverProcess) {
 		testkit.Relay(l.b, endpoint, testkit.Distance), "--secret-key-file", key)
 }
 
-func (l *layout) producer(url string) *producer.Producer {
+func (l *latencySetup) producer(url string) *producer.Producer {
 	p, err := producer.New(url)
 	l.must(err)
 	l.b.Cleanup(func() { _ = p.Close(l.b.Context()) })
 	return p
 }
 
-func (l *layout) command(args ...string) *exec.Cmd {
+func (l *latencySetup) command(args ...string) *exec.Cmd {
 	return exec.Command(cmp.Or(l.program, "oncelog"), args...)
 }
 
-func (l *layout) run(cmd *exec.Cmd) {
-	var said bytes.Buffer
-	cmd.Stdout, cmd.Stderr = io.Discard, &said
+func (l *latencySetup) run(cmd *exec.Cmd) {
+	var stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = io.Discard, &stderr
 	if err := cmd.Run(); err != nil {
-		l.b.Fatalf("%v: %v\n%s", cmd.Args, err, &said)
+		l.b.Fatalf("%v failed: %v\n%s", cmd.Args, err, &stderr)
 	}
 }
 
@@ -198,8 +205,8 @@ func kibLine(id int) []byte {
 	return fmt.Appendf(nil, `{"id":%d,"customer":"c%[1]d","text":"%s"}`, id, strings.Repeat("x", 980))
 }
 
-// appendTo returns a function that appends a record to t0 and waits for the answer. It has been called once.
-func (l *layout) appendTo(url string) func() {
+// appendTo returns a function that appends a record to t0 and waits for the response. It calls it once to warm up.
+func (l *latencySetup) appendTo(url string) func() {
 	p := l.producer(url)
 	one := func() {
 		_, err := p.Send(l.b.Context(), producer.Record{Topic: "t0", Value: kibLine(0)}).Wait(l.b.Context())
@@ -209,7 +216,7 @@ func (l *layout) appendTo(url string) func() {
 	return one
 }
 
-func prepareAppends(l *layout, count int) func() {
+func prepareAppends(l *latencySetup, count int) func() {
 	_, url := l.server(1, 1, 0)
 	one := l.appendTo(url)
 	return func() {
@@ -220,7 +227,7 @@ func prepareAppends(l *layout, count int) func() {
 }
 
 // preparePushes appends each record when the one before has reached a target beside the server.
-func preparePushes(l *layout, count int) func() {
+func preparePushes(l *latencySetup, count int) func() {
 	g, url := l.server(1, 1, 0)
 	arrived := make(chan struct{}, count+1)
 	target := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { arrived <- struct{}{} }))
@@ -238,7 +245,7 @@ func preparePushes(l *layout, count int) func() {
 	}
 }
 
-func prepareStreams(l *layout, count int) func() {
+func prepareStreams(l *latencySetup, count int) func() {
 	_, url := l.server(0, 0, 0)
 	p := l.producer(url)
 	return func() {
@@ -253,7 +260,7 @@ func prepareStreams(l *layout, count int) func() {
 	}
 }
 
-func prepareImport(l *layout, count int) func() {
+func prepareImport(l *latencySetup, count int) func() {
 	g, url := l.server(1, 16, 0)
 	var lines []byte
 	for i := range count {
@@ -272,13 +279,14 @@ func prepareImport(l *layout, count int) func() {
 }
 
 // prepareResend has a target that refuses only one record in four, so that the push does not take it for down.
-func prepareResend(l *layout, count int) func() {
+func prepareResend(l *latencySetup, count int) func() {
 	g, url := l.server(1, 1, 4*count)
 	g.createTopic("dead", 1, openapi.TopicConfig{})
-	var mended atomic.Bool
+	var repaired atomic.Bool
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var customer int
-		if _, err := fmt.Sscanf(r.Header.Get("Oncelog-Key"), "c%d", &customer); err != nil || customer%4 == 0 && !mended.Load() {
+		_, err := fmt.Sscanf(r.Header.Get("Oncelog-Key"), "c%d", &customer)
+		if err != nil || customer%4 == 0 && !repaired.Load() {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
 	}))
@@ -288,31 +296,31 @@ func prepareResend(l *layout, count int) func() {
 		URL: target.URL, Concurrency: new(16), MaxAttempts: new(1), DeadLetterTopic: "dead",
 	})
 	g.awaitOpenDeadLetters("t0", count)
-	mended.Store(true)
+	repaired.Store(true)
 	return func() { l.run(l.command("push", "resend", "t0", "shop", "--all", "--url", url)) }
 }
 
 // prepareConsumer closes the topic, so that the command ends.
-func prepareConsumer(l *layout, count int) func() {
+func prepareConsumer(l *latencySetup, count int) func() {
 	g, url := l.server(1, 1, count)
 	_, err := g.client.CloseTopic(l.b.Context(), "t0")
 	l.must(err)
 	return func() { l.run(l.command("consume", "t0", "--consumer", "app", "--url", url)) }
 }
 
-func prepareCopy(l *layout, topics, records int) func() {
+func prepareCopy(l *latencySetup, topics, records int) func() {
 	_, from := l.server(topics, 1, records)
 	_, to := l.server(0, 0, 0)
 	return func() { l.run(l.command("copy", from, to)) }
 }
 
-func prepareErase(l *layout, topics int) func() {
+func prepareErase(l *latencySetup, topics int) func() {
 	_, url := l.server(topics, 1, 5)
 	return func() { l.run(l.command("erase", "--contains", "c100", "--yes", "--url", url)) }
 }
 
-// onPartitions runs a command on a small topic with 16 partitions.
-func onPartitions(l *layout, args ...string) func() {
+// prepareCommandOnPartitions runs a command on a small topic with 16 partitions.
+func prepareCommandOnPartitions(l *latencySetup, args ...string) func() {
 	_, url := l.server(1, 16, 20)
 	return func() { l.run(l.command(append(args, "--url", url)...)) }
 }

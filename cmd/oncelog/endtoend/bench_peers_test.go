@@ -21,7 +21,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// The load of the benchmarks in this file: each connection sends one record of 1 KiB, and waits for the answer.
+// The load of the benchmarks in this file: each connection sends one record of 1 KiB, and waits for the response.
 const (
 	raceConnections = 64
 	raceTurn        = 2 * time.Second
@@ -29,13 +29,13 @@ const (
 
 var raceRecord = strings.Repeat("v", 1024)
 
-// racer is a server in such a benchmark. The load generator speaks each protocol by hand, because it shares the processors
-// with the servers, and client libraries differ too much in what they cost.
+// racer is one of the servers that a benchmark compares. The load generator speaks each protocol by hand, because it
+// shares the processors with the servers, and client libraries differ too much in what they cost.
 type racer struct {
 	name, address string
 	// greet, if set, prepares a new connection. No two connections have the same id.
 	greet func(c *bufio.ReadWriter, id int64) error
-	// send writes the nth record of a connection, and stored reads the answer. It fails unless the record was new.
+	// send writes the nth record of a connection. stored reads the response, and fails unless the record was new.
 	send   func(c *bufio.Writer, id, n int64)
 	stored func(c *bufio.Reader) error
 }
@@ -75,39 +75,41 @@ func BenchmarkDurableFirstWrite(b *testing.B) {
 	g.start()
 
 	next := map[string]int{}
-	ask := func(method, stream, body string, want int) float64 {
+	timeRequest := func(method, stream, body string, want int) float64 {
 		r, _ := http.NewRequestWithContext(b.Context(), method, g.url+"/v1/stream/"+stream, strings.NewReader(body))
 		r.Header = http.Header{"Content-Type": {"application/json"}}
 		if method == http.MethodPost {
-			r.Header["Producer-Id"], r.Header["Producer-Epoch"], r.Header["Producer-Seq"] = []string{"p"}, []string{"0"}, []string{strconv.Itoa(next[stream])}
+			r.Header["Producer-Id"] = []string{"p"}
+			r.Header["Producer-Epoch"] = []string{"0"}
+			r.Header["Producer-Seq"] = []string{strconv.Itoa(next[stream])}
 			next[stream]++
 		}
 		start := time.Now()
-		answer, err := http.DefaultClient.Do(r)
-		if err != nil || answer.Body.Close() != nil || answer.StatusCode != want {
-			b.Fatal(answer, err)
+		response, err := http.DefaultClient.Do(r)
+		if err != nil || response.Body.Close() != nil || response.StatusCode != want {
+			b.Fatalf("%s %s = %+v, %v; want the status %d", method, stream, response, err, want)
 		}
 		return time.Since(start).Seconds()
 	}
 
 	records := "[" + strings.Repeat(`"`+raceRecord[:100]+`",`, 5999) + "0]"
 	for stream, writes := range map[string]int{"warm-up": 0, "short": 10, "long": 100} {
-		ask(http.MethodPut, stream, "", http.StatusCreated)
+		timeRequest(http.MethodPut, stream, "", http.StatusCreated)
 		for range writes {
-			ask(http.MethodPost, stream, records, http.StatusOK)
+			timeRequest(http.MethodPost, stream, records, http.StatusOK)
 		}
 	}
 
 	var short, long []float64
 	for b.Loop() {
 		g.restart(false)
-		ask(http.MethodPost, "warm-up", "0", http.StatusOK) // the first write after a start also marks the file as open
-		short = append(short, ask(http.MethodPost, "short", "0", http.StatusOK))
-		long = append(long, ask(http.MethodPost, "long", "0", http.StatusOK))
+		timeRequest(http.MethodPost, "warm-up", "0", http.StatusOK) // the first write after a start also marks the file as open
+		short = append(short, timeRequest(http.MethodPost, "short", "0", http.StatusOK))
+		long = append(long, timeRequest(http.MethodPost, "long", "0", http.StatusOK))
 	}
 
-	b.ReportMetric(1000*middleOf(short), "short-ms")
-	b.ReportMetric(1000*middleOf(long), "long-ms")
+	b.ReportMetric(1000*medianOfFloats(short), "short-ms")
+	b.ReportMetric(1000*medianOfFloats(long), "long-ms")
 }
 
 // race gives each racer one turn in each iteration. It reports the median rates, and for each racer but the first, the
@@ -128,7 +130,7 @@ func race(b *testing.B, racers ...racer) {
 	}
 
 	for i := range racers {
-		b.ReportMetric(middleOf(rates[i]), racers[i].name+"/s")
+		b.ReportMetric(medianOfFloats(rates[i]), racers[i].name+"/s")
 		if i == 0 {
 			continue
 		}
@@ -136,14 +138,16 @@ func race(b *testing.B, racers ...racer) {
 		for round, rate := range rates[i] {
 			ratios = append(ratios, rates[0][round]/rate)
 		}
-		b.ReportMetric(middleOf(ratios), "x-"+racers[i].name)
+		b.ReportMetric(medianOfFloats(ratios), "x-"+racers[i].name)
 		b.Logf("against %s: from %.2f to %.2f", racers[i].name, slices.Min(ratios), slices.Max(ratios))
 	}
 }
 
-func middleOf(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+func medianOfFloats(values []float64) float64 {
+	return slices.Sorted(slices.Values(values))[len(values)/2]
+}
 
-// run is one turn. It returns the records that were stored in a second.
+// run sends records for one turn, and returns how many were stored per second.
 func (r *racer) run(ids *atomic.Int64) (float64, error) {
 	var stored atomic.Int64
 	var senders errgroup.Group
@@ -187,8 +191,8 @@ func (r *racer) connect(id int64, use func(*bufio.ReadWriter) error) error {
 	return use(c)
 }
 
-// lineWith skips to the first line that begins with a prefix, and fails unless it has a text and lacks another.
-func lineWith(c *bufio.Reader, prefix, has, lacks string) error {
+// readExpectedLine reads up to the first line with the prefix. It fails unless that line contains has and not lacks.
+func readExpectedLine(c *bufio.Reader, prefix, has, lacks string) error {
 	for {
 		line, err := c.ReadSlice('\n')
 		switch {
@@ -196,7 +200,7 @@ func lineWith(c *bufio.Reader, prefix, has, lacks string) error {
 			return err
 		case !bytes.HasPrefix(line, []byte(prefix)):
 		case !bytes.Contains(line, []byte(has)) || bytes.Contains(line, []byte(lacks)):
-			return fmt.Errorf("unexpected answer %q", line)
+			return fmt.Errorf("got the response %q, want one with %q and without %q", line, has, lacks)
 		default:
 			return nil
 		}
@@ -216,7 +220,7 @@ func keyedRacer(b *testing.B, name, program string) racer {
 			fmt.Fprintf(c, "POST /topics/t/records HTTP/1.1\r\nHost: %s\r\nContent-Type: application/octet-stream\r\n"+
 				"Content-Length: %d\r\nIdempotency-Key: %d-%d\r\n\r\n%s", g.listen, len(raceRecord), id, n, raceRecord)
 		},
-		stored: func(c *bufio.Reader) error { return lineWith(c, "{", `"duplicate":false`, `"status"`) },
+		stored: func(c *bufio.Reader) error { return readExpectedLine(c, "{", `"duplicate":false`, `"status"`) },
 	}
 }
 
@@ -234,13 +238,13 @@ func durableRacer(b *testing.B, name, program string) racer {
 			if err := c.Flush(); err != nil {
 				return err
 			}
-			return lineWith(c.Reader, "HTTP/", " 201 ", " 200 ")
+			return readExpectedLine(c.Reader, "HTTP/", " 201 ", " 200 ")
 		},
 		send: func(c *bufio.Writer, id, n int64) {
 			fmt.Fprintf(c, head+"Content-Length: %d\r\nProducer-Id: p\r\nProducer-Epoch: 0\r\nProducer-Seq: %d\r\n\r\n%s",
 				http.MethodPost, id, g.listen, len(raceRecord), n, raceRecord)
 		},
-		stored: func(c *bufio.Reader) error { return lineWith(c, "HTTP/", " 200 ", " 204 ") },
+		stored: func(c *bufio.Reader) error { return readExpectedLine(c, "HTTP/", " 200 ", " 204 ") },
 	}
 }
 
@@ -255,15 +259,15 @@ func redisRacer(b *testing.B) racer {
 				len(key), key, len(raceRecord), raceRecord)
 		},
 		stored: func(c *bufio.Reader) error {
-			if err := lineWith(c, "", "$", "ERR"); err != nil { // the length of the entry's id
+			if err := readExpectedLine(c, "", "$", "ERR"); err != nil { // the length of the entry's id
 				return err
 			}
-			return lineWith(c, "", "-", "ERR")
+			return readExpectedLine(c, "", "-", "ERR")
 		},
 	}
 }
 
-// natsRacer runs a NATS server with one stream, which syncs before it answers.
+// natsRacer runs a NATS server with one stream, which syncs before it responds.
 func natsRacer(b *testing.B) racer {
 	b.Helper()
 	address, dir := reserveAddress(b), b.TempDir()
@@ -290,7 +294,7 @@ func natsRacer(b *testing.B) racer {
 			fmt.Fprintf(c, "HPUB t answers.%d %d %d\r\n%s%s\r\n", id, len(header), len(header)+len(raceRecord), header,
 				raceRecord)
 		},
-		stored: func(c *bufio.Reader) error { return lineWith(c, `{"`, `{"stream":"t"`, "duplicate") },
+		stored: func(c *bufio.Reader) error { return readExpectedLine(c, `{"`, `{"stream":"t"`, "duplicate") },
 	}
 
 	create := func(c *bufio.ReadWriter) error {
@@ -299,7 +303,7 @@ func natsRacer(b *testing.B) racer {
 		if err := c.Flush(); err != nil {
 			return err
 		}
-		return lineWith(c.Reader, `{"`, `"created"`, `"error"`)
+		return readExpectedLine(c.Reader, `{"`, `"created"`, `"error"`)
 	}
 
 	eventually(b, func() error { return r.connect(0, create) })

@@ -61,11 +61,12 @@ func BenchmarkProduceFile(b *testing.B) {
 		defer os.RemoveAll(g.data)
 		defer g.kill()
 		g.createTopic("t", 1, openapi.TopicConfig{})
+
 		start := time.Now()
 		store(g)
 		took := time.Since(start)
 		if p, err := g.client.Partition(b.Context(), "t", 0); err != nil || p.NextOffset != int64(lines) {
-			b.Fatalf("%d of %d lines are stored: %v", p.NextOffset, lines, err)
+			b.Fatalf("got %d stored lines, %v; want %d", p.NextOffset, err, lines)
 		}
 		return float64(lines) / took.Seconds()
 	}
@@ -125,6 +126,6 @@ func runWithInput(b *testing.B, file, program string, args ...string) {
 	cmd := exec.Command(program, args...)
 	cmd.Stdin = in
 	if out, err := cmd.CombinedOutput(); err != nil {
-		b.Fatalf("%s: %v\n%s", program, err, out)
+		b.Fatalf("%s failed: %v\n%s", program, err, out)
 	}
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// withBacklog starts a server whose topic t has events of 1 KiB from 1,000 customers, in one partition. program is that
-// of the server; "": today's.
-func withBacklog(b *testing.B, program string, events int) *serverProcess {
+// startServerWithPushBacklog starts a server whose topic t has events of 1 KiB from 1,000 customers, in one partition. program is the
+// server's binary, or "" for the current one.
+func startServerWithPushBacklog(b *testing.B, program string, events int) *serverProcess {
 	b.Helper()
 	g := newUnstartedServer(b, "--push-allow", "127.0.0.1")
 	g.program = program
@@ -29,12 +29,14 @@ func withBacklog(b *testing.B, program string, events int) *serverProcess {
 	return g
 }
 
-// slowTarget starts a receiver that takes 200 ms, and counts what it accepts. It may refuse one customer with a status.
+// slowTarget starts a receiver that takes 200 ms, and counts what it accepts. Unless status is 0, it refuses the
+// records of failingCustomer with that status.
 func slowTarget(b *testing.B, status int) (url string, accepted *atomic.Int64) {
 	b.Helper()
 	accepted = new(atomic.Int64)
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if time.Sleep(200 * time.Millisecond); status != 0 && r.Header.Get("Oncelog-Key") == failingCustomer {
+		time.Sleep(200 * time.Millisecond)
+		if status != 0 && r.Header.Get("Oncelog-Key") == failingCustomer {
 			w.WriteHeader(status)
 		} else {
 			accepted.Add(1)
@@ -50,15 +52,15 @@ func BenchmarkPushConcurrency(b *testing.B) {
 	for _, concurrency := range []int{16, 64} {
 		for _, status := range []int{0, http.StatusInternalServerError} {
 			b.Run(fmt.Sprintf("%d/failing=%t", concurrency, status != 0), func(b *testing.B) {
-				g := withBacklog(b, "", 20_000)
+				g := startServerWithPushBacklog(b, "", 20_000)
 				url, accepted := slowTarget(b, status)
 				g.putPush("t", "shop", openapi.PushRequest{URL: url, Concurrency: &concurrency, DeadLetterTopic: "dead"})
-				time.Sleep(300 * time.Millisecond) // between two waves of answers
+				time.Sleep(300 * time.Millisecond) // start measuring between two bursts of responses
 				before := accepted.Load()
-
 				for b.Loop() {
 					time.Sleep(time.Second)
 				}
+
 				rate := float64(accepted.Load()-before) / b.Elapsed().Seconds()
 				b.ReportMetric(0, "ns/op")
 				b.ReportMetric(rate, "events/s")
@@ -69,8 +71,8 @@ func BenchmarkPushConcurrency(b *testing.B) {
 	}
 }
 
-// BenchmarkPushAgainstRelease pushes one partition on a calm day, with today's program and the one that ONCELOG_RELEASE
-// names, in turns. The receiver answers at once, or takes 200 ms.
+// BenchmarkPushAgainstRelease pushes one partition without failures, alternately with the current program and the one
+// that ONCELOG_RELEASE names. The receiver responds at once, or takes 200 ms.
 func BenchmarkPushAgainstRelease(b *testing.B) {
 	program := os.Getenv("ONCELOG_RELEASE")
 	if program == "" {
@@ -84,15 +86,15 @@ func BenchmarkPushAgainstRelease(b *testing.B) {
 				if takes > 0 {
 					events = 5 * concurrency
 				}
-				racePushes(b, program, events, concurrency, takes)
+				comparePushesWithRelease(b, program, events, concurrency, takes)
 			})
 		}
 	}
 }
 
-func racePushes(b *testing.B, program string, events, concurrency int, takes time.Duration) {
+func comparePushesWithRelease(b *testing.B, program string, events, concurrency int, takes time.Duration) {
 	b.Helper()
-	today, release := withBacklog(b, "", events), withBacklog(b, program, events)
+	today, release := startServerWithPushBacklog(b, "", events), startServerWithPushBacklog(b, program, events)
 	var arrived atomic.Int64
 	done := make(chan struct{}, 1)
 	url := promptTarget(b, func() {
@@ -117,7 +119,7 @@ func racePushes(b *testing.B, program string, events, concurrency int, takes tim
 // BenchmarkPushBesideAnImport measures how long other customers' events wait while one customer stores 100,000 records, at
 // concurrency 16 and with a receiver that takes 200 ms. The first of those events comes right behind the import.
 func BenchmarkPushBesideAnImport(b *testing.B) {
-	g, arrived := withBacklog(b, "", 0), make(chan struct{}, 1)
+	g, arrived := startServerWithPushBacklog(b, "", 0), make(chan struct{}, 1)
 	target := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		time.Sleep(200 * time.Millisecond)
 		if r.Header.Get("Oncelog-Key") != "cus_0" {
@@ -155,7 +157,7 @@ func BenchmarkPushLetters(b *testing.B) {
 	}))
 	b.Cleanup(target.Close)
 
-	prepare := func(l *layout, _ int) func() {
+	prepare := func(l *latencySetup, _ int) func() {
 		g, _ := l.server(1, 1, 4*letters)
 		g.createTopic("dead", 1, openapi.TopicConfig{})
 		return func() {
@@ -172,7 +174,7 @@ func BenchmarkPushLetters(b *testing.B) {
 
 	var took time.Duration
 	for b.Loop() {
-		took += (&layout{b: b, far: "bucket"}).time(prepare, letters)
+		took += (&latencySetup{b: b, far: "bucket"}).time(prepare, letters)
 	}
 
 	b.ReportMetric(0, "ns/op")
@@ -183,7 +185,7 @@ func BenchmarkPushLetters(b *testing.B) {
 // 100,000 waiting records at concurrency 64 past a failing customer. The smaller backlog lasts for 30 seconds.
 func BenchmarkPushMemory(b *testing.B) {
 	url, _ := slowTarget(b, http.StatusInternalServerError)
-	small, large := withBacklog(b, "", 10_000), withBacklog(b, "", 100_000)
+	small, large := startServerWithPushBacklog(b, "", 10_000), startServerWithPushBacklog(b, "", 100_000)
 	for _, g := range []*serverProcess{small, large} {
 		g.restart(false) // which frees what the appends have used
 	}

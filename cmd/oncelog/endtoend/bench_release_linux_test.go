@@ -17,9 +17,9 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// raceRelease gives the same work to today's program and to the one that ONCELOG_RELEASE names, in turns. Each has a
-// topic t, and has been prepared.
-func raceRelease(b *testing.B, prepare, work func(*serverProcess)) {
+// compareWithRelease gives the same work alternately to the current program and to the one that ONCELOG_RELEASE names. Before
+// that, it creates a topic t on each server and calls prepare.
+func compareWithRelease(b *testing.B, prepare, work func(*serverProcess)) {
 	b.Helper()
 	program := os.Getenv("ONCELOG_RELEASE")
 	if program == "" {
@@ -50,7 +50,7 @@ func raceRelease(b *testing.B, prepare, work func(*serverProcess)) {
 func BenchmarkEachAgainstRelease(b *testing.B) {
 	const requests = 50 // of each connection in one turn
 	var ids atomic.Int64
-	raceRelease(b, func(*serverProcess) {}, func(g *serverProcess) {
+	compareWithRelease(b, func(*serverProcess) {}, func(g *serverProcess) {
 		var senders errgroup.Group
 		for range eachConnections {
 			senders.Go(func() error { return sendEach(g.listen, requests, &ids) })
@@ -76,16 +76,16 @@ func BenchmarkCursorReadsAgainstRelease(b *testing.B) {
 		}
 
 		b.Run(strconv.Itoa(partitions), func(b *testing.B) {
-			raceRelease(b, fill, func(g *serverProcess) {
-				place := "from=earliest"
+			compareWithRelease(b, fill, func(g *serverProcess) {
+				position := "from=earliest"
 				for range records / pageSize {
-					body, _ := g.download(fmt.Sprintf("/topics/read/records?limit=%d&%s", pageSize, place))
+					body, _ := g.download(fmt.Sprintf("/topics/read/records?limit=%d&%s", pageSize, position))
 					_, rest, _ := strings.Cut(body, `"cursor":"`)
 					cursor, _, found := strings.Cut(rest, `"`)
 					if !found {
-						b.Fatal(body)
+						b.Fatalf("got the page %s, want one with a cursor", body)
 					}
-					place = "cursor=" + cursor
+					position = "cursor=" + cursor
 				}
 			})
 		})
@@ -94,13 +94,13 @@ func BenchmarkCursorReadsAgainstRelease(b *testing.B) {
 
 // BenchmarkPackedReadsAgainstRelease reads a packed topic from its start, as binary batches.
 func BenchmarkPackedReadsAgainstRelease(b *testing.B) {
-	batches, _ := someBatches(scaled(5000), 1, webhookEvents(b))
+	batches, _ := encodeEventBatches(scaled(5000), 1, webhookEvents(b))
 	pack := func(g *serverProcess) {
 		g.load(batches, false, func(n int) bool { return n < len(batches) }, func(int) {})
 		g.packAll()
 	}
 
-	raceRelease(b, pack, func(g *serverProcess) {
+	compareWithRelease(b, pack, func(g *serverProcess) {
 		for cursor, more := "", true; more; {
 			page, err := g.client.ReadBatches(b.Context(), "t", 0, producer.Read{Cursor: cursor, Limit: 10_000})
 			if err != nil {

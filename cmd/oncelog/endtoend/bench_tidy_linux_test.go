@@ -56,10 +56,10 @@ func webhookEvents(b *testing.B) func(rnd *rand.Rand) []byte {
 
 	var kinds []struct{ Examples []json.RawMessage }
 	text, err := os.ReadFile(*tidyWebhooks)
-	if err == nil {
-		err = json.Unmarshal(text, &kinds)
-	}
 	if err != nil {
+		b.Fatal(err)
+	}
+	if err := json.Unmarshal(text, &kinds); err != nil {
 		b.Fatal(err)
 	}
 
@@ -112,8 +112,8 @@ func randomEvent(size int) func(rnd *rand.Rand) []byte {
 	}
 }
 
-// someBatches encodes n batches, and returns the average size of their values together.
-func someBatches(n, records int, event func(*rand.Rand) []byte) (batches [][]byte, payload int) {
+// encodeEventBatches encodes n batches, and returns the average size of their values together.
+func encodeEventBatches(n, records int, event func(*rand.Rand) []byte) (batches [][]byte, payload int) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for range n {
 		var builder batch.Builder
@@ -125,7 +125,8 @@ func someBatches(n, records int, event func(*rand.Rand) []byte) (batches [][]byt
 	return batches, payload / n
 }
 
-// load appends to the topic t for as long as before returns true. It calls after with what before was called with.
+// load appends to the topic t from many goroutines. It calls before(n) ahead of append n and after(n) behind it, and
+// stops once before returns false.
 func (g *serverProcess) load(batches [][]byte, keyed bool, before func(n int) bool, after func(n int)) {
 	g.tb.Helper()
 	var next atomic.Int64
@@ -149,7 +150,7 @@ func (g *serverProcess) load(batches [][]byte, keyed bool, before func(n int) bo
 	}
 }
 
-func loadedServer(b *testing.B, batches [][]byte, keyed bool, appends int) *serverProcess {
+func startLoadedServer(b *testing.B, batches [][]byte, keyed bool, appends int) *serverProcess {
 	b.Helper()
 	g := newServerProcess(b)
 	g.createTopic("t", 1, openapi.TopicConfig{})
@@ -157,15 +158,15 @@ func loadedServer(b *testing.B, batches [][]byte, keyed bool, appends int) *serv
 	return g
 }
 
-// packAll runs rounds until one has had time to spare, and returns how long they took.
+// packAll runs rounds of tidying until one takes less than ten seconds, and returns how long they took together.
 func (g *serverProcess) packAll() (took time.Duration) {
 	for last := time.Hour; last >= 10*time.Second; took += last {
-		last = g.timeRound()
+		last = g.timeTidyRound()
 	}
 	return took
 }
 
-func (g *serverProcess) timeRound() time.Duration {
+func (g *serverProcess) timeTidyRound() time.Duration {
 	start := time.Now()
 	if err := g.client.Tidy(context.Background()); err != nil {
 		g.tb.Error(err)
@@ -173,8 +174,8 @@ func (g *serverProcess) timeRound() time.Duration {
 	return time.Since(start)
 }
 
-// rateFor appends as fast as possible for some time, and returns the appends per second.
-func (g *serverProcess) rateFor(batches [][]byte, d time.Duration) float64 {
+// measureAppendRate appends as fast as possible for some time, and returns the appends per second.
+func (g *serverProcess) measureAppendRate(batches [][]byte, d time.Duration) float64 {
 	var done atomic.Int64
 	start := time.Now()
 	g.load(batches, false, func(int) bool { return time.Since(start) < d }, func(int) { done.Add(1) })
@@ -195,8 +196,8 @@ func BenchmarkTidySizes(b *testing.B) {
 		{"random-batches", 10_000, 100, randomEvent(100)},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			batches, payload := someBatches(scaled(c.appends), c.records, c.event)
-			g := loadedServer(b, batches, c.records == 1, len(batches))
+			batches, payload := encodeEventBatches(scaled(c.appends), c.records, c.event)
+			g := startLoadedServer(b, batches, c.records == 1, len(batches))
 			b.ReportMetric(g.packAll().Seconds(), "s/tidying")
 			allocated := int64(g.metricValue(b, "oncelog_store_allocated_bytes"))
 			b.ReportMetric(float64(allocated)/float64(payload*len(batches)), "bytes/byte")
@@ -207,9 +208,9 @@ func BenchmarkTidySizes(b *testing.B) {
 
 // BenchmarkTidyReads compares reading a topic from its start before and after it is packed.
 func BenchmarkTidyReads(b *testing.B) {
-	batches, _ := someBatches(scaled(5000), 1, webhookEvents(b))
-	g := loadedServer(b, batches, false, len(batches))
-	best := func(binary bool) time.Duration {
+	batches, _ := encodeEventBatches(scaled(5000), 1, webhookEvents(b))
+	g := startLoadedServer(b, batches, false, len(batches))
+	bestReadTime := func(binary bool) time.Duration {
 		best := time.Hour
 		for range 3 {
 			start := time.Now()
@@ -237,36 +238,37 @@ func BenchmarkTidyReads(b *testing.B) {
 
 	g.restart(false) // the first round comes ten seconds later
 	size := int64(g.metricValue(b, "oncelog_store_allocated_bytes"))
-	plainBinary, plainJSON := best(true), best(false)
+	plainBinary, plainJSON := bestReadTime(true), bestReadTime(false)
 	if int64(g.metricValue(b, "oncelog_store_allocated_bytes")) < size {
-		b.Fatal("a round has come too early; lower -tidy.scale")
+		b.Fatal("the server tidied before the unpacked reads were done; lower -tidy.scale")
 	}
 
 	g.packAll()
-	b.ReportMetric(plainBinary.Seconds()/best(true).Seconds(), "binary-rate/unpacked")
-	b.ReportMetric(plainJSON.Seconds()/best(false).Seconds(), "json-rate/unpacked")
+	b.ReportMetric(plainBinary.Seconds()/bestReadTime(true).Seconds(), "binary-rate/unpacked")
+	b.ReportMetric(plainJSON.Seconds()/bestReadTime(false).Seconds(), "json-rate/unpacked")
 }
 
 // BenchmarkTidyLatency appends at half the highest rate, and compares the 99th percentile during rounds with that between them.
 func BenchmarkTidyLatency(b *testing.B) {
-	batches, _ := someBatches(1000, 1, kibibyteEvent)
-	g := loadedServer(b, batches, false, 1000)
+	batches, _ := encodeEventBatches(1000, 1, kibibyteEvent)
+	g := startLoadedServer(b, batches, false, 1000)
 	g.packAll()
-	interval := time.Duration(2 * float64(time.Second) / g.rateFor(batches, scaled(5*time.Second)))
+	interval := time.Duration(2 * float64(time.Second) / g.measureAppendRate(batches, scaled(5*time.Second)))
+
 	var mu sync.Mutex
 	var times [2][]time.Duration // between and during rounds
-
 	var during, ended atomic.Int32
 	var rounds sync.WaitGroup
 	rounds.Go(func() {
 		defer ended.Store(1)
 		for i := range int64(5) {
 			time.Sleep(scaled(10 * time.Second))
-			if _, err := g.client.Erase(b.Context(), "t", 0, openapi.EraseRequest{Offsets: []int64{i}}); err != nil { // so that it has all steps
+			// Erase a record, so that the round runs all of its steps.
+			if _, err := g.client.Erase(b.Context(), "t", 0, openapi.EraseRequest{Offsets: []int64{i}}); err != nil {
 				b.Error(err)
 			}
 			during.Store(1)
-			g.timeRound()
+			g.timeTidyRound()
 			during.Store(0)
 		}
 	})
@@ -304,7 +306,7 @@ func BenchmarkTidyHighestRate(b *testing.B) {
 		b.Skip("set -tidy.release")
 	}
 
-	batches, _ := someBatches(1000, 1, kibibyteEvent)
+	batches, _ := encodeEventBatches(1000, 1, kibibyteEvent)
 	rates := map[string]float64{}
 	for i, program := range []string{*tidyRelease, "", "", *tidyRelease} {
 		b.Run(strconv.Itoa(i), func(b *testing.B) {
@@ -312,7 +314,7 @@ func BenchmarkTidyHighestRate(b *testing.B) {
 			g.program = program
 			g.start()
 			g.createTopic("t", 1, openapi.TopicConfig{})
-			rate := g.rateFor(batches, scaled(time.Minute))
+			rate := g.measureAppendRate(batches, scaled(time.Minute))
 			b.ReportMetric(rate, "appends/s")
 			if rates[program] += rate; i == 3 {
 				b.ReportMetric(rates[""]/rates[*tidyRelease], "rate/release")
@@ -323,16 +325,16 @@ func BenchmarkTidyHighestRate(b *testing.B) {
 
 // BenchmarkTidyIdle reports what a round with nothing to do takes, and the server's memory, for stores of 1 and 10 GiB.
 func BenchmarkTidyIdle(b *testing.B) {
-	batches, payload := someBatches(100, 500, kibibyteEvent)
+	batches, payload := encodeEventBatches(100, 500, kibibyteEvent)
 	for _, size := range []int{1, 10} {
 		b.Run(fmt.Sprint(size, "GiB"), func(b *testing.B) {
-			g := loadedServer(b, batches, false, scaled(size*(1<<30/payload)))
+			g := startLoadedServer(b, batches, false, scaled(size*(1<<30/payload)))
 			g.restart(false)
 			b.ReportMetric(g.packAll().Seconds(), "s/packing")
 			b.ReportMetric(g.peakMemory(), "peak-MiB")
 			times := make([]time.Duration, 101)
 			for i := range times {
-				times[i] = g.timeRound()
+				times[i] = g.timeTidyRound()
 			}
 			slices.Sort(times)
 			b.ReportMetric(float64(times[50].Microseconds()), "µs/idle-round")

@@ -17,10 +17,10 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// These benchmarks run a server process. Each measures a baseline in turn with its subject, so that both meet the
-// same machine. Set TMPDIR to keep the store on a disk:
+// These benchmarks run a server process. Each alternates between a baseline and its subject, so that both run under
+// the same conditions. Set TMPDIR to keep the store on a disk:
 //
-//	TMPDIR=/var/tmp go test ./cmd/oncelog -run '^$' -bench Webhook -benchtime 5s
+//	TMPDIR=/var/tmp go test ./cmd/oncelog/endtoend -run '^$' -bench Webhook -benchtime 5s
 
 // kibEvent returns an event of 1 KiB.
 func kibEvent(id string) string {
@@ -36,8 +36,8 @@ func (s *hookSender) flood(url string, connections, events int) time.Duration {
 		all.Go(func() {
 			for n := range events / connections {
 				id := fmt.Sprintf("evt_%x_%d_%d", began.UnixNano(), c, n)
-				if status, answer, err := s.post(url, id, kibEvent(id), time.Now()); status/100 != 2 || err != nil {
-					s.tb.Errorf("%d %s %v", status, answer, err)
+				if status, body, err := s.post(url, id, kibEvent(id), time.Now()); status/100 != 2 || err != nil {
+					s.tb.Errorf("the webhook got %d %s, %v; want a 2xx status", status, body, err)
 					return
 				}
 			}
@@ -48,7 +48,7 @@ func (s *hookSender) flood(url string, connections, events int) time.Duration {
 	return time.Since(began)
 }
 
-// promptTarget starts a receiver that calls arrived for each request, and answers at once.
+// promptTarget starts a receiver that calls arrived for each request, and then responds at once.
 func promptTarget(b *testing.B, arrived func()) string {
 	b.Helper()
 	target := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -78,6 +78,7 @@ func BenchmarkWebhookIntake(b *testing.B) {
 			g.createTopic("plain", 1, openapi.TopicConfig{})
 			g.putSource("hooked", openapi.SourceSettings{Preset: preset})
 			sender.flood(g.url+"/topics/plain/records", connections, events) // opens the connections
+
 			var hooks, records time.Duration
 			for b.Loop() {
 				hooks += sender.flood(g.url+"/hooks/hooked", connections, events)
@@ -130,6 +131,7 @@ func BenchmarkWebhookPush(b *testing.B) {
 		g.putPush("t", fmt.Sprint("consumer-", n), openapi.PushRequest{URL: url})
 		<-done
 		pushed += time.Since(began)
+
 		began = time.Now()
 		var all sync.WaitGroup
 		for range partitions {
@@ -142,8 +144,8 @@ func BenchmarkWebhookPush(b *testing.B) {
 	reportRates(b, events, pushed, posted)
 }
 
-// BenchmarkWebhookDelay measures the time from the answer to an append until the push's request arrives, and compares
-// it with the time that the append took. The longer pause lets the push give its lease back, so it has to claim again.
+// BenchmarkWebhookDelay measures the time from the response to an append until the push's request arrives, and compares
+// it with the time that the append took. The longer pause lets the push release its lease, so it has to claim again.
 func BenchmarkWebhookDelay(b *testing.B) {
 	for _, idle := range []time.Duration{50 * time.Millisecond, 2500 * time.Millisecond} {
 		b.Run(idle.String(), func(b *testing.B) {
@@ -190,7 +192,7 @@ func BenchmarkWebhookIdle(b *testing.B) {
 		metrics, err := g.client.Metrics(b.Context())
 		found := regexp.MustCompile(`(?m)^process_cpu_seconds_total (.*)`).FindSubmatch(metrics)
 		if found == nil {
-			b.Fatal("the server does not tell its processor time: ", err)
+			b.Fatalf("the metrics lack process_cpu_seconds_total (error: %v)", err)
 		}
 		seconds, _ := strconv.ParseFloat(string(found[1]), 64)
 		return seconds

@@ -47,6 +47,7 @@ func BenchmarkWorkerDelay(b *testing.B) {
 					delays = append(delays, w.send(80, 50*time.Millisecond)[20:]...)
 					w.end()
 				}
+
 				slices.Sort(delays)
 				b.ReportMetric(0, "ns/op")
 				b.ReportMetric(1000*delays[len(delays)/2].Seconds(), "ms")
@@ -55,7 +56,7 @@ func BenchmarkWorkerDelay(b *testing.B) {
 	}
 }
 
-// BenchmarkWorkerBacklog works off records of 1 KiB in one partition, with the bucket 40 ms away.
+// BenchmarkWorkerBacklog consumes a backlog of 1 KiB records in one partition, with the bucket 40 ms away.
 func BenchmarkWorkerBacklog(b *testing.B) {
 	const records = 10_000
 	for _, kind := range []string{"go", "go-transact"} {
@@ -103,7 +104,7 @@ func BenchmarkWorkerWrites(b *testing.B) {
 
 // workerBench is a server with a topic and a worker. The value of an event is its number.
 type workerBench struct {
-	*layout
+	*latencySetup
 	g     *serverProcess
 	p     *producer.Producer
 	topic string
@@ -115,7 +116,12 @@ type workerBench struct {
 
 func newWorkerBench(b *testing.B, far string, partitions int) *workerBench {
 	b.Helper()
-	w := &workerBench{layout: &layout{b: b, far: far}, topic: rand.Text(), handled: map[int]time.Time{}, stop: func() {}}
+	w := &workerBench{
+		latencySetup: &latencySetup{b: b, far: far},
+		topic:        rand.Text(),
+		handled:      map[int]time.Time{},
+		stop:         func() {},
+	}
 	if far == "kafka" {
 		w.g = newServerProcess(b, "--kafka", w.farBroker())
 	} else {
@@ -133,8 +139,8 @@ func (w *workerBench) end() {
 	w.g.stop()
 }
 
-// farBroker returns an address that leads to Kafka's only broker in 2 ms. A broker tells its clients where to connect, so the
-// port in its answers is replaced.
+// farBroker returns an address that leads to Kafka's only broker in 2 ms. A broker tells its clients where to connect,
+// so the port in its responses is replaced.
 func (w *workerBench) farBroker() string {
 	broker := os.Getenv("ONCELOG_TEST_KAFKA")
 	host, port, err := net.SplitHostPort(broker)
@@ -169,9 +175,9 @@ func (w *workerBench) farBroker() string {
 
 				for size := make([]byte, 4); err == nil; {
 					if _, err = io.ReadFull(server, size); err == nil {
-						answer := make([]byte, binary.BigEndian.Uint32(size))
-						_, err = io.ReadFull(server, answer)
-						client.Write(slices.Concat(size, bytes.ReplaceAll(answer, own, other)))
+						response := make([]byte, binary.BigEndian.Uint32(size))
+						_, err = io.ReadFull(server, response)
+						client.Write(slices.Concat(size, bytes.ReplaceAll(response, own, other)))
 					}
 				}
 			}()
@@ -181,8 +187,8 @@ func (w *workerBench) farBroker() string {
 	return far
 }
 
-// note notes that a handler has got a value.
-func (w *workerBench) note(value []byte) {
+// markHandled records when a value first reached the handler.
+func (w *workerBench) markHandled(value []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if n, err := strconv.Atoi(string(bytes.TrimSpace(value))); err == nil && w.handled[n].IsZero() {
@@ -199,7 +205,7 @@ func (w *workerBench) await(events int) {
 			return
 		}
 		if time.Now().After(deadline) {
-			w.b.Fatalf("%d of %d events have reached the handler", n, events)
+			w.b.Fatalf("%d events reached the handler, want %d", n, events)
 		}
 	}
 }
@@ -215,7 +221,8 @@ func (w *workerBench) send(events int, apart time.Duration) (delays []time.Durat
 	for n := range events {
 		partition, record := random.IntN(t.Partitions), openapi.AppendRecord{Value: fmt.Append(nil, first+n)}
 		senders.Go(func() {
-			if _, err := w.g.client.Append(w.b.Context(), w.topic, partition, openapi.AppendRequest{Records: []openapi.AppendRecord{record}}); err != nil {
+			request := openapi.AppendRequest{Records: []openapi.AppendRecord{record}}
+			if _, err := w.g.client.Append(w.b.Context(), w.topic, partition, request); err != nil {
 				w.b.Error(err)
 			}
 		})
@@ -226,7 +233,6 @@ func (w *workerBench) send(events int, apart time.Duration) (delays []time.Durat
 	w.await(first + events)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-
 	for n := range events {
 		delays = append(delays, w.handled[first+n].Sub(began)-time.Duration(n)*apart)
 	}
@@ -243,7 +249,11 @@ func (w *workerBench) start(kind string) {
 	}
 
 	language, style, _ := strings.Cut(kind, "-")
-	concurrency := map[bool]int{false: 1, true: 16}[style == "concurrent"]
+	concurrency := 1
+	if style == "concurrent" {
+		concurrency = 16
+	}
+
 	if language == "go" {
 		running.Go(func() {
 			if err := w.workInGo(ctx, concurrency, style == "transact"); !errors.Is(err, context.Canceled) {
@@ -251,12 +261,12 @@ func (w *workerBench) start(kind string) {
 			}
 		})
 	} else {
-		cmd := w.outside(ctx, language, concurrency)
+		cmd := w.workerCommand(ctx, language, concurrency)
 		out, err := cmd.StdoutPipe()
 		w.must(errors.Join(err, cmd.Start()))
 		running.Go(func() {
 			for lines := bufio.NewScanner(out); lines.Scan(); {
-				w.note(lines.Bytes())
+				w.markHandled(lines.Bytes())
 			}
 			_ = cmd.Wait() // it is killed
 		})
@@ -272,7 +282,7 @@ func (w *workerBench) workInGo(ctx context.Context, concurrency int, transacts b
 	if !transacts {
 		return c.Run(ctx, w.p.Client(), func(_ context.Context, records []producer.Stored) error {
 			for _, r := range records {
-				w.note(r.Value)
+				w.markHandled(r.Value)
 			}
 			return nil
 		})
@@ -280,15 +290,15 @@ func (w *workerBench) workInGo(ctx context.Context, concurrency int, transacts b
 
 	return c.Transact(ctx, w.p, func(_ context.Context, tx *producer.Tx, records []producer.Stored) (err error) {
 		for _, r := range records {
-			w.note(r.Value)
+			w.markHandled(r.Value)
 			err = errors.Join(err, tx.Send(producer.Record{Topic: w.topic + "-out", Value: r.Value}))
 		}
 		return err
 	})
 }
 
-// outside returns a worker that is not in Go, or forward.
-func (w *workerBench) outside(ctx context.Context, language string, concurrency int) *exec.Cmd {
+// workerCommand returns the command of a Python or TypeScript worker, or else that of oncelog forward.
+func (w *workerBench) workerCommand(ctx context.Context, language string, concurrency int) *exec.Cmd {
 	clients, err := filepath.Abs("../../../openapi/clients")
 	w.must(err)
 	switch language {
@@ -311,7 +321,7 @@ func (w *workerBench) outside(ctx context.Context, language string, concurrency 
 
 	target := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		w.note(body)
+		w.markHandled(body)
 	}))
 	w.b.Cleanup(target.Close)
 	return exec.CommandContext(ctx, "oncelog", "forward", w.topic, target.URL, "--from=earliest", "--consumer", w.topic,
