@@ -21,8 +21,8 @@ import (
 	"github.com/oncelog/oncelog/store/storetest"
 )
 
-// otherInKafka are cases with another right answer in a cluster, and why.
-func otherInKafka() map[string]string {
+// casesThatDifferInKafka maps each case whose correct result differs in Kafka to the reason.
+func casesThatDifferInKafka() map[string]string {
 	different := map[string]string{
 		"epoch-jump-far": "epochs end at 32767",
 		"epoch-max":      "epochs end at 32767",
@@ -32,7 +32,7 @@ func otherInKafka() map[string]string {
 		"trim-into-batch-then-restarts", "overlap-inside-a-batch", "overlap-two-batches-merged", "overlap-after-crash",
 		"overlap-beats-payload", "big-and-small-batches",
 	} {
-		different[name] = "nobody knows where stored batches ended, so a part of them is a duplicate"
+		different[name] = "Kafka does not tell where stored batches ended, so a part of one counts as a duplicate"
 	}
 	return different
 }
@@ -50,7 +50,7 @@ func TestKafkaCases(t *testing.T) {
 	}
 
 	k.createTopics(g, 1, names...)
-	different := otherInKafka()
+	different := casesThatDifferInKafka()
 	for _, c := range cases {
 		t.Run(c.Name, func(t *testing.T) {
 			if why, ok := different[c.Name]; ok {
@@ -65,10 +65,10 @@ func TestKafkaCases(t *testing.T) {
 	}
 }
 
-// kafkaCase is a topic in a cluster.
+// kafkaCase runs a case against a topic in a cluster.
 type kafkaCase struct{ caseTarget }
 
-// Roll and Snapshot are the brokers' business; nobody can ask for them.
+// Roll and Snapshot only report success: brokers do both on their own, and a client cannot request them.
 func (c *kafkaCase) Roll() storetest.CaseResult { return storetest.CaseResult{Status: http.StatusOK} }
 
 func (c *kafkaCase) Snapshot() storetest.CaseResult {
@@ -80,13 +80,13 @@ func (c *kafkaCase) Expire(int64) storetest.CaseResult {
 	return storetest.CaseResult{}
 }
 
-// TestKafkaConsole lets Kafka's own programs read what was written over HTTP, and the other way
-// round.
+// Kafka's console consumer reads what was written over HTTP, and the gateway reads what the console producer wrote.
 func TestKafkaConsole(t *testing.T) {
 	t.Parallel()
 	k := testCluster(t)
 	g := k.startGateway()
 	k.createTopics(g, 1, "console")
+
 	text, blob := "text", "AP8="
 	if _, err := g.client.Append(t.Context(), "console", 0, openapi.AppendRequest{Records: []openapi.AppendRecord{
 		{Value: []byte(`{"order":17}`), Key: &text, Headers: []openapi.Header{{Name: "trace", Value: "é"}}},
@@ -96,16 +96,18 @@ func TestKafkaConsole(t *testing.T) {
 	}}); err != nil {
 		t.Fatal(err)
 	}
+
 	out := k.tool("", "consumer.ConsoleConsumer", "--bootstrap-server", k.addresses, "--topic", "console",
 		"--from-beginning", "--max-messages", "4",
 		"--formatter-property", "print.key=true", "--formatter-property", "print.headers=true")
 	want := "trace:é\ttext\t{\"order\":17}\nNO_HEADERS\tnull\ttext\nNO_HEADERS\tnull\t\x00\xff\ncontent-type:application/json\tnull\t42\n"
 	if out != want {
-		t.Errorf("Kafka's consumer prints\n%q, not\n%q", out, want)
+		t.Errorf("Kafka's consumer prints\n%q, want\n%q", out, want)
 	}
 
 	k.tool("a:{\"order\":18}\nb:{no JSON\n", "ConsoleProducer", "--bootstrap-server", k.addresses, "--topic", "console",
 		"--reader-property", "parse.key=true", "--reader-property", "key.separator=:")
+
 	var got []string
 	for r, err := range g.client.Read(t.Context(), "console", 0, producer.Read{}) {
 		if err != nil {
@@ -113,13 +115,14 @@ func TestKafkaConsole(t *testing.T) {
 		}
 		got = append(got, fmt.Sprintf("%d %s %s %d", r.Offset, r.Key, r.Value, r.ValueFormat))
 	}
+
 	json, plain, raw := producer.FormatJSON, producer.FormatText, producer.FormatBytes
 	for i, want := range []string{
 		fmt.Sprintf("0 text {\"order\":17} %d", json), fmt.Sprintf("1  text %d", plain), fmt.Sprintf("2  \x00\xff %d", raw),
 		fmt.Sprintf("3  42 %d", json), fmt.Sprintf("4 a {\"order\":18} %d", json), fmt.Sprintf("5 b {no JSON %d", plain),
 	} {
 		if i >= len(got) || got[i] != want {
-			t.Fatalf("record %d is not %q in %q", i, want, got)
+			t.Fatalf("got the records %q, want %q at index %d", got, want, i)
 		}
 	}
 }
@@ -132,9 +135,10 @@ func TestKafkaLastRecords(t *testing.T) {
 
 	for i := range 5 {
 		records := []openapi.AppendRecord{{Value: fmt.Append(nil, i)}}
-		if _, err := g.client.Transaction(t.Context(), fmt.Sprint("last-", i), openapi.TransactionRequest{Appends: []openapi.TransactionAppend{
+		request := openapi.TransactionRequest{Appends: []openapi.TransactionAppend{
 			{Topic: "last", Partition: 0, Records: records}, {Topic: "last", Partition: 1, Records: records},
-		}}); err != nil {
+		}}
+		if _, err := g.client.Transaction(t.Context(), fmt.Sprint("last-", i), request); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -148,12 +152,12 @@ func TestKafkaLastRecords(t *testing.T) {
 			values += string(r.Value)
 		}
 		if err != nil || values != want {
-			t.Errorf("%s: %s, %v; want %s", offset, values, err, want)
+			t.Errorf("from offset %s: got the values %q, %v; want %q", offset, values, err, want)
 		}
 	}
 }
 
-// TestKafkaRecordsFromATime reads from a time on what a Kafka program has written with times that are not in order.
+// A read can start at a time, even if a Kafka client has written timestamps that are out of order.
 func TestKafkaRecordsFromATime(t *testing.T) {
 	t.Parallel()
 	k := testCluster(t)
@@ -172,12 +176,12 @@ func TestKafkaRecordsFromATime(t *testing.T) {
 		from := start.Add(time.Duration(hours) * time.Hour).Format(time.RFC3339)
 		got, err := g.client.Records(t.Context(), "times", 0, producer.Read{Offset: from})
 		if err != nil || len(got.Records) != want {
-			t.Errorf("from %d hours on: %d records, %v; want %d", hours, len(got.Records), err, want)
+			t.Errorf("from %+d hours: got %d records, %v; want %d", hours, len(got.Records), err, want)
 		}
 	}
 }
 
-// TestKafkaGatewayNamesItself shows which server has answered, and which cluster has the records.
+// The version and the metrics name the gateway that responded and the cluster that has the records.
 func TestKafkaGatewayNamesItself(t *testing.T) {
 	t.Parallel()
 	g := testCluster(t).startGateway()
@@ -188,7 +192,7 @@ func TestKafkaGatewayNamesItself(t *testing.T) {
 
 	v, err := g.client.Version(t.Context())
 	if err != nil || v.Gateway.Gateway != host || v.Cluster == "" {
-		t.Fatalf("version is %+v, %v; the gateway is %s", v, err, host)
+		t.Fatalf("Version = %+v, %v; want the gateway %s and a cluster", v, err, host)
 	}
 
 	metrics, err := g.client.Metrics(t.Context())
@@ -210,13 +214,14 @@ func TestKafkaUnknownOffset(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	of := &producer.Sequence{PID: p.PID}
-	if _, err := g.client.AppendBatch(t.Context(), "unknown", 0, of, storetest.Batch("x", 1).Bytes); err != nil {
+	sequence := &producer.Sequence{PID: p.PID}
+	if _, err := g.client.AppendBatch(t.Context(), "unknown", 0, sequence, storetest.Batch("x", 1).Bytes); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := g.client.PartitionProducer(t.Context(), "unknown", 0, p.PID); err != nil || got.LastSeq != 0 ||
-		got.LastOffset != nil {
-		t.Errorf("%+v, %v", got, err)
+
+	got, err := g.client.PartitionProducer(t.Context(), "unknown", 0, p.PID)
+	if err != nil || got.LastSeq != 0 || got.LastOffset != nil {
+		t.Errorf("PartitionProducer = %+v, %v; want the last sequence 0 and no last offset", got, err)
 	}
 }
 
@@ -239,6 +244,7 @@ func (k *cluster) tool(in, class string, args ...string) string {
 func TestKafkaCopy(t *testing.T) {
 	t.Parallel()
 	from, through, back := newServerProcess(t), testCluster(t).startGateway(), newServerProcess(t)
+
 	copyThroughKills(t, from, through)
 	back.oncelog("copy", through.url, back.url, "mixed")
 	expectCopy(t, from, back, "mixed")
@@ -254,6 +260,7 @@ func TestKafkaCopyTrimmed(t *testing.T) {
 	from, to := testCluster(t).startGateway(), newServerProcess(t)
 	from.createTopic("trimmed", 1, openapi.TopicConfig{})
 	appendForms(t, from, "trimmed", 0)
+
 	c := transfer.Copier{Source: from.client, Target: to.client}
 	work, err := c.Plan(t.Context(), "trimmed")
 	must(t, err)
@@ -265,10 +272,15 @@ func TestKafkaCopyTrimmed(t *testing.T) {
 	must(t, err)
 	_, err = from.client.Trim(t.Context(), "trimmed", 0, 2)
 	must(t, err)
-	if said := to.startCommand("copy", from.url, to.url, "trimmed").wait(exitFailure); !strings.Contains(said,
-		"oncelog consumers seek") || countAppended(t, to, "trimmed") != 5 {
-		t.Error(said)
+
+	output := to.startCommand("copy", from.url, to.url, "trimmed").wait(exitFailure)
+	if !strings.Contains(output, "oncelog consumers seek") {
+		t.Errorf("copy printed %q, want advice to run oncelog consumers seek", output)
 	}
+	if got := countAppended(t, to, "trimmed"); got != 5 {
+		t.Errorf("the target has %d records, want 5", got)
+	}
+
 	must(t, from.client.DeleteTopic(t.Context(), "trimmed"))
 }
 
@@ -294,8 +306,8 @@ func TestKafkaCopyOfOldRecords(t *testing.T) {
 	}
 }
 
-// TestKafkaWithoutABroker kills a broker that alone has one topic. Other topics can be read to
-// their ends, waited for, and created with all their replicas.
+// TestKafkaWithoutABroker kills the broker that has the only replica of one topic. Other topics can still be read to
+// their ends, long-polled, and created with all their replicas.
 func TestKafkaWithoutABroker(t *testing.T) {
 	k := testCluster(t)
 	reader, writer := k.startGateway(), k.startGateway()
@@ -303,7 +315,7 @@ func TestKafkaWithoutABroker(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	k.createTopics(reader, 6, "t") // then every broker also knows the other one
+	k.createTopics(reader, 6, "t") // once this returns, every broker also knows the topic "alone"
 	var waiting errgroup.Group
 	waiting.Go(func() error {
 		_, err := reader.client.Records(t.Context(), "alone", 0, producer.Read{Offset: producer.Latest, Wait: 10 * time.Second})
@@ -325,7 +337,8 @@ func TestKafkaWithoutABroker(t *testing.T) {
 				t.Fatal(err)
 			}
 			if err := poll.Wait(); err != nil || len(got.Records) != 1 {
-				t.Fatalf("round %d: %d records after offset %s of partition %d, %v", i, len(got.Records), at.Offset, p, err)
+				t.Fatalf("round %d: got %d records, %v from offset %s of partition %d; want 1",
+					i, len(got.Records), err, at.Offset, p)
 			}
 			next[p] = got.NextOffset
 		}
@@ -339,7 +352,7 @@ func TestKafkaWithoutABroker(t *testing.T) {
 
 	k.createTopics(reader, 1, "made")
 	if got := k.partitions("made")[0].Replicas; len(got) != 3 {
-		t.Errorf("a topic created without broker %s has the replicas %v", broker, got)
+		t.Errorf("a topic created without broker %s has the replicas %v, want 3", broker, got)
 	}
 
 	k.restartBroker("t", broker)

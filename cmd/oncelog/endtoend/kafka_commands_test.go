@@ -34,13 +34,13 @@ func TestKafkaConsumeUntil(t *testing.T) {
 
 	eventually(t, func() error { // a transaction's records can be read only after its markers
 		if all := g.oncelog("consume", topic, "--until", after[1]); all != "old\nnew\n" {
-			return fmt.Errorf("until the end: %q", all)
+			return fmt.Errorf("consume until the end printed %q, want both records", all)
 		}
 		return nil
 	})
 
 	if first := g.oncelog("consume", topic, "--until", after[0]); first != "old\n" {
-		t.Errorf("until the time between them: %q", first)
+		t.Errorf("consume until the time between the records printed %q, want only the old one", first)
 	}
 }
 
@@ -54,12 +54,13 @@ func TestKafkaListsSourcesAndPushes(t *testing.T) {
 	g := newServerProcess(t, "--kafka", k.addresses, "--secret-key-file", secret, "--push-allow", "127.0.0.0/8")
 	topic := "lists-" + rand.Text()
 	k.createTopics(g, 1, topic)
+
 	g.oncelog("source", "set", topic, "--preset", "github", "--secret-file", secret)
 	g.oncelog("push", "set", topic, "shop", g.url)
 
 	for _, command := range []string{"source", "push"} {
 		if listed := g.oncelog(command, "list"); !strings.Contains(listed, topic) {
-			t.Errorf("%s list prints\n%s", command, listed)
+			t.Errorf("%s list printed\n%s\nwant the topic %s", command, listed, topic)
 		}
 	}
 }

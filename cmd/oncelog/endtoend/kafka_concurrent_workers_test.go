@@ -43,16 +43,18 @@ func concurrentWorker() {
 	}
 }
 
-// The scenarios in openapi/clients/tests/workers do the same with a disk.
+// Concurrent workers handle every record in its key's order, through stops and kills. The scenarios in
+// openapi/clients/tests/workers check the same with a local store.
 func TestKafkaConcurrentWorkers(t *testing.T) {
 	k := testCluster(t)
 	g := k.startGateway()
 	k.createTopics(g, 2, "mails")
-	shareThroughKills(t, g, "mails")
+	runWorkersThroughKills(t, g, "mails")
 }
 
-// sharing is two programs at work on a topic with two partitions. The value of a record counts the records of its key.
-type sharing struct {
+// concurrentWorkerPair is two worker processes that consume a topic with two partitions. A record's value is its index among the
+// records with its key.
+type concurrentWorkerPair struct {
 	t           *testing.T
 	g           *serverProcess
 	topic, file string
@@ -62,14 +64,13 @@ type sharing struct {
 	total       int
 }
 
-// shareThroughKills stops each program, and then kills each and the server, always in the middle of a backlog.
-func shareThroughKills(t *testing.T, g *serverProcess, topic string) {
+// runWorkersThroughKills stops each program, and then kills each and the server, always in the middle of a backlog.
+func runWorkersThroughKills(t *testing.T, g *serverProcess, topic string) {
 	t.Helper()
-	s := &sharing{
+	s := &concurrentWorkerPair{
 		t: t, g: g, topic: topic, file: filepath.Join(t.TempDir(), "handled"),
 		random: rand.New(rand.NewPCG(randomSeed(t), 0)), sent: map[string]int{},
 	}
-
 	if err := os.WriteFile(s.file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -81,14 +82,15 @@ func shareThroughKills(t *testing.T, g *serverProcess, topic string) {
 
 	for i := range s.programs {
 		s.feed()
-		if s.end(i, os.Interrupt); !s.programs[i].ProcessState.Success() {
-			t.Errorf("a clean stop ended with %v", s.programs[i].ProcessState)
+		s.end(i, os.Interrupt)
+		if !s.programs[i].ProcessState.Success() {
+			t.Errorf("a clean stop ended with %v, want success", s.programs[i].ProcessState)
 		}
 		s.start(i)
 	}
 
 	if repeats := s.awaitAll(); repeats > 0 {
-		t.Errorf("clean stops have repeated %d records", repeats)
+		t.Errorf("clean stops repeated %d records, want 0", repeats)
 	}
 
 	for round := range 6 {
@@ -103,25 +105,26 @@ func shareThroughKills(t *testing.T, g *serverProcess, topic string) {
 	t.Logf("kills have repeated %d of %d records", s.awaitAll(), s.total)
 }
 
-func (s *sharing) start(i int) {
+// start starts worker i, and waits until it is ready.
+func (s *concurrentWorkerPair) start(i int) {
 	cmd := exec.Command("concurrent-worker", s.g.url, s.topic, "program"+strconv.Itoa(i), s.file)
 	cmd.Stderr = os.Stderr
+	s.programs[i] = cmd
 	out, err := cmd.StdoutPipe()
-	if err = errors.Join(err, cmd.Start()); err == nil {
-		_, err = out.Read(make([]byte, 100)) // from then on it catches an interrupt
-	}
-	if s.programs[i] = cmd; err != nil {
-		s.t.Fatal(err)
-	}
+	must(s.t, errors.Join(err, cmd.Start()))
+
+	_, err = out.Read(make([]byte, 100)) // once it has printed, it handles interrupts
+	must(s.t, err)
 }
 
-func (s *sharing) end(i int, by os.Signal) {
-	_ = s.programs[i].Process.Signal(by) // it may have ended, which the missing records show
+// end sends a signal to worker i, and waits until it has exited.
+func (s *concurrentWorkerPair) end(i int, by os.Signal) {
+	_ = s.programs[i].Process.Signal(by) // if it has exited early, the test fails for missing records
 	_ = s.programs[i].Wait()
 }
 
 // feed appends a backlog, and returns when the programs have begun with it.
-func (s *sharing) feed() {
+func (s *concurrentWorkerPair) feed() {
 	before := s.total
 	for partition := range 2 {
 		records := make([]batch.Record, 200)
@@ -134,24 +137,27 @@ func (s *sharing) feed() {
 		s.g.appendRecords(s.topic, partition, records...)
 		s.total += len(records)
 	}
-	waitUntil(s.t, 2*time.Minute, "the programs go on", func() bool { first, _ := s.handled(); return first > before+100 })
+	waitUntil(s.t, 2*time.Minute, "the workers have handled 100 new records", func() bool {
+		first, _ := s.handled()
+		return first > before+100
+	})
 }
 
 // awaitAll waits until all records are handled and committed, and returns the number of repeats.
-func (s *sharing) awaitAll() (repeats int) {
+func (s *concurrentWorkerPair) awaitAll() (repeats int) {
 	waitUntil(s.t, 2*time.Minute, "all is committed", func() bool {
 		c, err := s.g.client.Consumer(s.t.Context(), s.topic, s.topic)
 		return err == nil && c.Lag == 0
 	})
 	first, repeats := s.handled()
 	if first != s.total {
-		s.t.Fatalf("%d of %d records were handled", first, s.total)
+		s.t.Fatalf("%d records were handled, want %d", first, s.total)
 	}
 	return repeats
 }
 
 // handled counts first deliveries and repeats so far, and checks that the first ones keep each key's order.
-func (s *sharing) handled() (first, repeats int) {
+func (s *concurrentWorkerPair) handled() (first, repeats int) {
 	text, err := os.ReadFile(s.file)
 	if err != nil {
 		s.t.Fatal(err)

@@ -29,20 +29,23 @@ func TestKafkaGatewaysDismissAtTheSameTime(t *testing.T) {
 		w.WriteHeader(http.StatusInternalServerError)
 	}))
 	defer target.Close()
+
 	topic, dead := "letters-"+rand.Text(), "dead-"+rand.Text()
 	k.createTopics(gateways[0], 1, topic, dead)
 	for range letters {
 		response, err := http.Post(gateways[0].url+"/topics/"+topic+"/records", "text/plain", strings.NewReader("record"))
 		if err != nil || response.StatusCode/100 != 2 {
-			t.Fatal(response, err)
+			t.Fatalf("the append got %+v, %v; want a 2xx status", response, err)
 		}
 		response.Body.Close()
 	}
+
 	if _, err := gateways[0].client.PutPush(t.Context(), topic, "shop", openapi.PushRequest{
 		URL: target.URL, DeadLetterTopic: dead, MaxAttempts: new(1),
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	awaitOpen := func(want int, limit time.Duration) {
 		t.Helper()
 		for _, g := range gateways {

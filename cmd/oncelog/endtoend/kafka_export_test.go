@@ -41,7 +41,7 @@ func TestKafkaExports(t *testing.T) {
 		t.Helper()
 		eventually(t, func() error {
 			if body, cursor = g.download("/topics/" + topic + "/export.ndjson?" + query); strings.Count(body, "\n") != lines {
-				return fmt.Errorf("%s: %s", query, body)
+				return fmt.Errorf("the export with the query %q is %q, want %d lines", query, body, lines)
 			}
 			return nil
 		})
@@ -53,16 +53,19 @@ func TestKafkaExports(t *testing.T) {
 	transact("bert")
 	rest, _ := export("cursor="+cursor, 2)
 	if found, _ := export("contains=BERT", 2); found != rest {
-		t.Errorf("the search finds\n%sand the rest is\n%s", found, rest)
+		t.Errorf("the search finds\n%swant the same as the export after the cursor:\n%s", found, rest)
 	}
+
 	if again, _ := other.download("/topics/" + topic + "/export.ndjson?until=" + cursor); again != first {
-		t.Errorf("another gateway exports\n%s", again)
+		t.Errorf("another gateway exports\n%swant\n%s", again, first)
 	}
 
 	if printed := other.oncelog("consume", topic, "-o", "json", "--where", "body:/to=anna"); printed != first {
-		t.Errorf("consume prints\n%s", printed)
+		t.Errorf("consume prints\n%swant\n%s", printed, first)
 	}
-	if said := g.startCommand("erase", "--contains", "anna", "--yes").wait(exitFailure); !strings.Contains(said, "cannot erase") {
-		t.Error(said)
+
+	output := g.startCommand("erase", "--contains", "anna", "--yes").wait(exitFailure)
+	if !strings.Contains(output, "cannot erase") {
+		t.Errorf("erase printed %q, want it to say that a gateway cannot erase", output)
 	}
 }

@@ -31,6 +31,7 @@ func TestKafkaExternalGroupRaisesNoFinding(t *testing.T) {
 	g, topic := newServerProcess(t, "--kafka", k.addresses, "--stuck-after", "2s"), "shared-"+rand.Text()
 	k.createTopics(g, 1, topic)
 	g.appendTexts(topic, "a", "b", "c")
+
 	external, ours := "console-"+topic, "ours-"+topic
 	k.commitAsAnotherApplication(external, topic)
 	g.oncelog("consumers", "seek", topic, ours, "--partition", "0", "--to", "1")
@@ -90,13 +91,15 @@ func TestKafkaDeletingAnExternalGroupAsksFirst(t *testing.T) {
 		var output bytes.Buffer
 		code := runCommand(t.Context(), []string{"consumers", "delete", topic, group, "--url", g.url}, test.input, &output, &output)
 
-		warned, asked := strings.Contains(output.String(), "another Kafka application"), strings.Contains(output.String(),
-			"[y/N]")
+		warned := strings.Contains(output.String(), "another Kafka application")
+		asked := strings.Contains(output.String(), "[y/N]")
 		if warned != test.wantWarning || asked != test.wantQuestion {
 			t.Errorf("%s: the command printed %q, want a warning: %t, and a question: %t",
 				test.name, &output, test.wantWarning, test.wantQuestion)
 		}
-		if _, err := g.client.Consumer(t.Context(), topic, group); (err == nil) != test.isKept || (code != exitOK) != test.isKept {
+		_, err := g.client.Consumer(t.Context(), topic, group)
+		exists, failed := err == nil, code != exitOK
+		if exists != test.isKept || failed != test.isKept {
 			t.Errorf("%s: the exit code is %d, and describing the group gets %v; want it kept: %t",
 				test.name, code, err, test.isKept)
 		}

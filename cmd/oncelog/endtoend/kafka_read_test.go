@@ -42,6 +42,7 @@ func TestKafkaBacklogInBatches(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
+
 	collect := func(records iter.Seq2[producer.Stored, error]) (all []producer.Stored) {
 		clear(pages)
 		for r, err := range records {
@@ -54,13 +55,18 @@ func TestKafkaBacklogInBatches(t *testing.T) {
 		}
 		return all
 	}
+
 	// This read waits, because Kafka makes a transaction readable shortly after it has confirmed the commit.
 	want := collect(c.Read(t.Context(), topic, 0, producer.Read{Limit: 10_000, Wait: time.Second}))
 	expect := func(name string, got []producer.Stored) {
-		if same := reflect.DeepEqual(got, want); !same || pages[batch.ContentType] < 2 {
-			t.Errorf("%s got %d of %d records in the pages %v; the same as in JSON: %t", name, len(got), total, pages, same)
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("%s got %d records, want the same %d as in JSON", name, len(got), total)
+		}
+		if pages[batch.ContentType] < 2 {
+			t.Errorf("%s got the pages %v, want at least 2 of the type %s", name, pages, batch.ContentType)
 		}
 	}
+
 	expect("Read", collect(c.Read(t.Context(), topic, 0, producer.Read{})))
 	for i := range want {
 		want[i].JSON = nil
@@ -96,9 +102,10 @@ func (k *cluster) writeMixedBacklog(g *serverProcess, topic string) (total int) 
 			k.t.Fatal(err)
 		}
 		one := []openapi.AppendRecord{{Value: fmt.Append(nil, round)}}
-		if _, err := g.client.Transaction(k.t.Context(), fmt.Sprint(topic, round), openapi.TransactionRequest{Appends: []openapi.TransactionAppend{
+		request := openapi.TransactionRequest{Appends: []openapi.TransactionAppend{
 			{Topic: topic, Partition: 0, Records: one}, {Topic: topic, Partition: 1, Records: one},
-		}}); err != nil {
+		}}
+		if _, err := g.client.Transaction(k.t.Context(), fmt.Sprint(topic, round), request); err != nil {
 			k.t.Fatal(err)
 		}
 		total += len(records) + len(one)

@@ -21,9 +21,11 @@ func TestKafkaResume(t *testing.T) {
 	g := k.startGateway()
 	k.createTopics(g, partitions, topic)
 	name := "importer-" + rand.Text()
+
 	record := func(prefix string, n int) producer.Record {
 		return producer.Record{Topic: topic, Key: fmt.Append(nil, "k", n%37), Value: fmt.Append(nil, prefix, n)}
 	}
+
 	// run sends count records, waits for the one at waitAt, and closes the producer under closeCtx.
 	run := func(closeCtx context.Context, prefix string, count, waitAt int) error {
 		p, err := producer.New(g.url, producer.WithName(name), producer.WithResume(), producer.WithBatchBytes(count))
@@ -37,6 +39,7 @@ func TestKafkaResume(t *testing.T) {
 		_, err = awaited.Wait(t.Context())
 		return errors.Join(err, p.Close(closeCtx))
 	}
+
 	abandoned, abandon := context.WithCancel(t.Context())
 	abandon()
 	for _, count := range []int{400, 800} {
@@ -45,13 +48,15 @@ func TestKafkaResume(t *testing.T) {
 		}
 		g.restart(true)
 	}
+
 	must(t, run(t.Context(), "r", total, 0))
 	must(t, run(t.Context(), "r", total, total-1))
+
 	if err := run(t.Context(), "changed", total+100, 0); !errors.Is(err, producer.CodeSequenceReused) {
-		t.Errorf("a changed input gets %v", err)
+		t.Errorf("a changed input gets %v, want %v", err, producer.CodeSequenceReused)
 	}
 	if err := run(t.Context(), "r", total-1, 0); !errors.Is(err, producer.CodeSequenceOverlap) {
-		t.Errorf("a shorter input gets %v", err)
+		t.Errorf("a shorter input gets %v, want %v", err, producer.CodeSequenceOverlap)
 	}
 
 	var want [partitions][]string

@@ -34,8 +34,8 @@ func testSecureCluster(t *testing.T) *secureCluster {
 	return &secureCluster{k, kadm.NewClient(k.client), fmt.Sprintf("test%x", rand.Uint64())}
 }
 
-// at returns the flags for the port "sasl" or "tls", followed by more.
-func (k *secureCluster) at(port string, more ...string) []string {
+// portFlags returns the flags for the port "sasl" or "tls", followed by more.
+func (k *secureCluster) portFlags(port string, more ...string) []string {
 	k.t.Helper()
 	address, err := os.ReadFile(filepath.Join(k.dir, port))
 	if err != nil {
@@ -44,8 +44,8 @@ func (k *secureCluster) at(port string, more ...string) []string {
 	return append([]string{"--kafka", strings.TrimSpace(string(address)), "--kafka-ca", filepath.Join(k.dir, "ca.pem")}, more...)
 }
 
-// save replaces a file in one step, and returns its path.
-func (k *secureCluster) save(path, text string) string {
+// saveFile replaces a file atomically, and returns its path. A relative path is put in a new temporary directory.
+func (k *secureCluster) saveFile(path, text string) string {
 	k.t.Helper()
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(k.t.TempDir(), path)
@@ -59,11 +59,11 @@ func (k *secureCluster) save(path, text string) string {
 	return path
 }
 
-// password returns the flags of a login. The file is as Notepad saves it.
-func (k *secureCluster) password(user, password string, more ...string) []string {
+// passwordFlags returns the flags of a login. The password file has a byte order mark and CRLF, as Notepad saves it.
+func (k *secureCluster) passwordFlags(user, password string, more ...string) []string {
 	k.t.Helper()
-	return k.at("sasl",
-		append(more, "--kafka-user", user, "--kafka-password-file", k.save("password", "\xef\xbb\xbf"+password+"\r\n\r\n"))...)
+	file := k.saveFile("password", "\xef\xbb\xbf"+password+"\r\n\r\n")
+	return k.portFlags("sasl", append(more, "--kafka-user", user, "--kafka-password-file", file)...)
 }
 
 // addUser gives this test's user a password for one mechanism, and returns the flags of its login.
@@ -75,11 +75,11 @@ func (k *secureCluster) addUser(mechanism kadm.ScramMechanism) []string {
 	if err != nil || !done.Ok() {
 		k.t.Fatal(err, done.Error())
 	}
-	k.addTopic(k.name+"-later", nil) // the broker learns of changes in their order
-	return k.password(k.name, "secret")
+	k.addTopic(k.name+"-later", nil) // the broker applies changes in order, so it then has the user too
+	return k.passwordFlags(k.name, "secret")
 }
 
-// addTopic creates a topic with one partition, and waits until the broker has it.
+// addTopic creates a topic with one partition, waits until the broker has it, and returns its URL path.
 func (k *secureCluster) addTopic(name string, settings map[string]*string) string {
 	k.t.Helper()
 	if _, err := k.admin.CreateTopic(k.t.Context(), 1, 1, settings, name); err != nil {
@@ -107,29 +107,33 @@ func (k *secureCluster) grant(user string, on *kadm.ACLBuilder, operations ...ka
 	k.addTopic(fmt.Sprintf("later%x", rand.Uint64()), nil)
 }
 
-func aclsStarting() *kadm.ACLBuilder {
+func prefixedACLs() *kadm.ACLBuilder {
 	return kadm.NewACLs().ResourcePatternType(kadm.ACLPatternPrefixed)
 }
 
-func aclsNamed() *kadm.ACLBuilder { return kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral) }
+func literalACLs() *kadm.ACLBuilder {
+	return kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral)
+}
 
-// kafkaCall is a request as "METHOD PATH BODY", with what its answer must contain.
+// kafkaCall is a request as "METHOD PATH BODY", with the status and a text that its response must have.
 type kafkaCall struct {
 	request, key string
 	status       int
 	contains     string
 }
 
-// to tries again while the gateway is not ready: on a busy machine it can lose touch with the broker for a moment.
-func (c kafkaCall) to(g *serverProcess) error {
+// check sends the request and compares the response. It retries while the gateway is not ready, because on a busy
+// machine the gateway can briefly lose its connection to the broker.
+func (c kafkaCall) check(g *serverProcess) error {
 	for deadline := time.Now().Add(startTimeout); ; time.Sleep(50 * time.Millisecond) {
-		if err := c.once(g); err == nil || !strings.Contains(err.Error(), "/problems/not-ready") || time.Now().After(deadline) {
+		err := c.checkOnce(g)
+		if err == nil || !strings.Contains(err.Error(), "/problems/not-ready") || time.Now().After(deadline) {
 			return err
 		}
 	}
 }
 
-func (c kafkaCall) once(g *serverProcess) error {
+func (c kafkaCall) checkOnce(g *serverProcess) error {
 	parts := append(strings.SplitN(c.request, " ", 3), "")
 	r, err := http.NewRequestWithContext(g.tb.Context(), parts[0], g.url+parts[1], strings.NewReader(parts[2]))
 	if err != nil {
@@ -148,16 +152,20 @@ func (c kafkaCall) once(g *serverProcess) error {
 	defer resp.Body.Close()
 
 	body, err := io.ReadAll(resp.Body)
-	if err == nil && (resp.StatusCode != c.status || !strings.Contains(strings.ReplaceAll(string(body), `\"`, `"`), c.contains)) {
-		err = fmt.Errorf("%.200s: got %d %.500s, want %d with %s", c.request, resp.StatusCode, body, c.status, c.contains)
+	if err != nil {
+		return err
 	}
-	return err
+	unescaped := strings.ReplaceAll(string(body), `\"`, `"`)
+	if resp.StatusCode != c.status || !strings.Contains(unescaped, c.contains) {
+		return fmt.Errorf("%.200s: got %d %.500s, want %d with %s", c.request, resp.StatusCode, body, c.status, c.contains)
+	}
+	return nil
 }
 
-func (g *serverProcess) answersKafkaCalls(calls ...kafkaCall) {
+func (g *serverProcess) checkKafkaCalls(calls ...kafkaCall) {
 	g.tb.Helper()
 	for _, c := range calls {
-		if err := c.to(g); err != nil {
+		if err := c.check(g); err != nil {
 			g.tb.Error(err)
 		}
 	}
@@ -175,7 +183,7 @@ func TestSecureKafkaUsualRights(t *testing.T) {
 
 	g := newServerProcess(t, k.addUser(kadm.ScramSha512)...)
 	large := ` {"records":[` + strings.Repeat(`{"valueText":"`+strings.Repeat("x", 1<<19)+`"},`, 3) + `{"value":1}]}`
-	g.answersKafkaCalls(
+	g.checkKafkaCalls(
 		kafkaCall{"POST " + topic + `/records {"n":1}`, "a", 200, `"duplicate":false`},
 		kafkaCall{"POST " + topic + `/records {"n":1}`, "a", 200, `"duplicate":true`},
 		kafkaCall{"POST " + topic + `/records {"n":2}`, "a", 422, "key-reused"},
@@ -195,14 +203,14 @@ func TestSecureKafkaUsualRights(t *testing.T) {
 	produce := exec.CommandContext(t.Context(), "oncelog", "produce", k.name+"-new", "--url", g.url)
 	produce.Stdin = strings.NewReader("one\ntwo\n")
 	if out, err := produce.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("produce failed: %v\n%s", err, out)
 	}
 	if got := g.oncelog("consume", k.name+"-new"); got != "one\ntwo\n" {
-		t.Errorf("numbered batches came back as %q", got)
+		t.Errorf("consume printed %q, want the two lines that were produced", got)
 	}
 	if log := g.logs.tail(10_000); strings.Count(log, "assumed to be Kafka's defaults") != 1 ||
 		strings.Contains(log, "can cause lost") {
-		t.Errorf("there is not exactly one warning about settings:\n%s", log)
+		t.Errorf("want exactly one warning about assumed settings and none about lost records, got:\n%s", log)
 	}
 
 	if log := g.logs.tail(10_000); strings.Count(log, "counts idempotency keys alone") != 1 {
@@ -216,68 +224,69 @@ func TestSecureKafkaNamesMissingRights(t *testing.T) {
 	k := testSecureCluster(t)
 	topic := k.addTopic(k.name, nil)
 	g := newServerProcess(t, k.addUser(kadm.ScramSha512)...)
+	// needs checks that a call is refused for lack of a right, and then grants an operation.
 	needs := func(c kafkaCall, right string, on *kadm.ACLBuilder, operation kadm.ACLOperation) {
 		t.Helper()
-		if err := (kafkaCall{c.request, c.key, 403, "lacks the right " + right}).to(g); err != nil {
+		if err := (kafkaCall{c.request, c.key, 403, "lacks the right " + right}).check(g); err != nil {
 			t.Fatal(err)
 		}
 		k.grant(k.name, on, operation)
 	}
 	onTopic := func(c kafkaCall, name string, operation kadm.ACLOperation) {
 		t.Helper()
-		needs(c, fmt.Sprintf("%s on topic %q", name, k.name), aclsNamed().Topics(k.name), operation)
+		needs(c, fmt.Sprintf("%s on topic %q", name, k.name), literalACLs().Topics(k.name), operation)
 	}
 
 	c := kafkaCall{"POST " + topic + "/records 1", "a", 200, `"duplicate":false`}
 	onTopic(c, "Describe", kadm.OpDescribe)
-	needs(kafkaCall{request: "POST /producers"}, "Write on any topic", aclsNamed().Topics(k.name+"-later"), kadm.OpWrite)
+	needs(kafkaCall{request: "POST /producers"}, "Write on any topic", literalACLs().Topics(k.name+"-later"), kadm.OpWrite)
 	onTopic(c, "Write", kadm.OpWrite)
-	g.answersKafkaCalls(c, kafkaCall{c.request, c.key, 200, `"duplicate":true`}) // although it cannot be compared
+	g.checkKafkaCalls(c, kafkaCall{c.request, c.key, 200, `"duplicate":true`}) // although it cannot be compared
 
 	c = kafkaCall{"GET " + topic + "/records", "", 200, `"value":1`}
 	onTopic(c, "Read", kadm.OpRead)
-	g.answersKafkaCalls(c)
+	g.checkKafkaCalls(c)
 
 	c = kafkaCall{"POST " + topic + "/consumers/" + k.name + `/claim {"member":"m"}`, "", 200, `"generation"`}
-	needs(c, `Describe on group "`+k.name, aclsNamed().Groups(k.name), kadm.OpDescribe)
-	needs(c, `Write on transactional id "oncelog-consumer-`, aclsStarting().TransactionalIDs("oncelog-consumer-"), kadm.OpWrite)
-	needs(c, `Read on group "`+k.name, aclsNamed().Groups(k.name), kadm.OpRead)
-	g.answersKafkaCalls(c)
+	needs(c, `Describe on group "`+k.name, literalACLs().Groups(k.name), kadm.OpDescribe)
+	needs(c, `Write on transactional id "oncelog-consumer-`, prefixedACLs().TransactionalIDs("oncelog-consumer-"), kadm.OpWrite)
+	needs(c, `Read on group "`+k.name, literalACLs().Groups(k.name), kadm.OpRead)
+	g.checkKafkaCalls(c)
 
 	c = kafkaCall{"DELETE " + topic + "/consumers/" + k.name, "", 204, ""}
-	needs(c, `Delete on group "`+k.name, aclsNamed().Groups(k.name), kadm.OpDelete)
-	g.answersKafkaCalls(c)
+	needs(c, `Delete on group "`+k.name, literalACLs().Groups(k.name), kadm.OpDelete)
+	g.checkKafkaCalls(c)
 
 	c = kafkaCall{`POST /transactions {"appends":[{"topic":"` + k.name + `","partition":0,"records":[{"value":2}]},` +
 		`{"topic":"` + k.name + `-later","partition":0,"records":[{"value":3}]}]}`, "b", 200, `"baseOffset"`}
-	needs(c, `Write on transactional id "oncelog-key-`, aclsStarting().TransactionalIDs("oncelog-key-"), kadm.OpWrite)
-	needs(c, `Describe on group "oncelog-key-`, aclsStarting().Groups("oncelog-key-"), kadm.OpRead)
-	needs(c, `Read on topic "`+k.name+`-later"`, aclsNamed().Topics(k.name+"-later"), kadm.OpRead)
-	g.answersKafkaCalls(c)
+	needs(c, `Write on transactional id "oncelog-key-`, prefixedACLs().TransactionalIDs("oncelog-key-"), kadm.OpWrite)
+	needs(c, `Describe on group "oncelog-key-`, prefixedACLs().Groups("oncelog-key-"), kadm.OpRead)
+	needs(c, `Read on topic "`+k.name+`-later"`, literalACLs().Topics(k.name+"-later"), kadm.OpRead)
+	g.checkKafkaCalls(c)
 
 	c = kafkaCall{"PUT /producers/" + k.name, "", 201, `"epoch":0`}
-	needs(c, `Describe on group "oncelog-name-`, aclsStarting().Groups("oncelog-name-"), kadm.OpRead)
-	needs(c, `Write on transactional id "oncelog-name-`, aclsStarting().TransactionalIDs("oncelog-name-"), kadm.OpWrite)
-	needs(c, `Read on topic "__consumer_offsets"`, aclsNamed().Topics("__consumer_offsets"), kadm.OpRead)
-	g.answersKafkaCalls(c)
+	needs(c, `Describe on group "oncelog-name-`, prefixedACLs().Groups("oncelog-name-"), kadm.OpRead)
+	needs(c, `Write on transactional id "oncelog-name-`, prefixedACLs().TransactionalIDs("oncelog-name-"), kadm.OpWrite)
+	needs(c, `Read on topic "__consumer_offsets"`, literalACLs().Topics("__consumer_offsets"), kadm.OpRead)
+	g.checkKafkaCalls(c)
 
 	c = kafkaCall{"PATCH " + topic + ` {"retentionMs":-1,"partitions":2}`, "", 200, `"partitions":2`}
 	onTopic(c, "DescribeConfigs", kadm.OpDescribeConfigs)
 	onTopic(c, "AlterConfigs", kadm.OpAlterConfigs)
 	onTopic(c, "Alter", kadm.OpAlter)
-	g.answersKafkaCalls(c)
+	g.checkKafkaCalls(c)
 
 	c = kafkaCall{"DELETE " + topic + "/partitions/0/records?before=1", "", 200, ""}
 	onTopic(kafkaCall{request: c.request}, "Delete", kadm.OpDescribe)
 	onTopic(kafkaCall{request: "DELETE " + topic}, "Delete", kadm.OpDelete)
-	g.answersKafkaCalls(c, kafkaCall{"DELETE " + topic, "", 204, ""})
+	g.checkKafkaCalls(c, kafkaCall{"DELETE " + topic, "", 204, ""})
 
 	c = kafkaCall{"PUT " + topic, "", 201, ""}
 	onTopic(c, "Create", kadm.OpCreate)
-	g.answersKafkaCalls(c)
+	g.checkKafkaCalls(c)
 
 	eventually(t, func() error { // the log leaves out refusals while there are many
-		g.answersKafkaCalls(kafkaCall{"GET /topics/foreign", "", 403, ""})
+		g.checkKafkaCalls(kafkaCall{"GET /topics/foreign", "", 403, ""})
 		if !strings.Contains(g.logs.tail(100), `lacks the right Describe on topic \"foreign`) {
 			return errors.New("the log does not name the missing right")
 		}
@@ -289,28 +298,29 @@ func TestSecureKafkaNamesMissingRights(t *testing.T) {
 func TestSecureKafkaRightsForSources(t *testing.T) {
 	t.Parallel()
 	k := testSecureCluster(t)
-	g := k.appendsAs(k.name, append(k.addUser(kadm.ScramSha512), "--secret-key-file", k.save("key", strings.Repeat("k", 32))))
+	login := k.addUser(kadm.ScramSha512)
+	g := k.startGatewayAsUser(k.name, append(login, "--secret-key-file", k.saveFile("key", strings.Repeat("k", 32))))
 	put := "PUT /topics/" + k.name + `/source {"preset":"github","secrets":["a long enough secret"]}`
-	g.answersKafkaCalls(
+	g.checkKafkaCalls(
 		kafkaCall{"GET /hooks/" + k.name, "", 404, "unknown-source"},
 		kafkaCall{put, "", 403, `lacks the right Describe on topic "__oncelog-settings"`},
 	)
 
-	k.grant(k.name, aclsNamed().Topics("__oncelog-settings"), kadm.OpRead, kadm.OpWrite, kadm.OpCreate)
-	g.answersKafkaCalls(
+	k.grant(k.name, literalACLs().Topics("__oncelog-settings"), kadm.OpRead, kadm.OpWrite, kadm.OpCreate)
+	g.checkKafkaCalls(
 		kafkaCall{put, "", 201, `"secretCount":1`},
 		kafkaCall{"GET /hooks/" + k.name, "", 200, ""},
 		kafkaCall{"GET /topics/__oncelog-settings/records", "", 404, "unknown-topic"},
 	)
 }
 
-// appendsAs expects that a gateway with these flags acts as a user of the cluster.
-func (k *secureCluster) appendsAs(user string, flags []string) *serverProcess {
+// startGatewayAsUser starts a gateway with the flags, and checks that it can append with the rights of user.
+func (k *secureCluster) startGatewayAsUser(user string, flags []string) *serverProcess {
 	k.t.Helper()
 	topic := k.addTopic(k.name, nil)
-	k.grant(user, aclsNamed().Topics(k.name), kadm.OpWrite)
+	k.grant(user, literalACLs().Topics(k.name), kadm.OpWrite)
 	g := newServerProcess(k.t, flags...)
-	g.answersKafkaCalls(kafkaCall{"POST " + topic + "/records 1", "a", 200, `"offset":0`})
+	g.checkKafkaCalls(kafkaCall{"POST " + topic + "/records 1", "a", 200, `"offset":0`})
 	return g
 }
 
@@ -318,42 +328,42 @@ func TestSecureKafkaLogins(t *testing.T) {
 	t.Parallel()
 	for name, login := range map[string]func(*secureCluster) (user string, flags []string){
 		"only SCRAM-SHA-256": func(k *secureCluster) (string, []string) { return k.name, k.addUser(kadm.ScramSha256) },
-		"only PLAIN":         func(k *secureCluster) (string, []string) { return "plain", k.password("plain", "secret") },
+		"only PLAIN":         func(k *secureCluster) (string, []string) { return "plain", k.passwordFlags("plain", "secret") },
 		"chosen": func(k *secureCluster) (string, []string) {
 			return k.name, append(k.addUser(kadm.ScramSha256), "--kafka-sasl", "scram-sha-256")
 		},
 		"certificate": func(k *secureCluster) (string, []string) {
-			return "CN=client", k.at("tls", "--kafka-cert", filepath.Join(k.dir, "client.pem"), "--kafka-key",
+			return "CN=client", k.portFlags("tls", "--kafka-cert", filepath.Join(k.dir, "client.pem"), "--kafka-key",
 				filepath.Join(k.dir, "client.key"))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := testSecureCluster(t)
-			k.appendsAs(login(k))
+			k.startGatewayAsUser(login(k))
 		})
 	}
 }
 
-// A gateway that cannot log in ends at once, and says why.
+// A gateway that cannot log in exits at once, and says why.
 func TestSecureKafkaRejectedLogins(t *testing.T) {
 	t.Parallel()
 	k := testSecureCluster(t)
 	for want, flags := range map[string][]string{
-		"PLAIN: SASL_AUTHENTICATION_FAILED":         k.password("plain", "wrong"),
-		"SCRAM-SHA-512: SASL_AUTHENTICATION_FAILED": k.password("plain", "secret", "--kafka-sasl", "SCRAM-SHA-512"),
-		"OAUTHBEARER: SASL_AUTHENTICATION_FAILED": k.at("sasl", "--kafka-token-file",
-			k.save("token", unsignedToken("x", -time.Hour))),
-		"begins or ends with a space": k.password("plain", "secret "),
+		"PLAIN: SASL_AUTHENTICATION_FAILED":         k.passwordFlags("plain", "wrong"),
+		"SCRAM-SHA-512: SASL_AUTHENTICATION_FAILED": k.passwordFlags("plain", "secret", "--kafka-sasl", "SCRAM-SHA-512"),
+		"OAUTHBEARER: SASL_AUTHENTICATION_FAILED": k.portFlags("sasl", "--kafka-token-file",
+			k.saveFile("token", unsignedToken("x", -time.Hour))),
+		"begins or ends with a space": k.passwordFlags("plain", "secret "),
 		"no SASL login at this port": {
-			"--kafka", k.addresses, "--kafka-user", "plain", "--kafka-password-file", k.save("password", "secret"),
+			"--kafka", k.addresses, "--kafka-user", "plain", "--kafka-password-file", k.saveFile("password", "secret"),
 		},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 		out, err := exec.CommandContext(ctx, "oncelog",
 			append([]string{"serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, flags...)...).CombinedOutput()
 		if err == nil || ctx.Err() != nil || !strings.Contains(string(out), want) {
-			t.Errorf("want an end with %q, got %v\n%s", want, err, out)
+			t.Errorf("serve = %v, want a prompt failure with %q; output:\n%s", err, want, out)
 		}
 		cancel()
 	}
@@ -369,10 +379,14 @@ func unsignedToken(user string, lifetime time.Duration) string {
 func TestSecureKafkaTokenIsReadAgain(t *testing.T) {
 	t.Parallel()
 	k := testSecureCluster(t)
-	file := k.save("token", unsignedToken(k.name, time.Hour))
-	g := k.appendsAs(k.name, k.at("sasl", "--kafka-token-file", file))
-	k.save(file, unsignedToken(k.name, -time.Hour))
-	eventually(t, func() error { return kafkaCall{"GET /readyz", "", 503, ""}.to(g) })
-	k.save(file, unsignedToken(k.name, time.Hour))
-	eventually(t, func() error { return kafkaCall{"POST /topics/" + k.name + "/records 2", "b", 200, `"offset":1`}.to(g) })
+	file := k.saveFile("token", unsignedToken(k.name, time.Hour))
+	g := k.startGatewayAsUser(k.name, k.portFlags("sasl", "--kafka-token-file", file))
+
+	k.saveFile(file, unsignedToken(k.name, -time.Hour))
+	eventually(t, func() error { return kafkaCall{"GET /readyz", "", 503, ""}.check(g) })
+
+	k.saveFile(file, unsignedToken(k.name, time.Hour))
+	eventually(t, func() error {
+		return kafkaCall{"POST /topics/" + k.name + "/records 2", "b", 200, `"offset":1`}.check(g)
+	})
 }

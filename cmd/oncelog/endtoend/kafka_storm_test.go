@@ -18,9 +18,8 @@ import (
 
 var stormTime = flag.Duration("storm.time", 10*time.Second, "how long TestKafkaStorm goes on")
 
-// TestKafkaStorm appends through two gateways while brokers and gateways are killed. What is sent
-// again goes to either of them. In the end an ordinary consumer must find each record once, in
-// order, and at the offset that was acknowledged.
+// TestKafkaStorm appends through two gateways while brokers and gateways are killed. A retry goes to either gateway.
+// In the end an ordinary consumer must find each record once, in order, and at the offset that was acknowledged.
 func TestKafkaStorm(t *testing.T) {
 	k := testCluster(t)
 	gateways := k.stormGateways()
@@ -34,14 +33,15 @@ func TestKafkaStorm(t *testing.T) {
 	}
 
 	h := &history{mayForgetOffsets: true, acked: map[string]int64{}}
-	overtake(t, front, h)
+	sendOvertakingFirstBatches(t, front, h)
 	l := startWorkers(t, front, h, 8, 30*time.Second)
+
 	kills := 0
 	for start := time.Now(); time.Since(start) < *stormTime; kills++ {
 		l.awaitBatches(t, 50)
 		broker, gateway := k.killLeader("t"), gateways[kills%2]
 		gateway.kill()
-		l.awaitBatches(t, 50) // without them
+		l.awaitBatches(t, 50) // while both are down
 		gateway.start()
 		k.restartBroker("t", broker)
 	}
@@ -51,8 +51,8 @@ func TestKafkaStorm(t *testing.T) {
 	t.Logf("%d leaders and gateways killed", kills)
 }
 
-// TestKafkaLeaderless stops a broker that alone has a topic while transactions write there. Kafka 4.3 and 4.4.0 take that
-// topic for a deleted one, and then nobody can read the records (KAFKA-20734).
+// TestKafkaLeaderless stops the broker with the only replica of a topic while transactions write to it. Kafka 4.3 and
+// 4.4.0 take that topic for a deleted one, and then nobody can read the records (KAFKA-20734).
 func TestKafkaLeaderless(t *testing.T) {
 	k := testCluster(t)
 	g := k.startGateway()
@@ -79,7 +79,6 @@ func TestKafkaLeaderless(t *testing.T) {
 				}
 				stored <- struct{}{}
 			}
-
 			return nil
 		})
 	}
@@ -103,7 +102,7 @@ func TestKafkaLeaderless(t *testing.T) {
 			}
 		}
 		if len(seen) != clients*each {
-			t.Errorf("%d of %d records can be read from %s", len(seen), clients*each, topic)
+			t.Errorf("read %d distinct records from %s, want %d", len(seen), topic, clients*each)
 		}
 	}
 
@@ -112,12 +111,13 @@ func TestKafkaLeaderless(t *testing.T) {
 	}
 }
 
-// TestKafkaRenewals renews a lease by one gateway while the worker's results are being stored by another.
+// TestKafkaRenewals renews a lease through one gateway while another gateway stores the worker's results.
 func TestKafkaRenewals(t *testing.T) {
 	k := testCluster(t)
 	a, b := k.startGateway(), k.startGateway()
 	k.createTopics(a, 1, "in")
 	k.createTopics(a, 100, "out")
+
 	one := []openapi.AppendRecord{{ValueText: new("x")}}
 	_, err := a.client.Append(t.Context(), "in", 0, openapi.AppendRequest{Records: one})
 	must(t, err)
@@ -128,7 +128,6 @@ func TestKafkaRenewals(t *testing.T) {
 	results := openapi.TransactionRequest{Commits: []openapi.TransactionCommit{
 		{Topic: "in", Consumer: "c", NextOffset: claims[0].NextOffset, Generation: claims[0].Generation},
 	}}
-
 	for n := range int64(100) {
 		results.Appends = append(results.Appends, openapi.TransactionAppend{Topic: "out", Partition: n, Records: one})
 	}
@@ -168,6 +167,7 @@ func TestKafkaForgottenProducer(t *testing.T) {
 			storetest.Texts("x").Bytes)
 		return err
 	}
+
 	if err := send(0); err != nil {
 		t.Fatal(err)
 	}
@@ -176,6 +176,7 @@ func TestKafkaForgottenProducer(t *testing.T) {
 	}
 
 	k.restartBroker("alone", k.stopLeader("alone", syscall.SIGTERM))
+
 	stored := 0
 	for _, seq := range []int64{2, 1} {
 		if err := send(seq); err == nil {
@@ -190,15 +191,15 @@ func TestKafkaForgottenProducer(t *testing.T) {
 		stored--
 	}
 	if stored != 0 {
-		t.Errorf("%d records were acknowledged and are not stored", stored)
+		t.Errorf("acknowledged records minus stored records = %d, want 0", stored)
 	}
 	if err := g.client.DeleteTopic(t.Context(), "alone"); err != nil {
 		t.Error(err)
 	}
 }
 
-// overtake lets the first batches of many new producers overtake each other.
-func overtake(t *testing.T, g *serverProcess, h *history) {
+// sendOvertakingFirstBatches lets the first batches of many new producers overtake each other.
+func sendOvertakingFirstBatches(t *testing.T, g *serverProcess, h *history) {
 	t.Helper()
 	const producers, batches, parallel = 100, 4, 8
 	var all errgroup.Group
