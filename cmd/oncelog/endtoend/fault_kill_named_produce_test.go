@@ -114,8 +114,8 @@ func importThroughKills(t *testing.T, g *serverProcess, topic string, command im
 
 	changed := exec.CommandContext(t.Context(), args[0], args[1:]...)
 	changed.Stdin = strings.NewReader(strings.Replace(text, "k0,0", "k0,7", 1))
-	if said, err := changed.CombinedOutput(); err == nil || !bytes.Contains(said, []byte("differ")) {
-		t.Errorf("import with a changed first line = %v, want an error with \"differ\": %s", err, said)
+	if out, err := changed.CombinedOutput(); err == nil || !bytes.Contains(out, []byte("differ")) {
+		t.Errorf("import with a changed first line = %v, want an error with \"differ\": %s", err, out)
 	}
 }
 

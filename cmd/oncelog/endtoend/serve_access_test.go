@@ -20,8 +20,8 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestFirstTokenSwitchesAccessOn in a server that runs, without a restart; removing the
-// file does not switch it off again.
+// TestFirstTokenSwitchesAccessOn checks that creating the first token turns on access control without a restart, and
+// that removing the access file does not turn it off again.
 func TestFirstTokenSwitchesAccessOn(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
@@ -30,7 +30,7 @@ func TestFirstTokenSwitchesAccessOn(t *testing.T) {
 
 	eventually(t, func() error {
 		if _, err := g.client.Topic(t.Context(), "t"); !errors.Is(err, producer.CodeUnauthenticated) {
-			return fmt.Errorf("without a token: %w", err)
+			return fmt.Errorf("without a token: got %w, want unauthenticated", err)
 		}
 		return nil
 	})
@@ -56,21 +56,23 @@ func TestFirstTokenSwitchesAccessOn(t *testing.T) {
 	g.stop()
 	out, err := exec.Command("oncelog", "serve", "--data", g.data, "--listen", g.listen).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "is missing, but this server had tokens") {
-		t.Errorf("it starts again without its tokens: %v\n%s", err, out)
+		t.Errorf("serve without its access file ended with %v, want an error about the missing file\n%s", err, out)
 	}
 }
 
-// TestRevokeWhileClientsWait: a consumer that follows and an event stream end, within
-// seconds and without a restart; a command line made with the token gets no further.
+// TestRevokeWhileClientsWait checks that revoking a token ends a following consumer and an event stream without a
+// restart, and that new requests with the token are refused.
 func TestRevokeWhileClientsWait(t *testing.T) {
 	t.Parallel()
 	g := newServerWithAuth(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	spy := g.createToken("--scope", "consume", "--name", "spy", "--topic-prefix", "t")
 	rootEnv := g.env
 	g.env = []string{tokenVariable + "=" + spy}
 	follow := g.startCommand("consume", "t", "--follow")
 	g.env = rootEnv
+
 	p := g.startCommand("produce", "t")
 	fmt.Fprintln(p.in, "before")
 	p.wait(exitOK)
@@ -90,20 +92,22 @@ func TestRevokeWhileClientsWait(t *testing.T) {
 
 	g.runOnDataDir("token", "revoke", "--name", "spy")
 	if stderr := follow.wait(exitFailure); !strings.Contains(stderr, "unauthenticated") {
-		t.Errorf("the consumer said %q", stderr)
+		t.Errorf("consume printed %q, want an unauthenticated error", stderr)
 	}
+
 	p = g.startCommand("produce", "t")
 	fmt.Fprintln(p.in, "after")
 	p.wait(exitOK)
 	text, err := io.ReadAll(resp.Body)
 	if err != nil || !strings.Contains(string(text), "before") || strings.Contains(string(text), "after") {
-		t.Errorf("the stream: %q, %v", text, err)
+		t.Errorf("got stream %q and error %v, want only the record from before the revocation", text, err)
 	}
+
 	_, err = g.clientWithToken(spy).Topic(t.Context(), "t")
 	wantErrorCode(t, err, producer.CodeUnauthenticated)
 }
 
-// TestRevokeWhileAClientIsBehind: an event stream ends although there is more to send.
+// TestRevokeWhileAClientIsBehind checks that a revocation ends an event stream that still has records to send.
 func TestRevokeWhileAClientIsBehind(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -113,7 +117,8 @@ func TestRevokeWhileAClientIsBehind(t *testing.T) {
 	const all = 40
 	large := strings.Repeat("x", 1<<20-1)
 	for range all {
-		_, err := g.client.Append(t.Context(), "t", 0, openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: &large}}})
+		request := openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: &large}}}
+		_, err := g.client.Append(t.Context(), "t", 0, request)
 		must(t, err)
 	}
 
@@ -133,18 +138,18 @@ func TestRevokeWhileAClientIsBehind(t *testing.T) {
 	})
 
 	if n, err := io.Copy(io.Discard, resp.Body); err != nil || n >= all<<20 {
-		t.Errorf("it got %d bytes, %v", n, err)
+		t.Errorf("got %d bytes and error %v, want a clean end before %d bytes", n, err, all<<20)
 	}
 }
 
-// TestTwoPrincipalsAndAKill: whose a producer id is survives SIGKILL; nobody can fence it
-// before or after.
+// TestTwoPrincipalsAndAKill checks that the ownership of a producer ID survives SIGKILL. No other principal can
+// fence the producer, before or after the kill.
 func TestTwoPrincipalsAndAKill(t *testing.T) {
 	t.Parallel()
 	g := newServerWithAuth(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
-	alice, mallory := g.clientWithToken(g.createToken("--scope", "produce", "--name", "alice")), g.clientWithToken(g.createToken("--scope", "produce",
-		"--name", "mallory"))
+	alice := g.clientWithToken(g.createToken("--scope", "produce", "--name", "alice"))
+	mallory := g.clientWithToken(g.createToken("--scope", "produce", "--name", "mallory"))
 	id, err := alice.AllocateProducer(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -171,13 +176,12 @@ func TestTwoPrincipalsAndAKill(t *testing.T) {
 	}
 
 	if id, err := mallory.AllocateProducer(t.Context()); err != nil || id.PID == pid {
-		t.Errorf("mallory got %+v, %v", id, err)
+		t.Errorf("AllocateProducer as mallory = %+v, %v, want an ID other than %d", id, err, pid)
 	}
 }
 
-// TestTokenIsReplacedUnderLoad: a producer that reads its token from a file goes on when
-// the token is replaced by another of its name and the old one revoked, under the same
-// producer id.
+// TestTokenIsReplacedUnderLoad checks that a producer that reads its token from a file keeps its producer ID when
+// the token is replaced by one with the same name, and the old one is revoked.
 func TestTokenIsReplacedUnderLoad(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -214,12 +218,12 @@ func TestTokenIsReplacedUnderLoad(t *testing.T) {
 
 		next := g.createToken("--scope", "produce", "--name", "orders")
 		write(next)
-		time.Sleep(1100 * time.Millisecond) // the producer may use what it has read for a second
+		time.Sleep(1100 * time.Millisecond) // the producer may cache the token for a second
 		g.runOnDataDir("token", "revoke", first[len("oncelog_"):][:10])
 
 		eventually(t, func() error {
 			if _, err := g.clientWithToken(first).Topic(t.Context(), "t"); err == nil {
-				return errors.New("the old token is still taken")
+				return errors.New("the old token is still accepted")
 			}
 			return nil
 		})
@@ -229,13 +233,13 @@ func TestTokenIsReplacedUnderLoad(t *testing.T) {
 	p.wait(exitOK)
 	list, err := g.client.Producers(t.Context(), producer.Page{})
 	if err != nil || len(list.Items) != 1 {
-		t.Errorf("producers: %+v, %v", list.Items, err)
+		t.Errorf("Producers = %+v, %v, want one producer", list.Items, err)
 	}
 }
 
-// TestAnonymousStaysOnThisMachine: an address that other machines can reach needs tokens
-// or --insecure, which the log says aloud.
-func TestAnonymousStaysOnThisMachine(t *testing.T) {
+// TestPublicAddressNeedsTokensOrInsecure checks that an address that other machines can reach needs tokens or --insecure,
+// and that the log warns about the remaining risk.
+func TestPublicAddressNeedsTokensOrInsecure(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
@@ -244,9 +248,11 @@ func TestAnonymousStaysOnThisMachine(t *testing.T) {
 	for _, address := range []string{"0.0.0.0:0", ":0", "[::]:0"} {
 		out, err := exec.CommandContext(ctx, "oncelog", "serve", "--data", data, "--listen", address).CombinedOutput()
 		exit, ok := errors.AsType[*exec.ExitError](err)
-		if !ok || exit.ExitCode() != exitUsage || !strings.Contains(string(out), "there is no access control") ||
-			!strings.Contains(string(out), "--insecure") {
-			t.Errorf("%s: %v\n%s", address, err, out)
+		if !ok || exit.ExitCode() != exitUsage {
+			t.Errorf("serve on %s ended with %v, want exit code %d\n%s", address, err, exitUsage, out)
+		}
+		if !strings.Contains(string(out), "there is no access control") || !strings.Contains(string(out), "--insecure") {
+			t.Errorf("serve on %s printed %q, want it to mention access control and --insecure", address, out)
 		}
 	}
 
@@ -254,7 +260,7 @@ func TestAnonymousStaysOnThisMachine(t *testing.T) {
 		t.Errorf("a server that did not start has made a directory: %v", err)
 	}
 
-	aloud := func(g *serverProcess, words string) {
+	awaitLog := func(g *serverProcess, words string) {
 		t.Helper()
 		eventually(t, func() error { // the line is on its way through a pipe
 			if !strings.Contains(g.logs.tail(100), words) {
@@ -264,23 +270,23 @@ func TestAnonymousStaysOnThisMachine(t *testing.T) {
 		})
 	}
 
-	start := func(flags ...string) *serverProcess {
+	newPublicServer := func(flags ...string) *serverProcess {
 		g := &serverProcess{tb: t, data: filepath.Join(t.TempDir(), "data"), listen: "0.0.0.0:0", flags: flags}
 		t.Cleanup(g.cleanUp)
 		return g
 	}
 
-	g := start("--insecure")
+	g := newPublicServer("--insecure")
 	g.start()
-	aloud(g, "OTHER MACHINES CAN REACH THIS SERVER, AND THERE IS NO ACCESS CONTROL")
-	g = start()
+	awaitLog(g, "OTHER MACHINES CAN REACH THIS SERVER, AND THERE IS NO ACCESS CONTROL")
+
+	g = newPublicServer()
 	g.createToken("--scope", "admin")
 	g.start()
-	aloud(g, "TOKENS TRAVEL UNENCRYPTED")
+	awaitLog(g, "TOKENS TRAVEL UNENCRYPTED")
 }
 
-// TestForeignHostOnLoopback: a page of another site that has its name point to 127.0.0.1
-// is told nothing.
+// TestForeignHostOnLoopback checks the protection against DNS rebinding: a request with an unknown Host is refused.
 func TestForeignHostOnLoopback(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--allow-host", "log.internal")
@@ -300,27 +306,27 @@ func TestForeignHostOnLoopback(t *testing.T) {
 
 		resp.Body.Close()
 		if resp.StatusCode != want {
-			t.Errorf("Host %q: %d, want %d", host, resp.StatusCode, want)
+			t.Errorf("Host %q: got status %d, want %d", host, resp.StatusCode, want)
 		}
 	}
 }
 
-// TestNoSecretIsLogged: everything is done with a token, with all log levels on, and
-// neither the server nor any client command has written it anywhere.
+// TestNoSecretIsLogged uses a token for many operations at log level debug. Neither the server nor a client command
+// may print it.
 func TestNoSecretIsLogged(t *testing.T) {
 	t.Parallel()
 	g := newServerWithAuth(t, "--log-level", "debug", "--quota-requests", "100000")
 	token := strings.TrimPrefix(g.env[0], tokenVariable+"=")
 	secret := token[len("oncelog_")+10:]
 
-	var said strings.Builder
+	var output strings.Builder
 	run := func(in string, args ...string) {
 		t.Helper()
 		cmd := exec.Command("oncelog", args...)
 		cmd.Env = append(append(os.Environ(), "ONCELOG_URL="+g.url), g.env...)
 		cmd.Stdin = strings.NewReader(in)
 		out, err := cmd.CombinedOutput()
-		fmt.Fprintf(&said, "%s: %v\n%s", args, err, out)
+		fmt.Fprintf(&output, "%s: %v\n%s", args, err, out)
 	}
 
 	run("", "topic", "create", "t")
@@ -356,17 +362,18 @@ func TestNoSecretIsLogged(t *testing.T) {
 	wantErrorCode(t, err, producer.CodeUnauthenticated)
 	g.stop()
 
-	for name, text := range map[string]string{"server": g.logs.tail(1 << 20), "clients": said.String(), "error": err.Error()} {
+	outputs := map[string]string{"server": g.logs.tail(1 << 20), "clients": output.String(), "error": err.Error()}
+	for name, text := range outputs {
 		if strings.Contains(text, secret[:16]) || strings.Contains(text, secret[10:]) {
-			t.Errorf("the secret is in what the %s said:\n%s", name, text)
+			t.Errorf("the secret is in the output of the %s:\n%s", name, text)
 		}
 	}
 	if !strings.Contains(g.logs.tail(1<<20), `"principal":"root"`) {
-		t.Error("the log does not say who called")
+		t.Error("the log does not name the principal root")
 	}
 }
 
-// TestQuotaFlags: the defaults of all principals, and what a token has of its own.
+// TestQuotaFlags checks the default quota of all principals, and that a token's own quota overrides it.
 func TestQuotaFlags(t *testing.T) {
 	t.Parallel()
 	g := &serverProcess{
@@ -387,7 +394,7 @@ func TestQuotaFlags(t *testing.T) {
 		_, err := c.AllocateProducer(t.Context())
 		wantErrorCode(t, err, producer.CodeRateLimited)
 		if e, ok := errors.AsType[*producer.Error](err); !ok || e.RetryAfter < time.Minute || !e.Retryable {
-			t.Errorf("the refusal is %+v", err)
+			t.Errorf("got %+v, want a retryable error with a Retry-After of at least a minute", err)
 		}
 	}
 }

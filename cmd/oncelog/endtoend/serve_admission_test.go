@@ -25,36 +25,39 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestSlowRequestsMakeRoom: some take all connections, by bodies that they never finish, by answers
-// that they never read, or by waiting for records. Others get in all the same.
+// TestSlowRequestsMakeRoom fills all connections with clients that never finish their bodies, never read their
+// responses, or wait for records. Other clients must still be served.
 func TestSlowRequestsMakeRoom(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	const most = 20
+	const maxConns = 20
 	for name, request := range map[string]string{
-		"bodies":            strings.TrimSuffix(rawAppendRequest("never comes"), "comes"),
-		"answers":           strings.Repeat("GET /openapi.json HTTP/1.1\r\nHost: localhost\r\n\r\n", 100),
-		"short answers":     strings.Repeat("GET /topics/many/partitions HTTP/1.1\r\nHost: localhost\r\n\r\n", 300), // of 3,960 bytes
-		"bodies of OPTIONS": "OPTIONS * HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n",                   // net/http reads them
+		"bodies":  strings.TrimSuffix(rawAppendRequest("never comes"), "comes"),
+		"answers": strings.Repeat("GET /openapi.json HTTP/1.1\r\nHost: localhost\r\n\r\n", 100),
+		// Each response has 3,960 bytes.
+		"short answers": strings.Repeat("GET /topics/many/partitions HTTP/1.1\r\nHost: localhost\r\n\r\n", 300),
+		// net/http reads these bodies itself.
+		"bodies of OPTIONS": "OPTIONS * HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n",
 		"long polls":        "GET " + crowdPoll + " HTTP/1.1\r\nHost: localhost\r\n\r\n",
 		"event streams":     "GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n",
-		"further requests":  "GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n" + strings.Repeat("G", 8<<10), // so net/http no longer notices that it is cut off
+		// The extra bytes keep net/http from noticing that the connection is cut off.
+		"further requests": "GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n" + strings.Repeat("G", 8<<10),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			start := newCrowdServer
-			anybody := strings.HasPrefix(name, "bodies") || strings.HasPrefix(name, "answers") // can send these without a token
-			if anybody {
+			needsNoToken := strings.HasPrefix(name, "bodies") || strings.HasPrefix(name, "answers")
+			if needsNoToken {
 				start = newServerWithAuth
 			}
 
-			g := start(t, "--max-connections", strconv.Itoa(most))
+			g := start(t, "--max-connections", strconv.Itoa(maxConns))
 			if name == "short answers" {
 				g.createTopic("many", 19, openapi.TopicConfig{})
 			}
 
 			var all sync.WaitGroup
-			for range 3 * most {
+			for range 3 * maxConns {
 				conn := g.connect()
 				must(t, conn.SetReadBuffer(4<<10))
 				must(t, conn.SetWriteDeadline(time.Now().Add(time.Second)))
@@ -62,12 +65,13 @@ func TestSlowRequestsMakeRoom(t *testing.T) {
 			}
 
 			all.Wait()
-			if anybody && !g.servesNewConnection() { // or they could keep others out for ever by coming back in time
-				t.Error("they get time")
+			// Clients without a token get no grace period, or they could lock others out forever by reconnecting.
+			if needsNoToken && !g.servesNewConnection() {
+				t.Error("a new connection was refused, want a slow client without a token to be evicted at once")
 			}
 
-			waitUntil(t, belowSlowClientTimeout, "somebody else gets in", func() bool {
-				time.Sleep(50 * time.Millisecond) // or it takes the place of the one before, which was refused
+			waitUntil(t, belowSlowClientTimeout, "another client is served", func() bool {
+				time.Sleep(50 * time.Millisecond) // otherwise it replaces the previous attempt, which was refused
 				return g.servesNewConnection()
 			})
 		})
@@ -76,7 +80,7 @@ func TestSlowRequestsMakeRoom(t *testing.T) {
 
 const crowdPoll = crowdPartitionPath + "/records?offset=latest&waitMs=60000"
 
-// servesNewConnection reports whether a new connection gets an answer.
+// servesNewConnection reports whether a new connection gets a response.
 func (g *serverProcess) servesNewConnection() bool {
 	conn, err := net.Dial("tcp", g.listen)
 	if err != nil {
@@ -88,41 +92,44 @@ func (g *serverProcess) servesNewConnection() bool {
 	return err == nil
 }
 
-// TestWaitingTakesTurns: whoever has the most requests that wait makes room, and nobody else.
-func TestWaitingTakesTurns(t *testing.T) {
-	const most, few = 20, 3
-	g := newServerWithAuth(t, "--max-connections", strconv.Itoa(most))
+// TestOnlyTheGreediestPollerIsEvicted checks that only the principal with the most waiting requests loses connections.
+func TestOnlyTheGreediestPollerIsEvicted(t *testing.T) {
+	const maxConns, few = 20, 3
+	g := newServerWithAuth(t, "--max-connections", strconv.Itoa(maxConns))
 	g.createTopic("t", 1, openapi.TopicConfig{})
 
 	poll := func(token string) *net.TCPConn {
 		conn := g.connect()
-		conn.Write([]byte("GET " + crowdPoll + " HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " + token + "\r\n\r\n")) // there may be no room
+		// The write may fail if the server has no free connection.
+		conn.Write([]byte("GET " + crowdPoll + " HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " + token + "\r\n\r\n"))
 		return conn
 	}
 
-	modest, greedy := g.createToken("--scope", "consume,produce", "--name", "modest"), g.createToken("--scope", "consume", "--name", "greedy")
+	modest := g.createToken("--scope", "consume,produce", "--name", "modest")
+	greedy := g.createToken("--scope", "consume", "--name", "greedy")
 	var waiting []*net.TCPConn
 	for range few {
 		waiting = append(waiting, poll(modest))
 	}
 
-	for range most / 2 {
+	for range maxConns / 2 {
 		poll(greedy)
 	}
 
-	waitUntil(t, startTimeout, "they wait", func() bool {
+	waitUntil(t, startTimeout, "all polls are in flight", func() bool {
 		text, err := g.client.Metrics(t.Context())
-		return err == nil && strings.Contains(string(text), fmt.Sprintf("\noncelog_http_requests_in_flight %d\n", few+most/2+1))
+		want := fmt.Sprintf("\noncelog_http_requests_in_flight %d\n", few+maxConns/2+1)
+		return err == nil && strings.Contains(string(text), want)
 	})
 
-	for range 10 { // one after the other, the greedy one takes what becomes free
-		for range most {
+	for range 10 { // the greedy principal takes each connection that becomes free
+		for range maxConns {
 			poll(greedy)
 		}
-		waitUntil(t, belowSlowClientTimeout, "somebody else gets in", g.servesNewConnection)
+		waitUntil(t, belowSlowClientTimeout, "another client is served", g.servesNewConnection)
 	}
 
-	eventually(t, func() error { // who waits much can still do something else
+	eventually(t, func() error { // a principal with many polls can still make other requests
 		_, err := g.clientWithToken(greedy).Topic(t.Context(), "t")
 		return err
 	})
@@ -135,16 +142,17 @@ func TestWaitingTakesTurns(t *testing.T) {
 	for i, conn := range waiting {
 		if resp, body, err := readResponse(conn, bufio.NewReader(conn), startTimeout); err != nil ||
 			!strings.Contains(string(body), `"x"`) {
-			t.Errorf("poll %d was cut off: %v, %v", i, resp, err)
+			t.Errorf("poll %d: got %v and error %v, want the record", i, resp, err)
 		}
 	}
 }
 
-// TestOneCallerFollowsMuch: a caller who follows more partitions than it may have connections gets the records of all.
-func TestOneCallerFollowsMuch(t *testing.T) {
+// TestFollowingMorePartitionsThanConnections checks that a caller that follows more partitions than it may have connections gets the
+// records of all of them.
+func TestFollowingMorePartitionsThanConnections(t *testing.T) {
 	t.Parallel()
-	const most, partitions = 20, 30
-	g := newServerWithAuth(t, "--max-connections", strconv.Itoa(most))
+	const maxConns, partitions = 20, 30
+	g := newServerWithAuth(t, "--max-connections", strconv.Itoa(maxConns))
 	g.createTopic("t", partitions, openapi.TopicConfig{})
 
 	for n := range partitions {
@@ -176,10 +184,10 @@ func TestOneCallerFollowsMuch(t *testing.T) {
 	following.Wait()
 }
 
-// TestTurnsOfSlowReaders: polls do not cut off answers of the same caller that are on their way.
-func TestTurnsOfSlowReaders(t *testing.T) {
-	const most, size = 20, 1 << 20
-	g := newServerWithAuth(t, "--max-connections", strconv.Itoa(most))
+// TestPollsDoNotEvictSlowReaders checks that a caller's long polls do not cut off responses that it is still reading.
+func TestPollsDoNotEvictSlowReaders(t *testing.T) {
+	const maxConns, size = 20, 1 << 20
+	g := newServerWithAuth(t, "--max-connections", strconv.Itoa(maxConns))
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	_, err := g.client.AppendBatch(t.Context(), "t", 0, nil, storetest.Texts(strings.Repeat("x", size)).Bytes)
 	must(t, err)
@@ -187,13 +195,14 @@ func TestTurnsOfSlowReaders(t *testing.T) {
 	token := g.createToken("--scope", "consume", "--name", "reader")
 	read := func(offset string) *net.TCPConn {
 		conn := g.connect()
-		_, err := conn.Write([]byte("GET /topics/t/partitions/0/records?offset=" + offset + " HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " + token + "\r\n\r\n"))
+		_, err := conn.Write([]byte("GET /topics/t/partitions/0/records?offset=" + offset +
+			" HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " + token + "\r\n\r\n"))
 		must(t, err)
 		return conn
 	}
 
 	slow := map[net.Conn]*bufio.Reader{}
-	for range most / 4 * 3 {
+	for range maxConns / 4 * 3 {
 		conn := read("0")
 		slow[conn] = bufio.NewReader(conn)
 		_, err := slow[conn].Peek(1) // otherwise a poll could come first, and this read would be the one that is refused
@@ -209,38 +218,40 @@ func TestTurnsOfSlowReaders(t *testing.T) {
 
 	for conn, r := range slow {
 		if resp, body, err := readResponse(conn, r, startTimeout); err != nil || len(body) < size {
-			t.Errorf("an answer was cut off after %d bytes: %v, %v", len(body), resp, err)
+			t.Errorf("got %d bytes and error %v, want at least %d bytes: %v", len(body), err, size, resp)
 		}
 	}
 }
 
-// TestTurnsOfSlowStreams: a caller who follows more than it can, over a slow line, still gets something of all.
-func TestTurnsOfSlowStreams(t *testing.T) {
+// TestSlowStreamsDoNotBlockNewOnes checks that a caller on a slow link that opens more streams than it may have connections
+// still gets the start of each.
+func TestSlowStreamsDoNotBlockNewOnes(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	const most = 20
-	g := newServerWithAuth(t, "--max-connections", strconv.Itoa(most))
+	const maxConns = 20
+	g := newServerWithAuth(t, "--max-connections", strconv.Itoa(maxConns))
 	g.createTopic("t", 1, openapi.TopicConfig{})
 
-	for range 200 { // more than the system keeps for a client that does not read
+	for range 200 { // more than the kernel buffers for a client that does not read
 		_, err := g.client.AppendBatch(t.Context(), "t", 0, nil, storetest.Texts(strings.Repeat("x", 64<<10)).Bytes)
 		must(t, err)
 	}
 
 	token := g.createToken("--scope", "consume", "--name", "reader")
-	for n := range 2 * most {
+	for n := range 2 * maxConns {
 		waitUntil(t, belowSlowClientTimeout, fmt.Sprintf("stream %d begins", n), func() bool {
 			conn := g.connect()
 			writeRaw(t, conn,
-				"GET /topics/t/partitions/0/records HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\nAuthorization: Bearer "+token+"\r\n\r\n")
+				"GET /topics/t/partitions/0/records HTTP/1.1\r\nHost: localhost\r\n"+
+					"Accept: text/event-stream\r\nAuthorization: Bearer "+token+"\r\n\r\n")
 			line, _ := bufio.NewReader(conn).ReadString('\n')
 			return strings.Contains(line, "200")
 		})
 	}
 }
 
-// TestSlowReadersGetWholeAnswers: many clients with slow lines are not cut off for each other.
-func TestSlowReadersGetWholeAnswers(t *testing.T) {
+// TestSlowReadersGetWholeResponses checks that many clients on slow links do not cause each other to be cut off.
+func TestSlowReadersGetWholeResponses(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	for _, read := range []string{
@@ -258,7 +269,7 @@ func TestSlowReadersGetWholeAnswers(t *testing.T) {
 			}
 
 			slow := map[net.Conn]*bufio.Reader{}
-			for range 20 { // with all that they ask for, there would be room for 6
+			for range 20 { // only 6 responses of the requested size would fit in memory
 				conn := g.connect()
 				writeRaw(t, conn, "GET /topics/wide"+read+" HTTP/1.1\r\nHost: localhost\r\n\r\n")
 				slow[conn] = bufio.NewReader(conn)
@@ -275,7 +286,7 @@ func TestSlowReadersGetWholeAnswers(t *testing.T) {
 	}
 }
 
-// TestConnectionsAreSmall: an unfinished header takes no more memory than maxConnections allows for.
+// TestConnectionsAreSmall checks that an unfinished header takes no more memory than maxConnections assumes.
 func TestConnectionsAreSmall(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -286,22 +297,24 @@ func TestConnectionsAreSmall(t *testing.T) {
 	for n := range int64(18_000) {
 		head.WriteString(strconv.FormatInt(36*36*10+n, 36) + ":\r\n")
 	}
+
 	g := newCrowdServer(t)
 	before, _ := g.memory()
 
 	for range conns {
 		g.connect().Write([]byte(head.String())) // it may be refused before its end
 	}
-	time.Sleep(time.Second) // what has been sent is read meanwhile, or the test finds less
-	_, most := g.memory()
-	t.Logf("%d KiB each", (most-before)>>10/conns)
-	if most-before > conns*640<<10 { // twice as much, because garbage counts too
-		t.Errorf("%d connections take %d MiB", conns, (most-before)>>20)
+	time.Sleep(time.Second) // let the server read what was sent, or the measurement is too low
+	_, peak := g.memory()
+
+	t.Logf("%d KiB each", (peak-before)>>10/conns)
+	if peak-before > conns*640<<10 { // twice as much, because garbage counts too
+		t.Errorf("%d connections take %d MiB, want at most 640 KiB each", conns, (peak-before)>>20)
 	}
 }
 
-// TestUnreadListsAreBounded: long lists that clients ask for and never read take no more memory than other
-// answers.
+// TestUnreadListsAreBounded checks that long lists that clients never read are subject to the same memory limit as
+// other responses.
 func TestUnreadListsAreBounded(t *testing.T) {
 	testrun.Long(t)
 	g := newServerProcess(t, "--request-memory", "64MiB")
@@ -315,19 +328,19 @@ func TestUnreadListsAreBounded(t *testing.T) {
 		must(t, err)
 	}
 
-	waitUntil(t, belowSlowClientTimeout, "there is no room for more", func() bool {
+	waitUntil(t, belowSlowClientTimeout, "a request is refused for lack of memory", func() bool {
 		return g.metricValue(t, `oncelog_requests_refused_for_memory_total{of="answers"}`) > 0
 	})
 
-	waitUntil(t, belowSlowClientTimeout, "slow clients make room", func() bool {
+	waitUntil(t, belowSlowClientTimeout, "slow clients are evicted", func() bool {
 		resp, err := http.Get(g.url + path)
 		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 	})
 }
 
-// TestLogThatNobodyReads: it stops no request, and says later how many lines were lost. What
-// callers without a token ask for adds few.
-func TestLogThatNobodyReads(t *testing.T) {
+// TestUnreadLogDoesNotBlockRequests checks that a full log pipe blocks no request, and that the server later reports the lost
+// lines. Requests from callers without a token add few lines.
+func TestUnreadLogDoesNotBlockRequests(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	read, write, err := os.Pipe()
@@ -345,7 +358,7 @@ func TestLogThatNobodyReads(t *testing.T) {
 
 	client := &http.Client{Transport: &http.Transport{}, Timeout: startTimeout}
 	defer client.CloseIdleConnections()
-	ask := func(path string) error {
+	get := func(path string) error {
 		resp, err := client.Get("http://" + g.listen + path)
 		if err != nil {
 			return err
@@ -354,9 +367,9 @@ func TestLogThatNobodyReads(t *testing.T) {
 		return errors.Join(err, resp.Body.Close())
 	}
 
-	waitUntil(t, startTimeout, "it listens", func() bool { return ask("/nowhere") == nil })
-	for range 3000 { // lines that neither the pipe nor the server has room for
-		must(t, ask("/nowhere"))
+	waitUntil(t, startTimeout, "the server listens", func() bool { return get("/nowhere") == nil })
+	for range 3000 { // more lines than the pipe and the server can buffer
+		must(t, get("/nowhere"))
 	}
 
 	lines := make(chan string, 1)
@@ -372,16 +385,17 @@ func TestLogThatNobodyReads(t *testing.T) {
 		lines <- text.String()
 	}()
 
-	waitUntil(t, startTimeout, "the log has room again", func() bool { return ask("/latest") == nil && current.Load() })
+	waitUntil(t, startTimeout, "the log has room again", func() bool { return get("/latest") == nil && current.Load() })
 	must(t, cmd.Process.Signal(syscall.SIGTERM))
 	must(t, <-ended)
 	if text := <-lines; !strings.Contains(text, "log lines were lost") || !strings.Contains(text, `"stopped"`) {
-		t.Errorf("the log ends with %s", text[max(0, len(text)-1000):])
+		t.Errorf("want a warning about lost lines and \"stopped\" in the log, which ends with:\n%s", text[max(0, len(text)-1000):])
 	}
 }
 
-// TestReaderOfTheLogEnds: the server goes on, as in oncelog serve 2>&1 | tee log.
-func TestReaderOfTheLogEnds(t *testing.T) {
+// TestServerSurvivesClosedLogPipe checks that the server keeps running if its log's reader exits, as tee may in `oncelog
+// serve 2>&1 | tee log`.
+func TestServerSurvivesClosedLogPipe(t *testing.T) {
 	t.Parallel()
 	read, write, err := os.Pipe()
 	must(t, err)
@@ -396,7 +410,7 @@ func TestReaderOfTheLogEnds(t *testing.T) {
 	must(t, err)
 	must(t, read.Close())
 
-	waitUntil(t, startTimeout, "it listens", func() bool {
+	waitUntil(t, startTimeout, "the server listens", func() bool {
 		resp, err := http.Get("http://" + g.listen + "/readyz")
 		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 	})

@@ -12,8 +12,8 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestCases plays the cases of the append rule over HTTP against the real command,
-// with real restarts and kills. All share one server.
+// TestCases runs the shared cases of the append rule over HTTP against one real server, with real restarts and
+// kills.
 func TestCases(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -22,7 +22,7 @@ func TestCases(t *testing.T) {
 		tb.Helper()
 		c := &caseTarget{tb: tb, g: g, topic: topic}
 		if r := c.post("/topics", map[string]any{"name": topic}); r.Status != http.StatusCreated {
-			tb.Fatalf("create topic: %+v", r)
+			tb.Fatalf("creating the topic: got %+v, want status 201", r)
 		}
 		return c
 	})
@@ -40,7 +40,7 @@ func (c *caseTarget) post(path string, body any) storetest.CaseResult {
 	return c.do(http.MethodPost, path, body)
 }
 
-// do sends a request; every append says that it does not want to be held.
+// do sends a request with Prefer: wait=0, so that an append never waits for its predecessor.
 func (c *caseTarget) do(method, path string, body any) storetest.CaseResult {
 	c.tb.Helper()
 	var reader io.Reader
@@ -69,7 +69,7 @@ func (c *caseTarget) do(method, path string, body any) storetest.CaseResult {
 	d := json.NewDecoder(resp.Body)
 	d.UseNumber()
 	if err := d.Decode(&r.Body); err != nil && resp.StatusCode != http.StatusNoContent {
-		c.tb.Fatalf("%s %s: %d, %v", method, path, resp.StatusCode, err)
+		c.tb.Fatalf("%s %s: cannot decode the response with status %d: %v", method, path, resp.StatusCode, err)
 	}
 	return r
 }

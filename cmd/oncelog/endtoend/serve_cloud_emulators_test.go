@@ -23,6 +23,7 @@ func TestEmulatorsLoseNothingInATakeover(t *testing.T) {
 		first.start()
 		second.launch()
 		awaitResponse(t, second.url+"/readyz", "is a standby")
+
 		l := startBlindLoad(t, first, second)
 		before := e.dropped.Load()
 		for e.dropped.Load() < before+5 {
@@ -78,8 +79,8 @@ func TestEmulatorsRefusals(t *testing.T) {
 		}
 		for _, setting := range wrong {
 			e.env = append(e.env, setting)
-			if said := e.wantExit(exitFailure, "refused the credentials", serve(e.url)...); strings.Contains(said, secret) {
-				t.Errorf("the secret is in %s", said)
+			if stderr := e.wantExit(exitFailure, "refused the credentials", serve(e.url)...); strings.Contains(stderr, secret) {
+				t.Errorf("the error message reveals the secret: %s", stderr)
 			}
 		}
 	})
@@ -93,7 +94,8 @@ func identityService(asked, status *atomic.Int64) http.HandlerFunc {
 		switch {
 		case strings.HasSuffix(r.URL.Path, "/openid-configuration"):
 			fmt.Fprintf(w,
-				`{"token_endpoint":"https://%s/tenant/token","authorization_endpoint":"https://%[1]s/tenant/authorize","issuer":"https://%[1]s/tenant/v2.0"}`, r.Host)
+				`{"token_endpoint":"https://%s/tenant/token","authorization_endpoint":"https://%[1]s/tenant/authorize",`+
+					`"issuer":"https://%[1]s/tenant/v2.0"}`, r.Host)
 		case status.Load() != http.StatusOK:
 			w.WriteHeader(int(status.Load()))
 			fmt.Fprint(w, `{"error":"invalid_request","error_description":"Identity not found"}`)
@@ -104,16 +106,18 @@ func identityService(asked, status *atomic.Int64) http.HandlerFunc {
 	}
 }
 
-// The variables send each SDK to a stub instead of the real metadata address. Should one ignore them, the proxy is a stub too.
+// TestOnlyBucketRoleAsksForAnIdentity uses environment variables to point each SDK at a stub instead of the real
+// metadata address. In case an SDK ignores them, the HTTP proxy is a stub too.
 func TestOnlyBucketRoleAsksForAnIdentity(t *testing.T) {
 	t.Parallel()
 	var asked, status atomic.Int64
-	plain, secure := httptest.NewServer(identityService(&asked, &status)), httptest.NewTLSServer(identityService(&asked, &status))
+	plain := httptest.NewServer(identityService(&asked, &status))
+	secure := httptest.NewTLSServer(identityService(&asked, &status))
 	defer plain.Close()
 	defer secure.Close()
 
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		t.Errorf("a request for %s", r.Host)
+		t.Errorf("the proxy got a request for %s, want none", r.Host)
 		w.WriteHeader(http.StatusForbidden)
 	}))
 	defer proxy.Close()
@@ -151,13 +155,17 @@ func TestOnlyBucketRoleAsksForAnIdentity(t *testing.T) {
 		env, create := slices.Concat(common, c.env), []string{"bucket", "init", c.url, "--bucket-endpoint", empty.URL}
 		asked.Store(0)
 		status.Store(http.StatusOK)
-		if wantExitWithEnv(t, env, exitMissing, "does not exist", create...); asked.Load() > 0 {
+		wantExitWithEnv(t, env, exitMissing, "does not exist", create...)
+		if asked.Load() > 0 {
 			t.Errorf("%s %v asks for an identity without --bucket-role", c.url, c.env)
 		}
+
 		create = append(create, "--bucket-role")
-		if wantExitWithEnv(t, env, exitMissing, "does not exist", create...); authorization.Load() != "Bearer "+c.token {
-			t.Errorf("%s %v sends %q", c.url, c.env, authorization.Load())
+		wantExitWithEnv(t, env, exitMissing, "does not exist", create...)
+		if authorization.Load() != "Bearer "+c.token {
+			t.Errorf("%s %v: got Authorization %q, want %q", c.url, c.env, authorization.Load(), "Bearer "+c.token)
 		}
+
 		status.Store(http.StatusForbidden)
 		wantExitWithEnv(t, env, exitFailure, "Identity not found", create...)
 	}

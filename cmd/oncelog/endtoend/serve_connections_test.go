@@ -18,8 +18,8 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// crowd opens n connections, some at a time, and has each greeted.
-func (g *serverProcess) crowd(t *testing.T, n int, greet func(i int, conn net.Conn)) []net.Conn {
+// openConnections opens n connections, several at a time, and calls greet for each.
+func (g *serverProcess) openConnections(t *testing.T, n int, greet func(i int, conn net.Conn)) []net.Conn {
 	t.Helper()
 	conns := make([]net.Conn, n)
 	runConcurrently(n, func(i int) {
@@ -34,8 +34,7 @@ func (g *serverProcess) crowd(t *testing.T, n int, greet func(i int, conn net.Co
 	return conns
 }
 
-// TestIdleConnections: thousands of connections that do nothing, half of them after a
-// request and half from the start.
+// TestIdleConnections limits the memory for thousands of idle connections, half of which have made one request.
 func TestIdleConnections(t *testing.T) {
 	testrun.Long(t)
 	n := min(crowdSize(t, testrun.Size(2000, 10_000)), int(min(60_000, host.OpenFiles()/4*3))-200)
@@ -44,13 +43,13 @@ func TestIdleConnections(t *testing.T) {
 	c.awaitRounds(t, 10)
 
 	before, _ := g.memory()
-	conns := g.crowd(t, n, func(i int, conn net.Conn) {
+	conns := g.openConnections(t, n, func(i int, conn net.Conn) {
 		if i%2 == 0 {
 			return
 		}
 		writeRaw(t, conn, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
-		if resp, _, err := readResponse(conn, bufio.NewReader(conn), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
-			t.Error(resp, err)
+		if err := readOKResponse(conn); err != nil {
+			t.Errorf("connection %d: %v", i, err)
 		}
 	})
 	defer closeAll(conns)
@@ -59,17 +58,25 @@ func TestIdleConnections(t *testing.T) {
 	after, _ := g.memory()
 	t.Logf("%d idle connections: %.1f KiB of memory each", n, float64(after-before)/float64(n)/1024)
 	if each := (after - before) / int64(n); each > 64<<10 {
-		t.Errorf("%d bytes of memory for a connection", each)
+		t.Errorf("got %d bytes of memory per connection, want at most 64 KiB", each)
 	}
 
-	// They are still good.
+	// The idle connections still work.
 	for i := 1; i < n; i += n / 20 * 2 {
 		writeRaw(t, conns[i], "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
-		if resp, _, err := readResponse(conns[i], bufio.NewReader(conns[i]), startTimeout); err != nil ||
-			resp.StatusCode != http.StatusOK {
-			t.Error(resp, err)
+		if err := readOKResponse(conns[i]); err != nil {
+			t.Errorf("connection %d after being idle: %v", i, err)
 		}
 	}
+}
+
+// readOKResponse reads one response from conn, and returns an error unless its status is 200.
+func readOKResponse(conn net.Conn) error {
+	resp, body, err := readResponse(conn, bufio.NewReader(conn), startTimeout)
+	if err != nil {
+		return err
+	}
+	return errorUnless(resp.StatusCode == http.StatusOK, "got %s, want 200 OK: %s", resp.Status, body)
 }
 
 func closeAll(conns []net.Conn) {
@@ -80,33 +87,33 @@ func closeAll(conns []net.Conn) {
 	}
 }
 
-// TestIdleConnectionsMakeRoom: where there may be no more connections, the ones that have
-// been idle for longest go, and those that work stay.
+// TestIdleConnectionsMakeRoom checks that at the connection limit, the server closes the connections that have been
+// idle longest, and keeps the busy ones.
 func TestIdleConnectionsMakeRoom(t *testing.T) {
-	const most = 20
-	g := newCrowdServer(t, "--max-connections", strconv.Itoa(most))
-	working := make([]*net.TCPConn, most/2)
+	const maxConns = 20
+	g := newCrowdServer(t, "--max-connections", strconv.Itoa(maxConns))
+	working := make([]*net.TCPConn, maxConns/2)
 	for i := range working {
 		working[i] = g.connect()
 		writeRaw(t, working[i], "GET "+crowdPartitionPath+"/records?offset=0&waitMs=60000 HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	}
 
-	waitUntil(t, startTimeout, "the long polls are there", func() bool {
-		return g.metricValue(t, "oncelog_http_requests_in_flight") == most/2+1
+	waitUntil(t, startTimeout, "the long polls are in flight", func() bool {
+		return g.metricValue(t, "oncelog_http_requests_in_flight") == maxConns/2+1
 	})
 
-	idle := make([]*net.TCPConn, 3*most)
+	idle := make([]*net.TCPConn, 3*maxConns)
 	for i := range idle {
 		idle[i] = g.connect()
 		writeRaw(t, idle[i], "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
-		if resp, _, err := readResponse(idle[i], bufio.NewReader(idle[i]), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
-			t.Fatalf("connection %d: %v %v", i, resp, err)
+		if err := readOKResponse(idle[i]); err != nil {
+			t.Fatalf("connection %d: %v", i, err)
 		}
 	}
 
 	// The last ones may be open, and a few before them: the server may note that a connection is
-	// idle after the next one has got its answer.
-	closed, want := 0, len(idle)-most/2-5
+	// idle after the next one has got its response.
+	closed, want := 0, len(idle)-maxConns/2-5
 	for _, conn := range idle[:want] {
 		if err := conn.SetReadDeadline(time.Now().Add(startTimeout)); err != nil {
 			t.Fatal(err)
@@ -116,19 +123,19 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 		}
 	}
 	if closed != want {
-		t.Errorf("%d of the %d connections that were idle for longest are closed", closed, want)
+		t.Errorf("got %d of the longest-idle connections closed, want %d", closed, want)
 	}
 
 	writeRaw(t, idle[len(idle)-1], rawAppendRequest("wakes the long polls"))
 	for i, conn := range working {
-		if resp, _, err := readResponse(conn, bufio.NewReader(conn), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
-			t.Errorf("long poll %d: %v %v", i, resp, err)
+		if err := readOKResponse(conn); err != nil {
+			t.Errorf("long poll %d: %v", i, err)
 		}
 	}
 }
 
-// TestSlowClients: clients who send the heads of their requests, or the bodies, byte by
-// byte, and some who never read their answers.
+// TestSlowClients checks that memory stays bounded and other clients are served while some clients send headers or
+// bodies byte by byte, and others never read their responses.
 func TestSlowClients(t *testing.T) {
 	testrun.Long(t)
 	g := newCrowdServer(t, "--request-memory", "128MiB")
@@ -136,34 +143,35 @@ func TestSlowClients(t *testing.T) {
 	for range 24 {
 		conn := g.connect()
 		writeRaw(t, conn, rawAppendRequest(value))
-		if resp, body, err := readResponse(conn, bufio.NewReader(conn), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
-			t.Fatalf("%v %s", err, body)
+		if err := readOKResponse(conn); err != nil {
+			t.Fatalf("append: %v", err)
 		}
 	}
 
 	c := startPoliteClient(t, g)
-	heads, bodies, deaf := crowdSize(t, 300), crowdSize(t, 300), crowdSize(t, 40)
-	conns := g.crowd(t, heads+bodies+deaf, func(i int, conn net.Conn) {
+	heads, bodies, nonReaders := crowdSize(t, 300), crowdSize(t, 300), crowdSize(t, 40)
+	conns := g.openConnections(t, heads+bodies+nonReaders, func(i int, conn net.Conn) {
 		switch {
 		case i < heads:
 			writeRaw(t, conn, "GET /topics HTTP/1.1\r\nHost: localhost\r\nX-Drip: ")
 		case i < heads+bodies:
 			writeRaw(t, conn, strings.TrimSuffix(rawAppendRequest(value[:60<<10]), value[:10<<10]))
 		default:
-			writeRaw(t, conn, "GET "+crowdPartitionPath+"/records?offset=0&maxBytes=33554432&limit=10000 HTTP/1.1\r\nHost: localhost\r\n\r\n")
+			writeRaw(t, conn, "GET "+crowdPartitionPath+"/records?offset=0&maxBytes=33554432&limit=10000"+
+				" HTTP/1.1\r\nHost: localhost\r\n\r\n")
 		}
 	})
 	defer closeAll(conns)
 
-	for range 10 { // of drops
+	for range 10 { // each round sends one more byte
 		for _, conn := range conns[:heads+bodies] {
 			conn.Write([]byte("x")) // it may have been cut off
 		}
 		c.awaitRounds(t, 20)
 	}
 
-	t.Logf("with %d slow heads, %d slow bodies and %d who do not read: bodies hold %.0f MiB, answers %.0f MiB", heads,
-		bodies, deaf,
+	t.Logf("with %d slow heads, %d slow bodies and %d who do not read: bodies hold %.0f MiB, responses %.0f MiB",
+		heads, bodies, nonReaders,
 		g.metricValue(t, `oncelog_request_memory_bytes{of="bodies"}`)/(1<<20),
 		g.metricValue(t, `oncelog_request_memory_bytes{of="answers"}`)/(1<<20))
 	c.stopAndCheck(t)
@@ -172,18 +180,19 @@ func TestSlowClients(t *testing.T) {
 	g.wantPeakMemoryAtMost(t, "slow clients", 500<<20)
 }
 
-// TestLongPollsAndStreams: hundreds of each, or a thousand in a long run, wait for one record.
+// TestLongPollsAndStreams has hundreds of long polls and event streams, or a thousand of each in a long run, wait
+// for one record.
 func TestLongPollsAndStreams(t *testing.T) {
 	g := newCrowdServer(t)
 	polls := crowdSize(t, testrun.Size(200, 1000))
 	streams := polls
 	before, _ := g.memory()
 
-	conns := g.crowd(t, polls+streams, func(i int, conn net.Conn) {
+	conns := g.openConnections(t, polls+streams, func(i int, conn net.Conn) {
 		switch {
 		case i < polls:
 			writeRaw(t, conn, "GET "+crowdPartitionPath+"/records?offset=0&waitMs=60000 HTTP/1.1\r\nHost: localhost\r\n\r\n")
-		case i%4 == 0: // the status page's
+		case i%4 == 0: // the status page's stream
 			writeRaw(t, conn, "GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
 		default:
 			writeRaw(t, conn, "GET "+crowdPartitionPath+"/records HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n")
@@ -195,7 +204,7 @@ func TestLongPollsAndStreams(t *testing.T) {
 		return g.metricValue(t, "oncelog_http_requests_in_flight") == float64(len(conns)+1)
 	})
 	after, _ := g.memory()
-	c := startPoliteClient(t, g) // the first thing that it does wakes them all
+	c := startPoliteClient(t, g) // its first append wakes them all
 	start := time.Now()
 
 	runConcurrently(len(conns), func(i int) {
@@ -203,7 +212,7 @@ func TestLongPollsAndStreams(t *testing.T) {
 		if i >= polls && i%4 == 0 {
 			want = `"records":`
 		}
-		if err := hearsOf(conns[i], want); err != nil {
+		if err := readUntilText(conns[i], want); err != nil {
 			t.Errorf("client %d: %v", i, err)
 		}
 	})
@@ -217,8 +226,8 @@ func TestLongPollsAndStreams(t *testing.T) {
 	g.wantPeakMemoryAtMost(t, "long polls and streams", 400<<20)
 }
 
-// hearsOf reads until it has read text.
-func hearsOf(conn net.Conn, text string) error {
+// readUntilText reads from conn until text has arrived.
+func readUntilText(conn net.Conn, text string) error {
 	if err := conn.SetReadDeadline(time.Now().Add(startTimeout)); err != nil {
 		return err
 	}
@@ -236,8 +245,8 @@ func hearsOf(conn net.Conn, text string) error {
 	return nil
 }
 
-// TestConnectionStorm: thousands of clients come and go, with a reset, in the middle of a
-// request, in the middle of a body, before the answer, or not at all.
+// TestConnectionStorm has thousands of clients connect and then leave: with a reset, in the middle of the header or
+// the body, before the response, or not at all.
 func TestConnectionStorm(t *testing.T) {
 	g := newCrowdServer(t)
 	c := startPoliteClient(t, g)
@@ -257,7 +266,7 @@ func TestConnectionStorm(t *testing.T) {
 		conn := dialed.(*net.TCPConn)
 		whole := rawAppendRequest(strings.Repeat("v", 1+i%3000))
 		switch i % 6 {
-		case 0: // nothing is said
+		case 0: // sends nothing
 		case 1:
 			conn.SetLinger(0) //nolint:errcheck // it closes with a reset
 			writeRaw(t, conn, whole)
@@ -267,8 +276,8 @@ func TestConnectionStorm(t *testing.T) {
 			writeRaw(t, conn, whole[:len(whole)-1])
 		case 4:
 			writeRaw(t, conn, whole)
-			if resp, body, err := readResponse(conn, bufio.NewReader(conn), startTimeout); err != nil || resp.StatusCode != http.StatusOK {
-				t.Errorf("%v %s", err, body)
+			if err := readOKResponse(conn); err != nil {
+				t.Errorf("append of client %d: %v", i, err)
 			}
 		default: // half open for the time being
 			stay.Store(conn, nil)

@@ -12,9 +12,9 @@ import (
 	"github.com/oncelog/oncelog/store/storetest"
 )
 
-// TestSequencesUsedAgain: a script that counts from 0 is run again the next day, with a server
-// that was killed in between. What it had stored is a repeat, and what is new is not swallowed,
-// until the old records are gone.
+// TestSequencesUsedAgain simulates a script that counts sequences from 0 and runs again the next day, after a server
+// crash. The same records are duplicates. New records under old sequences are refused rather than silently dropped,
+// until the old records are trimmed.
 func TestSequencesUsedAgain(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
@@ -28,10 +28,10 @@ func TestSequencesUsedAgain(t *testing.T) {
 		})
 	}
 
-	is := func(what string, r storetest.CaseResult, status int, member string, want any) {
+	wantField := func(what string, r storetest.CaseResult, status int, field string, want any) {
 		t.Helper()
-		if r.Status != status || fmt.Sprint(r.Body[member]) != fmt.Sprint(want) {
-			t.Fatalf("%s: %d %v; want %d with %s %v", what, r.Status, r.Body, status, member, want)
+		if r.Status != status || fmt.Sprint(r.Body[field]) != fmt.Sprint(want) {
+			t.Fatalf("%s: got %d %v, want %d with %s %v", what, r.Status, r.Body, status, field, want)
 		}
 	}
 
@@ -43,25 +43,25 @@ func TestSequencesUsedAgain(t *testing.T) {
 		var offsets []any
 		for seq := range 10 {
 			r := send(p["pid"], p["epoch"], seq, "day 1, "+strconv.Itoa(seq))
-			is(name, r, http.StatusOK, "duplicate", false)
+			wantField(name, r, http.StatusOK, "duplicate", false)
 			offsets = append(offsets, r.Body["baseOffset"])
-			is("another producer", c.post("/topics/t/records", seq), http.StatusOK, "duplicate", false)
+			wantField("another producer", c.post("/topics/t/records", seq), http.StatusOK, "duplicate", false)
 		}
 
 		g.restart(true)
-		is(name+", the same again", send(p["pid"], p["epoch"], 1, "day 1, 1"), http.StatusOK, "baseOffset", nil)
-		is(name+", day 2", send(p["pid"], p["epoch"], 1, "day 2, 1"), http.StatusUnprocessableEntity, "originalOffset",
+		wantField(name+", the same again", send(p["pid"], p["epoch"], 1, "day 1, 1"), http.StatusOK, "baseOffset", nil)
+		wantField(name+", day 2", send(p["pid"], p["epoch"], 1, "day 2, 1"), http.StatusUnprocessableEntity, "originalOffset",
 			offsets[1])
-		is("trim", c.do(http.MethodDelete, c.path("/records?before=%v", offsets[2]), nil), http.StatusOK,
+		wantField("trim", c.do(http.MethodDelete, c.path("/records?before=%v", offsets[2]), nil), http.StatusOK,
 			"earliestOffset", offsets[2])
-		is(name+", gone", send(p["pid"], p["epoch"], 1, "day 2, 1"), http.StatusOK, "baseOffset", nil)
-		is(name+", still there", send(p["pid"], p["epoch"], 2, "day 2, 2"), http.StatusUnprocessableEntity,
+		wantField(name+", gone", send(p["pid"], p["epoch"], 1, "day 2, 1"), http.StatusOK, "baseOffset", nil)
+		wantField(name+", still there", send(p["pid"], p["epoch"], 2, "day 2, 2"), http.StatusUnprocessableEntity,
 			"originalOffset", offsets[2])
 	}
 }
 
-// TestJSONWrittenInAnotherWay: a program that has got another JSON library repeats what it had
-// sent before.
+// TestJSONWrittenInAnotherWay checks that a retry is a duplicate even if its JSON is formatted differently, as when
+// a program has switched JSON libraries.
 func TestJSONWrittenInAnotherWay(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
@@ -100,16 +100,16 @@ func TestJSONWrittenInAnotherWay(t *testing.T) {
 
 		status, want := send(first)
 		if status != http.StatusOK {
-			t.Fatal(name, status, want)
+			t.Fatalf("%s: got %d %v, want status 200", name, status, want)
 		}
 
 		g.restart(true)
 		want["duplicate"] = true
 		if status, got := send(again); status != http.StatusOK || fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("%s: %d %v, want %v", name, status, got, want)
+			t.Errorf("%s: got %d %v, want 200 %v", name, status, got, want)
 		}
 		if status, got := send(other); status != http.StatusUnprocessableEntity {
-			t.Errorf("%s, another value: %d %v", name, status, got)
+			t.Errorf("%s, another value: got %d %v, want status 422", name, status, got)
 		}
 	}
 }

@@ -24,7 +24,8 @@ func TestLargestRecord(t *testing.T) {
 	g.createTopic("t", 1, openapi.TopicConfig{MaxBatchBytes: new(int64(store.MaxPayloadBytes))})
 	value := make([]byte, store.MaxPayloadBytes)
 	rand.Read(value)
-	ask := func(g *serverProcess, method, path string, body []byte) []byte {
+
+	request := func(g *serverProcess, method, path string, body []byte) []byte {
 		t.Helper()
 		r, err := http.NewRequestWithContext(t.Context(), method, g.url+"/topics/t"+path, bytes.NewReader(body))
 		if err != nil {
@@ -33,36 +34,38 @@ func TestLargestRecord(t *testing.T) {
 
 		r.Header.Set("Accept", batch.ContentType)
 		r.Close = true
-		answer, err := http.DefaultClient.Do(r)
+		resp, err := http.DefaultClient.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer answer.Body.Close()
+		defer resp.Body.Close()
 
-		got, err := io.ReadAll(answer.Body)
-		if err != nil || answer.StatusCode != http.StatusOK {
-			t.Fatalf("%s %s: %s, %v: %.300s", method, path, answer.Status, err, got)
+		got, err := io.ReadAll(resp.Body)
+		if err != nil || resp.StatusCode != http.StatusOK {
+			t.Fatalf("%s %s: got %s and error %v, want 200 OK: %.300s", method, path, resp.Status, err, got)
 		}
 		return got
 	}
-	const send = "/records?idempotencyKeyFrom=digest"
-	holdsItOnce := func(g *serverProcess, when string) {
+
+	const appendPath = "/records?idempotencyKeyFrom=digest"
+	wantStoredOnce := func(g *serverProcess, when string) {
 		t.Helper()
-		if got := ask(g, "POST", send, value); !bytes.Contains(got, []byte(`"offset":0,"duplicate":true`)) {
-			t.Errorf("%s: a retry is answered with %s", when, got)
+		if got := request(g, "POST", appendPath, value); !bytes.Contains(got, []byte(`"offset":0,"duplicate":true`)) {
+			t.Errorf("%s: a retry got %s, want a duplicate at offset 0", when, got)
 		}
-		if got := ask(g, "GET", "/partitions/0/records", nil); !bytes.HasSuffix(got, value) {
-			t.Errorf("%s: %d other bytes came back", when, len(got))
+		if got := request(g, "GET", "/partitions/0/records", nil); !bytes.HasSuffix(got, value) {
+			t.Errorf("%s: read %d bytes that do not end with the record's value", when, len(got))
 		}
 	}
 
-	ask(g, "POST", send, value)
+	request(g, "POST", appendPath, value)
 	g.restart(true)
-	holdsItOnce(g, "after a crash")
+	wantStoredOnce(g, "after a crash")
+
 	backup := filepath.Join(t.TempDir(), "backup")
 	g.oncelog("backup", backup)
 	restored := newUnstartedServer(t, flags...)
 	restored.oncelog("restore", backup, restored.data)
 	restored.start()
-	holdsItOnce(restored, "after a restore")
+	wantStoredOnce(restored, "after a restore")
 }

@@ -17,9 +17,9 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestHalfClosed: a client that has sent its request and shut down its side of the
-// connection counts as gone: it gets a whole answer, if there is one already, or none. What
-// it has sent is stored or not, as with any lost answer, and sending it again tells.
+// TestHalfClosed checks clients that shut down their side of the connection after sending a request. The server
+// treats them as gone, so they get a complete response or none. As with any lost response, the append may or may not
+// be stored, and a retry finds out.
 func TestHalfClosed(t *testing.T) {
 	t.Parallel()
 	g := newCrowdServer(t)
@@ -32,11 +32,12 @@ func TestHalfClosed(t *testing.T) {
 			t.Fatal(err)
 		}
 		body := fmt.Sprintf(`{"pid":%d,"epoch":%d,"baseSeq":0,"records":[{"value":%d}]}`, id.PID, id.Epoch, i)
-		requests[i] = fmt.Sprintf("POST %s/batches HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", crowdPartitionPath, len(body), body)
+		requests[i] = fmt.Sprintf("POST %s/batches HTTP/1.1\r\nHost: localhost\r\n"+
+			"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", crowdPartitionPath, len(body), body)
 	}
 
 	var answered atomic.Int64
-	ask := func(i int, half bool) (string, error) {
+	send := func(i int, halfClose bool) (string, error) {
 		conn, err := net.Dial("tcp", g.listen)
 		if err != nil {
 			return "", err
@@ -44,7 +45,7 @@ func TestHalfClosed(t *testing.T) {
 		defer conn.Close()
 
 		writeRaw(t, conn, requests[i])
-		if half {
+		if halfClose {
 			if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
 				return "", err
 			}
@@ -52,24 +53,24 @@ func TestHalfClosed(t *testing.T) {
 
 		resp, body, err := readResponse(conn, bufio.NewReader(conn), startTimeout)
 		if err == nil && resp.StatusCode != http.StatusOK {
-			err = fmt.Errorf("%s: %s", resp.Status, body)
+			err = fmt.Errorf("got %s, want 200 OK: %s", resp.Status, body)
 		}
 		return string(body), err
 	}
 
 	runConcurrently(producers, func(i int) {
-		switch _, err := ask(i, true); {
+		switch _, err := send(i, true); {
 		case err == nil:
 			answered.Add(1)
-		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF): // none
+		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF): // no response
 		default:
-			t.Errorf("half closed: %v", err)
+			t.Errorf("half-closed append = %v, want a complete response or none", err)
 		}
 	})
 
 	var stored atomic.Int64
 	runConcurrently(producers, func(i int) {
-		body, err := ask(i, false)
+		body, err := send(i, false)
 		if err != nil {
 			t.Error(err)
 		}
@@ -80,16 +81,16 @@ func TestHalfClosed(t *testing.T) {
 
 	t.Logf("of %d half-closed appends %d were answered and %d stored", producers, answered.Load(), stored.Load())
 	if stored.Load() < answered.Load() {
-		t.Error("what was acknowledged is not there")
+		t.Errorf("got %d stored appends, want at least the %d acknowledged", stored.Load(), answered.Load())
 	}
 	if p, err := g.client.Partition(t.Context(), "t", 0); err != nil || p.NextOffset != int64(producers) {
-		t.Errorf("%v: %d records, want one of each of %d producers", err, p.NextOffset, producers)
+		t.Errorf("got %d records and error %v, want %d, one for each producer", p.NextOffset, err, producers)
 	}
 	g.awaitRequestMemoryReleased(t)
 }
 
-// TestGarbage: headers without an end, and all that is no HTTP, behind a good request or by
-// itself, or good requests without an end and nobody who reads the answers.
+// TestGarbage sends endless headers, bytes that are not HTTP (alone or after a valid request), and a flood of valid
+// requests whose responses are never read. Other clients must be served, and memory must stay bounded.
 func TestGarbage(t *testing.T) {
 	testrun.Long(t)
 	g := newCrowdServer(t)
@@ -100,7 +101,7 @@ func TestGarbage(t *testing.T) {
 	good := "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"
 	kinds := []struct {
 		name, text string
-		status     int // of the last answer, 0: whatever it is
+		status     int // of the last response; 0 for any, -1 if the server is expected to stop reading
 	}{
 		{
 			"headers above the limit",
@@ -126,7 +127,9 @@ func TestGarbage(t *testing.T) {
 		},
 		{
 			"an endless chunk size",
-			"POST " + crowdPartitionPath + "/batches HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n" + strings.Repeat("f", 32<<10), http.StatusBadRequest,
+			"POST " + crowdPartitionPath + "/batches HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n" +
+				strings.Repeat("f", 32<<10),
+			http.StatusBadRequest,
 		},
 		{"an append, and junk", rawAppendRequest("stored") + string(junk), 0},
 		{"requests and no reader", strings.Repeat(good, 20_000), -1},
@@ -147,8 +150,8 @@ func TestGarbage(t *testing.T) {
 			deadline = time.Now().Add(200 * time.Millisecond) // it is not read
 		}
 
-		conn.SetDeadline(deadline)               //nolint:errcheck // it is not closed
-		_, wrote := io.WriteString(conn, k.text) // the server may close before all has been sent
+		conn.SetDeadline(deadline)                  //nolint:errcheck // it is not closed
+		_, writeErr := io.WriteString(conn, k.text) // the server may close before all has been sent
 		if k.status <= 0 {
 			return
 		}
@@ -167,9 +170,9 @@ func TestGarbage(t *testing.T) {
 			}
 		}
 
-		// A reset can overtake the answer when not everything was read.
-		if status != k.status && wrote == nil && len(k.text) < 1<<20 {
-			t.Errorf("%s: status %d, want %d", k.name, status, k.status)
+		// A reset can overtake the response when not everything was read.
+		if status != k.status && writeErr == nil && len(k.text) < 1<<20 {
+			t.Errorf("%s: got status %d, want %d", k.name, status, k.status)
 		}
 	})
 

@@ -23,18 +23,18 @@ func TestProfilesAreServedOnTheirOwnAddress(t *testing.T) {
 	for _, c := range []struct {
 		url, host, site string
 		status          int
-		says            string
+		want            string
 	}{
-		{url: line.Address, status: 200, says: "goroutine"},
-		{url: line.Address + "goroutine?debug=1", host: "localhost:6060", site: "same-origin", status: 200, says: "commitLoop"},
-		{url: line.Address + "heap", site: "none", status: 200, says: "\x1f\x8b"},
-		{url: line.Address + "allocs?debug=1", status: 200, says: "oncelog/server"},
-		{url: line.Address + "profile?seconds=1", status: 200, says: "\x1f\x8b"},
-		{url: line.Address + "trace?seconds=0.01", status: 200, says: "trace"},
-		{url: line.Address + "cmdline", status: 404, says: "not served"},
-		{url: line.Address + "heap", host: "rebound.example:6060", status: 403, says: "Host"},
-		{url: line.Address + "heap", host: "localhost.example", status: 403, says: "Host"},
-		{url: line.Address + "trace", site: "cross-site", status: 403, says: "other web pages"},
+		{url: line.Address, status: 200, want: "goroutine"},
+		{url: line.Address + "goroutine?debug=1", host: "localhost:6060", site: "same-origin", status: 200, want: "commitLoop"},
+		{url: line.Address + "heap", site: "none", status: 200, want: "\x1f\x8b"},
+		{url: line.Address + "allocs?debug=1", status: 200, want: "oncelog/server"},
+		{url: line.Address + "profile?seconds=1", status: 200, want: "\x1f\x8b"},
+		{url: line.Address + "trace?seconds=0.01", status: 200, want: "trace"},
+		{url: line.Address + "cmdline", status: 404, want: "not served"},
+		{url: line.Address + "heap", host: "rebound.example:6060", status: 403, want: "Host"},
+		{url: line.Address + "heap", host: "localhost.example", status: 403, want: "Host"},
+		{url: line.Address + "trace", site: "cross-site", status: 403, want: "other web pages"},
 		{url: g.url + "/debug/pprof/heap", status: 404},
 	} {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, c.url, nil)
@@ -49,8 +49,13 @@ func TestProfilesAreServedOnTheirOwnAddress(t *testing.T) {
 		body, err := io.ReadAll(resp.Body)
 		resp.Body.Close()
 		must(t, err)
-		if resp.StatusCode != c.status || !strings.Contains(string(body), c.says) || strings.Contains(string(body), g.data) {
-			t.Errorf("%+v: got %d, %.200q", c, resp.StatusCode, body)
+
+		if resp.StatusCode != c.status || !strings.Contains(string(body), c.want) {
+			t.Errorf("GET %s (host %q, site %q) = %d %.200q, want %d and %q",
+				c.url, c.host, c.site, resp.StatusCode, body, c.status, c.want)
+		}
+		if strings.Contains(string(body), g.data) {
+			t.Errorf("GET %s reveals the data directory %s", c.url, g.data)
 		}
 	}
 }
@@ -66,14 +71,15 @@ func TestProfilesRecipe(t *testing.T) {
 	must(t, g.logs.find(profilesLogLine, &line))
 	const documented = "http://127.0.0.1:6060/debug/pprof/"
 	if !strings.Contains(string(recipe), documented) {
-		t.Fatalf("the recipe is %q", recipe)
+		t.Fatalf("the recipe is %q, want %s in it", recipe, documented)
 	}
 
-	words := strings.Fields(strings.NewReplacer(documented, line.Address, "seconds=10", "seconds=1", "'", "").Replace(string(recipe)))
+	adapt := strings.NewReplacer(documented, line.Address, "seconds=10", "seconds=1", "'", "")
+	words := strings.Fields(adapt.Replace(string(recipe)))
 	cmd := exec.CommandContext(t.Context(), words[0], words[1:]...)
 	cmd.Env = append(cmd.Environ(), "PPROF_TMPDIR="+t.TempDir())
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "Type: cpu") {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("the recipe ended with %v, want a CPU profile: %s", err, out)
 	}
 }
 

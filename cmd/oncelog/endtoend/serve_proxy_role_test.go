@@ -22,42 +22,43 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// askThrough sends a request, and returns the answer with its body. Headers are "Name: value".
+// askThrough sends a request, and returns the response and its body. Headers have the form "Name: value".
 func askThrough(t *testing.T, client *http.Client, method, url string, headers ...string) (*http.Response, string) {
 	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), method, url, nil)
+	var payload io.Reader
 	if method == http.MethodPost {
-		r, err = http.NewRequestWithContext(t.Context(), method, url, strings.NewReader("a record"))
+		payload = strings.NewReader("a record")
 	}
-
+	r, err := http.NewRequestWithContext(t.Context(), method, url, payload)
 	must(t, err)
+
 	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ": ")
 		r.Header.Set(name, value)
 	}
 
 	r.Close = true
-	answer, err := client.Do(r)
+	resp, err := client.Do(r)
 	must(t, err)
-	defer answer.Body.Close()
+	defer resp.Body.Close()
 
-	body, err := io.ReadAll(answer.Body)
+	body, err := io.ReadAll(resp.Body)
 	must(t, err)
-	return answer, string(body)
+	return resp, string(body)
 }
 
 // awaitStatus waits until the status that a server sends to its page contains some words.
 func awaitStatus(t *testing.T, url, words string) {
 	t.Helper()
 	waitUntil(t, startTimeout, url+" says "+words, func() bool {
-		answer, err := http.Get(url + "/events")
+		resp, err := http.Get(url + "/events")
 		must(t, err)
-		defer answer.Body.Close()
+		defer resp.Body.Close()
 
 		var seen []byte
 		for piece := make([]byte, 64<<10); err == nil; {
 			var n int
-			n, err = answer.Body.Read(piece)
+			n, err = resp.Body.Read(piece)
 			seen = append(seen, piece[:n]...)
 			if _, status, _ := strings.Cut(string(seen), "event: status\n"); strings.Contains(status, "\n") {
 				return strings.Contains(status, words)
@@ -78,24 +79,26 @@ func TestOneAddressShowsOnlyTheWriter(t *testing.T) {
 	writer.start()
 	standby.launch()
 	awaitResponse(t, standby.url+"/readyz", "is a standby")
+
 	for range 4 {
 		awaitResponse(t, proxy+"/livez", "200 ")
 		if metrics := fetchText(proxy + "/metrics"); !strings.Contains(metrics, `role="writer"} 1`) {
-			t.Fatalf("these are not the writer's metrics: %.300s", metrics)
+			t.Fatalf("want the writer's metrics, got: %.300s", metrics)
 		}
 	}
 	awaitStatus(t, standby.url, "Standing by.")
 
 	writer.kill()
-	if _, body := askThrough(t, http.DefaultClient, http.MethodGet, standby.url+"/livez", "Oncelog-Role: writer"); !strings.Contains(body, "not-ready") {
-		t.Errorf("the standby answers %s", body)
+	_, body := askThrough(t, http.DefaultClient, http.MethodGet, standby.url+"/livez", "Oncelog-Role: writer")
+	if !strings.Contains(body, "not-ready") {
+		t.Errorf("the standby's /livez for the writer role = %s, want not-ready", body)
 	}
 	awaitStatus(t, standby.url, `"level":"trouble","sentence":"The writer is silent."`)
 	awaitResponse(t, proxy+"/readyz", "200 ")
 	awaitStatus(t, proxy, `"level":"attention","sentence":"This server has taken over`)
 
 	standby.restart(false)
-	awaitStatus(t, proxy, `"sentence":"Ready."`) // to follow itself is no takeover
+	awaitStatus(t, proxy, `"sentence":"Ready."`) // a restart of the writer is not a takeover
 }
 
 func TestPageOfAStandbyThatTakesOver(t *testing.T) {
@@ -106,9 +109,11 @@ func TestPageOfAStandbyThatTakesOver(t *testing.T) {
 	writer, standby := newServerProcess(t, flags...), newUnstartedServer(t, flags...)
 	standby.launch()
 	awaitResponse(t, standby.url+"/readyz", "is a standby")
+
 	p := openPage(t, standby)
 	p.allowFailedRequests.Store(true) // it asks for the topics
 	p.waitForText("#sentence", "Standing by.")
+
 	writer.stop()
 	p.waitForText("#sentence", "This server has taken over")
 	p.waitForText("#advice", writer.listen)
@@ -126,14 +131,15 @@ func TestRevokedTokenFailsBehindOneAddress(t *testing.T) {
 	stale := writeTempFile(t, string(mustReadFile(t, current)))
 	tokens.oncelog("token", "revoke", "--access-file", current, "--name", "old")
 
-	writer, standby := newServerProcess(t, s3.withServeFlags("--access-file", current)...), newUnstartedServer(t,
-		s3.withServeFlags("--access-file", stale)...)
+	writer := newServerProcess(t, s3.withServeFlags("--access-file", current)...)
+	standby := newUnstartedServer(t, s3.withServeFlags("--access-file", stale)...)
 	proxy := runProxyRecipe(t, "nginx", 1, "10.0.0.1:8080", writer.listen, "10.0.0.2:8080", standby.listen)
 	standby.launch()
 	awaitResponse(t, standby.url+"/readyz", "is a standby")
 	for range 4 {
-		if answer, _ := askThrough(t, http.DefaultClient, http.MethodGet, proxy+"/metrics", bearer); answer.StatusCode != http.StatusUnauthorized {
-			t.Fatalf("a revoked token gets %s", answer.Status)
+		resp, _ := askThrough(t, http.DefaultClient, http.MethodGet, proxy+"/metrics", bearer)
+		if resp.StatusCode != http.StatusUnauthorized {
+			t.Fatalf("a revoked token got %s, want 401", resp.Status)
 		}
 	}
 }
@@ -153,8 +159,8 @@ func TestStoredAppendIsNeverCalledNotApplied(t *testing.T) {
 	var stored atomic.Int64
 	forward := httputil.NewSingleHostReverseProxy(target)
 	dying := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		answer := httptest.NewRecorder()
-		if forward.ServeHTTP(answer, r); answer.Code == http.StatusOK {
+		resp := httptest.NewRecorder()
+		if forward.ServeHTTP(resp, r); resp.Code == http.StatusOK {
 			stored.Add(1)
 		}
 		panic(http.ErrAbortHandler)
@@ -162,13 +168,16 @@ func TestStoredAppendIsNeverCalledNotApplied(t *testing.T) {
 	defer dying.Close()
 	proxy := runProxyRecipe(t, "nginx", 1, "10.0.0.1:8080", dying.Listener.Addr().String(), "10.0.0.2:8080", standby.listen)
 
-	var answers string
+	var bodies string
 	for range 4 {
 		_, body := askThrough(t, http.DefaultClient, http.MethodPost, proxy+"/topics/t/records")
-		answers += body
+		bodies += body
 	}
-	if stored.Load() != 4 || strings.Contains(answers, "not-applied") || !strings.Contains(answers, `"outcome":"unknown"`) {
-		t.Errorf("%d appends are stored, and the answers were %s", stored.Load(), answers)
+	if n := stored.Load(); n != 4 {
+		t.Errorf("got %d stored appends, want 4", n)
+	}
+	if strings.Contains(bodies, "not-applied") || !strings.Contains(bodies, `"outcome":"unknown"`) {
+		t.Errorf("got responses %s, want the outcome unknown, and never not-applied", bodies)
 	}
 }
 
@@ -203,16 +212,20 @@ func TestNginxPassesLongCursorsAndTheScheme(t *testing.T) {
 			fmt.Sprintf("listen %s ssl; ssl_certificate %s; ssl_certificate_key %s;\nlocation /", address, cert, key))
 		public := "https://" + address + prefix
 		awaitResponse(t, "http://"+address, "400 ") // nginx listens, and wants TLS
-		if answer, _ := askThrough(t, client, http.MethodGet, public+"/topics/wide/records"); answer.Header.Get("Next-Cursor") != long {
-			t.Errorf("recipe %d: a long cursor in the answer gets %s", recipe, answer.Status)
+
+		resp, _ := askThrough(t, client, http.MethodGet, public+"/topics/wide/records")
+		if resp.Header.Get("Next-Cursor") != long {
+			t.Errorf("recipe %d: got %s without the long Next-Cursor", recipe, resp.Status)
 		}
-		if _, body := askThrough(t, client, http.MethodGet, public+"/topics/wide/records?cursor="+long); !strings.Contains(body, `"code":`) {
+
+		_, body := askThrough(t, client, http.MethodGet, public+"/topics/wide/records?cursor="+long)
+		if !strings.Contains(body, `"code":`) {
 			t.Errorf("recipe %d: a long cursor does not reach the server: %s", recipe, body)
 		}
 
 		stream := fmt.Sprintf("%s/v1/stream/chat/%d", public, recipe)
-		if answer, _ := askThrough(t, client, http.MethodPut, stream); answer.Header.Get("Location") != stream {
-			t.Errorf("recipe %d: %s with Location %q", recipe, answer.Status, answer.Header.Get("Location"))
+		if resp, _ := askThrough(t, client, http.MethodPut, stream); resp.Header.Get("Location") != stream {
+			t.Errorf("recipe %d: got %s with Location %q, want %q", recipe, resp.Status, resp.Header.Get("Location"), stream)
 		}
 	}
 }

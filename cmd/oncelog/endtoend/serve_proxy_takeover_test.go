@@ -12,8 +12,8 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestTakeoverBehindAProxy sends webhooks through the recipes in docs/proxy.md. While a server writes, none may be refused:
-// not beside a standby, not beside a server that is down, and not when the old writer is back.
+// TestTakeoverBehindAProxy sends webhooks through the recipes in docs/proxy.md. As long as there is a writer, none
+// may be refused, whether the other server is a standby, is down, or is the old writer that has come back.
 func TestTakeoverBehindAProxy(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -33,18 +33,22 @@ func TestTakeoverBehindAProxy(t *testing.T) {
 				for range 10 {
 					id := strconv.Itoa(sent.Len())
 					if status := postGitHubHook(t, proxy+"/hooks/events", "secret", id); status != http.StatusOK {
-						t.Fatalf("%s, a webhook gets %d", when, status)
+						t.Fatalf("%s, a webhook got status %d, want 200", when, status)
 					}
 					fmt.Fprintln(&sent, id)
 				}
 			}
+
 			send("beside a standby", second)
+
 			first.stop()
 			awaitResponse(t, second.url+"/readyz", "200 ")
 			send("after the takeover", nil)
+
 			first.launch()
 			awaitResponse(t, first.url+"/readyz", "is a standby")
 			send("when the old writer is back", first)
+
 			if got := second.oncelog("consume", "events"); got != sent.String() {
 				t.Errorf("the topic has %q, want %q", got, &sent)
 			}
@@ -52,8 +56,8 @@ func TestTakeoverBehindAProxy(t *testing.T) {
 	}
 }
 
-// pairBehind runs a proxy's recipe for a writer and a standby. The first server has started, and has the source events.
-// So that a slow machine changes nothing, no silence leads to a takeover, and Caddy holds requests for longer.
+// pairBehind runs a proxy's recipe for a writer and a standby. Only the first server is started, and it has the
+// source "events". To tolerate a slow machine, takeovers after silence are off, and Caddy holds requests for longer.
 func pairBehind(t *testing.T, name string) (first, second *serverProcess, proxy string) {
 	t.Helper()
 	needProxy(t, name)
@@ -68,7 +72,7 @@ func pairBehind(t *testing.T, name string) (first, second *serverProcess, proxy 
 
 var failedChecks = regexp.MustCompile(`(?m)^oncelog_http_requests_total\{code="503",method="GET",route="/readyz"\} (\d+)$`)
 
-// awaitHealthChecks waits until Caddy knows that a server is not ready. It has acted on one answer when it asks again.
+// awaitHealthChecks waits until Caddy knows that a server is not ready. It has acted on one response when it asks again.
 func awaitHealthChecks(t *testing.T, standby *serverProcess) {
 	t.Helper()
 	count := func() (n int) {

@@ -15,18 +15,18 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// rangeReceiver gets a topic in which every second record is that of one customer, who waits until the receiver is mended.
-// Some of the other records are refused, and become dead letters.
+// rangeReceiver receives a topic in which every second record belongs to one customer, whose requests fail until the
+// receiver is repaired. It refuses some of the other records, which become dead letters.
 type rangeReceiver struct {
 	t *testing.T
 
 	mu       sync.Mutex
-	mended   bool
+	repaired bool
 	requests map[int]int // by offset
 	newest   map[string]int
 }
 
-func isRefused(offset int) bool { return offset%200 == 1 }
+func isRefusedOffset(offset int) bool { return offset%200 == 1 }
 
 func (r *rangeReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	body, _ := io.ReadAll(req.Body)
@@ -34,22 +34,22 @@ func (r *rangeReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	key := req.Header.Get("Oncelog-Key")
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if offset%2 == 0 && !r.mended {
+	if offset%2 == 0 && !r.repaired {
 		w.WriteHeader(http.StatusRequestTimeout)
 		return
 	}
 	if r.requests[offset] == 0 && offset < r.newest[key] {
-		r.t.Errorf("offset %d of %s has first come after offset %d", offset, key, r.newest[key])
+		r.t.Errorf("offset %d of %s first arrived after offset %d, want it before", offset, key, r.newest[key])
 	}
 
 	r.requests[offset]++
 	r.newest[key] = max(r.newest[key], offset)
-	if isRefused(offset) {
+	if isRefusedOffset(offset) {
 		w.WriteHeader(http.StatusBadRequest)
 	}
 }
 
-// count returns how many records have come, and in how many requests.
+// count returns how many records have arrived, and in how many requests.
 func (r *rangeReceiver) count() (records, requests int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -69,12 +69,14 @@ func TestPushWithThousandsOfRanges(t *testing.T) {
 	g := newServerProcess(t, flags...)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.createTopic("dead", 1, openapi.TopicConfig{})
+
 	r := &rangeReceiver{t: t, requests: map[int]int{}, newest: map[string]int{}}
 	target := httptest.NewServer(r)
 	t.Cleanup(target.Close)
 	g.putPush("t", "shop", openapi.PushRequest{
 		URL: target.URL, Concurrency: new(16), DeadLetterTopic: "dead", MaxAttempts: new(1),
 	})
+
 	awaitLag := func(want int) {
 		eventually(t, func() error {
 			c, err := g.client.Consumer(t.Context(), "t", "shop")
@@ -91,7 +93,7 @@ func TestPushWithThousandsOfRanges(t *testing.T) {
 		g.appendRecords("t", 0, records...)
 		eventually(t, func() error {
 			n, _ := r.count()
-			return errorUnless(n > round*each/2+each/4, "%d records have come", n)
+			return errorUnless(n > round*each/2+each/4, "got %d records, want more than %d", n, round*each/2+each/4)
 		})
 
 		switch round {
@@ -107,16 +109,19 @@ func TestPushWithThousandsOfRanges(t *testing.T) {
 	_, before := r.count()
 	g.restart(false)
 	r.mu.Lock()
-	r.mended = true
+	r.repaired = true
 	r.mu.Unlock()
 	g.oncelog("push", "resume", "t", "shop")
 	awaitLag(0)
+
 	if records, requests := r.count(); records != rounds*each || requests != before+rounds*each/2 {
-		t.Errorf("%d records have come; the %d that waited took %d requests", records, rounds*each/2, requests-before)
+		t.Errorf("got %d records and %d requests after the repair, want %d and %d",
+			records, requests-before, rounds*each, rounds*each/2)
 	}
+
 	letters := strings.Fields(g.oncelog("consume", "dead"))
 	slices.Sort(letters)
 	if n := len(letters); n != rounds*each/200 || len(slices.Compact(letters)) != n {
-		t.Errorf("the dead letters are those of the events %v", letters)
+		t.Errorf("got dead letters for the events %v, want %d distinct ones", letters, rounds*each/200)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// readiness is what /readyz answers: "ok", or the code of the problem.
+// readiness returns "ok" if /readyz succeeds, and otherwise the code of its problem.
 func readiness(t *testing.T, g *serverProcess) string {
 	t.Helper()
 	status, header, body := fetch(t, g, "/readyz")
@@ -28,13 +28,16 @@ func readiness(t *testing.T, g *serverProcess) string {
 
 	var p openapi.Problem
 	if err := json.Unmarshal(body, &p); err != nil {
-		t.Fatalf("status %d: %v: %s", status, err, body)
+		t.Fatalf("cannot decode the problem with status %d: %v: %s", status, err, body)
 	}
 
 	want := map[string]int{"not-ready": 503, "draining": 503, "storage-failed": 503, "storage-full": 507}
-	of, _ := openapi.LookupProblemType(p.Code)
-	if status != want[p.Code] || p.Status != status || p.Detail == "" || (header.Get("Retry-After") != "") != (of.RetryAfter > 0) {
-		t.Errorf("status %d, Retry-After %q: %s", status, header.Get("Retry-After"), body)
+	problemType, _ := openapi.LookupProblemType(p.Code)
+	if status != want[p.Code] || p.Status != status || p.Detail == "" {
+		t.Errorf("got status %d, want %d, also in the body, and a detail: %s", status, want[p.Code], body)
+	}
+	if got := header.Get("Retry-After"); (got != "") != (problemType.RetryAfter > 0) {
+		t.Errorf("%s: got Retry-After %q, want the header: %t", p.Code, got, problemType.RetryAfter > 0)
 	}
 	return p.Code
 }
@@ -59,13 +62,13 @@ func fetch(t *testing.T, g *serverProcess, path string) (int, http.Header, []byt
 	return resp.StatusCode, resp.Header, body
 }
 
-// becomes waits until /readyz answers so, and expects the metric to say the same and the
-// process to live.
-func becomes(t *testing.T, g *serverProcess, want string) {
+// awaitReadyzState waits until /readyz reports want. It expects the metrics and `oncelog health` to agree, and /livez to
+// succeed.
+func awaitReadyzState(t *testing.T, g *serverProcess, want string) {
 	t.Helper()
 	eventually(t, func() error {
 		got := readiness(t, g)
-		return errorUnless(got == want, "/readyz says %s, not %s", got, want)
+		return errorUnless(got == want, "/readyz reports %s, want %s", got, want)
 	})
 
 	_, _, metrics := fetch(t, g, "/metrics")
@@ -81,15 +84,15 @@ func becomes(t *testing.T, g *serverProcess, want string) {
 
 	out, err := exec.Command("oncelog", "health", "--url", g.url).CombinedOutput()
 	if (err == nil) != (want == "ok") || want != "ok" && !strings.Contains(string(out), want) {
-		t.Errorf("%s: oncelog health: %v: %s", want, err, out)
+		t.Errorf("oncelog health ended with %v, want it to report %s: %s", err, want, out)
 	}
 	if status, _, _ := fetch(t, g, "/livez"); status != http.StatusOK {
-		t.Errorf("%s: /livez answers %d", want, status)
+		t.Errorf("%s: /livez = %d, want 200", want, status)
 	}
 }
 
-// TestReadiness: /readyz says what is the matter for as long as it is, of a real server
-// with a disk that is slow, full, and fails.
+// TestReadiness checks that /readyz reports each problem for as long as it lasts, on a real server whose disk is
+// slow, then full, and then fails.
 func TestReadiness(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -97,31 +100,31 @@ func TestReadiness(t *testing.T) {
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	p := newProbe(t, g, "probe", 1)
 	p.mustSend(t)
-	becomes(t, g, "ok")
+	awaitReadyzState(t, g, "ok")
 	g.kill()
 
 	fs.Inject(faultfs.Fault{Kind: faultfs.Sync, Delay: time.Hour})
 	g.launch()
-	becomes(t, g, "not-ready")
+	awaitReadyzState(t, g, "not-ready")
 	fs.Inject()
-	becomes(t, g, "ok")
+	awaitReadyzState(t, g, "ok")
 
 	fs.Inject(faultfs.Fault{Kind: faultfs.Write, Errno: syscall.ENOSPC})
 	p.sendUntilRefused(t, 50, http.StatusInsufficientStorage, "storage-full", openapi.NotApplied)
-	becomes(t, g, "storage-full")
+	awaitReadyzState(t, g, "storage-full")
 	fs.Inject()
 	p.mustSend(t)
-	becomes(t, g, "ok")
+	awaitReadyzState(t, g, "ok")
 
 	fs.Inject(faultfs.Fault{Kind: faultfs.Sync, Times: 1, Errno: syscall.EIO})
 	p.sendUntilRefused(t, 50, http.StatusServiceUnavailable, "storage-failed", openapi.Unknown)
 	fs.Inject() // the disk works again, but nobody knows what is on it
-	becomes(t, g, "storage-failed")
+	awaitReadyzState(t, g, "storage-failed")
 	restartAfterFailure(t, g)
-	becomes(t, g, "ok")
+	awaitReadyzState(t, g, "ok")
 }
 
-// TestNotify: systemd is told when the server takes appends, and when it stops.
+// TestNotify checks that the server notifies systemd when it accepts appends and when it stops.
 func TestNotify(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notify")
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
@@ -132,7 +135,7 @@ func TestNotify(t *testing.T) {
 
 	t.Setenv("NOTIFY_SOCKET", path)
 	g := newServerProcess(t)
-	told := func() string {
+	nextNotification := func() string {
 		b := make([]byte, 100)
 		n, err := socket.Read(b)
 		if err != nil {
@@ -141,31 +144,35 @@ func TestNotify(t *testing.T) {
 		return string(b[:n])
 	}
 
-	if got := told(); got != "READY=1" || readiness(t, g) != "ok" {
-		t.Errorf("%q, and it is %s", got, readiness(t, g))
+	if got := nextNotification(); got != "READY=1" {
+		t.Errorf("got notification %q, want READY=1", got)
 	}
+	if got := readiness(t, g); got != "ok" {
+		t.Errorf("/readyz reports %s after the notification, want ok", got)
+	}
+
 	g.stop()
-	if got := told(); got != "STOPPING=1" {
-		t.Errorf("%q", got)
+	if got := nextNotification(); got != "STOPPING=1" {
+		t.Errorf("got notification %q, want STOPPING=1", got)
 	}
 }
 
-// TestDrainDelay: a load balancer learns from /readyz that the server is about to stop,
-// while whatever still comes is stored.
+// TestDrainDelay checks that /readyz tells a load balancer that the server is about to stop, while appends still
+// succeed.
 func TestDrainDelay(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--drain-delay", "1h", "--max-producers", "7")
 	g.createTopic("t", 1, openapi.TopicConfig{})
-	becomes(t, g, "ok")
+	awaitReadyzState(t, g, "ok")
 	if _, _, metrics := fetch(t, g, "/metrics"); !strings.Contains(string(metrics), "oncelog_producers_max 7\n") {
 		t.Error("--max-producers does not reach the store")
 	}
 
 	g.signal(syscall.SIGTERM)
-	becomes(t, g, "draining")
+	awaitReadyzState(t, g, "draining")
 	half := beginAppend(t, g, "t")
 	if status := half.finish(t); status != http.StatusOK {
-		t.Errorf("an append in the delay is answered with %d", status)
+		t.Errorf("an append during the delay got status %d, want 200", status)
 	}
 
 	g.forceStop()
@@ -174,6 +181,6 @@ func TestDrainDelay(t *testing.T) {
 	start := time.Now()
 	g.stop()
 	if took := time.Since(start); took < 50*time.Millisecond {
-		t.Errorf("it stopped to listen after %v", took)
+		t.Errorf("the server stopped after %v, want at least 50ms", took)
 	}
 }

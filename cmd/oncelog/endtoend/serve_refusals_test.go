@@ -9,7 +9,8 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// TestRefusalsAreProblems: net/http itself refuses these, on a new connection and on one in use.
+// TestRefusalsAreProblems checks that requests that net/http itself refuses get a problem response, on a new
+// connection and on a reused one.
 func TestRefusalsAreProblems(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
@@ -35,7 +36,7 @@ func TestRefusalsAreProblems(t *testing.T) {
 					in.Reset(conn)
 					writeRaw(t, conn, get+localhost+"\r\n")
 					if resp, _, err := readResponse(conn, in, startTimeout); err != nil || resp.StatusCode != 200 {
-						t.Fatal(resp, err)
+						t.Fatalf("first request: got %v and error %v, want status 200", resp, err)
 					}
 				}
 
@@ -47,13 +48,22 @@ func TestRefusalsAreProblems(t *testing.T) {
 
 				var p openapi.Problem
 				if err := json.Unmarshal(body, &p); err != nil {
-					t.Fatalf("%s: %v", body, err)
+					t.Fatalf("cannot decode the problem %q: %v", body, err)
 				}
-				if resp.StatusCode != c.status || p.Status != c.status || p.Code != c.code ||
-					p.Outcome != openapi.NotApplied || p.Instance == "" ||
-					!resp.Close || p.RequestID == "" || p.RequestID != resp.Header.Get("X-Request-Id") ||
-					resp.Header.Get("Content-Type") != "application/problem+json" {
-					t.Errorf("used %v: %v %s", used, resp, body)
+				if resp.StatusCode != c.status || p.Status != c.status || p.Code != c.code {
+					t.Errorf("reused %t: got %d %s, want %d %s", used, resp.StatusCode, body, c.status, c.code)
+				}
+				if p.Outcome != openapi.NotApplied || p.Instance == "" {
+					t.Errorf("reused %t: got %s, want the outcome not-applied and an instance", used, body)
+				}
+				if !resp.Close {
+					t.Errorf("reused %t: the connection stays open, want it closed", used)
+				}
+				if id := resp.Header.Get("X-Request-Id"); p.RequestID == "" || p.RequestID != id {
+					t.Errorf("reused %t: got request IDs %q and %q, want the same in body and header", used, p.RequestID, id)
+				}
+				if got := resp.Header.Get("Content-Type"); got != "application/problem+json" {
+					t.Errorf("reused %t: got Content-Type %q, want application/problem+json", used, got)
 				}
 			}
 		})

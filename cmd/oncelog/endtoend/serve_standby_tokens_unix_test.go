@@ -19,6 +19,7 @@ func TestTokensAreChangedOnlyOnTheWriter(t *testing.T) {
 		return append([]string{"token", "create", "--scope", "admin", "--name", "shop"}, where...)
 	}
 	revoke := func(where ...string) []string { return append([]string{"token", "revoke", "--name", "shop"}, where...) }
+
 	writer.start()
 	wantExit(t, exitOK, "not shown again", create("--data", writer.data)...)
 	standby.launch()
@@ -36,7 +37,7 @@ func TestTokensAreChangedOnlyOnTheWriter(t *testing.T) {
 	wantExit(t, exitOK, "not shown again",
 		create("--data", standby.data, "--access-file", filepath.Join(t.TempDir(), "other.json"))...)
 
-	standby.kill() // which must leave no mark behind
+	standby.kill() // a killed standby must not block later changes
 	wantExit(t, exitOK, "not shown again", create("--data", standby.data)...)
 	standby.launch()
 	awaitResponse(t, standby.url+"/readyz", "is a standby")

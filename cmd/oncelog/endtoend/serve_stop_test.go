@@ -45,7 +45,7 @@ func beginAppend(t *testing.T, g *serverProcess, topic string) *halfAppend {
 	a := &halfAppend{conn: conn, in: bufio.NewReader(conn)}
 	line, err := a.in.ReadString('\n')
 	if err != nil || !strings.HasPrefix(line, "HTTP/1.1 100") {
-		t.Fatalf("no 100 Continue: %q %v", line, err)
+		t.Fatalf("got %q and error %v, want 100 Continue", line, err)
 	}
 	if _, err := a.in.ReadString('\n'); err != nil {
 		t.Fatal(err)
@@ -55,7 +55,7 @@ func beginAppend(t *testing.T, g *serverProcess, topic string) *halfAppend {
 	return a
 }
 
-// finish sends the rest and returns the answer's status.
+// finish sends the rest and returns the response's status.
 func (a *halfAppend) finish(t *testing.T) int {
 	t.Helper()
 	fmt.Fprint(a.conn, halfBodyEnd)
@@ -67,9 +67,9 @@ func (a *halfAppend) finish(t *testing.T) int {
 	return resp.StatusCode
 }
 
-// TestStrangersDoNotDelayAStop: somebody without credentials who never completes a request does not use up the
-// time for those of others.
-func TestStrangersDoNotDelayAStop(t *testing.T) {
+// TestUnauthenticatedClientsDoNotDelayAStop checks that an unfinished request without credentials does not use up the drain
+// timeout.
+func TestUnauthenticatedClientsDoNotDelayAStop(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	conn := g.connect()
@@ -79,7 +79,7 @@ func TestStrangersDoNotDelayAStop(t *testing.T) {
 	}
 	g.stop()
 	if log := g.logs.tail(40); strings.Contains(log, "requests were cut off") {
-		t.Errorf("the stop took all its time:\n%s", log)
+		t.Errorf("the stop waited for the whole drain timeout:\n%s", log)
 	}
 }
 
@@ -91,12 +91,12 @@ func waitUntilClosed(t *testing.T, g *serverProcess) {
 		if err == nil {
 			conn.Close()
 		}
-		return errorUnless(err != nil, "the server goes on listening")
+		return errorUnless(err != nil, "the server is still listening")
 	})
 }
 
 // TestStopDrains expects SIGTERM to end long polls, to finish the append that is in
-// flight, to take a snapshot, and to leave with code 0.
+// flight, to take a snapshot, and to exit with code 0.
 func TestStopDrains(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
@@ -106,7 +106,7 @@ func TestStopDrains(t *testing.T) {
 	go func() {
 		list, err := g.client.Records(t.Context(), "t", 0, producer.Read{Wait: time.Minute})
 		if err == nil && len(list.Records) > 0 {
-			err = fmt.Errorf("it has records: %+v", list)
+			err = fmt.Errorf("got %+v, want no records", list)
 		}
 		poll <- err
 	}()
@@ -123,23 +123,23 @@ func TestStopDrains(t *testing.T) {
 			t.Errorf("the long poll ended with %v", err)
 		}
 	case <-time.After(startTimeout):
-		t.Error("the long poll goes on")
+		t.Error("the long poll did not end after SIGTERM")
 	}
 
 	if status := half.finish(t); status != http.StatusOK {
-		t.Errorf("the append in flight was answered with %d", status)
+		t.Errorf("the append in flight got status %d, want 200", status)
 	}
 	if code := g.exitCode(); code != exitOK {
-		t.Errorf("exit code %d", code)
+		t.Errorf("got exit code %d, want %d", code, exitOK)
 	}
 
 	g.start()
 	if got := g.oncelog("consume", "t"); got != "begun before the stop\n" {
-		t.Errorf("the log has %q", got)
+		t.Errorf("consume printed %q, want the append that was in flight", got)
 	}
 	if list, err := g.client.Snapshots(t.Context(), producer.SnapshotFilter{}, producer.Page{}); err != nil ||
 		len(list.Items) != 1 || list.Items[0].Reason != "shutdown" {
-		t.Errorf("snapshots: %+v, %v", list, err)
+		t.Errorf("Snapshots = %+v, %v, want one with the reason shutdown", list, err)
 	}
 }
 
@@ -154,8 +154,7 @@ func TestStopTwice(t *testing.T) {
 	g.forceStop()
 }
 
-// TestDrainTimeout expects a request that never ends not to keep the server from
-// ending.
+// TestDrainTimeout checks that a request that never ends does not keep the server from stopping.
 func TestDrainTimeout(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--drain-timeout", "200ms")
@@ -164,8 +163,8 @@ func TestDrainTimeout(t *testing.T) {
 	g.stop()
 }
 
-// TestOneDirectoryOneServer expects a clear refusal from a second server and from
-// check. The file that names the first server stays.
+// TestOneDirectoryOneServer checks that a second server and `oncelog check` refuse a directory that is in use, and
+// that the first server's --listen-file stays unchanged.
 func TestOneDirectoryOneServer(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -173,7 +172,7 @@ func TestOneDirectoryOneServer(t *testing.T) {
 	g := newServerProcess(t, "--listen-file", file)
 	defer func() {
 		if text, err := os.ReadFile(file); err != nil || strings.TrimSpace(string(text)) != g.url {
-			t.Errorf("the file says %q, %v", text, err)
+			t.Errorf("the listen file has %q and error %v, want %s", text, err, g.url)
 		}
 	}()
 
@@ -183,8 +182,9 @@ func TestOneDirectoryOneServer(t *testing.T) {
 	} {
 		out, err := exec.Command("oncelog", args...).CombinedOutput()
 		exit, ok := err.(*exec.ExitError)
-		if !ok || exit.ExitCode() != exitFailure && exit.ExitCode() != exitInUse || !strings.Contains(string(out), "in use") {
-			t.Errorf("oncelog %v: %v\n%s", args, err, out)
+		refused := ok && (exit.ExitCode() == exitFailure || exit.ExitCode() == exitInUse)
+		if !refused || !strings.Contains(string(out), "in use") {
+			t.Errorf("oncelog %v ended with %v, want a failure with \"in use\"\n%s", args, err, out)
 		}
 	}
 

@@ -70,14 +70,15 @@ func newSecureServer(t *testing.T) *secureServer {
 	return s
 }
 
-// TestClientsOverTLS: the client commands and the producer with a token and a CA file, and
-// with a client certificate; without the CA file nothing is trusted.
+// TestClientsOverTLS runs the client commands with a token and a CA file, and with a client certificate. Without the
+// CA file, they must not trust the server.
 func TestClientsOverTLS(t *testing.T) {
 	t.Parallel()
 	s := newSecureServer(t)
 	if !strings.HasPrefix(s.url, "https://") {
-		t.Fatalf("the URL is %s", s.url)
+		t.Fatalf("got URL %s, want https", s.url)
 	}
+
 	s.oncelog("topic", "create", "t")
 	p := s.startCommand("produce", "t")
 	fmt.Fprintln(p.in, "by token")
@@ -89,34 +90,39 @@ func TestClientsOverTLS(t *testing.T) {
 	token, caOnly := s.env, s.env[1:]
 	s.env = caOnly
 	byCert := []string{"--client-cert", cert, "--client-key", key}
-	if stderr := s.startCommand(append([]string{"produce", "t"}, byCert...)...).wait(exitFailure); !strings.Contains(stderr,
-		"there is no grant for it") {
-		t.Errorf("a certificate without a grant: %s", stderr)
+	stderr := s.startCommand(append([]string{"produce", "t"}, byCert...)...).wait(exitFailure)
+	if !strings.Contains(stderr, "there is no grant for it") {
+		t.Errorf("produce printed %q, want it to say that the certificate has no grant", stderr)
 	}
+
 	s.runOnDataDir("token", "create", "--certificate", "spiffe://example/orders", "--scope", "produce,consume", "--topic-prefix", "t")
 	eventually(t, func() error {
 		cmd := exec.Command("oncelog", append([]string{"consume", "t", "--url", s.url, "--ca-file", s.serversPEM}, byCert...)...)
 		out, err := cmd.Output()
 		if err == nil && string(out) != "by token\n" {
-			err = fmt.Errorf("read %q", out)
+			err = fmt.Errorf("consume printed %q, want the first record", out)
 		}
 		return err
 	})
+
 	p = s.startCommand(append([]string{"produce", "t"}, byCert...)...)
 	fmt.Fprintln(p.in, "by certificate")
 	p.wait(exitOK)
-	s.env = token[:1] // the token, and no authority
-	if stderr := s.startCommand("consume", "t", "--give-up-after", "1s").wait(exitFailure); !strings.Contains(stderr, "certificate") {
-		t.Errorf("a server that nobody vouches for: %s", stderr)
+
+	s.env = token[:1] // the token, but no CA file
+	stderr = s.startCommand("consume", "t", "--give-up-after", "1s").wait(exitFailure)
+	if !strings.Contains(stderr, "certificate") {
+		t.Errorf("consume without the CA file printed %q, want a certificate error", stderr)
 	}
+
 	s.env = token
 	if got := s.oncelog("consume", "t"); got != "by token\nby certificate\n" {
-		t.Errorf("read %q", got)
+		t.Errorf("consume printed %q, want both records", got)
 	}
 }
 
-// TestVeryManyCertificates: the server hangs up before a stranger has sent them all. To parse them takes a lot
-// of memory.
+// TestVeryManyCertificates checks that the server hangs up before an unauthenticated client has sent a very long
+// chain, because parsing it takes a lot of memory.
 func TestVeryManyCertificates(t *testing.T) {
 	t.Parallel()
 	s := newSecureServer(t)
@@ -132,12 +138,12 @@ func TestVeryManyCertificates(t *testing.T) {
 			conn.Close()
 		}
 		if err == nil || strings.Contains(err.Error(), "bad certificate") != answered {
-			t.Errorf("%d certificates: %v", certificates, err)
+			t.Errorf("%d certificates: got %v, want an error (\"bad certificate\": %t)", certificates, err, answered)
 		}
 	}
 }
 
-// TestLongClientHello: the server hangs up before a stranger has sent one that takes a lot of memory.
+// TestLongClientHello checks that the server hangs up on a ClientHello that would take a lot of memory.
 func TestLongClientHello(t *testing.T) {
 	t.Parallel()
 	s := newSecureServer(t)
@@ -148,12 +154,13 @@ func TestLongClientHello(t *testing.T) {
 			conn.Close()
 		}
 		if (err == nil) != answered {
-			t.Errorf("%d protocols: %v", protocols, err)
+			t.Errorf("%d protocols: Dial = %v, want success: %t", protocols, err, answered)
 		}
 	}
 }
 
-// TestLateHandshakeMessage: the server hangs up before a stranger has sent a long one after the handshake.
+// TestLateHandshakeMessage checks that the server hangs up on a long handshake message that comes after the
+// handshake.
 func TestLateHandshakeMessage(t *testing.T) {
 	t.Parallel()
 	s := newSecureServer(t)
@@ -163,7 +170,7 @@ func TestLateHandshakeMessage(t *testing.T) {
 	must(t, err)
 	defer conn.Close()
 	if conn.ConnectionState().CipherSuite != tls.TLS_AES_128_GCM_SHA256 {
-		t.Skip("takes a processor with AES")
+		t.Skip("needs a processor with AES")
 	}
 	_, err = io.WriteString(conn, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n") // after it, the server waits for minutes
 	must(t, err)
@@ -177,6 +184,7 @@ func TestLateHandshakeMessage(t *testing.T) {
 	must(t, errors.Join(err, errKey, errIV, errBlock))
 	gcm, err := cipher.NewGCM(block)
 	must(t, err)
+
 	const certificate, handshake = 11, 22
 	part := append(append([]byte{certificate, 3, 0, 0}, make([]byte, 8<<10-4-1-gcm.Overhead())...), handshake)
 	for n := range byte(8) {
@@ -184,10 +192,11 @@ func TestLateHandshakeMessage(t *testing.T) {
 		nonce[11] ^= n + 1
 		_, _ = conn.NetConn().Write(gcm.Seal(slices.Clone(head), nonce, part, head))
 	}
+
 	must(t, conn.SetReadDeadline(time.Now().Add(30*time.Second)))
 	if _, err := io.ReadAll(conn); errors.Is(err, os.ErrDeadlineExceeded) ||
 		err != nil && strings.Contains(err.Error(), "bad record") {
-		t.Error(err)
+		t.Errorf("got %v, want the server to decrypt the message and hang up", err)
 	}
 }
 
@@ -196,13 +205,15 @@ func TestPlainHTTPOnASecurePort(t *testing.T) {
 	resp, err := http.Get(strings.Replace(newSecureServer(t).url, "https", "http", 1))
 	must(t, err)
 	defer resp.Body.Close()
-	if said, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusBadRequest || !strings.Contains(string(said), "https://") {
-		t.Errorf("%s: %s", resp.Status, said)
+
+	body, _ := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusBadRequest || !strings.Contains(string(body), "https://") {
+		t.Errorf("got %s %q, want 400 and advice to use https://", resp.Status, body)
 	}
 }
 
-// TestCertificateReloadUnderLoad: while clients append over old connections and new ones, the certificate is
-// replaced again and again, sometimes by files that are none. Not one request fails.
+// TestCertificateReloadUnderLoad replaces the certificate repeatedly, sometimes with an invalid file, while clients
+// append over old and new connections. No request may fail.
 func TestCertificateReloadUnderLoad(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -223,9 +234,10 @@ func TestCertificateReloadUnderLoad(t *testing.T) {
 		wg.Go(func() {
 			defer transport.CloseIdleConnections()
 			for ctx.Err() == nil {
-				_, err := c.Append(context.WithoutCancel(ctx), "t", 0, openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: new(name)}}})
+				request := openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: new(name)}}}
+				_, err := c.Append(context.WithoutCancel(ctx), "t", 0, request)
 				if err != nil {
-					t.Errorf("%s: %v", name, err)
+					t.Errorf("append over a connection (%s) = %v, want success", name, err)
 					return
 				}
 				requests.Add(1)
@@ -243,19 +255,20 @@ func TestCertificateReloadUnderLoad(t *testing.T) {
 		certtest.Replace(t, s.cert, []byte("nothing"))
 		eventually(t, func() error {
 			if n := strings.Count(s.logs.tail(1<<20), broken); n < round+1 {
-				return fmt.Errorf("%d complaints in round %d", n, round)
+				return fmt.Errorf("got %d log lines about the invalid certificate, want %d", n, round+1)
 			}
 			return nil
 		})
+
 		pair := s.servers.Server()
 		pair.Write(t, s.cert, s.key)
 		want := pair.TLS(t).Leaf
-		eventually(t, func() error { return s.serves(want) })
+		eventually(t, func() error { return s.checkServedCertificate(want) })
 	}
 
 	eventually(t, func() error {
 		if n := requests.Load(); n < 100 && !t.Failed() {
-			return fmt.Errorf("only %d requests were made", n)
+			return fmt.Errorf("got %d requests, want at least 100", n)
 		}
 		return nil
 	})
@@ -265,8 +278,8 @@ func TestCertificateReloadUnderLoad(t *testing.T) {
 	t.Logf("%d requests through 3 new and 3 broken certificates", requests.Load())
 }
 
-// serves fails unless a new connection shows the certificate.
-func (s *secureServer) serves(want *x509.Certificate) error {
+// checkServedCertificate returns an error unless the server presents want on a new connection.
+func (s *secureServer) checkServedCertificate(want *x509.Certificate) error {
 	d := tls.Dialer{Config: &tls.Config{RootCAs: s.servers.Pool(), NextProtos: []string{"http/1.1"}}}
 	conn, err := d.DialContext(s.t.Context(), "tcp", s.listen)
 	if err != nil {
@@ -275,14 +288,14 @@ func (s *secureServer) serves(want *x509.Certificate) error {
 	defer conn.Close()
 	state := conn.(*tls.Conn).ConnectionState()
 	if !state.PeerCertificates[0].Equal(want) {
-		return errors.New("it is still another certificate")
+		return errors.New("the server still presents another certificate")
 	}
 	return nil
 }
 
-// TestAuthorityDroppedWhileClientsAreThere: a client whose authority is removed gets no
-// further on the connection that it has.
-func TestAuthorityDroppedWhileClientsAreThere(t *testing.T) {
+// TestRemovingACACutsOffItsClients checks that a client whose CA is removed is refused even on its open
+// connection.
+func TestRemovingACACutsOffItsClients(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	s := newSecureServer(t)
@@ -311,7 +324,7 @@ func TestAuthorityDroppedWhileClientsAreThere(t *testing.T) {
 
 	eventually(t, func() error {
 		if status, text := get("/topics/t"); status != 200 {
-			return fmt.Errorf("%d %s", status, text)
+			return fmt.Errorf("got %d %s, want 200", status, text)
 		}
 		return nil
 	})
@@ -325,17 +338,17 @@ func TestAuthorityDroppedWhileClientsAreThere(t *testing.T) {
 	s.waitForReads(1)
 	certtest.Replace(t, s.usersPEM, certtest.NewCA(t, "others").PEM())
 	if status := <-polled; status != 401 {
-		t.Errorf("the long poll is answered with %d", status)
+		t.Errorf("the long poll got status %d, want 401", status)
 	}
 	if status, text := get("/topics/t"); status != 401 || !strings.Contains(text, "no longer trusted") {
-		t.Errorf("%d %s", status, text)
+		t.Errorf("got %d %s, want 401 and \"no longer trusted\"", status, text)
 	}
 	if _, err := s.client.Topic(t.Context(), "t"); err != nil {
-		t.Errorf("tokens are as good as before: %v", err)
+		t.Errorf("request with a token = %v, want success", err)
 	}
 }
 
-// waitForReads waits until n requests are in flight, that for the metrics left out.
+// waitForReads waits until n requests are in flight, not counting its own request for the metrics.
 func (s *secureServer) waitForReads(n int) {
 	s.t.Helper()
 	want := fmt.Sprintf("\noncelog_http_requests_in_flight %d\n", n+1)
@@ -360,7 +373,7 @@ func (s *secureServer) waitForReads(n int) {
 			return err
 		}
 		if !strings.Contains(string(text), want) {
-			return fmt.Errorf("there are never %d requests in flight", n)
+			return fmt.Errorf("the metrics do not show %d requests in flight", n)
 		}
 		return nil
 	})

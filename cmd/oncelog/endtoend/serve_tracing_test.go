@@ -41,7 +41,7 @@ func newSpanReceiver(t *testing.T) *spanReceiver {
 
 		var request collector.ExportTraceServiceRequest
 		if err := proto.Unmarshal(body, &request); err != nil {
-			t.Errorf("%v: %q", err, body)
+			t.Errorf("cannot decode the export request %q: %v", body, err)
 		}
 
 		c.mu.Lock()
@@ -66,8 +66,8 @@ func newSpanReceiver(t *testing.T) *spanReceiver {
 	return c
 }
 
-// traced sends a request as part of a trace.
-func traced(t *testing.T, g *serverProcess, method, path, body, id, traceparent string, headers ...string) {
+// sendTraced sends a request as part of a trace.
+func sendTraced(t *testing.T, g *serverProcess, method, path, body, id, traceparent string, headers ...string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, g.url+path, strings.NewReader(body))
 	if err != nil {
@@ -94,8 +94,8 @@ func traced(t *testing.T, g *serverProcess, method, path, body, id, traceparent 
 	}
 }
 
-// requestLine is the log line of a request of a server that has ended.
-func requestLine(t *testing.T, g *serverProcess, id string) map[string]any {
+// requestLogLine returns the log line of a request. The server must have stopped.
+func requestLogLine(t *testing.T, g *serverProcess, id string) map[string]any {
 	t.Helper()
 	g.logs.mu.Lock()
 	defer g.logs.mu.Unlock()
@@ -116,9 +116,9 @@ const (
 	unsampled   = "00-" + clientTrace + "-" + clientSpan + "-00"
 )
 
-// TestTraces: a collector gets a span of each request, as a child of the client's, named
-// by its route, the last ones when the server stops; the log lines name the same spans, and
-// nothing that is secret goes along.
+// TestTraces checks that a collector gets a span for each request, named after its route and a child of the client's
+// span. The last spans are sent when the server stops. The log lines name the same spans, and neither contains a
+// secret.
 func TestTraces(t *testing.T) {
 	c := newSpanReceiver(t)
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", c.url)
@@ -126,14 +126,15 @@ func TestTraces(t *testing.T) {
 	t.Setenv("OTEL_RESOURCE_ATTRIBUTES", "deployment.environment.name=test")
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "3600000") // only the end of the process makes it send
 	g := newServerProcess(t, "--log-successes", "-1")
-	traced(t, g, "PUT", "/topics/orders", "{}", "put", "", "Content-Type: application/json")
-	traced(t, g, "POST", "/topics/orders/partitions/0/batches", "secret-value", "append", sampled,
+
+	sendTraced(t, g, "PUT", "/topics/orders", "{}", "put", "", "Content-Type: application/json")
+	sendTraced(t, g, "POST", "/topics/orders/partitions/0/batches", "secret-value", "append", sampled,
 		"Content-Type: text/plain", "Authorization: Bearer secret-token", "Record-Key: secret-key")
-	traced(t, g, "GET", "/topics/orders/partitions/7/records?ticket=secret-ticket", "", "missing", sampled)
-	traced(t, g, "GET", "/nothing/secret-no-route", "", "nowhere", sampled)
-	traced(t, g, "BREW", "/topics", "", "brew", sampled)
-	traced(t, g, "GET", "/topics", "", "unsampled", unsampled)
-	traced(t, g, "GET", "/readyz", "", "probe", sampled)
+	sendTraced(t, g, "GET", "/topics/orders/partitions/7/records?ticket=secret-ticket", "", "missing", sampled)
+	sendTraced(t, g, "GET", "/nothing/secret-no-route", "", "nowhere", sampled)
+	sendTraced(t, g, "BREW", "/topics", "", "brew", sampled)
+	sendTraced(t, g, "GET", "/topics", "", "unsampled", unsampled)
+	sendTraced(t, g, "GET", "/readyz", "", "probe", sampled)
 	g.stop()
 
 	byID := map[string]*spanpb.Span{}
@@ -144,6 +145,7 @@ func TestTraces(t *testing.T) {
 			}
 		}
 	}
+
 	const appendName = "POST /topics/{topic}/partitions/{partition}/batches"
 	for id, name := range map[string]string{
 		"put": "PUT /topics/{topic}", "append": appendName,
@@ -155,28 +157,35 @@ func TestTraces(t *testing.T) {
 			continue
 		}
 		if s.GetName() != name || s.GetKind() != spanpb.Span_SPAN_KIND_SERVER {
-			t.Errorf("%s: span %q of kind %v, want %q", id, s.GetName(), s.GetKind(), name)
+			t.Errorf("%s: got span %q of kind %v, want the server span %q", id, s.GetName(), s.GetKind(), name)
 		}
 
-		line := requestLine(t, g, id)
+		line := requestLogLine(t, g, id)
 		trace, span := hex.EncodeToString(s.GetTraceId()), hex.EncodeToString(s.GetSpanId())
 		if line["trace.id"] != trace || line["span.id"] != span {
-			t.Errorf("%s: the log line names %v and %v, the span is %s of %s", id, line["trace.id"], line["span.id"], span, trace)
+			t.Errorf("%s: the log line has trace %v and span %v, want %s and %s", id, line["trace.id"], line["span.id"], trace, span)
 		}
 		if parent := hex.EncodeToString(s.GetParentSpanId()); id != "put" && (trace != clientTrace || parent != clientSpan) {
-			t.Errorf("%s: a child of %s in trace %s", id, parent, trace)
+			t.Errorf("%s: got parent %s in trace %s, want %s in %s", id, parent, trace, clientSpan, clientTrace)
 		}
 	}
-	if len(c.spans) < 5 || byID["unsampled"] != nil || byID["probe"] != nil {
-		t.Errorf("%d spans; unsampled: %v, probe: %v", len(c.spans), byID["unsampled"], byID["probe"])
+
+	if len(c.spans) < 5 {
+		t.Errorf("got %d spans, want at least 5", len(c.spans))
 	}
-	if line := requestLine(t, g, "unsampled"); line["trace.id"] != clientTrace {
-		t.Errorf("the log line of what is not sampled: %v", line)
+	if byID["unsampled"] != nil || byID["probe"] != nil {
+		t.Errorf("got spans %v for the unsampled request and %v for the probe, want none", byID["unsampled"], byID["probe"])
 	}
-	if c.resource["service.name"] != "oncelog" || c.resource["deployment.environment.name"] != "test" ||
-		c.headers.Get("X-Key") != "collectors-own" {
-		t.Errorf("resource %v, headers %v", c.resource, c.headers)
+	if line := requestLogLine(t, g, "unsampled"); line["trace.id"] != clientTrace {
+		t.Errorf("the unsampled request's log line is %v, want trace %s", line, clientTrace)
 	}
+	if c.resource["service.name"] != "oncelog" || c.resource["deployment.environment.name"] != "test" {
+		t.Errorf("got resource %v, want the service oncelog in the environment test", c.resource)
+	}
+	if got := c.headers.Get("X-Key"); got != "collectors-own" {
+		t.Errorf("got X-Key %q, want collectors-own", got)
+	}
+
 	for _, secret := range []string{"secret-value", "secret-token", "secret-key", "secret-ticket"} {
 		if bytes.Contains(c.raw.Bytes(), []byte(secret)) || strings.Contains(g.logs.tail(1000), secret) {
 			t.Errorf("%s is in a span or in the log", secret)
@@ -187,8 +196,8 @@ func TestTraces(t *testing.T) {
 	}
 }
 
-// TestTraceparentWithoutCollector: the log lines name the client's trace all the same, and
-// nothing is sent to anybody.
+// TestTraceparentWithoutCollector checks that without a collector, the log lines still name the client's trace, and
+// no spans are sent.
 func TestTraceparentWithoutCollector(t *testing.T) {
 	c := newSpanReceiver(t)
 	for name, env := range map[string][2]string{
@@ -199,59 +208,63 @@ func TestTraceparentWithoutCollector(t *testing.T) {
 			t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", c.url)
 			t.Setenv(env[0], env[1])
 			g := newServerProcess(t)
-			traced(t, g, "GET", "/topics", "", "with", sampled)
-			traced(t, g, "GET", "/topics", "", "without", "")
-			traced(t, g, "GET", "/topics", "", "nonsense", "00-zz-"+clientSpan+"-01")
+			sendTraced(t, g, "GET", "/topics", "", "with", sampled)
+			sendTraced(t, g, "GET", "/topics", "", "without", "")
+			sendTraced(t, g, "GET", "/topics", "", "nonsense", "00-zz-"+clientSpan+"-01")
 			g.stop()
-			if line := requestLine(t, g, "with"); line["trace.id"] != clientTrace || line["span.id"] != clientSpan {
-				t.Errorf("%v", line)
+			if line := requestLogLine(t, g, "with"); line["trace.id"] != clientTrace || line["span.id"] != clientSpan {
+				t.Errorf("got log line %v, want trace %s and span %s", line, clientTrace, clientSpan)
 			}
 
 			for _, id := range []string{"without", "nonsense"} {
-				if line := requestLine(t, g, id); line["trace.id"] != nil || line["span.id"] != nil {
-					t.Errorf("%v", line)
+				if line := requestLogLine(t, g, id); line["trace.id"] != nil || line["span.id"] != nil {
+					t.Errorf("got log line %v, want no trace or span", line)
 				}
 			}
 		})
 	}
 	if len(c.spans) > 0 {
-		t.Errorf("%d spans have come", len(c.spans))
+		t.Errorf("got %d spans, want none", len(c.spans))
 	}
 }
 
-// TestTracesDoNotHoldUpTheEnd: a collector that is not there costs a line in the log and,
-// at the end, a few seconds at most.
-func TestTracesDoNotHoldUpTheEnd(t *testing.T) {
+// TestUnreachableCollectorDoesNotDelayAStop checks that an unreachable collector causes a warning, and delays the stop by a few
+// seconds at most.
+func TestUnreachableCollectorDoesNotDelayAStop(t *testing.T) {
 	gone := httptest.NewServer(nil)
 	gone.Close()
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", gone.URL)
 	t.Setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "100")
 	g := newServerProcess(t)
-	traced(t, g, "GET", "/topics", "", "one", "")
+	sendTraced(t, g, "GET", "/topics", "", "one", "")
 	g.stop()
+
 	var line struct{ Level, Error string }
 	if err := g.logs.find("spans were lost", &line); err != nil || line.Level != "WARN" || line.Error == "" {
-		t.Errorf("%+v, %v", line, err)
+		t.Errorf("got log line %+v and error %v, want a warning with the cause of the lost spans", line, err)
 	}
 }
 
-// TestLogSuccesses bounds the lines a second for requests that succeed, and apart from them
-// those for requests that are refused.
+// TestLogSuccesses checks that --log-successes limits the lines per second, separately for successful and refused
+// requests.
 func TestLogSuccesses(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--log-successes", "1")
 	start := time.Now()
 
 	for i := range 30 {
-		traced(t, g, "GET", "/topics", "", fmt.Sprintf("good %d", i), "")
-		traced(t, g, "GET", "/topics/none", "", fmt.Sprintf("bad %d", i), "")
+		sendTraced(t, g, "GET", "/topics", "", fmt.Sprintf("good %d", i), "")
+		sendTraced(t, g, "GET", "/topics/none", "", fmt.Sprintf("bad %d", i), "")
 	}
 
-	seconds := int(time.Since(start)/time.Second) + 2 // that have begun
+	seconds := int(time.Since(start)/time.Second) + 2 // including the partial ones at both ends
 	g.stop()
+
 	text := g.logs.tail(1000)
-	if good, bad := strings.Count(text, `"good `), strings.Count(text, `"bad `); good < 1 || good > seconds || bad < 1 ||
-		bad > seconds {
-		t.Errorf("%d lines in %d seconds for 30 successes, %d for 30 failures", good, seconds, bad)
+	if good := strings.Count(text, `"good `); good < 1 || good > seconds {
+		t.Errorf("got %d lines for 30 successes, want 1 to %d", good, seconds)
+	}
+	if bad := strings.Count(text, `"bad `); bad < 1 || bad > seconds {
+		t.Errorf("got %d lines for 30 failures, want 1 to %d", bad, seconds)
 	}
 }

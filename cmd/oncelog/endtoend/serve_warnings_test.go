@@ -27,9 +27,9 @@ func TestRetentionBelowOneSegmentIsWarnedOf(t *testing.T) {
 		{"update fitted --segment-bytes 8MiB", "--segment-bytes"},
 		{"update fitted --segment-age 1d", "--segment-age"},
 	} {
-		said := g.startCommand(strings.Fields("topic " + c.command)...).wait(exitOK)
-		if (said == "") != (c.names == "") || !strings.Contains(said, c.names) || strings.Count(said, "\n") > 1 {
-			t.Errorf("topic %s said %q, want one warning about %q", c.command, said, c.names)
+		stderr := g.startCommand(strings.Fields("topic " + c.command)...).wait(exitOK)
+		if (stderr == "") != (c.names == "") || !strings.Contains(stderr, c.names) || strings.Count(stderr, "\n") > 1 {
+			t.Errorf("topic %s printed %q, want one warning about %q", c.command, stderr, c.names)
 		}
 	}
 }
@@ -45,21 +45,23 @@ func TestAdviceOnRetentionFreesAFullStore(t *testing.T) {
 		_, err := g.client.AppendKeyed(t.Context(), "t", 0, fmt.Sprint(n), customers(0, 400))
 		return err
 	}
+
 	var err error
 	for err == nil {
 		err = appendMore()
 	}
 	if !errors.Is(err, producer.CodeStorageFull) {
-		t.Fatal(err)
+		t.Fatalf("append = %v, want storage-full", err)
 	}
 	g.awaitFindings(t, 3, "--segment-bytes")
 
-	said := g.startCommand("topic", "update", "t", "--retention-bytes", "2MiB", "--segment-bytes", "1MiB").wait(exitOK)
-	_, command, _ := strings.Cut(said, "run: oncelog ")
+	stderr := g.startCommand("topic", "update", "t", "--retention-bytes", "2MiB", "--segment-bytes", "1MiB").wait(exitOK)
+	_, command, _ := strings.Cut(stderr, "run: oncelog ")
 	words := strings.Fields(command)
 	if !slices.Contains(words, "-N") {
-		t.Fatalf("no trim is advised: %q", said)
+		t.Fatalf("topic update printed %q, want advice to trim", stderr)
 	}
+
 	words[slices.Index(words, "-N")] = "-100"
 	g.oncelog(words...)
 	eventually(t, appendMore)
@@ -70,10 +72,11 @@ func TestServerWarnsOnceOfTicketsThatARestartEnds(t *testing.T) {
 	for warnings, flags := range [][]string{{"--secret-key-file", writeTempFile(t, strings.Repeat("k", 32))}, nil} {
 		g := newServerProcess(t, newStoreInMockS3(t).withServeFlags(flags...)...)
 		for range 2 {
-			answer, err := http.Post(g.url+"/tickets", "application/json", strings.NewReader(`{"path":"/topics/t/records"}`))
+			resp, err := http.Post(g.url+"/tickets", "application/json", strings.NewReader(`{"path":"/topics/t/records"}`))
 			must(t, err)
-			answer.Body.Close()
+			resp.Body.Close()
 		}
+
 		g.stop()
 		if log := g.logs.tail(100); strings.Count(log, "tickets work only on this server") != warnings {
 			t.Errorf("with %q, want %d warnings:\n%s", flags, warnings, log)
