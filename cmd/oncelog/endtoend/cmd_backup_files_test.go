@@ -30,6 +30,7 @@ func TestRestoreUnpacksCompressedBackups(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--auto-create-topics", "1")
 	g.appendTexts("orders", "a", "b")
+
 	backup := []byte(g.oncelog("backup", "-"))
 	encoder, err := zstd.NewWriter(nil)
 	must(t, err)
@@ -43,7 +44,7 @@ func TestRestoreUnpacksCompressedBackups(t *testing.T) {
 		checksumFile string
 		checksum     []byte
 		code         int
-		says         string
+		wantOutput   string
 	}{
 		"gzip":                     {"b", gz, "", nil, exitOK, restored},
 		"zstd from a pipe":         {"-", zst, "", nil, exitOK, restored},
@@ -52,8 +53,9 @@ func TestRestoreUnpacksCompressedBackups(t *testing.T) {
 		"wrong checksum":           {"b.gz", gz, "b.sha256", sum(nil), exitDamaged, "SHA-256"},
 		"half a gzip file":         {"b", gz[:len(gz)/2], "", nil, exitDamaged, "cannot be unpacked with gzip"},
 		"only a gzip header":       {"b", gz[:4], "", nil, exitDamaged, "cannot be unpacked with gzip"},
-		"half a zstd file":         {"b", zst[:len(zst)/2], "", nil, exitDamaged, "cannot be unpacked with zstd"},
-		"xz":                       {"b", []byte("\xfd7zXZ\x00\x00\x04"), "", nil, exitFailure, "compressed with xz"},
+
+		"half a zstd file": {"b", zst[:len(zst)/2], "", nil, exitDamaged, "cannot be unpacked with zstd"},
+		"xz":               {"b", []byte("\xfd7zXZ\x00\x00\x04"), "", nil, exitFailure, "compressed with xz"},
 	} {
 		dir, source := t.TempDir(), c.file
 		if source != "-" {
@@ -64,15 +66,15 @@ func TestRestoreUnpacksCompressedBackups(t *testing.T) {
 			must(t, os.WriteFile(filepath.Join(dir, c.checksumFile), c.checksum, 0o600))
 		}
 
-		var said bytes.Buffer
+		var output bytes.Buffer
 		code := runCommand(t.Context(), []string{"restore", source, filepath.Join(dir, "data")}, bytes.NewReader(c.content),
-			&said, &said)
+			&output, &output)
 
-		if code != c.code || !strings.Contains(said.String(), c.says) {
-			t.Errorf("%s: exit code %d with %q, want %d with %q", name, code, &said, c.code, c.says)
+		if code != c.code || !strings.Contains(output.String(), c.wantOutput) {
+			t.Errorf("%s: exit code %d with %q, want %d with %q", name, code, &output, c.code, c.wantOutput)
 		}
 		if _, err := os.Stat(filepath.Join(dir, "data", "oncelog.db")); (err == nil) != (c.code == exitOK) {
-			t.Errorf("%s: looking for the store gives %v, want a store only after a success", name, err)
+			t.Errorf("%s: Stat of the store = %v, want a store only after a success", name, err)
 		}
 	}
 }
@@ -86,16 +88,19 @@ func TestBackupDealsWithTheFilesOfKilledRuns(t *testing.T) {
 		must(t, os.WriteFile(filepath.Join(dir, file), nil, 0o600))
 	}
 
-	code, _, said := g.runWithInput("", "backup", filepath.Join(dir, "nightly.db"))
+	code, _, output := g.runWithInput("", "backup", filepath.Join(dir, "nightly.db"))
 
 	left, err := filepath.Glob(filepath.Join(dir, "*.part"))
 	must(t, err)
-	if code != exitOK || len(left) != 2 || filepath.Base(left[0]) != other || filepath.Base(left[1]) != foreign {
-		t.Errorf("the exit code is %d, and %q are left; want 0, %s and %s", code, left, other, foreign)
+	if code != exitOK {
+		t.Errorf("got exit code %d, want 0", code)
 	}
-	if !strings.Contains(said, own[0]) || !strings.Contains(said, other+" is an unfinished backup") ||
-		strings.Contains(said, foreign) {
-		t.Errorf("the command says %q, want it to name the files of oncelog and no others", said)
+	if len(left) != 2 || filepath.Base(left[0]) != other || filepath.Base(left[1]) != foreign {
+		t.Errorf("got the files %q, want %s and %s", left, other, foreign)
+	}
+	if !strings.Contains(output, own[0]) || !strings.Contains(output, other+" is an unfinished backup") ||
+		strings.Contains(output, foreign) {
+		t.Errorf("backup printed %q, want it to name oncelog's files and no others", output)
 	}
 }
 
@@ -114,10 +119,10 @@ func TestCheckNamesSnapshotsThatItCannotVerify(t *testing.T) {
 		g.restart(false)
 		g.stop()
 
-		said := g.oncelog("check", g.data)
+		output := g.oncelog("check", g.data)
 
-		if strings.Contains(said, "cannot be verified") != isTrimmed || !strings.Contains(said, "no problems") {
-			t.Errorf("with a trim %t, check says %q; want no problems, and a note only after a trim", isTrimmed, said)
+		if strings.Contains(output, "cannot be verified") != isTrimmed || !strings.Contains(output, "no problems") {
+			t.Errorf("trimmed %t: check printed %q, want no problems, and a note only after a trim", isTrimmed, output)
 		}
 	}
 }

@@ -33,9 +33,8 @@ type sentBatch struct {
 	baseOffset int64
 }
 
-// senders append from several producers, each batch of every third sent twice, and keep
-// what has been acknowledged.
-type senders struct {
+// backupLoad appends from several producers, sends every third batch twice, and records the acknowledged batches.
+type backupLoad struct {
 	client *producer.Client
 
 	mu     sync.Mutex
@@ -44,14 +43,14 @@ type senders struct {
 	more   *sync.Cond
 }
 
-func (s *senders) have() []sentBatch {
+func (s *backupLoad) acknowledged() []sentBatch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.acked)
 }
 
-// wait waits until so many batches are acknowledged.
-func (s *senders) wait(n int) {
+// wait waits until n batches are acknowledged or a producer has failed.
+func (s *backupLoad) wait(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.acked) < n && !s.failed {
@@ -59,7 +58,7 @@ func (s *senders) wait(n int) {
 	}
 }
 
-func (s *senders) run(ctx context.Context, partitions int) error {
+func (s *backupLoad) run(ctx context.Context, partitions int) error {
 	id, err := s.client.AllocateProducer(ctx)
 	if err != nil {
 		return err
@@ -83,7 +82,7 @@ func (s *senders) run(ctx context.Context, partitions int) error {
 	return nil
 }
 
-func (s *senders) send(ctx context.Context, b *sentBatch, twice bool) error {
+func (s *backupLoad) send(ctx context.Context, b *sentBatch, twice bool) error {
 	ack, err := s.client.AppendBatch(ctx, "t", b.partition, &b.Sequence, b.body)
 	if err != nil || ack.BaseOffset == nil {
 		return err
@@ -96,7 +95,7 @@ func (s *senders) send(ctx context.Context, b *sentBatch, twice bool) error {
 			return err
 		}
 		if !again.Duplicate || *again.BaseOffset != b.baseOffset {
-			return fmt.Errorf("sent again: %+v", again)
+			return fmt.Errorf("a retry got %+v, want a duplicate at offset %d", again, b.baseOffset)
 		}
 	}
 
@@ -107,16 +106,16 @@ func (s *senders) send(ctx context.Context, b *sentBatch, twice bool) error {
 	return nil
 }
 
-// TestBackupUnderLoad takes backups while appends with retries run. Each one, restored,
-// knows every batch that was acknowledged before it was asked for: sent again, it is a
-// duplicate at its old offset. Both servers then pass oncelog verify.
+// TestBackupUnderLoad takes backups during appends with retries. Each restored backup must know every batch that was
+// acknowledged before the backup was requested: a retry is a duplicate at its old offset. Both servers then pass
+// oncelog verify.
 func TestBackupUnderLoad(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	const partitions, workers = 2, 4
 	g := newServerProcess(t)
 	g.createTopic("t", partitions, openapi.TopicConfig{})
-	s := &senders{client: g.client}
+	s := &backupLoad{client: g.client}
 	s.more = sync.NewCond(&s.mu)
 
 	ctx, stop := context.WithCancel(t.Context())
@@ -125,7 +124,7 @@ func TestBackupUnderLoad(t *testing.T) {
 		group.Go(func() error {
 			err := s.run(ctx, partitions)
 			if err == nil || ctx.Err() != nil {
-				return nil //nolint:nilerr // it was to end
+				return nil //nolint:nilerr // the test has stopped the load
 			}
 			s.mu.Lock()
 			s.failed = true
@@ -138,13 +137,13 @@ func TestBackupUnderLoad(t *testing.T) {
 	var files [2]string
 	var before [2][]sentBatch
 	for i := range files {
-		s.wait(len(s.have()) + 100)
+		s.wait(len(s.acknowledged()) + 100)
 		files[i] = filepath.Join(t.TempDir(), "backup.db")
-		before[i] = s.have()
+		before[i] = s.acknowledged()
 		g.oncelog("backup", files[i])
 	}
 
-	s.wait(len(s.have()) + 20) // so that there is something that no backup has
+	s.wait(len(s.acknowledged()) + 20) // so that there is something that no backup has
 	stop()
 	if err := group.Wait(); err != nil {
 		t.Fatal(err)
@@ -156,25 +155,28 @@ func TestBackupUnderLoad(t *testing.T) {
 		h.oncelog("restore", file, h.data)
 		h.start()
 		h.oncelog("verify")
-		stored := h.total("t", partitions)
+		stored := h.countRecords("t", partitions)
 
 		for _, b := range before[i] {
 			ack, err := h.client.AppendBatch(t.Context(), "t", b.partition, &b.Sequence, b.body)
 			if err != nil || !ack.Duplicate || ack.BaseOffset != nil && *ack.BaseOffset != b.baseOffset {
-				t.Fatalf("backup %d, a retry of %+v at offset %d: %+v, %v", i, b.Sequence, b.baseOffset, ack, err)
+				t.Fatalf("backup %d: a retry of %+v = %+v, %v; want a duplicate at offset %d",
+					i, b.Sequence, ack, err, b.baseOffset)
 			}
 		}
 
-		if now, all := h.total("t", partitions), g.total("t", partitions); now != stored || now >= all ||
-			now < 2*int64(len(before[i])) {
-			t.Errorf("backup %d has %d records, %d after the retries; %d batches were acknowledged before it, and the server has %d records",
-				i, stored, now, len(before[i]), all)
+		now, all := h.countRecords("t", partitions), g.countRecords("t", partitions)
+		if now != stored {
+			t.Errorf("backup %d: got %d records after the retries, want %d as before", i, now, stored)
+		}
+		if acked := 2 * int64(len(before[i])); now < acked || now >= all {
+			t.Errorf("backup %d: got %d records, want at least %d and fewer than %d", i, now, acked, all)
 		}
 		h.oncelog("verify")
 	}
 }
 
-// TestBackupFollowsNoLinks: root may make backups in a directory of somebody else.
+// Root may write backups into another user's directory, so backup must not follow links there.
 func TestBackupFollowsNoLinks(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
@@ -182,32 +184,20 @@ func TestBackupFollowsNoLinks(t *testing.T) {
 	file, secret := filepath.Join(dir, "backup.db"), filepath.Join(dir, "secret")
 	must(t, os.WriteFile(secret, []byte("secret"), 0o600))
 	must(t, os.Symlink("secret", file+digestSuffix))
+
 	out, err := exec.Command("oncelog", "backup", "--url", g.url, file).CombinedOutput()
 	if text, errRead := os.ReadFile(secret); err != nil || errRead != nil || string(text) != "secret" {
-		t.Errorf("the file behind the link says %q, %v\n%s", text, errRead, out)
+		t.Errorf("the link's target has %q (%v), want it unchanged; backup ended with %v\n%s", text, errRead, err, out)
 	}
 }
 
-// total is how many records a topic has ever had.
-func (g *serverProcess) total(topic string, partitions int) (n int64) {
-	g.tb.Helper()
-	for p := range partitions {
-		info, err := g.client.Partition(context.Background(), topic, p)
-		if err != nil {
-			g.tb.Fatal(err)
-		}
-		n += info.NextOffset
-	}
-	return n
-}
-
-// halfway is a proxy that gives half of a backup and then does something.
-type halfway struct {
+// halfBackupProxy forwards the first half of a backup, and passes the rest to its function then.
+type halfBackupProxy struct {
 	target string
 	then   func(w http.ResponseWriter, rest io.Reader)
 }
 
-func (p *halfway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (p *halfBackupProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	resp, err := http.Get(p.target + r.URL.Path)
 	if err != nil {
 		panic(err)
@@ -230,9 +220,8 @@ func (p *halfway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.then(w, resp.Body)
 }
 
-// TestBackupThatDoesNotCome: whatever becomes of a backup on the way, no file looks whole
-// that is not.
-func TestBackupThatDoesNotCome(t *testing.T) {
+// Whatever goes wrong during the transfer, an incomplete backup must not look complete.
+func TestFailedBackupLeavesNoFileThatLooksComplete(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
@@ -241,31 +230,32 @@ func TestBackupThatDoesNotCome(t *testing.T) {
 
 	half := make(chan struct{})
 	wait := func(_ http.ResponseWriter, _ io.Reader) { half <- struct{}{}; <-half }
+
 	for _, tc := range []struct {
-		name, said string
-		then       func(w http.ResponseWriter, rest io.Reader)
-		now        func() error // when half of it has come
-		code       int
-		left       int
+		name, wantStderr string
+		then             func(w http.ResponseWriter, rest io.Reader)
+		now              func() error // called when half of the backup has been sent
+		code             int
+		left             int
 	}{
 		{
-			name: "cut off", said: "broke off after",
+			name: "cut off", wantStderr: "broke off after",
 			then: func(http.ResponseWriter, io.Reader) { panic(http.ErrAbortHandler) }, code: exitFailure,
 		},
-		{name: "a bit is another", said: "the backup's SHA-256 is", then: func(w http.ResponseWriter, rest io.Reader) {
+		{name: "a bit is another", wantStderr: "the backup's SHA-256 is", then: func(w http.ResponseWriter, rest io.Reader) {
 			b, _ := io.ReadAll(rest)
 			b[len(b)-1] ^= 1
 			_, _ = w.Write(b)
 		}, code: exitFailure},
 		{
-			name: "interrupted", said: "interrupted", then: wait,
+			name: "interrupted", wantStderr: "interrupted", then: wait,
 			now: func() error { return client.Process.Signal(syscall.SIGINT) }, code: exitFailure,
 		},
-		// Nobody can tidy up then. What is left says that it is a part.
+		// A killed command cannot clean up, but the name of the remaining file ends in .part.
 		{name: "killed", then: wait, now: func() error { return client.Process.Kill() }, code: -1, left: 1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			proxy := httptest.NewServer(&halfway{g.url, tc.then})
+			proxy := httptest.NewServer(&halfBackupProxy{g.url, tc.then})
 			defer proxy.Close()
 			dir := t.TempDir()
 			client = exec.Command("oncelog", "backup", "--url", proxy.URL, filepath.Join(dir, "backup.db"))
@@ -274,6 +264,7 @@ func TestBackupThatDoesNotCome(t *testing.T) {
 			if err := client.Start(); err != nil {
 				t.Fatal(err)
 			}
+
 			if tc.now != nil {
 				<-half
 				if err := tc.now(); err != nil {
@@ -281,24 +272,23 @@ func TestBackupThatDoesNotCome(t *testing.T) {
 				}
 			}
 
-			client.Wait() //nolint:errcheck // the code says it
+			client.Wait() //nolint:errcheck // the exit code is checked below
 			if tc.now != nil {
 				half <- struct{}{}
 			}
-			if code := client.ProcessState.ExitCode(); code != tc.code || !strings.Contains(stderr.String(), tc.said) {
-				t.Errorf("code %d, %s", code, &stderr)
+			if code := client.ProcessState.ExitCode(); code != tc.code || !strings.Contains(stderr.String(), tc.wantStderr) {
+				t.Errorf("got exit code %d with %q, want %d with %q", code, &stderr, tc.code, tc.wantStderr)
 			}
 
 			left, err := filepath.Glob(filepath.Join(dir, "*"))
 			if err != nil || len(left) != tc.left || tc.left == 1 && !strings.HasSuffix(left[0], ".part") {
-				t.Errorf("left behind: %v, %v", left, err)
+				t.Errorf("got the files %v, %v; want %d, ending in .part", left, err, tc.left)
 			}
 		})
 	}
 }
 
-// TestBackupOfADyingServer: the server is killed while it sends. When it is back, nothing
-// of the copy is left in its directory.
+// The server is killed while it sends a backup. After the restart, its directory has no remains of the backup.
 func TestBackupOfADyingServer(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -313,13 +303,13 @@ func TestBackupOfADyingServer(t *testing.T) {
 
 	g.kill()
 	if n, err := io.Copy(io.Discard, resp.Body); err == nil {
-		t.Errorf("%d of %d bytes look like a whole backup", n, resp.ContentLength)
+		t.Errorf("read %d of %d bytes without an error, want an error", n, resp.ContentLength)
 	}
 
 	g.start()
 	left, err := os.ReadDir(g.data)
 	if err != nil || len(left) != 4 { // the file and its journal
-		t.Errorf("in the data directory are %v, %v", left, err)
+		t.Errorf("the data directory has %v, %v; want 4 files", left, err)
 	}
 
 	g.oncelog("backup", filepath.Join(t.TempDir(), "backup.db"))

@@ -25,7 +25,7 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// What the tool counts is what the topic holds.
+// The numbers that bench reports agree with the contents of the topic.
 func TestBenchNumbersAgree(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -34,27 +34,33 @@ func TestBenchNumbersAgree(t *testing.T) {
 		g.oncelog("topic", "create", topic, "--partitions", "3")
 		out := g.oncelog("bench", topic, "--output", "json", "--duration", "200ms", "--connections", "4",
 			"--record-size", "100B", "--batch-size", strconv.Itoa(size), "--retries", "0.3", fmt.Sprint("--keys=", size == 1))
+
 		var r benchReport
 		if err := json.Unmarshal([]byte(out), &r); err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("decoding the report: %v\n%s", err, out)
 		}
 
 		held := g.countRecords(topic, 3)
 		a := r.Appends
-		if a.Requests < 4 || a.Records != a.Requests*int64(size) || a.Bytes != 100*a.Records || a.Records > held ||
-			a.Refused != 0 {
-			t.Errorf("%+v of %d records", a, held)
+		if a.Requests < 4 || a.Refused != 0 {
+			t.Errorf("got %d requests and %d refusals, want at least 4 and none", a.Requests, a.Refused)
+		}
+		if a.Records != a.Requests*int64(size) || a.Bytes != 100*a.Records {
+			t.Errorf("got %+v, want %d records per request and 100 bytes per record", a, size)
+		}
+		if a.Records > held {
+			t.Errorf("got %d appended records, want at most the topic's %d", a.Records, held)
 		}
 		if a.P50Ms <= 0 || a.P50Ms > a.P99Ms || a.P99Ms > a.LongestMs {
-			t.Errorf("%+v", a)
+			t.Errorf("got %+v, want 0 < p50 <= p99 <= longest", a)
 		}
 		if r.Reads.Records != held {
-			t.Errorf("%d records were read, the topic holds %d", r.Reads.Records, held)
+			t.Errorf("bench read %d records, want the topic's %d", r.Reads.Records, held)
 		}
 	}
 }
 
-// TestBenchClaimsAndNewTopics: both are measured against the appends, and no topic is left behind.
+// Claims and topic creations are measured relative to the appends, and bench leaves no topic behind.
 func TestBenchClaimsAndNewTopics(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
@@ -62,20 +68,22 @@ func TestBenchClaimsAndNewTopics(t *testing.T) {
 		"3", "--partitions", "3")
 	var r benchReport
 	if err := json.Unmarshal([]byte(out), &r); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("decoding the report: %v\n%s", err, out)
 	}
-	if r.Claims.Requests < 1 || r.Claims.Requests > r.Reads.Records || r.ClaimsRatio <= 0 || r.NewTopics.Requests < 3 ||
-		r.NewTopicsRatio <= 0 {
-		t.Error(out)
+	if r.Claims.Requests < 1 || r.Claims.Requests > r.Reads.Records || r.ClaimsRatio <= 0 {
+		t.Errorf("got %s, want from 1 to %d claims and a positive ratio", out, r.Reads.Records)
+	}
+	if r.NewTopics.Requests < 3 || r.NewTopicsRatio <= 0 {
+		t.Errorf("got %s, want at least 3 new topics and a positive ratio", out)
 	}
 
 	if left := g.oncelog("topic", "list"); strings.Contains(left, "bench-") {
-		t.Error(left)
+		t.Errorf("got the topics %q, want none of bench's", left)
 	}
 }
 
-// newRewritingProxy is a proxy in front of the server that may change the nth answer to an append, and
-// the others if n is 0.
+// newRewritingProxy returns a proxy that passes each response to change. n counts the appends from 1, and is 0 for
+// other requests.
 func (g *serverProcess) newRewritingProxy(change func(n int64, r *http.Response, body string) string) *httputil.ReverseProxy {
 	g.tb.Helper()
 	to, err := url.Parse(g.url)
@@ -106,9 +114,9 @@ func (g *serverProcess) newRewritingProxy(change func(n int64, r *http.Response,
 	return proxy
 }
 
-// A server that answers wrongly is found out, whatever its rates are. With one connection
-// and a retry of every second batch, the third append is the first retry.
-func TestBenchFindsWrongAnswers(t *testing.T) {
+// bench detects wrong responses, however fast the server is. With one connection and a retry of every second batch, the
+// third append is the first retry.
+func TestBenchDetectsWrongResponses(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	nth := func(n int64, old, changed string) func(int64, *http.Response, string) string {
@@ -148,7 +156,8 @@ func TestBenchFindsWrongAnswers(t *testing.T) {
 		"the wrong nextSeq":         {nth(1, `"nextSeq":1`, `"nextSeq":2`), "wrong answer to 1 new records"},
 		"no offset":                 {nth(1, `"baseOffset"`, `"offset"`), "wrong answer to 1 new records"},
 		"a record is lost":          {holds(-1), atTheEnd},
-		"a record is there twice":   {holds(1), atTheEnd},
+
+		"a record is there twice": {holds(1), atTheEnd},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := httptest.NewServer(g.newRewritingProxy(c.change))
@@ -160,14 +169,14 @@ func TestBenchFindsWrongAnswers(t *testing.T) {
 			out, err := exec.Command("oncelog", "bench", "--url", s.URL, "--duration", duration, "--connections", "1",
 				"--retries", "0.5").CombinedOutput()
 			if err == nil || !strings.Contains(string(out), c.want) {
-				t.Errorf("%v: %s, want %q", err, out, c.want)
+				t.Errorf("bench = %v with %q, want a failure with %q", err, out, c.want)
 			}
 		})
 	}
 }
 
-// What may pass by itself is counted and sent again, whether it was stored or not. The
-// answers come in chunks, as from some proxies.
+// Batches with a retryable error are counted and sent again, whether or not they were stored. The responses are
+// chunked, as those of some proxies are.
 func TestBenchSendsRefusedBatchesAgain(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
@@ -184,7 +193,7 @@ func TestBenchSendsRefusedBatchesAgain(t *testing.T) {
 	out := g.oncelog("bench", "--url", s.URL, "--output", "json", "--duration", "100ms", "--connections", "2")
 	var r benchReport
 	if err := json.Unmarshal([]byte(out), &r); err != nil || r.Appends.Refused != 3 || r.Reads == nil {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("got the report %s (%v), want 3 refused appends and the reads", out, err)
 	}
 }
 
@@ -214,20 +223,20 @@ func TestBenchCredentials(t *testing.T) {
 
 	args := []string{"bench", "--url", s.URL, "--ca-file", ca, "--duration", "50ms", "--connections", "2"}
 	if out, err := exec.Command("oncelog", append(args, "--token-file", token)...).CombinedOutput(); err != nil {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("with --token-file, bench = %v, want success\n%s", err, out)
 	}
 
 	cmd := exec.Command("oncelog", args...)
 	cmd.Env = append(os.Environ(), "ONCELOG_TOKEN=secret")
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("with ONCELOG_TOKEN, bench = %v, want success\n%s", err, out)
 	}
 	if out, err := exec.Command("oncelog", args...).CombinedOutput(); err == nil {
-		t.Errorf("without a token: %s", out)
+		t.Errorf("without a token, bench succeeded, want a failure\n%s", out)
 	}
 }
 
-// Whoever interrupts a run gets what has been measured so far, and no topic is left.
+// An interrupted run reports what it has measured so far, and leaves no topic behind.
 func TestBenchInterrupted(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
@@ -250,7 +259,7 @@ func TestBenchInterrupted(t *testing.T) {
 	select {
 	case <-appended:
 	case <-time.After(startTimeout):
-		t.Error("nothing is appended")
+		t.Error("timed out waiting for 100 appends")
 	}
 
 	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
@@ -258,11 +267,13 @@ func TestBenchInterrupted(t *testing.T) {
 	}
 	err := cmd.Wait()
 	var r benchReport
-	if json.Unmarshal(stdout.Bytes(), &r) != nil || r.Appends == nil || cmd.ProcessState.ExitCode() != exitFailure ||
-		!strings.Contains(stderr.String(), "interrupted") {
-		t.Errorf("%v: %s%s", err, &stdout, &stderr)
+	if json.Unmarshal(stdout.Bytes(), &r) != nil || r.Appends == nil {
+		t.Errorf("got %q, want a report of the appends", &stdout)
+	}
+	if cmd.ProcessState.ExitCode() != exitFailure || !strings.Contains(stderr.String(), "interrupted") {
+		t.Errorf("bench = %v with %q, want a failure that mentions the interruption", err, &stderr)
 	}
 	if topics, err := g.client.Topics(context.Background(), producer.Page{}); err != nil || len(topics.Items) > 0 {
-		t.Errorf("topics are left: %+v, %v", topics.Items, err)
+		t.Errorf("Topics = %+v, %v; want none", topics.Items, err)
 	}
 }

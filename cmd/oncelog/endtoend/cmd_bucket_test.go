@@ -18,7 +18,7 @@ import (
 func TestBucketUsage(t *testing.T) {
 	t.Parallel()
 	endpoint := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		t.Errorf("%s %s", r.Method, r.URL)
+		t.Errorf("got %s %s, want no request", r.Method, r.URL)
 	}))
 	defer endpoint.Close()
 	const url = "s3://bucket/prefix"
@@ -78,13 +78,16 @@ func TestBucketInitIfNotExists(t *testing.T) {
 		defer s3.mu.Unlock()
 		do()
 	}
+
 	wantExit(t, exitOK, "has an empty store", step...)
+
 	s3.setRefusal(func(r *http.Request) (int, string) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
-			t.Errorf("%s %s changes the bucket", r.Method, r.URL)
+			t.Errorf("got %s %s, want no request that changes the bucket", r.Method, r.URL)
 		}
 		return 0, ""
 	})
+
 	wantExit(t, exitOK, "already has a store", step...)
 	wantExit(t, exitFailure, "not empty", s3.withBucketFlags("bucket", "init", mockBucket)...)
 	wantExit(t, exitUsage, "cannot be combined",

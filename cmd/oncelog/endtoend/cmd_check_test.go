@@ -17,10 +17,11 @@ func TestCheckFindsDamage(t *testing.T) {
 	const payload = "a payload that is found nowhere else in the file"
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	cmd := exec.Command("oncelog", "produce", "--url", g.url, "t")
 	cmd.Stdin = strings.NewReader("before\n" + payload + "\nafter\n")
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("produce: %v\n%s", err, out)
 	}
 
 	g.stop()
@@ -42,13 +43,13 @@ func TestCheckFindsDamage(t *testing.T) {
 		return os.WriteFile(path, bytes.ReplaceAll(text, []byte(payload), []byte("A"+payload[1:])), 0o644)
 	})
 	if err != nil || changed == 0 {
-		t.Fatalf("%d changes, %v", changed, err)
+		t.Fatalf("changed %d copies of the payload (%v), want at least 1", changed, err)
 	}
 
 	out, err := exec.Command("oncelog", "check", copied).CombinedOutput()
 	exit, ok := err.(*exec.ExitError)
 	if !ok || exit.ExitCode() != exitDamaged || !strings.Contains(string(out), " found\n") {
-		t.Errorf("check: %v\n%s", err, out)
+		t.Errorf("check = %v, want exit code %d and a count of problems\n%s", err, exitDamaged, out)
 	}
 	t.Logf("check: %s", out)
 }

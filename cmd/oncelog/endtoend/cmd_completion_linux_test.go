@@ -54,6 +54,7 @@ func TestTabInBash(t *testing.T) {
 			bash := exec.CommandContext(t.Context(), "bash", "--norc", "-i")
 			bash.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "TERM=dumb", "INPUTRC=" + os.DevNull}
 			bash.Dir, bash.Stdin, bash.SysProcAttr = home, typedOnTerminal(t, typed+"exit"), &syscall.SysProcAttr{Setsid: true}
+
 			screen, err := bash.CombinedOutput()
 			if got, _ := os.ReadFile(filepath.Join(home, "lines")); err != nil || string(got) != want {
 				t.Errorf("%v; completed to\n%swant\n%s\n%s", err, got, want, screen)

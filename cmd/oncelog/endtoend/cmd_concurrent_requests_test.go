@@ -21,10 +21,11 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// This file is about commands that make many requests at once, to be quick at a distance.
+// The tests in this file cover commands that send requests concurrently, to be fast despite network latency.
 
-// gathering returns a function that blocks its callers until so many have come. If they do not come, the test fails.
-func gathering(t *testing.T, callers int64) (arrive func()) {
+// newRequestBarrier returns a function that blocks until the given number of callers have arrived. The test fails if
+// they do not arrive in time.
+func newRequestBarrier(t *testing.T, callers int64) (arrive func()) {
 	t.Helper()
 	var come atomic.Int64
 	complete := make(chan struct{})
@@ -36,14 +37,14 @@ func gathering(t *testing.T, callers int64) (arrive func()) {
 		select {
 		case <-complete:
 		case <-time.After(startTimeout):
-			t.Errorf("only %d of %d requests were under way at once", come.Load(), callers)
+			t.Errorf("got %d requests in flight, want %d", come.Load(), callers)
 			release()
 		}
 	}
 }
 
-// TestCommandsAskAtOnce holds some requests of a command back until there is one for each topic or partition.
-func TestCommandsAskAtOnce(t *testing.T) {
+// TestCommandsSendRequestsConcurrently holds some requests of a command back until there is one for each topic or partition.
+func TestCommandsSendRequestsConcurrently(t *testing.T) {
 	t.Parallel()
 	const n = 4
 	g, other := newServerProcess(t), newServerProcess(t)
@@ -70,7 +71,7 @@ func TestCommandsAskAtOnce(t *testing.T) {
 		},
 		{"topic trim t0 --before latest --url URL", `^(POST|DELETE) `, ""},
 	} {
-		held, arrive, seen := regexp.MustCompile(c.held), gathering(t, n), new(atomic.Bool)
+		held, arrive, seen := regexp.MustCompile(c.held), newRequestBarrier(t, n), new(atomic.Bool)
 		proxy := startInterceptingProxy(t, g, func(_ http.ResponseWriter, r *http.Request) bool {
 			if held.MatchString(r.Method + " " + r.URL.Path) {
 				seen.Store(true)
@@ -79,9 +80,12 @@ func TestCommandsAskAtOnce(t *testing.T) {
 			return false
 		})
 
-		if got := g.oncelog(strings.Fields(strings.Replace(c.command, "URL", proxy, 1))...); !seen.Load() ||
-			!strings.Contains(got, c.prints) {
-			t.Errorf("%s: requests were held: %t; it has printed:\n%s", c.command, seen.Load(), got)
+		got := g.oncelog(strings.Fields(strings.Replace(c.command, "URL", proxy, 1))...)
+		if !seen.Load() {
+			t.Errorf("%s: got no request that matches %s", c.command, c.held)
+		}
+		if !strings.Contains(got, c.prints) {
+			t.Errorf("%s printed %q, want %q in it", c.command, got, c.prints)
 		}
 		if strings.HasPrefix(c.command, "copy") {
 			expectCopy(t, g, other, "t3")
@@ -138,7 +142,7 @@ func TestImportSpreadsItsLines(t *testing.T) {
 			input += line
 		}
 
-		arrive := gathering(t, 4)
+		arrive := newRequestBarrier(t, 4)
 		proxy := startInterceptingProxy(t, g, func(_ http.ResponseWriter, r *http.Request) bool {
 			if r.Method == http.MethodPost {
 				arrive()
@@ -146,17 +150,19 @@ func TestImportSpreadsItsLines(t *testing.T) {
 			return false
 		})
 
-		code, said := importFile(t, writeTempFile(t, input), topic, "--idempotency-key-from=each:/id",
+		code, output := importFile(t, writeTempFile(t, input), topic, "--idempotency-key-from=each:/id",
 			"--key-from=body:/customer", "--batch-bytes=5200", "--url", proxy)
-		if got := g.oncelog("consume", topic); code != c.code || code != exitOK && !strings.Contains(said, "line 61 ") ||
-			got != strings.Join(want, "") {
-			t.Errorf("%s: exit code %d, %d lines are stored; %s", topic, code, strings.Count(got, "\n"), said)
+		if code != c.code || code != exitOK && !strings.Contains(output, "line 61 ") {
+			t.Errorf("%s: got exit code %d with %q, want %d; a failure must name line 61", topic, code, output, c.code)
+		}
+		if got := g.oncelog("consume", topic); got != strings.Join(want, "") {
+			t.Errorf("%s: got %d lines, want those before line %d, in order", topic, strings.Count(got, "\n"), c.stored)
 		}
 	}
 }
 
 // importFile runs produce on a file, which unlike a pipe never makes it send a batch early.
-func importFile(t *testing.T, file string, args ...string) (code int, said string) {
+func importFile(t *testing.T, file string, args ...string) (code int, output string) {
 	t.Helper()
 	in, err := os.Open(file)
 	must(t, err)
@@ -170,11 +176,11 @@ func importFile(t *testing.T, file string, args ...string) (code int, said strin
 func TestResendAtOnceKeepsEachKeysOrder(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--push-allow", "127.0.0.1")
-	resendsInOrder(t, g, func(letters int) {
+	checkResendOrder(t, g, func(letters int) {
 		printed := strings.Split(g.oncelog("push", "resend", "t", "shop", "--all"), "\n")
 		for offset := range letters {
 			if !strings.HasPrefix(printed[offset], fmt.Sprintf("partition 0 offset %d  accepted", offset)) {
-				t.Fatalf("line %d is %q", offset, printed[offset])
+				t.Fatalf("line %d is %q, want that offset to be accepted", offset, printed[offset])
 			}
 		}
 	})
@@ -182,7 +188,7 @@ func TestResendAtOnceKeepsEachKeysOrder(t *testing.T) {
 
 func TestPageResendsAtOnce(t *testing.T) {
 	g := newPageServer(t, "--push-allow", "127.0.0.1")
-	resendsInOrder(t, g, func(letters int) {
+	checkResendOrder(t, g, func(letters int) {
 		p := openPage(t, g)
 		p.visit("#/consumers/t/shop", "shop – oncelog")
 		p.waitForText("#letters-open", fmt.Sprint(letters, " open"))
@@ -191,9 +197,9 @@ func TestPageResendsAtOnce(t *testing.T) {
 	})
 }
 
-// resendsInOrder makes four letters for each of six customers, and checks what their push with a concurrency of 4 sends
+// checkResendOrder makes four letters for each of six customers, and checks what their push with a concurrency of 4 sends
 // during resendAll.
-func resendsInOrder(t *testing.T, g *serverProcess, resendAll func(letters int)) {
+func checkResendOrder(t *testing.T, g *serverProcess, resendAll func(letters int)) {
 	t.Helper()
 	const letters, customers, concurrency = 24, 6, 4
 	g.createTopic("t", 1, openapi.TopicConfig{})
@@ -203,14 +209,15 @@ func resendsInOrder(t *testing.T, g *serverProcess, resendAll func(letters int))
 	g.awaitOpenDeadLetters("t", letters)
 
 	var mu sync.Mutex
-	got, busy, arrive := map[string][]int{}, map[string]bool{}, gathering(t, concurrency)
+	got, busy, arrive := map[string][]int{}, map[string]bool{}, newRequestBarrier(t, concurrency)
 	target := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		event, _ := strconv.Atoi(string(body))
 		key := r.Header.Get("Oncelog-Key")
 		mu.Lock()
 		if busy[key] || len(busy) == concurrency {
-			t.Errorf("event %d of %s has come beside %v", event, key, busy)
+			t.Errorf("got event %d of %s while %v are in flight, want one per key and at most %d",
+				event, key, busy, concurrency)
 		}
 
 		got[key], busy[key] = append(got[key], event), true
@@ -222,13 +229,16 @@ func resendsInOrder(t *testing.T, g *serverProcess, resendAll func(letters int))
 	}))
 	defer target.Close()
 	g.putPush("t", "shop", openapi.PushRequest{URL: target.URL, DeadLetterTopic: "dead", Concurrency: new(concurrency)})
+
 	resendAll(letters)
 	g.awaitOpenDeadLetters("t", 0)
+
 	mu.Lock()
 	defer mu.Unlock()
 	for key, events := range got {
 		if len(got) != customers || len(events) != letters/customers || !slices.IsSorted(events) {
-			t.Errorf("%d customers; %s has got %v", len(got), key, events)
+			t.Errorf("got %d keys, and %v for %s; want %d keys with %d ordered events each",
+				len(got), events, key, customers, letters/customers)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func TestConsumeAsConsumer(t *testing.T) {
 		c.interrupt(exitOK)
 		slices.Sort(got)
 		if !slices.Equal(got, want) {
-			t.Errorf("printed %q, not %q", got, want)
+			t.Errorf("consume printed %q, want %q", got, want)
 		}
 	}
 
@@ -51,16 +51,17 @@ func TestConsumeAsConsumer(t *testing.T) {
 	g.restart(true)
 	expect(more)
 	expect([]string{produce(9, 10)[0]}, "--output", "value")
+
 	at, err := g.client.Consumer(t.Context(), "t", "billing")
 	if err != nil || at.Lag != 0 || at.Held != 0 {
-		t.Errorf("%+v, %v", at, err)
+		t.Errorf("Consumer = %+v, %v; want no lag and no held partition", at, err)
 	}
 
 	json := g.startCommand("consume", "t", "--consumer", "other", "--from", "-1", "--output", "json")
 	for range 3 {
 		line, err := json.out.ReadString('\n')
 		if err != nil || !strings.HasPrefix(line, `{"partition":`) || !strings.Contains(line, `"valueText":"line `) {
-			t.Errorf("%q, %v", line, err)
+			t.Errorf("got the line %q, %v; want a record as JSON", line, err)
 		}
 	}
 	json.interrupt(exitOK)

@@ -23,6 +23,7 @@ func TestConsumeSelects(t *testing.T) {
 	g.oncelog("topic", "close", "t")
 
 	for flags, want := range map[string]string{
+
 		"--contains anna":                            "13",
 		"--contains anna --follow":                   "13",
 		"--contains anna --partition 0 --from 1":     "3",
@@ -49,13 +50,13 @@ func TestConsumeSelects(t *testing.T) {
 	} {
 		if code := runCommand(t.Context(), append([]string{"consume", "t", "--url", g.url}, strings.Fields(flags)...), nil,
 			io.Discard, io.Discard); code != exitUsage {
-			t.Errorf("%s: exit code %d", flags, code)
+			t.Errorf("%s: got exit code %d, want %d", flags, code, exitUsage)
 		}
 	}
 }
 
-// TestExportRestoresExactBytes: export.ndjson and each way of consume -o json have the same lines, from which produce
-// restores whitespace and a byte order mark.
+// export.ndjson and every mode of consume -o json give the same lines, from which produce restores whitespace and a
+// byte order mark.
 func TestExportRestoresExactBytes(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--auto-create-topics", "1")
@@ -63,7 +64,7 @@ func TestExportRestoresExactBytes(t *testing.T) {
 	for _, value := range values {
 		resp, err := http.Post(g.url+"/topics/t/records?key=k", "", strings.NewReader(value))
 		if err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
-			t.Fatalf("%q: %v, %v", value, resp, err)
+			t.Fatalf("POST %q = %v, %v; want 200", value, resp, err)
 		}
 	}
 
@@ -79,7 +80,7 @@ func TestExportRestoresExactBytes(t *testing.T) {
 	fmt.Fprint(restore.in, exported)
 	restore.wait(exitOK)
 	if copied, _ := g.download("/topics/copy/export.ndjson"); copied != exported {
-		t.Errorf("the copy has\n%s", copied)
+		t.Errorf("the copy has\n%swant\n%s", copied, exported)
 	}
 
 	var got []string
@@ -89,6 +90,6 @@ func TestExportRestoresExactBytes(t *testing.T) {
 		}
 	}
 	if fmt.Sprintf("%q", got) != fmt.Sprintf("%q", values) {
-		t.Errorf("restored %q", got)
+		t.Errorf("restored %q, want %q", got, values)
 	}
 }

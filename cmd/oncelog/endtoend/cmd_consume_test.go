@@ -34,8 +34,8 @@ func TestConsumeFollowsAddedPartitions(t *testing.T) {
 	follow.interrupt(exitOK)
 }
 
-// TestConsumeNoticesLostRecords expects an error if records were deleted before they could be read, or if the topic was
-// created again while nobody read it. At the old offset there is another record by then, and those before it would be missing.
+// consume fails if records were deleted before it could read them, or if the topic was recreated between two reads. The
+// old offset then has another record, and consume would miss the records before it.
 func TestConsumeNoticesLostRecords(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
@@ -70,7 +70,7 @@ func TestConsumeNoticesLostRecords(t *testing.T) {
 		follow.wantLine("old")
 		stop := time.AfterFunc(startTimeout, func() { follow.cmd.Process.Kill() }) //nolint:errcheck // it has ended
 		if stderr := follow.wait(exitFailure); !strings.Contains(stderr, c.want) {
-			t.Error(stderr)
+			t.Errorf("%s: consume printed %q, want %q in it", topic, stderr, c.want)
 		}
 		stop.Stop()
 	}
@@ -96,15 +96,14 @@ func TestConsumeNoticesANewTopic(t *testing.T) {
 			return false
 		})
 
-		if said := g.startCommand("consume", topic, "--url", f.URL).wait(exitFailure); !strings.Contains(said, want) {
-			t.Error(said)
+		if output := g.startCommand("consume", topic, "--url", f.URL).wait(exitFailure); !strings.Contains(output, want) {
+			t.Errorf("%s: consume printed %q, want %q in it", topic, output, want)
 		}
 	}
 }
 
-// TestConsumePausesAfterEmptyAnswers expects no storm of reads when something lets no
-// poll wait.
-func TestConsumePausesAfterEmptyAnswers(t *testing.T) {
+// If a proxy makes long polls return at once, consume pauses instead of flooding the server with reads.
+func TestConsumePausesAfterEmptyResponses(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
@@ -119,16 +118,15 @@ func TestConsumePausesAfterEmptyAnswers(t *testing.T) {
 	follow := g.startCommand("consume", "t", "--follow", "--url", f.URL)
 	for i, d := range f.awaitReadIntervals(t, 5)[1:] { // the first read only finds out where to begin
 		if d < 100*time.Millisecond {
-			t.Errorf("read %d came %v after the one before it", i+3, d)
+			t.Errorf("read %d came %v after the previous one, want at least 100ms", i+3, d)
 		}
 	}
 	follow.interrupt(exitOK)
 }
 
-// TestConsumeSaysThatItTries expects one line when the server fails and one when it is
-// back, however often it was asked and for however many partitions, and pauses that
-// grow between the tries.
-func TestConsumeSaysThatItTries(t *testing.T) {
+// consume prints one line when the server fails and one when it is back, whatever the number of retries and partitions.
+// The pauses between the retries grow.
+func TestConsumeReportsRetries(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	const failures = 8
@@ -156,10 +154,10 @@ func TestConsumeSaysThatItTries(t *testing.T) {
 		follow.wantLine(fmt.Sprint("line ", i))
 	}
 
-	said := strings.Split(strings.TrimSuffix(follow.interrupt(exitOK), "\n"), "\n")
-	if len(said) < 2 || !strings.Contains(said[0], "retrying for up to 1m") ||
-		said[len(said)-1] != "oncelog: the server answers again" {
-		t.Errorf("%q", said)
+	output := strings.Split(strings.TrimSuffix(follow.interrupt(exitOK), "\n"), "\n")
+	if len(output) < 2 || !strings.Contains(output[0], "retrying for up to 1m") ||
+		output[len(output)-1] != "oncelog: the server answers again" {
+		t.Errorf("consume printed %q, want the start of the retries first and their end last", output)
 	}
 
 	f.mu.Lock()
@@ -169,7 +167,7 @@ func TestConsumeSaysThatItTries(t *testing.T) {
 	for n, read := range f.reads {
 		if tried := tries[read.path]; tried > 0 {
 			if d := read.at.Sub(last[read.path]); d < min(least<<(tried-1), 800*time.Millisecond) {
-				t.Errorf("%s is tried again after %v, it has been tried %d times", read.path, d, tried)
+				t.Errorf("%s was retried %v after attempt %d, want a longer pause", read.path, d, tried)
 			}
 		}
 		if tries[read.path], last[read.path] = tries[read.path]+1, read.at; n >= failures {
@@ -178,23 +176,24 @@ func TestConsumeSaysThatItTries(t *testing.T) {
 	}
 }
 
-// TestProduceSaysThatItWaits expects a word about a server that is not there yet.
-func TestProduceSaysThatItWaits(t *testing.T) {
+// produce reports that it is waiting for a server that has not started yet.
+func TestProduceReportsRetries(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.kill()
+
 	p := g.startCommand("produce", "t")
 	p.in.Close()
 	p.awaitStderr("retrying for up to 2m")
 	g.start()
-	if said := p.wait(exitOK); !strings.Contains(said, "refused") || !strings.Contains(said, "the server answers again") {
-		t.Error(said)
+
+	if output := p.wait(exitOK); !strings.Contains(output, "refused") || !strings.Contains(output, "the server answers again") {
+		t.Errorf("produce printed %q, want the refused connection and the recovery", output)
 	}
 }
 
-// TestLogsAreReadable expects durations that people can read, those of the
-// configuration too.
+// Durations in the log, including those of the configuration, are text such as "30s".
 func TestLogsAreReadable(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--log-level", "debug", "--log-format", "json")
@@ -210,20 +209,20 @@ func TestLogsAreReadable(t *testing.T) {
 		}
 
 		if err := json.Unmarshal([]byte(line), &l); err != nil {
-			t.Fatalf("%v: %s", err, line)
+			t.Fatalf("decoding the log line %s: %v", line, err)
 		}
 		if l.Duration != nil {
 			durations++
 			text, ok := l.Duration.(string)
 			if _, err := time.ParseDuration(text); !ok || err != nil {
-				t.Errorf("duration %v in: %s", l.Duration, line)
+				t.Errorf("got the duration %v, want text with a unit: %s", l.Duration, line)
 			}
 		}
 		if l.Msg == "configuration" && (l.Flags["drain-timeout"] != "30s" || l.Flags["data"] != g.data) {
-			t.Errorf("configuration: %s", line)
+			t.Errorf("got %s, want drain-timeout 30s and data %s", line, g.data)
 		}
 	}
 	if durations < 2 {
-		t.Errorf("%d durations in the log:\n%s", durations, g.logs.tail(1000))
+		t.Errorf("got %d durations in the log, want at least 2:\n%s", durations, g.logs.tail(1000))
 	}
 }

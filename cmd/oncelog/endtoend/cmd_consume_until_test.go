@@ -23,7 +23,7 @@ func TestConsumeUntil(t *testing.T) {
 	g := newServerProcess(t)
 	g.createTopic("t", 2, openapi.TopicConfig{})
 
-	consume := func(flags string) (code int, values []string, said string) {
+	consume := func(flags string) (code int, values []string, output string) {
 		var out, errs bytes.Buffer
 		code = runCommand(t.Context(), append([]string{"consume", "t", "--url", g.url}, strings.Fields(flags)...), nil, &out, &errs)
 		return code, slices.Sorted(slices.Values(strings.Fields(out.String()))), errs.String()
@@ -60,30 +60,31 @@ func TestConsumeUntil(t *testing.T) {
 		"--cursor " + cursor + " --until " + afterA:     "",
 		"--cursor " + cursor + " -n3 --until " + afterB: "b0 b1",
 	} {
-		if code, values, said := consume(flags); code != exitOK || strings.Join(values, " ") != want || said != "" {
-			t.Errorf("%s: exit code %d, %q, want %q; %s", flags, code, values, want, said)
+		if code, values, output := consume(flags); code != exitOK || strings.Join(values, " ") != want || output != "" {
+			t.Errorf("%s: exit code %d, %q, want %q; %s", flags, code, values, want, output)
 		}
 	}
 
 	if printed := g.oncelog("consume", "t", "-o", "json", "--until", afterA); strings.Count(printed, "\n") != 2 {
-		t.Errorf("as JSON:\n%s", printed)
+		t.Errorf("as JSON, got %q, want 2 lines", printed)
 	}
-	if code, values, said := consume("--until 2200-01-01T00:00:00Z"); code != exitOK || len(values) != 6 ||
-		!strings.Contains(said, "in the future") {
-		t.Errorf("until a later time: exit code %d, %q; %s", code, values, said)
+	if code, values, output := consume("--until 2200-01-01T00:00:00Z"); code != exitOK || len(values) != 6 ||
+		!strings.Contains(output, "in the future") {
+		t.Errorf("until a future time: got exit code %d, %q and %q; want 0, 6 records and a warning",
+			code, values, output)
 	}
 
 	for _, flags := range []string{
 		"--until 5", "--until 2026-01-02T03:04:05", "--follow --until " + afterA, "--consumer c --until " + afterA,
 		"--from " + afterB + " --until " + afterA,
 	} {
-		if code, _, said := consume(flags); code != exitUsage || !strings.Contains(said, "--until") {
-			t.Errorf("%s: exit code %d; %s", flags, code, said)
+		if code, _, output := consume(flags); code != exitUsage || !strings.Contains(output, "--until") {
+			t.Errorf("%s: got exit code %d with %q, want a usage error about --until", flags, code, output)
 		}
 	}
 
 	g.oncelog("topic", "erase", "t", "--partition", "0", "--offset", "1")
-	if _, values, said := consume("--until " + afterA); strings.Join(values, " ") != "a0 a1" {
-		t.Errorf("after the first later record was erased: %q; %s", values, said)
+	if _, values, output := consume("--until " + afterA); strings.Join(values, " ") != "a0 a1" {
+		t.Errorf("after the first later record was erased, got %q, want a0 and a1; %s", values, output)
 	}
 }

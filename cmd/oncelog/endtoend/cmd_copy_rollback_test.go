@@ -13,8 +13,8 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// copiedOnce returns two servers after a copy of the offsets 2 to 9, which are 0 to 7 in the target.
-func copiedOnce(t *testing.T) (from, to *serverProcess) {
+// newServersAfterCopy returns two servers after a copy of the offsets 2 to 9, which are 0 to 7 in the target.
+func newServersAfterCopy(t *testing.T) (from, to *serverProcess) {
 	t.Helper()
 	from, to = newServerProcess(t), newServerProcess(t)
 	from.createTopic("t", 1, openapi.TopicConfig{})
@@ -40,10 +40,11 @@ func snapshotOfTarget(t *testing.T, g *serverProcess) (rollBack func()) {
 
 func TestCopyStopsAfterItsTargetWasRolledBack(t *testing.T) {
 	t.Parallel()
-	from, to := copiedOnce(t)
+	from, to := newServersAfterCopy(t)
 	rollBack := snapshotOfTarget(t, to)
 	from.appendCustomers(0, 10, 5)
 	to.oncelog("copy", from.url, to.url)
+
 	rollBack()
 	to.startCommand("copy", from.url, to.url).wait(exitFailure) // although there is nothing new to copy
 
@@ -51,8 +52,9 @@ func TestCopyStopsAfterItsTargetWasRolledBack(t *testing.T) {
 	from.appendCustomers(0, 15, 5)
 	why, advice, _ := strings.Cut(to.startCommand("copy", from.url, to.url).wait(exitFailure), "run: oncelog ")
 	if !strings.Contains(why, "the first of them is at offset 10 ") {
-		t.Fatal(why)
+		t.Fatalf("copy printed %q, want the first lost record at offset 10", why)
 	}
+
 	from.oncelog(strings.Fields(strings.Replace(advice, "OFFSET", "10", 1))...)
 	to.oncelog("copy", from.url, to.url)
 	expectCopy(t, from, to, "t")
@@ -60,7 +62,7 @@ func TestCopyStopsAfterItsTargetWasRolledBack(t *testing.T) {
 
 func TestCopyStopsIfItsTargetIsRolledBackDuringTheRun(t *testing.T) {
 	t.Parallel()
-	from, to := copiedOnce(t)
+	from, to := newServersAfterCopy(t)
 	rollBack, rollBackAgain := snapshotOfTarget(t, to), snapshotOfTarget(t, to)
 	from.appendCustomers(0, 10, 5)
 	to.oncelog("copy", from.url, to.url)
@@ -75,22 +77,23 @@ func TestCopyStopsIfItsTargetIsRolledBackDuringTheRun(t *testing.T) {
 		}
 		return false
 	})
-	if said := to.startCommand("copy", from.url, justBeforeTheAppend).wait(exitFailure); !strings.Contains(said,
-		"stored after the gap") || strings.Contains(said, "delete") {
-		t.Error(said)
+
+	output := to.startCommand("copy", from.url, justBeforeTheAppend).wait(exitFailure)
+	if !strings.Contains(output, "stored after the gap") || strings.Contains(output, "delete") {
+		t.Errorf("copy printed %q, want it to report the gap and not to advise a deletion", output)
 	}
 	to.startCommand("copy", from.url, to.url).wait(exitFailure) // that batch does not hide the gap
 
 	rollBackAgain()
 	if _, err := c.Next(t.Context(), &work[0]); err == nil || !strings.Contains(err.Error(), "has lost records") ||
 		countAppended(t, to, "t") != 8 {
-		t.Errorf("a plan from before the rollback went on: %v", err)
+		t.Errorf("with a plan from before the rollback, Next = %v, want lost records and no append", err)
 	}
 }
 
 func TestCopyTakesNoDeletionOrSeekForARollback(t *testing.T) {
 	t.Parallel()
-	from, to := copiedOnce(t)
+	from, to := newServersAfterCopy(t)
 	topic, err := to.client.Topic(t.Context(), "t")
 	must(t, err)
 
@@ -106,8 +109,8 @@ func TestCopyTakesNoDeletionOrSeekForARollback(t *testing.T) {
 	} {
 		from.appendCustomers(0, 10+5*i, 5)
 		c.on.oncelog(strings.Fields(c.command)...)
-		if said := to.startCommand("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "could not check") {
-			t.Errorf("after %s: %s", c.command, said)
+		if output := to.startCommand("copy", from.url, to.url).wait(exitOK); strings.Contains(output, "could not check") {
+			t.Errorf("after %s, copy printed %q, want no warning", c.command, output)
 		}
 	}
 }
@@ -120,11 +123,12 @@ func TestCopyOfAnEmptiedPartitionWarnsOnlyAfterARollback(t *testing.T) {
 			from, to := newServerProcess(t), newServerProcess(t)
 			expectWarning := func(want bool) {
 				t.Helper()
-				said := to.startCommand("copy", from.url, to.url).wait(exitOK)
-				if strings.Contains(said, "rolled back") != want {
-					t.Errorf("want a warning: %v, but copy says: %s", want, said)
+				output := to.startCommand("copy", from.url, to.url).wait(exitOK)
+				if strings.Contains(output, "rolled back") != want {
+					t.Errorf("copy printed %q, want a warning: %v", output, want)
 				}
 			}
+
 			from.createTopic("t", 1, openapi.TopicConfig{})
 			from.appendCustomers(0, 0, 10)
 			from.oncelog("topic", "trim", "t", "--before", firstOffset)
@@ -147,7 +151,7 @@ func TestCopyOfAnEmptiedPartitionWarnsOnlyAfterARollback(t *testing.T) {
 
 func TestCopyKeepsOneMarkerForATopic(t *testing.T) {
 	t.Parallel()
-	from, to := copiedOnce(t)
+	from, to := newServersAfterCopy(t)
 	markers := make(chan string, 10)
 	proxy := startInterceptingProxy(t, to, func(_ http.ResponseWriter, r *http.Request) bool {
 		if r.Method == http.MethodPut && strings.HasPrefix(r.URL.Path, "/producers/copied-") {
@@ -161,7 +165,7 @@ func TestCopyKeepsOneMarkerForATopic(t *testing.T) {
 	}
 
 	if len(markers) != 2 {
-		t.Fatalf("two runs wrote %d markers", len(markers))
+		t.Fatalf("two runs wrote %d markers, want 2", len(markers))
 	}
 	for _, want := range []string{"404 ", "200 "} {
 		if got := fetchText(to.url + <-markers); !strings.HasPrefix(got, want) {
@@ -202,12 +206,14 @@ func TestCopyAfterTheMoveClaimsNoLoss(t *testing.T) {
 	from, to := trimmedSource(t), newServerProcess(t)
 	to.oncelog("copy", from.url, to.url)
 	appendNumbered(t, to, "live", manyRecords)
-	if said := to.startCommand("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "could not check") {
-		t.Errorf("the copied records are still there, but: %s", said)
+
+	if output := to.startCommand("copy", from.url, to.url).wait(exitOK); strings.Contains(output, "could not check") {
+		t.Errorf("with the copied records still there, copy printed %q, want no warning", output)
 	}
+
 	to.oncelog("topic", "trim", "t", "--before", "200")
-	if said := to.startCommand("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "could not check") {
-		t.Errorf("the copied records are only trimmed, but: %s", said)
+	if output := to.startCommand("copy", from.url, to.url).wait(exitOK); strings.Contains(output, "could not check") {
+		t.Errorf("after a trim of the copied records, copy printed %q, want no warning", output)
 	}
 }
 
@@ -228,10 +234,11 @@ func TestCopyFindsALossFarFromTheEnd(t *testing.T) {
 			to.oncelog("copy", from.url, to.url)
 			rollBack()
 			appendNumbered(t, to, "live", c.live)
-			said := to.startCommand("copy", from.url, to.url).wait(exitFailure)
-			if !strings.Contains(said, fmt.Sprintf("the first of them is at offset %d ", 2*manyRecords+100+c.kept)) ||
-				strings.Contains(said, "delete") {
-				t.Error(said)
+
+			output := to.startCommand("copy", from.url, to.url).wait(exitFailure)
+			if !strings.Contains(output, fmt.Sprintf("the first of them is at offset %d ", 2*manyRecords+100+c.kept)) ||
+				strings.Contains(output, "delete") {
+				t.Errorf("copy printed %q, want the first lost offset and no advice to delete", output)
 			}
 		})
 	}
@@ -246,9 +253,11 @@ func TestCopyFindsALossAfterTheSourceHasTrimmedAllThatSurvived(t *testing.T) {
 	appendNumbered(t, from, "lost", 10)
 	to.oncelog("copy", from.url, to.url)
 	rollBack()
+
 	from.oncelog("topic", "trim", "t", "--before", "-5")
-	if said := to.startCommand("copy", from.url, to.url).wait(exitFailure); !strings.Contains(said, "has lost records") {
-		t.Error(said)
+
+	if output := to.startCommand("copy", from.url, to.url).wait(exitFailure); !strings.Contains(output, "has lost records") {
+		t.Errorf("copy printed %q, want it to report lost records", output)
 	}
 }
 
@@ -259,8 +268,9 @@ func TestCopyDoesNotAdviseDeletingOthersRecords(t *testing.T) {
 		g.createTopic("t", 1, openapi.TopicConfig{})
 		appendNumbered(t, g, g.url, 1)
 	}
-	if said := to.startCommand("copy", from.url, to.url).wait(exitFailure); !strings.Contains(said, "consumers seek") ||
-		strings.Contains(said, "delete") {
-		t.Error(said)
+
+	if output := to.startCommand("copy", from.url, to.url).wait(exitFailure); !strings.Contains(output, "consumers seek") ||
+		strings.Contains(output, "delete") {
+		t.Errorf("copy printed %q, want the advice to seek and none to delete", output)
 	}
 }

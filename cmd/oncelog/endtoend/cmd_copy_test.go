@@ -17,8 +17,8 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestCopyThroughKills kills the command, and at times one of the servers, until a run gets to
-// the end. Records come in the meantime.
+// TestCopyThroughKills kills the command, and sometimes one of the servers, while records keep arriving. A final run
+// must complete the copy.
 func TestCopyThroughKills(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -61,11 +61,12 @@ func copyThroughKills(t *testing.T, from, to *serverProcess) {
 	expectCopy(t, from, to, "mixed")
 	topic, err := to.client.Topic(t.Context(), "mixed")
 	if err != nil || topic.RetentionBytes != retention || topic.MaxBatchBytes != small {
-		t.Errorf("%+v, %v", topic, err)
+
+		t.Errorf("Topic = %+v, %v; want the source's retention and batch limit", topic, err)
 	}
 }
 
-// TestCopyNoticesANewSource: the offsets of a topic that is created again during a copy belong to other records.
+// If the source topic is recreated during a copy, its offsets belong to other records, so copy must stop.
 func TestCopyNoticesANewSource(t *testing.T) {
 	t.Parallel()
 	from, to := newServerProcess(t), newServerProcess(t)
@@ -83,13 +84,13 @@ func TestCopyNoticesANewSource(t *testing.T) {
 		return false
 	})
 
-	if said := to.startCommand("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(said, "position-lost") ||
+	if output := to.startCommand("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(output, "position-lost") ||
 		countAppended(t, to, "t") > 0 {
-		t.Error(said)
+		t.Errorf("copy printed %q, want position-lost and an empty target", output)
 	}
 }
 
-// TestCopyAfterARestore: the position of earlier runs no longer says what the target has.
+// After a restore of either server, the position of earlier runs no longer tells what the target has.
 func TestCopyAfterARestore(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -100,14 +101,17 @@ func TestCopyAfterARestore(t *testing.T) {
 			from.createTopic("t", 1, openapi.TopicConfig{})
 			appendForms(t, from, "t", 0)
 			to.oncelog("copy", from.url, to.url)
+
 			appendForms(t, from, "t", 0)
 			g.oncelog("backup", file)
 			to.oncelog("copy", from.url, to.url)
+
 			g.stop()
 			g.data += "-restored"
 			g.oncelog("restore", file, g.data)
 			g.start()
 			appendForms(t, from, "t", 0)
+
 			_, advice, _ := strings.Cut(to.startCommand("copy", from.url, to.url).wait(exitFailure), "run: oncelog ")
 			from.oncelog(strings.Fields(strings.Replace(advice, "OFFSET", fmt.Sprint(countAppended(t, to, "t")), 1))...)
 			to.oncelog("copy", from.url, to.url)
@@ -121,6 +125,7 @@ func TestCopyNoticesANewTarget(t *testing.T) {
 	from, to := newServerProcess(t), newServerProcess(t)
 	from.createTopic("t", 1, openapi.TopicConfig{})
 	appendForms(t, from, "t", 0)
+
 	f := newReadProxy(t, from, func(_ int, _ http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Query().Has("cursor") && countAppended(t, to, "t") > 0 {
 			to.oncelog("topic", "delete", "t")
@@ -128,8 +133,9 @@ func TestCopyNoticesANewTarget(t *testing.T) {
 		}
 		return false
 	})
-	if said := to.startCommand("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(said, "created again during the copy") {
-		t.Error(said)
+
+	if output := to.startCommand("copy", f.URL, to.url).wait(exitFailure); !strings.Contains(output, "created again during the copy") {
+		t.Errorf("copy printed %q, want it to report the recreated topic", output)
 	}
 
 	c := transfer.Copier{Source: from.client, Target: to.client}
@@ -138,13 +144,13 @@ func TestCopyNoticesANewTarget(t *testing.T) {
 	to.oncelog("topic", "delete", "t")
 	to.createTopic("t", 1, openapi.TopicConfig{})
 	if _, err := c.Next(t.Context(), &work[0]); err == nil || countAppended(t, to, "t") > 0 {
-		t.Errorf("it went on: %v", err)
+		t.Errorf("with a plan for the deleted topic, Next = %v, want an error and an empty target", err)
 	}
 }
 
-// TestCopyGoesOn lets the command find what an earlier run has stored but not committed, while
+// TestCopyResumesAfterAnUncommittedBatch lets the command find what an earlier run has stored but not committed, while
 // the source has grown.
-func TestCopyGoesOn(t *testing.T) {
+func TestCopyResumesAfterAnUncommittedBatch(t *testing.T) {
 	t.Parallel()
 	from, to := newServerProcess(t), newServerProcess(t)
 	from.createTopic("t", 2, openapi.TopicConfig{})
@@ -171,10 +177,10 @@ func TestCopyGoesOn(t *testing.T) {
 	expectCopy(t, from, to, "t")
 }
 
-// shortAnswers makes a server return one batch at a time, as if its memory were short.
-type shortAnswers struct{}
+// singleBatchTransport makes a server return one batch at a time, as if its memory were short.
+type singleBatchTransport struct{}
 
-func (shortAnswers) RoundTrip(r *http.Request) (*http.Response, error) {
+func (singleBatchTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	q := r.URL.Query()
 	if q.Has("maxBytes") {
 		q.Set("maxBytes", "1")
@@ -183,8 +189,8 @@ func (shortAnswers) RoundTrip(r *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(r)
 }
 
-// TestCopyFromShortAnswers interrupts the command between a batch and its commit. Then the source returns less.
-func TestCopyFromShortAnswers(t *testing.T) {
+// TestCopyResumesFromShorterResponses interrupts the command between a batch and its commit. Then the source returns less.
+func TestCopyResumesFromShorterResponses(t *testing.T) {
 	t.Parallel()
 	from, to := newServerProcess(t), newServerProcess(t)
 	from.createTopic("t", 1, openapi.TopicConfig{})
@@ -208,7 +214,7 @@ func TestCopyFromShortAnswers(t *testing.T) {
 	must(t, err)
 	_, err = from.client.CommitPosition(t.Context(), "t", "copy-"+topic.ID, 0, openapi.CommitRequest{Rewind: true})
 	must(t, err)
-	c.Source, err = producer.NewClient(from.url, producer.WithTransport(shortAnswers{}))
+	c.Source, err = producer.NewClient(from.url, producer.WithTransport(singleBatchTransport{}))
 	must(t, err)
 	run()
 }
@@ -229,8 +235,7 @@ func TestCopyTrimmed(t *testing.T) {
 
 	c := transfer.Copier{Source: from.client, Target: to.client}
 
-	// interrupted copies a batch. The source is trimmed when it is the partition's turn, and the
-	// position is not committed.
+	// interrupted copies one batch without committing the position. It trims the source between the plan and the copy.
 	interrupted := func(trim int64) {
 		t.Helper()
 		work, err := c.Plan(t.Context())
@@ -264,11 +269,11 @@ func TestCopyTrimmed(t *testing.T) {
 		if _, err := from.client.Trim(t.Context(), "t", 0, trim); err != nil {
 			t.Fatal(err)
 		}
-		if said := to.startCommand("copy", from.url, to.url).wait(0); !strings.Contains(said, "t/0: records may be missing") {
-			t.Error(said)
+		if output := to.startCommand("copy", from.url, to.url).wait(0); !strings.Contains(output, "t/0: records may be missing") {
+			t.Errorf("copy printed %q, want a warning that records may be missing", output)
 		}
 		if got := storedRecords(t, to, "t", 0); !reflect.DeepEqual(got, want) {
-			t.Errorf("%d records, not %d:\n%+v", len(got), len(want), got)
+			t.Errorf("got %d records, want %d:\n%+v", len(got), len(want), got)
 		}
 	}
 
@@ -300,9 +305,9 @@ func TestCopyBack(t *testing.T) {
 	appendForms(t, next, "t", 1)
 
 	for range 2 {
-		if said := old.startCommand("copy", next.url, old.url).wait(exitFailure); !strings.Contains(said,
-			"oncelog consumers seek t copy-") {
-			t.Error(said)
+		output := old.startCommand("copy", next.url, old.url).wait(exitFailure)
+		if !strings.Contains(output, "oncelog consumers seek t copy-") {
+			t.Errorf("copy printed %q, want the advice to seek", output)
 		}
 	}
 
@@ -315,11 +320,14 @@ func TestCopyBack(t *testing.T) {
 	next.oncelog("consumers", "seek", "t", "copy-"+topic.ID, "--partition", "1", "--to", "5")
 	old.oncelog("copy", next.url, old.url)
 	expectCopy(t, next, old, "t")
-	next.startCommand("copy", old.url, next.url).wait(exitFailure) // the position of the first copy would double what came back
+
+	// Resuming from the position of the first copy would duplicate the records that were copied back.
+	next.startCommand("copy", old.url, next.url).wait(exitFailure)
 	expectCopy(t, old, next, "t")
 }
 
-// TestCopyOutlastsItsKeys: the source is away between a batch and its commit, until the target has forgotten the key.
+// The source is unavailable between a batch and its commit, until the batch's idempotency key has expired in the
+// target.
 func TestCopyOutlastsItsKeys(t *testing.T) {
 	t.Parallel()
 	from, to := newServerProcess(t), newServerProcess(t)
@@ -343,9 +351,9 @@ func TestCopyOutlastsItsKeys(t *testing.T) {
 	expectCopy(t, from, to, "t")
 }
 
-// TestCopyBySomebodyElse interrupts a copy between a batch and its commit. Only the same caller can go on, because
-// the target knows the batch only by the key of that caller.
-func TestCopyBySomebodyElse(t *testing.T) {
+// A copy is interrupted between a batch and its commit. Only the same caller can resume it, because the target knows
+// the batch only by that caller's idempotency key.
+func TestOnlyTheSameCallerResumesACopy(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	from, to := newServerProcess(t), newServerWithAuth(t)
@@ -369,16 +377,16 @@ func TestCopyBySomebodyElse(t *testing.T) {
 	expectCopy(t, from, to, "t")
 	root := to.env
 	to.env = []string{tokenVariable + "=" + to.createToken("--scope", "consume", "--name", "reader")}
-	if said := to.startCommand("copy", from.url, to.url).wait(exitFailure); !strings.HasPrefix(said,
-		"oncelog: this needs the scope produce") {
-		t.Error(said)
+	output := to.startCommand("copy", from.url, to.url).wait(exitFailure)
+	if !strings.HasPrefix(output, "oncelog: this needs the scope produce") {
+		t.Errorf("copy printed %q, want it to ask for the scope produce", output)
 	}
 
 	to.env = []string{tokenVariable + "=" + first}
 	to.oncelog("copy", from.url, to.url)
 	expectCopy(t, from, to, "t")
 	appendForms(t, from, "t", 0)
-	to.env = root // whoever it is, once all is copied
+	to.env = root // once everything is committed, any caller can continue
 	to.oncelog("copy", from.url, to.url)
 	expectCopy(t, from, to, "t")
 }
@@ -404,7 +412,7 @@ func appendForms(t *testing.T, g *serverProcess, topic string, partition int) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		t.Error(resp.Status)
+		t.Errorf("got %s, want 200", resp.Status)
 	}
 }
 
@@ -429,11 +437,11 @@ func expectCopy(t *testing.T, from, to *serverProcess, topic string) {
 	for n := range d.Partitions {
 		want, got := storedRecords(t, from, topic, n), storedRecords(t, to, topic, n)
 		if len(want) != len(got) || len(want) == 0 && n == 0 {
-			t.Errorf("%s/%d: %d records, not %d", topic, n, len(got), len(want))
+			t.Errorf("%s/%d: got %d records, want %d, and at least one in partition 0", topic, n, len(got), len(want))
 		}
 		for i := range min(len(want), len(got)) {
 			if !reflect.DeepEqual(want[i], got[i]) {
-				t.Fatalf("%s/%d: record %d is\n%+v, not\n%+v", topic, n, i, got[i], want[i])
+				t.Fatalf("%s/%d: record %d is\n%+v, want\n%+v", topic, n, i, got[i], want[i])
 			}
 		}
 	}

@@ -9,11 +9,12 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// TestCopyResendsNoOtherRecord: the trim shifts the offsets of one topic, and not those of the other.
+// The trim shifts the offsets of one topic in the copy, but not those of the other. A dead letter whose offset has
+// shifted must not cause another record to be resent.
 func TestCopyResendsNoOtherRecord(t *testing.T) {
 	t.Parallel()
-	h, from, to := newFaultyHandler(t), newServerProcess(t, "--push-allow", "127.0.0.1"), newServerProcess(t,
-		"--push-allow", "127.0.0.1")
+	h := newFaultyHandler(t)
+	from, to := newServerProcess(t, "--push-allow", "127.0.0.1"), newServerProcess(t, "--push-allow", "127.0.0.1")
 	push := openapi.PushRequest{URL: h.URL, DeadLetterTopic: "dead", MaxAttempts: new(1)}
 	from.createTopic("dead", 1, openapi.TopicConfig{})
 	for _, topic := range []string{"shifted", "kept"} {
@@ -24,7 +25,9 @@ func TestCopyResendsNoOtherRecord(t *testing.T) {
 		from.wantOutputContains(0, "dead-letters dismiss "+topic+" shop --partition 0 --offset 0")
 	}
 	from.wantOutputContains(0, "topic trim shifted --before 1")
+
 	to.oncelog("copy", from.url, to.url)
+
 	h.repair()
 	push.From = "latest"
 	to.putPush("shifted", "shop", push)
@@ -35,9 +38,10 @@ func TestCopyResendsNoOtherRecord(t *testing.T) {
 	to.wantOutputContains(0, "dead-letters list shifted shop", "DIFFERS", "cannot be resent")
 	to.wantOutputContains(0, "story shifted --partition 0 --offset 1 -o json", `"state":"passed","letter":null`)
 	to.awaitOpenDeadLetters("shifted", 3)
+
 	to.wantOutputContains(0, "push resend kept shop --all", "offset 1  accepted")
 	if accepted, newIDs := h.progress(); accepted != 3 || newIDs != 0 {
-		t.Errorf("%d records were accepted, %d of them under a new id", accepted, newIDs)
+		t.Errorf("got %d accepted records and %d new ids, want 3 and 0", accepted, newIDs)
 	}
 }
 
@@ -46,7 +50,7 @@ func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
 	from, to := newServerWithAuth(t), newServerProcess(t)
 	from.oncelog("source", "set", "hooks", "--preset", "github", "--secret-file", writeTempFile(t, "secret"))
 	if status := postGitHubHook(t, from.url+"/hooks/hooks", "secret", "1"); status != http.StatusOK {
-		t.Fatal(status)
+		t.Fatalf("the webhook got status %d, want 200", status)
 	}
 
 	from.oncelog("consumers", "seek", "hooks", "behind", "--to", "earliest")
@@ -63,15 +67,15 @@ func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
 	from.oncelog("topic", "close", "closed")
 	to.createTopic("other", 2, openapi.TopicConfig{})
 
-	copySays := func(want ...string) {
+	wantCopyReport := func(want ...string) {
 		t.Helper()
-		said := from.startCommand("copy", from.url, to.url).wait(exitOK)
-		if _, said, _ = strings.Cut(said, " copied\n"); said != strings.Join(want, "\n")+"\n" {
-			t.Errorf("copy says:\n%s", said)
+		output := from.startCommand("copy", from.url, to.url).wait(exitOK)
+		if _, output, _ = strings.Cut(output, " copied\n"); output != strings.Join(want, "\n")+"\n" {
+			t.Errorf("copy printed:\n%swant:\n%s", output, strings.Join(want, "\n"))
 		}
 	}
 
-	copySays(
+	wantCopyReport(
 		"Left behind:",
 		"closed: the topic is closed, and the copy is open",
 		"hooks: the source (preset github)",
@@ -85,24 +89,24 @@ func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
 	)
 
 	to.oncelog("consumers", "seek", "hooks", "finished", "--to", "latest")
-	if said := from.startCommand("copy", from.url, to.url).wait(exitOK); strings.Contains(said, "finished") {
-		t.Errorf("copy names a consumer that both servers have:\n%s", said)
+	if output := from.startCommand("copy", from.url, to.url).wait(exitOK); strings.Contains(output, "finished") {
+		t.Errorf("copy names a consumer that both servers have:\n%s", output)
 	}
 
 	must(t, to.client.DeleteTopic(t.Context(), "hooks"))
 	from.env = []string{tokenVariable + "=" + from.createToken("--scope", "consume", "--name", "reader", "--topic-prefix", "hooks")}
-	copySays(
+	wantCopyReport(
 		"Not checked, so more may be left behind:",
 		"hooks: sources, pushes, dead letters and other callers' consumers, because the token may not look at them; it needs the scope admin",
 		"topics outside the token's prefixes, which it may not look at, and which were not copied",
 	)
 }
 
-// TestCopyTakesWhatASourceTook: the record key and the headers make these records larger than the topic, or the server,
-// would take in an ordinary append.
-func TestCopyTakesWhatASourceTook(t *testing.T) {
+// The record key and the headers of a webhook make these records larger than the topic, or the server, would accept in
+// an ordinary append.
+func TestCopyAcceptsOversizedWebhookRecords(t *testing.T) {
 	t.Parallel()
-	const mostBody = 2 << 20
+	const maxBody = 2 << 20
 	from, to := newServerProcess(t, "--max-body-bytes", "2MiB"), newServerProcess(t, "--max-body-bytes", "2MiB")
 	limits := map[string]int64{"small": 1000, "large": 4 << 20}
 	for topic, limit := range limits {
@@ -116,12 +120,12 @@ func TestCopyTakesWhatASourceTook(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		for id, size := range map[string]int64{"a": 1, "b": min(limit, mostBody)} {
+		for id, size := range map[string]int64{"a": 1, "b": min(limit, maxBody)} {
 			r, _ := http.NewRequest("POST", from.url+"/hooks/"+topic, strings.NewReader(strings.Repeat("x", int(size))))
 			r.Header = http.Header{"X-Pass": {"sesame"}, "X-Id": {id}, "X-Long": {strings.Repeat("h", 8000)}}
-			answer, err := http.DefaultClient.Do(r)
-			if err != nil || answer.Body.Close() != nil || answer.StatusCode != 200 {
-				t.Fatal(answer, err)
+			resp, err := http.DefaultClient.Do(r)
+			if err != nil || resp.Body.Close() != nil || resp.StatusCode != 200 {
+				t.Fatalf("the webhook got %v, %v; want 200", resp, err)
 			}
 		}
 	}
@@ -130,7 +134,7 @@ func TestCopyTakesWhatASourceTook(t *testing.T) {
 	for topic, limit := range limits {
 		expectCopy(t, from, to, topic)
 		if got, err := to.client.Topic(t.Context(), topic); err != nil || got.MaxBatchBytes != limit {
-			t.Errorf("%+v, %v", got, err)
+			t.Errorf("Topic = %+v, %v; want MaxBatchBytes %d", got, err, limit)
 		}
 	}
 }

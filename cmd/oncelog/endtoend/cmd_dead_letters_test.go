@@ -17,7 +17,7 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-func TestCommandsOfTheDayAfter(t *testing.T) {
+func TestDeadLetterCommands(t *testing.T) {
 	t.Parallel()
 	h, g := newFaultyHandler(t), newServerProcess(t, "--push-allow", "127.0.0.1")
 	g.createTopic("dead", 1, openapi.TopicConfig{})
@@ -25,7 +25,7 @@ func TestCommandsOfTheDayAfter(t *testing.T) {
 	g.wantOutputContains(0, "push set t shop "+h.URL+" --dead-letter-topic dead --max-attempts 1")
 
 	for _, id := range []string{"evt_0", "evt_1", "evt_2"} {
-		statusOf(t, "POST", g.url+"/hooks/t", id, "text/plain", id)
+		sendSignedRequest(t, "POST", g.url+"/hooks/t", id, "text/plain", id)
 	}
 	g.awaitOpenDeadLetters("t", 3)
 	g.wantOutputContains(0, "dead-letters list t shop", "msg_", "500", "no such customer")
@@ -50,16 +50,17 @@ func TestCommandsOfTheDayAfter(t *testing.T) {
 	g.wantOutputContains(0, "story t --partition 0 --offset 2", "resent", "delivered")
 	g.wantOutputContains(0, "story t --partition 0 --offset 0 -o json", `"state":"dismissed"`)
 	if accepted, newIDs := h.progress(); accepted != 2 || newIDs != 0 {
-		t.Errorf("%d records were accepted, %d of them under a new id", accepted, newIDs)
+		t.Errorf("got %d accepted records and %d new ids, want 2 and 0", accepted, newIDs)
 	}
 }
 
-func TestLettersOfOneCustomer(t *testing.T) {
+func TestDeadLettersOfOneKey(t *testing.T) {
 	t.Parallel()
 	h, g := newFaultyHandler(t), newServerProcess(t, "--push-allow", "127.0.0.1")
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.createTopic("dead", 1, openapi.TopicConfig{})
 	const odd = "zoë+1&key=cus_7"
+
 	for _, key := range []string{"cus_7", "cus_70", odd, "cus_7", "cus_70", odd} {
 		g.appendRecords("t", 0, jsonRecord(key, "{}"))
 	}
@@ -69,14 +70,15 @@ func TestLettersOfOneCustomer(t *testing.T) {
 
 	first, err := g.client.DeadLettersOfKey(t.Context(), "t", "shop", "cus_7", producer.Page{Limit: 1})
 	if err != nil || first.Open != 2 || first.Items[0].Offset != 0 || first.NextPageToken == nil {
-		t.Fatalf("%+v, %v", first, err)
+		t.Fatalf("the first page = %+v, %v; want 2 open dead letters, offset 0 and a next page", first, err)
 	}
 	second, err := g.client.DeadLettersOfKey(t.Context(), "t", "shop", "cus_7", producer.Page{Token: *first.NextPageToken})
 	if err != nil || len(second.Items) != 1 || second.Items[0].Offset != 3 {
-		t.Fatalf("%+v, %v", second, err)
+		t.Fatalf("the second page = %+v, %v; want only offset 3", second, err)
 	}
+
 	if out := g.oncelog("dead-letters", "list", "t", "shop", "--key", odd); strings.Count(out, "msg_") != 2 {
-		t.Errorf("it printed:\n%s", out)
+		t.Errorf("got %q, want 2 dead letters", out)
 	}
 
 	for _, wrong := range []string{"--key=", "--key a --key b", "--key a --partition 0 --offset 0"} {
@@ -85,15 +87,16 @@ func TestLettersOfOneCustomer(t *testing.T) {
 	}
 	if _, err := g.client.DeadLettersOfKey(t.Context(), "t", "shop", "", producer.Page{}); !errors.Is(err,
 		producer.CodeMalformedRequest) {
-		t.Errorf("a list with an empty key: %v", err)
+		t.Errorf("DeadLettersOfKey with an empty key = %v, want malformed-request", err)
 	}
+
 	for _, body := range []string{
 		`{"key":""}`, `{"key":null}`, `{"key":"","all":true}`, `{"key":"cus_7","all":true}`,
 		`{"key":"cus_7","partition":0,"offset":0}`,
 	} {
-		if got := statusOf(t, "POST", g.url+"/topics/t/consumers/shop/dead-letters/dismiss", "", "application/json",
+		if got := sendSignedRequest(t, "POST", g.url+"/topics/t/consumers/shop/dead-letters/dismiss", "", "application/json",
 			body); got != http.StatusBadRequest {
-			t.Errorf("%s: %d", body, got)
+			t.Errorf("dismissing %s: got status %d, want 400", body, got)
 		}
 	}
 
@@ -118,7 +121,7 @@ func TestResendLettersOfRelease03(t *testing.T) {
 	g.oncelog("push", "resume", "events", "shop")
 	f.expectPush(pushed)
 	if out := g.oncelog("push", "resend", "events", "shop", "--all"); strings.Count(out, "accepted") != 2 {
-		t.Fatalf("it printed:\n%s", out)
+		t.Fatalf("push resend printed %q, want 2 accepted records", out)
 	}
 
 	for _, earlier := range f.Push.Earlier {
@@ -128,7 +131,7 @@ func TestResendLettersOfRelease03(t *testing.T) {
 		}
 	}
 	if len(pushed) > 0 {
-		t.Errorf("one more request: %+v", <-pushed)
+		t.Errorf("got the request %+v, want no more", <-pushed)
 	}
 }
 
@@ -169,7 +172,8 @@ func TestResendThroughKills(t *testing.T) {
 	g.restart(true)
 	g.awaitOpenDeadLetters("t", 0)
 	if accepted, newIDs := h.progress(); accepted != letters || newIDs != 0 || len(h.accepted) > letters+kills {
-		t.Errorf("%d requests for %d records, %d of them under a new id", len(h.accepted), accepted, newIDs)
+		t.Errorf("got %d requests for %d records with %d new ids, want at most %d for %d with none",
+			len(h.accepted), accepted, newIDs, letters+kills, letters)
 	}
 }
 
@@ -182,23 +186,27 @@ func TestKafkaDeadLetters(t *testing.T) {
 	topic := "letters-" + rand.Text()
 	dead := topic + "-dead"
 	k.createTopics(a, 1, topic, dead)
-	if _, err := a.client.UpdateTopic(t.Context(), dead, openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: new(int64(2000))}}, nil); err != nil {
-		t.Fatal(err)
-	}
+	smallBatches := openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: new(int64(2000))}}
+	_, err := a.client.UpdateTopic(t.Context(), dead, smallBatches, nil)
+	must(t, err)
+
 	large := textRecord(strings.Repeat(rand.Text(), 1000))
 	large.Key, large.Headers = []byte("k"), []batch.Header{{Name: "own", Value: "header"}}
 	a.appendRecords(topic, 0, textRecord("zero"), large, textRecord("two"), textRecord("three"))
 	a.putPush(topic, "shop", openapi.PushRequest{URL: h.URL, DeadLetterTopic: dead, MaxAttempts: new(1)})
 	b.awaitOpenDeadLetters(topic, 4)
+
 	stored, err := b.client.Records(t.Context(), dead, 0, producer.Read{})
 	if short := fmt.Sprint(stored.Records[1].Headers); err != nil || !strings.Contains(short, "oncelog-omitted true") ||
 		strings.Contains(short, "own") {
-		t.Fatalf("the large record's letter has %s: %v", short, err)
+		t.Fatalf("the large record's dead letter has the headers %s (%v), want oncelog-omitted and not its own",
+			short, err)
 	}
 
 	h.repair()
 	b.wantOutputContains(1, "story "+topic+" evt_1", "unsupported")
 	b.wantOutputContains(0, "story "+topic+" --partition 0 --offset 1", "dead-letter", "no such customer")
+
 	b.wantOutputContains(0, "push resend "+topic+" shop --partition 0 --offset 1", "accepted")
 	b.wantOutputContains(0, "dead-letters dismiss "+topic+" shop --partition 0 --offset 3 -o json", `{"dismissed":1}`)
 	a.awaitOpenDeadLetters(topic, 2)
@@ -209,7 +217,7 @@ func TestKafkaDeadLetters(t *testing.T) {
 	b.awaitOpenDeadLetters(topic, 0)
 	b.wantOutputContains(0, "story "+topic+" --partition 0 --offset 2", "resent")
 	if accepted, newIDs := h.progress(); accepted != 3 || newIDs != 0 {
-		t.Errorf("%d records were accepted, %d of them under a new id", accepted, newIDs)
+		t.Errorf("got %d accepted records and %d new ids, want 3 and 0", accepted, newIDs)
 	}
 
 	claims, err := a.client.Claim(t.Context(), topic, "worker", openapi.ClaimRequest{Member: "m"})
@@ -225,6 +233,7 @@ func TestKafkaDeadLetters(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	eventually(t, func() error {
 		text, err := b.client.Metrics(t.Context())
 		if want := fmt.Sprintf(`oncelog_dead_letters_open{consumer="worker",topic=%q} 1`, topic); err == nil &&

@@ -33,8 +33,8 @@ func startDemo(t *testing.T, listen, dir string) (cmd *exec.Cmd, url string, out
 	return cmd, url, out
 }
 
-// TestPageOfTheDemo: from the first look, the page says that all is simulated, and shows what producers and
-// snapshots do, without asking for attention.
+// From the start, the demo's page says that everything is simulated and shows the activity of producers and snapshots.
+// No finding needs attention.
 func TestPageOfTheDemo(t *testing.T) {
 	testrun.Long(t)
 	findChromium(t)
@@ -65,17 +65,17 @@ func TestPageOfTheDemo(t *testing.T) {
 	p.checkAppearance("demo")
 }
 
-// TestDemo: the demo shows duplicates, held batches, a gap, a fenced producer, transactions, a consumer
-// that lags, a repeated webhook, a push that goes on while one customer fails, and a dead letter that can be resent. It
-// takes another port if its own is taken, and leaves nothing behind. No push fails during its first minute.
+// The demo shows duplicates, held batches, a gap, a fenced producer, transactions, a lagging consumer, a repeated
+// webhook, a push that continues while one customer fails, and a dead letter that can be resent. It uses another port
+// if its own is taken, and leaves no files behind. No push fails during its first minute.
 func TestDemo(t *testing.T) {
 	testrun.Long(t)
-	g := newServerProcess(t) // has the port
+	g := newServerProcess(t) // occupies the demo's port
 	dir := t.TempDir()
 	cmd, url, out := startDemo(t, g.listen, dir)
 	client, err := producer.NewClient(url)
 	if err != nil || url == g.url {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("got the URL %s (%v), want a port that is not taken\n%s", url, err, out)
 	}
 	defer client.CloseIdleConnections()
 
@@ -88,10 +88,10 @@ func TestDemo(t *testing.T) {
 	select {
 	case at := <-passed:
 		if after := at.Sub(began); after < time.Minute {
-			t.Errorf("a push fails after %s", after)
+			t.Errorf("a push failed after %s, want no failure in the first minute", after)
 		}
 	case <-ctx.Done():
-		t.Fatal("no customer passes the failing one")
+		t.Fatal("timed out waiting for the push to continue past the failing customer")
 	}
 
 	for _, want := range []string{
@@ -102,7 +102,7 @@ func TestDemo(t *testing.T) {
 		for {
 			metrics, err := client.Metrics(ctx)
 			if err != nil {
-				t.Fatalf("never %s: %v\n%s", want, err, out)
+				t.Fatalf("waiting for the metric %s: %v\n%s", want, err, out)
 			}
 			if regexp.MustCompile(want).Match(metrics) {
 				break
@@ -112,28 +112,32 @@ func TestDemo(t *testing.T) {
 	}
 
 	payments, err := client.Partition(ctx, "payments", 0)
-	billing, err2 := client.Consumer(ctx, "orders", "billing")
-	if err != nil || err2 != nil || payments.NextOffset == 0 || billing.Lag == 0 {
-		t.Errorf("%+v, %v, %+v, %v", payments, err, billing, err2)
+	if err != nil || payments.NextOffset == 0 {
+		t.Errorf("Partition = %+v, %v; want some payments", payments, err)
+	}
+	billing, err := client.Consumer(ctx, "orders", "billing")
+	if err != nil || billing.Lag == 0 {
+		t.Errorf("Consumer = %+v, %v; want a lag", billing, err)
 	}
 
 	letters, err := client.DeadLetters(ctx, "invoices", "accounting", producer.Page{})
 	if err != nil || letters.Open == 0 || letters.Items[0].Answer == nil {
-		t.Fatalf("%+v, %v", letters, err)
+		t.Fatalf("DeadLetters = %+v, %v; want an open one with the target's response", letters, err)
 	}
 	if resent, err := client.Resend(ctx, "invoices", "accounting", 0, letters.Items[0].Offset); err != nil ||
 		resent.Result != openapi.ResendAccepted {
-		t.Errorf("%+v, %v", resent, err)
+		t.Errorf("Resend = %+v, %v; want accepted", resent, err)
 	}
+
 	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
 
 	if err := cmd.Wait(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("the demo ended with %v, want success\n%s", err, out)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-		t.Errorf("left behind: %v, %v", left, err)
+		t.Errorf("got the files %v, %v; want none", left, err)
 	}
 }
 

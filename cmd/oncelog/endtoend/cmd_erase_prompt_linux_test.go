@@ -20,12 +20,8 @@ func typedOnTerminal(t *testing.T, line string) *os.File {
 	t.Cleanup(func() { keyboard.Close() })
 
 	number, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)
-	if err == nil {
-		err = unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
 
 	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
@@ -37,7 +33,7 @@ func typedOnTerminal(t *testing.T, line string) *os.File {
 	return terminal
 }
 
-func TestEraseAsks(t *testing.T) {
+func TestEraseAsksForConfirmation(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--auto-create-topics", "1")
 	g.appendTexts("t", "anna")
@@ -46,12 +42,13 @@ func TestEraseAsks(t *testing.T) {
 		answer, left string
 		code         int
 	}{{"", "anna\n", exitFailure}, {"no", "anna\n", exitFailure}, {"Y", "", exitOK}} {
-		var said bytes.Buffer
+		var output bytes.Buffer
 		code := runCommand(t.Context(), []string{"erase", "--contains", "anna", "--url", g.url}, typedOnTerminal(t, c.answer),
-			&said, &said)
+			&output, &output)
 		if left := g.oncelog("consume", "t"); code != c.code || left != c.left ||
-			!strings.Contains(said.String(), "Erase 1 record for good? [y/N]") {
-			t.Errorf("%q: exit code %d, left %q\n%s", c.answer, code, left, &said)
+			!strings.Contains(output.String(), "Erase 1 record for good? [y/N]") {
+			t.Errorf("%q: got exit code %d and records %q, want a prompt, %d and %q\n%s",
+				c.answer, code, left, c.code, c.left, &output)
 		}
 	}
 }

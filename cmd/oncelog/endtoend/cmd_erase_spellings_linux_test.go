@@ -10,21 +10,21 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-func expectSaid(t *testing.T, said string, parts ...string) {
+func wantPrintedParts(t *testing.T, output string, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
-		if !strings.Contains(said, part) {
-			t.Errorf("%q is not in:\n%s", part, said)
+		if !strings.Contains(output, part) {
+			t.Errorf("got %q, want %q in it", output, part)
 		}
 	}
 }
 
 // runPrinted lets a shell run the one command that erase has printed, with more flags. Its environment names no server.
-func runPrinted(t *testing.T, said, more string) string {
+func runPrinted(t *testing.T, output, more string) string {
 	t.Helper()
-	printed := regexp.MustCompile(`(?m)^  oncelog erase .*`).FindAllString(said, -1)
+	printed := regexp.MustCompile(`(?m)^  oncelog erase .*`).FindAllString(output, -1)
 	if len(printed) != 1 || strings.Contains(printed[0], "--yes") || !strings.Contains(printed[0], "--url=") {
-		t.Fatalf("the printed commands are %q:\n%s", printed, said)
+		t.Fatalf("got the commands %q, want one with --url and without --yes:\n%s", printed, output)
 	}
 	out, err := exec.Command("sh", "-c", printed[0]+more).CombinedOutput()
 	if err != nil {
@@ -36,14 +36,14 @@ func runPrinted(t *testing.T, said, more string) string {
 // eraseAt runs erase with the server in a flag, and returns all that it prints.
 func (g *serverProcess) eraseAt(args ...string) string {
 	g.tb.Helper()
-	var said bytes.Buffer
-	if code := runCommand(g.tb.Context(), append([]string{"erase", "--url", g.url}, args...), nil, &said, &said); code != exitOK {
-		g.tb.Fatalf("erase %q: exit code %d\n%s", args, code, &said)
+	var output bytes.Buffer
+	if code := runCommand(g.tb.Context(), append([]string{"erase", "--url", g.url}, args...), nil, &output, &output); code != exitOK {
+		g.tb.Fatalf("erase %q: exit code %d\n%s", args, code, &output)
 	}
-	return said.String()
+	return output.String()
 }
 
-// TestEraseTakesSpellingsAndNothingElse: a name goes however it is written, and names that only begin or end like it stay.
+// erase removes every spelling of a name, and keeps names that only begin or end like it.
 func TestEraseTakesSpellingsAndNothingElse(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--auto-create-topics", "1")
@@ -53,56 +53,59 @@ func TestEraseTakesSpellingsAndNothingElse(t *testing.T) {
 	latin := exec.Command("oncelog", "produce", "latin", "--url", g.url)
 	latin.Stdin = strings.NewReader("Dear Ren\xe9,\n")
 	if out, err := latin.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("produce: %v\n%s", err, out)
 	}
 
-	expectSaid(t, g.eraseAt("--contains", "Ren", "--yes"), "8 records skipped", "0 records match.")
-	expectSaid(t, g.eraseAt("--contains", "Rene", "--partial", "--yes"), "1 record skipped, because an accent",
+	wantPrintedParts(t, g.eraseAt("--contains", "Ren", "--yes"), "8 records skipped", "0 records match.")
+	wantPrintedParts(t, g.eraseAt("--contains", "Rene", "--partial", "--yes"), "1 record skipped, because an accent",
 		"\n1 record erased")
-	expectSaid(t, g.eraseAt("--contains", "René", "--yes"), "\n6 records erased")
+	wantPrintedParts(t, g.eraseAt("--contains", "René", "--yes"), "\n6 records erased")
 	if left := g.oncelog("consume", "t") + g.oncelog("consume", "latin"); left != "Ren&eacute;e\nRen%E9e\n" {
-		t.Errorf("left: %q", left)
+		t.Errorf("got %q, want only the two longer names", left)
 	}
 }
 
-// TestErasePointsOutLanguageSpellings: they stay, until the user runs the printed command, which keeps all other conditions.
+// Language-specific spellings stay until the user runs the printed command, which keeps all other conditions.
 func TestErasePointsOutLanguageSpellings(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--auto-create-topics", "1")
 	const name, capitals = "-O'Groß $HOME", "-O'GROSS $HOME"
 	g.appendTexts("t", name, name+" or "+capitals, capitals, capitals+"S")
 	g.appendTexts("other", capitals)
-	expectSaid(t, g.eraseAt("--contains="+name, "--topic", "t", "--partial", "--dry-run"),
+	wantPrintedParts(t, g.eraseAt("--contains="+name, "--topic", "t", "--partial", "--dry-run"),
+
 		"2 other records contain "+capitals, " --partial")
-	said := g.eraseAt("--contains="+name, "--topic", "t", "--yes")
-	expectSaid(t, said, "1 other record contains "+capitals, "2 records erased", "the other records that are counted above")
-	expectSaid(t, runPrinted(t, said, " --yes"), "\n1 record erased")
+	output := g.eraseAt("--contains="+name, "--topic", "t", "--yes")
+	wantPrintedParts(t, output, "1 other record contains "+capitals, "2 records erased", "the other records that are counted above")
+	wantPrintedParts(t, runPrinted(t, output, " --yes"), "\n1 record erased")
+
 	if left := g.oncelog("consume", "t") + g.oncelog("consume", "other"); left != capitals+"S\n"+capitals+"\n" {
-		t.Errorf("left: %q", left)
+		t.Errorf("got %q, want only the longer name and the other topic's record", left)
 	}
 }
 
-// TestEraseCountsOtherPlaces: Stripe's customer.created has the customer's id in another place than the other events.
+// Stripe's customer.created has the customer's id in another place than the other events, so erase points it out.
 func TestEraseCountsOtherPlaces(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--auto-create-topics", "1")
 	g.appendTexts("payments", `{"type":"customer.created","data":{"object":{"id":"cus_17"}}}`,
 		`{"data":{"object":{"customer":"cus_17"}}}`, `{"data":{"object":{"customer":"cus_170"}}}`)
 	const where = "body:/data/object/customer=cus_17"
-	expectSaid(t, g.eraseAt("--where", where+"*", "--dry-run"), "2 records match.\n1 other record contains cus_17.")
-	if said := g.eraseAt("--where", where, "--where", "body:/data/object/customer=cus_18", "--dry-run"); strings.Contains(said, "other record") {
-		t.Error(said)
+	wantPrintedParts(t, g.eraseAt("--where", where+"*", "--dry-run"), "2 records match.\n1 other record contains cus_17.")
+	twoIDs := g.eraseAt("--where", where, "--where", "body:/data/object/customer=cus_18", "--dry-run")
+	if strings.Contains(twoIDs, "other record") {
+		t.Errorf("with two ids, erase printed %q, want no count of other records", twoIDs)
 	}
 
-	said := g.eraseAt("--where", where, "--yes")
-	expectSaid(t, said, "1 other record contains cus_17.", "\n1 record erased")
-	expectSaid(t, runPrinted(t, said, ""), `"id":"cus_17"`, "1 record matches.")
+	output := g.eraseAt("--where", where, "--yes")
+	wantPrintedParts(t, output, "1 other record contains cus_17.", "\n1 record erased")
+	wantPrintedParts(t, runPrinted(t, output, ""), `"id":"cus_17"`, "1 record matches.")
 	if left := g.oncelog("consume", "payments"); strings.Count(left, "\n") != 2 {
-		t.Errorf("left: %s", left)
+		t.Errorf("got %q, want 2 records", left)
 	}
 }
 
-// TestEraseNamesCopiedTopics: only those with matches, and only if the consumer is that of a real copy.
+// erase names a copied topic only if it has matches, and only if its consumer is that of a real copy.
 func TestEraseNamesCopiedTopics(t *testing.T) {
 	t.Parallel()
 	g, target := newServerProcess(t, "--auto-create-topics", "1"), newServerProcess(t)
@@ -115,9 +118,9 @@ func TestEraseNamesCopiedTopics(t *testing.T) {
 	}
 
 	for _, flag := range []string{"--dry-run", "--yes"} {
-		if said := g.eraseAt("--contains", "anna", flag); strings.Count(said, "copy has read") != 1 ||
-			!strings.Contains(said, "copy has read copied,") {
-			t.Errorf("%s: %s", flag, said)
+		if output := g.eraseAt("--contains", "anna", flag); strings.Count(output, "copy has read") != 1 ||
+			!strings.Contains(output, "copy has read copied,") {
+			t.Errorf("erase %s printed %q, want one warning about the topic copied", flag, output)
 		}
 	}
 }

@@ -22,8 +22,8 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// personal returns a value that cannot be compressed, so that it can be found in a pack too.
-func personal(n int) []byte {
+// personalValue returns a value that cannot be compressed, so that it can be found in a pack too.
+func personalValue(n int) []byte {
 	value := make([]byte, 2000)
 	_, _ = rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, n))).Read(value)
 	return value
@@ -34,7 +34,7 @@ func customers(from, count int) []byte {
 	var b batch.Builder
 	for n := from; n < from+count; n++ {
 		b.Add(&batch.Record{
-			Key: fmt.Append(nil, "c", n%5), KeyForm: batch.FormText, Value: personal(n), Timestamp: batch.NoTimestamp,
+			Key: fmt.Append(nil, "c", n%5), KeyForm: batch.FormText, Value: personalValue(n), Timestamp: batch.NoTimestamp,
 		})
 	}
 	return b.Encode().Bytes
@@ -60,7 +60,7 @@ func recordsOnDisk(t *testing.T, dir string, numbers ...int) (found []int) {
 	}
 
 	for _, n := range numbers {
-		if v := personal(n); bytes.Contains(content, v[:16]) || bytes.Contains(content, v[len(v)-16:]) {
+		if v := personalValue(n); bytes.Contains(content, v[:16]) || bytes.Contains(content, v[len(v)-16:]) {
 			found = append(found, n)
 		}
 	}
@@ -86,29 +86,29 @@ func TestEraseCustomer(t *testing.T) {
 		{"--key c2 --partition 1", "1 record erased"},
 		{"--partition 0 --offset 9,1,0", "2 records erased"},
 	} {
-		if said := g.oncelog(append([]string{"topic", "erase", "t"}, strings.Fields(c[0])...)...); strings.TrimSpace(said) != c[1] {
-			t.Errorf("%s: %s", c[0], said)
+		if output := g.oncelog(append([]string{"topic", "erase", "t"}, strings.Fields(c[0])...)...); strings.TrimSpace(output) != c[1] {
+			t.Errorf("%s: got %q, want %q", c[0], output, c[1])
 		}
 	}
 
 	g.oncelog("tidy")
 	if found := recordsOnDisk(t, g.data, 0, 1, 2, 6, 9, 11, 12, 16, 17, 18); fmt.Sprint(found) != "[2 18]" {
-		t.Errorf("the data directory has the records %v", found)
+		t.Errorf("the data directory has the records %v, want [2 18]", found)
 	}
 	if ack := g.appendCustomers(0, 0, 10); !ack.Duplicate || len(storedRecords(t, g, "t", 0)) != 6 {
-		t.Errorf("a retry: %+v", ack)
+		t.Errorf("a retry got %+v, want a duplicate that leaves 6 records", ack)
 	}
-	if said := g.oncelog("verify"); !strings.Contains(said, "4 records erased") || !strings.Contains(said, "11 records") {
-		t.Error(said)
+	if output := g.oncelog("verify"); !strings.Contains(output, "4 records erased") || !strings.Contains(output, "11 records") {
+		t.Errorf("verify printed %q, want 11 records and 4 erased", output)
 	}
 
 	g.oncelog("topic", "trim", "t", "--before", "-3")
 	if left := storedRecords(t, g, "t", 0); len(left) != 3 {
-		t.Errorf("a trim that keeps three records has kept %d", len(left))
+		t.Errorf("the trim kept %d records, want 3", len(left))
 	}
 }
 
-// TestPushSkipsHoles: also a record that is erased while it is being retried, and holes at the end.
+// A push skips erased records, including one that is erased while it is being retried and those at the end.
 func TestPushSkipsHoles(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--push-allow", "127.0.0.1")
@@ -118,7 +118,7 @@ func TestPushSkipsHoles(t *testing.T) {
 
 	refused, delivered := make(chan bool, 1000), make(chan []byte, 1000)
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if body, _ := io.ReadAll(r.Body); bytes.Equal(body, personal(2)) {
+		if body, _ := io.ReadAll(r.Body); bytes.Equal(body, personalValue(2)) {
 			refused <- true
 			w.WriteHeader(http.StatusInternalServerError)
 		} else {
@@ -145,21 +145,22 @@ func TestPushSkipsHoles(t *testing.T) {
 	})
 
 	for _, n := range []int{1, 3, 4} {
-		if len(delivered) == 0 || !bytes.Equal(<-delivered, personal(n)) || n == 4 && len(delivered) > 0 {
-			t.Fatalf("the deliveries differ at record %d", n)
+		if len(delivered) == 0 || !bytes.Equal(<-delivered, personalValue(n)) || n == 4 && len(delivered) > 0 {
+			t.Fatalf("the deliveries differ at record %d, want exactly 1, 3 and 4", n)
 		}
 	}
 }
 
-// TestCopyWithHoles: it counts records. If it cannot tell where a killed run has ended, it asks instead of guessing.
+// copy counts records, not offsets. If it cannot tell where a killed run ended, it asks instead of guessing.
 func TestCopyWithHoles(t *testing.T) {
 	t.Parallel()
 	from, to := newServerProcess(t), newServerProcess(t)
 	from.createTopic("t", 1, openapi.TopicConfig{})
 	from.appendCustomers(0, 0, 10)
 	from.oncelog("topic", "erase", "t", "--partition", "0", "--offset", "0,4,9")
-	if said := to.startCommand("copy", from.url, to.url).wait(exitOK); !strings.Contains(said, "7 records copied") {
-		t.Error(said)
+
+	if output := to.startCommand("copy", from.url, to.url).wait(exitOK); !strings.Contains(output, "7 records copied") {
+		t.Errorf("copy printed %q, want 7 records copied", output)
 	}
 	expectCopy(t, from, to, "t")
 
@@ -167,25 +168,24 @@ func TestCopyWithHoles(t *testing.T) {
 	from.oncelog("topic", "erase", "t", "--partition", "0", "--offset", "11,12")
 	c := transfer.Copier{Source: from.client, Target: to.client}
 	work, err := c.Plan(t.Context())
-	if err == nil {
-		_, err = c.Next(t.Context(), &work[0])
-	}
-	if err == nil { // as if it had been killed before the commit
-		_, err = from.client.CommitPosition(t.Context(), "t", work[0].Consumer, 0,
-			openapi.CommitRequest{NextOffset: 10, Rewind: true})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	_, err = c.Next(t.Context(), &work[0])
+	must(t, err)
+
+	// Undo the commit, as if the run had been killed before it.
+	_, err = from.client.CommitPosition(t.Context(), "t", work[0].Consumer, 0,
+		openapi.CommitRequest{NextOffset: 10, Rewind: true})
+	must(t, err)
+
 	from.oncelog("topic", "trim", "t", "--before", "15")
-	if said := to.startCommand("copy", from.url, to.url).wait(exitFailure); !strings.Contains(said, "consumers seek") ||
+	if output := to.startCommand("copy", from.url, to.url).wait(exitFailure); !strings.Contains(output, "consumers seek") ||
 		len(storedRecords(t, to, "t", 0)) != 15 {
-		t.Error(said)
+		t.Errorf("copy printed %q, want the advice to seek and still 15 records in the target", output)
 	}
 }
 
-// TestKillsDuringRounds kills a server at random moments of its rounds. No record is lost, none that was erased comes back,
-// and the next round finishes the work.
+// TestKillsDuringRounds kills a server at random moments of a tidy pass. No record is lost, no erased record comes
+// back, and the next pass finishes the work.
 func TestKillsDuringRounds(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -225,17 +225,18 @@ func TestKillsDuringRounds(t *testing.T) {
 		checkData(t, g.data)
 		g.start()
 		if ack := g.appendCustomers(0, next-25, 25); !ack.Duplicate {
-			t.Fatalf("a retry: %+v", ack)
+			t.Fatalf("a retry got %+v, want a duplicate", ack)
 		}
 
 		count := 0
 		for r, err := range g.client.Read(t.Context(), "t", 0, producer.Read{Limit: 1000}) {
-			if count++; err != nil || erased[int(r.Offset)] || !bytes.Equal(r.Value, personal(int(r.Offset))) {
-				t.Fatalf("after kill %d, offset %d: %v", kill, r.Offset, err)
+			if count++; err != nil || erased[int(r.Offset)] || !bytes.Equal(r.Value, personalValue(int(r.Offset))) {
+				t.Fatalf("after kill %d, got offset %d (%v), want only intact records that were not erased",
+					kill, r.Offset, err)
 			}
 		}
 		if count != next-len(erased) {
-			t.Fatalf("after kill %d, there are %d records, not %d", kill, count, next-len(erased))
+			t.Fatalf("after kill %d, got %d records, want %d", kill, count, next-len(erased))
 		}
 	}
 
@@ -243,17 +244,17 @@ func TestKillsDuringRounds(t *testing.T) {
 	g.oncelog("backup", filepath.Join(backups, "new.db"))
 	g.oncelog("tidy")
 	if found := append(recordsOnDisk(t, g.data, gone...), recordsOnDisk(t, backups, gone...)...); len(found) > 0 {
-		t.Errorf("the files have %v", found)
+		t.Errorf("the files have the erased records %v, want none", found)
 	}
 }
 
-// TestReleasesArePacked: the store of each release reads the same after a round has packed it.
+// The store of each release has the same records after a tidy pass has packed it.
 func TestReleasesArePacked(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	archives, _ := filepath.Glob("../../../store/bolt/testdata/*/killed.tar.bz2")
 	if len(archives) < 2 {
-		t.Fatalf("fixtures: %v", archives)
+		t.Fatalf("got the fixtures %v, want at least 2", archives)
 	}
 
 	for _, archive := range archives {
@@ -264,9 +265,9 @@ func TestReleasesArePacked(t *testing.T) {
 			}
 
 			g.start()
-			before := g.everything(true)
+			before := g.readAllBatches(true)
 			g.oncelog("tidy")
-			if len(before) == 0 || !bytes.Equal(g.everything(false), before) {
+			if len(before) == 0 || !bytes.Equal(g.readAllBatches(false), before) {
 				t.Error("the records have changed, or there are none")
 			}
 
@@ -280,8 +281,8 @@ func TestReleasesArePacked(t *testing.T) {
 	}
 }
 
-// everything returns the batches of all partitions. With roll, it closes their segments, and so their last runs.
-func (g *serverProcess) everything(roll bool) (all []byte) {
+// readAllBatches returns the batches of all partitions. With roll, it closes their segments, and so their last runs.
+func (g *serverProcess) readAllBatches(roll bool) (all []byte) {
 	g.tb.Helper()
 	ctx := g.tb.Context()
 	topics, err := g.client.Topics(ctx, producer.Page{})

@@ -20,7 +20,7 @@ import (
 // files that the server can read.
 func TestRootFollowsNoLinks(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("takes root")
+		t.Skip("this test must run as root")
 	}
 
 	const user = 54321
@@ -37,18 +37,19 @@ func TestRootFollowsNoLinks(t *testing.T) {
 			must(t, os.WriteFile(secret, []byte("{}"), 0o600))
 			must(t, os.Symlink(secret, filepath.Join(data, link)))
 			must(t, os.Chown(data, user, user))
+
 			out, err := exec.Command("oncelog", append(args, data)...).CombinedOutput()
 			if err == nil {
-				t.Errorf("it succeeded:\n%s", out)
+				t.Errorf("the command succeeded, want a failure:\n%s", out)
 			}
 			if got := ownerOf(t, secret); got != 0 {
 				t.Errorf("root's file belongs to user %d now:\n%s", got, out)
 			}
 			if text, err := os.ReadFile(secret); err != nil || string(text) != "{}" {
-				t.Errorf("root's file says %q, %v", text, err)
+				t.Errorf("root's file has %q, %v; want it unchanged", text, err)
 			}
 			if left, err := filepath.Glob(filepath.Join(dir, "*")); err != nil || len(left) != 2 {
-				t.Errorf("files beside the data directory: %q, %v", left, err)
+				t.Errorf("got the files %q, %v; want only data and secret", left, err)
 			}
 
 			must(t, os.Remove(filepath.Join(data, link)))
@@ -56,14 +57,15 @@ func TestRootFollowsNoLinks(t *testing.T) {
 				t.Fatalf("without the link: %v\n%s", err, out)
 			}
 			if got := ownerOf(t, filepath.Join(data, "access.json")); got != user {
-				t.Errorf("the tokens belong to user %d", got)
+				t.Errorf("the tokens belong to user %d, want %d", got, user)
 			}
+
 			below := filepath.Join(data, "new", "data")
 			if out, err := exec.Command("oncelog", "token", "create", "--scope", "produce", "--data", below).CombinedOutput(); err != nil {
 				t.Fatalf("in a new directory: %v\n%s", err, out)
 			}
 			if got := ownerOf(t, below); got != user {
-				t.Errorf("the new directory belongs to user %d", got)
+				t.Errorf("the new directory belongs to user %d, want %d", got, user)
 			}
 		})
 	}
@@ -73,13 +75,13 @@ func TestRootFollowsNoLinks(t *testing.T) {
 // of root's file.
 func TestRestoreFollowsNoLinks(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("takes root")
+		t.Skip("this test must run as root")
 	}
 	g := newServerProcess(t)
 	old, data := t.TempDir(), t.TempDir()
 	secret, file := filepath.Join(t.TempDir(), "secret.db"), filepath.Join(old, "oncelog.db")
 	if out, err := exec.Command("oncelog", "backup", "--url", g.url, secret).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("backup: %v\n%s", err, out)
 	}
 
 	must(t, os.Symlink(secret, file))
@@ -100,36 +102,40 @@ func TestRestoreFollowsNoLinks(t *testing.T) {
 	}
 }
 
-// TestRootStaysInside: the server's user may own the directory above the data, too, and put a link to somebody else's
-// store in its place.
+// The server's user may also own the directory above the data, and replace the data with a link to another user's
+// store.
 func TestRootStaysInside(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("takes root")
+		t.Skip("this test must run as root")
 	}
 	const user, other = 54321, 54322
 	g := newServerProcess(t)
 	home, store := t.TempDir(), t.TempDir()
 	link, fresh, file := filepath.Join(home, "data"), filepath.Join(home, "new"), filepath.Join(store, "oncelog.db")
 	if out, err := exec.Command("oncelog", "backup", "--url", g.url, file).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("backup: %v\n%s", err, out)
 	}
 
 	must(t, errors.Join(os.Mkdir(fresh, 0o700), os.Symlink(store, link)))
 	must(t,
 		errors.Join(os.Chown(home, user, user), os.Chown(fresh, user, user), os.Chown(store, other, other),
 			os.Chown(file, other, other)))
+
 	own, shared := filepath.Join(t.TempDir(), "link"), t.TempDir() // root's own link; a directory that the user may write to
 	must(t, errors.Join(os.Symlink(link, own), os.Chown(shared, 0, user), os.Chmod(shared, 0o770)))
 	public := t.TempDir()
 	must(t, errors.Join(os.Chmod(public, 0o777), os.Symlink(store, filepath.Join(shared, "data"))))
+
 	planted := filepath.Join(t.TempDir(), "link") // in a place like /tmp
 	must(t,
 		errors.Join(os.Chmod(filepath.Dir(planted), os.ModeSticky|0o777), os.Symlink(file, planted),
 			os.Lchown(planted, user, user)))
+
 	tokens := filepath.Join(t.TempDir(), "access.json") // root's own link to a file
 	must(t,
 		errors.Join(os.Symlink(filepath.Join(link, "access.json"), tokens),
 			os.WriteFile(tokens, []byte(`{"version":1,"grants":[]}`), 0o600)))
+
 	near := filepath.Join(home, "near") // a link that stays below the first directory that is not only root's
 	must(t, errors.Join(os.Symlink("../"+filepath.Base(store), near), os.Chmod(filepath.Dir(home), 0o775)))
 
@@ -166,11 +172,12 @@ func TestRootStaysInside(t *testing.T) {
 // links there, that user could make it read and write any file of root's.
 func TestServerDropsRoot(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("takes root")
+		t.Skip("this test must run as root")
 	}
 	g := newUnstartedServer(t)
 	must(t, errors.Join(os.Mkdir(g.data, 0o700), os.Chown(g.data, 54321, 0)))
 	g.start()
+
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", g.cmd.Process.Pid))
 	must(t, err)
 	if !strings.Contains(string(status), "Uid:\t54321\t54321\t54321\t54321\nGid:\t65534\t65534\t65534\t65534\n") {
@@ -179,38 +186,41 @@ func TestServerDropsRoot(t *testing.T) {
 	g.oncelog("backup", filepath.Join(t.TempDir(), "backup.db"))
 }
 
-// TestServerOfRootKeepsItsDirectory: whoever owns the directory above root's data can put another in its place, and links
-// beside it.
+// The owner of the directory above root's data can replace the data directory, and put links beside it.
 func TestServerOfRootKeepsItsDirectory(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("takes root")
+		t.Skip("this test must run as root")
 	}
+
 	g := newUnstartedServer(t, "--listen-file", "url")
 	g.dir = filepath.Dir(g.data)
 	elsewhere := t.TempDir()
 	must(t, errors.Join(os.Mkdir(g.data, 0o700), os.Chown(g.dir, 54321, 54321)))
 	must(t, os.Symlink(filepath.Join(elsewhere, "secret"), filepath.Join(g.dir, "url.part")))
+
 	g.start()
 	_, err := os.Stat(filepath.Join(g.dir, "url"))
 	must(t, errors.Join(err, os.Rename(g.data, g.data+"-moved"), os.Symlink(elsewhere, g.data)))
+
 	g.data += "-moved"
 	g.stop()
 	if written, err := os.ReadDir(elsewhere); err != nil || len(written) > 0 {
-		t.Errorf("written through links: %v, %v", written, err)
+		t.Errorf("got the files %v, %v; want nothing written through the links", written, err)
 	}
 }
 
-// TestRootReservesItsDirectory: in a place like /tmp, somebody else could create it between the check and its use.
+// In a directory like /tmp, another user could create the data directory between the check and its use.
 func TestRootReservesItsDirectory(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("takes root")
+		t.Skip("this test must run as root")
 	}
 	tmp := t.TempDir()
 	must(t, os.Chmod(tmp, os.ModeSticky|0o777))
+
 	dir, err := host.AsOwner(filepath.Join(tmp, "data"))
 	must(t, err)
 	if err := os.Mkdir(dir, 0o700); !errors.Is(err, os.ErrExist) {
-		t.Errorf("the name is still free: %v", err)
+		t.Errorf("Mkdir = %v, want ErrExist", err)
 	}
 }
 
@@ -218,21 +228,22 @@ func TestRootReservesItsDirectory(t *testing.T) {
 // move it back.
 func TestRootRefusesDanglingLinks(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("takes root")
+		t.Skip("this test must run as root")
 	}
 	home, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
+
 	must(t, errors.Join(os.Chown(home, 54321, 54321), os.Symlink(filepath.Join(home, "data"), link)))
 	for _, dir := range []string{link, link + "/", link + "/below"} {
 		if _, err := host.AsOwner(dir); err == nil {
-			t.Errorf("it would use %s as root", dir)
+			t.Errorf("AsOwner(%s) succeeded, want an error", dir)
 		}
 	}
 }
 
-// TestRootResolvesLikeTheSystem: or it would check one directory and use another.
+// Commands must resolve paths as the kernel does, or they would check one directory and use another.
 func TestRootResolvesLikeTheSystem(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("takes root")
+		t.Skip("this test must run as root")
 	}
 
 	g := newServerProcess(t)
@@ -252,15 +263,16 @@ func TestRootResolvesLikeTheSystem(t *testing.T) {
 
 	script.Dir = t.TempDir()
 	if out, err := script.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("the script failed: %v\n%s", err, out)
 	}
 }
 
-// TestTokensThatTheServerMayNotRead: the file may hold the first token, or a revocation.
+// A server that may not read the token file refuses requests, because the file may hold the first token or a
+// revocation.
 func TestTokensThatTheServerMayNotRead(t *testing.T) {
 	testrun.Long(t)
 	if os.Geteuid() != 0 {
-		t.Skip("takes root")
+		t.Skip("this test must run as root")
 	}
 
 	const user = 54321
@@ -284,11 +296,11 @@ func TestTokensThatTheServerMayNotRead(t *testing.T) {
 	}
 }
 
-// TestGroupOfTheTokens: a file that root has copied may still belong to root's group. The server might depend on that
+// TestTokenFileWithRootsGroupIsRefused: a file that root has copied may still belong to root's group. The server might depend on that
 // group to read it, so the command does not change the mode, but says what to do.
-func TestGroupOfTheTokens(t *testing.T) {
+func TestTokenFileWithRootsGroupIsRefused(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("takes root")
+		t.Skip("this test must run as root")
 	}
 	const user = 54321
 	dir := t.TempDir()
@@ -301,17 +313,17 @@ func TestGroupOfTheTokens(t *testing.T) {
 
 	must(t, os.Chown(dir, user, user))
 	if out, err := exec.Command("oncelog", "token", "create", "--scope", "admin", "--name", "a", "--data", dir).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("token create: %v\n%s", err, out)
 	}
 
 	must(t, errors.Join(os.Chown(file, user, 0), os.Chmod(file, 0o644)))
 	if out, err := revoke(); err == nil || !strings.Contains(out, "chmod 600") {
-		t.Errorf("the command does not say what to do: %v\n%s", err, out)
+		t.Errorf("token revoke = %v, want a failure that advises chmod 600\n%s", err, out)
 	}
 
 	must(t, os.Chmod(file, 0o600))
 	if out, err := revoke(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("after chmod 600, token revoke = %v, want success\n%s", err, out)
 	}
 }
 

@@ -95,10 +95,11 @@ func TestFindingsCommandFailsIfTheServerCouldNotLook(t *testing.T) {
 		fmt.Fprint(w, `{"open":0,"complete":false,"summary":"it could not look","findings":[]}`)
 	}))
 	defer s.Close()
+
 	var out strings.Builder
 	if code := runCommand(t.Context(), []string{"findings", "--url", s.URL}, nil, &out, &out); code != 1 ||
 		!strings.Contains(out.String(), "could not look") {
-		t.Errorf("it exits with %d: %s", code, &out)
+		t.Errorf("got exit code %d with %q, want 1 and the server's summary", code, &out)
 	}
 }
 
@@ -109,22 +110,22 @@ func TestPortForWebhooksRevealsOnlyWhetherItIsReady(t *testing.T) {
 	defer g.kill()
 
 	for _, path := range []string{"/findings", "/livez", "/readyz/../topics"} {
-		if answer := fetchText("http://" + hooks + path); !strings.HasPrefix(answer, "404 ") {
-			t.Errorf("%s gets %s", path, answer)
+		if got := fetchText("http://" + hooks + path); !strings.HasPrefix(got, "404 ") {
+			t.Errorf("GET %s = %s, want 404", path, got)
 		}
 	}
 
-	answers := func(status string) {
+	awaitReadiness := func(status string) {
 		t.Helper()
 		awaitResponse(t, "http://"+hooks+"/readyz", status)
-		if answer := fetchText("http://" + hooks + "/readyz"); strings.Contains(answer, "{") {
-			t.Errorf("the answer has a body: %s", answer)
+		if got := fetchText("http://" + hooks + "/readyz"); strings.Contains(got, "{") {
+			t.Errorf("GET /readyz = %s, want no body", got)
 		}
 	}
 
-	answers("200 ")
+	awaitReadiness("200 ")
 	g.signal(os.Interrupt)
-	answers("503 ")
+	awaitReadiness("503 ")
 }
 
 func TestPageShowsAnOutageBesideADeadLetterAndThenAPause(t *testing.T) {
@@ -133,20 +134,24 @@ func TestPageShowsAnOutageBesideADeadLetterAndThenAPause(t *testing.T) {
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.createTopic("dead", 1, openapi.TopicConfig{})
 	g.runWithURL(t, "push set --dead-letter-topic dead --max-attempts 1 --concurrency 8 -- payments -shop "+url)
+
 	arrive := func(n int) {
 		for i := range n {
 			g.appendRecords("payments", 0, jsonRecord(fmt.Sprint("cus_", i), `{"type":"invoice.paid"}`))
 		}
 	}
+
 	arrive(2)
 	waitUntil(t, startTimeout, "two records are delivered", func() bool {
 		c, err := g.client.Consumer(t.Context(), "payments", "-shop")
 		return err == nil && c.Lag == 0
 	})
+
 	status.Store(http.StatusBadRequest)
 	arrive(2)
 	g.awaitFindings(t, 3, "2 open dead letters")
 	g.runWithURL(t, "dead-letters dismiss --partition 0 --offset 2 -- payments -shop")
+
 	p := openPage(t, g)
 	p.waitForText("#sentence", "Dead letters are waiting.")
 

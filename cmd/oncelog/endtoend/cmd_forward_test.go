@@ -15,15 +15,15 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// forwarding is oncelog forward at work on the topic t, as the consumer c.
-type forwarding struct {
+// forwardCommand is a running oncelog forward for the topic t and the consumer c.
+type forwardCommand struct {
 	t      *testing.T
 	output string // a file, which a test can read while the command writes to it
 }
 
-func startForward(t *testing.T, g *serverProcess, target string, flags ...string) *forwarding {
+func startForward(t *testing.T, g *serverProcess, target string, flags ...string) *forwardCommand {
 	t.Helper()
-	f := &forwarding{t: t, output: filepath.Join(t.TempDir(), "output")}
+	f := &forwardCommand{t: t, output: filepath.Join(t.TempDir(), "output")}
 	out, err := os.Create(f.output)
 	if err != nil {
 		t.Fatal(err)
@@ -43,18 +43,18 @@ func startForward(t *testing.T, g *serverProcess, target string, flags ...string
 		}
 	})
 
-	f.says("forwarding t")
+	f.awaitOutput("forwarding t")
 	return f
 }
 
-func (f *forwarding) says(text string) {
+func (f *forwardCommand) awaitOutput(text string) {
 	f.t.Helper()
 	eventually(f.t, func() error {
 		all, err := os.ReadFile(f.output)
-		if err == nil && !strings.Contains(string(all), text) {
-			err = fmt.Errorf("forward does not say %q:\n%s", text, all)
+		if err != nil {
+			return err
 		}
-		return err
+		return errorUnless(strings.Contains(string(all), text), "forward printed %q, want %q in it", all, text)
 	})
 }
 
@@ -64,6 +64,7 @@ func TestForwardSkipsNothingAfterARestore(t *testing.T) {
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.appendRecords("t", 0, textRecord("before"))
 	g.oncelog("backup", backup) // without the consumer
+
 	startForward(t, g, in.URL)
 	g.appendRecords("t", 0, textRecord("lost"), textRecord("lost"))
 	in.awaitDelivery(textContentTypePrefix + "lost")
@@ -84,8 +85,10 @@ func TestTwoForwardsSendEachRecordOnce(t *testing.T) {
 	t.Parallel()
 	in, g := newInbox(t), newServerProcess(t)
 	g.createTopic("t", 4, openapi.TopicConfig{})
+
 	startForward(t, g, in.URL)
 	startForward(t, g, in.URL)
+
 	for n := range 24 {
 		g.appendRecords("t", n%4, textRecord(fmt.Sprint(n)))
 		in.awaitDelivery(textContentTypePrefix + fmt.Sprint(n))
@@ -96,9 +99,11 @@ func TestStoryOfARecordThatForwardSkipped(t *testing.T) {
 	t.Parallel()
 	in, g := newInbox(t), newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	startForward(t, g, in.URL, "--skip-after", "1")
 	g.appendRecords("t", 0, textRecord("first"), textRecord("bad"), textRecord("last"))
 	in.awaitDelivery(textContentTypePrefix+"last", textContentTypePrefix+"first", textContentTypePrefix+"bad")
+
 	for offset, want := range []string{"handled", "skipped"} {
 		if story := g.oncelog("story", "t", "--partition", "0", "--offset", fmt.Sprint(offset)); !strings.Contains(story, want) {
 			t.Errorf("record %d is not %s:\n%s", offset, want, story)
@@ -111,22 +116,25 @@ func TestForwardFollowsANewTopicOfTheSameName(t *testing.T) {
 	t.Parallel()
 	in, g := newInbox(t), newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	f := startForward(t, g, in.URL)
 	g.appendRecords("t", 0, textRecord("old"))
 	in.awaitDelivery(textContentTypePrefix + "old")
+
 	if err := g.client.DeleteTopic(t.Context(), "t"); err != nil {
 		t.Fatal(err)
 	}
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.appendRecords("t", 0, textRecord("new"))
 	id := in.awaitDelivery(textContentTypePrefix + "new")
-	f.says("created again")
 
-	// The id is the one that the record has from now on, and not made of the old topic's.
+	f.awaitOutput("created again")
+
+	// The id is the record's permanent one, and is not derived from the old topic's id.
 	g.oncelog("consumers", "seek", "t", "c", "--to", "earliest")
 	startForward(t, g, in.URL)
 	if again := in.awaitDelivery(textContentTypePrefix + "new"); again != id {
-		t.Errorf("the id went from %s to %s", id, again)
+		t.Errorf("got the id %s, want %s as before", again, id)
 	}
 }
 
@@ -135,18 +143,21 @@ func TestForwardReportsFencingAndTrims(t *testing.T) {
 	t.Parallel()
 	in, g := newInbox(t), newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	in.hangs.Store(true)
 	f := startForward(t, g, in.URL, "--timeout", "6s")
 	g.appendRecords("t", 0, textRecord("slow"), textRecord("bad"), textRecord("trimmed"), textRecord("last"))
 	in.awaitDelivery(textContentTypePrefix + "slow")
 	in.hangs.Store(false)
+
 	g.oncelog("consumers", "seek", "t", "c", "--to", "4") // with nothing to claim, only a commit can show that
-	f.says("fenced")
+	f.awaitOutput("fenced")
 	g.oncelog("consumers", "seek", "t", "c", "--to", "1")
+
 	in.awaitDelivery(textContentTypePrefix + "bad")
 	g.oncelog("topic", "trim", "t", "--before", "3")
 	in.awaitDelivery(textContentTypePrefix+"last", textContentTypePrefix+"bad")
-	f.says("2 records were deleted")
+	f.awaitOutput("2 records were deleted")
 }
 
 func TestForwardTrustsAPrivateAuthority(t *testing.T) {
@@ -156,7 +167,9 @@ func TestForwardTrustsAPrivateAuthority(t *testing.T) {
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.appendRecords("t", 0, textRecord("a"))
-	startForward(t, g, target.URL, "--from", "earliest", "--consumer", "other").says("--ca-file")
+
+	startForward(t, g, target.URL, "--from", "earliest", "--consumer", "other").awaitOutput("--ca-file")
+
 	authority := writeTempFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: target.Certificate().Raw})))
-	startForward(t, g, target.URL, "--from", "earliest", "--ca-file", authority).says("200 OK")
+	startForward(t, g, target.URL, "--from", "earliest", "--ca-file", authority).awaitOutput("200 OK")
 }

@@ -32,7 +32,7 @@ func TestConsumeFollows(t *testing.T) {
 	lines := strings.Split(strings.TrimSuffix(follow.interrupt(exitOK), "\n"), "\n")
 	for i, line := range lines {
 		if want := [2]string{"; retrying for up to 1m", "the server answers again"}[i%2]; !strings.HasSuffix(line, want) {
-			t.Errorf("line %d is %q", i, line)
+			t.Errorf("line %d is %q, want the suffix %q", i, line, want)
 		}
 	}
 }
@@ -52,9 +52,10 @@ func TestProduceGivesUp(t *testing.T) {
 		g.waitForInFlight(1) // so that the producer is told, too
 		g.freeze()           // takes connections and says nothing
 		fmt.Fprint(p.in, "c\nd\ne\n")
+
 		stderr := p.wait(exitFailure)
 		if !strings.Contains(stderr, "2 records stored") || !strings.Contains(stderr, "3 records may or may not be stored") {
-			t.Error(stderr)
+			t.Errorf("produce printed %q, want 2 records stored and 3 with an unknown outcome", stderr)
 		}
 		g.thaw()
 	})
@@ -75,7 +76,7 @@ func TestProduceGivesUp(t *testing.T) {
 		stderr := p.wait(exitFailure)
 		if !strings.Contains(stderr, "2 records stored") || !strings.Contains(stderr, "3 records were read but not stored") ||
 			!strings.Contains(stderr, "unknown-topic") {
-			t.Error(stderr)
+			t.Errorf("produce printed %q, want 2 records stored, 3 not stored, and unknown-topic", stderr)
 		}
 	})
 
@@ -90,7 +91,7 @@ func TestProduceGivesUp(t *testing.T) {
 		stderr := p.wait(exitFailure)
 		if !strings.Contains(stderr, "not all lines are stored: given up: the space for records is used up") ||
 			strings.Contains(stderr, "outcome") {
-			t.Error(stderr)
+			t.Errorf("produce printed %q, want a full store and no unknown outcome", stderr)
 		}
 	})
 }
@@ -101,16 +102,18 @@ func TestProduceInterrupted(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
+
 	p := g.startCommand("produce", "t")
 	fmt.Fprint(p.in, "a\nb\n")
 	waitForOffset(t, g, "t", 2, nil)
+
 	if err := p.cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
 
-	p.cmd.Wait() //nolint:errcheck // the code says it
+	p.cmd.Wait() //nolint:errcheck // the exit code is checked below
 	if code := p.cmd.ProcessState.ExitCode(); code != exitFailure || !strings.Contains(p.stderr.String(), "interrupted") {
-		t.Errorf("code %d, %s", code, &p.stderr)
+		t.Errorf("got exit code %d with %q, want a failure that mentions the interruption", code, &p.stderr)
 	}
 }
 
@@ -121,12 +124,14 @@ func TestProduceWaitsForServer(t *testing.T) {
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.kill()
+
 	p := g.startCommand("produce", "t")
 	fmt.Fprint(p.in, "a\nb\n")
 	p.in.Close()
+
 	g.start()
 	p.wait(exitOK)
 	if got := g.oncelog("consume", "t"); got != "a\nb\n" {
-		t.Errorf("stored: %q", got)
+		t.Errorf("the topic has %q, want a and b", got)
 	}
 }

@@ -14,17 +14,20 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestProduceEach: an import may run again with other lines, in another order, however the file was saved.
+// An import may run again with other lines, in another order, however the file was saved.
 func TestProduceEach(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--max-body-bytes", "64KiB")
 	g.createTopic("t", 1, openapi.TopicConfig{})
-	produce := func(input string, code int, said string, more ...string) {
+
+	produce := func(input string, code int, output string, more ...string) {
 		t.Helper()
-		if got, _, out := g.runWithInput(input, append([]string{"produce", "t", "--idempotency-key-from", "each:/id"}, more...)...); got != code || !strings.Contains(out, said) {
-			t.Errorf("%q: exit %d and %q, want %d and %q", input, got, out, code, said)
+		args := append([]string{"produce", "t", "--idempotency-key-from", "each:/id"}, more...)
+		if got, _, out := g.runWithInput(input, args...); got != code || !strings.Contains(out, output) {
+			t.Errorf("%q: exit %d and %q, want %d and %q", input, got, out, code, output)
 		}
 	}
+
 	const a, b, c, d = `{"id":"a"}` + "\n", `{"id":"ö"}` + "\n", `{"id":3}` + "\n", `{"id":4}` + "\n"
 	produce("\n"+a+b+"\n"+a, exitOK, "2 records stored in 1 batch, 1 duplicate left out")
 	produce(c+b, exitOK, "1 record stored")
@@ -34,8 +37,9 @@ func TestProduceEach(t *testing.T) {
 	produce(a+"\n"+b+c+"{}\n", exitFailure, "line 5 has no idempotency key: each:/id is missing", "--batch-bytes", "22")
 	produce(d+"text\n", exitFailure, "line 2 is not JSON")
 	produce(a, exitUsage, "does not go with --name", "--name", "n")
+
 	if got := g.oncelog("consume", "t"); got != a+b+c+d {
-		t.Errorf("the topic has %q", got)
+		t.Errorf("the topic has %q, want %q", got, a+b+c+d)
 	}
 
 	produce(strings.Repeat(a, 20_000), exitOK, "20000 duplicates left out") // more than a request may have
@@ -44,7 +48,7 @@ func TestProduceEach(t *testing.T) {
 	fmt.Fprintln(running.in, `"a line of a pipe that stays open"`)
 	stored, err := g.client.Records(t.Context(), "t", 0, producer.Read{Offset: "4", Wait: 30 * time.Second})
 	if err != nil || len(stored.Records) != 1 {
-		t.Errorf("while the input is open: %+v, %v", stored, err)
+		t.Errorf("while the input is open, Records = %+v, %v; want 1 record", stored, err)
 	}
 	running.in.Close()
 	running.wait(exitOK)
@@ -69,18 +73,19 @@ func TestAppendEach(t *testing.T) {
 	}{{nil, 0, 0}, {[]string{`{"id":1}`}, 1, 0}, {[]string{"{\n\"id\":2}", `{"id":1}`}, 1, 1}} {
 		if got, err := send("each:/id", c.values...); err != nil || got.Count != c.stored ||
 			*got.Duplicates != c.leftOut || got.Partition != 1 {
-			t.Errorf("%q: %+v, %v", c.values, got, err)
+			t.Errorf("%q: got %+v, %v; want %d stored and %d duplicates in partition 1",
+				c.values, got, err, c.stored, c.leftOut)
 		}
 	}
 
 	for from, value := range map[string]string{"digest": "1", "each:digest": "1\n2"} {
 		if _, err := send(from, value); producer.OutcomeOf(err) != openapi.NotApplied {
-			t.Errorf("%s, %q: %v", from, value, err)
+			t.Errorf("%s, %q: got %v, want the outcome not-applied", from, value, err)
 		}
 	}
 }
 
-// TestEachThroughKills: senders whose requests overlap store each record once, while the server is killed.
+// Senders whose requests overlap store each record once, although the server is killed repeatedly.
 func TestEachThroughKills(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -119,9 +124,8 @@ func TestEachThroughKills(t *testing.T) {
 	}
 
 	all.Wait()
-	if got, want := strings.Fields(g.oncelog("consume", "t")), values; !slices.EqualFunc(got, want, func(a string, b []byte) bool {
-		return a == string(b)
-	}) {
+	got, want := strings.Fields(g.oncelog("consume", "t")), values
+	if !slices.EqualFunc(got, want, func(a string, b []byte) bool { return a == string(b) }) {
 		t.Errorf("the topic has %d records, want each of %d once and in order", len(got), len(want))
 	}
 }

@@ -15,7 +15,7 @@ import (
 // defaultLimit is the largest record of a topic with default settings.
 const defaultLimit = 1 << 20
 
-// TestLinesStayAsTheyAre sends what a line may consist of with --raw, and reads it back.
+// produce --raw stores any bytes that a line can have, and consume returns them unchanged.
 func TestLinesStayAsTheyAre(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -41,7 +41,7 @@ func TestLinesStayAsTheyAre(t *testing.T) {
 		cmd := exec.Command("oncelog", "produce", "--raw", "--url", g.url, name)
 		cmd.Stdin = strings.NewReader(input)
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Errorf("%s: %v\n%s", name, err, out)
+			t.Errorf("%s: produce: %v\n%s", name, err, out)
 			continue
 		}
 
@@ -50,13 +50,12 @@ func TestLinesStayAsTheyAre(t *testing.T) {
 			want += "\n"
 		}
 		if got := g.oncelog("consume", name); got != want {
-			t.Errorf("%s: sent %s, got %s", name, testkit.Brief(want), testkit.Brief(got))
+			t.Errorf("%s: got %s, want %s", name, testkit.Brief(got), testkit.Brief(want))
 		}
 	}
 }
 
-// TestLineTooLong expects the lines before one that is too long to be stored, and a
-// failure that names it.
+// If a line is too long, produce stores the lines before it and fails with its number.
 func TestLineTooLong(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
@@ -65,9 +64,9 @@ func TestLineTooLong(t *testing.T) {
 	cmd.Stdin = strings.NewReader("a\nb\n" + strings.Repeat("x", defaultLimit+1) + "\nc\n")
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != exitFailure || !bytes.Contains(out, []byte("line 3 has")) {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("produce = %v with %q, want a failure that names line 3", err, out)
 	}
 	if got := g.oncelog("consume", "t"); got != "a\nb\n" {
-		t.Errorf("stored: %s", testkit.Brief(got))
+		t.Errorf("the topic has %s, want a and b", testkit.Brief(got))
 	}
 }

@@ -11,13 +11,15 @@ func TestRelayNeedsOnlyTheScopesOfItsHelp(t *testing.T) {
 	t.Parallel()
 	source, target := newServerWithAuth(t), newServerWithAuth(t)
 	appendText := func(topic, text string) {
-		_, err := source.client.Append(t.Context(), topic, 0, openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: &text}}})
+		request := openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: &text}}}
+		_, err := source.client.Append(t.Context(), topic, 0, request)
 		must(t, err)
 	}
 	for _, topic := range []string{"orders", "refunds"} {
 		source.createTopic(topic, 1, openapi.TopicConfig{})
 		appendText(topic, "of "+topic)
 	}
+
 	env := []string{tokenVariable + "=" + source.createToken("--scope", "consume", "--name", "relay")}
 	targetToken := writeTempFile(t, target.createToken("--scope", "produce", "--name", "relay"))
 	args := []string{"relay", source.url, target.url, "orders", "refunds", "--name", "front", "--to-token-file", targetToken}
@@ -60,9 +62,9 @@ func TestEraseNamesRelayedTopics(t *testing.T) {
 	source.appendTexts("local", "anna")
 	startRelay(t, nil, "relay", source.url, target.url, "relayed", "--name", "front").awaitOutput("relaying")
 
-	said := source.eraseAt("--contains", "anna", "--dry-run")
+	output := source.eraseAt("--contains", "anna", "--dry-run")
 
-	if strings.Count(said, "oncelog relay") != 1 || !strings.Contains(said, "relayed has the consumer relay-front") {
-		t.Errorf("erase says %q, want one warning about the topic relayed", said)
+	if strings.Count(output, "oncelog relay") != 1 || !strings.Contains(output, "relayed has the consumer relay-front") {
+		t.Errorf("erase printed %q, want one warning about the topic relayed", output)
 	}
 }

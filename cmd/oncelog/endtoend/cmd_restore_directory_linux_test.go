@@ -19,23 +19,27 @@ func TestRestoreTakesADirectory(t *testing.T) {
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	old, restored := g.data, filepath.Join(t.TempDir(), "restored")
-	refuses := func(from string, want int, cause string) {
+
+	wantRefused := func(from string, want int, cause string) {
 		t.Helper()
-		var said strings.Builder
+		var output strings.Builder
 		to := filepath.Join(t.TempDir(), "nothing")
-		code := runCommand(t.Context(), []string{"restore", from, to}, nil, io.Discard, &said)
-		if _, err := os.Stat(to); code != want || !strings.Contains(said.String(), cause) || err == nil {
-			t.Errorf("exit code %d, want %d with %q and no directory: %s", code, want, cause, &said)
+		code := runCommand(t.Context(), []string{"restore", from, to}, nil, io.Discard, &output)
+		if _, err := os.Stat(to); code != want || !strings.Contains(output.String(), cause) || err == nil {
+			t.Errorf("exit code %d, want %d with %q and no directory: %s", code, want, cause, &output)
 		}
 	}
-	refuses(old, exitInUse, "in use")
-	refuses(t.TempDir(), exitFailure, "cannot be read as a data directory")
+
+	wantRefused(old, exitInUse, "in use")
+	wantRefused(t.TempDir(), exitFailure, "cannot be read as a data directory")
+
 	g.putSource("t", openapi.SourceSettings{Preset: "github"}) // its secret needs the key
 	g.appendTexts("t", "a", "b")
 	g.kill()
 	token := g.createToken("--scope", "admin")
 
 	before := checksumsIn(t, old)
+
 	g.oncelog("restore", old, restored)
 	if !maps.Equal(before, checksumsIn(t, old)) {
 		t.Error("the old directory has changed")
@@ -45,18 +49,20 @@ func TestRestoreTakesADirectory(t *testing.T) {
 			t.Errorf("%s was not copied", name)
 		}
 	}
+
 	g.data = restored
 	g.start()
 	if p, err := g.clientWithToken(token).Partition(t.Context(), "t", 0); err != nil || p.NextOffset != 2 {
-		t.Errorf("the restored partition is %+v, %v", p, err)
+		t.Errorf("Partition = %+v, %v; want 2 restored records", p, err)
 	}
+
 	g.stop()
 	g.oncelog("restore", restored, filepath.Join(t.TempDir(), "of a stopped server"))
 
 	if err := os.Remove(filepath.Join(old, "journal.0")); err != nil {
 		t.Fatal(err)
 	}
-	refuses(old, exitFailure, "journal is missing")
+	wantRefused(old, exitFailure, "journal is missing")
 }
 
 // Syncing a directory requires permission to read it. Without that permission, restore must still not leave a store
@@ -78,7 +84,7 @@ func TestRestoreWithUnreadableDirectories(t *testing.T) {
 		out, err := exec.Command("oncelog", "restore", g.data, dir).CombinedOutput()
 		must(t, os.Chmod(unreadable, 0o700))
 		if (err == nil) != wantRestored {
-			t.Errorf("restore to %q: %v: %s", target, err, out)
+			t.Errorf("restore to %q = %v, want success: %t\n%s", target, err, wantRestored, out)
 		}
 
 		for _, name := range []string{"oncelog.db", "access.json"} {

@@ -3,6 +3,7 @@ package endtoend
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -10,7 +11,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// TestSeekRefusesToDropAWaitingRecord: the consumer stands at a failing record in partition 0, and has finished the rest.
+// The consumer is at a failing record in partition 0, and has finished all other records.
 func TestSeekRefusesToDropAWaitingRecord(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
@@ -21,7 +22,7 @@ func TestSeekRefusesToDropAWaitingRecord(t *testing.T) {
 	}
 	claims, err := g.client.Claim(t.Context(), "t", "c", openapi.ClaimRequest{Member: "m", MaxPartitions: new(2)})
 	if err != nil || len(claims) != 2 {
-		t.Fatal(claims, err)
+		t.Fatalf("Claim = %v, %v; want 2 partitions", claims, err)
 	}
 
 	for _, c := range claims {
@@ -32,7 +33,7 @@ func TestSeekRefusesToDropAWaitingRecord(t *testing.T) {
 		}
 	}
 
-	stands := func(want string) {
+	wantPosition := func(want string) {
 		t.Helper()
 		c, err := g.client.Consumer(t.Context(), "t", "c")
 		if err != nil {
@@ -43,25 +44,28 @@ func TestSeekRefusesToDropAWaitingRecord(t *testing.T) {
 		}
 	}
 
-	var said string
+	var output string
 	for _, place := range []string{"2999-01-01T00:00:00Z", "-2"} {
-		said = g.startCommand("consumers", "seek", "t", "c", "--to="+place).wait(exitFailure)
-		stands(`0 "1-3", 4`)
+		output = g.startCommand("consumers", "seek", "t", "c", "--to="+place).wait(exitFailure)
+		wantPosition(`0 "1-3", 4`)
 	}
 
-	offers := regexp.MustCompile(`This (.*):\n +oncelog (.*)`).FindAllStringSubmatch(said, -1)
-	if len(offers) != 3 || offers[0][1] != "repeats 3 records" || offers[1][1] != "skips 1 record" ||
-		offers[2][1] != "repeats 2 records" {
-		t.Fatalf("it said:\n%s", said)
+	offers := regexp.MustCompile(`This (.*):\n +oncelog (.*)`).FindAllStringSubmatch(output, -1)
+	var effects []string
+	for _, offer := range offers {
+		effects = append(effects, offer[1])
+	}
+	if want := []string{"repeats 3 records", "skips 1 record", "repeats 2 records"}; !slices.Equal(effects, want) {
+		t.Fatalf("got the offers %q, want %q:\n%s", effects, want, output)
 	}
 
 	for _, offer := range offers[1:] {
-		if said := g.startCommand(strings.Fields(offer[2])...).wait(0); !strings.Contains(said, "the seek "+offer[1]) {
-			t.Errorf("%s says: %s", offer[2], said)
+		if output := g.startCommand(strings.Fields(offer[2])...).wait(0); !strings.Contains(output, "the seek "+offer[1]) {
+			t.Errorf("%s printed %q, want %q in it", offer[2], output, offer[1])
 		}
 	}
 
-	stands(`2 "2-3", 2`)
+	wantPosition(`2 "2-3", 2`)
 	g.wantOutputContains(0, "story t --partition 0 --offset 0", "skipped")
 	g.wantOutputContains(0, "story t --partition 0 --offset 1", "handled")
 }

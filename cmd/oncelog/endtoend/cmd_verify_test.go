@@ -12,8 +12,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// TestVerifyMissesNoTopic: one whose row is damaged is in no list of the server, and is not
-// whole all the same.
+// A topic whose row is damaged appears in none of the server's lists, but verify must still report it.
 func TestVerifyMissesNoTopic(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
@@ -22,22 +21,22 @@ func TestVerifyMissesNoTopic(t *testing.T) {
 	fmt.Fprintln(p.in, "x")
 	p.wait(exitOK)
 	g.stop()
-	g.flipTopic("t")
+	g.flipBitInTopicRow("t")
 	g.start()
-	defer g.flipTopic("t") // for the check of what is left behind
+	defer g.flipBitInTopicRow("t") // repairs the row for the clean-up's data check
 	defer g.stop()
 
 	for _, format := range []string{"text", "json"} {
 		v := g.startCommand("verify", "--output", format)
-		if said := v.wait(exitDamaged); said != "oncelog: 1 problem found\n" {
-			t.Error(said)
+		if output := v.wait(exitDamaged); output != "oncelog: 1 problem found\n" {
+			t.Errorf("%s: verify printed %q, want 1 problem", format, output)
 		}
 	}
 	g.startCommand("verify", "t").wait(exitDamaged)
 }
 
-// flipTopic changes a bit in the row of a topic, or changes it back.
-func (g *serverProcess) flipTopic(name string) {
+// flipBitInTopicRow changes a bit in the row of a topic, or changes it back.
+func (g *serverProcess) flipBitInTopicRow(name string) {
 	g.tb.Helper()
 	db, err := bbolt.Open(filepath.Join(g.data, "oncelog.db"), 0o600, nil)
 	if err != nil {

@@ -77,20 +77,21 @@ func TestSourceShowNamesThePeriodToRedeliver(t *testing.T) {
 		var source openapi.Source
 		if err := json.Unmarshal([]byte(g.oncelog("source", "show", "billing", "-o", "json")), &source); err != nil ||
 			len(*source.Outages) != restarts+1 {
-			t.Fatalf("%+v, %v", source, err)
+			t.Fatalf("got the source %+v, %v; want %d outages", source, err, restarts+1)
 		}
 
 		newest := (*source.Outages)[0]
 		from, _ := time.Parse(time.RFC3339, newest.From)
 		to, _ := time.Parse(time.RFC3339, newest.To)
 		if to.Before(stopped) || !crash && from.Before(stopped) {
-			t.Errorf("stopped at %v, crash: %t: %+v", stopped, crash, newest)
+			t.Errorf("crash %t: got the outage %+v, want it to end after %v, and after a clean stop to begin after that too",
+				crash, newest, stopped)
 		}
 
 		shown := g.oncelog("source", "show", "billing")
 		for _, want := range []string{"redeliver", newest.From, newest.To, "{timestamp}:{body}", "part:ts", "hello"} {
 			if !strings.Contains(shown, want) {
-				t.Errorf("%s is not in %s", want, shown)
+				t.Errorf("source show printed %q, want %q in it", shown, want)
 			}
 		}
 	}

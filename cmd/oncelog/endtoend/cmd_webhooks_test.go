@@ -14,14 +14,13 @@ import (
 	"github.com/oncelog/oncelog/server/webhook/signature"
 )
 
-// statusOf sends a request that is signed as by a sender of Standard Webhooks.
-func statusOf(t *testing.T, method, url, id, media, body string) int {
+// sendSignedRequest sends a request with a Standard Webhooks signature, and returns the response's status.
+func sendSignedRequest(t *testing.T, method, url, id, media, body string) int {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
-	sender, noSender := signature.NewSigner("standard", []string{commandSecret})
-	if err != nil || noSender != nil {
-		t.Fatal(err, noSender)
-	}
+	must(t, err)
+	sender, err := signature.NewSigner("standard", []string{commandSecret})
+	must(t, err)
 
 	sender.Sign(req.Header, id, []byte(body), time.Now())
 	if req.Header.Set("Content-Type", media); strings.Contains(url, "/hooks/") {
@@ -43,36 +42,41 @@ func TestTwoCommandsVerifyStoreAndDeliver(t *testing.T) {
 	g := newServerProcess(t, "--push-allow", "127.0.0.1/32,192.0.2.1", "--hooks-listen", "127.0.0.1:0")
 	g.oncelog("source", "set", "payments", "--preset", "standard", "--secret-file", secret)
 	g.oncelog("push", "set", "payments", "shop", in.URL, "--secret-file", secret)
+
 	var hooks struct{ Address string }
 	if err := g.logs.find("listening for webhooks", &hooks); err != nil {
 		t.Fatal(err)
 	}
+
 	for path, want := range map[string]int{"/hooks/payments": 200, "/topics/payments/records": 404, "/hooks/../topics": 404} {
-		if got := statusOf(t, "POST", hooks.Address+path, "evt_1", "text/plain", "one"); got != want {
+		if got := sendSignedRequest(t, "POST", hooks.Address+path, "evt_1", "text/plain", "one"); got != want {
 			t.Errorf("%s on the port for webhooks: %d, want %d", path, got, want)
 		}
 	}
 	in.awaitDelivery("text/plain one")
 	if out := g.oncelog("source", "find", "payments", "evt_1"); !strings.Contains(out, "payments") {
-		t.Errorf("found: %s", out)
+		t.Errorf("source find printed %q, want the topic payments", out)
 	}
 	if code := runCommand(t.Context(), []string{"source", "find", "payments", "evt_2", "--url", g.url}, nil, io.Discard,
 		io.Discard); code != 1 {
-		t.Errorf("an unknown event exits with %d", code)
+		t.Errorf("for an unknown event, got exit code %d, want 1", code)
 	}
 
-	// A crash in the middle of a request: it comes again at once, with the same id.
+	// If the server crashes during a delivery, it repeats the delivery at once, with the same id.
 	in.hangs.Store(true)
-	statusOf(t, "POST", g.url+"/hooks/payments", "evt_2", "text/plain", "two")
+	sendSignedRequest(t, "POST", g.url+"/hooks/payments", "evt_2", "text/plain", "two")
 	first := in.awaitDelivery("text/plain two")
 	in.hangs.Store(false)
 	g.restart(true)
 	if again := in.awaitDelivery("text/plain two", "text/plain one"); again != first {
-		t.Errorf("the id went from %s to %s", first, again)
+		t.Errorf("got the id %s, want %s as before", again, first)
 	}
-	if out := g.oncelog("push", "pause", "payments", "shop") + g.oncelog("push", "show", "payments", "shop"); !strings.Contains(out, "request") {
-		t.Errorf("paused: %s", out)
+
+	out := g.oncelog("push", "pause", "payments", "shop") + g.oncelog("push", "show", "payments", "shop")
+	if !strings.Contains(out, "request") {
+		t.Errorf("got %q, want a push that is paused on request", out)
 	}
+
 	g.oncelog("push", "delete", "payments", "shop")
 	g.oncelog("source", "delete", "payments")
 }
@@ -88,18 +92,22 @@ func TestRestoreNeedsTheKeyAndPausesPushes(t *testing.T) {
 	restored := newUnstartedServer(t, "--push-allow", "127.0.0.1")
 	g.oncelog("restore", backup, restored.data)
 	restored.start()
-	if got := statusOf(t, "POST", restored.url+"/hooks/t", "1", "text/plain", "one"); got != 503 {
-		t.Errorf("without the key: %d", got)
+
+	if got := sendSignedRequest(t, "POST", restored.url+"/hooks/t", "1", "text/plain", "one"); got != 503 {
+		t.Errorf("without the key, got status %d, want 503", got)
 	}
+
 	restored.flags = append(restored.flags, "--secret-key-file", filepath.Join(g.data, "secret.key"))
 	restored.restart(false)
-	if got := statusOf(t, "POST", restored.url+"/hooks/t", "1", "text/plain", "one"); got != 200 {
-		t.Errorf("with the key: %d", got)
+	if got := sendSignedRequest(t, "POST", restored.url+"/hooks/t", "1", "text/plain", "one"); got != 200 {
+		t.Errorf("with the key, got status %d, want 200", got)
 	}
+
 	if p, err := restored.client.Push(t.Context(), "t", "c"); err != nil || !p.Paused || *p.PausedBecause != "restored" ||
 		len(p.Attempts) > 0 {
-		t.Fatalf("%+v, %v", p, err)
+		t.Fatalf("Push = %+v, %v; want it paused by the restore, with no attempts", p, err)
 	}
+
 	restored.oncelog("push", "resume", "t", "c")
 	in.awaitDelivery("text/plain one")
 }
@@ -108,7 +116,7 @@ func TestForwardSendsWhatArrivedMeanwhile(t *testing.T) {
 	t.Parallel()
 	in, g := newInbox(t), newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
-	add := func(media, body string) { statusOf(t, "POST", g.url+"/topics/t/records", "", media, body) }
+	add := func(media, body string) { sendSignedRequest(t, "POST", g.url+"/topics/t/records", "", media, body) }
 
 	forward := func(during func()) string {
 		ctx, stop := context.WithCancel(t.Context())
@@ -145,13 +153,14 @@ func TestForwardSendsWhatArrivedMeanwhile(t *testing.T) {
 		in.awaitDelivery("text/plain; charset=utf-8 text")
 		g.restart(false)
 		add("image/png", "\x89")
-		in.awaitDelivery("image/png \x89", "text/plain bad", "text/plain; charset=utf-8 text") // the restart may come before their commit
+		// The restart may come before the last two records are committed, so they may be repeated.
+		in.awaitDelivery("image/png \x89", "text/plain bad", "text/plain; charset=utf-8 text")
 	})
 	if !strings.Contains(out, "400 Bad Request") || !strings.Contains(out, "skipped") {
-		t.Errorf("it printed:\n%s", out)
+		t.Errorf("forward printed %q, want a record skipped after 400 Bad Request", out)
 	}
 
 	if code := runCommand(t.Context(), []string{"forward", "absent", in.URL, "--url", g.url}, nil, io.Discard, io.Discard); code != 1 {
-		t.Errorf("an unknown topic exits with %d", code)
+		t.Errorf("for an unknown topic, got exit code %d, want 1", code)
 	}
 }
