@@ -94,7 +94,7 @@ func (d *deployment) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
-// point gives a variable of the file the address that stands for its value in this test.
+// point replaces the value of a variable that the file sets with this test's address.
 func (d *deployment) point(name, address string) *deployment {
 	d.t.Helper()
 	if d.env[name] == "" {
@@ -104,7 +104,7 @@ func (d *deployment) point(name, address string) *deployment {
 	return d
 }
 
-// start waits until the server and its probes answer, and returns a function that kills it.
+// start waits until the server and its probes respond, and returns a function that kills it.
 func (d *deployment) start() (kill func()) {
 	d.t.Helper()
 
@@ -145,8 +145,9 @@ func (d *deployment) setSource(topic string) {
 	}
 }
 
-// takesWebhook waits, because a gateway learns of another one's source a little later.
-func (d *deployment) takesWebhook(topic, id string) {
+// awaitWebhookStored sends a webhook and reads it back. It retries, because a gateway learns of another gateway's
+// source with a delay.
+func (d *deployment) awaitWebhookStored(topic, id string) {
 	d.t.Helper()
 	client := d.client()
 	waitUntil(d.t, startTimeout, "a webhook is accepted", func() bool {
@@ -264,12 +265,14 @@ func TestDeployedSingleServers(t *testing.T) {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
 			d := deploy(t, file)
+
 			kill := d.start()
 			d.client().oncelog("topic", "create", "payments")
 			d.setSource("payments")
+
 			kill()
 			d.start()
-			d.takesWebhook("payments", "after-a-crash")
+			d.awaitWebhookStored("payments", "after-a-crash")
 		})
 	}
 }
@@ -295,7 +298,7 @@ func TestDeployedWriterAndStandby(t *testing.T) {
 	kill()
 	standby.env["ONCELOG_TAKE_OVER_AFTER"] = "0s"
 	standby.start()
-	standby.takesWebhook("payments", "after-a-takeover")
+	standby.awaitWebhookStored("payments", "after-a-takeover")
 }
 
 func TestKafkaDeployedGateways(t *testing.T) {
@@ -310,12 +313,11 @@ func TestKafkaDeployedGateways(t *testing.T) {
 			d.point("ONCELOG_KAFKA", k.addresses).start()
 		}
 		pair[0].setSource(topic)
-		pair[1].takesWebhook(topic, "at-another-gateway")
+		pair[1].awaitWebhookStored(topic, "at-another-gateway")
 
 		path := "/topics/" + topic + "/export.csv"
-		if answer := fetchText(pair[1].url + path + "?ticket=" + pair[0].ticket(path)); !strings.Contains(answer,
-			"200 partition,") {
-			t.Errorf("%s: another gateway's ticket gets %s", topic, answer)
+		if got := fetchText(pair[1].url + path + "?ticket=" + pair[0].ticket(path)); !strings.Contains(got, "200 partition,") {
+			t.Errorf("%s: another gateway's ticket got %s, want 200 and the export", topic, got)
 		}
 		pair[0].client().oncelog("source", "delete", topic)
 	}
@@ -332,14 +334,14 @@ func (d *deployment) ticket(path string) string {
 		r.Header.Set("Authorization", "Bearer "+d.token)
 	}
 
-	answer, err := http.DefaultClient.Do(r)
+	response, err := http.DefaultClient.Do(r)
 	must(d.t, err)
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
 	must(d.t, err)
 	var ticket openapi.Ticket
 	if json.Unmarshal(body, &ticket) != nil || ticket.Ticket == "" {
-		d.t.Fatalf("there is no ticket in %s", body)
+		d.t.Fatalf("got %s, want a ticket", body)
 	}
 
 	return ticket.Ticket

@@ -32,6 +32,7 @@ func TestGoGuidePrograms(t *testing.T) {
 		purchases = append(purchases, fmt.Sprintf("customer%d,%d\n", n%37, n))
 		want = append(want, "receipt for "+strings.TrimSpace(purchases[n]))
 	}
+
 	receipts := func() int64 {
 		partition, err := g.client.Partition(t.Context(), "receipts", 0)
 		must(t, err)
@@ -40,6 +41,7 @@ func TestGoGuidePrograms(t *testing.T) {
 	awaitReceipts := func(n int64) {
 		waitUntil(t, startTimeout, fmt.Sprint("there are ", n, " receipts"), func() bool { return receipts() >= n })
 	}
+
 	r.startProgram("receipts")
 	for round := range rounds {
 		before := receipts()
@@ -68,14 +70,17 @@ func TestGoGuidePrograms(t *testing.T) {
 	awaitReceipts(int64(len(purchases)))
 	must(t, worker.Process.Signal(syscall.SIGINT))
 	must(t, worker.Wait())
+
 	if n := strings.Count(g.oncelog("consume", "purchases"), "\n"); n != len(purchases) || receipts() != int64(n) {
-		t.Fatalf("%d lines have become %d purchases and %d receipts", len(purchases), n, receipts())
+		t.Fatalf("got %d purchases and %d receipts, want %d of each", n, receipts(), len(purchases))
 	}
+
 	var printed []string
 	waitUntil(t, startTimeout, "the reader has printed all receipts", func() bool {
 		printed = regexp.MustCompile(`receipt for .*\n`).FindAllString(r.outputOf("receipts"), -1)
 		return len(printed) >= len(want)
 	})
+
 	slices.Sort(printed)
 	slices.Sort(want)
 	if strings.Join(printed, "") != strings.Join(want, "\n")+"\n" {
@@ -93,6 +98,7 @@ func (r *docShell) buildPrograms(page string) {
 		must(r.t, os.Mkdir(filepath.Join(r.root, m[1]), 0o700))
 		must(r.t, os.WriteFile(filepath.Join(r.root, m[1], "main.go"), []byte(m[2]), 0o600))
 	}
+
 	install := strings.NewReplacer("/path/to/oncelog", checkout, "go mod tidy", offlineTidy(checkout)).
 		Replace(regexp.MustCompile(`go mod edit .*`).FindString(page))
 	r.run("go mod init shop\n" + install + "\ngo build -o bin/ ./...")
@@ -104,6 +110,7 @@ func (r *docShell) startProgram(name string) (program *exec.Cmd, input io.Writer
 	out, err := os.Create(filepath.Join(r.dir, name+".out"))
 	must(r.t, err)
 	defer out.Close()
+
 	program = exec.CommandContext(r.t.Context(), filepath.Join(r.root, "bin", name))
 	program.Stdout, program.Stderr = out, out
 	input, err = program.StdinPipe()

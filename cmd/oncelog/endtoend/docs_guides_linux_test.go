@@ -15,7 +15,7 @@ func TestGuidesToOperationAndBackup(t *testing.T) {
 	g, w := newServerProcess(t), newWalkthrough(t, "operation")
 	w.useServer(g)
 	w.run("oncelog topic create payments && echo 1 | oncelog produce payments")
-	workerGets(t, g, "1")
+	wantWorkerEvents(t, g, "1")
 	w.runSection("In a terminal")
 	w.page = "backup"
 	for _, heading := range []string{"Make one", "Restore it", "Check the data"} {
@@ -30,17 +30,18 @@ func TestMinIOGuideToTheBucket(t *testing.T) {
 	w.page = "failover"
 	w.runSection("A standby")
 	w.page = "bucket"
-	w.atThisMoment()
+	w.replaceExampleTimeWithNow()
 	w.runSection("Go back in time")
 }
 
-// TestProducersGuide: the guide's commands get the answers that it shows, even if the server is killed after each one.
+// The guide's commands get the responses that it shows, even if the server is killed after each one.
 func TestProducersGuide(t *testing.T) {
 	t.Parallel()
 	page := testkit.Pages(t)["producers"]
 	r, g := newDocShell(t), newServerProcess(t)
 	r.url = g.url
 	r.redirectCurl()
+
 	for _, step := range regexp.MustCompile("(?m)^```sh\n[^`]*```\n|^\\$ .*\n.*\n").FindAllString(page, -1) {
 		if block := shellBlock.FindStringSubmatch(step); block != nil {
 			r.run(block[1])
@@ -50,8 +51,9 @@ func TestProducersGuide(t *testing.T) {
 		r.checkTranscript(step)
 		g.restart(true)
 	}
+
 	if got := strings.Join(strings.Fields(g.oncelog("consume", "scans")), " "); got != `"a" "b" "c" "d"` {
-		t.Errorf("the topic has %s", got)
+		t.Errorf("the topic has %s, want a, b, c and d", got)
 	}
 
 	example := regexp.MustCompile("Of (\\d+) partitions, `(\\w+)` gets (\\d+)").FindStringSubmatch(page)

@@ -49,22 +49,22 @@ func TestKafkaMove(t *testing.T) {
 	relayOutbox(t, to, "orders"+suffix)
 }
 
-// ledger is what the receiver of a push, or a worker, has been given.
-type ledger struct {
+// deliveryLedger is what the receiver of a push, or a worker, has been given.
+type deliveryLedger struct {
 	mu     sync.Mutex
 	ids    map[string][]string // by event, one for each delivery that was accepted
 	broken map[string]bool     // the events that it refuses
 }
 
-func newLedger(broken ...string) *ledger {
-	h := &ledger{ids: map[string][]string{}, broken: map[string]bool{}}
+func newLedger(broken ...string) *deliveryLedger {
+	h := &deliveryLedger{ids: map[string][]string{}, broken: map[string]bool{}}
 	for _, event := range broken {
 		h.broken[event] = true
 	}
 	return h
 }
 
-func (h *ledger) take(event, id string) (accepted bool) {
+func (h *deliveryLedger) take(event, id string) (accepted bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.broken[event] {
@@ -73,21 +73,22 @@ func (h *ledger) take(event, id string) (accepted bool) {
 	return !h.broken[event]
 }
 
-func (h *ledger) mend(event string) {
+func (h *deliveryLedger) repair(event string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.broken, event)
 }
 
-func (h *ledger) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (h *deliveryLedger) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil || !h.take(strings.Trim(string(body), `"`), r.Header.Get("Webhook-Id")) {
 		w.WriteHeader(http.StatusUnprocessableEntity)
 	}
 }
 
-// expect expects one id for each event, which no other event has. Only the event repeated was given twice.
-func (h *ledger) expect(t *testing.T, who string, events []string, repeated string) {
+// expect checks that each event has one id, which no other event has, and that only the event named by repeated was
+// delivered twice.
+func (h *deliveryLedger) expect(t *testing.T, who string, events []string, repeated string) {
 	t.Helper()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -102,15 +103,16 @@ func (h *ledger) expect(t *testing.T, who string, events []string, repeated stri
 			want = []string{ids[0], ids[0]}
 		}
 		if !slices.Equal(ids, want) || seen[ids[0]] {
-			t.Errorf("%s got the event %s with the ids %v", who, event, ids)
+			t.Errorf("%s got the event %s with the ids %v, want %v and no other event with that id",
+				who, event, ids, want)
 		}
 		seen[ids[0]] = true
 	}
 }
 
-// publicAddress is the proxy that senders know. It answers 503 while it has no server.
+// publicAddress is the proxy that senders know. It responds with 503 while it has no server.
 type publicAddress struct {
-	mu      sync.RWMutex // so that a change waits for the requests that are under way
+	mu      sync.RWMutex // so that a change waits for the requests that are in flight
 	server  http.Handler
 	refused atomic.Int64
 }
@@ -135,22 +137,22 @@ func (p *publicAddress) pointAt(g *serverProcess) {
 	}
 }
 
-// moving is a shop whose server is being moved.
-type moving struct {
+// serverMove is the state of a shop whose server is being moved.
+type serverMove struct {
 	t                            *testing.T
 	topic, worker, workerLetters string
 	sender                       *hookSender
 	hookURL                      string
-	books                        *ledger
+	books                        *deliveryLedger
 }
 
-// deliver sends an event until it gets an answer other than 503.
-func (m *moving) deliver(event string) {
+// deliver sends an event until it gets a response other than 503.
+func (m *serverMove) deliver(event string) {
 	for m.t.Context().Err() == nil {
-		status, answer, err := m.sender.post(m.hookURL, event, strconv.Quote(event), time.Now())
+		status, response, err := m.sender.post(m.hookURL, event, strconv.Quote(event), time.Now())
 		if status != http.StatusServiceUnavailable {
 			if err != nil || status/100 != 2 {
-				m.t.Errorf("the event %s gets %d %s %v", event, status, answer, err)
+				m.t.Errorf("the event %s got %d %s, %v; want 2xx", event, status, response, err)
 			}
 			return
 		}
@@ -159,7 +161,7 @@ func (m *moving) deliver(event string) {
 }
 
 // keepSending delivers new events until stop is called, which returns them.
-func (m *moving) keepSending() (sent *atomic.Int64, stop func() []string) {
+func (m *serverMove) keepSending() (sent *atomic.Int64, stop func() []string) {
 	var events []string
 	var stopped atomic.Bool
 	var running sync.WaitGroup
@@ -180,7 +182,7 @@ func (m *moving) keepSending() (sent *atomic.Int64, stop func() []string) {
 }
 
 // work runs a worker until its consumer has no lag. It knows an event by the header that the guide names.
-func (m *moving) work(g *serverProcess) {
+func (m *serverMove) work(g *serverProcess) {
 	m.t.Helper()
 	ctx := m.t.Context()
 	for m.lag(g, m.worker) > 0 {
@@ -204,7 +206,7 @@ func (m *moving) work(g *serverProcess) {
 }
 
 // giveUp stores a dead letter as the clients' workers do.
-func (m *moving) giveUp(g *serverProcess, c *openapi.ConsumerClaim, r *openapi.StoredRecord) {
+func (m *serverMove) giveUp(g *serverProcess, c *openapi.ConsumerClaim, r *openapi.StoredRecord) {
 	m.t.Helper()
 	letter := openapi.AppendRecord{Key: r.Key, Value: r.Value, Headers: []openapi.Header{
 		{Name: "oncelog-origin", Value: fmt.Sprintf("%s/%d/%d", m.topic, c.Partition, r.Offset)},
@@ -219,22 +221,22 @@ func (m *moving) giveUp(g *serverProcess, c *openapi.ConsumerClaim, r *openapi.S
 	must(m.t, err)
 }
 
-func (m *moving) lag(g *serverProcess, consumer string) int64 {
+func (m *serverMove) lag(g *serverProcess, consumer string) int64 {
 	m.t.Helper()
 	c, err := g.client.Consumer(m.t.Context(), m.topic, consumer)
 	must(m.t, err)
 	return c.Lag
 }
 
-func (m *moving) awaitPush(g *serverProcess) {
+func (m *serverMove) awaitPush(g *serverProcess) {
 	m.t.Helper()
 	waitUntil(m.t, startTimeout, "the push has no lag", func() bool { return m.lag(g, "shop") == 0 })
 }
 
-func (m *moving) hasOpen(g *serverProcess, consumer string, want int) {
+func (m *serverMove) wantOpenDeadLetters(g *serverProcess, consumer string, want int) {
 	m.t.Helper()
 	if list, err := g.client.DeadLetters(m.t.Context(), m.topic, consumer, producer.Page{}); err != nil || list.Open != want {
-		m.t.Fatalf("%s has the letters %+v, want %d: %v", consumer, list, want, err)
+		m.t.Fatalf("%s: DeadLetters = %+v, %v; want %d open", consumer, list, err, want)
 	}
 }
 
@@ -246,10 +248,12 @@ func moveServer(t *testing.T, to *serverProcess, suffix string) {
 	receiver, proxy := httptest.NewServer(shop), httptest.NewServer(address)
 	t.Cleanup(receiver.Close)
 	t.Cleanup(proxy.Close)
-	m := &moving{
+
+	m := &serverMove{
 		t: t, topic: "payments" + suffix, worker: "books" + suffix, workerLetters: "books" + suffix + "-failed",
 		sender: newHookSender(t, "standard"), hookURL: proxy.URL + "/hooks/payments" + suffix, books: newLedger("closed", "late"),
 	}
+
 	w.replacements = []string{
 		"http://old:8080", old.url, "http://new:8080", to.url, "https://shop.example/events", receiver.URL, "payments",
 		m.topic, "books", m.worker,
@@ -267,6 +271,7 @@ func moveServer(t *testing.T, to *serverProcess, suffix string) {
 		URL: receiver.URL, DeadLetterTopic: m.topic + "-failed", MaxAttempts: new(1),
 	})
 	old.oncelog("consumers", "seek", m.topic, m.worker, "--to", "earliest")
+
 	address.pointAt(old)
 	m.deliver("trimmed")
 	m.deliver("closed")
@@ -274,9 +279,10 @@ func moveServer(t *testing.T, to *serverProcess, suffix string) {
 	m.deliver("open")
 	m.deliver("repeated")
 	m.awaitPush(old)
-	shop.mend("closed")
+
+	shop.repair("closed")
 	old.oncelog("push", "resend", m.topic, "shop", "--partition", "0", "--offset", "1")
-	m.books.mend("closed")
+	m.books.repair("closed")
 	m.books.take("closed", "closed")
 	old.oncelog("dead-letters", "dismiss", m.topic, m.worker, "--all")
 	old.oncelog("topic", "trim", m.topic, "--before", "1")
@@ -286,45 +292,55 @@ func moveServer(t *testing.T, to *serverProcess, suffix string) {
 		before := sent.Load()
 		waitUntil(t, startTimeout, "more events arrive", func() bool { return sent.Load() >= before+3 })
 	}
+
 	awaitMore()
 	w.runSection("1. Copy while the old server runs")
 	to.restart(true)
 	awaitMore()
+
 	address.pointAt(nil)
 	m.work(old)
 	m.awaitPush(old)
-	shop.mend("open")
+	shop.repair("open")
 	w.runSection("3. Let the consumers finish")
 	old.restart(true)
 	w.runSection("4. Copy the rest")
-	if said := w.run("oncelog copy " + old.url + " " + to.url); strings.Contains(said, " lag ") ||
-		strings.Contains(said, " open dead letter") || suffix != "" && !kafkaLacks.MatchString(said) {
-		t.Errorf("the last copy says:\n%s", said)
+
+	report := w.run("oncelog copy " + old.url + " " + to.url)
+	if strings.Contains(report, " lag ") || strings.Contains(report, " open dead letter") {
+		t.Errorf("the last copy printed %q, want no lag and no open dead letter", report)
 	}
+	if suffix != "" && !settingsThatKafkaLacks.MatchString(report) {
+		t.Errorf("the last copy printed %q, want the settings that Kafka lacks", report)
+	}
+
 	w.runSection("5. Start the consumers at the end")
-	if said := w.run("oncelog copy " + old.url + " " + to.url); strings.Contains(said, "the consumer ") {
-		t.Errorf("a consumer is still missing:\n%s", said)
+	if output := w.run("oncelog copy " + old.url + " " + to.url); strings.Contains(output, "the consumer ") {
+		t.Errorf("a consumer is still missing:\n%s", output)
 	}
-	m.hasOpen(to, "shop", 2)
+
+	m.wantOpenDeadLetters(to, "shop", 2)
 	w.runSection("6. Close the copied dead letters")
 	w.runSection("7. Start the writers")
+
 	old.stop()
 	waitUntil(t, startTimeout, "the sender has been refused", func() bool { return address.refused.Load() > 0 })
 	address.pointAt(to)
 
-	m.deliver("repeated") // as if the old server's answer had been lost
+	m.deliver("repeated") // as if the old server's response had been lost
 	m.deliver("late")
 	awaitMore()
 	events := append(stopSending(), "trimmed", "closed", "open", "repeated")
+
 	m.work(to)
 	m.awaitPush(to)
-	m.hasOpen(to, "shop", 0)
-	m.hasOpen(to, m.worker, 1) // only that of the event late
+	m.wantOpenDeadLetters(to, "shop", 0)
+	m.wantOpenDeadLetters(to, m.worker, 1) // only that of the event late
 	m.books.expect(t, "the worker", events, "repeated")
 	shop.expect(t, "the receiver", append(events, "late"), "repeated")
 }
 
-var kafkaLacks = regexp.MustCompile(`(?s)segmentBytes=4096.*producerExpiryMs=864000000.*idempotencyMs=864000000.*requireIdempotence=true`)
+var settingsThatKafkaLacks = regexp.MustCompile(`(?s)segmentBytes=4096.*producerExpiryMs=864000000.*idempotencyMs=864000000.*requireIdempotence=true`)
 
 // relayOutbox posts rows to the guide's URL as a relay does that crashes once before it has marked them.
 // .ci/databases runs the whole relay, with Postgres.
@@ -333,12 +349,12 @@ func relayOutbox(t *testing.T, g *serverProcess, topic string) {
 	query := regexp.MustCompile(`/records\?[^"]*`).FindString(testkit.Pages(t)["move"])
 	g.createTopic(topic, 1, openapi.TopicConfig{})
 	for _, id := range []string{"0", "1", "0", "1", "2"} {
-		answer, err := http.Post(g.url+"/topics/"+topic+query, "application/json",
+		response, err := http.Post(g.url+"/topics/"+topic+query, "application/json",
 			strings.NewReader(`{"id":"`+id+`","customer":"anna"}`))
 		must(t, err)
-		must(t, answer.Body.Close())
+		must(t, response.Body.Close())
 	}
 	if got := g.oncelog("consume", topic); !regexp.MustCompile(`^.*"0".*\n.*"1".*\n.*"2".*\n$`).MatchString(got) {
-		t.Errorf("the topic has:\n%s", got)
+		t.Errorf("the topic has %q, want the ids 0, 1 and 2 once each", got)
 	}
 }

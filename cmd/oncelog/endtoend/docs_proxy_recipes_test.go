@@ -88,6 +88,7 @@ func TestCaddyRefusesNoWebhookDuringARestart(t *testing.T) {
 	g := newServerProcess(t, append(strings.Fields(advice), "--hooks-listen", hooks)...)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", writeTempFile(t, "secret"))
+
 	// So that a slow machine changes nothing, Caddy asks more often and holds requests for longer.
 	proxy := runProxyRecipe(t, "caddy", 0, "127.0.0.1:8080", hooks,
 		"health_interval 1s", "health_interval 100ms", "lb_try_duration 30s", "lb_try_duration 2m")
@@ -102,22 +103,24 @@ func TestCaddyRefusesNoWebhookDuringARestart(t *testing.T) {
 			last = restarted.Load()
 			id := strconv.Itoa(sent.Len())
 			if status := postGitHubHook(t, proxy+"/log/hooks/payments", "secret", id); status != http.StatusOK {
-				t.Errorf("a webhook gets %d", status)
+				t.Errorf("a webhook got status %d, want 200", status)
 				return
 			}
 			fmt.Fprintln(&sent, id)
 		}
 	})
+
 	g.stop()
 	g.start()
 	restarted.Store(true)
 	sending.Wait()
+
 	if got := g.oncelog("consume", "payments"); got != sent.String() {
 		t.Errorf("the topic has %q, want %q", got, &sent)
 	}
 }
 
-// Older versions of Caddy answer a POST with an error if no server is ready, or lose its body if a connection fails.
+// Older versions of Caddy respond to a POST with an error if no server is ready, or lose its body if a connection fails.
 func TestCaddyHoldsARequestDuringATakeover(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -131,24 +134,26 @@ func TestCaddyHoldsARequestDuringATakeover(t *testing.T) {
 		&httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { markSent() }})
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, proxy+"/topics/events/records", strings.NewReader("held"))
 	must(t, err)
+
 	go func() {
 		defer markSent()
-		answer, err := http.DefaultClient.Do(r)
+		response, err := http.DefaultClient.Do(r)
 		if err != nil {
 			answered <- err.Error()
 			return
 		}
-		defer answer.Body.Close()
-		body, _ := io.ReadAll(answer.Body)
-		answered <- answer.Status + " " + string(body)
+		defer response.Body.Close()
+		body, _ := io.ReadAll(response.Body)
+		answered <- response.Status + " " + string(body)
 	}()
+
 	<-sent
 	second.start()
-	if answer := <-answered; !strings.HasPrefix(answer, "200 ") {
-		t.Fatalf("the append gets %s", answer)
+	if response := <-answered; !strings.HasPrefix(response, "200 ") {
+		t.Fatalf("the append got %s, want 200", response)
 	}
 	if got := second.oncelog("consume", "events"); got != "held\n" {
-		t.Errorf("the topic has %q", got)
+		t.Errorf("the topic has %q, want only the held record", got)
 	}
 }
 
@@ -166,8 +171,8 @@ func TestNginxLeavesADeadServerAlone(t *testing.T) {
 	attemptsWith := func(replacements ...string) int64 {
 		proxy := runProxyRecipe(t, "nginx", 1, append(replacements, "10.0.0.2:8080", g.listen)...)
 		for range 6 {
-			if answer := fetchText(proxy + "/readyz"); !strings.HasPrefix(answer, "200 ") {
-				t.Fatalf("the answer is %s", answer)
+			if response := fetchText(proxy + "/readyz"); !strings.HasPrefix(response, "200 ") {
+				t.Fatalf("got %s, want 200", response)
 			}
 		}
 		return attempts.Swap(0)
@@ -178,7 +183,7 @@ func TestNginxLeavesADeadServerAlone(t *testing.T) {
 
 	advice := regexp.MustCompile("`(server 10.0.0.1:8080 [^`]*)`").FindStringSubmatch(testkit.Pages(t)["proxy"])[1]
 	if n := attemptsWith("server 10.0.0.1:8080 max_fails=0;", strings.Replace(advice, "10.0.0.1:8080", address, 1)); n != 0 {
-		t.Errorf("with %q, nginx has tried the dead server %d times", advice, n)
+		t.Errorf("with %q, nginx tried the dead server %d times, want 0", advice, n)
 	}
 }
 
@@ -198,8 +203,8 @@ func TestNginxWaitsForABackup(t *testing.T) {
 	for recipe, prefix := range []string{"/log", ""} {
 		proxy := runProxyRecipe(t, "nginx", recipe, "proxy_read_timeout 90s", "proxy_read_timeout 20ms",
 			"127.0.0.1:8080", slow, "10.0.0.1:8080", slow, "10.0.0.2:8080", slow) + prefix
-		if answer := fetchText(proxy + "/limits"); !strings.HasPrefix(answer, "504 ") {
-			t.Errorf("another slow request gets %s", answer)
+		if response := fetchText(proxy + "/limits"); !strings.HasPrefix(response, "504 ") {
+			t.Errorf("another slow request got %s, want 504", response)
 		}
 		g.oncelog("backup", "-", "--url", proxy)
 	}

@@ -37,15 +37,15 @@ func TestREADME(t *testing.T) {
 		default:
 			// Not in the project's folder, because some commands write files.
 			if out := r.run("cd " + r.dir + "\n" + commands); strings.Contains(out, `"/problems/`) {
-				t.Errorf("%s\nwrites %s", commands, out)
+				t.Errorf("%s\nprinted %s, want no error response", commands, out)
 			}
 		}
 	}
 	r.awaitHealth(true)
 }
 
-// TestExamplesInREADME: the code is that of the examples, which have tests of their own.
-// .ci/install-clients runs the README's commands for installing the clients.
+// The README's code is that of the examples, which have tests of their own. .ci/install-clients runs the README's
+// commands for installing the clients.
 func TestExamplesInREADME(t *testing.T) {
 	text, err := os.ReadFile("../../../README.md")
 	if err != nil {
@@ -70,7 +70,7 @@ func TestExamplesInREADME(t *testing.T) {
 	}
 }
 
-// TestCurlRetries: the documented command sends a record again if its answer is lost or the disk is full.
+// The documented curl command sends a record again if the response is lost or the disk is full.
 func TestCurlRetries(t *testing.T) {
 	testrun.Long(t)
 	text, err := os.ReadFile("../../../docs/http.md")
@@ -92,6 +92,6 @@ func TestCurlRetries(t *testing.T) {
 	command := regexp.MustCompile("curl --retry .*").Find(text)
 	newDocShell(t).run(strings.Replace(string(command), "localhost:8080", s.URL, 1))
 	if n := requests.Load(); n != 3 {
-		t.Errorf("%s\nsends %d requests", command, n)
+		t.Errorf("%s\nsent %d requests, want 3", command, n)
 	}
 }

@@ -50,20 +50,20 @@ func deliverEvents(t *testing.T, g *serverProcess, ids ...string) {
 	t.Helper()
 	for _, id := range ids {
 		if status := postGitHubHook(t, g.url+"/hooks/payments", "secret", id); status != http.StatusOK {
-			t.Fatalf("the event %s gets %d", id, status)
+			t.Fatalf("the event %s got status %d, want 200", id, status)
 		}
 	}
 }
 
-func hasEvents(t *testing.T, g *serverProcess, want string) {
+func wantPaymentEvents(t *testing.T, g *serverProcess, want string) {
 	t.Helper()
 	if got := strings.Join(strings.Fields(g.oncelog("consume", "payments")), " "); got != want {
 		t.Fatalf("the topic has the events %q, want %q", got, want)
 	}
 }
 
-// atThisMoment lets the time in the guide's examples be now.
-func (w *walkthrough) atThisMoment() {
+// replaceExampleTimeWithNow makes the guide's examples use the current time.
+func (w *walkthrough) replaceExampleTimeWithNow() {
 	w.replacements = append(w.replacements, "2026-01-02T03:04:05Z", time.Now().UTC().Format(time.RFC3339Nano))
 	time.Sleep(10 * time.Millisecond)
 }
@@ -73,25 +73,25 @@ func TestMinIORecoveryOfALostMachine(t *testing.T) {
 	g.loseMachine()
 	w.runSection("A machine is lost")
 	deliverEvents(t, w.served, "1", "2")
-	hasEvents(t, w.served, "1 2")
+	wantPaymentEvents(t, w.served, "1 2")
 }
 
-// pickyShop is a receiver that refuses the event poison until it is mended.
-type pickyShop struct {
-	mended atomic.Bool
+// poisonRefusingReceiver refuses the event poison until it is repaired.
+type poisonRefusingReceiver struct {
+	repaired atomic.Bool
 
 	mu       sync.Mutex
 	accepted []string
 	poisonID []string // of each attempt
 }
 
-func (s *pickyShop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *poisonRefusingReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if string(body) == "poison" {
 		s.poisonID = append(s.poisonID, r.Header.Get("Webhook-Id"))
-		if !s.mended.Load() {
+		if !s.repaired.Load() {
 			w.WriteHeader(http.StatusBadRequest)
 			return
 		}
@@ -101,15 +101,17 @@ func (s *pickyShop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // The topic has been trimmed, and its push has an open letter and a lag.
 func TestMinIORecoveryOfOneTopic(t *testing.T) {
-	p, shop := newStoreInMinIO(t), &pickyShop{}
+	p, shop := newStoreInMinIO(t), &poisonRefusingReceiver{}
 	w, target := bucketWalkthrough(p, "recovery"), httptest.NewServer(shop)
 	defer target.Close()
 	w.serveFlags = []string{"--push-allow", "127.0.0.1"}
 	g := p.startWriter("--push-allow", "127.0.0.1", "--secret-key-file", w.writeFile("secret.key", strings.Repeat("k", 32)))
 	w.useServer(g)
+
 	caughtUp := func(url string) string {
 		return "timeout 60 sh -c 'until oncelog consumers list payments --url " + url + ` | grep -E "shop +0"; do sleep 0.1; done'`
 	}
+
 	g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", w.writeFile("hook-secret", "secret"))
 	g.createTopic("payments-failed", 1, openapi.TopicConfig{})
 	g.oncelog("push", "set", "payments", "shop", target.URL, "--secret-file", w.writeFile("push-secret", commandSecret),
@@ -119,10 +121,11 @@ func TestMinIORecoveryOfOneTopic(t *testing.T) {
 	g.oncelog("push", "pause", "payments", "shop")
 	g.oncelog("topic", "trim", "payments", "--before", "1")
 	deliverEvents(t, g, "4")
-	w.atThisMoment()
+
+	w.replaceExampleTimeWithNow()
 	must(t, g.client.DeleteTopic(t.Context(), "payments"))
 	g.createTopic("newer", 1, openapi.TopicConfig{})
-	shop.mended.Store(true)
+	shop.repaired.Store(true)
 
 	rescue := reserveAddress(t)
 	w.replacements = append(w.replacements, "oncelog consumers list payments --url http://127.0.0.1:8081", caughtUp("http://"+rescue),
@@ -131,24 +134,28 @@ func TestMinIORecoveryOfOneTopic(t *testing.T) {
 	w.served.stop()
 	deliverEvents(t, g, "5")
 	w.run(caughtUp(g.url))
-	hasEvents(t, g, "poison 3 4 5")
-	workerGets(t, g, "5")
+	wantPaymentEvents(t, g, "poison 3 4 5")
+	wantWorkerEvents(t, g, "5")
 	g.oncelog("consume", "newer")
 	if letters := g.oncelog("dead-letters", "list", "payments", "shop"); regexp.MustCompile(`(?m)^\d`).MatchString(letters) {
-		t.Errorf("these letters are open:\n%s", letters)
+		t.Errorf("got these open dead letters, want none:\n%s", letters)
 	}
 
 	shop.mu.Lock()
 	defer shop.mu.Unlock()
-	if got := strings.Join(shop.accepted, " "); got != "1 3 4 poison 5" || len(slices.Compact(shop.poisonID)) != 1 {
-		t.Errorf("the receiver has accepted %q, and got poison under the ids %q", got, shop.poisonID)
+	if got, want := strings.Join(shop.accepted, " "), "1 3 4 poison 5"; got != want {
+		t.Errorf("the receiver accepted %q, want %q", got, want)
+	}
+	if ids := slices.Compact(shop.poisonID); len(ids) != 1 {
+		t.Errorf("the receiver got poison with the ids %q, want one id", ids)
 	}
 }
 
 func TestMinIORecoveryByGoingBackInTime(t *testing.T) {
 	p, w, g := shopWithBucket(t)
-	w.atThisMoment()
+	w.replaceExampleTimeWithNow()
 	deliverEvents(t, g, "regretted")
+
 	g.stop()
 	w.runSection("Go back in time")
 	deliverEvents(t, w.served, "1", "2")
@@ -157,7 +164,7 @@ func TestMinIORecoveryByGoingBackInTime(t *testing.T) {
 	standby := p.startStandby()
 	w.served.stop()
 	awaitResponse(t, standby.url+"/readyz", "200 ")
-	hasEvents(t, standby, "1 2")
+	wantPaymentEvents(t, standby, "1 2")
 }
 
 func TestMinIORecoveryOfALostBucket(t *testing.T) {
@@ -165,7 +172,7 @@ func TestMinIORecoveryOfALostBucket(t *testing.T) {
 	g.kill()
 	w.runSection("The bucket is lost")
 	deliverEvents(t, w.served, "2", "1")
-	hasEvents(t, w.served, "1 2")
+	wantPaymentEvents(t, w.served, "1 2")
 	w.served.stop() // before the check of the directory, which g has too
 }
 
@@ -173,6 +180,7 @@ func TestMinIORecoveryFromABackup(t *testing.T) {
 	p, w, g := shopWithBucket(t)
 	g.oncelog("backup", filepath.Join(w.dir, "monday.db"))
 	token := strings.TrimSpace(w.run("oncelog token create --access-file saved/access.json --scope admin 2>/dev/null"))
+
 	g.loseMachine()
 	w.runSection("Only a backup is left")
 
@@ -182,7 +190,7 @@ func TestMinIORecoveryFromABackup(t *testing.T) {
 	awaitResponse(t, standby.url+"/readyz", "200 ")
 	awaitResponse(t, standby.url+"/topics", "401 ")
 	standby.env = []string{"ONCELOG_TOKEN=" + token}
-	hasEvents(t, standby, "1")
+	wantPaymentEvents(t, standby, "1")
 }
 
 func TestMinIORecoveryFromAFullDisk(t *testing.T) {
@@ -200,10 +208,11 @@ func TestMinIORecoveryFromAFullDisk(t *testing.T) {
 	if os.WriteFile(ballast, make([]byte, 32<<20), 0o600) == nil {
 		t.Fatal("the disk is not full")
 	}
+
 	awaitResponse(t, writer.url+"/readyz", "storage-full")
 	full := time.Now()
 	if status := postGitHubHook(t, writer.url+"/hooks/payments", "secret", "2"); status != http.StatusInsufficientStorage {
-		t.Fatalf("a webhook gets %d", status)
+		t.Fatalf("a webhook got status %d, want 507", status)
 	}
 
 	w.replacements = append(w.replacements, "10.0.0.1:8080", writer.listen, "10.0.0.2:8080", standby.listen)
@@ -215,27 +224,28 @@ func TestMinIORecoveryFromAFullDisk(t *testing.T) {
 			awaitResponse(t, writer.url+"/readyz", "is a standby")
 		},
 	}
+
 	w.runSection("The writer's disk is full")
 	awaitStatus(t, standby.url, "which had stopped") // so the standby did not have to wait for silence
-	listsOutageFrom(t, standby, full)
+	wantOutageIncludes(t, standby, full)
 	deliverEvents(t, standby, "1", "2")
-	hasEvents(t, standby, "1 2")
+	wantPaymentEvents(t, standby, "1 2")
 }
 
-// listsOutageFrom expects the newest period to redeliver to include a time.
-func listsOutageFrom(t *testing.T, g *serverProcess, at time.Time) {
+// wantOutageIncludes expects the newest period to redeliver to include a time.
+func wantOutageIncludes(t *testing.T, g *serverProcess, at time.Time) {
 	t.Helper()
 	_, periods, _ := strings.Cut(g.oncelog("source", "show", "payments"), "redeliver them:\n")
 	var from, to string
 	_, err := fmt.Sscanf(periods, "from %s to %s", &from, &to)
 	must(t, err)
 	if now := at.UTC().Format("2006-01-02T15:04:05.000Z"); from > now || to < now {
-		t.Errorf("the period from %s to %s lacks %s", from, to, now)
+		t.Errorf("got the outage from %s to %s, want it to include %s", from, to, now)
 	}
 }
 
-// workerGets runs a worker of the consumer books until it has handled some events.
-func workerGets(t *testing.T, g *serverProcess, events ...string) {
+// wantWorkerEvents runs a worker of the consumer books until it has handled some events.
+func wantWorkerEvents(t *testing.T, g *serverProcess, events ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()
@@ -261,24 +271,27 @@ func TestStepsAfterARestore(t *testing.T) {
 	t.Parallel()
 	const annasOld, annasNew = "old:anna@example.org", "new:anna@example.org"
 	w, shop := newWalkthrough(t, "recovery"), newInbox(t)
+
 	w.serveFlags = []string{"--push-allow", "127.0.0.0/8", "--secret-key-file", w.writeFile("secret.key", strings.Repeat("k", 32))}
 	token := func(name string) string {
 		return strings.TrimSpace(w.run("oncelog token create --data old-data --scope admin --name " + name + " 2>/dev/null"))
 	}
 	admin, contractor := []string{"ONCELOG_TOKEN=" + token("admin")}, token("former-contractor")
+
 	w.run("cp -r old-data saved")
 	w.serve([]string{"--data", "old-data"}, "")
 	old := w.served
 	old.env = admin
+
 	old.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", writeTempFile(t, "secret"))
 	old.oncelog("push", "set", "payments", "shop", shop.URL, "--secret-file", writeTempFile(t, commandSecret))
 	old.oncelog("push", "pause", "payments", "shop")
 	deliverEvents(t, old, "1")
-	workerGets(t, old, "1")
+	wantWorkerEvents(t, old, "1")
 	deliverEvents(t, old, annasOld, "2")
 	old.oncelog("backup", filepath.Join(w.dir, "monday.db"))
 
-	// All of this is about to be forgotten.
+	// The restore will lose all of the following.
 	lostAt := time.Now()
 	deliverEvents(t, old, "3", annasNew, "4")
 	old.oncelog("erase", "--contains", "anna@example.org", "--yes")
@@ -287,38 +300,42 @@ func TestStepsAfterARestore(t *testing.T) {
 	for _, event := range []string{"1", "2", "3", "4"} {
 		ids[event] = shop.awaitDelivery("application/json " + event)
 	}
-	workerGets(t, old, "2", "3", "4")
+	wantWorkerEvents(t, old, "2", "3", "4")
 	old.loseMachine()
 
-	if said := w.run("oncelog restore monday.db new-data; cp saved/access.json new-data"); !strings.Contains(said,
-		"erase them again with oncelog erase") {
-		t.Errorf("restore does not remind of erased records: %s", said)
+	output := w.run("oncelog restore monday.db new-data; cp saved/access.json new-data")
+	if !strings.Contains(output, "erase them again with oncelog erase") {
+		t.Errorf("restore printed %q, want a reminder to erase records again", output)
 	}
 	w.serve([]string{"--data", "new-data"}, "")
 	g := w.served
 	g.env = admin
 	w.useServer(g)
-	hasEvents(t, g, "1 "+annasOld+" 2")
+	wantPaymentEvents(t, g, "1 "+annasOld+" 2")
 
 	w.runSection("1. Revoke tokens again")
 	waitUntil(t, startTimeout, "the token is refused", func() bool {
-		answer, _ := askThrough(t, http.DefaultClient, http.MethodGet, g.url+"/topics", "Authorization: Bearer "+contractor)
-		return answer.StatusCode == http.StatusUnauthorized
+		response, _ := askThrough(t, http.DefaultClient, http.MethodGet, g.url+"/topics", "Authorization: Bearer "+contractor)
+		return response.StatusCode == http.StatusUnauthorized
 	})
+
 	w.runSection("2. Have the senders redeliver")
-	listsOutageFrom(t, g, lostAt)
+	wantOutageIncludes(t, g, lostAt)
 	deliverEvents(t, g, "2", "4", annasNew, "3") // more than was lost, and in another order
+
 	w.runSection("3. Erase again")
-	hasEvents(t, g, "1 2 4 3")
+	wantPaymentEvents(t, g, "1 2 4 3")
 	if len(shop.got) > 0 {
 		t.Fatalf("the paused push has sent %s", <-shop.got)
 	}
+
 	w.runSection("4. Resume the pushes")
 	for _, event := range []string{"1", "2", "4", "3"} {
 		if id := shop.awaitDelivery("application/json " + event); id != ids[event] {
 			t.Errorf("the event %s had the webhook-id %s, and now has %s", event, ids[event], id)
 		}
 	}
+
 	w.runSection("5. Start the workers")
-	workerGets(t, g, "2", "4", "3")
+	wantWorkerEvents(t, g, "2", "4", "3")
 }

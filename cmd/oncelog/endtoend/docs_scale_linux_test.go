@@ -90,14 +90,14 @@ func runScaleRecipe(t *testing.T, target *serverProcess, topic string) {
 		awaitRelay(t, g, relays[i], topic)
 	}
 	t.Logf("the relays had caught up after %s", time.Since(began).Round(time.Second))
-	expectEachKeyOnce(t, target, topic)
+	wantEachScaleKeyOnce(t, target, topic)
 
 	for _, r := range relays {
 		t.Logf("a relay's peak memory: %s", captures(`^VmHWM:\s*(.*)`,
 			string(mustReadFile(t, fmt.Sprintf("/proc/%d/status", r.cmd.Process.Pid))))[0])
 	}
-	if answer := fetchText(proxy + "/producers"); !strings.HasPrefix(answer, "404 ") {
-		t.Errorf("the proxy responds to a route for producers with %s, want 404", answer)
+	if response := fetchText(proxy + "/producers"); !strings.HasPrefix(response, "404 ") {
+		t.Errorf("the proxy responds to a route for producers with %s, want 404", response)
 	}
 }
 
@@ -236,8 +236,8 @@ func awaitRelay(t *testing.T, source *serverProcess, r *relayProcess, topic stri
 	}
 }
 
-// expectEachKeyOnce reads the topic until it has -scale.keys records. Kafka hides some while a transaction is open.
-func expectEachKeyOnce(t *testing.T, target *serverProcess, topic string) {
+// wantEachScaleKeyOnce reads the topic until it has -scale.keys records. Kafka hides some while a transaction is open.
+func wantEachScaleKeyOnce(t *testing.T, target *serverProcess, topic string) {
 	t.Helper()
 	seen, count := make([]bool, *scaleKeys), 0
 	var next [4]int64

@@ -22,7 +22,7 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestSyslogNG runs the recipe of docs/shippers.md through a proxy that drops answers. More lines arrive while the
+// TestSyslogNG runs the recipe of docs/shippers.md through a proxy that drops responses. More lines arrive while the
 // shipper waits to try again, so it repeats its lines in other batches. Some lines are equal.
 func TestSyslogNG(t *testing.T) {
 	testrun.Long(t)
@@ -31,30 +31,32 @@ func TestSyslogNG(t *testing.T) {
 	if err != nil && os.Getenv("ONCELOG_REQUIRE_SHIPPER") == "" {
 		t.Skip("syslog-ng is not installed")
 	}
+
 	g := newServerProcess(t)
 	g.createTopic("logs", 1, openapi.TopicConfig{})
 	target, err := url.Parse(g.url)
 	if err != nil {
 		t.Fatal(err)
 	}
-	const enough, mostRounds, last = 1, 30, "the last line"
+
+	const enough, maxRounds, last = 1, 30, "the last line"
 	var regrouped atomic.Int64 // requests with old and new lines
-	dropped, finished := make(chan struct{}, 2*mostRounds), make(chan struct{}, 1)
+	dropped, finished := make(chan struct{}, 2*maxRounds), make(chan struct{}, 1)
 	forward := httputil.NewSingleHostReverseProxy(target)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(body))
-		answer := httptest.NewRecorder()
-		forward.ServeHTTP(answer, r)
+		response := httptest.NewRecorder()
+		forward.ServeHTTP(response, r)
 		var got openapi.AppendRecordResponse
-		if json.Unmarshal(answer.Body.Bytes(), &got) == nil && got.Count > 0 && regrouped.Load() < enough {
+		if json.Unmarshal(response.Body.Bytes(), &got) == nil && got.Count > 0 && regrouped.Load() < enough {
 			regrouped.Add(min(*got.Duplicates, 1))
 			dropped <- struct{}{}
 			panic(http.ErrAbortHandler)
 		}
 
 		w.Header().Set("Connection", "close") // on a reused connection, libcurl would try again without syslog-ng
-		w.WriteHeader(answer.Code)
+		w.WriteHeader(response.Code)
 		if bytes.Contains(body, []byte(last)) && len(finished) == 0 {
 			finished <- struct{}{}
 		}
@@ -67,6 +69,7 @@ func TestSyslogNG(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
+
 	var want []string
 	write := func(lines ...string) {
 		want = append(want, lines...)
@@ -74,13 +77,15 @@ func TestSyslogNG(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	write(slices.Repeat([]string{"a full batch and a half"}, 750)...)
 	wait := startSyslogNG(t, program, dir,
 		strings.NewReplacer("/var/log/app.log", file.Name(), "http://localhost:8080", proxy.URL))
-	for round := 0; round < mostRounds && regrouped.Load() < enough; round++ {
+	for round := 0; round < maxRounds && regrouped.Load() < enough; round++ {
 		wait(dropped)
 		write("the same line", "the same line", fmt.Sprintf(`round %d: "Malmö" \ 🚲`, round))
 	}
+
 	write(last)
 	wait(finished)
 

@@ -53,6 +53,7 @@ func TestTutorial(t *testing.T) {
 	for i, text := range commands {
 		script += fmt.Sprintf("{\n%s} > %q 2>&1\n", text, output(i))
 	}
+
 	shell := r.command(script)
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	must(t, shell.Start())
@@ -60,16 +61,18 @@ func TestTutorial(t *testing.T) {
 	if err := shell.Wait(); err != nil {
 		t.Errorf("the server does not stop cleanly: %v", err)
 	}
+
 	for i, want := range shown {
 		printed, err := os.ReadFile(output(i))
 		must(t, err)
 		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(strings.TrimSpace(want)), "…", ".*") + `\s*$`
 		if !regexp.MustCompile(pattern).Match(printed) {
-			t.Errorf("%s\nprints\n%s\nnot\n%s", commands[i], printed, want)
+			t.Errorf("%s\nprinted\n%s\nwant\n%s", commands[i], printed, want)
 		}
 	}
+
 	if len(shown) < 10 {
-		t.Errorf("the test has found the output of only %d steps", len(shown))
+		t.Errorf("found the output of %d steps, want at least 10", len(shown))
 	}
 }
 

@@ -49,7 +49,7 @@ func TestWebhookTutorial(t *testing.T) {
 			shownOfShop += text
 			eventually(t, func() error {
 				if got, _ := os.ReadFile(shopLog); !sameLines(string(got), shownOfShop) {
-					return fmt.Errorf("the shop prints\n%s\nnot\n%s", got, shownOfShop)
+					return fmt.Errorf("the shop printed\n%s\nwant\n%s", got, shownOfShop)
 				}
 				return nil
 			})
@@ -60,7 +60,7 @@ func TestWebhookTutorial(t *testing.T) {
 	}
 
 	if n := strings.Count(shownOfShop, "accepted"); n != 3 {
-		t.Errorf("the shop has accepted %d payments:\n%s", n, shownOfShop)
+		t.Errorf("the shop accepted %d payments, want 3:\n%s", n, shownOfShop)
 	}
 	if got, _ := os.ReadFile(shopLog); !strings.Contains(string(got), "refused evt_2\naccepted evt_2") {
 		t.Errorf("the second customer has waited for the failing one:\n%s", got)
@@ -70,7 +70,7 @@ func TestWebhookTutorial(t *testing.T) {
 		printed = r.run(m[1])
 	}
 	if !strings.Contains(printed, "resent") {
-		t.Errorf("the story of the resent payment is\n%s", printed)
+		t.Errorf("got the story %q, want a resent payment", printed)
 	}
 }
 
