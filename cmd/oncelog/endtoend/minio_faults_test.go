@@ -23,7 +23,7 @@ func TestMinIOWithTwoPoolsIsRefused(t *testing.T) {
 		p.wantExit(exitFailure, "several pools", "bucket", "init", p.url+strconv.Itoa(i))
 	}
 	if left := p.objects(); len(left) > 0 {
-		t.Errorf("the probes have left %v", left)
+		t.Errorf("the probes left the objects %v, want none", left)
 	}
 }
 
@@ -47,6 +47,7 @@ func TestMinIOOverASlowLink(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var link sync.Mutex
 	proxy := httputil.NewSingleHostReverseProxy(to)
 	proxy.Transport = &http.Transport{DisableKeepAlives: true}
@@ -55,6 +56,7 @@ func TestMinIOOverASlowLink(t *testing.T) {
 		proxy.ServeHTTP(w, r)
 	}))
 	t.Cleanup(slow.Close)
+
 	far := *p
 	far.endpoint = slow.URL
 	g := far.startWriter()
@@ -77,6 +79,7 @@ func TestMinIOOverASlowLink(t *testing.T) {
 		})
 	}
 	appends.Wait()
+
 	if g.logs.find("the bucket cannot be used; requests are refused until it can", new(any)) == nil {
 		t.Error("the writer took the slow link for an outage")
 	}

@@ -28,16 +28,17 @@ func TestMinIOPausedWriterWakesUp(t *testing.T) {
 	}
 	next.createTopic("later", 1, openapi.TopicConfig{})
 
-	// The old writer knows no such topic, but must not say so.
+	// The old writer does not know this topic, but must not claim that it does not exist.
 	answer := make(chan string, 1)
 	go func() { answer <- fetchText(old.url + "/topics/later") }()
 	l.await(50)
 	old.thaw()
 	if got := <-answer; strings.Contains(got, "unknown-topic") {
-		t.Errorf("the replaced writer answered %s", got)
+		t.Errorf("the replaced writer responded with %s, want no unknown-topic", got)
 	}
 	if code := old.exitCode(); code != exitFailure || !strings.Contains(old.logs.tail(3), "taken over") {
-		t.Errorf("the replaced writer ended with code %d\n%s", code, old.logs.tail(10))
+		t.Errorf("the replaced writer exited with code %d, want a failure that reports the takeover\n%s",
+			code, old.logs.tail(10))
 	}
 
 	// Its journal has records that the bucket never got. It drops them, follows, and leads again after a clean stop.

@@ -16,11 +16,11 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-var minioLosses = flag.Int("minio.losses", 20, "how often TestMinIOLosesTheMachine loses it")
+var minioLosses = flag.Int("minio.losses", 20, "how often TestMinIOLosesTheMachine loses the machine")
 
-// blindLoad is eight producers that send each record again until some server acknowledges it, and a reader at each
+// retryingLoad is eight producers that send each record again until some server acknowledges it, and a reader at each
 // server. Half of the producers number their records, and the others give them idempotency keys.
-type blindLoad struct {
+type retryingLoad struct {
 	t       *testing.T
 	servers []*producer.Client
 	stop    context.CancelFunc
@@ -28,16 +28,16 @@ type blindLoad struct {
 
 	acks, duplicates atomic.Int64
 	mu               sync.Mutex
-	told             map[int64]string // by offset: what a producer or a reader was told is there
+	valueAt          map[int64]string // by offset: the value that a producer or a reader has seen there
 }
 
 const blindTopic = "orders"
 
-func startBlindLoad(t *testing.T, writer *serverProcess, others ...*serverProcess) *blindLoad {
+func startBlindLoad(t *testing.T, writer *serverProcess, others ...*serverProcess) *retryingLoad {
 	t.Helper()
 	writer.createTopic(blindTopic, 1, openapi.TopicConfig{})
 	ctx, stop := context.WithCancel(context.Background())
-	l := &blindLoad{t: t, stop: stop, told: map[int64]string{}}
+	l := &retryingLoad{t: t, stop: stop, valueAt: map[int64]string{}}
 	t.Cleanup(func() { stop(); l.running.Wait() })
 
 	for _, g := range append(others, writer) {
@@ -67,7 +67,7 @@ func textBatch(value string) []byte {
 }
 
 // produce finishes its last record when ctx ends, so that every record that was sent is acknowledged.
-func (l *blindLoad) produce(ctx context.Context, number int, pid int64) {
+func (l *retryingLoad) produce(ctx context.Context, number int, pid int64) {
 	at := 0
 	for seq := int64(0); ctx.Err() == nil; seq++ {
 		value := fmt.Sprintf("%d-%d", number, seq)
@@ -89,18 +89,18 @@ func (l *blindLoad) produce(ctx context.Context, number int, pid int64) {
 
 		cancel()
 		if err != nil || ack.BaseOffset == nil {
-			l.t.Errorf("record %s: %+v, %v", value, ack, err)
+			l.t.Errorf("record %s: got %+v, %v; want an offset", value, ack, err)
 			return
 		}
 
-		l.tell(*ack.BaseOffset, value)
+		l.observe(*ack.BaseOffset, value)
 		if l.acks.Add(1); ack.Duplicate {
 			l.duplicates.Add(1)
 		}
 	}
 }
 
-func (l *blindLoad) read(ctx context.Context, client *producer.Client) {
+func (l *retryingLoad) read(ctx context.Context, client *producer.Client) {
 	for offset := int64(0); ctx.Err() == nil; {
 		var list openapi.RecordList
 		err := retryTransient(ctx, func() (err error) {
@@ -117,34 +117,35 @@ func (l *blindLoad) read(ctx context.Context, client *producer.Client) {
 		}
 
 		for _, r := range list.Records {
-			l.tell(r.Offset, *r.ValueText)
+			l.observe(r.Offset, *r.ValueText)
 			offset = r.Offset + 1
 		}
 	}
 }
 
-func (l *blindLoad) tell(offset int64, value string) {
+func (l *retryingLoad) observe(offset int64, value string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if before, ok := l.told[offset]; ok && before != value {
+	if before, ok := l.valueAt[offset]; ok && before != value {
 		l.t.Errorf("offset %d had record %s, and now has %s", offset, before, value)
 	}
-	l.told[offset] = value
+	l.valueAt[offset] = value
 }
 
 // await waits for n more acknowledgements.
-func (l *blindLoad) await(n int64) {
+func (l *retryingLoad) await(n int64) {
 	l.t.Helper()
 	n += l.acks.Load()
 	for deadline := time.Now().Add(startTimeout); l.acks.Load() < n; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) || l.t.Failed() {
-			l.t.Fatal("the producers do not get on")
+			l.t.Fatalf("got %d acknowledgements, want %d", l.acks.Load(), n)
 		}
 	}
 }
 
-// check ends the load. The log must have every acknowledged record once, where producers and readers were told, and no other.
-func (l *blindLoad) check(writer *serverProcess) {
+// check ends the load. The log must have every acknowledged record once, at the offset that producers and readers have
+// seen, and no other record.
+func (l *retryingLoad) check(writer *serverProcess) {
 	l.t.Helper()
 	l.stop()
 	l.running.Wait()
@@ -158,15 +159,15 @@ func (l *blindLoad) check(writer *serverProcess) {
 			l.t.Fatal(err)
 		}
 		for _, r := range list.Records {
-			if value := *r.ValueText; stored[value] || l.told[r.Offset] != value {
-				l.t.Errorf("offset %d has record %s, twice or instead of %q", r.Offset, value, l.told[r.Offset])
+			if value := *r.ValueText; stored[value] || l.valueAt[r.Offset] != value {
+				l.t.Errorf("offset %d has record %s, want %q and no duplicate", r.Offset, value, l.valueAt[r.Offset])
 			}
 			stored[*r.ValueText], end = true, r.Offset+1
 		}
 		more = end < list.HighWatermark
 	}
-	if len(stored) != len(l.told) || int64(len(stored)) != l.acks.Load() {
-		l.t.Errorf("%d records are stored, but %d were acknowledged and %d seen", len(stored), l.acks.Load(), len(l.told))
+	if len(stored) != len(l.valueAt) || int64(len(stored)) != l.acks.Load() {
+		l.t.Errorf("%d records are stored, but %d were acknowledged and %d seen", len(stored), l.acks.Load(), len(l.valueAt))
 	}
 	l.t.Logf("%d records, %d of them acknowledged as duplicates", len(stored), l.duplicates.Load())
 }
@@ -175,12 +176,14 @@ func TestMinIOLosesTheMachine(t *testing.T) {
 	g := newStoreInMinIO(t).startWriter("--take-over-after", "0s")
 	r := rand.New(rand.NewPCG(randomSeed(t), 0))
 	l := startBlindLoad(t, g)
+
 	for range *minioLosses {
 		l.await(16 + r.Int64N(48))
 		time.Sleep(time.Duration(r.IntN(20_000)) * time.Microsecond) // at any moment of a round
 		g.loseMachine()
 		g.start()
 	}
+
 	l.await(16)
 	l.check(g)
 }

@@ -58,15 +58,17 @@ func TestMinIOKeepsTokensConsumersAndKeys(t *testing.T) {
 	if _, err := g.client.CommitPosition(t.Context(), "orders", "mailer", 0, openapi.CommitRequest{NextOffset: 2}); err != nil {
 		t.Fatal(err)
 	}
+
 	witness := p.startStandby("--take-over-after", "never")
 	later := strings.TrimSpace(g.oncelog("token", "create", "--data", g.data, "--scope", "consume"))
 	awaitResponse(t, witness.url+"/version", "401 ")
 	withLater := func(g *serverProcess) error {
 		client, err := producer.NewClient(g.url, producer.WithToken(later))
-		if err == nil {
-			defer client.CloseIdleConnections()
-			_, err = client.Version(t.Context())
+		if err != nil {
+			return err
 		}
+		defer client.CloseIdleConnections()
+		_, err = client.Version(t.Context())
 		return err
 	}
 	eventually(t, func() error { return withLater(witness) }) // the new token reaches the standby
@@ -74,18 +76,19 @@ func TestMinIOKeepsTokensConsumersAndKeys(t *testing.T) {
 	g.loseMachine()
 	g.start()
 	if got := fetchText(g.url + "/topics"); !strings.HasPrefix(got, "401 ") {
-		t.Errorf("without a token: %s", got)
+		t.Errorf("without a token, got %s, want 401", got)
 	}
 	if err := withLater(g); err != nil {
 		t.Error(err)
 	}
+
 	appendOnce(t, g, "before", 0, true)
 	appendOnce(t, g, "after", 1, true)
 	if ack := s.mustSend(0, 0, "1"); !ack.Duplicate || *ack.BaseOffset != 2 {
-		t.Errorf("the producer's retry: %+v", ack)
+		t.Errorf("the producer's retry got %+v, want a duplicate at offset 2", ack)
 	}
 	if c, err := g.client.Consumer(t.Context(), "orders", "mailer"); err != nil || c.Partitions[0].NextOffset != 2 {
-		t.Errorf("the consumer: %+v, %v", c, err)
+		t.Errorf("Consumer = %+v, %v; want offset 2", c, err)
 	}
 
 	// The file comes back, although its lock file shows that it was lost.
@@ -96,7 +99,7 @@ func TestMinIOKeepsTokensConsumersAndKeys(t *testing.T) {
 	}
 	g.start()
 	if got := fetchText(g.url + "/topics"); !strings.HasPrefix(got, "401 ") {
-		t.Errorf("after the loss of the file, without a token: %s", got)
+		t.Errorf("after the loss of the file, a request without a token got %s, want 401", got)
 	}
 }
 
@@ -115,9 +118,10 @@ func TestMinIOStandby(t *testing.T) {
 	} {
 		awaitResponse(t, second.url+path, want)
 	}
+
 	appendOnce(t, first, "one", 0, false)
 	if got := <-in.got; !strings.HasSuffix(got, " one") {
-		t.Errorf("the target got %q", got)
+		t.Errorf("the target got %q, want the record one", got)
 	}
 	isMissing(t, listenFile)
 	p.startStandby().stop()
@@ -127,11 +131,13 @@ func TestMinIOStandby(t *testing.T) {
 	awaitResponse(t, second.url+"/readyz", "200 ")
 	t.Logf("the takeover after a clean stop took %v", time.Since(stopped).Round(time.Millisecond))
 	if text, err := os.ReadFile(listenFile); string(text) != second.url+"\n" {
-		t.Errorf("--listen-file has %q, %v", text, err)
+		t.Errorf("--listen-file has %q, %v; want %s", text, err, second.url)
 	}
+
 	appendOnce(t, second, "two", 1, false)
-	if got := <-in.got; !strings.HasSuffix(got, " two") { // so the standby had not sent the first one, and nothing is paused
-		t.Errorf("after the takeover, the target got %q", got)
+	// This also shows that the standby did not send the first record, and that the push is not paused.
+	if got := <-in.got; !strings.HasSuffix(got, " two") {
+		t.Errorf("after the takeover, the target got %q, want the record two", got)
 	}
 }
 
@@ -170,7 +176,7 @@ func TestMinIOOutage(t *testing.T) {
 	down.Store(true)
 	_, err := g.client.AppendKeyed(t.Context(), "orders", 0, "one", textBatch("one"))
 	if e, ok := errors.AsType[*producer.Error](err); !ok || e.Code != producer.CodeCommitTimeout {
-		t.Errorf("an append at the start of the outage: %v", err)
+		t.Errorf("at the start of the outage, AppendKeyed = %v, want commit-timeout", err)
 	}
 
 	awaitResponse(t, g.url+"/readyz", `"not-ready"`)
@@ -202,8 +208,9 @@ func TestMinIORestoreAndLeave(t *testing.T) {
 	wantExit(t, exitOK, "has left its bucket", "bucket", "leave", g.data)
 	wantExit(t, exitFailure, "no bucket to leave", "bucket", "leave", g.data)
 	if after := p.objects(); !slices.Equal(before, after) {
-		t.Errorf("the bucket had %v, and now has %v", before, after)
+		t.Errorf("the bucket has %v, want %v as before", after, before)
 	}
+
 	g.flags = nil
 	for server, hasBoth := range map[*serverProcess]bool{then: false, all: true, g: true} {
 		server.start()
@@ -239,7 +246,7 @@ func TestMinIORefusals(t *testing.T) {
 	stranger.wantExit(exitFailure, p.url, "bucket", "init", p.url)
 	ignoring.wantExit(exitFailure, "If-None-Match", "bucket", "init", p.url)
 	if left := p.objects(); len(left) > 0 {
-		t.Errorf("refused commands have left %v", left)
+		t.Errorf("refused commands left the objects %v, want none", left)
 	}
 
 	p.wantExit(exitOK, "has an empty store", "bucket", "init", p.url)
@@ -248,6 +255,6 @@ func TestMinIORefusals(t *testing.T) {
 	ignoring.wantExit(exitFailure, "If-None-Match", serve...)
 	isMissing(t, data)
 	if after := p.objects(); !slices.Equal(before, after) {
-		t.Errorf("the bucket had %v, and now has %v", before, after)
+		t.Errorf("the bucket has %v, want %v as before", after, before)
 	}
 }
