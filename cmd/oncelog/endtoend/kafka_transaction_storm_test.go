@@ -72,7 +72,7 @@ func (s *transactionStorm) newProducer(options ...producer.Option) *producer.Pro
 func (s *transactionStorm) send(stop context.Context, p *producer.Producer, sender int) error {
 	ctx := s.t.Context()
 	for stop.Err() == nil {
-		for range 4 * stormPartitions {
+		for range 40 * stormPartitions {
 			n := s.sent[sender]
 			value := fmt.Appendf(nil, "%d %d", sender, n)
 			p.Send(ctx, producer.Record{Topic: "input", Partition: new(n % stormPartitions), Value: value})
@@ -106,9 +106,7 @@ func (s *transactionStorm) work(ctx context.Context, p *producer.Producer) {
 
 func (s *transactionStorm) awaitProgress() {
 	s.t.Helper()
-	target, start := s.handled.Load()+200, time.Now()
-	defer func() { s.t.Logf("200 more records took %v", time.Since(start).Round(time.Millisecond)) }()
-
+	target := s.handled.Load() + 200
 	for deadline := time.Now().Add(2 * time.Minute); s.handled.Load() < target; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			s.t.Fatalf("the workers are stuck at %d records, want %d", s.handled.Load(), target)
