@@ -34,6 +34,9 @@ func TestDashboardAndAlertsNameMetricsThatExist(t *testing.T) {
 	exist["oncelog_consumer_scheduled"] = map[string][]string{"topic": nil, "consumer": nil}
 	// Only a gateway has this one. TestKafkaDeployedGateways checks it.
 	exist["oncelog_cluster_info"] = map[string][]string{}
+	// These exist only in front of Kafka, too.
+	exist["oncelog_kafka_keys"] = map[string][]string{}
+	exist["oncelog_consumer_external"] = map[string][]string{"topic": nil, "consumer": nil}
 
 	named := map[string]bool{}
 	for _, expr := range append(dashboardQueries(t), alertQueries(t)...) {

@@ -10,7 +10,7 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// encodeFrame puts two sections behind a header, as openapi/BATCH.md specifies.
+// encodeFrame puts two sections behind a header, as docs/BATCH.md specifies.
 // It shares no code with the package.
 func encodeFrame(count uint32, forms, records []byte) []byte {
 	b := []byte{'O', 'L', 1, 0}

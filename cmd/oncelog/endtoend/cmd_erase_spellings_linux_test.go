@@ -1,7 +1,6 @@
 package endtoend
 
 import (
-	"bytes"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -31,16 +30,6 @@ func runPrinted(t *testing.T, output, more string) string {
 		t.Fatalf("%s: %v\n%s", printed[0], err, out)
 	}
 	return string(out)
-}
-
-// eraseAt runs erase with the server in a flag, and returns all that it prints.
-func (g *serverProcess) eraseAt(args ...string) string {
-	g.tb.Helper()
-	var output bytes.Buffer
-	if code := runCommand(g.tb.Context(), append([]string{"erase", "--url", g.url}, args...), nil, &output, &output); code != exitOK {
-		g.tb.Fatalf("erase %q: exit code %d\n%s", args, code, &output)
-	}
-	return output.String()
 }
 
 // erase removes every spelling of a name, and keeps names that only begin or end like it.

@@ -46,7 +46,7 @@ func TestScripts(t *testing.T) {
 func serverCommand(ts *testscript.TestScript, neg bool, args []string) {
 	g, ok := ts.Value("gateway").(*serverProcess)
 	if !ok || neg || len(args) == 0 {
-		ts.Fatal("usage: server start [flags] | stop | kill")
+		ts.Fatalf("usage: server start [flags] | stop | kill")
 	}
 
 	switch args[0] {
@@ -69,7 +69,7 @@ func serverCommand(ts *testscript.TestScript, neg bool, args []string) {
 
 func exitsCommand(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
-		ts.Fatal("usage: exits CODE command [args]")
+		ts.Fatalf("usage: exits CODE command [args]")
 	}
 	code := exitOK
 	if err := ts.Exec(args[1], args[2:]...); err != nil {

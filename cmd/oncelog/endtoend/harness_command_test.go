@@ -203,3 +203,13 @@ func mustReadFile(t *testing.T, file string) []byte {
 	must(t, err)
 	return b
 }
+
+// eraseAt runs erase with the server in a flag, and returns all that it prints.
+func (g *serverProcess) eraseAt(args ...string) string {
+	g.tb.Helper()
+	var output bytes.Buffer
+	if code := runCommand(g.tb.Context(), append([]string{"erase", "--url", g.url}, args...), nil, &output, &output); code != exitOK {
+		g.tb.Fatalf("erase %q: exit code %d\n%s", args, code, &output)
+	}
+	return output.String()
+}
