@@ -80,6 +80,25 @@ func TestCheckpointPacksEndAtEachOfSeveralRolls(t *testing.T) {
 	r.expectRows("P7")
 }
 
+// Nothing would delete such a row again, so trimmed records would stay on the disk forever.
+func TestRewriteDoesNotBringBackADeletedSegment(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.WithPackingCheckpoints(bolt.Options{}))
+	p := r.createTopic("t", nil)
+	r.mustAppend(plain(p, 1000))
+	r.expectRows("P0")
+	r.succeed(r.RewriteFirstPack(func() {}))
+	r.expectRows("P0")
+
+	r.succeed(r.RewriteFirstPack(func() {
+		_, err := r.Trim(ctx, p, 1)
+		r.succeed(err)
+		r.expectRows("")
+	}))
+
+	r.expectRows("")
+}
+
 func TestCheckpointsLeaveBurstsAndTricklesToTidying(t *testing.T) {
 	t.Parallel()
 	var seconds atomic.Int64

@@ -80,3 +80,19 @@ func TestTheNextBaseIsTheLastSnapshotAtItsOffset(t *testing.T) {
 	}
 	p.expectStateOfFullReplay()
 }
+
+// Without it, recovery after a full disk would have to replay the whole history.
+func TestTheLatestSavedSnapshotStaysUntilANewerOneIsSaved(t *testing.T) {
+	t.Parallel()
+	p := newTestPartition(t)
+	for _, diskFull := range []bool{false, false, true} {
+		p.appendBatch(1, 1, false)
+		p.takeSnapshot("") // clients cannot list it, which would keep it too
+		p.checkpoint(diskFull, func() {})
+	}
+
+	all := p.snapshots.All()
+	if latest := all[len(all)-1]; latest.Offset != 2 {
+		t.Errorf("the latest snapshot is at offset %d, want 2", latest.Offset)
+	}
+}
