@@ -140,6 +140,6 @@ func BenchmarkDuplicateHandler(b *testing.B) {
 // duplicateStore reports every batch as a duplicate.
 type duplicateStore struct{ *countingStore }
 
-func (*duplicateStore) Append(context.Context, store.Append) (store.Ack, error) {
-	return store.Ack{NextSeq: 1, Duplicate: true, AppendedAt: time.UnixMilli(1767323045678)}, nil
+func (*duplicateStore) Commit(context.Context, store.Unit) ([]store.Ack, error) {
+	return []store.Ack{{NextSeq: 1, Duplicate: true, AppendedAt: time.UnixMilli(1767323045678)}}, nil
 }

@@ -30,7 +30,7 @@ func storedBatches(t *testing.T, body []byte) (offsets []int64, values []string)
 		}
 
 		var rec batch.Record
-		for ok, err := rd.Next(&rec); ok; ok, err = rd.Next(&rec) {
+		for ok, err := rd.Next(&rec); ok || err != nil; ok, err = rd.Next(&rec) {
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -68,7 +68,7 @@ func TestReadTopic(t *testing.T) {
 	}
 
 	got, _, _ = readWholeTopic(e, "from=-1", "")
-	if d := cmp.Diff(map[int][]int64{0: {49}, 1: {6}, 3: {4}, 5: {1}}, got); d != "" && len(got) != 4 {
+	if d := cmp.Diff(map[int][]int64{0: {49}, 1: {6}, 3: {4}, 5: {1}}, got); d != "" {
 		t.Errorf("offsets with from=-1 (-want +got):\n%s", d)
 	}
 }

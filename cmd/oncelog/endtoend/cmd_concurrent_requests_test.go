@@ -235,10 +235,12 @@ func checkResendOrder(t *testing.T, g *serverProcess, resendAll func(letters int
 
 	mu.Lock()
 	defer mu.Unlock()
+	if len(got) != customers {
+		t.Errorf("got events of %d keys, want %d", len(got), customers)
+	}
 	for key, events := range got {
-		if len(got) != customers || len(events) != letters/customers || !slices.IsSorted(events) {
-			t.Errorf("got %d keys, and %v for %s; want %d keys with %d ordered events each",
-				len(got), events, key, customers, letters/customers)
+		if len(events) != letters/customers || !slices.IsSorted(events) {
+			t.Errorf("got the events %v for %s, want %d in order", events, key, letters/customers)
 		}
 	}
 }
