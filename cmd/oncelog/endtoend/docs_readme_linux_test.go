@@ -1,7 +1,6 @@
 package endtoend
 
 import (
-	"bytes"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -15,8 +14,8 @@ import (
 )
 
 // TestREADME runs the commands of the README as written and in its order. Only their
-// environment is special: curl finds localhost:8080 at the port of this test, and go test and
-// go install only print what they would do.
+// environment is special: curl finds localhost:8080 at the port of this test, and go test only prints
+// what it would do.
 func TestREADME(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -44,28 +43,28 @@ func TestREADME(t *testing.T) {
 	r.awaitHealth(true)
 }
 
-// The README's code is that of the examples, which have tests of their own. .ci/install-clients runs the README's
-// commands for installing the clients.
-func TestExamplesInREADME(t *testing.T) {
-	text, err := os.ReadFile("../../../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	for _, file := range []string{
-		"producer/example/main.go", "openapi/clients/python/example.py", "openapi/clients/typescript/example.ts",
-	} {
-		source, err := os.ReadFile(filepath.Join("../../..", file))
+// Each client's page shows the code of its example, which has tests of its own. .ci/install-clients installs the
+// clients with the pages' commands, and runs that code against a new server.
+func TestClientPagesShowTheirExamples(t *testing.T) {
+	read := func(file string) string {
+		text, err := os.ReadFile(filepath.Join("../../..", file))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if filepath.Ext(file) == ".go" { // what main does
-			_, body, _ := strings.Cut(string(source), "ctx := context.Background()\n")
-			body, _, _ = strings.Cut(body, "\n}\n")
-			source = []byte(strings.ReplaceAll("\n"+body, "\n\t", "\n"))
+		return string(text)
+	}
+
+	for page, example := range map[string]string{
+		"docs/go.md":                           "producer/example/main.go",
+		"openapi/clients/python/README.md":     "openapi/clients/python/example.py",
+		"openapi/clients/typescript/README.md": "openapi/clients/typescript/example.ts",
+	} {
+		code := read(example)
+		if filepath.Ext(example) == ".go" { // The page leaves out the package comment.
+			_, code, _ = strings.Cut(code, "\n")
 		}
-		if !bytes.Contains(text, source) {
-			t.Errorf("the README does not have the code of %s", file)
+		if !strings.Contains(read(page), code) {
+			t.Errorf("%s does not have the code of %s", page, example)
 		}
 	}
 }
