@@ -130,3 +130,19 @@ func FuzzKeyCountRecord(f *testing.F) {
 		}
 	})
 }
+
+// A gateway counts on while its record is in flight, and a write that timed out can land after a later one.
+func TestOutdatedRecordDoesNotLowerACount(t *testing.T) {
+	c := newTestKeyCounter(0, time.Hour)
+	c.add(keyAsProducer, countingStart)
+	inFlight, _ := c.changes(countingStart)
+	c.add(keyAsProducer, countingStart)
+
+	for id, keys := range inFlight {
+		c.applyRecord(id, strconv.AppendInt(nil, keys, 10))
+	}
+
+	if got := c.estimate(countingStart); got != 2 {
+		t.Errorf("the estimate is %d, want 2", got)
+	}
+}

@@ -220,3 +220,33 @@ func TestRefusesWhatItCannotRelay(t *testing.T) {
 	})
 	startRelay(source, target).wantFailure("TARGET does not store bookmarks")
 }
+
+// The last commit of a fenced relay can arrive after those of its successor, and must not undo them.
+func TestLaterCommitsDoNotMoveTheConsumerBack(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 1)
+	source.add(0, "a")
+	commitOnlyAtTheEnd := func(_ *Config, every *intervals) { every.commit = time.Hour }
+	r := startRelay(source, target, commitOnlyAtTheEnd)
+	target.wantValues(0, "a")
+
+	lastCommitArrived, proceed := make(chan struct{}), make(chan struct{})
+	source.intercept(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		if r.Method != http.MethodGet {
+			close(lastCommitArrived)
+			<-proceed
+		}
+		server.ServeHTTP(w, r)
+	})
+	r.cancel()
+	<-lastCommitArrived
+
+	source.add(0, "b")
+	source.seek(0, 2)
+	close(proceed)
+	r.stop()
+
+	if lag := source.lag(); lag != 0 {
+		t.Errorf("the consumer's lag is %d after the relay's last commit, want 0", lag)
+	}
+}
