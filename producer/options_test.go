@@ -106,11 +106,13 @@ func TestC25RefusedConfigurations(t *testing.T) {
 		{"negative retries", []producer.Option{producer.WithRetries(-2)}, "WithRetries to 0 or more"},
 		{"unknown delivery", []producer.Option{producer.WithDelivery(7)}, "use ExactlyOnce"},
 		{
-			"delivery timeout below request timeout", []producer.Option{producer.WithDeliveryTimeout(10 * time.Second)},
+			"delivery timeout below request timeout",
+			[]producer.Option{producer.WithDeliveryTimeout(10 * time.Second)},
 			"raise WithDeliveryTimeout",
 		},
 		{
-			"delivery timeout below linger", []producer.Option{producer.WithLinger(91 * time.Second)},
+			"delivery timeout below linger",
+			[]producer.Option{producer.WithLinger(91 * time.Second)},
 			"lower WithRequestTimeout or WithLinger",
 		},
 		{"no request timeout", []producer.Option{producer.WithRequestTimeout(0)}, "set WithRequestTimeout above 0"},

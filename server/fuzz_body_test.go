@@ -172,8 +172,12 @@ func FuzzControlBodies(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, body []byte) {
 		for _, to := range [][2]string{
-			{"POST", "/topics"}, {"PUT", "/topics/fuzz"}, {"PATCH", "/topics/fuzz"}, {"POST", "/snapshots"},
-			{"POST", "/tickets"}, {"DELETE", "/topics/fuzz"},
+			{"POST", "/topics"},
+			{"PUT", "/topics/fuzz"},
+			{"PATCH", "/topics/fuzz"},
+			{"POST", "/snapshots"},
+			{"POST", "/tickets"},
+			{"DELETE", "/topics/fuzz"},
 		} {
 			before := topics()
 			r := httptest.NewRequest(to[0], to[1], bytes.NewReader(body))

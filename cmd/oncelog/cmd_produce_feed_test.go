@@ -44,7 +44,6 @@ func TestTypedLineDoesNotLinger(t *testing.T) {
 					return nil
 				},
 			})
-
 		if err != nil {
 			t.Errorf("forwardRecordsToSink = %v, want nil", err)
 		}

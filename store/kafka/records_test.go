@@ -185,7 +185,8 @@ func TestCompactedBatch(t *testing.T) {
 	}
 	defer producer.Close()
 	if _, err := kadm.NewClient(producer).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{
-		{Name: "cleanup.policy", Value: new("compact")}, {Name: "segment.ms", Value: new("100")},
+		{Name: "cleanup.policy", Value: new("compact")},
+		{Name: "segment.ms", Value: new("100")},
 		{Name: "min.cleanable.dirty.ratio", Value: new("0")},
 	}, p.Topic); err != nil {
 		t.Fatal(err)

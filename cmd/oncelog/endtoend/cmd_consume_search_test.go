@@ -23,7 +23,6 @@ func TestConsumeSelects(t *testing.T) {
 	g.oncelog("topic", "close", "t")
 
 	for flags, want := range map[string]string{
-
 		"--contains anna":                            "13",
 		"--contains anna --follow":                   "13",
 		"--contains anna --partition 0 --from 1":     "3",

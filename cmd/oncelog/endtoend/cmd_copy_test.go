@@ -61,7 +61,6 @@ func copyThroughKills(t *testing.T, from, to *serverProcess) {
 	expectCopy(t, from, to, "mixed")
 	topic, err := to.client.Topic(t.Context(), "mixed")
 	if err != nil || topic.RetentionBytes != retention || topic.MaxBatchBytes != small {
-
 		t.Errorf("Topic = %+v, %v; want the source's retention and batch limit", topic, err)
 	}
 }

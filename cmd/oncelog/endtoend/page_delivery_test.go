@@ -123,23 +123,30 @@ func TestPageOverviewExplainsDelayedPushes(t *testing.T) {
 		},
 		{
 			"broken", respondingPushTarget(t, 0, alwaysStatus(500)), 16, 200, nil, "A push's target is not accepting any records.",
-			[]string{"500 Internal"}, "cus_|same key|seek",
+			[]string{"500 Internal"},
+			"cus_|same key|seek",
 		},
 		{
 			"limited", respondingPushTarget(t, 20*time.Millisecond, limited), 16, 4000, nil, "overloaded or rate limiting.",
-			[]string{"it accepts about", "push update limited shop --rate"}, "cus_|seek",
+			[]string{"it accepts about", "push update limited shop --rate"},
+			"cus_|seek",
 		},
 		{
 			"refunds", respondingPushTarget(t, 0, notFoundForCus7), 16, 200, nil, "A push is failing for some keys.",
-			[]string{`"cus_7" (4 waiting)`, "leaves no copy", "keys failing"}, "Done in",
+			[]string{`"cus_7" (4 waiting)`, "leaves no copy", "keys failing"},
+			"Done in",
 		},
 		{
 			"imports", acceptingPushTarget(t, 200*time.Millisecond), 16, 2000, func(int) int { return 3 },
-			"A busy key is slowing down a push.", []string{`"cus_3"`, "will not help"}, "push update",
+			"A busy key is slowing down a push.",
+			[]string{`"cus_3"`, "will not help"},
+			"push update",
 		},
 		{
 			"crowded", respondingPushTarget(t, 0, notFoundForCus7), 16, 22_000, func(i int) int { return 7 + i%2*(1+i%50) },
-			"A push has too many pending records.", []string{`"cus_7"`, "all later records"}, "only later",
+			"A push has too many pending records.",
+			[]string{`"cus_7"`, "all later records"},
+			"only later",
 		},
 		{
 			"payments", acceptingPushTarget(t, 200*time.Millisecond), 1, 2000, nil, "A push is behind.", []string{

@@ -37,7 +37,8 @@ func TestPageCombinesConditions(t *testing.T) {
 		{"key=cus_17 from=2999-01-02 12:30", "arrival time is 2999-01-02 12:30:00 or later.", "No match in 4 records.", nil},
 		{
 			"anna smith from=2020-01-02 12:30 body:/type=charge.*",
-			"the text anna smith appears anywhere, and body:/type begins with charge., and the arrival time", "1 match", []int{0},
+			"the text anna smith appears anywhere, and body:/type begins with charge., and the arrival time", "1 match",
+			[]int{0},
 		},
 	} {
 		p.search(c.text)
@@ -94,7 +95,8 @@ func TestPageListsEvents(t *testing.T) {
 	// Copying from another server can leave a dead letter whose origin points to a different record.
 	copied := jsonRecord("evt_9", `{"type":"invoice.voided"}`)
 	copied.Headers = []batch.Header{
-		{Name: "oncelog-origin", Value: "payments/0/0"}, {Name: "oncelog-consumer", Value: "shop"},
+		{Name: "oncelog-origin", Value: "payments/0/0"},
+		{Name: "oncelog-consumer", Value: "shop"},
 		{Name: "oncelog-error", Value: "500"},
 	}
 	g.appendRecords("payments-failed", 0, copied)

@@ -168,8 +168,11 @@ func TestPageReportsFailedLookups(t *testing.T) {
 	p.waitForMainText("There are no consumers yet.")
 	refuse(`^/(topics|producers)`, http.StatusInternalServerError, "internal")
 	for _, v := range []struct{ hash, title string }{
-		{"#/consumers", "Consumers"}, {"#/topics", "Topics"}, {"#/topics/orders/0", "orders/0"},
-		{"#/producers", "Producers"}, {"#/producers/0", "Producer 0"},
+		{"#/consumers", "Consumers"},
+		{"#/topics", "Topics"},
+		{"#/topics/orders/0", "orders/0"},
+		{"#/producers", "Producers"},
+		{"#/producers/0", "Producer 0"},
 	} {
 		p.visit(v.hash, v.title+" – oncelog")
 		p.waitForMainText("The test refuses this.")

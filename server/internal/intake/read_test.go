@@ -125,18 +125,21 @@ func TestEachRuleChangesTheOutcome(t *testing.T) {
 			Rules{}, func(r *Rules) { r.KeepNull = true }, request(json, "null"), "value= ", "value=null type=" + json,
 		},
 		"DropUnfitHeaders": {
-			Rules{KeepHeaders: []string{"*"}}, func(r *Rules) { r.DropUnfitHeaders = true }, request("", "a"),
+			Rules{KeepHeaders: []string{"*"}},
+			func(r *Rules) { r.DropUnfitHeaders = true }, request("", "a"),
 			"headers: must be at most", "[{x-shop north}]",
 		},
 		"NeverKeep": {
-			Rules{KeepHeaders: []string{"x-*"}}, func(r *Rules) { r.NeverKeep = func(string) bool { return true } },
+			Rules{KeepHeaders: []string{"x-*"}},
+			func(r *Rules) { r.NeverKeep = func(string) bool { return true } },
 			request("", "a"), "north", "headers=[]",
 		},
 		"Marker": {
 			one, func(r *Rules) { r.Marker = marker }, request(json, `{"id":1}`), "headers=[]", "headers=[{mark 1}]",
 		},
 		"CountOnlyBody": {
-			Rules{RecordKey: []byte("k")}, func(r *Rules) { r.CountOnlyBody = true }, request("", "a"),
+			Rules{RecordKey: []byte("k")},
+			func(r *Rules) { r.CountOnlyBody = true }, request("", "a"),
 			"counted=2", "counted=1",
 		},
 	} {

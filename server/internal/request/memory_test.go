@@ -81,8 +81,12 @@ func TestReserveIsForSmallCallers(t *testing.T) {
 		n      int64
 		want   bool
 	}{
-		{&large, 55, true}, {&medium, 12, true}, {&small, 2, true},
-		{&large, 2, false}, {&medium, 2, false}, {&small, 2, true},
+		{&large, 55, true},
+		{&medium, 12, true},
+		{&small, 2, true},
+		{&large, 2, false},
+		{&medium, 2, false},
+		{&small, 2, true},
 	} {
 		h := reservation{pool: m}
 		h.callerUsage.Store(c.caller)

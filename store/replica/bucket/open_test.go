@@ -26,36 +26,44 @@ func TestEndpointAndRegion(t *testing.T) {
 	}{
 		{S3Options{}, "", "https://logs.s3.dualstack.us-east-1.amazonaws.com/", "us-east-1"},
 		{
-			S3Options{}, "AWS_REGION= AWS_DEFAULT_REGION=eu-west-1",
+			S3Options{},
+			"AWS_REGION= AWS_DEFAULT_REGION=eu-west-1",
 			"https://logs.s3.dualstack.eu-west-1.amazonaws.com/", "eu-west-1",
 		},
 		{
-			S3Options{}, "AWS_REGION='xx-new-9'\r AWS_DEFAULT_REGION=eu-west-1",
+			S3Options{},
+			"AWS_REGION='xx-new-9'\r AWS_DEFAULT_REGION=eu-west-1",
 			"https://logs.s3.dualstack.xx-new-9.amazonaws.com/", "xx-new-9",
 		},
 		{
-			S3Options{Region: "cn-north-1"}, "AWS_REGION=eu-west-1",
+			S3Options{Region: "cn-north-1"},
+			"AWS_REGION=eu-west-1",
 			"https://logs.s3.dualstack.cn-north-1.amazonaws.com.cn/", "cn-north-1",
 		},
 		{
-			S3Options{Endpoint: "https://s3.xx-new-9.amazonaws.com"}, "AWS_REGION=us-east-1",
+			S3Options{Endpoint: "https://s3.xx-new-9.amazonaws.com"},
+			"AWS_REGION=us-east-1",
 			"https://s3.xx-new-9.amazonaws.com/logs/", "xx-new-9",
 		},
 		{
-			S3Options{Endpoint: "https://s3.eu-west-1.amazonaws.com", InHost: true}, "",
+			S3Options{Endpoint: "https://s3.eu-west-1.amazonaws.com", InHost: true},
+			"",
 			"https://logs.s3.eu-west-1.amazonaws.com/", "eu-west-1",
 		},
 		{
-			S3Options{Endpoint: "https://s3.amazonaws.com"}, "AWS_REGION=eu-west-1",
+			S3Options{Endpoint: "https://s3.amazonaws.com"},
+			"AWS_REGION=eu-west-1",
 			"https://s3.eu-west-1.amazonaws.com/logs/", "eu-west-1",
 		},
 		{
-			S3Options{}, `AWS_ENDPOINT_URL=https://all.test AWS_ENDPOINT_URL_S3="https://s3.test" AWS_REGION=auto`,
+			S3Options{},
+			`AWS_ENDPOINT_URL=https://all.test AWS_ENDPOINT_URL_S3="https://s3.test" AWS_REGION=auto`,
 			"https://s3.test/logs/", "auto",
 		},
 		{S3Options{}, `AWS_ENDPOINT_URL=https://all.test AWS_ENDPOINT_URL_S3=""`, "https://all.test/logs/", "us-east-1"},
 		{
-			S3Options{Endpoint: "http://flag.test:9000"}, "AWS_ENDPOINT_URL_S3=https://s3.test",
+			S3Options{Endpoint: "http://flag.test:9000"},
+			"AWS_ENDPOINT_URL_S3=https://s3.test",
 			"http://flag.test:9000/logs/", "us-east-1",
 		},
 	} {

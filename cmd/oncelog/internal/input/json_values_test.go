@@ -135,7 +135,8 @@ func TestProduceWarnsIfLinesAreNotRecords(t *testing.T) {
 		{Options{}, "[\n  {\n    \"id\": 1\n  }\n]\n", "line 1 begins JSON that is spread over several lines"},
 		{Options{}, "{}\n{\"a\": [\n1]}\n", "line 2 begins JSON"},
 		{
-			Options{}, "id,note\n1,\"ring \"\"twice\"\",\n\n2\nthen wait\"\n3,\"a\nb\"\n",
+			Options{},
+			"id,note\n1,\"ring \"\"twice\"\",\n\n2\nthen wait\"\n3,\"a\nb\"\n",
 			"CSV with a line break in quotes, in lines 2 to 5",
 		},
 		{Options{KeySeparator: ";"}, "1;\"a\nb\";c\n", "CSV with a line break in quotes, in lines 1 to 2"},
