@@ -182,7 +182,12 @@ func TestSecureKafkaUsualRights(t *testing.T) {
 	roomy := k.addTopic(k.name+"-roomy", map[string]*string{"max.message.bytes": new("4000000")})
 
 	g := newServerProcess(t, k.addUser(kadm.ScramSha512)...)
-	large := ` {"records":[` + strings.Repeat(`{"valueText":"`+strings.Repeat("x", 1<<19)+`"},`, 3) + `{"value":1}]}`
+
+	// This gateway may not read a topic's size limit, so the broker checks it, after compression.
+	incompressible := make([]byte, 3<<19)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(incompressible)
+	large := ` {"records":[{"valueText":"` + base64.StdEncoding.EncodeToString(incompressible) + `"},{"value":1}]}`
+
 	g.checkKafkaCalls(
 		kafkaCall{"POST " + topic + `/records {"n":1}`, "a", 200, `"duplicate":false`},
 		kafkaCall{"POST " + topic + `/records {"n":1}`, "a", 200, `"duplicate":true`},
