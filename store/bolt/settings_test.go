@@ -2,6 +2,7 @@ package bolt_test
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -69,7 +70,11 @@ func TestSettingsShareAGroup(t *testing.T) {
 		}
 	}
 
-	r.inOneGroup(put("a", "1"), put("b", "1"), put("a", "2"), put("b", ""))
+	codes := r.inOneGroup(put("a", "1"), put("b", "1"), put("a", "2"), put("b", ""))
+	if want := []store.Code{"", "", "", ""}; !slices.Equal(codes, want) {
+		t.Errorf("got codes %q, want %q", codes, want)
+	}
+
 	for range 2 {
 		if all, _, err := r.Settings(ctx); err != nil || len(all) != 1 || string(all[0].Value) != "2" {
 			t.Errorf("Settings = %+v, %v; want one with the value 2", all, err)
