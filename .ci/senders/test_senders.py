@@ -1,6 +1,7 @@
 """Standard Webhooks, Stripe, Slack and Twilio: their libraries sign for our sources, and verify our pushes."""
 
 import base64
+import hmac
 import http.client
 import json
 import os
@@ -115,6 +116,21 @@ class Standard(Case):
             self.assertEqual(standardwebhooks.Webhook(secret).verify(body, headers)["id"], "evt_1")
         with self.assertRaises(standardwebhooks.WebhookVerificationError):
             standardwebhooks.Webhook(WRONG).verify(body, headers)
+
+    def test_verification_without_a_library(self):
+        """Follows the steps of "Verify a signature without a library" in docs/pushes.md."""
+        self.check_intake("standard", self.sign)
+        body, headers = self.pushed("standard")
+        headers = {name.lower(): value for name, value in headers.items()}
+
+        def is_valid(secret):
+            key = base64.b64decode(secret.removeprefix("whsec_"))
+            signed = f"{headers['webhook-id']}.{headers['webhook-timestamp']}.".encode() + body
+            expected = "v1," + base64.b64encode(hmac.digest(key, signed, "sha256")).decode()
+            return any(hmac.compare_digest(expected, part) for part in headers["webhook-signature"].split(" "))
+
+        self.assertEqual([is_valid(secret) for secret in (NEW, OLD, WRONG)], [True, True, False])
+        self.assertAlmostEqual(int(headers["webhook-timestamp"]), time.time(), delta=5 * 60)
 
     def test_secret_without_its_prefix(self):
         bare = NEW.removeprefix("whsec_")
