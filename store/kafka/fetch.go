@@ -15,7 +15,7 @@ import (
 // maxFetchBytes limits the size of a Fetch response. Kafka still returns a first batch that exceeds the limit.
 const maxFetchBytes = 1 << 20
 
-// fetchAndDecode sends one Fetch request for committed records, without using the cache, and decodes all of them.
+// fetchAndDecode fetches committed records, without using the cache, and decodes all of them.
 func (s *Store) fetchAndDecode(
 	ctx context.Context,
 	p store.Partition,
@@ -23,7 +23,7 @@ func (s *Store) fetchAndDecode(
 	maxBytes int,
 ) (got fetchResult, records []*kgo.Record, err error) {
 	err = s.withLeader(ctx, p, func(ctx context.Context, l partitionLeader) error {
-		got, err = l.fetchFrom(ctx, offset, maxBytes, lastStableOffset)
+		got, err = l.fetchCommitted(ctx, offset, maxBytes)
 		return err
 	})
 	if err != nil {
@@ -32,6 +32,21 @@ func (s *Store) fetchAndDecode(
 
 	records, err = got.decodeAll()
 	return got, records, err
+}
+
+// fetchCommitted fetches committed records. If the response reaches the end of the partition, it makes sure that this
+// is the true end; see [caughtUpLeaders]. Older records can be read even while a new leader is catching up.
+func (l partitionLeader) fetchCommitted(ctx context.Context, offset int64, maxBytes int) (fetchResult, error) {
+	got, err := l.fetchFrom(ctx, offset, maxBytes, lastStableOffset)
+	if err != nil || got.next < got.bounds.HighWatermark {
+		return got, err
+	}
+
+	isOutdated, err := l.caughtUp.isEndOutdated(ctx, l, got.next)
+	if err != nil || !isOutdated {
+		return got, err
+	}
+	return l.fetchFrom(ctx, offset, maxBytes, lastStableOffset)
 }
 
 // fetchFrom sends one Fetch request to the leader. upTo selects the isolation level, and is either
