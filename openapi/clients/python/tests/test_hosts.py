@@ -181,8 +181,11 @@ class ChildrenTest(Program):
         program = self.start(topic := self.topic(), HEAD, code)
         for _ in range(2):
             self.assertIn("task done\n", program.stdout)
-        program.terminate()
-        program.communicate(timeout=120)
+
+        # The worker is killed afterwards. Celery's warm shutdown can hang if it comes while a child is being replaced.
+        deadline = time.monotonic() + 60
+        while len(self.values(topic)) < 2 and time.monotonic() < deadline:
+            time.sleep(0.1)
         self.assertEqual(self.values(topic), [0, 1])
 
 
