@@ -32,6 +32,7 @@ func TestMonitoringCostDoesNotGrowWithTheTopics(t *testing.T) {
 		commitNatively(t, setup, topic, topic, 1)
 	}
 	s, requests := openCounted(t)
+	requests.take(kmsg.ListOffsets) // Open sends one if the settings topic exists
 	brokerCount := int64(len(brokers(t)))
 
 	lags := map[string]int64{}
