@@ -1,36 +1,33 @@
 package kafka
 
-import (
-	"testing"
-	"testing/synctest"
-	"time"
-)
+import "testing"
 
-func TestSequencerForgetsOnlyProducersThatAreIdleForMinutes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var s batchSequencer
-		// send returns the leader epoch that the sequencer knew for the producer, and then tells it epoch 7.
-		send := func(id int64) int32 {
-			q, err := s.acquireSendLock(t.Context(), producerPartitionKey{id: id}, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer s.releaseSendLock(q, 0, 7)
-			return q.leaderEpoch
+func TestSequencerDeletesOnlyIdleQueues(t *testing.T) {
+	var s batchSequencer
+	lock := func(id int64) *producerSendQueue {
+		q, err := s.acquireSendLock(t.Context(), producerPartitionKey{id: id}, 0)
+		if err != nil {
+			t.Fatal(err)
 		}
-		const regular, idle = 1, 2
+		return q
+	}
+	send := func(id int64) *producerSendQueue {
+		q := lock(id)
+		s.releaseSendLock(q, 0)
+		return q
+	}
+
+	const regular, idle, inFlight = 1, 2, 3
+	queues := map[int64]*producerSendQueue{regular: send(regular), idle: send(idle), inFlight: lock(inFlight)}
+	for range 3 {
+		s.deleteIdleQueues(t.Context())
 		send(regular)
-		send(idle)
+	}
+	s.releaseSendLock(queues[inFlight], 0)
 
-		for minute := range 15 {
-			time.Sleep(time.Minute)
-			if got := send(regular); got != 7 {
-				t.Fatalf("minute %d: a producer that sends each minute has the leader epoch %d, want 7", minute, got)
-			}
+	for id, q := range queues {
+		if isKept := send(id) == q; isKept != (id != idle) {
+			t.Errorf("the queue of producer %d is kept: %t, want only that of producer %d deleted", id, isKept, idle)
 		}
-
-		if got := send(idle); got != -1 {
-			t.Errorf("a producer that was idle for 15 minutes has the leader epoch %d, want it forgotten", got)
-		}
-	})
+	}
 }

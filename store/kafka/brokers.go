@@ -30,7 +30,7 @@ const pingTimeout = 5 * time.Second
 // checkMajorityReachable fails if no ping has reached a majority of the brokers within pingTimeout. The brokers
 // that still respond may then be cut off from the cluster, and may have been replaced as leaders.
 func (s *Store) checkMajorityReachable() error {
-	if last := s.lastPing.Load(); last == nil || time.Since(last.sentAt) > pingTimeout {
+	if last := s.lastPing.Load(); last == nil || ageOf(last.sentAt) > pingTimeout {
 		return store.Errorf(store.CodeNotReady, "this server cannot reach more than half of the Kafka brokers")
 	}
 	return nil

@@ -170,3 +170,6 @@ func (s *Store) QueuedJobs() (jobs, queues int) {
 	}
 	return jobs, len(s.transactions.waiting)
 }
+
+// ProducerExpiry returns the brokers' expiry of producers, as the engine knows it now.
+func (s *Store) ProducerExpiry() time.Duration { return s.producerExpiry() }

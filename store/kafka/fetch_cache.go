@@ -52,7 +52,7 @@ func (c *fetchCache) find(p partitionKey, match func(*fetchResult) bool) *fetchR
 
 	elements := c.byPartition[p]
 	for i, e := range slices.Backward(elements) {
-		if r := fetchIn(e).fetchResult; match(r) && time.Since(r.sentAt) < fetchCacheTTL {
+		if r := fetchIn(e).fetchResult; match(r) && ageOf(r.sentAt) < fetchCacheTTL {
 			c.byUse.MoveToBack(e)
 			c.byPartition[p] = append(slices.Delete(elements, i, i+1), e)
 			return r
@@ -112,7 +112,7 @@ func (c *fetchCache) deleteExpired(context.Context) {
 
 	for e := c.byUse.Front(); e != nil; {
 		next := e.Next()
-		if time.Since(fetchIn(e).sentAt) >= fetchCacheTTL {
+		if ageOf(fetchIn(e).sentAt) >= fetchCacheTTL {
 			c.remove(e)
 		}
 		e = next

@@ -25,7 +25,7 @@ func (v *verifiedOwners) verify(transactionalID, principal string, check func() 
 	now := time.Now()
 
 	v.mu.Lock()
-	isRecent := now.Sub(v.checkedAt[key]) < ownerCheckInterval
+	isRecent := ageOf(v.checkedAt[key]) < ownerCheckInterval
 	v.mu.Unlock()
 	if isRecent {
 		return nil
@@ -48,6 +48,6 @@ func (v *verifiedOwners) deleteOutdated(context.Context) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	maps.DeleteFunc(v.checkedAt, func(_ transactionQueueKey, checkedAt time.Time) bool {
-		return time.Since(checkedAt) >= ownerCheckInterval
+		return ageOf(checkedAt) >= ownerCheckInterval
 	})
 }
