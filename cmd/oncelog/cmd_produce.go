@@ -119,7 +119,7 @@ func (c *produceCmd) Run(ctx context.Context, std *stdio, client *producer.Clien
 	if c.IdempotencyKeyFrom != "" {
 		return c.produceWithIdempotencyKeys(ctx, std, client, &topic)
 	}
-	return c.produceWithSequenceNumbers(ctx, std, &topic)
+	return c.produceWithSequenceNumbers(ctx, std, client, &topic)
 }
 
 // mayHaveRecordKeys reports whether the flags give the lines record keys.
@@ -129,8 +129,11 @@ func (c *produceCmd) mayHaveRecordKeys() bool {
 
 // produceWithSequenceNumbers sends the input through an idempotent producer. With --name, it skips the lines
 // that earlier runs have stored.
-func (c *produceCmd) produceWithSequenceNumbers(ctx context.Context, std *stdio, topic *openapi.Topic) error {
-	sender, err := c.newRecordSender() //nolint:contextcheck // it must outlive an interrupt, and has its own timeout
+func (c *produceCmd) produceWithSequenceNumbers(
+	ctx context.Context, std *stdio, client *producer.Client, topic *openapi.Topic,
+) error {
+	losses := newLossDetector(client, topic.ID, retryFlags{c.GiveUpAfter, &outageReporter{out: std.err}})
+	sender, err := c.newRecordSender(losses) //nolint:contextcheck // it must outlive an interrupt, and has its own timeout
 	if err != nil {
 		return err
 	}
