@@ -13,8 +13,8 @@ var errRecordsLost = errors.New("the server has lost records that it had confirm
 	"or the topic was deleted and created again")
 
 // A lossDetector decides whether a producer had to restart its sequence numbers because acknowledged records are
-// gone. A single server says so when a producer has merely expired. Kafka forgets an idle producer without a trace, so
-// after a quiet period a gateway gives the same response as after a loss.
+// gone. A single server has a separate error for a producer that has merely expired. But Kafka forgets an idle producer
+// without a trace, so after a quiet period a gateway gives the same response as after a loss.
 type lossDetector struct {
 	client  *producer.Client
 	topicID string // "" if the first append creates the topic

@@ -41,8 +41,8 @@ func (s *Store) appendInOrder(ctx context.Context, pending *pendingAppend) (ack 
 type sequencedAppend struct {
 	*pendingAppend
 	cached *cachedProducerState
-	// neededLookup means that the batch may be a retry of a stored one, so its outcome is unknown if the cluster
-	// then becomes unavailable.
+	// neededLookup means that the producer had to be looked up. The batch may then be a retry of a stored one, so its
+	// outcome is unknown if the cluster becomes unavailable.
 	neededLookup bool
 }
 

@@ -14,9 +14,9 @@ import (
 const (
 	// maxTrustedAge limits how long after its last stored batch a producer is assumed to be known to the leader.
 	maxTrustedAge = 10 * time.Minute
-	// maxTrustedAgeWithoutExpiry is that limit if the brokers' expiry is unreadable. It only spares busy producers
-	// the lookups.
-	maxTrustedAgeWithoutExpiry = time.Second
+	// maxTrustedAgeIfUnreadable applies instead if the brokers' expiry is unreadable, unless the batch is next in
+	// sequence. It is just long enough that a busy producer needs no lookups.
+	maxTrustedAgeIfUnreadable = time.Second
 	// maxRequestDelay is how late a Produce request is assumed to reach the log, even after its caller has given up.
 	maxRequestDelay = 2 * leaderTimeout
 )
@@ -61,9 +61,10 @@ func (c *cachedProducerState) allowsSending(baseSeq int64, leaderEpoch int32, ex
 	// The batch that is next in sequence leaves no gap, even if the leader has forgotten its producer.
 	isNext := baseSeq == c.nextSeq && !c.mayBeBehind
 	if expiry.isAssumed && !isNext {
-		trustedAge = min(trustedAge, maxTrustedAgeWithoutExpiry)
+		trustedAge = min(trustedAge, maxTrustedAgeIfUnreadable)
 	}
 
+	// A batch that skips sequence numbers must reach the leader before the expiry, even if its request is delayed.
 	if mayLeaveGap := baseSeq > c.nextSeq; mayLeaveGap {
 		trustedAge = min(trustedAge, expiry.duration-maxRequestDelay)
 	}
