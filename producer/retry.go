@@ -161,6 +161,12 @@ func retry(ctx context.Context, b backoff, try func() error) error {
 			return err
 		}
 
+		// An attempt can reach the server before it fails, as when a proxy ends an idle wait for a topic. If such
+		// attempts raised the backoff, its delay could make a short restart last long enough to count as an outage.
+		if !loop.IsFailing() {
+			failures = 0
+		}
+
 		lastFailure = err
 		loop.Failed(ctx, began, err)
 		if !sleep(ctx, b.delay(failures, e.RetryAfter)) {
