@@ -141,8 +141,10 @@ finish() {
     if ! passed "$dir"; then
       failed+=("\"$(<"$dir/name")\"")
       printf '\n=== FAILED: %s\n' "$(<"$dir/name")"
-      # Without the lines of what has passed. sed reads to the end, so that the writer gets no SIGPIPE.
-      { grep -Ev '^(ok|\?)[[:space:]]|^fuzz: elapsed|^go: downloading' "$dir/log" || true; } | sed -n '1,100p'
+      # Without the lines of what has passed, and those that the code under test has logged, which would crowd out
+      # the failure. sed reads to the end, so that the writer gets no SIGPIPE.
+      { grep -Ev '^(ok|\?)[[:space:]]|^fuzz: elapsed|^go: downloading|^[0-9/]{10} [0-9:]{8} (INFO|WARN|ERROR) ' \
+        "$dir/log" || true; } | sed -n '1,100p'
     fi
   done
   printf '\n=== summary (%ds wall, %ds processor)\n' "$SECONDS" \
