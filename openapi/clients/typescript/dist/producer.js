@@ -1,5 +1,4 @@
 import { hasAnyCode, hasCode, invalid, OncelogError, stopped } from "./errors.js";
-import { Identities } from "./identities.js";
 import { Lane } from "./lane.js";
 import { encode, route } from "./record.js";
 import { Resumer } from "./resume.js";
@@ -20,14 +19,14 @@ export class Producer {
     #failure;
     #closed = false;
     #hasWarnedOfKeys = false;
-    constructor(server, topics, backlog, { producer: name, resume = false }) {
+    constructor(server, topics, backlog, ids, { producer: name, resume = false }) {
         if (![false, true, "unchecked"].includes(resume))
             throw invalid('resume must be true, false or "unchecked"');
         if (resume && !name)
             throw invalid('resume needs a named producer, as in { producer: "NAME", resume: true }');
         this.#topics = topics;
         this.#backlog = backlog;
-        this.#ids = new Identities(server, name);
+        this.#ids = ids;
         this.#resumer = resume && name ? new Resumer(server, this.#ids, name, resume !== "unchecked") : undefined;
         const onClosed = (lane) => {
             this.#drop(lane);

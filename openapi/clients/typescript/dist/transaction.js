@@ -1,6 +1,5 @@
 // Writes that take one request, and are safe to retry: single records, lists and transactions.
 import { invalid } from "./errors.js";
-import { IdPool } from "./pool.js";
 import { randomName, stringify } from "./json.js";
 import { askLimits } from "./limits.js";
 import { byteString, encode, partitionOf, route } from "./record.js";
@@ -30,10 +29,10 @@ export class Writer {
     #idPool;
     /** The server has said that it knows the parameter keyFrom. */
     #takesKeyFrom = false;
-    constructor(server, topics) {
+    constructor(server, topics, idPool) {
         this.#server = server;
         this.#topics = topics;
-        this.#idPool = new IdPool(server);
+        this.#idPool = idPool;
     }
     async append(record, idempotencyKey) {
         const deadline = this.#server.deadline();

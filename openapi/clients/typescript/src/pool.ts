@@ -4,106 +4,64 @@
 // from a small pool, and sends its record with the id's next epoch and sequence 0. It depends on no earlier call. If it
 // gives up and its request arrives late, the server either stores it or has already seen a higher epoch and refuses it.
 //
-// The server tracks epochs for each partition. An id can therefore serve one call at a time in every partition.
+// The server tracks epochs for each partition. An id can therefore serve one call at a time in every partition. While calls
+// wait for an id, the pool grows by one id at a time. A call that has waited for a second uses a random key instead.
 import { hasAnyCode, isRefusal, OncelogError } from "./errors.js";
-import { needsNewId, RestoreDetector } from "./identities.js";
+import { type Identities, needsNewId, RestoreDetector } from "./identities.js";
 import type { Schemas, Server } from "./server.js";
 
-const poolSize = 8;
+const maxIds = 8;
+const maxWaitMs = 1_000;
 /** Kafka stores an epoch in 16 bits. */
 const maxEpoch = 32_766;
 /** How long the client waits before it asks for an id again. */
 const pauseAfterRefusalMs = 60_000;
+const pauseAfterFailureMs = 1_000;
 
 interface PooledId {
-  /** Resolves to undefined if the server issues no id. */
-  pid: Promise<number | undefined>;
+  pid: number;
   nextEpoch: number;
+  /** The URLs of the partitions in which a call is using the id. */
+  busyIn: Set<string>;
 }
 
-/** The calls that append to one partition. */
-class Queue {
-  /** The indexes of the ids that the calls in flight have borrowed. */
-  readonly busy = new Set<number>();
-  /** The other calls, oldest first, each as the function that hands it an index. */
-  readonly waiting = new Set<(index: number) => void>();
-  /** Renewed by each success, so that a long queue alone makes no call give up. */
-  deadline = 0;
-  /** The error of the last call, if it gave up on an unavailable server. */
-  failure: OncelogError | undefined;
-
-  borrow(): Promise<number> {
-    if (this.busy.size >= poolSize) return new Promise((resolve) => this.waiting.add(resolve));
-
-    let index = 0;
-    while (this.busy.has(index)) index++;
-    this.busy.add(index);
-    return Promise.resolve(index);
-  }
-
-  giveBack(index: number): void {
-    const [next] = this.waiting;
-    if (!next) {
-      this.busy.delete(index);
-      return;
-    }
-
-    this.waiting.delete(next);
-    next(index);
-  }
+/** An id and an epoch that one call may use. */
+interface Loan {
+  id: PooledId;
+  epoch: number;
 }
+
+/** Ends a call's wait. Without a loan, the call uses a random key. */
+type Waiter = (loan?: Loan) => void;
 
 export class IdPool {
   readonly #server: Server;
-  /** By index. */
-  readonly #ids = new Map<number, PooledId>();
-  /** By the URL of the partition, only while it has calls. */
-  readonly #queues = new Map<string, Queue>();
+  readonly #sendIds: Identities;
+  readonly #ids = new Set<PooledId>();
+  /** The calls that wait, oldest first, by the URL of their partition. */
+  readonly #waiting = new Map<string, Set<Waiter>>();
   readonly #restores = new RestoreDetector();
-  #refusedUntil: number | undefined;
+  #isGrowing = false;
+  #growthPausedUntil = 0;
+  #hasWarned = false;
 
-  constructor(server: Server) {
+  constructor(server: Server, sendIds: Identities) {
     this.#server = server;
+    this.#sendIds = sendIds;
   }
 
   /**
    * Appends an encoded record. Returns undefined if no id is usable. The record is then not stored, and the caller must use
    * an idempotency key.
    */
-  async append(url: string, record: string, ownDeadline: number): Promise<Schemas["AppendResponse"] | undefined> {
-    const queue = this.#queues.get(url) ?? new Queue();
-    this.#queues.set(url, queue);
-    const mustWait = queue.busy.size >= poolSize;
-    const index = await queue.borrow();
+  async append(url: string, record: string, deadline: number): Promise<Schemas["AppendResponse"] | undefined> {
+    if (this.#restores.check()) this.#ids.clear();
+    this.#sendIds.checkForRestore(); // otherwise a program that only appends would look idle, and lose the id for `send`
 
-    try {
-      const deadline = Math.max(ownDeadline, queue.deadline);
-      // Otherwise the waiting calls would run into their timeouts one after the other.
-      if (mustWait && queue.failure && performance.now() > deadline) throw notSent(queue.failure);
+    const loan = this.#borrow(url) ?? (await this.#waitForId(url));
+    if (!loan) return undefined;
 
-      const answer = await this.#send(url, record, index, deadline).catch((error: unknown) => {
-        queue.failure = error instanceof OncelogError && error.retryable ? error : undefined;
-        throw error;
-      });
-      queue.failure = undefined;
-      queue.deadline = this.#server.deadline();
-      return answer;
-    } finally {
-      queue.giveBack(index);
-      if (queue.busy.size === 0) this.#queues.delete(url);
-    }
-  }
-
-  async #send(url: string, record: string, index: number, deadline: number): Promise<Schemas["AppendResponse"] | undefined> {
-    const pooled = this.#usableId(index, deadline);
-    if (!pooled) return undefined;
-
-    const pid = await pooled.pid;
-    if (pid === undefined) return undefined;
-    const epoch = pooled.nextEpoch++;
-    if (epoch > maxEpoch) return this.#send(url, record, index, deadline); // calls to other partitions took the last epochs
-
-    const body = `{"pid":${pid},"epoch":${epoch},"baseSeq":0,"records":[${record}]}`;
+    const body = `{"pid":${loan.id.pid},"epoch":${loan.epoch},"baseSeq":0,"records":[${record}]}`;
     try {
       return await this.#server.call("POST", url, { member: "baseOffset", deadline, upload: true, body });
     } catch (error) {
@@ -111,48 +69,87 @@ export class IdPool {
       this.#ids.clear(); // the other ids come from the same server, or are shared with the same copy of the program
       if (!isRefusal(error)) throw error;
       return undefined;
+    } finally {
+      loan.id.busyIn.delete(url);
+      this.#lendToWaiters(url);
+      void this.#grow();
     }
   }
 
-  /** Returns the id at an index, or a new one in its place. Returns undefined while the server issues none. */
-  #usableId(index: number, deadline: number): PooledId | undefined {
-    if (this.#restores.check()) this.#ids.clear();
-    const pooled = this.#ids.get(index);
-    if (pooled && pooled.nextEpoch <= maxEpoch) return pooled;
-    if (this.#refusedUntil !== undefined && performance.now() < this.#refusedUntil) return undefined;
+  /** Takes an id that no other call is using in the partition, if there is one. */
+  #borrow(url: string): Loan | undefined {
+    const id = [...this.#ids].find(({ busyIn }) => !busyIn.has(url));
+    if (!id) return undefined;
 
-    const fresh: PooledId = {
-      nextEpoch: 0,
-      pid: this.#requestId(deadline).then((id) => {
-        fresh.nextEpoch = id?.epoch ?? 0;
-        return id?.pid;
-      }),
-    };
-    const forget = (): boolean => this.#ids.get(index) === fresh && this.#ids.delete(index);
-    fresh.pid.then((pid) => pid ?? forget(), forget);
-    this.#ids.set(index, fresh);
-    return fresh;
+    id.busyIn.add(url);
+    if (id.nextEpoch >= maxEpoch) this.#ids.delete(id);
+    return { id, epoch: id.nextEpoch++ };
   }
 
-  /** Returns undefined if a quota or a proxy refuses the id, because they may still allow appends. */
-  async #requestId(deadline: number): Promise<Schemas["ProducerID"] | undefined> {
-    try {
-      return await this.#server.call("POST", "/producers", { member: "pid", deadline, prefer: "random-id", optional: true });
-    } catch (error) {
-      if (!(error instanceof OncelogError)) throw error;
-      const isRefused = error.code === "rate-limited" || (error.status !== 0 && !error.retryable);
-      if (!isRefused) throw Object.assign(error, { outcome: "not-applied" }); // the record has not been sent
+  #waitForId(url: string): Promise<Loan | undefined> {
+    return new Promise((resolve) => {
+      const waiters = this.#waiting.get(url) ?? new Set();
+      const waiter: Waiter = (loan) => {
+        clearTimeout(timer);
+        waiters.delete(waiter);
+        if (waiters.size === 0) this.#waiting.delete(url);
+        resolve(loan);
+      };
+      const timer = setTimeout(() => {
+        waiter();
+        if (this.#ids.size > 0) this.#warnOnce("all of its ids have been busy for a second; use send for high rates");
+      }, maxWaitMs);
 
-      if (this.#refusedUntil === undefined) {
-        console.warn(`append gets no producer id, so it uses random idempotency keys, which Kafka keeps in memory: ${error.message}`);
-      }
-      this.#refusedUntil = performance.now() + pauseAfterRefusalMs;
-      return undefined;
+      this.#waiting.set(url, waiters.add(waiter));
+      void this.#grow();
+    });
+  }
+
+  #lendToWaiters(url: string): void {
+    for (const waiter of this.#waiting.get(url) ?? []) {
+      const loan = this.#borrow(url);
+      if (!loan) return;
+      waiter(loan);
     }
   }
-}
 
-function notSent(failure: OncelogError): OncelogError {
-  const detail = `this record was not sent, because the requests before it have failed: ${failure.message}`;
-  return new OncelogError({ code: "unreachable", detail, outcome: "not-applied", retryable: true });
+  /** Adds ids for as long as calls wait. */
+  async #grow(): Promise<void> {
+    if (this.#isGrowing) return;
+
+    this.#isGrowing = true;
+    while (this.#waiting.size > 0 && this.#ids.size < maxIds && performance.now() >= this.#growthPausedUntil) {
+      await this.#addId().catch((error: unknown) => this.#pauseGrowth(error));
+      for (const url of this.#waiting.keys()) this.#lendToWaiters(url);
+    }
+    this.#isGrowing = false;
+    if (this.#ids.size > 0) return;
+
+    // No id will become free, so the calls need not wait.
+    for (const waiters of this.#waiting.values()) for (const waiter of waiters) waiter();
+  }
+
+  async #addId(): Promise<void> {
+    // Longer retries would keep the program running after all of its calls have ended.
+    const deadline = Math.min(this.#server.deadline(), performance.now() + maxWaitMs);
+    const request = { member: "pid", deadline, prefer: "random-id", optional: true };
+    const issued = await this.#server.call<Schemas["ProducerID"]>("POST", "/producers", request);
+
+    // Unlike `append`, `send` cannot work without an id. It gets the second one, before the pool can use up a quota.
+    if (this.#ids.size > 0 && this.#sendIds.offer(issued)) return;
+    this.#ids.add({ pid: issued.pid, nextEpoch: issued.epoch, busyIn: new Set() });
+  }
+
+  /** No call fails with the error of a request for an id, because a quota or a proxy that refuses ids may still allow appends. */
+  #pauseGrowth(error: unknown): void {
+    const isRefused = error instanceof OncelogError && (error.code === "rate-limited" || (error.status !== 0 && !error.retryable));
+    this.#growthPausedUntil = performance.now() + (isRefused ? pauseAfterRefusalMs : pauseAfterFailureMs);
+    if (isRefused && this.#ids.size === 0) this.#warnOnce(error.message);
+  }
+
+  #warnOnce(reason: string): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    console.warn(`append gets no producer id, so it uses random idempotency keys, which Kafka keeps in memory: ${reason}`);
+  }
 }

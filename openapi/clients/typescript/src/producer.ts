@@ -1,7 +1,7 @@
 // The producer: it puts each record into the lane of its partition, which sends it in the background.
 import type { Backlog, Sent } from "./backlog.js";
 import { hasAnyCode, hasCode, invalid, OncelogError, stopped } from "./errors.js";
-import { Identities, type Place } from "./identities.js";
+import type { Identities, Place } from "./identities.js";
 import { Lane, type Shared } from "./lane.js";
 import { type Ack, encode, route, type SendOptions } from "./record.js";
 import { Resumer } from "./resume.js";
@@ -36,13 +36,13 @@ export class Producer {
   #closed = false;
   #hasWarnedOfKeys = false;
 
-  constructor(server: Server, topics: Topics, backlog: Backlog, { producer: name, resume = false }: ProducerOptions) {
+  constructor(server: Server, topics: Topics, backlog: Backlog, ids: Identities, { producer: name, resume = false }: ProducerOptions) {
     if (![false, true, "unchecked"].includes(resume)) throw invalid('resume must be true, false or "unchecked"');
     if (resume && !name) throw invalid('resume needs a named producer, as in { producer: "NAME", resume: true }');
 
     this.#topics = topics;
     this.#backlog = backlog;
-    this.#ids = new Identities(server, name);
+    this.#ids = ids;
     this.#resumer = resume && name ? new Resumer(server, this.#ids, name, resume !== "unchecked") : undefined;
     const onClosed = (lane: Lane) => {
       this.#drop(lane);

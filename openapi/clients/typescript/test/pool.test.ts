@@ -2,9 +2,9 @@
 // tests use a gateway. Otherwise a single server describes its topics as a gateway does.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { test } from "node:test";
+import { beforeEach, mock, test } from "node:test";
 import { Client, type ClientOptions } from "oncelog";
-import { gate, harness, quiet, until, upTo } from "./harness.js";
+import { gate, harness, ownServer, quiet, until, upTo } from "./harness.js";
 
 const brokers = process.env.ONCELOG_TEST_KAFKA;
 const { server, client, values, topic } = harness(...(brokers ? ["--kafka", brokers] : []));
@@ -16,10 +16,28 @@ const newTopic = (partitions = 1): Promise<string> => topic(`pool-${randomUUID()
 const isAppend = (url: string): boolean => url.endsWith("/batches");
 const idsOf = (appends: Sent[]): number => new Set(appends.map(({ pid }) => pid)).size;
 
+/** The timers that end the calls' waits for an id. They fire only when a test says so, and not because the machine is slow. */
+let waitTimers = new Map<unknown, () => void>();
+beforeEach(() => {
+  mock.restoreAll();
+  waitTimers = new Map();
+  const [set, clear] = [setTimeout, clearTimeout];
+  mock.method(globalThis, "clearTimeout", (timer: NodeJS.Timeout) => waitTimers.delete(timer) || clear(timer));
+  mock.method(globalThis, "setTimeout", (fire: () => void, ms: number, ...rest: []) => {
+    if (ms !== 1_000 || !new Error().stack?.includes("/pool.js")) return set(fire, ms, ...rest);
+    waitTimers.set(fire, fire);
+    return fire;
+  });
+});
+
+function endWaits(): void {
+  for (const fire of waitTimers.values()) fire();
+}
+
 /** Returns a client of a gateway whose requests go through `proxy`, and the list of its append requests. */
-function gateway(proxy: Proxy = (_, send) => send(), options: ClientOptions = {}): { log: Client; appends: Sent[] } {
+function gateway(proxy: Proxy = (_, send) => send(), options: ClientOptions = {}, address = server.url): { log: Client; appends: Sent[] } {
   const appends: Sent[] = [];
-  const log = new Client(server.url, {
+  const log = new Client(address, {
     ...quiet,
     ...options,
     async fetch(url, init) {
@@ -51,7 +69,8 @@ test("concurrent calls share a few ids", async () => {
   const acks = await Promise.all(upTo(120).map(() => log.append(name, "same")));
 
   assert.equal(new Set(acks.map((ack) => JSON.stringify(ack))).size, 120);
-  assert.deepEqual([(await values(name)).length, idsOf(appends)], [120, 8]);
+  assert.deepEqual([(await values(name)).length, appends.filter(({ key }) => key)], [120, []]);
+  assert.ok(idsOf(appends) <= 8, `the calls used ${idsOf(appends)} ids, but the pool has at most 8`);
 });
 
 test("a retry is a duplicate", async () => {
@@ -130,17 +149,105 @@ test("random keys are used if no id is issued", async (t) => {
   }
 });
 
-test("waiting calls give up with those in flight", async () => {
-  const [name, released] = [await newTopic(2), gate()];
-  const hang: Proxy = (url, send) => (url.endsWith("/0/batches") ? released.then(() => new Response("", { status: 504 })) : send());
-  const { log, appends } = gateway(hang, { giveUpAfter: 0 });
+test("the pool grows by one id at a time, and calls that have waited for a second use random keys", async (t) => {
+  const [name, released, warn] = [await newTopic(2), gate(), t.mock.method(console, "warn", () => {})];
+  const idRequests: string[] = [];
+  const { log, appends } = gateway((url, send) => {
+    if (url.endsWith("/0/batches")) return released.then(send);
+    if (!url.endsWith("/producers")) return send();
+    idRequests.push("sent");
+    return send().finally(() => idRequests.push("answered"));
+  });
 
-  const outcomes = upTo(12).map((n) => log.append(name, n, { partition: 0 }).catch((error) => error.outcome));
+  const acks = upTo(12).map(() => log.append(name, "same", { partition: 0 }));
   await until(() => appends.length === 8);
   assert.equal((await log.append(name, "healthy", { partition: 1 })).offset, 0);
-  released.open();
+  assert.equal(idsOf(appends), 8);
 
-  assert.deepEqual(await Promise.all(outcomes), [...Array(8).fill("unknown"), ...Array(4).fill("not-applied")]);
+  endWaits();
+  await until(() => appends.length === 13);
+  released.open();
+  await Promise.all(acks);
+
+  assert.deepEqual(idRequests, upTo(9).flatMap(() => ["sent", "answered"])); // one is for `send`
+  assert.deepEqual([(await values(name)).length, appends.filter(({ key }) => key).length, warn.mock.callCount()], [13, 4, 1]);
+});
+
+test("a call does not wait for a slow id, which later calls use", async () => {
+  const [name, released] = [await newTopic(), gate()];
+  const { log, appends } = gateway((url, send) => (url.endsWith("/producers") ? released.then(send) : send()));
+
+  const first = log.append(name, 1);
+  await until(() => waitTimers.size === 1).then(endWaits);
+  await first;
+  released.open();
+  await log.append(name, 2);
+
+  assert.deepEqual(appends.map(({ epoch }) => epoch), [undefined, 0]);
+});
+
+test("send gets an id before the pool uses up the quota", async (t) => {
+  const [own, refused] = [await ownServer(t, ["--quota-producers", "2"]), gate()];
+  const holdAppendsUntilRefusal: Proxy = async (url, send) => {
+    if (isAppend(url)) await refused;
+    const response = await send();
+    if (response.status === 429) refused.open();
+    return response;
+  };
+  const { log, appends } = gateway(holdAppendsUntilRefusal, { giveUpAfter: 0 }, own.url);
+  await log.createTopic("quota");
+
+  await Promise.all(upTo(5).map(() => log.append("quota", "same")));
+
+  assert.deepEqual(await log.send("quota", "same"), { partition: 0, offset: 5, duplicate: false });
+  assert.deepEqual([idsOf(appends), appends.filter(({ key }) => key)], [2, []]);
+});
+
+test("append does not take the producer's name from a program that is sending", async () => {
+  const [name, producer] = [await newTopic(), randomUUID()];
+  const [sender, { log }] = [new Client(server.url, { producer }), gateway(undefined, { producer })];
+  await sender.send(name, "first");
+
+  await Promise.all(upTo(10).map((n) => log.append(name, n)));
+  await sender.send(name, "last");
+
+  assert.equal((await log.place(name)).nextSeq, 2);
+});
+
+test("a record with the caller's key is stored once, also by two programs", async () => {
+  const [name, idempotencyKey] = [await newTopic(3), randomUUID()];
+
+  const first = await gateway().log.append(name, "same", { idempotencyKey });
+  const second = await gateway().log.append(name, "same", { idempotencyKey });
+
+  assert.deepEqual([second, await values(name)], [{ ...first, duplicate: true }, ["same"]]);
+});
+
+test("a record that may be stored is not sent again with a key if its retry is fenced", async () => {
+  const name = await newTopic();
+  const { log, appends } = gateway(async (url, send) => {
+    const response = await send();
+    if (!isAppend(url) || appends.length > 1) return response;
+
+    const body = JSON.stringify({ pid: appends[0]?.pid, epoch: 99, baseSeq: 0, records: [{ value: "copy" }] });
+    await fetch(url, { method: "POST", body, headers: { "Content-Type": "application/json" } });
+    return new Response("", { status: 502 });
+  });
+
+  await assert.rejects(log.append(name, "first"), { code: "producer-fenced", outcome: "unknown" });
+  await log.append(name, "next");
+
+  assert.deepEqual([await values(name), idsOf(appends)], [["first", "copy", "next"], 2]);
+});
+
+test("a call that fails frees its id", async () => {
+  const name = await newTopic();
+  const { log, appends } = gateway((url, send) => (isAppend(url) && appends.length === 1 ? new Response("", { status: 413 }) : send()));
+
+  await assert.rejects(log.append(name, 1), { outcome: "not-applied" });
+  await log.append(name, 2);
+
+  assert.deepEqual([await values(name), idsOf(appends)], [[2], 1]);
 });
 
 test("only a gateway gets a producer id", async () => {

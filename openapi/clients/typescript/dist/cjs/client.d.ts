@@ -1,5 +1,5 @@
 import { Admin } from "./admin.js";
-import type { Place } from "./identities.js";
+import { type Place } from "./identities.js";
 import { type ProducerOptions } from "./producer.js";
 import { type ReadOptions, type ReadTopicOptions, type TopicReader } from "./reader.js";
 import { type Ack, type SendOptions, type StoredRecord } from "./record.js";

@@ -4,6 +4,8 @@ exports.Client = void 0;
 // The client that programs use.
 const admin_js_1 = require("./admin.js");
 const backlog_js_1 = require("./backlog.js");
+const identities_js_1 = require("./identities.js");
+const pool_js_1 = require("./pool.js");
 const producer_js_1 = require("./producer.js");
 const reader_js_1 = require("./reader.js");
 const record_js_1 = require("./record.js");
@@ -21,12 +23,13 @@ class Client extends admin_js_1.Admin {
         const server = new server_js_1.Server(url, options);
         const topics = new topics_js_1.Topics(server);
         const backlog = new backlog_js_1.Backlog(server, options.bufferBytes);
-        const producer = new producer_js_1.Producer(server, topics, backlog, options);
+        const ids = new identities_js_1.Identities(server, options.producer);
+        const producer = new producer_js_1.Producer(server, topics, backlog, ids, options);
         super(server, topics, producer);
         this.#server = server;
         this.#backlog = backlog;
         this.#producer = producer;
-        this.#writer = new transaction_js_1.Writer(server, topics);
+        this.#writer = new transaction_js_1.Writer(server, topics, new pool_js_1.IdPool(server, ids));
     }
     /**
      * Sends a record. The promise resolves when it is on disk. It is much faster to send many at the same time.

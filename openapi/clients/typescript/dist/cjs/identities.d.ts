@@ -42,6 +42,8 @@ export declare class Identities {
     constructor(server: Server, name: string | undefined);
     /** Returns the id that lanes begin with. */
     current(): Promise<Identity>;
+    /** Keeps an unused id for the lanes to begin with, and returns true, unless they have an id or a name. */
+    offer(id: Schemas["ProducerID"]): boolean;
     /** Claims the name, unless that has been done, and returns where it was in each partition at that time. */
     claimedPlaces(): Promise<PartitionPlace[]>;
     /** Returns where the sequence of a new lane begins. */
@@ -57,6 +59,7 @@ export declare class Identities {
      * proxy that repeats a request causes it too. So where a restore is possible, all lanes get a new id before they send.
      */
     isOwn(identity: Identity | undefined): boolean;
+    checkForRestore(): void;
     /** A copy of the program may have every id that was claimed so far, so no lane may go on with one, or take one. */
     noteCopy(): void;
 }

@@ -1,10 +1,11 @@
+import { type Identities } from "./identities.js";
 import type { Schemas, Server } from "./server.js";
 export declare class IdPool {
     #private;
-    constructor(server: Server);
+    constructor(server: Server, sendIds: Identities);
     /**
      * Appends an encoded record. Returns undefined if no id is usable. The record is then not stored, and the caller must use
      * an idempotency key.
      */
-    append(url: string, record: string, ownDeadline: number): Promise<Schemas["AppendResponse"] | undefined>;
+    append(url: string, record: string, deadline: number): Promise<Schemas["AppendResponse"] | undefined>;
 }

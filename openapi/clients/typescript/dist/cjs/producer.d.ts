@@ -1,5 +1,5 @@
 import type { Backlog } from "./backlog.js";
-import { type Place } from "./identities.js";
+import type { Identities, Place } from "./identities.js";
 import { type Ack, type SendOptions } from "./record.js";
 import type { Server } from "./server.js";
 import type { Topics } from "./topics.js";
@@ -14,7 +14,7 @@ export interface ProducerOptions {
 }
 export declare class Producer {
     #private;
-    constructor(server: Server, topics: Topics, backlog: Backlog, { producer: name, resume }: ProducerOptions);
+    constructor(server: Server, topics: Topics, backlog: Backlog, ids: Identities, { producer: name, resume }: ProducerOptions);
     send(topic: string, value: unknown, options: SendOptions): Promise<Ack>;
     /** Takes no more records, flushes, and checks a resumed input. */
     close(): Promise<void>;

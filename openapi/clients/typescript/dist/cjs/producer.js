@@ -2,7 +2,6 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Producer = void 0;
 const errors_js_1 = require("./errors.js");
-const identities_js_1 = require("./identities.js");
 const lane_js_1 = require("./lane.js");
 const record_js_1 = require("./record.js");
 const resume_js_1 = require("./resume.js");
@@ -23,14 +22,14 @@ class Producer {
     #failure;
     #closed = false;
     #hasWarnedOfKeys = false;
-    constructor(server, topics, backlog, { producer: name, resume = false }) {
+    constructor(server, topics, backlog, ids, { producer: name, resume = false }) {
         if (![false, true, "unchecked"].includes(resume))
             throw (0, errors_js_1.invalid)('resume must be true, false or "unchecked"');
         if (resume && !name)
             throw (0, errors_js_1.invalid)('resume needs a named producer, as in { producer: "NAME", resume: true }');
         this.#topics = topics;
         this.#backlog = backlog;
-        this.#ids = new identities_js_1.Identities(server, name);
+        this.#ids = ids;
         this.#resumer = resume && name ? new resume_js_1.Resumer(server, this.#ids, name, resume !== "unchecked") : undefined;
         const onClosed = (lane) => {
             this.#drop(lane);

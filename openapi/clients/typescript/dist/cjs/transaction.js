@@ -5,7 +5,6 @@ exports.collect = collect;
 exports.sendableKey = sendableKey;
 // Writes that take one request, and are safe to retry: single records, lists and transactions.
 const errors_js_1 = require("./errors.js");
-const pool_js_1 = require("./pool.js");
 const json_js_1 = require("./json.js");
 const limits_js_1 = require("./limits.js");
 const record_js_1 = require("./record.js");
@@ -35,10 +34,10 @@ class Writer {
     #idPool;
     /** The server has said that it knows the parameter keyFrom. */
     #takesKeyFrom = false;
-    constructor(server, topics) {
+    constructor(server, topics, idPool) {
         this.#server = server;
         this.#topics = topics;
-        this.#idPool = new pool_js_1.IdPool(server);
+        this.#idPool = idPool;
     }
     async append(record, idempotencyKey) {
         const deadline = this.#server.deadline();
