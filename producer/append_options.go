@@ -1,0 +1,47 @@
+package producer
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+// BatchOptions are the optional parts of an append with [Client.AppendBatchWith].
+type BatchOptions struct {
+	// Sequence makes the request idempotent. If it is nil, a retry may store the batch twice.
+	Sequence *Sequence
+	// Bookmark is up to 256 printable ASCII characters, such as a position in the batch's source. The server stores
+	// it in the same commit as the batch, and [Client.Bookmarks] returns it. It needs the Sequence of a named
+	// producer. Servers without the capability "bookmarks" may ignore it.
+	Bookmark string
+	// Copied marks a batch of one record that comes from another topic; see [Client.AppendCopied].
+	Copied bool
+}
+
+// AppendBatchWith appends one binary batch like [Client.AppendBatch], with further options such as a bookmark.
+func (c *Client) AppendBatchWith(
+	ctx context.Context, topic string, partition int, o BatchOptions, data []byte,
+) (openapi.AppendResponse, error) {
+	a, _, err := c.appendBatch(ctx, topic, partition, o.request(), o.Sequence, data)
+	return a, err
+}
+
+// request returns a request with the headers and query parameters that express the options.
+func (o BatchOptions) request() apiRequest {
+	r := apiRequest{header: http.Header{}, query: url.Values{}}
+	if s := o.Sequence; s != nil {
+		r.query.Set("pid", strconv.FormatInt(s.PID, 10))
+		r.query.Set("epoch", strconv.FormatInt(s.Epoch, 10))
+		r.query.Set("baseSeq", strconv.FormatInt(s.BaseSeq, 10))
+	}
+	if o.Bookmark != "" {
+		r.header.Set(bookmarkHeader, o.Bookmark)
+	}
+	if o.Copied {
+		r.query.Set("copied", "true")
+	}
+	return r
+}
