@@ -4,6 +4,7 @@ With ONCELOG_TEST_KAFKA, the tests use a gateway. Otherwise a single server desc
 """
 
 import json
+import logging
 import multiprocessing
 import os
 import threading
@@ -18,6 +19,7 @@ import httpx
 from test_calls import Case
 
 from oncelog import Client, Error
+from oncelog._batches import NEEDS_NEW_ID
 from oncelog._record import partition_of
 
 BROKERS = os.environ.get("ONCELOG_TEST_KAFKA")
@@ -30,6 +32,17 @@ def is_append(request: httpx.Request) -> bool:
     return request.url.path.endswith("/batches")
 
 
+def refusal(status: int, code: str, retryable: bool = False) -> httpx.Response:
+    return httpx.Response(status, json={"code": code, "detail": "", "outcome": "not-applied", "retryable": retryable})
+
+
+def wait_until(condition: Callable[[], object]) -> None:
+    deadline = time.monotonic() + 30
+    while not condition():
+        assert time.monotonic() < deadline, "the condition was not met within 30 seconds"
+        time.sleep(0.005)
+
+
 class IdPoolTest(Case):
     flags = ("--kafka", BROKERS) if BROKERS else ()
 
@@ -37,6 +50,12 @@ class IdPoolTest(Case):
         super().setUp()
         self.name = f"pool-{uuid4().hex}"
         self.appends: list[dict[str, Any]] = []  # the body of each append request, with its idempotency key
+        self.set_constant("_MAX_WAIT", 50)  # or calls would use keys on a busy machine
+
+    def set_constant(self, name: str, value: float) -> None:
+        patch = mock.patch(f"oncelog._id_pool.{name}", value)
+        patch.start()
+        self.addCleanup(patch.stop)
 
     def gateway(self, proxy: Proxy = lambda request, send: send(request), **options: Any) -> Client:
         """Returns a client of a gateway, whose requests go through `proxy`."""
@@ -175,6 +194,151 @@ class IdPoolTest(Case):
 
         self.assertEqual(other_partition, (1, 0, False))
         self.assertEqual(sorted(call.exception().outcome for call in calls), ["not-applied"] * 4 + ["unknown"] * 8)
+
+    def test_record_that_may_be_stored_is_not_sent_again_with_a_key(self) -> None:
+        for code in NEEDS_NEW_ID:
+
+            def refuse_the_retry(request: httpx.Request, send: Send, code: str = code) -> httpx.Response:
+                response = send(request)
+                faults = {1: httpx.Response(502), 2: refusal(409, code)}
+                return faults.get(len(self.appends), response) if is_append(request) else response
+
+            self.appends.clear()
+            topic, log = self.topic(code), self.gateway(refuse_the_retry)
+            with self.assertCode(code) as caught, mock.patch("oncelog._server.pause"):
+                log.append(topic, 1)
+            log.append(topic, 2)
+
+            self.assertEqual((caught.exception.outcome, self.values(topic)), ("unknown", [1, 2]), code)
+            self.assertEqual(len(set(self.sent("pid"))), 2, f"the id is still used after {code}")
+
+    def test_refused_record_is_not_sent_again_with_a_key(self) -> None:
+        log = self.gateway(lambda request, send: refusal(403, "forbidden") if is_append(request) else send(request))
+
+        with self.assertCode("forbidden"):
+            log.append(self.topic(), 1)
+
+        self.assertEqual(self.sent("key"), [None])
+
+    def test_key_of_the_caller_is_used(self) -> None:
+        topic = self.topic()
+
+        acks = [self.gateway().append(topic, 1, idempotency_key="k") for _ in range(2)]
+
+        self.assertEqual((acks, self.sent("pid")), ([(0, 0, False), (0, 0, True)], [None, None]))
+
+    def test_call_does_not_wait_for_a_slow_id(self) -> None:
+        released, id_requests = threading.Event(), []
+
+        def hold_ids(request: httpx.Request, send: Send) -> httpx.Response:
+            if request.url.path == "/producers":
+                id_requests.append(request)
+                released.wait(30)
+            return send(request)
+
+        topic, log = self.topic(partitions=4), self.gateway(hold_ids)
+        with mock.patch("oncelog._id_pool._MAX_WAIT", 0.05), ThreadPoolExecutor(4) as threads:
+            list(threads.map(lambda n: log.append(topic, "same", partition=n), range(4)))
+        released.set()
+        log.append(topic, "same")
+
+        self.assertEqual([key is not None for key in self.sent("key")], [True] * 4 + [False])
+        self.assertEqual((len(id_requests), len(self.values(topic))), (1, 5))
+
+    def test_failed_request_for_an_id_is_repeated(self) -> None:
+        faults = [httpx.Response(502)]
+        log = self.gateway(lambda r, send: faults.pop() if r.url.path == "/producers" and faults else send(r))
+
+        log.append(self.topic(), 1)
+
+        self.assertEqual((faults, self.sent("key")), ([], [None]))
+
+    def test_calls_behind_stuck_ones_use_keys_and_take_no_more_ids(self) -> None:
+        released = threading.Event()
+
+        def hold_pooled(request: httpx.Request, send: Send) -> httpx.Response:
+            if b'"stuck"' in request.content:
+                released.wait(30)
+            return send(request)
+
+        topic, log = self.topic(), self.gateway(hold_pooled)
+        with ThreadPoolExecutor(12) as threads:
+            stuck = threads.map(lambda _: log.append(topic, "stuck"), range(8))
+            wait_until(lambda: len(self.appends) == 8)
+            self.set_constant("_MAX_WAIT", 0.1)
+            offsets = sorted(threads.map(lambda _: log.append(topic, "same").offset, range(4)))
+            released.set()
+
+        self.assertEqual((offsets, len(set(stuck))), ([0, 1, 2, 3], 8))
+        self.assertEqual((self.sent("pid")[8:], len(log._parts.writer._id_pool._ids)), ([None] * 4, 8))
+
+    def test_pool_grows_further_if_a_healthy_partition_falls_behind(self) -> None:
+        permits = threading.Semaphore(0)
+
+        def hold(request: httpx.Request, send: Send) -> httpx.Response:
+            if is_append(request):
+                permits.acquire(timeout=60)
+            return send(request)
+
+        topic, log = self.topic(), self.gateway(hold)
+        queues = log._parts.writer._id_pool._queues
+        with ThreadPoolExecutor(12) as threads, mock.patch("oncelog._id_pool.time", wraps=time) as clock:
+            acks = threads.map(lambda _: log.append(topic, "same"), range(12))
+            wait_until(lambda: len(self.appends) == 8 and [len(queue.waiting) for queue in queues.values()] == [4])
+            clock.monotonic = lambda: time.monotonic() + 25  # half of the longest wait
+            permits.release()
+            wait_until(lambda: len(self.appends) == 12)
+            permits.release(11)
+
+        self.assertEqual((len(set(acks)), len(set(self.sent("pid"))), set(self.sent("key"))), (12, 11, {None}))
+
+    def test_pool_leaves_an_id_of_the_quota_for_send(self) -> None:
+        quota, used_up = threading.Semaphore(2), threading.Event()
+
+        def limit_ids(request: httpx.Request, send: Send) -> httpx.Response:
+            if request.url.path == "/producers" and not quota.acquire(blocking=False):
+                used_up.set()
+                return refusal(429, "rate-limited", retryable=True)
+            if is_append(request):
+                used_up.wait(30)
+            return send(request)
+
+        topic, log = self.topic(), self.gateway(limit_ids, give_up_after=10)
+        with ThreadPoolExecutor(4) as threads:
+            list(threads.map(lambda n: log.append(topic, n), range(4)))
+
+        self.assertEqual(log.send(topic, 4).result().offset, 4)
+        self.assertEqual((len(set(self.sent("pid"))), set(self.sent("key"))), (2, {None}))
+
+    def test_pool_does_not_claim_or_replace_the_name(self) -> None:
+        together = threading.Barrier(2)
+
+        def pair(request: httpx.Request, send: Send) -> httpx.Response:
+            if is_append(request):
+                together.wait(30)
+            return send(request)
+
+        topic, log = self.topic(), self.gateway(pair, producer=self.name)
+        running = self.client(self.server.url, producer=self.name)
+        running.send(topic, "first").result()
+        with ThreadPoolExecutor(2) as threads:
+            list(threads.map(lambda n: log.append(topic, n), range(2)))
+
+        self.assertEqual((running.send(topic, "last").result().offset, log.place(topic).next_seq), (3, 2))
+
+    def test_log_handler_that_appends_does_not_block_the_call_that_logs(self) -> None:
+        self.set_constant("_USUAL_SIZE", 1)
+        topic, faults = self.topic(), [httpx.Response(503)]
+        log = self.gateway(lambda request, send: faults.pop() if is_append(request) and faults else send(request))
+
+        with self.assertLogs("oncelog", "WARNING"):  # which restores the logger's handlers
+            handler = logging.Handler()
+            handler.emit = lambda _: log.append(topic, "logged")
+            logging.getLogger("oncelog").addHandler(handler)
+            log.append(topic, "record")
+            wait_until(lambda: len(self.values(topic)) == 2)
+
+        self.assertEqual((self.values(topic), set(self.sent("key"))), (["record", "logged"], {None}))
 
     def test_only_a_gateway_gets_a_producer_id(self) -> None:
         topic = self.topic()
