@@ -79,6 +79,7 @@ var routeAccess = map[string]string{
 	"POST /topics/{topic}/consumers/{consumer}/claim":                 "consume topic",
 	"PUT /topics/{topic}/consumers/{consumer}/partitions/{partition}": "consume topic",
 	"POST /transactions":                                              "consume topic", // of a commit
+	"POST /appends":                                                   "produce topic",
 
 	"POST /hooks/{topic}":                              "open", // the sender's signature is checked instead
 	"GET /hooks/{topic}":                               "open",
@@ -152,7 +153,8 @@ func TestEveryRouteAsksForItsScope(t *testing.T) {
 	fill := strings.NewReplacer("{topic}", topic, "{partition}", "0", "{pid}", "0", "{offset}", "0", "{key}", "k",
 		"{consumer}", "c", "{producer}", "0", "{code}", "internal", "{file}", "base.css")
 	bodies := map[string]string{
-		"POST /topics": fmt.Sprintf(`{"name":%q}`, topic),
+		"POST /topics":  fmt.Sprintf(`{"name":%q}`, topic),
+		"POST /appends": appendsBody(appendsItem(topic, 0, 1<<40, 0)), // another caller's pid would be forbidden
 		"POST /transactions": fmt.Sprintf(`{"commits":[{"topic":%q,"consumer":"c","partition":0,"nextOffset":0,"generation":1}]}`,
 			topic),
 	}

@@ -264,7 +264,7 @@ var alwaysTriedOperations = []string{"listPartitionProducers", "takeSnapshots"}
 
 // finalOperations change what the other operations read: first the end of the partition, and then what is stored.
 var finalOperations = []string{
-	"appendOneRecord", "transact", "describeKey", "tellStory",
+	"appendOneRecord", "transact", "appendBatches", "describeKey", "tellStory",
 	"eraseRecords", "trimRecords", "expireProducer", "deleteSnapshot", "closeTopic", "deleteTopic",
 }
 

@@ -29,6 +29,13 @@ func bodyExample(s *openapi3.SchemaRef) any {
 			object{"key": "order-18", "value": object{"sku": "B-4", "quantity": 1}},
 			object{"key": "order-18", "valueText": "cancelled"},
 		}}
+	case "AppendsRequest":
+		// baseSeq 4 follows the record of the TransactionRequest example.
+		return object{"appends": []any{
+			object{"topic": "orders", "partition": 0, "pid": 0, "epoch": 0, "baseSeq": 4, "records": []any{
+				object{"key": "order-17", "valueText": "delivered"},
+			}},
+		}}
 	case "TransactionRequest":
 		// baseSeq 3 follows the three records of the AppendRequest example, which uses the same producer.
 		return object{"pid": 0, "epoch": 0, "appends": []any{

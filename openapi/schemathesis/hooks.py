@@ -29,7 +29,7 @@ EXPORTS = ("exportCSV", "exportCSVGzip", "exportNDJSON", "exportNDJSONGzip")
 # Operations for which the document has some rules only in words. For example, a sequence needs a
 # producer, and a transaction must not have the same partition twice.
 RULES_IN_WORDS = (
-    "appendBatch", "appendOneRecord", "transact", "readRecords", "readTopic",
+    "appendBatch", "appendBatches", "appendOneRecord", "transact", "readRecords", "readTopic",
     "describeKey", "describeProducer", "commitPosition", "describeEvent", "updateSource", "pausePush",
     "listBookmarks", *EXPORTS,
 )

@@ -50,7 +50,7 @@ func (x *Exchange) respondWithError(err error) {
 		h.Del(k) // drop headers that the handler had set for a successful response
 	}
 
-	body := problem.Answer(problemFromAccessError(err), h)
+	body := problem.Answer(ProblemFromAccessError(err), h)
 	x.code = body.Code
 	logCause := body.Status >= http.StatusInternalServerError ||
 		body.Code == problem.CodeMalformed || body.Code == access.CodeForbidden
@@ -98,9 +98,9 @@ func (x *Exchange) newAccessRevokedError(err error) error {
 	}
 }
 
-// problemFromAccessError converts an [access.Error] to a [problem.Error] that carries its WWW-Authenticate or
+// ProblemFromAccessError converts an [access.Error] to a [problem.Error] that carries its WWW-Authenticate or
 // Retry-After header. It returns other errors unchanged.
-func problemFromAccessError(err error) error {
+func ProblemFromAccessError(err error) error {
 	e, ok := errors.AsType[*access.Error](err)
 	if !ok {
 		return err

@@ -218,9 +218,7 @@ func (x *Exchange) serveWithPanicRecovery(next http.Handler) {
 
 		ctx := x.request.Context()
 		if reason != http.ErrAbortHandler { //nolint:errorlint // net/http also compares the panic value directly
-			x.pipeline.config.Logger.LogAttrs(ctx, slog.LevelError, "panic in a handler",
-				slog.String("request.id", x.id[0]), slog.Any("panic", reason),
-				slog.String("stack", string(debug.Stack())))
+			x.pipeline.logPanic(ctx, x.id[0], reason)
 			if x.status == 0 && ctx.Err() == nil {
 				x.respondWithError(fmt.Errorf("panic: %v", reason))
 				return
@@ -231,6 +229,12 @@ func (x *Exchange) serveWithPanicRecovery(next http.Handler) {
 	}()
 
 	next.ServeHTTP(x, x.request)
+}
+
+// logPanic logs a recovered panic with the stack of the calling goroutine.
+func (p *Pipeline) logPanic(ctx context.Context, requestID string, reason any) {
+	p.config.Logger.LogAttrs(ctx, slog.LevelError, "panic in a handler",
+		slog.String("request.id", requestID), slog.Any("panic", reason), slog.String("stack", string(debug.Stack())))
 }
 
 // MakeRoom frees connections when the connection limit is reached. It disconnects clients that are slow to send

@@ -1,0 +1,166 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/lazyctx"
+	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/server/internal/request"
+	"github.com/oncelog/oncelog/server/internal/traits"
+	"github.com/oncelog/oncelog/store"
+)
+
+// headerAppends tells a producer, in the acknowledgement of a single batch, that the server has POST /appends. Its
+// value is the most batches that such a request may hold.
+const headerAppends = "Oncelog-Appends"
+
+var valueMaxAppendsItems = []string{strconv.Itoa(codec.MaxAppendsItems)}
+
+// supportsAppends reports whether POST /appends is offered with this engine. A request is answered when its last
+// batch is, so where one partition can be unavailable by itself, it would hold up all the others.
+func supportsAppends(st store.Engine) bool { return !traits.Of(st).PartitionOutages }
+
+// @Summary		Append batches to several partitions
+// @Tags			records
+// @Description	Appends up to 256 batches of idempotent producers, each to a different partition. The batches are committed independently; use a transaction if you need all or none. Each is the same batch as on POST /topics/{topic}/partitions/{partition}/batches, so you can retry it on either route, and sending the whole request again is always safe.
+// @Description	Status 200 means that every batch is stored. Otherwise the response is the problem of one failed batch, a 5xx or 429 if there is one, and its `detail` says which. Its `outcome` is `unknown` if any batch may be stored, and its `errors` field points at each batch that certainly is not, as in `/appends/3`. A body that is malformed stores nothing.
+// @Description	Each batch counts as one request for the caller's quota. A batch never waits for its predecessor, and never creates its topic. Requires the `appends` capability, which a gateway in front of Kafka lacks.
+// @Param			body	body		openapi.AppendsRequest	true	"The batches"
+// @Success		200		{object}	openapi.AppendsResponse	"All batches are stored, by this request or by earlier attempts"
+// @Failure	default	{object}	openapi.Problem	"unknown-topic, unknown-partition, unknown-producer-id, out-of-order-sequence, sequence-overlap, producer-fenced, producer-expired, topic-deleting, topic-closed, offset-mismatch, invalid-argument, sequence-reused, overloaded, commit-timeout, unsupported"
+// @Router			/appends [post]
+func (s *Server) appendBatches(x *request.Exchange, r *http.Request) error {
+	// This handler does not use withEngine, which may replace an error with one that says that nothing was stored.
+	st, err := s.requireEngine()
+	if err != nil {
+		return err
+	}
+	if !supportsAppends(st) {
+		return store.Errorf(store.CodeUnsupported, "a gateway takes one batch in each request; "+
+			"send each to /topics/{topic}/partitions/{partition}/batches")
+	}
+
+	appends, err := decodeAppends(x, r) //nolint:contextcheck // the Exchange carries the request's context
+	if err != nil {
+		return err
+	}
+	acks, err := s.commitIndependently(r.Context(), x, st, appends)
+	if err != nil {
+		return err
+	}
+	return x.EncodedJSON(http.StatusOK, codec.AppendsAcks(appends, acks))
+}
+
+func decodeAppends(x *request.Exchange, r *http.Request) (appends []store.Append, err error) {
+	if err := requireJSONContentType(r, false); err != nil {
+		return nil, err
+	}
+	for _, name := range [...]string{headerProducerID, headerProducerEpoch, headerProducerSeq, headerProducerBookmark} {
+		if r.Header.Get(name) != "" {
+			return nil, problem.Malformed(name, "cannot be used with several batches; give it in each item of the body")
+		}
+	}
+
+	err = x.Decode(func(body []byte) (err error) {
+		appends, err = codec.Appends(body)
+		return err
+	})
+	return appends, err
+}
+
+// commitIndependently commits each append as a write of its own. It does so concurrently, so that they can share a
+// sync. If it fails, some of the appends may be stored.
+func (s *Server) commitIndependently(
+	ctx context.Context, x *request.Exchange, st store.Engine, appends []store.Append,
+) ([]store.Ack, error) {
+	refusals := make([]error, len(appends))
+	for i := range appends {
+		refusals[i] = request.ProblemFromAccessError(admitAppendsItem(x, st, i, &appends[i]))
+	}
+
+	// A batch that waited for its predecessor would delay the acknowledgements of all the others.
+	limited := lazyctx.WithTimeout(store.Tentative(store.NoHold(ctx)), s.options.CommitTimeout)
+	defer limited.Release()
+
+	principal, caller := x.Caller.Name, store.Behalf(ctx).Caller
+	acks := make([]store.Ack, len(appends))
+	errs, err := x.Concurrently(ctx, len(appends), func(i int) error {
+		if refusals[i] != nil {
+			return refusals[i]
+		}
+
+		// The engine may keep the unit after a timeout, so it must not refer to the other batches.
+		u := store.Unit{Appends: []store.Append{appends[i]}, Principal: principal, Caller: caller}
+		committed, err := st.Commit(limited, u) //nolint:contextcheck // limited is a child of ctx
+		if err != nil {
+			return s.mapDeadlineToCommitTimeout(ctx, err)
+		}
+		acks[i] = committed[0]
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return acks, combineItemErrors(ctx, st, errs)
+}
+
+// admitAppendsItem makes the checks that a batch would have to pass as a request of its own.
+func admitAppendsItem(x *request.Exchange, st store.Engine, index int, a *store.Append) error {
+	if err := x.Caller.MayTopic(access.Produce, a.Partition.Topic); err != nil {
+		return err
+	}
+	if a.Bookmark != "" {
+		if _, err := requireCapability[store.Bookmarks](st); err != nil {
+			return err
+		}
+	}
+
+	if index == 0 {
+		return nil // the request itself has been counted
+	}
+	return x.Meter.Request()
+}
+
+// combineItemErrors returns the error of a request to POST /appends, given one for each of its items. It returns nil
+// if all of them are nil.
+func combineItemErrors(ctx context.Context, st store.Engine, errs []error) error {
+	if !slices.ContainsFunc(errs, func(err error) bool { return err != nil }) {
+		return nil
+	}
+	confirmPrimaryBeforeRejectingItems(ctx, st, errs)
+
+	if ctx.Err() == nil {
+		return &problem.ItemsError{Errors: errs, Pointer: codec.AppendsItemPointer}
+	}
+
+	// The client has gone, or its token was revoked. access.ErrEnded promises that nothing was written, so it
+	// must hold for every item.
+	if slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, access.ErrEnded) }) {
+		return ctx.Err()
+	}
+	return errs[0]
+}
+
+// confirmPrimaryBeforeRejectingItems is [confirmPrimaryBeforeRejecting] for each of errs, which it replaces in place.
+func confirmPrimaryBeforeRejectingItems(ctx context.Context, st store.Engine, errs []error) {
+	isFinal := func(err error) bool { return err != nil && !problem.Retryable(err) }
+	if !slices.ContainsFunc(errs, isFinal) {
+		return
+	}
+
+	unconfirmed := store.Confirm(ctx, st)
+	if unconfirmed == nil {
+		return
+	}
+	for i, err := range errs {
+		if isFinal(err) {
+			errs[i] = mapNotReadyToCommitTimeout(unconfirmed)
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package problem
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+// ItemsError is the failure of a request whose items are applied independently, so that some may have succeeded.
+//
+// It deliberately does not unwrap to the items' errors. Code that recognised one of them would take it for the
+// error of the whole request, and tell the client that nothing was applied.
+type ItemsError struct {
+	Errors  []error                // one for each item, and nil if it succeeded; at least one is not nil
+	Pointer func(index int) string // returns the JSON pointer of an item
+}
+
+func (e *ItemsError) Error() string {
+	i := e.reportedItem()
+	return e.Pointer(i) + ": " + e.Errors[i].Error()
+}
+
+// reportedItem returns the index of the item whose problem becomes the response. It prefers one that tells the client
+// to back off, and then any other server error.
+func (e *ItemsError) reportedItem() int {
+	reported, highest := 0, 0
+	for i, err := range e.Errors {
+		if priority := reportingPriority(err); priority > highest {
+			reported, highest = i, priority
+		}
+	}
+	return reported
+}
+
+func reportingPriority(err error) int {
+	switch status := Status(err); {
+	case err == nil:
+		return 0
+	case status < http.StatusInternalServerError && status != http.StatusTooManyRequests:
+		return 1
+	case !Retryable(err):
+		return 2
+	}
+	return 3
+}
+
+// answer returns the problem of one failed item, with the outcome of the whole request, and with a list of all items
+// that certainly were not applied.
+func (e *ItemsError) answer(h http.Header) *openapi.Problem {
+	var notApplied []openapi.MemberError
+	succeeded := 0
+	for i, err := range e.Errors {
+		if err == nil {
+			succeeded++
+		} else if p := Answer(err, http.Header{}); p.Outcome == openapi.NotApplied {
+			detail := p.Code + ": " + Shorten(p.Detail)
+			notApplied = append(notApplied, openapi.MemberError{Pointer: e.Pointer(i), Detail: detail})
+		}
+	}
+
+	reported := e.reportedItem()
+	body := Answer(e.Errors[reported], h)
+	body.Detail = fmt.Sprintf("%s: %s (%d of %d items succeeded)",
+		e.Pointer(reported), Shorten(body.Detail), succeeded, len(e.Errors))
+	body.Errors = notApplied
+	if len(notApplied) < len(e.Errors) {
+		body.Outcome = openapi.Unknown
+	}
+	return body
+}

@@ -1,0 +1,15 @@
+package store
+
+import "context"
+
+type tentativeContextKey struct{}
+
+// Tentative returns a context for an append that its producer will send again by itself if it is rejected, such as
+// one of several batches in a request. The rejection is left out of the statistics and raises no finding, because the
+// retry may still succeed, and would otherwise be counted a second time.
+func Tentative(ctx context.Context) context.Context {
+	return context.WithValue(ctx, tentativeContextKey{}, true)
+}
+
+// IsTentative reports whether ctx comes from [Tentative].
+func IsTentative(ctx context.Context) bool { return ctx.Value(tentativeContextKey{}) != nil }
