@@ -226,6 +226,8 @@ func TestProducerFindingsEndWithTheirCause(t *testing.T) {
 			appendTo(t, p.s, 0, 0, 1, farAhead, 1, http.StatusConflict)
 			p.wantOpen(gap + " producer-expired") // the tombstone is older than this gap
 			appendTo(t, p.s, 0, 0, 1, 0, 1, http.StatusOK)
+			p.wantOpen(gap)
+			p.request(204, deleteProducer, "")
 		},
 
 		"overlapping sequences are stored": func(t *testing.T, p findingsProbe) {

@@ -91,11 +91,11 @@ func TestFindingsCountProducers(t *testing.T) {
 	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
 		pid := newPID(t, s)
 		appendTo(t, s, 0, pid, 0, 0, 1, http.StatusOK)
-		appendTo(t, s, 0, pid, 0, farAhead, 1, http.StatusConflict)
+		appendTo(t, s, 0, pid, 0, 10, 1, http.StatusConflict)
 		time.Sleep(time.Second)
 		checkFindings(t, s, 503, "out-of-order-sequence")
 
-		appendTo(t, s, 0, pid, 0, 1, 1, http.StatusOK)
+		appendTo(t, s, 0, pid, 0, 1, 9, http.StatusOK)
 		time.Sleep(time.Second)
 		checkFindings(t, s, 200, `"level":"over"`)
 	})

@@ -58,11 +58,13 @@ func TestSequenceGapFinding(t *testing.T) {
 		appendTo(t, s, 1, pid, 0, 3, 1, http.StatusOK)
 		wantFindings(t, nextStatus(t, s), "ok", "over out-of-order-sequence")
 
-		// A new epoch also resolves the gap of a producer that the partition does not know.
+		// A new epoch does not bring the records back, so their loss needs attention for an hour.
 		appendTo(t, s, 0, stranger, 2, farAhead, 1, http.StatusConflict)
 		wantFindings(t, nextStatus(t, s), "ok", "attention out-of-order-sequence Producer 1",
 			"over out-of-order-sequence Producer 0")
 		appendTo(t, s, 0, stranger, 3, 0, 1, http.StatusOK)
+		wantFindings(t, nextStatus(t, s), "ok", "attention out-of-order-sequence Producer 1", "over")
+		skipped.Store(int64(time.Hour))
 		wantFindings(t, nextStatus(t, s), "ok", "over out-of-order-sequence Producer 1", "over")
 
 		skipped.Store(int64(25 * time.Hour))

@@ -69,7 +69,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }}: a gap in a producer's sequence numbers has stayed open for 30 seconds, so records are missing."
-          description: The log line "a producer has left a gap" names the producer, the partition and the sequences that are missing. The producer must send those records. If it no longer has them, they are lost, and it can continue with a higher epoch.
+          description: The log line "a producer has left a gap" names the producer, the partition and the sequences that are missing. The producer must send those records. If it no longer has them, as after a restore, they are lost. A named producer then claims its name again, and numbers its unacknowledged records from nextSeq. A producer without a name sends them with a higher epoch, from sequence 0.
 
       - alert: OncelogSequenceReused
         expr: increase(oncelog_batches_reused_total[15m]) > 0

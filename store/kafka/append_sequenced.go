@@ -85,7 +85,7 @@ func (a *sequencedAppend) checkAndSend(ctx context.Context, l partitionLeader) (
 	case v.Kind == sequence.Forgotten:
 		return a.acknowledgeDuplicate(ctx, l, v)
 	case !state.Exists():
-		return store.Ack{}, a.newUnknownProducerError(v)
+		return store.Ack{}, a.newUnknownProducerError(v, l.expiry.current())
 	default:
 		return store.Ack{}, store.Refusal(&state, v, attempt)
 	}
@@ -133,7 +133,7 @@ func (a *sequencedAppend) acknowledgeDuplicate(
 
 // newUnknownProducerError returns the error for a batch above sequence 0 whose producer the leader does not know.
 // Kafka keeps no trace of an expired producer, so this looks the same as a batch that has overtaken the first one.
-func (a *sequencedAppend) newUnknownProducerError(v sequence.Verdict) error {
+func (a *sequencedAppend) newUnknownProducerError(v sequence.Verdict, expiry producerExpiry) error {
 	// An earlier attempt may have stored the batch before the producer expired. After a definite refusal, the client
 	// would send its records again under a new epoch.
 	if a.mayBeStored {
@@ -143,6 +143,9 @@ func (a *sequencedAppend) newUnknownProducerError(v sequence.Verdict) error {
 	refusal := store.Refusal(&sequence.State{}, v, a.Attempt())
 	refusal.Detail += ", unless it was acknowledged: Kafka forgets an idle producer after " + producerIDExpiration +
 		" but keeps its records, so then send only the remaining ones, with a higher epoch and from sequence 0"
+	if !expiry.isAssumed {
+		refusal.Sequence.RememberedFor = expiry.duration / 2 // the margin allows for differences between the clocks
+	}
 	return refusal
 }
 

@@ -12,17 +12,12 @@ func (e *Engine) onTopicDeleted(topic string) {
 
 	// Drop the topic's recorded producer errors immediately, so that a new topic with the same name does not
 	// inherit them.
-	for _, troubles := range e.troubles {
-		for p := range troubles.all() {
-			if p.partition.Topic == topic {
-				troubles.delete(p)
-			}
-		}
+	for _, table := range e.troubles {
+		table.deleteTopic(topic)
 	}
-
-	for p, g := range e.watchedGaps {
-		if p.partition.Topic == topic {
-			e.unwatchClosedGap(g)
+	for g := range e.gaps.all {
+		if g.Partition.Topic == topic {
+			e.dropGap(g)
 		}
 	}
 

@@ -88,7 +88,8 @@ func causePastProblems(g *serverProcess) {
 	a.mustSend(0, 0, paidOrderJSON)
 	a.mustSend(1, 0, paidOrderJSON)
 	a.wantRefused(producer.CodeProducerFenced, 0, 1, paidOrderJSON)
-	b.wantRefused(producer.CodeOutOfOrderSequence, 0, 20_000, paidOrderJSON)
+	b.wantRefused(producer.CodeOutOfOrderSequence, 0, 1, paidOrderJSON)
+	b.wantRefused(producer.CodeOutOfOrderSequence, 0, 20_000, paidOrderJSON) // too far ahead to be in flight
 	b.mustSend(0, 0, paidOrderJSON)
 }
 

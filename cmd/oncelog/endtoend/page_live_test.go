@@ -115,7 +115,7 @@ func TestPageShowsProducerEventsLive(t *testing.T) {
 	p.waitForText(`[data-level="seen"]`, "left a gap") // the mark survives a reload
 
 	s.mustSend(0, 5, `6`)
-	p.waitForText("main", "The gap is closed.")
+	p.waitForText("main", "sequences 6 to 99,999 are missing.")
 
 	// A new instance fences the old one; a sequence is used for other records.
 	s.mustSend(1, 0, `10`)

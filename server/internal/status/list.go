@@ -65,7 +65,7 @@ func (s *statusSnapshot) toFindingList() openapi.FindingList {
 		Summary:  summarizeFindings(open),
 		Findings: append([]openapi.Finding{}, s.Findings...),
 	}
-	// Sort again by severity, because computeServerStatus puts all alerts about producers last.
+	// Sort again by severity, because sampleServerStatus puts all alerts about producers last.
 	slices.SortStableFunc(out.Findings, WorstFirst)
 
 	if n := len(s.unlisted); n > 0 {

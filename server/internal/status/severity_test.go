@@ -3,7 +3,6 @@ package status
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/oncelog/oncelog/openapi"
 )
@@ -28,7 +27,7 @@ func TestWorstFindingGetsTheHeadline(t *testing.T) {
 	var f engineStats
 	f.DiskFree = -1
 
-	got := computeServerStatus(nil, nil, &f, 0, time.Now(), reversed)
+	got := computeServerStatus(nil, nil, &f, 0, reversed)
 	if got.Sentence != "The worst." {
 		t.Errorf("got the headline %q, want that of the worst finding", got.Sentence)
 	}

@@ -1,0 +1,211 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/internal/codec"
+	"github.com/oncelog/oncelog/server/internal/traits"
+	"github.com/oncelog/oncelog/store"
+)
+
+// maxProducerFindingsPerCode limits the findings about producers that are listed. Further open ones are only counted.
+const maxProducerFindingsPerCode = 64
+
+// A producerTrouble is a producer's refusals, with the level of their finding.
+type producerTrouble struct {
+	*store.Trouble
+	level      string
+	wasRemoved bool // the producer was deleted or has expired without recovering
+}
+
+// producerErrorFindings returns status-page alerts for producers whose batches were rejected, for example because of
+// a sequence gap or fencing. Unresolved alerts come first, and each group is sorted newest first. The unlisted ones
+// have only the fields by which they are counted.
+func producerErrorFindings(
+	st store.Engine, now time.Time, clockAhead time.Duration,
+) (listed, unlisted []openapi.Finding) {
+	troubles := currentProducerTroubles(st, now, clockAhead)
+	slices.SortFunc(troubles, func(a, b producerTrouble) int {
+		if a.level != b.level {
+			return WorstFirst(openapi.Finding{Level: a.level}, openapi.Finding{Level: b.level})
+		}
+		return cmp.Or(b.Since.Compare(a.Since), cmp.Compare(a.Producer.ID, b.Producer.ID), cmp.Compare(a.Code, b.Code))
+	})
+
+	countByCode := map[store.Code]int{}
+	for _, t := range troubles {
+		f := openapi.Finding{Level: t.level, Code: string(t.Code), Topic: t.Partition.Topic, Times: t.Times}
+		countByCode[t.Code]++
+		if countByCode[t.Code] > maxProducerFindingsPerCode {
+			if t.level != LevelOver {
+				unlisted = append(unlisted, f)
+			}
+			continue
+		}
+
+		f.Partition, f.PID = new(t.Partition.Number), new(t.Producer.ID)
+		f.Name, f.Since = NameOf(st, t.Producer.ID), codec.FormatTime(t.Since)
+		f.Sentence, f.Advice = describeProducerError(t.Trouble, f.Name)
+		if t.wasRemoved {
+			f.Advice = "The producer has since been deleted, or has expired. " +
+				"If the records that were not stored are still needed, send only those with another producer."
+		}
+		listed = append(listed, f)
+	}
+	return listed, unlisted
+}
+
+// currentProducerTroubles returns the troubles of the last day whose topics still exist.
+func currentProducerTroubles(st store.Engine, now time.Time, clockAhead time.Duration) (out []producerTrouble) {
+	// The timeout keeps an unresponsive Kafka cluster from blocking status updates.
+	ctx, cancel := context.WithTimeout(store.Peek(context.Background()), samplePeriod)
+	defer cancel()
+
+	// Rejections are timestamped by the system clock, but topic creation and producer expiry by the store's
+	// clock, which can be ahead. These times can be compared only while the clocks agree.
+	sameClock := clockAhead == 0
+
+	type topicLookup struct {
+		createdAt time.Time
+		isDeleted bool
+	}
+	topics := map[string]topicLookup{}
+
+	troubles := OutcomesOf(st).Troubles()
+	for i := range troubles {
+		t := &troubles[i]
+		topic, isKnown := topics[t.Partition.Topic]
+		if !isKnown {
+			found, err := st.Topic(ctx, t.Partition.Topic)
+			topic = topicLookup{found.CreatedAt, store.CodeOf(err) == store.CodeUnknownTopic}
+			topics[t.Partition.Topic] = topic
+		}
+
+		age := now.Sub(t.At).Abs()
+		wasRecreated := sameClock && topic.createdAt.After(t.At)
+		switch {
+		case age > findingRetention || topic.isDeleted || wasRecreated:
+		case t.Over || age > producerAlertDuration(t):
+			out = append(out, producerTrouble{Trouble: t, level: LevelOver})
+		case wasProducerRemoved(ctx, st, t, sameClock):
+			out = append(out, producerTrouble{Trouble: t, level: LevelOver, wasRemoved: true})
+		default:
+			out = append(out, producerTrouble{Trouble: t, level: LevelAttention})
+		}
+	}
+	return out
+}
+
+// producerAlertDuration returns how long an unresolved trouble needs attention after its last refusal.
+func producerAlertDuration(t *store.Trouble) time.Duration {
+	switch {
+	case t.Code != store.CodeOutOfOrderSequence:
+		return store.SameTrouble
+	case t.Continued:
+		return refusalAlertDuration // the records are lost, but the producer is no longer stuck
+	}
+	return findingRetention
+}
+
+// wasProducerRemoved reports whether a producer was deleted or has expired since its batch was rejected.
+// Missing producer state in the partition does not prove that, because a producer whose first batch never
+// arrived has no state either.
+func wasProducerRemoved(ctx context.Context, st store.Engine, t *store.Trouble, sameClock bool) bool {
+	producers, ok := store.As[store.Producers](st)
+	if !ok || traits.Of(st).LimitedMetadata { // Kafka keeps no record of expired producers.
+		return false
+	}
+
+	// The ID was valid when the batch was rejected, so if it is unknown now, the producer has been deleted.
+	if store.CodeOf(producers.MayUse(ctx, t.Producer.ID, "")) == store.CodeUnknownProducerID {
+		return true
+	}
+
+	_, err := producers.PartitionProducer(ctx, t.Partition, t.Producer.ID)
+	missing, ok := errors.AsType[*store.Error](err)
+	if !ok || missing.Sequence == nil || t.Code == store.CodeProducerExpired {
+		return false
+	}
+
+	// Check that the producer expired after its batch was rejected. Equal epochs prove that, because a batch
+	// from an already expired epoch would have failed with producer-expired instead.
+	tombstone := missing.Sequence
+	return tombstone.LastEpoch == t.Producer.Epoch || sameClock && tombstone.ExpiredAt.After(t.At)
+}
+
+// describeProducerError explains why a producer's batch was rejected, and how to fix that.
+func describeProducerError(t *store.Trouble, name string) (sentence, advice string) {
+	who := strconv.FormatInt(t.Producer.ID, 10)
+	if name != "" {
+		who = strconv.Quote(name)
+	}
+	where := fmt.Sprintf("partition %d of topic %q", t.Partition.Number, t.Partition.Topic)
+
+	switch t.Code {
+	case store.CodeOutOfOrderSequence:
+		return describeGap(t, fmt.Sprintf("Producer %s left a gap in %s", who, where), name != "")
+	case store.CodeSequenceReused:
+		return fmt.Sprintf("Producer %s reused %s for other records in %s. These were not stored.",
+				who, formatSequenceRange(t.Producer.BaseSeq, t.LastSeq()), where),
+			fmt.Sprintf("The sequence belongs to the batch at offset %s. Either two programs share this producer id, "+
+				"or one has lost track of its sequence. Give each an id of its own.", Grouped(t.Offset))
+	case store.CodeSequenceOverlap:
+		return fmt.Sprintf("Producer %s sent a batch that overlaps stored ones in %s. It was refused.", who, where),
+			fmt.Sprintf("Send a batch again exactly as it was, neither merged nor split. The next new sequence is %s.",
+				Grouped(t.ExpectedSeq))
+	case store.CodeProducerFenced:
+		return fmt.Sprintf("An old instance of producer %s wrote to %s. It is fenced, so nothing was stored.",
+				who, where),
+			fmt.Sprintf("Its epoch %s has been replaced by epoch %s. If the old instance still runs, stop it.",
+				strconv.FormatInt(t.Producer.Epoch, 10), strconv.FormatInt(t.CurrentEpoch, 10))
+	default:
+		return fmt.Sprintf("Producer %s had expired in %s. Its batch was refused.", who, where),
+			fmt.Sprintf("Send the records after the error's lastSeq with an epoch above %d, from sequence 0. "+
+				"If the producer pauses this long on purpose, raise the topic's producerExpiryMs.", t.CurrentEpoch)
+	}
+}
+
+// describeGap completes the sentence about a gap, and says how the producer can go on.
+func describeGap(t *store.Trouble, beginning string, isNamed bool) (sentence, advice string) {
+	lastMissing := max(t.Producer.BaseSeq-1, t.ExpectedSeq)
+	missing := formatSequenceRange(t.ExpectedSeq, lastMissing)
+	if t.Over {
+		return beginning + ", now closed: " + missing + ".", "The gap is closed. There is nothing to do."
+	}
+
+	sentence = beginning + ": " + missing + " are missing."
+	if t.ExpectedSeq == lastMissing {
+		sentence = beginning + ": " + missing + " is missing."
+	}
+
+	const resend = "Send what is missing, then the refused batch again. " +
+		"If the producer no longer has those records, as after a restore, they are lost. "
+	switch {
+	case t.Continued:
+		return sentence, "The producer has since stored other batches, but not these. Unless it is still resending " +
+			"them, either it has dropped them, or the server has lost them, as in a restore. " +
+			"Check which records the topic lacks, and send only those."
+	case isNamed:
+		return sentence, resend + "Then claim the name again, and number the unacknowledged records from nextSeq."
+	case t.ExpectedSeq == 0:
+		return sentence, "Send what is missing, then the refused batch again. But if the missing records were " +
+			"acknowledged, check first whether the topic has them: Kafka forgets an idle producer, and keeps its " +
+			"records. If they are stored or lost, send only the later ones, with a higher epoch and from sequence 0."
+	}
+	return sentence, resend + "Then send the unacknowledged records with a higher epoch, from sequence 0."
+}
+
+// formatSequenceRange returns a string such as "sequence 3" or "sequences 3 to 5".
+func formatSequenceRange(first, last int64) string {
+	if first == last {
+		return "sequence " + Grouped(first)
+	}
+	return "sequences " + Grouped(first) + " to " + Grouped(last)
+}

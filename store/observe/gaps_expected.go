@@ -1,0 +1,108 @@
+package observe
+
+import (
+	"context"
+	"time"
+
+	"github.com/oncelog/oncelog/store"
+)
+
+// A healthy producer is refused as out of order in three situations, and then renumbers its remaining batches under a
+// higher epoch or a new ID. The skipped sequences never arrive, but no acknowledged record has been lost:
+//
+//   - A batch has failed, for example because it was too large, while later ones were in flight.
+//   - Kafka has forgotten the producer after a quiet period.
+//   - The topic was deleted and created again.
+//
+// Such a gap is tracked only if the producer is still being refused after lastingGapAge, because it is then stuck.
+
+// An expectedGap says where a gap with a known cause begins.
+type expectedGap struct {
+	epoch, firstSeq int64
+	firstRefusedAt  time.Time // zero until a batch after the gap has been refused
+}
+
+func (g *expectedGap) explains(r *store.RefusedAppend) bool {
+	return g != nil && g.epoch == r.Producer.Epoch && g.firstSeq == r.ExpectedSeq
+}
+
+// isAtOrBefore reports whether the gap precedes a batch of the same epoch, or begins with it.
+func (g *expectedGap) isAtOrBefore(p *store.ProducerSeq) bool {
+	return g != nil && g.epoch == p.Epoch && g.firstSeq <= p.BaseSeq
+}
+
+// InitProducer allocates a producer ID in the wrapped engine. On Kafka it notes the time, because a new producer cannot
+// have expired.
+func (e *Engine) InitProducer(ctx context.Context, owner string) (store.ProducerID, error) {
+	id, err := e.Engine.InitProducer(ctx, owner)
+	if err != nil || !e.isKafka {
+		return id, err
+	}
+
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.producers.getOrCreate(producerKey{id: id.ID}).activeAt = time.Now().UnixMilli()
+	return id, nil
+}
+
+// expectGapAfterFailure takes note of a batch that has failed for a reason other than its sequence.
+func (e *Engine) expectGapAfterFailure(a *store.Append, err error) {
+	switch store.CodeOf(err) {
+	case store.CodeForbidden, store.CodeUnknownProducerID, store.CodeUnknownTopic, store.CodeUnknownPartition:
+		return // the batches after it fail in the same way
+	default:
+	}
+
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	k := producerKey{a.Partition, a.Producer.ID}
+	stats := e.producers.getOrCreate(k)
+	if stats.expectedGap.isAtOrBefore(a.Producer) {
+		return
+	}
+	stats.expectedGap = &expectedGap{epoch: a.Producer.Epoch, firstSeq: a.Producer.BaseSeq}
+
+	// A large batch is often overtaken, so its gap may be open already.
+	if g := e.gaps.find(k, a.Producer.Epoch); g != nil && g.Watched && stats.expectedGap.explains(&g.RefusedAppend) {
+		stats.expectedGap.firstRefusedAt = g.Since
+		e.dropGap(g)
+	}
+}
+
+// isGapExpected reports whether an out-of-order refusal has a harmless cause, and counts such a gap once as passing.
+// The caller must hold e.mu.
+func (e *Engine) isGapExpected(inPartition, totals *producerStats, r *store.RefusedAppend, s *store.SequenceError) bool {
+	if e.gaps.find(producerKey{r.Partition, r.Producer.ID}, r.Producer.Epoch) != nil {
+		return false
+	}
+	if !inPartition.expectedGap.explains(r) {
+		if !e.mayHaveForgotten(inPartition, totals, s) {
+			return false
+		}
+		inPartition.expectedGap = &expectedGap{epoch: r.Producer.Epoch}
+	}
+
+	g := inPartition.expectedGap
+	if g.firstRefusedAt.IsZero() {
+		g.firstRefusedAt = r.At
+		inPartition.OutOfOrder++
+		totals.OutOfOrder++
+		e.counts.PassingGaps++
+	}
+	return r.At.Sub(g.firstRefusedAt) < lastingGapAge
+}
+
+// mayHaveForgotten reports whether a partition may have dropped a producer's state in normal operation.
+func (e *Engine) mayHaveForgotten(inPartition, totals *producerStats, s *store.SequenceError) bool {
+	if s.CurrentEpoch != nil {
+		return false
+	}
+	if !e.isKafka {
+		// Other engines keep a tombstone, so state that this process has seen can only go with its topic.
+		return inPartition.activeAt != 0
+	}
+
+	activeAt := time.UnixMilli(max(inPartition.activeAt, totals.activeAt))
+	return time.Since(activeAt) >= s.RememberedFor
+}

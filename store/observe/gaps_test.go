@@ -1,0 +1,329 @@
+package observe_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/observe"
+)
+
+// leaveGap stores sequence 0 of a new producer. Its sequence 3 then waits in vain for 1 and 2.
+func (r *rig) leaveGap() (pid int64) {
+	r.t.Helper()
+	pid = r.newProducer()
+	r.wantCommit("", appendOf(p, pid, 0, 0, "a", 1))
+	r.wantCommitWith(r.t.Context(), store.CodeOutOfOrderSequence, appendOf(p, pid, 0, 3, "a", 1))
+	return pid
+}
+
+func (r *rig) expectGapsAfter(wait time.Duration, passing, lasting int64) {
+	r.t.Helper()
+	time.Sleep(wait)
+	synctest.Wait()
+
+	got, logged := r.Counts(), int64(strings.Count(r.log.String(), "records are missing"))
+	if got.PassingGaps != passing || got.LastingGaps != lasting || logged != lasting {
+		r.t.Errorf("%d gaps are passing, %d lasting and %d logged; want %d passing, and %d lasting and logged",
+			got.PassingGaps, got.LastingGaps, logged, passing, lasting)
+	}
+}
+
+func TestGapThatIsClosedInTimeIsPassing(t *testing.T) {
+	for name, closeGap := range map[string]func(r *rig, pid int64) error{
+		"by its batches": func(r *rig, pid int64) error {
+			r.wantCommit("", appendOf(p, pid, 0, 1, "a", 2))
+			return nil
+		},
+		"through another gateway": func(r *rig, pid int64) error {
+			_, err := r.Unwrap().Commit(r.t.Context(), store.Unit{Appends: []store.Append{appendOf(p, pid, 0, 1, "a", 2)}})
+			return err
+		},
+		"with its topic": func(r *rig, _ int64) error {
+			topics, _ := store.As[store.Topics](r.Engine)
+			return topics.DeleteTopic(r.t.Context(), p.Topic)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRig(t, func(r *rig) {
+				pid := r.leaveGap()
+				time.Sleep(25 * time.Second)
+
+				if err := closeGap(r, pid); err != nil {
+					r.t.Fatal(err)
+				}
+
+				r.expectGapsAfter(time.Minute, 1, 0)
+			})
+		})
+	}
+}
+
+func TestGapThatStaysOpenIsLasting(t *testing.T) {
+	withRig(t, func(r *rig) {
+		pid := r.leaveGap()
+		r.wantCommit("", appendOf(p, pid, 0, 1, "a", 1)) // sequence 2 is still missing
+
+		r.expectGapsAfter(29*time.Second, 0, 0)
+		r.expectGapsAfter(2*time.Second, 0, 1)
+
+		r.wantCommitWith(r.t.Context(), store.CodeOutOfOrderSequence, appendOf(p, pid, 0, 3, "a", 1))
+		r.expectGapsAfter(time.Minute, 0, 1)
+	})
+}
+
+// keepOpen is an engine that survives the Close of its wrapper.
+type keepOpen struct{ store.Engine }
+
+func (keepOpen) Close() error { return nil }
+
+func (e keepOpen) Unwrap() store.Engine { return e.Engine }
+
+func TestYoungGapIsWatchedAfterARestart(t *testing.T) {
+	withRig(t, func(r *rig) {
+		inner, file := keepOpen{r.Unwrap()}, filepath.Join(t.TempDir(), "gaps.json")
+		restart := func() {
+			r.Engine = observe.New(inner, slog.New(slog.NewTextHandler(&r.log, nil)), file)
+		}
+		restart()
+		r.leaveGap()
+
+		if err := r.Close(); err != nil {
+			r.t.Fatal(err)
+		}
+		r.expectGapsAfter(time.Minute, 0, 0)
+
+		restart()
+		r.expectGapsAfter(time.Minute, 0, 1)
+	})
+}
+
+func (r *rig) expectOpenTroubles(want int) {
+	r.t.Helper()
+	got := 0
+	for _, t := range r.Troubles() {
+		if !t.Over {
+			got++
+		}
+	}
+	if got != want {
+		r.t.Errorf("%d troubles are open, want %d", got, want)
+	}
+}
+
+func (r *rig) claim(name string) store.NamedProducer {
+	r.t.Helper()
+	names, _ := store.As[store.Names](r.Engine)
+	named, _, err := names.ClaimName(r.t.Context(), name, "")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return named
+}
+
+func TestNewEpochDoesNotCloseAGap(t *testing.T) {
+	withRig(t, func(r *rig) {
+		pid := r.leaveGap()
+
+		// The new epoch has a gap of its own, and fills it with the same sequence numbers.
+		r.wantCommit("", appendOf(p, pid, 1, 0, "a", 1))
+		r.wantCommitWith(r.t.Context(), store.CodeOutOfOrderSequence, appendOf(p, pid, 1, 3, "a", 1))
+		r.wantCommit("", appendOf(p, pid, 1, 1, "a", 5))
+
+		r.expectGapsAfter(31*time.Second, 1, 1)
+		if got := r.Troubles(); len(got) != 1 || got[0].Over || !got[0].Continued || got[0].Producer.Epoch != 0 {
+			t.Errorf("Troubles = %+v, want the open gap of epoch 0, whose producer has continued", got)
+		}
+
+		time.Sleep(25 * time.Hour)
+		r.expectOpenTroubles(0)
+	})
+}
+
+func TestRestartOfAProducerKeepsTheTimerOfItsGap(t *testing.T) {
+	withRig(t, func(r *rig) {
+		for range 3 {
+			till := r.claim("till")
+			r.wantCommit(store.CodeOutOfOrderSequence, appendOf(p, till.ID, till.Epoch, 2, "a", 1))
+			r.expectGapsAfter(9*time.Second, 0, 0)
+			r.expectOpenTroubles(0) // the batch has not waited, so the missing one may be in flight
+		}
+		r.expectGapsAfter(4*time.Second, 0, 1)
+		r.expectOpenTroubles(1)
+
+		till := r.claim("till")
+		r.wantCommit("", appendOf(p, till.ID, till.Epoch, 0, "a", 2))
+		r.expectOpenTroubles(0)
+	})
+}
+
+func TestResolvedTroublesDoNotEvictOpenOnes(t *testing.T) {
+	withRig(t, func(r *rig) {
+		for n := range 5000 {
+			pid := r.leaveGap()
+			r.wantCommit(store.CodeSequenceOverlap, appendOf(p, pid, 0, 0, "a", 2))
+			if isStuck := n < 200; !isStuck {
+				r.wantCommit("", appendOf(p, pid, 0, 1, "a", 2))
+			}
+		}
+
+		r.expectOpenTroubles(400)
+	})
+}
+
+func TestGapBehindAFailedBatchIsPassing(t *testing.T) {
+	for name, isOvertaken := range map[string]bool{"in order": false, "overtaken": true} {
+		t.Run(name, func(t *testing.T) {
+			withRig(t, func(r *rig) {
+				pid := r.newProducer()
+				r.wantCommit("", appendOf(p, pid, 0, 0, "a", 1))
+
+				if isOvertaken {
+					r.wantCommitWith(r.t.Context(), store.CodeOutOfOrderSequence, appendOf(p, pid, 0, 2, "b", 1))
+				}
+				r.wantCommit(store.CodeTooLarge, appendOf(p, pid, 0, 1, strings.Repeat("x", 1<<20), 1))
+				r.wantCommitWith(r.t.Context(), store.CodeOutOfOrderSequence, appendOf(p, pid, 0, 3, "c", 1))
+				r.wantCommit("", appendOf(p, pid, 1, 0, "b", 2))
+
+				r.expectGapsAfter(time.Minute, 1, 0)
+				r.expectOpenTroubles(0)
+			})
+		})
+	}
+}
+
+func TestExpiredProducerRecoversUnderANewID(t *testing.T) {
+	withRig(t, func(r *rig) {
+		pid := r.newProducer()
+		r.wantCommit("", appendOf(p, pid, 0, 0, "a", 1))
+		expiry, _ := store.As[store.Expiry](r.Engine)
+		if err := expiry.ExpireProducer(r.t.Context(), p, pid); err != nil {
+			r.t.Fatal(err)
+		}
+		r.wantCommit(store.CodeProducerExpired, appendOf(p, pid, 0, 1, "b", 1))
+
+		r.wantCommit("", appendOf(p, r.newProducer(), 0, 0, "unrelated", 1))
+		r.expectOpenTroubles(1)
+
+		r.wantCommit("", appendOf(p, r.newProducer(), 0, 0, "b", 1))
+		r.expectOpenTroubles(0)
+		r.expectGapsAfter(time.Minute, 0, 0)
+	})
+}
+
+// dropProducerState makes the partitions forget their producers without a trace, by creating the topic again.
+func (r *rig) dropProducerState() {
+	r.t.Helper()
+	topics, _ := store.As[store.Topics](r.Engine)
+	deleteErr := topics.DeleteTopic(r.t.Context(), p.Topic)
+	_, createErr := topics.CreateTopic(r.t.Context(), p.Topic, 2, store.DefaultConfig())
+	if err := errors.Join(deleteErr, createErr); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func TestGapInARecreatedTopicIsPassing(t *testing.T) {
+	withRig(t, func(r *rig) {
+		pid := r.newProducer()
+		r.wantCommit("", appendOf(p, pid, 0, 0, "a", 1))
+		r.dropProducerState()
+
+		r.wantCommitWith(r.t.Context(), store.CodeOutOfOrderSequence, appendOf(p, pid, 0, 1, "b", 1))
+		r.wantCommit("", appendOf(p, pid, 1, 0, "b", 1))
+
+		r.expectGapsAfter(time.Minute, 1, 0)
+	})
+}
+
+// likeKafka is an engine that claims to remember an idle producer for an hour.
+type likeKafka struct {
+	keepOpen
+	store.Clustered
+}
+
+func (e likeKafka) Commit(ctx context.Context, u store.Unit) ([]store.Ack, error) {
+	acks, err := e.Engine.Commit(ctx, u)
+	if refusal, ok := errors.AsType[*store.Error](err); ok && refusal.Sequence != nil {
+		refusal.Sequence.RememberedFor = time.Hour
+	}
+	return acks, err
+}
+
+func (r *rig) becomeGateway() {
+	r.Engine = observe.New(likeKafka{keepOpen: keepOpen{r.Unwrap()}}, slog.New(slog.NewTextHandler(&r.log, nil)), "")
+}
+
+func TestProducerThatKafkaDoesNotKnow(t *testing.T) {
+	for name, c := range map[string]struct {
+		hasStored        bool
+		pause            time.Duration
+		refusals         int
+		passing, lasting int64
+	}{
+		"has expired":              {true, 2 * time.Hour, 1, 1, 0},
+		"has expired and is stuck": {true, 2 * time.Hour, 3, 1, 1},
+		"was lost by the cluster":  {true, time.Minute, 1, 0, 1},
+		"has lost its first batch": {false, time.Minute, 1, 0, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRig(t, func(r *rig) {
+				r.becomeGateway()
+				pid := r.newProducer()
+				if c.hasStored {
+					time.Sleep(2 * time.Hour)
+					r.wantCommit("", appendOf(p, pid, 0, 0, "a", 1))
+				}
+				time.Sleep(c.pause)
+				r.dropProducerState()
+
+				for range c.refusals {
+					r.wantCommitWith(r.t.Context(), store.CodeOutOfOrderSequence, appendOf(p, pid, 0, 1, "b", 1))
+					time.Sleep(20 * time.Second)
+				}
+
+				r.expectGapsAfter(time.Minute, c.passing, c.lasting)
+				r.expectOpenTroubles(int(c.lasting))
+			})
+		})
+	}
+}
+
+func TestLateSingleAppendIsNoTrouble(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.becomeGateway()
+		pid := r.newProducer()
+		r.wantCommit("", appendOf(p, pid, 1, 0, "b", 1))
+
+		r.wantCommit(store.CodeProducerFenced, appendOf(p, pid, 0, 0, "a", 1))
+		r.expectOpenTroubles(0)
+
+		old := r.claim("till")
+		r.claim("till")
+		r.wantCommit(store.CodeProducerFenced, appendOf(p, old.ID, old.Epoch, 0, "a", 1))
+		r.wantCommit(store.CodeProducerFenced, appendOf(p, pid, 0, 1, "a", 1))
+		r.expectOpenTroubles(2)
+	})
+}
+
+func TestGapsFileOfAnOlderReleaseIsRead(t *testing.T) {
+	withRig(t, func(r *rig) {
+		pid, file := r.leaveGap(), filepath.Join(t.TempDir(), "gaps.json")
+		saved := fmt.Appendf(nil, `[{"At":%q,"Partition":{"Topic":"t"},"Producer":{"ID":%d,"BaseSeq":3},
+			"Code":"out-of-order-sequence","ExpectedSeq":1,"Times":1}]`, time.Now().Format(time.RFC3339), pid)
+		if err := os.WriteFile(file, saved, 0o600); err != nil {
+			r.t.Fatal(err)
+		}
+
+		r.Engine = observe.New(r.Unwrap(), slog.New(slog.DiscardHandler), file)
+
+		r.expectOpenTroubles(1)
+	})
+}
