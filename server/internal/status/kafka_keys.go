@@ -36,10 +36,12 @@ func kafkaKeyFindings(st store.Engine) []openapi.Finding {
 		f.Level, consequence = LevelTrouble, "That is the limit, so requests with a key are refused."
 	}
 
-	f.Sentence = fmt.Sprintf("Kafka remembers about %s idempotency keys, which take up to %s MB of each broker's heap. %s",
+	f.Sentence = fmt.Sprintf(
+		"Kafka remembers about %s idempotency keys and producer ids, which take up to %s MB of each broker's heap. %s",
 		Grouped(keys), Grouped((keys*brokerBytesPerKey+999_999)/1_000_000), consequence)
-	f.Advice = "Let busy senders use sequence numbers, or send keyed traffic to single servers and forward it with " +
-		"oncelog relay. Or shorten the brokers' producer.id.expiration.ms and restart the gateways; " +
+	f.Advice = "Let busy senders use sequence numbers and keep their client or producer id, " +
+		"or send their traffic to single servers and forward it with oncelog relay. " +
+		"Or shorten the brokers' producer.id.expiration.ms and restart the gateways; " +
 		"a retry after that time is stored again. Or give the brokers a larger heap, and set --kafka-max-keys to match."
 	return []openapi.Finding{f}
 }
