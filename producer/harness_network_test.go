@@ -20,7 +20,7 @@ import (
 
 // A request is a producer's HTTP request, as the network saw it.
 type request struct {
-	Op        string // append, probe, allocate, topic
+	Op        string // append, combined, probe, allocate, topic
 	Topic     string
 	Partition int
 	PID       int64
@@ -248,6 +248,8 @@ func parseRequest(r *http.Request) request {
 	switch {
 	case s[0] == "producers":
 		x.Op = "allocate"
+	case s[0] == "appends":
+		x.Op = "combined"
 	case len(s) == 2:
 		x.Op, x.Topic = "topic", s[1]
 	case len(s) > 4:

@@ -29,8 +29,9 @@ import (
 // A world is a server with an in-memory store, behind a network that can inject faults.
 type world struct {
 	*network
-	t     testing.TB
-	store *memory.Store
+	t       testing.TB
+	store   *memory.Store
+	options []producer.Option // for all of its producers
 }
 
 // inWorld runs a test under virtual time, in a world whose topic "t" has 3 partitions.
@@ -70,9 +71,9 @@ func (w *world) restart() {
 // producer makes a producer that sends each record at once in a batch of its own.
 func (w *world) producer(opts ...producer.Option) *producer.Producer {
 	w.t.Helper()
-	all := append([]producer.Option{
+	all := slices.Concat([]producer.Option{
 		producer.WithTransport(w.network), producer.WithLinger(0), producer.WithBatchBytes(1),
-	}, opts...)
+	}, w.options, opts)
 	p, err := producer.New("http://oncelog.test", all...)
 	if err != nil {
 		w.t.Fatal(err)

@@ -61,7 +61,7 @@ func (s storm) rule(down []time.Time) func(request) fault {
 		}
 
 		ms := func(n int) time.Duration { return time.Duration(r.IntN(n)) * time.Millisecond }
-		if x.Op == "append" && r.Float64() < s.refuse {
+		if (x.Op == "append" || x.Op == "combined") && r.Float64() < s.refuse {
 			return fault{code: []producer.Code{
 				producer.CodeForbidden, producer.CodeInvalidArgument, producer.CodeTooLarge,
 			}[r.IntN(3)]}

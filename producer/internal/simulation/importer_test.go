@@ -189,7 +189,7 @@ func (m *importer) run(input []producer.Record, settings importRun) error {
 	}).Stop()
 
 	p, err := producer.New(serverURL, producer.WithName("importer"), producer.WithResume(),
-		producer.WithTransport(network), producer.WithRequestTimeout(w.RequestTimeout),
+		producer.WithTransport(network.producerTransport()), producer.WithRequestTimeout(w.RequestTimeout),
 		producer.WithMaxBlock(5*time.Second),
 		producer.WithBatchBytes(settings.BatchBytes), producer.WithMaxInFlight(w.InFlight),
 		producer.WithDeliveryTimeout(w.DeliveryTimeout))

@@ -26,7 +26,8 @@ type link struct {
 func (l *link) newProducer() *producer.Producer {
 	w := l.w
 	p, err := producer.New(serverURL,
-		producer.WithTransport(l), producer.WithRequestTimeout(w.RequestTimeout), producer.WithMaxBlock(never),
+		producer.WithTransport(l.producerTransport()),
+		producer.WithRequestTimeout(w.RequestTimeout), producer.WithMaxBlock(never),
 		producer.WithBatchBytes(w.BatchBytes), producer.WithMaxInFlight(w.InFlight),
 		producer.WithDeliveryTimeout(w.DeliveryTimeout))
 	w.must(err)

@@ -38,6 +38,8 @@ type world struct {
 	programs []*program     // of all workers
 	stopping sync.WaitGroup // the programs that have been told to stop
 
+	combinedRequests *atomic.Int64 // If it is not nil, producers are forced to use POST /appends.
+
 	readLoops         []*readLoop
 	logBeforeRollback [][]*record // It is nil unless the server has been rolled back.
 

@@ -1,0 +1,179 @@
+package producer
+
+import (
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/oncelog/oncelog/producer/internal/combinetest"
+)
+
+const (
+	// maxPartitionsWithoutCombining is the number of busy partitions up to which separate requests are as fast.
+	maxPartitionsWithoutCombining = 8
+	// maxCombinedBatchBytes is the size above which a batch has too little to gain from sharing a request, because
+	// base64 makes it a third larger.
+	maxCombinedBatchBytes = 4 << 10
+
+	maxCombinedBatches   = 256
+	maxCombinedBodyBytes = 64 << 10
+
+	// maxCombineDelay limits how long batches wait for the response to the previous combined request. Without a
+	// limit, a distant server or a bucket would add a round trip to their latency.
+	maxCombineDelay = 2 * time.Millisecond
+
+	// combineRecoveryTime is how long combining must work after a pause before its failures are forgotten.
+	combineRecoveryTime = 10 * time.Second
+)
+
+// combinePauses says how long combining pauses after a failure.
+var combinePauses = backoff{base: time.Second, max: 5 * time.Minute}
+
+// A combiner gathers small batches of different partitions, so that their first attempts share a request to
+// POST /appends. It knows nothing of retries, which each partition's sender makes by itself. combiner_request.go
+// sends the request, and interprets its response.
+type combiner struct {
+	p *Producer
+
+	// enabled is false with a custom transport, which may route, sign or mock requests by their paths.
+	enabled bool
+	forced  bool // see [combinetest.Transport]
+
+	busyPartitions atomic.Int64 // partitions that have a batch without an outcome
+
+	mu          sync.Mutex
+	waiting     []*combinedBatch
+	dispatching bool // the goroutine that empties waiting is running
+	failures    int
+	pausedUntil time.Time
+}
+
+func newCombiner(p *Producer) *combiner {
+	test, isTest := p.client.http.Transport.(combinetest.Transport)
+	return &combiner{
+		p:       p,
+		enabled: p.cfg.delivery == ExactlyOnce && (p.client.ownsTransport || isTest),
+		forced:  test.Forced,
+	}
+}
+
+func (c *combiner) notePartitionBusy() { c.busyPartitions.Add(1) }
+
+func (c *combiner) notePartitionIdle() { c.busyPartitions.Add(-1) }
+
+// accepts reports whether a batch of this size should be combined at the moment.
+func (c *combiner) accepts(batchBytes int) bool {
+	switch {
+	case !c.enabled || batchBytes > maxCombinedBatchBytes:
+		return false
+	case c.forced:
+		return true
+	case c.busyPartitions.Load() <= maxPartitionsWithoutCombining || !c.p.client.hasAppends.Load():
+		return false
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !time.Now().Before(c.pausedUntil)
+}
+
+// send adds b to the next combined request, and waits for the result.
+func (c *combiner) send(b *combinedBatch) combinedResult {
+	if err := b.encode(); err != nil {
+		return combinedResult{sendAlone: true}
+	}
+	b.result = make(chan combinedResult, 1)
+
+	c.mu.Lock()
+	c.waiting = append(c.waiting, b)
+	if !c.dispatching {
+		c.dispatching = true
+		c.p.goroutines.Go(c.dispatch)
+	}
+	c.mu.Unlock()
+
+	return <-b.result
+}
+
+// dispatch starts requests until no batch is waiting. While it waits briefly for each response, the batches of the
+// next request accumulate.
+func (c *combiner) dispatch() {
+	for {
+		c.yieldWhileBatchesArrive()
+		batches, isFull := c.takeBatches()
+		if len(batches) == 0 {
+			return
+		}
+
+		answered := make(chan struct{})
+		c.p.goroutines.Go(func() {
+			defer close(answered)
+			c.sendTogether(batches)
+		})
+		if isFull {
+			continue
+		}
+
+		select {
+		case <-answered:
+		case <-time.After(maxCombineDelay):
+		}
+	}
+}
+
+// yieldWhileBatchesArrive lets other goroutines add their batches. Callers that one response has woken all send their
+// next records at about the same time.
+func (c *combiner) yieldWhileBatchesArrive() {
+	for seen := 0; seen < maxCombinedBatches; {
+		runtime.Gosched()
+		c.mu.Lock()
+		count := len(c.waiting)
+		c.mu.Unlock()
+
+		if count == seen {
+			return
+		}
+		seen = count
+	}
+}
+
+// takeBatches removes as many waiting batches as fit into a request, and reports whether any are left. If none was
+// waiting, the dispatcher must exit.
+func (c *combiner) takeBatches() (batches []*combinedBatch, isFull bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	size := len(combinedBodyStart) + len(combinedBodyEnd)
+	for _, b := range c.waiting {
+		size += len(b.item) + len(",")
+		if len(batches) == maxCombinedBatches || len(batches) > 0 && size > maxCombinedBodyBytes {
+			break
+		}
+		batches = append(batches, b)
+	}
+
+	c.waiting = slices.Delete(c.waiting, 0, len(batches))
+	c.dispatching = len(batches) > 0
+	return batches, len(c.waiting) > 0
+}
+
+// noteRequestResult pauses combining after a failure, for longer each time. A proxy may refuse the route forever, and
+// each attempt delays its batches.
+func (c *combiner) noteRequestResult(err *Error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	switch now := time.Now(); {
+	case now.Before(c.pausedUntil):
+		// The request was sent together with the one that caused the pause.
+	case err != nil:
+		c.pausedUntil = now.Add(combinePauses.delay(c.failures, err.RetryAfter))
+		c.failures++
+		// The server may have been replaced by an older one. If not, its next acknowledgement says so.
+		c.p.client.hasAppends.Store(false)
+	case now.Sub(c.pausedUntil) >= combineRecoveryTime:
+		c.failures = 0
+	}
+}

@@ -1,0 +1,156 @@
+package producer
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+// appendsHeader is in the acknowledgements of a server that has POST /appends.
+const appendsHeader = "Oncelog-Appends"
+
+const (
+	combinedBodyStart = `{"appends":[`
+	combinedBodyEnd   = `]}`
+)
+
+// A combinedBatch is the first attempt of a batch, as an item of a request to POST /appends.
+type combinedBatch struct {
+	topicPartition
+	seq      Sequence
+	bookmark string
+	data     []byte // the binary batch
+	onStart  func() // is called when the upload begins, after which the partition's next batch may follow
+
+	item   []byte // the fields above as JSON
+	result chan combinedResult
+}
+
+// A combinedResult is what a combined request means for one of its batches.
+type combinedResult struct {
+	ack openapi.AppendResponse
+	err *Error
+
+	// sendAlone means that the batch has no result yet, and that its attempt continues with a request of its own.
+	sendAlone bool
+	// With sendAlone, these say whether the combined request may have reached the server, and stored the batch.
+	sent, outcomeUnknown bool
+}
+
+func (b *combinedBatch) encode() (err error) {
+	b.item, err = json.Marshal(&openapi.AppendsItem{
+		Topic:       b.topic,
+		Partition:   int64(b.partition),
+		PID:         b.seq.PID,
+		Epoch:       b.seq.Epoch,
+		BaseSeq:     b.seq.BaseSeq,
+		BatchBase64: base64.StdEncoding.EncodeToString(b.data),
+		Bookmark:    b.bookmark,
+	})
+	return err
+}
+
+// sendTogether makes one request for all the batches, and gives each its result.
+func (c *combiner) sendTogether(batches []*combinedBatch) {
+	p := c.p
+	isSingle := len(batches) == 1 && !c.forced
+	if isSingle || p.requestPermits.Acquire(p.ctx, 1) != nil {
+		for _, b := range batches {
+			b.result <- combinedResult{sendAlone: true}
+		}
+		return
+	}
+
+	acks, err := p.client.appendCombined(p.ctx, batches)
+	p.requestPermits.Release(1)
+	c.noteRequestResult(err)
+
+	for i, b := range batches {
+		if err != nil {
+			b.result <- resultOfFailedRequest(err, i)
+		} else {
+			b.result <- combinedResult{ack: acks[i]}
+		}
+	}
+}
+
+// appendCombined sends a request to POST /appends, and returns a valid acknowledgement for each batch, or an error.
+func (c *Client) appendCombined(ctx context.Context, batches []*combinedBatch) ([]openapi.AppendResponse, *Error) {
+	r := apiRequest{
+		method: http.MethodPost,
+		path:   escapedPath("appends"),
+		header: http.Header{"Content-Type": {"application/json"}},
+		body:   joinItems(batches),
+	}
+	c.compressBody(&r)
+	r.onUploadStart = func() {
+		for _, b := range batches {
+			b.onStart()
+		}
+	}
+
+	out := openapi.AppendsResponse{Appends: make([]openapi.AppendResponse, 0, len(batches))}
+	r.validate = func() error {
+		if len(out.Appends) != len(batches) {
+			return fmt.Errorf("it acknowledges %d batches instead of %d", len(out.Appends), len(batches))
+		}
+		for i, b := range batches {
+			if err := validateAck(&out.Appends[i], b.topicPartition, &b.seq, b.data); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+
+	err := c.doThrottledUpload(ctx, r, &out)
+	return out.Appends, asError(err)
+}
+
+// joinItems returns the body of a combined request.
+func joinItems(batches []*combinedBatch) []byte {
+	parts := append(make([][]byte, 0, 2*len(batches)+1), []byte(combinedBodyStart))
+	comma := []byte(",")
+	for _, b := range batches {
+		parts = append(parts, b.item, comma)
+	}
+
+	parts[len(parts)-1] = []byte(combinedBodyEnd)
+	return slices.Concat(parts...)
+}
+
+// resultOfFailedRequest returns what the error of a combined request means for the batch at an index.
+func resultOfFailedRequest(e *Error, index int) combinedResult {
+	pointer := "/appends/" + strconv.Itoa(index)
+	pointsAtBatch := func(m openapi.MemberError) bool { return m.Pointer == pointer }
+	notApplied := e.Outcome == openapi.NotApplied ||
+		e.Problem != nil && slices.ContainsFunc(e.Problem.Errors, pointsAtBatch)
+
+	if !callsForBackoff(e) {
+		// The error may be about another batch, or about the route. An outcome that is needlessly unknown would
+		// keep the tracker from splitting or renumbering the batch.
+		return combinedResult{sendAlone: true, sent: e.Status != 0, outcomeUnknown: !notApplied}
+	}
+
+	// Each batch needs its own copy, because hooks and applications may change it.
+	own := *e
+	if e.Problem != nil {
+		own.Problem = new(*e.Problem)
+	}
+	if notApplied {
+		own.Outcome = openapi.NotApplied
+	}
+	return combinedResult{err: &own}
+}
+
+// callsForBackoff reports whether e is a temporary failure of the network or the server. Sending each batch alone at
+// once would then only multiply the load.
+func callsForBackoff(e *Error) bool {
+	return e.Retryable && e.Status != http.StatusNotImplemented && (e.Status == 0 || isRetryableStatus(e.Status))
+}
