@@ -6,8 +6,10 @@
 //
 // To talk to a server, use package producer instead.
 //
-// To run the server inside your own program, open an engine with bolt.Open, pass it to server.Server.Serve, and
-// close it after the server has stopped. The example of server.Server.Listen shows how.
+// To run the server inside your own program, open an engine with bolt.Open, and wrap it with repeat.New, reorder.New
+// and observe.New, in that order. Pass the result to server.Server.Serve, and close it after the server has stopped.
+// The example of server.Server.Listen shows how. Without repeat, a new record that reuses an old sequence number is
+// acknowledged as a duplicate, and dropped.
 //
 // To use an engine without HTTP, create a topic through [Topics], append with [Engine.Commit], and read with
 // [Engine.Read]. Package store/batch encodes and decodes the records. A failure is an [*Error], whose code says
