@@ -207,7 +207,7 @@ type restoreSource struct {
 // if open fails.
 func (s *restoreSource) open(std *stdio, path string) error {
 	if path == "-" {
-		return s.openBackup(std.in, "")
+		return s.openBackup(std, std.in, "")
 	}
 
 	f, err := s.openFile(path)
@@ -221,7 +221,7 @@ func (s *restoreSource) open(std *stdio, path string) error {
 	if err := s.readChecksumFile(path + checksumFileSuffix); err != nil {
 		return err
 	}
-	return s.openBackup(f, path)
+	return s.openBackup(std, f, path)
 }
 
 func (s *restoreSource) openFile(path string) (*os.File, error) {

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -50,7 +51,7 @@ func TestRestoreUnpacksCompressedBackups(t *testing.T) {
 		"zstd from a pipe":         {"-", zst, "", nil, exitOK, restored},
 		"checksum of the original": {"b.gz", gz, "b.sha256", sum(backup), exitOK, restored},
 		"checksum of the file":     {"b.zst", zst, "b.zst.sha256", sum(zst), exitOK, restored},
-		"wrong checksum":           {"b.gz", gz, "b.sha256", sum(nil), exitDamaged, "SHA-256"},
+		"wrong checksum":           {"b.gz", gz, "b.sha256", sum(nil), exitDamaged, "b.sha256; either"},
 		"half a gzip file":         {"b", gz[:len(gz)/2], "", nil, exitDamaged, "cannot be unpacked with gzip"},
 		"only a gzip header":       {"b", gz[:4], "", nil, exitDamaged, "cannot be unpacked with gzip"},
 
@@ -75,6 +76,45 @@ func TestRestoreUnpacksCompressedBackups(t *testing.T) {
 		}
 		if _, err := os.Stat(filepath.Join(dir, "data", "oncelog.db")); (err == nil) != (c.code == exitOK) {
 			t.Errorf("%s: Stat of the store = %v, want a store only after a success", name, err)
+		}
+	}
+}
+
+func TestRestoreIgnoresTheChecksumOfANewerBackup(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t, "--auto-create-topics", "1")
+	file := filepath.Join(t.TempDir(), "nightly.db")
+	g.appendTexts("orders", "a", "b")
+	must(t, os.WriteFile(file+".gz", gzipBytes(t, []byte(g.oncelog("backup", "-"))), 0o600))
+	g.appendTexts("orders", "c")
+	g.oncelog("backup", file)
+
+	var output bytes.Buffer
+	code := runCommand(t.Context(), []string{"restore", file + ".gz", t.TempDir()}, nil, &output, &output)
+
+	for _, want := range []string{"2 records", "nightly.db.sha256 is ignored"} {
+		if code != exitOK || !strings.Contains(output.String(), want) {
+			t.Errorf("exit code %d with %q, want success with %q", code, &output, want)
+		}
+	}
+}
+
+func TestRestoreRefusesAZstdWindowThatExceedsItsMemory(t *testing.T) {
+	t.Parallel()
+	const magic, emptyBlock = "\x28\xb5\x2f\xfd", "\x01\x00\x00"
+	for name, header := range map[string]string{
+		"a window of 2 GiB":         "\x00\xa8",
+		"a single segment of 1 GiB": "\xa0\x00\x00\x00\x40",
+	} {
+		restore := exec.CommandContext(t.Context(), "oncelog", "restore", "-", t.TempDir())
+		restore.Env = append(os.Environ(), "GOMEMLIMIT=300MiB")
+		restore.Stdin = strings.NewReader(magic + header + emptyBlock)
+
+		output, _ := restore.CombinedOutput()
+
+		const want = "window of more than 100 MiB"
+		if code := restore.ProcessState.ExitCode(); code != exitFailure || !strings.Contains(string(output), want) {
+			t.Errorf("%s: exit code %d with %q, want %d with %q", name, code, output, exitFailure, want)
 		}
 	}
 }

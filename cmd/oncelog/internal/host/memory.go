@@ -19,6 +19,10 @@ var MemoryLimit = sync.OnceValue(func() int64 {
 	return min(debug.SetMemoryLimit(-1), cgroupMemoryLimit("/proc/self/cgroup", "/sys/fs/cgroup"), machineMemory())
 })
 
+// AllocationLimit is like [MemoryLimit], but also takes the limits of ulimit -d and ulimit -v into account. Those
+// count memory as soon as it is allocated, even if it is never used.
+func AllocationLimit() int64 { return min(MemoryLimit(), memoryResourceLimit()) }
+
 // cgroupMemoryLimit returns the lowest memory limit, in bytes, of the process's cgroup and its ancestors, or
 // math.MaxInt64 if there is none. self is the path of /proc/self/cgroup, and root is the cgroup mount point.
 func cgroupMemoryLimit(self, root string) int64 {

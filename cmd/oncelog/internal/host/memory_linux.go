@@ -15,3 +15,14 @@ func machineMemory() int64 {
 	}
 	return int64(info.Totalram) * int64(info.Unit)
 }
+
+func memoryResourceLimit() int64 {
+	lowest := uint64(math.MaxInt64)
+	for _, resource := range []int{unix.RLIMIT_DATA, unix.RLIMIT_AS} {
+		var limit unix.Rlimit
+		if unix.Getrlimit(resource, &limit) == nil {
+			lowest = min(lowest, limit.Cur)
+		}
+	}
+	return int64(lowest)
+}
