@@ -54,3 +54,23 @@ func TestNamesOfWebhooksAreReserved(t *testing.T) {
 		t.Errorf("CreateToken for hook:payments = %v, want an error that mentions webhooks", err)
 	}
 }
+
+// An engine may finish the write of a client that has disconnected, but not once its token is revoked.
+func TestEngineTellsADisconnectFromALaterRevocation(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	request, disconnect := context.WithCancel(t.Context())
+	ctx, done := e.authenticate(bearer(e.createToken(produceGrant("alice")))).Bind(request)
+	defer done()
+
+	disconnect()
+	<-ctx.Done()
+	if err := store.Behalf(ctx).StillMay(); err != context.Canceled { //nolint:errorlint // it must not be wrapped
+		t.Errorf("after the disconnect, StillMay = %v, want exactly context.Canceled", err)
+	}
+
+	e.revoke("alice")
+	if err := store.Behalf(ctx).StillMay(); !errors.Is(err, access.ErrEnded) {
+		t.Errorf("after the revocation, StillMay = %v, want ErrEnded", err)
+	}
+}

@@ -35,7 +35,8 @@ func (s *Store) listConsumerGroups(ctx context.Context) ([]string, error) {
 }
 
 // fetchOffsetsOfAllGroups returns the committed offsets of all consumers, by name. It covers one topic, or all topics if
-// only is nil. An isolated coordinator can respond with stale offsets, so nothing may be decided on the result.
+// only is nil, and leaves out the groups that this server may not read. An isolated coordinator can respond with stale
+// offsets, so nothing may be decided on the result.
 func (s *Store) fetchOffsetsOfAllGroups(
 	ctx context.Context,
 	only *topicMetadata,
@@ -58,27 +59,68 @@ func (s *Store) fetchOffsetsOfAllGroups(
 
 	byGroup := groupOffsetsByName{}
 	for chunk := range slices.Chunk(names, groupsPerRequest) {
-		req := kmsg.NewPtrOffsetFetchRequest()
-		for _, name := range chunk {
-			group := kmsg.NewOffsetFetchRequestGroup()
-			group.Group, group.Topics = name, slices.Clone(topics)
-			req.Groups = append(req.Groups, group)
-		}
+		offsets, err := s.fetchOffsetsOfGroups(ctx, chunk, topics)
 
-		resp, err := req.RequestWith(ctx, s.listClient)
+		// With Describe on the cluster, Kafka also lists the groups that this server may not read.
+		if errors.Is(err, kerr.GroupAuthorizationFailed) {
+			offsets, err = s.fetchOffsetsOfGroups(ctx, s.withoutForbiddenGroups(ctx, chunk), topics)
+		}
 		if err != nil {
 			return nil, toStoreError(err, "")
 		}
-		for i := range resp.Groups {
-			group := &resp.Groups[i]
-			err := kerr.ErrorForCode(group.ErrorCode)
-			if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // it may have been deleted since it was listed
-				return nil, toStoreError(err, "")
-			}
-			byGroup[group.Group] = committedOffsets(group)
-		}
+		maps.Copy(byGroup, offsets)
 	}
 	return byGroup, nil
+}
+
+// fetchOffsetsOfGroups returns the offsets of some groups in these topics, or in all if topics is nil.
+func (s *Store) fetchOffsetsOfGroups(
+	ctx context.Context,
+	names []string,
+	topics []kmsg.OffsetFetchRequestGroupTopic,
+) (groupOffsetsByName, error) {
+	byGroup := groupOffsetsByName{}
+	if len(names) == 0 {
+		return byGroup, nil
+	}
+
+	req := kmsg.NewPtrOffsetFetchRequest()
+	for _, name := range names {
+		group := kmsg.NewOffsetFetchRequestGroup()
+		group.Group, group.Topics = name, slices.Clone(topics)
+		req.Groups = append(req.Groups, group)
+	}
+	resp, err := req.RequestWith(ctx, s.listClient)
+	if err != nil {
+		return nil, err
+	}
+
+	for i := range resp.Groups {
+		group := &resp.Groups[i]
+		err := kerr.ErrorForCode(group.ErrorCode)
+		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // it may have been deleted since it was listed
+			return nil, err
+		}
+		byGroup[group.Group] = committedOffsets(group)
+	}
+	return byGroup, nil
+}
+
+// withoutForbiddenGroups returns the names, except those for which Kafka confirms that this server may not read them.
+// Ignoring the error of OffsetFetch would not do. The Kafka client reports only one error for all groups, so a
+// coordinator that is down would go unnoticed, and its consumers would be missing.
+func (s *Store) withoutForbiddenGroups(ctx context.Context, names []string) []string {
+	req := kmsg.FindCoordinatorRequest{CoordinatorKeys: names}
+	resp, err := req.RequestWith(ctx, s.listClient)
+	if err != nil {
+		return names
+	}
+
+	isForbidden := map[string]bool{}
+	for _, found := range resp.Coordinators {
+		isForbidden[found.Key] = found.ErrorCode == kerr.GroupAuthorizationFailed.Code
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return isForbidden[name] })
 }
 
 // committedOffsets returns the offsets that a group has. It leaves out those of topics that have been deleted, or that

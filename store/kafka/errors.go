@@ -122,11 +122,18 @@ func toStoreError(err error, message string) error {
 var errPermissionRevoked = errors.New("denied")
 
 func checkCallerStillAuthorized(u *store.Unit) error {
-	if err := u.StillMay(); err != nil {
+	switch err := u.StillMay(); err { //nolint:errorlint // a revocation wraps these errors; see [store.Caller]
+	case nil:
+		return nil
+	case context.Canceled, context.DeadlineExceeded:
+		return fmt.Errorf("%w: %w", errCallerGone, err)
+	default:
 		return fmt.Errorf("%w: %w", errPermissionRevoked, err)
 	}
-	return nil
 }
+
+// errCallerGone is the kind of errPermissionRevoked for a caller that has only stopped waiting.
+var errCallerGone = fmt.Errorf("%w, because its request has ended", errPermissionRevoked)
 
 func newShuttingDownError() error {
 	return store.Errorf(store.CodeDraining, "the server is shutting down")

@@ -223,6 +223,28 @@ func TestSecureKafkaUsualRights(t *testing.T) {
 	}
 }
 
+// With Describe on the cluster, Kafka lists the groups of other applications too.
+func TestSecureKafkaSkipsGroupsThatItMayNotRead(t *testing.T) {
+	t.Parallel()
+	k := testSecureCluster(t)
+	topic := k.addTopic(k.name, nil)
+	k.grant(k.name, literalACLs().Clusters(), kadm.OpDescribe)
+	k.grant(k.name, literalACLs().Topics(k.name).Groups(k.name+"-ours"), kadm.OpRead)
+
+	offsets := kadm.Offsets{}
+	offsets.AddOffset(k.name, 0, 0, -1)
+	for _, group := range []string{k.name + "-ours", k.name + "-theirs"} {
+		eventually(t, func() error { return k.admin.CommitAllOffsets(t.Context(), group, offsets) })
+	}
+
+	newServerProcess(t, k.addUser(kadm.ScramSha512)...).checkKafkaCalls(
+		kafkaCall{"GET " + topic + "/consumers", "", 200, k.name + "-ours"},
+		kafkaCall{"GET /topics?totals=true", "", 200, `"totals"`},
+		kafkaCall{"GET /findings?check=true", "", 200, ""},
+		kafkaCall{"GET " + topic + "/consumers/" + k.name + "-theirs", "", 403, "forbidden"},
+	)
+}
+
 // Each feature names the rights that it lacks, one after the other, and works with those in docs/cluster.md.
 func TestSecureKafkaNamesMissingRights(t *testing.T) {
 	t.Parallel()
