@@ -173,3 +173,12 @@ func (s *Store) QueuedJobs() (jobs, queues int) {
 
 // ProducerExpiry returns the brokers' expiry of producers, as the engine knows it now.
 func (s *Store) ProducerExpiry() time.Duration { return s.producerExpiry() }
+
+// SimulateUnreadableConfigs acts as if the cached metadata of a topic had been loaded without DescribeConfigs.
+func (s *Store) SimulateUnreadableConfigs(name string) {
+	topic := s.topics.getIfLoadedAfter(name, time.Time{})
+	topic.configErr, topic.brokerTime = errors.New("not authorized"), false
+}
+
+// SetOffsetsRetention acts as if the brokers had this offsets.retention.minutes.
+func (s *Store) SetOffsetsRetention(retention time.Duration) { s.offsetsRetention = retention }

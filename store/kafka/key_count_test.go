@@ -76,7 +76,7 @@ func TestCountsOfAStoppedGatewayAreDeletedWhenTheyExpire(t *testing.T) {
 	}
 }
 
-// A gateway that may not read the brokers' settings assumes that keys expire after a day.
+// A gateway that may not read the brokers' settings can assume too short an expiry.
 func TestGatewayWithAShorterExpiryKeepsTheCountsOfOthers(t *testing.T) {
 	informed, guessing := newTestKeyCounter(0, 7*24*time.Hour), newTestKeyCounter(0, 24*time.Hour)
 	informed.add(keyAsProducer, countingStart)
@@ -144,5 +144,47 @@ func TestOutdatedRecordDoesNotLowerACount(t *testing.T) {
 
 	if got := c.estimate(countingStart); got != 2 {
 		t.Errorf("the estimate is %d, want 2", got)
+	}
+}
+
+func TestCountsLastForTheLongestPossibleExpiry(t *testing.T) {
+	const day = 24 * time.Hour
+	for expiry, want := range map[producerExpiry]time.Duration{
+		{duration: day, isAssumed: true}: 7 * day,
+		{duration: 3 * day}:              3 * day,
+		{duration: time.Second}:          day,
+	} {
+		c := newTestKeyCounter(0, day)
+		c.add(keyAsProducer, countingStart)
+
+		c.followExpiry(expiry)
+
+		atEnd, later := c.estimate(countingStart.Add(want)), c.estimate(countingStart.Add(want+time.Hour))
+		if atEnd != 1 || later != 0 {
+			t.Errorf("%+v: the estimate is %d after %v, and %d an hour later; want 1 and 0", expiry, atEnd, want, later)
+		}
+	}
+}
+
+func TestCountedProducersAreBoundedAndExpire(t *testing.T) {
+	var c countedProducers
+	start := time.Now().Add(-24 * time.Hour)
+	for i, want := range []bool{true, false, true} {
+		after := time.Duration(i) * 40 * time.Minute
+		if got := c.add(producerPartitionKey{}, start.Add(after), time.Hour); got != want {
+			t.Errorf("after %v of an hour, add = %t, want %t", after, got, want)
+		}
+	}
+
+	for id := range int64(maxCountedProducers + 10) {
+		c.add(producerPartitionKey{id: id}, start, time.Hour)
+	}
+	if got := len(c.expiresAt); got != maxCountedProducers {
+		t.Errorf("%d producers are remembered, want %d", got, maxCountedProducers)
+	}
+
+	c.deleteExpired(t.Context())
+	if got := len(c.expiresAt); got != 0 {
+		t.Errorf("%d expired producers are remembered, want none", got)
 	}
 }

@@ -8,7 +8,7 @@ func (s *Store) Measures() []store.Measure {
 	return []store.Measure{
 		{
 			Name:  "kafka_keys",
-			Help:  "Estimate of the idempotency keys in the brokers' memory, from all gateways; a transaction counts as 4.",
+			Help:  "Estimate of the idempotency keys and producer ids in the brokers' memory, from all gateways.",
 			Value: keys,
 		},
 		{
