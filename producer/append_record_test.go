@@ -3,6 +3,7 @@ package producer_test
 import (
 	"crypto/sha256"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -105,4 +106,33 @@ func TestAppendReportsAnUnknownOutcomeAfterALostResponse(t *testing.T) {
 			t.Errorf("got the outcome %q of %v, want unknown", outcome, err)
 		}
 	})
+}
+
+// Kafka recognizes a repeat only in the partition of the original.
+func TestAppendSendsARepeatToTheSamePartition(t *testing.T) {
+	byKey, turn := batch.KeyPartition([]byte("order-17"), 3), 0
+	other := (byKey + 1) % 3
+
+	for name, c := range map[string]struct {
+		choose func() int
+		want   int
+	}{
+		"round robin":   {func() int { turn++; return turn % 3 }, byKey},
+		"ten at a time": {func() int { turn++; return turn / 10 % 3 }, byKey},
+		"random":        {func() int { return rand.IntN(3) }, byKey},
+		"no preference": {func() int { return -1 }, byKey},
+		"deterministic": {func() int { return other }, other},
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			p := w.producer(producer.WithPartitioner(func(producer.Record, int) int { return c.choose() }))
+			defer closeProducer(t, p)
+
+			for range 6 {
+				must[producer.Ack](t)(p.Append(t.Context(), producer.Record{Topic: "t", Value: []byte("a")}, "order-17"))
+			}
+			if got := len(w.appends(c.want)); got != 6 {
+				t.Errorf("%s: partition %d got %d requests, want all 6", name, c.want, got)
+			}
+		})
+	}
 }
