@@ -93,3 +93,56 @@ func TestResumeAsksForMissingPartitions(t *testing.T) {
 		w.mustImport(input, unchecked)
 	})
 }
+
+func TestResumeChecksThatEachPartitionIsComplete(t *testing.T) {
+	type counts [3]int // of the records in each partition
+	inputOf := func(c counts) (input []producer.Record) {
+		for partition, count := range c {
+			for _, value := range lines("line", 0, int64(count)) {
+				input = append(input, recTo(partition, value))
+			}
+		}
+		return input
+	}
+
+	oneRun, twoRuns := []counts{{3, 3, 0}}, []counts{{3, 0, 0}, {0, 3, 0}}
+	for name, c := range map[string]struct {
+		earlier  []counts
+		input    counts
+		complete bool
+	}{
+		"the same input":                        {oneRun, counts{3, 3, 0}, true},
+		"one partition is longer":               {oneRun, counts{3, 4, 0}, true},
+		"no input":                              {oneRun, counts{}, false},
+		"one record is missing":                 {oneRun, counts{3, 2, 0}, false},
+		"one is short and a later one longer":   {oneRun, counts{1, 5, 0}, false},
+		"one is short and an earlier longer":    {oneRun, counts{5, 2, 0}, false},
+		"one is short and another is new":       {oneRun, counts{3, 2, 1}, false},
+		"one is left out":                       {oneRun, counts{3, 0, 0}, false},
+		"one is left out and another is longer": {oneRun, counts{4, 0, 0}, true},
+		"one is left out and another is new":    {oneRun, counts{3, 0, 1}, true},
+		"another run's partition is left out":   {twoRuns, counts{3, 0, 0}, true},
+		"another run's partition is short":      {twoRuns, counts{4, 1, 0}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				logtest.Capture(t)
+				for _, run := range c.earlier {
+					w.mustImport(inputOf(run))
+				}
+
+				p := w.newImporter()
+				for _, r := range inputOf(c.input) {
+					p.Send(t.Context(), r)
+				}
+				if c.complete {
+					closeProducer(t, p)
+					return
+				}
+
+				wantErrorContaining(t, p.CloseTopic(t.Context(), "t"), producer.CodeSequenceOverlap, "ended too early")
+				wantErrorContaining(t, p.Close(t.Context()), producer.CodeSequenceOverlap, "ended too early")
+			})
+		})
+	}
+}
