@@ -8,7 +8,9 @@
 // wait for an id, the pool grows by one id at a time. A call that has waited for a second uses a random key instead.
 import { hasAnyCode, isRefusal, OncelogError } from "./errors.js";
 import { needsNewId, RestoreDetector } from "./identities.js";
-const maxIds = 8;
+/** The pool grows to this size whenever calls wait, and beyond it only if they wait long although appends succeed. */
+const usualMaxIds = 8;
+const maxIds = 64;
 const maxWaitMs = 1_000;
 /** Kafka stores an epoch in 16 bits. */
 const maxEpoch = 32_766;
@@ -19,9 +21,10 @@ export class IdPool {
     #server;
     #sendIds;
     #ids = new Set();
-    /** The calls that wait, oldest first, by the URL of their partition. */
+    /** The calls that wait, oldest first and each with the time at which it began, by the URL of their partition. */
     #waiting = new Map();
     #restores = new RestoreDetector();
+    #sizeLimit = usualMaxIds;
     #isGrowing = false;
     #growthPausedUntil = 0;
     #hasWarned = false;
@@ -42,7 +45,9 @@ export class IdPool {
             return undefined;
         const body = `{"pid":${loan.id.pid},"epoch":${loan.epoch},"baseSeq":0,"records":[${record}]}`;
         try {
-            return await this.#server.call("POST", url, { member: "baseOffset", deadline, upload: true, body });
+            const ack = await this.#server.call("POST", url, { member: "baseOffset", deadline, upload: true, body });
+            this.#raiseLimitIfWaitsAreLong(url);
+            return ack;
         }
         catch (error) {
             if (!hasAnyCode(error, needsNewId))
@@ -70,7 +75,7 @@ export class IdPool {
     }
     #waitForId(url) {
         return new Promise((resolve) => {
-            const waiters = this.#waiting.get(url) ?? new Set();
+            const waiters = this.#waiting.get(url) ?? new Map();
             const waiter = (loan) => {
                 clearTimeout(timer);
                 waiters.delete(waiter);
@@ -83,24 +88,31 @@ export class IdPool {
                 if (this.#ids.size > 0)
                     this.#warnOnce("all of its ids have been busy for a second; use send for high rates");
             }, maxWaitMs);
-            this.#waiting.set(url, waiters.add(waiter));
+            this.#waiting.set(url, waiters.set(waiter, performance.now()));
             void this.#grow();
         });
     }
     #lendToWaiters(url) {
-        for (const waiter of this.#waiting.get(url) ?? []) {
+        for (const [waiter] of this.#waiting.get(url) ?? []) {
             const loan = this.#borrow(url);
             if (!loan)
                 return;
             waiter(loan);
         }
     }
+    /** Only a success calls this. During an outage, more ids would use up a quota without shortening the waits. */
+    #raiseLimitIfWaitsAreLong(url) {
+        const [waitingSince = Infinity] = this.#waiting.get(url)?.values() ?? [];
+        if (performance.now() - waitingSince < maxWaitMs / 2)
+            return;
+        this.#sizeLimit = Math.min(Math.max(usualMaxIds, this.#ids.size + 1), maxIds);
+    }
     /** Adds ids for as long as calls wait. */
     async #grow() {
         if (this.#isGrowing)
             return;
         this.#isGrowing = true;
-        while (this.#waiting.size > 0 && this.#ids.size < maxIds && performance.now() >= this.#growthPausedUntil) {
+        while (this.#waiting.size > 0 && this.#ids.size < this.#sizeLimit && performance.now() >= this.#growthPausedUntil) {
             await this.#addId().catch((error) => this.#pauseGrowth(error));
             for (const url of this.#waiting.keys())
                 this.#lendToWaiters(url);
@@ -110,7 +122,7 @@ export class IdPool {
             return;
         // No id will become free, so the calls need not wait.
         for (const waiters of this.#waiting.values())
-            for (const waiter of waiters)
+            for (const [waiter] of waiters)
                 waiter();
     }
     async #addId() {

@@ -10,7 +10,9 @@ import { hasAnyCode, isRefusal, OncelogError } from "./errors.js";
 import { type Identities, needsNewId, RestoreDetector } from "./identities.js";
 import type { Schemas, Server } from "./server.js";
 
-const maxIds = 8;
+/** The pool grows to this size whenever calls wait, and beyond it only if they wait long although appends succeed. */
+const usualMaxIds = 8;
+const maxIds = 64;
 const maxWaitMs = 1_000;
 /** Kafka stores an epoch in 16 bits. */
 const maxEpoch = 32_766;
@@ -38,9 +40,10 @@ export class IdPool {
   readonly #server: Server;
   readonly #sendIds: Identities;
   readonly #ids = new Set<PooledId>();
-  /** The calls that wait, oldest first, by the URL of their partition. */
-  readonly #waiting = new Map<string, Set<Waiter>>();
+  /** The calls that wait, oldest first and each with the time at which it began, by the URL of their partition. */
+  readonly #waiting = new Map<string, Map<Waiter, number>>();
   readonly #restores = new RestoreDetector();
+  #sizeLimit = usualMaxIds;
   #isGrowing = false;
   #growthPausedUntil = 0;
   #hasWarned = false;
@@ -63,7 +66,9 @@ export class IdPool {
 
     const body = `{"pid":${loan.id.pid},"epoch":${loan.epoch},"baseSeq":0,"records":[${record}]}`;
     try {
-      return await this.#server.call("POST", url, { member: "baseOffset", deadline, upload: true, body });
+      const ack = await this.#server.call<Schemas["AppendResponse"]>("POST", url, { member: "baseOffset", deadline, upload: true, body });
+      this.#raiseLimitIfWaitsAreLong(url);
+      return ack;
     } catch (error) {
       if (!hasAnyCode(error, needsNewId)) throw error;
       this.#ids.clear(); // the other ids come from the same server, or are shared with the same copy of the program
@@ -88,7 +93,7 @@ export class IdPool {
 
   #waitForId(url: string): Promise<Loan | undefined> {
     return new Promise((resolve) => {
-      const waiters = this.#waiting.get(url) ?? new Set();
+      const waiters = this.#waiting.get(url) ?? new Map<Waiter, number>();
       const waiter: Waiter = (loan) => {
         clearTimeout(timer);
         waiters.delete(waiter);
@@ -100,17 +105,24 @@ export class IdPool {
         if (this.#ids.size > 0) this.#warnOnce("all of its ids have been busy for a second; use send for high rates");
       }, maxWaitMs);
 
-      this.#waiting.set(url, waiters.add(waiter));
+      this.#waiting.set(url, waiters.set(waiter, performance.now()));
       void this.#grow();
     });
   }
 
   #lendToWaiters(url: string): void {
-    for (const waiter of this.#waiting.get(url) ?? []) {
+    for (const [waiter] of this.#waiting.get(url) ?? []) {
       const loan = this.#borrow(url);
       if (!loan) return;
       waiter(loan);
     }
+  }
+
+  /** Only a success calls this. During an outage, more ids would use up a quota without shortening the waits. */
+  #raiseLimitIfWaitsAreLong(url: string): void {
+    const [waitingSince = Infinity] = this.#waiting.get(url)?.values() ?? [];
+    if (performance.now() - waitingSince < maxWaitMs / 2) return;
+    this.#sizeLimit = Math.min(Math.max(usualMaxIds, this.#ids.size + 1), maxIds);
   }
 
   /** Adds ids for as long as calls wait. */
@@ -118,7 +130,7 @@ export class IdPool {
     if (this.#isGrowing) return;
 
     this.#isGrowing = true;
-    while (this.#waiting.size > 0 && this.#ids.size < maxIds && performance.now() >= this.#growthPausedUntil) {
+    while (this.#waiting.size > 0 && this.#ids.size < this.#sizeLimit && performance.now() >= this.#growthPausedUntil) {
       await this.#addId().catch((error: unknown) => this.#pauseGrowth(error));
       for (const url of this.#waiting.keys()) this.#lendToWaiters(url);
     }
@@ -126,7 +138,7 @@ export class IdPool {
     if (this.#ids.size > 0) return;
 
     // No id will become free, so the calls need not wait.
-    for (const waiters of this.#waiting.values()) for (const waiter of waiters) waiter();
+    for (const waiters of this.#waiting.values()) for (const [waiter] of waiters) waiter();
   }
 
   async #addId(): Promise<void> {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { beforeEach, mock, test } from "node:test";
 import { Client, type ClientOptions } from "oncelog";
-import { gate, harness, ownServer, quiet, until, upTo } from "./harness.js";
+import { gate, harness, ownServer, quiet, stopClock, until, upTo } from "./harness.js";
 
 const brokers = process.env.ONCELOG_TEST_KAFKA;
 const { server, client, values, topic } = harness(...(brokers ? ["--kafka", brokers] : []));
@@ -63,14 +63,15 @@ test("calls in turn share one id", async () => {
   assert.deepEqual([idsOf(appends), appends.filter(({ key }) => key)], [1, []]);
 });
 
-test("concurrent calls share a few ids", async () => {
+test("concurrent calls share a few ids", async (t) => {
+  stopClock(t);
   const [name, { log, appends }] = [await newTopic(2), gateway()];
 
   const acks = await Promise.all(upTo(120).map(() => log.append(name, "same")));
 
   assert.equal(new Set(acks.map((ack) => JSON.stringify(ack))).size, 120);
   assert.deepEqual([(await values(name)).length, appends.filter(({ key }) => key)], [120, []]);
-  assert.ok(idsOf(appends) <= 8, `the calls used ${idsOf(appends)} ids, but the pool has at most 8`);
+  assert.ok(idsOf(appends) <= 8, `the calls used ${idsOf(appends)} ids, but short waits allow only 8`);
 });
 
 test("a retry is a duplicate", async () => {
@@ -171,6 +172,21 @@ test("the pool grows by one id at a time, and calls that have waited for a secon
 
   assert.deepEqual(idRequests, upTo(9).flatMap(() => ["sent", "answered"])); // one is for `send`
   assert.deepEqual([(await values(name)).length, appends.filter(({ key }) => key).length, warn.mock.callCount()], [13, 4, 1]);
+});
+
+test("the pool grows beyond eight ids if calls wait long although appends succeed", async (t) => {
+  const [name, clock, first, others] = [await newTopic(), stopClock(t), gate(), gate()];
+  const { log, appends } = gateway((url, send) => (isAppend(url) ? (appends.length === 1 ? first : others).then(send) : send()));
+  const acks = upTo(10).map((n) => log.append(name, n));
+  await until(() => appends.length === 8);
+
+  clock.now += 600;
+  first.open();
+  await until(() => appends.length === 10);
+  others.open();
+  await Promise.all(acks);
+
+  assert.deepEqual([idsOf(appends), appends.filter(({ key }) => key)], [9, []]);
 });
 
 test("a call does not wait for a slow id, which later calls use", async () => {
