@@ -1,3 +1,4 @@
+import { Combiner } from "./combiner.js";
 import { hasAnyCode, hasCode, invalid, OncelogError, stopped } from "./errors.js";
 import { Lane } from "./lane.js";
 import { encode, route } from "./record.js";
@@ -33,7 +34,7 @@ export class Producer {
             return topics.forget(lane.topic);
         };
         const explain = (lane, error) => this.#resumer?.explain(lane.topic, lane.partition, error) ?? error;
-        this.#shared = { server, topics, backlog, explain, ids: this.#ids, onClosed };
+        this.#shared = { server, combiner: new Combiner(server), topics, backlog, explain, ids: this.#ids, onClosed };
     }
     send(topic, value, options) {
         if (this.#closed)

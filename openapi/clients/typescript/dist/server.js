@@ -26,7 +26,7 @@ export function pause(ms, signal) {
     });
 }
 /** The server refuses such a body every time, so no earlier attempt can have been stored either. */
-const blamesARecord = ({ problem }) => problem?.errors?.some(({ pointer }) => pointer.includes("/records/"));
+export const blamesARecord = ({ problem }) => problem?.errors?.some(({ pointer }) => pointer.includes("/records/"));
 /** The server has forgotten earlier batches, so a retry cannot help. An earlier attempt may be stored all the same. */
 const gap = "out-of-order-sequence";
 /**
@@ -43,6 +43,7 @@ export class Server {
     #options;
     /** The number of requests that have failed and are being retried. */
     #retrying = 0;
+    #offersAppends = false;
     constructor(url, options) {
         const { base, authorization } = connect(url, options.token);
         this.#url = base;
@@ -59,12 +60,18 @@ export class Server {
     get failing() {
         return this.#retrying > 0;
     }
+    /** Tells whether the last acknowledgement has offered POST /appends. A program's own fetch may not expect that route. */
+    get offersAppends() {
+        return this.#offersAppends && !this.#options.fetch;
+    }
     /** Sends a request once. */
     async attempt(method, path, request) {
         let retryAfterMs = 0;
         const send = async () => {
             const { answer, text } = await this.#fetch(method, path, request);
             retryAfterMs = 1000 * (Number(answer.headers.get("Retry-After")) || 0);
+            if (answer.ok && path.endsWith("/batches"))
+                this.#offersAppends = Boolean(answer.headers.get("Oncelog-Appends"));
             return read(answer, text, request.member);
         };
         try {

@@ -1,5 +1,6 @@
 // The producer: it puts each record into the lane of its partition, which sends it in the background.
 import type { Backlog, Sent } from "./backlog.js";
+import { Combiner } from "./combiner.js";
 import { hasAnyCode, hasCode, invalid, OncelogError, stopped } from "./errors.js";
 import type { Identities, Place } from "./identities.js";
 import { Lane, type Shared } from "./lane.js";
@@ -49,7 +50,7 @@ export class Producer {
       return topics.forget(lane.topic);
     };
     const explain = (lane: Lane, error: unknown) => this.#resumer?.explain(lane.topic, lane.partition, error) ?? error;
-    this.#shared = { server, topics, backlog, explain, ids: this.#ids, onClosed };
+    this.#shared = { server, combiner: new Combiner(server), topics, backlog, explain, ids: this.#ids, onClosed };
   }
 
   send(topic: string, value: unknown, options: SendOptions): Promise<Ack> {

@@ -1,10 +1,12 @@
 import type { Backlog, Sent } from "./backlog.js";
+import type { Combiner } from "./combiner.js";
 import { type Identities, type Place } from "./identities.js";
 import { type Server } from "./server.js";
 import type { Shape, Topics } from "./topics.js";
 /** What the lanes of a client share. */
 export interface Shared {
     server: Server;
+    combiner: Combiner;
     topics: Topics;
     backlog: Backlog;
     /** Returns the error that the program gets for a failed batch. */

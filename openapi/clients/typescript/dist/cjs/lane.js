@@ -2,6 +2,7 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Lane = void 0;
 const errors_js_1 = require("./errors.js");
+const gather_js_1 = require("./gather.js");
 const identities_js_1 = require("./identities.js");
 const server_js_1 = require("./server.js");
 const maxInFlight = 5;
@@ -9,8 +10,6 @@ const maxBatch = 1_000;
 const maxBatchChars = 512 << 10;
 /** Kafka has no higher epoch. */
 const maxEpoch = 32_766;
-/** How many promises may lie between a record's outcome and its caller's next record, if that is to join the same batch. */
-const gatherTicks = 16;
 class Lane {
     topic;
     partition;
@@ -33,11 +32,17 @@ class Lane {
     #failure;
     /** The topic has refused the last batch for that reason. */
     #closed = false;
+    /**
+     * False if the last batch has failed, or if the topic may be missing, because a combined request does not create it. The next
+     * batch is then sent alone, so that its failure does not pause combining for the other partitions.
+     */
+    #expectsSuccess;
     constructor(shared, topic, partition, { maxBatchBytes }) {
         this.#shared = shared;
         this.topic = topic;
         this.partition = partition;
         this.#maxChars = Math.min(maxBatchChars, maxBatchBytes / 3); // UTF-8 has up to 3 bytes for each
+        this.#expectsSuccess = shared.topics.exists(topic);
     }
     add(sent) {
         this.#waiting.push(sent);
@@ -47,7 +52,7 @@ class Lane {
     }
     async #work() {
         while (this.#waiting.length > 0) {
-            await gather(this.#waiting);
+            await (0, gather_js_1.gather)(() => this.#waiting.length, maxBatch);
             this.#flight.push(this.#take());
             for (let oldest = this.#flight[0]; oldest; oldest = this.#flight[0]) {
                 try {
@@ -73,7 +78,7 @@ class Lane {
             count++;
         }
         this.#waitingChars -= chars;
-        return { records: this.#waiting.splice(0, count) };
+        return { records: this.#waiting.splice(0, count), isNew: true };
     }
     /** Sends full batches behind those in flight. Fewer records wait for the answers, so that they share one request. */
     #sendAhead() {
@@ -94,12 +99,17 @@ class Lane {
         }
     }
     /** Numbers a batch to follow those `ahead` of it, and sends it once. */
-    #send({ records }, ahead) {
-        const baseSeq = ahead.reduce((seq, batch) => seq + batch.records.length, this.#nextSeq);
+    #send(batch, ahead) {
+        const { records, isNew = false } = batch;
+        const baseSeq = ahead.reduce((seq, earlier) => seq + earlier.records.length, this.#nextSeq);
         const json = records.map(({ record }) => record.json).join();
         const body = `{"pid":${this.#identity?.pid},"epoch":${this.#identity?.epoch},"baseSeq":${baseSeq},"records":[${json}]}`;
         const request = { member: "nextSeq", deadline: 0, upload: true, body, bookmark: records.at(-1)?.record.bookmark };
-        const first = { request, attempt: this.#shared.server.attempt("POST", this.#url, request), early: ahead.length > 0, failed: false };
+        const numbered = { topic: this.topic, partition: this.partition, baseSeq, count: records.length, url: this.#url, request };
+        const early = ahead.length > 0;
+        const mayCombine = isNew && !early && this.#expectsSuccess;
+        const first = { request, attempt: this.#shared.combiner.attempt(numbered, mayCombine), early, failed: false };
+        batch.isNew = false;
         first.attempt.then((attempt) => {
             first.failed = "error" in attempt;
         });
@@ -139,6 +149,7 @@ class Lane {
     #resolve(oldest, stored) {
         this.#flight.shift();
         this.#closed = this.#renumbered = false;
+        this.#expectsSuccess = true;
         this.place = { nextSeq: this.#nextSeq + oldest.records.length, lastOffset: stored.lastOffset };
         this.#acknowledge(oldest, stored);
     }
@@ -155,6 +166,7 @@ class Lane {
     /** Goes on after the oldest batch has failed, in a way that sending it again cannot fix. */
     async #recover(oldest, error) {
         const { records } = oldest;
+        this.#expectsSuccess = false;
         if (error instanceof errors_js_1.OncelogError) {
             const { code, problem } = error;
             if (code === "producer-expired" && typeof problem?.lastSeq === "number" && problem.lastEpoch === this.#identity?.epoch) {
@@ -260,17 +272,6 @@ class Lane {
     }
 }
 exports.Lane = Lane;
-/**
- * Waits while callers keep adding records in this turn of the event loop. Otherwise the first would go alone, and the
- * others would wait for its answer. It uses no timer, which would add a delay, and never fires under a test's fake timers.
- */
-async function gather(waiting) {
-    for (let quiet = 0; quiet < gatherTicks && waiting.length < maxBatch;) {
-        const before = waiting.length;
-        await undefined;
-        quiet = waiting.length > before ? 0 : quiet + 1;
-    }
-}
 const blamesNumbers = (error) => (0, errors_js_1.isRefusal)(error) && (0, errors_js_1.hasAnyCode)(error, identities_js_1.needsNewId);
 const isBadContent = (error) => (0, errors_js_1.isRefusal)(error) && (0, errors_js_1.blamesContent)(error) && !blamesNumbers(error);
 function closed(topic) {

@@ -1,6 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Producer = void 0;
+const combiner_js_1 = require("./combiner.js");
 const errors_js_1 = require("./errors.js");
 const lane_js_1 = require("./lane.js");
 const record_js_1 = require("./record.js");
@@ -36,7 +37,7 @@ class Producer {
             return topics.forget(lane.topic);
         };
         const explain = (lane, error) => this.#resumer?.explain(lane.topic, lane.partition, error) ?? error;
-        this.#shared = { server, topics, backlog, explain, ids: this.#ids, onClosed };
+        this.#shared = { server, combiner: new combiner_js_1.Combiner(server), topics, backlog, explain, ids: this.#ids, onClosed };
     }
     send(topic, value, options) {
         if (this.#closed)

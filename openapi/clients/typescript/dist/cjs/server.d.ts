@@ -15,6 +15,8 @@ export interface ServerOptions {
 export declare function path(...parts: (string | number)[]): string;
 /** Waits, but only until the signal is aborted. */
 export declare function pause(ms: number, signal?: AbortSignal): Promise<void>;
+/** The server refuses such a body every time, so no earlier attempt can have been stored either. */
+export declare const blamesARecord: ({ problem }: OncelogError) => boolean | undefined;
 export interface Request {
     /** A member that a valid answer has; null if that is a 204. */
     member: string | null;
@@ -49,6 +51,8 @@ export declare class Server {
     /** In the time of performance.now, which nobody can set. */
     deadline(): number;
     get failing(): boolean;
+    /** Tells whether the last acknowledgement has offered POST /appends. A program's own fetch may not expect that route. */
+    get offersAppends(): boolean;
     /** Sends a request once. */
     attempt<T>(method: string, path: string, request: Request): Promise<Attempt<T>>;
     /** Sends a request and retries it until the deadline. If the caller has made the `first` attempt, it goes on from there. */

@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Server = void 0;
+exports.Server = exports.blamesARecord = void 0;
 exports.path = path;
 exports.pause = pause;
 // Requests to the server, with retries.
@@ -32,6 +32,7 @@ function pause(ms, signal) {
 }
 /** The server refuses such a body every time, so no earlier attempt can have been stored either. */
 const blamesARecord = ({ problem }) => problem?.errors?.some(({ pointer }) => pointer.includes("/records/"));
+exports.blamesARecord = blamesARecord;
 /** The server has forgotten earlier batches, so a retry cannot help. An earlier attempt may be stored all the same. */
 const gap = "out-of-order-sequence";
 /**
@@ -48,6 +49,7 @@ class Server {
     #options;
     /** The number of requests that have failed and are being retried. */
     #retrying = 0;
+    #offersAppends = false;
     constructor(url, options) {
         const { base, authorization } = (0, connect_js_1.connect)(url, options.token);
         this.#url = base;
@@ -64,12 +66,18 @@ class Server {
     get failing() {
         return this.#retrying > 0;
     }
+    /** Tells whether the last acknowledgement has offered POST /appends. A program's own fetch may not expect that route. */
+    get offersAppends() {
+        return this.#offersAppends && !this.#options.fetch;
+    }
     /** Sends a request once. */
     async attempt(method, path, request) {
         let retryAfterMs = 0;
         const send = async () => {
             const { answer, text } = await this.#fetch(method, path, request);
             retryAfterMs = 1000 * (Number(answer.headers.get("Retry-After")) || 0);
+            if (answer.ok && path.endsWith("/batches"))
+                this.#offersAppends = Boolean(answer.headers.get("Oncelog-Appends"));
             return read(answer, text, request.member);
         };
         try {
@@ -94,7 +102,7 @@ class Server {
                 request.signal?.throwIfAborted();
                 if (!(error instanceof errors_js_1.OncelogError))
                     throw error;
-                maybeApplied = (maybeApplied || error.outcome !== "not-applied") && !blamesARecord(error);
+                maybeApplied = (maybeApplied || error.outcome !== "not-applied") && !(0, exports.blamesARecord)(error);
                 if (request.upload && error.retryable && error.status !== 0)
                     copyMayLand = true;
                 const delay = Math.max(Math.min(100 * 2 ** retries, 2000) * (0.8 + 0.4 * Math.random()), retryAfterMs);

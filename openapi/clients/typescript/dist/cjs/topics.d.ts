@@ -17,6 +17,8 @@ export declare class Topics {
     get(topic: string, signal?: AbortSignal): Promise<Shape>;
     /** Returns what `get` would resolve to, if that is known already. */
     peek(topic: string): Shape | undefined;
+    /** Tells whether the server has described the topic. */
+    exists(topic: string): boolean;
     /** Makes the next call of `get` ask again. Those that are waiting get their answer first. */
     forget(topic: string): Promise<void>;
 }
