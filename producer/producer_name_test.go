@@ -131,9 +131,11 @@ func TestNamedProducerThroughLostResponses(t *testing.T) {
 
 func TestAnotherSourceUnderTheSameName(t *testing.T) {
 	url := served.Topics(t, 2, "t")
-	if err := sendLines(t, newNamed(t, url), lines("file", 0, 10)); err != nil {
+	// The lines must form one batch. Otherwise Next can skip all of the shorter input, and nothing is compared.
+	if err := sendLines(t, newNamed(t, url, producer.WithLinger(time.Minute)), lines("file", 0, 10)); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, end := range map[string]int64{"same length": 10, "longer": 2000, "shorter": 5} {
 		p := newNamed(t, url, producer.WithBatchBytes(100))
 		err := sendLines(t, p, lines("other", p.Next("t", 1), end))

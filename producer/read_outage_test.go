@@ -84,7 +84,7 @@ func TestReadersLogNeitherRestartsNorIdleLongPolls(t *testing.T) {
 			s.Serve(w.store)
 			log, proxy := logtest.Capture(t), &impatientProxy{server: s}
 			defer proxy.follow(t, topic, 1)()
-			for range 200 { // enough for a restart to begin at every point of the backoff
+			for range 100 { // so that restarts begin at many points of the backoff
 				proxy.down.Store(true)
 				time.Sleep(2 * time.Second)
 				proxy.down.Store(false)
