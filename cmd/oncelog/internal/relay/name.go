@@ -30,10 +30,7 @@ func (r *relay) claimName(ctx context.Context) error {
 	return nil
 }
 
-// describeName returns the name's state on the target, or nil if the target does not know the name. It fails if the
-// name has been claimed since this relay's claim.
-//
-// A refused append cannot tell that, because a target that was rolled back to an older epoch refuses it in the same way.
+// describeName returns the name's state on the target, or nil if the target does not know the name.
 func (r *relay) describeName(ctx context.Context) (*openapi.Producer, error) {
 	var now openapi.Producer
 	err := r.target.retry(ctx, func() (err error) {
@@ -46,13 +43,44 @@ func (r *relay) describeName(ctx context.Context) (*openapi.Producer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", r.To, err)
 	}
+	return &now, nil
+}
 
-	claimedSince := now.PID != r.claim.PID || now.Epoch != nil && *now.Epoch > *r.claim.Epoch
-	if claimedSince {
-		return nil, fmt.Errorf("fenced: another relay or producer has claimed the name %s in %s; "+
+// isSuperseded reports whether the name, as describeName has returned it, has a newer epoch or another ID than in this
+// relay's claim. The cause is either another claim, or a restore of the target, which raises all epochs.
+//
+// A refused append cannot tell that, because a target that was rolled back to an older epoch refuses it in the same way.
+func (r *relay) isSuperseded(now *openapi.Producer) bool {
+	return now != nil && (now.PID != r.claim.PID || now.Epoch != nil && *now.Epoch > *r.claim.Epoch)
+}
+
+// checkMayReclaim fails if another program has taken the name since this relay's claim, because two relays that each
+// took the name back would fence each other forever. It also reports whether the target has been restored since.
+func (r *relay) checkMayReclaim(ctx context.Context) (restored bool, err error) {
+	now, err := r.describeName(ctx)
+	if err != nil {
+		return false, err
+	}
+
+	// The topics are read after the name, so that they show any restore that has changed it.
+	replaced := false
+	for i := range r.claimedTopics {
+		before := &r.claimedTopics[i]
+		topic, err := r.loadTargetTopic(ctx, before.Name)
+		if err != nil && !errors.Is(err, producer.CodeUnknownTopic) {
+			return false, fmt.Errorf("%s: %w", r.To, err)
+		}
+		restored = restored || topic.RestoredAt != "" && topic.RestoredAt != before.RestoredAt
+		replaced = replaced || topic.ID != before.ID // as after the restore of a backup that is older than the topic
+	}
+
+	if restored {
+		r.logf("%s has been restored from a backup, and gets the records that it has lost again", r.To)
+	} else if r.isSuperseded(now) && !replaced {
+		return false, fmt.Errorf("fenced: another relay or producer has claimed the name %s in %s; "+
 			"run only one relay with each name, and give each source its own", r.Name, r.To)
 	}
-	return &now, nil
+	return restored, nil
 }
 
 // checkName ends the session if the relay was fenced, or if the target has lost batches that it had acknowledged. An
@@ -70,6 +98,9 @@ func (s *session) checkName(ctx context.Context) error {
 	}
 	if now == nil {
 		return restartf("%s no longer knows the name %s", s.To, s.Name)
+	}
+	if s.isSuperseded(now) {
+		return restartf("the name %s has a new epoch in %s", s.Name, s.To)
 	}
 
 	stored := nextSequences(now)
@@ -130,7 +161,8 @@ func (r *relay) loadBookmarks(ctx context.Context, topics []openapi.Topic) (map[
 		if mark.topicID != id {
 			return nil, fmt.Errorf("in %s, the name %s belongs to another source: it has relayed topic %s from "+
 				"another server, or before the topic was deleted and created again; "+
-				"relay this topic with another --name", r.To, r.Name, item.Topic)
+				"give this topic a relay with another --name, and keep the name for any topics that it has relayed from "+
+				"this source, which a new name would store again", r.To, r.Name, item.Topic)
 		}
 		found[topicPartition{item.Topic, item.Partition}] = storedBookmark{mark, item.NextSeq}
 	}

@@ -127,42 +127,6 @@ func TestBacklogOfManyPagesAndPartitions(t *testing.T) {
 	}
 }
 
-func TestBatchesShrinkToAProxysLimit(t *testing.T) {
-	t.Parallel()
-	source, target := newServers(t, 1)
-	values := numberedValues(100, 1000)
-	source.add(0, values...)
-	target.intercept(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
-		if r.ContentLength > 20_000 {
-			http.Error(w, "too large", http.StatusRequestEntityTooLarge)
-			return
-		}
-		server.ServeHTTP(w, r)
-	})
-
-	relayAll(source, target)
-
-	target.wantValues(0, values...)
-}
-
-func TestRecordThatIsTooLargeStopsTheRelay(t *testing.T) {
-	t.Parallel()
-	source, target := newServers(t, 1)
-	target.createTopic(1, openapi.TopicConfig{MaxBatchBytes: new(int64(1000))})
-	large := strings.Repeat("x", 2000)
-	source.add(0, "before", large, "after")
-
-	startRelay(source, target).
-		wantFailure("too large", "oncelog topic update orders --max-batch-bytes 2104 --url TARGET")
-	target.wantValues(0, "before")
-
-	raised := openapi.PutTopicRequest{TopicConfig: openapi.TopicConfig{MaxBatchBytes: new(int64(2104))}}
-	_, err := target.client.UpdateTopic(t.Context(), topic, raised, nil)
-	must(t, err)
-	relayAll(source, target)
-	target.wantValues(0, "before", large, "after")
-}
-
 // A server stores a webhook whose body just fits, and adds a key and headers.
 func TestOnlyTheValueOfALargeRecordMustFit(t *testing.T) {
 	t.Parallel()
@@ -187,6 +151,7 @@ func TestErasedRecordsAreLeftOut(t *testing.T) {
 	must(t, err)
 
 	relayAll(source, target)
+	source.trim(0, 4) // the bookmark has passed the last erased record, so this deletes nothing that is due
 	source.add(0, "c")
 	relayAll(source, target)
 

@@ -23,6 +23,9 @@ type history struct {
 	topicStarted bool
 	// mayUseConsumer is true if the operator has allowed the partition to begin at the consumer's position.
 	mayUseConsumer bool
+	// lostByRestore is true if the name had relayed the whole partition, and the target was then restored from a backup
+	// that has none of those records.
+	lostByRestore bool
 }
 
 // A start is where a session begins in a partition.
@@ -69,9 +72,9 @@ func (r *relay) findStartWithoutBookmark(ctx context.Context, h *history) (start
 	// A first run takes whatever the source still has. But each session commits all partitions before its first append,
 	// so in a topic that has begun, a partition without a commit was added later, and all its records are due.
 	offset := first.earliest
-	if h.consumer != nil {
+	if h.consumer != nil && !h.lostByRestore {
 		offset = *h.consumer
-	} else if h.topicStarted {
+	} else if h.topicStarted || h.lostByRestore {
 		offset = 0
 	}
 
@@ -82,8 +85,8 @@ func (r *relay) findStartWithoutBookmark(ctx context.Context, h *history) (start
 		return r.startAtConsumer(ctx, h)
 	case offset > first.earliest:
 		return start{}, &undecidedError{fmt.Sprintf("%s: the consumer %s is at offset %d, but %s has no bookmark, "+
-			"so it may have forgotten the name %s; --from-consumer goes on at that offset; "+
-			"if the target should get the earlier records too, first run: %s",
+			"so it may have forgotten the name %s, or have been restored; --from-consumer goes on at that offset; "+
+			"if the target lacks the earlier records, first run: %s",
 			h.topicPartition, ConsumerName(r.Name), offset, r.To, r.Name, r.seekCommand(h, producer.Earliest))}
 	case h.nextSeq > 0:
 		return start{}, &undecidedError{fmt.Sprintf("%s: the name %s has stored records in %s without a bookmark; "+
@@ -114,9 +117,13 @@ func (r *relay) findStartAfterLoss(ctx context.Context, h *history, refusal erro
 	if errors.Is(refusal, producer.CodeRecordsTrimmed) {
 		return start{}, r.newDeletedError(h, h.bookmark.offset, next)
 	}
+
+	// The source has lost the idempotency keys with the records, so it would store a resent event as a new one.
+	lastArrival := time.UnixMilli(h.bookmark.arrivalMs).UTC().Format(time.RFC3339Nano)
 	return start{}, &undecidedError{fmt.Sprintf("%s: %s has lost records that the relay had read, as after a restore "+
-		"or a rollback of its disk; to go on with the first record that the target lacks, run: %s",
-		h.topicPartition, r.From, r.seekCommand(h, next))}
+		"or a rollback of its disk; the last relayed record arrived there at %s, so resend or redeliver only later "+
+		"events, or the target stores them twice; to go on with the first record that the target lacks, run: %s",
+		h.topicPartition, r.From, lastArrival, r.seekCommand(h, next))}
 }
 
 func (r *relay) startAtConsumer(ctx context.Context, h *history) (start, error) {

@@ -1,10 +1,12 @@
 package relay
 
 import (
+	"net/http"
 	"testing"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
 )
 
 func TestFirstRunBeginsAtTheEarliestRecord(t *testing.T) {
@@ -161,6 +163,89 @@ func TestRolledBackTargetGetsItsRecordsAgain(t *testing.T) {
 			r.stop()
 		})
 	}
+}
+
+func TestRestoredSourceWarnsAgainstResending(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 1)
+	source.add(0, "a")
+	restore := source.backUp()
+	source.add(0, "lost")
+	relayAll(source, target)
+	lost, err := source.client.ReadBatches(t.Context(), topic, 0, producer.Read{Offset: "1"})
+	must(t, err)
+
+	restore()
+
+	arrival := lost.Batches[0].AppendedAt.UTC().Format(time.RFC3339Nano)
+	startRelay(source, target).wantFailure("arrived there at "+arrival, "resend or redeliver only later events")
+}
+
+// A restore raises the name's epoch, as the claim of a second relay does.
+func TestRestoredTargetGetsItsRecordsAgain(t *testing.T) {
+	t.Parallel()
+	for when, check := range map[string]time.Duration{"while idle": testIntervals.check, "at an append": time.Hour} {
+		t.Run(when, func(t *testing.T) {
+			t.Parallel()
+			source, target := newServers(t, 2)
+			source.add(0, "a")
+			r := startRelay(source, target, func(_ *Config, every *intervals) { every.check = check })
+			target.wantValues(0, "a")
+			restore := target.backUp()
+			source.add(0, "b")
+			source.add(1, "x") // the backup has no bookmark for this partition
+			eventually(t, "the consumer has no lag", func() bool { return source.lag() == 0 })
+
+			restore()
+			if when == "while idle" {
+				target.wantValues(0, "a", "b")
+			}
+			source.add(0, "c")
+			target.wantValues(0, "a", "b", "c")
+			target.wantValues(1, "x")
+
+			// The restore explains only one new epoch.
+			_, err := target.client.ClaimProducer(t.Context(), name)
+			must(t, err)
+			source.add(0, "d")
+			r.wantFailure("fenced: another relay")
+		})
+	}
+}
+
+func TestRestoredTargetDoesNotGetRecordsThatWereLeftOut(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 1)
+	source.add(0, "old")
+	source.seek(0, 1)
+	r := startRelay(source, target, fromConsumer)
+	r.awaitOutput("relaying")
+	restore := target.backUp()
+	source.add(0, "new")
+	eventually(t, "the consumer has no lag", func() bool { return source.lag() == 0 })
+
+	restore()
+
+	r.wantFailure("TARGET has no bookmark", "or have been restored")
+	target.wantValues(0)
+}
+
+// Going on from a bookmark that later batches have passed would repeat them.
+func TestStopsIfAProxyHasDroppedLaterBookmarks(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 1)
+	source.add(0, "a")
+	relayAll(source, target)
+	target.intercept(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		r.Header.Del("Producer-Bookmark")
+		server.ServeHTTP(w, r)
+	})
+	source.add(0, "b")
+	relayAll(source, target)
+
+	startRelay(source, target).wantFailure("TARGET has no bookmark")
+
+	target.wantValues(0, "a", "b")
 }
 
 func TestNameOfAnotherSourceIsRefusedWithoutFencingItsRelay(t *testing.T) {

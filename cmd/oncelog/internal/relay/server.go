@@ -27,13 +27,23 @@ type server struct {
 
 // retry calls try until it succeeds, fails permanently, or ctx ends. try must be safe to repeat.
 func (s *server) retry(ctx context.Context, try func() error) error {
+	return s.retryIf(ctx, s.isTemporary, try)
+}
+
+// retryOptional is retry for a request that the relay can do without. It gives up if a proxy refuses the request,
+// because that proxy may pass only the routes that are needed to move records.
+func (s *server) retryOptional(ctx context.Context, try func() error) error {
+	return s.retryIf(ctx, func(e *producer.Error) bool { return e.Retryable }, try)
+}
+
+func (s *server) retryIf(ctx context.Context, isTemporary func(*producer.Error) bool, try func() error) error {
 	var firstFailure time.Time
 	var stalled bool
 
 	err := producer.Retry(ctx, func() error {
 		err := try()
 		e, ok := errors.AsType[*producer.Error](err)
-		if !ok || ctx.Err() != nil || !s.isTemporary(e) {
+		if !ok || ctx.Err() != nil || !isTemporary(e) {
 			return err
 		}
 		e.Retryable = true

@@ -167,7 +167,7 @@ func TestSharesATopicWithOtherRelaysAndWriters(t *testing.T) {
 	second := newTestServer(t)
 	second.createTopic(1, openapi.TopicConfig{})
 	startRelay(first, target)
-	startRelay(second, target, func(c *Config, _ *intervals) { c.Name = "other" })
+	startRelay(second, target, named("other"))
 
 	first.add(0, "a")
 	target.wantValues(0, "a")

@@ -1,0 +1,145 @@
+package relay
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/advice"
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/inventory"
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+)
+
+// This file looks for other relays between the same two servers. It recognizes them by their bookmarks, which contain
+// the ID of the topic that they read. A token may not be allowed to see those, so a check that fails is only logged.
+
+// checkNoLoop fails if a relay has appended the target's topic to one of the given partitions of the source. Two
+// relays in opposite directions would send each record back and forth without end.
+func (s *session) checkNoLoop(ctx context.Context, to *openapi.Topic, partitions ...int) error {
+	reverse, err := s.findReverseRelay(ctx, to, partitions)
+	switch {
+	case reverse != "":
+		return fmt.Errorf("the relay %s appends topic %s from %s to %s, so relaying it back would multiply its "+
+			"records without end; check the order of the URLs, or give each direction its own topic; "+
+			"if that relay is stopped permanently, seek the consumer %s past its records, add --from-consumer, and run: %s",
+			reverse, to.Name, s.To, s.From, ConsumerName(s.Name), advice.Command("producers delete", "--url "+s.From, reverse))
+	case err != nil && ctx.Err() == nil:
+		s.warnOnce("loop", to.Name, "cannot check whether another relay appends topic %s in the opposite direction, "+
+			"which would multiply its records; that check needs the consume scope for all topics of %s: %v",
+			to.Name, s.From, err)
+	}
+	return ctx.Err()
+}
+
+// A topicWriter is a named producer that has appended to a topic of the source.
+type topicWriter struct {
+	topic, name string
+	pid         int64
+}
+
+// findReverseRelay returns the name of a relay from the target's topic to the source's partitions, or "".
+func (s *session) findReverseRelay(ctx context.Context, to *openapi.Topic, partitions []int) (string, error) {
+	lists, err := fanout.Map(ctx, partitions, func(n int) ([]topicWriter, error) {
+		return s.listUncheckedWriters(ctx, topicPartition{to.Name, n})
+	})
+	if err != nil {
+		return "", err
+	}
+
+	writers := slices.Concat(lists...)
+	slices.SortFunc(writers, func(a, b topicWriter) int { return strings.Compare(a.name, b.name) })
+	writers = slices.Compact(writers)
+
+	isReverse, err := fanout.Map(ctx, writers, func(w topicWriter) (bool, error) {
+		// Only its owner may look up a producer by name, but any reader of all topics may do so by ID.
+		offsets, err := loadRelayedOffsets(ctx, s.source, s.Source, strconv.FormatInt(w.pid, 10), to)
+		if err == nil && len(offsets) == 0 {
+			s.checkedWriters.Store(w, true)
+		}
+		return len(offsets) > 0, err
+	})
+	if i := slices.Index(isReverse, true); i >= 0 {
+		return writers[i].name, nil
+	}
+	return "", err
+}
+
+// listUncheckedWriters returns the named producers of a source partition whose bookmarks the session has not seen yet.
+func (s *session) listUncheckedWriters(ctx context.Context, p topicPartition) ([]topicWriter, error) {
+	return paging.All(func(page producer.Page) (writers []topicWriter, next *string, err error) {
+		var list openapi.PartitionProducerList
+		err = s.source.retryOptional(ctx, func() (err error) {
+			list, err = s.Source.PartitionProducers(ctx, p.topic, p.number, page)
+			return err
+		})
+
+		for i := range list.Items {
+			w := topicWriter{topic: p.topic, name: list.Items[i].Name, pid: list.Items[i].PID}
+			if _, checked := s.checkedWriters.Load(w); w.name != "" && !checked {
+				writers = append(writers, w)
+			}
+		}
+		return writers, list.NextPageToken, err
+	})
+}
+
+// warnOfRepeats warns if a topic's partitions begin before records that a relay with another name has already sent to
+// the target, as happens when a relay is renamed. The source's consumers show which names to look up.
+func (s *session) warnOfRepeats(ctx context.Context, from *openapi.Topic, partitions []*partition) {
+	var consumers []openapi.ConsumerSummary
+	failure := s.source.retryOptional(ctx, func() (err error) {
+		consumers, err = inventory.Consumers(ctx, s.Source, from.Name)
+		return err
+	})
+
+	for i := range consumers {
+		other, isRelay := strings.CutPrefix(consumers[i].Name, ConsumerName(""))
+		if !isRelay || other == s.Name {
+			continue
+		}
+
+		sent, err := loadRelayedOffsets(ctx, s.target, s.Target, other, from)
+		if err != nil {
+			failure = err
+		}
+		if slices.ContainsFunc(partitions, func(p *partition) bool { return p.firstOffset < sent[p.number] }) {
+			s.warnOnce("repeats of "+other, from.Name, "the relay %s has already sent records of topic %s to %s, and the "+
+				"name %s stores them a second time; unless you want that, stop this relay now, and use --name %s",
+				other, from.Name, s.To, s.Name, other)
+		}
+	}
+
+	if failure != nil && ctx.Err() == nil {
+		s.warnOnce("repeats", from.Name, "cannot check whether another relay has already sent topic %s to %s: %v",
+			from.Name, s.To, failure)
+	}
+}
+
+// loadRelayedOffsets returns how far a producer on one server has relayed each partition of origin, a topic of the
+// other server. The result is empty if the producer does not exist, or is not a relay of that topic.
+func loadRelayedOffsets(
+	ctx context.Context, side *server, client *producer.Client, nameOrID string, origin *openapi.Topic,
+) (map[int]int64, error) {
+	var list openapi.BookmarkList
+	err := side.retryOptional(ctx, func() (err error) {
+		list, err = client.Bookmarks(ctx, nameOrID)
+		return err
+	})
+	// A server without the route has no bookmarks, so no relay can have written to it.
+	if err != nil && !isAny(err, producer.CodeUnknownProducerID, producer.CodeNotFound) {
+		return nil, err
+	}
+
+	offsets := map[int]int64{}
+	for _, item := range list.Items {
+		if mark, ok := parseBookmark(item.Bookmark); ok && item.Topic == origin.Name && mark.topicID == origin.ID {
+			offsets[item.Partition] = mark.offset
+		}
+	}
+	return offsets, nil
+}
