@@ -1,4 +1,4 @@
-"""The loaders and the outbox's relay lose and double nothing, while they and the server are killed."""
+"""The loaders and the outbox publisher lose and double nothing, while they and the server are killed."""
 
 import json
 import random
@@ -163,11 +163,11 @@ class KillTest(Case):
         self.assertEqual(self.rows("SELECT count(*) FROM order_values"), [(self.count,)])
 
     def test_outbox(self):
-        relay = [sys.executable, "-c", blocks("The outbox", "python", self.server.url)[0]]
+        publisher = [sys.executable, "-c", blocks("The outbox", "python", self.server.url)[0]]
         too_large = {750, 751}
 
         def add_events():
-            """Adds less than the relay takes at once, so that rows which come back are posted with new ones."""
+            """Adds less than the publisher takes at once, so that rows which come back are posted with new ones."""
             rows = [
                 (f"customer {n % 50}", json.dumps({"n": n, "note": "x" * (1 << 20 if n in too_large else n % 100)}))
                 for n in range(self.count, self.count + 100)
@@ -175,7 +175,7 @@ class KillTest(Case):
             self.db.cursor().executemany("INSERT INTO outbox (customer, event) VALUES (%s, %s)", rows)
             self.count += len(rows)
 
-        self.run_through_kills(relay, add_events, self.outbox_is_sent, copies=1)
+        self.run_through_kills(publisher, add_events, self.outbox_is_sent, copies=1)
         got, partitions = {}, set()
         for record in self.log.read_topic("orders"):
             got.setdefault(record.key, []).append(record.value["event"]["n"])

@@ -17,15 +17,15 @@ class MoveTest(Case):
         insert = "INSERT INTO outbox (customer, event) VALUES (%s, %s)"
         self.db.cursor().executemany(insert, [(f"customer {event % 5}", str(event)) for event in events])
 
-    def relay(self, server):
+    def publisher(self, server):
         return running([sys.executable, "-c", blocks("The outbox", "python", server.url)[0]])
 
     def drain(self, server):
         [query] = blocks("2. Stop the writers", "sql")
-        with self.relay(server) as relay:
+        with self.publisher(server) as publisher:
             until("the outbox to drain", lambda: self.rows(query) == [(0,)])
-            relay.terminate()
-            self.assertEqual(relay.wait(60), 0)
+            publisher.terminate()
+            self.assertEqual(publisher.wait(60), 0)
 
     def load(self, server):
         """Runs both loaders until they have all records."""
@@ -36,8 +36,8 @@ class MoveTest(Case):
     def events(self, table):
         return sorted(json.loads(value)["event"] for (value,) in self.rows(f"SELECT value FROM {table}"))
 
-    def test_relay_stops_between_transactions(self):
-        """A lock holds the relay after its request and before its commit, which is when the signal comes."""
+    def test_publisher_stops_between_transactions(self):
+        """A lock holds the publisher after its request and before its commit, which is when the signal comes."""
         self.db.execute(
             "CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql"
             " AS 'BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NULL; END';"
@@ -46,11 +46,11 @@ class MoveTest(Case):
         for event, stop in enumerate((signal.SIGTERM, signal.SIGINT)):
             self.add([event])
             self.db.execute("SELECT pg_advisory_lock(1)")
-            with self.relay(self.old) as relay:
-                until("the relay", lambda: self.rows("SELECT 1 FROM pg_locks WHERE NOT granted"))
-                relay.send_signal(stop)
+            with self.publisher(self.old) as publisher:
+                until("the publisher", lambda: self.rows("SELECT 1 FROM pg_locks WHERE NOT granted"))
+                publisher.send_signal(stop)
                 self.db.execute("SELECT pg_advisory_unlock(1)")
-                self.assertEqual(relay.wait(60), 0)
+                self.assertEqual(publisher.wait(60), 0)
             self.assertTrue(self.outbox_is_sent())
         self.assertEqual(len(list(self.log.read_topic("orders"))), 2)
 

@@ -24,13 +24,13 @@ class OutboxTest(Case):
         insert = "INSERT INTO outbox (customer, event) VALUES (%s, %s)"
         self.db.cursor().executemany(insert, [(customer, str(event)) for event in events])
 
-    def relay(self, changed_lines=""):
+    def publish(self, changed_lines=""):
         [program] = blocks("The outbox", "python", self.server.url)
         for line in changed_lines.splitlines():
             [old] = re.findall(rf"\b{line.split()[0]} = .*", program)
             program = program.replace(old, line)
         with self.token("produce"), running([sys.executable, "-c", program]):
-            until("the relay", self.outbox_is_sent)
+            until("the publisher", self.outbox_is_sent)
 
     def load(self):
         with self.token("consume"):
@@ -43,7 +43,7 @@ class OutboxTest(Case):
         events = ["1e999", '{"price": 0.10000000000000000001}', "9" * 5_000, '"\\u0000"', '"\\ud83d"', '"zoë 😀"']
         events += ['{"a": 1,\n"a": 2}', "[" * 400 + "]" * 400]
         self.add(events)
-        self.relay()
+        self.publish()
         got = [record.raw.decode().partition('"event":')[2][:-1] for record in self.log.read_topic("orders", raw=True)]
         self.assertEqual(got, events)
 
@@ -51,24 +51,24 @@ class OutboxTest(Case):
         self.add([1, "[" * 11_000 + "]" * 11_000, 2, f'"{"x" * (17 << 20)}"'])
         self.add([0], customer="x" * 40_000)
         self.add([3])
-        self.relay()
+        self.publish()
         self.assertEqual([record.value["event"] for record in self.log.read_topic("orders")], [1, 2, 3])
 
         self.db.execute("UPDATE outbox SET sent_at = now() - interval '6 days' WHERE position < 6")
         self.add([4])
-        self.relay()
+        self.publish()
         kept = self.rows("SELECT position, refusal IS NOT NULL FROM outbox ORDER BY 1")
         self.assertEqual(kept, [(2, True), (4, True), (5, True), (6, False), (7, False)])
 
     def test_one_append_for_each_row(self):
         [changed_lines] = blocks("The outbox on Kafka", "python", self.server.url)
         self.add([1, "1e999"])
-        self.relay()
+        self.publish()
         self.add([3, f'"{"x" * (2 << 20)}"', 4])
         self.add([5], customer=None)
         for _ in range(2):
             self.db.execute("UPDATE outbox SET sent_at = NULL")
-            self.relay(changed_lines)
+            self.publish(changed_lines)
         got = [(record.key, record.value["event"]) for record in self.log.read_topic("orders")]
         self.assertEqual([event for key, event in got if key == "anna"], [1, float("inf"), 3, 4])
         self.assertEqual([pair for pair in got if pair[0] != "anna"], [(None, 5)])
@@ -82,15 +82,15 @@ class OutboxTest(Case):
 
     def test_restore(self):
         self.add(range(50))
-        self.relay()
+        self.publish()
         self.db.execute("UPDATE outbox SET sent_at = sent_at - interval '1 day'")
         self.add(range(50, 100))  # these are in the backup, and will be resent all the same
-        self.relay()
+        self.publish()
         [(began,)] = self.rows("SELECT now()::text")
         with self.token("admin"):
             shell(f'"$ONCELOG_BINARY" backup --url {self.server.url} monday.db')
         self.add(range(100, 200))
-        self.relay()
+        self.publish()
         self.log.append("orders", {"event": "only in the table"}, key="anna")
         self.load()
 
@@ -101,7 +101,7 @@ class OutboxTest(Case):
         self.server.start()
         resend, rename = blocks("7. Resend the outbox, and load again", "sql")
         self.assertEqual(self.db.execute(resend.replace("2026-01-02T03:04:05Z", began)).rowcount, 150)
-        self.relay()
+        self.publish()
 
         with self.assertRaises(subprocess.CalledProcessError):  # although the topic has grown past its cursor
             self.load()

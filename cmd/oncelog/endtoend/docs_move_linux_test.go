@@ -46,7 +46,7 @@ func TestKafkaMove(t *testing.T) {
 		}
 	})
 	moveServer(t, to, suffix)
-	relayOutbox(t, to, "orders"+suffix)
+	publishOutbox(t, to, "orders"+suffix)
 }
 
 // deliveryLedger is what the receiver of a push, or a worker, has been given.
@@ -342,9 +342,9 @@ func moveServer(t *testing.T, to *serverProcess, suffix string) {
 
 var settingsThatKafkaLacks = regexp.MustCompile(`(?s)segmentBytes=4096.*producerExpiryMs=864000000.*idempotencyMs=864000000.*requireIdempotence=true`)
 
-// relayOutbox posts rows to the guide's URL as a relay does that crashes once before it has marked them.
-// .ci/databases runs the whole relay, with Postgres.
-func relayOutbox(t *testing.T, g *serverProcess, topic string) {
+// publishOutbox posts rows to the guide's URL as a publisher does that crashes once before it has marked them.
+// .ci/databases runs the whole publisher, with Postgres.
+func publishOutbox(t *testing.T, g *serverProcess, topic string) {
 	t.Helper()
 	query := regexp.MustCompile(`/records\?[^"]*`).FindString(testkit.Pages(t)["move"])
 	g.createTopic(topic, 1, openapi.TopicConfig{})
