@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -18,7 +19,7 @@ type relayProcess struct {
 	exited chan struct{}
 }
 
-// startProxy runs oncelog with args, which begin with "relay", and with env added to its variables.
+// startRelay runs oncelog with args, which begin with "relay", and with env added to its variables.
 func startRelay(tb testing.TB, env []string, args ...string) *relayProcess {
 	tb.Helper()
 	r := &relayProcess{tb: tb, args: args, env: env, log: filepath.Join(tb.TempDir(), "relay.log")}
@@ -85,6 +86,30 @@ func (r *relayProcess) awaitOutput(text string) {
 	eventually(r.tb, func() error {
 		return errorUnless(strings.Contains(r.output(), text), "the relay has not printed %q", text)
 	})
+}
+
+// wantFailure waits for the relay to stop by itself, with the text in its output.
+func (r *relayProcess) wantFailure(text string) {
+	r.tb.Helper()
+	if code := r.exitCode(); code != exitFailure || !strings.Contains(r.output(), text) {
+		r.tb.Fatalf("the relay's exit code is %d, want %d and the message %q", code, exitFailure, text)
+	}
+}
+
+// runAdvice runs the last command of a kind, such as "topic erase", that the relay has printed. It returns the output.
+func (r *relayProcess) runAdvice(kind string) string {
+	r.tb.Helper()
+	commands := regexp.MustCompile(`: oncelog (`+kind+` .*)`).FindAllStringSubmatch(r.output(), -1)
+	if len(commands) == 0 {
+		r.tb.Fatalf("the relay has printed no command %q", kind)
+	}
+
+	var out, failure strings.Builder
+	command := commands[len(commands)-1][1]
+	if code := runCommand(r.tb.Context(), strings.Fields(command), strings.NewReader(""), &out, &failure); code != exitOK {
+		r.tb.Fatalf("oncelog %s exits with %d, want 0: %s", command, code, &failure)
+	}
+	return out.String()
 }
 
 // awaitValues waits until `oncelog consume` prints exactly want.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/advice"
 	"github.com/oncelog/oncelog/producer"
@@ -45,16 +44,19 @@ func mayBeCausedByRecords(e *producer.Error) bool {
 		isAny(e, producer.CodeInvalidArgument, producer.CodeMalformedRequest)
 }
 
-// explainRefusedRecord returns the error that stops the relay at a batch of one record. Erasure is the only way to
-// skip that record, because a partition with a usable bookmark ignores the consumer's position.
+// explainRefusedRecord logs the ways to go on after the target has refused a batch of one record, with one command in
+// each line, and returns the error that stops the relay.
 func (p *partition) explainRefusedRecord(ctx context.Context, e *producer.Error, refused *pendingBatch) error {
 	s, offset := p.session, refused.firstOffset
-	problem, steps := "is refused by", []string{"fix that cause, and start the relay again"}
+	problem, steps := "is refused by", []string{"fix that cause if you can"}
 	if e.Status == http.StatusRequestEntityTooLarge {
-		problem = "is too large for"
-		steps = append(p.adviseLimits(ctx, e, int64(refused.bytes)+framingBytes), "then start the relay again")
+		problem, steps = "is too large for", p.adviseLimits(ctx, e, int64(refused.bytes)+framingBytes)
+	}
+	if ctx.Err() != nil {
+		return ctx.Err() // the session has ended for another reason, and the limits may be unknown
 	}
 
+	// Erasure is the only way to skip a record, because a partition with a usable bookmark ignores the consumer.
 	save := fmt.Sprintf("--partition %d --from %d --limit 1 --output json --url %s", p.number, offset, s.From)
 	erase := fmt.Sprintf("--partition %d --offset %d --url %s", p.number, offset, s.From)
 	steps = append(steps,
@@ -62,8 +64,13 @@ func (p *partition) explainRefusedRecord(ctx context.Context, e *producer.Error,
 			advice.Command("consume", save, p.topic),
 		"and then erase it permanently from the source: "+advice.Command("topic erase", erase, p.topic))
 
-	return fmt.Errorf("%s: the record at offset %d, of about %d bytes, %s %s, which has all records before it: %w\n  %s",
-		p.topicPartition, offset, refused.bytes, problem, s.To, e, strings.Join(steps, "\n  "))
+	s.logf("%s: the record at offset %d, of about %d bytes, %s %s: %v",
+		p.topicPartition, offset, refused.bytes, problem, s.To, e)
+	for _, step := range steps {
+		s.logf("%s: %s", p.topicPartition, step)
+	}
+	return fmt.Errorf("stopped at offset %d of %s, whose earlier records are relayed; "+
+		"follow the advice above, and start the relay again", offset, p.topicPartition)
 }
 
 // adviseLimits says how to raise each limit that is below size. It leaves out the others, which it would lower.
