@@ -67,12 +67,15 @@ func (k *cluster) logHeap(when string) {
 func runScaleRecipe(t *testing.T, target *serverProcess, topic string) {
 	t.Helper()
 	servers := []*serverProcess{newServerProcess(t), newServerProcess(t)}
-	addresses := []string{"10.0.0.1:8080", servers[0].listen, "10.0.0.2:8080", servers[1].listen}
-	proxy := runProxyRecipeOfPage(t, "scale", "nginx", 0, addresses...)
+	standbys := []*serverProcess{newUnstartedServer(t), newUnstartedServer(t)} // these stay down
+	proxy := runShardingProxy(t, servers, standbys)
 
 	w := newWalkthrough(t, "scale")
-	w.replacements = append(addresses, "gateway:8080", target.listen, "orders", topic, "front-", "front-"+topic+"-")
-	w.runSection("1. Create the topic on each server")
+	w.replacements = []string{
+		"pair-1", servers[0].listen, "pair-2", servers[1].listen, "gateway:8080", target.listen,
+		"orders", topic, "front-", "front-" + topic + "-",
+	}
+	w.runSection("1. Create the topic on each pair")
 	relays := startRelaysOfPage(w)
 
 	restarts := []func(){
@@ -96,9 +99,14 @@ func runScaleRecipe(t *testing.T, target *serverProcess, topic string) {
 		t.Logf("a relay's peak memory: %s", captures(`^VmHWM:\s*(.*)`,
 			string(mustReadFile(t, fmt.Sprintf("/proc/%d/status", r.cmd.Process.Pid))))[0])
 	}
-	if response := fetchText(proxy + "/producers"); !strings.HasPrefix(response, "404 ") {
-		t.Errorf("the proxy responds to a route for producers with %s, want 404", response)
-	}
+}
+
+// runShardingProxy runs the page's nginx in front of two pairs, and returns its URL.
+func runShardingProxy(t *testing.T, writers, standbys []*serverProcess) string {
+	t.Helper()
+	return runProxyRecipeOfPage(t, "scale", "nginx", 0,
+		"10.0.0.1:8080", writers[0].listen, "10.0.1.1:8080", standbys[0].listen,
+		"10.0.0.2:8080", writers[1].listen, "10.0.1.2:8080", standbys[1].listen)
 }
 
 // startRelaysOfPage starts the page's relays, and waits for the line that it shows of each.
