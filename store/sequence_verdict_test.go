@@ -240,3 +240,17 @@ func TestHeaderCount(t *testing.T) {
 		t.Errorf("Count = %d, want 3", n)
 	}
 }
+
+// A device that sends its whole queue retries a stored record together with new ones.
+func TestAdviceForAGrownRetryLeavesOutStoredRecords(t *testing.T) {
+	state := sequence.Reached(0, 1)
+	for epoch := range int64(2) {
+		grown := sequence.Attempt{Epoch: epoch, Count: 2, Named: true, Claimed: epoch}
+
+		got := store.Refusal(&state, sequence.Check(&state, grown), grown).Detail
+
+		if want := "leave out its records below sequence 1"; !strings.Contains(got, want) {
+			t.Errorf("epoch %d: the detail is %q, want it to contain %q", epoch, got, want)
+		}
+	}
+}

@@ -226,6 +226,7 @@ func (h *Hook) checkEventIDReuse(id string, bodyHash uint64) {
 		},
 		Advice: place + " does not seem to tell the sender's events apart. " +
 			"Run oncelog source update with another --idempotency-key-from, " +
-			"then have the sender resend the events.",
+			"then have the sender resend only the events that the topic lacks. " +
+			"The stored ones would get new keys, and be stored twice.",
 	})
 }

@@ -155,7 +155,8 @@ func describeProducerError(t *store.Trouble, name string) (sentence, advice stri
 		return fmt.Sprintf("Producer %s reused %s for other records in %s. These were not stored.",
 				who, formatSequenceRange(t.Producer.BaseSeq, t.LastSeq()), where),
 			fmt.Sprintf("The sequence belongs to the batch at offset %s. Either two programs share this producer id, "+
-				"or one has lost track of its sequence. Give each an id of its own.", Grouped(t.Offset))
+				"or one has lost track of its sequence. Give each an id of its own. "+
+				"If the batch is a retry that was built again, its records are stored, so drop it.", Grouped(t.Offset))
 	case store.CodeSequenceOverlap:
 		return fmt.Sprintf("Producer %s sent a batch that overlaps stored ones in %s. It was refused.", who, where),
 			fmt.Sprintf("Send a batch again exactly as it was, neither merged nor split. The next new sequence is %s.",
