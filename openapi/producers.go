@@ -134,6 +134,9 @@ type Producer struct {
 	// The producer's most recent rejected appends since the server started, newest first. The list may be
 	// incomplete.
 	Rejected []Refusal `json:"rejected" validate:"required"`
+	// The caller (token name) that owns the producer's name; only with `owner=true`. Absent for an unnamed
+	// producer, and for a name that was claimed without access control.
+	Owner string `json:"owner,omitzero" example:"shop"`
 }
 
 // Bookmark is the latest text that a named producer has stored with a batch in a partition.
