@@ -2,6 +2,7 @@
 
 import { action } from "./actions.js";
 import { get, Problem, path, query } from "./api.js";
+import { consumerTopics } from "./consumer-topics.js";
 import { scheduleButton } from "./delivery.js";
 import { facts, h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { age, ago, count, counted, duration, until } from "./format.js";
@@ -51,9 +52,9 @@ function standing(c, status) {
 }
 
 /**
- * Returns a table of consumers: {element, show(consumers, {more, ownOnly, gap}), mark(status)}. With topics, it has a column for them.
+ * Returns a table of consumers: {element, show(consumers, {more, ownOnly, gap, page}), mark(status)}. With topics, it has a column for them.
  * With ownOnly, the token does not see all consumers, and gap is a sentence about others that may be missing. In both
- * cases, the table does not say that there are none.
+ * cases, the table does not say that there are none. page identifies the part of a longer list that is shown.
  */
 export function consumerTable({ topics, ...options }) {
   let status = null;
@@ -73,13 +74,13 @@ export function consumerTable({ topics, ...options }) {
   });
   return {
     element: h("div", { class: "part consumers" }, list.element, hint, missing),
-    show(items, { more = false, ownOnly, gap }) {
+    show(items, { more = false, ownOnly, gap, page }) {
       shown = [items, more];
       hint.hidden = !ownOnly;
       missing.hidden = gap === "";
       setText(missing, gap);
       list.sayIfEmpty(ownOnly || gap !== "" ? "" : options.empty);
-      list.show(...shown);
+      page === undefined ? list.show(...shown) : list.showPage(items, page);
     },
     mark(now) {
       const changed = now !== status;
@@ -96,11 +97,11 @@ export function consumers() {
     topics: true, sort: "lag",
     empty: "There are no consumers yet. A consumer is created when it first claims records: oncelog consume TOPIC --consumer NAME.",
   });
+  const topics = consumerTopics(() => v.refresh());
   const v = view({
     title: "Consumers",
     async load(signal) {
-      const { items, nextPageToken } = await get(`/topics${query({ limit: 1000, totals: true })}`, signal);
-      const read = items.filter((t) => t.totals?.consumers !== 0);
+      const { topics: read, id, isPaged, isFiltered } = await topics.load(signal);
       const pages = await Promise.all(read.map((t) => get(path`/topics/${t.name}/consumers` + query({ limit: 1000 }), signal).catch((error) => {
         if (!(error instanceof Problem)) {
           throw error;
@@ -109,14 +110,16 @@ export function consumers() {
       })));
       const unread = read.filter((_, i) => pages[i]?.nextPageToken !== null).map((t) => `"${t.name}"`);
       list.show(pages.flatMap((p) => p?.items ?? []), {
+        page: id,
         ownOnly: read.length > 0 && !await isAdmin(read[0].name, signal),
         gap: [
-          nextPageToken !== null && `This list covers only the first ${count(items.length)} topics. A topic's page lists its own consumers.`,
+          isPaged && "Sorting and searching cover only the topics on this page. The overview lists the consumers that are furthest behind.",
+          isFiltered && !isPaged && read.length === 0 && "No topic with a consumer matches.",
           unread.length > 0 && `The page could not load all consumers of ${unread.slice(0, 5).join(", ")}${unread.length > 5 ? " and other topics" : ""}.`,
         ].filter(Boolean).join(" "),
       });
     },
-  }, h("section", { class: "panel" }, list.element));
+  }, h("section", { class: "panel" }, topics.filter, list.element, topics.buttons));
   return { ...v, show: list.mark };
 }
 

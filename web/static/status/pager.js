@@ -9,7 +9,7 @@ import { count } from "./format.js";
  * @template Cursor
  * @param {Cursor} first the cursor of the first page
  * @param {() => void} refresh loads the view again
- * @returns {{element: HTMLElement, cursor: () => Cursor, index: () => number, show: (next: Cursor | null) => void}}
+ * @returns {{element: HTMLElement, cursor: () => Cursor, index: () => number, reset: () => void, show: (next: Cursor | null) => void}}
  */
 export function pager(first, refresh) {
   const visited = [first]; // The API can only page forward, so going back needs the cursors of the earlier pages.
@@ -30,6 +30,10 @@ export function pager(first, refresh) {
     element,
     cursor: () => visited[visited.length - 1],
     index: () => visited.length - 1,
+    reset() {
+      visited.length = 1;
+      next = null;
+    },
     show(following) {
       next = following;
       element.hidden = visited.length === 1 && next === null;
