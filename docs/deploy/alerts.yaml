@@ -87,7 +87,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: appends were refused with {{ $labels.code }}."
-          description: The status page names the topic and says what to do. A webhook sender or log shipper might not retry, so resend its events after you fix the cause.
+          description: The status page names the topic and says what to do. A webhook sender or log shipper might not retry, so resend the refused events after you fix the cause. If you replace a token, keep its --name, or retries are stored again.
 
       - alert: OncelogAppendByGET
         expr: oncelog_findings_open{code="append-by-get"} > 0
@@ -118,7 +118,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }}: different webhooks have the same event id, so all but the first are dropped."
-          description: The status page names the topic. Run oncelog source update with another --idempotency-key-from, then have the sender resend the events.
+          description: The status page names the topic. Run oncelog source update with another --idempotency-key-from, then have the sender resend only the events that the topic lacks. The stored ones would get new keys, and be stored twice.
 
       - alert: OncelogRolledBack
         expr: oncelog_findings_open{code="rolled-back"} > 0
@@ -300,12 +300,19 @@ groups:
           summary: "{{ $labels.instance }}: the certificate is overdue for renewal, or not yet valid. It expires in {{ $value | humanizeDuration }}."
           description: Replace the certificate and key files. The server reloads them automatically, or immediately on SIGHUP.
 
+      - alert: OncelogTokenExpires
+        expr: oncelog_findings_open{code="token-expiry"} > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }}: a token that is in use expires within a week."
+          description: The status page names it. Create a token with the same --name, or retries are stored again. Give it to the program, and revoke the old one by its id.
+
       - alert: OncelogKafkaKeys
         # The finding comes at 80 % of --kafka-max-keys, or at 2 million keys without that flag.
         expr: oncelog_kafka_keys and ignoring (code) (oncelog_findings_open{code="kafka-keys"} > 0)
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }}: {{ $value | humanize }} idempotency keys are filling the heap of the Kafka brokers."
+          summary: "{{ $labels.instance }}: {{ $value | humanize }} idempotency keys and producer ids are filling the heap of the Kafka brokers."
           description: Requests with a key are refused at --kafka-max-keys. Without that flag, the brokers can run out of memory. docs/scale.md lists the ways out.
 
       - alert: OncelogBackupOld

@@ -329,6 +329,7 @@ tests:
       - {series: 'oncelog_findings_open{instance="a",code="hook-outage"}', values: '0 1x4 0x24'}
       - {series: 'oncelog_findings_open{instance="a",code="rolled-back"}', values: '0 1x4 0x24'}
       - {series: 'oncelog_findings_open{instance="a",code="clock-ahead"}', values: '0 1x4 0x24'}
+      - {series: 'oncelog_findings_open{instance="a",code="token-expiry"}', values: '0 1x4 0x24'}
       - {series: 'oncelog_findings_open{instance="a",code="consumer-stuck"}', values: '0 1x4 0x24'}
       - {series: 'oncelog_findings_open{instance="a",code="append-by-get"}', values: '0 1x4 0x24'}
     promql_expr_test:
@@ -339,6 +340,7 @@ tests:
           - {labels: '{alertname="OncelogWebhookOutage"}', value: 1}
           - {labels: '{alertname="OncelogRolledBack"}', value: 1}
           - {labels: '{alertname="OncelogClockAhead"}', value: 1}
+          - {labels: '{alertname="OncelogTokenExpires"}', value: 1}
           - {labels: '{alertname="OncelogConsumerStuck"}', value: 1}
           - {labels: '{alertname="OncelogAppendByGET"}', value: 1}
       - {eval_time: 10m, expr: *firing, exp_samples: []}

@@ -44,9 +44,9 @@ func tokenChecksum(body string) string {
 	return base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(sum[:])
 }
 
-// parseTokenID extracts the grant ID from a token. It returns false if the token's length, prefix or checksum
-// is wrong.
-func parseTokenID(token string) (string, bool) {
+// TokenID extracts the grant ID, which is not secret, from a token. It returns false if the token's length, prefix
+// or checksum is wrong. It does not check that the token is valid.
+func TokenID(token string) (string, bool) {
 	if len(token) != tokenLength || !strings.HasPrefix(token, tokenPrefix) {
 		return "", false
 	}

@@ -59,7 +59,9 @@ func (s *statusSnapshot) openFindings() []openapi.Finding {
 }
 
 func (s *statusSnapshot) toFindingList() openapi.FindingList {
-	open := s.openFindings()
+	// A token that expires next week must not wake anybody up.
+	isTokenNotice := func(f openapi.Finding) bool { return f.Code == CodeTokenExpiry }
+	open := slices.DeleteFunc(s.openFindings(), isTokenNotice)
 	out := openapi.FindingList{
 		Open:     len(open),
 		Summary:  summarizeFindings(open),
@@ -70,6 +72,9 @@ func (s *statusSnapshot) toFindingList() openapi.FindingList {
 
 	if n := len(s.unlisted); n > 0 {
 		out.Summary += fmt.Sprintf("; the list leaves out %d of them", n)
+	}
+	if slices.ContainsFunc(s.Findings, isTokenNotice) {
+		out.Summary += "; a token expires within a week"
 	}
 
 	switch {

@@ -6,6 +6,7 @@ import { copy, facts, h, keyed, replace, setAttribute, setText } from "./dom.js"
 import { bytes, count, counted, duration, moment, rate } from "./format.js";
 import { chart } from "./lanes.js";
 import { localTimes, setAdvice } from "./prose.js";
+import { similarFindings, unlistedProducersNote } from "./similar-findings.js";
 import { storedSet } from "./storage.js";
 import { link, panel, view } from "./view.js";
 
@@ -17,7 +18,7 @@ export const words = {
   "dead-letters": "dead letters", "consumer-stuck": "consumer", "hook-id-reused": "webhook", "hook-outage": "outage",
   "append-by-get": "sender", "took-over": "takeover", "writer-silent": "writer", restored: "restore", "rolled-back": "rollback",
   "push-behind": "push", "push-left-paused": "push", "consumer-behind": "consumer", "workers-stopped": "consumer", "clock-ahead": "clock",
-  "records-missed": "consumer", "certificate-expiry": "certificate", "checkpoints-slow": "disk", "kafka-keys": "keys",
+  "records-missed": "consumer", "certificate-expiry": "certificate", "checkpoints-slow": "disk", "kafka-keys": "keys", "token-expiry": "token",
 };
 
 /** The verdicts for findings about webhooks and consumers, by code. Their own sentences are too long for one, and stay in the list. */
@@ -32,6 +33,7 @@ export const headlines = {
   "rolled-back": "The store was rolled back to an older copy.", "clock-ahead": "The store's clock is ahead.",
   "records-missed": "A consumer has missed records.", "certificate-expiry": "The server's certificate must be replaced.",
   "checkpoints-slow": "Appends keep waiting for the disk.", "kafka-keys": "Idempotency keys are filling the brokers' memory.",
+  "token-expiry": "A token expires soon.",
 };
 
 /** The verdicts for what holds a push up, by the cause of its finding. */
@@ -130,7 +132,9 @@ export function overview({ refresh }) {
   const urgent = list(onSeen, true);
   const others = list(onSeen);
   const unlisted = h("p", { class: "muted small" });
-  const needed = panel("Needs attention", urgent.element, unlisted);
+  const similar = similarFindings(refresh);
+  const unlistedProducers = unlistedProducersNote();
+  const needed = panel("Needs attention", urgent.element, similar.element, unlistedProducers.element, unlisted);
   needed.classList.add("urgent");
   const delivery = deliveryPanel();
   const lanes = chart();
@@ -154,7 +158,8 @@ export function overview({ refresh }) {
       const now = attention(status);
       const server = status.findings.filter((f) => aboutServer(f) && f.level !== "over" && (f.sentence !== status.sentence || f.code in headlines)); // that is at the top of the page
       needed.hidden = now.length + server.length === 0;
-      urgent.show([...server, ...now]);
+      urgent.show(similar.select([...server, ...now]));
+      unlistedProducers.show(status);
       unlisted.hidden = status.delivery?.unlistedFindings === undefined;
       setText(unlisted, `Not listed: ${counted(status.delivery?.unlistedFindings ?? 0, "older finding")} about pushes and consumers.`);
       const rest = status.findings.filter((f) => (f.level === "over" || !aboutServer(f)) && !now.includes(f));

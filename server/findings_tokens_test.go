@@ -1,0 +1,111 @@
+package server_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/store/memory"
+)
+
+// A tokenProbe has a server with access control in a synctest bubble.
+type tokenProbe struct {
+	findingsProbe
+	auth *authEnv
+}
+
+func runWithTokens(t *testing.T, run func(p tokenProbe)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		auth := &authEnv{file: access.File{Path: filepath.Join(t.TempDir(), access.FileName)}}
+		auth.root = auth.token(t, "root", "admin")
+
+		var err error
+		if auth.control, err = access.New(access.Options{File: auth.file.Path}); err != nil {
+			t.Fatal(err)
+		}
+		s, err := server.New(server.Options{Access: auth.control})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Drain()
+
+		s.Serve(memory.Open(memory.Options{}))
+		run(tokenProbe{findingsProbe{t, s}, auth})
+	})
+}
+
+// shopToken returns the header of a token that may produce to "shop.…", with the given age and remaining validity.
+func (p tokenProbe) shopToken(age, timeLeft time.Duration) string {
+	p.t.Helper()
+	grant := access.Grant{
+		Name: "shop", Scopes: []string{"produce"}, TopicPrefixes: []string{"shop."}, ExpiresAt: time.Now().Add(timeLeft),
+	}
+	token, _, err := p.auth.file.CreateToken(grant, time.Now().Add(-age))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.auth.reload(p.t)
+	return "Authorization: Bearer " + token
+}
+
+func TestExpiredTokenIsReportedBeforeAnyAppend(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"POST /producers", "PUT /producers/till", "GET /topics/shop.a", "POST /transactions"} {
+		runWithTokens(t, func(p tokenProbe) {
+			expired := p.shopToken(time.Hour, time.Second)
+			time.Sleep(2 * time.Second)
+
+			p.request(401, line, "")
+			p.request(401, line, "", "Authorization: Bearer guess")
+			p.request(401, "GET /metrics", "", expired)
+			p.request(401, "GET /topics", "", expired, "User-Agent: Mozilla/5.0")
+			p.wantOpen("")
+
+			p.request(401, line, "", expired)
+			if advice := p.wantOpen("unauthenticated")[0].Advice; !strings.Contains(advice, "the same --name") {
+				t.Errorf("%s: the advice is %q, want it to keep the token's name", line, advice)
+			}
+			p.request(503, "GET /findings?check=true", "", p.auth.root)
+
+			time.Sleep(15 * time.Minute)
+			p.wantOpen("")
+		})
+	}
+}
+
+func TestProducerWithTheWrongPrefixIsReported(t *testing.T) {
+	t.Parallel()
+	runWithTokens(t, func(p tokenProbe) {
+		shop := p.shopToken(0, time.Hour)
+		p.request(403, "GET /topics/shop.a/source", "", shop)
+		p.wantOpen("")
+
+		p.request(403, "GET /topics/sales", "", shop)
+		p.wantOpen("forbidden")
+	})
+}
+
+func TestExpiringTokenWarnsWithoutFailingTheCheck(t *testing.T) {
+	t.Parallel()
+	const day = 24 * time.Hour
+	runWithTokens(t, func(p tokenProbe) {
+		expiring, shortLived, young := p.shopToken(24*day, 6*day), p.shopToken(6*day, day), p.shopToken(22*day, 8*day)
+		p.request(201, "POST /producers", "", shortLived)
+		p.request(201, "POST /producers", "", young)
+		p.wantOpen("")
+
+		p.request(201, "POST /producers", "", expiring)
+		if got := p.wantOpen("token-expiry")[0].Sentence; !strings.Contains(got, `"shop"`) {
+			t.Errorf("the finding says %q, want the token's name", got)
+		}
+		p.request(200, "GET /findings?check=true", "", p.auth.root)
+
+		p.auth.revoke(p.t, "shop")
+		p.wantOpen("")
+	})
+}
