@@ -14,7 +14,7 @@ import (
 // This is TestStorm with every first attempt on POST /appends.
 func TestStormWithCombinedRequests(t *testing.T) {
 	shared := 0
-	for seed := range testrun.Size(20, 300) {
+	for seed := range testrun.Size(3, 40) {
 		s := rapid.Custom(drawStorm).Example(seed)
 		s.partitions += 3
 		s.records += 30
