@@ -9,9 +9,11 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future, wait
+from functools import partial
 from typing import Any, TypeVar
 
 from ._process import Forked, may_fork_unnoticed, run_in_this_process, runtime_id
+from ._thread_vars import on_behalf_of_this_thread
 
 _T = TypeVar("_T")
 
@@ -83,6 +85,22 @@ class Pool:
                 if thread := start_thread(self._name, lambda: self._serve(_idle_time())):
                     self._threads.add(thread)
         return outcome
+
+    def share(self, calls: deque[Callable[[], object]]) -> None:
+        """Makes calls in this thread, with another in reserve, so that one that blocks does not hold up the rest.
+
+        The thread in reserve does the same with the calls that it finds left. Quick calls thus need only a few threads.
+        """
+        has_reserve = False
+        while True:
+            with self._lock:
+                if not calls:
+                    return
+                call = calls.popleft()
+                if calls and not has_reserve:
+                    self.submit(on_behalf_of_this_thread(partial(self.share, calls)))
+                    has_reserve = True
+            call()
 
     def stand_in(self) -> None:
         """Makes the waiting calls in this thread, if no other could be started for them."""

@@ -1,0 +1,436 @@
+"""`POST /appends`: which batches share a request, and that they behave as if each had been sent alone."""
+
+import asyncio
+import json
+import os
+import random
+import sysconfig
+import threading
+import time
+import unittest
+from contextlib import suppress
+from itertools import pairwise
+from unittest import mock
+
+import httpx
+import test_storm
+from test_calls import Case
+from test_hosts import HEAD, PATCH, Program
+from test_id_pool import wait_until
+from test_lifetime import NO_THREADS
+
+from oncelog import AsyncClient, Client, Error
+
+PARTITIONS = 4
+_handle_request = httpx.HTTPTransport.handle_request
+
+
+def problem(status, code, outcome="not-applied", retryable=False, **fields):
+    body = {"code": code, "detail": "", "outcome": outcome, "retryable": retryable, **fields}
+    return httpx.Response(status, json=body)
+
+
+def outcomes(sent):
+    return [error.outcome if (error := one.exception(30)) else "stored" for one in sent]
+
+
+class Intercepted(Case):
+    """Gives appends to `on_combined` and `on_alone`. It patches httpx, as a custom transport turns combining off."""
+
+    def setUp(self):
+        super().setUp()
+        self.combined, self.alone = [], []  # requests
+        self.on_combined = self.on_alone = self.deliver
+        self.network = httpx.HTTPTransport(verify=False)
+        self.addCleanup(self.network.close)
+        self.patch("httpx.HTTPTransport.handle_request", self.intercept)
+        self.patch("oncelog._server.pause", lambda seconds, _: time.sleep(seconds / 50))
+        self.patch("oncelog._combiner._BUSY_MEMORY", 600)  # or a slow machine would combine less
+
+    def patch(self, name, value):
+        patch = mock.patch(name, value)
+        patch.start()
+        self.addCleanup(patch.stop)
+
+    def intercept(self, request):
+        if request.url.path == "/appends":
+            self.combined.append(request)
+            return self.on_combined(request)
+        if request.url.path.endswith("/batches"):
+            self.alone.append(request)
+            return self.on_alone(request)
+        return self.deliver(request)
+
+    def deliver(self, request):
+        response = _handle_request(self.network, request)
+        response.read()
+        return response
+
+    def warm_client(self, *topics, **options):
+        """Returns a client that knows the topics and the route. It has stored -1 in partition 0 of each."""
+        self.on_combined = self.on_alone = self.deliver
+        log = Client(self.server.url, verify=False, **options)
+        self.addCleanup(self.close_quietly, log)
+        for topic in topics:
+            log.send(topic, -1, partition=0).result()
+        self.combined.clear(), self.alone.clear()
+        self.settle(log)
+        return log
+
+    def close_quietly(self, log):
+        with suppress(Error):
+            log.close()
+
+    def settle(self, log):
+        wait_until(log._producer._workers.is_idle)
+
+    def burst(self, log, topic, values=range(PARTITIONS), partitions=PARTITIONS):
+        """Deals out values to the partitions, before any of them is sent."""
+        with log._producer._lock:
+            sent = [log.send(topic, value, partition=n % partitions) for n, value in enumerate(values)]
+            for one in sent:
+                one.muted = True
+        return sent
+
+    def item_counts(self):
+        return [len(json.loads(request.content)["appends"]) for request in self.combined]
+
+
+class DefaultsTest(Intercepted):
+    def test_only_many_partitions_are_combined(self):
+        for partitions, counts in (7, []), (32, [25]):
+            log = self.warm_client(topic := self.topic(str(partitions), partitions))
+
+            acks = [one.result() for one in self.burst(log, topic, range(2 * partitions), partitions)]
+
+            stored = {record.value: (record.partition, record.offset, False) for record in log.read_topic(topic)}
+            self.assertEqual(acks, [stored[n] for n in range(2 * partitions)])
+            self.assertEqual((self.item_counts(), len(self.alone)), (counts, 7))
+
+    def test_asyncio(self):
+        async def main():
+            async with AsyncClient(self.server.url) as log:
+                for first in range(0, 640, 64):
+                    await asyncio.gather(*(log.send(topic, n, key=str(n)) for n in range(first, first + 64)))
+
+        topic = self.topic(partitions=64)
+        asyncio.run(main())
+
+        self.assertCountEqual(self.values(topic), range(640))
+        self.assertTrue(self.combined, "no request was combined")
+
+    def test_server_that_does_not_announce_the_route(self):
+        self.on_alone = lambda request: httpx.Response(200, content=self.deliver(request).content)
+        topic = self.topic(partitions=16)
+
+        for _ in range(2):
+            self.assertEqual(outcomes(self.burst(self.log, topic, range(16), 16)), ["stored"] * 16)
+
+        self.assertEqual(self.combined, [])
+
+    def test_batches_do_not_depend_on_the_first_acknowledgement(self):
+        together = threading.Barrier(24)
+        self.on_alone = lambda request: (together.wait(30), self.deliver(request))[1]
+
+        sent = self.burst(self.log, self.topic(partitions=24), range(24), 24)
+
+        self.assertEqual(outcomes(sent), ["stored"] * 24)
+
+
+class ForcedTest(Intercepted):
+    flags = ("--auto-create-topics", str(PARTITIONS))
+
+    def setUp(self):
+        super().setUp()
+        self.patch("oncelog._combiner._MIN_BUSY_LANES", 1)
+        self.topics = 0
+
+    def start(self, partitions=PARTITIONS, **options):
+        self.topics += 1
+        topic = self.topic(str(self.topics), partitions)
+        return self.warm_client(topic, **options), topic
+
+    def test_custom_transport_is_not_combined(self):
+        transport = httpx.MockTransport(self.intercept)
+        for options in {"transport": transport}, {"mounts": {"all://": transport}}:
+            sent = self.burst(*self.start(**options))
+
+            self.assertEqual((outcomes(sent), self.combined), (["stored"] * 4, []))
+
+    def test_large_batch_goes_alone(self):
+        sent = self.burst(*self.start(), [0, "x" * 20_000, 2, 3])
+
+        self.assertEqual((outcomes(sent), self.item_counts(), len(self.alone)), (["stored"] * 4, [3], 1))
+
+    def test_missing_topic_is_created_by_batches_that_go_alone(self):
+        self.patch("oncelog._topics._FORECAST_AGE", 600)
+
+        sent = self.burst(self.start()[0], "missing")
+
+        self.assertEqual((outcomes(sent), self.combined), (["stored"] * 4, []))
+
+    def test_limits_of_a_request(self):
+        for value in 1, "x" * 1000:
+            log, topic = self.start(300)
+            with mock.patch.object(log._server.uplink, "join", wraps=log._server.uplink.join) as join:
+                self.assertEqual(outcomes(self.burst(log, topic, [value] * 300, 300)), ["stored"] * 300)
+
+            sizes = [len(request.content) for request in self.combined]
+            self.assertLessEqual(max(sizes), 64 << 10)
+            self.assertEqual((sum(self.item_counts()), self.alone), (300, []))
+            self.assertCountEqual(join.call_args_list, [mock.call("/appends", size) for size in sizes])
+            self.assertLess(len(log._producer._workers._threads), 100, "each partition has got a thread")
+
+    def test_stuck_request_holds_up_only_its_own_partitions(self):
+        (log, topic), released = self.start(), threading.Event()
+        self.on_combined = lambda request: (b"held" in request.content and released.wait(60), self.deliver(request))[1]
+        self.burst(log, topic, ["held"] * 2)
+        wait_until(lambda: self.combined)
+
+        sent = self.burst(log, topic)
+
+        self.assertEqual((outcomes(sent[2:]), self.item_counts(), self.alone), (["stored"] * 2, [2, 2], []))
+        released.set()
+        self.assertEqual([one.result().offset for one in sent], [2, 1, 0, 0])
+
+    def test_slow_callbacks_hold_up_only_their_own_partitions(self):
+        (log, topic), together = self.start(), threading.Barrier(4)
+        with log._producer._lock:
+            sent = self.burst(log, topic)
+            for one in sent[:3]:
+                one.add_done_callback(lambda _: together.wait(60))
+            sent[3].add_done_callback(lambda _: None)
+
+        self.assertEqual(outcomes([sent[3], log.send(topic, 4, partition=3)]), ["stored"] * 2)
+        together.wait(30)
+        self.assertEqual(self.item_counts(), [4])
+
+    def test_callbacks_may_send_while_the_client_closes(self):
+        (log, topic), together = self.start(), threading.Barrier(4)
+        with log._producer._lock:
+            for one in self.burst(log, topic):
+                one.add_done_callback(lambda _: (together.wait(30), log.send(topic, "next")))
+            self.assertTrue(log._producer.drain(time.monotonic() + 30), "a callback is waiting for the drain")
+
+        self.assertEqual(self.values(topic).count("next"), 4)
+
+    def test_temporary_failure_counts_as_the_attempt_of_each_batch(self):
+        for fault, code, outcome in [
+            (httpx.ConnectError("refused"), "unreachable", "not-applied"),
+            (httpx.ReadError("reset"), "unreachable", "unknown"),
+            (httpx.Response(408), "foreign-answer", "unknown"),
+            (httpx.Response(502), "foreign-answer", "unknown"),
+            (problem(429, "rate-limited", retryable=True), "rate-limited", "unknown"),
+        ]:
+            log, topic = self.start(give_up_after=0)
+            self.on_combined = mock.Mock(side_effect=[fault])
+
+            errors = [one.exception() for one in self.burst(log, topic)]
+
+            self.assertEqual(([(e.code, e.outcome) for e in errors], self.alone), ([(code, outcome)] * 4, []))
+
+    def test_retries_go_alone_and_respect_retry_after(self):
+        log, topic = self.start()
+        self.patch("oncelog._server.pause", pause := mock.Mock())
+        self.on_combined = lambda request: self.deliver(request) and httpx.Response(503, headers={"Retry-After": "7"})
+
+        duplicates = [one.result().duplicate for one in self.burst(log, topic)]
+
+        self.assertEqual((duplicates, len(self.combined), len(self.alone)), ([True] * 4, 1, 4))
+        self.assertEqual(pause.call_args_list, [mock.call(7, None)] * 4)
+
+    def test_after_other_failures_each_batch_goes_alone_in_the_same_attempt(self):
+        faults = [httpx.Response(status) for status in (200, 301, 403, 404, 413, 501)]
+        for fault in *faults, problem(501, "unsupported"), problem(500, "corrupt", "unknown", errors=7):
+            log, topic = self.start(give_up_after=0)
+            self.on_combined = mock.Mock(return_value=fault)
+
+            self.assertEqual((outcomes(self.burst(log, topic)), len(self.alone)), (["stored"] * 4, 4), fault)
+
+    def test_outcome_if_the_batch_fails_alone_too(self):
+        second = [{"pointer": "/appends/1"}, {"pointer": "/appends/20"}]
+        only_second = ["unknown", "not-applied", "unknown", "unknown"]
+        for fault, expected in [
+            (httpx.Response(403), ["unknown"] * 4),
+            (httpx.Response(413), ["unknown"] * 4),
+            (problem(403, "forbidden"), ["not-applied"] * 4),
+            (problem(403, "forbidden", "unknown", errors=second), only_second),
+            (problem(503, "not-ready", "unknown", True, errors=second), only_second),
+        ]:
+            log, topic = self.start()
+            self.on_combined, self.on_alone = mock.Mock(return_value=fault), lambda _: problem(409, "topic-closed")
+
+            self.assertEqual(outcomes(self.burst(log, topic)), expected, fault)
+
+    def test_stored_batch_keeps_its_numbers_if_its_id_is_retired(self):
+        def store_and_retire(request):
+            self.deliver(request)
+            log._producer._batches._producer.retire()
+            return httpx.Response(404)
+
+        log, topic = self.start()
+        self.on_combined = store_and_retire
+
+        self.assertEqual([one.result().duplicate for one in self.burst(log, topic)], [True] * 4)
+
+    def test_id_that_may_be_shared_is_not_used(self):
+        log, topic = self.start()
+        (identity := log._producer._batches._producer).retire()
+
+        self.assertEqual(outcomes(self.burst(log, topic)), ["stored"] * 4)
+        for request in self.combined + self.alone:
+            self.assertNotIn(b'"pid":%d,' % identity.answer["pid"], request.content)
+
+    def test_only_a_bad_record_fails(self):
+        for bad in {"headers": {"no text": 1}}, {"key": "x" * 3000}, {"partition": 99}, {"partition": 1.5}:
+            self.topics += 1
+            log = self.warm_client(topic := self.topic(str(self.topics), PARTITIONS, maxBatchBytes=2000))
+            with log._producer._lock:
+                sent = [log.send(topic, "bad", **{"partition": 3, **bad}), *self.burst(log, topic, range(3))]
+                sent[0].muted = True
+
+            self.assertEqual((outcomes(sent), len(self.combined)), (["not-applied"] + ["stored"] * 3, 1), bad)
+            self.assertCountEqual(self.values(topic), range(-1, 3))
+
+    def test_batch_of_an_expired_producer_is_renumbered(self):
+        log, topic = self.start()
+        pid = log._producer._batches.claimed()["pid"]
+        log._server.http.delete(f"/topics/{topic}/partitions/0/producers/{pid}").raise_for_status()
+
+        self.assertEqual((outcomes(self.burst(log, topic)), self.item_counts()), (["stored"] * 4, [4]))
+        self.assertCountEqual(self.values(topic), range(-1, 4))
+
+    def test_named_producer_stays_stopped_after_a_failure(self):
+        log, topic = self.start(producer=self.name)
+        log.send(topic, "bad", headers={"no text": 1}).exception()
+        self.settle(log)
+
+        self.assertEqual(outcomes(self.burst(log, topic)), ["not-applied"] + ["stored"] * 3)
+
+    def test_partition_goes_alone_until_it_has_recovered(self):
+        log, topic = self.start()
+        log.send(topic, "bad", partition=0, headers={"no text": 1}).exception()
+
+        for _ in range(2):
+            self.settle(log)
+            self.assertEqual(outcomes(self.burst(log, topic)), ["stored"] * 4)
+
+        self.assertEqual(self.item_counts(), [3, 4])
+
+    def test_wrong_acknowledgements_are_not_believed(self):
+        fields = {"topic": "other", "partition": 9, "nextSeq": 9, "baseOffset": None, "lastOffset": 9, "duplicate": 0}
+        changes = [lambda acks: acks[:-1], lambda acks: acks * 2, lambda _: None, lambda _: [1] * 4]
+        changes += [lambda acks, field=field: [*acks[:-1], {**acks[-1], field: fields[field]}] for field in fields]
+        for n, change in enumerate(changes):
+
+            def tamper(request, change=change):
+                return httpx.Response(200, json={"appends": change(self.deliver(request).json()["appends"])})
+
+            log, topic = self.start(give_up_after=0)
+            self.on_combined = tamper
+
+            acks = [one.result(30) for one in self.burst(log, topic)]
+
+            self.assertEqual(acks, [(0, 1, True), (1, 0, True), (2, 0, True), (3, 0, True)], f"change {n}")
+
+    def test_pause_doubles_until_combining_has_recovered(self):
+        now, tried = 0, []
+        self.patch("oncelog._combiner.time", mock.Mock(monotonic=lambda: now))
+        log, topic = self.start()
+
+        def refuse(request):
+            tried.append(now)
+            return self.deliver(request) if now == 100 else httpx.Response(403)
+
+        self.on_combined = refuse
+        for now in 0, 0.9, 1, 2.9, 3, 6.9, 7, 100, 101, 101.9, 102:
+            self.assertEqual(outcomes(self.burst(log, topic)), ["stored"] * 4, now)
+            self.settle(log)
+
+        self.assertEqual(tried, [0, 1, 3, 7, 100, 101, 102])
+
+    def test_import_resumes_from_the_bookmarks_of_combined_batches(self):
+        topic, other = self.topic(partitions=PARTITIONS), self.topic("other")
+        for count in 8, 16:
+            with self.warm_client(topic, producer=self.name, resume=True) as log:
+                log.append(other, "its acknowledgement announces the route")
+                self.burst(log, topic, range(count))
+            self.assertEqual((self.item_counts(), len(self.alone)), ([4], 1))
+
+        self.assertCountEqual(self.values(topic), range(-1, 16))
+
+
+class HostTest(Program):
+    CODE = """
+        import oncelog._combiner
+        oncelog._combiner._MIN_BUSY_LANES, oncelog._combiner._BUSY_MEMORY = 1, 600
+        note = lambda request: request.url.path == "/appends" and os.write(2, b"combined\\n")
+        log = Client(url, event_hooks={"request": [note]})
+        def use():
+            log.send(topic, "first").result()
+            # Without threads, `send` would store each record before the next one is queued.
+            producer = log._producer
+            stand_in, producer._workers.stand_in = producer._workers.stand_in, lambda: None
+            with producer._lock:
+                for n in range(8):
+                    log.send(topic, "same", partition=n).add_done_callback(lambda _: log.send(topic, "callback"))
+            producer._workers.stand_in = stand_in
+            stand_in()
+    """
+
+    def check(self, uses, *parts):
+        said = self.run_program(topic := self.topic(partitions=8), *parts).splitlines()
+
+        self.assertEqual(set(said), {"combined"})
+        self.assertCountEqual(self.values(topic), (["first"] + ["same", "callback"] * 8) * uses)
+
+    def test_without_threads(self):
+        self.check(1, HEAD, NO_THREADS, self.CODE, "use()")
+
+    def test_fork_while_a_request_is_in_flight(self):
+        self.check(2, HEAD, self.CODE, "use(), os.wait() if os.fork() else use()")
+
+    @unittest.skipIf(sysconfig.get_config_var("Py_GIL_DISABLED"), "gevent needs the GIL")
+    def test_fork_under_gevent(self):
+        self.check(2, PATCH, HEAD, self.CODE, "use(), os.waitpid(child, 0) if (child := os.fork()) else use()")
+
+
+class CombinedStormTest(Intercepted):
+    """The storm of test_storm.py, with its faults on both routes, and with combining forced."""
+
+    storm, expire = test_storm.StormTest.storm, test_storm.StormTest.expire
+    deliver_delayed = test_storm.Network.deliver_delayed
+
+    def check(self, topic, sent):
+        return test_storm.StormTest.check(self, topic, sent)[1:]  # without the record of `warm_client`
+
+    def send(self, topic, fate, count, bad, partitions, **options):
+        log, self.delayed = self.warm_client(topic, **options), []
+        self.on_alone = lambda request: fate(self, request, json.loads(request.content))
+        self.on_combined = lambda request: fate(self, request, json.loads(request.content)["appends"][0])
+        headers, sent = dict.fromkeys(bad, {"no text": 1}), []
+
+        # Small bursts are combined. Large ones put several batches in flight, also behind a combined one.
+        dice = random.Random(topic)
+        for first, end in pairwise([0, 2, *sorted(dice.sample(range(3, count), count // 4)), count]):
+            with log._producer._lock:
+                for n in range(first, end):
+                    sent.append(log.send(topic, n, partition=n % partitions, headers=headers.get(n)))
+                    sent[-1].muted = True
+            if first == 0 or dice.random() < 0.7:
+                self.settle(log)
+            else:
+                time.sleep(0.001)
+
+        log._producer.drain()
+        return log, self, sent
+
+    def test_storm(self):
+        self.patch("oncelog._producer._MAX_BATCH", test_storm.BATCH)
+        self.patch("oncelog._combiner._MIN_BUSY_LANES", 1)
+        self.patch("oncelog._combiner._MIN_PAUSE", 0)
+
+        for seed in range(int(os.environ.get("ONCELOG_STORMS", 6))):
+            with self.subTest(seed=seed):
+                self.storm(seed)
+                self.assertTrue(self.combined, "no request was combined")
