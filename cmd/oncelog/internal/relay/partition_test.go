@@ -157,3 +157,45 @@ func TestErasedRecordsAreLeftOut(t *testing.T) {
 
 	target.wantValues(0, "a", "b", "c")
 }
+
+// Such a partition has no bookmark, so a commit beyond its start would look as if the target had forgotten the name.
+func TestPartitionWithOnlyErasedRecordsCanResume(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 1)
+	source.add(0, "erased")
+	_, err := source.client.Erase(t.Context(), topic, 0, openapi.EraseRequest{Offsets: []int64{0}})
+	must(t, err)
+
+	var passed atomic.Bool
+	source.intercept(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		if r.URL.Query().Get("offset") == "1" {
+			passed.Store(true)
+		}
+		server.ServeHTTP(w, r)
+	})
+	r := startRelay(source, target)
+	eventually(t, "the relay has passed the erased record", passed.Load)
+	r.stop()
+
+	source.add(0, "a")
+	relayAll(source, target)
+	target.wantValues(0, "a")
+}
+
+func TestRecordsThatWereReadBeforeTheirDeletionAreRelayed(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 1)
+	values := numberedValues(2, pageBytes*2/3) // a page for each
+	source.add(0, values[0])
+	source.add(0, values[1])
+	source.intercept(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		if r.URL.Query().Get("offset") == "1" {
+			source.trim(0, 2)
+		}
+		server.ServeHTTP(w, r)
+	})
+
+	startRelay(source, target).wantFailure("has deleted the offsets 1 to 1")
+
+	target.wantValues(0, values[0])
+}

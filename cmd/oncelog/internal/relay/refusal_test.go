@@ -45,9 +45,11 @@ func TestBatchesShrinkToAProxysLimit(t *testing.T) {
 	source.add(0, values...)
 	target.intercept(limitBodiesTo(20_000))
 
-	relayAll(source, target)
+	r := startRelay(source, target)
 
 	target.wantValues(0, values...)
+	r.stop()
+	r.wantNoOutput("resuming from the bookmarks") // a new session would hide a wrong sequence number
 }
 
 // The partition must read again after its last stored batch, and not from where it had begun to read.
