@@ -61,12 +61,17 @@ cached() {
   local name=$1 file=$2 dir
   shift 2
   dir=$cache/$name-$(sha256sum "$file" | cut -c 1-16)
-  if [[ ! -e $dir/.complete ]]; then
-    rm -rf -- "$dir"
-    mkdir -p "$dir"
-    "$@" "$dir" >&2
-    touch "$dir/.complete"
-  fi
+  mkdir -p "$cache"
+  (
+    # Two lanes of .ci/run can need the same folder, and one would delete what the other is installing.
+    ! command -v flock >/dev/null || flock 9
+    if [[ ! -e $dir/.complete ]]; then
+      rm -rf -- "$dir"
+      mkdir -p "$dir"
+      "$@" "$dir" >&2 9>&-
+      touch "$dir/.complete"
+    fi
+  ) 9>"$dir.lock"
   printf '%s\n' "$dir"
 }
 
