@@ -4,7 +4,7 @@
 // partition's own route, so lanes number, retry and split their batches without knowing how they were first sent.
 // A request has the batches that became ready in one turn of the event loop, so none waits for another partition's response.
 import { isRefusal, OncelogError } from "./errors.js";
-import { gather } from "./gather.js";
+import { gather, handlePendingEvents } from "./gather.js";
 import { blamesARecord } from "./server.js";
 /** Fewer partitions gain little from sharing a request, and so are better off without sharing its failures. */
 const minBusyPartitions = 8;
@@ -52,6 +52,9 @@ export class Combiner {
     }
     async #gatherAndSend() {
         await gather(() => this.#gathered.size, maxItems);
+        // Callers that separate events wake up would otherwise never share a request, however busy the program is.
+        if (this.#gathered.size < minBusyPartitions && this.shouldCombine())
+            await handlePendingEvents();
         const gathered = [...this.#gathered.values()];
         this.#gathered.clear();
         if (gathered.length === 1 || !this.shouldCombine())

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { type TestContext, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { Combiner } from "../src/combiner.js";
 import { type Ack, Client, type ClientOptions, type OncelogError } from "../src/index.js";
 import { Uplink } from "../src/uplink.js";
@@ -144,13 +144,35 @@ test("no batch waits for another partition's response, or for a timer", async (t
   const held = round();
   await until(() => requests().length > 0);
 
+  const frozenTimers = t.mock.method(globalThis, "setTimeout", () => undefined);
   const later = Promise.all([send(0), send(8), send(9)]);
-  for (const _ of upTo(500)) await undefined;
+  for (const _ of upTo(5)) await nextTurn();
+  frozenTimers.mock.restore();
   const sentAtOnce = requests();
   released.open();
 
   assert.deepEqual([sentAtOnce, await held, await later], [[2], times(8, 0), [1, 0, 0]]);
 });
+
+const silentChannel = class {
+  port1 = { close() {} };
+  port2 = { postMessage() {} };
+};
+for (const [runtime, channel, expected] of [["message channels", MessageChannel, [3]], ["a stub for message channels", silentChannel, [3]], ["no message channels", undefined, [1, 1, 1]]] as const) {
+  test(`the records of separate events in one turn make requests of ${expected}, in a runtime with ${runtime}`, async (t) => {
+    const { send, requests } = await prepare(t);
+    const original = MessageChannel;
+    Object.assign(globalThis, { MessageChannel: channel });
+    t.after(() => Object.assign(globalThis, { MessageChannel: original }));
+    t.mock.method(Combiner.prototype, "shouldCombine", () => true);
+    await send(0);
+    requests();
+
+    await Promise.all(upTo(3).map((partition) => nextTurn().then(() => send(partition))));
+
+    assert.deepEqual(requests(), expected);
+  });
+}
 
 test("a full batch does not overtake a small one that waits to be combined", async (t) => {
   const { appends, send, round } = await prepare(t);

@@ -3,6 +3,32 @@
  * Do not make direct changes to the file.
  */
 export interface paths {
+    "/appends": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Append batches to several partitions
+         * @description Appends up to 256 batches of idempotent producers, each to a different partition. The batches are committed independently; use a transaction if you need all or none. Each is the same batch as on POST /topics/{topic}/partitions/{partition}/batches, so you can retry it on either route, and sending the whole request again is always safe.
+         *
+         *     Status 200 means that every batch is stored. Otherwise the response is the problem of one failed batch, a 5xx or 429 if there is one, and its `detail` says which. Its `outcome` is `unknown` if any batch may be stored, and its `errors` field points at each batch that certainly is not, as in `/appends/3`. A body that is malformed stores nothing.
+         *
+         *     Each batch counts as one request for the caller's quota. A batch never waits for its predecessor, and never creates its topic. Requires the `appends` capability, which a gateway in front of Kafka lacks.
+         *
+         *     Scope: `produce`.
+         */
+        post: operations["appendBatches"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/backup": {
         parameters: {
             query?: never;
@@ -1360,6 +1386,62 @@ export interface components {
              * @example orders
              */
             topic: string;
+        };
+        /** @description AppendsItem is an idempotent producer's batch for one partition. It must have exactly one of records and batchBase64. */
+        AppendsItem: {
+            /**
+             * Format: int64
+             * @description The producer's sequence number for the first record of the batch.
+             * @example 0
+             */
+            baseSeq: number;
+            /**
+             * Format: byte
+             * @description The records as a base64-encoded binary batch (application/vnd.oncelog.batch). An empty string counts as absent.
+             */
+            batchBase64?: string;
+            /** @description Up to 256 printable ASCII characters that a named producer stores atomically with the batch. An empty string counts as absent. Requires the `bookmarks` capability. */
+            bookmark?: string;
+            /**
+             * Format: int64
+             * @description The producer's epoch.
+             * @example 0
+             */
+            epoch: number;
+            /**
+             * Format: int64
+             * @description If set, the batch is appended only if the partition's next offset equals this value.
+             */
+            expectedOffset?: number;
+            /**
+             * Format: int64
+             * @description The partition to append to.
+             * @example 0
+             */
+            partition: number;
+            /**
+             * Format: int64
+             * @description The producer ID, from POST /producers or PUT /producers/{producer}.
+             * @example 0
+             */
+            pid: number;
+            /** @description The records to append. They get consecutive offsets. An empty array counts as absent. */
+            records?: components["schemas"]["AppendRecord"][];
+            /**
+             * @description The topic to append to, which must exist.
+             * @example orders
+             */
+            topic: string;
+        };
+        /** @description AppendsRequest is a set of batches for different partitions, which are appended independently of each other. */
+        AppendsRequest: {
+            /** @description The batches to append. Each must go to a different partition. */
+            appends: components["schemas"]["AppendsItem"][];
+        };
+        /** @description AppendsResponse says where the batches of a request are stored. */
+        AppendsResponse: {
+            /** @description One acknowledgement for each batch, in the order of the request. */
+            appends: components["schemas"]["AppendResponse"][];
         };
         /** @description BatchHeader describes a stored batch. pid, epoch and baseSeq are null if the append had no producer ID. */
         BatchHeader: {
@@ -4899,6 +4981,128 @@ export interface components {
 }
 export type $defs = Record<string, never>;
 export interface operations {
+    appendBatches: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** @description The batches */
+        requestBody: {
+            content: {
+                /**
+                 * @example {
+                 *       "appends": [
+                 *         {
+                 *           "baseSeq": 4,
+                 *           "epoch": 0,
+                 *           "partition": 0,
+                 *           "pid": 0,
+                 *           "records": [
+                 *             {
+                 *               "key": "order-17",
+                 *               "valueText": "delivered"
+                 *             }
+                 *           ],
+                 *           "topic": "orders"
+                 *         }
+                 *       ]
+                 *     }
+                 */
+                "application/json": components["schemas"]["AppendsRequest"];
+            };
+        };
+        responses: {
+            /** @description All batches are stored, by this request or by earlier attempts */
+            200: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /**
+                     * @example {
+                     *       "appends": [
+                     *         {
+                     *           "appendedAt": "2026-01-02T03:04:05.678Z",
+                     *           "baseOffset": 0,
+                     *           "duplicate": false,
+                     *           "lastOffset": 2,
+                     *           "nextSeq": 3,
+                     *           "partition": 0,
+                     *           "topic": "orders"
+                     *         }
+                     *       ]
+                     *     }
+                     */
+                    "application/json": components["schemas"]["AppendsResponse"];
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            /** @description `cross-origin`: Pages of other origins may not change anything. `forbidden`: The caller may not do this. */
+            403: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unknown-partition`: The topic has no such partition. `unknown-producer-id`: The producer id is unknown. `unknown-topic`: There is no such topic. */
+            404: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `out-of-order-sequence`: The batch is ahead of its predecessors. `producer-expired`: The producer's state has expired. `producer-fenced`: A newer epoch has replaced this one. `sequence-overlap`: The batch overlaps stored batches. `topic-closed`: The topic is closed. `topic-deleting`: The topic is being deleted. */
+            409: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            412: components["responses"]["OffsetMismatch"];
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
+            /** @description `invalid-argument`: A value in the request is not allowed. `sequence-reused`: The sequence was used for another payload. */
+            422: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            500: components["responses"]["Internal"];
+            501: components["responses"]["Unsupported"];
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
+            507: components["responses"]["StorageFull"];
+        };
+    };
     backup: {
         parameters: {
             query?: never;
@@ -9310,6 +9514,8 @@ export interface operations {
                 headers: {
                     /** @description true if the request was a duplicate of an earlier one */
                     "Idempotent-Replayed"?: string;
+                    /** @description Present if the server has POST /appends: the most batches that it takes in one request */
+                    "Oncelog-Appends"?: string;
                     "X-Request-Id": components["headers"]["RequestId"];
                     [name: string]: unknown;
                 };

@@ -55,6 +55,9 @@ class Combiner {
     }
     async #gatherAndSend() {
         await (0, gather_js_1.gather)(() => this.#gathered.size, maxItems);
+        // Callers that separate events wake up would otherwise never share a request, however busy the program is.
+        if (this.#gathered.size < minBusyPartitions && this.shouldCombine())
+            await (0, gather_js_1.handlePendingEvents)();
         const gathered = [...this.#gathered.values()];
         this.#gathered.clear();
         if (gathered.length === 1 || !this.shouldCombine())

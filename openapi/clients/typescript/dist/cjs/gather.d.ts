@@ -3,3 +3,8 @@
  * the first addition would be sent alone. It uses no timer, which would add a delay, and never fires under a test's fake timers.
  */
 export declare function gather(size: () => number, enough: number): Promise<void>;
+/**
+ * Lets the event loop handle the events that have already arrived, such as responses and a web server's requests. It posts a
+ * message, because setImmediate is missing in browsers, and fake timers replace it. Without message channels, it does nothing.
+ */
+export declare function handlePendingEvents(): Promise<void>;

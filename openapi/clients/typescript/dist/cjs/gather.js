@@ -2,6 +2,7 @@
 // Collecting what a program does in one turn of the event loop.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.gather = gather;
+exports.handlePendingEvents = handlePendingEvents;
 /** How many promises may lie between a record's outcome and its caller's next record, if that is to join the same request. */
 const gatherTicks = 16;
 /**
@@ -14,4 +15,22 @@ async function gather(size, enough) {
         await undefined;
         quiet = size() > before ? 0 : quiet + 1;
     }
+}
+/**
+ * Lets the event loop handle the events that have already arrived, such as responses and a web server's requests. It posts a
+ * message, because setImmediate is missing in browsers, and fake timers replace it. Without message channels, it does nothing.
+ */
+async function handlePendingEvents() {
+    let backstop;
+    try {
+        const { port1, port2 } = new globalThis.MessageChannel();
+        await new Promise((resolve) => {
+            port1.onmessage = resolve;
+            port2.postMessage(null);
+            backstop = setTimeout(resolve, 5); // a test setup may have replaced the class with a stub that delivers nothing
+        });
+        port1.close();
+    }
+    catch { } // some edge runtimes lack the class, and others have one that throws
+    clearTimeout(backstop);
 }
