@@ -148,6 +148,18 @@ func TestNewEpochDoesNotCloseAGap(t *testing.T) {
 	})
 }
 
+func TestSmallGapDoesNotHideALargeOne(t *testing.T) {
+	withRig(t, func(r *rig) {
+		pid := r.newProducer()
+		r.wantCommit(store.CodeOutOfOrderSequence, appendOf(p, pid, 0, 1, "a", 1))
+		r.wantCommit(store.CodeOutOfOrderSequence, appendOf(p, pid, 0, 9000, "a", 1))
+
+		r.wantCommit("", appendOf(p, pid, 0, 0, "a", 2))
+
+		r.expectGapsAfter(time.Minute, 0, 1)
+	})
+}
+
 func TestRestartOfAProducerKeepsTheTimerOfItsGap(t *testing.T) {
 	withRig(t, func(r *rig) {
 		for range 3 {

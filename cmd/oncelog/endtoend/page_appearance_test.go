@@ -88,9 +88,11 @@ func causePastProblems(g *serverProcess) {
 	a.mustSend(0, 0, paidOrderJSON)
 	a.mustSend(1, 0, paidOrderJSON)
 	a.wantRefused(producer.CodeProducerFenced, 0, 1, paidOrderJSON)
-	b.wantRefused(producer.CodeOutOfOrderSequence, 0, 1, paidOrderJSON)
-	b.wantRefused(producer.CodeOutOfOrderSequence, 0, 20_000, paidOrderJSON) // too far ahead to be in flight
 	b.mustSend(0, 0, paidOrderJSON)
+	b.wantRefused(producer.CodeOutOfOrderSequence, 0, 7, paidOrderJSON) // too far ahead to be in flight
+	for seq := range int64(6) {
+		b.mustSend(0, 1+seq, paidOrderJSON)
+	}
 }
 
 // causeCurrentProblems causes every kind of producer problem, and adds two consumers. It returns the id of a producer that has a

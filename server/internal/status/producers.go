@@ -52,7 +52,7 @@ func producerErrorFindings(
 
 		f.Partition, f.PID = new(t.Partition.Number), new(t.Producer.ID)
 		f.Name, f.Since = NameOf(st, t.Producer.ID), codec.FormatTime(t.Since)
-		f.Sentence, f.Advice = describeProducerError(t.Trouble, f.Name)
+		f.Sentence, f.Advice = describeProducerError(t.Trouble, f.Name, traits.Of(st))
 		if t.wasRemoved {
 			f.Advice = "The producer has since been deleted, or has expired. " +
 				"If the records that were not stored are still needed, send only those with another producer."
@@ -141,7 +141,7 @@ func wasProducerRemoved(ctx context.Context, st store.Engine, t *store.Trouble, 
 }
 
 // describeProducerError explains why a producer's batch was rejected, and how to fix that.
-func describeProducerError(t *store.Trouble, name string) (sentence, advice string) {
+func describeProducerError(t *store.Trouble, name string, engine traits.Traits) (sentence, advice string) {
 	who := strconv.FormatInt(t.Producer.ID, 10)
 	if name != "" {
 		who = strconv.Quote(name)
@@ -150,7 +150,7 @@ func describeProducerError(t *store.Trouble, name string) (sentence, advice stri
 
 	switch t.Code {
 	case store.CodeOutOfOrderSequence:
-		return describeGap(t, fmt.Sprintf("Producer %s left a gap in %s", who, where), name != "")
+		return describeGap(t, fmt.Sprintf("Producer %s left a gap in %s", who, where), name != "", engine)
 	case store.CodeSequenceReused:
 		return fmt.Sprintf("Producer %s reused %s for other records in %s. These were not stored.",
 				who, formatSequenceRange(t.Producer.BaseSeq, t.LastSeq()), where),
@@ -174,7 +174,7 @@ func describeProducerError(t *store.Trouble, name string) (sentence, advice stri
 }
 
 // describeGap completes the sentence about a gap, and says how the producer can go on.
-func describeGap(t *store.Trouble, beginning string, isNamed bool) (sentence, advice string) {
+func describeGap(t *store.Trouble, beginning string, isNamed bool, engine traits.Traits) (sentence, advice string) {
 	lastMissing := max(t.Producer.BaseSeq-1, t.ExpectedSeq)
 	missing := formatSequenceRange(t.ExpectedSeq, lastMissing)
 	if t.Over {
@@ -195,7 +195,7 @@ func describeGap(t *store.Trouble, beginning string, isNamed bool) (sentence, ad
 			"Check which records the topic lacks, and send only those."
 	case isNamed:
 		return sentence, resend + "Then claim the name again, and number the unacknowledged records from nextSeq."
-	case t.ExpectedSeq == 0:
+	case t.ExpectedSeq == 0 && engine.LimitedMetadata:
 		return sentence, "Send what is missing, then the refused batch again. But if the missing records were " +
 			"acknowledged, check first whether the topic has them: Kafka forgets an idle producer, and keeps its " +
 			"records. If they are stored or lost, send only the later ones, with a higher epoch and from sequence 0."
