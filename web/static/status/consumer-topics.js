@@ -27,7 +27,7 @@ export function consumerTopics(refresh) {
     typing = window.setTimeout(refresh, 200);
   };
   const input = h("input", { id: "filter-topic", type: "search", autocomplete: "off", spellcheck: "false", oninput });
-  const filter = h("div", { class: "filters", role: "search", hidden: true }, h("label", null, "Topic", input));
+  const filter = h("div", { class: "filters", role: "search", hidden: true }, h("label", null, "Filter all topics", input));
 
   return {
     filter,

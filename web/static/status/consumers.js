@@ -113,7 +113,7 @@ export function consumers() {
         page: id,
         ownOnly: read.length > 0 && !await isAdmin(read[0].name, signal),
         gap: [
-          isPaged && "Sorting and searching cover only the topics on this page. The overview lists the consumers that are furthest behind.",
+          isPaged && "Sorting and the search box cover only the topics on this page. The overview lists the consumers that are furthest behind.",
           isFiltered && !isPaged && read.length === 0 && "No topic with a consumer matches.",
           unread.length > 0 && `The page could not load all consumers of ${unread.slice(0, 5).join(", ")}${unread.length > 5 ? " and other topics" : ""}.`,
         ].filter(Boolean).join(" "),
