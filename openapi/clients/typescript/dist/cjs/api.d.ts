@@ -2086,7 +2086,7 @@ export interface components {
              */
             cause?: "target-fails" | "target-overloaded" | "keys-fail" | "key-busy" | "window-full";
             /**
-             * @description The kind of finding. It is either one of the API's error codes, or one of disk-low, store-sparse, commits-slow, producers-many, strangers, append-by-get, consumer-stuck, consumer-behind, workers-stopped, dead-letters, hook-refused, hook-id-reused, hook-outage, push-behind, push-blocked, push-left-paused, push-trimmed, secret-key, bucket-outage, bucket-base, bucket-locked, writer-silent, took-over, restored, rolled-back, clock-ahead, records-missed, certificate-expiry, checkpoints-slow or kafka-keys.
+             * @description The kind of finding. It is either one of the API's error codes, or one of disk-low, store-sparse, commits-slow, producers-many, strangers, append-by-get, consumer-stuck, consumer-behind, workers-stopped, dead-letters, hook-refused, hook-id-reused, hook-outage, push-behind, push-blocked, push-left-paused, push-trimmed, secret-key, bucket-outage, bucket-base, bucket-locked, writer-silent, took-over, restored, rolled-back, clock-ahead, records-missed, certificate-expiry, checkpoints-slow, kafka-keys or token-expiry.
              * @example out-of-order-sequence
              */
             code: string;
@@ -2159,11 +2159,11 @@ export interface components {
              * @example true
              */
             complete: boolean;
-            /** @description Current and recent problems, the most severe first. The list includes at most 50 about blocked or lagging pushes and consumers. */
+            /** @description Current and recent problems, the most severe first. The list includes at most 50 about blocked or lagging pushes and consumers, and 64 about producers for each code. */
             findings: components["schemas"]["Finding"][];
             /**
              * Format: int64
-             * @description The number of findings (alerts) that need attention, including any that the list omits.
+             * @description The number of findings (alerts) that need attention, including any that the list omits. The advance warning `token-expiry` does not count.
              * @example 1
              */
             open: number;
@@ -2335,7 +2335,7 @@ export interface components {
              */
             bucketKeepMs?: number;
             /**
-             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, done, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, search-spellings, export, key-from, handled, commit-within, positions, bookmarks.
+             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, done, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, search-spellings, export, key-from, handled, commit-within, positions, bookmarks, appends.
              * @example [
              *       "roll",
              *       "snapshots",
@@ -2831,6 +2831,11 @@ export interface components {
              * @example importer
              */
             name?: string;
+            /**
+             * @description The caller (token name) that owns the producer's name; only with `owner=true`. Absent for an unnamed producer, and for a name that was claimed without access control.
+             * @example shop
+             */
+            owner?: string;
             /** @description The producer's state in each partition that it has written to, sorted by topic and partition. */
             partitions: components["schemas"]["PartitionProducer"][];
             /**
@@ -5665,7 +5670,10 @@ export interface operations {
     };
     describeProducer: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description If true, include the owner of the producer's name. This requires the admin scope for all topics */
+                owner?: boolean;
+            };
             header?: never;
             path: {
                 /**
@@ -5689,6 +5697,7 @@ export interface operations {
                      * @example {
                      *       "epoch": 0,
                      *       "name": "importer",
+                     *       "owner": "shop",
                      *       "partitions": [
                      *         {
                      *           "counters": {
@@ -5802,6 +5811,7 @@ export interface operations {
                      * @example {
                      *       "epoch": 0,
                      *       "name": "importer",
+                     *       "owner": "shop",
                      *       "partitions": [
                      *         {
                      *           "counters": {
@@ -5875,6 +5885,7 @@ export interface operations {
                      * @example {
                      *       "epoch": 0,
                      *       "name": "importer",
+                     *       "owner": "shop",
                      *       "partitions": [
                      *         {
                      *           "counters": {
