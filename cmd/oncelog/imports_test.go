@@ -76,6 +76,7 @@ var strictLayers = []layer{
 	{"bolt:event", "store store/sequence bolt:records bolt:row bolt:rowtest bolt:scan"},
 	{"bolt:wal", "store store/sequence bolt:event bolt:keyindex bolt:row bolt:rowtest"},
 	{"bolt:producers", "store store/sequence store/bolt/boltfile bolt:event bolt:garbage bolt:row bolt:rowtest"},
+	{"bolt:tails", "store store/sequence store/bolt/boltfile bolt:event bolt:records bolt:row bolt:rowtest bolt:scan"},
 	{"bolt:pid", "store store/sequence bolt:row bolt:rowtest"},
 	{"bolt:segments", "store bolt:clock bolt:event bolt:row"},
 	{"bolt:consumers", "store store/fair store/offsets store/sequence store/internal/position bolt:clock bolt:row"},

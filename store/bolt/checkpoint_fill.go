@@ -2,6 +2,7 @@ package bolt
 
 import (
 	"github.com/oncelog/oncelog/store/bolt/boltfile"
+	"github.com/oncelog/oncelog/store/bolt/internal/event"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 )
 
@@ -21,19 +22,19 @@ const (
 // fillPercents returns bbolt's FillPercent for the buckets "history" and "batches".
 func (c *checkpoint) fillPercents() (history, batches float64) {
 	var historyBytes, batchBytes int64
-	for p, events := range c.parts {
-		historyBytes += int64(len(events)) * typicalEventRowBytes
+	for p, f := range c.flushes {
+		historyBytes += int64(len(f.events)) * typicalEventRowBytes
 
 		packed, isPacked := c.packed[p]
 		if !isPacked {
-			batchBytes += sizeOfBatches(events)
+			batchBytes += event.SizeOfBatches(f.events)
 			continue
 		}
 		for _, r := range packed.rows {
 			batchBytes += int64(len(r.Bytes))
 		}
 	}
-	return fillPercent(len(c.parts), historyBytes), fillPercent(len(c.parts), batchBytes)
+	return fillPercent(len(c.flushes), historyBytes), fillPercent(len(c.flushes), batchBytes)
 }
 
 // fillPercent leaves room if the partitions add less than half a page each. It goes by the average, so that a few slow

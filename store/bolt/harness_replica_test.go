@@ -1,6 +1,7 @@
 package bolt_test
 
 import (
+	"errors"
 	"io"
 	"sync"
 	"sync/atomic"
@@ -52,26 +53,34 @@ func (l *memoryLog) Hold(group uint64) (bolt.Place, error) {
 // follow brings an attached directory to the end of the log.
 func (l *memoryLog) follow(t *testing.T, dir string, o bolt.Options) {
 	t.Helper()
+	if err := l.tryToFollow(dir, o); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (l *memoryLog) tryToFollow(dir string, o bolt.Options) error {
 	f, err := bolt.OpenFollower(dir, o)
 	if err != nil {
-		t.Fatal(err)
+		return err
 	}
 
 	for slot := max(f.Attachment().Place.Slot, 1); slot <= uint64(len(l.groups)); slot++ {
 		if err := f.Follow(bolt.Place{Slot: slot}, l.groups[slot-1:slot], nil); err != nil {
-			t.Fatal(err)
+			return errors.Join(err, f.Close())
 		}
 	}
-
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
-	}
+	return f.Close()
 }
 
 // newLeader starts an empty store with a log.
 func newLeader(t *testing.T, o bolt.Options) (*rig, *memoryLog) {
 	t.Helper()
-	l, dir := &memoryLog{}, t.TempDir()
+	return newLeaderIn(t, t.TempDir(), o)
+}
+
+func newLeaderIn(t *testing.T, dir string, o bolt.Options) (*rig, *memoryLog) {
+	t.Helper()
+	l := &memoryLog{}
 	err := bolt.Attach(ctx, dir, o, "id", []byte("first tokens"), func(b *bolt.Base) (bolt.Place, error) {
 		l.first, l.base = b.Group, readBase(t, b)
 		return bolt.Place{}, nil

@@ -10,8 +10,16 @@ import (
 // These are the ways in which TestMixed stops the engine and starts it again. Each stops it in the middle of the chores.
 
 func (m *mixedRun) kill() {
-	m.turn(m.rig.crash)
+	m.turn(m.crash)
 	m.start(m.rig.dir)
+}
+
+func (m *mixedRun) crash() {
+	if m.setup.tails {
+		m.rig.leaveTail()
+	}
+	m.rig.crash()
+	m.coverage.note(sawCrash, m.rig.Tails().Tails > 0)
 }
 
 func (m *mixedRun) shutDown() {
@@ -21,7 +29,8 @@ func (m *mixedRun) shutDown() {
 
 // takeOver goes on in a new directory, which loads the newest base and follows the log from there.
 func (m *mixedRun) takeOver() {
-	m.turn(m.rig.crash)
+	m.turn(m.crash)
+	m.disk = nil
 	dir := m.t.TempDir()
 	if err := m.log.base.load(dir); err != nil {
 		m.t.Fatalf("load a base: %v", err)
@@ -32,6 +41,7 @@ func (m *mixedRun) takeOver() {
 // start checks a directory, and starts the engine on it for all clients.
 func (m *mixedRun) start(dir string) {
 	m.expectQuietLog()
+	m.coverage.addFlushes(m.rig.Tails())
 	m.rig.dir = dir
 	m.rig.check()
 	m.endIfFailed()

@@ -3,7 +3,10 @@ package bolt
 import (
 	"cmp"
 	"log/slog"
+	"runtime/debug"
 	"time"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/tails"
 )
 
 // Options configure a [Store]. The zero value is ready for use.
@@ -63,6 +66,8 @@ type Options struct {
 	minBytesBetweenPunches int64
 	// packing says when checkpoints compress new batches.
 	packing packingPolicy
+	// tails says when checkpoints flush partitions. Zero fields select the defaults.
+	tails tails.Limits
 	// Tests set noAutoTidy to disable automatic compaction, and noHolePunching to simulate a file system
 	// without sparse files.
 	noAutoTidy, noHolePunching bool
@@ -81,6 +86,9 @@ func (o Options) withDefaults() Options {
 	o.enoughFreePages = cmp.Or(o.enoughFreePages, enoughFreePages)
 	o.minBytesBetweenPunches = cmp.Or(o.minBytesBetweenPunches, minBytesBetweenPunches)
 	o.tidyInterval = cmp.Or(o.tidyInterval, tidyInterval)
+
+	memoryLimit := debug.SetMemoryLimit(-1) // a negative value only reads the limit
+	o.tails.Budget = cmp.Or(o.tails.Budget, tails.BudgetFor(memoryLimit, o.MaxBytes))
 
 	if o.MaxProducers > 0 {
 		o.maxTotalTombstones = cmp.Or(o.maxTotalTombstones, max(4*o.MaxProducers, 1_000_000))

@@ -136,3 +136,21 @@ func TestCheckpointsDeleteNearTheLimitDespiteFreePages(t *testing.T) {
 		})
 	}
 }
+
+// Checkpoints can compress new batches while older ones still wait for tidying.
+func TestDeletedPacksAfterUncompressedBatchesAreNotCreditedInFull(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	r.ledger("ballast", 16<<10, 1<<30).add(64, 1)
+	p := r.createTopic("t", nil)
+	r.mustAppend(plain(p, 10))
+
+	r.opts = bolt.WithPackingCheckpoints(r.opts)
+	r.restart(r.close)
+	r.appendAndCheckpoint(plain(p, 900<<10))
+	r.succeed(r.DeleteTopic(ctx, "t"))
+
+	if live := r.LiveBytes(); live < 1<<20 {
+		t.Errorf("%d bytes count, want at least the other topic's %d", live, 1<<20)
+	}
+}

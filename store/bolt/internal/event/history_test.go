@@ -41,7 +41,7 @@ func TestReplayStartsBetweenEventsAtOneOffset(t *testing.T) {
 	t.Parallel()
 	var got []uint64
 	rowtest.View(t, openHistory(t, testHistory), func(tx *bbolt.Tx) error {
-		return Replay(tx, testUID, 3, 2, 4, func(e *Event) error { got = append(got, e.Number); return nil })
+		return History{Tx: tx, UID: testUID}.Replay(3, 2, 4, func(e *Event) error { got = append(got, e.Number); return nil })
 	})
 	if want := []uint64{2, 3}; !slices.Equal(got, want) {
 		t.Errorf("replayed the events %v, want %v", got, want)
@@ -53,7 +53,7 @@ func TestReplayNoticesAnyMissingEvent(t *testing.T) {
 	for missing := range testHistory {
 		db := openHistory(t, slices.Delete(slices.Clone(testHistory), missing, missing+1))
 		err := db.View(func(tx *bbolt.Tx) error {
-			return Replay(tx, testUID, 0, 0, uint64(len(testHistory)), func(*Event) error { return nil })
+			return History{Tx: tx, UID: testUID}.Replay(0, 0, uint64(len(testHistory)), func(*Event) error { return nil })
 		})
 		if err == nil {
 			t.Errorf("the replay succeeds without event %d", missing)

@@ -106,3 +106,33 @@ func TestRangesAddedDuringACheckpointStay(t *testing.T) {
 		t.Errorf("the queue has %+v, want only the second range", q.Ranges())
 	}
 }
+
+func TestCollectLimitsOnlyTheRangesInDifferentPages(t *testing.T) {
+	t.Parallel()
+	const partitions = 2 * maxScatteredRanges
+	for _, areScattered := range []bool{false, true} {
+		db := rowtest.Open(t)
+		size, wantLeft := 1, 0
+		if areScattered {
+			size, wantLeft = db.Info().PageSize/4, partitions-maxScatteredRanges
+		}
+
+		var q Queue
+		var pending row.Changes
+		for uid := range uint64(partitions) {
+			for offset := range int64(4) {
+				pending.Set(row.InBatches, row.OffsetKey(uid, offset), make([]byte, size))
+			}
+			q.Add(&pending, wholePartition(uid))
+		}
+		rowtest.Update(t, db, pending.Write)
+
+		rowtest.Update(t, db, func(tx *bbolt.Tx) error {
+			left, err := q.Ranges().Collect(tx, 1<<40)
+			if len(left) != wantLeft {
+				t.Errorf("with rows of %d bytes, %d ranges are left, want %d", size, len(left), wantLeft)
+			}
+			return err
+		})
+	}
+}

@@ -130,7 +130,7 @@ func (p *testPartition) restart() (damaged []int64) {
 
 	rowtest.View(p.t, p.db, func(tx *bbolt.Tx) error {
 		warn := func(offset int64, _ error) { damaged = append(damaged, offset) }
-		table, _, err := p.snapshots.Recover(tx, testUID, p.savedFirstOffset, uint64(p.savedEvents), warn)
+		table, _, err := p.snapshots.Recover(historyIn(tx), p.savedFirstOffset, uint64(p.savedEvents), warn)
 		if err == nil {
 			p.state = RestoreState(table, isNamed)
 		}
@@ -142,3 +142,5 @@ func (p *testPartition) restart() (damaged []int64) {
 	}
 	return damaged
 }
+
+func historyIn(tx *bbolt.Tx) event.History { return event.History{Tx: tx, UID: testUID} }
