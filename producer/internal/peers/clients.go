@@ -106,7 +106,7 @@ func forEachRecord(records iter.Seq2[producer.Stored, error], yield func(int64, 
 
 func (c oncelogClient) consumeAndCommit(ctx context.Context, yield func(int) bool) error {
 	enough := errors.New("enough")
-	err := consumer.Consumer{Topic: topic, Name: "worker"}.Run(ctx, c.Client(),
+	err := consumer.Consumer{Topic: topic, Name: rand.Text()}.Run(ctx, c.Client(),
 		func(_ context.Context, records []producer.Stored) error {
 			if yield(len(records)) {
 				return nil

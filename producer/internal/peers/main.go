@@ -2,6 +2,7 @@
 // client with franz-go for Kafka and rueidis for Redis, each with its default options. It also compares plain HTTP
 // appends with the Durable Streams server in Rust, and with a minimal Go server. The script .ci/peers builds and
 // runs it, and loads.go defines the workloads. With -gateway, it compares gateways to Kafka instead (gateway.go).
+// With -partitions, it compares the clients of all three languages on keyed records (partitions.go).
 //
 // It is a separate module, so that oncelog's module does not depend on rueidis.
 package main
@@ -36,6 +37,8 @@ var (
 
 	compareGateways = flag.Bool("gateway", false,
 		"compare a gateway with that of the release, a single server and franz-go, in front of the broker of -kafka")
+	comparePartitions = flag.Bool("partitions", false,
+		"compare the clients of all languages with those of the release and of Kafka, on keyed records")
 
 	program       = flag.String("oncelog", "oncelog", "the server's program")
 	release       = flag.String("release", "", "this program, built with the client of an earlier release")
@@ -45,9 +48,10 @@ var (
 	kafkaSynced   = flag.String("kafka-synced", "", "the address of a Kafka broker that syncs before it responds")
 	dir           = flag.String("dir", "", "an empty directory for the servers' data")
 
-	isChild   = flag.Bool("turn", false, "be the process of one turn; the arguments are SCENARIO CLIENT ADDRESS")
-	serverPID = flag.Int("server-pid", 0, "with -turn, the process whose processor time is measured")
-	isMinimal = flag.Bool("minimal", false, "be the minimal server; the arguments are ADDRESS FILE")
+	isChild     = flag.Bool("turn", false, "be the process of one turn; the arguments are SCENARIO CLIENT ADDRESS")
+	serverPID   = flag.Int("server-pid", 0, "with -turn, the process whose processor time is measured")
+	isMinimal   = flag.Bool("minimal", false, "be the minimal server; the arguments are ADDRESS FILE")
+	isKeyedLoad = flag.Bool("keyed-load", false, "be the load generator that -partitions starts for Go")
 )
 
 // A benchmarkTarget is a client together with the server that it is measured against.
@@ -69,6 +73,10 @@ func main() {
 		run = runChildProcess
 	case *isMinimal:
 		run = runMinimalServer
+	case *isKeyedLoad:
+		run = runKeyedLoad
+	case *comparePartitions:
+		run = compareKeyedScenarios
 	}
 
 	err := run(ctx)

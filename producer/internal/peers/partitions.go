@@ -1,0 +1,252 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	mathrand "math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+)
+
+// This file compares the clients of all three languages, with keyed records in few and in many partitions.
+//
+// Each client runs in a load generator: keyed_loads.go, or keyed_loads.py and keyed_loads.mjs beside the other clients'
+// tests. Its arguments are LIBRARY ADDRESS TOPIC PARTITIONS LOAD. It creates the topic, and deletes it at the end of
+// its input. For each line of input, it runs the load for that many seconds, and prints a measurement as JSON.
+
+var (
+	python        = flag.String("python", "python3", "with -partitions, a Python that has httpx and confluent-kafka")
+	nodeModules   = flag.String("node-modules", "", "with -partitions, a directory that has kafkajs")
+	releaseSource = flag.String("release-source", "", "with -partitions, the source of the earlier release")
+)
+
+// A measurement is the result of one turn. Only loads that wait for each record have a latency, which is the median.
+type measurement struct {
+	Rate      float64 `json:"rate"`
+	LatencyMs float64 `json:"latencyMs"`
+}
+
+// A keyedScenario is one row of the results. Its setup is a key of the map that startSetups returns.
+type keyedScenario struct {
+	language, setup, load string
+	partitions            int
+}
+
+func (s keyedScenario) String() string {
+	return fmt.Sprintf("%s/%s/%s/%d", s.language, s.setup, s.load, s.partitions)
+}
+
+func keyedScenarios() (all []keyedScenario) {
+	for _, language := range []string{"go", "python", "typescript"} {
+		add := func(setup string, loads []string, partitions ...int) {
+			for _, load := range loads {
+				for _, count := range partitions {
+					all = append(all, keyedScenario{language, setup, load, count})
+				}
+			}
+		}
+
+		add("local", []string{"waiting", "bulk"}, 1, 4, 8, 32, 256)
+		if language == "go" {
+			add("local", []string{"waiting-1KiB"}, 256)
+			add("local", []string{"paced-10000"}, 1000)
+		}
+		add("gateway", []string{"waiting", "bulk"}, 32)
+		add("distant", []string{"waiting", "paced-300"}, 32)
+		add("bucket", []string{"waiting", "paced-300"}, 32)
+		add("local", []string{"reader", "worker"}, 1, 256)
+	}
+	return all
+}
+
+// targets returns the names of the targets that the scenario compares.
+func (s keyedScenario) targets() []string {
+	hasPeer := s.setup == "local" && s.load != "reader" && s.load != "worker"
+	switch {
+	case !hasPeer || !slices.Contains([]int{1, 32, 256}, s.partitions):
+		return []string{oncelogName, releaseName}
+	case s.language == "go":
+		return []string{oncelogName, releaseName, kafkaName, kafkaSyncedName}
+	default:
+		return []string{oncelogName, releaseName, kafkaName}
+	}
+}
+
+// startSetups starts the servers of both versions. It returns all addresses, by setup and then by target.
+func (s *serverProcesses) startSetups() (map[string]map[string]string, error) {
+	setups := map[string]map[string]string{
+		"local": {kafkaName: *kafka, kafkaSyncedName: *kafkaSynced}, "gateway": {}, "distant": {}, "bucket": {},
+	}
+	var startErr error
+	address := func(srv server, err error) string {
+		startErr = errors.Join(startErr, err)
+		return srv.address
+	}
+
+	programs := map[string]string{oncelogName: *program, releaseName: *releaseServer}
+	for target, program := range programs {
+		setups["local"][target] = address(s.startOncelog(target, program))
+		setups["gateway"][target] = address(s.startOncelog(target+"-gateway", program, "--kafka", *kafka))
+		setups["distant"][target] = address(startDistantProxy(s.ctx, setups["local"][target]))
+	}
+
+	if err := errors.Join(startErr, s.prepareDistantBucket()); err != nil {
+		return nil, err
+	}
+	for target, program := range programs {
+		setups["bucket"][target] = address(s.startOncelogWithBucket(target+"-bucket", program))
+	}
+	return setups, startErr
+}
+
+// compareKeyedScenarios measures one scenario after the other, and prints a table of the results.
+func compareKeyedScenarios(ctx context.Context) error {
+	wanted, err := regexp.Compile(*only)
+	if err != nil {
+		return err
+	}
+
+	running := newServerProcesses(ctx, *dir)
+	defer running.stop()
+	setups, err := running.startSetups()
+	if err != nil {
+		return err
+	}
+
+	all, rows := results{}, []string{}
+	// A run that fails or is interrupted still prints what it has measured.
+	defer func() { all.printTable(rows, releaseName, kafkaName, kafkaSyncedName) }()
+
+	for _, s := range keyedScenarios() {
+		targets := slices.DeleteFunc(s.targets(), func(t string) bool { return !wanted.MatchString(s.String() + "/" + t) })
+		if len(targets) == 0 {
+			continue
+		}
+
+		if err := s.measure(ctx, targets, setups[s.setup], all); err != nil {
+			return fmt.Errorf("%s: %w", s, err)
+		}
+		for _, target := range targets {
+			log.Printf("%s/%s: %.0f", s, target, all[s.String()][target])
+		}
+		rows = append(rows, s.String(), s.latencyRow())
+	}
+	return nil
+}
+
+func (s keyedScenario) latencyRow() string { return s.String() + ", latency in µs" }
+
+// measure warms up a load generator for each target, and then lets them take turns in random order.
+func (s keyedScenario) measure(
+	ctx context.Context, targets []string, addresses map[string]string, all results,
+) (err error) {
+	var generators []loadGenerator
+	defer func() {
+		for _, g := range generators {
+			err = errors.Join(err, g.input.Close(), g.process.Wait())
+		}
+	}()
+
+	for _, target := range targets {
+		g, err := s.startGenerator(ctx, target, addresses[target])
+		if err != nil {
+			return err
+		}
+		generators = append(generators, g)
+
+		if _, err := g.run(s.warmUp(target)); err != nil {
+			return fmt.Errorf("%s: %w", target, err)
+		}
+	}
+
+	for range *rounds {
+		for _, i := range mathrand.Perm(len(targets)) {
+			measured, err := generators[i].run(*loadDuration)
+			if err != nil {
+				return fmt.Errorf("%s: %w", targets[i], err)
+			}
+
+			all.add(targets[i], ratesByLoad{s.String(): measured.Rate})
+			if measured.LatencyMs > 0 {
+				all.add(targets[i], ratesByLoad{s.latencyRow(): measured.LatencyMs * 1000})
+			}
+		}
+	}
+	return nil
+}
+
+// warmUp returns how long a target runs before it is measured. A broker needs longest in a language's first scenario,
+// because the later ones run much of the same code.
+func (s keyedScenario) warmUp(target string) time.Duration {
+	switch {
+	case !isKafka(target):
+		return *loadDuration * 2
+	case s.load == "waiting" && s.partitions == 1:
+		return *kafkaWarmUp
+	default:
+		return *kafkaWarmUp / 6
+	}
+}
+
+func isKafka(target string) bool { return target == kafkaName || target == kafkaSyncedName }
+
+// A loadGenerator is the process of one client. It lives through all rounds, so that the client stays warmed up.
+type loadGenerator struct {
+	process *exec.Cmd
+	input   io.WriteCloser
+	output  *json.Decoder
+}
+
+// startGenerator expects the working directory to be the root of the checkout.
+func (s keyedScenario) startGenerator(ctx context.Context, target, address string) (loadGenerator, error) {
+	library, goProgram, source := "oncelog", os.Args[0], "."
+	if target == releaseName {
+		goProgram, source = *release, *releaseSource
+	}
+	if isKafka(target) {
+		library = "kafka"
+	}
+
+	command := map[string][]string{
+		"go":         {goProgram, "-keyed-load"},
+		"python":     {*python, "-B", "openapi/clients/python/tests/peers/keyed_loads.py"},
+		"typescript": {"node", "openapi/clients/typescript/test/peers/keyed_loads.mjs"},
+	}[s.language]
+	command = append(command, library, address, "t"+rand.Text(), strconv.Itoa(s.partitions), s.load)
+
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	cmd.Stderr = os.Stderr
+	cmd.Env = append(os.Environ(),
+		"PYTHONPATH="+filepath.Join(source, "openapi/clients/python/src"),
+		"ONCELOG_CHECKOUT="+source,
+		"NODE_PATH="+*nodeModules)
+
+	input, inputErr := cmd.StdinPipe()
+	output, outputErr := cmd.StdoutPipe()
+	if err := errors.Join(inputErr, outputErr); err != nil {
+		return loadGenerator{}, err
+	}
+	return loadGenerator{cmd, input, json.NewDecoder(output)}, cmd.Start()
+}
+
+func (g loadGenerator) run(duration time.Duration) (measured measurement, err error) {
+	syscall.Sync() // otherwise this turn's fsyncs would wait for data that Kafka has left unwritten
+
+	if _, err := fmt.Fprintln(g.input, duration.Seconds()); err != nil {
+		return measured, err
+	}
+	err = g.output.Decode(&measured)
+	return measured, err
+}
