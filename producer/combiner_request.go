@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/oncelog/oncelog/openapi"
 )
@@ -44,16 +44,23 @@ type combinedResult struct {
 	sent, outcomeUnknown bool
 }
 
-func (b *combinedBatch) encode() (err error) {
-	b.item, err = json.Marshal(&openapi.AppendsItem{
-		Topic:       b.topic,
-		Partition:   int64(b.partition),
-		PID:         b.seq.PID,
-		Epoch:       b.seq.Epoch,
-		BaseSeq:     b.seq.BaseSeq,
-		BatchBase64: base64.StdEncoding.EncodeToString(b.data),
-		Bookmark:    b.bookmark,
-	})
+// encode sets b.item to the JSON of an [openapi.AppendsItem]. It avoids a reflection-based encoder because it may run
+// for every record.
+func (b *combinedBatch) encode() error {
+	const fixedBytes = 128 // enough for the names and typical numbers
+	item := make([]byte, 0, fixedBytes+len(b.topic)+len(b.bookmark)+base64.StdEncoding.EncodedLen(len(b.data)))
+
+	item, err := jsontext.AppendQuote(append(item, `{"topic":`...), b.topic)
+	if err == nil && b.bookmark != "" {
+		item, err = jsontext.AppendQuote(append(item, `,"bookmark":`...), b.bookmark)
+	}
+
+	item = strconv.AppendInt(append(item, `,"partition":`...), int64(b.partition), 10)
+	item = strconv.AppendInt(append(item, `,"pid":`...), b.seq.PID, 10)
+	item = strconv.AppendInt(append(item, `,"epoch":`...), b.seq.Epoch, 10)
+	item = strconv.AppendInt(append(item, `,"baseSeq":`...), b.seq.BaseSeq, 10)
+	item = base64.StdEncoding.AppendEncode(append(item, `,"batchBase64":"`...), b.data)
+	b.item = append(item, `"}`...)
 	return err
 }
 
