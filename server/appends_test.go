@@ -119,7 +119,7 @@ func TestAppendsWithABadBodyStoreNothing(t *testing.T) {
 		{second(`"records":[{"value":1}]`), malformed, "/appends/1/baseSeq"},
 		{second(`"baseSeq":0,"records":[]`), "invalid-argument", "/appends/1/records"},
 		{second(`"baseSeq":0,"records":[{"key":1}]`), malformed, "/appends/1/records/0/key"},
-		{second(`"baseSeq":0,"records":[` + jsonRecords(65537) + `]`), "too-large", "/appends/1"},
+		{second(`"baseSeq":0,"records":[` + strings.Repeat(`{"value":1},`, 65536) + `{}]`), "too-large", "/appends/1"},
 		{second(`"baseSeq":9007199254740991,"records":[` + jsonRecords(2) + `]`), "invalid-argument", "/appends/1/baseSeq"},
 		{second(`"baseSeq":0,"batchBase64":"?"`), malformed, "/appends/1/batchBase64"},
 		{second(`"baseSeq":0,"batchBase64":"AAAA"`), malformed, "/appends/1/batchBase64"},
@@ -254,4 +254,15 @@ func TestGatewayDoesNotOfferAppends(t *testing.T) {
 	if limits := e.get("/limits").body; strings.Contains(string(limits), `"appends"`) {
 		t.Errorf("limits = %s, want no capability appends", limits)
 	}
+}
+
+// The producer repeats a refused item alone, and only that refusal counts.
+func TestAppendsRaiseNoFinding(t *testing.T) {
+	t.Parallel()
+	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+		pid := newPID(t, s)
+		body := appendsBody(appendsItem("missing", 0, pid, 0), appendsItem("t", 0, pid, farAhead))
+		expectEqual(t, http.StatusNotFound, serveJSON(s, "POST", "/appends", body).Code)
+		wantNoFindingsFor(t, s, 40*time.Second)
+	})
 }
