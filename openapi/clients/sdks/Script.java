@@ -78,6 +78,10 @@ public final class Script {
 
         equal("the answer to the duplicate", append(batch), first.duplicate(true));
 
+        AppendsItem item = new AppendsItem().topic(topic).partition(0L)
+                .pid(batch.getPid()).epoch(batch.getEpoch()).baseSeq(0L).records(batch.getRecords());
+        equal("the answers of /appends", records.appendBatches(new AppendsRequest().addAppendsItem(item)).getAppends(), List.of(first));
+
         Problem gap = problem(() -> append(batch.baseSeq(5L)));
         equal("code", gap.getCode(), ProblemCode.OUT_OF_ORDER_SEQUENCE);
         equal("outcome", gap.getOutcome(), Outcome.NOT_APPLIED);
@@ -94,7 +98,7 @@ public final class Script {
         equal("pid", page.get(0).getPid(), producer.getPid());
         equal("lastSeq", page.get(0).getLastSeq(), 1L);
         ProducerCounters counters = page.get(0).getCounters();
-        equal("counters", List.of(counters.getAccepted(), counters.getDuplicate(), counters.getOutOfOrder()), List.of(1L, 1L, 1L));
+        equal("counters", List.of(counters.getAccepted(), counters.getDuplicate(), counters.getOutOfOrder()), List.of(1L, 2L, 1L));
 
         Snapshot snapshot = snapshots.takeSnapshots(new SnapshotRequest().topic(topic).partition(0)).getItems().get(0);
         equal("reason", snapshot.getReason(), SnapshotReason.REQUEST);

@@ -50,6 +50,10 @@ $batch = (new Model\AppendRequest())->setPid($producer->getPid())->setEpoch($pro
 ]);
 expect('duplicate', $records->appendBatch($topic, 0, $batch)->getDuplicate(), false);
 expect('duplicate', $records->appendBatch($topic, 0, $batch)->getDuplicate(), true);
+$item = (new Model\AppendsItem())->setTopic($topic)->setPartition(0)
+    ->setPid($batch->getPid())->setEpoch($batch->getEpoch())->setBaseSeq(0)->setRecords($batch->getRecords());
+$acks = $records->appendBatches((new Model\AppendsRequest())->setAppends([$item]))->getAppends();
+expect('duplicate', $acks[0]->getDuplicate(), true);
 $gap = refusal(fn() => $records->appendBatch($topic, 0, $batch->setBaseSeq(5)));
 expect('the gap', [$gap->getCode(), $gap->getExpectedSeq()], ['out-of-order-sequence', 2]);
 

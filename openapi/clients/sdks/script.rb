@@ -40,6 +40,8 @@ batch = Sdk::AppendRequest.new(
 )
 expect 'duplicate', records.append_batch(topic, 0, batch).duplicate, false
 expect 'duplicate', records.append_batch(topic, 0, batch).duplicate, true
+item = Sdk::AppendsItem.new(topic: topic, partition: 0, pid: batch.pid, epoch: batch.epoch, base_seq: 0, records: batch.records)
+expect 'duplicates', records.append_batches(Sdk::AppendsRequest.new(appends: [item])).appends.map(&:duplicate), [true]
 batch.base_seq = 5
 gap = refusal { records.append_batch(topic, 0, batch) }
 expect 'the gap', [gap.code, gap.expected_seq], ['out-of-order-sequence', 2]

@@ -89,6 +89,12 @@ def run(client: oncelog_api.ApiClient, topic: str) -> None:
     verified = snapshots.verify_snapshot(topic, 0, snapshot.offset)
     assert verified.match and verified.differences == []
 
+    item = oncelog_api.AppendsItem(
+        topic=topic, partition=0, pid=producer.pid, epoch=producer.epoch, base_seq=0, records=batch.records
+    )
+    acks = records.append_batches(oncelog_api.AppendsRequest(appends=[item])).appends
+    assert [(ack.duplicate, ack.next_seq) for ack in acks] == [(True, 3)], acks
+
     topics.delete_topic(topic)
     try:
         topics.describe_topic(topic)

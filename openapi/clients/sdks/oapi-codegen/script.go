@@ -147,6 +147,16 @@ func (s *smokeTest) appendBatches(ctx context.Context) error {
 	want.Duplicate = true
 	s.expectEqual("the answer to the duplicate", *again.JSON200, want)
 
+	item := oncelog.AppendsItem{Topic: s.topic, Pid: s.pid, Records: &batch.Records}
+	several, err := s.client.AppendBatchesWithResponse(ctx, oncelog.AppendsRequest{Appends: []oncelog.AppendsItem{item}})
+	if err != nil {
+		return err
+	}
+	if several.JSON200 == nil {
+		return fmt.Errorf("append to several partitions: %s", several.Body)
+	}
+	s.expectEqual("the answers of /appends", several.JSON200.Appends, []oncelog.AppendResponse{want})
+
 	batch.BaseSeq = new(int64(5))
 	gap, err := s.client.AppendBatchWithResponse(ctx, s.topic, 0, params, batch)
 	if err != nil {
@@ -194,7 +204,7 @@ func (s *smokeTest) listProducers(ctx context.Context) error {
 	s.expectEqual("pid", p.Pid, s.pid)
 	s.expectEqual("lastSeq", p.LastSeq, int64(1))
 	s.expectEqual("counters",
-		[]int64{p.Counters.Accepted, p.Counters.Duplicate, p.Counters.OutOfOrder}, []int64{1, 1, 1})
+		[]int64{p.Counters.Accepted, p.Counters.Duplicate, p.Counters.OutOfOrder}, []int64{1, 2, 1})
 
 	all, err := s.client.ListProducersWithResponse(ctx, nil)
 	if err != nil {
