@@ -122,10 +122,10 @@ func toStoreError(err error, message string) error {
 var errPermissionRevoked = errors.New("denied")
 
 func checkCallerStillAuthorized(u *store.Unit) error {
-	switch err := u.StillMay(); err { //nolint:errorlint // a revocation wraps these errors; see [store.Caller]
+	switch err := u.StillMay(); err {
 	case nil:
 		return nil
-	case context.Canceled, context.DeadlineExceeded:
+	case context.Canceled, context.DeadlineExceeded: //nolint:errorlint // a revocation wraps them; see [store.Caller]
 		return fmt.Errorf("%w: %w", errCallerGone, err)
 	default:
 		return fmt.Errorf("%w: %w", errPermissionRevoked, err)

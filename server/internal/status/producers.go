@@ -39,7 +39,7 @@ func producerErrorFindings(
 		return cmp.Or(b.Since.Compare(a.Since), cmp.Compare(a.Producer.ID, b.Producer.ID), cmp.Compare(a.Code, b.Code))
 	})
 
-	countByCode := map[store.Code]int{}
+	countByCode := make(map[store.Code]int)
 	for _, t := range troubles {
 		f := openapi.Finding{Level: t.level, Code: string(t.Code), Topic: t.Partition.Topic, Times: t.Times}
 		countByCode[t.Code]++
