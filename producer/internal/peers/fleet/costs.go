@@ -80,6 +80,14 @@ func measure99thPercentile(s *server) (millis float64, err error) {
 		return 0, err
 	}
 
+	// A new store hides the cost, because its partitions still share pages, and no tail has to be flushed yet.
+	if _, err := s.repeat(*appends/4*3, f.appendOne); err != nil {
+		return 0, err
+	}
+	if _, err := s.tidiedMiB(); err != nil { // waits for the checkpoints of that burst
+		return 0, err
+	}
+
 	took := make([]time.Duration, *appends/4)
 	start := time.Now()
 	_, err = s.repeat(len(took), func(c *connection, n int) error {

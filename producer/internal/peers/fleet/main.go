@@ -23,7 +23,7 @@ var (
 	only           = flag.String("only", "", "run only the parts whose names match this `PATTERN`: "+
 		"topics, latency, single-N, bulk-N, streams, memory and retention")
 
-	appends  = flag.Int("appends", 480_000, "appends in the part topics; latency has a quarter, and memory twice as many")
+	appends  = flag.Int("appends", 480_000, "appends in the parts topics and latency; memory has twice as many")
 	rounds   = flag.Int("rounds", 5, "rounds of the parts single, bulk and streams")
 	duration = flag.Duration("duration", 2*time.Second, "how long single and bulk append in each round")
 	turns    = flag.Int("turns", 8, "how often the part retention replaces all records")
