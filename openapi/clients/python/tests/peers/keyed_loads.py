@@ -1,4 +1,4 @@
-"""Python's load generator for `.ci/peers partitions`. producer/internal/peers/partitions.go describes how it is run."""
+"""Python's load generator for `.ci/peers partitions`. cmd/benchmarks/partitions.go describes how it is run."""
 
 import asyncio
 import json

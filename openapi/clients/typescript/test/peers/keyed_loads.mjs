@@ -1,4 +1,4 @@
-// TypeScript's load generator for `.ci/peers partitions`. producer/internal/peers/partitions.go describes how it is run.
+// TypeScript's load generator for `.ci/peers partitions`. cmd/benchmarks/partitions.go describes how it is run.
 import { randomUUID } from "node:crypto";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";

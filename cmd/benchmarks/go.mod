@@ -1,4 +1,4 @@
-module github.com/oncelog/oncelog/producer/internal/peers
+module github.com/oncelog/oncelog/cmd/benchmarks
 
 go 1.26.0
 
@@ -18,4 +18,4 @@ require (
 	github.com/twmb/franz-go/pkg/kmsg v1.15.3 // indirect
 )
 
-replace github.com/oncelog/oncelog => ../../..
+replace github.com/oncelog/oncelog => ../..
