@@ -16,7 +16,7 @@ func TestNamedTestsExist(t *testing.T) {
 	tests := testFunctions(t)
 	name := regexp.MustCompile("`(?:([a-z/]+)\\.)?((?:Test|Fuzz)[A-Z]\\w*)`")
 	// The value is the package of a test that is named without one.
-	for page, home := range map[string]string{"CLAIMS.md": "", "GO-CLIENT.md": "producer", "THREATS.md": "server/access"} {
+	for page, home := range map[string]string{"claims.md": "", "go-client.md": "producer", "threats.md": "server/access"} {
 		lines := strings.Split(read(t, "internals/"+page), "\n")
 		for n, line := range lines {
 			named := name.FindAllStringSubmatch(line, -1)
@@ -36,13 +36,13 @@ func TestNamedTestsExist(t *testing.T) {
 	}
 }
 
-// TestScenariosAreListed: GO-CLIENT.md has every numbered scenario of the Go client's tests.
+// TestScenariosAreListed: go-client.md has every numbered scenario of the Go client's tests.
 func TestScenariosAreListed(t *testing.T) {
-	faults := read(t, "internals/GO-CLIENT.md")
+	faults := read(t, "internals/go-client.md")
 	scenario := regexp.MustCompile(`^producer\.(TestC\d\d.*)`)
 	for test := range testFunctions(t) {
 		if m := scenario.FindStringSubmatch(test); m != nil && !strings.Contains(faults, "`"+m[1]+"`") {
-			t.Errorf("GO-CLIENT.md lacks %s", m[1])
+			t.Errorf("go-client.md lacks %s", m[1])
 		}
 	}
 }

@@ -12,5 +12,5 @@
 // The name of a caller is its principal. Producer IDs belong to a principal, not to a token, so a new token
 // with the same name can keep using the same producer IDs.
 //
-// docs/internals/THREATS.md lists the threats and the tests that cover them.
+// docs/internals/threats.md lists the threats and the tests that cover them.
 package access

@@ -1,7 +1,7 @@
 // Command fleet measures what many partitions cost a server. It imitates devices that each have their own producer ID,
 // and send small JSON records over plain HTTP. It runs on Linux.
 //
-// The script .ci/peers builds and runs it, and docs/internals/MEASURING.md describes the methods.
+// The script .ci/peers builds and runs it, and docs/internals/measuring.md describes the methods.
 package main
 
 import (

@@ -3,7 +3,7 @@
 //	sustained sustained [flags]   compares oncelog with Kafka and with an earlier release
 //	sustained large [flags]       takes one large store through retention, a crash, a backup and a deletion
 //
-// The script .ci/peers builds and runs it, and docs/internals/MEASURING.md describes the methods.
+// The script .ci/peers builds and runs it, and docs/internals/measuring.md describes the methods.
 package main
 
 import (
