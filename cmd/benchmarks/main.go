@@ -1,4 +1,4 @@
-// Command peers benchmarks oncelog against other servers, and against an earlier release. It compares the Go
+// Command benchmarks compares oncelog with other servers, and with an earlier release. It compares the Go
 // client with franz-go for Kafka and rueidis for Redis, each with its default options. It also compares plain HTTP
 // appends with the Durable Streams server in Rust, and with a minimal Go server. The script .ci/peers builds and
 // runs it, and loads.go defines the workloads. With -gateway, it compares gateways to Kafka instead (gateway.go).
