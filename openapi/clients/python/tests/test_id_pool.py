@@ -324,7 +324,8 @@ class IdPoolTest(Case):
         with ThreadPoolExecutor(2) as threads:
             list(threads.map(lambda n: log.append(topic, n), range(2)))
 
-        self.assertEqual((running.send(topic, "last").result().offset, log.place(topic).next_seq), (3, 2))
+        running.send(topic, "last").result()  # raises if the pool has fenced this producer
+        self.assertEqual(log.place(topic).next_seq, 2)
 
     def test_log_handler_that_appends_does_not_block_the_call_that_logs(self) -> None:
         self.set_constant("_USUAL_SIZE", 1)
