@@ -1,8 +1,6 @@
 package simulation
 
 import (
-	"cmp"
-	"fmt"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -13,23 +11,13 @@ import (
 // This is TestSimulation with every first attempt of a small batch on POST /appends.
 func TestSimulationWithCombinedRequests(t *testing.T) {
 	t.Parallel()
-	warmUpCodecs(t)
-	count := uint64(8)
-	if *firstSeed != 0 {
-		count = 1
-	}
-
-	for i := range cmp.Or(*seedCount, count) {
-		seed := max(*firstSeed, 1) + i
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			t.Parallel()
-			var combined atomic.Int64
-			simulate(t, seed, func(w *world) { w.combinedRequests = &combined })
-			if combined.Load() == 0 {
-				t.Error("no producer has used POST /appends")
-			}
-		})
-	}
+	forEachSeed(t, 8, func(t *testing.T, seed uint64) {
+		var combined atomic.Int64
+		simulate(t, seed, func(w *world) { w.combinedRequests = &combined })
+		if combined.Load() == 0 {
+			t.Error("no producer has used POST /appends")
+		}
+	})
 }
 
 // producerTransport returns the link as the transport of a producer.
