@@ -25,12 +25,11 @@ func RandomRestoreGap() int64 { return 1<<32 + rand.Int64N(1<<38) }
 // SkipAfterRestore reserves gap IDs after the last block in a restored bbolt file, so that they are never issued.
 // The store must not be open.
 func SkipAfterRestore(tx *bbolt.Tx, gap int64) error {
-	owners := row.InOwners.Of(tx)
 	var last blockRow
-	if k, _ := owners.Cursor().Last(); k != nil {
+	if k, v := row.InOwners.Cursor(tx).Last(); k != nil {
 		// If the last block is corrupt, its end is unknown. Assume the largest size that a block can have, so
 		// that none of its IDs is issued again.
-		if _, err := row.Read(owners, k, &last); err != nil {
+		if err := row.DecodeSealed(k, v, &last); err != nil {
 			last.End = int64(row.UIDOf(k)) + maxSkippedIDs
 		}
 	}

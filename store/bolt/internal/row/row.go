@@ -69,12 +69,17 @@ func Read(b *bbolt.Bucket, key []byte, into any) (bool, error) {
 	if v == nil {
 		return false, nil
 	}
+	return true, DecodeSealed(key, v, into)
+}
 
-	v, err := Unseal(key, v)
+// DecodeSealed verifies a row's checksum and decodes its JSON value. Use it for a row that a cursor has returned.
+// Looking that row up again can miss it, because one damaged key misleads the binary search of its whole page.
+func DecodeSealed(key, sealed []byte, into any) error {
+	v, err := Unseal(key, sealed)
 	if err != nil {
-		return true, err
+		return err
 	}
-	return true, json.Unmarshal(v, into)
+	return json.Unmarshal(v, into)
 }
 
 // Put writes rows, appending a checksum to each value. It copies the keys, so they may point into memory that
