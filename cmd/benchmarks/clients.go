@@ -129,8 +129,12 @@ type kafkaClient struct {
 }
 
 func connectKafka(ctx context.Context, address string, partitions int) (client, error) {
+	return newKafkaClient(ctx, address, partitions)
+}
+
+func newKafkaClient(ctx context.Context, address string, partitions int, options ...kgo.Opt) (kafkaClient, error) {
 	seed := kgo.SeedBrokers(address)
-	c, err := kgo.NewClient(seed)
+	c, err := kgo.NewClient(append(options, seed)...)
 	if err == nil {
 		_, err = kadm.NewClient(c).CreateTopic(ctx, int32(partitions), 1, nil, topic)
 	}
@@ -182,8 +186,13 @@ func (c kafkaClient) scanRecords(ctx context.Context, yield func(int64, []byte) 
 	return c.readRecords(ctx, yield)
 }
 
+// newKafkaWorker returns a member of the topic's consumer group that commits only when it is told to.
+func newKafkaWorker(seed kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(seed, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic), kgo.DisableAutoCommit())
+}
+
 func (c kafkaClient) consumeAndCommit(ctx context.Context, yield func(int) bool) error {
-	worker, err := kgo.NewClient(c.seed, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic), kgo.DisableAutoCommit())
+	worker, err := newKafkaWorker(c.seed)
 	if err != nil {
 		return err
 	}

@@ -49,6 +49,16 @@ func (c kafkaClient) produceKeyed(ctx context.Context, key, value []byte, done f
 	c.Produce(ctx, &kgo.Record{Topic: topic, Key: key, Value: value}, func(_ *kgo.Record, err error) { done(err) })
 }
 
+// A distinctKeysClient gives each record of produceSync another key, which spreads the records over all partitions.
+type distinctKeysClient struct {
+	keyedClient
+	sent atomic.Int64
+}
+
+func (c *distinctKeysClient) produceSync(ctx context.Context, _ int, value []byte) error {
+	return c.produceKeyedSync(ctx, strconv.AppendInt(nil, c.sent.Add(1), 10), value)
+}
+
 // A keyedLoad is the state of Go's load generator.
 type keyedLoad struct {
 	client     keyedClient
@@ -76,10 +86,7 @@ func runKeyedLoad(ctx context.Context) error {
 
 	load := &keyedLoad{name: flag.Arg(4), partitions: partitions, values: generateJSONValues(smallBytes)}
 	load.client, _ = c.(keyedClient)
-	switch load.name {
-	case "waiting-1KiB":
-		load.values = generateJSONValues(largeBytes)
-	case "reader", "worker":
+	if load.name == "reader" || load.name == "worker" {
 		err = load.sendBulk(ctx)
 	}
 
@@ -100,7 +107,7 @@ func (l *keyedLoad) takeTurn(ctx context.Context, seconds string) error {
 	start := time.Now()
 	end := start.Add(duration)
 	switch l.name {
-	case "waiting", "waiting-1KiB":
+	case "waiting":
 		latencies, err = l.sendAndWait(ctx, end)
 	case "paced-300":
 		latencies, err = l.sendPaced(ctx, 300, duration)

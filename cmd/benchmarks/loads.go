@@ -19,6 +19,7 @@ const (
 	oneCaller               = "1 caller waits for each record"
 	eightCallers            = "8 callers"
 	manyCallers             = "64 callers"
+	manyCallersPartitioned  = "64 callers, keys in 256 partitions"
 	asyncProduce            = "Nobody waits"
 	asyncProducePartitioned = "Nobody waits, 8 partitions"
 	reading                 = "Reading"
@@ -38,6 +39,7 @@ var (
 		oneCaller,
 		eightCallers,
 		manyCallers,
+		manyCallersPartitioned,
 		asyncProduce,
 		asyncProducePartitioned,
 		reading,
@@ -71,6 +73,17 @@ var serverScenarios = []scenario{
 		measured[eightCallers], errs[1] = measureSyncProduce(ctx, c, 8, *loadDuration)
 		measured[manyCallers], errs[2] = measureSyncProduce(ctx, c, mostCallers, *loadDuration)
 		return errors.Join(errs[:]...)
+	}},
+	{"keyed", 256, func(ctx context.Context, c client, measured ratesByLoad) (err error) {
+		withKeys := &distinctKeysClient{}
+		withKeys.keyedClient, _ = c.(keyedClient)
+
+		// Kafka creates the partitions' files in the background, which must not count against it.
+		if _, err := measureSyncProduce(ctx, withKeys, mostCallers, time.Second); err != nil {
+			return err
+		}
+		measured[manyCallersPartitioned], err = measureSyncProduce(ctx, withKeys, mostCallers, *loadDuration)
+		return err
 	}},
 	{"bulk", 1, func(ctx context.Context, c client, measured ratesByLoad) (err error) {
 		if measured[asyncProduce], err = measureAsyncProduce(ctx, c); err != nil {

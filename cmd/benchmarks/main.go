@@ -2,7 +2,8 @@
 // client with franz-go for Kafka and rueidis for Redis, each with its default options. It also compares plain HTTP
 // appends with the Durable Streams server in Rust, and with a minimal Go server. The script .ci/peers builds and
 // runs it, and loads.go defines the workloads. With -gateway, it compares gateways to Kafka instead (gateway.go).
-// With -partitions, it compares the clients of all three languages on keyed records (partitions.go).
+// With -partitions, it compares the clients of all three languages on keyed records (partitions.go), and with -live,
+// their end-to-end latency (live.go).
 //
 // It is a separate module, so that oncelog's module does not depend on rueidis.
 package main
@@ -39,6 +40,9 @@ var (
 		"compare a gateway with that of the release, a single server and franz-go, in front of the broker of -kafka")
 	comparePartitions = flag.Bool("partitions", false,
 		"compare the clients of all languages with those of the release and of Kafka, on keyed records")
+	compareLatencies = flag.Bool("live", false,
+		"compare the time from sending a record until its handler gets it, with the release and with Kafka")
+	compareAll = flag.Bool("all", false, "make the default comparison, and then those of -partitions and -live")
 
 	program       = flag.String("oncelog", "oncelog", "the server's program")
 	release       = flag.String("release", "", "this program, built with the client of an earlier release")
@@ -48,10 +52,11 @@ var (
 	kafkaSynced   = flag.String("kafka-synced", "", "the address of a Kafka broker that syncs before it responds")
 	dir           = flag.String("dir", "", "an empty directory for the servers' data")
 
-	isChild     = flag.Bool("turn", false, "be the process of one turn; the arguments are SCENARIO CLIENT ADDRESS")
-	serverPID   = flag.Int("server-pid", 0, "with -turn, the process whose processor time is measured")
-	isMinimal   = flag.Bool("minimal", false, "be the minimal server; the arguments are ADDRESS FILE")
-	isKeyedLoad = flag.Bool("keyed-load", false, "be the load generator that -partitions starts for Go")
+	isChild        = flag.Bool("turn", false, "be the process of one turn; the arguments are SCENARIO CLIENT ADDRESS")
+	serverPID      = flag.Int("server-pid", 0, "with -turn, the process whose processor time is measured")
+	isMinimal      = flag.Bool("minimal", false, "be the minimal server; the arguments are ADDRESS FILE")
+	isKeyedLoad    = flag.Bool("keyed-load", false, "be the load generator that -partitions starts for Go")
+	isLiveConsumer = flag.Bool("live-consumer", false, "be the consumer that -live starts for Go")
 )
 
 // A benchmarkTarget is a client together with the server that it is measured against.
@@ -67,7 +72,7 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 
-	run := compareTargets
+	run := runComparisons
 	switch {
 	case *isChild:
 		run = runChildProcess
@@ -75,8 +80,8 @@ func main() {
 		run = runMinimalServer
 	case *isKeyedLoad:
 		run = runKeyedLoad
-	case *comparePartitions:
-		run = compareKeyedScenarios
+	case *isLiveConsumer:
+		run = runLiveConsumer
 	}
 
 	err := run(ctx)
@@ -86,14 +91,51 @@ func main() {
 	}
 }
 
-// compareTargets runs every scenario once for each of its targets in each round, and prints tables of the results.
-// Round 0 only warms up the servers.
-func compareTargets(ctx context.Context) error {
+// runComparisons makes the comparisons that the flags select.
+func runComparisons(ctx context.Context) error {
 	wanted, err := regexp.Compile(*only)
 	if err != nil {
 		return err
 	}
 
+	switch {
+	case *compareAll:
+		if err := compareTargets(ctx, wanted); err != nil {
+			return err
+		}
+		return compareInSetups(ctx, wanted, compareKeyedScenarios, compareLiveScenarios)
+	case *comparePartitions:
+		return compareInSetups(ctx, wanted, compareKeyedScenarios)
+	case *compareLatencies:
+		return compareInSetups(ctx, wanted, compareLiveScenarios)
+	default:
+		return compareTargets(ctx, wanted)
+	}
+}
+
+// compareInSetups makes comparisons that need the servers of startSetups.
+func compareInSetups(
+	ctx context.Context, wanted *regexp.Regexp,
+	comparisons ...func(context.Context, *regexp.Regexp, addressesBySetup) error,
+) error {
+	running := newServerProcesses(ctx, *dir)
+	defer running.stop()
+	setups, err := running.startSetups()
+	if err != nil {
+		return err
+	}
+
+	for _, compare := range comparisons {
+		if err := compare(ctx, wanted, setups); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compareTargets runs every scenario once for each of its targets in each round, and prints tables of the results.
+// Round 0 only warms up the servers.
+func compareTargets(ctx context.Context, wanted *regexp.Regexp) error {
 	running := newServerProcesses(ctx, *dir)
 	defer running.stop()
 	targets, err := running.startBenchmarkTargets()

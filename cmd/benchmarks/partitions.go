@@ -3,16 +3,10 @@ package main
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
-	"io"
 	"log"
 	mathrand "math/rand/v2"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -21,16 +15,11 @@ import (
 )
 
 // This file compares the clients of all three languages, with keyed records in few and in many partitions.
-//
-// Each client runs in a load generator: keyed_loads.go, or keyed_loads.py and keyed_loads.mjs beside the other clients'
-// tests. Its arguments are LIBRARY ADDRESS TOPIC PARTITIONS LOAD. It creates the topic, and deletes it at the end of
-// its input. For each line of input, it runs the load for that many seconds, and prints a measurement as JSON.
 
-var (
-	python        = flag.String("python", "python3", "with -partitions, a Python that has httpx and confluent-kafka")
-	nodeModules   = flag.String("node-modules", "", "with -partitions, a directory that has kafkajs")
-	releaseSource = flag.String("release-source", "", "with -partitions, the source of the earlier release")
-)
+// loadGenerator is the program that runs a client. Its arguments are LIBRARY ADDRESS TOPIC PARTITIONS LOAD. It creates
+// the topic, and deletes it at the end of its input. For each line of input, it runs the load for that many seconds,
+// and prints a measurement. Its process lives through all rounds, so that the client stays warmed up.
+var loadGenerator = clientProgram{goFlag: "-keyed-load", script: "keyed_loads"}
 
 // A measurement is the result of one turn. Only loads that wait for each record have a latency, which is the median.
 type measurement struct {
@@ -49,7 +38,7 @@ func (s keyedScenario) String() string {
 }
 
 func keyedScenarios() (all []keyedScenario) {
-	for _, language := range []string{"go", "python", "typescript"} {
+	for _, language := range languages {
 		add := func(setup string, loads []string, partitions ...int) {
 			for _, load := range loads {
 				for _, count := range partitions {
@@ -60,7 +49,6 @@ func keyedScenarios() (all []keyedScenario) {
 
 		add("local", []string{"waiting", "bulk"}, 1, 4, 8, 32, 256)
 		if language == "go" {
-			add("local", []string{"waiting-1KiB"}, 256)
 			add("local", []string{"paced-10000"}, 1000)
 		}
 		add("gateway", []string{"waiting", "bulk"}, 32)
@@ -84,9 +72,12 @@ func (s keyedScenario) targets() []string {
 	}
 }
 
-// startSetups starts the servers of both versions. It returns all addresses, by setup and then by target.
-func (s *serverProcesses) startSetups() (map[string]map[string]string, error) {
-	setups := map[string]map[string]string{
+// addressesBySetup holds the addresses of servers, by setup and then by target.
+type addressesBySetup map[string]map[string]string
+
+// startSetups starts the servers of both versions.
+func (s *serverProcesses) startSetups() (addressesBySetup, error) {
+	setups := addressesBySetup{
 		"local": {kafkaName: *kafka, kafkaSyncedName: *kafkaSynced}, "gateway": {}, "distant": {}, "bucket": {},
 	}
 	var startErr error
@@ -112,19 +103,7 @@ func (s *serverProcesses) startSetups() (map[string]map[string]string, error) {
 }
 
 // compareKeyedScenarios measures one scenario after the other, and prints a table of the results.
-func compareKeyedScenarios(ctx context.Context) error {
-	wanted, err := regexp.Compile(*only)
-	if err != nil {
-		return err
-	}
-
-	running := newServerProcesses(ctx, *dir)
-	defer running.stop()
-	setups, err := running.startSetups()
-	if err != nil {
-		return err
-	}
-
+func compareKeyedScenarios(ctx context.Context, wanted *regexp.Regexp, setups addressesBySetup) error {
 	all, rows := results{}, []string{}
 	// A run that fails or is interrupted still prints what it has measured.
 	defer func() { all.printTable(rows, releaseName, kafkaName, kafkaSyncedName) }()
@@ -152,28 +131,25 @@ func (s keyedScenario) latencyRow() string { return s.String() + ", latency in Â
 func (s keyedScenario) measure(
 	ctx context.Context, targets []string, addresses map[string]string, all results,
 ) (err error) {
-	var generators []loadGenerator
-	defer func() {
-		for _, g := range generators {
-			err = errors.Join(err, g.input.Close(), g.process.Wait())
-		}
-	}()
+	var generators []clientProcess
+	defer func() { err = errors.Join(err, stopClientProcesses(generators)) }()
 
 	for _, target := range targets {
-		g, err := s.startGenerator(ctx, target, addresses[target])
+		g, err := loadGenerator.start(ctx, s.language, target,
+			addresses[target], "t"+rand.Text(), strconv.Itoa(s.partitions), s.load)
 		if err != nil {
 			return err
 		}
 		generators = append(generators, g)
 
-		if _, err := g.run(s.warmUp(target)); err != nil {
+		if _, err := runLoad(g, s.warmUp(target)); err != nil {
 			return fmt.Errorf("%s: %w", target, err)
 		}
 	}
 
 	for range *rounds {
 		for _, i := range mathrand.Perm(len(targets)) {
-			measured, err := generators[i].run(*loadDuration)
+			measured, err := runLoad(generators[i], *loadDuration)
 			if err != nil {
 				return fmt.Errorf("%s: %w", targets[i], err)
 			}
@@ -202,51 +178,9 @@ func (s keyedScenario) warmUp(target string) time.Duration {
 
 func isKafka(target string) bool { return target == kafkaName || target == kafkaSyncedName }
 
-// A loadGenerator is the process of one client. It lives through all rounds, so that the client stays warmed up.
-type loadGenerator struct {
-	process *exec.Cmd
-	input   io.WriteCloser
-	output  *json.Decoder
-}
-
-// startGenerator expects the working directory to be the root of the checkout.
-func (s keyedScenario) startGenerator(ctx context.Context, target, address string) (loadGenerator, error) {
-	library, goProgram, source := "oncelog", os.Args[0], "."
-	if target == releaseName {
-		goProgram, source = *release, *releaseSource
-	}
-	if isKafka(target) {
-		library = "kafka"
-	}
-
-	command := map[string][]string{
-		"go":         {goProgram, "-keyed-load"},
-		"python":     {*python, "-B", "openapi/clients/python/tests/peers/keyed_loads.py"},
-		"typescript": {"node", "openapi/clients/typescript/test/peers/keyed_loads.mjs"},
-	}[s.language]
-	command = append(command, library, address, "t"+rand.Text(), strconv.Itoa(s.partitions), s.load)
-
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Stderr = os.Stderr
-	cmd.Env = append(os.Environ(),
-		"PYTHONPATH="+filepath.Join(source, "openapi/clients/python/src"),
-		"ONCELOG_CHECKOUT="+source,
-		"NODE_PATH="+*nodeModules)
-
-	input, inputErr := cmd.StdinPipe()
-	output, outputErr := cmd.StdoutPipe()
-	if err := errors.Join(inputErr, outputErr); err != nil {
-		return loadGenerator{}, err
-	}
-	return loadGenerator{cmd, input, json.NewDecoder(output)}, cmd.Start()
-}
-
-func (g loadGenerator) run(duration time.Duration) (measured measurement, err error) {
+func runLoad(generator clientProcess, duration time.Duration) (measured measurement, err error) {
 	syscall.Sync() // otherwise this turn's fsyncs would wait for data that Kafka has left unwritten
 
-	if _, err := fmt.Fprintln(g.input, duration.Seconds()); err != nil {
-		return measured, err
-	}
-	err = g.output.Decode(&measured)
+	err = generator.request(fmt.Sprint(duration.Seconds()), &measured)
 	return measured, err
 }

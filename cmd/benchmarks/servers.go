@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 )
 
@@ -32,6 +34,7 @@ type serverProcesses struct {
 	cancel    context.CancelFunc
 	dir       string
 	env       []string
+	bucket    string // the name of the bucket that prepareDistantBucket has created
 	processes []*exec.Cmd
 }
 
@@ -83,6 +86,7 @@ func (s *serverProcesses) startBenchmarkTargets() (map[string][]benchmarkTarget,
 
 	targets := map[string][]benchmarkTarget{
 		"waiting": ours("oncelog", synced, unsynced, benchmarkTarget{redisName, self, "rueidis", redis}),
+		"keyed":   ours("oncelog", synced, unsynced),
 		"bulk":    ours("oncelog", synced, unsynced),
 		"spread":  ours("oncelog", synced, unsynced),
 		"bucket": {
@@ -163,15 +167,16 @@ func (s *serverProcesses) prepareDistantBucket() error {
 	}))
 	context.AfterFunc(s.ctx, distant.Close)
 
+	s.bucket = strings.ToLower(rand.Text())
 	s.env = append(s.env,
 		"ONCELOG_BUCKET_ENDPOINT="+distant.URL, "AWS_ACCESS_KEY_ID="+user, "AWS_SECRET_ACCESS_KEY="+password)
 	return s.runToEnd("curl", "-fsS", "--noproxy", "*", "-X", "PUT",
-		"--aws-sigv4", "aws:amz:us-east-1:s3", "--user", user+":"+password, minio.String()+"/peers")
+		"--aws-sigv4", "aws:amz:us-east-1:s3", "--user", user+":"+password, minio.String()+"/"+s.bucket)
 }
 
 // startOncelogWithBucket starts a server that replicates to the bucket of prepareDistantBucket.
 func (s *serverProcesses) startOncelogWithBucket(name, program string) (server, error) {
-	bucket := "s3://peers/" + name
+	bucket := "s3://" + s.bucket + "/" + name
 	if err := s.runToEnd(program, "bucket", "init", bucket); err != nil {
 		return server{}, err
 	}
