@@ -109,6 +109,7 @@ func Run(t *testing.T, f Factory) {
 		{"Claims", testPartitionLeases},
 		{"Done", testOutOfOrderCompletion},
 		{"KeepAndAfter", testLeaseExclusionAndConditionalCommits},
+		{"Release", testReleaseByGeneration},
 		{"Past", testProcessedOffsetHistory},
 		{"Settings", testSettings},
 		{"Streams", testTopicClosingAndExpiry},
