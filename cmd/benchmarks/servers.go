@@ -174,13 +174,19 @@ func (s *serverProcesses) prepareDistantBucket() error {
 		"--aws-sigv4", "aws:amz:us-east-1:s3", "--user", user+":"+password, minio.String()+"/"+s.bucket)
 }
 
-// startOncelogWithBucket starts a server that replicates to the bucket of prepareDistantBucket.
+// startOncelogWithBucket starts a server that replicates to the bucket of prepareDistantBucket. It may push to a
+// receiver on this machine.
 func (s *serverProcesses) startOncelogWithBucket(name, program string) (server, error) {
 	bucket := "s3://" + s.bucket + "/" + name
 	if err := s.runToEnd(program, "bucket", "init", bucket); err != nil {
 		return server{}, err
 	}
-	return s.startOncelog(name, program, "--bucket", bucket)
+
+	keyFile := filepath.Join(s.dir, name+".key")
+	if err := os.WriteFile(keyFile, []byte(rand.Text()+rand.Text()), 0o600); err != nil {
+		return server{}, err
+	}
+	return s.startOncelog(name, program, "--bucket", bucket, "--secret-key-file", keyFile, "--push-allow", "127.0.0.1")
 }
 
 func (s *serverProcesses) runToEnd(program string, args ...string) error {

@@ -16,7 +16,8 @@ handler_seconds = int(handler_ms) / 1000
 arrivals = deque()
 
 
-def handle(value):
+def handle(text):
+    value = json.loads(text)
     arrivals.append({"number": value["number"], "latencyMs": 1000 * time.time() - value["sentMs"]})
     if handler_seconds:
         time.sleep(handler_seconds)
@@ -45,7 +46,7 @@ def consume_from_kafka():
         message = consumer.poll()
         if message.error():
             raise KafkaException(message.error())
-        handle(json.loads(message.value()))
+        handle(message.value())
 
 
 def report_on_request():

@@ -7,7 +7,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 const [library, address, topic, kind, handlerMs] = process.argv.slice(2);
 const arrivals = [];
 
-function handle({ number, sentMs }) {
+function handle(text) {
+  const { number, sentMs } = JSON.parse(text);
   arrivals.push({ number, latencyMs: performance.timeOrigin + performance.now() - sentMs });
   return handlerMs === "0" ? undefined : sleep(Number(handlerMs));
 }
@@ -31,7 +32,7 @@ async function kafka() {
 
   await consumer.connect();
   await consumer.subscribe({ topic, fromBeginning: true });
-  await consumer.run({ eachMessage: async ({ message }) => handle(JSON.parse(message.value)) });
+  await consumer.run({ eachMessage: async ({ message }) => handle(message.value) });
 }
 
 createInterface({ input: process.stdin })
