@@ -80,6 +80,9 @@ type Problem struct {
 	Cursor *string `json:"cursor,omitzero"`
 	// The invalid fields of the request, or the part of a transaction that failed.
 	Errors []MemberError `json:"errors,omitzero"`
+	// For POST /appends with the header `Prefer: partial-acks`, the acknowledgements of the batches that are
+	// stored although others have failed. Match them to the batches by topic and partition.
+	Acks []AppendResponse `json:"acks,omitzero"`
 }
 
 // MemberError describes an error in one field, query parameter or header of the request.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/lazyctx"
@@ -29,8 +30,9 @@ func supportsAppends(st store.Engine) bool { return !traits.Of(st).PartitionOuta
 // @Summary		Append batches to several partitions
 // @Tags			records
 // @Description	Appends up to 256 batches of idempotent producers, each to a different partition. The batches are committed independently; use a transaction if you need all or none. Each is the same batch as on POST /topics/{topic}/partitions/{partition}/batches, so you can retry it on either route, and sending the whole request again is always safe.
-// @Description	Status 200 means that every batch is stored. Otherwise the response is the problem of one failed batch, a 5xx or 429 if there is one, and its `detail` says which. Its `outcome` is `unknown` if any batch may be stored, and its `errors` field points at each batch that certainly is not, as in `/appends/3`. A body that is malformed stores nothing.
-// @Description	Each batch counts as one request for the caller's quota. A batch never waits for its predecessor, and never creates its topic. Requires the `appends` capability, which a gateway in front of Kafka lacks.
+// @Description	Status 200 means that every batch is stored. Otherwise the response is the problem of one failed batch, a 5xx or 429 if there is one, and its `detail` says which. Its `outcome` is `unknown` if any batch may be stored, and its `errors` field points at each batch that certainly is not, as in `/appends/3`. With the header `Prefer: partial-acks`, its `acks` field acknowledges the batches that are stored. A body that is malformed stores nothing.
+// @Description	To test whether a proxy lets this route through, send an empty list with the header `Prefer: probe`. The response is 200 with an empty list.
+// @Description	Each batch counts as one request for the caller's quota. Batches beyond the quota are accepted too, and later requests are then refused until the quota has recovered. A batch never waits for its predecessor, and never creates its topic. Requires the `appends` capability, which a gateway in front of Kafka lacks.
 // @Param			body	body		openapi.AppendsRequest	true	"The batches"
 // @Success		200		{object}	openapi.AppendsResponse	"All batches are stored, by this request or by earlier attempts"
 // @Failure	default	{object}	openapi.Problem	"unknown-topic, unknown-partition, unknown-producer-id, out-of-order-sequence, sequence-overlap, producer-fenced, producer-expired, topic-deleting, topic-closed, offset-mismatch, invalid-argument, sequence-reused, overloaded, commit-timeout, unsupported"
@@ -50,11 +52,36 @@ func (s *Server) appendBatches(x *request.Exchange, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if len(appends) == 0 {
+		return answerEmptyAppends(x, r)
+	}
+
 	acks, err := s.commitIndependently(r.Context(), x, st, appends)
+	if failed, ok := errors.AsType[*problem.ItemsError](err); ok && preferHeaderContains(r, "partial-acks", "") {
+		failed.Acks = acksOfStoredItems(appends, acks, failed.Errors)
+	}
 	if err != nil {
 		return err
 	}
 	return x.EncodedJSON(http.StatusOK, codec.AppendsAcks(appends, acks))
+}
+
+// answerEmptyAppends refuses a request without batches, unless the client only wants to know whether it can reach the
+// route. Such a probe gets 200, because an error would show in dashboards, and a proxy might replace its body.
+func answerEmptyAppends(x *request.Exchange, r *http.Request) error {
+	if !preferHeaderContains(r, "probe", "") {
+		return problem.Invalid("/appends", "must hold at least one append")
+	}
+	return x.EncodedJSON(http.StatusOK, codec.AppendsAcks(nil, nil))
+}
+
+func acksOfStoredItems(appends []store.Append, acks []store.Ack, errs []error) (stored []openapi.AppendResponse) {
+	for i, err := range errs {
+		if err == nil {
+			stored = append(stored, toAppendResponse(appends[i].Partition, &acks[i]))
+		}
+	}
+	return stored
 }
 
 func decodeAppends(x *request.Exchange, r *http.Request) (appends []store.Append, err error) {
@@ -110,7 +137,7 @@ func (s *Server) commitIndependently(
 	return acks, combineItemErrors(ctx, st, errs)
 }
 
-// admitAppendsItem makes the checks that a batch would have to pass as a request of its own.
+// admitAppendsItem checks a batch, and charges it to the quota, as if it were a request of its own.
 func admitAppendsItem(x *request.Exchange, st store.Engine, index int, a *store.Append) error {
 	if err := x.Caller.MayTopic(access.Produce, a.Partition.Topic); err != nil {
 		return err
@@ -121,10 +148,12 @@ func admitAppendsItem(x *request.Exchange, st store.Engine, index int, a *store.
 		}
 	}
 
-	if index == 0 {
-		return nil // the request itself has been counted
+	// The request itself was counted for the first item. The quota refuses none of the others, or a request with more
+	// items than the quota would fail however often it is repeated.
+	if index > 0 {
+		x.Meter.UsedRequests(1)
 	}
-	return x.Meter.Request()
+	return nil
 }
 
 // combineItemErrors returns the error of a request to POST /appends, given one for each of its items. It returns nil

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -102,6 +103,35 @@ func TestAppendsFailIndependently(t *testing.T) {
 	e.get("/topics/missing").wantProblem("unknown-topic")
 }
 
+func TestFailedAppendsAcknowledgeStoredItemsOnRequest(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t).withWideTopic()
+	first, gap, last := appendsItem("t", 0, 0, 0), appendsItem("t", 1, 0, 5), appendsItem("t", 2, 0, 0)
+
+	if unasked := e.doJSON("POST", "/appends", appendsBody(first, gap)).body; strings.Contains(string(unasked), `"acks"`) {
+		t.Errorf("got %s, want no field that the request has not asked for", unasked)
+	}
+
+	asked := e.doJSON("POST", "/appends", appendsBody(first, gap, last), "Prefer: partial-acks")
+	asked.wantItemsProblem(t, "out-of-order-sequence", openapi.Unknown, "/appends/1")
+
+	isDuplicate := map[int]bool{}
+	for _, ack := range decodeBody[openapi.Problem](asked).Acks {
+		isDuplicate[ack.Partition] = ack.Duplicate
+	}
+	expectEqual(t, map[int]bool{0: true, 2: false}, isDuplicate)
+}
+
+func TestAppendsAnswerAProbe(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t).withWideTopic().unchecked()
+	e.doJSON("POST", "/appends", appendsBody(), "Prefer: probe").wantStatus(200).wantBodyContains(`{"appends":[]}`)
+
+	// The header never makes the server skip a batch.
+	e.doJSON("POST", "/appends", firstBatches(0, 1), "Prefer: probe").wantStatus(200)
+	e.wantValues("/topics/t/partitions/0", "1")
+}
+
 func TestAppendsWithABadBodyStoreNothing(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).withWideTopic().unchecked()
@@ -162,9 +192,11 @@ func TestAppendsReportServerErrorsFirst(t *testing.T) {
 
 func TestAppendsCheckAccessAndQuotaForEachItem(t *testing.T) {
 	t.Parallel()
-	now := time.Now() // The clock stands still, so quotas are not refilled.
-	l := newAuthEnvWithStore(t, memory.Open(memory.Options{}), access.Options{Now: func() time.Time { return now }})
-	l.doJSON("PUT", "/topics/t", `{"partitions":4}`, l.root).wantStatus(201)
+	var seconds atomic.Int64 // Quotas are refilled only when the test moves the clock.
+	start := time.Now()
+	now := func() time.Time { return start.Add(time.Duration(seconds.Load()) * time.Second) }
+	l := newAuthEnvWithStore(t, memory.Open(memory.Options{}), access.Options{Now: now})
+	l.doJSON("PUT", "/topics/t", `{"partitions":16}`, l.root).wantStatus(201)
 	l.createTopic("secret")
 
 	limited := l.token(t, "limited", "produce", "t")
@@ -173,11 +205,20 @@ func TestAppendsCheckAccessAndQuotaForEachItem(t *testing.T) {
 	l.doJSON("POST", "/appends", body, limited).
 		wantItemsProblem(t, "forbidden", openapi.Unknown, "/appends/1", "/appends/2")
 
-	// The producer id takes one of the four requests.
+	// The producer id takes one of the four requests, so 14 batches leave a debt of 11.
 	slow := l.grant(t, access.Grant{Name: "slow", Scopes: []string{"produce"}, Quota: access.Quota{Requests: 4}})
-	refused := l.doJSON("POST", "/appends", firstBatches(l.newPID(slow), 4), slow)
-	refused.wantItemsProblem(t, "rate-limited", openapi.Unknown, "/appends/3")
-	expectEqual(t, "1", refused.header.Get("Retry-After"))
+	body = firstBatches(l.newPID(slow), 14)
+	l.doJSON("POST", "/appends", body, slow).wantStatus(200)
+
+	refused := l.doJSON("POST", "/appends", body, slow)
+	refused.wantItemsProblem(t, "rate-limited", openapi.NotApplied)
+	expectEqual(t, "3", refused.header.Get("Retry-After"))
+
+	seconds.Add(3)
+	l.doJSON("POST", "/appends", body, slow).wantStatus(200)
+
+	narrow := l.grant(t, access.Grant{Name: "narrow", Scopes: []string{"produce"}, Quota: access.Quota{Bytes: 500}})
+	l.doJSON("POST", "/appends", firstBatches(l.newPID(narrow), 16), narrow).wantStatus(200)
 }
 
 // A 401 would tell the client that nothing was stored.

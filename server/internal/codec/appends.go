@@ -28,10 +28,6 @@ func Appends(body []byte) ([]store.Append, error) {
 	if err != nil {
 		return nil, err
 	}
-
-	if len(items.appends) == 0 {
-		d.violations.add("/appends", "must hold at least one append")
-	}
 	return items.appends, d.violations.err()
 }
 

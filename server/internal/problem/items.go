@@ -14,6 +14,8 @@ import (
 type ItemsError struct {
 	Errors  []error                // one for each item, and nil if it succeeded; at least one is not nil
 	Pointer func(index int) string // returns the JSON pointer of an item
+
+	Acks []openapi.AppendResponse // of the items that succeeded, if the client has asked for them
 }
 
 func (e *ItemsError) Error() string {
@@ -63,7 +65,7 @@ func (e *ItemsError) answer(h http.Header) *openapi.Problem {
 	body := Answer(e.Errors[reported], h)
 	body.Detail = fmt.Sprintf("%s: %s (%d of %d items succeeded)",
 		e.Pointer(reported), Shorten(body.Detail), succeeded, len(e.Errors))
-	body.Errors = notApplied
+	body.Errors, body.Acks = notApplied, e.Acks
 	if len(notApplied) < len(e.Errors) {
 		body.Outcome = openapi.Unknown
 	}
