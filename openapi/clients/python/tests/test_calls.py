@@ -119,6 +119,16 @@ class WriteTest(Case):
                 self.log.append_each(topic, wrong, idempotency_key_from="/id")
         self.assertEqual(len(self.values(topic)), 6)
 
+    def test_idempotency_key_of_several_fields(self):
+        topic, orders = self.topic(), [{"tenant": tenant, "order": order} for tenant, order in ("a1", "b1", "a2", "a1")]
+
+        self.log.append_each(topic, orders, idempotency_key_from=["/tenant", "each:/order"])
+        for wrong in [], {"/tenant", "/order"}, ["/tenant", 1], None:
+            with self.assertRaisesRegex(Error, "idempotency_key_from must be"):
+                self.log.append_each(topic, orders, idempotency_key_from=wrong)
+
+        self.assertEqual(self.values(topic), orders[:3])
+
     def test_transaction(self):
         a, b = self.topic("a"), self.topic("b")
         for log in (self.faulty("lost answer", "pass"), self.log):

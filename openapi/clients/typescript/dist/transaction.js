@@ -54,7 +54,7 @@ export class Writer {
     async appendEach(topic, values, options) {
         if (typeof values === "string" || ArrayBuffer.isView(values))
             throw invalid("the values must be a list, not a string or bytes");
-        const query = new URLSearchParams({ idempotencyKeyFrom: `each:${options.idempotencyKeyFrom.replace(/^each:/, "")}` });
+        const query = new URLSearchParams(keySelectors(options.idempotencyKeyFrom).map((selector) => ["idempotencyKeyFrom", selector]));
         if (options.key !== undefined)
             query.set("key", options.key);
         if (options.partition !== undefined)
@@ -126,4 +126,12 @@ function utf8(char) {
     if (/\p{Surrogate}/u.test(char))
         return [0xe0 | (code >> 12), 0x80 | ((code >> 6) & 0x3f), 0x80 | (code & 0x3f)];
     return [...new TextEncoder().encode(char)];
+}
+/** Returns the selector of each part of the values' idempotency keys. Without any, the server would store every retry. */
+function keySelectors(fields) {
+    const parts = [fields].flat();
+    if (parts.length === 0 || parts.some((part) => typeof part !== "string")) {
+        throw invalid('idempotencyKeyFrom must be a JSON pointer such as "/id", or a list of at least one');
+    }
+    return parts.map((part) => `each:${part.replace(/^each:/, "")}`);
 }

@@ -48,6 +48,18 @@ test("each value has an idempotency key of its own", async () => {
   assert.equal((await values(name)).length, 6);
 });
 
+test("an idempotency key may consist of several fields", async () => {
+  const [log, name] = [client(), await topic("each-of-two")];
+  const orders = ["a1", "b1", "a2", "a1"].map(([tenant, order]) => ({ tenant, order }));
+
+  await log.appendEach(name, orders, { idempotencyKeyFrom: ["/tenant", "each:/order"] });
+  for (const wrong of [[], ["/tenant", 1], undefined]) {
+    await assert.rejects(log.appendEach(name, orders, { idempotencyKeyFrom: wrong as string[] }), /idempotencyKeyFrom must be/);
+  }
+
+  assert.deepEqual(await values(name), orders.slice(0, 3));
+});
+
 test("a transaction stores all or nothing, once", async (t) => {
   const [a, b] = [await topic("tx-a"), await topic("tx-b")];
   let ended: Transaction | undefined;

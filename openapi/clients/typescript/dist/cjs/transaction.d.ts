@@ -7,8 +7,8 @@ export interface AppendOptions extends SendOptions {
     idempotencyKey?: string;
 }
 export interface AppendEachOptions {
-    /** A JSON pointer into each value, such as "/id", or "digest" for its bytes. */
-    idempotencyKeyFrom: string;
+    /** A JSON pointer into each value, such as "/id", or "digest" for its bytes. A list builds the key from several fields. */
+    idempotencyKeyFrom: string | readonly string[];
     /** The record key of all values. */
     key?: string;
     /** A JSON pointer to each value's own record key, such as "/customer". Each value goes to the partition of its key. */
