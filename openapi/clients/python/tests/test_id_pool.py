@@ -292,6 +292,46 @@ class IdPoolTest(Case):
 
         self.assertEqual((len(set(acks)), len(set(self.sent("pid"))), set(self.sent("key"))), (12, 11, {None}))
 
+    def keys_of_a_slow_burst(self, give_up_after: float) -> list[bool]:
+        """Tells which of six calls use a key if they share one id, and each takes 30 of the 50 seconds of a wait."""
+        self.set_constant("_USUAL_SIZE", 1)
+        self.set_constant("_MAX_SIZE", 1)
+        released, elapsed = threading.Event(), 0
+
+        def take_time(request: httpx.Request, send: Send) -> httpx.Response:
+            nonlocal elapsed
+            if is_append(request) and b'"pid"' in request.content:
+                released.wait(60)
+                elapsed += 30
+                end_timed_waits()
+            return send(request)
+
+        def end_timed_waits() -> None:
+            with pool._lock:
+                for call in (calls := waiting()):
+                    call.wakeup.notify()
+            wait_until(lambda: all(call.wakeup._waiters or call not in waiting() for call in calls))
+
+        def waiting() -> list[Any]:
+            with pool._lock:
+                return [call for queue in pool._queues.values() for call in queue.waiting]
+
+        topic, log = self.topic(), self.gateway(take_time, give_up_after=give_up_after)
+        pool, start = log._parts.writer._id_pool, time.monotonic()
+        with mock.patch("oncelog._id_pool.time", monotonic=lambda: start + elapsed), ThreadPoolExecutor(6) as threads:
+            acks = threads.map(lambda _: log.append(topic, "same"), range(6))
+            wait_until(lambda: self.appends and len(waiting()) == 5)
+            released.set()
+
+        self.assertEqual(len(set(acks)), 6)
+        return [key is not None for key in self.sent("key")]
+
+    def test_calls_keep_waiting_while_appends_succeed(self) -> None:
+        self.assertEqual(self.keys_of_a_slow_burst(give_up_after=1000), [False] * 6)
+
+    def test_calls_use_keys_near_their_deadline(self) -> None:
+        self.assertEqual(self.keys_of_a_slow_burst(give_up_after=115), [False] * 3 + [True] * 3)
+
     def test_pool_leaves_an_id_of_the_quota_for_send(self) -> None:
         quota, used_up = threading.Semaphore(2), threading.Event()
 

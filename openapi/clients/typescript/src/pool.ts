@@ -5,7 +5,8 @@
 // gives up and its request arrives late, the server either stores it or has already seen a higher epoch and refuses it.
 //
 // The server tracks epochs for each partition. An id can therefore serve one call at a time in every partition. While calls
-// wait for an id, the pool grows by one id at a time. A call that has waited for a second uses a random key instead.
+// wait for an id, the pool grows by one id at a time. A call that has waited for a second uses a random key instead if its
+// partition has had no success in that time, or if its deadline is near.
 import { hasAnyCode, isRefusal, OncelogError } from "./errors.js";
 import { type Identities, needsNewId, RestoreDetector } from "./identities.js";
 import type { Schemas, Server } from "./server.js";
@@ -13,7 +14,10 @@ import type { Schemas, Server } from "./server.js";
 /** The pool grows to this size whenever calls wait, and beyond it only if they wait long although appends succeed. */
 const usualMaxIds = 8;
 const maxIds = 64;
+/** How long a call waits for an id while no append to its partition succeeds. */
 const maxWaitMs = 1_000;
+/** The share of its time limit that a call keeps for its own request and retries. */
+const deadlineReserve = 0.1;
 /** Kafka stores an epoch in 16 bits. */
 const maxEpoch = 32_766;
 /** How long the client waits before it asks for an id again. */
@@ -36,12 +40,19 @@ interface Loan {
 /** Ends a call's wait. Without a loan, the call uses a random key. */
 type Waiter = (loan?: Loan) => void;
 
+/** The calls that wait for an id in one partition. */
+interface Queue {
+  /** Oldest first, each with the time at which it began. */
+  waiters: Map<Waiter, number>;
+  lastSuccess: number;
+}
+
 export class IdPool {
   readonly #server: Server;
   readonly #sendIds: Identities;
   readonly #ids = new Set<PooledId>();
-  /** The calls that wait, oldest first and each with the time at which it began, by the URL of their partition. */
-  readonly #waiting = new Map<string, Map<Waiter, number>>();
+  /** By the URL of the partition, only while calls wait in it. */
+  readonly #waiting = new Map<string, Queue>();
   readonly #restores = new RestoreDetector();
   #sizeLimit = usualMaxIds;
   #isGrowing = false;
@@ -61,13 +72,13 @@ export class IdPool {
     if (this.#restores.check()) this.#ids.clear();
     this.#sendIds.checkForRestore(); // otherwise a program that only appends would look idle, and lose the id for `send`
 
-    const loan = this.#borrow(url) ?? (await this.#waitForId(url));
+    const loan = this.#borrow(url) ?? (await this.#waitForId(url, deadline));
     if (!loan) return undefined;
 
     const body = `{"pid":${loan.id.pid},"epoch":${loan.epoch},"baseSeq":0,"records":[${record}]}`;
     try {
       const ack = await this.#server.call<Schemas["AppendResponse"]>("POST", url, { member: "baseOffset", deadline, upload: true, body });
-      this.#raiseLimitIfWaitsAreLong(url);
+      this.#noteSuccess(url);
       return ack;
     } catch (error) {
       if (!hasAnyCode(error, needsNewId)) throw error;
@@ -91,36 +102,51 @@ export class IdPool {
     return { id, epoch: id.nextEpoch++ };
   }
 
-  #waitForId(url: string): Promise<Loan | undefined> {
+  #waitForId(url: string, deadline: number): Promise<Loan | undefined> {
+    const began = performance.now();
+    const latestEnd = deadline - Math.max(maxWaitMs, deadlineReserve * (deadline - began));
+    const queue: Queue = this.#waiting.get(url) ?? { waiters: new Map(), lastSuccess: -Infinity };
+    this.#waiting.set(url, queue);
+
     return new Promise((resolve) => {
-      const waiters = this.#waiting.get(url) ?? new Map<Waiter, number>();
       const waiter: Waiter = (loan) => {
         clearTimeout(timer);
-        waiters.delete(waiter);
-        if (waiters.size === 0) this.#waiting.delete(url);
+        queue.waiters.delete(waiter);
+        if (queue.waiters.size === 0) this.#waiting.delete(url);
         resolve(loan);
       };
-      const timer = setTimeout(() => {
-        waiter();
-        if (this.#ids.size > 0) this.#warnOnce("all of its ids have been busy for a second; use send for high rates");
-      }, maxWaitMs);
+      const extendOrEndWait = (): void => {
+        const remainingMs = Math.min(queue.lastSuccess + maxWaitMs, latestEnd) - performance.now();
+        if (remainingMs > 0) {
+          timer = setTimeout(extendOrEndWait, remainingMs);
+          return;
+        }
 
-      this.#waiting.set(url, waiters.set(waiter, performance.now()));
+        waiter();
+        if (this.#ids.size > 0) this.#warnOnce("all of its ids have been busy for too long; use send for high rates");
+      };
+      let timer = setTimeout(extendOrEndWait, maxWaitMs);
+
+      queue.waiters.set(waiter, began);
       void this.#grow();
     });
   }
 
   #lendToWaiters(url: string): void {
-    for (const [waiter] of this.#waiting.get(url) ?? []) {
+    for (const [waiter] of this.#waiting.get(url)?.waiters ?? []) {
       const loan = this.#borrow(url);
       if (!loan) return;
       waiter(loan);
     }
   }
 
-  /** Only a success calls this. During an outage, more ids would use up a quota without shortening the waits. */
-  #raiseLimitIfWaitsAreLong(url: string): void {
-    const [waitingSince = Infinity] = this.#waiting.get(url)?.values() ?? [];
+  #noteSuccess(url: string): void {
+    const queue = this.#waiting.get(url);
+    if (!queue) return;
+    queue.lastSuccess = performance.now();
+
+    // Only a success raises the limit. During an outage, more ids would use up a quota without shortening the waits.
+    const [waitingSince = Infinity] = queue.waiters.values();
     if (performance.now() - waitingSince < maxWaitMs / 2) return;
     this.#sizeLimit = Math.min(Math.max(usualMaxIds, this.#ids.size + 1), maxIds);
   }
@@ -138,7 +164,7 @@ export class IdPool {
     if (this.#ids.size > 0) return;
 
     // No id will become free, so the calls need not wait.
-    for (const waiters of this.#waiting.values()) for (const [waiter] of waiters) waiter();
+    for (const { waiters } of this.#waiting.values()) for (const [waiter] of waiters) waiter();
   }
 
   async #addId(): Promise<void> {

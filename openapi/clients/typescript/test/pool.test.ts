@@ -24,7 +24,7 @@ beforeEach(() => {
   const [set, clear] = [setTimeout, clearTimeout];
   mock.method(globalThis, "clearTimeout", (timer: NodeJS.Timeout) => waitTimers.delete(timer) || clear(timer));
   mock.method(globalThis, "setTimeout", (fire: () => void, ms: number, ...rest: []) => {
-    if (ms !== 1_000 || !new Error().stack?.includes("/pool.js")) return set(fire, ms, ...rest);
+    if (fire.name !== "extendOrEndWait") return set(fire, ms, ...rest);
     waitTimers.set(fire, fire);
     return fire;
   });
@@ -188,6 +188,30 @@ test("the pool grows beyond eight ids if calls wait long although appends succee
 
   assert.deepEqual([idsOf(appends), appends.filter(({ key }) => key)], [9, []]);
 });
+
+for (const [behaviour, giveUpAfter, quietMs, keys] of [
+  ["keep waiting while appends succeed", 120_000, 900, 0],
+  ["use keys a second after the last success", 120_000, 1_100, 3],
+  ["use keys near their deadline", 2_000, 900, 3],
+] as const) {
+  test(`the calls of a burst ${behaviour}`, async (t) => {
+    t.mock.method(console, "warn", () => {});
+    const [name, clock, first, others] = [await newTopic(), stopClock(t), gate(), gate()];
+    const { log, appends } = gateway((url, send) => (isAppend(url) ? (appends.length === 1 ? first : others).then(send) : send()), { giveUpAfter });
+    const acks = upTo(12).map((n) => log.append(name, n));
+    await until(() => appends.length === 8);
+
+    clock.now += 400;
+    first.open();
+    await until(() => appends.length === 9);
+    clock.now += quietMs;
+    endWaits();
+    others.open();
+    await Promise.all(acks);
+
+    assert.deepEqual([(await values(name)).length, appends.filter(({ key }) => key).length], [12, keys]);
+  });
+}
 
 test("a call does not wait for a slow id, which later calls use", async () => {
   const [name, released] = [await newTopic(), gate()];
