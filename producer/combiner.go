@@ -23,19 +23,14 @@ const (
 	// maxCombineDelay limits how long batches wait for the response to the previous combined request. Without a
 	// limit, a distant server or a bucket would add a round trip to their latency.
 	maxCombineDelay = 2 * time.Millisecond
-
-	// combineRecoveryTime is how long combining must work after a pause before its failures are forgotten.
-	combineRecoveryTime = 10 * time.Second
 )
-
-// combinePauses says how long combining pauses after a failure.
-var combinePauses = backoff{base: time.Second, max: 5 * time.Minute}
 
 // A combiner gathers small batches of different partitions, so that their first attempts share a request to
 // POST /appends. It knows nothing of retries, which each partition's sender makes by itself. combiner_request.go
 // sends the request, and interprets its response.
 type combiner struct {
-	p *Producer
+	p     *Producer
+	route appendsRoute
 
 	// enabled is false with a custom transport, which may route, sign or mock requests by their paths.
 	enabled bool
@@ -46,14 +41,13 @@ type combiner struct {
 	mu          sync.Mutex
 	waiting     []*combinedBatch
 	dispatching bool // the goroutine that empties waiting is running
-	failures    int
-	pausedUntil time.Time
 }
 
 func newCombiner(p *Producer) *combiner {
 	test, isTest := p.client.http.Transport.(combinetest.Transport)
 	return &combiner{
 		p:       p,
+		route:   appendsRoute{p: p},
 		enabled: p.cfg.delivery == ExactlyOnce && (p.client.ownsTransport || isTest),
 		forced:  test.Forced,
 	}
@@ -70,13 +64,8 @@ func (c *combiner) accepts(batchBytes int) bool {
 		return false
 	case c.forced:
 		return true
-	case c.busyPartitions.Load() <= maxPartitionsWithoutCombining || !c.p.client.hasAppends.Load():
-		return false
 	}
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return !time.Now().Before(c.pausedUntil)
+	return c.busyPartitions.Load() > maxPartitionsWithoutCombining && c.route.checkUsable()
 }
 
 // send adds b to the next combined request, and waits for the result.
@@ -107,15 +96,17 @@ func (c *combiner) dispatch() {
 			return
 		}
 
-		answered := make(chan struct{})
+		started, answered := make(chan struct{}), make(chan struct{})
 		c.p.goroutines.Go(func() {
 			defer close(answered)
-			c.sendTogether(batches)
+			c.sendTogether(batches, started)
 		})
 		if isFull {
 			continue
 		}
 
+		// While this request waits for a permit, more small ones would only make the queue longer.
+		<-started
 		select {
 		case <-answered:
 		case <-time.After(maxCombineDelay):
@@ -157,23 +148,4 @@ func (c *combiner) takeBatches() (batches []*combinedBatch, isFull bool) {
 	c.waiting = slices.Delete(c.waiting, 0, len(batches))
 	c.dispatching = len(batches) > 0
 	return batches, len(c.waiting) > 0
-}
-
-// noteRequestResult pauses combining after a failure, for longer each time. A proxy may refuse the route forever, and
-// each attempt delays its batches.
-func (c *combiner) noteRequestResult(err *Error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	switch now := time.Now(); {
-	case now.Before(c.pausedUntil):
-		// The request was sent together with the one that caused the pause.
-	case err != nil:
-		c.pausedUntil = now.Add(combinePauses.delay(c.failures, err.RetryAfter))
-		c.failures++
-		// The server may have been replaced by an older one. If not, its next acknowledgement says so.
-		c.p.client.hasAppends.Store(false)
-	case now.Sub(c.pausedUntil) >= combineRecoveryTime:
-		c.failures = 0
-	}
 }

@@ -3,6 +3,7 @@ package producer_test
 import (
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -18,7 +19,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// A wideProducer has stored one record in each of many partitions of the topic "t", so it is ready to combine.
+// A wideProducer has stored one record in each of many partitions of the topic "t", so it knows of POST /appends.
 type wideProducer struct {
 	*producer.Producer
 	w          *world
@@ -83,9 +84,11 @@ func TestManyPartitionsShareRequests(t *testing.T) {
 				var events hookRecorder
 				p := w.wideProducer(400, producer.WithHook(events.hook), producer.WithLinger(time.Millisecond),
 					producer.WithBatchBytes(1<<20))
-				p.wantStoredAt(1, p.sendToEach(strings.Repeat("x", valueBytes)))
+				p.wantStoredAt(1, p.sendToEach("starts the probe"))
+				before := w.count("combined") + w.count("append")
+				p.wantStoredAt(2, p.sendToEach(strings.Repeat("x", valueBytes)))
 
-				if requests := w.count("combined") + w.count("append") - 400; requests > 100 {
+				if requests := w.count("combined") + w.count("append") - before; requests > 100 {
 					t.Errorf("400 batches took %d requests, want far fewer", requests)
 				}
 				for _, r := range w.combinedRequests() {
@@ -93,8 +96,8 @@ func TestManyPartitionsShareRequests(t *testing.T) {
 						t.Errorf("got status %d for %d bytes, want 200 for at most 64 KiB", r.Status, len(r.Body))
 					}
 				}
-				if len(events.tries) != 800 {
-					t.Errorf("the hook got %d attempts, want one for each of 800 batches", len(events.tries))
+				if len(events.tries) != 1200 {
+					t.Errorf("the hook got %d attempts, want one for each of 1200 batches", len(events.tries))
 				}
 			})
 		})
@@ -125,7 +128,7 @@ func TestBatchesThatAreNeverCombined(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				send(w)
 				time.Sleep(time.Second)
-				if combined, stored := w.count("combined"), len(w.log(7)); combined != 0 || stored != 2 {
+				if combined, stored := w.count("combined")+w.count("route"), len(w.log(7)); combined != 0 || stored != 2 {
 					t.Errorf("got %d combined requests and %d records, want 0 and 2", combined, stored)
 				}
 			})
@@ -196,24 +199,94 @@ func TestCombinedAcknowledgementsAreValidated(t *testing.T) {
 	})
 }
 
-// The response says which batches are not stored. If the server then refuses every request, only those may be
-// reported as not applied.
+// withoutPreferences makes the server answer POST /appends as release 0.14 does.
+func (w *world) withoutPreferences() {
+	current := w.handler
+	w.serve(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		r.Header.Del("Prefer")
+		current.ServeHTTP(out, r)
+	}))
+}
+
+// sendBesideARefusal makes one request of small batches for the partitions 0 to 9, and of one that is too large, in
+// that order. All later requests are refused.
+func (w *world) sendBesideARefusal() (stored []producer.Future, refused producer.Future) {
+	p := w.wideProducer(12, w.forced())
+	w.limitBatches(1024)
+	forbidden := fault{code: producer.CodeForbidden}
+	w.setFaultsByOp(map[string]fault{"append": forbidden, "probe": forbidden})
+
+	p.occupyCombiner()
+	for partition := range 10 {
+		stored = append(stored, p.Send(w.t.Context(), recTo(partition, "small")))
+		synctest.Wait()
+	}
+	return stored, p.Send(w.t.Context(), recTo(10, strings.Repeat("x", 2000)))
+}
+
+func TestRefusedBatchDoesNotAffectItsNeighbours(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		stored, refused := w.sendBesideARefusal()
+
+		for _, f := range stored {
+			wantOffset(t, f, 1, false)
+		}
+		wantFailure(t, refused, producer.CodeForbidden, openapi.NotApplied)
+	})
+}
+
+// An older server only says which batches are not stored. No others may be reported as not applied, so /appends/10
+// must not be taken for /appends/1.
 func TestCombinedBatchesHaveTheirOwnOutcomes(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		p := w.wideProducer(3, w.forced())
-		w.limitBatches(1024)
-		forbidden := fault{code: producer.CodeForbidden}
-		w.setFaultsByOp(map[string]fault{"append": forbidden, "probe": forbidden})
+		w.withoutPreferences()
+		stored, refused := w.sendBesideARefusal()
 
-		p.occupyCombiner()
-		stored := p.Send(t.Context(), recTo(0, "small"))
-		refused := p.Send(t.Context(), recTo(1, strings.Repeat("x", 2000)))
-
-		wantFailure(t, stored, producer.CodeForbidden, openapi.Unknown)
+		for partition, f := range stored {
+			wantFailure(t, f, producer.CodeForbidden, openapi.Unknown)
+			w.wantLog(partition, "first", "small")
+		}
 		wantFailure(t, refused, producer.CodeForbidden, openapi.NotApplied)
-		w.wantLog(0, "first", "small")
-		w.wantLog(1, "first")
+		w.wantLog(10, "first")
 	})
+}
+
+func TestSteadyLoadOnASlowServerTakesAboutOneRoundTrip(t *testing.T) {
+	for name, c := range map[string]struct {
+		partitions           int
+		roundTrip, maxMedian time.Duration
+	}{
+		"few partitions keep pipelining": {16, 30 * time.Millisecond, 36 * time.Millisecond},
+		"many partitions keep combining": {256, 200 * time.Millisecond, 300 * time.Millisecond},
+		"combined requests grow":         {256, 500 * time.Millisecond, time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				p := w.wideProducer(c.partitions, producer.WithBatchBytes(1<<20))
+				p.wantStoredAt(1, p.sendToEach("starts the probe"))
+				w.setFaults(func(r request) fault {
+					// The network adds a delay that depends on the sequence number.
+					return fault{delay: -time.Duration(1+r.BaseSeq%64) * time.Millisecond, responseDelay: c.roundTrip}
+				})
+
+				random := rand.New(rand.NewPCG(1, 1))
+				latencies := make([]time.Duration, 3000)
+				for n := range latencies {
+					sent := time.Now()
+					p.SendFunc(t.Context(), recTo(random.IntN(c.partitions), "x"), func(producer.Ack, error) {
+						latencies[n] = time.Since(sent)
+					})
+					time.Sleep(time.Second / 2000)
+				}
+				noError(t, p.Flush(t.Context()))
+
+				slices.Sort(latencies)
+				if median := latencies[len(latencies)/2]; median > c.maxMedian {
+					t.Errorf("the median latency is %v in virtual time, want at most %v", median, c.maxMedian)
+				}
+			})
+		})
+	}
 }
 
 func TestCombiningPausesForLongerEachTime(t *testing.T) {
@@ -260,7 +333,9 @@ func TestDefaultProducerCombines(t *testing.T) {
 
 	var paths sync.Map
 	ts := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		paths.Store(r.URL.Path, true)
+		if r.Header.Get("Prefer") != "probe" {
+			paths.Store(r.URL.Path, true)
+		}
 		w.handler.ServeHTTP(out, r)
 	}))
 	t.Cleanup(ts.Close)

@@ -248,6 +248,8 @@ func parseRequest(r *http.Request) request {
 	switch {
 	case s[0] == "producers":
 		x.Op = "allocate"
+	case s[0] == "appends" && r.Header.Get("Prefer") == "probe":
+		x.Op = "route"
 	case s[0] == "appends":
 		x.Op = "combined"
 	case len(s) == 2:

@@ -24,7 +24,7 @@ func (s *partitionSender) sendBatch(b *pendingBatch) {
 }
 
 // mayCombine reports whether b should share a request with the batches of other partitions. That is only for a batch
-// that is likely to be accepted, because its failure would make all the others be sent again. In such a request, the
+// that is likely to be accepted, because its failure would pause combining for all others. In such a request, the
 // server neither waits for a batch's predecessor nor creates its topic.
 func (s *partitionSender) mayCombine(b *pendingBatch) bool {
 	isFirstAttempt := b.attempts == 1 && !b.compareOnly
@@ -33,6 +33,16 @@ func (s *partitionSender) mayCombine(b *pendingBatch) bool {
 		return false
 	}
 	return b.seq.BaseSeq > 0 || s.p.isTopicKnownToExist(s.topic)
+}
+
+// shouldWaitToCombine reports whether the queued batch b should wait for its predecessor's response, after which it
+// can be combined. The caller must hold s.mu.
+//
+// A pipelined batch needs a request of its own. With a slow server and many partitions, such requests would queue for
+// permits. Every partition would then always have one in flight, and no batch could be combined again.
+func (s *partitionSender) shouldWaitToCombine(b *pendingBatch) bool {
+	return b == s.openBatch && s.requestsInFlight > 0 &&
+		s.p.requestPermits.isNearLimit() && s.p.combiner.accepts(b.builder.EncodedLen())
 }
 
 // appendAlone sends b in a request of its own. began is the start of the attempt.
@@ -152,12 +162,12 @@ func (s *partitionSender) startInOrder(send func(markStarted func()) responseHan
 func (s *partitionSender) withRequestPermit(
 	b *pendingBatch, markStarted func(), send func() responseHandler,
 ) responseHandler {
-	err := s.p.requestPermits.Acquire(s.p.ctx, 1)
+	err := s.p.requestPermits.acquire(s.p.ctx)
 	markStarted()
 	if err != nil {
 		return func() { b.state = needsSend }
 	}
 
-	defer s.p.requestPermits.Release(1)
+	defer s.p.requestPermits.release()
 	return send()
 }
