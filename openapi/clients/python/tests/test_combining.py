@@ -41,6 +41,7 @@ class Intercepted(Case):
         super().setUp()
         self.combined, self.alone = [], []  # requests
         self.on_combined = self.on_alone = self.deliver
+        self.on_probe = mock.Mock(side_effect=self.deliver)
         self.network = httpx.HTTPTransport(verify=False)
         self.addCleanup(self.network.close)
         self.patch("httpx.HTTPTransport.handle_request", self.intercept)
@@ -53,6 +54,8 @@ class Intercepted(Case):
         self.addCleanup(patch.stop)
 
     def intercept(self, request):
+        if request.headers.get("Prefer") == "probe":
+            return self.on_probe(request)
         if request.url.path == "/appends":
             self.combined.append(request)
             return self.on_combined(request)
@@ -66,16 +69,25 @@ class Intercepted(Case):
         response.read()
         return response
 
-    def warm_client(self, *topics, **options):
+    def warm_client(self, *topics, probed=True, **options):
         """Returns a client that knows the topics and the route. It has stored -1 in partition 0 of each."""
         self.on_combined = self.on_alone = self.deliver
         log = Client(self.server.url, verify=False, **options)
         self.addCleanup(self.close_quietly, log)
         for topic in topics:
             log.send(topic, -1, partition=0).result()
-        self.combined.clear(), self.alone.clear()
         self.settle(log)
+        if probed:
+            self.probe(log)
+        self.combined.clear(), self.alone.clear()
         return log
+
+    def probe(self, log):
+        """Makes a probe if one is due, and waits for its result."""
+        route = log._producer._combiner._route
+        with log._producer._lock:
+            route.check_usable()
+        wait_until(lambda: route._probing_since is None)
 
     def close_quietly(self, log):
         with suppress(Error):
@@ -126,7 +138,12 @@ class DefaultsTest(Intercepted):
         for _ in range(2):
             self.assertEqual(outcomes(self.burst(self.log, topic, range(16), 16)), ["stored"] * 16)
 
-        self.assertEqual(self.combined, [])
+        self.assertEqual((self.combined, self.on_probe.call_count), ([], 0))
+
+    def test_few_partitions_need_no_probe(self):
+        log = self.warm_client(topic := self.topic(partitions=PARTITIONS), probed=False)
+
+        self.assertEqual((outcomes(self.burst(log, topic)), self.on_probe.call_count), (["stored"] * 4, 0))
 
     def test_batches_do_not_depend_on_the_first_acknowledgement(self):
         together = threading.Barrier(24)
@@ -156,6 +173,66 @@ class ForcedTest(Intercepted):
             sent = self.burst(*self.start(**options))
 
             self.assertEqual((outcomes(sent), self.combined), (["stored"] * 4, []))
+
+    def test_records_stay_off_a_route_that_fails_its_probe(self):
+        self.patch("oncelog._appends_route._MIN_PAUSE", 600)
+        for fault in *map(httpx.Response, (200, 403, 422)), problem(404, "not-found"), httpx.ReadError("reset"):
+            self.on_probe = mock.Mock(side_effect=[fault])
+
+            sent = self.burst(*self.start())
+
+            self.assertEqual((outcomes(sent), self.combined, self.on_probe.call_count), (["stored"] * 4, [], 1), fault)
+
+    def test_probe_that_an_older_server_refuses_opens_the_route(self):
+        self.on_probe = lambda request: request.headers.pop("Prefer") and self.deliver(request)
+
+        self.assertEqual((outcomes(self.burst(*self.start())), self.item_counts()), (["stored"] * 4, [4]))
+
+    def test_nothing_waits_for_the_probe(self):
+        self.addCleanup((released := threading.Event()).set)
+        self.on_probe.side_effect = lambda _: released.wait() and httpx.Response(504)
+        log, topic = self.start(probed=False)
+
+        for _ in range(2):
+            self.assertEqual(outcomes(self.burst(log, topic)), ["stored"] * 4)
+        wait_until(lambda: self.on_probe.called)
+        log.close()
+
+        self.assertEqual((self.combined, self.on_probe.call_count), ([], 1))
+
+    def test_route_is_probed_again_after_a_foreign_response(self):
+        self.patch("oncelog._appends_route._MIN_PAUSE", 0)
+        log, topic = self.start()
+
+        for proxy, requests in (lambda _: httpx.Response(403), 1), (self.deliver, 3):
+            self.on_probe = self.on_combined = proxy
+            for _ in range(2):
+                self.probe(log)
+                self.assertEqual(outcomes(self.burst(log, topic)), ["stored"] * 4)
+                self.settle(log), self.probe(log)
+
+            self.assertEqual(len(self.combined), requests)
+
+    def test_refused_batch_does_not_affect_its_neighbours(self):
+        topic, closed = self.topic(partitions=PARTITIONS), self.topic("closed")
+        log = self.warm_client(topic, closed)
+        self.log.close_topic(closed)
+
+        with log._producer._lock:
+            refused, stored = self.burst(log, closed, [0]), self.burst(log, topic)
+
+        self.assertEqual([one.result(30) for one in stored], [(n, int(n == 0), False) for n in range(4)])
+        self.assertEqual((outcomes(refused), self.item_counts(), len(self.alone)), (["not-applied"], [5], 1))
+
+    def test_only_matching_acknowledgements_of_a_problem_count(self):
+        def acknowledge_the_first(request):
+            first, second, *_ = self.deliver(request).json()["appends"]
+            return problem(503, "overloaded", "unknown", True, acks=[None, {**second, "nextSeq": 9}, first])
+
+        log, topic = self.start(give_up_after=0)
+        self.on_combined = acknowledge_the_first
+
+        self.assertEqual(outcomes(self.burst(log, topic)), ["stored"] + ["unknown"] * 3)
 
     def test_large_batch_goes_alone(self):
         sent = self.burst(*self.start(), [0, "x" * 20_000, 2, 3])
@@ -335,7 +412,7 @@ class ForcedTest(Intercepted):
 
     def test_pause_doubles_until_combining_has_recovered(self):
         now, tried = 0, []
-        self.patch("oncelog._combiner.time", mock.Mock(monotonic=lambda: now))
+        self.patch("oncelog._appends_route.time", mock.Mock(monotonic=lambda: now))
         log, topic = self.start()
 
         def refuse(request):
@@ -344,6 +421,7 @@ class ForcedTest(Intercepted):
 
         self.on_combined = refuse
         for now in 0, 0.9, 1, 2.9, 3, 6.9, 7, 100, 101, 101.9, 102:
+            self.probe(log)
             self.assertEqual(outcomes(self.burst(log, topic)), ["stored"] * 4, now)
             self.settle(log)
 
@@ -354,6 +432,7 @@ class ForcedTest(Intercepted):
         for count in 8, 16:
             with self.warm_client(topic, producer=self.name, resume=True) as log:
                 log.append(other, "its acknowledgement announces the route")
+                self.probe(log)
                 self.burst(log, topic, range(count))
             self.assertEqual((self.item_counts(), len(self.alone)), ([4], 1))
 
@@ -370,6 +449,7 @@ class HostTest(Program):
             log.send(topic, "first").result()
             # Without threads, `send` would store each record before the next one is queued.
             producer = log._producer
+            producer._combiner._route._is_reachable = True
             stand_in, producer._workers.stand_in = producer._workers.stand_in, lambda: None
             with producer._lock:
                 for n in range(8):
@@ -428,7 +508,7 @@ class CombinedStormTest(Intercepted):
     def test_storm(self):
         self.patch("oncelog._producer._MAX_BATCH", test_storm.BATCH)
         self.patch("oncelog._combiner._MIN_BUSY_LANES", 1)
-        self.patch("oncelog._combiner._MIN_PAUSE", 0)
+        self.patch("oncelog._appends_route.AppendsRoute.note_result", lambda *_: None)
 
         for seed in range(int(os.environ.get("ONCELOG_STORMS", 6))):
             with self.subTest(seed=seed):

@@ -3,6 +3,7 @@
 // Combining is only another way to make a batch's first attempt. The server takes an item for the same batch as on its
 // partition's own route, so lanes number, retry and split their batches without knowing how they were first sent.
 // A request has the batches that became ready in one turn of the event loop, so none waits for another partition's response.
+import { AppendsRoute } from "./appends-route.js";
 import { isRefusal, OncelogError } from "./errors.js";
 import { gather, handlePendingEvents } from "./gather.js";
 import { type Attempt, blamesARecord, type Request, type Schemas, type Server } from "./server.js";
@@ -35,25 +36,20 @@ const maxBodyBytes = 64 << 10;
 /** The server's limit. */
 const maxItems = 256;
 
-const firstPauseMs = 1_000;
-const maxPauseMs = 300_000;
-/** If combining still works this long after a pause, the next pause is short again. */
-const recoveryMs = 10_000;
-
 const encoder = new TextEncoder();
 const bodyOf = (items: string[]): string => `{"appends":[${items.join()}]}`;
 
 export class Combiner {
   readonly #server: Server;
+  readonly #route: AppendsRoute;
   /** The batches that have not been sent yet, by the URL of their partition. */
   readonly #gathered = new Map<string, Item>();
   /** The number of partitions with a small batch whose first attempt has not ended. */
   #busyPartitions = 0;
-  #pausedUntil = 0;
-  #nextPauseMs = firstPauseMs;
 
   constructor(server: Server) {
     this.#server = server;
+    this.#route = new AppendsRoute(server, () => this.#busyPartitions === 0);
   }
 
   /** Sends a batch once. With `mayCombine`, it must be new, and its partition must have nothing else in flight. */
@@ -74,7 +70,7 @@ export class Combiner {
 
   /** Tells whether the batches that are ready now should share requests. */
   shouldCombine(): boolean {
-    return this.#busyPartitions >= minBusyPartitions && performance.now() >= this.#pausedUntil;
+    return this.#busyPartitions >= minBusyPartitions && this.#route.checkUsable();
   }
 
   async #gatherAndSend(): Promise<void> {
@@ -93,19 +89,25 @@ export class Combiner {
   }
 
   async #sendCombined(items: Item[], body: string): Promise<void> {
-    const request = { member: "appends", deadline: 0, upload: true, body };
+    const request = { member: "appends", deadline: 0, upload: true, prefer: "partial-acks", body };
     const result = await this.#server.attempt<{ appends: unknown }>("POST", "/appends", request);
 
     const acks = "answer" in result ? result.answer.appends : undefined;
     if (acknowledgeAll(acks, items)) {
-      if (performance.now() > this.#pausedUntil + recoveryMs) this.#nextPauseMs = firstPauseMs;
+      this.#route.noteSuccess();
       for (const [index, answer] of acks.entries()) items[index]?.settle({ answer });
       return;
     }
 
-    this.#pause();
     const { error, retryAfterMs } = "error" in result ? result : { error: undefined, retryAfterMs: 0 };
+    this.#route.noteFailure(error);
     for (const [index, { batch, settle }] of items.entries()) {
+      const answer = findPartialAck(error, batch);
+      if (answer) {
+        settle({ answer });
+        continue;
+      }
+
       const outcome = provesNotApplied(error, index) ? "not-applied" : "unknown";
       settle(needsBackoff(error) ? { error: copyWithOutcome(error, outcome), retryAfterMs } : this.#resendAlone(batch, outcome));
     }
@@ -125,12 +127,6 @@ export class Combiner {
 
   #sendAlone({ url, request }: NumberedBatch): Promise<Attempt<Stored>> {
     return this.#server.attempt("POST", url, request);
-  }
-
-  #pause(): void {
-    if (performance.now() < this.#pausedUntil) return; // requests that fail together count once
-    this.#pausedUntil = performance.now() + this.#nextPauseMs;
-    this.#nextPauseMs = Math.min(2 * this.#nextPauseMs, maxPauseMs);
   }
 }
 
@@ -170,6 +166,12 @@ function acknowledges(ack: Partial<Schemas["AppendResponse"]> | null, { topic, p
   return typeof ack.baseOffset === "number" && ack.lastOffset === ack.baseOffset + count - 1;
 }
 
+/** Returns the acknowledgement of a batch that the server has stored although others in its request have failed. */
+function findPartialAck(error: unknown, batch: NumberedBatch): Stored | undefined {
+  const acks = error instanceof OncelogError ? error.problem?.acks : undefined;
+  return Array.isArray(acks) ? acks.find((ack) => acknowledges(ack, batch)) : undefined;
+}
+
 /** Tells whether the server or the network is in trouble, so that a request for each batch would only add to it. */
 function needsBackoff(error: unknown): error is OncelogError {
   if (!(error instanceof OncelogError) || !error.retryable) return false;
@@ -189,6 +191,7 @@ function provesNotApplied(error: unknown, index: number): boolean {
 function copyWithOutcome({ code, message, retryable, status, problem }: OncelogError, outcome: OncelogError["outcome"]): OncelogError {
   const ownProblem = problem && { ...problem, outcome };
   delete ownProblem?.errors; // they point into the combined request
+  delete ownProblem?.acks;
   const detail = message.slice(0, -` (${code})`.length); // the constructor adds the code again
   return new OncelogError({ code, detail, outcome, retryable }, status, ownProblem);
 }

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import { AppendsRoute } from "../src/appends-route.js";
 import { Combiner } from "../src/combiner.js";
 import { type Ack, Client, type ClientOptions, type OncelogError } from "../src/index.js";
 import { Uplink } from "../src/uplink.js";
@@ -37,22 +38,38 @@ function intercept(t: TestContext, proxy: Proxy): void {
   });
 }
 
-/** Returns a new topic, and a client that has learned of the route. Its further appends are listed, and go through `proxy`. */
-async function prepare(t: TestContext, proxy: Proxy = (_, pass) => pass(), options: ClientOptions = {}, partitions = 16) {
+const sendToEight = (log: Client, name: string) => Promise.all(upTo(8).map((partition) => log.send(name, 0, { partition })));
+const passOn: Proxy = (_, pass) => pass();
+
+/** Returns a new topic, and a client that has probed the route. Its further appends are listed, and go through `proxy`. */
+async function prepare(t: TestContext, proxy = passOn, options: ClientOptions = {}, partitions = 16, onProbe = passOn) {
   const name = await topic(randomUUID(), [], { partitions, maxBatchBytes: 100_000 });
   const log = new Client(server.url, { ...quiet, ...options });
-  await log.send(await topic("first"), 0);
+  const probes = t.mock.method(AppendsRoute.prototype, "probe").mock;
+  const probesEnded = () => Promise.all(probes.calls.map(({ result }) => result));
 
   const appends: Append[] = [];
+  let isPrepared = false;
   intercept(t, (append, pass) => {
+    if (append.items.length === 0) return onProbe(append, pass);
+    if (!isPrepared) return pass();
     appends.push(append);
     return proxy(append, pass);
   });
+
+  // The first acknowledgements offer the route, and the next batches start the probe.
+  await topic("first", [], { partitions: 8 });
+  for (const _ of upTo(2)) await sendToEight(log, "first");
+  await probesEnded();
+  isPrepared = true;
+
   const send = (partition: number, value: unknown = partition) => offsetOrOutcome(log.send(name, value, { partition }));
   return {
     name,
     log,
     appends,
+    probes,
+    probesEnded,
     send,
     /** Sends a record to each of the first partitions. */
     round: (count = 8, value?: unknown) => Promise.all(upTo(count).map((partition) => send(partition, value))),
@@ -110,6 +127,81 @@ test("a server that does not offer the route gets no combined request", async (t
   await send(8);
 
   assert.deepEqual([await round(), requests()], [times(8, 0), times(9, 1)]);
+});
+
+const probeResults: [string, Proxy, boolean][] = [
+  ["a proxy's 403", () => page(403), false],
+  ["a proxy's 422", () => page(422), false],
+  ["a proxy's 200", () => page(200), false],
+  ["a transport error", reset, false],
+  ["the refusal of release 0.13", () => problem(404, "not-found"), false],
+  ["the refusal of release 0.14", () => problem(422, "invalid-argument"), true],
+];
+for (const [result, onProbe, isOpen] of probeResults) {
+  test(`records ${isOpen ? "take" : "stay off"} the route if its probe gets ${result}`, async (t) => {
+    const clock = stopClock(t);
+    const { probes, round, requests } = await prepare(t, passOn, {}, 8, onProbe);
+
+    for (const offset of upTo(3)) {
+      assert.deepEqual([await round(), requests()], [times(8, offset), isOpen ? [8] : times(8, 1)]);
+      clock.now += 600;
+    }
+    assert.equal(probes.callCount(), isOpen ? 1 : 2);
+  });
+}
+
+test("the route is probed again after a foreign response", async (t) => {
+  const clock = stopClock(t);
+  let isRouteBlocked = false;
+  const proxy: Proxy = ({ combined }, pass) => (combined && isRouteBlocked ? page(403) : pass());
+  const { probesEnded, round, requests } = await prepare(t, proxy, {}, 8, proxy);
+
+  const combined = [];
+  for (isRouteBlocked of [true, true, true, false, false]) {
+    clock.now += 5_000;
+    await round().then(probesEnded);
+    combined.push(requests().includes(8));
+  }
+
+  assert.deepEqual(combined, [true, false, false, false, true]);
+});
+
+test("neither a batch nor the end of the program waits for a probe", async (t) => {
+  const [name, log, realFetch] = [await topic(randomUUID(), [], { partitions: 8 }), new Client(server.url), fetch];
+  const probes: AbortSignal[] = [];
+  t.mock.method(globalThis, "fetch", (url: string, init: RequestInit & { signal: AbortSignal }) => {
+    if (!url.endsWith("/appends")) return realFetch(url, init);
+    probes.push(init.signal);
+    return new Promise((_, reject) => init.signal.addEventListener("abort", reject));
+  });
+
+  for (const _ of upTo(3)) await sendToEight(log, name);
+  assert.deepEqual(probes.map(({ aborted }) => aborted), [false]);
+
+  await until(() => probes[0]?.aborted);
+  assert.equal(probes[0]?.reason.name, "AbortError", "the probe has run into the timeout for all requests");
+});
+
+test("a refused batch does not affect its neighbours", async (t) => {
+  const { name, log, requests } = await prepare(t);
+  const closed = await topic(randomUUID());
+  await Promise.all([log.send(closed, 0), log.send(name, 0, { partition: 0 })]);
+  await client().closeTopic(closed);
+  requests();
+
+  const [refused, acks] = await Promise.all([offsetOrOutcome(log.send(closed, 1)), sendToEight(log, name)]);
+
+  assert.deepEqual([refused, acks.map(({ duplicate }) => duplicate), requests()], ["not-applied", times(8, false), [9, 1]]);
+});
+
+test("only the matching acknowledgements of a problem count", async (t) => {
+  const acknowledgeTheFirst: Proxy = async (_, pass) => {
+    const [first, second] = (await (await pass()).json()).appends;
+    return problem(503, "overloaded", { outcome: "unknown", acks: [null, { ...second, nextSeq: 9 }, first] });
+  };
+  const { round } = await prepare(t, acknowledgeTheFirst, { giveUpAfter: 0 });
+
+  assert.deepEqual(await round(), [0, ...times(7, "unknown")]);
 });
 
 test("a batch that has to create its topic is sent alone", async (t) => {
@@ -281,7 +373,7 @@ test("a batch whose producer the partition has forgotten gets new numbers", asyn
 test("each failure pauses combining for longer, until it has worked for a while", async (t) => {
   const clock = stopClock(t);
   let isRouteBlocked = true;
-  const { round, requests } = await prepare(t, ({ combined }, pass) => (combined && isRouteBlocked ? page(403) : pass()));
+  const { round, requests } = await prepare(t, ({ combined }, pass) => (combined && isRouteBlocked ? problem(403, "forbidden") : pass()));
   const combinesAfter = async (...delaysMs: number[]): Promise<boolean[]> => {
     const combined = [];
     for (const ms of delaysMs) {
@@ -306,10 +398,10 @@ test("combined batches carry the bookmarks of an import", async (t) => {
   await log.close();
 
   const { items } = await (await fetch(`${server.url}/producers/importer/bookmarks`)).json();
-  assert.deepEqual([requests(), items.filter(({ bookmark }: { bookmark?: string }) => bookmark).length], [[8], 9]);
+  assert.deepEqual([requests(), items.filter(({ bookmark }: { bookmark?: string }) => bookmark).length], [[8], 16]);
 
   const again = new Client(server.url, options);
-  await Promise.all([again.send("first", 0), ...upTo(8).map((partition) => again.send(name, partition, { partition }))]);
+  await Promise.all([sendToEight(again, "first"), sendToEight(again, "first"), ...upTo(8).map((partition) => again.send(name, partition, { partition }))]);
   await again.close();
   assert.deepEqual(requests(), []);
 });

@@ -17,6 +17,8 @@ _BODY = b'{"appends":[%b]}'
 MAX_ITEMS = 256
 MAX_ITEM_BYTES = (64 << 10) - len(_BODY)  #: of all items of a request, with a comma for each
 
+Result = dict[str, Any] | CombinedFailure  #: the acknowledgement of an item, or its failure
+
 
 class Item(NamedTuple):
     """The next batch of a lane, as part of a combined request."""
@@ -35,10 +37,10 @@ def encode_item(lane: Lane, batch: list[Outcome]) -> Item:
     return Item(lane, batch, b'{%b,%b%b,"records":[%b]}' % (target, numbers, bookmark, records))
 
 
-def post_items(server: Server, items: list[Item]) -> list[Any]:
+def post_items(server: Server, items: list[Item]) -> list[Result]:
     """Makes one attempt. Returns the acknowledgement of each item, or raises unless all are stored."""
     body = _BODY % b",".join([item.json for item in items])
-    answers = server.queue_post("/appends", "appends", body)()["appends"]
+    answers = server.queue_post("/appends", "appends", body, prefer=b"partial-acks")()["appends"]
 
     if not isinstance(answers, list) or len(answers) != len(items) or not all(map(_acknowledges, answers, items)):
         raise Error("foreign-answer", "the response does not match the request", "unknown", status=200)
@@ -59,11 +61,24 @@ def _acknowledges(answer: Any, item: Item) -> bool:
     return isinstance(first, int) and answer.get("lastOffset") == first + count - 1
 
 
-def failures_of_items(error: Error, count: int) -> list[CombinedFailure]:
+def results_of_failed_request(error: Error, items: list[Item]) -> list[Result]:
+    """Returns each item's acknowledgement if the server has stored it all the same, and otherwise its failure."""
+    listed = error.problem.get("acks")
+    acks = [ack for ack in listed if isinstance(ack, dict)] if isinstance(listed, list) else []
+    by_partition = {f"{ack.get('topic')}/{ack.get('partition')}": ack for ack in acks}
+
+    results: list[Result] = []
+    for item, failure in zip(items, _failures_of_items(error, len(items)), strict=True):
+        ack = by_partition.get(f"{item.lane.topic!s}/{int(item.lane.partition)}", {})
+        results.append(ack if _acknowledges(ack, item) else failure)
+    return results
+
+
+def _failures_of_items(error: Error, count: int) -> list[CombinedFailure]:
     """Returns what the failure of a request means for each item. Each gets its own error, because retries change it."""
     # One item's 413 leaves the others stored. Once a proxy has replaced its body, it looks like the proxy's own 413.
     stored_nothing = error.outcome == "not-applied" and error.code != "foreign-answer"
-    problem = dict(error.problem)
+    problem = {name: value for name, value in error.problem.items() if name != "acks"}
     refused = _pointers(problem.pop("errors", None))
     retryable, applies_to_all = error.retryable and error.code != GAP, _applies_to_all(error)
 

@@ -12,11 +12,11 @@ import time
 from collections.abc import Callable
 from itertools import islice
 from numbers import Integral
-from typing import Any
 
-from ._appends import MAX_ITEM_BYTES, MAX_ITEMS, Item, encode_item, post_items
+from ._appends import MAX_ITEM_BYTES, MAX_ITEMS, Item, Result, encode_item, post_items, results_of_failed_request
+from ._appends_route import AppendsRoute
 from ._batches import Batches, Lane, as_verdict
-from ._server import Error, Server
+from ._server import Server
 
 _MIN_BUSY_LANES = 8
 # Seconds for which combining goes on with fewer busy lanes. A response frees all of its lanes at once, so the first
@@ -24,8 +24,6 @@ _MIN_BUSY_LANES = 8
 _BUSY_MEMORY = 0.1
 _MAX_BATCH_BYTES = 16 << 10  # a larger batch is worth a request of its own
 _MAX_WAIT = 0.005  # seconds for which a batch waits for the response to other partitions
-_MIN_PAUSE, _MAX_PAUSE = 1.0, 300.0  # seconds without combining after a failure
-_RECOVERY_TIME = 10.0  # seconds without a failure, after which a success resets the length of the pause
 
 
 class Combiner:
@@ -42,8 +40,8 @@ class Combiner:
         self._has_collector = False  # a thread is about to take the ready lanes
         self._in_flight = 0  # requests
         self._answered = threading.Condition(lock)
-        self._collect_by = self._busy_until = self._paused_until = -math.inf
-        self._next_pause = _MIN_PAUSE
+        self._collect_by = self._busy_until = -math.inf
+        self._route = AppendsRoute(server, lock)
 
     def note_busy(self, lanes: int) -> None:
         if lanes >= _MIN_BUSY_LANES:
@@ -54,8 +52,7 @@ class Combiner:
 
         `start_collector` must have `collect` called in the background.
         """
-        is_combining = self._paused_until <= time.monotonic() < self._busy_until
-        if not is_combining or self._server.has_appends_route is False or not self._has_few_records(lane):
+        if time.monotonic() >= self._busy_until or self._route.is_ruled_out() or not self._has_few_records(lane):
             return False
 
         if not self._has_collector:
@@ -69,7 +66,7 @@ class Combiner:
 
         The caller holds the turn of each item's lane, and must release it.
         """
-        self._await_discovery()
+        self._pace_during_discovery()
 
         with self._lock:
             self._answered.wait_for(lambda: not self._in_flight, max(0, self._collect_by - time.monotonic()))
@@ -83,38 +80,41 @@ class Combiner:
                 start_collector()
         return items, alone
 
-    def post(self, items: list[Item]) -> list[Any] | Error:
-        """Sends what `collect` has returned. Returns the acknowledgement of each item, or the request's error."""
-        result: list[Any] | Error
+    def post(self, items: list[Item]) -> list[Result]:
+        """Sends what `collect` has returned, and returns the result of each item."""
+        error = None
         try:
-            result = post_items(self._server, items)
+            results = post_items(self._server, items)
         except Exception as raised:
-            result = as_verdict(raised)
+            error = as_verdict(raised)
+            results = results_of_failed_request(error, items)
 
         with self._lock:
-            self._adjust_pause(has_failed=isinstance(result, Error))
+            self._route.note_result(error)
             self._in_flight -= 1
             self._answered.notify_all()
-        return result
+        return results
 
-    def _await_discovery(self) -> None:
-        """Waits briefly for the client's first acknowledgement, which tells whether the server has the route.
+    def _pace_during_discovery(self) -> None:
+        """Waits briefly if the client is about to learn whether it can use the route.
 
         Until then, lanes get their threads a few at a time, about as fast as Python can make requests. Otherwise the
-        first records would open a connection for each partition, and those slow down all later requests in httpx.
+        first records would start a thread and open a connection for each partition.
         """
-        if self._server.has_appends_route is None:
-            self._batches.await_claim()  # no lane can send without a producer id
-            time.sleep(_MAX_WAIT)
+        with self._lock:
+            if not self._route.is_being_discovered():
+                return
+
+        self._batches.await_claim()  # no lane can send without a producer id
+        time.sleep(_MAX_WAIT)
 
     def _take_ready(self) -> tuple[list[Item], list[Lane]]:
-        has_route = self._server.has_appends_route
-        may_combine = has_route and time.monotonic() >= self._paused_until
+        may_combine = self._route.check_usable()
         items: list[Item] = []
         alone: list[Lane] = []
         free_bytes = MAX_ITEM_BYTES
 
-        for lane in list(islice(self._ready, _MIN_BUSY_LANES if has_route is None else MAX_ITEMS)):
+        for lane in list(islice(self._ready, _MIN_BUSY_LANES if self._route.is_being_discovered() else MAX_ITEMS)):
             if not may_combine or not (item := self._prepare_item(lane)):
                 alone.append(lane)
             elif len(item.json) < free_bytes:
@@ -154,11 +154,3 @@ class Combiner:
             if size > _MAX_BATCH_BYTES:
                 return False
         return len(lane.waiting) <= 1 or self._batch_length(lane) == len(lane.waiting)
-
-    def _adjust_pause(self, has_failed: bool) -> None:
-        now = time.monotonic()
-        if has_failed and now >= self._paused_until:  # requests that fail together count once
-            self._paused_until = now + self._next_pause
-            self._next_pause = min(2 * self._next_pause, _MAX_PAUSE)
-        elif not has_failed and now >= self._paused_until + _RECOVERY_TIME:
-            self._next_pause = _MIN_PAUSE

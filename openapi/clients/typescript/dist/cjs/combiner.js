@@ -6,6 +6,7 @@ exports.Combiner = void 0;
 // Combining is only another way to make a batch's first attempt. The server takes an item for the same batch as on its
 // partition's own route, so lanes number, retry and split their batches without knowing how they were first sent.
 // A request has the batches that became ready in one turn of the event loop, so none waits for another partition's response.
+const appends_route_js_1 = require("./appends-route.js");
 const errors_js_1 = require("./errors.js");
 const gather_js_1 = require("./gather.js");
 const server_js_1 = require("./server.js");
@@ -17,22 +18,18 @@ const maxBatchChars = 16 << 10;
 const maxBodyBytes = 64 << 10;
 /** The server's limit. */
 const maxItems = 256;
-const firstPauseMs = 1_000;
-const maxPauseMs = 300_000;
-/** If combining still works this long after a pause, the next pause is short again. */
-const recoveryMs = 10_000;
 const encoder = new TextEncoder();
 const bodyOf = (items) => `{"appends":[${items.join()}]}`;
 class Combiner {
     #server;
+    #route;
     /** The batches that have not been sent yet, by the URL of their partition. */
     #gathered = new Map();
     /** The number of partitions with a small batch whose first attempt has not ended. */
     #busyPartitions = 0;
-    #pausedUntil = 0;
-    #nextPauseMs = firstPauseMs;
     constructor(server) {
         this.#server = server;
+        this.#route = new appends_route_js_1.AppendsRoute(server, () => this.#busyPartitions === 0);
     }
     /** Sends a batch once. With `mayCombine`, it must be new, and its partition must have nothing else in flight. */
     attempt(batch, mayCombine) {
@@ -51,7 +48,7 @@ class Combiner {
     }
     /** Tells whether the batches that are ready now should share requests. */
     shouldCombine() {
-        return this.#busyPartitions >= minBusyPartitions && performance.now() >= this.#pausedUntil;
+        return this.#busyPartitions >= minBusyPartitions && this.#route.checkUsable();
     }
     async #gatherAndSend() {
         await (0, gather_js_1.gather)(() => this.#gathered.size, maxItems);
@@ -70,19 +67,23 @@ class Combiner {
         }
     }
     async #sendCombined(items, body) {
-        const request = { member: "appends", deadline: 0, upload: true, body };
+        const request = { member: "appends", deadline: 0, upload: true, prefer: "partial-acks", body };
         const result = await this.#server.attempt("POST", "/appends", request);
         const acks = "answer" in result ? result.answer.appends : undefined;
         if (acknowledgeAll(acks, items)) {
-            if (performance.now() > this.#pausedUntil + recoveryMs)
-                this.#nextPauseMs = firstPauseMs;
+            this.#route.noteSuccess();
             for (const [index, answer] of acks.entries())
                 items[index]?.settle({ answer });
             return;
         }
-        this.#pause();
         const { error, retryAfterMs } = "error" in result ? result : { error: undefined, retryAfterMs: 0 };
+        this.#route.noteFailure(error);
         for (const [index, { batch, settle }] of items.entries()) {
+            const answer = findPartialAck(error, batch);
+            if (answer) {
+                settle({ answer });
+                continue;
+            }
             const outcome = provesNotApplied(error, index) ? "not-applied" : "unknown";
             settle(needsBackoff(error) ? { error: copyWithOutcome(error, outcome), retryAfterMs } : this.#resendAlone(batch, outcome));
         }
@@ -101,12 +102,6 @@ class Combiner {
     }
     #sendAlone({ url, request }) {
         return this.#server.attempt("POST", url, request);
-    }
-    #pause() {
-        if (performance.now() < this.#pausedUntil)
-            return; // requests that fail together count once
-        this.#pausedUntil = performance.now() + this.#nextPauseMs;
-        this.#nextPauseMs = Math.min(2 * this.#nextPauseMs, maxPauseMs);
     }
 }
 exports.Combiner = Combiner;
@@ -143,6 +138,11 @@ function acknowledges(ack, { topic, partition, baseSeq, count }) {
         return ack.duplicate;
     return typeof ack.baseOffset === "number" && ack.lastOffset === ack.baseOffset + count - 1;
 }
+/** Returns the acknowledgement of a batch that the server has stored although others in its request have failed. */
+function findPartialAck(error, batch) {
+    const acks = error instanceof errors_js_1.OncelogError ? error.problem?.acks : undefined;
+    return Array.isArray(acks) ? acks.find((ack) => acknowledges(ack, batch)) : undefined;
+}
 /** Tells whether the server or the network is in trouble, so that a request for each batch would only add to it. */
 function needsBackoff(error) {
     if (!(error instanceof errors_js_1.OncelogError) || !error.retryable)
@@ -161,6 +161,7 @@ function provesNotApplied(error, index) {
 function copyWithOutcome({ code, message, retryable, status, problem }, outcome) {
     const ownProblem = problem && { ...problem, outcome };
     delete ownProblem?.errors; // they point into the combined request
+    delete ownProblem?.acks;
     const detail = message.slice(0, -` (${code})`.length); // the constructor adds the code again
     return new errors_js_1.OncelogError({ code, detail, outcome, retryable }, status, ownProblem);
 }
