@@ -156,15 +156,16 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 
 	w.Worker = push.Start(push.Options{
 		Name:   name,
-		Log:    log,
+		Log:    log.asLog(),
 		Client: s.client,
 		Gate:   s.requestGate,
 		Member: s.member,
 		// Evict reports whether this worker may revoke holder's partition lease. When several servers share a
-		// Kafka cluster, their webhook workers respect each other's leases. Any other holder is a crashed worker
-		// or an API client that may no longer commit for this consumer, and would only delay delivery.
+		// Kafka cluster, their webhook workers respect each other's leases. Any other lease would only delay
+		// delivery. It was left by a crash or a failed claim, or by an API client that may no longer commit.
 		Evict: func(holder string) bool {
-			return !s.traits.SharedByServers || !strings.HasPrefix(holder, memberPrefix+"-")
+			isOwn := strings.HasPrefix(holder, s.member+"-")
+			return isOwn || !s.traits.SharedByServers || !strings.HasPrefix(holder, memberPrefix+"-")
 		},
 		OnAttempt: func(a *push.Attempt) {
 			w.recordAttempt(a)

@@ -54,7 +54,7 @@ func (w *Worker) Activity() map[int]Activity {
 		all[partition] = a
 	}
 
-	for _, pp := range w.members {
+	for pp := range w.allPushers {
 		if pp.inFlight > 0 {
 			a := all[pp.Partition]
 			a.UnderWay += pp.inFlight

@@ -19,7 +19,7 @@
 //
 // # Goroutines
 //
-// The worker's goroutine claims partitions one at a time, and starts a partitionPusher for each lease. At
+// The worker's goroutine claims partitions (worker_leases.go), and starts a partitionPusher for each lease. At
 // concurrency 1, the same code runs with only one record in the window. A partitionPusher has these goroutines:
 //
 //   - The reader (pusher.go, pusher_read.go) fills the window, and waits for new records at the end of the

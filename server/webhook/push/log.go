@@ -46,6 +46,15 @@ type RangeLog interface {
 	CommitDone(ctx context.Context, l store.Lease, next int64, done offsets.Set, d *DeadLetter) error
 }
 
+// multiLeaseLog is an optional extension of [Log] in which one member can lease many partitions, and release them
+// separately. Its positions must have a [Position.Generation].
+type multiLeaseLog interface {
+	// ClaimUpTo is like [Log.Claim], but leases up to the given number of partitions.
+	ClaimUpTo(ctx context.Context, member string, partitions int) ([]store.Lease, error)
+	// ReleaseLeases is like [Log.Release], but also ends the leases with these generations, whoever holds them.
+	ReleaseLeases(ctx context.Context, member string, generations []int64) error
+}
+
 // deadLetterBatchCommitter is an optional extension of [RangeLog] that can write several dead letters in one
 // offset commit.
 type deadLetterBatchCommitter interface {
