@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -66,6 +67,9 @@ func TestStuckConsumer(t *testing.T) {
 		wantFindings(t, d, "attention", stuck+`0 in partition 1 of topic "t"`)
 		if d.Findings[0].Consumer != "c" || *d.Findings[0].Partition != 1 {
 			t.Errorf("findings = %+v, want the consumer c and partition 1", d.Findings)
+		}
+		if advice := d.Findings[0].Advice; !strings.Contains(advice, "max_records=1") {
+			t.Errorf("advice = %q, want it to say how to find a record that kills the worker", advice)
 		}
 
 		time.Sleep(stuckAfter / 2)

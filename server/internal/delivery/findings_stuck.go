@@ -68,9 +68,12 @@ func (s *stalledPartition) updateFromScan(p *store.ConsumerPosition, wasLagging 
 
 func (s *consumerStatus) newStuckPartitionFinding(p *store.ConsumerPosition, since time.Time) openapi.Finding {
 	// The advice covers several cases, because the server cannot see whether the workers have a dead-letter
-	// topic, or whether the handler fails or hangs.
-	const remedy = " Look at the workers' log, and fix the handler. " +
-		"With a dead-letter topic, workers put a failing record aside by themselves. " +
+	// topic, or whether the handler fails, hangs or crashes its process.
+	const ifProcessDies = " If the worker's process dies, a later record or one in another partition may be the cause, " +
+		"because several records share a commit. " +
+		"To find it, run one worker without concurrency and with max_records=1 (maxRecords, MaxRecords)."
+	const remedy = " Look at the workers' log, and fix the handler." + ifProcessDies +
+		" With a dead-letter topic, workers put a failing record aside by themselves. " +
 		"If no dead letter will come, oncelog consumers seek can skip the record, but that leaves no copy. " +
 		"If the work takes this long, raise --stuck-after."
 	advice := "Its workers take the partition, but commit no progress, so the later records wait." + remedy
@@ -83,7 +86,7 @@ func (s *consumerStatus) newStuckPartitionFinding(p *store.ConsumerPosition, sin
 		advice = fmt.Sprintf("A worker holds the partition, but has given no sign of life since %s. "+
 			"It is busy with this record, or it has died. "+
 			"At %s its lease ends, and another worker can take over.",
-			codec.FormatTime(cmp.Or(s.activeAt, since)), codec.FormatTime(p.ExpiresAt))
+			codec.FormatTime(cmp.Or(s.activeAt, since)), codec.FormatTime(p.ExpiresAt)) + ifProcessDies
 	case !p.Done.Empty():
 		advice = "Its workers have finished later records, but not this one, and the others with its key wait." + remedy
 	}
