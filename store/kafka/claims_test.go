@@ -184,3 +184,36 @@ func TestClaimWaitsForOtherServers(t *testing.T) {
 		t.Error("the claim was never made, or still waits")
 	}
 }
+
+// Claims of many partitions use up generations much faster than one each millisecond.
+func TestRecreatedConsumerReusesNoGeneration(t *testing.T) {
+	const partitions = 100
+	s := open(t)
+	topic := createTopic(t, s, partitions)
+	if _, err := s.Commit(t.Context(), transaction(topic, topic, rand.Perm(partitions)...)); err != nil {
+		t.Fatal(err)
+	}
+
+	claimAll := func() []store.Lease {
+		got, err := s.Claim(t.Context(), store.Claim{
+			Topic: topic, Consumer: topic, Member: "a", MaxPartitions: partitions, TTL: time.Minute,
+		})
+		if err != nil || len(got) == 0 {
+			t.Fatalf("Claim = %+v, %v; want leases", got, err)
+		}
+		return got
+	}
+
+	var highest int64
+	for range 10 {
+		leases := claimAll()
+		highest = leases[len(leases)-1].Generation
+	}
+	if err := s.DeleteConsumer(t.Context(), topic, topic, ""); err != nil {
+		t.Fatal(err)
+	}
+
+	if got := claimAll()[0].Generation; got <= highest || got >= 1<<53 {
+		t.Errorf("the new consumer got generation %d, want one between %d and 2^53", got, highest)
+	}
+}
