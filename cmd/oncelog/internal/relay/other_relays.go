@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -21,34 +22,75 @@ import (
 // checkNoLoop fails if a relay has appended the target's topic to one of the given partitions of the source. Two
 // relays in opposite directions would send each record back and forth without end.
 func (s *session) checkNoLoop(ctx context.Context, to *openapi.Topic, partitions ...int) error {
+	needs := "the consume scope for all topics of " + s.From
 	reverse, err := s.findReverseRelay(ctx, to, partitions)
+	if reverse == nil && err == nil && s.sourceMayBeGateway {
+		needs = fmt.Sprintf("the consume scope in %s, and the admin scope in %s", s.To, s.From)
+		reverse, err = s.findReverseRelayByConsumer(ctx, to)
+	}
+
 	switch {
-	case reverse != "":
-		return fmt.Errorf("the relay %s appends topic %s from %s to %s, so relaying it back would multiply its "+
-			"records without end; check the order of the URLs, or give each direction its own topic; "+
-			"if that relay is stopped permanently, seek the consumer %s past its records, add --from-consumer, and run: %s",
-			reverse, to.Name, s.To, s.From, ConsumerName(s.Name), advice.Command("producers delete", "--url "+s.From, reverse))
+	case reverse != nil:
+		return s.newLoopError(ctx, reverse)
 	case err != nil && ctx.Err() == nil:
 		s.warnOnce("loop", to.Name, "cannot check whether another relay appends topic %s in the opposite direction, "+
-			"which would multiply its records; that check needs the consume scope for all topics of %s: %v",
-			to.Name, s.From, err)
+			"which would multiply its records; that check needs %s: %v", to.Name, needs, err)
 	}
 	return ctx.Err()
+}
+
+// newLoopError returns an error with the commands that reverse the direction. The seeks come first, because once the
+// other relay's name is deleted, nothing keeps this one from sending its records back.
+func (s *session) newLoopError(ctx context.Context, reverse *topicWriter) error {
+	commands := append(s.seeksPast(ctx, reverse), advice.Command("producers delete", "--url "+s.From, reverse.name))
+	return fmt.Errorf("the relay %s appends topic %s from %s to %s, so relaying it back would multiply its "+
+		"records without end; check the order of the URLs, or give each direction its own topic; "+
+		"if that relay is already stopped permanently, these commands skip everything up to its last records, "+
+		"and you can then start this one with --from-consumer:\n  run: %s",
+		reverse.name, reverse.topic, s.To, s.From, strings.Join(commands, "\n  run: "))
+}
+
+// seeksPast returns the commands that move the consumer past a producer's records in all relayed topics. A seek to the
+// end would also skip what senders have appended to the source since.
+func (s *session) seeksPast(ctx context.Context, w *topicWriter) (commands []string) {
+	var described openapi.Producer
+	err := s.source.retryOptional(ctx, func() (err error) {
+		described, err = s.Source.Producer(ctx, w.nameOrID)
+		return err
+	})
+	if err != nil {
+		s.logf("cannot find the last records of the relay %s, so the seek below also skips any later ones: %v", w.name, err)
+		return []string{advice.Command("consumers seek", "--to latest --url "+s.From, w.topic, ConsumerName(s.Name))}
+	}
+
+	for i := range described.Partitions {
+		state := &described.Partitions[i]
+		next := producer.Latest
+		if state.LastOffset != nil {
+			next = strconv.FormatInt(*state.LastOffset+1, 10)
+		}
+		if slices.Contains(s.Topics, state.Topic) {
+			commands = append(commands, s.seekCommand(topicPartition{state.Topic, state.Partition}, next))
+		}
+	}
+	return commands
 }
 
 // A topicWriter is a named producer that has appended to a topic of the source.
 type topicWriter struct {
 	topic, name string
-	pid         int64
+	// nameOrID is how to look the producer up. Only its owner and administrators may do so by name, but any reader of
+	// all topics may do so by ID.
+	nameOrID string
 }
 
-// findReverseRelay returns the name of a relay from the target's topic to the source's partitions, or "".
-func (s *session) findReverseRelay(ctx context.Context, to *openapi.Topic, partitions []int) (string, error) {
+// findReverseRelay returns a relay from the target's topic to the source's partitions, or nil.
+func (s *session) findReverseRelay(ctx context.Context, to *openapi.Topic, partitions []int) (*topicWriter, error) {
 	lists, err := fanout.Map(ctx, partitions, func(n int) ([]topicWriter, error) {
 		return s.listUncheckedWriters(ctx, topicPartition{to.Name, n})
 	})
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 
 	writers := slices.Concat(lists...)
@@ -56,17 +98,46 @@ func (s *session) findReverseRelay(ctx context.Context, to *openapi.Topic, parti
 	writers = slices.Compact(writers)
 
 	isReverse, err := fanout.Map(ctx, writers, func(w topicWriter) (bool, error) {
-		// Only its owner may look up a producer by name, but any reader of all topics may do so by ID.
-		offsets, err := loadRelayedOffsets(ctx, s.source, s.Source, strconv.FormatInt(w.pid, 10), to)
+		offsets, err := loadRelayedOffsets(ctx, s.source, s.Source, w.nameOrID, to)
 		if err == nil && len(offsets) == 0 {
 			s.checkedWriters.Store(w, true)
 		}
 		return len(offsets) > 0, err
 	})
 	if i := slices.Index(isReverse, true); i >= 0 {
-		return writers[i].name, nil
+		return &writers[i], nil
 	}
-	return "", err
+	return nil, err
+}
+
+// findReverseRelayByConsumer is findReverseRelay for a gateway, which cannot list a partition's named producers. It
+// takes the names from the target's consumers, because a relay commits its consumer before its first append.
+func (s *session) findReverseRelayByConsumer(ctx context.Context, to *openapi.Topic) (*topicWriter, error) {
+	names, failure := listRelayNames(ctx, s.target, s.Target, to.Name)
+	for _, name := range names {
+		offsets, err := loadRelayedOffsets(ctx, s.source, s.Source, name, to)
+		if len(offsets) > 0 {
+			return &topicWriter{topic: to.Name, name: name, nameOrID: name}, nil
+		}
+		failure = cmp.Or(failure, err)
+	}
+	return nil, failure
+}
+
+// listRelayNames returns the names of the relays that have a consumer in a topic.
+func listRelayNames(ctx context.Context, side *server, client *producer.Client, topic string) (names []string, err error) {
+	var consumers []openapi.ConsumerSummary
+	err = side.retryOptional(ctx, func() (err error) {
+		consumers, err = inventory.Consumers(ctx, client, topic)
+		return err
+	})
+
+	for i := range consumers {
+		if name, isRelay := strings.CutPrefix(consumers[i].Name, ConsumerName("")); isRelay {
+			names = append(names, name)
+		}
+	}
+	return names, err
 }
 
 // listUncheckedWriters returns the named producers of a source partition whose bookmarks the session has not seen yet.
@@ -79,7 +150,7 @@ func (s *session) listUncheckedWriters(ctx context.Context, p topicPartition) ([
 		})
 
 		for i := range list.Items {
-			w := topicWriter{topic: p.topic, name: list.Items[i].Name, pid: list.Items[i].PID}
+			w := topicWriter{topic: p.topic, name: list.Items[i].Name, nameOrID: strconv.FormatInt(list.Items[i].PID, 10)}
 			if _, checked := s.checkedWriters.Load(w); w.name != "" && !checked {
 				writers = append(writers, w)
 			}
@@ -91,15 +162,9 @@ func (s *session) listUncheckedWriters(ctx context.Context, p topicPartition) ([
 // warnOfRepeats warns if a topic's partitions begin before records that a relay with another name has already sent to
 // the target, as happens when a relay is renamed. The source's consumers show which names to look up.
 func (s *session) warnOfRepeats(ctx context.Context, from *openapi.Topic, partitions []*partition) {
-	var consumers []openapi.ConsumerSummary
-	failure := s.source.retryOptional(ctx, func() (err error) {
-		consumers, err = inventory.Consumers(ctx, s.Source, from.Name)
-		return err
-	})
-
-	for i := range consumers {
-		other, isRelay := strings.CutPrefix(consumers[i].Name, ConsumerName(""))
-		if !isRelay || other == s.Name {
+	names, failure := listRelayNames(ctx, s.source, s.Source, from.Name)
+	for _, other := range names {
+		if other == s.Name {
 			continue
 		}
 

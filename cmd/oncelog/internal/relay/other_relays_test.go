@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"sync"
@@ -126,4 +127,40 @@ func TestWarnsIfANewNameRepeatsRecords(t *testing.T) {
 	continued.wantNoOutput("warning")
 
 	startRelay(source, target, named("new")).awaitOutput("the relay old has already sent records of topic orders")
+}
+
+func TestAdviceForReversingSkipsOnlyTheRelayedRecords(t *testing.T) {
+	t.Parallel()
+	for kind, isGateway := range map[string]bool{"a server": false, "a gateway": true} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			a, b := newServers(t, 2)
+			a.add(0, "x")
+			relayAll(a, b)
+			b.add(0, "y")
+			b.add(1, "z")
+			if isGateway {
+				b.intercept(respondLikeAGateway)
+			}
+
+			back := startRelay(b, a)
+			back.wantFailure(loopRefusal, "oncelog producers delete front")
+			back.followAdvice(b)
+			must(t, b.client.DeleteProducer(t.Context(), name))
+			relayAll(b, a, fromConsumer)
+
+			a.wantValues(0, "x", "y")
+			a.wantValues(1, "z")
+		})
+	}
+}
+
+// respondLikeAGateway lists no named producers.
+func respondLikeAGateway(w http.ResponseWriter, r *http.Request, server http.Handler) {
+	if r.URL.Path != "/version" && !strings.HasSuffix(r.URL.Path, "/producers") {
+		server.ServeHTTP(w, r)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	fmt.Fprint(w, `{"cluster":"kafka","items":[]}`)
 }

@@ -26,6 +26,8 @@ type history struct {
 	// lostByRestore is true if the name had relayed the whole partition, and the target was then restored from a backup
 	// that has none of those records.
 	lostByRestore bool
+	// isCopy is true if the topic has the same ID on both servers.
+	isCopy bool
 }
 
 // A start is where a session begins in a partition.
@@ -69,6 +71,13 @@ func (r *relay) findStartWithoutBookmark(ctx context.Context, h *history) (start
 		return start{}, err
 	}
 
+	usesConsumer := h.mayUseConsumer && h.consumer != nil
+	if h.isCopy && !usesConsumer {
+		if err := r.checkCopyIsEmpty(ctx, h, first); err != nil {
+			return start{}, err
+		}
+	}
+
 	// A first run takes whatever the source still has. But each session commits all partitions before its first append,
 	// so in a topic that has begun, a partition without a commit was added later, and all its records are due.
 	offset := first.earliest
@@ -81,18 +90,18 @@ func (r *relay) findStartWithoutBookmark(ctx context.Context, h *history) (start
 	switch {
 	case offset < first.earliest:
 		return start{}, r.newDeletedError(h, offset, first.earliest)
-	case h.mayUseConsumer && h.consumer != nil:
+	case usesConsumer:
 		return r.startAtConsumer(ctx, h)
 	case offset > first.earliest:
 		return start{}, &undecidedError{fmt.Sprintf("%s: the consumer %s is at offset %d, but %s has no bookmark, "+
 			"so it may have forgotten the name %s, or have been restored; --from-consumer goes on at that offset; "+
 			"if the target lacks the earlier records, first run: %s",
-			h.topicPartition, ConsumerName(r.Name), offset, r.To, r.Name, r.seekCommand(h, producer.Earliest))}
+			h.topicPartition, ConsumerName(r.Name), offset, r.To, r.Name, r.seekCommand(h.topicPartition, producer.Earliest))}
 	case h.nextSeq > 0:
 		return start{}, &undecidedError{fmt.Sprintf("%s: the name %s has stored records in %s without a bookmark; "+
 			"if they are another program's, choose another --name, and otherwise replace OFFSET with the source's "+
 			"offset of the first record that the target lacks, and run: %s",
-			h.topicPartition, r.Name, r.To, r.seekCommand(h, "OFFSET"))}
+			h.topicPartition, r.Name, r.To, r.seekCommand(h.topicPartition, "OFFSET"))}
 	}
 	return start{position: position{offset: offset, cursor: first.cursor}, end: first.end}, nil
 }
@@ -123,7 +132,7 @@ func (r *relay) findStartAfterLoss(ctx context.Context, h *history, refusal erro
 	return start{}, &undecidedError{fmt.Sprintf("%s: %s has lost records that the relay had read, as after a restore "+
 		"or a rollback of its disk; the last relayed record arrived there at %s, so resend or redeliver only later "+
 		"events, or the target stores them twice; to go on with the first record that the target lacks, run: %s",
-		h.topicPartition, r.From, lastArrival, r.seekCommand(h, next))}
+		h.topicPartition, r.From, lastArrival, r.seekCommand(h.topicPartition, next))}
 }
 
 func (r *relay) startAtConsumer(ctx context.Context, h *history) (start, error) {
@@ -139,12 +148,12 @@ func (r *relay) startAtConsumer(ctx context.Context, h *history) (start, error) 
 func (r *relay) newDeletedError(h *history, from, earliest int64) error {
 	return &undecidedError{fmt.Sprintf("%s: %s has deleted the offsets %d to %d, which the target may lack; "+
 		"to go on without them, run: %s",
-		h.topicPartition, r.From, from, earliest-1, r.seekCommand(h, producer.Earliest))}
+		h.topicPartition, r.From, from, earliest-1, r.seekCommand(h.topicPartition, producer.Earliest))}
 }
 
-func (r *relay) seekCommand(h *history, to any) string {
-	flags := fmt.Sprintf("--partition %d --to %v --url %s", h.number, to, r.From)
-	return advice.Command("consumers seek", flags, h.topic, ConsumerName(r.Name))
+func (r *relay) seekCommand(p topicPartition, to any) string {
+	flags := fmt.Sprintf("--partition %d --to %v --url %s", p.number, to, r.From)
+	return advice.Command("consumers seek", flags, p.topic, ConsumerName(r.Name))
 }
 
 // A probeResult describes a position on the source.
