@@ -132,7 +132,7 @@ func (c *produceCmd) mayHaveRecordKeys() bool {
 func (c *produceCmd) produceWithSequenceNumbers(
 	ctx context.Context, std *stdio, client *producer.Client, topic *openapi.Topic,
 ) error {
-	losses := newLossDetector(client, topic.ID, retryFlags{c.GiveUpAfter, &outageReporter{out: std.err}})
+	losses := newLossDetector(client, topic.ID, c.GiveUpAfter, std.err)
 	sender, err := c.newRecordSender(losses) //nolint:contextcheck // it must outlive an interrupt, and has its own timeout
 	if err != nil {
 		return err

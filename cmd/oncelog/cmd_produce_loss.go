@@ -1,11 +1,15 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
+	"time"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/transfer"
 	"github.com/oncelog/oncelog/producer"
 )
 
@@ -16,30 +20,41 @@ var errRecordsLost = errors.New("the server has lost records that it had confirm
 // gone. A single server has a separate error for a producer that has merely expired. But Kafka forgets an idle producer
 // without a trace, so after a quiet period a gateway gives the same response as after a loss.
 type lossDetector struct {
-	client  *producer.Client
-	topicID string // "" if the first append creates the topic
-	retries retryFlags
+	client   *producer.Client
+	topicID  string // "" if the first append creates the topic
+	retries  retryFlags
+	out      io.Writer
+	warnOnce sync.Once
 
 	mu sync.Mutex
 	// Both maps are indexed by partition.
-	lastAckedOffsets map[int]int64
-	expectedSeqs     map[int]int64 // from the latest out-of-order error
+	lastAcked    map[int]ackedRecord
+	expectedSeqs map[int]int64 // from the latest out-of-order error
 }
 
-func newLossDetector(client *producer.Client, topicID string, retries retryFlags) *lossDetector {
+type ackedRecord struct {
+	offset     int64
+	key, value []byte
+}
+
+func newLossDetector(client *producer.Client, topicID string, giveUpAfter time.Duration, out io.Writer) *lossDetector {
 	return &lossDetector{
-		client:           client,
-		topicID:          topicID,
-		retries:          retries,
-		lastAckedOffsets: map[int]int64{},
-		expectedSeqs:     map[int]int64{},
+		client:       client,
+		topicID:      topicID,
+		retries:      retryFlags{giveUpAfter, &outageReporter{out: out}},
+		out:          out,
+		lastAcked:    map[int]ackedRecord{},
+		expectedSeqs: map[int]int64{},
 	}
 }
 
-func (d *lossDetector) noteAck(ack producer.Ack) {
+// noteAck keeps key and value, so the caller must not change them.
+func (d *lossDetector) noteAck(ack producer.Ack, key, value []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.lastAckedOffsets[ack.Partition] = max(d.lastAckedOffsets[ack.Partition], ack.Offset)
+	if ack.Offset >= d.lastAcked[ack.Partition].offset {
+		d.lastAcked[ack.Partition] = ackedRecord{ack.Offset, key, value}
+	}
 }
 
 func (d *lossDetector) noteAttempt(a *producer.Attempt) {
@@ -76,11 +91,12 @@ func (d *lossDetector) checkReset(ctx context.Context, r *producer.Reset, hasSto
 }
 
 // hasKafkaOnlyForgottenProducer reports whether the server is a gateway that knows nothing of the producer, although
-// the partition is still the same, and still extends past the last acknowledged record. The length of the pause would
+// the partition is still the same, and has not lost the last acknowledged record. The length of the pause would
 // not tell, because a gateway may be unable to read the brokers' expiry.
 func (d *lossDetector) hasKafkaOnlyForgottenProducer(ctx context.Context, r *producer.Reset) (bool, error) {
 	d.mu.Lock()
-	lastAckedOffset, expectedSeq := d.lastAckedOffsets[r.Partition], d.expectedSeqs[r.Partition]
+	last, isOffsetKnown := d.lastAcked[r.Partition]
+	expectedSeq := d.expectedSeqs[r.Partition]
 	d.mu.Unlock()
 	if expectedSeq > 0 {
 		return false, nil // the server knows the producer's older batches, and lacks the newer ones
@@ -97,5 +113,47 @@ func (d *lossDetector) hasKafkaOnlyForgottenProducer(ctx context.Context, r *pro
 	}
 
 	partition, err := d.client.Partition(ctx, r.Topic, r.Partition)
-	return partition.NextOffset > lastAckedOffset, err
+	switch {
+	case err != nil || partition.NextOffset <= last.offset:
+		return false, err
+	case !isOffsetKnown:
+		d.warnOfUncomparedRecord(errors.New("its offset is unknown"))
+		return true, nil
+	case last.offset < partition.EarliestOffset:
+		return true, nil // retention has deleted it
+	}
+
+	isReplaced, err := d.isReplaced(ctx, r, last)
+	return !isReplaced, err
+}
+
+// isReplaced reports whether something else has the offset of an acknowledged record. That happens if Kafka loses the
+// end of a partition, and other senders fill it again.
+func (d *lossDetector) isReplaced(ctx context.Context, r *producer.Reset, acked ackedRecord) (bool, error) {
+	stored, err := transfer.RecordAt(ctx, d.client, r.Topic, r.Partition, acked.offset)
+	refusal, isRefused := errors.AsType[*producer.Error](err)
+
+	switch {
+	case errors.Is(err, producer.CodeRecordsTrimmed):
+		return false, nil
+	case isRefused && refusal.Status != 0 && !refusal.Retryable:
+		// A token or a proxy may allow only appends. That must not stop the command after each quiet period.
+		d.warnOfUncomparedRecord(err)
+		return false, nil
+	case err != nil:
+		return false, err
+	case stored == nil && acked.key != nil:
+		d.warnOfUncomparedRecord(errors.New("its offset is now empty, as after log compaction"))
+		return false, nil
+	case stored == nil:
+		return true, nil // compaction needs a key, so another sender's transaction has taken the offset
+	}
+	return !bytes.Equal(stored.Key, acked.key) || !bytes.Equal(stored.Value, acked.value), nil
+}
+
+func (d *lossDetector) warnOfUncomparedRecord(cause error) {
+	d.warnOnce.Do(func() {
+		fmt.Fprintln(d.out, "oncelog: warning: Kafka has forgotten this producer, which is normal after a pause; "+
+			"going on, but cannot check that its last record is still stored:", cause)
+	})
 }

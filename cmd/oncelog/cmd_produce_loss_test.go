@@ -1,54 +1,94 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/server/servertest"
+	"github.com/oncelog/oncelog/store/storetest"
 )
 
-// The last acknowledged record has offset 9, in the topic with the ID "first".
+// startServerWithHoles returns the URL of a server whose topic t has the records c and e, at the offsets 2 and 4. The
+// offsets before c are trimmed, and offset 3 is empty.
+func startServerWithHoles(t *testing.T) string {
+	t.Helper()
+	check := func(_ any, err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	address := servertest.New(t).URL
+	client, err := producer.NewClient(address)
+	check(client, err)
+	check(client.CreateTopic(t.Context(), openapi.CreateTopicRequest{Name: "t"}))
+	check(client.AppendBatch(t.Context(), "t", 0, nil, storetest.Texts("a", "b", "c", "d", "e").Bytes))
+	check(client.Erase(t.Context(), "t", 0, openapi.EraseRequest{Offsets: []int64{3}}))
+	check(client.Trim(t.Context(), "t", 0, 2))
+	return address
+}
+
 func TestProduceTellsAnExpiryFromALoss(t *testing.T) {
+	const lost, goesOn, warns = "the server has lost records", "<nil>", "oncelog: warning"
+	backend, err := url.Parse(startServerWithHoles(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	for name, c := range map[string]struct {
-		status                  int
-		cluster, topicID        string
-		nextOffset, expectedSeq int64
-		wantError               string
+		offset, expectedSeq                        int64
+		key                                        []byte
+		value, topicID, version, refusedPath, want string
 	}{
-		"Kafka has forgotten the producer": {200, "kafka", "first", 10, 0, "<nil>"},
-		"Kafka has lost its last batch":    {200, "kafka", "first", 20, 5, "has lost records"},
-		"Kafka has lost all its batches":   {200, "kafka", "first", 9, 0, "has lost records"},
-		"the topic was recreated":          {200, "kafka", "second", 20, 0, "has lost records"},
-		"a single server was restored":     {200, "", "first", 20, 0, "has lost records"},
-		"a proxy refuses the check":        {403, "kafka", "first", 10, 0, "could not be checked"},
+		"Kafka has forgotten the producer":    {offset: 4, value: "e", want: goesOn},
+		"Kafka has lost its last batch":       {offset: 4, value: "e", expectedSeq: 5, want: lost},
+		"Kafka has lost all its batches":      {offset: 5, want: lost},
+		"another sender has taken the offset": {offset: 2, value: "mine", want: lost},
+		"with the same value":                 {offset: 2, value: "c", key: []byte("k"), want: lost},
+		"with a transaction marker":           {offset: 3, value: "e", want: lost},
+		"retention has deleted the record":    {offset: 1, refusedPath: "/topics/t/partitions/0/records", want: goesOn},
+		"compaction has removed the record":   {offset: 3, key: []byte("k"), want: warns},
+		"the sender may not read":             {offset: 4, refusedPath: "/topics/t/partitions/0/records", want: warns},
+		"the topic was recreated":             {offset: 4, value: "e", topicID: "first", want: lost},
+		"a single server was restored":        {offset: 4, value: "e", version: "{}", want: lost},
+		"a proxy refuses the whole check":     {offset: 4, refusedPath: "/version", want: "the server no longer knows"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-				w.Header().Set("Content-Type", "application/json")
-				w.WriteHeader(c.status)
-				fmt.Fprintf(w, `{"cluster":%q,"name":"t","partitions":1,"id":%q,"topic":"t","nextOffset":%d}`,
-					c.cluster, c.topicID, c.nextOffset)
+			gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				switch r.URL.Path {
+				case c.refusedPath:
+					w.WriteHeader(http.StatusForbidden)
+				case "/version":
+					w.Header().Set("Content-Type", "application/json")
+					fmt.Fprint(w, cmp.Or(c.version, `{"cluster":"kafka"}`))
+				default:
+					httputil.NewSingleHostReverseProxy(backend).ServeHTTP(w, r)
+				}
 			}))
-			defer server.Close()
-			client, err := producer.NewClient(server.URL)
+			defer gateway.Close()
+			client, err := producer.NewClient(gateway.URL)
 			if err != nil {
 				t.Fatal(err)
 			}
 
-			d := newLossDetector(client, "first", retryFlags{time.Second, &outageReporter{out: io.Discard}})
-			d.noteAck(producer.Ack{Offset: 9})
-			d.noteAck(producer.Ack{Offset: -1, Duplicate: true})
+			var output strings.Builder
+			d := newLossDetector(client, c.topicID, time.Second, &output)
+			d.noteAck(producer.Ack{Offset: c.offset}, c.key, []byte(c.value))
+			d.noteAck(producer.Ack{Offset: -1, Duplicate: true}, nil, nil)
 			d.noteAttempt(&producer.Attempt{Err: &producer.Error{Problem: &openapi.Problem{ExpectedSeq: &c.expectedSeq}}})
 
 			err = d.checkReset(t.Context(), &producer.Reset{Topic: "t", Reason: producer.ResetGap}, true)
-			if !strings.Contains(fmt.Sprint(err), c.wantError) {
-				t.Errorf("got %v, want %s", err, c.wantError)
+			if got := fmt.Sprint(output.String(), err); !strings.HasPrefix(got, c.want) || c.want == warns && err != nil {
+				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
 	}
