@@ -109,3 +109,45 @@ func TestExpiringTokenWarnsWithoutFailingTheCheck(t *testing.T) {
 		p.wantOpen("")
 	})
 }
+
+func TestRevokedAndUnknownTokensAreOnlyListed(t *testing.T) {
+	t.Parallel()
+	runWithTokens(t, func(p tokenProbe) {
+		otherServer := &authEnv{file: access.File{Path: filepath.Join(t.TempDir(), access.FileName)}}
+		unknown, revoked := otherServer.token(p.t, "shop", "produce"), p.shopToken(0, time.Hour)
+		p.auth.revoke(p.t, "shop")
+
+		for _, line := range []string{"GET /topics", "POST /producers", postToU} {
+			p.request(401, line, "", unknown)
+			p.request(401, line, "", revoked)
+		}
+		if listed := p.wantOpen(""); len(listed) != 1 || listed[0].Times != 6 {
+			t.Errorf("the findings are %+v, want one that lists six requests", listed)
+		}
+
+		// They do not end the alert about an expired token either.
+		p.request(401, "GET /topics", "", p.shopToken(time.Hour, -time.Minute))
+		p.request(401, "GET /topics", "", unknown)
+		p.wantOpen("unauthenticated")
+	})
+}
+
+func TestTokenThatExpiresDuringALongPoll(t *testing.T) {
+	t.Parallel()
+	for nameOfNewToken, wantOpen := range map[string]string{"reader": "", "other": "unauthenticated"} {
+		runWithTokens(t, func(p tokenProbe) {
+			p.request(201, "PUT /topics/t", "", p.auth.root)
+			grant := access.Grant{Name: "reader", Scopes: []string{"consume"}, ExpiresAt: time.Now().Add(time.Second)}
+			old, _, err := p.auth.file.CreateToken(grant, time.Now())
+			if err != nil {
+				p.t.Fatal(err)
+			}
+			p.auth.token(p.t, nameOfNewToken, "consume")
+			time.AfterFunc(2*time.Second, func() { p.auth.reload(p.t) })
+
+			p.request(401, "GET /topics/t/partitions/0/records?waitMs=20000", "", "Authorization: Bearer "+old)
+
+			p.wantOpen(wantOpen)
+		})
+	}
+}

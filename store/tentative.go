@@ -6,7 +6,8 @@ type tentativeContextKey struct{}
 
 // Tentative returns a context for an append that its producer will send again by itself if it is rejected, such as
 // one of several batches in a request. The rejection is left out of the statistics and raises no finding, because the
-// retry may still succeed, and would otherwise be counted a second time.
+// retry may still succeed, and would otherwise be counted a second time. It counts only if the producer keeps being
+// rejected in this way.
 func Tentative(ctx context.Context) context.Context {
 	return context.WithValue(ctx, tentativeContextKey{}, true)
 }

@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 // higher epoch or a new ID. The skipped sequences never arrive, but no acknowledged record has been lost:
 //
 //   - A batch has failed, for example because it was too large, while later ones were in flight.
-//   - Kafka has forgotten the producer after a quiet period.
+//   - Kafka has forgotten the producer after a quiet period, or after its records were deleted.
 //   - The topic was deleted and created again.
 //
 // Such a gap is tracked only if the producer is still being refused after lastingGapAge, because it is then stuck.
@@ -72,12 +73,12 @@ func (e *Engine) expectGapAfterFailure(a *store.Append, err error) {
 
 // isGapExpected reports whether an out-of-order refusal has a harmless cause, and counts such a gap once as passing.
 // The caller must hold e.mu.
-func (e *Engine) isGapExpected(inPartition, totals *producerStats, r *store.RefusedAppend, s *store.SequenceError) bool {
+func (e *Engine) isGapExpected(inPartition, totals *producerStats, r *store.RefusedAppend, mayBeForgotten bool) bool {
 	if e.gaps.find(producerKey{r.Partition, r.Producer.ID}, r.Producer.Epoch) != nil {
 		return false
 	}
 	if !inPartition.expectedGap.explains(r) {
-		if !e.mayHaveForgotten(inPartition, totals, s) {
+		if !mayBeForgotten {
 			return false
 		}
 		inPartition.expectedGap = &expectedGap{epoch: r.Producer.Epoch}
@@ -93,16 +94,31 @@ func (e *Engine) isGapExpected(inPartition, totals *producerStats, r *store.Refu
 	return r.At.Sub(g.firstRefusedAt) < lastingGapAge
 }
 
-// mayHaveForgotten reports whether a partition may have dropped a producer's state in normal operation.
-func (e *Engine) mayHaveForgotten(inPartition, totals *producerStats, s *store.SequenceError) bool {
+// mayHaveForgotten reports whether a partition may have dropped a producer's state in normal operation. It calls the
+// wrapped engine, so the caller must not hold e.mu.
+func (e *Engine) mayHaveForgotten(ctx context.Context, a *store.Append, s *store.SequenceError) bool {
 	if s.CurrentEpoch != nil {
 		return false
 	}
+
+	e.mu.Lock()
+	stats := e.producerStatsForAppend(a)
+	inPartition, totals := *stats[0], *stats[1]
+	e.mu.Unlock()
+
 	if !e.isKafka {
 		// Other engines keep a tombstone, so state that this process has seen can only go with its topic.
 		return inPartition.activeAt != 0
 	}
 
 	activeAt := time.UnixMilli(max(inPartition.activeAt, totals.activeAt))
-	return time.Since(activeAt) >= s.RememberedFor
+	return time.Since(activeAt) >= s.RememberedFor || e.areRecordsDeleted(ctx, a.Partition, inPartition.endOffset)
+}
+
+// areRecordsDeleted reports whether retention or a trim has deleted a producer's records, which end at endOffset. A
+// broker that restarts then forgets the producer, however recently it was active. If endOffset is 0, the records have
+// gone through other gateways, so only an empty partition shows that.
+func (e *Engine) areRecordsDeleted(ctx context.Context, p store.Partition, endOffset int64) bool {
+	bounds, err := e.Engine.Bounds(store.Peek(ctx), p)
+	return err == nil && bounds.Earliest > 0 && bounds.Earliest >= cmp.Or(endOffset, bounds.HighWatermark)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/observe"
+	"github.com/oncelog/oncelog/store/storetest"
 )
 
 // leaveGap stores sequence 0 of a new producer. Its sequence 3 then waits in vain for 1 and 2.
@@ -173,6 +174,7 @@ func TestRestartOfAProducerKeepsTheTimerOfItsGap(t *testing.T) {
 
 		till := r.claim("till")
 		r.wantCommit("", appendOf(p, till.ID, till.Epoch, 0, "a", 2))
+		r.wantCommit("", appendOf(p, till.ID, till.Epoch, 2, "a", 1))
 		r.expectOpenTroubles(0)
 	})
 }
@@ -338,4 +340,67 @@ func TestGapsFileOfAnOlderReleaseIsRead(t *testing.T) {
 
 		r.expectOpenTroubles(1)
 	})
+}
+
+// The records a and b are missing, and the batch with c and d is refused. Then the name is claimed again.
+func TestNamedProducerGoesOnAfterAGap(t *testing.T) {
+	for name, c := range map[string]struct {
+		batches  []string // each letter is a record
+		bookmark string
+		lasting  int64
+	}{
+		"with the refused batch":            {[]string{"cd"}, "", 1},
+		"one record at a time":              {[]string{"c", "d", "e", "f"}, "", 1},
+		"with new records":                  {[]string{"efgh"}, "", 1},
+		"with the missing records":          {[]string{"ab", "cd"}, "", 0},
+		"with those in other batches":       {[]string{"a", "bcde"}, "", 0},
+		"from a bookmark, in another order": {[]string{"dcba"}, "page=2", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRig(t, func(r *rig) {
+				inner, file := keepOpen{r.Unwrap()}, filepath.Join(t.TempDir(), "gaps.json")
+				start := func() { r.Engine = observe.New(inner, slog.New(slog.NewTextHandler(&r.log, nil)), file) }
+				sendAndRestart := func(want store.Code, till store.NamedProducer, seq int, letters string) {
+					a := appendOf(p, till.ID, till.Epoch, int64(seq), "", 1)
+					a.Batch, a.Bookmark = storetest.Texts(strings.Split(letters, "")...), c.bookmark
+					r.wantCommitWith(r.t.Context(), want, a)
+					if err := r.Close(); err != nil {
+						r.t.Fatal(err)
+					}
+					start()
+				}
+				start()
+				sendAndRestart(store.CodeOutOfOrderSequence, r.claim("till"), 2, "cd")
+
+				till, seq := r.claim("till"), 0
+				for _, letters := range c.batches {
+					sendAndRestart("", till, seq, letters)
+					seq += len(letters)
+				}
+
+				r.expectGapsAfter(time.Minute, 0, c.lasting)
+				r.expectOpenTroubles(int(c.lasting))
+			})
+		})
+	}
+}
+
+func TestKafkaMayForgetAProducerWhoseRecordsAreDeleted(t *testing.T) {
+	for earliest, lasting := range map[int64]int64{4: 1, 5: 0} {
+		withRig(t, func(r *rig) {
+			r.becomeGateway()
+			pid := r.newProducer()
+			r.wantCommit("", appendOf(p, pid, 0, 0, "a", 5))
+
+			r.dropProducerState()
+			r.wantCommit("", store.Append{Partition: p, Batch: storetest.Batch("other", 8)})
+			partitions, _ := store.As[store.Partitions](r.Engine)
+			if _, err := partitions.Trim(r.t.Context(), p, earliest); err != nil {
+				r.t.Fatal(err)
+			}
+			r.wantCommitWith(r.t.Context(), store.CodeOutOfOrderSequence, appendOf(p, pid, 0, 5, "b", 1))
+
+			r.expectGapsAfter(time.Minute, 1-lasting, lasting)
+		})
+	}
 }

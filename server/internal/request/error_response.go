@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strconv"
 
@@ -57,7 +58,12 @@ func (x *Exchange) respondWithError(err error) {
 	if logCause {
 		x.cause = err
 	}
-	x.afterRefusal = c.Observer.RequestRefused(r, x.Caller, body)
+
+	// An upload that is cut off is a disconnect, and not a refusal. Half a body cannot be matched with its retry, so its
+	// finding would stay open although the records are stored.
+	if isCutOff := errors.Is(x.body.err, io.ErrUnexpectedEOF); !isCutOff {
+		x.afterRefusal = c.Observer.RequestRefused(r, x.Caller, body)
+	}
 
 	// Do not echo a very long path, or unauthenticated clients could use error responses to exhaust the
 	// response memory pool.

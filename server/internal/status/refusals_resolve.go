@@ -105,6 +105,7 @@ func (m *Monitor) RequestSucceeded(r *http.Request, caller *access.Caller, bodyD
 	if caller != nil {
 		m.expiringTokens.noteUse(caller, m.config.Now)
 	}
+	m.combined.endSeriesOfSender(r, caller)
 
 	if m.incidents.Retries.empty() {
 		return

@@ -23,22 +23,38 @@ const tokenAlertDuration = 15 * time.Minute
 const keepNameAdvice = "A new token needs the same --name as the old one, which oncelog token list shows. " +
 	"Under another name, the sender loses its producers, and its retries are stored again."
 
-// tokenID returns the ID of the request's token. It returns false for the guesses of scanners, which lack a token's
-// checksum.
-func tokenID(r *http.Request) (string, bool) {
-	_, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	return access.TokenID(strings.TrimSpace(token))
+// A tokenRefusal describes a request that was refused because of its token.
+type tokenRefusal struct {
+	id string // of the token
+	// isLockedOut is true if the token keeps a program from working, although nobody has revoked it. Revoked and unknown
+	// tokens raise no alert, because a revocation is deliberate, and anybody can make up a token.
+	isLockedOut bool
 }
 
-// isLockedOut reports whether a refusal shows that a program's token keeps it from working.
-func isLockedOut(r *http.Request, caller *access.Caller, code string) bool {
-	if _, hasToken := tokenID(r); !hasToken || isMonitoringRequest(r) {
-		return false
+// classifyTokenRefusal returns nil unless a request's token is worth reporting. The guesses of scanners are not, and
+// they lack a token's checksum.
+func (m *Monitor) classifyTokenRefusal(r *http.Request, caller *access.Caller, code string) *tokenRefusal {
+	_, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	token = strings.TrimSpace(token)
+	id, isWellFormed := access.TokenID(token)
+	if !isWellFormed || isMonitoringRequest(r) {
+		return nil
 	}
-	if code != access.CodeForbidden {
-		return code == access.CodeUnauthenticated
+	if code == access.CodeForbidden && isProducerSetup(r, caller) {
+		return &tokenRefusal{id: id, isLockedOut: true}
+	}
+	if code != access.CodeUnauthenticated {
+		return nil
 	}
 
+	// A long poll can outlast its token. If that has been replaced, the program's next request shows which one it has.
+	isExpired, hasSuccessor := m.config.Access.TokenExpired(token)
+	wasReplacedInFlight := caller != nil && hasSuccessor
+	return &tokenRefusal{id: id, isLockedOut: isExpired && !wasReplacedInFlight}
+}
+
+// isProducerSetup reports whether a request is one of those that precede a producer's first append.
+func isProducerSetup(r *http.Request, caller *access.Caller) bool {
 	// Commands find out what they may do by trying, so only the first requests of a producer count.
 	collection, name, _ := strings.Cut(strings.Trim(r.URL.Path, "/"), "/")
 	asksForID := collection == "producers" && (r.Method == http.MethodPost || r.Method == http.MethodPut)
@@ -56,20 +72,30 @@ func isMonitoringRequest(r *http.Request) bool {
 	return r.Method == http.MethodGet && strings.HasPrefix(r.UserAgent(), "Mozilla/")
 }
 
-// recordRefusedToken counts a request for which [isLockedOut] is true. id is that of its token.
-func (m *Monitor) recordRefusedToken(id string, p *openapi.Problem) {
+// recordRefusedToken lists a refused token, and raises an alert if its program is locked out.
+func (m *Monitor) recordRefusedToken(token *tokenRefusal, p *openapi.Problem) {
 	code, status := p.Code, p.Status
 	m.refused.add(code)
-	m.refusedTokens.Note(m.config.Now(), Incident{
-		Code:   code,
-		Urgent: tokenAlertDuration,
+
+	in := Incident{
+		Code: code,
 		Advice: fmt.Sprintf("The last token had the id %q. %s The last answer said: %s",
-			id, adviceByRefusalCode[store.Code(code)], problem.Shorten(p.Detail)),
+			token.id, adviceByRefusalCode[store.Code(code)], problem.Shorten(p.Detail)),
 		Sentence: func(_ string, times int64) string {
 			if times == 1 {
 				return fmt.Sprintf("One request with a token was refused: %d %s.", status, code)
 			}
 			return fmt.Sprintf("%s requests with a token were refused: %d %s.", Grouped(times), status, code)
 		},
-	})
+	}
+
+	if !token.isLockedOut {
+		in.Advice = fmt.Sprintf("The last token had the id %q, and was revoked, replaced or never issued here. "+
+			"If one of your programs still uses it, give that program a valid token. %s", token.id, keepNameAdvice)
+		m.invalidTokens.Note(m.config.Now(), in)
+		return
+	}
+
+	in.Urgent = tokenAlertDuration
+	m.refusedTokens.Note(m.config.Now(), in)
 }

@@ -1,0 +1,59 @@
+package observe
+
+import (
+	"hash/crc32"
+
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// A named producer's sequences continue across epochs, so after a new claim it uses the missing numbers in any case. An
+// import gives them to the missing records, but a device that has discarded those gives them to later ones. The record
+// that was refused tells the two apart, because only the import stores it under the same number as before.
+
+// A refusedRecord identifies the record that follows a named producer's gap. It is saved in the gaps file.
+type refusedRecord struct {
+	Epoch    int64
+	Checksum uint32
+}
+
+// endBefore makes the gap end at a refused batch.
+func (g *openGap) endBefore(refused *store.Append) {
+	g.End, g.Refused = refused.Producer.BaseSeq, nil
+
+	// A producer with bookmarks reads its source again from the last one, which need not give the same bytes.
+	if g.isNamed && refused.Bookmark == "" {
+		g.Refused = &refusedRecord{Epoch: refused.Producer.Epoch, Checksum: recordChecksum(&refused.Batch, 0)}
+	}
+}
+
+// mayBeRenumberedIn reports whether the batches of an epoch may have other records under the missing numbers.
+func (g *openGap) mayBeRenumberedIn(epoch int64) bool {
+	return g.Refused != nil && epoch > g.Refused.Epoch
+}
+
+// isRenumberedBy reports whether a stored batch has given the refused record's number to another record.
+func (g *openGap) isRenumberedBy(stored *store.Append) bool {
+	index := g.End - stored.Producer.BaseSeq
+	if !g.mayBeRenumberedIn(stored.Producer.Epoch) || index < 0 || index >= int64(stored.Batch.Count) {
+		return false
+	}
+	return recordChecksum(&stored.Batch, index) != g.Refused.Checksum
+}
+
+// recordChecksum covers the key and the value of one record in a batch. It leaves out the timestamp and the headers,
+// which often differ between runs.
+func recordChecksum(b *batch.Batch, index int64) uint32 {
+	records, err := batch.NewReader(b.Bytes)
+	if err != nil {
+		return 0
+	}
+
+	var r batch.Record
+	for range index + 1 {
+		if ok, err := records.Next(&r); !ok || err != nil {
+			return 0
+		}
+	}
+	return crc32.Update(crc32.ChecksumIEEE(r.Key), crc32.IEEETable, r.Value)
+}
