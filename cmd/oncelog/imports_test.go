@@ -30,7 +30,7 @@ var sourceLayers = []layer{
 	{"store/...", "store/..."},
 	{"store/batch", "store/sequence"},
 	{"store/window", "store/offsets"},
-	{"store/observe store/reorder", "store store/internal/deletions store/sequence"},
+	{"store/observe store/reorder", "store store/batch store/internal/deletions store/sequence"},
 	{"store/bolt/boltfile", "bolt:page"},
 	{"bolt:scan", "bolt:page store/bolt/boltfile"},
 	{"bolt:row", "bolt:scan"},
