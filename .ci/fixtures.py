@@ -411,6 +411,19 @@ def fill_packs(s: Server) -> list[Json]:
     return [*retries, append("packed", pid, 0, 16, "next")]
 
 
+def fill_tails(s: Server) -> list[Json]:
+    """Adds enough partitions for tails. One tail has two rows, and another follows a row that is obsolete."""
+    s.do(request("PUT", "/topics/tails", {"partitions": 65, **LASTING}))
+    writes = []
+    for turn, values in enumerate([{0: "quiet", 1: "flushed"}, {1: "x" * 70_000}, {0: "again", 1: "in a new tail"}]):
+        for number, value in values.items():
+            body = {"records": [{"value": value}]}
+            writes.append(request("POST", partition("tails", number) + "/batches", body, key=f"{turn}-{number}"))
+            s.do(writes[-1])
+        s.do(request("POST", "/snapshots", {"topic": "tails", "partition": 1}))  # it waits for a checkpoint
+    return writes
+
+
 def fill_erasures(s: Server) -> list[Json]:
     """Erases records of the second pack of fill_packs, and of the batch after it. No round has removed them yet."""
     erase = request("POST", partition("packed") + "/erase", {"offsets": [9, 10, 14]})
@@ -526,6 +539,7 @@ def make(binary: Path, writer: Path, kind: str, work: Path) -> Path:
         writes = fill_keys(s) + fill_record_keys(s) + fill_removals(s) + fill_erased_letter(s, target)
         writes += fill_done(s, target) + fill_past(s, target)
         writes += fill_packs(s)  # it runs the last round of tidying
+        writes += fill_tails(s)
         writes += fill(s) + fill_erasures(s) + fill_endings(s) + fill_streams(s) + webhooks
         if is_backup:
             run("backup", fixture / "backup.db", ONCELOG_URL=s.url, ONCELOG_TOKEN=tokens["root"])
