@@ -1,0 +1,173 @@
+package consumer
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// maxClaimPartitions is the most partitions that one claim asks for.
+	maxClaimPartitions = 256
+	// minClaimWork and maxClaimWork bound how much of the handler's time one claim tries to fill. The upper bound
+	// is well below busyThreshold, after which the partitions that still wait would be released again.
+	minClaimWork, maxClaimWork = 20 * time.Millisecond, busyThreshold / 2
+	// fastPageThreshold is the time per page below which a handler counts as fast.
+	fastPageThreshold = 2 * time.Millisecond
+	// timedPages is the number of recent pages from which the handler's speed is estimated.
+	timedPages = 16
+	// writeTimeWindow is how long the duration of a write is remembered.
+	writeTimeWindow = time.Minute
+	// Traffic is heavy if heavyTrafficPages pages arrive within a second, from heavyTrafficPartitions or more.
+	heavyTrafficPages, heavyTrafficPartitions = 100, 3
+)
+
+// claimPolicy decides how many partitions a worker claims at once, and whether it keeps the idle ones. It does no
+// I/O and reads no clock.
+//
+// Keeping a partition saves the write that a claim costs, but takes one read for each page. That suits light
+// traffic, slow writes and slow handlers. With many busy partitions, it is cheaper to release them all, and let a
+// single claim bring the next records of each.
+type claimPolicy struct {
+	serial bool
+	// canReleaseByGeneration is false if the server can only release all leases of a claim together. One slow
+	// partition would then hold up the others, so the worker claims one at a time.
+	canReleaseByGeneration bool
+
+	pageTimes      []time.Duration // the handler's time for each of the last timedPages pages
+	hadLongCall    bool            // a call has taken busyThreshold since the last claim
+	writes         []timedWrite    // each write that is faster than all later ones, oldest first
+	arrivals       []pageArrival   // the last heavyTrafficPages pages, oldest first
+	claimedAt      map[int]time.Time
+	partitionsSeen int // the topic has at least this many partitions
+
+	releaseIdleUntil time.Time
+}
+
+type timedWrite struct {
+	at   time.Time
+	took time.Duration
+}
+
+type pageArrival struct {
+	at        time.Time
+	partition int
+}
+
+func newClaimPolicy(serial bool) *claimPolicy {
+	return &claimPolicy{serial: serial, claimedAt: map[int]time.Time{}}
+}
+
+// planClaim returns how many partitions the next claim asks for. freeCalls is how many handler calls could start now.
+func (p *claimPolicy) planClaim(now time.Time, freeCalls int) (partitions int) {
+	speedUnknown := len(p.pageTimes) == 0 || p.hadLongCall
+	p.hadLongCall = false
+	if speedUnknown || !p.canReleaseByGeneration {
+		return 1
+	}
+	if !p.isHandlerFast() && p.partitionsSeen <= maxIdlePartitions {
+		return 1 // other workers can handle the remaining partitions in parallel
+	}
+
+	work := min(max(p.writeTime(now), minClaimWork), maxClaimWork) * time.Duration(freeCalls)
+	return int(min(max(work/p.pageTime(), 1), maxClaimPartitions))
+}
+
+// releasesIdlePartitions reports whether the worker releases a partition as soon as it has caught up with it.
+func (p *claimPolicy) releasesIdlePartitions(now time.Time) bool {
+	return p.canReleaseByGeneration && now.Before(p.releaseIdleUntil)
+}
+
+// sharesCommits reports whether several handler calls share a commit even if writes are fast.
+func (p *claimPolicy) sharesCommits(now time.Time) bool {
+	return p.releasesIdlePartitions(now) && p.isHandlerFast()
+}
+
+// recordClaim records the partitions that a claim was granted. held counts the worker's leases, including these.
+func (p *claimPolicy) recordClaim(now time.Time, partitions []int, held int) {
+	maps.DeleteFunc(p.claimedAt, func(_ int, at time.Time) bool { return now.Sub(at) >= idleReleaseDelay })
+	for _, partition := range partitions {
+		p.claimedAt[partition] = now
+		p.partitionsSeen = max(p.partitionsSeen, partition+1)
+		p.recordPage(now, partition)
+	}
+
+	if max(held, len(p.claimedAt)) > maxIdlePartitions {
+		p.releaseIdleUntil = now.Add(idleReleaseDelay)
+	}
+}
+
+// recordPage records that a page of records has arrived.
+func (p *claimPolicy) recordPage(now time.Time, partition int) {
+	p.arrivals = appendBounded(p.arrivals, pageArrival{now, partition}, heavyTrafficPages)
+	if p.serial && p.isTrafficHeavy(now) && p.isHandlerFast() && p.writeTime(now) < slowCommitThreshold {
+		p.releaseIdleUntil = now.Add(idleReleaseDelay)
+	}
+}
+
+// recordHandlerTime records how long the handler took for a page, or in a concurrent worker for a record.
+func (p *claimPolicy) recordHandlerTime(took time.Duration) {
+	p.pageTimes = appendBounded(p.pageTimes, took, timedPages)
+	p.hadLongCall = p.hadLongCall || took >= busyThreshold
+}
+
+// recordWrite records the duration of a successful commit or transaction.
+func (p *claimPolicy) recordWrite(now time.Time, took time.Duration) {
+	p.writes = slices.DeleteFunc(p.writes, func(w timedWrite) bool {
+		return w.took >= took || now.Sub(w.at) >= writeTimeWindow
+	})
+	p.writes = append(p.writes, timedWrite{now, took})
+}
+
+// writeTime returns the duration of the fastest recent write. An average would mislead, because a busy worker is
+// late to see its responses. Without a recent write, writes count as slow.
+func (p *claimPolicy) writeTime(now time.Time) time.Duration {
+	for _, w := range p.writes {
+		if now.Sub(w.at) < writeTimeWindow {
+			return w.took
+		}
+	}
+	return maxClaimWork
+}
+
+// pageTime returns the handler's mean time for a page, which is never 0. It leaves out the slowest page, so that one
+// pause of the process does not make the handler look slow. At least one page must have been timed.
+func (p *claimPolicy) pageTime() time.Duration {
+	var total time.Duration
+	for _, took := range p.pageTimes {
+		total += took
+	}
+
+	pages := len(p.pageTimes)
+	if pages > 1 {
+		total -= slices.Max(p.pageTimes)
+		pages--
+	}
+	return max(total/time.Duration(pages), time.Nanosecond)
+}
+
+func (p *claimPolicy) isHandlerFast() bool {
+	return len(p.pageTimes) > 0 && p.pageTime() < fastPageThreshold
+}
+
+func (p *claimPolicy) isTrafficHeavy(now time.Time) bool {
+	if len(p.arrivals) < heavyTrafficPages || now.Sub(p.arrivals[0].at) > time.Second {
+		return false
+	}
+
+	partitions := make([]int, 0, heavyTrafficPartitions)
+	for _, page := range p.arrivals {
+		if !slices.Contains(partitions, page.partition) {
+			partitions = append(partitions, page.partition)
+		}
+		if len(partitions) == heavyTrafficPartitions {
+			return true
+		}
+	}
+	return false
+}
+
+// appendBounded appends v to list, and drops the oldest elements beyond limit.
+func appendBounded[T any](list []T, v T, limit int) []T {
+	return append(list[max(len(list)+1-limit, 0):], v)
+}

@@ -1,0 +1,209 @@
+package consumer_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/consumer"
+)
+
+func TestReleasesOfAFailingClaimAreRetriedAlone(t *testing.T) {
+	withVirtual(t, 80, func(t *testing.T, v *virtualServer) {
+		var claimsFail atomic.Bool
+		var releases atomic.Int64
+		v.interceptClaims(func(q openapi.ClaimRequest, send func() (*http.Response, error)) (*http.Response, error) {
+			switch {
+			case isReleaseOnly(q) && q.Release != nil:
+				if q.Member != "m-0.0" || q.From != producer.Earliest || !q.UntilClosed {
+					t.Errorf("got the release %+v, want the member m-0.0, from and untilClosed", q)
+				}
+				if claimsFail.Load() && releases.Add(1) == 1 {
+					return proxyResponse(http.StatusBadGateway), nil
+				}
+			case q.Release != nil, claimsFail.Load():
+				claimsFail.Store(true)
+				return proxyResponse(http.StatusBadGateway), nil
+			}
+			return send()
+		})
+
+		v.burst(80)
+		w := v.start(consumer.Consumer{Member: "m", From: producer.Earliest}, sleepingHandler(0))
+		v.wantAfter(time.Second, 0, 0)
+		if releases.Load() != 2 {
+			t.Errorf("got %d releases after the claim had failed, want one and its retry", releases.Load())
+		}
+		_ = w.stop()
+	})
+}
+
+func TestStopDuringAClaimWithReleasesLeavesNoLease(t *testing.T) {
+	withVirtual(t, 80, func(t *testing.T, v *virtualServer) {
+		v.intercept(`"release"`, func(r *http.Request, _ sendFunc) (*http.Response, error) {
+			<-r.Context().Done()
+			return nil, r.Context().Err()
+		})
+
+		v.burst(80)
+		w := v.start(consumer.Consumer{}, sleepingHandler(0))
+		time.Sleep(time.Second)
+		_ = w.stop()
+		v.wantAfter(0, 0, 0)
+	})
+}
+
+func TestStopInABurstLeavesNoLease(t *testing.T) {
+	forEachWorkerKind(t, manyPartitions, func(t *testing.T, v *virtualServer, start func(recordHandler) runningWorker) {
+		v.burst(manyPartitions)
+		w := start(sleepingHandler(500 * time.Microsecond))
+		time.Sleep(4 * time.Millisecond)
+		before := v.summary().Held
+
+		_ = w.stop()
+		if after := v.summary().Held; before < 10 || after > 0 {
+			t.Errorf("%d partitions were held before the stop and %d after it, want at least 10 and 0", before, after)
+		}
+	})
+}
+
+// leaseTo leases partitions to a member without the knowledge of any worker.
+func (v *virtualServer) leaseTo(member string, partitions int) {
+	v.t.Helper()
+	granted, err := v.Claim(v.t.Context(), "in", "c", openapi.ClaimRequest{Member: member, MaxPartitions: &partitions})
+	if len(granted) != partitions {
+		v.t.Errorf("%s got %d partitions (%v), want %d", member, len(granted), err, partitions)
+	}
+}
+
+func TestRestartReleasesTheSharedLeasesOfItsMember(t *testing.T) {
+	withVirtual(t, 80, func(t *testing.T, v *virtualServer) {
+		v.burst(80)
+		for _, member := range []string{"m-0", "m-0.63", "m-1.2", "other-0"} {
+			v.leaseTo(member, 10)
+		}
+
+		w := v.start(consumer.Consumer{Member: "m"}, sleepingHandler(0))
+		v.wantAfter(time.Second, 10, 10)
+		_ = w.stop()
+	})
+}
+
+func TestStrayLeasesAreReleased(t *testing.T) {
+	for _, cause := range []string{"a failed claim", "a fenced lease"} {
+		t.Run(cause, func(t *testing.T) {
+			withVirtual(t, manyPartitions, func(t *testing.T, v *virtualServer) {
+				var failNextClaim atomic.Bool
+				v.intercept(`"ttlMs"`, func(r *http.Request, forward sendFunc) (*http.Response, error) {
+					if failNextClaim.Swap(false) {
+						return proxyResponse(http.StatusBadGateway), nil
+					}
+					return forward(r)
+				})
+				v.burst(manyPartitions)
+
+				w := v.start(consumer.Consumer{Member: "m"}, func(ctx context.Context, r producer.Stored) error {
+					if *r.Partition != 50 {
+						return nil
+					}
+
+					v.leaseTo("m-0.40", 30) // as a late claim or a rollback would
+					v.leaseTo("m-0.x", 1)
+					v.leaseTo("m-1", 1)
+					if cause == "a fenced lease" {
+						return v.seek(ctx, 50, 1)
+					}
+					failNextClaim.Store(true)
+					return nil
+				})
+
+				v.wantAfter(2*time.Second, 2, 2)
+				_ = w.stop()
+				if len(v.calls) != manyPartitions-2 {
+					t.Errorf("got %d calls, want %d", len(v.calls), manyPartitions-2)
+				}
+			})
+		})
+	}
+}
+
+// unknownFieldRefusal is the response of release 0.14 to a claim with the field "release".
+const unknownFieldRefusal = `{"status":400,"code":"malformed-request","retryable":false,"outcome":"not-applied",
+	"detail":"unknown member \"release\"","errors":[{"pointer":"/release","detail":"unknown member"}]}`
+
+func TestWorkerGoesOnWhenTheServerRefusesReleases(t *testing.T) {
+	forEachWorkerKind(t, 80, func(t *testing.T, v *virtualServer, start func(recordHandler) runningWorker) {
+		var refusals, largeClaims, calls atomic.Int64
+		v.interceptClaims(func(q openapi.ClaimRequest, send func() (*http.Response, error)) (*http.Response, error) {
+			if asksForSeveral(q) {
+				largeClaims.Add(1)
+			}
+			if q.Release == nil {
+				return send()
+			}
+			refusals.Add(1)
+			return jsonResponse(http.StatusBadRequest, "application/problem+json", unknownFieldRefusal), nil
+		})
+
+		v.burst(80)
+		w := start(countingHandler(&calls))
+		v.wantAfter(time.Second, 0, 0)
+
+		largeClaims.Store(0)
+		v.burst(80)
+		v.wantAfter(7*time.Second, 0, 0)
+		if refusals.Load() > 2 || largeClaims.Load() > 0 || calls.Load() != 160 {
+			t.Errorf("got %d refusals, then %d claims for several partitions, and %d calls, want at most 2, 0 and 160",
+				refusals.Load(), largeClaims.Load(), calls.Load())
+		}
+		_ = w.stop()
+	})
+}
+
+func TestRetriedRecordBlocksNoOtherPartitionAfterADowngrade(t *testing.T) {
+	withVirtual(t, 80, func(t *testing.T, v *virtualServer) {
+		v.intercept(`"release"`, func(*http.Request, sendFunc) (*http.Response, error) {
+			return jsonResponse(http.StatusBadRequest, "application/problem+json", unknownFieldRefusal), nil
+		})
+
+		v.burst(80)
+		w := v.start(consumer.Consumer{RetryDelay: time.Minute}, func(_ context.Context, r producer.Stored) error {
+			if *r.Partition == 50 {
+				return io.ErrUnexpectedEOF
+			}
+			return nil
+		})
+		v.wantAfter(time.Second, 1, 1)
+		_ = w.stop()
+	})
+}
+
+func TestServerWithoutReleaseGetsOneClaimPerPartition(t *testing.T) {
+	forEachWorkerKind(t, 80, func(t *testing.T, v *virtualServer, start func(recordHandler) runningWorker) {
+		serve := v.serve
+		v.serve = func(r *http.Request) (*http.Response, error) {
+			if strings.HasSuffix(r.URL.Path, "/limits") {
+				return jsonResponse(http.StatusOK, "application/json", `{"capabilities":["done","positions"]}`), nil
+			}
+			return serve(r)
+		}
+		v.interceptClaims(func(q openapi.ClaimRequest, send func() (*http.Response, error)) (*http.Response, error) {
+			if q.Release != nil || asksForSeveral(q) {
+				t.Errorf("got the claim %+v, want one partition and no release", q)
+			}
+			return send()
+		})
+
+		v.burst(80)
+		w := start(sleepingHandler(0))
+		v.wantAfter(time.Second, 0, 64)
+		_ = w.stop()
+		v.wantAfter(0, 0, 0)
+	})
+}
