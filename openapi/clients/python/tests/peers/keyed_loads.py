@@ -127,8 +127,7 @@ def worker(end):
         if next(handled) == STORED_RECORDS or perf_counter() > end:
             stop.set()
 
-    # Each turn has its own client, so that it shares no connections with the long polls of earlier workers.
-    Client(address).work(topic, uuid4().hex, handle, stop=stop)
+    client.log.work(topic, uuid4().hex, handle, stop=stop)
     return next(handled) - 1
 
 
