@@ -40,7 +40,7 @@ def has_caught_up(topic, consumer):
 
 
 def interrupt(program, code):
-    program.send_signal(signal.SIGINT)
+    program.send_signal(signal.SIGTERM if "SIGTERM" in code else signal.SIGINT)
     assert program.wait(60) in (0, -signal.SIGINT), code
 
 
