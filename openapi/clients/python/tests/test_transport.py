@@ -2,10 +2,15 @@
 
 import itertools
 import signal
+import ssl
 import threading
 import time
+from contextlib import ExitStack
+from unittest import mock
 
+import httpcore
 import httpx
+from ports import reserved_port
 from test_calls import Case
 
 from oncelog import Ack
@@ -98,3 +103,52 @@ class TransportTest(Case):
         for reader in readers:
             reader.join()
         self.assertLess(len(opened), 15)
+
+
+class ManyConnectionsTest(Case):
+    def open_connections(self, log, count):
+        """Returns the sockets of so many idle connections."""
+        with ExitStack() as stack:
+            responses = [stack.enter_context(log._server.http.stream("GET", "/limits")) for _ in range(count)]
+            for response in responses:
+                response.read()
+        return [response.extensions["network_stream"].get_extra_info("socket") for response in responses]
+
+    def test_request_does_not_look_at_other_connections(self):
+        """The server stands in for the proxy, because it takes requests with a whole URL too."""
+        context = ssl.create_default_context()
+        context.load_cert_chain = mock.Mock()
+        for options in [
+            {},
+            {"verify": False},
+            {"verify": context, "cert": ("client.crt", "client.key")},
+            {"proxy": self.server.url},
+            {"trust_env": False},
+        ]:
+            with self.subTest(options):
+                log = self.client(self.server.url, **options)
+                self.open_connections(log, 20)
+
+                connection = httpcore.HTTP11Connection
+                with mock.patch.object(connection, "is_idle", autospec=True, side_effect=connection.is_idle) as is_idle:
+                    log.list_topics()
+                self.assertEqual(len({call.args[0] for call in is_idle.call_args_list}), 1)
+        context.load_cert_chain.assert_called_once()
+
+    def test_proxy_option_is_used(self):
+        with reserved_port() as unused, self.assertCode("unreachable"):
+            self.client(self.server.url, proxy=f"http://127.0.0.1:{unused}", give_up_after=0).list_topics()
+
+    def test_limits_of_the_program_apply(self):
+        log = self.client(self.server.url, limits=httpx.Limits(max_connections=2), timeout=httpx.Timeout(30, pool=0.01))
+        with self.assertRaises(httpx.PoolTimeout):
+            self.open_connections(log, 3)
+
+    def test_spare_connections_expire_and_close_ends_the_rest(self):
+        *spare, _ = self.open_connections(self.log, 5)
+        with mock.patch("oncelog._connections.KEEPALIVE", 0):
+            [used] = self.open_connections(self.log, 1)
+        self.assertEqual([one.fileno() for one in spare], [-1] * 4)
+
+        self.log.close()
+        self.assertEqual(used.fileno(), -1)

@@ -5,11 +5,13 @@ from __future__ import annotations
 import codecs
 import os
 import re
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import httpx
 
+from ._connections import KEEPALIVE, Connections
 from ._logs import logger, requesting
 from ._proxies import proxy_for
 
@@ -17,9 +19,8 @@ Token = str | bytes | os.PathLike[str]
 
 # Each reader that follows a topic keeps a connection waiting. With a limit, enough of them would hold up all writes.
 # httpcore counts busy connections against the limit on idle ones (encode/httpcore#1000), so with many readers it would
-# never reuse a connection. Idle connections are therefore limited only by age. They expire soon, because an old one
-# may be dead, and a request on it would wait for the whole timeout.
-_CONNECTIONS = httpx.Limits(max_connections=None, max_keepalive_connections=None, keepalive_expiry=5)
+# never reuse a connection. Idle connections are therefore limited only by age.
+_CONNECTIONS = httpx.Limits(max_connections=None, max_keepalive_connections=None, keepalive_expiry=KEEPALIVE)
 
 # A line of a .env file, or its value alone, with a token that the server has made.
 _ENV_LINE = re.compile(r"""(?:(?:export\s+)?\w+\s*=\s*)?(["']?)\s*(oncelog_[\w-]+)\s*\1(?:\s+#.*)?""", re.ASCII)
@@ -84,11 +85,24 @@ def _connect(url: str, token: str, options: dict[str, Any]) -> httpx.Client:
     if base.userinfo:
         defaults["auth"] = (base.username, base.password)
     options = {**defaults, **options}
-    if options.get("trust_env", True) and not options.get("transport") and not options.get("proxy"):
+    has_own_routing = options.get("transport") or (options.get("proxy") and options.get("mounts"))
+    if not has_own_routing:
         # Given a transport, httpx leaves the proxy variables alone.
-        shared = {name: options[name] for name in ("verify", "cert", "http1", "http2", "limits") if name in options}
-        options["transport"] = httpx.HTTPTransport(proxy=proxy_for(base), **shared)
+        proxy = options.pop("proxy", None) or (proxy_for(base) if options.get("trust_env", True) else None)
+        options["transport"] = _transport(proxy, options)
     http = httpx.Client(base_url=base.copy_with(userinfo=b""), **options)
     if token:
         http.headers["Authorization"] = f"Bearer {token}"
     return http
+
+
+def _transport(proxy: httpx.Proxy | httpx.URL | str | None, options: dict[str, Any]) -> httpx.BaseTransport:
+    tls = {name: options[name] for name in ("verify", "cert", "trust_env") if name in options}
+    pooling = {name: options[name] for name in ("http1", "http2", "limits") if name in options}
+
+    needs_shared_pool = options.get("http2") or options["limits"] is not _CONNECTIONS
+    if needs_shared_pool:
+        return httpx.HTTPTransport(proxy=proxy, **tls, **pooling)
+
+    context = httpx.create_ssl_context(**tls)  # only once, because loading the certificates is slow
+    return Connections(partial(httpx.HTTPTransport, proxy=proxy, verify=context, **pooling))
