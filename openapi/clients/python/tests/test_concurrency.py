@@ -177,7 +177,7 @@ class PromptTest(Case):
                 self.append_to_each(topic, value)
                 self.wait_for(lambda n=n: self.progress(topic) == [(n, "")] * 3 and len(serial[0]._kept) == 3)
             self.stop.set()
-        self.assertEqual(commits[-5:], [3, 3, 1, 1, 1])
+        self.assertEqual(commits[-6:], [3, 3, 1, 2, 1, 1])
         self.assertEqual([[record.value for record in self.log.read(out, p)] for p in range(3)], [values] * 3)
 
 

@@ -18,7 +18,8 @@ from functools import partial
 from statistics import median
 from typing import TypeVar
 
-from ._claims import BUSY_AFTER, KEEP_TIME, MAX_KEPT, WAIT_MS, Claims
+from ._claim_policy import BUSY_AFTER, KEEP_TIME, MAX_KEPT
+from ._claims import WAIT_MS, Claims
 from ._job import TICK, Job, Turn
 from ._lease import Lease, Page, Stored
 from ._letters import Letter
@@ -84,18 +85,24 @@ class Dispatcher:
     def _step(self) -> None:
         if self._claims.is_over():
             self._job.halted = True
+
+        held = len(self._shares)
         for share in list(self._shares):
             share.tick()
             self._consider_leaving(share)
-        has_place = self._fill_places()
+
+        free_places = self._fill_places()
         for share in self._shares:
             for record, is_retry in share.startable():
                 self._call(share, record, is_retry)
-            self._read(share, has_place)
+            self._read(share, free_places > 0)
         if not self._committing:
             self._commit()
-        if not self._claiming and not self._claims.is_over():
-            self._claim(has_place)
+
+        if self._wants_claim(free_places > 0):
+            self._claim(free_places)
+        elif len(self._shares) < held:
+            self._claims.release_now()
 
     def _consider_leaving(self, share: Share) -> None:
         """Decides whether a partition is to be given back, and does that once its calls are committed."""
@@ -105,6 +112,8 @@ class Dispatcher:
             share.unread.clear()
         elif share.is_idle():
             share.leaving_since = None if share.leaving_since is None and self._keeps(share, now) else now
+        elif share.lease.is_shared and self._leaves_early(share, now):
+            share.leaving_since = now
         elif share.leaving_since is None:
             if now > share.turn_began + _TURN_TIME and self._may_drain(share, now):
                 share.leaving_since = now
@@ -115,11 +124,24 @@ class Dispatcher:
             self._shares.remove(share)
             self._claims.give_back(share.lease, bool(share.window) or share.committed != share.window.progress())
 
+    def _leaves_early(self, share: Share, now: float) -> bool:
+        """Tells whether a partition that was claimed together with others should go before the end of its turn."""
+        if self._claims.blocks_releases(share.lease):
+            return now < next(iter(share.calls.values()), now) + _MIN_DRAIN
+        if now < max(self._full_since, share.turn_began) + BUSY_AFTER or share.places() or share.window.failing:
+            return False
+
+        # It was claimed for a faster handler, and now waits for a place.
+        return share.first_call_at > now or now > self._last_call + BUSY_AFTER
+
     def _keeps(self, idle: Share, now: float) -> bool:
+        if idle.closed or not self._claims.may_keep(idle.lease):
+            return False
+
         is_wanted = now < self._last_call + KEEP_TIME and now < self._full_since + BUSY_AFTER
         is_spare = len(self._shares) > MAX_KEPT and sum(map(Share.is_idle, self._shares)) > MAX_KEPT
         is_spare = is_spare and not any(map(Share.is_idle, self._shares[self._shares.index(idle) + 1 :]))
-        return is_wanted and not is_spare and not idle.closed and self._claims.may_keep(idle.lease)
+        return is_wanted and not is_spare
 
     def _may_drain(self, share: Share, now: float) -> bool:
         """Tells whether a partition that has had its turn may stop starting calls, so that it can be given back.
@@ -136,8 +158,8 @@ class Dispatcher:
         since = min(next(iter(share.calls.values()), now), share.leaving_since or now)
         return now < since + max(_MIN_DRAIN, 2 * median(self._durations))
 
-    def _fill_places(self) -> bool:
-        """Gives each free place to the partition that has the fewest. Returns whether one is still free."""
+    def _fill_places(self) -> int:
+        """Gives each free place to the partition that has the fewest. Returns how many are still free."""
         unread = [is_retry for share in self._shares for is_retry in share.unread.values()]
         free = self._places - len(self._calls) - len(unread)
         retrying = sum(unread) + sum([call.is_retry for call in self._calls.values()])
@@ -150,22 +172,29 @@ class Dispatcher:
             retrying += min(candidates, key=Share.places).take_place(retries_too)
             free -= 1
         self._full_since = min(self._full_since, time.monotonic()) if candidates else math.inf
-        return free > 0
+        return free
 
-    def _claim(self, has_place: bool) -> None:
+    def _wants_claim(self, has_place: bool) -> bool:
         """Claims if a place is free, and once a turn. While claims find work, it fills each place with a partition."""
+        if self._claiming or self._claims.is_over():
+            return False
+        if has_place or time.monotonic() > self._claimed_at + _TURN_TIME:
+            return True
+        return self._claim_had_work and sum(not share.is_idle() for share in self._shares) < self._places
 
-        def claimed(future: Future[Page | None]) -> None:
+    def _claim(self, free_places: int) -> None:
+        def claimed(future: Future[list[Page]]) -> None:
             self._claiming, self._claimed_at = False, time.monotonic()
-            self._claim_had_work = bool(page := future.result())
-            if page:
-                self._shares.append(Share(page, self._job.max_ranges))
+            self._claim_had_work = bool(pages := future.result())
+            trusts_end = not self._claims.policy.keeps_idle_partitions(self._claimed_at)
+            self._shares += [Share(page, self._job.max_ranges, trusts_end) for page in pages]
 
-        wants_more = self._claim_had_work and sum(not share.is_idle() for share in self._shares) < self._places
-        if has_place or wants_more or time.monotonic() > self._claimed_at + _TURN_TIME:
-            wait_ms = 0 if not has_place else _BUSY_CLAIM_WAIT_MS if self._calls else WAIT_MS
-            self._claiming = True
-            self._when_done(self._job.start(partial(self._claims.claim, self._page, wait_ms)), claimed)
+        wait_ms = 0 if not free_places else _BUSY_CLAIM_WAIT_MS if self._calls else WAIT_MS
+        if time.monotonic() < min(self._full_since, self._last_call) + BUSY_AFTER:
+            free_places = max(free_places, 1)  # quick calls will have ended before the response arrives
+
+        self._claiming = True
+        self._when_done(self._job.start(partial(self._claims.claim, self._page, wait_ms, free_places)), claimed)
 
     def _read(self, share: Share, has_place: bool) -> None:
         def read_on(future: Future[Page | None]) -> None:
@@ -181,7 +210,8 @@ class Dispatcher:
         def start(offset: int, limit: int, wait_ms: int) -> Future[Page | None]:
             return self._job.start(partial(self._claims.read, share.lease, offset, limit, wait_ms))
 
-        if limit := share.next_read(self._places, has_place, self._page):
+        may_read_on = not share.at_end or self._claims.policy.may_read_on(time.monotonic(), share.first_call_at)
+        if may_read_on and (limit := share.next_read(self._places, has_place, self._page)):
             share.reading_on = True
             self._when_done(start(share.window.next, limit, WAIT_MS if share.at_end else 0), read_on)
         while wanted := share.next_second_read(self._page):
@@ -212,6 +242,7 @@ class Dispatcher:
         [record], job, window = turn.page.records, self._job, share.window
         offset, self._last_call = record["offset"], time.monotonic()
         self._durations.append(self._last_call - share.calls.pop(offset))
+        self._claims.policy.note_calls(turn.took)
         for later, waiting in self._calls.pop(slot).waiting:
             later.window.wake(waiting)
         if turn.results:

@@ -23,7 +23,8 @@ _MANY_RANGES, _MANY_RANGES_PAUSE = 500, 4.0  # seconds between commits, each of 
 class Share:
     """The window of a lease, and the times and records that go with it. Only one thread may use it."""
 
-    def __init__(self, page: Page, max_ranges: int) -> None:
+    def __init__(self, page: Page, max_ranges: int, trusts_end: bool = False) -> None:
+        """With `trusts_end`, no read has to confirm that the claim's page has reached the end of the partition."""
         self.lease = page.lease
         self.window = Window(self.lease.position, parse_ranges(self.lease.done), max_ranges)
         self.calls: dict[int, float] = {}  # the offsets that the handler has now, and since when, oldest first
@@ -34,6 +35,7 @@ class Share:
         self.at_end = False  # the last page has reached the end of the partition
         self.closed = False  # and its topic is closed
         self.turn_began = time.monotonic()
+        self.first_call_at = math.inf  # when its first record got a place
         self.leaving_since: float | None = None  # from then on it starts nothing more
         self.committed = self.window.progress() if page.records else None  # None: it has begun with a hole
         self.changed = True  # its progress may differ from that
@@ -41,7 +43,10 @@ class Share:
         self._retries: list[tuple[float, int]] = []  # a heap of times, with offsets
         self._starts = 0  # since it last read records again
         self._braked_until = self._commit_at = self._read_at = -math.inf
-        self._add(page)
+        if trusts_end:
+            self.read_on(page)
+        else:
+            self._add(page)
 
     def places(self) -> int:
         return len(self.calls) + len(self.unread)
@@ -142,7 +147,8 @@ class Share:
         taken = self.window.take(may_retry)
         assert taken
         offset, self.unread[offset] = taken
-        self._braked_until = time.monotonic() + _BRAKED_PAUSE
+        now = time.monotonic()
+        self.first_call_at, self._braked_until = min(self.first_call_at, now), now + _BRAKED_PAUSE
         return taken[1]
 
     def startable(self) -> list[tuple[Stored, bool]]:

@@ -77,6 +77,7 @@ def _prepare(job: Job) -> dict[str, Any]:
     if limits.max_done_ranges:  # both came with 0.8
         job.max_ranges, job.takes_several_letters = limits.max_done_ranges, True
     job.takes_positions = "positions" in limits.capabilities
+    job.takes_release = "release" in limits.capabilities
     job.takes_within = "commit-within" in limits.capabilities
     if options.concurrency > 1:
         limits.require("done", "concurrency", since="0.7")

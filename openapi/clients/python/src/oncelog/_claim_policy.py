@@ -1,0 +1,108 @@
+"""Decides how many partitions a worker claims at once, and whether it keeps those that are idle.
+
+A claim is a durable write. With few partitions, a worker therefore keeps each one, and waits there with a long poll.
+With many busy partitions that costs about one request for each record, and it is cheaper to release them all and let
+one claim bring the next records of all of them.
+"""
+
+from __future__ import annotations
+
+import math
+import threading
+from collections import deque
+from collections.abc import Sequence
+from statistics import median_low
+
+KEEP_TIME = 5.0  # seconds without any record after which a worker releases its idle partitions
+MAX_KEPT = 64  # idle partitions; each takes a connection and a thread
+BUSY_AFTER = 0.25  # seconds; a worker that makes records wait for longer leaves their partitions to other programs
+
+_MAX_CLAIMED = 256  # partitions in one claim
+_MIN_CLAIMED_WORK, _MAX_CLAIMED_WORK = 0.02, 0.125  # seconds that the handler needs for the pages of one claim
+_FAST_PAGE, _FAST_WRITE = 0.002, 0.02  # seconds
+_PAGE_SAMPLES = 9
+_WRITE_MEMORY = 60.0  # seconds
+_MANY_PAGES_A_SECOND = 100
+_FEW_PARTITIONS = 2  # long polls on so many take no more requests than claims would
+_READ_ON_DELAY = 0.02  # seconds
+
+
+class ClaimPolicy:
+    """Has no I/O and no clock: the worker reports what has happened, and when. Any thread may call it."""
+
+    def __init__(self, releases_by_generation: bool) -> None:
+        #: Whether the server can end single leases. Otherwise, the leases of one claim could only end together.
+        self.releases_by_generation = releases_by_generation
+        self._lock = threading.Lock()
+        self._page_times: deque[float] = deque(maxlen=_PAGE_SAMPLES)  # seconds that the handler took for one page
+        self._had_slow_call = False  # since the last claim
+        self._writes: deque[tuple[float, float]] = deque()  # their ends and their durations, both ascending
+        self._pages: deque[tuple[float, int]] = deque(maxlen=_MANY_PAGES_A_SECOND)  # their times and partitions
+        self._claimed_at: dict[int, float] = {}  # by partition
+        self._has_many_partitions = False  # the topic has more than the worker may keep
+        self._keeps_none_until = -math.inf
+
+    def note_claim(self, now: float, partitions: Sequence[int], held: int) -> None:
+        """Notes the partitions that a claim has brought, and how many the worker holds with them."""
+        with self._lock:
+            self._claimed_at.update(dict.fromkeys(partitions, now))
+            self._has_many_partitions = max(self._claimed_at, default=0) >= MAX_KEPT
+
+            recently_claimed = sum(at > now - KEEP_TIME for at in self._claimed_at.values())
+            if max(held, recently_claimed) > MAX_KEPT:
+                self._keeps_none_until = now + KEEP_TIME
+
+    def note_calls(self, took: float, pages: int = 1) -> None:
+        """Notes how long the handler took for some pages. In a concurrent worker, each call counts as a page."""
+        with self._lock:
+            self._page_times.append(took / pages)
+            self._had_slow_call = self._had_slow_call or took >= BUSY_AFTER
+
+    def note_serial_pages(self, now: float, partitions: Sequence[int]) -> None:
+        """Notes that a serial worker has handled a page of each of these partitions."""
+        with self._lock:
+            self._pages.extend((now, partition) for partition in partitions)
+            if len(self._pages) < _MANY_PAGES_A_SECOND or self._pages[0][0] < now - 1:
+                return
+
+            is_fast = self._page_time() < _FAST_PAGE and self._write_time(now) < _FAST_WRITE
+            if is_fast and len({partition for _, partition in self._pages}) > _FEW_PARTITIONS:
+                self._keeps_none_until = now + KEEP_TIME
+
+    def note_write(self, now: float, took: float) -> None:
+        """Notes a successful commit or transaction."""
+        with self._lock:
+            while self._writes and self._writes[-1][1] >= took:
+                self._writes.pop()
+            self._writes.append((now, took))
+
+    def next_claim_size(self, now: float, free_places: int = 1) -> int:
+        """Returns how many partitions to ask for. Call it once for each claim."""
+        with self._lock:
+            had_slow_call, self._had_slow_call = self._had_slow_call, False
+            page_time = max(self._page_time(), 1e-6)  # a coarse clock measures 0
+            work = min(max(self._write_time(now), _MIN_CLAIMED_WORK), _MAX_CLAIMED_WORK)
+
+        wants_several = page_time < _FAST_PAGE or self._has_many_partitions
+        if had_slow_call or not wants_several or not self.releases_by_generation:
+            return 1
+        return max(1, min(int(work * free_places / page_time), _MAX_CLAIMED))
+
+    def keeps_idle_partitions(self, now: float) -> bool:
+        return now >= self._keeps_none_until or not self.releases_by_generation
+
+    def may_read_on(self, now: float, first_call_at: float) -> bool:
+        """Tells whether a concurrent worker should wait for more records in a partition that it has read to the end.
+
+        The request would be wasted if the partition's calls end in a moment, and it is then released.
+        """
+        return self.keeps_idle_partitions(now) or now >= first_call_at + _READ_ON_DELAY
+
+    def _page_time(self) -> float:
+        return median_low(self._page_times) if self._page_times else math.inf
+
+    def _write_time(self, now: float) -> float:
+        """Returns the duration of the fastest recent write. A busy worker measures slow ones even on a fast disk."""
+        while self._writes and self._writes[0][0] < now - _WRITE_MEMORY:
+            self._writes.popleft()
+        return self._writes[0][1] if self._writes else math.inf

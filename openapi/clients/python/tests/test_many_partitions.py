@@ -1,0 +1,370 @@
+"""Workers that claim many partitions at once, and release them by generation."""
+
+import asyncio
+import json
+import os
+import random
+import re
+import subprocess
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from functools import partial
+from typing import NamedTuple
+from unittest import mock
+
+import httpx
+import test_concurrency
+from test_calls import CHECKOUT
+from test_storm import lose, refusal
+
+from oncelog import AsyncClient
+from oncelog._claims import Claims
+from oncelog._window import Progress
+from oncelog._worker import _prepare
+
+PARTITIONS = 256
+LONG_LEASE = 3600  # seconds, so that a lease that is not released fails the test
+
+
+class Exchange(NamedTuple):
+    route: str  # the last segment of the path
+    body: dict
+    status: int
+
+
+def refuse_release(body, pass_on):
+    """Is a server from before the field."""
+    if "release" not in body:
+        return pass_on()
+    problem = {"code": "malformed-request", "detail": "", "outcome": "not-applied", "errors": [{"pointer": "/release"}]}
+    return httpx.Response(400, json=problem)
+
+
+class Case(test_concurrency.Case):
+    """The client `watched` sends its requests through `self.network`, and lists them in `self.exchanges`."""
+
+    concurrency = 1
+
+    def setUp(self):
+        super().setUp()
+        self.exchanges, self.seen = [], []
+        self.network = lambda _, pass_on: pass_on()
+        self.watched = self.intercepted(self.exchange)
+        self.patch("oncelog._claim_policy.ClaimPolicy._page_time", lambda _: 0)  # however busy the machine is
+
+    def patch(self, name, value):
+        patch = mock.patch(name, value)
+        patch.start()
+        self.addCleanup(patch.stop)
+
+    def exchange(self, request, pass_on):
+        def deliver():
+            response = pass_on()
+            response.read()
+            return response
+
+        body = json.loads(request.content or "{}")
+        response = self.network(body, deliver)
+        self.exchanges.append(Exchange(request.url.path.rpartition("/")[2], body, response.status_code))
+        return response
+
+    def sent(self, route):
+        return [one for one in self.exchanges if one.route == route]
+
+    def burst(self, topic, partitions=PARTITIONS):
+        """Appends one record to each partition."""
+        for first in range(0, partitions, 64):
+            with self.log.transaction() as tx:
+                for partition in range(first, min(first + 64, partitions)):
+                    tx.send(topic, partition, partition=partition)
+
+    def filled(self, partitions=PARTITIONS, suffix=""):
+        topic = self.topic(suffix, partitions)
+        self.burst(topic, partitions)
+        return topic
+
+    def partitions(self, topic):
+        return self.log._server.http.get(f"/topics/{topic}/consumers/c").json().get("partitions", [])
+
+    def held(self, topic):
+        return {p["partition"] for p in self.partitions(topic) if p["holder"]}
+
+    def committed(self, topic):
+        return sum(p["nextOffset"] for p in self.partitions(topic))
+
+    def note(self, record):
+        self.seen.append((record.partition, record.offset))
+
+    def work(self, topic, handler=None, **options):
+        options = {"concurrency": self.concurrency, "lease": LONG_LEASE, **options}
+        return self.background(topic, handler or self.note, self.watched, **options)
+
+    def assert_each_once(self, topic, bursts, partitions=PARTITIONS):
+        self.wait_for(lambda: self.committed(topic) == bursts * partitions)
+        self.assertCountEqual(self.seen, [(p, offset) for p in range(partitions) for offset in range(bursts)])
+
+
+class SerialTest(Case):
+    def test_burst_takes_few_claims_and_leaves_no_lease(self):
+        self.patch("oncelog._serial.BUSY_AFTER", 50), self.patch("oncelog._concurrent.BUSY_AFTER", 50)
+        self.patch("oncelog._serial.KEEP_TIME", 500), self.patch("oncelog._concurrent.KEEP_TIME", 500)
+        self.patch("oncelog._claim_policy.KEEP_TIME", 500)
+        self.work(topic := self.filled())
+
+        self.assert_each_once(topic, 1)
+        self.wait_for(lambda: not self.held(topic))
+        self.assertLess(sum(one.body.get("maxPartitions") != 0 for one in self.sent("claim")), 20)
+
+    def test_calls_that_hang_hold_up_no_other_partition(self):
+        topic, hanging = self.filled(), set()
+
+        def handle(record):
+            if len(self.seen) < 70:
+                return self.note(record)
+            hanging.add(record.partition)
+            self.stop.wait()
+
+        self.work(topic, handle)
+        self.wait_for(lambda: len(hanging) == self.concurrency)
+        self.wait_for(lambda: self.held(topic) == hanging and self.committed(topic) == len(self.seen))
+
+    def test_stop_leaves_no_lease(self):
+        topic = self.filled()
+        self.work(topic, self.until(70, self.note)).result()
+        self.assertEqual((self.held(topic), self.committed(topic)), (set(), len(self.seen)))
+
+    def test_restart_releases_the_names_of_the_last_run(self):
+        topic = self.filled()
+        for member, partitions in ("me-0.0", 100), ("me-0.1", 100), ("me-0.907", 1):
+            claim = {"member": member, "maxPartitions": partitions, "ttlMs": 1000 * LONG_LEASE}
+            self.log._server.http.post(f"/topics/{topic}/consumers/c/claim", json=claim).raise_for_status()
+
+        self.work(topic, member="me")
+        self.assert_each_once(topic, 1)
+
+    def test_server_without_the_capability(self):
+        self.network = lambda _, pass_on: httpx.Response(200, content=pass_on().content.replace(b'"release"', b'"x"'))
+        self.log.close_topic(topic := self.filled(8))
+        self.work(topic).result()
+
+        self.assert_each_once(topic, 1, partitions=8)
+        for claim in self.sent("claim"):
+            self.assertNotIn("release", claim.body)
+            self.assertLessEqual(claim.body.get("maxPartitions", 1), 1)
+
+    def test_server_refuses_the_field_while_a_record_of_the_same_claim_fails(self):
+        self.network, topic = refuse_release, self.filled(70)
+        self.work(topic, lambda record: 1 / record.partition)
+        self.wait_for(lambda: self.committed(topic) == 69)
+
+        self.burst(topic, 70)
+        self.wait_for(lambda: self.committed(topic) == 2 * 69)
+        self.assertIn(400, [one.status for one in self.sent("claim")])
+
+    def test_asyncio(self):
+        async def handle(record):
+            self.note(record)
+
+        async def main():
+            async with AsyncClient(self.server.url) as log:
+                await log.work(topic, "c", handle, concurrency=self.concurrency, stop=self.stop)
+
+        self.log.close_topic(topic := self.filled())
+        asyncio.run(main())
+        self.assert_each_once(topic, 1)
+
+
+class ConcurrentTest(SerialTest):
+    concurrency = 4
+
+    def test_call_that_hangs_holds_up_no_later_record_of_its_partition(self):
+        self.patch("oncelog._claim_policy.KEEP_TIME", 500)
+        topic = self.filled()
+        self.work(topic, lambda record: self.stop.wait() if record[:2] == (70, 0) else self.note(record))
+        self.wait_for(lambda: self.committed(topic) == PARTITIONS - 1)
+
+        self.log.append(topic, "later", partition=70)
+        self.wait_for(lambda: (70, 1) in self.seen)
+
+
+class ClaimsTest(Case):
+    """Takes the place of a worker's loop, so that the order of the requests is known."""
+
+    def claims(self, topic):
+        job = self.watched._job(topic, "c", None, False, {"lease": LONG_LEASE, "stop": self.stop})
+        return Claims(job, "me", _prepare(job))
+
+    def leases(self, claims):
+        return [page.lease for page in claims.claim(1000, 0)]
+
+    def test_no_page_of_a_full_response_has_caught_up(self):
+        large = "x" * 300_000
+        for name, value, limit, expected in ("all", 1, 7, True), ("limit", 1, 6, False), ("bytes", large, 7, False):
+            with self.subTest(name), self.claims(self.topic(name, 3, [value] * 6)) as claims:
+                self.assertEqual({page.is_last for page in claims.claim(limit, 0)}, {expected})
+
+    def test_name_claims_again_only_after_its_last_lease(self):
+        with self.claims(self.filled(2)) as claims:
+            first, second = self.leases(claims)
+            claims.give_back(first), self.leases(claims)
+            claims.give_back(second), self.leases(claims)
+
+            sent = [(one.body["member"], one.body.get("release")) for one in self.sent("claim")]
+            self.assertEqual(sent, [("me.0", None), ("me.1", [first.generation]), ("me.0", [second.generation])])
+
+    def test_releases_of_a_failed_claim_are_sent_alone(self):
+        with self.claims(topic := self.filled(3)) as claims:
+            kept, *ended = self.leases(claims)
+            for lease in ended:
+                claims.give_back(lease)
+
+            self.network = lambda body, pass_on: httpx.Response(403) if "limit" in body else pass_on()
+            with self.assertCode("foreign-answer"):
+                self.leases(claims)
+            self.wait_for(lambda: self.held(topic) == {kept.partition})
+
+        release = {"member": "me.r", "maxPartitions": 0, "release": [lease.generation for lease in ended]}
+        self.assertIn({**release, "from": "earliest", "untilClosed": True}, [one.body for one in self.sent("claim")])
+
+    def test_leases_of_a_late_copy_of_a_claim_are_released(self):
+        with self.claims(topic := self.filled(3)) as claims:
+            fenced, *_ = self.leases(claims)
+            self.log._server.http.post(f"/topics/{topic}/consumers/c/claim", json=self.sent("claim")[0].body)
+            claims.commits.commit({fenced: Progress(1)})
+            claims.give_back(fenced)
+
+            self.assertEqual(len(self.leases(claims)), 3)
+
+    def test_shared_commit_goes_on_without_the_lease_that_is_fenced(self):
+        def fail_once(*_):
+            self.network = lambda _, pass_on: pass_on()
+            return refusal(503, "not-ready")
+
+        for name, commit in {
+            "commit": lambda commits, leases: commits.commit(dict.fromkeys(leases, Progress(1))),
+            "results": lambda commits, leases: commits.commit_results(dict.fromkeys(leases, (1, []))),
+        }.items():
+            with self.subTest(name), self.claims(topic := self.filled(5, name)) as claims:
+                leases = self.leases(claims)
+                self.log._server.http.put(f"/topics/{topic}/consumers/c/partitions/2", json={"nextOffset": 0})
+                self.network, self.exchanges = fail_once, []
+                commit(claims.commits, leases)
+
+                sent = [(len(one.body["commits"]), one.status) for one in self.exchanges]
+                self.assertEqual(sent, [(5, 503), (5, 409), (4, 200)])
+                self.assertEqual([lease.partition for lease in leases if lease.lost], [2])
+
+    def test_renewals_count_towards_the_limit_of_a_transaction(self):
+        with self.claims(self.filled(1024)) as claims:
+            leases = [lease for _ in range(4) for lease in self.leases(claims)]
+            for lease in leases:
+                lease.renewed -= LONG_LEASE / 4
+            claims.commits.commit({leases[0]: Progress(1)})
+
+        sent = [(len(one.body["commits"]), one.status) for one in self.sent("transactions")]
+        self.assertEqual(sent, [(1000, 200), (24, 200)])
+
+
+class TransformTest(Case):
+    def transform(self, topic, handler, **options):
+        self.log.close_topic(topic)
+        self.watched.transform(topic, "c", handler, stop=self.stop, **options)
+
+    def test_results_for_many_partitions_are_split_beforehand(self):
+        for partitions in 1, 3, PARTITIONS:
+            topic, out = self.topic(f"-{partitions}", partitions, range(500)), self.topic(f"-{partitions}-out", 250)
+            self.transform(topic, lambda record, tx, out=out: tx.send(out, record.value, partition=record.value % 250))
+            self.assertCountEqual(self.values(out), range(500))
+
+        self.assertEqual({one.status for one in self.sent("transactions")}, {200})
+        self.assertEqual(max(len(one.body["appends"]) for one in self.sent("transactions")), 100)
+
+    def test_result_for_a_topic_that_is_gone_becomes_a_dead_letter(self):
+        out, dead = self.topic("out", PARTITIONS), self.topic("dead")
+        gone = {30: self.topic("closed"), 31: self.topic("deleted"), 250: "never-created"}
+        self.watched.append(gone[31], "the client knows this topic")
+        self.log.close_topic(gone[30]), self.log._server.http.delete(f"/topics/{gone[31]}").raise_for_status()
+
+        def handle(record, tx):
+            tx.send(gone.get(record.value, out), record.value, key=str(record.value))
+
+        topic = self.topic(partitions=2, values=range(400))
+        with self.assertCode("topic-closed"):
+            self.transform(topic, handle)
+
+        self.transform(topic, handle, dead_letter_topic=dead, max_attempts=2, retry_delay=0)
+        self.assertCountEqual(self.values(dead), gone)
+        self.assertCountEqual(self.values(out), set(range(400)) - set(gone))
+
+    def test_feeds_of_the_manual(self):
+        page = (CHECKOUT / "docs/workers.md").read_text()
+        code = re.search(r"## A feed for each tenant.*?```python\n(.*?)```", page, re.S)[1]
+        self.log.create_topic("events", 32)
+        for topic in "events-failed", "feed.a.events", "feed.b.events":
+            self.log.create_topic(topic)
+        for n, tenant in enumerate(["a", "b", "gone", "a"]):
+            self.log.append("events", n, key=tenant)
+
+        command = [sys.executable, "-c", code.replace("http://127.0.0.1:8080", self.server.url)]
+        with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as worker:
+            try:
+                expected = {"feed.a.events": [0, 3], "feed.b.events": [1], "events-failed": [2]}
+                self.wait_for(lambda: {topic: self.values(topic) for topic in expected} == expected)
+            finally:
+                worker.terminate()
+            _, logged = worker.communicate()
+        self.assertEqual(worker.returncode, 0, logged)
+
+
+class StormTest(Case):
+    """Two workers share 256 partitions, while requests are lost or come twice, and the server is killed."""
+
+    def storm(self, seed, topic, work):
+        dice, copies, stop = random.Random(seed), [], threading.Event()
+
+        def network(body, pass_on):
+            with suppress(IndexError):
+                copies.pop()()
+            fault = dice.choice(["lost", "response lost", "copied", *[None] * 9])
+            response = lose() if fault == "lost" else pass_on()
+            if fault == "copied" and body and response.json().get("claims") != []:  # else the copy could wait
+                copies.append(pass_on)
+            return lose() if fault == "response lost" else response
+
+        self.network = network
+        self.patch("oncelog._server.pause", lambda seconds, _: time.sleep(seconds / 10))
+        self.patch("oncelog._serial.WAIT_MS", 200), self.patch("oncelog._concurrent.WAIT_MS", 200)
+        with ThreadPoolExecutor(2) as pool:
+            workers = [pool.submit(work, lease=2, stop=stop) for _ in range(2)]
+            try:
+                for bursts in 1, 2, 3:
+                    self.burst(topic)
+                    if bursts == 2:
+                        self.server.kill(), self.server.start()
+                    self.wait_for(lambda bursts=bursts: self.committed(topic) == bursts * PARTITIONS)
+            finally:
+                stop.set()
+        for worker in workers:
+            worker.result()
+
+    def seeds(self):
+        return range(int(os.environ.get("ONCELOG_STORMS", 1)))
+
+    def test_results_are_stored_once_and_in_order(self):
+        def copy(out, record, tx):
+            tx.send(out, record.offset)
+
+        for seed in self.seeds():
+            topic, out = self.topic(str(seed), PARTITIONS), self.topic(f"{seed}-out", PARTITIONS)
+            self.storm(seed, topic, partial(self.watched.transform, topic, "c", partial(copy, out)))
+            stored = [(record.partition, record.offset, record.value) for record in self.log.read_topic(out)]
+            self.assertCountEqual(stored, [(p, n, n) for p in range(PARTITIONS) for n in range(3)], f"seed {seed}")
+
+    def test_concurrent_workers_skip_no_record(self):
+        for seed in self.seeds():
+            topic, self.seen = self.topic(str(seed), PARTITIONS), []
+            self.storm(seed, topic, partial(self.watched.work, topic, "c", self.note, concurrency=8))
+            self.assertEqual(len(set(self.seen)), 3 * PARTITIONS, f"seed {seed}")
