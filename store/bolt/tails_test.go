@@ -348,6 +348,9 @@ func TestAppendsWaitForFlushesButDeletionsDoNot(t *testing.T) {
 	if _, err := storetest.Append(limited, r.Store, "", appends[0]); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("an append far over the budget gets %v, want it to wait", err)
 	}
+	if waited := r.Stats().CheckpointWait; waited <= 0 {
+		t.Errorf("appends have waited for %s, want this wait to count", waited)
+	}
 	r.succeed(r.DeleteTopic(ctx, "doomed"))
 
 	resume()

@@ -20,13 +20,9 @@ const (
 	Reasons                        // the number of reasons
 )
 
-const (
-	// stepBytes keeps a checkpoint short when many tails are due at once. One that has n new bytes flushes at most
-	// 2n+stepBytes older ones for each reason, and deletes at most as many of the oldest rows.
-	stepBytes = 8 << 20
-	// maxSweptPages limits the pages from which one checkpoint sweeps rows. bbolt also rewrites their neighbours.
-	maxSweptPages = 256
-)
+// stepBytes keeps a checkpoint short when many tails are due at once. One that has n new bytes flushes at most
+// 2n+stepBytes older ones for each reason, and deletes about as many obsolete ones.
+const stepBytes = 8 << 20
 
 // A Request describes a checkpoint that is starting.
 type Request struct {
@@ -39,9 +35,11 @@ type Request struct {
 	Sweep []Key
 	// StoreIsFull asks to sweep obsolete rows if Sweep is empty.
 	StoreIsFull bool
+	// StoreIsNearlyFull asks to sweep the mostly obsolete pages, however few they are.
+	StoreIsNearlyFull bool
 	// PostponeFlushes leaves out the flushes that can wait, because the checkpoint has other work.
 	PostponeFlushes bool
-	// IgnoreBudget leaves out the flushes for the budget, even if that is exceeded.
+	// IgnoreBudget leaves out the flushes and sweeps for the budget, even if that is exceeded.
 	IgnoreBudget bool
 }
 
@@ -64,10 +62,14 @@ func (l *Log) Plan(r Request) *Plan {
 	p := l.newPlanner(r)
 	p.releaseOldestRows(neverFlush)
 
-	if len(r.Sweep) == 0 && r.StoreIsFull {
-		p.sweep(l.oldestObsoleteRows())
-	} else {
+	switch {
+	case len(r.Sweep) > 0:
 		p.sweep(r.Sweep)
+	case r.StoreIsFull:
+		p.sweep(l.oldestObsoleteRows())
+	case r.IgnoreBudget:
+	case r.StoreIsNearlyFull || l.IsMostlyObsolete() || l.used.disk > l.limits.Budget:
+		p.sweepMostlyObsoletePages()
 	}
 
 	if r.Partitions <= l.limits.FewPartitions {
@@ -217,41 +219,8 @@ func (p *planner) releaseOldestRows(tryFlush func(uid uint64) bool) {
 	}
 }
 
-// sweep deletes as many of the given rows as one checkpoint should, in their order.
-func (p *planner) sweep(keys []Key) {
-	pages := map[uint32]bool{}
-	for _, key := range keys {
-		i, found := p.log.find(key)
-		if !found || i < p.oldestRow || p.sweeping[i] {
-			p.plan.swept = append(p.plan.swept, deletion{index: alreadyDeleted})
-			continue
-		}
-
-		r := &p.log.rows[i]
-		pages[r.page] = true
-		if len(pages) > maxSweptPages || !r.IsObsolete() && !p.flush(r.UID, ForRemoval) {
-			return
-		}
-
-		p.sweeping[i] = true
-		p.plan.swept = append(p.plan.swept, p.delete(i))
-	}
-}
-
 func (p *planner) delete(index int) deletion {
 	r := &p.log.rows[index]
 	r.countIn(&p.used, -1)
 	return deletion{key: r.Key, index: index, page: r.page, afterFlushes: len(p.plan.flushes)}
-}
-
-// oldestObsoleteRows returns about as many obsolete rows as one checkpoint can sweep.
-func (l *Log) oldestObsoleteRows() (keys []Key) {
-	var size int64
-	for i := 0; i < len(l.rows) && len(keys) < l.obsoleteRows && size < stepBytes; i++ {
-		if r := &l.rows[i]; r.IsObsolete() {
-			keys = append(keys, r.Key)
-			size += int64(r.bytes)
-		}
-	}
-	return keys
 }

@@ -59,6 +59,7 @@ type Log struct {
 
 	used           footprint // without the pinned rows
 	obsoleteRows   int
+	obsoleteBytes  int64
 	nextCheckpoint uint64
 	writtenBytes   int64 // of all rows that the log has ever had
 	flushes        [Reasons]int64
@@ -72,6 +73,7 @@ func (f footprint) exceeds(limit int64) bool { return max(f.disk, f.memory) > li
 // A tail describes the events that a partition has saved in the bucket since its last flush.
 type tail struct {
 	rows, events int
+	rowBytes     int64
 	batchBytes   int64
 	isObsolete   bool // the partition has been flushed or deleted since
 	isPinned     bool
@@ -137,8 +139,10 @@ func (l *Log) add(r Row, events []event.Event) {
 
 	if len(events) == 0 {
 		l.obsoleteRows++
+		l.obsoleteBytes += int64(r.bytes)
 	} else {
 		r.tail = l.extendTail(r.UID, events)
+		r.tail.rowBytes += int64(r.bytes)
 	}
 
 	if !r.IsPinned() {
@@ -189,6 +193,7 @@ func (l *Log) Drop(uid uint64) {
 
 	t.isObsolete, t.isPinned = true, false
 	l.obsoleteRows += t.rows
+	l.obsoleteBytes += t.rowBytes
 	delete(l.tails, uid)
 	delete(l.large, uid)
 }
@@ -210,8 +215,10 @@ func (l *Log) Pin(uids map[uint64]bool) {
 		if r := &l.rows[i]; uids[r.UID] {
 			r.tail = l.tails[r.UID]
 			r.tail.rows++
+			r.tail.rowBytes += int64(r.bytes)
 			r.countIn(&l.used, -1)
 			l.obsoleteRows--
+			l.obsoleteBytes -= int64(r.bytes)
 		}
 	}
 }
@@ -235,6 +242,7 @@ func (l *Log) Finish(p *Plan) {
 func (l *Log) removeRows(deleted []deletion) {
 	for i, d := range slices.Backward(deleted) {
 		l.rows[d.index].countIn(&l.used, -1)
+		l.obsoleteBytes -= int64(l.rows[d.index].bytes)
 
 		start := 0
 		if i > 0 {
@@ -261,18 +269,20 @@ func (l *Log) IsFarOverBudget() bool { return l.used.exceeds(l.limits.Budget * 3
 type Stats struct {
 	Tails, Rows, ObsoleteRows      int
 	DiskBytes, MemoryBytes, Budget int64
+	ObsoleteBytes                  int64
 	Flushes                        [Reasons]int64
 }
 
 // Stats returns the log's sizes and counters.
 func (l *Log) Stats() Stats {
 	return Stats{
-		Tails:        len(l.tails),
-		Rows:         len(l.rows),
-		ObsoleteRows: l.obsoleteRows,
-		DiskBytes:    l.used.disk,
-		MemoryBytes:  l.used.memory,
-		Budget:       l.limits.Budget,
-		Flushes:      l.flushes,
+		Tails:         len(l.tails),
+		Rows:          len(l.rows),
+		ObsoleteRows:  l.obsoleteRows,
+		ObsoleteBytes: l.obsoleteBytes,
+		DiskBytes:     l.used.disk,
+		MemoryBytes:   l.used.memory,
+		Budget:        l.limits.Budget,
+		Flushes:       l.flushes,
 	}
 }

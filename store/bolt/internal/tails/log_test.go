@@ -94,6 +94,7 @@ func TestBucketAlwaysHasTheUnflushedEvents(t *testing.T) {
 		delete(s.recent, deleted)
 
 		request := Request{StoreIsFull: rnd.IntN(10) == 0, PostponeFlushes: rnd.IntN(5) == 0}
+		request.StoreIsNearlyFull = rnd.IntN(2) == 0
 		for _, r := range s.log.Rows() {
 			if rnd.IntN(150) == 0 {
 				request.Sweep = append(request.Sweep, r.Key)
@@ -174,6 +175,31 @@ func TestSweepTakesBoundedSteps(t *testing.T) {
 	}
 	if swept := s.plan(Request{Sweep: keys}).Swept(); swept != maxSweptPages {
 		t.Errorf("one plan sweeps %d rows of a page each, want %d", swept, maxSweptPages)
+	}
+}
+
+func TestUnaskedSweepSparesPagesThatAreMostlyNeeded(t *testing.T) {
+	t.Parallel()
+	const quiet, busy = 64, 200
+	s := newTestStore(t, Limits{Budget: maxBudget})
+	for uid := range uint64(quiet) {
+		s.append(uid, 1<<10)
+	}
+	for uid := range uint64(busy) {
+		s.append(quiet+uid, 8<<10)
+	}
+	s.expectFlushes()
+
+	for uid := range s.recent {
+		if uid == 5 || uid >= quiet {
+			s.log.Drop(uid)
+			delete(s.recent, uid)
+		}
+	}
+	s.expectFlushes()
+
+	if st := s.load().Stats(); st.Rows != quiet || st.ObsoleteRows != 1 {
+		t.Errorf("the log is %+v, want the first %d rows with their one obsolete row", st, quiet)
 	}
 }
 
