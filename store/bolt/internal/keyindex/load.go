@@ -29,9 +29,10 @@ func (ix *Index) Load(tx *bbolt.Tx) error {
 
 func (ix *Index) loadMemtable(tx *bbolt.Tx) error {
 	c := row.InKeys.Cursor(tx)
-	for key, v := c.First(); key != nil && key[0] == rowKindRecent; key, v = c.Next() {
+	for key, v := c.First(); key != nil; key, v = c.Next() {
+		// Verify even the row that ends the loop, because a corrupt kind would hide all later keys.
 		row, err := row.Unseal(key, v)
-		if err != nil {
+		if err != nil || key[0] != rowKindRecent {
 			return err
 		}
 		if err := forEachKeyInRow(row, ix.memtable.Add); err != nil {
@@ -192,7 +193,7 @@ func Mend(db *bbolt.DB) error {
 
 // rebuildFromStoredKeys copies the sorted run's keys into new runs through w, and deletes the original.
 func (run *sortedRun) rebuildFromStoredKeys(tx *bbolt.Tx, w *sortedRunWriter) error {
-	m := mergePlan{inputs: []*sortedRun{run}}
+	m := mergePlan{inputs: []*sortedRun{run}, isMending: true}
 	if _, err := m.mergeInputsInto(tx, new(Hash), w, math.MaxInt64); err != nil {
 		return err
 	}

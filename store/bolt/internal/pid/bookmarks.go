@@ -52,19 +52,8 @@ func decodeBookmark(value []byte) (Bookmark, error) {
 
 // ReadBookmark returns a bookmark from the bbolt file, or the zero value if the file has none.
 func ReadBookmark(tx *bbolt.Tx, k BookmarkKey) (Bookmark, error) {
-	rows := row.InBookmarks.Of(tx)
-	if rows == nil { // a read-only store may still have a format without this bucket
-		return Bookmark{}, nil
-	}
-
-	key := k.Encode()
-	sealed := rows.Get(key)
-	if sealed == nil {
-		return Bookmark{}, nil
-	}
-
-	value, err := row.Unseal(key, sealed)
-	if err != nil {
+	value, err := row.InBookmarks.Lookup(tx, k.Encode())
+	if err != nil || value == nil {
 		return Bookmark{}, err
 	}
 	return decodeBookmark(value)
