@@ -27,6 +27,12 @@ type Stats struct {
 	// OutOfService is the number of partitions that are offline because their stored data is corrupt. A topic
 	// whose partition count is unknown counts as one.
 	OutOfService int64
+	// DamageAdvice is empty unless the engine has met corrupt data since it was opened, other than records that have
+	// been removed since. It tells the operator how to get a sound store again, and names no topic.
+	DamageAdvice string
+	// JournalCutOff means that the write-ahead log looked like an incomplete copy when the engine was opened, so the
+	// newest records may be missing.
+	JournalCutOff bool
 
 	// Producers is the number of live producers, counted once for each partition in which they have state.
 	Producers int64

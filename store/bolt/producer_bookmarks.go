@@ -77,5 +77,6 @@ func (s *Store) findBookmark(key pid.BookmarkKey) (pid.Bookmark, error) {
 		bookmark, err = pid.ReadBookmark(tx, key)
 		return err
 	})
+	s.noteIfCorrupt(inBookmarks, err)
 	return bookmark, err
 }

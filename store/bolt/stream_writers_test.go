@@ -157,5 +157,10 @@ func TestDamagedWriter(t *testing.T) {
 	if state, err := r.WriterState(ctx, p.Topic, "p"); store.CodeOf(err) != store.CodeRecordsDamaged {
 		t.Errorf("WriterState = %+v, %v; want records-damaged", state, err)
 	}
-	r.mustAppend(r.firstWrite(p, "another"))
+	// The damage could be in the row's key, so the row could be this producer's.
+	if state, err := r.WriterState(ctx, p.Topic, "another"); store.CodeOf(err) != store.CodeRecordsDamaged {
+		t.Errorf("WriterState beside the damaged row = %+v, %v; want records-damaged", state, err)
+	}
+	r.expectAdvice(repairCommand)
+	r.mustAppend(plain(p, 1))
 }

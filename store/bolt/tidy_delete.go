@@ -44,7 +44,8 @@ func (s *Store) reclaimSpaceIfDue(ctx context.Context) {
 	s.tidier.reclaimedAt = time.Now()
 }
 
-// deleteAllObsoleteRows runs checkpoints until all rows that were scheduled for deletion before the call are gone.
+// deleteAllObsoleteRows runs checkpoints until all rows that were scheduled for deletion before the call are gone,
+// or have been set aside because of a corrupt page.
 func (s *Store) deleteAllObsoleteRows(ctx context.Context) error {
 	s.mu.Lock()
 	end := s.garbage.Next()

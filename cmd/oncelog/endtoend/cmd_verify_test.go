@@ -28,7 +28,7 @@ func TestVerifyMissesNoTopic(t *testing.T) {
 
 	for _, format := range []string{"text", "json"} {
 		v := g.startCommand("verify", "--output", format)
-		if output := v.wait(exitDamaged); output != "oncelog: 1 problem found\n" {
+		if output := v.wait(exitDamaged); !strings.HasSuffix(output, "\noncelog: 1 problem found\n") {
 			t.Errorf("%s: verify printed %q, want 1 problem", format, output)
 		}
 	}

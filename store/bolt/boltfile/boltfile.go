@@ -87,10 +87,7 @@ func openUnlessTruncated(path string, o *bbolt.Options) (db *bbolt.DB, file *os.
 	}
 }
 
-// errTruncated means that a file is shorter than its meta page says.
-var errTruncated = errors.New("cut off")
-
-// checkNotTruncated returns errTruncated if a file is shorter than its meta page says. bbolt would mmap such a
+// checkNotTruncated returns page.ErrTruncated if a file is shorter than its meta page says. bbolt would mmap such a
 // file and read past its end, which kills the process. A non-empty file that is not a bbolt database passes
 // this check, because bbolt reports that case with a better error.
 func checkNotTruncated(f *os.File) error {
@@ -115,7 +112,7 @@ func checkNotTruncated(f *os.File) error {
 	}
 	if info.Size() < needs {
 		return fmt.Errorf("%s is %w: it has %d bytes and needs %d",
-			filepath.Base(f.Name()), errTruncated, info.Size(), needs)
+			filepath.Base(f.Name()), page.ErrTruncated, info.Size(), needs)
 	}
 	return nil
 }
@@ -142,7 +139,7 @@ func rejectFatalCorruption(path string, o *bbolt.Options) error {
 func Check(path string, o *bbolt.Options) (db *bbolt.DB, problems []string, err error) {
 	db, file, err := openForPageCheck(path, o)
 	switch {
-	case errors.Is(err, errTruncated):
+	case errors.Is(err, page.ErrTruncated):
 		return nil, []string{err.Error()}, nil
 	case err != nil:
 		return nil, nil, err

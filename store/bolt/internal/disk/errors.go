@@ -14,6 +14,9 @@ import (
 // ErrNoSpace means that a write failed because the disk is full, and left the stored data unchanged.
 var ErrNoSpace = journal.ErrNoSpace
 
+// ErrRead means that the disk cannot read a part of the bbolt file.
+var ErrRead = errors.New("read error")
+
 // IsFullError reports whether a bbolt transaction ran out of disk space and left the store unchanged. An
 // out-of-space error from fsync does not count, because the file's state is then unknown. An fsync error is
 // recognized by having no file path, or the operation "sync".

@@ -9,6 +9,7 @@
 package garbage
 
 import (
+	"bytes"
 	"slices"
 
 	"go.etcd.io/bbolt"
@@ -20,6 +21,8 @@ import (
 type Queue struct {
 	list List
 	next uint64 // the number that the next entry will get
+
+	undeletable List // the ranges at corrupt pages; see SetAside
 }
 
 // Load reads the queue from the bbolt file. If some entries are corrupt, it keeps the others and returns an
@@ -66,3 +69,15 @@ func (q *Queue) DeletedBelow(number uint64) bool {
 // ReplaceFirst replaces the n oldest ranges with what [List.Collect] has left of them, once that transaction has
 // committed, or with the result of [List.Measure].
 func (q *Queue) ReplaceFirst(n int, left List) { q.list = append(slices.Clone(left), q.list[n:]...) }
+
+// SetAside records ranges that a corrupt page keeps from being deleted. The caller must leave them out of its next call
+// of ReplaceFirst, so that they neither hold up later ranges nor count as free space. They stay queued in the file:
+// their rows must not return in a backup or a repair, and the next start tries them again.
+func (q *Queue) SetAside(ranges List) { q.undeletable = append(q.undeletable, ranges...) }
+
+// HasSetAside reports whether a range with the same buckets and keys has been set aside.
+func (q *Queue) HasSetAside(r Range) bool {
+	return slices.ContainsFunc(q.undeletable, func(e Entry) bool {
+		return slices.Equal(e.Buckets, r.Buckets) && bytes.Equal(e.From, r.From) && bytes.Equal(e.To, r.To)
+	})
+}

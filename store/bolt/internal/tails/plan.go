@@ -3,11 +3,13 @@ package tails
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 
 	"go.etcd.io/bbolt"
 
+	"github.com/oncelog/oncelog/store/bolt/boltfile"
 	"github.com/oncelog/oncelog/store/bolt/internal/event"
 	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
@@ -103,11 +105,16 @@ func (p *Plan) Prefetch(tx *bbolt.Tx) {
 
 // Write deletes the plan's rows, and adds one for each partition that has new events and is not flushed.
 func (p *Plan) Write(tx *bbolt.Tx) error {
-	bucket := row.InTails.Of(tx)
-	bucket.FillPercent = row.Full
-	if err := p.deleteRows(bucket); err != nil {
+	if err := deleteRows(tx, p.deletions()); err != nil {
 		return err
 	}
+	return p.AddRows(tx)
+}
+
+// AddRows is like Write, but deletes nothing. Once it has committed, call [Plan.DeleteReadableRows].
+func (p *Plan) AddRows(tx *bbolt.Tx) error {
+	bucket := row.InTails.Of(tx)
+	bucket.FillPercent = row.Full
 
 	isFlushed := map[uint64]bool{}
 	for _, f := range p.flushes {
@@ -136,11 +143,35 @@ func (p *Plan) putRow(bucket *bbolt.Bucket, key Key, events []event.Event) error
 	return records.Put(bucket, k, value)
 }
 
-func (p *Plan) deleteRows(bucket *bbolt.Bucket) error {
+// DeleteReadableRows deletes the plan's rows in transactions of their own, and goes on past corrupt pages. If it fails,
+// some rows stay in the bucket. The plan can still be finished, because the next recovery finds them to be obsolete.
+func (p *Plan) DeleteReadableRows(update func(func(*bbolt.Tx) error) error) error {
+	return deleteByBisection(p.deletions(), update)
+}
+
+func deleteByBisection(all []deletion, update func(func(*bbolt.Tx) error) error) error {
+	if len(all) == 0 {
+		return nil
+	}
+
+	err := update(func(tx *bbolt.Tx) error { return deleteRows(tx, all) })
+	isOnePage := all[0].page == all[len(all)-1].page
+	if !errors.Is(err, boltfile.ErrUnreadable) || isOnePage {
+		return err
+	}
+
+	half := len(all) / 2
+	return cmp.Or(deleteByBisection(all[:half], update), deleteByBisection(all[half:], update))
+}
+
+func deleteRows(tx *bbolt.Tx, all []deletion) error {
+	bucket := row.InTails.Of(tx)
+	bucket.FillPercent = row.Full
+
 	var pieces [][]byte
 	var k []byte
 	cursor := bucket.Cursor()
-	for _, d := range p.deletions() {
+	for _, d := range all {
 		prefix := d.key.Bytes()
 		if !bytes.HasPrefix(k, prefix) {
 			k, _ = cursor.Seek(prefix)
