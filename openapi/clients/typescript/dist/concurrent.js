@@ -2,8 +2,9 @@
 import { onAbort } from "./abort.js";
 import { Bell } from "./bell.js";
 import { Commits } from "./commits.js";
-import { busyMs, claimWaitMs, keepMs, Leases, maxKept } from "./leases.js";
+import { claimWaitMs, Leases } from "./leases.js";
 import { Partition } from "./partition.js";
+import { busyMs, keepMs } from "./policy.js";
 import { Saver } from "./saver.js";
 import { Turns } from "./turns.js";
 /** Even a worker without a free place claims this often. Otherwise its first partition could keep all others waiting. */
@@ -65,7 +66,9 @@ export class ConcurrentWorker {
             call.ended.then(() => {
                 this.#free++;
                 this.#retrying -= retries;
-                this.#turns.noteCall(performance.now() - call.began);
+                const ms = performance.now() - call.began;
+                this.#turns.noteCall(ms);
+                this.leases.policy.noteConcurrentCall(ms);
                 this.offer();
             });
         }
@@ -88,17 +91,28 @@ export class ConcurrentWorker {
         const wantsMore = () => [...this.#held.keys()].filter(({ idle, leaving }) => !idle && !leaving).length < this.#places;
         while (!stop.aborted) {
             const waitMs = this.#free > 0 ? claimWaitMs : 0; // new work should rather go to a program that has a place for it
-            const gave = await this.leases.claim(claimRecords, waitMs).then((got) => got && this.#hold(got.lease, got.claim));
-            await this.#bell.until(() => stop.aborted || this.#free > 0 || (gave !== undefined && wantsMore()), claimEveryMs);
+            const claimed = await this.leases.claim(claimRecords, waitMs, this.#free);
+            for (const one of claimed)
+                this.#hold(one);
+            this.offer();
+            // Fast calls take all places for a moment. A claim in that moment would ask for too few partitions.
+            if (claimed.length > 1)
+                await this.#bell.until(() => stop.aborted || this.#free === this.#places, 1);
+            await this.#bell.until(() => stop.aborted || this.#free > 0 || (claimed.length > 0 && wantsMore()), claimEveryMs);
         }
     }
-    #hold(lease, claim) {
-        const oldCalls = [...this.#held.keys()].flatMap((other) => (other.lease.partition === lease.partition ? [...other.calls] : []));
-        const partition = new Partition(this, lease, claim, oldCalls);
+    #hold(claimed) {
+        const earlier = [...this.#held.keys()].filter(({ lease }) => lease.partition === claimed.lease.partition);
+        const partition = new Partition(this, claimed, earlier.flatMap(({ calls }) => [...calls]));
         const run = partition.run().catch(this.of.fail);
         this.#held.set(partition, run.then(() => void this.#held.delete(partition)));
-        this.offer();
-        return partition;
+    }
+    /** Tells whether a partition was claimed with others for a handler that has since turned too slow to get to it. */
+    #isSurplus({ lease, calls, window, unstartedSince = Infinity }, isBusy) {
+        // The next holder would count the attempts of a failing record from 1 again.
+        if (!lease.isShared || this.#free > 0 || calls.size > 0 || window.failing > 0)
+            return false;
+        return isBusy || performance.now() > unstartedSince + busyMs;
     }
     /** Decides which partitions to give back. */
     #review() {
@@ -107,11 +121,13 @@ export class ConcurrentWorker {
         if (held.some(({ window }) => window.length > 0))
             this.#lastRecordAt = now;
         const isBusy = this.#free === 0 && now > this.#lastStartAt + busyMs;
-        const kept = isBusy || now > this.#lastRecordAt + keepMs ? 0 : maxKept;
+        const kept = isBusy || now > this.#lastRecordAt + keepMs || !this.leases.keepsIdle ? 0 : this.leases.policy.maxKept;
         for (const partition of held.filter(({ idle }) => idle).slice(kept))
             partition.leave();
         try {
             for (const partition of held) {
+                if (this.#isSurplus(partition, isBusy) || this.leases.blocksOthers(partition.lease))
+                    partition.leave();
                 this.#turns.review(partition, held);
                 partition.pages.dropOld();
                 partition.reportTrimmed();

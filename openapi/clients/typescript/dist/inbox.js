@@ -1,5 +1,5 @@
-import { keepMs, maxKept } from "./leases.js";
 import { isStale, pageOf, readPage } from "./pages.js";
+import { keepMs } from "./policy.js";
 /** Where writes are slow, claiming 16 partitions one after the other would take seconds. */
 const maxClaims = 4;
 export class Inbox {
@@ -29,19 +29,17 @@ export class Inbox {
     get isClaiming() {
         return this.#claims > 0;
     }
-    /** Claims a partition. If that has only a few records and the worker keeps up, it goes on to claim more. */
+    /** Claims partitions. A worker that gets one at a time goes on to claim more, if that has only a few records and it keeps up. */
     async claim(waitMs) {
-        const { limit } = this;
         this.#claims++;
-        const got = await this.#leases.claim(limit, waitMs).catch(this.#of.fail);
+        const claimed = (await this.#leases.claim(this.#claimLimit(), waitMs).catch(this.#of.fail)) ?? [];
         this.#claims--;
-        if (!got)
-            return this.#bell.ring();
-        const atEnd = got.claim.records.length < limit && !got.claim.done;
-        this.#add(got.lease, { ...pageOf(got.lease, got.claim), atEnd });
-        if (!atEnd || !this.#keepsUp)
+        for (const { lease, claim, atEnd } of claimed)
+            this.#add(lease, { ...pageOf(lease, claim), atEnd });
+        this.#bell.ring();
+        if (!claimed[0]?.atEnd || !this.#keepsUp || this.#leases.partitionsToClaim() > 1)
             return;
-        const wanted = Math.min(maxClaims, this.#maxKept - this.#leases.held.size);
+        const wanted = Math.min(maxClaims, this.#leases.policy.maxKept - this.#leases.held.size);
         // Parallel claims cannot list each other's leases in `keep`. If one waited through an outage, it could take over such a lease.
         while (this.#claims < wanted)
             void this.claim(0);
@@ -68,10 +66,12 @@ export class Inbox {
     }
     /** Waits for the next records of a partition that has caught up, unless the worker keeps enough of those. */
     async keep(lease, from) {
-        if (!lease.cursor || this.#kept.size >= this.#maxKept)
+        if (!lease.cursor || this.#kept.size >= this.#leases.policy.maxKept)
+            return this.#leases.drop(lease);
+        this.#keepsUp = true;
+        if (!this.#mayKeep(lease))
             return this.#leases.drop(lease);
         const ended = new AbortController();
-        this.#keepsUp = true;
         this.#kept.set(lease, ended);
         lease.onLost = () => ended.abort();
         const page = await this.#awaitPage(lease, from, ended.signal).catch(() => { }); // the next claim shows what is wrong
@@ -84,14 +84,32 @@ export class Inbox {
     /** Lets other workers have the partitions that this one is too busy for. */
     giveBackAll() {
         this.#keepsUp = false;
-        for (const ended of this.#kept.values())
-            ended.abort();
-        for (const lease of [...this.#kept.keys(), ...this.#pages.keys()])
-            this.#leases.giveBack(lease);
+        this.#dropKept(() => true);
+        for (const lease of this.#pages.keys())
+            this.#leases.drop(lease);
         this.#pages.clear();
+        this.#leases.releaseDropped();
     }
-    get #maxKept() {
-        return maxKept / (this.#of.options.workers ?? 1);
+    /** Drops the idle partitions that the worker may no longer keep. */
+    reviewKept() {
+        this.#dropKept((lease) => !this.#mayKeep(lease));
+    }
+    #dropKept(shouldDrop) {
+        for (const [lease, ended] of this.#kept) {
+            if (!shouldDrop(lease))
+                continue;
+            ended.abort();
+            this.#leases.drop(lease);
+        }
+    }
+    /** A failed call lowers `limit`. While claims bring all records, that must not make the other partitions wait. */
+    #claimLimit() {
+        if (this.#leases.keepsIdle)
+            return this.limit;
+        return Math.max(this.limit, Math.min(this.#leases.partitionsToClaim(), this.#of.maxRecords));
+    }
+    #mayKeep(lease) {
+        return this.#leases.keepsIdle && !this.#leases.blocksOthers(lease);
     }
     #add(lease, page) {
         this.#lastPageAt = page.at;
@@ -102,8 +120,10 @@ export class Inbox {
     async #awaitPage(lease, from, signal) {
         for (;;) {
             const waitMs = Math.round(this.#lastPageAt + keepMs - performance.now());
-            if (waitMs <= 0)
+            if (waitMs <= 0) {
+                this.#dropKept(() => true); // all at once, so that one request releases them
                 return undefined;
+            }
             const page = await readPage(this.#of, lease, { from, limit: this.limit, waitMs, deadline: 0, signal });
             if (page.nextOffset > from)
                 return page;

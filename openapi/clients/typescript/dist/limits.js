@@ -7,6 +7,7 @@ export async function askLimits(server, deadline, signal) {
     return {
         closesTopics: capabilities.has("streams"),
         takesPositions: capabilities.has("positions"),
+        releasesByGeneration: capabilities.has("release"),
         commitsWithin: capabilities.has("commit-within"),
         maxDoneRanges: answer.maxDoneRanges,
         isStream,

@@ -12,11 +12,15 @@ import { Window } from "./window.js";
 const brakeMs = 1_000;
 /** The pause after a page of up to 1 MiB that was read only to find new records, which makes 16 MiB a second. */
 const waryMs = 64;
+/** A partition that will not be kept is read again only after this time, because fast calls have finished with it by then. */
+const readOnDelayMs = 20;
 export class Partition {
     lease;
     window;
     pages;
     calls = new Set();
+    /** When it was claimed, until its first call begins. */
+    unstartedSince = performance.now();
     unsaved = 0;
     savedAt = 0;
     /** It starts nothing more, and is given back when its calls have ended. */
@@ -38,8 +42,8 @@ export class Partition {
     #brakeTimer = false;
     /** Records that retention has deleted, and that have not been reported. */
     #trimmed = 0;
-    constructor(holder, lease, claim, oldCalls) {
-        const { of } = holder;
+    constructor(holder, { lease, claim, atEnd }, oldCalls) {
+        const { of, leases } = holder;
         this.#holder = holder;
         this.lease = lease;
         this.window = new Window(lease.position, parseRanges(claim.done), of.maxDoneRanges ?? 500);
@@ -48,7 +52,7 @@ export class Partition {
             this.#oldCalls.set(id, ended);
             ended.then(() => this.#oldCalls.delete(id));
         }
-        this.#add(this.pages.keep(pageOf(lease, claim)));
+        this.#add(this.pages.keep({ ...pageOf(lease, claim), atEnd: atEnd && !leases.keepsIdle }));
         lease.onLost = () => this.leave();
     }
     get leaving() {
@@ -73,7 +77,7 @@ export class Partition {
         const unlisten = onAbort(of.stop, () => this.leave());
         const reading = this.#readOn().catch((error) => this.#failWith(error));
         const isQuiet = () => calls.size === 0 && this.#letters === 0;
-        const isDone = () => this.leaving || this.draining || (this.idle && (this.#closed || !lease.cursor));
+        const isDone = () => this.leaving || this.draining || (this.idle && (this.#closed || !lease.cursor || !leases.keepsIdle));
         await this.#bell.until(() => lease.lost !== undefined || (isQuiet() && isDone()));
         this.leave();
         unlisten();
@@ -120,6 +124,7 @@ export class Partition {
     }
     #call(taken, id) {
         this.#lastStart = performance.now();
+        this.unstartedSince = undefined;
         const ended = this.#attempt(taken)
             .catch((error) => this.#failWith(error))
             .then(() => {
@@ -192,6 +197,8 @@ export class Partition {
         const { window, pages } = this;
         const { saver, offer } = this.#holder;
         const needsRecords = () => !window.canTake(false);
+        if (this.#atEnd)
+            await this.#bell.until(() => this.leaving, readOnDelayMs);
         while (!this.#closed) {
             await this.#bell.until(() => this.leaving || (window.room > 0 && !this.draining && (needsRecords() || window.wary)));
             if (this.leaving)

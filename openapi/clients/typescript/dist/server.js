@@ -72,6 +72,7 @@ export class Server {
             retryAfterMs = 1000 * (Number(answer.headers.get("Retry-After")) || 0);
             if (answer.ok && path.endsWith("/batches"))
                 this.#offersAppends = Boolean(answer.headers.get("Oncelog-Appends"));
+            request.onResponseText?.(text);
             return read(answer, text, request.member);
         };
         try {

@@ -1,7 +1,8 @@
 // The pages that wait for a serial worker. They come from claims, and from reads that wait in the partitions which it keeps.
 import type { Bell } from "./bell.js";
-import { keepMs, type Lease, type Leases, maxKept } from "./leases.js";
+import type { Lease, Leases } from "./leases.js";
 import { isStale, type Page, pageOf, readPage } from "./pages.js";
+import { keepMs } from "./policy.js";
 import type { Subscription } from "./subscription.js";
 
 /** Where writes are slow, claiming 16 partitions one after the other would take seconds. */
@@ -38,17 +39,16 @@ export class Inbox {
     return this.#claims > 0;
   }
 
-  /** Claims a partition. If that has only a few records and the worker keeps up, it goes on to claim more. */
+  /** Claims partitions. A worker that gets one at a time goes on to claim more, if that has only a few records and it keeps up. */
   async claim(waitMs: number): Promise<void> {
-    const { limit } = this;
     this.#claims++;
-    const got = await this.#leases.claim(limit, waitMs).catch(this.#of.fail);
+    const claimed = (await this.#leases.claim(this.#claimLimit(), waitMs).catch(this.#of.fail)) ?? [];
     this.#claims--;
-    if (!got) return this.#bell.ring();
-    const atEnd = got.claim.records.length < limit && !got.claim.done;
-    this.#add(got.lease, { ...pageOf(got.lease, got.claim), atEnd });
-    if (!atEnd || !this.#keepsUp) return;
-    const wanted = Math.min(maxClaims, this.#maxKept - this.#leases.held.size);
+    for (const { lease, claim, atEnd } of claimed) this.#add(lease, { ...pageOf(lease, claim), atEnd });
+    this.#bell.ring();
+    if (!claimed[0]?.atEnd || !this.#keepsUp || this.#leases.partitionsToClaim() > 1) return;
+
+    const wanted = Math.min(maxClaims, this.#leases.policy.maxKept - this.#leases.held.size);
     // Parallel claims cannot list each other's leases in `keep`. If one waited through an outage, it could take over such a lease.
     while (this.#claims < wanted) void this.claim(0);
   }
@@ -75,9 +75,11 @@ export class Inbox {
 
   /** Waits for the next records of a partition that has caught up, unless the worker keeps enough of those. */
   async keep(lease: Lease, from: number): Promise<void> {
-    if (!lease.cursor || this.#kept.size >= this.#maxKept) return this.#leases.drop(lease);
-    const ended = new AbortController();
+    if (!lease.cursor || this.#kept.size >= this.#leases.policy.maxKept) return this.#leases.drop(lease);
     this.#keepsUp = true;
+    if (!this.#mayKeep(lease)) return this.#leases.drop(lease);
+
+    const ended = new AbortController();
     this.#kept.set(lease, ended);
     lease.onLost = () => ended.abort();
     const page = await this.#awaitPage(lease, from, ended.signal).catch(() => {}); // the next claim shows what is wrong
@@ -89,13 +91,33 @@ export class Inbox {
   /** Lets other workers have the partitions that this one is too busy for. */
   giveBackAll(): void {
     this.#keepsUp = false;
-    for (const ended of this.#kept.values()) ended.abort();
-    for (const lease of [...this.#kept.keys(), ...this.#pages.keys()]) this.#leases.giveBack(lease);
+    this.#dropKept(() => true);
+    for (const lease of this.#pages.keys()) this.#leases.drop(lease);
     this.#pages.clear();
+    this.#leases.releaseDropped();
   }
 
-  get #maxKept(): number {
-    return maxKept / (this.#of.options.workers ?? 1);
+  /** Drops the idle partitions that the worker may no longer keep. */
+  reviewKept(): void {
+    this.#dropKept((lease) => !this.#mayKeep(lease));
+  }
+
+  #dropKept(shouldDrop: (lease: Lease) => boolean): void {
+    for (const [lease, ended] of this.#kept) {
+      if (!shouldDrop(lease)) continue;
+      ended.abort();
+      this.#leases.drop(lease);
+    }
+  }
+
+  /** A failed call lowers `limit`. While claims bring all records, that must not make the other partitions wait. */
+  #claimLimit(): number {
+    if (this.#leases.keepsIdle) return this.limit;
+    return Math.max(this.limit, Math.min(this.#leases.partitionsToClaim(), this.#of.maxRecords));
+  }
+
+  #mayKeep(lease: Lease): boolean {
+    return this.#leases.keepsIdle && !this.#leases.blocksOthers(lease);
   }
 
   #add(lease: Lease, page: Page): void {
@@ -108,7 +130,10 @@ export class Inbox {
   async #awaitPage(lease: Lease, from: number, signal: AbortSignal): Promise<Page | undefined> {
     for (;;) {
       const waitMs = Math.round(this.#lastPageAt + keepMs - performance.now());
-      if (waitMs <= 0) return undefined;
+      if (waitMs <= 0) {
+        this.#dropKept(() => true); // all at once, so that one request releases them
+        return undefined;
+      }
       const page = await readPage(this.#of, lease, { from, limit: this.limit, waitMs, deadline: 0, signal });
       if (page.nextOffset > from) return page;
       if (page.closed) return undefined;

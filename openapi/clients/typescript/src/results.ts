@@ -1,9 +1,11 @@
 // How a serial worker commits a round with its results, and finds the record to blame if the server refuses them.
-import type { Commits, Part } from "./commits.js";
-import { blamesContent, isRefusal } from "./errors.js";
+import { blamedCommit, type Commits, finishAll, type Part } from "./commits.js";
+import { blamesContent, hasAnyCode, isRefusal, type OncelogError } from "./errors.js";
 import type { Lease } from "./leases.js";
 import type { Page } from "./pages.js";
 import type { Outgoing } from "./record.js";
+import { splitForTransactions } from "./split.js";
+import type { Subscription } from "./subscription.js";
 
 /** A page on its way through a round. Its records are removed as they are committed. */
 export interface Turn {
@@ -18,22 +20,46 @@ export interface Turn {
 }
 
 /**
- * Commits a round with one request, or in parts if the server refuses the whole. If it refuses the results of a single
- * record, that is a failed attempt where dead letters are kept. Otherwise no retry could help, and the refusal is thrown.
+ * Commits a round with as few requests as the server's limits allow. If it refuses the results of a single record, that is
+ * a failed attempt where dead letters are kept. Otherwise no retry could help, and the refusal is thrown.
  */
-export async function commitRound(commits: Commits, round: Turn[], keepsLetters: boolean): Promise<void> {
+export async function commitRound(of: Subscription, commits: Commits, round: Turn[]): Promise<void> {
   const turns = round.filter(({ lease, page, results }) => !lease.lost && (results.length > 0 || page.records.length === 0));
-  if (turns.length > 1 && (await commitTogether(commits, turns))) return;
-  for (const turn of turns) {
-    try {
-      await commitInHalves(commits, turn, turn.results.length);
-    } catch (error) {
-      const isBadResult = turn.results[0]?.length && blamesContent(error);
-      if (!isBadResult || !keepsLetters) throw error;
-      turn.failure = { error };
+  const groups = await splitForTransactions(of, turns);
+  await finishAll(groups.map((group) => ("alone" in group ? commitTurn(of, commits, group.alone, group.counts) : commitTurns(of, commits, group.together))));
+}
+
+/** Commits turns together. After a refusal, it leaves out the turn that is to blame, or else looks for it by halving. */
+async function commitTurns(of: Subscription, commits: Commits, all: Turn[]): Promise<void> {
+  let turns = all;
+  for (let refusals = 1; turns.length > 1; refusals++) {
+    const refusal = await commitTogether(commits, turns);
+    if (!refusal) return;
+
+    if (!(await commits.endFencedLeases(turns, refusal, refusals))) {
+      const half = turns.length >> 1;
+      return finishAll([turns.slice(0, half), turns.slice(half)].map((some) => commitTurns(of, commits, some)));
     }
+    turns = turns.filter(({ lease }) => !lease.lost);
+  }
+  if (turns[0]) await commitTurn(of, commits, turns[0], [turns[0].results.length]);
+}
+
+/** Commits a turn in order, with `counts` records in each transaction. */
+async function commitTurn(of: Subscription, commits: Commits, turn: Turn, counts: number[]): Promise<void> {
+  try {
+    for (const count of counts) await commitInHalves(commits, turn, count);
+  } catch (error) {
+    const isBadResult = turn.results[0]?.length && (blamesContent(error) || blamesResultTopic(error));
+    if (!isBadResult || of.options.deadLetterTopic === undefined) throw error;
+    turn.failure = { error };
+    turn.results = [];
   }
 }
+
+/** Tells whether a result's topic is deleted or closed. An error that blames a commit is about the worker's own topic. */
+const blamesResultTopic = (error: unknown): boolean =>
+  hasAnyCode(error, ["unknown-topic", "topic-deleting", "topic-closed"]) && blamedCommit(error) === undefined;
 
 /** Commits the first `count` records of a turn. It throws the refusal of a single record, which is then the first. */
 export async function commitInHalves(commits: Commits, turn: Turn, count: number): Promise<void> {
@@ -49,13 +75,13 @@ export async function commitInHalves(commits: Commits, turn: Turn, count: number
   }
 }
 
-/** Returns false if the server has refused it. */
-async function commitTogether(commits: Commits, turns: Turn[]): Promise<boolean> {
+/** Returns the server's refusal, if any. */
+async function commitTogether(commits: Commits, turns: Turn[]): Promise<OncelogError | undefined> {
   const failure = await commit(commits, turns, Infinity).catch((error) => (isRefusal(error) ? error : Promise.reject(error)));
-  if (isRefusal(failure)) return false;
+  if (isRefusal(failure)) return failure;
   // It may yet be stored, so smaller transactions could store the same results again.
   if (failure) for (const { lease } of turns) lease.lose(failure);
-  return true;
+  return undefined;
 }
 
 /** Commits up to `count` records of each turn. Returns the error of a transaction that a new claim would fix. */

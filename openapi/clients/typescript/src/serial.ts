@@ -7,15 +7,12 @@ import { Bell } from "./bell.js";
 import { Commits } from "./commits.js";
 import { countFailure, storeLetter } from "./failures.js";
 import { Inbox } from "./inbox.js";
-import { busyMs, claimWaitMs, Leases } from "./leases.js";
+import { claimWaitMs, Leases } from "./leases.js";
 import { readPage } from "./pages.js";
-import { decode } from "./record.js";
+import { busyMs } from "./policy.js";
 import { commitInHalves, commitRound, type Turn } from "./results.js";
+import { Round, roundMs } from "./round.js";
 import type { Subscription } from "./subscription.js";
-
-/** A round ends after so much time, or so many results. Then its work is committed, and other partitions get their turn. */
-const roundMs = 1_000;
-const roundChars = 256 << 10;
 
 export class SerialWorker {
   readonly #of: Subscription;
@@ -45,6 +42,7 @@ export class SerialWorker {
 
   async #workOn(): Promise<void> {
     while (!this.#of.stop.aborted) {
+      this.#dropUnwanted();
       await this.#awaitWork();
       await this.#inbox.refresh();
       await this.#round(() => {
@@ -59,9 +57,21 @@ export class SerialWorker {
     }
   }
 
+  #dropUnwanted(): void {
+    this.#inbox.reviewKept();
+    for (const turn of this.#failing.keys()) {
+      if (!this.#leases.blocksOthers(turn.lease)) continue;
+      this.#failing.delete(turn);
+      this.#leases.drop(turn.lease);
+    }
+  }
+
   /** Makes sure that a claim is under way, and waits for a page, the end of the claim, or the time of the next retry. */
   async #awaitWork(): Promise<void> {
     const inbox = this.#inbox;
+    // One claim can bring the pages for several rounds. A claim before each round would then make them pile up.
+    if (inbox.hasPages && !this.#leases.keepsIdle) return this.#leases.releaseDropped();
+
     const hasNews = () => this.#of.stop.aborted || inbox.hasPages || !inbox.isClaiming;
     const msToRetry = Math.max(0, Math.min(...this.#failing.values()) - performance.now());
     if (inbox.isClaiming) return this.#bell.until(hasNews, msToRetry);
@@ -84,11 +94,25 @@ export class SerialWorker {
   /** Handles the pages that `next` returns, and commits them. */
   async #round(next: () => Turn | undefined): Promise<void> {
     const began = performance.now();
+    const round = new Round(this.#of, this.#leases.policy, this.#inbox, (finished, current) => this.#commitDuringSlowCall(finished, current));
     const busy = setInterval(() => this.#inbox.giveBackAll(), busyMs);
-    const turns = await this.#handle(next).finally(() => clearInterval(busy));
+    const turns = await round.run(next).finally(() => clearInterval(busy));
     const quick = performance.now() - began < busyMs;
     if (!quick) this.#inbox.giveBackAll(); // a handler that never awaits has kept the timer from doing so
-    await commitRound(this.#commits, turns, this.#of.options.deadLetterTopic !== undefined);
+
+    await commitRound(this.#of, this.#commits, turns);
+    await this.#keepOrDrop(turns, quick);
+  }
+
+  /** The call may never end, so the partitions that came before it in the round must not wait for it. */
+  async #commitDuringSlowCall(finished: Turn[], current: Turn): Promise<void> {
+    await commitRound(this.#of, this.#commits, [...finished, current]);
+    await this.#keepOrDrop(finished, false);
+    this.#leases.releaseDropped();
+  }
+
+  /** Decides what becomes of the partitions of turns that have been committed. */
+  async #keepOrDrop(turns: Turn[], quick: boolean): Promise<void> {
     for (const turn of turns) {
       const { lease, page, failure } = turn;
       const hasCaughtUp = page.records.length === 0 && page.atEnd && !page.closed;
@@ -97,35 +121,6 @@ export class SerialWorker {
       else if (quick && hasCaughtUp) void this.#inbox.keep(lease, page.nextOffset);
       else this.#leases.drop(lease);
     }
-  }
-
-  async #handle(next: () => Turn | undefined): Promise<Turn[]> {
-    const { handle, stop, options, maxRecords } = this.#of;
-    const end = performance.now() + roundMs;
-    const turns: Turn[] = [];
-    let [count, chars] = [0, 0];
-    const isFull = () => count >= maxRecords || chars > roundChars || performance.now() > end;
-    const isOver = () => stop.aborted || (count > 0 && isFull());
-    for (let turn = next(); turn; turn = isOver() ? undefined : next()) {
-      const { lease, page, results } = turn;
-      turns.push(turn);
-      for (const record of page.records) {
-        if (lease.lost || isOver()) break;
-        try {
-          const sent = await handle(decode(lease.partition, record, options.raw));
-          for (const { json } of sent) chars += json.length;
-          results.push(sent);
-          count++;
-        } catch (error) {
-          turn.failure = { error };
-          break;
-        }
-      }
-      // A slow handler should not fetch records that it will not get to.
-      const managed = results.length === page.records.length ? this.#inbox.limit : Math.max(count, 1);
-      this.#inbox.limit = Math.min(maxRecords, 2 * managed);
-    }
-    return turns;
   }
 
   /** Counts a failure of a turn's first record. */

@@ -24,7 +24,7 @@ for (const concurrency of [1, 16]) {
     let [claims, calls] = [0, 0];
     const counting: typeof fetch = async (url, init) => {
       const answer = await fetch(url, init);
-      if ((await answer.clone().text()).includes('"claims":[{')) claims++;
+      claims += (await answer.clone().json()).claims?.length ?? 0;
       return answer;
     };
     const working = new Client(server.url, { fetch: counting }).work(name, "c", () => calls++, options);

@@ -1565,7 +1565,7 @@ export interface components {
             keep?: number[];
             /**
              * Format: int32
-             * @description The maximum number of records to return, across all claimed partitions.
+             * @description The maximum number of records to return, across all claimed partitions. No further partitions are leased once those chosen have this many.
              * @default 100
              */
             limit: number;
@@ -1577,7 +1577,7 @@ export interface components {
             maxBytes: number;
             /**
              * Format: int32
-             * @description The maximum number of partitions to lease. With 0, the request only releases the partitions that this member holds.
+             * @description The maximum number of partitions to lease. With 0, the request only releases the partitions that this member holds, and the leases listed in release.
              * @default 1
              */
             maxPartitions: number;
@@ -1586,6 +1586,8 @@ export interface components {
              * @example worker-1
              */
             member: string;
+            /** @description The generations of leases of this consumer to release, whichever member holds them. They end before new leases are granted. Generations that are no longer current are ignored, so a release can be repeated. Requires the `release` capability. */
+            release?: number[];
             /**
              * Format: int32
              * @description The duration of the lease in milliseconds. Once it expires, other members may claim the partitions.
@@ -2337,7 +2339,7 @@ export interface components {
              */
             bucketKeepMs?: number;
             /**
-             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, done, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, search-spellings, export, key-from, handled, commit-within, positions, bookmarks, appends.
+             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, done, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, search-spellings, export, key-from, handled, commit-within, positions, bookmarks, appends, release.
              * @example [
              *       "roll",
              *       "snapshots",

@@ -18,6 +18,7 @@ class Client extends admin_js_1.Admin {
     #server;
     #backlog;
     #producer;
+    #topics;
     #writer;
     constructor(url, options = {}) {
         const server = new server_js_1.Server(url, options);
@@ -29,6 +30,7 @@ class Client extends admin_js_1.Admin {
         this.#server = server;
         this.#backlog = backlog;
         this.#producer = producer;
+        this.#topics = topics;
         this.#writer = new transaction_js_1.Writer(server, topics, new pool_js_1.IdPool(server, ids));
     }
     /**
@@ -95,12 +97,12 @@ class Client extends admin_js_1.Admin {
             await handler(record);
             return [];
         };
-        return (0, worker_js_1.runWorkers)({ server: this.#server, writer: this.#writer, topic, consumer, transforms: false }, handle, options);
+        return (0, worker_js_1.runWorkers)({ server: this.#server, writer: this.#writer, topics: this.#topics, topic, consumer, transforms: false }, handle, options);
     }
     /** Like `work`, but what the handler sends with its transaction is stored with the commit: exactly once. */
     transform(topic, consumer, handler, options = {}) {
         const handle = (record) => (0, transaction_js_1.collect)((tx) => handler(record, tx));
-        return (0, worker_js_1.runWorkers)({ server: this.#server, writer: this.#writer, topic, consumer, transforms: true }, handle, options);
+        return (0, worker_js_1.runWorkers)({ server: this.#server, writer: this.#writer, topics: this.#topics, topic, consumer, transforms: true }, handle, options);
     }
 }
 exports.Client = Client;

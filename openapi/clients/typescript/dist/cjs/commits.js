@@ -1,6 +1,8 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Commits = void 0;
+exports.blamedCommit = blamedCommit;
+exports.finishAll = finishAll;
 // A worker's commits, and the renewal of its leases. Each commit is a write to the disk or the bucket, so one covers all
 // partitions that have something to say.
 const abort_js_1 = require("./abort.js");
@@ -9,8 +11,20 @@ const errors_js_1 = require("./errors.js");
 const leases_js_1 = require("./leases.js");
 const ranges_js_1 = require("./ranges.js");
 const server_js_1 = require("./server.js");
+const split_js_1 = require("./split.js");
 const renewal = (lease) => ({ lease, nextOffset: lease.position, done: [] });
 const hasFinished = ({ nextOffset, done }, offset) => offset < nextOffset || (0, ranges_js_1.covers)((0, ranges_js_1.parseRanges)(done), offset);
+/** Returns the index of the commit for which the server has refused a transaction. */
+function blamedCommit(error) {
+    const match = error instanceof errors_js_1.OncelogError && error.problem?.errors?.[0]?.pointer.match(/^\/commits\/(\d+)/);
+    return match ? Number(match[1]) : undefined;
+}
+/** Like Promise.all, but it throws only after all have ended, so that no lease is released during its commit. */
+async function finishAll(commits) {
+    for (const result of await Promise.allSettled(commits))
+        if (result.status === "rejected")
+            throw result.reason;
+}
 class Commits {
     #of;
     #leases;
@@ -32,16 +46,41 @@ class Commits {
             return;
         const riders = this.#olderThan(1 / 6).filter((lease) => !moves.some((move) => move.lease === lease));
         const all = [...moves, ...riders.map(renewal)];
-        const together = all.length > 1 && (await this.#insist((signal) => this.#sendTogether(all, signal)));
-        if (together === true) {
-            for (const move of moves)
-                confirm(move);
+        const left = all.length > 1 ? await this.#insist((signal) => this.#sendTogether(all, Infinity, signal)) : all;
+        if (left instanceof Error) {
+            for (const { lease } of moves)
+                this.#leases.refused(lease, left);
             return;
         }
-        const alone = await Promise.allSettled(moves.map((move) => this.#commitAlone(move)));
-        for (const result of alone)
-            if (result.status === "rejected")
-                throw result.reason;
+        for (const move of moves)
+            if (!left.includes(move) && !move.lease.lost)
+                confirm(move);
+        await finishAll(moves.filter((move) => left.includes(move)).map((move) => this.#commitAlone(move)));
+    }
+    /**
+     * Ends the leases that a refused transaction shows to be fenced, and returns false if there is none. The server names only
+     * the first, but a seek or a late claim can end hundreds. So after the second of several `refusals`, it looks them all up.
+     */
+    async endFencedLeases(sent, refusal, refusals) {
+        if (refusal.code === "unknown-consumer") {
+            for (const { lease } of sent)
+                this.#leases.refused(lease, refusal);
+            return true;
+        }
+        const blamed = sent[blamedCommit(refusal) ?? -1];
+        if (!blamed || refusal.code !== "consumer-fenced")
+            return false;
+        this.#leases.refused(blamed.lease, refusal);
+        if (refusals !== 2)
+            return true;
+        const positions = await this.#leases.positions(0, this.#of.stop).catch(() => []);
+        const generations = new Map(positions.map(({ partition, generation }) => [partition, generation]));
+        for (const { lease } of sent) {
+            const isReplaced = generations.has(lease.partition) && generations.get(lease.partition) !== lease.generation;
+            if (isReplaced)
+                this.#leases.refused(lease, new Error("a seek or a new claim has ended the lease"));
+        }
+        return true;
     }
     /** Stores records with their commits, all or nothing. Returns an error that a new claim would fix, and throws any other. */
     async transact(parts) {
@@ -49,7 +88,7 @@ class Commits {
             for (const record of records)
                 record.home = lease.partition;
         const [records, commits] = [parts.flatMap((part) => part.records), parts.map((part) => this.#describe(part))];
-        const answer = await this.#insist((signal) => this.#of.writer.transact(records, { deadline: Infinity, commits, signal }));
+        const answer = await this.#insist((signal) => this.#timed(() => this.#of.writer.transact(records, { deadline: Infinity, commits, signal })));
         if ((0, errors_js_1.isTooLargeAfterLoss)(answer) && (await this.#isUncommitted(parts)))
             throw Object.assign(answer, { outcome: "not-applied" });
         // A gateway remembers only a consumer's last transactions. This is its response to a retry of an older one, which a proxy
@@ -122,10 +161,8 @@ class Commits {
         }
     }
     async #renewAll(signal) {
-        const leases = this.#olderThan(1 / 6);
-        if (leases.length > 1 && (await this.#sendTogether(leases.map(renewal), signal)))
-            return;
-        await Promise.all(leases.map((lease) => this.#renew(lease, signal)));
+        const left = await this.#sendTogether(this.#olderThan(1 / 6).map(renewal), 0, signal).catch(() => []); // they are still due
+        await Promise.all(left.map(({ lease }) => this.#renew(lease, signal)));
     }
     async #renew(lease, signal) {
         try {
@@ -141,19 +178,56 @@ class Commits {
     #olderThan(share) {
         return [...this.#leases.held].filter((lease) => !lease.lost && performance.now() - lease.renewedAt > share * this.#of.claim.ttlMs);
     }
-    /** Tries once to commit several partitions. If that fails, only separate commits can tell which of them is to blame. */
-    async #sendTogether(moves, signal) {
+    /**
+     * Commits several partitions with each request. After a refusal, it sends them again without the commit that is to blame.
+     * Returns the moves that have to be sent alone. All others are committed, or their leases are lost.
+     */
+    async #sendTogether(moves, deadline, signal) {
+        const alone = [];
+        let unsent = moves;
+        let refusals = 0;
+        while (unsent.length > 1) {
+            const batch = unsent.slice(0, split_js_1.maxCommits);
+            const refusal = await this.#post(batch, deadline, signal);
+            if (!refusal)
+                unsent = unsent.slice(split_js_1.maxCommits);
+            else if (!(await this.endFencedLeases(batch, refusal, ++refusals))) {
+                const blamed = batch[blamedCommit(refusal) ?? -1];
+                if (!blamed || refusal.code === "unknown-topic")
+                    break;
+                alone.push(blamed);
+            }
+            unsent = unsent.filter((move) => !move.lease.lost && this.#leases.held.has(move.lease) && !alone.includes(move));
+        }
+        return [...alone, ...unsent];
+    }
+    /** Sends commits as one transaction, and retries it until the deadline. Returns the server's refusal, if any. */
+    async #post(moves, deadline, signal) {
         const body = JSON.stringify({ commits: moves.map((move) => this.#describe(move)) });
-        if ("error" in (await this.#of.server.attempt("POST", "/transactions", { member: "appends", deadline: 0, body, signal })))
-            return false;
+        try {
+            await this.#timed(() => this.#of.server.call("POST", "/transactions", { member: "appends", deadline, body, signal }));
+        }
+        catch (error) {
+            if (error instanceof errors_js_1.OncelogError && !error.retryable)
+                return error;
+            throw error;
+        }
         for (const { lease } of moves)
             this.#leases.renewed(lease);
-        return true;
+        return undefined;
+    }
+    /** Tells the claim policy how long a write took, if it succeeds. */
+    async #timed(write) {
+        const began = performance.now();
+        const answer = await write();
+        const now = performance.now();
+        this.#leases.policy.noteWrite(now, now - began);
+        return answer;
     }
     async #put(move, deadline, signal) {
         const { partition, nextOffset, generation, done, within, after } = this.#describe(move);
         const request = { member: "nextOffset", deadline, body: JSON.stringify({ nextOffset, done, generation, within, after }), signal };
-        await this.#of.server.call("PUT", `${this.#leases.url}/partitions/${partition}`, request);
+        await this.#timed(() => this.#of.server.call("PUT", `${this.#leases.url}/partitions/${partition}`, request));
         this.#leases.renewed(move.lease);
     }
     /** A commit adds its ranges, so it needs only those that the server has not confirmed. */

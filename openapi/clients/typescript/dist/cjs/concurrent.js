@@ -7,6 +7,7 @@ const bell_js_1 = require("./bell.js");
 const commits_js_1 = require("./commits.js");
 const leases_js_1 = require("./leases.js");
 const partition_js_1 = require("./partition.js");
+const policy_js_1 = require("./policy.js");
 const saver_js_1 = require("./saver.js");
 const turns_js_1 = require("./turns.js");
 /** Even a worker without a free place claims this often. Otherwise its first partition could keep all others waiting. */
@@ -40,7 +41,7 @@ class ConcurrentWorker {
     }
     async run() {
         const unlisten = (0, abort_js_1.onAbort)(this.of.stop, () => this.#bell.ring());
-        const reviews = setInterval(() => this.#review(), leases_js_1.busyMs);
+        const reviews = setInterval(() => this.#review(), policy_js_1.busyMs);
         await this.#claimOn().catch(this.of.fail);
         clearInterval(reviews);
         unlisten();
@@ -68,7 +69,9 @@ class ConcurrentWorker {
             call.ended.then(() => {
                 this.#free++;
                 this.#retrying -= retries;
-                this.#turns.noteCall(performance.now() - call.began);
+                const ms = performance.now() - call.began;
+                this.#turns.noteCall(ms);
+                this.leases.policy.noteConcurrentCall(ms);
                 this.offer();
             });
         }
@@ -91,17 +94,28 @@ class ConcurrentWorker {
         const wantsMore = () => [...this.#held.keys()].filter(({ idle, leaving }) => !idle && !leaving).length < this.#places;
         while (!stop.aborted) {
             const waitMs = this.#free > 0 ? leases_js_1.claimWaitMs : 0; // new work should rather go to a program that has a place for it
-            const gave = await this.leases.claim(claimRecords, waitMs).then((got) => got && this.#hold(got.lease, got.claim));
-            await this.#bell.until(() => stop.aborted || this.#free > 0 || (gave !== undefined && wantsMore()), claimEveryMs);
+            const claimed = await this.leases.claim(claimRecords, waitMs, this.#free);
+            for (const one of claimed)
+                this.#hold(one);
+            this.offer();
+            // Fast calls take all places for a moment. A claim in that moment would ask for too few partitions.
+            if (claimed.length > 1)
+                await this.#bell.until(() => stop.aborted || this.#free === this.#places, 1);
+            await this.#bell.until(() => stop.aborted || this.#free > 0 || (claimed.length > 0 && wantsMore()), claimEveryMs);
         }
     }
-    #hold(lease, claim) {
-        const oldCalls = [...this.#held.keys()].flatMap((other) => (other.lease.partition === lease.partition ? [...other.calls] : []));
-        const partition = new partition_js_1.Partition(this, lease, claim, oldCalls);
+    #hold(claimed) {
+        const earlier = [...this.#held.keys()].filter(({ lease }) => lease.partition === claimed.lease.partition);
+        const partition = new partition_js_1.Partition(this, claimed, earlier.flatMap(({ calls }) => [...calls]));
         const run = partition.run().catch(this.of.fail);
         this.#held.set(partition, run.then(() => void this.#held.delete(partition)));
-        this.offer();
-        return partition;
+    }
+    /** Tells whether a partition was claimed with others for a handler that has since turned too slow to get to it. */
+    #isSurplus({ lease, calls, window, unstartedSince = Infinity }, isBusy) {
+        // The next holder would count the attempts of a failing record from 1 again.
+        if (!lease.isShared || this.#free > 0 || calls.size > 0 || window.failing > 0)
+            return false;
+        return isBusy || performance.now() > unstartedSince + policy_js_1.busyMs;
     }
     /** Decides which partitions to give back. */
     #review() {
@@ -109,12 +123,14 @@ class ConcurrentWorker {
         const held = [...this.#held.keys()].filter(({ leaving }) => !leaving);
         if (held.some(({ window }) => window.length > 0))
             this.#lastRecordAt = now;
-        const isBusy = this.#free === 0 && now > this.#lastStartAt + leases_js_1.busyMs;
-        const kept = isBusy || now > this.#lastRecordAt + leases_js_1.keepMs ? 0 : leases_js_1.maxKept;
+        const isBusy = this.#free === 0 && now > this.#lastStartAt + policy_js_1.busyMs;
+        const kept = isBusy || now > this.#lastRecordAt + policy_js_1.keepMs || !this.leases.keepsIdle ? 0 : this.leases.policy.maxKept;
         for (const partition of held.filter(({ idle }) => idle).slice(kept))
             partition.leave();
         try {
             for (const partition of held) {
+                if (this.#isSurplus(partition, isBusy) || this.leases.blocksOthers(partition.lease))
+                    partition.leave();
                 this.#turns.review(partition, held);
                 partition.pages.dropOld();
                 partition.reportTrimmed();

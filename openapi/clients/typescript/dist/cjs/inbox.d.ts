@@ -1,5 +1,5 @@
 import type { Bell } from "./bell.js";
-import { type Lease, type Leases } from "./leases.js";
+import type { Lease, Leases } from "./leases.js";
 import { type Page } from "./pages.js";
 import type { Subscription } from "./subscription.js";
 export declare class Inbox {
@@ -9,7 +9,7 @@ export declare class Inbox {
     constructor(of: Subscription, leases: Leases, bell: Bell);
     get hasPages(): boolean;
     get isClaiming(): boolean;
-    /** Claims a partition. If that has only a few records and the worker keeps up, it goes on to claim more. */
+    /** Claims partitions. A worker that gets one at a time goes on to claim more, if that has only a few records and it keeps up. */
     claim(waitMs: number): Promise<void>;
     /**
      * Reads the pages again that have waited for so long that records may have been erased. If their partitions were given
@@ -25,4 +25,6 @@ export declare class Inbox {
     keep(lease: Lease, from: number): Promise<void>;
     /** Lets other workers have the partitions that this one is too busy for. */
     giveBackAll(): void;
+    /** Drops the idle partitions that the worker may no longer keep. */
+    reviewKept(): void;
 }

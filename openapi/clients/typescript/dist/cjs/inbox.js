@@ -1,8 +1,8 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Inbox = void 0;
-const leases_js_1 = require("./leases.js");
 const pages_js_1 = require("./pages.js");
+const policy_js_1 = require("./policy.js");
 /** Where writes are slow, claiming 16 partitions one after the other would take seconds. */
 const maxClaims = 4;
 class Inbox {
@@ -32,19 +32,17 @@ class Inbox {
     get isClaiming() {
         return this.#claims > 0;
     }
-    /** Claims a partition. If that has only a few records and the worker keeps up, it goes on to claim more. */
+    /** Claims partitions. A worker that gets one at a time goes on to claim more, if that has only a few records and it keeps up. */
     async claim(waitMs) {
-        const { limit } = this;
         this.#claims++;
-        const got = await this.#leases.claim(limit, waitMs).catch(this.#of.fail);
+        const claimed = (await this.#leases.claim(this.#claimLimit(), waitMs).catch(this.#of.fail)) ?? [];
         this.#claims--;
-        if (!got)
-            return this.#bell.ring();
-        const atEnd = got.claim.records.length < limit && !got.claim.done;
-        this.#add(got.lease, { ...(0, pages_js_1.pageOf)(got.lease, got.claim), atEnd });
-        if (!atEnd || !this.#keepsUp)
+        for (const { lease, claim, atEnd } of claimed)
+            this.#add(lease, { ...(0, pages_js_1.pageOf)(lease, claim), atEnd });
+        this.#bell.ring();
+        if (!claimed[0]?.atEnd || !this.#keepsUp || this.#leases.partitionsToClaim() > 1)
             return;
-        const wanted = Math.min(maxClaims, this.#maxKept - this.#leases.held.size);
+        const wanted = Math.min(maxClaims, this.#leases.policy.maxKept - this.#leases.held.size);
         // Parallel claims cannot list each other's leases in `keep`. If one waited through an outage, it could take over such a lease.
         while (this.#claims < wanted)
             void this.claim(0);
@@ -71,10 +69,12 @@ class Inbox {
     }
     /** Waits for the next records of a partition that has caught up, unless the worker keeps enough of those. */
     async keep(lease, from) {
-        if (!lease.cursor || this.#kept.size >= this.#maxKept)
+        if (!lease.cursor || this.#kept.size >= this.#leases.policy.maxKept)
+            return this.#leases.drop(lease);
+        this.#keepsUp = true;
+        if (!this.#mayKeep(lease))
             return this.#leases.drop(lease);
         const ended = new AbortController();
-        this.#keepsUp = true;
         this.#kept.set(lease, ended);
         lease.onLost = () => ended.abort();
         const page = await this.#awaitPage(lease, from, ended.signal).catch(() => { }); // the next claim shows what is wrong
@@ -87,14 +87,32 @@ class Inbox {
     /** Lets other workers have the partitions that this one is too busy for. */
     giveBackAll() {
         this.#keepsUp = false;
-        for (const ended of this.#kept.values())
-            ended.abort();
-        for (const lease of [...this.#kept.keys(), ...this.#pages.keys()])
-            this.#leases.giveBack(lease);
+        this.#dropKept(() => true);
+        for (const lease of this.#pages.keys())
+            this.#leases.drop(lease);
         this.#pages.clear();
+        this.#leases.releaseDropped();
     }
-    get #maxKept() {
-        return leases_js_1.maxKept / (this.#of.options.workers ?? 1);
+    /** Drops the idle partitions that the worker may no longer keep. */
+    reviewKept() {
+        this.#dropKept((lease) => !this.#mayKeep(lease));
+    }
+    #dropKept(shouldDrop) {
+        for (const [lease, ended] of this.#kept) {
+            if (!shouldDrop(lease))
+                continue;
+            ended.abort();
+            this.#leases.drop(lease);
+        }
+    }
+    /** A failed call lowers `limit`. While claims bring all records, that must not make the other partitions wait. */
+    #claimLimit() {
+        if (this.#leases.keepsIdle)
+            return this.limit;
+        return Math.max(this.limit, Math.min(this.#leases.partitionsToClaim(), this.#of.maxRecords));
+    }
+    #mayKeep(lease) {
+        return this.#leases.keepsIdle && !this.#leases.blocksOthers(lease);
     }
     #add(lease, page) {
         this.#lastPageAt = page.at;
@@ -104,9 +122,11 @@ class Inbox {
     /** Returns nothing if the topic is closed, or the worker has become idle. */
     async #awaitPage(lease, from, signal) {
         for (;;) {
-            const waitMs = Math.round(this.#lastPageAt + leases_js_1.keepMs - performance.now());
-            if (waitMs <= 0)
+            const waitMs = Math.round(this.#lastPageAt + policy_js_1.keepMs - performance.now());
+            if (waitMs <= 0) {
+                this.#dropKept(() => true); // all at once, so that one request releases them
                 return undefined;
+            }
             const page = await (0, pages_js_1.readPage)(this.#of, lease, { from, limit: this.limit, waitMs, deadline: 0, signal });
             if (page.nextOffset > from)
                 return page;

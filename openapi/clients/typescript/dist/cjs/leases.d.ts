@@ -1,16 +1,9 @@
+import { ClaimPolicy } from "./policy.js";
 import type { Progress } from "./ranges.js";
 import { type Schemas } from "./server.js";
 import type { Subscription } from "./subscription.js";
 /** Closing a topic wakes no claim, so this is how late a worker may learn of it. */
 export declare const claimWaitMs = 5000;
-/**
- * A worker keeps partitions that have caught up, and waits for their records by offset, because a claim would cost a write
- * to the disk or the bucket each time. It gives them back when it has had no record for so long, or has been busy for so long.
- */
-export declare const keepMs = 5000;
-export declare const busyMs = 250;
-/** Each kept partition needs a connection, and browsers open only six. */
-export declare const maxKept: number;
 /** For how many milliseconds a worker that stops waits for the answer to its last commit, and then to its releases. */
 export declare const lastRequestMs = 5000;
 /** A partition that a member holds. */
@@ -26,6 +19,8 @@ export declare class Lease {
     } | undefined;
     readonly member: string;
     readonly generation: number;
+    /** Its claim brought other leases too, which have the same member. */
+    readonly isShared: boolean;
     /**
      * An offset finished by the last transaction that stored results or dead letters. Every commit carries it, so that the server
      * fences the lease if a rollback has lost that transaction.
@@ -40,24 +35,35 @@ export declare class Lease {
     /** Why another worker has the partition, or may have it. */
     lost: Error | undefined;
     onLost: () => void;
-    constructor(member: string, claim: Schemas["ConsumerClaim"]);
+    constructor(member: string, claim: Schemas["ConsumerClaim"], isShared: boolean);
     lose(error: Error): void;
 }
-/** A claim gives back all that its member holds. So each partition of a worker has a member name of its own. */
+/** A partition that a claim has brought. */
+export interface Claimed {
+    lease: Lease;
+    claim: Schemas["ConsumerClaim"];
+    /** The claim seems to have brought all of its records. If not, the next read or claim brings the rest. */
+    atEnd: boolean;
+}
 export declare class Leases {
     #private;
     readonly held: Set<Lease>;
     readonly url: string;
+    readonly policy: ClaimPolicy;
     constructor(of: Subscription, name: string);
+    /** Tells whether partitions that have caught up are kept. An older server leases one at a time, so there it always pays. */
+    get keepsIdle(): boolean;
+    partitionsToClaim(freePlaces?: number): number;
+    /** Tells whether a lease keeps others from being released, because the server can only release its whole member. */
+    blocksOthers(lease: Lease): boolean;
     /** Gives back all partitions. No claim may be under way. */
     close(): Promise<void>;
-    /** Waits for a partition with records. Returns nothing if there is no new one in time, or the worker stops. */
-    claim(limit: number, waitMs: number): Promise<{
-        lease: Lease;
-        claim: Schemas["ConsumerClaim"];
-    } | undefined>;
+    /** Waits for partitions with records. Returns none if there is no new one in time, or the worker stops. */
+    claim(limit: number, waitMs: number, freePlaces?: number): Promise<Claimed[]>;
     /** Stops renewing a lease, and releases its partition. If it was lost with work `uncommitted`, says so. */
     giveBack(lease: Lease, uncommitted?: boolean): void;
+    /** Releases the partitions that were dropped, because no claim comes next. */
+    releaseDropped(): void;
     /** Like `giveBack`, but if a claim comes next, that one releases the partition, which saves a write. */
     drop(lease: Lease, uncommitted?: boolean): void;
     /** Tells whether two thirds of a lease have passed since its renewal. */

@@ -1,21 +1,19 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Leases = exports.Lease = exports.lastRequestMs = exports.maxKept = exports.busyMs = exports.keepMs = exports.claimWaitMs = void 0;
+exports.Leases = exports.Lease = exports.lastRequestMs = exports.claimWaitMs = void 0;
 // The partitions that a worker holds: how it claims them, keeps them, and gives them back.
 const abort_js_1 = require("./abort.js");
 const bell_js_1 = require("./bell.js");
+const members_js_1 = require("./members.js");
+const policy_js_1 = require("./policy.js");
 const process_js_1 = require("./process.js");
 const server_js_1 = require("./server.js");
 /** Closing a topic wakes no claim, so this is how late a worker may learn of it. */
 exports.claimWaitMs = 5_000;
-/**
- * A worker keeps partitions that have caught up, and waits for their records by offset, because a claim would cost a write
- * to the disk or the bucket each time. It gives them back when it has had no record for so long, or has been busy for so long.
- */
-exports.keepMs = 5_000;
-exports.busyMs = 250;
 /** Each kept partition needs a connection, and browsers open only six. */
-exports.maxKept = process_js_1.isProcess ? 64 : 2;
+const maxKeptByProgram = process_js_1.isProcess ? policy_js_1.fewPartitions : 2;
+/** Half of a claim's default `maxBytes`. A longer response may have had no room for the next record. */
+const nearlyFullChars = 512 << 10;
 /** For how many milliseconds a worker that stops waits for the answer to its last commit, and then to its releases. */
 exports.lastRequestMs = 5_000;
 /** A partition that a member holds. */
@@ -28,6 +26,8 @@ class Lease {
     cursor;
     member;
     generation;
+    /** Its claim brought other leases too, which have the same member. */
+    isShared;
     /**
      * An offset finished by the last transaction that stored results or dead letters. Every commit carries it, so that the server
      * fences the lease if a rollback has lost that transaction.
@@ -42,11 +42,12 @@ class Lease {
     /** Why another worker has the partition, or may have it. */
     lost;
     onLost = () => { };
-    constructor(member, claim) {
+    constructor(member, claim, isShared) {
         this.partition = claim.partition;
         this.cursor = claim.cursor ? { text: claim.cursor, offset: claim.nextOffset } : undefined;
         this.member = member;
         this.generation = claim.generation;
+        this.isShared = isShared;
         this.position = claim.records[0]?.offset ?? claim.nextOffset;
     }
     lose(error) {
@@ -55,42 +56,46 @@ class Lease {
     }
 }
 exports.Lease = Lease;
-/** A claim gives back all that its member holds. So each partition of a worker has a member name of its own. */
 class Leases {
     held = new Set();
     url;
+    policy;
     #of;
-    #name;
+    #members;
     #bell = new bell_js_1.Bell();
-    /** Members that may hold a partition which the worker no longer wants. */
-    #spare = new Set();
-    /** Members that are being released. A new claim under such a name could be ended by that release. */
-    #releasing = new Map();
-    /** Members whose claim is under way. */
-    #claiming = new Set();
     #from;
     /** The server may have leases under the worker's name that it does not know of: from an earlier run, or from before an outage. */
     #mayHaveStrays;
     #closed = new AbortController();
     constructor(of, name) {
         this.#of = of;
-        this.#name = name;
+        this.policy = new policy_js_1.ClaimPolicy(maxKeptByProgram, of.options.workers ?? 1);
+        this.#members = new members_js_1.Members(of, name, this.held, (fields) => this.#sendRelease(fields));
         this.url = (0, server_js_1.path)("topics", of.topic, "consumers", of.consumer);
         this.#from = of.claim.from;
         this.#mayHaveStrays = of.options.member !== undefined;
     }
+    /** Tells whether partitions that have caught up are kept. An older server leases one at a time, so there it always pays. */
+    get keepsIdle() {
+        return !this.#of.releasesByGeneration || this.policy.keepsIdlePartitions(performance.now());
+    }
+    partitionsToClaim(freePlaces = 1) {
+        return this.#of.releasesByGeneration ? this.policy.partitionsToClaim(performance.now(), freePlaces) : 1;
+    }
+    /** Tells whether a lease keeps others from being released, because the server can only release its whole member. */
+    blocksOthers(lease) {
+        return lease.isShared && !this.#of.releasesByGeneration;
+    }
     /** Gives back all partitions. No claim may be under way. */
     async close() {
         for (const lease of this.held)
-            this.giveBack(lease);
-        for (const member of this.#spare)
-            this.#release(member);
+            this.drop(lease);
         const timer = setTimeout(() => this.#closed.abort(), exports.lastRequestMs);
-        await Promise.all(this.#releasing.values());
+        await this.#members.close();
         clearTimeout(timer);
     }
-    /** Waits for a partition with records. Returns nothing if there is no new one in time, or the worker stops. */
-    async claim(limit, waitMs) {
+    /** Waits for partitions with records. Returns none if there is no new one in time, or the worker stops. */
+    async claim(limit, waitMs, freePlaces = 1) {
         const { stop } = this.#of;
         if (this.#mayHaveStrays)
             await this.#findStrays();
@@ -99,42 +104,50 @@ class Leases {
         await this.#bell.until(() => stop.aborted || ![...this.held].some((lease) => this.isOverdue(lease)));
         unlisten();
         if (stop.aborted)
-            return undefined;
-        const member = this.#freeMember();
-        this.#claiming.add(member);
+            return [];
+        const maxPartitions = Math.min(limit, this.partitionsToClaim(freePlaces));
+        const { member, release } = this.#members.beginClaim();
+        this.policy.noteClaimSent();
         try {
-            const claim = await this.#ask(member, limit, waitMs);
-            return claim && { lease: this.#hold(member, claim), claim };
+            const { claims, chars } = await this.#ask(member, release, { limit, maxPartitions, waitMs });
+            const leased = this.#hold(member, claims);
+            const isFull = this.#isFull(claims, limit, chars);
+            return leased.map(({ lease, claim }) => ({ lease, claim, atEnd: !isFull && !claim.done }));
         }
         catch (error) {
-            this.#spare.add(member); // the server may have given it a partition all the same
-            if (stop.aborted)
-                return undefined;
-            throw error;
+            this.#members.releaseName(member); // the server may have given it partitions all the same
+            if (release.length > 0 && (0, members_js_1.refusesReleaseField)(error))
+                this.#of.releasesByGeneration = false;
+            else if (!stop.aborted)
+                throw error;
+            return [];
         }
         finally {
-            this.#claiming.delete(member);
+            this.#members.endClaim(member);
             this.#bell.ring();
         }
     }
     /** Stops renewing a lease, and releases its partition. If it was lost with work `uncommitted`, says so. */
     giveBack(lease, uncommitted = false) {
         this.drop(lease, uncommitted);
-        if (this.#spare.has(lease.member))
-            this.#release(lease.member);
+        this.releaseDropped();
+    }
+    /** Releases the partitions that were dropped, because no claim comes next. */
+    releaseDropped() {
+        this.#members.flush();
     }
     /** Like `giveBack`, but if a claim comes next, that one releases the partition, which saves a write. */
     drop(lease, uncommitted = false) {
         if (!this.held.delete(lease))
             return;
-        if (this.#claiming.size > 0)
-            this.#release(lease.member);
-        else
-            this.#spare.add(lease.member);
+        this.#members.releaseLeases([lease]);
         this.#bell.ring();
-        if (lease.lost)
-            this.#mayHaveStrays = true; // a rollback also brings back leases that were released
-        if (lease.lost && uncommitted)
+        if (!lease.lost)
+            return;
+        // A late copy of its claim may have got new leases, and a rollback brings back leases that were released.
+        this.#members.releaseName(lease.member);
+        this.#mayHaveStrays = true;
+        if (uncommitted)
             this.#of.onLeaseLost(lease.partition, lease.lost);
     }
     /** Tells whether two thirds of a lease have passed since its renewal. */
@@ -159,40 +172,31 @@ class Leases {
     async positions(deadline, signal) {
         return (await this.#of.server.call("GET", this.url, { member: "partitions", deadline, signal })).partitions;
     }
-    #membersInUse() {
-        return new Set([...Array.from(this.held, ({ member }) => member), ...this.#releasing.keys(), ...this.#claiming]);
-    }
-    /** Returns the name for the next claim, which releases what it holds. All other spare members are released here. */
-    #freeMember() {
-        const taken = this.#membersInUse();
-        let n = 0;
-        while (taken.has(`${this.#name}.${n}`))
-            n++;
-        const [member = `${this.#name}.${n}`] = this.#spare;
-        this.#spare.delete(member);
-        for (const other of this.#spare)
-            this.#release(other);
-        return member;
-    }
-    async #ask(member, limit, waitMs) {
+    async #ask(member, release, { waitMs, ...limits }) {
         const { server, claim, stop, halt } = this.#of;
         // If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
         // moved, so only the first claim may count from there.
         const fromEnd = this.#from === "latest" || this.#from.startsWith("-");
         const later = fromEnd ? new Date().toISOString() : this.#from;
         const url = `${this.url}/claim`;
-        const settings = { ...claim, from: this.#from, member, limit };
+        const settings = { ...claim, from: this.#from, member, ...limits, ...(release.length > 0 ? { release: (0, members_js_1.generationsOf)(release) } : {}) };
         const keep = () => this.#generationsToKeep();
+        let chars = 0;
         const request = (waitMs) => ({
             member: "claims",
             deadline: Infinity,
             signal: stop,
+            onResponseText(text) {
+                chars = text.length;
+            },
             // Each retry builds the body again, because a parallel claim may have added a lease since the last attempt.
             get body() {
                 return JSON.stringify({ ...settings, waitMs, keep: keep() });
             },
         });
         const first = await server.attempt("POST", url, request(fromEnd ? 0 : waitMs));
+        if ("error" in first)
+            this.#members.releaseLeases(release); // they must not depend on a claim that may keep failing
         // A retry does not wait for records, because those may be in partitions that the worker could not release during the outage.
         const { claims, finished } = await server.call("POST", url, request(0), first);
         if ("error" in first)
@@ -200,46 +204,50 @@ class Leases {
         this.#from = later;
         if (finished)
             halt();
-        return claims[0];
+        return { claims, chars };
+    }
+    /** Tells whether a response may have left out records. It does not say in which partitions. */
+    #isFull(claims, limit, chars) {
+        if (claims.reduce((sum, { records }) => sum + records.length, 0) >= limit)
+            return true;
+        // A kept partition's next read shows whether it has more. Otherwise each large record would cost a claim.
+        const isReadNext = claims.length === 1 && this.keepsIdle;
+        return chars >= nearlyFullChars && !isReadNext;
     }
     /** Returns a claim's `keep`. A lease can expire while the claim is in flight, and claiming it again would repeat its uncommitted calls. */
     #generationsToKeep() {
-        return this.#of.takesPositions ? [...this.held].filter(({ lost }) => !lost).map(({ generation }) => generation) : undefined;
+        return this.#of.takesPositions ? (0, members_js_1.generationsOf)([...this.held].filter(({ lost }) => !lost)) : undefined;
     }
-    /** Starts the lease of a claim. An earlier lease of that partition ends, because a seek may have moved it. */
-    #hold(member, claim) {
-        const old = [...this.held].find(({ partition, lost }) => partition === claim.partition && !lost);
-        old?.lose(new Error("a seek or a new claim has ended the lease"));
-        const lease = new Lease(member, claim);
-        this.held.add(lease);
-        if (claim.trimmed > 0)
-            this.#of.onTrimmed(claim.partition, claim.trimmed);
-        return lease;
+    /** Starts the leases of a claim. Earlier leases of those partitions end, because a seek may have moved them. */
+    #hold(member, claims) {
+        const partitions = new Set(claims.map(({ partition }) => partition));
+        const others = [...this.held].filter(({ lost }) => !lost);
+        const replaced = others.filter(({ partition }) => partitions.has(partition));
+        for (const old of replaced)
+            old.lose(new Error("a seek or a new claim has ended the lease"));
+        this.policy.noteClaimed(performance.now(), [...partitions], others.length - replaced.length + claims.length);
+        return claims.map((claim) => {
+            const lease = new Lease(member, claim, claims.length > 1);
+            this.held.add(lease);
+            if (claim.trimmed > 0)
+                this.#of.onTrimmed(claim.partition, claim.trimmed);
+            return { lease, claim };
+        });
     }
-    /** Finds the members that hold partitions unknown to the worker. Otherwise those would wait until their leases run out. */
     async #findStrays() {
         this.#mayHaveStrays = false;
         const positions = await this.positions(Infinity, this.#of.stop).catch(() => []); // the claim says what is wrong
-        const inUse = this.#membersInUse();
-        for (const { holder } of positions) {
-            if (holder?.match(/^(.*)\.\d+$/)?.[1] === this.#name && !inUse.has(holder))
-                this.#spare.add(holder);
-        }
+        this.#members.releaseStrays(positions);
     }
-    /** Gives back what a member holds, in the background. If that fails, it is tried again with the next claim. */
-    #release(member) {
+    /** A release is a claim, which creates a missing consumer. So it needs `from` too. */
+    async #sendRelease(fields) {
         const { server, claim, halt } = this.#of;
-        const body = JSON.stringify({ member, maxPartitions: 0, from: this.#from, untilClosed: claim.untilClosed });
+        const body = JSON.stringify({ ...fields, maxPartitions: 0, from: this.#from, untilClosed: claim.untilClosed });
         const request = { member: "claims", deadline: 0, body, signal: this.#closed.signal };
-        const released = server.attempt("POST", `${this.url}/claim`, request).then((attempt) => {
-            this.#releasing.delete(member);
-            if ("error" in attempt)
-                this.#spare.add(member);
-            else if (attempt.answer.finished)
-                halt(); // the claim that waits would learn that seconds later
-        });
-        this.#spare.delete(member);
-        this.#releasing.set(member, released);
+        const attempt = await server.attempt("POST", `${this.url}/claim`, request);
+        if ("answer" in attempt && attempt.answer.finished)
+            halt(); // the claim that waits would learn that seconds later
+        return attempt;
     }
 }
 exports.Leases = Leases;

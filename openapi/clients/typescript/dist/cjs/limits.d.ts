@@ -3,6 +3,7 @@ export interface Limits {
     closesTopics: boolean;
     commitsWithin: boolean;
     takesPositions: boolean;
+    releasesByGeneration: boolean;
     maxDoneRanges: number | undefined;
     isStream(topic: string): boolean;
     /** Throws "unsupported" unless the server has the capability that a feature needs. */

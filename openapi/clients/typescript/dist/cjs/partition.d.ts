@@ -1,7 +1,6 @@
-import { type Lease, type Leases } from "./leases.js";
+import { type Claimed, type Lease, type Leases } from "./leases.js";
 import { Pages } from "./pages.js";
 import type { Saved, Saver } from "./saver.js";
-import { type Schemas } from "./server.js";
 import type { Subscription } from "./subscription.js";
 import { Window } from "./window.js";
 /** What a partition needs from the worker that holds it. */
@@ -28,11 +27,13 @@ export declare class Partition implements Saved {
     readonly window: Window;
     readonly pages: Pages;
     readonly calls: Set<Call>;
+    /** When it was claimed, until its first call begins. */
+    unstartedSince: number | undefined;
     unsaved: number;
     savedAt: number;
     /** It starts nothing more, and is given back when its calls have ended. */
     draining: boolean;
-    constructor(holder: Holder, lease: Lease, claim: Schemas["ConsumerClaim"], oldCalls: Call[]);
+    constructor(holder: Holder, { lease, claim, atEnd }: Claimed, oldCalls: Call[]);
     get leaving(): boolean;
     /** It has no open record, and none to read. */
     get idle(): boolean;

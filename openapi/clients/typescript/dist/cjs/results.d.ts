@@ -1,7 +1,8 @@
-import type { Commits } from "./commits.js";
+import { type Commits } from "./commits.js";
 import type { Lease } from "./leases.js";
 import type { Page } from "./pages.js";
 import type { Outgoing } from "./record.js";
+import type { Subscription } from "./subscription.js";
 /** A page on its way through a round. Its records are removed as they are committed. */
 export interface Turn {
     lease: Lease;
@@ -16,9 +17,9 @@ export interface Turn {
     failures: number;
 }
 /**
- * Commits a round with one request, or in parts if the server refuses the whole. If it refuses the results of a single
- * record, that is a failed attempt where dead letters are kept. Otherwise no retry could help, and the refusal is thrown.
+ * Commits a round with as few requests as the server's limits allow. If it refuses the results of a single record, that is
+ * a failed attempt where dead letters are kept. Otherwise no retry could help, and the refusal is thrown.
  */
-export declare function commitRound(commits: Commits, round: Turn[], keepsLetters: boolean): Promise<void>;
+export declare function commitRound(of: Subscription, commits: Commits, round: Turn[]): Promise<void>;
 /** Commits the first `count` records of a turn. It throws the refusal of a single record, which is then the first. */
 export declare function commitInHalves(commits: Commits, turn: Turn, count: number): Promise<void>;

@@ -12,11 +12,9 @@ const failures_js_1 = require("./failures.js");
 const inbox_js_1 = require("./inbox.js");
 const leases_js_1 = require("./leases.js");
 const pages_js_1 = require("./pages.js");
-const record_js_1 = require("./record.js");
+const policy_js_1 = require("./policy.js");
 const results_js_1 = require("./results.js");
-/** A round ends after so much time, or so many results. Then its work is committed, and other partitions get their turn. */
-const roundMs = 1_000;
-const roundChars = 256 << 10;
+const round_js_1 = require("./round.js");
 class SerialWorker {
     #of;
     #leases;
@@ -42,13 +40,14 @@ class SerialWorker {
     }
     async #workOn() {
         while (!this.#of.stop.aborted) {
+            this.#dropUnwanted();
             await this.#awaitWork();
             await this.#inbox.refresh();
             await this.#round(() => {
                 const next = this.#inbox.take();
                 return next && { ...next, results: [], failures: 0 };
             });
-            const end = performance.now() + roundMs;
+            const end = performance.now() + round_js_1.roundMs;
             for (const [turn, retryAt] of [...this.#failing]) {
                 if (turn.lease.lost || retryAt <= performance.now())
                     await this.#retry(turn);
@@ -57,9 +56,21 @@ class SerialWorker {
             }
         }
     }
+    #dropUnwanted() {
+        this.#inbox.reviewKept();
+        for (const turn of this.#failing.keys()) {
+            if (!this.#leases.blocksOthers(turn.lease))
+                continue;
+            this.#failing.delete(turn);
+            this.#leases.drop(turn.lease);
+        }
+    }
     /** Makes sure that a claim is under way, and waits for a page, the end of the claim, or the time of the next retry. */
     async #awaitWork() {
         const inbox = this.#inbox;
+        // One claim can bring the pages for several rounds. A claim before each round would then make them pile up.
+        if (inbox.hasPages && !this.#leases.keepsIdle)
+            return this.#leases.releaseDropped();
         const hasNews = () => this.#of.stop.aborted || inbox.hasPages || !inbox.isClaiming;
         const msToRetry = Math.max(0, Math.min(...this.#failing.values()) - performance.now());
         if (inbox.isClaiming)
@@ -82,12 +93,23 @@ class SerialWorker {
     /** Handles the pages that `next` returns, and commits them. */
     async #round(next) {
         const began = performance.now();
-        const busy = setInterval(() => this.#inbox.giveBackAll(), leases_js_1.busyMs);
-        const turns = await this.#handle(next).finally(() => clearInterval(busy));
-        const quick = performance.now() - began < leases_js_1.busyMs;
+        const round = new round_js_1.Round(this.#of, this.#leases.policy, this.#inbox, (finished, current) => this.#commitDuringSlowCall(finished, current));
+        const busy = setInterval(() => this.#inbox.giveBackAll(), policy_js_1.busyMs);
+        const turns = await round.run(next).finally(() => clearInterval(busy));
+        const quick = performance.now() - began < policy_js_1.busyMs;
         if (!quick)
             this.#inbox.giveBackAll(); // a handler that never awaits has kept the timer from doing so
-        await (0, results_js_1.commitRound)(this.#commits, turns, this.#of.options.deadLetterTopic !== undefined);
+        await (0, results_js_1.commitRound)(this.#of, this.#commits, turns);
+        await this.#keepOrDrop(turns, quick);
+    }
+    /** The call may never end, so the partitions that came before it in the round must not wait for it. */
+    async #commitDuringSlowCall(finished, current) {
+        await (0, results_js_1.commitRound)(this.#of, this.#commits, [...finished, current]);
+        await this.#keepOrDrop(finished, false);
+        this.#leases.releaseDropped();
+    }
+    /** Decides what becomes of the partitions of turns that have been committed. */
+    async #keepOrDrop(turns, quick) {
         for (const turn of turns) {
             const { lease, page, failure } = turn;
             const hasCaughtUp = page.records.length === 0 && page.atEnd && !page.closed;
@@ -100,37 +122,6 @@ class SerialWorker {
             else
                 this.#leases.drop(lease);
         }
-    }
-    async #handle(next) {
-        const { handle, stop, options, maxRecords } = this.#of;
-        const end = performance.now() + roundMs;
-        const turns = [];
-        let [count, chars] = [0, 0];
-        const isFull = () => count >= maxRecords || chars > roundChars || performance.now() > end;
-        const isOver = () => stop.aborted || (count > 0 && isFull());
-        for (let turn = next(); turn; turn = isOver() ? undefined : next()) {
-            const { lease, page, results } = turn;
-            turns.push(turn);
-            for (const record of page.records) {
-                if (lease.lost || isOver())
-                    break;
-                try {
-                    const sent = await handle((0, record_js_1.decode)(lease.partition, record, options.raw));
-                    for (const { json } of sent)
-                        chars += json.length;
-                    results.push(sent);
-                    count++;
-                }
-                catch (error) {
-                    turn.failure = { error };
-                    break;
-                }
-            }
-            // A slow handler should not fetch records that it will not get to.
-            const managed = results.length === page.records.length ? this.#inbox.limit : Math.max(count, 1);
-            this.#inbox.limit = Math.min(maxRecords, 2 * managed);
-        }
-        return turns;
     }
     /** Counts a failure of a turn's first record. */
     async #retryLaterOrGiveUp({ lease, page, failures }, error) {

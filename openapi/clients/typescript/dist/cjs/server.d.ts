@@ -35,6 +35,8 @@ export interface Request {
     waitMs?: number;
     /** The caller has another way, so a request beyond a quota is not retried. */
     optional?: boolean;
+    /** Gets each response's body before it is parsed. */
+    onResponseText?: (text: string) => void;
 }
 /** What has become of one request. */
 export type Attempt<T> = {

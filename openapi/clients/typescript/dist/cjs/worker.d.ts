@@ -1,11 +1,5 @@
-import { type Server } from "./server.js";
-import type { Handle, WorkOptions } from "./subscription.js";
-import type { Writer } from "./transaction.js";
+import type { Handle, Subscription, WorkOptions } from "./subscription.js";
 /** Runs workers until they are stopped, have done all of a closed topic, or something fails for good. */
-export declare function runWorkers(target: {
-    server: Server;
-    writer: Writer;
-    topic: string;
-    consumer: string;
+export declare function runWorkers(target: Pick<Subscription, "server" | "writer" | "topics" | "topic" | "consumer"> & {
     transforms: boolean;
 }, handle: Handle, options: WorkOptions): Promise<void>;

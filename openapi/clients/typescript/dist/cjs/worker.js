@@ -80,6 +80,7 @@ async function prepare(of, transforms) {
         if (limits.closesTopics)
             claim.untilClosed = true;
         of.takesPositions = limits.takesPositions;
+        of.releasesByGeneration = limits.releasesByGeneration;
         of.commitsWithin = limits.commitsWithin;
         of.maxDoneRanges = limits.maxDoneRanges;
         await warnOfIdleWorkers(of, transforms);
