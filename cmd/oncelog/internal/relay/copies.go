@@ -38,7 +38,9 @@ func (r *relay) checkCopyIsEmpty(ctx context.Context, h *history, source probeRe
 }
 
 // adviseStartInCopy says how to go on after the records that both servers have.
-func (r *relay) adviseStartInCopy(ctx context.Context, h *history, source probeResult, target *openapi.Partition) string {
+func (r *relay) adviseStartInCopy(
+	ctx context.Context, h *history, source probeResult, target *openapi.Partition,
+) string {
 	if target.NextOffset < source.earliest {
 		return r.newDeletedError(h, target.NextOffset, source.earliest).Error()
 	}

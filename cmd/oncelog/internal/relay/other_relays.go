@@ -31,7 +31,7 @@ func (s *session) checkNoLoop(ctx context.Context, to *openapi.Topic, partitions
 
 	switch {
 	case reverse != nil:
-		return s.newLoopError(ctx, reverse)
+		return s.explainLoop(ctx, reverse)
 	case err != nil && ctx.Err() == nil:
 		s.warnOnce("loop", to.Name, "cannot check whether another relay appends topic %s in the opposite direction, "+
 			"which would multiply its records; that check needs %s: %v", to.Name, needs, err)
@@ -39,15 +39,20 @@ func (s *session) checkNoLoop(ctx context.Context, to *openapi.Topic, partitions
 	return ctx.Err()
 }
 
-// newLoopError returns an error with the commands that reverse the direction. The seeks come first, because once the
-// other relay's name is deleted, nothing keeps this one from sending its records back.
-func (s *session) newLoopError(ctx context.Context, reverse *topicWriter) error {
-	commands := append(s.seeksPast(ctx, reverse), advice.Command("producers delete", "--url "+s.From, reverse.name))
+// explainLoop logs the commands that reverse the direction, and returns the error that stops the relay. The seeks come
+// first, because once the other relay's name is deleted, nothing keeps this one from sending its records back.
+func (s *session) explainLoop(ctx context.Context, reverse *topicWriter) error {
+	s.loopAdvice.Do(func() {
+		for _, seek := range s.seeksPast(ctx, reverse) {
+			s.logf("to skip everything up to the last record of the relay %s, run: %s", reverse.name, seek)
+		}
+		s.logf("after the seeks, run: %s", advice.Command("producers delete", "--url "+s.From, reverse.name))
+	})
+
 	return fmt.Errorf("the relay %s appends topic %s from %s to %s, so relaying it back would multiply its "+
 		"records without end; check the order of the URLs, or give each direction its own topic; "+
-		"if that relay is already stopped permanently, these commands skip everything up to its last records, "+
-		"and you can then start this one with --from-consumer:\n  run: %s",
-		reverse.name, reverse.topic, s.To, s.From, strings.Join(commands, "\n  run: "))
+		"only if that relay is already stopped permanently, run the commands above, and add --from-consumer",
+		reverse.name, reverse.topic, s.To, s.From)
 }
 
 // seeksPast returns the commands that move the consumer past a producer's records in all relayed topics. A seek to the
@@ -125,7 +130,9 @@ func (s *session) findReverseRelayByConsumer(ctx context.Context, to *openapi.To
 }
 
 // listRelayNames returns the names of the relays that have a consumer in a topic.
-func listRelayNames(ctx context.Context, side *server, client *producer.Client, topic string) (names []string, err error) {
+func listRelayNames(
+	ctx context.Context, side *server, client *producer.Client, topic string,
+) (names []string, err error) {
 	var consumers []openapi.ConsumerSummary
 	err = side.retryOptional(ctx, func() (err error) {
 		consumers, err = inventory.Consumers(ctx, client, topic)
