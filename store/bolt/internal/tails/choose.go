@@ -67,15 +67,19 @@ func (l *Log) Plan(r Request) *Plan {
 		p.sweep(r.Sweep)
 	case r.StoreIsFull:
 		p.sweep(l.oldestObsoleteRows())
-	case r.IgnoreBudget:
-	case r.StoreIsNearlyFull || l.IsMostlyObsolete() || l.used.disk > l.limits.Budget:
-		p.sweepMostlyObsoletePages()
 	}
 
 	if r.Partitions <= l.limits.FewPartitions {
 		p.flushAll()
 	} else {
 		p.flushLargeTails(r.PostponeFlushes)
+	}
+
+	needsSweep := r.StoreIsNearlyFull || l.IsMostlyObsolete() || l.used.disk > l.limits.Budget
+	if needsSweep && len(p.plan.swept)+len(r.Sweep) == 0 && !r.IgnoreBudget {
+		// Under an even load, the flushes above free the start of the bucket, and no page has to be rewritten.
+		p.releaseOldestRows(neverFlush)
+		p.sweepMostlyObsoletePages()
 	}
 
 	switch {
@@ -210,7 +214,7 @@ func (p *planner) releaseOldestRows(tryFlush func(uid uint64) bool) {
 		if r.IsPinned() || p.sweeping[p.oldestRow] {
 			continue
 		}
-		if !r.IsObsolete() && !p.flushing[r.UID] && !tryFlush(r.UID) {
+		if !p.canDelete(r) && !tryFlush(r.UID) {
 			return
 		}
 
@@ -218,6 +222,9 @@ func (p *planner) releaseOldestRows(tryFlush func(uid uint64) bool) {
 		p.deletionBytesLeft -= int64(r.bytes)
 	}
 }
+
+// canDelete reports whether a row is obsolete once the flushes planned so far are written.
+func (p *planner) canDelete(r *Row) bool { return r.IsObsolete() || p.flushing[r.UID] }
 
 func (p *planner) delete(index int) deletion {
 	r := &p.log.rows[index]

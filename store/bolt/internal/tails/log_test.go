@@ -203,6 +203,21 @@ func TestUnaskedSweepSparesPagesThatAreMostlyNeeded(t *testing.T) {
 	}
 }
 
+// Otherwise the records would count twice against the store's limit until the next checkpoint.
+func TestNearlyFullStoreSweepsATailTogetherWithItsFlush(t *testing.T) {
+	t.Parallel()
+	s := newTestStore(t, Limits{Budget: maxBudget})
+	s.append(1, 10)
+	for range 2 {
+		s.append(2, 40<<10)
+		s.finish(s.plan(Request{StoreIsNearlyFull: true}))
+	}
+
+	if st := s.load().Stats(); st.Rows != 1 {
+		t.Errorf("the log is %+v, want only the quiet partition's row", st)
+	}
+}
+
 func TestBudgetIsAnEighthOfTheLowerLimit(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ memory, store, want int64 }{

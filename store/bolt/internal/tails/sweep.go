@@ -41,14 +41,14 @@ func (p *planner) sweepMostlyObsoletePages() {
 
 	for end := p.oldestRow; end < len(rows) && rewrittenPages < maxSweptPages && p.deletionBytesLeft > 0; {
 		start := end
-		count, obsoleteBytes, neededBytes := measureFirstPage(rows[start:])
+		count, obsoleteBytes, neededBytes := p.measureFirstPage(rows[start:])
 		end += count
 		if obsoleteBytes <= neededBytes {
 			continue
 		}
 
 		for i := start; i < end; i++ {
-			if rows[i].IsObsolete() {
+			if p.canDelete(&rows[i]) {
 				p.sweepRow(i)
 			}
 		}
@@ -63,10 +63,10 @@ func (p *planner) sweepMostlyObsoletePages() {
 }
 
 // measureFirstPage counts the rows that share a page with the first. As in the budget, pinned ones have no size.
-func measureFirstPage(rows []Row) (count int, obsoleteBytes, neededBytes int64) {
+func (p *planner) measureFirstPage(rows []Row) (count int, obsoleteBytes, neededBytes int64) {
 	for ; count < len(rows) && rows[count].page == rows[0].page; count++ {
 		switch r := &rows[count]; {
-		case r.IsObsolete():
+		case p.canDelete(r):
 			obsoleteBytes += int64(r.bytes)
 		case !r.IsPinned():
 			neededBytes += int64(r.bytes)
