@@ -52,7 +52,20 @@ func transformer() {
 // the server are killed. Each line must be there once, in the order of its partition.
 func TestExactlyOnceFromEndToEnd(t *testing.T) {
 	t.Parallel()
-	const workers, partitions = 3, 5
+	transformThroughKills(t, 5)
+}
+
+// manyWorkerPartitions is more partitions than a worker keeps, so it claims, commits and releases many at a time.
+const manyWorkerPartitions = 256
+
+func TestExactlyOnceWithManyPartitions(t *testing.T) {
+	t.Parallel()
+	transformThroughKills(t, manyWorkerPartitions)
+}
+
+func transformThroughKills(t *testing.T, partitions int) {
+	t.Helper()
+	const workers = 3
 	r := rand.New(rand.NewPCG(randomSeed(t), 0))
 	g := newServerProcess(t)
 	g.createTopic("lines", partitions, openapi.TopicConfig{})

@@ -15,9 +15,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/consumer"
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // concurrentWorker is the main function of a program that appends the key and value of each record to a file, until it
@@ -49,15 +51,24 @@ func TestKafkaConcurrentWorkers(t *testing.T) {
 	k := testCluster(t)
 	g := k.startGateway()
 	k.createTopics(g, 2, "mails")
-	runWorkersThroughKills(t, g, "mails")
+	runWorkersThroughKills(t, g, "mails", 2)
 }
 
-// concurrentWorkerPair is two worker processes that consume a topic with two partitions. A record's value is its index among the
+func TestConcurrentWorkersWithManyPartitions(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("mails", manyWorkerPartitions, openapi.TopicConfig{})
+	runWorkersThroughKills(t, g, "mails", manyWorkerPartitions)
+}
+
+// concurrentWorkerPair is two worker processes that consume a topic. A record's value is its index among the
 // records with its key.
 type concurrentWorkerPair struct {
 	t           *testing.T
 	g           *serverProcess
 	topic, file string
+	partitions  int
 	programs    [2]*exec.Cmd
 	random      *rand.Rand
 	sent        map[string]int // by key
@@ -65,10 +76,10 @@ type concurrentWorkerPair struct {
 }
 
 // runWorkersThroughKills stops each program, and then kills each and the server, always in the middle of a backlog.
-func runWorkersThroughKills(t *testing.T, g *serverProcess, topic string) {
+func runWorkersThroughKills(t *testing.T, g *serverProcess, topic string, partitions int) {
 	t.Helper()
 	s := &concurrentWorkerPair{
-		t: t, g: g, topic: topic, file: filepath.Join(t.TempDir(), "handled"),
+		t: t, g: g, topic: topic, partitions: partitions, file: filepath.Join(t.TempDir(), "handled"),
 		random: rand.New(rand.NewPCG(randomSeed(t), 0)), sent: map[string]int{},
 	}
 	if err := os.WriteFile(s.file, nil, 0o600); err != nil {
@@ -126,8 +137,8 @@ func (s *concurrentWorkerPair) end(i int, by os.Signal) {
 // feed appends a backlog, and returns when the programs have begun with it.
 func (s *concurrentWorkerPair) feed() {
 	before := s.total
-	for partition := range 2 {
-		records := make([]batch.Record, 200)
+	for partition := range s.partitions {
+		records := make([]batch.Record, max(400/s.partitions, 4))
 		for i := range records {
 			key := fmt.Sprint(partition, "-", s.random.IntN(1+s.random.IntN(80)))
 			records[i] = textRecord(strconv.Itoa(s.sent[key]))

@@ -3,6 +3,7 @@ package endtoend
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"net"
 	"net/http"
@@ -43,10 +44,9 @@ func dialWithFailover(gateways []*serverProcess) func(context.Context, string, s
 	}
 }
 
-const (
-	stormPartitions = 6
-	stormSenders    = 2
-)
+const stormSenders = 2
+
+var stormPartitions = flag.Int("storm.partitions", 6, "partitions of TestKafkaStormOfTransactions")
 
 // A transactionStorm has named producers that fill the topic "input", and workers of one consumer that copy it to the
 // topic "output" in transactions. Each request goes to either gateway, and some responses are lost.
@@ -72,10 +72,10 @@ func (s *transactionStorm) newProducer(options ...producer.Option) *producer.Pro
 func (s *transactionStorm) send(stop context.Context, p *producer.Producer, sender int) error {
 	ctx := s.t.Context()
 	for stop.Err() == nil {
-		for range 40 * stormPartitions {
+		for range 240 {
 			n := s.sent[sender]
 			value := fmt.Appendf(nil, "%d %d", sender, n)
-			p.Send(ctx, producer.Record{Topic: "input", Partition: new(n % stormPartitions), Value: value})
+			p.Send(ctx, producer.Record{Topic: "input", Partition: new(n % *stormPartitions), Value: value})
 			s.sent[sender]++
 			time.Sleep(time.Millisecond) // so that a partition has several batches in flight
 		}
@@ -127,14 +127,14 @@ func (s *transactionStorm) checkTopic(k *cluster, topic string) {
 
 	ctx, cancel := context.WithTimeout(s.t.Context(), 3*time.Minute)
 	defer cancel()
-	var read [stormSenders][stormPartitions]int
+	read := make([][stormSenders]int, *stormPartitions)
 	missing := s.sent[0] + s.sent[1]
 
 	for ctx.Err() == nil {
 		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 			sender := int(r.Value[0] - '0')
-			count := &read[sender][r.Partition]
-			if want := fmt.Sprint(sender, *count*stormPartitions+int(r.Partition)); string(r.Value) != want {
+			count := &read[r.Partition][sender]
+			if want := fmt.Sprint(sender, *count*len(read)+int(r.Partition)); string(r.Value) != want {
 				s.t.Fatalf("%s/%d has %q at offset %d, want %q", topic, r.Partition, r.Value, r.Offset, want)
 			}
 
@@ -153,7 +153,7 @@ func (s *transactionStorm) checkTopic(k *cluster, topic string) {
 func TestKafkaStormOfTransactions(t *testing.T) {
 	k := testCluster(t)
 	gateways := k.stormGateways()
-	k.createTopics(gateways[0], stormPartitions, "input", "output")
+	k.createTopics(gateways[0], *stormPartitions, "input", "output")
 	transport := &http.Transport{MaxIdleConnsPerHost: 100, DialContext: dialWithFailover(gateways)}
 	defer transport.CloseIdleConnections()
 	storm := &transactionStorm{t: t, url: gateways[0].url, transport: &randomGatewayTransport{gateways, transport}}

@@ -27,7 +27,9 @@ func (w *world) workWithSlowWrites(rng random) {
 		w.sendGood(2*w.Partitions, 10)
 		time.Sleep(rng.upTo(w.Lease))
 	}
-	w.await(recoveryTime+40*max(delay, pushDelay), "of slow writes", w.workLeft)
+
+	writes := time.Duration(10 * max(w.Partitions, 4)) // a slow handler takes one partition after the other
+	w.await(recoveryTime+writes*max(delay, pushDelay), "of slow writes", w.workLeft)
 }
 
 // workOnSlowLink expects the producer to store all records over a link on which one batch takes a third of the request
@@ -43,7 +45,10 @@ func (w *world) workOnSlowLink(random) {
 
 	batchBytes, batchTime := min(w.BatchBytes, sizeLimit), w.RequestTimeout/3
 	w.inject(fault{kind: slowLink, place: atProducer, rate: int(float64(batchBytes) / batchTime.Seconds())}, never)
-	w.sendGood(batches*recordsEach, batchBytes/(recordsEach+1))
+	for i := range batches * recordsEach {
+		partition := i % min(w.Partitions, 4) // in more partitions, the records would not fill the batches
+		w.send(&record{kind: good, partition: partition, key: i % w.Keys, size: batchBytes / (recordsEach + 1)}, 0)
+	}
 	w.await(recoveryTime+4*batches*batchTime, "on a slow link", w.workLeft)
 }
 

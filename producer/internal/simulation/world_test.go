@@ -53,8 +53,11 @@ type world struct {
 	forgotten []bool        // by partition: the server has lost track of the producer, in a rollback or with its tombstone
 }
 
-func newWorld(t *testing.T, r *report, rng random) *world {
+func newWorld(t *testing.T, r *report, rng random, options ...func(*world)) *world {
 	w := &world{settings: chooseSettings(rng), report: r, t: t, dir: t.TempDir(), faults: newFaults(rng.fork())}
+	for _, change := range options {
+		change(w)
+	}
 	w.ctx, w.cancel = context.WithCancel(t.Context())
 	w.log, w.forgotten = make([][]*record, w.Partitions), make([]bool, w.Partitions)
 
