@@ -235,6 +235,25 @@ func TestRefusedBatchDoesNotAffectItsNeighbours(t *testing.T) {
 	})
 }
 
+// The two batches have the same partition number, sequence and count.
+func TestRefusedBatchDoesNotTakeTheAcknowledgementOfAnotherTopic(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.wideProducer(12, w.forced())
+		w.limitBatches(1024)
+		w.createTopic("other")
+		toOtherTopic := producer.Record{Topic: "other", Partition: new(0), Value: []byte("small")}
+		wantOffset(t, p.Send(t.Context(), toOtherTopic), 0, false)
+		synctest.Wait()
+
+		p.occupyCombiner()
+		stored := p.Send(t.Context(), toOtherTopic)
+		refused := p.Send(t.Context(), recTo(0, strings.Repeat("x", 2000)))
+
+		wantOffset(t, stored, 1, false)
+		wantFailure(t, refused, producer.CodeTooLarge, openapi.NotApplied)
+	})
+}
+
 // An older server only says which batches are not stored. No others may be reported as not applied, so /appends/10
 // must not be taken for /appends/1.
 func TestCombinedBatchesHaveTheirOwnOutcomes(t *testing.T) {
