@@ -329,6 +329,9 @@ class IdPoolTest(Case):
     def test_calls_keep_waiting_while_appends_succeed(self) -> None:
         self.assertEqual(self.keys_of_a_slow_burst(give_up_after=1000), [False] * 6)
 
+    def test_calls_keep_waiting_if_they_have_no_deadline(self) -> None:
+        self.assertEqual(self.keys_of_a_slow_burst(give_up_after=float("inf")), [False] * 6)
+
     def test_calls_use_keys_near_their_deadline(self) -> None:
         self.assertEqual(self.keys_of_a_slow_burst(give_up_after=115), [False] * 3 + [True] * 3)
 

@@ -14,8 +14,8 @@ const usualMaxIds = 8;
 const maxIds = 64;
 /** How long a call waits for an id while no append to its partition succeeds. */
 const maxWaitMs = 1_000;
-/** The share of its time limit that a call keeps for its own request and retries. */
-const deadlineReserve = 0.1;
+/** The share of its time limit for which a call may wait. It needs the rest for its own request and retries. */
+const maxWaitShare = 0.9;
 /** Kafka stores an epoch in 16 bits. */
 const maxEpoch = 32_766;
 /** How long the client waits before it asks for an id again. */
@@ -79,7 +79,7 @@ export class IdPool {
     }
     #waitForId(url, deadline) {
         const began = performance.now();
-        const latestEnd = deadline - Math.max(maxWaitMs, deadlineReserve * (deadline - began));
+        const latestEnd = Math.min(began + maxWaitShare * (deadline - began), deadline - maxWaitMs);
         const queue = this.#waiting.get(url) ?? { waiters: new Map(), lastSuccess: -Infinity };
         this.#waiting.set(url, queue);
         return new Promise((resolve) => {

@@ -191,6 +191,7 @@ test("the pool grows beyond eight ids if calls wait long although appends succee
 
 for (const [behaviour, giveUpAfter, quietMs, keys] of [
   ["keep waiting while appends succeed", 120_000, 900, 0],
+  ["keep waiting if they have no deadline", Infinity, 900, 0],
   ["use keys a second after the last success", 120_000, 1_100, 3],
   ["use keys near their deadline", 2_000, 900, 3],
 ] as const) {
