@@ -19,6 +19,9 @@ type Read struct {
 	// Buffer is memory that the engine may use for the returned batches. If it is nil, the engine allocates. To
 	// reuse memory, pass the [Records.Buffer] of an earlier read whose batches are no longer needed.
 	Buffer []byte
+	// AsOf, unless it is zero, allows the engine to return the partition as it was at any moment since that time. An
+	// engine in front of a cluster can then use what it has fetched since, without asking for newer records.
+	AsOf time.Time
 }
 
 // Records is the result of a [Read]. The first batch may start before the requested offset.

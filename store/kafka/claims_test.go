@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/oncelog/oncelog/store"
 )
@@ -215,5 +216,45 @@ func TestRecreatedConsumerReusesNoGeneration(t *testing.T) {
 
 	if got := claimAll()[0].Generation; got <= highest || got >= 1<<53 {
 		t.Errorf("the new consumer got generation %d, want one between %d and 2^53", got, highest)
+	}
+}
+
+func TestClaimOfManyPartitionsTakesFewRequests(t *testing.T) {
+	const partitions = 20
+	s, requests := openCounted(t)
+	topic := createTopic(t, s, partitions)
+	for n := range partitions {
+		if _, err := appendWithKey(t, s, store.Partition{Topic: topic, Number: n}, fmt.Sprint(n), fmt.Sprint(n)); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	began := time.Now()
+	leases, err := s.Claim(t.Context(), store.Claim{
+		Topic: topic, Consumer: topic, Member: "a", MaxPartitions: partitions, MaxRecords: 100, TTL: time.Minute,
+	})
+	if err != nil || len(leases) != partitions {
+		t.Fatalf("Claim = %d leases, %v; want %d", len(leases), err, partitions)
+	}
+
+	takeRequests := func() int64 { return requests.take(kmsg.Fetch) + requests.take(kmsg.ListOffsets) }
+	takeRequests()
+	for n := range partitions {
+		p := store.Partition{Topic: topic, Number: n}
+		got, err := s.Read(t.Context(), store.Read{Partition: p, MaxRecords: 100, MaxBytes: 1 << 20, AsOf: began})
+		if err != nil || len(got.Batches) != 1 || string(decodeBatch(t, got.Batches[0].Bytes)[0].Value) != fmt.Sprint(n) {
+			t.Fatalf("Read of partition %d = %+v, %v; want its own record", n, got, err)
+		}
+	}
+	if got := takeRequests(); got >= partitions {
+		t.Errorf("reading %d claimed partitions took %d requests, want fewer than one each", partitions, got)
+	}
+
+	first := store.Partition{Topic: topic}
+	if _, err := appendWithKey(t, s, first, "later", "later"); err != nil {
+		t.Fatal(err)
+	}
+	if got := readValues(t, s, first); len(got) != 2 {
+		t.Errorf("a read without AsOf got %q, want the later record too", got)
 	}
 }

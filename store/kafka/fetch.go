@@ -57,23 +57,7 @@ func (l partitionLeader) fetchFrom(
 	maxBytes int,
 	upTo offsetQuery,
 ) (out fetchResult, err error) {
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition = int32(l.partition.Number)
-	p.CurrentLeaderEpoch = l.epoch
-	p.FetchOffset = offset
-	p.PartitionMaxBytes = int32(min(maxBytes, maxFetchBytes))
-
-	t := kmsg.NewFetchRequestTopic()
-	t.Topic = l.topic.Name
-	t.TopicID = l.topic.id
-	t.Partitions = append(t.Partitions, p)
-
-	req := kmsg.NewPtrFetchRequest()
-	req.SessionEpoch = -1
-	req.IsolationLevel = upTo.isolation
-	req.MaxBytes = p.PartitionMaxBytes
-	req.Topics = append(req.Topics, t)
-
+	req := newFetchRequest(l.topic, upTo, l.newFetchPartition(offset, maxBytes))
 	sentAt := time.Now()
 	resp, err := l.fetchWithinQuota(ctx, req)
 	if err != nil {
@@ -103,6 +87,32 @@ func (l partitionLeader) fetchFrom(
 	out, err = indexFetch(got, offset, upTo)
 	out.bounds.TopicID, out.sentAt = l.topic.ID, sentAt
 	return out, err
+}
+
+func (l partitionLeader) newFetchPartition(offset int64, maxBytes int) kmsg.FetchRequestTopicPartition {
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.Partition = int32(l.partition.Number)
+	p.CurrentLeaderEpoch = l.epoch
+	p.FetchOffset = offset
+	p.PartitionMaxBytes = int32(min(maxBytes, maxFetchBytes))
+	return p
+}
+
+// newFetchRequest returns a Fetch request whose whole response has the size limit of its first partition.
+func newFetchRequest(
+	topic *topicMetadata, upTo offsetQuery, partitions ...kmsg.FetchRequestTopicPartition,
+) *kmsg.FetchRequest {
+	t := kmsg.NewFetchRequestTopic()
+	t.Topic = topic.Name
+	t.TopicID = topic.id
+	t.Partitions = partitions
+
+	req := kmsg.NewPtrFetchRequest()
+	req.SessionEpoch = -1
+	req.IsolationLevel = upTo.isolation
+	req.MaxBytes = partitions[0].PartitionMaxBytes
+	req.Topics = append(req.Topics, t)
+	return req
 }
 
 // fetchWithinQuota sends a Fetch request, and repeats it while a quota throttles it. The response to a throttled Fetch
