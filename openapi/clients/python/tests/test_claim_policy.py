@@ -80,6 +80,18 @@ class ClaimPolicyTest(unittest.TestCase):
                 self.assertEqual(policy_after(events).keeps_idle_partitions(NOW), expected)
                 self.assertTrue(policy_after(events, False).keeps_idle_partitions(NOW), "on an old server")
 
+    def test_assuming_the_end_of_a_partition(self):
+        for name, partitions, records, may_be_cut, ends_response, expected in [
+            ("few partitions", 64, 1, False, False, False),
+            ("response with room left", 65, 500, False, True, True),
+            ("small page of a full response", 65, 31, True, False, True),
+            ("large page of a full response", 65, 32, True, False, False),
+            ("last page of a full response", 65, 1, True, True, False),
+        ]:
+            with self.subTest(name):
+                policy = policy_after(claim(range(partitions)))
+                self.assertEqual(policy.assumes_end(NOW, records, may_be_cut, ends_response), expected)
+
     def test_reading_on(self):
         for partitions, ms_since_first_call, expected in (64, 0, True), (65, 19, False), (65, 21, True):
             with self.subTest(partitions=partitions, ms=ms_since_first_call):

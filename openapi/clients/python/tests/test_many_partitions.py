@@ -180,6 +180,10 @@ class SerialTest(Case):
 class ConcurrentTest(SerialTest):
     concurrency = 4
 
+    def test_later_claims_bring_the_rest_of_pages_that_were_cut(self):
+        self.work(topic := self.topic(partitions=PARTITIONS, values=range(3 * PARTITIONS)), max_records=200)
+        self.assert_each_once(topic, 3)
+
     def test_call_that_hangs_holds_up_no_later_record_of_its_partition(self):
         self.patch("oncelog._claim_policy.KEEP_TIME", 500)
         topic = self.filled()

@@ -25,6 +25,7 @@ _WRITE_MEMORY = 60.0  # seconds
 _MANY_PAGES_A_SECOND = 100
 _FEW_PARTITIONS = 2  # long polls on so many take no more requests than claims would
 _READ_ON_DELAY = 0.02  # seconds
+_BACKLOG_PAGE = 32  # records
 
 
 class ClaimPolicy:
@@ -90,6 +91,15 @@ class ClaimPolicy:
 
     def keeps_idle_partitions(self, now: float) -> bool:
         return now >= self._keeps_none_until or not self.releases_by_generation
+
+    def assumes_end(self, now: float, records: int, may_be_cut: bool, ends_response: bool) -> bool:
+        """Tells whether a concurrent worker should take a claimed page for all that its partition has, without a read.
+
+        If that is wrong, a later claim brings the rest. After a short pause, hundreds of small pages fill a response.
+        A read for each would take so long that the next response is full too, and the worker would never catch up.
+        """
+        suggests_backlog = may_be_cut and (ends_response or records >= _BACKLOG_PAGE)
+        return not suggests_backlog and not self.keeps_idle_partitions(now)
 
     def may_read_on(self, now: float, first_call_at: float) -> bool:
         """Tells whether a concurrent worker should wait for more records in a partition that it has read to the end.

@@ -186,8 +186,11 @@ class Dispatcher:
         def claimed(future: Future[list[Page]]) -> None:
             self._claiming, self._claimed_at = False, time.monotonic()
             self._claim_had_work = bool(pages := future.result())
-            trusts_end = not self._claims.policy.keeps_idle_partitions(self._claimed_at)
-            self._shares += [Share(page, self._job.max_ranges, trusts_end) for page in pages]
+            for page in pages:
+                assumes_end = self._claims.policy.assumes_end(
+                    self._claimed_at, len(page.records), may_be_cut=not page.is_last, ends_response=page is pages[-1]
+                )
+                self._shares.append(Share(page, self._job.max_ranges, assumes_end))
 
         wait_ms = 0 if not free_places else _BUSY_CLAIM_WAIT_MS if self._calls else WAIT_MS
         if time.monotonic() < min(self._full_since, self._last_call) + BUSY_AFTER:

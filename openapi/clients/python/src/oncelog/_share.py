@@ -23,8 +23,8 @@ _MANY_RANGES, _MANY_RANGES_PAUSE = 500, 4.0  # seconds between commits, each of 
 class Share:
     """The window of a lease, and the times and records that go with it. Only one thread may use it."""
 
-    def __init__(self, page: Page, max_ranges: int, trusts_end: bool = False) -> None:
-        """With `trusts_end`, no read has to confirm that the claim's page has reached the end of the partition."""
+    def __init__(self, page: Page, max_ranges: int, assumes_end: bool) -> None:
+        """With `assumes_end`, no read has to confirm that the claim's page has reached the end of the partition."""
         self.lease = page.lease
         self.window = Window(self.lease.position, parse_ranges(self.lease.done), max_ranges)
         self.calls: dict[int, float] = {}  # the offsets that the handler has now, and since when, oldest first
@@ -43,10 +43,9 @@ class Share:
         self._retries: list[tuple[float, int]] = []  # a heap of times, with offsets
         self._starts = 0  # since it last read records again
         self._braked_until = self._commit_at = self._read_at = -math.inf
-        if trusts_end:
-            self.read_on(page)
-        else:
-            self._add(page)
+        self._add(page)
+        if assumes_end:
+            self.at_end = self.window.next >= page.end
 
     def places(self) -> int:
         return len(self.calls) + len(self.unread)
