@@ -10,6 +10,13 @@ import { Turns } from "./turns.js";
 /** Even a worker without a free place claims this often. Otherwise its first partition could keep all others waiting. */
 const claimEveryMs = 10_000;
 const claimRecords = 500;
+const smallPageRecords = 32;
+/**
+ * Tells whether a page of a full response is worth no further read. The server stops leasing at the partition that fills the
+ * response, so small pages before that one are rarely cut, and a later claim brings any rest. Reading hundreds of such
+ * partitions would take so long that the next response is full too, and a worker that fell behind once would stay behind.
+ */
+const isProbablyWhole = (one, all) => one !== all.at(-1) && one.claim.records.length < smallPageRecords && !one.claim.done;
 export class ConcurrentWorker {
     of;
     leases;
@@ -93,7 +100,7 @@ export class ConcurrentWorker {
             const waitMs = this.#free > 0 ? claimWaitMs : 0; // new work should rather go to a program that has a place for it
             const claimed = await this.leases.claim(claimRecords, waitMs, this.#free);
             for (const one of claimed)
-                this.#hold(one);
+                this.#hold({ ...one, atEnd: one.atEnd || isProbablyWhole(one, claimed) });
             this.offer();
             // Fast calls take all places for a moment. A claim in that moment would ask for too few partitions.
             if (claimed.length > 1)

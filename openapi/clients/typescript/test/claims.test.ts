@@ -199,6 +199,15 @@ for (const [bound, backlog] of [["limit", upTo(600)], ["maxBytes", Array(4).fill
   });
 }
 
+test("a concurrent worker that is a little behind in all partitions does not read each of them", async (t) => {
+  const rig = new Rig(t);
+  await rig.warmUp({ concurrency: 16 });
+  await rig.fill(() => upTo(7));
+  await rig.reaches({ lag: 0 });
+  await rig.finish(7 * 80);
+  assert.ok(rig.sent.length < 30, `${rig.sent.length} requests, want fewer than 30`);
+});
+
 test("heavy traffic in eight partitions comes through claims, and light traffic through reads", async (t) => {
   const rig = new Rig(t, 8);
   await rig.fill();

@@ -5145,9 +5145,18 @@ export interface operations {
             403: components["responses"]["Forbidden"];
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
-            500: components["responses"]["Internal"];
+            /** @description `internal`: An internal error occurred. `records-damaged`: A stored batch fails its checksum. */
+            500: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
             501: components["responses"]["Unsupported"];
-            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. */
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {
                 headers: {
                     "Retry-After": components["headers"]["RetryAfter"];
