@@ -8,6 +8,7 @@ import asyncio
 import functools
 import itertools
 import json
+import random
 import signal
 
 from scenarios import Handler, once_and_in_order, same, scenario
@@ -192,6 +193,61 @@ async def lost_releases_leave_no_partition_to_its_lease(s, concurrency):
     await s.start(Handler(), s.line(loses=is_first_release), concurrency=concurrency, lease=HOUR)
     await settle(s, range(4))
     await s.until("the idle worker holds nothing", holds_nothing)
+
+
+# Many partitions
+
+
+async def storm_in_256_partitions(s, **options):
+    """Two programs lose requests and responses, while they and the server are killed. No record may be skipped."""
+    chance = random.Random(1)
+
+    def lose_some_responses(data):
+        return None if data.startswith(b"HTTP/") and chance.random() < 0.05 else data
+
+    async def handle(_):
+        if len(s.attempts) >= kill_after:
+            await killed.wait()
+
+    async def start(member):
+        line = s.line(loses=lambda _: chance.random() < 0.05, change=lose_some_responses)
+        # The lease is short, because a killed program's last claim may arrive after its successor has started.
+        return await s.start(handle, line, member=member, lease=10, **options)
+
+    await s.create(partitions=256)
+    workers = {member: await start(member) for member in "ab"}
+    for victim in "a", "server", "b":
+        kill_after, killed = len(s.keys) + chance.randrange(30, 200), asyncio.Event()
+        for first in range(0, 256, 64):
+            await s.append_to_each(range(first, first + 64))
+        await s.until("the round is under way", lambda enough=kill_after: len(s.attempts) >= enough)
+
+        if victim == "server":
+            await s.kill_server()
+            await s.start_server()
+        else:
+            await workers[victim].kill()
+            workers[victim] = await start(victim)
+        killed.set()
+    await s.catches_up()
+
+    first_successes = list(dict.fromkeys(s.done()))
+    same(sorted(first_successes, key=lambda record: record[0]), sorted(s.keys))
+
+
+@scenario(gateway=False, slow="never")
+async def storm_in_256_partitions_skips_no_record(s):
+    await storm_in_256_partitions(s, concurrency=8)
+
+
+@scenario(gateway=False, slow="never")
+async def storm_in_256_partitions_stores_each_result_once(s):
+    results = f"{s.topic}-results"
+    await s.ask("PUT", f"/topics/{results}", {"partitions": 256})
+    await storm_in_256_partitions(s, concurrency=1, results=results)
+
+    page = await s.ask("GET", f"/topics/{results}/records?limit=10000")
+    same(sorted(record["value"]["of"] for record in page["records"]), sorted(s.keys.values()))
 
 
 # Slow writes

@@ -359,6 +359,35 @@ async def closed_dead_letter_topic_ends_the_worker_after_the_other_calls(s):
     same((await s.positions(), await s.holders()), (["0 1"], []))
 
 
+async def result_topic_goes(s, method, suffix=""):
+    results = f"{s.topic}-results"
+    await s.create()
+    await s.ask("PUT", f"/topics/{results}", {"partitions": 1})
+    options = {"concurrency": 1, "dead_letter_topic": s.dead, "max_attempts": 2, "retry_delay": 0.01}
+    worker = await s.start(Handler(), results=results, **options)
+    await s.append("a")
+    await s.reaches("1")
+
+    await s.ask(method, f"/topics/{results}{suffix}")
+    late = await s.append("bc")
+    await s.reaches("3")
+    await worker.stop()
+
+    letters = await s.letters(2)
+    same([letter["record"] for letter in letters], late)
+    assert results in letters[0]["headers"]["oncelog-error"], f"the error does not name the topic: {letters[0]}"
+
+
+@scenario(gateway=False)
+async def result_for_a_deleted_topic_becomes_a_letter(s):
+    await result_topic_goes(s, "DELETE")
+
+
+@scenario(gateway=False)
+async def result_for_a_closed_topic_becomes_a_letter(s):
+    await result_topic_goes(s, "POST", "/close")
+
+
 async def erased_records(s, concurrency, attempts):
     await s.create()
     records = await s.append(["hole", "bad", "a", "hole"])

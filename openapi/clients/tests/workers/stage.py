@@ -266,7 +266,7 @@ class Stage(contextlib.AsyncExitStack):
         """Repeats a request while the server cannot take it. The consumer's description is empty until it exists."""
         content = b"" if body is None else json.dumps(body).encode()
         head = f"{method} {path} HTTP/1.0\r\nHost: 127.0.0.1:{self.port}\r\nContent-Type: application/json\r\n"
-        if path.endswith("/batches"):
+        if path.endswith(("/batches", "/transactions")):
             head += f"Idempotency-Key: {uuid4().hex}\r\n"
         for _ in range(int(PATIENCE * 2)):
             async with self.server_in_use:
@@ -299,6 +299,15 @@ class Stage(contextlib.AsyncExitStack):
             records += [(partition, first + n) for n in range(len(some))]
         self.keys.update(zip(records, keys, strict=True))
         return records
+
+    async def append_to_each(self, partitions):
+        """Appends a record to each of up to 100 partitions, with one write. Its key is its partition's number."""
+        appends = [
+            {"topic": self.topic, "partition": p, "records": [{"key": str(p), "value": {"of": str(p)}}]}
+            for p in partitions
+        ]
+        for stored in (await self.ask("POST", "/transactions", {"appends": appends}))["appends"]:
+            self.keys[stored["partition"], stored["baseOffset"]] = str(stored["partition"])
 
     async def erase(self, records):
         await self.ask("POST", f"{self.path}/partitions/0/erase", {"offsets": [offset for _, offset in records]})
