@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 )
 
@@ -57,7 +58,7 @@ func FindFatalProblems(file *os.File) []string {
 // ReadFreelist returns a bitmap of the pages that are free according to a meta page. The bitmap has room for
 // capacity pages, which must be at least the meta page's count.
 func ReadFreelist(file *os.File, m Meta, capacity uint64) (bitmap []uint64, problems []string) {
-	w := pageWalker{Meta: m, file: file, seen: make([]uint64, capacity/64+1)}
+	w := pageWalker{Meta: m, file: file, seen: newBitmap(capacity)}
 	freelist := w.checkFreelist()
 	if len(w.problems) > 0 {
 		return nil, w.problems
@@ -73,8 +74,8 @@ func ReadFreelist(file *os.File, m Meta, capacity uint64) (bitmap []uint64, prob
 // pageWalker walks the B+ trees and the freelist of a bbolt file, and collects the problems that it finds.
 type pageWalker struct {
 	Meta
-	file     *os.File
-	seen     []uint64
+	file     io.ReaderAt
+	seen     bitmap
 	problems []string
 	// fatalProblem describes a page that would make bbolt loop forever or exhaust memory. It is empty if no
 	// such page was found.
@@ -110,7 +111,7 @@ func (w *pageWalker) reportFatalProblem(page uint64, tree, format string, args .
 func newPageWalker(file *os.File) *pageWalker {
 	// Without an intact meta page the page count is zero, so the walker reports every page as missing.
 	newest, _ := ReadNewestMeta(file)
-	return &pageWalker{Meta: newest, file: file, seen: make([]uint64, newest.PageCount/64+1)}
+	return &pageWalker{Meta: newest, file: file, seen: newBitmap(newest.PageCount)}
 }
 
 // checkAllPages checks every tree and the freelist, and verifies that each page is either in use or free.
@@ -141,7 +142,7 @@ func (w *pageWalker) isCancelled() bool {
 	}
 }
 
-func (w *pageWalker) isPageSeen(page uint64) bool { return w.seen[page/64]&(1<<(page%64)) != 0 }
+func (w *pageWalker) isPageSeen(page uint64) bool { return w.seen.has(page) }
 
 // markPagesInUse marks a page and its overflow pages as in use. If one of them is outside the file or already
 // marked, it reports a problem and returns false.
@@ -156,7 +157,7 @@ func (w *pageWalker) markPagesInUse(page, overflow uint64, tree string) bool {
 			w.reportFatalProblem(i, tree, "it is reached in two ways")
 			return false
 		}
-		w.seen[i/64] |= 1 << (i % 64)
+		w.seen.add(i)
 	}
 	return true
 }
@@ -205,7 +206,8 @@ func (w *pageWalker) checkTree(name string, root uint64, isRootBucket bool) {
 
 // prefetch requests the pages that a full check is about to read, so that it does not wait for each one in turn.
 func (w *pageWalker) prefetch(pages []pageToCheck) {
-	if w.maxPagesPerTree > 0 {
+	file, isFile := w.file.(*os.File)
+	if w.maxPagesPerTree > 0 || !isFile {
 		return
 	}
 
@@ -214,7 +216,7 @@ func (w *pageWalker) prefetch(pages []pageToCheck) {
 		ids[i] = pages[i].page
 	}
 	for offset, length := range Extents(ids, w.PageSize) {
-		startReading(w.file, offset, length)
+		startReading(file, offset, length)
 	}
 }
 
@@ -423,7 +425,7 @@ func (w *pageWalker) checkFreelistEntries(p filePage) {
 		case w.isPageSeen(id):
 			w.reportProblem(p.ID, tree, "it names page %d, which is in use", id)
 		default:
-			w.seen[id/64] |= 1 << (id % 64)
+			w.seen.add(id)
 		}
 	}
 }

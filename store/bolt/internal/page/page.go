@@ -1,7 +1,8 @@
 // Package page decodes the pages of a bbolt file, and checks every bound as it does so. bbolt itself trusts its
 // pages, and offers no access to them.
 //
-// check.go verifies the structure of a file, and leaves.go finds the pages that a scan should prefetch.
+// check.go verifies the structure of a file, salvage.go reads the rows of a damaged one, and leaves.go finds the pages
+// that a scan should prefetch.
 package page
 
 import (
