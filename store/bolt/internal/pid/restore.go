@@ -39,3 +39,20 @@ func SkipAfterRestore(tx *bbolt.Tx, gap int64) error {
 	}
 	return row.Put(tx, []row.Row{encodeBlock(last.End, last.End+gap, ownerSkipped)})
 }
+
+// lostBlocksGap is more IDs than several pages of blocks reserve, even if every other block is a restart's gap.
+const lostBlocksGap = 1 << 45
+
+// ReplaceLostBlocks returns the rows that a repair adds to the surviving blocks. Each name gets a block for its own
+// ID. The other lost IDs stay invalid, because their owners are unknown. A last block keeps them from being issued
+// again; firstUnknown is above all IDs that the partitions know of.
+func (r *Registry[P]) ReplaceLostBlocks(firstUnknown int64) (rows []row.Row) {
+	start := max(firstUnknown, r.FirstUnreserved())
+	for n := range r.AllNamed() {
+		start = max(start, n.ID+1)
+		if !r.IssuedForName(n.ID) {
+			rows = append(rows, encodeBlock(n.ID, n.ID+1, OwnerNamed))
+		}
+	}
+	return append(rows, encodeBlock(start, start+lostBlocksGap, ownerSkipped))
+}
