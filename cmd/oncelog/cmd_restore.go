@@ -26,7 +26,7 @@ type restoreCmd struct {
 	File string `arg:"" help:"What to restore from: a backup file, - for standard input, a data directory, or a bucket URL (s3://bucket/prefix, gs://bucket/prefix or az://container/prefix)."`
 	Dir  string `arg:"" help:"The data directory to create. It may already exist, but must not contain a store."`
 
-	Damaged bool `help:"Restore the backup even if parts of it are damaged. Reading a damaged record fails, but all other data is usable."`
+	Damaged bool `help:"Repair a damaged backup or data directory: build the new store from everything that is intact, and report what is lost. This needs free space for two copies of the store."`
 
 	At               timestampFlag `group:"From a bucket:" placeholder:"TIME" help:"Restore the store as it was at this time, such as 2026-01-02T03:04:05Z. Default: the latest state in the bucket."`
 	objectStoreFlags `group:"From a bucket:"`
@@ -122,7 +122,9 @@ func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
 			c.File, pluralize(n, "problem", "problems"))}
 	}
 
-	if err := from.copySecrets(std, dir); err != nil {
+	// Print the losses even if the secrets cannot be copied, because the store is already in place.
+	errSecrets := from.copySecrets(std, dir)
+	if err := errors.Join(errSecrets, writeRepairReport(std, dir, report.Repair)); err != nil {
 		return err
 	}
 	return c.reportSuccess(std, dir)

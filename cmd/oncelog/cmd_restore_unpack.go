@@ -62,6 +62,12 @@ func (s *restoreSource) openBackup(std *stdio, from io.Reader, path string) erro
 	start, _ := buffered.Peek(8) // the restore meets the same error again, or calls such a short file damaged
 	i := slices.IndexFunc(packingFormats, func(f packingFormat) bool { return bytes.HasPrefix(start, []byte(f.magic)) })
 	if i < 0 {
+		// Pass on the file itself if possible, so that a repair can skip unreadable sectors.
+		if file, ok := from.(io.Seeker); ok && path != "" {
+			if _, err := file.Seek(0, io.SeekStart); err == nil {
+				s.store = from
+			}
+		}
 		return nil
 	}
 	format := packingFormats[i]

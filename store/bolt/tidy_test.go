@@ -363,19 +363,22 @@ func TestDamagedPack(t *testing.T) {
 
 	restored := newRigIn(t, dir, bolt.Options{})
 	defer restored.close()
-	for _, s := range []*bolt.Store{r.Store, restored.Store} {
-		before, err := l.read(s, 0, 50)
-		_, errLast := l.read(s, packs[2]-1, 50)
-		after, errAfter := l.read(s, packs[2], 50)
-		if int64(len(before)) != packs[1]-1 || store.CodeOf(err) != store.CodeRecordsDamaged {
-			t.Errorf("read %d records before the pack, %v; want %d, and records-damaged", len(before), err, packs[1]-1)
-		}
-		if store.CodeOf(errLast) != store.CodeRecordsDamaged {
-			t.Errorf("read of the pack's last record = %v, want records-damaged", errLast)
-		}
-		if int64(len(after)) != l.next-packs[2] || errAfter != nil {
-			t.Errorf("read %d records after the pack, %v; want %d", len(after), errAfter, l.next-packs[2])
-		}
+	want := l.next - (packs[2] - packs[1]) - 1
+	if kept, err := l.read(restored.Store, 0, 50); err != nil || int64(len(kept)) != want {
+		t.Errorf("read %d records after the repair, %v; want %d", len(kept), err, want)
+	}
+
+	before, err := l.read(r.Store, 0, 50)
+	_, errLast := l.read(r.Store, packs[2]-1, 50)
+	after, errAfter := l.read(r.Store, packs[2], 50)
+	if int64(len(before)) != packs[1]-1 || store.CodeOf(err) != store.CodeRecordsDamaged {
+		t.Errorf("read %d records before the pack, %v; want %d, and records-damaged", len(before), err, packs[1]-1)
+	}
+	if store.CodeOf(errLast) != store.CodeRecordsDamaged {
+		t.Errorf("read of the pack's last record = %v, want records-damaged", errLast)
+	}
+	if int64(len(after)) != l.next-packs[2] || errAfter != nil {
+		t.Errorf("read %d records after the pack, %v; want %d", len(after), errAfter, l.next-packs[2])
 	}
 
 	for offset := packs[1]; offset < packs[2]; offset += 10 {

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/store/bolt"
+	"github.com/oncelog/oncelog/store/journal"
+)
+
+// writeRepairReport prints what restore --damaged could not save. repair is nil if the source was sound.
+func writeRepairReport(std *stdio, dir string, repair *bolt.Repair) error {
+	if repair == nil {
+		return nil
+	}
+	if repair.Failure != nil {
+		advice := "you need a backup; keep the old data, which may have newer records"
+		if journal.IsFull(repair.Failure) {
+			advice = "repeat the repair with free space for two copies of the store, or restore a backup"
+		}
+		_, err := fmt.Fprintf(std.err, "oncelog: the store is still damaged, because it cannot be repaired (%v): %s\n",
+			repair.Failure, advice)
+		return err
+	}
+
+	for _, line := range describeLosses(dir, repair) {
+		if _, err := fmt.Fprintln(std.out, line); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func describeLosses(dir string, repair *bolt.Repair) (lines []string) {
+	var lostRecords int64
+	for _, lost := range repair.Lost {
+		lostRecords += lost.To - lost.From
+		lines = append(lines, fmt.Sprintf("lost: topic %q partition %d, offsets %d to %d",
+			lost.Partition.Topic, lost.Partition.Number, lost.From, lost.To-1))
+	}
+
+	warnings := slices.Concat(repair.Warnings, warnOfTokensForRecoveredTopics(dir, repair.RecoveredTopics))
+	for _, warning := range warnings {
+		lines = append(lines, "warning: "+warning)
+	}
+
+	return append(lines, fmt.Sprintf("repaired: %s listed as lost, %s",
+		pluralize(lostRecords, "record", "records"), pluralize(len(warnings), "warning", "warnings")))
+}
+
+// warnOfTokensForRecoveredTopics names the tokens whose prefix happens to match a recovered topic. They may not have
+// had access to its records under the old name.
+func warnOfTokensForRecoveredTopics(dir string, topics []string) (warnings []string) {
+	if len(topics) == 0 {
+		return nil
+	}
+
+	path := filepath.Join(dir, access.FileName)
+	_, errMissing := os.Stat(path)
+	grants, err := access.File{Path: path}.Grants()
+	if errMissing != nil || err != nil {
+		return []string{"if you use access tokens, check whether their prefixes match the recovered topics"}
+	}
+
+	for _, grant := range grants {
+		for _, prefix := range grant.TopicPrefixes {
+			if i := slices.IndexFunc(topics, func(topic string) bool { return strings.HasPrefix(topic, prefix) }); i >= 0 {
+				warnings = append(warnings, fmt.Sprintf("the prefix %q gives the token %q access to recovered topics, such as %q",
+					prefix, grant.Name, topics[i]))
+			}
+		}
+	}
+	return warnings
+}
