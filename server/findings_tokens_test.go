@@ -116,13 +116,14 @@ func TestRevokedAndUnknownTokensAreOnlyListed(t *testing.T) {
 		otherServer := &authEnv{file: access.File{Path: filepath.Join(t.TempDir(), access.FileName)}}
 		unknown, revoked := otherServer.token(p.t, "shop", "produce"), p.shopToken(0, time.Hour)
 		p.auth.revoke(p.t, "shop")
+		p.request(201, "PUT /topics/t", "", p.auth.root)
 
-		for _, line := range []string{"GET /topics", "POST /producers", postToU} {
+		for _, line := range []string{"GET /topics", "POST /producers", postToT, postToU} {
 			p.request(401, line, "", unknown)
 			p.request(401, line, "", revoked)
 		}
-		if listed := p.wantOpen(""); len(listed) != 1 || listed[0].Times != 6 {
-			t.Errorf("the findings are %+v, want one that lists six requests", listed)
+		if listed := p.wantOpen(""); len(listed) != 1 || listed[0].Times != 8 {
+			t.Errorf("the findings are %+v, want one that lists eight requests", listed)
 		}
 
 		// They do not end the alert about an expired token either.

@@ -91,7 +91,8 @@ func (m *Monitor) recordRefusedToken(token *tokenRefusal, p *openapi.Problem) {
 
 	if !token.isLockedOut {
 		in.Advice = fmt.Sprintf("The last token had the id %q, and was revoked, replaced or never issued here. "+
-			"If one of your programs still uses it, give that program a valid token. %s", token.id, keepNameAdvice)
+			"If one of your programs still uses it, its records are not stored until it gets a valid token. %s",
+			token.id, keepNameAdvice)
 		m.invalidTokens.Note(m.config.Now(), in)
 		return
 	}
