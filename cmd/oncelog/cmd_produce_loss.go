@@ -1,10 +1,10 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 	"sync"
 	"time"
@@ -33,8 +33,27 @@ type lossDetector struct {
 }
 
 type ackedRecord struct {
-	offset     int64
-	key, value []byte
+	recordSummary
+	offset int64
+}
+
+// A recordSummary is what the command remembers of a record that it has sent. Keeping the bytes would hold a second
+// copy of the producer's whole buffer, and one record for each partition.
+type recordSummary struct {
+	hash                uint64 // of the key and the value
+	size                int64
+	hasKey, isTombstone bool
+}
+
+var keySeed, valueSeed = maphash.MakeSeed(), maphash.MakeSeed()
+
+func summarizeRecord(key, value []byte) recordSummary {
+	return recordSummary{
+		hash:        maphash.Bytes(keySeed, key) ^ maphash.Bytes(valueSeed, value),
+		size:        int64(len(key) + len(value)),
+		hasKey:      key != nil,
+		isTombstone: value == nil,
+	}
 }
 
 func newLossDetector(client *producer.Client, topicID string, giveUpAfter time.Duration, out io.Writer) *lossDetector {
@@ -48,12 +67,11 @@ func newLossDetector(client *producer.Client, topicID string, giveUpAfter time.D
 	}
 }
 
-// noteAck keeps key and value, so the caller must not change them.
-func (d *lossDetector) noteAck(ack producer.Ack, key, value []byte) {
+func (d *lossDetector) noteAck(ack producer.Ack, record recordSummary) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if ack.Offset >= d.lastAcked[ack.Partition].offset {
-		d.lastAcked[ack.Partition] = ackedRecord{ack.Offset, key, value}
+		d.lastAcked[ack.Partition] = ackedRecord{record, ack.Offset}
 	}
 }
 
@@ -142,13 +160,13 @@ func (d *lossDetector) isReplaced(ctx context.Context, r *producer.Reset, acked 
 		return false, nil
 	case err != nil:
 		return false, err
-	case stored == nil && acked.key != nil:
+	case stored == nil && acked.hasKey:
 		d.warnOfUncomparedRecord(errors.New("its offset is now empty, as after log compaction"))
 		return false, nil
 	case stored == nil:
 		return true, nil // compaction needs a key, so another sender's transaction has taken the offset
 	}
-	return !bytes.Equal(stored.Key, acked.key) || !bytes.Equal(stored.Value, acked.value), nil
+	return summarizeRecord(stored.Key, stored.Value).hash != acked.hash, nil
 }
 
 func (d *lossDetector) warnOfUncomparedRecord(cause error) {

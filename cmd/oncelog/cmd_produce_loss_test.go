@@ -82,8 +82,8 @@ func TestProduceTellsAnExpiryFromALoss(t *testing.T) {
 
 			var output strings.Builder
 			d := newLossDetector(client, c.topicID, time.Second, &output)
-			d.noteAck(producer.Ack{Offset: c.offset}, c.key, []byte(c.value))
-			d.noteAck(producer.Ack{Offset: -1, Duplicate: true}, nil, nil)
+			d.noteAck(producer.Ack{Offset: c.offset}, summarizeRecord(c.key, []byte(c.value)))
+			d.noteAck(producer.Ack{Offset: -1, Duplicate: true}, recordSummary{})
 			d.noteAttempt(&producer.Attempt{Err: &producer.Error{Problem: &openapi.Problem{ExpectedSeq: &c.expectedSeq}}})
 
 			err = d.checkReset(t.Context(), &producer.Reset{Topic: "t", Reason: producer.ResetGap}, true)
@@ -91,5 +91,34 @@ func TestProduceTellsAnExpiryFromALoss(t *testing.T) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
+	}
+}
+
+func TestProduceRemembersItsLastRecordWithoutItsBytes(t *testing.T) {
+	address := startServerWithHoles(t)
+	client, err := producer.NewClient(address)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	c := produceCmd{GiveUpAfter: time.Minute}
+	c.URL = address
+	d := newLossDetector(client, "", c.GiveUpAfter, t.Output())
+	sender, err := c.newRecordSender(d)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	value := []byte("mine")
+	sender.send(producer.Record{Topic: "t", Key: []byte("k"), Value: value})
+	clear(value)
+	if err := sender.finish(); err != nil {
+		t.Fatal(err)
+	}
+
+	last := d.lastAcked[0]
+	isReplaced, err := d.isReplaced(t.Context(), &producer.Reset{Topic: "t"}, last)
+	if last.offset != 5 || isReplaced || err != nil {
+		t.Errorf("at offset %d, isReplaced = %v, %v; want the sender's own record at 5", last.offset, isReplaced, err)
 	}
 }
