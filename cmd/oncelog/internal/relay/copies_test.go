@@ -3,6 +3,7 @@ package relay
 import (
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -38,6 +39,29 @@ func TestStopsIfTheTargetIsRebuiltFromTheSourcesBackup(t *testing.T) {
 			target.wantValues(1, "x")
 		})
 	}
+}
+
+// The partition has never had a bookmark, because its first record arrives while the target is down.
+func TestFromConsumerDoesNotCoverALaterRebuild(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 1)
+	r := startRelay(source, target, fromConsumer)
+	r.awaitOutput("relaying")
+
+	var isRebuilt atomic.Bool
+	target.intercept(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		if !isRebuilt.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		server.ServeHTTP(w, r)
+	})
+	source.add(0, "a")
+	target.backUpOf(source)()
+	isRebuilt.Store(true)
+
+	r.wantFailure(copyRefusal)
+	target.wantValues(0, "a")
 }
 
 func TestFailbackSendsOnlyWhatTheOriginalLacks(t *testing.T) {

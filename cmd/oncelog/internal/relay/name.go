@@ -75,7 +75,7 @@ func (r *relay) checkMayReclaim(ctx context.Context) (restored bool, err error) 
 	}
 
 	if restored {
-		r.logf("%s has been restored from a backup, and gets the records that it has lost again", r.To)
+		r.logf("%s has been restored from a backup; checking which records it lacks", r.To)
 	} else if r.isSuperseded(now) && !replaced {
 		return false, fmt.Errorf("fenced: another relay or producer has claimed the name %s in %s; "+
 			"run only one relay with each name, and give each source its own", r.Name, r.To)
