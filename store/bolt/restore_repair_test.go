@@ -57,6 +57,40 @@ func TestRepairLosesOneBatchOfATail(t *testing.T) {
 	expectOnlyLostRecord(t, report, err, 1)
 }
 
+// Without its history, a partition's obsolete tail looks current, although its batches have been packed since.
+func TestRepairKeepsAPackBesideAnObsoleteTail(t *testing.T) {
+	t.Parallel()
+	r := newRigIn(t, t.TempDir(), bolt.WithTails(bolt.Options{}, tails.Limits{}))
+	p := r.createTopic("t", nil)
+	for range 3 {
+		r.mustAppend(plain(p, 100))
+	}
+	r.close()
+
+	var tail row.Row
+	r.editFile(func(tx *bbolt.Tx) error {
+		k, v := row.InTails.Cursor(tx).First()
+		tail.Key, tail.Value = bytes.Clone(k), bytes.Clone(v)
+		return nil
+	})
+
+	r.open()
+	for range 30 {
+		r.mustAppend(plain(p, 20_000))
+	}
+	r.tidy()
+	r.close()
+	r.editFile(func(tx *bbolt.Tx) error { return row.InTails.Of(tx).Put(tail.Key, tail.Value) })
+
+	files := r.copyOfFiles()
+	clear(usedPages(files["oncelog.db"])["history"][0])
+	report, err := files.restoreDamaged(t.TempDir())
+	r.succeed(err)
+	if report.Records != 33 || report.Repair.Failure != nil {
+		t.Errorf("got %d records and %+v, want all 33", report.Records, report.Repair)
+	}
+}
+
 // No checksum covers the key of a batch, so a flipped bit can give it the key of an intact one.
 func TestRepairKeepsABatchWhoseKeyIsTaken(t *testing.T) {
 	t.Parallel()

@@ -9,6 +9,7 @@ import (
 	"github.com/oncelog/oncelog/store/bolt/internal/garbage"
 	"github.com/oncelog/oncelog/store/bolt/internal/layout"
 	"github.com/oncelog/oncelog/store/bolt/internal/page"
+	"github.com/oncelog/oncelog/store/bolt/internal/records"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/bolt/internal/tails"
 	"github.com/oncelog/oncelog/store/sequence"
@@ -165,15 +166,30 @@ func (c *copier) flushTails() error {
 }
 
 // addEvent stores an event of a tail or of the log, with its batch. If the end of a history is lost, an obsolete
-// tail looks current, and its batch must not replace the pack that has been stored since.
+// tail looks current, and its batch must not get a row within the pack that has been stored since.
 func (r *rebuild) addEvent(uid uint64, e *event.Event) error {
 	if err := r.out.putEvent(uid, e); err != nil {
 		return err
 	}
 
-	key := row.OffsetKey(uid, e.Offset)
-	if e.Batch == nil || r.out.hasRows(row.InBatches, key, row.OffsetKey(uid, e.NextOffset())) {
+	if e.Batch == nil || r.isPacked(uid, e.OffsetRange()) {
 		return nil
 	}
-	return r.out.putRecords(key, e.Batch)
+
+	// A row that is already there is either the same batch, or has a damaged key.
+	if err := r.out.deleteRecords(uid, e.Offset); err != nil {
+		return err
+	}
+	return r.out.putRecords(row.OffsetKey(uid, e.Offset), e.Batch)
+}
+
+// isPacked reports whether an intact pack overlaps the offsets.
+func (r *rebuild) isPacked(uid uint64, offsets records.Span) bool {
+	rows := records.NewCursor(r.out.tx, uid, nil)
+	rows.SeekBack(offsets.To - 1)
+	if rows.Offset() >= offsets.To || rows.IsBatch() {
+		return false
+	}
+	pack, err := rows.TakePack()
+	return err == nil && pack.To > offsets.From
 }

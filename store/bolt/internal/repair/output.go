@@ -193,13 +193,9 @@ func (o *output) rowsOf(b row.Bucket, uid uint64) iter.Seq2[[]byte, []byte] {
 	return o.rows(b, row.UIDKey(uid), row.UIDKey(uid+1))
 }
 
-func (o *output) hasRows(b row.Bucket, from, to []byte) bool {
-	k, _ := o.buckets[b].Cursor().Seek(from)
-	return k != nil && bytes.Compare(k, to) < 0
-}
-
 func (o *output) hasRowsOf(b row.Bucket, uid uint64) bool {
-	return o.hasRows(b, row.UIDKey(uid), row.UIDKey(uid+1))
+	k, _ := o.buckets[b].Cursor().Seek(row.UIDKey(uid))
+	return k != nil && row.UIDOf(k) == uid
 }
 
 // events iterates over a partition's events from the given one on, without regard to gaps. An event is valid until
