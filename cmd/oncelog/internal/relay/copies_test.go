@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 const copyRefusal = "has records but no bookmark"
@@ -92,4 +93,16 @@ func TestCopyWithoutCommonRecordsNeedsNoDecision(t *testing.T) {
 	relayAll(source, target)
 
 	target.wantValues(0, "a")
+}
+
+func TestFailbackTellsEqualValuesApartByTheirTime(t *testing.T) {
+	t.Parallel()
+	original, spare := newServers(t, 1)
+	original.add(0, "tick")
+	spare.backUpOf(original)()
+	original.add(0, "tick")
+	time.Sleep(2 * time.Millisecond) // timestamps are in milliseconds
+	spare.add(0, "tick")
+
+	startRelay(spare, original).wantFailure(copyRefusal, "different records from offset 1 on")
 }
