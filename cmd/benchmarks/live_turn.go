@@ -88,8 +88,10 @@ func (t *liveTurn) recordsIn(d time.Duration) int {
 func (t *liveTurn) createTopics(ctx context.Context) (err error) {
 	topic = "t" + rand.Text()
 	if isKafka(t.target) {
-		// By default, franz-go waits 10 ms for a batch to fill, which would hide the consumer's latency.
-		t.producer, err = newKafkaClient(ctx, t.address, t.partitions, kgo.ProducerLinger(0))
+		// By default, franz-go waits 10 ms for a batch to fill, which would hide the consumer's latency. It also
+		// compresses with Snappy, which kafkajs cannot read.
+		t.producer, err = newKafkaClient(ctx, t.address, t.partitions,
+			kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		return err
 	}
 
