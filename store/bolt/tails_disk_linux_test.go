@@ -52,6 +52,44 @@ func TestFullDiskGetsFewerFlushes(t *testing.T) {
 	}
 }
 
+func TestObsoleteTailRowsAreSweptNearTheReserve(t *testing.T) {
+	for name, c := range map[string]struct {
+		reserve   int64
+		wantSwept bool
+	}{
+		"far from it": {reserve: 8 << 20},
+		"near it":     {reserve: 40 << 20, wantSwept: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			options := withTails
+			options.DiskReserve = c.reserve
+			r := newRigIn(t, filepath.Join(mount64MiB(t), "data"), options)
+			defer r.close()
+
+			r.appendAndCheckpoint(r.writeTailsBehindAQuietOne(4)...)
+			r.succeed(r.Ready()) // a full store would sweep in any case
+			r.expectSwept(c.wantSwept)
+			r.restart(r.crash)
+		})
+	}
+}
+
+// A nearly full store sweeps a tail in the checkpoint that flushes it. Without the flush, that would lose its records.
+func TestSweepSparesTailsWhoseFlushDoesNotFit(t *testing.T) {
+	options := withTails
+	options.MaxBytes = 30 << 20
+	r := newFaultRig(t, options)
+	appends := r.writeTailsBehindAQuietOne(8)
+	r.mustAppend(appends[7])
+
+	r.fs.Inject(noRoomInFile(1))
+	r.succeed(r.Checkpoint())
+	if st := r.Tails(); st.Tails != 9 || st.Rows != 10 {
+		t.Errorf("the tails are %+v, want all 9, in 10 rows", st)
+	}
+	r.restart(r.crash)
+}
+
 func TestTailsThatCannotBeFlushedRefuseAppendsButNotDeletions(t *testing.T) {
 	r := newFaultRig(t, bolt.WithTails(bolt.Options{}, tails.Limits{Budget: 8 << 10, MaxFlushes: 1}))
 	p, doomed := r.createTopic("t", nil), r.ledger("doomed", 20<<10, 1<<30)
