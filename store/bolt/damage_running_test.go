@@ -112,6 +112,59 @@ func TestDamagedRecordsAreReportedUntilTheyAreRemoved(t *testing.T) {
 	}
 }
 
+func TestDamagedBookmarkIsReported(t *testing.T) {
+	t.Parallel()
+	r := newRigIn(t, t.TempDir(), bolt.Options{})
+	defer r.close()
+	p, id := r.createTopic("t", nil), r.newName("job")
+	r.appendWithBookmark(p, id, 0, "line 1")
+	r.succeed(r.Checkpoint())
+
+	stored := r.storedRows(row.InBookmarks)[0]
+	r.spoilPagesWith(slices.Concat(stored.Key, stored.Value), flipFoundBit)
+	_, err := r.Bookmarks(ctx, id)
+	r.expectDamaged("Bookmarks", err)
+	r.expectAdvice(repairCommand)
+}
+
+func TestDamagedSnapshotIsReported(t *testing.T) {
+	t.Parallel()
+	r := newRigIn(t, t.TempDir(), bolt.Options{})
+	defer r.close()
+	p := r.createTopic("t", nil)
+	r.mustAppend(idempotent(p, r.newPID(), 0, 0, 1))
+	_, err := r.TakeSnapshots(ctx, store.SnapshotFilter{})
+	r.succeed(err)
+
+	r.spoilPagesWith(r.storedRows(row.InChunks)[0].Value, flipFoundBit)
+	_, err = r.VerifySnapshot(ctx, p, 1)
+	r.expectDamaged("VerifySnapshot", err)
+	r.expectAdvice(repairCommand)
+}
+
+func TestDamageInABaseBackupIsReportedUntilOneSucceeds(t *testing.T) {
+	t.Parallel()
+	r, _ := newLeader(t, bolt.Options{})
+	l := r.ledger("t", 100, 1<<30)
+	l.add(3, 1)
+	r.succeed(r.Checkpoint())
+	r.spoilPagesWith(secret(l.p, 1, l.size), flipFoundBit)
+
+	_, err := r.Base(ctx)
+	r.expectDamaged("Base", err)
+	if advice := r.Stats().DamageAdvice; !strings.Contains(advice, "from the bucket") {
+		t.Errorf("the advice is %q, want it to name the bucket", advice)
+	}
+
+	l.erase(1)
+	base, err := r.Base(ctx)
+	r.succeed(err)
+	r.succeed(base.Close())
+	if advice := r.Stats().DamageAdvice; advice != "" {
+		t.Errorf("after the erasure, the advice is %q, want none", advice)
+	}
+}
+
 func TestBackupFailsAtADamagedPageAndNamesTheRepair(t *testing.T) {
 	t.Parallel()
 	r := newRigIn(t, t.TempDir(), bolt.Options{})
@@ -279,6 +332,7 @@ func TestDamagedKindDoesNotHideRecentKeys(t *testing.T) {
 	r.open()
 	_, err := r.Commit(ctx, numberedRecords(p, 0, 1))
 	r.expectDamaged("a retry", err)
+	r.expectAdvice(repairCommand)
 }
 
 func TestIncompleteCopyOfTheJournalIsReported(t *testing.T) {
