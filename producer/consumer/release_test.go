@@ -153,7 +153,7 @@ func TestWorkerGoesOnWhenTheServerRefusesReleases(t *testing.T) {
 
 		v.burst(80)
 		w := start(countingHandler(&calls))
-		v.wantAfter(time.Second, 0, 0)
+		v.wantAfter(7*time.Second, 0, 0) // a partition that was claimed alone is kept for five seconds
 
 		largeClaims.Store(0)
 		v.burst(80)
