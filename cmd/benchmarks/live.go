@@ -65,7 +65,9 @@ func liveScenarios() (all []liveScenario) {
 		if language == "go" {
 			add("bucket", "push", steadyLoad, 1, 256)
 		}
-		add("gateway", "serial", steadyLoad, 256)
+		for _, kind := range []string{"serial", "transform", "concurrent"} {
+			add("gateway", kind, steadyLoad, 256)
+		}
 	}
 	return all
 }
