@@ -7,7 +7,7 @@ from oncelog._claim_policy import ClaimPolicy
 NOW = 100
 
 
-def calls(ms, times=9):
+def calls(ms, times=32):
     return [("note_calls", ms / 1000)] * times
 
 
@@ -39,7 +39,9 @@ class ClaimPolicyTest(unittest.TestCase):
             ("first claim", [], 32, 1),
             ("fast handler", FAST, 1, 20),
             ("handler too fast to measure", calls(0), 1, 256),
-            ("one slower page", FAST + calls(100, times=1), 1, 20),
+            ("one slower page", FAST + calls(20, times=1), 1, 12),
+            ("every fourth page is slow", (calls(100, times=1) + calls(0, times=3)) * 8, 1, 1),
+            ("a round of fast pages after slow ones", [*calls(100), ("note_calls", 0, 32)], 1, 256),
             ("slow handler, 64 partitions", calls(2) + claim([63]), 32, 1),
             ("slow handler, 65 partitions", calls(2) + write(1) + claim([64]), 1, 10),
             ("handler slower than a write", calls(30) + write(1) + claim([64]), 1, 1),
@@ -53,7 +55,7 @@ class ClaimPolicyTest(unittest.TestCase):
             ("many free places", FAST, 32, 256),
             ("no free place", FAST, 0, 1),
             ("after a slow call", calls(250, times=1) + FAST, 4, 1),
-            ("second claim after a slow call", FAST + calls(250, times=1) + [("next_claim_size", NOW)], 1, 20),
+            ("second claim after a slow call", calls(250, times=1) + FAST + [("next_claim_size", NOW)], 1, 20),
         ]:
             with self.subTest(name):
                 self.assertEqual(policy_after(events).next_claim_size(NOW, free_places), expected)

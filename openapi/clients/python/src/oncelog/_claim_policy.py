@@ -11,7 +11,7 @@ import math
 import threading
 from collections import deque
 from collections.abc import Sequence
-from statistics import median_low
+from statistics import fmean
 
 KEEP_TIME = 5.0  # seconds without any record after which a worker releases its idle partitions
 MAX_KEPT = 64  # idle partitions; each takes a connection and a thread
@@ -20,7 +20,7 @@ BUSY_AFTER = 0.25  # seconds; a worker that makes records wait for longer leaves
 _MAX_CLAIMED = 256  # partitions in one claim
 _MIN_CLAIMED_WORK, _MAX_CLAIMED_WORK = 0.02, 0.125  # seconds that the handler needs for the pages of one claim
 _FAST_PAGE, _FAST_WRITE = 0.002, 0.02  # seconds
-_PAGE_SAMPLES = 9
+_RECENT_PAGES = 32
 _WRITE_MEMORY = 60.0  # seconds
 _MANY_PAGES_A_SECOND = 100
 _FEW_PARTITIONS = 2  # long polls on so many take no more requests than claims would
@@ -35,7 +35,7 @@ class ClaimPolicy:
         #: Whether the server can end single leases. Otherwise, the leases of one claim could only end together.
         self.releases_by_generation = releases_by_generation
         self._lock = threading.Lock()
-        self._page_times: deque[float] = deque(maxlen=_PAGE_SAMPLES)  # seconds that the handler took for one page
+        self._page_times: deque[float] = deque(maxlen=_RECENT_PAGES)  # seconds that the handler took for one page
         self._had_slow_call = False  # since the last claim
         self._writes: deque[tuple[float, float]] = deque()  # their ends and their durations, both ascending
         self._pages: deque[tuple[float, int]] = deque(maxlen=_MANY_PAGES_A_SECOND)  # their times and partitions
@@ -56,7 +56,7 @@ class ClaimPolicy:
     def note_calls(self, took: float, pages: int = 1) -> None:
         """Notes how long the handler took for some pages. In a concurrent worker, each call counts as a page."""
         with self._lock:
-            self._page_times.append(took / pages)
+            self._page_times.extend([took / pages] * pages)
             self._had_slow_call = self._had_slow_call or took >= BUSY_AFTER
 
     def note_serial_pages(self, now: float, partitions: Sequence[int]) -> None:
@@ -109,7 +109,8 @@ class ClaimPolicy:
         return self.keeps_idle_partitions(now) or now >= first_call_at + _READ_ON_DELAY
 
     def _page_time(self) -> float:
-        return median_low(self._page_times) if self._page_times else math.inf
+        """Returns the mean. By the median, a handler that skips most records and is slow for the rest would be fast."""
+        return fmean(self._page_times) if self._page_times else math.inf
 
     def _write_time(self, now: float) -> float:
         """Returns the duration of the fastest recent write. A busy worker measures slow ones even on a fast disk."""
