@@ -210,6 +210,24 @@ class ClaimsTest(Case):
             with self.subTest(name), self.claims(self.topic(name, 3, [value] * 6)) as claims:
                 self.assertEqual({page.is_last for page in claims.claim(limit, 0)}, {expected})
 
+    def test_single_partition_with_a_large_record_may_be_kept(self):
+        with self.claims(self.topic(values=["x" * 600_000])) as claims:
+            self.assertEqual([page.is_last for page in claims.claim(1000, 0)], [True])
+
+    def test_successful_commits_and_transactions_are_timed(self):
+        self.patch("oncelog._claim_policy.ClaimPolicy.note_write", note_write := mock.Mock())
+        with self.claims(topic := self.filled(3)) as claims:
+            fenced, plain, with_results = self.leases(claims)
+            position = f"/topics/{topic}/consumers/c/partitions/{fenced.partition}"
+            self.log._server.http.put(position, json={"nextOffset": 0})
+
+            claims.commits.commit({fenced: Progress(1)})
+            self.assertEqual(note_write.call_count, 0)
+            claims.commits.commit({plain: Progress(1)})
+            self.assertEqual(note_write.call_count, 1)
+            claims.commits.commit_results({with_results: (1, [])})
+            self.assertEqual(note_write.call_count, 2)
+
     def test_name_claims_again_only_after_its_last_lease(self):
         with self.claims(self.filled(2)) as claims:
             first, second = self.leases(claims)
