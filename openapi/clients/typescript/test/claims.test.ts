@@ -243,6 +243,33 @@ test("the results before a call that hangs are stored, also in its own partition
   assert.deepEqual(await values(out), upTo(5));
 });
 
+for (const { outcome, results, letters } of [
+  { outcome: "stored", results: [0, 1, 2, 3], letters: [] },
+  { outcome: "refused", results: [0, 2, 3], letters: [1] },
+]) {
+  test(`a slow call that ends while earlier results are being ${outcome} repeats and skips none`, async (t) => {
+    const [rig, committing] = [new Rig(t, 1), gate()];
+    const [out, deadLetterTopic] = [await topic(`early-${outcome}`), await topic(`dead-early-${outcome}`)];
+    t.after(committing.open);
+    rig.intercept = async ({ commits }) => {
+      if (commits) committing.open();
+      return undefined;
+    };
+    rig.handle = async ({ value }, tx) => {
+      tx?.send(value === letters[0] ? "never-created" : out, value);
+      if (value !== 2) return;
+      rig.clock.now += 300;
+      await committing;
+    };
+    await rig.fill(() => upTo(4));
+    rig.start({ deadLetterTopic, maxAttempts: 1 }, "transform");
+    await rig.reaches({ lag: 0 });
+    await rig.finish();
+
+    assert.deepEqual([await values(out), await values(deadLetterTopic), rig.lost], [results, letters, []]);
+  });
+}
+
 test("the releases of a claim that keeps failing are retried alone", async (t) => {
   const rig = new Rig(t);
   await rig.warmUp();
