@@ -91,6 +91,42 @@ func TestRepairKeepsAPackBesideAnObsoleteTail(t *testing.T) {
 	}
 }
 
+func TestRepairRefusesRetriesWhoseEventsAreLost(t *testing.T) {
+	t.Parallel()
+	r := newRigIn(t, t.TempDir(), bolt.Options{})
+	p, known, unknown, later := r.createTopic("t", nil), r.newPID(), r.newPID(), r.newPID()
+	named, _, err := r.ClaimName(ctx, "import", "")
+	r.succeed(err)
+	r.mustAppend(idempotent(p, known, 0, 0, 1))
+	r.mustAppend(idempotent(p, named.ID, 0, 0, 1))
+	r.restart(r.close) // takes a snapshot
+
+	uncertain := []store.Append{idempotent(p, known, 0, 1, 1), idempotent(p, unknown, 0, 0, 1)}
+	for _, a := range append(uncertain, idempotent(p, later, 0, 0, 1)) {
+		r.mustAppend(a)
+	}
+	r.succeed(r.Checkpoint())
+	inTheLog := idempotent(p, later, 0, 1, 1)
+	r.mustAppend(inTheLog)
+	r.crash()
+
+	files, dir := r.copyOfFiles(), t.TempDir()
+	clear(usedPages(files["oncelog.db"])["history"][0])
+	report, err := files.restoreDamaged(dir)
+	r.succeed(err)
+
+	s := repairedStore{newRigIn(t, dir, r.opts), *report.Repair}
+	defer s.close()
+	s.stored = r.stored
+	s.expect()
+	s.expectDuplicate(inTheLog)
+	for _, a := range uncertain {
+		s.expectRefused(a, store.CodeProducerExpired)
+	}
+	s.mustAppend(idempotent(p, unknown, 1, 0, 1))
+	s.expectWarning("a named producer's state is uncertain", `"import" continues at sequence 1`)
+}
+
 // No checksum covers the key of a batch, so a flipped bit can give it the key of an intact one.
 func TestRepairKeepsABatchWhoseKeyIsTaken(t *testing.T) {
 	t.Parallel()
