@@ -9,6 +9,8 @@ import (
 const (
 	// maxClaimPartitions is the most partitions that one claim asks for.
 	maxClaimPartitions = 256
+	// maxClaimBytes is the largest response that a claim asks for.
+	maxClaimBytes = 4 << 20
 	// minClaimWork and maxClaimWork bound how much of the handler's time one claim tries to fill. The upper bound
 	// is well below busyThreshold, after which the partitions that still wait would be released again.
 	minClaimWork, maxClaimWork = 20 * time.Millisecond, busyThreshold / 2
@@ -40,6 +42,7 @@ type claimPolicy struct {
 	arrivals       []pageArrival   // the last heavyTrafficPages pages, oldest first
 	claimedAt      map[int]time.Time
 	partitionsSeen int // the topic has at least this many partitions
+	promptBytes    int // the largest response since the last one that was slow or failed
 
 	releaseIdleUntil time.Time
 }
@@ -71,6 +74,26 @@ func (p *claimPolicy) planClaim(now time.Time, freeCalls int) (partitions int) {
 
 	work := min(max(p.writeTime(now), minClaimWork), maxClaimWork) * time.Duration(freeCalls)
 	return int(min(max(work/p.pageTime(), 1), maxClaimPartitions))
+}
+
+// planBytes returns the size limit for the response to the next claim.
+//
+// A worker that keeps no idle partitions gets all its records with claims, and slow writes allow only a few of those
+// each second. With maxFetchBytes, it would fall behind at about 1 MB a second. So it asks for twice what the
+// link has been seen to carry promptly.
+func (p *claimPolicy) planBytes(now time.Time) int {
+	if !p.releasesIdlePartitions(now) || p.writeTime(now) < slowCommitThreshold {
+		return maxFetchBytes
+	}
+	return min(max(2*p.promptBytes, maxFetchBytes), maxClaimBytes)
+}
+
+// recordResponse records the size of a claim's response, and whether it arrived promptly.
+func (p *claimPolicy) recordResponse(bytes int, wasPrompt bool) {
+	p.promptBytes = max(p.promptBytes, bytes)
+	if !wasPrompt {
+		p.promptBytes = 0
+	}
 }
 
 // releasesIdlePartitions reports whether the worker releases a partition as soon as it has caught up with it.

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -62,4 +63,35 @@ func TestBusyConcurrentWorkerStillClaimsSeveralPartitions(t *testing.T) {
 			t.Errorf("got %d claims for one partition, want at most the two before the first call has ended", n)
 		}
 	})
+}
+
+func TestClaimsGrowForLargeRecordsUnlessTheLinkIsSlow(t *testing.T) {
+	for download, shouldGrow := range map[time.Duration]bool{0: true, 1100 * time.Millisecond: false} {
+		withVirtual(t, 80, func(t *testing.T, v *virtualServer) {
+			var hasGrown atomic.Bool
+			v.addLatency((*writeLatency).bucket)
+			v.interceptClaims(func(q openapi.ClaimRequest, send func() (*http.Response, error)) (*http.Response, error) {
+				if q.MaxBytes != nil && *q.MaxBytes > 256<<10 {
+					hasGrown.Store(true)
+				}
+				defer time.Sleep(download)
+				return send()
+			})
+			v.burst(80)
+			w := v.start(consumer.Consumer{}, sleepingHandler(0))
+			time.Sleep(4 * time.Second)
+
+			large := openapi.AppendRequest{Records: []openapi.AppendRecord{{ValueText: new(strings.Repeat("v", 20<<10))}}}
+			for partition := range 80 {
+				_, err := v.Append(t.Context(), "in", partition, large)
+				v.must(err)
+			}
+			v.close()
+			v.must(<-w.ended)
+
+			if hasGrown.Load() != shouldGrow {
+				t.Errorf("with downloads of %v, maxBytes has grown: %v, want %v", download, hasGrown.Load(), shouldGrow)
+			}
+		})
+	}
 }
