@@ -223,6 +223,7 @@ func (w *treeWalk) emit(leaf *SalvagedLeaf) error {
 	previous := w.pending
 	w.pending = leaf
 	if previous == nil {
+		leaf.previousKey = []byte{} // no key is too low for the first leaf, whatever a damaged parent says
 		return nil
 	}
 
