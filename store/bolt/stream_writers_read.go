@@ -124,9 +124,11 @@ func (w *producerRebuildStep) isRebuildFinished() bool {
 
 func (w *producerRebuildStep) scanAndCommit(ctx context.Context, s *Store) error {
 	w.stream.readTo = max(w.stream.readTo, w.partition.earliest)
+	storedStreamSeq := w.stream.streamSeq
 	err := w.scanRecords(ctx, s)
+	w.stream.streamSeq = max(w.stream.streamSeq, storedStreamSeq)
 	if err == nil {
-		err = w.countNewProducers(s)
+		err = w.mergeWithStoredProducers(s)
 	}
 
 	if _, now, errLook := s.findStream(w.topic); errLook == nil && now.revision != w.stream.revision {
@@ -233,10 +235,11 @@ func (w *producerRebuildStep) skipCorruptBatch(ctx context.Context, s *Store, ca
 	}
 }
 
-// countNewProducers increases the stream's producer count by the scanned producers that have no stored state
-// yet.
-func (w *producerRebuildStep) countNewProducers(s *Store) error {
-	for key := range w.producers {
+// mergeWithStoredProducers increases the stream's producer count by the scanned producers that have no stored state
+// yet, and drops those whose stored state is newer. A repaired stream is scanned a second time, when a producer's last
+// record may have been erased. With the sequence of an earlier record, a retry would bring that record back.
+func (w *producerRebuildStep) mergeWithStoredProducers(s *Store) error {
+	for key, scanned := range w.producers {
 		value, err := s.findStreamProducerState(key)
 		if err != nil && !errors.Is(err, row.ErrDamaged) { // a corrupt row is harmless, because this step overwrites it
 			return wrapProducerReadError(w.topic, err)
@@ -244,6 +247,16 @@ func (w *producerRebuildStep) countNewProducers(s *Store) error {
 		if value == nil && err == nil {
 			w.stream.producers++
 		}
+		if isLaterWrite(value, scanned) {
+			delete(w.producers, key)
+		}
 	}
 	return nil
+}
+
+// isLaterWrite reports whether two encoded states of a producer are valid, and the first follows the second.
+func isLaterWrite(a, b []byte) bool {
+	epochA, seqA, errA := decodeEpochAndSequence(a)
+	epochB, seqB, errB := decodeEpochAndSequence(b)
+	return errA == nil && errB == nil && (epochA > epochB || epochA == epochB && seqA > seqB)
 }
