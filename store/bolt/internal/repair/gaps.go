@@ -84,7 +84,13 @@ func (p *partition) noteKey(offsets records.Span, key *keyindex.Entry) {
 //
 // An event takes the time of its key, or else the next known time, so that retention does not delete it early.
 func (p *partition) fillGap(g *gap) error {
-	batches := mergeOverlapping(append(p.survivingBatches(g), g.keyedBatches...))
+	surviving := p.survivingBatches(g)
+	if n := len(surviving); n > 0 {
+		p.report.warn("%v: the append times of offsets %d to %d are lost: those records can show a later time",
+			p, surviving[0].From, surviving[n-1].To-1)
+	}
+
+	batches := mergeOverlapping(append(surviving, g.keyedBatches...))
 	times := slices.SortedFunc(maps.Keys(g.keyedByTime), func(a, b int64) int {
 		return cmp.Compare(g.keyedByTime[a].From, g.keyedByTime[b].From)
 	})
