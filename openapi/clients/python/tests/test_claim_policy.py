@@ -95,7 +95,13 @@ class ClaimPolicyTest(unittest.TestCase):
                 self.assertEqual(policy.assumes_end(NOW, records, may_be_cut, ends_response), expected)
 
     def test_reading_on(self):
-        for partitions, ms_since_first_call, expected in (64, 0, True), (65, 19, False), (65, 21, True):
-            with self.subTest(partitions=partitions, ms=ms_since_first_call):
-                policy = policy_after(claim(range(partitions)))
+        for name, partitions, call_ms, ms_since_first_call, expected in [
+            ("few partitions", 64, 1, 0, True),
+            ("slow handler, early", 65, 2, 19, False),
+            ("slow handler, late", 65, 2, 21, True),
+            ("fast handler, early", 65, 1, 249, False),
+            ("fast handler, late", 65, 1, 251, True),
+        ]:
+            with self.subTest(name):
+                policy = policy_after(calls(call_ms) + claim(range(partitions)))
                 self.assertEqual(policy.may_read_on(NOW, NOW - ms_since_first_call / 1000), expected)

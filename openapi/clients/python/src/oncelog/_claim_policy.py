@@ -104,9 +104,15 @@ class ClaimPolicy:
     def may_read_on(self, now: float, first_call_at: float) -> bool:
         """Tells whether a concurrent worker should wait for more records in a partition that it has read to the end.
 
-        The request would be wasted if the partition's calls end in a moment, and it is then released.
+        The request would be wasted if the partition's calls end in a moment, and it is then released. A fast handler
+        gets longer, because its calls mostly wait for the interpreter. Reads would slow those down further, which
+        would cause more reads, and the worker would not catch up again.
         """
-        return self.keeps_idle_partitions(now) or now >= first_call_at + _READ_ON_DELAY
+        if self.keeps_idle_partitions(now) or now >= first_call_at + BUSY_AFTER:
+            return True
+
+        with self._lock:
+            return now >= first_call_at + _READ_ON_DELAY and self._page_time() >= _FAST_PAGE
 
     def _page_time(self) -> float:
         """Returns the mean. By the median, a handler that skips most records and is slow for the rest would be fast."""
