@@ -94,6 +94,19 @@ class ClaimPolicyTest(unittest.TestCase):
                 policy = policy_after(claim(range(partitions)))
                 self.assertEqual(policy.assumes_end(NOW, records, may_be_cut, ends_response), expected)
 
+    def test_bytes_of_a_claim(self):
+        many, full = claim(range(65)), [("note_response", NOW, 4 << 20, True)]
+        for name, events, mebibytes in [
+            ("full response", many + full, 2),
+            ("many full responses", many + full * 5, 4),
+            ("small response", [*many, ("note_response", NOW, 1000, True)], 1),
+            ("late response", [*many, *full, ("note_response", NOW, 4 << 20, False)], 1),
+            ("fast writes", many + write(1) + full, 1),
+            ("few partitions", full, 1),
+        ]:
+            with self.subTest(name):
+                self.assertEqual(policy_after(events).max_bytes, mebibytes << 20)
+
     def test_reading_on(self):
         for name, partitions, call_ms, ms_since_first_call, expected in [
             ("few partitions", 64, 1, 0, True),

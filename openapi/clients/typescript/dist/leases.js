@@ -9,8 +9,6 @@ import { path } from "./server.js";
 export const claimWaitMs = 5_000;
 /** Each kept partition needs a connection, and browsers open only six. */
 const maxKeptByProgram = isProcess ? fewPartitions : 2;
-/** Half of a claim's default `maxBytes`. A longer response may have had no room for the next record. */
-const nearlyFullChars = 512 << 10;
 /** For how many milliseconds a worker that stops waits for the answer to its last commit, and then to its releases. */
 export const lastRequestMs = 5_000;
 /** A partition that a member holds. */
@@ -104,10 +102,12 @@ export class Leases {
         const maxPartitions = Math.min(limit, this.partitionsToClaim(freePlaces));
         const { member, release } = this.#members.beginClaim();
         this.policy.noteClaimSent();
+        const promptUntil = performance.now() + Math.min(1_000, this.#of.claim.ttlMs / 4);
         try {
             const { claims, chars } = await this.#ask(member, release, { limit, maxPartitions, waitMs });
             const leased = this.#hold(member, claims);
             const isFull = this.#isFull(claims, limit, chars);
+            this.policy.noteResponse(performance.now(), chars, performance.now() < promptUntil);
             return leased.map(({ lease, claim }) => ({ lease, claim, atEnd: !isFull && !claim.done }));
         }
         catch (error) {
@@ -177,6 +177,7 @@ export class Leases {
         const url = `${this.url}/claim`;
         const settings = { ...claim, from: this.#from, member, ...limits, ...(release.length > 0 ? { release: generationsOf(release) } : {}) };
         const keep = () => this.#generationsToKeep();
+        const maxBytes = () => (this.keepsIdle ? undefined : this.policy.maxBytes);
         let chars = 0;
         const request = (waitMs) => ({
             member: "claims",
@@ -187,12 +188,14 @@ export class Leases {
             },
             // Each retry builds the body again, because a parallel claim may have added a lease since the last attempt.
             get body() {
-                return JSON.stringify({ ...settings, waitMs, keep: keep() });
+                return JSON.stringify({ ...settings, waitMs, keep: keep(), maxBytes: maxBytes() });
             },
         });
         const first = await server.attempt("POST", url, request(fromEnd ? 0 : waitMs));
-        if ("error" in first)
+        if ("error" in first) {
             this.#members.releaseLeases(release); // they must not depend on a claim that may keep failing
+            this.policy.noteResponse(performance.now(), 0, false);
+        }
         // A retry does not wait for records, because those may be in partitions that the worker could not release during the outage.
         const { claims, finished } = await server.call("POST", url, request(0), first);
         if ("error" in first)
@@ -208,7 +211,7 @@ export class Leases {
             return true;
         // A kept partition's next read shows whether it has more. Otherwise each large record would cost a claim.
         const isReadNext = claims.length === 1 && this.keepsIdle;
-        return chars >= nearlyFullChars && !isReadNext;
+        return this.policy.isNearlyFull(chars) && !isReadNext;
     }
     /** Returns a claim's `keep`. A lease can expire while the claim is in flight, and claiming it again would repeat its uncommitted calls. */
     #generationsToKeep() {

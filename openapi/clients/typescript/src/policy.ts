@@ -11,6 +11,8 @@ export const busyMs = 250;
 export const fewPartitions = 64;
 
 const maxPartitionsPerClaim = 256;
+const defaultClaimBytes = 1 << 20;
+const maxClaimBytes = 4 << 20;
 /** A handler is fast if its `recentPages` took less than this on average. */
 const fastPageMs = 2;
 const recentPages = 32;
@@ -31,6 +33,7 @@ export class ClaimPolicy {
   readonly #claimedAt = new Map<number, number>();
   /** The last pages of a serial worker, oldest first. */
   readonly #pages: { partition: number; at: number }[] = [];
+  #maxBytes = defaultClaimBytes;
   #hasManyPartitions = false;
   #hadSlowCall = false;
   #keepsNoneUntil = -Infinity;
@@ -53,6 +56,25 @@ export class ClaimPolicy {
 
   keepsIdlePartitions(now: number): boolean {
     return now >= this.#keepsNoneUntil;
+  }
+
+  /** The `maxBytes` of the next claim. */
+  get maxBytes(): number {
+    return this.#maxBytes;
+  }
+
+  /** Tells whether a response may have had no room for the next record. */
+  isNearlyFull(chars: number): boolean {
+    return chars >= this.#maxBytes / 2;
+  }
+
+  /**
+   * Lets claims grow while they bring all records and each waits for a slow write, or the worker falls behind. A late or
+   * failed claim undoes that, because on a slow network a large response could outlast its leases.
+   */
+  noteResponse(now: number, chars: number, wasPrompt: boolean): void {
+    if (!wasPrompt || this.keepsIdlePartitions(now) || this.#writeMs(now) < fastWriteMs) this.#maxBytes = defaultClaimBytes;
+    else if (this.isNearlyFull(chars)) this.#maxBytes = Math.min(2 * this.#maxBytes, maxClaimBytes);
   }
 
   noteClaimSent(): void {

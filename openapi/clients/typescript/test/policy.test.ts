@@ -87,3 +87,20 @@ for (const row of keepsIdle) {
     assert.equal(policyAfter(row).keepsIdlePartitions(row.now ?? 0), row.want);
   });
 }
+
+test("claims grow after full and prompt responses, while they bring all records and writes are slow", () => {
+  const policy = new ClaimPolicy(64, 1);
+  const mebibytesAfter = (chars: number, wasPrompt = true) => {
+    policy.noteResponse(0, chars, wasPrompt);
+    return policy.maxBytes >> 20;
+  };
+  const full = 4 << 20;
+  assert.equal(mebibytesAfter(full), 1, "with few partitions");
+
+  policy.noteClaimed(0, [64], 65);
+  assert.deepEqual([1_000, full, full, full].map((chars) => mebibytesAfter(chars)), [1, 2, 4, 4]);
+  assert.equal(mebibytesAfter(full, false), 1, "after a late response");
+
+  policy.noteWrite(0, 1);
+  assert.equal(mebibytesAfter(full), 1, "with fast writes");
+});

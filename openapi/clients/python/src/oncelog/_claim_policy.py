@@ -18,6 +18,7 @@ MAX_KEPT = 64  # idle partitions; each takes a connection and a thread
 BUSY_AFTER = 0.25  # seconds; a worker that makes records wait for longer leaves their partitions to other programs
 
 _MAX_CLAIMED = 256  # partitions in one claim
+_DEFAULT_CLAIM_BYTES, _MAX_CLAIM_BYTES = 1 << 20, 4 << 20
 _MIN_CLAIMED_WORK, _MAX_CLAIMED_WORK = 0.02, 0.125  # seconds that the handler needs for the pages of one claim
 _FAST_PAGE, _FAST_WRITE = 0.002, 0.02  # seconds
 _RECENT_PAGES = 32
@@ -34,6 +35,7 @@ class ClaimPolicy:
     def __init__(self, releases_by_generation: bool) -> None:
         #: Whether the server can end single leases. Otherwise, the leases of one claim could only end together.
         self.releases_by_generation = releases_by_generation
+        self.max_bytes = _DEFAULT_CLAIM_BYTES  #: of the next claim
         self._lock = threading.Lock()
         self._page_times: deque[float] = deque(maxlen=_RECENT_PAGES)  # seconds that the handler took for one page
         self._had_slow_call = False  # since the last claim
@@ -52,6 +54,20 @@ class ClaimPolicy:
             recently_claimed = sum(at > now - KEEP_TIME for at in self._claimed_at.values())
             if max(held, recently_claimed) > MAX_KEPT:
                 self._keeps_none_until = now + KEEP_TIME
+
+    def note_response(self, now: float, size: int, was_prompt: bool) -> None:
+        """Lets claims grow while they bring all records and each waits for a slow write, or the worker falls behind.
+
+        A late or failed claim undoes that, because on a slow network a large response could outlast its leases.
+        """
+        with self._lock:
+            if not was_prompt or self.keeps_idle_partitions(now) or self._write_time(now) < _FAST_WRITE:
+                self.max_bytes = _DEFAULT_CLAIM_BYTES
+            elif self.is_nearly_full(size):
+                self.max_bytes = min(2 * self.max_bytes, _MAX_CLAIM_BYTES)
+
+    def is_nearly_full(self, size: int) -> bool:
+        return size >= self.max_bytes / 2
 
     def note_calls(self, took: float, pages: int = 1) -> None:
         """Notes how long the handler took for some pages. In a concurrent worker, each call counts as a page."""

@@ -13,6 +13,15 @@ export declare class ClaimPolicy {
     /** Returns as many partitions as the handler gets through in about the time that another claim would take. */
     partitionsToClaim(now: number, freePlaces: number): number;
     keepsIdlePartitions(now: number): boolean;
+    /** The `maxBytes` of the next claim. */
+    get maxBytes(): number;
+    /** Tells whether a response may have had no room for the next record. */
+    isNearlyFull(chars: number): boolean;
+    /**
+     * Lets claims grow while they bring all records and each waits for a slow write, or the worker falls behind. A late or
+     * failed claim undoes that, because on a slow network a large response could outlast its leases.
+     */
+    noteResponse(now: number, chars: number, wasPrompt: boolean): void;
     noteClaimSent(): void;
     /** Notes the partitions that a claim has brought, and how many the worker now holds. */
     noteClaimed(now: number, partitions: number[], held: number): void;

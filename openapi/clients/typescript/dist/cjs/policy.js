@@ -12,6 +12,8 @@ exports.busyMs = 250;
 /** Up to so many partitions, a slow handler claims one at a time, so that other workers get their share. */
 exports.fewPartitions = 64;
 const maxPartitionsPerClaim = 256;
+const defaultClaimBytes = 1 << 20;
+const maxClaimBytes = 4 << 20;
 /** A handler is fast if its `recentPages` took less than this on average. */
 const fastPageMs = 2;
 const recentPages = 32;
@@ -31,6 +33,7 @@ class ClaimPolicy {
     #claimedAt = new Map();
     /** The last pages of a serial worker, oldest first. */
     #pages = [];
+    #maxBytes = defaultClaimBytes;
     #hasManyPartitions = false;
     #hadSlowCall = false;
     #keepsNoneUntil = -Infinity;
@@ -50,6 +53,24 @@ class ClaimPolicy {
     }
     keepsIdlePartitions(now) {
         return now >= this.#keepsNoneUntil;
+    }
+    /** The `maxBytes` of the next claim. */
+    get maxBytes() {
+        return this.#maxBytes;
+    }
+    /** Tells whether a response may have had no room for the next record. */
+    isNearlyFull(chars) {
+        return chars >= this.#maxBytes / 2;
+    }
+    /**
+     * Lets claims grow while they bring all records and each waits for a slow write, or the worker falls behind. A late or
+     * failed claim undoes that, because on a slow network a large response could outlast its leases.
+     */
+    noteResponse(now, chars, wasPrompt) {
+        if (!wasPrompt || this.keepsIdlePartitions(now) || this.#writeMs(now) < fastWriteMs)
+            this.#maxBytes = defaultClaimBytes;
+        else if (this.isNearlyFull(chars))
+            this.#maxBytes = Math.min(2 * this.#maxBytes, maxClaimBytes);
     }
     noteClaimSent() {
         this.#hadSlowCall = false;
