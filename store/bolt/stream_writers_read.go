@@ -74,16 +74,20 @@ const (
 // rebuildStreamProducers rebuilds a topic's producer state for the Durable Streams protocol from its record
 // headers, up to the current end offset. It does nothing if the state is already complete.
 func (s *Store) rebuildStreamProducers(ctx context.Context, topic string, purpose producerRebuildReason) error {
-	first, _, err := s.findStream(topic)
+	first, state, err := s.findStream(topic)
 	if err != nil {
 		return err
 	}
+
+	// Only a repair leaves a stream that has state, but no scanned records.
+	isRescan := state.readTo == 0 && (state.producers > 0 || state.streamSeq != "")
 
 	for {
 		step := producerRebuildStep{
 			topic:     topic,
 			end:       first.next,
 			purpose:   purpose,
+			isRescan:  isRescan,
 			producers: map[streamProducerKey][]byte{},
 		}
 		step.partition, step.stream, err = s.findStream(topic)
@@ -112,6 +116,9 @@ type producerRebuildStep struct {
 	partition streamPartitionInfo
 	end       int64 // the offset at which the whole scan ends
 	purpose   producerRebuildReason
+	// isRescan keeps stored state that is ahead of the records. When a repaired stream is scanned a second time, a
+	// producer's last record may have been erased. With the sequence of an earlier one, a retry would bring it back.
+	isRescan bool
 
 	stream    streamStateRow               // the stream's new state, which this step will commit
 	producers map[streamProducerKey][]byte // the latest encoded state of each producer found
@@ -126,7 +133,9 @@ func (w *producerRebuildStep) scanAndCommit(ctx context.Context, s *Store) error
 	w.stream.readTo = max(w.stream.readTo, w.partition.earliest)
 	storedStreamSeq := w.stream.streamSeq
 	err := w.scanRecords(ctx, s)
-	w.stream.streamSeq = max(w.stream.streamSeq, storedStreamSeq)
+	if w.isRescan {
+		w.stream.streamSeq = max(w.stream.streamSeq, storedStreamSeq)
+	}
 	if err == nil {
 		err = w.mergeWithStoredProducers(s)
 	}
@@ -236,8 +245,7 @@ func (w *producerRebuildStep) skipCorruptBatch(ctx context.Context, s *Store, ca
 }
 
 // mergeWithStoredProducers increases the stream's producer count by the scanned producers that have no stored state
-// yet, and drops those whose stored state is newer. A repaired stream is scanned a second time, when a producer's last
-// record may have been erased. With the sequence of an earlier record, a retry would bring that record back.
+// yet. In a rescan, it also drops those whose stored state is newer.
 func (w *producerRebuildStep) mergeWithStoredProducers(s *Store) error {
 	for key, scanned := range w.producers {
 		value, err := s.findStreamProducerState(key)
@@ -247,7 +255,7 @@ func (w *producerRebuildStep) mergeWithStoredProducers(s *Store) error {
 		if value == nil && err == nil {
 			w.stream.producers++
 		}
-		if isLaterWrite(value, scanned) {
+		if w.isRescan && isLaterWrite(value, scanned) {
 			delete(w.producers, key)
 		}
 	}
