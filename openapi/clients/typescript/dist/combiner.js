@@ -3,7 +3,7 @@
 // Combining is only another way to make a batch's first attempt. The server takes an item for the same batch as on its
 // partition's own route, so lanes number, retry and split their batches without knowing how they were first sent.
 // A request has the batches that became ready in one turn of the event loop, so none waits for another partition's response.
-import { AppendsRoute } from "./appends-route.js";
+import { AppendsRoute } from "./route.js";
 import { isRefusal, OncelogError } from "./errors.js";
 import { gather, handlePendingEvents } from "./gather.js";
 import { blamesARecord } from "./server.js";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import { AppendsRoute } from "../src/appends-route.js";
+import { AppendsRoute } from "../src/route.js";
 import { Combiner } from "../src/combiner.js";
 import { type Ack, Client, type ClientOptions, type OncelogError } from "../src/index.js";
 import { Uplink } from "../src/uplink.js";

@@ -6,7 +6,7 @@ exports.Combiner = void 0;
 // Combining is only another way to make a batch's first attempt. The server takes an item for the same batch as on its
 // partition's own route, so lanes number, retry and split their batches without knowing how they were first sent.
 // A request has the batches that became ready in one turn of the event loop, so none waits for another partition's response.
-const appends_route_js_1 = require("./appends-route.js");
+const route_js_1 = require("./route.js");
 const errors_js_1 = require("./errors.js");
 const gather_js_1 = require("./gather.js");
 const server_js_1 = require("./server.js");
@@ -29,7 +29,7 @@ class Combiner {
     #busyPartitions = 0;
     constructor(server) {
         this.#server = server;
-        this.#route = new appends_route_js_1.AppendsRoute(server, () => this.#busyPartitions === 0);
+        this.#route = new route_js_1.AppendsRoute(server, () => this.#busyPartitions === 0);
     }
     /** Sends a batch once. With `mayCombine`, it must be new, and its partition must have nothing else in flight. */
     attempt(batch, mayCombine) {
