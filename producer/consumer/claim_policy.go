@@ -22,6 +22,9 @@ const (
 	writeTimeWindow = time.Minute
 	// Traffic is heavy if heavyTrafficPages pages arrive within a second, from heavyTrafficPartitions or more.
 	heavyTrafficPages, heavyTrafficPartitions = 100, 3
+	// wideClaimPartitions is the size of a claim from which its pages share commits, however few partitions the
+	// worker has seen. A backlog of small pages would otherwise begin with a write for each.
+	wideClaimPartitions = 16
 )
 
 // claimPolicy decides how many partitions a worker claims at once, and whether it keeps the idle ones. It does no
@@ -44,7 +47,8 @@ type claimPolicy struct {
 	partitionsSeen int // the topic has at least this many partitions
 	promptBytes    int // the largest response since the last one that was slow or failed
 
-	releaseIdleUntil time.Time
+	releaseIdleUntil  time.Time
+	shareCommitsUntil time.Time
 }
 
 type timedWrite struct {
@@ -103,7 +107,8 @@ func (p *claimPolicy) releasesIdlePartitions(now time.Time) bool {
 
 // sharesCommits reports whether several handler calls share a commit even if writes are fast.
 func (p *claimPolicy) sharesCommits(now time.Time) bool {
-	return p.releasesIdlePartitions(now) && p.isHandlerFast()
+	hasManyPages := p.releasesIdlePartitions(now) || p.canReleaseByGeneration && now.Before(p.shareCommitsUntil)
+	return hasManyPages && p.isHandlerFast()
 }
 
 // recordClaim records the partitions that a claim was granted. held counts the worker's leases, including these.
@@ -115,6 +120,9 @@ func (p *claimPolicy) recordClaim(now time.Time, partitions []int, held int) {
 		p.recordPage(now, partition)
 	}
 
+	if p.serial && len(partitions) >= wideClaimPartitions {
+		p.shareCommitsUntil = now.Add(busyThreshold)
+	}
 	if max(held, len(p.claimedAt)) > maxIdlePartitions {
 		p.releaseIdleUntil = now.Add(idleReleaseDelay)
 	}

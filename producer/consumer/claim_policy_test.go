@@ -59,6 +59,7 @@ func TestClaimPolicy(t *testing.T) {
 	heavyTraffic := received(100, 3, ms)
 	planned := func(h *policyHistory) { h.planClaim(h.now, 1) }
 	holds65 := func(h *policyHistory) { h.recordClaim(h.now, []int{0}, 65) }
+	wideClaim := func(h *policyHistory) { h.recordClaim(h.now, make([]int, 16), 16) }
 	oldServer := func(h *policyHistory) { h.canReleaseByGeneration = false }
 
 	for _, c := range []struct {
@@ -76,6 +77,8 @@ func TestClaimPolicy(t *testing.T) {
 		{"a slow handler in a larger topic", events{slow, disk, claimed(64, 64)}, 4, false, false},
 		{"the claim after a long call", events{fast, disk, handled(1, 250*ms)}, 1, false, false},
 		{"the second claim after a long call", events{fast, disk, handled(1, 250*ms), planned}, 20, false, false},
+		{"a wide claim", events{fast, disk, wideClaim}, 20, false, true},
+		{"after a wide claim", events{fast, disk, wideClaim, waited(250 * ms)}, 20, false, false},
 		{"three free calls", events{concurrent(3), fast, disk}, 60, false, false},
 		{"no free call", events{concurrent(0), fast, disk}, 1, false, false},
 
