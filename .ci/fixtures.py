@@ -1,8 +1,9 @@
 """Makes the fixtures of a release, which TestReleases in cmd/oncelog/endtoend opens.
 
-usage: bash .ci/minio -- python3 .ci/fixtures.py COMMIT
+usage: bash .ci/minio -- python3 .ci/fixtures.py RELEASE
 
-It builds COMMIT and fills a server with it. Each of these becomes an archive in store/bolt/testdata/COMMIT:
+It builds a release of .ci/releases, such as 0.15, and fills a server with it. Each of these becomes an archive in
+store/bolt/testdata/RELEASE:
 
     stopped   the directory of the stopped server
     killed    the directory of the killed server, with a key file as Windows saves it
@@ -583,8 +584,16 @@ def lower_slice_threshold(source: Path) -> None:
     sys.exit("store/bolt has no constant sliceBytes any more")
 
 
-def main(commit: str) -> None:
-    out = ROOT / "store/bolt/testdata" / commit
+def find_commit(release: str) -> str:
+    listed = re.search(rf"^(\w+) \d+ {re.escape(release)} ", (ROOT / ".ci/releases").read_text(), re.MULTILINE)
+    if not listed:
+        sys.exit(f".ci/releases has no release {release}")
+    return listed[1]
+
+
+def main(release: str) -> None:
+    commit = find_commit(release)
+    out = ROOT / "store/bolt/testdata" / release
     out.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory() as name:
         temp = Path(name)

@@ -164,7 +164,7 @@ func TestSlicesOfFormat2(t *testing.T) {
 	t.Parallel()
 	const keys = 53
 	dir, clock := t.TempDir(), storetest.NewClock()
-	packed, err := os.ReadFile("testdata/slices-0072404.db.gz")
+	packed, err := os.ReadFile("testdata/slices-0.3.db.gz")
 	if err != nil {
 		t.Fatal(err)
 	}

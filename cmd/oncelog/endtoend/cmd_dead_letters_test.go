@@ -110,7 +110,7 @@ func TestDeadLettersOfOneKey(t *testing.T) {
 
 func TestResendLettersOfRelease03(t *testing.T) {
 	// It is not parallel, because the fixture's push has a fixed port, which TestReleases uses too.
-	f := openFixture(t, "../../../store/bolt/testdata/0072404/stopped.tar.bz2", false)
+	f := openFixture(t, "../../../store/bolt/testdata/0.3/stopped.tar.bz2", false)
 	pushed, g := f.listenForPush(), f.server
 	if pushed == nil {
 		t.Skip("the port of the fixture's target is taken")
