@@ -18,6 +18,16 @@ import (
 // route closes the topic "in", and stores one result for each of its records, at the destination that the function
 // returns. It returns how many records the handler was given.
 func (v *virtualServer) route(c consumer.Consumer, destination func(key string) (string, int)) (handled int, err error) {
+	return v.transformAll(c, func(r producer.Stored) producer.Record {
+		topic, partition := destination(string(r.Key))
+		return producer.Record{Topic: topic, Partition: &partition, Value: fmt.Append(nil, *r.Partition, r.Offset)}
+	})
+}
+
+// transformAll is like route, but the function returns the whole result.
+func (v *virtualServer) transformAll(
+	c consumer.Consumer, resultOf func(producer.Stored) producer.Record,
+) (handled int, err error) {
 	v.close()
 	p, err := producer.New(served.BubbleURL, producer.WithTransport(v))
 	v.must(err)
@@ -29,9 +39,7 @@ func (v *virtualServer) route(c consumer.Consumer, destination func(key string) 
 	err = c.Transact(ctx, p, func(_ context.Context, tx *producer.Tx, records []producer.Stored) (err error) {
 		handled += len(records)
 		for _, r := range records {
-			topic, partition := destination(string(r.Key))
-			value := fmt.Append(nil, *r.Partition, r.Offset)
-			err = errors.Join(err, tx.Send(producer.Record{Topic: topic, Partition: &partition, Value: value}))
+			err = errors.Join(err, tx.Send(resultOf(r)))
 		}
 		return err
 	})
