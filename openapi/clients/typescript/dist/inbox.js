@@ -59,7 +59,7 @@ export class Inbox {
                 continue;
             this.#pages.delete(lease);
             if (!lease.lost && !this.#leases.isOverdue(lease))
-                return { lease, page };
+                return { lease, page: this.#of.pageLimits.shorten(lease.partition, page) };
             this.#leases.drop(lease);
         }
         return undefined;

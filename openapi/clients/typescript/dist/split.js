@@ -4,6 +4,10 @@ import { route } from "./record.js";
 /** The server's limits for one transaction. A destination is a partition that gets records. */
 const maxDestinations = 100;
 export const maxCommits = 1_000;
+/** Of a transaction's results. It leaves room for the commits within nginx's default limit of 1 MiB. */
+const maxBytes = 800 << 10;
+/** For a topic whose lookup has failed. The transaction reports the error. */
+const assumedLimits = { partitions: 2 ** 31, maxBatchBytes: maxBytes };
 /** No source is in two groups, so the groups can be committed in parallel. */
 export async function splitForTransactions(of, sources) {
     const records = [];
@@ -11,51 +15,74 @@ export async function splitForTransactions(of, sources) {
         for (const sent of results)
             for (const record of sent)
                 records.push(record);
-    const partitionCounts = records.length > maxDestinations ? await countPartitions(of, records) : new Map();
-    const possibleDestinations = [...partitionCounts.values()].reduce((sum, count) => sum + count, 0);
-    if (possibleDestinations <= maxDestinations && sources.length <= maxCommits)
+    const limits = await lookUpLimits(of, records);
+    if (sources.length <= maxCommits && fitsHoweverRouted(records, [...limits.values()]))
         return [{ together: sources }];
     const groups = [];
     const small = new Map();
     for (const source of sources) {
-        const destinationOf = (record) => `${record.topic}/${route(record, partitionCounts.get(record.topic) ?? 1, () => source.lease.partition)}`;
-        const destinations = source.results.map((sent) => sent.map(destinationOf));
-        const counts = countsThatFit(destinations, Infinity);
+        const sized = source.results.map((sent) => sent.map((record) => measure(record, limits, source.lease.partition)));
+        const counts = countsThatFit(sized, Infinity);
         if (counts.length > 1)
             groups.push({ alone: source, counts });
         else
-            small.set(source, destinations.flat());
+            small.set(source, sized.flat());
     }
     const rest = [...small.keys()];
     for (const count of countsThatFit([...small.values()], maxCommits))
         groups.push({ together: rest.splice(0, count) });
     return groups;
 }
-/** Returns the number of partitions of the records' topics. If a lookup fails, it assumes the worst; the transaction reports the error. */
-async function countPartitions({ topics, stop }, records) {
-    const counts = new Map();
+async function lookUpLimits({ topics, stop }, records) {
+    const limits = new Map();
     for (const { topic } of records) {
-        if (counts.has(topic))
-            continue;
-        const shape = await topics.get(topic, stop).catch(() => { });
-        counts.set(topic, shape?.partitions ?? 2 ** 31);
+        if (!limits.has(topic))
+            limits.set(topic, await topics.get(topic, stop).catch(() => assumedLimits));
     }
-    return counts;
+    return limits;
 }
-/** Takes the destinations of each item, and returns how many consecutive items go into each transaction. */
+/** Saves measuring each record in the usual case of small results for few partitions. */
+function fitsHoweverRouted(records, limits) {
+    const partitions = limits.reduce((sum, topic) => sum + topic.partitions, 0);
+    const bytesAtMost = 3 * records.reduce((sum, { json }) => sum + json.length, 0); // in UTF-8
+    const isSmall = bytesAtMost <= maxBytes && limits.every(({ maxBatchBytes }) => bytesAtMost <= maxBatchBytes);
+    return isSmall && Math.min(partitions, records.length) <= maxDestinations;
+}
+function measure(record, limits, sourcePartition) {
+    const { partitions, maxBatchBytes } = limits.get(record.topic) ?? assumedLimits;
+    const isAscii = !/[\u0080-\uffff]/.test(record.json);
+    const bytes = isAscii ? record.json.length : new TextEncoder().encode(record.json).length;
+    return { destination: `${record.topic}/${route(record, partitions, () => sourcePartition)}`, bytes, maxBatchBytes };
+}
+/** Takes the results of each item, and returns how many consecutive items go into each transaction. */
 function countsThatFit(items, maxItems) {
     const counts = [];
-    let used = new Set();
+    let size = new TransactionSize();
     let count = 0;
-    for (const destinations of items) {
-        for (const destination of destinations)
-            used.add(destination);
-        if (count > 0 && (used.size > maxDestinations || count === maxItems)) {
+    for (const results of items) {
+        const fits = size.add(results) && count < maxItems;
+        if (count > 0 && !fits) {
             counts.push(count);
-            used = new Set(destinations);
+            size = new TransactionSize();
+            size.add(results);
             count = 0;
         }
         count++;
     }
     return count > 0 ? [...counts, count] : counts;
+}
+class TransactionSize {
+    #bytesByDestination = new Map();
+    #bytes = 0;
+    /** Counts results, and returns false if they exceed a limit. */
+    add(results) {
+        let batchesFit = true;
+        for (const { destination, bytes, maxBatchBytes } of results) {
+            const batchBytes = (this.#bytesByDestination.get(destination) ?? 0) + bytes;
+            this.#bytesByDestination.set(destination, batchBytes);
+            this.#bytes += bytes;
+            batchesFit &&= batchBytes <= maxBatchBytes;
+        }
+        return batchesFit && this.#bytes <= maxBytes && this.#bytesByDestination.size <= maxDestinations;
+    }
 }

@@ -67,7 +67,7 @@ export class Inbox {
     for (const [lease, page] of this.#pages) {
       if (isStale(page)) continue;
       this.#pages.delete(lease);
-      if (!lease.lost && !this.#leases.isOverdue(lease)) return { lease, page };
+      if (!lease.lost && !this.#leases.isOverdue(lease)) return { lease, page: this.#of.pageLimits.shorten(lease.partition, page) };
       this.#leases.drop(lease);
     }
     return undefined;

@@ -25,8 +25,13 @@ export interface Turn {
  */
 export async function commitRound(of: Subscription, commits: Commits, round: Turn[]): Promise<void> {
   const turns = round.filter(({ lease, page, results }) => !lease.lost && (results.length > 0 || page.records.length === 0));
+  const before = turns.map(({ lease, page, results }) => ({ lease, page, calls: results.length, fetched: page.records.length }));
   const groups = await splitForTransactions(of, turns);
   await finishAll(groups.map((group) => ("alone" in group ? commitTurn(of, commits, group.alone, group.counts) : commitTurns(of, commits, group.together))));
+
+  for (const { lease, page, calls, fetched } of before) {
+    if (!lease.lost) of.pageLimits.noteCommit(lease.partition, calls, fetched - page.records.length);
+  }
 }
 
 /** Commits turns together. After a refusal, it leaves out the turn that is to blame, or else looks for it by halving. */

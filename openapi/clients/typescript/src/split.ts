@@ -2,10 +2,25 @@
 // refused transaction fails its health check.
 import { type Outgoing, route } from "./record.js";
 import type { Subscription } from "./subscription.js";
+import type { Shape } from "./topics.js";
 
 /** The server's limits for one transaction. A destination is a partition that gets records. */
 const maxDestinations = 100;
 export const maxCommits = 1_000;
+/** Of a transaction's results. It leaves room for the commits within nginx's default limit of 1 MiB. */
+const maxBytes = 800 << 10;
+
+type TopicLimits = Pick<Shape, "partitions" | "maxBatchBytes">;
+
+/** For a topic whose lookup has failed. The transaction reports the error. */
+const assumedLimits: TopicLimits = { partitions: 2 ** 31, maxBatchBytes: maxBytes };
+
+/** What one result takes up in a transaction. */
+interface SizedResult {
+  destination: string;
+  bytes: number;
+  maxBatchBytes: number;
+}
 
 /** The handled records of one partition, with the results of each. */
 interface Source {
@@ -20,18 +35,16 @@ export type Group<T> = { together: T[] } | { alone: T; counts: number[] };
 export async function splitForTransactions<T extends Source>(of: Subscription, sources: T[]): Promise<Group<T>[]> {
   const records: Outgoing[] = [];
   for (const { results } of sources) for (const sent of results) for (const record of sent) records.push(record);
-  const partitionCounts = records.length > maxDestinations ? await countPartitions(of, records) : new Map<string, number>();
-  const possibleDestinations = [...partitionCounts.values()].reduce((sum, count) => sum + count, 0);
-  if (possibleDestinations <= maxDestinations && sources.length <= maxCommits) return [{ together: sources }];
+  const limits = await lookUpLimits(of, records);
+  if (sources.length <= maxCommits && fitsHoweverRouted(records, [...limits.values()])) return [{ together: sources }];
 
   const groups: Group<T>[] = [];
-  const small = new Map<T, string[]>();
+  const small = new Map<T, SizedResult[]>();
   for (const source of sources) {
-    const destinationOf = (record: Outgoing) => `${record.topic}/${route(record, partitionCounts.get(record.topic) ?? 1, () => source.lease.partition)}`;
-    const destinations = source.results.map((sent) => sent.map(destinationOf));
-    const counts = countsThatFit(destinations, Infinity);
+    const sized = source.results.map((sent) => sent.map((record) => measure(record, limits, source.lease.partition)));
+    const counts = countsThatFit(sized, Infinity);
     if (counts.length > 1) groups.push({ alone: source, counts });
-    else small.set(source, destinations.flat());
+    else small.set(source, sized.flat());
   }
 
   const rest = [...small.keys()];
@@ -39,30 +52,60 @@ export async function splitForTransactions<T extends Source>(of: Subscription, s
   return groups;
 }
 
-/** Returns the number of partitions of the records' topics. If a lookup fails, it assumes the worst; the transaction reports the error. */
-async function countPartitions({ topics, stop }: Subscription, records: Outgoing[]): Promise<Map<string, number>> {
-  const counts = new Map<string, number>();
+async function lookUpLimits({ topics, stop }: Subscription, records: Outgoing[]): Promise<Map<string, TopicLimits>> {
+  const limits = new Map<string, TopicLimits>();
   for (const { topic } of records) {
-    if (counts.has(topic)) continue;
-    const shape = await topics.get(topic, stop).catch(() => {});
-    counts.set(topic, shape?.partitions ?? 2 ** 31);
+    if (!limits.has(topic)) limits.set(topic, await topics.get(topic, stop).catch(() => assumedLimits));
   }
-  return counts;
+  return limits;
 }
 
-/** Takes the destinations of each item, and returns how many consecutive items go into each transaction. */
-function countsThatFit(items: string[][], maxItems: number): number[] {
+/** Saves measuring each record in the usual case of small results for few partitions. */
+function fitsHoweverRouted(records: Outgoing[], limits: TopicLimits[]): boolean {
+  const partitions = limits.reduce((sum, topic) => sum + topic.partitions, 0);
+  const bytesAtMost = 3 * records.reduce((sum, { json }) => sum + json.length, 0); // in UTF-8
+  const isSmall = bytesAtMost <= maxBytes && limits.every(({ maxBatchBytes }) => bytesAtMost <= maxBatchBytes);
+  return isSmall && Math.min(partitions, records.length) <= maxDestinations;
+}
+
+function measure(record: Outgoing, limits: Map<string, TopicLimits>, sourcePartition: number): SizedResult {
+  const { partitions, maxBatchBytes } = limits.get(record.topic) ?? assumedLimits;
+  const isAscii = !/[\u0080-\uffff]/.test(record.json);
+  const bytes = isAscii ? record.json.length : new TextEncoder().encode(record.json).length;
+  return { destination: `${record.topic}/${route(record, partitions, () => sourcePartition)}`, bytes, maxBatchBytes };
+}
+
+/** Takes the results of each item, and returns how many consecutive items go into each transaction. */
+function countsThatFit(items: SizedResult[][], maxItems: number): number[] {
   const counts: number[] = [];
-  let used = new Set<string>();
+  let size = new TransactionSize();
   let count = 0;
-  for (const destinations of items) {
-    for (const destination of destinations) used.add(destination);
-    if (count > 0 && (used.size > maxDestinations || count === maxItems)) {
+  for (const results of items) {
+    const fits = size.add(results) && count < maxItems;
+    if (count > 0 && !fits) {
       counts.push(count);
-      used = new Set(destinations);
+      size = new TransactionSize();
+      size.add(results);
       count = 0;
     }
     count++;
   }
   return count > 0 ? [...counts, count] : counts;
+}
+
+class TransactionSize {
+  readonly #bytesByDestination = new Map<string, number>();
+  #bytes = 0;
+
+  /** Counts results, and returns false if they exceed a limit. */
+  add(results: SizedResult[]): boolean {
+    let batchesFit = true;
+    for (const { destination, bytes, maxBatchBytes } of results) {
+      const batchBytes = (this.#bytesByDestination.get(destination) ?? 0) + bytes;
+      this.#bytesByDestination.set(destination, batchBytes);
+      this.#bytes += bytes;
+      batchesFit &&= batchBytes <= maxBatchBytes;
+    }
+    return batchesFit && this.#bytes <= maxBytes && this.#bytesByDestination.size <= maxDestinations;
+  }
 }

@@ -12,8 +12,13 @@ const split_js_1 = require("./split.js");
  */
 async function commitRound(of, commits, round) {
     const turns = round.filter(({ lease, page, results }) => !lease.lost && (results.length > 0 || page.records.length === 0));
+    const before = turns.map(({ lease, page, results }) => ({ lease, page, calls: results.length, fetched: page.records.length }));
     const groups = await (0, split_js_1.splitForTransactions)(of, turns);
     await (0, commits_js_1.finishAll)(groups.map((group) => ("alone" in group ? commitTurn(of, commits, group.alone, group.counts) : commitTurns(of, commits, group.together))));
+    for (const { lease, page, calls, fetched } of before) {
+        if (!lease.lost)
+            of.pageLimits.noteCommit(lease.partition, calls, fetched - page.records.length);
+    }
 }
 /** Commits turns together. After a refusal, it leaves out the turn that is to blame, or else looks for it by halving. */
 async function commitTurns(of, commits, all) {

@@ -1,3 +1,4 @@
+import type { PageLimits } from "./pagelimits.js";
 import type { Start } from "./reader.js";
 import type { Outgoing, StoredRecord } from "./record.js";
 import type { Server } from "./server.js";
@@ -53,6 +54,7 @@ export interface Subscription {
         untilClosed?: true;
     };
     maxRecords: number;
+    pageLimits: PageLimits;
     /** The server checks a cursor in commits; those before oncelog 0.9 refuse one. */
     commitsWithin?: boolean;
     /** The server accepts `keep` in claims and `after` in commits; those before oncelog 0.10 refuse them. */

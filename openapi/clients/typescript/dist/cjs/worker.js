@@ -8,6 +8,7 @@ const errors_js_1 = require("./errors.js");
 const json_js_1 = require("./json.js");
 const letters_js_1 = require("./letters.js");
 const limits_js_1 = require("./limits.js");
+const pagelimits_js_1 = require("./pagelimits.js");
 const process_js_1 = require("./process.js");
 const reader_js_1 = require("./reader.js");
 const serial_js_1 = require("./serial.js");
@@ -29,6 +30,7 @@ async function runWorkers(target, handle, options) {
         handle,
         options,
         maxRecords: options.maxRecords ?? 1_000,
+        pageLimits: new pagelimits_js_1.PageLimits(),
         claim: { from: (0, reader_js_1.startText)(options.from), ttlMs: leaseMs, ...(options.raw || deadLetterTopic ? { values: "both" } : {}) },
         stop: halt.signal,
         halt: () => halt.abort(),

@@ -1,0 +1,20 @@
+export class PageLimits {
+    /** Numbers of records, by partition. */
+    #limits = new Map();
+    /** Leaves the records beyond the partition's limit to a later claim. */
+    shorten(partition, page) {
+        const limit = this.#limits.get(partition) ?? page.records.length;
+        const firstLeftOut = page.records[limit];
+        if (!firstLeftOut)
+            return page;
+        return { ...page, records: page.records.slice(0, limit), nextOffset: firstLeftOut.offset, atEnd: false };
+    }
+    /** Expects the next refusal after as many records as this one. Each full page without one doubles the limit. */
+    noteCommit(partition, calls, stored) {
+        const usefulCalls = stored + 1; // includes the refused one
+        if (calls > usefulCalls)
+            this.#limits.set(partition, usefulCalls);
+        else if (stored === this.#limits.get(partition))
+            this.#limits.set(partition, 2 * stored);
+    }
+}

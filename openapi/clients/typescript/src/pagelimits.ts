@@ -1,0 +1,25 @@
+// Shortens the pages of partitions whose results the server has refused.
+//
+// Results are stored in order, so the calls after a refused result have to be repeated. If a backlog has many such results,
+// as for a tenant whose topic was deleted, each of them would otherwise waste a whole page of calls.
+import type { Page } from "./pages.js";
+
+export class PageLimits {
+  /** Numbers of records, by partition. */
+  readonly #limits = new Map<number, number>();
+
+  /** Leaves the records beyond the partition's limit to a later claim. */
+  shorten(partition: number, page: Page): Page {
+    const limit = this.#limits.get(partition) ?? page.records.length;
+    const firstLeftOut = page.records[limit];
+    if (!firstLeftOut) return page;
+    return { ...page, records: page.records.slice(0, limit), nextOffset: firstLeftOut.offset, atEnd: false };
+  }
+
+  /** Expects the next refusal after as many records as this one. Each full page without one doubles the limit. */
+  noteCommit(partition: number, calls: number, stored: number): void {
+    const usefulCalls = stored + 1; // includes the refused one
+    if (calls > usefulCalls) this.#limits.set(partition, usefulCalls);
+    else if (stored === this.#limits.get(partition)) this.#limits.set(partition, 2 * stored);
+  }
+}
