@@ -1,0 +1,60 @@
+package handshake
+
+import (
+	"net"
+	"sync/atomic"
+	"time"
+)
+
+// A conn holds a permit, and measures its handshake, until that succeeds or the connection is closed.
+//
+// It counts only the time spent in Read. A process loads the system's root certificates during its first handshake,
+// which would otherwise make every link look slow.
+type conn struct {
+	net.Conn
+	limiter    *limiter
+	permit     *permit
+	timesOutAt time.Time
+
+	handshakesLeft atomic.Int32 // an HTTPS proxy has a handshake of its own before the server's
+	awaitsReply    atomic.Bool
+	roundTrips     atomic.Int32
+	readTime       atomic.Int64 // in nanoseconds
+}
+
+func (c *conn) Write(b []byte) (int, error) {
+	c.awaitsReply.Store(true)
+	return c.Conn.Write(b)
+}
+
+func (c *conn) Read(b []byte) (int, error) {
+	if c.handshakesLeft.Load() <= 0 {
+		return c.Conn.Read(b)
+	}
+	if c.awaitsReply.Swap(false) {
+		c.roundTrips.Add(1)
+	}
+
+	began := time.Now()
+	n, err := c.Conn.Read(b)
+	c.readTime.Add(int64(time.Since(began)))
+	return n, err
+}
+
+// Close releases the permit if it is still held. That covers every failure, including a proxy's refusal, for which
+// net/http calls no trace hook.
+func (c *conn) Close() error {
+	if time.Now().Before(c.timesOutAt) {
+		c.limiter.release(c.permit)
+	} else {
+		c.limiter.releaseAfterTimeout(c.permit)
+	}
+	return c.Conn.Close()
+}
+
+func (c *conn) noteHandshakeSucceeded() {
+	if c.handshakesLeft.Add(-1) == 0 {
+		m := measurement{readTime: time.Duration(c.readTime.Load()), roundTrips: int(c.roundTrips.Load())}
+		c.limiter.releaseAfterSuccess(c.permit, m)
+	}
+}
