@@ -65,3 +65,28 @@ test("only the global fetch gets a dispatcher, and only where it would use HTTP/
   }
   assert.deepEqual(sent.mock.calls.map((call) => "dispatcher" in Object(call.arguments[1])), [fetchHasHTTP2, false, false]);
 });
+
+test("a new program's first burst is stored over a slow link", async () => {
+  // The relay's connections share 32 kB/s in each direction.
+  const offsets = await run(`
+    import { once } from "node:events";
+    import { connect, createServer } from "node:net";
+    const freeAt = { up: 0, down: 0 };
+    const carry = (from, to, direction) => from.on("error", () => {}).on("close", () => to.destroy()).on("data", (chunk) => {
+      freeAt[direction] = Math.max(freeAt[direction], performance.now()) + chunk.length / 32;
+      from.pause();
+      setTimeout(() => to.write(chunk, () => from.resume()), freeAt[direction] - performance.now());
+    });
+    const relay = createServer((near) => {
+      const far = connect(url.port, url.hostname);
+      carry(near, far, "up");
+      carry(far, near, "down");
+    }).listen(0, "127.0.0.1");
+    await once(relay, "listening");
+    await new Client(url.href).createTopic("wide", { partitions: 48 });
+    const log = new Client("https://127.0.0.1:" + relay.address().port, { onRetry() {} });
+    const acks = await Promise.all(Array.from({ length: 48 }, (_, partition) => log.send("wide", 0, { partition })));
+    console.log(JSON.stringify(acks.map(({ offset }) => offset)))`);
+
+  assert.deepEqual(offsets, Array(48).fill(0));
+});
