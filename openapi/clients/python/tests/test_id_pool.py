@@ -9,7 +9,7 @@ import multiprocessing
 import os
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 from unittest import mock
@@ -292,14 +292,22 @@ class IdPoolTest(Case):
 
         self.assertEqual((len(set(acks)), len(set(self.sent("pid"))), set(self.sent("key"))), (12, 11, {None}))
 
-    def keys_of_a_slow_burst(self, give_up_after: float) -> list[bool]:
-        """Tells which of six calls use a key if they share one id, and each takes 30 of the 50 seconds of a wait."""
-        self.set_constant("_USUAL_SIZE", 1)
-        self.set_constant("_MAX_SIZE", 1)
-        released, elapsed = threading.Event(), 0
+    def keys_of_a_slow_burst(self, give_up_after: float, id_faults: Sequence[httpx.Response] = ()) -> list[bool]:
+        """Tells which of six calls use a key if they share one id, and each takes 30 of the 50 seconds of a wait.
+
+        The requests for a second id get `id_faults`, and after those no response.
+        """
+        self.set_constant("_PAUSE_AFTER_FAILURE", 0)
+        self.addCleanup((ended := threading.Event()).set)
+        released, elapsed, faults = threading.Event(), 0, list(id_faults)
 
         def take_time(request: httpx.Request, send: Send) -> httpx.Response:
             nonlocal elapsed
+            if request.url.path == "/producers" and pool._ids:
+                if faults:
+                    return faults.pop()
+                ended.wait()
+                return httpx.Response(504)
             if is_append(request) and b'"pid"' in request.content:
                 released.wait(60)
                 elapsed += 30
@@ -321,6 +329,7 @@ class IdPoolTest(Case):
         with mock.patch("oncelog._id_pool.time", monotonic=lambda: start + elapsed), ThreadPoolExecutor(6) as threads:
             acks = threads.map(lambda _: log.append(topic, "same"), range(6))
             wait_until(lambda: self.appends and len(waiting()) == 5)
+            wait_until(lambda: not faults and (pool._paused_until or not id_faults))
             released.set()
 
         self.assertEqual(len(set(acks)), 6)
@@ -334,6 +343,20 @@ class IdPoolTest(Case):
 
     def test_calls_use_keys_near_their_deadline(self) -> None:
         self.assertEqual(self.keys_of_a_slow_burst(give_up_after=115), [False] * 3 + [True] * 3)
+
+    def test_calls_stop_waiting_once_the_quota_of_ids_is_used_up(self) -> None:
+        with self.assertLogs("oncelog", "WARNING") as logs:
+            keys = self.keys_of_a_slow_burst(1000, [refusal(429, "rate-limited", retryable=True)])
+
+        self.assertEqual((keys, len(logs.output)), ([False] * 2 + [True] * 4, 1))
+
+    def test_calls_stop_waiting_if_requests_for_ids_keep_failing(self) -> None:
+        faults = [httpx.Response(502) for _ in range(3)]
+
+        self.assertEqual(self.keys_of_a_slow_burst(1000, faults), [False] * 2 + [True] * 4)
+
+    def test_calls_keep_waiting_after_one_failed_request_for_an_id(self) -> None:
+        self.assertEqual(self.keys_of_a_slow_burst(1000, [httpx.Response(502)]), [False] * 6)
 
     def test_pool_leaves_an_id_of_the_quota_for_send(self) -> None:
         quota, used_up = threading.Semaphore(2), threading.Event()

@@ -244,6 +244,29 @@ test("send gets an id before the pool uses up the quota", async (t) => {
   assert.deepEqual([idsOf(appends), appends.filter(({ key }) => key)], [2, []]);
 });
 
+test("once the quota of ids is used up, calls wait only for a second although appends succeed", async (t) => {
+  const [own, warn] = [await ownServer(t, ["--quota-producers", "2"]), t.mock.method(console, "warn", () => {})];
+  const [clock, refused, others] = [stopClock(t), gate(), gate()];
+  const holdAppends: Proxy = async (url, send) => {
+    if (isAppend(url)) await (appends.length === 1 ? refused : others);
+    const response = await send();
+    if (response.status === 429) refused.open();
+    return response;
+  };
+  const { log, appends } = gateway(holdAppends, {}, own.url);
+  await log.createTopic("quota");
+  const acks = upTo(5).map(() => log.append("quota", "same"));
+  await until(() => appends.length === 2);
+
+  clock.now += 900;
+  endWaits();
+  others.open();
+  const offsets = (await Promise.all(acks)).map(({ offset }) => offset);
+
+  assert.deepEqual([offsets.sort(), appends.filter(({ key }) => key).length, warn.mock.callCount()], [upTo(5), 3, 1]);
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /rate-limited/);
+});
+
 test("append does not take the producer's name from a program that is sending", async () => {
   const [name, producer] = [await newTopic(), randomUUID()];
   const [sender, { log }] = [new Client(server.url, { producer }), gateway(undefined, { producer })];

@@ -9,7 +9,7 @@ exports.IdPool = void 0;
 //
 // The server tracks epochs for each partition. An id can therefore serve one call at a time in every partition. While calls
 // wait for an id, the pool grows by one id at a time. A call that has waited for a second uses a random key instead if its
-// partition has had no success in that time, or if its deadline is near.
+// partition has had no success in that time, if the pool can get no more ids, or if its deadline is near.
 const errors_js_1 = require("./errors.js");
 const identities_js_1 = require("./identities.js");
 /** The pool grows to this size whenever calls wait, and beyond it only if they wait long although appends succeed. */
@@ -34,6 +34,8 @@ class IdPool {
     #sizeLimit = usualMaxIds;
     #isGrowing = false;
     #growthPausedUntil = 0;
+    /** Why the last request for an id has failed, if it has. */
+    #growthFailure;
     #hasWarned = false;
     constructor(server, sendIds) {
         this.#server = server;
@@ -95,13 +97,14 @@ class IdPool {
             };
             const extendOrEndWait = () => {
                 const remainingMs = Math.min(queue.lastSuccess + maxWaitMs, latestEnd) - performance.now();
-                if (remainingMs > 0) {
+                // A pool that stays too small may never catch up, so each call would wait longer than the one before.
+                if (remainingMs > 0 && this.#growthFailure === undefined) {
                     timer = setTimeout(extendOrEndWait, remainingMs);
                     return;
                 }
                 waiter();
                 if (this.#ids.size > 0)
-                    this.#warnOnce("all of its ids have been busy for too long; use send for high rates");
+                    this.#warnOnce(this.#growthFailure ?? "all of its ids have been busy for too long; use send for high rates");
             };
             let timer = setTimeout(extendOrEndWait, maxWaitMs);
             queue.waiters.set(waiter, began);
@@ -150,6 +153,7 @@ class IdPool {
         const deadline = Math.min(this.#server.deadline(), performance.now() + maxWaitMs);
         const request = { member: "pid", deadline, prefer: "random-id", optional: true };
         const issued = await this.#server.call("POST", "/producers", request);
+        this.#growthFailure = undefined;
         // Unlike `append`, `send` cannot work without an id. It gets the second one, before the pool can use up a quota.
         if (this.#ids.size > 0 && this.#sendIds.offer(issued))
             return;
@@ -159,6 +163,7 @@ class IdPool {
     #pauseGrowth(error) {
         const isRefused = error instanceof errors_js_1.OncelogError && (error.code === "rate-limited" || (error.status !== 0 && !error.retryable));
         this.#growthPausedUntil = performance.now() + (isRefused ? pauseAfterRefusalMs : pauseAfterFailureMs);
+        this.#growthFailure = error instanceof Error ? error.message : String(error);
         if (isRefused && this.#ids.size === 0)
             this.#warnOnce(error.message);
     }
