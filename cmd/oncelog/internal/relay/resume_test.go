@@ -226,7 +226,7 @@ func TestRestoredTargetDoesNotGetRecordsThatWereLeftOut(t *testing.T) {
 
 	restore()
 
-	r.wantFailure("TARGET has no bookmark", "or have been restored")
+	r.wantFailure("TARGET has no bookmark", "was restored from a backup")
 	target.wantValues(0)
 }
 
