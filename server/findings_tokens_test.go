@@ -110,6 +110,28 @@ func TestExpiringTokenWarnsWithoutFailingTheCheck(t *testing.T) {
 	})
 }
 
+func TestAppendWithARevokedTokenFailsTheCheck(t *testing.T) {
+	t.Parallel()
+	const body = `{"appends":[{"topic":"shop.a","partition":0,"records":[{"value":1}]}]}`
+	for _, path := range []string{
+		"/topics/shop.a/records", "/topics/shop.a/partitions/0/batches", "/topics/shop.new/records",
+		"/appends", "/transactions",
+	} {
+		runWithTokens(t, func(p tokenProbe) {
+			revoked := p.shopToken(0, time.Hour)
+			p.auth.revoke(p.t, "shop")
+			p.shopToken(0, time.Hour) // its successor, which this sender never got
+			p.request(201, "PUT /topics/shop.a", "", p.auth.root)
+
+			p.request(401, "POST "+path, body, revoked)
+
+			p.wantOpen("unauthenticated")
+			p.request(503, "GET /findings?check=true", "", p.auth.root)
+		})
+	}
+}
+
+// This holds for all requests but appends.
 func TestRevokedAndUnknownTokensAreOnlyListed(t *testing.T) {
 	t.Parallel()
 	runWithTokens(t, func(p tokenProbe) {
@@ -118,7 +140,7 @@ func TestRevokedAndUnknownTokensAreOnlyListed(t *testing.T) {
 		p.auth.revoke(p.t, "shop")
 		p.request(201, "PUT /topics/t", "", p.auth.root)
 
-		for _, line := range []string{"GET /topics", "POST /producers", postToT, postToU} {
+		for _, line := range []string{"GET /topics", "POST /producers", "GET /topics/t/records", "PUT /producers/till"} {
 			p.request(401, line, "", unknown)
 			p.request(401, line, "", revoked)
 		}
