@@ -102,6 +102,9 @@ func TestPageShowsProducerEventsLive(t *testing.T) {
 	}
 	p.waitForText(".urgent", `Producer 0 left a gap in partition 0 of topic "orders": sequences 5 to 99,999 are missing.`)
 	p.waitForText("#sentence", "1 producer needs attention.")
+	if advice := p.text("#advice"); strings.Contains(advice, "safe") {
+		t.Errorf("the page says %q, want no promise of safety while records are missing", advice)
+	}
 	p.waitUntil(`document.title === "(1) oncelog" && document.querySelector("#verdict").dataset.level === "attention"`)
 	if testrun.Size(false, true) { // the gap counts after 30 seconds
 		p.waitForText(`[data-total="gaps"]`, "1")
@@ -111,6 +114,7 @@ func TestPageShowsProducerEventsLive(t *testing.T) {
 	p.click(".urgent .links button")
 	p.waitUntil(`document.title === "oncelog" && document.querySelector(".urgent").hidden && document.querySelector("#verdict").dataset.level === "ok"`)
 	p.waitForText(`[data-level="seen"]`, "left a gap")
+	p.waitForText("#sentence", "Ready, but records may be missing.")
 	p.do(chromedp.Reload())
 	p.waitForText(`[data-level="seen"]`, "left a gap") // the mark survives a reload
 
