@@ -115,6 +115,48 @@ func TestClaimIsCancelledInTheQueue(t *testing.T) {
 	}
 }
 
+// TestCancelledClaimEndsOnlyListedLeases checks a claim that is cancelled or replaced while it is queued. Its member's
+// other leases may belong to a newer claim, and ending them would let two workers process the same records.
+func TestCancelledClaimEndsOnlyListedLeases(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	if _, err := r.CreateTopic(ctx, "t", 2, store.DefaultConfig()); err != nil {
+		t.Fatal(err)
+	}
+	for n := range 2 {
+		r.mustAppend(plain(store.Partition{Topic: "t", Number: n}, 1))
+	}
+
+	claim := store.Claim{Topic: "t", Consumer: "c", Member: "m", MaxPartitions: 2, TTL: time.Hour}
+	leases, err := r.Claim(ctx, claim)
+	if err != nil || len(leases) != 2 {
+		t.Fatalf("Claim = %+v, %v; want two leases", leases, err)
+	}
+
+	claim.Release = []int64{leases[0].Generation}
+	connected, hangUp := context.WithCancel(ctx)
+	unblock, answered := r.Block(), make(chan error)
+	go func() {
+		_, err := r.Claim(connected, claim)
+		answered <- err
+	}()
+	r.waitUntil("the claim is queued", func() bool { return r.Queued() == 1 })
+	hangUp()
+	unblock()
+	if err := <-answered; err != nil {
+		t.Fatal(err)
+	}
+
+	c, err := r.Consumer(ctx, "t", "c")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := []string{c.Partitions[0].Holder, c.Partitions[1].Holder}
+	if want := []string{"", "m"}; !slices.Equal(got, want) {
+		t.Errorf("holders = %q, want %q", got, want)
+	}
+}
+
 // TestClaimSkipsDamagedPartition checks that a partition that is out of service is not leased. No position can be
 // committed there, so a worker with its lease would fail repeatedly and never reach the other partitions.
 func TestClaimSkipsDamagedPartition(t *testing.T) {
