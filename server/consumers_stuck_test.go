@@ -93,3 +93,18 @@ func TestStuckConsumer(t *testing.T) {
 		wantFindings(t, nextStatus(t, s), "ok")
 	}, func(o *server.Options) { o.StuckAfter = stuckAfter })
 }
+
+func TestStuckConsumerNamesItsMember(t *testing.T) {
+	t.Parallel()
+	const stuck = `attention consumer-stuck The consumer "c" is stuck at offset 0 in partition 1 of topic "t". `
+	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
+		w := failingWorker{t, st}
+		appendTo(t, s, 1, newPID(t, s), 0, 0, 3, http.StatusOK)
+
+		w.holdFor(2*stuckAfter, s, w.claim(1)[0], 0)
+		wantFindings(t, nextStatus(t, s), "attention", stuck+`The member "m" holds the partition.`)
+
+		w.failFor(stuckAfter)
+		wantFindings(t, nextStatus(t, s), "attention", stuck+`The member "m" was last seen to hold the partition.`)
+	}, func(o *server.Options) { o.StuckAfter = stuckAfter })
+}

@@ -20,6 +20,7 @@ const maxStuckFindings = 8
 type stalledPartition struct {
 	offset, generation int64
 	since              time.Time
+	lastHolder         string // the member that was last seen to hold the partition at this offset, if any
 	// firstUse and lastUse are when a worker was first and last seen to lease the partition at the current
 	// committed offset. They are reset to zero when no worker has leased it for [Config.StuckAfter].
 	firstUse, lastUse time.Time
@@ -40,7 +41,7 @@ func (s *consumerStatus) findStuckPartitions(c *store.Consumer, sc *scan) (findi
 		stall.updateFromScan(p, known, sc)
 		lagging[p.Partition] = stall
 		if stall.lastUse.Sub(stall.firstUse) >= sc.stuckAfter && len(findings) < maxStuckFindings {
-			findings = append(findings, s.newStuckPartitionFinding(p, stall.firstUse))
+			findings = append(findings, s.newStuckPartitionFinding(p, &stall))
 		}
 	}
 
@@ -60,13 +61,27 @@ func (s *stalledPartition) updateFromScan(p *store.ConsumerPosition, wasLagging 
 		s.firstUse, s.lastUse = time.Time{}, time.Time{}
 	}
 
-	s.generation = p.Generation
+	s.generation, s.lastHolder = p.Generation, cmp.Or(p.Holder, s.lastHolder)
 	if inUse {
 		s.firstUse, s.lastUse = cmp.Or(s.firstUse, sc.now), sc.now
 	}
 }
 
-func (s *consumerStatus) newStuckPartitionFinding(p *store.ConsumerPosition, since time.Time) openapi.Finding {
+// describeHolder returns a sentence, with a leading space, that names the worker of a stuck partition. One broken
+// program can take all partitions from healthy ones, and the name tells the operator which program to stop.
+func (s *consumerStatus) describeHolder(p *store.ConsumerPosition, stall *stalledPartition) string {
+	switch {
+	case s.push != nil || stall.lastHolder == "":
+		return ""
+	case p.Holder == "":
+		return fmt.Sprintf(" The member %q was last seen to hold the partition.", stall.lastHolder)
+	}
+	return fmt.Sprintf(" The member %q holds the partition.", p.Holder)
+}
+
+func (s *consumerStatus) newStuckPartitionFinding(p *store.ConsumerPosition, stall *stalledPartition) openapi.Finding {
+	since := stall.firstUse
+
 	// The advice covers several cases, because the server cannot see whether the workers have a dead-letter
 	// topic, or whether the handler fails, hangs or crashes its process.
 	const ifProcessDies = " If the worker's process dies, a later record or one in another partition may be the cause, " +
@@ -101,6 +116,6 @@ func (s *consumerStatus) newStuckPartitionFinding(p *store.ConsumerPosition, sin
 		Offset:    new(p.NextOffset),
 		Advice:    advice,
 		Sentence: fmt.Sprintf("The consumer %q is stuck at offset %d in partition %d of topic %q.",
-			s.id.name, p.NextOffset, p.Partition, s.id.topic),
+			s.id.name, p.NextOffset, p.Partition, s.id.topic) + s.describeHolder(p, stall),
 	}
 }
