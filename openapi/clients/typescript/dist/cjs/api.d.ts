@@ -1577,7 +1577,7 @@ export interface components {
             maxBytes: number;
             /**
              * Format: int32
-             * @description The maximum number of partitions to lease. With 0, the request only releases the partitions that this member holds, and the leases listed in release.
+             * @description The maximum number of partitions to lease. With 0, the request only releases the partitions that this member holds, and the leases listed in release. A claim gets at most a quarter of the partitions whose leases made no progress and then expired or were released by member name, because one of their records may have crashed a worker.
              * @default 1
              */
             maxPartitions: number;
