@@ -79,8 +79,6 @@ type partitionReader struct {
 	options   Read // the caller's original options
 	scan      bool // true for Client.Scan, which omits Stored.JSON and avoids copying keys and values
 
-	attempts *outage.Loop // tracks the failures of this loop's requests
-
 	request       Read // parameters of the request for the next page
 	pagesBehind   int  // consecutive pages that ended before the high watermark
 	batchFailures int  // consecutive failed requests for the binary batch format
@@ -102,8 +100,8 @@ func (p *recordPage) caughtUp() bool { return p.NextOffset >= p.HighWatermark }
 // run fetches pages and yields their records until the iteration ends. When it returns, no request is in
 // flight.
 func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) bool) {
-	ctx, r.attempts = r.client.readOutages.Watch(ctx)
-	defer r.attempts.End(ctx)
+	ctx, attempts := r.client.readOutages.Watch(ctx)
+	defer attempts.End(ctx)
 
 	// ctx.Err is called for every record. On a context of its own, that is one atomic load, however deeply the
 	// caller's context is nested.
@@ -121,7 +119,7 @@ func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) boo
 
 	for from := int64(0); ; { // from is the offset at which the previous page ended.
 		started := time.Now()
-		p, err := r.fetchNextPageWithRetries(ctx)
+		p, err := fetchWithRetries(ctx, &r.request, r.fetchNextPage)
 		if err != nil {
 			yield(Stored{}, err)
 			return
@@ -156,9 +154,8 @@ func (r *partitionReader) prepareNextPageRequest(p *recordPage) {
 	q.Offset = strconv.FormatInt(p.NextOffset, 10)
 	q.Cursor = p.Cursor
 	q.Wait = r.options.Wait
-	limit := cmp.Or(q.Limit, firstPageRecords)
-	if r.options.Limit == 0 && p.count >= int64(limit) {
-		q.Limit = min(limit*pageGrowthFactor, page.MaxRecords)
+	if r.options.Limit == 0 && p.count >= int64(cmp.Or(q.Limit, firstPageRecords)) {
+		q.Limit = grownPageLimit(q.Limit)
 	}
 
 	r.pagesBehind++
@@ -170,18 +167,25 @@ func (r *partitionReader) prepareNextPageRequest(p *recordPage) {
 	}
 }
 
-// fetchNextPageWithRetries gets the next page, and retries temporary failures until ctx ends.
-func (r *partitionReader) fetchNextPageWithRetries(ctx context.Context) (p recordPage, err error) {
+// grownPageLimit returns the limit for the page after a full one. A limit of 0 is the server's default.
+func grownPageLimit(limit int) int {
+	return min(cmp.Or(limit, firstPageRecords)*pageGrowthFactor, page.MaxRecords)
+}
+
+// fetchWithRetries gets a page from fetch, which sends request, and retries temporary failures until ctx ends.
+func fetchWithRetries[P any](
+	ctx context.Context, request *Read, fetch func(context.Context) (P, error),
+) (p P, err error) {
 	err = Retry(ctx, func() (err error) {
-		if p, err = r.fetchNextPage(ctx); err != nil {
+		if p, err = fetch(ctx); err != nil {
 			// A retry is not a long poll, so that it shows at once whether the server is reachable. Otherwise a
 			// proxy that ends every idle long poll with an error would look like an outage.
-			r.request.Wait = 0
+			request.Wait = 0
 		}
 		return err
 	})
 	if err != nil && ctx.Err() != nil {
-		err = r.attempts.WithLastFailure(ctx.Err())
+		err = outage.FromContext(ctx).WithLastFailure(ctx.Err())
 	}
 	return p, err
 }
@@ -232,17 +236,23 @@ func (r *partitionReader) fetchJSON(ctx context.Context) (openapi.RecordList, er
 		return list, err
 	}
 
-	if n, err := strconv.ParseInt(r.request.Offset, 10, 64); err != nil || n < 0 {
-		// The topic does not exist yet, so all of its records will be newer than this read. Starting at Latest
-		// would skip the first ones.
-		r.request.Offset = Earliest
-	}
-
-	r.attempts.Succeeded(ctx) // the server is reachable, however long the wait for the topic takes
-	if _, err := r.client.AwaitTopic(ctx, r.topic); err != nil {
+	if err := r.client.awaitTopicForRead(ctx, r.topic, &r.request); err != nil {
 		return list, err
 	}
 	return r.client.fetchRecords(ctx, r.topic, r.partition, r.request, &r.decoder)
+}
+
+// awaitTopicForRead waits for a topic that request has found missing, and adjusts where the request starts.
+func (c *Client) awaitTopicForRead(ctx context.Context, topic string, request *Read) error {
+	if n, err := strconv.ParseInt(request.Offset, 10, 64); err != nil || n < 0 {
+		// The topic does not exist yet, so all of its records will be newer than this read. Starting at Latest
+		// would skip the first ones.
+		request.Offset = Earliest
+	}
+
+	outage.FromContext(ctx).Succeeded(ctx) // the server is reachable, however long the wait for the topic takes
+	_, err := c.AwaitTopic(ctx, topic)
+	return err
 }
 
 // yieldPageRecords yields the records of p, which was requested at offset from. It returns false if the iteration must

@@ -78,7 +78,7 @@ ctx := context.Background()
 		}
 	}
 	run(t, program.String()+"}",
-		"stored at 0\n{\"order\":17}\n12 bytes\noffset 0 duplicate false\noffset 0 duplicate true\n"+
+		"stored at 0\n{\"order\":17}\n0 {\"order\":17}\n12 bytes\noffset 0 duplicate false\noffset 0 duplicate true\n"+
 			"2 stored, 0 left out\n0 stored, 2 left out\nmailed Hello\n")
 }
 
