@@ -8,7 +8,7 @@ import (
 )
 
 // TestRetryLinesAreTheTestedOnes compares the lines that retry a worker's dead letters on the page
-// with those in the clients' READMEs, which the clients' tests run.
+// with those in the manual and the clients' READMEs, which other tests run.
 func TestRetryLinesAreTheTestedOnes(t *testing.T) {
 	read := func(file string) string {
 		text, err := os.ReadFile(file)
@@ -27,6 +27,16 @@ func TestRetryLinesAreTheTestedOnes(t *testing.T) {
 		}
 		if !strings.Contains(page, "`"+found[1]+"`") {
 			t.Errorf("retry.js lacks these lines:\n%s", found[1])
+		}
+	}
+
+	blocks := regexp.MustCompile("(?s)```(?:go|python|ts)\n(.*?)\n```").FindAllStringSubmatch(read("../docs/dead-letters.md"), -1)
+	if len(blocks) != 4 {
+		t.Fatalf("dead-letters.md has %d examples, want the Go script and one for transforms in each language", len(blocks))
+	}
+	for _, block := range blocks {
+		if !strings.Contains(page, "`"+block[1]+"`") {
+			t.Errorf("retry.js lacks these lines:\n%s", block[1])
 		}
 	}
 }

@@ -190,13 +190,18 @@ func sendWithGo(t *testing.T, proxy string, ids []string, _ bool) {
 	must(t, p.Close(t.Context()))
 }
 
-func sendWithPython(t *testing.T, proxy string, ids []string, _ bool) {
+// findPython returns a Python that can run the client, or skips the test.
+func findPython(t *testing.T) string {
+	t.Helper()
 	chosen := os.Getenv("ONCELOG_PYTHON")
 	if chosen == "" && exec.Command("python3", "-c", "import httpx").Run() != nil {
 		t.Skip("python3 lacks httpx, and ONCELOG_PYTHON names no other Python")
 	}
+	return cmp.Or(chosen, "python3")
+}
 
-	runClientScript(t, "python/src", proxy, ids, cmp.Or(chosen, "python3"), "-Bc", `
+func sendWithPython(t *testing.T, proxy string, ids []string, _ bool) {
+	runClientScript(t, "python/src", proxy, ids, findPython(t), "-Bc", `
 import sys
 path, url, *ids = sys.argv[1:]
 sys.path.insert(0, path)
@@ -208,12 +213,17 @@ with Client(url) as log:
         log.append("orders", {"id": id}, idempotency_key=id)`)
 }
 
-func sendWithTypeScript(t *testing.T, proxy string, ids []string, _ bool) {
+// findNode returns the command for Node.js, or skips the test.
+func findNode(t *testing.T) string {
+	t.Helper()
 	if _, err := exec.LookPath("node"); err != nil && os.Getenv("ONCELOG_REQUIRE_NODE") == "" {
 		t.Skip(err)
 	}
+	return "node"
+}
 
-	runClientScript(t, "typescript/dist/index.js", proxy, ids, "node", "--input-type=module", "-e", `
+func sendWithTypeScript(t *testing.T, proxy string, ids []string, _ bool) {
+	runClientScript(t, "typescript/dist/index.js", proxy, ids, findNode(t), "--input-type=module", "-e", `
 const [path, url, ...ids] = process.argv.slice(1);
 const { Client } = await import(path);
 

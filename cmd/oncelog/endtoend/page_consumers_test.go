@@ -127,5 +127,9 @@ func TestPageShowsHowToRetryAWorkersLetters(t *testing.T) {
 		p.waitForText(`[data-language="Python"] pre`, words)
 	}
 	p.waitForText(`[data-language="TypeScript"] pre`, "`refunds/${item.partition}/")
+	p.click(`[data-language="Go"] summary`)
+	for _, words := range []string{`ReadTopic("failed"`, `"refunds/%d/%d"`, "handle(ctx", `= "refunds-orders-retry", nil`} {
+		p.waitForText(`[data-language="Go"]`, words)
+	}
 	p.checkAppearance("retry")
 }

@@ -55,7 +55,8 @@ export function letters(topic, consumer, refresh) {
     const advice = pushed ? ["A resent record keeps its original id."] : [
       "That topic may also hold other consumers' dead letters, so do not simply run the worker on it. Fix the handler and run the code below, " +
       "which retries and dismisses only this consumer's open dead letters. It skips those whose value was omitted, or whose record is not at its original offset. In the code, ",
-      h("code", null, "handle"), " is your handler, and ", h("code", null, "log"), " is a client with the admin scope.",
+      h("code", null, "handle"), " is your handler, and ", h("code", null, "log"), " is a client with the admin scope. In Go, ",
+      h("code", null, "p"), " is a producer with that scope, and ", h("code", null, "check"), " exits on an error.",
     ];
     replace(about, "These records could not be processed, and were copied to ", link(h("code", null, deadLetterTopic), "topics", deadLetterTopic), ". ", advice);
     replace(retry, !pushed && retryLines(topic, consumer, deadLetterTopic));

@@ -2,8 +2,40 @@
 
 import { copy, h } from "./dom.js";
 
-// These are the tested examples of the clients' READMEs, and TestRetryLinesAreTheTestedOnes keeps them equal.
+// These are the tested examples of the manual and the clients' READMEs. TestRetryLinesAreTheTestedOnes keeps them equal.
 const examples = {
+  Go: `letters := map[string]producer.Stored{}
+for letter, err := range p.Client().ReadTopic("orders-failed", producer.Read{Exact: true}).Records(ctx) {
+	check(err)
+	headers := map[string]string{}
+	for _, header := range letter.Headers {
+		headers[header.Name] = header.Value
+	}
+	if headers["oncelog-consumer"] == "billing" && headers["oncelog-omitted"] == "" {
+		letters[headers["oncelog-origin"]] = letter
+	}
+}
+
+var page producer.Page
+for {
+	list, err := p.Client().DeadLetters(ctx, "orders", "billing", page)
+	check(err)
+	for _, item := range list.Items {
+		origin := fmt.Sprintf("orders/%d/%d", item.Partition, item.Offset)
+		letter, found := letters[origin]
+		if !found || item.Differs {
+			fmt.Println("skipped", origin)
+			continue
+		}
+		check(bill(ctx, []producer.Stored{letter}))
+		_, err = p.Client().DismissDeadLetter(ctx, "orders", "billing", item.Partition, item.Offset)
+		check(err)
+	}
+	if list.NextPageToken == nil {
+		break
+	}
+	page.Token = *list.NextPageToken
+}`,
   Python: `letters = {}
 for letter in log.read_topic("orders-failed"):
     headers = dict(letter.headers)
@@ -31,6 +63,20 @@ for (const item of (await log.listDeadLetters("orders", "billing")).items) {
 }`,
 };
 
+// For a transform, these lines replace the call of the handler.
+/** @type {Record<string, string>} */
+const transformExamples = {
+  Go: `id := fmt.Sprintf("%d/%d", *letter.Partition, letter.Offset)
+letter.Topic, letter.Partition = "orders-billing-retry", nil
+_, err = p.Append(ctx, letter.Record, id)
+check(err)`,
+  Python: `log.append("orders-billing-retry", letter.value, key=letter.key, headers=letter.headers,
+           idempotency_key=f"{letter.partition}/{letter.offset}")`,
+  TypeScript: `await log.append("orders-billing-retry", letter.value, {
+  key: letter.key, headers: letter.headers, idempotencyKey: \`\${letter.partition}/\${letter.offset}\`,
+});`,
+};
+
 /**
  * Returns the examples with the names of a consumer filled in, each folded away under its language.
  * @param {string} topic
@@ -39,13 +85,26 @@ for (const item of (await log.listDeadLetters("orders", "billing")).items) {
  * @returns {HTMLElement[]}
  */
 export function retryLines(topic, consumer, deadLetterTopic) {
+  const retryTopic = `${topic}-${consumer}-retry`;
   /** @type {Record<string, string>} names of topics and consumers have nothing that needs an escape */
   const names = {
     '"orders-failed"': `"${deadLetterTopic}"`, '"orders"': `"${topic}"`, "orders/": `${topic}/`, '"billing"': `"${consumer}"`, "bill(": "handle(",
+    "orders-billing-retry": retryTopic,
   };
-  const placeholder = /"orders-failed"|"orders"|orders\/|"billing"|bill\(/g;
-  return Object.entries(examples).map(([language, example]) => {
+  const placeholder = /"orders-failed"|"orders"|orders\/|"billing"|bill\(|orders-billing-retry/g;
+
+  function codeBlock(/** @type {string} */ example) {
     const lines = example.replace(placeholder, (found) => names[found]);
-    return h("details", { "data-language": language }, h("summary", null, language), h("div", { class: "command" }, h("pre", { tabindex: "0" }, lines), copy(lines)));
-  });
+    return h("div", { class: "command" }, h("pre", { tabindex: "0" }, lines), copy(lines));
+  }
+
+  return Object.entries(examples).map(([language, example]) => h("details", { "data-language": language },
+    h("summary", null, language),
+    codeBlock(example),
+    h("p", null,
+      "If your handler sends its results through a transaction, create the topic ", h("code", null, retryTopic),
+      ", and replace the line that calls ", h("code", null, "handle"), " with the lines below. ",
+      "Run the code, and then run the fixed worker on that topic. Each result is stored once, even if you repeat either step. ",
+      "If the code is interrupted, run it again before its idempotency keys expire."),
+    codeBlock(transformExamples[language])));
 }
