@@ -45,6 +45,18 @@ func (p *partition) needsProducerStateRebuild(belowOffset int64) bool {
 	return !stream.complete && stream.readTo < belowOffset && store.IsDurable(p.topic.name, len(p.topic.partitions))
 }
 
+// firstRescanRevision is the revision to which a stream jumps when the scan after a repair first commits its progress.
+// If that scan is interrupted, the revision tells the next one that it continues a rescan. No stream gets this far by
+// counting its writes. A separate field would need a new disk format, because older releases reject a longer row.
+const firstRescanRevision = 1 << 48
+
+// isBeingRescanned reports whether an incomplete stream has kept some of its state through a repair.
+func (r *streamStateRow) isBeingRescanned() bool {
+	// Only a repair leaves a stream that has state, but no scanned records.
+	isNewlyRepaired := r.readTo == 0 && (r.producers > 0 || r.streamSeq != "")
+	return isNewlyRepaired || r.revision >= firstRescanRevision
+}
+
 // retryAfterRebuildingProducers calls removeRecords. If that fails because the stream's producer state has yet
 // to be rebuilt from those records, it rebuilds the state and retries.
 func (s *Store) retryAfterRebuildingProducers(ctx context.Context, topic string, removeRecords func() error) error {
@@ -74,20 +86,16 @@ const (
 // rebuildStreamProducers rebuilds a topic's producer state for the Durable Streams protocol from its record
 // headers, up to the current end offset. It does nothing if the state is already complete.
 func (s *Store) rebuildStreamProducers(ctx context.Context, topic string, purpose producerRebuildReason) error {
-	first, state, err := s.findStream(topic)
+	first, _, err := s.findStream(topic)
 	if err != nil {
 		return err
 	}
-
-	// Only a repair leaves a stream that has state, but no scanned records.
-	isRescan := state.readTo == 0 && (state.producers > 0 || state.streamSeq != "")
 
 	for {
 		step := producerRebuildStep{
 			topic:     topic,
 			end:       first.next,
 			purpose:   purpose,
-			isRescan:  isRescan,
 			producers: map[streamProducerKey][]byte{},
 		}
 		step.partition, step.stream, err = s.findStream(topic)
@@ -130,6 +138,7 @@ func (w *producerRebuildStep) isRebuildFinished() bool {
 }
 
 func (w *producerRebuildStep) scanAndCommit(ctx context.Context, s *Store) error {
+	w.isRescan = w.stream.isBeingRescanned()
 	w.stream.readTo = max(w.stream.readTo, w.partition.earliest)
 	storedStreamSeq := w.stream.streamSeq
 	err := w.scanRecords(ctx, s)
@@ -158,6 +167,9 @@ func (w *producerRebuildStep) scanAndCommit(ctx context.Context, s *Store) error
 
 		for key, value := range w.producers {
 			g.putRawRow(row.InWriters, key[:], value)
+		}
+		if w.isRescan {
+			w.stream.revision = max(w.stream.revision, firstRescanRevision)
 		}
 		g.stageStreamState(p, &w.stream)
 		return nil
