@@ -178,6 +178,7 @@ func TestReadsDuringErasures(t *testing.T) {
 		if err != nil || len(got.Batches) == 0 || got.Batches[0].BaseOffset < offset {
 			t.Errorf("Read while offset %d is erased = %d batches, %v; want batches from that offset on", offset, len(got.Batches), err)
 		}
+		r.expectAdvice() // none, because nothing is damaged
 	}
 }
 
