@@ -12,8 +12,8 @@ const repairAdvice = "oncelog restore --damaged DATA_DIR NEW_DIR saves what is i
 
 // verifyAdvice puts the bucket first, because an erasure would also destroy the intact records there.
 const verifyAdvice = "if the server has a bucket, stop it, move its data directory aside, and start it on a new one " +
-	"that has only the old secret.key; otherwise, erase the damaged offsets with oncelog topic erase, or stop the " +
-	"server: " + repairAdvice
+	"that has only the old secret.key; otherwise, stop the server: " + repairAdvice + "; only if a problem ends with " +
+	"a range of unreadable offsets, you can instead erase those with oncelog topic erase"
 
 // adviseRepair says how to go on if a server without a bucket cannot open its damaged data directory.
 func adviseRepair(err error) error {

@@ -123,6 +123,9 @@ func TestTamperedResponsesAreReported(t *testing.T) {
 		},
 		"a sequence left out":      {headers, "(out-of-order)", setField(6, "baseSeq", 100)},
 		"an epoch that comes back": {headers, "(fenced)", setField(5, "epoch", 0)},
+		"a first sequence left out, after a batch without a producer": {
+			headers, "(out-of-order)", setField(64, "baseSeq", 1),
+		},
 		"a flipped bit": {
 			bodies, "fails its CRC32C", func(b []byte) []byte { b = bytes.Clone(b); b[40] ^= 4; return b },
 		},
@@ -169,8 +172,8 @@ func TestDamagedBatchIsNamed(t *testing.T) {
 	})
 
 	r := f.verify(0, producer.WithTransport(broken))
-	if len(r.Problems) != 2 || !strings.Contains(r.Problems[0], "the batch at offset 0 is damaged") {
-		t.Errorf("got the problems %q, want 2, with the damaged batch first", r.Problems)
+	if len(r.Problems) != 1 || !strings.Contains(r.Problems[0], "the batch at offset 0 is damaged") {
+		t.Errorf("got the problems %q, want only the damaged batch", r.Problems)
 	}
 	if r.NextOffset != 130 || r.Batches != 64 {
 		t.Errorf("verified %d batches up to offset %d, want 64 up to 130", r.Batches, r.NextOffset)
