@@ -43,7 +43,7 @@ When you restore from a bucket, you get the store as it was at the time given by
 
 A restored store lacks all changes made after the backup. Newer records are missing, so ask webhook senders to redeliver them. Records that you erased after the backup are present again, so repeat those erasures with oncelog erase. All pushes are paused until you run oncelog push resume. If a producer has sent more records since the backup, the server tells it where to continue.
 
-Exit codes: 0 success; 1 failure; 2 bad flags; 3 the backup is damaged (one line is printed per problem), or data in the bucket is missing or damaged; 4 a server is using the directory to restore from; 5 there is no store at the bucket prefix.`
+Exit codes: 0 success; 1 failure; 2 bad flags; 3 the backup is damaged (one line is printed per problem), --damaged could not repair it, or data in the bucket is missing or damaged; 4 a server is using the directory to restore from; 5 there is no store at the bucket prefix.`
 }
 
 // timestampFlag is a flag value that holds a time in RFC 3339 format.
@@ -108,7 +108,7 @@ func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
 	bar.finish()
 	if err != nil {
 		err = fmt.Errorf("restore %s: %w", c.File, err)
-		if errors.Is(err, bolt.ErrDamaged) {
+		if errors.Is(err, bolt.ErrDamaged) || c.Damaged && errors.Is(err, bolt.ErrNeedsRepair) {
 			err = &exitError{exitDamaged, err}
 		}
 		return err
@@ -125,6 +125,7 @@ func (c *restoreCmd) Run(ctx context.Context, std *stdio) error {
 	// Print the losses even if the secrets cannot be copied, because the store is already in place.
 	errSecrets := from.copySecrets(std, dir)
 	if err := errors.Join(errSecrets, writeRepairReport(std, dir, report.Repair)); err != nil {
+		c.warnIfTokensAreMissing(std, dir)
 		return err
 	}
 	return c.reportSuccess(std, dir)
@@ -165,12 +166,17 @@ func (c *restoreCmd) reportSuccess(std *stdio, dir string) error {
 		return err
 	}
 
+	c.warnIfTokensAreMissing(std, dir)
+	return printPostRestoreReminders(std, true)
+}
+
+// warnIfTokensAreMissing warns that a server on the new directory would run without access control.
+func (c *restoreCmd) warnIfTokensAreMissing(std *stdio, dir string) {
 	if _, err := os.Stat(filepath.Join(dir, access.FileName)); err != nil {
 		fmt.Fprintf(std.err, "oncelog: a backup has no access tokens: if the old server had tokens, "+
 			"copy its %s to %s before you start the new server, and give the file the same owner as the directory\n",
 			access.FileName, c.Dir)
 	}
-	return printPostRestoreReminders(std, true)
 }
 
 // printPostRestoreReminders reminds the user to repeat erasures and to resume webhook delivery. mayBeStale is

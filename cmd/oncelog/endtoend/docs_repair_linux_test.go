@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"go.etcd.io/bbolt"
 )
 
 // damageText changes every copy of a text in a stopped server's database file, and returns the file's new content.
@@ -39,6 +42,73 @@ func TestRecoveryOfADamagedDisk(t *testing.T) {
 	if source, err := os.ReadFile(filepath.Join(g.data, "oncelog.db")); err != nil || !bytes.Equal(source, damaged) {
 		t.Errorf("the repair has changed its source (%v)", err)
 	}
+	g.removeDataDir()
+}
+
+func TestResendingTheRecordsThatARepairHasLost(t *testing.T) {
+	t.Parallel()
+	w, g := newWalkthrough(t, "recovery"), newServerProcess(t)
+	g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", writeTempFile(t, "secret"))
+	g.oncelog("topic", "create", "orders")
+	g.oncelog("topic", "create", "logs")
+
+	// Each run of the import stores one batch. The lost one has a line that also occurs in an intact batch.
+	const first, lost, last = "twice\n", "lost-line\ntwice\n", `{"with": "spaces"}` + "\n"
+	g.mustRunWithInput(first, "produce", "logs", "--name", "app-log")
+	g.mustRunWithInput(first+lost, "produce", "logs", "--name", "app-log")
+	sendEverything := func(to *serverProcess) {
+		to.mustRunWithInput(first+lost+last, "produce", "logs", "--name", "app-log")
+		deliverEvents(t, to, "1", "lost-event", "3")
+		w.run("curl --fail " + to.url + `/topics/orders/records -H 'Idempotency-Key: order-2' --json '{"order":2}'`)
+	}
+	sendEverything(g)
+	g.stop()
+	for _, text := range []string{"lost-line", "lost-event", `{"order":2}`} {
+		g.damageText(t, text)
+	}
+
+	repair := "oncelog restore --damaged " + g.data + " new-data"
+	w.wantShownLines(repair, `warning: … a redelivered webhook… "Resend the lost records" …`, w.run(repair))
+	g.removeDataDir()
+	w.serve([]string{"--data", "new-data"}, "")
+	w.useServer(w.served)
+	sendEverything(w.served)
+	wantPaymentEvents(t, w.served, "1 3")
+	const find = "oncelog source find payments lost-event"
+	w.wantShownLines(find, "payments 0 1 …", w.run(find))
+
+	w.writeFile("app.log", first+lost+last+"new\n")
+	w.replacements = []string{"localhost:8080", w.served.url}
+	w.stubs = map[string]func(){
+		"# Have the sender redeliver only the lost events.": func() { deliverEvents(t, w.served, "lost-event", "lost-event") },
+	}
+	w.runSection("Resend the lost records")
+
+	deliverEvents(t, w.served, "1", "lost-event", "4")
+	wantPaymentEvents(t, w.served, "1 3 lost-event 4")
+	for topic, want := range map[string]string{"orders": `{"order":2}`, "logs": first + last + "new\n" + lost} {
+		if got := w.served.oncelog("consume", topic); strings.TrimSpace(got) != strings.TrimSpace(want) {
+			t.Errorf("the topic %s has %q, want %q", topic, got, want)
+		}
+	}
+}
+
+func TestFailedRepairExitsAsDamaged(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.oncelog("topic", "create", "payments")
+	g.stop()
+
+	// The repair keeps every intact row of "meta", so its result fails the check if one of them belongs elsewhere.
+	file := filepath.Join(g.data, "oncelog.db")
+	db, err := bbolt.Open(file, 0o600, nil)
+	must(t, err)
+	must(t, db.Update(func(tx *bbolt.Tx) error { return tx.Bucket([]byte("topics")).ForEach(tx.Bucket([]byte("meta")).Put) }))
+	must(t, db.Close())
+	wantExit(t, exitDamaged, "still damaged", "restore", "--damaged", file, t.TempDir())
+
+	g.damageText(t, `"format"`)
+	wantExit(t, exitDamaged, "you need a backup", "restore", "--damaged", g.data, t.TempDir())
 	g.removeDataDir()
 }
 
