@@ -15,9 +15,17 @@ const distantRoundTrip = 50 * time.Millisecond
 // startDistantProxy imitates a distant server at url, until ctx ends. It forwards TCP, because an HTTP proxy would take
 // much processor time for each request, and so favour the client that sends fewer.
 func startDistantProxy(ctx context.Context, url string) (server, error) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	address, err := serveTCP(ctx, "127.0.0.1:0", func(client net.Conn) {
+		forwardWithDelay(client, strings.TrimPrefix(url, "http://"), distantRoundTrip)
+	})
+	return server{address: "http://" + address}, err
+}
+
+// serveTCP calls serve in a new goroutine for each connection, until ctx ends. It returns the listener's address.
+func serveTCP(ctx context.Context, address string, serve func(net.Conn)) (string, error) {
+	listener, err := net.Listen("tcp", address)
 	if err != nil {
-		return server{}, err
+		return "", err
 	}
 	context.AfterFunc(ctx, func() { _ = listener.Close() })
 
@@ -27,14 +35,14 @@ func startDistantProxy(ctx context.Context, url string) (server, error) {
 			if err != nil {
 				return
 			}
-			go forwardWithDelay(client, strings.TrimPrefix(url, "http://"))
+			go serve(client)
 		}
 	}()
-	return server{address: "http://" + listener.Addr().String()}, nil
+	return listener.Addr().String(), nil
 }
 
 // forwardWithDelay serves one connection. It adds the whole round trip on the way to the server.
-func forwardWithDelay(client net.Conn, address string) {
+func forwardWithDelay(client net.Conn, address string, roundTrip time.Duration) {
 	defer client.Close()
 	upstream, err := net.Dial("tcp", address)
 	if err != nil {
@@ -54,7 +62,7 @@ func forwardWithDelay(client net.Conn, address string) {
 			if err != nil {
 				return
 			}
-			inFlight <- chunk{time.Now().Add(distantRoundTrip), bytes.Clone(buffer[:n])}
+			inFlight <- chunk{time.Now().Add(roundTrip), bytes.Clone(buffer[:n])}
 		}
 	}()
 	go func() {

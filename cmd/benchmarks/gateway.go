@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -106,6 +108,29 @@ func (s *serverProcesses) startGatewayPair(name, program string) (server, error)
 	second, errSecond := s.startOncelog(name+"-2", program, "--kafka", *kafka)
 	first.address += "," + second.address
 	return first, errors.Join(errFirst, errSecond)
+}
+
+// printPeakMemory prints the most memory that each target's server has used since it started.
+func printPeakMemory(targets []benchmarkTarget) error {
+	const row = "Peak memory, MiB"
+
+	all := results{}
+	for _, target := range targets {
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", target.pid))
+		if err != nil {
+			return err
+		}
+
+		var kib float64
+		_, peak, _ := strings.Cut(string(status), "VmHWM:")
+		if _, err := fmt.Sscan(peak, &kib); err != nil {
+			return fmt.Errorf("read the peak memory of %s: %w", target.name, err)
+		}
+		all.add(target.name, ratesByLoad{row: kib / 1024})
+	}
+
+	all.printTable([]string{row}, releaseName)
+	return nil
 }
 
 // fillAllPartitions sends small records to all partitions in turn without waiting, and returns the records per second.

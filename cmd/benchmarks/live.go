@@ -31,10 +31,14 @@ var (
 	steadyLoad      = liveLoad{name: "steady", perSecond: 1000, programs: 1}
 	lightLoad       = liveLoad{name: "light", perSecond: 10, programs: 1}
 	slowHandlerLoad = liveLoad{name: "slow", perSecond: 200, programs: 4, handlerTime: 10 * time.Millisecond}
+
+	// These loads send one second's records at once (live_burst.go).
+	burstLoad    = liveLoad{name: "burst", perSecond: 1000, programs: 1}
+	takeoverLoad = liveLoad{name: "takeover", perSecond: 1000, programs: 1}
 )
 
 // A liveScenario is one row of the results. Its setup is a key of the map that startSetups returns, and its kind of
-// consumer is serial, transform, concurrent or push.
+// consumer is serial, transform, concurrent, push or reader.
 type liveScenario struct {
 	language, setup, kind string
 	load                  liveLoad
@@ -62,6 +66,8 @@ func liveScenarios() (all []liveScenario) {
 			add(setup, "serial", lightLoad, 8)
 			add(setup, "serial", slowHandlerLoad, 32)
 		}
+		add("bucket", "serial", burstLoad, 256)
+		add("bucket", "serial", takeoverLoad, 256)
 		if language == "go" {
 			add("bucket", "push", steadyLoad, 1, 256)
 		}
@@ -86,15 +92,21 @@ func (s liveScenario) targets() []string {
 	return append(targets, kafkaName)
 }
 
-// compareLiveScenarios measures one scenario after the other, and prints a table for each kind of figure.
 func compareLiveScenarios(ctx context.Context, wanted *regexp.Regexp, setups addressesBySetup) error {
+	return measureLiveScenarios(ctx, liveScenarios(), wanted, setups)
+}
+
+// measureLiveScenarios measures one scenario after the other, and prints a table for each kind of figure.
+func measureLiveScenarios(
+	ctx context.Context, scenarios []liveScenario, wanted *regexp.Regexp, setups addressesBySetup,
+) error {
 	var rows []string
 	all := results{}
 	// A run that fails or is interrupted still prints what it has measured.
 	defer func() { printLiveTables(all, rows) }()
 
 	warmBrokers := map[string]bool{}
-	for _, s := range liveScenarios() {
+	for _, s := range scenarios {
 		targets := slices.DeleteFunc(s.targets(), func(t string) bool { return !wanted.MatchString(s.String() + "/" + t) })
 		rows = append(rows, s.String())
 
@@ -121,7 +133,7 @@ func compareLiveScenarios(ctx context.Context, wanted *regexp.Regexp, setups add
 }
 
 func printLiveTables(all results, scenarios []string) {
-	for _, figure := range []string{medianLatency, tailLatency, consumerRequests, bucketWrites} {
+	for _, figure := range []string{medianLatency, tailLatency, burstTime, consumerRequests, bucketWrites} {
 		var rows []string
 		for _, scenario := range scenarios {
 			rows = append(rows, scenario+", "+figure)

@@ -20,6 +20,7 @@ import (
 const (
 	medianLatency    = "median in µs"
 	tailLatency      = "99th percentile in µs"
+	burstTime        = "ms until the last record"
 	consumerRequests = "consumer's requests"
 	bucketWrites     = "bucket writes"
 )
@@ -51,6 +52,17 @@ func (t *liveTurn) measure(ctx context.Context) (figures map[string]float64, err
 	}
 	defer func() { err = errors.Join(err, stopClientProcesses(t.consumers), t.deleteTopics(ctx)) }()
 
+	switch t.load {
+	case burstLoad:
+		return t.measureBurstAfterPause(ctx)
+	case takeoverLoad:
+		return t.measureTakeover(ctx)
+	default:
+		return t.measureSteadyTraffic(ctx)
+	}
+}
+
+func (t *liveTurn) measureSteadyTraffic(ctx context.Context) (figures map[string]float64, err error) {
 	if err := t.startConsumers(ctx); err != nil {
 		return nil, err
 	}
@@ -149,15 +161,19 @@ func liveRecord(number int) (key, value []byte) {
 func unixMilliseconds() float64 { return float64(time.Now().UnixMicro()) / 1000 }
 
 func (t *liveTurn) sendSteadily(ctx context.Context, records int) error {
+	return t.send(ctx, 0, records, time.Second/time.Duration(t.load.perSecond))
+}
+
+// send sends records at the given interval, numbered from first, and waits until they are stored.
+func (t *liveTurn) send(ctx context.Context, first, records int, interval time.Duration) error {
 	outcomes := make(chan error, records)
-	interval := time.Second / time.Duration(t.load.perSecond)
 
 	start := time.Now()
-	for number := range records {
-		due := (time.Duration(number) * interval).Truncate(burstInterval)
+	for i := range records {
+		due := (time.Duration(i) * interval).Truncate(burstInterval)
 		time.Sleep(time.Until(start.Add(due)))
 
-		key, value := liveRecord(number)
+		key, value := liveRecord(first + i)
 		t.producer.produceKeyed(ctx, key, value, func(err error) { outcomes <- err })
 	}
 
