@@ -11,11 +11,13 @@ import traceback
 from pathlib import Path
 
 import outages  # noqa: F401 (it adds its scenarios)
+import shared_commits  # noqa: F401 (it adds its scenarios)
 from scenarios import SCENARIOS, WORKERS
 from stage import PATIENCE, Stage
 
 HERE = Path(__file__).resolve().parent
 KINDS = ["go", "python", "asyncio", "typescript", "push"]
+SCENARIO_FILES = ["scenarios.py", "outages.py", "shared_commits.py"]
 SLOW = "/slow"  # ends the name of a scenario that is played on a slow stage
 
 
@@ -40,7 +42,7 @@ async def play(name, stage, jobs):
             stage.check()
         except Exception as error:
             frames = [(Path(at.filename).name, at.lineno) for at in traceback.extract_tb(error.__traceback__)]
-            places = [f"{file}:{line}" for file, line in frames if file in ("scenarios.py", "outages.py")]
+            places = [f"{file}:{line}" for file, line in frames if file in SCENARIO_FILES]
             story = f"{error!r} at {', '.join(places)}\n{stage.describe()}".replace("\n", "\n        ")
             print(f"FAIL  {stage.kind} {name}\n        {story}", flush=True)
             return False

@@ -2,7 +2,8 @@
 
 The handler is the scenario's own, so the programs hold no logic and a call can be held for as long as a scenario likes.
 A program gets the URL, the topic and its options as JSON. With the option `results`, it is a transactional worker that
-copies each value to that topic. It writes these lines:
+copies each value to that topic, in whose name "{key}" stands for the record's key. With `padding` too, each result is
+instead the key, followed by that many spaces. A program writes these lines:
 
     ready                                  from now on, SIGTERM stops it cleanly
     call NUMBER PARTITION OFFSET [KEY]     the call lasts until the program reads "NUMBER ok" or "NUMBER fail"

@@ -12,6 +12,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -41,8 +42,22 @@ func handleRecords(_ context.Context, records []producer.Stored) error {
 	return nil
 }
 
-// transform runs a transactional worker that copies the value of each record to the topic results.
-func transform(ctx context.Context, c *consumer.Consumer, results string) error {
+// transformOptions say what a transactional worker makes of each record. stage.py describes them.
+type transformOptions struct {
+	Results string
+	Padding int
+}
+
+func (o transformOptions) resultOf(r producer.Stored) producer.Record {
+	topic, value := strings.ReplaceAll(o.Results, "{key}", string(r.Key)), r.Value
+	if o.Padding > 0 {
+		value = fmt.Appendf(nil, "%q", string(r.Key)+strings.Repeat(" ", o.Padding))
+	}
+	return producer.Record{Topic: topic, Value: value, ValueFormat: r.ValueFormat}
+}
+
+// transform runs a transactional worker that stores one result for each record.
+func transform(ctx context.Context, c *consumer.Consumer, options transformOptions) error {
 	p, err := producer.New(os.Args[1])
 	if err != nil {
 		return err
@@ -50,7 +65,7 @@ func transform(ctx context.Context, c *consumer.Consumer, results string) error 
 
 	return c.Transact(ctx, p, func(ctx context.Context, tx *producer.Tx, records []producer.Stored) error {
 		for _, r := range records {
-			if err := tx.Send(producer.Record{Topic: results, Value: r.Value, ValueFormat: r.ValueFormat}); err != nil {
+			if err := tx.Send(options.resultOf(r)); err != nil {
 				return err
 			}
 		}
@@ -81,7 +96,7 @@ func main() {
 		},
 	}
 
-	var extra struct{ Results string }
+	var extra transformOptions
 	options := []byte(os.Args[3])
 	client, err := producer.NewClient(os.Args[1])
 	if err := errors.Join(err, json.Unmarshal(options, &c), json.Unmarshal(options, &extra)); err != nil {
@@ -94,7 +109,7 @@ func main() {
 	go readOutcomesFromStdin()
 	fmt.Println("ready")
 	if extra.Results != "" {
-		err = transform(ctx, &c, extra.Results)
+		err = transform(ctx, &c, extra)
 	} else {
 		err = c.Run(ctx, client, handleRecords)
 	}

@@ -18,7 +18,7 @@ async function handle({ partition, offset, key }) {
 
 async function copyToResults(record, tx) {
   await handle(record);
-  tx.send(results, record.value);
+  tx.send(results.replace("{key}", record.key), padding ? record.key + " ".repeat(padding) : record.value);
 }
 
 const outcomes = createInterface({ input: process.stdin });
@@ -29,7 +29,7 @@ outcomes.on("line", (line) => {
 outcomes.on("close", () => process.exit(1));
 process.on("SIGTERM", () => stop.abort());
 console.log("ready");
-const { results, ...given } = JSON.parse(options);
+const { results, padding, ...given } = JSON.parse(options);
 const settings = {
   ...given,
   signal: stop.signal,

@@ -14,7 +14,7 @@ from concurrent.futures import Future
 from oncelog import AsyncClient, Client
 
 url, topic, options = *sys.argv[-3:-1], json.loads(sys.argv[-1])
-results = options.pop("results", None)
+results, padding = options.pop("results", None), options.pop("padding", 0)
 numbers, waiting, stop = itertools.count(), {}, threading.Event()
 
 
@@ -54,7 +54,7 @@ async def handle_in_task(record):
 
 def copy_to_results(record, tx):
     begin(record).result()
-    tx.send(results, record.value)
+    tx.send(results.format(key=record.key), record.key + " " * padding if padding else record.value)
 
 
 async def work_in_loop():
