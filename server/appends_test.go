@@ -190,12 +190,9 @@ func TestAppendsReportServerErrorsFirst(t *testing.T) {
 	send("overloaded").wantProblemDetail("overloaded", "/appends/1")
 }
 
-func TestAppendsCheckAccessAndQuotaForEachItem(t *testing.T) {
+func TestAppendsCheckAccessForEachItem(t *testing.T) {
 	t.Parallel()
-	var seconds atomic.Int64 // Quotas are refilled only when the test moves the clock.
-	start := time.Now()
-	now := func() time.Time { return start.Add(time.Duration(seconds.Load()) * time.Second) }
-	l := newAuthEnvWithStore(t, memory.Open(memory.Options{}), access.Options{Now: now})
+	l := newAuthEnvWithStore(t, memory.Open(memory.Options{}), access.Options{})
 	l.doJSON("PUT", "/topics/t", `{"partitions":16}`, l.root).wantStatus(201)
 	l.createTopic("secret")
 
@@ -204,17 +201,28 @@ func TestAppendsCheckAccessAndQuotaForEachItem(t *testing.T) {
 	body := appendsBody(appendsItem("t", 0, own, 0), appendsItem("secret", 0, own, 0), appendsItem("t", 1, foreign, 0))
 	l.doJSON("POST", "/appends", body, limited).
 		wantItemsProblem(t, "forbidden", openapi.Unknown, "/appends/1", "/appends/2")
+}
 
-	// The producer id takes one of the four requests, so 14 batches leave a debt of 11.
+func TestAppendsCountAsOneRequest(t *testing.T) {
+	t.Parallel()
+	var seconds atomic.Int64 // Quotas are refilled only when the test moves the clock.
+	start := time.Now()
+	now := func() time.Time { return start.Add(time.Duration(seconds.Load()) * time.Second) }
+	l := newAuthEnvWithStore(t, memory.Open(memory.Options{}), access.Options{Now: now})
+	l.doJSON("PUT", "/topics/t", `{"partitions":16}`, l.root).wantStatus(201)
+
+	// The producer id takes one of the four requests.
 	slow := l.grant(t, access.Grant{Name: "slow", Scopes: []string{"produce"}, Quota: access.Quota{Requests: 4}})
-	body = firstBatches(l.newPID(slow), 14)
-	l.doJSON("POST", "/appends", body, slow).wantStatus(200)
+	body := firstBatches(l.newPID(slow), 16)
+	for range 3 {
+		l.doJSON("POST", "/appends", body, slow).wantStatus(200)
+	}
 
 	refused := l.doJSON("POST", "/appends", body, slow)
 	refused.wantItemsProblem(t, "rate-limited", openapi.NotApplied)
-	expectEqual(t, "3", refused.header.Get("Retry-After"))
+	expectEqual(t, "1", refused.header.Get("Retry-After"))
 
-	seconds.Add(3)
+	seconds.Add(1)
 	l.doJSON("POST", "/appends", body, slow).wantStatus(200)
 
 	narrow := l.grant(t, access.Grant{Name: "narrow", Scopes: []string{"produce"}, Quota: access.Quota{Bytes: 500}})
