@@ -44,7 +44,7 @@ package server
 //	@description
 //	@description	**For a stream of records, use sequence numbers instead.** Get a producer ID with `POST /producers`, and number your records in each partition from 0. Send the number of a batch's first record as `baseSeq`. The response's `nextSeq` is the `baseSeq` of your next batch. Wait for each batch's response before you number the next one.
 //	@description
-//	@description	**If a batch gets no response**, or an error with `"retryable": true`, resend exactly the same batch, with the same `pid`, `epoch` and `baseSeq`, until you get a final response. If the batch was already stored, you get a 200 with `"duplicate": true` and its original offsets. An error with `"retryable": false` is final: the same request will fail again.
+//	@description	**If a batch gets no response**, or an error with `"retryable": true`, resend exactly the same batch, with the same `pid`, `epoch` and `baseSeq`, until you get a final response. If the batch was already stored, you get a 200 with `"duplicate": true`. It has the original offsets, or `null` if the server no longer knows them: a partition remembers the last five batches of each producer. An error with `"retryable": false` is final: the same request will fail again.
 //	@description
 //	@description	**If an earlier batch is missing**, you get a 409 `out-of-order-sequence`. Send the missing records, starting at `expectedSeq`, and then the batch again. The error is retryable because the missing batch may still be on its way. If it is not, retrying only the refused batch does not help.
 //	@description
