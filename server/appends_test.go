@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -293,16 +294,41 @@ func TestAppendsCountTheirGoroutinesAsMemory(t *testing.T) {
 	waitForMemoryRelease(t, e)
 }
 
-func TestGatewayDoesNotOfferAppends(t *testing.T) {
-	t.Parallel()
-	e := newEnvWithStore(t, clusteredStore{Store: memory.Open(memory.Options{})}).withWideTopic()
-	e.doJSON("POST", "/appends", firstBatches(0, 2)).wantProblem("unsupported")
+// refusingGateway fails each append with the code that is the name of its topic.
+type refusingGateway struct{ clusteredStore }
 
-	alone := e.doJSON("POST", "/topics/t/partitions/0/batches", producerBatch(0, 0, 0)).wantStatus(http.StatusOK)
-	expectEqual(t, "", alone.header.Get("Oncelog-Appends"))
-	if limits := e.get("/limits").body; strings.Contains(string(limits), `"appends"`) {
-		t.Errorf("limits = %s, want no capability appends", limits)
+func (refusingGateway) Commit(_ context.Context, u store.Unit) ([]store.Ack, error) {
+	return nil, store.Errorf(store.Code(u.Appends[0].Partition.Topic), "refused")
+}
+
+func TestGatewayReportsARefusalBeforeAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	e := newEnvWithStore(t, refusingGateway{clusteredStore{Store: memory.Open(memory.Options{})}})
+	e.get("/limits").wantBodyContains(`"appends"`)
+
+	for _, code := range []string{"topic-closed", "unsupported"} {
+		body := appendsBody(appendsItem("commit-timeout", 0, 0, 0), appendsItem(code, 0, 0, 0))
+		e.doJSON("POST", "/appends", body).wantItemsProblem(t, code, openapi.Unknown, "/appends/1")
 	}
+}
+
+// The batches that the sender was told to send alone may all go to other gateways.
+func TestSlowKafkaRaisesNoFindingAboutAppends(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, err := server.New(server.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.Serve(refusingGateway{clusteredStore{Store: memory.Open(memory.Options{})}})
+		defer s.Drain()
+
+		p := findingsProbe{t, s}
+		for seq := range int64(10) {
+			p.request(501, "POST /appends", appendsBody(appendsItem("unsupported", 0, 0, seq)))
+			p.wantOpen("")
+		}
+	})
 }
 
 // The producer repeats a refused item alone, and only that refusal counts.

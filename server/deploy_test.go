@@ -19,6 +19,7 @@ import (
 // that never fires.
 func TestDashboardAndAlertsNameMetricsThatExist(t *testing.T) {
 	e := newEnvWithAllMetrics(t)
+	e.doJSON("POST", "/appends", appendsBody(appendsItem("none", 0, 0, 0))) // an alert names this route
 	exist := metricsOf(t, e)
 	for name, labels := range metricsOf(t, newEnvWithoutStore(t, withReplica(store.RoleWriter, ""))) {
 		if strings.HasPrefix(name, "oncelog_bucket_") {

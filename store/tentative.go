@@ -8,6 +8,9 @@ type tentativeContextKey struct{}
 // one of several batches in a request. The rejection is left out of the statistics and raises no finding, because the
 // retry may still succeed, and would otherwise be counted a second time. It counts only if the producer keeps being
 // rejected in this way.
+//
+// An engine whose partitions can be unavailable one by one may give up on such an append early, so that it does not
+// delay the other batches. It then fails with CodeUnsupported, or with CodeCommitTimeout if it may be stored.
 func Tentative(ctx context.Context) context.Context {
 	return context.WithValue(ctx, tentativeContextKey{}, true)
 }

@@ -206,8 +206,10 @@ groups:
 
       - alert: OncelogServerErrors
         # /findings?check=true returns 503 for any finding, even a single dead letter.
+        # A gateway gives up on /appends after a second. Clients then send the batches alone, and those requests count.
         expr: >-
-          sum by (instance) (rate(oncelog_http_requests_total{code=~"5..",route!="/findings"}[5m]))
+          sum by (instance) (rate(oncelog_http_requests_total{code=~"5..",route!="/findings"}[5m])
+          unless (rate(oncelog_http_requests_total{code=~"501|504",route="/appends"}[5m]) and on (instance) oncelog_cluster_info))
           > 0.01 * sum by (instance) (rate(oncelog_http_requests_total[5m]))
           unless on (instance) max_over_time(oncelog_bucket_role{role="standby"}[5m]) == 1
         for: 5m

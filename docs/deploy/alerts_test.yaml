@@ -175,6 +175,22 @@ tests:
         expr: *firing
         exp_samples: [{labels: '{alertname="OncelogServerErrors"}', value: 1}, {labels: '{alertname="OncelogCommitsSlow"}', value: 1}]
 
+  - name: timeouts of combined appends are routine only on a gateway
+    interval: 1m
+    input_series:
+      - {series: 'oncelog_build_info{instance="gateway"}', values: '1x20'}
+      - {series: 'oncelog_cluster_info{instance="gateway"}', values: '1x20'}
+      - {series: 'oncelog_http_requests_total{instance="gateway",route="/appends",code="501"}', values: '0+5x20'}
+      - {series: 'oncelog_http_requests_total{instance="gateway",route="/appends",code="504"}', values: '0+5x20'}
+      - {series: 'oncelog_http_requests_total{instance="single",route="/appends",code="504"}', values: '0x10 5+5x9'}
+    promql_expr_test:
+      - eval_time: 10m
+        expr: *firing
+        exp_samples: []
+      - eval_time: 20m
+        expr: *firing
+        exp_samples: [{labels: '{alertname="OncelogServerErrors"}', value: 1}]
+
   - name: disk space is low, unless the store's file has free space or the disk's free space is unknown
     interval: 1m
     input_series:

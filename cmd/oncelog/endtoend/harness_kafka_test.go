@@ -21,6 +21,9 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
+// widePartitions is enough partitions for the clients to combine their batches.
+const widePartitions = 64
+
 // cluster is a Kafka cluster that .ci/kafka has started.
 type cluster struct {
 	t         *testing.T
@@ -98,6 +101,13 @@ func (k *cluster) stopLeader(topic string, signal syscall.Signal) string {
 	k.t.Helper()
 	all := k.partitions(topic)
 	broker := strconv.Itoa(int(all[rand.IntN(len(all))].Leader))
+	k.stopBroker(broker, signal)
+	return broker
+}
+
+// stopBroker sends a signal to a broker, and waits for it to exit.
+func (k *cluster) stopBroker(broker string, signal syscall.Signal) {
+	k.t.Helper()
 	text, err := os.ReadFile(filepath.Join(k.dir, broker+".pid"))
 	if err != nil {
 		k.t.Fatal(err)
@@ -118,7 +128,6 @@ func (k *cluster) stopLeader(topic string, signal syscall.Signal) string {
 	for deadline := time.Now().Add(longTimeout); process.Signal(syscall.Signal(0)) == nil && time.Now().Before(deadline); {
 		time.Sleep(10 * time.Millisecond)
 	}
-	return broker
 }
 
 // restartBroker starts a broker again, and waits until all replicas of the topic are in sync.

@@ -3,7 +3,6 @@ package endtoend
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -48,32 +47,28 @@ func (k *cluster) awaitProducersExpired(topic string) {
 
 // A pausingStorm has Go producers that send bursts of small batches, which overtake each other.
 type pausingStorm struct {
-	t         *testing.T
-	topic     string
-	producers []*producer.Producer
-	resets    atomic.Int64
+	t          *testing.T
+	topic      string
+	partitions int
+	producers  []*producer.Producer
+	resets     atomic.Int64
 
 	mu       sync.Mutex
 	outcomes map[string]error // by the record's value
 }
 
-const pausingStormPartitions = 3
-
 // runPausingStorm sends each request to a random gateway, and loses some responses. Every second pause lasts until the
 // brokers have forgotten the producers, and the others end about when they do.
-func runPausingStorm(t *testing.T, k *cluster, topic string, gateways ...*serverProcess) {
+func runPausingStorm(t *testing.T, k *cluster, topic string, partitions int, gateways ...*serverProcess) {
 	t.Helper()
 	const producers, bursts, expiry = 8, 6, 4 * time.Second
-	k.createTopics(k.startGateway(), pausingStormPartitions, topic)
+	k.createTopics(k.startGateway(), partitions, topic)
 	k.shortenProducerExpiry(expiry)
 
-	transport := &http.Transport{MaxIdleConnsPerHost: 100}
-	defer transport.CloseIdleConnections()
-
-	s := &pausingStorm{t: t, topic: topic, outcomes: map[string]error{}}
+	front := startBalancer(t, balancerOptions{gateways: gateways, lostResponses: 0.02})
+	s := &pausingStorm{t: t, topic: topic, partitions: partitions, outcomes: map[string]error{}}
 	for range producers {
-		p, err := producer.New(gateways[0].url, producer.WithBatchBytes(100), producer.WithHook(s.countReset),
-			producer.WithTransport(&randomGatewayTransport{gateways, transport}))
+		p, err := producer.New(front.url, producer.WithBatchBytes(100), producer.WithHook(s.countReset))
 		must(t, err)
 		t.Cleanup(func() { _ = p.Close(context.Background()) })
 		s.producers = append(s.producers, p)
@@ -90,6 +85,9 @@ func runPausingStorm(t *testing.T, k *cluster, topic string, gateways ...*server
 	}
 
 	s.checkOutcomes(s.readInOrder(gateways[0]))
+	if partitions == widePartitions && front.combinedFailed.Load() == 0 {
+		t.Error("no combined request was refused, want some from the forgotten producers")
+	}
 }
 
 func (s *pausingStorm) countReset(event any) {
@@ -102,7 +100,7 @@ func (s *pausingStorm) sendBurst(burst int) {
 	runConcurrently(len(s.producers), func(sender int) {
 		for n := range 90 {
 			value := fmt.Sprintf("%d/%02d-%02d", sender, burst, n)
-			r := producer.Record{Topic: s.topic, Partition: new(n % pausingStormPartitions), Value: []byte(value)}
+			r := producer.Record{Topic: s.topic, Partition: new(n % s.partitions), Value: []byte(value)}
 			s.producers[sender].SendFunc(s.t.Context(), r, func(_ producer.Ack, err error) {
 				s.mu.Lock()
 				defer s.mu.Unlock()
@@ -116,7 +114,7 @@ func (s *pausingStorm) sendBurst(burst int) {
 // readInOrder returns the stored values, and checks that each sender's ascend within a partition.
 func (s *pausingStorm) readInOrder(g *serverProcess) map[string]bool {
 	stored := map[string]bool{}
-	for partition := range pausingStormPartitions {
+	for partition := range s.partitions {
 		latest := map[string]string{}
 		for r, err := range g.client.Read(s.t.Context(), s.topic, partition, producer.Read{}) {
 			must(s.t, err)
@@ -155,7 +153,12 @@ func (s *pausingStorm) checkOutcomes(stored map[string]bool) {
 
 func TestKafkaStormWithPauses(t *testing.T) {
 	k := testCluster(t)
-	runPausingStorm(t, k, "pauses", k.startGateway(), k.startGateway())
+	runPausingStorm(t, k, "pauses", 3, k.startGateway(), k.startGateway())
+}
+
+func TestKafkaStormWithPausesAndManyPartitions(t *testing.T) {
+	k := testCluster(t)
+	runPausingStorm(t, k, "wide-pauses", widePartitions, k.startGateway(), k.startGateway())
 }
 
 // These gateways may not read the brokers' expiry.
@@ -163,7 +166,7 @@ func TestSecureKafkaStormWithPauses(t *testing.T) {
 	k := testSecureCluster(t)
 	flags := k.addUser(kadm.ScramSha512)
 	k.grant(k.name, literalACLs().Topics(k.name), kadm.OpRead, kadm.OpWrite)
-	runPausingStorm(t, k.cluster, k.name, newServerProcess(t, flags...), newServerProcess(t, flags...))
+	runPausingStorm(t, k.cluster, k.name, 3, newServerProcess(t, flags...), newServerProcess(t, flags...))
 }
 
 func TestKafkaProduceOnAQuietPipe(t *testing.T) {

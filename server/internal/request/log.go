@@ -132,6 +132,9 @@ func logLevel(status int, code, route string) slog.Level {
 		// A 503 without an error code comes from /readyz on the webhook port, and only means that the server is
 		// not ready.
 		return slog.LevelWarn
+	case code == string(store.CodeUnsupported) && route == "/appends":
+		// A gateway has asked for the batches of slow partitions to be sent alone.
+		return slog.LevelWarn
 	case status >= http.StatusInternalServerError:
 		return slog.LevelError
 	case status == statusClientGone:

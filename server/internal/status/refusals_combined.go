@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/store"
 )
 
 // A refusal of POST /appends is routine for our clients. They send the failed batches again one by one, which often
@@ -39,8 +40,11 @@ func (m *Monitor) recordCombinedRefusal(r *http.Request, caller *access.Caller, 
 	now := m.config.Now()
 	request := computeRequestFingerprints(r, "", caller, bodyDigest).callerAndBody
 
-	// After a retryable error, a healthy client may pause for a long time before it tries a batch alone.
-	isSenderStuck := !p.Retryable && m.combined.extendSeries(senderFingerprint(r, caller), now)
+	// After a retryable error, a healthy client may pause for a long time before it tries a batch alone. The same
+	// goes for a gateway's "unsupported", which means that Kafka is slow: the single batches may take long, or go to
+	// another gateway.
+	isTemporary := p.Retryable || p.Code == string(store.CodeUnsupported)
+	isSenderStuck := !isTemporary && m.combined.extendSeries(senderFingerprint(r, caller), now)
 	isRequestStuck := m.combined.extendSeries(request, now)
 	if !isSenderStuck && !isRequestStuck {
 		return
