@@ -16,11 +16,13 @@ export interface paths {
          * Append batches to several partitions
          * @description Appends up to 256 batches of idempotent producers, each to a different partition. The batches are committed independently; use a transaction if you need all or none. Each is the same batch as on POST /topics/{topic}/partitions/{partition}/batches, so you can retry it on either route, and sending the whole request again is always safe.
          *
-         *     Status 200 means that every batch is stored. Otherwise the response is the problem of one failed batch, a 5xx or 429 if there is one, and its `detail` says which. Its `outcome` is `unknown` if any batch may be stored, and its `errors` field points at each batch that certainly is not, as in `/appends/3`. With the header `Prefer: partial-acks`, its `acks` field acknowledges the batches that are stored. A body that is malformed stores nothing.
+         *     Status 200 means that every batch is stored. Otherwise the response is the problem of one failed batch, and its `detail` says which. A single server prefers a 5xx or 429. Its `outcome` is `unknown` if any batch may be stored, and its `errors` field points at each batch that certainly is not, as in `/appends/3`. With the header `Prefer: partial-acks`, its `acks` field acknowledges the batches that are stored. A body that is malformed stores nothing.
          *
          *     To test whether a proxy lets this route through, send an empty list with the header `Prefer: probe`. The response is 200 with an empty list.
          *
-         *     Each batch counts as one request for the caller's quota. Batches beyond the quota are accepted too, and later requests are then refused until the quota has recovered. A batch never waits for its predecessor, and never creates its topic. Requires the `appends` capability, which a gateway in front of Kafka lacks.
+         *     The request counts once for the caller's quota, however many batches it has. A batch never waits for its predecessor, and never creates its topic. Requires the `appends` capability.
+         *
+         *     A gateway in front of Kafka waits one second for each batch of an unnamed producer. A slower batch fails with `commit-timeout` if it may be stored, and otherwise with `unsupported`. After `unsupported`, send each unacknowledged batch on its partition's own route, which waits longer. A gateway reports a refused batch in preference to a timeout.
          *
          *     Scope: `produce`.
          */
@@ -892,7 +894,7 @@ export interface paths {
         put?: never;
         /**
          * Append a batch
-         * @description Appends one batch atomically: either all of its records are stored or none. With `pid`, `epoch` and `baseSeq`, the append is idempotent: a resent batch is not stored again, and gets the original response with `duplicate` set to true. If the request has neither those fields nor an Idempotency-Key, a retry may store the batch twice.
+         * @description Appends one batch atomically: either all of its records are stored or none. With `pid`, `epoch` and `baseSeq`, the append is idempotent: a resent batch is not stored again, and gets a 200 with `duplicate` set to true. That response has the original offsets, which can be null if the batch is older than the producer's last five in the partition. If the request has neither those fields nor an Idempotency-Key, a retry may store the batch twice.
          *
          *     The body has one of four forms: a JSON batch; NDJSON (application/x-ndjson, application/jsonl or similar) with one record object per line; a binary batch (application/vnd.oncelog.batch); or, with any other media type, the value of one record. Send `pid`, `epoch` and `baseSeq` in the query, in the Producer-Id, Producer-Epoch and Producer-Seq headers, or in the body of a JSON batch. A number that is given in several places must be the same in all. A body that looks like a batch but lacks its Content-Type or Content-Encoding is rejected. The body may be compressed with gzip or zstd.
          *
@@ -9540,7 +9542,7 @@ export interface operations {
                 headers: {
                     /** @description true if the request was a duplicate of an earlier one */
                     "Idempotent-Replayed"?: string;
-                    /** @description Present if the server has POST /appends: the most batches that it takes in one request */
+                    /** @description Present if the server has POST /appends: the most batches that it takes in one request. A gateway omits it for named producers */
                     "Oncelog-Appends"?: string;
                     "X-Request-Id": components["headers"]["RequestId"];
                     [name: string]: unknown;
