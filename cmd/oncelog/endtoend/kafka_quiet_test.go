@@ -65,7 +65,12 @@ func runPausingStorm(t *testing.T, k *cluster, topic string, partitions int, gat
 	k.createTopics(k.startGateway(), partitions, topic)
 	k.shortenProducerExpiry(expiry)
 
-	front := startBalancer(t, balancerOptions{gateways: gateways, lostResponses: 0.02})
+	lostResponses := 0.02
+	if partitions == widePartitions {
+		lostResponses = 0.01 // a forgotten producer's batch is refused twice: together with others, and then alone
+	}
+	front := startBalancer(t, balancerOptions{gateways: gateways, lostResponses: lostResponses})
+
 	s := &pausingStorm{t: t, topic: topic, partitions: partitions, outcomes: map[string]error{}}
 	for range producers {
 		p, err := producer.New(front.url, producer.WithBatchBytes(100), producer.WithHook(s.countReset))
