@@ -93,6 +93,7 @@ type topicExporter struct {
 	w        *codec.Writer
 	gzip     *codec.Gzip // compresses the output of w; nil for an uncompressed export
 
+	bounds     topicBounds
 	start, end codec.Cursor // range to export; both cursors have an offset for every partition
 }
 
@@ -110,17 +111,17 @@ func (e *topicExporter) resolveOffsetRange(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if _, e.start, err = partitionsWithUnreadRecords(ctx, e.st, &t, at); err != nil {
+	if e.bounds, err = newTopicBounds(ctx, e.st, t.Name); err != nil {
+		return err
+	}
+	if _, e.start, err = partitionsWithUnreadRecords(ctx, &e.bounds, &t, at); err != nil {
 		return err
 	}
 
 	e.end = e.start
 	e.end.Partition = 0
-	e.end.Offsets = make([]int64, t.Partitions)
-	for number := range e.end.Offsets {
-		if e.end.Offsets[number], err = e.resolveEndOffset(ctx, number); err != nil {
-			return err
-		}
+	if e.end.Offsets, err = e.resolveEndOffsets(ctx, &t); err != nil {
+		return err
 	}
 	if e.q.until != nil {
 		return e.validateEndCursor(t.Partitions)
@@ -128,25 +129,44 @@ func (e *topicExporter) resolveOffsetRange(ctx context.Context) (err error) {
 
 	// Put the topic's last append time into the end cursor. Read it after the end offsets, so that no exported
 	// record is newer. The server would later take a newer record as proof of data loss (see rollback.go).
-	b, err := e.st.Bounds(ctx, store.Partition{Topic: t.Name})
+	b, err := e.bounds.of(ctx, 0)
 	e.end.LastArrivalMs = b.LastArrivalMs
 	return err
 }
 
-// resolveEndOffset returns the exclusive end offset of the export in one partition.
-func (e *topicExporter) resolveEndOffset(ctx context.Context, partition int) (int64, error) {
-	p := store.Partition{Topic: e.q.partition.Topic, Number: partition}
+// resolveEndOffsets returns the exclusive end offset of the export in each partition.
+func (e *topicExporter) resolveEndOffsets(ctx context.Context, t *store.Topic) (ends []int64, err error) {
 	if e.q.untilTime != nil {
-		offset, err := e.s.resolveOffset(ctx, e.x, e.st, p, *e.q.untilTime)
-		// The end must not lie before the start cursor. Otherwise Next-Cursor would move backwards, and the
-		// next export would repeat records.
-		if e.q.cursor != nil {
-			offset = max(offset, e.start.Offsets[partition])
-		}
-		return offset, err
+		return e.resolveEndTime(ctx, t)
 	}
 
-	b, err := e.st.Bounds(ctx, p)
+	ends = make([]int64, t.Partitions)
+	for number := range ends {
+		if ends[number], err = e.resolveEndOffset(ctx, number); err != nil {
+			return nil, err
+		}
+	}
+	return ends, nil
+}
+
+// resolveEndTime returns the end offsets of an export that ends at a time.
+func (e *topicExporter) resolveEndTime(ctx context.Context, t *store.Topic) ([]int64, error) {
+	ends, err := e.s.resolveTopicOffsets(ctx, e.x, e.st, t, *e.q.untilTime)
+	if err != nil || e.q.cursor == nil {
+		return ends, err
+	}
+
+	// The end must not lie before the start cursor. Otherwise Next-Cursor would move backwards, and the next export
+	// would repeat records.
+	for number := range ends {
+		ends[number] = max(ends[number], e.start.Offsets[number])
+	}
+	return ends, nil
+}
+
+// resolveEndOffset returns one partition's end offset, for an export that ends at a cursor or at the end of the topic.
+func (e *topicExporter) resolveEndOffset(ctx context.Context, partition int) (int64, error) {
+	b, err := e.bounds.of(ctx, partition)
 	if err != nil {
 		return 0, err
 	}
@@ -195,9 +215,17 @@ func newRecordsNotVisibleYetError() error {
 
 // sendRecords streams the records from e.start to e.end, one partition after another.
 func (e *topicExporter) sendRecords(ctx context.Context) error {
+	var ranges []store.ReadRange
 	for number, offset := range e.start.Offsets {
-		e.q.partition.Number = number
-		for end := e.end.Offsets[number]; offset < end; {
+		if end := e.end.Offsets[number]; offset < end {
+			ranges = append(ranges, store.ReadRange{Partition: number, From: offset, To: end})
+		}
+	}
+
+	for i, r := range ranges {
+		e.q.partition.Number = r.Partition
+		e.q.plan = e.bounds.planRead(ranges[i:], e.q.maxBytes)
+		for offset := r.From; offset < r.To; {
 			p, err := e.readPage(ctx, offset)
 			if err != nil {
 				return err
@@ -206,7 +234,7 @@ func (e *topicExporter) sendRecords(ctx context.Context) error {
 			// Send the response headers only after the first read has succeeded, so that an early failure still
 			// gets a proper error response.
 			e.beginResponse()
-			p.End = min(p.End, end)
+			p.End = min(p.End, r.To)
 			if err := e.w.Part(&p); err != nil {
 				return err
 			}

@@ -22,6 +22,27 @@ type Read struct {
 	// AsOf, unless it is zero, allows the engine to return the partition as it was at any moment since that time. An
 	// engine in front of a cluster can then use what it has fetched since, without asking for newer records.
 	AsOf time.Time
+	// Plan is set if this is one of several reads of a topic's partitions. An engine may ignore it.
+	Plan *ReadPlan
+}
+
+// A ReadPlan tells an engine what the caller of a [Read] already knows, and what it will read next. An engine in front
+// of a cluster then needs no round trip for each partition. A plan must not be modified once it has been passed.
+type ReadPlan struct {
+	// Bounds is what [BulkLookups.TopicBounds] returned for the partition, in a call that began at ListedAt. The read
+	// need not see records that were appended later.
+	Bounds   Bounds
+	ListedAt time.Time
+	// Upcoming lists what the caller expects to read from the topic's other partitions, in that order.
+	Upcoming []ReadRange
+	// MaxBytes is how much the caller expects to read in all, including this read.
+	MaxBytes int
+}
+
+// A ReadRange is the offsets of a partition from From up to, but not including, To.
+type ReadRange struct {
+	Partition int
+	From, To  int64
 }
 
 // Records is the result of a [Read]. The first batch may start before the requested offset.

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"bytes"
 	"context"
 	"sync"
 	"time"
@@ -51,30 +50,14 @@ func (l partitionLeader) prefetch(ctx context.Context, leases []store.Lease) {
 	}
 	defer permit.Leave()
 
-	offsets := map[int32]int64{}
 	var partitions []kmsg.FetchRequestTopicPartition
 	for _, lease := range leases {
-		offsets[int32(lease.Partition)] = lease.NextOffset
 		partitions = append(partitions, l.topic.leaders[lease.Partition].newFetchPartition(lease.NextOffset, maxFetchBytes))
 	}
 
 	sentAt := time.Now()
 	resp, err := newFetchRequest(l.topic, lastStableOffset, partitions...).RequestWith(ctx, l)
-	if err != nil || len(resp.Topics) != 1 {
-		return
-	}
-
-	for _, p := range resp.Topics[0].Partitions {
-		offset, wasRequested := offsets[p.Partition]
-		if !wasRequested || p.ErrorCode != 0 {
-			continue
-		}
-
-		p.RecordBatches = bytes.Clone(p.RecordBatches) // so that one cache entry does not pin the whole response
-		got, err := indexFetch(&p, offset, lastStableOffset)
-		if err == nil && got.next > offset {
-			got.bounds.TopicID, got.sentAt = l.topic.ID, sentAt
-			l.fetches.add(l.topic.leaders[p.Partition].key().partitionKey, &got)
-		}
+	if err == nil {
+		l.cacheFetchedPartitions(resp, partitions, sentAt)
 	}
 }

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"time"
@@ -23,7 +24,7 @@ func (s *Store) fetchAndDecode(
 	maxBytes int,
 ) (got fetchResult, records []*kgo.Record, err error) {
 	err = s.withLeader(ctx, p, func(ctx context.Context, l partitionLeader) error {
-		got, err = l.fetchCommitted(ctx, offset, maxBytes)
+		got, err = l.fetchCommitted(ctx, offset, maxBytes, nil)
 		return err
 	})
 	if err != nil {
@@ -36,15 +37,29 @@ func (s *Store) fetchAndDecode(
 
 // fetchCommitted fetches committed records. If the response reaches the end of the partition, it makes sure that this
 // is the true end; see [caughtUpLeaders]. Older records can be read even while a new leader is catching up.
-func (l partitionLeader) fetchCommitted(ctx context.Context, offset int64, maxBytes int) (fetchResult, error) {
-	got, err := l.fetchFrom(ctx, offset, maxBytes, lastStableOffset)
-	if err != nil || got.next < got.bounds.HighWatermark {
+//
+// If plan is not nil, the same request also loads its upcoming reads into the cache.
+func (l partitionLeader) fetchCommitted(
+	ctx context.Context, offset int64, maxBytes int, plan *store.ReadPlan,
+) (fetchResult, error) {
+	req := newFetchRequest(l.topic, lastStableOffset, l.newFetchPartition(offset, maxBytes))
+	if plan != nil {
+		l.addUpcomingReads(req, plan)
+	}
+
+	wasCaughtUp := l.caughtUp.contains(l)
+	got, err := l.sendFetch(ctx, req, lastStableOffset)
+	if err != nil || wasCaughtUp || got.next < got.bounds.HighWatermark {
 		return got, err
 	}
 
-	isOutdated, err := l.caughtUp.isEndOutdated(ctx, l, got.next)
-	if err != nil || !isOutdated {
+	ends, err := lastStableOffset.listOffsets(ctx, l, l.partition)
+	if err != nil {
 		return got, err
+	}
+	l.caughtUp.add(l)
+	if ends[l.partition] <= got.next {
+		return got, nil
 	}
 	return l.fetchFrom(ctx, offset, maxBytes, lastStableOffset)
 }
@@ -56,18 +71,31 @@ func (l partitionLeader) fetchFrom(
 	offset int64,
 	maxBytes int,
 	upTo offsetQuery,
+) (fetchResult, error) {
+	return l.sendFetch(ctx, newFetchRequest(l.topic, upTo, l.newFetchPartition(offset, maxBytes)), upTo)
+}
+
+// sendFetch sends a request whose first partition is l's, and returns the result for that one. The results for any other
+// partitions go into the cache.
+func (l partitionLeader) sendFetch(
+	ctx context.Context, req *kmsg.FetchRequest, upTo offsetQuery,
 ) (out fetchResult, err error) {
-	req := newFetchRequest(l.topic, upTo, l.newFetchPartition(offset, maxBytes))
-	sentAt := time.Now()
+	requested := req.Topics[0].Partitions
+	offset, sentAt := requested[0].FetchOffset, time.Now()
 	resp, err := l.fetchWithinQuota(ctx, req)
 	if err != nil {
 		return out, toStoreError(err, "")
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+
+	got := findFetchedPartition(resp, requested[0].Partition)
+	if got == nil {
 		return out, toStoreError(kerr.LeaderNotAvailable, "")
 	}
+	if others := requested[1:]; len(others) > 0 {
+		l.cacheFetchedPartitions(resp, others, sentAt)
+		got.RecordBatches = bytes.Clone(got.RecordBatches) // so that the result does not pin the whole response
+	}
 
-	got := &resp.Topics[0].Partitions[0]
 	isPastEnd := got.ErrorCode == 0 && upTo == lastStableOffset && offset > got.LastStableOffset
 	if got.ErrorCode == kerr.OffsetOutOfRange.Code || isPastEnd {
 		// The offset seems out of range, but a newly elected leader may not know the true high watermark yet.
@@ -87,6 +115,18 @@ func (l partitionLeader) fetchFrom(
 	out, err = indexFetch(got, offset, upTo)
 	out.bounds.TopicID, out.sentAt = l.topic.ID, sentAt
 	return out, err
+}
+
+// findFetchedPartition returns one partition of the response to a request for a single topic, or nil.
+func findFetchedPartition(resp *kmsg.FetchResponse, number int32) *kmsg.FetchResponseTopicPartition {
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			if t.Partitions[i].Partition == number {
+				return &t.Partitions[i]
+			}
+		}
+	}
+	return nil
 }
 
 func (l partitionLeader) newFetchPartition(offset int64, maxBytes int) kmsg.FetchRequestTopicPartition {

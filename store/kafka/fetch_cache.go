@@ -61,6 +61,11 @@ func (c *fetchCache) find(p partitionKey, match func(*fetchResult) bool) *fetchR
 	return nil
 }
 
+// findCovering returns a response of the partition that has not expired and covers offset, or nil.
+func (c *fetchCache) findCovering(p partitionKey, offset int64) *fetchResult {
+	return c.find(p, func(r *fetchResult) bool { return r.from <= offset && offset < r.next })
+}
+
 func (c *fetchCache) add(p partitionKey, r *fetchResult) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -2,7 +2,9 @@ package kafka
 
 import (
 	"context"
+	"maps"
 	"sync"
+	"time"
 )
 
 // caughtUpLeaders remembers the leaders that are known to report the true end of their partition.
@@ -12,24 +14,36 @@ import (
 // conclude that it has read everything. The leader refuses ListOffsets during that time, so one successful ListOffsets
 // request shows that it has caught up. It stays so for the rest of its epoch.
 type caughtUpLeaders struct {
-	leaders sync.Map // with keys of type leaderKey
+	mu       sync.Mutex
+	listedAt map[leaderKey]time.Time
 }
 
-// isEndOutdated reports whether the partition ends after end, which a Fetch response of the leader has reported. It
-// returns a retriable error while the leader is catching up, and sends no request for a leader that has caught up.
-func (c *caughtUpLeaders) isEndOutdated(ctx context.Context, l partitionLeader, end int64) (bool, error) {
-	if _, isCaughtUp := c.leaders.Load(l.key()); isCaughtUp {
-		return false, nil
-	}
+// add records that the leaders have just answered a ListOffsets request for the end of their partitions.
+func (c *caughtUpLeaders) add(leaders ...partitionLeader) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 
-	ends, err := lastStableOffset.listOffsets(ctx, l, l.partition)
-	if err != nil {
-		return false, err
+	if c.listedAt == nil {
+		c.listedAt = map[leaderKey]time.Time{}
 	}
-
-	c.leaders.Store(l.key(), nil)
-	return ends[l.partition] > end, nil
+	now := time.Now()
+	for _, l := range leaders {
+		c.listedAt[l.key()] = now
+	}
 }
 
-// forgetAll keeps past epochs and deleted topics from accumulating. It costs each partition that is read one request.
-func (c *caughtUpLeaders) forgetAll(context.Context) { c.leaders.Clear() }
+// contains reports whether the leader is known to have caught up. That says nothing about an earlier response, so call
+// it before sending the Fetch request.
+func (c *caughtUpLeaders) contains(l partitionLeader) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, found := c.listedAt[l.key()]
+	return found
+}
+
+// deleteOutdated keeps past epochs and deleted topics from accumulating.
+func (c *caughtUpLeaders) deleteOutdated(context.Context) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.listedAt, func(_ leaderKey, at time.Time) bool { return ageOf(at) > time.Minute })
+}

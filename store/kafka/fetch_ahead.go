@@ -1,0 +1,78 @@
+package kafka
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/oncelog/oncelog/store"
+)
+
+// addUpcomingReads extends a Fetch request for l's partition by the plan's upcoming reads from the same broker, which
+// then find their records in the cache. The response is still limited to maxFetchBytes, so it needs no more memory than
+// the server reserves for any read.
+func (l partitionLeader) addUpcomingReads(req *kmsg.FetchRequest, plan *store.ReadPlan) {
+	topic, bytesEach := &req.Topics[0], int(req.MaxBytes)
+	reads, readsFromBroker, offsets := 1, 1, int64(0)
+	for _, r := range plan.Upcoming {
+		if offsets >= store.MaxReadRecords {
+			break // the response will hardly have room for more
+		}
+
+		reads++
+		if r.Partition >= len(l.topic.leaders) || l.topic.leaders[r.Partition].broker != l.broker {
+			continue
+		}
+		readsFromBroker++
+
+		// Other readers trust the end in a cached response, so leave out a leader that may not know it yet.
+		other := l.topic.leaders[r.Partition]
+		if from, isNeeded := other.firstOffsetToFetch(r, bytesEach); isNeeded && l.caughtUp.contains(other) {
+			topic.Partitions = append(topic.Partitions, other.newFetchPartition(from, bytesEach))
+			offsets += r.To - from
+		}
+	}
+
+	// In a small cache, a large response would evict its own records before they are read.
+	shareOfBroker := int64(plan.MaxBytes) * int64(readsFromBroker) / int64(reads)
+	req.MaxBytes = max(req.MaxBytes, int32(min(shareOfBroker, maxFetchBytes, l.fetches.maxBytes/4)))
+}
+
+// firstOffsetToFetch returns the first offset of r that is not cached. It reports false if the cache has all of r, or
+// probably enough for a read of maxBytes. Half as many bytes count as enough, because they are usually compressed.
+func (l partitionLeader) firstOffsetToFetch(r store.ReadRange, maxBytes int) (offset int64, isNeeded bool) {
+	cachedBytes := 0
+	for offset = r.From; offset < r.To && cachedBytes <= maxBytes/2; {
+		cached := l.fetches.findCovering(l.key().partitionKey, offset)
+		if cached == nil {
+			return offset, true
+		}
+
+		for _, b := range cached.batchesFrom(offset) {
+			cachedBytes += len(b.encoded)
+		}
+		offset = cached.next
+	}
+	return offset, false
+}
+
+// cacheFetchedPartitions caches the committed records that a response has for these partitions of l's topic. It skips a
+// partition with an error, whose own read then fetches it again and reports the error.
+func (l partitionLeader) cacheFetchedPartitions(
+	resp *kmsg.FetchResponse, partitions []kmsg.FetchRequestTopicPartition, sentAt time.Time,
+) {
+	for _, requested := range partitions {
+		p := findFetchedPartition(resp, requested.Partition)
+		if p == nil || p.ErrorCode != 0 {
+			continue
+		}
+
+		p.RecordBatches = bytes.Clone(p.RecordBatches) // so that one cache entry does not pin the whole response
+		got, err := indexFetch(p, requested.FetchOffset, lastStableOffset)
+		if err == nil && got.next > got.from {
+			got.bounds.TopicID, got.sentAt = l.topic.ID, sentAt
+			l.fetches.add(l.topic.leaders[p.Partition].key().partitionKey, &got)
+		}
+	}
+}
