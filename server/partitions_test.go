@@ -357,6 +357,25 @@ func TestPartitionList(t *testing.T) {
 	e.get("/topics/a/partitions?offset=1").wantProblem("malformed-request")
 }
 
+func TestPartitionBoundsOnly(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	const path = "/topics/a/partitions"
+	e.doJSON(http.MethodPut, "/topics/a", `{"partitions":2}`).wantStatus(http.StatusCreated)
+	e.doJSON(http.MethodPost, path+"/1/batches", `{"records":[{"value":1},{"value":2}]}`).wantStatus(http.StatusOK)
+	e.do(http.MethodDelete, path+"/1/records?before=1", "").wantStatus(http.StatusOK)
+
+	alone := decodeBody[openapi.Partition](e.get(path + "/1?boundsOnly=true").wantStatus(http.StatusOK))
+	list := decodeBody[openapi.PartitionList](e.get(path + "?boundsOnly=true").wantStatus(http.StatusOK))
+	want := openapi.Partition{Topic: "a", Partition: 1, EarliestOffset: 1, NextOffset: 2, Segments: []openapi.Segment{}}
+	if d := cmp.Diff([]openapi.Partition{want, want}, []openapi.Partition{alone, list.Items[1]}); d != "" {
+		t.Errorf("alone and in the list (-want +got):\n%s", d)
+	}
+
+	e.get(path + "/2?boundsOnly=true").wantProblem("unknown-partition")
+	e.get(path + "/1?boundsOnly=perhaps").wantProblem("malformed-request")
+}
+
 func TestTopicTotals(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"bytes"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/memory"
+	"github.com/oncelog/oncelog/store/storetest"
+)
+
+func TestCommandsAskOnlyForBounds(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{
+		"consume t",
+		"consume t --partition 1",
+		"consume t --from -1 --until 2999-01-01T00:00:00Z",
+		"consumers seek t c --to latest",
+		"topic trim t --before -1",
+	} {
+		t.Run(line, func(t *testing.T) {
+			got, descriptions := runCountingDescriptions(t, line, "boundsOnly")
+			if descriptions > 0 {
+				t.Errorf("got %d requests for a full description, want none", descriptions)
+			}
+
+			// Under another name, the parameter is refused as by an older server.
+			want, descriptions := runCountingDescriptions(t, line, "unknownParameter")
+			if descriptions == 0 {
+				t.Error("an older server got no request for a full description, want some")
+			}
+			if got != want || got == "" {
+				t.Errorf("got the output %q, want %q as with an older server", got, want)
+			}
+		})
+	}
+}
+
+// runCountingDescriptions runs a command against a new server, which receives the parameter boundsOnly under the given
+// name. It returns the output, and the number of requests that described partitions without that parameter.
+func runCountingDescriptions(t *testing.T, line, parameter string) (string, int64) {
+	t.Helper()
+	engine := memory.Open(memory.Options{})
+	defer engine.Close()
+	topic, err := engine.CreateTopic(t.Context(), "t", 3, store.DefaultConfig())
+	must(t, err)
+	for n := range topic.Partitions {
+		a := store.Append{Partition: store.Partition{Topic: "t", Number: n}, Batch: storetest.Texts("a", "b")}
+		_, err := storetest.Append(t.Context(), engine, "", a)
+		must(t, err)
+	}
+
+	s, err := server.New(server.Options{})
+	must(t, err)
+	s.Serve(engine)
+	defer s.Drain()
+
+	var descriptions atomic.Int64
+	descriptionPath := regexp.MustCompile(`^/topics/t/partitions(/\d+)?$`)
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if descriptionPath.MatchString(r.URL.Path) && !r.URL.Query().Has("boundsOnly") {
+			descriptions.Add(1)
+		}
+		r.URL.RawQuery = strings.Replace(r.URL.RawQuery, "boundsOnly", parameter, 1)
+		s.ServeHTTP(w, r)
+	}))
+	defer proxy.Close()
+
+	var stdout, stderr bytes.Buffer
+	args := strings.Fields(line + " --url " + proxy.URL)
+	if code := run(t.Context(), args, strings.NewReader(""), &stdout, &stderr); code != exitOK {
+		t.Fatalf("got exit code %d and the messages %q, want success", code, &stderr)
+	}
+	times := regexp.MustCompile(`\S+T\S+Z`)
+	return times.ReplaceAllString(stdout.String(), "TIME"), descriptions.Load()
+}
