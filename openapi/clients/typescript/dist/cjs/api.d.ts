@@ -9200,6 +9200,8 @@ export interface operations {
                 limit?: number;
                 /** @description The nextPageToken of the previous page */
                 pageToken?: string;
+                /** @description If true, look up only `earliestOffset` and `nextOffset`, which is much faster on a gateway. `bytes` and `producers` are then 0, and `segments` is empty */
+                boundsOnly?: boolean;
             };
             header?: never;
             path: {
@@ -9272,7 +9274,10 @@ export interface operations {
     };
     describePartition: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description If true, look up only `earliestOffset` and `nextOffset`, which is much faster on a gateway. `bytes` and `producers` are then 0, and `segments` is empty */
+                boundsOnly?: boolean;
+            };
             header?: never;
             path: {
                 /**
