@@ -157,6 +157,38 @@ func TestRequestThatEndsInTheQueueFailsLikeADial(t *testing.T) {
 	})
 }
 
+// The client takes a failed dial for proof that nothing is stored.
+func TestRequestThatWasSentAfterItsWaitDoesNotFailLikeADial(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	target := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		cancel()
+		<-t.Context().Done()
+	}))
+	t.Cleanup(target.Close)
+
+	base := target.Client().Transport.(*http.Transport)
+	base.DialContext, base.TLSHandshakeTimeout = new(net.Dialer).DialContext, time.Minute
+	limited := newSlowTransport(base)
+	var held *permit
+	for range minLimit {
+		held, _ = limited.limiter.acquire(ctx, nil)
+	}
+	go func() {
+		for isQueued := false; !isQueued && ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+			limited.limiter.updateAndAdmit(func() { isQueued = len(limited.limiter.waiting) > 0 })
+		}
+		limited.limiter.release(held)
+	}()
+
+	req, _ := http.NewRequestWithContext(ctx, http.MethodPost, target.URL, nil)
+	_, err := limited.RoundTrip(req)
+
+	if _, isDialError := errors.AsType[*net.OpError](err); isDialError || !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want only the context's error", err)
+	}
+}
+
 func TestLimitRecoversAfterATimeout(t *testing.T) {
 	var l limiter
 	first, _ := l.acquire(t.Context(), nil)

@@ -247,7 +247,7 @@ class IdPoolTest(Case):
 
     def test_failed_request_for_an_id_is_repeated(self) -> None:
         faults = [httpx.Response(502)]
-        log = self.gateway(lambda r, send: faults.pop() if r.url.path == "/producers" and faults else send(r))
+        log = self.gateway(lambda r, send: faults.pop(0) if r.url.path == "/producers" and faults else send(r))
 
         log.append(self.topic(), 1)
 
@@ -305,7 +305,7 @@ class IdPoolTest(Case):
             nonlocal elapsed
             if request.url.path == "/producers" and pool._ids:
                 if faults:
-                    return faults.pop()
+                    return faults.pop(0)
                 ended.wait()
                 return httpx.Response(504)
             if is_append(request) and b'"pid"' in request.content:
@@ -358,6 +358,12 @@ class IdPoolTest(Case):
     def test_calls_keep_waiting_after_one_failed_request_for_an_id(self) -> None:
         self.assertEqual(self.keys_of_a_slow_burst(1000, [httpx.Response(502)]), [False] * 6)
 
+    def test_calls_wait_again_once_a_request_for_an_id_has_succeeded(self) -> None:
+        id_for_send = httpx.Response(200, json={"pid": 1, "epoch": 0})
+        responses = [httpx.Response(502), httpx.Response(502), id_for_send, httpx.Response(502)]
+
+        self.assertEqual(self.keys_of_a_slow_burst(1000, responses), [False] * 6)
+
     def test_pool_leaves_an_id_of_the_quota_for_send(self) -> None:
         quota, used_up = threading.Semaphore(2), threading.Event()
 
@@ -396,7 +402,7 @@ class IdPoolTest(Case):
     def test_log_handler_that_appends_does_not_block_the_call_that_logs(self) -> None:
         self.set_constant("_USUAL_SIZE", 1)
         topic, faults = self.topic(), [httpx.Response(503)]
-        log = self.gateway(lambda request, send: faults.pop() if is_append(request) and faults else send(request))
+        log = self.gateway(lambda request, send: faults.pop(0) if is_append(request) and faults else send(request))
 
         with self.assertLogs("oncelog", "WARNING"):  # which restores the logger's handlers
             handler = logging.Handler()
