@@ -51,18 +51,20 @@ def save(language, code):
     return file
 
 
-def run(language, code):
-    file = save(language, code)
-    worker = re.search(r'\)\.(?:work|transform)\("(\w+)", "(\w+)"', code)
-    command = [interpreter, *(["-u"] if language == "python" else []), file]
+def start(language, code):
     # A shell starts its background jobs with SIGINT ignored.
-    with subprocess.Popen(
-        command,
+    return subprocess.Popen(
+        [interpreter, *(["-u"] if language == "python" else []), save(language, code)],
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,
         preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),
-    ) as program:
+    )
+
+
+def run(language, code):
+    worker = re.search(r'\)\.(?:work|transform)\("(\w+)", "(\w+)"', code)
+    with start(language, code) as program:
         try:
             if worker:
                 deadline = time.monotonic() + 60
@@ -80,6 +82,27 @@ def run(language, code):
             program.kill()
             sys.stderr.write(said := program.stderr.read())
     assert not said, code
+
+
+def check_ctrl_c_ends_hanging_worker(language, code):
+    """Runs a worker under a new consumer name, with a handler that never returns."""
+    if language == "python":
+        code = re.sub(r"def \w+\(record.*\n", r'\g<0>    print("hanging"), threading.Event().wait()\n', code)
+    else:
+        hang = 'console.log("hanging"); return new Promise(() => setInterval(() => {}, 1000));'
+        code = re.sub(r"\(record.*=> \{", rf"\g<0> {hang}", code)
+    assert "hanging" in code, f"found no handler in {code}"
+
+    with start(language, code.replace('("orders", "', '("orders", "hanging-')) as program:
+        try:
+            assert "hanging" in program.stdout.readline(), code
+            deadline = time.monotonic() + 60
+            while program.poll() is None:
+                assert time.monotonic() < deadline, f"Ctrl-C does not end {code}"
+                program.send_signal(signal.SIGINT)
+                time.sleep(0.2)
+        finally:
+            program.kill()
 
 
 def check_importer(language, code):
@@ -113,6 +136,8 @@ try:
         call("PUT", f"/topics/{name}")
     for example in examples:
         run(*example)
+        if "SIGTERM" in example[1]:
+            check_ctrl_c_ends_hanging_worker(*example)
     counts = [len(call("GET", f"/topics/{name}/records")["records"]) for name in ("invoices", "events")]
     assert counts == [6, 2], counts  # the transaction's invoice and one for each of five orders; the lines of the file
     check_importer(*next(example for example in examples if '"importer"' in example[1]))
