@@ -202,3 +202,34 @@ func TestRenewalsAreSplitAtTheServersLimit(t *testing.T) {
 		_ = w.stop()
 	})
 }
+
+func TestIdleWorkersStartLongJobsTogether(t *testing.T) {
+	const workers = 4
+	withVirtual(t, 32, func(t *testing.T, v *virtualServer) {
+		v.delayRequests()
+		var longJobs atomic.Int64
+		w := v.start(consumer.Consumer{Workers: workers}, func(_ context.Context, r producer.Stored) error {
+			if r.Offset > 0 {
+				longJobs.Add(1)
+				time.Sleep(3 * time.Second)
+			}
+			return nil
+		})
+		v.burst(32)
+		v.wantAfter(2*time.Minute, 0, 0)
+
+		var jobs openapi.TransactionRequest
+		for partition := range int64(workers) {
+			records := []openapi.AppendRecord{{ValueText: new("job")}}
+			jobs.Appends = append(jobs.Appends, openapi.TransactionAppend{Topic: "in", Partition: partition, Records: records})
+		}
+		_, err := v.Transaction(t.Context(), "jobs", jobs)
+		v.must(err)
+
+		time.Sleep(100 * time.Millisecond)
+		if longJobs.Load() != workers {
+			t.Errorf("%d jobs have started, want %d", longJobs.Load(), workers)
+		}
+		_ = w.stop()
+	})
+}

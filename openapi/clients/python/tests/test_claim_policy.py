@@ -1,86 +1,74 @@
-"""The claim policy's decisions. Each row lists what has happened to a worker, and what it does at the time NOW."""
+"""The claim policy's decisions. producer/consumer/claim_policy_test.go describes the fields of the shared cases."""
 
+import json
 import unittest
+
+from test_calls import CHECKOUT
 
 from oncelog._claim_policy import ClaimPolicy
 
 NOW = 100
 
 
-def calls(ms, times=32):
-    return [("note_calls", ms / 1000)] * times
+def apply(policy, now, step):
+    """Returns the decision that a step asks for, or None for an event."""
+    took = step.get("ms", 0) / 1000
+    match step["call"]:
+        case "handle" | "pages":
+            for _ in range(step["count"]):
+                policy.note_handler_time(took)
+            if step["call"] == "pages":
+                policy.note_serial_pages(now, [n % step["partitions"] for n in range(step["count"])])
+        case "write":
+            policy.note_write(now, took)
+        case "claim":
+            policy.note_claim(now, range(step["first"], step["first"] + step["count"]), step["held"])
+        case "response":
+            policy.note_response(step["bytes"], step["prompt"])
+        case "claimSize":
+            return policy.next_claim_size(now, step["freeCalls"])
+        case "keepsIdle":
+            return policy.keeps_idle_partitions(now)
+        case "maxBytes":
+            return policy.max_bytes(now)
+        case _:
+            raise ValueError(f"unknown call in {step}")
+    return None
 
 
-def write(ms, ago=0):
-    return [("note_write", NOW - ago, ms / 1000)]
-
-
-def claim(partitions, ago=0, held=1):
-    return [("note_claim", NOW - ago, partitions, held)]
-
-
-def pages(count, partitions, ago=0):
-    return [("note_serial_pages", NOW - ago, [n % partitions for n in range(count)])]
-
-
-def policy_after(events, releases_by_generation=True):
+def policy_after_claim(partitions, call_ms=1, releases_by_generation=True):
     policy = ClaimPolicy(releases_by_generation)
-    for method, *arguments in events:
-        getattr(policy, method)(*arguments)
+    policy.note_claim(NOW, range(partitions), partitions)
+    policy.note_handler_time(call_ms / 1000)
     return policy
 
 
-FAST = calls(1) + write(1, ago=10)
-
-
 class ClaimPolicyTest(unittest.TestCase):
-    def test_claim_size(self):
-        for name, events, free_places, expected in [
-            ("first claim", [], 32, 1),
-            ("fast handler", FAST, 1, 20),
-            ("handler too fast to measure", calls(0), 1, 256),
-            ("one slower page", FAST + calls(20, times=1), 1, 12),
-            ("every fourth page is slow", (calls(100, times=1) + calls(0, times=3)) * 8, 1, 1),
-            ("a round of fast pages after slow ones", [*calls(100), ("note_calls", 0, 32)], 1, 256),
-            ("slow handler, 64 partitions", calls(2) + claim([63]), 32, 1),
-            ("slow handler, 65 partitions", calls(2) + write(1) + claim([64]), 1, 10),
-            ("handler slower than a write", calls(30) + write(1) + claim([64]), 1, 1),
-            ("slow writes", calls(1) + write(50), 1, 50),
-            ("very slow writes", calls(1) + write(900), 1, 125),
-            ("no write yet", calls(1), 1, 125),
-            ("fastest write", calls(1) + write(90, ago=59) + write(30, ago=58) + write(80), 1, 30),
-            ("fastest write is too old", calls(1) + write(30, ago=61) + write(80, ago=9) + write(90), 1, 80),
-            ("all writes are too old", calls(1) + write(1, ago=61), 1, 125),
-            ("free places", FAST, 4, 80),
-            ("many free places", FAST, 32, 256),
-            ("no free place", FAST, 0, 1),
-            ("after a slow call", calls(250, times=1) + FAST, 4, 1),
-            ("second claim after a slow call", calls(250, times=1) + FAST + [("next_claim_size", NOW)], 1, 20),
-        ]:
-            with self.subTest(name):
-                self.assertEqual(policy_after(events).next_claim_size(NOW, free_places), expected)
-                self.assertEqual(policy_after(events, False).next_claim_size(NOW, free_places), 1, "on an old server")
+    def test_shared_cases(self):
+        cases = json.loads((CHECKOUT / "producer/consumer/testdata/claim_policy.json").read_text())
+        self.assertTrue(cases)
+        for case in cases:
+            with self.subTest(case["name"]):
+                policy, now_ms = ClaimPolicy(releases_by_generation=True, min_claim_bytes=500_000), 0
+                for number, step in enumerate(case["steps"], 1):
+                    if step["call"] == "wait":
+                        now_ms += step["ms"]
+                    else:
+                        self.assertEqual(apply(policy, now_ms / 1000, step), step.get("want"), f"step {number}: {step}")
 
-    def test_keeping_idle_partitions(self):
-        for name, events, expected in [
-            ("new worker", [], True),
-            ("64 claimed again and again", claim(range(64), held=64) * 2, True),
-            ("65 held", claim([0], held=65), False),
-            ("65 claimed within five seconds", claim(range(64), ago=8) + claim([64], ago=4), False),
-            ("65 claimed within six seconds", claim(range(64), ago=6) + claim([64]), True),
-            ("65 claimed long ago", claim(range(65), ago=5), True),
-            ("100 pages", FAST + pages(100, 3, ago=4), False),
-            ("100 pages long ago", FAST + pages(100, 3, ago=5), True),
-            ("99 pages", FAST + pages(99, 3), True),
-            ("100 pages in two seconds", FAST + pages(50, 3, ago=2) + pages(50, 3), True),
-            ("100 pages of two partitions", FAST + pages(100, 2), True),
-            ("100 pages, slow handler", calls(2) + write(1) + pages(100, 3), True),
-            ("100 pages, slow writes", calls(1) + write(20) + pages(100, 3), True),
-            ("100 pages, no write yet", calls(1) + pages(100, 3), True),
-        ]:
-            with self.subTest(name):
-                self.assertEqual(policy_after(events).keeps_idle_partitions(NOW), expected)
-                self.assertTrue(policy_after(events, False).keeps_idle_partitions(NOW), "on an old server")
+    def test_starting_idle(self):
+        policy = ClaimPolicy(releases_by_generation=True, starts_idle=True)
+        policy.note_claim(NOW, [0], held=1)
+        policy.note_handler_time(0)
+        self.assertEqual(policy.next_claim_size(NOW), 2)
+
+        policy.note_write(NOW, 0.1)
+        self.assertEqual(policy.next_claim_size(NOW), 256, "after a slow write")
+
+    def test_old_server(self):
+        policy = policy_after_claim(65, releases_by_generation=False)
+        self.assertEqual(policy.next_claim_size(NOW), 1)
+        self.assertTrue(policy.keeps_idle_partitions(NOW))
 
     def test_assuming_the_end_of_a_partition(self):
         for name, partitions, records, may_be_cut, ends_response, expected in [
@@ -91,21 +79,8 @@ class ClaimPolicyTest(unittest.TestCase):
             ("last page of a full response", 65, 1, True, True, False),
         ]:
             with self.subTest(name):
-                policy = policy_after(claim(range(partitions)))
+                policy = policy_after_claim(partitions)
                 self.assertEqual(policy.assumes_end(NOW, records, may_be_cut, ends_response), expected)
-
-    def test_bytes_of_a_claim(self):
-        many, full = claim(range(65)), [("note_response", NOW, 4 << 20, True)]
-        for name, events, mebibytes in [
-            ("full response", many + full, 2),
-            ("many full responses", many + full * 5, 4),
-            ("small response", [*many, ("note_response", NOW, 1000, True)], 1),
-            ("late response", [*many, *full, ("note_response", NOW, 4 << 20, False)], 1),
-            ("fast writes", many + write(1) + full, 1),
-            ("few partitions", full, 1),
-        ]:
-            with self.subTest(name):
-                self.assertEqual(policy_after(events).max_bytes, mebibytes << 20)
 
     def test_reading_on(self):
         for name, partitions, call_ms, ms_since_first_call, expected in [
@@ -116,5 +91,5 @@ class ClaimPolicyTest(unittest.TestCase):
             ("fast handler, late", 65, 1, 251, True),
         ]:
             with self.subTest(name):
-                policy = policy_after(calls(call_ms) + claim(range(partitions)))
+                policy = policy_after_claim(partitions, call_ms)
                 self.assertEqual(policy.may_read_on(NOW, NOW - ms_since_first_call / 1000), expected)

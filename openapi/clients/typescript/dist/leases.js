@@ -63,7 +63,7 @@ export class Leases {
     #closed = new AbortController();
     constructor(of, name) {
         this.#of = of;
-        this.policy = new ClaimPolicy(maxKeptByProgram, of.options.workers ?? 1);
+        this.policy = new ClaimPolicy({ maxKeptByProgram, workers: of.options.workers ?? 1 });
         this.#members = new Members(of, name, this.held, (fields) => this.#sendRelease(fields));
         this.url = path("topics", of.topic, "consumers", of.consumer);
         this.#from = of.claim.from;
@@ -105,9 +105,9 @@ export class Leases {
         const promptUntil = performance.now() + Math.min(1_000, this.#of.claim.ttlMs / 4);
         try {
             const { claims, chars } = await this.#ask(member, release, { limit, maxPartitions, waitMs });
-            const leased = this.#hold(member, claims);
             const isFull = this.#isFull(claims, limit, chars);
-            this.policy.noteResponse(performance.now(), chars, performance.now() < promptUntil);
+            const leased = this.#hold(member, claims);
+            this.policy.noteResponse(chars, performance.now() < promptUntil);
             return leased.map(({ lease, claim }) => ({ lease, claim, atEnd: !isFull && !claim.done }));
         }
         catch (error) {
@@ -177,7 +177,7 @@ export class Leases {
         const url = `${this.url}/claim`;
         const settings = { ...claim, from: this.#from, member, ...limits, ...(release.length > 0 ? { release: generationsOf(release) } : {}) };
         const keep = () => this.#generationsToKeep();
-        const maxBytes = () => (this.keepsIdle ? undefined : this.policy.maxBytes);
+        const maxBytes = () => (this.keepsIdle ? undefined : this.policy.maxBytes(performance.now()));
         let chars = 0;
         const request = (waitMs) => ({
             member: "claims",
@@ -194,7 +194,7 @@ export class Leases {
         const first = await server.attempt("POST", url, request(fromEnd ? 0 : waitMs));
         if ("error" in first) {
             this.#members.releaseLeases(release); // they must not depend on a claim that may keep failing
-            this.policy.noteResponse(performance.now(), 0, false);
+            this.policy.noteResponse(0, false);
         }
         // A retry does not wait for records, because those may be in partitions that the worker could not release during the outage.
         const { claims, finished } = await server.call("POST", url, request(0), first);
@@ -211,7 +211,7 @@ export class Leases {
             return true;
         // A kept partition's next read shows whether it has more. Otherwise each large record would cost a claim.
         const isReadNext = claims.length === 1 && this.keepsIdle;
-        return this.policy.isNearlyFull(chars) && !isReadNext;
+        return this.policy.isNearlyFull(performance.now(), chars) && !isReadNext;
     }
     /** Returns a claim's `keep`. A lease can expire while the claim is in flight, and claiming it again would repeat its uncommitted calls. */
     #generationsToKeep() {

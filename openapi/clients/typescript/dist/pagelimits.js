@@ -1,3 +1,7 @@
+// Shortens the pages of partitions whose results the server has refused.
+//
+// Results are stored in order, so the calls after a refused result have to be repeated. If a backlog has many such results,
+// as for a tenant whose topic was deleted, each of them would otherwise waste a whole page of calls.
 export class PageLimits {
     /** Numbers of records, by partition. */
     #limits = new Map();

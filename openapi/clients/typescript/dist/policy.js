@@ -2,6 +2,8 @@
 //
 // A kept partition needs no claim, which is a durable write, but costs a read for each page. With many busy partitions, one
 // claim that brings the pages of all of them is cheaper. The policy does no I/O and has no clock: callers pass the time.
+//
+// The Go and Python clients have the same policy, and all three run producer/consumer/testdata/claim_policy.json.
 /** A worker releases the partitions that it keeps when it has had no record for so long. */
 export const keepMs = 5_000;
 /** A worker that has been busy for so long leaves its other partitions to other workers. */
@@ -11,9 +13,13 @@ export const fewPartitions = 64;
 const maxPartitionsPerClaim = 256;
 const defaultClaimBytes = 1 << 20;
 const maxClaimBytes = 4 << 20;
-/** A handler is fast if its `recentPages` took less than this on average. */
+/** A handler is fast if its pages take less than this on average. */
 const fastPageMs = 2;
-const recentPages = 32;
+/** The recent pages soon show a change of speed, and the remembered ones show occasional slow calls. */
+const recentPages = 16;
+const rememberedPages = 256;
+/** The most that one page counts for. Otherwise a few calls that hung would keep claims at one partition. */
+const maxPageMs = 1_000;
 const fastWriteMs = 20;
 /** For how long the duration of a write is remembered. */
 const writeMemoryMs = 60_000;
@@ -23,19 +29,28 @@ export class ClaimPolicy {
     /** How many idle partitions this worker may keep. */
     maxKept;
     #maxKeptByProgram;
+    #minClaimBytes;
     #pageDurations = [];
+    #cachedPageMs;
     /** The writes that no later write was faster than. The first is the oldest and the fastest. */
     #writes = [];
     /** When each partition was last claimed, oldest first. */
     #claimedAt = new Map();
     /** The last pages of a serial worker, oldest first. */
     #pages = [];
-    #maxBytes = defaultClaimBytes;
+    /** The largest response since the last one that was late or failed. */
+    #promptChars = 0;
     #hasManyPartitions = false;
     #hadSlowCall = false;
     #keepsNoneUntil = -Infinity;
-    /** The `workers` of one program share the number of partitions that it may keep. */
-    constructor(maxKeptByProgram, workers) {
+    /** When the worker counts as idle, unless a claim brings partitions before then. */
+    #idleAt = Infinity;
+    /** A number of partitions. A new worker is not limited. */
+    #claimedSinceIdle = Infinity;
+    /** As of the last write, because a long idle time outlasts `#writes`. */
+    #hadFastWrites = false;
+    constructor({ maxKeptByProgram, workers, minClaimBytes = defaultClaimBytes }) {
+        this.#minClaimBytes = minClaimBytes;
         this.#maxKeptByProgram = maxKeptByProgram;
         this.maxKept = maxKeptByProgram / workers;
     }
@@ -46,34 +61,39 @@ export class ClaimPolicy {
         if (!mayClaimSeveral || this.#hadSlowCall || freePlaces === 0)
             return 1;
         const budgetMs = Math.min(Math.max(fastWriteMs, this.#writeMs(now)), busyMs / 2);
-        return Math.max(1, Math.min(Math.floor((freePlaces * budgetMs) / pageMs), maxPartitionsPerClaim));
+        return Math.max(1, Math.min(Math.floor((freePlaces * budgetMs) / pageMs), this.#slowStartLimit(now), maxPartitionsPerClaim));
     }
     keepsIdlePartitions(now) {
         return now >= this.#keepsNoneUntil;
     }
-    /** The `maxBytes` of the next claim. */
-    get maxBytes() {
-        return this.#maxBytes;
+    /**
+     * Returns the size limit for the response to a claim. If claims bring all records and each waits for a slow write, the worker
+     * would fall behind with the usual limit. It then asks for twice what the network has been seen to carry promptly.
+     */
+    maxBytes(now) {
+        if (this.keepsIdlePartitions(now) || this.#writeMs(now) < fastWriteMs)
+            return this.#minClaimBytes;
+        return Math.min(Math.max(2 * this.#promptChars, this.#minClaimBytes), maxClaimBytes);
     }
     /** Tells whether a response may have had no room for the next record. */
-    isNearlyFull(chars) {
-        return chars >= this.#maxBytes / 2;
+    isNearlyFull(now, chars) {
+        return chars > this.maxBytes(now) / 2;
     }
-    /**
-     * Lets claims grow while they bring all records and each waits for a slow write, or the worker falls behind. A late or
-     * failed claim undoes that, because on a slow network a large response could outlast its leases.
-     */
-    noteResponse(now, chars, wasPrompt) {
-        if (!wasPrompt || this.keepsIdlePartitions(now) || this.#writeMs(now) < fastWriteMs)
-            this.#maxBytes = defaultClaimBytes;
-        else if (this.isNearlyFull(chars))
-            this.#maxBytes = Math.min(2 * this.#maxBytes, maxClaimBytes);
+    /** A late or failed claim resets `maxBytes`, because on a slow network a large response could outlast its leases. */
+    noteResponse(chars, wasPrompt) {
+        this.#promptChars = wasPrompt ? Math.max(this.#promptChars, chars) : 0;
     }
     noteClaimSent() {
         this.#hadSlowCall = false;
     }
     /** Notes the partitions that a claim has brought, and how many the worker now holds. */
     noteClaimed(now, partitions, held) {
+        if (partitions.length > 0) {
+            if (now >= this.#idleAt)
+                this.#claimedSinceIdle = 0;
+            this.#claimedSinceIdle += partitions.length;
+            this.#idleAt = now + keepMs;
+        }
         for (const partition of partitions) {
             this.#claimedAt.delete(partition);
             this.#claimedAt.set(partition, now);
@@ -93,35 +113,40 @@ export class ClaimPolicy {
     }
     /** Notes how long a serial worker's handler took for a page. */
     notePage(now, partition, ms) {
-        this.#noteDuration(ms);
+        this.noteHandlerTime(ms);
         if (this.#pages.push({ partition, at: now }) > heavyTraffic.pages)
             this.#pages.shift();
         const claimsAreCheap = this.#pageMs() < fastPageMs && this.#writeMs(now) < fastWriteMs;
         if (claimsAreCheap && this.#isTrafficHeavy(now))
             this.#keepsNoneUntil = now + keepMs;
     }
-    /** Notes how long a call of a concurrent worker took. The calls of a page run in parallel, so each counts as a page. */
-    noteConcurrentCall(ms) {
-        this.#noteDuration(ms);
+    /** Notes how long the handler took for a page. A concurrent worker's calls run in parallel, so each counts as a page. */
+    noteHandlerTime(ms) {
+        if (this.#pageDurations.push(Math.min(ms, maxPageMs)) > rememberedPages)
+            this.#pageDurations.shift();
+        this.#cachedPageMs = undefined;
         if (ms >= busyMs)
-            this.noteSlowCall();
-    }
-    /** Notes that a call has taken `busyMs`. */
-    noteSlowCall() {
-        this.#hadSlowCall = true;
+            this.#hadSlowCall = true;
     }
     /** Notes how long a successful commit or transaction took. */
     noteWrite(now, ms) {
         this.#writes = this.#writes.filter((write) => write.ms < ms && write.at > now - writeMemoryMs);
         this.#writes.push({ ms, at: now });
+        this.#hadFastWrites = this.#writeMs(now) < fastWriteMs;
     }
-    #noteDuration(ms) {
-        if (this.#pageDurations.push(ms) > recentPages)
-            this.#pageDurations.shift();
+    /**
+     * Keeps the first claims after an idle time small. The next records may be long jobs, and one wide claim would take them all
+     * while other workers have nothing to do. With slow writes, the extra claims would cost too much.
+     */
+    #slowStartLimit(now) {
+        if (!this.#hadFastWrites)
+            return Infinity;
+        return now < this.#idleAt ? 2 * this.#claimedSinceIdle : 1;
     }
     #pageMs() {
         const durations = this.#pageDurations;
-        return durations.length === 0 ? Infinity : durations.reduce((sum, ms) => sum + ms) / durations.length;
+        this.#cachedPageMs ??= Math.max(meanWithoutSlowest(durations.slice(-recentPages)), meanWithoutSlowest(durations));
+        return this.#cachedPageMs;
     }
     /** Returns the fastest recent write, because a busy worker is late to see responses, and so measures slow ones. */
     #writeMs(now) {
@@ -134,4 +159,10 @@ export class ClaimPolicy {
         const partitions = new Set();
         return this.#pages.some(({ partition }) => partitions.add(partition).size >= heavyTraffic.partitions);
     }
+}
+/** Leaves out the slowest of several durations, so that one pause of the process does not make the handler look slow. */
+function meanWithoutSlowest(durations) {
+    if (durations.length <= 1)
+        return durations[0] ?? Infinity;
+    return (durations.reduce((sum, ms) => sum + ms) - Math.max(...durations)) / (durations.length - 1);
 }

@@ -33,8 +33,6 @@ export class Round {
             await this.#handle(turn);
         }
         clearInterval(watch);
-        if (this.#hadSlowCall)
-            this.#policy.noteSlowCall();
         return this.#turns;
     }
     #isOver() {

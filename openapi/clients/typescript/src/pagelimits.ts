@@ -2,14 +2,13 @@
 //
 // Results are stored in order, so the calls after a refused result have to be repeated. If a backlog has many such results,
 // as for a tenant whose topic was deleted, each of them would otherwise waste a whole page of calls.
-import type { Page } from "./pages.js";
 
 export class PageLimits {
   /** Numbers of records, by partition. */
   readonly #limits = new Map<number, number>();
 
   /** Leaves the records beyond the partition's limit to a later claim. */
-  shorten(partition: number, page: Page): Page {
+  shorten<Page extends { records: { offset: number }[] }>(partition: number, page: Page): Page {
     const limit = this.#limits.get(partition) ?? page.records.length;
     const firstLeftOut = page.records[limit];
     if (!firstLeftOut) return page;

@@ -78,7 +78,7 @@ class ConcurrentWorker {
                 this.#retrying -= retries;
                 const ms = performance.now() - call.began;
                 this.#turns.noteCall(ms);
-                this.leases.policy.noteConcurrentCall(ms);
+                this.leases.policy.noteHandlerTime(ms);
                 this.offer();
             });
         }

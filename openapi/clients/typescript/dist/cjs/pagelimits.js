@@ -1,4 +1,8 @@
 "use strict";
+// Shortens the pages of partitions whose results the server has refused.
+//
+// Results are stored in order, so the calls after a refused result have to be repeated. If a backlog has many such results,
+// as for a tenant whose topic was deleted, each of them would otherwise waste a whole page of calls.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.PageLimits = void 0;
 class PageLimits {

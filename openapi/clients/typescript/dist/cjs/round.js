@@ -36,8 +36,6 @@ class Round {
             await this.#handle(turn);
         }
         clearInterval(watch);
-        if (this.#hadSlowCall)
-            this.#policy.noteSlowCall();
         return this.#turns;
     }
     #isOver() {
