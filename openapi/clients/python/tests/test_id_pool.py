@@ -350,6 +350,12 @@ class IdPoolTest(Case):
 
         self.assertEqual((keys, len(logs.output)), ([False] * 2 + [True] * 4, 1))
 
+    def test_calls_keep_waiting_under_a_quota_of_requests(self) -> None:
+        throttled = refusal(429, "rate-limited", retryable=True)
+        throttled.headers["Retry-After"] = "1"
+
+        self.assertEqual(self.keys_of_a_slow_burst(1000, [throttled]), [False] * 6)
+
     def test_calls_stop_waiting_if_requests_for_ids_keep_failing(self) -> None:
         faults = [httpx.Response(502) for _ in range(3)]
 

@@ -7,7 +7,7 @@
 // The server tracks epochs for each partition. An id can therefore serve one call at a time in every partition. While calls
 // wait for an id, the pool grows by one id at a time. A call that has waited for a second uses a random key instead if its
 // partition has had no success in that time, if the pool can get no more ids, or if its deadline is near.
-import { hasAnyCode, isRefusal, OncelogError } from "./errors.js";
+import { hasAnyCode, hasCode, isRefusal, OncelogError } from "./errors.js";
 import { needsNewId, RestoreDetector } from "./identities.js";
 /** The pool grows to this size whenever calls wait, and beyond it only if they wait long although appends succeed. */
 const usualMaxIds = 8;
@@ -21,6 +21,10 @@ const maxEpoch = 32_766;
 /** How long the client waits before it asks for an id again. */
 const pauseAfterRefusalMs = 60_000;
 const pauseAfterFailureMs = 1_000;
+/** Tells whether a quota recovers in a second, as that of requests does. Random keys would not avoid that quota. */
+function isBriefThrottling(attempt) {
+    return "error" in attempt && hasCode(attempt.error, "rate-limited") && attempt.retryAfterMs === 1_000;
+}
 export class IdPool {
     #server;
     #sendIds;
@@ -149,7 +153,12 @@ export class IdPool {
         // Longer retries would keep the program running after all of its calls have ended.
         const deadline = Math.min(this.#server.deadline(), performance.now() + maxWaitMs);
         const request = { member: "pid", deadline, prefer: "random-id", optional: true };
-        const issued = await this.#server.call("POST", "/producers", request);
+        const first = await this.#server.attempt("POST", "/producers", request);
+        if (this.#ids.size > 0 && isBriefThrottling(first)) {
+            this.#growthPausedUntil = performance.now() + pauseAfterFailureMs;
+            return;
+        }
+        const issued = await this.#server.call("POST", "/producers", request, first);
         this.#growthFailure = undefined;
         // Unlike `append`, `send` cannot work without an id. It gets the second one, before the pool can use up a quota.
         if (this.#ids.size > 0 && this.#sendIds.offer(issued))

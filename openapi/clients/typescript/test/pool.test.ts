@@ -267,6 +267,27 @@ test("once the quota of ids is used up, calls wait only for a second although ap
   assert.match(String(warn.mock.calls[0]?.arguments[0]), /rate-limited/);
 });
 
+test("under a quota of requests, calls keep waiting while appends succeed", async (t) => {
+  const quota = { code: "rate-limited", detail: "used up", outcome: "not-applied", retryable: true };
+  const [name, clock, others] = [await newTopic(), stopClock(t), gate()];
+  let idRequests = 0;
+  const throttleIds: Proxy = async (url, send) => {
+    if (url.endsWith("/producers") && idRequests++ > 0) return Response.json(quota, { status: 429, headers: { "Retry-After": "1" } });
+    if (isAppend(url) && appends.length > 1) await others;
+    return send();
+  };
+  const { log, appends } = gateway(throttleIds);
+  const acks = upTo(5).map(() => log.append(name, "same"));
+  await until(() => appends.length === 2);
+
+  clock.now += 900;
+  endWaits();
+  others.open();
+  await Promise.all(acks);
+
+  assert.deepEqual([appends.length, appends.filter(({ key }) => key)], [5, []]);
+});
+
 test("append does not take the producer's name from a program that is sending", async () => {
   const [name, producer] = [await newTopic(), randomUUID()];
   const [sender, { log }] = [new Client(server.url, { producer }), gateway(undefined, { producer })];

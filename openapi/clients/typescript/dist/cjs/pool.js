@@ -24,6 +24,10 @@ const maxEpoch = 32_766;
 /** How long the client waits before it asks for an id again. */
 const pauseAfterRefusalMs = 60_000;
 const pauseAfterFailureMs = 1_000;
+/** Tells whether a quota recovers in a second, as that of requests does. Random keys would not avoid that quota. */
+function isBriefThrottling(attempt) {
+    return "error" in attempt && (0, errors_js_1.hasCode)(attempt.error, "rate-limited") && attempt.retryAfterMs === 1_000;
+}
 class IdPool {
     #server;
     #sendIds;
@@ -152,7 +156,12 @@ class IdPool {
         // Longer retries would keep the program running after all of its calls have ended.
         const deadline = Math.min(this.#server.deadline(), performance.now() + maxWaitMs);
         const request = { member: "pid", deadline, prefer: "random-id", optional: true };
-        const issued = await this.#server.call("POST", "/producers", request);
+        const first = await this.#server.attempt("POST", "/producers", request);
+        if (this.#ids.size > 0 && isBriefThrottling(first)) {
+            this.#growthPausedUntil = performance.now() + pauseAfterFailureMs;
+            return;
+        }
+        const issued = await this.#server.call("POST", "/producers", request, first);
         this.#growthFailure = undefined;
         // Unlike `append`, `send` cannot work without an id. It gets the second one, before the pool can use up a quota.
         if (this.#ids.size > 0 && this.#sendIds.offer(issued))
