@@ -13,6 +13,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/consumer"
+	"github.com/oncelog/oncelog/producer/internal/served"
 )
 
 func TestLargeResultsAreSplitBeforehand(t *testing.T) {
@@ -87,9 +88,47 @@ func TestStopStoresTheResultsOfFinishedCalls(t *testing.T) {
 					t.Errorf("Transact = %v after %v, want context.Canceled within 15 s", err, time.Since(began))
 				}
 				if !serverIsDown {
-					v.wantDistinctRecords("out", 50)
-					v.wantAfter(0, manyPartitions-50, 0)
+					v.wantDistinctRecords("out", 49) // the 50th call was interrupted
+					v.wantAfter(0, manyPartitions-49, 0)
 				}
+			})
+		})
+	}
+}
+
+func TestStopLosesNoRecordIfTheHandlerReturnsEarly(t *testing.T) {
+	const records = 10
+	for name, maxAttempts := range map[string]int{"one call for all records": 0, "one call for each": 1} {
+		t.Run(name, func(t *testing.T) {
+			withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
+				v.send(0, keys(records, records)...)
+				p, err := producer.New(served.BubbleURL, producer.WithTransport(v))
+				v.must(err)
+				ctx, stop := context.WithCancel(t.Context())
+				defer stop()
+
+				c := consumer.Consumer{Topic: "in", Name: "c", MaxAttempts: maxAttempts}
+				err = c.Transact(ctx, p, func(_ context.Context, tx *producer.Tx, page []producer.Stored) error {
+					for _, r := range page {
+						if r.Offset == records/2 {
+							stop()
+							return nil
+						}
+						v.must(tx.Send(producer.Record{Topic: "out", Value: fmt.Appendf(nil, "0/%d", r.Offset)}))
+					}
+					return nil
+				})
+				if !errors.Is(err, context.Canceled) {
+					t.Errorf("Transact = %v, want context.Canceled", err)
+				}
+				v.must(p.Close(t.Context()))
+
+				successor := v.startTransact(c, func(context.Context, producer.Stored) error { return nil })
+				time.Sleep(time.Second)
+				if err := successor.stop(); !errors.Is(err, context.Canceled) {
+					t.Errorf("the second Transact = %v, want context.Canceled", err)
+				}
+				v.wantDistinctRecords("out", records)
 			})
 		})
 	}
