@@ -25,6 +25,26 @@ const fastWriteMs = 20;
 const writeMemoryMs = 60_000;
 /** Traffic is heavy if so many pages come within a second, from at least so many partitions. */
 const heavyTraffic = { pages: 100, partitions: 3 };
+/**
+ * The durations of recent commits and transactions. A program's workers share them, because they also share the event loop.
+ * A worker whose few writes all waited behind those of the others would otherwise take a fast server for a slow one.
+ */
+export class WriteTimes {
+    /** The writes that no later write was faster than. The first is the oldest and the fastest. */
+    #writes = [];
+    /** Whether writes were fast at the time of the last one, however long ago that was. */
+    get wereFast() {
+        return (this.#writes[0]?.ms ?? Infinity) < fastWriteMs;
+    }
+    add(now, ms) {
+        this.#writes = this.#writes.filter((write) => write.ms < ms && write.at > now - writeMemoryMs);
+        this.#writes.push({ ms, at: now });
+    }
+    /** Returns the fastest recent write, because a busy worker is late to see responses, and so measures slow ones. */
+    fastestMs(now) {
+        return this.#writes.find(({ at }) => at > now - writeMemoryMs)?.ms ?? Infinity;
+    }
+}
 export class ClaimPolicy {
     /** How many idle partitions this worker may keep. */
     maxKept;
@@ -32,8 +52,7 @@ export class ClaimPolicy {
     #minClaimBytes;
     #pageDurations = [];
     #cachedPageMs;
-    /** The writes that no later write was faster than. The first is the oldest and the fastest. */
-    #writes = [];
+    #writeTimes;
     /** When each partition was last claimed, oldest first. */
     #claimedAt = new Map();
     /** The last pages of a serial worker, oldest first. */
@@ -47,9 +66,8 @@ export class ClaimPolicy {
     #idleAt = Infinity;
     /** A number of partitions. A new worker is not limited. */
     #claimedSinceIdle = Infinity;
-    /** As of the last write, because a long idle time outlasts `#writes`. */
-    #hadFastWrites = false;
-    constructor({ maxKeptByProgram, workers, minClaimBytes = defaultClaimBytes }) {
+    constructor({ maxKeptByProgram, workers, minClaimBytes = defaultClaimBytes, writeTimes = new WriteTimes() }) {
+        this.#writeTimes = writeTimes;
         this.#minClaimBytes = minClaimBytes;
         this.#maxKeptByProgram = maxKeptByProgram;
         this.maxKept = maxKeptByProgram / workers;
@@ -60,7 +78,7 @@ export class ClaimPolicy {
         const mayClaimSeveral = pageMs < fastPageMs || this.#hasManyPartitions;
         if (!mayClaimSeveral || this.#hadSlowCall || freePlaces === 0)
             return 1;
-        const budgetMs = Math.min(Math.max(fastWriteMs, this.#writeMs(now)), busyMs / 2);
+        const budgetMs = Math.min(Math.max(fastWriteMs, this.#writeTimes.fastestMs(now)), busyMs / 2);
         return Math.max(1, Math.min(Math.floor((freePlaces * budgetMs) / pageMs), this.#slowStartLimit(now), maxPartitionsPerClaim));
     }
     keepsIdlePartitions(now) {
@@ -71,7 +89,7 @@ export class ClaimPolicy {
      * would fall behind with the usual limit. It then asks for twice what the network has been seen to carry promptly.
      */
     maxBytes(now) {
-        if (this.keepsIdlePartitions(now) || this.#writeMs(now) < fastWriteMs)
+        if (this.keepsIdlePartitions(now) || this.#writeTimes.fastestMs(now) < fastWriteMs)
             return this.#minClaimBytes;
         return Math.min(Math.max(2 * this.#promptChars, this.#minClaimBytes), maxClaimBytes);
     }
@@ -116,7 +134,7 @@ export class ClaimPolicy {
         this.noteHandlerTime(ms);
         if (this.#pages.push({ partition, at: now }) > heavyTraffic.pages)
             this.#pages.shift();
-        const claimsAreCheap = this.#pageMs() < fastPageMs && this.#writeMs(now) < fastWriteMs;
+        const claimsAreCheap = this.#pageMs() < fastPageMs && this.#writeTimes.fastestMs(now) < fastWriteMs;
         if (claimsAreCheap && this.#isTrafficHeavy(now))
             this.#keepsNoneUntil = now + keepMs;
     }
@@ -130,16 +148,14 @@ export class ClaimPolicy {
     }
     /** Notes how long a successful commit or transaction took. */
     noteWrite(now, ms) {
-        this.#writes = this.#writes.filter((write) => write.ms < ms && write.at > now - writeMemoryMs);
-        this.#writes.push({ ms, at: now });
-        this.#hadFastWrites = this.#writeMs(now) < fastWriteMs;
+        this.#writeTimes.add(now, ms);
     }
     /**
      * Keeps the first claims after an idle time small. The next records may be long jobs, and one wide claim would take them all
      * while other workers have nothing to do. With slow writes, the extra claims would cost too much.
      */
     #slowStartLimit(now) {
-        if (!this.#hadFastWrites)
+        if (!this.#writeTimes.wereFast)
             return Infinity;
         return now < this.#idleAt ? 2 * this.#claimedSinceIdle : 1;
     }
@@ -147,10 +163,6 @@ export class ClaimPolicy {
         const durations = this.#pageDurations;
         this.#cachedPageMs ??= Math.max(meanWithoutSlowest(durations.slice(-recentPages)), meanWithoutSlowest(durations));
         return this.#cachedPageMs;
-    }
-    /** Returns the fastest recent write, because a busy worker is late to see responses, and so measures slow ones. */
-    #writeMs(now) {
-        return this.#writes.find(({ at }) => at > now - writeMemoryMs)?.ms ?? Infinity;
     }
     #isTrafficHeavy(now) {
         const oldest = this.#pages.at(-heavyTraffic.pages);

@@ -1,7 +1,7 @@
 // The decisions of the claim policy. producer/consumer/claim_policy_test.go describes the fields of the shared cases.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ClaimPolicy } from "../src/policy.js";
+import { ClaimPolicy, WriteTimes } from "../src/policy.js";
 import { projectFile, upTo } from "./harness.js";
 
 type Numbers = Record<"ms" | "count" | "partitions" | "first" | "held" | "bytes" | "freeCalls", number>;
@@ -63,3 +63,16 @@ for (const { when, claimed, want, ...parameters } of [
     assert.equal(policy.keepsIdlePartitions(0), want);
   });
 }
+
+test("an idle worker starts with one partition if another of its program has seen a fast write", () => {
+  const parameters = { maxKeptByProgram: 64, workers: 2, writeTimes: new WriteTimes() };
+  const [delayed, prompt] = [new ClaimPolicy(parameters), new ClaimPolicy(parameters)];
+  delayed.noteClaimed(0, [0], 1);
+  delayed.noteHandlerTime(0.1);
+
+  delayed.noteWrite(0, 30);
+  assert.equal(delayed.partitionsToClaim(10_000, 1), 256);
+
+  prompt.noteWrite(0, 2);
+  assert.equal(delayed.partitionsToClaim(10_000, 1), 1);
+});

@@ -10,12 +10,25 @@ export interface PolicyParameters {
     workers: number;
     /** The usual size limit for the response to a claim. */
     minClaimBytes?: number;
+    writeTimes?: WriteTimes;
+}
+/**
+ * The durations of recent commits and transactions. A program's workers share them, because they also share the event loop.
+ * A worker whose few writes all waited behind those of the others would otherwise take a fast server for a slow one.
+ */
+export declare class WriteTimes {
+    #private;
+    /** Whether writes were fast at the time of the last one, however long ago that was. */
+    get wereFast(): boolean;
+    add(now: number, ms: number): void;
+    /** Returns the fastest recent write, because a busy worker is late to see responses, and so measures slow ones. */
+    fastestMs(now: number): number;
 }
 export declare class ClaimPolicy {
     #private;
     /** How many idle partitions this worker may keep. */
     readonly maxKept: number;
-    constructor({ maxKeptByProgram, workers, minClaimBytes }: PolicyParameters);
+    constructor({ maxKeptByProgram, workers, minClaimBytes, writeTimes }: PolicyParameters);
     /** Returns as many partitions as the handler gets through in about the time that another claim would take. */
     partitionsToClaim(now: number, freePlaces: number): number;
     keepsIdlePartitions(now: number): boolean;

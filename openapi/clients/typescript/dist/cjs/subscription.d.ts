@@ -1,4 +1,5 @@
 import type { PageLimits } from "./pagelimits.js";
+import type { WriteTimes } from "./policy.js";
 import type { Start } from "./reader.js";
 import type { Outgoing, StoredRecord } from "./record.js";
 import type { Server } from "./server.js";
@@ -55,6 +56,7 @@ export interface Subscription {
     };
     maxRecords: number;
     pageLimits: PageLimits;
+    writeTimes: WriteTimes;
     /** The server checks a cursor in commits; those before oncelog 0.9 refuse one. */
     commitsWithin?: boolean;
     /** The server accepts `keep` in claims and `after` in commits; those before oncelog 0.10 refuse them. */

@@ -9,6 +9,7 @@ const json_js_1 = require("./json.js");
 const letters_js_1 = require("./letters.js");
 const limits_js_1 = require("./limits.js");
 const pagelimits_js_1 = require("./pagelimits.js");
+const policy_js_1 = require("./policy.js");
 const process_js_1 = require("./process.js");
 const reader_js_1 = require("./reader.js");
 const serial_js_1 = require("./serial.js");
@@ -31,6 +32,7 @@ async function runWorkers(target, handle, options) {
         options,
         maxRecords: options.maxRecords ?? 1_000,
         pageLimits: new pagelimits_js_1.PageLimits(),
+        writeTimes: new policy_js_1.WriteTimes(),
         claim: { from: (0, reader_js_1.startText)(options.from), ttlMs: leaseMs, ...(options.raw || deadLetterTopic ? { values: "both" } : {}) },
         stop: halt.signal,
         halt: () => halt.abort(),
