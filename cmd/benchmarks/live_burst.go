@@ -11,7 +11,7 @@ import (
 // This file measures how long a worker takes for records that reach all partitions at once.
 
 const (
-	pauseBeforeBurst = 3 * time.Second
+	pauseBeforeBurst = 6 * time.Second // a worker counts as idle after five
 	abandonedLease   = time.Second
 )
 
