@@ -124,6 +124,11 @@ func createDescribedTopic(t *testing.T, s *kafka.Store, partitions int) store.To
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Wait until all leaders respond. Retries would otherwise add to the requests that a test counts.
+	if _, err := s.TopicBounds(t.Context(), topic.Name); err != nil {
+		t.Fatal(err)
+	}
 	return topic
 }
 
