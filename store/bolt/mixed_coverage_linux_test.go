@@ -37,8 +37,6 @@ var mixedExcuses = map[string]string{
 	"Holds.HeldNow":              "only package reorder has it, which holds batches before they reach an engine",
 	"Caller.StillMay":            "the server implements it, not an engine",
 	"Unit.Caller":                "it can only refuse a unit before that is queued",
-
-	"BulkTimeLookups.TopicOffsetsAt": "only the engine for Kafka has it",
 }
 
 // mixedRequests are the structs in which a field can stand for an operation of its own, such as Append.Close.

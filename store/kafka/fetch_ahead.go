@@ -14,9 +14,9 @@ import (
 // the server reserves for any read.
 func (l partitionLeader) addUpcomingReads(req *kmsg.FetchRequest, plan *store.ReadPlan) {
 	topic, bytesEach := &req.Topics[0], int(req.MaxBytes)
-	reads, readsFromBroker, offsets := 1, 1, int64(0)
+	reads, readsFromBroker, addedRecords := 1, 1, int64(0) // l's own read is the first
 	for _, r := range plan.Upcoming {
-		if offsets >= store.MaxReadRecords {
+		if addedRecords >= store.MaxReadRecords {
 			break // the response will hardly have room for more
 		}
 
@@ -30,11 +30,12 @@ func (l partitionLeader) addUpcomingReads(req *kmsg.FetchRequest, plan *store.Re
 		other := l.topic.leaders[r.Partition]
 		if from, isNeeded := other.firstOffsetToFetch(r, bytesEach); isNeeded && l.caughtUp.contains(other) {
 			topic.Partitions = append(topic.Partitions, other.newFetchPartition(from, bytesEach))
-			offsets += r.To - from
+			addedRecords += r.To - from
 		}
 	}
 
-	// In a small cache, a large response would evict its own records before they are read.
+	// The broker gets the same share of the plan's bytes as it has of the reads. The size of the cache is a limit too, or
+	// a large response would evict its own records before they are read.
 	shareOfBroker := int64(plan.MaxBytes) * int64(readsFromBroker) / int64(reads)
 	req.MaxBytes = max(req.MaxBytes, int32(min(shareOfBroker, maxFetchBytes, l.fetches.maxBytes/4)))
 }
