@@ -38,12 +38,12 @@ func (s *Store) fetchAndDecode(
 // fetchCommitted fetches committed records. If the response reaches the end of the partition, it makes sure that this
 // is the true end; see [caughtUpLeaders]. Older records can be read even while a new leader is catching up.
 //
-// If plan is not nil, the same request also loads its upcoming reads into the cache.
+// If plan is not nil, the same request may also load its upcoming reads into the cache.
 func (l partitionLeader) fetchCommitted(
 	ctx context.Context, offset int64, maxBytes int, plan *store.ReadPlan,
 ) (fetchResult, error) {
 	req := newFetchRequest(l.topic, lastStableOffset, l.newFetchPartition(offset, maxBytes))
-	if plan != nil {
+	if plan != nil && !l.fetchThrottling.isRecent() {
 		l.addUpcomingReads(req, plan)
 	}
 
@@ -156,13 +156,16 @@ func newFetchRequest(
 }
 
 // fetchWithinQuota sends a Fetch request, and repeats it while a quota throttles it. The response to a throttled Fetch
-// has no partitions at all, and says how long to wait.
+// has no partitions at all, and says how long to wait. Only the first partition is requested again; see [fetchThrottling].
 func (l partitionLeader) fetchWithinQuota(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	for {
 		resp, err := req.RequestWith(ctx, l)
 		if err != nil || resp.ThrottleMillis == 0 || len(resp.Topics) > 0 {
 			return resp, err
 		}
+
+		l.fetchThrottling.record()
+		removeUpcomingReads(req)
 
 		select {
 		case <-time.After(time.Duration(resp.ThrottleMillis) * time.Millisecond):

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,6 +39,25 @@ func (l partitionLeader) addUpcomingReads(req *kmsg.FetchRequest, plan *store.Re
 	// a large response would evict its own records before they are read.
 	shareOfBroker := int64(plan.MaxBytes) * int64(readsFromBroker) / int64(reads)
 	req.MaxBytes = max(req.MaxBytes, int32(min(shareOfBroker, maxFetchBytes, l.fetches.maxBytes/4)))
+}
+
+// removeUpcomingReads reduces a Fetch request to its first partition.
+func removeUpcomingReads(req *kmsg.FetchRequest) {
+	topic := &req.Topics[0]
+	topic.Partitions = topic.Partitions[:1]
+	req.MaxBytes = topic.Partitions[0].PartitionMaxBytes
+}
+
+// fetchThrottling remembers when a Kafka quota last throttled a Fetch request. Nothing is fetched ahead for a minute
+// after that. A broker sends records only if the whole response fits into what is left of the quota, so smaller requests
+// of other readers could keep a large one from ever succeeding.
+type fetchThrottling struct{ last atomic.Pointer[time.Time] }
+
+func (f *fetchThrottling) record() { f.last.Store(new(time.Now())) }
+
+func (f *fetchThrottling) isRecent() bool {
+	last := f.last.Load()
+	return last != nil && ageOf(*last) < time.Minute
 }
 
 // firstOffsetToFetch returns the first offset of r that is not cached. It reports false if the cache has all of r, or
