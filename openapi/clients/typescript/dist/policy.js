@@ -49,6 +49,7 @@ export class ClaimPolicy {
     /** How many idle partitions this worker may keep. */
     maxKept;
     #maxKeptByProgram;
+    #workers;
     #minClaimBytes;
     #pageDurations = [];
     #cachedPageMs;
@@ -59,7 +60,8 @@ export class ClaimPolicy {
     #pages = [];
     /** The largest response since the last one that was late or failed. */
     #promptChars = 0;
-    #hasManyPartitions = false;
+    /** The topic has at least this many partitions. */
+    #partitionsSeen = 0;
     #hadSlowCall = false;
     #keepsNoneUntil = -Infinity;
     /** When the worker counts as idle, unless a claim brings partitions before then. */
@@ -70,12 +72,13 @@ export class ClaimPolicy {
         this.#writeTimes = writeTimes;
         this.#minClaimBytes = minClaimBytes;
         this.#maxKeptByProgram = maxKeptByProgram;
+        this.#workers = workers;
         this.maxKept = maxKeptByProgram / workers;
     }
     /** Returns as many partitions as the handler gets through in about the time that another claim would take. */
     partitionsToClaim(now, freePlaces) {
         const pageMs = this.#pageMs();
-        const mayClaimSeveral = pageMs < fastPageMs || this.#hasManyPartitions;
+        const mayClaimSeveral = pageMs < fastPageMs || this.#partitionsSeen > fewPartitions;
         if (!mayClaimSeveral || this.#hadSlowCall || freePlaces === 0)
             return 1;
         const budgetMs = Math.min(Math.max(fastWriteMs, this.#writeTimes.fastestMs(now)), busyMs / 2);
@@ -115,8 +118,7 @@ export class ClaimPolicy {
         for (const partition of partitions) {
             this.#claimedAt.delete(partition);
             this.#claimedAt.set(partition, now);
-            if (partition >= fewPartitions)
-                this.#hasManyPartitions = true;
+            this.#partitionsSeen = Math.max(this.#partitionsSeen, partition + 1);
         }
         for (const [partition, at] of this.#claimedAt) {
             if (at > now - keepMs)
@@ -125,7 +127,7 @@ export class ClaimPolicy {
         }
         // A program's workers can keep a small topic between them. If one released all its partitions for exceeding its share,
         // the others would exceed theirs, and even light traffic would then need a claim for each record.
-        const limit = this.#hasManyPartitions ? this.maxKept : this.#maxKeptByProgram;
+        const limit = this.#partitionsSeen > fewPartitions ? this.maxKept : this.#maxKeptByProgram;
         if (Math.max(held, this.#claimedAt.size) > limit)
             this.#keepsNoneUntil = now + keepMs;
     }
@@ -152,12 +154,14 @@ export class ClaimPolicy {
     }
     /**
      * Keeps the first claims after an idle time small. The next records may be long jobs, and one wide claim would take them all
-     * while other workers have nothing to do. With slow writes, the extra claims would cost too much.
+     * while other workers have nothing to do. With slow writes, the extra claims would cost too much. The first claim then
+     * only leaves the program's other workers their shares, which they claim at the same time.
      */
     #slowStartLimit(now) {
-        if (!this.#writeTimes.wereFast)
-            return Infinity;
-        return now < this.#idleAt ? 2 * this.#claimedSinceIdle : 1;
+        const isIdle = now >= this.#idleAt;
+        if (this.#writeTimes.wereFast)
+            return isIdle ? 1 : 2 * this.#claimedSinceIdle;
+        return isIdle && this.#workers > 1 ? Math.floor(this.#partitionsSeen / this.#workers) : Infinity;
     }
     #pageMs() {
         const durations = this.#pageDurations;

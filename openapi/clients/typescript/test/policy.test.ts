@@ -64,14 +64,14 @@ for (const { when, claimed, want, ...parameters } of [
   });
 }
 
-test("an idle worker starts with one partition if another of its program has seen a fast write", () => {
+test("an idle worker starts with its share, or with one partition if another of its program has seen a fast write", () => {
   const parameters = { maxKeptByProgram: 64, workers: 2, writeTimes: new WriteTimes() };
   const [delayed, prompt] = [new ClaimPolicy(parameters), new ClaimPolicy(parameters)];
-  delayed.noteClaimed(0, [0], 1);
+  delayed.noteClaimed(0, [31], 1);
   delayed.noteHandlerTime(0.1);
 
   delayed.noteWrite(0, 30);
-  assert.equal(delayed.partitionsToClaim(10_000, 1), 256);
+  assert.equal(delayed.partitionsToClaim(10_000, 1), 16);
 
   prompt.noteWrite(0, 2);
   assert.equal(delayed.partitionsToClaim(10_000, 1), 1);
