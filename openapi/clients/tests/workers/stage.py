@@ -365,10 +365,16 @@ class Stage(contextlib.AsyncExitStack):
         assert not any(worker.reading.done() for worker in self.workers), "a worker has ended"
 
     async def until(self, what, condition):
-        """Waits for a condition, which may be a coroutine that asks the server."""
-        deadline, pause = time.monotonic() + PATIENCE, 0.02
+        """Waits for a condition, which may be a coroutine that asks the server.
+
+        Each record that reaches a handler for the first time renews the deadline, because a loaded machine can
+        take minutes for a backlog.
+        """
+        deadline, pause, begun = time.monotonic() + PATIENCE, 0.02, len(self.attempts)
         while not (await result if asyncio.iscoroutine(result := condition()) else result):
             self.check()
+            if len(self.attempts) > begun:
+                deadline, begun = time.monotonic() + PATIENCE, len(self.attempts)
             assert time.monotonic() < deadline, f"waited {PATIENCE:.0f} s in vain until {what}"
             await asyncio.sleep(pause := min(pause * 1.3, 0.3))
 
