@@ -33,7 +33,7 @@ class Members:
         self._lock = threading.RLock()
         self._numbers = count()
         self._claimant: str | None = None  # the name of the current claim, or of the last one if it got nothing
-        self._has_had_leases = False
+        self._has_claimed = False
         self._lease_counts: Counter[str] = Counter()  # by name, of the leases that the worker still uses
         self._unused: list[str] = []  # names without such leases
         self._fenced: set[str] = set()  # names that have lost a lease, and so may hold others that are unknown
@@ -47,10 +47,12 @@ class Members:
                 self._claimant = self._unused.pop() if self._unused else f"{self._worker}.{next(self._numbers)}"
             return self._claimant
 
+    def note_claim_sent(self) -> None:
+        self._has_claimed = True
+
     def note_granted(self, member: str, leases: int) -> None:
         with self._lock:
             self._lease_counts[member], self._claimant = leases, None
-            self._has_had_leases = True
 
     def note_ended(self, lease: Lease, was_fenced: bool) -> None:
         """Queues the release of a lease, for the next claim or for `release_ended`."""
@@ -111,9 +113,9 @@ class Members:
             self._ended += [stray["generation"] for stray in strays if stray["holder"] in self._lease_counts]
             holders = {stray["holder"] for stray in strays}
 
-            # The next claim ends the claimant's strays anyway. But at the start they belong to an earlier process,
-            # which one of their records may have crashed, and only a release makes the server split them up.
-            in_use = {self._claimant, *self._lease_counts} if self._has_had_leases else set()
+            # The next claim ends the claimant's strays anyway. But before the first claim they belong to an earlier
+            # process, which one of their records may have crashed, and only a release makes the server split them.
+            in_use = {self._claimant, *self._lease_counts} if self._has_claimed else set()
             return [self._retire(name) for name in holders - in_use]
 
     def end_waiting_claim(self) -> None:
