@@ -113,8 +113,9 @@ class Members:
             self._ended += [stray["generation"] for stray in strays if stray["holder"] in self._lease_counts]
             holders = {stray["holder"] for stray in strays}
 
-            # The next claim ends the claimant's strays anyway. But before the first claim they belong to an earlier
-            # process, which one of their records may have crashed, and only a release makes the server split them.
+            # A name in use is not released, because its next claim ends the unknown leases. Before this process has
+            # claimed, all names are released: the leases belong to an earlier process, which a record may have crashed.
+            # The release makes the server hand out those partitions in smaller groups, which isolates that record.
             in_use = {self._claimant, *self._lease_counts} if self._has_claimed else set()
             return [self._retire(name) for name in holders - in_use]
 
