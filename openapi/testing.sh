@@ -75,6 +75,13 @@ cached() {
   printf '%s\n' "$dir"
 }
 
+# cache_python_bytecode lets Python keep compiled modules, but outside the checkout. Tests that start hundreds of
+# processes would otherwise compile the client in each.
+cache_python_bytecode() {
+  unset PYTHONDONTWRITEBYTECODE
+  export PYTHONPYCACHEPREFIX=$tmp/pycache
+}
+
 # python_packages REQUIREMENTS prints the path of a virtual environment with these packages.
 python_packages() {
   cached python "$1" install_python "$1"
