@@ -61,7 +61,8 @@ func (f *fetchThrottling) isRecent() bool {
 }
 
 // firstOffsetToFetch returns the first offset of r that is not cached. It reports false if the cache has all of r, or
-// probably enough for a read of maxBytes. Half as many bytes count as enough, because they are usually compressed.
+// probably enough for a read of maxBytes. Cached batches are usually compressed, so anything over half of maxBytes
+// counts as enough.
 func (l partitionLeader) firstOffsetToFetch(r store.ReadRange, maxBytes int) (offset int64, isNeeded bool) {
 	cachedBytes := 0
 	for offset = r.From; offset < r.To && cachedBytes <= maxBytes/2; {

@@ -32,8 +32,8 @@ func (c *caughtUpLeaders) add(leaders ...partitionLeader) {
 	}
 }
 
-// contains reports whether the leader is known to have caught up. That says nothing about an earlier response, so call
-// it before sending the Fetch request.
+// contains reports whether the leader is known to have caught up. Call it before sending a Fetch request. Afterwards,
+// it could report true for a leader that responded with an outdated end, and caught up only then.
 func (c *caughtUpLeaders) contains(l partitionLeader) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -52,7 +52,8 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return resp, nil
 	}
 
-	// Without the delay, the dial might have failed in time, and so have shown the caller that nothing was sent.
+	// The request had to wait for a permit, and ended before it got a connection. A dial error tells the caller that
+	// nothing was sent, whereas the context's error would leave the outcome unknown.
 	if wasDelayed && connectedAt.IsZero() && ctx.Err() != nil {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
 	}
