@@ -66,7 +66,7 @@ export class ClaimPolicy {
     #keepsNoneUntil = -Infinity;
     /** When the worker counts as idle, unless a claim brings partitions before then. */
     #idleAt = Infinity;
-    /** A number of partitions. A new worker is not limited. */
+    /** How many partitions the worker has claimed since it was last idle. It starts at Infinity, so a new worker is not limited. */
     #claimedSinceIdle = Infinity;
     constructor({ maxKeptByProgram, workers, minClaimBytes = defaultClaimBytes, writeTimes = new WriteTimes() }) {
         this.#writeTimes = writeTimes;

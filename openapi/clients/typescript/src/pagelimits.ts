@@ -15,7 +15,12 @@ export class PageLimits {
     return { ...page, records: page.records.slice(0, limit), nextOffset: firstLeftOut.offset, atEnd: false };
   }
 
-  /** Expects the next refusal after as many records as this one. Each full page without one doubles the limit. */
+  /**
+   * Adjusts a partition's limit after a commit that stored the results of `stored` out of `calls` handler calls.
+   *
+   * If a refusal has wasted later calls, the limit becomes the number of calls up to and including the refused one.
+   * Each full page that is stored doubles the limit.
+   */
   noteCommit(partition: number, calls: number, stored: number): void {
     const usefulCalls = stored + 1; // includes the refused one
     if (calls > usefulCalls) this.#limits.set(partition, usefulCalls);

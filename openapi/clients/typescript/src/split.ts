@@ -7,7 +7,7 @@ import type { Shape } from "./topics.js";
 /** The server's limits for one transaction. A destination is a partition that gets records. */
 const maxDestinations = 100;
 export const maxCommits = 1_000;
-/** Of a transaction's results. It leaves room for the commits within nginx's default limit of 1 MiB. */
+/** The size limit for a transaction's results. It leaves room for the commits within nginx's default limit of 1 MiB. */
 const maxBytes = 800 << 10;
 
 type TopicLimits = Pick<Shape, "partitions" | "maxBatchBytes">;

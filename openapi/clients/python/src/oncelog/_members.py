@@ -25,7 +25,8 @@ class Members:
 
     A claim ends all leases of its name, so a name claims again only after the worker has finished with all of them.
     Leases are released by generation if the server can do that, and otherwise by name. A name that has been released
-    is never used again, so a release that arrives late cannot end a newer lease.
+    is not used again, so a release that arrives late cannot end a newer lease. The names of an earlier process are the
+    exception: a restarted worker releases them, waits for the responses, and then claims under the same names.
     """
 
     def __init__(self, worker: str, policy: ClaimPolicy, send_release: Callable[[dict[str, Any]], None]) -> None:

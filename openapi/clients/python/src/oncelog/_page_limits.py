@@ -23,7 +23,11 @@ class PageLimits:
             page.records, page.is_last = page.records[:limit], False
 
     def note_commit(self, partition: int, calls: int, stored: int) -> None:
-        """Expects the next refusal after as many records as this one. Each full page without one doubles the limit."""
+        """Adjusts a partition's limit after a commit that stored the results of `stored` out of `calls` handler calls.
+
+        If a refusal has wasted later calls, the limit becomes the number of calls up to and including the refused one.
+        Each full page that is stored doubles the limit.
+        """
         useful_calls = stored + 1  # includes the refused one
         if calls > useful_calls:
             self._limits[partition] = useful_calls

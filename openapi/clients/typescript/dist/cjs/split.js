@@ -8,7 +8,7 @@ const record_js_1 = require("./record.js");
 /** The server's limits for one transaction. A destination is a partition that gets records. */
 const maxDestinations = 100;
 exports.maxCommits = 1_000;
-/** Of a transaction's results. It leaves room for the commits within nginx's default limit of 1 MiB. */
+/** The size limit for a transaction's results. It leaves room for the commits within nginx's default limit of 1 MiB. */
 const maxBytes = 800 << 10;
 /** For a topic whose lookup has failed. The transaction reports the error. */
 const assumedLimits = { partitions: 2 ** 31, maxBatchBytes: maxBytes };
