@@ -19,6 +19,14 @@ import (
 func TestSteadyTrafficInManyPartitionsWaitsForTwoWrites(t *testing.T) {
 	forEachWorkerKind(t, manyPartitions, func(t *testing.T, v *virtualServer, start func(recordHandler) runningWorker) {
 		v.addLatency((*writeLatency).kafka)
+		// A claim overtakes a transaction that starts at the same moment, as it does if the handler takes any time.
+		v.intercept(`"commits"`, func(r *http.Request, forward sendFunc) (*http.Response, error) {
+			if r.URL.Path == "/transactions" {
+				time.Sleep(time.Millisecond)
+			}
+			return forward(r)
+		})
+
 		const events, apart = 1000, 4 * time.Millisecond
 		var delays [events]time.Duration
 		began, random := time.Now(), rand.New(rand.NewPCG(1, 0))
