@@ -119,6 +119,10 @@ func TestPageSearchesAMillionRecords(t *testing.T) {
 	p.saveScreenshot("search-stopped-390")
 
 	p.clickButton("main", "Continue")
+	// Each match gets its own deadline, because the whole search can take minutes on a loaded machine.
+	for _, position := range want {
+		p.waitForText("#search-results", position)
+	}
 	p.wantSearchResults("40 matches in 1,000,000 records.", want...)
 
 	p.search("example.org") // every record matches, so the search pauses
