@@ -15,8 +15,11 @@ export class Inbox {
     #kept = new Map();
     #claims = 0;
     #lastPageAt = 0;
-    /** False from when the worker is busy until it next keeps a partition. */
-    #keepsUp = true;
+    /**
+     * True from when a partition catches up until the worker is next busy. It starts false, so a new worker claims nothing beside
+     * its first page. If that page crashed the process, each restart would otherwise claim the same other partitions behind it.
+     */
+    #keepsUp = false;
     constructor(of, leases, bell) {
         this.#of = of;
         this.#leases = leases;

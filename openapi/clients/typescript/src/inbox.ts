@@ -21,8 +21,11 @@ export class Inbox {
   readonly #kept = new Map<Lease, AbortController>();
   #claims = 0;
   #lastPageAt = 0;
-  /** False from when the worker is busy until it next keeps a partition. */
-  #keepsUp = true;
+  /**
+   * True from when a partition catches up until the worker is next busy. It starts false, so a new worker claims nothing beside
+   * its first page. If that page crashed the process, each restart would otherwise claim the same other partitions behind it.
+   */
+  #keepsUp = false;
 
   constructor(of: Subscription, leases: Leases, bell: Bell) {
     this.#of = of;
