@@ -104,20 +104,27 @@ test("a page that has waited through a slow commit is read again, and keeps its 
 });
 
 test("parallel claims do not wait, and a retry keeps the lease that another claim has got meanwhile", async (t) => {
-  const name = await topic("parallel", upTo(2), { partitions: 2 });
-  stopClock(t);
+  const name = await topic("parallel", upTo(3), { partitions: 3 });
+  const clock = stopClock(t);
   t.mock.method(globalThis, "setInterval", () => undefined); // so the busy worker gives no partition back
   const [options, claims] = [{ ...stoppable(), leaseMs }, [] as { member: string; waitMs: number; keep: number[] }[]];
+  const firstParallel = () => claims[2]; // a new worker finishes one page before it claims in parallel
   const line: typeof fetch = async (url, init) => {
     if (String(url).endsWith("/claim") && !isRelease(init)) {
       claims.push(JSON.parse(String(init?.body)));
-      if (claims.at(-1)?.member === claims[1]?.member) throw new TypeError("reset");
+      if (claims.at(-1)?.member === firstParallel()?.member) throw new TypeError("reset");
     }
     return fetch(url, init);
   };
-  const retryKeepsBoth = () => claims.some(({ member, keep }) => member === claims[1]?.member && keep.length === 2);
-  await new Client(server.url, { ...quiet, fetch: line }).work(name, "c", () => until(retryKeepsBoth).finally(options.stop), options);
-  assert.deepEqual([claims[1]?.waitMs, claims[1]?.keep.length, retryKeepsBoth()], [0, 1, true]);
+  const retryKeepsAll = () => claims.some(({ member, keep }) => member === firstParallel()?.member && keep.length === 3);
+  const handle = async () => {
+    clock.now += 10; // a faster handler would get both other partitions with one claim
+    if (claims.length > 1) await until(retryKeepsAll).finally(options.stop);
+  };
+
+  await new Client(server.url, { ...quiet, fetch: line }).work(name, "c", handle, options);
+
+  assert.deepEqual([firstParallel()?.waitMs, firstParallel()?.keep.length, retryKeepsAll()], [0, 2, true]);
 });
 
 // They mostly wait, so they run at the same time.
