@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -22,7 +24,8 @@ var errImportKilled = errors.New("the run was killed")
 // other settings, and most of its runs are killed. It has a topic of its own, because it sends records more than once.
 //
 // Some runs get a changed input, more partitions, or a lower size limit, which splits their batches. Whenever Close
-// returns nil, the topic must hold exactly that run's input.
+// returns nil, the topic must hold exactly that run's input. The exception is a shortened input that leaves out whole
+// partitions: the producer cannot always tell their records from those of a mistaken run, and then only warns.
 type importer struct {
 	w       *world
 	rng     random
@@ -45,6 +48,18 @@ type importRun struct {
 	FlushPercent int
 	Pause        time.Duration // between records
 	KilledAfter  time.Duration
+}
+
+// importLog receives the log of one run.
+type importLog struct {
+	warnedOfUnreached atomic.Bool // the name has records in partitions for which the input had none
+}
+
+func (l *importLog) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("partitions that it has not reached")) {
+		l.warnedOfUnreached.Store(true)
+	}
+	return len(line), nil
 }
 
 func (w *world) startImporter(rng random) {
@@ -90,7 +105,8 @@ func (m *importer) runAndCheck(settings importRun, changeInput bool) error {
 	}
 
 	var stored [][]string
-	err := m.run(input, settings)
+	var log importLog
+	err := m.run(input, settings, &log)
 	if err == nil {
 		stored, err = m.readTopic()
 	}
@@ -107,7 +123,8 @@ func (m *importer) runAndCheck(settings importRun, changeInput bool) error {
 	}
 
 	m.confirmed = len(input)
-	if !m.holdsExactly(stored, input) {
+	ignoreUnreached := len(input) < len(m.input) && log.warnedOfUnreached.Load()
+	if !m.holdsExactly(stored, input, ignoreUnreached) {
 		m.w.failf("importer: Close returned nil for %d records, but the partitions hold %s, want exactly the input",
 			len(input), stored)
 	}
@@ -177,7 +194,7 @@ func (m *importer) chooseRun(killedAfter time.Duration) importRun {
 }
 
 // run sends the whole input, and returns the error of Close. It returns errImportKilled if the run was killed.
-func (m *importer) run(input []producer.Record, settings importRun) error {
+func (m *importer) run(input []producer.Record, settings importRun, log *importLog) error {
 	w, rng := m.w, m.rng.fork()
 	w.stepf("importer: a run with %d records and %+v", len(input), settings)
 	network := &link{w: w, place: atImporter}
@@ -190,7 +207,7 @@ func (m *importer) run(input []producer.Record, settings importRun) error {
 
 	p, err := producer.New(serverURL, producer.WithName("importer"), producer.WithResume(),
 		producer.WithTransport(network.producerTransport()), producer.WithRequestTimeout(w.RequestTimeout),
-		producer.WithMaxBlock(5*time.Second),
+		producer.WithMaxBlock(5*time.Second), producer.WithLogger(slog.New(slog.NewTextHandler(log, nil))),
 		producer.WithBatchBytes(settings.BatchBytes), producer.WithMaxInFlight(w.InFlight),
 		producer.WithDeliveryTimeout(w.DeliveryTimeout))
 	if err != nil {
@@ -253,7 +270,13 @@ func (m *importer) readTopic() ([][]string, error) {
 
 // holdsExactly reports whether the partitions hold each record of the input once, in order. The keys may be hashed over
 // any number of partitions that the topic has had, because the first run to store a key decides that.
-func (m *importer) holdsExactly(stored [][]string, input []producer.Record) bool {
+//
+// With ignoreUnreached, it does not check the partitions for which the input has no records.
+func (m *importer) holdsExactly(stored [][]string, input []producer.Record, ignoreUnreached bool) bool {
+	matches := func(got, want []string) bool {
+		return slices.Equal(got, want) || ignoreUnreached && len(want) == 0
+	}
+
 	for keyPartitions := m.w.Partitions; keyPartitions <= m.partitions; keyPartitions++ {
 		want := make([][]string, m.partitions)
 		for _, r := range input {
@@ -263,7 +286,7 @@ func (m *importer) holdsExactly(stored [][]string, input []producer.Record) bool
 			}
 			want[partition] = append(want[partition], string(bytes.TrimSpace(r.Value)))
 		}
-		if slices.EqualFunc(stored, want, slices.Equal) {
+		if slices.EqualFunc(stored, want, matches) {
 			return true
 		}
 	}
