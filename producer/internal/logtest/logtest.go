@@ -1,9 +1,10 @@
-// Package logtest lets tests check what a client logs to [slog.Default].
+// Package logtest lets tests check what a client logs.
 package logtest
 
 import (
 	"log"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -38,6 +39,13 @@ func (l *Log) Write(line []byte) (int, error) {
 	defer l.mu.Unlock()
 	l.lines = append(l.lines, string(line))
 	return len(line), nil
+}
+
+// Contains reports whether a collected line contains the text. Unlike Want, it also works without [Capture].
+func (l *Log) Contains(text string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.lines, func(line string) bool { return strings.Contains(line, text) })
 }
 
 // Want checks that one line was logged for each text since the last call, in order, and that it contains the text.

@@ -8,11 +8,11 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/internal/logtest"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
@@ -48,18 +48,6 @@ type importRun struct {
 	FlushPercent int
 	Pause        time.Duration // between records
 	KilledAfter  time.Duration
-}
-
-// importLog receives the log of one run.
-type importLog struct {
-	warnedOfUnreached atomic.Bool // the name has records in partitions for which the input had none
-}
-
-func (l *importLog) Write(line []byte) (int, error) {
-	if bytes.Contains(line, []byte("partitions that it has not reached")) {
-		l.warnedOfUnreached.Store(true)
-	}
-	return len(line), nil
 }
 
 func (w *world) startImporter(rng random) {
@@ -105,7 +93,7 @@ func (m *importer) runAndCheck(settings importRun, changeInput bool) error {
 	}
 
 	var stored [][]string
-	var log importLog
+	var log logtest.Log
 	err := m.run(input, settings, &log)
 	if err == nil {
 		stored, err = m.readTopic()
@@ -123,7 +111,7 @@ func (m *importer) runAndCheck(settings importRun, changeInput bool) error {
 	}
 
 	m.confirmed = len(input)
-	ignoreUnreached := len(input) < len(m.input) && log.warnedOfUnreached.Load()
+	ignoreUnreached := len(input) < len(m.input) && log.Contains("partitions that it has not reached")
 	if !m.holdsExactly(stored, input, ignoreUnreached) {
 		m.w.failf("importer: Close returned nil for %d records, but the partitions hold %s, want exactly the input",
 			len(input), stored)
@@ -194,7 +182,7 @@ func (m *importer) chooseRun(killedAfter time.Duration) importRun {
 }
 
 // run sends the whole input, and returns the error of Close. It returns errImportKilled if the run was killed.
-func (m *importer) run(input []producer.Record, settings importRun, log *importLog) error {
+func (m *importer) run(input []producer.Record, settings importRun, log *logtest.Log) error {
 	w, rng := m.w, m.rng.fork()
 	w.stepf("importer: a run with %d records and %+v", len(input), settings)
 	network := &link{w: w, place: atImporter}
