@@ -24,14 +24,6 @@ build_typescript() {
   node compile.js
 }
 
-# check_typescript_dist fails if the committed build differs from that of the copy.
-check_typescript_dist() {
-  if ! diff -rq dist "$clients/typescript/dist"; then
-    echo "openapi/clients/typescript/dist is stale; run: bash openapi/clients/build"
-    return 1
-  fi
-}
-
 # pack_typescript FOLDER writes the package of that copy.
 pack_typescript() {
   mkdir -p "$1"
