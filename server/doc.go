@@ -5,8 +5,8 @@
 // [Server.Listen]. A Server is also a plain [net/http.Handler].
 //
 // Start reading at routes.go, which maps each route to its access rule and its handler, and continue with
-// append.go and read.go. A handler decodes the whole request, calls the engine, and either writes a response or
-// returns an error. A rejected request changes nothing. An append is acknowledged only after the engine has
+// append_batches.go and read.go. A handler decodes the whole request, calls the engine, and either writes a response
+// or returns an error. A rejected request changes nothing. An append is acknowledged only after the engine has
 // confirmed that the batch is durable. Each read from the engine completes before its records are sent, so a
 // slow client never blocks the engine. The swag annotations on the handlers are the source of the OpenAPI
 // document.
