@@ -6,37 +6,20 @@ import http from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { Client } from "oncelog";
-import { ownServer, quiet } from "./harness.js";
+import { all, ownServer, quiet } from "./harness.js";
 
 const chromium = ["chromium", "chromium-browser", "google-chrome"].find((name) => !spawnSync(name, ["--version"]).error);
 const skip = chromium ? false : "there is no Chromium";
 
-test("a page of another origin follows a topic with a token, through a restart", { skip, timeout: 120_000 }, async (t) => {
-  let page = "";
-  const site = http.createServer(({ url = "" }, response) => {
-    if (url.startsWith("/seen/")) site.emit("seen", decodeURIComponent(url.slice("/seen/".length)));
-    if (/^\/dist\/\w+\.js$/.test(url)) response.writeHead(200, { "Content-Type": "text/javascript" }).end(readFileSync(`.${url}`));
-    else response.writeHead(200, { "Content-Type": "text/html" }).end(page);
-  });
-  await once(site.listen(0, "127.0.0.1"), "listening");
-  t.after(() => site.close().closeAllConnections());
-  const origin = `http://127.0.0.1:${(site.address() as AddressInfo).port}`;
-  const { server, url, prepared } = await ownServer(t, ["--cors-origin", origin], (own) => [own.token("admin"), own.token("consume")]);
-  const log = new Client(url, { ...quiet, token: prepared[0] });
-  await log.createTopic("orders", { partitions: 2 });
-  await log.append("orders", { id: 2n ** 64n });
-  page = `<script type="module">
-    import { Client } from "/dist/index.js";
-    const report = (text) => fetch("/seen/" + text);
-    const log = new Client("${url}", { token: "${prepared[1]}" });
-    await log.append("orders", 1, { idempotencyKey: "müller" }).catch((error) => report(error.code));
-    for await (const { value } of log.readTopic("orders", { follow: true })) await report(value.id);
-  </script>`;
+async function listen(t: TestContext, server: http.Server): Promise<string> {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
 
-  const reports = on(site, "seen", { signal: t.signal });
-  const next = async () => (await reports.next()).value[0];
+function openInChromium(t: TestContext, origin: string): void {
   const profile = mkdtempSync(join(tmpdir(), "oncelog-"));
   const flags = ["--headless", "--no-sandbox", "--disable-background-networking", "--remote-debugging-port=0", `--user-data-dir=${profile}`];
   const browser = spawn(String(chromium), [...flags, origin], { stdio: ["ignore", "ignore", "pipe"] });
@@ -48,9 +31,83 @@ test("a page of another origin follows a topic with a token, through a restart",
     await ended;
     rmSync(profile, { recursive: true, force: true });
   });
+}
+
+/** Starts a web site. `run` opens a page with a script, and `next` returns the next text that the script passes to `report`. */
+async function startSite(t: TestContext) {
+  let page = "";
+  const site = http.createServer(({ url = "" }, response) => {
+    if (url.startsWith("/seen/")) site.emit("seen", decodeURIComponent(url.slice("/seen/".length)));
+    if (/^\/dist\/\w+\.js$/.test(url)) response.writeHead(200, { "Content-Type": "text/javascript" }).end(readFileSync(`.${url}`));
+    else response.writeHead(200, { "Content-Type": "text/html" }).end(page);
+  });
+  const origin = await listen(t, site);
+  const reports = on(site, "seen", { signal: t.signal });
+
+  const run = (script: string) => {
+    page = `<script type="module">
+      import { Client } from "/dist/index.js";
+      const report = (text) => fetch("/seen/" + text);
+      ${script}
+    </script>`;
+    openInChromium(t, origin);
+  };
+  return { origin, run, next: async () => (await reports.next()).value[0] };
+}
+
+/** Returns a proxy that acts like a server before 0.11: it lacks the capability "fence", and allows only the headers that it knows. */
+function olderServer(url: string): http.Server {
+  return http.createServer((request, response) => {
+    const forwarded = http.request(url + request.url, { method: request.method, headers: request.headers }, async (answer) => {
+      const body = Buffer.concat(await answer.toArray()).toString();
+      const headers = { ...answer.headers, "access-control-allow-headers": "Authorization, Content-Type, Idempotency-Key, Prefer" };
+      response.writeHead(Number(answer.statusCode), headers).end(body.replace('"fence"', '"other"'));
+    });
+    forwarded.removeHeader("Accept-Encoding");
+    request.pipe(forwarded);
+  });
+}
+
+test("a page of another origin follows a topic with a token, through a restart", { skip, timeout: 120_000 }, async (t) => {
+  const { origin, run, next } = await startSite(t);
+  const { server, url, prepared } = await ownServer(t, ["--cors-origin", origin], (own) => [own.token("admin"), own.token("consume")]);
+  const log = new Client(url, { ...quiet, token: prepared[0] });
+  await log.createTopic("orders", { partitions: 2 });
+  await log.append("orders", { id: 2n ** 64n });
+  run(`
+    const log = new Client("${url}", { token: "${prepared[1]}" });
+    await log.append("orders", 1, { idempotencyKey: "müller" }).catch((error) => report(error.code));
+    for await (const { value } of log.readTopic("orders", { follow: true })) await report(value.id);
+  `);
+
   assert.deepEqual([await next(), await next()], ["forbidden", "18446744073709551616"]);
   await server.kill();
   await server.start();
   await log.append("orders", { id: 17 });
   assert.equal(await next(), "17");
+});
+
+test("a named client in a page is fenced, and keeps working with a server that does not allow the header", { skip, timeout: 120_000 }, async (t) => {
+  const { origin, run, next } = await startSite(t);
+  const { url } = await ownServer(t, ["--cors-origin", origin]);
+  const olderUrl = await listen(t, olderServer(url));
+  const log = new Client(url, quiet);
+  await log.createTopic("t");
+
+  run(`
+    for (const url of ["${url}", "${olderUrl}"]) {
+      const events = [];
+      console.warn = (text) => events.push(text.includes("may not be fenced") ? "warning" : text);
+      const note = (write) => write.then(() => events.push("stored"), (error) => events.push(error.code));
+      const log = new Client(url, { producer: "page", giveUpAfter: 0 });
+
+      await note(log.transaction((tx) => tx.send("t", "first")));
+      await fetch(url + "/producers/page", { method: "PUT" });
+      await note(log.append("t", "replaced"));
+      await report(events.join());
+    }
+  `);
+
+  assert.deepEqual([await next(), await next()], ["stored,producer-fenced", "warning,stored,stored"]);
+  assert.deepEqual((await all(log.read("t"))).map(({ value }) => value), ["first", "first", "replaced"]);
 });

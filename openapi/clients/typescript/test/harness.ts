@@ -59,6 +59,12 @@ export function stopClock(t: TestContext): { now: number } {
   return clock;
 }
 
+/** A fetch that makes a single server look like a gateway, whose topics have no creation time. */
+export const asGateway: typeof fetch = async (to, init) => {
+  const response = await fetch(to, init);
+  return new Response((await response.text()).replace('"createdAt"', '"other"'), response);
+};
+
 /** A server for all tests of a file. */
 export function harness(...flags: string[]) {
   const server = new Server(...flags);
