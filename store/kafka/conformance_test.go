@@ -49,6 +49,7 @@ func TestConformance(t *testing.T) {
 			"Producers/ids":                "ids grow for each broker, and not over all of them",
 			"Owners/order-of-checks":       "maxBatchBytes includes the framing",
 			"Owners/never-issued":          "ids are not issued one after the other",
+			"Fence/retry":                  "only a write shows whether it is a retry, and the fence comes first",
 			"Units/whole":                  "a transaction takes a key",
 			"Units/torn":                   "a transaction takes a key",
 			"Units/seen-at-once":           "a transaction takes a key",

@@ -104,6 +104,7 @@ func Run(t *testing.T, f Factory) {
 		{"Keys", testIdempotencyKeys},
 		{"RecordKeys", testPerRecordIdempotencyKeys},
 		{"Names", testNamedProducers},
+		{"Fence", testFences},
 		{"Bookmarks", testBookmarks},
 		{"Positions", testConsumerPositions},
 		{"Claims", testPartitionLeases},
