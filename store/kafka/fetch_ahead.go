@@ -10,14 +10,36 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
+// maxExpectedFetchBytes limits the estimated size of the reads in one Fetch request. It is more than a response can hold,
+// so that a somewhat high estimate still fills the response.
+const maxExpectedFetchBytes = 2 * maxFetchBytes
+
+// A batchSample is the size of one batch as Kafka stores it. The zero value means that no size is known.
+type batchSample struct{ bytes, offsets int64 }
+
+// estimateBytes returns the size of a range of offsets that is stored in such batches. Kafka sends at least one batch.
+func (s batchSample) estimateBytes(offsets int64) int64 {
+	bytesPerOffset := s.bytes / max(s.offsets, 1)
+	return max(s.bytes, offsets*bytesPerOffset)
+}
+
 // addUpcomingReads extends a Fetch request for l's partition by the plan's upcoming reads from the same broker, which
 // then find their records in the cache. The response is still limited to maxFetchBytes, so it needs no more memory than
 // the server reserves for any read.
+//
+// A broker looks up every partition of a request, even those for which the response has no room. The size of a recently
+// fetched batch therefore decides how many are added. If that batch was untypical, this request's response corrects it.
 func (l partitionLeader) addUpcomingReads(req *kmsg.FetchRequest, plan *store.ReadPlan) {
 	topic, bytesEach := &req.Topics[0], int(req.MaxBytes)
-	reads, readsFromBroker, addedRecords := 1, 1, int64(0) // l's own read is the first
+	recent := l.fetches.sampleRecentBatch(l.topic.id)
+	if recent.bytes > int64(bytesEach) {
+		return // Kafka exceeds a partition's limit only for the first batch of a response
+	}
+
+	reads, readsFromBroker := 1, 1 // l's own read is the first
+	addedRecords, expectedBytes := int64(0), recent.bytes
 	for _, r := range plan.Upcoming {
-		if addedRecords >= store.MaxReadRecords {
+		if addedRecords >= store.MaxReadRecords || expectedBytes >= maxExpectedFetchBytes {
 			break // the response will hardly have room for more
 		}
 
@@ -32,6 +54,7 @@ func (l partitionLeader) addUpcomingReads(req *kmsg.FetchRequest, plan *store.Re
 		if from, isNeeded := other.firstOffsetToFetch(r, bytesEach); isNeeded && l.caughtUp.contains(other) {
 			topic.Partitions = append(topic.Partitions, other.newFetchPartition(from, bytesEach))
 			addedRecords += r.To - from
+			expectedBytes += min(recent.estimateBytes(r.To-from), int64(bytesEach))
 		}
 	}
 

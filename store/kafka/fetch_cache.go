@@ -27,6 +27,7 @@ type fetchCache struct {
 	bytes       int64
 	byUse       list.List                        // of *cachedFetch, least recently used first
 	byPartition map[partitionKey][]*list.Element // least recently used first
+	newest      map[[16]byte]*fetchResult        // by topic id, the last added response that covers any offsets
 	clearedAt   time.Time
 }
 
@@ -66,6 +67,20 @@ func (c *fetchCache) findCovering(p partitionKey, offset int64) *fetchResult {
 	return c.find(p, func(r *fetchResult) bool { return r.from <= offset && offset < r.next })
 }
 
+// sampleRecentBatch returns the size of the first batch in a topic's newest response, or zero if there is no such batch.
+func (c *fetchCache) sampleRecentBatch(topicID [16]byte) batchSample {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	r := c.newest[topicID]
+	if r == nil || len(r.batches) == 0 {
+		return batchSample{}
+	}
+
+	b := &r.batches[0]
+	return batchSample{bytes: int64(len(b.encoded)), offsets: b.last - b.first + 1}
+}
+
 func (c *fetchCache) add(p partitionKey, r *fetchResult) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -77,9 +92,13 @@ func (c *fetchCache) add(p partitionKey, r *fetchResult) {
 
 	if c.byPartition == nil {
 		c.byPartition = map[partitionKey][]*list.Element{}
+		c.newest = map[[16]byte]*fetchResult{}
 	}
 	c.byPartition[p] = append(c.byPartition[p], c.byUse.PushBack(&cachedFetch{r, p}))
 	c.bytes += r.memory()
+	if r.next > r.from {
+		c.newest[p.topicID] = r
+	}
 
 	if len(c.byPartition[p]) > maxCachedFetchesPerPartition {
 		c.remove(c.byPartition[p][0])
@@ -94,6 +113,9 @@ func (c *fetchCache) remove(e *list.Element) {
 	f := fetchIn(e)
 	c.byUse.Remove(e)
 	c.bytes -= f.memory()
+	if c.newest[f.partition.topicID] == f.fetchResult {
+		delete(c.newest, f.partition.topicID)
+	}
 
 	c.byPartition[f.partition] = slices.DeleteFunc(c.byPartition[f.partition], func(other *list.Element) bool {
 		return other == e
@@ -108,7 +130,7 @@ func (c *fetchCache) clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.byUse.Init()
-	c.byPartition, c.bytes, c.clearedAt = nil, 0, time.Now()
+	c.byPartition, c.newest, c.bytes, c.clearedAt = nil, nil, 0, time.Now()
 }
 
 func (c *fetchCache) deleteExpired(context.Context) {

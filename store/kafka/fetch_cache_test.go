@@ -54,3 +54,25 @@ func TestFetchThatWasInFlightDuringATrimIsNotCached(t *testing.T) {
 		t.Error("the response was cached, want it left out")
 	}
 }
+
+func TestBatchSampleLastsAsLongAsItsResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, p := fetchCache{maxBytes: 1 << 20}, partitionKey{topicID: [16]byte{1}}
+		wantSize := func(when string, want batchSample) {
+			t.Helper()
+			if got := c.sampleRecentBatch(p.topicID); got != want {
+				t.Errorf("%s, the size is %+v, want %+v", when, got, want)
+			}
+		}
+
+		batches := []fetchedBatch{{encoded: make([]byte, 300), last: 2}}
+		c.add(p, &fetchResult{next: 3, batches: batches, sentAt: time.Now()})
+		c.add(p, &fetchResult{from: 3, next: 3, sentAt: time.Now()})
+		c.add(partitionKey{}, &fetchResult{next: 1, sentAt: time.Now()})
+		wantSize("after an empty response and one of another topic", batchSample{bytes: 300, offsets: 3})
+
+		time.Sleep(fetchCacheTTL)
+		c.deleteExpired(t.Context())
+		wantSize("after the response has expired", batchSample{})
+	})
+}

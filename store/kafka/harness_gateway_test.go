@@ -10,8 +10,10 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
@@ -30,6 +32,8 @@ type topicGateway struct {
 	engine   *kafka.Store
 	server   *server.Server
 	requests requestCounter
+
+	fetchedPartitions atomic.Int64 // summed over all Fetch requests
 }
 
 // newTopicGateway starts a gateway with this --request-memory, or with the default if that is 0.
@@ -43,7 +47,7 @@ func newTopicGateway(t *testing.T, topic store.Topic, memory int64) *topicGatewa
 
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := new(net.Dialer).DialContext(ctx, network, address)
-		return topicCountingConn{countingConn{c, &g.requests}, []byte(topic.Name), id}, err
+		return topicCountingConn{countingConn{c, &g.requests}, g, []byte(topic.Name), id}, err
 	}
 	o := kafka.Options{Logger: slog.New(slog.DiscardHandler), Brokers: brokers(t), ReadCacheBytes: memory / 8}
 	if g.engine, err = kafka.OpenWithDialer(t.Context(), o, dial); err != nil {
@@ -62,14 +66,39 @@ func newTopicGateway(t *testing.T, topic store.Topic, memory int64) *topicGatewa
 
 type topicCountingConn struct {
 	countingConn
+	gateway  *topicGateway
 	name, id []byte
 }
 
 func (c topicCountingConn) Write(request []byte) (int, error) {
 	if bytes.Contains(request, c.name) || bytes.Contains(request, c.id) {
+		c.gateway.countFetchedPartitions(request)
 		return c.countingConn.Write(request)
 	}
 	return c.Conn.Write(request)
+}
+
+// countFetchedPartitions counts the partitions of an encoded request, if it is a Fetch.
+func (g *topicGateway) countFetchedPartitions(request []byte) {
+	r := kbin.Reader{Src: request}
+	r.Int32() // the length
+	if kmsg.Key(r.Int16()) != kmsg.Fetch {
+		return
+	}
+
+	fetch := kmsg.FetchRequest{Version: r.Int16()}
+	r.Int32()          // the correlation id
+	r.NullableString() // the client id
+	if fetch.IsFlexible() {
+		kmsg.SkipTags(&r)
+	}
+	if err := fetch.ReadFrom(r.Src); err != nil {
+		g.t.Errorf("decode a Fetch request: %v", err)
+	}
+
+	for _, topic := range fetch.Topics {
+		g.fetchedPartitions.Add(int64(len(topic.Partitions)))
+	}
 }
 
 // get requests a path below the topic's, and expects this status.
@@ -89,6 +118,17 @@ func (g *topicGateway) page(query string) (page openapi.TopicRecordList) {
 		g.t.Error(err)
 	}
 	return page
+}
+
+// countRecordsInPages reads to the end of the topic, in pages that are limited by their bytes.
+func (g *topicGateway) countRecordsInPages(from string) (records int) {
+	g.t.Helper()
+	for query, isLast := "from="+from, false; !isLast && !g.t.Failed(); {
+		page := g.page(query + "&limit=10000")
+		records += len(page.Records)
+		query, isLast = "cursor="+page.Cursor, page.EndOfTopic
+	}
+	return records
 }
 
 // wantLastPage expects a page with this many records that reaches the end of the topic, and returns its cursor.
