@@ -17,13 +17,15 @@ import (
 //	write     A commit succeeds after Ms.
 //	claim     A claim brings Count partitions, numbered from First. The worker then holds Held leases.
 //	response  The response to a claim has so many Bytes, and is Prompt or not.
+//	contents  A claim brings so many Partitions, with Count records and so many Bytes in all.
 //
-// The calls claimSize (which plans a claim for FreeCalls), keepsIdle and maxBytes compare a decision with Want.
+// The calls claimSize, claimLimits, keepsIdle and maxBytes compare a decision with Want. The first two plan a claim for
+// FreeCalls. claimSize gives its partitions, and claimLimits its partitions and records, of at most MaxRecords.
 type policyStep struct {
-	Call                                                 string
-	Ms, Count, Partitions, First, Held, Bytes, FreeCalls int
-	Prompt                                               bool
-	Want                                                 json.RawMessage
+	Call                                                             string
+	Ms, Count, Partitions, First, Held, Bytes, FreeCalls, MaxRecords int
+	Prompt                                                           bool
+	Want                                                             json.RawMessage
 }
 
 // policyHistory feeds a claimPolicy with events on a clock of its own.
@@ -63,8 +65,14 @@ func (h *policyHistory) apply(s policyStep) any {
 		h.recordClaim(h.now, partitions, s.Held)
 	case "response":
 		h.recordResponse(s.Bytes, s.Prompt)
+	case "contents":
+		h.recordContents(s.Partitions, s.Count, s.Bytes)
 	case "claimSize":
-		return h.planClaim(h.now, s.FreeCalls)
+		partitions, _ := h.planClaim(h.now, s.FreeCalls, maxPageRecords)
+		return partitions
+	case "claimLimits":
+		partitions, records := h.planClaim(h.now, s.FreeCalls, s.MaxRecords)
+		return fmt.Sprintf("[%d, %d]", partitions, records)
 	case "keepsIdle":
 		return !h.releasesIdlePartitions(h.now)
 	case "maxBytes":
@@ -98,6 +106,16 @@ func TestClaimPolicy(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestClaimPolicyAsksAnOldServerForOnePartition(t *testing.T) {
+	h := newPolicyHistory(false)
+	h.canReleaseByGeneration = false
+	h.apply(policyStep{Call: "claim", First: 64, Count: 1})
+
+	if partitions, records := h.planClaim(h.now, 32, 500); partitions != 1 || records != 500 {
+		t.Errorf("got a claim for %d partitions and %d records, want 1 and 500", partitions, records)
 	}
 }
 

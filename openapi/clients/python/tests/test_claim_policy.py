@@ -25,8 +25,12 @@ def apply(policy, now, step):
             policy.note_claim(now, range(step["first"], step["first"] + step["count"]), step["held"])
         case "response":
             policy.note_response(step["bytes"], step["prompt"])
+        case "contents":
+            policy.note_contents(step["partitions"], step["count"], step["bytes"])
         case "claimSize":
-            return policy.next_claim_size(now, step["freeCalls"])
+            return policy.plan_claim(now, step["freeCalls"], 500)[0]
+        case "claimLimits":
+            return list(policy.plan_claim(now, step["freeCalls"], step["maxRecords"]))
         case "keepsIdle":
             return policy.keeps_idle_partitions(now)
         case "maxBytes":
@@ -60,14 +64,14 @@ class ClaimPolicyTest(unittest.TestCase):
         policy = ClaimPolicy(releases_by_generation=True, starts_idle=True)
         policy.note_claim(NOW, [0], held=1)
         policy.note_handler_time(0)
-        self.assertEqual(policy.next_claim_size(NOW), 2)
+        self.assertEqual(policy.plan_claim(NOW, free_places=1, max_records=500), (2, 500))
 
         policy.note_write(NOW, 0.1)
-        self.assertEqual(policy.next_claim_size(NOW), 256, "after a slow write")
+        self.assertEqual(policy.plan_claim(NOW, free_places=1, max_records=500), (256, 500), "after a slow write")
 
     def test_old_server(self):
         policy = policy_after_claim(65, releases_by_generation=False)
-        self.assertEqual(policy.next_claim_size(NOW), 1)
+        self.assertEqual(policy.plan_claim(NOW, free_places=32, max_records=500), (1, 500))
         self.assertTrue(policy.keeps_idle_partitions(NOW))
 
     def test_assuming_the_end_of_a_partition(self):
@@ -81,6 +85,16 @@ class ClaimPolicyTest(unittest.TestCase):
             with self.subTest(name):
                 policy = policy_after_claim(partitions)
                 self.assertEqual(policy.assumes_end(NOW, records, may_be_cut, ends_response), expected)
+
+    def test_wait_of_a_read(self):
+        for name, partitions, seconds_busy, expected in [
+            ("partition that is kept", 64, 0, 5),
+            ("call that has just begun", 65, 0, 1),
+            ("long call", 65, 3, 3),
+            ("very long call", 65, 60, 5),
+        ]:
+            with self.subTest(name):
+                self.assertEqual(policy_after_claim(partitions).read_wait(NOW, NOW - seconds_busy), expected)
 
     def test_reading_on(self):
         for name, partitions, call_ms, ms_since_first_call, expected in [

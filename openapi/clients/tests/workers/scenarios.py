@@ -6,6 +6,7 @@ until the record is done. stage.py also checks every call against its key and th
 
 import asyncio
 import itertools
+import json
 import random
 import re
 import signal
@@ -86,6 +87,32 @@ async def all_places_are_used_across_partitions(s):
     handler.release()
     await s.reaches("4", "4", "4")
     once_and_in_order(s, records)
+
+
+@scenario("asyncio", slow="never")
+async def free_calls_are_filled_with_few_claims(s):
+    """No call ends before all have begun, so the handler's speed gives no reason to claim several partitions."""
+    calls, max_claims, claims = 32, 12, []
+
+    async def note_claim(body):
+        if b'"limit"' in body:
+            claims.append(json.loads(body))
+
+    await s.create(partitions=calls)
+    for partition in range(calls):
+        await s.append("a", partition)
+
+    await s.start(handler := Handler(held="a"), s.line(hold=note_claim), concurrency=calls)
+    await s.begins(list(s.keys))
+    assert len(claims) <= max_claims, f"{len(claims)} claims for {calls} calls, want at most {max_claims}"
+
+    # More records than the worker can start would be missing from other programs' share of a burst.
+    widest = max(claims, key=lambda claim: claim.get("maxPartitions", 1))
+    same(widest["limit"], widest["maxPartitions"])
+
+    handler.release()
+    await s.catches_up()
+    once_and_in_order(s, s.keys)
 
 
 @scenario("asyncio", slow="always")

@@ -4,9 +4,16 @@ import { test } from "node:test";
 import { ClaimPolicy, WriteTimes } from "../src/policy.js";
 import { projectFile, upTo } from "./harness.js";
 
-type Numbers = Record<"ms" | "count" | "partitions" | "first" | "held" | "bytes" | "freeCalls", number>;
-type Step = Numbers & { call: string; prompt: boolean; want?: number | boolean };
+type Numbers = Record<"ms" | "count" | "partitions" | "first" | "held" | "bytes" | "freeCalls" | "maxRecords", number>;
+type Step = Numbers & { call: string; prompt: boolean; want?: number | number[] | boolean };
 const cases: { name: string; steps: Step[] }[] = JSON.parse(projectFile("producer/consumer/testdata/claim_policy.json"));
+
+/** Returns the partitions and the records that a claim asks for. */
+function sendClaim(policy: ClaimPolicy, now: number, freeCalls: number, maxRecords: number): number[] {
+  const { maxPartitions, limit } = policy.planClaim(now, freeCalls, maxRecords);
+  policy.noteClaimSent();
+  return [maxPartitions, limit];
+}
 
 /** Returns the decision that a step asks for, or undefined for an event. */
 function apply(policy: ClaimPolicy, now: number, step: Step): unknown {
@@ -23,11 +30,12 @@ function apply(policy: ClaimPolicy, now: number, step: Step): unknown {
       return policy.noteClaimed(now, upTo(step.count).map((n) => step.first + n), step.held);
     case "response":
       return policy.noteResponse(step.bytes, step.prompt);
-    case "claimSize": {
-      const partitions = policy.partitionsToClaim(now, step.freeCalls);
-      policy.noteClaimSent();
-      return partitions;
-    }
+    case "contents":
+      return policy.noteContents(step.partitions, step.count, step.bytes);
+    case "claimSize":
+      return sendClaim(policy, now, step.freeCalls, 500)[0];
+    case "claimLimits":
+      return sendClaim(policy, now, step.freeCalls, step.maxRecords);
     case "keepsIdle":
       return policy.keepsIdlePartitions(now);
     case "maxBytes":
@@ -47,7 +55,7 @@ for (const { name, steps } of cases) {
         continue;
       }
       const got = apply(policy, now, step);
-      assert.equal(got, step.want, `step ${i + 1}: ${step.call} is ${got}, want ${step.want}`);
+      assert.deepEqual(got, step.want, `step ${i + 1}: ${step.call} is ${got}, want ${step.want}`);
     }
   });
 }
@@ -71,8 +79,8 @@ test("an idle worker starts with its share, or with one partition if another of 
   delayed.noteHandlerTime(0.1);
 
   delayed.noteWrite(0, 30);
-  assert.equal(delayed.partitionsToClaim(10_000, 1), 16);
+  assert.equal(delayed.partitionsForHandlerSpeed(10_000, 1), 16);
 
   prompt.noteWrite(0, 2);
-  assert.equal(delayed.partitionsToClaim(10_000, 1), 1);
+  assert.equal(delayed.partitionsForHandlerSpeed(10_000, 1), 1);
 });
