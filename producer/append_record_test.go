@@ -136,3 +136,34 @@ func TestAppendSendsARepeatToTheSamePartition(t *testing.T) {
 		})
 	}
 }
+
+func TestAppendKeepsThePartitionsOfAResumedInput(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		input := append(keyedInput(20), keylessInput(5)...)
+		w.mustImport(input[:1])
+		w.updateTopic(openapi.PutTopicRequest{Partitions: new(16)})
+
+		p := w.newImporter()
+		defer closeProducer(t, p)
+		p.Send(t.Context(), input[0])
+		for i, r := range input[1:] {
+			must[producer.Ack](t)(p.Append(t.Context(), r, fmt.Sprint(i)))
+		}
+		w.wantInput(input)
+	})
+}
+
+func TestAppendUsesThePartitionOfNext(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.producer(producer.WithName("importer"))
+		defer closeProducer(t, p)
+		p.Next("t", 2)
+
+		for i, r := range append(keyedInput(5), keylessInput(5)...) {
+			wantAppended(t, p, r, fmt.Sprint(i), producer.Ack{Partition: 2, Offset: int64(i)})
+		}
+		if next := p.Next("t", 2); next != 0 {
+			t.Errorf("Next = %d, want 0, because it counts only Send", next)
+		}
+	})
+}

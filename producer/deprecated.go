@@ -55,7 +55,7 @@ type Stats struct {
 	BufferedBytes int64 // buffer space used by records that have no outcome yet
 }
 
-// Stats returns a snapshot of the producer's counters.
+// Stats returns a snapshot of the producer's counters. They include neither keyed appends nor transactions.
 //
 // Deprecated: Count the events of [WithHook].
 func (p *Producer) Stats() Stats {

@@ -107,9 +107,10 @@ func TestC25RefusedConfigurations(t *testing.T) {
 		{"unknown delivery", []producer.Option{producer.WithDelivery(7)}, "use ExactlyOnce"},
 		{
 			"delivery timeout below request timeout",
-			[]producer.Option{producer.WithDeliveryTimeout(10 * time.Second)},
+			[]producer.Option{producer.WithDeliveryTimeout(10 * time.Second), producer.WithRequestTimeout(30 * time.Second)},
 			"raise WithDeliveryTimeout",
 		},
+		{"no delivery timeout", []producer.Option{producer.WithDeliveryTimeout(0)}, "raise WithDeliveryTimeout"},
 		{
 			"delivery timeout below linger",
 			[]producer.Option{producer.WithLinger(91 * time.Second)},

@@ -3,6 +3,7 @@ package producer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/oncelog/oncelog/producer/internal/outage"
@@ -56,4 +57,20 @@ func (s *partitionSender) newQueueTimeoutError(b *pendingBatch) *Error {
 		e.Err = cause
 	}
 	return e
+}
+
+// explainDeadline returns the error of a context that has ended a wait. If its deadline has passed while requests were
+// failing, the message names the last failure. Otherwise the error is unchanged, for programs that compare it with ==.
+//
+// The failure's outcome is left out, and the failure is not wrapped, or [OutcomeOf] could report not-applied for a
+// record that is still being retried.
+func explainDeadline(ctx context.Context, lastFailure error) error {
+	failure := asError(lastFailure)
+	if failure == nil || !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return ctx.Err()
+	}
+
+	cause := *failure
+	cause.Outcome = ""
+	return outage.WithLastFailure(ctx.Err(), errors.New(cause.Error()))
 }

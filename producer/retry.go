@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"time"
@@ -175,6 +176,61 @@ func retry(ctx context.Context, b backoff, try func() error) error {
 			})
 		}
 	}
+}
+
+// retryWrite repeats an idempotent request until it succeeds or fails permanently, ctx ends, or the delivery timeout
+// passes. The outcome of its error covers all attempts.
+func (p *Producer) retryWrite(ctx context.Context, attempt func(context.Context) error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, p.cfg.deliveryTimeout, CodeDeliveryTimeout)
+	defer cancel()
+
+	var outcomeUnknown, duplicateMayBeApplied bool
+	err := p.retry(ctx, func() error {
+		err := attempt(ctx)
+		if e := asError(err); classify(e) == batchTooLarge {
+			// A request that was rejected as too large was not applied, even if the 413 came from a proxy.
+			e.Outcome = openapi.NotApplied
+		}
+		outcomeUnknown = outcomeUnknown || OutcomeOf(err) == openapi.Unknown
+		duplicateMayBeApplied = duplicateMayBeApplied || isRetryableRejection(asError(err))
+		return err
+	})
+
+	e, ok := errors.AsType[*Error](err)
+	if !ok {
+		return err
+	}
+	if outcomeUnknown || duplicateMayBeApplied && !isPermanentNonAuthError(e) {
+		// The last attempt failed, but an earlier attempt or a duplicate of one may have been applied.
+		e.Outcome = openapi.Unknown
+	}
+	if errors.Is(context.Cause(ctx), CodeDeliveryTimeout) && errors.Is(e, context.DeadlineExceeded) {
+		return e.withDeliveryTimeout()
+	}
+	return err
+}
+
+// withDeliveryTimeout returns an error that matches [CodeDeliveryTimeout] in addition to whatever e matches.
+func (e *Error) withDeliveryTimeout() *Error {
+	if errors.Is(e, CodeDeliveryTimeout) {
+		return e
+	}
+
+	extended := *e
+	extended.Err = CodeDeliveryTimeout
+	if e.Err != nil {
+		extended.Err = fmt.Errorf("%w (%w)", e.Err, CodeDeliveryTimeout)
+	}
+	return &extended
+}
+
+// asDeliveryTimeoutIfBlocked lets the caller of a keyed append or a transaction test for one code, whether the time
+// has run out during the write or during the wait for the topic's metadata.
+func asDeliveryTimeoutIfBlocked(e *Error) *Error {
+	if e.Code != CodeBlocked {
+		return e
+	}
+	return e.withDeliveryTimeout()
 }
 
 // extendCause returns extend(err). For an [*Error], it returns a copy with an extended Err field instead, so that

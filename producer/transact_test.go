@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -224,4 +225,56 @@ func TestOutcomeOfATransactionAfterARetryableRefusal(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestEveryWriteKeepsTheBytesOfJSON(t *testing.T) {
+	values := []string{
+		`{"a":1}`, `{"b": 1, "a": 2}`, `"Ren\u00e9"`, `"a\/b"`, `"two words\n"`, "\"<é&\u2028>\"",
+		`[1.0,1E3,-0,12345678901234567890]`, " 1", "{\r\n\t\"a\": 1\r\n}\n",
+	}
+
+	forEachWrite(t, allWrites, func(t *testing.T, w *world, write writeFunc) {
+		p := w.producer()
+		defer closeProducer(t, p)
+		writeJSON := func(r producer.Record) {
+			r.ValueFormat = producer.FormatJSON
+			noError(t, write(t.Context(), p, r))
+		}
+
+		for _, value := range values {
+			writeJSON(rec(value))
+		}
+		w.wantLog(0, values...)
+		for r, err := range p.Client().Read(t.Context(), "t", 0, producer.Read{}) {
+			noError(t, err)
+			if r.ValueFormat != producer.FormatJSON || r.ContentType != "" {
+				t.Errorf("%q has the format %d and the type %q, want JSON without a type", r.Value, r.ValueFormat, r.ContentType)
+			}
+		}
+
+		writeJSON(recTo(1, " null\n"))
+		w.wantLog(1, "") // a tombstone
+	})
+}
+
+func TestKeyedWritesAreIndependentOfTheBuffer(t *testing.T) {
+	forEachWrite(t, writesWithAKey, func(t *testing.T, w *world, write writeFunc) {
+		hook := func(event any) { t.Errorf("got the event %+v, want none", event) }
+		p := w.producer(producer.WithDelivery(producer.AtMostOnce), producer.WithHook(hook))
+		w.setFaults(func(r request) fault { return fault{loseResponse: r.Try == 1, responseDelay: time.Second} })
+
+		result := make(chan error, 1)
+		go func() { result <- write(t.Context(), p, rec("a")) }()
+		synctest.Wait()
+
+		began := time.Now()
+		noError(t, p.Flush(t.Context()))
+		closeProducer(t, p)
+		if took := time.Since(began); took != 0 {
+			t.Errorf("Flush and Close took %v, want them not to wait", took)
+		}
+
+		noError(t, <-result)
+		w.wantLog(0, "a")
+	})
 }

@@ -1,0 +1,123 @@
+package producer_test
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/internal/logtest"
+)
+
+// sendToTwoPartitions stores n records in each of the partitions 0 and 1, which have their requests in flight together.
+func sendToTwoPartitions(tb testing.TB, p *producer.Producer, n int) {
+	tb.Helper()
+	for range n {
+		other := p.Send(tb.Context(), recTo(1, "r"))
+		noError(tb, writeBySend(tb.Context(), p, rec("r")))
+		must[producer.Ack](tb)(other.Wait(tb.Context()))
+	}
+}
+
+// rollBackTo replaces the store with one in which producer 0 has only its first records, as in an old backup.
+func (w *world) rollBackTo(records int) {
+	w.t.Helper()
+	w.replaceStore()
+	p := w.producer()
+	noError(w.t, writeBySend(w.t.Context(), p, recTo(2, "allocates the ID")))
+	sendToTwoPartitions(w.t, p, records)
+	closeProducer(w.t, p)
+}
+
+func (w *world) expireInTwoPartitions() {
+	w.t.Helper()
+	for partition := range 2 {
+		noError(w.t, w.store.ExpireProducer(w.t.Context(), w.partition(partition), 0))
+	}
+}
+
+// describeTopicAsAGateway makes the server omit the topic's creation time.
+func (w *world) describeTopicAsAGateway() {
+	mux := http.NewServeMux()
+	mux.Handle("/", w.handler)
+	mux.HandleFunc("GET /topics/t", func(out http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(out, `{"name":"t","partitions":3}`)
+	})
+	w.serve(mux)
+}
+
+func TestProducerWarnsOnceOfLostRecords(t *testing.T) {
+	type step = func(*world)
+	keepThree := func(w *world) { w.rollBackTo(3) }
+	keepNone := func(w *world) { w.rollBackTo(0) }
+	loseMetadata := func(w *world) { w.loseRequestsFor("topic", time.Hour) }
+	expire, gateway := (*world).expireInTwoPartitions, (*world).describeTopicAsAGateway
+
+	for name, c := range map[string]struct {
+		steps []step
+		want  []string
+	}{
+		"rollback":               {[]step{keepThree}, []string{"records=24"}},
+		"rollback to the start":  {[]step{keepNone}, []string{"has lost acknowledged records"}},
+		"rollback and expiry":    {[]step{keepThree, expire}, []string{"records=24"}},
+		"empty disk":             {[]step{(*world).replaceStore}, []string{"records=27"}},
+		"loss in Kafka":          {[]step{keepThree, gateway}, []string{"records=24"}},
+		"unknown kind of server": {[]step{keepNone, loseMetadata}, []string{"could not be checked"}},
+		"restart":                {[]step{(*world).restart}, nil},
+		"expiry":                 {[]step{expire}, nil},
+		"Kafka forgets":          {[]step{keepNone, gateway}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				log := logtest.Capture(t)
+				p := w.producer()
+				defer closeProducer(t, p)
+				sendToTwoPartitions(t, p, 27)
+
+				for _, apply := range c.steps {
+					apply(w)
+				}
+				sendToTwoPartitions(t, p, 2)
+				log.Want(c.want...)
+			})
+		})
+	}
+}
+
+func TestUnknownIDShowsALossInAnotherPartition(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		log := logtest.Capture(t)
+		p := w.producer()
+		defer closeProducer(t, p)
+
+		p.SetIdentity(4711, 0) // unknown too, but nothing was acknowledged under it
+		noError(t, writeBySend(t.Context(), p, rec("lost")))
+		log.Want()
+
+		w.replaceStore()
+		noError(t, writeBySend(t.Context(), p, recTo(1, "next")))
+		log.Want("has lost acknowledged records")
+	})
+}
+
+// The reason makes oncelog produce fail. The tombstone proves that the lost request has stored nothing, so its batch
+// can be sent again.
+func TestExpiryAfterARollbackIsAGap(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		h := &hookRecorder{}
+		p := w.producer(producer.WithHook(h.hook))
+		defer closeProducer(t, p)
+		sendToTwoPartitions(t, p, 3)
+
+		w.rollBackTo(2)
+		w.expireInTwoPartitions()
+		w.setFaults(faultsInOrder(fault{loseRequest: true}))
+		wantOffset(t, p.Send(t.Context(), rec("next")), 2, false)
+
+		if got := h.reasons(); !slices.Equal(got, []producer.ResetReason{producer.ResetGap}) {
+			t.Errorf("got resets for %v, want one for a gap", got)
+		}
+	})
+}
