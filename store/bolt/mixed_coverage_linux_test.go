@@ -36,7 +36,11 @@ var mixedExcuses = map[string]string{
 	"Holds.Held":                 "only package reorder has it, which holds batches before they reach an engine",
 	"Holds.HeldNow":              "only package reorder has it, which holds batches before they reach an engine",
 	"Caller.StillMay":            "the server implements it, not an engine",
+	"Unit.SubstituteKeys":        "engines ignore it",
+	"Unit.Fence":                 "the model and the fence tests of storetest cover it, and nothing is stored",
 	"Unit.Caller":                "it can only refuse a unit before that is queued",
+
+	"ProducerBlocks.ProducerBlocks": "the model has no blocks, so package pid checks the list against the issued IDs",
 }
 
 // mixedRequests are the structs in which a field can stand for an operation of its own, such as Append.Close.
