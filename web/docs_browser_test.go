@@ -272,6 +272,7 @@ var finalOperations = []string{
 var webhookOperations = []string{
 	"putSource", "describeSource", "testWebhook", "receiveWebhook", "describeEvent", "updateSource", "deleteSource",
 	"putPush", "describePush", "listDeadLetters", "resendRecord", "dismissDeadLetters", "pausePush", "deletePush",
+	"retryDeadLetters",
 }
 
 // docsAll is set by .ci/run. It is off by default, because Swagger UI is slow for each operation.
@@ -329,6 +330,8 @@ func TestDocsExamplesWork(t *testing.T) {
 			p.mu.Lock()
 			p.expectedFailure = "401 (Unauthorized)"
 			p.mu.Unlock()
+		case "retryDeadLetters":
+			p.send(http.MethodPut, "/topics/orders-billing-retry", "{}", http.Header{})
 		case "describeEvent":
 			p.sendSigned(topic, `{"id":"evt_1"}`)
 		}

@@ -26,6 +26,12 @@ test("commands and flags are code", () => {
     ["Run ", "oncelog push update t c --rate 30/m", ", or ", "oncelog consumers update t c --scheduled", "."]);
 });
 
+test("the command that retries dead letters includes its target", () => {
+  for (const [topic, command] of [["t", "oncelog dead-letters retry t c --to t --all"], ["-t", "oncelog dead-letters retry --to=-t --all -- -t c"]]) {
+    assert.deepEqual(splitAdvice(`Run ${command}.`, { topic, consumer: "c" }), ["Run ", command, "."]);
+  }
+});
+
 test("a command is whole if a name begins with a hyphen", () => {
   assert.equal(commandLine("push resend", "--all", "t", "-c"), "oncelog push resend --all -- t -c");
   for (const [topic, consumer] of [["t", "c"], ["t", "-night"], ["--all", "c"], ["--", "--"]]) {
