@@ -8,7 +8,8 @@ import (
 
 // A record that kills its worker's process also loses the uncommitted work in the other partitions of the same claim.
 // These partitions become free together, so the next worker would claim them together and die again, forever. To
-// prevent that, claims split up abandoned partitions: those whose last lease made no progress and was not handed back.
+// prevent that, claims with [store.Claim.SplitAbandoned] split up abandoned partitions: those whose last lease made no
+// progress and was not handed back.
 //
 // Each engine stores one flag with a lease, "awaits progress". It sets the flag when it grants the lease, and clears it
 // as [Position.IsRenewal] and [IsHandedBack] describe. A free partition that still has the flag is abandoned.
