@@ -1,6 +1,10 @@
 package relay
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+)
 
 const staleConsumerRefusal = "could skip or repeat records"
 
@@ -89,6 +93,25 @@ func TestSeekMayLeaveOutRecordsThatACopyLacks(t *testing.T) {
 	relayAll(source, target, fromConsumer)
 
 	target.wantValues(0, "a", "b")
+}
+
+func TestSeekOfAnotherConsumerDoesNotExcuseMissingRecords(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 1)
+	source.add(0, "a")
+	replacement := newTestServer(t)
+	replacement.backUpOf(source)() // before the last commit, so the time of the restore does not stop the relay
+	source.add(0, "b")
+	relayAll(source, target)
+	_, err := source.client.CommitPosition(t.Context(), topic, "billing", 0, openapi.CommitRequest{NextOffset: 2, Rewind: true})
+	must(t, err)
+
+	r := startRelay(source, replacement, fromConsumer)
+	r.wantFailure(staleConsumerRefusal)
+
+	r.followAdvice(source)
+	relayAll(source, replacement, fromConsumer)
+	replacement.wantValues(0, "a", "b")
 }
 
 func TestSeekOfAQuietPartitionOutlastsARestoreOfTheTarget(t *testing.T) {
