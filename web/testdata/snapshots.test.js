@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stripBlocks } from "../static/status/segments.js";
-import { latestOfEachPartition } from "../static/status/snapshots.js";
+import { latestOfEachPartition, sortedPage } from "../static/status/snapshots.js";
 
 test("each partition is listed once with its latest snapshot, wherever the API's pages end", async () => {
   const partitions = ["B", "a", "a-b", "b"].flatMap((topic) => [0, 2, 10].map((partition) => ({ topic, partition })));
@@ -23,6 +23,20 @@ test("each partition is listed once with its latest snapshot, wherever the API's
       assert.equal(pages.length, Math.ceil(partitions.length / limit));
     }
   }
+});
+
+test("the pages reach each partition of a store that is too large to sort at once", async () => {
+  const names = Array.from({ length: 4321 }, (_, i) => `t${i}`).sort();
+  const read = async () => ({ items: names.map((topic) => ({ topic, partition: 0 })), nextPageToken: null });
+
+  const listed = [];
+  for (let cursor = { start: { pageToken: "" }, skip: 0 }; cursor !== null;) {
+    const { items, next } = await sortedPage(read, cursor);
+    listed.push(...items.map((s) => s.topic));
+    cursor = next;
+  }
+  assert.deepEqual(listed.slice(0, 3), ["t0", "t1", "t2"]);
+  assert.deepEqual(listed.toSorted(), names);
 });
 
 const segments = (n) => Array.from({ length: n }, (_, i) => ({ baseOffset: 100 + 10 * i, nextOffset: 110 + 10 * i, bytes: 7 }));

@@ -281,6 +281,11 @@ func TestPageTryIt(t *testing.T) {
 		}
 	}
 
+	// A record that both instances store would look like a duplicate.
+	if got := strings.Count(p.text(".answers"), "order 17 was paid"); got != 1 {
+		t.Errorf("the example of fencing sends the first record %d times, want once", got)
+	}
+
 	if list, err := g.client.Topics(t.Context(), producer.Page{Limit: 10}); err != nil || len(list.Items) != 0 {
 		t.Errorf("Topics = %+v, %v; want none left", list, err)
 	}

@@ -6,6 +6,7 @@
 import { get, query } from "./api.js";
 import { h } from "./dom.js";
 import { pager } from "./pager.js";
+import { savedField } from "./view-state.js";
 
 const topicsPerPage = 50;
 
@@ -19,14 +20,14 @@ const topicsPerPage = 50;
  * }}
  */
 export function consumerTopics(refresh) {
-  const pages = pager({ pageToken: "", skip: 0 }, refresh);
+  const pages = pager({ pageToken: "", skip: 0 }, refresh, "topics");
   let typing = 0;
   const oninput = () => {
     pages.reset();
     clearTimeout(typing);
     typing = window.setTimeout(refresh, 200);
   };
-  const input = h("input", { id: "filter-topic", type: "search", autocomplete: "off", spellcheck: "false", oninput });
+  const input = savedField("topic filter", h("input", { id: "filter-topic", type: "search", autocomplete: "off", spellcheck: "false", oninput }));
   const filter = h("div", { class: "filters", role: "search", hidden: true }, h("label", null, "Filter all topics", input));
 
   return {
@@ -38,7 +39,7 @@ export function consumerTopics(refresh) {
 
       const isPaged = next !== null || pages.index() > 0;
       pages.show(next);
-      filter.hidden &&= !isPaged;
+      filter.hidden &&= !isPaged && search === "";
       return { topics, id: `${pages.index()} ${search}`, isPaged, isFiltered: search !== "" };
     },
   };

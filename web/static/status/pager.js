@@ -2,6 +2,7 @@
 
 import { h, setText } from "./dom.js";
 import { count } from "./format.js";
+import { savedState, saveState } from "./view-state.js";
 
 /**
  * Returns the buttons, which are hidden while there is only one page. A view loads the page that begins at cursor(),
@@ -9,10 +10,12 @@ import { count } from "./format.js";
  * @template Cursor
  * @param {Cursor} first the cursor of the first page
  * @param {() => void} refresh loads the view again
+ * @param {string} [name] of the list, if Back should return to the same page of it
  * @returns {{element: HTMLElement, cursor: () => Cursor, index: () => number, reset: () => void, show: (next: Cursor | null) => void}}
  */
-export function pager(first, refresh) {
-  const visited = [first]; // The API can only page forward, so going back needs the cursors of the earlier pages.
+export function pager(first, refresh, name) {
+  // The API can only page forward, so going back needs the cursors of the earlier pages.
+  let visited = name === undefined ? [first] : savedState(`${name} pages`, [first]);
   /** @type {Cursor | null} */
   let next = null;
   const number = h("span", { class: "muted small", role: "status" });
@@ -20,9 +23,16 @@ export function pager(first, refresh) {
   const forward = h("button", { type: "button", class: "small-button", onclick: () => next !== null && go([...visited, next]) }, "Next page");
   const element = h("div", { class: "links pager", hidden: true }, back, number, forward);
 
-  function go(/** @type {Cursor[]} */ cursors) {
-    visited.splice(0, visited.length, ...cursors);
+  function setVisited(/** @type {Cursor[]} */ cursors) {
+    visited = cursors;
     next = null;
+    if (name !== undefined) {
+      saveState(`${name} pages`, cursors);
+    }
+  }
+
+  function go(/** @type {Cursor[]} */ cursors) {
+    setVisited(cursors);
     refresh();
   }
 
@@ -30,10 +40,7 @@ export function pager(first, refresh) {
     element,
     cursor: () => visited[visited.length - 1],
     index: () => visited.length - 1,
-    reset() {
-      visited.length = 1;
-      next = null;
-    },
+    reset: () => setVisited([first]),
     show(following) {
       next = following;
       element.hidden = visited.length === 1 && next === null;

@@ -79,7 +79,7 @@ export function recordPanel(topic, partition, refresh) {
     clearTimeout(typing);
     const text = box.value.trim();
     // Assigning to location.hash would build the whole view again, and take the focus from the box.
-    history.replaceState(null, "", location.hash.split("?")[0] + (text === "" ? "" : `?q=${encodeURIComponent(text)}`));
+    history.replaceState(history.state, "", location.hash.split("?")[0] + (text === "" ? "" : `?q=${encodeURIComponent(text)}`));
     const selection = showRecords();
     named.find(whole && selection !== null && isTextOnly(selection) ? selection.contains : undefined);
   }

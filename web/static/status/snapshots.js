@@ -5,16 +5,22 @@
 /** @typedef {components["schemas"]["SnapshotProducer"] & {name?: string}} SavedProducer */
 /** @typedef {{topic: string, partition: number}} Partition */
 /** @typedef {{pageToken: string, from?: Partition}} Cursor a page of the API, and the first partition to show from it */
+/** @typedef {{start: Cursor, skip: number}} SortedCursor the start of some partitions that are sorted together, and how many of them to skip */
 
 import { action } from "./actions.js";
 import { call, get, ifSupported, path, query } from "./api.js";
 import { facts, h, keyed, replace } from "./dom.js";
 import { ago, bytes, count, dateTime, moment } from "./format.js";
 import { pager } from "./pager.js";
+import { partitionName } from "./partition-lines.js";
 import { sequenceBlocks } from "./producers.js";
-import { link, panel, table, view } from "./view.js";
+import { compareNames, link, panel, searchBox, table, view } from "./view.js";
 
 const rowsPerPage = 50;
+
+// The API sorts names by their bytes, so the page must load partitions to sort them as Topics does. In a larger store
+// it sorts this many at a time.
+const maxSortedPartitions = 2000;
 
 /** What the page says if the API does not support snapshots. */
 export const gatewayHasNone = "This server is a gateway to a Kafka cluster, so it has no snapshots. The brokers keep the state of producers themselves.";
@@ -48,8 +54,14 @@ export function snapshotTable(label, key, empty) {
  * @returns {ReturnType<typeof view>}
  */
 export function snapshots(topic) {
-  const list = snapshotTable((s) => `${s.topic}/${s.partition} at offset ${count(s.offset)}`, (s) => `${s.topic} ${s.partition}`, "There are no snapshots yet.");
-  const pages = pager(/** @type {Cursor} */ ({ pageToken: "" }), () => v.refresh?.());
+  const list = snapshotTable((s) => `${s.topic}/${s.partition} at offset ${count(s.offset)}`, (s) => `${s.topic} ${s.partition}`, "");
+  const pages = pager(/** @type {SortedCursor} */ ({ start: { pageToken: "" }, skip: 0 }), () => v.refresh?.(), "snapshots");
+  let typing = 0;
+  const search = searchBox("snapshots", () => {
+    pages.reset();
+    clearTimeout(typing);
+    typing = window.setTimeout(() => v.refresh?.(), 200);
+  });
   const report = h("div", { class: "part" });
   const take = action("Take snapshots", report, async () => {
     await call("POST", "/snapshots", { topic });
@@ -60,22 +72,58 @@ export function snapshots(topic) {
     h("div", { class: "links panel-head" }, h("h2", null, "The latest of each partition"), take),
     h("p", { class: "muted prose" }, "A snapshot saves the epoch, the next sequence and the last five batches of each producer in a partition. " +
       "After a restart, the server loads it and replays only the appends that came later. Snapshots are taken automatically, for example when a new segment begins."),
-    report, list.element, pages.element);
+    report, search, list.element, pages.element);
   const unsupported = h("p", { class: "note", hidden: true }, gatewayHasNone);
   const v = view({
     title: topic === undefined ? "Snapshots" : `Snapshots of "${topic}"`, above: topic === undefined ? [] : [link("Snapshots", "snapshots")], seconds: 5,
     async load(/** @type {AbortSignal} */ signal) {
-      const read = (/** @type {string} */ pageToken) => get(`/snapshots${query({ topic, limit: 500, pageToken })}`, signal);
-      const page = await ifSupported(latestOfEachPartition(read, pages.cursor(), rowsPerPage));
+      const text = search.value.trim().toLowerCase();
+      const read = (/** @type {string} */ pageToken) => readMatching(topic, text, pageToken, signal);
+      const page = await ifSupported(sortedPage(read, pages.cursor()));
       latest.hidden = page === null;
       unsupported.hidden = page !== null;
       if (page !== null) {
-        list.showPage(page.items, pages.index());
+        search.hidden &&= page.items.length === 0 && text === "";
+        list.sayIfEmpty(text === "" ? "There are no snapshots yet." : "Nothing matches.");
+        list.showPage(page.items, `${pages.index()} ${text}`);
         pages.show(page.next);
       }
     },
   }, unsupported, latest);
-  return v;
+  return { ...v, close: () => { v.close?.(); clearTimeout(typing); } };
+}
+
+/**
+ * Returns a page of the API with the snapshots whose partition's name, such as "orders/7", contains a text.
+ * @param {string | undefined} topic
+ * @param {string} text in lower case
+ * @param {string} pageToken
+ * @param {AbortSignal} signal
+ * @returns {Promise<components["schemas"]["SnapshotList"]>}
+ */
+async function readMatching(topic, text, pageToken, signal) {
+  // The server searches only the names of topics. Within one topic, the text may be a partition's number.
+  const search = topic === undefined ? text.split("/")[0] : "";
+  /** @type {components["schemas"]["SnapshotList"]} */
+  const page = await get(`/snapshots${query({ topic, search, limit: 1000, pageToken })}`, signal);
+  return { ...page, items: page.items.filter((s) => partitionName(s).toLowerCase().includes(text)) };
+}
+
+/**
+ * Returns the rows of one page of the list.
+ * @param {(pageToken: string) => Promise<components["schemas"]["SnapshotList"]>} read
+ * @param {SortedCursor} cursor
+ * @returns {Promise<{items: Snapshot[], next: SortedCursor | null}>}
+ */
+export async function sortedPage(read, { start, skip }) {
+  const { items, next } = await latestOfEachPartition(read, start, maxSortedPartitions);
+  items.sort((a, b) => compareNames(a.topic, b.topic)); // the sort is stable, so partitions stay in order
+
+  const end = skip + rowsPerPage;
+  if (end < items.length) {
+    return { items: items.slice(skip, end), next: { start, skip: end } };
+  }
+  return { items: items.slice(skip), next: next === null ? null : { start: next, skip: 0 } };
 }
 
 /**

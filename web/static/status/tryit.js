@@ -38,8 +38,11 @@ const withProducers = [
     steps: (some) => [batch("The batch", 0, 0, some), batch("Different records with the same sequence", 0, 0, some.map((r) => `${r} (changed)`))],
   },
   {
-    id: "fence", name: "Fence an old instance", about: "A new instance takes over with a higher epoch. The server refuses any further batches from the old instance.",
-    steps: (some) => [batch("The old instance", 0, 0, some), batch("The new instance", 1, 0, some), batch("The old instance again", 0, some.length, some)],
+    id: "fence", name: "Fence an old instance", about: "A new instance takes over with a higher epoch, and sends other records. The server refuses any further batches from the old instance.",
+    steps: (some) => [
+      batch("The old instance", 0, 0, some), batch("The new instance", 1, 0, ["a record of the new instance"]),
+      batch("The old instance again", 0, some.length, ["a late record of the old instance"]),
+    ],
   },
 ];
 

@@ -3,6 +3,7 @@
 import { Problem, root, useToken } from "./api.js";
 import { h, inUse, keyed, replace, setAttribute, setText } from "./dom.js";
 import { count } from "./format.js";
+import { savedField, savedState, saveState } from "./view-state.js";
 
 /**
  * Returns a view: {title, element, refresh(), retitle(text), close()}. It calls load(signal) now, every few
@@ -132,10 +133,19 @@ export function rates() {
   };
 }
 
+/** Compares names as people do: "t2" comes before "t10", and "a" before "B". */
+export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
+
+/** Returns the search box of a list. It is hidden at first, because a short list needs none. */
+export function searchBox(name, oninput) {
+  return savedField(`${name} search`,
+    h("input", { type: "search", class: "list-search", placeholder: "Search", "aria-label": `Search ${name}`, autocomplete: "off", spellcheck: "false", oninput, hidden: true }));
+}
+
 const pageSize = 100; // rows
 
 /**
- * Returns a table: {element, order, show(rows, more, searched), showPage(rows, index), sayIfEmpty(text)}.
+ * Returns a table: {element, order, searchText(), show(rows, more, searched), showPage(rows, index), sayIfEmpty(text)}.
  *
  * Each column has an id and a name, and either text(row) or node(row), which is called once per
  * row. Numeric columns have by(row) for sorting. to(row) makes the text a link to a view. wide
@@ -144,26 +154,28 @@ const pageSize = 100; // rows
  * which failed(row) is true stand out.
  *
  * key(row) identifies a row. With ask the server sorts: ask() is called when the order changes, and
- * more tells that there are further rows. With search the server searches: search(text) is called
+ * more tells that there are further rows. With search the server searches: search() is called
  * when the text changes. showPage is for a view that pages through a list itself.
  *
- * While the pointer or the focus is in the table, its texts change but its rows do not move.
+ * While the pointer or the focus is in the table, its texts change but its rows do not move. Back restores
+ * the search, the order and the number of rows.
  */
 export function table({ name, columns, key, empty, sort, ask, search, cards = false, failed = /** @type {(row: any) => boolean} */ (() => false) }) {
   let all = [];
   let last = []; // the visible rows
-  let limit = pageSize;
+  let limit = savedState(`${name} rows`, pageSize);
   let more = false; // the server has further rows
   let page = 0;
   let loaded = ""; // the text that the rows were searched for
-  const order = { id: sort ?? columns[0].id, descending: sort !== undefined };
+  const savedOrder = savedState(`${name} order`, {});
+  const order = columns.some((c) => c.id === savedOrder.id) ? { ...savedOrder } : { id: sort ?? columns[0].id, descending: sort !== undefined };
   const heads = columns.map((c, i) => h("th", { scope: "col", class: classOf(c, i) },
     c.fixed ? c.name : h("button", { type: "button", class: "sort", onclick: () => sortBy(c) }, c.name)));
   const body = h("tbody");
   const grid = h("table", { "aria-label": name, class: cards && "cards", hidden: true }, h("thead", null, h("tr", null, heads)), body);
-  const words = h("input", { type: "search", placeholder: "Search", "aria-label": `Search ${name}`, autocomplete: "off", spellcheck: "false", oninput: typed, hidden: true });
+  const words = searchBox(name, typed);
   const note = h("p", { class: "muted small" });
-  const next = h("button", { type: "button", hidden: true, onclick: () => { limit += pageSize; render(true); } }, "Show more");
+  const next = h("button", { type: "button", hidden: true, onclick: showMore }, "Show more");
   const element = h("div", { class: "table-scroll" }, !ask && words, grid, note, next);
   const rows = keyed(body, (row) => {
     const cells = columns.map((c, i) => {
@@ -189,8 +201,14 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
     };
   });
 
+  function showMore() {
+    limit += pageSize;
+    saveState(`${name} rows`, limit);
+    render(true);
+  }
+
   function typed() {
-    search?.(words.value.trim());
+    search?.();
     render(true);
   }
 
@@ -202,6 +220,7 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
     // Names start with A, numbers with the largest.
     order.descending = order.id === c.id ? !order.descending : c.by !== undefined;
     order.id = c.id;
+    saveState(`${name} order`, order);
     ask ? ask() : render(true);
   }
 
@@ -213,7 +232,7 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
     const sign = order.descending ? -1 : 1;
     const searched = words.value.trim().toLowerCase();
     return all.filter((row) => columns.some((c, i) => (i === 0 || !c.by) && c.text?.(row).toLowerCase().includes(searched)))
-      .sort((a, b) => sign * (by ? by(a) - by(b) : text(a).localeCompare(text(b), "en", { numeric: true })));
+      .sort((a, b) => sign * (by ? by(a) - by(b) : compareNames(text(a), text(b))));
   }
 
   function render(moved) {
@@ -249,6 +268,7 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
 
   return {
     element, order,
+    searchText: () => words.value.trim(),
     sayIfEmpty(text) {
       empty = text;
     },

@@ -1,0 +1,34 @@
+package endtoend
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+func TestPageShowsProducerBlocks(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.newManualProducer("orders", 0).mustSend(0, 0, paidOrderJSON)
+	g.restart(false)
+
+	const nextID = `[data-fact="Your next id"]`
+	p := openPage(t, g)
+	p.visit("#/producers", "Producers – oncelog")
+	p.waitForText(nextID, "after a random jump")
+	p.waitForText(".id-blocks", "0–999Reserved for unnamed producers. It issues no more ids.")
+	p.waitForMainText("After a restart")
+
+	pid := g.newManualProducer("orders", 0).pid
+	p.waitForText(nextID, fmt.Sprint(pid+1))
+	p.waitForText(".id-blocks", fmt.Sprintf("1000–%dSkipped.", pid-1))
+	p.checkAppearance("producer-blocks")
+
+	for range 40 {
+		g.newManualProducer("orders", 0).mustSend(0, 0, paidOrderJSON)
+	}
+	p.waitUntil(`document.querySelectorAll("tbody tr").length === 41`)
+	p.clickButton("main", "Go to the blocks of ids")
+	p.waitUntil(`document.querySelector(".id-blocks").getBoundingClientRect().top < innerHeight`)
+}
