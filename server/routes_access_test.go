@@ -40,6 +40,7 @@ var routeAccess = map[string]string{
 
 	"POST /producers":              "produce some",
 	"GET /producers":               "consume all",
+	"GET /producer-blocks":         "produce,consume some",
 	"GET /producers/{producer}":    "consume all", // for another principal's id
 	"PUT /producers/{producer}":    "produce some",
 	"DELETE /producers/{producer}": "produce some",
@@ -96,6 +97,7 @@ var routeAccess = map[string]string{
 	"POST /topics/{topic}/consumers/{consumer}/push/resend":          "admin topic",
 	"GET /topics/{topic}/consumers/{consumer}/dead-letters":          "admin topic",
 	"POST /topics/{topic}/consumers/{consumer}/dead-letters/dismiss": "admin topic",
+	"POST /topics/{topic}/consumers/{consumer}/dead-letters/retry":   "admin topic",
 	"GET /topics/{topic}/story":                                      "consume topic",
 
 	"POST /tidy":      "admin all",

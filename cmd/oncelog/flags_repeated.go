@@ -22,6 +22,7 @@ var (
 		"topic trim",
 		"consumers seek",
 		"dead-letters dismiss",
+		"dead-letters retry",
 		"push resend",
 	}
 	// harmlessFlags do not select records, partitions or offsets, so repeating them causes only a warning, even

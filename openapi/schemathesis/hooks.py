@@ -111,9 +111,10 @@ def before_call(context, case, kwargs):
     if operation == "tellStory":  # one way to name the record
         key = next((name for name in ("eventId", "idempotencyKey") if query.get(name)), None)
         case.query = {key: query[key]} if key else {name: query.get(name, 0) for name in ("partition", "offset")}
-    if operation == "dismissDeadLetters":  # one letter, or all
+    if operation in ("dismissDeadLetters", "retryDeadLetters"):  # one letter, or all
         one = {name: case.body.get(name, 0) for name in ("partition", "offset")}
-        case.body = {"all": True} if case.body.get("all") else one
+        target = {"to": case.body["to"]} if operation == "retryDeadLetters" else {}
+        case.body = target | ({"all": True} if case.body.get("all") else one)
     if operation in ("events", "listSnapshots"):
         together(query, "topic", "partition")
     if operation == "events" and "topic" in query:

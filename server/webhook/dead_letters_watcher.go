@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -181,8 +182,8 @@ func deadLetterFinding(c *letters.Summary, isPush bool) *openapi.Finding {
 		since = time.UnixMilli(c.OldestMs)
 		f.Sentence = fmt.Sprintf("The consumer %q of topic %q has %s.",
 			consumer, topic, pluralize(int64(c.Unresolved), "open dead letter", "open dead letters"))
-		then := fmt.Sprintf("and retry the letters with the lines that the status page shows for this consumer. "+
-			"Do not simply run the handler on topic %q, which may have the letters of other consumers too", dead)
+		then := "and run " + retryCommand(topic, consumer) + " if the topic has no other consumer. " +
+			"Otherwise, " + retryTopicAdvice
 		if isPush {
 			then = "and run " + status.Command("push resend", "--all", topic, consumer)
 		}
@@ -208,4 +209,13 @@ func deadLetterFinding(c *letters.Summary, isPush bool) *openapi.Finding {
 	}
 	f.Since = codec.FormatTime(since)
 	return &f
+}
+
+// retryCommand returns the command line that retries all of a worker's dead letters in their original topic.
+func retryCommand(topic, consumer string) string {
+	to := "--to " + topic
+	if strings.HasPrefix(topic, "-") { // as a separate word, the name would be parsed as a flag
+		to = "--to=" + topic
+	}
+	return status.Command("dead-letters retry", to+" --all", topic, consumer)
 }

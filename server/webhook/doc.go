@@ -18,7 +18,7 @@
 //
 //   - source_intake.go verifies an inbound webhook and turns it into records.
 //   - pushes.go configures pushes, and push_workers.go runs them.
-//   - dead_letters.go and resend.go list, dismiss and resend dead letters.
+//   - dead_letters.go and resend.go list, dismiss and resend dead letters, and retry.go retries those of workers.
 //   - story.go builds the delivery trace of a record.
 //   - findings.go, incidents.go and package internal/outages produce the alerts of the status page.
 //
