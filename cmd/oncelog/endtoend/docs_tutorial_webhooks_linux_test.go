@@ -66,7 +66,8 @@ func TestWebhookTutorial(t *testing.T) {
 		t.Errorf("the second customer has waited for the failing one:\n%s", got)
 	}
 
-	for _, m := range shellBlock.FindAllStringSubmatch(pages["dead-letters"], -1) {
+	aboutPushes, _, _ := strings.Cut(pages["dead-letters"], workersLettersHeading)
+	for _, m := range shellBlock.FindAllStringSubmatch(aboutPushes, -1) {
 		printed = r.run(m[1])
 	}
 	if !strings.Contains(printed, "resent") {

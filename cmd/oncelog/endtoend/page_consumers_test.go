@@ -90,46 +90,36 @@ func TestPageLinksAStuckConsumerToItsRecord(t *testing.T) {
 
 func TestPageShowsHowToRetryAWorkersLetters(t *testing.T) {
 	g := newPageServer(t)
-	g.createTopic("refunds", 1, openapi.TopicConfig{})
-	g.createTopic("failed", 1, openapi.TopicConfig{})
-	g.appendRecords("refunds", 0, textRecord("a refund"))
-	// The consumer has a name that also occurs in the page's example code.
-	claimed, err := g.client.Claim(t.Context(), "refunds", "orders", openapi.ClaimRequest{Member: "worker"})
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	giveUp := fmt.Sprintf(`{
-		"appends": [{"topic": "failed", "partition": 0, "records": [{"valueText": "a refund", "headers": [
-			{"name": "oncelog-origin", "value": "refunds/0/0"}, {"name": "oncelog-error", "value": "KeyError"}]}]}],
-		"commits": [{"topic": "refunds", "consumer": "orders", "partition": 0, "nextOffset": 1, "generation": %d}]}`,
-		claimed[0].Generation)
-
-	r, err := http.NewRequest(http.MethodPost, g.url+"/transactions", strings.NewReader(giveUp))
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Header = http.Header{"Content-Type": {"application/json"}, "Idempotency-Key": {"letter"}}
-	response, err := http.DefaultClient.Do(r)
-	if err != nil || response.StatusCode/100 != 2 {
-		t.Fatalf("POST /transactions = %+v, %v; want a 2xx status", response, err)
-	}
-	response.Body.Close()
-
+	failOrders(t, g, "orders", 1)
+	failOrders(t, g, "-orders", 1)
 	p := openPage(t, g)
-	p.visit("#/consumers/refunds/orders", "orders – oncelog")
-	p.waitUntil(`document.querySelector('[data-language="Python"]')`)
-	p.click(`[data-language="Python"] summary`)
 
-	for _, words := range []string{
-		`read_topic("failed")`, `== "orders" and`, `list_dead_letters("refunds", "orders")`, `f"refunds/{`, "handle(letter)",
+	// The findings on the overview offer the whole command for copying.
+	for _, command := range []string{
+		"oncelog dead-letters retry orders billing --to orders --all --url " + g.url,
+		"oncelog dead-letters retry --to=-orders --all --url " + g.url + " -- -orders billing",
 	} {
-		p.waitForText(`[data-language="Python"] pre`, words)
+		p.waitUntil(fmt.Sprintf(
+			`[...document.querySelectorAll(".inline-command:has(button) code")].some(c => c.textContent === %q)`, command))
 	}
-	p.waitForText(`[data-language="TypeScript"] pre`, "`refunds/${item.partition}/")
-	p.click(`[data-language="Go"] summary`)
-	for _, words := range []string{`ReadTopic("failed"`, `"refunds/%d/%d"`, "handle(ctx", `= "refunds-orders-retry", nil`} {
-		p.waitForText(`[data-language="Go"]`, words)
+
+	for i, selector := range []string{"#letters-retry > .command pre", "#letters-retry details pre"} {
+		for _, topic := range []string{fmt.Sprint("refunds", i), fmt.Sprint("-refunds", i)} {
+			failOrders(t, g, topic, 1)
+			p.visit("#/consumers/"+topic+"/billing", "billing – oncelog")
+			p.waitForText("#letters-retry", topic+" billing")
+			p.click("#letters-retry summary")
+			p.waitForText(selector, "oncelog dead-letters retry")
+
+			for line := range strings.Lines(p.text(selector)) {
+				g.startCommand(strings.Fields(line)[1:]...).wait(0)
+			}
+			awaitLettersOfBilling(t, g, topic, 0)
+		}
 	}
+
+	p.visit("#/consumers/orders/billing", "billing – oncelog")
+	p.waitForText("#letters-retry", "oncelog dead-letters retry orders billing --to orders --all --url "+g.url)
+	p.click("#letters-retry summary")
 	p.checkAppearance("retry")
 }

@@ -11,7 +11,7 @@ import { h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { ago, count, counted, dateTime, position } from "./format.js";
 import { labeller } from "./labels.js";
 import { inQueues, resend, resendNote } from "./resend.js";
-import { retryLines } from "./retry.js";
+import { retrySteps } from "./retry.js";
 import { setting } from "./settings.js";
 import { address, link } from "./view.js";
 
@@ -52,14 +52,11 @@ export function letters(topic, consumer, refresh) {
 
   // Says where the letters are, and how to retry them.
   function explain(/** @type {string} */ deadLetterTopic) {
-    const advice = pushed ? ["A resent record keeps its original id."] : [
-      "That topic may also hold other consumers' dead letters, so do not simply run the worker on it. Fix the handler and run the code below, " +
-      "which retries and dismisses only this consumer's open dead letters. It skips those whose value was omitted, or whose record is not at its original offset. In the code, ",
-      h("code", null, "handle"), " is your handler, and ", h("code", null, "log"), " is a client with the admin scope. In Go, ",
-      h("code", null, "p"), " is a producer with that scope, and ", h("code", null, "check"), " exits on an error.",
-    ];
+    const advice = pushed
+      ? "A resent record keeps its original id."
+      : "Fix the handler, and run this command. It appends each record to its topic again, where the worker handles it.";
     replace(about, "These records could not be processed, and were copied to ", link(h("code", null, deadLetterTopic), "topics", deadLetterTopic), ". ", advice);
-    replace(retry, !pushed && retryLines(topic, consumer, deadLetterTopic));
+    replace(retry, !pushed && retrySteps(topic, consumer));
   }
 
   function close() {

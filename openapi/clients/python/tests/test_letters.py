@@ -1,8 +1,6 @@
 """Dead letters, the story of a record, and erasing."""
 
-import re
 import time
-from pathlib import Path
 from unittest import mock
 
 from test_worker import Case
@@ -94,47 +92,6 @@ class EraseTest(Case):
         self.log.close_topic(topic)
         self.log.work(topic, "c", lambda record: seen.append(record.value), max_records=2, stop=self.stop)
         self.assertEqual((seen, self.positions(topic)), ([1, 4, 6, 7], [(10, None)]))
-
-
-class RetryTest(Case):
-    """The README's program for retrying dead letters."""
-
-    def retry(self):
-        """Runs the program, and returns the values that its handler got."""
-        readme, billed = (Path(__file__).parents[1] / "README.md").read_text(), []
-        code = re.search(r"## Retry dead letters.*?```python\n(.*?)```", readme, re.S)[1]
-        names = {"print": lambda _, value: billed.append(value)}
-        exec(code.replace("http://127.0.0.1:8080", self.server.url), names)
-        names["log"].close()
-        return billed
-
-    def give_up(self, topic, consumer, failing):
-        def handle(record):
-            if record.value in failing:
-                raise RuntimeError("no")
-
-        self.log.work(topic, consumer, handle, dead_letter_topic="orders-failed", max_attempts=1, stop=self.stop)
-
-    def test_only_open_and_whole_letters_of_the_consumer(self):
-        large = "x" * 490
-        self.log.create_topic("orders-failed", max_batch_bytes=500)
-        for topic, values in (("orders", ["own", "foreign", large, "dismissed", "both"]), ("refunds", ["refund"])):
-            self.log.create_topic(topic)
-            for value in values:
-                self.log.send(topic, value)
-            self.log.close_topic(topic)
-        self.give_up("orders", "billing", ["own", large, "dismissed", "both"])
-        self.give_up("orders", "shipping", ["foreign", "both"])
-        self.give_up("refunds", "billing", ["refund"])
-        self.log.dismiss_dead_letter("orders", "billing", 0, 3)
-        # As after `oncelog copy`: the record at this letter's origin is another one.
-        headers = {"oncelog-origin": "orders/0/1", "oncelog-consumer": "billing", "oncelog-error": "no"}
-        self.log.send("orders-failed", "moved", headers=headers).result()
-
-        self.assertEqual([self.retry(), self.retry()], [["own", "both"], []])
-        consumers = (("orders", "billing"), ("orders", "shipping"), ("refunds", "billing"))
-        still_open = [[item["offset"] for item in self.log.list_dead_letters(*of)["items"]] for of in consumers]
-        self.assertEqual(still_open, [[1, 2], [1, 4], [0]])
 
 
 class WarningTest(Case):

@@ -1,10 +1,8 @@
 // Dead letters, the story of a record, and erasing.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client, type StoredRecord } from "oncelog";
+import { Client } from "oncelog";
 import { all, harness, ownServer, stoppable, upTo } from "./harness.js";
 
 const { server, client, request, topic } = harness("--push-allow", "127.0.0.1/32");
@@ -104,29 +102,4 @@ test("a worker warns at its start if it cannot write dead letters", async (t) =>
   assert.deepEqual(await all(admin.read("dead")), []);
   await admin.closeTopic("dead");
   assert.match(await warnings(writer, "c"), /the topic is closed/);
-});
-
-test("the README's program retries only the open and whole letters of its consumer", async () => {
-  const [log, large, deadLetterTopic] = [client(), "x".repeat(490), await topic("orders-failed", [], { maxBatchBytes: 500 })];
-  await log.closeTopic(await topic("orders", ["own", "foreign", large, "dismissed", "both"]));
-  await log.closeTopic(await topic("refunds", ["refund"]));
-  const consumers: [string, string, unknown[]][] = [
-    ["orders", "billing", ["own", large, "dismissed", "both"]],
-    ["orders", "shipping", ["foreign", "both"]],
-    ["refunds", "billing", ["refund"]],
-  ];
-  for (const [name, consumer, failing] of consumers) {
-    const handle = ({ value }: StoredRecord) => assert.ok(!failing.includes(value), "no");
-    await log.work(name, consumer, handle, { ...stoppable(), deadLetterTopic, maxAttempts: 1 });
-  }
-  await log.dismissDeadLetter("orders", "billing", { partition: 0, offset: 3 });
-  // As after `oncelog copy`: the record at this letter's origin is another one.
-  await log.send(deadLetterTopic, "moved", { headers: { "oncelog-origin": "orders/0/1", "oncelog-consumer": "billing", "oncelog-error": "no" } });
-
-  const [, code = ""] = /## Retry dead letters.*?```ts\n(.*?)```/s.exec(readFileSync("README.md", "utf8")) ?? [];
-  const input = code.replace("http://127.0.0.1:8080", server.url);
-  const retry = () => execFileSync(process.execPath, ["--input-type=module"], { input, encoding: "utf8" });
-  assert.deepEqual([retry(), retry()], ["billing own\nbilling both\n", ""]);
-  const lists = await Promise.all(consumers.map(([name, consumer]) => log.listDeadLetters(name, consumer)));
-  assert.deepEqual(lists.map(({ items }) => items.map(({ offset }) => offset)), [[1, 2], [1, 4], [0]]);
 });
