@@ -23,6 +23,8 @@ export class Identities {
     name;
     /** A lane or a topic has gone, so the places from the claim may be out of date. */
     placesAreStale = false;
+    /** The id and epoch that the claim of the name has returned; undefined until then. */
+    namedId;
     #server;
     #claim;
     #copies = 0;
@@ -93,7 +95,10 @@ export class Identities {
             const request = { member: "pid", deadline: this.#server.deadline(), prefer: "random-id" };
             this.#claim =
                 this.name === undefined ? this.#server.call("POST", "/producers", request) : this.#server.call("PUT", path("producers", this.name), request);
-            this.#claim.catch(() => {
+            this.#claim.then(({ pid, epoch }) => {
+                if (this.name !== undefined)
+                    this.namedId = { pid, epoch };
+            }, () => {
                 this.#claim = undefined;
             });
         }

@@ -52,7 +52,7 @@ export class ClaimPolicy {
     #workers;
     #minClaimBytes;
     #pageDurations = [];
-    #cachedPageMs;
+    #cachedMeans;
     #writeTimes;
     /** When each partition was last claimed, oldest first. */
     #claimedAt = new Map();
@@ -62,6 +62,9 @@ export class ClaimPolicy {
     #promptChars = 0;
     /** The topic has at least this many partitions. */
     #partitionsSeen = 0;
+    /** These two are means over the last claim that brought records, and at least 1. */
+    #recordsPerPartition = 1;
+    #charsPerRecord = 1;
     #hadSlowCall = false;
     #keepsNoneUntil = -Infinity;
     /** When the worker counts as idle, unless a claim brings partitions before then. */
@@ -75,8 +78,23 @@ export class ClaimPolicy {
         this.#workers = workers;
         this.maxKept = maxKeptByProgram / workers;
     }
+    /**
+     * Returns how many partitions the next claim asks for, and how many records in all of them together.
+     *
+     * If a claim that is sized by the handler's speed would leave calls free, the worker asks for one partition and one record for
+     * each free call. The limit on records leaves the rest of a burst to other workers.
+     */
+    planClaim(now, freePlaces, maxRecords) {
+        const partitions = this.partitionsForHandlerSpeed(now, freePlaces);
+        // If the records do not fit into the response, the server needs a second write to take partitions back.
+        const callsToFill = Math.min(freePlaces, maxRecords, maxPartitionsPerClaim, Math.floor(this.maxBytes(now) / this.#charsPerRecord));
+        const leavesCallsFree = partitions * this.#recordsPerPartition < callsToFill;
+        if (leavesCallsFree && this.#partitionsSeen > 1)
+            return { maxPartitions: callsToFill, limit: callsToFill };
+        return { maxPartitions: Math.min(partitions, maxRecords), limit: maxRecords };
+    }
     /** Returns as many partitions as the handler gets through in about the time that another claim would take. */
-    partitionsToClaim(now, freePlaces) {
+    partitionsForHandlerSpeed(now, freePlaces) {
         const pageMs = this.#pageMs();
         const mayClaimSeveral = pageMs < fastPageMs || this.#partitionsSeen > fewPartitions;
         if (!mayClaimSeveral || this.#hadSlowCall || freePlaces === 0)
@@ -103,6 +121,13 @@ export class ClaimPolicy {
     /** A late or failed claim resets `maxBytes`, because on a slow network a large response could outlast its leases. */
     noteResponse(chars, wasPrompt) {
         this.#promptChars = wasPrompt ? Math.max(this.#promptChars, chars) : 0;
+    }
+    /** Notes how much a claim has brought, as an estimate for the next one. */
+    noteContents(partitions, records, chars) {
+        if (records === 0)
+            return;
+        this.#recordsPerPartition = Math.max(records / partitions, 1);
+        this.#charsPerRecord = Math.max(Math.floor(chars / records), 1);
     }
     noteClaimSent() {
         this.#hadSlowCall = false;
@@ -144,7 +169,7 @@ export class ClaimPolicy {
     noteHandlerTime(ms) {
         if (this.#pageDurations.push(Math.min(ms, maxPageMs)) > rememberedPages)
             this.#pageDurations.shift();
-        this.#cachedPageMs = undefined;
+        this.#cachedMeans = undefined;
         if (ms >= busyMs)
             this.#hadSlowCall = true;
     }
@@ -163,10 +188,15 @@ export class ClaimPolicy {
             return isIdle ? 1 : 2 * this.#claimedSinceIdle;
         return isIdle && this.#workers > 1 ? Math.floor(this.#partitionsSeen / this.#workers) : Infinity;
     }
+    /**
+     * Estimates how long the handler takes for a page. With slow writes, only the recent pages count. Otherwise a few slow calls
+     * would keep the next hundreds of claims small, and each of those would wait for a write.
+     */
     #pageMs() {
         const durations = this.#pageDurations;
-        this.#cachedPageMs ??= Math.max(meanWithoutSlowest(durations.slice(-recentPages)), meanWithoutSlowest(durations));
-        return this.#cachedPageMs;
+        this.#cachedMeans ??= { recent: meanWithoutSlowest(durations.slice(-recentPages)), remembered: meanWithoutSlowest(durations) };
+        const { recent, remembered } = this.#cachedMeans;
+        return this.#writeTimes.wereFast ? Math.max(recent, remembered) : recent;
     }
     #isTrafficHeavy(now) {
         const oldest = this.#pages.at(-heavyTraffic.pages);

@@ -27,12 +27,14 @@ export class Writer {
     #server;
     #topics;
     #idPool;
+    #fence;
     /** The server has said that it knows the parameter keyFrom. */
     #takesKeyFrom = false;
-    constructor(server, topics, idPool) {
+    constructor(server, topics, idPool, fence) {
         this.#server = server;
         this.#topics = topics;
         this.#idPool = idPool;
+        this.#fence = fence;
     }
     async append(record, idempotencyKey) {
         const deadline = this.#server.deadline();
@@ -40,12 +42,14 @@ export class Writer {
         const { partitions, inKafka } = await this.#topics.get(record.topic);
         const chosen = route(record, partitions, () => partitionOf(key, partitions));
         const url = path("topics", record.topic, "partitions", chosen, "batches");
+        const fence = await this.#fence.header();
         // A single server needs only a few bytes for a random key.
-        let answer = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline) : undefined;
+        let answer = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline, fence) : undefined;
         answer ??= await this.#server.call("POST", url, {
             member: "baseOffset",
             deadline,
             upload: true,
+            fence,
             body: `{"records":[${record.json}]}`,
             idempotencyKey: byteString(key),
         });
@@ -93,7 +97,9 @@ export class Writer {
         }
         const appends = Array.from(batches, ([place, batch]) => `{${place},"records":[${batch.records.join()}]}`);
         const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
-        const request = { member: "appends", deadline, upload: true, body, idempotencyKey: byteString(key), signal };
+        // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
+        const fence = commits.length === 0 ? await this.#fence.claim() : undefined;
+        const request = { member: "appends", deadline, upload: true, fence, body, idempotencyKey: byteString(key), signal };
         const { appends: stored, duplicate } = await this.#server.call("POST", "/transactions", request);
         const acks = [];
         const sent = [...batches.values()];

@@ -34,7 +34,8 @@ class Admin {
     /**
      * Waits for the records that were sent to a topic, and then closes it for good. Its followers and workers return at
      * the end. If one of those records has failed, it throws that error and leaves the topic open, or readers would take
-     * it for complete. Calling it again closes the topic all the same.
+     * it for complete. Calling it again closes the topic all the same. It waits only for the records of `send`, so await
+     * appends and transactions first.
      */
     async closeTopic(topic) {
         const errors = await this.#producer.settle(topic);

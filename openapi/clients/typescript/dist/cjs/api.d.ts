@@ -189,6 +189,30 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/producer-blocks": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the blocks of producer IDs
+         * @description Lists the ranges of producer IDs that the server has reserved or skipped, highest first, and says which ID comes next. The request neither issues nor reserves an ID.
+         *
+         *     With the consume scope for all topics, you see all blocks. Otherwise you see only those that are reserved for your token's name. A gateway lists none, because Kafka issues its IDs.
+         *
+         *     Scope: `produce` or `consume`.
+         */
+        get: operations["listProducerBlocks"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/producers": {
         parameters: {
             query?: never;
@@ -629,6 +653,30 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/topics/{topic}/consumers/{consumer}/dead-letters/retry": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Retry a worker's dead letters
+         * @description Appends the record of each selected open dead letter to a topic, and closes the dead letter. A worker on that topic then handles the records again. The consumer is created on that topic if it is missing. The caller also needs permission to produce to it.
+         *
+         *     A request handles at most 1,000 dead letters. Repeat it with each nextPageToken until that is null. After a failure, send the same request again: no record is appended twice to one topic. A dead letter whose record is gone is listed in `skipped`, and stays open.
+         *
+         *     Scope: `admin`.
+         */
+        post: operations["retryDeadLetters"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/topics/{topic}/consumers/{consumer}/partitions/{partition}": {
         parameters: {
             query?: never;
@@ -899,6 +947,8 @@ export interface paths {
          *     The body has one of four forms: a JSON batch; NDJSON (application/x-ndjson, application/jsonl or similar) with one record object per line; a binary batch (application/vnd.oncelog.batch); or, with any other media type, the value of one record. Send `pid`, `epoch` and `baseSeq` in the query, in the Producer-Id, Producer-Epoch and Producer-Seq headers, or in the body of a JSON batch. A number that is given in several places must be the same in all. A body that looks like a batch but lacks its Content-Type or Content-Encoding is rejected. The body may be compressed with gzip or zstd.
          *
          *     A named producer can store a bookmark with the batch: up to 256 printable ASCII characters, in the `bookmark` field of a JSON batch, or in the Producer-Bookmark header with any body. A duplicate or rejected batch does not change the stored bookmark.
+         *
+         *     A named producer can send the header `Producer-Fence: PID/EPOCH` with the values of its claim. The append then fails with producer-fenced if the name has since been claimed again or deleted. A server with the capability `fence` repeats the header in its response; others ignore it.
          *
          *     Scope: `produce`.
          */
@@ -1187,6 +1237,8 @@ export interface paths {
          * @description Atomically appends to several partitions and commits consumer positions: either everything is applied or nothing is. The whole transaction is a single request, which you can safely retry.
          *
          *     Send either `pid`, `epoch` and a `baseSeq` for each append, or an Idempotency-Key. If the transaction fails, the `errors` field identifies the append or commit that caused the failure.
+         *
+         *     A named producer can send the header `Producer-Fence: PID/EPOCH` with the values of its claim. The transaction then fails with producer-fenced if the name has since been claimed again or deleted. A server with the capability `fence` repeats the header in its response; others ignore it.
          *
          *     Scope: `produce` or `consume`.
          */
@@ -1579,7 +1631,7 @@ export interface components {
             maxBytes: number;
             /**
              * Format: int32
-             * @description The maximum number of partitions to lease. With 0, the request only releases the partitions that this member holds, and the leases listed in release. A claim gets at most a quarter of the partitions whose leases made no progress and then expired or were released by member name, because one of their records may have crashed a worker.
+             * @description The maximum number of partitions to lease. With 0, the request only releases the partitions that this member holds, and the leases listed in release. A claim with untilClosed can get fewer partitions than are free.
              * @default 1
              */
             maxPartitions: number;
@@ -1597,7 +1649,7 @@ export interface components {
              */
             ttlMs: number;
             /**
-             * @description If true, the request returns immediately when the topic is closed and the consumer has committed all of its records.
+             * @description If true, the request returns immediately when the topic is closed and the consumer has committed all of its records. Set it only in a worker that keeps claiming, because it also splits up abandoned partitions: those whose last lease made no progress, and then expired or was released by member name with maxPartitions 0. One of their records may have crashed a worker, so the claim gets at most a quarter of them, rounded up, and never together with other partitions. A script that claims once, or until a response is not full, should leave it out.
              * @default false
              */
             untilClosed: boolean;
@@ -2341,7 +2393,7 @@ export interface components {
              */
             bucketKeepMs?: number;
             /**
-             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, done, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, search-spellings, export, key-from, handled, commit-within, positions, bookmarks, appends, release.
+             * @description The optional features that the server and its storage engine support: keys, record-keys, key-lookup, names, conditions, transactions, consumers, done, roll, snapshots, backup, erase, tidy, expire-producer, hooks, push, dead-letters, streams, search, search-spellings, export, key-from, handled, commit-within, positions, bookmarks, appends, release, fence.
              * @example [
              *       "roll",
              *       "snapshots",
@@ -2854,6 +2906,72 @@ export interface components {
             pid: number;
             /** @description The producer's most recent rejected appends since the server started, newest first. The list may be incomplete. */
             rejected: components["schemas"]["Refusal"][];
+        };
+        /** @description ProducerBlock is a range of producer IDs that the server has reserved or skipped. */
+        ProducerBlock: {
+            /**
+             * Format: int64
+             * @description The first ID of the block.
+             * @example 0
+             */
+            firstPid: number;
+            /**
+             * @description What the IDs are for: `unnamed` producers or `named` producers. They can also be `skipped`, or `damaged` if the stored reservation is unreadable. Later releases may add other values.
+             * @example unnamed
+             */
+            kind: string;
+            /**
+             * Format: int64
+             * @description The last ID of the block.
+             * @example 999
+             */
+            lastPid: number;
+            /**
+             * Format: int64
+             * @description The next ID that the block will issue. Absent if it issues no more, as after a restart.
+             * @example 3
+             */
+            nextPid?: number;
+            /**
+             * @description The name of the tokens for which the block is reserved. Only those tokens, and tokens with the admin scope for all topics, see it.
+             * @example shop
+             */
+            owner?: string;
+        };
+        /** @description ProducerBlockList describes how producer IDs are issued, with a page of the reserved blocks. */
+        ProducerBlockList: {
+            /**
+             * Format: int64
+             * @description How many IDs the server reserves at a time. Absent on a gateway.
+             * @example 1000
+             */
+            blockSize?: number;
+            /**
+             * @description How the IDs are issued, and why they jump. The text is for people, and may change.
+             * @example The server reserves ids on disk, in blocks.
+             */
+            explanation: string;
+            /**
+             * @description Who issues the IDs: `oncelog`, or `kafka` if the server is a gateway. A gateway lists no blocks.
+             * @example oncelog
+             */
+            issuer: string;
+            /** @description The blocks on this page, highest IDs first. */
+            items: components["schemas"]["ProducerBlock"][];
+            /**
+             * Format: int64
+             * @description The highest ID in any block. Absent if there is no block, or if you may see only your own.
+             * @example 999
+             */
+            lastReservedPid?: number;
+            /** @description The pageToken of the next page; null on the last page. */
+            nextPageToken: string | null;
+            /**
+             * Format: int64
+             * @description The ID that your next POST /producers would get, without `Prefer: random-id`. Absent if the server will first skip a random number of IDs, and on a gateway. If you may see only your own blocks, it is also absent while none of them has an ID left.
+             * @example 3
+             */
+            nextPid?: number;
         };
         /** @description ProducerCounters count the outcomes of a producer's appends since the server started. */
         ProducerCounters: {
@@ -3547,6 +3665,51 @@ export interface components {
              */
             result: "gone" | "filtered" | "waiting" | "accepted" | "failed";
         };
+        /** @description RetryRequest selects a worker's dead letters, and names the topic to which their records are appended. Specify either partition and offset, or key, or all. */
+        RetryRequest: {
+            /**
+             * @description If true, all of the consumer's open dead letters are retried.
+             * @example true
+             */
+            all?: boolean;
+            /** @description Retries all open dead letters with exactly this record key. */
+            key?: string;
+            /**
+             * Format: int64
+             * @description The offset of the original record.
+             */
+            offset?: number;
+            /** @description The nextPageToken of the previous response. Leave the other fields unchanged. */
+            pageToken?: string;
+            /**
+             * Format: int32
+             * @description The partition of the original record.
+             */
+            partition?: number;
+            /**
+             * @description The topic that gets the records. It may be the original topic if that has no other consumer.
+             * @example orders-billing-retry
+             */
+            to: string;
+        };
+        /** @description RetryResponse is the result of retrying one page of dead letters. */
+        RetryResponse: {
+            /**
+             * @description False if the server has not read the whole dead-letter topic, so it may have missed dead letters.
+             * @example true
+             */
+            complete: boolean;
+            /** @description The pageToken of the next request; null on the last page. */
+            nextPageToken: string | null;
+            /**
+             * Format: int64
+             * @description The number of dead letters that this request closed, because their records are now in the target topic.
+             * @example 1
+             */
+            retried: number;
+            /** @description The dead letters on this page that stay open. */
+            skipped: components["schemas"]["SkippedDeadLetter"][];
+        };
         /** @description Segment is a contiguous range of a partition's log. Retention deletes whole segments. */
         Segment: {
             /**
@@ -3579,6 +3742,26 @@ export interface components {
              * @example 3
              */
             nextOffset: number;
+        };
+        /** @description SkippedDeadLetter is a dead letter that a retry has left open, because its record is unavailable. */
+        SkippedDeadLetter: {
+            /**
+             * Format: int64
+             * @description The offset of the original record.
+             * @example 23
+             */
+            offset: number;
+            /**
+             * Format: int32
+             * @description The partition of the original record.
+             * @example 0
+             */
+            partition: number;
+            /**
+             * @description A human-readable explanation. The wording may change between releases.
+             * @example the record has been erased
+             */
+            reason: string;
         };
         /** @description Snapshot is the state of a partition's producers at an offset. */
         Snapshot: {
@@ -5538,6 +5721,70 @@ export interface operations {
             500: components["responses"]["Internal"];
         };
     };
+    listProducerBlocks: {
+        parameters: {
+            query?: {
+                /** @description Maximum number of items */
+                limit?: number;
+                /** @description The nextPageToken of the previous page */
+                pageToken?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description A page of blocks */
+            200: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /**
+                     * @example {
+                     *       "blockSize": 1000,
+                     *       "explanation": "The server reserves ids on disk, in blocks.",
+                     *       "issuer": "oncelog",
+                     *       "items": [
+                     *         {
+                     *           "firstPid": 0,
+                     *           "kind": "unnamed",
+                     *           "lastPid": 999,
+                     *           "nextPid": 3,
+                     *           "owner": "shop"
+                     *         }
+                     *       ],
+                     *       "lastReservedPid": 999,
+                     *       "nextPageToken": null,
+                     *       "nextPid": 3
+                     *     }
+                     */
+                    "application/json": components["schemas"]["ProducerBlockList"];
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            403: components["responses"]["Forbidden"];
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            500: components["responses"]["Internal"];
+            501: components["responses"]["Unsupported"];
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
+        };
+    };
     listProducers: {
         parameters: {
             query?: {
@@ -6179,6 +6426,8 @@ export interface operations {
                 limit?: number;
                 /** @description The nextPageToken of the previous page */
                 pageToken?: string;
+                /** @description Only snapshots of topics whose names contain this string, ignoring case */
+                search?: string;
             };
             header?: never;
             path?: never;
@@ -8037,6 +8286,124 @@ export interface operations {
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
+            501: components["responses"]["Unsupported"];
+            /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
+            503: {
+                headers: {
+                    "Retry-After": components["headers"]["RetryAfter"];
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            504: components["responses"]["CommitTimeout"];
+            507: components["responses"]["StorageFull"];
+        };
+    };
+    retryDeadLetters: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /**
+                 * @description Topic
+                 * @example orders
+                 */
+                topic: string;
+                /**
+                 * @description Consumer
+                 * @example billing
+                 */
+                consumer: string;
+            };
+            cookie?: never;
+        };
+        /** @description The target topic, and what to retry: the original record's partition and offset, a record key, or all */
+        requestBody: {
+            content: {
+                /**
+                 * @example {
+                 *       "all": true,
+                 *       "to": "orders-billing-retry"
+                 *     }
+                 */
+                "application/json": components["schemas"]["RetryRequest"];
+            };
+        };
+        responses: {
+            /** @description The result for one page of dead letters */
+            200: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    /**
+                     * @example {
+                     *       "complete": true,
+                     *       "nextPageToken": null,
+                     *       "retried": 1,
+                     *       "skipped": [
+                     *         {
+                     *           "offset": 23,
+                     *           "partition": 0,
+                     *           "reason": "the record has been erased"
+                     *         }
+                     *       ]
+                     *     }
+                     */
+                    "application/json": components["schemas"]["RetryResponse"];
+                };
+            };
+            400: components["responses"]["MalformedRequest"];
+            401: components["responses"]["Unauthenticated"];
+            /** @description `cross-origin`: Pages of other origins may not change anything. `forbidden`: The caller may not do this. */
+            403: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unknown-consumer`: The topic has no such consumer. `unknown-topic`: There is no such topic. */
+            404: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `consumer-pushed`: The server pushes this consumer's records. `topic-closed`: The topic is closed. */
+            409: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            413: components["responses"]["TooLarge"];
+            415: components["responses"]["UnsupportedMediaType"];
+            422: components["responses"]["InvalidArgument"];
+            429: components["responses"]["RateLimited"];
+            431: components["responses"]["HeadersTooLarge"];
+            /** @description `internal`: An internal error occurred. `records-damaged`: A stored batch fails its checksum. */
+            500: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
             501: components["responses"]["Unsupported"];
             /** @description `draining`: The server is shutting down. `not-ready`: The server is not ready. `overloaded`: The server is overloaded. `storage-failed`: The storage has failed. */
             503: {

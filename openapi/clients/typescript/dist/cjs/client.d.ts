@@ -21,16 +21,20 @@ export declare class Client extends Admin {
      * partition are stored in the order of the calls.
      */
     send(topic: string, value: unknown, options?: SendOptions): Promise<Ack>;
-    /** Waits until all records that were sent so far are on disk. Throws the first error of `send` since the last flush. */
+    /**
+     * Waits until all records from `send` are on disk, and throws their first error since the last flush. It does not wait
+     * for appends or transactions, so await those yourself.
+     */
     flush(): Promise<void>;
     /**
      * Flushes, and makes `send` refuse further records. With `resume`, it throws if any record has failed, or if the
-     * input was shorter than in an earlier run. Other clients need not be closed.
+     * input was shorter than in an earlier run. Other clients need not be closed. Appends and transactions are neither
+     * awaited nor refused.
      */
     close(): Promise<void>;
     /**
-     * Returns the position of the named producer in a partition, after all records sent so far. The client claims the
-     * name with the first call or the first record. Earlier clients with that name can no longer write. To continue an
+     * Returns the position of the named producer in a partition, after all records sent so far. It counts only the
+     * records of `send`. It claims the name, which fences the clients that have claimed it before. To continue an
      * import, prefer the option `resume`, which also notices a changed input.
      */
     place(topic: string, partition?: number): Promise<Place>;
@@ -39,9 +43,15 @@ export declare class Client extends Admin {
      * a duplicate.
      */
     append(topic: string, value: unknown, options?: AppendOptions): Promise<Ack>;
-    /** Stores JSON values with one request, and leaves out those whose idempotency keys the topic knows. */
+    /**
+     * Stores JSON values with one request, and leaves out those whose idempotency keys the topic knows. Unlike `append`, it
+     * is not fenced when another client claims the producer's name.
+     */
     appendEach(topic: string, values: Iterable<unknown>, options: AppendEachOptions): Promise<EachAck>;
-    /** Stores what `fill` sends, all or nothing, unless it throws. Returns where the records are, in their order. */
+    /**
+     * Stores what `fill` sends, all or nothing, unless it throws. Returns where the records are, in their order. The topics
+     * must exist, because a transaction creates none.
+     */
     transaction(fill: (tx: Transaction) => unknown, { idempotencyKey }?: {
         idempotencyKey?: string;
     }): Promise<Ack[]>;

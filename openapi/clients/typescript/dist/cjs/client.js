@@ -4,6 +4,7 @@ exports.Client = void 0;
 // The client that programs use.
 const admin_js_1 = require("./admin.js");
 const backlog_js_1 = require("./backlog.js");
+const fence_js_1 = require("./fence.js");
 const identities_js_1 = require("./identities.js");
 const pool_js_1 = require("./pool.js");
 const producer_js_1 = require("./producer.js");
@@ -31,7 +32,7 @@ class Client extends admin_js_1.Admin {
         this.#backlog = backlog;
         this.#producer = producer;
         this.#topics = topics;
-        this.#writer = new transaction_js_1.Writer(server, topics, new pool_js_1.IdPool(server, ids));
+        this.#writer = new transaction_js_1.Writer(server, topics, new pool_js_1.IdPool(server, ids), new fence_js_1.Fence(server, ids));
     }
     /**
      * Sends a record. The promise resolves when it is on disk. It is much faster to send many at the same time.
@@ -42,20 +43,24 @@ class Client extends admin_js_1.Admin {
     send(topic, value, options = {}) {
         return this.#producer.send(topic, value, options);
     }
-    /** Waits until all records that were sent so far are on disk. Throws the first error of `send` since the last flush. */
+    /**
+     * Waits until all records from `send` are on disk, and throws their first error since the last flush. It does not wait
+     * for appends or transactions, so await those yourself.
+     */
     flush() {
         return this.#backlog.flush();
     }
     /**
      * Flushes, and makes `send` refuse further records. With `resume`, it throws if any record has failed, or if the
-     * input was shorter than in an earlier run. Other clients need not be closed.
+     * input was shorter than in an earlier run. Other clients need not be closed. Appends and transactions are neither
+     * awaited nor refused.
      */
     close() {
         return this.#producer.close();
     }
     /**
-     * Returns the position of the named producer in a partition, after all records sent so far. The client claims the
-     * name with the first call or the first record. Earlier clients with that name can no longer write. To continue an
+     * Returns the position of the named producer in a partition, after all records sent so far. It counts only the
+     * records of `send`. It claims the name, which fences the clients that have claimed it before. To continue an
      * import, prefer the option `resume`, which also notices a changed input.
      */
     place(topic, partition = 0) {
@@ -68,11 +73,17 @@ class Client extends admin_js_1.Admin {
     async append(topic, value, options = {}) {
         return this.#writer.append((0, record_js_1.encode)(topic, value, options), options.idempotencyKey);
     }
-    /** Stores JSON values with one request, and leaves out those whose idempotency keys the topic knows. */
+    /**
+     * Stores JSON values with one request, and leaves out those whose idempotency keys the topic knows. Unlike `append`, it
+     * is not fenced when another client claims the producer's name.
+     */
     async appendEach(topic, values, options) {
         return this.#writer.appendEach(topic, values, options);
     }
-    /** Stores what `fill` sends, all or nothing, unless it throws. Returns where the records are, in their order. */
+    /**
+     * Stores what `fill` sends, all or nothing, unless it throws. Returns where the records are, in their order. The topics
+     * must exist, because a transaction creates none.
+     */
     async transaction(fill, { idempotencyKey } = {}) {
         return this.#writer.transact(await (0, transaction_js_1.collect)(fill), { deadline: this.#server.deadline(), idempotencyKey });
     }

@@ -39,6 +39,8 @@ export declare class Identities {
     readonly name: string | undefined;
     /** A lane or a topic has gone, so the places from the claim may be out of date. */
     placesAreStale: boolean;
+    /** The id and epoch that the claim of the name has returned; undefined until then. */
+    namedId: Schemas["ProducerID"] | undefined;
     constructor(server: Server, name: string | undefined);
     /** Returns the id that lanes begin with. */
     current(): Promise<Identity>;

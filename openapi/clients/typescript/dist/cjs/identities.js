@@ -27,6 +27,8 @@ class Identities {
     name;
     /** A lane or a topic has gone, so the places from the claim may be out of date. */
     placesAreStale = false;
+    /** The id and epoch that the claim of the name has returned; undefined until then. */
+    namedId;
     #server;
     #claim;
     #copies = 0;
@@ -97,7 +99,10 @@ class Identities {
             const request = { member: "pid", deadline: this.#server.deadline(), prefer: "random-id" };
             this.#claim =
                 this.name === undefined ? this.#server.call("POST", "/producers", request) : this.#server.call("PUT", (0, server_js_1.path)("producers", this.name), request);
-            this.#claim.catch(() => {
+            this.#claim.then(({ pid, epoch }) => {
+                if (this.name !== undefined)
+                    this.namedId = { pid, epoch };
+            }, () => {
                 this.#claim = undefined;
             });
         }

@@ -23,6 +23,6 @@ export declare class Lane {
     place: Place | undefined;
     /** Ends when all records have an outcome. */
     work: Promise<void> | undefined;
-    constructor(shared: Shared, topic: string, partition: number, { maxBatchBytes }: Shape);
+    constructor(shared: Shared, topic: string, partition: number, { maxBatchBytes, inKafka }: Shape);
     add(sent: Sent): void;
 }

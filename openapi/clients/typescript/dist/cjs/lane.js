@@ -4,6 +4,7 @@ exports.Lane = void 0;
 const errors_js_1 = require("./errors.js");
 const gather_js_1 = require("./gather.js");
 const identities_js_1 = require("./identities.js");
+const losses_js_1 = require("./losses.js");
 const server_js_1 = require("./server.js");
 const maxInFlight = 5;
 const maxBatch = 1_000;
@@ -18,6 +19,7 @@ class Lane {
     /** Ends when all records have an outcome. */
     work;
     #shared;
+    #inKafka;
     /** Only a batch of a single record can be too large for the topic. */
     #maxChars;
     /** The records that are in no batch yet, and their length. */
@@ -37,8 +39,9 @@ class Lane {
      * batch is then sent alone, so that its failure does not pause combining for the other partitions.
      */
     #expectsSuccess;
-    constructor(shared, topic, partition, { maxBatchBytes }) {
+    constructor(shared, topic, partition, { maxBatchBytes, inKafka }) {
         this.#shared = shared;
+        this.#inKafka = inKafka;
         this.topic = topic;
         this.partition = partition;
         this.#maxChars = Math.min(maxBatchChars, maxBatchBytes / 3); // UTF-8 has up to 3 bytes for each
@@ -168,6 +171,7 @@ class Lane {
         const { records } = oldest;
         this.#expectsSuccess = false;
         if (error instanceof errors_js_1.OncelogError) {
+            this.#warnOfLoss(error);
             const { code, problem } = error;
             if (code === "producer-expired" && typeof problem?.lastSeq === "number" && problem.lastEpoch === this.#identity?.epoch) {
                 // The server has said how far the producer had come, and takes no more from it.
@@ -186,6 +190,14 @@ class Lane {
         // Store the others without the bad record. The halves keep their numbers, and so do the batches behind them.
         const half = records.length >> 1;
         this.#flight.splice(0, 1, { records: records.slice(0, half) }, { records: records.slice(half) });
+    }
+    /** Warns if a refusal of the oldest batch shows fewer records than were acknowledged. A named producer fails instead. */
+    #warnOfLoss(refusal) {
+        if (!this.#identity || this.#shared.ids.name !== undefined)
+            return;
+        const kept = (0, losses_js_1.countKeptRecords)(refusal, this.#identity.epoch, this.#inKafka);
+        if (kept !== undefined && kept < this.#nextSeq)
+            (0, losses_js_1.reportLoss)(this.#identity, this.topic, this.partition, this.#nextSeq - kept);
     }
     /** Asks the server whether the lane's sequence still ends before the oldest batch. Returns false if it cannot tell. */
     async #isOldestMissing() {

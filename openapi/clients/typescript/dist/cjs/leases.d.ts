@@ -53,7 +53,8 @@ export declare class Leases {
     constructor(of: Subscription, name: string);
     /** Tells whether partitions that have caught up are kept. An older server leases one at a time, so there it always pays. */
     get keepsIdle(): boolean;
-    partitionsToClaim(freePlaces?: number): number;
+    /** Returns how many partitions a serial worker would claim now. */
+    partitionsToClaim(): number;
     /** Tells whether a lease keeps others from being released, because the server can only release its whole member. */
     blocksOthers(lease: Lease): boolean;
     /** Gives back all partitions. No claim may be under way. */

@@ -54,6 +54,7 @@ class Lease {
     }
 }
 exports.Lease = Lease;
+const countRecords = (claims) => claims.reduce((sum, { records }) => sum + records.length, 0);
 class Leases {
     held = new Set();
     url;
@@ -77,8 +78,9 @@ class Leases {
     get keepsIdle() {
         return !this.#of.releasesByGeneration || this.policy.keepsIdlePartitions(performance.now());
     }
-    partitionsToClaim(freePlaces = 1) {
-        return this.#of.releasesByGeneration ? this.policy.partitionsToClaim(performance.now(), freePlaces) : 1;
+    /** Returns how many partitions a serial worker would claim now. */
+    partitionsToClaim() {
+        return this.#of.releasesByGeneration ? this.policy.partitionsForHandlerSpeed(performance.now(), 1) : 1;
     }
     /** Tells whether a lease keeps others from being released, because the server can only release its whole member. */
     blocksOthers(lease) {
@@ -103,15 +105,16 @@ class Leases {
         unlisten();
         if (stop.aborted)
             return [];
-        const maxPartitions = Math.min(limit, this.partitionsToClaim(freePlaces));
+        const size = this.#of.releasesByGeneration ? this.policy.planClaim(performance.now(), freePlaces, limit) : { maxPartitions: 1, limit };
         const { member, release } = this.#members.beginClaim();
         this.policy.noteClaimSent();
         const promptUntil = performance.now() + Math.min(1_000, this.#of.claim.ttlMs / 4);
         try {
-            const { claims, chars } = await this.#ask(member, release, { limit, maxPartitions, waitMs });
-            const isFull = this.#isFull(claims, limit, chars);
+            const { claims, chars } = await this.#ask(member, release, { ...size, waitMs });
+            const isFull = this.#isFull(claims, size.limit, chars);
             const leased = this.#hold(member, claims);
             this.policy.noteResponse(chars, performance.now() < promptUntil);
+            this.policy.noteContents(claims.length, countRecords(claims), chars);
             return leased.map(({ lease, claim }) => ({ lease, claim, atEnd: !isFull && !claim.done }));
         }
         catch (error) {
@@ -211,7 +214,7 @@ class Leases {
     }
     /** Tells whether a response may have left out records. It does not say in which partitions. */
     #isFull(claims, limit, chars) {
-        if (claims.reduce((sum, { records }) => sum + records.length, 0) >= limit)
+        if (countRecords(claims) >= limit)
             return true;
         // A kept partition's next read shows whether it has more. Otherwise each large record would cost a claim.
         const isReadNext = claims.length === 1 && this.keepsIdle;

@@ -1,5 +1,6 @@
 import type { Server } from "./server.js";
 export interface Limits {
+    checksFences: boolean;
     closesTopics: boolean;
     commitsWithin: boolean;
     takesPositions: boolean;

@@ -4,6 +4,11 @@ export declare const keepMs = 5000;
 export declare const busyMs = 250;
 /** Up to so many partitions, a slow handler claims one at a time, so that other workers get their share. */
 export declare const fewPartitions = 64;
+/** The fields of a claim that limit its partitions and its records. */
+export interface ClaimSize {
+    maxPartitions: number;
+    limit: number;
+}
 export interface PolicyParameters {
     /** How many idle partitions the program may keep. Its `workers` share that number. */
     maxKeptByProgram: number;
@@ -29,8 +34,15 @@ export declare class ClaimPolicy {
     /** How many idle partitions this worker may keep. */
     readonly maxKept: number;
     constructor({ maxKeptByProgram, workers, minClaimBytes, writeTimes }: PolicyParameters);
+    /**
+     * Returns how many partitions the next claim asks for, and how many records in all of them together.
+     *
+     * If a claim that is sized by the handler's speed would leave calls free, the worker asks for one partition and one record for
+     * each free call. The limit on records leaves the rest of a burst to other workers.
+     */
+    planClaim(now: number, freePlaces: number, maxRecords: number): ClaimSize;
     /** Returns as many partitions as the handler gets through in about the time that another claim would take. */
-    partitionsToClaim(now: number, freePlaces: number): number;
+    partitionsForHandlerSpeed(now: number, freePlaces: number): number;
     keepsIdlePartitions(now: number): boolean;
     /**
      * Returns the size limit for the response to a claim. If claims bring all records and each waits for a slow write, the worker
@@ -41,6 +53,8 @@ export declare class ClaimPolicy {
     isNearlyFull(now: number, chars: number): boolean;
     /** A late or failed claim resets `maxBytes`, because on a slow network a large response could outlast its leases. */
     noteResponse(chars: number, wasPrompt: boolean): void;
+    /** Notes how much a claim has brought, as an estimate for the next one. */
+    noteContents(partitions: number, records: number, chars: number): void;
     noteClaimSent(): void;
     /** Notes the partitions that a claim has brought, and how many the worker now holds. */
     noteClaimed(now: number, partitions: number[], held: number): void;

@@ -1,5 +1,5 @@
 import { type Identities } from "./identities.js";
-import type { Schemas, Server } from "./server.js";
+import type { FenceHeader, Schemas, Server } from "./server.js";
 export declare class IdPool {
     #private;
     constructor(server: Server, sendIds: Identities);
@@ -7,5 +7,5 @@ export declare class IdPool {
      * Appends an encoded record. Returns undefined if no id is usable. The record is then not stored, and the caller must use
      * an idempotency key.
      */
-    append(url: string, record: string, deadline: number): Promise<Schemas["AppendResponse"] | undefined>;
+    append(url: string, record: string, deadline: number, fence: FenceHeader | undefined): Promise<Schemas["AppendResponse"] | undefined>;
 }

@@ -49,7 +49,7 @@ class IdPool {
      * Appends an encoded record. Returns undefined if no id is usable. The record is then not stored, and the caller must use
      * an idempotency key.
      */
-    async append(url, record, deadline) {
+    async append(url, record, deadline, fence) {
         if (this.#restores.check())
             this.#ids.clear();
         this.#sendIds.checkForRestore(); // otherwise a program that only appends would look idle, and lose the id for `send`
@@ -58,7 +58,7 @@ class IdPool {
             return undefined;
         const body = `{"pid":${loan.id.pid},"epoch":${loan.epoch},"baseSeq":0,"records":[${record}]}`;
         try {
-            const ack = await this.#server.call("POST", url, { member: "baseOffset", deadline, upload: true, body });
+            const ack = await this.#server.call("POST", url, { member: "baseOffset", deadline, upload: true, fence, body });
             this.#noteSuccess(url);
             return ack;
         }

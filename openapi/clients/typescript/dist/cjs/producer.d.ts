@@ -4,7 +4,11 @@ import { type Ack, type SendOptions } from "./record.js";
 import type { Server } from "./server.js";
 import type { Topics } from "./topics.js";
 export interface ProducerOptions {
-    /** A name that no other running program uses. The server remembers what has been stored under it. */
+    /**
+     * A name that no other running program uses. The server remembers what `send` has stored under it. The client claims it
+     * with its first `send`, `place` or `transaction`. If another client claims it later, `send`, `append` and `transaction`
+     * fail with "producer-fenced".
+     */
     producer?: string;
     /**
      * Each run of the named producer sends its whole input, in the same order. The client skips the records that earlier

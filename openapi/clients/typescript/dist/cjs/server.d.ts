@@ -17,6 +17,12 @@ export declare function path(...parts: (string | number)[]): string;
 export declare function pause(ms: number, signal?: AbortSignal): Promise<void>;
 /** The server refuses such a body every time, so no earlier attempt can have been stored either. */
 export declare const blamesARecord: ({ problem }: OncelogError) => boolean | undefined;
+/** The header Producer-Fence, with which the server refuses the write of a named client that has been replaced. */
+export interface FenceHeader {
+    value: string;
+    /** Called if the write succeeds, but the response does not repeat the header. */
+    onIgnored(): void;
+}
 export interface Request {
     /** A member that a valid answer has; null if that is a 204. */
     member: string | null;
@@ -28,6 +34,7 @@ export interface Request {
     prefer?: string;
     /** Sent as a header, because an older gateway ignores that, but would refuse the field. */
     bookmark?: string | undefined;
+    fence?: FenceHeader | undefined;
     /** With one character for each byte. */
     idempotencyKey?: string;
     signal?: AbortSignal | undefined;

@@ -1,3 +1,4 @@
+import type { Fence } from "./fence.js";
 import type { IdPool } from "./pool.js";
 import { type Ack, type Outgoing, type SendOptions } from "./record.js";
 import { type Schemas, type Server } from "./server.js";
@@ -45,7 +46,7 @@ interface TransactOptions {
 /** Sends one request for each write, until it is answered. */
 export declare class Writer {
     #private;
-    constructor(server: Server, topics: Topics, idPool: IdPool);
+    constructor(server: Server, topics: Topics, idPool: IdPool, fence: Fence);
     append(record: Outgoing, idempotencyKey: string | undefined): Promise<Ack>;
     appendEach(topic: string, values: Iterable<unknown>, options: AppendEachOptions): Promise<EachAck>;
     /**

@@ -32,12 +32,14 @@ class Writer {
     #server;
     #topics;
     #idPool;
+    #fence;
     /** The server has said that it knows the parameter keyFrom. */
     #takesKeyFrom = false;
-    constructor(server, topics, idPool) {
+    constructor(server, topics, idPool, fence) {
         this.#server = server;
         this.#topics = topics;
         this.#idPool = idPool;
+        this.#fence = fence;
     }
     async append(record, idempotencyKey) {
         const deadline = this.#server.deadline();
@@ -45,12 +47,14 @@ class Writer {
         const { partitions, inKafka } = await this.#topics.get(record.topic);
         const chosen = (0, record_js_1.route)(record, partitions, () => (0, record_js_1.partitionOf)(key, partitions));
         const url = (0, server_js_1.path)("topics", record.topic, "partitions", chosen, "batches");
+        const fence = await this.#fence.header();
         // A single server needs only a few bytes for a random key.
-        let answer = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline) : undefined;
+        let answer = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline, fence) : undefined;
         answer ??= await this.#server.call("POST", url, {
             member: "baseOffset",
             deadline,
             upload: true,
+            fence,
             body: `{"records":[${record.json}]}`,
             idempotencyKey: (0, record_js_1.byteString)(key),
         });
@@ -98,7 +102,9 @@ class Writer {
         }
         const appends = Array.from(batches, ([place, batch]) => `{${place},"records":[${batch.records.join()}]}`);
         const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
-        const request = { member: "appends", deadline, upload: true, body, idempotencyKey: (0, record_js_1.byteString)(key), signal };
+        // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
+        const fence = commits.length === 0 ? await this.#fence.claim() : undefined;
+        const request = { member: "appends", deadline, upload: true, fence, body, idempotencyKey: (0, record_js_1.byteString)(key), signal };
         const { appends: stored, duplicate } = await this.#server.call("POST", "/transactions", request);
         const acks = [];
         const sent = [...batches.values()];

@@ -81,7 +81,9 @@ async function prepare(of, transforms) {
         const limits = await (0, limits_js_1.askLimits)(server, Infinity, stop);
         if (concurrency > 1)
             limits.require("done", "concurrency", "0.7");
-        if (limits.closesTopics)
+        // A gateway cannot close topics, but it too splits up a crashed worker's partitions only for claims with this field.
+        // Every server that releases by generation accepts it.
+        if (limits.closesTopics || limits.releasesByGeneration)
             claim.untilClosed = true;
         of.takesPositions = limits.takesPositions;
         of.releasesByGeneration = limits.releasesByGeneration;

@@ -1,0 +1,24 @@
+/** All lanes with the same producer id share its claim. */
+const reportedClaims = new WeakSet();
+/** Returns how many of a producer's records the partition has in an epoch, or undefined if the refusal does not tell. */
+export function countKeptRecords({ code, problem }, epoch, inKafka) {
+    switch (code) {
+        case "unknown-producer-id":
+            return 0;
+        case "out-of-order-sequence":
+            // Kafka also expects 0 after it has forgotten an idle producer, whose records it still has.
+            return inKafka && problem?.expectedSeq === 0 ? undefined : problem?.expectedSeq;
+        case "producer-expired":
+            return problem?.lastEpoch === epoch && typeof problem.lastSeq === "number" ? problem.lastSeq + 1 : undefined;
+        default:
+            return undefined;
+    }
+}
+/** Warns once for each producer id, however many partitions are affected. */
+export function reportLoss({ claim }, topic, partition, records) {
+    if (reportedClaims.has(claim))
+        return;
+    reportedClaims.add(claim);
+    console.warn(`${topic}, partition ${partition}: the server has lost acknowledged records (at least ${records}), or the topic was created again; ` +
+        "they are not sent again, and other partitions may be affected too");
+}
