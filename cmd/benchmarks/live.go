@@ -31,6 +31,7 @@ var (
 	steadyLoad      = liveLoad{name: "steady", perSecond: 1000, programs: 1}
 	lightLoad       = liveLoad{name: "light", perSecond: 10, programs: 1}
 	slowHandlerLoad = liveLoad{name: "slow", perSecond: 200, programs: 4, handlerTime: 10 * time.Millisecond}
+	longCallsLoad   = liveLoad{name: "long-calls", perSecond: 50, programs: 1, handlerTime: 300 * time.Millisecond}
 
 	// These loads send one second's records at once (live_burst.go).
 	burstLoad    = liveLoad{name: "burst", perSecond: 1000, programs: 1}
@@ -66,6 +67,7 @@ func liveScenarios() (all []liveScenario) {
 			add(setup, "serial", lightLoad, 8)
 			add(setup, "serial", slowHandlerLoad, 32)
 		}
+		add("bucket", "concurrent", longCallsLoad, 1, 256)
 		add("bucket", "serial", burstLoad, 256)
 		add("bucket", "serial", takeoverLoad, 256)
 		if language == "go" {
