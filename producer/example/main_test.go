@@ -77,9 +77,33 @@ ctx := context.Background()
 			program.WriteString(block[1])
 		}
 	}
-	run(t, program.String()+"}",
+	c := run(t, program.String()+"}",
 		"stored at 0\n{\"order\":17}\n0 {\"order\":17}\n12 bytes\noffset 0 duplicate false\noffset 0 duplicate true\n"+
 			"2 stored, 0 left out\n0 stored, 2 left out\nmailed Hello\n")
+
+	for _, topic := range []string{"orders", "refunds"} {
+		if list, err := c.Records(t.Context(), topic, 0, producer.Read{}); err != nil || len(list.Records) != 2 {
+			t.Errorf("%s: Records = %+v, %v, want a second record from the transaction", topic, list.Records, err)
+		}
+	}
+}
+
+// TestGuideReaderKeepsItsPlace runs the guide's reader three times, as a periodic job that starts at the end of the
+// topic. The first run finds no record, so only the cursor from after the loop tells the second where to start.
+func TestGuideReaderKeepsItsPlace(t *testing.T) {
+	loop := regexp.MustCompile("(?m)^reader := [^`]*").FindString(read(t, "../../docs/go.md"))
+	run(t, `package main
+import ("context"; "fmt"; "github.com/oncelog/oncelog/producer")
+func check(err error) { if err != nil { panic(err) } }
+func main() {
+ctx, cursor := context.Background(), ""
+p, _ := producer.New("http://127.0.0.1:8080")
+for _, value := range []string{"old", "a", "b"} {
+_, err := p.Send(ctx, producer.Record{Topic: "orders", Value: []byte(value)}).Wait(ctx)
+check(err)
+`+strings.Replace(loop, "Cursor: cursor", `Cursor: cursor, Offset: "latest"`, 1)+`
+}
+}`, "0 a\n0 b\n")
 }
 
 // TestGuideClosesAfterASignal ends the context while a record is buffered. The guide's deferred Close must store it.
