@@ -2,18 +2,24 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/server"
 	"github.com/oncelog/oncelog/server/servertest"
+	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/memory"
 	"github.com/oncelog/oncelog/store/storetest"
 )
 
@@ -120,5 +126,53 @@ func TestProduceRemembersItsLastRecordWithoutItsBytes(t *testing.T) {
 	isReplaced, err := d.isReplaced(t.Context(), &producer.Reset{Topic: "t"}, last)
 	if last.offset != 5 || isReplaced || err != nil {
 		t.Errorf("at offset %d, isReplaced = %v, %v; want the sender's own record at 5", last.offset, isReplaced, err)
+	}
+}
+
+func TestProduceFailsIfAnExpiredProducerHasLostRecords(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	var current atomic.Pointer[server.Server]
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		current.Load().ServeHTTP(w, r)
+	}))
+	defer front.Close()
+	client, err := producer.NewClient(front.URL)
+	check(err)
+	record := producer.Record{Topic: "t", Partition: new(0), Value: []byte("r")}
+
+	// Each new store issues the producer ID 0, so one with fewer records is like an older backup.
+	produceToNewStore := func(records int) (*recordSender, *memory.Store) {
+		engine := memory.Open(memory.Options{})
+		api, err := server.New(server.Options{AutoCreateTopics: 1})
+		check(err)
+		api.Serve(engine)
+		current.Store(api)
+
+		command := produceCmd{GiveUpAfter: time.Minute}
+		command.URL = front.URL
+		sender, err := command.newRecordSender(newLossDetector(client, "", time.Minute, io.Discard))
+		check(err)
+		for range records {
+			sender.send(record)
+		}
+		check(sender.producer.Flush(t.Context()))
+		return sender, engine
+	}
+
+	for kept, want := range map[int]error{2: errRecordsLost, 3: nil} {
+		sender, _ := produceToNewStore(3)
+		earlier, backup := produceToNewStore(kept)
+		check(earlier.finish())
+		check(backup.ExpireProducer(t.Context(), store.Partition{Topic: "t"}, 0))
+
+		sender.send(record)
+		if err := sender.finish(); !errors.Is(err, want) {
+			t.Errorf("with %d of 3 records left, got %v, want %v", kept, err, want)
+		}
 	}
 }
