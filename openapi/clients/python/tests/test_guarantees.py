@@ -118,6 +118,17 @@ class FenceTest(WarningsCase):
 
         self.assertEqual((raised.exception.outcome, self.values(topic)), ("not-applied", ["second"]))
 
+    def test_transactions_go_on_with_one_warning_if_the_claim_is_refused(self) -> None:
+        requests = []
+        topic = self.topic()
+        log = self.client(self.server.url, producer="not a valid name", event_hooks={"request": [requests.append]})
+
+        transact(log, topic, 1)
+        transact(log, topic, 2)
+
+        self.assertEqual((self.values(topic), len(self.warnings("claim was refused"))), ([1, 2], 1))
+        self.assertEqual([request.method for request in requests].count("PUT"), 1)
+
     def test_transform_append_each_and_close_topic_neither_claim_nor_are_fenced(self) -> None:
         source = self.topic("-in", values=[1])
         self.log.close_topic(source)

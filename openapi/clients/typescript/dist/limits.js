@@ -5,7 +5,6 @@ export async function askLimits(server, deadline, signal) {
     const isStream = (topic) => (answer.streamPrefixes ?? []).some(({ prefix }) => topic.startsWith(prefix));
     const capabilities = new Set(answer.capabilities);
     return {
-        checksFences: capabilities.has("fence"),
         closesTopics: capabilities.has("streams"),
         takesPositions: capabilities.has("positions"),
         releasesByGeneration: capabilities.has("release"),

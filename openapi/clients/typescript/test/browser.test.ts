@@ -55,15 +55,13 @@ async function startSite(t: TestContext) {
   return { origin, run, next: async () => (await reports.next()).value[0] };
 }
 
-/** Returns a proxy that acts like a server before 0.11: it lacks the capability "fence", and allows only the headers that it knows. */
-function olderServer(url: string): http.Server {
+/** Returns a proxy with its own list of the headers that pages may send. Servers before 0.11 have such a list too. */
+function corsProxy(url: string): http.Server {
   return http.createServer((request, response) => {
-    const forwarded = http.request(url + request.url, { method: request.method, headers: request.headers }, async (answer) => {
-      const body = Buffer.concat(await answer.toArray()).toString();
+    const forwarded = http.request(url + request.url, { method: request.method, headers: request.headers }, (answer) => {
       const headers = { ...answer.headers, "access-control-allow-headers": "Authorization, Content-Type, Idempotency-Key, Prefer" };
-      response.writeHead(Number(answer.statusCode), headers).end(body.replace('"fence"', '"other"'));
+      answer.pipe(response.writeHead(Number(answer.statusCode), headers));
     });
-    forwarded.removeHeader("Accept-Encoding");
     request.pipe(forwarded);
   });
 }
@@ -90,18 +88,19 @@ test("a page of another origin follows a topic with a token, through a restart",
 test("a named client in a page is fenced, and keeps working with a server that does not allow the header", { skip, timeout: 120_000 }, async (t) => {
   const { origin, run, next } = await startSite(t);
   const { url } = await ownServer(t, ["--cors-origin", origin]);
-  const olderUrl = await listen(t, olderServer(url));
+  const proxyUrl = await listen(t, corsProxy(url));
   const log = new Client(url, quiet);
   await log.createTopic("t");
 
   run(`
-    for (const url of ["${url}", "${olderUrl}"]) {
+    for (const url of ["${url}", "${proxyUrl}"]) {
       const events = [];
       console.warn = (text) => events.push(text.includes("may not be fenced") ? "warning" : text);
       const note = (write) => write.then(() => events.push("stored"), (error) => events.push(error.code));
       const log = new Client(url, { producer: "page", giveUpAfter: 0 });
 
       await note(log.transaction((tx) => tx.send("t", "first")));
+      await log.place("t");
       await fetch(url + "/producers/page", { method: "PUT" });
       await note(log.append("t", "replaced"));
       await report(events.join());

@@ -61,6 +61,35 @@ test("a transaction is not applied if its claim gets no response", async () => {
   assert.deepEqual(await values(name), ["second"]);
 });
 
+test("transactions go on with one warning if the claim is refused", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const name = await topic("refused");
+  const counted = t.mock.fn(fetch);
+  const log = named("not a valid name", { fetch: counted });
+
+  await transact(log, name, 1);
+  await transact(log, name, 2);
+
+  assert.deepEqual([await values(name), warn.mock.callCount()], [[1, 2], 1]);
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /claim was refused/);
+  assert.equal(counted.mock.calls.filter((call) => call.arguments[1]?.method === "PUT").length, 1);
+});
+
+test("in a browser, one failed request does not switch the fence off", async (t) => {
+  Object.assign(globalThis, { origin: "https://shop.example" });
+  t.after(() => Reflect.deleteProperty(globalThis, "origin"));
+  const name = await topic("flaky");
+  let probes = 0;
+  const loseFirstProbe: typeof fetch = (to, init) =>
+    new Headers(init?.headers).has("Producer-Fence") && probes++ === 0 ? Promise.reject(new Error("reset")) : fetch(to, init);
+  const old = named(name, { fetch: loseFirstProbe });
+  await transact(old, name, "first");
+
+  await named(name).place(name);
+
+  await assert.rejects(transact(old, name, "too late"), fenced);
+});
+
 test("transform, appendEach and closeTopic neither claim the name nor are fenced", async () => {
   const source = await topic("shared", [1]);
   await client().closeTopic(source);

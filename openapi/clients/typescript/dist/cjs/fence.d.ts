@@ -1,10 +1,10 @@
 import type { Identities } from "./identities.js";
-import type { FenceHeader, Server } from "./server.js";
+import { type FenceHeader, type Server } from "./server.js";
 export declare class Fence {
     #private;
     constructor(server: Server, ids: Identities);
     /** Like `header`, but first claims the client's name if it has one. */
-    claim(): Promise<FenceHeader | undefined>;
+    claim(topic: string): Promise<FenceHeader | undefined>;
     /** Returns the header for a write, or undefined if the client has not claimed a name, or cannot send the header. */
-    header(): Promise<FenceHeader | undefined>;
+    header(topic: string): Promise<FenceHeader | undefined>;
 }

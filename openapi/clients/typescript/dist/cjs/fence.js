@@ -5,54 +5,94 @@ exports.Fence = void 0;
 //
 // The batches of `send` carry the name's producer id and epoch. These other writes do not, so they get them in a header.
 const errors_js_1 = require("./errors.js");
-const limits_js_1 = require("./limits.js");
-/** After this time, a browser asks again whether the server checks fences, because it may have been upgraded. */
+const server_js_1 = require("./server.js");
+/** After this time, the client tries again if its claim was refused, or if a browser did not let it send the header. */
 const recheckMs = 60_000;
+const headerIsLost = "the server is older than 0.17, or a proxy drops or does not allow the header Producer-Fence";
 /** Only pages and their workers have an origin. */
 const isInBrowser = () => "origin" in globalThis;
+const isResponse = (error) => error instanceof errors_js_1.OncelogError && error.status !== 0;
+/** Tells a refusal of the claim from an outage or a wrong token, which would fail the transaction too. */
+const isClaimRefused = (error) => isResponse(error) && error.status !== 401 && (!error.retryable || error.code === "rate-limited");
 class Fence {
     #server;
     #ids;
-    #support;
+    #probe;
+    #claimsPausedUntil = 0;
     #hasWarned = false;
     constructor(server, ids) {
         this.#server = server;
         this.#ids = ids;
     }
     /** Like `header`, but first claims the client's name if it has one. */
-    async claim() {
-        if (this.#ids.name)
-            await this.#ids.current().catch(throwAsNotApplied);
-        return this.header();
+    async claim(topic) {
+        const shouldClaim = this.#ids.name && performance.now() >= this.#claimsPausedUntil;
+        if (shouldClaim && (await this.#canSendHeader(topic)))
+            await this.#claimName();
+        return this.header(topic);
     }
     /** Returns the header for a write, or undefined if the client has not claimed a name, or cannot send the header. */
-    async header() {
+    async header(topic) {
         const id = this.#ids.namedId;
-        if (!id)
+        if (!id || !(await this.#canSendHeader(topic)))
             return undefined;
-        // An older server ignores the header. But its CORS preflight may not allow it, and a browser then sends nothing at all.
-        if (isInBrowser() && !(await this.#serverChecksFences().catch(throwAsNotApplied))) {
-            this.#warnOnce();
-            return undefined;
+        return { value: `${id.pid}/${id.epoch}`, onIgnored: () => this.#warnOnce(headerIsLost) };
+    }
+    /** A program may be allowed to commit transactions, but not to claim its name. It then goes on without a fence. */
+    async #claimName() {
+        try {
+            await this.#ids.current();
         }
-        return { value: `${id.pid}/${id.epoch}`, onIgnored: () => this.#warnOnce() };
+        catch (error) {
+            if (!isClaimRefused(error))
+                throwAsNotApplied(error);
+            this.#claimsPausedUntil = performance.now() + recheckMs;
+            this.#warnOnce(`its claim was refused: ${error.message}`);
+        }
     }
-    #serverChecksFences() {
-        if (this.#support && performance.now() < this.#support.validUntil)
-            return this.#support.checksFences;
-        const checksFences = (0, limits_js_1.askLimits)(this.#server, this.#server.deadline()).then((limits) => limits.checksFences);
-        this.#support = { checksFences, validUntil: performance.now() + recheckMs };
-        checksFences.catch(() => {
-            this.#support = undefined;
+    /** A browser sends nothing at all if the CORS preflight of an old server, or of a proxy, does not allow the header. */
+    async #canSendHeader(topic) {
+        if (!isInBrowser())
+            return true;
+        if (!this.#probe || performance.now() >= this.#probe.validUntil) {
+            this.#probe = { isAllowed: this.#probeHeader(topic), validUntil: performance.now() + recheckMs };
+        }
+        const probe = this.#probe;
+        const isAllowed = await probe.isAllowed.catch((error) => {
+            probe.validUntil = 0;
+            return throwAsNotApplied(error);
         });
-        return checksFences;
+        // A success is kept, so that a bad connection cannot switch the fence off later.
+        if (isAllowed)
+            probe.validUntil = Infinity;
+        else
+            this.#warnOnce(headerIsLost);
+        return isAllowed;
     }
-    #warnOnce() {
+    /**
+     * Sends the header with a request that ignores it. A script cannot tell a refused preflight from a network failure, so
+     * the header is blamed only if that request fails twice, while the same request without it gets a response.
+     */
+    async #probeHeader(topic) {
+        const url = (0, server_js_1.path)("topics", topic);
+        const plain = { member: "partitions", deadline: this.#server.deadline() };
+        const withHeader = { ...plain, fence: { value: "0/0", onIgnored: () => { } } };
+        for (let tries = 0; tries < 2; tries++) {
+            const attempt = await this.#server.attempt("GET", url, withHeader);
+            if ("answer" in attempt || isResponse(attempt.error))
+                return true;
+            await this.#server.call("GET", url, plain).catch((error) => {
+                if (!isResponse(error))
+                    throw error;
+            });
+        }
+        return false;
+    }
+    #warnOnce(reason) {
         if (this.#hasWarned)
             return;
         this.#hasWarned = true;
-        console.warn("append and transaction may not be fenced if another client claims this name; " +
-            "the server is older than 0.17, or a proxy drops the header Producer-Fence");
+        console.warn(`append and transaction may not be fenced if another client claims this name; ${reason}`);
     }
 }
 exports.Fence = Fence;

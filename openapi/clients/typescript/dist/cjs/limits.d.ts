@@ -1,6 +1,5 @@
 import type { Server } from "./server.js";
 export interface Limits {
-    checksFences: boolean;
     closesTopics: boolean;
     commitsWithin: boolean;
     takesPositions: boolean;

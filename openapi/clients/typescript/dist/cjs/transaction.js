@@ -47,7 +47,7 @@ class Writer {
         const { partitions, inKafka } = await this.#topics.get(record.topic);
         const chosen = (0, record_js_1.route)(record, partitions, () => (0, record_js_1.partitionOf)(key, partitions));
         const url = (0, server_js_1.path)("topics", record.topic, "partitions", chosen, "batches");
-        const fence = await this.#fence.header();
+        const fence = await this.#fence.header(record.topic);
         // A single server needs only a few bytes for a random key.
         let answer = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline, fence) : undefined;
         answer ??= await this.#server.call("POST", url, {
@@ -87,7 +87,8 @@ class Writer {
      * their order. Without one they follow the idempotency key, so that a repeat by another process is the same request.
      */
     async transact(records, { deadline, idempotencyKey, commits = [], signal }) {
-        if (records.length === 0)
+        const [first] = records;
+        if (!first)
             return [];
         const key = await sendableKey(idempotencyKey);
         const home = (0, record_js_1.partitionOf)(key, 2 ** 31);
@@ -103,7 +104,7 @@ class Writer {
         const appends = Array.from(batches, ([place, batch]) => `{${place},"records":[${batch.records.join()}]}`);
         const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
         // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
-        const fence = commits.length === 0 ? await this.#fence.claim() : undefined;
+        const fence = commits.length === 0 ? await this.#fence.claim(first.topic) : undefined;
         const request = { member: "appends", deadline, upload: true, fence, body, idempotencyKey: (0, record_js_1.byteString)(key), signal };
         const { appends: stored, duplicate } = await this.#server.call("POST", "/transactions", request);
         const acks = [];
