@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -49,6 +50,22 @@ func TestDeadlineNamesTheCause(t *testing.T) {
 			}
 			if errors.Is(err, producer.CodeDeliveryTimeout) {
 				t.Errorf("got %v, want no delivery timeout for the caller's own deadline", err)
+			}
+		}
+	})
+}
+
+func TestDeadlineDuringAnOutageIsATimeout(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setFaults(loseAllRequests)
+		p := w.producer()
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+
+		_, waitErr := p.Send(ctx, rec("a")).Wait(ctx)
+		for call, err := range map[string]error{"Wait": waitErr, "Flush": p.Flush(ctx), "Close": p.Close(ctx)} {
+			if !os.IsTimeout(err) {
+				t.Errorf("%s = %v, want an error that os.IsTimeout accepts", call, err)
 			}
 		}
 	})

@@ -72,5 +72,14 @@ func explainDeadline(ctx context.Context, lastFailure error) error {
 
 	cause := *failure
 	cause.Outcome = ""
-	return outage.WithLastFailure(ctx.Err(), errors.New(cause.Error()))
+	return deadlineError{outage.WithLastFailure(ctx.Err(), &cause).Error()}
 }
+
+// A deadlineError is [context.DeadlineExceeded] with a longer message. It has the same methods, because os.IsTimeout
+// and type assertions to net.Error do not unwrap.
+type deadlineError struct{ message string }
+
+func (e deadlineError) Error() string { return e.message }
+func (deadlineError) Unwrap() error   { return context.DeadlineExceeded }
+func (deadlineError) Timeout() bool   { return true }
+func (deadlineError) Temporary() bool { return true }
