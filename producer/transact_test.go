@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -230,7 +231,7 @@ func TestOutcomeOfATransactionAfterARetryableRefusal(t *testing.T) {
 func TestEveryWriteKeepsTheBytesOfJSON(t *testing.T) {
 	values := []string{
 		`{"a":1}`, `{"b": 1, "a": 2}`, `"Ren\u00e9"`, `"a\/b"`, `"two words\n"`, "\"<é&\u2028>\"",
-		`[1.0,1E3,-0,12345678901234567890]`, " 1", "{\r\n\t\"a\": 1\r\n}\n",
+		`[1.0,1E3,-0,12345678901234567890]`, " 1", "{\r\n\t\"a\": 1\r\n}\n", "{\n\t\"a\": 1\n}", `["",""] `,
 	}
 
 	forEachWrite(t, allWrites, func(t *testing.T, w *world, write writeFunc) {
@@ -255,6 +256,39 @@ func TestEveryWriteKeepsTheBytesOfJSON(t *testing.T) {
 		writeJSON(recTo(1, " null\n"))
 		w.wantLog(1, "") // a tombstone
 	})
+}
+
+// A proxy's limit on the request must not refuse a transaction because of how its JSON values are formatted.
+func TestTransactDoesNotInflateJSON(t *testing.T) {
+	var requestBytes atomic.Int64
+	measure := roundTrip(func(r *http.Request) (*http.Response, error) {
+		if r.URL.Path == "/transactions" {
+			requestBytes.Store(r.ContentLength)
+		}
+		return http.DefaultTransport.RoundTrip(r)
+	})
+	p := newProducer(t, served.Topics(t, 1, "t"), producer.WithTransport(measure))
+
+	const envelopeBytes = 200
+	list := "[" + strings.Repeat(`"a",`, 10_000) + ` "\u003c"]`
+	for value, maxBytes := range map[string]int{list: len(list), list + "\n": len(list) * 4 / 3} {
+		r := producer.Record{Topic: "t", Value: []byte(value), ValueFormat: producer.FormatJSON}
+		noError(t, p.Transact(t.Context(), func(tx *producer.Tx) error { return tx.Send(r) }))
+
+		if got, want := int(requestBytes.Load()), maxBytes+envelopeBytes; got < len(value) || got > want {
+			t.Errorf("the request has %d bytes, want %d to %d", got, len(value), want)
+		}
+	}
+}
+
+func TestTransactRefusesInvalidJSON(t *testing.T) {
+	p := newProducer(t, served.Topics(t, 1, "t"))
+	r := producer.Record{Topic: "t", Value: []byte(`1},{"value":2`), ValueFormat: producer.FormatJSON}
+
+	err := p.Transact(t.Context(), func(tx *producer.Tx) error { return tx.Send(r) })
+	if !errors.Is(err, producer.CodeInvalidArgument) {
+		t.Errorf("got %v, want %v", err, producer.CodeInvalidArgument)
+	}
 }
 
 func TestKeyedWritesAreIndependentOfTheBuffer(t *testing.T) {
