@@ -115,6 +115,32 @@ async def free_calls_are_filled_with_few_claims(s):
     once_and_in_order(s, s.keys)
 
 
+@scenario(gateway=False, slow="never")
+async def partitions_claimed_together_are_released_early_in_a_burst(s):
+    """Each partition always has a call, so none is released merely because it waits for the handler."""
+    partitions, calls, call_time = range(8), 16, 0.2
+    calls_in_a_turn = calls * TURN / call_time
+
+    async def holders():
+        return [partition["holder"] for partition in await s.partitions()]
+
+    async def has_released():
+        return await holders() != first_holders
+
+    await s.create(partitions=len(partitions))
+    await s.append_to_each(partitions)
+    await s.start(handler := Handler(call_time, held=map(str, partitions)), concurrency=calls)
+    await s.begins(list(s.keys))
+    first_holders = await holders()
+
+    for partition in partitions:
+        await s.append([None] * 200, partition)
+    handler.release()
+
+    await s.until("a partition is released", has_released)
+    assert len(s.calls) < calls_in_a_turn / 2, f"it took {len(s.calls)} calls, and a turn has {calls_in_a_turn:.0f}"
+
+
 @scenario("asyncio", slow="always")
 async def random_keys_failures_holes_and_lost_answers(s):
     chance = random.Random(1)

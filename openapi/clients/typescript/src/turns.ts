@@ -35,8 +35,8 @@ export class Turns {
     this.#durations[this.#calls++ % sampleSize] = ms;
   }
 
-  /** Begins a partition's drain if it is time for one, or calls it off. */
-  review(partition: Partition, held: Partition[]): void {
+  /** Begins a partition's drain if it is time for one, or calls it off. `canSpare` ends its turn early. */
+  review(partition: Partition, held: Partition[], canSpare: boolean): void {
     const turn = this.#turns.get(partition);
     const now = performance.now();
     const hasOtherWork = () => held.some((other) => other !== partition && other.active);
@@ -44,7 +44,7 @@ export class Turns {
     if (!turn || partition.idle || (drain && (!partition.draining || now > drain.end || (drain.forHeld && !hasOtherWork())))) {
       this.#turns.set(partition, newTurn());
       partition.drain(false);
-    } else if (now < turn.end || !this.#mayDrain(partition)) return;
+    } else if ((now < turn.end && !canSpare) || !this.#mayDrain(partition)) return;
     else if (hasOtherWork()) this.#drain(partition, turn, true);
     else if (now >= turn.askAt) {
       turn.askAt = now + turnMs;

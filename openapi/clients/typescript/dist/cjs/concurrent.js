@@ -12,6 +12,8 @@ const saver_js_1 = require("./saver.js");
 const turns_js_1 = require("./turns.js");
 /** Even a worker without a free place claims this often. Otherwise its first partition could keep all others waiting. */
 const claimEveryMs = 10_000;
+/** After it has spared a partition, a worker without a free place does not claim for so long, or it would take that one back. */
+const claimPauseMs = 1_000;
 const claimRecords = 500;
 const smallPageRecords = 32;
 /**
@@ -36,6 +38,7 @@ class ConcurrentWorker {
     #lastStartAt = 0;
     /** When a partition last had an open record. */
     #lastRecordAt = 0;
+    #sparedAt = -Infinity;
     /** It is random, so that no sender can choose keys that wait for another's. */
     #seed = Math.floor(Math.random() * 2 ** 32);
     constructor(of, name, concurrency) {
@@ -98,7 +101,8 @@ class ConcurrentWorker {
     }
     async #claimOn() {
         const { stop } = this.of;
-        const wantsMore = () => [...this.#held.keys()].filter(({ idle, leaving }) => !idle && !leaving).length < this.#places;
+        const hasFew = () => [...this.#held.keys()].filter(({ idle, leaving }) => !idle && !leaving).length < this.#places;
+        const wantsMore = () => hasFew() && performance.now() > this.#sparedAt + claimPauseMs;
         while (!stop.aborted) {
             const waitMs = this.#free > 0 ? leases_js_1.claimWaitMs : 0; // new work should rather go to a program that has a place for it
             const claimed = await this.leases.claim(claimRecords, waitMs, this.#free);
@@ -124,6 +128,17 @@ class ConcurrentWorker {
             return false;
         return isBusy || performance.now() > unstartedSince + policy_js_1.busyMs;
     }
+    /**
+     * Tells whether a partition that was claimed with others should be drained before its turn ends. That is so if it waits for a
+     * place, while the other waiting partitions have two records for each place.
+     */
+    #canSpare(partition, held) {
+        const waitsForPlace = ({ active, window }) => this.#free === 0 && active && window.canTake(false);
+        if (!partition.lease.isShared || !waitsForPlace(partition) || !this.leases.policy.sharesBacklogEarly())
+            return false;
+        const waiting = held.filter((other) => other !== partition && waitsForPlace(other));
+        return waiting.reduce((records, { window }) => records + window.length, 0) >= 2 * this.#places;
+    }
     /** Decides which partitions to give back. */
     #review() {
         const now = performance.now();
@@ -138,7 +153,10 @@ class ConcurrentWorker {
             for (const partition of held) {
                 if (this.#isSurplus(partition, isBusy) || this.leases.blocksOthers(partition.lease))
                     partition.leave();
-                this.#turns.review(partition, held);
+                const canSpare = this.#canSpare(partition, held);
+                this.#turns.review(partition, held, canSpare);
+                if (canSpare && partition.draining)
+                    this.#sparedAt = now;
                 partition.pages.dropOld();
                 partition.reportTrimmed();
             }

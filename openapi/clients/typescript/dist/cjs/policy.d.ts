@@ -41,6 +41,11 @@ export declare class ClaimPolicy {
      * each free call. The limit on records leaves the rest of a burst to other workers.
      */
     planClaim(now: number, freePlaces: number, maxRecords: number): ClaimSize;
+    /**
+     * Tells whether a worker with a backlog offers the partitions that it has claimed together to other workers. In a small topic,
+     * one claim for its free calls may have taken them all.
+     */
+    sharesBacklogEarly(): boolean;
     /** Returns as many partitions as the handler gets through in about the time that another claim would take. */
     partitionsForHandlerSpeed(now: number, freePlaces: number): number;
     keepsIdlePartitions(now: number): boolean;

@@ -18,6 +18,8 @@ const defaultClaimBytes = 1 << 20;
 const maxClaimBytes = 4 << 20;
 /** A handler is fast if its pages take less than this on average. */
 const fastPageMs = 2;
+/** From this time for a page, it is worth some claims to share a backlog with other workers. */
+const slowPageMs = 20;
 /** The recent pages soon show a change of speed, and the remembered ones show occasional slow calls. */
 const recentPages = 16;
 const rememberedPages = 256;
@@ -69,6 +71,8 @@ class ClaimPolicy {
     /** These two are means over the last claim that brought records, and at least 1. */
     #recordsPerPartition = 1;
     #charsPerRecord = 1;
+    /** Whether any claim has brought more than one partition. */
+    #hasClaimedSeveral = false;
     #hadSlowCall = false;
     #keepsNoneUntil = -Infinity;
     /** When the worker counts as idle, unless a claim brings partitions before then. */
@@ -93,9 +97,19 @@ class ClaimPolicy {
         // If the records do not fit into the response, the server needs a second write to take partitions back.
         const callsToFill = Math.min(freePlaces, maxRecords, maxPartitionsPerClaim, Math.floor(this.maxBytes(now) / this.#charsPerRecord));
         const leavesCallsFree = partitions * this.#recordsPerPartition < callsToFill;
-        if (leavesCallsFree && this.#partitionsSeen > 1)
+        // The server splits up a crashed worker's partitions. Claiming all the parts at once would lose them all in the next crash, so
+        // a new worker finishes some calls before it fills its free calls a second time.
+        const mayBeInCrashLoop = this.#hasClaimedSeveral && this.#pageDurations.length < recentPages;
+        if (leavesCallsFree && this.#partitionsSeen > 1 && !mayBeInCrashLoop)
             return { maxPartitions: callsToFill, limit: callsToFill };
         return { maxPartitions: Math.min(partitions, maxRecords), limit: maxRecords };
+    }
+    /**
+     * Tells whether a worker with a backlog offers the partitions that it has claimed together to other workers. In a small topic,
+     * one claim for its free calls may have taken them all.
+     */
+    sharesBacklogEarly() {
+        return this.#partitionsSeen <= exports.fewPartitions && this.#pageMs() >= slowPageMs;
     }
     /** Returns as many partitions as the handler gets through in about the time that another claim would take. */
     partitionsForHandlerSpeed(now, freePlaces) {
@@ -138,6 +152,7 @@ class ClaimPolicy {
     }
     /** Notes the partitions that a claim has brought, and how many the worker now holds. */
     noteClaimed(now, partitions, held) {
+        this.#hasClaimedSeveral ||= partitions.length > 1;
         if (partitions.length > 0) {
             if (now >= this.#idleAt)
                 this.#claimedSinceIdle = 0;

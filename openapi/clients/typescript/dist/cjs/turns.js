@@ -18,8 +18,8 @@ class Turns {
     noteCall(ms) {
         this.#durations[this.#calls++ % sampleSize] = ms;
     }
-    /** Begins a partition's drain if it is time for one, or calls it off. */
-    review(partition, held) {
+    /** Begins a partition's drain if it is time for one, or calls it off. `canSpare` ends its turn early. */
+    review(partition, held, canSpare) {
         const turn = this.#turns.get(partition);
         const now = performance.now();
         const hasOtherWork = () => held.some((other) => other !== partition && other.active);
@@ -28,7 +28,7 @@ class Turns {
             this.#turns.set(partition, newTurn());
             partition.drain(false);
         }
-        else if (now < turn.end || !this.#mayDrain(partition))
+        else if ((now < turn.end && !canSpare) || !this.#mayDrain(partition))
             return;
         else if (hasOtherWork())
             this.#drain(partition, turn, true);
