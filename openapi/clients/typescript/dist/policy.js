@@ -93,10 +93,14 @@ export class ClaimPolicy {
         // If the records do not fit into the response, the server needs a second write to take partitions back.
         const callsToFill = Math.min(freePlaces, maxRecords, maxPartitionsPerClaim, Math.floor(this.maxBytes(now) / this.#charsPerRecord));
         const leavesCallsFree = partitions * this.#recordsPerPartition < callsToFill;
+        // With fast writes, small claims fill the free calls soon enough, whereas one wide claim could take all of a small topic from
+        // other workers just before a burst.
+        const prefersSmallClaims = this.#writeTimes.wereFast && this.#partitionsSeen <= fewPartitions;
         // The server splits up a crashed worker's partitions. Claiming all the parts at once would lose them all in the next crash, so
         // a new worker finishes some calls before it fills its free calls a second time.
         const mayBeInCrashLoop = this.#hasClaimedSeveral && this.#pageDurations.length < recentPages;
-        if (leavesCallsFree && this.#partitionsSeen > 1 && !mayBeInCrashLoop)
+        const mayFillCalls = this.#partitionsSeen > 1 && !prefersSmallClaims && !mayBeInCrashLoop;
+        if (leavesCallsFree && mayFillCalls)
             return { maxPartitions: callsToFill, limit: callsToFill };
         return { maxPartitions: Math.min(partitions, maxRecords), limit: maxRecords };
     }
