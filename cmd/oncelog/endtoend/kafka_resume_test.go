@@ -77,3 +77,26 @@ func TestKafkaResume(t *testing.T) {
 		})
 	}
 }
+
+// TestKafkaResumeRecognisesKeysOfEarlierRuns repeats keyed appends that have no record key. The first producer routes
+// them by their idempotency keys, as a resuming one did before 0.17.
+func TestKafkaResumeRecognisesKeysOfEarlierRuns(t *testing.T) {
+	t.Parallel()
+	const topic = "resumed-keys"
+	k := testCluster(t)
+	g := k.startGateway()
+	k.createTopics(g, 4, topic)
+
+	for run, options := range [][]producer.Option{nil, {producer.WithName("importer-" + rand.Text()), producer.WithResume()}} {
+		p, err := producer.New(g.url, options...)
+		must(t, err)
+		for n := range 8 {
+			ack, err := p.Append(t.Context(), producer.Record{Topic: topic, Value: []byte("order")}, fmt.Sprint("order-", n))
+			must(t, err)
+			if want := run > 0; ack.Duplicate != want {
+				t.Errorf("run %d, key %d: got duplicate=%t, want %t", run, n, ack.Duplicate, want)
+			}
+		}
+		must(t, p.Close(t.Context()))
+	}
+}
