@@ -12,8 +12,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// retryTokenFormat is the text of a page token before it is encoded: a partition, an offset and three times.
-const retryTokenFormat = "retry:%d/%d/%d/%d/%d"
+// retryCursorFormat is the text of a page token before it is encoded: a partition, an offset and three times.
+const retryCursorFormat = "retry:%d/%d/%d/%d/%d"
 
 // retryPassLetters is about how many dead letters a retry handles in one pass over the original partitions, oldest
 // first. Closed dead letters are stored as ranges of offsets in the dead-letter topic, where the partitions are
@@ -94,14 +94,14 @@ func (c retryCursor) restOfPass(view letters.ConsumerView) iter.Seq[*letters.Dea
 }
 
 func (c retryCursor) pageToken() string {
-	text := fmt.Appendf(nil, retryTokenFormat, c.from.Partition, c.from.Offset, c.passFirstMs, c.passLastMs, c.untilMs)
+	text := fmt.Appendf(nil, retryCursorFormat, c.from.Partition, c.from.Offset, c.passFirstMs, c.passLastMs, c.untilMs)
 	return base64.RawURLEncoding.EncodeToString(text)
 }
 
 func parseRetryCursor(token string) (c retryCursor, _ error) {
 	text, err := base64.RawURLEncoding.DecodeString(token)
 	if err == nil {
-		_, err = fmt.Sscanf(string(text), retryTokenFormat,
+		_, err = fmt.Sscanf(string(text), retryCursorFormat,
 			&c.from.Partition, &c.from.Offset, &c.passFirstMs, &c.passLastMs, &c.untilMs)
 	}
 
