@@ -43,7 +43,8 @@ func TestPageSearchesAndExports(t *testing.T) {
 	p.useToken(token)
 
 	p.visit("#/topics/orders", "orders – oncelog")
-	p.waitUntil(`document.querySelector(".view .panel").ariaLabel === "Records" && document.querySelectorAll(".records li").length === 4`)
+	// Only the totals and the settings come before the records.
+	p.waitUntil(`document.querySelectorAll(".view .panel")[2].ariaLabel === "Records" && document.querySelectorAll(".records li").length === 4`)
 	if all := p.download("ndjson"); strings.Count(all, "\n") != 4 {
 		t.Errorf("the export of all records is %q, want 4 lines", all)
 	}
