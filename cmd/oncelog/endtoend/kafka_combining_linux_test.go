@@ -185,7 +185,7 @@ func (k *cluster) throttleGateways(bytesPerSecond float64) {
 	k.t.Cleanup(func() { apply(true) })
 }
 
-// upgrade.md tells the operator of a proxy with rules for each topic's path to refuse the route.
+// The changelog tells the operator of a proxy with rules for each topic's path to refuse the route.
 func TestKafkaBehindAProxyThatRefusesAppends(t *testing.T) {
 	k := testCluster(t)
 	g := k.startGateway()
