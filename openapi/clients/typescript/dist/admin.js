@@ -70,7 +70,7 @@ export class Admin {
     async setSource(topic, settings) {
         return this.#call("PUT", path("topics", topic, "source"), "preset", settings);
     }
-    /** Changes some settings of a topic's source, and keeps the others. It needs oncelog 0.8 or newer. */
+    /** Changes some settings of a topic's source, and keeps the others. For older servers, see docs/upgrade.md. */
     async updateSource(topic, changes) {
         return this.#call("PATCH", path("topics", topic, "source"), "preset", changes);
     }
@@ -90,7 +90,7 @@ export class Admin {
     async setPush(topic, consumer, settings) {
         return this.#call("PUT", pushPath(topic, consumer), "target", { ...settings, from: startText(settings.from) });
     }
-    /** Changes some settings of a push, and keeps the others. It needs oncelog 0.8 or newer. */
+    /** Changes some settings of a push, and keeps the others. For older servers, see docs/upgrade.md. */
     async updatePush(topic, consumer, changes) {
         return this.#call("PATCH", pushPath(topic, consumer), "target", changes);
     }
@@ -112,7 +112,7 @@ export class Admin {
     }
     /**
      * Says whether a consumer's workers run only now and then. If so, the status page does not report that its records wait.
-     * It needs oncelog 0.8 or newer.
+     * For older servers, see docs/upgrade.md.
      */
     async setScheduled(topic, consumer, scheduled) {
         return this.#call("PATCH", path("topics", topic, "consumers", consumer), "partitions", { scheduled });

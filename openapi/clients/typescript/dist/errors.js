@@ -49,3 +49,23 @@ export function stopped(failure) {
     const detail = `this record was not sent, because an earlier record has failed: ${failure.message}`;
     return new OncelogError({ code: "stopped", detail, outcome: "not-applied", retryable: false });
 }
+const stoppedMark = Symbol.for("oncelog.stopped");
+/** Marks an error that a producer gives for every further record, although its code is not "stopped". */
+export const markStopped = (error) => Object.defineProperty(error, stoppedMark, { value: true });
+/** Tells whether an error, or any that it wraps in `cause` or `errors`, comes from a producer that is fenced or has stopped. */
+export function blamesProducer(thrown) {
+    const errors = new Set([thrown]); // the loop also visits those that it adds, and each only once, so a cycle ends it
+    for (const error of errors) {
+        try {
+            if (hasAnyCode(error, ["producer-fenced", "stopped"]) || stoppedMark in Object(error))
+                return true;
+            const { cause, errors: members } = Object(error);
+            errors.add(cause);
+            if (Array.isArray(members))
+                for (const member of members)
+                    errors.add(member);
+        }
+        catch { } // anything can be thrown, even an object whose getters throw
+    }
+    return false;
+}

@@ -1,19 +1,29 @@
-// What a worker does when its handler throws: it reports that, and tries again later or gives the record up.
-import { blamesContent } from "./errors.js";
+// What a worker does when its handler throws: it reports that, and tries again later, gives the record up, or stops.
+import { blamesContent, blamesProducer } from "./errors.js";
 import { deadLetters } from "./letters.js";
-import { decode } from "./record.js";
+import { decodeCopy } from "./record.js";
 const maxDelayMs = 60_000;
-/** Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter. */
+/**
+ * Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter.
+ *
+ * If the handler's producer is fenced or has stopped, every healthy record would fail too and become a dead letter, so it stops
+ * the workers instead. It first allows one retry, because the handler may create a new producer for each call.
+ */
 export function countFailure(of, { partition, record, attempt, error, shed }) {
     const { deadLetterTopic, maxAttempts = 10, retryDelayMs = 1_000, onError, raw } = of.options;
     const origin = `${of.topic}/${partition}/${record.offset}`;
     if (onError)
-        onError(error, decode(partition, record, raw), attempt);
+        onError(error, decodeCopy(partition, record, raw), attempt);
     else
         console.warn("%s: attempt %d has failed:", origin, attempt, error);
     const delay = Math.min(retryDelayMs * 2 ** Math.min(attempt - 1, 30), Math.max(maxDelayMs, retryDelayMs));
     const delayMs = delay * (0.8 + 0.4 * Math.random());
-    if (!deadLetterTopic || (attempt < maxAttempts && !shed))
+    const givesUp = deadLetterTopic && (attempt >= maxAttempts || shed);
+    if ((attempt > 1 || givesUp) && blamesProducer(error)) {
+        of.fail(error);
+        return { delayMs };
+    }
+    if (!givesUp)
         return { delayMs };
     return { delayMs, letters: deadLetters(deadLetterTopic, record, origin, of.consumer, error) };
 }

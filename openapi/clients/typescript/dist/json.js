@@ -42,6 +42,20 @@ function endOfString(text, from) {
         i += text[i] === "\\" ? 2 : 1;
     return i + 1;
 }
+/** Returns a deep copy of what `parse` has returned. structuredClone is many times slower. */
+export function copyParsed(value) {
+    if (typeof value !== "object" || value === null)
+        return value;
+    if (Array.isArray(value))
+        return value.map(copyParsed);
+    const copy = { ...value }; // unlike an assignment, this keeps a member named __proto__
+    for (const name in copy) {
+        const member = copy[name];
+        if (typeof member === "object" && Object.hasOwn(copy, name))
+            copy[name] = copyParsed(member);
+    }
+    return copy;
+}
 /** Like JSON.stringify, but it writes every digit of an integer, and throws where content would be lost. */
 export function stringify(value) {
     if (isPlain(value, 0))

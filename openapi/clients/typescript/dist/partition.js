@@ -5,7 +5,7 @@ import { countFailure } from "./failures.js";
 import { claimWaitMs } from "./leases.js";
 import { indexOf, isTopicChange, Pages, pageOf, pageRecords } from "./pages.js";
 import { parseRanges } from "./ranges.js";
-import { decode } from "./record.js";
+import { decodeCopy, keyByteString } from "./record.js";
 import { pause } from "./server.js";
 import { Window } from "./window.js";
 /** The time between two attempts while the window is braked. */
@@ -143,7 +143,7 @@ export class Partition {
             return;
         if (record) {
             try {
-                await of.handle(decode(this.lease.partition, record, of.options.raw));
+                await of.handle(decodeCopy(this.lease.partition, record, of.options.raw));
             }
             catch (error) {
                 return this.#retryOrGiveUp(record, failures + 1, error);
@@ -231,8 +231,9 @@ export class Partition {
         this.#trimmed += window.skip(this.pages.earliest);
         let fits = true;
         for (let i = indexOf(page, window.next); fits && i < records.length; i++) {
-            const { offset, keyBase64, key = keyBase64 } = records[i];
-            fits = window.add(offset, typeof key === "string" ? this.#holder.hash(key) : undefined);
+            const record = records[i];
+            const key = keyByteString(record);
+            fits = window.add(record.offset, key === undefined ? undefined : this.#holder.hash(key));
         }
         if (fits)
             window.pass(nextOffset);

@@ -1,5 +1,5 @@
 import { Combiner } from "./combiner.js";
-import { hasAnyCode, hasCode, invalid, OncelogError, stopped } from "./errors.js";
+import { hasAnyCode, hasCode, invalid, markStopped, OncelogError, stopped } from "./errors.js";
 import { Lane } from "./lane.js";
 import { encode, route } from "./record.js";
 import { Resumer } from "./resume.js";
@@ -38,7 +38,7 @@ export class Producer {
     }
     send(topic, value, options) {
         if (this.#closed)
-            return Promise.reject(invalid("the client is closed, so this record would not be stored"));
+            return Promise.reject(markStopped(invalid("the client is closed, so this record would not be stored")));
         let sent;
         try {
             this.#throwIfStopped();
@@ -67,7 +67,7 @@ export class Producer {
             return;
         // An error about the whole input keeps its code, whichever record gets it.
         const concernsInput = this.#resumer && hasAnyCode(failure, ["sequence-reused", "unsupported"]);
-        throw concernsInput ? failure : stopped(failure);
+        throw concernsInput ? markStopped(failure) : stopped(failure);
     }
     /** Takes no more records, flushes, and checks a resumed input. */
     async close() {

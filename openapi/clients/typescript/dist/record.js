@@ -1,6 +1,6 @@
 // Records and their encoding.
 import { invalid } from "./errors.js";
-import { parse, stringify } from "./json.js";
+import { copyParsed, parse, stringify } from "./json.js";
 export const jsonType = "application/json";
 export function encode(topic, value, options) {
     const { partition, headers, timestamp, contentType } = options;
@@ -59,6 +59,13 @@ export function decode(partition, record, raw = false) {
         decoded.raw = bytes;
     return decoded;
 }
+/** Like `decode`, but the result shares nothing with `record`. A handler may change it, and a retry still gets what is stored. */
+export function decodeCopy(partition, record, raw = false) {
+    const decoded = decode(partition, record, raw);
+    if (decoded.value === record.value)
+        decoded.value = copyParsed(record.value);
+    return decoded;
+}
 /** The server returns JSON as text if strict parsers would refuse it, as with half an emoji. Ours does not. */
 function fromText(text, contentType = "") {
     try {
@@ -81,6 +88,14 @@ export function byteString(bytes) {
     for (let i = 0; i < bytes.length; i += 8192)
         text += Reflect.apply(String.fromCharCode, null, bytes.subarray(i, i + 8192));
     return text;
+}
+/** Returns a record key with one character for each byte, so that it is the same whether it was sent as text or as bytes. */
+export function keyByteString({ key, keyBase64 }) {
+    if (keyBase64 !== undefined)
+        return atob(keyBase64);
+    if (typeof key !== "string")
+        return undefined;
+    return /\P{ASCII}/u.test(key) ? byteString(new TextEncoder().encode(key)) : key;
 }
 const toBase64 = (bytes) => btoa(byteString(bytes));
 export function fromBase64(base64) {

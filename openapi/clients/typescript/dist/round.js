@@ -1,5 +1,5 @@
 import { busyMs } from "./policy.js";
-import { decode } from "./record.js";
+import { decodeCopy } from "./record.js";
 /** A round ends after so much time, or so many results. Then its work is committed, and other partitions get their turn. */
 export const roundMs = 1_000;
 const roundChars = 256 << 10;
@@ -51,7 +51,7 @@ export class Round {
                 break;
             let outcome;
             try {
-                outcome = await handle(decode(lease.partition, record, options.raw));
+                outcome = await handle(decodeCopy(lease.partition, record, options.raw));
             }
             catch (error) {
                 outcome = { error };

@@ -45,6 +45,19 @@ function endOfString(text: string, from: number): number {
   return i + 1;
 }
 
+/** Returns a deep copy of what `parse` has returned. structuredClone is many times slower. */
+export function copyParsed(value: unknown): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map(copyParsed);
+
+  const copy: Record<string, unknown> = { ...value }; // unlike an assignment, this keeps a member named __proto__
+  for (const name in copy) {
+    const member = copy[name];
+    if (typeof member === "object" && Object.hasOwn(copy, name)) copy[name] = copyParsed(member);
+  }
+  return copy;
+}
+
 /** Like JSON.stringify, but it writes every digit of an integer, and throws where content would be lost. */
 export function stringify(value: unknown): string {
   if (isPlain(value, 0)) return JSON.stringify(value); // which is several times as fast without a replacer

@@ -1,7 +1,7 @@
 // The producer: it puts each record into the lane of its partition, which sends it in the background.
 import type { Backlog, Sent } from "./backlog.js";
 import { Combiner } from "./combiner.js";
-import { hasAnyCode, hasCode, invalid, OncelogError, stopped } from "./errors.js";
+import { hasAnyCode, hasCode, invalid, markStopped, OncelogError, stopped } from "./errors.js";
 import type { Identities, Place } from "./identities.js";
 import { Lane, type Shared } from "./lane.js";
 import { type Ack, encode, route, type SendOptions } from "./record.js";
@@ -58,7 +58,7 @@ export class Producer {
   }
 
   send(topic: string, value: unknown, options: SendOptions): Promise<Ack> {
-    if (this.#closed) return Promise.reject(invalid("the client is closed, so this record would not be stored"));
+    if (this.#closed) return Promise.reject(markStopped(invalid("the client is closed, so this record would not be stored")));
 
     let sent: Sent;
     try {
@@ -84,7 +84,7 @@ export class Producer {
 
     // An error about the whole input keeps its code, whichever record gets it.
     const concernsInput = this.#resumer && hasAnyCode(failure, ["sequence-reused", "unsupported"]);
-    throw concernsInput ? failure : stopped(failure);
+    throw concernsInput ? markStopped(failure) : stopped(failure);
   }
 
   /** Takes no more records, flushes, and checks a resumed input. */

@@ -73,7 +73,7 @@ class Admin {
     async setSource(topic, settings) {
         return this.#call("PUT", (0, server_js_1.path)("topics", topic, "source"), "preset", settings);
     }
-    /** Changes some settings of a topic's source, and keeps the others. It needs oncelog 0.8 or newer. */
+    /** Changes some settings of a topic's source, and keeps the others. For older servers, see docs/upgrade.md. */
     async updateSource(topic, changes) {
         return this.#call("PATCH", (0, server_js_1.path)("topics", topic, "source"), "preset", changes);
     }
@@ -93,7 +93,7 @@ class Admin {
     async setPush(topic, consumer, settings) {
         return this.#call("PUT", pushPath(topic, consumer), "target", { ...settings, from: (0, reader_js_1.startText)(settings.from) });
     }
-    /** Changes some settings of a push, and keeps the others. It needs oncelog 0.8 or newer. */
+    /** Changes some settings of a push, and keeps the others. For older servers, see docs/upgrade.md. */
     async updatePush(topic, consumer, changes) {
         return this.#call("PATCH", pushPath(topic, consumer), "target", changes);
     }
@@ -115,7 +115,7 @@ class Admin {
     }
     /**
      * Says whether a consumer's workers run only now and then. If so, the status page does not report that its records wait.
-     * It needs oncelog 0.8 or newer.
+     * For older servers, see docs/upgrade.md.
      */
     async setScheduled(topic, consumer, scheduled) {
         return this.#call("PATCH", (0, server_js_1.path)("topics", topic, "consumers", consumer), "partitions", { scheduled });

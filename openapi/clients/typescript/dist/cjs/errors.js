@@ -1,8 +1,9 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.isTooLargeAfterLoss = exports.blamesContent = exports.isRefusal = exports.hasAnyCode = exports.hasCode = exports.OncelogError = void 0;
+exports.markStopped = exports.isTooLargeAfterLoss = exports.blamesContent = exports.isRefusal = exports.hasAnyCode = exports.hasCode = exports.OncelogError = void 0;
 exports.invalid = invalid;
 exports.stopped = stopped;
+exports.blamesProducer = blamesProducer;
 /** A program may load the package twice, with import and with require. The errors of both copies have this mark. */
 const mark = Symbol.for("oncelog.error");
 /** A request was refused, or not answered in time. */
@@ -59,4 +60,25 @@ function invalid(detail) {
 function stopped(failure) {
     const detail = `this record was not sent, because an earlier record has failed: ${failure.message}`;
     return new OncelogError({ code: "stopped", detail, outcome: "not-applied", retryable: false });
+}
+const stoppedMark = Symbol.for("oncelog.stopped");
+/** Marks an error that a producer gives for every further record, although its code is not "stopped". */
+const markStopped = (error) => Object.defineProperty(error, stoppedMark, { value: true });
+exports.markStopped = markStopped;
+/** Tells whether an error, or any that it wraps in `cause` or `errors`, comes from a producer that is fenced or has stopped. */
+function blamesProducer(thrown) {
+    const errors = new Set([thrown]); // the loop also visits those that it adds, and each only once, so a cycle ends it
+    for (const error of errors) {
+        try {
+            if ((0, exports.hasAnyCode)(error, ["producer-fenced", "stopped"]) || stoppedMark in Object(error))
+                return true;
+            const { cause, errors: members } = Object(error);
+            errors.add(cause);
+            if (Array.isArray(members))
+                for (const member of members)
+                    errors.add(member);
+        }
+        catch { } // anything can be thrown, even an object whose getters throw
+    }
+    return false;
 }

@@ -11,7 +11,12 @@ export interface Failure {
     /** The record gets no further attempt, provided that there is a dead-letter topic. */
     shed?: boolean;
 }
-/** Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter. */
+/**
+ * Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter.
+ *
+ * If the handler's producer is fenced or has stopped, every healthy record would fail too and become a dead letter, so it stops
+ * the workers instead. It first allows one retry, because the handler may create a new producer for each call.
+ */
 export declare function countFailure(of: Subscription, { partition, record, attempt, error, shed }: Failure): {
     delayMs: number;
     letters?: Outgoing[];

@@ -2,6 +2,7 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.randomName = randomName;
 exports.parse = parse;
+exports.copyParsed = copyParsed;
 exports.stringify = stringify;
 // JSON that neither rounds integers nor drops content, as JSON.parse and JSON.stringify do.
 const errors_js_1 = require("./errors.js");
@@ -46,6 +47,20 @@ function endOfString(text, from) {
     while (text[i] !== '"')
         i += text[i] === "\\" ? 2 : 1;
     return i + 1;
+}
+/** Returns a deep copy of what `parse` has returned. structuredClone is many times slower. */
+function copyParsed(value) {
+    if (typeof value !== "object" || value === null)
+        return value;
+    if (Array.isArray(value))
+        return value.map(copyParsed);
+    const copy = { ...value }; // unlike an assignment, this keeps a member named __proto__
+    for (const name in copy) {
+        const member = copy[name];
+        if (typeof member === "object" && Object.hasOwn(copy, name))
+            copy[name] = copyParsed(member);
+    }
+    return copy;
 }
 /** Like JSON.stringify, but it writes every digit of an integer, and throws where content would be lost. */
 function stringify(value) {

@@ -146,7 +146,7 @@ class Partition {
             return;
         if (record) {
             try {
-                await of.handle((0, record_js_1.decode)(this.lease.partition, record, of.options.raw));
+                await of.handle((0, record_js_1.decodeCopy)(this.lease.partition, record, of.options.raw));
             }
             catch (error) {
                 return this.#retryOrGiveUp(record, failures + 1, error);
@@ -234,8 +234,9 @@ class Partition {
         this.#trimmed += window.skip(this.pages.earliest);
         let fits = true;
         for (let i = (0, pages_js_1.indexOf)(page, window.next); fits && i < records.length; i++) {
-            const { offset, keyBase64, key = keyBase64 } = records[i];
-            fits = window.add(offset, typeof key === "string" ? this.#holder.hash(key) : undefined);
+            const record = records[i];
+            const key = (0, record_js_1.keyByteString)(record);
+            fits = window.add(record.offset, key === undefined ? undefined : this.#holder.hash(key));
         }
         if (fits)
             window.pass(nextOffset);

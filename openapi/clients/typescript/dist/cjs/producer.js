@@ -41,7 +41,7 @@ class Producer {
     }
     send(topic, value, options) {
         if (this.#closed)
-            return Promise.reject((0, errors_js_1.invalid)("the client is closed, so this record would not be stored"));
+            return Promise.reject((0, errors_js_1.markStopped)((0, errors_js_1.invalid)("the client is closed, so this record would not be stored")));
         let sent;
         try {
             this.#throwIfStopped();
@@ -70,7 +70,7 @@ class Producer {
             return;
         // An error about the whole input keeps its code, whichever record gets it.
         const concernsInput = this.#resumer && (0, errors_js_1.hasAnyCode)(failure, ["sequence-reused", "unsupported"]);
-        throw concernsInput ? failure : (0, errors_js_1.stopped)(failure);
+        throw concernsInput ? (0, errors_js_1.markStopped)(failure) : (0, errors_js_1.stopped)(failure);
     }
     /** Takes no more records, flushes, and checks a resumed input. */
     async close() {

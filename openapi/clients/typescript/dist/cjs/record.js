@@ -3,7 +3,9 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.jsonType = void 0;
 exports.encode = encode;
 exports.decode = decode;
+exports.decodeCopy = decodeCopy;
 exports.byteString = byteString;
+exports.keyByteString = keyByteString;
 exports.fromBase64 = fromBase64;
 exports.route = route;
 exports.partitionOf = partitionOf;
@@ -68,6 +70,13 @@ function decode(partition, record, raw = false) {
         decoded.raw = bytes;
     return decoded;
 }
+/** Like `decode`, but the result shares nothing with `record`. A handler may change it, and a retry still gets what is stored. */
+function decodeCopy(partition, record, raw = false) {
+    const decoded = decode(partition, record, raw);
+    if (decoded.value === record.value)
+        decoded.value = (0, json_js_1.copyParsed)(record.value);
+    return decoded;
+}
 /** The server returns JSON as text if strict parsers would refuse it, as with half an emoji. Ours does not. */
 function fromText(text, contentType = "") {
     try {
@@ -90,6 +99,14 @@ function byteString(bytes) {
     for (let i = 0; i < bytes.length; i += 8192)
         text += Reflect.apply(String.fromCharCode, null, bytes.subarray(i, i + 8192));
     return text;
+}
+/** Returns a record key with one character for each byte, so that it is the same whether it was sent as text or as bytes. */
+function keyByteString({ key, keyBase64 }) {
+    if (keyBase64 !== undefined)
+        return atob(keyBase64);
+    if (typeof key !== "string")
+        return undefined;
+    return /\P{ASCII}/u.test(key) ? byteString(new TextEncoder().encode(key)) : key;
 }
 const toBase64 = (bytes) => btoa(byteString(bytes));
 function fromBase64(base64) {

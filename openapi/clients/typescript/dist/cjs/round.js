@@ -54,7 +54,7 @@ class Round {
                 break;
             let outcome;
             try {
-                outcome = await handle((0, record_js_1.decode)(lease.partition, record, options.raw));
+                outcome = await handle((0, record_js_1.decodeCopy)(lease.partition, record, options.raw));
             }
             catch (error) {
                 outcome = { error };

@@ -10,6 +10,7 @@ const errors_js_1 = require("./errors.js");
 const exchange_js_1 = require("./exchange.js");
 const http1_js_1 = require("./http1.js");
 const json_js_1 = require("./json.js");
+const served_js_1 = require("./served.js");
 const uplink_js_1 = require("./uplink.js");
 function path(...parts) {
     const wrong = parts.find((part) => part === "" || part === "." || part === ".."); // the request would go to another path
@@ -47,6 +48,7 @@ class Server {
     #url;
     #headers = { "Content-Type": "application/json" };
     #options;
+    #served = new served_js_1.ServedRoutes();
     /** The number of requests that have failed and are being retried. */
     #retrying = 0;
     #offersAppends = false;
@@ -79,7 +81,8 @@ class Server {
             if (answer.ok && path.endsWith("/batches"))
                 this.#offersAppends = Boolean(answer.headers.get("Oncelog-Appends"));
             request.onResponseText?.(text);
-            const result = read(answer, text, request.member);
+            const result = read(answer, text, request.member, this.#served.isLost(method, path, answer.status));
+            this.#served.noteSuccess(method, path);
             if (request.fence && !answer.headers.get("Producer-Fence"))
                 request.fence.onIgnored();
             return result;
@@ -154,7 +157,7 @@ class Server {
 exports.Server = Server;
 const warn = (error) => console.warn(`${error.message}; trying again`);
 /** Returns the JSON of an answer. Throws an error if it is a problem, or not from an oncelog server. */
-function read({ ok, status, type, url, headers }, text, member) {
+function read({ ok, status, type, url, headers }, text, member, isRouteLost) {
     if (member === null && status === 204)
         return undefined;
     const [address] = url.split("?"); // the query may have a text that was searched for
@@ -179,6 +182,6 @@ function read({ ok, status, type, url, headers }, text, member) {
         throw new errors_js_1.OncelogError({ code: "foreign-answer", detail, outcome: "not-applied", retryable: false }, status);
     }
     const detail = `${address} answered ${status}, but not in oncelog's format; check the URL, and any proxy in front of the server`;
-    const retryable = ok || status >= 500 || [408, 425, 429].includes(status);
+    const retryable = ok || status >= 500 || [408, 425, 429].includes(status) || isRouteLost;
     throw new errors_js_1.OncelogError({ code: "foreign-answer", detail, outcome: "unknown", retryable }, status);
 }

@@ -1,0 +1,23 @@
+// Tells a proxy that has lost its route to the server from one that never had it.
+//
+// Some proxies, such as Traefik, respond with 404 while the server restarts. They do the same if the URL is wrong, or if they
+// block a route that the client can do without. A retry is therefore worthwhile only on a route that has worked.
+/** 499 is what nginx and Traefik report for a connection that was closed. */
+const noRouteStatuses = [404, 405, 421, 499];
+/** A collection, followed by the name or number of one of its members. */
+const memberOfCollection = /\/(topics|partitions|consumers|producers|keys)\/[^/]+/g;
+/** Leaves out the query, names and numbers. A new topic then shares the routes of the others, and their number stays small. */
+function routeOf(method, path) {
+    return `${method} ${path.replace(/\?.*/, "").replace(memberOfCollection, "/$1/*")}`;
+}
+/** The routes on which a request of this client has succeeded. */
+export class ServedRoutes {
+    #routes = new Set();
+    noteSuccess(method, path) {
+        this.#routes.add(routeOf(method, path));
+    }
+    /** Tells whether a status, if it comes from a proxy, means that a route which has worked is missing for now. */
+    isLost(method, path, status) {
+        return noRouteStatuses.includes(status) && this.#routes.has(routeOf(method, path));
+    }
+}
