@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -74,6 +75,7 @@ type producerListQuery struct {
 	sign        int64                                        // 1 for ascending order, -1 for descending
 	topic       string                                       // topic to filter by; "" matches all
 	pid         int64                                        // producer ID to filter by; -1 matches all
+	search      string                                       // part of a name in lower case, or an ID; "" matches all
 	stateFilter func(p *producerListRow, now time.Time) bool // nil matches producers in any state
 	limit       int
 	after       []int64 // sortKey of the last producer on the previous page; nil for the first page
@@ -101,6 +103,9 @@ func (q *queryParser) parseProducerListQuery() *producerListQuery {
 			q.addError("topic", "is empty")
 		}
 	}
+	if v, ok := q.stringParam("search"); ok {
+		p.search = strings.ToLower(v)
+	}
 	if v, ok := q.stringParam("state"); ok {
 		p.stateFilter = producerStateFilters[v]
 		if p.stateFilter == nil {
@@ -125,11 +130,17 @@ func (p *producerListQuery) pageTokenFormat() string {
 	return fmt.Sprintf("%s,%d,%%d,%%d", p.sort, p.sign)
 }
 
+// matchesSearch reports whether a producer has the ID, or the part of a name, that the query searches for.
+func (p *producerListQuery) matchesSearch(st store.Engine, id int64) bool {
+	return p.search == "" || p.search == formatInt(id) || strings.Contains(strings.ToLower(status.NameOf(st, id)), p.search)
+}
+
 // findPage returns the producers on the requested page, plus one more if there is a next page. It keeps only
 // the top limit+1 rows while it scans, so its memory does not grow with the number of producers.
 func (p *producerListQuery) findPage(
-	ctx context.Context, producers store.Producers, o store.Outcomes, now time.Time,
+	ctx context.Context, st store.Engine, producers store.Producers, now time.Time,
 ) ([]producerListRow, error) {
+	o := status.OutcomesOf(st)
 	less := func(a, b producerListRow) bool { return slices.Compare(a.sortKey[:], b.sortKey[:]) < 0 }
 	best := btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
 
@@ -141,7 +152,7 @@ func (p *producerListQuery) findPage(
 	case byID && p.after != nil:
 		after = p.after[1]
 	}
-	if byID && p.stateFilter == nil {
+	if byID && p.stateFilter == nil && p.search == "" {
 		size = min(size, p.limit+1)
 	}
 
@@ -157,7 +168,8 @@ func (p *producerListQuery) findPage(
 				continue
 			}
 			onEarlierPage := p.after != nil && slices.Compare(row.sortKey[:], p.after) <= 0
-			if onEarlierPage {
+			// A gateway may have to ask Kafka for the name, so the search comes last, and ends when the client has gone.
+			if onEarlierPage || ctx.Err() != nil || !p.matchesSearch(st, s.ID) {
 				continue
 			}
 
@@ -169,7 +181,7 @@ func (p *producerListQuery) findPage(
 
 		exhausted := len(sums) < size || p.pid >= 0
 		pageComplete := byID && best.Len() > p.limit
-		if err != nil || exhausted || pageComplete {
+		if err = cmp.Or(err, ctx.Err()); err != nil || exhausted || pageComplete {
 			return best.Items(), err
 		}
 	}
@@ -185,7 +197,7 @@ func (p *producerListQuery) servePage(
 		}
 	}
 
-	sums, err := p.findPage(store.Peek(r.Context()), producers, status.OutcomesOf(st), now)
+	sums, err := p.findPage(store.Peek(r.Context()), st, producers, now)
 	if err != nil {
 		return err
 	}
