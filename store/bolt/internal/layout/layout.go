@@ -35,6 +35,7 @@ type Topic struct {
 	Version    int64        `json:"version"`
 	CreatedAt  int64        `json:"createdAt"`
 	RestoredAt time.Time    `json:"restoredAt,omitzero"`
+	BackupAt   time.Time    `json:"backupAt,omitzero"` // when the restored backup was taken; for information only
 	ClosedAt   int64        `json:"closedAt,omitzero"`
 	UsedAt     int64        `json:"usedAt,omitzero"` // time of the last update, close or renewal, for topic expiry
 }
