@@ -18,7 +18,7 @@ func (c *topicPartitionArgs) describeBounds(ctx context.Context, client *produce
 
 	// An older server does not know this request, and a proxy with rules for each path may not allow it.
 	refusals := []int{http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed}
-	if e, ok := errors.AsType[*producer.Error](err); ok && slices.Contains(refusals, e.Status) {
+	if e, ok := errors.AsType[*producer.Error](err); ok && !e.Retryable && slices.Contains(refusals, e.Status) {
 		return c.describePartitions(ctx, client)
 	}
 	return partitions, err
