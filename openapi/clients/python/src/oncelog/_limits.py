@@ -1,4 +1,4 @@
-"""What a server can do. Older ones refuse or ignore the parameters that they do not know."""
+"""What a server can do. For what older ones lack, see docs/upgrade.md#with-older-servers."""
 
 from __future__ import annotations
 

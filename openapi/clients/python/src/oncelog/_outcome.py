@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 from concurrent.futures import Future
+from concurrent.futures import TimeoutError as FutureTimeoutError
 from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import Any
 
+from ._callbacks import Callbacks
 from ._exit import relax
 from ._record import Ack, Outgoing
 from ._server import Error
@@ -22,8 +24,11 @@ class Outcome(Future[Ack]):
     put off until a method of Future, or `wait` or `as_completed`, asks for one of its attributes.
     """
 
-    def __init__(self, record: Outgoing, deadline: float, lock: AbstractContextManager[Any], muted: bool) -> None:
-        self.record, self.deadline, self._producer_lock = record, deadline, lock
+    def __init__(
+        self, record: Outgoing, deadline: float, lock: AbstractContextManager[Any], callbacks: Callbacks, muted: bool
+    ) -> None:
+        self.record, self.deadline, self._producer_lock, self._producer_callbacks = record, deadline, lock, callbacks
+        self.lane: Hashable = None  # in which it is queued
         self.muted = muted  # its error must not be logged, or has been
         self.verdict: Ack | Error | None = None  # set under the producer's lock
         self.watched = False  # the Future is set up, so it has to be given the verdict
@@ -45,12 +50,23 @@ class Outcome(Future[Ack]):
         if isinstance(self.verdict, Ack) and not self.watched:
             relax()
             return self.verdict
+
         self.exception(timeout)
+        if isinstance(self.verdict, Ack):
+            return self.verdict
+        if self.verdict and not self.done():  # see `exception`
+            raise self.verdict
         return super().result()
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
         with awaiting([self]):
-            return super().exception(timeout)
+            if not self._producer_callbacks.is_running():
+                return super().exception(timeout)
+
+            # A callback must not wait for the Future, which gets its verdict only after earlier callbacks of its batch.
+            if not self._producer_callbacks.wait(self, timeout):
+                raise FutureTimeoutError
+            return self.verdict if isinstance(self.verdict, Error) else None
 
 
 class _OnDemand:

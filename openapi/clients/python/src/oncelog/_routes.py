@@ -1,0 +1,30 @@
+"""Tells a proxy that has lost a route for a while from a wrong URL or a blocked route."""
+
+from __future__ import annotations
+
+import re
+
+_NO_ROUTE = (404, 405, 421, 499)  # what proxies such as Traefik answer while the server restarts
+_NAME = re.compile("/(topics|partitions|consumers|producers|keys)/[^/]+")
+
+
+class Routes:
+    """The routes on which a request of this client has succeeded. Any thread may call it.
+
+    One flag for the whole client would not do: a route that a proxy blocks, such as /appends, must fail at once.
+    """
+
+    def __init__(self) -> None:
+        self._worked: set[tuple[str, str]] = set()
+
+    def note_success(self, method: str, url: str) -> None:
+        self._worked.add(_route(method, url))
+
+    def may_come_back(self, method: str, url: str, status: int) -> bool:
+        """Tells whether a proxy's response says that it has no route, although that route has worked."""
+        return status in _NO_ROUTE and _route(method, url) in self._worked
+
+
+def _route(method: str, url: str) -> tuple[str, str]:
+    """Leaves out the query, the names and the numbers, so that a new topic is covered, and the set stays small."""
+    return method, _NAME.sub(r"/\1/*", url.partition("?")[0])
