@@ -1,9 +1,7 @@
 package endtoend
 
 import (
-	"cmp"
 	"context"
-	"os/exec"
 	"strconv"
 	"testing"
 	"time"
@@ -49,18 +47,4 @@ func BenchmarkGoWorker(b *testing.B) {
 	}
 
 	b.ReportMetric(float64(runs*thousands*1000)/b.Elapsed().Seconds(), "records/s")
-}
-
-// BenchmarkGoWorkerAgainstRelease measures a worker without Concurrency whose handler is quick: the one in each
-// release's consume --consumer, with that release's server.
-func BenchmarkGoWorkerAgainstRelease(b *testing.B) {
-	runs := 0
-	compareWithRelease(b, func(g *serverProcess) { fillAndCloseBacklog(b, g, 50) }, func(g *serverProcess) {
-		runs++
-		cmd := exec.Command(cmp.Or(g.program, "oncelog"), "consume", "t", "--url", g.url, "--consumer",
-			strconv.Itoa(runs), "--follow")
-		if err := cmd.Run(); err != nil {
-			b.Fatal(err)
-		}
-	})
 }

@@ -1,7 +1,12 @@
 package endtoend
 
 import (
+	"bufio"
+	"bytes"
 	"fmt"
+	"io"
+	"net"
+	"net/http"
 	"os"
 	"slices"
 	"strconv"
@@ -13,7 +18,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/oncelog/oncelog/openapi"
-	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
@@ -46,6 +50,13 @@ func compareWithRelease(b *testing.B, prepare, work func(*serverProcess)) {
 	b.ReportMetric(took[release].Seconds()/took[today].Seconds(), "times-as-fast")
 }
 
+// The load of BenchmarkEachAgainstRelease.
+const (
+	eachConnections = 8
+	eachPerRequest  = 500
+	eachRecordLen   = 100
+)
+
 // BenchmarkEachAgainstRelease stores new records with an idempotency key each.
 func BenchmarkEachAgainstRelease(b *testing.B) {
 	const requests = 50 // of each connection in one turn
@@ -59,6 +70,44 @@ func BenchmarkEachAgainstRelease(b *testing.B) {
 			b.Fatal(err)
 		}
 	})
+}
+
+// sendEach sends requests of new records over one connection. It only changes the ids in a prepared request, because it
+// shares the processors with the server.
+func sendEach(address string, requests int, ids *atomic.Int64) error {
+	const before, idLen = `{"id":"`, 12
+	line := before + strings.Repeat("0", idLen) + `","message":"`
+	line += strings.Repeat("x", eachRecordLen-len(line)-len(`"}`)) + "\"}\n"
+	request := fmt.Appendf(nil, "POST /topics/t/records?idempotencyKeyFrom=each:/id HTTP/1.1\r\nHost: %s\r\n"+
+		"Content-Type: application/x-ndjson\r\nContent-Length: %d\r\n\r\n%s", address, eachPerRequest*len(line),
+		strings.Repeat(line, eachPerRequest))
+	conn, err := net.Dial("tcp", address)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+
+	body, responses := request[len(request)-eachPerRequest*len(line):], bufio.NewReader(conn)
+	for range requests {
+		first := 1e11 + ids.Add(eachPerRequest) // which has idLen digits
+		for i := range eachPerRequest {
+			strconv.AppendInt(body[:i*len(line)+len(before)], first+int64(i), 10)
+		}
+		if _, err := conn.Write(request); err != nil {
+			return err
+		}
+
+		resp, err := http.ReadResponse(responses, nil)
+		if err != nil {
+			return err
+		}
+		if text, err := io.ReadAll(resp.Body); err != nil ||
+			!bytes.Contains(text, fmt.Appendf(nil, `"count":%d,"duplicates":0`, eachPerRequest)) {
+			return fmt.Errorf("got %s, %w; want %d records stored and no duplicates", text, err, eachPerRequest)
+		}
+	}
+
+	return nil
 }
 
 // BenchmarkCursorReadsAgainstRelease follows the cursors of a topic whose records are from before the server's start.
@@ -90,23 +139,4 @@ func BenchmarkCursorReadsAgainstRelease(b *testing.B) {
 			})
 		})
 	}
-}
-
-// BenchmarkPackedReadsAgainstRelease reads a packed topic from its start, as binary batches.
-func BenchmarkPackedReadsAgainstRelease(b *testing.B) {
-	batches, _ := encodeEventBatches(scaled(5000), 1, webhookEvents(b))
-	pack := func(g *serverProcess) {
-		g.load(batches, false, func(n int) bool { return n < len(batches) }, func(int) {})
-		g.packAll()
-	}
-
-	compareWithRelease(b, pack, func(g *serverProcess) {
-		for cursor, more := "", true; more; {
-			page, err := g.client.ReadBatches(b.Context(), "t", 0, producer.Read{Cursor: cursor, Limit: 10_000})
-			if err != nil {
-				b.Fatal(err)
-			}
-			cursor, more = page.Cursor, page.NextOffset < page.HighWatermark
-		}
-	})
 }

@@ -28,7 +28,6 @@ var (
 	tidyScale    = flag.Float64("tidy.scale", 1, "factor for the sizes and times of BenchmarkTidy…")
 	tidyWebhooks = flag.String("tidy.webhooks", "",
 		"api.github.com/index.json of npm's @octokit/webhooks-examples; default: made-up events")
-	tidyRelease = flag.String("tidy.release", "", "program of the last release, for BenchmarkTidyHighestRate")
 )
 
 func scaled[N int | time.Duration](n N) N { return max(N(float64(n)**tidyScale), 1) }
@@ -298,29 +297,6 @@ func kibibyteEvent(rnd *rand.Rand) (event []byte) {
 		event = append(event, smallEvent(rnd)...)
 	}
 	return event
-}
-
-// BenchmarkTidyHighestRate compares the highest rate of appends with that of a release, over a minute with one round.
-func BenchmarkTidyHighestRate(b *testing.B) {
-	if *tidyRelease == "" {
-		b.Skip("set -tidy.release")
-	}
-
-	batches, _ := encodeEventBatches(1000, 1, kibibyteEvent)
-	rates := map[string]float64{}
-	for i, program := range []string{*tidyRelease, "", "", *tidyRelease} {
-		b.Run(strconv.Itoa(i), func(b *testing.B) {
-			g := newUnstartedServer(b)
-			g.program = program
-			g.start()
-			g.createTopic("t", 1, openapi.TopicConfig{})
-			rate := g.measureAppendRate(batches, scaled(time.Minute))
-			b.ReportMetric(rate, "appends/s")
-			if rates[program] += rate; i == 3 {
-				b.ReportMetric(rates[""]/rates[*tidyRelease], "rate/release")
-			}
-		})
-	}
 }
 
 // BenchmarkTidyIdle reports what a round with nothing to do takes, and the server's memory, for stores of 1 and 10 GiB.
