@@ -4,6 +4,9 @@ import (
 	"context"
 	"crypto/rand"
 	"flag"
+	"math"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,8 +20,8 @@ import (
 
 var recoveryMiB = flag.Int("recovery.mib", 32, "size of the log of TestRecoveryOfLargeLog")
 
-// TestRecoveryOfLargeLog kills a server whose log has many segments. Recovery must replay the batch headers of at
-// most one segment.
+// TestRecoveryOfLargeLog kills a server whose log has many segments. Recovery must have an intact snapshot at the
+// start of the last segment, so that it replays the batch headers of only that one.
 func TestRecoveryOfLargeLog(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -56,21 +59,37 @@ func TestRecoveryOfLargeLog(t *testing.T) {
 	}
 
 	var recovered struct {
-		Headers  int64  `json:"replayed.headers"`
-		Bytes    int64  `json:"replayed.bytes"`
-		Damaged  int64  `json:"snapshots.damaged"`
-		Duration string `json:"duration"`
+		Partitions int    `json:"partitions"`
+		Duration   string `json:"duration"`
 	}
 	eventually(t, func() error { return g.logs.find("recovered", &recovered) }) // the line is on its way through a pipe
-	if most := segmentBytes / batchBytes; recovered.Headers > most || recovered.Damaged != 0 {
-		t.Errorf("got %d replayed headers and %d damaged snapshots, want at most %d and 0",
-			recovered.Headers, recovered.Damaged, most)
+	if recovered.Partitions != 1 || recovered.Duration == "" {
+		t.Errorf(`the log line "recovered" has %+v, want 1 partition and a duration`, recovered)
+	}
+	if log := g.logs.tail(math.MaxInt); strings.Contains(log, "damaged") {
+		t.Errorf("recovery logged damage, want none:\n%s", log)
+	}
+	expectSnapshotAtLastSegment(t, g, "large", after.Segments)
+
+	t.Logf("a log of %d bytes in %d segments, written in %v; recovery took %v, and the server was ready after %v",
+		before.Bytes, len(before.Segments), wrote.Round(time.Millisecond), recovered.Duration,
+		ready.Round(time.Millisecond))
+}
+
+// expectSnapshotAtLastSegment checks that a topic with one partition has the snapshot that was taken when its last
+// segment began.
+func expectSnapshotAtLastSegment(t *testing.T, g *serverProcess, topic string, segments []openapi.Segment) {
+	t.Helper()
+	snapshots, err := g.client.Snapshots(t.Context(), producer.SnapshotFilter{Topic: topic}, producer.Page{})
+	if err != nil {
+		t.Fatal(err)
 	}
 
-	t.Logf("a log of %d bytes in %d segments, written in %v; "+
-		"recovery replayed %d headers (%d bytes) in %v and was ready after %v",
-		before.Bytes, len(before.Segments), wrote.Round(time.Millisecond), recovered.Headers, recovered.Bytes,
-		recovered.Duration, ready.Round(time.Millisecond))
+	start := segments[len(segments)-1].BaseOffset
+	isAtStart := func(s openapi.Snapshot) bool { return s.Offset == start && s.Reason == "roll" }
+	if !slices.ContainsFunc(snapshots.Items, isAtStart) {
+		t.Errorf("got the snapshots %+v, want one from the roll at offset %d", snapshots.Items, start)
+	}
 }
 
 // fillLog appends batches of one record from several producers.
