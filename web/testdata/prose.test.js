@@ -32,6 +32,13 @@ test("the command that retries dead letters includes its target", () => {
   }
 });
 
+test("the command that creates a retry topic includes its name", () => {
+  for (const command of ["oncelog topic create t-c-retry", "oncelog topic create -- -t-c-retry"]) {
+    assert.deepEqual(splitAdvice(`Run ${command} first.`, { topic: "t", consumer: "c" }), ["Run ", command, " first."]);
+  }
+  assert.deepEqual(splitAdvice("Use oncelog topic create to make one.", {}), ["Use ", "oncelog topic create", " to make one."]);
+});
+
 test("a command is whole if a name begins with a hyphen", () => {
   assert.equal(commandLine("push resend", "--all", "t", "-c"), "oncelog push resend --all -- t -c");
   for (const [topic, consumer] of [["t", "c"], ["t", "-night"], ["--all", "c"], ["--", "--"]]) {

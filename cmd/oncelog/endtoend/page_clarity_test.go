@@ -36,8 +36,8 @@ func TestPageCopiesACommandForThisServer(t *testing.T) {
 	}
 }
 
-// TestPageSaysThatItMeasuresRates: a rate needs two loads, and the first shows neither a dash nor a zero.
-func TestPageSaysThatItMeasuresRates(t *testing.T) {
+// TestPageLeavesUnknownRatesEmpty: a rate needs two loads, and the first shows neither a dash nor a zero.
+func TestPageLeavesUnknownRatesEmpty(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 
@@ -47,7 +47,7 @@ func TestPageSaysThatItMeasuresRates(t *testing.T) {
 		.observe(document.body, { subtree: true, childList: true })`)
 	eval[chromedp.Void](p, `{ window.rates = new Set([undefined]); }`)
 	p.visit("#/topics", "Topics – oncelog")
-	p.waitUntil(`[...rates].join() === ",measuring…,0"`)
+	p.waitUntil(`JSON.stringify([...rates]) === '[null,"","0"]'`)
 }
 
 // TestPageRefusesAnAmbiguousDate: in much of the world, 05-03-2026 is not in May.

@@ -94,32 +94,37 @@ func TestPageShowsHowToRetryAWorkersLetters(t *testing.T) {
 	failOrders(t, g, "-orders", 1)
 	p := openPage(t, g)
 
-	// The findings on the overview offer the whole command for copying.
+	// The findings on the overview offer the whole commands for copying.
 	for _, command := range []string{
-		"oncelog dead-letters retry orders billing --to orders --all --url " + g.url,
-		"oncelog dead-letters retry --to=-orders --all --url " + g.url + " -- -orders billing",
+		"oncelog topic create orders-billing-retry --url " + g.url,
+		"oncelog dead-letters retry orders billing --to orders-billing-retry --all --url " + g.url,
+		"oncelog topic create --url " + g.url + " -- -orders-billing-retry",
+		"oncelog dead-letters retry --to=-orders-billing-retry --all --url " + g.url + " -- -orders billing",
 	} {
 		p.waitUntil(fmt.Sprintf(
 			`[...document.querySelectorAll(".inline-command:has(button) code")].some(c => c.textContent === %q)`, command))
 	}
 
-	for i, selector := range []string{"#letters-retry > .command pre", "#letters-retry details pre"} {
-		for _, topic := range []string{fmt.Sprint("refunds", i), fmt.Sprint("-refunds", i)} {
-			failOrders(t, g, topic, 1)
-			p.visit("#/consumers/"+topic+"/billing", "billing – oncelog")
-			p.waitForText("#letters-retry", topic+" billing")
-			p.click("#letters-retry summary")
-			p.waitForText(selector, "oncelog dead-letters retry")
+	const first, folded = "#letters-retry > .command pre", "#letters-retry details pre"
+	for _, c := range []struct{ topic, selector, wantFlag string }{
+		{"refunds", first, "--to refunds-billing-retry "},
+		{"-refunds", first, "--to=-refunds-billing-retry "},
+		{"mail", folded, "--to mail "},
+		{"-mail", folded, "--to=-mail "},
+		{"stock-billing-retry", first, "--to stock-billing-retry "},
+	} {
+		failOrders(t, g, c.topic, 1)
+		p.visit("#/consumers/"+c.topic+"/billing", "billing – oncelog")
+		p.waitForText(c.selector, c.wantFlag)
 
-			for line := range strings.Lines(p.text(selector)) {
-				g.startCommand(strings.Fields(line)[1:]...).wait(0)
-			}
-			awaitLettersOfBilling(t, g, topic, 0)
+		for line := range strings.Lines(p.text(c.selector)) {
+			g.startCommand(strings.Fields(line)[1:]...).wait(0)
 		}
+		awaitLettersOfBilling(t, g, c.topic, 0)
 	}
 
 	p.visit("#/consumers/orders/billing", "billing – oncelog")
-	p.waitForText("#letters-retry", "oncelog dead-letters retry orders billing --to orders --all --url "+g.url)
 	p.click("#letters-retry summary")
+	p.waitForMainText("nobody replays, exports or relays")
 	p.checkAppearance("retry")
 }

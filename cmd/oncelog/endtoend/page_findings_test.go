@@ -9,6 +9,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
 )
 
 func TestPageShowsRefusals(t *testing.T) {
@@ -46,6 +47,47 @@ func TestPageShowsRefusals(t *testing.T) {
 	p.wantAccessible("refusals")
 	p.waitUntil(`(document.querySelector(".urgent .links button")?.click(), document.querySelector("#verdict").dataset.level === "ok")`)
 	p.waitForText("#sentence", "Nothing new needs attention.")
+}
+
+func TestPageShowsFindingsWithTheirTopicAndPartition(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("stock", 8, openapi.TopicConfig{})
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	for partition := range 4 {
+		till := g.newManualProducer("stock", partition)
+		till.mustSend(0, 0, paidOrderJSON)
+		till.wantRefused(producer.CodeOutOfOrderSequence, 0, 20_000, paidOrderJSON)
+	}
+
+	const panel = `document.querySelector('[aria-label="Findings"]')`
+	p := openPage(t, g)
+	p.waitForText("#sentence", "4 producers need attention.")
+	p.waitForText("#advice", "The list below has the details")
+
+	p.setViewport(390, 740)
+	p.visit("#/topics/stock", "stock – oncelog")
+	p.waitUntil(panel + `.querySelectorAll("li").length === 3 && ` + panel + `.getBoundingClientRect().bottom < innerHeight`)
+	p.checkAppearance("topic-findings")
+	p.clickButton(".urgent", "Show all 4")
+	p.waitUntil(panel + `.querySelectorAll("li").length === 4`)
+
+	for hash, title := range map[string]string{"#/topics/orders": "orders", "#/topics/stock/7": "stock/7"} {
+		p.visit(hash, title+" – oncelog")
+		if !eval[bool](p, panel+`.hidden`) {
+			t.Errorf("%s shows the findings %q, want none", title, p.texts(".findings li"))
+		}
+	}
+
+	p.visit("#/topics/stock/2", "stock/2 – oncelog")
+	if got := p.texts(".urgent summary"); len(got) != 1 || !strings.Contains(got[0], "gap in partition 2") {
+		t.Errorf("partition 2 shows the findings %q, want only its own gap", got)
+	}
+	p.click(".urgent summary")
+	p.checkAppearance("partition-findings")
+
+	// The records are still missing, so the finding stays.
+	p.clickButton(".urgent", "Mark as seen")
+	p.waitForText(`[aria-label="Findings"]:not(.urgent, [hidden])`, "are missing")
 }
 
 // The search finds a topic beyond the 1,000 that the page loads at most.

@@ -198,6 +198,7 @@ func TestPageReportsARestore(t *testing.T) {
 	p.waitForText("#zone", "Asia/")
 	local := eval[string](p, fmt.Sprintf(`new Date(Date.parse(%q) + 5.5 * 3600_000).toISOString()`, topic.RestoredAt))
 	p.waitForMainText("restored from a backup at " + strings.Replace(local[:19], "T", " ", 1) + ".")
+	p.waitUntil(`/That backup is from [\d-]+ [\d:]+\./.test(document.querySelector(".urgent").innerText)`)
 	p.waitForMainText(`"After a restore" in docs/recovery.md`)
 	p.checkAppearance("restored")
 }

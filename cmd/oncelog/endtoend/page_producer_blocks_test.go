@@ -7,6 +7,19 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
+func TestPageExplainsANextIDBeyondTheReservedOnes(t *testing.T) {
+	g := newPageServer(t)
+	_, err := g.client.ClaimProducer(t.Context(), "importer") // its block is only for named producers
+	must(t, err)
+
+	p := openPage(t, g)
+	p.visit("#/producers", "Producers – oncelog")
+	p.waitForMainText("Your next id is not reserved yet.")
+
+	g.newManualProducer("orders", 0)
+	p.waitUntil(`document.querySelector("#new-block").hidden`)
+}
+
 func TestPageShowsProducerBlocks(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 )
@@ -38,6 +40,58 @@ func TestPageMarksProducersAndExplainsTheirCounters(t *testing.T) {
 	p.visit("#/producers/0", "Producer 0 – oncelog")
 	p.waitForMainText(note)
 	p.waitUntil(`document.querySelector('[aria-label="Bookmarks"]').hidden`)
+}
+
+func TestPageFindsProducersByPartOfAName(t *testing.T) {
+	g := newPageServer(t)
+	const stock = "stock_movements_of_all_the_shops"
+	for name, topic := range map[string]string{"Till-1": stock, "till-2": "stocktaking", "importer": "orders"} {
+		g.createTopic(topic, 1, openapi.TopicConfig{})
+		claim, err := g.client.ClaimProducer(t.Context(), name)
+		must(t, err)
+		(&manualProducer{g: g, topic: topic, pid: claim.PID}).mustSend(*claim.Epoch, 0, paidOrderJSON)
+	}
+
+	p := openPage(t, g)
+	p.allowFailedRequests.Store(true) // the page tries the text as a topic's whole name first
+	p.visit("#/producers", "Producers – oncelog")
+	for _, c := range []struct{ producer, topic, wantNames, wantNote string }{
+		{"till", "", "Till-1,till-2", ""},
+		{"till 3", "", "", "There are no producers to show."},
+		{"", "movem", "Till-1", ""},
+		{"", "stock", "", "Several topics match: " + stock + ", stocktaking."},
+		{"", "no such topic", "", "No topic matches."},
+		{"", "", "Till-1,importer,till-2", ""},
+	} {
+		eval[chromedp.Void](p, fmt.Sprintf(`{
+			const [producer, topic] = document.querySelectorAll(".filters input");
+			[producer.value, topic.value] = [%q, %q];
+			topic.dispatchEvent(new Event("input", { bubbles: true }));
+		}`, c.producer, c.topic))
+		p.waitUntil(fmt.Sprintf(
+			`[...document.querySelectorAll("tbody th a")].map((a) => a.textContent).sort().join() === %q`, c.wantNames))
+		p.waitForMainText(c.wantNote)
+		if alerts := p.texts(`main [role="alert"]`); len(alerts) > 0 {
+			t.Errorf("the producer %q in the topic %q gives the errors %q, want none", c.producer, c.topic, alerts)
+		}
+	}
+	p.checkAppearance("producers-named")
+
+	p.setViewport(360, 740)
+	p.wantNoClippedTable()
+	p.visit("#/topics/"+stock+"/0", stock+"/0 – oncelog")
+	p.waitForMainText("Till-1")
+	p.wantNoClippedTable()
+}
+
+// wantNoClippedTable fails the test if one has to scroll sideways to see all columns of a table.
+func (p *page) wantNoClippedTable() {
+	p.tb.Helper()
+	clipped := eval[[]string](p, `[...document.querySelectorAll(".table-scroll")]
+		.filter((e) => e.scrollWidth > e.clientWidth).map((e) => e.innerText)`)
+	if len(clipped) > 0 {
+		p.tb.Errorf("got the clipped tables %q, want none", clipped)
+	}
 }
 
 func TestPageShowsBookmarksAsText(t *testing.T) {

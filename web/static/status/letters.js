@@ -54,7 +54,7 @@ export function letters(topic, consumer, refresh) {
   function explain(/** @type {string} */ deadLetterTopic) {
     const advice = pushed
       ? "A resent record keeps its original id."
-      : "Fix the handler, and run this command. It appends each record to its topic again, where the worker handles it.";
+      : "Fix the handler, and then copy the records to the consumer's own retry topic.";
     replace(about, "These records could not be processed, and were copied to ", link(h("code", null, deadLetterTopic), "topics", deadLetterTopic), ". ", advice);
     replace(retry, !pushed && retrySteps(topic, consumer));
   }

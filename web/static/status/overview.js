@@ -71,8 +71,17 @@ function places(f) {
 // sentences name. A push keeps its row while one failing record follows another, or its advice would close.
 const rowOf = (f) => (f.code === "hook-outage" ? f.sentence : f.code === "push-blocked" ? [f.code, f.topic, f.consumer].join(" ") : nameOf(f));
 
-// A list of findings. A click shows what to do. With open, a new one at the top is open from the start.
-function list(onSeen, open) {
+/**
+ * Returns a list of findings. A click shows what to do.
+ * @param {() => void} refresh draws the page again, after a finding was marked as seen
+ * @param {boolean} [open] a new finding at the top is open from the start
+ * @returns {{element: HTMLElement, show(findings: object[]): void}}
+ */
+export function findingList(refresh, open) {
+  const onSeen = (f) => {
+    seen.add(nameOf(f));
+    refresh();
+  };
   const element = h("ul", { class: "findings" });
   const rows = keyed(element, (f) => {
     const sentence = h("span");
@@ -125,12 +134,8 @@ function usual(history) {
 }
 
 export function overview({ refresh }) {
-  const onSeen = (f) => {
-    seen.add(nameOf(f));
-    refresh();
-  };
-  const urgent = list(onSeen, true);
-  const others = list(onSeen);
+  const urgent = findingList(refresh, true);
+  const others = findingList(refresh);
   const unlisted = h("p", { class: "muted small" });
   const similar = similarFindings(refresh);
   const unlistedProducers = unlistedProducersNote();

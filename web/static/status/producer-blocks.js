@@ -19,11 +19,12 @@ const blocksPerPage = 10;
  */
 export function producerBlockPanel(refresh) {
   const summary = facts(["Your next id", "Reserved up to", "Ids per block"]);
+  const newBlock = h("p", { id: "new-block" }, "Your next id is not reserved yet. The server reserves a new block when it issues that id.");
   const explanation = h("p", { class: "muted prose" });
   const lines = h("ul", { class: "lines id-blocks" });
   const showLines = keyed(lines, blockLine);
   const pages = pager("", refresh);
-  const element = panel("Blocks of producer ids", summary.element, explanation, lines, pages.element);
+  const element = panel("Blocks of producer ids", summary.element, newBlock, explanation, lines, pages.element);
   element.hidden = true;
 
   return {
@@ -41,6 +42,7 @@ export function producerBlockPanel(refresh) {
         "Reserved up to": String(list.lastReservedPid ?? "none yet"),
         "Ids per block": count(list.blockSize ?? 0),
       });
+      newBlock.hidden = (list.nextPid ?? -1) <= (list.lastReservedPid ?? -1);
       setText(explanation, list.explanation);
       showLines(list.items, (/** @type {Block} */ b) => b.firstPid);
       lines.hidden = list.items.length === 0;

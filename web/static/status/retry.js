@@ -12,19 +12,25 @@ const maxTopicName = 249;
  * @returns {HTMLElement[]}
  */
 export function retrySteps(topic, consumer) {
-  const retryTopic = `${topic}-${consumer}-retry`.slice(-maxTopicName);
+  const suffix = `-${consumer}-retry`.slice(-maxTopicName);
+  const retryTopic = `${topic}${suffix}`.slice(-maxTopicName);
 
   function retryCommand(/** @type {string} */ target) {
     const separator = target.startsWith("-") ? "=" : " "; // As a separate word, such a name would be taken for a flag.
     return commandLine("dead-letters retry", `--to${separator}${target} --all`, topic, consumer);
   }
 
+  if (topic.endsWith(suffix)) { // The letters come from the consumer's retry topic, which needs no other.
+    return [commandBlock(retryCommand(topic))];
+  }
+
   return [
-    commandBlock(retryCommand(topic)),
+    commandBlock(commandLine("topic create", "", retryTopic), retryCommand(retryTopic)),
+    h("p", null, "Then run the worker on ", h("code", null, retryTopic), " too, under the same consumer name."),
     h("details", null,
-      h("summary", null, "If the topic has other consumers"),
-      h("p", null, "They would get the records twice, so use a retry topic instead, and run the worker on ", h("code", null, retryTopic), " too."),
-      commandBlock(commandLine("topic create", "", retryTopic), retryCommand(retryTopic))),
+      h("summary", null, "Retry in the original topic instead"),
+      h("p", null, "The records are then in ", h("code", null, topic), " twice. This suits only a topic that has no other consumer, and that nobody replays, exports or relays."),
+      commandBlock(retryCommand(topic))),
   ];
 }
 
