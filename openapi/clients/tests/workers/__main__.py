@@ -10,14 +10,16 @@ import time
 import traceback
 from pathlib import Path
 
+import failures  # noqa: F401 (it adds its scenarios)
 import outages  # noqa: F401 (it adds its scenarios)
 import shared_commits  # noqa: F401 (it adds its scenarios)
+import traefik  # noqa: F401 (it adds its scenarios)
 from scenarios import SCENARIOS, WORKERS
 from stage import PATIENCE, Stage
 
 HERE = Path(__file__).resolve().parent
 KINDS = ["go", "python", "asyncio", "typescript", "push"]
-SCENARIO_FILES = ["scenarios.py", "outages.py", "shared_commits.py"]
+SCENARIO_FILES = ["scenarios.py", "outages.py", "shared_commits.py", "failures.py", "traefik.py"]
 SLOW = "/slow"  # ends the name of a scenario that is played on a slow stage
 
 
@@ -59,6 +61,8 @@ async def play_all(plays, commands, given):
 def all_plays(given):
     """Yields names and kinds. The longest scenarios are at the end of the list, so it begins there."""
     for name, scenario in reversed(SCENARIOS.items()):
+        if scenario.traefik != given.traefik:
+            continue
         if scenario.on_gateway or not given.kafka:
             yield from ((name, kind) for kind in scenario.kinds)
         if not given.kafka and (scenario.slow == "always" or (given.all and scenario.slow != "never")):
@@ -69,6 +73,7 @@ def main():
     parser = argparse.ArgumentParser(prog="run")
     parser.add_argument("words", nargs="*", help=f"any of {', '.join(KINDS)}, and parts of the names of scenarios")
     parser.add_argument("--kafka", metavar="BROKERS", help="use gateways in front of these brokers")
+    parser.add_argument("--traefik", action="store_true", help="play only those that need the program traefik")
     parser.add_argument("--all", action="store_true", help="play all scenarios through the slow line, not just some")
     parser.add_argument("--jobs", type=int, default=16, help="how many scenarios run at once")
     parser.add_argument("--list", action="store_true", help="only print the scenarios")

@@ -2,9 +2,16 @@
 
 import asyncio
 import contextlib
+import json
 import re
 
 _LANDING_TIME = 0.1  # seconds for which the server keeps a request whose sender has hung up
+
+
+async def _read_request(requests):
+    head = await requests.readuntil(b"\r\n\r\n")
+    length = re.search(rb"(?im)^content-length: *(\d+)", head)
+    return head, await requests.readexactly(int(length[1]) if length else 0)
 
 
 class Line:
@@ -36,9 +43,7 @@ class Line:
         with contextlib.closing(server):
             with contextlib.suppress(OSError, asyncio.IncompleteReadError):
                 while True:
-                    head = await requests.readuntil(b"\r\n\r\n")
-                    length = re.search(rb"(?im)^content-length: *(\d+)", head)
-                    body = await requests.readexactly(int(length[1]) if length else 0)
+                    head, body = await _read_request(requests)
                     if self.loses(body):
                         return
                     if self.hold:
@@ -80,3 +85,74 @@ class ForgetfulLine(Line):
             if not self.proxy_retries:
                 raise ConnectionResetError
         await super().pass_on(head, body, server)
+
+
+class FailingLine:
+    """Responds to some requests itself, instead of passing them on. With an empty response, it only disconnects."""
+
+    def __init__(self, port):
+        self.port, self._working_paths = port, set()
+        self.heal()
+
+    def heal(self):
+        self.fail(b"", only=lambda _: False)
+
+    def fail(self, response, only=lambda _: True):
+        """From now on, the requests for which `only` returns True get this response."""
+        self._response, self._fails, self.failed_paths = response, only, []
+
+    def fail_each_path_once(self, response, only=lambda _: True):
+        """It spares the paths on which no request has succeeded yet, because clients take a 404 there as final."""
+
+        def is_due(request):
+            path = _method_and_path(request)
+            return only(request) and path in self._working_paths and path not in self.failed_paths
+
+        self.fail(response, is_due)
+
+    async def serve(self, requests, client):
+        responses, server = await asyncio.open_connection("127.0.0.1", self.port)
+        in_flight = []  # the path of this connection's request, until its response begins
+        await asyncio.gather(
+            self._carry_requests(requests, server, client, in_flight),
+            self._carry_responses(responses, client, in_flight),
+        )
+
+    async def _carry_requests(self, requests, server, client, in_flight):
+        with contextlib.closing(server), contextlib.suppress(OSError, asyncio.IncompleteReadError):
+            while True:
+                request = b"".join(await _read_request(requests))
+                if self._fails(request):
+                    self.failed_paths.append(_method_and_path(request))
+                    client.write(self._response)
+                    return
+                in_flight.append(_method_and_path(request))
+                server.write(request)
+
+    async def _carry_responses(self, responses, client, in_flight):
+        with contextlib.closing(client), contextlib.suppress(OSError):
+            while data := await responses.read(1 << 16):
+                if in_flight and data.startswith(b"HTTP/1.1 2"):
+                    self._working_paths.add(in_flight[0])
+                in_flight.clear()
+                client.write(data)
+
+
+def _method_and_path(request):
+    return re.match(rb"\S+ [^ ?]+", request)[0].decode()
+
+
+def proxy_page(status):
+    """Returns a response that a proxy has made."""
+    return _response(status, "Content-Type: text/html\r\nLocation: /sign-in", "<p>A page of the proxy</p>")
+
+
+def problem(status, code, retryable):
+    """Returns an error response in the server's format."""
+    fields = {"status": status, "code": code, "detail": code, "outcome": "not-applied", "retryable": retryable}
+    return _response(status, "Content-Type: application/problem+json", json.dumps(fields))
+
+
+def _response(status, headers, body):
+    head = f"HTTP/1.1 {status} -\r\n{headers}\r\nContent-Length: {len(body)}\r\nConnection: close"
+    return f"{head}\r\n\r\n{body}".encode()

@@ -16,20 +16,21 @@ from collections import Counter, defaultdict, namedtuple
 from line import ForgetfulLine
 from stage import Refusal
 
-Scenario = namedtuple("Scenario", "play kinds on_gateway slow")
+Scenario = namedtuple("Scenario", "play kinds on_gateway slow traefik")
 SCENARIOS = {}
 WORKERS = ["go", "python", "typescript"]
 TURN = 10  # seconds after which a worker may return a busy partition
 
 
-def scenario(*also, gateway=True, slow="with --all"):
+def scenario(*also, gateway=True, slow="with --all", traefik=False):
     """`also` adds "push" or "asyncio". `gateway` is False if Kafka lacks something, or is too slow for a lease.
 
     `slow` says when the three workers also play it on a slow stage: "always", "with --all" or "never".
+    If it needs `traefik`, it is played only with --traefik.
     """
 
     def add(function):
-        SCENARIOS[function.__name__] = Scenario(function, [*WORKERS, *also], gateway, slow)
+        SCENARIOS[function.__name__] = Scenario(function, [*WORKERS, *also], gateway, slow, traefik)
 
     return add
 

@@ -3,7 +3,15 @@
 The handler is the scenario's own, so the programs hold no logic and a call can be held for as long as a scenario likes.
 A program gets the URL, the topic and its options as JSON. With the option `results`, it is a transactional worker that
 copies each value to that topic, in whose name "{key}" stands for the record's key. With `padding` too, each result is
-instead the key, followed by that many spaces. A program writes these lines:
+instead the key, followed by that many spaces.
+
+With `writer`, a call that succeeds then copies its record with a second client, and fails if that write does. The
+record's key says how: with "send", with "append", or else in a transaction. The option has the `topic`, and that
+client's `url` and producer `name`, which may be null.
+
+With `changes_records`, a call changes its record before it fails.
+
+A program writes these lines:
 
     ready                                  from now on, SIGTERM stops it cleanly
     call NUMBER PARTITION OFFSET [KEY]     the call lasts until the program reads "NUMBER ok" or "NUMBER fail"
@@ -344,13 +352,13 @@ class Stage(contextlib.AsyncExitStack):
 
     # Programs and their calls
 
-    async def start(self, handler, line=None, **options):
+    async def start(self, handler, line=None, url=None, **options):
         """Starts a worker or a push. Go's worker retries only if it is given one of the options for that."""
         options = {"concurrency": 16, "retry_delay": 1, **options}
         program = (Push if self.kind == "push" else Worker)(self, handler, options["concurrency"])
         if self.slow and not line:
             line = self.line()
-        url = await self.listen(line.serve) if line else f"http://127.0.0.1:{self.port}"
+        url = await self.listen(line.serve) if line else url or f"http://127.0.0.1:{self.port}"
         await program.start(url, spelled(self.kind, options))
         return program
 

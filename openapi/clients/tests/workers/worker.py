@@ -15,6 +15,8 @@ from oncelog import AsyncClient, Client
 
 url, topic, options = *sys.argv[-3:-1], json.loads(sys.argv[-1])
 results, padding = options.pop("results", None), options.pop("padding", 0)
+writer, changes_records = options.pop("writer", None), options.pop("changes_records", False)
+writer_client = writer and Client(writer["url"] or url, producer=writer["name"])
 numbers, waiting, stop = itertools.count(), {}, threading.Event()
 
 
@@ -48,13 +50,37 @@ def begin(record):
     return outcome
 
 
+def write(record):
+    copy = {"topic": writer["topic"].format(key=record.key), "value": record.value, "headers": record.headers}
+    if record.key == "send":
+        writer_client.send(**copy).result()
+    elif record.key == "append":
+        writer_client.append(**copy, idempotency_key=str(record.offset))
+    else:
+        with writer_client.transaction() as tx:
+            tx.send(**copy)
+
+
+def handle(record):
+    outcome = begin(record)
+    if outcome.exception() and changes_records:
+        record.value.clear()
+        record.headers.clear()
+    outcome.result()
+    if writer:
+        write(record)
+
+
 async def handle_in_task(record):
     await asyncio.wrap_future(begin(record))
+    if writer:
+        await asyncio.to_thread(write, record)
 
 
 def copy_to_results(record, tx):
-    begin(record).result()
-    tx.send(results.format(key=record.key), record.key + " " * padding if padding else record.value)
+    handle(record)
+    value = record.key + " " * padding if padding else record.value
+    tx.send(results.format(key=record.key), value, headers=record.headers)
 
 
 async def work_in_loop():
@@ -71,4 +97,4 @@ if "--asyncio" in sys.argv:
 elif results:
     Client(url).transform(topic, "c", copy_to_results, stop=stop, **options)
 else:
-    Client(url).work(topic, "c", lambda record: begin(record).result(), stop=stop, **options)
+    Client(url).work(topic, "c", handle, stop=stop, **options)
