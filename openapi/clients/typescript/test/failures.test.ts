@@ -141,6 +141,13 @@ for (const [kind, concurrency] of workerKinds) {
   });
 }
 
+test("a backlog does not delay the stop of a concurrent worker whose producer is fenced", async () => {
+  const [name, out] = [await topic("backlog", upTo(300)), await topic("backlog-out")];
+  const [fenced, options] = [await fencedClient(name, out), { ...stoppable(), concurrency: 16, retryDelayMs: 500 }];
+
+  await assert.rejects(client().work(name, "c", () => fenced.append(out, 1), options), { code: "producer-fenced" });
+});
+
 test("a worker stops for each way in which a producer refuses all further records", async () => {
   const [name, out, deadLetterTopic] = [await topic("stopped", [0]), await topic("stopped-out", [], { maxBatchBytes: 100 }), await topic("stopped-dead")];
   const [failed, closed] = [new Client(server.url, { producer: "failed" }), client()];

@@ -664,7 +664,7 @@ export interface paths {
         put?: never;
         /**
          * Retry a worker's dead letters
-         * @description Appends the record of each selected open dead letter to a topic, and closes the dead letter. A worker on that topic then handles the records again. The consumer is created on that topic if it is missing. The caller also needs permission to produce to it.
+         * @description Appends the record of each selected open dead letter to a retry topic, and closes the dead letter. A worker on that topic then handles the records again. The consumer is created on that topic if it is missing. The caller also needs permission to produce to it.
          *
          *     A request handles at most 1,000 dead letters. Repeat it with each nextPageToken until that is null. After a failure, send the same request again: no record is appended twice to one topic. A dead letter whose record is gone is listed in `skipped`, and stays open.
          *
@@ -3687,7 +3687,7 @@ export interface components {
              */
             partition?: number;
             /**
-             * @description The topic that gets the records. It may be the original topic if that has no other consumer.
+             * @description The topic that gets the records, normally the consumer's own retry topic. No other consumer of the original topic may read it. It may be the original topic, which then has the records twice.
              * @example orders-billing-retry
              */
             to: string;
@@ -5800,6 +5800,8 @@ export interface operations {
                 topic?: string;
                 /** @description Only this producer */
                 pid?: number;
+                /** @description Only producers whose names contain this string, ignoring case, or whose ID equals it */
+                search?: string;
                 /** @description Only producers in this state. `active`: appended a batch in the last minute. `idle`: appended none in the last minute. `refused`: had an append rejected since the server started */
                 state?: "active" | "idle" | "refused";
             };

@@ -4,6 +4,7 @@ exports.Partition = void 0;
 // A partition that is held with a concurrency above 1: reading ahead, and the attempts of its records.
 const abort_js_1 = require("./abort.js");
 const bell_js_1 = require("./bell.js");
+const errors_js_1 = require("./errors.js");
 const failures_js_1 = require("./failures.js");
 const leases_js_1 = require("./leases.js");
 const pages_js_1 = require("./pages.js");
@@ -173,10 +174,20 @@ class Partition {
             await this.#reading; // only then is it known whether the window is full
         const { delayMs, letters } = (0, failures_js_1.countFailure)(of, { partition: this.lease.partition, record, attempt, error, shed: this.window.sheds(offset) });
         if (!letters)
-            return this.#after(delayMs, () => this.#wake(offset));
+            return this.#retryLater(offset, delayMs, error);
         const stored = this.#giveUp(offset, letters, delayMs);
         if (saver.isBehind)
             await stored; // otherwise its place is free for another record meanwhile
+    }
+    #retryLater(offset, delayMs, error) {
+        const isProducerError = (0, errors_js_1.blamesProducer)(error);
+        this.#after(delayMs, () => {
+            // A braked window starts all untried records, one a second, before any retry. With a backlog, a worker whose producer is
+            // fenced would keep its partitions for hours, because only a second attempt stops it.
+            if (isProducerError)
+                this.window.unbrake();
+            this.#wake(offset);
+        });
     }
     async #giveUp(offset, letters, delayMs) {
         const { saver, offer } = this.#holder;
