@@ -2,6 +2,9 @@ package repeat
 
 import "context"
 
+// MaxSearches is the number of unfinished searches that an engine keeps.
+const MaxSearches = maxSearches
+
 // SetReadBudget limits how many bytes one request may read.
 func (e *Engine) SetReadBudget(bytes int) { e.readBudget = bytes }
 
