@@ -63,6 +63,7 @@ type damagedStore struct {
 type damagedState struct {
 	files, old map[string][]byte // now, and at an earlier time
 	want       map[store.Partition]partitionContents
+	wasKilled  bool
 }
 
 // partitionContents is the contents of a partition.
@@ -113,8 +114,8 @@ func newDamagedStore(t *testing.T) *damagedStore {
 		}
 	}
 
-	state := func(old map[string][]byte) {
-		s := damagedState{files: d.readFiles(), old: old, want: map[store.Partition]partitionContents{}}
+	state := func(old map[string][]byte, wasKilled bool) {
+		s := damagedState{files: d.readFiles(), old: old, want: map[store.Partition]partitionContents{}, wasKilled: wasKilled}
 		d.open()
 		for _, p := range parts {
 			e := partitionContents{Bounds: d.bounds(p), batches: map[int64]string{}, pid: pids[p], next: next[p]}
@@ -140,7 +141,7 @@ func newDamagedStore(t *testing.T) *damagedStore {
 	}
 
 	d.close()
-	state(old)
+	state(old, false)
 	fill(5)
 	if err := d.Checkpoint(); err != nil {
 		t.Fatal(err)
@@ -149,7 +150,7 @@ func newDamagedStore(t *testing.T) *damagedStore {
 	fill(5)
 	d.mustAppend(plain(scratch, 1)) // damage to the last frame cannot be told from a torn one
 	d.crash()
-	state(old)
+	state(old, true)
 	d.crash()
 	return d
 }
@@ -229,6 +230,10 @@ func (d *damagedStore) examine() {
 			d.counts["refused"]++
 			if !found {
 				d.t.Errorf("%s: start %d: Check found nothing, but Open = %v", d.what, start, err)
+			}
+			// A damaged bbolt file can fall back to the moment when it was closed.
+			if start == 0 && d.now.wasKilled && d.file != "oncelog.db" && strings.Contains(err.Error(), removeJournalAdvice) {
+				d.t.Errorf("%s: start %d: Open = %v, want no advice that destroys the newest records", d.what, start, err)
 			}
 			return
 		}
