@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/server"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
@@ -151,6 +152,43 @@ func TestAppendKeepsThePartitionsOfAResumedInput(t *testing.T) {
 		}
 		w.wantInput(input)
 	})
+}
+
+// A gateway would not recognize a repeat that an earlier run has sent to another partition.
+func TestPartitionOfAnAppendWithoutARecordKey(t *testing.T) {
+	const key = "order-18"
+	byKey := batch.KeyPartition([]byte(key), 3)
+	if byKey == 0 {
+		t.Fatal("the key belongs to partition 0, want another one")
+	}
+
+	createTopicsOnAppend := func(w *world) {
+		s := must[*server.Server](w.t)(server.New(server.Options{AutoCreateTopics: 3}))
+		s.Serve(w.store)
+		w.serve(s)
+	}
+	resume := []producer.Option{producer.WithName("importer"), producer.WithResume()}
+
+	for name, c := range map[string]struct {
+		prepare func(*world)
+		topic   string
+		options []producer.Option
+		want    int
+	}{
+		"name":                  {(*world).restart, "t", resume[:1], byKey},
+		"resume":                {(*world).restart, "t", resume, 0},
+		"resume on a gateway":   {(*world).describeTopicAsAGateway, "t", resume, byKey},
+		"resume on a new topic": {createTopicsOnAppend, "new", resume, byKey},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				c.prepare(w)
+				p := w.producer(c.options...)
+				defer closeProducer(t, p)
+				wantAppended(t, p, producer.Record{Topic: c.topic, Value: []byte("a")}, key, producer.Ack{Partition: c.want})
+			})
+		})
+	}
 }
 
 func TestAppendUsesThePartitionOfNext(t *testing.T) {

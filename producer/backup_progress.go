@@ -6,9 +6,9 @@ import (
 	"net/http"
 )
 
-// BackupProgress returns how many bytes the server has copied for a backup that it is preparing, and an estimate of
-// the total. Call it while [Client.Backup] waits for its first byte. Both numbers are 0 if no copy is in progress, or
-// if the server is older than release 0.12.
+// BackupProgress returns how many bytes the server has copied for a backup that it is preparing, and an estimate of the
+// total. Call it while [Client.Backup] waits for its first byte. Both numbers are 0 if no copy is in progress, or if
+// the server does not report it.
 func (c *Client) BackupProgress(ctx context.Context) (done, total int64, err error) {
 	r := apiRequest{method: http.MethodHead, path: escapedPath("backup"), header: http.Header{"Prefer": {"progress"}}}
 	response, err := c.do(ctx, r, nil)

@@ -8,7 +8,7 @@ import (
 )
 
 // PartitionBounds is like [Client.Partition], but leaves out the size, the segments and the number of producers, which
-// can take a gateway seconds to look up. Servers before 0.16 refuse it with [CodeMalformedRequest].
+// can take a gateway seconds to look up.
 func (c *Client) PartitionBounds(ctx context.Context, topic string, partition int) (openapi.Partition, error) {
 	return getJSON[openapi.Partition](ctx, c, partitionPath(topic, partition), url.Values{"boundsOnly": {"true"}})
 }

@@ -8,8 +8,7 @@ import (
 )
 
 // IsExternalConsumer reports whether a consumer is the group of another application on a gateway's Kafka cluster.
-// [Client.DeleteConsumer] would delete that application's offsets. Servers before release 0.13 reject the request
-// with [CodeMalformedRequest].
+// [Client.DeleteConsumer] would delete that application's offsets.
 func (c *Client) IsExternalConsumer(ctx context.Context, topic, consumer string) (bool, error) {
 	path := escapedPath("topics", topic, "consumers", consumer)
 	found, err := getJSON[openapi.Consumer](ctx, c, path, url.Values{"origin": {"true"}})

@@ -52,7 +52,10 @@ func TestProducerWarnsOnceOfLostRecords(t *testing.T) {
 	type step = func(*world)
 	keepThree := func(w *world) { w.rollBackTo(3) }
 	keepNone := func(w *world) { w.rollBackTo(0) }
+	emptyDisk := (*world).replaceStore
 	loseMetadata := func(w *world) { w.loseRequestsFor("topic", time.Hour) }
+	var p *producer.Producer
+	goOn := func(w *world) { sendToTwoPartitions(w.t, p, 2) }
 	expire, gateway := (*world).expireInTwoPartitions, (*world).describeTopicAsAGateway
 
 	for name, c := range map[string]struct {
@@ -62,17 +65,23 @@ func TestProducerWarnsOnceOfLostRecords(t *testing.T) {
 		"rollback":               {[]step{keepThree}, []string{"records=24"}},
 		"rollback to the start":  {[]step{keepNone}, []string{"has lost acknowledged records"}},
 		"rollback and expiry":    {[]step{keepThree, expire}, []string{"records=24"}},
-		"empty disk":             {[]step{(*world).replaceStore}, []string{"records=27"}},
+		"empty disk":             {[]step{emptyDisk}, []string{"records=27"}},
 		"loss in Kafka":          {[]step{keepThree, gateway}, []string{"records=24"}},
 		"unknown kind of server": {[]step{keepNone, loseMetadata}, []string{"could not be checked"}},
 		"restart":                {[]step{(*world).restart}, nil},
 		"expiry":                 {[]step{expire}, nil},
 		"Kafka forgets":          {[]step{keepNone, gateway}, nil},
+		"ID of another token":    {[]step{emptyDisk, gateway}, nil},
+
+		// Each loss is under a new epoch or ID, so an earlier warning or gateway check does not cover it.
+		"two rollbacks":          {[]step{keepThree, goOn, keepThree}, []string{"records=24", "records=2"}},
+		"two empty disks":        {[]step{emptyDisk, goOn, (*world).replaceStore}, []string{"records=27", "records=2"}},
+		"rollback after gateway": {[]step{keepNone, gateway, goOn, keepNone}, []string{"records=2"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				log := logtest.Capture(t)
-				p := w.producer()
+				p = w.producer()
 				defer closeProducer(t, p)
 				sendToTwoPartitions(t, p, 27)
 
