@@ -49,11 +49,10 @@ type retryBatch struct {
 }
 
 func newRetryCopies(engine store.Engine, target *store.Topic) *retryCopies {
-	units, ok := store.As[store.Units](engine)
 	return &retryCopies{
 		engine:   engine,
 		target:   target,
-		canBatch: ok && slices.Contains(units.UnitParts(), "record-keys"),
+		canBatch: slices.Contains(store.Capabilities(engine), "record-keys"),
 		batches:  map[int][]*retryBatch{},
 	}
 }
