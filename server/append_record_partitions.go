@@ -64,16 +64,16 @@ func (s *Server) commitRemainingPartitions(
 		stored := failure == nil && !acks[i].Duplicate
 		maybeStored := failure != nil && problem.Answer(failure, http.Header{}).Outcome == openapi.Unknown
 		if stored || maybeStored {
-			return nil, newPartialWriteError(ctx, err)
+			return nil, newPartialWriteError(ctx, err,
+				"; the records for other partitions may be stored, so send the same request again to store the rest")
 		}
 	}
 	return nil, err
 }
 
-// newPartialWriteError returns the error for a multi-partition append that failed after some of its records may
-// have been stored. The error tells the client to resend the same request.
-func newPartialWriteError(ctx context.Context, err error) error {
-	const advice = "; the records for other partitions may be stored, so send the same request again to store the rest"
+// newPartialWriteError returns the error for a request that failed after some of its records may have been stored.
+// advice is appended to the error's detail, and tells the client how to store the rest.
+func newPartialWriteError(ctx context.Context, err error, advice string) error {
 	if errors.Is(access.Err(ctx), access.ErrEnded) {
 		return problem.New(store.CodeCommitTimeout, "the caller's rights changed during the request"+advice)
 	}

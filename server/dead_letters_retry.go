@@ -20,7 +20,7 @@ const retryReadAllowance = 15 * time.Second
 
 // @Summary		Retry a worker's dead letters
 // @Tags			webhooks
-// @Description	Appends the record of each selected open dead letter to a topic, and closes the dead letter. A worker on that topic then handles the records again. The consumer is created on that topic if it is missing. The caller also needs permission to produce to it.
+// @Description	Appends the record of each selected open dead letter to a retry topic, and closes the dead letter. A worker on that topic then handles the records again. The consumer is created on that topic if it is missing. The caller also needs permission to produce to it.
 // @Description	A request handles at most 1,000 dead letters. Repeat it with each nextPageToken until that is null. After a failure, send the same request again: no record is appended twice to one topic. A dead letter whose record is gone is listed in `skipped`, and stays open.
 // @Param			body	body		openapi.RetryRequest	true	"The target topic, and what to retry: the original record's partition and offset, a record key, or all"
 // @Success		200		{object}	openapi.RetryResponse	"The result for one page of dead letters"
@@ -47,7 +47,7 @@ func (s *Server) retryDeadLetters(x *request.Exchange, r *http.Request, st store
 
 	err = s.mapDeadlineToCommitTimeout(ctx, err)
 	if out.Retried > 0 {
-		return newPartialWriteError(ctx, err)
+		return newPartialWriteError(ctx, err, "; some records are already copied, so keep the same target topic")
 	}
 	return err
 }

@@ -14,7 +14,7 @@ import (
 
 type deadLettersRetryCmd struct {
 	topicConsumerArgs
-	To string `required:"" placeholder:"TOPIC" help:"The topic that gets the records: the original topic if it has no other consumer, or else a retry topic on which you also run the worker."`
+	To string `required:"" placeholder:"TOPIC" help:"The consumer's own retry topic, such as orders-billing-retry. Create it first, and run the worker on it too."`
 	deadLetterSelectionFlags
 	retryFlags
 	outputFlags
@@ -22,7 +22,11 @@ type deadLettersRetryCmd struct {
 }
 
 func (deadLettersRetryCmd) Help() string {
-	return `Each record is appended once, and its dead letter is closed. If the command is interrupted, run it again with the same --to. It exits with 1 if a selected dead letter may still be open.`
+	return `Each record is appended once, and its dead letter is closed. If the command is interrupted, run it again with the same --to. It exits with 1 if a selected dead letter may still be open.
+
+If the dead letters come from a retry topic, give that same topic as --to.
+
+The original topic is allowed too, if it has no other consumer. It then has the records twice, so this suits only a topic that nobody replays, exports or relays.`
 }
 
 func (c *deadLettersRetryCmd) Validate() error { return c.validateSelection() }
@@ -54,6 +58,10 @@ func (c *deadLettersRetryCmd) Run(ctx context.Context, std *stdio, client *produ
 
 	if err := c.writeReport(std, &report); err != nil {
 		return err
+	}
+	if c.To == c.Topic && (report.Retried > 0 || report.mayUndercount) {
+		fmt.Fprintf(std.err, "oncelog: the retried records are now in %q twice, "+
+			"so a replay, export or relay of that topic gets them twice\n", c.To)
 	}
 
 	switch {

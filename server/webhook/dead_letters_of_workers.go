@@ -99,12 +99,12 @@ func (s *Service) registerClientDeadLetterTopic(
 	}
 
 	defer s.applySettingsNow(ctx) // starts the dead-letter watcher if it is not running yet
-	return s.updateDeadLetterStates(ctx, &t, commit.Consumer, func(old *letters.States) *letters.States {
+	return s.updateDeadLetterStates(ctx, &t, commit.Consumer, func(old *letters.States) (*letters.States, error) {
 		states := letters.States{Topic: dead.Name, TopicID: dead.ID, WrittenByClient: true}
 		if old != nil && old.TopicID == dead.ID {
 			states.Resolved, states.Erased = old.Resolved, old.Erased
 		}
-		return &states
+		return &states, nil
 	})
 }
 

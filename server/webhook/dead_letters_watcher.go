@@ -182,8 +182,7 @@ func deadLetterFinding(c *letters.Summary, isPush bool) *openapi.Finding {
 		since = time.UnixMilli(c.OldestMs)
 		f.Sentence = fmt.Sprintf("The consumer %q of topic %q has %s.",
 			consumer, topic, pluralize(int64(c.Unresolved), "open dead letter", "open dead letters"))
-		then := "and run " + retryCommand(topic, consumer) + " if the topic has no other consumer. " +
-			"Otherwise, " + retryTopicAdvice
+		then := adviseRetry(topic, consumer)
 		if isPush {
 			then = "and run " + status.Command("push resend", "--all", topic, consumer)
 		}
@@ -211,11 +210,31 @@ func deadLetterFinding(c *letters.Summary, isPush bool) *openapi.Finding {
 	return &f
 }
 
-// retryCommand returns the command line that retries all of a worker's dead letters in their original topic.
-func retryCommand(topic, consumer string) string {
-	to := "--to " + topic
-	if strings.HasPrefix(topic, "-") { // as a separate word, the name would be parsed as a flag
-		to = "--to=" + topic
+// adviseRetry returns the steps that retry all of a worker's dead letters in the consumer's own retry topic. In the
+// original topic, the copies would count twice for whoever replays, exports or relays it.
+func adviseRetry(topic, consumer string) string {
+	target := retryTopicName(topic, consumer)
+	to := "--to " + target
+	if strings.HasPrefix(target, "-") { // as a separate word, the name would be parsed as a flag
+		to = "--to=" + target
 	}
-	return status.Command("dead-letters retry", to+" --all", topic, consumer)
+
+	retry := "and run " + status.Command("dead-letters retry", to+" --all", topic, consumer)
+	if target == topic {
+		return retry
+	}
+	return fmt.Sprintf("run %s if that topic is missing, %s. Then run the worker on that topic too",
+		status.Command("topic create", "", target), retry)
+}
+
+// retryTopicName suggests a name for a consumer's retry topic, which is topic itself if that has such a name. The
+// status page's retry.js has the same rule.
+func retryTopicName(topic, consumer string) string {
+	shorten := func(name string) string { return name[max(0, len(name)-store.MaxTopicName):] }
+
+	suffix := shorten("-" + consumer + "-retry")
+	if strings.HasSuffix(topic, suffix) {
+		return topic
+	}
+	return shorten(topic + suffix)
 }

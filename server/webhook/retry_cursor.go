@@ -15,10 +15,17 @@ import (
 // retryCursorFormat is the text of a page token before it is encoded: a partition, an offset and three times.
 const retryCursorFormat = "retry:%d/%d/%d/%d/%d"
 
-// retryPassLetters is about how many dead letters a retry handles in one pass over the original partitions, oldest
-// first. Closed dead letters are stored as ranges of offsets in the dead-letter topic, where the partitions are
-// interleaved. Finishing one partition before the next could therefore need more ranges than fit into their setting.
-const retryPassLetters = 10_000
+// A retry handles the oldest dead letters in one pass over the original partitions, and then starts the next pass.
+// Closed dead letters are stored as ranges of offsets in the dead-letter topic, where the partitions are interleaved.
+// Finishing one partition before the next could therefore need more ranges than fit into their setting.
+//
+// A pass has about as many dead letters as that setting has space for, within these limits.
+const (
+	retryPassMinLetters = 50
+	retryPassMaxLetters = 10_000
+	// retryPassBytesPerLetter is half of a long range. At worst, every other dead letter of a pass starts a range.
+	retryPassBytesPerLetter = 16
+)
 
 // A retryCursor says which dead letters a series of retry requests has yet to handle.
 type retryCursor struct {
@@ -64,9 +71,10 @@ func startRetryPass(view letters.ConsumerView, firstMs, untilMs int64) retryCurs
 	}
 
 	c := retryCursor{passFirstMs: firstMs, passLastMs: untilMs, untilMs: untilMs}
-	if len(times) > retryPassLetters {
+	passLetters := min(max(view.SpareBytes()/retryPassBytesPerLetter, retryPassMinLetters), retryPassMaxLetters)
+	if len(times) > passLetters {
 		slices.Sort(times)
-		c.passLastMs = times[retryPassLetters-1]
+		c.passLastMs = times[passLetters-1]
 	}
 	return c
 }

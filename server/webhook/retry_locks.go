@@ -20,7 +20,8 @@ func newRetryLocks() retryLocks {
 	return retryLocks{fair.NewGate(fair.Limits{Each: exclusiveWeight})}
 }
 
-// lockForRetry locks the topics that a retry reads. An empty name has no lock.
+// lockForRetry locks the topics that a retry reads. An empty name, as of a missing dead-letter topic, locks nothing:
+// to the gate it is the anonymous caller, for which newRetryLocks sets no limit.
 func (l retryLocks) lockForRetry(ctx context.Context, topics ...string) (unlock func(), _ error) {
 	var passes []fair.Pass
 	unlock = func() {

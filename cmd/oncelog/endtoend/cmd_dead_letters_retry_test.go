@@ -2,8 +2,10 @@ package endtoend
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"regexp"
 	"strings"
@@ -34,6 +36,9 @@ func TestDeadLettersRetryReportsItsResult(t *testing.T) {
 		`{"retried":2,"skipped":[{"partition":0,"offset":3,"reason":"the record has been erased"}],"complete":true}`)
 	g.wantOutputContains(1, retry+"--all", "offset 3: the record has been erased", "1 dead letter stays open")
 	g.wantOutputContains(0, "consumers list again -o json", `"billing"`, `"lag":3`)
+
+	failOrders(t, g, "refunds", 1)
+	g.wantOutputContains(0, "dead-letters retry refunds billing --to refunds --all", `now in "refunds" twice`)
 }
 
 func TestDeadLettersRetryThroughAProxy(t *testing.T) {
@@ -62,23 +67,57 @@ func TestDeadLettersRetryThroughAProxy(t *testing.T) {
 	awaitLettersOfBilling(t, g, "orders", 0)
 }
 
-func TestFindingHasTheCommandThatRetriesDeadLetters(t *testing.T) {
+func TestDeadLettersRetryFailsIfTheListIsIncomplete(t *testing.T) {
+	t.Parallel()
+	proxy := startInterceptingProxy(t, newServerProcess(t), func(w http.ResponseWriter, r *http.Request) bool {
+		w.Header().Set("Content-Type", "application/json")
+		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "second") {
+			fmt.Fprint(w, `{"retried":1,"skipped":[],"complete":true,"nextPageToken":null}`)
+		} else {
+			fmt.Fprint(w, `{"retried":1,"skipped":[],"complete":false,"nextPageToken":"second"}`)
+		}
+		return true
+	})
+	wantExit(t, 1, "more letters may be open", strings.Fields("dead-letters retry t c --to again --all --url "+proxy)...)
+}
+
+func TestFindingHasTheCommandsThatRetryDeadLetters(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
-	for _, topic := range []string{"orders", "-refunds"} {
+	command := regexp.MustCompile(`oncelog (topic create .*?) if that topic|oncelog (dead-letters retry .*?)\.( |$)`)
+
+	for topic, target := range map[string]string{
+		"orders":                 "orders-billing-retry",
+		"-refunds":               "-refunds-billing-retry",
+		"returns-billing-retry":  "returns-billing-retry",
+		strings.Repeat("x", 240): strings.Repeat("x", 235) + "-billing-retry",
+	} {
 		failOrders(t, g, topic, 1)
+		for _, match := range command.FindAllStringSubmatch(awaitRetryAdvice(t, g, topic), -1) {
+			g.startCommand(strings.Fields(match[1] + match[2])...).wait(0)
+		}
 
-		advice := regexp.MustCompile(`oncelog (dead-letters retry [^"]*` + topic + `[^"]*?) if the topic`)
-		var match []string
-		eventually(t, func() error {
-			findings := fetchText(g.url + "/findings")
-			match = advice.FindStringSubmatch(findings)
-			return errorUnless(match != nil, "got the findings %s, want one that matches %s", findings, advice)
-		})
-
-		g.startCommand(strings.Fields(match[1])...).wait(0)
 		awaitLettersOfBilling(t, g, topic, 0)
+		if state, err := g.client.Consumer(t.Context(), target, "billing"); err != nil || state.Lag != 1 {
+			t.Errorf("topic %s: got the lag %d and %v, want one copy that waits", target, state.Lag, err)
+		}
 	}
+}
+
+func awaitRetryAdvice(t *testing.T, g *serverProcess, topic string) (advice string) {
+	t.Helper()
+	eventually(t, func() error {
+		text := fetchText(g.url + "/findings")
+		var got struct{ Findings []openapi.Finding }
+		must(t, json.Unmarshal([]byte(text), &got))
+		for _, f := range got.Findings {
+			if f.Topic == topic && strings.Contains(f.Advice, "dead-letters retry") {
+				advice = f.Advice
+			}
+		}
+		return errorUnless(advice != "", "got the findings %s, want one that advises a retry for %s", text, topic)
+	})
+	return advice
 }
 
 // failOrders creates a topic with orders, and has the consumer "billing" give up on all of them.

@@ -1,6 +1,7 @@
 package letters
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"sort"
@@ -19,6 +20,9 @@ const (
 	// recordErased flags a dead letter whose original record was erased. The flag is stored separately, in
 	// [States.Erased], so it does not affect whether the dead letter is resolved.
 	recordErased State = 3
+
+	// ResentOrDismissed is the state of a range that [ConsumerView.Fit] has merged from ranges of both states.
+	ResentOrDismissed State = 4
 )
 
 // States records which of one consumer's dead letters have been resent or dismissed. It is stored as JSON in a
@@ -48,15 +52,21 @@ type offsetRangeState struct {
 
 // MarshalJSON encodes the range compactly as [first, last, state], because all of a consumer's ranges must fit
 // into one size-limited topic setting.
+//
+// Releases before 0.18 would report a record in the state ResentOrDismissed as delivered. That state is therefore a
+// fourth element, which they ignore, after the state Dismissed.
 func (r offsetRangeState) MarshalJSON() ([]byte, error) {
+	if r.state == ResentOrDismissed {
+		return json.Marshal([4]int64{r.first, r.last, int64(Dismissed), int64(r.state)})
+	}
 	return json.Marshal([3]int64{r.first, r.last, int64(r.state)})
 }
 
-// UnmarshalJSON decodes a range from the array [first, last, state].
+// UnmarshalJSON decodes a range from an array of three or four elements.
 func (r *offsetRangeState) UnmarshalJSON(text []byte) error {
-	var numbers [3]int64
+	var numbers [4]int64
 	err := json.Unmarshal(text, &numbers)
-	*r = offsetRangeState{first: numbers[0], last: numbers[1], state: State(numbers[2])}
+	*r = offsetRangeState{first: numbers[0], last: numbers[1], state: State(cmp.Or(numbers[3], numbers[2]))}
 	return err
 }
 
