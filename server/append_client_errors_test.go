@@ -51,6 +51,38 @@ func TestDamagedBatchIsStoredOnlyByTheRecordsRoute(t *testing.T) {
 	}
 }
 
+func TestUnserializedObjectIsRefusedUnlessItIsMeantAsText(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t, withWebhooks, withDurableStreams).unchecked()
+	partition := e.createTopic("t")
+	const text, records, key = "[object Object]", "/topics/t/records", "Idempotency-Key: order-17"
+
+	for _, path := range []string{records, records + "?idempotencyKeyFrom=each:digest", partition + "/batches"} {
+		for _, media := range []string{
+			"text/plain;charset=UTF-8", "application/json", "application/x-ndjson", "application/octet-stream",
+		} {
+			e.do(http.MethodPost, path, text, key, "Content-Type: "+media).
+				wantProblemDetail("malformed-request", "JSON.stringify")
+		}
+	}
+
+	e.do(http.MethodPost, records, "failed: "+text, key, contentTypeForm).wantStatus(http.StatusOK)
+	e.doJSON(http.MethodPost, partition+"/batches", `{"records":[{"valueText":"`+text+`"}]}`).wantStatus(http.StatusOK)
+	// This is the request of the Go client's AppendEach, which puts no line break after the last value.
+	e.do(http.MethodPost, records+"?idempotencyKeyFrom=each:digest&missingKey=store", text,
+		"Content-Type: application/x-ndjson").wantStatus(http.StatusOK)
+	e.doJSON(http.MethodPut, "/topics/t/source",
+		`{"preset":"token","header":"X-Pass","secrets":["sesame"],"idempotencyKeyFrom":"digest"}`).wantStatus(201)
+	e.do(http.MethodPost, "/hooks/t", text, contentTypePlain, "X-Pass: sesame").wantStatus(http.StatusOK)
+	if got := len(e.readRecords(partition).Records); got != 4 {
+		t.Errorf("the topic has %d records, want 4", got)
+	}
+
+	e.do(http.MethodPut, "/v1/stream/a", text, contentTypePlain).wantStatus(http.StatusCreated)
+	e.do(http.MethodPost, "/v1/stream/a", text, contentTypePlain).wantStatus(http.StatusNoContent)
+	expectEqual(t, text+text, string(e.get("/v1/stream/a").body))
+}
+
 // chunkedTransport sends every body without a Content-Length.
 type chunkedTransport struct{}
 

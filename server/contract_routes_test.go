@@ -25,6 +25,19 @@ func isPage(path string) bool {
 	})
 }
 
+// Postman takes an operation's first requirement, and sends no token if that is the empty one.
+func TestTokenIsOptionalButComesFirst(t *testing.T) {
+	t.Parallel()
+	for path, item := range loadContract(t).doc.Paths.Map() {
+		for method, operation := range item.Operations() {
+			all := *operation.Security
+			if len(all) > 0 && (len(all[0]) == 0 || len(all[len(all)-1]) > 0) {
+				t.Errorf("%s %s: got the requirements %v, want the empty one last", method, path, all)
+			}
+		}
+	}
+}
+
 // The served routes and the routes in the OpenAPI document are the same.
 func TestRoutesAreDocumented(t *testing.T) {
 	t.Parallel()

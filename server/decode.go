@@ -62,11 +62,11 @@ func (s *Server) decodeJSONBody(
 	return nulls, err
 }
 
-// decodeOptionalJSONBody decodes and validates a JSON request body that may be omitted. If the body is empty or
-// null, it leaves dst unchanged and returns false.
+// decodeOptionalJSONBody decodes and validates a JSON request body that may be omitted. If it is, as
+// [isOmittedBody] defines that, it leaves dst unchanged and returns false.
 func (s *Server) decodeOptionalJSONBody(x *request.Exchange, r *http.Request, dst any) (given bool, err error) {
 	err = x.Decode(func(body []byte) (err error) {
-		if body, err = codec.JSONText(body); err != nil || isEmptyOrNullBody(body) {
+		if body, err = codec.JSONText(body); err != nil || isOmittedBody(body) {
 			return err
 		}
 		given = true
@@ -76,10 +76,13 @@ func (s *Server) decodeOptionalJSONBody(x *request.Exchange, r *http.Request, ds
 	return given, err
 }
 
-// isEmptyOrNullBody reports whether a request body is empty or the JSON value null. Generated Go and Rust
-// clients send null when they are given no body.
-func isEmptyOrNullBody(body []byte) bool {
-	return len(body) == 0 || string(bytes.TrimSpace(body)) == "null"
+// isOmittedBody reports whether a request body is what a client sends when it is given none. Generated Go and Rust
+// clients send null, and Laravel sends [], because PHP has one type for lists and maps.
+func isOmittedBody(body []byte) bool {
+	text := bytes.TrimSpace(body)
+	rest, isArray := bytes.CutPrefix(text, []byte("["))
+	isEmptyArray := isArray && string(bytes.TrimSpace(rest)) == "]"
+	return len(body) == 0 || string(text) == "null" || isEmptyArray
 }
 
 func (s *Server) unmarshalAndValidate(
@@ -99,7 +102,7 @@ func (s *Server) unmarshalAndValidate(
 }
 
 // rejectUnexpectedBody wraps a handler that does not read the request body, and rejects requests that have one.
-// Otherwise a DELETE with {"dryRun":true} would really delete. An empty body, {} and null are accepted with any
+// Otherwise a DELETE with {"dryRun":true} would really delete. An empty body, {}, [] and null are accepted with any
 // media type, because many HTTP libraries send one of them by default.
 func rejectUnexpectedBody(h request.Handler) request.Handler {
 	return func(x *request.Exchange, r *http.Request) error {
@@ -108,7 +111,7 @@ func rejectUnexpectedBody(h request.Handler) request.Handler {
 		}
 
 		err := x.Decode(func(body []byte) (err error) {
-			if body, err = codec.JSONText(body); err != nil || isEmptyOrNullBody(body) {
+			if body, err = codec.JSONText(body); err != nil || isOmittedBody(body) {
 				return err
 			}
 			if _, err = codec.Unmarshal(body, &struct{}{}, nil); err == nil {

@@ -59,10 +59,27 @@ func TestBodiesWithoutFieldsAreAccepted(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t).unchecked()
 	for _, mediaType := range []string{"application/json", "text/plain", "application/x-www-form-urlencoded"} {
-		for _, body := range []string{"", "\n", "{}", "\ufeff{ }\r\n", "null"} {
+		for _, body := range []string{"", "\n", "{}", "\ufeff{ }\r\n", "null", "[]", "[ ]\n"} {
 			e.createTopic("t")
 			e.do(http.MethodPost, "/topics/t/close", body, "Content-Type: "+mediaType).wantStatus(http.StatusOK)
 			e.do(http.MethodDelete, "/topics/t", body, "Content-Type: "+mediaType).wantStatus(http.StatusNoContent)
 		}
 	}
+}
+
+func TestEmptyArrayCountsAsNoBody(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t).unchecked()
+	e.doJSON(http.MethodPut, "/topics/t", "[]").wantStatus(http.StatusCreated)
+	e.doJSON(http.MethodPost, "/snapshots", "[]").wantStatus(http.StatusCreated)
+
+	// Unlike {}, it does not ask for the default settings.
+	e.doJSON(http.MethodPut, "/topics/wide", `{"partitions":2}`).wantStatus(http.StatusCreated)
+	e.doJSON(http.MethodPut, "/topics/wide", "[]").wantStatus(http.StatusOK)
+
+	for _, body := range []string{"[1]", "[{}]", "[", "[]]"} {
+		e.doJSON(http.MethodPut, "/topics/t", body).wantProblem("malformed-request")
+		e.doJSON(http.MethodDelete, "/topics/t", body).wantProblem("malformed-request")
+	}
+	e.doJSON(http.MethodPost, "/topics/t/records", "[]").wantBodyContains(`"offset":0`)
 }

@@ -37,22 +37,22 @@ func securitySchemes() openapi3.SecuritySchemes {
 	}
 }
 
-// setSecurityRequirements documents how to authenticate for an operation. The first requirement is empty, which
-// makes authentication optional, because access control is off by default. Public operations get no
-// requirements.
+// setSecurityRequirements documents how to authenticate for an operation. The last requirement is empty, which
+// makes authentication optional, because access control is off by default. If it came first, Postman would import the
+// operation as "No Auth", and send no token. Public operations get no requirements.
 //
 // A client needs any one of the scopes. They are listed in the x-scopes extension and in the description,
 // because OpenAPI supports scopes only for OAuth.
 func setSecurityRequirements(op *openapi3.Operation, schemes, scopes []string) {
 	op.Security = &openapi3.SecurityRequirements{}
-	if len(schemes) > 0 {
-		*op.Security = openapi3.SecurityRequirements{{}}
-	}
 	for _, name := range schemes {
 		if name == "ticket" {
 			name = ticketScheme
 		}
 		*op.Security = append(*op.Security, openapi3.SecurityRequirement{name: {}})
+	}
+	if len(schemes) > 0 {
+		*op.Security = append(*op.Security, openapi3.SecurityRequirement{})
 	}
 
 	if len(scopes) == 0 {
