@@ -121,7 +121,11 @@ func TestChangesDuringAComparison(t *testing.T) {
 			event: func(f *fixture, _ int64) { f.trim(sequence) },
 		},
 		"the producer begins a new epoch": {
-			event:   func(f *fixture, id int64) { f.mustStore(producerAppend(id, 1, 0, jsonBatch("1"))) },
+			event: func(f *fixture, id int64) {
+				for seq := range int64(sequence + 1) { // the last one has the records of the refused batch
+					f.mustStore(producerAppend(id, 1, seq, sequenceRecords(seq, seq+1, sequence)))
+				}
+			},
 			refusal: store.CodeProducerFenced,
 		},
 		"the producer expires": {
@@ -156,6 +160,27 @@ func TestChangesDuringAComparison(t *testing.T) {
 	}
 }
 
+// A search must also end if the part of the log at which it has paused is trimmed before the client resends.
+func TestSearchResumesAfterATrim(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	id, other := f.newProducerID(), f.newProducerID()
+	for seq := range int64(100) {
+		f.mustStore(producerAppend(other, 0, seq, jsonBatch("1")))
+	}
+	original := f.mustStore(producerAppend(id, 0, 0, jsonBatch("1")))
+	f.makeOld(id, 1)
+
+	f.SetReadBudget(1)
+	different := producerAppend(id, 0, 0, jsonBatch("2"))
+	if ack, err := f.commit(different); store.CodeOf(err) != store.CodeCommitTimeout {
+		t.Fatalf("the first request got %+v, %v; want commit-timeout", ack, err)
+	}
+
+	f.trim(original - 1)
+	f.wantRepeat(different, original)
+}
+
 // If the key is forgotten between the refusal and the lookup of its original, that lookup stores the write. The client
 // must then get its acknowledgement, and not the refusal.
 func TestKeyIsForgottenBeforeTheLookup(t *testing.T) {
@@ -169,4 +194,27 @@ func TestKeyIsForgottenBeforeTheLookup(t *testing.T) {
 	}})
 
 	f.mustCommit(keyedUnit("k", jsonBatch("2")))
+}
+
+// storeWithoutDigests reads batches as an engine does that has not kept their digests.
+type storeWithoutDigests struct{ *bolt.Store }
+
+func (s storeWithoutDigests) Read(ctx context.Context, r store.Read) (store.Records, error) {
+	records, err := s.Store.Read(ctx, r)
+	for i := range records.Batches {
+		clear(records.Batches[i].Digest[:])
+	}
+	return records, err
+}
+
+func TestRecordsAreComparedIfTheStoredDigestIsUnknown(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.Engine = repeat.New(storeWithoutDigests{f.inner})
+	id := f.newProducerID()
+	f.mustStore(producerAppend(id, 0, 0, jsonBatch("1")))
+	f.makeOld(id, 1)
+
+	f.wantRepeat(producerAppend(id, 0, 0, jsonBatch("1")), asDuplicate)
+	f.wantRepeat(producerAppend(id, 0, 0, jsonBatch("2")), 0)
 }
