@@ -26,7 +26,7 @@ export function retrySteps(topic, consumer) {
 
   return [
     commandBlock(commandLine("topic create", "", retryTopic), retryCommand(retryTopic)),
-    h("p", null, "Then run the worker on ", h("code", null, retryTopic), " too, under the same consumer name."),
+    h("p", null, "Skip the first command if that topic exists. Afterwards, run the worker on ", h("code", null, retryTopic), " too, under the same consumer name."),
     h("details", null,
       h("summary", null, "Retry in the original topic instead"),
       h("p", null, "The records are then in ", h("code", null, topic), " twice. This suits only a topic that has no other consumer, and that nobody replays, exports or relays."),
