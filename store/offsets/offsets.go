@@ -4,6 +4,9 @@
 // A consumer that processes several records of a partition concurrently finishes them in any order. Its
 // committed offset is that of the first unfinished record, and a Set holds the later offsets that are already
 // complete.
+//
+// This package is an implementation detail of oncelog. It is public only so that programs which already import it
+// keep working, and it gains no new exported names.
 package offsets
 
 import (

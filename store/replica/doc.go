@@ -20,4 +20,7 @@
 //
 // Two safeguards limit the harm from a faulty object store. The primary reads its log objects back (verify.go).
 // After a crash, it keeps its write-ahead log until the bucket contains all of it (follower_journal.go).
+//
+// This package is an implementation detail of oncelog. It is public only so that programs which already import it
+// keep working, and it gains no new exported names.
 package replica

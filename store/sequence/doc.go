@@ -10,6 +10,9 @@
 // storage engine can therefore keep the old state until its commit has succeeded, and a rejected batch cannot
 // change anything.
 //
+// This package is an implementation detail of oncelog. It is public only so that programs which already import it
+// keep working, and it gains no new exported names.
+//
 // # The rules
 //
 // In the tables, the first matching row applies. The "window" holds the producer's last five batches, and a

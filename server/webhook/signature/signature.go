@@ -4,6 +4,9 @@
 // A [Preset] describes one sender. To add a sender, define its preset in a new file, or in body.go if it signs
 // only the body, and add it to the presets list. Many senders need no preset of their own, because the
 // configurable presets in hmac.go and token.go cover them.
+//
+// This package is an implementation detail of oncelog. It is public only so that programs which already import it
+// keep working, and it gains no new exported names.
 package signature
 
 import (

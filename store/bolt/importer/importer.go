@@ -5,6 +5,9 @@
 // The importer never modifies the legacy file (old_file.go, old_log.go). It writes a new file in format 1
 // (new_file.go), which package bolt then upgrades like any other. Both layouts are frozen. Start reading at
 // [Open], and continue in convert.go.
+//
+// This package is an implementation detail of oncelog. It is public only so that programs which already import it
+// keep working, and it gains no new exported names.
 package importer
 
 import (

@@ -1,6 +1,9 @@
 // Package bucket provides the small object store interface that replication needs, with implementations for
 // Amazon S3 (s3.go), Google Cloud Storage (google.go), Azure Blob Storage (azure.go) and tests (memory.go).
 // Start reading at [Bucket] and [Open].
+//
+// This package is an implementation detail of oncelog. It is public only so that programs which already import it
+// keep working, and it gains no new exported names.
 package bucket
 
 import (

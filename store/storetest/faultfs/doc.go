@@ -9,4 +9,7 @@
 // fault waits for the FUSE server, which the collector has paused.
 //
 // An fsync is only recorded. The backing directory is never synced.
+//
+// This package is an implementation detail of oncelog. It is public only so that programs which already import it
+// keep working, and it gains no new exported names.
 package faultfs
