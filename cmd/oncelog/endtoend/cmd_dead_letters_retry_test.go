@@ -86,13 +86,17 @@ func TestFindingHasTheCommandsThatRetryDeadLetters(t *testing.T) {
 	g := newServerProcess(t)
 	command := regexp.MustCompile(`oncelog (topic create .*?) if that topic|oncelog (dead-letters retry .*?)\.( |$)`)
 
-	for topic, target := range map[string]string{
+	targets := map[string]string{
 		"orders":                 "orders-billing-retry",
 		"-refunds":               "-refunds-billing-retry",
 		"returns-billing-retry":  "returns-billing-retry",
 		strings.Repeat("x", 240): strings.Repeat("x", 235) + "-billing-retry",
-	} {
+	}
+	for topic := range targets { // all before the first look at the findings, which the server caches
 		failOrders(t, g, topic, 1)
+	}
+
+	for topic, target := range targets {
 		for _, match := range command.FindAllStringSubmatch(awaitRetryAdvice(t, g, topic), -1) {
 			g.startCommand(strings.Fields(match[1] + match[2])...).wait(0)
 		}
@@ -107,7 +111,7 @@ func TestFindingHasTheCommandsThatRetryDeadLetters(t *testing.T) {
 func awaitRetryAdvice(t *testing.T, g *serverProcess, topic string) (advice string) {
 	t.Helper()
 	eventually(t, func() error {
-		text := fetchText(g.url + "/findings")
+		text := strings.TrimLeft(fetchText(g.url+"/findings"), "0123456789 ") // without the status
 		var got struct{ Findings []openapi.Finding }
 		must(t, json.Unmarshal([]byte(text), &got))
 		for _, f := range got.Findings {
