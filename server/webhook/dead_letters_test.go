@@ -344,6 +344,12 @@ func TestDismissalBeyondTheSettingsSizeChangesNothing(t *testing.T) {
 		if len(list.Items) != 1 {
 			w.t.Errorf("got the list %+v, want 1 dead letter", list)
 		}
+
+		// An older release can fill the setting to its last bytes. The oldest open dead letter must still fit.
+		_, err = w.Dismiss(w.t.Context(), "t", "c", openapi.DismissRequest{Partition: new(0), Offset: new(int64(0))})
+		w.must(err)
+		_, err = w.Dismiss(w.t.Context(), "t", "c", openapi.DismissRequest{Partition: new(0), Offset: new(int64(1))})
+		w.must(err)
 	})
 }
 

@@ -6,24 +6,23 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-const (
-	// maxStatesBytes is the size of a topic setting, less the longest name that it can have.
-	maxStatesBytes = store.MaxSettingBytes - 512
-	// maxUnreservedBytes leaves a reserve for closing the oldest open dead letters. That is how a user frees space, but
-	// the first few can need ranges of their own, so completely full states could never shrink.
-	maxUnreservedBytes = maxStatesBytes - 4<<10
-)
+// maxUnreservedBytes leaves a reserve for closing the oldest open dead letters. That is how a user frees space, but
+// the first few can need ranges of their own, so completely full states could never shrink.
+const maxUnreservedBytes = store.MaxSettingBytes - 4<<10
 
-// Fit returns changed states in a form that fits into a topic setting, or false if there is none. If it must, it
-// forgets whether neighbouring dead letters were resent or dismissed. It never forgets which ones are unresolved.
+// Fit returns changed states in a form that leaves the reserve free, or false if there is none and the change may not
+// use the reserve. If it must, it forgets whether neighbouring dead letters were resent or dismissed. It never forgets
+// which ones are unresolved. The caller must still check that the result fits into its setting.
 func (v ConsumerView) Fit(changed *States) (_ *States, fits bool) {
 	if changed.encodedBytes() <= maxUnreservedBytes {
 		return changed, true
 	}
 
+	// States may already fill the reserve, which releases before 0.18 do not keep. Refusing a change that needs no more
+	// space would keep them from shrinking.
 	merged := v.mergeResolvedRanges(changed)
-	size := merged.encodedBytes()
-	return merged, size <= maxUnreservedBytes || size <= maxStatesBytes && !v.passesOverOldest(merged)
+	needsReserve := merged.encodedBytes() > max(maxUnreservedBytes, v.states.encodedBytes())
+	return merged, !needsReserve || !v.passesOverOldest(merged)
 }
 
 // SpareBytes returns how much the states can grow before they reach their reserve. The result may be negative.

@@ -21,7 +21,7 @@ func TestFullStatesStillTakeTheOldestDeadLetter(t *testing.T) {
 
 		// Close every other dead letter from offset 10 on, until the states reach into their reserve.
 		full := d.resolve(nil, 10, Resent)
-		for offset, size := int64(12), full.encodedBytes(); size <= maxUnreservedBytes; offset += 2 {
+		for offset, size := int64(12), full.encodedBytes(); size <= maxUnreservedBytes+100; offset += 2 {
 			r := offsetRangeState{offset, offset, Resent}
 			text, _ := r.MarshalJSON()
 			full.Resolved[0], size = append(full.Resolved[0], r), size+len(text)+1
@@ -33,6 +33,9 @@ func TestFullStatesStillTakeTheOldestDeadLetter(t *testing.T) {
 		}
 		if _, fits := view.Fit(d.resolve(full, 0, Resent)); !fits {
 			t.Error("the oldest dead letter does not fit, want it to use the reserve")
+		}
+		if _, fits := view.Fit(d.resolve(full, 11, Resent)); !fits {
+			t.Error("a dead letter that joins two ranges does not fit, want it to free space")
 		}
 		if _, fits := view.Fit(view.FlagErased([]Position{{Offset: 5}})); !fits {
 			t.Error("the flag of an erased record does not fit, want it to use the reserve")
