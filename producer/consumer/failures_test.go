@@ -166,6 +166,7 @@ func TestTransactStopsIfItsOwnProducerHasStopped(t *testing.T) {
 }
 
 func TestFailedLookupOfAResultsTopic(t *testing.T) {
+	longName := strings.Repeat("n", 10_000)
 	for name, c := range map[string]struct {
 		topic, refusedPath   string
 		status               int
@@ -177,6 +178,8 @@ func TestFailedLookupOfAResultsTopic(t *testing.T) {
 		"missing topic":           {"missing", "", 0, 0, 2, nil},
 		"missing, without limits": {"missing", "/limits", 404, 0, 2, nil},
 		"invalid name":            {"no topic!", "", 0, 0, 2, nil},
+		"name too long for a URL": {longName, "/topics/" + longName, 414, 0, 2, nil},
+		"name that is blocked":    {"<script>", "/topics/<script>", 403, 0, 2, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
