@@ -54,6 +54,16 @@ class CallbackTest(Case):
         self.sender.flush()
         self.assertEqual(len(self.values(self.name)), 1 + 2 * len(waits))
 
+    def test_callback_that_handles_timeouts_goes_on(self):
+        def wait(_):
+            try:
+                return self.send().result(600)
+            except futures.TimeoutError as error:
+                return str(error)
+
+        self.assertIn(DEADLOCK, self.in_callback(wait).result(30))
+        self.sender.flush()
+
     def test_record_that_waits_for_the_lookup_of_its_topic(self):
         def wait(_):
             self.sender._topics.forget(self.name)

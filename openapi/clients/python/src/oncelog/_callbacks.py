@@ -8,11 +8,16 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Hashable, Iterator, Sequence
+from concurrent.futures import TimeoutError as FutureTimeoutError
 from contextlib import contextmanager
 from typing import Protocol
 
 from ._record import Ack
 from ._server import Error
+
+
+class _CertainTimeoutError(RuntimeError, FutureTimeoutError):
+    """A wait with a timeout can only end in that timeout. A callback that handles timeouts must catch this too."""
 
 
 class Sent(Protocol):
@@ -52,7 +57,7 @@ class Callbacks:
         """Like `wait`, but raises before it waits for any record if one of them is already held up."""
         with self._lock:
             for record in records:
-                self._raise_if_deadlocked(record)
+                self._raise_if_deadlocked(record, RuntimeError)
             for record in records:
                 self.wait(record, None)
 
@@ -62,7 +67,8 @@ class Callbacks:
             return bool(record.verdict)
 
         def is_settled() -> bool:
-            self._raise_if_deadlocked(record)  # each time, because the lookup of its topic moves it to another lane
+            # Check each time, because the lookup of its topic moves the record to another lane.
+            self._raise_if_deadlocked(record, RuntimeError if timeout is None else _CertainTimeoutError)
             return bool(record.verdict)
 
         held = self._held[threading.get_ident()]
@@ -75,12 +81,12 @@ class Callbacks:
                 for lane in held:
                     self._awaited.pop(lane, None)
 
-    def _raise_if_deadlocked(self, record: Sent | None) -> None:
+    def _raise_if_deadlocked(self, record: Sent | None, error_type: type[RuntimeError]) -> None:
         """Follows the waits from a record to its lane's callback, to the record that this one awaits, and so on."""
         held, visited = self._held[threading.get_ident()], set[Hashable]()
         while record and not record.verdict and record.lane not in visited:
             if record.lane in held:
-                raise RuntimeError(
+                raise error_type(
                     "a future's callback cannot wait for a record that is sent only after the callback has returned; "
                     "call flush(), close() or result() outside the callback"
                 )
