@@ -145,6 +145,7 @@ class ProducerTest(WorkerCase):
 
     def test_only_attempt_makes_no_dead_letter(self):
         topic, dead = self.topic(values=[0]), self.topic("dead")
+        self.log.close_topic(topic)  # so that a worker which does not stop returns, and the test fails
         with self.assertCode("producer-fenced"):
             self.run_worker("serial", topic, self.fenced_handler(), dead_letter_topic=dead, max_attempts=1)
         self.assertEqual(self.values(dead), [])
