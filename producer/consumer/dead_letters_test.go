@@ -43,10 +43,18 @@ func TestDeadLetterIsACopy(t *testing.T) {
 			v.close()
 
 			c := consumer.Consumer{Topic: "in", Name: "c", Concurrency: concurrency, DeadLetterTopic: "out", MaxAttempts: 2}
+			var attempts [6]atomic.Int32
 			v.must(c.Run(t.Context(), v.Client, func(_ context.Context, records []producer.Stored) error {
+				attempts[records[0].Offset].Add(1)
 				clear(records[0].Value)
 				return errors.New("sorry")
 			}))
+
+			for offset := range attempts {
+				if got := attempts[offset].Load(); got != 2 {
+					t.Errorf("concurrency %d: record %d had %d attempts, want 2", concurrency, offset, got)
+				}
+			}
 
 			letters := map[string]producer.Stored{}
 			for _, l := range v.records("out") {
