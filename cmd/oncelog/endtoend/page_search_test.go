@@ -44,7 +44,7 @@ func TestPageSearchesAndExports(t *testing.T) {
 
 	p.visit("#/topics/orders", "orders – oncelog")
 	// Only the totals and the settings come before the records.
-	p.waitUntil(`document.querySelectorAll(".view .panel")[2].ariaLabel === "Records" && document.querySelectorAll(".records li").length === 4`)
+	p.waitUntil(`document.querySelectorAll(".view .panel:not([hidden])")[2].ariaLabel === "Records" && document.querySelectorAll(".records li").length === 4`)
 	if all := p.download("ndjson"); strings.Count(all, "\n") != 4 {
 		t.Errorf("the export of all records is %q, want 4 lines", all)
 	}
