@@ -77,8 +77,8 @@ type pageWalker struct {
 	file     io.ReaderAt
 	seen     bitmap
 	problems []string
-	// fatalProblem describes a page that would make bbolt loop forever or exhaust memory. It is empty if no
-	// such page was found.
+	// fatalProblem describes a page that would make bbolt loop forever, exhaust memory or crash the process. It is
+	// empty if no such page was found.
 	fatalProblem string
 	// maxPagesPerTree limits how many pages of each tree are checked, starting at the root. Zero means no
 	// limit.
@@ -133,6 +133,8 @@ func (w *pageWalker) checkAllPages() {
 	}
 }
 
+func (w *pageWalker) isFullCheck() bool { return w.maxPagesPerTree == 0 }
+
 func (w *pageWalker) isCancelled() bool {
 	select {
 	case <-w.cancelled:
@@ -175,7 +177,7 @@ func (w *pageWalker) checkTree(name string, root uint64, isRootBucket bool) {
 	for n := 0; len(next) > 0 && !w.isCancelled(); n++ {
 		at := next[len(next)-1]
 		// A full check goes depth first, because queuing a whole tree level could take too much memory.
-		if w.maxPagesPerTree == 0 || isRootBucket {
+		if w.isFullCheck() || isRootBucket {
 			next = next[:len(next)-1]
 		} else {
 			if n == w.maxPagesPerTree {
@@ -198,7 +200,7 @@ func (w *pageWalker) checkTree(name string, root uint64, isRootBucket bool) {
 			next = append(next, children...)
 		case p.Flags != Leaf:
 			w.reportFatalProblem(at.page, name, "it is neither a branch nor a leaf (type %#x)", p.Flags)
-		case w.maxPagesPerTree == 0 || isRootBucket:
+		case w.isFullCheck() || isRootBucket:
 			w.checkLeafPage(&p, at, name, isRootBucket)
 		}
 	}
@@ -207,7 +209,7 @@ func (w *pageWalker) checkTree(name string, root uint64, isRootBucket bool) {
 // prefetch requests the pages that a full check is about to read, so that it does not wait for each one in turn.
 func (w *pageWalker) prefetch(pages []pageToCheck) {
 	file, isFile := w.file.(*os.File)
-	if w.maxPagesPerTree > 0 || !isFile {
+	if !w.isFullCheck() || !isFile {
 		return
 	}
 
@@ -226,6 +228,7 @@ type filePage struct {
 	fileOffset int64
 	length     int64
 	head       []byte // the page's bytes, excluding any overflow pages
+	isInline   bool   // the page is stored within its bucket's entry in the list of buckets
 }
 
 // readPage reads a page, without its overflow pages, and validates the header. On failure it reports a problem
@@ -340,7 +343,13 @@ func (w *pageWalker) checkBranchPage(p *filePage, at pageToCheck, tree string) [
 // checkLeafPage checks a leaf page, and the trees of any buckets that it contains.
 func (w *pageWalker) checkLeafPage(p *filePage, at pageToCheck, tree string, isRootBucket bool) {
 	all, err := w.readElements(p, at, tree)
-	if err != nil {
+	switch {
+	case err != nil && p.isInline && w.isFullCheck():
+		// bbolt may copy an inline page to the heap. An element that lies outside the page then becomes an invalid heap
+		// pointer, and the garbage collector ends the process if it sees one. A starting server takes that risk,
+		// because refusing the file would also take its healthy topics out of service.
+		w.reportFatalProblem(p.ID, tree, "%v", err)
+	case err != nil:
 		w.reportProblem(p.ID, tree, "%v", err)
 	}
 
@@ -374,7 +383,7 @@ func (w *pageWalker) checkBucket(p *filePage, tree string, key []byte, from, siz
 		w.reportProblem(p.ID, name, "it has no room for a page")
 		return
 	}
-	inline := filePage{Header: DecodeHeader(v), length: int64(len(v)), head: v}
+	inline := filePage{Header: DecodeHeader(v), length: int64(len(v)), head: v, isInline: true}
 	inline.ID = p.ID
 	if inline.Flags != Leaf {
 		w.reportFatalProblem(p.ID, name, "it is not a leaf (type %#x)", inline.Flags)
