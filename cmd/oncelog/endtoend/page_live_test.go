@@ -56,6 +56,7 @@ func clientLosingFirstResponse(t *testing.T, g *serverProcess) *producer.Client 
 // instance and a reused sequence.
 func TestPageShowsProducerEventsLive(t *testing.T) {
 	g := newPageServer(t, "--reorder-wait", "29s")
+	g.awaitFirstSample()
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
 	p.waitForText("#sentence", "Ready.")
@@ -130,6 +131,17 @@ func TestPageShowsProducerEventsLive(t *testing.T) {
 	p.waitForText(`[data-total="refused"]`, fmt.Sprint(2+g.metrics()["oncelog_gaps_lasting_total"]))
 	p.waitForText(`.lane:has([data-total="latency"]) dt`, "Max commit time")
 	p.waitForTotalsOfMetrics(g)
+}
+
+// awaitFirstSample waits until the server has sampled its counters, which it first does just after it becomes ready.
+// The page adds up the differences between samples, so its totals lack the requests before the first one.
+func (g *serverProcess) awaitFirstSample() {
+	g.tb.Helper()
+	r, err := http.Get(g.url + "/events") // the response begins after the first sample
+	if err != nil {
+		g.tb.Fatal(err)
+	}
+	_ = r.Body.Close()
 }
 
 // waitForTotalsOfMetrics waits until the page's totals equal the server's metrics. The totals cover only the last few minutes,

@@ -71,6 +71,7 @@ func formatWithCommas(n int64) string {
 // API when the traffic has ended.
 func TestPageViews(t *testing.T) {
 	g := newPageServer(t)
+	g.awaitFirstSample()
 	stop := g.busy("orders", 3)
 	if _, err := g.client.Claim(t.Context(), "orders", "billing", openapi.ClaimRequest{
 		Member: "worker-1", TTLMs: new(time.Hour.Milliseconds()),
@@ -229,6 +230,7 @@ func TestPageRecordsOfANewTopic(t *testing.T) {
 // charts. The commands work as they stand, the last of them twice.
 func TestPageFirstRun(t *testing.T) {
 	g := newPageServer(t)
+	g.awaitFirstSample()
 	p := openPage(t, g)
 	p.waitUntil(`!document.querySelector(".first-run").hidden && document.querySelector(".lanes").hidden`)
 	p.setViewport(390, 900)
