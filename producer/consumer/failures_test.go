@@ -146,6 +146,31 @@ func TestHandlerWithAProducerForEachCallGetsOneRetry(t *testing.T) {
 	})
 }
 
+func TestHandlerThatClosesItsOwnProducerOutlastsAnOutage(t *testing.T) {
+	forEachRetryingWorker(t, 10, func(t *testing.T, v *virtualServer, start func(recordHandler) runningWorker) {
+		v.send(0, "k")
+		outageEnd := time.Now().Add(8 * time.Second)
+		v.refuseWhile(http.StatusServiceUnavailable, func(r *http.Request) bool {
+			return strings.HasSuffix(r.URL.Path, "/batches") && time.Now().Before(outageEnd)
+		})
+
+		start(func(ctx context.Context, _ producer.Stored) error {
+			p := v.newProducer()
+			sent := p.Send(ctx, resultFor("out"))
+
+			soon, cancel := context.WithTimeout(ctx, time.Second)
+			defer cancel()
+			_ = p.Close(soon)
+
+			_, err := sent.Wait(ctx)
+			return err
+		})
+
+		v.wantAfter(time.Minute, 0, 0)
+		v.wantRecords("failed", 0)
+	})
+}
+
 // The error that has stopped the producer looks like the refusal of a result.
 func TestTransactStopsIfItsOwnProducerHasStopped(t *testing.T) {
 	for _, partition := range []*int{nil, new(0)} {
