@@ -110,3 +110,27 @@ test("a named client in a page is fenced, and keeps working with a server that d
   assert.deepEqual([await next(), await next()], ["stored,producer-fenced", "warning,stored,stored"]);
   assert.deepEqual((await all(log.read("t"))).map(({ value }) => value), ["first", "first", "replaced"]);
 });
+
+test("a page of another origin goes on after a 421", { skip, timeout: 120_000 }, async (t) => {
+  const { origin, run, next } = await startSite(t);
+  const { url } = await ownServer(t, ["--cors-origin", origin]);
+  await new Client(url, quiet).createTopic("t");
+
+  // The browser repeats a request once by itself, so it takes several refusals until the client sees one.
+  let posts = 0;
+  const forward = corsProxy(url);
+  const proxy = http.createServer((request, response) => {
+    const isRefused = request.method === "POST" && ++posts > 1 && posts < 6;
+    if (isRefused) response.writeHead(421, { "Access-Control-Allow-Origin": origin }).end();
+    else forward.emit("request", request, response);
+  });
+
+  run(`
+    const events = [];
+    const log = new Client("${await listen(t, proxy)}", { onRetry: ({ status }) => events.push(status) });
+    for (const key of ["a", "b", "c"]) events.push((await log.append("t", key, { idempotencyKey: key })).offset);
+    await report(events.join());
+  `);
+
+  assert.equal(await next(), "0,421,1,2");
+});

@@ -31,8 +31,10 @@ class Connections(httpx.BaseTransport):
     def handle_request(self, request: httpx.Request) -> httpx.Response:
         transport = self._take()
         try:
-            self._close_expired()
+            self._close_idle(longer_than=KEEPALIVE)
             response = transport.handle_request(request)
+            if response.status_code == 421:  # a proxy that refuses this connection would refuse the others too
+                self._close_idle(longer_than=0)
         except BaseException:
             self._put_back(transport)
             raise
@@ -57,9 +59,9 @@ class Connections(httpx.BaseTransport):
     def _put_back(self, transport: httpx.BaseTransport) -> None:
         self._idle.append((time.monotonic(), transport))
 
-    def _close_expired(self) -> None:
+    def _close_idle(self, longer_than: float) -> None:
         with suppress(IndexError):  # none is idle
-            while self._idle[0][0] < time.monotonic() - KEEPALIVE:
+            while self._idle[0][0] < time.monotonic() - longer_than:
                 _, transport = self._idle.popleft()
                 self._open.discard(transport)
                 transport.close()

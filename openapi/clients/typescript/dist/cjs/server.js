@@ -52,6 +52,8 @@ class Server {
     /** The number of requests that have failed and are being retried. */
     #retrying = 0;
     #offersAppends = false;
+    /** A 421 has refused a connection. Requests close theirs until one gets through, or retries would keep it alive. */
+    #isMisdirected = false;
     constructor(url, options) {
         const { base, authorization } = (0, connect_js_1.connect)(url, options.token);
         this.#url = base;
@@ -144,12 +146,22 @@ class Server {
             headers["Producer-Bookmark"] = bookmark;
         if (fence)
             headers["Producer-Fence"] = fence.value;
+        const closesConnection = this.#isMisdirected;
+        if (closesConnection)
+            headers["Connection"] = "close"; // a browser drops this header, and reconnects by itself
         const extraMs = waitMs + (body?.length ?? 0) / 20; // a large body may go at 20 kB/s
         const init = { method, headers, ...(this.#options.fetch ? {} : (0, http1_js_1.http1Options)(this.#url)) };
         try {
-            return await (0, exchange_js_1.exchange)(send, this.#url + path, body === undefined ? init : { ...init, body }, { extraMs, signal });
+            const result = await (0, exchange_js_1.exchange)(send, this.#url + path, body === undefined ? init : { ...init, body }, { extraMs, signal });
+            if (result.answer.status === 421)
+                this.#isMisdirected = true;
+            else if (closesConnection)
+                this.#isMisdirected = false;
+            return result;
         }
         catch (error) {
+            if (closesConnection)
+                this.#isMisdirected = false; // a fetch that refuses the header must not fail forever
             throw (0, exchange_js_1.unanswered)(this.#url, error);
         }
     }
