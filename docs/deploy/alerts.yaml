@@ -19,8 +19,8 @@ groups:
         expr: oncelog_unready{code="storage-failed"} == 1
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }}: a write to disk failed. The server refuses appends until it is restarted."
-          description: Check the log and the disk, then restart the server. No acknowledged records are lost. After the restart, run oncelog verify.
+          summary: "{{ $labels.instance }}: a write to disk failed, or the store's files were deleted. The server refuses appends."
+          description: Read /readyz first. If oncelog.db was deleted, run oncelog backup before any restart, because the running server has the last copy; docs/recovery.md has the steps. If only a file of the journal was deleted, restart the server without killing it. After a failed write, no acknowledged records are lost. Check the log and the disk, restart the server, and run oncelog verify.
 
       - alert: OncelogStorageFull
         expr: oncelog_unready{code="storage-full"} == 1

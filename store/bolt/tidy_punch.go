@@ -24,6 +24,11 @@ func (s *Store) holePunchFreePages(ctx context.Context, recordsRemoved bool) (er
 		return errCommit
 	}
 
+	// The puncher opens the file by its path, and would damage another store that has taken that path.
+	if s.watcher.HasDatabaseLeftItsPath() {
+		return cmp.Or(s.health.CheckNotDeleted(), errors.New(fileName+" has been moved"))
+	}
+
 	punched := s.file.LastTxID()
 	puncher, err := boltfile.NewPuncher(s.file.Path(), recordsRemoved, s.opts.noHolePunching)
 	if err != nil {

@@ -1,0 +1,75 @@
+package bolt
+
+import (
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/oncelog/oncelog/store/bolt/internal/disk"
+)
+
+// This file handles a store whose files are deleted while it is open; see [disk.Deletion].
+
+// deletionCheckInterval bounds how long appends can still be acknowledged after a deletion. Checking during each
+// append would cost it a system call.
+const deletionCheckInterval = 500 * time.Millisecond
+
+// startWatchingFiles makes the store refuse appends once one of its files has been deleted.
+func (s *Store) startWatchingFiles() {
+	if s.opts.Replica != nil {
+		return // the bucket has its own copy of every acknowledged record
+	}
+	if err := s.watcher.Open(s.path, s.health); err != nil {
+		s.log.Warn("the store's files cannot be watched, so their deletion would go unnoticed", slog.Any("error", err))
+		return
+	}
+
+	s.background.Go(s.deletionCheckLoop)
+}
+
+func (s *Store) deletionCheckLoop() {
+	tick := time.NewTicker(deletionCheckInterval)
+	defer tick.Stop()
+
+	hasRequestedCheckpoint := false
+	for {
+		select {
+		case <-tick.C:
+		case <-s.closing.Done():
+			return
+		}
+
+		if s.watcher.Check() == disk.JournalDeleted && !hasRequestedCheckpoint {
+			hasRequestedCheckpoint = true
+			s.background.Go(s.saveDeletedJournal)
+		}
+	}
+}
+
+// saveDeletedJournal writes the newest records to the bbolt file, so that a repair finds them even if the server is
+// killed instead of stopped.
+func (s *Store) saveDeletedJournal() {
+	switch err := s.runOnTidyGoroutine(s.closing, s.checkpointAndWait); {
+	case err == nil:
+		s.log.Info("the records of the deleted journal have been saved")
+	case s.closing.Err() == nil:
+		s.log.Error("the records of the deleted journal cannot be saved; fix the cause before a restart",
+			slog.Any("error", err))
+	}
+}
+
+// makeBackupDir creates the temporary directory of a backup. A backup is all that can save a deleted store, so it must
+// also work without the data directory.
+func (s *Store) makeBackupDir() (string, error) {
+	if s.watcher.Check() != disk.DatabaseDeleted {
+		return os.MkdirTemp(s.path, tempDirPattern)
+	}
+
+	_ = os.MkdirAll(s.path, 0o700) // MkdirTemp fails too if this does
+	if dir, err := os.MkdirTemp(s.path, tempDirPattern); err == nil {
+		return dir, nil
+	}
+
+	// A service usually has no right to create its own data directory.
+	return os.MkdirTemp("", "oncelog-"+tempDirPattern)
+}
