@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/host"
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
@@ -18,7 +19,7 @@ func readLines(std *stdio, flag, file string) (lines []string, err error) {
 	case "":
 		return nil, nil
 	case "-":
-		if text, err = io.ReadAll(std.in); err == nil {
+		if text, err = io.ReadAll(host.RefuseCutLines(std.in)); err == nil {
 			text, err = textfile.Clean(text)
 		}
 	default:

@@ -113,9 +113,11 @@ func FuzzReader(f *testing.F) {
 	f.Add("Malmö 🚲\r\n")
 	f.Add("\xff\xfe\x3d\xd8")
 	f.Add(gzipped("text"))
+	f.Add(strings.Repeat("\x00", 148) + "000400" + strings.Repeat("\x00", 358)) // a tar header
 
 	f.Fuzz(func(t *testing.T, text string) {
 		_, _ = textfile.Clean([]byte(text))
+		_, _ = io.CopyN(io.Discard, textfile.NewReader(strings.NewReader(text)), 1<<20)
 		if !utf8.ValidString(text) {
 			return
 		}
