@@ -13,6 +13,14 @@ import (
 // typedOnTerminal returns a terminal on which somebody has typed a line.
 func typedOnTerminal(t *testing.T, line string) *os.File {
 	t.Helper()
+	keyboard, terminal := openTerminal(t)
+	fmt.Fprintln(keyboard, line)
+	return terminal
+}
+
+// openTerminal returns the two ends of a pseudoterminal.
+func openTerminal(t *testing.T) (keyboard, terminal *os.File) {
+	t.Helper()
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Skipf("there are no terminals here: %v", err)
@@ -23,14 +31,13 @@ func typedOnTerminal(t *testing.T, line string) *os.File {
 	must(t, err)
 	must(t, unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
 
-	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	terminal, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { terminal.Close() })
 
-	fmt.Fprintln(keyboard, line)
-	return terminal
+	return keyboard, terminal
 }
 
 func TestEraseAsksForConfirmation(t *testing.T) {

@@ -1,0 +1,132 @@
+package endtoend
+
+import (
+	"bufio"
+	"bytes"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+func TestProduceRefusesALineThatTheTerminalHasCut(t *testing.T) {
+	t.Parallel()
+	const ctrlD = "\x04"
+	g := newServerProcess(t)
+	longest, tooLong := strings.Repeat("x", 4094)+"\n", strings.Repeat("x", 6000)
+
+	for topic, c := range map[string]struct {
+		typed, stored string
+		code          int
+	}{
+		"fits":         {longest + ctrlD, longest, exitOK},
+		"cut":          {"first\n" + tooLong + "\nlast\n" + ctrlD, "first\n", exitFailure},
+		"no-line-feed": {tooLong + ctrlD + ctrlD, "", exitFailure},
+	} {
+		g.createTopic(topic, 1, openapi.TopicConfig{})
+		keyboard, terminal := openTerminal(t)
+		clearTerminalModes(t, terminal, unix.ECHO)
+		_, err := keyboard.WriteString(c.typed)
+		must(t, err)
+
+		var output bytes.Buffer
+		code := runCommand(t.Context(), []string{"produce", topic, "--url", g.url}, terminal, &output, &output)
+
+		stored, namesCause := g.oncelog("consume", topic), strings.Contains(output.String(), "the terminal cuts")
+		if code != c.code || stored != c.stored || namesCause != (code != exitOK) {
+			t.Errorf("%s: got exit code %d and %d stored bytes, want %d and %d\n%s",
+				topic, code, len(stored), c.code, len(c.stored), &output)
+		}
+	}
+}
+
+func TestProduceTakesLongLinesFromATerminalThatDoesNotCutThem(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	keyboard, terminal := openTerminal(t)
+	clearTerminalModes(t, terminal, unix.ECHO|unix.ICANON)
+	line := strings.Repeat("x", 6000) + "\n"
+	_, err := keyboard.WriteString(line)
+	must(t, err)
+
+	cmd := exec.CommandContext(t.Context(), "oncelog", "produce", "t", "--url", g.url)
+	cmd.Stdin = terminal
+	must(t, cmd.Start())
+	t.Cleanup(func() { _ = cmd.Wait() })
+
+	waitUntil(t, startTimeout, "the whole line is stored", func() bool { return g.oncelog("consume", "t") == line })
+}
+
+func clearTerminalModes(t *testing.T, terminal *os.File, cleared uint32) {
+	t.Helper()
+	modes, err := unix.IoctlGetTermios(int(terminal.Fd()), unix.TCGETS)
+	must(t, err)
+
+	modes.Lflag &^= cleared
+	must(t, unix.IoctlSetTermios(int(terminal.Fd()), unix.TCSETS, modes))
+}
+
+// updateTopicOnTerminal runs "topic update", and returns its exit code and what it has shown. With pressesCtrlC, it
+// interrupts the command as soon as that offers it.
+func updateTopicOnTerminal(t *testing.T, g *serverProcess, pressesCtrlC bool, args ...string) (int, string) {
+	t.Helper()
+	screen, terminal := openTerminal(t)
+	cmd := exec.CommandContext(t.Context(), "oncelog", append([]string{"topic", "update", "--url", g.url}, args...)...)
+	cmd.Stdin, cmd.Stderr = terminal, terminal
+	must(t, cmd.Start())
+	must(t, terminal.Close())
+
+	var shown strings.Builder
+	for lines := bufio.NewScanner(io.TeeReader(screen, &shown)); lines.Scan(); {
+		if pressesCtrlC && strings.Contains(lines.Text(), "Ctrl-C") {
+			must(t, cmd.Process.Signal(os.Interrupt))
+		}
+	}
+
+	_ = cmd.Wait()
+	return cmd.ProcessState.ExitCode(), shown.String()
+}
+
+func TestRetentionOfZeroWarnsAndLeavesTimeForCtrlC(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("empty", 1, openapi.TopicConfig{})
+	for _, topic := range []string{"kept", "purged", "script"} {
+		g.createTopic(topic, 2, openapi.TopicConfig{})
+		g.appendRecords(topic, 1, textRecord("order"))
+	}
+
+	for _, flag := range []string{"--retention", "--retention-bytes"} {
+		advice := flag + " unlimited"
+		if code, shown := updateTopicOnTerminal(t, g, true, "kept", flag, "0"); code != exitFailure || !strings.Contains(shown, advice) {
+			t.Errorf("Ctrl-C gave exit code %d after %q, want 1 after %q", code, shown, advice)
+		}
+		if code, shown := updateTopicOnTerminal(t, g, true, "empty", flag, "0"); code != exitOK {
+			t.Errorf("an empty topic gave exit code %d after %q, want 0 without a wait", code, shown)
+		}
+
+		code, _, said := g.runWithInput("", "topic", "update", "script", flag, "0")
+		if code != exitOK || !strings.Contains(said, advice) || strings.Contains(said, "Ctrl-C") {
+			t.Errorf("a script got exit code %d and %q, want 0 and %q without a wait", code, said, advice)
+		}
+		g.wantOutputContains(exitOK, "topic create new"+flag+" "+flag+" 0", advice)
+	}
+
+	if code, shown := updateTopicOnTerminal(t, g, true, "kept", "--retention", "30d"); code != exitOK || shown != "" {
+		t.Errorf("another limit gave exit code %d after %q, want 0 without a warning", code, shown)
+	}
+	if code, shown := updateTopicOnTerminal(t, g, false, "purged", "--retention", "0s"); code != exitOK {
+		t.Errorf("waiting gave exit code %d after %q, want 0", code, shown)
+	}
+
+	waitUntil(t, startTimeout, "the topic is purged", func() bool { return g.oncelog("consume", "purged") == "" })
+	if got := g.oncelog("consume", "kept"); got != "order\n" {
+		t.Errorf("after Ctrl-C, the topic has %q, want its record", got)
+	}
+}
