@@ -1,6 +1,6 @@
 // Package batch implements the binary encoding of a record batch, which the Go producer sends, storage engines
 // store and reads decode. Start with [Record] in record.go, [Builder] in encode.go and [Parse] in decode.go.
-// docs/internals/batch-encoding.md specifies the format. Its layout is:
+// docs/BATCH.md specifies the format. Its layout is:
 //
 //	0   magic "OL"            2 bytes
 //	2   version               1 byte, 1

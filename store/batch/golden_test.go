@@ -14,9 +14,9 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-const batchDoc = "../../docs/internals/batch-encoding.md"
+const batchDoc = "../../docs/BATCH.md"
 
-// goldenRecords returns the records of the examples in batch-encoding.md, by heading. Their bytes are stored on disks
+// goldenRecords returns the records of the examples in BATCH.md, by heading. Their bytes are stored on disks
 // and produced by third-party encoders, so changing them requires a new version.
 func goldenRecords() map[string][]batch.Record {
 	tombstone := batch.Record{
@@ -40,10 +40,10 @@ func goldenRecords() map[string][]batch.Record {
 	}
 }
 
-// example is what batch-encoding.md shows under a heading.
+// example is what BATCH.md shows under a heading.
 type example struct{ Bytes, Digest string }
 
-// documentedExamples reads the hex blocks of batch-encoding.md. Each line has bytes, and then a comment after a #.
+// documentedExamples reads the hex blocks of BATCH.md. Each line has bytes, and then a comment after a #.
 func documentedExamples(t *testing.T) map[string]example {
 	t.Helper()
 	doc, err := os.ReadFile(batchDoc)
@@ -83,7 +83,7 @@ func TestGolden(t *testing.T) {
 		want[name] = example{Bytes: hex.EncodeToString(b.Bytes), Digest: hex.EncodeToString(b.Digest[:])}
 	}
 	if d := cmp.Diff(documentedExamples(t), want); d != "" {
-		t.Errorf("batch-encoding.md (−) and the encoder (+):\n%s", d)
+		t.Errorf("BATCH.md (−) and the encoder (+):\n%s", d)
 	}
 }
 
@@ -100,7 +100,7 @@ func TestGoldenIsRead(t *testing.T) {
 			continue
 		}
 		if got := hex.EncodeToString(b.Digest[:]); got != e.Digest {
-			t.Errorf("%s: digest %s, batch-encoding.md says %s", name, got, e.Digest)
+			t.Errorf("%s: digest %s, BATCH.md says %s", name, got, e.Digest)
 		}
 		if d := cmp.Diff(goldenRecords()[name], readAll(t, data)); d != "" {
 			t.Errorf("%s (−) is read as (+):\n%s", name, d)
@@ -108,7 +108,7 @@ func TestGoldenIsRead(t *testing.T) {
 	}
 }
 
-// The numbers in the text of batch-encoding.md must match the code.
+// The numbers in the text of BATCH.md must match the code.
 func TestDocumentedNumbers(t *testing.T) {
 	doc, err := os.ReadFile(batchDoc)
 	if err != nil {
@@ -122,7 +122,7 @@ func TestDocumentedNumbers(t *testing.T) {
 		fmt.Sprintf("| %d | forms |", batch.HeaderLen),
 	} {
 		if !bytes.Contains(doc, []byte(want)) {
-			t.Errorf("batch-encoding.md does not say %q", want)
+			t.Errorf("BATCH.md does not say %q", want)
 		}
 	}
 }
