@@ -10,8 +10,9 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// The numbers C01 to C51 in the names of tests, here and in other files, are those of the design's scenarios. In them,
-// B1 to B5 are batches of one record each, with the sequences 0 to 4.
+// The numbers C01 to C51 in the names of tests, here and in other files, identify failure scenarios, which
+// docs/internals/go-client.md lists. In these tests, B1 to B5 are batches of one record each, with the sequences
+// 0 to 4.
 
 func TestC01FiveInFlight(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
