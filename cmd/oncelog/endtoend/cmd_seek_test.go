@@ -69,3 +69,22 @@ func TestSeekRefusesToDropAWaitingRecord(t *testing.T) {
 	g.wantOutputContains(0, "story t --partition 0 --offset 0", "skipped")
 	g.wantOutputContains(0, "story t --partition 0 --offset 1", "handled")
 }
+
+func TestSeekToATimeSkipsNoRecordOfAPush(t *testing.T) {
+	t.Parallel()
+	const later = " --to 2999-01-01T00:00:00Z"
+	h, g := newFaultyHandler(t), newServerProcess(t, "--push-allow", "127.0.0.1")
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	g.mustRunWithInput("0\n1\n2\n", "produce", "t")
+	g.putPush("t", "shop", openapi.PushRequest{URL: h.URL})
+
+	g.wantOutputContains(1, "consumers seek t shop"+later, "offset 0 still waits", "--partition 0 --to 3")
+	g.oncelog("push", "pause", "t", "shop")
+	g.wantOutputContains(1, "consumers seek t shop"+later, "offset 0 still waits")
+
+	g.wantOutputContains(0, "consumers seek t worker"+later, "skips 3 records")
+	g.wantOutputContains(0, "consumers seek t shop --to=-1", "skips 2 records")
+	g.oncelog("topic", "erase", "t", "--partition", "0", "--offset", "2")
+	g.wantOutputContains(0, "consumers seek t shop"+later)
+	g.wantOutputContains(0, "consumers seek t shop --to 2000-01-01T00:00:00Z", "repeats")
+}
