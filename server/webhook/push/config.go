@@ -1,10 +1,18 @@
 package push
 
-import "context"
+import (
+	"context"
+	"sync"
+	"time"
+)
 
 // inOrderPermits limits the requests in flight across all partitions when each partition sends one record at a
 // time.
 const inOrderPermits = 8
+
+// seekCheckTimeout limits how long new settings wait for the consumer's positions. The lookup covers all partitions,
+// so an unavailable one would otherwise hold up the others.
+const seekCheckTimeout = 2 * time.Second
 
 // pushConfig is an immutable version of a worker's settings. Each call to [Worker.Set] replaces it.
 type pushConfig struct {
@@ -13,6 +21,10 @@ type pushConfig struct {
 	permits int             // maximum number of requests in flight across all partitions
 	ctx     context.Context // the context is cancelled when these settings are replaced
 	cancel  context.CancelFunc
+
+	// positions returns the consumer's positions from some time after these settings were made. All partitions
+	// share one lookup.
+	positions func() ([]Position, error)
 }
 
 func newPushConfig(o *Options, t *Target) *pushConfig {
@@ -26,5 +38,10 @@ func newPushConfig(o *Options, t *Target) *pushConfig {
 	}
 
 	cfg.ctx, cfg.cancel = context.WithCancel(context.Background())
+	cfg.positions = sync.OnceValues(func() ([]Position, error) {
+		ctx, cancel := context.WithTimeout(cfg.ctx, seekCheckTimeout)
+		defer cancel()
+		return o.Log.Positions(ctx)
+	})
 	return cfg
 }
