@@ -248,12 +248,7 @@ func (s *Service) lockLatestSetting(ctx context.Context, topic, name string) (*s
 		return nil, t, err
 	}
 
-	if s.traits.SharedByServers {
-		if err := s.settings.CatchUp(ctx, &t); err != nil {
-			lock.Unlock()
-			return nil, t, err
-		}
-	}
+	settings.CatchUp(ctx, s.engine)
 	return lock, t, nil
 }
 

@@ -74,3 +74,36 @@ func TestKafkaGatewaysDismissAtTheSameTime(t *testing.T) {
 	}
 	awaitOpen(0, 30*time.Second) // a change reaches every gateway within two seconds
 }
+
+func TestKafkaCommandSeesWhatAnotherGatewayHasJustChanged(t *testing.T) {
+	k, h, fixed := testCluster(t), newFaultyHandler(t), newFaultyHandler(t)
+	fixed.repair()
+	flags := []string{
+		"--kafka", k.addresses, "--secret-key-file", writeTempFile(t, rand.Text()+rand.Text()), "--push-allow", "127.0.0.1",
+	}
+	a, b := newServerProcess(t, flags...), newServerProcess(t, flags...)
+	topic, dead := "letters-"+rand.Text(), "dead-"+rand.Text()
+	push := topic + " shop "
+	k.createTopics(a, 1, topic, dead)
+	a.appendRecords(topic, 0, textRecord("dismissed"), textRecord("resent"))
+
+	a.wantOutputContains(0, "source set "+topic+" --preset standard --secret-file "+writeTempFile(t, commandSecret))
+	b.wantOutputContains(0, "source delete "+topic)
+	a.wantOutputContains(1, "source show "+topic, "unknown-source")
+
+	a.putPush(topic, "shop", openapi.PushRequest{URL: h.URL, DeadLetterTopic: dead, MaxAttempts: new(1)})
+	b.wantOutputContains(1, "consumers delete "+push, "consumer-pushed")
+	b.awaitOpenDeadLetters(topic, 2)
+
+	a.wantOutputContains(0, "push update "+push+fixed.URL)
+	a.wantOutputContains(0, "dead-letters dismiss "+push+"--partition 0 --offset 0")
+	b.wantOutputContains(0, "push resend "+push+"--all", "offset 1  accepted")
+	a.wantOutputContains(0, "push resend "+push+"--all", "no dead letter is open")
+	if accepted, _ := fixed.progress(); accepted != 1 {
+		t.Errorf("the new target got %d records, want 1", accepted)
+	}
+
+	a.wantOutputContains(0, "push delete "+push)
+	_, err := b.client.Claim(t.Context(), topic, "shop", openapi.ClaimRequest{Member: "m"})
+	must(t, err)
+}
